@@ -8,6 +8,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"trine/tests/matrix"
 	"trine/tests/nodes"
 	"trine/tests/standby/site"
 )
@@ -56,7 +57,7 @@ func (c *cell) tryPublish(ch *amqp.Channel, exchange, key, body string, message 
 	c.Helper()
 	message.Body, message.DeliveryMode = []byte(body), amqp.Persistent
 	confirmation := nodes.Must(ch.PublishWithDeferredConfirm(exchange, key, false, false, message))(c)
-	return nodes.Must(confirmation.WaitContext(c.timeout()))(c)
+	return nodes.Must(confirmation.WaitContext(c.Timeout()))(c)
 }
 
 func (c *cell) publishWith(ch *amqp.Channel, exchange, key, body string, message amqp.Publishing) {
@@ -76,7 +77,7 @@ func (c *cell) publish(ch *amqp.Channel, queue string, bodies ...string) {
 // get waits for the next message of a queue, and leaves it unacknowledged.
 func (c *cell) get(ch *amqp.Channel, queue string) (delivery amqp.Delivery) {
 	c.Helper()
-	c.await("a message in "+queue, func() any {
+	c.Await("a message in "+queue, func() any {
 		d, found, err := ch.Get(queue, false)
 		check(c, err)
 		delivery = d
@@ -107,7 +108,7 @@ func (c *cell) collect(ch *amqp.Channel, queue string) func() []string {
 }
 
 func bodies(deliveries []amqp.Delivery) []string {
-	return describe(deliveries, func(d amqp.Delivery) string { return string(d.Body) })
+	return matrix.Describe(deliveries, func(d amqp.Delivery) string { return string(d.Body) })
 }
 
 // count returns a field of a queue in the management API, such as messages_ready, or the request's error.
@@ -125,7 +126,7 @@ func (c *cell) count(queue, field string) any {
 // awaitCount waits for a count. AMQP does not confirm acknowledgments, so rows also use it to wait for these.
 func (c *cell) awaitCount(queue, field, want string) {
 	c.Helper()
-	c.await("count of "+field, func() any { return c.count(queue, field) }, want)
+	c.Await("count of "+field, func() any { return c.count(queue, field) }, want)
 }
 
 // readStream returns the messages of the row's stream before the end.
@@ -133,7 +134,7 @@ func (c *cell) readStream() (all []string) {
 	c.Helper()
 	ch := c.channel()
 	check(c, ch.Qos(100, 0, false))
-	for d := range nodes.Must(ch.ConsumeWithContext(c.timeout(), c.name, "", false, false, false, false, amqp.Table{"x-stream-offset": "first"}))(c) {
+	for d := range nodes.Must(ch.ConsumeWithContext(c.Timeout(), c.name, "", false, false, false, false, amqp.Table{"x-stream-offset": "first"}))(c) {
 		if string(d.Body) == end {
 			return all
 		}

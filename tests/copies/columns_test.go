@@ -61,8 +61,10 @@ var columns = []column{
 	{name: "migration-rabbitmq", targetNodes: 3, only: rabbitMQ, newClients: true, copy: []step{migrate("amqp://", "--vhost", "/")}},
 }
 
+func (col column) Name() string { return col.name }
+
 func (col column) includes(r row) bool {
-	return (col.only == 0 || col.only == r.protocol) && !isOmitted(r, col)
+	return (col.only == 0 || col.only == r.protocol) && !exceptions.Omit(r.name, col.name)
 }
 
 // streams returns the replicated logs of the source, as its last node sees them.

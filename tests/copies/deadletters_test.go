@@ -24,7 +24,7 @@ func (c *cell) rejectTwo(ch *amqp.Channel, exchange, key string) {
 // awaitDeadLetters waits for messages in any order, because the retries of dead letters can overtake each other.
 func (c *cell) awaitDeadLetters(result string, received func() []string, want string) {
 	c.Helper()
-	c.await(result, func() any { return slices.Sorted(slices.Values(received())) }, want)
+	c.Await(result, func() any { return slices.Sorted(slices.Values(received())) }, want)
 }
 
 // deadLettersWithoutRoute creates the dead-letter queue only after the copy.
@@ -36,7 +36,7 @@ func deadLettersWithoutRoute(c *cell) {
 	ch := c.channel()
 	c.declare(ch, target, nil)
 	c.awaitDeadLetters("dead letters", c.collect(ch, target), "first, second")
-	c.expect("ready messages", bodies(c.drain(ch, c.name)), "ready")
+	c.Expect("ready messages", bodies(c.drain(ch, c.name)), "ready")
 }
 
 // deadLettersForFullQueue has dead letters that one of their two targets has stored. The other one is full until
@@ -57,7 +57,7 @@ func deadLettersForFullQueue(c *cell) {
 	c.awaitCount(c.name, "messages", "3")
 	ch = c.channel()
 	c.awaitDeadLetters("full queue", c.collect(ch, full), "first, older, older, second")
-	c.expect("ready messages", bodies(c.drain(ch, c.name)), "ready")
-	c.await("waiting dead letters", func() any { return c.count(c.name, "messages") }, "0")
+	c.Expect("ready messages", bodies(c.drain(ch, c.name)), "ready")
+	c.Await("waiting dead letters", func() any { return c.count(c.name, "messages") }, "0")
 	c.awaitDeadLetters("other queue", c.collect(ch, other), "marker")
 }

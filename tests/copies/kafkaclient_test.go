@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"trine/tests/matrix"
 	"trine/tests/nodes"
 	"trine/tests/standby/site"
 )
@@ -41,14 +42,14 @@ func (c *cell) createTopic(settings ...string) {
 		name, value, _ := strings.Cut(setting, "=")
 		configs[name] = &value
 	}
-	nodes.Must(c.admin().CreateTopic(c.timeout(), 1, 3, configs, c.name))(c)
+	nodes.Must(c.admin().CreateTopic(c.Timeout(), 1, 3, configs, c.name))(c)
 }
 
 // tryProduce sends each value in its own batch.
 func (c *cell) tryProduce(client *kgo.Client, values ...string) error {
 	for _, value := range values {
 		// ProduceSync could wait forever, because an idempotent producer does not give up a batch that it has sent.
-		result, ctx := make(chan error, 1), c.timeout()
+		result, ctx := make(chan error, 1), c.Timeout()
 		client.Produce(ctx, kgo.StringRecord(value), func(_ *kgo.Record, err error) { result <- err })
 		select {
 		case err := <-result:
@@ -73,7 +74,7 @@ const end = "end"
 // pollToEnd returns the records before the end.
 func (c *cell) pollToEnd(client *kgo.Client) (records []*kgo.Record) {
 	c.Helper()
-	for ctx := c.timeout(); ; {
+	for ctx := c.Timeout(); ; {
 		fetches := client.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
 			c.Fatalf("after the records %q: %v", values(records), err)
@@ -96,18 +97,11 @@ func (c *cell) read(options ...kgo.Opt) []*kgo.Record {
 }
 
 func values(records []*kgo.Record) []string {
-	return describe(records, func(r *kgo.Record) string { return string(r.Value) })
+	return matrix.Describe(records, func(r *kgo.Record) string { return string(r.Value) })
 }
 
 func offsetsAndValues(records []*kgo.Record) []string {
-	return describe(records, func(r *kgo.Record) string { return fmt.Sprintf("%d %s", r.Offset, r.Value) })
-}
-
-func describe[T any](items []T, text func(T) string) (all []string) {
-	for _, item := range items {
-		all = append(all, text(item))
-	}
-	return all
+	return matrix.Describe(records, func(r *kgo.Record) string { return fmt.Sprintf("%d %s", r.Offset, r.Value) })
 }
 
 // listed returns the partition's offset from the result of a ListOffsets request.
@@ -124,7 +118,7 @@ func (c *cell) newProducerID(host string) (id int64) {
 	client := nodes.Must(kgo.NewClient(kgo.SeedBrokers(host + ":9092")))(c)
 	defer client.Close()
 	site.Eventually(c.T, func() error {
-		response, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(c.timeout(), client.SeedBrokers()[0])
+		response, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(c.Timeout(), client.SeedBrokers()[0])
 		if err != nil {
 			return err
 		}
@@ -150,13 +144,13 @@ func (c *cell) sendBatch(producer int64, sequence int32, value string) (offset i
 	client := c.kafka()
 	defer client.Close()
 	site.Eventually(c.T, func() error {
-		topic := nodes.Must(kadm.NewClient(client).Metadata(c.timeout(), c.name))(c).Topics[c.name]
+		topic := nodes.Must(kadm.NewClient(client).Metadata(c.Timeout(), c.name))(c).Topics[c.name]
 		if topic.Err != nil {
 			return topic.Err
 		}
 		request := kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{Topic: c.name,
 			TopicID: topic.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}}}}
-		response, err := request.RequestWith(c.timeout(), client.Broker(int(topic.Partitions[0].Leader)))
+		response, err := request.RequestWith(c.Timeout(), client.Broker(int(topic.Partitions[0].Leader)))
 		if err != nil {
 			return err
 		}

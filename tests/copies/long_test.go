@@ -2,6 +2,10 @@
 
 package copies
 
-import "testing"
+import (
+	"testing"
 
-func TestAllCopiesKeepState(t *testing.T) { runColumns(t, columns) }
+	"trine/tests/matrix"
+)
+
+func TestAllCopiesKeepState(t *testing.T) { matrix.RunColumns(t, columns, sampleSize) }

@@ -46,7 +46,7 @@ func (d *device) connect() *device {
 	d.c.Helper()
 	d.lose.Store(0)
 	site.Eventually(d.c.T, func() (err error) {
-		d.conn, err = d.Connect(d.c.timeout(), d.c.run.cluster().Address(1, "mqtt"))
+		d.conn, err = d.Connect(d.c.Timeout(), d.c.run.cluster().Address(1, "mqtt"))
 		return err
 	})
 	d.c.Cleanup(d.conn.Close)
@@ -56,18 +56,18 @@ func (d *device) connect() *device {
 // subscribe and publish take a topic below the row's name.
 func (d *device) subscribe(filter string, qos byte) *device {
 	d.c.Helper()
-	check(d.c, d.conn.Subscribe(d.c.timeout(), d.c.name+"/"+filter, qos))
+	check(d.c, d.conn.Subscribe(d.c.Timeout(), d.c.name+"/"+filter, qos))
 	return d
 }
 
 func (d *device) publish(topic, payload string, qos byte) {
 	d.c.Helper()
-	check(d.c, d.PublishAndWait(d.c.timeout(), mqttclient.Message{Topic: d.c.name + "/" + topic, Payload: []byte(payload), QoS: qos}))
+	check(d.c, d.PublishAndWait(d.c.Timeout(), mqttclient.Message{Topic: d.c.name + "/" + topic, Payload: []byte(payload), QoS: qos}))
 }
 
 func (d *device) retain(topic, payload string) {
 	d.c.Helper()
-	check(d.c, d.PublishAndWait(d.c.timeout(),
+	check(d.c, d.PublishAndWait(d.c.Timeout(),
 		mqttclient.Message{Topic: d.c.name + "/" + topic, Payload: []byte(payload), QoS: 1, Retain: true}))
 }
 
@@ -81,7 +81,7 @@ func (d *device) messages() any { return d.received() }
 
 func (d *device) awaitPackets(kind mqttclient.PacketType, n int) {
 	d.c.Helper()
-	d.c.await(fmt.Sprintf("packets of type %d for %s", kind, d.ID), func() any { return d.seen[kind].Load() }, fmt.Sprint(n))
+	d.c.Await(fmt.Sprintf("packets of type %d for %s", kind, d.ID), func() any { return d.seen[kind].Load() }, fmt.Sprint(n))
 }
 
 func (d *device) queue() string { return "mqtt-subscription-" + d.ID + "qos1" }
@@ -98,22 +98,22 @@ func mqttSession(c *cell) {
 	subscriber.conn.Close()
 	publisher.publish("b.c", "queued", 1) // commits the acknowledgment before it
 	c.copy()
-	c.expect("session without subscriptions", publisher.connect().conn.Present, "true")
+	c.Expect("session without subscriptions", publisher.connect().conn.Present, "true")
 	publisher.publish("b/c", "unsubscribed", 1)
 	publisher.publish("a/3", "offline", 1)
-	c.expect("session", subscriber.connect().conn.Present, "true")
+	c.Expect("session", subscriber.connect().conn.Present, "true")
 	publisher.publish("b.c", "online", 1)
-	c.await("messages", subscriber.messages, "acknowledged, unacknowledged, queued, offline, online")
+	c.Await("messages", subscriber.messages, "acknowledged, unacknowledged, queued, offline, online")
 }
 
 func mqttSharedSubscription(c *cell) {
 	member, publisher := c.device("member").connect(), c.device("publisher").connect()
-	check(c, member.conn.Subscribe(c.timeout(), "$share/"+c.name+"/"+c.name+"/#", 1))
+	check(c, member.conn.Subscribe(c.Timeout(), "$share/"+c.name+"/"+c.name+"/#", 1))
 	member.conn.Disconnect()
 	publisher.publish("jobs", "before", 1)
 	c.copy()
 	publisher.connect().publish("jobs", "after", 1)
-	c.await("messages", member.connect().messages, "before, after")
+	c.Await("messages", member.connect().messages, "before, after")
 }
 
 // mqttExpiry expects a session to expire with its queue, but not early.
@@ -127,7 +127,7 @@ func mqttExpiry(c *cell) {
 		short.connect().conn.Disconnect()
 	})
 	c.copy()
-	c.await("the expired session has a queue", func() any {
+	c.Await("the expired session has a queue", func() any {
 		err, failed := c.count(short.queue(), "name").(error)
 		deleted := failed && strings.Contains(err.Error(), "404")
 		if early := time.Until(due.earliest); deleted && early > time.Second {
@@ -135,8 +135,8 @@ func mqttExpiry(c *cell) {
 		}
 		return !deleted
 	}, "false")
-	c.expect("expired session", short.connect().conn.Present, "false")
-	c.expect("other session", long.connect().conn.Present, "true")
+	c.Expect("expired session", short.connect().conn.Present, "false")
+	c.Expect("other session", long.connect().conn.Present, "true")
 }
 
 func mqttRetained(c *cell) {
@@ -151,9 +151,9 @@ func mqttRetained(c *cell) {
 	publisher.connect().retain("4", "after")
 	subscriber := c.device("subscriber").connect().subscribe("+", 1)
 	sorted := func() any { return slices.Sorted(slices.Values(subscriber.received())) }
-	c.await("retained messages", sorted, "after, kept, replacement")
+	c.Await("retained messages", sorted, "after, kept, replacement")
 	publisher.publish("5", "live", 1)
-	c.await("all messages", sorted, "after, kept, live, replacement")
+	c.Await("all messages", sorted, "after, kept, live, replacement")
 }
 
 // withWill sets a device's will on a topic below the row's name.
@@ -172,10 +172,10 @@ func mqttWill(c *cell) {
 	sensor.conn.Close() // if the copy has not closed it
 	watcher.connect()
 	distinct := func() any { return slices.Compact(watcher.received()) } // a will can be repeated
-	c.await("wills", distinct, "offline")
+	c.Await("wills", distinct, "offline")
 	sensor.Will = nil
 	sensor.connect().publish("status", "online", 1) // a will that is still due arrives before this
-	c.await("messages", distinct, "offline, online")
+	c.Await("messages", distinct, "offline, online")
 }
 
 func mqttDelayedWill(c *cell) {
@@ -207,7 +207,7 @@ func mqttExactlyOnce(c *cell) {
 	publisher.awaitPackets(mqttclient.PubRec, 3)
 	c.copy()
 	publisher.connect().publish("orders", "after", 2) // after it has sent the others again
-	c.await("messages", subscriber.connect().messages, "completed, released, queued, after")
-	c.await("messages without a PUBREL", func() any { return subscriber.State().Unreleased }, "0")
-	c.expect("PUBLISH packets", subscriber.seen[mqttclient.Publish].Load(), "4")
+	c.Await("messages", subscriber.connect().messages, "completed, released, queued, after")
+	c.Await("messages without a PUBREL", func() any { return subscriber.State().Unreleased }, "0")
+	c.Expect("PUBLISH packets", subscriber.seen[mqttclient.Publish].Load(), "4")
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"trine/tests/matrix"
 	"trine/tests/nodes"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -22,10 +23,10 @@ func idempotentRetry(c *cell) {
 		nodes.Must(c.sendBatch(producer, int32(sequence), value))(c)
 	}
 	c.copy()
-	c.expect("offset of the retry", nodes.Must(c.sendBatch(producer, 2, "third"))(c), "2")
+	c.Expect("offset of the retry", nodes.Must(c.sendBatch(producer, 2, "third"))(c), "2")
 	nodes.Must(c.sendBatch(producer, 3, "fourth"))(c)
 	c.produce(end)
-	c.expect("records", values(c.read()), "first, second, third, fourth")
+	c.Expect("records", values(c.read()), "first, second, third, fourth")
 }
 
 // runningProducer keeps an idempotent producer running. Like librdkafka's, it stops if its sequence number is refused.
@@ -33,15 +34,15 @@ func runningProducer(c *cell) {
 	c.createTopic()
 	producer := c.kafka(kgo.StopProducerOnDataLossDetected())
 	check(c, c.tryProduce(producer, "early"))
-	c.enter(lagging)
+	c.Enter(lagging)
 	check(c, c.tryProduce(producer, "late"))
 	c.copy()
 	if c.run.column.newClients {
 		producer = c.kafka()
 	}
-	c.expect("send", c.tryProduce(producer, "after"), "ok")
+	c.Expect("send", c.tryProduce(producer, "after"), "ok")
 	c.produce(end)
-	c.expect("records", values(c.read()), "early, late, after")
+	c.Expect("records", values(c.read()), "early, late, after")
 }
 
 // producerOfTarget writes with a producer that was running in the second cluster before the copy. If both clusters
@@ -66,7 +67,7 @@ func producerOfTarget(c *cell) {
 	c.copy()
 	_, refusal := c.sendBatch(ours, 0, "ours")
 	c.produce(end)
-	c.expect("stored if acknowledged", slices.Contains(values(c.read()), "ours") == (refusal == nil), "true")
+	c.Expect("stored if acknowledged", slices.Contains(values(c.read()), "ours") == (refusal == nil), "true")
 }
 
 func (c *cell) transactional() *kgo.Client {
@@ -81,7 +82,7 @@ func (c *cell) transact(producer *kgo.Client, value string, outcome kgo.Transact
 	if err := c.tryProduce(producer, value); err != nil {
 		return err
 	}
-	return producer.EndTransaction(c.timeout(), outcome)
+	return producer.EndTransaction(c.Timeout(), outcome)
 }
 
 func (c *cell) readCommitted() []*kgo.Record {
@@ -99,14 +100,14 @@ func finishedTransactions(c *cell) {
 	c.copy()
 	check(c, c.transact(c.transactional(), "after", kgo.TryCommit))
 	c.produce(end)
-	c.expect("committed records", offsetsAndValues(c.readCommitted()), "0 committed, 4 also committed, 6 after")
-	c.expect("all records", values(c.read()), "committed, aborted, also committed, after")
+	c.Expect("committed records", offsetsAndValues(c.readCommitted()), "0 committed, 4 also committed, 6 after")
+	c.Expect("all records", values(c.read()), "committed, aborted, also committed, after")
 }
 
 func (c *cell) awaitEndOffset(want string) {
 	c.Helper()
 	admin := c.admin()
-	c.await("end offset", func() any { return c.listed(admin.ListEndOffsets(c.timeout(), c.name)).Offset }, want)
+	c.Await("end offset", func() any { return c.listed(admin.ListEndOffsets(c.Timeout(), c.name)).Offset }, want)
 }
 
 // openTransaction leaves a transaction open that has a record and a group's offset.
@@ -121,26 +122,26 @@ func openTransaction(c *cell) {
 	c.copy()
 
 	admin := c.admin()
-	c.await("last stable offset", func() any { return c.listed(admin.ListCommittedOffsets(c.timeout(), c.name)).Offset }, "1")
-	outcome := format(producer.EndTransaction(c.timeout(), kgo.TryCommit))
+	c.Await("last stable offset", func() any { return c.listed(admin.ListCommittedOffsets(c.Timeout(), c.name)).Offset }, "1")
+	outcome := matrix.Format(producer.EndTransaction(c.Timeout(), kgo.TryCommit))
 	code, _, _ := strings.Cut(outcome, ":")
-	c.expect("commit", code, "ok")
+	c.Expect("commit", code, "ok")
 	c.produce(end)
-	c.expect("committed records", values(c.readCommitted()), "before, open, behind")
-	c.await("group offset", func() any { return c.groupOffset(admin) }, "1")
+	c.Expect("committed records", values(c.readCommitted()), "before, open, behind")
+	c.Await("group offset", func() any { return c.groupOffset(admin) }, "1")
 }
 
 func (c *cell) commitInTransaction(producer *kgo.Client, offset int64) {
 	c.Helper()
-	id, epoch, err := producer.ProducerID(c.timeout())
+	id, epoch, err := producer.ProducerID(c.Timeout())
 	check(c, err)
 	add := kmsg.AddOffsetsToTxnRequest{TransactionalID: c.name, ProducerID: id, ProducerEpoch: epoch, Group: c.name}
-	check(c, kerr.ErrorForCode(nodes.Must(add.RequestWith(c.timeout(), producer))(c).ErrorCode))
-	topicID := nodes.Must(c.admin().Metadata(c.timeout(), c.name))(c).Topics[c.name].ID
+	check(c, kerr.ErrorForCode(nodes.Must(add.RequestWith(c.Timeout(), producer))(c).ErrorCode))
+	topicID := nodes.Must(c.admin().Metadata(c.Timeout(), c.name))(c).Topics[c.name].ID
 	commit := kmsg.TxnOffsetCommitRequest{TransactionalID: c.name, ProducerID: id, ProducerEpoch: epoch, Group: c.name, Generation: -1,
 		Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: c.name, TopicID: topicID,
 			Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}}}}
-	check(c, kerr.ErrorForCode(nodes.Must(commit.RequestWith(c.timeout(), producer))(c).Topics[0].Partitions[0].ErrorCode))
+	check(c, kerr.ErrorForCode(nodes.Must(commit.RequestWith(c.Timeout(), producer))(c).Topics[0].Partitions[0].ErrorCode))
 }
 
 // fencedProducer lets a producer continue after another one has taken its transactional ID.
@@ -151,7 +152,7 @@ func fencedProducer(c *cell) {
 	check(c, c.transact(c.transactional(), "second", kgo.TryCommit))
 	c.awaitEndOffset("4")
 	c.copy()
-	c.expect("fenced", c.transact(zombie, "zombie", kgo.TryCommit) != nil, "true")
+	c.Expect("fenced", c.transact(zombie, "zombie", kgo.TryCommit) != nil, "true")
 	c.produce(end)
-	c.expect("committed records", values(c.readCommitted()), "first, second")
+	c.Expect("committed records", values(c.readCommitted()), "first, second")
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"trine/tests/matrix"
 	"trine/tests/nodes"
 
 	amqp10 "github.com/Azure/go-amqp"
@@ -30,8 +31,8 @@ func acknowledgments(c *cell) {
 	_ = consumer.Close() // the copy may have closed it
 	c.awaitCount(c.name, "messages_ready", "3")
 	deliveries := c.drain(c.channel(), c.name)
-	c.expect("messages", bodies(deliveries), "unacknowledged, ready, last")
-	c.expect("redelivered", len(deliveries) > 0 && deliveries[0].Redelivered, "true")
+	c.Expect("messages", bodies(deliveries), "unacknowledged, ready, last")
+	c.Expect("redelivered", len(deliveries) > 0 && deliveries[0].Redelivered, "true")
 }
 
 // routedMessage expects a message to keep its origin and properties, and its exchange to keep routing.
@@ -48,7 +49,7 @@ func routedMessage(c *cell) {
 	c.publishWith(ch, c.name, "invoice.new", "unbound", message)
 	c.publishWith(ch, c.name, "order.paid", "after", message)
 	const properties = " 1152921504606846976 id guest 1000"
-	c.expect("messages", describe(c.drain(ch, c.name), func(d amqp.Delivery) string {
+	c.Expect("messages", matrix.Describe(c.drain(ch, c.name), func(d amqp.Delivery) string {
 		return fmt.Sprintf("%s %s %s %d %s %s %d", d.Body, d.Exchange, d.RoutingKey, d.Headers["n"], d.MessageId, d.UserId, d.Timestamp.Unix())
 	}), "before "+c.name+" order.new"+properties+", after "+c.name+" order.paid"+properties)
 }
@@ -71,7 +72,7 @@ func priorities(c *cell) {
 	ch = c.channel()
 	c.awaitCount(c.name, "messages_ready", "4")
 	publish(ch, "after", 5, 7)
-	c.expect("messages", bodies(c.drain(ch, c.name)), "8 before, 7 after, 5 before, 5 after, 2 before, 1 before")
+	c.Expect("messages", bodies(c.drain(ch, c.name)), "8 before, 7 after, 5 before, 5 after, 2 before, 1 before")
 }
 
 func messageTTL(c *cell) {
@@ -102,14 +103,14 @@ func backlogBeforeTTL(c *cell) {
 	c.declare(ch, c.name, nil)
 	c.publish(ch, c.name, "kept")
 	c.run.source.Run(c.T, "policy", "set", c.name, "--pattern", c.name, "--definition", "message-ttl=500")
-	c.await("message-ttl", func() any { return c.count(c.name, "effective_policy_definition") }, "map[message-ttl:500]")
+	c.Await("message-ttl", func() any { return c.count(c.name, "effective_policy_definition") }, "map[message-ttl:500]")
 	time.Sleep(time.Second) // the queue applies a policy in the background
 	c.publish(ch, c.name, "expires")
 	time.Sleep(time.Second)
 	c.awaitCount(c.name, "messages", "1")
 	c.copy()
 	time.Sleep(time.Second)
-	c.expect("messages", bodies(c.drain(c.channel(), c.name)), "kept")
+	c.Expect("messages", bodies(c.drain(c.channel(), c.name)), "kept")
 }
 
 // expectExpiry expects the message "short" to expire at its original time, and not after another full TTL. The two
@@ -124,7 +125,7 @@ func (c *cell) expectExpiry(ttl time.Duration, before, after func(*amqp.Channel)
 	time.Sleep(time.Until(due.latest))
 	after(ch)
 	first := c.get(ch, c.name)
-	c.expect("first message", string(first.Body), "long")
+	c.Expect("first message", string(first.Body), "long")
 	if string(first.Body) == "short" { // an exception allows this
 		check(c, first.Nack(false, true))
 	}
@@ -144,10 +145,10 @@ func lengthLimit(c *cell) {
 	ch = c.channel()
 	c.awaitCount(c.name, "messages_ready", "3")
 	c.publish(ch, c.name, "eeee")
-	c.await("messages after another one", func() any {
+	c.Await("messages after another one", func() any {
 		return nodes.Must(ch.QueueDeclarePassive(c.name, true, false, false, false, nil))(c).Messages
 	}, "3")
-	c.expect("messages", bodies(c.drain(ch, c.name)), "cccc, dddd, eeee")
+	c.Expect("messages", bodies(c.drain(ch, c.name)), "cccc, dddd, eeee")
 }
 
 // singleActiveConsumer has two consumers on different nodes, and one queue in which each of them is active. Consumers
@@ -180,12 +181,12 @@ func singleActiveConsumer(c *cell) {
 			select {
 			case role := <-received:
 				roles = append(roles, role)
-			case <-c.timeout().Done():
+			case <-c.Timeout().Done():
 				roles = append(roles, "none")
 			}
 			c.awaitCount(queue, "messages", "0")
 		}
-		c.expect("active consumers", roles, "first, first")
+		c.Expect("active consumers", roles, "first, first")
 	}
 	subscribe()
 	expectReceivers()
@@ -229,7 +230,7 @@ func deliveryCount(c *cell) {
 		check(c, d.Reject(true))
 		c.awaitCount(c.name, "messages_unacknowledged", "0")
 	}
-	c.expect("delivery counts", counts, "2, 3")
+	c.Expect("delivery counts", counts, "2, 3")
 }
 
 // returnedMessages returns two messages against their order, with annotations that an AMQP 1.0 consumer has added.
@@ -237,15 +238,15 @@ func returnedMessages(c *cell) {
 	ch := c.channel()
 	c.declare(ch, c.name, nil)
 	c.publish(ch, c.name, "first", "second")
-	conn := nodes.Must(amqp10.Dial(c.timeout(), "amqp://"+c.run.source.Hosts[0],
+	conn := nodes.Must(amqp10.Dial(c.Timeout(), "amqp://"+c.run.source.Hosts[0],
 		&amqp10.ConnOptions{SASLType: amqp10.SASLTypePlain("guest", "guest")}))(c)
 	defer conn.Close()
-	session := nodes.Must(conn.NewSession(c.timeout(), nil))(c)
-	receiver := nodes.Must(session.NewReceiver(c.timeout(), "/queues/"+c.name, &amqp10.ReceiverOptions{Credit: -1}))(c)
+	session := nodes.Must(conn.NewSession(c.Timeout(), nil))(c)
+	receiver := nodes.Must(session.NewReceiver(c.Timeout(), "/queues/"+c.name, &amqp10.ReceiverOptions{Credit: -1}))(c)
 	check(c, receiver.IssueCredit(2))
-	messages := []*amqp10.Message{nodes.Must(receiver.Receive(c.timeout(), nil))(c), nodes.Must(receiver.Receive(c.timeout(), nil))(c)}
+	messages := []*amqp10.Message{nodes.Must(receiver.Receive(c.Timeout(), nil))(c), nodes.Must(receiver.Receive(c.Timeout(), nil))(c)}
 	for i, m := range slices.Backward(messages) {
-		check(c, receiver.ModifyMessage(c.timeout(), m, &amqp10.ModifyMessageOptions{Annotations: amqp10.Annotations{"x-note": fmt.Sprint("note-", i)}}))
+		check(c, receiver.ModifyMessage(c.Timeout(), m, &amqp10.ModifyMessageOptions{Annotations: amqp10.Annotations{"x-note": fmt.Sprint("note-", i)}}))
 		c.awaitCount(c.name, "messages_ready", fmt.Sprint(len(messages)-i))
 	}
 	check(c, conn.Close())
@@ -253,8 +254,8 @@ func returnedMessages(c *cell) {
 	c.copy()
 	c.awaitCount(c.name, "messages_ready", "3")
 	deliveries := c.drain(c.channel(), c.name)
-	c.expect("messages", bodies(deliveries), "second, first, third")
-	c.expect("annotations", describe(deliveries, func(d amqp.Delivery) string { return fmt.Sprint(d.Headers["x-note"]) }), "note-1, note-0, <nil>")
+	c.Expect("messages", bodies(deliveries), "second, first, third")
+	c.Expect("annotations", matrix.Describe(deliveries, func(d amqp.Delivery) string { return fmt.Sprint(d.Headers["x-note"]) }), "note-1, note-0, <nil>")
 }
 
 func delayedRetry(c *cell) {
@@ -266,7 +267,7 @@ func delayedRetry(c *cell) {
 	c.publish(ch, c.name, "ready")
 	c.copy()
 	c.awaitCount(c.name, "messages", "2")
-	c.expect("ready messages", bodies(c.drain(c.channel(), c.name)), "ready")
+	c.Expect("ready messages", bodies(c.drain(c.channel(), c.name)), "ready")
 }
 
 func delayedExchange(c *cell) {
@@ -296,5 +297,5 @@ func recentHistory(c *cell) {
 	c.declare(ch, late, nil)
 	check(c, ch.QueueBind(late, "", c.name, false, nil))
 	received := c.collect(ch, late)
-	c.await("history", func() any { return received() }, "second, third")
+	c.Await("history", func() any { return received() }, "second, third")
 }

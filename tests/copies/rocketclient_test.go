@@ -16,6 +16,7 @@ import (
 
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/rocketclient"
+	"trine/tests/matrix"
 	"trine/tests/nodes"
 	"trine/tests/standby/site"
 )
@@ -101,7 +102,7 @@ func (c *cell) request(code int, fields rocketclient.Fields) (response rocketcli
 }
 
 func messageBodies(response rocketclient.Response) []string {
-	return describe(primitive.DecodeMessage(response.Body), func(m *primitive.MessageExt) string { return string(m.Body) })
+	return matrix.Describe(primitive.DecodeMessage(response.Body), func(m *primitive.MessageExt) string { return string(m.Body) })
 }
 
 // pull returns all messages in the first queue of a topic.
@@ -124,7 +125,7 @@ func (c *cell) awaitPop(result string, limit int, ordered bool, want string) (re
 	c.Helper()
 	const invisible = "3600000"
 	var all []string
-	c.await(result, func() any {
+	c.Await(result, func() any {
 		response := c.request(wire.PopMessage, rocketclient.Fields{"maxMsgNums": fmt.Sprint(limit), "invisibleTime": invisible,
 			"pollTime": "2000", "order": fmt.Sprint(ordered)})
 		messages := primitive.DecodeMessage(response.Body)

@@ -17,6 +17,7 @@ import (
 
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/rocketclient"
+	"trine/tests/matrix"
 	"trine/tests/nodes"
 	"trine/tests/standby/site"
 )
@@ -32,13 +33,13 @@ func rocketOffsets(c *cell) {
 	inbox, stop := c.consumeRocket(nil)
 	inbox.Await(c.T, "first", "second")
 	stop()
-	c.await("group offset", c.rocketOffset, "2")
+	c.Await("group offset", c.rocketOffset, "2")
 	c.sendRocket("unread")
 	c.copy()
-	c.expect("group offset", c.rocketOffset(), "2")
+	c.Expect("group offset", c.rocketOffset(), "2")
 	c.sendRocket("written after")
 	inbox, _ = c.consumeRocket(nil)
-	c.await("messages", func() any { return slices.Sorted(slices.Values(inbox.Texts())) }, "unread, written after")
+	c.Await("messages", func() any { return slices.Sorted(slices.Values(inbox.Texts())) }, "unread, written after")
 }
 
 // rocketRetries has a message that its consumer has sent back, and that waits for its first retry.
@@ -51,15 +52,15 @@ func rocketRetries(c *cell) {
 	})
 	due := c.startTimer(func() {
 		c.sendRocket("failed")
-		c.await("failure", func() any { return failed.Load() }, "true")
+		c.Await("failure", func() any { return failed.Load() }, "true")
 		stop()
-		c.await("group offset", c.rocketOffset, "1")
+		c.Await("group offset", c.rocketOffset, "1")
 	})
 	c.copy()
-	c.expect("group offset", c.rocketOffset(), "1")
+	c.Expect("group offset", c.rocketOffset(), "1")
 	inbox, _ := c.consumeRocket(nil)
 	c.awaitDelayed(due, func() []string {
-		return describe(inbox.Messages(), func(m *primitive.MessageExt) string { return fmt.Sprintf("%s retry %d", m.Body, m.ReconsumeTimes) })
+		return matrix.Describe(inbox.Messages(), func(m *primitive.MessageExt) string { return fmt.Sprintf("%s retry %d", m.Body, m.ReconsumeTimes) })
 	}, "failed retry 1")
 }
 
@@ -99,7 +100,7 @@ func (c *cell) sendInTransactions(listener outcomes, bodies ...string) rocketmq.
 	check(c, p.Start())
 	c.Cleanup(func() { _ = p.Shutdown() }) // the row may have stopped it
 	for _, message := range nodes.RocketMessages(c.name, bodies...) {
-		nodes.Must(p.SendMessageInTransaction(c.timeout(), message))(c)
+		nodes.Must(p.SendMessageInTransaction(c.Timeout(), message))(c)
 	}
 	return p
 }
@@ -112,16 +113,16 @@ func halfMessages(c *cell) {
 	first := c.sendInTransactions(known, "rolled back", "to roll back", "to commit", "committed")
 	// As in RocketMQ, a message is repeated if a check overlaps with its commit.
 	messages := func() any { return slices.Compact(slices.Sorted(slices.Values(c.pull(c.name)))) }
-	c.await("messages", messages, "committed")
-	c.await("open transactions", c.countHalfMessages, "2")
+	c.Await("messages", messages, "committed")
+	c.Await("open transactions", c.countHalfMessages, "2")
 	check(c, first.Shutdown())
 	c.copy()
-	c.await("open transactions", c.countHalfMessages, "2")
+	c.Await("open transactions", c.countHalfMessages, "2")
 	known = maps.Clone(known)
 	known["to roll back"], known["to commit"] = rollback, commit
 	c.sendInTransactions(known, "rolled back") // connects the producer to the broker
-	c.await("transactions after the checks", c.countHalfMessages, "0")
-	c.await("messages", messages, "committed, to commit")
+	c.Await("transactions after the checks", c.countHalfMessages, "0")
+	c.Await("messages", messages, "committed, to commit")
 }
 
 func (c *cell) countHalfMessages() any {
@@ -174,5 +175,5 @@ func liteTopics(c *cell) {
 	c.copy()
 	lite = subscribe()
 	check(c, lite.Send("chat", "after"))
-	c.expect("messages", nodes.Must(lite.Take(2))(c), "unread, after")
+	c.Expect("messages", nodes.Must(lite.Take(2))(c), "unread, after")
 }

@@ -4,8 +4,8 @@ package copies
 
 import "slices"
 
-// row is one kind of state. Its test builds the state, calls cell.copy, and checks the state with cell.expect or
-// cell.await.
+// row is one kind of state. Its test builds the state, calls cell.copy, and checks the state with cell.Expect or
+// cell.Await.
 type row struct {
 	name     string
 	protocol protocol

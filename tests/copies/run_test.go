@@ -11,19 +11,16 @@ import (
 	"testing"
 	"time"
 
+	"trine/tests/matrix"
 	"trine/tests/nodes"
 	"trine/tests/standby/site"
 )
 
-// phase is a part of a run. All rows finish a phase before any of them begins the next.
-type phase int
-
 const (
-	building  phase = iota // rows build their state
-	timing                 // rows start their timers, so that a slow row does not use up the time of another
-	lagging                // a standby no longer copies, so a promotion loses what rows write
-	verifying              // the state has been copied
-	phases
+	building  matrix.Phase = iota // rows build their state
+	timing                        // rows start their timers, so that a slow row does not use up the time of another
+	lagging                       // a standby no longer copies, so a promotion loses what rows write
+	verifying                     // the state has been copied
 )
 
 // delay is how long timers run. It is longer than most copies take, so timers usually expire on the copy.
@@ -36,9 +33,7 @@ type run struct {
 	source *site.Site // where the rows build their state
 	target *site.Site // the second cluster, if the column has one
 
-	reached [phases]sync.WaitGroup // the rows that have not finished the phase before
-	begun   [phases]chan struct{}
-	copied  time.Time // when the copy was complete; zero if it failed
+	copied time.Time // when the copy was complete
 
 	mu      sync.Mutex
 	current *site.Site // the cluster that clients use
@@ -46,7 +41,7 @@ type run struct {
 	conns   []net.Conn
 }
 
-func (col column) test(t *testing.T) {
+func (col column) Test(t *testing.T) {
 	bucket := site.StartBucket(t) // each cluster must find its own directory in it
 	options := site.Options{Nodes: 3, DefaultTimeout: true, Bucket: bucket, Enable: []string{"mqtt"}}
 	r := &run{T: t, column: col, source: site.Start(t, options)}
@@ -56,36 +51,29 @@ func (col column) test(t *testing.T) {
 		r.target = site.Start(t, options)
 	}
 	r.moveClients(r.source)
-	for p := range r.begun {
-		r.begun[p] = make(chan struct{})
-	}
 	r.step(col.prepare)
 
 	var cells sync.WaitGroup
 	defer cells.Wait()
-	next := timing
-	defer func() { // also releases the rows if a step fails
-		for ; next < phases; next++ {
-			close(r.begun[next])
-		}
-	}()
+	schedule := matrix.NewSchedule(verifying, "before the copy", "before the copy", "before the copy", "after the copy")
+	defer schedule.Close()
 	for _, group := range [][]row{slowRows, quickRows} {
 		for _, row := range group {
 			if col.includes(row) {
-				cells.Go(r.newCell(row).test)
+				c := &cell{Cell: schedule.NewCell(exceptions.Results(row.name, col.name)), run: r, name: prefix + row.name}
+				cells.Go(func() { c.Test(t, row.name, func() { row.test(c) }) })
 			}
 		}
-		r.reached[timing].Wait()
+		schedule.AwaitRows()
 	}
-	for _, steps := range [][]step{col.afterBuild, col.beforeLag, col.copy} {
-		r.reached[next].Wait()
+	for _, steps := range [][]step{col.afterBuild, col.beforeLag} {
 		r.step(steps)
-		if next == verifying {
-			r.copied = time.Now()
-		}
-		close(r.begun[next])
-		next++
+		schedule.BeginNext()
+		schedule.AwaitRows()
 	}
+	r.step(col.copy)
+	r.copied = time.Now()
+	schedule.BeginNext()
 }
 
 func (r *run) step(steps []step) {

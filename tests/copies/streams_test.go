@@ -50,12 +50,12 @@ func streamOffsets(c *cell) {
 		check(c, env.DeclareStream(c.name, nil))
 		c.sendNumbered(env, 1, 2, 3)
 		check(c, env.StoreOffset("reader", c.name, 1))
-		c.await("stored offset", func() any { return stored(env) }, "1")
+		c.Await("stored offset", func() any { return stored(env) }, "1")
 	})
 	c.copy()
-	c.withStreams(func(env *stream.Environment) { c.expect("stored offset", stored(env), "1") })
+	c.withStreams(func(env *stream.Environment) { c.Expect("stored offset", stored(env), "1") })
 	c.publish(c.channel(), c.name, end)
-	c.expect("messages", c.readStream(), "1, 2, 3")
+	c.Expect("messages", c.readStream(), "1, 2, 3")
 }
 
 func streamDeduplication(c *cell) {
@@ -65,9 +65,9 @@ func streamDeduplication(c *cell) {
 	})
 	c.copy()
 	c.withStreams(func(env *stream.Environment) {
-		c.expect("last publishing ID", nodes.Must(env.QuerySequence("writer", c.name))(c), "20")
+		c.Expect("last publishing ID", nodes.Must(env.QuerySequence("writer", c.name))(c), "20")
 		c.sendNumbered(env, 15, 20, 30)
 	})
 	c.publish(c.channel(), c.name, end)
-	c.expect("messages", c.readStream(), "10, 20, 30")
+	c.Expect("messages", c.readStream(), "10, 20, 30")
 }

@@ -18,7 +18,7 @@ import (
 // shows that the cluster continues to upload.
 func (c *cell) awaitReleased(log string, end int64) {
 	c.Helper()
-	c.await("local start", func() any {
+	c.Await("local start", func() any {
 		start, err := c.run.cluster().LocalStart(log)
 		if err != nil {
 			return err
@@ -33,20 +33,20 @@ func tieredTopic(c *cell) {
 	log, first := "kafka/"+c.name+"/0", time.Now().Add(-time.Hour)
 	for i := range 3 {
 		record := &kgo.Record{Value: fmt.Append(nil, "minute-", i), Timestamp: first.Add(time.Duration(i) * time.Minute)}
-		check(c, c.kafka().ProduceSync(c.timeout(), record).FirstErr())
+		check(c, c.kafka().ProduceSync(c.Timeout(), record).FirstErr())
 	}
 	producer := c.transactional()
 	check(c, c.transact(producer, "aborted", kgo.TryAbort))
 	check(c, c.transact(producer, "committed", kgo.TryCommit))
 	c.awaitReleased(log, 7)
-	check(c, nodes.Must(c.admin().DeleteRecords(c.timeout(), kadm.Offsets{c.name: {0: {Topic: c.name, At: 1}}}))(c).Error())
+	check(c, nodes.Must(c.admin().DeleteRecords(c.Timeout(), kadm.Offsets{c.name: {0: {Topic: c.name, At: 1}}}))(c).Error())
 	c.copy()
 	c.produce("after", end)
 	c.awaitReleased(log, 9)
 	admin := c.admin()
-	c.expect("start offset", c.listed(admin.ListStartOffsets(c.timeout(), c.name)).Offset, "1")
-	c.expect("offset by time", c.listed(admin.ListOffsetsAfterMilli(c.timeout(), first.Add(90*time.Second).UnixMilli(), c.name)).Offset, "2")
-	c.expect("committed records", offsetsAndValues(c.readCommitted()), "1 minute-1, 2 minute-2, 5 committed, 7 after")
+	c.Expect("start offset", c.listed(admin.ListStartOffsets(c.Timeout(), c.name)).Offset, "1")
+	c.Expect("offset by time", c.listed(admin.ListOffsetsAfterMilli(c.Timeout(), first.Add(90*time.Second).UnixMilli(), c.name)).Offset, "2")
+	c.Expect("committed records", offsetsAndValues(c.readCommitted()), "1 minute-1, 2 minute-2, 5 committed, 7 after")
 }
 
 func tieredStream(c *cell) {
@@ -62,18 +62,18 @@ func tieredStream(c *cell) {
 	c.withStreams(func(env *stream.Environment) { c.sendNumbered(env, 2, 3) })
 	c.publish(c.channel(), c.name, end)
 	c.awaitReleased(log, 4)
-	c.expect("messages", c.readStream(), "1, 2, 3")
+	c.Expect("messages", c.readStream(), "1, 2, 3")
 }
 
 func tieredRocketTopic(c *cell) {
 	fields := rocketclient.TopicFields(c.name, 1)
 	fields["attributes"] = "+remote.storage.enable=true,+local.retention.ms=1"
-	nodes.Must(rocketclient.Call(c.timeout(), c.run.source.Hosts[0]+":10911", rocketclient.CreateTopic, fields, ""))(c)
+	nodes.Must(rocketclient.Call(c.Timeout(), c.run.source.Hosts[0]+":10911", rocketclient.CreateTopic, fields, ""))(c)
 	log := "rocket/" + c.name + "/broker-1/0"
 	c.sendRocket("first", "second")
 	c.awaitReleased(log, 2)
 	c.copy()
 	c.sendRocket("after")
 	c.awaitReleased(log, 3)
-	c.expect("messages", c.pull(c.name), "first, second, after")
+	c.Expect("messages", c.pull(c.name), "first, second, after")
 }
