@@ -43,11 +43,11 @@ type handshake struct {
 var errPeerRestarted = errors.New("the peer restarted while its connections were being established")
 
 // connect tries once to establish the link.
-func (p *peer) connect(address string) {
+func (p *peer) connect() {
 	h := p.n.hello(wire.ForControl)
 	h.Calls, h.Link, h.Bulk = p.id, drawID(), p.n.bulkOffer()
 	h.Probe = p.probeMode()
-	control, answer, err := p.n.dialHello(address, h)
+	control, answer, r, err := p.dial(h)
 	if err != nil {
 		p.failed(answer, err)
 		return
@@ -55,7 +55,7 @@ func (p *peer) connect(address string) {
 	h.Purpose, h.Bulk, h.Probe = wire.ForBulk, min(h.Bulk, answer.BulkCount()), answer.Probe
 	conns := []net.Conn{control}
 	var failure *handshake
-	for _, s := range p.n.dialBulk(address, h) {
+	for _, s := range p.n.dialBulk(r, h) {
 		if conns = append(conns, s.conn); s.err == nil && s.answer.Peer != answer.Peer {
 			s.err = errPeerRestarted
 		}
@@ -92,13 +92,13 @@ func (p *peer) passesProbe(conns []net.Conn) bool {
 }
 
 // dialBulk opens a link's bulk connections in parallel, so that their number does not prolong the handshake.
-func (n *Node) dialBulk(address string, h wire.Hello) []handshake {
+func (n *Node) dialBulk(r route, h wire.Hello) []handshake {
 	all := make([]handshake, h.Bulk)
 	var wait sync.WaitGroup
 	for i := range all {
 		s, h := &all[i], h
 		h.BulkIndex = i
-		wait.Go(func() { s.conn, s.answer, s.err = n.dialHello(address, h) })
+		wait.Go(func() { s.conn, s.answer, s.err = n.dialRoute(r, h) })
 	}
 	wait.Wait()
 	return all

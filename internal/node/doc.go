@@ -150,6 +150,7 @@
 //	handshake.go   dialing, accepting, and checking a Hello
 //	secure.go      TLS
 //	resolver.go    DNS lookups
+//	relocation.go  finding a peer whose host name still resolves to its old address
 //	refusal.go     what a node does when its peers reject it
 //	link.go        an established link and its lanes
 //	outbox.go      encoding the messages of a turn

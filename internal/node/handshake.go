@@ -105,20 +105,26 @@ func readHello(c net.Conn) (wire.Hello, error) {
 // dialHello calls an address, says h and reads the answer. The deadline of the
 // connection stands until the caller clears it.
 func (n *Node) dialHello(address string, h wire.Hello) (net.Conn, wire.Hello, error) {
-	c, back, err := n.sayHello(address, h, n.cfg.ClientTLS)
+	return n.dialRoute(route{address: address}, h)
+}
+
+// dialRoute is dialHello for a route.
+func (n *Node) dialRoute(to route, h wire.Hello) (net.Conn, wire.Hello, error) {
+	c, back, err := n.sayHello(to, h, n.cfg.ClientTLS)
 	if r := (*refused)(nil); n.cfg.PlainToo && errors.As(err, &r) && r.soft {
-		return n.sayHello(address, h, nil)
+		return n.sayHello(to, h, nil)
 	}
 	return c, back, err
 }
 
-func (n *Node) sayHello(address string, h wire.Hello, cfg *tls.Config) (net.Conn, wire.Hello, error) {
-	c, err := n.reach(address, h.Calls, cfg)
+func (n *Node) sayHello(to route, h wire.Hello, cfg *tls.Config) (net.Conn, wire.Hello, error) {
+	c, err := n.reach(to, h.Calls, cfg)
 	if err != nil {
 		return nil, wire.Hello{}, err
 	}
 	defer context.AfterFunc(n.ctx, func() { c.Close() })()
 	n.remind(&h, h.Calls)
+	h.Endpoint = n.ownEndpoint(c)
 	if _, err = c.Write(wire.AppendHello(nil, h)); err != nil {
 		c.Close()
 		return nil, wire.Hello{}, err
@@ -126,7 +132,7 @@ func (n *Node) sayHello(address string, h wire.Hello, cfg *tls.Config) (net.Conn
 	back, err := readHello(c)
 	if err == nil && back.Refusal != wire.Accepted {
 		r := refusalIn(back)
-		_, _, named := splitHostName(address)
+		_, _, named := splitHostName(to.address)
 		r.stale = named && back.Peer.Node != h.Calls
 		if n.leftBehind(back.Cluster) { // it is told so when it calls, and ends
 			r.why = wire.NotReady
@@ -148,7 +154,7 @@ func (n *Node) sayHello(address string, h wire.Hello, cfg *tls.Config) (net.Conn
 	}
 	if err == nil && h.Calls != 0 && back.Peer.Node != h.Calls {
 		err = fmt.Errorf("found node %d at %s, expected node %d",
-			back.Peer.Node, address, h.Calls)
+			back.Peer.Node, to.address, h.Calls)
 	}
 	if err != nil {
 		c.Close()
@@ -158,10 +164,10 @@ func (n *Node) sayHello(address string, h wire.Hello, cfg *tls.Config) (net.Conn
 }
 
 // probe asks whether the run last linked is still there, and to be called.
-func (p *peer) probe(address string) {
+func (p *peer) probe() {
 	h := p.n.hello(wire.ForProbe)
 	h.Calls, h.Probe = p.id, p.probeMode()
-	c, back, err := p.n.dialHello(address, h)
+	c, back, _, err := p.dial(h)
 	if err == nil {
 		c.Close()
 	}
@@ -266,6 +272,9 @@ func (n *Node) greet(c net.Conn) {
 	if _, err = c.Write(wire.AppendHello(nil, back)); err != nil || back.Refusal != wire.Accepted {
 		c.Close()
 		return
+	}
+	if secured || n.cfg.ServerTLS == nil {
+		n.locate(h, c.RemoteAddr())
 	}
 	switch h.Purpose {
 	case wire.ForControl, wire.ForBulk:

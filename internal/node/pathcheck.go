@@ -78,10 +78,7 @@ var errTLSTimeout = errors.New("TLS handshake timed out")
 // diagnoseTLSTimeout finds out whether the loss of large packets keeps TLS handshakes with the peer from finishing.
 // The other possible cause is that the peer's process does not run.
 func (p *peer) diagnoseTLSTimeout() {
-	p.mu.RLock()
-	address := p.address
-	p.mu.RUnlock()
-	c, err := p.n.reach(address, p.id, nil)
+	c, err := p.n.reach(p.route(), p.id, nil)
 	if err == nil && errors.Is(checkPath(p.n.ctx, c, p.n.handshakeTimeout()), ErrLargePacketsLost) {
 		p.probeFailed()
 	}

@@ -51,6 +51,8 @@ type peer struct {
 	refusal refusal
 	removed bool // it is a member no longer: it is called only when it has called
 
+	relocation relocation
+
 	needsProbe     bool      // the next link must pass a probe; see stall.go
 	suspendedUntil time.Time // no link is established before then
 }
@@ -164,6 +166,11 @@ func (s *peers) links() []*link {
 		p.mu.Unlock()
 	}
 	return links
+}
+
+// Connected reports whether this node has a link to another node.
+func (n *Node) Connected(to core.NodeID) bool {
+	return slices.ContainsFunc(n.peers.links(), func(k *link) bool { return k.peer.Node == to })
 }
 
 // close ends all links and waits for the callers and the links' goroutines. The
@@ -291,7 +298,7 @@ func (p *peer) call() {
 		case <-timer.C:
 		}
 		p.mu.Lock()
-		up, address, fast, removed := p.link != nil, p.address, p.fast, p.removed
+		up, fast, removed := p.link != nil, p.fast, p.removed
 		p.mu.Unlock()
 		switch {
 		case up:
@@ -300,9 +307,9 @@ func (p *peer) call() {
 			timer.Reset(redialFast)
 			continue
 		case p.caller():
-			p.connect(address)
+			p.connect()
 		default:
-			p.probe(address)
+			p.probe()
 		}
 		if removed {
 			continue // until it calls, with another disk

@@ -72,12 +72,9 @@ func (n *Node) Call(to core.NodeID) (net.Conn, error) {
 	if p == nil {
 		return nil, core.Fail(op, core.Unavailable, "no known address for node %d", to)
 	}
-	p.mu.Lock()
-	address := p.address
-	p.mu.Unlock()
 	h := n.hello(wire.ForQueries)
 	h.Calls = to
-	c, _, err := n.dialHello(address, h)
+	c, _, _, err := p.dial(h)
 	if err != nil {
 		kind := core.Unavailable
 		if r := (*refused)(nil); errors.As(err, &r) && r.why == wire.Misplaced {

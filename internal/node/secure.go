@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -89,10 +90,10 @@ func (n *Node) unproved(h wire.Hello) wire.Hello {
 	return back
 }
 
-// reach opens a connection to an address, over TLS where cfg is not nil. Its deadline is
+// reach opens a connection on a route, over TLS where cfg is not nil. Its deadline is
 // set.
-func (n *Node) reach(address string, id core.NodeID, cfg *tls.Config) (net.Conn, error) {
-	c, err := n.resolver.dial(address, n.handshakeTimeout()/2)
+func (n *Node) reach(to route, id core.NodeID, cfg *tls.Config) (net.Conn, error) {
+	c, err := n.resolver.dial(cmp.Or(to.via, to.address), n.handshakeTimeout()/2)
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +104,7 @@ func (n *Node) reach(address string, id core.NodeID, cfg *tls.Config) (net.Conn,
 	}
 	defer context.AfterFunc(n.ctx, func() { c.Close() })()
 	cfg = cfg.Clone()
-	cfg.ServerName, _, _ = net.SplitHostPort(address)
+	cfg.ServerName, _, _ = net.SplitHostPort(to.address)
 	if n.cfg.Roots != nil {
 		cfg.RootCAs = n.cfg.Roots()
 	}

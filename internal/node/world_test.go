@@ -221,6 +221,8 @@ type setup struct {
 	lookup  func(ctx context.Context, network, host string) ([]netip.Addr, error)
 	secret  string // the cluster secret
 	patient bool   // handshakes do not time out on a slow machine, so the test can count links
+
+	plainToo bool // see Config.PlainToo
 }
 
 func start(t *testing.T, s setup) (*member, error) {
@@ -259,6 +261,7 @@ func startLogged(t *testing.T, m *member, s setup) (*member, error) {
 		s.shards.control = m.script
 	}
 	cfg := Config{EventLoops: len(s.shards.data), Node: s.id, Dir: "test", FS: s.fs, Listen: s.listen, Peers: s.peers, lookup: s.lookup,
+		PlainToo: s.plainToo,
 		Log:      slog.New(slog.NewTextHandler(m.logged, nil)),
 		openDisk: func() (disk, *core.DiskReport, error) { return m.disk, &m.disk.report, nil },
 		newShard: func(c shard.Config) (shards, error) { m.script.cfg = c; return s.shards, nil }}

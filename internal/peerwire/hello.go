@@ -87,6 +87,10 @@ type Hello struct {
 	BulkIndex int // with ForBulk: which of them this is, from 0
 
 	Probe ProbeMode
+
+	// Endpoint is the IP address and port at which the caller listens, as it sees them. It is empty in an answer, and
+	// in the Hello of a release before 0.8.0.
+	Endpoint string
 }
 
 // BulkCount returns h.Bulk, or 1 if the sender's release does not know that field.
@@ -108,6 +112,7 @@ func (h *Hello) fields(c *wire.Coder) {
 	wire.Int(c, 5, &h.Bulk)
 	wire.Int(c, 6, &h.BulkIndex)
 	wire.Uint(c, 7, &h.Probe)
+	c.Text(8, &h.Endpoint)
 }
 
 // The lengths of a Hello, in bytes. HelloPrefix are enough to know the length.
