@@ -56,6 +56,9 @@ type Admin struct {
 	sites       *driver.Driver     // see ServeSites
 	tier        func() tier.Status // see SetTier
 	audit       *store.Store       // see ServeAudit
+
+	connected func(core.NodeID) bool // see SetConnected
+	started   atomic.Bool            // see checkStarted
 }
 
 // side is what the node gives once it serves.

@@ -20,17 +20,15 @@ import (
 )
 
 // ready answers GET /readyz: whether the node serves clients and reaches a metadata quorum. With
-// ?replicas=in-sync, its replicas must also have been in sync once since the node started. With ?role=primary,
-// the cluster must not be a standby.
+// ?replicas=in-sync, it must also pass checkStarted. With ?role=primary, the cluster must not be a standby.
+// ?drained=ok omits checkDrained. So does ?replicas=in-sync, because a drained node must not block a rolling restart.
 func (a *Admin) ready(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
-	if v := query.Get("replicas"); query.Has("replicas") && v != "in-sync" {
-		http.Error(w, fmt.Sprintf("invalid value replicas=%q (use replicas=in-sync)", v), http.StatusBadRequest)
-		return
-	}
-	if v := query.Get("role"); query.Has("role") && v != "primary" {
-		http.Error(w, fmt.Sprintf("invalid value role=%q (use role=primary)", v), http.StatusBadRequest)
-		return
+	for _, p := range [][2]string{{"replicas", "in-sync"}, {"role", "primary"}, {"drained", "ok"}} {
+		if name, valid := p[0], p[1]; query.Has(name) && query.Get(name) != valid {
+			http.Error(w, fmt.Sprintf("invalid value %s=%q (use %[1]s=%[3]s)", name, query.Get(name), valid), http.StatusBadRequest)
+			return
+		}
 	}
 	c, err := a.seam()
 	if err == nil {
@@ -40,13 +38,46 @@ func (a *Admin) ready(w http.ResponseWriter, r *http.Request) {
 		err = a.checkRole(query)
 	}
 	if err == nil && query.Has("replicas") {
-		err = c.health.AwaitInitialSync()
+		err = a.checkStarted(c)
+	} else if err == nil && !query.Has("drained") {
+		err = checkDrained(front.SelfIn(c.Cluster().Nodes()))
 	}
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
 	}
 	w.Write([]byte("ready\n"))
+}
+
+// SetConnected sets the function that reports whether this node has a link to another one. Call it before Begin.
+func (a *Admin) SetConnected(connected func(core.NodeID) bool) { a.connected = connected }
+
+// checkStarted returns an error until the node is connected to all running nodes and its replicas have caught up, so
+// that another node may stop. The result then stays: a broken link must not take both its ends out of a load balancer.
+func (a *Admin) checkStarted(c *side) error {
+	if a.started.Load() {
+		return nil
+	}
+	for _, n := range c.Cluster().Nodes() {
+		if n.Alive && !n.Self && (n.Silent || a.connected != nil && !a.connected(n.Node)) {
+			return fmt.Errorf("node %d is not connected to node %d; see trine status", c.Self().Node, n.Node)
+		}
+	}
+	err := c.health.AwaitInitialSync()
+	if err == nil {
+		a.started.Store(true)
+	}
+	return err
+}
+
+// checkDrained returns an error if a node refuses clients because it is drained. Only MQTT clients are refused.
+func checkDrained(self *core.NodeInfo) error {
+	for _, listener := range []string{"mqtt", "mqtts", "web-mqtt", "web-mqtts"} {
+		if _, listens := self.Addresses[listener]; listens && self.Draining {
+			return fmt.Errorf("node %d is drained and refuses MQTT clients; to cancel the drain: trine node undrain %[1]d", self.Node)
+		}
+	}
+	return nil
 }
 
 // health answers GET /health. ?names= limits the names in each list. ?streams= adds the streams with that

@@ -13,7 +13,7 @@ func (c *client) ready() error {
 	if err != nil {
 		return err
 	}
-	u.Path = "/readyz"
+	u.Path, u.RawQuery = "/readyz", "drained=ok" // a container runtime must not restart a drained node
 	resp, err := c.HTTP.Get(u.String())
 	if err != nil {
 		return err

@@ -453,7 +453,7 @@ func (c *local) Healthy(ctx context.Context, wants []Want) error {
 
 func (c *local) healthy(ctx context.Context, wants []Want) error {
 	for n := 1; n <= c.joined; n++ {
-		if err := c.call(ctx, n, "GET", "/readyz", nil, nil, nil); err != nil {
+		if err := c.call(ctx, n, "GET", "/readyz", url.Values{"drained": {"ok"}}, nil, nil); err != nil {
 			return fmt.Errorf("node %d is not healthy: %w", n, err)
 		}
 		if len(wants) == 0 {

@@ -52,7 +52,7 @@ func (c Cluster) WaitReady(ctx context.Context, timeout time.Duration) error {
 func isReady(ctx context.Context, addr string) bool {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/readyz", nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/readyz?drained=ok", nil)
 	if err != nil {
 		return false
 	}

@@ -257,7 +257,7 @@ func (c *Client) choose() error {
 }
 
 func (p *probe) run(u url.URL) {
-	r, err := p.client.HTTP.Get(u.String() + "/readyz")
+	r, err := p.client.HTTP.Get(u.String() + "/readyz?drained=ok")
 	if err != nil {
 		p.err = fmt.Errorf("%w%s", err, p.client.advice(&u, err))
 		return
