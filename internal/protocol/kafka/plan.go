@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"trine/internal/core"
@@ -135,26 +136,31 @@ func (f *Front) planNewTopic(n newTopic) (*topicPlan, error) {
 // copies is how many a topic gets that does not say.
 func (f *Front) copies() int { return int(f.brokers.Now().Int(settings.Copies)) }
 
+// checkCopies validates a replication factor. As in Kafka, nodes that are down count too. The partitions get their
+// missing replicas when those nodes return.
 func (f *Front) checkCopies(copies int) error {
-	living := 0
+	registered := 0
 	for _, n := range f.core.Cluster().Nodes() {
-		if n.Alive {
-			living++
+		if isRegistered(&n) {
+			registered++
 		}
 	}
 	switch {
 	case copies <= 0:
 		return faultf(errcode.InvalidReplicationFactor, "Replication factor must be larger than 0.")
-	case copies > living:
+	case copies > registered:
 		return faultf(errcode.InvalidReplicationFactor, "Unable to replicate the partition %d time(s): "+
 			"The target replication factor of %d cannot be reached because only %d "+
 			"broker(s) are registered.",
-			copies, copies, living)
+			copies, copies, registered)
 	case copies > copiesMax:
 		return faultf(errcode.InvalidReplicationFactor, "Replication factor cannot be larger than %d.", copiesMax)
 	}
 	return nil
 }
+
+// isRegistered reports whether a node has joined the cluster and was not removed. It may be down.
+func isRegistered(n *core.NodeInfo) bool { return n.Disk != 0 && !n.Removed }
 
 // planAssignment checks where a client wants the partitions to lie.
 func (f *Front) planAssignment(p *topicPlan) error {
@@ -172,7 +178,7 @@ func (f *Front) planAssignment(p *topicPlan) error {
 			return faultf(errcode.InvalidReplicaAssignment,
 				"partitions should be a consecutive 0-based integer sequence")
 		}
-		if err := f.checkNodes(nodes, p.copies); err != nil {
+		if err := f.checkNodes(i, nodes, p.copies); err != nil {
 			return err
 		}
 		p.copies = len(nodes)
@@ -180,22 +186,24 @@ func (f *Front) planAssignment(p *topicPlan) error {
 	return nil
 }
 
-// checkNodes checks one partition's nodes; copies is how many there must be, -1 any.
-func (f *Front) checkNodes(nodes []int32, copies int) error {
+// checkNodes checks one partition's nodes; copies is how many there must be, -1 any. As in Kafka, all but one of them
+// may be down.
+func (f *Front) checkNodes(partition int32, nodes []int32, copies int) error {
 	if len(nodes) == 0 || len(nodes) > copiesMax || copies != -1 && len(nodes) != copies {
 		return faultf(errcode.InvalidReplicaAssignment,
 			"All partitions must have the same number of replicas, from 1 to %d.", copiesMax)
 	}
-	known := map[int32]bool{}
-	for _, n := range f.core.Cluster().Nodes() {
-		known[int32(n.Node)] = n.Alive && !n.Witness
-	}
-	seen := map[int32]bool{}
-	for _, id := range nodes {
-		if !known[id] || seen[id] {
-			return faultf(errcode.InvalidReplicaAssignment, "Broker %d in the replica assignment is unknown, down, or listed more than once.", id)
+	all, anyAlive := f.core.Cluster().Nodes(), false
+	for i, id := range nodes {
+		at := slices.IndexFunc(all, func(n core.NodeInfo) bool { return int32(n.Node) == id })
+		if at < 0 || !isRegistered(&all[at]) || all[at].Witness || slices.Contains(nodes[:i], id) {
+			return faultf(errcode.InvalidReplicaAssignment, "Broker %d in the replica assignment is unknown or listed more than once.", id)
 		}
-		seen[id] = true
+		anyAlive = anyAlive || all[at].Alive
+	}
+	if !anyAlive {
+		return faultf(errcode.InvalidReplicaAssignment, "All brokers specified in the manual partition assignment for "+
+			"partition %d are fenced or in controlled shutdown.", partition)
 	}
 	return nil
 }

@@ -202,7 +202,7 @@ func (f *Front) planPartitions(q *kmsg.CreatePartitionsRequestTopic) ([]core.Cha
 		var at []int32
 		if q.Assignment != nil {
 			at = q.Assignment[i-has].Replicas
-			if err := f.checkNodes(at, copies); err != nil {
+			if err := f.checkNodes(int32(i), at, copies); err != nil {
 				return nil, err
 			}
 		}
