@@ -1,6 +1,8 @@
 package amqp091
 
 import (
+	"sync/atomic"
+
 	"trine/internal/front"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/model"
@@ -10,10 +12,13 @@ import (
 type Options = model.Options
 
 // Front serves AMQP 0-9-1 on one node.
-type Front struct{ *model.Broker }
+type Front struct {
+	*model.Broker
+	sharedTxBytes atomic.Int64 // by which the connections' open transactions exceed ownTxBytes
+}
 
 // New creates the node's Broker, and returns its AMQP 0-9-1 front end.
-func New(c front.Core, o Options) *Front { return &Front{model.NewBroker(c, o)} }
+func New(c front.Core, o Options) *Front { return &Front{Broker: model.NewBroker(c, o)} }
 
 // Open implements socket.Options.Open.
 func (f *Front) Open(w socket.Wire) socket.Conn {

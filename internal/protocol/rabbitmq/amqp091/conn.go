@@ -86,6 +86,7 @@ type conn struct {
 	due      []*channel          // answers came: their backlog is to be worked off
 	partial  int                 // bytes of unfinished messages
 	coming   int                 // that they lack
+	txBytes  int                 // memory of the messages in open transactions
 	ackAt    core.Time           // 0, or when a message may be with the client for too long
 }
 
@@ -113,9 +114,10 @@ func (c *conn) Feed(now core.Now, b []byte) error {
 	return err
 }
 
-// endTurn submits the collected publishes and settlements, and reports the memory of incomplete messages.
+// endTurn submits the collected publishes and settlements, and reports the memory of incomplete messages and of
+// open transactions.
 func (c *conn) endTurn() {
-	c.w.Gathered(c.partial, min(c.partial+c.coming, partialBytesMax))
+	c.w.Gathered(c.txBytes+c.partial, c.txBytes+min(c.partial+c.coming, partialBytesMax))
 	c.Flush()
 }
 
@@ -420,6 +422,7 @@ func (c *conn) Shut(now core.Now) {
 func (c *conn) Closed(now core.Now, err error) {
 	c.stage = over
 	for _, ch := range c.channels {
+		ch.finishCommit()
 		ch.discard()
 	}
 	c.Client.Closed(now, err)

@@ -164,10 +164,9 @@ func (ch *channel) arrived(now core.Now) error {
 		return err
 	}
 	if ch.mode == model.Transactional {
-		ch.tx.keep(ch.c, t)
-	} else {
-		ch.route(t, now)
+		return ch.addToTransaction(t, now)
 	}
+	ch.route(t, now)
 	return nil
 }
 

@@ -1,9 +1,14 @@
 package amqp091
 
 import (
+	"io"
+	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
+	"trine/internal/front/fronttest"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/wire"
 )
 
@@ -83,4 +88,100 @@ func TestWhatWasSentOnARefusedChannelEndsNoConnection(t *testing.T) {
 	c.wants(c.says(&wire.ChannelOpen{}, &wire.BasicQos{PrefetchCount: 1}), "ChannelOpenOk QosOk")
 	c.wants(c.says(&wire.ChannelClose{Code: 200}), "ChannelCloseOk")
 	c.wants(c.says(&wire.BasicQos{PrefetchCount: 1}), "ConnectionClose CHANNEL_ERROR - expected 'channel.open'")
+}
+
+// sends publishes a mandatory message, and returns the methods of the response.
+func (c *client) sends(exchange, key, body string) string {
+	c.t.Helper()
+	c.feed(message091(nil, 1, exchange, key, body, true))
+	return methods(c.t, c.said())
+}
+
+func TestTransactionRoutesMessagesWhenTheyArePublished(t *testing.T) {
+	c := newClient(t)
+	c.says(&wire.ExchangeDeclare{Exchange: "x", Type: "fanout"}, &wire.QueueDeclare{Queue: "early"},
+		&wire.QueueDeclare{Queue: "late"}, &wire.QueueBind{Queue: "early", Exchange: "x"}, &wire.TxSelect{})
+	c.sends("", "early", "first")
+	c.sends("x", "", "second")
+	c.says(&wire.QueueBind{Queue: "late", Exchange: "x"})
+	c.sends("x", "", "third")
+	c.wants(c.says(&wire.ExchangeDelete{Exchange: "x"}), "ExchangeDeleteOk")
+	c.has("early", 0)
+	c.wants(c.says(&wire.TxCommit{}), "TxCommitOk")
+	c.has("early", 3)
+	c.has("late", 1)
+}
+
+func TestCommitReturnsMessagesWithoutAQueue(t *testing.T) {
+	c := newClient(t)
+	c.says(&wire.QueueDeclare{Queue: "deleted"}, &wire.QueueDeclare{Queue: "kept"}, &wire.TxSelect{},
+		&wire.QueueBind{Queue: "deleted", Exchange: "amq.fanout"}, &wire.QueueBind{Queue: "kept", Exchange: "amq.fanout"})
+	c.wants(c.sends("", "later", "unroutable"), "")
+	c.sends("", "deleted", "for one queue")
+	c.sends("amq.fanout", "", "for both queues")
+	c.says(&wire.QueueDeclare{Queue: "later"}, &wire.QueueDelete{Queue: "deleted"}, &wire.QueueDeclare{Queue: "deleted"})
+	c.wants(c.says(&wire.TxCommit{}), "Return Return TxCommitOk")
+	c.has("later", 0)
+	c.has("deleted", 0)
+	c.has("kept", 1)
+}
+
+// newTransaction returns a client with an open transaction, on a node whose connections share 8 MiB for large ones.
+func newTransaction(t *testing.T) *client {
+	b := fronttest.New()
+	t.Cleanup(b.Close)
+	f := New(b, Options{Clock: b.Now, Log: slog.New(slog.DiscardHandler), Budget: socket.NewBudget(16 << 20)})
+	b.Idle()
+	c := &client{&hand{b: b}, t}
+	c.conn = f.Open(c.hand)
+	return c.beginsTransaction()
+}
+
+func (c *client) beginsTransaction() *client {
+	c.feed(hello())
+	c.says(&wire.QueueDeclare{Queue: "q"}, &wire.TxSelect{})
+	return c
+}
+
+// sendsMiB publishes messages of 1 MiB until the node responds, and returns that response.
+func (c *client) sendsMiB(n int) (response string) {
+	frames := message091(nil, 1, "", "q", strings.Repeat("x", 1<<20), false)
+	for ; n > 0 && response == ""; n-- {
+		c.feed(frames)
+		response = methods(c.t, c.said())
+	}
+	return response
+}
+
+func TestLargeTransactionsShareTheNodesLimit(t *testing.T) {
+	first := newTransaction(t)
+	second := first.another().beginsTransaction()
+	first.wants(first.sendsMiB(70), "")
+	second.wants(second.sendsMiB(65), "")
+	if got := second.sendsMiB(2); !strings.HasPrefix(got, "ConnectionClose RESOURCE_ERROR - open transactions exceed") {
+		t.Errorf("got %q, want an error about the limit of transactions", got)
+	}
+	first.wants(first.sendsMiB(1), "")
+	first.wants(first.says(&wire.TxCommit{}), "TxCommitOk")
+	first.has("q", 71)
+	if c := first.conn.(*conn); c.txBytes != 0 || c.f.sharedTxBytes.Load() != 0 {
+		t.Errorf("%d bytes of the connection and %d of the node are still in use", c.txBytes, c.f.sharedTxBytes.Load())
+	}
+}
+
+func TestLargeCommitIsCompletedAfterItsClientIsGone(t *testing.T) {
+	c := newTransaction(t)
+	observer := c.another().beginsTransaction()
+	c.sendsMiB(70)
+	c.Lock()
+	if err := c.conn.Feed(c.b.Now(), wire.AppendMethod(nil, 1, &wire.TxCommit{})); err != nil {
+		t.Error(err)
+	}
+	if c.owed > commitStepBytes+1<<20 {
+		t.Errorf("the commit has submitted %d bytes at once", c.owed)
+	}
+	c.conn.Closed(c.b.Now(), io.ErrUnexpectedEOF)
+	c.Unlock()
+	c.b.Idle()
+	observer.has("q", 70)
 }

@@ -8,12 +8,34 @@ import (
 	"trine/internal/protocol/rabbitmq/wire"
 )
 
+const (
+	// ownTxBytes is the memory that the open transactions of every connection can use. For anything beyond that, the
+	// connections of a node share half of its memory budget.
+	ownTxBytes = 64 << 20
+	// txMessageOverhead is the memory that a txMessage uses in addition to its data.
+	txMessageOverhead = 256
+	// commitStepBytes is how much a commit submits before it waits for the results. Much more at once would occupy an
+	// event loop for so long that the node could miss its heartbeats.
+	commitStepBytes = ownTxBytes
+)
+
 // tx is what a transaction has gathered: nothing of it happens before its commit.
 type tx struct {
-	messages []*content
-	settles  []outcome
-	bytes    int
-	lost     bool // a queue refused a message of the commit under way
+	messages   []*txMessage
+	settles    []outcome
+	bytes      int  // of messages, as counted in conn.txBytes
+	committing bool // messages has the rest of a commit
+	lost       bool // a queue refused a message of the commit under way
+}
+
+// txMessage is a message that has passed all checks, and waits for the commit.
+type txMessage struct {
+	exchange, key []byte
+	props         wire.Properties
+	body          []byte
+	mandatory     bool
+	route         model.SavedRoute
+	bytes         int // its part of tx.bytes
 }
 
 // outcome is what becomes of a delivery with the commit.
@@ -31,14 +53,49 @@ func (ch *channel) txSelect() error {
 	return nil
 }
 
-// keep puts a message off until the commit.
-func (t *tx) keep(c *conn, arrived *content) {
-	kept := *arrived
-	kept.exchange, kept.key = bytes.Clone(kept.exchange), bytes.Clone(kept.key)
-	arrived.body, arrived.props = nil, nil
-	t.messages = append(t.messages, &kept)
-	t.bytes += len(kept.body)
-	c.partial += len(kept.body)
+// addToTransaction routes a message now, as RabbitMQ does, and keeps it until the commit. A commit therefore cannot fail
+// halfway because an exchange was deleted.
+func (ch *channel) addToTransaction(t *content, now core.Now) error {
+	kept := &txMessage{exchange: bytes.Clone(t.exchange), key: bytes.Clone(t.key), props: t.props, body: t.body,
+		mandatory: t.mandatory}
+	t.body, t.props = nil, nil
+	ch.tx.messages = append(ch.tx.messages, kept)
+	m := &ch.message
+	m.Exchange, m.Key, m.Properties, m.Fields = t.exchange, t.key, kept.props, &t.fields
+	m.Mode, m.Now, m.OnlyKey, m.SaveRoute = ch.mode, now, ch.c.moving, &kept.route
+	ch.publisher.Route(m)
+	m.SaveRoute = nil
+	ch.shareSync()
+	if ch.Busy() { // the size of the route is not known yet
+		ch.then = func() error { return ch.chargeMessage(kept) }
+		return nil
+	}
+	return ch.chargeMessage(kept)
+}
+
+// chargeMessage counts a routed message toward the memory limit of open transactions.
+func (ch *channel) chargeMessage(m *txMessage) error {
+	if ch.closing {
+		return nil
+	}
+	m.bytes = len(m.exchange) + len(m.key) + len(m.props) + len(m.body) + m.route.Size() + txMessageOverhead
+	if shared, limit := ch.tx.charge(ch.c, m.bytes), ch.c.f.Budget().Max()/2; shared > limit {
+		return wire.Errorf(wire.ResourceError, "open transactions exceed the limit of %d bytes per connection, plus %d "+
+			"bytes for all connections of the node; commit more often", ownTxBytes, limit)
+	}
+	return nil
+}
+
+// charge counts n more bytes of messages, or releases them if n is negative. If that changes the connection's use of
+// the node's shared memory, it returns how much of that is in use, and otherwise 0.
+func (t *tx) charge(c *conn, n int) (shared int64) {
+	before := max(c.txBytes-ownTxBytes, 0)
+	t.bytes += n
+	c.txBytes += n
+	if change := max(c.txBytes-ownTxBytes, 0) - before; change != 0 {
+		return c.f.sharedTxBytes.Add(int64(change))
+	}
+	return 0
 }
 
 // settle puts a settlement off. What it names is settled for the client from now on: it can't
@@ -68,7 +125,7 @@ func (t *tx) orphan(cs *consumer) int {
 
 // clear forgets it.
 func (t *tx) clear(c *conn) {
-	c.partial -= t.bytes
+	t.charge(c, -t.bytes)
 	*t = tx{}
 }
 
@@ -76,34 +133,57 @@ func (ch *channel) txCommit() error {
 	if ch.mode != model.Transactional {
 		return wire.Errorf(wire.PreconditionFailed, "channel is not transactional")
 	}
-	messages, settles := ch.tx.messages, ch.tx.settles
-	ch.tx.clear(ch.c)
-	if ch.tx.settles = settles; len(messages) == 0 {
+	if len(ch.tx.messages) == 0 {
 		ch.commitSettlements()
 		return nil
 	}
-	return ch.commitMessages(messages)
+	ch.tx.committing = true
+	return ch.commitMessages()
 }
 
-// commitMessages publishes the messages of a transaction, and continues with its settlements once all have a result.
-// It pauses while a route needs newer metadata. A message's time to live and its delay begin here.
-func (ch *channel) commitMessages(messages []*content) error {
-	for i, m := range messages {
-		if ch.route(m, ch.c.w.Now()); ch.closing {
-			return nil
-		}
-		if ch.Busy() {
-			rest := messages[i+1:]
-			ch.then = func() error {
-				ch.message.Synced = true // the whole transaction had arrived before the pause
-				defer func() { ch.message.Synced = false }()
-				return ch.commitMessages(rest)
-			}
+// commitMessages publishes the messages of a transaction in steps, and continues with its settlements once all have a
+// result.
+func (ch *channel) commitMessages() error {
+	for ch.submitMessages(commitStepBytes); len(ch.tx.messages) > 0; ch.submitMessages(commitStepBytes) {
+		if ch.Barrier(func() {}); ch.Busy() {
+			ch.then = ch.commitMessages
 			return nil
 		}
 	}
-	ch.Barrier(ch.commitSettlements)
+	if !ch.closing {
+		ch.tx.messages, ch.tx.committing = nil, false
+		ch.Barrier(ch.commitSettlements)
+	}
 	return nil
+}
+
+// finishCommit submits the remaining messages of a commit whose client is gone, so that it does not store only a part.
+func (ch *channel) finishCommit() {
+	if ch.tx.committing {
+		ch.submitMessages(ch.tx.bytes)
+	}
+}
+
+// submitMessages publishes messages of the transaction until they amount to the given size. An error closes the
+// channel, which clears the transaction.
+func (ch *channel) submitMessages(size int) {
+	for t := &ch.tx; len(t.messages) > 0 && size > 0; {
+		m := t.messages[0]
+		t.messages[0], t.messages = nil, t.messages[1:]
+		t.charge(ch.c, -m.bytes)
+		size -= m.bytes
+		ch.commitMessage(m)
+	}
+}
+
+// commitMessage publishes one message. Its time to live and its delay begin here.
+func (ch *channel) commitMessage(m *txMessage) {
+	t := &ch.content // unused, because no other frame of the channel is handled during a commit
+	t.exchange, t.key = append(t.exchange[:0], m.exchange...), append(t.key[:0], m.key...)
+	t.props, t.body, t.mandatory = m.props, m.body, m.mandatory
+	_, _ = t.fields.Read(t.props) // they were valid when the message arrived
+	ch.publisher.PublishSaved(ch.buildMessage(t, ch.c.w.Now()), &m.route)
+	ch.message.Record.Value = nil
 }
 
 // commitSettlements completes a commit. If one of its messages was not stored, it requeues the deliveries instead of

@@ -37,6 +37,7 @@ type Message struct {
 	Synced        bool   // a Sync has begun and finished since the message arrived, so routing needs no other
 	Now           core.Now
 	Record        core.Record // shared by all queues; Priority and Expires must be set
+	SaveRoute     *SavedRoute // if set, Route only stores the message's queues here, for a later PublishSaved
 
 	// Properties and Fields are those of an AMQP 0-9-1 message. Other protocols leave them nil. The model then
 	// converts Record if an exchange or tracing needs them.
@@ -221,6 +222,16 @@ func (p *Publisher) route(m *Message, synced bool) error {
 		p.routeAfterSync(m.clone())
 		return nil
 	}
+	if m.SaveRoute != nil {
+		m.SaveRoute.to = to
+		return nil
+	}
+	return p.publishTo(m, &to)
+}
+
+// publishTo adds a routed message to the batch, or returns it if it has no queue.
+func (p *Publisher) publishTo(m *Message, to *topology.Resolved) error {
+	ch, c := p.channel, p.channel.client
 	if m.Mode == Unconfirmed { // only an error can tell this publisher
 		if q := firstReadOnly(to.Queues, to.Stores); q != nil {
 			return readOnlyError(q)
@@ -233,7 +244,7 @@ func (p *Publisher) route(m *Message, synced bool) error {
 	if c.traced() {
 		ch.tracePublish(m, to.Queues)
 	}
-	p.enqueue(m, &to)
+	p.enqueue(m, to)
 	return nil
 }
 
