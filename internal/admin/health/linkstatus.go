@@ -81,6 +81,8 @@ func linkFinding(s *links.Status) *LinkFinding {
 	}
 	isStandby := s.Kind == links.Standby
 	switch {
+	case isStandby && lacksPrimary(s):
+		return noPrimaryFinding(s)
 	case isStandby && inPhase(s.Phase, standby.Fenced):
 		return &LinkFinding{linkFenced, fmt.Sprintf("link %q is fenced, because the other cluster was promoted", s.Name),
 			"to make this cluster the standby, run trine link rejoin " + s.Name}
@@ -107,6 +109,33 @@ func linkFinding(s *links.Status) *LinkFinding {
 		return finding(linkLagging, "lags by "+LagText(s.LagMs), "check the standby's disks, the network and --outbound-rate-max")
 	}
 	return nil
+}
+
+// lacksPrimary reports whether both clusters of a standby link are known to wait for the other one. That happens if the
+// primary is started from a disk snapshot that was taken before it became the primary.
+func lacksPrimary(s *links.Status) bool {
+	waiting := []standby.Phase{standby.Fenced, standby.Joining, standby.Standby}
+	return s.Connected && !s.Stale && inPhase(s.Phase, waiting...) && inPhase(s.PeerPhase, waiting...)
+}
+
+// noPrimaryFinding advises promoting the cluster with the newer data, so both clusters give the same advice. That is
+// the one with the higher term. Within a term, a standby has only what it copied from the former primary.
+func noPrimaryFinding(s *links.Status) *LinkFinding {
+	formerPrimary := inPhase(s.Phase, standby.Fenced) || inPhase(s.PeerPhase, standby.Standby)
+	where := "the other cluster"
+	switch {
+	case s.PeerTerm == 0 || s.Term == s.PeerTerm && s.Phase == s.PeerPhase: // an earlier release omits PeerTerm
+		where = "the cluster with the newer data"
+	case s.Term > s.PeerTerm || s.Term == s.PeerTerm && formerPrimary:
+		where = "this cluster"
+	}
+	f := &LinkFinding{Kind: linkFailing,
+		Text: fmt.Sprintf("link %q has no primary: this cluster is in phase %q, and the other one is in phase %q", s.Name, s.Phase, s.PeerPhase),
+		Next: fmt.Sprintf("restart the last primary with its newest disks, or run trine link promote %s --force on %s", s.Name, where)}
+	if inPhase(s.Phase, standby.Fenced) {
+		f.Kind = linkFenced
+	}
+	return f
 }
 
 // siteLoss returns numbers only if the other cluster is known to be a complete standby.

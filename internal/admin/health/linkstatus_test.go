@@ -28,7 +28,7 @@ func TestLinksAreAssessed(t *testing.T) {
 		"fenced peer": {func(s *links.Status) { s.PeerPhase = "fenced" }, "no_standby", Degraded, "not a standby", "", -1},
 		"problems":    {func(s *links.Status) { s.Problems = 2 }, "failing", Degraded, "possibly more", "", -1},
 		"lagging":     {func(s *links.Status) { s.LagMs = 60_001 }, "lagging", Degraded, "61 s of changes", "", 12},
-		"paused standby": {func(s *links.Status) { s.Phase, s.Paused = "standby", true },
+		"paused standby": {func(s *links.Status) { s.Phase, s.PeerPhase, s.Paused = "standby", "primary", true },
 			"paused", Degraded, "", "is a standby", 0},
 		"fenced": {func(s *links.Status) { s.Phase = "fenced" }, "fenced", Critical, "", "is fenced", 0},
 		"fenced selection": {func(s *links.Status) { s.Phase, s.Selection = "fenced", []string{"topic a"} },
@@ -51,6 +51,41 @@ func TestLinksAreAssessed(t *testing.T) {
 		}
 		if (h.Role == nil) != (c.role == "") || h.Role != nil && !strings.Contains(h.Role.Text, c.role) {
 			t.Errorf("%s: role %+v, want %q", name, h.Role, c.role)
+		}
+	}
+}
+
+func TestClustersWithoutAPrimaryAdviseTheSamePromotion(t *testing.T) {
+	type end struct {
+		phase string
+		term  int64
+	}
+	finding := func(own, peer end, connected bool) *LinkFinding {
+		return AssessLink(links.Status{Name: "dr", Kind: links.Standby, Connected: connected, Phase: own.phase, Term: own.term,
+			PeerPhase: peer.phase, PeerTerm: peer.term}).Finding
+	}
+	for _, c := range []struct{ newer, older end }{
+		{end{"fenced", 1}, end{"standby", 1}},
+		{end{"joining", 1}, end{"standby", 1}},
+		{end{"fenced", 1}, end{"joining", 1}},
+		{end{"standby", 2}, end{"standby", 1}},
+		{end{"standby", 3}, end{"fenced", 1}},
+		{end{"fenced", 2}, end{"fenced", 1}},
+	} {
+		for where, f := range map[string]*LinkFinding{"this cluster": finding(c.newer, c.older, true),
+			"the other cluster": finding(c.older, c.newer, true)} {
+			if f == nil || !strings.Contains(f.Text, "has no primary") || !strings.HasSuffix(f.Next, "promote dr --force on "+where) {
+				t.Errorf("%v: got %+v, want a promotion of %s", c, f, where)
+			}
+		}
+	}
+	for _, f := range []*LinkFinding{
+		finding(end{"fenced", 1}, end{"primary", 2}, true),
+		finding(end{"primary", 2}, end{"fenced", 1}, true),
+		finding(end{"fenced", 1}, end{"standby", 1}, false), // the other cluster's phase may have changed
+	} {
+		if !strings.Contains(f.Next, "trine link rejoin dr") {
+			t.Errorf("got %+v, want the advice to rejoin", f)
 		}
 	}
 }

@@ -119,6 +119,7 @@ type Status struct {
 	Term      int64    `json:"term,omitempty"`
 	Peer      []string `json:"peer"` // addresses
 	PeerPhase string   `json:"peer_phase,omitempty"`
+	PeerTerm  int64    `json:"peer_term,omitempty"` // that belongs to PeerPhase
 	Selection []string `json:"selection,omitempty"` // such as "topic orders-*"; empty for everything
 
 	Paused    bool   `json:"paused"`

@@ -20,7 +20,7 @@ func (r *runner) Status(ctx context.Context) (links.Status, error) {
 		return links.Status{}, err
 	}
 	status := links.Status{Phase: string(s.State.Phase), Term: s.State.Term, Peer: r.config.Peer.URLs,
-		PeerPhase: string(s.Peer.Phase), Paused: s.State.Paused, Ready: s.State.Ready,
+		PeerPhase: string(s.Peer.Phase), PeerTerm: s.Peer.Term, Paused: s.State.Paused, Ready: s.State.Ready,
 		Connected: s.Connected, ContactAt: s.ContactAt, LagMs: -1, Backlog: s.Backlog, Total: s.Streams,
 		Warnings: r.d.lost().warnings()}
 	switch s.State.Phase {
