@@ -1,6 +1,8 @@
 package node
 
 import (
+	"fmt"
+	"runtime/debug"
 	"sync"
 	"sync/atomic"
 
@@ -109,6 +111,7 @@ type helper struct {
 // help has the caller, who holds no lock, carry out what waits. It reports whether the caller was
 // replaced through h.takeOver.
 func (n *Node) help(h helper) (replaced bool) {
+	defer crashOnPanic()
 	for round := 0; round < helpRoundsMax && !replaced && !n.loops.pressure.handOff(n.loops.data, h.client); round++ {
 		turned, load := n.loops.help(h.reads)
 		switch {
@@ -130,6 +133,16 @@ func (n *Node) help(h helper) (replaced bool) {
 	}
 	n.wakeOwners()
 	return replaced
+}
+
+// crashOnPanic, when deferred, makes a panic end the process, even if a caller would recover from it. A helper may be
+// any goroutine of a front end. If it survived, the loop would stay locked, with its state half changed.
+func crashOnPanic() {
+	if v := recover(); v != nil {
+		report := fmt.Sprintf("%v\n\n%s", v, debug.Stack())
+		go panic(report)
+		select {}
+	}
 }
 
 // wakeOwners passes the work that was left for helpers to the goroutines of the loops and writers.

@@ -233,13 +233,18 @@ func (c *client) tell(one *socket.Client) {
 	s := c.session
 	c.mu.Unlock()
 	if s != nil {
-		s.Lock()
-		if t, is := s.conn.(socket.Teller); is && !s.over {
-			t.Tell(one)
-		}
-		s.Unlock()
+		s.describe(one)
 	}
 	one.Name, one.User, one.Software = c.id, c.user, c.language.Load().name
+}
+
+// describe adds what the broker knows about the client.
+func (s *session) describe(one *socket.Client) {
+	s.Lock()
+	defer s.Unlock()
+	if t, is := s.conn.(socket.Teller); is && !s.over {
+		t.Tell(one)
+	}
 }
 
 // goneAfter is how long a client may say nothing until it is forgotten.

@@ -13,6 +13,7 @@ import (
 	"trine/internal/front/audit"
 	"trine/internal/front/auth"
 	"trine/internal/front/events"
+	"trine/internal/front/panics"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/wire"
 )
@@ -42,11 +43,29 @@ var errOver = errors.New("session is closed")
 func newSession(c *client, info socket.Info) *session {
 	info.ID = socket.NextID()
 	s := &session{c: c, info: info, calls: map[int32]*request{}}
+	s.open()
+	return s
+}
+
+func (s *session) open() {
 	s.Lock()
 	defer s.Unlock()
-	s.conn = c.s.front.Open("")(s)
+	s.conn = s.c.s.front.Open("")(s)
 	s.tick()
-	return s
+}
+
+// Unlock implements socket.Wire. When deferred, it recovers from a panic and ends the session, which fails its
+// pending requests.
+func (s *session) Unlock() {
+	if panics.Contained() {
+		if v := recover(); v != nil {
+			panics.Report(v, "protocol", Name, "client", s.c.id)
+			s.out.Take(nil, nil) // it may end in the middle of a frame
+			s.turning = true     // nothing is delivered anymore
+			s.end()
+		}
+	}
+	s.Mutex.Unlock()
 }
 
 // request is one request of the remoting protocol, and its answer.
@@ -94,29 +113,7 @@ func (s *session) ask(ctx context.Context, rs ...*request) error { return s.askU
 
 // askUntil is ask that ends when stop is closed, too.
 func (s *session) askUntil(ctx context.Context, stop <-chan struct{}, rs ...*request) error {
-	work := s.c.s.o.Work
-	if work != nil {
-		work.Begin()
-	}
-	s.Lock()
-	over := s.over
-	for _, r := range rs {
-		r.w.End()
-		if !over {
-			s.calls[r.opaque] = r
-			s.turning = true
-			if err := s.conn.Feed(s.Now(), r.w.B); err != nil {
-				s.end()
-			}
-			s.turning = false
-		}
-	}
-	s.deliver()
-	s.Unlock()
-	if work != nil {
-		work.End(nil)
-	}
-	if over {
+	if !s.submit(rs) {
 		return errOver
 	}
 	for i, r := range rs {
@@ -137,6 +134,36 @@ func (s *session) askUntil(ctx context.Context, stop <-chan struct{}, rs ...*req
 		}
 	}
 	return nil
+}
+
+// submit passes requests to the broker, and takes part in the node's work for them. It reports whether all of them will
+// be answered or failed.
+func (s *session) submit(rs []*request) bool {
+	if work := s.c.s.o.Work; work != nil {
+		work.Begin()
+		defer work.End(nil)
+	}
+	return s.feed(rs)
+}
+
+// feed returns false if the session has ended, or if the broker has panicked.
+func (s *session) feed(rs []*request) (fed bool) {
+	s.Lock()
+	defer s.Unlock()
+	if s.over {
+		return false
+	}
+	for _, r := range rs {
+		r.w.End()
+		s.calls[r.opaque] = r
+		s.turning = true
+		if err := s.conn.Feed(s.Now(), r.w.B); err != nil {
+			s.end()
+		}
+		s.turning = false
+	}
+	s.deliver()
+	return true
 }
 
 // leave no longer waits for requests.
@@ -213,7 +240,14 @@ func (s *session) end() {
 func (s *session) closed() {
 	s.Lock()
 	defer s.Unlock()
-	s.conn.Closed(s.Now(), nil)
+	defer s.failRequests() // even if Closed panics
+	if s.conn != nil {
+		s.conn.Closed(s.Now(), nil)
+	}
+}
+
+// failRequests wakes the callers of all unanswered requests. The caller holds the lock.
+func (s *session) failRequests() {
 	for opaque, r := range s.calls {
 		delete(s.calls, opaque)
 		if r.done != nil {
