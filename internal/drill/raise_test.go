@@ -98,6 +98,9 @@ func (c *trio) connectMQTT(v311 bool) error {
 	return err
 }
 
+// mqttVersion is the cluster version that adds MQTT.
+const mqttVersion = 12
+
 // checkMQTTIsRefused expects the reason "server unavailable". With MQTT 5.0, it must name the required cluster version.
 func (c *trio) checkMQTTIsRefused() {
 	c.t.Helper()
@@ -134,7 +137,11 @@ func refusedOnceRaised(t *testing.T, older, program string, knows int) {
 	c.start(program, 1, "--mqtt", c.at(1, 1883))
 	c.start(program, 2)
 	c.ready(1, 2)
-	c.checkMQTTIsRefused()
+	if knows < mqttVersion {
+		c.checkMQTTIsRefused()
+	} else {
+		c.awaitMQTT()
+	}
 	if out, err := raise(); err == nil || !strings.Contains(out, fmt.Sprint("node 3 supports version ", knows)) {
 		t.Errorf("with a node of the release before: %v\n%s", err, out)
 	}

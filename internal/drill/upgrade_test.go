@@ -16,7 +16,7 @@ import (
 var releases = []struct {
 	commit string
 	knows  int
-}{{"b448887", 1}, {"8f2c15e", 2}, {"731bc86", 3}, {"eff709f", 4}, {"3d30062", 6}, {"66fddf6e", 8}}
+}{{"b448887", 1}, {"8f2c15e", 2}, {"731bc86", 3}, {"eff709f", 4}, {"3d30062", 6}, {"66fddf6e", 8}, {"43b2a89c", 12}}
 
 func init() { download = downloadReleaseModules }
 
