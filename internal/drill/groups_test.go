@@ -14,6 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	testnodes "trine/tests/nodes"
 )
 
 // commits is what members of a group were told of their commits: the last offset of each partition.
@@ -56,7 +58,7 @@ func (c *commits) member(ctx context.Context, seeds []string) error {
 // TestGroupsKeepTheirOffsetsWhileNodesAreUpgraded: a group's coordinators are of both releases in turn, and each
 // goes on where the one before it was.
 func TestGroupsKeepTheirOffsetsWhileNodesAreUpgraded(t *testing.T) {
-	older, program := release(t, releases[len(releases)-1].commit), broker(t)
+	older, program := testnodes.BuildRelease(t, releases[len(releases)-1].commit), broker(t)
 	alone(t)
 	c := newTrio(t)
 	var seeds []string

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
-	"strings"
 	"testing"
+
+	testnodes "trine/tests/nodes"
 )
 
 // releases are the earlier ones whose nodes may share a cluster with this one's: their commits, and the cluster
@@ -32,28 +32,6 @@ func downloadReleaseModules() {
 	}
 }
 
-// release builds the program of an earlier release from this repository's history.
-func release(t *testing.T, commit string) string {
-	t.Helper()
-	top, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
-	if err != nil {
-		t.Fatalf("this test builds earlier releases from the git history; run it in a clone: %v", err)
-	}
-	has := exec.Command("git", "cat-file", "-e", commit+"^{commit}")
-	if has.Dir = strings.TrimSpace(string(top)); has.Run() != nil {
-		t.Fatalf("release %s is not in this clone; run git fetch --unshallow", commit)
-	}
-	dir := t.TempDir()
-	program := filepath.Join(dir, "trine")
-	c := exec.Command("sh", "-ec", `git archive "$1" | tar -x -C "$2"; cd "$2"; go build -o "$3" ./cmd/trine`,
-		"sh", commit, dir, program)
-	c.Dir = strings.TrimSpace(string(top))
-	if out, err := c.CombinedOutput(); err != nil {
-		t.Fatalf("build release %s: %v\n%s", commit, err, out)
-	}
-	return program
-}
-
 // TestNodesAreUpgradedOneByOneUnderLoad replaces each node of a cluster of an earlier release, takes one
 // back, and upgrades it again, while clients of all protocols are at work; then it raises the version.
 // No stream changes its kind meanwhile, as one of a DLedger group does when it is made: in the oldest
@@ -71,7 +49,7 @@ func TestNodesAreUpgradedOneByOneUnderLoad(t *testing.T) {
 }
 
 func upgraded(t *testing.T, commit string, knows int) {
-	older, program := release(t, commit), broker(t)
+	older, program := testnodes.BuildRelease(t, commit), broker(t)
 	alone(t)
 	t.Setenv("GOMAXPROCS", "8") // upgraded nodes have several bulk connections to each other, but one to older nodes
 	rs, err := Run(t.Context(), Options{Program: program, Older: older, rocket: apacheRocket{},

@@ -20,6 +20,15 @@ type Networked struct {
 // nodes and the network end with the test, which must be in the full tier.
 func StartNetworked(t *testing.T, config netns.Config, flags ...string) *Networked {
 	t.Helper()
+	c := NewNetworked(t, config, flags...)
+	Check(t, c.Nodes.Start())
+	Check(t, c.Nodes.WaitReady(t.Context(), time.Minute))
+	return c
+}
+
+// NewNetworked is like StartNetworked, but does not start the nodes.
+func NewNetworked(t *testing.T, config netns.Config, flags ...string) *Networked {
+	t.Helper()
 	program, err := Program()
 	Check(t, err)
 	c := &Networked{Cluster: &Cluster{Data: t.TempDir()}}
@@ -37,7 +46,5 @@ func StartNetworked(t *testing.T, config netns.Config, flags ...string) *Network
 			t.Log(c.Complaints())
 		}
 	})
-	Check(t, c.Nodes.Start())
-	Check(t, c.Nodes.WaitReady(t.Context(), time.Minute))
 	return c
 }

@@ -110,6 +110,17 @@ func Mount(dir string, bytes int64) (unmount func() error, err error) {
 	return func() error { return unix.Unmount(dir, unix.MNT_DETACH) }, nil
 }
 
+// ReplaceFile makes this process and those that it starts see the file replacement at path, until restore is called.
+func ReplaceFile(path, replacement string) (restore func() error, err error) {
+	if !own(syscall.CLONE_NEWNS) {
+		return nil, fmt.Errorf("replace %s: %w", path, errors.ErrUnsupported)
+	}
+	if err := unix.Mount(replacement, path, "", unix.MS_BIND, ""); err != nil {
+		return nil, fmt.Errorf("replace %s: %w", path, err)
+	}
+	return func() error { return unix.Unmount(path, unix.MNT_DETACH) }, nil
+}
+
 // OnlyOne takes all addresses of the loopback but 127.0.0.1 away, until back.
 func OnlyOne() (back func() error, err error) {
 	if !own(syscall.CLONE_NEWNET) {

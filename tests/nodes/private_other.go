@@ -23,3 +23,6 @@ func OnlyOne() (back func() error, err error) {
 }
 
 func (d *Disk) watch() error { return fmt.Errorf("watch a disk: %w", errors.ErrUnsupported) }
+
+// ReplaceFile requires Linux.
+func ReplaceFile(_, _ string) (restore func() error, err error) { return nil, errors.ErrUnsupported }

@@ -39,9 +39,10 @@ func (n *Network) Others(hosts ...int) (others []int) {
 // clients in the calling process are not affected.
 func (n *Network) Around(hosts ...int) []Path { return Between(hosts, n.Others(hosts...)) }
 
-// Fault describes what happens to the IP packets on a path. The sender is not notified of dropped packets.
+// Fault describes what happens to the IP packets on a path. Only Reject notifies the sender of dropped packets.
 type Fault struct {
 	Partition bool          // drop all packets
+	Reject    bool          // drop all packets, and answer those of TCP with a reset, as some firewalls do
 	MaxPacket int           // drop packets of more than this many bytes; must be less than the MTU
 	Loss      float64       // drop this fraction of the packets; segments that the kernel sends at once count as one
 	Delay     time.Duration // in one direction, so a delay on Around or Between adds twice as much to a round trip
@@ -87,6 +88,9 @@ func (n *Network) apply(faults []*injected) error {
 	delays := map[Path]time.Duration{}
 	for _, f := range faults {
 		for _, p := range slices.Compact(slices.SortedFunc(slices.Values(f.paths), comparePaths)) {
+			if f.Reject {
+				incoming[p.From] = append(incoming[p.From], fmt.Sprintf("ip daddr %s ip protocol tcp reject with tcp reset", n.IP(p.To)))
+			}
 			for _, condition := range f.dropConditions() {
 				incoming[p.From] = append(incoming[p.From], fmt.Sprintf("ip daddr %s %s drop", n.IP(p.To), condition))
 			}
@@ -121,7 +125,7 @@ func comparePaths(a, b Path) int { return (a.From-b.From)*(maxHosts+1) + a.To - 
 
 // dropConditions returns an nftables expression for each reason to drop a packet.
 func (f *Fault) dropConditions() (conditions []string) {
-	if f.Partition {
+	if f.Partition || f.Reject {
 		return []string{""}
 	}
 	if f.MaxPacket > 0 {

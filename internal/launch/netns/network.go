@@ -153,6 +153,12 @@ func (n *Network) IP(host int) string {
 	return net.IPv4(10, 77, byte(n.subnet), byte(cmp.Or(host, callerOctet))).String()
 }
 
+// Renumber replaces the address of a host, and returns the new one. IP and Inject continue to use the original address.
+func (n *Network) Renumber(host int) (string, error) {
+	address, device := n.IP(len(n.hosts)+host), n.device(host)
+	return address, run(n.hosts[host], nil, "ip", "address flush dev "+device, "address add "+address+"/24 dev "+device)
+}
+
 // Subnet returns the addresses of the network in CIDR notation.
 func (n *Network) Subnet() string { return fmt.Sprintf("10.77.%d.0/24", n.subnet) }
 
