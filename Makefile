@@ -68,11 +68,12 @@ drill-short: ## run only the drills of test-full
 soak: build ## run all protocols under random faults, as root; SEED and DURATION (default 10m) are optional
 	bin/trine drill soak $(if $(SEED),--seed $(SEED)) $(if $(DURATION),--duration $(DURATION))
 
-suites: ## run all AMQP 1.0 and stream clients, all copy tests, and public test suites; tests/suites/run describes the options
+suites: ## run all AMQP 1.0 and stream clients, both test matrices, and public test suites; tests/suites/run describes the options
 	./tests/install --long
 	$(GO) test -tags full,long -count=1 -timeout 30m ./tests/rabbitmqclients
 	TRINE_TEST_TIERED=1 $(GO) test -tags full,long -p 1 -count=1 -timeout 30m ./tests/clients ./tests/rabbitmqclients
 	$(GO) test -tags full,long -count=1 -timeout 30m -run AllCopies ./tests/copies
+	$(GO) test -tags full,long -count=1 -timeout 60m -run AllDisturbances ./tests/connected
 	$(GO) test -tags full,long -count=1 -timeout 30m ./tests/tiering
 	$(GO) test -tags full,long -count=1 -timeout 60m ./tests/sizes
 	$(GO) test -tags full,long -count=1 -timeout 30m -v -run AtScale ./tests/mqttfaults

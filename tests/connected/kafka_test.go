@@ -306,7 +306,7 @@ func (c *cell) commitAndLeave(member *kgo.Client, records []*kgo.Record) error {
 
 // resetGroup returns a change that sets the offset of the row's group to 1.
 func (c *cell) resetGroup(protocol string) func(int) error {
-	return c.apiChange("POST", "trine/v1/group/offsets", object{"protocol": protocol, "name": c.name, "topic": c.name, "to": "1"})
+	return c.apiChange("POST", "trine/v1/group/offsets", object{"protocol": protocol, "name": c.name, "topic": c.name, "to": "offset", "offset": 1})
 }
 
 func resetKafkaGroup(c *cell) {

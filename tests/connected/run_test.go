@@ -80,7 +80,6 @@ func (col column) Test(t *testing.T) {
 	}
 	r.step("the disturbance ends", col.end)
 	r.awaitNodes()
-	schedule.AwaitRows()
 	time.Sleep(time.Second) // a node that has rejoined may still be closing connections
 	r.step("all nodes have rejoined", nil)
 	schedule.BeginNext()
