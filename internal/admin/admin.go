@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"trine/internal/admin/bulkapi"
 	"trine/internal/admin/drills"
@@ -56,6 +57,7 @@ type Admin struct {
 	sites       *driver.Driver     // see ServeSites
 	tier        func() tier.Status // see SetTier
 	audit       *store.Store       // see ServeAudit
+	work        front.Work         // see SetWork
 
 	connected func(core.NodeID) bool // see SetConnected
 	started   atomic.Bool            // see checkStarted
@@ -190,8 +192,20 @@ func (a *Admin) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		httpjson.WriteProblem(w, http.StatusServiceUnavailable, core.KindOf(err), err)
 		return
 	}
+	if a.side.Load() != nil && a.work != nil && strings.HasPrefix(r.URL.Path, "/api/") {
+		ctx, cancel := context.WithTimeout(r.Context(), metadataWait)
+		a.work.AwaitMetadata(ctx.Done())
+		cancel()
+	}
 	a.guarded.ServeHTTP(w, auth.Remembered(r, a.events))
 }
+
+// SetWork makes requests to the API wait until the node has every confirmed change. Call it before Begin.
+func (a *Admin) SetWork(w front.Work) { a.work = w }
+
+// metadataWait limits how long a request waits for current metadata, because a node must report its status even if it
+// cannot catch up.
+const metadataWait = 3 * time.Second
 
 // lacksAPIRoute reports whether a request is for an API, and only a fallback handler matches it.
 func (a *Admin) lacksAPIRoute(r *http.Request) bool {

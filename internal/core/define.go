@@ -14,8 +14,8 @@ type Definition struct {
 	Origin uint64 // identifies a copied stream across clusters; 0 for a stream that was created by a client
 }
 
-// Owner ties a stream or document to one connection of one run of a node: the
-// end of that run (its fence), or its front end, removes what it owns.
+// Owner ties a stream or document to one connection of a node's process. Its front end removes it, or else the end of
+// the process does. A document without Conn is a claim of the process itself, which already ends with its suspension.
 type Owner struct {
 	Node        NodeID
 	Incarnation Incarnation
@@ -168,6 +168,9 @@ type Change struct {
 	// Copied marks a change by a link. Only such a change can remove or rename a stream that is not RoleOwn, or pass
 	// ReadOnlyKey.
 	Copied bool
+	// NoWait, in the first change of a Put, reports the result as soon as this node has applied it. It is for changes
+	// that are not confirmed to a client.
+	NoWait bool
 }
 
 // NeedsLease reports whether the stream stops on a node that has no contact with a majority, because another node
@@ -181,6 +184,7 @@ func (s *Stream) NeedsLease() bool {
 type NodeInfo struct {
 	Peer
 	Alive     bool
+	Suspended bool // it is not Alive, but its process may still have clients: see SuspensionLimit
 	Leaving   bool // it hands over what it leads and is about to end: nobody is sent to it
 	Draining  bool // an operator has everything leave it: it is given nothing new
 	Removed   bool // it is no member any more

@@ -28,15 +28,25 @@ type Beat struct {
 
 	Written    []uint64 // bytes that the sender has written to each bulk connection to the receiver
 	WantsProbe bool     // the sender asks for a Probe
+
+	Others []AppliedIndex // of the nodes that the receiver does not hear
+}
+
+// AppliedIndex is the index up to which a node has applied the cluster metadata.
+type AppliedIndex struct {
+	Node  NodeID
+	Index Index
 }
 
 // BeatAnswer answers a Beat. A voter of the catalog that answers supports no
-// fencing of the asker for Duration.
+// fencing of the asker for Duration. Without Sent, it answers no Beat and only reports Applied.
 type BeatAnswer struct {
 	Seq  uint64
 	Sent Time // as in the Beat
 
-	Duration Time // 0: FailureTimeoutMin
+	Duration Time  // 0: FailureTimeoutMin
+	Applied  Index // of the catalog; 0 from earlier releases
+	Query    bool  // without Sent: the receiver is asked to report its own Applied
 }
 
 // Suspect says what its sender holds of another node's life.

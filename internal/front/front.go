@@ -66,7 +66,8 @@ type Queue interface {
 
 // Cluster is what the nodes agree on.
 type Cluster interface {
-	// Put takes several changes, all or nothing, and gives the revision they made.
+	// Put takes several changes, all or nothing, and gives the revision they made. Like Define, Alter and Remove of
+	// Streams, it calls done only once the result holds on every node. A silent node delays that by the failure timeout.
 	Put(cs []core.Change, done func(core.Revision, error))
 	// Get asks this node's copy, at once, as Streams.Lookup does.
 	Get(key string) (core.Document, bool)
@@ -87,6 +88,19 @@ type Cluster interface {
 	// concurrent calls share their requests to the metadata leader. For the order of callbacks, it is a request for
 	// the stream s. Callers without a stream pass 0, and their callbacks run one at a time, in the order of the calls.
 	SyncFor(s core.StreamID, done func(error))
+	Freshness
+}
+
+// Freshness tells whether confirmed changes of the metadata hold on this node and on the others.
+type Freshness interface {
+	// Current reports whether the requests that have passed Work.AwaitMetadata see every confirmed change. It is false
+	// on a node that has given up waiting for a majority, until it has caught up. It is cheap enough for each message.
+	Current() bool
+	// Confirmed returns the revision up to which all changes hold on every node.
+	Confirmed() core.Revision
+	// Confirm calls done once all changes that this node has applied hold on every node. Use it before confirming a
+	// request that changes nothing because of a change after Confirmed.
+	Confirm(done func(error))
 }
 
 // Members is who belongs to the cluster: for operators alone.
@@ -134,11 +148,19 @@ type Core interface {
 	// OnVersion calls changed on the loop with the cluster's version, and again whenever that is raised. The call
 	// comes before watchers learn of any stream or document that requires the new version.
 	OnVersion(changed func(version int))
+	// OnRejoin calls rejoined on the loop each time this process has registered again after it was declared failed. The
+	// call comes after those of the watchers, and before clients are served again. A front end restores what it can, and
+	// closes each connection that has lost something in the way that makes its library recover.
+	OnRejoin(rejoined func(core.Lost))
 }
 
 // Work is what the node has to do. The goroutine that brings it may take part, so that what
 // one client asks for wakes no other.
 type Work interface {
+	// AwaitMetadata waits until this node has applied every change of the metadata that was confirmed before the call.
+	// It returns earlier if cancel is closed, or if the node cannot reach a majority: see Freshness.Current. Call it
+	// without a lock, after a request has arrived and before it is served.
+	AwaitMetadata(cancel <-chan struct{})
 	// Begin says that End will follow soon: until then no verb of the seam wakes the node.
 	Begin()
 	// End works off what was asked. Outcomes arrive within: the caller holds no lock.

@@ -47,10 +47,14 @@ func (r *Reach) Reason() string {
 // the heartbeat that ends the report.
 const reportDelay = 200 * core.Millisecond
 
+// rejoinWait is the additional time for a node that reaches a majority, but has no lease. It is rejoining after a pause.
+const rejoinWait = 3 * core.Second
+
 // ReachTracker derives a node's Reach from successive views of the cluster. The zero value is ready to use, by one
 // goroutine at a time.
 type ReachTracker struct {
 	isolatedAt    core.Time // 0: the node is not isolated
+	doubtedAt     core.Time // 0: it has its lease, and hears a majority
 	unreachableAt map[core.NodeID]core.Time
 	last          *Reach
 }
@@ -59,14 +63,11 @@ type ReachTracker struct {
 // everything.
 func (t *ReachTracker) Observe(now core.Time, nodes []core.NodeInfo, timeout core.Time) *Reach {
 	self := SelfIn(nodes)
-	if !LacksMajority(self) {
-		t.isolatedAt = 0
-	} else if t.isolatedAt == 0 {
-		t.isolatedAt = now
-	}
+	outOfContact := lasted(&t.isolatedAt, now, self.Health.Isolated) >= timeout-reportDelay
+	unleased := lasted(&t.doubtedAt, now, LacksMajority(self))
 	// The core reports a node as unreachable after the timeout, and then needs a moment to move leaderships.
 	unreachable := t.unreachableFor(now, self, timeout*3/5)
-	isolated := t.isolatedAt != 0 && now-t.isolatedAt >= timeout-reportDelay
+	isolated := outOfContact || unleased >= timeout+rejoinWait
 	if !isolated && len(unreachable) == 0 {
 		t.last = nil
 		return nil
@@ -80,6 +81,18 @@ func (t *ReachTracker) Observe(now core.Time, nodes []core.NodeInfo, timeout cor
 	}
 	t.last = r
 	return r
+}
+
+// lasted returns for how long a condition has been true, and keeps in since when it began.
+func lasted(since *core.Time, now core.Time, condition bool) core.Time {
+	if !condition {
+		*since = 0
+		return 0
+	}
+	if *since == 0 {
+		*since = now
+	}
+	return now - *since
 }
 
 // unreachableFor returns the nodes that self has reported as unreachable for at least d.

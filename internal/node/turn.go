@@ -13,7 +13,7 @@ import (
 // carryOut starts the I/O of a turn and runs its callbacks. The caller holds the loop, which keeps the
 // actions for each stream in order.
 func (l *loop) carryOut(r *runner, t *shard.Turn) {
-	l.n.view.publish(&t.View)
+	l.publish(&t.View)
 	l.n.raiseMark(t.Mark)
 	if t.View.Version != 0 {
 		l.loops.relink(t.View.Version)
@@ -76,6 +76,21 @@ func (l *loop) carryOut(r *runner, t *shard.Turn) {
 	}
 	if t.Stop != nil {
 		l.n.fail(t.Stop)
+	}
+}
+
+// publish makes a turn's changes of the metadata visible to the front ends.
+func (l *loop) publish(c *shard.View) {
+	if l != l.loops.control {
+		return
+	}
+	v := l.n.view
+	rejoined := v.rejoin.collect(l.n.self, v, c)
+	if v.publish(c); rejoined {
+		v.rejoin.report()
+	}
+	if c.Freshness != nil {
+		v.freshness.publish(c.Freshness)
 	}
 }
 

@@ -24,6 +24,9 @@ type view struct {
 	streamWatchers   []streamWatcher
 	documentWatchers []documentWatcher
 	versionWatchers  []func(int)
+
+	freshness freshness
+	rejoin    rejoin
 }
 
 type streamWatcher struct {

@@ -10,7 +10,7 @@ func appendAdded(dst []byte, m core.Message) []byte {
 	if b, ok := m.(*core.Beat); ok {
 		return wire.Append(dst, func(c *wire.Coder) { beatFields(b, c) })
 	}
-	if a, ok := m.(*core.BeatAnswer); ok && a.Duration != 0 {
+	if a, ok := m.(*core.BeatAnswer); ok && (a.Duration != 0 || a.Applied != 0) {
 		return wire.Append(dst, added(m))
 	}
 	if l, ok := m.(*core.Lends); ok && (len(l.Active) > 0 || len(trackedLendsOf(l)) > 0) {
@@ -62,6 +62,8 @@ func added(m core.Message) func(*wire.Coder) {
 		}
 		if a, ok := m.(*core.BeatAnswer); ok {
 			wire.Int(c, 1, &a.Duration)
+			wire.Int(c, 2, &a.Applied)
+			c.Flag(3, &a.Query)
 		}
 		if l, ok := m.(*core.Lends); ok {
 			lendsFields(l, c)

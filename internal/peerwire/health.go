@@ -32,6 +32,10 @@ func beatFields(b *core.Beat, c *wire.Coder) {
 	c.Flag(22, &b.WantsProbe)
 	wire.List(c, 23, &h.Overdue, nodeField)
 	wire.List(c, 24, &h.LargePacketsLost, nodeField)
+	wire.List(c, 25, &b.Others, func(a *core.AppliedIndex, c *wire.Coder) {
+		wire.Int(c, 1, &a.Node)
+		wire.Int(c, 2, &a.Index)
+	})
 }
 
 func nodeField(n *core.NodeID, c *wire.Coder) { wire.Int(c, 1, n) }

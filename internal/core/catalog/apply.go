@@ -37,7 +37,7 @@ func (c *Catalog) apply(r *reader) Result {
 			break
 		}
 		if k == kindFence {
-			return c.fence(p)
+			return c.fence(p, false)
 		}
 		return c.handOver(p)
 	case kindInSync:

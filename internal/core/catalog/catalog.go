@@ -247,7 +247,7 @@ func (c *Catalog) Nodes() []core.NodeInfo {
 	c.infos = make([]core.NodeInfo, 0, len(c.nodeIDs))
 	for _, id := range c.nodeIDs {
 		n := c.nodes[id]
-		c.infos = append(c.infos, core.NodeInfo{Peer: n.Peer, Alive: n.alive, Leaving: n.leaving,
+		c.infos = append(c.infos, core.NodeInfo{Peer: n.Peer, Alive: n.alive, Suspended: c.suspended(n), Leaving: n.leaving,
 			Draining: n.draining, Removed: n.removed, Former: n.former,
 			Voter: c.votes(n.Disk), Witness: c.IsWitness(n.Disk), Rack: n.rack, Addresses: n.addresses,
 			Revision: n.revision})

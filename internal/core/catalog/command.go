@@ -37,6 +37,7 @@ const (
 	kindTimeout     kind = 50 // from cluster version 6 on
 	kindLinkedPut   kind = 60 // from cluster version 7 on
 	kindRepairDelay kind = 70 // from cluster version 10 on
+	kindSuspend     kind = 80 // from cluster version 13 on
 )
 
 func begin(k kind) *writer { return &writer{b: []byte{version, byte(k)}} }
@@ -105,12 +106,15 @@ func registers(e *core.Entry) (core.Peer, bool) {
 	return x.Peer, whole
 }
 
-// Fences says whose run an entry of the catalog's log ends, if it is a Fence or a Remove.
+// Fences says whose run an entry of the catalog's log ends, if it is a Fence, a Suspend or a Remove.
 func Fences(e *core.Entry) (core.Peer, bool) {
 	if p, ok := about(kindFence, e); ok {
 		return p, true
 	}
 	p, ok := about(kindRemove, e)
+	if !ok {
+		p, ok = about(kindSuspend, e)
+	}
 	return p, ok && p.Incarnation != 0
 }
 
@@ -125,6 +129,11 @@ func about(k kind, e *core.Entry) (core.Peer, bool) {
 		var m removal
 		ok := r.fields(m.fields)
 		return m.Run, ok
+	}
+	if k == kindSuspend {
+		var s suspending
+		ok := r.fields(s.fields)
+		return s.Peer, ok
 	}
 	p := r.peer()
 	return p, !r.Failed()

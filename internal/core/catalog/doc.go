@@ -46,6 +46,9 @@
 // has reported the end of its log. The highest (epoch, index) then leads, even if that replica had left the set
 // earlier.
 //
+// A Suspend has the same effect on leaders and in-sync sets as a Fence. It differs in what the process keeps
+// (suspension.go).
+//
 // # Raft streams
 //
 // For a Raft stream, including the catalog itself, the member list is only the desired configuration. The Raft

@@ -77,6 +77,7 @@ var laters = map[kind]func(*Catalog, *reader) Result{
 	kindTimeout:     (*Catalog).applyTimeout,
 	kindLinkedPut:   (*Catalog).applyLinkedPut,
 	kindRepairDelay: (*Catalog).applyRepairDelay,
+	kindSuspend:     (*Catalog).applySuspend,
 }
 
 // Knows says which cluster versions the program knows; without it, all. What came later is passed

@@ -60,7 +60,9 @@ func (c *Catalog) register(p core.Peer, reg *Registration) Result {
 	}
 	same := n.Peer == p
 	again := n.alive && same
-	if n.alive && !again {
+	if same {
+		c.putDocument(&core.Change{Key: core.SuspensionKey(p.Node)})
+	} else {
 		c.end(run{p.Node, n.Incarnation})
 	}
 	if c.version > 1 && (n.Incarnation == 0 || n.removed) {
@@ -164,8 +166,9 @@ func firstInSync(ms []core.Member) core.DiskID {
 }
 
 // fence ends a run: its copies leave the in-sync sets that have others, what it
-// led is led by others where the stream elects, and what it owned is removed.
-func (c *Catalog) fence(p core.Peer) Result {
+// led is led by others where the stream elects, and what it owned is removed. With suspend,
+// what its connections own is kept, unless the process has announced its shutdown.
+func (c *Catalog) fence(p core.Peer, suspend bool) Result {
 	n := c.nodes[p.Node]
 	switch {
 	case n == nil || n.Incarnation == 0:
@@ -173,12 +176,19 @@ func (c *Catalog) fence(p core.Peer) Result {
 	case n.Incarnation != p.Incarnation:
 		return refused(core.Conflict, "", "a different process is registered as node %d", p.Node)
 	case !n.alive:
+		if !suspend {
+			c.endSuspension(n)
+		}
 		return Result{}
+	}
+	if suspend && !n.leaving {
+		c.suspend(p)
+	} else {
+		c.end(run{p.Node, p.Incarnation})
 	}
 	n.alive, n.leaving, n.revision = false, false, c.revision()
 	c.alive--
 	c.changedNodes()
-	c.end(run{p.Node, p.Incarnation})
 	for _, id := range c.on[n.Disk].list() {
 		if st := c.streams[id]; !st.Policy.Raft() {
 			c.copyAway(st, n.Disk)

@@ -79,6 +79,7 @@ func (c *Catalog) survives(m core.Member) {
 		c.end(run{m.Node, n.Incarnation})
 	}
 	if n.Disk != m.Disk {
+		c.endSuspension(n)
 		n.Disk, n.Incarnation, n.alive = m.Disk, 0, false
 	}
 	n.leaving, n.decided = false, decided{}

@@ -141,6 +141,7 @@ func (s *Shard) applyCommand(e *core.Entry) {
 		s.catalogChanged()
 	}
 	if id != s.session {
+		s.reportAppliedTo(id)
 		return
 	}
 	for _, p := range s.proposals.flight {

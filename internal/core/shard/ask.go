@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"encoding/binary"
 
 	"trine/internal/core"
@@ -115,11 +116,13 @@ func (s *Shard) askCatalog(a *Ask) {
 	case a.Alter != nil:
 		s.change("alter", []core.Change{{Stream: a.Name, Alter: a.Alter}}, a.Name, a.StreamDone)
 	case a.Remove:
-		s.put([]core.Change{{Stream: a.Name, IfID: a.IfID}}, func(_ catalog.Result, err error) {
+		s.putEverywhere([]core.Change{{Stream: a.Name, IfID: a.IfID}}, func(_ catalog.Result, err error) {
 			s.answer(func() { a.Done(err) })
 		})
 	case a.Put != nil:
-		s.put(a.Put, func(r catalog.Result, err error) { s.answer(func() { a.PutDone(r.Revision, err) }) })
+		s.putEverywhere(a.Put, func(r catalog.Result, err error) { s.answer(func() { a.PutDone(r.Revision, err) }) })
+	case a.Confirm:
+		s.confirmApplied(func(err error) { s.answer(func() { a.Done(err) }) })
 	case a.Move != nil:
 		if err := s.machine.StrandsByMove(a.Name, a.Move, s.counts); err != nil {
 			s.answer(func() { a.Done(err) })
@@ -183,17 +186,38 @@ func (s *Shard) put(cs []core.Change, done func(catalog.Result, error)) {
 	})
 }
 
+// putEverywhere is like put, but reports the result only once it holds on every node.
+func (s *Shard) putEverywhere(cs []core.Change, done func(catalog.Result, error)) {
+	if len(cs) > 0 && cs[0].NoWait {
+		s.put(cs, done)
+		return
+	}
+	s.put(cs, func(r catalog.Result, err error) { s.confirmResult(r, err, func(err error) { done(r, err) }) })
+}
+
+// confirmResult passes on the error of a put. If the command was applied, it first waits for the other nodes. That
+// includes a refusal, which tells a client that an object exists or is gone.
+func (s *Shard) confirmResult(r catalog.Result, err error, done func(error)) {
+	if r.Revision == 0 {
+		done(err)
+		return
+	}
+	s.whenConfirmed(func(unconfirmed error) { done(cmp.Or(err, unconfirmed)) })
+}
+
 // change changes one stream and gives it as it is then.
 func (s *Shard) change(op string, cs []core.Change, name string, done func(*core.Stream, error)) {
 	s.put(cs, func(r catalog.Result, err error) {
 		st := s.machine.ByName(name)
-		if st != nil && s.views[st.ID] != nil {
-			st = s.views[st.ID]
-		}
-		if e, ok := err.(*core.Error); ok {
-			e.Op = op
-		}
-		s.answer(func() { done(st, err) })
+		s.confirmResult(r, err, func(err error) {
+			if st != nil && s.views[st.ID] != nil {
+				st = s.views[st.ID]
+			}
+			if e, ok := err.(*core.Error); ok {
+				e.Op = op
+			}
+			s.answer(func() { done(st, err) })
+		})
 	})
 }
 

@@ -162,6 +162,7 @@
 //
 //	agree.go          proposing commands, and waiting for the latest metadata (Ask.Sync)
 //	datasync.go       waiting for the latest metadata without a control step (Ask.SyncFor)
+//	propagation.go    confirming a change once it holds on every node; the freshness of this node's metadata
 //	views.go          following the metadata: creating and removing replicas, and Turn.View
 //	relay.go          receiving the metadata through another peer
 //	register.go       registering this process with the cluster
@@ -175,6 +176,7 @@
 // Failure detection and leases:
 //
 //	life.go           peers, heartbeats, and declaring a node failed
+//	suspension.go     keeping what a silent node's connections own
 //	condition.go      the health of this node and its peers
 //	stall.go          stalled connections
 //	doubt.go          suspected nodes, as shown to clients

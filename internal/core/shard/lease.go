@@ -6,6 +6,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/catalog"
 	"trine/internal/core/lease"
+	"trine/internal/core/propagation"
 	"trine/internal/core/replica"
 )
 
@@ -34,14 +35,23 @@ func (s *Shard) answerBeat(p *peer, b *core.Beat) {
 		return // after a restart this node would not know that it had supported that run
 	}
 	if d := s.supportDuration(p); s.aliveInCatalog(p.id) && !s.condemned(p.id) && s.grantor.Grant(s.now.Mono, p.node, d) {
-		s.send(p.node, &core.BeatAnswer{Seq: b.Seq, Sent: b.Sent, Duration: d})
+		s.send(p.node, &core.BeatAnswer{Seq: b.Seq, Sent: b.Sent, Duration: d, Applied: s.appliedIndex()})
 	}
 }
 
 // beatAnswered renews this node's lease.
 func (s *Shard) beatAnswered(p *peer, b *core.BeatAnswer) {
+	if b.Sent == 0 {
+		s.appliedReported(p, b)
+		return
+	}
+	if s.condemned(s.cfg.Self) {
+		return
+	}
 	a := lease.Answer{From: p.node, Sent: b.Sent, Duration: cmp.Or(b.Duration, core.FailureTimeoutMin)}
-	if !s.condemned(s.cfg.Self) && s.lease.Renew(s.now.Mono, s.machine.Voters(), a) {
+	// An earlier release reports its index only in its own heartbeats.
+	s.metadata.horizon.Answered(p.node, cmp.Or(b.Applied, p.applied), a.Sent+a.Duration)
+	if s.lease.Renew(s.now.Mono, s.machine.Voters(), a) {
 		s.leaseAcquired()
 	}
 }
@@ -137,6 +147,7 @@ func (s *Shard) spare(m *core.Replicate) {
 	m.Entries = m.Entries[:n:n]
 	if fencesSelf {
 		s.lease.Release()
+		s.metadata.horizon = propagation.Horizon{}
 	}
 }
 

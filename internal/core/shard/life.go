@@ -5,7 +5,6 @@ import (
 	"sort"
 
 	"trine/internal/core"
-	"trine/internal/core/catalog"
 	"trine/internal/core/health"
 	"trine/internal/core/queue"
 )
@@ -34,6 +33,8 @@ type peer struct {
 	relaying relaying
 
 	firstSeen core.Time // when its current process first connected
+
+	suspension suspension
 }
 
 // leaseGrace returns how long attachments outlive the link to their node.
@@ -127,6 +128,7 @@ func (s *Shard) linkDown(id core.Peer, gone bool) {
 		p.up, p.lost = false, s.now.Mono
 		p.Disconnected()
 		s.lease.Drop(p.node)
+		s.metadata.horizon.Drop(p.node)
 		s.dropRequests(p, true)
 		s.receiver.Disconnected(p.node)
 		s.sender.Disconnected(p.node)
@@ -156,8 +158,10 @@ func (s *Shard) beat() {
 		if p.Failed() {
 			s.proposeFence(p)
 		}
+		s.checkSuspension(p)
 	}
 	s.evaluateHealth()
+	s.countUnavailableBeats()
 	s.chooseRelay()
 	b := core.Beat{Sent: s.now.Mono, Wall: s.now.Wall, Applied: s.agreed.done, Cramped: s.cramped,
 		Health: *s.ownHealth(), OffersRelay: s.followsLeader()}
@@ -167,6 +171,7 @@ func (s *Shard) beat() {
 		m := b
 		m.Seq, m.WantsRelay = p.beats, p.node == s.relay
 		m.Written, m.WantsProbe = p.Written(), slices.Contains(probe, p.node)
+		m.Others = s.appliedByUnheard(p)
 		s.send(p.node, &m)
 		if m.WantsProbe {
 			s.sendProbe(p)
@@ -232,6 +237,7 @@ func (s *Shard) beaten(p *peer, b *core.Beat) {
 	s.checkSilence(p)
 	s.checkVerdict(p)
 	s.relayRequested(p, b)
+	s.observeApplied(p, b)
 }
 
 // checkSilence acts when two-way contact with a peer has been lost or restored.
@@ -301,7 +307,7 @@ func (s *Shard) proposeFence(p *peer) {
 		return
 	}
 	p.fencing = true
-	s.propose(catalog.Fence(p.id), func(core.Index, []byte, error) { p.fencing = false })
+	s.propose(s.fenceCommand(p), func(core.Index, []byte, error) { p.fencing = false })
 }
 
 func (s *Shard) aliveInCatalog(id core.Peer) bool {

@@ -104,6 +104,7 @@ func (s *Shard) controlStep(in []Event) {
 		s.sendClaims()
 		s.sendAnnouncements()
 	}
+	s.propagate()
 	s.showWhatIsLeft()
 	s.endControlStep()
 }

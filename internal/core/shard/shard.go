@@ -108,6 +108,7 @@ type Ask struct {
 
 	Copying *core.Copying
 
+	Confirm bool // wait until the applied metadata holds on every node
 	Sync    bool
 	SyncFor core.StreamID  // like Sync, but a request for this stream, which need not exist
 	Runs    *core.DiskRuns // the disk began another run
@@ -120,7 +121,7 @@ type Ask struct {
 	ForwardDone *ForwardDone // the front end has routed what a queue gave up
 	Answered    *Answered    // the front end has answered one of Turn.Questions
 
-	Done func(error) // of Attach, Detach, Adopt, Remove, Move, Operate, Sync, SyncFor, Stop
+	Done func(error) // of Attach, Detach, Adopt, Remove, Move, Operate, Confirm, Sync, SyncFor, Stop
 }
 
 // ForwardDone says that a Forward was routed, or why not.
@@ -192,6 +193,7 @@ type View struct {
 	Gone      []*core.Stream  // removed
 	Documents []core.Document // in the order of their changes
 	Nodes     []core.NodeInfo // nil: unchanged; else all
+	Freshness *Freshness      // after each control step; publish it after the other fields
 }
 
 // Turn is what a Step decided. The node reuses it. Its parts may be carried out in

@@ -126,6 +126,7 @@ type nodeState struct {
 	anews     []core.Write                     // remove the data of replicas that are recreated
 	announce  []core.Lead
 
+	metadata   metadataState
 	proposals  proposals
 	syncs      syncs
 	syncTimed  bool // a timer for them runs

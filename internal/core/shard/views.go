@@ -220,7 +220,7 @@ func (s *Shard) memberNow() {
 		return
 	}
 	s.member, s.beatAt = true, s.now.Mono // at once: the beat's answers are this node's lease
-	s.votes = nil
+	s.votes, s.metadata.joined = nil, true
 	s.note(0, "joined the cluster", "node", s.cfg.Self.Node)
 	for _, c := range slices.Clone(s.list) {
 		if st := s.machine.Stream(c.id); c.def != nil && !s.mine(st) && !s.stays(c, st) {

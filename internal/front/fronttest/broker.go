@@ -38,6 +38,8 @@ type Broker struct {
 	onStream  []streamWatch
 	onDoc     []docWatch
 	onVersion []func(int)
+	onRejoin  []func(core.Lost)
+	stale     atomic.Bool
 	forwards  []forwarder
 	answers   []answerer
 	fail      func(verb, name string) error

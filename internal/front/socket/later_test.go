@@ -98,3 +98,5 @@ func TestWriterFinishesALargeResponseThatTheReaderBegan(t *testing.T) {
 		t.Fatalf("the response differs from the output (error: %v)", err)
 	}
 }
+
+func (*helper) AwaitMetadata(<-chan struct{}) {}

@@ -433,3 +433,5 @@ func TestAHeldConnectionIsNotReadUntilItIsLetGo(t *testing.T) {
 	e.w.Unlock()
 	hear(t, c, "two")
 }
+
+func (idle) AwaitMetadata(<-chan struct{}) {}

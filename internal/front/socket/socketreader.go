@@ -84,6 +84,9 @@ func (c *socket) read() error {
 // It returns the memory that a Receiver offers for the next read, whether the client has logged in, and whether
 // another goroutine reads from now on.
 func (c *socket) feed(b []byte) (offered []byte, ready, replaced bool) {
+	if w := c.s.o.Work; w != nil {
+		w.AwaitMetadata(nil)
+	}
 	// The reader takes part in the node's work. It does so outside of any deferred Unlock, because a panic in the core
 	// must end the process.
 	if c.beginFeed(b) && c.s.o.Work.End(c.takeOver) {

@@ -247,6 +247,7 @@ func withID(err error, id wire.ID) error {
 // method takes a method that is no publish and no settlement.
 func (ch *channel) method(m wire.Method) error {
 	c := ch.c
+	ch.SetNoWait(changesWithoutResponse(m))
 	switch m := m.(type) {
 	case *wire.ChannelOpen:
 		return &wire.Error{Code: wire.ChannelError, ID: m.ID(), Text: "second 'channel.open' seen"}

@@ -26,6 +26,27 @@ func (ch *channel) answer(err error, noWait bool, ok wire.Method) {
 	}
 }
 
+// changesWithoutResponse reports whether m declares, binds or deletes something with no-wait set.
+func changesWithoutResponse(m wire.Method) bool {
+	switch m := m.(type) {
+	case *wire.QueueDeclare:
+		return m.NoWait
+	case *wire.QueueBind:
+		return m.NoWait
+	case *wire.QueueDelete:
+		return m.NoWait
+	case *wire.ExchangeDeclare:
+		return m.NoWait
+	case *wire.ExchangeDelete:
+		return m.NoWait
+	case *wire.ExchangeBind:
+		return m.NoWait
+	case *wire.ExchangeUnbind:
+		return m.NoWait
+	}
+	return false
+}
+
 // answerWith returns a done function that calls answer.
 func (ch *channel) answerWith(noWait bool, ok wire.Method) func(error) {
 	return func(err error) { ch.answer(err, noWait, ok) }

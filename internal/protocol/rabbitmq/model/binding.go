@@ -150,7 +150,8 @@ func (op operation) bind(b *Binding, attempt int) error {
 	c.matchStoredOrder(b)
 	key := b.documentKey(c.vhost)
 	if view.Bound(c.vhost, key) {
-		return op.succeed()
+		stored, _ := c.broker.core.Cluster().Get(key)
+		return op.afterConfirmation(stored.Revision, op.succeed)
 	}
 	value, err := json.Marshal(doc)
 	if err != nil {
@@ -205,7 +206,7 @@ func (op operation) unbind(b *Binding, synced bool) error {
 	changes := view.RemoveBinding(c.vhost, b.documentKey(c.vhost))
 	switch {
 	case len(changes) == 0 && synced:
-		return op.succeed()
+		return op.afterConfirmation(anyChange, op.succeed)
 	case len(changes) == 0:
 		return retry()
 	}

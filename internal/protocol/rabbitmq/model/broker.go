@@ -78,6 +78,7 @@ func NewBroker(c front.Core, o Options) *Broker {
 	c.Cluster().Watch(topology.DocumentPrefix, b.documentsChanged)
 	c.Streams().Watch(topology.DocumentPrefix, b.streamChanged)
 	c.OnVersion(b.versionChanged)
+	c.OnRejoin(b.rejoined)
 	sharing.Follow(c, interop.Name, b.log, b.sharingChanged)
 	c.OnAsk(topology.StreamPrefix, b.answerSnapshot)
 	c.OnForward(topology.DocumentPrefix, b.forwarder.forward)

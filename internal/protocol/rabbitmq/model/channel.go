@@ -42,6 +42,9 @@ type Channel struct {
 	lastCallAt     core.Time // when the last call began
 	inspectedQueue *Queue    // the queue of that call, if it reads message counts
 
+	noWait      bool          // see SetNoWait
+	unconfirmed core.Revision // of the channel's last change
+
 	consumers  []*Consumer // oldest first
 	publishers []*Publisher
 	temporary  []*Queue        // deleted with the channel
@@ -230,15 +233,6 @@ func (op operation) afterSync(step func() error) error {
 
 func (op operation) afterBarrier(step func() error) error {
 	op.Barrier(func() { op.check(step()) })
-	return nil
-}
-
-// put changes the cluster metadata, and passes the result to step.
-func (op operation) put(changes []core.Change, step func(error) error) error {
-	resume := op.await()
-	op.client.broker.Put(op.client.user, changes, func(_ core.Revision, err error) {
-		resume(func() error { return step(err) })
-	})
 	return nil
 }
 

@@ -25,7 +25,7 @@ func (op operation) declareExchange(m *wire.ExchangeDeclare) error {
 		if err := c.rights.MayKnow(auth.Exchange, name); err != nil {
 			return op.retryOrFail(err, func() error { return op.declareExchange(m) })
 		}
-		return op.lookupExchange(name, func(*Exchange) error { return op.succeed() })
+		return op.lookupExchange(name, func(x *Exchange) error { return op.afterConfirmation(x.Revision, op.succeed) })
 	}
 	if err := c.rights.May(acl.Configure, auth.Exchange, name); err != nil {
 		return op.retryOrFail(err, func() error { return op.declareExchange(m) })
@@ -37,7 +37,7 @@ func (op operation) declareExchange(m *wire.ExchangeDeclare) error {
 		if err := declare.SameExchange(x, m, c.vhost); err != nil {
 			return err
 		}
-		return op.succeed()
+		return op.afterConfirmation(x.Revision, op.succeed)
 	}
 	if err := declare.Reserved("exchange", name); err != nil {
 		return err
@@ -136,7 +136,7 @@ func (op operation) deleteExchange(name string, ifUnused bool) error {
 			if view.Exchange(c.vhost, name) != nil {
 				return op.deleteExchange(name, ifUnused)
 			}
-			return op.succeed()
+			return op.afterConfirmation(anyChange, op.succeed)
 		})
 	case x.Shared != nil:
 		return wire.Errorf(wire.AccessRefused, "exchange %s", x.Shared.Refusal())

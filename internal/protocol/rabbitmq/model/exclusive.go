@@ -57,17 +57,14 @@ func (ch *Channel) DeclareReplyQueue(done func(*Queue, error)) {
 	d := core.Definition{Name: topology.StreamName(c.vhost, b.GenerateName(ReplyQueue+".")), Labels: labels,
 		Policy: core.Single(core.FlushLazy), At: []core.NodeID{label.Node}, Owner: c.owner(),
 		Queue: &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1, DropHead: true}}
-	resume := op.await()
-	b.core.Streams().Define(d, func(s *core.Stream, err error) {
-		resume(func() error {
-			if err != nil {
-				return metadataError(err)
-			}
-			q := b.view.Saw(s)
-			ch.temporary = append(ch.temporary, q)
-			return ok(q)
-		})
-	})
+	op.check(op.define(d, func(error) {}, func(s *core.Stream, err error) error {
+		if err != nil {
+			return metadataError(err)
+		}
+		q := b.view.Saw(s)
+		ch.temporary = append(ch.temporary, q)
+		return ok(q)
+	}))
 }
 
 // inspectReplyQueue reports whether a requester still waits for replies.
@@ -97,7 +94,8 @@ func (c *Client) deleteOwned(q *Queue, done func()) {
 
 // departed reports whether an exclusive queue belongs to a closed connection of this process.
 func (b *Broker) departed(o core.Owner) bool {
-	if self := b.core.Self(); o.Node != self.Node || o.Incarnation != self.Incarnation || o.Conn == 0 {
+	if self := b.core.Self(); o.Node != self.Node || o.Incarnation != self.Incarnation || o.Conn == 0 ||
+		o.Conn == core.AllConnections {
 		return false
 	}
 	c := b.registry.lookup(o.Conn)

@@ -52,8 +52,8 @@ type confirmEntry struct {
 	status Status
 }
 
-// add starts to track a message, and returns its sequence number.
-func (t *confirmTracker) add(m *Message, to *topology.Resolved) uint64 {
+// add starts to track a message, and returns its sequence number. An unverified message also waits for verifyRoute.
+func (t *confirmTracker) add(m *Message, to *topology.Resolved, unverified bool) uint64 {
 	if t.head == len(t.entries) || t.head > 1024 && t.head > len(t.entries)/2 {
 		t.entries, t.head = t.entries[:copy(t.entries, t.entries[t.head:])], 0
 	}
@@ -62,6 +62,9 @@ func (t *confirmTracker) add(m *Message, to *topology.Resolved) uint64 {
 		if q.Relay {
 			e.left--
 		}
+	}
+	if unverified {
+		e.left++
 	}
 	switch {
 	case to.Missing:
@@ -91,10 +94,18 @@ func (t *confirmTracker) windowOpen() bool { return t.pending < max(t.peak, t.pr
 
 // answer records the result of one queue. A queue that was deleted counts as having stored the message.
 func (t *confirmTracker) answer(seq uint64, q *Queue, err error) {
-	if t.retrier != nil && t.retrier.answered(seq, q, err) {
-		return
+	if t.retrier == nil || !t.retrier.answered(seq, q, err) {
+		t.record(seq, q, err)
 	}
-	e := &t.entries[t.head+int(seq-t.retired-1)]
+}
+
+func (t *confirmTracker) entry(seq uint64) *confirmEntry {
+	return &t.entries[t.head+int(seq-t.retired-1)]
+}
+
+// record is like answer, for a result that is final.
+func (t *confirmTracker) record(seq uint64, q *Queue, err error) {
+	e := t.entry(seq)
 	if err != nil && core.KindOf(err) != core.NotExist && !e.status.Refused() {
 		if e.status, e.queue = Unavailable, q; atLengthLimit(err) {
 			e.status = QueueFull

@@ -23,7 +23,7 @@ func TestEachMessageHasOneOutcomeAfterAllQueuesAnswered(t *testing.T) {
 			if len(left) == 0 || rapid.Bool().Draw(t, "publish") {
 				to := &topology.Resolved{Queues: slices.Repeat([]*Queue{{}}, rapid.IntRange(0, 3).Draw(t, "queues"))}
 				last++
-				if seq = tracker.add(&Message{Tag: 7 * last}, to); seq != last {
+				if seq = tracker.add(&Message{Tag: 7 * last}, to, false); seq != last {
 					t.Fatalf("got sequence number %d, want %d", seq, last)
 				}
 				if len(to.Queues) == 0 {
@@ -57,7 +57,7 @@ func TestEachMessageHasOneOutcomeAfterAllQueuesAnswered(t *testing.T) {
 
 func TestOutcomeDoesNotWaitForARelayQueue(t *testing.T) {
 	var tracker confirmTracker
-	tracker.add(&Message{}, &topology.Resolved{Queues: []*Queue{{Label: topology.Label{Relay: true}}}})
+	tracker.add(&Message{}, &topology.Resolved{Queues: []*Queue{{Label: topology.Label{Relay: true}}}}, false)
 	if len(tracker.outcomes) != 1 || tracker.outcomes[0].Status != Accepted {
 		t.Errorf("got outcomes %v", tracker.outcomes)
 	}
@@ -70,7 +70,7 @@ func TestWindowIsClosedWhenAPublisherReachesItsRecentLimit(t *testing.T) {
 	round := func(n int) (open int) {
 		var seqs []uint64
 		for range n {
-			if seqs = append(seqs, tracker.add(&Message{}, to)); tracker.windowOpen() {
+			if seqs = append(seqs, tracker.add(&Message{}, to, false)); tracker.windowOpen() {
 				open++
 			}
 		}

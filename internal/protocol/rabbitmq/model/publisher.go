@@ -210,6 +210,7 @@ func (p *Publisher) Route(m *Message) {
 // route adds a message to the batch. It treats the message as unroutable only if the metadata was synchronized.
 func (p *Publisher) route(m *Message, synced bool) error {
 	ch, c := p.channel, p.channel.client
+	stale := m.Mode != Unconfirmed && !synced && !c.broker.core.Cluster().Current()
 	x := ch.cachedExchange(m.Exchange)
 	if x == nil {
 		return declare.NoExchange(string(m.Exchange), c.vhost)
@@ -218,7 +219,8 @@ func (p *Publisher) route(m *Message, synced bool) error {
 	if err != nil {
 		return err
 	}
-	if (!to.Routed() || to.Missing) && !synced {
+	unverified := stale && !c.broker.servedWithoutMajority(&to)
+	if (!to.Routed() || to.Missing) && !synced || unverified && m.Mode == Transactional {
 		p.routeAfterSync(m.clone())
 		return nil
 	}
@@ -226,11 +228,11 @@ func (p *Publisher) route(m *Message, synced bool) error {
 		m.SaveRoute.to = to
 		return nil
 	}
-	return p.publishTo(m, &to)
+	return p.publishTo(m, &to, unverified)
 }
 
 // publishTo adds a routed message to the batch, or returns it if it has no queue.
-func (p *Publisher) publishTo(m *Message, to *topology.Resolved) error {
+func (p *Publisher) publishTo(m *Message, to *topology.Resolved, unverified bool) error {
 	ch, c := p.channel, p.channel.client
 	if m.Mode == Unconfirmed { // only an error can tell this publisher
 		if q := firstReadOnly(to.Queues, to.Stores); q != nil {
@@ -244,7 +246,7 @@ func (p *Publisher) publishTo(m *Message, to *topology.Resolved) error {
 	if c.traced() {
 		ch.tracePublish(m, to.Queues)
 	}
-	p.enqueue(m, to)
+	p.enqueue(m, to, unverified)
 	return nil
 }
 
@@ -278,15 +280,18 @@ func firstReadOnly(targets ...[]*Queue) *Queue {
 
 // Enqueue stores a message in a queue without routing or permission checks.
 func (p *Publisher) Enqueue(m *Message, q *Queue) {
-	p.enqueue(m, &topology.Resolved{Queues: []*Queue{q}})
+	p.enqueue(m, &topology.Resolved{Queues: []*Queue{q}}, false)
 }
 
-func (p *Publisher) enqueue(m *Message, to *topology.Resolved) {
+func (p *Publisher) enqueue(m *Message, to *topology.Resolved, unverified bool) {
 	c := p.channel.client
 	c.checkClusterDisks(m.Now.Mono)
 	var seq uint64
 	if m.Mode != Unconfirmed {
-		seq, p.transactional = p.confirms.add(m, to), m.Mode == Transactional
+		seq, p.transactional = p.confirms.add(m, to, unverified), m.Mode == Transactional
+	}
+	if unverified {
+		p.verifyRoute(m.clone(), slices.Concat(to.Queues, to.Stores), seq)
 	}
 	c.pipeline = pipeline{received: c.pipeline.received + 1, publisher: p}
 	for _, q := range to.Queues {
@@ -313,7 +318,7 @@ func (p *Publisher) appendTo(q *Queue, m *Message, r core.Record, seq uint64) {
 
 func (p *Publisher) appendNow(q *Queue, m *Message, r core.Record, seq uint64) {
 	c := p.channel.client
-	if m.Mode == Confirmed && q.Homeless() { // fail now, so that the connection's other messages do not wait
+	if m.Mode == Confirmed && c.broker.refusesMessages(q) { // fail now, so that the connection's other messages do not wait
 		p.confirms.answer(seq, q, errNoReplica)
 		return
 	}
@@ -405,7 +410,7 @@ func (p *Publisher) writableQueue() (*Queue, error) {
 	now := c.wire.Now().Mono
 	c.checkClusterDisks(now)
 	switch {
-	case q.Homeless():
+	case c.broker.refusesMessages(q):
 		return nil, errNoReplica
 	case c.checkQueueDisk(now, q):
 		return nil, errDiskFull

@@ -66,7 +66,7 @@ func (op operation) withQueue(name string, step func(*Queue) error) error {
 		if op.client.broker.Down(q) {
 			return nodeDownError(q)
 		}
-		return step(q)
+		return op.afterConfirmation(0, func() error { return step(q) })
 	})
 }
 
@@ -222,7 +222,7 @@ func (op operation) deleteQueue(d QueueDeletion, ok func(int64) error) error {
 			if b.view.Queue(c.vhost, d.Name) != nil {
 				return op.deleteQueue(d, ok)
 			}
-			return ok(0)
+			return op.afterConfirmation(anyChange, func() error { return ok(0) })
 		})
 	}
 	if err := c.checkDeletion(q, d); err != nil {

@@ -78,9 +78,12 @@ func (d *queueDeclaration) start() (err error) {
 
 func (d *queueDeclaration) redeclare(q *Queue) error {
 	c, b := d.client, d.client.broker
+	if changes := b.claim(q); changes != nil {
+		return d.replace(changes)
+	}
 	if q.Exclusive != d.request.Exclusive || c.CheckOwner(q) != nil {
 		if q.Exclusive && b.departed(q.Stream.Owner) {
-			return d.replaceAbandoned(q)
+			return d.replace(b.view.RemoveQueue(q))
 		}
 		return declare.Locked(q.Name, q.VHost)
 	}
@@ -93,13 +96,13 @@ func (d *queueDeclaration) redeclare(q *Queue) error {
 		return nodeDownError(q)
 	}
 	b.churn.QueuesDeclared.Add(1)
-	return d.reportStatus(q, d.request.NoWait, d.create, d.ok)
+	return d.afterConfirmation(q.Stream.Created, func() error { return d.reportStatus(q, d.request.NoWait, d.create, d.ok) })
 }
 
-// replaceAbandoned deletes the exclusive queue of a closed connection and starts again, so that a client that
-// reconnects immediately is not locked out by its own queue.
-func (d *queueDeclaration) replaceAbandoned(q *Queue) error {
-	return d.put(d.client.broker.view.RemoveQueue(q), func(err error) error {
+// replace deletes the queue of a closed connection or a suspended node, and starts again. A client that reconnects
+// immediately is then not locked out by its own queue.
+func (d *queueDeclaration) replace(removal []core.Change) error {
+	return d.put(removal, func(err error) error {
 		if k := core.KindOf(err); k != core.OK && k != core.NotExist && k != core.Conflict {
 			return metadataError(err)
 		}
@@ -121,27 +124,23 @@ func (d *queueDeclaration) create() error {
 		definition.Owner = c.owner()
 	case !label.Durable && definition.Policy.Copies == 1:
 		definition.Owner = c.owner()
-		definition.Owner.Conn = 0 // it belongs to the process, not to the connection
+		definition.Owner.Conn = core.AllConnections
 	}
-	resume := d.await()
-	b.core.Streams().Define(definition, func(s *core.Stream, err error) {
-		c.publishQueueCreation(d.name, &label, err)
-		resume(func() error {
-			exists := core.KindOf(err) == core.Exist && s != nil
-			if err != nil && !exists {
-				return metadataError(err)
-			}
-			q := b.view.Saw(s)
-			if exists {
-				return d.redeclare(q)
-			}
-			b.churn.QueuesDeclared.Add(1)
-			b.churn.QueuesCreated.Add(1)
-			b.recheckPolicy(c.vhost, d.name)
-			return d.ok(QueueStatus{Name: d.name, Queue: q, Created: true})
-		})
+	applied := func(err error) { c.publishQueueCreation(d.name, &label, err) }
+	return d.define(definition, applied, func(s *core.Stream, err error) error {
+		exists := core.KindOf(err) == core.Exist
+		if err != nil && !exists {
+			return metadataError(err)
+		}
+		q := b.view.Saw(s)
+		if exists {
+			return d.redeclare(q)
+		}
+		b.churn.QueuesDeclared.Add(1)
+		b.churn.QueuesCreated.Add(1)
+		b.recheckPolicy(c.vhost, d.name)
+		return d.ok(QueueStatus{Name: d.name, Queue: q, Created: true})
 	})
-	return nil
 }
 
 // streamDefinition returns the stream that stores a queue, according to its label and the current policies.

@@ -18,7 +18,7 @@ func (p *Publisher) PublishSaved(m *Message, r *SavedRoute) {
 	for _, store := range to.Stores {
 		to.Delayed = to.Delayed || store.Store == topology.Delays
 	}
-	if err := p.publishTo(m, &to); err != nil {
+	if err := p.publishTo(m, &to, false); err != nil {
 		p.opts.OnError(m.Tag, err)
 	}
 }

@@ -119,6 +119,13 @@ func (t *usageTracker) setRemote(d core.Document) {
 	t.remote[d.Key] = u
 }
 
+// forgetPublished records that this node's document was deleted.
+func (t *usageTracker) forgetPublished() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.published = usage{}
+}
+
 // userLimit returns one of a user's limits, which is negative if it is not set.
 func (b *Broker) userLimit(user, name string) int {
 	a, _ := b.opts.Gate.Account(user)
@@ -144,13 +151,13 @@ func (b *Broker) publishUsage() {
 	t.mu.Unlock()
 	value, err := json.Marshal(current)
 	core.Assert(err == nil, "failed to encode connection counts: %v", err)
-	owner := core.Owner{Node: b.core.Self().Node, Incarnation: b.core.Self().Incarnation}
-	b.core.Cluster().Put([]core.Change{{Key: t.key, Value: value, Owner: owner}}, func(_ core.Revision, err error) {
+	owner := core.Owner{Node: b.core.Self().Node, Incarnation: b.core.Self().Incarnation, Conn: core.AllConnections}
+	b.core.Cluster().Put([]core.Change{{Key: t.key, Value: value, Owner: owner, NoWait: true}}, func(_ core.Revision, err error) {
 		t.mu.Lock()
 		if t.writing = false; err == nil {
 			t.published = current
 		}
-		repeat := t.stale && err == nil
+		repeat := t.stale
 		t.mu.Unlock()
 		if repeat {
 			b.publishUsage()

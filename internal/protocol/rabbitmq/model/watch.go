@@ -101,6 +101,7 @@ func (b *Broker) streamChanged(s *core.Stream, deleted bool) {
 	}
 	switch {
 	case deleted:
+		b.closeIfLost(s)
 		b.queueDeleted(s.ID)
 		b.publishAutomaticDeletion(s)
 		if s.Role == core.RoleOwn { // otherwise the link removes the bindings
@@ -143,10 +144,10 @@ func (ch *Channel) cancelPublishers(id core.StreamID) {
 	}
 }
 
-// cancelAfterFailure cancels the consumers of a queue whose only replica is down, and those with CancelOnFailover
-// whose queue has a new leader. q is nil if the stream is not a queue.
+// cancelAfterFailure cancels the consumers of a queue whose only replica is down and not merely suspended, and those
+// with CancelOnFailover whose queue has a new leader. q is nil if the stream is not a queue.
 func (b *Broker) cancelAfterFailure(q *Queue, s *core.Stream) {
-	down := q != nil && b.Down(q)
+	down := q != nil && b.Down(q) && !b.mayReturn(q)
 	if !down && (s.Leader == 0 || !b.failoverUsed.Load()) {
 		return
 	}

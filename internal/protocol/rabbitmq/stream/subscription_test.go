@@ -250,3 +250,5 @@ func TestSingleSubscriptionReadsItsBacklogInLargeSteps(t *testing.T) {
 	c.receive(0, messages)
 	equal(t, "reads", work.calls.Load(), 3)
 }
+
+func (*countingWork) AwaitMetadata(<-chan struct{}) {}

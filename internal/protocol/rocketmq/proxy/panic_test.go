@@ -127,3 +127,5 @@ func TestPanicInAnEventLoopEndsTheProcess(t *testing.T) {
 		t.Errorf("the process ended with %v, want the panic:\n%s", err, out)
 	}
 }
+
+func (*countedWork) AwaitMetadata(<-chan struct{}) {}

@@ -113,6 +113,9 @@ func (s *session) ask(ctx context.Context, rs ...*request) error { return s.askU
 
 // askUntil is ask that ends when stop is closed, too.
 func (s *session) askUntil(ctx context.Context, stop <-chan struct{}, rs ...*request) error {
+	if work := s.c.s.o.Work; work != nil {
+		work.AwaitMetadata(ctx.Done())
+	}
 	if !s.submit(rs) {
 		return errOver
 	}

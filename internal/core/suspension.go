@@ -1,0 +1,30 @@
+package core
+
+import (
+	"math"
+	"strconv"
+)
+
+// A process that is declared failed loses its leaderships at once. If it is only silent, its clients may still be
+// connected, so it is suspended: the metadata keeps what those connections own.
+//
+//	       silent for the failure timeout               exited, or SuspensionLimit has passed
+//	alive ────────────────────────────────▶ suspended ─────────────────────────────────────────▶ ended
+//	      ◀─────────── registers again ────
+//
+// Any node may remove what a suspended process owns, so that a client that has moved need not wait.
+
+// SuspensionLimit is how long a process stays suspended.
+const SuspensionLimit = 15 * Second
+
+// AllConnections is the Owner.Conn of something that the connections of a process share.
+const AllConnections = math.MaxUint64
+
+// SuspensionKey returns the key of the document that exists while a node's process is suspended. That process owns it.
+func SuspensionKey(n NodeID) string { return "cluster/suspended/" + strconv.Itoa(int(n)) }
+
+// Lost is what a process owned, and what was removed while it was declared failed.
+type Lost struct {
+	Streams   []*Stream
+	Documents []Document // as they were before their removal
+}
