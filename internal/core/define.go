@@ -121,6 +121,8 @@ type Stream struct {
 	RoleRevision Revision  // at which the stream got its role
 	InitialRole  Role      // the role with which it was created
 	Takeover     *Takeover // the last one, or nil
+
+	Truncations []Truncation // oldest first; they require TruncationsVersion
 }
 
 // InSyncCount gives how many copies count for commit.

@@ -14,6 +14,7 @@ func (c *Catalog) copyDoubtful(st *stream, d core.DiskID) {
 	home := st.Policy.Election == core.ElectNone && st.lead == d
 	switch {
 	case len(st.Members) == 1:
+		c.truncatedByElection(st)
 		c.changed.losses = append(c.changed.losses, Loss{Stream: st.ID, Disk: d,
 			Why: "the only replica may have lost acknowledged messages"})
 	case !st.Members[i].InSync || slices.Contains(st.doubt, d):
@@ -101,6 +102,7 @@ func (c *Catalog) longer(st *stream, a, b told) bool {
 func (c *Catalog) crown(st *stream, d core.DiskID, note Loss) {
 	note.Stream, note.Disk = st.ID, d
 	c.changed.losses = append(c.changed.losses, note)
+	c.truncatedByElection(st)
 	c.edit(st)
 	c.onlyInSync(st, d)
 	c.waiting.remove(st.ID)

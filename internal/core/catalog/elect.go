@@ -22,6 +22,9 @@ func (c *Catalog) elect(st *stream) {
 // electAmongInSync elects whatever the policy says of elections: the copy that a
 // stream would wait for is gone for ever.
 func (c *Catalog) electAmongInSync(st *stream) {
+	if st.Policy.Commit == core.CommitLeader { // even a replica that is in sync may lack the last records
+		c.truncatedByElection(st)
+	}
 	c.enthrone(st, c.firstStanding(st, true))
 }
 
@@ -64,6 +67,9 @@ func (c *Catalog) enthrone(st *stream, d core.DiskID) {
 	if d == 0 || st.Epoch == epochMax {
 		c.dethrone(st)
 		return
+	}
+	if !st.inSync(d) {
+		c.truncatedByElection(st)
 	}
 	s := c.edit(st)
 	s.Epoch++

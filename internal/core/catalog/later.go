@@ -31,6 +31,7 @@ import (
 //	50 to 59  zones
 //	60 to 69  links
 //	70 to 79  automatic repair
+//	90 to 99  truncations
 //
 // Equal catalogs must give equal bytes: a map is written in the order of its keys. What stands here
 // belongs also into without (preview.go), where it decides how streams are placed.
@@ -44,6 +45,7 @@ func (c *Catalog) fields(w *wire.Coder) {
 	c.manualPlacements(w, 50)
 	c.roleFields(w, 60)
 	c.repairFields(w, 70)
+	c.truncationFields(w, 90)
 }
 
 // later gives a command of which all fields have numbers.

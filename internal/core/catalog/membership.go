@@ -237,6 +237,7 @@ func (c *Catalog) abandon(st *stream, id core.NodeID) {
 		}
 		c.changed.losses = append(c.changed.losses, Loss{Stream: st.ID, Disk: d,
 			Why: "the last in-sync replica was on a node that was forcibly removed"})
+		c.truncatedByElection(st)
 	}
 	led, waited := st.lead == gone.Disk, len(st.doubt) > 0
 	if led {

@@ -125,6 +125,7 @@ func (c *Catalog) goesOn(st *stream, r *Recovery, lost func(core.NodeID) bool) {
 	c.leads(st, 0)
 	c.place(st, ms)
 	s.Epoch = r.beyond(max(s.Epoch, st.seen, left.Epoch))
+	c.recordTruncation(st, s.Epoch)
 	if s.Policy.Raft() { // its group begins anew, with one voter that has all of the log
 		s.Gen++
 		st.seal, st.seen, st.first = left.Index, 0, slices.Clone(ms)

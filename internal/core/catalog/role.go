@@ -135,6 +135,9 @@ func (c *Catalog) changeRole(s *core.Stream, r *core.RoleChange) {
 		s.Takeover = &core.Takeover{RoleChange: *r, Revision: c.revision()}
 		s.Epoch = max(s.Epoch, r.EpochMin)
 	}
+	if r.Role == core.RoleFollowing { // from now on, positions come from the other cluster
+		s.Truncations = nil
+	}
 	s.Role, s.RoleRevision = r.Role, c.revision()
 }
 

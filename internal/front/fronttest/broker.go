@@ -1,12 +1,15 @@
 package fronttest
 
 import (
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/core/record"
+	"trine/internal/core/stream"
 	"trine/internal/front"
 )
 
@@ -228,6 +231,29 @@ func (b *Broker) Garble(name string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.garbled = name
+}
+
+// Truncate drops a stream's batches from an offset on, and begins a new epoch, as an unclean election does.
+func (b *Broker) Truncate(name string, end core.Offset) {
+	b.post(func() {
+		old, l := maps.Clone(b.streams), b.streams[name]
+		s := *l.stream
+		b.revision++
+		s.Epoch, s.Revision = s.Epoch+1, b.revision
+		s.Truncations = append(slices.Clone(s.Truncations), core.Truncation{Epoch: s.Epoch, Revision: b.revision})
+		kept := l.entries[:len(l.entries)-len(l.from(end))]
+		l.entries, l.next, l.memory, l.sequence = slices.Clone(kept), l.start, stream.NewMemory(), 0
+		for i := range kept {
+			l.memory.Append(&kept[i])
+			l.next = kept[i].Next()
+			if h, _ := record.Parse(kept[i].Data); h.Producer < -1 { // gathered in this node's session
+				l.sequence = h.Sequence + h.Count
+			}
+		}
+		b.streams[name] = &log{stream: &s}
+		b.settleStreams(old)
+	})
+	b.Idle()
 }
 
 // Undecodable returns how often readers have reported a batch that they could not decode.

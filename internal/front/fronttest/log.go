@@ -311,7 +311,7 @@ func (b *Broker) find(f *core.Find) (core.Found, error) {
 	case core.FindStable:
 		out.Offset = l.stable()
 	case core.FindEpochEnd:
-		end := l.memory.EndOf(f.Epoch, l.index, l.next)
+		end := l.memory.EndUnderLeader(f.Epoch, l.stream.Epoch, l.index, l.next)
 		if out.Epoch = end.Epoch; end.Epoch >= 0 {
 			out.Offset = end.Base
 		}

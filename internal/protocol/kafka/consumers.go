@@ -39,6 +39,9 @@ func (g groupTopics) Version() uint64 { return g.ts.version.Load() }
 func (f *Front) groupRules() group.Config {
 	rules := f.cfg.Groups
 	rules.Topics, rules.Told = groupTopics{f.topics}, f.groupBook.Told
+	rules.History = func(topic string, partition int32) core.Revision {
+		return f.topics.get(topic).stream(partition).History().Revision
+	}
 	return rules
 }
 

@@ -37,6 +37,9 @@ func (c *Conn) askGroup(r *request, name string, q kmsg.Request, answer func(kms
 		joins, anonymous = true, q.MemberID == ""
 	case *kmsg.ConsumerGroupHeartbeatRequest:
 		joins, anonymous, e.Sees = q.MemberEpoch == 0, q.MemberID == "", c.sees()
+	case *kmsg.OffsetFetchRequest:
+		e.Outdated = new([]group.Outdated)
+		answer = c.withResolvedOffsets(q, e.Outdated, answer)
 	}
 	if joins && name != c.group {
 		c.group = strings.Clone(name)

@@ -258,7 +258,7 @@ func (f *Front) addedPartition(p group.StatePart, reads assign.Set) bool {
 // question which comes late changes no later one.
 func (f *Front) shareState(q *group.States, p group.StatePart, done func(store.Fault)) {
 	ask := &store.Question{Op: store.Begin, Key: store.Key{Group: q.Group, Topic: p.Topic, Partition: p.Partition},
-		State: store.State{Epoch: q.Epoch, Start: p.Start}}
+		State: store.State{Epoch: q.Epoch, Start: p.Start, Leader: f.topics.getID(p.Topic).stream(p.Partition).History().Epoch}}
 	if !q.Delete && p.Start == store.NoStart {
 		f.askStoreAgain(ask, func(a store.Answer) { done(a.Fault) })
 		return

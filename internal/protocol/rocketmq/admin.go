@@ -23,12 +23,13 @@ func (c *Conn) Tell(one *socket.Client) {
 		one.Group = slices.Min(groups)
 	}
 	now := c.W.Now().Mono
-	for q, r := range c.reads {
+	for key, r := range c.reads {
 		if now-r.at > readsFor {
-			delete(c.reads, q)
+			delete(c.reads, key)
 			continue
 		}
-		one.Reads = append(one.Reads, socket.Reading{Name: q.Topic, Group: r.group, Broker: q.Group, Partition: q.ID})
+		q := key.queue
+		one.Reads = append(one.Reads, socket.Reading{Name: q.Topic, Group: key.group, Broker: q.Group, Partition: q.ID})
 	}
 }
 
@@ -48,7 +49,7 @@ func (h adminHost) Consumed() map[string][]string {
 func (h adminHost) Commit(group string, at []admin.Place, done func(err error)) {
 	var u updates
 	for _, p := range at {
-		u.add([]byte(group), p.Queue, int64(p.At), nil)
+		u.add(offsetRecord([]byte(group), p.Queue, p.At), nil)
 	}
 	u.wait = append(u.wait, done)
 	u.flush(h.f)

@@ -55,7 +55,7 @@ type Conn struct {
 
 	client    string
 	lang      string // of its client
-	reads     map[*topology.Queue]*reading
+	reads     map[readKey]*reading
 	reg       map[string]*consumer // by consumer group
 	producers map[string]bool
 	beat      uint64       // hash of the last heartbeat

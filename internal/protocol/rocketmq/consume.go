@@ -186,14 +186,13 @@ func (c *Conn) queryOffset(core.Now) {
 		c.FailTo(a, wire.QueryNotFound,
 			"offset not found; the group may be consuming for the first time")
 	}
-	answer := func(err error) {
-		v, known := c.f.offsets.get(group, q)
+	answer := func(v core.Offset, known bool, err error) {
 		c.Locked(func(core.Now) {
 			switch {
 			case err != nil:
 				c.FailTo(a, wire.SystemError, err.Error())
 			case known:
-				c.replyOffset(a, v)
+				c.replyOffset(a, int64(v))
 			case !zero:
 				none()
 			default:
@@ -212,7 +211,15 @@ func (c *Conn) queryOffset(core.Now) {
 	if c.updates.prompt { // a commit arrived together with this query
 		c.commit()
 	}
-	c.f.offsets.afterPendingCommits(func() { c.f.offsets.current(answer) })
+	c.f.offsets.afterPendingCommits(func() {
+		c.f.offsets.current(func(err error) {
+			if err != nil {
+				answer(0, false, err)
+				return
+			}
+			c.f.offsets.resolve(group, q, answer)
+		})
+	})
 }
 
 // updateOffset takes code 15. Some clients send -1 for queues that they have not
@@ -232,12 +239,17 @@ func (c *Conn) updateOffset(core.Now) {
 		c.FailTo(a, wire.GroupNotExist, fmt.Sprintf("Group %.255s not exist!", group))
 		return
 	}
-	c.f.pops.Went(string(group), q, core.Offset(at))
-	if a.Oneway {
-		c.updates.add(group, q, at, nil)
+	if !c.inCurrentHistory(group, q) {
+		c.f.offsets.commitInStoredHistory(string(group), q, core.Offset(at), func(err error) { c.Finish(a, err) })
 		return
 	}
-	c.updates.add(group, q, at, func(err error) { c.Finish(a, err) })
+	c.f.pops.Went(string(group), q, core.Offset(at))
+	r := offsetRecord(group, q, core.Offset(at))
+	if a.Oneway {
+		c.updates.add(r, nil)
+		return
+	}
+	c.updates.add(r, func(err error) { c.Finish(a, err) })
 }
 
 // checkClient takes code 46: whether a subscription can be understood.

@@ -12,6 +12,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front"
+	"trine/internal/front/position"
 
 	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/topology"
@@ -19,7 +20,8 @@ import (
 
 // offsets is this node's copy of what consumer groups have consumed: the stream
 // rocket/offsets, followed. Key "group \x00 topic \x00 broker \x00 queue", value
-// the next offset to consume as int64, or nothing where it was taken away.
+// the next offset to consume as int64, or nothing where it was taken away. A header names
+// the offset's history (history.go).
 //
 //	update ──▶ append ──▶ (every node) read ──▶ at
 //	query  ──▶ where is the end? ──▶ wait until at has that ──▶ answer
@@ -35,6 +37,8 @@ type offsets struct {
 	next  core.Offset                 // of the stream: at has all below
 	at    map[string]map[string]int64 // by group, then by the rest of the key
 	waits []offsetsWait
+
+	histories map[string]core.Revision // by key, except for offsets in the original history
 }
 
 type offsetsWait struct {
@@ -54,6 +58,7 @@ func (o *offsets) reset() {
 	o.mu.Lock()
 	waits := o.waits
 	o.next, o.at, o.waits = 0, map[string]map[string]int64{}, nil
+	o.histories = map[string]core.Revision{}
 	o.stream.Store(stream)
 	o.mu.Unlock()
 	for _, w := range waits {
@@ -77,9 +82,15 @@ func offsetKey(b []byte, group []byte, q *topology.Queue) []byte {
 	return appendPlace(append(append(b, group...), offsetSeparator), q)
 }
 
-// offsetRecord returns the record that commits a group's offset in a queue.
+// offsetRecord returns the record that commits a group's offset in the current history of a queue.
 func offsetRecord(group []byte, q *topology.Queue, at core.Offset) core.Record {
-	return core.Record{Stamp: -1, Key: offsetKey(nil, group, q), Value: binary.BigEndian.AppendUint64(nil, uint64(at))}
+	return offsetRecordIn(q.Stream.Load().History(), group, q, at)
+}
+
+// offsetRecordIn is like offsetRecord, for an offset in the given history.
+func offsetRecordIn(history core.Truncation, group []byte, q *topology.Queue, at core.Offset) core.Record {
+	return core.Record{Stamp: -1, Key: offsetKey(nil, group, q), Value: binary.BigEndian.AppendUint64(nil, uint64(at)),
+		Headers: position.Headers(history.Revision)}
 }
 
 // appendPlace appends what a queue is known by. One of a shared topic has its number for its id: the
@@ -179,6 +190,11 @@ func (o *offsets) set(r *core.Record) {
 	group, rest, ok := bytes.Cut(r.Key, []byte{offsetSeparator})
 	if !ok || len(group) == 0 {
 		return // no group's
+	}
+	if history := position.HistoryOf(r); history != 0 {
+		o.histories[string(r.Key)] = history
+	} else {
+		delete(o.histories, string(r.Key))
 	}
 	m := o.at[string(group)]
 	if len(r.Value) != 8 {
@@ -305,8 +321,11 @@ const carriedMax = 100 * core.Millisecond
 
 // carried notes what a pull says beside its question.
 func (c *Conn) carried(now core.Now, group []byte, q *topology.Queue, offset int64) {
+	if !c.inCurrentHistory(group, q) {
+		return
+	}
 	prompt := c.updates.prompt
-	c.updates.add(group, q, offset, nil)
+	c.updates.add(offsetRecord(group, q, core.Offset(offset)), nil)
 	c.updates.prompt = prompt
 	if !c.carries {
 		c.carries = true
@@ -317,10 +336,9 @@ func (c *Conn) carried(now core.Now, group []byte, q *topology.Queue, offset int
 	}
 }
 
-// add notes that group has consumed q up to offset; done may be nil.
-func (u *updates) add(group []byte, q *topology.Queue, offset int64, done func(err error)) {
+// add gathers the record of an offset; done may be nil.
+func (u *updates) add(r core.Record, done func(err error)) {
 	u.prompt = true
-	r := offsetRecord(group, q, core.Offset(offset))
 	if i := slices.IndexFunc(u.records, func(old core.Record) bool { return bytes.Equal(old.Key, r.Key) }); i >= 0 {
 		u.records[i] = r
 	} else {

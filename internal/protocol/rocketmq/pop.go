@@ -25,8 +25,8 @@ func (h popHost) Group(name string) (consumes bool, retries int) {
 // PriorityFactor reads the attribute of that name.
 func (h popHost) PriorityFactor(group string) int { return h.f.groups.Of(group).PriorityFactor() }
 
-// Serves calls Front.Serves.
-func (h popHost) Serves(t *topology.Topic, broker string) bool { return h.f.Serves(t, broker) }
+// Readable calls Front.Readable.
+func (h popHost) Readable(t *topology.Topic, broker string) bool { return h.f.Readable(t, broker) }
 
 // Members gives a consumer group's clients.
 func (h popHost) Members(group string) []string { return h.f.clients(group) }
@@ -37,13 +37,35 @@ func (h popHost) Committed(group string, q *topology.Queue) (core.Offset, bool) 
 	return core.Offset(at), known
 }
 
+// Resume calls offsets.resolve.
+func (h popHost) Resume(group string, q *topology.Queue, done func(at core.Offset, known bool, err error)) {
+	h.f.offsets.resolve(group, q, done)
+}
+
+// Locate calls Front.locate.
+func (h popHost) Locate(q *topology.Queue, kind core.FindKind, done func(core.Offset, error)) {
+	s := q.Stream.Load()
+	if s == nil {
+		done(0, &core.Error{Op: "find", Name: q.Name, Kind: core.NotExist})
+		return
+	}
+	if s.Leader == 0 && !s.NeedsLease() && !h.f.slaveServes(s) { // a lookup would delay the topic's other queues
+		done(0, &core.Error{Op: "find", Name: q.Name, Kind: core.NoLeader})
+		return
+	}
+	h.f.locate(s, core.Find{Kind: kind}, func(found core.Found, err error) { done(found.Offset, err) })
+}
+
+// SlaveServes calls Front.slaveServes.
+func (h popHost) SlaveServes(s *core.Stream) bool { return h.f.slaveServes(s) }
+
 // Current waits until that copy has all.
 func (h popHost) Current(do func(err error)) { h.f.offsets.current(do) }
 
 // Commit notes an offset.
 func (h popHost) Commit(group string, q *topology.Queue, at core.Offset) {
 	var u updates
-	u.add([]byte(group), q, int64(at), nil)
+	u.add(offsetRecord([]byte(group), q, at), nil)
 	u.flush(h.f)
 }
 

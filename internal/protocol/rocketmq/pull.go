@@ -7,6 +7,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front/interop/convert"
+	"trine/internal/front/position"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/filter"
 	"trine/internal/protocol/rocketmq/remoting"
@@ -34,6 +35,10 @@ type pull struct {
 	told   bool     // it was answered
 	began  core.Now
 	stored core.Stamp // of the first message that is told
+
+	reading *reading
+	epoch   core.Epoch // the first of the history in which from was verified
+	assumed bool       // nothing is known about the history of from
 }
 
 // Bounds of one pull.
@@ -103,33 +108,40 @@ func (c *Conn) pull(now core.Now) {
 	pl.Ask = c.Patient()
 	pl.hold = max(pl.until, now.Mono+c.f.o.HoldMax)
 	c.pulls = append(c.pulls, pl)
-	c.reading(pl, now.Mono)
+	pl.reading = c.reading(readKey{pl.queue, pl.group}, now.Mono)
 	pl.read(now)
 }
 
-// reading is a queue that a connection pulls from.
-type reading struct {
+// readKey identifies a queue that a group pulls from.
+type readKey struct {
+	queue *topology.Queue
 	group string
-	at    core.Time
+}
+
+// reading is what a connection remembers of its pulls for one readKey.
+type reading struct {
+	at       core.Time
+	verified bool       // the offset of an earlier pull was valid in the history that began with epoch
+	epoch    core.Epoch // see history.go
 }
 
 // readsFor is how long a queue counts as read after a pull: the next one waits for messages at most so long.
 const readsFor = pullWaitMax + 10*core.Second
 
-// reading notes who reads a queue, for operators.
-func (c *Conn) reading(pl *pull, now core.Time) {
-	r := c.reads[pl.queue]
+// reading notes who reads a queue.
+func (c *Conn) reading(key readKey, now core.Time) *reading {
+	r := c.reads[key]
 	if r == nil {
-		if len(c.reads) >= socket.ReadsMax {
-			return
-		}
-		if c.reads == nil {
-			c.reads = map[*topology.Queue]*reading{}
-		}
 		r = &reading{}
-		c.reads[pl.queue] = r
+		if c.reads == nil {
+			c.reads = map[readKey]*reading{}
+		}
+		if len(c.reads) < socket.ReadsMax {
+			c.reads[key] = r
+		}
 	}
-	r.group, r.at = pl.group, now
+	r.at = now
+	return r
 }
 
 // filtered gives a pull its subscription: its own, or its group's. false: it was answered.
@@ -167,6 +179,9 @@ func (p *pull) read(now core.Now) {
 	s := p.queue.Stream.Load()
 	if s == nil {
 		p.unavailable(now, "this node has not yet received the queue's metadata; retry the request")
+		return
+	}
+	if !p.verified(s) {
 		return
 	}
 	p.slave = p.c.f.orphaned(s)
@@ -207,10 +222,18 @@ func (p *pull) answered(now core.Now) {
 	if p.told {
 		return
 	}
-	a := &p.answer
+	a, s := &p.answer, p.queue.Stream.Load()
+	if s != nil && (s.TruncatedSince(p.epoch) || position.Outdated(s, a)) {
+		p.unavailable(now, "the queue has a new leader; retry the request")
+		return
+	}
 	switch kind := core.KindOf(a.Err); kind {
 	case core.OK:
 	case core.OutOfRange:
+		if p.from > a.Committed && p.assumed && s.TruncatedSince(0) {
+			p.rewind(s, s.History().Epoch-1, func(core.Now) { p.moved() })
+			return
+		}
 		if p.from > a.Committed && p.queue.ReadOnly() { // moving the consumer back would repeat messages
 			p.unavailable(now, "the link has not copied this offset yet; retry the request")
 			return

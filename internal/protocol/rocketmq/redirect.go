@@ -107,3 +107,20 @@ func (f *Front) Serves(t *topology.Topic, broker string) bool {
 	s := p.Queues[0].Stream.Load()
 	return s == nil || f.reach.Load().Serves(s) && !f.away(s) && (s.Leader != 0 || s.NeedsLease())
 }
+
+// Readable is like Serves for consumers, who can also read from a slave.
+func (f *Front) Readable(t *topology.Topic, broker string) bool {
+	p := t.Part(broker)
+	return f.Serves(t, broker) || p != nil && len(p.Queues) > 0 && f.slaveServes(p.Queues[0].Stream.Load())
+}
+
+// slaveServes reports whether a queue's master is unavailable and this node can reach one of its slaves. s may be nil.
+func (f *Front) slaveServes(s *core.Stream) bool {
+	if s == nil || len(s.Members) < 2 || !f.orphaned(s) {
+		return false
+	}
+	return slices.ContainsFunc(f.core.Cluster().Nodes(), func(n core.NodeInfo) bool {
+		return n.Reachable() && n.Node != s.Leader &&
+			slices.ContainsFunc(s.Members, func(m core.Member) bool { return m.Node == n.Node })
+	})
+}

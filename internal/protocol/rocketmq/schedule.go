@@ -90,11 +90,16 @@ func (s *schedule) start(l *level) {
 			s.pause(l)
 			return
 		}
-		at, _ := s.f.offsets.get(topology.ScheduleReader, l.q)
-		s.mu.Lock()
-		l.next = core.Offset(at)
-		s.mu.Unlock()
-		s.read(l)
+		s.f.offsets.resolve(topology.ScheduleReader, l.q, func(at core.Offset, _ bool, err error) {
+			if err != nil {
+				s.pause(l)
+				return
+			}
+			s.mu.Lock()
+			l.next = at
+			s.mu.Unlock()
+			s.read(l)
+		})
 	})
 }
 
@@ -299,7 +304,8 @@ func (m *moved) stored() {
 // placed notes the level's position and goes on.
 func (s *schedule) placed(l *level, next core.Offset) {
 	if next != l.next {
-		s.f.offsets.append(core.Append{Records: []core.Record{offsetRecord([]byte(topology.ScheduleReader), l.q, next)}})
+		r := offsetRecordIn(l.stream.History(), []byte(topology.ScheduleReader), l.q, next)
+		s.f.offsets.append(core.Append{Records: []core.Record{r}})
 	}
 	s.mu.Lock()
 	l.next = next

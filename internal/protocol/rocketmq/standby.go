@@ -27,8 +27,8 @@ func (f *Front) readOnly() bool {
 	return readOnly
 }
 
-// position is the state of one group in one queue.
-type position struct {
+// groupPosition is the state of one group in one queue.
+type groupPosition struct {
 	Group  string       `json:"group"`
 	Topic  string       `json:"topic"`
 	Broker string       `json:"broker"`
@@ -96,10 +96,10 @@ func (r surveyed) ExportPositions(ctx context.Context, l monitor.Link) ([]byte, 
 	slices.SortFunc(keys, func(a, b ledger.Key) int {
 		return cmp.Or(strings.Compare(a.Group, b.Group), cmp.Compare(a.Stream, b.Stream))
 	})
-	var all []position
+	var all []groupPosition
 	for _, k := range slices.Compact(keys) {
 		if q := queues[k.Stream]; q != nil {
-			p := position{Group: k.Group, Topic: q.Topic, Broker: q.Group, Queue: q.ID, Pop: states[k]}
+			p := groupPosition{Group: k.Group, Topic: q.Topic, Broker: q.Group, Queue: q.ID, Pop: states[k]}
 			if offset, known := offsets[k]; known {
 				p.Offset = &offset
 			}
@@ -111,7 +111,7 @@ func (r surveyed) ExportPositions(ctx context.Context, l monitor.Link) ([]byte, 
 
 // ImportPositions implements monitor.Replicator.
 func (r surveyed) ImportPositions(ctx context.Context, l monitor.Link, positions []byte) error {
-	var all []position
+	var all []groupPosition
 	if err := json.Unmarshal(positions, &all); err != nil {
 		return err
 	}

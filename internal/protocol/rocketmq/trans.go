@@ -36,6 +36,8 @@ type transactions struct {
 type halves struct {
 	half, op         *topology.Queue
 	epoch            core.Epoch
+	history          core.Truncation // of half, in epoch
+	opHistory        core.Truncation // of op, when following it began
 	nextHalf, nextOp core.Offset
 	savedHalf        core.Offset
 	open             map[core.Offset]*openHalf
@@ -143,8 +145,8 @@ func (t *transactions) tick(now core.Now) {
 			continue
 		}
 		h := t.at[p.Group]
-		if h == nil || h.epoch != st.Epoch || h.half != q {
-			h = &halves{half: q, epoch: st.Epoch, nextHalf: -1, open: map[core.Offset]*openHalf{},
+		if h == nil || h.epoch != st.Epoch || h.half != q || h.op != nil && h.op.Stream.Load().History() != h.opHistory {
+			h = &halves{half: q, epoch: st.Epoch, history: st.History(), nextHalf: -1, open: map[core.Offset]*openHalf{},
 				done: map[core.Offset]bool{}}
 			t.at[p.Group] = h
 			begin = append(begin, h)
@@ -152,6 +154,7 @@ func (t *transactions) tick(now core.Now) {
 		}
 		if h.op == nil && h.nextHalf >= 0 {
 			if h.op = t.f.queueAt(topology.OpTopic, p.Group, 0); h.op != nil {
+				h.opHistory = h.op.Stream.Load().History()
 				ops = append(ops, h)
 			}
 		}
@@ -171,25 +174,55 @@ func (t *transactions) tick(now core.Now) {
 
 // begin loads the positions and follows both topics.
 func (t *transactions) begin(h *halves) {
+	load := func(q *topology.Queue, then func(core.Offset)) {
+		t.f.offsets.resolve(halfGroup, q, func(at core.Offset, _ bool, err error) {
+			if err != nil {
+				t.beginLater(h)
+				return
+			}
+			then(at)
+		})
+	}
 	t.f.offsets.current(func(err error) {
 		if err != nil {
-			t.f.after(200*core.Millisecond, func(core.Now) { t.begin(h) })
+			t.beginLater(h)
 			return
 		}
-		at, _ := t.f.offsets.get(halfGroup, h.half)
-		op := t.f.queueAt(topology.OpTopic, h.half.Group, 0)
-		var opAt int64
-		if op != nil {
-			opAt, _ = t.f.offsets.get(halfGroup, op)
-		}
+		load(h.half, func(at core.Offset) {
+			op := t.f.queueAt(topology.OpTopic, h.half.Group, 0)
+			if op == nil {
+				t.start(h, at, nil, 0)
+				return
+			}
+			t.mu.Lock()
+			h.opHistory = op.Stream.Load().History()
+			t.mu.Unlock()
+			load(op, func(opAt core.Offset) { t.start(h, at, op, opAt) })
+		})
+	})
+}
+
+// beginLater repeats begin, unless h has been replaced by then.
+func (t *transactions) beginLater(h *halves) {
+	t.f.after(200*core.Millisecond, func(core.Now) {
 		t.mu.Lock()
-		h.nextHalf, h.savedHalf, h.nextOp, h.op = core.Offset(at), core.Offset(at), core.Offset(opAt), op
+		current := t.at[h.half.Group] == h
 		t.mu.Unlock()
-		t.follow(h, h.half, &h.nextHalf, h.takeHalf)
-		if op != nil {
-			t.followOps(h)
+		if current {
+			t.begin(h)
 		}
 	})
+}
+
+// start follows the half topic, and the op topic if there is one, from the given offsets.
+func (t *transactions) start(h *halves, at core.Offset, op *topology.Queue, opAt core.Offset) {
+	t.mu.Lock()
+	h.nextHalf, h.savedHalf, h.nextOp, h.op = at, at, opAt, op
+	t.mu.Unlock()
+	t.follow(h, h.half, &h.nextHalf, h.takeHalf)
+	if op != nil {
+		t.followOps(h)
+	}
 }
 
 func (t *transactions) followOps(h *halves) { t.follow(h, h.op, &h.nextOp, h.takeOp) }
@@ -270,7 +303,8 @@ func (t *transactions) save(h *halves) {
 		return
 	}
 	h.savedHalf = h.nextHalf
-	rs := []core.Record{offsetRecord([]byte(halfGroup), h.op, h.nextOp), offsetRecord([]byte(halfGroup), h.half, h.nextHalf)}
+	rs := []core.Record{offsetRecordIn(h.opHistory, []byte(halfGroup), h.op, h.nextOp),
+		offsetRecordIn(h.history, []byte(halfGroup), h.half, h.nextHalf)}
 	t.f.after(0, func(core.Now) { t.f.offsets.append(core.Append{Records: rs}) })
 }
 

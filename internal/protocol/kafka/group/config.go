@@ -29,6 +29,9 @@ type Config struct {
 	Shares    ShareConfig                          // of share groups
 	Topics    consumer.Topics                      // that they read
 	Told      func(group string) map[string]string // the settings that a group has of its own; nil: none has
+
+	// History returns the core.Truncation.Revision of a partition's current history. It is optional.
+	History func(topic string, partition int32) core.Revision
 }
 
 // Migration is which live groups change their protocol with their members.

@@ -26,6 +26,7 @@ type Request struct {
 	Restore      bool                    // a commit of an operator's, which counts whatever members the group has
 	Sees         func(topic string) bool // which topics the client may see; nil: all
 	Append       core.TxnAppend          // of TxnOffsetCommit: whether the transaction may begin here
+	Outdated     *[]Outdated             // receives the offsets that an OffsetFetch finds in earlier histories; optional
 
 	id uint64 // of the event
 }
@@ -100,7 +101,7 @@ func (c *Coordinator) request(e *Request) {
 	case *kmsg.TxnOffsetCommitRequest:
 		c.txnCommit(e, q)
 	case *kmsg.OffsetFetchRequest:
-		c.fetch(e.id, q)
+		c.fetch(e, q)
 	case *kmsg.DescribeGroupsRequest:
 		c.describe(e.id, q)
 	case *kmsg.ListGroupsRequest:

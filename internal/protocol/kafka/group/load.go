@@ -9,6 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/front/position"
 	"trine/internal/front/statemachine"
 	"trine/internal/protocol/kafka/group/consumer"
 )
@@ -39,6 +40,9 @@ func (c *Coordinator) Apply(b *record.Header, at core.Offset, r *core.Record) {
 			return
 		}
 		o, ok := readOffset(at, r.Value)
+		if o != nil {
+			o.history = position.HistoryOf(r)
+		}
 		switch {
 		case !ok:
 		case b.Transactional():
@@ -196,7 +200,7 @@ func offsetRecord(group string, p place, o *offset, now core.Stamp) core.Record 
 		if o.expires >= 0 {
 			v.Version, v.ExpireTimestamp = expiringValueVersion, int64(o.expires)
 		}
-		r.Value = v.AppendTo(nil)
+		r.Value, r.Headers = v.AppendTo(nil), position.Headers(o.history)
 	}
 	return r
 }

@@ -25,8 +25,36 @@ type offset struct {
 	epoch    int32
 	metadata string
 	stamp    core.Stamp
-	expires  core.Stamp  // when the client said so; -1: as the rules go
-	record   core.Offset // which said so: an earlier one that counts later does not replace it
+	expires  core.Stamp    // when the client said so; -1: as the rules go
+	record   core.Offset   // which said so: an earlier one that counts later does not replace it
+	history  core.Revision // of the partition's log, when the offset was committed
+}
+
+// Outdated is a committed offset from before its partition may have been truncated.
+type Outdated struct {
+	Topic     string
+	Partition int32
+	History   core.Revision
+	Offset    *int64 // in the response
+	HasEpoch  bool   // the response has a leader epoch, with which clients can detect the truncation themselves
+}
+
+// history returns the current history of a partition's log.
+func (c *Coordinator) history(topic string, partition int32) core.Revision {
+	if c.cfg.History == nil {
+		return 0
+	}
+	return c.cfg.History(topic, partition)
+}
+
+// checkHistory adds an offset of a response to e.Outdated, unless it belongs to the current history.
+func (c *Coordinator) checkHistory(e *Request, name string, p place, at *int64) {
+	if e.Outdated == nil || *at < 0 {
+		return
+	}
+	if o := c.get(name).offsets[p]; o.history != c.history(p.topic, p.partition) {
+		*e.Outdated = append(*e.Outdated, Outdated{p.topic, p.partition, o.history, at, o.epoch > 0})
+	}
 }
 
 // places gives the places of the committed offsets in order.
@@ -55,7 +83,7 @@ func (c *Coordinator) commit(e *Request, q *kmsg.OffsetCommitRequest) {
 			in := &q.Topics[i].Partitions[j]
 			p := kmsg.NewOffsetCommitResponseTopicPartition()
 			p.Partition, p.ErrorCode = in.Partition, code
-			o := offset{at: in.Offset, epoch: in.LeaderEpoch, stamp: c.now.Wall, expires: -1}
+			o := offset{at: in.Offset, epoch: in.LeaderEpoch, stamp: c.now.Wall, expires: -1, history: c.history(t.Topic, in.Partition)}
 			if q.Version <= 4 && q.RetentionTimeMillis >= 0 {
 				o.expires = c.now.Wall + core.Stamp(q.RetentionTimeMillis)
 			}
@@ -130,7 +158,7 @@ func (c *Coordinator) committer(q *kmsg.OffsetCommitRequest, restore bool) (*gro
 	return g, errcode.None
 }
 
-func (c *Coordinator) fetch(id uint64, q *kmsg.OffsetFetchRequest) {
+func (c *Coordinator) fetch(e *Request, q *kmsg.OffsetFetchRequest) {
 	r := q.ResponseKind().(*kmsg.OffsetFetchResponse)
 	if q.Version < 8 {
 		var all []kmsg.OffsetFetchRequestGroupTopic
@@ -153,9 +181,12 @@ func (c *Coordinator) fetch(id uint64, q *kmsg.OffsetFetchRequest) {
 					kmsg.OffsetFetchResponseTopicPartition{Partition: p.Partition,
 						Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata, ErrorCode: p.ErrorCode})
 			}
+			for i := range o.Partitions {
+				c.checkHistory(e, q.Group, place{o.Topic, o.Partitions[i].Partition}, &o.Partitions[i].Offset)
+			}
 			r.Topics = append(r.Topics, o)
 		}
-		c.reply(id, r)
+		c.reply(e.id, r)
 		return
 	}
 	for i := range q.Groups {
@@ -170,9 +201,14 @@ func (c *Coordinator) fetch(id uint64, q *kmsg.OffsetFetchRequest) {
 				c.unsure(g.Group, g.Topics)
 			}
 		}
+		for _, t := range g.Topics {
+			for j := range t.Partitions {
+				c.checkHistory(e, g.Group, place{t.Topic, t.Partitions[j].Partition}, &t.Partitions[j].Offset)
+			}
+		}
 		r.Groups = append(r.Groups, g)
 	}
-	c.reply(id, r)
+	c.reply(e.id, r)
 }
 
 // committed gives a group's offsets for the places asked for, nil for all.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/front/position"
 	"trine/internal/front/tier"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/sharegroup/inflight"
@@ -16,7 +17,8 @@ type part struct {
 	key    store.Key
 	stream core.StreamID
 	epoch  core.Epoch
-	over   bool // it is not in Shares.parts any more
+	log    *core.Stream // as it was in epoch
+	over   bool         // it is not in Shares.parts any more
 
 	records *inflight.Partition // nil until it is known what was stored
 	stored  store.State         // as it was opened; Version is that of the last write
@@ -45,7 +47,7 @@ func (s *Shares) part(key store.Key, stream *core.Stream) *part {
 	if p := s.parts[key]; p != nil {
 		return p
 	}
-	p := &part{key: key, stream: stream.ID, epoch: stream.Epoch, size: 1 << 10, end: math.MaxInt64}
+	p := &part{key: key, stream: stream.ID, epoch: stream.Epoch, log: stream, size: 1 << 10, end: math.MaxInt64}
 	s.parts[key] = p
 	s.byStream[p.stream] = append(s.byStream[p.stream], p)
 	s.byGroup[key.Group] = append(s.byGroup[key.Group], p)
@@ -54,9 +56,35 @@ func (s *Shares) part(key store.Key, stream *core.Stream) *part {
 	return p
 }
 
-// open asks for what was stored.
+// open asks for what was stored. If the log was truncated since then, the state loses the same records.
 func (s *Shares) open(p *part) {
 	q := &store.Question{Op: store.Open, Key: p.key, State: store.State{Leader: p.epoch}}
+	if !p.log.TruncatedSince(0) {
+		s.load(p, q)
+		return
+	}
+	s.cfg.Store(&store.Question{Op: store.Read, Key: p.key}, func(a store.Answer) {
+		epoch := a.Leader
+		if a.Fault != store.OK {
+			epoch = p.epoch
+		}
+		position.Resolve(s.cfg.Log(), p.log, math.MaxInt64, epoch, func(end core.Offset, err error) {
+			s.mu.Lock()
+			defer s.unlock()
+			switch {
+			case p.over:
+			case err != nil || a.Fault == store.Elsewhere:
+				s.again(p, func() { s.open(p) })
+			default:
+				q.Start, q.TruncatedIn = end, p.log.History().Epoch
+				s.load(p, q)
+			}
+		})
+	})
+}
+
+// load passes an Open question to the store, and begins to serve from its answer.
+func (s *Shares) load(p *part, q *store.Question) {
 	s.cfg.Store(q, func(a store.Answer) {
 		s.mu.Lock()
 		defer s.unlock()

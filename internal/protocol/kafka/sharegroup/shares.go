@@ -113,7 +113,7 @@ func (s *Shares) Led(stream *core.Stream, gone bool) {
 		case gone:
 			s.fail(p, errcode.UnknownTopicOrPartition)
 		case stream.Leader == 0:
-		case stream.Leader != s.cfg.Self() || stream.Epoch > p.epoch+1:
+		case stream.Leader != s.cfg.Self() || stream.Epoch > p.epoch+1 || stream.History() != p.log.History():
 			s.fail(p, errcode.NotLeaderForPartition)
 		default:
 			p.epoch = stream.Epoch

@@ -2,6 +2,7 @@ package clienttest
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -198,5 +199,27 @@ func TestAStreamsArgumentsAreJudged(t *testing.T) {
 		"{invalid_stream_offset_arg,{longstr,<<\"soon\">>}}"
 	if e, is := err.(*amqp091.Error); !is || e.Reason != want {
 		t.Errorf("got  %v\nwant %s", err, want)
+	}
+}
+
+func TestStreamConsumerResumesWhereItsStreamWasTruncated(t *testing.T) {
+	h := newHouse(t, amqp.Options{})
+	ch := streamOf(t, h, "s", 3)
+	ds := readStream(t, h.channel(), "s", 100, "first")
+	for range 3 {
+		receive(t, ds)
+	}
+	for _, s := range h.broker.Streams().List("") {
+		if strings.HasSuffix(s.Name, "/s") {
+			h.broker.Truncate(s.Name, 1)
+		}
+	}
+	for range 3 {
+		send(t, ch, "", "s", amqp091.Publishing{Body: []byte("new")})
+	}
+	for want := int64(1); want <= 3; want++ {
+		if d := receive(t, ds); string(d.Body) != "new" || d.Headers["x-stream-offset"] != want {
+			t.Fatalf("got %q at offset %v, want offset %d", d.Body, d.Headers["x-stream-offset"], want)
+		}
 	}
 }

@@ -22,6 +22,7 @@ type cursor struct {
 	bytes        int         // the size of a read; 0: readBytes
 	backlogBytes int         // see readResult
 	end          core.Offset // see readResult
+	epoch        core.Epoch  // the first of the log's history that position belongs to
 	endAtSeek    core.Offset // the result of a lookup by time that finds no message
 }
 

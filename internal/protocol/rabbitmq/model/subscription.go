@@ -99,6 +99,7 @@ func (ch *Channel) Subscribe(q *Queue, o ConsumerOptions) *Consumer {
 func (cs *Consumer) Seek(o ReadOptions, done func(error)) {
 	b, resume := cs.channel.client.broker, cs.channel.Await()
 	cur := &cursor{ReadOptions: o, stream: cs.Queue.Stream.ID, busy: true}
+	cur.epoch = b.core.Streams().Lookup(cs.Queue.Stream.Name).History().Epoch
 	cs.cursor = cur
 	cs.setKeptBytes(0)
 	cur.seek(b.core.Log(), func(err error) {
@@ -196,13 +197,22 @@ func (cs *Consumer) Read() {
 		})
 		return
 	}
-	local, extra := b.hasReplica(cs.Queue.Stream.Name), 0
+	s := b.core.Streams().Lookup(cs.Queue.Stream.Name)
+	if s.TruncatedSince(cur.epoch) && s.ID == cur.stream {
+		cs.rewindToTruncation(s)
+		return
+	}
+	local, extra := b.hasReplica(s), 0
 	if !local { // each read takes a round trip
 		extra = b.reserveRemoteRead(cur.backlogBytes - cur.usualBytes())
 	}
 	cur.read(b.core.Log(), local, extra, func(a core.ReadAnswer) {
 		defer socket.CloseOnPanic(cs.channel.client.wire)
 		defer b.releaseRemoteRead(extra)
+		if s != nil && a.Epoch > s.Epoch && b.mayBeTruncated(s.Name, cur.epoch, &a) {
+			a.Lent.Free()
+			a = core.ReadAnswer{Err: &core.Error{Op: "read", Name: s.Name, Kind: core.Unavailable}}
+		}
 		weight := convert.Weight(a.Batches)
 		if weight <= convert.InlineMax {
 			cs.finishRead(cur, cur.decode(a), weight)
@@ -247,8 +257,7 @@ func (b *Broker) releaseRemoteRead(extra int) {
 }
 
 // hasReplica reports whether this node has a replica of a stream, so that reads need not go to its leader.
-func (b *Broker) hasReplica(stream string) bool {
-	s := b.core.Streams().Lookup(stream)
+func (b *Broker) hasReplica(s *core.Stream) bool {
 	return s != nil && slices.ContainsFunc(s.Members, func(m core.Member) bool { return m.Node == b.view.Here })
 }
 

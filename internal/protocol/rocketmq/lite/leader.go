@@ -7,6 +7,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	codec "trine/internal/core/wire"
+	"trine/internal/front/position"
 	"trine/internal/front/statemachine"
 	"trine/internal/front/statemachine/host"
 	"trine/internal/protocol/rocketmq/interop"
@@ -134,9 +135,31 @@ func (s *Service) scan(topic string, ask dispatch.Scan, done func(any)) {
 	if id := r.Parts[0].Stream; id != ask.Stream {
 		ask.Origin = dispatch.Origin{Stream: id}
 	}
-	r.Parts[0].LastEpoch, r.BytesMin, r.Wait = ask.Epoch, 1, scanWait
+	st := q.Stream.Load()
+	if st == nil {
+		done(&dispatch.Scanned{Failed: true})
+		return
+	}
+	if st.TruncatedSince(ask.Epoch) {
+		s.rewind(st, ask, done)
+		return
+	}
+	r.Parts[0].LastEpoch, r.BytesMin, r.Wait = position.LastEpoch(st, ask.Epoch), 1, scanWait
 	s.core.Log().Read(r, func(as []core.ReadAnswer) {
-		s.after(0, func() { done(s.scanned(q, ask, &as[0], r.Copy)) })
+		s.after(0, func() {
+			found := s.scanned(q, ask, &as[0], r.Copy)
+			found.Failed = found.Failed || position.Outdated(st, &as[0])
+			found.Epoch = max(found.Epoch, st.History().Epoch)
+			done(found)
+		})
+	})
+}
+
+// rewind answers a scan whose position belongs to an earlier history of the queue. The next scan finds the real end.
+func (s *Service) rewind(st *core.Stream, ask dispatch.Scan, done func(any)) {
+	position.Resolve(s.core.Log(), st, ask.Offset, ask.Epoch, func(to core.Offset, err error) {
+		done(&dispatch.Scanned{Failed: err != nil, Next: to, End: to + 1,
+			Origin: dispatch.Origin{Stream: st.ID, Epoch: st.History().Epoch}})
 	})
 }
 

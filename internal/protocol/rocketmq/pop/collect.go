@@ -6,6 +6,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front/interop/convert"
+	"trine/internal/front/position"
 	"trine/internal/front/tier"
 	"trine/internal/protocol/rocketmq/pop/ledger"
 	"trine/internal/protocol/rocketmq/wire"
@@ -65,6 +66,10 @@ func (p *pop) collect(ts []*part, as []core.ReadAnswer) bool {
 // judge says whether an answer can be used; if not, what follows for the next try.
 func (t *part) judge(a *core.ReadAnswer) bool {
 	switch {
+	case t.stream != nil && position.Outdated(t.stream, a):
+		t.outdated = true
+		return false
+	case t.slave && t.from > a.Committed: // the master may have more
 	case a.Diverging != nil:
 		t.lost = &ledger.Seek{Key: t.d.Key, From: t.next, Next: min(a.Diverging.Base, t.next),
 			Epoch: a.Diverging.Epoch}
@@ -82,6 +87,9 @@ func (t *part) judge(a *core.ReadAnswer) bool {
 		if len(t.again) == 0 {
 			t.lost = &ledger.Seek{Key: t.d.Key, From: t.next, Next: a.Start}
 		}
+	}
+	if t.lost != nil {
+		t.lost.Epoch = max(t.lost.Epoch, t.stream.History().Epoch)
 	}
 	return a.Err == nil && a.Diverging == nil
 }
@@ -131,7 +139,7 @@ func (p *pop) collectAgain(coder *record.Coder, t *part, a *core.ReadAnswer, mos
 		missing(next)
 	}
 	if len(left) == 0 && next > t.next {
-		t.take.Next, t.take.Epoch = next, epoch
+		t.take.Next, t.take.Epoch = next, max(epoch, t.stream.History().Epoch)
 	}
 }
 
@@ -165,7 +173,7 @@ func (p *pop) collectNew(coder *record.Coder, t *part, a *core.ReadAnswer, most 
 		p.s.core.Streams().ReportUndecodable(t.d.Stream, next-1, err)
 	}
 	if t.end = next; next > t.from {
-		t.take.Next, t.take.Epoch = next, epoch
+		t.take.Next, t.take.Epoch = next, max(epoch, t.stream.History().Epoch)
 	}
 }
 

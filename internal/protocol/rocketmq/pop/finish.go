@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"trine/internal/core"
+	"trine/internal/front/position"
 	"trine/internal/front/tier"
 	"trine/internal/protocol/rocketmq/pop/ledger"
 	"trine/internal/protocol/rocketmq/wire"
@@ -35,16 +36,17 @@ func (s *Service) finish(p *pop) {
 	again, pause, unplaced := p.again, false, false
 	for _, t := range p.parts {
 		d := t.d
-		d.busy = t.stalled
-		if t.lost != nil {
+		d.busy = t.stalled || t.truncated
+		current := t.stream.History().Epoch >= d.epoch
+		if t.lost != nil && current {
 			d.begin, d.passed = t.lost.Next, 0
 		}
-		if t.take != nil && len(t.take.New) == 0 && len(t.again) == 0 && t.end > t.from {
+		if current && t.take != nil && len(t.take.New) == 0 && len(t.again) == 0 && t.end > t.from {
 			d.passed, d.passedAt, d.passer = t.end, t.next, p.passer
 		}
 		d.seen = max(t.end, t.next, 0)
 		again = again || t.refused || d.more || len(t.dead) > 0 || t.end > t.from && t.rest > 0
-		pause = pause || t.lost != nil || len(t.gone) > 0
+		pause = pause || t.lost != nil || len(t.gone) > 0 || t.outdated
 		unplaced = unplaced || t.next < 0 && t.from < 0
 		if found && (p.purpose != taking || d.more || t.rest > 0 || len(t.again) > 0 || t.refused) {
 			wake = append(wake, d)
@@ -57,6 +59,8 @@ func (s *Service) finish(p *pop) {
 	for _, t := range parts {
 		if t.stalled {
 			s.awaitDownload(t.d, t.from)
+		} else if t.truncated {
+			s.rewind(t)
 		}
 	}
 	switch {
@@ -80,7 +84,7 @@ func (s *Service) finish(p *pop) {
 		s.wake(d)
 	}
 	for _, t := range parts {
-		if !t.blocked && !t.stalled {
+		if !t.blocked && !t.stalled && !t.truncated {
 			s.watch(t.d)
 		}
 	}
@@ -101,18 +105,37 @@ const bucketRetry = 3 * core.Second
 // awaitDownload frees a busy counter once its next messages have arrived from tiered storage. Until then, requests
 // take messages from their other queues without waiting for this one.
 func (s *Service) awaitDownload(d *counter, from core.Offset) {
-	r := core.Read{Parts: []core.ReadPart{{Stream: d.Stream, From: from, BytesMax: 1}}, BytesMax: 1, Stable: true, FailFast: true}
+	r := core.Read{Parts: []core.ReadPart{{Stream: d.Stream, From: from, BytesMax: 1}}, BytesMax: 1, Stable: true, FailFast: true,
+		Copy: s.host.SlaveServes(d.q.Load().Stream.Load())}
 	s.core.Log().Read(r, func(as []core.ReadAnswer) {
 		pause := retryEvery
 		if tier.IsUnavailable(as[0].Err) {
 			pause = bucketRetry
 		}
-		s.host.After(pause, func(core.Now) {
-			s.mu.Lock()
-			d.busy = false
-			s.mu.Unlock()
-			s.wake(d)
-		})
+		s.freeAfter(pause, d)
+	})
+}
+
+// rewind moves a group's position into the current history of a log that was truncated, and then frees its busy counter.
+// Deliveries of the lost messages end.
+func (s *Service) rewind(t *part) {
+	position.Resolve(s.core.Log(), t.stream, t.next, t.epoch, func(to core.Offset, err error) {
+		if err != nil {
+			s.freeAfter(retryEvery, t.d)
+			return
+		}
+		seek := ledger.Seek{Key: t.d.Key, From: t.next, Next: to, Epoch: t.stream.History().Epoch}
+		s.clerk.Write([][]byte{seek.Encode()}, func(error) { s.freeAfter(retryEvery, t.d) })
+	})
+}
+
+// freeAfter frees a busy counter after a pause, and wakes its line.
+func (s *Service) freeAfter(pause core.Time, d *counter) {
+	s.host.After(pause, func(core.Now) {
+		s.mu.Lock()
+		d.busy = false
+		s.mu.Unlock()
+		s.wake(d)
 	})
 }
 
@@ -127,7 +150,7 @@ func (s *Service) watch(d *counter) {
 	from := max(d.seen, d.passed)
 	s.mu.Unlock()
 	r := core.Read{Parts: []core.ReadPart{{Stream: d.Stream, From: from, BytesMax: 1}}, BytesMin: 1,
-		BytesMax: 1, Wait: 20 * core.Second, Stable: true}
+		BytesMax: 1, Wait: 20 * core.Second, Stable: true, Copy: s.host.SlaveServes(d.q.Load().Stream.Load())}
 	s.core.Log().Read(r, func(as []core.ReadAnswer) {
 		next := func(core.Now) {
 			s.mu.Lock()

@@ -142,7 +142,7 @@ func partOf(t *topology.Topic, broker, home string) *topology.Part {
 // reachable returns the parts of a topic that this node can read, or all if it can read none. Each try waits for
 // all of its queues, so one unreachable master would delay the messages of the others.
 func (s *Service) reachable(t *topology.Topic) []*topology.Part {
-	unreachable := func(p *topology.Part) bool { return !s.host.Serves(t, p.Group) }
+	unreachable := func(p *topology.Part) bool { return !s.host.Readable(t, p.Group) }
 	if !slices.ContainsFunc(t.Parts, unreachable) {
 		return t.Parts
 	}

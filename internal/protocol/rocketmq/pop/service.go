@@ -23,14 +23,20 @@ type Host interface {
 	Group(name string) (consumes bool, retries int)
 	// PriorityFactor returns which percentage of a consumer group's requests goes by priority.
 	PriorityFactor(group string) int
-	// Serves reports whether this node can forward requests for the queues that a broker has of a topic.
-	Serves(t *topology.Topic, broker string) bool
+	// Readable reports whether this node can read the queues that a broker has of a topic.
+	Readable(t *topology.Topic, broker string) bool
 	// Members gives a consumer group's clients in order.
 	Members(group string) []string
 	// Committed gives where a group stands by offsets; exact, after all that was
 	// acknowledged before, only once Current has called back.
 	Committed(group string, q *topology.Queue) (core.Offset, bool)
 	Current(do func(err error))
+	// Resume is like Committed, but moves the offset back if the queue was truncated below it.
+	Resume(group string, q *topology.Queue, done func(at core.Offset, known bool, err error))
+	// Locate finds the start or the end of a queue, on a slave if necessary.
+	Locate(q *topology.Queue, kind core.FindKind, done func(core.Offset, error))
+	// SlaveServes reports whether a queue's master is unavailable and a slave can be read instead. s may be nil.
+	SlaveServes(s *core.Stream) bool
 	// Commit notes where a group stands by offsets, for who looks at them.
 	Commit(group string, q *topology.Queue, at core.Offset)
 	// Stored makes a record a message at its place, with scratch for its properties.
@@ -80,6 +86,7 @@ type counter struct {
 	due      core.Stamp  // when a message comes back next; 0: none does
 	stale    bool        // due is to be looked up anew
 	begin    core.Offset // where a group begins that the ledger does not know, -1: not known yet
+	epoch    core.Epoch  // the first of the history that begin and passed belong to
 	passed   core.Offset // below it is nothing for the filter that passed it
 	passer   string
 	passedAt core.Offset // while the ledger's next is this
@@ -206,8 +213,9 @@ func (s *Service) Tick(now core.Now) {
 
 // save commits below where all is settled, for who looks at offsets or goes on by them.
 func (s *Service) save(d *counter) {
-	low := core.Offset(-1)
-	if !s.clerk.With(func(l *ledger.Ledger) { low = l.Low(d.Key) }) || low < 0 {
+	low, epoch := core.Offset(-1), core.Epoch(0)
+	s.clerk.With(func(l *ledger.Ledger) { low, epoch = l.Low(d.Key), l.Epoch(d.Key) })
+	if low < 0 || d.q.Load().Stream.Load().TruncatedSince(epoch) {
 		return
 	}
 	s.mu.Lock()
@@ -275,7 +283,7 @@ func (s *Service) seek(group string, q *topology.Queue, where func(next core.Off
 		return
 	}
 	if e := where(next); e != nil {
-		e.Key = k
+		e.Key, e.Epoch = k, st.History().Epoch
 		s.clerk.Write([][]byte{e.Encode()}, nil)
 	}
 }

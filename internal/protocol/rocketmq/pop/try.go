@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/interop/convert"
+	"trine/internal/front/position"
 	"trine/internal/protocol/rocketmq/pop/ledger"
 	"trine/internal/protocol/rocketmq/wire"
 )
@@ -12,8 +13,10 @@ import (
 // part is what one try looks for, and finds, at one counter.
 type part struct {
 	d       *counter
+	stream  *core.Stream  // when the try began; nil: it was deleted
+	slave   bool          // the master is unavailable, so a slave is read
 	next    core.Offset   // of the ledger, as it is seen
-	epoch   core.Epoch    // and of the last record before it
+	epoch   core.Epoch    // in which next is valid
 	from    core.Offset   // where it reads
 	again   []ledger.Hold // what is due: read instead of what is new
 	same    bool          // it is the same attempt
@@ -29,6 +32,9 @@ type part struct {
 	refused bool
 	stalled bool // its messages have yet to arrive from tiered storage
 	expired bool // again has used up its retries, and goes to the dead-letter topic
+
+	truncated bool // next belongs to an earlier history of the log, so nothing is read
+	outdated  bool // the answer came from a leader that this node does not know yet
 }
 
 // start finds out where a new group begins, and tries.
@@ -48,7 +54,7 @@ func (s *Service) start(p *pop) {
 	s.mu.Lock()
 	rest := unknown[:0]
 	for _, d := range unknown {
-		if d.begin < 0 {
+		if d.follow(d.q.Load().Stream.Load()); d.begin < 0 {
 			rest = append(rest, d)
 		}
 	}
@@ -60,6 +66,13 @@ func (s *Service) start(p *pop) {
 	s.host.Current(func(error) { s.place(p, rest) })
 }
 
+// follow forgets the offsets in memory if they belong to an earlier history of the log. The caller holds Service.mu.
+func (d *counter) follow(s *core.Stream) {
+	if s.TruncatedSince(d.epoch) {
+		d.epoch, d.begin, d.passed, d.seen = s.History().Epoch, -1, 0, 0
+	}
+}
+
 // place finds where a group begins at the first of some queues, and goes on.
 func (s *Service) place(p *pop, ds []*counter) {
 	if len(ds) == 0 {
@@ -67,31 +80,29 @@ func (s *Service) place(p *pop, ds []*counter) {
 		return
 	}
 	d := ds[0]
-	begin := func(at core.Offset) {
+	q := d.q.Load()
+	history := q.Stream.Load().History()
+	begin := func(at core.Offset, err error) { // after an error, the queue stays out of this try
 		s.mu.Lock()
-		d.begin = at
+		if err == nil && d.epoch <= history.Epoch {
+			d.begin = at
+		}
 		s.mu.Unlock()
 		s.place(p, ds[1:])
 	}
-	if at, known := s.host.Committed(d.Group, d.q.Load()); known {
-		begin(at)
-		return
-	}
-	s.core.Log().Find(core.Find{Stream: d.Stream, Kind: core.FindStart}, func(start core.Found, err error) {
-		if err != nil {
-			s.place(p, ds[1:]) // it stays out of this try
+	s.host.Resume(d.Group, q, func(at core.Offset, known bool, err error) {
+		if known {
+			begin(at, err)
 			return
 		}
-		if p.fromStart || start.Offset == 0 {
-			begin(start.Offset)
-			return
-		}
-		s.core.Log().Find(core.Find{Stream: d.Stream, Kind: core.FindEnd}, func(end core.Found, err error) {
-			if err != nil {
-				s.place(p, ds[1:])
+		s.host.Locate(q, core.FindStart, func(start core.Offset, err error) {
+			if err != nil || p.fromStart || start == 0 {
+				begin(start, err)
 				return
 			}
-			begin(max(end.Offset-1, start.Offset)) // the last one, as RocketMQ
+			s.host.Locate(q, core.FindEnd, func(end core.Offset, err error) {
+				begin(max(end-1, start), err) // the last one, as RocketMQ
+			})
 		})
 	})
 }
@@ -144,6 +155,10 @@ func (p *pop) look(l *ledger.Ledger) {
 	for _, t := range p.parts {
 		d := t.d
 		t.next, t.epoch, t.from = l.Next(d.Key), l.Epoch(d.Key), l.Next(d.Key)
+		t.stream = d.q.Load().Stream.Load()
+		if t.next < 0 {
+			t.epoch = t.stream.History().Epoch
+		}
 		t.gone = l.Passed(d.Key)
 		held, due := l.Held(d.Key, p.at, !p.order, p.most+len(t.gone))
 		if p.order {
@@ -155,11 +170,11 @@ func (p *pop) look(l *ledger.Ledger) {
 			held, t.expired = dead, true
 		}
 		p.s.mu.Lock()
-		if t.from < 0 {
+		if d.follow(t.stream); t.from < 0 {
 			t.from = d.begin
 		}
 		if d.passer == p.passer && d.passedAt == t.next && d.passed > t.from {
-			t.from, t.epoch = d.passed, 0
+			t.from = d.passed
 		}
 		d.due = due
 		p.s.mu.Unlock()
@@ -194,7 +209,9 @@ func (p *pop) inOrder(l *ledger.Ledger, t *part) (held []ledger.Hold, due core.S
 func (p *pop) read() {
 	var ts []*part
 	for _, t := range p.parts {
-		if t.from >= 0 {
+		if t.stream.TruncatedSince(t.epoch) {
+			t.from, t.again, t.gone, t.truncated = -1, nil, nil, true
+		} else if t.from >= 0 {
 			ts = append(ts, t)
 		}
 	}
@@ -206,10 +223,10 @@ func (p *pop) read() {
 	most := max(p.s.o.Bytes/len(ts), convert.InlineMax)
 	for i, t := range ts {
 		part := core.ReadPart{Stream: t.d.Stream, From: t.from, BytesMax: most}
-		if t.from == t.next {
-			part.LastEpoch = t.epoch
+		if t.slave = p.s.host.SlaveServes(t.stream); t.from == t.next && !t.slave {
+			part.LastEpoch = position.LastEpoch(t.stream, t.epoch)
 		}
-		r := core.Read{Parts: []core.ReadPart{part}, BytesMax: most, Stable: true, FailFast: true, Polling: true}
+		r := core.Read{Parts: []core.ReadPart{part}, BytesMax: most, Stable: true, Copy: t.slave, FailFast: true, Polling: true}
 		p.s.core.Log().Read(r, func(one []core.ReadAnswer) {
 			p.s.mu.Lock()
 			as[i] = one[0]

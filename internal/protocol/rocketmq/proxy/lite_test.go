@@ -245,3 +245,18 @@ func TestALiteMessageThatOnlyAnAbsentMasterHasIsNotSettled(t *testing.T) {
 		t.Errorf("afterwards: %v", m)
 	}
 }
+
+func TestLiteConsumerResumesWhereItsQueueWasTruncated(t *testing.T) {
+	s := serve(t, Options{})
+	s.makeTopic("topic", "LITE", 1)
+	s.bind()
+	c := s.dial("client")
+	c.subscribe(v2.Code_OK, "a", "b", "c")
+	for _, name := range []string{"a", "b", "c"} { // each message gets the offset 0
+		c.sendLite(name, name)
+		if m := c.await("group", "topic")[0]; string(m.Body) != name {
+			t.Fatalf("got %q, want %q", m.Body, name)
+		}
+		c.broker.Truncate("rocket/topic/broker-1/0", 0)
+	}
+}

@@ -74,7 +74,7 @@ func (s *Server) ReceiveMessage(ask *v2.ReceiveMessageRequest, stream receiving)
 // unreachable reports whether a call names a broker of the topic that this node cannot serve.
 func (s *Server) unreachable(t *topology.Topic, ask *v2.ReceiveMessageRequest) bool {
 	broker := ask.GetMessageQueue().GetBroker().GetName()
-	return t.Part(broker) != nil && !s.front.Serves(t, broker)
+	return t.Part(broker) != nil && !s.front.Readable(t, broker)
 }
 
 // defaultRequestTimeout is that of the SDKs, for a client whose settings are not known.

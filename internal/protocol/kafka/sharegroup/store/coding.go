@@ -74,6 +74,7 @@ func (q *Question) fields(c *wire.Coder) {
 	c.Bytes(3, &topic)
 	copy(q.Key.Topic[:], topic)
 	wire.Int(c, 4, &q.Key.Partition)
+	wire.Int(c, 5, &q.TruncatedIn)
 	q.State.fields(c)
 }
 

@@ -57,6 +57,9 @@ type Question struct {
 	Op  Op
 	Key Key
 	State
+
+	// TruncatedIn applies to Open, unless it is 0: a state from before this epoch loses its records from Start on.
+	TruncatedIn core.Epoch
 }
 
 // Fault is why the store refuses something.
@@ -159,7 +162,7 @@ func (s *Store) decide(now core.Now, q *Question) (*Answer, *core.Record) {
 	if has == nil {
 		switch q.Op {
 		case Begin:
-			return put(q.Key, State{Epoch: q.Epoch, Leader: -1, Start: q.Start, Complete: -1, Created: now.Wall,
+			return put(q.Key, State{Epoch: q.Epoch, Leader: q.beginsUnder(-1), Start: q.Start, Complete: -1, Created: now.Wall,
 				Written: now.Wall})
 		case Delete:
 			return &Answer{}, nil
@@ -175,7 +178,9 @@ func (s *Store) decide(now core.Now, q *Question) (*Answer, *core.Record) {
 			return &Answer{Fault: StaleLeader}, nil
 		}
 		if q.Leader > has.Leader {
-			next.Leader = q.Leader
+			if next.Leader = q.Leader; max(has.Leader, 0) < q.TruncatedIn {
+				next.truncate(q.Start)
+			}
 			return put(q.Key, next)
 		}
 	case Write:
@@ -194,8 +199,8 @@ func (s *Store) decide(now core.Now, q *Question) (*Answer, *core.Record) {
 		case !q.sees(has):
 			return &Answer{Fault: StaleState}, nil
 		default:
-			return put(q.Key, State{Version: next.Version, Epoch: max(q.Epoch, has.Epoch+1), Leader: has.Leader, Start: q.Start,
-				Complete: -1, Created: has.Created, Written: now.Wall})
+			return put(q.Key, State{Version: next.Version, Epoch: max(q.Epoch, has.Epoch+1), Leader: q.beginsUnder(has.Leader),
+				Start: q.Start, Complete: -1, Created: has.Created, Written: now.Wall})
 		}
 	case Delete:
 		if !q.sees(has) {
@@ -204,6 +209,29 @@ func (s *Store) decide(now core.Now, q *Question) (*Answer, *core.Record) {
 		return &Answer{}, &core.Record{Stamp: -1, Key: writeKey(q.Key)}
 	}
 	return &Answer{State: *has}, nil
+}
+
+// beginsUnder returns the leader epoch of the state that Begin creates. Begin names the first epoch of the log's current
+// history, if the log was ever truncated, because its start belongs to that history.
+func (q *Question) beginsUnder(previous core.Epoch) core.Epoch {
+	if q.Leader > 0 {
+		return max(q.Leader, previous)
+	}
+	return previous
+}
+
+// truncate forgets the records from an offset on.
+func (s *State) truncate(end core.Offset) {
+	var known []inflight.Range
+	for _, r := range s.Known {
+		if r.Last = min(r.Last, end-1); r.First <= r.Last {
+			known = append(known, r)
+		}
+	}
+	if len(s.Known) > 0 {
+		s.Complete = -1
+	}
+	s.Start, s.Known = min(s.Start, end), known
 }
 
 // sees reports whether a question is about the present version.

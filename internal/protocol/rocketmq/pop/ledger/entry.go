@@ -39,7 +39,7 @@ type Take struct {
 	ID        uint64        // the taker's own: Outcome gives it back
 	From      core.Offset   // Next as he saw it, -1: a queue that is not known yet
 	Next      core.Offset   // from here on nothing was looked at
-	Epoch     core.Epoch    // of the last record before Next; 0: not known
+	Epoch     core.Epoch    // in which Next is valid; 0: not known
 	New       []core.Offset // taken for the first time, ascending, below Next
 	Again     []Held        // and those whose time had passed, ascending
 	At, Until core.Stamp

@@ -18,7 +18,7 @@ type Hold struct {
 // what is held.
 type queue struct {
 	next    core.Offset
-	epoch   core.Epoch // of the last record before next; 0: not known
+	epoch   core.Epoch // in which next is valid, usually that of the last record before it; 0: not known
 	held    []Hold     // by offset; Until gone marks what was settled
 	first   int        // all of held before it are gone
 	live    int        // how many are not
@@ -257,7 +257,7 @@ func (l *Ledger) Next(k Key) core.Offset {
 	return -1
 }
 
-// Epoch gives that of the last record before Next, 0 where it is not known.
+// Epoch returns an epoch in which Next is valid, or 0 if none is known.
 func (l *Ledger) Epoch(k Key) core.Epoch {
 	if q := l.queues[k]; q != nil {
 		return q.epoch

@@ -1,0 +1,66 @@
+package kafka
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"trine/internal/protocol/kafka/errcode"
+	"trine/tests/tier"
+)
+
+func TestCommittedOffsetMovesBackToATruncation(t *testing.T) {
+	tier.Slow(t)
+	s := serve(t, Config{})
+	s.topic(t, "t", 1, nil)
+	c := s.client(t)
+	commit := func(group string, at int64, epoch int32) {
+		q := kmsg.NewPtrOffsetCommitRequest()
+		q.Group, q.Topics = group, []kmsg.OffsetCommitRequestTopic{{Topic: "t",
+			Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: at, LeaderEpoch: epoch}}}}
+		if a, err := q.RequestWith(within(t), c); err != nil || a.Topics[0].Partitions[0].ErrorCode != errcode.None {
+			t.Fatal(a, err)
+		}
+	}
+	expect := func(group string, want int64) {
+		t.Helper()
+		q := kmsg.NewPtrOffsetFetchRequest()
+		q.Group, q.Topics = group, []kmsg.OffsetFetchRequestTopic{{Topic: "t", Partitions: []int32{0}}}
+		if a, err := q.RequestWith(within(t), c); err != nil || a.Topics[0].Partitions[0].Offset != want {
+			t.Errorf("group %s: got %+v (%v), want offset %d", group, a, err, want)
+		}
+	}
+	s.produce(t, "t", "0", "1")
+	s.produce(t, "t", "2", "3")
+	commit("behind", 1, -1)
+	commit("without-epoch", 4, -1)
+	commit("with-epoch", 4, 1)
+	s.core.Truncate(s.front.topics.get("t").stream(0).Name, 2)
+	s.produce(t, "t", "2", "3", "4")
+	expect("behind", 1)
+	expect("without-epoch", 2)
+	expect("with-epoch", 2)
+	commit("without-epoch", 5, -1)
+	expect("without-epoch", 5)
+}
+
+func TestShareGroupResumesWhereItsPartitionWasTruncated(t *testing.T) {
+	tier.Slow(t)
+	s := serve(t, Config{})
+	s.topic(t, "jobs", 1, nil)
+	m := s.sharer(t, "g", "jobs", "a")
+	expect := func(as acks, want string) {
+		t.Helper()
+		if got := m.fetch(10, as, nil); got != want {
+			t.Fatalf("got %q, want %q", got, want)
+		}
+	}
+	expect(nil, "")
+	s.produce(t, "jobs", "0")
+	s.produce(t, "jobs", "1", "2", "3")
+	expect(nil, "0-3x1")
+	expect(append(ackOf(0, 1, 1), ackOf(3, 3, 1)...), "")
+	s.core.Truncate(s.front.topics.get("jobs").stream(0).Name, 1)
+	s.produce(t, "jobs", "1", "2", "3", "4")
+	expect(nil, "1-4x1")
+}

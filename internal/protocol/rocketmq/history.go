@@ -1,0 +1,134 @@
+package rocketmq
+
+import (
+	"fmt"
+
+	"trine/internal/core"
+	"trine/internal/front/position"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
+)
+
+// Each stored offset names the history of its queue's log (package position). A client that was running when the log
+// was truncated still pulls and commits offsets of the earlier history. Its group therefore stays in that history until
+// it pulls from an offset that both histories share. Until then, a pull from a later offset gets PULL_OFFSET_MOVED.
+
+// stored returns a group's offset, and the first epoch of its history in s.
+func (o *offsets) stored(group string, q *topology.Queue, s *core.Stream) (at core.Offset, epoch core.Epoch, known bool) {
+	key := offsetKey(nil, []byte(group), q)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	v, known := o.at[group][string(key[len(group)+1:])]
+	return core.Offset(v), s.EpochOfHistory(o.histories[string(key)]), known
+}
+
+// resolve returns the offset at which a group continues in the current history of a queue. Call it from current. It
+// may call done before it returns.
+func (o *offsets) resolve(group string, q *topology.Queue, done func(at core.Offset, known bool, err error)) {
+	s := q.Stream.Load()
+	at, epoch, known := o.stored(group, q, s)
+	if !known {
+		done(0, false, nil)
+		return
+	}
+	position.Resolve(o.f.core.Log(), s, at, epoch, func(at core.Offset, err error) { done(at, true, err) })
+}
+
+// inCurrentHistory reports whether the offsets that a group sends on this connection are known to belong to the
+// current history of a queue.
+func (c *Conn) inCurrentHistory(group []byte, q *topology.Queue) bool {
+	s := q.Stream.Load()
+	if s == nil {
+		return false
+	}
+	if !s.TruncatedSince(0) {
+		return true
+	}
+	if r := c.reads[readKey{q, string(group)}]; r != nil && r.verified && !s.TruncatedSince(r.epoch) {
+		return true
+	}
+	_, epoch, _ := c.f.offsets.stored(string(group), q, s)
+	return !s.TruncatedSince(epoch)
+}
+
+// commitInStoredHistory commits an offset in the history that its group is in.
+func (o *offsets) commitInStoredHistory(group string, q *topology.Queue, at core.Offset, done func(error)) {
+	finished := told{done, o.pending.begin()}
+	o.current(func(err error) {
+		if err != nil {
+			finished.Appended(0, core.Appended{}, err)
+			return
+		}
+		r := offsetRecord([]byte(group), q, at)
+		if _, known := o.get(group, q); known {
+			o.mu.Lock()
+			r.Headers = position.Headers(o.histories[string(r.Key)])
+			o.mu.Unlock()
+		}
+		o.append(core.Append{Records: []core.Record{r}, To: finished})
+	})
+}
+
+// verified reports whether the pull's offset belongs to the current history of s. Otherwise it finds out, and then
+// reads again or responds. The caller holds the connection's lock.
+func (p *pull) verified(s *core.Stream) bool {
+	r, c, history := p.reading, p.c, s.History().Epoch
+	if history == 0 || r.verified && r.epoch == history {
+		r.verified, r.epoch, p.epoch = true, history, history
+		return true
+	}
+	c.ahead.Close()
+	if c.inCurrentHistory([]byte(p.group), p.queue) {
+		r.verified, r.epoch, p.epoch = true, history, history
+		return true
+	}
+	c.f.offsets.current(func(error) { // without a majority, this node's replica of the offsets is the best there is
+		c.Locked(p.verify)
+	})
+	return false
+}
+
+// verify compares the pull's offset with the history of its group, or else with that of the connection's last pull.
+func (p *pull) verify(now core.Now) {
+	r, c, s := p.reading, p.c, p.queue.Stream.Load()
+	committed, epoch, known := c.f.offsets.stored(p.group, p.queue, s)
+	switch {
+	case known:
+	case r.verified: // a broadcast consumer stores its offsets itself
+		epoch = r.epoch
+	default:
+		epoch, p.assumed = s.History().Epoch, true
+	}
+	proceed := func(now core.Now) {
+		if known && s.TruncatedSince(epoch) {
+			c.updates.add(offsetRecordIn(s.History(), []byte(p.group), p.queue, min(committed, p.from)), nil)
+			c.commit()
+		}
+		r.verified, r.epoch = true, s.History().Epoch
+		p.read(now)
+	}
+	if s.TruncatedSince(epoch) {
+		p.rewind(s, epoch, proceed)
+	} else {
+		proceed(now)
+	}
+}
+
+// rewind moves the consumer back if s was truncated below the pull's offset after an epoch, and otherwise calls
+// unaffected. It requires s.TruncatedSince(epoch).
+func (p *pull) rewind(s *core.Stream, epoch core.Epoch, unaffected func(core.Now)) {
+	position.Resolve(p.c.f.core.Log(), s, p.from, epoch, func(to core.Offset, err error) {
+		p.c.Locked(func(now core.Now) {
+			switch {
+			case p.told:
+			case err != nil:
+				p.unavailable(now, err.Error())
+			case to < p.from:
+				p.answer.Committed = max(p.answer.Committed, to)
+				p.empty(wire.PullOffsetMoved, to, fmt.Sprintf("the queue has lost its messages from offset %d on", to))
+			default:
+				unaffected(now)
+			}
+		})
+	})
+}
