@@ -132,6 +132,7 @@ func New(c front.Core, o Options) *Front {
 	f.lite = lite.New(c, lite.Options{View: f.view, Groups: f.groups, Host: popHost{f}, Orphaned: f.orphaned,
 		Bytes: o.PullBytes, IndexBytes: o.LiteBytes, Log: o.Log})
 	f.after(0, f.startSettings)
+	f.restoreWritePermission(nil)
 	f.after(retainEvery, f.retain)
 	f.after(repairIdle, f.repairZones)
 	return f

@@ -125,7 +125,7 @@ func (c *Conn) send(now core.Now) {
 		return
 	}
 	g := c.f.view.Group(p.Group)
-	if p.Perm&wire.PermWrite == 0 || g.Wiped {
+	if p.Perm&wire.PermWrite == 0 {
 		c.Fail(wire.NoPermission, fmt.Sprintf("topic %s is not writable on broker %s", h.topic, p.Group))
 		return
 	}

@@ -1,6 +1,8 @@
 package rocketmq
 
 import (
+	"slices"
+
 	"trine/internal/core"
 	"trine/internal/protocol/rocketmq/topology"
 )
@@ -40,6 +42,30 @@ func (f *Front) startSettings(now core.Now) {
 			f.view.StartWith(topology.SharedGroup, f.o.Settings, now.Wall, told)
 		}
 		f.view.StartWith(topology.HomeGroup(f.core.Self().Node), f.o.Settings, now.Wall, told)
+	})
+}
+
+// restoreWritePermission undoes wipeWritePerm for the brokers whose master has just started on this node, as the first
+// registration of a RocketMQ broker does. Those are the ones in names, or all of them if names is nil.
+func (f *Front) restoreWritePermission(names []string) {
+	retry := func(names []string) { f.after(settingsRetry, func(core.Now) { f.restoreWritePermission(names) }) }
+	f.core.Cluster().Sync(func(err error) {
+		if err != nil {
+			retry(names)
+			return
+		}
+		nodes := f.core.Cluster().Nodes()
+		for _, g := range f.view.Groups() {
+			places := g.Places(nodes)
+			if !g.Wiped || len(places) == 0 || places[0] != f.core.Self().Node || names != nil && !slices.Contains(names, g.Name) {
+				continue
+			}
+			f.view.AlterGroup(g.Name, func(d *topology.GroupDoc) { d.Wiped = false }, func(err error) {
+				if err != nil && core.KindOf(err) != core.NotWritable { // a standby has the primary's permissions
+					retry([]string{g.Name})
+				}
+			})
+		}
 	})
 }
 

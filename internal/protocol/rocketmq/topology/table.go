@@ -68,7 +68,7 @@ func (d *TopicDoc) Part(group string) *PartDoc {
 type GroupDoc struct {
 	GroupConf
 	Index int  `json:"index"`           // of its port
-	Wiped bool `json:"wiped,omitempty"` // its write permission is taken away
+	Wiped bool `json:"wiped,omitempty"` // routes list it as read-only, until its master restarts
 }
 
 // Topic, Part and Queue are the same at hand. They are immutable but for what
