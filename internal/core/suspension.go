@@ -1,9 +1,6 @@
 package core
 
-import (
-	"math"
-	"strconv"
-)
+import "fmt"
 
 // A process that is declared failed loses its leaderships at once. If it is only silent, its clients may still be
 // connected, so it is suspended: the metadata keeps what those connections own.
@@ -18,10 +15,10 @@ import (
 const SuspensionLimit = 15 * Second
 
 // AllConnections is the Owner.Conn of something that the connections of a process share.
-const AllConnections = math.MaxUint64
+const AllConnections = 1<<64 - 1
 
 // SuspensionKey returns the key of the document that exists while a node's process is suspended. That process owns it.
-func SuspensionKey(n NodeID) string { return "cluster/suspended/" + strconv.Itoa(int(n)) }
+func SuspensionKey(n NodeID) string { return fmt.Sprint("cluster/suspended/", int(n)) }
 
 // Lost is what a process owned, and what was removed while it was declared failed.
 type Lost struct {

@@ -81,6 +81,11 @@ type Cluster interface {
 	// Move puts a stream's copies on other nodes, the preferred leader first; with
 	// the same nodes in another order it only moves the leadership.
 	Move(name string, to []core.NodeID, done func(error))
+	Freshness
+}
+
+// Freshness orders requests with the changes of the metadata on all nodes.
+type Freshness interface {
 	// Sync calls done once this node's copy of the catalog has all that was agreed
 	// before the call: only then may "there is no such thing" be answered.
 	Sync(done func(error))
@@ -88,11 +93,6 @@ type Cluster interface {
 	// concurrent calls share their requests to the metadata leader. For the order of callbacks, it is a request for
 	// the stream s. Callers without a stream pass 0, and their callbacks run one at a time, in the order of the calls.
 	SyncFor(s core.StreamID, done func(error))
-	Freshness
-}
-
-// Freshness tells whether confirmed changes of the metadata hold on this node and on the others.
-type Freshness interface {
 	// Current reports whether the requests that have passed Work.AwaitMetadata see every confirmed change. It is false
 	// on a node that has given up waiting for a majority, until it has caught up. It is cheap enough for each message.
 	Current() bool
@@ -138,6 +138,11 @@ type Core interface {
 	Cluster() Cluster
 	// Self is this run of this node, once it is a member of a cluster.
 	Self() core.Peer
+	Handlers
+}
+
+// Handlers registers the functions through which the node calls a front end.
+type Handlers interface {
 	// OnForward names who routes what queues give up, for streams below prefix.
 	// done is called once, from any goroutine.
 	OnForward(prefix string, route func(f core.Forward, done func(error)))

@@ -38,6 +38,9 @@ func TestRepeatedShortInterruptionsAreNotReported(t *testing.T) {
 			}
 			observeFor(&tracker, &now, 100*core.Millisecond, voters(3))
 		}
+		if name == "no lease" && observeFor(&tracker, &now, rejoinWait, interrupted) != nil {
+			t.Fatal("a node that reaches a majority has no time to rejoin")
+		}
 		r := observeFor(&tracker, &now, 2*core.Second, interrupted)
 		if r == nil {
 			t.Fatalf("%s for 2 s is not reported", name)
@@ -68,10 +71,10 @@ func TestReachTellsWhichStreamsAreServed(t *testing.T) {
 		served     []int // indexes into streams
 		quorumLost bool
 	}{
-		{"cut off", 3, func(n []core.NodeInfo) { n[0].Doubted = true }, []int{0, 3, 8}, false},
+		{"cut off", 3, func(n []core.NodeInfo) { n[0].Health.Isolated = true }, []int{0, 3, 8}, false},
 		{"cut between two", 3, func(n []core.NodeInfo) { n[0].Health.Unreachable = []core.NodeID{2} }, []int{0, 2, 3, 4, 6, 7, 8}, false},
-		{"one peer stopped, the other silent", 3, func(n []core.NodeInfo) { n[0].Doubted, n[1].Gone = true, true }, []int{0, 3, 8}, true},
-		{"one of two voters", 2, func(n []core.NodeInfo) { n[0].Doubted = true }, []int{0, 3, 8}, true},
+		{"one peer stopped, the other silent", 3, func(n []core.NodeInfo) { n[0].Health.Isolated, n[1].Gone = true, true }, []int{0, 3, 8}, true},
+		{"one of two voters", 2, func(n []core.NodeInfo) { n[0].Health.Isolated = true }, []int{0, 3, 8}, true},
 		{"minority of two", 5, func(n []core.NodeInfo) { n[0].Health.Isolated, n[1].Health.Isolated = true, true }, []int{0, 1, 3, 8}, false},
 		{"minority of two, a third stopped", 5, func(n []core.NodeInfo) {
 			n[0].Health.Isolated, n[1].Health.Isolated, n[4].Gone = true, true, true

@@ -62,7 +62,8 @@ func TestOnlyTheBacklogOfALaggingFollowerIsPaced(t *testing.T) {
 		m, ok := s.Msg.(*core.Replicate)
 		return ok && m.Type == core.RepAppend && s.To == 3
 	}
-	c.define("changes the metadata", core.Single(core.FlushEach), 1)
+	n.inbox = append(n.inbox, Event{Kind: Asked, Ask: &Ask{Put: []core.Change{{Key: "changes the metadata", Value: []byte{1}}},
+		PutDone: func(core.Revision, error) {}}})
 	for range 40 {
 		c.write(n, id)
 	}

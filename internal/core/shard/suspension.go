@@ -24,6 +24,9 @@ func (s *Shard) fenceCommand(p *peer) []byte {
 // checkSuspension ends a peer's suspension if its process has ended, or has been silent for too long. Every node
 // measures the time, because any of them can become the metadata leader.
 func (s *Shard) checkSuspension(p *peer) {
+	if s.aliveInCatalog(p.id) {
+		return
+	}
 	d, _ := s.machine.Document(core.SuspensionKey(p.node))
 	if d.Revision != p.suspension.revision {
 		p.suspension = suspension{revision: d.Revision, since: s.now.Mono}
