@@ -34,6 +34,7 @@ func Climates() []Climate {
 		{HollowCopy, []Class{Lost, Differs}, (*runner).getsItsShare},
 		{ForgottenEnd, []Class{Lost, Stuck}, (*runner).losesItsGroup},
 		{EarlyCommand, []Class{Differs}, (*runner).isUpgradedFirst},
+		{EarlyConfirmation, []Class{Outdated}, (*runner).pausesDuringChanges},
 	}
 }
 

@@ -23,6 +23,7 @@ const (
 	Untold     Class = "damage not reported"
 	Misled     Class = "status is wrong"
 	Ended      Class = "panic"
+	Outdated   Class = "confirmed change not seen"
 
 	Unavailable     Class = "unavailable despite a healthy majority"
 	Restless        Class = "leaderships keep moving"

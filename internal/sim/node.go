@@ -62,6 +62,7 @@ type Node struct {
 
 	diskFaults diskFaults
 	monitor    diskMonitor
+	order      changeOrder
 
 	Streams map[string]*core.Stream
 	Docs    map[string]core.Document
@@ -130,6 +131,7 @@ func (n *Node) Start() error {
 	n.drift = n.w.between(0, 3600*core.Second)
 	n.rate, n.stall, n.done, n.lost = n.w.rates(), 0, map[core.StreamID]core.Index{}, false
 	n.Infos, n.Version = nil, 0
+	n.order = changeOrder{owed: []confirmation{{0, n.w.confirmed}}}
 	n.self = core.Peer{Node: n.ID, Disk: rep.Disk, Incarnation: core.Incarnation(n.w.rng.Int64N(1<<61) + 1)}
 	var peers []core.NodeID
 	for _, o := range n.w.Nodes {

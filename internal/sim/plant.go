@@ -34,6 +34,8 @@ const (
 	HollowCopy      = "copy made for balance lacks records"
 	ForgottenEnd    = "copy that goes on alone forgets its end"
 	EarlyCommand    = "new command before the cluster is raised"
+
+	EarlyConfirmation = "change confirmed before every node has it"
 )
 
 func (p *Plant) is(name string) bool { return p != nil && p.Name == name }

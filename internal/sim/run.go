@@ -135,6 +135,7 @@ func (r *runner) storm(faults core.Time) bool {
 		r.readAllStreams()
 	}
 	w.After(w.between(100*core.Millisecond, core.Second), r.fault)
+	r.keepChangingMetadata()
 	if isNetworkSeed(w.Seed) {
 		w.After(w.between(0, core.Second), r.pathStorm)
 		defer w.endPathStorm()

@@ -46,6 +46,10 @@ func (n *Node) show(v *shard.View) {
 		n.Infos = n.w.lies.nodes(v.Nodes)
 	}
 	n.Version = max(n.Version, v.Version)
+	if v.Freshness != nil {
+		n.order.freshness = *v.Freshness
+		n.checkOrder()
+	}
 	for _, i := range v.Nodes {
 		of := n.w.Nodes[i.Node-1]
 		if !i.Alive && i.Incarnation == of.self.Incarnation {

@@ -59,6 +59,8 @@ type World struct {
 
 	founders int // the first so many nodes form the cluster, and the others join it; 0: all form it
 
+	confirmed core.Revision // of the last confirmed change of orderKey
+
 	recovered *recovery.Outcome // of the last recovery from a lost majority; nil: there was none
 }
 
