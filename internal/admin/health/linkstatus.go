@@ -131,7 +131,8 @@ func noPrimaryFinding(s *links.Status) *LinkFinding {
 	}
 	f := &LinkFinding{Kind: linkFailing,
 		Text: fmt.Sprintf("link %q has no primary: this cluster is in phase %q, and the other one is in phase %q", s.Name, s.Phase, s.PeerPhase),
-		Next: fmt.Sprintf("restart the last primary with its newest disks, or run trine link promote %s --force on %s", s.Name, where)}
+		Next: fmt.Sprintf("to get a primary again, restart the last one with its newest disks, or run trine link promote %s --force on %s",
+			s.Name, where)}
 	if inPhase(s.Phase, standby.Fenced) {
 		f.Kind = linkFenced
 	}
