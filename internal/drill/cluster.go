@@ -2,6 +2,7 @@ package drill
 
 import (
 	"context"
+	"fmt"
 	"syscall"
 	"time"
 
@@ -84,3 +85,14 @@ func addresses(c Cluster, service string, on []int) (all []string) {
 
 // nodes is the default size of a cluster, and the default replication factor.
 const nodes = 3
+
+// serving waits until a new cluster serves; one that does not is ended.
+func serving(ctx context.Context, c Cluster, within time.Duration) (Cluster, error) {
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	if err := c.Healthy(ctx, nil); err != nil {
+		c.Close()
+		return nil, fmt.Errorf("start cluster: %w", err)
+	}
+	return c, nil
+}

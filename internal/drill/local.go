@@ -55,6 +55,7 @@ type setup struct {
 	diskFaults bool // nodes obey SetDisk
 	tiered     bool // nodes have a bucket
 	mqtt       bool // nodes listen for MQTT clients; earlier releases lack the flag
+	stomp      bool // nodes listen for STOMP clients
 }
 
 // StartLocal starts three nodes on base+1 .. base+3, the proxies on base+10*from+to,
@@ -89,17 +90,6 @@ func startLocal(ctx context.Context, program, dir, base string, s setup) (Cluste
 		return nil, err
 	}
 	return serving(ctx, c, 30*time.Second)
-}
-
-// serving waits until a new cluster serves; one that does not is ended.
-func serving(ctx context.Context, c Cluster, within time.Duration) (Cluster, error) {
-	ctx, cancel := context.WithTimeout(ctx, within)
-	defer cancel()
-	if err := c.Healthy(ctx, nil); err != nil {
-		c.Close()
-		return nil, fmt.Errorf("start cluster: %w", err)
-	}
-	return c, nil
 }
 
 func newLocal(base string, s setup) (*local, error) {
@@ -169,6 +159,9 @@ func (c *local) process(program, dir string, node int, peers, own []string) *lau
 	var enable []string
 	if c.mqtt {
 		enable = []string{MQTT}
+	}
+	if c.stomp {
+		enable = append(enable, "stomp")
 	}
 	p := launch.Node{ID: node, Host: c.host(node), Data: filepath.Join(dir, fmt.Sprintf("node-%d", node)), Peers: peers, Enable: enable,
 		Overrides: map[string]string{"listen": net.JoinHostPort(c.host(node), fmt.Sprint(c.portOf(node)))},
