@@ -53,7 +53,7 @@ func TestDeadLettersWaitForTheirTargetsWithoutDuplicates(t *testing.T) {
 	ch := channel(t, c.Hosts[1])
 	mustDeclare(t, ch, "healthy", nil)
 	mustDeclare(t, ch, "full", amqp.Table{"x-max-length": n, "x-overflow": "reject-publish"})
-	publish(t, c.Hosts[1], "full", lines(0, n))
+	publish(t, c.Hosts[1], "full", lines(n, n))
 	for _, name := range []string{"down", "healthy", "full"} {
 		if err := ch.QueueBind(name, "", "amq.fanout", false, nil); err != nil {
 			t.Fatal(err)
@@ -84,17 +84,47 @@ func TestDeadLettersWaitForTheirTargetsWithoutDuplicates(t *testing.T) {
 	c.Do(t, "start", 3)
 	c.Until(t, 2, c.Whole)
 	awaitPage(t, c.Hosts[1], "/api/queues/%2F/down", `"messages":600,`)
-	time.Sleep(3 * time.Second) // a failover may repeat the writes whose outcome the source has not committed yet
+
+	// One free place admits exactly one dead letter. Once the source has committed that, it has also committed the
+	// outcomes of all earlier writes, so its failover repeats none of them.
+	awaitRejection(t, c.Hosts[0], "full")
+	same(t, "the first message of the full queue", take(t, ch, "full", 1), lines(n, 1))
+	awaitPage(t, c.Hosts[1], "/api/queues/%2F/source", `"messages_dlx":599,`)
+	awaitRejection(t, c.Hosts[0], "full")
 	c.Do(t, "kill", 1)
-	awaitPage(t, c.Hosts[1], "/api/queues/%2F/source", `"messages_dlx":600,`)
-	if _, err := ch.QueuePurge("full", false); err != nil {
-		t.Fatal(err)
-	}
+	awaitPage(t, c.Hosts[1], "/api/queues/%2F/source", `"messages_dlx":599,`)
+	same(t, "the other messages of the full queue", take(t, ch, "full", n-1), lines(n+1, n-1))
 	awaitPage(t, c.Hosts[1], "/api/queues/%2F/source", `"messages":0,`)
 	for _, name := range []string{"down", "healthy", "full"} {
 		awaitPage(t, c.Hosts[1], "/api/queues/%2F/"+name, `"messages":600,`)
 	}
 	same(t, "the healthy queue", peek(t, c.Hosts[1], "healthy", n), lines(0, n))
+	same(t, "the queue that was full", slices.Sorted(slices.Values(peek(t, c.Hosts[1], "full", n))), lines(0, n))
+}
+
+// awaitRejection expects a full queue to reject a message. By then, it has also answered the node's earlier writes,
+// so only the retry of the oldest dead letter can take a place that becomes free.
+func awaitRejection(t *testing.T, host, queue string) {
+	t.Helper()
+	ch := channel(t, host)
+	defer ch.Close()
+	nodes.Check(t, ch.Confirm(false))
+	if nodes.Must(ch.PublishWithDeferredConfirm("", queue, false, false, amqp.Publishing{}))(t).Wait() {
+		t.Fatalf("queue %s accepted a message although it should be full", queue)
+	}
+}
+
+// take removes n messages from a queue, and returns their bodies.
+func take(t *testing.T, ch *amqp.Channel, queue string, n int) (bodies []string) {
+	t.Helper()
+	for range n {
+		d, found, err := ch.Get(queue, true)
+		if err != nil || !found {
+			t.Fatalf("failed to get message %d of %d from queue %s: %v", len(bodies)+1, n, queue, err)
+		}
+		bodies = append(bodies, string(d.Body))
+	}
+	return bodies
 }
 
 // moveInTransactions moves messages from the queue source to the queue target until an error or the end of ctx.
