@@ -82,6 +82,7 @@ type liveness struct {
 type leadership struct {
 	leader core.NodeID
 	moved  core.Time
+	moves  []core.Time   // all values of moved
 	since  []core.NodeID // all leaders since the deadline
 }
 
@@ -276,9 +277,11 @@ func (l *liveness) observe() {
 			l.failf(Restless, "the leadership of %s still moves at %s; its leaders were %v", name, seconds(moved), l.leaders[name].since)
 			return
 		}
-		w.Run(100 * core.Millisecond)
+		w.Run(trackLeadersEvery)
 	}
 }
+
+const trackLeadersEvery = 100 * core.Millisecond
 
 // trackLeaders records the current leaders, and returns the leadership that moved last, and when.
 func (l *liveness) trackLeaders() (last string, moved core.Time) {
@@ -290,6 +293,7 @@ func (l *liveness) trackLeaders() (last string, moved core.Time) {
 		}
 		if v != nil && v.Leader != 0 && v.Leader != h.leader {
 			h.leader, h.moved = v.Leader, l.w.now
+			h.moves = append(h.moves, h.moved)
 		}
 		if l.w.now >= l.deadline && h.leader != 0 && (len(h.since) == 0 || h.since[len(h.since)-1] != h.leader) {
 			h.since = append(h.since, h.leader)

@@ -170,7 +170,7 @@ func (m *serviceMeter) since(at core.Time, kind string, node core.NodeID) (ops [
 
 // late returns the first operation of a node's current process that failed, or had taken longer
 // than limit, after the deadline. With a nil node it looks at deliveries.
-func (m *serviceMeter) late(n *Node, deadline, limit core.Time) *operation {
+func (m *serviceMeter) late(n *Node, deadline core.Time, limit func(begun, ended core.Time) core.Time) *operation {
 	for _, o := range m.ops {
 		if n == nil && o.node != 0 || n != nil && (o.node != n.ID || o.run != n.run) {
 			continue
@@ -179,7 +179,7 @@ func (m *serviceMeter) late(n *Node, deadline, limit core.Time) *operation {
 		if ended == 0 {
 			ended = m.w.now
 		}
-		if ended > deadline && (o.err != nil || ended-o.begun > limit) {
+		if ended > deadline && (o.err != nil || ended-o.begun > limit(o.begun, ended)) {
 			return o
 		}
 	}

@@ -143,10 +143,10 @@ func (l *liveness) slowestNeeded(v *core.Stream) (flush core.Time) {
 	return flush
 }
 
-// answerLimit returns how long a request may take after the deadline.
+// answerLimit returns how long a request may take after the deadline, unless it meets a leadership transfer.
 func (l *liveness) answerLimit(v *core.Stream) core.Time {
 	limit := answerWithin + 3*l.slowestNeeded(v) // the flush under way, its own, and a vote or checkpoint
-	limit += failoverTrips * l.w.network.latency
+	limit += answerTrips * l.w.network.latency
 	if l.w.network.loss > 0 { // a packet may be lost twice
 		limit += 3 * (retransmitMin + 2*l.w.network.latency)
 	}
@@ -159,6 +159,19 @@ func (l *liveness) answerLimit(v *core.Stream) core.Time {
 		}
 	}
 	return limit
+}
+
+// withTransfers returns the time limit of an operation with the given beginning and end. It exceeds limit only if the
+// stream's leadership moved meanwhile. The nodes learn of a move at different times, hence the margin.
+func (l *liveness) withTransfers(s *subject, limit core.Time) func(begun, ended core.Time) core.Time {
+	latency := l.w.network.latency
+	margin := trackLeadersEvery + 2*latency
+	return func(begun, ended core.Time) core.Time {
+		if slices.ContainsFunc(l.leaders[s.name].moves, func(at core.Time) bool { return begun-margin <= at && at <= ended+margin }) {
+			return limit + (failoverTrips-answerTrips)*latency
+		}
+		return limit
+	}
 }
 
 // checkService judges the operations of a stream's clients since the deadline.
@@ -176,7 +189,7 @@ func (l *liveness) checkService(s *subject) {
 		consumed = opSettle
 	}
 	for _, n := range nodes {
-		if o := s.meter.late(n, l.deadline, limit); o != nil {
+		if o := s.meter.late(n, l.deadline, l.withTransfers(s, limit)); o != nil {
 			fail("%s", o)
 			return
 		}
@@ -194,9 +207,9 @@ func (l *liveness) checkService(s *subject) {
 	if !s.queue {
 		return
 	}
-	if o := s.meter.late(nil, l.deadline+redeliverWithin, limit+redeliverWithin); o != nil {
+	if o := s.meter.late(nil, l.deadline+redeliverWithin, l.withTransfers(s, limit+redeliverWithin)); o != nil {
 		fail("%s", o)
-	} else if value := l.stuckMessage(s, v, limit+redeliverWithin); value != "" {
+	} else if value := l.stuckMessage(s, v, l.withTransfers(s, limit+redeliverWithin)); value != "" {
 		fail("message %s is neither consumed nor redelivered", value)
 	}
 }
@@ -210,13 +223,13 @@ func (l *liveness) lossy() bool {
 }
 
 // stuckMessage returns the oldest message that a queue's leader still has, if it was delivered longer ago than limit.
-func (l *liveness) stuckMessage(s *subject, v *core.Stream, limit core.Time) string {
+func (l *liveness) stuckMessage(s *subject, v *core.Stream, limit func(begun, ended core.Time) core.Time) string {
 	if v.Leader == 0 {
 		return ""
 	}
 	unsettled := l.w.Nodes[v.Leader-1].survey(s).Unsettled
 	for value, offset := range s.offsets {
-		if len(unsettled) > 0 && offset == unsettled[0].From && s.lent[value] > 0 && l.w.now-s.since[value] > limit {
+		if len(unsettled) > 0 && offset == unsettled[0].From && s.lent[value] > 0 && l.w.now-s.since[value] > limit(s.since[value], l.w.now) {
 			return value
 		}
 	}
