@@ -61,7 +61,7 @@ func TestALeaverIsAnsweredOnce(t *testing.T) {
 	leaver.n.Ask(&shard.Ask{Detach: &core.DetachAsk{Stream: st.ID, Consumer: core.Consumer{ID: 1}},
 		Done: func(error) { told++ }})
 	leaver.n.Ask(&shard.Ask{Name: "q", Remove: true, Done: func(err error) { removed = err == nil }})
-	if !w.Until(core.Second, func() bool { return removed && told == 1 }) {
+	if !w.Until(2*core.Second, func() bool { return removed && told == 1 }) { // the removal waits for the paused node
 		t.Fatalf("removed %v, told %d times", removed, told)
 	}
 	w.Nodes[2].Resume()

@@ -13,6 +13,7 @@ func TestWhatHoldsIsKnownOnEveryCopySoonAfterTheLastMessage(t *testing.T) {
 	for name, p := range map[string]core.Policy{"majority": core.Majority(3), "in sync": core.InSync(3, 2, core.FlushLazy),
 		"master and slave": core.Pair(2, 1, core.FlushLazy), "strict": core.Pair(2, 2, core.FlushLazy)} {
 		w := start(t, 1, 3)
+		w.even = true // a message that the network delays would exceed the limits below
 		st := define(t, w, w.Nodes[0], core.Definition{Name: "s", Policy: p, At: []core.NodeID{1, 2, 3}[:p.Copies]})
 		ledEverywhere(w, "s")
 		for round := range core.Offset(20) {

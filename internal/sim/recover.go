@@ -113,7 +113,7 @@ func (r *runner) recover(survivors []int) bool {
 			r.fail(Stuck, "recover: %v", err)
 			return false
 		}
-		w.recovered = out
+		w.recovered, w.confirmed = out, 0 // a recovery may lose the latest changes
 	}
 	if w.recovered == nil {
 		r.fail(Stuck, "no survivor's catalog can be read")

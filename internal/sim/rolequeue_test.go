@@ -66,7 +66,7 @@ func TestFenceAnswersEveryAcknowledgment(t *testing.T) {
 					Verdicts: []core.Verdict{{From: o, To: o, Outcome: core.Accept}}}}})
 			})
 		}
-		l.w.Run(core.Millisecond)
+		l.w.Until(core.Second, func() bool { return len(results) > 0 })
 		state := l.setRole(core.RoleChange{Role: core.RoleFenced}).Queue
 		l.w.Run(core.Second)
 		if len(results) != total || len(state.Unsettled) != 1 || state.Unsettled[0].From == 0 {
