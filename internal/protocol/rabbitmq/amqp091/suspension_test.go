@@ -47,7 +47,7 @@ func TestDeclarationClaimsAnExclusiveQueueOnlyFromASuspendedNode(t *testing.T) {
 	b.Streams().Define(core.Definition{Name: name, Labels: labels, Policy: core.Single(core.FlushLazy), At: []core.NodeID{2},
 		Queue: &core.QueueSettings{}, Owner: core.Owner{Node: 2, Incarnation: 2, Conn: 1}}, func(*core.Stream, error) {})
 	declare := &wire.QueueDeclare{Queue: "mine", Exclusive: true}
-	if got := connect(f, b).call(t, declare); got != "ChannelClose" {
+	if got := connect(f, b).call(t, declare); !strings.Contains(got, "RESOURCE_LOCKED") {
 		t.Errorf("while its owner is alive: got %s", got)
 	}
 	b.Suspend(2)
@@ -70,9 +70,9 @@ func TestConnectionCountsAreRestoredAfterRejoining(t *testing.T) {
 
 func TestCutOffNodeConfirmsOnlyWhatCurrentBindingsAllow(t *testing.T) {
 	for _, c := range []struct{ bound, boundMeanwhile, before, after string }{
-		{"classic", "", "BasicAck", ""},
-		{"quorum", "", "", "BasicAck"},
-		{"quorum", "classic", "", "BasicNack"},
+		{"classic", "", "Ack", ""},
+		{"quorum", "", "", "Ack"},
+		{"quorum", "classic", "", "Nack"},
 	} {
 		b := &heldSyncs{Broker: fronttest.New(fronttest.Nodes(3))}
 		t.Cleanup(b.Close)
