@@ -40,6 +40,10 @@
 // the checks above, it limits the stops of each client (soakstops.go) and compares status with the faults that are in
 // place (soakstatus.go).
 //
+// The workloads subscribe again after any trouble, which hides a broker that leaves a connection idle. The soak test
+// therefore also has ordinary clients, which recover only when their connection closes (ordinary.go, ordinarykinds.go).
+// changes.go checks that a change that one node has confirmed holds on the others. soakapplications.go runs both.
+//
 // # Other brokers
 //
 // The same drills run against other brokers, called "peers" (peer.go, rabbitpeer.go, rocketpeer.go): three processes

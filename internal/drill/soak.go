@@ -57,6 +57,10 @@ type soak struct {
 	end     time.Duration // of the load
 	cpuWait time.Duration // see SoakResult.CPUWait
 
+	ordinary ordinaryClients
+	stranded []string // what checkOrdinaryClients has found
+	checkers []*changeChecker
+
 	mu      sync.Mutex
 	periods []faultPeriod
 }
@@ -122,6 +126,10 @@ func (s *soak) runIn(ctx context.Context, dir string) (_ *SoakResult, err error)
 			finished <- err
 			return
 		}
+		if err := s.startApplications(ctx, dir); err != nil {
+			finished <- err
+			return
+		}
 		err := s.load(ctx, s.injectAll)
 		if err == nil {
 			err = s.awaitRecovery(ctx)
@@ -181,6 +189,7 @@ func (s *soak) closeClients() {
 	for _, t := range s.track {
 		closing.Go(t.w.close)
 	}
+	closing.Go(s.ordinary.close)
 	closing.Wait()
 }
 
@@ -191,8 +200,12 @@ func (s *soak) injectAll(ctx context.Context) error {
 	for _, node := range firstNodes(s.plan.topology.size()) {
 		defer background(func(ctx context.Context) { s.auditor.poll(ctx, s.cluster.local, node) })()
 	}
+	stopChanges := s.checkChanges(ctx)
+	defer stopChanges()
+	healed := time.Now()
 	for _, e := range s.plan.episodes {
-		sleep(ctx, e.pause)
+		sleep(ctx, e.pause-time.Since(healed))
+		s.ordinary.mark()
 		err := concurrently(e.faults, func(f soakFault) error { return s.injectOne(ctx, &f) })
 		if err := cmp.Or(ctx.Err(), err); err != nil {
 			return err
@@ -202,8 +215,11 @@ func (s *soak) injectAll(ctx context.Context) error {
 				return fmt.Errorf("the schedule ended early because node %d is not running", node)
 			}
 		}
+		healed = time.Now()
+		s.checkOrdinaryClients(ctx, &e)
 	}
-	sleep(ctx, soakTail)
+	sleep(ctx, soakTail-time.Since(healed))
+	stopChanges()
 	s.awaitProgress(ctx)
 	return nil
 }

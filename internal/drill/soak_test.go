@@ -33,6 +33,9 @@ func TestSoakSchedulesHaveEveryFaultAndOnlySurvivablePowerLosses(t *testing.T) {
 			zonesWithoutPower := map[int]bool{}
 			for _, f := range e.faults {
 				kinds[f.kind] = true
+				for kind, length := range fixedPauses {
+					kinds[kind] = kinds[kind] || f.kind == faultPause && f.length == length
+				}
 				for _, n := range f.nodes {
 					if f.kind == faultPower {
 						zonesWithoutPower[p.topology.zone(n)] = true

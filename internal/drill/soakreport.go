@@ -18,6 +18,8 @@ type SoakResult struct {
 	CPUWait         time.Duration // how long some process of the machine waited for a CPU during the load; 0: unknown
 	Faults          int
 	Modes           []SoakModeResult
+	Ordinary        []OrdinaryResult
+	Changes         int // of queues and bindings, whose effect was checked on another node
 	StatusAnswers   int
 	StatusCompared  int // answers that had to reflect a fault
 	Violations      []string
@@ -52,6 +54,7 @@ func (s *soak) judge(err error) *SoakResult {
 			r.Violations = append(r.Violations, m.Name+": "+v)
 		}
 	}
+	s.judgeApplications(r, losses)
 	return r
 }
 
@@ -134,7 +137,12 @@ func (r *SoakResult) Print(w io.Writer) error {
 			fmt.Fprintf(t, "%s\t%s\t%.1fs\t%.1fs\t%v\t%s\n", m.Name, s.Client, s.Length.Seconds(), s.At.Seconds(), s.Limit, s.Timeouts.text)
 		}
 	}
-	fmt.Fprintf(t, "\nStatus: %d answers, of which %d had to reflect a fault.\n", r.StatusAnswers, r.StatusCompared)
+	fmt.Fprintln(t, "\nORDINARY CLIENT\tCOUNT\tCONNECTIONS\tLONGEST RECOVERY\tLIMIT")
+	for _, c := range r.Ordinary {
+		fmt.Fprintf(t, "%s\t%d\t%d\t%.1fs\t%v\n", c.Kind, c.Clients, c.Connections, c.Recovery.Seconds(), c.Limit)
+	}
+	fmt.Fprintf(t, "\nChanges: %d declarations, deletions and binding changes were checked on another node.\n", r.Changes)
+	fmt.Fprintf(t, "Status: %d answers, of which %d had to reflect a fault.\n", r.StatusAnswers, r.StatusCompared)
 	if r.CPUWait > 0 {
 		fmt.Fprintf(t, "CPU pressure: processes on this machine waited for a CPU %.0f%% of the time.\n", 100*r.CPUWait.Seconds()/r.Duration.Seconds())
 	}

@@ -27,12 +27,19 @@ const (
 	faultLargePackets = "large-packets"
 	faultPoorNetwork  = "poor-network" // a little delay and loss on all links, with which every node counts as healthy
 	faultOutage       = "outage"       // becomes a kill or a power loss of all nodes
+	faultBriefPause   = "brief-pause"
+	faultShortPause   = "short-pause"
+	faultLongPause    = "long-pause"
 )
+
+// fixedPauses become pauses of these lengths: below the failure timeout, above it, and the longest that clients survive.
+var fixedPauses = map[string]time.Duration{faultBriefPause: 300 * time.Millisecond, faultShortPause: 3 * time.Second,
+	faultLongPause: toleratedPause}
 
 // soakDeck is shuffled and used up before it is shuffled again, so that even a short run has many kinds of faults.
 var soakDeck = []string{faultKill, faultKill, faultTerm, faultPower, faultPower, faultPause, faultDiskStall, faultDiskSlow,
 	faultCut, faultUnplug, faultCutInbound, faultCutOutbound, faultCutOneWay, faultCutPair, faultDelay, faultPacketLoss,
-	faultLargePackets, faultLargePackets, faultPoorNetwork, faultOutage}
+	faultLargePackets, faultLargePackets, faultPoorNetwork, faultOutage, faultBriefPause, faultShortPause, faultLongPause}
 
 // The directions in which large packets are dropped.
 const (
@@ -151,6 +158,8 @@ func (s *scheduler) fault(node int) soakFault {
 		f.maxPacket, f.direction = 1000+100*s.IntN(5), []string{bothDirections, inbound, outbound}[s.IntN(3)]
 	case faultPoorNetwork:
 		f.nodes, f.delay, f.loss = nil, s.between(time.Millisecond, 15*time.Millisecond), 0.005
+	case faultBriefPause, faultShortPause, faultLongPause:
+		f.kind, f.length = faultPause, fixedPauses[f.kind]
 	case faultOutage:
 		f.kind, f.nodes, f.length = faultKill, firstNodes(t.size()), s.between(time.Second, 3*time.Second)
 		if s.plan.flush {
@@ -218,7 +227,7 @@ func (f *soakFault) String() string {
 // describe returns the cluster and the schedule as lines of text.
 func (p *soakPlan) describe() []string {
 	lines := []string{fmt.Sprintf("Cluster: %v; event loops: %v; Kafka flushes each batch: %t", p.topology, p.eventLoops, p.flush),
-		"Schedule (restarts delay the later faults):"}
+		"Schedule (restarts and recovering clients delay the later faults):"}
 	var at time.Duration
 	for _, e := range p.episodes {
 		for _, f := range e.faults {

@@ -1,6 +1,7 @@
 package rocketclient
 
 import (
+	"fmt"
 	"strconv"
 	"time"
 )
@@ -17,6 +18,7 @@ const (
 	GetMaxOffset         = 30
 	GetMinOffset         = 31
 	Heartbeat            = 34
+	GetConsumerList      = 38
 	GetRoute             = 105
 	UpdateGroup          = 200
 	SendMessageV2        = 310
@@ -29,6 +31,13 @@ func TopicFields(topic string, queues int) Fields {
 	n := strconv.Itoa(queues)
 	return Fields{"topic": topic, "defaultTopic": "TBW102", "readQueueNums": n, "writeQueueNums": n, "perm": "6",
 		"topicFilterType": "SINGLE_TAG", "topicSysFlag": "0", "order": "false"}
+}
+
+// ConsumerHeartbeat returns the body of a Heartbeat request of a push consumer that subscribes to one topic.
+func ConsumerHeartbeat(clientID, group, topic string) []byte {
+	return fmt.Appendf(nil, `{"clientID":%q,"producerDataSet":[],"consumerDataSet":[{"groupName":%q,`+
+		`"consumeType":"CONSUME_PASSIVELY","messageModel":"CLUSTERING","consumeFromWhere":"CONSUME_FROM_LAST_OFFSET",`+
+		`"subscriptionDataSet":[{"topic":%q,"subString":"*","expressionType":"TAG","subVersion":1}]}]}`, clientID, group, topic)
 }
 
 // SendFields returns the fields of a SendMessage request that waits until the message is stored.
