@@ -128,7 +128,11 @@ func (v *View) RemoveBinding(vhostName, key string) []core.Change {
 func AddBinding(x *Exchange, q *Queue, key string, args wire.Table) core.Change {
 	doc := BindingDoc{Source: x.Name, Destination: q.Name, ToQueue: true, Key: key, Arguments: args,
 		SourceRevision: x.Revision, Stream: q.Stream.ID}
-	return core.Change{Key: BindingKey(q.VHost, x.Name, true, q.Name, key, args), Value: jsonOf(doc), Owner: q.Stream.Owner}
+	owner := q.Stream.Owner
+	if owner.Node != 0 && owner.Conn == 0 { // a suspended process would keep the queue, but lose the binding
+		owner.Conn = core.AllConnections
+	}
+	return core.Change{Key: BindingKey(q.VHost, x.Name, true, q.Name, key, args), Value: jsonOf(doc), Owner: owner}
 }
 
 // QueueBindings returns the bindings that lead to a queue, in no particular order.
