@@ -157,12 +157,14 @@ func (h *Report) steps(nodes []core.NodeInfo) {
 	if isolated && !allGone {
 		add("if they are running, " + (&Cause{Node: h.self(), Kind: causeIsolated}).Remedy())
 	}
+	var short []core.NodeID
 	for i := range h.Nodes {
 		if n := &h.Nodes[i]; n.DiskShort {
+			short = append(short, n.Node.Node)
 			add((&Cause{Node: n.Node.Node, Kind: causeFull}).Remedy())
 		}
 	}
-	for _, step := range h.stalls.remedies(h.Causes) {
+	for _, step := range h.stalls.remedies(h.Causes, short) {
 		add(step)
 	}
 	if len(h.Next) == 0 && h.unknown > 0 && len(h.Unanswered) > 0 {

@@ -117,11 +117,13 @@ func (t *stalls) nodes() (all []core.NodeID) {
 	return all
 }
 
-// remedies returns the next steps for the stalled replicas that no reported fault of a node or link explains.
-func (t *stalls) remedies(causes []Cause) (steps []string) {
+// remedies returns the next steps for the stalled replicas that no reported fault of a node or link explains. short
+// lists the nodes that are low on disk space.
+func (t *stalls) remedies(causes []Cause, short []core.NodeID) (steps []string) {
 	for _, leader := range slices.Sorted(maps.Keys(t.followers)) {
 		unexplained := slices.DeleteFunc(slices.Clone(t.followers[leader]), func(n core.NodeID) bool {
-			return slices.ContainsFunc(causesAt(causes, n), func(c Cause) bool { return c.Kind != causeProbation })
+			return slices.Contains(short, n) ||
+				slices.ContainsFunc(causesAt(causes, n), func(c Cause) bool { return c.Kind != causeProbation })
 		})
 		if len(unexplained) > 0 {
 			steps = append(steps, fmt.Sprintf("check the network between node %d and %s, and run trine doctor on these nodes",

@@ -76,6 +76,17 @@ func TestHealthReportsReplicasByTheirProgress(t *testing.T) {
 	}
 }
 
+func TestFullDiskExplainsAStalledReplica(t *testing.T) {
+	nodes, st := three("alive", "alive", "alive"), on("kafka/clicks/0", core.Majority(3), false, 1, 2, 3)
+	about := surveyed(stuck, stuck)
+	report := sent(t, ReplicaReport{ID: st.ID, Behind: behinds(about), Progress: progressOf(st, about)})
+	nodes[1].Cramped = true
+	want := []string{"free up disk space on node 2", "check the network between node 1 and node 3, and run trine doctor on these nodes"}
+	if h := looked(nodes, []*core.Stream{st}, answering(nodes, report)); !slices.Equal(h.Next, want) {
+		t.Errorf("got %q, want %q", h.Next, want)
+	}
+}
+
 func TestHealthReportsTheProgressOfMetadataVoters(t *testing.T) {
 	nodes := three("alive", "alive", "alive")
 	nodes[0].Leads = true
