@@ -61,10 +61,6 @@ type Append struct {
 	Linger  bool        // the publisher keeps sending meanwhile, so Records may wait briefly for a larger batch
 	To      Appender    // told the outcome; nil: nobody
 	Token   uint64      // the caller's own
-
-	// Essential makes a leader that is low on disk space accept a Batch with Here. It is for small state without which
-	// consumers could not free that space. The stream's replicas also need LocalRules.Essential.
-	Essential bool
 }
 
 // TxnAppend is what is known of the transaction that a finished batch belongs to, or that a marker ends.

@@ -9,7 +9,7 @@ type Write struct {
 	Keep   *Keep // the stream's rules from here on; nil: as before
 
 	Patient    bool        // nobody waits for this write alone: it may be flushed with later ones
-	Reserve    bool        // its batches may use half of the disk's reserve, because only later entries can free space
+	Reserve    Reserve     // how much of the disk's reserve its batches may use
 	Remove     bool        // the stream is gone: its bytes may be deleted
 	Install    *Checkpoint // everything the copy had above Above is replaced by this checkpoint
 	Above      Index       // 0: all of it

@@ -183,8 +183,6 @@ type Enter struct {
 	Batch   []byte
 	Copied  *Copied
 	Txn     *TxnAppend // stays on the node
-
-	Essential bool // see Append; it is not sent to other nodes
 }
 
 // Entered answers an Enter.

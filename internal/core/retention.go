@@ -28,6 +28,4 @@ type LocalRules struct {
 	MaxCompactionLagMs int64 // records this old are compacted regardless of Keep.DirtyRatio
 	FlushMs            int64 // an unsynced stream is flushed this long after a write
 	FlushRecords       int64 // and before a write completes that leaves this many records unflushed
-
-	Essential bool // its batches may use half of the disk's reserve; see Append.Essential
 }

@@ -20,12 +20,6 @@ func (j *Journal) SetLocalRules(id core.StreamID, rules core.LocalRules) {
 	j.local[id] = rules
 }
 
-func (j *Journal) essential(id core.StreamID) bool {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.local[id].Essential
-}
-
 // backlog is what a stream with a flush limit has written since it was last flushed for that limit.
 type backlog struct {
 	records int64

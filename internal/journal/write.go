@@ -473,7 +473,7 @@ func (g *group) check(w *core.Write) error {
 			return refuse(core.Invalid, "non-contiguous entry index %d (the last index is %d)", e.Index, tip)
 		}
 	}
-	if reserve := g.j.opt.ReserveBytes; !spare && g.room <= reserve && (g.room <= reserve/2 || !w.Reserve && !g.j.essential(w.Stream)) {
+	if !spare && g.room <= w.Reserve.Floor(g.j.opt.ReserveBytes) {
 		return refuse(core.Full, "the remaining disk space is reserved for acknowledgments and checkpoints")
 	}
 	return nil

@@ -25,6 +25,7 @@ import (
 	"trine/internal/front/auth"
 	"trine/internal/front/auth/oauth"
 	"trine/internal/front/events"
+	"trine/internal/front/interop"
 	"trine/internal/front/panics"
 	"trine/internal/front/socket"
 	"trine/internal/front/tier"
@@ -255,7 +256,8 @@ func (s *server) nodeConfig(g guard) node.Config {
 		Advertise: c.linkAddress(), Rack: c.Rack, Release: s.release, Addresses: c.addresses(), Log: s.log,
 		ServerTLS: g.server, ClientTLS: g.client, Roots: g.roots, PlainToo: g.plain, NoCluster: g.noCluster,
 		EventLoops: c.eventLoops(runtime.GOMAXPROCS(0)), NoPlaceholder: !c.SchedulerPlaceholder,
-		Options: shard.Options{Return: c.returns(), Replaceable: c.replaceable(), PauseKey: standby.StateKey}}
+		Options: shard.Options{Return: c.returns(), Replaceable: c.replaceable(), PauseKey: standby.StateKey,
+			ConsumerState: interop.IsConsumerState}}
 }
 
 // fileSystem returns a disk with the faults that a drill has requested. Without any it returns nil,

@@ -135,7 +135,7 @@ func TestStalledMetadataLeaderYieldsToANodeThatCannotRegister(t *testing.T) {
 
 func TestReplicaWithoutSpaceStaysOutOfSyncUntilItHasSpace(t *testing.T) {
 	story(t, 3, 0, func(r *runner) {
-		s := r.open("log", core.InSync(2, 2, core.FlushEach), false, 1, 2)
+		s := r.open("log", core.InSync(2, 1, core.FlushEach), false, 1, 2)
 		leader := r.w.Nodes[0]
 		r.w.Nodes[1].FillDisk(OnlyReserve)
 		r.w.Run(core.Second)

@@ -143,6 +143,7 @@ func (c scenario) ledBy(s *replicaSet, leader *replicaView, metadataCommits bool
 	// A full disk refuses messages and keeps delivering. So does a nearly full one that cannot pass the leadership on.
 	successor := func(r *replicaView) bool { return elects(s.Policy) && follows(r) && !r.cramped && !r.witness }
 	refuses := leader.full || leader.cramped && (c.future() || s.count(successor) == 0)
+	refuses = refuses || s.count(func(r *replicaView) bool { return follows(r) && (r.witness || !r.cramped) }) < s.quorum
 	switch enough := s.count(follows) >= s.quorum; {
 	case s.Policy.Raft() && !enough:
 		return Stopped

@@ -212,11 +212,12 @@ func (s *Shard) closed(c *copyOf, m *core.Enter, h *record.Header, st *replica.S
 	case s.congested:
 		return &core.Error{Op: "append", Name: c.def.Name, Kind: core.Unavailable,
 			Detail: "the leader's disk is stalled"}
-	case len(c.refused) > 0 || !m.Essential && s.lacksRoom(c, h):
-		// Where nobody else can lead, nothing is begun that the disk might refuse: what comes
-		// behind a refused write, a queue's notes among it, waits too.
-		return &core.Error{Op: "append", Name: c.def.Name, Kind: core.Full,
-			Detail: "the leader's disk is full"}
+	}
+	// Consumers need their stored offsets, which have no batch, and wait for the markers of transactions.
+	if err := s.checkSpace(c, m.Batch != nil && !h.Control()); err != nil {
+		return err
+	}
+	switch {
 	case m.Ack == core.AckCommit && !st.MinOK && !c.raft: // under Raft it waits for a majority
 		return &core.Error{Op: "append", Name: c.def.Name, Kind: core.Refused, Epoch: c.epoch}
 	case m.Ack == core.AckCommit && st.FewZones:

@@ -22,6 +22,8 @@ type copyOf struct {
 	raft bool
 	road core.Flush
 
+	consumerState bool // see Options.ConsumerState
+
 	// Applied, equal on every copy.
 	done      core.Index // the last applied index
 	doneEpoch core.Epoch
@@ -147,7 +149,7 @@ func (s *Shard) membersOf(c *copyOf) []core.Member {
 
 // openCopy makes a copy of a stream, from what the disk has of it, if anything.
 func (s *Shard) openCopy(id core.StreamID, def *core.Stream, rec *core.Recovered) (*copyOf, error) {
-	c := &copyOf{id: id, def: def, mem: stream.NewMemory(), lastWork: s.now.Mono}
+	c := &copyOf{id: id, def: def, mem: stream.NewMemory(), lastWork: s.now.Mono, consumerState: s.isConsumerState(def)}
 	owner := s.of(id) // the replica calls back during its steps
 	cfg := replica.Config{Stream: id, Self: s.cfg.Self.Disk, LagMax: s.opt.LagMax,
 		Witness: s.cfg.Witness, Failed: owner.failedDisk, FailureTimeout: owner.failureTimeout, Exclusion: owner.excludes}
@@ -306,7 +308,6 @@ func (s *Shard) write(c *copyOf, w *core.Write) {
 	ref := writeRef{c: c, id: w.ID, write: *w}
 	ref.write.Stream, ref.write.Road = c.id, c.road
 	ref.write.Patient, c.urgent = c.patient(w), false
-	ref.write.Reserve = c.def != nil && c.def.Keep.Tier.Upload
 	if c.unwritten {
 		ref.write.Keep, c.unwritten = c.rulesOf(c.def), false
 	}
@@ -332,7 +333,7 @@ func (s *Shard) write(c *copyOf, w *core.Write) {
 // submit gives a write to the disk, or has it wait behind those that found no room.
 func (s *Shard) submit(w writeRef) {
 	s = s.of(w.c.id)
-	w.write.ID = s.id()
+	w.write.ID, w.write.Reserve = s.id(), s.reserveFor(w.c, &w.write)
 	if len(w.c.refused) > 0 {
 		w.c.refused = append(w.c.refused, w)
 		return

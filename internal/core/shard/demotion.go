@@ -32,15 +32,6 @@ func (s *Shard) canFlush(n core.NodeID) bool {
 	return s.living(n) && s.detector.Of(n).Disk < core.DiskFull
 }
 
-// hasSpace reports whether a node has disk space for more messages.
-func (s *Shard) hasSpace(n core.NodeID) bool {
-	if n == s.cfg.Self.Node {
-		return !s.cramped
-	}
-	p := s.peers[n]
-	return p != nil && !p.cramped
-}
-
 // reviewLeaderships has every leader on this node look for a better one, and at its in-sync set.
 func (s *Shard) reviewLeaderships() {
 	for _, c := range s.list {
@@ -175,7 +166,7 @@ func (s *Shard) exclusion(id core.StreamID, d core.DiskID) replica.Exclusion {
 	case c == nil:
 	case !c.raft && s.detector.Of(n).Disk == core.DiskStalled && !isInSync(c.def, d):
 		return replica.Suspended
-	case !c.raft && !s.hasSpace(n) && !isInSync(c.def, d):
+	case !c.raft && !isInSync(c.def, d) && !s.mayRejoin(c, n):
 		return replica.Excluded // it may have all that is committed, and would refuse the next message
 	case s.dispensable(c, n):
 		return replica.Excluded

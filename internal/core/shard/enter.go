@@ -368,8 +368,7 @@ func (s *Shard) retarget(t *target) {
 // appendBatch takes a finished batch, which is sent once.
 func (s *Shard) appendBatch(a *core.Append) {
 	who := asker{to: a.To, token: a.Token}
-	m := &core.Enter{Stream: a.Stream, Ack: a.Ack, IfEpoch: a.IfEpoch, Batch: a.Batch, After: -1, Txn: a.Txn, Copied: a.Copied,
-		Essential: a.Essential}
+	m := &core.Enter{Stream: a.Stream, Ack: a.Ack, IfEpoch: a.IfEpoch, Batch: a.Batch, After: -1, Txn: a.Txn, Copied: a.Copied}
 	wait := cmp.Or(a.WaitMax, appendWait)
 	if c := s.copies[a.Stream]; c != nil && (c.leads || len(c.rising) > 0) {
 		if len(c.rising) > 0 {

@@ -286,6 +286,10 @@ type Options struct {
 	// the replica there. It can read the metadata with document, and must not block. If it is nil, no front end does.
 	Replaceable func(s *core.Stream, node core.NodeID, document func(key string) (core.Document, bool)) bool
 
+	// ConsumerState reports whether a stream stores state that consumers need in order to free space, such as their
+	// offsets. Such a stream may use the reserve of a full disk: see space.go. If it is nil, no stream does.
+	ConsumerState func(stream string) bool
+
 	// RaiseAfter is how long every node must know a newer version of the cluster until it is raised.
 	RaiseAfter core.Time // 24 h
 

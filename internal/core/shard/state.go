@@ -42,7 +42,8 @@ type Shard struct {
 	// Writes and loads under way.
 	nextID      uint64
 	writes      map[uint64]writeRef
-	writesFrom  uint64 // nextID when the map was made
+	writesFrom  uint64    // nextID when the map was made
+	fullLogAt   core.Time // when a refused write may be logged again
 	loads       map[uint64]func([]core.Entry, error)
 	clientLoads []clientLoad // to redirect if the disk stalls
 

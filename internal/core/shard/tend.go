@@ -303,9 +303,9 @@ func (s *Shard) full(w writeRef, err error) {
 		return
 	}
 	if len(c.refused) == 0 {
-		s.note(8, "disk is full; retrying rejected writes", "stream", s.nameOf(c), "err", err)
+		s.logFull(c, err)
 		s.timers.Add(s.now.Mono+fullAgain, func() { s.writeAgain(c) })
-		if st := c.rep.Status(); !c.raft && !c.leads && c.def.Policy.Commit == core.CommitInSync {
+		if st := c.rep.Status(); !c.raft && !c.leads && c.def.Policy.Commit == core.CommitInSync && c.def.InSyncCount() > c.def.CommitQuorum() {
 			s.wish(c, replica.InSyncChange{Epoch: st.Epoch, Disk: s.cfg.Self.Disk}) // nobody waits for it
 		}
 	}
@@ -330,7 +330,7 @@ func (s *Shard) writeAgain(c *copyOf) {
 	s.releaseForSpace(c, c.mem)
 	for _, w := range ws {
 		out := w.write
-		out.ID = s.id()
+		out.ID, out.Reserve = s.id(), s.reserveFor(c, &out)
 		s.writes[out.ID] = w
 		s.out.Writes = append(s.out.Writes, out)
 	}

@@ -1,12 +1,10 @@
 package shard
 
 import (
-	"cmp"
 	"encoding/binary"
 	"fmt"
 
 	"trine/internal/core"
-	"trine/internal/core/record"
 	"trine/internal/core/stream"
 	"trine/internal/core/wire"
 )
@@ -248,25 +246,6 @@ func withStart(m *core.Replicate, start core.Offset) *core.Replicate {
 	message, cp := *m, *m.Checkpoint
 	message.Checkpoint, cp.Start = &cp, start
 	return &message
-}
-
-// lacksRoom reports whether a leader refuses a batch because disks are almost full. A tiered stream does so early,
-// because a disk that has refused a batch cannot store the later entries that would release its space. While uploads
-// work, the stream continues without a minority of full replicas, as other streams do.
-func (s *Shard) lacksRoom(c *copyOf, h *record.Header) bool {
-	if !c.def.Keep.Tier.Upload {
-		return s.cramped && len(c.def.Members) == 1
-	}
-	if h.Control() { // uploads wait for the end of a transaction
-		return false
-	}
-	members, full := len(c.def.Members), 0
-	for _, m := range c.def.Members {
-		if p := s.peers[m.Node]; p != nil && p.verdict.cramped {
-			full++
-		}
-	}
-	return s.cramped || full > 0 && (s.uploadsStalled || members-full < cmp.Or(c.def.Policy.MinInSync, members/2+1))
 }
 
 // releaseForSpace lets a full disk delete the records that a committed state has released, although the disk has no

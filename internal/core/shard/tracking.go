@@ -106,7 +106,9 @@ func (s *Shard) proposeTracking(c *copyOf, r *core.TrackRequest) *core.Error {
 	}
 	st := c.rep.Status()
 	if err := s.closed(c, &core.Enter{Ack: core.AckLeader}, &record.Header{}, &st); err != nil {
-		err.Op = trackOp
+		if err.Op = trackOp; err.Kind == core.Full { // until the refused write is stored, or another replica leads
+			err.Kind = core.Unavailable
+		}
 		return err
 	}
 	return core.AsError(trackOp, s.proposeAll(c, entries))

@@ -260,7 +260,7 @@ func (s *Shard) follow(st *core.Stream) {
 		s.regenerate(c, st)
 		ruled := *c.rulesOf(c.def) != *c.rulesOf(st)
 		moved := c.def != nil && len(st.At) > 0 && (len(c.def.At) == 0 || c.def.At[0] != st.At[0])
-		if c.def = st; ruled && !c.unwritten {
+		if c.def, c.consumerState = st, s.isConsumerState(st); ruled && !c.unwritten {
 			s.writeRules(c, 0)
 		}
 		s.assign(c)

@@ -33,6 +33,10 @@ type Idiom struct {
 	// Modes are the replication modes that the console offers for the protocol's queues and topics.
 	Modes []Mode
 
+	// ConsumerState lists the streams that consumers write to when they join, subscribe, commit or acknowledge. They may
+	// use the reserve of a full disk. An entry is a whole name, or a prefix if it ends with a slash.
+	ConsumerState []string
+
 	// Transactions: its clients write in transactions, which end by the topic's name.
 	Transactions bool
 

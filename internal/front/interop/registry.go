@@ -84,3 +84,15 @@ func Words(names []string, last string) string {
 	}
 	return strings.Join(names[:n], ", ") + " " + last + " " + names[n]
 }
+
+// IsConsumerState reports whether a protocol lists a stream in Idiom.ConsumerState.
+func IsConsumerState(stream string) bool {
+	for _, i := range All() {
+		for _, entry := range i.ConsumerState {
+			if stream == entry || strings.HasSuffix(entry, "/") && strings.HasPrefix(stream, entry) {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -46,8 +46,6 @@ type Config struct {
 	// Work, if set, lets the goroutine that brings a request or an outcome run the machine, so that none is woken for it.
 	// It is for machines whose steps are short, except those for timers and Early events.
 	Work front.Work
-	// Essential lets the machine write while the disk is low on space. See core.Append.
-	Essential bool
 }
 
 // Hosts are the partitions of one topic that this node leads.

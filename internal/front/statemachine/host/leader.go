@@ -326,7 +326,7 @@ func (c *Leader) send() {
 	for _, o := range c.unsent {
 		c.sent++
 		a := core.Append{Stream: c.stream, Ack: core.AckCommit, IfEpoch: c.epoch,
-			Batch: o.batch.Bytes(), Here: true, WaitMax: writeWait, To: o, Essential: c.cfg.Essential}
+			Batch: o.batch.Bytes(), Here: true, WaitMax: writeWait, To: o}
 		if s := o.batch.Span(); s != nil {
 			a.Txn = &s.Append
 		}

@@ -20,7 +20,7 @@ func (c *Leader) load() {
 	b.Reset(0, 0, c.cfg.Now().Wall)
 	b.Add(&core.Record{Stamp: -1, Key: barrierKey})
 	c.cfg.Log().Append([]core.Append{{Stream: c.stream, Ack: core.AckCommit, IfEpoch: epoch,
-		Batch: b.Finish(), Here: true, WaitMax: writeWait, To: barrier{c}, Essential: c.cfg.Essential}})
+		Batch: b.Finish(), Here: true, WaitMax: writeWait, To: barrier{c}}})
 }
 
 // use reserves the runner for the loading until leave is called; false: the leadership has ended. A run for the

@@ -29,7 +29,8 @@ var Kafka = interop.Idiom{
 		DecodeOffset: decodeOffset,
 		RenewOffsets: renewOffsets,
 	},
-	Standby: standby,
+	Standby:       standby,
+	ConsumerState: []string{consumerOffsets, shareStates},
 
 	Transactions: true,
 	ResetsIdle:   true,

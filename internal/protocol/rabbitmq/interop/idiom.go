@@ -32,6 +32,8 @@ var AMQP = interop.Idiom{
 	Header:  LetterHeader,
 	Plain:   plain,
 
+	ConsumerState: []string{mqttSessionPrefix},
+
 	VHosts:       true,
 	Asynchronous: true,
 	Modes: []interop.Mode{

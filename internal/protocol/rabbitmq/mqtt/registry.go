@@ -53,7 +53,7 @@ func askLeader(leader *host.Leader, e statemachine.Event, done func([]byte, erro
 
 func (s *Server) newRegistry() *host.Hosts {
 	config := s.hostConfig("MQTT sessions", func(int32) statemachine.Machine { return session.New() })
-	config.Ask, config.Essential = s.serveRegistry, true // only subscribers can empty the queues on a full disk
+	config.Ask = s.serveRegistry
 	return host.New(config)
 }
 
@@ -64,7 +64,7 @@ func partitionOf(stream *core.Stream) int32 {
 
 func (s *Server) registryChanged(stream *core.Stream, deleted bool) {
 	partition := partitionOf(stream)
-	if s.disk.SetLocalRules(stream.ID, core.LocalRules{Essential: !deleted}); !deleted {
+	if !deleted {
 		s.registry.Led(partition, stream)
 		return
 	}

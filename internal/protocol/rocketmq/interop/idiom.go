@@ -33,6 +33,9 @@ var RocketMQ = interop.Idiom{
 	Numbers:  "rocket/numbers",
 	Object:   object,
 	Mixed:    mixed,
+
+	ConsumerState: []string{offsetsStream, "rocket/pop", LiteState},
+
 	Backup: interop.Backup{
 		Local:        []string{"rocket/pop", "rocket/lock/", "rocket/member/"}, // who takes what at present
 		Settled:      []string{offsetsStream, "rocket/RMQ_SYS_TRANS_OP_HALF_TOPIC/", LiteState},
