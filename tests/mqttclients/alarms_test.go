@@ -24,27 +24,36 @@ func (b *broker) awaitAlarm(t *testing.T, resource string) {
 	})
 }
 
-func TestPublishersWaitWhileTheDiskIsFull(t *testing.T) {
-	t.Parallel()
-	b := newBroker(t, newHosts(1)...)
+// startWithSmallDisk starts a cluster whose first node has a small disk. fill fills it, and returns a function that
+// frees the space.
+func startWithSmallDisk(t *testing.T, size int) (b *broker, fill func() (free func())) {
+	b = newBroker(t, newHosts(size)...)
 	servers := b.prepareTrine(t, nil)
 	data := servers.Node(1)
 	check(t, os.MkdirAll(data, 0o750))
 	nodes.Must(nodes.Mount(data, 160<<20))(t)
 	t.Cleanup(func() { check(t, syscall.Unmount(data, syscall.MNT_DETACH)) })
 	start(t, servers)
+	return b, func() func() {
+		var disk syscall.Statfs_t
+		check(t, syscall.Statfs(data, &disk))
+		filler := filepath.Join(data, "filler")
+		const left = 48 << 20 // less than a node's reserve of 64 MiB
+		check(t, os.WriteFile(filler, make([]byte, int64(disk.Bavail)*disk.Bsize-left), 0o600))
+		b.awaitAlarm(t, "disk")
+		return func() { check(t, os.Remove(filler)) }
+	}
+}
 
+func TestPublishersWaitWhileTheDiskIsFull(t *testing.T) {
+	t.Parallel()
+	b, fill := startWithSmallDisk(t, 1)
 	v := b.createVhost(t, "disk")
 	v.connect(t, "subscriber", persistent).subscribe(1, "a").disconnect()
 	publisher := connect3(t, v.options3("tcp", "publisher"))
 	publisher.publish(1, "a", "before")
 
-	var disk syscall.Statfs_t
-	check(t, syscall.Statfs(data, &disk))
-	filler := filepath.Join(data, "filler")
-	const left = 48 << 20 // less than a node's reserve of 64 MiB, of which sessions may use half
-	check(t, os.WriteFile(filler, make([]byte, int64(disk.Bavail)*disk.Bsize-left), 0o600))
-	b.awaitAlarm(t, "disk")
+	free := fill()
 	pending := publisher.Publish("a", 1, false, "during")
 
 	// Subscribers must be able to connect, because only they can empty the queues.
@@ -52,9 +61,66 @@ func TestPublishersWaitWhileTheDiskIsFull(t *testing.T) {
 	subscriber.expect("before")
 	equal(t, "acknowledged while the disk is full", pending.WaitTimeout(300*time.Millisecond), false)
 
-	check(t, os.Remove(filler))
+	free()
 	publisher.await(pending)
 	subscriber.expect("during")
+}
+
+func TestSubscribeWithARetainedMessageSucceedsWhileTheDiskIsFull(t *testing.T) {
+	t.Parallel()
+	b, fill := startWithSmallDisk(t, 1)
+	v := b.createVhost(t, "retained")
+	publisher := v.connect(t, "publisher")
+	publisher.retain("status", "online")
+	v.connect(t, "subscriber", persistent).subscribe(1, "level").disconnect()
+	publisher.publish(1, "level", numbers(30)...)
+	fill()
+
+	subscriber := v.connect(t, "subscriber", persistent).subscribe(1, "level", "status")
+	var backlog, retained []string
+	for range 31 {
+		if m := subscriber.receive(); m.Retain {
+			retained = append(retained, string(m.Payload))
+		} else {
+			backlog = append(backlog, string(m.Payload))
+		}
+	}
+	equal(t, "backlog", backlog, numbers(30))
+	equal(t, "retained messages", retained, []string{"online"})
+}
+
+func TestQoS0SubscriberOnAFullDiskKeepsReceiving(t *testing.T) {
+	t.Parallel()
+	b, fill := startWithSmallDisk(t, 3)
+	v := b.createVhost(t, "relay")
+	publisher := v.connect(t, "publisher") // on node 2
+	v.nextHost()
+	subscriber := v.connect(t, "subscriber").subscribe(0, "a") // on node 1
+
+	// Messages can be lost while the subscription moves, but not afterwards.
+	expectDelivery := func(when string) {
+		poller.Until(t, "a message arrives "+when, func() bool {
+			publisher.publish(1, "a", when)
+			for len(subscriber.inbox) > 0 {
+				if string(subscriber.receive().Payload) == when {
+					return true
+				}
+			}
+			return false
+		})
+		publisher.publish(1, "a", numbers(20)...)
+		for string(subscriber.receive().Payload) == when {
+		}
+		subscriber.expect(numbers(20)[1:]...)
+	}
+	expectDelivery("before the alarm")
+	fill()
+	expectDelivery("during the alarm")
+	v.nextHost()
+	v.nextHost()
+	late := v.connect(t, "late").subscribe(0, "b") // on node 1
+	publisher.publish(1, "b", "new subscription")
+	late.expect("new subscription")
 }
 
 // It does not run in parallel, because nodes.Watched applies to all processes that are started.

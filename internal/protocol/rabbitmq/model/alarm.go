@@ -63,6 +63,21 @@ func (b *Broker) fullDisksAt(now core.Time) *fullDisks {
 // DisksFull reports whether every live node is low on disk space.
 func (b *Broker) DisksFull() bool { return b.fullDisksAt(b.opts.Clock().Mono).all }
 
+// OutOfSpace reports whether a queue rejects messages because disks are full.
+func (b *Broker) OutOfSpace(q *Queue) bool {
+	if len(b.fullDisksAt(b.opts.Clock().Mono).nodes) == 0 {
+		return false
+	}
+	if current := b.view.Queue(q.VHost, q.Name); current != nil {
+		q = current
+	}
+	nodes := b.core.Cluster().Nodes()
+	return q.Stream.OutOfSpace(func(id core.NodeID) (reachable, full bool) {
+		i := slices.IndexFunc(nodes, func(n core.NodeInfo) bool { return n.Node == id })
+		return i >= 0 && nodes[i].Reachable(), i >= 0 && nodes[i].Cramped
+	})
+}
+
 // checkQueueDisk reports whether a queue's only disk is full, and blocks the connection if so.
 func (c *Client) checkQueueDisk(now core.Time, q *Queue) bool {
 	full := c.broker.fullDisksAt(now).nodes

@@ -27,7 +27,7 @@ const (
 )
 
 // relay delivers to the QoS 0 subscriptions of this node's clean sessions in one virtual host. They share one queue,
-// so that each costs only memory.
+// so that each costs only memory. While this node's disk is full, that queue is on another node.
 type relay struct {
 	agent   *agent
 	updates rounds
@@ -35,8 +35,10 @@ type relay struct {
 	mu       sync.Mutex
 	filters  topictree.Tree[*[]*relayed]
 	keys     map[string]*relayKey
-	queue    *model.Queue // nil if there is none
-	sweeping bool         // a sweep is scheduled
+	queue    *model.Queue   // nil if there is none
+	retired  []*model.Queue // earlier queues; the change that binds the current one deletes them
+	sweeping bool           // a sweep is scheduled
+	watching bool           // a check of the placement is scheduled
 
 	// The agent's lock guards the remaining fields, which collect one batch of deliveries.
 	messages []mapping.Stored
@@ -146,22 +148,20 @@ func (r *relay) update(ctx context.Context) error {
 	s := r.agent.server
 	used, q := r.forgetUnused()
 	if len(used) == 0 {
-		if q == nil {
-			return nil
-		}
-		return s.removeQueue(ctx, q)
+		return s.change(ctx, r.removeRetired)
 	}
 	x := s.view.Exchange(r.agent.vhost, s.settings.Exchange)
 	if x == nil {
 		return declare.NoExchange(s.settings.Exchange, r.agent.vhost)
 	}
-	if q == nil {
+	if node, placed := r.placement(q); !placed {
 		var err error
-		if q, err = r.createQueue(ctx); err != nil {
+		if q, err = r.createQueue(ctx, node); err != nil {
 			return err
 		}
 	}
-	if err := s.change(ctx, func() []core.Change { return r.bindingChanges(x, q, used) }); err != nil {
+	// In one change, so that no message is routed to two queues.
+	if err := s.change(ctx, func() []core.Change { return append(r.removeRetired(), r.bindingChanges(x, q, used)...) }); err != nil {
 		return err
 	}
 	if err := s.propagate(ctx); err != nil {
@@ -178,7 +178,7 @@ func (r *relay) update(ctx context.Context) error {
 	return nil
 }
 
-// forgetUnused returns the keys that must be bound, and the queue. Without keys, it also forgets the queue.
+// forgetUnused returns the keys that must be bound, and the queue. Without keys, it also retires the queue.
 func (r *relay) forgetUnused() (used map[string]*relayKey, q *model.Queue) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -193,7 +193,7 @@ func (r *relay) forgetUnused() (used map[string]*relayKey, q *model.Queue) {
 		}
 	}
 	if q = r.queue; len(used) == 0 {
-		r.queue = nil
+		r.setQueue(nil)
 	}
 	return used, q
 }
@@ -213,11 +213,11 @@ func (r *relay) bindingChanges(x *model.Exchange, q *model.Queue, keys map[strin
 	return changes
 }
 
-// createQueue creates the relay queue, and starts to consume it.
-func (r *relay) createQueue(ctx context.Context) (*model.Queue, error) {
+// createQueue creates the relay queue on a node, and starts to consume it.
+func (r *relay) createQueue(ctx context.Context, node core.NodeID) (*model.Queue, error) {
 	a, s := r.agent, r.agent.server
 	name := s.broker.GenerateName(interop.MQTTRelayPrefix)
-	labels, err := json.Marshal(topology.Label{Exclusive: true, Kind: topology.Classic, Reply: true, Relay: true, Node: s.view.Here})
+	labels, err := json.Marshal(topology.Label{Exclusive: true, Kind: topology.Classic, Reply: true, Relay: true, Node: node})
 	if err != nil {
 		return nil, err
 	}
@@ -226,7 +226,7 @@ func (r *relay) createQueue(ctx context.Context) (*model.Queue, error) {
 			return nil
 		}
 		return []core.Change{{Define: &core.Definition{Name: topology.StreamName(a.vhost, name), Labels: labels,
-			Policy: core.Single(core.FlushLazy), At: []core.NodeID{s.view.Here}, Owner: processOwner(s.core.Self()),
+			Policy: core.Single(core.FlushLazy), At: []core.NodeID{node}, Owner: processOwner(s.core.Self()),
 			Queue: &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1, DropHead: true, BytesMax: relayBytesMax}}}}
 	}); err != nil {
 		return nil, err
@@ -236,7 +236,7 @@ func (r *relay) createQueue(ctx context.Context) (*model.Queue, error) {
 		return nil, errUnavailable
 	}
 	r.mu.Lock()
-	r.queue = q
+	r.setQueue(q)
 	r.mu.Unlock()
 	var consumer *model.Consumer
 	options := model.ConsumerOptions{Attach: core.Attach{Messages: -1, Settled: true}, NoAck: true,
@@ -257,15 +257,12 @@ func (r *relay) lose(q *model.Queue) {
 	var conns []*conn
 	r.mu.Lock()
 	if r.queue == q {
-		r.queue = nil
+		r.setQueue(nil)
 		r.filters.Each(func(list *[]*relayed) {
 			for _, sub := range *list {
 				conns = append(conns, sub.conn)
 			}
 		})
-		for _, k := range r.keys {
-			k.bound = false
-		}
 	}
 	r.mu.Unlock()
 	for _, c := range conns {
@@ -280,9 +277,6 @@ func (r *relay) collect(l *core.Lend, q *model.Queue) {
 	r.messages[n].Load(&l.Record, q.Name)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.queue != q { // an earlier queue that is not deleted yet would duplicate the messages
-		return
-	}
 	r.filters.MatchTopic(r.messages[n].Topic, func(list *[]*relayed) {
 		for _, sub := range *list {
 			c := sub.conn

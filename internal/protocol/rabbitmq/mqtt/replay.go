@@ -2,7 +2,9 @@ package mqtt
 
 import (
 	"context"
+	"errors"
 	"math"
+	"time"
 
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/mqtt/mapping"
@@ -11,6 +13,12 @@ import (
 
 // replayOutputMax is how much output may be unsent before the next page of retained messages is written.
 const replayOutputMax = 256 << 10
+
+// spaceCheckInterval is how often a replay that waits for the session's queue checks that queue's disks.
+const spaceCheckInterval = 100 * time.Millisecond
+
+// errOutOfSpace means that a session's queue cannot store messages until its consumer has freed disk space.
+var errOutOfSpace = errors.New("the session's queue is out of disk space")
 
 // replayState keeps a retained message that is replayed for a new subscription from following a newer message of its
 // topic. A publisher stores a retained message before it routes it, so the newer one has a higher version.
@@ -76,13 +84,14 @@ func (c *conn) scan(ctx context.Context, filter string, page func([]*mapping.Mes
 }
 
 // replayToQueue puts the retained messages for a subscription into the session's queue. They are then delivered like
-// any other message, also after a reconnection.
+// any other message, also after a reconnection. It returns errOutOfSpace instead of waiting for disk space.
 func (c *conn) replayToQueue(ctx context.Context, q *model.Queue, filter string) error {
 	var publisher *model.Publisher
-	var stored func(error)
 	var r router
+	stored := make(chan struct{}, 1)
 	defer c.locked(func() {
 		if publisher != nil {
+			c.outbound.replay.finish(0, min(c.outbound.replay.queued, publisher.Unconfirmed()))
 			publisher.Close()
 		}
 	})
@@ -90,30 +99,58 @@ func (c *conn) replayToQueue(ctx context.Context, q *model.Queue, filter string)
 		if len(messages) == 0 {
 			return nil
 		}
-		return await(ctx, func(done func(error)) {
-			c.locked(func() {
-				if stored = done; publisher == nil {
-					publisher = c.openChannel().NewPublisher(model.PublisherOptions{OnOutcomes: func([]model.Outcome) {
-						if publisher.Unconfirmed() == 0 && stored != nil {
-							stored(nil)
-							stored = nil
-						}
-					}})
-					publisher.RetryUnavailable()
-				}
-				c.outbound.replay.queued += len(messages)
-				now := c.wire.Now()
-				for _, m := range messages {
-					m.ID, m.RetainedFor = randomID(), filter
-					r.setTopic(c.server, m.Topic)
-					r.enqueue(publisher, m, now, q)
-				}
-			})
+		if c.Broker().OutOfSpace(q) {
+			return errOutOfSpace
+		}
+		waiting := true
+		c.locked(func() {
+			if publisher == nil {
+				publisher = c.openChannel().NewPublisher(model.PublisherOptions{OnOutcomes: func([]model.Outcome) {
+					if publisher.Unconfirmed() == 0 && len(stored) == 0 {
+						stored <- struct{}{}
+					}
+				}})
+				publisher.RetryUnavailable()
+			}
+			c.outbound.replay.queued += len(messages)
+			now := c.wire.Now()
+			for _, m := range messages {
+				m.ID, m.RetainedFor = randomID(), filter
+				r.setTopic(c.server, m.Topic)
+				r.enqueue(publisher, m, now, q)
+			}
 		})
+		for waiting {
+			select {
+			case <-stored:
+				c.locked(func() { waiting = publisher.Unconfirmed() > 0 })
+			case <-ctx.Done():
+				return ctx.Err()
+			case <-time.After(spaceCheckInterval):
+				if c.Broker().OutOfSpace(q) {
+					return errOutOfSpace
+				}
+			}
+		}
+		return nil
 	})
 }
 
-// replayDirectly sends the retained messages for a subscription in a relay. It calls slow before it waits for the client.
+// replayQueued puts the retained messages for some subscriptions into the session's queue, which may be nil. It returns
+// the filters whose messages must be sent directly instead. If the queue is out of disk space, waiting for it would keep
+// the client from freeing that space.
+func (c *conn) replayQueued(ctx context.Context, q *model.Queue, filters []string) (remaining []string, err error) {
+	for ; len(filters) > 0 && q != nil; filters = filters[1:] {
+		if err := c.replayToQueue(ctx, q, filters[0]); errors.Is(err, errOutOfSpace) {
+			break
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	return filters, nil
+}
+
+// replayDirectly sends the retained messages for a subscription with QoS 0. It calls slow before it waits for the client.
 func (c *conn) replayDirectly(ctx context.Context, filter string, slow func()) error {
 	return c.scan(ctx, filter, func(messages []*mapping.Message) error {
 		var drained chan struct{}
@@ -148,9 +185,9 @@ func (c *conn) replayDirectly(ctx context.Context, filter string, slow func()) e
 	})
 }
 
-// replayRelayed sends the retained messages for some subscriptions in a relay. It returns when that is done, or when it
+// replayUnqueued sends the retained messages for some subscriptions with QoS 0. It returns when that is done, or when it
 // continues in the background at the client's pace.
-func (c *conn) replayRelayed(ctx context.Context, filters []string) {
+func (c *conn) replayUnqueued(ctx context.Context, filters []string) {
 	waitCtx, proceed := context.WithCancel(ctx)
 	defer proceed()
 	c.locked(func() {

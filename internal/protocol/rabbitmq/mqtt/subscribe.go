@@ -227,15 +227,16 @@ func (c *conn) subscribe(ctx context.Context, op *subscribing) (err error) {
 	if err == nil && len(op.replays) > 0 && c.server.core.Streams().Lookup(topology.RetainedName(c.VHost())) == nil {
 		err = c.server.sync(ctx) // another node may just have created the store
 	}
-	for i := 0; i < len(op.replays) && q != nil && err == nil; i++ {
-		err = c.replayToQueue(ctx, q, op.replays[i])
+	var unqueued []string
+	if err == nil {
+		unqueued, err = c.replayQueued(ctx, q, op.replays)
 	}
 	if err != nil {
 		return err
 	}
 	c.locked(func() { err = c.confirmSubscribe(op) })
-	if err == nil && q == nil && len(op.replays) > 0 {
-		c.replayRelayed(ctx, op.replays)
+	if err == nil && len(unqueued) > 0 {
+		c.replayUnqueued(ctx, unqueued)
 	}
 	return err
 }
