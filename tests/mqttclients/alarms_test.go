@@ -26,15 +26,15 @@ func (b *broker) awaitAlarm(t *testing.T, resource string) {
 
 // startWithSmallDisk starts a cluster whose first node has a small disk. fill fills it, and returns a function that
 // frees the space.
-func startWithSmallDisk(t *testing.T, size int) (b *broker, fill func() (free func())) {
+func startWithSmallDisk(t *testing.T, size int) (b *broker, servers *nodes.Servers, fill func() (free func())) {
 	b = newBroker(t, newHosts(size)...)
-	servers := b.prepareTrine(t, nil)
+	servers = b.prepareTrine(t, nil)
 	data := servers.Node(1)
 	check(t, os.MkdirAll(data, 0o750))
 	nodes.Must(nodes.Mount(data, 160<<20))(t)
 	t.Cleanup(func() { check(t, syscall.Unmount(data, syscall.MNT_DETACH)) })
 	start(t, servers)
-	return b, func() func() {
+	return b, servers, func() func() {
 		var disk syscall.Statfs_t
 		check(t, syscall.Statfs(data, &disk))
 		filler := filepath.Join(data, "filler")
@@ -47,7 +47,7 @@ func startWithSmallDisk(t *testing.T, size int) (b *broker, fill func() (free fu
 
 func TestPublishersWaitWhileTheDiskIsFull(t *testing.T) {
 	t.Parallel()
-	b, fill := startWithSmallDisk(t, 1)
+	b, _, fill := startWithSmallDisk(t, 1)
 	v := b.createVhost(t, "disk")
 	v.connect(t, "subscriber", persistent).subscribe(1, "a").disconnect()
 	publisher := connect3(t, v.options3("tcp", "publisher"))
@@ -68,13 +68,16 @@ func TestPublishersWaitWhileTheDiskIsFull(t *testing.T) {
 
 func TestSubscribeWithARetainedMessageSucceedsWhileTheDiskIsFull(t *testing.T) {
 	t.Parallel()
-	b, fill := startWithSmallDisk(t, 1)
+	b, servers, fill := startWithSmallDisk(t, 1)
 	v := b.createVhost(t, "retained")
 	publisher := v.connect(t, "publisher")
 	publisher.retain("status", "online")
 	v.connect(t, "subscriber", persistent).subscribe(1, "level").disconnect()
 	publisher.publish(1, "level", numbers(30)...)
 	fill()
+	servers.Nodes.Kill() // the node must also be able to load the retained messages
+	start(t, servers)
+	b.awaitAlarm(t, "disk")
 
 	subscriber := v.connect(t, "subscriber", persistent).subscribe(1, "level", "status")
 	var backlog, retained []string
@@ -91,7 +94,7 @@ func TestSubscribeWithARetainedMessageSucceedsWhileTheDiskIsFull(t *testing.T) {
 
 func TestQoS0SubscriberOnAFullDiskKeepsReceiving(t *testing.T) {
 	t.Parallel()
-	b, fill := startWithSmallDisk(t, 3)
+	b, _, fill := startWithSmallDisk(t, 3)
 	v := b.createVhost(t, "relay")
 	publisher := v.connect(t, "publisher") // on node 2
 	v.nextHost()

@@ -36,6 +36,7 @@ type Leader struct {
 	asleep  bool // suspended: nobody leads
 	wakeAt  core.Time
 	waiting core.Time // since when it cannot load
+	warnAt  core.Time // when a failure to load may be logged again
 	proof   proof
 
 	// Only a run, or the loading before it, uses these (running).

@@ -20,7 +20,7 @@ func (c *Leader) load() {
 	b.Reset(0, 0, c.cfg.Now().Wall)
 	b.Add(&core.Record{Stamp: -1, Key: barrierKey})
 	c.cfg.Log().Append([]core.Append{{Stream: c.stream, Ack: core.AckCommit, IfEpoch: epoch,
-		Batch: b.Finish(), Here: true, WaitMax: writeWait, To: barrier{c}}})
+		Batch: b.Finish(), Here: true, WaitMax: writeWait, To: barrier{c, epoch}}})
 }
 
 // use reserves the runner for the loading until leave is called; false: the leadership has ended. A run for the
@@ -45,17 +45,34 @@ func (c *Leader) leave() {
 }
 
 // barrier is told of the barrier's outcome.
-type barrier struct{ c *Leader }
+type barrier struct {
+	c     *Leader
+	epoch core.Epoch
+}
 
 // Appended continues the loading, or tries again where that may help.
 func (l barrier) Appended(_ uint64, a core.Appended, err error) {
+	if core.KindOf(err) != core.Full {
+		l.located(a.Start, a.Base, err)
+		return
+	}
+	// The state must be readable while disks are full. The end of the log, including uncommitted records, can replace the
+	// barrier, because the leader has accepted or rejected every earlier write before it rejected this one.
+	find := core.Find{Stream: l.c.stream, Kind: core.FindEpochEnd, Epoch: l.epoch, IfEpoch: l.epoch, Here: true}
+	l.c.cfg.Later(0, func() {
+		l.c.cfg.Log().Find(find, func(end core.Found, err error) { l.located(0, end.Offset, err) })
+	})
+}
+
+// located reads the records between two offsets, unless they could not be determined.
+func (l barrier) located(from, to core.Offset, err error) {
 	switch core.KindOf(err) {
 	case core.OK:
-		l.c.cfg.Later(0, func() { l.c.read(a.Start, a.Base) })
+		l.c.cfg.Later(0, func() { l.c.read(from, to) })
 	case core.NotLeader, core.NoLeader, core.Fenced, core.Conflict, core.NotExist, core.Shut, core.NotWritable:
 		l.c.loadLater(l.c.load) // the watch tells whether it is still this node's business
 	default:
-		if core.KindOf(err) != core.Unavailable || l.c.waitedLongerThan(quietUnavailability) {
+		if (core.KindOf(err) != core.Unavailable || l.c.waitedLongerThan(quietUnavailability)) && l.c.warningDue() {
 			l.c.cfg.Logger.Warn("failed to load coordinator state; retrying", "coordinator", l.c.cfg.Name,
 				"partition", l.c.part, "err", err)
 		}
@@ -65,6 +82,21 @@ func (l barrier) Appended(_ uint64, a core.Appended, err error) {
 
 // quietUnavailability covers the time in which a starting node checks whether its cluster is still the primary.
 const quietUnavailability = 5 * core.Second
+
+// warnInterval is the least time between two warnings that a partition cannot be loaded.
+const warnInterval = 60 * core.Second
+
+// warningDue reports whether a failure to load should be logged, and if so suppresses the next ones.
+func (c *Leader) warningDue() bool {
+	now := c.cfg.Now().Mono
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if now < c.warnAt {
+		return false
+	}
+	c.warnAt = now + warnInterval
+	return true
+}
 
 // waitedLongerThan reports whether the first attempt to load the state has failed more than d ago.
 func (c *Leader) waitedLongerThan(d core.Time) bool {
