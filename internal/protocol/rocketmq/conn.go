@@ -54,6 +54,7 @@ type Conn struct {
 	ready   []*pull  // with answers to be written
 
 	client    string
+	locksAs   string // the client ID of its last request for locks
 	lang      string // of its client
 	reads     map[readKey]*reading
 	reg       map[string]*consumer // by consumer group

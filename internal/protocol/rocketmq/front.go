@@ -87,6 +87,8 @@ type Front struct {
 	searches   atomic.Int64               // for messages by key, at present
 	advertised atomic.Pointer[advertised] // nil: no host name was looked up
 
+	locksDoubtedUntil atomic.Int64 // a core.Stamp: until then, clients may rely on locks that others have claimed
+
 	undecodable sync.Map // from undecodableLocks to the core.Stamp at which they were first seen
 }
 
@@ -159,6 +161,7 @@ func (f *Front) watch() {
 		f.own.Changed()
 	})
 	f.core.OnForward(topology.Prefix, f.due)
+	f.core.OnRejoin(f.rejoined)
 }
 
 func (f *Front) streamChanged(s *core.Stream, gone bool) {

@@ -17,6 +17,9 @@ import (
 // "rocket/lock/GROUP". A lock lives lockMs after it was written. Its owner trusts
 // it for 30 s after each answer and asks every 20 s, so that an answer may leave
 // without writing it anew while it is younger than lockFreshMs: 25 + 30 < 60.
+//
+// Locks belong to client IDs, so they outlast connections, failovers and pauses. The exception is a holder that is
+// connected only to suspended nodes: it cannot pull, so another client may claim its locks at once.
 const (
 	lockMs      = 60_000
 	lockFreshMs = 25_000
@@ -78,9 +81,10 @@ func (f *Front) readLocks(group string, now core.Stamp) (d lockDoc, _ core.Revis
 // holds from now on.
 func (c *Conn) lockQueues(core.Now) {
 	c.changeLocks(func(d *lockDoc, b *lockBody, now core.Stamp) (got []lockQueue, write bool) {
+		suspended := suspendedIn(c.f.core.Cluster().Nodes())
 		for _, q := range b.Queues {
 			l, held := d.Locks[q.key()]
-			if held && l.Client != b.Client && l.At+lockMs > now {
+			if held && l.Client != b.Client && l.At+lockMs > now && !c.f.connectedOnlyTo(suspended, b.Group, l.Client) {
 				continue
 			}
 			got = append(got, q)
@@ -94,15 +98,40 @@ func (c *Conn) lockQueues(core.Now) {
 	}, true)
 }
 
-// inOrder reports whether a group consumes in order now: one of its clients holds a queue.
-func (f *Front) inOrder(group string, now core.Stamp) bool {
-	d, _, _ := f.readLocks(group, now) // if the locks are unknown, a message is retried instead of dead-lettered
+// connectedOnlyTo reports whether a client is a member of a group, but only on the given nodes.
+func (f *Front) connectedOnlyTo(nodes []core.NodeID, group, client string) bool {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	g := f.members.groups[group]
+	return g != nil && onlyOn(g.clients[client], nodes)
+}
+
+// lockHolders returns the clients of a group that hold a lock, or none if the locks cannot be decoded.
+func (f *Front) lockHolders(group string, now core.Stamp) map[string]bool {
+	d, _, _ := f.readLocks(group, now)
+	holders := map[string]bool{}
 	for _, l := range d.Locks {
 		if l.At+lockMs > now {
-			return true
+			holders[l.Client] = true
 		}
 	}
-	return false
+	return holders
+}
+
+// inOrder reports whether a group consumes in order now: one of its clients holds a queue. If the locks are unknown, a
+// message is retried instead of dead-lettered.
+func (f *Front) inOrder(group string, now core.Stamp) bool { return len(f.lockHolders(group, now)) > 0 }
+
+// lostLock reports whether another client has claimed the lock of the pull's queue while this node was suspended. The
+// protocol cannot revoke a lock, so its former holder gets no messages until its next renewal fails.
+func (p *pull) lostLock(now core.Stamp) bool {
+	c, q := p.c, p.queue
+	if c.locksAs == "" || int64(now) >= c.f.locksDoubtedUntil.Load() {
+		return false
+	}
+	d, _, _ := c.f.readLocks(p.group, now)
+	l, held := d.Locks[string(appendQueueKey(nil, q.Topic, q.Group, q.ID))]
+	return held && l.Client != c.locksAs && l.At+lockMs > now
 }
 
 // unlockQueues takes code 42.
@@ -126,6 +155,7 @@ func (c *Conn) changeLocks(change func(*lockDoc, *lockBody, core.Stamp) ([]lockQ
 		c.Fail(wire.SystemError, "invalid queue set in request body")
 		return
 	}
+	c.locksAs = b.Client
 	a := c.Ask()
 	key := lockPrefix + url.PathEscape(b.Group)
 	reply := func(got []lockQueue, err error) {

@@ -35,9 +35,13 @@ type consumer struct {
 type members struct {
 	groups    map[string]*consumerGroup // guarded by Front.mu
 	conns     map[*Conn]struct{}
-	byID      map[string]*Conn      // the last connection of a client
+	byID      connsIn[struct{}]     // by client
 	producers connsIn[producerInfo] // by producer group
 	consumers connsIn[struct{}]     // by consumer group
+
+	registered map[memberID]map[*Conn]*consumer // what this node's member documents should contain
+	suspended  []core.NodeID                    // other nodes, as of the last Tick
+	retrying   bool                             // restoreMembers is scheduled
 
 	puts    []memberPut // waiting for the Put that is on its way
 	putting bool
@@ -56,6 +60,16 @@ func (in connsIn[T]) add(group string, c *Conn, info T) {
 // sorted returns the connections of a group, ordered by ID.
 func (in connsIn[T]) sorted(group string) []*Conn {
 	return slices.SortedFunc(maps.Keys(in[group]), func(a, b *Conn) int { return cmp.Compare(a.id, b.id) })
+}
+
+// newest returns the connection that was opened last, or nil.
+func newest[T any](conns map[*Conn]T) (last *Conn) {
+	for c := range conns {
+		if last == nil || c.id > last.id {
+			last = c
+		}
+	}
+	return last
 }
 
 func (in connsIn[T]) remove(group string, c *Conn) {
@@ -83,14 +97,10 @@ type groupFilter struct {
 	err     error
 }
 
-type memberPut struct {
-	change core.Change
-	done   func(error)
-}
-
 func newMembers() members {
 	return members{groups: map[string]*consumerGroup{}, conns: map[*Conn]struct{}{},
-		byID: map[string]*Conn{}, producers: connsIn[producerInfo]{}, consumers: connsIn[struct{}]{}}
+		byID: connsIn[struct{}]{}, producers: connsIn[producerInfo]{}, consumers: connsIn[struct{}]{},
+		registered: map[memberID]map[*Conn]*consumer{}}
 }
 
 // memberKey escapes what clients may put into names.
@@ -123,6 +133,9 @@ func (f *Front) memberChanged(d *core.Document) string {
 			return ""
 		}
 		delete(g.clients[client], node)
+		if onlyOn(g.clients[client], f.members.suspended) {
+			return name
+		}
 		if len(g.clients[client]) > 0 {
 			return ""
 		}
@@ -159,8 +172,9 @@ func (f *Front) memberJoined(name, client string, node core.NodeID, m *consumer)
 		at = map[core.NodeID]*consumer{}
 		g.clients[client] = at
 	}
+	stranded := onlyOn(at, f.members.suspended)
 	at[node] = m
-	if len(at) > 1 {
+	if len(at) > 1 && !stranded {
 		return ""
 	}
 	return name
@@ -178,14 +192,25 @@ func (f *Front) subscription(group, topic string) (flt *filter.Filter, known boo
 	return s.filter, true, s.err
 }
 
-// clients gives a group's members in order, which is what they divide queues by.
+// clients gives a group's members in order, which is what they divide queues by. The others take over the queues of a
+// member that is connected only to suspended nodes, unless it holds locks: it may still be processing their messages.
 func (f *Front) clients(group string) []string {
 	f.mu.RLock()
-	defer f.mu.RUnlock()
+	var all, stranded []string
 	if g := f.members.groups[group]; g != nil {
-		return slices.Sorted(maps.Keys(g.clients))
+		all = slices.Sorted(maps.Keys(g.clients))
+		for _, client := range all {
+			if onlyOn(g.clients[client], f.members.suspended) {
+				stranded = append(stranded, client)
+			}
+		}
 	}
-	return nil
+	f.mu.RUnlock()
+	if len(stranded) == 0 || len(stranded) == len(all) {
+		return all
+	}
+	holders := f.lockHolders(group, f.clock().Wall)
+	return slices.DeleteFunc(all, func(client string) bool { return slices.Contains(stranded, client) && !holders[client] })
 }
 
 // notifyMembers tells this node's members of a group that its members changed.
@@ -210,44 +235,6 @@ func (f *Front) consumersOf(group string) []*Conn {
 	return f.members.consumers.sorted(group)
 }
 
-// announced notes a connection's client.
-func (f *Front) announced(c *Conn) {
-	f.mu.Lock()
-	f.members.conns[c] = struct{}{}
-	f.members.byID[c.client] = c
-	f.mu.Unlock()
-}
-
-// closed takes away what a connection registered. Its lock is held.
-func (f *Front) closed(c *Conn) {
-	f.mu.Lock()
-	delete(f.members.conns, c)
-	for group := range c.producers {
-		f.members.producers.remove(group, c)
-	}
-	for group := range c.reg {
-		f.members.consumers.remove(group, c)
-	}
-	last := f.members.byID[c.client] == c
-	if last {
-		delete(f.members.byID, c.client)
-	}
-	f.mu.Unlock()
-	for group := range c.reg {
-		if last {
-			f.leave(group, c.client, func(error) {})
-		}
-	}
-	c.reg = nil
-}
-
-// consumes notes a connection's consumer group, before its member document is put.
-func (f *Front) consumes(c *Conn, group string) {
-	f.mu.Lock()
-	f.members.consumers.add(group, c, struct{}{})
-	f.mu.Unlock()
-}
-
 // produces notes a connection's producer group.
 func (f *Front) produces(c *Conn, group string, info producerInfo) {
 	f.mu.Lock()
@@ -263,69 +250,13 @@ func (f *Front) producersOf(group string) []*Conn {
 	return f.members.producers.sorted(group)
 }
 
-// leave takes a client's member document of this node away.
-func (f *Front) leave(group, client string, done func(error)) {
-	key := memberKey(group, client, f.core.Self().Node)
-	f.putMember(memberPut{core.Change{Key: key}, done})
-}
-
-// join puts a client's member document of this node.
-func (f *Front) join(group, client string, m *consumer, conn uint64, done func(error)) {
-	self := f.core.Self()
-	f.putMember(memberPut{core.Change{Key: memberKey(group, client, self.Node), Value: wire.Encode(m),
-		Owner: core.Owner{Node: self.Node, Incarnation: self.Incarnation, Conn: conn}}, done})
-}
-
-// putMember puts a change of members, together with others that wait.
-func (f *Front) putMember(p memberPut) {
-	f.mu.Lock()
-	for i := range f.members.puts { // the later word counts
-		if q := &f.members.puts[i]; q.change.Key == p.change.Key {
-			first, second := q.done, p.done
-			q.change, q.done = p.change, func(err error) { first(err); second(err) }
-			f.mu.Unlock()
-			return
-		}
-	}
-	f.members.puts = append(f.members.puts, p)
-	f.mu.Unlock()
-	f.putMembers()
-}
-
-const memberPutsMax = 256
-
-func (f *Front) putMembers() {
-	f.mu.Lock()
-	if f.members.putting || len(f.members.puts) == 0 {
-		f.mu.Unlock()
-		return
-	}
-	f.members.putting = true
-	some := f.members.puts[:min(len(f.members.puts), memberPutsMax)]
-	f.members.puts = append([]memberPut(nil), f.members.puts[len(some):]...)
-	f.mu.Unlock()
-	changes := make([]core.Change, len(some))
-	for i := range some {
-		changes[i] = some[i].change
-	}
-	f.core.Cluster().Put(changes, func(_ core.Revision, err error) {
-		f.mu.Lock()
-		f.members.putting = false
-		f.mu.Unlock()
-		for _, p := range some {
-			p.done(err)
-		}
-		f.putMembers()
-	})
-}
-
 var beatSeed = maphash.MakeSeed()
 
 // heartbeat takes code 34: who the client is, and what it consumes and produces.
 func (c *Conn) heartbeat(now core.Now) {
 	c.beatAt.Store(int64(now.Wall))
 	sum := maphash.Bytes(beatSeed, c.Cmd.Body)
-	if c.client != "" && sum == c.beat {
+	if c.client != "" && sum == c.beat && c.f.hasMembers(c) {
 		c.beatAnswer(c.Ask(), false)
 		return
 	}
@@ -334,10 +265,13 @@ func (c *Conn) heartbeat(now core.Now) {
 		c.Fail(wire.SystemError, "invalid heartbeat data in request body: "+err.Error())
 		return
 	}
+	if c.client != "" && c.client != h.ClientID {
+		c.f.closed(c)
+	}
 	c.beat = sum
 	c.client, c.Language = h.ClientID, c.Cmd.Language
 	c.f.announced(c)
-	if c.producers == nil {
+	if c.reg == nil {
 		c.producers, c.reg = map[string]bool{}, map[string]*consumer{}
 	}
 	lang := ""
@@ -365,11 +299,16 @@ func (c *Conn) heartbeat(now core.Now) {
 			m.Subs = append(m.Subs, admin.Subscription{Topic: s.Topic, Expression: s.Sub, Kind: cmp.Or(s.Kind, filter.Tag),
 				Version: int64(s.Version), Tags: s.Tags})
 		}
-		if !topology.NamesGroup([]byte(g.Group)) || h.WithoutSub && c.reg[g.Group] != nil {
+		if !topology.NamesGroup([]byte(g.Group)) {
 			continue
 		}
+		if h.WithoutSub && c.reg[g.Group] != nil {
+			if c.f.hasMembers(c) {
+				continue
+			}
+			m = c.reg[g.Group]
+		}
 		c.reg[g.Group] = m
-		c.f.consumes(c, g.Group)
 		wait += c.register(g.Group, m, g.Unit, done)
 	}
 	done(nil)
@@ -378,7 +317,7 @@ func (c *Conn) heartbeat(now core.Now) {
 // register makes a group's member and retry topic; it gives how many answers come.
 func (c *Conn) register(group string, m *consumer, unit bool, done func(error)) int {
 	locked := func(err error) { c.Locked(func(core.Now) { done(err) }) }
-	c.f.join(group, c.client, m, c.W.Info().ID, locked)
+	c.f.join(c, group, m, locked)
 	if m.Model == "BROADCASTING" || topology.CheckName(topology.RetryPrefix+group) != nil {
 		return 1
 	}
@@ -403,7 +342,7 @@ func (c *Conn) beatAnswer(a remoting.Ask, changed bool) {
 
 // unregister takes code 35.
 func (c *Conn) unregister(core.Now) {
-	client, group := c.Cmd.Str("clientID"), c.Cmd.Str("consumerGroup")
+	group := c.Cmd.Str("consumerGroup")
 	if p := c.Cmd.Str("producerGroup"); c.producers[p] {
 		delete(c.producers, p)
 		c.f.mu.Lock()
@@ -417,10 +356,7 @@ func (c *Conn) unregister(core.Now) {
 		return
 	}
 	delete(c.reg, group)
-	c.f.mu.Lock()
-	c.f.members.consumers.remove(group, c)
-	c.f.mu.Unlock()
-	c.f.leave(group, client, func(err error) {
+	c.f.leave(c, group, true, func(error) {
 		c.Locked(func(core.Now) { c.FailTo(a, wire.Success, "") })
 	})
 }

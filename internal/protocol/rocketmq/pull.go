@@ -227,6 +227,10 @@ func (p *pull) answered(now core.Now) {
 		p.unavailable(now, "the queue has a new leader; retry the request")
 		return
 	}
+	if p.lostLock(now.Wall) {
+		p.unavailable(now, "another consumer of the group holds its lock")
+		return
+	}
 	switch kind := core.KindOf(a.Err); kind {
 	case core.OK:
 	case core.OutOfRange:

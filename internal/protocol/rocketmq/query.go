@@ -48,7 +48,7 @@ func (c *Conn) sendReply(now core.Now) {
 	client := string(wire.Prop(h.props, wire.PropReplyClient))
 	f := c.f
 	f.mu.RLock()
-	to := f.members.byID[client]
+	to := newest(f.members.byID[client])
 	f.mu.RUnlock()
 	if to == nil && (c.Held == 0 || now.Mono < c.Held) {
 		c.Hold(now, replyHoldMax)

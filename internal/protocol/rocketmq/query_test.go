@@ -18,7 +18,7 @@ func TestRepliesForAClientThatDoesNotReadAreBounded(t *testing.T) {
 			strings.Repeat("x", 1<<20)), wire.Success)
 	}
 	s.mu.RLock()
-	c := s.members.byID["deaf"]
+	c := newest(s.members.byID["deaf"])
 	s.mu.RUnlock()
 	time.Sleep(100 * time.Millisecond) // the last are on their way
 	c.W.Lock()

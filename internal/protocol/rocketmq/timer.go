@@ -1,7 +1,6 @@
 package rocketmq
 
 import (
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -77,7 +76,7 @@ func (f *Front) Tick(now core.Now) {
 	}
 	f.back.tick(now)
 	f.trans.tick(now)
-	f.putMembers() // retries what could not be stored before
+	f.followSuspensions(nodes)
 	f.pops.Tick(now)
 	f.figures.Tick(now, func(queue uint32) bool { return f.view.Queue(queue) != nil })
 }
@@ -94,14 +93,8 @@ func (f *Front) remind() {
 	mine := f.returns
 	for _, d := range remindAfter {
 		f.after(d, func(core.Now) {
-			if f.returns != mine {
-				return
-			}
-			f.mu.RLock()
-			groups := slices.Sorted(maps.Keys(f.members.consumers))
-			f.mu.RUnlock()
-			for _, g := range groups {
-				f.notifyMembers(g)
+			if f.returns == mine {
+				f.notifyAllMembers()
 			}
 		})
 	}
