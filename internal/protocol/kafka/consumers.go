@@ -51,6 +51,10 @@ func (f *Front) askedByGroup(_ int32, _ core.Epoch, question any, done func(any)
 		f.shareStates(q, func(codes []int16) { done(codes) })
 		return
 	}
+	if q, is := question.(group.Rewind); is {
+		f.core.Cluster().SyncFor(0, func(err error) { f.rewind(q, 0, err, done) })
+		return
+	}
 	q := question.(group.Resolve)
 	f.cfg.Later(0, func() {
 		found := group.Resolved{Matches: map[string][]string{}, Version: f.topics.version.Load()}

@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/position"
+	"trine/internal/front/statemachine"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group"
 )
@@ -37,5 +38,31 @@ func (c *Conn) withResolvedOffsets(q *kmsg.OffsetFetchRequest, outdated *[]group
 			}
 			lookups.done()
 		})
+	}
+}
+
+// rewind answers a group.Rewind from its element i on, one lookup at a time. unsure is the error that kept this node
+// from updating its metadata.
+func (f *Front) rewind(q group.Rewind, i int, unsure error, done func(any)) {
+	for ; i < len(q) && unsure == nil; i++ {
+		o := &q[i]
+		s := f.topics.get(o.Topic).stream(o.Partition)
+		if epoch := s.EpochOfHistory(o.History); s.TruncatedSince(epoch) && s.Leader != 0 {
+			position.Resolve(f.core.Log(), s, core.Offset(*o.Offset), epoch, func(at core.Offset, err error) {
+				if err == nil {
+					*o.Offset, o.History = int64(at), s.History().Revision
+				}
+				f.rewind(q, i+1, nil, done)
+			})
+			return
+		}
+	}
+	done(q)
+}
+
+// groupsRewind tells all groups that a partition has begun a new history.
+func (f *Front) groupsRewind() {
+	for _, c := range f.groups.All() {
+		c.Tell(statemachine.Event{What: group.Truncated{}})
 	}
 }

@@ -2,10 +2,12 @@ package kafka
 
 import (
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/protocol/kafka/errcode"
+	"trine/internal/protocol/kafka/group"
 	"trine/tests/tier"
 )
 
@@ -13,7 +15,7 @@ func TestCommittedOffsetMovesBackToATruncation(t *testing.T) {
 	tier.Slow(t)
 	s := serve(t, Config{})
 	s.topic(t, "t", 1, nil)
-	c := s.client(t)
+	c, ctx := s.client(t), within(t)
 	commit := func(group string, at int64, epoch int32) {
 		q := kmsg.NewPtrOffsetCommitRequest()
 		q.Group, q.Topics = group, []kmsg.OffsetCommitRequestTopic{{Topic: "t",
@@ -40,6 +42,15 @@ func TestCommittedOffsetMovesBackToATruncation(t *testing.T) {
 	expect("behind", 1)
 	expect("without-epoch", 2)
 	expect("with-epoch", 2)
+	for stored := int64(4); stored != 2; time.Sleep(20 * time.Millisecond) { // what backups and lag figures see
+		co, _ := s.front.coordinator("without-epoch")
+		q := &kmsg.OffsetFetchRequest{Group: "without-epoch"}
+		a, err := askWait[*kmsg.OffsetFetchResponse](ctx, co, q.Group, group.Request{Request: q})
+		if err != nil || ctx.Err() != nil {
+			t.Fatalf("the stored offset is still %d: %v", stored, err)
+		}
+		stored = a.Topics[0].Partitions[0].Offset
+	}
 	commit("without-epoch", 5, -1)
 	expect("without-epoch", 5)
 }

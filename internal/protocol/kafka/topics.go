@@ -296,6 +296,9 @@ func (ts *topics) stream(s *core.Stream, gone bool) {
 		ts.f.transactions.Led(index, now)
 	}
 	ts.f.shares.Led(s, gone)
+	if !gone && known.History() != s.History() {
+		ts.f.groupsRewind()
+	}
 }
 
 // splitStream gives the topic and partition of a stream's name.

@@ -159,6 +159,9 @@ func (f *Front) watch() {
 	sharing.Follow(f.core, interop.Name, f.o.Log, func(v *sharing.View, gone bool) {
 		f.view.Shared(v, gone)
 		f.own.Changed()
+		for i := range v.Logs {
+			f.offsets.noticeTruncation(v.Logs[i].Stream)
+		}
 	})
 	f.core.OnForward(topology.Prefix, f.due)
 	f.core.OnRejoin(f.rejoined)
@@ -168,6 +171,13 @@ func (f *Front) streamChanged(s *core.Stream, gone bool) {
 	f.view.StreamChanged(s, gone)
 	if s.Name == offsetsName {
 		f.offsets.streamChanged(s, gone)
+	}
+	if gone {
+		f.offsets.mu.Lock()
+		delete(f.offsets.noticed, s.ID)
+		f.offsets.mu.Unlock()
+	} else {
+		f.offsets.noticeTruncation(s)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"trine/internal/core"
+	"trine/internal/front/monitor"
 	"trine/internal/front/position"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
@@ -59,14 +60,19 @@ func (o *offsets) commitInStoredHistory(group string, q *topology.Queue, at core
 			finished.Appended(0, core.Appended{}, err)
 			return
 		}
-		r := offsetRecord([]byte(group), q, at)
-		if _, known := o.get(group, q); known {
-			o.mu.Lock()
-			r.Headers = position.Headers(o.histories[string(r.Key)])
-			o.mu.Unlock()
-		}
-		o.append(core.Append{Records: []core.Record{r}, To: finished})
+		o.append(core.Append{Records: []core.Record{o.recordInStoredHistory(group, q, at)}, To: finished})
 	})
+}
+
+// recordInStoredHistory is like offsetRecord, but a group that has an offset stays in that offset's history.
+func (o *offsets) recordInStoredHistory(group string, q *topology.Queue, at core.Offset) core.Record {
+	r := offsetRecord([]byte(group), q, at)
+	if _, known := o.get(group, q); known {
+		o.mu.Lock()
+		r.Headers = position.Headers(o.histories[string(r.Key)])
+		o.mu.Unlock()
+	}
+	return r
 }
 
 // verified reports whether the pull's offset belongs to the current history of s. Otherwise it finds out, and then
@@ -130,5 +136,76 @@ func (p *pull) rewind(s *core.Stream, epoch core.Epoch, unaffected func(core.Now
 				unaffected(now)
 			}
 		})
+	})
+}
+
+// noticeTruncation corrects the stored offsets in a queue that this node leads, once for each history, so that lag
+// figures, backups and links do not depend on their groups' next query. The groups stay in their histories.
+func (o *offsets) noticeTruncation(s *core.Stream) {
+	if !s.TruncatedSince(0) || s.Leader != o.f.core.Self().Node {
+		return
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.noticed[s.ID] != s.History() {
+		o.noticed[s.ID] = s.History()
+		o.scheduleRewind()
+	}
+}
+
+// rewindDelay lets one pass cover all queues of a restarted node.
+const rewindDelay = core.Second
+
+// scheduleRewind schedules rewindAll. The caller holds o.mu.
+func (o *offsets) scheduleRewind() {
+	if !o.rewindDue {
+		o.rewindDue = true
+		o.f.after(rewindDelay, func(core.Now) { o.current(o.rewindAll) })
+	}
+}
+
+// rewindAll calls rewind for the offsets of consumer groups in the queues that were noticed. Call it from current.
+func (o *offsets) rewindAll(err error) {
+	queues := map[string]*topology.Queue{}
+	for _, q := range (surveyed{f: o.f}).queues(monitor.Link{Selects: func(string) bool { return true }}) {
+		if s := q.Stream.Load(); s.TruncatedSince(0) && s.Leader == o.f.core.Self().Node {
+			queues[string(appendPlace(nil, q))] = q
+		}
+	}
+	var all []readKey
+	o.mu.Lock()
+	if o.rewindDue = false; err != nil {
+		o.scheduleRewind()
+		queues = nil
+	}
+	for group, places := range o.at {
+		for place := range places {
+			if q := queues[place]; q != nil && group != halfGroup && group != topology.ScheduleReader {
+				all = append(all, readKey{q, group})
+			}
+		}
+	}
+	o.mu.Unlock()
+	for _, k := range all {
+		o.rewind(k.group, k.queue)
+	}
+}
+
+// rewind lowers a stored offset to where its queue was truncated.
+func (o *offsets) rewind(group string, q *topology.Queue) {
+	s := q.Stream.Load()
+	at, epoch, _ := o.stored(group, q, s)
+	retry := func(err error) {
+		if err != nil && core.KindOf(err) != core.NotExist && core.KindOf(err) != core.NotWritable {
+			o.mu.Lock()
+			o.scheduleRewind()
+			o.mu.Unlock()
+		}
+	}
+	position.Resolve(o.f.core.Log(), s, at, epoch, func(to core.Offset, err error) {
+		if now, current, _ := o.stored(group, q, s); err == nil && to < at && now == at && current == epoch {
+			o.append(core.Append{Records: []core.Record{o.recordInStoredHistory(group, q, to)}, To: told{retry}})
+		}
+		retry(err)
 	})
 }

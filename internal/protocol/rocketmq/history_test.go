@@ -60,6 +60,16 @@ func TestGroupResumesWhereItsQueueWasTruncated(t *testing.T) {
 	s.beside(t, Options{}).raw(t).wantOffset(7)
 }
 
+func TestStoredOffsetOfAnIdleGroupIsCorrectedAfterATruncation(t *testing.T) {
+	tier.Slow(t)
+	s, r := serveWithBacklog(t)
+	r.commit(5)
+	s.broker.Truncate(truncatedQueue, 2)
+	await(t, "the corrected offset", func() bool { at, _ := s.offsets.get("cg", s.queueAt("t", "broker-1", 0)); return at == 2 })
+	r.fill("t", 1, 6)
+	r.wantMoved(5, 2)
+}
+
 func TestRunningConsumerIsMovedBackAfterATruncation(t *testing.T) {
 	s, r := serveWithBacklog(t)
 	r.wantPulled(0, 5)

@@ -39,6 +39,8 @@ type offsets struct {
 	waits []offsetsWait
 
 	histories map[string]core.Revision // by key, except for offsets in the original history
+	noticed   map[core.StreamID]core.Truncation
+	rewindDue bool
 }
 
 type offsetsWait struct {
@@ -47,7 +49,7 @@ type offsetsWait struct {
 }
 
 func (o *offsets) init(f *Front) {
-	o.f = f
+	o.f, o.noticed = f, map[core.StreamID]core.Truncation{}
 	o.reset()
 }
 

@@ -72,6 +72,8 @@ func (c *Coordinator) Step(now core.Now, e *statemachine.Event, out *statemachin
 		c.request(&q)
 	case TopicGone:
 		c.topicGone(string(q))
+	case Truncated:
+		c.scheduleRewind()
 	case EndSessions:
 		c.endSessions()
 	case ReadBy:
@@ -156,6 +158,9 @@ func (c *Coordinator) endWrite(g *group, now core.Now, out *statemachine.Effects
 
 // timer does what is due in a group, or for all of them.
 func (c *Coordinator) timer(key string) {
+	if key == rewindKey || key == expireKey {
+		c.rewindOffsets()
+	}
 	if key == expireKey {
 		c.expireOffsets()
 		c.out.Wake(expireKey, c.now.Mono+expireEvery)

@@ -56,6 +56,8 @@ type group struct {
 	writes int      // that have no outcome yet: until then the group stays
 	idle   []func() // wait until there are none
 	due    core.Time
+
+	rewinding bool // a Rewind is unanswered
 }
 
 // member is one member; what it waits for is in joining and syncing.

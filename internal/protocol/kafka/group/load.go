@@ -155,6 +155,9 @@ func (c *Coordinator) Lead(now core.Now, out *statemachine.Effects) {
 		c.forgetIfUnused(g)
 	}
 	out.Wake(expireKey, now.Mono+expireEvery)
+	if c.cfg.History != nil {
+		c.scheduleRewind()
+	}
 	c.out = nil
 }
 

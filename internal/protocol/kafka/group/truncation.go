@@ -1,0 +1,64 @@
+package group
+
+import (
+	"trine/internal/core"
+	"trine/internal/front/statemachine"
+)
+
+// Truncated tells that a partition has begun a new history. It is a machine.Event's What.
+type Truncated struct{}
+
+// Rewind asks for outdated offsets to be moved into the current histories of their partitions. The answer is the same
+// list, with the new Offset and History of each one that could be looked up.
+type Rewind []Outdated
+
+const (
+	rewindKey   = "\x00rewind offsets"
+	rewindDelay = core.Second
+)
+
+// scheduleRewind has the outdated offsets corrected soon, so that lag figures, backups and links do not depend on
+// their groups' next OffsetFetch.
+func (c *Coordinator) scheduleRewind() { c.out.Wake(rewindKey, c.now.Mono+rewindDelay) }
+
+// rewindOffsets corrects the outdated offsets of all groups.
+func (c *Coordinator) rewindOffsets() {
+	for _, name := range c.names() {
+		g := c.groups[name]
+		var question Rewind
+		var before []offset
+		for _, p := range g.places() {
+			o := g.offsets[p]
+			if history := c.history(p.topic, p.partition); history != 0 && history != o.history && o.at >= 0 {
+				question, before = append(question, Outdated{p.topic, p.partition, o.history, new(o.at), false}), append(before, o)
+			}
+		}
+		if len(question) == 0 || g.rewinding {
+			continue
+		}
+		g.rewinding = true
+		c.out.Ask(statemachine.Ask{What: question, Then: func(now core.Now, answer any, out *statemachine.Effects) {
+			c.now, c.out, g.rewinding = now, out, false
+			if after, ok := answer.(Rewind); ok && c.get(name) == g && g.writes == 0 {
+				c.storeRewound(g, before, after)
+			}
+			c.scheduleRewind() // for what has failed
+			c.out = nil
+		}})
+	}
+}
+
+// storeRewound writes the offsets that were looked up, unless the group has committed others meanwhile.
+func (c *Coordinator) storeRewound(g *group, before []offset, after Rewind) {
+	var rs []core.Record
+	for i, to := range after {
+		p, o := place{to.Topic, to.Partition}, before[i]
+		if to.History != o.history && g.offsets[p] == o && g.stable(p) {
+			o.at, o.history = *to.Offset, to.History
+			rs = append(rs, offsetRecord(g.name, p, &o, c.now.Wall))
+		}
+	}
+	if len(rs) > 0 {
+		c.write(g, rs, func(int16) {})
+	}
+}
