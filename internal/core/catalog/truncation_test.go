@@ -41,6 +41,17 @@ func (tc *truncationCluster) start(n core.NodeID, disk core.DiskID, r Registrati
 
 func (tc *truncationCluster) losePower() { tc.stop(1); tc.start(1, 16, Registration{}) }
 
+// leaveRaft makes node 1 the only replica, with or without the agreement of its group.
+func (tc *truncationCluster) leaveRaft(forced bool) {
+	s := tc.c.ByName("s")
+	changes := GoesAlone(s, 16)
+	if !forced {
+		changes = changes[:1]
+	}
+	mustPut(tc.t, tc.c, changes...)
+	tc.apply(Changed(KindChange{Stream: s.ID, Gen: s.Gen, Floor: 5, Members: []core.Member{{Node: 1, Disk: 16, InSync: true}}}))
+}
+
 func TestOnlyElectionsThatCanLoseRecordsAreTruncations(t *testing.T) {
 	single, unclean := core.Single(core.FlushLazy), core.Mirror(2, core.FlushEach)
 	unclean.Election = core.ElectAny
@@ -61,6 +72,8 @@ func TestOnlyElectionsThatCanLoseRecordsAreTruncations(t *testing.T) {
 		"asynchronous slave": {core.Definition{Policy: core.Primary(2, core.FlushEach)}, replaceDisk, true},
 		"forced failover": {core.Definition{Policy: core.Primary(2, core.FlushEach)},
 			func(tc *truncationCluster) { tc.stop(1); tc.apply(Decide("s", 32)) }, true},
+		"mode change":                {core.Definition{Policy: core.Majority(2)}, func(tc *truncationCluster) { tc.leaveRaft(false) }, false},
+		"forced election under Raft": {core.Definition{Policy: core.Majority(2)}, func(tc *truncationCluster) { tc.leaveRaft(true) }, true},
 		"unclean election": {core.Definition{Policy: unclean},
 			func(tc *truncationCluster) { tc.stop(2); tc.stop(1); tc.start(2, 32, Registration{Clean: true}) }, true},
 	} {

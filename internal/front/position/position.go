@@ -31,7 +31,7 @@ func Resolve(log Finder, s *core.Stream, at core.Offset, epoch core.Epoch, done 
 
 // Outdated reports whether a read was answered in a later epoch than s knows. That epoch may have begun with a
 // truncation, so the caller must discard the answer, and check its position again with newer metadata. Under Raft,
-// only a recovery truncates a log, and that restarts all nodes.
+// epochs change without the metadata, and a truncation needs an operator, so the metadata arrives long before records.
 func Outdated(s *core.Stream, a *core.ReadAnswer) bool { return a.Epoch > s.Epoch && !s.Policy.Raft() }
 
 // LastEpoch returns core.ReadPart.LastEpoch for a resolved position. The first epoch of a history need not have any
