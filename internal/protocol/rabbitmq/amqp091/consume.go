@@ -123,7 +123,10 @@ func (ch *channel) attach(m *wire.BasicConsume, q *model.Queue) *consumer {
 		Priority: int32(m.Arguments.Int("x-priority", 0)), Tag: cs.tag}
 	options.Arguments, options.CancelOnFailover = m.Arguments, m.Arguments.Bool("x-cancel-on-ha-failover")
 	cs.Consumer = ch.Consume(q, options, func(err error) {
-		if ch.consumeOk(cs, m.NoWait, err) {
+		if err != nil {
+			ch.drop(cs)
+			ch.retryIfRedeclared(q, err, func() error { return ch.consume(m) })
+		} else if ch.consumeOk(cs, m.NoWait, nil) {
 			ch.deliverWaiting()
 		}
 	})
@@ -252,7 +255,7 @@ func (cs *consumer) canceled(err error) {
 		ch.tellCancelled()
 	}
 	ch.deliverWaiting()
-	cs.finishGet(func() { ch.abort(err) })
+	cs.finishGet(func() { cs.failGet(err) })
 }
 
 // tellCancelled tells the client which consumers are over; what the channel stands

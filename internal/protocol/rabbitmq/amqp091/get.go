@@ -1,6 +1,8 @@
 package amqp091
 
 import (
+	"cmp"
+
 	"trine/internal/core"
 	"trine/internal/front/bulk"
 	"trine/internal/protocol/rabbitmq/acl"
@@ -65,7 +67,7 @@ func (ch *channel) getFrom(q *model.Queue, noAck bool) {
 			err = declare.NoQueue(q.Name, q.VHost)
 		}
 		if err != nil {
-			ch.abort(err)
+			cs.failGet(err)
 			return
 		}
 		if ch.getters == nil {
@@ -73,6 +75,26 @@ func (ch *channel) getFrom(q *model.Queue, noAck bool) {
 		}
 		ch.getters[key] = cs
 		cs.request()
+	})
+}
+
+// failGet ends or repeats a basic.get that has failed.
+func (cs *consumer) failGet(err error) {
+	cs.ch.retryIfRedeclared(cs.Queue, err, func() error { return cs.ch.get(&wire.BasicGet{Queue: cs.Queue.Name, NoAck: cs.noAck}) })
+}
+
+// retryIfRedeclared calls retry if a method has failed because q was deleted, and another queue now has its name.
+// Otherwise it reports err. A node that is cut off may have chosen q after the other queue was confirmed.
+func (ch *channel) retryIfRedeclared(q *model.Queue, err error, retry func() error) {
+	if e := model.AsReply(err); e.Code != wire.NotFound || e.Cause == model.ErrQueueUnavailable {
+		ch.abort(err)
+		return
+	}
+	ch.Sync(func(syncErr error) {
+		if now := ch.c.f.View().Queue(q.VHost, q.Name); syncErr == nil && now != nil && now.Stream.ID != q.Stream.ID {
+			err = retry()
+		}
+		ch.abort(cmp.Or(syncErr, err))
 	})
 }
 
