@@ -4,6 +4,7 @@ package connected
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -50,11 +51,17 @@ func (c *cell) test(row row) {
 	defer func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if c.Failed() {
+		if c.Failed() || os.Getenv("CONNECTED_VERBOSE") != "" {
 			c.Logf("the client uses node %d, and the leader is node %d\n%s", c.client, c.leader, strings.Join(c.notes, "\n"))
 		}
 	}()
 	row.test(c)
+}
+
+// Enter waits until a phase begins.
+func (c *cell) Enter(p matrix.Phase) {
+	c.note("waiting for phase %d", p)
+	c.Cell.Enter(p)
 }
 
 // note records an event for the report of a failure, unless it repeats a recent one. Any goroutine may call it.

@@ -3,6 +3,8 @@
 package connected
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -134,18 +136,36 @@ func breakLink(r *run) {
 func fillDisturbedDisk(r *run) { r.fillDisks(r.disturbed) }
 func fillAllDisks(r *run)      { r.fillDisks(allNodes...) }
 
-// fillDisks leaves only a part of the 64 MiB that a node reserves for its consumers.
+// fillDisks keeps disks full, although the nodes free their spare files.
 func (r *run) fillDisks(selected ...int) {
-	const free = 56 << 20
 	for _, node := range selected {
-		var disk syscall.Statfs_t
-		check(r, syscall.Statfs(r.Node(node), &disk))
 		file := nodes.Must(os.Create(filepath.Join(r.Node(node), "filler")))(r)
-		check(r, syscall.Fallocate(int(file.Fd()), 0, 0, int64(disk.Bavail)*disk.Bsize-free))
-		check(r, file.Close())
-		r.undo = append(r.undo, func() error { return os.Remove(file.Name()) })
+		ctx, cancel := context.WithCancel(r.Context())
+		result := make(chan error, 1)
+		go func() {
+			var err error
+			for ; err == nil && ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
+				err = growFiller(file)
+			}
+			result <- errors.Join(err, file.Close(), os.Remove(file.Name()))
+		}()
+		r.undo = append(r.undo, func() error { cancel(); return <-result })
 	}
-	time.Sleep(2 * time.Second) // a node measures its free space periodically
+	time.Sleep(3 * time.Second) // a node measures its free space periodically
+}
+
+// growFiller leaves only a part of the 64 MiB that a node reserves for its consumers.
+func growFiller(file *os.File) error {
+	const free = 56 << 20
+	var disk syscall.Statfs_t
+	info, err := file.Stat()
+	if err = errors.Join(err, syscall.Statfs(file.Name(), &disk)); err != nil {
+		return err
+	}
+	if excess := int64(disk.Bavail)*disk.Bsize - free; excess > 0 {
+		return syscall.Fallocate(int(file.Fd()), 0, info.Size(), excess)
+	}
+	return nil
 }
 
 func stop(s syscall.Signal) step { return func(r *run) { r.stop(r.disturbed, s) } }
@@ -199,7 +219,9 @@ func electReplacedDisks(r *run) {
 func nodeName(node int) string { return fmt.Sprintf("node-%d.test", node) }
 
 // useNames makes the nodes find each other by names, whose addresses never change, as in a stale DNS cache.
+// Of two nodes, the one with the lower ID connects to the other, so the last node is the hardest to find.
 func useNames(r *run) {
+	r.disturbed = len(allNodes)
 	hosts := "127.0.0.1 localhost\n"
 	for _, node := range allNodes {
 		host, process := r.host(node), r.Nodes[node-1]
