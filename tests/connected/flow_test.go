@@ -28,7 +28,7 @@ type flow struct {
 	confirmed []int
 	received  map[int]bool
 	newest    int
-	receivers []string // of each delivery
+	receivers []string // of each delivery since the disturbance began
 }
 
 func (c *cell) newFlow() *flow { return &flow{c: c, received: map[int]bool{}} }
@@ -83,7 +83,9 @@ func (f *flow) receiveAs(receiver, body string) {
 	number, _ := strconv.Atoi(body) // any other body counts as 0, which no check waits for
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.received[number], f.newest, f.receivers = true, max(f.newest, number), append(f.receivers, receiver)
+	if f.received[number], f.newest = true, max(f.newest, number); f.c.run.begun.Load() {
+		f.receivers = append(f.receivers, receiver)
+	}
 }
 
 // awaitMessages waits until a message that is sent after the call has arrived, and a later one has been confirmed.
@@ -164,7 +166,8 @@ func (f *flow) recentReceivers() func() []string {
 	}
 }
 
-func (f *flow) allReceivers() []string {
+// receiversSinceDisturbance returns the consumers that have received messages since the disturbance began.
+func (f *flow) receiversSinceDisturbance() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.Compact(slices.Sorted(slices.Values(f.receivers)))

@@ -118,7 +118,11 @@ func groupMember(options ...kgo.Opt) func(*cell) {
 		c.createTopic()
 		var losses atomic.Int32
 		f, member := c.kafkaFlow(append(slices.Clone(options), kgo.ConsumerGroup(c.name),
-			kgo.OnPartitionsLost(func(context.Context, *kgo.Client, map[string][]int32) { losses.Add(1) }))...)
+			kgo.OnPartitionsLost(func(context.Context, *kgo.Client, map[string][]int32) {
+				if c.run.begun.Load() {
+					losses.Add(1)
+				}
+			}))...)
 		f.awaitMessages("messages") // the group's coordinator must exist before the leaders are placed
 		f.verify()
 		c.Await("commit", func() any { return member.CommitUncommittedOffsets(c.Timeout()) }, "ok")

@@ -111,11 +111,17 @@ func mqttSubscription(persistent bool, share string, qos byte) func(*cell) {
 		f := c.newFlow()
 		options := c.mqttOptions("subscriber", from(c.client)...).SetCleanSession(!persistent).
 			SetDefaultPublishHandler(func(_ mqtt.Client, m mqtt.Message) { f.receive(string(m.Payload())) })
+		var subscribed atomic.Bool
 		subscriber := c.connectMQTT(options, func(d *device) {
-			if !persistent || d.connections.Load() == 0 {
-				c.note("result of the subscription: %v", d.subscribe(share+c.name, qos))
+			for !(persistent && subscribed.Load()) && d.IsConnectionOpen() {
+				err := d.subscribe(share+c.name, qos)
+				if c.note("result of the subscription: %v", err); err == nil || !c.sleep(time.Second) {
+					subscribed.Store(true)
+					return
+				}
 			}
 		})
+		c.Await("subscribed", func() any { return subscribed.Load() }, "true")
 		if f.add(&subscriber.application); persistent {
 			f.failsOver()
 		} else {

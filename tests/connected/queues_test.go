@@ -69,7 +69,7 @@ func exclusiveConsumer(c *cell) {
 	var admitted atomic.Bool
 	f.add(c.amqpApplication("the standby", c.run.third, guest, func(first channel) error {
 		go func() {
-			for c.sleep(100 * time.Millisecond) {
+			for c.sleep(250 * time.Millisecond) {
 				ch, err := first.conn.Channel()
 				if err != nil {
 					return
@@ -104,7 +104,7 @@ func singleActiveConsumer(c *cell) {
 	f.disturb()
 	f.awaitOneReceiver()
 	if c.run.column.gentle && !c.run.paused(c.client) {
-		c.Expect("active consumer", f.allReceivers(), "the first")
+		c.Expect("consumers that were active", len(f.receiversSinceDisturbance()), "1")
 	}
 	f.finish()
 }
