@@ -228,7 +228,7 @@ func (in *inbox) expect(body string) (err error) {
 
 var probeMessages atomic.Int32
 
-func uniqueBody() string { return fmt.Sprint("probe ", probeMessages.Add(1)) }
+func uniqueBody() string { return fmt.Sprint("probe-", probeMessages.Add(1)) }
 
 // amqpProbe acts on a channel in confirm mode.
 func (c *cell) amqpProbe(as login, act func(channel) error) probe {

@@ -11,8 +11,8 @@ import (
 )
 
 // changeLimit bounds a change through a node that can serve clients. A silent node should delay a change by about the
-// failure timeout of one second; the rest is for stalls of the machine.
-const changeLimit = 8 * time.Second
+// failure timeout of one second; the rest is for stalls of the machine. It is less than a suspension lasts.
+const changeLimit = 12 * time.Second
 
 // errContradiction marks the result of a probe whose node has confirmed something that contradicts the change.
 var errContradiction = errors.New("contradiction")

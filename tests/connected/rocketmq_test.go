@@ -183,7 +183,7 @@ func init() { primitive.PanicHandler = func(any) {} }
 
 func rocketRequestReply(c *cell) {
 	c.createRocketTopic()
-	f, requests, replies := c.newFlow(), c.rocketProducer("requests"), c.rocketProducer("replies")
+	f, replies := c.newFlow(), c.rocketProducer("replies")
 	c.pushConsumer(func(m *primitive.MessageExt) {
 		reply, err := consumer.CreateReplyMessage(m, nil)
 		if err == nil {
@@ -194,13 +194,23 @@ func rocketRequestReply(c *cell) {
 			c.note("failed to reply: %v", err)
 		}
 	})
-	f.publish(func(body string) error {
+	var requests rocketmq.Producer
+	request := func(body string) error {
 		reply, err := requests.Request(c.Context(), 3*time.Second, primitive.NewMessage(c.name, []byte(body)))
 		if err == nil {
 			f.receive(string(reply.Body))
 		}
 		return err
+	}
+	// A producer gets replies only after a heartbeat. If it sends the first one before it has a route, the next is 30 s later.
+	c.eventually(func() error {
+		requests = c.rocketProducer(uniqueBody())
+		if err := request("first"); err == nil {
+			return nil
+		}
+		return request("second")
 	})
+	f.publish(request)
 	f.verify()
 }
 
