@@ -203,6 +203,7 @@ type AttachAsk struct {
 	Held        []OffsetRange // lent by an earlier leader, not settled
 	Rank        int64         // from the previous Attached, or 0
 	WasActive   bool          // the last Activation made it the single active consumer
+	New         bool          // no leader has accepted the consumer yet; nodes before release 0.8.0 never set it
 }
 
 // OffsetRange is the offsets From to To, both included.

@@ -16,7 +16,7 @@ var errIndex = errors.New("malformed queue message: item index out of range")
 func hasQueueFields(b core.Body) bool {
 	switch b := b.(type) {
 	case *core.AttachAsk:
-		return b.WatchActive || b.Paused || b.Rank != 0 || b.WasActive
+		return b.WatchActive || b.Paused || b.Rank != 0 || b.WasActive || b.New
 	case *core.Attached:
 		return b.Rank != 0
 	case *core.CreditAsk:
@@ -38,6 +38,7 @@ func queueFields(b core.Body, c *wire.Coder) {
 		c.Flag(2, &b.Paused)
 		wire.Int(c, 3, &b.Rank)
 		c.Flag(4, &b.WasActive)
+		c.Flag(5, &b.New)
 	case *core.Attached:
 		wire.Int(c, 1, &b.Rank)
 	case *core.CreditAsk:

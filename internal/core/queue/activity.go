@@ -61,7 +61,7 @@ func (l *leader) reportActivity(q *Queue, out *Effects) {
 // disconnect ends the attachment of a consumer whose node is unreachable, either now or after
 // core.QueueOptions.DisconnectedMs.
 func (l *leader) disconnect(q *Queue, c *consumer) {
-	switch {
+	switch l.recordAbsence(q, c); {
 	case c.disconnected:
 	case q.set.DisconnectedMs <= 0 || c.held.empty():
 		l.detach(q, c, core.Requeue)

@@ -132,6 +132,7 @@ func (l *leader) locked(c *consumer, a *core.Attach, held []core.OffsetRange) bo
 
 // count makes c a consumer in the eyes of the rules, discount one no longer.
 func (l *leader) count(c *consumer) {
+	delete(l.absent, c.id)
 	c.counted = true
 	l.counting++
 	l.used, l.unused, l.removeAt = true, false, 0
@@ -349,16 +350,16 @@ func (l *leader) left(q *Queue, c *consumer) {
 
 // Detach ends an attachment by its client's doing: what it held goes back to its
 // old place, and counts as returned.
-func (q *Queue) Detach(id core.Consumer) {
-	if l := q.lead; l != nil && l.byName[id] != nil {
-		l.detach(q, l.byName[id], core.Return)
-	}
-}
+func (q *Queue) Detach(id core.Consumer) { q.remove(id, core.Return) }
 
 // DetachGracefully ends an attachment without counting its deliveries as failed.
-func (q *Queue) DetachGracefully(id core.Consumer) {
-	if l := q.lead; l != nil && l.byName[id] != nil {
-		l.detach(q, l.byName[id], core.Requeue)
+func (q *Queue) DetachGracefully(id core.Consumer) { q.remove(id, core.Requeue) }
+
+func (q *Queue) remove(id core.Consumer, outcome core.Outcome) {
+	if l := q.lead; l != nil {
+		if delete(l.absent, id); l.byName[id] != nil {
+			l.detach(q, l.byName[id], outcome)
+		}
 	}
 }
 

@@ -52,8 +52,8 @@ type leader struct {
 	arrivals  uint32    // see Queue.Rank
 	lent      int64
 
-	disconnected    []*consumer // in the order of their disconnection
-	activityChanged bool        // since the last reportActivity
+	disconnected []*consumer                 // in the order of their disconnection
+	absent       map[core.Consumer]core.Time // until when the queue is kept for each; 0 until the next Turn
 
 	next    *facts        // decided since the last proposal; nil: nothing for long
 	flight  deque[[]byte] // proposed and not yet applied
@@ -71,6 +71,9 @@ type leader struct {
 	unused  bool
 	hold    bool // what may be in others' hands is not lent: see Hold
 	blocked bool // somebody waits for the ceiling, or for those who were asked
+
+	unusedSeen      bool // an earlier Turn has seen unused, but consumers were absent
+	activityChanged bool // since the last reportActivity
 }
 
 // lane is the ready messages of one priority.

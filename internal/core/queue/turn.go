@@ -42,13 +42,15 @@ func (q *Queue) Turn(now core.Now, out *Effects) {
 	if l.removeAt != 0 && l.removeAt <= now.Mono {
 		l.removeAt, l.unused = 0, true
 	}
-	out.Used, out.Unused = l.used, l.unused
-	if l.used || l.unused || l.counting > 0 {
+	absentUntil := l.awaitAbsent(now.Mono)
+	if l.used || l.unused && !l.unusedSeen || l.counting > 0 {
 		l.usedAt = now.Mono
 	}
-	l.used, l.unused = false, false
+	out.Used, out.Unused = l.used, l.unused && absentUntil == 0
+	l.used, l.unused = false, l.unused && absentUntil != 0
+	l.unusedSeen = l.unused
 	idleAt := l.idleAt(q)
-	out.Idle = idleAt != 0 && idleAt <= now.Mono
+	out.Idle = idleAt != 0 && idleAt <= now.Mono && absentUntil == 0
 	more, proposeAt := false, core.Time(0)
 	switch {
 	case l.next.empty() || len(l.lost) > 0:
@@ -58,7 +60,7 @@ func (q *Queue) Turn(now core.Now, out *Effects) {
 		out.Propose, more = l.propose()
 	}
 	out.WakeAt = l.wake(q, now)
-	for _, at := range []core.Time{idleAt, l.removeAt, disconnectAt, proposeAt} {
+	for _, at := range []core.Time{idleAt, l.removeAt, disconnectAt, absentUntil, proposeAt} {
 		if at > now.Mono && (out.WakeAt == 0 || at < out.WakeAt) {
 			out.WakeAt = at
 		}

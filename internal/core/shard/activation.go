@@ -28,11 +28,23 @@ func (s *Shard) activated(from core.NodeID, epoch core.Epoch, a core.Activation)
 	if hd == nil || hd.gone || hd.asked != from || epoch < hd.epoch || a.Try != hd.try {
 		return
 	}
+	if hd.displaced(&a) {
+		hd.graceful = true
+		s.ended(from, core.EndedAttachment{Consumer: hd.id, Kind: core.Locked})
+		return
+	}
 	changed := hd.activation == nil || hd.activation.Active != a.Active
 	hd.activation = &a
 	if changed && hd.attach.WatchActive {
 		s.out.Lends = append(s.out.Lends, Lent{Holder: hd.holder, Activation: &a})
 	}
+}
+
+// displaced reports whether another consumer became the single active one while this one was not registered, and this
+// one still has unacknowledged messages. Its client would process them at the same time as the other.
+func (hd *holding) displaced(a *core.Activation) bool {
+	before := hd.activation
+	return before != nil && before.Active && !a.Active && before.Try != a.Try && !hd.attach.Paused && len(hd.held.Ranges()) > 0
 }
 
 // claimRank adds to an attachment what the previous leader said about the consumer's turn as the single active

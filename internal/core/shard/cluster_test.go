@@ -153,6 +153,9 @@ func (c *testCluster) perform(n *testNode, turn *Turn) {
 	for _, a := range turn.Answers {
 		a.Deliver()
 	}
+	for i := range turn.Lends {
+		turn.Lends[i].Deliver()
+	}
 }
 
 // define creates a stream with one record on some nodes. The first of them leads it.

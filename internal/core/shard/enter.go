@@ -426,6 +426,10 @@ func (s *Shard) dropTarget(st *core.Stream) {
 	}
 	for _, hd := range t.holdings {
 		delete(s.holdings, hd.id)
-		s.attachFailed(hd, &core.Error{Op: "consume", Name: st.Name, Kind: core.NotExist})
+		kind := core.NotExist
+		if q := st.Queue; q != nil && (q.AutoDelete || q.IdleMs > 0) && hd.done == nil && !hd.attach.Aside && s.fenced(s.cfg.Self) {
+			kind = core.Fenced // the consumer would have kept the queue in use
+		}
+		s.attachFailed(hd, &core.Error{Op: "consume", Name: st.Name, Kind: kind})
 	}
 }

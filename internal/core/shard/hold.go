@@ -107,6 +107,7 @@ func (s *Shard) attach(t *target, hd *holding) {
 	}
 	m := &core.AttachAsk{Attach: hd.attach, Incarnation: s.cfg.Self.Incarnation, Try: hd.try, Held: t.heldBy(hd)}
 	m.Attach.Settled = false // this node accepts what such a consumer gets: see accept
+	m.New = hd.done != nil && len(m.Held) == 0
 	s.claimRank(hd, m)
 	leader := t.leader
 	settle := func(err *core.Error) {

@@ -172,6 +172,7 @@ func (s *Shard) startLending(c *copyOf, succession *queue.Succession) {
 	}
 	c.again = nil
 	c.q.Hold(true)
+	c.lender.claim = s.nodesToAwait()
 	if t := s.targets[c.id]; t != nil {
 		for _, hd := range t.holdings {
 			hd.asked = 0
@@ -185,17 +186,25 @@ func (s *Shard) startLending(c *copyOf, succession *queue.Succession) {
 // claims is which queues ask, this turn, who holds what of theirs.
 type claims struct{ leads []core.Lead }
 
-// claim has a new leader wait, for one failure timeout at most, until all nodes have reported their unacknowledged messages.
-// It also waits for a node that only this one cannot reach: until its lease ends, that node may deliver what the previous
-// leader sent to it.
-func (s *Shard) claim(c *copyOf) {
-	l := c.lender
-	l.claim = map[core.NodeID]struct{}{}
-	for _, n := range s.machine.Nodes() { // linked or not: its consumers may hold something
+// nodesToAwait returns the nodes whose consumers a new leader waits for. They include a node that only this one cannot
+// reach: until its lease ends, that node may deliver what the previous leader sent to it.
+func (s *Shard) nodesToAwait() map[core.NodeID]struct{} {
+	nodes := map[core.NodeID]struct{}{}
+	for _, n := range s.machine.Nodes() {
 		if p := s.peers[n.Node]; n.Alive && p != nil && !p.Failed() && !p.Gone() {
-			l.claim[n.Node] = struct{}{}
+			nodes[n.Node] = struct{}{}
 		}
 	}
+	return nodes
+}
+
+// awaitsConsumers reports whether consumers of an earlier leader may still register. Until then, a new consumer could
+// take the queue from an exclusive one, or lock the others out.
+func (c *copyOf) awaitsConsumers() bool { return len(c.lender.claim) > 0 && c.epoch > 1 }
+
+// claim has a new leader wait, for one failure timeout at most, until all nodes have reported their unacknowledged messages.
+func (s *Shard) claim(c *copyOf) {
+	l := c.lender
 	if len(l.claim) == 0 {
 		l.claim = nil
 		c.q.Hold(false)
@@ -261,6 +270,10 @@ func (s *Shard) attachHere(m *core.AttachAsk, node core.NodeID) (core.Attached, 
 		return core.Attached{}, err
 	}
 	who := core.Consumer{Incarnation: m.Incarnation, ID: m.Consumer}
+	if m.New && c.awaitsConsumers() && !c.q.Has(who) { // its node asks again
+		return core.Attached{}, &core.Error{Op: "consume", Name: c.def.Name, Kind: core.Unavailable,
+			Detail: "the new leader is waiting for the existing consumers"}
+	}
 	if k := c.q.Attach(who, node, &m.Attach, m.Held); k != core.OK {
 		delete(c.lender.tries, who)
 		return core.Attached{}, &core.Error{Op: "consume", Name: c.def.Name, Kind: k}

@@ -215,6 +215,7 @@ func (s *Shard) meet() {
 		p.Expect(s.now.Mono, n.Incarnation)
 		if before != 0 {
 			s.detachNode(before, (*queue.Queue).Over)
+			s.detachNode(before, (*queue.Queue).ProcessEnded)
 		}
 		s.judge(p)
 	}

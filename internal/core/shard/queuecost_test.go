@@ -36,11 +36,7 @@ func (q *queueClient) ask(asks ...*Ask) {
 	for len(n.inbox) > 0 {
 		events := n.inbox
 		n.inbox = nil
-		turn := q.step(n, events...)
-		q.perform(n, turn)
-		for i := range turn.Lends {
-			turn.Lends[i].Deliver()
-		}
+		q.perform(n, q.step(n, events...))
 	}
 }
 

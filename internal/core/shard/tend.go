@@ -127,7 +127,7 @@ func (s *Shard) reconnect(p *peer, before core.Peer) {
 		}
 	}
 	if before.Incarnation != 0 && before.Incarnation != p.id.Incarnation {
-		s.detachNode(before.Incarnation, (*queue.Queue).DetachNode)
+		s.detachNode(before.Incarnation, (*queue.Queue).ProcessEnded)
 	}
 	s.reattachTo(p)
 	s.resendProposals(false)

@@ -167,7 +167,9 @@ func (s *Shard) nodesChanged() {
 			s.out.Dials = append(s.out.Dials, n.Node)
 		}
 		if !n.Alive && n.Incarnation != 0 {
-			s.detachNode(n.Incarnation, (*queue.Queue).Over)
+			if s.detachNode(n.Incarnation, (*queue.Queue).Over); !n.Suspended {
+				s.detachNode(n.Incarnation, (*queue.Queue).ProcessEnded)
+			}
 		}
 		if p == nil {
 			continue

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 
 	"trine/internal/core"
@@ -346,8 +347,26 @@ func (h *holder) Activated(id core.ConsumerID, active bool) {
 func (h *holder) Ended(id core.ConsumerID, err error) {
 	h.withConsumer(id, func(cs *Consumer) {
 		cs.remove()
+		if text := cs.lossOf(err); text != "" {
+			(*Client)(h).forceClose("consumer has lost its queue", text)
+			return
+		}
 		cs.opts.OnCancel(h.broker.QueueError(cs.Queue, err))
 	})
+}
+
+// lossOf describes what a consumer has lost while its node was unreachable, or returns "" if it has ended for another
+// reason. Such a loss closes the connection, because client libraries do not subscribe again after a cancellation.
+func (cs *Consumer) lossOf(err error) string {
+	switch kind := core.KindOf(err); {
+	case cs.stopped || cs.opts.Attach.Aside: // the client expects no further deliveries
+	case kind == core.Locked:
+		return fmt.Sprintf("another consumer took over queue '%s' in vhost '%s' while this node was unreachable",
+			cs.Queue.Name, cs.Queue.VHost)
+	case kind == core.Fenced:
+		return fmt.Sprintf("queue '%s' in vhost '%s' was deleted while this node was unreachable", cs.Queue.Name, cs.Queue.VHost)
+	}
+	return ""
 }
 
 // withConsumer calls fn with the lock held, unless the consumer was detached.
