@@ -66,6 +66,8 @@ func (g *gate) LoginToken(_ context.Context, token string, _ socket.Info) (auth.
 
 // node is a Server on an in-memory broker.
 type node struct {
+	paused sync.RWMutex // locked to stop the coordinator
+
 	t        testing.TB
 	core     *fronttest.Broker
 	gate     *gate
@@ -75,11 +77,23 @@ type node struct {
 	events   *events.Events
 }
 
+// pausableCore blocks its callers while a lock is held.
+type pausableCore struct {
+	front.Core
+	paused *sync.RWMutex
+}
+
+func (c pausableCore) Cluster() front.Cluster {
+	c.paused.RLock()
+	defer c.paused.RUnlock()
+	return c.Core.Cluster()
+}
+
 func newNode(t testing.TB, options ...fronttest.Option) *node {
 	n := &node{t: t, core: fronttest.New(append(options, fronttest.RealTime())...), gate: &gate{},
 		budget: socket.NewBudget(64 << 20)}
 	log := slog.New(slog.DiscardHandler)
-	groups := coordinator.New(n.core, log)
+	groups := coordinator.New(pausableCore{n.core, &n.paused}, log)
 	n.server = NewServer(model.NewBroker(n.core, model.Options{Gate: n.gate, Log: log}),
 		Options{Coordinator: groups, Budget: n.budget})
 	t.Cleanup(func() {

@@ -227,6 +227,7 @@ func (c *conn) Tick(now core.Now) core.Time {
 		t.fn()
 	}
 	c.process(c.in)
+	c.resumeMembers()
 	next = model.Earlier(next, model.Earlier(c.checkConsumerUpdates(now.Mono), c.checkHeartbeats(now.Mono)))
 	return model.Earlier(next, c.timer.at)
 }

@@ -17,6 +17,7 @@ const updateTimeout = 60 * core.Second
 type membership struct {
 	member *coordinator.Member
 	active bool // as last sent to the client
+	paused bool // deliveries wait until the member is known to be still active
 
 	correlation uint32    // of the last ConsumerUpdate
 	deadline    core.Time // for its response; 0 once that has arrived
@@ -46,6 +47,28 @@ func (s *subscription) join(properties wire.Properties, done func(error)) {
 		c.channel.Sync(join) // all nodes must find the same partition index
 	} else {
 		join(nil)
+	}
+}
+
+// recheckDelay is how soon a paused member is asked again whether it may deliver.
+const recheckDelay = 20 * core.Millisecond
+
+// mayDeliver reports whether a member of a group may deliver now. If not, resumeMembers tries again.
+func (s *subscription) mayDeliver() bool {
+	g, w := s.group, s.conn.w
+	if g.paused = !g.member.Verified(); g.paused {
+		w.TickAt(w.Now().Mono + recheckDelay)
+	}
+	return !g.paused
+}
+
+// resumeMembers continues the deliveries that mayDeliver has paused.
+func (c *conn) resumeMembers() {
+	for _, s := range c.subscriptions {
+		if s.group != nil && s.group.paused && s.mayDeliver() {
+			s.enqueue()
+			c.serveSubscriptions()
+		}
 	}
 }
 

@@ -54,7 +54,7 @@ func (s *subscription) readable() {
 }
 
 func (s *subscription) enqueue() {
-	if s.credit > 0 && !s.queued {
+	if s.credit > 0 && !s.queued && (s.group == nil || !s.group.paused) {
 		s.queued = true
 		s.conn.outflow.ready = append(s.conn.outflow.ready, s)
 	}
@@ -100,7 +100,7 @@ func (s *subscription) endBacklogRead() {
 // deliver sends pending chunks while there is credit and room in the output.
 func (s *subscription) deliver() {
 	f, out := s.pending, s.conn.w.Out()
-	if f == nil {
+	if f == nil || s.group != nil && !s.mayDeliver() {
 		return
 	}
 	for ; s.next < len(f.chunks) && s.credit > 0 && out.Len() < outputBytesMax; s.next++ {

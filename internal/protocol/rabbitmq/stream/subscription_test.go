@@ -207,6 +207,32 @@ func TestSingleActiveConsumerHandsOver(t *testing.T) {
 	equal(t, "messages from the subscription's own start", a.receive(0, 4), []string{"x", "y", "z", "new"})
 }
 
+func TestSingleActiveConsumerContinuesAfterAPause(t *testing.T) {
+	t.Parallel()
+	n := startNode(t)
+	a, b := n.connect("s"), n.connect()
+	a.call(wire.OK, subscribe(0, "s", first, 5, "single-active-consumer", "true", "name", "app"))
+	a.send(withSpec(a.expectUpdate(1), at(0)))
+	b.store("s", "before")
+	equal(t, "messages", a.receive(0, 1), []string{"before"})
+
+	// The coordinator's checks stop while it waits for the cluster's nodes.
+	n.paused.Lock()
+	time.Sleep(700 * time.Millisecond)
+	resumed := make(chan struct{})
+	time.AfterFunc(200*time.Millisecond, func() {
+		close(resumed)
+		n.paused.Unlock()
+	})
+	b.store("s", "after")
+	equal(t, "messages", a.receive(1, 1), []string{"after"})
+	select {
+	case <-resumed:
+	default:
+		t.Error("the member delivered a message before its node had verified it")
+	}
+}
+
 // countingWork is a front.Work that counts the calls that it accepts.
 type countingWork struct{ calls atomic.Int32 }
 

@@ -29,11 +29,14 @@ type Coordinator struct {
 	alone    bool // the node had no lease at the last check
 	running  bool // reconcile is running or scheduled
 	checking bool // check is scheduled
+
+	verification verification
 }
 
 // New returns a Coordinator.
 func New(c front.Core, log *slog.Logger) *Coordinator {
-	return &Coordinator{core: c, log: log, writers: map[core.StreamID]*offsetWriter{}}
+	return &Coordinator{core: c, log: log, writers: map[core.StreamID]*offsetWriter{},
+		verification: verification{origin: time.Now()}}
 }
 
 // Close stops all activity, and waits until no member's callback is running. It first waits a moment for offsets that

@@ -3,6 +3,7 @@ package coordinator
 import (
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -56,6 +57,16 @@ func (c nodeCluster) Nodes() []core.NodeInfo {
 	return []core.NodeInfo{{Peer: c.n.Self(), Self: true, Alive: true, Doubted: c.n.cutOff.Load()}}
 }
 
+func (c nodeCluster) SyncFor(id core.StreamID, done func(error)) {
+	c.n.mu.Lock()
+	defer c.n.mu.Unlock()
+	if c.n.held != nil {
+		c.n.held = append(c.n.held, func() { c.Cluster.SyncFor(id, done) })
+		return
+	}
+	c.Cluster.SyncFor(id, done)
+}
+
 func (s nodeStreams) Track(r core.TrackRequest, done func(core.Tracking, error)) {
 	s.n.mu.Lock()
 	defer s.n.mu.Unlock()
@@ -69,7 +80,7 @@ func (s nodeStreams) Track(r core.TrackRequest, done func(core.Tracking, error))
 	s.Streams.Track(r, done)
 }
 
-// holdStreams delays the node's requests to streams until release is called.
+// holdStreams delays the node's requests to streams, and its synchronizations, until release is called.
 func (n *node) holdStreams() (release func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -312,6 +323,36 @@ func TestCutOffNodeStopsItsMemberAndRejoins(t *testing.T) {
 		c.expect("")
 		y.Leave()
 		c.expect("+x")
+	})
+}
+
+func TestMemberOfAPausedNodeDeliversOnlyAfterVerification(t *testing.T) {
+	run(t, func(c *cluster, a, b *node) {
+		x := c.join(a, "x", 0)
+		c.expect("+x")
+		y := c.join(b, "y", 0)
+		if c.expect(""); !x.Verified() {
+			t.Fatal("the member of a healthy node is not verified")
+		}
+
+		release := a.holdStreams()
+		a.verification.until.Store(0) // as after a pause, during which no check has run
+		if c.expect(""); x.Verified() {
+			t.Fatal("the member is verified before its node has updated its metadata")
+		}
+		c.fence(a)
+		time.Sleep(time.Second)
+		c.mu.Lock()
+		slices.Sort(c.events) // the nodes do not wait for each other
+		c.mu.Unlock()
+		c.expect("+y -x")
+		release()
+		x.Deactivated()
+		c.expect("")
+		y.Leave()
+		if c.expect("+x"); !x.Verified() {
+			t.Error("the restored member is not verified")
+		}
 	})
 }
 

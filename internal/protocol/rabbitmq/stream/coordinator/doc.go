@@ -12,5 +12,6 @@
 //	waiting ──token created──▶ active ──another is chosen──▶ deactivating ──client answers──▶ token deleted
 //
 // A node owns its documents, so the cluster deletes them when it declares the node failed. By then the node has lost
-// its lease, and has deactivated its members.
+// its lease, and has deactivated its members. If it was paused and could not do so, they deliver nothing until it has
+// seen the deletion (verification.go). It then registers them again, as the newest members of their groups.
 package coordinator

@@ -55,7 +55,9 @@ func (c *Coordinator) Join(to Group, notify func(active bool)) (*Member, error) 
 		c.groups, c.changed, c.failed = map[string]*group{}, map[*group]bool{}, map[*group]bool{}
 		c.core.Cluster().Watch(keyPrefix, c.observe)
 	}
-	c.members++
+	if c.members++; c.members == 1 {
+		c.verification.extend() // the member cannot become active without a change of the metadata
+	}
 	c.lastID++
 	g := c.group(groupKey(to))
 	m := &Member{c: c, g: g, id: fmt.Sprintf("%s%016x", c.idPrefix(), c.lastID), partition: max(to.Partition, 0), notify: notify}

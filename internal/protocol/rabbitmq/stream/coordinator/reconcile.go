@@ -129,6 +129,7 @@ func (c *Coordinator) check() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.checkLease()
+	c.verify()
 	for g := range c.failed {
 		c.schedule(g)
 	}
