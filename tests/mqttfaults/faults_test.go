@@ -35,9 +35,15 @@ func (s *scenario) survive(f fault, last bool) {
 	t := s.t
 	t.Helper()
 	s.sendHome(s.clients)
-	lost := s.wills.addLost(4, f.node, 0)
-	if s.start(lost...); !last {
-		s.start(s.wills.addLost(1, f.node, shortDelay)...)
+	var lost []*client
+	if f.kind != pause { // devices that wait for a paused node keep their connections
+		lost = s.wills.addLost(4, f.node, 0)
+		if s.start(lost...); !last {
+			s.start(s.wills.addLost(1, f.node, shortDelay)...)
+		}
+	}
+	if f.kind == isolate {
+		lost = nil // their wills arrive when the node returns
 	}
 	s.await("messages before the fault", s.traffic.progress())
 	s.retained.change()

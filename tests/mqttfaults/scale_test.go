@@ -227,3 +227,15 @@ func (c *cluster) residentKiB() (sum int) {
 	}
 	return sum
 }
+
+func TestWillsOfASilentNodeArriveAfterItsSuspension(t *testing.T) {
+	const suspension = 15 * time.Second
+	c := startCluster(t)
+	watcher, silent := c.connectDevice(1, "watcher", 0).subscribe("wills", 1), c.connectDevice(2, "silent", 0)
+	repair, began := c.inject(fault{pause, 2}), time.Now()
+	if watcher.expect("silent"); time.Since(began) < suspension {
+		t.Errorf("the will arrived after %v, want at least %v", time.Since(began), suspension)
+	}
+	repair()
+	silent.awaitClose()
+}

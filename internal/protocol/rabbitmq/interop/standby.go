@@ -38,6 +38,8 @@ var standby = interop.Standby{
 		"amqp/sac/":    interop.Local, // single active consumer groups
 
 		"amqp/mqtt/shared/": interop.Data, // shared subscriptions
+
+		"amqp/mqtt/evictions/": interop.Local, // connections that must be closed
 	},
 	Convert:  convert,
 	Requires: requires,

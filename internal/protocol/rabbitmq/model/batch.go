@@ -141,7 +141,21 @@ func (c *Client) appendRecord(q *Queue, r core.Record, u urgency) *group {
 	return g
 }
 
+// relayWait is how long a message for a relay counts toward its publisher's limit of unstored bytes. Without it, a silent
+// node would stop publishers for its whole suspension.
+const relayWait = core.Second
+
+// appendToRelay adds a record for a relay. No Outcome waits for its result. A relay on a suspended node misses it.
+func (c *Client) appendToRelay(q *Queue, r core.Record) {
+	if !q.Homeless() || c.broker.isLocal(q) {
+		c.appendRecord(q, r, patient)
+	}
+}
+
 func (c *Client) startAppend(q *Queue, a core.Append) *group {
+	if q.Relay {
+		a.WaitMax = relayWait
+	}
 	b := &c.batch
 	g := b.newGroup()
 	g.queue = q

@@ -68,6 +68,10 @@ func (m *Message) fields() *wire.Fields {
 
 // PublisherOptions configures a Publisher. Its functions are called with the lock held.
 type PublisherOptions struct {
+	// SkipSuspended makes an Outcome not wait for an exclusive queue of a suspended node. The queue still gets the
+	// message if that node returns while this one is running.
+	SkipSuspended bool
+
 	// OnOutcomes receives the outcomes of messages, not necessarily in order. It must not keep the slice.
 	OnOutcomes func([]Outcome)
 	// OnError receives an error that prevented routing, such as a missing permission or exchange. The message with
@@ -296,7 +300,7 @@ func (p *Publisher) enqueue(m *Message, to *topology.Resolved, unverified bool) 
 	c.pipeline = pipeline{received: c.pipeline.received + 1, publisher: p}
 	for _, q := range to.Queues {
 		if q.Relay {
-			c.appendRecord(q, m.Record, patient)
+			c.appendToRelay(q, m.Record)
 		} else {
 			p.appendTo(q, m, m.Record, seq)
 		}
@@ -311,7 +315,10 @@ func (p *Publisher) enqueue(m *Message, to *topology.Resolved, unverified bool) 
 
 // appendTo adds a message's record for one queue to the batch.
 func (p *Publisher) appendTo(q *Queue, m *Message, r core.Record, seq uint64) {
-	if t := p.confirms.retrier; t == nil || m.Mode != Confirmed || len(m.Exchange) == 0 || !t.hold(q, r, seq) {
+	if p.opts.SkipSuspended && m.Mode == Confirmed && q.Exclusive && q.Homeless() {
+		p.channel.client.appendRecord(q, r, patient)
+		p.confirms.record(seq, q, nil)
+	} else if t := p.confirms.retrier; t == nil || m.Mode != Confirmed || len(m.Exchange) == 0 || !t.hold(q, r, seq) {
 		p.appendNow(q, m, r, seq)
 	}
 }

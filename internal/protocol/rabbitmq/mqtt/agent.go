@@ -47,11 +47,13 @@ func (s *Server) agent(vhost string) *agent {
 	a.relay.agent = a
 	a.client = s.broker.ConnectLocal(a, silent{}, auth.Principal{}, vhost)
 	a.channel, _ = a.client.OpenChannel(1, channelHandler{}) // a local client has no limit
-	a.publisher = a.channel.NewPublisher(model.PublisherOptions{OnError: a.finish, OnOutcomes: func(outcomes []model.Outcome) {
-		for _, o := range outcomes {
-			a.finish(o.Tag, nil) // a queue that rejects messages at its length limit gets no second attempt
-		}
-	}})
+	// A takeover waits for the previous will, so the will must not wait for a suspended node.
+	a.publisher = a.channel.NewPublisher(model.PublisherOptions{SkipSuspended: true, OnError: a.finish,
+		OnOutcomes: func(outcomes []model.Outcome) {
+			for _, o := range outcomes {
+				a.finish(o.Tag, nil) // a queue that rejects messages at its length limit gets no second attempt
+			}
+		}})
 	a.publisher.RetryUnavailable()
 	s.agents[vhost] = a
 	return a

@@ -280,7 +280,7 @@ func (c *conn) Shut(now core.Now) {
 	c.Client.Shut(now)
 }
 
-// Stranded implements socket.Redirectable. An isolated node has lost the sessions of all its clients.
+// Stranded implements socket.Redirectable. An isolated node can neither update sessions nor learn new bindings.
 func (c *conn) Stranded(now core.Now, r *front.Reach) bool {
 	return (c.stage == connecting || c.stage == connected) && (r.Isolated || c.Client.Stranded(now, r))
 }

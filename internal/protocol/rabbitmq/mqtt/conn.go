@@ -28,6 +28,10 @@ const (
 	backlogMax = 64 << 10
 	// stallMax is how long input may wait. The client then cannot be told from one that has gone.
 	stallMax = 90 * core.Second
+	// If the keep-alive is checked more than lateTickMin too late, this node was paused. The client then has
+	// lateTickGrace, which is longer than a node holds back input while it updates its metadata.
+	lateTickMin   = 100 * core.Millisecond
+	lateTickGrace = 3 * core.Second
 )
 
 // conn is one connection. The lock of its wire guards all fields, unless their comments say otherwise.
@@ -53,6 +57,7 @@ type conn struct {
 	input       []byte      // received and not processed
 	heardAt     core.Time
 	stalledAt   core.Time // since when input waits, or 0
+	graceUntil  core.Time // see lateTickGrace
 
 	operation *task // or nil
 	refusal   *delayedRefusal
@@ -271,7 +276,10 @@ func (c *conn) Tick(now core.Now) core.Time {
 		c.heardAt = now.Mono
 	}
 	deadline := c.heardAt + c.keepAlive*3/2
-	if now.Mono >= deadline {
+	if now.Mono-deadline > lateTickMin && c.graceUntil < deadline { // the client's packets may be waiting in the socket
+		c.graceUntil = now.Mono + lateTickGrace
+	}
+	if deadline = max(deadline, c.graceUntil); now.Mono >= deadline {
 		c.close(wire.KeepAliveTimeout, "no packet within 1.5 times the keep-alive interval")
 	}
 	return model.Earlier(next, max(deadline, now.Mono+1))

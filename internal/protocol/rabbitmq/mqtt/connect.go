@@ -272,14 +272,12 @@ func (c *conn) resume(ctx context.Context, q *model.Queue, subs []subscription) 
 			return err
 		}
 	}
-	changed := false
 	for _, sub := range subs {
 		if isShared(sub.Filter) {
-			bound, err := c.subscribeShared(ctx, sub)
-			if changed = changed || bound; err != nil {
+			if err := c.subscribeShared(ctx, sub); err != nil {
 				return err
 			}
 		}
 	}
-	return c.propagateIf(ctx, changed)
+	return nil
 }

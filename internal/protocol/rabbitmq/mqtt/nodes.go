@@ -8,8 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"trine/internal/core"
 	codec "trine/internal/core/wire"
 	"trine/internal/front"
@@ -18,7 +16,8 @@ import (
 )
 
 // A node with MQTT clients owns an empty stream that is named after its session.Node. Other nodes send their questions
-// to that stream. The cluster deletes it when it declares the node failed, which makes the wills of its clients due.
+// to that stream. The cluster deletes it when the node's process has ended or its suspension is over, which makes the
+// wills of its clients due.
 const nodePrefix = "amqp/mqtt/nodes/"
 
 func nodeStream(node session.Node) string { return nodePrefix + strconv.FormatUint(uint64(node), 16) }
@@ -32,14 +31,14 @@ const (
 
 // nodes tracks the nodes that have MQTT clients.
 type nodes struct {
-	self  atomic.Uint64 // a session.Node; it changes when its stream is deleted
-	syncs rounds
+	self atomic.Uint64 // a session.Node; it changes when its stream is deleted
 
 	mu       sync.Mutex
 	awaiting map[session.Node][]func()
 }
 
-// nodeQuestion asks a node to close a connection, or else to update its metadata.
+// nodeQuestion asks a node to close a connection, or else to update its metadata. Only nodes of release 0.7.0 ask for
+// the latter.
 type nodeQuestion struct {
 	conn   uint64
 	reason wire.Reason
@@ -77,9 +76,12 @@ func (s *Server) nodeChanged(stream *core.Stream, deleted bool) {
 		return
 	}
 	node := session.Node(number)
-	s.nodes.self.CompareAndSwap(number, randomID())
+	own := s.nodes.self.CompareAndSwap(number, randomID())
 	s.reportFailure(node)
-	for _, c := range s.connections() { // if this node was declared failed, they have lost their sessions
+	if s.discardEvictions(node); !own {
+		return
+	}
+	for _, c := range s.connections() { // they have lost their sessions
 		c.locked(func() {
 			if c.owner.Node == node {
 				c.close(wire.UseAnotherServer, "this node was drained or declared failed")
@@ -123,58 +125,16 @@ func (s *Server) answerNode(stream *core.Stream, body []byte, done func([]byte, 
 		done(nil, errUnavailable)
 	} else if q.conn == 0 {
 		s.core.Cluster().SyncFor(stream.ID, func(err error) { done(nil, err) })
-	} else if c := s.connection(session.Owner{Conn: q.conn}); c != nil {
-		c.locked(func() { c.evict(q.reason, func() { done(nil, nil) }) })
 	} else {
-		done(nil, nil)
+		s.evictLocal(q.conn, q.reason, func() { done(nil, nil) })
 	}
 }
 
-// askNode returns when a node has answered, or was declared failed.
-func (s *Server) askNode(ctx context.Context, stream string, q nodeQuestion) error {
-	return retry(ctx, func() error {
-		target := s.core.Streams().Lookup(stream)
-		if target == nil {
-			return nil
-		}
-		question := core.Question{Stream: target.ID, Body: codec.Append(nil, q.fields), WaitMax: peerPoll}
-		if _, err := front.Await(ctx, func(done func([]byte, error)) { s.core.Log().Ask(question, done) }); err != nil {
-			return errUnavailable
-		}
-		return nil
-	})
-}
-
-// evict closes a connection on any node, and waits until that has updated its session. If its node does not answer in
-// time, evict returns and keeps trying in the background.
-func (s *Server) evict(ctx context.Context, o session.Owner, reason wire.Reason) {
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		ctx, cancel := context.WithTimeout(s.ctx, 10*requestTimeout)
-		defer cancel()
-		if s.nodeAlive(o.Node) || s.sync(ctx) == nil {
-			_ = s.askNode(ctx, nodeStream(o.Node), nodeQuestion{o.Conn, reason})
-		}
-	}()
-	select {
-	case <-done:
-	case <-ctx.Done():
-	case <-time.After(peerTimeout):
+// askNode sends a question to the node that owns a stream, and waits briefly for its answer.
+func (s *Server) askNode(ctx context.Context, stream *core.Stream, q nodeQuestion) error {
+	question := core.Question{Stream: stream.ID, Body: codec.Append(nil, q.fields), WaitMax: peerPoll}
+	if _, err := front.Await(ctx, func(done func([]byte, error)) { s.core.Log().Ask(question, done) }); err != nil {
+		return errUnavailable
 	}
-}
-
-// propagate returns once the other nodes with MQTT clients have applied this node's changes of the metadata. Their
-// publishes then match a new subscription, without any check for each message. A node that gets its first client later
-// has applied the changes before it has created its stream.
-func (s *Server) propagate(ctx context.Context) error {
-	return s.nodes.syncs.join(ctx, s, func(ctx context.Context) error {
-		var asking errgroup.Group
-		for _, stream := range s.core.Streams().List(nodePrefix) {
-			if stream.Name != nodeStream(s.self()) {
-				asking.Go(func() error { return s.askNode(ctx, stream.Name, nodeQuestion{}) })
-			}
-		}
-		return asking.Wait()
-	})
+	return nil
 }

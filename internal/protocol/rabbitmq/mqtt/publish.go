@@ -28,7 +28,8 @@ type inbound struct {
 	aliases   map[uint16]string
 	undecided int // publishes that wait for a backend's decision
 
-	// A message is staged if the worker must commit something before it is routed, or if it follows such a message.
+	// A message is staged if the worker must commit something or update the metadata before it is routed, or if it
+	// follows such a message.
 	staged   []stagedPublish
 	unrouted int // the staged messages, including those that the worker has taken
 
@@ -157,7 +158,7 @@ func (c *conn) handlePublish(now core.Now, flags byte, body []byte) error {
 		c.state.received.Add(m.PacketID)
 	}
 	switch {
-	case m.Retain || m.QoS == 2 && c.persistent() || in.unrouted > 0:
+	case m.Retain || m.QoS == 2 && c.persistent() || in.unrouted > 0 || m.QoS > 0 && !c.server.core.Cluster().Current():
 		return c.stagePublish(&m, len(body))
 	case m.QoS == 0:
 		in.router.route(in.publisher, &m, now, model.Unconfirmed, 0)

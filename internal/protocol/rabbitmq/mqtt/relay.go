@@ -161,10 +161,7 @@ func (r *relay) update(ctx context.Context) error {
 		}
 	}
 	// In one change, so that no message is routed to two queues.
-	if err := s.change(ctx, func() []core.Change { return append(r.removeRetired(), r.bindingChanges(x, q, used)...) }); err != nil {
-		return err
-	}
-	if err := s.propagate(ctx); err != nil {
+	if err := s.bind(ctx, func() []core.Change { return append(r.removeRetired(), r.bindingChanges(x, q, used)...) }); err != nil {
 		return err
 	}
 	r.mu.Lock()

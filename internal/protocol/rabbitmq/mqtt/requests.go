@@ -70,6 +70,21 @@ func (s *Server) change(ctx context.Context, build func() []core.Change) error {
 	return err
 }
 
+// bind is like change, for bindings. It returns once they hold on every node, even if another request or a failed
+// attempt has already applied them on this one.
+func (s *Server) bind(ctx context.Context, build func() []core.Change) error {
+	var unchanged bool
+	err := s.change(ctx, func() []core.Change {
+		changes := build()
+		unchanged = len(changes) == 0
+		return changes
+	})
+	if err != nil || !unchanged {
+		return err
+	}
+	return retry(ctx, func() error { return await(ctx, s.core.Cluster().Confirm) })
+}
+
 // rounds combines concurrent requests for the same work. The zero value is ready to use.
 type rounds struct {
 	mu      sync.Mutex

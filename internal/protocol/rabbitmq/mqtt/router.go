@@ -21,13 +21,15 @@ type router struct {
 // setTopic prepares r.message for Publisher.Authorize, and for route.
 func (r *router) setTopic(s *Server, topic string) {
 	r.keys.Set(topic)
-	// Synced: a message without subscribers is normal, and Server.propagate has told this node of all subscriptions.
-	r.message = model.Message{Exchange: s.exchange, Key: r.keys.Key, Synced: true}
+	r.message = model.Message{Exchange: s.exchange, Key: r.keys.Key}
 }
 
-// route publishes a message with the topic of the last setTopic. It checks no permission.
+// route publishes a message with the topic of the last setTopic. It checks no permission. Before it routes a message
+// that will be acknowledged, the caller must synchronize the metadata unless that is current. The model would let later
+// messages overtake this one while it does so.
 func (r *router) route(p *model.Publisher, m *mapping.Message, now core.Now, mode model.Mode, tag uint64) {
 	r.fill(m, now, mode, tag)
+	r.message.Synced = true
 	p.Route(&r.message)
 	r.message.Record = core.Record{} // an idle connection must not keep a slab
 }

@@ -47,6 +47,8 @@ type Server struct {
 	cancel context.CancelFunc
 	timers front.Timers
 
+	evictions evictions
+
 	registry *host.Hosts
 	nodes    nodes
 	groups   groups
@@ -70,11 +72,13 @@ func New(b *model.Broker, config settings.MQTT) *Server {
 		conns: map[uint64]*conn{}, agents: map[string]*agent{}, retained: map[core.StreamID]*host.Hosts{}}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.nodes.self.Store(randomID())
+	s.evictions.stored, s.evictions.pending = map[session.Owner]bool{}, map[string][]byte{}
 	s.registry = s.newRegistry()
 	s.core.Streams().Watch(nodePrefix, s.nodeChanged)
 	s.core.Streams().Watch(registryPrefix, s.registryChanged)
 	s.core.Streams().Watch(topology.RetainedPrefix, s.retainedChanged)
 	s.core.Cluster().Watch(sharedPrefix, s.groupsChanged)
+	s.core.Cluster().Watch(evictionPrefix, s.evictionsChanged)
 	b.OnVHostDeleted(s.vhostDeleted)
 	s.core.OnAsk(nodePrefix, s.answerNode)
 	s.core.OnAsk(registryPrefix, s.assemble(s.answerRegistry))

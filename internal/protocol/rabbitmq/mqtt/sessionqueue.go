@@ -88,10 +88,9 @@ func unbind(q *model.Queue, b *topology.BindingDoc) core.Change {
 	return core.Change{Key: topology.BindingKey(q.VHost, b.Source, true, q.Name, b.Key, b.Arguments)}
 }
 
-// rebind replaces the bindings for some filters, all at once. A nil subscription removes its filter's binding. It
-// reports whether there was anything to change.
-func (s *Server) rebind(ctx context.Context, x *model.Exchange, q *model.Queue, subs map[string]*subscription) (changed bool, err error) {
-	err = s.change(ctx, func() (changes []core.Change) {
+// rebind replaces the bindings for some filters, all at once. A nil subscription removes its filter's binding.
+func (s *Server) rebind(ctx context.Context, x *model.Exchange, q *model.Queue, subs map[string]*subscription) error {
+	return s.bind(ctx, func() (changes []core.Change) {
 		unchanged := map[string]bool{}
 		for _, b := range s.view.QueueBindings(q) {
 			old, ok := s.subscriptionOf(&b)
@@ -107,10 +106,8 @@ func (s *Server) rebind(ctx context.Context, x *model.Exchange, q *model.Queue, 
 				changes = append(changes, topology.AddBinding(x, q, key, args))
 			}
 		}
-		changed = changed || len(changes) > 0
 		return changes
 	})
-	return changed, err
 }
 
 // remains is what a session has in the cluster metadata.

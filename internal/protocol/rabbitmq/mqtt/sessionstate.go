@@ -151,6 +151,9 @@ func (c *conn) work(ctx context.Context) (bool, error) {
 		}
 	})
 	err := c.commitChanges(ctx, request, changes)
+	if err == nil && len(staged) > 0 && !c.server.core.Cluster().Current() {
+		err = c.server.sync(ctx) // this node may have missed a subscription
+	}
 	if err == nil && len(staged) > 0 {
 		messages := make([]*mapping.Message, len(staged))
 		for i := range staged {

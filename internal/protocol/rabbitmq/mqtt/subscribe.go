@@ -211,14 +211,9 @@ func (c *conn) subscribe(ctx context.Context, op *subscribing) (err error) {
 		c.outbound.replay.finish(1, 0)
 		c.pump()
 	})
-	q, changed, err := c.subscribeQueued(ctx, op.queued)
+	q, err := c.subscribeQueued(ctx, op.queued)
 	for i := 0; i < len(op.shared) && err == nil; i++ {
-		var bound bool
-		bound, err = c.subscribeShared(ctx, op.shared[i])
-		changed = changed || bound
-	}
-	if err == nil {
-		err = c.propagateIf(ctx, changed)
+		err = c.subscribeShared(ctx, op.shared[i])
 	}
 	if err == nil && len(op.relayed) > 0 {
 		defer c.locked(func() { c.dropUnused(op.relayed) })
@@ -272,13 +267,6 @@ func (c *conn) replace(sub subscription) {
 	c.subs.put(sub)
 }
 
-func (c *conn) propagateIf(ctx context.Context, changed bool) error {
-	if !changed {
-		return nil
-	}
-	return c.server.propagate(ctx)
-}
-
 func (c *conn) exchange() (*model.Exchange, error) {
 	if x := c.server.view.Exchange(c.VHost(), c.server.settings.Exchange); x != nil {
 		return x, nil
@@ -287,25 +275,25 @@ func (c *conn) exchange() (*model.Exchange, error) {
 }
 
 // subscribeQueued binds the session's queue, which it creates if necessary. It returns that queue, or nil if there are
-// no subscriptions, and whether its bindings have changed.
-func (c *conn) subscribeQueued(ctx context.Context, subs map[string]*subscription) (q *model.Queue, changed bool, err error) {
+// no subscriptions.
+func (c *conn) subscribeQueued(ctx context.Context, subs map[string]*subscription) (q *model.Queue, err error) {
 	if len(subs) == 0 {
-		return nil, false, nil
+		return nil, nil
 	}
 	x, err := c.exchange()
 	if err != nil {
-		return nil, false, err
+		return nil, err
 	}
 	var durable bool
 	c.locked(func() { q, durable = c.queue, c.persistent() })
 	isNew := q == nil
 	if isNew {
 		if q, err = c.declareQueue(ctx, queueName(c.clientID), durable); err != nil {
-			return nil, false, err
+			return nil, err
 		}
 	}
-	if changed, err = c.server.rebind(ctx, x, q, subs); err != nil {
-		return nil, false, err
+	if err = c.server.rebind(ctx, x, q, subs); err != nil {
+		return nil, err
 	}
 	c.locked(func() { c.queue, c.state.HasQueue = q, !q.Exclusive })
 	if isNew {
@@ -313,11 +301,11 @@ func (c *conn) subscribeQueued(ctx context.Context, subs map[string]*subscriptio
 			err = c.commit(ctx)
 		}
 	}
-	return q, changed, err
+	return q, err
 }
 
-// subscribeShared joins a group, and reports whether its queue has a new binding.
-func (c *conn) subscribeShared(ctx context.Context, sub subscription) (changed bool, err error) {
+// subscribeShared joins a group.
+func (c *conn) subscribeShared(ctx context.Context, sub subscription) error {
 	var recorded bool
 	c.locked(func() {
 		recorded, c.state.Durable = c.state.Durable, true
@@ -333,17 +321,16 @@ func (c *conn) subscribeShared(ctx context.Context, sub subscription) (changed b
 		err = c.server.join(ctx, c.key(), member{Filter: sub.Filter, Options: sub.Options(), ID: sub.id})
 	}
 	if err != nil {
-		return false, err
+		return err
 	}
 	q, err := c.declareQueue(ctx, sharedQueueName(sub.Filter), true)
 	if err != nil {
-		return false, err
+		return err
 	}
 	_, filter, _ := wire.SplitShared(sub.Filter)
 	key, _ := mapping.BindingKey(filter)
-	err = c.server.change(ctx, func() []core.Change {
+	err = c.server.bind(ctx, func() []core.Change {
 		if change := topology.AddBinding(x, q, key, nil); !c.server.view.Bound(q.VHost, change.Key) {
-			changed = true
 			return []core.Change{change}
 		}
 		return nil
@@ -353,7 +340,7 @@ func (c *conn) subscribeShared(ctx context.Context, sub subscription) (changed b
 		sub.consumer, err = c.consume(ctx, q, sub.Filter)
 		c.locked(func() { c.subs.put(sub) })
 	}
-	return changed, err
+	return err
 }
 
 // subscribeRelayed adds subscriptions to the relay. They receive nothing until they replace the connection's own.

@@ -56,7 +56,7 @@ func (c *conn) unsubscribe(ctx context.Context, p *wire.Unsubscribe) (err error)
 		c.pump()
 	})
 	if len(queued) > 0 {
-		_, err = c.server.rebind(ctx, nil, q, queued)
+		err = c.server.rebind(ctx, nil, q, queued)
 	}
 	for i := 0; i < len(shared) && err == nil; i++ {
 		err = c.server.leave(ctx, c.key(), shared[i])
