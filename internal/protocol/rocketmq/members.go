@@ -192,7 +192,7 @@ func (f *Front) subscription(group, topic string) (flt *filter.Filter, known boo
 	return s.filter, true, s.err
 }
 
-// clients gives a group's members in order, which is what they divide queues by. The others take over the queues of a
+// clients returns a group's members in the order by which they divide queues. The others take over the queues of a
 // member that is connected only to suspended nodes, unless it holds locks: it may still be processing their messages.
 func (f *Front) clients(group string) []string {
 	f.mu.RLock()
