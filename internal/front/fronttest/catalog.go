@@ -343,8 +343,8 @@ func (b *Broker) settleStreams(old map[string]*log) {
 			continue
 		}
 		delete(b.byID, was.stream.ID)
+		tell(was.stream, true) // as on a node, watchers learn of it before consumers do
 		was.end(b)
-		tell(was.stream, true)
 	}
 	for _, name := range b.names("") {
 		if l := b.streams[name]; b.byID[l.stream.ID] == nil {
