@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"strings"
+	"sync"
 
 	"trine/internal/core"
 	"trine/internal/front/auth"
@@ -158,7 +159,8 @@ func (c *conn) connect(ctx context.Context, h *handshake) (err error) {
 	}
 	err = s.sync(ctx)
 	before := s.remainsOf(r.Key)
-	defer func() { c.auditCleanStart(r.CleanStart, before.queue, err) }()
+	audit := sync.OnceFunc(func() { c.auditCleanStart(r.CleanStart, before.queue, err) })
+	defer audit()
 	if err == nil { // before the registry changes anything
 		err = c.authorizeSession(rights, before, r.CleanStart)
 	}
@@ -198,6 +200,7 @@ func (c *conn) connect(ctx context.Context, h *handshake) (err error) {
 	if present {
 		subs, err = s.storedSubscriptions(r.Key, q), c.authorizeSession(rights, s.remainsOf(r.Key), false)
 	}
+	audit() // before the client sees the result
 	c.locked(func() {
 		if c.rightsAt = revision; err == nil && c.stage == connecting {
 			h.connack.SessionPresent = present
