@@ -8,6 +8,10 @@ type Write struct {
 	Road   Flush // FlushEach: complete once flushed; FlushLazy: once written
 	Keep   *Keep // the stream's rules from here on; nil: as before
 
+	// Attempt, unless it is 0, identifies a series of the stream's writes. Once one that changes the log is refused, so
+	// are the later ones. The caller repeats them all in a new attempt.
+	Attempt uint64
+
 	Patient    bool        // nobody waits for this write alone: it may be flushed with later ones
 	Reserve    Reserve     // how much of the disk's reserve its batches may use
 	Remove     bool        // the stream is gone: its bytes may be deleted

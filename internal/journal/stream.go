@@ -80,6 +80,8 @@ type stream struct {
 	last    core.Index
 	damage  string
 
+	refusedAttempt uint64 // see core.Write.Attempt
+
 	undecodable undecodable
 	unconfirmed bool // keep was written by an earlier process; see Options.ConfirmRules
 

@@ -22,7 +22,7 @@ const splitBytes = 4 << 20
 
 // WriteEach carries out Writes by way of the log and returns once they are flushed,
 // all with one flush. The refused ones were not touched; later Writes of the same
-// stream that append are refused with them. An error means that the journal takes
+// stream that change its log are refused with them. An error means that the journal takes
 // nothing more, and that of the rest nobody knows.
 func (j *Journal) WriteEach(ws []core.Write) ([]Refusal, error) {
 	if err := j.writable(); err != nil {
@@ -110,16 +110,6 @@ func (g *group) split() *logWrite {
 	g.writes[n].Reset()
 	g.writes[n].of = core.Emptied(g.writes[n].of)
 	return &g.writes[n]
-}
-
-func (g *group) refuse(w *core.Write, err error) {
-	if len(w.Entries) > 0 {
-		if g.barred == nil {
-			g.barred = map[core.StreamID]bool{}
-		}
-		g.barred[w.Stream] = true
-	}
-	g.refused = append(g.refused, Refusal{w.ID, err})
 }
 
 // commit writes, flushes once, and shows the result. Where the disk is full, what
@@ -428,6 +418,9 @@ func (g *group) check(w *core.Write) error {
 	if w.Stream == 0 || w.Stream > StreamMax {
 		return refuse(core.Invalid, "stream ID is out of range")
 	}
+	if g.overtakes(s, w) {
+		return refuse(core.Full, "an earlier write to this stream was rejected")
+	}
 	tip := s.tip
 	if w.Remove {
 		tip = 0
@@ -456,9 +449,6 @@ func (g *group) check(w *core.Write) error {
 	}
 	if len(w.Entries) == 0 {
 		return nil
-	}
-	if g.barred[w.Stream] {
-		return refuse(core.Full, "an earlier write to this stream was rejected")
 	}
 	spare := !w.Fill
 	for i := range w.Entries {

@@ -24,6 +24,9 @@ type copyOf struct {
 
 	consumerState bool // see Options.ConsumerState
 
+	attempt uint64 // of its next write; see core.Write.Attempt
+	writing int    // writes of that attempt that have not ended
+
 	// Applied, equal on every copy.
 	done      core.Index // the last applied index
 	doneEpoch core.Epoch
@@ -338,8 +341,7 @@ func (s *Shard) submit(w writeRef) {
 		w.c.refused = append(w.c.refused, w)
 		return
 	}
-	s.writes[w.write.ID] = w
-	s.out.Writes = append(s.out.Writes, w.write)
+	s.startWrite(w, w.write)
 }
 
 // rewind takes back what was applied from an index on: an election that may lose what
@@ -367,7 +369,7 @@ func (s *Shard) flushed(id uint64, err error) {
 	if !ok {
 		return
 	}
-	delete(s.writes, id)
+	s.endWrite(id, &w)
 	if len(s.writes) == 0 && s.nextID-s.writesFrom > core.KeptMost {
 		s.writes, s.writesFrom = map[uint64]writeRef{}, s.nextID // a map keeps what it had at most
 	}
@@ -409,7 +411,7 @@ func (s *Shard) failed(id uint64, err error) {
 	if !ok {
 		return
 	}
-	delete(s.writes, id)
+	s.endWrite(id, &w)
 	if k := core.KindOf(err); k == core.Full || k == core.Invalid && w.c != nil && len(w.c.refused) > 0 {
 		s.full(w, err)
 		return

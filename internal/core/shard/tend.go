@@ -322,8 +322,12 @@ func (s *Shard) full(w writeRef, err error) {
 const fullAgain = 500 * core.Millisecond
 
 func (s *Shard) writeAgain(c *copyOf) {
+	if c.writing > 0 { // those may be refused too, and come before the writes that wait
+		s.timers.Add(s.now.Mono+s.opt.Beat, func() { s.writeAgain(c) })
+		return
+	}
 	ws := c.refused
-	c.refused = nil
+	c.refused, c.attempt = nil, 0
 	if !s.hosts(c) {
 		return
 	}
@@ -331,7 +335,22 @@ func (s *Shard) writeAgain(c *copyOf) {
 	for _, w := range ws {
 		out := w.write
 		out.ID, out.Reserve = s.id(), s.reserveFor(c, &out)
-		s.writes[out.ID] = w
-		s.out.Writes = append(s.out.Writes, out)
+		s.startWrite(w, out)
+	}
+}
+
+// startWrite passes out to the disk as a part of its replica's current attempt. w receives the result.
+func (s *Shard) startWrite(w writeRef, out core.Write) {
+	w.c.attempt = cmp.Or(w.c.attempt, out.ID)
+	w.c.writing++
+	w.write.Attempt, out.Attempt = w.c.attempt, w.c.attempt
+	s.writes[out.ID] = w
+	s.out.Writes = append(s.out.Writes, out)
+}
+
+// endWrite forgets a write that has succeeded or failed.
+func (s *Shard) endWrite(id uint64, w *writeRef) {
+	if delete(s.writes, id); w.write.Attempt != 0 {
+		w.c.writing--
 	}
 }
