@@ -427,8 +427,8 @@ func (s *Shard) dropTarget(st *core.Stream) {
 	for _, hd := range t.holdings {
 		delete(s.holdings, hd.id)
 		kind := core.NotExist
-		if q := st.Queue; q != nil && (q.AutoDelete || q.IdleMs > 0) && hd.done == nil && !hd.attach.Aside && s.fenced(s.cfg.Self) {
-			kind = core.Fenced // the consumer would have kept the queue in use
+		if hd.done == nil && !hd.attach.Aside && s.lostByFailure(st) {
+			kind = core.Fenced
 		}
 		s.attachFailed(hd, &core.Error{Op: "consume", Name: st.Name, Kind: kind})
 	}

@@ -153,3 +153,18 @@ func TestAutoDeleteQueueDoesNotWaitForAKilledNode(t *testing.T) {
 		t.Error("the queue still exists")
 	}
 }
+
+func TestConsumerOfAnOwnedQueueEndsOnlyWithTheSuspension(t *testing.T) {
+	c := &queueCluster{testCluster: newTestCluster(t, 3)}
+	c.stream = c.create(core.Definition{Name: "q", Policy: core.Single(core.FlushLazy), At: []core.NodeID{2},
+		Queue: &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1},
+		Owner: core.Owner{Node: 2, Incarnation: runOf(2).Incarnation, Conn: core.AllConnections}})
+	consumer := c.consume(2, false)
+	c.silence(2, 10*core.Second)
+	c.write(c.nodes[0], c.stream)
+	c.restore()
+	consumer.expect(t, "after a short silence", core.OK, 0, 1)
+	c.silence(2, core.SuspensionLimit+3*core.Second)
+	c.restore()
+	consumer.expect(t, "after a long silence", core.Fenced, 0, 1)
+}

@@ -39,3 +39,10 @@ func (s *Shard) checkSuspension(p *peer) {
 		s.propose(catalog.EndSuspension(p.node, d.Revision), func(core.Index, []byte, error) { p.suspension.ending = false })
 	}
 }
+
+// lostByFailure reports whether a queue that has consumers on this node may have been removed only because the node is
+// declared failed: it belonged to this process, or it is deleted when it has no consumers.
+func (s *Shard) lostByFailure(st *core.Stream) bool {
+	q := st.Queue
+	return q != nil && (st.Owner.Incarnation == s.cfg.Self.Incarnation || q.AutoDelete || q.IdleMs > 0) && s.fenced(s.cfg.Self)
+}

@@ -26,13 +26,12 @@ func (h *hand) call(t *testing.T, ms ...wire.Method) string {
 func TestOnlyConnectionsThatLostAQueueAreClosedAfterRejoining(t *testing.T) {
 	for _, lose := range []bool{false, true} {
 		f, b := threeNodes(t)
-		owner, consumer, bystander := connect(f, b), connect(f, b), connect(f, b)
+		owner, bystander := connect(f, b), connect(f, b)
 		owner.call(t, &wire.QueueDeclare{Queue: "exclusive", Exclusive: true})
-		consumer.call(t, &wire.QueueDeclare{Queue: "transient"}, &wire.BasicConsume{Queue: "transient"})
 		bystander.call(t, &wire.BasicConsume{Queue: "classic"})
 		b.Rejoin(lose)
 		b.Idle()
-		for name, h := range map[string]*hand{"owner": owner, "consumer": consumer, "bystander": bystander} {
+		for name, h := range map[string]*hand{"owner": owner, "bystander": bystander} {
 			if got := h.closeReason(); (got != nil) != (lose && h != bystander) || got != nil && got.Code != wire.ConnectionForced {
 				t.Errorf("queues lost = %t: the %s received %+v", lose, name, got)
 			}

@@ -364,7 +364,7 @@ func (cs *Consumer) lossOf(err error) string {
 		return fmt.Sprintf("another consumer took over queue '%s' in vhost '%s' while this node was unreachable",
 			cs.Queue.Name, cs.Queue.VHost)
 	case kind == core.Fenced:
-		return fmt.Sprintf("queue '%s' in vhost '%s' was deleted while this node was unreachable", cs.Queue.Name, cs.Queue.VHost)
+		return lostQueueText(cs.Queue.Name, cs.Queue.VHost)
 	}
 	return ""
 }

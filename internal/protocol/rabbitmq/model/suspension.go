@@ -1,6 +1,7 @@
 package model
 
 import (
+	"fmt"
 	"slices"
 
 	"trine/internal/core"
@@ -35,49 +36,26 @@ func (b *Broker) claim(q *Queue) []core.Change {
 	return append(b.view.RemoveQueue(q), condition)
 }
 
-// rejoined restores this node's connection counts, and closes the connections that have lost a queue.
+// rejoined restores this node's connection counts, and closes the connections that have lost an exclusive queue. Client
+// libraries ignore the loss of a queue, but declare it again after CONNECTION_FORCED. The core itself reports the loss
+// of a queue to its consumers: see Consumer.lossOf.
 func (b *Broker) rejoined(lost core.Lost) {
-	b.closeUsersOf(lost.Streams)
+	for _, s := range lost.Streams {
+		vhost, name, isQueue := topology.CutName(s.Name, topology.StreamPrefix)
+		if c := b.registry.lookup(s.Owner.Conn); isQueue && c != nil {
+			c.locked(func() {
+				if c.state == open {
+					c.forceClose("connection has lost its exclusive queue", lostQueueText(name, vhost))
+				}
+			})()
+		}
+	}
 	if slices.ContainsFunc(lost.Documents, func(d core.Document) bool { return d.Key == b.usage.key }) {
 		b.usage.forgetPublished()
 	}
 	b.publishUsage()
 }
 
-// closeIfLost closes the users of a deleted queue at once if this node owned it and has not rejoined yet. By the time
-// it has, the queue's consumers would be canceled, and no longer known.
-func (b *Broker) closeIfLost(s *core.Stream) {
-	if s.Owner.Incarnation == b.core.Self().Incarnation && !front.SelfIn(b.core.Cluster().Nodes()).Alive {
-		b.closeUsersOf([]*core.Stream{s})
-	}
-}
-
-// closeUsersOf closes the connections that own or consume from the queues in the given streams. Client libraries ignore
-// the loss of a queue, but declare it again after CONNECTION_FORCED.
-func (b *Broker) closeUsersOf(streams []*core.Stream) {
-	var owners []*Client
-	shared := map[core.StreamID]bool{}
-	for _, s := range streams {
-		if _, _, ok := topology.CutName(s.Name, topology.StreamPrefix); !ok {
-			continue
-		}
-		if s.Owner.Conn == core.AllConnections {
-			shared[s.ID] = true
-		} else if c := b.registry.lookup(s.Owner.Conn); c != nil {
-			owners = append(owners, c)
-		}
-	}
-	const reason, text = "queue was lost while this node was declared failed",
-		"a queue of this connection was deleted while its node was unreachable"
-	eachLocked(owners, func(c *Client) {
-		if c.state == open {
-			c.forceClose(reason, text)
-			c.wire.Wake()
-		}
-	})
-	if len(shared) > 0 {
-		b.closeClients(reason, text, func(c *Client) bool {
-			return slices.ContainsFunc(c.sortedConsumers(), func(cs *Consumer) bool { return shared[cs.Queue.Stream.ID] })
-		})
-	}
+func lostQueueText(name, vhost string) string {
+	return fmt.Sprintf("queue '%s' in vhost '%s' was deleted while this node was unreachable", name, vhost)
 }

@@ -101,7 +101,6 @@ func (b *Broker) streamChanged(s *core.Stream, deleted bool) {
 	}
 	switch {
 	case deleted:
-		b.closeIfLost(s)
 		b.queueDeleted(s.ID)
 		b.publishAutomaticDeletion(s)
 		if s.Role == core.RoleOwn { // otherwise the link removes the bindings
