@@ -101,6 +101,8 @@ func (s *Shard) linkUp(id core.Peer) {
 	}
 	if again.Incarnation != id.Incarnation { // what was held of the run before is not held of this one
 		s.grantor.Forget(p.node)
+	}
+	if again.Incarnation != id.Incarnation || p.firstSeen == 0 { // meet may have known the process before its link
 		p.firstSeen = s.now.Mono
 	}
 	s.detector.ForgetSuspicionsOf(p.node)
