@@ -23,12 +23,21 @@ import (
 // kafka returns a client that prefers a node, and produces to the row's topic. Any goroutine may call it.
 func (c *cell) kafka(node int, options ...kgo.Opt) *kgo.Client {
 	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(strings.Split(c.run.cluster(node).Addresses("9092", 0), ",")...),
-		kgo.DefaultProduceTopic(c.name)}, options...)...)
+		kgo.DefaultProduceTopic(c.name), kgo.WithLogger(kafkaLog{c})}, options...)...)
 	if err != nil {
 		panic(err) // the options are invalid
 	}
 	context.AfterFunc(c.Context(), client.Close)
 	return client
+}
+
+// kafkaLog adds the library's log to the notes of a cell.
+type kafkaLog struct{ c *cell }
+
+func (kafkaLog) Level() kgo.LogLevel { return kgo.LogLevelInfo }
+
+func (l kafkaLog) Log(_ kgo.LogLevel, message string, attributes ...any) {
+	l.c.note("%s %v", message, attributes)
 }
 
 // oneNode sends all requests to one node, which a Kafka client would otherwise choose by itself.
