@@ -13,9 +13,6 @@ const gatherBytes = 256 << 10
 
 // append writes a Write's entries to the open segment.
 func (r *round) append(s *stream, w *core.Write) error {
-	if r.barred[s.id] {
-		return &core.Error{Op: "write journal", Kind: core.Full, Err: errBarred}
-	}
 	j := r.j
 	j.mu.Lock()
 	p := s.open(w.Fill)

@@ -74,6 +74,7 @@ func (r *round) carryOut(j *Journal, ws []core.Write, fills bool) ([]Refusal, er
 // leave ends a call. Control records are rarely large on this path, so a large buffer for them is not kept.
 func (r *round) leave() {
 	r.group.leave()
+	r.short = nil
 	if len(r.writes) > 0 && cap(r.writes[0].buf) > largeData {
 		r.writes = nil
 	}
@@ -109,7 +110,10 @@ func (r *round) take(w *core.Write) (ok bool, err error) {
 	return false, nil
 }
 
-var errBarred = fmt.Errorf("an earlier write to this stream was rejected: %w", syscall.ENOSPC)
+var (
+	errBarred  = fmt.Errorf("an earlier write to this stream was rejected: %w", syscall.ENOSPC)
+	errLogFull = fmt.Errorf("no space left for the write-ahead log: %w", syscall.ENOSPC)
+)
 
 // round is Writes of which no stream's notes must wait for another's entries: first
 // all notes, then all entries. The next one has its memory.
@@ -118,6 +122,7 @@ type round struct {
 	appends []lazyAppend
 	has     map[lazyList]bool      // with entries in appends
 	later   map[core.StreamID]bool // with anything in appends that follows the notes
+	short   map[core.StreamID]bool // lack entries that were planned in this call
 	toFlush []core.StreamID        // that have reached LocalRules.FlushRecords
 	newFile bool
 	fills   bool // for WriteFill
@@ -357,35 +362,40 @@ func (r *round) finish() error {
 	if err := r.commit(); err != nil {
 		return err
 	}
-	failed := map[*core.Write]bool{}
-	if len(r.refused) > before {
-		r.refused = r.refused[:before]
-		for _, a := range r.appends {
-			failed[a.w] = true
-			r.refuse(a.w, &core.Error{Op: "write journal", Name: streamName(a.s.id),
-				Kind: core.Full, Detail: "no space left for the write-ahead log"})
-		}
-	}
+	logFull := len(r.refused) > before
+	r.refused = r.refused[:before]
 	for _, a := range r.appends {
-		if failed[a.w] {
-			continue
+		var err error
+		switch {
+		case logFull:
+			err = errLogFull
+		case r.short[a.s.id] && (len(a.w.Entries) > 0 || a.w.Checkpoint != nil):
+			err = errBarred
+		case len(a.w.Entries) > 0:
+			err = r.append(a.s, a.w)
 		}
-		if len(a.w.Entries) > 0 {
-			if err := r.append(a.s, a.w); err != nil {
-				if !vfs.Full(err) {
-					return r.j.fail(err)
-				}
-				r.refuse(a.w, &core.Error{Op: "write journal", Name: streamName(a.s.id),
-					Kind: core.Full, Err: err})
-				continue
-			}
+		switch {
+		case err == nil:
+			r.j.postpone(a.s, a.w)
+		case vfs.Full(err):
+			r.refuseAppend(a.w, err)
+		default:
+			return r.j.fail(err)
 		}
-		r.j.postpone(a.s, a.w)
 	}
 	if r.fills {
 		return r.flush()
 	}
 	return r.j.flushBacklogs(r.toFlush)
+}
+
+// refuseAppend refuses a write that was planned, and then found no space.
+func (r *round) refuseAppend(w *core.Write, cause error) {
+	if r.short == nil {
+		r.short = map[core.StreamID]bool{}
+	}
+	r.short[w.Stream] = true
+	r.refuse(w, &core.Error{Op: "write journal", Name: streamName(w.Stream), Kind: core.Full, Err: cause})
 }
 
 // rest lets the cleaner at the open segments again.

@@ -43,3 +43,27 @@ func TestTruncationDoesNotOvertakeARefusedWrite(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckpointIsAcceptedOnlyWithItsEntries(t *testing.T) {
+	for name, c := range map[string]struct {
+		firstBytes, wantRefused int
+	}{"first entry fits": {500, 1}, "first entry does not fit": {200 << 10, 3}} {
+		opt := tiny()
+		opt.ReserveBytes = 100 << 10
+		disk := vfs.NewMemFS()
+		disk.SetQuota(90 << 10)
+		j, _ := open(t, disk, opt)
+		ws := []core.Write{
+			{Entries: []core.Entry{batchEntry(1, 0, 1, 1, c.firstBytes)}, Reserve: core.ReserveThreeQuarters},
+			{Checkpoint: &core.Checkpoint{Index: 1, Epoch: 1, Next: 1}},
+			{Entries: []core.Entry{batchEntry(2, 1, 1, 1, 500)}},
+		}
+		for i := range ws {
+			ws[i].ID, ws[i].Stream, ws[i].Road = uint64(1+i), 5, core.FlushLazy
+		}
+		refused, err := j.WriteLazy(ws)
+		if log, _ := loadAll(j, 5); err != nil || len(refused) != c.wantRefused || len(log) != (3-c.wantRefused)/2 {
+			t.Errorf("%s: refusals %v, error %v, and %d entries", name, refused, err, len(log))
+		}
+	}
+}
