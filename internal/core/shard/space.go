@@ -2,6 +2,7 @@ package shard
 
 import (
 	"cmp"
+	"slices"
 
 	"trine/internal/core"
 )
@@ -76,6 +77,20 @@ func (s *Shard) reserveFor(c *copyOf, w *core.Write) core.Reserve {
 		return core.ReserveHalf
 	}
 	return core.ReserveNone
+}
+
+// releasedThrough returns the index of a tiered replica's refused checkpoint if all its records are in the bucket, and
+// otherwise 0. The entries up to it may use more of the reserve, because a disk can delete its last segment only if
+// that ends at a checkpoint.
+func releasedThrough(c *copyOf, refused []writeRef) core.Index {
+	i := slices.IndexFunc(refused, func(w writeRef) bool { return w.checkpoint != nil })
+	if m := c.mem.Manifest(); i < 0 || !m.HasObjects() || m.Local < refused[i].checkpoint.Next {
+		return 0
+	}
+	if es := refused[0].write.Entries; len(es) > 0 && c.lastCheckpoint != nil && es[0].Base <= c.lastCheckpoint.Next {
+		return 0 // it already does
+	}
+	return refused[i].checkpoint.Index
 }
 
 // indispensable reports whether too few other replicas are reachable for the stream to commit without this one.

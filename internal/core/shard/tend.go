@@ -332,9 +332,13 @@ func (s *Shard) writeAgain(c *copyOf) {
 		return
 	}
 	s.releaseForSpace(c, c.mem)
+	released := releasedThrough(c, ws)
 	for _, w := range ws {
 		out := w.write
 		out.ID, out.Reserve = s.id(), s.reserveFor(c, &out)
+		if len(out.Entries) > 0 && !out.Fill && out.Entries[0].Index <= released {
+			out.Reserve = core.ReserveThreeQuarters
+		}
 		s.startWrite(w, out)
 	}
 }
