@@ -158,12 +158,15 @@ func (s *site) readLosses(keys map[string]bool) (streams []*streamSnapshot, ok b
 func (x *sites) checkLoss(s, live *streamSnapshot) {
 	l, messages := s.loss, int64(0)
 	exact := !x.lossy(s.topic) && !l.State
+	keys := map[string]bool{}
 	for _, r := range s.records {
 		if r.offset < l.From || r.offset >= l.End || !s.pending(r.offset) {
 			continue
 		}
-		if r.txn == nil || s.markers[r.txn.producer] != record.Abort {
-			messages++
+		// Replicas compact independently, so the one that was counted may have only one record of each key.
+		superseded := l.Keep.Compact && len(s.stream.Members) > 1 && keys[r.key]
+		if !superseded && (r.txn == nil || s.markers[r.txn.producer] != record.Abort) {
+			messages, keys[r.key] = messages+1, true
 		}
 		if r.setAside = true; live == nil || !exact {
 			continue
