@@ -9,6 +9,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/queue"
 	"trine/internal/core/record"
+	"trine/internal/front"
 )
 
 type queues struct{ b *Broker }
@@ -41,7 +42,11 @@ func (l *log) setQueue(now core.Now) {
 // end tells whoever is attached that the stream is gone.
 func (l *log) end(b *Broker) {
 	if l.queue != nil {
-		l.queue.End(core.NotExist)
+		why := core.NotExist
+		if l.stream.Owner.Node == b.self.Node && front.SelfIn(b.nodes).Suspended {
+			why = core.Fenced // see Rejoin
+		}
+		l.queue.End(why)
 		b.turn(l)
 	}
 }

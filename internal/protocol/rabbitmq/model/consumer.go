@@ -27,6 +27,7 @@ type ConsumerOptions struct {
 	Prefetch         int        // for listings
 	Arguments        wire.Table // for listings
 	CancelOnFailover bool       // cancel the consumer when the queue's leader changes
+	CancelOnLoss     bool       // call OnCancel, instead of closing the client, if the queue was lost while the node was unreachable
 
 	// OnMessage receives a message from a queue, possibly before Consume calls done. Copy *l to keep it. Call
 	// Delivered when the message is written to the output.
@@ -360,6 +361,7 @@ func (h *holder) Ended(id core.ConsumerID, err error) {
 func (cs *Consumer) lossOf(err error) string {
 	switch kind := core.KindOf(err); {
 	case cs.stopped || cs.opts.Attach.Aside: // the client expects no further deliveries
+	case cs.opts.CancelOnLoss:
 	case kind == core.Locked:
 		return fmt.Sprintf("another consumer took over queue '%s' in vhost '%s' while this node was unreachable",
 			cs.Queue.Name, cs.Queue.VHost)

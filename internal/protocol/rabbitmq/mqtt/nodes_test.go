@@ -159,6 +159,24 @@ func TestStaleNodeAcknowledgesOnlyAfterSynchronizing(t *testing.T) {
 	publisher.expect("\x40\x02\x00\x01")
 }
 
+func TestQoS0SubscriptionWorksAfterTheNodeHasLostItsRelayQueue(t *testing.T) {
+	n := startLaggingNode(t)
+	subscribe := func() *rawClient {
+		c := n.connect("subscriber")
+		c.send(0x82, "\x00\x01"+prefixed("a")+"\x00")
+		c.expect("\x90\x03\x00\x01\x00")
+		return c
+	}
+	former := subscribe()
+	n.Rejoin(true)
+	if _, err := io.ReadAll(former); err != nil {
+		t.Fatalf("the subscriber was not disconnected: %v", err)
+	}
+	subscriber := subscribe()
+	n.connect("publisher").send(0x30, prefixed("a")+"body")
+	subscriber.expect("\x30\x07" + prefixed("a") + "body")
+}
+
 func TestTakeoverDoesNotWaitForASuspendedNode(t *testing.T) {
 	n := startLaggingNode(t)
 	n.connect("creates the registry")

@@ -236,7 +236,7 @@ func (r *relay) createQueue(ctx context.Context, node core.NodeID) (*model.Queue
 	r.setQueue(q)
 	r.mu.Unlock()
 	var consumer *model.Consumer
-	options := model.ConsumerOptions{Attach: core.Attach{Messages: -1, Settled: true}, NoAck: true,
+	options := model.ConsumerOptions{Attach: core.Attach{Messages: -1, Settled: true}, NoAck: true, CancelOnLoss: true,
 		OnCancel: func(error) { r.lose(q) },
 		OnMessage: func(l *core.Lend) {
 			consumer.Skipped(l) // each subscriber counts its own deliveries
