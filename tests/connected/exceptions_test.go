@@ -23,18 +23,22 @@ var exceptions = matrix.Exceptions{
 		Instead: matrix.Results{"messages meanwhile": "not confirmed|silent|flowing"},
 		Reason:  "a node whose peers refuse connections cannot tell that its clients would find a better node",
 		Page:    "COMPATIBILITY.md", Line: "once per minute if the other nodes refuse connections"},
-	{Rows: "set-password/leader delete-user/leader list-queues/leader kafka-*-topic/leader kafka-move-partition/leader rocketmq-*-topic/leader",
+	{Rows: "set-password/leader delete-user/leader list-queues/leader kafka-*-topic/leader kafka-move-partition/leader " +
+		"rocketmq-*-topic/leader rocketmq-disable-group/leader",
 		Columns: "isolation-*",
 		Instead: matrix.Results{"contradicting nodes": "|disturbed"},
 		Reason:  "clients must be able to log in to an isolated node and find its unreplicated queues and partitions",
-		Page:    "COMPATIBILITY.md", Line: "It also accepts logins and describes queues and topics by the metadata that it last received."},
+		Page:    "COMPATIBILITY.md", Line: "It also accepts logins, describes queues and topics, and authorizes reads by the metadata that it last received."},
 	{Rows: "classic-queue/leader", Columns: "pause-20s isolation-* node-down node-restarted empty-disk new-address",
 		Instead: matrix.Results{"messages": "canceled|flowing"},
 		Reason:  "the queue is unavailable, and applications that handle basic.cancel expect it then",
 		Page:    "COMPATIBILITY.md", Line: "They receive `basic.cancel` if the suspension ends, as in RabbitMQ when a node is down."},
+	{Rows: "backup/*", Columns: "broken-link*",
+		Reason: "every running node must agree to keep acknowledged messages until the backup has read them",
+		Page:   "operate/BACKUP.md", Line: "If the link between two nodes is broken, a backup through either of them fails"},
 }
 
 // failoverRows are the cells whose clients must leave an isolated node.
 const failoverRows = "mirrored-queue/client quorum-queue/client stream-queue/client single-active-consumer/client " +
 	"consumer-priority/client amqp10-links/client stomp-queue/client mqtt-persistent-session/client mqtt-shared-subscription/client " +
-	"kafka-fetch-session/client kafka-*-member/* kafka-share-session/*"
+	"kafka-fetch-session/* kafka-*-member/* kafka-share-session/*"

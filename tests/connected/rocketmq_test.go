@@ -388,8 +388,15 @@ func (c *cell) rocketOffsetProbe(want int64) probe {
 func commitRocketOffset(c *cell) {
 	c.createRocketTopic()
 	c.sendRocket("backlog")
+	var received list
 	c.operate(operation{slow: true, probe: c.rocketOffsetProbe(1), change: func(node int) error {
-		_, err := c.pullAndCommit(node)
+		bodies, err := c.pullAndCommit(node)
+		for _, body := range bodies {
+			received.add(body)
+		}
+		if err == nil && len(received.all()) == 0 {
+			return errors.New("no message")
+		}
 		return err
 	}})
 }
