@@ -170,7 +170,11 @@ func growFiller(file *os.File) error {
 
 func stop(s syscall.Signal) step { return func(r *run) { r.stop(r.disturbed, s) } }
 
-func stopThirdNode(r *run) { r.stop(r.third, syscall.SIGTERM) }
+// stopThirdNode waits for the same condition as the Helm chart's disruption budget.
+func stopThirdNode(r *run) {
+	site.Eventually(r.T, func() error { return r.cluster(1).Ready(r.disturbed, "?replicas=in-sync") })
+	r.stop(r.third, syscall.SIGTERM)
+}
 
 func (r *run) stop(node int, s syscall.Signal) {
 	if err := r.Nodes[node-1:node].Stop(s, site.Timeout); s != syscall.SIGKILL {

@@ -3,6 +3,7 @@
 package connected
 
 import (
+	"strings"
 	"testing"
 
 	"trine/tests/matrix"
@@ -36,6 +37,10 @@ var exceptions = matrix.Exceptions{
 	{Rows: "backup/*", Columns: "broken-link*",
 		Reason: "every running node must agree to keep acknowledged messages until the backup has read them",
 		Page:   "operate/BACKUP.md", Line: "If the link between two nodes is broken, a backup through either of them fails"},
+	{Rows: strings.Join(matrix.Describe(operationRows, func(r row) string { return r.name + "/client" }), " "), Columns: "previous-release",
+		Instead: matrix.Results{"contradicting nodes": "|healthy|third|healthy, third"},
+		Reason:  "a node of release 0.7.0 confirms a change before the other nodes have applied it",
+		Page:    "operate/UPGRADING.md", Line: "apply once all nodes are upgraded"},
 }
 
 // failoverRows are the cells whose clients must leave an isolated node.

@@ -183,6 +183,9 @@ func init() { primitive.PanicHandler = func(any) {} }
 
 func rocketRequestReply(c *cell) {
 	c.createRocketTopic()
+	for _, node := range allNodes { // a reply can go to any broker, and finds only producers that are connected to it
+		c.eventually(func() error { return c.tryCreateRocketTopic(node) })
+	}
 	f, replies := c.newFlow(), c.rocketProducer("replies")
 	c.pushConsumer(func(m *primitive.MessageExt) {
 		reply, err := consumer.CreateReplyMessage(m, nil)

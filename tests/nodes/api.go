@@ -47,6 +47,19 @@ func API(host, method, user, path string, body, answer any) error {
 	return err
 }
 
+// Ready returns an error unless a node's /readyz succeeds with the given query.
+func (c *Cluster) Ready(node int, query string) error {
+	response, err := http.Get("http://" + c.Address(node, "http") + "/readyz" + query)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	if text, _ := io.ReadAll(response.Body); response.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s: %s", response.Status, text)
+	}
+	return nil
+}
+
 // Shell runs a line of a shell in which $0 is trine, and gives all that it printed.
 func Shell(line string) (string, error) {
 	program, err := Program()

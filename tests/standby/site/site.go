@@ -7,8 +7,6 @@ import (
 	"crypto/x509/pkix"
 	"encoding/json"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -127,19 +125,6 @@ func (s *Site) Restart(t *testing.T) {
 			return s.Ready(i+1, "?replicas=in-sync")
 		})
 	}
-}
-
-// Ready returns an error unless a node's /readyz succeeds with the given query.
-func (s *Site) Ready(node int, query string) error {
-	response, err := http.Get("http://" + launch.Address(s.Hosts[node-1], "http") + "/readyz" + query)
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close()
-	if text, _ := io.ReadAll(response.Body); response.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s: %s", response.Status, text)
-	}
-	return nil
 }
 
 // URLs returns the addresses for --from and --advertise.
