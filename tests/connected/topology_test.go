@@ -110,7 +110,7 @@ func deleteExchange(c *cell) {
 		probe: c.refusalProbe(guest, c.name, "", amqp.NotFound)})
 }
 
-// setPolicy gives an exchange without bindings an alternate exchange.
+// setPolicy adds an alternate exchange to an exchange without bindings.
 func setPolicy(c *cell) {
 	source := c.name + "-source"
 	c.declare(c.name, quorum)
