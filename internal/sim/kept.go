@@ -36,12 +36,12 @@ func (r *runner) isBackedUp() bool {
 	lead, second, _ := r.leader(s)
 	lead.Kill("the leader ends")
 	w.Run(1500 * core.Millisecond)
-	there := map[string]bool{}
+	there, acked := map[string]bool{}, maps.Clone(s.acked) // the read need not see later messages
 	for _, v := range s.read(second, false) {
 		there[v] = true
 	}
 	gone := 0
-	for v := range s.acked {
+	for v := range acked {
 		if !before[v] && !there[v] {
 			gone++
 		}

@@ -20,6 +20,10 @@ const (
 	failoverTrips = 12
 	answerTrips   = 6
 
+	// On long links, two voters can campaign at once and split the vote. Each further round of an election adds trips.
+	electionTrips  = 4
+	extraRoundsMax = 3
+
 	// stormAllowance is added if the cluster had no time to recover from the random faults. A healthy node's
 	// last slow flush may take 3 s more, and for 5 s after it the detector does not count that disk as fast.
 	stormAllowance = 8 * core.Second
@@ -82,7 +86,8 @@ type liveness struct {
 type leadership struct {
 	leader core.NodeID
 	moved  core.Time
-	moves  []core.Time   // all values of moved
+	moves  []leaderMove
+	epoch  core.Epoch
 	since  []core.NodeID // all leaders since the deadline
 }
 
@@ -281,6 +286,12 @@ func (l *liveness) observe() {
 	}
 }
 
+// leaderMove is a change of a leader, and the number of elections that failed before it.
+type leaderMove struct {
+	at          core.Time
+	extraRounds int
+}
+
 const trackLeadersEvery = 100 * core.Millisecond
 
 // trackLeaders records the current leaders, and returns the leadership that moved last, and when.
@@ -293,7 +304,14 @@ func (l *liveness) trackLeaders() (last string, moved core.Time) {
 		}
 		if v != nil && v.Leader != 0 && v.Leader != h.leader {
 			h.leader, h.moved = v.Leader, l.w.now
-			h.moves = append(h.moves, h.moved)
+			move := leaderMove{at: h.moved}
+			if h.epoch != 0 {
+				move.extraRounds = min(max(int(v.Epoch-h.epoch)-1, 0), extraRoundsMax)
+			}
+			h.moves = append(h.moves, move)
+		}
+		if v != nil && v.Leader != 0 {
+			h.epoch = v.Epoch
 		}
 		if l.w.now >= l.deadline && h.leader != 0 && (len(h.since) == 0 || h.since[len(h.since)-1] != h.leader) {
 			h.since = append(h.since, h.leader)
@@ -340,7 +358,7 @@ func newestView(nodes []*Node, s *subject) (newest *core.Stream) {
 func (l *liveness) checkRepair() {
 	within := 90 * core.Second
 	for _, f := range l.faults {
-		if f.flaps {
+		if f.flaps || f.kind == faultLossy { // a link with heavy packet loss fails and returns by itself
 			within = 11 * 60 * core.Second // the longest probation
 		}
 		f.flaps = false

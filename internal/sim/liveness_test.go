@@ -25,7 +25,11 @@ func eachSeed(t *testing.T, count int, play func(uint64, Variant) *Report) (fire
 		v.Trace = os.Stdout
 	}
 	fired, played = map[string]int{}, seeds(t, count)
-	for seed := first; seed < first+uint64(played); seed++ {
+	// Faults are drawn at random, so a kind may need further seeds.
+	lacksKind := func() bool {
+		return played >= ciSeeds && slices.ContainsFunc(lastingKinds, func(kind string) bool { return fired[kind] == 0 })
+	}
+	for seed := first; seed < first+uint64(played) || seed < first+uint64(2*played) && lacksKind(); seed++ {
 		rep := play(mixedSeed(seed), v)
 		if len(rep.Broken) > 0 {
 			t.Errorf("SIM_SEED=%d (%s): %d findings, first: %s", rep.Seed, topologyOf(rep.Seed).name, len(rep.Broken), rep.Broken[0])

@@ -113,7 +113,11 @@ func (s *saturation) rate(during func()) int {
 
 func (s *saturation) holdSteady() bool {
 	w, before, trouble := s.w, s.epochs(), ""
-	s.produce(s.rate(func() { w.Run(core.Second) }))
+	overhead := s.rate(func() { w.Run(core.Second) })
+	for again := 0; overhead > core.ProbeBytes && again < 5; again++ { // probes are not steady traffic
+		overhead = s.rate(func() { w.Run(core.Second) })
+	}
+	s.produce(overhead)
 	w.Run(core.Second)
 	percent := 100 * s.rate(func() {
 		for end := w.now + steadyFor; w.now < end && trouble == ""; w.Run(500 * core.Millisecond) {

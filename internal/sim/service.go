@@ -162,16 +162,41 @@ func (l *liveness) answerLimit(v *core.Stream) core.Time {
 }
 
 // withTransfers returns the time limit of an operation with the given beginning and end. It exceeds limit only if the
-// stream's leadership moved meanwhile. The nodes learn of a move at different times, hence the margin.
+// stream's leadership moved meanwhile, or a link stalled twice. The nodes learn of a move at different times, hence the margin.
 func (l *liveness) withTransfers(s *subject, limit core.Time) func(begun, ended core.Time) core.Time {
 	latency := l.w.network.latency
 	margin := trackLeadersEvery + 2*latency
 	return func(begun, ended core.Time) core.Time {
-		if slices.ContainsFunc(l.leaders[s.name].moves, func(at core.Time) bool { return begun-margin <= at && at <= ended+margin }) {
-			return limit + (failoverTrips-answerTrips)*latency
+		allowed := limit + l.repeatedStalls(begun, ended)
+		if slices.ContainsFunc(l.leaders[s.name].moves, func(m leaderMove) bool { return begun-margin <= m.at && m.at <= ended+margin }) {
+			return allowed + (failoverTrips-answerTrips)*latency
 		}
-		return limit
+		return allowed
 	}
+}
+
+// splitVotes returns the time that failed elections have added to a stream's failover.
+func (l *liveness) splitVotes(s *subject) core.Time {
+	rounds := 0
+	for _, m := range l.leaders[s.name].moves {
+		rounds = max(rounds, m.extraRounds)
+	}
+	return core.Time(rounds*electionTrips) * l.w.network.latency
+}
+
+// repeatedStalls returns the additional time for an operation during which a lossy link was closed twice. Such a link
+// can pass its probe by chance, and must then be found stalled again.
+func (l *liveness) repeatedStalls(begun, ended core.Time) core.Time {
+	closed := 0
+	for _, at := range l.w.stallResets {
+		if begun <= at && at <= ended {
+			closed++
+		}
+	}
+	if closed < 2 || !slices.ContainsFunc(l.faults, func(f *lastingFault) bool { return f.kind == faultLossy }) {
+		return 0
+	}
+	return resumeSlowWithin - resumeWithin
 }
 
 // checkService judges the operations of a stream's clients since the deadline.
@@ -189,7 +214,7 @@ func (l *liveness) checkService(s *subject) {
 		consumed = opSettle
 	}
 	for _, n := range nodes {
-		if o := s.meter.late(n, l.deadline, l.withTransfers(s, limit)); o != nil {
+		if o := s.meter.late(n, l.deadline+l.splitVotes(s), l.withTransfers(s, limit)); o != nil {
 			fail("%s", o)
 			return
 		}

@@ -80,6 +80,7 @@ func (n *Node) resetLinks(resets []core.LinkReset) {
 		l := n.w.wire(n.ID, r.Node)
 		l.needsProbe, l.suspendedUntil = true, max(l.suspendedUntil, n.w.now+r.Pause)
 		n.w.Fired[linkStalled]++
+		n.w.stallResets = append(n.w.stallResets, n.w.now)
 		l.end(linkStalled)
 	}
 }

@@ -54,6 +54,8 @@ type World struct {
 	tiering *tiering // nil: the nodes have no bucket
 	reserve int64    // replaces reserveBytes, unless it is 0
 
+	stallResets []core.Time // when nodes closed stalled links
+
 	network network
 	bulkMax int // the most bulk connections between two nodes; 0 means 1
 
