@@ -132,7 +132,11 @@ func (s *Shard) askCatalog(a *Ask) {
 			if err == nil {
 				err = catalog.Outcome("move", b)
 			}
-			s.answer(func() { a.Done(err) })
+			if err != nil {
+				s.answer(func() { a.Done(err) })
+				return
+			}
+			s.whenConfirmed(func(err error) { s.answer(func() { a.Done(err) }) })
 		})
 	case a.Operate != nil:
 		s.operate(a.Operate, func(err error) { s.answer(func() { a.Done(err) }) })
