@@ -143,7 +143,7 @@ func groupMember(options ...kgo.Opt) func(*cell) {
 
 func shareSession(c *cell) {
 	c.createTopic()
-	nodes.ShareFromEarliest(c.T, c.kafka(c.leader), c.name)
+	nodes.ShareFromEarliest(c.T, c.kafka(c.leader, kgo.AlwaysRetryEOF()), c.name)
 	f, _ := c.kafkaFlow(kgo.ShareGroup(c.name))
 	f.awaitMessages("messages")
 	f.verify()

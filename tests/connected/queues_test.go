@@ -76,7 +76,7 @@ func exclusiveConsumer(c *cell) {
 				}
 				if f.subscribe(channel{ch, first.conn}, "the standby", exclusive) == nil {
 					c.note("the standby was admitted")
-					admitted.Store(true)
+					admitted.Store(c.run.begun.Load()) // before that, only a stall of the machine can have let it in
 					return
 				}
 			}
