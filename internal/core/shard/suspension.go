@@ -30,6 +30,9 @@ func (s *Shard) checkSuspension(p *peer) {
 	d, _ := s.machine.Document(core.SuspensionKey(p.node))
 	if d.Revision != p.suspension.revision {
 		p.suspension = suspension{revision: d.Revision, since: s.now.Mono}
+		if d.Revision != 0 {
+			s.note(4, "node suspended; keeping what its connections own", "node", p.node, "limit_s", core.SuspensionLimit/core.Second)
+		}
 	}
 	if d.Revision == 0 || p.suspension.ending || !s.agreed.leads {
 		return
