@@ -157,3 +157,27 @@ func TestResponseWaitsForEarlierChangesThatWereNotConfirmed(t *testing.T) {
 		}
 	}
 }
+
+// withoutMajority is a cluster whose synchronizations never complete.
+type withoutMajority struct{ front.Cluster }
+
+func (withoutMajority) Sync(func(error)) {}
+
+type cutOffBroker struct{ *fronttest.Broker }
+
+func (b cutOffBroker) Cluster() front.Cluster { return withoutMajority{b.Broker.Cluster()} }
+
+// The binding may have been removed through another node.
+func TestCutOffNodeConfirmsAnExistingBindingOnlyForItsOwnQueue(t *testing.T) {
+	for queue, confirmed := range map[string]bool{"classic": true, "quorum": false} {
+		f, b := threeNodes(t)
+		bind := &wire.QueueBind{Queue: queue, Exchange: "amq.fanout"}
+		connect(f, b).call(t, bind)
+		f = New(cutOffBroker{b}, Options{Clock: b.Now, Log: slog.New(slog.DiscardHandler)})
+		b.Idle()
+		b.SetCurrent(false)
+		if got := connect(f, b).call(t, bind); (got != "") != confirmed || strings.Contains(got, "Close") {
+			t.Errorf("binding of the %s queue: got %q", queue, got)
+		}
+	}
+}

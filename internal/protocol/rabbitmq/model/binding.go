@@ -117,7 +117,7 @@ func (op operation) startBind(b Binding) {
 	}
 	if err != nil {
 		op.RetryOrFail(err, func() { op.startBind(b) }, op.fail)
-	} else if _, err := c.findEnds(&b); err != nil {
+	} else if ends, err := c.findEnds(&b); err != nil || c.broker.mayBeOutdated(ends.queue) {
 		op.check(op.afterSync(func() error { return op.bind(&b, 1) }))
 	} else {
 		op.check(op.bind(&b, 1))

@@ -92,6 +92,12 @@ func (b *Broker) servedWithoutMajority(to *topology.Resolved) bool {
 	})
 }
 
+// mayBeOutdated reports whether this node is cut off and must not confirm anything about a queue by the metadata that
+// it has. q may be nil.
+func (b *Broker) mayBeOutdated(q *Queue) bool {
+	return q != nil && !b.core.Cluster().Current() && !b.servedWithoutMajority(&topology.Resolved{Queues: []*Queue{q}})
+}
+
 var errStaleRoute = core.Fail("publish", core.Unavailable, "the bindings or permissions changed while the node was cut off")
 
 // verifyRoute delays the Outcome of a message that was routed while the node was cut off. Once the metadata is current,
