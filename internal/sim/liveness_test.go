@@ -25,21 +25,28 @@ func eachSeed(t *testing.T, count int, play func(uint64, Variant) *Report) (fire
 		v.Trace = os.Stdout
 	}
 	fired, played = map[string]int{}, seeds(t, count)
-	// Faults are drawn at random, so a kind may need further seeds.
-	lacksKind := func() bool {
-		return played >= ciSeeds && slices.ContainsFunc(lastingKinds, func(kind string) bool { return fired[kind] == 0 })
-	}
-	for seed := first; seed < first+uint64(played) || seed < first+uint64(2*played) && lacksKind(); seed++ {
+	playSeed := func(seed uint64, fault string) {
+		v.Fault = fault
 		rep := play(mixedSeed(seed), v)
 		if len(rep.Broken) > 0 {
-			t.Errorf("SIM_SEED=%d (%s): %d findings, first: %s", rep.Seed, topologyOf(rep.Seed).name, len(rep.Broken), rep.Broken[0])
+			t.Errorf("SIM_SEED=%d (%s, fault %q): %d findings, first: %s", rep.Seed, topologyOf(rep.Seed).name, fault,
+				len(rep.Broken), rep.Broken[0])
 		}
 		for name, times := range rep.Fired {
 			fired[name] += times
 		}
 	}
+	for seed := first; seed < first+uint64(played); seed++ {
+		playSeed(seed, "")
+	}
+	if played < ciSeeds {
+		return fired, played
+	}
 	for _, kind := range lastingKinds {
-		if played >= ciSeeds && fired[kind] == 0 {
+		for seed := first; seed < first+3 && fired[kind] == 0; seed++ { // no seed has drawn this kind
+			playSeed(seed, kind)
+		}
+		if fired[kind] == 0 {
 			t.Errorf("the fault %q never occurred", kind)
 		}
 	}
