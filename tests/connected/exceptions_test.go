@@ -33,7 +33,7 @@ var exceptions = matrix.Exceptions{
 	{Rows: "classic-queue/leader", Columns: "pause-20s isolation-* node-down node-restarted empty-disk new-address",
 		Instead: matrix.Results{"messages": "canceled|flowing"},
 		Reason:  "the queue is unavailable, and applications that handle basic.cancel expect it then",
-		Page:    "COMPATIBILITY.md", Line: "They receive `basic.cancel` if the suspension ends, as in RabbitMQ when a node is down."},
+		Page:    "COMPATIBILITY.md", Line: "They receive `basic.cancel` if the suspension expires or the queue is replaced."},
 	{Rows: "local-classic-queue/leader transient-queue/client", Columns: "node-restarted new-address",
 		Instead: matrix.Results{"messages": "canceled|flowing"},
 		Reason:  "a stopping node closes its connections first, so a client that recovers at once still finds the queue on that node",
