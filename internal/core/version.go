@@ -19,7 +19,11 @@ package core
 //	11 tiered storage
 //	12 replicated sessions of the front ends
 //	13 what a process's connections own outlives its short silence
-const ClusterVersion = 13
+//	14 partial replicas of tiered streams, and canceled moves
+const ClusterVersion = 14
+
+// SafeMovesVersion is the cluster version from which the metadata records partial replicas, and moves can be canceled.
+const SafeMovesVersion = 14
 
 // SuspendVersion is the cluster version from which a silent process is suspended before it is ended.
 const SuspendVersion = 13
