@@ -136,8 +136,15 @@ func lendsFields(m *core.Lends, c *wire.Coder) {
 		wire.Uint(c, 2, &a.Try)
 		c.Flag(3, &a.Active)
 	})
-	if !c.Reading() {
+	var tries []uint32
+	for i := 0; i < len(m.Drained) && !c.Reading(); i++ {
+		tries = append(tries, m.Drained[i].Try)
+	}
+	if wire.Uints(c, 3, &tries); !c.Reading() {
 		return
+	}
+	for i := range min(len(tries), len(m.Drained)) {
+		m.Drained[i].Try = tries[i]
 	}
 	for _, l := range all {
 		if uint64(l.index) >= uint64(len(m.Lends)) {

@@ -134,3 +134,64 @@ func (g *getter) draws(w *World, n *Node, st *core.Stream, id core.ConsumerID) b
 	n.Ask(&shard.Ask{Credit: &core.Credit{Stream: st.ID, Consumer: id, Messages: 1, Drain: true}})
 	return w.Until(3*core.Second, func() bool { return len(g.told) > before && g.told[len(g.told)-1] == nothingMore })
 }
+
+// steadyGetter asks for the next message as soon as a request is answered, and accepts each one.
+type steadyGetter struct {
+	n        *Node
+	stream   core.StreamID
+	id       core.ConsumerID
+	received int // since the last request
+	surplus  int // messages that were not asked for
+	answers  int
+}
+
+func (g *steadyGetter) request() {
+	g.received = 0
+	g.n.Ask(&shard.Ask{Credit: &core.Credit{Stream: g.stream, Consumer: g.id, Messages: 1, Drain: true}})
+}
+
+func (g *steadyGetter) Lent(ls []core.Lend) {
+	for _, l := range ls {
+		if g.received++; g.received > 1 {
+			g.surplus++
+		}
+		g.n.Ask(&shard.Ask{Settles: []core.Settle{{Stream: g.stream, Consumer: g.id,
+			Verdicts: []core.Verdict{{From: l.Offset, To: l.Offset, Outcome: core.Accept}}}}})
+	}
+}
+
+func (g *steadyGetter) Drained(_ core.ConsumerID, ready int64) {
+	if g.answers++; g.received == 0 && ready > 0 {
+		g.surplus++ // its message is still to come
+	}
+	g.n.w.After(10*core.Millisecond, g.request)
+}
+
+func (g *steadyGetter) Ended(core.ConsumerID, error) {}
+
+// A node that misses a delivery registers its consumers again, while responses for the others are under way.
+func TestGetReceivesExactlyOneMessageOnALossyLink(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	w, st := withQueue(t, core.Majority(3), 1, 2, 3)
+	records := make([]core.Record, 20_000)
+	w.Nodes[0].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &outcome{}, Records: records}}})
+	w.Run(core.Second)
+	n := w.Nodes[2]
+	var getters []*steadyGetter
+	for id := range core.ConsumerID(4) {
+		g := &steadyGetter{n: n, stream: st.ID, id: id + 1}
+		getters = append(getters, g)
+		n.Ask(&shard.Ask{Attach: &core.Attach{Stream: st.ID, Consumer: g.id, Aside: true}, Holder: g, Done: func(error) { g.request() }})
+	}
+	for _, other := range w.Nodes[:2] {
+		w.LosePackets(other.ID, n.ID, 270)
+		w.LosePackets(n.ID, other.ID, 270)
+	}
+	w.Run(2 * core.Minute)
+	for _, g := range getters {
+		if g.surplus > 0 || g.answers < 20 {
+			t.Errorf("consumer %d: %d messages did not match their requests, of %d", g.id, g.surplus, g.answers)
+		}
+	}
+}

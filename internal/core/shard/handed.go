@@ -81,6 +81,9 @@ func (s *Shard) drained(from core.NodeID, d core.DrainedCredit) {
 	if hd == nil || hd.gone || hd.asked != from {
 		return
 	}
+	if d.Try != 0 && d.Try != hd.try {
+		return // the messages before it were discarded, and the current attachment is drained again
+	}
 	hd.drain = false
 	if hd.attach.Messages > 0 && !hd.attach.Renew {
 		hd.attach.Messages = 0

@@ -110,7 +110,7 @@ func (s *Shard) decide(c *copyOf) {
 		l.out = append(l.out, handing{what: handForward, after: c.done, forward: eff.Forwards[i]})
 	}
 	for i := range eff.Drained {
-		l.out = append(l.out, handing{what: handDrained, after: c.done, drained: eff.Drained[i]})
+		l.out = append(l.out, handing{what: handDrained, after: c.done, drained: eff.Drained[i], try: l.tries[eff.Drained[i].Consumer]})
 	}
 	for i := range eff.Ended {
 		l.out = append(l.out, handing{what: handEnded, after: c.done, ended: eff.Ended[i]})
@@ -397,7 +397,7 @@ func (s *Shard) release(c *copyOf, h *handing) bool {
 	case handActivation:
 		s.sendActivation(c, &h.activation, h.try)
 	case handDrained:
-		s.handDrained(c, &h.drained)
+		s.handDrained(c, &h.drained, h.try)
 	default:
 		s.handEnded(c, &h.ended)
 	}
@@ -417,8 +417,8 @@ func (s *Shard) handOut(c *copyOf, h *handing, r *core.Record) {
 	}
 }
 
-func (s *Shard) handDrained(c *copyOf, d *queue.Drained) {
-	x := core.DrainedCredit{Consumer: d.Consumer.ID, Ready: d.Ready}
+func (s *Shard) handDrained(c *copyOf, d *queue.Drained, try uint32) {
+	x := core.DrainedCredit{Consumer: d.Consumer.ID, Ready: d.Ready, Try: try}
 	if d.Consumer.Incarnation == s.cfg.Self.Incarnation {
 		s.drained(s.cfg.Self.Node, x)
 	} else if m := s.lendsTo(c, d.Node, d.Consumer.Incarnation, 0); m != nil {

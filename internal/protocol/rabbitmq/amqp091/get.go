@@ -115,7 +115,7 @@ func (cs *consumer) finishGet(then func()) {
 func (ch *channel) answerGet(cs *consumer, ready int64) {
 	c := ch.c
 	taken := cs.waiting[:min(len(cs.waiting), max(c.getBatch, 1))]
-	cs.waiting = nil
+	cs.waiting = cs.waiting[len(taken):] // a leader of an earlier release can send a message after an empty response
 	if len(taken) == 0 {
 		cs.CountEmptyGet()
 	}
