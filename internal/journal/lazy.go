@@ -170,6 +170,12 @@ func (r *round) plan(w *core.Write) error {
 	if err := r.replace(s, lw, w); err != nil {
 		return err
 	}
+	if w.Install != nil && !w.Fill && len(w.Entries) > 0 {
+		// The entries replace some that may have been acknowledged, so they must take effect together with the note.
+		r.entries(s, lw, w, 0)
+		rest := *w
+		rest.Entries, w = nil, &rest
+	}
 	if err := r.flushTrimmed(s, w.Trim); err != nil {
 		return err
 	}

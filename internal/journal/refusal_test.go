@@ -67,3 +67,22 @@ func TestCheckpointIsAcceptedOnlyWithItsEntries(t *testing.T) {
 		}
 	}
 }
+
+func TestInstallOnTheUnsyncedPathTakesEffectTogetherWithItsEntries(t *testing.T) {
+	disk := vfs.NewMemFS()
+	j, _ := open(t, disk, tiny())
+	log := []core.Entry{batchEntry(1, 0, 1, 1, 100), batchEntry(2, 1, 1, 1, 100)}
+	for _, w := range []core.Write{
+		{Entries: log},
+		{Fill: true, Anew: true, Entries: log[:1]},
+		{Install: &core.Checkpoint{Index: 1, Epoch: 1, Next: 1}, Entries: log[1:]},
+	} {
+		w.Stream, w.Road = 5, core.FlushLazy
+		refused, err := j.WriteLazy([]core.Write{w})
+		must(t, refused, err)
+	}
+	j, _ = open(t, disk.Crashed(1, 0), tiny())
+	if got, err := loadAll(j, 5); err != nil || len(got) != len(log) {
+		t.Errorf("%d of %d entries remain after a power failure: %v", len(got), len(log), err)
+	}
+}
