@@ -213,6 +213,7 @@ type SurveyAsk struct {
 	From      Offset // with Unsettled: where they begin
 	Unsettled int    // of a queue: at most so many ranges of messages that are not settled
 	Cleaned   bool   // nothing but Survey.Cleaned is wanted
+	Usage     bool   // with CatalogStream and Here: nothing but Survey.Usage is wanted
 }
 
 // Survey is how this node's copy of a stream is; of the catalog, how its leader's is.
@@ -232,6 +233,8 @@ type Survey struct {
 	Cleaned   Offset        // if wanted: this copy has no records of transactions that were rolled back before it
 
 	LocalStart Offset // if the stream has objects in tiered storage: this replica lacks the records below it
+
+	Usage *DiskUsage // if wanted; releases before 0.9.0 do not report it
 
 	// These are not sent between nodes, so they need SurveyAsk.Here.
 	Leads    bool     // this replica is the leader; a quiesced one lists no Copies, because all are complete

@@ -22,6 +22,8 @@ const (
 	RepairDelayKey = "cluster/repair-after"
 	// RepairPrefix is the common prefix of the results of RepairKey.
 	RepairPrefix = "cluster/repair/"
+	// RebalancingKey is the metadata entry that stores a RepairObstacle while a lack of space blocks rebalancing.
+	RebalancingKey = "cluster/rebalancing"
 )
 
 // RepairKey returns the metadata entry that stores the Repair of a node.
@@ -78,6 +80,7 @@ const (
 	RepairNoLeader    RepairReason = "no_leader"
 	RepairNoTarget    RepairReason = "no_target"
 	RepairZoneSpread  RepairReason = "zone_spread"
+	RepairNoSpace     RepairReason = "no_space"
 )
 
 // Repair is the state of the automatic repair of a node that is down. The metadata leader records it, so that
@@ -97,6 +100,29 @@ type RepairObstacle struct {
 	Reason   RepairReason
 	Replicas int
 	Example  string // the name of one of the streams
+
+	// With RepairNoSpace, Target is the node that has the most room for the example, and Bytes is the additional free
+	// space that all the replicas need.
+	Target NodeID
+	Bytes  int64
+}
+
+// Fields reads or writes the stored form of o.
+func (o *RepairObstacle) Fields(c *wire.Coder) {
+	c.Text(1, (*string)(&o.Reason))
+	wire.Int(c, 2, &o.Replicas)
+	c.Text(3, &o.Example)
+	wire.Int(c, 4, &o.Target)
+	wire.Int(c, 5, &o.Bytes)
+}
+
+// DecodeObstacle reads the value of RebalancingKey. It returns the zero value if that is absent or invalid.
+func DecodeObstacle(value []byte) RepairObstacle {
+	var o RepairObstacle
+	if wire.Decode(value, o.Fields) != nil {
+		return RepairObstacle{}
+	}
+	return o
 }
 
 // Fields reads or writes the stored form of r.
@@ -107,11 +133,7 @@ func (r *Repair) Fields(c *wire.Coder) {
 	wire.Int(c, 4, &r.BeginsAt)
 	c.Flag(5, &r.Started)
 	wire.Int(c, 6, &r.Replicas)
-	wire.List(c, 7, &r.Obstacles, func(o *RepairObstacle, c *wire.Coder) {
-		c.Text(1, (*string)(&o.Reason))
-		wire.Int(c, 2, &o.Replicas)
-		c.Text(3, &o.Example)
-	})
+	wire.List(c, 7, &r.Obstacles, (*RepairObstacle).Fields)
 }
 
 // DecodeRepair reads the value of a RepairKey. It returns the zero Repair if the value is absent or invalid.

@@ -123,6 +123,20 @@ type Stream struct {
 	Takeover     *Takeover // the last one, or nil
 
 	Truncations []Truncation // oldest first; they require TruncationsVersion
+
+	// Partial lists the replicas of a tiered stream that may lack records within the local retention, which another
+	// replica has. It requires SafeMovesVersion.
+	Partial []DiskID
+}
+
+// IsPartial reports whether a disk is listed in Partial.
+func (s *Stream) IsPartial(d DiskID) bool {
+	for _, partial := range s.Partial {
+		if partial == d {
+			return true
+		}
+	}
+	return false
 }
 
 // InSyncCount gives how many copies count for commit.

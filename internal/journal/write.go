@@ -66,7 +66,7 @@ func (j *Journal) room(pending int64) int64 {
 // nothing then, so that what is under way still finds room.
 func (j *Journal) Cramped() bool {
 	n, err := j.fs.FreeBytes(j.dir)
-	return err == nil && n <= j.opt.ReserveBytes+j.opt.ReserveBytes/2
+	return err == nil && n <= j.lowSpace()
 }
 
 // group is what one call writes to the log; the next one has its memory.

@@ -71,6 +71,7 @@ type disk interface {
 	Stats() journal.Stats
 	Damage(s core.StreamID) string
 	BytesFrom(s core.StreamID, from core.Offset) (estimate, atLeast int64)
+	Usage(s core.StreamID) core.DiskUsage
 	Close() error
 }
 
@@ -262,7 +263,7 @@ func (n *Node) begin(ctx context.Context, report *core.DiskReport) error {
 	}
 	s, err := start(shard.Config{Self: n.self, Witness: n.cfg.Witness, Rack: n.cfg.Rack, Release: n.cfg.Release, Addresses: addresses,
 		Peers: n.namedPeers(), Cluster: f.cluster, Voters: f.voters, Born: f.born, Disk: *report,
-		Seed: drawID(), Shards: len(n.loops.data), Options: n.cfg.Options})
+		Seed: drawID(), Shards: len(n.loops.data), Options: n.cfg.Options, Usage: n.disk.Usage})
 	if err != nil {
 		return err
 	}

@@ -30,11 +30,11 @@ func appendAdded(dst []byte, m core.Message) []byte {
 			return dst
 		}
 	case *core.SurveyAsk:
-		if !b.Cleaned {
+		if !b.Cleaned && !b.Usage {
 			return dst
 		}
 	case *core.Survey:
-		if b.Cleaned == 0 && b.LocalStart == 0 {
+		if b.Cleaned == 0 && b.LocalStart == 0 && b.Usage == nil {
 			return dst
 		}
 	case *core.ReadDone:
@@ -83,9 +83,11 @@ func added(m core.Message) func(*wire.Coder) {
 			b.Fields(c)
 		case *core.SurveyAsk:
 			c.Flag(1, &b.Cleaned)
+			c.Flag(2, &b.Usage)
 		case *core.Survey:
 			wire.Int(c, 1, &b.Cleaned)
 			wire.Int(c, 2, &b.LocalStart)
+			wire.Value(c, 3, &b.Usage, (*core.DiskUsage).Fields)
 		case *core.ReadDone:
 			readDoneFields(b, c)
 		case *core.Found:

@@ -35,6 +35,7 @@ var stays = map[reflect.Type][]string{
 	reflect.TypeFor[core.Enter]():      {"Txn"},
 	reflect.TypeFor[core.SurveyAsk]():  {"From", "Unsettled"},
 	reflect.TypeFor[core.Survey]():     {"Unsettled", "Known", "Lent", "Leads", "Lone", "Stalled", "Damaged", "Forwards", "TTLRules"},
+	reflect.TypeFor[core.DiskUsage]():  {"Rebuilds"},
 	reflect.TypeFor[core.CopyState]():  {"CatchingUp", "Restoring", "Stalled"},
 
 	reflect.TypeFor[core.ProducerState](): {"Coordinator", "Marker"},

@@ -136,15 +136,8 @@ func lendsFields(m *core.Lends, c *wire.Coder) {
 		wire.Uint(c, 2, &a.Try)
 		c.Flag(3, &a.Active)
 	})
-	var tries []uint32
-	for i := 0; i < len(m.Drained) && !c.Reading(); i++ {
-		tries = append(tries, m.Drained[i].Try)
-	}
-	if wire.Uints(c, 3, &tries); !c.Reading() {
+	if drainedFields(m.Drained, c, 3); !c.Reading() {
 		return
-	}
-	for i := range min(len(tries), len(m.Drained)) {
-		m.Drained[i].Try = tries[i]
 	}
 	for _, l := range all {
 		if uint64(l.index) >= uint64(len(m.Lends)) {
@@ -152,5 +145,27 @@ func lendsFields(m *core.Lends, c *wire.Coder) {
 			return
 		}
 		m.Lends[l.index].Requeued, m.Lends[l.index].Annotations = l.requeued, l.annotations
+	}
+}
+
+// drainedFields encodes or decodes core.DrainedCredit.Try where it is not 0.
+func drainedFields(all []core.DrainedCredit, c *wire.Coder, n wire.Number) {
+	type indexedTry struct{ index, try uint32 }
+	var tries []indexedTry
+	for i := range all {
+		if all[i].Try != 0 {
+			tries = append(tries, indexedTry{uint32(i), all[i].Try})
+		}
+	}
+	wire.List(c, n, &tries, func(t *indexedTry, c *wire.Coder) {
+		wire.Uint(c, 1, &t.index)
+		wire.Uint(c, 2, &t.try)
+	})
+	for i := 0; i < len(tries) && c.Reading(); i++ {
+		if uint64(tries[i].index) >= uint64(len(all)) {
+			c.Fail(errIndex)
+			return
+		}
+		all[tries[i].index].Try = tries[i].try
 	}
 }

@@ -33,6 +33,7 @@ type bucket struct {
 	latency   core.Time // of each request; 0: drawn from the seed
 	failing   int       // percentage of the requests that fail
 	hangsTill core.Time
+	forbidden []string // keys that cannot be read
 
 	gets     int
 	onPut    func(key string)
@@ -80,7 +81,7 @@ func (b *bucket) Put(_ context.Context, key string, parts [][]byte) error {
 }
 
 func (b *bucket) Get(_ context.Context, key string, position, size int64) ([]byte, error) {
-	if b.gets++; b.fails() {
+	if b.gets++; b.fails() || slices.Contains(b.forbidden, key) {
 		return nil, errBucket
 	}
 	data, exists := b.objects[key]

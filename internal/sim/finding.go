@@ -35,6 +35,9 @@ const (
 
 	Unstored      Class = "neither on a disk nor in the bucket"
 	DeletedListed Class = "listed object deleted"
+
+	Thinned Class = "a move has removed a copy"
+	Crowded Class = "a move has filled a disk"
 )
 
 // Finding is one thing that must not be.

@@ -61,6 +61,7 @@ type Node struct {
 	sums   sums
 
 	diskFaults diskFaults
+	limited    bool // its disk has a capacity
 	monitor    diskMonitor
 	order      changeOrder
 
@@ -155,7 +156,7 @@ func (n *Node) Start() error {
 	shards := n.w.drawShards()
 	n.sh, err = shard.New(shard.Config{Self: n.self, Peers: peers, Disk: *rep, Cluster: n.w.cluster(), Voters: n.w.voters(),
 		Rack: n.Rack, Born: born, Knows: knows, Witness: n.ID == n.w.witness || n.ID == n.w.spare,
-		Seed: n.w.rng.Uint64(), Shards: shards, Options: opt})
+		Seed: n.w.rng.Uint64(), Shards: shards, Options: opt, Usage: n.j.Usage})
 	if err != nil {
 		return fmt.Errorf("start node %d: %w", n.ID, err)
 	}
@@ -190,7 +191,7 @@ func (n *Node) options() journal.Options {
 		SegmentBytes: 256 << 10, ReserveBytes: cmp.Or(n.w.reserve, reserveBytes), Began: n.began, Damaged: n.harmed,
 		DrawRun: n.w.rng.Uint64, ConfirmRules: true}
 	if n.w.tiny {
-		o.LogBytes, o.SegmentBytes, o.SmallBytes, o.ReserveBytes = 8<<10, 2<<10, 2<<10, 4<<10
+		o.LogBytes, o.SegmentBytes, o.SmallBytes, o.ReserveBytes = 8<<10, 2<<10, 2<<10, cmp.Or(n.w.reserve, 4<<10)
 		o.PurgeMs = 3000
 	}
 	return o

@@ -14,18 +14,23 @@ import (
 	"trine/internal/journal/vfs"
 )
 
-func TestReplacedDiskCopiesOnlyWhatIsNotUploaded(t *testing.T) {
+func TestReplacedDiskIsInSyncFirstAndCopiesItsLocalRetentionLater(t *testing.T) {
 	t.Parallel()
 	for _, p := range []core.Policy{core.Majority(3), core.InSync(3, 2, core.FlushLazy)} {
 		t.Run(p.Mode(), func(t *testing.T) {
-			s := startTierStory(t, 3, p, core.Keep{Tier: core.Tiering{Upload: true}}) // the other disks keep everything
+			s := startTierStory(t, 3, p, core.Keep{Tier: core.Tiering{Upload: true}}, slowCopying) // the disks keep everything
 			s.write(300)
 			s.w.Run(7 * core.Second)
 			n := s.replaceDisk()
-			if s.w.filled > 8<<10 {
-				t.Errorf("%d bytes were copied", s.w.filled)
+			if s.w.filled > 32<<10 || !n.Streams[storyLog].IsPartial(n.disk) {
+				t.Errorf("%d bytes were copied, and the partial replicas are %v", s.w.filled, n.Streams[storyLog].Partial)
 			}
-			s.requireAll(n, 0)
+			s.bucket.failing = 100
+			s.requireAll(n, 0) // from the leader's disk
+			s.await("the backfill", func() bool { s.write(1); return n.Streams[storyLog].Partial == nil })
+			if start := s.digest(n).DiskStart; start != 0 {
+				t.Errorf("the new replica begins at %d", start)
+			}
 
 			n.Kill("test")
 			if err := n.Start(); err != nil {
@@ -364,11 +369,11 @@ func TestUncleanElectionTakesBackUploads(t *testing.T) {
 
 func TestDiscardDeletesNoRecordThatADiskHas(t *testing.T) {
 	t.Parallel()
-	s := startTierStory(t, 3, core.InSync(3, 2, core.FlushEach), core.Keep{Tier: core.Tiering{Upload: true, LocalBytes: 30 << 10}})
-	s.write(100)
+	s := startTierStory(t, 3, core.InSync(3, 2, core.FlushEach), core.Keep{Tier: core.Tiering{Upload: true, LocalBytes: 100 << 10}},
+		slowCopying)
+	s.write(300)
 	s.w.Run(7 * core.Second)
 	s.replaceDisk()
-	s.w.Run(7 * core.Second)
 	released := s.manifest().Local
 	s.alter(core.Keep{Tier: core.Tiering{Discard: true}})
 	s.await("the report", func() bool { return len(s.leader().tier.Status().Problems) == 1 })
@@ -377,7 +382,6 @@ func TestDiscardDeletesNoRecordThatADiskHas(t *testing.T) {
 	}
 	s.requireAll(s.w.Nodes[2], released)
 
-	s.replaceDisk() // now it copies everything
 	s.await("the deletion", func() bool { return s.manifest() == nil && len(s.dataKeys()) == 0 })
 	for _, n := range s.w.Nodes {
 		s.requireAll(n, released)
@@ -419,4 +423,27 @@ func TestOldCopyOfAClusterDeletesNothingUntilItIsConfirmed(t *testing.T) {
 	s.bucket.objects[strings.TrimPrefix(words[2], "s3://simulated/")] = []byte(words[len(words)-4] + "\n")
 	s.awaitReleased()
 	s.requireAll(n, 0)
+}
+
+func TestFollowerKeepsItsOlderRecordsUnderAPartialLeader(t *testing.T) {
+	t.Parallel()
+	s := startTierStory(t, 3, core.InSync(3, 1, core.FlushEach), core.Keep{Tier: core.Tiering{Upload: true}},
+		func(w *World) { w.opt.Copying.TakeBytesMax = 2 << 10 })
+	s.write(300)
+	s.w.Run(7 * core.Second)
+	partial, follower := s.replaceDisk(), s.w.Nodes[1]
+	follower.Kill("test")
+	s.write(60)
+	s.w.Run(7 * core.Second)
+	s.w.Nodes[0].Kill("test")
+	if err := follower.Start(); err != nil {
+		t.Fatal(err)
+	}
+	s.await("the follower", func() bool { return s.digest(follower).Next == s.next })
+	if own, leaders := s.digest(follower).DiskStart, s.digest(partial).DiskStart; own != 0 || leaders == 0 {
+		t.Fatalf("the follower begins at %d, and its leader at %d", own, leaders)
+	}
+	s.await("the complete replica to lead", func() bool { return s.leader() == follower })
+	s.bucket.failing = 100
+	s.requireAll(follower, 0)
 }

@@ -199,3 +199,6 @@ func (s *tierStory) replaceDisk() *Node {
 	s.await("the new replica", func() bool { return s.digest(n).Next == s.next && n.Streams[storyLog].InSyncCount() == 3 })
 	return n
 }
+
+// slowCopying makes the copy of a few hundred records take seconds.
+func slowCopying(w *World) { w.opt.Copying.TakeBytesMax = 10 << 10 }

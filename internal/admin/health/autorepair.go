@@ -35,6 +35,8 @@ type RepairObstacle struct {
 	Replicas int               `json:"replicas"`
 	Example  string            `json:"example"` // one of the queues or partitions
 	Text     string            `json:"text"`
+
+	BytesNeeded int64 `json:"bytes_needed,omitempty"` // with no_space: the additional free space for all the replicas
 }
 
 // repairReasons explains each reason. The texts can refer to the node as {node}.
@@ -99,10 +101,14 @@ func describeRepair(r *core.Repair, now time.Time) Repair {
 			which += fmt.Sprintf(" and %d more", o.Replicas-1)
 		}
 		text := strings.ReplaceAll(repairReasons[o.Reason], "{node}", fmt.Sprint(r.Node))
-		if text == "" { // recorded by a newer release
+		if o.Reason == core.RepairNoSpace {
+			text = fmt.Sprintf("not enough disk space; restart node %d, add a node, or free up %s, starting with node %d",
+				r.Node, english.Bytes(o.Bytes), o.Target)
+		} else if text == "" { // recorded by a newer release
 			text = string(o.Reason)
 		}
-		out.Obstacles = append(out.Obstacles, RepairObstacle{o.Reason, o.Replicas, o.Example, "cannot repair " + which + ": " + text})
+		out.Obstacles = append(out.Obstacles, RepairObstacle{Reason: o.Reason, Replicas: o.Replicas, Example: o.Example,
+			Text: "cannot repair " + which + ": " + text, BytesNeeded: o.Bytes})
 	}
 	replicas := func(n int) string { return fmt.Sprintf("%s on node %d", english.Count(n, "replica"), r.Node) }
 	switch r.State {

@@ -44,6 +44,10 @@ func TestStatusDescribesTheRepairOfTheCurrentOutage(t *testing.T) {
 			[]string{"automatic repair is replacing 1 replica on node 3"}, "[0 1 0 0]"},
 		{core.Hour, core.Repair{Failure: 7, State: core.RepairBlocked, Replicas: 2, Obstacles: pinned},
 			[]string{"automatic repair of 2 replicas on node 3 is blocked", pinnedText}, "[0 0 2 0]"},
+		{core.Hour, core.Repair{Failure: 7, State: core.RepairBlocked, Replicas: 1,
+			Obstacles: []core.RepairObstacle{{Reason: core.RepairNoSpace, Replicas: 1, Example: "kafka/a/0", Target: 2, Bytes: 300 << 20}}},
+			[]string{"automatic repair of 1 replica on node 3 is blocked", "cannot repair kafka/a/0: not enough disk space; " +
+				"restart node 3, add a node, or free up 315 MB, starting with node 2"}, "[0 0 1 0]"},
 		{core.Hour, core.Repair{Failure: 4, State: core.RepairCompleted}, nil, "[0 0 0 0]"},
 		{0, core.Repair{Failure: 7, State: core.RepairRunning, Replicas: 2},
 			[]string{"automatic repair is off, so 1 replica on node 3 will not be replaced (see trine cluster repair-after)"}, "[0 0 0 1]"},

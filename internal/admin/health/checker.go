@@ -150,6 +150,7 @@ func (c *Checker) assess(said *told, names int) (*Report, []Stream) {
 	h := sum(nodes, found, all, said, names)
 	h.Asked, h.FailureTimeout = c.core.Self().Node, FailureTimeoutOf(cluster)
 	h.Repairs = repairsOf(cluster, nodes, found, time.Now())
+	h.Warnings = append(h.Warnings, rebalancingWarnings(cluster)...)
 	h.Warnings = append(h.Warnings, c.transfers.warnings()...)
 	return h, all
 }

@@ -56,7 +56,7 @@ func copiesOf(st *Stream) []monitor.Copy {
 			c.State = "behind"
 		}
 		if m.Alive && m.Committed != nil {
-			behind := most - *m.Committed
+			behind := m.recordsBehind(most)
 			c.Behind, c.BehindMs = &behind, &m.BehindMs
 		}
 		all[i] = c

@@ -164,6 +164,9 @@ func (h *Report) steps(nodes []core.NodeInfo) {
 			add((&Cause{Node: n.Node.Node, Kind: causeFull}).Remedy())
 		}
 	}
+	for i := range h.Nodes {
+		add(h.Nodes[i].rebuildRemedy())
+	}
 	for _, step := range h.stalls.remedies(h.Causes, short) {
 		add(step)
 	}

@@ -101,6 +101,11 @@ func (c *Checker) LocalReplicas(ctx context.Context, found []*core.Stream, offse
 	if err != nil {
 		return nil, err
 	}
+	if offsets {
+		if err := c.addRebuilds(ctx, local); err != nil {
+			return nil, err
+		}
+	}
 	rs := []ReplicaReport{metadataReport(led, c.core.Cluster().Nodes())}
 	rs[0].Tier = c.localTier()
 	for _, st := range found {
@@ -202,7 +207,7 @@ func (s *Stream) take(all *told, self core.NodeID) {
 		for i := range s.Members {
 			m := &s.Members[i]
 			if m.Node == r.node && r.Local != nil {
-				m.Committed, m.Damage = &r.Local.Committed, r.Local.Damage
+				m.Committed, m.Damage, m.rebuild = &r.Local.Committed, r.Local.Damage, r.Local.Rebuild
 			}
 			if k := slices.IndexFunc(r.Behind, func(b behind) bool { return b.Disk == m.Disk }); k >= 0 {
 				m.BehindMs = r.Behind[k].Ms
@@ -213,5 +218,5 @@ func (s *Stream) take(all *told, self core.NodeID) {
 
 // late reports whether a copy that lives still has to catch up.
 func (m *Member) late() bool {
-	return m.Alive && (!m.InSync || m.CatchingUp || m.BehindMs >= behindFrom.Milliseconds())
+	return m.Alive && (!m.InSync || m.Partial || m.CatchingUp || m.BehindMs >= behindFrom.Milliseconds())
 }

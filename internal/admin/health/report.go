@@ -73,6 +73,8 @@ type NodeHealth struct {
 	BehindRecords core.Offset `json:"records_behind"`
 	BehindMs      int64       `json:"behind_ms"` // the most that one of them is behind
 	Tier          *NodeTier   `json:"tier,omitempty"`
+
+	lacksSpace int64 // the most additional free space for which one of its partial replicas waits
 }
 
 // Counts are queues, streams and topics that clients made; a topic is as its worst part is.
@@ -151,9 +153,8 @@ func (h *Report) count(s *Stream) {
 			if n.Copies++; m.late() {
 				n.Behind++
 				n.BehindMs = max(n.BehindMs, m.BehindMs)
-				if m.Committed != nil {
-					n.BehindRecords += most - *m.Committed
-				}
+				n.BehindRecords += m.recordsBehind(most)
+				n.noteRebuild(m)
 			}
 		}
 	}

@@ -55,6 +55,9 @@ type Member struct {
 
 	CatchingUp bool  `json:"catching_up,omitempty"` // see core.CopyState.Lagging
 	StalledMs  int64 `json:"stalled_ms,omitempty"`  // see core.CopyState.Stuck
+	Partial    bool  `json:"partial,omitempty"`     // see core.Stream.Partial
+
+	rebuild *Rebuild
 }
 
 // Ends is the range of offsets that can be read from a replica.
@@ -62,6 +65,8 @@ type Ends struct {
 	Start     core.Offset `json:"start"`
 	Committed core.Offset `json:"committed"`
 	Damage    string      `json:"damage,omitempty"` // what of it the disk lost
+
+	Rebuild *Rebuild `json:"rebuild,omitempty"`
 }
 
 // QueueState counts a queue's messages and consumers.
@@ -164,7 +169,8 @@ func describe(s *core.Stream, o *forecast.PromiseCache, leader *core.Survey) Str
 		if alive && m.Node == s.Leader {
 			d.Leader = s.Leader
 		}
-		d.Members = append(d.Members, Member{Node: m.Node, Disk: hex(m.Disk), Alive: alive, InSync: alive && m.InSync})
+		d.Members = append(d.Members, Member{Node: m.Node, Disk: hex(m.Disk), Alive: alive, InSync: alive && m.InSync,
+			Partial: s.IsPartial(m.Disk)})
 	}
 	d.Witness = s.Witness.Node
 	is := sharing.ObjectOf(s)

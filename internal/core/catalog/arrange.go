@@ -16,6 +16,9 @@ type Arrangement struct {
 
 	// Repairs are the records that have changed. One without a state is deleted. They require core.RepairVersion.
 	Repairs []core.Repair
+
+	// Rebalancing, if not nil, replaces the record of what blocks rebalancing. The zero value deletes it.
+	Rebalancing *core.RepairObstacle
 }
 
 func (a *Arrangement) fields(w *wire.Coder) {
@@ -23,6 +26,7 @@ func (a *Arrangement) fields(w *wire.Coder) {
 	nodes(w, 2, &a.Voters)
 	w.Flag(3, &a.Even)
 	wire.List(w, 4, &a.Repairs, (*core.Repair).Fields)
+	wire.Value(w, 5, &a.Rebalancing, (*core.RepairObstacle).Fields)
 }
 
 // Relocation puts the copies of one stream on other nodes, the preferred leader first. It counts only
@@ -31,7 +35,8 @@ type Relocation struct {
 	Stream   core.StreamID
 	Revision core.Revision
 	To       []core.NodeID
-	Repair   bool // it replaces the replica of a node that is down; requires core.RepairVersion
+	Repair   bool   // it replaces the replica of a node that is down; requires core.RepairVersion
+	Cancel   string // if not empty, why it undoes the move in progress; requires core.SafeMovesVersion
 }
 
 func (l *Relocation) fields(w *wire.Coder) {
@@ -39,6 +44,7 @@ func (l *Relocation) fields(w *wire.Coder) {
 	wire.Int(w, 2, &l.Revision)
 	nodes(w, 3, &l.To)
 	w.Flag(4, &l.Repair)
+	w.Text(5, &l.Cancel)
 }
 
 // Arrange carries out a plan. A relocation is refused alone, where its stream has changed; Result.IDs
@@ -61,7 +67,14 @@ func (c *Catalog) applyArrange(r *reader) Result {
 		c.moveTo(voters, a.Voters, a.Voters)
 	}
 	if a.Even {
-		c.uneven = false
+		c.uneven, c.returned = false, nil
+	}
+	if o := a.Rebalancing; o != nil {
+		change := core.Change{Key: core.RebalancingKey}
+		if o.Reason != "" {
+			change.Value = wire.Append(nil, o.Fields)
+		}
+		c.putDocument(&change)
 	}
 	for i := range a.Repairs {
 		c.recordRepair(&a.Repairs[i])
@@ -83,13 +96,18 @@ func (c *Catalog) mayMove(st *stream, to []core.NodeID) bool {
 
 func (c *Catalog) relocate(l *Relocation) bool {
 	st := c.streams[l.Stream]
-	if st == nil || st.ID == core.CatalogStream || st.Revision != l.Revision || !c.mayMove(st, l.To) {
+	if st == nil || st.ID == core.CatalogStream || st.Revision != l.Revision {
 		return false
 	}
-	if l.Repair && !c.mayRepair(st, l.To) {
+	if l.Cancel != "" {
+		return c.cancelMove(st)
+	}
+	if !c.mayMove(st, l.To) || l.Repair && !c.mayRepair(st, l.To) {
 		return false
 	}
+	automatic := c.version >= core.SafeMovesVersion && (st.to == nil || st.automatic || st.repairing)
 	c.beginMove(st, c.placedAt(st, l.To), l.To, l.Repair)
+	st.automatic = automatic && st.to != nil
 	return true
 }
 
@@ -107,7 +125,7 @@ func (c *Catalog) goesWithout(st *stream, m core.Member) bool {
 	if c.version < 2 || st.Policy.Raft() || c.standing(m.Disk) {
 		return false
 	}
-	if st.repairing && !slices.Contains(st.From, m.Node) {
+	if (st.repairing || c.version >= core.SafeMovesVersion) && !slices.Contains(st.From, m.Node) {
 		return false // the replacement has failed, so the replica that it was to replace is still needed
 	}
 	had, has := 0, 0

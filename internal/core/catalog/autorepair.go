@@ -61,6 +61,14 @@ func (c *Catalog) recordRepair(r *core.Repair) {
 	c.putDocument(&change)
 }
 
+// noteReturn is called when a node registers. If a repair has moved replicas off it, it alone needs new ones, unless
+// the cluster was to be balanced anyway.
+func (c *Catalog) noteReturn(id core.NodeID) {
+	if c.version >= core.SafeMovesVersion && c.Repair(id).Started && (!c.uneven || c.returned != nil) && !slices.Contains(c.returned, id) {
+		c.returned = append(c.returned, id)
+	}
+}
+
 // isDown reports whether a node has failed while it was in service. A drained node without replicas is expected
 // to be switched off.
 func (c *Catalog) isDown(n *node) bool {

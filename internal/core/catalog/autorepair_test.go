@@ -218,7 +218,7 @@ func TestRepairMovesReplicasThatAreNotPinned(t *testing.T) {
 	}
 }
 
-func TestReturningNodeCancelsRepairsThatHaveNotStarted(t *testing.T) {
+func TestReturningNodeCancelsItsRepair(t *testing.T) {
 	for _, p := range repairedPolicies {
 		r := newRepairCluster(t, "-----")
 		r.addPartitions(0, 20, p)
@@ -229,8 +229,12 @@ func TestReturningNodeCancelsRepairsThatHaveNotStarted(t *testing.T) {
 		r.start(2)
 		r.apply(Arrange(late)) // planned before the return
 		r.with.Even = false
+		for _, id := range r.c.copiesOn(2) { // it catches up sooner than its replacements
+			s := r.c.streams[id]
+			r.apply(InSync([]InSyncChange{{Stream: id, Gen: s.Gen, Epoch: s.Epoch, Disk: r.c.nodes[2].Disk, Add: true}}))
+		}
 		r.convergeWith(r.with)
-		if got := len(r.c.copiesOn(2)); len(late.Moves) == 0 || got != before-started {
+		if got := len(r.c.copiesOn(2)); len(late.Moves) == 0 || started == 0 || got != before {
 			t.Errorf("%s: node 2 has %d of %d replicas after %d moves had started", p.Mode(), got, before, started)
 		}
 		r.wantRepair(2, "")

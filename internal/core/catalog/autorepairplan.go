@@ -10,7 +10,7 @@ import (
 
 // Automatic repair treats a node that has been down for the repair delay like a drained one, with stricter rules:
 // it never lowers the replication factor or the spread over zones, and it leaves explicit placements alone.
-// Nothing marks the node itself, so its return ends the repair, apart from the moves in progress.
+// Nothing marks the node itself, so its return ends the repair. cancel.go ends the moves in progress.
 
 // scheduleTolerance is how far a recorded Repair.BeginsAt may be off before it is corrected.
 const scheduleTolerance = 2000 // ms
@@ -36,6 +36,9 @@ func (p *planner) repairNodes() (changed []core.Repair) {
 		r := p.repairNode(id, old.Started)
 		if off := r.BeginsAt - old.BeginsAt; max(off, -off) <= scheduleTolerance {
 			r.BeginsAt = old.BeginsAt
+		}
+		for i := range min(len(r.Obstacles), len(old.Obstacles)) {
+			keepFigure(&r.Obstacles[i], &old.Obstacles[i])
 		}
 		if (r.State != "" || old.State != "") && !bytes.Equal(wire.Append(nil, r.Fields), wire.Append(nil, old.Fields)) {
 			changed = append(changed, r)
@@ -83,17 +86,19 @@ func (p *planner) repairNode(id core.NodeID, started bool) core.Repair {
 			moving++
 			continue
 		}
-		to, reason := []core.NodeID(nil), wider
+		to, reason, short := []core.NodeID(nil), wider, shortage{}
 		if reason == "" {
-			to, reason = p.replacement(st, id)
+			to, reason = p.replacement(st, id, &short)
 		}
 		if reason != "" {
-			addObstacle(&r, reason, st.Name)
+			addObstacle(&r, reason, st.Name, short)
 			continue
 		}
 		if replaceable++; wait <= 0 && !p.exhausted() {
 			p.move(st, to)
 			p.moves[len(p.moves)-1].Repair, r.Started = true, true
+		} else {
+			p.reserveSpace(st, to)
 		}
 	}
 	switch {
@@ -111,14 +116,16 @@ func (p *planner) repairNode(id core.NodeID, started bool) core.Repair {
 	return r
 }
 
-func addObstacle(r *core.Repair, reason core.RepairReason, stream string) {
-	for i := range r.Obstacles {
-		if o := &r.Obstacles[i]; o.Reason == reason {
-			o.Replicas++
-			return
-		}
+func addObstacle(r *core.Repair, reason core.RepairReason, stream string, short shortage) {
+	i := slices.IndexFunc(r.Obstacles, func(o core.RepairObstacle) bool { return o.Reason == reason })
+	if i < 0 {
+		i, r.Obstacles = len(r.Obstacles), append(r.Obstacles, core.RepairObstacle{Reason: reason, Example: stream})
 	}
-	r.Obstacles = append(r.Obstacles, core.RepairObstacle{Reason: reason, Replicas: 1, Example: stream})
+	if reason == core.RepairNoSpace {
+		short.addTo(&r.Obstacles[i], stream)
+	} else {
+		r.Obstacles[i].Replicas++
+	}
 }
 
 // widerOutage returns a reason if the failure of a node may be a network fault, which copying data would not help.
@@ -137,8 +144,8 @@ func (p *planner) widerOutage(id core.NodeID) core.RepairReason {
 }
 
 // replacement returns the nodes of a stream's replicas after the one on node id has been replaced, or the reason
-// why it must stay.
-func (p *planner) replacement(st *stream, id core.NodeID) ([]core.NodeID, core.RepairReason) {
+// why it must stay. With core.RepairNoSpace, it sets short.
+func (p *planner) replacement(st *stream, id core.NodeID, short *shortage) ([]core.NodeID, core.RepairReason) {
 	leader := p.Leader(st.ID)
 	switch {
 	case len(st.Members) == 1:
@@ -158,11 +165,24 @@ func (p *planner) replacement(st *stream, id core.NodeID) ([]core.NodeID, core.R
 	if !slices.ContainsFunc(p.nodeIDs, func(n core.NodeID) bool { return !slices.Contains(at, n) && eligible(n) }) {
 		return nil, core.RepairNoTarget
 	}
-	to, why := p.leave(st, id, eligible)
-	if why != "" || p.crowding(to) > p.crowding(at) || p.countZones(to) < p.countZones(at) {
+	place := func(eligible func(core.NodeID) bool) []core.NodeID {
+		to, why := p.leave(st, id, eligible)
+		if why != "" || p.crowding(to) > p.crowding(at) || p.countZones(to) < p.countZones(at) {
+			return nil
+		}
+		return to
+	}
+	ideal := place(eligible)
+	if ideal == nil {
 		return nil, core.RepairZoneSpread
 	}
-	return to, ""
+	switch to := place(p.withRoom(st, eligible, short)); {
+	case to != nil && len(to) == len(ideal):
+		return to, ""
+	case short.node == 0: // a node has not reported its usage
+		return nil, core.RepairNoTarget
+	}
+	return nil, core.RepairNoSpace
 }
 
 // pinned reports whether a stream's replica on a node was placed there on purpose.

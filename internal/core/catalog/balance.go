@@ -115,7 +115,12 @@ func (p *planner) evenTotals(ids []core.NodeID, streams selector, totals map[cor
 
 // moveReplica is the mover for a replica.
 func (p *planner) moveReplica(st *stream, from, to core.NodeID) bool {
-	if !p.replaceable(st, from, to) {
+	if p.returned != nil && !slices.Contains(p.returned, to) || !p.replaceable(st, from, to) {
+		return false
+	}
+	if short := (shortage{}); !p.withRoom(st, p.takes, &short)(to) {
+		p.waits = true
+		p.blockRebalancing(st, short)
 		return false
 	}
 	p.move(st, replaced(st, from, to))
@@ -177,7 +182,7 @@ func (p *planner) settled(st *stream) bool {
 		if !p.standing(m.Disk) || !p.Living(m.Node) {
 			return false
 		}
-		if !m.InSync {
+		if !m.InSync || st.IsPartial(m.Disk) {
 			p.waits = true
 			return false
 		}

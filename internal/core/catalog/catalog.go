@@ -30,6 +30,7 @@ type Catalog struct {
 	short      idSet                  // have fewer copies than they asked for
 	unfinished bool                   // growStreams stopped at its bound
 	uneven     bool                   // nodes came or left: copies and leaderships may have to be balanced
+	returned   []core.NodeID          // if any, balancing moves replicas only to these nodes, which an automatic repair has emptied
 	moving     idSet                  // whose copies move
 	waiting    idSet                  // wait for reports of doubtful copies
 	witnesses  []core.DiskID          // of nodes that vote and keep no messages; sorted
@@ -72,6 +73,7 @@ type stream struct {
 	told  []told        // while doubt: what copies have reported
 
 	repairing bool // the move in progress belongs to an automatic repair
+	automatic bool // the planner has begun the move in progress
 	reordered bool // At only orders the replicas; see notePlacement
 
 	dirty bool // in changed.streams

@@ -38,6 +38,7 @@ const (
 	kindLinkedPut   kind = 60 // from cluster version 7 on
 	kindRepairDelay kind = 70 // from cluster version 10 on
 	kindSuspend     kind = 80 // from cluster version 13 on
+	kindPartial     kind = 90 // from cluster version 14 on
 )
 
 func begin(k kind) *writer { return &writer{b: []byte{version, byte(k)}} }

@@ -84,6 +84,7 @@ func (c *Catalog) place(st *stream, ms []core.Member) {
 		if !slices.ContainsFunc(ms, func(o core.Member) bool { return o.Disk == m.Disk }) {
 			c.diskSet(m.Disk).remove(st.ID)
 			st.forget(m.Disk)
+			c.unmarkPartial(st, m.Disk)
 		}
 	}
 	for _, m := range ms {

@@ -32,6 +32,7 @@ import (
 //	60 to 69  links
 //	70 to 79  automatic repair
 //	90 to 99  truncations
+//	100 to 109  moves
 //
 // Equal catalogs must give equal bytes: a map is written in the order of its keys. What stands here
 // belongs also into without (preview.go), where it decides how streams are placed.
@@ -46,6 +47,9 @@ func (c *Catalog) fields(w *wire.Coder) {
 	c.roleFields(w, 60)
 	c.repairFields(w, 70)
 	c.truncationFields(w, 90)
+	c.partialFields(w, 100)
+	c.streamFlag(w, 101, func(st *stream) *bool { return &st.automatic })
+	nodes(w, 102, &c.returned)
 }
 
 // later gives a command of which all fields have numbers.
@@ -80,6 +84,7 @@ var laters = map[kind]func(*Catalog, *reader) Result{
 	kindLinkedPut:   (*Catalog).applyLinkedPut,
 	kindRepairDelay: (*Catalog).applyRepairDelay,
 	kindSuspend:     (*Catalog).applySuspend,
+	kindPartial:     (*Catalog).applyPartial,
 }
 
 // Knows says which cluster versions the program knows; without it, all. What came later is passed

@@ -81,7 +81,7 @@ func (c *Catalog) applyDrain(r *reader) Result {
 		return refused(core.NotExist, "", "node %d is not a member of the cluster", d.Node)
 	case d.Back:
 		if n.draining {
-			n.draining, n.fewer, c.uneven = false, false, true
+			n.draining, n.fewer, c.uneven, c.returned = false, false, true, nil
 			c.changedNodes()
 			c.growStreams()
 			c.growVotes(growMax)
@@ -155,7 +155,7 @@ func (c *Catalog) applyRemove(from *reader) Result {
 	n.former = c.DisksOf(r.Node)
 	c.forgetWitnesses(func(id core.NodeID) bool { return id == r.Node })
 	c.end(run{r.Node, n.Incarnation})
-	n.revision, c.uneven = c.revision(), true
+	n.revision, c.uneven, c.returned = c.revision(), true, nil
 	for _, id := range left {
 		if st := c.streams[id]; st != nil {
 			c.abandon(st, r.Node)

@@ -101,7 +101,7 @@ func (c *Catalog) move(st *stream, to []core.NodeID) {
 // where that did.
 func (c *Catalog) heads(st *stream, to []core.NodeID) {
 	s := c.edit(st)
-	st.to, s.To, st.repairing = slices.Clone(to), slices.Clone(to), false
+	st.to, s.To, st.repairing, st.automatic = slices.Clone(to), slices.Clone(to), false, false
 	c.moving.set(st.ID, to != nil)
 	switch {
 	case to == nil:
@@ -173,7 +173,7 @@ func (c *Catalog) beginMove(st *stream, at, to []core.NodeID, repair bool) {
 	c.arrived(st)
 }
 
-// arrived ends a move whose copies are in sync. Where no copy has to go, it is only
+// arrived ends a move whose copies are in sync and not partial. Where no copy has to go, it is only
 // the preferred leader that must be. A stream in doubt drops nothing.
 func (c *Catalog) arrived(st *stream) {
 	if st.to == nil || st.Changing || len(st.doubt) > 0 {
@@ -185,7 +185,7 @@ func (c *Catalog) arrived(st *stream) {
 		need = need[:1]
 	}
 	for _, m := range need {
-		if (!m.InSync || !c.bound(m.Disk)) && !(len(st.Members) > n && c.goesWithout(st, m)) {
+		if (!m.InSync || !c.bound(m.Disk) || st.IsPartial(m.Disk)) && !(len(st.Members) > n && c.goesWithout(st, m)) {
 			return
 		}
 	}
@@ -222,10 +222,17 @@ func (c *Catalog) dropTo(st *stream, keep []core.Member) bool {
 	return true
 }
 
-// shrink drops copies beyond n: those that are not in sync first, then those in the
+// shrink drops copies beyond n: spare partial ones and those that are not in sync first, then those in the
 // most crowded zone, then the last in order, never the one that leads.
 func (c *Catalog) shrink(st *stream, n int) {
 	ms := slices.Clone(st.Members)
+	for _, d := range st.Partial {
+		others := slices.DeleteFunc(slices.Clone(ms), func(m core.Member) bool { return m.Disk == d })
+		inSync := slices.DeleteFunc(slices.Clone(others), func(m core.Member) bool { return !m.InSync || !c.standing(m.Disk) })
+		if len(inSync) >= n && d != st.lead && !slices.Contains(st.doubt, d) {
+			ms = others
+		}
+	}
 	if c.zoned() {
 		ms = c.dropCrowded(st, ms, n)
 	}

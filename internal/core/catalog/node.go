@@ -66,8 +66,9 @@ func (c *Catalog) register(p core.Peer, reg *Registration) Result {
 		c.end(run{p.Node, n.Incarnation})
 	}
 	if c.version > 1 && (n.Incarnation == 0 || n.removed) {
-		n.removed, c.uneven = false, true
+		n.removed, c.uneven, c.returned = false, true, nil
 	}
+	c.noteReturn(p.Node)
 	old := n.Disk
 	if !n.alive {
 		c.alive++

@@ -10,6 +10,7 @@ import (
 // The leader of the catalog plans, one small step after the other, where copies and votes shall be:
 //
 //	votes    on 1, 3 or 5 nodes, spread over zones (voters.go)
+//	cancel   moves that cannot finish (cancel.go)
 //	drains   every copy leaves a node that is drained, if another can take it
 //	replace  the replicas of a node that stays down (autorepairplan.go)
 //	repair   after nodes came, returned or left: each stream's replicas are spread over zones (repair.go)
@@ -17,6 +18,7 @@ import (
 //	         and the emptiest node more alike. What is placed by name stays (Stream.At)
 //
 // A step is taken only where the copies of its stream are in sync, and few are under way at a time.
+// A node gets a replica only if its disk has room for it (space.go).
 
 // Planning is what the planner has to know beside the catalog.
 type Planning struct {
@@ -38,18 +40,25 @@ type Planning struct {
 	// Replaceable reports whether a front end listed a node in Stream.At without being told to, so that automatic
 	// repair may choose another one. It may be nil.
 	Replaceable func(*core.Stream, core.NodeID) bool
+
+	// Usage has the reports of the nodes that have answered. If it is nil, sizes are not considered.
+	Usage     map[core.NodeID]*core.DiskUsage
+	UsageAt   core.Revision                 // of the metadata when the nodes were asked
+	MovingFor func(core.StreamID) core.Time // since a stream's move began; required with Usage
 }
 
 type planner struct {
 	*Catalog
 	Planning
-	copies, firsts map[core.NodeID]int      // with what is planned
-	topics         spreads                  // likewise
-	takeovers      map[[2]core.NodeID]int   // what the planned moves add to node.successors, by leader and successor
-	zones          int                      // that can store messages
-	hosted         map[core.NodeID][]hosted // cache of streamsOn
-	zoneBits       map[core.NodeID]zoneSet  // cache of zoneOf
-	penalties      bool                     // some node has one
+	copies, firsts map[core.NodeID]int        // with what is planned
+	topics         spreads                    // likewise
+	takeovers      map[[2]core.NodeID]int     // what the planned moves add to node.successors, by leader and successor
+	zones          int                        // that can store messages
+	hosted         map[core.NodeID][]hosted   // cache of streamsOn
+	zoneBits       map[core.NodeID]zoneSet    // cache of zoneOf
+	penalties      bool                       // some node has one
+	spaces         map[core.NodeID]*nodeSpace // cache of spaceOn, with what is planned
+	unbalanced     core.RepairObstacle        // see blockRebalancing
 	moves          []Relocation
 	waits          bool // some copies are not in sync yet
 	reserved       bool // see reserveInProgress
@@ -65,6 +74,7 @@ func (c *Catalog) Plan(with Planning) (Arrangement, bool) {
 	if c.uneven || slices.ContainsFunc(c.nodeIDs, func(id core.NodeID) bool { return c.nodes[id].draining }) {
 		p.reserveInProgress()
 	}
+	p.cancelMoves()
 	draining := false
 	for _, id := range c.nodeIDs {
 		if c.nodes[id].draining {
@@ -77,15 +87,17 @@ func (c *Catalog) Plan(with Planning) (Arrangement, bool) {
 		p.repairZones()
 		p.balance()
 		a.Even = len(p.moves) == 0 && !p.waits && c.moving.size() == 0 && a.Voters == nil
+		a.Rebalancing = p.rebalancingRecord()
 	}
 	a.Moves = p.moves
-	return a, a.Voters != nil || len(a.Moves) > 0 || a.Even || len(a.Repairs) > 0
+	return a, a.Voters != nil || len(a.Moves) > 0 || a.Even || len(a.Repairs) > 0 || a.Rebalancing != nil
 }
 
 func (c *Catalog) planner(with Planning) *planner {
 	p := planner{Catalog: c, Planning: with, copies: map[core.NodeID]int{}, firsts: map[core.NodeID]int{},
 		topics: spreads{}, takeovers: map[[2]core.NodeID]int{}, zones: c.layout().Zones(),
-		hosted: map[core.NodeID][]hosted{}, penalties: slices.ContainsFunc(c.nodeIDs, with.Penalized)}
+		hosted: map[core.NodeID][]hosted{}, spaces: map[core.NodeID]*nodeSpace{},
+		penalties: slices.ContainsFunc(c.nodeIDs, with.Penalized)}
 	for _, id := range c.nodeIDs {
 		p.copies[id], p.firsts[id] = c.on[c.nodes[id].Disk].size(), c.nodes[id].firsts
 		if c.streams[core.CatalogStream].memberOn(id) >= 0 {
@@ -174,7 +186,7 @@ func (p *planner) drain(id core.NodeID) {
 			if (p.Leader(s) == id) != led || p.planned(s) {
 				continue
 			}
-			if to, _ := p.leave(st, id, p.usable); to != nil {
+			if to, _ := p.leaveDrained(st, id); to != nil {
 				p.move(st, to)
 			}
 			if p.exhausted() {
@@ -184,12 +196,24 @@ func (p *planner) drain(id core.NodeID) {
 	}
 }
 
+// leaveDrained is leave for the nodes that have room for the replica.
+func (p *planner) leaveDrained(st *stream, id core.NodeID) (to []core.NodeID, why string) {
+	var short shortage
+	if to, why = p.leave(st, id, p.withRoom(st, p.usable, &short)); why != "" && short.node != 0 {
+		if withoutLimit, _ := p.leave(st, id, p.usable); withoutLimit != nil {
+			why = short.String()
+		}
+	}
+	return to, why
+}
+
 func (p *planner) planned(id core.StreamID) bool {
 	return slices.ContainsFunc(p.moves, func(l Relocation) bool { return l.Stream == id })
 }
 
 func (p *planner) move(st *stream, to []core.NodeID) {
 	p.moves = append(p.moves, Relocation{Stream: st.ID, Revision: st.Revision, To: to})
+	p.reserveSpace(st, to)
 	for _, id := range to {
 		if st.memberOn(id) < 0 {
 			p.copies[id]++
@@ -286,7 +310,8 @@ func (c *Catalog) Leaving(id core.NodeID, with Planning) (l core.Leaving) {
 		if p.Leader(s) == id {
 			l.Leads++
 		}
-		to, why := p.leave(st, id, p.usable)
+		to, why := p.leaveDrained(st, id)
+		p.reserveSpace(st, to)
 		switch {
 		case why != "":
 			l.Held++

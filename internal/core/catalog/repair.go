@@ -22,7 +22,10 @@ func (p *planner) repairZones() {
 			continue // the return or removal of a node starts the next review
 		}
 		p.waits = true // until it is repaired: a node may be busy or full right now
-		if to := p.spreadOut(st, p.usable); !slices.Equal(to, at) && p.settled(st) && p.avoidsPenalties(st, to) {
+		var short shortage
+		if to := p.spreadOut(st, p.withRoom(st, p.usable, &short)); slices.Equal(to, at) {
+			p.blockRebalancing(st, short)
+		} else if p.settled(st) && p.avoidsPenalties(st, to) {
 			p.move(st, to)
 		}
 	}

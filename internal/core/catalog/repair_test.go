@@ -81,8 +81,9 @@ func TestAddedRaftReplicasCountAgainstTheLimit(t *testing.T) {
 	z.want("grown", "p/", "Waabb")
 }
 
+// Later cluster versions cancel such moves.
 func TestMovesToAnAbsentNodeDoNotBlockOthers(t *testing.T) {
-	z := newZonedCluster(t, core.ClusterVersion, "aaabb")
+	z := newZonedCluster(t, core.SafeMovesVersion-1, "aaabb")
 	z.addPartitions(0, 30, core.Majority(3))
 	lost := z.startNew("c")
 	with := planning(z.c)

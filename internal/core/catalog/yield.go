@@ -31,7 +31,7 @@ func (c *Catalog) Heir(id core.StreamID) (heir core.DiskID, now bool) {
 		if m.Disk == st.lead && !drained || i > 0 && stays {
 			break
 		}
-		if m.Disk != st.lead && c.mayTake(st, m.Disk) {
+		if m.Disk != st.lead && c.mayTake(st, m.Disk) && !st.IsPartial(m.Disk) {
 			return m.Disk, st.to != nil || drained
 		}
 	}

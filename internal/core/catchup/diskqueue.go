@@ -103,7 +103,7 @@ func (t *Transfer) nextWrite(room int) Write {
 	t.entries = slices.Clone(t.entries[n:]) // the rest must not keep the written entries in memory
 	if n > 0 {
 		t.last, t.lastEpoch = entries[n-1].Index, entries[n-1].Epoch
-		t.Next = t.last + 1
+		t.Next, t.reached = t.last+1, entries[n-1].Next()
 	}
 	t.large = t.large || len(t.entries) > 0 || !t.complete()
 	w := Write{Transfer: t, Entries: entries, First: !t.begun, Large: t.large}

@@ -19,6 +19,7 @@ type Target struct {
 
 	Start    core.Offset    // the first offset on the leader's disk
 	Manifest *core.Manifest // nil if the stream is not tiered
+	MayOmit  bool           // the replica may omit the records that the manifest lists
 }
 
 // contains reports whether a log that ends with the given entry is a prefix of the leader's. Two logs that have an
@@ -45,7 +46,8 @@ type Transfer struct {
 
 	last      core.Index // the last of those entries; a compacted log has gaps, so it can be less than Next-1
 	lastEpoch core.Epoch
-	begun     bool // the first write has been issued
+	reached   core.Offset // follows the last fetched entry
+	begun     bool        // the first write has been issued
 	large     bool
 	writes    int // that are not complete
 
@@ -59,7 +61,7 @@ func NewTransfer(now core.Time, stream core.StreamID) *Transfer {
 
 // Plan returns the transfer that brings a replica to a target. This is previous, which may be nil, if its entries are
 // still valid. Otherwise it is a new transfer, which keeps the replica's own entries if possible. If it cannot, it omits
-// the entries that are in tiered storage.
+// the entries that are in tiered storage, if the target allows that.
 func Plan(now core.Time, stream core.StreamID, previous *Transfer, log Log, target Target) *Transfer {
 	if previous != nil && previous.resumable(now, log, target) {
 		return previous
@@ -67,7 +69,7 @@ func Plan(now core.Time, stream core.StreamID, previous *Transfer, log Log, targ
 	t := NewTransfer(now, stream)
 	keeps := !log.Corrupt && log.Last > 0 && target.contains(log.Last, log.Epoch) && !target.outdated(now, log.Since)
 	switch m := target.Manifest; {
-	case m.HasObjects() && !target.Keep.Tier.Discard && (!keeps || log.Next < target.Start):
+	case m.HasObjects() && target.MayOmit && (!keeps || log.Next < target.Start):
 		t.Next, t.Start, t.last, t.lastEpoch = m.LastIndex+1, m.End, m.LastIndex, target.EpochAt(m.LastIndex)
 	case keeps:
 		t.Kept, t.Next, t.Since, t.last, t.lastEpoch = log.Last, log.Last+1, log.Since, log.Last, log.Epoch
@@ -88,6 +90,14 @@ func (t *Transfer) resumable(now core.Time, log Log, target Target) bool {
 
 // Running reports whether the transfer has been started, and has not finished, failed or been stopped since.
 func (t *Transfer) Running() bool { return t.source != nil }
+
+// Reached returns the offset from which records remain to be fetched.
+func (t *Transfer) Reached() core.Offset { return max(t.reached, t.Start) }
+
+// Matches reports whether the entries that the transfer has passed to the disk belong to a log that ends at last.
+func (t *Transfer) Matches(last core.Index, epochAt func(core.Index) core.Epoch) bool {
+	return Target{Index: last, EpochAt: epochAt}.contains(t.last, t.lastEpoch)
+}
 
 // Large reports whether the transfer has needed more than one write.
 func (t *Transfer) Large() bool { return t.large }

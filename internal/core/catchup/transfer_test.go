@@ -108,6 +108,8 @@ func TestActionsWakeAtTheEarliestTime(t *testing.T) {
 func TestPlanSkipsUploadedEntriesUnlessTheLeaderHasAllThatIsMissing(t *testing.T) {
 	tiered := targetAt(100, &core.Keep{})
 	tiered.Start, tiered.Manifest = 400, &core.Manifest{End: 800, LastIndex: 80, Objects: []core.TierObject{{Next: 800}}}
+	expect(t, "not allowed to omit", Plan(t0, 7, nil, Log{}, tiered).Next, core.Index(1))
+	tiered.MayOmit = true
 	skips := &Transfer{Stream: 7, Next: 81, Start: 800, Since: t0, last: 80, lastEpoch: 2}
 	expect(t, "empty", Plan(t0, 7, nil, Log{}, tiered), skips)
 	expect(t, "far behind", Plan(t0, 7, nil, Log{Last: 39, Epoch: 2, Next: 399}, tiered), skips)

@@ -23,9 +23,13 @@ func LaneOf(m core.Message) core.Lane {
 			return core.LaneBulk // in order within a stream
 		}
 	case *core.Response:
-		switch m.Body.(type) {
+		switch b := m.Body.(type) {
 		case *core.ReadDone, *core.Tracking:
 			return core.LaneBulk
+		case *core.Survey:
+			if b.Usage != nil {
+				return core.LaneBulk
+			}
 		}
 	}
 	return core.LaneControl

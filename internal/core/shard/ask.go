@@ -63,8 +63,7 @@ func (s *Shard) asked(a *Ask) {
 	case a.Stop:
 		s.leave(a.Done)
 	case a.Leaving != 0:
-		l, done := s.leavingOf(a.Leaving), a.LeavingDone
-		s.answer(func() { done(l, nil) })
+		s.reportLeaving(a.Leaving, a.LeavingDone)
 	case a.Remains != "":
 		s.sync(func(err error) {
 			var r core.Remains

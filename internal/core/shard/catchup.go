@@ -16,6 +16,9 @@ import (
 type catchUp struct {
 	transfer *catchup.Transfer
 	message  *core.Replicate // with the checkpoint
+	manifest *core.Manifest  // in the checkpoint
+
+	awaitsMark bool // the transfer has finished, but the replica must first be marked as partial
 }
 
 const (
@@ -59,6 +62,7 @@ func (s *Shard) carryOut(a catchup.Actions) bool {
 	}
 	for _, w := range a.Writes {
 		s.writeFetched(s.copies[w.Transfer.Stream], w, func() {
+			s.fetchedAt = s.now.Mono
 			s.receiver.Written(s.now.Mono, w.Transfer, s.clientsWrote(diskBusyFor))
 			s.pollCatchUp()
 		})
@@ -100,7 +104,8 @@ func (s *Shard) beginCatchUp(p *peer, c *copyOf, m *core.Replicate) {
 	}
 	t := catchup.Plan(s.now.Mono, c.id, previous,
 		catchup.Log{Last: c.done, Epoch: c.doneEpoch, Next: c.next, Since: c.eldest, Corrupt: c.hurt},
-		catchup.Target{Index: cp.Index, Start: cp.Start, EpochAt: mem.EpochAt, Keep: &c.def.Keep, Manifest: mem.Manifest()})
+		catchup.Target{Index: cp.Index, Start: cp.Start, EpochAt: mem.EpochAt, Keep: &c.def.Keep, Manifest: mem.Manifest(),
+			MayOmit: s.version >= core.SafeMovesVersion && !c.def.Keep.Tier.Discard})
 	if t != previous {
 		s.note(0, "replica is catching up from a checkpoint", "stream", s.nameOf(c), "from", p.node, "above", t.Kept, "through", cp.Index)
 	}
@@ -109,7 +114,8 @@ func (s *Shard) beginCatchUp(p *peer, c *copyOf, m *core.Replicate) {
 		s.receiver.Stop(previous)
 	}
 	s.dropHeal(c)
-	c.filling, c.paused = &catchUp{t, m}, nil
+	c.filling, c.paused = &catchUp{transfer: t, message: m, manifest: mem.Manifest()}, nil
+	s.mayInstall(c) // asks for the mark early
 	s.receiver.Start(t, p.node, cp.Index)
 	s.pollCatchUp()
 }
@@ -120,22 +126,45 @@ func (s *Shard) transferEnded(t *catchup.Transfer, finished bool) {
 	case c == nil:
 	case c.filling != nil && c.filling.transfer == t:
 		// If the transfer has failed or the replica rejects the checkpoint, the next checkpoint resumes it.
-		m := c.filling.message
+		if c.filling.awaitsMark = finished && !s.mayInstall(c); c.filling.awaitsMark {
+			s.rouse(c)
+			return
+		}
+		m := withStart(c.filling.message, c.startAfterCatchUp())
 		c.filling, c.paused = nil, t
 		if finished {
-			if t.Kept > 0 && (c.hasObjects || t.Start > 0) {
-				t.Start = max(t.Start, c.start)
-			}
-			c.rep.Step(s.now.Mono, withStart(m, t.Start))
+			c.rep.Step(s.now.Mono, m)
 			s.work(c) // installs the checkpoint before another event can replace the transfer
 		}
 		s.mark(c)
 	case c.healing == nil || c.healing.transfer != t:
 	case finished:
 		s.fetchBelowTail(c)
+	case c.healing.backfill:
+		s.pauseBackfill(c)
 	default:
 		s.repairFailed(c)
 	}
+}
+
+// startAfterCatchUp returns the first offset that a replica will have on its disk when its catch-up is complete.
+func (c *copyOf) startAfterCatchUp() core.Offset {
+	t, m := c.filling.transfer, c.filling.manifest
+	start := max(t.Start, c.filling.message.Checkpoint.Start)
+	switch {
+	case t.Kept > 0 && m.HasObjects() && start <= c.next: // it keeps its older records, even if the leader lacks them
+		return max(c.start, m.Local)
+	case t.Kept > 0 && (c.hasObjects || t.Start > 0):
+		return max(start, c.start)
+	}
+	return start
+}
+
+// mayInstall reports whether a replica may complete its catch-up. If it will lack records within the local retention,
+// the metadata must know that before the replica gets in sync.
+func (s *Shard) mayInstall(c *copyOf) bool {
+	m := c.filling.manifest
+	return !m.HasObjects() || c.startAfterCatchUp() <= m.Local || s.markPartial(c, true)
 }
 
 // endCatchUp is called when a replica installs a checkpoint. It returns the index up to which the replica keeps its

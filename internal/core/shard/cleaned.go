@@ -64,14 +64,7 @@ func (s *Shard) forgetBelow(c *copyOf, o core.Offset) {
 // cleanedHere finds the offset below which this disk has no records of aborted transactions, 0 where that is
 // not sure: the body of a copy may just be replaced.
 func (s *Shard) cleanedHere(c *copyOf, done func(core.Offset)) {
-	replaced := func() bool {
-		for _, w := range s.writes {
-			if w.c == c && w.write.Install != nil {
-				return true
-			}
-		}
-		return len(c.refused) > 0 || c.filling != nil || c.hurt || !s.hosts(c)
-	}
+	replaced := func() bool { return s.installing(c) || len(c.refused) > 0 || c.filling != nil || c.hurt || !s.hosts(c) }
 	if replaced() {
 		done(0)
 		return

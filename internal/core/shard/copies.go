@@ -51,6 +51,8 @@ type copyOf struct {
 	hurtAt         core.Time
 	healing        *healing
 	repair         catchup.Repair
+	backfill       *backfill
+	completeFrom   core.Offset // a start below which no peer has records
 	sealing        *sealing
 	sealAt         core.Time // when the last try to seal was refused: the next tick tries again
 	yielding       *yielding
@@ -60,6 +62,7 @@ type copyOf struct {
 	making         bool       // a checkpoint is being written
 	pausing        bool       // nothing is applied early, until a checkpoint is begun
 	hurt           bool       // this disk lacks something of it, or may
+	marking        bool       // a change of its mark as partial is being proposed
 	sealed         bool       // the seal of its generation is applied
 	hasObjects     bool       // the disk has the rules for a stream with objects: see tier.go
 	unwritten      bool       // this disk has nothing of it, nor was told what to keep
@@ -114,9 +117,10 @@ type writeRef struct {
 	c          *copyOf
 	id         uint64 // the replica's own; 0: none
 	checkpoint *core.Checkpoint
-	written    func()     // of a catch-up or repair; called in a control step
-	heals      bool       // it takes the place of all that was there
-	write      core.Write // as it was asked: it is asked again where it found no room
+	written    func()      // of a catch-up or repair; called in a control step
+	heals      bool        // it takes the place of all that was there
+	omitted    core.Offset // if it ends a backfill: the replica's start before
+	write      core.Write  // as it was asked: it is asked again where it found no room
 }
 
 // hosts says whether c is still the copy of its stream on this disk.
@@ -385,6 +389,9 @@ func (s *Shard) flushed(id uint64, err error) {
 	}
 	if len(w.write.Entries) > 0 {
 		s.liveAt = s.now.Mono
+	}
+	if w.omitted != 0 {
+		s.backfilled(w.c, w.checkpoint, w.omitted)
 	}
 	if w.checkpoint != nil {
 		w.c.making = false

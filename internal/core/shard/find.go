@@ -258,6 +258,10 @@ func (s *Shard) survey(a *core.SurveyAsk, done func(core.Survey, error)) {
 		done(core.Survey{}, s.notLeader("survey", a.Stream))
 		return
 	}
+	if a.Usage && c == s.agreed {
+		done(core.Survey{Usage: s.surveyUsage()}, nil)
+		return
+	}
 	if a.Cleaned {
 		s.cleanedHere(c, func(o core.Offset) { done(core.Survey{Cleaned: o}, nil) })
 		return

@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"slices"
+
 	"trine/internal/core"
 	"trine/internal/core/catchup"
 )
@@ -26,6 +28,8 @@ type healing struct {
 	left     int              // writes of such entries that are not complete
 	full     bool             // the remaining entries are in the tail
 	cp       *core.Checkpoint // the whole is to be written, once left is 0; no other is made
+
+	backfill bool // the replica is not corrupt, but lacks local records: see backfill.go
 }
 
 const (
@@ -64,6 +68,9 @@ func (s *Shard) harmedFor(c *copyOf, err error) core.Time {
 
 // hurt has the copy count for less until it is whole.
 func (s *Shard) hurt(c *copyOf) {
+	if c.backfilling() {
+		s.dropHeal(c)
+	}
 	c.hurt, c.hurtAt = true, s.now.Mono
 	c.rep.Hurt(s.now.Mono, true)
 	s.lookHeir(c, true)
@@ -114,8 +121,10 @@ func (s *Shard) tendHeal(c *copyOf) {
 // mayHeal says whether the copy's log is all that it must be, and nobody counts on what
 // is being replaced.
 func (s *Shard) mayHeal(c *copyOf) bool {
-	if !c.hurt || !s.member || c.filling != nil || c.making || len(c.refused) > 0 || c.yielding != nil ||
-		c.sealing != nil || c.sealed || len(s.membersOf(c)) < 2 || c.def != nil && c.def.Changing {
+	if c.backfilling() {
+		return s.mayReplaceLog(c)
+	}
+	if !c.hurt || len(s.membersOf(c)) < 2 || !s.mayReplaceLog(c) {
 		return false
 	}
 	st := c.rep.Status()
@@ -133,7 +142,25 @@ func (s *Shard) mayHeal(c *copyOf) bool {
 	return false
 }
 
-// healer gives whom to fetch the body from: the leader first, then the others in turn.
+// mayReplaceLog reports whether nothing else is changing the replica's stored log or its leader.
+func (s *Shard) mayReplaceLog(c *copyOf) bool {
+	return s.member && c.filling == nil && !c.making && len(c.refused) == 0 && c.yielding == nil &&
+		c.sealing == nil && !c.sealed && (c.def == nil || !c.def.Changing) && !s.installing(c)
+}
+
+// installing reports whether a write that replaces the replica's log has not ended yet.
+func (s *Shard) installing(c *copyOf) bool {
+	for _, w := range s.of(c.id).writes {
+		if w.c == c && w.installs() {
+			return true
+		}
+	}
+	return slices.ContainsFunc(c.refused, writeRef.installs)
+}
+
+func (w writeRef) installs() bool { return w.write.Install != nil }
+
+// healer gives whom to fetch the body from: the leader first, then the others in turn, and partial replicas last.
 func (s *Shard) healer(c *copyOf) *peer {
 	var ps []*peer
 	leader := c.rep.Status().Leader
@@ -148,6 +175,10 @@ func (s *Shard) healer(c *copyOf) *peer {
 	}
 	if len(ps) == 0 {
 		return nil
+	}
+	if c.def != nil {
+		partial := func(p *peer) bool { return c.def.IsPartial(p.id.Disk) }
+		ps = append(slices.DeleteFunc(slices.Clone(ps), partial), slices.DeleteFunc(ps, func(p *peer) bool { return !partial(p) })...)
 	}
 	return ps[c.repair.Source(len(ps))]
 }
@@ -190,11 +221,13 @@ func (s *Shard) finishHeal(c *copyOf) {
 	}
 	t := c.rep.Tail()
 	core.Assert(t.First() <= h.cp.Index+1, "log tail was trimmed during replica repair")
-	w := core.Write{ID: s.id(), Stream: c.id, Road: c.road, Install: h.cp,
-		Entries: t.Slice(h.cp.Index+1, t.Last(), 1<<62)}
+	w := writeRef{c: c, checkpoint: h.cp, heals: true, write: core.Write{Stream: c.id, Road: c.road, Install: h.cp,
+		Entries: t.Slice(h.cp.Index+1, t.Last(), 1<<62)}}
+	if h.backfill {
+		w.omitted = c.start
+	}
 	c.healing = nil // and c.making stands until it is on disk
-	s.writes[w.ID] = writeRef{c: c, checkpoint: h.cp, heals: true, write: w}
-	s.out.Writes = append(s.out.Writes, w)
+	s.submit(w)
 }
 
 // endHeal writes what of the body stands in the tail, and fixes where it ends.
@@ -212,6 +245,10 @@ func (s *Shard) endHeal(c *copyOf, h *healing) bool {
 		s.pollCatchUpSoon()
 		return false
 	}
+	if h.backfill && !c.improvesLog(h.transfer) {
+		s.dropHeal(c)
+		return false
+	}
 	for from := max(h.next, t.First()); from <= c.done && c != s.agreed; {
 		es := t.Slice(from, c.done, healWriteMax)
 		s.writeFromTail(c, h, catchup.Write{Entries: es, First: h.transfer == nil && h.left == 0, Large: h.transfer != nil && h.transfer.Large()})
@@ -221,6 +258,9 @@ func (s *Shard) endHeal(c *copyOf, h *healing) bool {
 		c.start = max(c.start, min(h.transfer.Start, c.next))
 	}
 	h.cp, c.making, c.bytesSince = s.checkpointOf(c), true, 0
+	if h.backfill {
+		h.cp.Start = max(h.transfer.Start, c.mem.Manifest().Local)
+	}
 	return true
 }
 
@@ -235,6 +275,9 @@ func (s *Shard) dropHeal(c *copyOf) {
 	}
 	if h.transfer != nil {
 		s.stopTransfer(h.transfer)
+	}
+	if h.backfill && s.hosts(c) { // no other transfer may follow that would free the space
+		s.submit(writeRef{c: c, write: core.Write{Stream: c.id, Road: c.road, Fill: true, Anew: true}})
 	}
 	c.healing = nil
 }

@@ -186,6 +186,7 @@ func (s *Shard) beat() {
 	for _, d := range s.shards {
 		d.tickCopies()
 	}
+	s.proposeMarks()
 	s.tendMetadataLeader()
 	s.tendHeirs()
 	s.tendStranded()

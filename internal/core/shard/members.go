@@ -32,6 +32,7 @@ type arranging struct {
 	at     core.Time // when the next is made
 	nodes  core.Time // when nodes came or left last
 	absent map[core.NodeID]core.Time
+	moving map[core.StreamID]core.Time // when each move in progress was first seen
 
 	reviewed core.Time // when pending and blocked repairs were last examined
 }
@@ -48,8 +49,24 @@ func (s *Shard) tendMembers() {
 	if a.asked || s.now.Mono < a.at {
 		return
 	}
+	a.asked = true
+	s.withUsage(func(usage clusterUsage) {
+		if a.asked = false; s.agreed.leads && s.member && s.leased() {
+			s.arrange(usage)
+		}
+	})
+}
+
+// arrange makes a plan, and proposes it.
+func (s *Shard) arrange(usage clusterUsage) {
+	a := &s.arranging
 	a.at = s.now.Mono + planIdle
-	with := s.planning()
+	moving := map[core.StreamID]core.Time{}
+	for _, id := range s.machine.Moving() {
+		moving[id] = cmp.Or(a.moving[id], s.now.Mono)
+	}
+	a.moving = moving
+	with := s.planning(usage)
 	with.RecentlyReviewed = s.repairsRecentlyReviewed()
 	plan, any := s.machine.Plan(with)
 	if !any {
@@ -60,7 +77,11 @@ func (s *Shard) tendMembers() {
 		s.logRepair(&plan.Repairs[i])
 	}
 	for _, m := range plan.Moves {
-		s.note(0, SaysMoved, "stream", s.machine.Stream(m.Stream).Name, "to", m.To)
+		if name := s.machine.Stream(m.Stream).Name; m.Cancel != "" {
+			s.note(4, "canceling reassignment", "stream", name, "reason", m.Cancel)
+		} else {
+			s.note(0, SaysMoved, "stream", name, "to", m.To)
+		}
 	}
 	if plan.Voters != nil {
 		s.note(0, "changing metadata voters", "to", plan.Voters)
@@ -71,7 +92,7 @@ func (s *Shard) tendMembers() {
 }
 
 // planning gives what this node knows beside the catalog.
-func (s *Shard) planning() catalog.Planning {
+func (s *Shard) planning(usage clusterUsage) catalog.Planning {
 	a := &s.arranging
 	if a.absent == nil {
 		a.absent = map[core.NodeID]core.Time{}
@@ -95,6 +116,10 @@ func (s *Shard) planning() catalog.Planning {
 		Now:         s.now.Wall,
 		DownFor:     s.downFor,
 		Replaceable: s.replaceable,
+
+		Usage:     usage.nodes,
+		UsageAt:   usage.revision,
+		MovingFor: func(id core.StreamID) core.Time { return s.now.Mono - cmp.Or(a.moving[id], s.now.Mono) },
 
 		Penalized: func(n core.NodeID) bool { return s.living(n) && s.penaltyOf(n) > 0 },
 		Cut: func(a, b core.NodeID) bool {
@@ -144,17 +169,29 @@ func (s *Shard) tendDrained() {
 // heirOfDrained gives the copy that shall lead a group instead of this one, whose node is drained.
 func (s *Shard) heirOfDrained(c *copyOf) core.DiskID {
 	for _, m := range c.def.Members {
-		if m.Disk != s.cfg.Self.Disk && m.InSync && s.canFlush(m.Node) && s.stands(m.Disk) && !s.isDraining(m.Node) {
+		if m.Disk != s.cfg.Self.Disk && m.InSync && s.canFlush(m.Node) && s.stands(m.Disk) && !s.isDraining(m.Node) &&
+			!c.def.IsPartial(m.Disk) {
 			return m.Disk
 		}
 	}
 	return 0
 }
 
+// reportLeaving answers a request for what is left on a node.
+func (s *Shard) reportLeaving(id core.NodeID, done func(core.Leaving, error)) {
+	s.withUsage(func(usage clusterUsage) {
+		l := s.leavingOf(id, usage)
+		s.answer(func() { done(l, nil) })
+	})
+}
+
 // leavingOf says what is left on a node that is drained. Counts is of the groups of which this node
 // has a copy: all nodes' together tell whether a group still waits for a vote that is to go.
-func (s *Shard) leavingOf(id core.NodeID) core.Leaving {
-	l := s.machine.Leaving(id, s.planning())
+func (s *Shard) leavingOf(id core.NodeID, usage clusterUsage) core.Leaving {
+	if !usage.complete { // a late answer is no reason to report a replica as stuck
+		usage = clusterUsage{}
+	}
+	l := s.machine.Leaving(id, s.planning(usage))
 	if s.isDraining(id) && s.supportsForLong(id) {
 		l.Counts++ // The removal would have to wait for that support to end.
 	}

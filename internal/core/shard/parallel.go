@@ -133,5 +133,5 @@ func (s *Shard) heard(p *peer) {
 func (c *copyOf) routine() bool {
 	st := c.rep.Status()
 	return st.Leads == c.leads && (!c.leads || st.Epoch == c.epoch && !c.def.Changing) &&
-		c.yielding == nil && c.healing == nil && !c.released
+		c.yielding == nil && (c.healing == nil || c.healing.backfill && !c.healing.full) && !c.released
 }

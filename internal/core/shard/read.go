@@ -45,7 +45,7 @@ func (s *Shard) reads(r *core.Read) bool {
 		return true
 	}
 	c := s.copies[r.Parts[0].Stream]
-	return c != nil && (c.leads || r.Copy && !s.readsElsewhere(r) && !c.lags(r.Parts[0].From))
+	return c != nil && (c.leads || r.Copy && !s.readsElsewhere(r) && !c.lags(r.Parts[0].From) && !s.leaderHasMore(c, r.Parts[0].From))
 }
 
 // readElsewhere asks the leader. While there is none it asks again until then; 0: for as long as

@@ -98,7 +98,8 @@ func (s *Shard) tickCopy(c *copyOf) bool {
 	if c.hurt {
 		s.tendHeal(c)
 	}
-	if !st.Quiet || missing || len(c.acks) > 0 || c.hurt && len(s.membersOf(c)) > 1 {
+	backfills := c.def != nil && s.tendBackfill(c)
+	if !st.Quiet || missing || backfills || len(c.acks) > 0 || c.hurt && len(s.membersOf(c)) > 1 {
 		return true
 	}
 	if s.doze(c, checkpointAt) || s.doze(c, st.TickAt) {

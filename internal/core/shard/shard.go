@@ -267,6 +267,10 @@ type Config struct {
 	Seed      uint64 // of the shard's own pseudo-random numbers
 	Shards    int    // number of data shards, up to DataShardsMax; with 0, the control shard owns all streams
 	Options   Options
+
+	// Usage returns the size of one stream on the disk, or of all for the ID 0, and DiskUsage.Reserved. It must not wait
+	// for the disk. If it is nil, the node reports its free space as unknown.
+	Usage func(core.StreamID) core.DiskUsage
 }
 
 // Options are the shard's times and bounds; zero fields take the defaults.

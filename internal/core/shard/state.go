@@ -153,6 +153,8 @@ type nodeState struct {
 	receiver  *catchup.Receiver
 	sender    *catchup.Sender
 	catchUpAt core.Time // when they are polled next; 0: only after an event
+	fetchedAt core.Time // when fetched entries were last written
+	backfills backfills
 
 	keepsUntil core.Time // until then, the space of acknowledged messages is not freed
 	retention  retention
@@ -166,6 +168,7 @@ type nodeState struct {
 	strandeds map[core.StreamID]*stranded // while this node leads the catalog
 	arranging arranging                   // the same
 	outages   outages
+	usage     clusterUsage
 
 	aloneAsked bool // a step of tendAlone is under way
 }

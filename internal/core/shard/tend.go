@@ -332,6 +332,10 @@ func (s *Shard) writeAgain(c *copyOf) {
 		return
 	}
 	s.releaseForSpace(c, c.mem)
+	if c.filling == nil && c.paused == nil && c.healing == nil && !slices.ContainsFunc(ws, writeRef.installs) {
+		// The entries of an abandoned transfer must not block the write that frees its space.
+		ws = slices.DeleteFunc(ws, func(w writeRef) bool { return w.write.Fill && len(w.write.Entries) > 0 })
+	}
 	released := releasedThrough(c, ws)
 	for _, w := range ws {
 		out := w.write

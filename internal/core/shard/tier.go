@@ -130,7 +130,7 @@ func (s *Shard) requestTier(r *core.TierRequest, until core.Time, done func(*cor
 }
 
 // prepareDiscard lets a request discard the objects only if all replicas have the same records on their disks, and
-// makes it delete the others. A rebuilt replica needs the objects for records that the other disks still have.
+// makes it delete the others. A rebuilt replica needs the objects until its backfill is complete.
 func (s *Shard) prepareDiscard(r *core.TierRequest, done func(error)) {
 	c := s.copies[r.Stream]
 	if r.Update == nil || r.Update.Op != core.ManifestDiscard || c == nil || !c.mem.Manifest().HasObjects() {
@@ -151,8 +151,8 @@ func (s *Shard) prepareDiscard(r *core.TierRequest, done func(error)) {
 			case failure.Detail != "":
 				done(failure)
 			case r.Trim > max(lowest, c.firstOffset()):
-				failure.Detail = fmt.Sprintf("the replica on node %d reads the records below offset %d from the bucket, so their "+
-					"objects stay until they expire; to delete them sooner, move that replica to another node", rebuilt, r.Trim)
+				failure.Detail = fmt.Sprintf("waiting for the replica on node %d to copy the records below offset %d from "+
+					"another replica", rebuilt, r.Trim)
 				done(failure)
 			default:
 				done(nil)
@@ -238,9 +238,9 @@ func (s *Shard) followManifest(c *copyOf) {
 	}
 }
 
-// withStart returns a message whose checkpoint starts no earlier than the given offset.
+// withStart returns a message whose checkpoint starts at the given offset.
 func withStart(m *core.Replicate, start core.Offset) *core.Replicate {
-	if start = min(start, m.Checkpoint.Next); start <= m.Checkpoint.Start {
+	if start = min(start, m.Checkpoint.Next); start == m.Checkpoint.Start {
 		return m
 	}
 	message, cp := *m, *m.Checkpoint

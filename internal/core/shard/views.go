@@ -300,7 +300,7 @@ func (s *Shard) yieldTo(c *copyOf, tries int) {
 	if to == 0 || to == s.cfg.Self.Disk {
 		return
 	}
-	if s.welcomes(to, false) {
+	if s.welcomes(to, false) && !c.def.IsPartial(to) {
 		c.rep.Yield(s.now.Mono, to)
 		s.mark(c)
 	}

@@ -111,6 +111,9 @@ func (s *Shard) plannedHeir(c *copyOf) (core.DiskID, bool) {
 			}
 		}
 	}
+	if d := s.completeSuccessor(c); d != 0 {
+		return d, true
+	}
 	if !c.raft {
 		return s.machine.Heir(c.id)
 	}
@@ -121,7 +124,8 @@ func (s *Shard) plannedHeir(c *copyOf) (core.DiskID, bool) {
 		return s.heirOfDrained(c), true
 	}
 	m := c.def.Members[0]
-	if m.Disk == s.cfg.Self.Disk || !m.InSync || !s.living(m.Node) || !s.stands(m.Disk) || s.isDraining(m.Node) {
+	if m.Disk == s.cfg.Self.Disk || !m.InSync || !s.living(m.Node) || !s.stands(m.Disk) || s.isDraining(m.Node) ||
+		c.def.IsPartial(m.Disk) {
 		return 0, false
 	}
 	return m.Disk, false

@@ -1,0 +1,97 @@
+package catalog
+
+import (
+	"fmt"
+	"slices"
+
+	"trine/internal/core"
+	"trine/internal/core/wire"
+)
+
+// A new replica of a tiered stream gets in sync without the records that are in the bucket, and fetches those within
+// the local retention later. Its node marks it as partial before it omits them, and removes the mark when it has them.
+// No move drops a replica while one that stays is partial.
+
+// PartialChanges marks replicas on one node as partial, or as complete.
+type PartialChanges struct {
+	By                core.Peer
+	Partial, Complete []core.StreamID
+}
+
+func (p *PartialChanges) fields(w *wire.Coder) {
+	wire.Int(w, 1, &p.By.Node)
+	wire.Name(w, 2, &p.By.Disk)
+	wire.Name(w, 3, &p.By.Incarnation)
+	wire.Uints(w, 4, &p.Partial)
+	wire.Uints(w, 5, &p.Complete)
+}
+
+// MarkPartial returns the command for the changes. It requires core.SafeMovesVersion.
+func MarkPartial(p PartialChanges) []byte { return later(kindPartial, p.fields) }
+
+func (c *Catalog) applyPartial(in *reader) Result {
+	var p PartialChanges
+	if !in.fields(p.fields) {
+		return in.invalid()
+	}
+	if c.version < core.SafeMovesVersion {
+		return refused(core.Invalid, "", "%s", core.NeedsVersion("", core.SafeMovesVersion).Detail)
+	}
+	if !c.runs(p.By.Node, p.By.Incarnation) {
+		return refused(core.Fenced, "", "the process running as node %d is no longer registered", p.By.Node)
+	}
+	for _, id := range p.Partial {
+		if st := c.streams[id]; st != nil && st.member(p.By.Disk) >= 0 && !st.IsPartial(p.By.Disk) {
+			c.edit(st).Partial = append(slices.Clone(st.Partial), p.By.Disk)
+		}
+	}
+	for _, id := range p.Complete {
+		if st := c.streams[id]; st != nil && st.IsPartial(p.By.Disk) {
+			c.unmarkPartial(st, p.By.Disk)
+			c.arrived(st)
+		}
+	}
+	return Result{}
+}
+
+func (c *Catalog) unmarkPartial(st *stream, d core.DiskID) {
+	if !st.IsPartial(d) {
+		return
+	}
+	s := c.edit(st)
+	if s.Partial = slices.DeleteFunc(slices.Clone(s.Partial), func(o core.DiskID) bool { return o == d }); len(s.Partial) == 0 {
+		s.Partial = nil
+	}
+}
+
+// partialReplicas is what a checkpoint has about a stream with partial replicas.
+type partialReplicas struct {
+	id    core.StreamID
+	disks []core.DiskID
+}
+
+func (c *Catalog) partialFields(w *wire.Coder, n wire.Number) {
+	var all []partialReplicas
+	if !w.Reading() {
+		for _, id := range c.ids.list() {
+			if s := c.streams[id]; len(s.Partial) > 0 {
+				all = append(all, partialReplicas{id, s.Partial})
+			}
+		}
+	}
+	wire.List(w, n, &all, func(p *partialReplicas, w *wire.Coder) {
+		wire.Uint(w, 1, &p.id)
+		wire.Uints(w, 2, &p.disks)
+	})
+	if !w.Reading() {
+		return
+	}
+	for _, p := range all {
+		st := c.streams[p.id]
+		if st == nil || slices.ContainsFunc(p.disks, func(d core.DiskID) bool { return st.member(d) < 0 }) {
+			w.Fail(fmt.Errorf("stream %d has no replicas on the disks %x, which are marked as partial", p.id, p.disks))
+			return
+		}
+		st.Partial = p.disks
+	}
+}

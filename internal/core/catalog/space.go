@@ -1,0 +1,158 @@
+package catalog
+
+import (
+	"fmt"
+
+	"trine/internal/core"
+)
+
+// The planner gives a node a replica only if the disk has room for it, after all other replicas that the node is
+// fetching, and after a headroom for live writes.
+
+// nodeSpace is the planner's account of one disk.
+type nodeSpace struct {
+	room     int64 // until the node rejects messages, once it has fetched its replicas; can be negative
+	headroom int64
+	canceled int64 // the size of the moves to the node that this plan cancels
+}
+
+// shortage is the additional free space that a node needs for a replica. The zero value means none.
+type shortage struct {
+	node    core.NodeID
+	lacking int64
+	size    int64 // of the replica
+}
+
+func (s shortage) String() string {
+	return fmt.Sprintf("not enough disk space: node %d needs %d MiB more for a replica of %d MiB", s.node, mebibytes(s.lacking),
+		mebibytes(s.size))
+}
+
+func mebibytes(bytes int64) int64 { return (bytes + 1<<20 - 1) >> 20 }
+
+// addTo counts a replica that does not fit. The total assumes that the first one uses up all room.
+func (s shortage) addTo(o *core.RepairObstacle, stream string) {
+	if o.Replicas++; o.Replicas > 1 {
+		o.Bytes += s.size
+		return
+	}
+	o.Reason, o.Example, o.Target, o.Bytes = core.RepairNoSpace, stream, s.node, s.lacking
+}
+
+// keepFigure avoids a change of the metadata whenever the free space changes a little.
+func keepFigure(o, old *core.RepairObstacle) {
+	if off := o.Bytes - old.Bytes; o.Reason == old.Reason && o.Target == old.Target && max(off, -off) <= old.Bytes/10 {
+		o.Bytes = old.Bytes
+	}
+}
+
+// sizeOf returns the size of a stream's largest replica, and whether an in-sync one has reported its size.
+func (p *planner) sizeOf(st *stream) (size int64, known bool) {
+	for _, m := range st.Members {
+		if u := p.Usage[m.Node]; u != nil && p.bound(m.Disk) {
+			size, known = max(size, u.Of(st.ID).Bytes), known || m.InSync
+		}
+	}
+	return size, known
+}
+
+// spaceOn returns the account of a node's disk, or nil if its free space is not known.
+func (p *planner) spaceOn(id core.NodeID) *nodeSpace {
+	u := p.Usage[id]
+	if u == nil || u.Free < 0 {
+		return nil
+	}
+	if s := p.spaces[id]; s != nil {
+		return s
+	}
+	s, capacity := &nodeSpace{room: u.Free - u.Reserved}, u.Free
+	for _, stored := range u.Streams {
+		capacity += stored.Bytes + stored.Fetched
+	}
+	s.headroom = capacity / core.HeadroomShare
+	disk := p.nodes[id].Disk
+	for _, stream := range p.on[disk].list() {
+		// A replica that is complete now may not have been so when the node reported.
+		if st := p.streams[stream]; !st.inSync(disk) || st.IsPartial(disk) || st.Revision > p.UsageAt {
+			size, _ := p.sizeOf(st)
+			stored := u.Of(stream)
+			s.room -= max(size-stored.Bytes-stored.Fetched, 0)
+		}
+	}
+	p.spaces[id] = s
+	return s
+}
+
+// withRoom narrows eligible to the nodes that have room for a replica of a stream. Each time that the returned
+// function rejects a node for lack of space, it keeps the smallest shortage in least.
+func (p *planner) withRoom(st *stream, eligible func(core.NodeID) bool, least *shortage) func(core.NodeID) bool {
+	if p.Usage == nil {
+		return eligible
+	}
+	size, known := p.sizeOf(st)
+	return func(id core.NodeID) bool {
+		if ok := eligible(id); !ok || st.memberOn(id) >= 0 {
+			return ok
+		}
+		s := p.spaceOn(id)
+		if s == nil || !known {
+			return known && p.Usage[id] != nil
+		}
+		lacking := size + s.headroom - s.room
+		if lacking > 0 && (least.node == 0 || lacking < least.lacking) {
+			*least = shortage{id, lacking, size}
+		}
+		return lacking <= 0
+	}
+}
+
+// reserveSpace counts the new replicas of a stream on the nodes to.
+func (p *planner) reserveSpace(st *stream, to []core.NodeID) {
+	for _, id := range to {
+		if st.memberOn(id) >= 0 {
+			continue
+		}
+		if s := p.spaceOn(id); s != nil {
+			size, _ := p.sizeOf(st)
+			s.room -= size
+		}
+	}
+}
+
+// blockRebalancing records that a move for the sake of balance does not fit. It keeps the one that lacks the least.
+func (p *planner) blockRebalancing(st *stream, s shortage) {
+	if s.node == 0 {
+		return
+	}
+	if p.unbalanced.Replicas == 0 || s.lacking < p.unbalanced.Bytes {
+		p.unbalanced = core.RepairObstacle{}
+		s.addTo(&p.unbalanced, st.Name)
+	}
+}
+
+// rebalancingRecord returns the new value of core.RebalancingKey, or nil if it is up to date. A plan that has found
+// something to move is not blocked.
+func (p *planner) rebalancingRecord() *core.RepairObstacle {
+	d, _ := p.Document(core.RebalancingKey)
+	old, now := core.DecodeObstacle(d.Value), p.unbalanced
+	if len(p.moves) > 0 || p.moving.size() > 0 {
+		now = core.RepairObstacle{}
+	}
+	if keepFigure(&now, &old); now == old {
+		return nil
+	}
+	return &now
+}
+
+// NeedsUsage reports whether a plan may begin or cancel a move, and thus needs Planning.Usage.
+func (c *Catalog) NeedsUsage() bool {
+	if c.version < core.SafeMovesVersion {
+		return false
+	}
+	for _, n := range c.nodes {
+		if (n.draining || c.isDown(n) && c.RepairDelay() != 0) && c.on[n.Disk].size() > 0 {
+			return true
+		}
+	}
+	return c.uneven || c.moving.size() > 0
+}
