@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
 	"trine/tests/tier"
 )
 
@@ -16,18 +15,6 @@ const repairDelay = 10 * core.Second
 
 // planningSlack is how long after the delay a repair may begin: the metadata leader plans every two seconds.
 const planningSlack = 3 * core.Second
-
-func (n *Node) repairOf(id core.NodeID) core.Repair {
-	return core.DecodeRepair(n.Docs[core.RepairKey(id)].Value)
-}
-
-func (r *runner) setRepairDelay(d core.Time) {
-	n := r.w.Nodes[0]
-	n.Ask(&shard.Ask{Operate: &core.Operation{RepairAfterMs: new(int64(d / core.Millisecond))}, Done: func(error) {}})
-	if !r.w.Until(5*core.Second, func() bool { return core.DecodeRepairDelay(n.Docs[core.RepairDelayKey].Value) == d }) {
-		r.fail(Stuck, "the repair delay was not set")
-	}
-}
 
 // repairStory is a cluster of five nodes with one stream of each replicated kind. All of them have a replica on the
 // victim, which is neither node 1 nor node 2, because the checks use those.

@@ -22,6 +22,8 @@
 //
 // [RunTiering] adds a model of the bucket (bucket.go) and the production tier service. tieraudit.go has its rules.
 //
+// [RunMoves] combines that with small disks, and with repairs, drains and rebalancing. moveaudit.go has its rules.
+//
 // [RunStandby] runs two clusters on one clock, with the production standby link between them. Its files begin with
 // "site": sitehost.go, sitewan.go and siterules.go adapt the link, siteoperator.go switches, promotes and rejoins,
 // siteaudit.go checks the running standby, and siteverify.go checks the outcome of each operation.

@@ -20,7 +20,7 @@ var areas = []area{
 	{"elections", []string{"core/election/*.go", "core/shard/elect.go", "core/catalog/elect.go"}},
 	{"leases", []string{"core/lease/*.go", "core/shard/lease.go"}},
 	{"health", []string{"core/health/*.go", "core/shard/condition.go", "core/shard/demotion.go", "core/shard/cutoff.go", "core/shard/stall.go"}},
-	{"catch-up", []string{"core/catchup/*.go", "core/pace/*.go", "core/shard/catchup*.go", "core/shard/heal.go"}},
+	{"catch-up", []string{"core/catchup/*.go", "core/pace/*.go", "core/shard/catchup*.go", "core/shard/heal.go", "core/shard/backfill.go"}},
 	{"status", []string{"core/forecast/*.go", "core/progress.go"}},
 	{"standby", []string{"standby/*.go"}},
 }

@@ -3,16 +3,18 @@ package main
 import (
 	"fmt"
 	"go/ast"
+	"strings"
 )
 
-// knownBug replaces a condition with another one. Both are evaluated, so neither may have side effects.
+// knownBug replaces a condition with another one, or a function with a literal. Both conditions are evaluated, so
+// neither may have side effects.
 type knownBug struct {
 	name              string
 	file, function    string
 	original, mutated string
 }
 
-// knownBugs are liveness and status bugs of the kind that random seeds miss most easily.
+// knownBugs are bugs of the kind that random seeds miss most easily.
 var knownBugs = []knownBug{
 	{
 		"leaders on data loops ignore a change of health",
@@ -44,6 +46,26 @@ var knownBugs = []knownBug{
 		"internal/core/forecast/risk.go", "scenario.ledBy",
 		"s.count(follows) >= s.quorum", "s.count(follows) >= s.quorum || !s.Policy.Raft()",
 	},
+	{
+		"catch-up stalls if the receiver restarts",
+		"internal/core/shard/life.go", "Shard.linkDown",
+		"s.sender.Disconnected", "func(core.NodeID) {}",
+	},
+	{
+		"a lagging node deletes the objects of a new stream",
+		"internal/front/tier/sweep.go", "keeper.sweepRemoved",
+		"k.node.Sync", "func(done func(error)) { done(nil) }",
+	},
+	{
+		"a move does not wait for a partial replica",
+		"internal/core/catalog/move.go", "Catalog.arrived",
+		"st.IsPartial(m.Disk)", "false",
+	},
+	{
+		"moves are planned without regard to their size",
+		"internal/core/catalog/space.go", "planner.withRoom",
+		"lacking <= 0", "true",
+	},
 }
 
 // locate finds the bug's condition, which must occur exactly once in its function.
@@ -62,5 +84,9 @@ func (b knownBug) locate(t *tree) (*mutant, error) {
 		return nil, fmt.Errorf("known bug %q: %s in %s contains %q %d times instead of once; update tests/mutants/known.go",
 			b.name, b.function, b.file, b.original, len(found))
 	}
-	return &mutant{name: "known: " + b.name, file: f, expr: found[0], call: call{function: "Replace", after: ", " + b.mutated}}, nil
+	function := "Replace"
+	if strings.HasPrefix(b.mutated, "func(") {
+		function = "ReplaceFunc"
+	}
+	return &mutant{name: "known: " + b.name, file: f, expr: found[0], call: call{function: function, after: ", " + b.mutated}}, nil
 }

@@ -58,6 +58,14 @@ func Replace(n int, original, mutated bool) bool {
 	return original
 }
 
+// ReplaceFunc changes a function to another one.
+func ReplaceFunc[F any](n int, original, mutated F) F {
+	if active(n) {
+		return mutated
+	}
+	return original
+}
+
 // Negate negates a comparison.
 func Negate(n int, result bool) bool { return result != active(n) }
 
