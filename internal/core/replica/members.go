@@ -337,7 +337,8 @@ func (c *group) Progress(now core.Time) []Progress {
 	var ps []Progress
 	last := c.tail.Last()
 	c.eachPeer(func(p peerView) {
-		out := Progress{Disk: p.disk, Match: p.match, InSync: !p.learner, Late: slices.Contains(c.fed.lagging, p.disk)}
+		out := Progress{Disk: p.disk, Match: p.match, InSync: !p.learner}
+		out.Late = !p.learner && slices.Contains(c.fed.lagging, p.disk) // the list is updated only for voters
 		if p.match < last {
 			a := c.account(p.disk)
 			out.Lag, out.Stalled = a.lag(c.now, p.match), a.stall.elapsed(c.now, p.match, last)
