@@ -278,7 +278,7 @@ func (p *planner) leaveFewer(st *stream, others []core.NodeID, fewer bool) ([]co
 		return nil, "this is the only replica, and no other node can host it"
 	case p.serving(st, ms, p.Stores) != servesAll:
 		return nil, "too few other replicas are available and in sync"
-	case fewer || n >= asks || len(st.Members) < asks && n > 1: // or it asks for as many as there are nodes
+	case fewer || n >= asks || len(st.Members) < asks && n >= max(2, st.Policy.MinInSync): // or it asks for as many as there are nodes
 		return others, ""
 	}
 	return nil, fmt.Sprintf("replication factor is %d, but the replica count would drop to %d; no other node can host a replica", asks, n)
