@@ -24,6 +24,7 @@ const soakHelp = "Start a test cluster in private network namespaces, and inject
 	"  - A client with default settings stays idle after a fault, or is disconnected by a pause of up to 10s.\n" +
 	"  - A node contradicts a declaration, binding or deletion that another node has confirmed.\n" +
 	"  - The cluster status contradicts a fault that has lasted for --max-stop.\n" +
+	"  - The cluster status names a fault that does not exist, or does not explain a stop of more than 30s.\n" +
 	"  - A node crashes or logs a data race, or the cluster does not recover.\n\n" +
 	"Data and logs are kept after a failure. The test requires Linux, root privileges, iproute2 and\n" +
 	"nftables. It does not change the machine's network, and several tests can run at the same time."

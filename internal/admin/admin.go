@@ -147,7 +147,7 @@ func (a *Admin) Begin(c front.Broker, g *auth.Gate, call auth.Call) {
 		append(a.sources, &monitor.Connected{Node: c.Self().Node, List: a.localClients}), a.traffic), drills: drills.New(c),
 		links: a.links, sessions: login.NewSessions(g, c.Cluster(), a.log)}
 	s.health = health.NewChecker(health.Options{Core: c, Nodes: nodes, Links: a.links, Survey: s.survey, DiskSpace: a.room,
-		EventLoops: a.loops, Tier: a.tier})
+		EventLoops: a.loops, Tier: a.tier, Backends: g.BackendStatuses})
 	a.recordHistory(s.survey)
 	s.survey.SetShares(s.shared)
 	s.survey.JudgeBy(s.health.LeaderSurveys)
@@ -158,6 +158,9 @@ func (a *Admin) Begin(c front.Broker, g *auth.Gate, call auth.Call) {
 			a.log.Debug("failed to create the secret for requests between nodes; the first request will retry", "err", err)
 		}
 	}()
+	if self := front.SelfIn(c.Cluster().Nodes()); !self.Witness { // a witness has no clients that could be locked out
+		g.MonitorBackends(ctx)
+	}
 	a.side.Store(s)
 	a.watcher.Store(watch(c, a.events))
 }

@@ -197,6 +197,8 @@ func (o *Overview) nodes(all []core.NodeInfo) {
 		switch {
 		case n.Cramped:
 			why = "low disk space: writes that would be stored only on this node are rejected"
+		case n.Suspended:
+			why = "the node is not responding"
 		case s.State == "dead" || s.State == "silent":
 			why = "the node is " + health.StateLabel(s.State)
 		default:

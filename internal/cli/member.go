@@ -49,7 +49,7 @@ func nodeListCommand() *cobra.Command {
 				if n.Voter {
 					votes = "yes"
 				}
-				state, disk := health.StateLabel(n.State), n.Disk
+				state, disk := n.Label(), n.Disk
 				if n.Since > 0 && n.State == "dead" {
 					state += " since " + time.UnixMilli(int64(n.Since)).Format("15:04:05")
 				}

@@ -205,7 +205,7 @@ func (s *clusterStatus) headline(w io.Writer) {
 
 // node prints one row.
 func (s *clusterStatus) node(w io.Writer, n *health.NodeHealth) {
-	role, state, late := "-", health.StateLabel(n.State), "-"
+	role, state, late := "-", n.Label(), "-"
 	if n.Voter {
 		role = "voter"
 	}

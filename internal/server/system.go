@@ -3,11 +3,12 @@ package server
 import (
 	"golang.org/x/sys/unix"
 
+	"trine/internal/front/monitor"
 	"trine/internal/journal/vfs"
 )
 
 // diskReserve is how much must stay free for a node to take messages.
-const diskReserve = 96 << 20
+const diskReserve = monitor.MinFreeBytes
 
 // diskSpace asks for the size of the data disk.
 var diskSpace fileQuery[vfs.Space]

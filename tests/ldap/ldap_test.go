@@ -279,6 +279,8 @@ func TestUnresponsiveDirectoryCausesRetriableErrors(t *testing.T) {
 	})
 	out, _ := b.checkLogin(t, administrator, "alice", password("alice"))
 	expect(t, out, "ldap: unavailable", "no response within 100ms")
+	status := nodes.Must(b.trine(administrator, "status", "--wait", "30s"))(t)
+	expect(t, status, "DEGRADED", "node 1: authentication backend ldap unavailable for")
 }
 
 func TestRemovedUserIsRefusedAfterCacheExpires(t *testing.T) {

@@ -225,6 +225,13 @@ groups:
         annotations:
           summary: "A request on {{ $labels.instance }} failed because of a bug in Trine"
           description: "The node closed the client's connection. Search its log for 'recovered from a panic', and report the stack."
+      - alert: TrineAuthBackendUnavailable
+        expr: trine_auth_backend_available == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use the authentication backend {{ $labels.backend }}"
+          description: "The users of this backend cannot log in. Run 'trine status' to see the error."
       - alert: TrineClientsRefused
         expr: sum by (job, namespace, protocol) (rate(trine_refusals_total[5m])) > 0.2
         for: 10m

@@ -26,6 +26,8 @@ type Options struct {
 	DiskSpace  func() (total, free int64) // in bytes; nil if unknown
 	EventLoops int                        // 0 if unknown
 	Tier       func() tier.Status         // nil if unknown
+
+	Backends func() []auth.BackendStatus
 }
 
 // Checker describes the cluster as one node sees it. It is safe for concurrent use.
@@ -37,6 +39,7 @@ type Checker struct {
 	eventLoops int
 	survey     *monitor.Survey
 	tier       func() tier.Status
+	backends   func() []auth.BackendStatus
 
 	// Concurrent requests share these results.
 	progress monitor.Kept[*told]   // of all replicas, without offsets
@@ -51,7 +54,7 @@ type Checker struct {
 // NewChecker returns the Checker of a node that has just started to serve.
 func NewChecker(o Options) *Checker {
 	c := &Checker{core: o.Core, nodes: o.Nodes, links: o.Links, diskSpace: o.DiskSpace, eventLoops: o.EventLoops,
-		survey: o.Survey, tier: o.Tier,
+		survey: o.Survey, tier: o.Tier, backends: o.Backends,
 		initialSync: initialSync{graceStart: time.Now(), synced: map[core.StreamID]bool{}}}
 	c.transfers.watch(c.core.Cluster())
 	c.parts.Ask, c.disks.Ask = c.askParts(url.Values{}), c.askParts(url.Values{"replicas": {"0"}})

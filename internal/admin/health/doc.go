@@ -11,6 +11,8 @@
 //  3. It groups the streams into queues and topics (objects.go), and derives the verdict (report.go), the problems
 //     that explain it (reasons.go) and the next steps (remedies.go). Zones, automatic repair, links, shovels and tiered
 //     storage add their own sections (zones.go, autorepair.go, linkstatus.go, transfers.go, bucket.go, tiercauses.go).
+//     So do the outages of authentication backends and of protocols (outages.go).
 //
 // The same data serves [Checker.Risk], [Checker.Metrics] and the readiness probe's [Checker.AwaitInitialSync].
+// The simulator runs the same steps on a [Snapshot], and package healthtest compares a report with the real faults.
 package health

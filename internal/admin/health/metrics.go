@@ -19,12 +19,15 @@ import (
 func (c *Checker) Metrics(ctx context.Context) metrics.Health {
 	said, self := c.leaders(ctx), c.core.Self().Node
 	nodes, streams := c.heard(said), c.core.Streams().List("")
-	o := forecast.NewSurveyedOutlook(nodes, said.leader)
+	o := said.outlook(nodes)
 	h := metrics.Health{Serving: one(o.Majority()), Nodes: len(nodes), Streams: len(streams)}
 	countNodes(&h, nodes, self)
 	countLeaders(&h, o, streams, self)
-	countPromises(&h, o, streams, said)
+	countPromises(&h, nodes, streams, said)
 	countRepairs(&h.Repairs, c.core.Cluster(), nodes, streams)
+	for _, b := range c.backends() {
+		addSample(&h.AuthBackends, one(b.Error == ""), "backend", b.Name)
+	}
 	if o.Majority() { // otherwise every forecast is unknown
 		countZones(&h, o, streams, said)
 	}
@@ -80,15 +83,15 @@ func countLeaders(h *metrics.Health, o *forecast.Outlook, streams []*core.Stream
 	}
 }
 
-func countPromises(h *metrics.Health, o *forecast.Outlook, streams []*core.Stream, said *told) {
+func countPromises(h *metrics.Health, nodes []core.NodeInfo, streams []*core.Stream, said *told) {
 	states := map[sharing.Protocol]*[len(stateNames)]int{}
 	for _, p := range interop.All() {
 		states[p.Protocol] = new([len(stateNames)]int)
 	}
 	var all [len(stateNames)]int
-	promises := forecast.NewPromiseCache(o)
+	outlookFor := outlooks(nodes, said)
 	for _, s := range streams {
-		p := promises.Promise(s, said.leader(s))
+		p := outlookFor(s).Promise(s, said.leader(s))
 		h.CopiesMissing += p.Short
 		h.InOneZone += one(p.OneZone && p.Now != forecast.Stopped)
 		state := standing(&p)

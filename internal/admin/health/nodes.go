@@ -30,6 +30,9 @@ type Node struct {
 	Health    *SelfReport       `json:"health,omitempty"` // omitted without a recent report
 	Causes    []Cause           `json:"causes,omitempty"`
 	NodeDetails
+
+	// NotResponding is set in the states dead and silent while the node's process may be only paused.
+	NotResponding bool `json:"not_responding,omitempty"`
 }
 
 // DescribeNodes describes the nodes that list returns. It calls list after it has fetched the latest metadata.
@@ -43,13 +46,14 @@ func (c *Checker) DescribeNodes(ctx context.Context, list func() []core.NodeInfo
 }
 
 func describeNodes(ns []core.NodeInfo) []Node {
-	all, causes := []Node{}, causesOf(ns, time.Now())
+	now := time.Now()
+	all, causes := []Node{}, causesOf(ns, now)
 	for i := range ns {
 		n := &ns[i]
 		all = append(all, Node{Node: n.Node, Disk: hex(n.Disk), Run: hex(n.Incarnation), Alive: n.Reachable(),
 			State: NodeState(n), Since: n.Since, DiskShort: n.Cramped, Release: n.Release,
 			Self: n.Self, Voter: n.Voter, Witness: n.Witness, Leads: n.Leads, Rack: n.Rack, Addresses: n.Addresses,
-			Health: selfReport(&n.Health), Causes: causesAt(causes, n.Node)})
+			Health: selfReport(&n.Health), Causes: causesAt(causes, n.Node), NotResponding: notResponding(n, now)})
 	}
 	return all
 }
@@ -72,6 +76,23 @@ func NodeState(n *core.NodeInfo) string {
 		return "draining"
 	}
 	return "alive"
+}
+
+// notResponding reports whether a node has been silent only briefly, and its process is not known to have ended. Its
+// clients keep their connections if it returns. Without a quorum no node is suspended, so the time decides.
+func notResponding(n *core.NodeInfo, now time.Time) bool {
+	recent := n.Since > 0 && now.Sub(time.UnixMilli(int64(n.Since))) < duration(core.SuspensionLimit)
+	return !n.Self && !n.Gone && (n.Suspended || n.Alive && n.Silent && recent)
+}
+
+const notRespondingLabel = "not responding"
+
+// Label returns the words that tables use for the node's state.
+func (n *Node) Label() string {
+	if n.NotResponding && n.State == "dead" {
+		return notRespondingLabel
+	}
+	return StateLabel(n.State)
 }
 
 // StateLabel returns the word that messages and tables use for a value of Node.State.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"trine/internal/core"
 	"trine/internal/core/forecast"
@@ -38,15 +39,17 @@ var order = []string{stateDown, stateReadOnly, stateElecting, stateUnreachable, 
 
 // looks gathers streams into queues and topics.
 type looks struct {
-	o       *forecast.Outlook
-	objects map[sharing.Object]*object
-	list    []*object
-	broken  bool // something is down that is to survive a failure
-	counts  Counts
+	o        *forecast.Outlook
+	objects  map[sharing.Object]*object
+	list     []*object
+	broken   bool // something is down that is to survive a failure
+	counts   Counts
+	internal Counts // of the broker's own queues and topics
 
 	unable   map[core.NodeID]string // running nodes that cannot store messages, and why
 	links    []Cause                // broken ones
 	cutOff   map[core.NodeID]bool   // running nodes at either end of a broken or lossy link
+	paused   map[core.NodeID]bool   // see Node.NotResponding
 	awaited  map[core.NodeID]bool   // by streams that are down
 	replaced map[core.NodeID]bool   // these lack a replica that was on their former disk
 }
@@ -59,13 +62,15 @@ type object struct {
 }
 
 func newLooks(o *forecast.Outlook, nodes []core.NodeInfo) *looks {
+	now := time.Now()
 	l := &looks{o: o, objects: map[sharing.Object]*object{}, unable: map[core.NodeID]string{},
 		links: joinZoneCuts(brokenLinks(nodes), nodes), awaited: map[core.NodeID]bool{}, replaced: map[core.NodeID]bool{},
-		cutOff: map[core.NodeID]bool{}}
+		cutOff: map[core.NodeID]bool{}, paused: map[core.NodeID]bool{}}
 	for _, link := range append(lossyLinks(nodes), brokenLinks(nodes)...) {
 		l.cutOff[link.Node], l.cutOff[link.Peer] = true, true
 	}
 	for i := range nodes {
+		l.paused[nodes[i].Node] = notResponding(&nodes[i], now)
 		switch n := &nodes[i]; {
 		case n.Health.Disk == core.DiskStalled:
 			l.unable[n.Node] = fmt.Sprintf("the disk of node %d is stalled", n.Node)
@@ -92,7 +97,9 @@ func (l *looks) add(st *core.Stream, is *Stream) {
 		state, why = stateDamaged, is.damage()
 	case state == stateAtRisk && p.Short == 0 && p.Full == 0:
 		state, why = stateSingle, "configured without failover"
-		if failsOver(st) {
+		if p.MinZones {
+			why = fmt.Sprintf("writes require all %d zones of its replicas", st.Policy.MinZones)
+		} else if failsOver(st) {
 			why = "too few replicas or nodes to tolerate a failure in this mode"
 		}
 	case state == stateAtRisk:
@@ -110,7 +117,7 @@ func (l *looks) add(st *core.Stream, is *Stream) {
 	if state == stateDown {
 		l.addAwaited(st, &p)
 	}
-	l.broken = l.broken || state == stateDown && p.Full > 0
+	l.broken = l.broken || state == stateDown && (p.Full > 0 || p.MinZones)
 	key := sharing.ObjectOf(st)
 	key.Part = ""
 	o := l.object(key)
@@ -186,7 +193,7 @@ func (l *looks) short(s *Stream) string {
 	}
 	missing := s.verdict.Short - len(away) - len(unreachable) - len(stalled) - len(behind) - len(all)
 	if len(away) > 0 {
-		all = append(all, nodesAre(away, "down"))
+		all = append(all, l.absent(away))
 	}
 	if len(unreachable) > 0 {
 		all = append(all, nodesAre(unreachable, "unreachable"))
@@ -215,6 +222,26 @@ func (l *looks) short(s *Stream) string {
 	return strings.Join(all, ", ")
 }
 
+// absent returns a text such as "node 2 is down, node 3 is not responding".
+func (l *looks) absent(nodes []core.NodeID) string {
+	var gone, paused []core.NodeID
+	for _, n := range nodes {
+		if l.paused[n] {
+			paused = append(paused, n)
+		} else {
+			gone = append(gone, n)
+		}
+	}
+	var texts []string
+	if len(gone) > 0 {
+		texts = append(texts, nodesAre(gone, "down"))
+	}
+	if len(paused) > 0 {
+		texts = append(texts, nodesAre(paused, notRespondingLabel))
+	}
+	return strings.Join(texts, ", ")
+}
+
 // damage is what a copy lacks for good, as far as no other has it.
 func (s *Stream) damage() string {
 	for _, m := range s.Members {
@@ -227,13 +254,15 @@ func (s *Stream) damage() string {
 
 // why says for whom or what a stream waits.
 func (l *looks) why(s *core.Stream, p *forecast.Promise) string {
-	switch {
+	switch full := l.o.FullReplicas(s); {
 	case p.Now == forecast.Electing:
 		return "a leader is being elected"
 	case s.NeedsLease() && !l.o.Majority():
 		return "the cluster has no quorum"
-	case p.Now == forecast.ReadOnly && l.o.OutOfSpace(s):
-		return l.unable[s.Leader]
+	case p.Now == forecast.ReadOnly && len(full) == 1:
+		return fmt.Sprintf("the disk of node %d is full", full[0])
+	case p.Now == forecast.ReadOnly && len(full) > 1:
+		return "the disks of " + english.Nodes(full) + " are full"
 	case p.Now == forecast.ReadOnly && p.OneZone && s.Policy.MinZones > 1:
 		return fmt.Sprintf("all in-sync replicas are in one zone, but writes require %d zones", s.Policy.MinZones)
 	case len(p.WaitsFor) == 0:
@@ -273,7 +302,11 @@ func (l *looks) lines(names int) []Look {
 	// Only the first names are shown, and users care about their own topics more than about internal ones.
 	slices.SortStableFunc(l.list, func(a, b *object) int { return one(a.Internal) - one(b.Internal) })
 	for _, o := range l.list {
-		l.counts.take(o)
+		if o.Internal {
+			l.internal.take(o)
+		} else {
+			l.counts.take(o)
+		}
 		if o.state == stateOK || o.state == stateSingle && o.Internal {
 			continue
 		}
@@ -310,11 +343,8 @@ func (o *object) named() string {
 	return fmt.Sprintf("%s (%d of %d %s)", o.Name, o.worst, o.parts, parts)
 }
 
-// take counts an object that clients made.
+// take counts an object.
 func (c *Counts) take(o *object) {
-	if o.Internal {
-		return
-	}
 	c.All++
 	switch o.state {
 	case stateOK:

@@ -106,15 +106,7 @@ const wakeWait = 150 * time.Millisecond
 // surveyLed surveys the replicated streams that this node leads according to the metadata, and the metadata
 // itself if this node leads it.
 func surveyLed(ctx context.Context, c front.Core, found []*core.Stream) (map[core.StreamID]*core.Survey, error) {
-	var led []core.StreamID
-	if forecast.MetadataStream(c.Cluster().Nodes()).Leader == c.Self().Node {
-		led = append(led, core.CatalogStream)
-	}
-	for _, s := range found {
-		if s.Leader == c.Self().Node && len(s.Members) > 1 {
-			led = append(led, s.ID)
-		}
-	}
+	led := ledBy(c.Self().Node, c.Cluster().Nodes(), found)
 	all := make(map[core.StreamID]*core.Survey, len(led))
 	if err := surveyInto(ctx, c, led, all); err != nil {
 		return nil, err
@@ -124,6 +116,19 @@ func surveyLed(ctx context.Context, c front.Core, found []*core.Stream) (map[cor
 	}
 	time.Sleep(wakeWait)
 	return all, surveyInto(ctx, c, led, all)
+}
+
+// ledBy returns the streams that surveyLed surveys on a node.
+func ledBy(node core.NodeID, nodes []core.NodeInfo, found []*core.Stream) (led []core.StreamID) {
+	if forecast.MetadataStream(nodes).Leader == node {
+		led = append(led, core.CatalogStream)
+	}
+	for _, s := range found {
+		if s.Leader == node && len(s.Members) > 1 {
+			led = append(led, s.ID)
+		}
+	}
+	return led
 }
 
 // streamsPerBatch limits the streams that are queried at once, so that heartbeats do not wait behind all of them.
@@ -152,6 +157,19 @@ func surveyInto(ctx context.Context, c front.Core, ids []core.StreamID, all map[
 		}
 	}
 	return nil
+}
+
+// outlook combines the state of the nodes with their reports. The receiver may be nil.
+func (t *told) outlook(nodes []core.NodeInfo) *forecast.Outlook {
+	var stalled []core.NodeID
+	if t != nil {
+		for n, b := range t.buckets {
+			if b != nil && (b.UploadDelayMs > 0 && b.Error != "" || b.UploadDelayMs >= time.Minute.Milliseconds()) {
+				stalled = append(stalled, n)
+			}
+		}
+	}
+	return forecast.NewSurveyedOutlook(nodes, t.leader).WithStalledUploads(stalled)
 }
 
 // regularSurvey stands for every leader that has nothing to add to the metadata.

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -34,8 +35,10 @@ func (h *Report) reasons(l *looks) {
 	if l.broken {
 		verdict = Critical
 	}
-	h.addReason(verdict, "down", h.Counts.Down, "%s", h.whyDown(l))
-	h.addReason(Degraded, "leader_unreachable", h.Counts.Unreachable,
+	// Clients also depend on internal queues and topics, such as those with the offsets of consumer groups.
+	down, readOnly := cmp.Or(h.Counts.Down, l.internal.Down), cmp.Or(h.Counts.ReadOnly, l.internal.ReadOnly)
+	h.addReason(verdict, "down", down, "%s", h.whyDown(l))
+	h.addReason(Degraded, "leader_unreachable", cmp.Or(h.Counts.Unreachable, l.internal.Unreachable),
 		"node %d cannot reach their leaders, which have not been declared failed", h.self())
 	for _, c := range h.Causes {
 		h.addReason(Degraded, c.Kind, one(c.Kind != causeProbation), "%s", c.Text)
@@ -44,18 +47,22 @@ func (h *Report) reasons(l *looks) {
 		h.addReason(Degraded, "no_progress", h.stalls.replicas, "replicas on %s make no progress", english.Nodes(stalled))
 	}
 	if h.outOfSpace > 0 {
-		h.addReason(Degraded, "read_only", h.Counts.ReadOnly, "disks are full, or too few replicas are in sync")
+		h.addReason(Degraded, "read_only", readOnly, "disks are full, or too few replicas are in sync")
 	} else {
-		h.addReason(Degraded, "read_only", h.Counts.ReadOnly, "too few replicas are in sync")
+		h.addReason(Degraded, "read_only", readOnly, "too few replicas are in sync")
 	}
 	for _, kind := range []string{"dead", "silent"} {
 		if ns := h.away(kind); len(ns) > 0 {
-			h.addReason(Degraded, kind, len(ns), "%s", nodesAre(ns, StateLabel(kind)))
+			text := nodesAre(ns, StateLabel(kind))
+			if kind == "dead" {
+				text = l.absent(ns)
+			}
+			h.addReason(Degraded, kind, len(ns), "%s", text)
 		}
 	}
 	until := "until the other replicas are in sync"
 	if away := h.away("dead", "silent"); len(away) > 0 {
-		until = "while " + nodesAre(away, "down")
+		until = "while " + l.absent(away)
 	}
 	h.addReason(Degraded, "one_copy", h.lone, "new messages are stored on only one replica %s", until)
 	h.addReason(Degraded, "one_zone", h.oneZone, "their in-sync replicas are all in one zone")
@@ -92,7 +99,7 @@ func (h *Report) whyDown(l *looks) string {
 	}
 	var why []string
 	if len(away) > 0 {
-		why = append(why, nodesAre(away, "down"))
+		why = append(why, l.absent(away))
 	}
 	if len(unreachable) > 0 {
 		why = append(why, nodesAre(unreachable, "unreachable"))
@@ -129,17 +136,21 @@ func (h *Report) steps(nodes []core.NodeInfo) {
 			h.Next = append(h.Next, step)
 		}
 	}
-	var down []core.NodeID
+	var down, paused []core.NodeID
 	allGone := true // all of them refuse connections, so the network works
 	for i := range h.Nodes {
-		if n := &h.Nodes[i]; (n.State == "dead" || n.State == "silent") && len(n.Causes) == 0 { // with a cause, it runs
+		switch n := &h.Nodes[i]; {
+		case n.State != "dead" && n.State != "silent", len(n.Causes) > 0: // with a cause, it runs
+		case n.NotResponding:
+			paused, allGone = append(paused, n.Node.Node), false
+		default:
 			down, allGone = append(down, n.Node.Node), allGone && nodes[i].Gone
 		}
 	}
 	needs, isolated := missingVoters(nodes), false
 	for i := range h.Causes {
 		// Nodes whose peers have died report isolation too, so that remedy follows the one for the peers.
-		if c := &h.Causes[i]; c.Kind == causeIsolated && needs > 0 && len(down) > 0 {
+		if c := &h.Causes[i]; c.Kind == causeIsolated && needs > 0 && len(down)+len(paused) > 0 {
 			isolated = true
 		} else if c.Kind != causeUnreachable || !losesLargePackets(h.Causes, c.Node, c.Peer) {
 			add(c.Remedy())
@@ -153,6 +164,10 @@ func (h *Report) steps(nodes []core.NodeInfo) {
 		if add(step); needs > 0 {
 			add("if they are lost permanently, see trine node recover --help")
 		}
+	}
+	if len(paused) > 0 {
+		add(fmt.Sprintf("wait up to %d s for %s to respond again, because a restart would close the connections of %s clients",
+			core.SuspensionLimit/core.Second, english.Nodes(paused), english.Plural(len(paused), "its", "their")))
 	}
 	if isolated && !allGone {
 		add("if they are running, " + (&Cause{Node: h.self(), Kind: causeIsolated}).Remedy())

@@ -59,6 +59,8 @@ type ReplicaReport struct {
 	Led []core.StreamID `json:"led,omitempty"`
 	// Tier is set in the same report, if the node has a bucket.
 	Tier *NodeTier `json:"tier,omitempty"`
+	// Outages is set in the same report.
+	Outages []monitor.Outage `json:"outages,omitempty"`
 }
 
 type behind struct {
@@ -106,8 +108,16 @@ func (c *Checker) LocalReplicas(ctx context.Context, found []*core.Stream, offse
 			return nil, err
 		}
 	}
-	rs := []ReplicaReport{metadataReport(led, c.core.Cluster().Nodes())}
-	rs[0].Tier = c.localTier()
+	rs := replicaReports(c.core.Cluster().Nodes(), found, led, local)
+	rs[0].Tier, rs[0].Outages = c.localTier(), c.localOutages()
+	return rs, nil
+}
+
+// replicaReports returns a node's reports, given the result of surveyLed and the offsets of its replicas. The first
+// is that on the cluster metadata.
+func replicaReports(nodes []core.NodeInfo, found []*core.Stream, led map[core.StreamID]*core.Survey,
+	local map[core.StreamID]*Ends) []ReplicaReport {
+	rs := []ReplicaReport{metadataReport(led, nodes)}
 	for _, st := range found {
 		r := ReplicaReport{ID: st.ID, Local: local[st.ID], NotLeader: st.Leader == 0 && len(st.Members) > 1}
 		if about := led[st.ID]; about != nil {
@@ -117,7 +127,7 @@ func (c *Checker) LocalReplicas(ctx context.Context, found []*core.Stream, offse
 			rs = append(rs, r)
 		}
 	}
-	return rs, nil
+	return rs
 }
 
 // told is what nodes said of streams' copies, and which of them did not answer.

@@ -45,8 +45,9 @@ type Report struct {
 	outOfSpace int // read-only for that reason
 
 	stalls        stalls
-	pendingVoters []core.NodeID // running, and not metadata voters yet
-	pendingVotes  int           // streams whose witness is running and does not vote yet
+	uncommitted   map[core.StreamID]bool // streams that commit nothing, for another reason than disk space
+	pendingVoters []core.NodeID          // running, and not metadata voters yet
+	pendingVotes  int                    // streams whose witness is running and does not vote yet
 }
 
 // The verdicts. What is meant to survive a failure and does not serve is critical; what waits for
@@ -94,9 +95,10 @@ type Counts struct {
 
 // sum judges from what was gathered. said may be nil.
 func sum(nodes []core.NodeInfo, found []*core.Stream, all []Stream, said *told, names int) *Report {
-	o, now := forecast.NewSurveyedOutlook(nodes, said.leader), time.Now()
+	o, now := said.outlook(nodes), time.Now()
 	h := &Report{Verdict: OK, Reasons: []Reason{}, At: core.Stamp(now.UnixMilli()), Old: !o.Majority(), Look: []Look{},
-		Next: []string{}, Causes: joinZoneCuts(causesOf(nodes, now), nodes), Unanswered: said.unanswered()}
+		Next: []string{}, Causes: joinZoneCuts(causesOf(nodes, now), nodes), Unanswered: said.unanswered(),
+		uncommitted: map[core.StreamID]bool{}}
 	for _, n := range describeNodes(nodes) {
 		h.Nodes = append(h.Nodes, NodeHealth{Node: n})
 	}
@@ -107,6 +109,9 @@ func sum(nodes []core.NodeInfo, found []*core.Stream, all []Stream, said *told, 
 		l.add(st, is)
 		h.stalls.addStream(is)
 		h.pendingVotes += one(o.Alive(st.Witness.Disk) && !st.Witness.InSync)
+		if now := is.verdict.Now; now != forecast.Serving && (now != forecast.ReadOnly || !o.OutOfSpace(st)) {
+			h.uncommitted[st.ID] = true
+		}
 		h.damaged += one(is.damage() != "")
 		h.unknown += one(is.Promise.State == stateUnknown)
 		h.oneZone += one(is.verdict.OneZone && is.verdict.Now != forecast.Stopped && is.distant == "")
@@ -121,6 +126,7 @@ func sum(nodes []core.NodeInfo, found []*core.Stream, all []Stream, said *told, 
 	h.reasons(l)
 	h.findStranded(nodes, found, all)
 	h.steps(nodes)
+	h.addOutages(said)
 	return h
 }
 

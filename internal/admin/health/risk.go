@@ -54,7 +54,7 @@ func (c *Checker) Risk(ctx context.Context, q url.Values, names int, sees func(p
 	}
 	tiers := c.startTierFacts(ctx)
 	said := c.leaders(ctx)
-	risk := riskOf(forecast.NewSurveyedOutlook(c.heard(said), said.leader), failed, c.core.Streams().List(""), said, sees)
+	risk := riskOf(said.outlook(c.heard(said)), failed, c.core.Streams().List(""), said, sees)
 	risk.truncate(names)
 	risk.Unanswered, risk.Bucket = said.unanswered(), tiers().risk(names, sees)
 	return risk, nil

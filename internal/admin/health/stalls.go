@@ -121,6 +121,9 @@ func (t *stalls) nodes() (all []core.NodeID) {
 // lists the nodes that are low on disk space.
 func (t *stalls) remedies(causes []Cause, short []core.NodeID) (steps []string) {
 	for _, leader := range slices.Sorted(maps.Keys(t.followers)) {
+		if slices.ContainsFunc(causes, func(c Cause) bool { return c.Node == leader && (c.Kind == causeStalled || c.Kind == causeFull) }) {
+			continue // a leader sends a witness only what it has written itself
+		}
 		unexplained := slices.DeleteFunc(slices.Clone(t.followers[leader]), func(n core.NodeID) bool {
 			return slices.Contains(short, n) ||
 				slices.ContainsFunc(causesAt(causes, n), func(c Cause) bool { return c.Kind != causeProbation })

@@ -8,6 +8,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/forecast"
 	"trine/internal/front"
+	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/monitor"
 )
@@ -130,10 +131,14 @@ func (c *Checker) DescribeStream(ctx context.Context, st *core.Stream) Stream {
 	return c.describe(found, c.heard(said), said)[0]
 }
 
-// heard returns the current state of the nodes. A suspected node that has just failed to answer is marked as silent,
-// because the failure detector takes a little longer to do so.
+// heard returns the current state of the nodes.
 func (c *Checker) heard(said *told) []core.NodeInfo {
-	nodes := c.core.Cluster().Nodes()
+	return markSilent(c.core.Cluster().Nodes(), said)
+}
+
+// markSilent marks the suspected nodes that have just failed to answer as silent, because the failure detector takes a
+// little longer to do so.
+func markSilent(nodes []core.NodeInfo, said *told) []core.NodeInfo {
 	for i := range nodes {
 		if n := &nodes[i]; said != nil && !n.Self && n.Doubted && slices.Contains(said.mute, n.Node) {
 			n.Silent = true
@@ -144,15 +149,39 @@ func (c *Checker) heard(said *told) []core.NodeInfo {
 
 // describe combines the metadata of streams with the reports on their replicas.
 func (c *Checker) describe(found []*core.Stream, nodes []core.NodeInfo, said *told) []Stream {
-	o, all := forecast.NewPromiseCache(forecast.NewSurveyedOutlook(nodes, said.leader)), make([]Stream, len(found))
+	return describeAll(c.core.Self().Node, found, nodes, said)
+}
+
+func describeAll(self core.NodeID, found []*core.Stream, nodes []core.NodeInfo, said *told) []Stream {
+	outlookFor, all := outlooks(nodes, said), make([]Stream, len(found))
 	for i, st := range found {
-		all[i] = describe(st, o, said.leader(st))
+		all[i] = describe(st, outlookFor(st), said.leader(st))
 		if said != nil {
-			all[i].take(said, c.core.Self().Node)
+			all[i].take(said, self)
 		}
 	}
 	markDistant(all, found, nodes, said)
 	return all
+}
+
+// outlooks returns a function that selects the outlook for a stream. Low disk space does not affect the state of
+// consumers, which may use the disks' reserve.
+func outlooks(nodes []core.NodeInfo, said *told) func(*core.Stream) *forecast.PromiseCache {
+	usual := forecast.NewPromiseCache(said.outlook(nodes))
+	if !slices.ContainsFunc(nodes, func(n core.NodeInfo) bool { return n.Cramped }) {
+		return func(*core.Stream) *forecast.PromiseCache { return usual }
+	}
+	nodes = slices.Clone(nodes)
+	for i := range nodes {
+		nodes[i].Cramped = false
+	}
+	withReserve := forecast.NewPromiseCache(said.outlook(nodes))
+	return func(st *core.Stream) *forecast.PromiseCache {
+		if interop.IsConsumerState(st.Name) {
+			return withReserve
+		}
+		return usual
+	}
 }
 
 // describe describes a stream from its metadata and its leader's survey. Only replicas on running nodes count.

@@ -46,10 +46,13 @@ func (h *Report) addTier(said *told, f *tierFacts, names int) {
 		} else if n.Tier.URL != first.Tier.URL {
 			h.addTierCause(id, causeOtherBucket, sameURL, "its bucket is %s, but that of node %d is %s", n.Tier.URL, first.Node.Node, first.Tier.URL)
 		}
+		if h.lacksMetadata(id) {
+			continue
+		}
 		if n.Tier.Error != "" {
 			h.addUnavailableBucket(id, n.Tier, f)
 		} else {
-			h.addTierProblems(id, n.Tier.Problems, f)
+			h.addTierProblems(id, h.ofCommittingStreams(n.Tier.Problems), f)
 		}
 	}
 	h.addDamagedObjects(f, names)

@@ -14,6 +14,7 @@ type Health struct {
 	LargePacketsLost []Sample // node_id, peer_id
 	ZoneStreams      []Sample // rack
 	ZoneMetadata     []Sample // rack
+	AuthBackends     []Sample // backend
 
 	Repairs Repairs
 }
@@ -59,5 +60,6 @@ func (h *Health) AddTo(p *prom.Page) {
 	gauges("trine_zone_streams_at_risk", "Number of queues and partitions with automatic failover that would become unavailable "+
 		"or lose messages if the zone failed.", h.ZoneStreams...)
 	gauges("trine_zone_metadata_at_risk", "Whether the cluster metadata would lose quorum if the zone failed (1) or not (0).", h.ZoneMetadata...)
+	gauges("trine_auth_backend_available", "Whether this node can use the authentication backend (1) or not (0).", h.AuthBackends...)
 	h.Repairs.addTo(p)
 }

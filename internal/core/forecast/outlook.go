@@ -1,6 +1,10 @@
 package forecast
 
-import "trine/internal/core"
+import (
+	"slices"
+
+	"trine/internal/core"
+)
 
 // Outlook is one node's view of the cluster, prepared for judging any number of streams. It is immutable.
 type Outlook struct {
@@ -11,10 +15,12 @@ type Outlook struct {
 	zones    []Zone
 	layout   core.Layout
 	metadata MetadataProgress
-	nodes    int  // that store messages
+	nodes    int  // that store messages and are not drained
 	alone    bool // the asked node reaches no majority
 	unheard  bool // a node counts as alive, but it is not known yet whom it reaches
 	cuts     bool // some running nodes cannot reach each other
+
+	stalledUploads []core.NodeID
 }
 
 // healthReportsSince is the first cluster version whose programs send Health.
@@ -25,6 +31,7 @@ type nodeView struct {
 	id       core.NodeID
 	zone     string
 	witness  bool
+	drained  bool
 	heard    bool // alive, and the asked node hears it
 	up       bool // heard, and not isolated from the others
 	fenced   bool // declared failed
@@ -59,11 +66,11 @@ func newOutlook(nodes []core.NodeInfo, metadata MetadataProgress) *Outlook {
 		v := &nodeView{id: n.Node, zone: n.Rack, witness: n.Witness, heard: n.Reachable(), fenced: !n.Alive,
 			up: n.Reachable() && (n.Self || !h.Isolated), hidden: n.Alive && has(unreachable, n.Node),
 			stalled: h.Disk == core.DiskStalled, full: h.Disk == core.DiskFull, cramped: n.Cramped, reported: h.Reported, cut: h.Unreachable,
-			lone: h.LoneMetadata}
+			lone: h.LoneMetadata, drained: n.Draining}
 		o.disks[n.Disk] = v
 		o.unheard = o.unheard || h.Reconnecting || !n.Self && n.Reachable() && !h.Reported && n.Newest >= healthReportsSince
 		o.cuts = o.cuts || len(v.cut) > 0
-		if !n.Witness {
+		if !n.Witness && !n.Draining {
 			o.nodes++
 		}
 		if n.Voter {
@@ -116,14 +123,31 @@ func (o *Outlook) Alive(d core.DiskID) bool { return o.node(d).heard }
 // Replaced reports whether a disk no longer belongs to any node.
 func (o *Outlook) Replaced(d core.DiskID) bool { return o.disks[d] == nil }
 
-// OutOfSpace reports whether a stream's leader is on a disk that is full, or nearly so.
-func (o *Outlook) OutOfSpace(s *core.Stream) bool {
+// OutOfSpace reports whether full disks are the reason if a stream is ReadOnly.
+func (o *Outlook) OutOfSpace(s *core.Stream) bool { return len(o.FullReplicas(s)) > 0 }
+
+// FullReplicas returns the nodes of a stream's replicas whose disks are full, or nearly so. It returns none if the
+// leader is not running, because disk space is then not what the stream waits for.
+func (o *Outlook) FullReplicas(s *core.Stream) (nodes []core.NodeID) {
+	led := false
 	for _, m := range s.Members {
-		if v := o.node(m.Disk); m.Node == s.Leader {
-			return v.full || v.cramped
+		v := o.node(m.Disk)
+		if led = led || v.up && m.Node == s.Leader; v.up && (v.full || v.cramped) {
+			nodes = append(nodes, m.Node)
 		}
 	}
-	return false
+	if !led {
+		return nil
+	}
+	slices.Sort(nodes)
+	return nodes
+}
+
+// WithStalledUploads returns an outlook in which some nodes cannot upload the records of tiered streams.
+func (o *Outlook) WithStalledUploads(nodes []core.NodeID) *Outlook {
+	with := *o
+	with.stalledUploads = nodes
+	return &with
 }
 
 // replacedDisk stands for the node of a disk that is gone permanently.

@@ -46,11 +46,11 @@ func TestOutlookDescribesNodesAndZones(t *testing.T) {
 	}
 }
 
-func TestOnlyTheLeadersDiskPutsAStreamOutOfSpace(t *testing.T) {
+func TestFullReplicasIncludeFollowers(t *testing.T) {
 	for n := core.NodeID(1); n <= 3; n++ {
 		for _, fill := range []change{disk(n, core.DiskFull), nearlyFull(n)} {
 			w := newWorld(3, core.Majority(3), leaderOn(2), fill)
-			if got := NewOutlook(w.nodes).OutOfSpace(w.s); got != (n == 2) {
+			if got := NewOutlook(w.nodes).FullReplicas(w.s); len(got) != 1 || got[0] != n {
 				t.Errorf("node 2 leads and node %d lacks space: got %v", n, got)
 			}
 		}

@@ -14,6 +14,7 @@ type Promise struct {
 	Short    int           // replicas that it should have, and that are down, lagging, unable to write or not created
 	Current  int           // replicas that are up to date and can store messages
 	OneZone  bool          // these are all in one zone, although it has replicas in several
+	MinZones bool          // Full is 0 only because one failure would leave fewer zones than Policy.MinZones
 	WaitsFor []core.NodeID // not serving: the nodes that have what it needs
 	Needs    int           // how many of them have to come back
 }
@@ -56,10 +57,14 @@ func (o *Outlook) promise(set *replicaSet) Promise {
 	p.Current = set.count(func(r *replicaView) bool { return r.member && r.current() })
 	spanned := set.zones(func(r *replicaView) bool { return r.nodeView != replacedDisk })
 	p.OneZone = len(o.zones) > 0 && set.zones((*replicaView).current) == 1 && spanned > 1
-	copies := min(o.layout.Replicas(s.Policy, spanned), o.nodes)
+	hosts := o.nodes + set.count(func(r *replicaView) bool { return r.member && r.drained }) // a drained node gets no new replica
+	copies := min(o.layout.Replicas(s.Policy, spanned), hosts)
 	p.Short = max(0, copies-p.Current)
 	if elects(s.Policy) {
 		p.Full = o.tolerates(s, copies)
+	}
+	if p.Full > 0 && set.dependsOnOneNodeForZones(spanned) {
+		p.Full, p.MinZones = 0, true
 	}
 	switch {
 	case p.Now < Serving:
@@ -82,4 +87,12 @@ func (o *Outlook) tolerates(s *core.Stream, copies int) int {
 		spare = (copies - 1) / 2
 	}
 	return max(0, min(spare, (len(o.voters)-1)/2))
+}
+
+// dependsOnOneNodeForZones reports whether the replicas span no more zones than writes require, and one of them is alone
+// in its zone. spanned is the number of their zones.
+func (s *replicaSet) dependsOnOneNodeForZones(spanned int) bool {
+	return spanned <= s.Policy.MinZones && s.count(func(r *replicaView) bool {
+		return r.member && s.zones(func(other *replicaView) bool { return other != r && other.nodeView != replacedDisk }) < spanned
+	}) > 0
 }

@@ -1,6 +1,10 @@
 package forecast
 
-import "trine/internal/core"
+import (
+	"cmp"
+
+	"trine/internal/core"
+)
 
 // Service is what clients can do with a stream.
 type Service uint8
@@ -76,7 +80,19 @@ func (c scenario) service(s *replicaSet) Service {
 	if is == Serving && c.stalls(s) {
 		return Stopped
 	}
+	if is == Serving && s.Keep.Tier.Upload && c.tieredLacksSpace(s) {
+		return ReadOnly
+	}
 	return is
+}
+
+// tieredLacksSpace reports whether the leader of a tiered stream rejects messages for lack of disk space. It restates
+// the shard's lacksRoom, which is stricter for these streams.
+func (c scenario) tieredLacksSpace(s *replicaSet) bool {
+	isFull := func(r *replicaView) bool { return r.member && r.cramped && c.runs(r.nodeView) }
+	full, members := s.count(isFull), len(s.Members)
+	return full > 0 && (has(c.stalledUploads, s.Leader) || members-full < cmp.Or(s.Policy.MinInSync, members/2+1) ||
+		s.count(func(r *replicaView) bool { return isFull(r) && r.id == s.Leader }) > 0)
 }
 
 // stalls reports whether the current leader acknowledges nothing for lack of followers that make progress.

@@ -30,6 +30,7 @@ type backendCache struct {
 	log     *slog.Logger
 	slots   chan struct{}
 	failing atomic.Bool // the last call failed
+	logins  backendHealth
 
 	mu      sync.Mutex
 	calls   map[callKey]*backendCall
@@ -118,6 +119,11 @@ func (b *backendCache) ask(ask askBackend) (*Identity, error) {
 		err = b.authorize(id)
 	}
 	failed := err != nil && core.KindOf(err) != core.Denied
+	if failed {
+		b.logins.recordCall(err)
+	} else {
+		b.logins.recordCall(nil)
+	}
 	if wasFailing := b.failing.Swap(failed); failed && !wasFailing {
 		b.log.Warn("authentication backend is unavailable", "backend", b.name, "err", err)
 	} else if wasFailing && !failed {

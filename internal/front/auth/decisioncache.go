@@ -60,6 +60,7 @@ type DecisionCache struct {
 	stale   time.Duration // the age at which a client's decision is refreshed
 	log     *slog.Logger
 	failing atomic.Bool // the last call failed
+	health  backendHealth
 
 	mu       sync.Mutex
 	answers  generations[*answer]
@@ -109,6 +110,7 @@ func (c *DecisionCache) lookup(q Question, background bool) *answer {
 	c.count(background, 1)
 	go func() {
 		allowed, err := c.backend.Allows(context.Background(), q)
+		c.health.recordCall(err)
 		if wasFailing := c.failing.Swap(err != nil); err != nil && !wasFailing {
 			c.log.Warn("authorization backend is unavailable", "err", err)
 		} else if wasFailing && err == nil {

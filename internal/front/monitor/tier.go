@@ -78,8 +78,11 @@ const (
 	diskTrendMax = 5 * time.Minute
 )
 
+// MinFreeBytes is the free space below which a disk counts as full, and rejects new messages.
+const MinFreeBytes = 96 << 20
+
 // DiskFullIn extrapolates the free space of this node's disk from the samples of the given recent period. It returns 0
-// if the period is too short, or the free space has not decreased.
+// if the period is too short, the free space has not decreased, or the disk is already full.
 func (s *Survey) DiskFullIn(period time.Duration) time.Duration {
 	r := s.recorder.Load()
 	if r == nil || period < diskTrendMin {
@@ -88,11 +91,11 @@ func (s *Survey) DiskFullIn(period time.Duration) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	first, last, seconds := r.freeSpace.Window(min(period, diskTrendMax))
-	if seconds < diskTrendMin.Seconds() || last < 0 || last >= first {
+	if seconds < diskTrendMin.Seconds() || last <= MinFreeBytes || last >= first {
 		return 0
 	}
 	const yearSeconds = 365 * 24 * 3600 // also prevents an overflow
-	if left := seconds * float64(last) / float64(first-last); left < yearSeconds {
+	if left := seconds * float64(last-MinFreeBytes) / float64(first-last); left < yearSeconds {
 		return time.Duration(left * float64(time.Second))
 	}
 	return 0

@@ -11,7 +11,7 @@ func TestDiskFullInNeedsAMeasuredDecline(t *testing.T) {
 	var s Survey
 	r := &recorder{}
 	s.recorder.Store(r)
-	free := int64(10_000)
+	free := int64(MinFreeBytes + 10_000)
 	for second := int64(0); second <= 240; second += 5 { // for the last minute, 10 bytes per second
 		if second > 180 {
 			free -= 50
@@ -23,9 +23,13 @@ func TestDiskFullInNeedsAMeasuredDecline(t *testing.T) {
 			t.Errorf("measured over %v: got %v, want %v", period, got, want)
 		}
 	}
-	r.freeSpace.Add(245_000, 20_000, diskTrendMax)
+	r.freeSpace.Add(245_000, MinFreeBytes+20_000, diskTrendMax)
 	if got := s.DiskFullIn(time.Minute); got != 0 {
 		t.Errorf("after space was freed: got %v", got)
+	}
+	r.freeSpace.Add(250_000, MinFreeBytes-1, diskTrendMax)
+	if got := s.DiskFullIn(time.Minute); got != 0 {
+		t.Errorf("with a disk that already rejects messages: got %v", got)
 	}
 }
 

@@ -1,7 +1,9 @@
 package httpauth
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -86,6 +88,23 @@ func (b *Backend) identify(ctx context.Context, form url.Values) (*auth.Identity
 		return nil, auth.Refusal("denied by the HTTP service")
 	}
 	return &auth.Identity{Name: form.Get("username"), Tags: strings.Fields(strings.ToLower(rest))}, nil
+}
+
+// Ping implements auth.Pinger. It only connects, because the service has no request that is not about a user.
+func (b *Backend) Ping(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, b.transport.TLSHandshakeTimeout)
+	defer cancel()
+	u := b.settings.urls[userPath]
+	dial := b.transport.DialContext
+	if u.Scheme == "https" {
+		dial = (&tls.Dialer{Config: b.settings.tls}).DialContext
+	}
+	conn, err := dial(ctx, "tcp", net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), u.Scheme)))
+	if err != nil {
+		return fmt.Errorf("%s%s: %w", Prefix, userPath, err)
+	}
+	_ = conn.Close() // the service has accepted the connection
+	return nil
 }
 
 // Authorize implements auth.Backend.

@@ -180,3 +180,14 @@ func TestInvalidSettingsAreNamed(t *testing.T) {
 		t.Errorf("without vhost_path, got %v", err)
 	}
 }
+
+func TestPingConnectsWithoutARequest(t *testing.T) {
+	service := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the service got a request") }))
+	b := open(t, service.URL)
+	if err := b.Ping(t.Context()); err != nil {
+		t.Errorf("while the service runs: %v", err)
+	}
+	if service.Close(); b.Ping(t.Context()) == nil {
+		t.Error("the ping succeeded after the service had stopped")
+	}
+}

@@ -3,7 +3,9 @@ package ldap
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"strings"
 	"sync"
 
 	goldap "github.com/go-ldap/ldap/v3"
@@ -30,6 +32,33 @@ func (b *Backend) Probe(ctx context.Context) []ServerStatus {
 	return all
 }
 
+// Ping implements auth.Pinger. It succeeds if one server responds and accepts the service account.
+func (b *Backend) Ping(ctx context.Context) error {
+	var failures []string
+	first := int(b.preferred.Load())
+	for i := range b.servers {
+		server := b.servers[(first+i)%len(b.servers)]
+		err := b.withSession(ctx, server, (*session).ping)
+		if err == nil {
+			return nil
+		}
+		failures = append(failures, fmt.Sprintf("%s: %v", server, err))
+	}
+	return errors.New(strings.Join(failures, "; "))
+}
+
+func (s *session) ping() error {
+	c, err := s.connect(s.finder())
+	if err != nil {
+		return err
+	}
+	// Any result shows that the server responds, even if it does not support the operation.
+	if _, err := c.WhoAmI(nil); goldap.IsErrorWithCode(err, goldap.ErrorNetwork) || s.ctx.Err() != nil {
+		return cmp.Or(err, s.ctx.Err())
+	}
+	return nil
+}
+
 func (s *session) probe(status *ServerStatus) error {
 	type entry struct {
 		as          account
@@ -39,13 +68,8 @@ func (s *session) probe(status *ServerStatus) error {
 	for _, g := range s.groups {
 		entries = append(entries, entry{s.otherBind, "groups." + g.name + ".dn", g.dn})
 	}
-	c, err := s.connect(s.finder())
-	if err != nil {
+	if err := s.ping(); err != nil {
 		return err
-	}
-	// Any result shows that the server responds, even if it does not support the operation.
-	if _, err := c.WhoAmI(nil); goldap.IsErrorWithCode(err, goldap.ErrorNetwork) || s.ctx.Err() != nil {
-		return cmp.Or(err, s.ctx.Err())
 	}
 	for _, e := range entries {
 		if e.as.asUser || e.dn == "" || e.dn == everyUser {

@@ -33,6 +33,7 @@ const conditions = { disk_stalled: ['bad', 'disk stalled'], disk_full: ['bad', '
 
 /** A node's state, or for a running node its worst fault. */
 export const nodeState = n => state(...(n.state === 'alive' && conditions[n.causes?.[0].kind]
+  || n.state === 'dead' && n.not_responding && ['bad', 'not responding']
   || [tones[n.state] ?? 'idle', words[n.state] ?? n.state]));
 
 /** The faults of running nodes. A broken link is listed at both of its ends, and shown once. */

@@ -1,0 +1,35 @@
+package rocketmq
+
+import (
+	"testing"
+
+	"trine/internal/core"
+	"trine/internal/front/monitor"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
+)
+
+func TestBrokersWithoutWritePermissionAreAnOutage(t *testing.T) {
+	s := serve(t, Options{})
+	r := s.raw(t)
+	r.put("orders", 0, "", "m")
+	expect := func(want string) {
+		t.Helper()
+		await(t, "the outage "+want, func() bool {
+			all := s.Survey().(monitor.OutageReporter).Outages()
+			return len(all) == 0 && want == "" || len(all) == 1 && all[0].Text == want
+		})
+	}
+	expect("")
+	r.ask(wire.WipeWritePerm, fields{"brokerName": "broker-1"}, "")
+	expect("no RocketMQ broker is writable: the write permission of broker-1 was wiped")
+
+	created := make(outcome, 1)
+	s.view.SetGroup("other", topology.GroupConf{Mode: topology.ModeSingle, Nodes: []core.NodeID{1}}, func(err error) { created <- err })
+	if err := <-created; err != nil {
+		t.Fatal(err)
+	}
+	expect(`no RocketMQ broker is writable for topic "orders": the write permission of broker-1 was wiped`)
+	r.ask(wire.AddWritePerm, fields{"brokerName": "broker-1"}, "")
+	expect("")
+}
