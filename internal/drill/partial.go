@@ -209,9 +209,13 @@ func (s *series) awaitStatusOK(ctx context.Context) error {
 	if s.o.Peer != "" {
 		return nil
 	}
+	return s.awaitStatusOKOn(ctx, s.seats.client)
+}
+
+func (s *series) awaitStatusOKOn(ctx context.Context, node int) error {
 	last := errors.New("no status received")
 	for ; ctx.Err() == nil; sleep(ctx, statusPollGap) {
-		switch h, err := s.c.Status(ctx, s.seats.client); {
+		switch h, err := s.c.Status(ctx, node); {
 		case err == nil && h.Verdict == health.OK:
 			return nil
 		case err == nil:

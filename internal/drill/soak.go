@@ -130,11 +130,12 @@ func (s *soak) runIn(ctx context.Context, dir string) (_ *SoakResult, err error)
 			finished <- err
 			return
 		}
+		unhealthy := s.awaitAllOK(ctx, "before the first fault")
 		err := s.load(ctx, s.injectAll)
 		if err == nil {
 			err = s.awaitRecovery(ctx)
 		}
-		result = s.judge(err)
+		result = s.judge(errors.Join(unhealthy, err))
 	}()
 	select {
 	case err = <-finished:
@@ -265,14 +266,24 @@ func (s *soak) awaitProgress(ctx context.Context) {
 func (s *soak) awaitRecovery(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, healthyMax+s.options.MaxStop)
 	defer cancel()
-	for _, s.seats.client = range firstNodes(s.plan.topology.size()) {
-		if err := s.awaitStatusOK(ctx); err != nil {
-			return fmt.Errorf("node %d does not report a healthy cluster after the last fault: %w", s.seats.client, err)
-		}
+	if err := s.awaitAllOK(ctx, "after the last fault"); err != nil {
+		return err
 	}
 	for _, t := range s.track {
 		for t.p.ledger.Behind(0) && ctx.Err() == nil {
 			sleep(ctx, statusPollGap)
+		}
+	}
+	return nil
+}
+
+// awaitAllOK waits until every node reports a healthy cluster.
+func (s *soak) awaitAllOK(ctx context.Context, when string) error {
+	ctx, cancel := context.WithTimeout(ctx, healthyMax+s.options.MaxStop)
+	defer cancel()
+	for _, node := range firstNodes(s.plan.topology.size()) {
+		if err := s.awaitStatusOKOn(ctx, node); err != nil {
+			return fmt.Errorf("node %d does not report a healthy cluster %s: %w", node, when, err)
 		}
 	}
 	return nil

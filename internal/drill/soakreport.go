@@ -89,6 +89,12 @@ func (s *soak) judgeMode(m *soakMode, t *track, losses []interval) (r SoakModeRe
 			violations = append(violations, fmt.Sprintf("%s stopped for %.1fs at %s, longer than %v; faults: %v", c.name,
 				stop.Length.Seconds(), s.moment(stop.At), stop.Limit, s.faultsAround(longest)))
 		}
+		for _, gap := range c.gaps {
+			// The cluster may have recovered while the client waits for its own timeouts.
+			if err := s.auditor.checkBlocked(s.start.Add(gap.from), s.start.Add(gap.to-c.timeouts.total)); err != nil {
+				violations = append(violations, fmt.Sprintf("%s has been blocked since %s; %v", c.name, s.moment(gap.from), err))
+			}
+		}
 	}
 	return r, violations
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"trine/internal/admin/health"
+	"trine/internal/admin/health/healthtest"
+	"trine/internal/core"
 )
 
 // soakStatusInterval is the pause between two status requests to one node.
@@ -25,10 +27,31 @@ type statusAuditor struct {
 	compared int      // answers that had to reflect a fault
 	wrong    []string // the first wrong claim for each fault
 	reported map[*soakFault]bool
+
+	ended       map[*soakFault]time.Time   // when their effects must have disappeared from status
+	falseCauses map[core.NodeID]falseCause // in the last answer of each node
+	unexplained []unexplainedAnswer
 }
 
+// falseCause is a fault that a node's status has named without interruption, and that does not exist.
+type falseCause struct {
+	text     string
+	since    time.Time
+	reported bool
+}
+
+// unexplainedAnswer is a status that would be wrong if a client was blocked at the time.
+type unexplainedAnswer struct {
+	asked time.Time
+	err   error
+}
+
+// stallPenaltyMax is the longest time for which a link stays closed after it has lost packets.
+const stallPenaltyMax = time.Minute
+
 func newStatusAuditor(t Topology, grace time.Duration) *statusAuditor {
-	return &statusAuditor{topology: t, grace: grace, active: map[*soakFault]time.Time{}, reported: map[*soakFault]bool{}}
+	return &statusAuditor{topology: t, grace: grace, active: map[*soakFault]time.Time{}, reported: map[*soakFault]bool{},
+		ended: map[*soakFault]time.Time{}, falseCauses: map[core.NodeID]falseCause{}}
 }
 
 // track records that a fault is in place. Call the result before the fault is repaired.
@@ -41,6 +64,9 @@ func (a *statusAuditor) track(f *soakFault) (ending func()) {
 		defer a.mu.Unlock()
 		delete(a.active, f)
 		a.repaired = time.Now()
+		if a.ended[f] = a.repaired.Add(2 * a.grace); f.kind == faultPacketLoss || f.kind == faultLargePackets {
+			a.ended[f] = a.ended[f].Add(stallPenaltyMax)
+		}
 	}
 }
 
@@ -59,6 +85,7 @@ func (a *statusAuditor) audit(h *health.Report, asked time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.answers++
+	a.auditCauses(h, asked)
 	var evident []*soakFault
 	for f, since := range a.active {
 		if f.evident() && asked.Sub(since) >= a.grace {
@@ -77,6 +104,70 @@ func (a *statusAuditor) audit(h *health.Report, asked time.Time) {
 		a.reported[evident[0]] = true
 		a.wrong = append(a.wrong, fmt.Sprintf("status of node %d at %s, during %v: %s", h.Asked, asked.Format("15:04:05.000"), evident, claim))
 	}
+}
+
+// auditCauses checks that an answer names no fault that does not exist. A busy machine causes real stalls, so a false
+// cause counts only if it persists.
+func (a *statusAuditor) auditCauses(h *health.Report, asked time.Time) {
+	faults := a.faultsAt(asked)
+	if err := faults.CheckBlocked(h); err != nil {
+		a.unexplained = append(a.unexplained, unexplainedAnswer{asked, err})
+	}
+	err := faults.CheckCauses(h)
+	switch last := a.falseCauses[h.Asked]; {
+	case err == nil:
+		delete(a.falseCauses, h.Asked)
+	case err.Error() != last.text:
+		a.falseCauses[h.Asked] = falseCause{text: err.Error(), since: asked}
+	case !last.reported && asked.Sub(last.since) >= 2*a.grace:
+		a.falseCauses[h.Asked] = falseCause{last.text, last.since, true}
+		a.wrong = append(a.wrong, fmt.Sprintf("node %d from %s to %s: %v; faults: %+v; %s", h.Asked,
+			last.since.Format("15:04:05.000"), asked.Format("15:04:05.000"), err, *faults, healthtest.Describe(h)))
+	}
+}
+
+// faultsAt returns the faults that are in place, or ended so recently that status may still show them.
+func (a *statusAuditor) faultsAt(at time.Time) *healthtest.Faults {
+	all := &healthtest.Faults{}
+	for f := range a.active {
+		f.addTo(all, a.topology)
+	}
+	for f, until := range a.ended {
+		if at.Before(until) {
+			f.addTo(all, a.topology)
+		}
+	}
+	return all
+}
+
+func (f *soakFault) addTo(all *healthtest.Faults, t Topology) {
+	for _, n := range f.nodes {
+		id := core.NodeID(n)
+		switch f.resource() {
+		case "process":
+			all.Stopped = append(all.Stopped, id)
+		case "disk":
+			all.SlowDisks = append(all.SlowDisks, id)
+		default:
+			for _, peer := range firstNodes(t.size()) {
+				if peer == f.peer || f.peer == 0 && !slices.Contains(f.nodes, peer) {
+					all.Links = append(all.Links, healthtest.Link{id, core.NodeID(peer)})
+				}
+			}
+		}
+	}
+}
+
+// checkBlocked returns an error if an answer failed to explain why a client made no progress during a period. Call it
+// after the last audit.
+func (a *statusAuditor) checkBlocked(from, to time.Time) error {
+	from = from.Add(max(healthtest.BlockedLimit, a.grace))
+	for _, u := range a.unexplained {
+		if u.asked.After(from) && u.asked.Before(to) {
+			return fmt.Errorf("at %s, %w", u.asked.Format("15:04:05.000"), u.err)
+		}
+	}
+	return nil
 }
 
 // evident reports whether status must show the fault. The other faults may leave the cluster fully working.

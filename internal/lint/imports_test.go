@@ -13,8 +13,8 @@ const coreTypes = "core core/forecast core/record core/wire"
 // importRules lists what each folder of internal/ may import besides its own packages. The first row that matches a
 // package applies. Every row refers only to rows below it, so no import runs upward. Tests may import anything.
 var importRules = []struct{ folders, may string }{
-	{"drill", "admin admin/health front/tier/s3/s3test journal/... node/secret launch/... rocketclient"},
-	{"sim", "standby front/tier journal/... peerwire core/..."},
+	{"drill", "admin admin/health/... front/tier/s3/s3test journal/... node/secret launch/... rocketclient core"},
+	{"sim", "admin/health/... standby front/tier journal/... peerwire core/..."},
 	{"server", "cli/... admin/... standby/... backup/... protocol/... front/... node/... journal/... core/... launch"},
 	{"cli", "admin/... standby/... backup/... protocol/... front/... " + coreTypes},
 	{"admin", "standby/... protocol front/... " + coreTypes},

@@ -20,6 +20,9 @@
 // connection: path.go has the model, and network.go its settings. Only network seeds draw them (pathfaults.go), so that
 // the other seeds keep their traces. In the liveness check, network seeds also aim their faults at one stream (aim.go).
 //
+// [RunConfiguration] draws clusters and policies of every valid kind, and tests the production status in both
+// directions. Its checks are in status.go, and other seeds use them too.
+//
 // [RunTiering] adds a model of the bucket (bucket.go) and the production tier service. tieraudit.go has its rules.
 //
 // [RunMoves] combines that with small disks, and with repairs, drains and rebalancing. moveaudit.go has its rules.

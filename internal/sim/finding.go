@@ -30,6 +30,9 @@ const (
 	UnpredictedStop Class = "stopped without warning"
 	UnpredictedLoss Class = "lost messages without warning"
 
+	FalseAlarm  Class = "status is not OK although nothing is wrong"
+	Unexplained Class = "status does not explain a blocked client"
+
 	Torn        Class = "part of a transaction is missing"
 	Uncommitted Class = "read and not committed"
 

@@ -19,6 +19,9 @@ const (
 	HiddenDisks = "status ignores the health of disks"
 	HiddenCuts  = "status ignores cut links"
 	HiddenLag   = "status counts reachable replicas as up to date"
+
+	PhantomFullDisk = "status reports a full disk that has space"
+	PhantomSlowDisk = "status blames a disk when a node is down"
 )
 
 // disk falsifies a node's measurements of its disk.
@@ -55,6 +58,9 @@ func (p *Plant) unsettle(l *liveness) {
 
 // health falsifies the health reports from which status is computed.
 func (p *Plant) health(nodes []core.NodeInfo) []core.NodeInfo {
+	if p.is(PhantomFullDisk) || p.is(PhantomSlowDisk) {
+		return p.blameDisk(nodes)
+	}
 	if !p.is(HiddenDisks) && !p.is(HiddenCuts) && !p.is(HiddenLag) {
 		return nodes
 	}
@@ -66,6 +72,23 @@ func (p *Plant) health(nodes []core.NodeInfo) []core.NodeInfo {
 			h.Disk, h.Demoted = core.DiskHealthy, false
 		case p.is(HiddenCuts):
 			h.Unheard, h.Unreachable, h.Isolated = nil, nil, false
+		}
+	}
+	return nodes
+}
+
+// blameDisk reports a disk fault that the asked node does not have.
+func (p *Plant) blameDisk(nodes []core.NodeInfo) []core.NodeInfo {
+	nodes = slices.Clone(nodes)
+	anyDown := slices.ContainsFunc(nodes, func(n core.NodeInfo) bool { return !n.Reachable() })
+	for i := range nodes {
+		switch n := &nodes[i]; {
+		case n.Self && p.is(PhantomFullDisk):
+			p.Times++
+			n.Cramped = true
+		case n.Self && anyDown:
+			p.Times++
+			n.Health.Disk = core.DiskSlow
 		}
 	}
 	return nodes

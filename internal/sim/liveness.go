@@ -191,6 +191,9 @@ func (l *liveness) check() {
 	w.Fired[mustSurvive] += len(l.promised)
 	w.After(l.deadline-w.now, l.recordConnections)
 	l.observe()
+	if !l.flapping() && !l.lossy() {
+		l.checkBlockedClients()
+	}
 	l.addSparedLinks()
 	for _, s := range l.promised {
 		l.checkService(s)
@@ -378,4 +381,5 @@ func (l *liveness) checkRepair() {
 		}
 		s.check()
 	}
+	l.awaitStatusOK(blockedLimit, fmt.Sprintf("after the repair of %v", l.faults))
 }

@@ -29,7 +29,7 @@ func eachSeed(t *testing.T, count int, play func(uint64, Variant) *Report) (fire
 		v.Fault = fault
 		rep := play(mixedSeed(seed), v)
 		if len(rep.Broken) > 0 {
-			t.Errorf("SIM_SEED=%d (%s, fault %q): %d findings, first: %s", rep.Seed, topologyOf(rep.Seed).name, fault,
+			t.Errorf("SIM_SEED=%d (%s, fault %q): %d findings, first: %s", rep.Seed, rep.Topology, fault,
 				len(rep.Broken), rep.Broken[0])
 		}
 		for name, times := range rep.Fired {

@@ -18,6 +18,8 @@ type Report struct {
 	Lies   int // of the planted bug
 	Fired  map[string]int
 	Broken []Finding
+
+	Topology string // the name of the cluster's shape, if the seed has selected one
 }
 
 // Run plays one seed: load on every kind of stream, faults for a while, then none, and
@@ -37,6 +39,9 @@ func Run(seed uint64, trace io.Writer) *Report {
 		}
 		r.play(faultTime)
 		r.raised()
+		if r.hurt == 0 && len(r.broken) == 0 { // a damaged disk may have lost records permanently
+			r.awaitStatusOK(blockedLimit, "after the faults")
+		}
 	})
 }
 

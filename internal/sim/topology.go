@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
@@ -15,6 +16,7 @@ type topology struct {
 	racks   string    // one letter for each node; "-": none
 	witness bool      // the last node is one
 	latency core.Time // one way, between racks
+	tiered  bool      // the nodes have a bucket
 }
 
 var (
@@ -43,7 +45,16 @@ type Variant struct {
 
 // run plays a story on a new cluster of this shape, which has metered load on a few streams.
 func (t topology) run(seed uint64, v Variant, play func(*runner)) *Report {
-	return runWith(len(t.racks), seed, v.Trace, v.Plant, func(r *runner) {
+	return t.start(seed, v, func(r *runner) {
+		if r.openMetered() && r.awaitHealth(20*core.Second, "after its start") {
+			play(r)
+		}
+	})
+}
+
+// start plays a story on a new cluster of this shape, which has no streams.
+func (t topology) start(seed uint64, v Variant, play func(*runner)) *Report {
+	rep := runWith(len(t.racks), seed, v.Trace, v.Plant, func(r *runner) {
 		r.lasting = v.Fault
 		w := r.w
 		w.light, w.drifts = true, w.chance(50)
@@ -64,10 +75,16 @@ func (t topology) run(seed uint64, v Variant, play func(*runner)) *Report {
 		if isNetworkSeed(seed) {
 			w.drawNetwork()
 		}
-		if r.begin() && r.openMetered() && r.awaitHealth(20*core.Second, "after its start") {
+		if t.tiered {
+			w.EnableTiering()
+			w.tiering.options.PollInterval = time.Second
+		}
+		if r.begin() {
 			play(r)
 		}
 	})
+	rep.Topology = t.name
+	return rep
 }
 
 // meteredStreams is the number of streams in a run: one under Raft, one with an in-sync set, and one of any mode.
@@ -103,7 +120,8 @@ func (r *runner) openMeteredStream(p core.Policy) bool {
 		w.unsure[s.name] = true
 		s.lossy = func() bool { return len(r.cuts) > 1 || len(r.cuts) > 0 && p.Commit == core.CommitLeader }
 	}
-	if clients := w.clients(); p.Copies <= len(clients) && w.chance(50) {
+	w.tierSome(s)
+	if clients := w.clients(); p.Copies <= len(clients) && p.MinZones == 0 && w.chance(50) {
 		for _, k := range w.rng.Perm(len(clients))[:p.Copies] {
 			s.at = append(s.at, clients[k].ID)
 		}

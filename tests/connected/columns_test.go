@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"trine/internal/core"
 	"trine/internal/launch"
 	"trine/internal/launch/netns"
 	"trine/internal/protocol/rocketmq/wire"
@@ -78,7 +79,10 @@ func pause(name string, duration time.Duration, central bool, then ...step) colu
 }
 
 func isolation(name string, duration time.Duration, central bool, fault netns.Fault) column {
-	isolate := func(r *run) { r.inject(r.Network.Around(r.disturbed), fault) }
+	isolate := func(r *run) {
+		r.inject(r.Network.Around(r.disturbed), fault)
+		r.recordCut(r.healthy, r.third)
+	}
 	return column{name: name, duration: duration, central: central, offline: disturbedNode, begin: []step{isolate}, end: []step{undo}}
 }
 
@@ -89,7 +93,12 @@ func (r *run) paused(node int) bool {
 
 func disturbedNode(r *run) int { return r.disturbed }
 
-func signal(s syscall.Signal) step { return func(r *run) { r.Nodes[r.disturbed-1].Signal(s) } }
+func signal(s syscall.Signal) step {
+	return func(r *run) {
+		r.Nodes[r.disturbed-1].Signal(s)
+		r.recordStopped(r.disturbed, s == syscall.SIGSTOP)
+	}
+}
 
 func pauseOtherNodes(r *run) {
 	for _, node := range []int{r.healthy, r.third} {
@@ -131,6 +140,7 @@ func delayIncoming(r *run) {
 // breakLink separates each cell's client from its leader.
 func breakLink(r *run) {
 	r.inject(netns.Between([]int{r.disturbed}, []int{r.healthy}), netns.Fault{Partition: true})
+	r.recordCut(r.healthy)
 }
 
 func fillDisturbedDisk(r *run) { r.fillDisks(r.disturbed) }
@@ -139,6 +149,7 @@ func fillAllDisks(r *run)      { r.fillDisks(allNodes...) }
 // fillDisks keeps disks full, although the nodes free their spare files.
 func (r *run) fillDisks(selected ...int) {
 	for _, node := range selected {
+		r.faults.FullDisks = append(r.faults.FullDisks, core.NodeID(node))
 		file := nodes.Must(os.Create(filepath.Join(r.Node(node), "filler")))(r)
 		ctx, cancel := context.WithCancel(r.Context())
 		result := make(chan error, 1)
@@ -177,6 +188,7 @@ func stopThirdNode(r *run) {
 }
 
 func (r *run) stop(node int, s syscall.Signal) {
+	r.recordStopped(node, true)
 	if err := r.Nodes[node-1:node].Stop(s, site.Timeout); s != syscall.SIGKILL {
 		check(r, err)
 	}
@@ -184,8 +196,9 @@ func (r *run) stop(node int, s syscall.Signal) {
 
 // restart starts the node that is not running, and waits until it is ready.
 func restart(r *run) {
-	for _, process := range r.Nodes {
+	for i, process := range r.Nodes {
 		if process.PID() == 0 {
+			r.recordStopped(i+1, false)
 			check(r, process.Start())
 			check(r, launch.Cluster{process}.WaitReady(r.Context(), site.Timeout))
 		}
@@ -198,6 +211,7 @@ func wipeWritePermission(r *run) {
 		nodes.Must(rocketclient.Call(r.Context(), r.host(node)+":9876", wire.WipeWritePerm,
 			rocketclient.Fields{"brokerName": brokerName(r.disturbed)}, ""))(r)
 	}
+	r.faults.Kinds = append(r.faults.Kinds, "no_writable_broker") // for topics that have no other broker
 }
 
 func drain(on bool) step {

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"trine/internal/admin/health/healthtest"
 	"trine/internal/launch/netns"
 	"trine/tests/matrix"
 	"trine/tests/nodes"
@@ -41,6 +42,7 @@ type run struct {
 	disturbed, healthy, third int // the roles of the nodes
 	offline                   int // the node that cannot serve clients during the disturbance, or 0
 	undo                      []func() error
+	faults                    healthtest.Faults // that the column has injected
 
 	begun atomic.Bool // whether the disturbance has begun
 	mu    sync.Mutex
@@ -57,6 +59,7 @@ func (col column) Test(t *testing.T) {
 	defer cells.Wait()
 	schedule := matrix.NewSchedule(during, "during the setup", "before the disturbance", "during the disturbance", "after the disturbance")
 	defer schedule.Close()
+	schedule.ExplainBy(func() string { return r.host(r.healthy) })
 	for _, row := range rows {
 		for _, side := range sides {
 			if name := row.name + "/" + side; !exceptions.Omit(name, col.name) {
@@ -71,19 +74,21 @@ func (col column) Test(t *testing.T) {
 	schedule.BeginNext()
 	schedule.AwaitRows()
 
+	r.expectHealthyStatus("before the disturbance")
 	r.begun.Store(true)
 	r.step("the disturbance begins", col.begin)
 	schedule.BeginNext()
 	time.Sleep(col.duration)
 	if !col.brief {
 		schedule.AwaitRows()
+		r.expectStatusToNameTheDisturbance()
 	}
 	r.step("the disturbance ends", col.end)
 	r.awaitNodes()
 	time.Sleep(time.Second) // a node that has rejoined may still be closing connections
 	r.step("all nodes have rejoined", nil)
 	schedule.BeginNext()
-	r.trine(r.healthy, "status", "--wait", site.Timeout.String())
+	r.expectHealthyStatus("after the disturbance")
 }
 
 func (r *run) step(event string, steps []step) {

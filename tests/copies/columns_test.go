@@ -106,6 +106,7 @@ func leadOnFirstNode(r *run) {
 func stopFirstNode(signal syscall.Signal) step {
 	return func(r *run) {
 		_ = r.source.Nodes[:1].Stop(signal, site.Timeout) // reports SIGKILL as an error
+		r.stopped = append(r.stopped, 1)
 		r.mu.Lock()
 		r.hosts = r.source.Hosts[1:]
 		r.mu.Unlock()

@@ -11,6 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"trine/internal/admin/health"
+	"trine/internal/admin/health/healthtest"
+	"trine/internal/core"
 	"trine/tests/matrix"
 	"trine/tests/nodes"
 	"trine/tests/standby/site"
@@ -33,7 +36,8 @@ type run struct {
 	source *site.Site // where the rows build their state
 	target *site.Site // the second cluster, if the column has one
 
-	copied time.Time // when the copy was complete
+	copied  time.Time     // when the copy was complete
+	stopped []core.NodeID // the nodes that the column has stopped permanently
 
 	mu      sync.Mutex
 	current *site.Site // the cluster that clients use
@@ -57,6 +61,7 @@ func (col column) Test(t *testing.T) {
 	defer cells.Wait()
 	schedule := matrix.NewSchedule(verifying, "before the copy", "before the copy", "before the copy", "after the copy")
 	defer schedule.Close()
+	schedule.ExplainBy(func() string { return r.cluster().Hosts[0] })
 	for _, group := range [][]row{slowRows, quickRows} {
 		for _, row := range group {
 			if col.includes(row) {
@@ -66,6 +71,7 @@ func (col column) Test(t *testing.T) {
 		}
 		schedule.AwaitRows()
 	}
+	r.expectStatus("before the copy")
 	for _, steps := range [][]step{col.afterBuild, col.beforeLag} {
 		r.step(steps)
 		schedule.BeginNext()
@@ -74,6 +80,22 @@ func (col column) Test(t *testing.T) {
 	r.step(col.copy)
 	r.copied = time.Now()
 	schedule.BeginNext()
+	r.expectStatus("after the copy")
+}
+
+// expectStatus checks the cluster that clients use. Its status must name a stopped node, whose clients are blocked, and
+// must be OK otherwise. A link may be reported, because columns pause it or stop its other end.
+func (r *run) expectStatus(when string) {
+	faults := healthtest.Faults{Stopped: r.stopped, Kinds: []string{"link_"}}
+	matrix.AwaitStatus(r.T, when, r.cluster().Hosts, site.Timeout, func(h *health.Report) error {
+		switch {
+		case len(r.stopped) > 0:
+			return faults.CheckBlocked(h)
+		case h.OKLocally():
+			return faults.CheckCauses(h)
+		}
+		return healthtest.CheckHealthy(h)
+	})
 }
 
 func (r *run) step(steps []step) {

@@ -23,6 +23,7 @@ type Schedule struct {
 	begun        []chan struct{}
 	current      Phase
 	aborted      atomic.Bool
+	host         func() string // see ExplainBy
 }
 
 // NewSchedule returns a schedule with one phase for each description, such as "after the copy". Exceptions apply from

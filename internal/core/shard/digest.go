@@ -49,5 +49,12 @@ func (s *Shard) Digests() []Digest {
 	return ds
 }
 
+// Survey returns the state of this node's replica of a stream without a step, or the zero value if it has none.
+// It is for tests.
+func (s *Shard) Survey(id core.StreamID) (about core.Survey) {
+	s.survey(&core.SurveyAsk{Stream: id, Here: true}, func(v core.Survey, _ error) { about = v })
+	return about
+}
+
 // LeaseValid reports whether this node would consider its lease valid at the given time. It is for tests.
 func (s *Shard) LeaseValid(now core.Time) bool { return s.lease.Valid(now, s.machine.Voters()) }
