@@ -18,6 +18,7 @@ const tierRateMin = 1e6
 type tierConfig struct {
 	URL                 string `toml:"url"`
 	Endpoint            string `toml:"endpoint"`
+	Addressing          string `toml:"addressing"`
 	CredentialsFile     string `toml:"credentials-file"`
 	InstanceCredentials bool   `toml:"instance-credentials"`
 	UploadInterval      string `toml:"upload-interval"`
@@ -33,6 +34,8 @@ func (t *tierConfig) flags(f *pflag.FlagSet) {
 	f.StringVar(&t.URL, "tier-url", t.URL, "bucket for tiered storage, as s3://BUCKET/PREFIX; use the same on every node (default: disabled)")
 	f.StringVar(&t.Endpoint, "tier-endpoint", t.Endpoint,
 		"URL of an S3-compatible server (default: $AWS_ENDPOINT_URL_S3, $AWS_ENDPOINT_URL, or Amazon S3 in $AWS_REGION)")
+	f.StringVar(&t.Addressing, "tier-addressing", t.Addressing,
+		"addressing style of the bucket: path or virtual (default: virtual for Amazon, Google and Alibaba, otherwise path)")
 	f.StringVar(&t.CredentialsFile, "tier-credentials-file", t.CredentialsFile, "file with the bucket's keys, in AWS's shared credentials "+
 		"format; changes apply without a restart (default: use $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY)")
 	f.BoolVar(&t.InstanceCredentials, "tier-instance-credentials", t.InstanceCredentials,
@@ -61,14 +64,15 @@ func (t *tierConfig) args() (args []string) {
 }
 
 func (t *tierConfig) bucket() s3.Config {
-	return s3.Config{URL: t.URL, Endpoint: t.Endpoint, CredentialsFile: t.CredentialsFile, InstanceCredentials: t.InstanceCredentials}
+	return s3.Config{URL: t.URL, Endpoint: t.Endpoint, Addressing: t.Addressing, CredentialsFile: t.CredentialsFile,
+		InstanceCredentials: t.InstanceCredentials}
 }
 
 // options validates the settings, and returns the service's options without a store.
 func (t *tierConfig) options() (opt tier.Options, err error) {
 	if t.URL == "" {
 		if t.bucket() != (s3.Config{}) {
-			err = errors.New("--tier-endpoint, --tier-credentials-file and --tier-instance-credentials require --tier-url")
+			err = errors.New("--tier-endpoint, --tier-addressing, --tier-credentials-file and --tier-instance-credentials require --tier-url")
 		}
 	} else {
 		err = t.bucket().Check()

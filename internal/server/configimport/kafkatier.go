@@ -33,6 +33,10 @@ func (c *converter) kafkaTier() {
 	c.byKey[enable].note(Imported, "Trine writes to its own directory in the bucket, and neither reads nor deletes Kafka's objects")
 	c.kafkaTierEndpoint(url)
 	c.kafkaTierRate()
+	const pathStyle = aiven + "s3.path.style.access.enabled"
+	if style := map[string]string{"true": "path", "false": "virtual"}[c.choice(pathStyle, "true", "false")]; style != "" {
+		c.setString(c.byKey[pathStyle], "tier.addressing", style)
+	}
 	provider := c.take(aiven + "aws.credentials.provider.class")
 	if provider != nil && whole(`.*\.(InstanceProfile|WebIdentityTokenFile|Container)CredentialsProvider`).MatchString(provider.value) {
 		c.set(provider, "tier.instance-credentials", "true")
@@ -94,7 +98,6 @@ var kafkaTierRules = []rule{
 	{`rsm\.config\.storage\.aws\.(access\.key|secret|session|credentials)\..*`, "", Skipped, "credentials are not imported"},
 	{`rsm\.config\.storage\.s3\.storage\.class`, "STANDARD", Skipped, sameBehavior},
 	{`rsm\.config\.storage\.s3\.storage\.class`, "", Warning, "Trine uses the server's default storage class"},
-	{`rsm\.config\.storage\.s3\.path\.style\.access\.enabled`, "", Skipped, "Trine selects the addressing style by the endpoint"},
 	{`remote\.log\.manager\.fetch\.max\.bytes\.per\.second`, "", Warning, "Trine does not limit the rate of remote reads"},
 	{`(rsm|rlmm)\.config\..*|remote\.(log\.(manager|reader|index|metadata|storage\.manager)|fetch|list\.offsets)\..*`, "", Skipped,
 		"Trine has built-in tiered storage and needs no plugin"},

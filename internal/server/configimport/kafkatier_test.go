@@ -22,6 +22,7 @@ func TestKafkaTieredStorageIsConverted(t *testing.T) {
 			`tier.upload-rate = "2000000"`},
 		{enabled + "remote.log.manager.copy.max.bytes.per.second=9223372036854775807", "", "!tier.upload-rate"},
 		{enabled + "rsm.config.storage.s3.endpoint.url=https://id:s3cret@s3", "rsm.config.storage.s3.endpoint.url", "!tier.endpoint"},
+		{enabled + "rsm.config.storage.s3.path.style.access.enabled=false", "", `tier.addressing = "virtual"`},
 		{enabled + "rsm.config.key.prefix=../other", "rsm.config.storage.s3.bucket.name", "!tier.url"},
 		{enabled + "rsm.config.encryption.enabled=true", "rsm.config.encryption.enabled"},
 		{"remote.log.storage.system.enable=true\nrsm.config.storage.azure.account.key=s3cret", "remote.log.storage.system.enable"},

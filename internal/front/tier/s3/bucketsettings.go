@@ -1,9 +1,13 @@
 package s3
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/xml"
+	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
@@ -16,7 +20,7 @@ type BucketSettings struct {
 	ExpiresVersions bool // a lifecycle rule deletes the noncurrent versions below the whole prefix
 	ObjectLock      bool
 
-	Expirations []string // IDs of the lifecycle rules that delete current objects
+	Expirations []string // IDs of the lifecycle rules that delete current objects; positions for rules without one
 	Transitions []string // IDs of the lifecycle rules that move them to another storage class
 }
 
@@ -43,11 +47,18 @@ func (s *Store) BucketSettings(ctx context.Context) (b BucketSettings, first err
 		return err
 	})
 	read("lifecycle rules", func() error {
-		config, err := s.client.GetBucketLifecycle(ctx, s.bucket)
-		if err == nil {
-			for _, rule := range config.Rules {
-				b.addRule(&rule, s.prefix)
-			}
+		var body bytes.Buffer
+		config, err := s.client.GetBucketLifecycle(withBodyCopy(ctx, &body), s.bucket)
+		if err != nil {
+			return err
+		}
+		for _, rule := range config.Rules {
+			b.addRule(&rule, s.prefix)
+		}
+		var google struct{ Rule []googleRule }
+		err = xml.Unmarshal(body.Bytes(), &google)
+		for i := range google.Rule {
+			b.addGoogleRule(&google.Rule[i], fmt.Sprint("#", i+1), s.prefix)
 		}
 		return err
 	})
@@ -67,4 +78,34 @@ func (b *BucketSettings) addRule(r *lifecycle.Rule, prefix string) {
 		b.Transitions = append(b.Transitions, r.ID)
 	}
 	b.ExpiresVersions = b.ExpiresVersions || covers && !r.NoncurrentVersionExpiration.IsDaysNull()
+}
+
+// googleRule is a lifecycle rule in the XML API of Google Cloud Storage. Its other actions do no harm, because objects
+// in all of Google's storage classes can be read at once.
+type googleRule struct {
+	Delete    *struct{} `xml:"Action>Delete"`
+	Condition struct {
+		MatchesPrefix, MatchesSuffix []string
+
+		IsLive                                        *bool
+		NumberOfNewerVersions                         int
+		DaysSinceNoncurrentTime, NoncurrentTimeBefore string
+		DaysSinceCustomTime, CustomTimeBefore         string // Trine's objects have no custom time
+	}
+}
+
+func (b *BucketSettings) addGoogleRule(r *googleRule, id, prefix string) {
+	c := &r.Condition
+	covers := len(c.MatchesPrefix) == 0 || slices.ContainsFunc(c.MatchesPrefix, func(p string) bool { return strings.HasPrefix(prefix, p) })
+	overlaps := covers || slices.ContainsFunc(c.MatchesPrefix, func(p string) bool { return strings.HasPrefix(p, prefix) })
+	matchesName := len(c.MatchesSuffix) == 0 || slices.ContainsFunc(c.MatchesSuffix, func(suffix string) bool {
+		return strings.HasSuffix(".log", suffix) || strings.HasSuffix(".index", suffix) || strings.HasSuffix("/marker", suffix)
+	})
+	switch {
+	case r.Delete == nil || !overlaps || !matchesName || c.DaysSinceCustomTime+c.CustomTimeBefore != "":
+	case c.IsLive != nil && !*c.IsLive || c.DaysSinceNoncurrentTime+c.NoncurrentTimeBefore != "":
+		b.ExpiresVersions = b.ExpiresVersions || covers && c.NumberOfNewerVersions == 0
+	case c.NumberOfNewerVersions == 0: // a current object has no newer version
+		b.Expirations = append(b.Expirations, id)
+	}
 }

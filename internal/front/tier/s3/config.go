@@ -19,17 +19,24 @@ import (
 type Config struct {
 	URL                 string // s3://BUCKET/PREFIX
 	Endpoint            string // empty: from the environment, or Amazon S3
+	Addressing          string // "path" or "virtual"; empty: selected by the endpoint
 	CredentialsFile     string
 	InstanceCredentials bool
 
 	StallTimeout time.Duration // how long a request may make no progress; zero means 10 s
 }
 
+var addressingStyles = map[string]minio.BucketLookupType{
+	"": minio.BucketLookupAuto, "path": minio.BucketLookupPath, "virtual": minio.BucketLookupDNS}
+
 // Check validates the settings without reading any file.
 func (c Config) Check() error {
 	_, _, err := c.location()
 	if err == nil {
 		_, err = c.endpoint()
+	}
+	if _, known := addressingStyles[c.Addressing]; err == nil && !known {
+		err = fmt.Errorf("invalid --tier-addressing %q (use path or virtual)", c.Addressing)
 	}
 	if err == nil && c.InstanceCredentials && c.CredentialsFile != "" {
 		err = errors.New("--tier-credentials-file and --tier-instance-credentials cannot be combined")
@@ -97,16 +104,21 @@ func Open(c Config) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{}
+	return c.open(transport)
+}
+
+func (c Config) open(transport *transport) (s *Store, err error) {
+	s = &Store{}
 	if s.keys, err = c.keySource(); err != nil {
 		return nil, err
 	}
-	s.bucket, s.prefix, _ = c.location() // checked above
+	s.bucket, s.prefix, _ = c.location() // Open has checked both
 	endpoint, _ := c.endpoint()
 	// Without a region, the client would need the permission s3:GetBucketLocation.
 	s.region = cmp.Or(s3utils.GetRegionFromURL(*endpoint), os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), "us-east-1")
 	s.client, err = minio.New(endpoint.Host, &minio.Options{Creds: credentials.New(s.keys), Secure: endpoint.Scheme == "https",
-		Region: s.region, Transport: transport, MaxRetries: 1}) // Store.retry also covers broken response bodies
+		Region: s.region, Transport: transport, BucketLookup: addressingStyles[c.Addressing],
+		MaxRetries: 1}) // Store.retry also covers broken response bodies
 	if err != nil {
 		return nil, fmt.Errorf("invalid --tier-endpoint %q: %w", endpoint, err)
 	}

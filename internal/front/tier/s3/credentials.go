@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/url"
 	"os"
 	"strings"
 	"sync/atomic"
@@ -31,7 +32,8 @@ func (c Config) keySource() (*keySource, error) {
 	}
 	switch {
 	case c.InstanceCredentials:
-		return &keySource{Provider: &credentials.IAM{}}, nil
+		endpoint, err := c.tokenService()
+		return &keySource{Provider: &credentials.IAM{Endpoint: endpoint}}, err
 	case file != "":
 		_, err := keyFile(file).Retrieve()
 		return &keySource{Provider: keyFile(file)}, err
@@ -40,6 +42,43 @@ func (c Config) keySource() (*keySource, error) {
 			"or use --tier-credentials-file or --tier-instance-credentials")
 	}
 	return &keySource{Provider: &credentials.Static{Value: keys}}, nil
+}
+
+// tokenService returns the URL at which a service account's token is exchanged for keys. It returns "" for Amazon's
+// service, and if there is no such token. A store other than Amazon's has its own service, usually at its S3 endpoint.
+func (c Config) tokenService() (string, error) {
+	if os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE") == "" {
+		return "", nil
+	}
+	for _, name := range []string{"AWS_ENDPOINT_URL_STS", "AWS_ENDPOINT_URL"} {
+		value := os.Getenv(name)
+		if value == "" {
+			continue
+		}
+		if MayContainSecret(value) {
+			return "", secretInURL(name)
+		}
+		u, err := url.Parse(value)
+		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
+			return "", fmt.Errorf("invalid %s %q: expected https://HOST[:PORT] or http://HOST[:PORT]", name, value)
+		}
+		if name == "AWS_ENDPOINT_URL_STS" || !isAmazon(u) {
+			return value, nil
+		}
+	}
+	endpoint, err := c.endpoint()
+	if err != nil || isAmazon(endpoint) {
+		return "", err
+	}
+	return endpoint.String(), nil
+}
+
+// isAmazon reports whether a URL is one of Amazon's S3 endpoints. Other hosts in its domain, such as load balancers,
+// can belong to any store.
+func isAmazon(u *url.URL) bool {
+	host := strings.ToLower(u.Hostname())
+	inDomain := strings.HasSuffix(host, ".amazonaws.com") || strings.HasSuffix(host, ".amazonaws.com.cn")
+	return inDomain && !strings.Contains(host, ".elb.") && (strings.Contains("."+host, ".s3.") || strings.Contains("."+host, ".s3-"))
 }
 
 func (k *keySource) RetrieveWithCredContext(c *credentials.CredContext) (credentials.Value, error) {

@@ -49,6 +49,8 @@ func (s *Store) remedy(r minio.ErrorResponse) string {
 		return fmt.Sprintf("; check --tier-endpoint and AWS_REGION (the region in use is %q)", s.region)
 	case r.Code == minio.NoSuchBucket:
 		return fmt.Sprintf("; create the bucket %q, or check --tier-url and --tier-endpoint", s.bucket)
+	case r.Code == "PathStyleDomainForbidden" || r.Code == "VirtualHostDomainRequired":
+		return "; set --tier-addressing virtual"
 	case r.Code == "RequestTimeTooSkewed":
 		return "; correct this node's clock"
 	case r.Code == "InvalidObjectState":

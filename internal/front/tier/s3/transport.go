@@ -64,7 +64,20 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	progress()
 	response.Body = &watchedBody{ReadCloser: response.Body, progress: progress, closed: finish}
+	if w, ok := ctx.Value(bodyCopyKey{}).(io.Writer); ok {
+		response.Body = struct {
+			io.Reader
+			io.Closer
+		}{io.TeeReader(response.Body, w), response.Body}
+	}
 	return response, nil
+}
+
+type bodyCopyKey struct{}
+
+// withBodyCopy returns a context whose responses are also written to w, for elements that the S3 library discards.
+func withBodyCopy(ctx context.Context, w io.Writer) context.Context {
+	return context.WithValue(ctx, bodyCopyKey{}, w)
 }
 
 type watchedBody struct {
