@@ -110,6 +110,9 @@ func (f *Front) planBrokers(a *alteration) ([]core.Change, error) {
 	if err != nil || with == nil {
 		return cs, err
 	}
+	if err := settings.CheckVersion(with.All, f.core.Cluster().Version()); err != nil {
+		return nil, err
+	}
 	if err := with.Defaults().CheckChange(f.brokers.Now().Defaults()); err != nil {
 		return nil, err
 	}

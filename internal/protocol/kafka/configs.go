@@ -73,6 +73,7 @@ func (f *Front) started() map[string]string {
 	m := f.cfg.Groups.Shown()
 	maps.Copy(m, f.cfg.Balance.Shown())
 	maps.Copy(m, f.cfg.Topics.Shown())
+	maps.Copy(m, f.cfg.Rates)
 	maps.Copy(m, f.cfg.Transactions.Shown())
 	for name, v := range map[string]int{settings.Partitions: f.cfg.Partitions, settings.Copies: f.cfg.DefaultCopies,
 		settings.MinInSync: f.cfg.MinInSync, "offsets.topic.num.partitions": f.cfg.OffsetsPartitions,

@@ -71,6 +71,8 @@ type Config struct {
 	Now   func() core.Now
 	Later func(at core.Time, f func()) // calls f at that time, or soon; never at once
 	NewID func() [16]byte              // random
+
+	Rates settings.ReplicationRates // from --kafka-settings
 }
 
 func (c *Config) setDefaults() {
@@ -144,6 +146,9 @@ func New(c front.Broker, cfg Config) *Front {
 	}
 	c.Cluster().Watch(producersKey, f.ids.Changed)
 	c.Cluster().Watch(shared.InactiveKey, f.inactiveChanged)
+	if len(cfg.Rates) > 0 { // the watch reports nothing until an admin client sets something
+		f.brokersTold(nil)
+	}
 	c.Cluster().Watch(settings.BrokerPrefix, f.brokersTold)
 	c.Cluster().Watch(topicPrefix, f.topics.documents)
 	// The watch for streams starts the transaction coordinators, which must already know the shared topics.

@@ -73,7 +73,8 @@ func (f *Front) planTopic(n newTopic) (*topicPlan, error) {
 
 // checkSettings returns an error if a topic's settings cannot replace its previous ones.
 func (f *Front) checkSettings(s, previous *settings.Topic) error {
-	return cmp.Or(s.CheckChange(previous), f.brokers.Now().CheckTiering(s, previous, f.core.Cluster().Version()))
+	version := f.core.Cluster().Version()
+	return cmp.Or(s.CheckChange(previous), settings.CheckVersion(s.Written, version), f.brokers.Now().CheckTiering(s, previous, version))
 }
 
 // checkMinZones rejects a minimum number of zones that a topic with so many replicas could never reach.

@@ -112,8 +112,7 @@ func (p *producing) begin(unsure error) {
 		}
 		for i := range appends {
 			c.f.countIn(&p.parts[appends[i].Token])
-			// The producer cannot be told that the leader has changed, so its records are forwarded.
-			appends[i].To, appends[i].Here = nil, false
+			c.sendUnanswered(&appends[i], p.parts[appends[i].Token].stream)
 		}
 		p.open = 0
 	}
@@ -129,6 +128,24 @@ func (p *producing) begin(unsure error) {
 		return
 	}
 	c.advance() // the next may begin
+}
+
+// sendUnanswered prepares an append with acks=0. Its producer cannot be told that the leader has changed, so it is
+// forwarded. If tiered storage may throttle the stream, the batch counts against the connection until the leader has
+// accepted it, because the producer notices only that the connection is not read.
+func (c *Conn) sendUnanswered(a *core.Append, s *core.Stream) {
+	a.To, a.Here = nil, false
+	if tier := &s.Keep.Tier; tier.Upload && (tier.LocalBytes > 0 || tier.LocalMs > 0) {
+		a.To, a.Token = unanswered{c}, uint64(len(a.Batch))
+		c.w.Owe(len(a.Batch))
+	}
+}
+
+// unanswered receives the outcomes of appends with acks=0. Their token is the size of the batch.
+type unanswered struct{ c *Conn }
+
+func (u unanswered) Appended(size uint64, _ core.Appended, _ error) {
+	u.c.later(func() { u.c.w.Owe(-int(size)) })
 }
 
 // append is what the core is asked for a part.

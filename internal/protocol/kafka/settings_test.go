@@ -176,7 +176,8 @@ func (q *settingsAsker) show(who string) (out []string) {
 		return []string{answered(a.ErrorCode, a.ErrorMessage)}
 	}
 	for _, c := range a.Configs {
-		if who != "topic" && settings.FindBroker(c.Name) == nil || strings.HasPrefix(c.Name, "trine.") {
+		unknownToKafka41 := strings.HasPrefix(c.Name, "trine.") || strings.Contains(c.Name, "remote.copy.lag.")
+		if who != "topic" && settings.FindBroker(c.Name) == nil || unknownToKafka41 {
 			continue
 		}
 		line := fmt.Sprintf("%s=%s %v %v", c.Name, orNull(c.Value), c.Source, c.ConfigType)

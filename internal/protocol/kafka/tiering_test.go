@@ -3,6 +3,7 @@ package kafka
 import (
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -155,5 +156,54 @@ func TestUnavailableRecordsGetCodeThatAllConsumersRetry(t *testing.T) {
 		if got.ErrorCode != errcode.NotLeaderForPartition {
 			t.Errorf("version %d: got error code %d, want NOT_LEADER_OR_FOLLOWER", version, got.ErrorCode)
 		}
+	}
+}
+
+func TestCopyLagIsAcceptedOnlyIfItDelaysNoUpload(t *testing.T) {
+	p := newPeer(t, Config{HasBucket: true})
+	p.make("t", 1, nil)
+	for _, step := range []struct {
+		version                  int
+		resource, pairs, refusal string
+	}{
+		{13, "t", "remote.copy.lag.ms=0", "requires cluster version 14"},
+		{13, "", "log.remote.copy.lag.bytes=0", "requires cluster version 14"},
+		{14, "t", "remote.copy.lag.ms=0;remote.copy.lag.bytes=1000", ""},
+		{14, "", "log.remote.copy.lag.bytes=0", ""},
+		{14, "t", "remote.copy.lag.ms=-1", "does not delay uploads"},
+		{14, "", "log.remote.copy.lag.ms=60000", "does not delay uploads"},
+	} {
+		p.b.SetVersion(step.version)
+		if got := p.setConfigs(step.resource, step.pairs); !strings.Contains(got, step.refusal) || got != "" && step.refusal == "" {
+			t.Errorf("%s: got the error %q, want %q", step.pairs, got, step.refusal)
+		}
+	}
+}
+
+func TestReplicationRatesApplyFromTheStart(t *testing.T) {
+	var got atomic.Pointer[core.Copying]
+	p := newPeer(t, Config{Rates: settings.ReplicationRates{settings.FollowerRate: "1000", settings.LeaderRate: "2000"},
+		Copying: func(c core.Copying) { got.Store(&c) }})
+	if p.b.Idle(); got.Load() == nil || *got.Load() != (core.Copying{TakeBytesMax: 1000, GiveBytesMax: 2000}) {
+		t.Fatalf("at the start: got %+v", got.Load())
+	}
+	if p.setConfigs("", settings.FollowerRate+"=5"); *got.Load() != (core.Copying{TakeBytesMax: 5, GiveBytesMax: 2000}) {
+		t.Errorf("after a change: got %+v", got.Load())
+	}
+}
+
+func TestUnansweredBatchCountsAgainstItsConnectionUntilTheLeaderAcceptsIt(t *testing.T) {
+	p := newPeer(t, Config{HasBucket: true})
+	id := p.make("t", 1, map[string]string{settings.RemoteStorage: "true", "local.retention.bytes": "1000"})
+	batch := testBatch(1, "value")
+	p.w.Lock()
+	err := p.c.Feed(p.b.Now(), frame(produceTo("t", id, 0, map[int32][]byte{0: batch}), 9, 100))
+	owed := p.w.owed
+	p.w.Unlock()
+	p.b.Idle()
+	p.w.Lock()
+	defer p.w.Unlock()
+	if err != nil || owed != len(batch) || p.w.owed != 0 {
+		t.Errorf("the connection owed %d bytes and then %d, want %d and 0: %v", owed, p.w.owed, len(batch), err)
 	}
 }

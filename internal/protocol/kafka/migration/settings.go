@@ -56,7 +56,9 @@ func convertSettings(broker *settings.Broker, version int, topic string, configs
 		if c.Source != kmsg.ConfigSourceDynamicTopicConfig && !overridesDefault(broker, c.Name, *c.Value) {
 			continue
 		}
-		if _, err := broker.Topic(map[string]string{c.Name: *c.Value}); err != nil {
+		one := map[string]string{c.Name: *c.Value}
+		_, err := broker.Topic(one)
+		if err = cmp.Or(err, settings.CheckVersion(one, version)); err != nil {
 			warnings = append(warnings, fmt.Sprintf("topic %q: the setting %s=%.100s was not copied: %v", topic, c.Name, *c.Value, err))
 			continue
 		}

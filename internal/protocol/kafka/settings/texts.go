@@ -58,6 +58,9 @@ var texts = map[string]string{
 	RemoteStorageSystem:            "Whether this node has a bucket for tiered storage (--tier-url).",
 	"retention.bytes": "Maximum size of a partition before its oldest segments are deleted, in bytes; " +
 		"-1 means no limit.",
+	copyLagBytes: "Size of the newer records after which a record is uploaded to tiered storage, unless remote.copy.lag.ms " +
+		"is reached first. It has no effect, because that setting is always 0.",
+	copyLagMs:      "Time by which uploads to tiered storage are delayed, in milliseconds. Trine supports only 0.",
 	"retention.ms": "Maximum age of records before they are deleted, in milliseconds; -1 means no limit.",
 	"segment.bytes": "Size at which a new segment is started, in bytes. Retention and compaction apply only to " +
 		"closed segments.",

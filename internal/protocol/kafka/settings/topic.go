@@ -112,6 +112,9 @@ var Topics = []Setting{
 	{"min.insync.replicas", "min.insync.replicas", "1", rule{kind: Int, low: 1, high: maxInt},
 		func(t *Topic, _ string, n float64) { t.minInSync = int(n) }},
 	{"preallocate", "log.preallocate", "false", anyBool, nil},
+	{copyLagBytes, "log." + copyLagBytes, "-1", limitLong, nil}, // as in Kafka, a lag of 0 ms takes precedence
+	{copyLagMs, "log." + copyLagMs, "0", rule{kind: Long, low: -1, high: maxLong,
+		onlyZero: "Trine does not delay uploads to tiered storage"}, nil},
 	{"remote.log.copy.disable", "", "false", anyBool,
 		func(t *Topic, v string, _ float64) { t.tiering.copyDisabled = isTrue(v) }},
 	{"remote.log.delete.on.disable", "", "false", anyBool,

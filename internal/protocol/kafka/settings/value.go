@@ -60,6 +60,7 @@ type rule struct {
 	oneOf     []string
 	or        float64 // is right beside low to high; 0: nothing is
 	pairs     bool    // of a partition and a broker each, or *
+	onlyZero  string  // if set, the reason why 0 is the only value that is supported
 }
 
 // Refusal is why a setting is refused, for the client.
@@ -122,6 +123,8 @@ func (r *rule) parse(name, v string) (float64, error) {
 		return 0, nil
 	}
 	switch {
+	case r.onlyZero != "" && n != 0:
+		return 0, fault("Value must be 0, because %s", r.onlyZero)
 	case r.or != 0 && n == r.or:
 	case r.or != 0 && (n < r.low || n > r.high):
 		return 0, fault("Value must be between %s and %s or equal to %s", plain(r.low), plain(r.high), plain(r.or))

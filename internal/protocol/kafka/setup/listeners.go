@@ -152,7 +152,7 @@ func (c *Settings) Serve(h *protocol.Host) error {
 		Partitions: c.Partitions, AutoCreate: c.AutoCreate, Log: h.Log, Now: h.Clock, Gate: h.Gate,
 		Dir: h.Data, Disk: h.Disk, Listeners: listeners, Advertised: advertised, NearestCopy: c.NearestCopy,
 		RequestBytesMax: h.RequestMax, LoginMax: core.Time(c.LoginMaxMs) * core.Millisecond,
-		Groups: rules.groups, Transactions: rules.transactions, Balance: rules.balance, Topics: rules.topics,
+		Groups: rules.groups, Transactions: rules.transactions, Balance: rules.balance, Topics: rules.topics, Rates: rules.rates,
 		Copying: h.Copying, Traffic: h.Traffic, Work: h.Work, Roster: h.HTTP.Roster(), HasBucket: h.Tier.Configured()})
 	h.Closing(k.Close)
 	h.Closing(migration.New(migration.Options{Core: h.Core, Front: k, Links: h.Links, ClusterID: h.ClusterID, Log: h.Log}).Close)

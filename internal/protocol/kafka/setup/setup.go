@@ -47,6 +47,7 @@ type rules struct {
 	transactions txn.Config
 	balance      settings.Balance
 	topics       settings.TopicDefaults
+	rates        settings.ReplicationRates
 }
 
 func (c *Settings) rules() (r rules, err error) {
@@ -56,6 +57,8 @@ func (c *Settings) rules() (r rules, err error) {
 			return r.balance.Set(name, value)
 		case r.topics.Has(name):
 			return r.topics.Set(name, value)
+		case r.rates.Has(name):
+			return r.rates.Set(name, value)
 		case r.transactions.Has(name):
 			return r.transactions.Set(name, value)
 		case ownKeys[name] != "":
@@ -75,7 +78,7 @@ func (c *Settings) rules() (r rules, err error) {
 
 // names returns the names of all broker settings that a node recognizes.
 func (r *rules) names() []string {
-	names := append(r.balance.Names(), r.topics.Names()...)
+	names := slices.Concat(r.balance.Names(), r.topics.Names(), r.rates.Names())
 	for _, m := range []map[string]string{r.groups.Shown(), r.transactions.Shown(), ownKeys} {
 		names = slices.AppendSeq(names, maps.Keys(m))
 	}
