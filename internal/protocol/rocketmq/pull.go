@@ -9,6 +9,7 @@ import (
 	"trine/internal/front/interop/convert"
 	"trine/internal/front/position"
 	"trine/internal/front/socket"
+	"trine/internal/front/tier"
 	"trine/internal/protocol/rocketmq/filter"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/topology"
@@ -411,6 +412,10 @@ func (p *pull) unavailable(now core.Now, why string) {
 		p.c.At(now.Mono+pullRetry, p.read)
 		return
 	}
-	p.answer = core.ReadAnswer{Start: 0, Committed: p.from}
+	if a := &p.answer; tier.IsUnavailable(a.Err) { // the leader has answered, so the client can see its backlog
+		p.answer = core.ReadAnswer{Start: a.Start, Committed: max(a.Committed, p.from)}
+	} else {
+		p.answer = core.ReadAnswer{Start: 0, Committed: p.from}
+	}
 	p.empty(wire.PullNotFound, p.from, fmt.Sprintf("queue %q is unavailable: %s", p.queue.Name, why))
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/rocketmq/wire"
 )
 
@@ -98,5 +99,30 @@ func TestPopLeavesOutQueueThatWaitsForTheBucket(t *testing.T) {
 	}
 	if got, want := reads.Load(), 2*(1+int64(time.Since(began)/time.Second)); got > want {
 		t.Errorf("the unavailable queue was read %d times, want at most %d", got, want)
+	}
+}
+
+// bucketOutage is a broker whose leaders answer reads, but find all records in a bucket that is unavailable.
+type bucketOutage struct{ front.Core }
+
+func (b bucketOutage) Log() front.Log { return unavailableHistory{b.Core.Log()} }
+
+type unavailableHistory struct{ front.Log }
+
+func (l unavailableHistory) Read(r core.Read, done func([]core.ReadAnswer)) {
+	l.Log.Read(r, func(answers []core.ReadAnswer) {
+		if a := &answers[0]; len(a.Batches) > 0 {
+			a.Batches, a.Err = nil, core.Fail("read", core.Unavailable, "tiered storage")
+		}
+		done(answers)
+	})
+}
+
+func TestPullReportsTheBacklogDuringAnOutageOfTheBucket(t *testing.T) {
+	s, _ := serveWithBacklog(t)
+	other := &served{broker: s.broker, Front: New(bucketOutage{s.broker}, Options{HoldMax: core.Millisecond})}
+	other.run(t, other.listen(t))
+	if c, _ := other.raw(t).get("t", 0, 1, nil); c.Code != wire.PullNotFound || c.Int("nextBeginOffset", 0) != 1 || c.Int("maxOffset", 0) != 5 {
+		t.Errorf("got code %d (%s), nextBeginOffset %s, maxOffset %s", c.Code, c.Remark, c.Get("nextBeginOffset"), c.Get("maxOffset"))
 	}
 }
