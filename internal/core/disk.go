@@ -47,6 +47,7 @@ type Load struct {
 	FirstMax int    // if not 0, the Load fails with TooLarge instead of reading a larger first entry
 	Cleaned  bool   // nothing is read: one entry comes, before whose Base no aborted transaction has records
 	Past     bool   // what is damaged is passed over: nobody has it any more
+	Uploaded bool   // the bucket has the batch at From, so damage to it is an error, but no loss
 	Lent     *Lent  // takes the memory of the data; nil: it is nobody's
 
 	// Positions, if it is not nil, receives the position of each entry's data in its file.

@@ -174,6 +174,12 @@ func (m *Manifest) Updated(u *ManifestUpdate) (*Manifest, bool) {
 	return &next, true
 }
 
+// ReopenedBy reports whether an update opens a discarded manifest again in the same directory. The leader then appends
+// a ManifestClose before it.
+func (m *Manifest) ReopenedBy(u *ManifestUpdate) bool {
+	return m != nil && m.Discarded && u.Op == ManifestOpen && u.Directory == m.Directory
+}
+
 func (m *Manifest) continuedBy(o *TierObject) bool {
 	return o != nil && o.Listed == 0 && o.Next > o.Base && (o.Base == m.End || o.Base > m.End && !m.HasObjects())
 }

@@ -75,6 +75,15 @@ type TierPoll struct {
 	Stalled bool               // this node's uploads are failing, or are catching up after a failure
 }
 
+// WriteLimit slows the producers of a stream that this node leads, by delaying the acknowledgments of their appends. It
+// applies until it is replaced, or the leadership ends.
+type WriteLimit struct {
+	Stream   StreamID
+	Burst    int64 // the further bytes that are acknowledged without a delay; negative if too many were appended already
+	Rate     int64 // bytes per second after those
+	DelayMax Time  // of one acknowledgment; 0 removes the limit
+}
+
 // TierFigures describes a stream that has a manifest or Tiering.Upload.
 type TierFigures struct {
 	Stream   *Stream   // immutable

@@ -51,6 +51,9 @@ func (j *Journal) Load(l core.Load) (es []core.Entry, err error) {
 		if oversize = err == errOversize; oversize {
 			err = nil
 		}
+		if d, damaged := errors.AsType[*Damage](err); damaged && l.Uploaded {
+			err = errors.New(d.Error()) // the stream has lost nothing
+		}
 		return changed, err
 	})
 	if oversize {

@@ -23,6 +23,12 @@ func (n *Node) Tier(r core.TierRequest, done func(*core.TierFigures, error)) {
 	}})
 }
 
+// LimitWrites replaces the write limit of a stream that this node leads. done learns whether the previous limit has
+// delayed an acknowledgment.
+func (n *Node) LimitWrites(l core.WriteLimit, done func(delayed bool)) {
+	n.ask(&shard.Ask{Limit: &l, LimitDone: done})
+}
+
 // addPending adds the figures that only the disk knows. f may be nil.
 func (n *Node) addPending(f *core.TierFigures) {
 	if f != nil {

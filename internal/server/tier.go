@@ -3,14 +3,17 @@ package server
 import (
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/interop/sharing"
 	"trine/internal/front/tier"
 	"trine/internal/node"
+	rocketmq "trine/internal/protocol/rocketmq/interop"
 )
 
 // startTier starts tiered storage, and completes the broker API with it. A node without a bucket runs the service
 // too, so that its reads of history fail with the reason.
 func (s *server) startTier(opt tier.Options, memory *limits) {
 	opt.Log, opt.CountMemory = s.log, s.budget.Keep
+	opt.ShortTimeouts = func(st *core.Stream) bool { return sharing.ObjectOf(st).Protocol == rocketmq.Name }
 	opt.CacheBytes = min(tier.DefaultCacheBytes, memory.budget/4)
 	opt.ObjectBytes = min(tier.DefaultObjectBytes, memory.budget/8)
 	s.tierRuntime = tier.NewSystemRuntime()
@@ -32,3 +35,5 @@ func (n tierNode) Tiered(poll core.TierPoll, done func([]*core.TierFigures)) {
 }
 
 func (n tierNode) Tier(r core.TierRequest, done func(*core.TierFigures, error)) { n.node.Tier(r, done) }
+
+func (n tierNode) LimitWrites(l core.WriteLimit, done func(bool)) { n.node.LimitWrites(l, done) }

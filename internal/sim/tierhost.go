@@ -127,6 +127,10 @@ func (h tierHost) Tier(r core.TierRequest, done func(*core.TierFigures, error)) 
 	}})
 }
 
+func (h tierHost) LimitWrites(l core.WriteLimit, done func(bool)) {
+	h.ask(&shard.Ask{Limit: &l, LimitDone: done})
+}
+
 func (h tierHost) addPending(f *core.TierFigures) {
 	f.PendingBytes, f.PendingBytesMin = h.n.j.BytesFrom(f.Stream.ID, f.NextUpload())
 }

@@ -22,6 +22,8 @@ const (
 	causeUploadsDelayed    = "tier_delayed"
 	causeTierFailing       = "tier_failing"
 	causeObjectDamaged     = "tier_damaged"
+	causeObjectUnreadable  = "tier_unreadable"
+	causeWritesThrottled   = "tier_throttled"
 )
 
 // addTier adds the state of tiered storage on each node, its faults, and the risk that the bucket poses.
@@ -55,6 +57,7 @@ func (h *Report) addTier(said *told, f *tierFacts, names int) {
 			h.addTierProblems(id, h.ofCommittingStreams(n.Tier.Problems), f)
 		}
 	}
+	h.addUnreadableObjects(f)
 	h.addDamagedObjects(f, names)
 }
 
@@ -93,6 +96,8 @@ func (h *Report) addTierProblems(n core.NodeID, problems []tier.Problem, f *tier
 			kind = causeTierFailing
 		} else if p.OpenTransaction != nil {
 			kind = causeUploadsBlocked
+		} else if p.ThrottledMs > 0 {
+			kind = causeWritesThrottled
 		}
 		byKind[kind] = append(byKind[kind], p)
 	}
@@ -117,10 +122,51 @@ func (h *Report) addTierProblems(n core.NodeID, problems []tier.Problem, f *tier
 		h.addTierCause(n, causeUploadsBlocked, remedy, "uploads of %s have been blocked for %s by %s at offset %d",
 			subject(all), lastingMs(all[0].UploadDelayMs), name, *all[0].OpenTransaction)
 	}
-	if all := byKind[causeUploadsDelayed]; all != nil {
-		h.addTierCause(n, causeUploadsDelayed, fmt.Sprintf("check the bandwidth from node %d to the bucket, and its --tier-upload-rate", n),
-			"uploads of %s are overdue by %s", subject(all), lastingMs(all[0].UploadDelayMs))
+	checkBandwidth := fmt.Sprintf("check the bandwidth from node %d to the bucket, and its --tier-upload-rate", n)
+	if all := byKind[causeWritesThrottled]; all != nil {
+		h.addTierCause(n, causeWritesThrottled, checkBandwidth+", or raise the local retention",
+			"producers of %s have been throttled for %s, because uploads to the bucket cannot keep up with them",
+			subject(all), lastingMs(all[0].ThrottledMs))
 	}
+	if all := byKind[causeUploadsDelayed]; all != nil {
+		h.addTierCause(n, causeUploadsDelayed, checkBandwidth, "uploads of %s are overdue by %s", subject(all), lastingMs(all[0].UploadDelayMs))
+	}
+}
+
+// addUnreadableObjects describes the first object that an available bucket does not deliver, and counts the others.
+func (h *Report) addUnreadableObjects(f *tierFacts) {
+	var node core.NodeID
+	var text string
+	seen := map[string]bool{}
+	for _, n := range h.Nodes {
+		if n.Tier == nil || n.Tier.Error != "" {
+			continue
+		}
+		for _, d := range n.Tier.Unreadable {
+			i := slices.IndexFunc(f.streams, func(st *core.Stream) bool { return st.ID == d.Stream })
+			if i < 0 {
+				continue
+			}
+			if seen[d.Key] = true; node == 0 {
+				node, text = n.Node.Node, fmt.Sprintf("offsets %d to %d of %s cannot be read from the object %s/%s (%s)",
+					d.First, d.Last, f.streams[i].Name, n.Tier.URL, d.Key, withoutKey(d))
+			}
+		}
+	}
+	if len(seen) > 1 {
+		text += "; " + english.Count(len(seen)-1, "more object", "more objects") + " cannot be read"
+	}
+	if node != 0 {
+		h.addTierCause(node, causeObjectUnreadable, "check the object's storage class and permissions, and the bucket with trine doctor", "%s", text)
+	}
+}
+
+// withoutKey returns the reason why an object cannot be read, without the request that the store's errors begin with.
+func withoutKey(d tier.Damage) string {
+	if _, cause, repeatsKey := strings.Cut(d.Reason, d.Key+": "); repeatsKey {
+		return cause
+	}
+	return d.Reason
 }
 
 // addDamagedObjects describes the first damaged objects. Several nodes may have found the same one.
@@ -139,15 +185,12 @@ func (h *Report) addDamagedObjects(f *tierFacts, most int) {
 				continue
 			}
 			name, object := f.streams[i].Name, n.Tier.URL+"/"+d.Key
-			if _, cause, repeatsKey := strings.Cut(d.Reason, d.Key+": "); repeatsKey {
-				d.Reason = cause
-			}
 			remedy := "restore " + object + ", or "
 			if t := f.tiers[d.Stream]; t == nil || d.First >= t.Released { // below that, no replica reads its disk
 				remedy += "make a replica that still has the records the leader with trine stream move, or "
 			}
 			h.addTierCause(n.Node.Node, causeObjectDamaged, remedy+fmt.Sprintf("delete the records of %s below offset %d", name, d.Last+1),
-				"offsets %d to %d of %s are in the damaged object %s (%s)", d.First, d.Last, name, object, d.Reason)
+				"offsets %d to %d of %s are in the damaged object %s (%s)", d.First, d.Last, name, object, withoutKey(d))
 		}
 	}
 	if more := len(seen) - most; more > 0 {

@@ -71,6 +71,12 @@ func TestTierFaultsAreNamedWithRemedies(t *testing.T) {
 			"node 2: offsets 100 to 109 of kafka/clicks/0 are in the damaged object s3://b/p/k100 (missing); 2 more objects are damaged",
 			"restore s3://b/p/k100, or make a replica that still has the records the leader with trine stream move, " +
 				"or delete the records of kafka/clicks/0 below offset 110"},
+		"throttled": {problems(tier.Problem{Name: "kafka/clicks/0", UploadDelayMs: 130_000, ThrottledMs: 9000}), nil,
+			"node 2: producers of kafka/clicks/0 have been throttled for 9 s, because uploads to the bucket cannot keep up with them",
+			"check the bandwidth from node 2 to the bucket, and its --tier-upload-rate, or raise the local retention"},
+		"unreadable objects": {with(tier.Status{Unreadable: damage(1, 90).Damage}), with(tier.Status{Unreadable: damage(1, 90, 100).Damage}),
+			"node 2: offsets 90 to 99 of kafka/clicks/0 cannot be read from the object s3://b/p/k90 (missing); 1 more object cannot be read",
+			"check the object's storage class and permissions, and the bucket with trine doctor"},
 		"damage of a deleted stream": {second: damage(9, 0)},
 	} {
 		nodes, f := three("alive", "alive", "alive"), tieredFacts()

@@ -27,6 +27,9 @@ type ack struct {
 	until core.Time // after which nobody is to wait
 	who   asker
 	done  core.Appended
+
+	position float64   // in the stream's throttle, or 0
+	delayEnd core.Time // from which the throttle no longer delays it
 }
 
 // enter appends one batch to a copy that leads, or says why not. Its answer is
@@ -90,6 +93,7 @@ func (s *Shard) enter(m *core.Enter, wait core.Time, who asker) {
 	}
 	c.ahead.Append(&e[0])
 	c.entered(m, &e[0])
+	s.chargeThrottle(c, &h)
 	if n := s.limitedBytes(c, &h, m.Batch); n > 0 && c.lender != nil {
 		c.lender.unapplied.add(e[0].Index, n)
 	}
@@ -247,7 +251,7 @@ func (s *Shard) await(c *copyOf, a ack) {
 	if a.level != core.AckCommit {
 		c.ackedEarly = max(c.ackedEarly, a.index)
 	}
-	if a.level == core.AckNone {
+	if delayed := c.throttle.enqueue(&a, s.now.Mono); a.level == core.AckNone && !delayed {
 		s.reply(&a, a.done, nil)
 	} else {
 		c.acks = append(c.acks, a)
@@ -265,7 +269,7 @@ func (s *Shard) acknowledge(c *copyOf) {
 	st := c.rep.Status()
 	free := c.def == nil || c.raft || // under Raft it waits for the majority
 		s.certain(c) && (!s.doubtsSelf || !c.def.NeedsLease())
-	keep, held := c.acks[:0], c.held()
+	keep, held, allowed := c.acks[:0], c.held(), s.allowedPosition(c)
 	zoned := c.def != nil && c.def.Policy.MinZones > 0
 	for i := range c.acks {
 		a := &c.acks[i]
@@ -277,7 +281,7 @@ func (s *Shard) acknowledge(c *copyOf) {
 		if y := c.yielding; gated && y != nil && y.asked && a.index > y.through {
 			holds = false // the successor may take over without it
 		}
-		if !holds || gated && !free {
+		if holds = holds && a.position <= allowed; !holds || gated && !free {
 			if holds {
 				s.withhold(c)
 			}

@@ -91,6 +91,9 @@ func (s *Shard) askedAboutState(a *Ask) {
 			}
 			s.requestTier(a.Tier, s.now.Mono+errandWait, done)
 		})
+	case a.Limit != nil:
+		delayed := s.limitWrites(a.Limit)
+		s.answer(func() { a.LimitDone(delayed) })
 	case a.Tiered != nil:
 		all := s.listTiered(a.Tiered)
 		s.answer(func() { a.TieredDone(all) })

@@ -65,6 +65,7 @@ type copyOf struct {
 	marking        bool       // a change of its mark as partial is being proposed
 	sealed         bool       // the seal of its generation is applied
 	hasObjects     bool       // the disk has the rules for a stream with objects: see tier.go
+	fallbackLogged bool       // see readUploaded
 	unwritten      bool       // this disk has nothing of it, nor was told what to keep
 	rulesPending   bool       // its retention rules are written when this node is a member
 	ending         bool       // nobody uses it any more, and its removal is proposed
@@ -83,6 +84,7 @@ type copyOf struct {
 	leadFrom core.Index     // what was found when it began to lead
 	ahead    *stream.Memory // as appended, for what is proposed next; nil: to be made from mem
 	acks     []ack
+	throttle *throttle // nil unless a limit has applied
 	lender   *lender
 	again    []core.OffsetRange // see repeated
 	pacedTo  []core.NodeID      // followers whose messages pass through the catch-up sender

@@ -126,6 +126,7 @@
 //	append.go         checking, appending and acknowledging a batch
 //	sequence.go       sequence numbers of producers
 //	limit.go          length limits of queues
+//	throttle.go       delaying acknowledgments while uploads are slower than writes
 //	rise.go           batches that wait for the election in an idle Raft group
 //	tracking.go       named producers and stored offsets
 //

@@ -44,7 +44,7 @@ func (s *Shard) unlead(c *copyOf) {
 		s.progress.touch(c.progress)
 	}
 	acks := c.acks
-	c.acks = nil
+	c.acks, c.throttle = nil, nil
 	for i := range acks {
 		s.reply(&acks[i], core.Appended{}, &core.Error{Op: "append", Name: s.nameOf(c), Kind: core.Unknown,
 			Detail: "leadership was lost before the write was committed"})

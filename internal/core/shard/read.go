@@ -258,7 +258,9 @@ func (s *Shard) loadPart(r *reader, i int, c *copyOf, limit core.Offset, bytesMa
 	if a.Lent = nil; r.ask.Borrow {
 		a.Lent = &core.Lent{}
 	}
-	l := core.Load{Stream: c.id, From: p.From, BytesMax: bytesMax, FirstMax: firstMax, Past: s.past(c), Lent: a.Lent}
+	l := core.Load{Stream: c.id, From: p.From, BytesMax: bytesMax, FirstMax: firstMax, Lent: a.Lent}
+	l.Uploaded = s.onlyBucketCanReplace(c, p.From)
+	l.Past = s.past(c) && !l.Uploaded
 	forgot := c.forgot
 	s.loadForClient(c, l, func(es []core.Entry, err error) {
 		r.loads--
@@ -278,6 +280,8 @@ func (s *Shard) loadPart(r *reader, i int, c *copyOf, limit core.Offset, bytesMa
 		case err == nil:
 		case core.KindOf(err) == core.NotLeader: // the disk has stalled, and may still write into a.Lent
 			a.Err, a.Lent, r.mends = err, nil, r.mends || !s.reads(&r.ask)
+		case l.Uploaded && core.KindOf(err) == core.Unavailable:
+			s.readUploaded(r, i, c, err)
 		case s.harmed(c, err) && s.now.Mono < r.patient:
 			r.mends = true
 		default:
@@ -294,6 +298,26 @@ func (s *Shard) loadPart(r *reader, i int, c *copyOf, limit core.Offset, bytesMa
 			s.readDone(r)
 		}
 	})
+}
+
+// onlyBucketCanReplace reports whether a stream has no other replica, and an offset is in the bucket.
+func (s *Shard) onlyBucketCanReplace(c *copyOf, o core.Offset) bool {
+	m := c.mem.Manifest()
+	return m.HasObjects() && o >= m.Start && o < m.End && len(s.membersOf(c)) == 1
+}
+
+// readUploaded refers a part to the bucket after the disk has failed to read it.
+func (s *Shard) readUploaded(r *reader, i int, c *copyOf, err error) {
+	from := r.ask.Parts[i].From
+	if !s.onlyBucketCanReplace(c, from) { // the manifest has changed during the load
+		r.mends = true
+		return
+	}
+	if !c.fallbackLogged {
+		c.fallbackLogged = true
+		s.note(8, "local replica is corrupt; reading from tiered storage", "stream", s.nameOf(c), "offset", from, "err", err)
+	}
+	c.referToBucket(from, &r.parts[i])
 }
 
 // tailBase gives the first offset that the tail in memory would hold.

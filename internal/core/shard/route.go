@@ -177,6 +177,8 @@ func (a *Ask) stream() core.StreamID {
 		return a.Track.Stream
 	case a.Tier != nil:
 		return a.Tier.Stream
+	case a.Limit != nil:
+		return a.Limit.Stream
 	case a.Survey != nil:
 		return a.Survey.Stream
 	case a.Trim != nil:

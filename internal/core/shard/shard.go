@@ -68,6 +68,8 @@ type Ask struct {
 	TierDone   func(*core.TierFigures, error)
 	Tiered     *core.TierPoll
 	TieredDone func([]*core.TierFigures)
+	Limit      *core.WriteLimit
+	LimitDone  func(delayed bool)
 
 	Attach *core.Attach
 	Holder core.Holder

@@ -204,6 +204,10 @@ func (s *Shard) proposeTier(c *copyOf, r *core.TierRequest) *core.Error {
 	if trim > c.firstOffset() {
 		entries = append(entries, core.Entry{Kind: core.EntryTrim, Data: binary.BigEndian.AppendUint64(nil, uint64(trim))})
 	}
+	if r.Update != nil && s.memory(c).Manifest().ReopenedBy(r.Update) {
+		end := core.ManifestUpdate{Op: core.ManifestClose, Directory: r.Update.Directory}
+		entries = append(entries, core.Entry{Kind: core.EntryTier, Data: wire.Append(nil, end.Fields)})
+	}
 	if r.Update != nil {
 		entries = append(entries, core.Entry{Kind: core.EntryTier, Data: wire.Append(nil, r.Update.Fields)})
 	}
@@ -214,7 +218,7 @@ func (s *Shard) proposeTier(c *copyOf, r *core.TierRequest) *core.Error {
 func (s *Shard) acceptsUpdate(c *copyOf, u *core.ManifestUpdate) bool {
 	mem := s.memory(c)
 	m := mem.Manifest()
-	if _, fits := m.Updated(u); !fits || c.q != nil {
+	if _, fits := m.Updated(u); !fits && !m.ReopenedBy(u) || c.q != nil {
 		return false
 	}
 	if u.Object != nil && s.now.Wall-u.Object.Created > uploadAgeMaxMs {

@@ -15,6 +15,8 @@ type bucketState struct {
 	needed  bool   // a stream waits to upload
 	checked bool
 
+	markerMissing bool // since the last successful check
+
 	err          error
 	failingSince core.Time
 	probing      core.Time // when the running check began, or 0
@@ -31,7 +33,8 @@ func (k *keeper) tendBucket() {
 	b := &k.bucket
 	c, used := k.readClaim()
 	unconfirmed := b.err == nil && b.cluster == "" && (used || b.needed || !b.checked)
-	if b.probing != 0 || !unconfirmed && (k.polls < b.nextPoll || !used && b.err == nil) {
+	urgent := unconfirmed || b.ready() && k.awaitsConfirmation()
+	if b.probing != 0 || !urgent && (k.polls < b.nextPoll || !used && b.err == nil) {
 		return
 	}
 	b.probing, b.nextPoll = k.now(), k.polls+probePolls
@@ -61,6 +64,9 @@ func (k *keeper) probed(err error) {
 			"url", k.opt.Store.String(), "err", err)
 	case err == nil && b.err != nil:
 		k.opt.Log.Info("tiered storage is available again", "url", k.opt.Store.String())
+	}
+	if err == nil && b.markerMissing {
+		b.markerMissing, k.record.restored = false, k.runtime.Now().Wall
 	}
 	b.err, b.probing, b.checked = err, 0, true
 }

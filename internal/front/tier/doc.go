@@ -6,10 +6,14 @@
 // this node leads:
 //
 //	upload.go     writes objects, and adds them to the manifest
+//	throttle.go   slows the producers while uploads cannot keep up
 //	retention.go  expires objects, releases the disks' copies, and moves old objects into an index
 //	sweep.go      deletes objects that no manifest lists, and finds missing ones
 //	bucket.go     checks that the bucket is available
 //	marker.go     checks that it is the right one, and that no copy of the cluster uses it
+//
+// Both parts report the objects that they cannot read (damage.go), and the cluster metadata keeps that list
+// (damagerecord.go).
 //
 // # Safety
 //

@@ -2,6 +2,7 @@ package tier
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	"trine/internal/core"
@@ -32,6 +33,7 @@ type keeper struct {
 	queues  [jobKinds][]*stream
 
 	bucket       bucketState
+	record       recordState
 	nextUpload   core.Time // for the rate limit
 	stalledUntil core.Time
 	removal      removalState
@@ -48,6 +50,9 @@ type stream struct {
 	upload  uploadState
 	indexes [2]loadedIndex
 	sweep   sweepState
+
+	throttle throttleState
+	checked  core.Stamp // the damageRecord's markerRestored for which the objects were checked
 }
 
 type job struct {
@@ -89,9 +94,11 @@ func (k *keeper) poll() {
 	k.polls++
 	k.node.Tiered(core.TierPoll{Also: k.opt.Force, Stalled: k.now() < k.stalledUntil}, func(all []*core.TierFigures) {
 		k.after(0, func() {
+			k.readDamageRecord()
 			k.follow(all)
 			k.noteStall()
 			k.tendBucket()
+			k.writeDamageRecord()
 			k.sweepRemoved()
 			k.after(core.Time(k.opt.PollInterval), k.poll)
 		})
@@ -113,14 +120,24 @@ func (k *keeper) follow(all []*core.TierFigures) {
 			st.TierFigures = f
 		}
 	}
+	var unlimited []core.StreamID
 	for id, st := range k.streams {
 		if st.gone {
 			delete(k.streams, id)
+			if st.throttle.sent.DelayMax != 0 {
+				unlimited = append(unlimited, id)
+			}
 			k.removal.due = min(k.removal.due, k.now()+core.Time(k.opt.DeleteDelay))
 		}
 	}
+	slices.Sort(unlimited)
+	for _, id := range unlimited { // this node may still lead a stream that is no longer tiered
+		k.node.LimitWrites(core.WriteLimit{Stream: id}, func(bool) {})
+	}
 	for _, f := range all {
-		k.schedule(k.streams[f.Stream.ID])
+		st := k.streams[f.Stream.ID]
+		k.limitWrites(st)
+		k.schedule(st)
 	}
 }
 

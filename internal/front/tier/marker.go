@@ -79,6 +79,7 @@ func (k *keeper) checkMarker(c claim, done func(error)) {
 	}, func(err error) {
 		switch {
 		case errors.Is(err, ErrMissing):
+			k.bucket.markerMissing = true
 			done(k.markerError(&c, "is missing or truncated, so the bucket may be the wrong one or empty; check --tier-url and "+
 				"--tier-endpoint. If they are right"))
 		case err != nil:

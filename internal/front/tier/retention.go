@@ -2,6 +2,7 @@ package tier
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 
@@ -18,6 +19,8 @@ const (
 	expiryIndex = iota
 	releaseIndex
 )
+
+var errOtherRecords = errors.New("this replica no longer has the same records")
 
 // releasedMax limits the objects that one task verifies.
 const releasedMax = 16
@@ -199,7 +202,7 @@ func (k *keeper) repair(at *location, done func(error)) {
 	d := &draft{next: at.object.Base, end: at.object.Next, bytesMax: math.MaxInt64, spanMs: math.MaxInt64}
 	k.write(&rebuilt, d, func() error {
 		if rebuilt.object != at.object {
-			return fmt.Errorf("failed to upload %s again: this replica no longer has the same records", at.key())
+			return fmt.Errorf("failed to upload %s again: %w", at.key(), errOtherRecords)
 		}
 		return nil
 	}, done)

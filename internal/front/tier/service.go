@@ -17,6 +17,7 @@ type Node interface {
 	Find(f core.Find, done func(core.Found, error))
 	Tiered(poll core.TierPoll, done func([]*core.TierFigures))
 	Tier(r core.TierRequest, done func(*core.TierFigures, error))
+	LimitWrites(l core.WriteLimit, done func(delayed bool))
 
 	List(prefix string) []*core.Stream
 	Get(key string) (core.Document, bool)
@@ -50,6 +51,8 @@ type Options struct {
 
 	// CountMemory is called when the service allocates or frees memory. It may be nil.
 	CountMemory func(delta int)
+	// ShortTimeouts reports whether the producers of a stream time out after 3 s, as RocketMQ's do. It may be nil.
+	ShortTimeouts func(*core.Stream) bool
 	// Force lets tests tier the streams that it selects, with a local retention of one second. It may be nil.
 	Force func(*core.Stream) bool
 }

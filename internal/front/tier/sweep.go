@@ -2,6 +2,7 @@ package tier
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"path"
@@ -20,11 +21,16 @@ const (
 	orphanAgeMs = 24 * 3_600_000
 )
 
+var errInterrupted = errors.New("the check of the objects was interrupted")
+
 // sweepState schedules the sweeps of one stream. A sweep runs Options.DeleteDelay after it was found to be necessary.
 type sweepState struct {
 	directory string
 	swept     core.Offset // the objects below it are deleted
 	fullAt    core.Time   // when the whole directory is listed again
+
+	// discardedEnd is the End of a manifest that was reopened. Its objects become garbage as the new ones pass them.
+	discardedEnd core.Offset
 
 	due     core.Time   // of the next sweep; 0: none is scheduled
 	horizon core.Offset // below which that sweep deletes expired objects
@@ -49,18 +55,34 @@ func (k *keeper) planSweep(st *stream) task {
 	if s.due == 0 && (expiredBelow(m) > s.swept || now >= s.fullAt) {
 		s.due, s.horizon = now+core.Time(k.opt.DeleteDelay), expiredBelow(m)
 	}
-	if s.due == 0 || now < s.due || !k.bucket.ready() {
+	switch restored := k.record.markerRestored; {
+	case !k.bucket.ready():
+		return nil
+	case restored != 0 && restored != st.checked && m.HasObjects():
+		return func(done func(error)) {
+			w := &sweep{keeper: k, stream: st.id, directory: m.Directory, limit: math.MaxInt64, listedEnd: m.End, full: true, checkOnly: true}
+			w.run(st, func(err error) {
+				if err == nil {
+					st.checked = restored
+				}
+				done(err)
+			})
+		}
+	case s.due == 0 || now < s.due:
 		return nil
 	}
 	return func(done func(error)) {
 		w := &sweep{keeper: k, stream: st.id, directory: m.Directory, horizon: s.horizon, limit: s.horizon, listedEnd: m.End}
+		due := s.due // it changes if the manifest is reopened meanwhile
 		if w.full = now >= s.fullAt; w.full {
 			w.limit, s.fullAt = math.MaxInt64, now+fullSweepInterval
 		}
 		w.run(st, func(err error) {
-			if err == nil && s.directory == w.directory {
+			current := err == nil && s.directory == w.directory && s.due == due
+			if current {
 				s.due, s.swept = 0, w.horizon
-			} else if w.full {
+			}
+			if w.full && (!current || m.End < s.discardedEnd) {
 				s.fullAt = 0
 			}
 			done(err)
@@ -77,11 +99,13 @@ type sweep struct {
 	limit     core.Offset // objects that begin here or above are not considered
 	listedEnd core.Offset // the manifest's End before the listing
 	full      bool
+	checkOnly bool // it deletes nothing, so it need not wait for Options.DeleteDelay
 
-	found    []storedObject
-	manifest *core.Manifest // read after the listing
-	keep     core.Keep
-	suspects []core.TierObject // are in the manifest, but not in the listing
+	found      []storedObject
+	manifest   *core.Manifest // read after the listing
+	localStart core.Offset
+	keep       core.Keep
+	suspects   []core.TierObject // are in the manifest, but not in the listing
 }
 
 type storedObject struct {
@@ -101,7 +125,7 @@ func (w *sweep) run(st *stream, done func(error)) {
 				return
 			}
 			w.manifest, w.keep, w.horizon = st.Manifest, st.Stream.Keep, min(w.horizon, expiredBelow(st.Manifest))
-			if st.Stream.Role == core.RoleFenced {
+			if w.localStart = st.LocalStart; st.Stream.Role == core.RoleFenced {
 				w.keep = core.Keep{}
 			}
 			w.background(w.deleteGarbage, func(err error) {
@@ -111,7 +135,7 @@ func (w *sweep) run(st *stream, done func(error)) {
 				case w.horizon == math.MaxInt64:
 					w.updateTask(st, core.ManifestUpdate{Op: core.ManifestClose, Directory: w.directory})(done)
 				default:
-					w.checkSuspects(st, done)
+					w.checkSuspects(st, nil, done)
 				}
 			})
 		})
@@ -147,10 +171,14 @@ func (w *sweep) deleteGarbage(ctx context.Context) error {
 	}
 	for _, o := range listed {
 		key := Key(w.directory, &o)
-		if w.full && o.Next <= w.listedEnd && sizes[key] != footerPosition(&o)+o.FooterBytes && len(w.suspects) < damageMax {
+		suspect := w.full && o.Next <= w.listedEnd && sizes[key] != footerPosition(&o)+o.FooterBytes
+		if suspect && (len(w.suspects) < damageMax || o.Base >= w.localStart) { // the latter can be uploaded again
 			w.suspects = append(w.suspects, o)
 		}
 		delete(sizes, key)
+	}
+	if w.checkOnly {
+		return nil
 	}
 	var garbage []string
 	for _, f := range w.found {
@@ -197,15 +225,24 @@ func (w *sweep) isGarbage(key string, unknown []core.TierObject) bool {
 	}
 }
 
-// checkSuspects repairs the objects that seem to be missing, or reports them as damage.
-func (w *sweep) checkSuspects(st *stream, done func(error)) {
-	if len(w.suspects) == 0 {
-		done(nil)
+// checkSuspects repairs the objects that seem to be missing, or reports them as damage. It ends with the last
+// failure that another sweep may overcome.
+func (w *sweep) checkSuspects(st *stream, failure error, done func(error)) {
+	if len(w.suspects) == 0 || st.gone || !w.bucket.ready() {
+		if len(w.suspects) > 0 {
+			failure = errInterrupted
+		}
+		done(failure)
 		return
 	}
 	at := &location{w.stream, w.directory, w.suspects[0]}
 	w.suspects = w.suspects[1:]
-	w.verify(st, at, func(error) { w.checkSuspects(st, done) })
+	w.verify(st, at, func(err error) {
+		if err != nil && !isDamage(err) && !errors.Is(err, errOtherRecords) && !errors.Is(err, errNoBatches) {
+			failure = err
+		}
+		w.checkSuspects(st, failure, done)
+	})
 }
 
 func (s *Service) delete(ctx context.Context, keys []string) error {

@@ -14,6 +14,8 @@ const (
 	uploadReadBytes = 4 << 20
 	// objectBytesMin is the least to which a stream's segment size reduces its objects.
 	objectBytesMin = 1 << 20
+	// limitedObjectBytesMin is the least to which the local retention does so.
+	limitedObjectBytesMin = 8 << 20
 )
 
 var errNoBatches = errors.New("the disk has no records at the offsets that are next to upload")
@@ -25,10 +27,14 @@ type uploadState struct {
 
 // objectBytes returns the size at which a stream's records are uploaded.
 func (k *keeper) objectBytes(keep *core.Keep) int64 {
+	bytes := k.opt.ObjectBytes
 	if keep.SegmentBytes > 0 {
-		return min(k.opt.ObjectBytes, max(keep.SegmentBytes, objectBytesMin))
+		bytes = min(bytes, max(keep.SegmentBytes, objectBytesMin))
 	}
-	return k.opt.ObjectBytes
+	if keep.Tier.LocalBytes > 0 { // the disks release whole objects
+		bytes = min(bytes, max(keep.Tier.LocalBytes/4, limitedObjectBytesMin))
+	}
+	return bytes
 }
 
 // objectSpanMs returns the longest time that the records of one object may span. Retention deletes whole objects, so
@@ -67,7 +73,11 @@ func (k *keeper) noteStall() {
 }
 
 func (k *keeper) planUpload(st *stream) task {
-	if !k.uploadDue(st) || st.NextUpload() >= st.Stable {
+	due := k.uploadDue(st)
+	if m := st.Manifest; m != nil && m.Discarded && k.settings(st).Upload {
+		return func(done func(error)) { k.reopen(st, m, done) }
+	}
+	if !due || st.NextUpload() >= st.Stable {
 		return nil
 	}
 	switch m := st.Manifest; {
@@ -80,11 +90,18 @@ func (k *keeper) planUpload(st *stream) task {
 			directory := fmt.Sprintf("%s/%d/%016x", k.bucket.cluster, st.id, k.runtime.Random())
 			k.updateTask(st, core.ManifestUpdate{Op: core.ManifestOpen, Directory: directory})(done)
 		}
-	case m.Discarded:
-		return nil
 	default:
 		return func(done func(error)) { k.upload(st, done) }
 	}
+}
+
+// reopen lets a stream upload again before its discarded objects have been deleted. The new manifest has the same
+// directory, so its sweeps delete them like any other objects that it does not list.
+func (k *keeper) reopen(st *stream, discarded *core.Manifest, done func(error)) {
+	k.updateTask(st, core.ManifestUpdate{Op: core.ManifestOpen, Directory: discarded.Directory})(func(err error) {
+		st.sweep = sweepState{directory: discarded.Directory, discardedEnd: discarded.End} // the update may succeed despite an error
+		done(err)
+	})
 }
 
 // upload writes the next object of a stream, and adds it to the manifest.
@@ -104,10 +121,15 @@ func (k *keeper) upload(st *stream, done func(error)) {
 		k.updateTask(st, add)(func(err error) {
 			if err != nil {
 				st.sweep.fullAt = 0
-			} else if st.upload.dueSince = 0; !d.spanned {
+				done(err)
+				return
+			}
+			if st.upload.dueSince = 0; !d.spanned {
 				st.upload.pendingSince = began
 			}
-			done(err)
+			st.throttle.uploaded(at.object.Bytes, k.now())
+			k.limitWrites(st)
+			done(nil)
 		})
 	})
 }
