@@ -281,6 +281,9 @@ func TestUnresponsiveDirectoryCausesRetriableErrors(t *testing.T) {
 	expect(t, out, "ldap: unavailable", "no response within 100ms")
 	status := nodes.Must(b.trine(administrator, "status", "--wait", "30s"))(t)
 	expect(t, status, "DEGRADED", "node 1: authentication backend ldap unavailable for")
+	response := nodes.Must(http.Get("http://" + administrator + "@" + b.host + ":15672/metrics"))(t)
+	defer response.Body.Close()
+	expect(t, string(nodes.Must(io.ReadAll(response.Body))(t)), `trine_auth_backend_available{backend="ldap"} 0`)
 }
 
 func TestRemovedUserIsRefusedAfterCacheExpires(t *testing.T) {
