@@ -213,7 +213,7 @@ type SurveyAsk struct {
 	From      Offset // with Unsettled: where they begin
 	Unsettled int    // of a queue: at most so many ranges of messages that are not settled
 	Cleaned   bool   // nothing but Survey.Cleaned is wanted
-	Usage     bool   // with CatalogStream and Here: nothing but Survey.Usage is wanted
+	Usage     bool   // adds Survey.Usage; with CatalogStream and Here, only that is wanted, for all streams
 }
 
 // Survey is how this node's copy of a stream is; of the catalog, how its leader's is.

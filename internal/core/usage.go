@@ -53,5 +53,11 @@ func (u *DiskUsage) Fields(c *wire.Coder) {
 	wire.Int(c, 4, &u.Idle)
 }
 
-// HeadroomShare is the inverse of the share of a disk that copies of replicas leave free for live writes.
-const HeadroomShare = 10
+// Headroom returns how much space copies of replicas leave for live writes: a tenth of what the node can use.
+func (u *DiskUsage) Headroom() int64 {
+	capacity := u.Free
+	for _, s := range u.Streams {
+		capacity += s.Bytes + s.Fetched
+	}
+	return capacity / 10
+}

@@ -149,8 +149,8 @@ func (c *Catalog) complete(st *stream, at []core.NodeID) []core.NodeID {
 // count, until those that shall be are in sync.
 func (c *Catalog) moveTo(st *stream, at, to []core.NodeID) { c.beginMove(st, at, to, false) }
 
-// beginMove implements moveTo. A repair also keeps the original replicas that are out of sync, so that a node that
-// returns deletes its data only after the replacement is complete.
+// beginMove implements moveTo. It also keeps the original replicas that are out of sync, so that a node that returns
+// deletes its data only after the replacement is complete. Before core.SafeMovesVersion, only a repair does.
 func (c *Catalog) beginMove(st *stream, at, to []core.NodeID, repair bool) {
 	s := c.edit(st)
 	s.At = slices.Clone(at)
@@ -164,8 +164,9 @@ func (c *Catalog) beginMove(st *stream, at, to []core.NodeID, repair bool) {
 			ms = append(ms, core.Member{Node: id, Disk: c.nodes[id].Disk})
 		}
 	}
+	keepsAll := repair || c.version >= core.SafeMovesVersion
 	for _, m := range s.Members {
-		if !slices.Contains(to, m.Node) && (m.InSync || m.Disk == st.lead || repair && slices.Contains(s.From, m.Node)) {
+		if !slices.Contains(to, m.Node) && (m.InSync || m.Disk == st.lead || keepsAll && slices.Contains(s.From, m.Node)) {
 			ms = append(ms, m)
 		}
 	}

@@ -65,11 +65,7 @@ func (p *planner) spaceOn(id core.NodeID) *nodeSpace {
 	if s := p.spaces[id]; s != nil {
 		return s
 	}
-	s, capacity := &nodeSpace{room: u.Free - u.Reserved}, u.Free
-	for _, stored := range u.Streams {
-		capacity += stored.Bytes + stored.Fetched
-	}
-	s.headroom = capacity / core.HeadroomShare
+	s := &nodeSpace{room: u.Free - u.Reserved, headroom: u.Headroom()}
 	disk := p.nodes[id].Disk
 	for _, stream := range p.on[disk].list() {
 		// A replica that is complete now may not have been so when the node reported.

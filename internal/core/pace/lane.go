@@ -27,7 +27,7 @@ func LaneOf(m core.Message) core.Lane {
 		case *core.ReadDone, *core.Tracking:
 			return core.LaneBulk
 		case *core.Survey:
-			if b.Usage != nil {
+			if b.Usage != nil && len(b.Usage.Streams) > 1 {
 				return core.LaneBulk
 			}
 		}

@@ -28,6 +28,7 @@ type backfill struct {
 	surveying bool
 	retryAt   core.Time
 	epoch     core.Epoch // in which the source was chosen
+	bytes     int64      // the size of the source's log; 0 if it runs an earlier release
 	lacking   int64      // see core.Rebuild.Lacking
 }
 
@@ -35,6 +36,9 @@ type backfill struct {
 type backfills struct {
 	active []*copyOf // they survey or fetch; can include some that no longer do
 	marks  catalog.PartialChanges
+
+	headroom   int64 // cached, because it depends on all streams
+	headroomAt core.Time
 }
 
 // lacksLocalRecords reports whether a replica lacks records within the local retention that a peer may have.
@@ -133,7 +137,7 @@ func (s *Shard) admitBackfill(c *copyOf) bool {
 }
 
 // fitsBackfill reports whether the disk has room for the rest of a replica's backfill, and of the others that are
-// running. To begin, it must also leave a headroom.
+// running. To begin, it must also leave half of the headroom with which its move was planned.
 func (s *Shard) fitsBackfill(c *copyOf) bool {
 	usage := s.diskUsage(c.id)
 	if usage.Free < 0 {
@@ -145,8 +149,11 @@ func (s *Shard) fitsBackfill(c *copyOf) bool {
 			lacking += s.backfillBytes(o)
 		}
 	}
-	if !c.backfilling() {
-		lacking += usage.Free / core.HeadroomShare
+	if all := &s.backfills; !c.backfilling() {
+		if all.headroomAt == 0 || s.now.Mono > all.headroomAt+backfillRetry {
+			all.headroom, all.headroomAt = new(s.diskUsage(0)).Headroom(), s.now.Mono
+		}
+		lacking += all.headroom / 2
 	}
 	if lacking > 0 && c.backfill.lacking == 0 {
 		s.note(4, "not enough disk space to copy the local retention of a replica", "stream", s.nameOf(c), "lacking_bytes", lacking)
@@ -158,11 +165,12 @@ func (s *Shard) fitsBackfill(c *copyOf) bool {
 // backfillBytes estimates how much a replica's backfill has yet to write.
 func (s *Shard) backfillBytes(c *copyOf) int64 {
 	m, usage := c.mem.Manifest(), s.diskUsage(c.id)
-	if !m.HasObjects() {
+	if !m.HasObjects() || c.backfill == nil {
 		return 0
 	}
 	stored := usage.Of(c.id)
-	return max(m.BytesBelow(c.start)-m.BytesBelow(m.Local)+stored.Bytes-stored.Fetched, 0)
+	total := max(c.backfill.bytes, m.BytesBelow(c.start)-m.BytesBelow(m.Local)+stored.Bytes)
+	return max(total-stored.Fetched, 0)
 }
 
 // surveySources asks the in-sync replicas where their logs begin, and fetches from the one that has the most. The
@@ -195,9 +203,11 @@ func (s *Shard) surveySources(c *copyOf, b *backfill) {
 			continue
 		}
 		left++
-		id := s.request(m.Node, &core.SurveyAsk{Stream: c.id, Here: true}, told(func(v core.Survey, err error) {
+		id := s.request(m.Node, &core.SurveyAsk{Stream: c.id, Here: true, Usage: true}, told(func(v core.Survey, err error) {
 			if err == nil && v.LocalStart < lowest {
-				source, lowest = m.Node, v.LocalStart
+				if source, lowest = m.Node, v.LocalStart; v.Usage != nil {
+					b.bytes = v.Usage.Of(c.id).Bytes
+				}
 			}
 			anyComplete, allAnswered = anyComplete || err == nil && !def.IsPartial(m.Disk), allAnswered && err == nil
 			decide()

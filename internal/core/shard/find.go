@@ -269,7 +269,9 @@ func (s *Shard) survey(a *core.SurveyAsk, done func(core.Survey, error)) {
 	st := c.rep.Status()
 	out := core.Survey{Start: c.firstOffset(), Committed: c.readable(), End: st.LogEnd, Epoch: st.Epoch, Leader: st.Leader,
 		Held: st.Committed, Producers: c.mem.Clients(a.Producers), Leads: c.leads, Lone: c.leads && st.Lone}
-	out.LocalStart = c.surveyedStart()
+	if out.LocalStart = c.surveyedStart(); a.Usage {
+		out.Usage = new(s.diskUsage(c.id))
+	}
 	out.Copies, out.Stalled = s.replicaStates(c, st.Last), c.rep.CommitStall(s.now.Mono)
 	if c.q != nil && a.Unsettled > 0 {
 		out.Unsettled, out.Known = c.q.Unsettled(a.From, a.Unsettled)
