@@ -14,7 +14,8 @@ import (
 //   - The records within the local retention are on as many disks as the log has replicas, except for a replaced disk.
 //   - Unless other faults force an election, the leader reads those records from its disk, and not from the bucket.
 //   - No disk gets full, and no write is refused for lack of space, because the clients alone would not fill a disk.
-//   - In the end, every replica reads those records from its own disk, and nothing that was acknowledged is missing.
+//   - In the end, every replica reads those records from its own disk, nothing that was acknowledged is missing,
+//     and the status is OK.
 
 // movedLog is a log whose replicas move.
 type movedLog struct {
@@ -148,6 +149,7 @@ func (m *moveRun) finish() {
 	for _, n := range m.w.Nodes {
 		m.w.check(n)
 	}
+	m.awaitStatusOK(3*moveTime, "after the moves")
 }
 
 // readDisk requires that a replica has the stored records within the local retention, without a gap.
