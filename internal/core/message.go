@@ -310,7 +310,7 @@ type Activation struct {
 type DrainedCredit struct {
 	Consumer ConsumerID
 	Ready    int64
-	Try      uint32 // see Lend.Try; releases before 0.9.0 send 0
+	Try      uint32 // of the attachment; releases before 0.9.0 send 0
 }
 
 // EndedAttachment is an attachment that the queue ended.

@@ -18,7 +18,7 @@ import (
 //	         and the emptiest node more alike. What is placed by name stays (Stream.At)
 //
 // A step is taken only where the copies of its stream are in sync, and few are under way at a time.
-// A node gets a replica only if its disk has room for it (space.go).
+// A node gets a replica only if it has enough disk space (space.go).
 
 // Planning is what the planner has to know beside the catalog.
 type Planning struct {
@@ -196,7 +196,7 @@ func (p *planner) drain(id core.NodeID) {
 	}
 }
 
-// leaveDrained is leave for the nodes that have room for the replica.
+// leaveDrained is leave for the nodes with enough disk space.
 func (p *planner) leaveDrained(st *stream, id core.NodeID) (to []core.NodeID, why string) {
 	var short shortage
 	if to, why = p.leave(st, id, p.withRoom(st, p.usable, &short)); why != "" && short.node != 0 {

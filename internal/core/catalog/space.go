@@ -6,7 +6,7 @@ import (
 	"trine/internal/core"
 )
 
-// The planner gives a node a replica only if the disk has room for it, after all other replicas that the node is
+// The planner gives a node a replica only if the disk has enough space, after all other replicas that the node is
 // fetching, and after a headroom for live writes.
 
 // nodeSpace is the planner's account of one disk.
@@ -79,7 +79,7 @@ func (p *planner) spaceOn(id core.NodeID) *nodeSpace {
 	return s
 }
 
-// withRoom narrows eligible to the nodes that have room for a replica of a stream. Each time that the returned
+// withRoom narrows eligible to the nodes with enough space for a replica of a stream. Each time that the returned
 // function rejects a node for lack of space, it keeps the smallest shortage in least.
 func (p *planner) withRoom(st *stream, eligible func(core.NodeID) bool, least *shortage) func(core.NodeID) bool {
 	if p.Usage == nil {

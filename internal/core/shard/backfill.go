@@ -16,7 +16,7 @@ import (
 //	                                                     └─ none has more ──────────────────▶
 //
 // A backfill uses the mechanism of a repair (heal.go): it fetches the whole log from a peer, and replaces the replica's
-// own in one write. It gives way to clients: if the disk has no room for the rest, it deletes what it has fetched.
+// own in one write. It gives way to clients: if the rest does not fit on the disk, it deletes what it has fetched.
 
 const (
 	backfillsMax  = 4 // per node
@@ -136,7 +136,7 @@ func (s *Shard) admitBackfill(c *copyOf) bool {
 	return true
 }
 
-// fitsBackfill reports whether the disk has room for the rest of a replica's backfill, and of the others that are
+// fitsBackfill reports whether the disk can store the rest of a replica's backfill, and of the others that are
 // running. To begin, it must also leave half of the headroom with which its move was planned.
 func (s *Shard) fitsBackfill(c *copyOf) bool {
 	usage := s.diskUsage(c.id)

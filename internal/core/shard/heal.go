@@ -160,7 +160,7 @@ func (s *Shard) installing(c *copyOf) bool {
 
 func (w writeRef) installs() bool { return w.write.Install != nil }
 
-// healer gives whom to fetch the body from: the leader first, then the others in turn, and partial replicas last.
+// healer returns the peer to fetch the log from: the leader first, then the others in turn, and partial replicas last.
 func (s *Shard) healer(c *copyOf) *peer {
 	var ps []*peer
 	leader := c.rep.Status().Leader
