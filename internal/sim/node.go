@@ -371,6 +371,9 @@ func (n *Node) write(wr core.Write) {
 
 // submit sends a write down its lane, once nothing of its stream is left in another.
 func (n *Node) submit(wr core.Write) {
+	if wr.Remove {
+		delete(n.done, wr.Stream) // the replica may come back before the next check
+	}
 	by := wr.Road
 	if wr.Aside {
 		by = aside
