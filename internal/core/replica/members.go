@@ -286,8 +286,10 @@ func (c *group) stranger(m *core.Replicate) bool {
 		m.Epoch > c.epoch() && !votes {
 		return false
 	}
-	c.post(&core.Replicate{Type: core.RepQuiet, From: c.cfg.Self, To: m.From, Epoch: c.epoch(),
-		Index: c.applied, Reject: true}, 0)
+	if c.membersStored() {
+		c.post(&core.Replicate{Type: core.RepQuiet, From: c.cfg.Self, To: m.From, Epoch: c.epoch(),
+			Index: c.applied, Reject: true}, 0)
+	}
 	return true
 }
 

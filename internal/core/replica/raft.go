@@ -45,8 +45,12 @@ type group struct {
 	asg       Assignment
 	assigned  bool
 	removed   bool // a leader said that this disk is no member
-	left      bool // this copy applied the entry that says so
-	voters    int  // leads: voters heard of lately, itself included
+
+	membersAt    core.Index // of the last change of the members that was applied
+	membersWrite uint64     // the write that stores a commit index that includes it
+
+	left   bool // this copy applied the entry that says so
+	voters int  // leads: voters heard of lately, itself included
 
 	staged []core.Entry       // received or proposed since the last Ready
 	given  []*core.Checkpoint // the same, of checkpoints
@@ -306,6 +310,7 @@ func (c *group) Applied(through core.Index) {
 				c.build()
 			}
 			c.apply(e)
+			c.membersAt = i
 			c.left, c.changed = !isMember(c.members, uint64(c.cfg.Self)), true
 		}
 	}

@@ -146,19 +146,29 @@ func (c *group) stateChanged() bool {
 // stateToWrite has raft's state written when it changed in term or vote. A higher
 // committed index alone asks for no write, but goes with the next: beside an entry
 // stands on disk what was known to hold when it was appended, which is what keeps
-// a restarted copy from standing for election by outdated members.
+// a restarted copy from standing for election by outdated members. The commit of a change
+// of the members is written at once, because a removed voter will stop answering.
 func (c *group) stateToWrite() {
-	if c.stateChanged() || c.state.Commit != c.written.Commit && c.disk.pending(&c.tail) {
+	membersChanged := uint64(c.membersAt) > c.written.Commit
+	if membersChanged {
+		c.membersWrite = c.disk.id + 1
+	}
+	if membersChanged || c.stateChanged() || c.state.Commit != c.written.Commit && c.disk.pending(&c.tail) {
 		c.disk.state = &core.HardState{Epoch: core.Epoch(c.state.Term),
 			Vote: core.DiskID(c.state.Vote), Commit: core.Index(c.state.Commit)}
 		c.written = c.state
 	}
 }
 
+// membersStored reports whether this replica would know the current members after a restart.
+func (c *group) membersStored() bool {
+	return uint64(c.membersAt) <= c.written.Commit && c.disk.through() >= c.membersWrite
+}
+
 func (c *group) Status() Status {
 	s := Status{Leads: c.leads, Leader: c.lead, Epoch: c.epoch(), Last: c.tail.Last(),
 		Persisted: c.disk.persisted, Committed: c.committed, LogEnd: c.tail.Next(),
-		Quiet: c.removed || c.quiet, Removed: c.removed || c.left, Level: !c.doubtful}
+		Quiet: c.removed || c.quiet, Removed: c.removed || c.left, Released: c.removed, Level: !c.doubtful}
 	if c.quiet && !c.removed && c.node != nil && c.cfg.SleepAfter >= 0 {
 		s.TickAt = c.busyAt + c.cfg.QuietAfter + c.cfg.SleepAfter
 	}

@@ -8,15 +8,15 @@ import (
 
 // A copy under Raft that the catalog does not want any more still votes: without it the copies that
 // stay may be no majority, and could not even agree that it goes. So it stays until its group has
-// removed it. It hears of that by its own log, or by asking the leader for a vote, who says so to
-// every disk that is no member.
+// removed it. It hears of that by asking the leader for a vote, who says so to every disk that is no member.
+// Its own log is not enough: a leader that restarts before it has stored the commit needs the vote again.
 
 // releaseAsk is between two questions.
 const releaseAsk = core.Second
 
 // stays says whether a copy that is not wanted any more is kept for now.
 func (s *Shard) stays(c *copyOf, st *core.Stream) bool {
-	if st == nil || !c.raft || st.Gen != c.gen || c.rep.Tail().Last() == 0 || c.rep.Status().Removed {
+	if st == nil || !c.raft || st.Gen != c.gen || c.rep.Tail().Last() == 0 || c.rep.Status().Released {
 		return false
 	}
 	if !c.released {
@@ -50,7 +50,7 @@ func (s *Shard) asksRelease(c *copyOf, m *core.Replicate) bool {
 
 // dropReleased ends a copy that is not wanted and that its group has removed.
 func (s *Shard) dropReleased(c *copyOf) {
-	if c.released && s.member && c.rep.Status().Removed && !s.mine(c.def) {
+	if c.released && s.member && c.rep.Status().Released && !s.mine(c.def) {
 		s.dropCopy(c)
 	}
 }
