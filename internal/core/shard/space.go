@@ -117,3 +117,20 @@ func (s *Shard) logFull(c *copyOf, err error) {
 		s.note(8, "disk is full; retrying rejected writes", "stream", s.nameOf(c), "err", err)
 	}
 }
+
+// removeData deletes what the disk has of a replica that was dropped.
+func (s *Shard) removeData(c *copyOf) {
+	w := core.Write{ID: s.id(), Stream: c.id, Road: c.road, Remove: true}
+	s.writes[w.ID] = writeRef{c: c, write: w}
+	s.out.Writes = append(s.out.Writes, w)
+}
+
+// retryRemoval repeats a deletion that found no space for its note, unless the stream has a new replica on this disk.
+func (s *Shard) retryRemoval(c *copyOf) {
+	s = s.control()
+	s.timers.Add(s.now.Mono+fullAgain, func() {
+		if s.copies[c.id] == nil {
+			s.removeData(c)
+		}
+	})
+}

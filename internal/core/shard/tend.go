@@ -299,6 +299,9 @@ func (s *Shard) groupsToTransfer() (groups []*copyOf) {
 // copy takes nothing new, and a group that it leads finds another leader.
 func (s *Shard) full(w writeRef, err error) {
 	c := w.c
+	if w.write.Remove {
+		s.exclusively(func() { s.retryRemoval(c) })
+	}
 	if c == nil || !s.hosts(c) {
 		return
 	}

@@ -363,7 +363,7 @@ func (s *Shard) dropCopy(c *copyOf) {
 		}
 	}
 	if !c.unwritten {
-		s.out.Writes = append(s.out.Writes, core.Write{ID: s.id(), Stream: c.id, Road: c.road, Remove: true})
+		s.removeData(c)
 	}
 }
 
