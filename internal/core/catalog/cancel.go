@@ -74,7 +74,7 @@ func (p *planner) cancelReason(st *stream, m core.Member) string {
 		return cancelReturned
 	case p.Absent(m.Node):
 		return cancelTargetDown
-	case space != nil && space.room+space.canceled < 0:
+	case space != nil && space.room+space.canceled < space.headroom/2:
 		return cancelNoSpace
 	case usage != nil && usage.Idle > moveStallMax && p.MovingFor(st.ID) > moveStallMax:
 		return cancelStalled // the transfers to a node take turns, so any of them counts as progress

@@ -137,7 +137,7 @@ func (s *Shard) admitBackfill(c *copyOf) bool {
 }
 
 // fitsBackfill reports whether the disk can store the rest of a replica's backfill, and of the others that are
-// running. To begin, it must also leave half of the headroom with which its move was planned.
+// running. Like a move, it must leave half of the headroom.
 func (s *Shard) fitsBackfill(c *copyOf) bool {
 	usage := s.diskUsage(c.id)
 	if usage.Free < 0 {
@@ -149,11 +149,12 @@ func (s *Shard) fitsBackfill(c *copyOf) bool {
 			lacking += s.backfillBytes(o)
 		}
 	}
-	if all := &s.backfills; !c.backfilling() {
-		if all.headroomAt == 0 || s.now.Mono > all.headroomAt+backfillRetry {
-			all.headroom, all.headroomAt = new(s.diskUsage(0)).Headroom(), s.now.Mono
-		}
-		lacking += all.headroom / 2
+	all := &s.backfills
+	if all.headroomAt == 0 || s.now.Mono > all.headroomAt+backfillRetry {
+		all.headroom, all.headroomAt = new(s.diskUsage(0)).Headroom(), s.now.Mono
+	}
+	if lacking += all.headroom / 2; !c.backfilling() {
+		lacking += all.headroom / 4 // so that it does not end again at once
 	}
 	if lacking > 0 && c.backfill.lacking == 0 {
 		s.note(4, "not enough disk space to copy the local retention of a replica", "stream", s.nameOf(c), "lacking_bytes", lacking)
