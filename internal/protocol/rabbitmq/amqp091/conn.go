@@ -354,13 +354,26 @@ func (c *conn) Tick(now core.Now) core.Time {
 				c.heartbeat/core.Second))
 			return 0
 		}
-		if c.w.Out().Len() == 0 && now.Mono-c.said >= c.heartbeat/2 {
-			c.w.Out().B = wire.AppendHeartbeat(c.w.Out().B)
-			c.said = now.Mono
-		}
-		next = model.Earlier(next, now.Mono+c.heartbeat/2)
+		next = model.Earlier(next, c.sendHeartbeat(now.Mono))
 	}
 	return next
+}
+
+// heartbeatsPerTimeout is how many heartbeats an idle connection gets within the negotiated timeout. The strictest
+// clients give up after 1.5 times the timeout, so with three they outlast a pause of the node that is as long as it.
+const heartbeatsPerTimeout = 3
+
+// sendHeartbeat sends a heartbeat if one is due, and returns when the next one may be.
+func (c *conn) sendHeartbeat(now core.Time) core.Time {
+	interval := c.heartbeat / heartbeatsPerTimeout
+	if due := c.said + interval; now < due {
+		return due
+	}
+	if c.w.Out().Len() == 0 {
+		c.w.Out().B = wire.AppendHeartbeat(c.w.Out().B)
+		c.said = now
+	}
+	return now + interval
 }
 
 // workOff goes on with channels whose answers came.

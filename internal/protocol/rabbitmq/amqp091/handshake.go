@@ -117,7 +117,7 @@ func (c *conn) open(m *wire.ConnectionOpen) {
 		c.stage = running
 		c.send(0, &wire.ConnectionOpenOk{})
 		if c.heartbeat != 0 {
-			c.w.TickAt(c.w.Now().Mono + c.heartbeat/2)
+			c.w.TickAt(c.w.Now().Mono + c.heartbeat/heartbeatsPerTimeout)
 		}
 	})
 }
