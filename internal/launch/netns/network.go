@@ -156,7 +156,11 @@ func (n *Network) IP(host int) string {
 // Renumber replaces the address of a host, and returns the new one. IP and Inject continue to use the original address.
 func (n *Network) Renumber(host int) (string, error) {
 	address, device := n.IP(len(n.hosts)+host), n.device(host)
-	return address, run(n.hosts[host], nil, "ip", "address flush dev "+device, "address add "+address+"/24 dev "+device)
+	if err := run(n.hosts[host], nil, "ip", "address flush dev "+device, "address add "+address+"/24 dev "+device); err != nil {
+		return "", err
+	}
+	// With a cached neighbor, a client's connection to the old address would hang instead of failing.
+	return address, run(n.hosts[Caller], nil, "ip", "neigh flush dev "+n.device(Caller))
 }
 
 // Subnet returns the addresses of the network in CIDR notation.
