@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 
 	"trine/internal/core"
 	"trine/internal/core/record"
@@ -15,7 +16,7 @@ import (
 //   - Unless other faults force an election, the leader reads those records from its disk, and not from the bucket.
 //   - No disk gets full, and no write is refused for lack of space, because the clients alone would not fill a disk.
 //   - In the end, every replica reads those records from its own disk, nothing that was acknowledged is missing,
-//     and the status is OK.
+//     no other node keeps their data, and the status is OK.
 
 // movedLog is a log whose replicas move.
 type movedLog struct {
@@ -86,15 +87,8 @@ func (m *moveRun) watch() {
 		return
 	}
 	for _, n := range m.w.Nodes {
-		if !n.up || !n.Member {
-			continue
-		}
-		if n.j.Cramped() && m.w.now > m.fullUntil {
+		if m.observeNode(n); n.up && n.j.Cramped() && m.w.now > m.fullUntil {
 			m.fail(Crowded, "the disk of node %d is full: %+v", n.ID, n.j.Usage(0))
-		}
-		digests := n.sh.Digests()
-		for _, l := range m.logs {
-			m.observe(l, n, digests)
 		}
 	}
 	for _, l := range m.logs {
@@ -103,6 +97,16 @@ func (m *moveRun) watch() {
 		}
 	}
 	m.w.After(100*core.Millisecond, m.watch)
+}
+
+func (m *moveRun) observeNode(n *Node) {
+	if !n.up || !n.Member {
+		return
+	}
+	digests := n.sh.Digests()
+	for _, l := range m.logs {
+		m.observe(l, n, digests)
+	}
 }
 
 func (m *moveRun) observe(l *movedLog, n *Node, digests []shard.Digest) {
@@ -149,7 +153,23 @@ func (m *moveRun) finish() {
 	for _, n := range m.w.Nodes {
 		m.w.check(n)
 	}
+	if !m.await(moveTime, func() bool { return m.leftover() == "" }) {
+		m.fail(Crowded, "%s", m.leftover())
+	}
 	m.awaitStatusOK(3*moveTime, "after the moves")
+}
+
+// leftover describes data of a log on a node that has no replica of it, or returns "".
+func (m *moveRun) leftover() string {
+	for _, n := range m.w.Nodes {
+		for _, l := range m.logs {
+			member := slices.ContainsFunc(n.Streams[l.name].Members, func(o core.Member) bool { return o.Node == n.ID })
+			if stored := n.j.Usage(l.id).Streams; !member && len(stored) > 0 {
+				return fmt.Sprintf("node %d keeps %+v of %s", n.ID, stored, l.name)
+			}
+		}
+	}
+	return ""
 }
 
 // readDisk requires that a replica has the stored records within the local retention, without a gap.

@@ -28,8 +28,10 @@ const (
 
 const (
 	moveRecordBytes = 8 << 10
+	// moveReserve exceeds a batch of fetched entries, as a real disk's reserve does.
+	moveReserve = 512 << 10
 	// liveSpace is more than the clients of a run write to a disk, so only a move can fill it.
-	liveSpace = 200 << 10
+	liveSpace = 150 << 10
 	// moveTime is enough to copy all logs of a run.
 	moveTime = 20 * core.Second
 )
@@ -39,7 +41,7 @@ const (
 func RunMoves(seed uint64, trace io.Writer) *Report {
 	return runWith(roomy, seed, trace, "", func(r *runner) {
 		w := r.w
-		w.tiny, w.light, w.ampleMemory, w.reserve, w.opt.TailBytes = true, true, true, 32<<10, 16<<10
+		w.tiny, w.light, w.ampleMemory, w.reserve, w.opt.TailBytes = true, true, true, moveReserve, 16<<10
 		w.opt.Copying.TakeBytesMax = 512 << 10
 		w.EnableTiering()
 		if w.tiering.options.ObjectBytes = 32 << 10; !r.begin() {
@@ -88,8 +90,9 @@ func (m *moveRun) prepare() bool {
 	}
 	w.Run(3 * core.Second)
 	for _, n := range w.Nodes {
-		leaveFree(n, liveSpace+[]int64{0, 512 << 10, 4 << 20, 4 << 20}[w.rng.IntN(4)])
+		leaveFree(n, liveSpace+[]int64{0, 640 << 10, 4 << 20, 4 << 20}[w.rng.IntN(4)])
 	}
+	w.onEnd = m.observeNode
 	m.watch()
 	m.keepWriting()
 	if !m.quiet {
@@ -101,11 +104,11 @@ func (m *moveRun) prepare() bool {
 // unlimitedDisk is the free space that a vfs.MemFS reports if it has no quota.
 const unlimitedDisk = 1 << 40
 
-// leaveFree sets the capacity of a node's disk to what it uses now, plus some free space.
+// leaveFree sets the capacity of a node's disk to what it uses now, plus some space above that at which it is full.
 func leaveFree(n *Node, free int64) {
 	n.fs.SetQuota(unlimitedDisk)
 	left, _ := n.fs.FreeBytes("data") // it cannot fail
-	n.fs.SetQuota(unlimitedDisk - left + free)
+	n.fs.SetQuota(unlimitedDisk - left + n.j.Usage(0).Reserved + free)
 	n.limited = true
 }
 
@@ -185,10 +188,23 @@ func (m *moveRun) disturbTarget() {
 		if m.rebuilding || !m.quiet {
 			return // a replica that is not moving cannot be canceled, and a canceled move needs a leader
 		}
-		w.fired(spaceTaken)
-		leaveFree(target, liveSpace)
-		m.fullUntil = w.now + 5*core.Second
+		m.takeSpace(target)
 	}
+}
+
+// takeSpace lets other data fill a disk. A move that ends before the next plan cannot be canceled, which is the same as
+// if the data had come after it. The operator then frees some space.
+func (m *moveRun) takeSpace(n *Node) {
+	const nextPlan = 2500 * core.Millisecond
+	w, before := m.w, m.completeOn(n)
+	w.fired(spaceTaken)
+	leaveFree(n, liveSpace)
+	m.fullUntil = w.now + 2*nextPlan
+	w.After(nextPlan, func() {
+		if slices.ContainsFunc(m.completeOn(n), func(l *movedLog) bool { return !slices.Contains(before, l) }) {
+			leaveFree(n, liveSpace)
+		}
+	})
 }
 
 // await is World.Until for a condition that is too expensive to check after every event.
@@ -227,7 +243,7 @@ func (m *moveRun) drainNode(n *Node) {
 	m.drained = n
 	m.operate(n, core.Operation{Drain: &core.Draining{Node: n.ID}}, func(error) {})
 	m.disturbTarget()
-	if m.await(moveTime/2, func() bool { return !m.hostsLogs(n) }) && w.chance(50) {
+	if m.await(moveTime/2, func() bool { return len(m.completeOn(n)) == 0 }) && w.chance(50) {
 		w.fired(nodeReplaced)
 		m.removeWhenEmpty(n, w.now+5*core.Second)
 	} else {
@@ -236,8 +252,9 @@ func (m *moveRun) drainNode(n *Node) {
 	m.await(moveTime, func() bool { return m.drained == nil })
 }
 
-func (m *moveRun) hostsLogs(n *Node) bool {
-	return slices.ContainsFunc(m.logs, func(l *movedLog) bool { return l.complete[n.disk] })
+// completeOn returns the logs that have a complete replica on a node.
+func (m *moveRun) completeOn(n *Node) []*movedLog {
+	return slices.DeleteFunc(slices.Clone(m.logs), func(l *movedLog) bool { return !l.complete[n.disk] })
 }
 
 func (m *moveRun) replaceDisk(n *Node) {
@@ -248,10 +265,10 @@ func (m *moveRun) replaceDisk(n *Node) {
 	}
 	m.w.fired(diskReplaced)
 	m.rebuilding = true
+	n.Kill("fault")
 	for _, l := range m.logs {
 		delete(l.complete, n.disk)
 	}
-	n.Kill("fault")
 	n.fs, n.lost = vfs.NewMemFS(), true
 	n.used++
 	n.disk = core.DiskID(1000 + 100*n.used + int(n.ID))

@@ -209,7 +209,9 @@ func (n *Node) end(why string, disk func() *vfs.MemFS) {
 	if !n.up {
 		return
 	}
-	n.w.trace("node %d ends: %s", n.ID, why)
+	if n.w.trace("node %d ends: %s", n.ID, why); n.w.onEnd != nil {
+		n.w.onEnd(n)
+	}
 	n.up, n.was, n.copied, n.ended, n.wake = false, n.self, nil, n.w.now, 0
 	n.run++
 	n.fs = disk()

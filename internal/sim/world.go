@@ -50,6 +50,7 @@ type World struct {
 	onView    func(*Node, *shard.View)
 	onForward func(*Node, core.Forward)
 	onAppend  func([]core.Entry)
+	onEnd     func(*Node) // called before a process ends; may be nil
 
 	tiering *tiering // nil: the nodes have no bucket
 	reserve int64    // replaces reserveBytes, unless it is 0
