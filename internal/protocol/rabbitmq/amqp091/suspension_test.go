@@ -181,3 +181,17 @@ func TestCutOffNodeConfirmsAnExistingBindingOnlyForItsOwnQueue(t *testing.T) {
 		}
 	}
 }
+
+// The queue may have been deleted through another node.
+func TestCutOffNodeConfirmsARedeclarationOnlyForItsOwnQueue(t *testing.T) {
+	for queue, confirmed := range map[string]bool{"classic": true, "quorum": false} {
+		_, b := threeNodes(t)
+		f := New(cutOffBroker{b}, Options{Clock: b.Now, Log: slog.New(slog.DiscardHandler)})
+		b.Idle()
+		b.SetCurrent(false)
+		declare := &wire.QueueDeclare{Queue: queue, Durable: true, Arguments: wire.Table(nil).PutString("x-queue-type", queue)}
+		if got := connect(f, b).call(t, declare); (got != "") != confirmed || strings.Contains(got, "Close") {
+			t.Errorf("declaration of the %s queue: got %q", queue, got)
+		}
+	}
+}

@@ -36,6 +36,7 @@ type queueDeclaration struct {
 	request   *wire.QueueDeclare
 	name      string
 	generated bool // the broker chose the name, which may therefore be a reserved one
+	synced    bool // the metadata was synchronized because the node was cut off
 	kind      string
 	ok        func(QueueStatus) error
 }
@@ -61,7 +62,10 @@ func (d *queueDeclaration) start() (err error) {
 	if err := c.rights.May(acl.Configure, auth.Queue, d.name); err != nil {
 		return d.retryOrFail(err, d.start)
 	}
-	if q := b.view.Queue(c.vhost, d.name); q != nil {
+	if q := b.view.Queue(c.vhost, d.name); !d.synced && b.mayBeOutdated(q) {
+		d.synced = true
+		return d.afterSync(d.start)
+	} else if q != nil {
 		return d.redeclare(q)
 	}
 	if err := c.checkForwarding(auth.Queue, d.name, m.Arguments, "x-dead-letter-exchange"); err != nil {
