@@ -249,12 +249,13 @@ func (l *leave) say(left *admin.Leaving) {
 func (l *leave) stuck(left *admin.Leaving) error {
 	why := map[string][]string{}
 	var order []string
-	fewer, gone := false, false
+	fewer, gone, space := false, false, false
 	for _, s := range left.Stuck {
 		if why[s.Why] == nil {
 			order = append(order, s.Why)
 		}
 		why[s.Why] = append(why[s.Why], s.Stream)
+		space = space || strings.HasPrefix(s.Why, "not enough disk space")
 		// The second prefix of each pair is the wording of releases before 0.3.0.
 		fewer = fewer || strings.HasPrefix(s.Why, "replication factor is ") || strings.HasPrefix(s.Why, "it asks for ")
 		gone = gone || strings.HasPrefix(s.Why, "waiting for node ") || strings.HasPrefix(s.Why, "it waits for node ")
@@ -270,6 +271,9 @@ func (l *leave) stuck(left *admin.Leaving) error {
 		fmt.Fprintf(&b, "\n  %s: %s", text, w)
 	}
 	b.WriteString("\nThe node is still draining. Options:\n  - add a node and run this command again")
+	if space {
+		b.WriteString("\n  - free up that space and run this command again")
+	}
 	if fewer && !l.fewer {
 		b.WriteString("\n  - accept fewer replicas with --fewer-replicas")
 	}

@@ -61,3 +61,6 @@ func (u *DiskUsage) Headroom() int64 {
 	}
 	return capacity / 10
 }
+
+// SpaceToFree returns how much space must be freed to make up for a shortage. The headroom takes a tenth of it.
+func SpaceToFree(shortage int64) int64 { return shortage + (shortage+8)/9 }

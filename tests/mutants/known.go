@@ -59,7 +59,7 @@ var knownBugs = []knownBug{
 	{
 		"a move does not wait for a partial replica",
 		"internal/core/catalog/move.go", "Catalog.arrived",
-		"st.IsPartial(m.Disk)", "false",
+		"st.awaitsBackfill(m)", "false",
 	},
 	{
 		"moves are planned without regard to their size",

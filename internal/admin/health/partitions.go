@@ -49,7 +49,7 @@ func copiesOf(st *Stream) []monitor.Copy {
 	all := make([]monitor.Copy, len(st.Members))
 	for i := range st.Members {
 		m := &st.Members[i]
-		c := monitor.Copy{Node: m.Node, Leads: m.Node == st.Leader, State: "in_sync", Damage: m.Damage}
+		c := monitor.Copy{Node: m.Node, Leads: m.Node == st.Leader, State: "in_sync", Damage: m.Damage, Partial: m.Partial}
 		if !m.Alive {
 			c.State = "dead"
 		} else if m.late() {

@@ -19,6 +19,8 @@ func Copies(all []monitor.Copy) string {
 			out[i] += " (down)"
 		case c.Leads:
 			out[i] += " (leader)"
+		case c.Partial:
+			out[i] += " (partial)"
 		case c.State == "behind":
 			out[i] += " (lagging"
 			if c.Behind != nil && *c.Behind > 0 {

@@ -174,7 +174,7 @@ func (c *Catalog) beginMove(st *stream, at, to []core.NodeID, repair bool) {
 	c.arrived(st)
 }
 
-// arrived ends a move whose copies are in sync and not partial. Where no copy has to go, it is only
+// arrived ends a move whose copies are in sync and complete. Where no copy has to go, it is only
 // the preferred leader that must be. A stream in doubt drops nothing.
 func (c *Catalog) arrived(st *stream) {
 	if st.to == nil || st.Changing || len(st.doubt) > 0 {
@@ -186,7 +186,7 @@ func (c *Catalog) arrived(st *stream) {
 		need = need[:1]
 	}
 	for _, m := range need {
-		if (!m.InSync || !c.bound(m.Disk) || st.IsPartial(m.Disk)) && !(len(st.Members) > n && c.goesWithout(st, m)) {
+		if (!m.InSync || !c.bound(m.Disk) || st.awaitsBackfill(m)) && !(len(st.Members) > n && c.goesWithout(st, m)) {
 			return
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 // A new replica of a tiered stream gets in sync without the records that are in the bucket, and fetches those within
 // the local retention later. Its node marks it as partial before it omits them, and removes the mark when it has them.
-// No move drops a replica while one that stays is partial.
+// No move drops a replica while its replacement is partial.
 
 // PartialChanges marks replicas on one node as partial, or as complete.
 type PartialChanges struct {
@@ -52,6 +52,12 @@ func (c *Catalog) applyPartial(in *reader) Result {
 		}
 	}
 	return Result{}
+}
+
+// awaitsBackfill reports whether a move must wait until a replica that stays is complete. One that the stream had before
+// matters only if the move drops more replicas than it adds.
+func (st *stream) awaitsBackfill(m core.Member) bool {
+	return st.IsPartial(m.Disk) && (!slices.Contains(st.From, m.Node) || len(st.to) < len(st.From))
 }
 
 func (c *Catalog) unmarkPartial(st *stream, d core.DiskID) {

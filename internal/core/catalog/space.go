@@ -33,7 +33,7 @@ func mebibytes(bytes int64) int64 { return (bytes + 1<<20 - 1) >> 20 }
 // addTo counts a replica that does not fit. The total assumes that the first one uses up all room.
 func (s shortage) addTo(o *core.RepairObstacle, stream string) {
 	if o.Replicas++; o.Replicas > 1 {
-		o.Bytes += s.size
+		o.Bytes += core.SpaceToFree(s.size)
 		return
 	}
 	o.Reason, o.Example, o.Target, o.Bytes = core.RepairNoSpace, stream, s.node, s.lacking
@@ -95,8 +95,8 @@ func (p *planner) withRoom(st *stream, eligible func(core.NodeID) bool, least *s
 			return known && p.Usage[id] != nil
 		}
 		lacking := size + s.headroom - s.room
-		if lacking > 0 && (least.node == 0 || lacking < least.lacking) {
-			*least = shortage{id, lacking, size}
+		if lacking > 0 && (least.node == 0 || core.SpaceToFree(lacking) < least.lacking) {
+			*least = shortage{id, core.SpaceToFree(lacking), size}
 		}
 		return lacking <= 0
 	}

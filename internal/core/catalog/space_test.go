@@ -46,8 +46,8 @@ func TestRepairCountsAllMovesAgainstTheFreeSpace(t *testing.T) {
 	r.catchUp(0)
 	r.planOnly(r.with) // the report is older than the end of those moves
 	r.wantRepair(1, core.RepairBlocked, core.RepairNoSpace)
-	if o := r.c.Repair(1).Obstacles[0]; o.Replicas != 3 || o.Target != 4 || o.Bytes != 236*mib {
-		t.Errorf("the obstacle is %+v, want 3 replicas that need 236 MiB on node 4", o)
+	if o := r.c.Repair(1).Obstacles[0]; o.Replicas != 3 || o.Target != 4 || o.Bytes/mib != 262 {
+		t.Errorf("the obstacle is %+v, want 3 replicas that need 262 MiB on node 4", o)
 	}
 	r.with.Usage[4].Free += mib
 	if _, changes := r.c.Plan(r.with); changes {
@@ -63,7 +63,7 @@ func TestDrainReportsTheSpaceThatItLacks(t *testing.T) {
 	r.must(Drain(core.Draining{Node: 1}))
 	r.measure(204 * mib)
 	l := r.c.Leaving(1, r.with)
-	if want := "node 4 needs 26 MiB more for a replica of 100 MiB"; l.Held != 4 || !strings.Contains(l.Stuck[0].Why, want) {
+	if want := "node 4 needs 29 MiB more for a replica of 100 MiB"; l.Held != 4 || !strings.Contains(l.Stuck[0].Why, want) {
 		t.Errorf("got %+v, want 4 replicas with %q", l, want)
 	}
 	if moves := r.planOnly(r.with); moves != 1 {
@@ -79,7 +79,7 @@ func TestRebalancingWaitsForSpace(t *testing.T) {
 		return core.DecodeObstacle(d.Value)
 	}
 	r.with.Even = true
-	if r.measure(104 * mib); blocked().Bytes != 16*mib || len(r.c.copiesOn(4)) != 0 {
+	if r.measure(104 * mib); blocked().Bytes/mib != 17 || len(r.c.copiesOn(4)) != 0 {
 		t.Fatalf("the obstacle is %+v, and node 4 has %d replicas", blocked(), len(r.c.copiesOn(4)))
 	}
 	if r.measure(1000 * mib); blocked().Reason != "" || len(r.c.copiesOn(4)) < 3 {
@@ -153,6 +153,30 @@ func TestMoveWaitsForAPartialReplica(t *testing.T) {
 		if r.convergeWith(r.with); slices.Contains(r.nodes("s"), 1) || r.c.ByName("s").To != nil {
 			t.Errorf("after node 4 is complete: %s", r.c.DescribeStream(ids[0]))
 		}
+	}
+}
+
+func TestMoveWaitsForAnEarlierPartialReplicaOnlyIfItWouldLeaveFewerCompleteOnes(t *testing.T) {
+	for waits, to := range map[bool][]core.NodeID{false: {4, 2, 3}, true: {2, 3}} {
+		r := newRepairCluster(t, "----")
+		r.define("s", core.Mirror(3, core.FlushEach), 1, 2, 3)
+		id := r.c.ByName("s").ID
+		r.must(MarkPartial(PartialChanges{By: r.c.nodes[2].Peer, Partial: []core.StreamID{id}}))
+		r.must(Move("s", to))
+		if r.convergeWith(r.with); slices.Contains(r.nodes("s"), 1) != waits {
+			t.Errorf("after a move to %v: %s", to, r.c.DescribeStream(id))
+		}
+	}
+}
+
+func TestFreeingTheReportedSpaceUnblocksARepair(t *testing.T) {
+	r := newFullCluster(t, core.Majority(3))
+	r.kill(1)
+	r.measure(50 * mib)
+	r.planOnly(r.with)
+	r.with.Usage[4].Free += r.c.Repair(1).Obstacles[0].Bytes
+	if moves := r.planOnly(r.with); moves != 5 {
+		t.Errorf("%d moves, want 5", moves)
 	}
 }
 

@@ -157,9 +157,10 @@ func (s *Shard) fitsBackfill(c *copyOf) bool {
 		lacking += all.headroom / 4 // so that it does not end again at once
 	}
 	if lacking > 0 && c.backfill.lacking == 0 {
-		s.note(4, "not enough disk space to copy the local retention of a replica", "stream", s.nameOf(c), "lacking_bytes", lacking)
+		s.note(4, "not enough disk space to copy the local retention of a replica", "stream", s.nameOf(c), "lacking_bytes",
+			core.SpaceToFree(lacking))
 	}
-	c.backfill.lacking = max(lacking, 0)
+	c.backfill.lacking = core.SpaceToFree(max(lacking, 0))
 	return lacking <= 0
 }
 

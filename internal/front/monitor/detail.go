@@ -51,6 +51,7 @@ type Copy struct {
 	Behind   *core.Offset `json:"behind,omitempty"`    // messages that it lacks
 	BehindMs *int64       `json:"behind_ms,omitempty"` // since it last had everything
 	Damage   string       `json:"damage,omitempty"`
+	Partial  bool         `json:"partial,omitempty"` // see core.Stream.Partial
 }
 
 // Consumer is one of a queue's.
