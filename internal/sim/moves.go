@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
@@ -282,16 +283,22 @@ func (m *moveRun) staleMetadata(n *Node) {
 	if !m.quiet || n.ID == 1 { // node 1 defines the stream
 		return
 	}
+	// A process first sweeps after its delete delay, if it has been a member for long enough to find the bucket.
+	const sweepAfter = 6 * core.Second
+	usual := w.tiering.options.DeleteDelay
+	w.tiering.failing, w.tiering.options.DeleteDelay = 0, time.Duration(sweepAfter)
+	n.Kill("fault")
+	m.start(n)
+	sweepAt := w.now + sweepAfter
+	m.await(5*core.Second, m.allMembers)
+	w.Run(500 * core.Millisecond)
+	w.tiering.options.DeleteDelay = usual
 	w.fired(metadataStale)
-	w.tiering.failing = 0
 	w.Isolate(n.ID)
-	n.Kill("fault") // a process sweeps soon after its start
 	m.await(5*core.Second, func() bool { return !w.Nodes[0].info(n.ID).Alive })
 	l := &movedLog{subject: m.subject(fmt.Sprint("new-", len(m.subjects)), core.Mirror(2, core.FlushEach), false), stored: 1}
 	if l.keep.Tier.Upload = true; m.define(l.subject) && m.store(l) {
-		w.Run(core.Second)
-		m.start(n)
-		w.Run(3 * core.Second)
+		w.Run(max(sweepAt-w.now, 0) + core.Second)
 	}
 	w.Repair()
 }
