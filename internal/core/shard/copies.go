@@ -122,7 +122,7 @@ type writeRef struct {
 	written    func()      // of a catch-up or repair; called in a control step
 	heals      bool        // it takes the place of all that was there
 	omitted    core.Offset // if it ends a backfill: the replica's start before
-	write      core.Write  // as it was asked: it is asked again where it found no room
+	write      core.Write  // as it was asked: it is asked again where it found no space
 }
 
 // hosts says whether c is still the copy of its stream on this disk.

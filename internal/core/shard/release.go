@@ -8,7 +8,7 @@ import (
 
 // A copy under Raft that the catalog does not want any more still votes: without it the copies that
 // stay may be no majority, and could not even agree that it goes. So it stays until its group has
-// removed it. It hears of that by asking the leader for a vote, who says so to every disk that is no member.
+// removed it. It hears of that by asking the leader for a vote, who says so to every disk that is not a member.
 // Its own log is not enough: a leader that restarts before it has stored the commit needs the vote again.
 
 // releaseAsk is between two questions.
