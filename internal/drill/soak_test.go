@@ -134,7 +134,7 @@ func TestSoakReportsEachViolationOfAMode(t *testing.T) {
 		"consumer stop":    {soakScript{undelivered: seconds(10, 30)}.ledger(), []string{"consumer stopped for 20.0s at 10.0s"}},
 		"without majority": {soakScript{unacknowledged: seconds(35, 48)}.ledger(), nil},
 	} {
-		s := &soak{options: SoakOptions{MaxStop: DefaultMaxStop}, end: time.Minute}
+		s := &soak{options: SoakOptions{MaxStop: DefaultMaxStop}, end: time.Minute, auditor: &statusAuditor{}}
 		modes := soakModes(Topology{}, false)
 		m := &modes[slices.IndexFunc(modes, func(m soakMode) bool { return m.Name == "kafka-majority" })]
 		_, got := s.judgeMode(m, &track{w: m.open(), p: &plan{ledger: c.ledger}}, []interval{seconds(36, 45)})

@@ -166,6 +166,8 @@ func (*fakeDisk) Stats() journal.Stats             { return journal.Stats{} }
 func (*fakeDisk) Cramped() bool                    { return false }
 func (*fakeDisk) Damage(core.StreamID) string      { return "" }
 
+func (*fakeDisk) Usage(core.StreamID) core.DiskUsage { return core.DiskUsage{} }
+
 func (d *fakeDisk) Close() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
