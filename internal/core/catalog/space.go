@@ -140,8 +140,8 @@ func (p *planner) rebalancingRecord() *core.RepairObstacle {
 	return &now
 }
 
-// NeedsUsage reports whether a plan may begin or cancel a move, and thus needs Planning.Usage.
-func (c *Catalog) NeedsUsage() bool {
+// NeedsUsage reports whether a plan may begin or cancel a move, and thus needs Planning.Usage, which with lacks.
+func (c *Catalog) NeedsUsage(with Planning) bool {
 	if c.version < core.SafeMovesVersion {
 		return false
 	}
@@ -150,5 +150,9 @@ func (c *Catalog) NeedsUsage() bool {
 			return true
 		}
 	}
-	return c.uneven || c.moving.size() > 0
+	if c.moving.size() > 0 || !c.uneven || !with.Even {
+		return c.moving.size() > 0
+	}
+	plan, _ := c.Plan(with)
+	return len(plan.Moves) > 0
 }

@@ -58,7 +58,7 @@ func (s *Shard) rebuildOf(c *copyOf) (core.Rebuild, bool) {
 // withUsage calls done in a control step, once the disk usage of the nodes is recent enough for planning, or if no
 // plan needs it. Reports block the event loops, so a large cluster requests them less often.
 func (s *Shard) withUsage(done func(clusterUsage)) {
-	if !s.machine.NeedsUsage() {
+	if !s.machine.NeedsUsage(s.planning(clusterUsage{})) {
 		s.usage = clusterUsage{}
 		done(s.usage)
 		return
