@@ -146,7 +146,7 @@ func (c *Catalog) NeedsUsage(with Planning) bool {
 		return false
 	}
 	for _, n := range c.nodes {
-		if (n.draining || c.isDown(n) && c.RepairDelay() != 0) && c.on[n.Disk].size() > 0 {
+		if n.draining && c.on[n.Disk].size() > 0 || c.isDown(n) && c.RepairDelay() != 0 && c.hasTarget(n.Disk) {
 			return true
 		}
 	}
@@ -155,4 +155,16 @@ func (c *Catalog) NeedsUsage(with Planning) bool {
 	}
 	plan, _ := c.Plan(with)
 	return len(plan.Moves) > 0
+}
+
+// hasTarget reports whether a running node lacks a replica of any stream on a disk.
+func (c *Catalog) hasTarget(d core.DiskID) bool {
+	for _, s := range c.on[d].list() {
+		for id, n := range c.nodes {
+			if s != core.CatalogStream && n.alive && c.streams[s].memberOn(id) < 0 {
+				return true
+			}
+		}
+	}
+	return false
 }

@@ -219,3 +219,15 @@ func TestReturningNodeIsTheOnlyTargetOfRebalancing(t *testing.T) {
 		}
 	}
 }
+
+func TestUsageIsNeededOnlyIfAReplicaCanMove(t *testing.T) {
+	r := newRepairCluster(t, "---")
+	r.addPartitions(0, 6, core.Majority(3))
+	r.convergeWith(r.with)
+	if r.kill(1); r.c.NeedsUsage(r.with) {
+		t.Error("the usage is needed although no node can take a replica")
+	}
+	if r.startNew("-"); !r.c.NeedsUsage(r.with) {
+		t.Error("the usage is not needed although node 4 can take replicas")
+	}
+}
