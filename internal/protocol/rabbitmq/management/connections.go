@@ -3,7 +3,6 @@ package management
 import (
 	"cmp"
 	"context"
-	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -54,7 +53,9 @@ func (s *server) ownConnections() []object {
 		if i.WebSocket {
 			o["protocol"] = "Web " + i.Protocol.String()
 		}
-		maps.Copy(o, tlsDetails(i.TLS))
+		for name, value := range model.TLSDetails(i.TLS) {
+			o[name] = value
+		}
 		markOAuth(o, &i)
 		all = append(all, o)
 	}

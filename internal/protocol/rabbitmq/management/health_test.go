@@ -15,6 +15,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/fronttest"
 	"trine/internal/protocol/rabbitmq/amqp091"
+	"trine/internal/protocol/rabbitmq/model"
 	"trine/tests/tier"
 )
 
@@ -143,7 +144,7 @@ func TestTLSDetailsUseRabbitMQsNames(t *testing.T) {
 		"tlsv1.2 ecdhe_rsa aes_128_gcm sha256 CN=ann CN=ann 1970-01-01T00:00:00Z - 1970-01-02T00:00:00Z": {Version: tls.VersionTLS12,
 			CipherSuite: tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256, PeerCertificates: []*x509.Certificate{cert}},
 	} {
-		o := tlsDetails(state)
+		o := model.TLSDetails(state)
 		got := fmt.Sprintln(o["ssl_protocol"], o["ssl_key_exchange"], o["ssl_cipher"], o["ssl_hash"],
 			o["peer_cert_subject"], o["peer_cert_issuer"], o["peer_cert_validity"])
 		if got != want+"\n" {

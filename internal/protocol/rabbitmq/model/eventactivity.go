@@ -2,7 +2,9 @@ package model
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -33,9 +35,14 @@ func (c *Client) transportHeaders() wire.Table {
 	info := c.wire.Info()
 	host, _ := hostPort(info.Local)
 	peerHost, peerPort := hostPort(info.Remote)
-	return wire.Table(nil).PutString("auth_mechanism", c.mechanism).PutString("protocol", protocolTerms[c.protocol]).
+	headers := wire.Table(nil).PutString("auth_mechanism", c.mechanism).PutString("protocol", protocolTerms[c.protocol]).
 		PutString("host", addressTerm(host)).PutString("peer_host", addressTerm(peerHost)).PutInt("peer_port", int64(peerPort)).
 		PutBool("ssl", info.TLS != nil)
+	details := TLSDetails(info.TLS)
+	for _, name := range slices.Sorted(maps.Keys(details)) {
+		headers = headers.PutString(name, details[name][:min(len(details[name]), maxTermBytes)])
+	}
+	return headers
 }
 
 func (c *Client) publishLogin() {
@@ -68,11 +75,19 @@ func (c *Client) publishConnection(key string) {
 		PutString("user", c.user).PutString("vhost", c.vhost).PutString(actorHeader, c.user).
 		PutInt("connected_at", int64(c.since)).PutInt("channel_max", int64(info.ChannelMax)).
 		PutInt("frame_max", int64(info.FrameMax)).PutInt("timeout", int64(info.HeartbeatS)).
-		PutArray("client_properties", fieldTerms(c.Properties))
+		PutArray("client_properties", c.propertyTerms())
 	if name := c.Properties.Text("connection_name"); name != "" {
 		headers = headers.PutString("user_provided_name", name[:min(len(name), wire.ShortMax)])
 	}
 	c.broker.publishActivity(key, headers)
+}
+
+// propertyTerms returns the header client_properties. RabbitMQ's MQTT plugin names its property with an atom.
+func (c *Client) propertyTerms() wire.Array {
+	if id, ok := c.Properties.Get("client_id"); ok && (c.protocol == MQTT310 || c.protocol == MQTT311 || c.protocol == MQTT50) {
+		return wire.Array(nil).PutString("{client_id," + valueTerm(id) + "}")
+	}
+	return fieldTerms(c.Properties)
 }
 
 func (ch *Channel) publishChannel(key string) {

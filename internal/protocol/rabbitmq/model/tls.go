@@ -1,4 +1,4 @@
-package management
+package model
 
 import (
 	"crypto/tls"
@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// tlsDetails returns the TLS fields of a connection, with the names that RabbitMQ uses for versions and
+// TLSDetails returns the TLS fields of a connection, with the names that RabbitMQ uses for versions and
 // algorithms. They are empty for a connection without TLS.
-func tlsDetails(s *tls.ConnectionState) object {
-	o := object{"ssl_protocol": "", "ssl_key_exchange": "", "ssl_cipher": "", "ssl_hash": "",
+func TLSDetails(s *tls.ConnectionState) map[string]string {
+	o := map[string]string{"ssl_protocol": "", "ssl_key_exchange": "", "ssl_cipher": "", "ssl_hash": "",
 		"peer_cert_subject": "", "peer_cert_issuer": "", "peer_cert_validity": ""}
 	if s == nil {
 		return o
