@@ -23,12 +23,14 @@ func TestScenariosOfRabbitMQsPluginPass(t *testing.T) {
 	b, identities := newBroker(t, newHosts(1)...), provider.Start(t)
 	start(t, b.prepareTrine(t, []string{"mqtt.allow_anonymous=true"}, "--oauth-issuer", identities.Issuer,
 		"--oauth-resource-server-id", provider.Audience, "--oauth-clock-skew", "0s"))
-	b.run(t, append(compatibilityScenarios, tokenScenarios(identities), isolationScenarios)...)
+	b.run(t, append(compatibilityScenarios, tokenScenarios(identities), isolationScenarios, keyScenarios, importedScenarios, accessScenarios)...)
 }
 
 // channel opens an AMQP 0-9-1 channel with publisher confirms.
-func (v *vhost) channel(t *testing.T) *amqp.Channel {
-	conn := nodes.Must(amqp.Dial("amqp://guest:guest@" + v.nextHost() + "/" + v.name))(t)
+func (v *vhost) channel(t *testing.T) *amqp.Channel { return v.channelAs(t, "guest") }
+
+func (v *vhost) channelAs(t *testing.T, user string) *amqp.Channel {
+	conn := nodes.Must(amqp.Dial("amqp://" + user + ":guest@" + v.nextHost() + "/" + v.name))(t)
 	t.Cleanup(func() { _ = conn.Close() })
 	channel := nodes.Must(conn.Channel())(t)
 	check(t, channel.Confirm(false))

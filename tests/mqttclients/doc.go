@@ -10,6 +10,11 @@
 //	bench/peers/rabbitmq/rabbitmq install 4.3
 //	go test -tags full,rabbitmq -run OnRabbitMQ ./tests/mqttclients
 //
+// One test migrates a Sparkplug system from a running RabbitMQ:
+//
+//	bench/peers/rabbitmq/rabbitmq install 4.2
+//	go test -tags full,rabbitmq -run FromRabbitMQ ./tests/mqttclients
+//
 // The scenarios in Java, Python and JavaScript are programs that print "PASS NAME" or "FAIL NAME REASON" for each
 // scenario. They read these environment variables:
 //

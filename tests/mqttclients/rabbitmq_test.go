@@ -35,12 +35,18 @@ collect_statistics_interval = 500
 
 // startRabbitMQ starts one node. Verify is RabbitMQ's setting for client certificates.
 func startRabbitMQ(t *testing.T, verify string, settings ...string) *broker {
+	return startRabbitMQVersion(t, "4.3", "mqtt,web_mqtt,auth_backend_oauth2", verify, settings...)
+}
+
+func startRabbitMQVersion(t *testing.T, version, plugins, verify string, settings ...string) *broker {
 	// RabbitMQ 4.3 runs in a chroot, in which only the directory "run" is visible.
 	state := t.TempDir()
 	run := filepath.Join(state, "rabbitmq", "run")
 	check(t, os.MkdirAll(run, 0o750))
-	installation := filepath.Join(cmp.Or(os.Getenv("PEERS_DIR"), "/tmp/trine-peers"), "rabbitmq", "sid")
-	check(t, os.Symlink(installation, filepath.Join(state, "rabbitmq", "sid")))
+	installations := filepath.Join(cmp.Or(os.Getenv("PEERS_DIR"), "/tmp/trine-peers"), "rabbitmq")
+	for _, name := range []string{"sid", "conda-4.2"} {
+		check(t, os.Symlink(filepath.Join(installations, name), filepath.Join(state, "rabbitmq", name)))
+	}
 
 	b := newBroker(t, "127.0.0.1")
 	b.rabbitMQ = true
@@ -59,7 +65,7 @@ func startRabbitMQ(t *testing.T, verify string, settings ...string) *broker {
 		}
 	}
 	t.Cleanup(func() { rabbitmq("clean") })
-	rabbitmq("start", "-v", "4.3", "-p", "mqtt,web_mqtt,auth_backend_oauth2")
+	rabbitmq("start", "-v", version, "-p", plugins)
 	return b
 }
 
@@ -75,5 +81,5 @@ func TestScenariosPassOnRabbitMQ(t *testing.T) {
 }
 
 func TestSettingsTakeEffectOnRabbitMQ(t *testing.T) {
-	startRabbitMQ(t, "verify_peer", append(customSettings, "mqtt.durable_queue_type=quorum", "mqtt.sparkplug=true")...).runSettingsScenarios(t)
+	startRabbitMQ(t, "verify_peer", append(customSettings, "mqtt.durable_queue_type=quorum")...).runSettingsScenarios(t)
 }

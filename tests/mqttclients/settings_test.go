@@ -26,6 +26,7 @@ var customSettings = []string{
 	"mqtt.max_packet_size_unauthenticated=1000",
 	"mqtt.max_session_expiry_interval_seconds=600",
 	"mqtt.prefetch=2",
+	"mqtt.sparkplug=true",
 	"mqtt.ssl_cert_client_id_from=subject_alternative_name",
 	"mqtt.ssl_cert_login=true",
 	"mqtt.ssl_cert_login_san_index=1",
@@ -37,7 +38,9 @@ var customSettings = []string{
 func TestSettingsTakeEffect(t *testing.T) {
 	t.Parallel()
 	b := newBroker(t, newHosts(1)...)
-	start(t, b.prepareTrine(t, append(customSettings, "mqtt.durable_queue_type=classic"), "--tls-clients-ca", b.authority.File))
+	start(t, b.prepareTrine(t, append(customSettings, "mqtt.durable_queue_type=classic", "event_exchange.enabled=true"),
+		"--tls-clients-ca", b.authority.File))
+	b.run(t, scenarios{"events": expectConnectionEvent})
 	b.runSettingsScenarios(t)
 }
 
@@ -189,12 +192,11 @@ var settingsScenarios = scenarios{
 		device.expect("3")
 	},
 
-	// RabbitMQ needs mqtt.sparkplug to preserve the dot, and then changes the routing key. Trine has no such setting.
 	"sparkplug": func(t *testing.T, v *vhost) {
 		const topic = "spBv1.0/plant/NDATA/node"
 		deliveries, device := v.consume(t, customExchange, "#.NDATA.*"), v.connect(t, "device").subscribe(1, "spBv1.0/+/NDATA/#")
 		device.publish(1, topic, "from MQTT")
-		equal(t, "routing key", take(t, deliveries).RoutingKey, differs(v, "spBv1.0", "spBv1___0")+".plant.NDATA.node")
+		equal(t, "routing key", take(t, deliveries).RoutingKey, "spBv1___0.plant.NDATA.node")
 		equal(t, "topic", device.expect("from MQTT").Topic, topic)
 	},
 

@@ -59,7 +59,6 @@ func (c *converter) rabbitPlugins() {
 		}
 	}
 	c.skipAll(`mqtt\.retained_message_store(_dets_sync_interval)?`, "Trine always replicates retained messages")
-	c.skipAll(`mqtt\.sparkplug`, "Trine always preserves dots in topics")
 	c.pluginUsers()
 }
 

@@ -11,7 +11,7 @@ func TestPluginsAreConverted(t *testing.T) {
 	for _, c := range [][]string{ // rabbitmq.conf, enabled_plugins, unresolved settings, lines of the output
 		{"mqtt.listeners.tcp.1 = 1884\nmqtt.prefetch = 5\nmqtt.allow_anonymous = false\nmqtt.sparkplug = true", "", "",
 			`amqp.mqtt-listen = "0.0.0.0:1884"`, `amqp.settings."mqtt.prefetch" = "5"`, `amqp.settings."mqtt.allow_anonymous" = "false"`,
-			"!amqp.stomp", `!amqp.settings."mqtt.sparkplug"`},
+			"!amqp.stomp", `amqp.settings."mqtt.sparkplug" = "true"`},
 		{"mqtt.vhost = iot", "", "", `amqp.mqtt-listen = "localhost:1883"`, "#   Trine accepts MQTT clients without credentials only"},
 		{"heartbeat = 5", "% rabbitmq_mqtt\n[rabbitmq_management,\n rabbitmq_web_stomp].", "", `amqp.stomp-listen = "localhost:61613"`,
 			`amqp.web-stomp-listen = "localhost:15674"`, "!amqp.mqtt-listen"},

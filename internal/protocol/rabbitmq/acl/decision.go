@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"trine/internal/front/auth"
+	"trine/internal/protocol/rabbitmq/topickey"
 	"trine/internal/protocol/rabbitmq/wire"
 )
 
@@ -68,6 +69,12 @@ func (r *Rights) mayUseKey(t *auth.Topic, a Access, exchange, key string) error 
 
 // mayWriteKey is mayUseKey for publishing. It does not allocate for a local user.
 func (r *Rights) mayWriteKey(t *auth.Topic, exchange string, key []byte) error {
+	if unescaped, differs := topickey.Unescape(key); differs {
+		// Another exchange routes by the key as it is, but can pass the message on to MQTT's exchange.
+		if err := r.mayUseKey(t, Write, exchange, string(unescaped)); err != nil || exchange == r.MQTTExchange {
+			return err
+		}
+	}
 	if !r.Delegated() && t.MayWrite(key) {
 		return nil
 	}

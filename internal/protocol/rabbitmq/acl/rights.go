@@ -8,6 +8,7 @@ import (
 	"trine/internal/front/auth"
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/route"
+	"trine/internal/protocol/rabbitmq/topickey"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
 )
@@ -33,7 +34,8 @@ type Rights struct {
 	Gate  Gate
 	VHost string
 
-	ClientID string // of an MQTT client, for {client_id} in topic permissions
+	ClientID     string // of an MQTT client, for {client_id} in topic permissions
+	MQTTExchange string // the exchange whose routing keys are MQTT topics
 }
 
 // Topic returns the routing keys that the user may use with a topic exchange, or nil if they are not restricted.
@@ -102,6 +104,9 @@ func (r *Rights) MayAlso(typ auth.Type, name string, args wire.Table, arg string
 // they all get, or every key where they keep their own. x is nil where it does not exist yet.
 func (r *Rights) MayFeed(x *topology.Exchange, name string, key *string) error {
 	t := r.Topic(name)
+	if key != nil && len(*key) >= wire.ShortMax { // a message's header can continue it
+		key = nil
+	}
 	switch {
 	case t == nil || x != nil && x.Kind != route.TopicKind || t.MayWriteAll():
 		return nil
@@ -111,7 +116,7 @@ func (r *Rights) MayFeed(x *topology.Exchange, name string, key *string) error {
 		return wire.Errorf(wire.AccessRefused, "write access to all topics in exchange '%s' in vhost '%s' refused "+
 			"for user '%s'", name, r.VHost, r.User)
 	}
-	return r.mayUseKey(t, Write, name, *key)
+	return r.mayWriteKey(t, name, []byte(*key))
 }
 
 // MayBind asks for what a binding's routing key needs where the user's rights to its
@@ -188,6 +193,13 @@ func (w *Writes) MayKey(r *Rights, x *topology.Exchange, key []byte, f *wire.Fie
 	}
 	if f.Flags&wire.HasHeaders == 0 {
 		return nil
+	}
+	if len(key) == wire.ShortMax {
+		if _, full, ok := topickey.FromHeader(key, f.Headers); ok {
+			if err := r.mayWriteKey(t, x.Name, []byte(full)); err != nil {
+				return err
+			}
+		}
 	}
 	more, err := message.Copies(f.Headers)
 	if err == nil {

@@ -182,6 +182,15 @@ func notAllowed(format string, args ...any) *wire.Error {
 	return wire.Errorf(wire.NotAllowed, format, args...)
 }
 
+// ErrConnectionLimit is the cause of an error of OpenVHost if the node, the virtual host or the user has too many connections.
+var ErrConnectionLimit = errors.New("connection limit is reached")
+
+func connectionLimitError(format string, args ...any) *wire.Error {
+	e := notAllowed(format, args...)
+	e.Cause = ErrConnectionLimit
+	return e
+}
+
 func (c *Client) checkAccess(vhost string) error {
 	b := c.broker
 	var e *wire.Error
@@ -204,7 +213,7 @@ func (c *Client) checkAccess(vhost string) error {
 func (c *Client) openVHost(vhost string) error {
 	b := c.broker
 	if n, limit := b.ConnectionUsage(); limit >= 0 && n > limit {
-		return notAllowed("connection refused: node connection limit (%d) is reached", limit)
+		return connectionLimitError("connection refused: node connection limit (%d) is reached", limit)
 	}
 	if err := c.checkAccess(vhost); err != nil {
 		c.auditVHostRefusal(vhost, err)
@@ -213,10 +222,10 @@ func (c *Client) openVHost(vhost string) error {
 	vhostLimit, userLimit := b.view.Limit(vhost, topology.ConnectionsMax), b.userLimit(c.localUser(), auth.ConnectionsMax)
 	switch b.usage.addConnection(vhost, c.localUser(), vhostLimit, userLimit) {
 	case vhostLimitReached:
-		return notAllowed("access to vhost '%s' refused for user '%s': connection limit (%d) is reached",
+		return connectionLimitError("access to vhost '%s' refused for user '%s': connection limit (%d) is reached",
 			vhost, c.user, vhostLimit)
 	case userLimitReached:
-		return notAllowed("connection refused for user '%s': user connection limit (%d) is reached", c.user, userLimit)
+		return connectionLimitError("connection refused for user '%s': user connection limit (%d) is reached", c.user, userLimit)
 	}
 	c.counted = true
 	b.publishUsage()
@@ -233,7 +242,7 @@ func (c *Client) openVHost(vhost string) error {
 func (c *Client) enter(vhost string) {
 	now := c.wire.Now()
 	c.state, c.vhost, c.since, c.openedAt = open, vhost, now.Wall, now.Mono
-	c.rights = acl.Rights{Gate: c.gate(), Principal: c.Principal(), VHost: vhost}
+	c.rights = acl.Rights{Gate: c.gate(), Principal: c.Principal(), VHost: vhost, MQTTExchange: c.broker.view.MQTTExchange()}
 }
 
 // releaseUsage stops counting the connection toward the limits.

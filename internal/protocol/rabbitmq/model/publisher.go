@@ -166,8 +166,8 @@ func (p *Publisher) retryOrRefuse(m *Message, err error) {
 	})
 }
 
-// Authorize is the first half of Publish, and does not use m.Record. Pass its error to Channel.RetryOrFail. If this node
-// does not know the exchange, call FindTargetExchange and then Authorize again.
+// Authorize is the first half of Publish, and uses m.Record only without m.Fields. Pass its error to Channel.RetryOrFail.
+// If this node does not know the exchange, call FindTargetExchange and then Authorize again.
 func (p *Publisher) Authorize(m *Message) (exchangeKnown bool, err error) {
 	ch, rights := p.channel, &p.channel.client.rights
 	if err := ch.writes.May(rights, m.Exchange); err != nil {
@@ -185,6 +185,9 @@ func (p *Publisher) Authorize(m *Message) (exchangeKnown bool, err error) {
 	var none wire.Fields
 	if err = rights.CheckKeyCount(len(m.ExtraKeys)); err == nil {
 		err = ch.writes.MayKey(rights, x, m.Key, &none)
+	}
+	if err == nil && len(m.Key) == wire.ShortMax && len(m.Record.Headers) > 0 { // a header can continue such a key
+		err = ch.writes.MayKey(rights, x, m.Key, m.fields())
 	}
 	for i := 0; err == nil && i < len(m.ExtraKeys); i++ {
 		err = ch.writes.MayKey(rights, x, m.ExtraKeys[i], &none)

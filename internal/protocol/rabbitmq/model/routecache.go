@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/route"
+	"trine/internal/protocol/rabbitmq/topickey"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
 )
@@ -64,13 +65,18 @@ func (c *routeCache) add(queues []*Queue) {
 
 // resolve returns the destinations of a message.
 func (ch *Channel) resolve(m *Message, x *Exchange) (to topology.Resolved, err error) {
-	extraKeys := m.ExtraKeys
-	if m.Fields != nil && m.Fields.Flags&wire.HasHeaders != 0 {
-		if extraKeys, err = message.Copies(m.Fields.Headers); err != nil {
+	extraKeys, hasTopic := m.ExtraKeys, false
+	if m.Fields == nil {
+		hasTopic = x.Name != "" && len(m.Record.Headers) > 0 && topickey.MayHaveHeader(m.Record.Headers[0].Value)
+	} else if m.Fields.Flags&wire.HasHeaders != 0 {
+		if extraKeys, hasTopic, err = routingHeaders(m.Fields.Headers); err != nil {
 			return to, err
 		}
 	}
-	if len(extraKeys) > 0 && !m.OnlyKey {
+	if m.OnlyKey {
+		extraKeys = nil
+	}
+	if len(extraKeys) > 0 || hasTopic {
 		return ch.resolveUncached(m, x, extraKeys), nil
 	}
 	cache := &ch.routes
@@ -90,6 +96,24 @@ func (ch *Channel) resolve(m *Message, x *Exchange) (to topology.Resolved, err e
 	}
 	cache.lastKey, cache.key, cache.lastQueues = cache.key, cache.lastKey, to.Queues
 	return to, nil
+}
+
+// routingHeaders returns the keys in CC and BCC, and whether a header has an MQTT topic. Most messages have none of them,
+// and take one pass.
+func routingHeaders(headers wire.Table) (extraKeys [][]byte, hasTopic bool, err error) {
+	var hasCopies bool
+	for name, _, rest, ok := headers.Next(); ok; name, _, rest, ok = rest.Next() {
+		switch string(name) {
+		case "CC", "BCC":
+			hasCopies = true
+		case topickey.Header:
+			hasTopic = true
+		}
+	}
+	if hasCopies {
+		extraKeys, err = message.Copies(headers)
+	}
+	return extraKeys, hasTopic, err
 }
 
 func (ch *Channel) resolveUncached(m *Message, x *Exchange, extraKeys [][]byte) topology.Resolved {

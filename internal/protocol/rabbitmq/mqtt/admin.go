@@ -125,7 +125,8 @@ func (s *Server) DeleteSession(ctx context.Context, vhost, clientID string) erro
 	if _, err := s.Session(ctx, vhost, clientID); err != nil {
 		return err
 	}
-	_, err := s.take(ctx, &session.Request{Op: session.Delete, Key: session.KeyOf(vhost, clientID)}, wire.AdministrativeAction)
+	_, err := s.take(ctx, &session.Request{Op: session.Delete, Key: session.KeyOf(vhost, clientID)}, wire.AdministrativeAction,
+		func(string) error { return nil })
 	return err
 }
 

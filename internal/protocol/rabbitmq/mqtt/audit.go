@@ -6,8 +6,8 @@ import (
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/model"
-	"trine/internal/protocol/rabbitmq/mqtt/mapping"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/protocol/rabbitmq/topickey"
 )
 
 // requesterKey is the context key of the *model.Client on whose behalf a task changes the cluster metadata.
@@ -26,7 +26,7 @@ func prepareAudit(ctx context.Context, changes []core.Change) (user string, reco
 func (c *conn) auditDeniedSubscription(filter string, relayed bool, err error) {
 	if acl.IsDenial(err) {
 		_, topics, _ := wire.SplitShared(filter)
-		key, _ := mapping.BindingKey(topics)
+		key, _ := topickey.Binding(topics)
 		c.AuditBinding("binding.create", model.Binding{Source: c.server.settings.Exchange,
 			Destination: c.queueFor(filter, relayed), ToQueue: true, Key: key}, err)
 	}

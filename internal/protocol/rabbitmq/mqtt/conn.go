@@ -42,6 +42,7 @@ type conn struct {
 
 	// These fields do not change after CONNECT was accepted.
 	version   wire.Version
+	bridge    bool   // see wire.Connect.Bridge
 	window    uint16 // how many deliveries may be unacknowledged
 	packetMax uint32 // that the client accepts
 	keepAlive core.Time

@@ -29,7 +29,7 @@ type handshake struct {
 func (c *conn) handleConnect(body []byte) error {
 	var p wire.Connect
 	err := p.Decode(body)
-	if c.version = p.Version; err != nil {
+	if c.version, c.bridge = p.Version, p.Bridge; err != nil {
 		return err
 	}
 	h, err := c.negotiate(&p)
@@ -106,13 +106,16 @@ func (c *conn) authorizeWill(rights *acl.Rights, w *session.Message) error {
 	if w == nil {
 		return nil
 	}
+	if err := checkReservedTopic(w.Topic); err != nil {
+		return err
+	}
 	if c.Principal().Local() {
 		w.User = c.User()
 	}
 	var writes acl.Writes
 	err := writes.May(rights, c.server.exchange)
 	if x := c.server.view.Exchange(c.VHost(), c.server.settings.Exchange); err == nil && x != nil {
-		err = writes.MayKey(rights, x, []byte(mapping.RoutingKey(w.Topic)), &amqp.Fields{})
+		err = writes.MayKey(rights, x, []byte(c.server.RoutingKey(w.Topic)), &amqp.Fields{})
 	}
 	return err
 }
@@ -130,6 +133,9 @@ func (c *conn) authorizeSession(rights *acl.Rights, r remains, discard bool) err
 		if err := rights.May(access, auth.Queue, q.Name); err != nil {
 			return err
 		}
+	}
+	if err := c.authorizeImported(rights, r.imported, access); err != nil {
+		return err
 	}
 	for _, m := range r.shared {
 		if err := rights.MayKnow(auth.Queue, sharedQueueName(m.Filter)); err != nil {
@@ -178,7 +184,7 @@ func (c *conn) connect(ctx context.Context, h *handshake) (err error) {
 		defer s.mu.Unlock()
 		s.conns[r.Owner.Conn] = c
 	})
-	answer, err := s.take(ctx, r, wire.SessionTakenOver)
+	answer, err := s.take(ctx, r, wire.SessionTakenOver, func(user string) error { return c.authorizeTakeover(rights, user) })
 	if err != nil {
 		return err
 	}
@@ -222,15 +228,24 @@ func (c *conn) recoverSession(ctx context.Context, r *session.Request, a *sessio
 	if found.queue != nil && !found.queue.Exclusive && !r.CleanStart { // it may also come from RabbitMQ's definitions
 		q = found.queue
 	}
-	present = q != nil || a.Present && !a.State.HasQueue // otherwise, an operator has deleted the queue
+	adopt := !r.CleanStart && c.server.needsAdoption(found, q, a)
+	present = q != nil || adopt || a.Present && !a.State.HasQueue // otherwise, an operator has deleted the queue
 	stale := found
 	if present {
-		if stale.shared = nil; q != nil {
+		if stale.shared, stale.imported = nil, nil; q != nil {
 			stale.queue = nil
 		}
 	}
 	var outdated bool
-	err = c.authorizeSession(c.Rights().Blocking(ctx), stale, true)
+	rights := c.Rights().Blocking(ctx)
+	if err = c.authorizeSession(rights, stale, true); err == nil {
+		err = c.server.discard(ctx, r.Key, stale)
+	}
+	if err == nil && adopt {
+		if err = c.authorizeImported(rights, found.imported, acl.Read); err == nil {
+			q, err = c.adopt(ctx, found.imported, q)
+		}
+	}
 	c.locked(func() {
 		if !present {
 			c.resetState()
@@ -238,9 +253,6 @@ func (c *conn) recoverSession(ctx context.Context, r *session.Request, a *sessio
 		c.state.HasQueue, c.state.Durable = q != nil, c.state.Durable || q != nil
 		outdated = c.state.HasQueue != a.State.HasQueue || a.Present && !present
 	})
-	if err == nil {
-		err = c.server.discard(ctx, r.Key, stale)
-	}
 	if err == nil && outdated {
 		err = c.commit(ctx)
 	}
@@ -271,6 +283,7 @@ func (c *conn) resume(ctx context.Context, q *model.Queue, subs []subscription) 
 	ctx, cancel := context.WithTimeout(ctx, 2*requestTimeout)
 	defer cancel()
 	if q != nil {
+		c.consumeImported(ctx)
 		if _, err := c.consume(ctx, q, ""); err != nil {
 			return err
 		}

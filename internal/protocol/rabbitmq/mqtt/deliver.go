@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -192,8 +193,8 @@ func (c *conn) matchDelivery(d *delivery, m *mapping.Stored) (to match) {
 	switch {
 	case d.shared != "":
 		_, filter, _ := wire.SplitShared(d.shared)
-		if sub := c.subs.get(d.shared); sub != nil && wire.Match(filter, m.Topic) {
-			to.add(sub)
+		if sub := c.subs.get(d.shared); sub != nil {
+			to = matchShared(sub, filter, m)
 		}
 	case m.Replayed():
 		c.subs.each(m.Topic, func(sub *subscription) {
@@ -203,7 +204,7 @@ func (c *conn) matchDelivery(d *delivery, m *mapping.Stored) (to match) {
 		})
 		return to
 	default:
-		to = c.subs.match(m.Topic, string(m.Publisher) == c.clientID)
+		to = c.subs.matchMessage(m, string(m.Publisher) == c.clientID)
 		to.found = to.queued // otherwise, the relay delivers it
 	}
 	// An operator can bind the queue to other exchanges, and an AMQP client can publish to it directly.
@@ -215,7 +216,7 @@ func (c *conn) matchDelivery(d *delivery, m *mapping.Stored) (to match) {
 
 // sendPublish completes p from a message and sends it. It returns false if the packet is too large for the client.
 func (c *conn) sendPublish(p *wire.Publish, m *mapping.Stored, to *match, now core.Stamp) bool {
-	p.Topic, p.Payload, p.Dup = m.Topic, m.Payload, p.Dup && p.QoS > 0
+	p.Topic, p.Payload, p.Dup = cmp.Or(to.topic, m.Topic), m.Payload, p.Dup && p.QoS > 0
 	p.Retain = m.Replayed() || m.Retain && to.retainAsPublished
 	if c.version == wire.V5 {
 		p.Properties = m.Properties(now, c.server.settings.Exchange)
@@ -274,7 +275,7 @@ func (c *conn) sendRelayed(messages []mapping.Stored, indexes []int32) {
 	}
 	for _, i := range indexes {
 		m := &messages[i]
-		to := c.subs.match(m.Topic, string(m.Publisher) == c.clientID)
+		to := c.subs.matchMessage(m, string(m.Publisher) == c.clientID)
 		if !to.found || to.queued || m.Replayed() {
 			continue
 		}

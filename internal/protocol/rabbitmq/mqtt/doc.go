@@ -5,6 +5,7 @@
 //	owner of a client ID, will, QoS 2        the registry (package session)    connect.go, sessionstate.go
 //	takeovers from unreachable nodes         documents                         evictions.go
 //	subscriptions and their messages         a queue and its bindings          sessionqueue.go
+//	sessions from RabbitMQ                   two queues and their bindings     imported.go
 //	QoS 0 subscriptions of a clean session   memory, fed by a relay queue      relay.go
 //	shared subscriptions                     a queue and documents per group   shared.go
 //	retained messages                        a stream (package retained)       retainedstore.go

@@ -8,7 +8,9 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front/auth/oauth"
 	"trine/internal/protocol/rabbitmq/acl"
+	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/mqtt/settings"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
 	amqp "trine/internal/protocol/rabbitmq/wire"
@@ -35,10 +37,7 @@ func plain(user string, password []byte) []byte {
 func (c *conn) credentials(p *wire.Connect) (credentials, error) {
 	config, info := &c.server.settings, c.wire.Info()
 	subject := acl.CertificateName(info.TLS, acl.DistinguishedName)
-	user, named := p.Username.Value, ""
-	if i := strings.LastIndexByte(user, ':'); i >= 0 {
-		named, user = user[:i], user[i+1:]
-	}
+	named, user := c.splitUsername(p.Username.Value, p.Password.Value)
 	cr := credentials{mechanism: "PLAIN", vhost: c.chooseVHost(subject, named)}
 	switch {
 	case p.Username.Present || p.Password.Present:
@@ -51,6 +50,26 @@ func (c *conn) credentials(p *wire.Connect) (credentials, error) {
 		return cr, violation(wire.BadUsernameOrPassword, "a username and a password are required; see mqtt.allow_anonymous")
 	}
 	return cr, c.checkCertificateID(subject)
+}
+
+// splitUsername separates VHOST:USER. Like RabbitMQ, it splits at the last colon. If that gives no existing virtual host,
+// the user's own name can contain colons, as a MAC address does.
+func (c *conn) splitUsername(username string, password []byte) (vhost, user string) {
+	last := strings.LastIndexByte(username, ':')
+	if last < 0 {
+		return "", username
+	}
+	end := last // of the longest prefix that is a virtual host
+	for end >= 0 && !c.server.view.HasHost(username[:end]) {
+		end = strings.LastIndexByte(username[:min(end, amqp.ShortMax+1)], ':')
+	}
+	gate := c.Broker().Gate()
+	_, isLocal := gate.Account(username[end+1:])
+	// The username is ignored with a token, so a misspelled virtual host would select the default one.
+	if isToken := gate.OAuth() != nil && oauth.IsJWT(string(password)); isToken || !isLocal && !gate.HasBackends() {
+		end = last
+	}
+	return username[:max(end, 0)], username[end+1:]
 }
 
 // chooseVHost returns the virtual host of a client. subject is that of its certificate, and named is the part of its
@@ -149,7 +168,7 @@ func (c *conn) vhostRefusal(vhost string, err error) wire.Reason {
 		return wire.ServerUnavailable
 	case !c.server.view.HasHost(vhost):
 		return wire.BadUsernameOrPassword
-	case strings.HasSuffix(e.Text, "is reached"):
+	case errors.Is(err, model.ErrConnectionLimit):
 		return wire.QuotaExceeded
 	}
 	return wire.NotAuthorized

@@ -140,6 +140,9 @@ func (c *conn) handlePublish(now core.Now, flags byte, body []byte) error {
 		c.acknowledge(in.expect(&m.Publish, 0), wire.Success)
 		return nil
 	}
+	if err := checkReservedTopic(m.Topic); err != nil {
+		return c.deny(&m.Publish, err)
+	}
 	in.router.setTopic(c.server, m.Topic)
 	if known, err := in.publisher.Authorize(&in.router.message); err != nil {
 		if auth.PendingIn(err) != nil {
@@ -186,7 +189,7 @@ func (c *conn) publishAfterDecision(pending error, flags byte, body []byte) {
 
 // deny handles a publish without permission. Before 5.0, the only choices are to close or to acknowledge.
 func (c *conn) deny(p *wire.Publish, err error) error {
-	if !acl.IsDenial(err) || c.server.settings.DisconnectOnUnauthorized {
+	if reasonFor(err) != wire.NotAuthorized || c.server.settings.DisconnectOnUnauthorized {
 		return err
 	}
 	c.RecordRefusal("MQTT PUBLISH", err)

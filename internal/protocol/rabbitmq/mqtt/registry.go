@@ -131,8 +131,9 @@ func processOwner(self core.Peer) core.Owner {
 	return core.Owner{Node: self.Node, Incarnation: self.Incarnation}
 }
 
-// take sends Connect or Delete until the registry has carried it out. It closes the session's previous connection.
-func (s *Server) take(ctx context.Context, r *session.Request, reason wire.Reason) (a *session.Answer, err error) {
+// take sends Connect or Delete until the registry has carried it out. It closes the session's previous connection
+// unless authorize, which gets that connection's user, returns an error.
+func (s *Server) take(ctx context.Context, r *session.Request, reason wire.Reason, authorize func(user string) error) (a *session.Answer, err error) {
 	patientUntil := s.clock().Mono + core.Time(peerTimeout)
 	err = retry(ctx, func() error {
 		r.Impatient = s.clock().Mono > patientUntil
@@ -140,6 +141,9 @@ func (s *Server) take(ctx context.Context, r *session.Request, reason wire.Reaso
 		case err != nil:
 			return err
 		case a.Code == session.InUse:
+			if err := authorize(a.User); err != nil {
+				return err
+			}
 			s.evict(ctx, a.Owner, reason)
 			r.Replace, patientUntil = a.Owner, s.clock().Mono+core.Time(peerTimeout)
 			return errUnavailable

@@ -13,6 +13,7 @@ import (
 	"trine/internal/protocol/rabbitmq/mqtt/mapping"
 	"trine/internal/protocol/rabbitmq/mqtt/topictree"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/protocol/rabbitmq/topickey"
 	"trine/internal/protocol/rabbitmq/topology"
 )
 
@@ -78,9 +79,9 @@ func (r *relay) add(c *conn, filter string) *relayed {
 }
 
 func (r *relay) keyFor(filter string) *relayKey {
-	key, _ := mapping.BindingKey(filter)
+	key, _ := topickey.Binding(filter)
 	if first, _, _ := strings.Cut(filter, "/"); r.keys[key] == nil && len(r.keys) >= exactKeysMax {
-		key, _ = mapping.BindingKey(first + "/#")
+		key, _ = topickey.Binding(first + "/#")
 		if wire.HasWildcard(first) || r.keys[key] == nil && len(r.keys) >= 2*exactKeysMax {
 			key = "#"
 		}
@@ -274,7 +275,7 @@ func (r *relay) collect(l *core.Lend, q *model.Queue) {
 	r.messages[n].Load(&l.Record, q.Name)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.filters.MatchTopic(r.messages[n].Topic, func(list *[]*relayed) {
+	add := func(list *[]*relayed) {
 		for _, sub := range *list {
 			c := sub.conn
 			if len(c.relayBatch) == 0 {
@@ -284,7 +285,11 @@ func (r *relay) collect(l *core.Lend, q *model.Queue) {
 			}
 			c.relayBatch = append(c.relayBatch, int32(n))
 		}
-	})
+	}
+	r.filters.MatchTopic(r.messages[n].Topic, add)
+	for _, topic := range r.messages[n].Others {
+		r.filters.MatchTopic(topic, add)
+	}
 }
 
 // flush sends the current batch.

@@ -73,7 +73,7 @@ func (c *conn) scan(ctx context.Context, filter string, page func([]*mapping.Mes
 				if m.expires != 0 {
 					m.Properties.MessageExpiry = wire.Some(mapping.SecondsLeft(now, m.expires))
 				}
-				if (m.expires == 0 || m.expires > now) && (permitted == nil || permitted.MayRead(mapping.RoutingKey(m.Topic))) {
+				if (m.expires == 0 || m.expires > now) && (permitted == nil || permitted.MayRead(c.server.RoutingKey(m.Topic))) {
 					messages = append(messages, m.Message)
 				}
 			}

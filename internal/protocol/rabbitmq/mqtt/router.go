@@ -7,21 +7,32 @@ import (
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/mqtt/mapping"
+	"trine/internal/protocol/rabbitmq/topickey"
 )
 
 // slabs provide the memory of records. They are shared, because most connections publish rarely.
 var slabs = sync.Pool{New: func() any { return new(message.Slab) }}
 
+// sparkplugVersion is the cluster version from which every node can deliver a message with the keys of mqtt.sparkplug.
+const sparkplugVersion = 14
+
+func (s *Server) sparkplugKeys() bool {
+	return s.settings.Sparkplug && s.core.Cluster().Version() >= sparkplugVersion
+}
+
+// RoutingKey returns the routing key of a topic or filter. Topic permissions apply to it.
+func (s *Server) RoutingKey(topic string) string { return topickey.Routing(topic, s.sparkplugKeys()) }
+
 // router passes MQTT messages to a model.Publisher. It keeps its memory between them.
 type router struct {
-	keys    mapping.Keys
+	key     []byte
 	message model.Message
 }
 
 // setTopic prepares r.message for Publisher.Authorize, and for route.
 func (r *router) setTopic(s *Server, topic string) {
-	r.keys.Set(topic)
-	r.message = model.Message{Exchange: s.exchange, Key: r.keys.Key}
+	r.key = topickey.AppendRouting(r.key[:0], topic, s.sparkplugKeys())
+	r.message = model.Message{Exchange: s.exchange, Key: r.key}
 }
 
 // route publishes a message with the topic of the last setTopic. It checks no permission. Before it routes a message
@@ -43,7 +54,7 @@ func (r *router) enqueue(p *model.Publisher, m *mapping.Message, now core.Now, q
 
 func (r *router) fill(m *mapping.Message, now core.Now, mode model.Mode, tag uint64) {
 	out, slab := &r.message, slabs.Get().(*message.Slab)
-	out.ExtraKeys, out.Now, out.Mode, out.Tag = r.keys.Escaped, now, mode, tag
+	out.Now, out.Mode, out.Tag = now, mode, tag
 	out.Record = m.Record(slab, now.Wall, out.Exchange, out.Key)
 	slabs.Put(slab)
 }

@@ -15,11 +15,13 @@ import (
 	"trine/internal/protocol/rabbitmq/mqtt/session"
 	"trine/internal/protocol/rabbitmq/mqtt/topictree"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/protocol/rabbitmq/topickey"
 	"trine/internal/protocol/rabbitmq/topology"
 	amqp "trine/internal/protocol/rabbitmq/wire"
 )
 
-// The names of a session's queues are RabbitMQ's. The one for QoS 0 does not exist, but permissions apply to its name.
+// The names of a session's queues are RabbitMQ's. The one for QoS 0 exists only if it was imported, but permissions
+// apply to its name.
 const (
 	queueNameStart = "mqtt-subscription-"
 	clientIDMax    = mapping.KeyMax - len(queueNameStart+"qos1")
@@ -39,31 +41,38 @@ const (
 
 // binding returns the key and the arguments of a subscription's binding.
 func (sub *subscription) binding() (key string, args amqp.Table) {
-	key, _ = mapping.BindingKey(sub.Filter)
+	key, _ = topickey.Binding(sub.Filter)
 	options := amqp.Table(nil).PutInt32("qos", int32(sub.QoS)).PutBool("no-local", sub.NoLocal).
 		PutBool("retain-as-published", sub.RetainAsPublished).PutInt32("retain-handling", int32(sub.RetainHandling))
 	if sub.id != 0 {
 		options = options.PutInt32("id", int32(sub.id))
 	}
-	if mapping.Filter(key) != sub.Filter {
+	if topickey.Filter(key) != sub.Filter {
 		options = options.PutString("filter", sub.Filter)
 	}
 	return key, args.PutString(keyArgument, key).PutTable(optionsArgument, options)
 }
 
+// optionsOf returns the subscription options in a binding, or nil.
+func optionsOf(b *topology.BindingDoc) amqp.Table {
+	v, _ := b.Arguments.Get(optionsArgument)
+	if options, ok := v.Table(); ok {
+		return options
+	}
+	return nil
+}
+
 // subscriptionOf is the inverse of binding. A binding without options, such as an operator's, has QoS 1.
 func (s *Server) subscriptionOf(b *topology.BindingDoc) (sub subscription, ok bool) {
-	v, _ := b.Arguments.Get(optionsArgument)
-	options, isTable := v.Table()
-	if !isTable {
-		options = nil
-	}
-	sub.Subscription = wire.Subscription{Filter: mapping.Filter(b.Key), QoS: uint8(min(max(options.Int("qos", 1), 0), 2)),
+	options := optionsOf(b)
+	sub.Subscription = wire.Subscription{Filter: topickey.Filter(b.Key), QoS: uint8(min(max(options.Int("qos", 1), 0), 2)),
 		NoLocal: options.Bool("no-local"), RetainAsPublished: options.Bool("retain-as-published"),
 		RetainHandling: wire.RetainHandling(options.Int("retain-handling", 0))}
 	sub.id = uint32(min(max(options.Int("id", 0), 0), wire.MaxBodySize))
 	if filter := options.Text("filter"); filter != "" {
 		sub.Filter = filter
+	} else if isImported(options) {
+		sub.Filter, sub.importedKey = topickey.ImportedFilter(b.Key), b.Key
 	}
 	return sub, b.Source == s.settings.Exchange && wire.ValidFilter(sub.Filter) && !isShared(sub.Filter) && !topictree.TooDeep(sub.Filter)
 }
@@ -94,7 +103,8 @@ func (s *Server) rebind(ctx context.Context, x *model.Exchange, q *model.Queue, 
 		unchanged := map[string]bool{}
 		for _, b := range s.view.QueueBindings(q) {
 			old, ok := s.subscriptionOf(&b)
-			if sub, replaced := subs[old.Filter]; ok && sub != nil && sub.Subscription == old.Subscription && sub.id == old.id {
+			sub, replaced := subs[old.Filter]
+			if ok && sub != nil && sub.Subscription == old.Subscription && sub.id == old.id && old.importedKey == "" {
 				unchanged[old.Filter] = true
 			} else if ok && replaced {
 				changes = append(changes, unbind(q, &b))
@@ -112,20 +122,26 @@ func (s *Server) rebind(ctx context.Context, x *model.Exchange, q *model.Queue, 
 
 // remains is what a session has in the cluster metadata.
 type remains struct {
-	queue  *model.Queue // or nil
-	shared []member
+	queue    *model.Queue // or nil
+	imported *model.Queue // see importedQueue
+	shared   []member
 }
 
-func (r remains) none() bool { return r.queue == nil && len(r.shared) == 0 }
+func (r remains) none() bool { return r.queue == nil && r.imported == nil && len(r.shared) == 0 }
 
 func (s *Server) remainsOf(key session.Key) remains {
 	vhost, clientID := key.Split()
-	return remains{s.view.Queue(vhost, queueName(clientID)), s.memberships(key)}
+	return remains{s.view.Queue(vhost, queueName(clientID)), s.importedQueue(vhost, clientID), s.memberships(key)}
 }
 
 func (s *Server) discard(ctx context.Context, key session.Key, r remains) error {
 	for _, m := range r.shared {
 		if err := s.leave(ctx, key, m.Filter); err != nil {
+			return err
+		}
+	}
+	if r.imported != nil {
+		if err := s.removeQueue(ctx, r.imported); err != nil {
 			return err
 		}
 	}

@@ -10,9 +10,9 @@ import (
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/declare"
 	"trine/internal/protocol/rabbitmq/model"
-	"trine/internal/protocol/rabbitmq/mqtt/mapping"
 	"trine/internal/protocol/rabbitmq/mqtt/topictree"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/protocol/rabbitmq/topickey"
 	"trine/internal/protocol/rabbitmq/topology"
 )
 
@@ -48,12 +48,12 @@ func (c *conn) authorize(rights *acl.Rights, filter, queue string, accesses ...a
 		return nil
 	}
 	_, filter, _ = wire.SplitShared(filter)
-	if key, widened := mapping.BindingKey(filter); widened { // an AMQP consumer of the queue would see all that it matches
+	if key, widened := topickey.Binding(filter); widened { // an AMQP consumer of the queue would see all that it matches
 		if err := rights.MayBind(x, key); err != nil {
 			return err
 		}
 	}
-	return rights.MayBind(x, mapping.RoutingKey(filter))
+	return rights.MayBind(x, c.server.RoutingKey(filter))
 }
 
 // stillAuthorized closes the connection if it has lost the permission for a subscription, and reports whether it is
@@ -149,6 +149,8 @@ func (c *conn) planSubscribe(p *wire.Subscribe, relay bool, refusals []error) *s
 		}
 		if shared { // a delivery with QoS 2 could not move to another member
 			sub.QoS = min(sub.QoS, 1)
+		} else if c.bridge {
+			sub.NoLocal, sub.RetainAsPublished = true, true
 		}
 		isNew := c.subs.get(sub.Filter) == nil
 		tooMany := isNew && (total >= subscriptionsMax || shared && groups >= sharedMax ||
@@ -328,7 +330,7 @@ func (c *conn) subscribeShared(ctx context.Context, sub subscription) error {
 		return err
 	}
 	_, filter, _ := wire.SplitShared(sub.Filter)
-	key, _ := mapping.BindingKey(filter)
+	key, _ := topickey.Binding(filter)
 	err = c.server.bind(ctx, func() []core.Change {
 		if change := topology.AddBinding(x, q, key, nil); !c.server.view.Bound(q.VHost, change.Key) {
 			return []core.Change{change}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"trine/internal/protocol/rabbitmq/model"
+	"trine/internal/protocol/rabbitmq/mqtt/mapping"
 	"trine/internal/protocol/rabbitmq/mqtt/topictree"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
 )
@@ -25,6 +26,8 @@ type subscription struct {
 	wire.Subscription
 	id uint32 // the Subscription Identifier, or 0
 
+	importedKey string // its binding key if it was imported, and otherwise empty; see imported.go
+
 	relayed  *relayed
 	consumer *model.Consumer // of a group's queue
 }
@@ -33,11 +36,12 @@ func isShared(filter string) bool { return strings.HasPrefix(filter, wire.Shared
 
 // subscriptions are those of one session. Most sessions have few, and need no index.
 type subscriptions struct {
-	list    []*subscription
-	index   *topictree.Tree[*subscription] // nil while the list is short
-	noLocal int                            // subscriptions with that option
-	bytes   int                            // the cost of all
-	shared  int
+	list     []*subscription
+	index    *topictree.Tree[*subscription] // nil while the list is short
+	noLocal  int                            // subscriptions with that option
+	bytes    int                            // the cost of all
+	shared   int
+	imported int
 }
 
 const unindexedMax = 8
@@ -64,6 +68,7 @@ func (all *subscriptions) put(sub subscription) {
 		all.shared += count(isShared(sub.Filter))
 	}
 	all.noLocal += count(sub.NoLocal) - count(stored.NoLocal)
+	all.imported += count(sub.importedKey != "") - count(stored.importedKey != "")
 	*stored = sub
 	if all.index != nil {
 		all.index.Put(sub.Filter, stored)
@@ -79,6 +84,7 @@ func (all *subscriptions) remove(sub *subscription) {
 	i := slices.Index(all.list, sub)
 	all.list, all.noLocal = slices.Delete(all.list, i, i+1), all.noLocal-count(sub.NoLocal)
 	all.shared -= count(isShared(sub.Filter))
+	all.imported -= count(sub.importedKey != "")
 	if all.bytes -= cost(sub.Filter); all.index != nil {
 		all.index.Delete(sub.Filter)
 	}
@@ -98,6 +104,7 @@ type match struct {
 	qos               uint8
 	retainAsPublished bool
 	ids               []uint32
+	topic             string // if set, it replaces the topic of the message
 }
 
 func (m *match) add(sub *subscription) {
@@ -132,5 +139,30 @@ func (all *subscriptions) match(topic string, own bool) (m match) {
 			m.add(sub)
 		}
 	})
+	if all.imported > 0 && strings.IndexByte(topic, '.') >= 0 {
+		all.matchImported(topic, own, &m)
+	}
 	return m
+}
+
+// matchMessage is like match, for the first of a message's topics that has a subscription.
+func (all *subscriptions) matchMessage(m *mapping.Stored, own bool) match {
+	to := all.match(m.Topic, own)
+	for i := 0; !to.found && i < len(m.Others); i++ {
+		if to = all.match(m.Others[i], own); to.found {
+			to.topic = m.Others[i]
+		}
+	}
+	return to
+}
+
+// matchShared is like matchMessage for one shared subscription. filter is its filter without the group.
+func matchShared(sub *subscription, filter string, m *mapping.Stored) (to match) {
+	if wire.Match(filter, m.Topic) {
+		to.add(sub)
+	} else if i := slices.IndexFunc(m.Others, func(topic string) bool { return wire.Match(filter, topic) }); i >= 0 {
+		to.add(sub)
+		to.topic = m.Others[i]
+	}
+	return to
 }

@@ -34,20 +34,22 @@ func (c *conn) unsubscribe(ctx context.Context, p *wire.Unsubscribe) (err error)
 			return
 		}
 		for _, filter := range p.Filters {
-			sub := c.subs.get(filter)
-			if sub == nil {
+			subs := c.subs.named(filter)
+			if len(subs) == 0 {
 				unsuback.Reasons = append(unsuback.Reasons, wire.NoSubscriptionExisted)
 				continue
 			}
 			unsuback.Reasons = append(unsuback.Reasons, wire.Success)
-			switch c.subs.remove(sub); {
-			case sub.relayed != nil:
-				c.server.agent(c.VHost()).relay.remove(sub.relayed, filter)
-			case isShared(filter):
-				shared = append(shared, filter)
-				c.leaveGroup(sub.consumer)
-			default:
-				queued[filter], c.outbound.resubscribed = nil, true
+			for _, sub := range subs {
+				switch c.subs.remove(sub); {
+				case sub.relayed != nil:
+					c.server.agent(c.VHost()).relay.remove(sub.relayed, filter)
+				case isShared(filter):
+					shared = append(shared, filter)
+					c.leaveGroup(sub.consumer)
+				default:
+					queued[sub.Filter], c.outbound.resubscribed = nil, true
+				}
 			}
 		}
 		if len(queued) > 0 && c.persistent() && len(c.outbound.inFlight) > 0 {

@@ -10,7 +10,6 @@ import (
 	"trine/internal/front/auth"
 	"trine/internal/front/httpjson"
 	"trine/internal/protocol/rabbitmq/mqtt"
-	"trine/internal/protocol/rabbitmq/mqtt/mapping"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
 )
 
@@ -71,7 +70,7 @@ func (s *server) authorize(r *httpjson.Request, op auth.Op, topic string) error 
 	if s.mayUse(r, vhost, op, topic) {
 		return s.findVHost(r, vhost)
 	}
-	if err := auth.MissingRoutingKey(r.Caller, need, mapping.RoutingKey(topic)); err != nil { // names a token's missing scope
+	if err := auth.MissingRoutingKey(r.Caller, need, s.Server.RoutingKey(topic)); err != nil { // names a token's missing scope
 		auth.RecordDenial(r.Request, err)
 		return err
 	}
@@ -87,9 +86,9 @@ func (s *server) mayUse(r *httpjson.Request, vhost string, op auth.Op, topic str
 	case t == nil:
 		return true
 	case op == auth.Write:
-		return t.MayWrite([]byte(mapping.RoutingKey(topic)))
+		return t.MayWrite([]byte(s.Server.RoutingKey(topic)))
 	}
-	return t.MayRead(mapping.RoutingKey(topic))
+	return t.MayRead(s.Server.RoutingKey(topic))
 }
 
 func (s *server) listRetained(r *httpjson.Request) (any, error) {

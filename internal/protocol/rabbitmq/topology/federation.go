@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"trine/internal/protocol/rabbitmq/route"
+	"trine/internal/protocol/rabbitmq/topickey"
 	"trine/internal/protocol/rabbitmq/wire"
 )
 
@@ -101,7 +102,7 @@ type BindingRule struct {
 	Arguments wire.Table
 }
 
-// BindingRules returns the rule of each binding from an exchange.
+// BindingRules returns the rules that an upstream needs for the bindings from an exchange.
 func (v *View) BindingRules(vhost, exchange string) []BindingRule {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
@@ -111,8 +112,13 @@ func (v *View) BindingRules(vhost, exchange string) []BindingRule {
 	}
 	var rules []BindingRule
 	for _, b := range h.bySource[exchange] {
-		if b.linked {
-			rules = append(rules, BindingRule{b.Key, b.Arguments})
+		if !b.linked {
+			continue
+		}
+		if rules = append(rules, BindingRule{b.Key, b.Arguments}); exchange == v.mqttExchange {
+			for _, key := range topickey.UpstreamBindings(b.Key) {
+				rules = append(rules, BindingRule{key, b.Arguments})
+			}
 		}
 	}
 	return rules

@@ -12,7 +12,7 @@ type Resolved struct {
 	Stores  []*Queue // of exchanges that keep messages themselves
 	Delayed bool     // one of Stores gives it on later
 	Missing bool     // an exchange delays it and has no store that is known here
-	ByKey   bool     // the routing key alone decided: the answer may be kept
+	ByKey   bool     // the answer may be kept for messages with the same key and without topickey.Header
 }
 
 // Routed says whether anybody gets the message.
@@ -43,6 +43,9 @@ func (v *View) Resolve(vhost string, x *Exchange, m *route.Message) Resolved {
 	s.exchanges.add(x)
 	for i := 0; i < len(s.exchanges.items); i++ {
 		x := s.exchanges.items[i]
+		if x.Name == v.mqttExchange {
+			m = withAliases(m)
+		}
 		r.ByKey = r.ByKey && x.out.ByKey() && !x.Delays && x.parts == nil
 		if !h.follow(x, m, s, &r) {
 			if alt := v.alternate(h, x); alt != nil {

@@ -29,6 +29,8 @@ type View struct {
 	settings settings
 	sweeps   map[string][]func(error) // of virtual hosts: who waits for their end
 
+	mqttExchange string // see SetMQTTExchange
+
 	nextChange chan struct{} // nil unless a caller of Changed waits
 }
 
@@ -142,7 +144,8 @@ type BindingDoc struct {
 
 // NewView gives a view of nothing but the virtual host / and what every one has.
 func NewView() *View {
-	v := &View{Log: slog.Default(), vhosts: map[string]*vhost{}, sweeps: map[string][]func(error){}}
+	v := &View{Log: slog.Default(), vhosts: map[string]*vhost{}, sweeps: map[string][]func(error){},
+		mqttExchange: "amq.topic"}
 	h := v.host(FirstHost)
 	h.declared, h.doc = true, HostDoc{Description: "Default virtual host"}
 	return v

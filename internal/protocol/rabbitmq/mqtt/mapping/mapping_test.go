@@ -10,7 +10,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
-	"trine/internal/protocol/rabbitmq/route"
+	"trine/internal/protocol/rabbitmq/topickey"
 	amqp "trine/internal/protocol/rabbitmq/wire"
 )
 
@@ -24,7 +24,7 @@ func paths(levels ...string) *rapid.Generator[string] {
 	})
 }
 
-var topics = paths("a", "a.b", "*", "", "%2E", long).Filter(wire.ValidTopic)
+var topics = paths("a", "a.b", "*", "", "%2E", long, "spBv1.0", "spBv1/0", "spBv1___0", "a~dot~b").Filter(wire.ValidTopic)
 
 func optional[T any](t *rapid.T, values ...T) wire.Optional[T] {
 	if !rapid.Bool().Draw(t, "present") {
@@ -33,10 +33,8 @@ func optional[T any](t *rapid.T, values ...T) wire.Optional[T] {
 	return wire.Some(rapid.SampledFrom(values).Draw(t, "value"))
 }
 
-func record(m *Message) core.Record {
-	var keys Keys
-	keys.Set(m.Topic)
-	return m.Record(&message.Slab{}, now, []byte("amq.topic"), keys.Key)
+func record(m *Message, sparkplug bool) core.Record {
+	return m.Record(&message.Slab{}, now, []byte("amq.topic"), topickey.AppendRouting(nil, m.Topic, sparkplug))
 }
 
 func TestMessageSurvivesStorage(t *testing.T) {
@@ -44,36 +42,18 @@ func TestMessageSurvivesStorage(t *testing.T) {
 		m := &Message{ID: 7, Publish: wire.Publish{Topic: topics.Draw(t, "topic"), Payload: []byte("payload"), PacketID: 1,
 			QoS: rapid.Uint8Max(2).Draw(t, "qos"), Retain: rapid.Bool().Draw(t, "retain"), Properties: wire.Properties{
 				PayloadFormat: optional(t, true, false), MessageExpiry: optional[uint32](t, 0, 60),
-				ContentType: optional(t, "", "text/plain", long+long), ResponseTopic: optional(t, "a/b", "a.b", "*", long+long),
+				ContentType: optional(t, "", "text/plain", long+long), ResponseTopic: optional(t, "a/b", "a.b", "*", "spBv1/0/a", "a~dot~b", long+long),
 				CorrelationData: optional(t, []byte{}, []byte("id"), []byte{0, 0xff}, bytes.Repeat([]byte("x"), 9000))}}}
 		names := rapid.SampledFrom([]string{"a", "b", "", "CC", idHeader, responseTopicHeader, correlationHeader, long + long})
 		for _, name := range rapid.SliceOfN(names, 0, 3).Draw(t, "names") {
 			m.Properties.User = append(m.Properties.User, wire.UserProperty{Name: name, Value: "v"})
 		}
-		r := record(m)
+		r := record(m, rapid.Bool().Draw(t, "sparkplug"))
 		var s Stored
 		s.Load(&r, "queue")
 		got := wire.Publish{Topic: s.Topic, Payload: s.Payload, QoS: s.QoS, Retain: s.Retain, Properties: s.Properties(now, "amq.topic")}
 		if !bytes.Equal(Pack(got), Pack(m.Publish)) {
 			t.Fatalf("got %+v, want %+v", got, m.Publish)
-		}
-	})
-}
-
-func TestBindingMatchesEveryTopicOfItsFilter(t *testing.T) {
-	filters := paths("a", "a.b", "*", "", "%2E", long, "+", "#").Filter(wire.ValidFilter)
-	rapid.Check(t, func(t *rapid.T) {
-		filter := filters.Draw(t, "filter")
-		key, _ := BindingKey(filter)
-		bindings := route.Bindings[int]{Kind: route.TopicKind}
-		bindings.Add(key, nil, 1)
-		for _, topic := range rapid.SliceOfN(topics, 30, 30).Draw(t, "topics") {
-			var keys Keys
-			keys.Set(topic)
-			routed := bindings.Match(&route.Message{Key: keys.Key, More: keys.Escaped}, &route.Scratch{}, nil)
-			if len(key) > KeyMax || wire.Match(filter, topic) && len(routed) == 0 {
-				t.Fatalf("the key %q of filter %q is too long, or does not match topic %q", key, filter, topic)
-			}
 		}
 	})
 }
@@ -86,7 +66,7 @@ func load(key string, headers amqp.Table, body string) (s Stored) {
 }
 
 func TestAMQPPublisherCannotForgeATopic(t *testing.T) {
-	if s := load("public.a", amqp.Table(nil).PutString(topicHeader, "secret/a"), ""); s.Topic != "public/a" {
+	if s := load("public.a", amqp.Table(nil).PutString(topickey.Header, "secret/a"), ""); s.Topic != "public/a" {
 		t.Errorf("topic is %q", s.Topic)
 	}
 }
@@ -108,7 +88,7 @@ func TestCopiedHeadersDoNotMakeADuplicate(t *testing.T) {
 }
 
 func TestExpiryCountsDown(t *testing.T) {
-	r := record(&Message{Publish: wire.Publish{Topic: "a", Properties: wire.Properties{MessageExpiry: wire.Some[uint32](60)}}})
+	r := record(&Message{Publish: wire.Publish{Topic: "a", Properties: wire.Properties{MessageExpiry: wire.Some[uint32](60)}}}, false)
 	var s Stored
 	s.Load(&r, "queue")
 	if left := s.Properties(now+20_500, "").MessageExpiry.Value; left != 40 || s.Expired(now+59_000) || !s.Expired(now+61_000) {

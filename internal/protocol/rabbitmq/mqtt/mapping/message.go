@@ -9,13 +9,13 @@ import (
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/protocol/rabbitmq/topickey"
 	amqp "trine/internal/protocol/rabbitmq/wire"
 )
 
 // The headers for what AMQP cannot express.
 const (
 	headerPrefix      = "x-mqtt-"
-	topicHeader       = "x-mqtt-topic"
 	idHeader          = "x-mqtt-id"
 	retainHeader      = "x-mqtt-retain"
 	retainedForHeader = "x-mqtt-retained-for"
@@ -28,6 +28,9 @@ const (
 	transient  = 1
 	persistent = 2
 )
+
+// KeyMax is the length of the longest routing key that AMQP can represent.
+const KeyMax = amqp.ShortMax
 
 // MetadataMax limits the size of a message's topic and properties together, so that they fit in one AMQP frame.
 const MetadataMax = 96 << 10
@@ -46,14 +49,15 @@ type Message struct {
 	Publisher string
 }
 
-// Record returns the record for a message that is published now. key is Keys.Key. It copies the payload.
+// Record returns the record for a message that is published now. key is the result of topickey.Routing. It copies
+// the payload.
 func (m *Message) Record(slab *message.Slab, now core.Stamp, exchange, key []byte) core.Record {
 	f := amqp.Fields{Flags: amqp.HasDeliveryMode, DeliveryMode: transient}
 	if m.QoS > 0 {
 		f.DeliveryMode = persistent
 	}
-	if len(key) > KeyMax || strings.IndexByte(m.Topic, '.') >= 0 {
-		f.Headers, key = f.Headers.PutString(topicHeader, m.Topic), key[:min(len(key), KeyMax)]
+	if topickey.NeedsHeader(m.Topic, key) {
+		f.Headers, key = f.Headers.PutString(topickey.Header, m.Topic), key[:min(len(key), KeyMax)]
 	}
 	if m.QoS == 2 {
 		f.Headers = f.Headers.PutInt(idHeader, int64(m.ID))
@@ -82,6 +86,7 @@ func (m *Message) Record(slab *message.Slab, now core.Stamp, exchange, key []byt
 // Stored is a record as an MQTT subscriber sees it. It refers to the record's memory.
 type Stored struct {
 	Topic     string
+	Others    []string // further topics, for subscribers that do not match Topic
 	Payload   []byte
 	QoS       uint8
 	Retain    bool
@@ -111,26 +116,39 @@ func (s *Stored) Load(r *core.Record, queue string) {
 	}
 	for name, v, rest, ok := f.Headers.Next(); ok; name, v, rest, ok = rest.Next() {
 		if bytes.HasPrefix(name, []byte(headerPrefix)) {
-			s.loadHeader(name, v, m.Key)
+			s.loadHeader(name, v)
+		} else if string(name) == "CC" && len(m.Exchange) > 0 { // for the default exchange, it lists queues
+			keys, _ := v.Array()
+			s.loadCopies(keys)
 		}
 	}
+	if len(f.Headers) > 0 {
+		s.Topic, _, _ = topickey.FromHeader(m.Key, f.Headers)
+	}
 	if s.Topic == "" {
-		s.Topic = Topic(m.Key)
+		// A subscriber may have used the spelling that RabbitMQ or an earlier release gives such a key.
+		if s.Topic = topickey.Topic(m.Key); strings.IndexByte(s.Topic, '.') >= 0 {
+			s.Others = append(s.Others, topickey.Literal(m.Key))
+		}
 	}
 	if s.QoS == 2 { // an AMQP consumer may publish another message with the same headers
 		s.ID ^= uint64(hash(s.Topic)) ^ uint64(crc32.ChecksumIEEE(s.Payload))
 	}
 }
 
-func (s *Stored) loadHeader(name []byte, v amqp.Value, key []byte) {
+// loadCopies adds the topics of the routing keys in the header CC.
+func (s *Stored) loadCopies(keys amqp.Array) {
+	for v, rest, ok := keys.Next(); ok; v, rest, ok = rest.Next() {
+		if key, isText := v.Text(); isText && len(key) <= KeyMax {
+			s.Others = append(s.Others, topickey.Topic(key))
+		}
+	}
+}
+
+func (s *Stored) loadHeader(name []byte, v amqp.Value) {
 	text, _ := v.Text()
 	number, isNumber := v.Int()
 	switch string(name) {
-	case topicHeader: // it must agree with the key, which is what the publisher was allowed to use
-		topic := string(text)
-		if full := RoutingKey(topic); wire.ValidTopic(topic) && full[:min(len(full), KeyMax)] == string(key) {
-			s.Topic = topic
-		}
 	case idHeader:
 		if s.ID = uint64(number); s.ID != 0 {
 			s.QoS = 2

@@ -10,6 +10,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/interop"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/protocol/rabbitmq/topickey"
 	amqp "trine/internal/protocol/rabbitmq/wire"
 )
 
@@ -46,8 +47,10 @@ func mapProperties(f *amqp.Fields, p *wire.Properties) (exact bool) {
 		exact = false
 	}
 	if t := p.ResponseTopic; t.Present {
-		f.Headers = f.Headers.PutString(responseTopicHeader, RoutingKey(t.Value))
-		exact = exact && !strings.Contains(t.Value, ".")
+		key := topickey.Address(t.Value)
+		f.Headers = f.Headers.PutString(responseTopicHeader, key)
+		// An earlier release takes every dot of a key for a slash.
+		exact = exact && !strings.Contains(t.Value, ".") && topickey.Topic([]byte(key)) == t.Value
 	}
 	if c := p.CorrelationData; c.Present && len(c.Value) <= shortStringMax && wire.ValidString(string(c.Value)) {
 		f.Flags, f.CorrelationID = f.Flags|amqp.HasCorrelationID, c.Value
@@ -100,7 +103,7 @@ func unmapProperties(p *wire.Properties, f *amqp.Fields, exchange string) {
 	if f.Flags&amqp.HasReplyTo != 0 { // the address of an AMQP 1.0 requester
 		if key, ok := strings.CutPrefix(string(f.ReplyTo), "/exchanges/"+url.PathEscape(exchange)+"/"); ok {
 			if key, err := url.PathUnescape(key); err == nil {
-				p.ResponseTopic = wire.Some(Topic([]byte(key)))
+				p.ResponseTopic = wire.Some(topickey.Topic([]byte(key)))
 			}
 		}
 	}
@@ -113,7 +116,7 @@ func unmapProperties(p *wire.Properties, f *amqp.Fields, exchange string) {
 			}
 		case !isText || !wire.ValidString(text):
 		case name == responseTopicHeader && text != "":
-			p.ResponseTopic = wire.Some(Topic([]byte(text)))
+			p.ResponseTopic = wire.Some(topickey.Topic([]byte(text)))
 		case !reserved(name) && wire.ValidString(name):
 			p.User = append(p.User, wire.UserProperty{Name: name, Value: text})
 		}

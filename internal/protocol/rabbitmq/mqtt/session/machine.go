@@ -79,7 +79,7 @@ func (m *Machine) take(now core.Now, id uint64, r *Request, out *effects) {
 		out.Reply(id, s.connectAnswer())
 		return
 	case owner != Owner{} && owner != r.Replace && !m.nodes[owner.Node]:
-		out.Reply(id, &Answer{Code: InUse, Owner: owner})
+		out.Reply(id, &Answer{Code: InUse, Owner: owner, User: s.header.User})
 		return
 	case owner != Owner{} || ends && s.header != nil && s.header.Expiry != 0:
 		h := *s.header

@@ -196,6 +196,7 @@ const (
 type Answer struct {
 	Code  Code
 	Owner Owner
+	User  string // of Owner
 
 	// For Connect.
 	Present   bool
@@ -215,6 +216,7 @@ func (a *Answer) Fields(c *codec.Coder) {
 	codec.List(c, 6, &a.Sessions, (*Info).fields)
 	codec.Int(c, 7, &a.Total)
 	codec.Int(c, 8, &a.Connected)
+	c.Text(15, &a.User)
 	a.State.fields(c, 20)
 }
 

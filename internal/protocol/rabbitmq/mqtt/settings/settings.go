@@ -28,6 +28,9 @@ type MQTT struct {
 	Exchange string // the topic exchange of all publishes and subscriptions
 	Prefetch int    // unacknowledged deliveries per connection, 1 to 65535
 
+	// Sparkplug selects the routing key spBv1___0 for the namespace spBv1.0.
+	Sparkplug bool
+
 	MaxSessionExpiry uint32 // in seconds; NeverExpires for no limit
 	DurableQueueType string // of persistent sessions: "quorum" or "classic"
 	MailboxSoftLimit int    // QoS 0 messages that may wait for a slow subscriber; 0 for no limit
@@ -108,9 +111,10 @@ var settings = map[string]setting{
 	"mqtt.default_user":    {"a username, or none", setAnonymousUser},
 	"mqtt.default_pass":    {"a non-empty password", setAnonymousPassword},
 
-	"mqtt.vhost":    {"a virtual host name", func(m *MQTT, v string) bool { return name(&m.VHost, v) }},
-	"mqtt.exchange": {"the name of a topic exchange", func(m *MQTT, v string) bool { return name(&m.Exchange, v) }},
-	"mqtt.prefetch": {"a number from 1 to 65535", func(m *MQTT, v string) bool { return number(&m.Prefetch, v, 1, 65535) }},
+	"mqtt.vhost":     {"a virtual host name", func(m *MQTT, v string) bool { return name(&m.VHost, v) }},
+	"mqtt.exchange":  {"the name of a topic exchange", func(m *MQTT, v string) bool { return name(&m.Exchange, v) }},
+	"mqtt.prefetch":  {"a number from 1 to 65535", func(m *MQTT, v string) bool { return number(&m.Prefetch, v, 1, 65535) }},
+	"mqtt.sparkplug": {boolean, func(m *MQTT, v string) bool { return flag(&m.Sparkplug, v) }},
 	"mqtt.max_session_expiry_interval_seconds": {"a number of seconds from 0 to 4294967295, or " + unlimited,
 		func(m *MQTT, v string) bool { return limit(&m.MaxSessionExpiry, v, NeverExpires) }},
 	"mqtt.durable_queue_type": {"quorum or classic", func(m *MQTT, v string) bool {
@@ -151,7 +155,6 @@ var settings = map[string]setting{
 
 // unsupported explains why Trine lacks some of RabbitMQ's settings.
 var unsupported = map[string]string{
-	"mqtt.sparkplug":                                 "Trine always preserves dots in topics, so Sparkplug clients do not need it",
 	"mqtt.retained_message_store":                    "Trine always replicates retained messages",
 	"mqtt.retained_message_store_dets_sync_interval": "Trine always replicates retained messages",
 	"mqtt.subscription_ttl":                          "use mqtt.max_session_expiry_interval_seconds instead",

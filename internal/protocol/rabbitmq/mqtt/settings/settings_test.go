@@ -25,11 +25,11 @@ func TestEachSettingReachesItsField(t *testing.T) {
 		mqtt.max_packet_size_unauthenticated=100 mqtt.max_packet_size_authenticated=200 mqtt.disconnect_on_unauthorized=false
 		mqtt.ssl_cert_login=true mqtt.ssl_cert_client_id_from=subject_alternative_name mqtt.ssl_cert_login_san_type=uri
 		mqtt.ssl_cert_login_san_index=2 mqtt.retained_message_store.max_messages=7
-		mqtt.retained_message_store.max_size_bytes=infinity`)
+		mqtt.retained_message_store.max_size_bytes=infinity mqtt.sparkplug=true`)
 	want := MQTT{Anonymous: AnonymousAllowed, AnonymousUser: "device", AnonymousPassword: "secret", VHost: "iot",
 		Exchange: "events", Prefetch: 65535, MaxSessionExpiry: NeverExpires, DurableQueueType: "classic", TopicAliasMax: 3,
 		MaxPacketUnauthenticated: 100, MaxPacketAuthenticated: 200, CertLogin: true, CertClientIDFrom: AlternativeName,
-		CertSANType: "uri", CertSANIndex: 2, RetainedMaxMessages: 7, RetainedMaxBytes: math.MaxInt64}
+		CertSANType: "uri", CertSANIndex: 2, RetainedMaxMessages: 7, RetainedMaxBytes: math.MaxInt64, Sparkplug: true}
 	if got != want {
 		t.Errorf("got  %+v\nwant %+v", got, want)
 	}
@@ -57,7 +57,7 @@ func TestInvalidSettingsAreRefusedAndChangeNothing(t *testing.T) {
 		"mqtt.allow_anonymous=yes":                            "must be true or false",
 		"mqtt.durable_queue_type=stream":                      "must be quorum or classic",
 		"mqtt.exchange=":                                      "must be the name of a topic exchange",
-		"mqtt.sparkplug=true":                                 "is not supported",
+		"mqtt.max_connections=9":                              "is not supported",
 		"mqtt.prefech=1":                                      "mqtt.prefetch",
 		"mqtt.max_session_expiry_interval_seconds=4294967296": "or infinity",
 		"mqtt.retained_message_store.max_messages=-1":         "non-negative",

@@ -11,6 +11,9 @@ const (
 	connectUsername   = 0x80
 )
 
+// levelBridge is set in the protocol level by a Mosquitto bridge before MQTT 5.0.
+const levelBridge Version = 0x80
+
 // Connect is a CONNECT packet.
 type Connect struct {
 	Version    Version
@@ -21,6 +24,9 @@ type Connect struct {
 	Username   Optional[string]
 	Password   Optional[[]byte]
 	Properties Properties
+
+	// Bridge asks that all subscriptions have the options No Local and Retain As Published. No standard defines it.
+	Bridge bool
 }
 
 // Will is the message that the server publishes if a connection ends abnormally.
@@ -45,6 +51,9 @@ func (p *Connect) Decode(body []byte) error {
 	*p = Connect{}
 	r := reader{rest: body, packet: TypeConnect}
 	name, level := string(r.binary()), Version(r.uint8())
+	if level == levelBridge|V31 || level == levelBridge|V311 {
+		p.Bridge, level = true, level&^levelBridge
+	}
 	switch {
 	case r.err != nil:
 		return r.err
@@ -118,7 +127,7 @@ func (p *Connect) Append(b []byte) []byte {
 	w := writer{out: b, version: p.Version}
 	body := w.begin(TypeConnect)
 	writeSized(&w, protocolName(p.Version))
-	w.uint8(uint8(p.Version))
+	w.uint8(uint8(p.Version) | bit(p.Bridge, byte(levelBridge)))
 	w.uint8(flags)
 	w.uint16(p.KeepAlive)
 	w.properties(&p.Properties)
