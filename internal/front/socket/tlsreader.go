@@ -14,8 +14,9 @@ type tryReader interface{ TryRead(b []byte) int }
 // tlsTransport is the connection below a tls.Conn. Only the goroutine that reads the tls.Conn uses its fields.
 type tlsTransport struct {
 	net.Conn
-	noWait  bool // Read fails with a timeout instead of waiting, from which a tls.Conn recovers
-	drained bool // the last Read has emptied the socket
+	noWait   bool // Read fails with a timeout instead of waiting, from which a tls.Conn recovers
+	drained  bool // the last Read has emptied the socket
+	received bool // some Read has returned data
 }
 
 func newTLSServer(nc net.Conn, config *tls.Config) *tls.Conn {
@@ -28,6 +29,7 @@ func (t *tlsTransport) Read(b []byte) (n int, err error) {
 	} else if r, ok := t.Conn.(tryReader); ok && !t.drained {
 		n = r.TryRead(b)
 	}
+	t.received = t.received || n > 0
 	if t.drained = n < len(b); t.noWait && n == 0 {
 		err = os.ErrDeadlineExceeded
 	}

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"strings"
+	"syscall"
 	"time"
 	"trine/internal/front/events"
 )
@@ -21,7 +22,7 @@ func (c *socket) refuseTLS(err error) {
 		return
 	}
 	level, reason := slog.LevelDebug, explainHandshake(err)
-	if !errors.Is(err, io.EOF) {
+	if !errors.Is(err, io.EOF) && !c.resetWithoutData(err) {
 		c.refuse(events.Refusal{Asked: "TLS", Text: reason})
 		last, now := c.s.tlsLogged.Load(), time.Now()
 		if (last == nil || now.Sub(*last) >= tlsLogInterval) && c.s.tlsLogged.CompareAndSwap(last, &now) {
@@ -29,6 +30,12 @@ func (c *socket) refuseTLS(err error) {
 		}
 	}
 	c.s.o.Log.Log(context.Background(), level, "TLS handshake failed", "front", c.s.o.Name, "client", c.info.Remote, "err", reason)
+}
+
+// resetWithoutData reports whether the client reset the connection before it sent any TLS data, as HAProxy's health
+// checks do.
+func (c *socket) resetWithoutData(err error) bool {
+	return errors.Is(err, syscall.ECONNRESET) && !c.nc.(*tls.Conn).NetConn().(*tlsTransport).received
 }
 
 // explainHandshake describes the common causes of a failed handshake, and what to do about them.
