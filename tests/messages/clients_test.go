@@ -131,9 +131,16 @@ func TestAMQPClientExchangesTypedHeadersAndProperties(t *testing.T) {
 	}
 	check(t, ch.Publish("", "typed", false, false, amqp.Publishing{Body: []byte{0xff}, MessageId: "m1",
 		Headers: amqp.Table{"n": int32(7), "raw": []byte{0xfe}}}))
-	const want = `"headers":{"n":7,"raw":{"base64":"/g=="}},"properties":{"message_id":"m1"},"body_base64":"/w=="}`
+	const want = `"headers":{"n":7,"raw":{"base64":"/g=="}},"header_types":{"n":"signedint","raw":"binary"},` +
+		`"properties":{"message_id":"m1"},"body_base64":"/w=="}`
 	contains(t, run(t, "", "consume typed --peek --follow --count 1 --format json"), want)
-	contains(t, run(t, "", "consume typed --format json"), want)
+	line := run(t, "", "consume typed --format json")
+	contains(t, line, want)
+	run(t, line, "produce typed --format json")
+	d, ok, err = ch.Get("typed", true)
+	if raw, _ := d.Headers["raw"].([]byte); err != nil || !ok || d.Headers["n"] != int32(7) || string(raw) != "\xfe" {
+		t.Errorf("the copy has the headers %#v (%v)", d.Headers, err)
+	}
 }
 
 func TestRocketMQClientExchangesTagsKeysAndOffsets(t *testing.T) {

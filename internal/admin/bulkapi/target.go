@@ -90,6 +90,7 @@ func (a *API) authorizedTarget(r *http.Request, v *monitor.Viewer, op auth.Op) (
 	if err != nil {
 		return nil, err
 	}
+	t.HeaderTypes = r.URL.Query().Get("header_types") == "1"
 	if t.Internal && op != auth.Read {
 		return nil, &core.Error{Op: "produce to", Name: t.Name, Kind: core.Denied, Detail: "internal queues and topics are read-only"}
 	}

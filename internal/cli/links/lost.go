@@ -204,7 +204,7 @@ func (c *commands) exportLost() *cobra.Command {
 }
 
 func (c *commands) copyLost(m *driver.LostMessages, openTransactions bool) error {
-	query := url.Values{"open_transactions": {fmt.Sprint(openTransactions)}}
+	query := url.Values{"open_transactions": {fmt.Sprint(openTransactions)}, "header_types": {"1"}}
 	response, err := c.Send(context.Background(), &http.Client{}, http.MethodGet, lostMessagesPath(m), query, nil)
 	if err != nil {
 		return err

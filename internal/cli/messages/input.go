@@ -192,8 +192,11 @@ func (in *input) parseJSON(line []byte, m *bulk.Message) (skip bool, err error) 
 	if j.At != nil {
 		m.Time = *j.At
 	}
+	for name := range in.attributes.Headers {
+		delete(j.HeaderTypes, name)
+	}
 	a := bulk.Attributes{Headers: merge(j.Headers, in.attributes.Headers), Properties: merge(j.Properties, in.attributes.Properties),
-		RoutingKey: cmp.Or(in.attributes.RoutingKey, j.RoutingKey), Exchange: j.Exchange, System: j.System}
+		RoutingKey: cmp.Or(in.attributes.RoutingKey, j.RoutingKey), Exchange: j.Exchange, System: j.System, HeaderTypes: j.HeaderTypes}
 	m.Attributes, err = a.Encode()
 	return false, err
 }

@@ -115,7 +115,8 @@ func (s *session) query() url.Values {
 	if s.target.Kind == bulk.Exchange {
 		return url.Values{"exchange": {s.target.Name}, "vhost": {s.target.VHost}}
 	}
-	return url.Values{"name": {s.target.Name}, "protocol": {string(s.target.Protocol)}, "vhost": {s.target.VHost}}
+	return url.Values{"name": {s.target.Name}, "protocol": {string(s.target.Protocol)}, "vhost": {s.target.VHost},
+		"header_types": {"1"}}
 }
 
 // describe returns the target for a message to the user, such as `Kafka topic "orders"`.

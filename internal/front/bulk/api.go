@@ -25,6 +25,9 @@ type Target struct {
 	Streams  []*core.Stream `json:"-"` // by partition number
 	Internal bool           `json:"-"`
 	Sticky   int            `json:"-"` // selects the partition for produced messages without a key; not negative
+
+	// HeaderTypes asks for Attributes.HeaderTypes. It is optional because trine produce before 0.9.0 rejects the field.
+	HeaderTypes bool `json:"-"`
 }
 
 // Produced is the response to a produce request. Messages are identified by their index in the batch.

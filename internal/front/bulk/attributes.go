@@ -20,6 +20,8 @@ const AttributesMax = 1 << 20
 type Attributes struct {
 	// Headers are the application's headers. {"base64": "..."} is a binary value, and a list is a repeated header.
 	Headers map[string]any `json:"headers,omitempty"`
+	// HeaderTypes has the AMQP types of the headers that JSON cannot express. Other protocols ignore it.
+	HeaderTypes map[string]any `json:"header_types,omitempty"`
 	// Properties have the names in AMQPProperties and RocketMQProperties. A protocol stores the properties of
 	// another protocol as headers.
 	Properties map[string]any `json:"properties,omitempty"`

@@ -74,7 +74,7 @@ func (d *Driver) newExport(r *http.Request) (*export, error) {
 	l, stream := o.loss, o.stored
 	e := &export{d: d, part: o, protocol: d.o.Protocol(o.Protocol), partition: -1,
 		target: &bulk.Target{Protocol: o.Protocol, Kind: bulk.Topic, VHost: o.VHost, Name: o.Name, Partitions: 1,
-			Streams: []*core.Stream{stream}},
+			Streams: []*core.Stream{stream}, HeaderTypes: r.URL.Query().Get("header_types") == "1"},
 		cursor: bulk.Cursor{Stream: l.Stream, End: l.End}}
 	switch {
 	case stream == nil:

@@ -27,7 +27,7 @@ func (b Bulk) open(by bulk.Caller, t *bulk.Target) *amqp091.LocalConn {
 // Present shows a record as AMQP's consumers receive it.
 func (Bulk) Present(t *bulk.Target, h *record.Header, r *core.Record, m *bulk.Message, a *bulk.Attributes) {
 	stored := message.In(h, r, t.Name)
-	present(&amqp091.LocalMessage{Exchange: string(stored.Exchange), Key: string(stored.Key), Properties: stored.Props, Body: stored.Body}, m, a)
+	present(&amqp091.LocalMessage{Exchange: string(stored.Exchange), Key: string(stored.Key), Properties: stored.Props, Body: stored.Body}, t, m, a)
 	m.Time = r.Stamp
 }
 
@@ -35,6 +35,7 @@ func (Bulk) Present(t *bulk.Target, h *record.Header, r *core.Record, m *bulk.Me
 func (Bulk) Reschedule(stream *core.Stream, r *core.Record, now core.Stamp, a *bulk.Attributes) {
 	if _, _, delayed := topology.DelayedFrom(stream); delayed {
 		bulk.Set(&a.Headers, "x-delay", any(max(r.Expires-now, 0)))
+		delete(a.HeaderTypes, "x-delay")
 	}
 }
 
@@ -85,7 +86,7 @@ func (b Bulk) Subscribe(ctx context.Context, by bulk.Caller, t *bulk.Target, o b
 		conn.Close()
 		return nil, consumerError(err)
 	}
-	return &subscription{conn: conn, consumer: consumer, attributes: o.Attributes}, nil
+	return &subscription{conn: conn, consumer: consumer, target: t, attributes: o.Attributes}, nil
 }
 
 // consumerError marks the error about a queue whose node is down as temporary. AMQP reports it as not found.
@@ -100,6 +101,7 @@ func consumerError(err error) error {
 type subscription struct {
 	conn       *amqp091.LocalConn
 	consumer   *amqp091.LocalConsumer
+	target     *bulk.Target
 	attributes bool
 	sent       atomic.Uint64 // bytes
 }
@@ -132,10 +134,10 @@ func (s *subscription) Step(ctx context.Context, step bulk.Step, b *bulk.Batch) 
 		m := bulk.Message{Partition: -1, Offset: -1, Time: -1}
 		if s.attributes {
 			var a bulk.Attributes
-			present(&received[i], &m, &a)
+			present(&received[i], s.target, &m, &a)
 			m.Attributes, err = a.Encode()
 		} else {
-			present(&received[i], &m, nil)
+			present(&received[i], s.target, &m, nil)
 		}
 		b.Add(&m)
 	}

@@ -101,6 +101,13 @@ func (e *publishEncoder) parse(attributes []byte) error {
 	if _, err := e.fields.Read(e.properties); err != nil {
 		return err
 	}
+	if len(a.HeaderTypes) > 0 {
+		if e.fields.Headers, err = e.fields.Headers.WithTypes(a.HeaderTypes); err != nil {
+			e.properties = nil
+			return fmt.Errorf("header_types does not match the header %w", err)
+		}
+		e.properties = e.fields.Append(nil)
+	}
 	if e.fields.Flags&wire.HasExpiration != 0 {
 		if _, err := message.Expiration(e.fields.Expiration); err != nil {
 			return fmt.Errorf("invalid property expiration %q (expected milliseconds)", e.fields.Expiration)
@@ -149,7 +156,7 @@ func encodeBinary(value any) any {
 }
 
 // present is the inverse of publishEncoder.encode. It sets the key and body of m, and the fields of a unless it is nil.
-func present(from *amqp091.LocalMessage, m *bulk.Message, a *bulk.Attributes) {
+func present(from *amqp091.LocalMessage, t *bulk.Target, m *bulk.Message, a *bulk.Attributes) {
 	var f wire.Fields
 	if _, err := f.Read(from.Properties); err != nil {
 		f = wire.Fields{}
@@ -172,4 +179,7 @@ func present(from *amqp091.LocalMessage, m *bulk.Message, a *bulk.Attributes) {
 	a.Headers, _ = a.Properties["headers"].(object)
 	delete(a.Properties, "headers")
 	maps.DeleteFunc(a.Headers, func(name string, _ any) bool { return slices.Contains(converted, name) })
+	if t.HeaderTypes {
+		a.HeaderTypes = f.Headers.Without(converted...).LostTypes()
+	}
 }
