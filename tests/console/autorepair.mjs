@@ -5,11 +5,15 @@ const { page } = await open();
 await login(page);
 
 await run(page, {
-  async 'the overview shows when a repair begins, and what it cannot replace'() {
+  async 'the overview and the list of nodes show when a repair begins, and what it cannot replace'() {
     await go(page, '#/');
     await page.getByText(/Automatic repair of \d+ replicas? on node 4 begins in \d+ min unless the node returns/).waitFor();
     await page.getByText('Cannot repair amqp/q/%2F/mails: there is no other replica to copy from.').waitFor();
     await checkView(page, 'pending repair');
+    await go(page, '#/nodes');
+    await page.getByRole('heading', { name: 'Nodes', exact: true }).waitFor();
+    await page.getByText(/Automatic repair of \d+ replicas? on node 4 begins/).waitFor();
+    await page.getByRole('row', { name: /Node\s4/ }).filter({ hasNotText: /\d+ replicas?/ }).waitFor();
     await api('PUT', 'trine/v1/cluster/repair-after', { after_ms: 0 });
     await page.getByText(/Automatic repair is off, so \d+ replicas? on node 4 will not be replaced/).waitFor();
   },

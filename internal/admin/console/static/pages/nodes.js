@@ -16,7 +16,10 @@ export async function nodesOf(get) {
   return nodes;
 }
 
-export const load = get => Promise.all([nodesOf(get), maybe(get('trine/v1/events?kind=node&max=10'))]);
+export async function load(get) {
+  const [nodes, events] = await Promise.all([nodesOf(get), maybe(get('trine/v1/events?kind=node&max=10'))]);
+  return [nodes, events, nodes.some(n => n.state === 'dead') ? await maybe(get('trine/v1/overview')) : undefined];
+}
 
 const columns = ['name', 'running', 'uptime', 'mem_used', 'mem_limit', 'mem_alarm', 'disk_free', 'disk_free_limit',
   'disk_free_alarm', 'fd_used', 'fd_total', 'sockets_used', 'proc_used'].join();
@@ -44,6 +47,10 @@ export function causes(nodes) {
     [...new Set(all.map(c => c.text))].map(text => html`<p>${sentence(text)}</p>`));
 }
 
+/** The automatic repair of nodes that are down: when it begins, that it is running, or why it cannot. */
+export const repairs = o => (o?.repairs ?? []).map(r => notice(r.state === 'completed' ? 'ok' : 'warn', html`<p><b>${sentence(r.text)}</b></p>
+  ${(r.obstacles ?? []).map(obstacle => html`<p>${sentence(obstacle.text)}</p>`)}`));
+
 export const diskFree = n => {
   const free = n.disk_free ?? n.machine?.disk_free;
   return free === undefined ? none : html`${bytes(free)}${n.disk_short || n.machine?.disk_free_alarm ? html` ${state('bad', 'full')}` : nothing}`;
@@ -53,7 +60,7 @@ const behind = n => (n.catching_up?.copies
   ? html`${several(n.catching_up.copies, 'replica')}, ${several(n.catching_up.records, 'record')}`
   : n.copies_behind ? several(n.copies_behind, 'replica') : none);
 
-export function view([nodes, events], page) {
+export function view([nodes, events, overview], page) {
   const there = nodes.filter(n => n.state !== 'removed');
   const gone = there.filter(n => outages[n.state]);
   return html`
@@ -64,6 +71,7 @@ export function view([nodes, events], page) {
       : `${gone.length} of ${there.length} nodes are unavailable: ${gone.map(n => n.node).join(', ')}`}.`,
       html`<a class="button" href="#/durability?state=down">View affected queues and topics</a>`) : nothing}
     ${causes(there)}
+    ${repairs(overview)}
     ${table(page, {
       caption: 'Nodes', rows: there, key: n => n.node, sort: 'node',
       columns: [
@@ -71,7 +79,7 @@ export function view([nodes, events], page) {
         { name: 'State', sort: 'state', by: n => n.state, cell: n => html`${nodeState(n)}${n.since && !(n.state === 'alive' && n.causes) ? html` <small>for ${ago(n.since)}</small>` : nothing}` },
         { name: 'Leaders', number: true, sort: 'leads', by: n => n.streams_led, cell: n => count(n.streams_led) },
         { name: 'Replicas', number: true, wide: true, sort: 'copies', by: n => n.copies, cell: n => count(n.copies) },
-        { name: 'Catching up', wide: true, cell: behind },
+        { name: 'Catching up', wide: true, cell: n => (outages[n.state] ? none : behind(n)) },
         { name: 'Disk free', number: true, sort: 'disk', by: n => n.disk_free ?? n.machine.disk_free, cell: diskFree },
         { name: 'Memory', number: true, wide: true, sort: 'memory', by: n => n.machine.mem_used,
           cell: n => (n.machine.mem_used ? html`${bytes(n.machine.mem_used)}<small> of ${bytes(n.machine.mem_limit)}</small>` : none) },

@@ -6,6 +6,7 @@ import { protocols } from '../protocols.js';
 import { to, toGroup, toObject } from '../route.js';
 import { table } from '../table.js';
 import { ago, bytes, change, count, none, outages, rate, sentence, several } from '../text.js';
+import { repairs } from './nodes.js';
 
 export const title = 'Overview';
 
@@ -47,10 +48,6 @@ export function view(o, page) {
     ${page.may('monitoring') ? charts(page, 'cluster') : nothing}
     ${made && !o.missing?.includes('objects') ? byProtocol(o, page) : nothing}`;
 }
-
-/** The automatic repair of nodes that are down: when it begins, that it is running, or why it cannot. */
-const repairs = o => (o.repairs ?? []).map(r => notice(r.state === 'completed' ? 'ok' : 'warn', html`<p><b>${sentence(r.text)}</b></p>
-  ${(r.obstacles ?? []).map(obstacle => html`<p>${sentence(obstacle.text)}</p>`)}`));
 
 const partNames = { objects: 'queues and topics', clients: 'clients', look: 'consumer lag', history: 'history', refused_10m: 'rejected requests' };
 
