@@ -33,7 +33,7 @@ func (r *release) packages(p platform, dir string) (made []string, err error) {
 	info := func(kind string) *nfpm.Info {
 		i := &nfpm.Info{Name: "trine", Arch: p.arch, Platform: p.os, Version: r.version, Section: "net",
 			Maintainer: "The Trine authors <trine@localhost>", License: "Apache-2.0", MTime: r.date,
-			Description: "Message broker for RabbitMQ (AMQP 0-9-1), Kafka and RocketMQ clients"}
+			Description: "Message broker for RabbitMQ, Kafka, RocketMQ, MQTT and STOMP clients"}
 		i.Contents = files.Contents{
 			file(filepath.Join(dir, "trine"), "/usr/bin/trine", "", 0o755),
 			file(filepath.Join(dir, "trine-drill"), "/usr/bin/trine-drill", "", 0o755),
