@@ -74,7 +74,8 @@ suites: ## run all AMQP 1.0 and stream clients, both test matrices, and public t
 	TRINE_TEST_TIERED=1 $(GO) test -tags full,long -p 1 -count=1 -timeout 30m ./tests/clients ./tests/rabbitmqclients
 	$(GO) test -tags full,long -count=1 -timeout 30m -run AllCopies ./tests/copies
 	$(GO) test -tags full,long -count=1 -timeout 60m -run AllDisturbances ./tests/connected
-	$(GO) test -tags full,long -count=1 -timeout 30m ./tests/tiering
+	$(GO) test -tags full,long -count=1 -timeout 30m ./tests/tiering ./tests/helm
+	ARCHIVES=all $(GO) test -tags full -count=1 -timeout 30m ./tests/released
 	$(GO) test -tags full,long -count=1 -timeout 60m ./tests/sizes
 	$(GO) test -tags full,long -count=1 -timeout 30m -v -run AtScale ./tests/mqttfaults
 	./tests/suites/run

@@ -37,9 +37,9 @@ func downloadReleaseModules() {
 // No stream changes its kind meanwhile, as one of a DLedger group does when it is made: in the oldest
 // release it may end a node whose leaderships move.
 //
-// It begins with the oldest release, whose nodes speak another protocol, and with the latest; UPGRADES=all tries the others, too.
+// It begins with the latest release. UPGRADES=all, which `make drill` sets, also tries the others.
 func TestNodesAreUpgradedOneByOneUnderLoad(t *testing.T) {
-	from := append(releases[:1:1], releases[len(releases)-1])
+	from := releases[len(releases)-1:]
 	if os.Getenv("UPGRADES") == "all" {
 		from = releases
 	}

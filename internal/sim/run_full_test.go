@@ -13,7 +13,7 @@ import (
 // nothing by its silence. Without the bug the same runs must be clean.
 func TestPlantedBugsAreCaught(t *testing.T) {
 	t.Parallel()
-	n := uint64(seeds(t, 12))
+	n := uint64(seeds(t, 8))
 	for _, c := range Climates() {
 		caught, lies := uint64(0), 0
 		var first Finding

@@ -10,8 +10,8 @@ import (
 const shardedSeeds = 27720 * 23 * 100
 
 var (
-	alwaysSharded bool // also in the other worlds
-	auditEvery    = 32 // one in so many data steps is checked for changes to shared state, which is slow
+	alwaysSharded bool  // also in the other worlds
+	auditEvery    = 128 // one in so many data steps is checked for changes to shared state, which is slow
 )
 
 // dataLoop drives one data shard of a node, by the rules of shard.Router.

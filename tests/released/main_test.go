@@ -5,12 +5,25 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"trine/tests/nodes"
 )
 
 func TestMain(m *testing.M) { os.Exit(nodes.Main(m.Run)) }
+
+// intermediateCommits are commits that were not released, and whose format is not the current one.
+var intermediateCommits = []string{"1f2ec63", "934daff", "95b4187", "96efcfe", "adb6fb0", "b7a00d01", "c3fcf341",
+	"f4b2675", "fdab2f6", "17e4333c"}
+
+// checkedOnlyInSuites reports whether an archive is the three-node cluster of an intermediate commit. The full tier
+// opens that commit's single node, and `make suites` opens both.
+func checkedOnlyInSuites(archive string) bool {
+	commit, found := strings.CutSuffix(filepath.Base(archive), "-3-stopped.tar.zst")
+	return found && slices.Contains(intermediateCommits, commit)
+}
 
 // TestStoredDataOfEarlierReleasesOpens opens what each release left on its disks, stopped in order and
 // killed, and looks for all of it with clients of all protocols.
@@ -25,6 +38,9 @@ func TestStoredDataOfEarlierReleasesOpens(t *testing.T) {
 	archives, err := filepath.Glob("testdata/*.tar.zst")
 	if err != nil || len(archives) < 4 {
 		t.Fatalf("%d archives, %v", len(archives), err)
+	}
+	if os.Getenv("ARCHIVES") != "all" {
+		archives = slices.DeleteFunc(archives, checkedOnlyInSuites)
 	}
 	for _, name := range archives {
 		t.Run(filepath.Base(name), func(t *testing.T) {
