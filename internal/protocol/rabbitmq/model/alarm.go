@@ -110,6 +110,23 @@ func (c *Client) park(q *Queue, r core.Record) {
 	c.wire.Hold(true)
 }
 
+// releaseParked stores the parked records once the disks have space. It drops those whose queues were deleted.
+func (c *Client) releaseParked() {
+	a := &c.alarm
+	a.parked = slices.DeleteFunc(a.parked, func(p parkedRecord) bool {
+		s := c.broker.core.Streams().Lookup(p.queue.Stream.Name)
+		return s == nil || s.ID != p.queue.Stream.ID
+	})
+	if len(a.disks) > 0 && len(a.parked) > 0 {
+		return
+	}
+	for _, p := range a.parked {
+		c.appendRecord(p.queue, p.record, urgent)
+	}
+	a.parked = nil
+	c.wire.Hold(false)
+}
+
 func (c *Client) reportAlarm() {
 	a := &c.alarm
 	blocked := len(a.disks) > 0 || a.allFull || a.lowMemory
@@ -136,12 +153,8 @@ func (c *Client) checkAlarms(now core.Time) core.Time {
 		full := c.broker.fullDisksAt(now)
 		a.recheckAt, a.allFull = 0, a.allFull && full.all
 		a.disks = slices.DeleteFunc(a.disks, func(n core.NodeID) bool { return !slices.Contains(full.nodes, n) })
-		if len(a.disks) == 0 && len(a.parked) > 0 {
-			for _, p := range a.parked {
-				c.appendRecord(p.queue, p.record, urgent)
-			}
-			a.parked = nil
-			c.wire.Hold(false)
+		if len(a.parked) > 0 {
+			c.releaseParked()
 		}
 		if len(a.disks) > 0 || a.allFull {
 			a.recheckAt = now + diskCheckInterval

@@ -32,6 +32,9 @@ type ConsumerOptions struct {
 	// OnMessage receives a message from a queue, possibly before Consume calls done. Copy *l to keep it. Call
 	// Delivered when the message is written to the output.
 	OnMessage func(l *core.Lend)
+	// Unacknowledged returns the messages that the client was sent and has not acknowledged. If it is set, Detach counts
+	// a failed delivery only for these, and not for those that were read ahead or were still in transit.
+	Unacknowledged func() []core.Offset
 	// OnDrained follows the last message after AddCredit with drain. The remaining credit is then zero.
 	OnDrained func(ready int64)
 	// OnActive reports whether the consumer is the single active one. It is optional, and not used for streams.
@@ -235,7 +238,25 @@ func (cs *Consumer) detach(graceful bool, done func()) {
 		finish()
 		return
 	}
+	if !graceful && cs.opts.Unacknowledged != nil && cs.channel.client.broker.core.Cluster().Version() >= core.QueueTrackingVersion {
+		cs.returnUnacknowledged()
+		graceful = true
+	}
 	cs.detachFromQueue(graceful, finish)
+}
+
+// returnUnacknowledged requeues the messages that the client was sent, as failed deliveries.
+func (cs *Consumer) returnUnacknowledged() {
+	offsets := cs.opts.Unacknowledged()
+	if len(offsets) == 0 {
+		return
+	}
+	// The queue must not send them to this consumer again. Stop would let the next consumer start before they are back.
+	cs.credit(core.Credit{Bytes: -unlimitedBytes})
+	slices.Sort(offsets)
+	for _, offset := range offsets {
+		cs.Settle(offset, core.Return)
+	}
 }
 
 // DetachAfterDelivery is like Detach, but passes the messages in transit to OnMessage before it calls done. Use it

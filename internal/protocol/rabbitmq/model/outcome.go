@@ -38,6 +38,8 @@ type confirmTracker struct {
 	outcomes []Outcome // not reported yet
 	retrier  *retrier  // nil unless Publisher.RetryRefused was called
 
+	onQueueFull func(tag uint64, q *Queue) // or nil
+
 	// The highest values of pending in the current and the previous period of windowPeriod messages.
 	peak, previousPeak int
 }
@@ -110,6 +112,9 @@ func (t *confirmTracker) record(seq uint64, q *Queue, err error) {
 		if e.status, e.queue = Unavailable, q; atLengthLimit(err) {
 			e.status = QueueFull
 		}
+	}
+	if err != nil && t.onQueueFull != nil && atLengthLimit(err) {
+		t.onQueueFull(e.tag, q)
 	}
 	if e.left--; e.left == 0 {
 		t.finish(seq, e)

@@ -31,6 +31,7 @@ type Message struct {
 	Exchange, Key []byte
 	ExtraKeys     [][]byte // further routing keys; if Fields is set, its CC and BCC headers are used instead
 	OnlyKey       bool     // the message is not routed by ExtraKeys, CC or BCC
+	Only          []string // if set, the queues whose streams have other names do not get the message
 	Mode          Mode
 	Mandatory     bool   // an unroutable message is counted as returned and passed to OnReturn
 	Tag           uint64 // the caller's identifier, repeated in the Outcome
@@ -77,6 +78,9 @@ type PublisherOptions struct {
 	// OnError receives an error that prevented routing, such as a missing permission or exchange. The message with
 	// this tag has no Outcome.
 	OnError func(tag uint64, err error)
+	// OnQueueFull is called for each queue that rejects a message at its length limit, before the message's Outcome. It
+	// is optional.
+	OnQueueFull func(tag uint64, q *Queue)
 	// OnReturn receives an unroutable mandatory message before its Outcome. It is optional.
 	OnReturn func(*Message)
 
@@ -106,7 +110,7 @@ type Publisher struct {
 
 // NewPublisher adds a publisher to the channel.
 func (ch *Channel) NewPublisher(o PublisherOptions) *Publisher {
-	p := &Publisher{opts: o, channel: ch}
+	p := &Publisher{opts: o, channel: ch, confirms: confirmTracker{onQueueFull: o.OnQueueFull}}
 	ch.publishers = append(ch.publishers, p)
 	if o.Queue != nil {
 		ch.client.broker.registry.watch(o.Queue.Stream.ID, ch.client)
@@ -225,6 +229,9 @@ func (p *Publisher) route(m *Message, synced bool) error {
 	to, err := ch.resolve(m, x)
 	if err != nil {
 		return err
+	}
+	if len(m.Only) > 0 {
+		to = restrict(to, m.Only)
 	}
 	unverified := stale && !c.broker.servedWithoutMajority(&to)
 	if (!to.Routed() || to.Missing) && !synced || unverified && m.Mode == Transactional {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/protocol/rabbitmq/topology"
 )
 
 // The pause before a queue that has refused a message is tried again doubles from the first value to the second.
@@ -21,13 +22,18 @@ type retrier struct {
 	publisher *Publisher
 	refusing  *atomic.Int64 // counts the entries of backlogs
 	forClient bool          // see RetryUnavailable
-	sent      map[retryKey]core.Record
+	sent      map[retryKey]sentRecord
 	backlogs  map[core.StreamID]*retryBacklog
 }
 
 type retryKey struct {
 	seq    uint64
 	stream core.StreamID
+}
+
+type sentRecord struct {
+	queue  *Queue
+	record core.Record
 }
 
 // retryBacklog contains the messages that one queue has refused, and those that arrived for it later.
@@ -48,7 +54,7 @@ type waitingRecord struct {
 // reporting a refusal. Its Outcome then waits until every queue has stored it, so the caller must limit its unconfirmed
 // messages. This does not apply to the default exchange. refusing counts the queues for which messages wait.
 func (p *Publisher) RetryRefused(refusing *atomic.Int64) {
-	p.confirms.retrier = &retrier{publisher: p, refusing: refusing, sent: map[retryKey]core.Record{},
+	p.confirms.retrier = &retrier{publisher: p, refusing: refusing, sent: map[retryKey]sentRecord{},
 		backlogs: map[core.StreamID]*retryBacklog{}}
 }
 
@@ -57,6 +63,32 @@ func (p *Publisher) RetryRefused(refusing *atomic.Int64) {
 func (p *Publisher) RetryUnavailable() {
 	p.RetryRefused(new(atomic.Int64))
 	p.confirms.retrier.forClient = true
+}
+
+// EachWaiting calls fn for each queue that has yet to store a confirmed message, with the message's tag. It requires
+// RetryRefused or RetryUnavailable. Pass the names of those queues' streams in Message.Only to resume the message elsewhere.
+func (p *Publisher) EachWaiting(fn func(tag uint64, q *Queue)) {
+	t := p.confirms.retrier
+	for key, w := range t.sent {
+		fn(p.confirms.entry(key.seq).tag, w.queue)
+	}
+	for _, b := range t.backlogs {
+		for _, w := range b.waiting {
+			fn(p.confirms.entry(w.seq).tag, b.queue)
+		}
+	}
+}
+
+// restrict returns those of the destinations whose streams have the given names.
+func restrict(to topology.Resolved, streams []string) topology.Resolved {
+	wanted := make(map[string]bool, len(streams))
+	for _, name := range streams {
+		wanted[name] = true
+	}
+	other := func(q *Queue) bool { return !wanted[q.Stream.Name] }
+	to.Queues = slices.DeleteFunc(slices.Clone(to.Queues), other) // the route cache shares the list
+	to.Stores = slices.DeleteFunc(slices.Clone(to.Stores), other)
+	return to
 }
 
 // owe charges a waiting record to the memory budget, or with a sign of -1 takes that back.
@@ -73,14 +105,14 @@ func (t *retrier) hold(q *Queue, r core.Record, seq uint64) bool {
 		t.owe(&r, 1)
 		return true
 	}
-	t.sent[retryKey{seq, q.Stream.ID}] = r
+	t.sent[retryKey{seq, q.Stream.ID}] = sentRecord{q, r}
 	return false
 }
 
 // answered takes a queue's result for a record. It returns true if the record will be retried.
 func (t *retrier) answered(seq uint64, q *Queue, err error) bool {
 	key := retryKey{seq, q.Stream.ID}
-	r, tracked := t.sent[key]
+	sent, tracked := t.sent[key]
 	if !tracked {
 		return false
 	}
@@ -103,8 +135,8 @@ func (t *retrier) answered(seq uint64, q *Queue, err error) bool {
 	}
 	if refused {
 		i, _ := slices.BinarySearchFunc(b.waiting, seq, func(w waitingRecord, seq uint64) int { return cmp.Compare(w.seq, seq) })
-		b.waiting, b.window = slices.Insert(b.waiting, i, waitingRecord{seq, r}), 0
-		t.owe(&r, 1)
+		b.waiting, b.window = slices.Insert(b.waiting, i, waitingRecord{seq, sent.record}), 0
+		t.owe(&sent.record, 1)
 	} else {
 		b.pause = 0
 	}
@@ -143,7 +175,7 @@ func (t *retrier) retry(b *retryBacklog) {
 	m := Message{Mode: Confirmed, Now: c.wire.Now()}
 	for _, w := range batch {
 		t.owe(&w.record, -1)
-		if t.sent[retryKey{w.seq, q.Stream.ID}] = w.record; deleted {
+		if t.sent[retryKey{w.seq, q.Stream.ID}] = (sentRecord{b.queue, w.record}); deleted {
 			p.confirms.answer(w.seq, q, nil)
 		} else {
 			p.appendNow(b.queue, &m, w.record, w.seq)

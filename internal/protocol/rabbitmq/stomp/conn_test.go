@@ -281,3 +281,19 @@ func FuzzConnection(f *testing.F) {
 		p.locked(func() { p.conn.Closed(p.Now(), nil) }).Idle()
 	})
 }
+
+func TestDeliveryLimitCountsOnlyMessagesThatWereSent(t *testing.T) {
+	n := defaultNode(t)
+	topology.SetPolicy(n, topology.Policy{VHost: "/", Name: "p", Pattern: "q", ApplyTo: "queues",
+		Definition: topology.PolicyDefinition{DeliveryLimit: new(int64(0))}}, func(error) {})
+	const send, subscribe = "SEND|destination:q|x-queue-type:quorum||", "SUBSCRIBE|destination:/amq/queue/q|id:1|ack:client|prefetch-count:1"
+	n.connect().send(send+"a", send+"b", send+"c", send+"d")
+
+	// Each acknowledgment makes the queue send the next message, which arrives after the client has left.
+	p := n.connect().send(subscribe).want("MESSAGE a")
+	p.send("ACK|id:"+p.last.Get("ack"), "DISCONNECT|receipt:1").want("RECEIPT 1, EOF")
+	p = n.connect().send(subscribe).want("MESSAGE b")
+	p.send("ACK|id:"+p.last.Get("ack"), "UNSUBSCRIBE|id:1").want("")
+	n.connect().send(subscribe).want("MESSAGE c").send("DISCONNECT")
+	n.connect().send(subscribe).want("MESSAGE d")
+}

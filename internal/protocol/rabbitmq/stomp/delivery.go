@@ -39,6 +39,9 @@ func (s *subscription) receive(l *core.Lend) {
 		s.early = append(s.early, *l)
 		return
 	}
+	if s.acks && s.conn.stage >= leaving { // the client can no longer acknowledge it
+		return
+	}
 	m := message.Of(&l.Record, s.Queue.Name)
 	m.Props = s.WithCounters(message.WithModifiedAnnotations(m.Props, l.Annotations), l)
 	s.deliver(&m, l.Offset, l.Again)
@@ -104,6 +107,14 @@ func (c *conn) forget(d *delivery) {
 }
 
 func (s *subscription) oldest() *delivery { return s.unacked.Front().Value.(*delivery) }
+
+// unacknowledged implements model.ConsumerOptions.Unacknowledged.
+func (s *subscription) unacknowledged() (offsets []core.Offset) {
+	for e := s.unacked.Front(); e != nil; e = e.Next() {
+		offsets = append(offsets, e.Value.(*delivery).offset)
+	}
+	return offsets
+}
 
 // forgetDeliveries drops the deliveries of a consumer that has ended.
 func (c *conn) forgetDeliveries(s *subscription) {

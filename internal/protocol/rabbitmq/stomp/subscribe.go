@@ -161,6 +161,9 @@ func (s *subscription) options() model.ConsumerOptions {
 		OnReadable: s.readStream, OnTimeoutChange: func() { s.conn.scheduleAckCheck(s.conn.w.Now().Mono) },
 		Attach: core.Attach{Tag: amqp.Short(s.tag), Messages: -1, Renew: true, Settled: !s.acks,
 			Priority: int32(s.arguments.Int("x-priority", 0))}}
+	if s.acks {
+		o.Unacknowledged = s.unacknowledged
+	}
 	if s.acks && s.prefetch > 0 {
 		o.Prefetch, o.Attach.Messages = s.prefetch, int32(s.prefetch)
 	}
