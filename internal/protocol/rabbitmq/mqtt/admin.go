@@ -149,7 +149,7 @@ func (s *Server) Retained(ctx context.Context, vhost, filter string, limit, payl
 	if err := s.sync(ctx); err != nil {
 		return nil, 0, err
 	}
-	total, err = s.scanRetained(ctx, vhost, filter, max(limit, 1), func(page []retainedMessage) error {
+	total, err = s.scanRetained(ctx, vhost, filter, 0, max(limit, 1), func(page []retainedMessage) error {
 		for _, m := range page {
 			messages = append(messages, RetainedMessage{Topic: m.Topic, QoS: m.QoS, ContentType: m.Properties.ContentType.Value,
 				Payload: bytes.Clone(m.Payload[:min(len(m.Payload), payloadMax)]), Size: len(m.Payload), Stored: m.stored,

@@ -157,7 +157,8 @@ func (c *conn) end() {
 	}
 	c.BeginClose()
 	c.wire.End(nil)
-	go c.release(c.operation)
+	operation := c.operation
+	c.server.tasks.start(func() { c.release(operation) })
 }
 
 // release lets the connection's work finish, detaches it from its queues, and updates its session.
@@ -168,6 +169,8 @@ func (c *conn) release(operation *task) {
 	defer cancel()
 	operation.wait(ctx)
 	c.drain(ctx)
+	c.cancelTasks(ctx, &c.state.watcher)
+	s.localQueues.remove(c)
 
 	var request *session.Request
 	ctx, cancel = context.WithTimeout(s.ctx, drainTimeout)
@@ -198,16 +201,20 @@ func (c *conn) release(operation *task) {
 	})
 }
 
-// drain waits until the received messages are stored, so that the will follows them, or until ctx ends.
-func (c *conn) drain(ctx context.Context) {
-	var background [2]*task
-	c.locked(func() { background = [...]*task{c.outbound.resuming, c.outbound.replaying} })
-	for _, t := range background {
-		if t != nil {
+// cancelTasks ends the tasks in some slots, which may be empty.
+func (c *conn) cancelTasks(ctx context.Context, slots ...**task) {
+	for _, slot := range slots {
+		var t *task
+		if c.locked(func() { t = *slot }); t != nil {
 			t.cancel()
 			t.wait(ctx)
 		}
 	}
+}
+
+// drain waits until the received messages are stored, so that the will follows them, or until ctx ends.
+func (c *conn) drain(ctx context.Context) {
+	c.cancelTasks(ctx, &c.outbound.resuming, &c.outbound.replaying, &c.outbound.paged.task)
 	for idle := false; !idle; {
 		var worker *task
 		c.locked(func() {

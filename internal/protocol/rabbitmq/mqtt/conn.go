@@ -259,6 +259,7 @@ func (c *conn) sendAck(t wire.Type, packetID uint16, reason wire.Reason) {
 // Tick implements socket.Conn.
 func (c *conn) Tick(now core.Now) core.Time {
 	next := model.Earlier(c.Client.Tick(now), c.commitIfDue(now.Mono))
+	next = model.Earlier(next, model.Earlier(c.commitProgressIfDue(now.Mono), c.expireDelivered(now)))
 	c.process()
 	c.Flush()
 	if c.stage == closing {
@@ -338,7 +339,7 @@ func (c *conn) start(slot **task, work func(context.Context) error) {
 	}
 	t := &task{cancel, make(chan struct{})}
 	*slot = t
-	go func() {
+	c.server.tasks.start(func() {
 		err := errUnfinished
 		defer close(t.done)
 		defer cancel()
@@ -354,7 +355,7 @@ func (c *conn) start(slot **task, work func(context.Context) error) {
 		}()
 		defer socket.CloseOnPanic(c.wire)
 		err = work(ctx)
-	}()
+	})
 }
 
 var errUnfinished = errors.New("internal error; see the node's log")

@@ -272,6 +272,9 @@ func (c *conn) accept(connack *wire.Connack, q *model.Queue, subs []subscription
 	for _, id := range c.outbound.released {
 		c.sendAck(wire.TypePubrel, id, wire.Success)
 	}
+	if c.resumeReplay(); c.state.earlier != session.OutboxDone {
+		c.start(&c.state.watcher, c.watchOutbox)
+	}
 	c.heardAt = c.wire.Now().Mono
 	if c.keepAlive != 0 {
 		c.wire.TickAt(c.heardAt + c.keepAlive*3/2)

@@ -8,14 +8,17 @@ import (
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/mqtt/mapping"
+	"trine/internal/protocol/rabbitmq/mqtt/session"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
 )
 
 // A redelivery must have its original packet ID, even from another node, so the ID is derived from the offset. The
-// session's queue has the IDs up to sessionIDs, and the queues of groups share the rest.
+// session's queue has the IDs up to sessionIDs, and the queues of groups share the rest, except for the last
+// replayIDs.
 const (
 	sessionIDs = 48 << 10
-	sharedIDs  = 1<<16 - 1 - sessionIDs
+	replayIDs  = 256
+	sharedIDs  = 1<<16 - 1 - sessionIDs - replayIDs
 )
 
 const (
@@ -41,7 +44,8 @@ type outbound struct {
 	// even if their subscription has changed. It is complete if knowsSent is set.
 	sentBefore   map[core.Offset]uint8
 	knowsSent    bool
-	resubscribed bool // a subscription has changed, so commits include the unacknowledged deliveries
+	resubscribed bool // a subscription has changed, so commits include the unacknowledged deliveries with QoS 1
+	reservation  reservation
 
 	aliasMax uint16
 	aliases  map[string]uint16
@@ -49,15 +53,17 @@ type outbound struct {
 
 	delivered deliveredIDs
 	replay    replayState
+	paged     pagedReplay
 
 	resuming, replaying *task // or nil
 }
 
-// delivery is a message from a queue.
+// delivery is a message from a queue, or a retained one.
 type delivery struct {
 	consumer *model.Consumer
 	shared   string // the filter of a shared subscription, or empty
 	lend     core.Lend
+	retained *pagedMessage // if set, the other fields are not
 }
 
 func (d *delivery) packetID() uint16 {
@@ -70,9 +76,9 @@ func (d *delivery) packetID() uint16 {
 func sessionPacketID(offset core.Offset) uint16 { return uint16(1 + offset%sessionIDs) }
 
 type inFlight struct {
-	consumer *model.Consumer
-	offset   core.Offset
-	id       uint64 // of a message with QoS 2
+	consumer *model.Consumer // nil for a pagedMessage
+	offset   core.Offset     // or its index
+	id       uint64          // of a message with QoS 2
 	stamp    core.Stamp
 	qos      uint8
 }
@@ -83,11 +89,21 @@ func (o *outbound) sent(final bool) (entries []uint64) {
 		entries = append(entries, uint64(offset)<<2|uint64(qos))
 	}
 	for packetID, f := range o.inFlight {
-		if packetID <= sessionIDs && (final || o.resubscribed) {
+		if packetID <= sessionIDs && (final || o.resubscribed || f.qos == 2) {
 			entries = append(entries, uint64(f.offset)<<2|uint64(f.qos))
 		}
 	}
 	return entries
+}
+
+// unacknowledged returns the offsets of a consumer's messages that are in flight.
+func (o *outbound) unacknowledged(consumer *model.Consumer) (offsets []core.Offset) {
+	for _, f := range o.inFlight {
+		if f.consumer == consumer {
+			offsets = append(offsets, f.offset)
+		}
+	}
+	return offsets
 }
 
 func (c *conn) enqueue(d delivery) {
@@ -122,27 +138,31 @@ func (c *conn) pump() {
 // deliver sends a message or discards it. It returns false if the message must wait.
 func (c *conn) deliver(d *delivery) bool {
 	o, consumer, l := &c.outbound, d.consumer, &d.lend
-	if consumer.Detached() {
+	if d.retained != nil {
+		return c.deliverPaged(d.retained)
+	} else if consumer.Detached() {
 		return true
 	}
-	if d.shared == "" && len(o.sentBefore) > 0 {
-		c.releaseLost(l.Offset)
+	if d.shared == "" {
+		if o.delivered.queueStamp = l.Record.Stamp; len(o.sentBefore) > 0 {
+			c.releaseLost(l.Offset)
+		}
 	}
 	var m mapping.Stored
 	m.Load(&l.Record, consumer.Queue.Name)
 	to, now := c.matchDelivery(d, &m), c.wire.Now().Wall
 	p := wire.Publish{QoS: min(m.QoS, to.qos), PacketID: d.packetID(), Dup: l.Again && d.shared == "" && !o.knowsSent}
-	started, wasSent := o.sentBefore[l.Offset]
-	if wasSent = wasSent && d.shared == ""; wasSent {
+	started, listed := o.sentBefore[l.Offset]
+	wasSent := listed && d.shared == "" && started != session.MaybeSent
+	if wasSent {
 		p.QoS, p.Dup, to.found = started, true, true
 	}
-	_, inUse := o.inFlight[p.PacketID]
 	outcome := core.Accept
 	switch {
 	case !to.found, p.QoS == 2 && o.delivered.contains(m.ID), !wasSent && o.replay.outdated(&m):
 	case m.Expired(now) && !(p.Dup && p.QoS == 2):
 		outcome = core.Reject
-	case p.QoS > 0 && (inUse || len(o.inFlight)+len(o.released) >= int(c.window) || slices.Contains(o.released, p.PacketID)):
+	case p.QoS > 0 && !c.mayUse(p.PacketID), p.QoS == 2 && !listed && !c.reserve(l.Offset):
 		return false
 	case !c.sendPublish(&p, &m, &to, now):
 		outcome = core.Reject
@@ -150,7 +170,9 @@ func (c *conn) deliver(d *delivery) bool {
 		outcome = 0
 	}
 	if o.replay.passed(&m); d.shared == "" {
-		delete(o.sentBefore, l.Offset)
+		if mayHold := outcome != 0 && m.QoS == 2 && l.Again; !mayHold { // otherwise, releaseLost frees its packet ID
+			delete(o.sentBefore, l.Offset)
+		}
 		o.knowsSent = o.knowsSent || !l.Again
 	}
 	if outcome != 0 {
@@ -162,13 +184,24 @@ func (c *conn) deliver(d *delivery) bool {
 		consumer.Settle(l.Offset, core.Accept)
 		return true
 	}
+	if o.addInFlight(p.PacketID, inFlight{consumer, l.Offset, m.ID, l.Record.Stamp, p.QoS}); p.QoS == 2 {
+		c.rememberDelivered(m.ID, l.Record.Stamp)
+	}
+	return true
+}
+
+// mayUse reports whether the client can take another message with QoS 1 or 2 and the given packet ID.
+func (c *conn) mayUse(packetID uint16) bool {
+	o := &c.outbound
+	_, inUse := o.inFlight[packetID]
+	return !inUse && len(o.inFlight)+len(o.released) < int(c.window) && !slices.Contains(o.released, packetID)
+}
+
+func (o *outbound) addInFlight(packetID uint16, f inFlight) {
 	if o.inFlight == nil {
 		o.inFlight = map[uint16]inFlight{}
 	}
-	if o.inFlight[p.PacketID] = (inFlight{consumer, l.Offset, m.ID, l.Record.Stamp, p.QoS}); p.QoS == 2 {
-		o.delivered.add(m.ID, l.Record.Stamp)
-	}
-	return true
+	o.inFlight[packetID] = f
 }
 
 // releaseLost ends the earlier deliveries that are far behind an offset. They have left the queue, for example by
@@ -179,11 +212,17 @@ func (c *conn) releaseLost(current core.Offset) {
 		if current-offset < sessionIDs/2 {
 			continue
 		}
-		delete(o.sentBefore, offset)
-		if packetID := sessionPacketID(offset); qos == 2 && !slices.Contains(o.released, packetID) {
-			o.released = append(o.released, packetID)
-			c.sendAck(wire.TypePubrel, packetID, wire.Success)
+		if delete(o.sentBefore, offset); qos == 2 || qos == session.MaybeSent {
+			c.releasePacketID(sessionPacketID(offset))
 		}
+	}
+}
+
+// releasePacketID completes a delivery with QoS 2 that the client may have received, but that cannot be repeated.
+func (c *conn) releasePacketID(packetID uint16) {
+	if o := &c.outbound; !slices.Contains(o.released, packetID) {
+		o.released = append(o.released, packetID)
+		c.sendAck(wire.TypePubrel, packetID, wire.Success)
 	}
 }
 
@@ -322,7 +361,9 @@ func (c *conn) handleAck(p *wire.Ack) {
 }
 
 func (c *conn) settle(f inFlight, outcome core.Outcome) {
-	if !f.consumer.Detached() {
+	if f.consumer == nil {
+		c.finishPaged(int(f.offset))
+	} else if !f.consumer.Detached() {
 		f.consumer.Settle(f.offset, outcome)
 	}
 	if len(c.outbound.leaving) > 0 {
@@ -337,16 +378,22 @@ func (c *conn) handleReceived(packetID uint16, f inFlight) {
 	delete(o.inFlight, packetID)
 	o.released = append(o.released, packetID)
 	finish := func() {
-		c.settle(f, core.Accept)
+		if f.consumer != nil {
+			c.settle(f, core.Accept)
+		}
 		c.sendAck(wire.TypePubrel, packetID, wire.Success)
 	}
-	if !c.persistent() {
-		finish()
-		return
+	if f.consumer == nil {
+		c.finishPaged(int(f.offset))
+	} else if c.persistent() {
+		d := &c.changes().delivered
+		d.IDs, d.Stamp = append(d.IDs, f.id), f.stamp
 	}
-	d := &c.changes().delivered
-	d.IDs, d.Stamp = append(d.IDs, f.id), f.stamp
-	c.afterCommit(finish)
+	if c.persistent() {
+		c.afterCommit(finish)
+	} else {
+		finish()
+	}
 }
 
 // handleStrayAck handles PUBACK or PUBREC for a packet that is not in flight.

@@ -9,6 +9,11 @@ import (
 type deliveredIDs struct {
 	set   map[uint64]struct{}
 	order []deliveredID // oldest first
+
+	addedAt    core.Stamp // when the last one was added, at the latest
+	added      bool       // since the last check
+	checkAt    core.Time  // when expireDelivered is due, or 0
+	queueStamp core.Stamp // of the last message from the session's queue since that check, or 0
 }
 
 type deliveredID struct {
@@ -36,4 +41,34 @@ func (d *deliveredIDs) add(id uint64, stamp core.Stamp) {
 		d.order = d.order[1:]
 	}
 	d.set[id], d.order = struct{}{}, append(d.order, deliveredID{id, stamp})
+}
+
+const deliveredCheckInterval = core.Time(session.DeliveredAge) * core.Millisecond
+
+// rememberDelivered adds a message to the delivered ones, and makes sure that it will be forgotten.
+func (c *conn) rememberDelivered(id uint64, stamp core.Stamp) {
+	d := &c.outbound.delivered
+	if d.add(id, stamp); d.checkAt == 0 {
+		d.checkAt = c.wire.Now().Mono + deliveredCheckInterval
+		c.wire.TickAt(d.checkAt)
+	}
+	d.added = true
+}
+
+// expireDelivered forgets the delivered messages once the session's queue has passed the time in which a repetition could
+// have reached it, or has been empty since then. It returns when to call it again, or 0.
+func (c *conn) expireDelivered(now core.Now) core.Time {
+	o, d := &c.outbound, &c.outbound.delivered
+	if d.checkAt == 0 || now.Mono < d.checkAt {
+		return d.checkAt
+	}
+	idle := d.queueStamp == 0 && o.head == len(o.pending) && len(o.inFlight) == 0 && c.wire.Out().Len() == 0
+	if d.added {
+		d.addedAt = now.Wall
+	} else if idle || d.queueStamp > d.addedAt+session.DeliveredAge {
+		*d = deliveredIDs{}
+		return 0
+	}
+	d.added, d.queueStamp, d.checkAt = false, 0, now.Mono+deliveredCheckInterval
+	return d.checkAt
 }

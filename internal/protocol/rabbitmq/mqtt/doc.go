@@ -3,6 +3,7 @@
 //
 //	State                                    Stored in                         File
 //	owner of a client ID, will, QoS 2        the registry (package session)    connect.go, sessionstate.go
+//	wills that are due, unfinished QoS 2     the registry's outboxes           outbox.go, qos2.go
 //	takeovers from unreachable nodes         documents                         evictions.go
 //	subscriptions and their messages         a queue and its bindings          sessionqueue.go
 //	sessions from RabbitMQ                   two queues and their bindings     imported.go

@@ -46,14 +46,14 @@ type evictions struct {
 // was declared failed. If the node does not answer in time, evict returns and keeps trying in the background.
 func (s *Server) evict(ctx context.Context, o session.Owner, reason wire.Reason) {
 	done := make(chan struct{})
-	go func() {
+	s.tasks.start(func() {
 		defer close(done)
 		ctx, cancel := context.WithTimeout(s.ctx, 10*requestTimeout)
 		defer cancel()
 		if s.nodeAlive(o.Node) || s.sync(ctx) == nil {
 			_ = retry(ctx, func() error { return s.tryEvict(ctx, o, reason) })
 		}
-	}()
+	})
 	select {
 	case <-done:
 	case <-ctx.Done():
@@ -128,10 +128,10 @@ func (s *Server) flushEvictions(ctx context.Context) error {
 
 // deleteEviction deletes a document in the background.
 func (s *Server) deleteEviction(o session.Owner) {
-	go func() {
+	s.tasks.start(func() {
 		for s.writeEviction(s.ctx, evictionKey(o), nil) != nil && ctxtime.Sleep(s.ctx, time.Second) == nil {
 		}
-	}()
+	})
 }
 
 func (s *Server) evictionsChanged(docs []core.Document) {

@@ -71,7 +71,8 @@ func (s *Server) nodeChanged(stream *core.Stream, deleted bool) {
 	}
 	if !deleted {
 		if moved := len(stream.To) > 0 || stream.Members[0].Node != s.view.Here; moved && session.Node(number) == s.self() {
-			go s.withdrawNode(s.ctx) // a drain moves it, and other nodes could no longer reach this node's clients
+			// A drain moves it, and other nodes could no longer reach this node's clients.
+			s.tasks.start(func() { s.withdrawNode(s.ctx) })
 		}
 		return
 	}
@@ -99,11 +100,11 @@ func (s *Server) awaitFailure(node session.Node, done func()) {
 	}
 	n.awaiting[node] = append(n.awaiting[node], done)
 	n.mu.Unlock()
-	go func() {
+	s.tasks.start(func() {
 		if s.sync(s.ctx) == nil && !s.nodeAlive(node) {
 			s.reportFailure(node)
 		}
-	}()
+	})
 }
 
 func (s *Server) reportFailure(node session.Node) {

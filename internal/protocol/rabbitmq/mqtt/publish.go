@@ -3,6 +3,7 @@ package mqtt
 import (
 	"bytes"
 	"context"
+	"slices"
 
 	"trine/internal/core"
 	"trine/internal/front/auth"
@@ -33,6 +34,14 @@ type inbound struct {
 	staged   []stagedPublish
 	unrouted int // the staged messages, including those that the worker has taken
 
+	repeated []uint64            // the tags of QoS 2 packets whose messages an earlier connection has left in the outbox
+	refusing map[uint64][]string // by tag, the streams of the full queues that have rejected a message in the outbox
+
+	// At progressAt, the progress of the messages before progressTag is committed; see commitProgressIfDue.
+	progressAt  core.Time
+	progressTag uint64
+	progressDue bool
+
 	acks     []pendingAck // from acks[head] on, in the order of their publishes
 	head     int
 	firstTag uint64 // of acks[head]
@@ -52,6 +61,7 @@ type pendingAck struct {
 	qos      uint8
 	reason   wire.Reason
 	done     bool
+	recorded bool // its session.Progress was committed
 }
 
 func (in *inbound) full() bool {
@@ -62,9 +72,16 @@ func (in *inbound) empty() bool { return in == nil || in.head == len(in.acks) }
 
 func (in *inbound) awaitsDecision() bool { return in != nil && in.undecided > 0 }
 
-func (in *inbound) takeStaged() (staged []stagedPublish) {
-	if in != nil {
-		staged, in.staged = in.staged, nil
+// takeStaged removes the staged messages that would not overtake those of earlier connections.
+func (in *inbound) takeStaged(earlier session.OutboxState) (staged []stagedPublish) {
+	if in == nil || earlier == session.OutboxUnrouted {
+		return nil
+	}
+	staged, in.staged = in.staged, nil
+	if earlier == session.OutboxWaiting {
+		if i := slices.IndexFunc(staged, func(p stagedPublish) bool { return p.message.QoS == 2 }); i >= 0 {
+			staged, in.staged = staged[:i], staged[i:]
+		}
 	}
 	return staged
 }
@@ -83,7 +100,7 @@ func (in *inbound) ack(tag uint64) *pendingAck { return &in.acks[in.head+int(tag
 
 func (c *conn) openInbound() *inbound {
 	if c.inbound == nil {
-		p := c.openChannel().NewPublisher(model.PublisherOptions{OnOutcomes: c.handleOutcomes,
+		p := c.openChannel().NewPublisher(model.PublisherOptions{OnOutcomes: c.handleOutcomes, OnQueueFull: c.noteRefusal,
 			OnError: func(_ uint64, err error) { c.fail(err) }})
 		p.RetryUnavailable() // the failure of one subscriber's node must not disconnect the publisher
 		c.inbound = &inbound{publisher: p}
@@ -136,8 +153,7 @@ func (c *conn) handlePublish(now core.Now, flags byte, body []byte) error {
 	if err != nil {
 		return err
 	}
-	if m.QoS == 2 && c.state.received.Contains(m.PacketID) {
-		c.acknowledge(in.expect(&m.Publish, 0), wire.Success)
+	if m.QoS == 2 && c.handleRepetition(&m.Publish) {
 		return nil
 	}
 	if err := checkReservedTopic(m.Topic); err != nil {
@@ -157,11 +173,12 @@ func (c *conn) handlePublish(now core.Now, flags byte, body []byte) error {
 		m.Publisher = c.clientID
 	}
 	if m.QoS == 2 {
-		m.ID = randomID()
+		m.ID, m.Only = randomID(), c.state.refused.take(m.PacketID, m.Dup)
 		c.state.received.Add(m.PacketID)
 	}
 	switch {
-	case m.Retain || m.QoS == 2 && c.persistent() || in.unrouted > 0 || m.QoS > 0 && !c.server.core.Cluster().Current():
+	case m.Retain || m.QoS == 2 && c.persistent() || in.unrouted > 0 || m.QoS > 0 && !c.server.core.Cluster().Current(),
+		c.state.earlier == session.OutboxUnrouted:
 		return c.stagePublish(&m, len(body))
 	case m.QoS == 0:
 		in.router.route(in.publisher, &m, now, model.Unconfirmed, 0)
@@ -206,12 +223,13 @@ func (c *conn) stagePublish(m *mapping.Message, size int) error {
 	if err != nil {
 		return err
 	}
-	kept.ID, kept.Publisher = m.ID, m.Publisher
+	kept.ID, kept.Publisher, kept.Only = m.ID, m.Publisher, m.Only
 	tag := in.expect(&m.Publish, size)
 	if m.QoS == 2 && c.persistent() {
 		in.ack(tag).outboxID = m.ID
 		changes := c.changes()
-		changes.outbox = append(changes.outbox, session.Message{ID: m.ID, Packet: packet, NoLocal: m.Publisher != ""})
+		changes.outbox = append(changes.outbox, session.Message{ID: m.ID, Packet: packet, NoLocal: m.Publisher != "", Queues: m.Only})
+		c.watchProgress()
 	}
 	in.staged = append(in.staged, stagedPublish{kept, tag})
 	in.unrouted++
@@ -228,7 +246,7 @@ func (c *conn) routeStaged(staged []stagedPublish) {
 	}
 	for _, p := range staged {
 		m := p.message
-		full := m.Retain && m.Version == 0
+		full := m.Retain && m.Version == 0 && len(m.Only) == 0
 		if full {
 			c.RecordRefusal("MQTT PUBLISH", errRetainedFull)
 		}
@@ -279,6 +297,7 @@ func (c *conn) acknowledge(tag uint64, reason wire.Reason) {
 	if a.qos == 2 && reason.Failed() {
 		if c.state.received.Remove(a.packetID); a.outboxID != 0 { // the client will reuse the ID without PUBREL
 			a.outboxID = 0
+			c.rememberRefusal(tag)
 			c.afterCommit(func() { c.acknowledge(tag, reason) })
 			return
 		}

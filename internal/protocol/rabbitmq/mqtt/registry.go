@@ -2,6 +2,7 @@ package mqtt
 
 import (
 	"context"
+	"errors"
 	"strconv"
 	"strings"
 
@@ -168,14 +169,35 @@ func (s *Server) serveRegistry(partition int32, _ core.Epoch, question any, done
 		done(errUnavailable)
 		return
 	}
-	go func() {
+	s.tasks.start(func() {
 		switch q := question.(type) {
 		case session.Publish:
-			done(s.publishOutbox(q))
+			if unfinished, err := s.publishOutbox(q); err == nil {
+				done(unfinished)
+			} else {
+				done(err)
+			}
 		case session.Discard:
 			done(s.discardExpired(partition, q.Key))
+		case session.CheckEmpty:
+			done(s.withTimeout(s.ctx, func(ctx context.Context) error { return s.checkEmpty(ctx, q.Key) }))
 		}
-	}()
+	})
+}
+
+var errNotEmpty = errors.New("the session's queue has messages")
+
+// checkEmpty answers session.CheckEmpty.
+func (s *Server) checkEmpty(ctx context.Context, key session.Key) error {
+	q := s.remainsOf(key).queue
+	if q == nil {
+		return nil
+	}
+	info, err := front.Await(ctx, func(done func(core.QueueInfo, error)) { s.core.Queue().Inspect(q.Stream.ID, done) })
+	if err == nil && info.Messages() > 0 {
+		return errNotEmpty
+	}
+	return err
 }
 
 // vhostDeleted ends the sessions of a virtual host, so that a later one with the same name does not inherit them.

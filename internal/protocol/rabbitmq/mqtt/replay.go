@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/mqtt/mapping"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
@@ -26,7 +27,7 @@ type replayState struct {
 	readers  int              // replays that are reading the store
 	queued   int              // replayed messages in the session's queue
 	versions map[string]int64 // of the messages with the Retain flag that were delivered meanwhile, by topic
-	drained  chan struct{}    // closed when the output is empty, or nil
+	drained  chan struct{}    // closed when the output is empty or a page is acknowledged, or nil
 }
 
 // passed records that a message has left its queue.
@@ -53,6 +54,14 @@ func (r *replayState) outdated(m *mapping.Stored) bool {
 	return m.Replayed() && r.versions[m.Topic] > m.Version
 }
 
+// wakeup returns a channel that wakeReplay closes.
+func (r *replayState) wakeup() chan struct{} {
+	if r.drained == nil {
+		r.drained = make(chan struct{})
+	}
+	return r.drained
+}
+
 func (o *outbound) wakeReplay() {
 	if o.replay.drained != nil {
 		close(o.replay.drained)
@@ -61,8 +70,8 @@ func (o *outbound) wakeReplay() {
 }
 
 // scan passes the retained messages for a subscription to page, without those that the user may not read.
-func (c *conn) scan(ctx context.Context, filter string, page func([]*mapping.Message) error) error {
-	_, err := c.server.scanRetained(ctx, c.VHost(), filter, math.MaxInt32, func(found []retainedMessage) error {
+func (c *conn) scan(ctx context.Context, filter string, from core.Offset, page func([]*mapping.Message) error) error {
+	_, err := c.server.scanRetained(ctx, c.VHost(), filter, from, math.MaxInt32, func(found []retainedMessage) error {
 		messages := make([]*mapping.Message, 0, len(found))
 		c.locked(func() {
 			now, permitted := c.wire.Now().Wall, c.Rights().Topic(c.server.settings.Exchange)
@@ -95,7 +104,7 @@ func (c *conn) replayToQueue(ctx context.Context, q *model.Queue, filter string)
 			publisher.Close()
 		}
 	})
-	return c.scan(ctx, filter, func(messages []*mapping.Message) error {
+	return c.scan(ctx, filter, 0, func(messages []*mapping.Message) error {
 		if len(messages) == 0 {
 			return nil
 		}
@@ -137,9 +146,12 @@ func (c *conn) replayToQueue(ctx context.Context, q *model.Queue, filter string)
 }
 
 // replayQueued puts the retained messages for some subscriptions into the session's queue, which may be nil. It returns
-// the filters whose messages must be sent directly instead. If the queue is out of disk space, waiting for it would keep
-// the client from freeing that space.
+// the filters whose messages must be sent directly instead. That is so if they would count toward the queue's limits, or
+// if the queue is out of disk space, because waiting for it would keep the client from freeing that space.
 func (c *conn) replayQueued(ctx context.Context, q *model.Queue, filters []string) (remaining []string, err error) {
+	if q != nil && c.server.tracksProgress() && c.server.limited(q) {
+		return filters, nil
+	}
 	for ; len(filters) > 0 && q != nil; filters = filters[1:] {
 		if err := c.replayToQueue(ctx, q, filters[0]); errors.Is(err, errOutOfSpace) {
 			break
@@ -152,7 +164,7 @@ func (c *conn) replayQueued(ctx context.Context, q *model.Queue, filters []strin
 
 // replayDirectly sends the retained messages for a subscription with QoS 0. It calls slow before it waits for the client.
 func (c *conn) replayDirectly(ctx context.Context, filter string, slow func()) error {
-	return c.scan(ctx, filter, func(messages []*mapping.Message) error {
+	return c.scan(ctx, filter, 0, func(messages []*mapping.Message) error {
 		var drained chan struct{}
 		c.locked(func() {
 			sub, sent := c.subs.get(filter), 0
@@ -168,8 +180,7 @@ func (c *conn) replayDirectly(ctx context.Context, filter string, slow func()) e
 				}
 			}
 			if c.CountRelayed(sent); c.wire.Out().Len() > replayOutputMax {
-				drained = make(chan struct{})
-				c.outbound.replay.drained = drained
+				drained = c.outbound.replay.wakeup()
 			}
 		})
 		if drained == nil {

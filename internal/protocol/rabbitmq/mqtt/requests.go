@@ -107,7 +107,7 @@ func (r *rounds) join(ctx context.Context, s *Server, work func(context.Context)
 	next := r.next
 	if !r.running {
 		r.running = true
-		go r.run(s.ctx, work)
+		s.tasks.start(func() { r.run(s.ctx, work) })
 	}
 	r.mu.Unlock()
 	select {

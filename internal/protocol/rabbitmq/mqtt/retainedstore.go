@@ -78,10 +78,10 @@ func (s *Server) storeRetained(ctx context.Context, vhost string, r *retained.Re
 	var stored []*mapping.Message
 	now := s.clock().Wall
 	for _, m := range messages {
-		if !m.Retain {
+		if !m.Retain || len(m.Only) > 0 {
 			continue
 		}
-		next := retained.Message{Topic: m.Topic}
+		next := retained.Message{Topic: m.Topic, Before: m.Before}
 		if expiry := m.Properties.MessageExpiry; len(m.Payload) > 0 {
 			if next.Packet = mapping.Pack(m.Publish); expiry.Present {
 				next.Expires = now + core.Stamp(expiry.Value)*1000
@@ -117,11 +117,12 @@ type retainedMessage struct {
 	stored, expires core.Stamp
 }
 
-// scanRetained calls page with the retained messages that match a filter, oldest first, up to a limit. An empty filter
-// matches all. It returns the number of matches. This node's metadata must be up to date.
-func (s *Server) scanRetained(ctx context.Context, vhost, filter string, limit int, page func([]retainedMessage) error) (int, error) {
+// scanRetained calls page with the retained messages that match a filter, oldest first, from an offset up to a limit. An empty
+// filter matches all. It returns the number of matches. This node's metadata must be up to date.
+func (s *Server) scanRetained(ctx context.Context, vhost, filter string, from core.Offset, limit int,
+	page func([]retainedMessage) error) (int, error) {
 	name, total := topology.RetainedName(vhost), 0
-	for r := (retained.Request{Filter: filter, Limit: limit}); ; {
+	for r := (retained.Request{Filter: filter, From: from, Limit: limit}); ; {
 		var a retained.Answer
 		if err := s.withTimeout(ctx, func(ctx context.Context) error { return s.ask(ctx, name, r.Fields, a.Fields) }); err != nil {
 			return total, ignoreNotExist(err)

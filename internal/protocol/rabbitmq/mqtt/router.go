@@ -40,7 +40,7 @@ func (r *router) setTopic(s *Server, topic string) {
 // messages overtake this one while it does so.
 func (r *router) route(p *model.Publisher, m *mapping.Message, now core.Now, mode model.Mode, tag uint64) {
 	r.fill(m, now, mode, tag)
-	r.message.Synced = true
+	r.message.Synced, r.message.Only = true, m.Only
 	p.Route(&r.message)
 	r.message.Record = core.Record{} // an idle connection must not keep a slab
 }

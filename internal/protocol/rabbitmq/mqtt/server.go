@@ -46,8 +46,10 @@ type Server struct {
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
 	timers front.Timers
+	tasks  tasks
 
-	evictions evictions
+	evictions   evictions
+	localQueues localQueues
 
 	registry *host.Hosts
 	nodes    nodes
@@ -96,7 +98,7 @@ func (s *Server) Open(w socket.Wire) socket.Conn {
 	return c
 }
 
-// Close stops the server. Call it after the listeners have closed their connections.
+// Close stops the server, and waits for its goroutines. Call it after the listeners have closed their connections.
 func (s *Server) Close() {
 	ctx, cancel := context.WithTimeout(s.ctx, closeTimeout)
 	defer cancel()
@@ -115,8 +117,47 @@ func (s *Server) Close() {
 	for _, h := range s.retained {
 		h.Close()
 	}
+	agents := slices.Collect(maps.Values(s.agents))
 	s.mu.Unlock()
 	s.timers.Close()
+	s.tasks.wait()
+	for _, a := range agents {
+		a.locked(a.publisher.Close) // it would retry unavailable queues forever
+	}
+}
+
+// tasks counts a server's goroutines. Unlike with a sync.WaitGroup, an event loop may start one during wait.
+type tasks struct {
+	mu      sync.Mutex
+	running int
+	none    sync.Cond
+}
+
+// start calls do on a new goroutine. do must return soon after the server's context has ended.
+func (t *tasks) start(do func()) {
+	t.mu.Lock()
+	t.running++
+	t.mu.Unlock()
+	go func() {
+		defer t.finish()
+		do()
+	}()
+}
+
+func (t *tasks) finish() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.running--; t.running == 0 {
+		t.none.Broadcast()
+	}
+}
+
+func (t *tasks) wait() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for t.none.L = &t.mu; t.running > 0; {
+		t.none.Wait()
+	}
 }
 
 func (s *Server) isolated() bool { return front.LacksMajority(front.SelfIn(s.core.Cluster().Nodes())) }

@@ -199,7 +199,8 @@ func (c *conn) consume(ctx context.Context, q *model.Queue, filter string) (*mod
 						c.fail(err)
 					}
 				}
-				o.OnMessage = func(l *core.Lend) { c.enqueue(delivery{consumer, filter, *l}) }
+				o.OnMessage = func(l *core.Lend) { c.enqueue(delivery{consumer: consumer, shared: filter, lend: *l}) }
+				o.Unacknowledged = func() []core.Offset { return c.outbound.unacknowledged(consumer) }
 				consumer = c.openChannel().Consume(q, o, done)
 			})
 		})

@@ -25,6 +25,10 @@ type sessionState struct {
 	changes  *stateChanges     // not committed yet, or nil
 	commitAt core.Time         // when they are committed at the latest, or 0
 	worker   *task             // or nil
+
+	refused refusals
+	earlier session.OutboxState // of the messages of earlier connections, which later ones must not overtake
+	watcher *task               // updates earlier, or is nil
 }
 
 // stateChanges is what has happened since the last commit began.
@@ -50,14 +54,21 @@ func (c *conn) loadState(a *session.Answer) {
 		}
 		out.sentBefore[core.Offset(entry>>2)] = uint8(entry & 3)
 	}
+	out.inheritReservation(core.Offset(a.State.ReservedFrom), core.Offset(a.State.ReservedTo))
 	for _, id := range a.Delivered {
-		out.delivered.add(id, 0)
+		c.rememberDelivered(id, 0)
+	}
+	st.refused, out.paged.stored = decodeRefusals(a.State.Refused), a.State.Replay
+	if c.server.tracksProgress() {
+		c.setEarlier(a.Outbox)
 	}
 }
 
 // resetState forgets the packets of a session that cannot be resumed.
 func (c *conn) resetState() {
 	c.state.received, c.outbound.released, c.outbound.sentBefore, c.outbound.knowsSent = nil, nil, nil, true
+	c.state.refused, c.outbound.paged.stored = nil, nil
+	c.setEarlier(c.state.earlier)
 }
 
 // full reports whether too many packets wait for a commit.
@@ -108,7 +119,12 @@ func (c *conn) stateRequest(op session.Op) *session.Request {
 			r.State.Released = append(r.State.Released, uint32(id))
 		}
 		r.State.Sent, r.State.SentComplete = out.sent(op == session.Disconnect), op == session.Disconnect && out.knowsSent
+		r.State.Refused, r.State.Replay = st.refused.encode(), out.paged.encode()
+		if op == session.Update {
+			r.State.ReservedFrom, r.State.ReservedTo = out.reservation.renew()
+		}
 	}
+	r.Progress = c.progress(op == session.Disconnect)
 	if ch := st.changes; ch != nil {
 		r.Outbox, r.Published, r.Delivered = ch.outbox, ch.published, &ch.delivered
 	}
@@ -142,7 +158,7 @@ func (c *conn) work(ctx context.Context) (bool, error) {
 		return false, err
 	}
 	c.locked(func() {
-		staged, sender = c.inbound.takeStaged(), c.owner.Node
+		staged, sender = c.inbound.takeStaged(st.earlier), c.owner.Node
 		if ch := st.changes; ch != nil && len(ch.waiting)+len(ch.outbox) > 0 {
 			changes, request = ch, c.stateRequest(session.Update)
 			st.changes, st.commitAt = nil, 0
@@ -208,6 +224,7 @@ func (c *conn) commitChanges(ctx context.Context, r *session.Request, changes *s
 			later.delivered.Stamp = max(later.delivered.Stamp, changes.delivered.Stamp)
 			return
 		}
+		c.outbound.reservation.committed(r.State.ReservedFrom, r.State.ReservedTo)
 		for _, then := range changes.waiting {
 			then()
 		}

@@ -228,6 +228,9 @@ func (c *conn) subscribe(ctx context.Context, op *subscribing) (err error) {
 	if err == nil {
 		unqueued, err = c.replayQueued(ctx, q, op.replays)
 	}
+	if err == nil && len(unqueued) > 0 && q != nil && c.server.tracksProgress() {
+		unqueued, err = nil, c.replayPaged(ctx, unqueued, op.queued)
+	}
 	if err != nil {
 		return err
 	}
@@ -290,8 +293,14 @@ func (c *conn) subscribeQueued(ctx context.Context, subs map[string]*subscriptio
 	c.locked(func() { q, durable = c.queue, c.persistent() })
 	isNew := q == nil
 	if isNew {
+		if !durable && c.server.shouldShedLocalQueues() {
+			return nil, errLocalDiskFull
+		}
 		if q, err = c.declareQueue(ctx, queueName(c.clientID), durable); err != nil {
 			return nil, err
+		}
+		if q.Exclusive {
+			c.server.localQueues.add(c)
 		}
 	}
 	if err = c.server.rebind(ctx, x, q, subs); err != nil {

@@ -47,6 +47,11 @@ type Message struct {
 	RetainedFor string
 	// Publisher is the client ID of a publisher that has a subscription with No Local, or empty.
 	Publisher string
+
+	// Before, unless it is 0, keeps the message from replacing a retained one with this version or a higher one.
+	Before int64
+	// Only names the streams of the queues that still lack a message that was already retained and routed, or is empty.
+	Only []string
 }
 
 // Record returns the record for a message that is published now. key is the result of topickey.Routing. It copies

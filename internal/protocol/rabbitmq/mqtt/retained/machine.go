@@ -21,7 +21,7 @@ type Machine struct {
 	topics topictree.Tree[entry]
 	expiry map[string]core.Stamp // of the topics that have one
 	bytes  int64
-	last   core.Offset // of the last applied record
+	latest int64 // the Version of the last applied record
 
 	// The writes that are not applied yet.
 	writing     map[string]int // by topic
@@ -53,7 +53,7 @@ func New(limits Limits) *Machine {
 func (m *Machine) Apply(_ *record.Header, at core.Offset, r *core.Record) {
 	topic := string(r.Key)
 	old, _ := m.topics.Get(topic)
-	m.last, m.bytes = at, m.bytes-old.size
+	m.latest, m.bytes = Version(at), m.bytes-old.size
 	delete(m.expiry, topic)
 	var v Value
 	if codec.Decode(r.Value, v.Fields) != nil || len(v.Packet) == 0 {
@@ -108,7 +108,7 @@ func (m *Machine) Step(now core.Now, e *statemachine.Event, out *statemachine.Ef
 }
 
 func (m *Machine) search(now core.Stamp, r *Request) *Answer {
-	a := &Answer{}
+	a := &Answer{Latest: m.latest}
 	add := func(e entry) {
 		if e.offset >= r.From && (e.expires == 0 || e.expires > now) {
 			a.Offsets = append(a.Offsets, uint64(e.offset))
@@ -125,13 +125,36 @@ func (m *Machine) search(now core.Stamp, r *Request) *Answer {
 	return a
 }
 
-// store writes the messages that fit within the limits, and then replies.
+// version returns the Version of a topic's message, or 0 if it has none.
+func (m *Machine) version(topic string) int64 {
+	if e, ok := m.topics.Get(topic); ok {
+		return Version(e.offset)
+	}
+	return 0
+}
+
+var errConcurrent = core.Fail("store retained message", core.Conflict, "the topic's message is being replaced")
+
+// store writes the messages that are not outdated and fit within the limits, and then replies.
 func (m *Machine) store(id uint64, messages []Message, out *statemachine.Effects) {
 	answer := &Answer{Versions: make([]uint64, len(messages))}
+	for i := range messages {
+		switch msg := &messages[i]; {
+		case msg.Before == 0:
+		case m.version(msg.Topic) >= msg.Before:
+			answer.Versions[i] = uint64(max(msg.Before-1, 1))
+		case m.writing[msg.Topic] > 0:
+			out.Reply(id, errConcurrent)
+			return
+		}
+	}
 	var records []core.Record
 	var accepted []int
 	topicsBefore, bytesBefore := m.addedTopics, m.addedBytes
 	for i := range messages {
+		if answer.Versions[i] != 0 {
+			continue
+		}
 		if r, ok := m.reserve(&messages[i]); ok {
 			records, accepted = append(records, r), append(accepted, i)
 		}
@@ -149,7 +172,7 @@ func (m *Machine) store(id uint64, messages []Message, out *statemachine.Effects
 				delete(m.writing, topic)
 			}
 			m.scheduleExpiry(now, topic, retryDelay, out)
-			answer.Versions[i] = uint64(Version(m.last - core.Offset(len(accepted)-1-n)))
+			answer.Versions[i] = uint64(m.latest - int64(len(accepted)-1-n))
 		}
 		if err != nil {
 			out.Reply(id, err)

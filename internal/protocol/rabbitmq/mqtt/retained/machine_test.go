@@ -41,7 +41,7 @@ func (s store) settle() {
 }
 
 func put(topic, packet string, expires core.Stamp) *Request {
-	return &Request{Messages: []Message{{topic, Value{expires, []byte(packet)}}}}
+	return &Request{Messages: []Message{{Topic: topic, Value: Value{expires, []byte(packet)}}}}
 }
 
 // expect checks that a filter finds exactly the messages that were stored with the given answers.
@@ -62,7 +62,7 @@ func (s store) expect(filter string, stored ...*Answer) {
 func TestNextLeaderFindsTheLastMessageOfEachTopic(t *testing.T) {
 	s := newStore(t, Limits{100, 100})
 	a := s.ask(put("a/1", "old", 0), put("a/2", "x", 0), put("a/1", "new", 0), put("a/2", "", 0), put("$s/1", "x", 0),
-		&Request{Messages: []Message{{"b/1", Value{Packet: []byte("x")}}, {"b/2", Value{Packet: []byte("x")}}}})
+		&Request{Messages: []Message{put("b/1", "x", 0).Messages[0], put("b/2", "x", 0).Messages[0]}})
 	s.Die()
 	s.expect("a/+", a[2])
 	s.expect("#", a[2], a[5])
@@ -106,4 +106,33 @@ func TestExpiryDoesNotDeleteAPendingReplacement(t *testing.T) {
 	s.Pass(6 * core.Second)
 	s.settle()
 	s.expect("a", replaced)
+}
+
+func TestConditionalMessageDoesNotReplaceANewerOne(t *testing.T) {
+	s := newStore(t, Limits{100, 100})
+	conditional := func(topic string) *Request {
+		r := put(topic, "will", 0)
+		r.Messages[0].Before = s.ask(&Request{Filter: topic, Limit: 1})[0].Latest + 1
+		return r
+	}
+	late := conditional("a") // in an empty store
+	newer := s.ask(put("a", "online", 0))
+	if s.ask(late)[0].Versions[0] == 0 {
+		t.Error("an outdated message was reported as exceeding a limit")
+	}
+	s.expect("a", newer...)
+
+	timely := conditional("a")
+	s.ask(put("b", "x", 0))
+	s.expect("a", s.ask(timely)...)
+
+	late = conditional("a")
+	var pending *Answer
+	var refusal any
+	s.Ask(statemachine.Event{What: put("a", "online", 0)}, func(a any, _ bool) { pending = a.(*Answer) })
+	s.Ask(statemachine.Event{What: late}, func(a any, _ bool) { refusal = a })
+	if s.settle(); refusal != errConcurrent {
+		t.Errorf("got %v during another write, want %v", refusal, errConcurrent)
+	}
+	s.expect("a", pending)
 }

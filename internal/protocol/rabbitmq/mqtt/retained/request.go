@@ -21,11 +21,13 @@ func (v *Value) Fields(c *codec.Coder) {
 type Message struct {
 	Topic string
 	Value
+	Before int64 // unless it is 0, the topic's message is kept if it has this Version or a higher one
 }
 
 func (m *Message) fields(c *codec.Coder) {
 	m.Value.Fields(c)
 	c.Text(3, &m.Topic)
+	codec.Int(c, 4, &m.Before)
 }
 
 // Request stores messages if it has any. Otherwise it searches, unless Limit is 0.
@@ -52,11 +54,13 @@ func (r *Request) Fields(c *codec.Coder) {
 
 // Answer is the result of a Request.
 type Answer struct {
-	// Versions has the Version of each stored message, or 0 if a limit was reached.
+	// Versions has the Version of each stored message, or 0 if a limit was reached. A message that was not stored
+	// because of Message.Before has a version below that of the topic's message, or else 1.
 	Versions []uint64
 
 	Offsets []uint64 // of the first matches, in ascending order
 	Matches int      // including those that are not in Offsets
+	Latest  int64    // the Version of the store's last change; only for a search
 
 	Count, Bytes int64 // of the whole store
 }
@@ -71,4 +75,5 @@ func (a *Answer) Fields(c *codec.Coder) {
 	codec.Int(c, 3, &a.Matches)
 	codec.Int(c, 4, &a.Count)
 	codec.Int(c, 5, &a.Bytes)
+	codec.Int(c, 6, &a.Latest)
 }

@@ -13,4 +13,7 @@
 // Each session has an outbox of messages that must be published: a will that is due, and QoS 2 messages that the
 // client will not send again. A connection publishes its own QoS 2 messages, and then removes them. The leader
 // publishes all others. It removes them afterwards, so a failure can repeat a message, but cannot lose it.
+//
+// If a queue is unavailable, the outbox records the [Progress] of a message. The message then waits only for that queue,
+// and delays neither later messages nor the next connection.
 package session

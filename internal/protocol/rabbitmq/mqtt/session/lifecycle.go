@@ -8,9 +8,6 @@ import (
 // retryDelay is the time before the leader repeats a step that has failed.
 const retryDelay = 100 * core.Millisecond
 
-// publishMax limits the messages of one Publish.
-const publishMax = 1024
-
 func after(t core.Stamp, seconds uint32) core.Stamp { return t + core.Stamp(seconds)*1000 }
 
 // expired reports whether an offline session has reached its end.
@@ -67,16 +64,28 @@ func (m *Machine) advance(now core.Now, key Key, out *effects) {
 		m.write(0, c, out, nil)
 		return
 	}
-	m.publishOutbox(key, s, out)
-	wake := core.Time(0)
+	wake := earlier(m.publishOutbox(now, key, s, out), m.expireDelivered(now, key, s, out))
 	if h := s.header; h != nil && h.Owner == (Owner{}) {
 		if h.expired(now.Wall) {
 			m.discard(key, s, out)
 		} else if at := s.nextDeadline(); at != 0 {
-			wake = now.Mono + core.Time(at-now.Wall)*core.Millisecond
+			wake = earlier(wake, timeOf(now, at))
 		}
 	}
 	out.Wake(string(key), wake)
+}
+
+// timeOf converts a time of the wall clock to the monotonic clock.
+func timeOf(now core.Now, at core.Stamp) core.Time {
+	return now.Mono + core.Time(at-now.Wall)*core.Millisecond
+}
+
+// earlier returns the earlier of two times, where 0 means never.
+func earlier(a, b core.Time) core.Time {
+	if a == 0 || b != 0 && b < a {
+		return b
+	}
+	return a
 }
 
 // nextDeadline returns when the will of an offline session is due or the session expires, or 0 for never.
@@ -116,33 +125,37 @@ func (m *Machine) revoke(now core.Now, vhost string, out *effects) {
 	}
 }
 
-// publishOutbox publishes the messages that no connection is responsible for, and then removes them.
-func (m *Machine) publishOutbox(key Key, s *session, out *effects) {
-	if s.publishing {
-		return
+// expireDelivered removes the IDs of delivered messages once no repetition can be in the session's queue. One check is
+// not enough, because a repetition may be about to reach a queue that was unavailable. It returns when to call it again.
+func (m *Machine) expireDelivered(now core.Now, key Key, s *session, out *effects) core.Time {
+	n := len(s.delivered)
+	if n == 0 || s.checking {
+		return 0
 	}
-	var messages []Message
-	for _, msg := range s.outbox { // those of the current connection are last
-		if len(messages) == publishMax || !msg.Will && msg.Owner == s.owner() {
-			break
-		}
-		messages = append(messages, msg)
+	last := s.delivered[n-1].Added
+	if at := max(last+DeliveredAge, s.checkAt); now.Wall < at {
+		return timeOf(now, at)
 	}
-	if len(messages) == 0 {
-		return
-	}
-	s.publishing = true
-	out.Ask(statemachine.Ask{Key: string(key), What: Publish{key, messages}, Then: func(now core.Now, err any, out *effects) {
-		if s.publishing = false; err != nil {
-			out.Wake(string(key), now.Mono+retryDelay)
+	s.checking = true
+	out.Ask(statemachine.Ask{Key: string(key), What: CheckEmpty{key}, Then: func(now core.Now, err any, out *effects) {
+		s.checking = false
+		switch n := len(s.delivered); {
+		case n == 0 || s.delivered[n-1].Added != last:
+		case err != nil: // the pause doubles, because an offline session can keep its messages for a long time
+			s.foundEmpty, s.checkAt = false, now.Wall+(now.Wall-last)
+		case !s.foundEmpty:
+			s.foundEmpty, s.checkAt = true, now.Wall+DeliveredAge
+		default:
+			c := &change{key: key}
+			for _, d := range s.delivered {
+				c.put(deliveredRecord, d.id(), nil)
+			}
+			m.write(0, c, out, nil)
 			return
 		}
-		c := &change{key: key}
-		for _, msg := range messages {
-			c.put(outboxRecord, msg.ID, nil)
-		}
-		m.write(0, c, out, nil)
+		m.advance(now, key, out)
 	}})
+	return 0
 }
 
 // discard deletes the queue and the shared subscriptions of a session that has expired.

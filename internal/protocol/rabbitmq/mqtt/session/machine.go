@@ -14,6 +14,7 @@ type Machine struct {
 	sessions         map[Key]*session
 	total, connected int
 	willBytes        int
+	outboxBytes      int
 
 	// nodes has an entry for each node whose failure is awaited or known. It is true if the node has failed.
 	nodes map[Node]bool
@@ -51,6 +52,8 @@ func (m *Machine) Step(now core.Now, e *statemachine.Event, out *effects) {
 		m.take(now, e.ID, r, out)
 	case r.Op == Update || r.Op == Disconnect:
 		m.update(now, e.ID, r, out)
+	case r.Op == Inspect:
+		out.Reply(e.ID, &Answer{Outbox: m.session(r.Key).outboxState()})
 	case r.Op == List:
 		out.Reply(e.ID, m.list(r))
 	default:
@@ -96,13 +99,14 @@ func (m *Machine) take(now core.Now, id uint64, r *Request, out *effects) {
 			m.take(now, id, r, out)
 			return true
 		})
-	case s.discarding, s.header != nil && s.header.expired(now.Wall), len(s.outbox) > 0 && !r.Impatient:
+	case s.discarding, s.header != nil && s.header.expired(now.Wall), s.outboxState() == OutboxUnrouted && !r.Impatient:
 		out.Reply(id, &Answer{Code: Wait})
 		m.advance(now, r.Key, out)
 	case r.Op == Delete:
 		out.Reply(id, &Answer{})
 		m.advance(now, r.Key, out)
-	case s.header == nil && m.total >= SessionsMax, r.Will.size() > s.will.size() && m.willBytes >= WillBytesMax:
+	case s.header == nil && m.total >= SessionsMax, r.Will.size() > s.will.size() && m.willBytes >= WillBytesMax,
+		r.Will != nil && len(s.outbox) > 0 && m.outboxBytes >= OutboxBytesMax: // each connection could add a will
 		out.Reply(id, &Answer{Code: Full})
 		m.advance(now, r.Key, out)
 	default:
@@ -115,7 +119,7 @@ func (m *Machine) connect(now core.Now, id uint64, r *Request, s *session, out *
 	h := header{Owner: r.Owner, User: r.User, Since: now.Wall, Resumed: s.header != nil}
 	if h.Resumed {
 		if h.State = s.header.State; r.User != s.header.User {
-			h.Received = nil // another user must not make this one's messages look like duplicates
+			h.Received, h.Refused = nil, nil // another user must not make this one's messages look like duplicates
 		}
 	}
 	h.Expiry, h.Durable = r.State.Expiry, h.Durable || r.State.Durable
@@ -136,7 +140,7 @@ func (m *Machine) connect(now core.Now, id uint64, r *Request, s *session, out *
 }
 
 func (s *session) connectAnswer() *Answer {
-	a := &Answer{Present: s.header.Resumed, State: s.header.State}
+	a := &Answer{Present: s.header.Resumed, State: s.header.State, Outbox: s.outboxState()}
 	for _, d := range s.delivered {
 		a.Delivered = append(a.Delivered, d.IDs...)
 	}
@@ -150,17 +154,18 @@ func (m *Machine) update(now core.Now, id uint64, r *Request, out *effects) {
 		out.Reply(id, &Answer{Code: Fenced})
 		return
 	}
-	for _, msg := range r.Outbox {
-		msg.Owner = r.Owner
-		c.put(outboxRecord, msg.ID, msg.fields)
-	}
-	for _, id := range r.Published {
-		c.put(outboxRecord, id, nil)
+	overflows := m.outboxBytes >= OutboxBytesMax && slices.ContainsFunc(r.Outbox, func(msg Message) bool { return s.find(msg.ID) < 0 })
+	if s.updateOutbox(r, !overflows, c); overflows && r.Op == Update {
+		m.refuse(id, c, errOutboxFull, out)
+		return
 	}
 	s.remember(now.Wall, r.Delivered, c)
 	h, will := *s.header, s.will
 	if !r.KeepState {
 		h.State = r.State
+	}
+	if overflows { // the new messages were not acknowledged, so the client sends them again
+		h.Received, h.Refused = s.header.Received, s.header.Refused
 	}
 	if r.DiscardWill && will != nil {
 		c.put(willRecord, 0, nil)
@@ -173,6 +178,41 @@ func (m *Machine) update(now core.Now, id uint64, r *Request, out *effects) {
 	}
 	m.write(id, c, out, func(_ core.Now, out *effects) bool {
 		out.Reply(id, &Answer{})
+		return false
+	})
+}
+
+var errOutboxFull = core.Fail("store QoS 2 message", core.Unavailable,
+	"the messages that wait for unavailable queues have reached their limit of %d MiB", OutboxBytesMax>>20)
+
+// updateOutbox adds the records for a connection's changes to its outbox. It omits new messages unless grow is set.
+func (s *session) updateOutbox(r *Request, grow bool, c *change) {
+	for i := 0; grow && i < len(r.Outbox); i++ {
+		if msg := r.Outbox[i]; s.find(msg.ID) < 0 { // after compaction, a second record would change its place
+			msg.Owner = r.Owner
+			c.put(outboxRecord, msg.ID, msg.fields)
+		}
+	}
+	for _, p := range r.Progress {
+		if s.find(p.ID) >= 0 {
+			c.put(progressRecord, p.ID, p.fields)
+		}
+	}
+	for _, id := range r.Published {
+		if i := s.find(id); i >= 0 {
+			c.removeFromOutbox(&s.outbox[i])
+		}
+	}
+}
+
+// refuse answers a request with an error, after it has written the records of c, if there are any.
+func (m *Machine) refuse(id uint64, c *change, err error, out *effects) {
+	if len(c.records) == 0 {
+		out.Reply(id, err)
+		return
+	}
+	m.write(id, c, out, func(_ core.Now, out *effects) bool {
+		out.Reply(id, err)
 		return false
 	})
 }

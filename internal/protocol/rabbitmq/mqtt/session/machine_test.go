@@ -21,6 +21,8 @@ type registry struct {
 	fail      func(string, ...any)
 	published map[uint64]core.Stamp // when each message was first published
 	discarded int
+	down      bool     // a queue that every message matches is unavailable
+	archived  []uint64 // the messages that this queue has stored after its return, without repetitions
 }
 
 // filtered hides a machine's AwaitFailure questions for nodes that have not failed, which a World would answer.
@@ -84,6 +86,12 @@ func (r *registry) answer(question any) any {
 			if _, before := r.published[m.ID]; !before && len(m.Packet) > 0 {
 				r.published[m.ID] = r.Now.Wall
 			}
+			if !r.down && m.Routed() && !slices.Contains(r.archived, m.ID) {
+				r.archived = append(r.archived, m.ID)
+			}
+		}
+		if r.down {
+			return waitForArchive(q)
 		}
 	case Discard:
 		r.discarded++
@@ -200,6 +208,21 @@ var stories = map[string]func(*registry){
 		a := r.ask(Request{Op: Connect, Owner: second, Replace: first, State: lasting})
 		if r.expectPublished(2); fmt.Sprint(a.State.Received, a.State.Released, a.Delivered) != "[7 8] [9] [5 6]" {
 			r.fail("the next connection got %+v", a)
+		}
+	},
+	"messages for an unavailable queue keep their order, and delay no connection": func(r *registry) {
+		r.down = true
+		r.ask(Request{Op: Connect, Owner: first, State: lasting, Will: will(3, 0)})
+		r.ask(Request{Op: Update, Owner: first, State: lasting, Outbox: []Message{{ID: 1, Packet: []byte("a")}, {ID: 2, Packet: []byte("b")}}})
+		r.ask(Request{Op: Update, Owner: first, State: lasting, Progress: []Progress{{ID: 1, Queues: []string{"archive"}}}})
+		if a := r.ask(Request{Op: Connect, Owner: second, Replace: first, State: lasting, Will: will(4, 0)}); a.Outbox != OutboxWaiting {
+			r.fail("the next connection got %+v", a)
+		}
+		r.ask(Request{Op: Connect, Owner: Owner{healthy, 3}, Replace: second, State: lasting})
+		r.expectPublished(1, 2, 3, 4)
+		r.down = false
+		if r.finish(); fmt.Sprint(r.archived) != "[1 2 3 4]" || r.ask(Request{Op: Inspect}).Outbox != OutboxDone {
+			r.fail("the queue got %v", r.archived)
 		}
 	},
 	"old delivered IDs are forgotten": func(r *registry) {

@@ -11,12 +11,13 @@ import (
 	"trine/internal/front/interop/convert"
 )
 
-// The kinds of records. A record's key is its kind, an ID of eight bytes and the session's Key. Only the last two kinds
+// The kinds of records. A record's key is its kind, an ID of eight bytes and the session's Key. Only the last three kinds
 // have an ID other than 0. A record without a value deletes the key.
 const (
 	headerRecord    = 's'
 	willRecord      = 'w'
 	outboxRecord    = 'o'
+	progressRecord  = 'p' // of a message in the outbox; rewriting that message would change the order after compaction
 	deliveredRecord = 'd'
 )
 
@@ -49,7 +50,10 @@ type session struct {
 
 	// The progress of the leader's work, which no record holds.
 	publishing, discarding, discarded bool
-	revoked                           bool // see Revoke
+	revoked                           bool      // see Revoke
+	publishAt                         core.Time // when routed messages are asked about again
+	checking, foundEmpty              bool      // see expireDelivered
+	checkAt                           core.Stamp
 }
 
 func (s *session) empty() bool {
@@ -82,7 +86,9 @@ func (m *Machine) Apply(b *record.Header, _ core.Offset, r *core.Record) {
 		s.will = decodeMessage(r.Value, restored)
 		m.willBytes += s.will.size()
 	case outboxRecord:
-		s.applyOutbox(id, decodeMessage(r.Value, restored))
+		m.applyOutbox(s, id, decodeMessage(r.Value, restored))
+	case progressRecord:
+		m.applyProgress(s, decode(r.Value, (*Progress).fields), restored)
 	case deliveredRecord:
 		s.applyDelivered(id, decode(r.Value, (*Delivered).fields))
 	}
@@ -99,9 +105,20 @@ func (m *Message) size() int {
 	return len(m.Packet) + len(m.Topic)
 }
 
+// outboxSize returns the memory for a message in an outbox.
+func (m *Message) outboxSize() int {
+	const messageOverhead, queueOverhead = 160, 16
+	size := m.size() + messageOverhead
+	for _, name := range m.Queues {
+		size += len(name) + queueOverhead
+	}
+	return size
+}
+
 func (m *Machine) applyHeader(s *session, h *header, restored bool) {
 	if h != nil && restored { // its connection was to another cluster, and the age of a backup does not count
 		h.Owner, h.Since = Owner{}, 0
+		h.Replay.restart()
 	}
 	m.count(s, -1)
 	s.header, s.discarded, s.revoked = h, false, s.revoked && h != nil
@@ -117,19 +134,45 @@ func (m *Machine) count(s *session, n int) {
 	}
 }
 
-func (s *session) applyOutbox(id uint64, msg *Message) {
-	i := slices.IndexFunc(s.outbox, func(m Message) bool { return m.ID == id })
-	switch {
+// find returns the index of a message in the outbox, or -1.
+func (s *session) find(id uint64) int {
+	for i := range s.outbox {
+		if s.outbox[i].ID == id {
+			return i
+		}
+	}
+	return -1
+}
+
+func (m *Machine) applyOutbox(s *session, id uint64, msg *Message) {
+	switch i := s.find(id); {
 	case msg != nil && i < 0:
-		s.outbox = append(s.outbox, *msg)
+		s.outbox, m.outboxBytes = append(s.outbox, *msg), m.outboxBytes+msg.outboxSize()
 	case msg == nil && i >= 0:
+		m.outboxBytes -= s.outbox[i].outboxSize()
 		s.outbox = without(s.outbox, i)
+	}
+}
+
+// applyProgress ignores a tombstone, which is written together with that of the message.
+func (m *Machine) applyProgress(s *session, p *Progress, restored bool) {
+	if p == nil {
+		return
+	}
+	if i := s.find(p.ID); i >= 0 {
+		msg := &s.outbox[i]
+		m.outboxBytes -= msg.outboxSize()
+		if msg.Before, msg.Queues = p.Before, p.Queues; restored { // the retained messages have new versions
+			msg.Before = 0
+		}
+		m.outboxBytes += msg.outboxSize()
 	}
 }
 
 func (s *session) applyDelivered(id uint64, d *Delivered) {
 	if d != nil && len(d.IDs) > 0 {
 		s.delivered, s.remembers = append(s.delivered, *d), s.remembers+len(d.IDs)
+		s.foundEmpty, s.checkAt = false, 0
 	} else if i := slices.IndexFunc(s.delivered, func(d Delivered) bool { return d.id() == id }); i >= 0 {
 		s.remembers -= len(s.delivered[i].IDs)
 		s.delivered = without(s.delivered, i)
@@ -182,4 +225,11 @@ func (c *change) put(kind byte, id uint64, fields func(*codec.Coder)) {
 		r.Value = codec.Append(nil, fields)
 	}
 	c.records = append(c.records, r)
+}
+
+// removeFromOutbox adds the tombstones for a message.
+func (c *change) removeFromOutbox(msg *Message) {
+	if c.put(outboxRecord, msg.ID, nil); msg.Before != 0 || msg.Routed() {
+		c.put(progressRecord, msg.ID, nil)
+	}
 }

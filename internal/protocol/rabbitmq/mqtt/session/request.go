@@ -13,9 +13,14 @@ const Partitions = 16
 
 // The limits of one partition, which bound the memory of its leader.
 const (
-	SessionsMax  = 64 << 10
-	WillBytesMax = 64 << 20
+	SessionsMax    = 64 << 10
+	WillBytesMax   = 64 << 20
+	OutboxBytesMax = 64 << 20
 )
+
+// ProgressVersion is the cluster version from which all nodes know Progress, Inspect, and the fields of State from
+// ReservedFrom on. An older node would drop them.
+const ProgressVersion = 14
 
 // NeverExpires is the expiry interval of a session that does not expire.
 const NeverExpires = 1<<32 - 1
@@ -61,10 +66,55 @@ type State struct {
 
 	Received []uint64 // IDs of the client's QoS 2 packets for which PUBREL has not arrived; see PacketIDs
 	Released []uint32 // IDs of the server's QoS 2 packets for which PUBREC has arrived, but not PUBCOMP
-	Sent     []uint64 // unacknowledged deliveries, as the offset times 4 plus the QoS
+	Sent     []uint64 // unacknowledged deliveries, as the offset times 4 plus the QoS or MaybeSent
 
 	// SentComplete is set if Sent lists every unacknowledged delivery. Connect returns it, and then clears it.
 	SentComplete bool
+
+	// The connection may send the messages from the first offset up to the second, excluded, with QoS 2 before it has
+	// added them to Sent.
+	ReservedFrom, ReservedTo uint64
+
+	Refused []Refusal
+	Replay  *Replay // or nil
+}
+
+// MaybeSent replaces the QoS in State.Sent for an offset that a failed connection had reserved.
+const MaybeSent = 3
+
+// Refusal lists QoS 2 packets of the client that a full queue has rejected. Other queues may have their messages.
+type Refusal struct {
+	Queue   string   // the name of its stream; empty if a repeated packet must be refused again
+	Packets []uint64 // see PacketIDs
+}
+
+func (r *Refusal) fields(c *codec.Coder) {
+	c.Text(1, &r.Queue)
+	codec.Uints(c, 2, &r.Packets)
+}
+
+// Replay is the progress of retained messages that are sent for new subscriptions without the session's queue.
+type Replay struct {
+	Filters []uint64 // hashes; the other fields refer to the first one
+	Next    uint64   // the offset in the store of retained messages that follows Page
+	Page    []uint64 // the messages that may have been sent, as their version times 4 plus the QoS; 0 if acknowledged
+}
+
+// restart forgets the versions of the retained messages, which a restore has changed. r may be nil.
+func (r *Replay) restart() {
+	if r == nil {
+		return
+	}
+	r.Next = 0
+	for i := range r.Page {
+		r.Page[i] &= 3 // its packet ID must still be released
+	}
+}
+
+func (r *Replay) fields(c *codec.Coder) {
+	codec.Uints(c, 1, &r.Filters)
+	codec.Uint(c, 2, &r.Next)
+	codec.Uints(c, 3, &r.Page)
 }
 
 func (s *State) fields(c *codec.Coder, first codec.Number) {
@@ -75,6 +125,10 @@ func (s *State) fields(c *codec.Coder, first codec.Number) {
 	codec.Uints(c, first+4, &s.Released)
 	codec.Uints(c, first+5, &s.Sent)
 	c.Flag(first+6, &s.SentComplete)
+	codec.Uint(c, first+7, &s.ReservedFrom)
+	codec.Uint(c, first+8, &s.ReservedTo)
+	codec.List(c, first+9, &s.Refused, (*Refusal).fields)
+	codec.Value(c, first+10, &s.Replay, (*Replay).fields)
 }
 
 // Message is a will, or a message in an outbox.
@@ -89,7 +143,13 @@ type Message struct {
 	NoLocal bool // the session has a subscription that must not receive it
 
 	Owner Owner // the connection that publishes a QoS 2 message; the registry sets it
+
+	Before int64    // see Progress; it is stored only there
+	Queues []string // see Progress
 }
+
+// Routed reports whether the message is retained and routed, and only some queues still lack it.
+func (m *Message) Routed() bool { return len(m.Queues) > 0 }
 
 func (m *Message) fields(c *codec.Coder) {
 	codec.Name(c, 1, &m.ID)
@@ -100,6 +160,20 @@ func (m *Message) fields(c *codec.Coder) {
 	c.Text(6, &m.Topic)
 	c.Flag(7, &m.NoLocal)
 	m.Owner.fields(c, 8)
+	c.Texts(10, &m.Queues)
+}
+
+// Progress is how far a message in an outbox has come.
+type Progress struct {
+	ID     uint64
+	Before int64    // it replaces only a retained message with a lower version; 0 until that is known
+	Queues []string // the streams of the queues that have not stored it; empty until it is routed
+}
+
+func (p *Progress) fields(c *codec.Coder) {
+	codec.Name(c, 1, &p.ID)
+	codec.Int(c, 2, &p.Before)
+	c.Texts(3, &p.Queues)
 }
 
 // Delivered lists QoS 2 messages that the client has received, by their IDs.
@@ -116,7 +190,8 @@ func (d *Delivered) fields(c *codec.Coder) {
 }
 
 // A session remembers the IDs of delivered messages until DeliveredMax later ones were delivered, or one that was
-// both enqueued and delivered DeliveredAge later.
+// both enqueued and delivered DeliveredAge later. An idle session forgets them once its queue was found empty twice, each
+// time after DeliveredAge.
 const (
 	DeliveredMax            = 32 << 10
 	DeliveredAge core.Stamp = 5 * 60 * 1000
@@ -133,6 +208,7 @@ const (
 	Delete                   // end the session
 	List                     // describe sessions
 	Count                    // count sessions
+	Inspect                  // report Answer.Outbox
 )
 
 // Request is a question for a Machine.
@@ -145,13 +221,14 @@ type Request struct {
 	// For Connect and Delete.
 	Replace    Owner // the previous connection, which was asked to close
 	CleanStart bool
-	Impatient  bool // do not wait until the outbox is empty
+	Impatient  bool // do not wait until the outbox is routed
 	User       string
 	Will       *Message
 
 	// For Update and Disconnect.
-	Outbox      []Message // QoS 2 messages that the connection is about to publish
-	Published   []uint64  // IDs of those that it has published
+	Outbox      []Message  // QoS 2 messages that the connection is about to publish
+	Published   []uint64   // IDs of those that it has published
+	Progress    []Progress // of those that wait for an unavailable queue
 	Delivered   *Delivered
 	DiscardWill bool
 	KeepState   bool // the connection has not learned the result of its Connect, so State is not valid
@@ -177,6 +254,7 @@ func (r *Request) Fields(c *codec.Coder) {
 	c.Flag(15, &r.KeepState)
 	c.Text(16, &r.Prefix)
 	codec.Int(c, 17, &r.Limit)
+	codec.List(c, 18, &r.Progress, (*Progress).fields)
 	r.State.fields(c, 20)
 }
 
@@ -192,6 +270,16 @@ const (
 	Full        // the partition has reached a limit
 )
 
+// OutboxState describes the messages that earlier connections have left in a session's outbox.
+type OutboxState uint8
+
+// The states, in descending order of progress.
+const (
+	OutboxDone     OutboxState = iota // at most wills are left, which wait for unavailable queues
+	OutboxWaiting                     // QoS 2 messages wait for unavailable queues
+	OutboxUnrouted                    // a message has yet to be retained and routed
+)
+
 // Answer is the reply to a Request.
 type Answer struct {
 	Code  Code
@@ -201,7 +289,8 @@ type Answer struct {
 	// For Connect.
 	Present   bool
 	State     State
-	Delivered []uint64 // oldest first
+	Delivered []uint64    // oldest first
+	Outbox    OutboxState // also for Inspect
 
 	Sessions         []Info // for List, sorted by key
 	Total, Connected int    // for Count
@@ -216,6 +305,7 @@ func (a *Answer) Fields(c *codec.Coder) {
 	codec.List(c, 6, &a.Sessions, (*Info).fields)
 	codec.Int(c, 7, &a.Total)
 	codec.Int(c, 8, &a.Connected)
+	codec.Uint(c, 9, &a.Outbox)
 	c.Text(15, &a.User)
 	a.State.fields(c, 20)
 }
@@ -246,11 +336,17 @@ type Revoke struct{ VHost string }
 type (
 	// AwaitFailure is answered when a node has failed or stopped.
 	AwaitFailure struct{ Node Node }
-	// Publish is answered when the messages are stored in their queues.
+	// Publish is answered when the messages are stored in their queues. It may instead be answered earlier with
+	// Unfinished, and is then repeated for those messages.
 	Publish struct {
 		Key      Key
 		Messages []Message
 	}
 	// Discard is answered when a session's queue and shared subscriptions are deleted.
 	Discard struct{ Key Key }
+	// CheckEmpty fails unless a session's queue has no messages.
+	CheckEmpty struct{ Key Key }
 )
+
+// Unfinished is an answer to Publish. It lists the messages that must stay in the outbox, in their order.
+type Unfinished []Progress
