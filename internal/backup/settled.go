@@ -2,11 +2,12 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"net/http"
-	"strings"
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front/auth"
 	"trine/internal/front/ctxtime"
 )
 
@@ -46,12 +47,15 @@ func (s *Server) keepOnAll(ctx context.Context) error {
 // keepError explains why a node did not accept the request to keep settled messages.
 func keepError(n core.NodeInfo, err error) error {
 	const op = "back up"
-	unauthorized := strings.Contains(err.Error(), "answered 401")
+	status := 0
+	if e, ok := errors.AsType[*auth.StatusError](err); ok {
+		status = e.Code
+	}
 	switch {
-	case n.Newest < 2 && !n.Self || strings.Contains(err.Error(), "answered 404"):
+	case n.Newest < 2 && !n.Self || status == http.StatusNotFound:
 		return invalid(op, "node %d runs a release that does not support backups; upgrade that node first "+
 			"(`trine cluster version` shows the release of each node)", n.Node)
-	case unauthorized:
+	case status == http.StatusUnauthorized:
 		return invalid(op, "node %d rejected this node's signed request; check that their clocks differ by less than "+
 			"a minute and that node %d runs a release that supports backups", n.Node, n.Node)
 	}

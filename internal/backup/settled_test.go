@@ -2,6 +2,8 @@ package backup
 
 import (
 	"bytes"
+	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
@@ -43,6 +45,18 @@ func TestBackupIsRefusedAtOnceIfANodeCannotTakePart(t *testing.T) {
 		s.Close()
 		if w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), want) || bytes.Contains(w.Body.Bytes(), []byte("TRBK")) {
 			t.Errorf("a node of cluster version %d: got %d %s", version, w.Code, w.Body)
+		}
+	}
+}
+
+func TestKeepErrorDependsOnStatusAndNotOnText(t *testing.T) {
+	for want, err := range map[string]error{
+		"check that their clocks":  fmt.Errorf("keep: %w", &auth.StatusError{Node: 2, Code: http.StatusUnauthorized}),
+		"upgrade that node first":  &auth.StatusError{Node: 2, Code: http.StatusNotFound},
+		"did not respond: a proxy": errors.New("a proxy answered 404"),
+	} {
+		if got := keepError(core.NodeInfo{Newest: core.ClusterVersion}, err); !strings.Contains(got.Error(), want) {
+			t.Errorf("%v: got %v, want %q", err, got, want)
 		}
 	}
 }

@@ -2,7 +2,6 @@ package acl
 
 import (
 	"errors"
-	"strings"
 
 	"trine/internal/core"
 	"trine/internal/front/auth"
@@ -64,10 +63,7 @@ func (r *Rights) May(a Access, typ auth.Type, name string) error {
 	case IsUndecided(err):
 		return r.undecided(a, string(typ)+" '"+name+"'", err)
 	case core.KindOf(err) == core.Denied:
-		refusal := wire.Errorf(wire.AccessRefused, "%s access to %s '%s' in vhost '%s' refused for user '%s'",
-			accesses[a].name, typ, name, r.VHost, r.User)
-		refusal.Cause = err
-		return refusal
+		return r.denial(a, string(typ)+" '"+name+"'", err)
 	}
 	return wire.Errorf(wire.InternalError, "cluster is temporarily unavailable: %v", err)
 }
@@ -113,8 +109,7 @@ func (r *Rights) MayFeed(x *topology.Exchange, name string, key *string) error {
 	case key == nil && r.Delegated(): // a backend can only be asked about one key
 		return r.mayUseKey(t, Write, name, "#")
 	case key == nil:
-		return wire.Errorf(wire.AccessRefused, "write access to all topics in exchange '%s' in vhost '%s' refused "+
-			"for user '%s'", name, r.VHost, r.User)
+		return r.denial(Write, "all topics in exchange '"+name+"'", nil)
 	}
 	return r.mayWriteKey(t, name, []byte(*key))
 }
@@ -132,18 +127,22 @@ func (r *Rights) MayBind(x *topology.Exchange, key string) error {
 }
 
 func (r *Rights) noTopic(a Access, exchange, key string) *wire.Error {
-	refusal := wire.Errorf(wire.AccessRefused, "%s access to topic '%s' in exchange '%s' in vhost '%s' "+
-		"refused for user '%s'", accesses[a].name, key, exchange, r.VHost, r.User)
-	refusal.Cause = auth.MissingRoutingKey(r.Principal, auth.Need{Op: accesses[a].op,
-		Resource: auth.Resource{Type: auth.Exchange, Tenant: r.VHost, Name: exchange}}, key)
-	return refusal
+	need := auth.Need{Op: accesses[a].op, Resource: auth.Resource{Type: auth.Exchange, Tenant: r.VHost, Name: exchange}}
+	return r.denial(a, "topic '"+key+"' in exchange '"+exchange+"'", auth.MissingRoutingKey(r.Principal, need, key))
+}
+
+// denial returns RabbitMQ's reply for a missing permission. cause may be nil.
+func (r *Rights) denial(a Access, object string, cause error) *wire.Error {
+	e := wire.Errorf(wire.AccessRefused, "%s access to %s in vhost '%s' refused for user '%s'", accesses[a].name, object, r.VHost, r.User)
+	e.MissingPermission, e.Cause = true, cause
+	return e
 }
 
 // IsDenial reports whether err is a refusal of Rights. Other errors also have the code wire.AccessRefused, for example
 // those for reserved names.
 func IsDenial(err error) bool {
 	e, ok := errors.AsType[*wire.Error](err)
-	return ok && e.Code == wire.AccessRefused && strings.Contains(e.Text, "' refused for user '")
+	return ok && e.MissingPermission
 }
 
 // Writes are the exchanges that a channel is known to be allowed to write to.

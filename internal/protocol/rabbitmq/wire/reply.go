@@ -43,6 +43,8 @@ type Error struct {
 	ID   ID     // the method that caused it; 0: none
 	Hard bool   // it ends the connection although its code ends only a channel
 
+	MissingPermission bool // the user lacks a permission on a queue, an exchange or a routing key
+
 	Cause error // for operators; it is not sent to the client
 }
 
