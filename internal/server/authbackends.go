@@ -92,6 +92,14 @@ func (c *config) warnFirstUser(log *slog.Logger, chain *auth.Chain) {
 	}
 }
 
+// authWarnings describes the settings of a valid chain that probably do not have the intended effect.
+func (c *config) authWarnings() []string {
+	if chain, err := c.authChain(); err == nil && directoryOf(&chain) != nil {
+		return directoryOf(&chain).Warnings
+	}
+	return nil
+}
+
 // directoryOf returns the LDAP backend of a chain, or nil.
 func directoryOf(chain *auth.Chain) *ldap.Backend {
 	b, _ := chain.Backends[ldapBackend].Backend.(*ldap.Backend)

@@ -57,6 +57,9 @@ func configCheckCommand() *cobra.Command {
 				fmt.Fprintf(cmd.ErrOrStderr(), "unknown environment variable %s: did you mean %s?\n", name, wrong[name])
 			}
 			if err == nil {
+				for _, warning := range c.authWarnings() {
+					term.Warn("%s", warning)
+				}
 				fmt.Fprintln(cmd.OutOrStdout(), c.checkResult(from.file))
 			}
 			return err

@@ -111,8 +111,13 @@ func (c *config) openGate(seam front.Core, verifier *oauth.Verifier, log *slog.L
 	if err != nil {
 		return nil, err
 	}
-	if d := directoryOf(&chain); d != nil && d.Insecurity() != "" {
-		log.Warn("LDAP connection is not secure", "reason", d.Insecurity())
+	if d := directoryOf(&chain); d != nil {
+		if d.Log = log; d.Insecurity() != "" {
+			log.Warn("LDAP connection is not secure", "reason", d.Insecurity())
+		}
+		for _, warning := range d.Warnings {
+			log.Warn("LDAP setting may not have the intended effect", "reason", warning)
+		}
 	}
 	users, err := auth.New(seam.Cluster(), auth.Options{LoopbackUsers: near, Anonymous: from, OAuth: verifier, Chain: chain, Log: log})
 	if err != nil {

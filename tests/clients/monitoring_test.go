@@ -135,9 +135,9 @@ const linkMetrics = "trine_link_"
 // tierMetrics is the prefix of the metrics that exist only with a bucket. TestTierMetrics in admin/metrics checks them.
 const tierMetrics = "trine_tier_"
 
-// backendMetric exists only with an authentication backend. TestUnresponsiveDirectoryCausesRetriableErrors in tests/ldap
-// checks it.
-const backendMetric = "trine_auth_backend_available"
+// backendMetrics is the prefix of the metrics that exist only with an authentication backend. The tests in tests/ldap
+// check them.
+const backendMetrics = "trine_auth_"
 
 // knowsRules looks whether all alert rules are worked out, from metrics that there are.
 func (p prometheus) knowsRules(t *testing.T) {
@@ -161,7 +161,7 @@ func (p prometheus) knowsRules(t *testing.T) {
 		}
 		for _, name := range metric.FindAllString(r.Query, -1) {
 			if p.values(t, name) == 0 && !slices.Contains(zoneMetrics, name) && !strings.HasPrefix(name, linkMetrics) &&
-				!strings.HasPrefix(name, tierMetrics) && name != backendMetric {
+				!strings.HasPrefix(name, tierMetrics) && !strings.HasPrefix(name, backendMetrics) {
 				t.Errorf("alert %s asks for %s, which no node has", r.Name, name)
 			}
 		}

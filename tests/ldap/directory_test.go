@@ -36,6 +36,8 @@ const (
 	plainPort       = "1389" // with StartTLS
 	tlsPort         = "1636"
 
+	commonName = "directory.example" // of the server's certificate
+
 	punctuated = `o,k+(x)*\=` // a username that must be escaped in DNs and in filters
 	fleetSize  = 50
 )
@@ -44,8 +46,11 @@ const (
 const slapdConfig = `
 include %[1]s/etc/ldap/schema/core.schema
 include %[1]s/etc/ldap/schema/cosine.schema
+include %[1]s/etc/ldap/schema/nis.schema
 attributetype ( 1.2.840.113556.1.4.221 NAME 'sAMAccountName' EQUALITY caseIgnoreMatch SYNTAX 1.3.6.1.4.1.1466.115.121.1.15 )
 attributetype ( 1.2.840.113556.1.4.656 NAME 'userPrincipalName' EQUALITY caseIgnoreMatch SYNTAX 1.3.6.1.4.1.1466.115.121.1.15 )
+attributetype ( 1.2.840.113556.1.4.146 NAME 'objectSid' EQUALITY octetStringMatch SYNTAX 1.3.6.1.4.1.1466.115.121.1.40 )
+attributetype ( 1.2.840.113556.1.4.98 NAME 'primaryGroupID' EQUALITY integerMatch SYNTAX 1.3.6.1.4.1.1466.115.121.1.27 )
 modulepath %[1]s/usr/lib/ldap
 moduleload back_mdb.so
 allow bind_anon_dn
@@ -106,10 +111,18 @@ func entries() string {
 	return b.String()
 }
 
-func startDirectory(t *testing.T) *directory {
+func startDirectory(t *testing.T) *directory { return startDirectoryWith(t, "", true) }
+
+// startDirectoryWith starts a directory with the standard entries, and with more in LDIF. Unless certifyHost is set,
+// its certificate has no host name except commonName.
+func startDirectoryWith(t *testing.T, more string, certifyHost bool) *directory {
 	root, data, authority := nodes.Installed("slapd"), t.TempDir(), certtest.NewAuthority(t, "directory")
 	d := &directory{host: newHost(), caFile: authority.File}
-	cert, key := authority.Sign(2, pkix.Name{CommonName: "directory"}, d.host)
+	var hostNames []string
+	if certifyHost {
+		hostNames = []string{d.host}
+	}
+	cert, key := authority.Sign(2, pkix.Name{CommonName: commonName}, hostNames...)
 	config := filepath.Join(data, "slapd.conf")
 	check(t, os.WriteFile(config, fmt.Appendf(nil, slapdConfig, root, data, cert, key), 0o600))
 	libraries := nodes.Must(filepath.Glob(root + "/usr/lib/*-linux-gnu*"))(t)
@@ -117,7 +130,7 @@ func startDirectory(t *testing.T) *directory {
 	command := []string{"LD_LIBRARY_PATH=" + strings.Join(libraries, ":"), root + "/usr/sbin/slapd"}
 
 	load := exec.Command("env", append(command, "-T", "add", "-q", "-f", config)...)
-	load.Stdin = strings.NewReader(entries())
+	load.Stdin = strings.NewReader(entries() + more)
 	if out, err := load.CombinedOutput(); err != nil {
 		t.Fatalf("failed to load the directory (run tests/install): %v: %s", err, out)
 	}

@@ -232,6 +232,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot use the authentication backend {{ $labels.backend }}"
           description: "The users of this backend cannot log in. Run 'trine status' to see the error."
+      - alert: TrineAuthGroupMissing
+        expr: trine_auth_groups_missing > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot find a group of the authentication backend {{ $labels.backend }}"
+          description: "The group's deny rules now apply to all users of the directory. Run 'trine status' to see the group."
       - alert: TrineClientsRefused
         expr: sum by (job, namespace, protocol) (rate(trine_refusals_total[5m])) > 0.2
         for: 10m

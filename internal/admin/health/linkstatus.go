@@ -272,7 +272,7 @@ func roleAmong(all []LinkStatus) *SiteRole {
 // backends. These do not make it unsafe to restart a node, and their remedy may be a rolling restart.
 func (h *Report) OKLocally() bool {
 	local := func(r Reason) bool {
-		return !strings.HasPrefix(r.Kind, "link_") && !strings.HasPrefix(r.Kind, "tier_") && r.Kind != causeAuthBackend
+		return !strings.HasPrefix(r.Kind, "link_") && !strings.HasPrefix(r.Kind, "tier_") && !strings.HasPrefix(r.Kind, "auth_")
 	}
 	return h.Verdict == OK || h.Verdict == Degraded && len(h.Reasons) > 0 && !slices.ContainsFunc(h.Reasons, local)
 }

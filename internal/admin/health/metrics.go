@@ -27,6 +27,7 @@ func (c *Checker) Metrics(ctx context.Context) metrics.Health {
 	countRepairs(&h.Repairs, c.core.Cluster(), nodes, streams)
 	for _, b := range c.backends() {
 		addSample(&h.AuthBackends, one(b.Error == ""), "backend", b.Name)
+		addSample(&h.AuthGroups, len(b.MissingGroups), "backend", b.Name)
 	}
 	if o.Majority() { // otherwise every forecast is unknown
 		countZones(&h, o, streams, said)

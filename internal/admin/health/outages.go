@@ -9,8 +9,11 @@ import (
 	"trine/internal/front/monitor"
 )
 
-// causeAuthBackend is the kind of Cause for an authentication backend that a node cannot use.
-const causeAuthBackend = "auth_backend_unavailable"
+// The kinds of Cause for authentication backends.
+const (
+	causeAuthBackend = "auth_backend_unavailable" // a node cannot use the backend
+	causeAuthGroup   = "auth_group_missing"       // the backend lacks a group that has deny rules
+)
 
 // localOutages returns what this node knows to block clients, apart from the state of nodes and replicas.
 func (c *Checker) localOutages() []monitor.Outage {
@@ -21,6 +24,11 @@ func (c *Checker) localOutages() []monitor.Outage {
 			all = append(all, monitor.Outage{Kind: causeAuthBackend,
 				Text:   fmt.Sprintf("node %d: authentication backend %s unavailable for %s (%s)", self, b.Name, Lasting(time.Since(b.Since)), b.Error),
 				Remedy: fmt.Sprintf("check that the authentication backend %s is running and reachable", b.Name)})
+		}
+		for _, group := range b.MissingGroups {
+			all = append(all, monitor.Outage{Kind: causeAuthGroup,
+				Text:   fmt.Sprintf("%s group %q not found, so its deny rules apply to all users of the directory", b.Name, group),
+				Remedy: fmt.Sprintf("restore the group in the directory, or correct auth_%s.groups.%s.dn and restart the nodes", b.Name, group)})
 		}
 	}
 	return all

@@ -15,6 +15,7 @@ type Health struct {
 	ZoneStreams      []Sample // rack
 	ZoneMetadata     []Sample // rack
 	AuthBackends     []Sample // backend
+	AuthGroups       []Sample // backend
 
 	Repairs Repairs
 }
@@ -61,5 +62,6 @@ func (h *Health) AddTo(p *prom.Page) {
 		"or lose messages if the zone failed.", h.ZoneStreams...)
 	gauges("trine_zone_metadata_at_risk", "Whether the cluster metadata would lose quorum if the zone failed (1) or not (0).", h.ZoneMetadata...)
 	gauges("trine_auth_backend_available", "Whether this node can use the authentication backend (1) or not (0).", h.AuthBackends...)
+	gauges("trine_auth_groups_missing", "Number of groups with deny rules that the authentication backend cannot find.", h.AuthGroups...)
 	h.Repairs.addTo(p)
 }

@@ -15,6 +15,12 @@ type Pinger interface {
 	Ping(ctx context.Context) error
 }
 
+// GroupReporter is a Backend whose configuration gives deny rules to groups.
+type GroupReporter interface {
+	// MissingGroups returns the sorted names of those groups that it last failed to find. It must not block.
+	MissingGroups() []string
+}
+
 const (
 	// pingInterval is the time between two pings of a backend that answers no client.
 	pingInterval = 10 * time.Second
@@ -28,6 +34,8 @@ type BackendStatus struct {
 	Name  string
 	Error string    // empty if the backend is available
 	Since time.Time // when the outage began
+
+	MissingGroups []string // see GroupReporter
 }
 
 // backendHealth tracks the outages of one backend. It is safe for concurrent use.
@@ -84,7 +92,7 @@ func (h *backendHealth) status(name string) BackendStatus {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if err := h.errLocked(); err != nil {
-		return BackendStatus{name, fmt.Sprintf("%.300v", err), h.since}
+		return BackendStatus{Name: name, Error: fmt.Sprintf("%.300v", err), Since: h.since}
 	}
 	return BackendStatus{Name: name}
 }
@@ -96,6 +104,9 @@ func (g *Gate) BackendStatuses() (all []BackendStatus) {
 		status := b.logins.status(name)
 		if status.Error == "" && b.Decisions != nil { // a service may accept logins and fail to decide permissions
 			status = b.Decisions.health.status(name)
+		}
+		if r, ok := b.Backend.(GroupReporter); ok {
+			status.MissingGroups = r.MissingGroups()
 		}
 		all = append(all, status)
 	}

@@ -28,6 +28,9 @@ const AdministratorTag = "administrator"
 // describe what no rule hides from them.
 const MonitoringTag = "monitoring"
 
+// EffectiveTags are the user tags that grant something.
+var EffectiveTags = []string{AdministratorTag, MonitoringTag, "policymaker", "management", "impersonator"}
+
 // Account is what may be said of a user.
 type Account struct {
 	Name   string

@@ -10,6 +10,9 @@ func (e *examination) directory() {
 	if why := e.Directory.Insecurity(); why != "" {
 		e.warn(ofLDAP, "set auth_ldap.use_ssl or auth_ldap.use_starttls, and auth_ldap.ssl_options.verify = verify_peer", "%s", why)
 	}
+	for _, warning := range e.Directory.Warnings {
+		e.warn(ofLDAP, "correct the setting; see docs/security/LDAP.md", "%s", warning)
+	}
 	if !e.LocalUsers {
 		e.warn(ofLDAP, "add internal to auth_backends", "local administrators cannot log in, even while the directory is down")
 	}

@@ -203,16 +203,19 @@ tests:
           - {labels: '{alertname="TrineBucketUnavailable",instance="unavailable"}', value: 1}
           - {labels: '{alertname="TrineUploadsFailing",instance="failing"}', value: 1}
           - {labels: '{alertname="TrineRemoteDataDamaged",instance="damaged"}', value: 1}
-  - name: an authentication backend that is unavailable, and a short outage
+  - name: an authentication backend that is unavailable, a short outage, and a missing group
     interval: 30s
     input_series:
       - {series: 'trine_auth_backend_available{job="trine",instance="unavailable",backend="ldap"}', values: '0x30'}
       - {series: 'trine_auth_backend_available{job="trine",instance="brief",backend="ldap"}', values: '1x21 0x3 1x5'}
+      - {series: 'trine_auth_groups_missing{job="trine",instance="renamed",backend="ldap"}', values: '1x30'}
+      - {series: 'trine_auth_groups_missing{job="trine",instance="brief",backend="ldap"}', values: '0x30'}
     promql_expr_test:
       - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
         eval_time: 12m
         exp_samples:
           - {labels: '{alertname="TrineAuthBackendUnavailable",instance="unavailable"}', value: 1}
+          - {labels: '{alertname="TrineAuthGroupMissing",instance="renamed"}', value: 1}
   - name: a panic in a handler raises an alert for a while
     interval: 30s
     input_series:

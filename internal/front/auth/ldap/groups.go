@@ -2,8 +2,8 @@ package ldap
 
 import (
 	"errors"
-	"fmt"
 	"maps"
+	"regexp"
 	"regexp/syntax"
 	"slices"
 	"strings"
@@ -17,12 +17,8 @@ import (
 // everyUser is the DN of the group that all directory users belong to.
 const everyUser = "*"
 
-// Limits of the search for nested groups. A login that exceeds one fails, because an omitted group may have deny rules.
-const (
-	nestingMax    = 16
-	groupsMax     = 2000
-	filterTermMax = 50
-)
+// denyRulesOnly follows a group's name in auth.Identity.Groups if it is unknown whether the user is a member.
+const denyRulesOnly = " (deny rules only)"
 
 // group is one row of the table auth_ldap.groups.
 type group struct {
@@ -30,10 +26,14 @@ type group struct {
 	normalDN                  string
 	nested                    bool
 
-	tags   []string
-	grants []auth.VHostGrant
-	rules  []auth.Rule
+	tags    []string
+	grants  []auth.VHostGrant
+	rules   []auth.Rule
+	denials []auth.Rule // those of the rules that deny
 }
+
+// listsNames reports whether the group is a posixGroup, which lists its members' user IDs instead of their DNs.
+func (g *group) listsNames() bool { return strings.EqualFold(g.memberAttribute, "memberUid") }
 
 func (s *Settings) readGroups(r *reader) {
 	names := map[string]bool{}
@@ -44,6 +44,7 @@ func (s *Settings) readGroups(r *reader) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		key := "groups." + name + "."
+		setsNested := r.left[key+"nested"] == "true"
 		g := group{name: name, dn: r.text(key+"dn", ""), memberAttribute: r.attribute(key+"member_attribute", "member"),
 			nested: r.flag(key+"nested", s.groupBase != ""), tags: splitList(r.text(key+"tags", ""))}
 		var err error
@@ -54,7 +55,33 @@ func (s *Settings) readGroups(r *reader) {
 			r.fail("%[1]s%[2]snested requires %[1]sgroup_lookup_base", Prefix, key)
 		}
 		g.readRights(r, key)
+		s.warnOfMissedMembers(r, &g, setsNested)
+		for _, tag := range g.tags {
+			if !slices.Contains(auth.EffectiveTags, tag) {
+				r.warn("%s%stags: the tag %q grants no access (use %s)", Prefix, key, tag, strings.Join(auth.EffectiveTags, ", "))
+			}
+		}
 		s.groups = append(s.groups, g)
+	}
+}
+
+// warnOfMissedMembers warns about settings with which some of a group's members are not found.
+func (s *Settings) warnOfMissedMembers(r *reader, g *group, setsNested bool) {
+	key, denies := Prefix+"groups."+g.name, len(g.denials) > 0
+	base, _ := normalDN(s.groupBase) // an invalid one has been reported
+	switch {
+	case g.dn == everyUser:
+		return
+	case g.listsNames():
+		if setsNested {
+			r.warn("%s.nested has no effect, because memberUid cannot list groups", key)
+		}
+	case g.nested && (setsNested || denies) && !strings.HasSuffix(","+g.normalDN, ","+base):
+		r.warn("%s.dn is not below %q, so only its direct members count (set %sgroup_lookup_base, or %[1]s.nested = false)",
+			key, s.groupBase, Prefix)
+	}
+	if denies && (s.port == 3268 || s.port == 3269) {
+		r.warn("%s has deny rules, so it must be a universal group: the global catalog lacks the members of other groups", key)
 	}
 }
 
@@ -72,6 +99,10 @@ func (g *group) readRights(r *reader, key string) {
 				*setting.pattern, patternProblem(err))
 			*setting.pattern = "" // so that the error is not repeated for the next setting
 		}
+		if variable := dollarVariable.FindString(*setting.pattern); variable != "" {
+			r.warn("%s%s%s: %s is not a variable here, and matches nothing (use {username} for the user's name)",
+				Prefix, key, setting.name, variable)
+		}
 	}
 	if len(vhosts) == 0 && len(r.left) < before {
 		r.fail("%s%svhosts is required for the group's permissions", Prefix, key)
@@ -84,9 +115,17 @@ func (g *group) readRights(r *reader, key string) {
 		if err != nil {
 			r.fail("%s%srules: %v", Prefix, key, err)
 		}
-		g.rules = append(g.rules, rule)
+		if rule.Pattern.Kind != auth.Any && strings.Contains(rule.Pattern.Text, auth.Wildcard) {
+			r.warn("%s%srules: in %q, * is a wildcard only at the end of the name", Prefix, key, text)
+		}
+		if g.rules = append(g.rules, rule); rule.Effect == auth.Deny {
+			g.denials = append(g.denials, rule)
+		}
 	}
 }
+
+// dollarVariable matches a variable in the syntax of user_dn_pattern. In a regular expression, $ is the end of the text.
+var dollarVariable = regexp.MustCompile(`\$\{[a-z_]+\}`)
 
 // patternProblem returns why a pattern is invalid, without the internal name of its rule.
 func patternProblem(err error) string {
@@ -120,61 +159,10 @@ func (b *Backend) Authorize(id *auth.Identity) {
 	for _, g := range b.groups {
 		if slices.Contains(id.Groups, g.name) {
 			id.Tags, id.Grants, id.Rules = append(id.Tags, g.tags...), append(id.Grants, g.grants...), append(id.Rules, g.rules...)
+		} else if slices.Contains(id.Groups, g.name+denyRulesOnly) {
+			id.Rules = append(id.Rules, g.denials...)
 		}
 	}
 	slices.Sort(id.Tags)
 	id.Tags = slices.Compact(id.Tags)
-}
-
-// groupsOf returns the names of the table's groups that contain the entry with a DN.
-func (s *session) groupsOf(dn string) (names []string, err error) {
-	ancestors := map[string]map[string]bool{} // by member attribute
-	for _, g := range s.groups {
-		member := g.dn == everyUser
-		switch {
-		case member:
-		case g.nested:
-			if ancestors[g.memberAttribute] == nil {
-				ancestors[g.memberAttribute], err = s.ancestors(dn, g.memberAttribute)
-			}
-			member = ancestors[g.memberAttribute][g.normalDN]
-		default:
-			member, err = s.matches(s.otherBind, g.dn, equality(g.memberAttribute, dn))
-		}
-		if err != nil {
-			return nil, fmt.Errorf("find the groups of %q: %w", dn, err)
-		}
-		if member {
-			names = append(names, g.name)
-		}
-	}
-	return names, nil
-}
-
-// ancestors returns the normal DNs of all groups that contain an entry, directly or through other groups.
-func (s *session) ancestors(dn, attribute string) (map[string]bool, error) {
-	found := map[string]bool{}
-	for level, depth := []string{equality(attribute, dn)}, 0; len(level) > 0; depth++ {
-		var next []string
-		for terms := range slices.Chunk(level, filterTermMax) {
-			groups, err := s.search(s.otherBind, s.groupBase, goldap.ScopeWholeSubtree, "(|"+strings.Join(terms, "")+")", groupsMax)
-			if err != nil {
-				return nil, err
-			}
-			for _, group := range groups {
-				normal, err := normalDN(group)
-				if err != nil {
-					return nil, fmt.Errorf("the directory returned the invalid DN %q", group)
-				}
-				if !found[normal] {
-					found[normal], next = true, append(next, equality(attribute, group))
-				}
-			}
-		}
-		if level = next; len(found) > groupsMax || depth == nestingMax && len(next) > 0 {
-			return nil, auth.Refusal(fmt.Sprintf("the user is in more than %d groups, or they are nested more than %d deep",
-				groupsMax, nestingMax))
-		}
-	}
-	return found, nil
 }

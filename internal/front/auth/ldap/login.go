@@ -5,7 +5,9 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	goldap "github.com/go-ldap/ldap/v3"
@@ -17,8 +19,11 @@ import (
 // Backend asks a directory about users. It implements [auth.Backend].
 type Backend struct {
 	*Settings
+	Log *slog.Logger // may be replaced before the first login
+
 	tls       *tls.Config
 	preferred atomic.Int32 // the index of the server that responded last
+	missing   sync.Map     // the names of the groups with deny rules that the last search did not find
 }
 
 // Open reads the files that the settings name. It does not contact the directory.
@@ -32,7 +37,7 @@ func Open(s *Settings) (*Backend, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Backend{Settings: s, tls: config}, nil
+	return &Backend{Settings: s, Log: slog.New(slog.DiscardHandler), tls: config}, nil
 }
 
 // Authenticate implements auth.Backend.
@@ -65,7 +70,7 @@ func (b *Backend) identify(ctx context.Context, user string,
 			dn, recheck, err := find(s)
 			if err == nil {
 				id.Recheck, id.Detail = recheck, fmt.Sprintf("entry %q on %s", dn, s.server)
-				id.Groups, err = s.groupsOf(dn)
+				err = s.addGroups(id, dn)
 			}
 			return err
 		})
@@ -121,8 +126,8 @@ func (s *session) locate(as account, user string) (string, error) {
 		return "", err
 	}
 	if s.lookupAttribute == "" {
-		exists, err := s.matches(as, filled, anyEntry)
-		if err == nil && !exists {
+		entry, err := s.read(as, filled)
+		if err == nil && entry == nil {
 			err = auth.Refusal(fmt.Sprintf("entry %q not found", filled))
 		}
 		return filled, err
@@ -134,8 +139,8 @@ func (s *session) locate(as account, user string) (string, error) {
 		return "", auth.Refusal(fmt.Sprintf("several entries in %q match %s", s.lookupBase, filter))
 	case err != nil:
 		return "", err
-	case len(found) == 0 || found[0] == "":
+	case len(found) == 0 || found[0].DN == "":
 		return "", auth.Refusal(fmt.Sprintf("no entry in %q matches %s", s.lookupBase, filter))
 	}
-	return found[0], nil
+	return found[0].DN, nil
 }

@@ -32,13 +32,19 @@ func (b *Backend) Probe(ctx context.Context) []ServerStatus {
 	return all
 }
 
-// Ping implements auth.Pinger. It succeeds if one server responds and accepts the service account.
+// Ping implements auth.Pinger. It succeeds if one server responds and accepts the service account. It also updates
+// MissingGroups, unless groups are searched as the user.
 func (b *Backend) Ping(ctx context.Context) error {
 	var failures []string
 	first := int(b.preferred.Load())
 	for i := range b.servers {
 		server := b.servers[(first+i)%len(b.servers)]
-		err := b.withSession(ctx, server, (*session).ping)
+		err := b.withSession(ctx, server, func(s *session) error {
+			if err := s.ping(); err != nil || s.otherBind.asUser {
+				return err
+			}
+			return s.checkDenyGroups()
+		})
 		if err == nil {
 			return nil
 		}
@@ -59,6 +65,44 @@ func (s *session) ping() error {
 	return nil
 }
 
+func (s *session) checkDenyGroups() error {
+	for _, g := range s.groups {
+		if len(g.denials) == 0 || g.dn == everyUser {
+			continue
+		}
+		entry, err := s.read(s.otherBind, g.dn)
+		if err != nil {
+			return err
+		}
+		s.setMissing(&g, entry == nil)
+	}
+	return nil
+}
+
+// setMissing records whether a group's entry is missing, and logs a change. It ignores groups without deny rules,
+// because a directory may hide a group from users who are not in it.
+func (b *Backend) setMissing(g *group, missing bool) {
+	if !missing {
+		if _, was := b.missing.LoadAndDelete(g.name); was {
+			b.Log.Info("LDAP group was found again", "group", g.name, "dn", g.dn)
+		}
+	} else if len(g.denials) > 0 {
+		if _, was := b.missing.Swap(g.name, true); !was {
+			b.Log.Warn("LDAP group not found; its deny rules apply to all directory users", "group", g.name, "dn", g.dn)
+		}
+	}
+}
+
+// MissingGroups implements auth.GroupReporter.
+func (b *Backend) MissingGroups() (names []string) {
+	for _, g := range b.groups {
+		if _, missing := b.missing.Load(g.name); missing {
+			names = append(names, g.name)
+		}
+	}
+	return names
+}
+
 func (s *session) probe(status *ServerStatus) error {
 	type entry struct {
 		as          account
@@ -75,11 +119,11 @@ func (s *session) probe(status *ServerStatus) error {
 		if e.as.asUser || e.dn == "" || e.dn == everyUser {
 			continue
 		}
-		exists, err := s.matches(e.as, e.dn, anyEntry)
+		found, err := s.read(e.as, e.dn)
 		if err != nil {
 			return err
 		}
-		if !exists {
+		if found == nil {
 			status.Missing = append(status.Missing, fmt.Sprintf("%s%s = %q", Prefix, e.setting, e.dn))
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	goldap "github.com/go-ldap/ldap/v3"
 
 	"trine/internal/front/auth"
+	"trine/internal/front/outbound"
 )
 
 // session has the connections of one login to one server: one for each account, so that each binds only once.
@@ -52,6 +53,7 @@ func (s *session) dial() (*goldap.Conn, error) {
 	if config.ServerName == "" {
 		config.ServerName, _, _ = net.SplitHostPort(s.server)
 	}
+	outbound.AcceptCommonName(config)
 	transport := socket
 	if s.useSSL {
 		secured := tls.Client(socket, config)
@@ -112,39 +114,50 @@ func (s *session) bindUser(name, password string) error {
 // errTooMany is wrapped by the error of a search that matches more entries than its limit, or than the server's.
 var errTooMany = errors.New("too many entries match")
 
-// search returns the DNs of the entries that match a filter. It ignores references to other servers.
-func (s *session) search(as account, base string, scope int, filter string, limit int) (dns []string, err error) {
+// search returns the entries that match a filter, with the given attributes. It ignores references to other servers.
+// With errTooMany, it also returns the entries that it has received.
+func (s *session) search(as account, base string, scope int, filter string, limit int, attributes ...string) ([]*goldap.Entry, error) {
 	c, err := s.connect(as)
 	if err != nil {
 		return nil, err
 	}
-	const noAttributes = "1.1"
+	if len(attributes) == 0 {
+		attributes = []string{"1.1"} // an empty list would request all attributes
+	}
 	result, err := c.Search(&goldap.SearchRequest{BaseDN: base, Scope: scope, Filter: filter, SizeLimit: limit,
-		EnforceSizeLimit: true, Attributes: []string{noAttributes}})
-	if goldap.IsErrorWithCode(err, goldap.LDAPResultSizeLimitExceeded) || errors.Is(err, goldap.ErrSizeLimitExceeded) {
-		err = errTooMany
+		EnforceSizeLimit: true, Attributes: attributes})
+	switch {
+	case err == nil:
+		return result.Entries, nil
+	case goldap.IsErrorWithCode(err, goldap.LDAPResultSizeLimitExceeded), errors.Is(err, goldap.ErrSizeLimitExceeded):
+		return result.Entries, fmt.Errorf("search in %q: %w", base, errTooMany)
+	case goldap.IsErrorAnyOf(err, goldap.LDAPResultNoSuchObject, goldap.LDAPResultInvalidDNSyntax,
+		goldap.LDAPResultInsufficientAccessRights, goldap.LDAPResultReferral):
+		err = fmt.Errorf("%w: %w", errNoEntry, err)
 	}
-	if err != nil {
-		return nil, fmt.Errorf("search in %q: %w", base, err)
-	}
-	for _, entry := range result.Entries {
-		dns = append(dns, entry.DN)
-	}
-	return dns, nil
+	return nil, fmt.Errorf("search in %q: %w", base, err)
 }
+
+// errNoEntry is wrapped by the error of a search whose base does not exist on the server, or is hidden from the account.
+var errNoEntry = errors.New("entry not found")
 
 // anyEntry is a filter that every entry matches.
 const anyEntry = "(objectClass=*)"
 
-// matches reports whether the entry with a DN exists and matches a filter.
-func (s *session) matches(as account, dn, filter string) (bool, error) {
-	found, err := s.search(as, dn, goldap.ScopeBaseObject, filter, 1)
-	if e, ok := errors.AsType[*goldap.Error](err); ok && s.conns[as] != nil &&
-		(e.ResultCode == goldap.LDAPResultNoSuchObject || e.ResultCode == goldap.LDAPResultInvalidDNSyntax) {
-		return false, nil
+// read returns the entry with a DN, or nil if the account cannot see it.
+func (s *session) read(as account, dn string, attributes ...string) (*goldap.Entry, error) {
+	found, err := s.search(as, dn, goldap.ScopeBaseObject, anyEntry, 1, attributes...)
+	switch {
+	case errors.Is(err, errNoEntry):
+		return nil, nil
+	case err != nil || len(found) == 0:
+		return nil, err
 	}
-	return len(found) > 0, err
+	return found[0], nil
 }
+
+// anyOf returns a filter that matches if one of the given filters does.
+func anyOf(filters []string) string { return "(|" + strings.Join(filters, "") + ")" }
 
 func equality(attribute, value string) string {
 	return "(" + attribute + "=" + goldap.EscapeFilter(value) + ")"

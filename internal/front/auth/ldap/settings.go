@@ -28,6 +28,7 @@ const (
 // Settings are the parsed settings auth_ldap.*.
 type Settings struct {
 	servers          []string // host:port
+	port             int
 	timeout          time.Duration
 	useSSL, startTLS bool
 
@@ -39,6 +40,9 @@ type Settings struct {
 	lookupBind, otherBind       account
 	groupBase                   string
 	groups                      []group
+
+	// Warnings describe settings that are valid, but probably do not have the intended effect.
+	Warnings []string
 }
 
 // account is who searches the directory: the user who logs in, a service account, or, without a DN, anonymous.
@@ -49,8 +53,13 @@ type account struct {
 
 // reader removes each setting that it reads, so that unknown ones remain.
 type reader struct {
-	left map[string]string
-	errs []error
+	left     map[string]string
+	errs     []error
+	warnings []string
+}
+
+func (r *reader) warn(format string, args ...any) {
+	r.warnings = append(r.warnings, fmt.Sprintf(format, args...))
 }
 
 func (r *reader) fail(format string, args ...any) {
@@ -166,6 +175,7 @@ func Parse(settings map[string]string) (*Settings, error) {
 	for _, name := range slices.Sorted(maps.Keys(r.left)) {
 		r.fail("unsupported setting %s%s; see docs/security/LDAP.md", Prefix, name)
 	}
+	s.Warnings = r.warnings
 	return s, errors.Join(r.errs...)
 }
 
@@ -175,12 +185,12 @@ func (s *Settings) readConnection(r *reader) {
 	if s.useSSL {
 		port = 636
 	}
-	port = r.number("port", port, 65535)
+	s.port = r.number("port", port, 65535)
 	for _, host := range r.list("servers") {
 		if host == "" || strings.ContainsAny(host, ":/ ") && net.ParseIP(host) == nil {
 			r.fail("invalid server %q in %[2]sservers (use a host name or an IP address, and %[2]sport)", host, Prefix)
 		}
-		s.servers = append(s.servers, net.JoinHostPort(host, strconv.Itoa(port)))
+		s.servers = append(s.servers, net.JoinHostPort(host, strconv.Itoa(s.port)))
 	}
 	s.timeout = time.Duration(r.number("timeout", int(defaultTimeout.Milliseconds()), int(timeoutMax.Milliseconds()))) * time.Millisecond
 	before := len(r.left)
@@ -209,8 +219,8 @@ func (s *Settings) CheckRole(authorizes, withoutPassword bool) error {
 	case authorizes && len(s.groups) == 0:
 		return fmt.Errorf("directory users would have no permissions: add %sgroups.NAME.dn, or use local permissions with "+
 			"auth_backends.N.authn = ldap and auth_backends.N.authz = internal", Prefix)
-	case !authorizes && len(s.groups) > 0:
-		return fmt.Errorf("%sgroups has no effect, because ldap only checks passwords in auth_backends", Prefix)
+	case !authorizes && slices.ContainsFunc(s.groups, func(g group) bool { return len(g.grants)+len(g.rules) > 0 }):
+		return fmt.Errorf("%sgroups can only have tags, because ldap only checks passwords in auth_backends", Prefix)
 	case withoutPassword && s.needsPassword():
 		return fmt.Errorf("ldap can provide the permissions for another backend only with %sother_bind.user_dn", Prefix)
 	}

@@ -39,6 +39,32 @@ func TestInvalidSettingsAreRefused(t *testing.T) {
 	}
 }
 
+func TestIneffectiveSettingsCauseWarnings(t *testing.T) {
+	const denies = "groups.a.rules.1=deny all topic secret*"
+	for text, want := range map[string]string{
+		"groups.a.vhosts=/;groups.a.read=^{username}$;groups.a.tags=management;" + denies:      "",
+		"groups.a.vhosts=/;groups.a.topic_read=^${username}":                                   "topic_read: ${username} is not a variable",
+		"groups.a.tags=management, adminstrator":                                               `"adminstrator" grants no access`,
+		"groups.a.rules.1=deny all topic *secret":                                              "only at the end",
+		"groups.a.rules.1=deny all topic *":                                                    "",
+		"group_lookup_base=OU=Groups;" + denies:                                                "",
+		"group_lookup_base=ou=people;" + denies:                                                "only its direct members",
+		"group_lookup_base=ou=people;groups.a.nested=false;" + denies:                          "",
+		"group_lookup_base=ou=groups;groups.a.nested=true;groups.a.member_attribute=memberUid": "nested has no effect",
+		"port=3269;" + denies:                                                                  "universal group",
+	} {
+		settings := map[string]string{"servers.1": "host", "groups.a.dn": "cn=a,ou=groups"}
+		for setting := range strings.SplitSeq(text, ";") {
+			name, value, _ := strings.Cut(setting, "=")
+			settings[name] = value
+		}
+		s, err := Parse(settings)
+		if got := strings.Join(s.Warnings, "; "); err != nil || !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%s: got %q (%v), want %q", text, got, err, want)
+		}
+	}
+}
+
 func TestAmbiguousSpellingsOfNamesAreRefused(t *testing.T) {
 	for name, valid := range map[string]bool{"Ann Lee": true, `CORP\ann`: true, "jürgen": true, "山田": true, "": false, " ann": false,
 		"Ann  Lee": false, "ａnn": false, "a\u00adnn": false, "a\u034fnn": false, "ann\x00": false, "ju\u0308rgen": false, "\xff": false} {
