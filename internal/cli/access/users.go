@@ -132,6 +132,7 @@ func (c *commands) createUser() *cobra.Command {
 	var p password
 	var tags []string
 	var grant string
+	var noPassword bool
 	cmd := &cobra.Command{
 		Use:     "create NAME",
 		Aliases: []string{"add"},
@@ -148,11 +149,14 @@ func (c *commands) createUser() *cobra.Command {
 			} else if !remote.NotFound(err) {
 				return err
 			}
-			word, err := p.read()
-			if err != nil {
+			body := map[string]string{"tags": strings.Join(tags, ",")}
+			if noPassword {
+				body["password_hash"] = ""
+			} else if word, err := p.read(); err == nil {
+				body["password"] = word
+			} else {
 				return err
 			}
-			body := map[string]string{"password": word, "tags": strings.Join(tags, ",")}
 			if err := c.Call(http.MethodPut, path, nil, body, nil); err != nil {
 				return err
 			}
@@ -167,6 +171,8 @@ func (c *commands) createUser() *cobra.Command {
 		},
 	}
 	p.flags(cmd)
+	cmd.Flags().BoolVar(&noPassword, "no-password", false, "create a user who logs in only with a certificate or through an LDAP or HTTP backend")
+	cmd.MarkFlagsMutuallyExclusive("password", "password-file", "no-password")
 	cmd.Flags().StringSliceVar(&tags, "tags", nil, tagsHelp)
 	cmd.Flags().StringVar(&grant, "grant", "", "virtual host in which to grant full AMQP permissions")
 	_ = cmd.RegisterFlagCompletionFunc("grant", c.complete("vhosts", 100)) // it is there
