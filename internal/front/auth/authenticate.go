@@ -1,10 +1,13 @@
 package auth
 
 import (
+	"cmp"
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
 	"fmt"
+	"slices"
+	"strconv"
 	"time"
 
 	"trine/internal/core"
@@ -18,8 +21,8 @@ const (
 	// backendGrace is how long a client that can do without a backend's answer waits for it.
 	backendGrace = 500 * time.Millisecond
 
-	externalNameBytesMax     = 256
-	externalPasswordBytesMax = 8 << 10
+	directoryNameBytesMax = 256
+	credentialBytesMax    = 8 << 10 // of a username or a password, either of which can be a token
 )
 
 const invalidCredentials = "invalid username or password"
@@ -30,8 +33,8 @@ func (g *Gate) HasBackends() bool { return len(g.backends) > 0 }
 // UsesBackend reports whether the chain includes an external backend.
 func (g *Gate) UsesBackend(name string) bool { return g.backends[name] != nil }
 
-// Authenticate checks a password with the backends in the order of the chain. The error is Denied if all of them
-// refuse it, and otherwise Unavailable. Clients may see it: the backends' reasons are only logged.
+// Authenticate checks credentials with the backends in the order of the chain. The error is Denied if all of them
+// refuse them, and otherwise Unavailable. Clients may see it: the backends' reasons are only logged.
 //
 // Authenticate may wait for several seconds, so do not call it on an event loop or with a connection's lock held.
 func (g *Gate) Authenticate(ctx context.Context, c Credentials, i socket.Info) (Principal, error) {
@@ -84,19 +87,22 @@ type attempt struct {
 	info     socket.Info
 	uncached bool
 
-	localPassword bool // it is that of the local user
-	results       []BackendResult
+	isLocalUser bool // the password or the certificate is that of the local user
+	results     []BackendResult
 }
 
 func (a *attempt) run(ctx context.Context) (Principal, error) {
 	g := a.gate
+	if !a.Certificate {
+		a.User = cmp.Or(a.User, UnnamedUser)
+	}
 	local := g.Snapshot().users[a.User]
-	a.localPassword = local != nil && g.right(a.User, a.Password, local)
+	a.isLocalUser = local != nil && (a.Certificate || g.right(a.User, a.Password, local))
 	steps := g.chain.steps
 	if len(steps) == 0 {
 		steps = []step{{stepBackend{name: Internal}, stepBackend{name: Internal}}}
 	}
-	if a.localPassword && g.chain.AcceptsLocalUsers() { // earlier backends have precedence only if they respond promptly
+	if a.isLocalUser && g.chain.AcceptsLocalUsers() { // earlier backends have precedence only if they respond promptly
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, backendGrace)
 		defer cancel()
@@ -119,7 +125,7 @@ func (a *attempt) run(ctx context.Context) (Principal, error) {
 			err = &core.Error{Op: "log in", Name: a.User, Kind: core.Unavailable, Err: ErrBackendUnavailable}
 		}
 	}
-	if local == nil { // the duration of a refusal must not reveal which local users exist
+	if local == nil && !a.Certificate { // the duration of a refusal must not reveal which local users exist
 		g.right(a.User, a.Password, nil)
 	}
 	return Principal{}, err
@@ -128,30 +134,69 @@ func (a *attempt) run(ctx context.Context) (Principal, error) {
 // try applies one step. detail describes what its backends have found.
 func (a *attempt) try(ctx context.Context, s step) (p Principal, detail string, err error) {
 	p = Principal{User: a.User, Addr: Addr(a.info)}
-	exists := a.gate.Snapshot().users[a.User] != nil
+	local := a.gate.Snapshot().users[a.User]
 	switch {
 	case s.authn.name != Internal:
 		if p.Identity, err = a.authenticate(ctx, s.authn); err != nil {
 			return p, "", err
 		}
 		p.CheckedBy, p.recheck, detail = s.authn.name, p.Identity.Recheck, p.Identity.Detail
-	case !exists:
+	case local == nil:
 		return p, "", Refusal(string(NoUser))
-	case !a.localPassword:
+	case !a.isLocalUser:
 		return p, "", Refusal("wrong password")
+	case local.Disabled && s.authz.name != Internal: // the caller checks that only for local permissions
+		return p, "", Refusal(string(IsDisabled))
 	}
-	switch s.authz.name {
-	case Internal:
-		if p.Identity = nil; !exists {
-			err = Refusal("the password is correct, but there is no local user with this name to provide the permissions")
-		}
-	case s.authn.name:
+	if s.authz.name == s.authn.name {
+		return p, detail, nil
+	}
+	p.Authn, p.Identity = p.Identity, nil
+	switch {
+	case s.authz.name == Internal && local == nil:
+		return p, "", Refusal("the user is authenticated, but there is no local user with this name to provide the permissions")
+	case s.authz.name == Internal:
+		return p, detail, nil
+	case a.gate.backends[s.authz.name].RelaysCredentials:
+		p.Identity, err = a.authenticate(ctx, s.authz)
 	default:
-		if p.Identity, err = a.gate.lookup(ctx, s.authz.name, a.User, a.ttl(s.authz)); err == nil {
-			detail = p.Identity.Detail
+		p.Identity, err = a.gate.lookup(ctx, s.authz.name, a.User, a.ttl(s.authz))
+	}
+	if err != nil {
+		return p, "", err
+	}
+	return a.gate.withAuthnTags(p), p.Identity.Detail, nil
+}
+
+// withAuthnTags gives p's identity the tags of another backend that has authenticated the user: those of p.Authn, or
+// else those of the local user.
+func (g *Gate) withAuthnTags(p Principal) Principal {
+	var tags []string
+	if p.Authn != nil {
+		tags = p.Authn.Tags
+	} else if local := g.Snapshot().users[p.User]; local != nil {
+		tags = local.Tags
+	}
+	id := *p.Identity // logins share the original
+	if b := g.backends[id.Backend]; b.RelaysCredentials {
+		id.Tags = tags
+		b.Backend.Authorize(&id) // its requests contain the tags
+	} else {
+		id.Tags = mergeTags(tags, id.Tags)
+	}
+	p.Identity = &id
+	return p
+}
+
+// mergeTags returns a new list with the tags of first, followed by the other tags of second.
+func mergeTags(first, second []string) []string {
+	all := append([]string{}, first...)
+	for _, tag := range second {
+		if !slices.Contains(all, tag) {
+			all = append(all, tag)
 		}
 	}
-	return p, detail, err
+	return all
 }
 
 func (a *attempt) ttl(b stepBackend) time.Duration {
@@ -163,16 +208,32 @@ func (a *attempt) ttl(b stepBackend) time.Duration {
 
 func (a *attempt) authenticate(ctx context.Context, from stepBackend) (*Identity, error) {
 	b, c := a.gate.backends[from.name], a.Credentials
-	switch {
-	case c.User == "" || c.Password == "": // a directory would treat that as an anonymous login, and accept it
-		return nil, Refusal("the username or the password is empty")
-	case len(c.User) > externalNameBytesMax || len(c.Password) > externalPasswordBytesMax:
-		return nil, Refusal("the username or the password is too long")
-	case !b.UsesClientID:
+	if err := b.checkForm(c); err != nil {
+		return nil, err
+	}
+	if c.Certificate && !b.RelaysCredentials {
+		return a.gate.lookup(ctx, from.name, c.User, a.ttl(from))
+	}
+	if !b.UsesClientID {
 		c.VHost, c.ClientID = "", ""
 	}
-	key := a.gate.callKey("authenticate", c.User, c.Password, c.VHost, c.ClientID)
+	key := a.gate.callKey("authenticate", c.User, c.Password, strconv.FormatBool(c.Certificate), c.VHost, c.ClientID)
 	return b.get(ctx, key, a.ttl(from), func(ctx context.Context) (*Identity, error) { return b.Backend.Authenticate(ctx, c) })
+}
+
+// checkForm refuses the credentials that the backend must not be asked about.
+func (o *BackendOptions) checkForm(c Credentials) error {
+	switch noPassword := c.Password == "" && !c.Certificate; {
+	case c.Certificate && (c.User == "" || c.User == UnnamedUser):
+		return Refusal("the certificate has no name in the field that --login-from selects")
+	case max(len(c.User), len(c.Password)) > credentialBytesMax, len(c.User) > directoryNameBytesMax && !o.RelaysCredentials:
+		return Refusal("the username or the password is too long")
+	case noPassword && c.ClientID != "": // RabbitMQ never asks about that, so a service may mistake it for a certificate
+		return Refusal("the MQTT client has sent no password")
+	case (noPassword || c.User == UnnamedUser) && !o.RelaysCredentials: // a directory would accept it as an anonymous bind
+		return Refusal("the username or the password is empty")
+	}
+	return nil
 }
 
 func (g *Gate) lookup(ctx context.Context, backend, user string, ttl time.Duration) (*Identity, error) {

@@ -13,9 +13,10 @@ import (
 // An error of the kind core.Denied, such as one from [Refusal], means that the service has refused the user. Any other
 // error means that it is unavailable. Errors appear in logs, so they must not contain secrets.
 type Backend interface {
-	// Authenticate checks a password. Neither the name nor the password is empty.
+	// Authenticate checks credentials. Unless the backend has [BackendOptions.RelaysCredentials], they are a username
+	// and a password, and neither is empty.
 	Authenticate(ctx context.Context, c Credentials) (*Identity, error)
-	// Lookup returns the identity of a user whose password was checked earlier or by another backend.
+	// Lookup returns the identity of a user who was authenticated earlier, by a certificate or by another backend.
 	Lookup(ctx context.Context, user string) (*Identity, error)
 	// Authorize adds the rights to an identity that has only its name, tags and groups. It must not block.
 	Authorize(id *Identity)
@@ -25,14 +26,27 @@ type Backend interface {
 type Credentials struct {
 	User, Password string
 
+	// Certificate is set if User is the name in the client's verified certificate. There is no password then, so never
+	// set it for a name that the client has sent.
+	Certificate bool
+
 	// Set for MQTT clients, and passed only to backends with [BackendOptions.UsesClientID].
 	VHost, ClientID string
 }
+
+// UnnamedUser is the name of a client that has logged in with an empty username. Its principal cannot have the empty
+// name, which stands for an anonymous client.
+const UnnamedUser = "[unnamed]"
 
 // BackendOptions describe a backend in a [Chain].
 type BackendOptions struct {
 	Backend      Backend
 	UsesClientID bool // the result of a login depends on the client ID and the virtual host
+
+	// RelaysCredentials is set if Authenticate passes whatever a client has sent to a service, including an empty
+	// password and a certificate's name. It also gets the credentials that another backend has accepted, instead of
+	// Lookup. Its tags are then ignored, as in RabbitMQ.
+	RelaysCredentials bool
 
 	Decisions *DecisionCache // set if the backend is a Decider, so that the gate can log its failures
 }

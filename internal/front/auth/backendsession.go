@@ -30,6 +30,7 @@ type backendSession struct {
 	Tags         []string  `json:"tags,omitempty"`
 	Groups       []string  `json:"groups,omitempty"`
 	Ends         time.Time `json:"ends"`
+	AuthnTags    []string  `json:"authn_tags,omitempty"` // of Principal.Authn
 }
 
 // NewSessionFor returns the token and the lifetime of a session for a principal that has just logged in with a password.
@@ -44,6 +45,9 @@ func (g *Gate) NewSessionFor(ctx context.Context, p Principal, now time.Time) (s
 	}
 	if id := p.Identity; id != nil {
 		s.Authz, s.RecheckAuthz, s.Tags, s.Groups = id.Backend, id.Recheck, id.Tags, id.Groups
+	}
+	if p.Authn != nil {
+		s.AuthnTags = p.Authn.Tags
 	}
 	sealed, err := g.Seal(ctx, backendSessionPurpose, s)
 	if len(sealed) > cookieBytesMax {
@@ -64,8 +68,10 @@ func (g *Gate) resumeBackendSession(ctx context.Context, token string, i socket.
 		return Principal{}, ErrSessionEnded
 	}
 	if s.RecheckAuthn && s.Authn != s.Authz {
-		if _, err := g.recheck(ctx, g.chain.steps[at].authn, s.User); err != nil {
+		if id, err := g.recheck(ctx, g.chain.steps[at].authn, s.User); err != nil {
 			return Principal{}, err
+		} else if id != nil {
+			s.AuthnTags = id.Tags
 		}
 	}
 	p := Principal{User: s.User, Addr: Addr(i)}
@@ -82,6 +88,12 @@ func (g *Gate) resumeBackendSession(ctx context.Context, token string, i socket.
 	}
 	if err != nil {
 		return Principal{}, err
+	}
+	if s.Authn != s.Authz && s.Authn != Internal {
+		p.Authn = &Identity{Name: s.User, Tags: s.AuthnTags, Backend: s.Authn}
+	}
+	if s.Authn != s.Authz && s.Authz != Internal {
+		p = g.withAuthnTags(p)
 	}
 	return p, g.Snapshot().comes(p)
 }

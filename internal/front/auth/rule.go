@@ -78,6 +78,8 @@ type Principal struct {
 	Identity *Identity
 	// CheckedBy names the external backend that has checked the password, if any.
 	CheckedBy string
+	// Authn is that backend's identity, if the rights come from elsewhere. Only its tags apply.
+	Authn *Identity
 
 	recheck bool // that backend can tell later whether the user still exists
 }

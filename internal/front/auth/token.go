@@ -45,7 +45,11 @@ func (s *Snapshot) accountOf(p *Principal) *account {
 	if p.Identity != nil {
 		return &account{Tags: p.Identity.Tags}
 	}
-	return s.users[p.User]
+	a := s.users[p.User]
+	if a != nil && p.Authn != nil && len(p.Authn.Tags) > 0 {
+		return &account{Super: a.Super, Tags: mergeTags(p.Authn.Tags, a.Tags)}
+	}
+	return a
 }
 
 // AccountOf returns a principal's account. For a token or an identity, it has the name and the tags and nothing else.
@@ -54,7 +58,11 @@ func (s *Snapshot) AccountOf(p Principal) (Account, bool) {
 	if !p.Local() {
 		return Account{Name: p.User, Tags: append([]string{}, s.accountOf(&p).Tags...)}, true
 	}
-	return s.Account(p.User)
+	a, exists := s.Account(p.User)
+	if exists && p.Authn != nil {
+		a.Tags = mergeTags(p.Authn.Tags, a.Tags)
+	}
+	return a, exists
 }
 
 // AccountOf is [Snapshot.AccountOf] for the current snapshot.

@@ -67,10 +67,11 @@ type principal struct {
 	Token json.RawMessage `json:"token,omitempty"`
 
 	Identity *auth.Identity `json:"identity,omitempty"`
+	Authn    *auth.Identity `json:"authn,omitempty"`
 }
 
 func encodePrincipal(p auth.Principal) *principal {
-	encoded := &principal{User: p.User, Addr: p.Addr, Shown: p.Shown}
+	encoded := &principal{User: p.User, Addr: p.Addr, Shown: p.Shown, Authn: p.Authn}
 	if p.Identity != nil { // an earlier release ignores the identity, and must not find a local user instead
 		encoded.User, encoded.Identity = "\x00"+p.QualifiedName(), p.Identity
 	}
@@ -84,7 +85,7 @@ func (p *principal) decode() (decoded auth.Principal, err error) {
 	if p == nil {
 		return decoded, Errorf(core.Invalid, "the command has no caller")
 	}
-	decoded = auth.Principal{User: p.User, Addr: p.Addr, Shown: p.Shown}
+	decoded = auth.Principal{User: p.User, Addr: p.Addr, Shown: p.Shown, Authn: p.Authn}
 	if p.Identity != nil {
 		decoded.User, decoded.Identity = p.Identity.Name, p.Identity
 	}

@@ -107,6 +107,7 @@ func (c *converter) rabbitAuthBackends() {
 		listed := lines[slices.IndexFunc(lines, func(l *Line) bool { return strings.HasSuffix(l.value, name) })]
 		if i := slices.IndexFunc(authBackends, func(b authBackend) bool { return b.name == name }); i >= 0 {
 			c.authBackendSettings(authBackends[i], listed, &chain)
+			c.warnOfDifferences(name, &chain)
 		} else {
 			listed.fail("Trine does not have this authentication backend; create users with trine user create, or load them with --definitions")
 		}
@@ -115,6 +116,24 @@ func (c *converter) rabbitAuthBackends() {
 		for _, l := range c.takeAll(`auth_` + b.name + `\..*`) {
 			l.warn("ignored, because no usable entry of auth_backends includes " + b.name)
 		}
+	}
+}
+
+// warnOfDifferences warns about the ways in which a backend of the chain decides differently than RabbitMQ's.
+func (c *converter) warnOfDifferences(backend string, chain *auth.Chain) {
+	warn := func(why, page string) {
+		c.implied("auth_" + backend).warn(why + "; see docs/security/" + page + "#differences-from-rabbitmq")
+	}
+	if backend == auth.HTTPBackend {
+		warn("Trine follows no redirects, and requires the word allow in a response, but ignores a line break after it", "HTTP-AUTH.md")
+		return
+	}
+	warn("Trine escapes usernames in DNs, and refuses names with extra spaces or more than 256 bytes", "LDAP.md")
+	if chain.AuthorizesOnly(backend) {
+		warn("where the directory only provides permissions, Trine does not check the user's password in it", "LDAP.md")
+	}
+	if c.assigned["tls.clients-ca"] != "" && c.assigned["amqp.login-from"] != quote("none") {
+		warn("Trine searches for the entry of a certificate's name, and refuses the login if there is none", "LDAP.md")
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"trine/internal/front/auth"
+	"trine/internal/front/outbound"
 )
 
 const (
@@ -32,6 +33,7 @@ type Options struct {
 // Backend implements auth.Backend and auth.Decider.
 type Backend struct {
 	settings  *settings
+	dialer    net.Dialer
 	transport *http.Transport // unlike a client, it follows no redirects
 	decisions *auth.DecisionCache
 	slots     chan struct{}
@@ -44,38 +46,68 @@ func New(values map[string]string, o Options) (*Backend, error) {
 		return nil, err
 	}
 	b := &Backend{settings: s, slots: make(chan struct{}, decisionCallsMax)}
-	connect := s.requestTimeout // a dial can outlast its request
-	if s.connectionTimeout != 0 {
-		connect = s.connectionTimeout
-	}
-	b.transport = &http.Transport{DialContext: (&net.Dialer{Timeout: connect}).DialContext, TLSClientConfig: s.tls,
-		TLSHandshakeTimeout: connect, MaxIdleConnsPerHost: decisionCallsMax, IdleConnTimeout: time.Minute,
+	b.dialer.Timeout = cmp.Or(s.connectionTimeout, s.requestTimeout) // a dial can outlast its request
+	b.transport = &http.Transport{DialContext: b.dialer.DialContext, DialTLSContext: b.dialTLS,
+		MaxIdleConnsPerHost: decisionCallsMax, IdleConnTimeout: time.Minute,
 		MaxResponseHeaderBytes: headerBytesMax, DisableCompression: true}
 	b.decisions = auth.NewDecisionCache(b, o.CacheTTL)
 	return b, nil
 }
 
-// ChainOptions returns the backend's entry for an auth.Chain.
-func (b *Backend) ChainOptions() auth.BackendOptions {
-	return auth.BackendOptions{Backend: b, UsesClientID: true, Decisions: b.decisions}
+// dialTLS connects to the service. The timeout applies to the connection, and again to the handshake.
+func (b *Backend) dialTLS(ctx context.Context, network, address string) (net.Conn, error) {
+	socket, err := b.dialer.DialContext(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	config := b.settings.tls.Clone()
+	if config.ServerName == "" {
+		config.ServerName, _, _ = net.SplitHostPort(address) // the dialer has accepted it
+	}
+	outbound.AcceptCommonName(config)
+	ctx, cancel := context.WithTimeout(ctx, b.dialer.Timeout)
+	defer cancel()
+	secured := tls.Client(socket, config)
+	if err := secured.HandshakeContext(ctx); err != nil {
+		_ = socket.Close()
+		return nil, fmt.Errorf("TLS handshake failed: %w", err)
+	}
+	return secured, nil
 }
 
-// Authenticate implements auth.Backend.
+// ChainOptions returns the backend's entry for an auth.Chain.
+func (b *Backend) ChainOptions() auth.BackendOptions {
+	return auth.BackendOptions{Backend: b, UsesClientID: true, RelaysCredentials: true, Decisions: b.decisions}
+}
+
+// Authenticate implements auth.Backend. Only the request for a client with a certificate has no password parameter.
 func (b *Backend) Authenticate(ctx context.Context, c auth.Credentials) (*auth.Identity, error) {
-	form := url.Values{"username": {c.User}, "password": {c.Password}}
+	form := url.Values{}
+	if !c.Certificate {
+		form.Set("password", c.Password)
+	}
 	if c.ClientID != "" {
 		form.Set("vhost", c.VHost)
 		form.Set("client_id", c.ClientID)
 	}
-	return b.identify(ctx, form)
+	return b.identify(ctx, c.User, form)
 }
 
 // Lookup implements auth.Backend. The request has no password, as for a client with a certificate in RabbitMQ.
 func (b *Backend) Lookup(ctx context.Context, user string) (*auth.Identity, error) {
-	return b.identify(ctx, url.Values{"username": {user}})
+	return b.identify(ctx, user, url.Values{})
 }
 
-func (b *Backend) identify(ctx context.Context, form url.Values) (*auth.Identity, error) {
+// sentName returns a username as the client has sent it.
+func sentName(user string) string {
+	if user == auth.UnnamedUser {
+		return ""
+	}
+	return user
+}
+
+func (b *Backend) identify(ctx context.Context, user string, form url.Values) (*auth.Identity, error) {
+	form.Set("username", sentName(user))
 	ctx, cancel := context.WithTimeout(ctx, b.settings.requestTimeout)
 	defer cancel()
 	allowed, rest, err := b.ask(ctx, userPath, form)
@@ -87,17 +119,15 @@ func (b *Backend) identify(ctx context.Context, form url.Values) (*auth.Identity
 	case !allowed:
 		return nil, auth.Refusal("denied by the HTTP service")
 	}
-	return &auth.Identity{Name: form.Get("username"), Tags: strings.Fields(strings.ToLower(rest))}, nil
+	return &auth.Identity{Name: user, Tags: strings.Fields(strings.ToLower(rest))}, nil
 }
 
 // Ping implements auth.Pinger. It only connects, because the service has no request that is not about a user.
 func (b *Backend) Ping(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, b.transport.TLSHandshakeTimeout)
-	defer cancel()
 	u := b.settings.urls[userPath]
-	dial := b.transport.DialContext
+	dial := b.dialer.DialContext
 	if u.Scheme == "https" {
-		dial = (&tls.Dialer{Config: b.settings.tls}).DialContext
+		dial = b.dialTLS
 	}
 	conn, err := dial(ctx, "tcp", net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), u.Scheme)))
 	if err != nil {
@@ -127,7 +157,7 @@ func (b *Backend) Allows(ctx context.Context, q auth.Question) (allowed bool, er
 
 // formOf returns the setting with the URL for a question, and RabbitMQ's parameters.
 func formOf(q auth.Question) (path string, form url.Values) {
-	form = url.Values{"username": {q.User}, "vhost": {q.VHost}, "tags": {q.Tags}}
+	form = url.Values{"username": {sentName(q.User)}, "vhost": {q.VHost}, "tags": {q.Tags}}
 	clientID := "client_id"
 	if q.Resource == "" {
 		path = vhostPath
@@ -141,7 +171,7 @@ func formOf(q auth.Question) (path string, form url.Values) {
 	if q.Resource == "topic" {
 		path, clientID = topicPath, "variable_map.client_id"
 		form.Set("routing_key", q.RoutingKey)
-		form.Set("variable_map.username", q.User)
+		form.Set("variable_map.username", sentName(q.User))
 		form.Set("variable_map.vhost", q.VHost)
 	}
 	if q.ClientID != "" {

@@ -1,6 +1,8 @@
 package httpauth
 
 import (
+	"crypto/tls"
+	"crypto/x509/pkix"
 	"encoding/pem"
 	"io"
 	"log"
@@ -14,6 +16,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/auth"
+	"trine/internal/server/certtest"
 )
 
 var alice = auth.Credentials{User: "alice", Password: "s3cret"}
@@ -69,6 +72,8 @@ func TestRequestsHaveRabbitMQsParameters(t *testing.T) {
 		expect(b.Authenticate(ctx, auth.Credentials{User: "a&tags=x", Password: "p w"}))("/user password=p+w&username=a%26tags%3Dx")
 		expect(b.Authenticate(ctx, auth.Credentials{User: "a", Password: "p", VHost: "/", ClientID: "c"}))(
 			"/user client_id=c&password=p&username=a&vhost=%2F")
+		expect(b.Authenticate(ctx, auth.Credentials{User: "a", Certificate: true}))("/user username=a")
+		expect(b.Authenticate(ctx, auth.Credentials{User: auth.UnnamedUser}))("/user password=&username=")
 		expect(b.Lookup(ctx, "a"))("/user username=a")
 		expect(b.Allows(ctx, auth.Question{User: "a", Tags: "x y", VHost: "v", IP: "::1"}))("/vhost ip=%3A%3A1&tags=x+y&username=a&vhost=v")
 		q := auth.Question{User: "a", VHost: "v", ClientID: "c", Resource: "queue", Name: "q", Permission: "read"}
@@ -160,6 +165,24 @@ func TestServiceCertificateIsVerified(t *testing.T) {
 		_, err := open(t, s.URL, c.settings...).Authenticate(t.Context(), alice)
 		if (err == nil) != c.accepted || err != nil && strings.Contains(err.Error(), alice.Password) {
 			t.Errorf("with %v: got %v", c.settings, err)
+		}
+	}
+}
+
+func TestCommonNameOfServiceIsAccepted(t *testing.T) {
+	ca := certtest.NewAuthority(t, "service")
+	pair, err := tls.LoadX509KeyPair(ca.Sign(2, pkix.Name{CommonName: "auth.example"}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "allow") }))
+	s.TLS, s.Config.ErrorLog = &tls.Config{Certificates: []tls.Certificate{pair}}, log.New(io.Discard, "", 0)
+	s.StartTLS()
+	defer s.Close()
+	for name, accepted := range map[string]bool{"auth.example": true, "other.example": false} {
+		b := open(t, s.URL, "ssl_options.cacertfile", ca.File, "ssl_options.sni", name)
+		if _, err := b.Authenticate(t.Context(), alice); (err == nil) != accepted || (b.Ping(t.Context()) == nil) != accepted {
+			t.Errorf("with the name %s: got %v", name, err)
 		}
 	}
 }

@@ -57,7 +57,7 @@ func (s *Session) Verification(message []byte) *Verification {
 // Run parses the message and verifies its token or password.
 func (v *Verification) Run() {
 	if x := v.exchange; x.Mechanism == plain {
-		if parts := strings.SplitN(v.message, "\x00", 4); len(parts) == 3 { // Step reports a malformed message
+		if parts := strings.SplitN(v.message, "\x00", 4); len(parts) == 3 && parts[1] != "" && parts[2] != "" { // Step refuses others
 			v.principal, v.err = x.gate.Authenticate(context.Background(), auth.Credentials{User: parts[1], Password: parts[2]}, x.info)
 		}
 		return

@@ -132,8 +132,15 @@ func Named(mechanism string, response []byte) string {
 	return user
 }
 
-// Credentials returns the username and the password in a mechanism's response, and reports whether it has them.
-func Credentials(mechanism string, response []byte) (auth.Credentials, bool) {
+// Credentials returns what a client logs in with, and reports whether the mechanism and its response are valid. The
+// name for EXTERNAL comes only from the verified certificate, never from the response.
+func Credentials(mechanism string, response []byte, s *tls.ConnectionState, from From) (auth.Credentials, bool) {
+	switch cert := certificate(s); {
+	case mechanism == anonymous:
+		return auth.Credentials{User: "guest", Password: "guest"}, true
+	case mechanism == external && cert != nil:
+		return auth.Credentials{User: from.nameIn(cert), Certificate: true}, true
+	}
 	user, password, ok := credentials(mechanism, response)
 	return auth.Credentials{User: user, Password: password}, ok
 }

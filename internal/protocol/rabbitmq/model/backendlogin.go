@@ -9,13 +9,13 @@ import (
 	"trine/internal/protocol/rabbitmq/wire"
 )
 
-// loginWithBackends logs in a client with a password. If a backend is unavailable, the error has the code
-// wire.ConnectionForced, because clients do not retry after wire.AccessRefused.
+// loginWithBackends logs in a client with a password or a certificate. If a backend is unavailable, the error has the
+// code wire.ConnectionForced, because clients do not retry after wire.AccessRefused.
 func (c *Client) loginWithBackends(credentials auth.Credentials, done func(error)) {
 	c.authenticate(credentials, func(p auth.Principal, err error) {
 		switch {
 		case err == nil:
-			c.user, c.identity = p.User, p.Identity
+			c.user, c.identity, c.authn = p.User, p.Identity, p.Authn
 			done(nil)
 		case errors.Is(err, auth.ErrBackendUnavailable):
 			socket.RefuseLogin(c.wire, credentials.User, err)

@@ -61,6 +61,7 @@ type Client struct {
 	mechanism    string
 	token        *oauth.Token   // nil for a local user
 	identity     *auth.Identity // set if an external backend provides the rights
+	authn        *auth.Identity // see auth.Principal.Authn
 	unrestricted bool           // exempt from permission checks
 	rights       acl.Rights
 	counted      bool   // in the broker's usageTracker
@@ -99,7 +100,7 @@ const LocalSpace = 1 << 63
 // listed nor counted. A principal without a name has every permission. The ID of w must contain LocalSpace.
 func (b *Broker) ConnectLocal(w socket.Wire, h ClientHandler, p auth.Principal, vhost string) *Client {
 	c := b.newClient(w, AMQP091, h)
-	c.user, c.token, c.identity = p.User, p.Token, p.ForClient("").Identity
+	c.user, c.token, c.identity, c.authn = p.User, p.Token, p.ForClient("").Identity, p.Authn
 	c.enter(vhost)
 	if p.User == "" {
 		c.rights.Gate = acl.Guest{}

@@ -40,7 +40,7 @@ func (c *Client) LoginWithClientID(mechanism string, response []byte, vhost, cli
 	c.mechanism, response = mechanism, slices.Clone(response)
 	token, isToken := acl.Token(mechanism, response)
 	if gate := c.broker.opts.Gate; gate.HasBackends() && (!isToken || gate.OAuth() == nil) {
-		if credentials, ok := acl.Credentials(mechanism, response); ok {
+		if credentials, ok := acl.Credentials(mechanism, response, c.wire.Info().TLS, c.broker.opts.LoginFrom); ok {
 			credentials.VHost, credentials.ClientID = vhost, clientID
 			c.loginWithBackends(credentials, done)
 			return
@@ -144,7 +144,7 @@ func (c *Client) verifyToken(token string, done func(auth.Principal, error)) {
 
 // Principal returns who is logged in.
 func (c *Client) Principal() auth.Principal {
-	return auth.Principal{User: c.user, Addr: auth.Addr(c.wire.Info()), Token: c.token, Identity: c.identity}
+	return auth.Principal{User: c.user, Addr: auth.Addr(c.wire.Info()), Token: c.token, Identity: c.identity, Authn: c.authn}
 }
 
 // localUser returns the name of the local user who is logged in, or "" for a token or an identity. Those are not
@@ -303,6 +303,7 @@ func (c *Client) replaceSecret(p auth.Principal, err error) error {
 	}
 	c.token, c.rights.Token = p.Token, p.Token
 	c.identity, c.rights.Identity = p.Identity, p.Identity
+	c.authn, c.rights.Authn = p.Authn, p.Authn
 	for _, ch := range c.channels {
 		ch.writes = acl.Writes{}
 		for _, p := range ch.publishers {
