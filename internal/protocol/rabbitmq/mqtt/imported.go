@@ -169,7 +169,7 @@ func (c *conn) deliverImported(consumer *model.Consumer, l *core.Lend) {
 	var m mapping.Stored
 	m.Load(&l.Record, consumer.Queue.Name)
 	to, now := c.subs.matchMessage(&m, false), c.wire.Now().Wall
-	if l.Again || m.Expired(now) || !c.sendPublish(&wire.Publish{}, &m, &to, now) { // QoS 0 must not repeat a message
+	if m.Expired(now) || !c.sendPublish(&wire.Publish{}, &m, &to, now) {
 		consumer.Skipped(l)
 		consumer.Settle(l.Offset, core.Reject)
 		return
