@@ -15,7 +15,7 @@ func TestSparkplugMigratesFromRabbitMQ(t *testing.T) {
 	for _, sparkplug := range []bool{false, true} {
 		setting, namespace := fmt.Sprint("mqtt.sparkplug=", sparkplug), namespaceKey(sparkplug)
 		t.Run(setting, func(t *testing.T) {
-			source := startRabbitMQVersion(t, "4.2", "mqtt,web_mqtt,event_exchange", "verify_peer", setting)
+			source := startRabbitMQVersion(t, "4.2", "mqtt,event_exchange", "verify_peer", setting)
 			target := newBroker(t, newHosts(1)...)
 			start(t, target.prepareTrine(t, []string{setting}))
 			t.Run("migration", func(t *testing.T) {

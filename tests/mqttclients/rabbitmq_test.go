@@ -23,6 +23,11 @@ ssl_options.certfile = DIR/cert.pem
 ssl_options.keyfile = DIR/key.pem
 ssl_options.verify = VERIFY
 ssl_options.fail_if_no_peer_cert = false
+collect_statistics_interval = 500
+`
+
+// webSettings need RabbitMQ 4.3.
+const webSettings = `
 web_mqtt.ssl.ip = 127.0.0.1
 web_mqtt.ssl.port = 15676
 web_mqtt.ssl.cacertfile = DIR/ca.pem
@@ -30,12 +35,11 @@ web_mqtt.ssl.certfile = DIR/cert.pem
 web_mqtt.ssl.keyfile = DIR/key.pem
 web_mqtt.ssl.verify = VERIFY
 web_mqtt.ssl.fail_if_no_peer_cert = false
-collect_statistics_interval = 500
 `
 
 // startRabbitMQ starts one node. Verify is RabbitMQ's setting for client certificates.
 func startRabbitMQ(t *testing.T, verify string, settings ...string) *broker {
-	return startRabbitMQVersion(t, "4.3", "mqtt,web_mqtt,auth_backend_oauth2", verify, settings...)
+	return startRabbitMQVersion(t, "4.3", "mqtt,web_mqtt,auth_backend_oauth2", verify, append(settings, webSettings)...)
 }
 
 func startRabbitMQVersion(t *testing.T, version, plugins, verify string, settings ...string) *broker {
@@ -54,7 +58,7 @@ func startRabbitMQVersion(t *testing.T, version, plugins, verify string, setting
 		check(t, os.WriteFile(filepath.Join(run, name), nodes.Must(os.ReadFile(source))(t), 0o600))
 	}
 	configuration := filepath.Join(state, "extra.conf")
-	text := strings.NewReplacer("DIR", run, "VERIFY", verify).Replace(rabbitMQSettings) + strings.Join(settings, "\n") + "\n"
+	text := strings.NewReplacer("DIR", run, "VERIFY", verify).Replace(rabbitMQSettings + strings.Join(settings, "\n") + "\n")
 	check(t, os.WriteFile(configuration, []byte(text), 0o600))
 
 	rabbitmq := func(args ...string) {
