@@ -19,7 +19,7 @@ const (
 	kafka protocol = iota + 1
 	rabbitMQ
 	rocketMQ
-	mqtt
+	mqtt // for the state that RabbitMQ does not have in queues and bindings
 	several
 )
 
@@ -79,7 +79,11 @@ var quickRows = []row{
 	{"rocketmq-lite-topics", rocketMQ, liteTopics},
 	{"rocketmq-tiered", rocketMQ, tieredRocketTopic},
 
-	{"mqtt-session", mqtt, mqttSession},
+	{"stomp-durable-subscription", rabbitMQ, stompDurableSubscription},
+	{"mqtt-stomp-federation", several, topicsThroughFederation},
+	{"mqtt-stomp-shovel", several, topicsThroughShovel},
+	{"mqtt-imported-session", rabbitMQ, mqttImportedSession},
+	{"mqtt-session", rabbitMQ, mqttSession},
 	{"mqtt-shared-subscription", mqtt, mqttSharedSubscription},
 	{"mqtt-expiry", mqtt, mqttExpiry},
 	{"mqtt-retained", mqtt, mqttRetained},

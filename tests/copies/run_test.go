@@ -47,7 +47,7 @@ type run struct {
 
 func (col column) Test(t *testing.T) {
 	bucket := site.StartBucket(t) // each cluster must find its own directory in it
-	options := site.Options{Nodes: 3, DefaultTimeout: true, Bucket: bucket, Enable: []string{"mqtt"}}
+	options := site.Options{Nodes: 3, DefaultTimeout: true, Bucket: bucket, Enable: []string{"mqtt", "stomp"}}
 	r := &run{T: t, column: col, source: site.Start(t, options)}
 	r.configure(r.source)
 	if col.targetNodes > 0 {

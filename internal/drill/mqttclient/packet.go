@@ -187,7 +187,11 @@ func (s *Session) connectPacket() []byte {
 		}
 		b = appendText(appendText(b, w.Topic), string(w.Payload))
 	}
-	return appendPacket(nil, Connect, 0, appendText(appendText(b, "guest"), "guest"))
+	user := "guest"
+	if s.VHost != "" {
+		user = s.VHost + ":guest"
+	}
+	return appendPacket(nil, Connect, 0, appendText(appendText(b, user), "guest"))
 }
 
 func (s *Session) appendPublish(to []byte, o *outgoing) []byte {

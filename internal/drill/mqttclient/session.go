@@ -26,6 +26,7 @@ type Message struct {
 // Its methods are safe for concurrent use, except that only one call of Connect may run at a time.
 type Session struct {
 	ID        string
+	VHost     string        // empty for the default one
 	V311      bool          // use MQTT 3.1.1, in which the broker decides when a session expires
 	Expiry    time.Duration // 0: a clean session
 	Will      *Message
