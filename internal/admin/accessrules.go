@@ -6,6 +6,7 @@ import (
 	"trine/internal/admin/acls"
 	"trine/internal/admin/await"
 	"trine/internal/front"
+	"trine/internal/front/audit"
 	"trine/internal/front/auth"
 )
 
@@ -57,7 +58,7 @@ func createRules(c *side, r *http.Request, s acls.Selector) (any, error) {
 	if err := acls.RefuseDirectoryUsers(c.gate, &s); err != nil {
 		return nil, err
 	}
-	return acls.Create(r.Context(), c.Cluster(), rules, &s)
+	return acls.Create(r.Context(), c.auditedCluster(r), rules, &s)
 }
 
 func deleteRules(c *side, r *http.Request) (any, error) {
@@ -69,7 +70,12 @@ func deleteRules(c *side, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return acls.Delete(r.Context(), c.Cluster(), rules, s)
+	return acls.Delete(r.Context(), c.auditedCluster(r), rules, s)
+}
+
+// auditedCluster returns the cluster for a request that changes rules, so that its audit records name them.
+func (s *side) auditedCluster(r *http.Request) front.Cluster {
+	return s.gate.AuditedCluster(s.Cluster(), audit.EffectsOf(r.Context()))
 }
 
 // latestRules returns the rules after this node has applied all committed changes.

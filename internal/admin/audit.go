@@ -48,6 +48,8 @@ func (a *Admin) ServeAudit(s *store.Store) {
 
 func (a *Admin) routeAudit() {
 	a.mux.HandleFunc("GET "+auditPath, a.view(a.searchAudit))
+	a.mux.HandleFunc("GET "+auditPath+"/export", a.exportAudit)
+	a.mux.HandleFunc("POST "+auditFilesPath+"/export", a.exportAuditFiles)
 	a.mux.HandleFunc("POST "+auditFilesPath, a.servePeers(func(_ *side, r *http.Request) (any, error) {
 		q, err := parseAuditQuery(r.URL.Query())
 		if err != nil {
@@ -128,13 +130,17 @@ func askAuditFiles(ctx context.Context, nodes *auth.Nodes, n core.NodeInfo, quer
 
 func parseAuditQuery(values url.Values) (store.Query, error) {
 	q := store.Query{User: values.Get("user"), Protocol: values.Get("protocol"), Operation: values.Get("operation"),
-		Outcome: audit.Outcome(values.Get("outcome")), Text: values.Get("text")}
+		Outcome: audit.Outcome(values.Get("outcome")), Text: values.Get("text"), All: values.Get("all") == "true"}
 	since, errSince := number(values, "since", 0)
 	until, errUntil := number(values, "until", 0)
 	limit, errLimit := number(values, "max", 100)
 	switch err := cmp.Or(errSince, errUntil, errLimit); {
 	case err != nil:
 		return q, err
+	case !slices.Contains([]string{"", "true", "false"}, values.Get("all")):
+		return q, httpjson.InvalidParameter("all", values.Get("all"), "is not true or false")
+	case until != 0 && until < since:
+		return q, httpjson.InvalidParameter("until", values.Get("until"), "is before since")
 	case limit < 1 || limit > AuditRecordsMax:
 		return q, httpjson.InvalidParameter("max", values.Get("max"), "is not between 1 and 10000")
 	case !slices.Contains([]audit.Outcome{"", audit.Success, audit.Denied, audit.Failure}, q.Outcome):

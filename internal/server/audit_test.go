@@ -31,7 +31,8 @@ const auditWait = 60 * time.Second
 // auditedNode is a node in the test's process.
 type auditedNode struct {
 	*server
-	host string
+	host     string
+	stopOnce func()
 
 	mu      sync.Mutex
 	records []audit.Record
@@ -55,6 +56,7 @@ func startAuditedCluster(t *testing.T) (first, second *auditedNode) {
 		}
 		c.TLS.loaded = &[]reloader{}
 		n.server = &server{config: c, release: "0.0.0", log: slog.New(slog.DiscardHandler), fail: func(err error) { t.Error(err) }}
+		n.stopOnce = sync.OnceFunc(func() { n.stop(false) })
 		starting.Go(func() {
 			if err := n.start(t.Context(), &live{config: c, takers: map[string]func(*config){}}, tierOptions); err != nil {
 				t.Error(err)
@@ -65,7 +67,7 @@ func startAuditedCluster(t *testing.T) (first, second *auditedNode) {
 	t.Cleanup(func() {
 		var stopping sync.WaitGroup
 		for _, n := range nodes {
-			stopping.Go(func() { n.stop(false) })
+			stopping.Go(n.stopOnce)
 		}
 		stopping.Wait()
 	})
@@ -102,9 +104,14 @@ func (n *auditedNode) request(login, method, path, body string) *httptest.Respon
 	if strings.HasPrefix(body, "username=") {
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	}
-	n.admin.ServeHTTP(w, r)
+	n.admin.ServeHTTP(connectedRecorder{w}, r)
 	return w
 }
+
+// connectedRecorder accepts a deadline, without which the body of a refused request is not read.
+type connectedRecorder struct{ *httptest.ResponseRecorder }
+
+func (connectedRecorder) SetReadDeadline(time.Time) error { return nil }
 
 // take returns the records since the last call.
 func (n *auditedNode) take() (records []audit.Record) {
@@ -136,10 +143,16 @@ func TestAuditLog(t *testing.T) {
 	}{
 		{"failed logins of each protocol have one record", testFailedLoginsAreAudited},
 		{"records describe the change and contain no secrets", testAuditRecordsDescribeChanges},
+		{"a change has the same records through every interface", testChangesHaveEqualRecords},
+		{"an import names what it has changed", testImportIsAudited},
+		{"downloads and console logins are recorded", testDownloadsAndLoginsAreAudited},
+		{"subscriptions are kept apart from changes", testSubscriptionsAreRoutine},
+		{"an export has the whole time range", testAuditLogIsExported},
 		{"a forwarded request is recorded once", testForwardedRequestIsAuditedOnce},
 		{"only administrators search it", testAuditLogIsForAdministrators},
 		{"events are published once", testEventsArePublishedOnce},
 		{"every changing route has one record", testEveryRouteIsAudited},
+		{"an export reports a node that is down", testExportReportsMissingNode},
 	} {
 		first.take()
 		second.take()
@@ -173,6 +186,9 @@ func testEveryRouteIsAudited(t *testing.T, n, _ *auditedNode) {
 		} {
 			status := n.request(want.login, method, path, "{}").Code
 			got := n.take()
+			if operation == "vhost.set" || operation == "vhost.delete" { // with its creator's permissions
+				got = slices.DeleteFunc(got, func(r audit.Record) bool { return r.Object.Kind == "permission" })
+			}
 			if len(got) != 1 || got[0].User != want.user || got[0].Operation != want.operation || got[0].Address != "127.0.0.9:1234" ||
 				(got[0].Outcome == audit.Success) != (status < 300) || (got[0].Outcome == audit.Denied) != (status == 401 || status == 403) {
 				t.Errorf("%s as %q: status %d, records %+v; want one record of %s", pattern, want.login, status, got, want.operation)
@@ -198,30 +214,42 @@ func testAuditRecordsDescribeChanges(t *testing.T, n, other *auditedNode) {
 		outcome              audit.Outcome
 		details              details
 	}{
-		{"guest", "PUT /api/users/ann", `{"password":"S3CRET","tags":["management"]}`, "user.set", "ann", audit.Success, details{"tags": "management"}},
+		{"guest", "PUT /api/users/ann", `{"password":"S3CRET","tags":["management"]}`, "user.set", "ann", audit.Success,
+			details{"created": "true", "password": "set", "tags": "management"}},
 		{"guest", "PUT /api/users/bob", `{"password_hash":"S3CRET!","tags":""}`, "user.set", "bob", audit.Failure, details{"tags": ""}},
 		{"guest", "PUT /api/permissions/%2F/ann", `{"configure":"^a","write":"","read":".*"}`, "permission.set", "ann", audit.Success,
 			details{"configure": "^a", "write": "", "read": ".*"}},
-		{"guest", "PUT /api/queues/%2F/a%1B%5B31m%0A%3Cb%3E/", `{"durable":true}`, "queue.create", "a\uFFFD[31m\uFFFD<b>", audit.Success,
-			details{"durable": "true"}},
-		{"guest", "PUT /api/%71ueues/%2F/orders", `{"durable":true}`, "queue.create", "orders", audit.Success, details{"durable": "true"}},
+		{"guest", "PUT /api/queues/%2F/a%1B%5B31m%0A%3Cb%3E/", `{"durable":true}`, "queue.create", "a\uFFFD[31m<b>", audit.Success,
+			details{"durable": "true", "type": "classic"}},
+		{"guest", "PUT /api/%71ueues/%2F/orders", `{"durable":true}`, "queue.create", "orders", audit.Success,
+			details{"durable": "true", "type": "classic"}},
+		{"guest", "PUT /api/queues/%2F/orders", `{"durable":true}`, "queue.create", "orders", audit.Success,
+			details{"durable": "true", "changed": "false"}},
 		{"guest", "POST /api/bindings/%2F/e/amq.topic/q/orders", `{"routing_key":"a b","arguments":{"key":"S3CRET"}}`, "binding.create", "amq.topic",
 			audit.Success, details{"destination_type": "queue", "destination": "orders", "routing_key": "a b", "arguments": "key"}},
 		{"watcher", "DELETE /api/queues/%2F/orders", "", "queue.delete", "orders", audit.Denied, nil},
 		{"guest", "DELETE /api/queues/%2F/orders", "", "queue.delete", "orders", audit.Success, nil},
 		{"guest", "PUT /api/parameters/federation-upstream/%2F/up", `{"value":{"uri":"ftp://u:S3CRET@127.0.0.1"}}`, "parameter.set", "up",
-			audit.Failure, details{"component": "federation-upstream"}},
-		{"guest", "POST /api/definitions", `{"users":[{"name":"eve","password":"S3CRET","tags":""}]}`, "definitions.import", "", audit.Success, nil},
-		{"guest", "POST " + api + "links", `{"name":"old","kind":"x","password":"S3CRET"}`, "link.create", "old", audit.Failure, details{"kind": "x"}},
-		{"guest", "POST " + api + "topics", `{"name":"decoy","NAME":"events","copies":1}`, "topic.create", "decoy, events", audit.Success,
-			details{"copies": "1"}},
-		{"watcher", "DELETE " + api + "topics?name=events", "", "topic.delete", "events", audit.Denied, nil},
-		{"guest", "POST " + api + "acls", `{"effect":"allow","user":["ann"],"topic":["a","b"],"consumer":false,"operation":["read"]}`, "acl.create", "",
-			audit.Success, details{"effect": "allow", "user": "ann", "topic": "a, b", "consumer": "false", "operation": "read"}},
+			audit.Failure, details{"component": "federation-upstream", "uri": "ftp://127.0.0.1"}},
+		{"untagged", "PUT /api/parameters/shovel/%2F/out", `{"value":{"src-queue":"q","dest-uri":["amqp://u:S3CRET x@a","amqp://b"]}}`,
+			"parameter.set", "out", audit.Denied, details{"component": "shovel", "src-queue": "q", "dest-uri": "[invalid URI], amqp://b"}},
+		{"guest", "POST " + api + "links", `{"name":"old","kind":"x","password":"S3CRET","from":["u:S3CRET@a:1"]}`, "link.create", "old",
+			audit.Failure, details{"kind": "x", "from": "a:1"}},
+		{"guest", "POST " + api + "topics", `{"name":"decoy","NAME":"events","copies":1}`, "topic.create", "events", audit.Success,
+			details{"partitions": "-1", "replication_factor": "1", "protocol": "kafka"}},
+		{"watcher", "POST " + api + "topics", `{"name":"decoy","NAME":"b","settings":{"retention.ms":"1","ssl.key":"S3CRET"}}`, "topic.create",
+			"decoy, b", audit.Denied, details{"protocol": "kafka", "settings": "retention.ms=1, ssl.key=[hidden]"}},
+		{"watcher", "DELETE " + api + "topics?name=events", "", "topic.delete", "events", audit.Denied, details{"protocol": "kafka"}},
+		{"watcher", "POST " + api + "acls", `{"effect":"allow","user":["ann"],"topic":["a","b"],"consumer":false,"operation":["read"]}`, "acl.create",
+			"ann", audit.Denied, details{"effect": "allow", "topic": "a, b", "consumer": "false", "operation": "read"}},
+		{"guest", "DELETE " + api + "acls?user=ann", "", "acl.delete", "ann", audit.Success, details{"changed": "false"}},
+		{"guest", "POST " + api + "nodes/drain", `{"node":2,"back":true}`, "node.undrain", "2", audit.Success, nil},
 		{"ann:wrongS3CRET", "GET /api/overview?token=S3CRET", "", audit.Login, "", audit.Denied, details{"request": "GET /api/overview"}},
 		{"", "POST /api/login", "username=ann&password=wrongS3CRET", audit.Login, "", audit.Denied, details{"request": "POST /api/login"}},
 		{"", "POST /api/login", "username=untagged&password=untagged", audit.Login, "", audit.Denied, details{"request": "POST /api/login"}},
-		{"guest", "DELETE /api/users/ann", "", "user.delete", "ann", audit.Success, nil},
+		{"guest", "DELETE /api/permissions/%2F/ann", "", "permission.delete", "ann", audit.Success,
+			details{"configure": "^a", "write": "", "read": ".*"}},
+		{"guest", "DELETE /api/users/ann", "", "user.delete", "ann", audit.Success, details{"tags": "management"}},
 	} {
 		method, path, _ := strings.Cut(c.request, " ")
 		w := n.request(c.login, method, path, c.body)
@@ -238,7 +266,7 @@ func testAuditRecordsDescribeChanges(t *testing.T, n, other *auditedNode) {
 		eventually(t, "the "+source+" has the last failed login", func() bool { return len(node.search(t, "user=untagged&outcome=denied").Items) > 0 })
 		log := node.search(t, "operation=queue&outcome=success&max=2")
 		if len(log.Items) != 2 || !log.More || log.Items[0].Operation != "queue.delete" || log.Items[0].Object.VHost != "/" {
-			t.Errorf("%s: got %+v, want the last two of three changes of queues", source, log)
+			t.Errorf("%s: got %+v, want the last two changes of queues", source, log)
 		}
 		at := log.Items[0].Time.UnixMilli()
 		for query, want := range map[string]int{"since=" + strconv.FormatInt(at, 10): 1, "since=" + strconv.FormatInt(at+1, 10): 0,
@@ -277,8 +305,13 @@ func testAuditLogIsForAdministrators(t *testing.T, n, _ *auditedNode) {
 		if got := n.request(login, "GET", api+"audit", "").Code; got != want {
 			t.Errorf("search as %q: got status %d, want %d", login, got, want)
 		}
-		if got := n.request(login, "POST", api+"audit/files", "").Code; got != http.StatusUnauthorized {
-			t.Errorf("the route for nodes responded to %q with %d", login, got)
+		if got := n.request(login, "GET", api+"audit/export", "").Code; got != want {
+			t.Errorf("export as %q: got status %d, want %d", login, got, want)
+		}
+		for _, path := range []string{"audit/files", "audit/files/export"} {
+			if got := n.request(login, "POST", api+path, "").Code; got != http.StatusUnauthorized {
+				t.Errorf("%s, which is for nodes, responded to %q with %d", path, login, got)
+			}
 		}
 		for _, protocol := range []string{"", "amqp", "kafka", "rocketmq"} {
 			object := `{"protocol":"` + protocol + `","name":"audit/changes"}`

@@ -1,6 +1,7 @@
 // The audit log.
 import assert from 'node:assert/strict';
-import { api, checkView, go, login, open, run } from './browser.mjs';
+import fs from 'node:fs';
+import { api, checkView, go, login, open, run, until } from './browser.mjs';
 
 const { page } = await open();
 const main = page.locator('main');
@@ -21,5 +22,29 @@ await run(page, {
     await checkView(page, 'audit log');
     await main.getByLabel('Outcome').selectOption('denied');
     await main.getByText('No results for').waitFor();
+  },
+
+  async 'an export has all pages of a time range, and no formulas'() {
+    const rules = Array.from({ length: 250 }, (_, i) => `exported-${i}`);
+    await api('POST', 'trine/v1/acls', { effect: 'deny', user: ['=1+1'], topic: rules });
+    await api('DELETE', 'trine/v1/acls?user=%3D1%2B1');
+    await go(page, '#/audit?name=exported-');
+    const exported = async () => {
+      const [file] = await Promise.all([page.waitForEvent('download'), main.getByRole('link', { name: 'Export CSV' }).click()]);
+      assert.match(file.suggestedFilename(), /^trine-audit-.*\.csv$/);
+      return fs.readFileSync(await file.path(), 'utf8').trimEnd().split('\n').slice(1);
+    };
+    await main.getByLabel('From').fill('2020-01-01T00:00');
+    await until('all records are exported', async () => (await exported()).length === 500);
+    assert.ok((await exported()).every(line => line.includes(`,"'=1+1",`)));
+    await main.getByRole('button', { name: 'Older' }).click();
+    await main.getByRole('button', { name: 'Newest' }).waitFor();
+    assert.equal((await exported()).length, 500);
+
+    await main.getByLabel('To', { exact: true }).fill('2020-01-02T00:00');
+    await main.getByText('No results for').waitFor();
+    assert.deepEqual(await exported(), []);
+    await main.getByLabel('From').fill('2020-01-03T00:00');
+    await main.getByText('The end of the time range is before its start.').waitFor();
   },
 });

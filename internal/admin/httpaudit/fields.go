@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"trine/internal/front/audit"
 )
 
 // maxBodyBytes is how much of a body is searched for fields. It equals the size limit of Trine's API.
@@ -40,7 +42,8 @@ func (b *bodyCopy) bytes() []byte {
 // readsBody reports whether any of the route's fields are in the body.
 func (r route) readsBody() bool { return len(strings.Fields(r.fields)) > strings.Count(r.fields, "?") }
 
-// addFields adds the route's fields that a request has to values.
+// addFields adds the route's fields that a request has to values. It adds the field "settings" with its values, and
+// describes fields that are recorded as "parameter" or "uris" without their credentials.
 func (r route) addFields(values map[string]string, query url.Values, body []byte) {
 	members, complete := parseObject(bytes.TrimSpace(body))
 	if !complete && len(body) == maxBodyBytes {
@@ -49,8 +52,23 @@ func (r route) addFields(values map[string]string, query url.Values, body []byte
 	for field := range strings.FieldsSeq(r.fields) {
 		source, name, _ := strings.Cut(field, "=")
 		source, inQuery := strings.CutPrefix(source, "?")
-		found := query[source]
-		if !inQuery {
+		var found []string
+		switch {
+		case inQuery:
+			found = slices.DeleteFunc(query[source], func(value string) bool { return value == "" })
+		case source == "settings":
+			for _, settings := range decodeAll[map[string]*string](members, source) {
+				found = append(found, audit.Settings(settings))
+			}
+		case name == "uris":
+			for _, uris := range decodeAll[any](members, source) {
+				name, found = source, append(found, audit.URIs(uris))
+			}
+		case name == "parameter":
+			for _, value := range decodeAll[any](members, source) {
+				maps.Copy(values, audit.Change("", "", audit.ParameterDetails(values["component"], value)...).Details)
+			}
+		default:
 			found = lookUp(members, source)
 		}
 		if len(found) > 0 {
@@ -81,6 +99,17 @@ func parseObject(text []byte) (members []member, complete bool) {
 	}
 	_, err := d.Token()
 	return members, err == nil
+}
+
+// decodeAll returns the values of the fields that match key regardless of case, and that have the type T.
+func decodeAll[T any](members []member, key string) (values []T) {
+	for _, m := range members {
+		var value T
+		if strings.EqualFold(m.key, key) && json.Unmarshal(m.value, &value) == nil {
+			values = append(values, value)
+		}
+	}
+	return values
 }
 
 // lookUp returns the values of a field as texts. A.B is the field B of an object A, or else A itself.

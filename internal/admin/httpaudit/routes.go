@@ -1,19 +1,21 @@
 package httpaudit
 
 import (
+	"net/http"
 	"net/url"
 	"strings"
 )
 
 // route describes how the requests of one HTTP route are recorded.
 //
-// The path's placeholders and the fields are the only parts of a request that reach the log. Those called name and
-// vhost identify the object, and the others become details. Never list a field that can contain a secret.
+// The path's placeholders and the fields describe the request. Those called name and vhost identify the object, and the
+// others become details. Never list a field that can contain a secret. If the handler reports its audit.Effects, these
+// replace the description of a successful request.
 type route struct {
 	pattern   string // the method and the path
 	operation string // KIND.VERB, or empty for a route that makes no administrative change
 	// fields are separated by spaces. Each is a field of the JSON body, or a query parameter if it begins with "?".
-	// FIELD=NAME records it under another name. Of a JSON object, only the keys are recorded.
+	// FIELD=NAME records it under another name. Of a JSON object, only the keys are recorded, except as in addFields.
 	fields string
 }
 
@@ -23,6 +25,7 @@ const (
 
 	topicFields   = "partitions copies queues read_queues write_queues message_type permission brokers settings"
 	replicaFields = "mode copies replicas min_in_sync min_zones flush promote"
+	backupFields  = "?topic ?queue ?vhost"
 	restoreFields = "?topic ?queue ?vhost ?as ?force"
 	policyFields  = "pattern priority apply-to definition"
 )
@@ -60,12 +63,12 @@ var routes = []route{
 	{"DELETE" + rabbit + "policies/{vhost}/{name}", "policy.delete", ""},
 	{"PUT" + rabbit + "operator-policies/{vhost}/{name}", "operator-policy.set", policyFields},
 	{"DELETE" + rabbit + "operator-policies/{vhost}/{name}", "operator-policy.delete", ""},
-	{"PUT" + rabbit + "parameters/{component}/{vhost}/{name}", "parameter.set", ""},
+	{"PUT" + rabbit + "parameters/{component}/{vhost}/{name}", "parameter.set", "value=parameter"},
 	{"DELETE" + rabbit + "parameters/{component}/{vhost}/{name}", "parameter.delete", ""},
 	{"POST" + rabbit + "parameters/{component}/{vhost}/{name}/start", "parameter.start", ""},
 	{"PUT" + rabbit + "global-parameters/{name}", "global-parameter.set", ""},
 	{"DELETE" + rabbit + "global-parameters/{name}", "global-parameter.delete", ""},
-	{"DELETE" + rabbit + "shovels/vhost/{vhost}/{name}", "shovel.delete", ""},
+	{"DELETE" + rabbit + "shovels/vhost/{vhost}/{name}", "parameter.delete", ""},
 	{"DELETE" + rabbit + "shovels/vhost/{vhost}/{name}/restart", "shovel.restart", ""},
 	{"DELETE" + rabbit + "federation-links/vhost/{vhost}/{name}/{node}/restart", "federation-link.restart", ""},
 	{"POST" + rabbit + "definitions", "definitions.import", ""},
@@ -90,9 +93,9 @@ var routes = []route{
 	{"POST" + trine + "group/offsets", "group.reset-offsets", "protocol name topic to time offset partitions dry_run"},
 	{"DELETE" + trine + "transaction", "transaction.abort", "?protocol ?id=name"},
 	{"DELETE" + trine + "client", "connection.close", "?id=name ?node"},
-	{"POST" + trine + "acls", "acl.create", "effect user host topic group transactional_id cluster literal operation producer consumer"},
+	{"POST" + trine + "acls", "acl.create", "effect user=name host topic group transactional_id cluster literal operation producer consumer"},
 	{"DELETE" + trine + "acls", "acl.delete",
-		"?effect ?user ?host ?topic ?group ?transactional_id ?cluster ?literal ?operation ?producer ?consumer"},
+		"?id ?effect ?user=name ?host ?resource_type ?topic ?group ?transactional_id ?cluster ?literal ?operation ?producer ?consumer"},
 	{"POST" + trine + "shared", "topic.share", "?name with"},
 	{"DELETE" + trine + "shared", "topic.unshare", "?name ?with"},
 	{"PATCH" + trine + "streams", "replicas.alter", "?name " + replicaFields},
@@ -105,8 +108,8 @@ var routes = []route{
 	{"PUT" + trine + "cluster/repair-after", "cluster.set-repair-after", "after_ms"},
 	{"POST" + trine + "drills", "drill.start", "protocol vhost name fault"},
 	{"DELETE" + trine + "drills/{name}", "drill.stop", ""},
-	{"POST" + trine + "links", "link.create", "name kind"},
-	{"PUT" + trine + "links/{name}", "link.alter", ""},
+	{"POST" + trine + "links", "link.create", "name kind from=uris"},
+	{"PUT" + trine + "links/{name}", "link.alter", "from=uris"},
 	{"DELETE" + trine + "links/{name}", "link.delete", "?force"},
 	{"POST" + trine + "links/{name}/{command}", "link.command", "dry_run force consent"},
 	{"POST" + trine + "standby/register", "standby.register", ""},
@@ -114,6 +117,14 @@ var routes = []route{
 	{"DELETE" + trine + "standby/lost/changes/{name}", "lost-changes.delete", ""},
 	{"POST" + trine + "backup", "backup.restore", restoreFields},
 	{"POST" + trine + "backup/upload", "backup.restore", restoreFields},
+
+	// Downloads that contain messages, password hashes or the audit log.
+	{"GET" + rabbit + "definitions", "definitions.export", ""},
+	{"GET" + rabbit + "definitions/{vhost}", "definitions.export", ""},
+	{"GET" + trine + "backup", "backup.download", backupFields},
+	{"GET" + trine + "backup/download", "backup.download", backupFields},
+	{"GET" + trine + "standby/lost/messages/{name}", "lost-messages.export", ""},
+	{"GET" + trine + "audit/export", "audit.export", "?since ?until ?user ?protocol ?operation ?outcome ?all"}, // ?text could be a leaked password
 
 	// Publishing and consuming, which no protocol records.
 	{pattern: "POST" + rabbit + "exchanges/{vhost}/{name}/publish"},
@@ -131,7 +142,7 @@ var routes = []route{
 	{pattern: "POST" + trine + "backup/inspect"},
 	{pattern: "POST" + trine + "standby/identify"},
 
-	// Logins, which are recorded if they fail.
+	// Logins, which are recorded according to auth.Notes.
 	{pattern: "POST" + rabbit + "login"},
 	{pattern: "DELETE" + rabbit + "login"},
 	{pattern: "POST" + rabbit + "login/sso"},
@@ -140,6 +151,7 @@ var routes = []route{
 
 	// Requests of other nodes and of a linked cluster. The node that the operator called has the record.
 	{pattern: "POST" + trine + "audit/files"},
+	{pattern: "POST" + trine + "audit/files/export"},
 	{pattern: "POST" + trine + "client/end"},
 	{pattern: "POST" + trine + "elect/copy"},
 	{pattern: "POST" + trine + "group/change"},
@@ -158,8 +170,7 @@ var routes = []route{
 // UnknownOperation is recorded for a request that may change something and matches no route.
 const UnknownOperation = "http.request"
 
-// Operation returns what a request with a method other than GET is recorded as, or "" if it makes no administrative
-// change.
+// Operation returns what a request is recorded as, or "" if it is not recorded.
 func Operation(method, escapedPath string) string {
 	r, _ := findRoute(method, escapedPath)
 	return r.operation
@@ -178,7 +189,7 @@ func findRoute(method, escapedPath string) (found route, values map[string]strin
 			found, values = r, v
 		}
 	}
-	if values == nil {
+	if values == nil && method != http.MethodGet {
 		return route{operation: UnknownOperation}, map[string]string{"method": method, "path": escapedPath}
 	}
 	return found, values

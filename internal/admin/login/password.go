@@ -58,6 +58,7 @@ func (h Handler) logIn(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	auth.SetSessionCookies(w, r, r.TLS != nil, value)
+	auth.NoteLogin(r, p, "password")
 	u.Minutes = int(lifetime / time.Minute)
 	answer := response{User: u}
 	if r.Header.Get(auth.ConsoleHeader) == "" {

@@ -54,6 +54,7 @@ func (s *Sessions) storeSession(w http.ResponseWriter, r *http.Request, session 
 	}
 	// A renewal also stores a token without tags, so that the session loses its earlier permissions.
 	if _, err := s.managing(p); err != nil && name == "" {
+		auth.NoteFailedLogin(r, p.User, err)
 		return nil, loginRefused("user %q cannot use the console: the token has no scope for the management, policymaker, "+
 			"monitoring or administrator tag", p.User)
 	}
@@ -66,6 +67,9 @@ func (s *Sessions) storeSession(w http.ResponseWriter, r *http.Request, session 
 		return nil, err
 	}
 	auth.SetSessionCookies(w, r, r.TLS != nil || strings.HasPrefix(session.ConsoleURL, "https:"), parts...)
+	if name == "" {
+		auth.NoteLogin(r, p, "sso")
+	}
 	return p.Token, nil
 }
 

@@ -249,24 +249,15 @@ func (c *commands) setTags() *cobra.Command {
 		Example: "  trine user set-tags ops administrator\n  trine user set-tags shop",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if _, err := c.there(args[0]); err != nil {
+			path := remote.Rabbit("users", args[0])
+			var u map[string]any // includes the hash, which keeps the password unchanged
+			if err := c.Call(http.MethodGet, path, nil, nil, &u); err != nil {
+				return c.missing(err, "user", args[0], remote.Rabbit("users"))
+			}
+			delete(u, "name")
+			u["tags"] = strings.Join(args[1:], ",")
+			if err := c.Call(http.MethodPut, path, nil, u, nil); err != nil {
 				return err
-			}
-			var d struct {
-				Users []map[string]any `json:"users"`
-			}
-			if err := c.Call(http.MethodGet, remote.Rabbit("definitions"), nil, nil, &d); err != nil {
-				return err // only there is what keeps the password as it is
-			}
-			for _, u := range d.Users {
-				if u["name"] != args[0] {
-					continue
-				}
-				delete(u, "name")
-				u["tags"] = strings.Join(args[1:], ",")
-				if err := c.Call(http.MethodPut, remote.Rabbit("users", args[0]), nil, u, nil); err != nil {
-					return err
-				}
 			}
 			warnAboutTags(args[1:])
 			fmt.Fprintf(cmd.OutOrStdout(), "Set tags for user %q: %s\n", args[0],

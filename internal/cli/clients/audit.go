@@ -1,10 +1,11 @@
 package clients
 
 import (
+	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -25,19 +26,24 @@ func Audit() *cobra.Command {
 	var client remote.Client
 	var count int
 	var asJSON bool
+	var format string
 	cmd := &cobra.Command{
 		Use:   "audit [FILTER]",
-		Short: "Search the audit log of changes and failed logins",
+		Short: "Search or export the audit log",
 		Long: "Search the audit log, and show the most recent matches, oldest first. If you specify FILTER, only records that\n" +
 			"contain that text are shown. The command requires the administrator tag, and nodes that were started with\n" +
-			"--audit-stream or --audit-file.",
+			"--audit-stream or --audit-file.\n\n" +
+			"Routine records, such as those of MQTT subscriptions, are omitted unless you specify FILTER, --by, --protocol or --all.",
 		Example: "  trine audit orders --operation queue.delete\n  trine audit --by ann --since 2d\n" +
-			"  trine audit --operation login --json",
+			"  trine audit --operation login --json\n  trine audit --since 2026-10-01 --until 2027-01-01 --export csv > audit.csv",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			query, err := auditQuery(cmd, strings.Join(args, ""), count)
 			if err != nil {
 				return err
+			}
+			if cmd.Flag("export").Changed {
+				return exportAuditLog(cmd.OutOrStdout(), &client, query, format)
 			}
 			var log admin.AuditLog
 			if err := client.Call(http.MethodGet, "audit", query, nil, &log); err != nil {
@@ -62,7 +68,11 @@ func Audit() *cobra.Command {
 	f.String("since", "", "maximum age of records, such as 10m or 2d, or a time, such as '2026-12-24 08:00' (default: no limit)")
 	f.String("until", "", "minimum age of records, or a time (default: now)")
 	f.IntVarP(&count, "count", "n", 50, "maximum number of records to show")
+	f.Bool("all", false, "include the routine records of MQTT subscriptions and exclusive queues")
 	f.BoolVar(&asJSON, "json", false, "output as JSON")
+	f.StringVar(&format, "export", "", "write all matching records, newest first, in this `format`: csv, or jsonl for one JSON object per line")
+	cmd.MarkFlagsMutuallyExclusive("export", "json")
+	cmd.MarkFlagsMutuallyExclusive("export", "count")
 	return cmd
 }
 
@@ -73,7 +83,7 @@ func auditQuery(cmd *cobra.Command, text string, count int) (url.Values, error) 
 	}
 	flag := func(name string) string { return cmd.Flag(name).Value.String() }
 	query := url.Values{"text": {text}, "max": {strconv.Itoa(count)}, "user": {flag("by")}, "operation": {flag("operation")},
-		"outcome": {flag("outcome")}, "protocol": {strings.ToLower(flag("protocol"))}}
+		"outcome": {flag("outcome")}, "protocol": {strings.ToLower(flag("protocol"))}, "all": {flag("all")}}
 	for _, name := range []string{"since", "until"} {
 		at, err := parseAgeOrTime(name, flag(name))
 		if err != nil {
@@ -84,6 +94,37 @@ func auditQuery(cmd *cobra.Command, text string, count int) (url.Values, error) 
 		}
 	}
 	return query, nil
+}
+
+// exportAuditLog copies all matching records to w. It fails if any may be missing.
+func exportAuditLog(w io.Writer, client *remote.Client, query url.Values, format string) error {
+	if !slices.Contains(admin.AuditFormats, format) {
+		return fmt.Errorf("invalid --export %q (use csv or jsonl)", format)
+	}
+	query.Set("format", format)
+	response, err := client.Send(context.Background(), &http.Client{}, http.MethodGet, "audit/export", query, nil)
+	if remote.NotFound(err) {
+		return errors.New("this node cannot export the audit log; call a node that runs release 0.9.0 or later")
+	} else if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	// Whole lines are written, because w escapes a character that is split between two writes.
+	for lines := bufio.NewReader(response.Body); ; {
+		line, err := lines.ReadBytes('\n')
+		if err == io.EOF {
+			break
+		} else if err != nil {
+			return fmt.Errorf("the export is incomplete: %w; see the node's log", err)
+		}
+		if _, err := w.Write(line); err != nil {
+			return err
+		}
+	}
+	if nodes := response.Header.Get(admin.AuditMissingHeader); nodes != "" {
+		return fmt.Errorf("the export is incomplete: the audit files of node %s could not be read; see trine status", nodes)
+	}
+	return nil
 }
 
 // explainAuditLog reports what a result lacks.
@@ -99,7 +140,7 @@ func explainAuditLog(w io.Writer, log *admin.AuditLog) error {
 	case log.Incomplete:
 		fmt.Fprintln(w, "The search timed out, so records may be missing. Narrow it with --since and --until, or see trine status.")
 	case log.More:
-		fmt.Fprintln(w, "Older records also match. To see them, use --count or --until.")
+		fmt.Fprintln(w, "Older records also match. To see them, use --count, --until or --export.")
 	}
 	return nil
 }
@@ -114,8 +155,8 @@ func printAuditLog(w io.Writer, records []audit.Record) error {
 		if r.Reason != "" {
 			details = append(details, r.Reason)
 		}
-		for _, key := range slices.Sorted(maps.Keys(r.Details)) {
-			details = append(details, fmt.Sprintf("%s=%q", key, r.Details[key]))
+		if len(r.Details) > 0 {
+			details = append(details, r.DetailText())
 		}
 		t.Row(r.Time.Local().Format(time.DateTime), r.Node, r.QualifiedUser(), r.Address, r.Protocol, r.Operation, r.Object.VHost,
 			r.Object.Name, string(r.Outcome), strings.Join(details, "; "))

@@ -2,5 +2,8 @@
 // pass it to the node's [Log], which never blocks them. The log hands records to its subscribers. One of them is package
 // store, which writes them to the file and the stream that the operator has configured.
 //
-// Start with record.go and log.go.
+// A request is described twice. Its front end knows who sent it and what it asked for, and the code that applies it
+// reports what it has changed to the request's [Effects]. Only the first description exists for a refused request.
+//
+// Start with record.go, log.go and effects.go.
 package audit

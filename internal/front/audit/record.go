@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -13,7 +14,7 @@ import (
 	"trine/internal/core"
 )
 
-// Record describes one administrative change or failed login. It must not contain passwords, hashes, tokens, URIs
+// Record describes one administrative change, download or login. It must not contain passwords, hashes, tokens, URIs
 // with credentials or request bodies.
 type Record struct {
 	ID        string            `json:"id,omitempty"` // unique; set when the record is stored
@@ -28,7 +29,8 @@ type Record struct {
 	Outcome   Outcome           `json:"outcome"`
 	Reason    string            `json:"reason,omitempty"` // why it was denied or failed
 	Details   map[string]string `json:"details,omitempty"`
-	Count     int               `json:"count,omitempty"` // the number of requests, in a record that combines several
+	Count     int               `json:"count,omitempty"`   // the number of requests, in a record that combines several
+	Routine   bool              `json:"routine,omitempty"` // a client has changed its own subscription or exclusive queue
 }
 
 // QualifiedUser returns the user's name, with the backend as a prefix if there is one, such as "ldap:ann".
@@ -37,6 +39,15 @@ func (r *Record) QualifiedUser() string {
 		return r.User
 	}
 	return r.Backend + ":" + r.User
+}
+
+// DetailText returns the details on one line, sorted by key.
+func (r *Record) DetailText() string {
+	var texts []string
+	for _, key := range slices.Sorted(maps.Keys(r.Details)) {
+		texts = append(texts, fmt.Sprintf("%s=%q", key, r.Details[key]))
+	}
+	return strings.Join(texts, "; ")
 }
 
 // Protocols are the values of Record.Protocol.
@@ -54,6 +65,9 @@ const StreamPrefix = "audit/"
 
 // Login is the operation of a failed login.
 const Login = "login"
+
+// ConsoleLogin is the operation of a successful login to the console.
+const ConsoleLogin = "console.login"
 
 // FailedLogin returns the record of a login that ended with err. Its outcome is Failure if the credentials could not be
 // checked.
@@ -116,11 +130,12 @@ func (r Record) sanitized() Record {
 
 // The patterns are compiled on first use, so that they take no memory on a node without an audit log.
 var (
-	tokenPattern    = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`eyJ[\w-]+\.[\w.-]*`) })
-	userInfoPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`://\S*@`) })
+	tokenPattern      = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`eyJ[\w-]+\.[\w.-]*`) })
+	wholeTokenPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`eyJ[\w-]{8,}\.eyJ[\w-]+\.[\w-]*`) })
+	userInfoPattern   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`://\S*@`) })
 )
 
-// withoutTokens removes JSON Web Tokens from s.
+// withoutTokens removes JSON Web Tokens from s, even if they are malformed.
 func withoutTokens(s string) string {
 	if !strings.Contains(s, "eyJ") {
 		return s
@@ -128,9 +143,12 @@ func withoutTokens(s string) string {
 	return tokenPattern().ReplaceAllString(s, "[token]")
 }
 
-// printable returns about limit bytes of s at most. It removes the credentials of URIs, and replaces control
-// characters and invalid UTF-8 with U+FFFD.
+// printable returns about limit bytes of s at most. It removes JSON Web Tokens and the credentials of URIs, and
+// replaces control characters and invalid UTF-8 with U+FFFD.
 func printable(s string, limit int) string {
+	if strings.Contains(s, ".eyJ") {
+		s = wholeTokenPattern().ReplaceAllString(s, "[token]")
+	}
 	if strings.Contains(s, "://") {
 		s = userInfoPattern().ReplaceAllString(s, "://[credentials]@")
 	}

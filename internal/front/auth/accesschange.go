@@ -30,6 +30,7 @@ type AccessChange struct {
 	Limits          map[string]int
 	PasswordChanged bool // the stored credentials differ, which includes a new salt for the same password
 	HasPassword     bool
+	Super, Disabled bool
 }
 
 // DescribeChange describes a change before it is applied.
@@ -38,6 +39,7 @@ func (s *Snapshot) DescribeChange(c core.Change) (e AccessChange) {
 		var a account
 		_ = json.Unmarshal(c.Value, &a) // a deletion has no value
 		e = AccessChange{Kind: UserChange, User: name, Deleted: c.Value == nil || a.Removed, Tags: a.Tags, Limits: a.Limits,
+			Super: a.Super, Disabled: a.Disabled,
 			HasPassword: a.SHA256 != nil || a.SHA512 != nil || a.Hash != nil && len(a.Hash.Salted) > 0}
 		if old := s.users[name]; old != nil {
 			e.PasswordChanged = !reflect.DeepEqual([]any{old.SHA256, old.SHA512, old.Hash}, []any{a.SHA256, a.SHA512, a.Hash})

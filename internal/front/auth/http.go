@@ -9,6 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/audit"
 	"trine/internal/front/auth/oauth"
 	"trine/internal/front/events"
 	"trine/internal/front/socket"
@@ -23,7 +24,8 @@ var ErrPasswordsDisabled = failure("log in", "", core.Denied,
 
 // InfoOf gives what is known of the connection that a request came on.
 func InfoOf(r *http.Request) socket.Info {
-	i := socket.Info{Local: &net.TCPAddr{}, Remote: &net.TCPAddr{}, TLS: r.TLS, Proxied: socket.Proxied(r)}
+	i := socket.Info{Local: &net.TCPAddr{}, Remote: &net.TCPAddr{}, TLS: r.TLS, Proxied: socket.Proxied(r),
+		Effects: audit.EffectsOf(r.Context())}
 	if a, err := netip.ParseAddrPort(r.RemoteAddr); err == nil {
 		i.Remote = net.TCPAddrFromAddrPort(a)
 	}

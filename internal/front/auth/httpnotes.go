@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"sync"
@@ -11,6 +12,7 @@ import (
 // Notes are what authentication and authorization found out about one HTTP request. They are for the audit log.
 type Notes struct {
 	Caller *Principal // nil unless the request was authenticated
+	Login  string     // how Caller has begun a console session with this request: "password" or "sso"
 
 	Refused bool   // the login failed, or the caller lacked a permission
 	User    string // the name that was refused, as far as it is known
@@ -48,10 +50,15 @@ func NoteFailedLogin(r *http.Request, user string, err error) {
 	note(r.Context(), func(n *Notes) { *n = Notes{Refused: true, User: user, Reason: events.Why(err), Err: err} })
 }
 
+// NoteLogin notes that a request has begun a console session. See Notes.Login for the method.
+func NoteLogin(r *http.Request, p Principal, method string) {
+	note(r.Context(), func(n *Notes) { *n = Notes{Caller: new(p), Login: method} })
+}
+
 func noteCaller(ctx context.Context, p Principal) {
 	note(ctx, func(n *Notes) { *n = Notes{Caller: new(p)} })
 }
 
 func noteRefusal(ctx context.Context, user, reason string) {
-	note(ctx, func(n *Notes) { n.Refused, n.User, n.Reason = true, user, reason })
+	note(ctx, func(n *Notes) { n.Refused, n.User, n.Reason = true, cmp.Or(user, n.User), reason })
 }

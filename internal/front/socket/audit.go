@@ -24,6 +24,9 @@ func (c *socket) AuditLog() (*audit.Log, string) {
 	return c.s.o.Events.Audit(), c.s.o.Protocol
 }
 
+// AuditLog implements Audited. The records become part of those of the HTTP request that the connection carries out.
+func (w *Socketless) AuditLog() (*audit.Log, string) { return w.info.Effects.Log(), "" }
+
 // AuditLogin adds a failed login to the audit log. RefuseLogin includes it; call it for a login that is refused in
 // another way.
 func AuditLogin(w Wire, user string, err error) {

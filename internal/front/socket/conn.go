@@ -5,6 +5,7 @@ import (
 	"net"
 
 	"trine/internal/core"
+	"trine/internal/front/audit"
 )
 
 // Conn is one client's connection as its protocol sees it: it is fed what arrived
@@ -112,6 +113,8 @@ type Info struct {
 
 	WebSocket bool // the connection was upgraded; see Upgrade
 	Proxied   bool // it came through a trusted proxy, which has reported Remote
+
+	Effects *audit.Effects // of the HTTP request that a Socketless connection carries out; usually nil
 }
 
 // Loopback reports whether the client is on this machine. A proxied client never is.

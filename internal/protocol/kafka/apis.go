@@ -3,7 +3,9 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"trine/internal/protocol/kafka/acl"
 	"trine/internal/protocol/kafka/errcode"
+	"trine/internal/protocol/kafka/sasl"
 	"trine/internal/protocol/kafka/settings"
 	"trine/internal/protocol/kafka/wire"
 )
@@ -87,8 +89,8 @@ func newAPIs() []api {
 	add(kmsg.OffsetForLeaderEpoch, 2, 4, on((*Conn).offsetForLeaderEpoch))
 	addTransactions(add)
 	add(kmsg.DescribeACLs, 1, 3, aside(describeACLs))
-	add(kmsg.CreateACLs, 1, 3, aside(createACLs))
-	add(kmsg.DeleteACLs, 1, 3, aside(deleteACLs))
+	add(kmsg.CreateACLs, 1, 3, changesAccess(createACLs))
+	add(kmsg.DeleteACLs, 1, 3, changesAccess(acl.Delete))
 	add(kmsg.DescribeConfigs, 1, 4, on((*Conn).describeConfigs))
 	add(kmsg.AlterConfigs, 0, 2, on((*Conn).alterConfigs))
 	add(kmsg.AlterReplicaLogDirs, 1, 2, on((*Conn).alterReplicaLogDirs))
@@ -104,7 +106,7 @@ func newAPIs() []api {
 	add(kmsg.DescribeClientQuotas, 0, 1, aside(describeQuotas))
 	add(kmsg.AlterClientQuotas, 0, 1, aside(alterQuotas))
 	add(kmsg.DescribeUserSCRAMCredentials, 0, 0, aside(describeUsers))
-	add(kmsg.AlterUserSCRAMCredentials, 0, 0, aside(alterUsers))
+	add(kmsg.AlterUserSCRAMCredentials, 0, 0, changesAccess(sasl.Alter))
 	add(kmsg.DescribeQuorum, 0, 2, on((*Conn).describeQuorum))
 	add(kmsg.UpdateFeatures, 0, 2, on((*Conn).updateFeatures))
 	add(kmsg.DescribeCluster, 0, 2, on((*Conn).describeCluster))

@@ -20,7 +20,7 @@ import (
 // removes the denied parts from q.
 func (r *request) beginAudit(q kmsg.Request) {
 	if describe := r.api.changes; describe != nil && socket.Auditing(r.c.w) {
-		r.c.unaudited = describe(r.c.f, q)
+		r.c.unaudited, r.c.effects = describe(r.c.f, q), new(audit.Effects)
 	}
 }
 
@@ -47,8 +47,9 @@ func (c *Conn) finishAudit(response answer) {
 			r.Outcome, r.Reason = cmp.Or(results[wholeRequest], results[change.resultKey]).outcome()
 		}
 	}
-	c.unaudited = nil
-	for _, r := range audit.LimitFailures(records) {
+	effects := c.effects
+	c.unaudited, c.effects = nil, nil
+	for _, r := range effects.Resolve(audit.LimitFailures(records)...) {
 		socket.Audit(c.w, r)
 	}
 }

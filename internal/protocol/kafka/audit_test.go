@@ -56,10 +56,10 @@ func auditSamples() []auditSample {
 			"topic.alter t", "failure"},
 		{&kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{{ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: "t",
 			ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral, Principal: "User:bob", Host: "*", Operation: kmsg.ACLOperationRead,
-			PermissionType: kmsg.ACLPermissionTypeAllow}}}, "acl.create User:bob", "success"},
+			PermissionType: kmsg.ACLPermissionTypeAllow}}}, "acl.create bob", "success"},
 		{&kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{{ResourceType: kmsg.ACLResourceTypeAny, Principal: new("User:bob"),
 			ResourcePatternType: kmsg.ACLResourcePatternTypeAny, Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny}}},
-			"acl.delete User:bob", "success"},
+			"acl.delete bob", "success"},
 		{&kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{Name: "bob", Mechanism: 1,
 			Iterations: 4096, Salt: []byte(auditSecret), SaltedPassword: []byte(auditSecret)}}}, "user.set bob", "success"},
 		{&kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{{
@@ -151,7 +151,7 @@ func TestAutomaticTopicCreationIsAudited(t *testing.T) {
 	q := &kmsg.MetadataRequest{AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: new("auto")}}}
 	s.expect(t, s.guest, &kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{{ResourceType: kmsg.ACLResourceTypeTopic,
 		ResourceName: "auto", ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral, Principal: "User:ann", Host: "*",
-		Operation: kmsg.ACLOperationDescribe, PermissionType: kmsg.ACLPermissionTypeAllow}}}, "guest acl.create User:ann success")
+		Operation: kmsg.ACLOperationDescribe, PermissionType: kmsg.ACLPermissionTypeAllow}}}, "guest acl.create ann success")
 	s.expect(t, s.ann, q, "ann topic.create auto denied")
 	s.expect(t, s.guest, q, "guest topic.create auto success")
 	s.expect(t, s.guest, q)

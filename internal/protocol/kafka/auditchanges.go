@@ -49,12 +49,9 @@ func lister[R kmsg.Request](list func(*Front, R) []auditedChange) changeLister {
 
 // newChange returns a change whose details are given as keys and values. It omits empty values.
 func newChange(operation, name, resultKey string, details ...string) auditedChange {
-	kind, _, _ := strings.Cut(operation, ".")
-	r := audit.Record{Operation: operation, Object: audit.Object{Kind: kind, Name: name}, Details: map[string]string{}}
-	for i := 0; i < len(details); i += 2 {
-		if details[i+1] != "" {
-			r.Details[details[i]] = details[i+1]
-		}
+	r := audit.Change(operation, name, details...)
+	if r.Object.Kind == "topic" || r.Object.Kind == "group" { // RocketMQ can have one with the same name
+		r.Details["protocol"] = Name
 	}
 	return auditedChange{r, resultKey}
 }
@@ -74,13 +71,23 @@ func changesOf[T any](items []T, validateOnly bool, describe func(i int, item T)
 // maxListedItems is more than fit into the details of a record.
 const maxListedItems = 256
 
-func listOf[T any](items []T, format func(T) string) string {
-	var texts []string
+func textsOf[T any](items []T, format func(T) string) (texts []string) {
 	for _, item := range items[:min(len(items), maxListedItems)] {
 		texts = append(texts, format(item))
 	}
-	return strings.Join(texts, ", ")
+	return texts
 }
+
+func listOf[T any](items []T, format func(T) string) string {
+	return strings.Join(textsOf(items, format), ", ")
+}
+
+func settingList[T any](items []T, format func(T) string) string {
+	return audit.List(textsOf(items, format))
+}
+
+// principalName returns the user's name, as the records of all interfaces have it.
+func principalName(principal string) string { return strings.TrimPrefix(principal, "User:") }
 
 func partitionList(partitions []int32) string {
 	return listOf(partitions, func(p int32) string { return fmt.Sprint(p) })
@@ -97,7 +104,7 @@ func topicCreations(_ *Front, q *kmsg.CreateTopicsRequest) []auditedChange {
 	return changesOf(q.Topics, q.ValidateOnly, func(_ int, t kmsg.CreateTopicsRequestTopic) auditedChange {
 		return newChange("topic.create", t.Topic, byName(t.Topic), "partitions", fmt.Sprint(t.NumPartitions),
 			"replication_factor", fmt.Sprint(t.ReplicationFactor),
-			"settings", listOf(t.Configs, func(c kmsg.CreateTopicsRequestTopicConfig) string {
+			"settings", settingList(t.Configs, func(c kmsg.CreateTopicsRequestTopicConfig) string {
 				return audit.Setting(c.Name, textOr(c.Value, ""))
 			}))
 	})
@@ -143,7 +150,7 @@ func configChange(t kmsg.ConfigResourceType, name string, details ...string) aud
 func configReplacements(_ *Front, q *kmsg.AlterConfigsRequest) []auditedChange {
 	return changesOf(q.Resources, q.ValidateOnly, func(_ int, r kmsg.AlterConfigsRequestResource) auditedChange {
 		return configChange(r.ResourceType, r.ResourceName, "replace", "true",
-			"settings", listOf(r.Configs, func(c kmsg.AlterConfigsRequestResourceConfig) string {
+			"settings", settingList(r.Configs, func(c kmsg.AlterConfigsRequestResourceConfig) string {
 				return audit.Setting(c.Name, textOr(c.Value, ""))
 			}))
 	})
@@ -152,9 +159,12 @@ func configReplacements(_ *Front, q *kmsg.AlterConfigsRequest) []auditedChange {
 func configChanges(_ *Front, q *kmsg.IncrementalAlterConfigsRequest) []auditedChange {
 	return changesOf(q.Resources, q.ValidateOnly, func(_ int, r kmsg.IncrementalAlterConfigsRequestResource) auditedChange {
 		return configChange(r.ResourceType, r.ResourceName,
-			"settings", listOf(r.Configs, func(c kmsg.IncrementalAlterConfigsRequestResourceConfig) string {
-				if c.Op == kmsg.IncrementalAlterConfigOpSet {
+			"settings", settingList(r.Configs, func(c kmsg.IncrementalAlterConfigsRequestResourceConfig) string {
+				switch c.Op {
+				case kmsg.IncrementalAlterConfigOpSet:
 					return audit.Setting(c.Name, textOr(c.Value, ""))
+				case kmsg.IncrementalAlterConfigOpDelete:
+					return audit.Settings(map[string]*string{c.Name: nil})
 				}
 				return strings.ToLower(c.Op.String()) + " " + audit.Setting(c.Name, textOr(c.Value, ""))
 			}))
@@ -163,7 +173,7 @@ func configChanges(_ *Front, q *kmsg.IncrementalAlterConfigsRequest) []auditedCh
 
 func aclCreations(_ *Front, q *kmsg.CreateACLsRequest) []auditedChange {
 	return changesOf(q.Creations, false, func(i int, a kmsg.CreateACLsRequestCreation) auditedChange {
-		return newChange("acl.create", a.Principal, byPosition(i), "resource_type", a.ResourceType.String(),
+		return newChange("acl.create", principalName(a.Principal), byPosition(i), "resource_type", a.ResourceType.String(),
 			"resource", a.ResourceName, "pattern_type", a.ResourcePatternType.String(), "host", a.Host,
 			"operation", a.Operation.String(), "permission", a.PermissionType.String())
 	})
@@ -171,7 +181,7 @@ func aclCreations(_ *Front, q *kmsg.CreateACLsRequest) []auditedChange {
 
 func aclDeletions(_ *Front, q *kmsg.DeleteACLsRequest) []auditedChange {
 	return changesOf(q.Filters, false, func(i int, a kmsg.DeleteACLsRequestFilter) auditedChange {
-		return newChange("acl.delete", textOr(a.Principal, "ANY"), byPosition(i), "resource_type", a.ResourceType.String(),
+		return newChange("acl.delete", principalName(textOr(a.Principal, "ANY")), byPosition(i), "resource_type", a.ResourceType.String(),
 			"resource", textOr(a.ResourceName, "ANY"), "pattern_type", a.ResourcePatternType.String(), "host", textOr(a.Host, "ANY"),
 			"operation", a.Operation.String(), "permission", a.PermissionType.String())
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/front/audit"
 	"trine/internal/front/auth"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/kafka/errcode"
@@ -71,6 +72,7 @@ type Conn struct {
 	muted    core.Time // until when nothing more begins: the client has used too much
 
 	unaudited []auditedChange // of the administrative request in progress
+	effects   *audit.Effects  // of that request
 }
 
 // request is one request, from its bytes to its answer.

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/auth"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/kafka/acl"
@@ -52,9 +53,24 @@ func (t *throttled) SetThrottle(ms int32) { t.throttleMs = ms }
 func aside[R kmsg.Request](answer func(f *Front, q R, then func(kmsg.Response))) func(*Conn,
 	*request) error {
 	return on(func(c *Conn, r *request, q R) {
-		then := func(a kmsg.Response) { c.later(func() { r.reply(a) }) }
-		c.f.core.Cluster().Sync(func(error) { // without it, answer says what is known here
-			c.f.cfg.Later(0, func() { answer(c.f, q, then) }) // not on the loop: there may be many
+		c.answerAside(r, func(then func(kmsg.Response)) { answer(c.f, q, then) })
+	})
+}
+
+func (c *Conn) answerAside(r *request, answer func(then func(kmsg.Response))) {
+	then := func(a kmsg.Response) { c.later(func() { r.reply(a) }) }
+	c.f.core.Cluster().Sync(func(error) { // without it, answer says what is known here
+		c.f.cfg.Later(0, func() { answer(then) }) // not on the loop: there may be many
+	})
+}
+
+// changesAccess is like aside, for a request that changes users or access rules. Its audit records describe what it
+// puts into the cluster metadata.
+func changesAccess[R kmsg.Request](change func(*auth.Gate, front.Cluster, R, func(kmsg.Response))) func(*Conn, *request) error {
+	return on(func(c *Conn, r *request, q R) {
+		f, effects := c.f, c.effects
+		c.answerAside(r, func(then func(kmsg.Response)) {
+			guarded(f, q, then, func(g *auth.Gate) { change(g, g.AuditedCluster(f.core.Cluster(), effects), q, then) })
 		})
 	})
 }
@@ -72,20 +88,12 @@ func describeACLs(f *Front, q *kmsg.DescribeACLsRequest, then func(kmsg.Response
 	guarded(f, q, then, func(g *auth.Gate) { then(acl.Describe(g, q)) })
 }
 
-func createACLs(f *Front, q *kmsg.CreateACLsRequest, then func(kmsg.Response)) {
-	guarded(f, q, then, func(*auth.Gate) { acl.Create(f.core.Cluster(), q, then) })
-}
-
-func deleteACLs(f *Front, q *kmsg.DeleteACLsRequest, then func(kmsg.Response)) {
-	guarded(f, q, then, func(g *auth.Gate) { acl.Delete(g, f.core.Cluster(), q, then) })
+func createACLs(_ *auth.Gate, c front.Cluster, q *kmsg.CreateACLsRequest, then func(kmsg.Response)) {
+	acl.Create(c, q, then)
 }
 
 func describeUsers(f *Front, q *kmsg.DescribeUserSCRAMCredentialsRequest, then func(kmsg.Response)) {
 	guarded(f, q, then, func(g *auth.Gate) { then(sasl.Describe(g, q)) })
-}
-
-func alterUsers(f *Front, q *kmsg.AlterUserSCRAMCredentialsRequest, then func(kmsg.Response)) {
-	guarded(f, q, then, func(g *auth.Gate) { sasl.Alter(g, f.core.Cluster(), q, then) })
 }
 
 func describeQuotas(f *Front, q *kmsg.DescribeClientQuotasRequest, then func(kmsg.Response)) {

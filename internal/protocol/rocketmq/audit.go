@@ -32,8 +32,8 @@ func (c *Conn) auditCreation(topic string, done func(error)) func(error) {
 	if _, inProgress := c.f.creating.LoadOrStore(topic, true); inProgress {
 		return done
 	}
-	r := audit.Record{User: c.Cmd.Str("AccessKey"), Operation: "topic.create", Object: audit.Object{Kind: "topic", Name: topic},
-		Details: map[string]string{"automatic": "true"}}
+	r := remoting.Change("topic.create", topic, "automatic", "true")
+	r.User = c.Cmd.Str("AccessKey")
 	if _, unsigned := c.W.(acl.Known); unsigned {
 		r.User = c.guard.User()
 	}

@@ -1,6 +1,7 @@
 package rocketmq
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -36,13 +37,13 @@ var auditSamples = []struct {
 	code    int
 	fields  fields
 	body    string
-	record  string // operation and object
+	record  string // operation and object; "REQUEST>EFFECT" if a success has another record than a denial
 	outcome string // for an administrator
 }{
-	{wire.CreateTopic, fields{"topic": "t"}, "", "topic.set t", "success"},
-	{wire.CreateTopics, nil, `{"topicConfigList":[{"topicName":"u"}]}`, "topic.set u", "success"},
-	{wire.UpdateGroup, nil, `{"groupName":"g"}`, "group.alter g", "success"},
-	{wire.UpdateGroups, nil, `{"groupConfigList":[{"groupName":"h"}]}`, "group.alter h", "success"},
+	{wire.CreateTopic, fields{"topic": "t"}, "", "topic.set t>topic.create t", "success"},
+	{wire.CreateTopics, nil, `{"topicConfigList":[{"topicName":"u"}]}`, "topic.set u>topic.create u", "success"},
+	{wire.UpdateGroup, nil, `{"groupName":"g"}`, "group.alter g>group.create g", "success"},
+	{wire.UpdateGroups, nil, `{"groupConfigList":[{"groupName":"h"}]}`, "group.alter h>group.create h", "success"},
 	{wire.SetRequestMode, nil, `{"topic":"t","consumerGroup":"g","mode":"POP"}`, "group.alter g", "success"},
 	{wire.ResetOffsets, fields{"topic": "absent", "group": "g"}, "", "group.reset-offsets g", "failure"},
 	{wire.CloneOffsets, fields{"topic": "t", "srcGroup": "g", "destGroup": "h"}, "", "group.reset-offsets h", "success"},
@@ -52,9 +53,9 @@ var auditSamples = []struct {
 	{wire.ResumeCheck, fields{"msgId": "m"}, "", "transaction.resume-check m", "failure"},
 	{wire.CreateUser, fields{"username": "bob"}, `{"password":"` + auditSecret + `"}`, "user.set bob", "success"},
 	{wire.UpdateUser, fields{"username": "bob"}, `{"userStatus":"disable"}`, "user.set bob", "success"},
-	{wire.CreateACL, fields{"subject": "User:bob"}, auditPolicy, "acl.create User:bob", "success"},
-	{wire.UpdateACL, fields{"subject": "User:absent"}, auditPolicy, "acl.create User:absent", "failure"},
-	{wire.DeleteACL, fields{"subject": "User:bob"}, "", "acl.delete User:bob", "success"},
+	{wire.CreateACL, fields{"subject": "User:bob"}, auditPolicy, "acl.create bob", "success"},
+	{wire.UpdateACL, fields{"subject": "User:absent"}, auditPolicy, "acl.create absent", "failure"},
+	{wire.DeleteACL, fields{"subject": "User:bob"}, "", "acl.delete bob", "success"},
 	{wire.DeleteUser, fields{"username": "bob"}, "", "user.delete bob", "success"},
 	{wire.UpdateAccess, fields{"accessKey": "charlotte", "secretKey": auditSecret}, "", "user.set charlotte", "success"},
 	{wire.DeleteAccess, fields{"accessKey": "charlotte"}, "", "user.delete charlotte", "success"},
@@ -81,7 +82,8 @@ func TestEveryChangingRequestHasOneAuditRecord(t *testing.T) {
 		ann.ask(c.code, signed("rocketmq", "wrong password", c.fields, c.body), c.body) // only a failed login
 		ann.as(false, c.code, c.fields, c.body)
 		admin.ask(c.code, signed("rocketmq", "12345678", c.fields, c.body), c.body)
-		for _, r := range log.Expect(t, c.code, "ann "+c.record+" denied", "rocketmq "+c.record+" "+c.outcome) {
+		request, effect, _ := strings.Cut(c.record, ">")
+		for _, r := range log.Expect(t, c.code, "ann "+request+" denied", "rocketmq "+cmp.Or(effect, request)+" "+c.outcome) {
 			if strings.Contains(fmt.Sprint(r), auditSecret) || !strings.HasPrefix(r.Address, "127.0.0.1:") {
 				t.Errorf("the record contains a secret or lacks the address: %+v", r)
 			}

@@ -211,6 +211,7 @@ func TestCodeFlow(t *testing.T) {
 func TestPortalLoginWithoutPasswords(t *testing.T) {
 	const portal = "https://127.0.174.9"
 	p := provider.Start(t)
+	t.Setenv("TRINE_AUDIT_FILE", "audit.log")
 	node := startCluster(t, p, "127.0.174.1", 1, "CONSOLE_PORTAL_URL="+portal+":443/apps", "DISABLE_BASIC_AUTH=true").Hosts[0]
 	valid := token(p, "alice", "tag:management")
 	for _, c := range []struct{ origin, token, reason string }{
@@ -231,4 +232,16 @@ func TestPortalLoginWithoutPasswords(t *testing.T) {
 	newClient(t, node).expect("POST /api/login username=guest&password=guest", http.StatusUnauthorized, "passwords are disabled")
 	newClient(t, node).expect("GET /api/auth", http.StatusOK, `"oauth_initiated_logon_type":"idp_initiated"`)
 	bearer(t, node, valid).must("GET /api/overview")
+
+	auditor := bearer(t, node, token(p, "auditor", "tag:administrator"))
+	for query, want := range map[string]string{"user=oauth:alice&operation=console.login": `"method":"sso"`,
+		"user=guest&operation=login": "cannot use the console"} {
+		for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+			if got := auditor.must("GET /api/trine/v1/audit/export?" + query); strings.Contains(got, want) {
+				break
+			} else if time.Now().After(deadline) {
+				t.Fatalf("the audit records for %s lack %s: %s", query, want, got)
+			}
+		}
+	}
 }

@@ -84,3 +84,9 @@ export const outages = { dead: 'is down', silent: 'is unreachable', alone: 'has 
 
 /** A text of the API as a sentence. */
 export const sentence = text => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
+
+/** Converts a time in the address to the value of a datetime-local field. */
+export function localTime(text) {
+  const date = new Date(text ?? NaN);
+  return Number.isNaN(date.getTime()) ? '' : new Date(date - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
+}

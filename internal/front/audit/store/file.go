@@ -13,7 +13,7 @@ import (
 // generations is the number of files of one class, including the one that is being written.
 const generations = 5
 
-// MinFileBytes is the smallest Options.FileBytes. With it, the largest record fits into each file.
+// MinFileBytes is the smallest Options.FileBytes. With it, more than a hundred typical records fit into each file.
 const MinFileBytes = 4 << 20
 
 // fileSink writes JSON lines to a file, which it renames to PATH.1 when it is full.
@@ -27,8 +27,8 @@ type fileSink struct {
 
 func newFileSink(o Options, c class) *fileSink {
 	f := &fileSink{path: o.File, maxBytes: c.share(o.FileBytes) / generations}
-	if c == denials {
-		f.path += ".denied"
+	if c != changes {
+		f.path += "." + c.String()
 	}
 	return f
 }
@@ -180,7 +180,7 @@ func scanFile(ctx context.Context, path string, s *search) error {
 			if r := s.consider(block[i+1:]); r != nil && r.Time.Before(s.Since.Add(-2*window)) {
 				s.done = true // a file is in the order of time, except for combined records
 			}
-			s.done = s.done || s.full()
+			s.done = s.full()
 			block = block[:max(i, 0)]
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -21,22 +22,54 @@ type Query struct {
 	Operation    string // such as queue.delete, or queue for all operations on queues
 	Outcome      audit.Outcome
 	Text         string // occurs in any field, regardless of case
+	All          bool   // includes routine records; so do User, Protocol and Text
 	Max          int    // the number of records that are wanted
 }
 
+// includes reports whether the query searches a class.
+func (q *Query) includes(c class) bool {
+	return c != routine || q.All || q.User != "" || q.Protocol != "" || q.Text != ""
+}
+
+// formerOperation returns the operation that releases before 0.9.0 recorded for the same request. Searches for that
+// name keep finding it.
+func formerOperation(r *audit.Record) string {
+	switch op, native := r.Operation, r.Protocol == "rocketmq"; {
+	case op == "topic.purge":
+		return "queue.purge"
+	case op == "node.undrain":
+		return "node.drain"
+	case op == "parameter.delete" && r.Details["component"] == "shovel":
+		return "shovel.delete"
+	case native && (op == "topic.alter" || op == "topic.create" && r.Details["automatic"] == ""):
+		return "topic.set"
+	case native && op == "group.create":
+		return "group.alter"
+	}
+	return r.Operation
+}
+
+func (q *Query) matchesOperation(operation string) bool {
+	kind, _, _ := strings.Cut(operation, ".")
+	return q.Operation == "" || q.Operation == operation || q.Operation == kind
+}
+
 func (q *Query) matches(r *audit.Record) bool {
-	kind, _, _ := strings.Cut(r.Operation, ".")
+	if !q.includes(classOf(r)) { // earlier releases stored routine records with the changes
+		return false
+	}
 	if r.Time.Before(q.Since) || !q.Until.IsZero() && r.Time.After(q.Until) ||
 		q.User != "" && !q.matchesUser(r) || q.Protocol != "" && q.Protocol != r.Protocol ||
-		q.Outcome != "" && q.Outcome != r.Outcome || q.Operation != "" && q.Operation != r.Operation && q.Operation != kind {
+		q.Outcome != "" && q.Outcome != r.Outcome || !q.matchesOperation(r.Operation) && !q.matchesOperation(formerOperation(r)) {
 		return false
 	}
 	if q.Text == "" {
 		return true
 	}
-	texts := []string{r.QualifiedUser(), r.Address, r.Protocol, r.Operation, r.Object.Name, r.Object.VHost, string(r.Outcome), r.Reason}
-	for _, value := range r.Details {
-		texts = append(texts, value)
+	texts := []string{r.QualifiedUser(), r.Address, r.Protocol, r.Operation, formerOperation(r), r.Object.Name, r.Object.VHost,
+		string(r.Outcome), r.Reason}
+	for key, value := range r.Details {
+		texts = append(texts, key+"="+value)
 	}
 	return strings.Contains(strings.ToLower(strings.Join(texts, "\n")), strings.ToLower(q.Text))
 }
@@ -56,8 +89,33 @@ func (q *Query) matchesUser(r *audit.Record) bool {
 type search struct {
 	Query
 	found []audit.Record
-	seen  map[string]bool // a write that was repeated can store a record twice
-	done  bool            // older records are not needed
+	yield func(*audit.Record) bool // if not nil, it receives the matches instead of found, until it returns false
+	seen  idSet                    // a write that was repeated can store a record twice
+	done  bool                     // older records are not needed
+}
+
+// idSet is a set of record IDs. They end with consecutive numbers, so it needs little more than a bit for each.
+type idSet map[idBlock]uint64
+
+type idBlock struct {
+	run   string
+	block uint64
+}
+
+// add reports whether id is new.
+func (set *idSet) add(id string) bool {
+	if *set == nil {
+		*set = idSet{}
+	}
+	run, number, _ := strings.Cut(id, "-")
+	n, err := strconv.ParseUint(number, 10, 64)
+	if err != nil {
+		run, n = id, 0
+	}
+	key, bit := idBlock{run, n / 64}, uint64(1)<<(n%64)
+	isNew := (*set)[key]&bit == 0
+	(*set)[key] |= bit
+	return isNew
 }
 
 // consider adds a record if it matches. It returns the record, or nil for a damaged line.
@@ -66,14 +124,18 @@ func (s *search) consider(line []byte) *audit.Record {
 	if json.Unmarshal(line, r) != nil || r.ID == "" {
 		return nil
 	}
-	if !s.seen[r.ID] && s.matches(r) {
-		s.seen[r.ID], s.found = true, append(s.found, *r)
+	switch {
+	case s.done || !s.matches(r) || !s.seen.add(r.ID):
+	case s.yield != nil:
+		s.done = !s.yield(r)
+	default:
+		s.found = append(s.found, *r)
 	}
 	return r
 }
 
-// full reports whether there are more matches than were asked for.
-func (s *search) full() bool { return len(s.found) > s.Max }
+// full reports whether no further records are needed.
+func (s *search) full() bool { return s.done || len(s.found) > s.Max }
 
 // Result is the result of a search.
 type Result struct {
@@ -106,7 +168,7 @@ func (s *Store) SearchStreams(ctx context.Context, q Query) (Result, error) {
 	return s.search(ctx, "stream", q)
 }
 
-// search scans both classes concurrently, so that many denials cannot use up the time for the changes.
+// search scans the classes concurrently, so that many denials cannot use up the time for the changes.
 func (s *Store) search(ctx context.Context, kind string, q Query) (result Result, failure error) {
 	type part struct {
 		found []audit.Record
@@ -114,11 +176,11 @@ func (s *Store) search(ctx context.Context, kind string, q Query) (result Result
 	}
 	var parts []chan part
 	for _, out := range s.outputs {
-		if out.kind == kind {
+		if out.kind == kind && q.includes(out.class) {
 			done := make(chan part, 1)
 			parts = append(parts, done)
 			go func() {
-				one := &search{Query: q, seen: map[string]bool{}}
+				one := &search{Query: q}
 				err := out.scan(ctx, one)
 				done <- part{one.found, err}
 			}()

@@ -22,7 +22,7 @@ type Options struct {
 	FileBytes int64  // of all files together
 
 	Core        front.Core // nil for no streams
-	StreamBytes int64      // of both streams together
+	StreamBytes int64      // of all streams together
 	Retention   time.Duration
 
 	Log *slog.Logger
@@ -34,26 +34,48 @@ type class int
 const (
 	changes class = iota
 	denials       // failed logins, denied requests, and failed requests without a user
+	routine       // MQTT subscriptions and exclusive queues
 )
 
-func (c class) String() string { return [...]string{"changes", "denied"}[c] }
+func (c class) String() string { return [...]string{"changes", "denied", "routine"}[c] }
 
 // share returns the class's part of a size limit.
-func (c class) share(bytes int64) int64 { return bytes / 5 * [...]int64{4, 1}[c] }
+func (c class) share(bytes int64) int64 { return bytes / 10 * [...]int64{8, 1, 1}[c] }
 
 func classOf(r *audit.Record) class {
 	if r.Outcome == audit.Denied || r.Operation == audit.Login || r.Outcome == audit.Failure && r.User == "" {
 		return denials
 	}
+	if r.Routine || r.Protocol == "mqtt" { // an MQTT client can only change its own session
+		return routine
+	}
 	return changes
 }
 
 const (
-	queueLength   = 4096 // records of one class that wait for one sink
+	queueLength   = 4096     // records of one class that wait for one sink
+	queueBytes    = 32 << 20 // of their texts
 	batchLength   = 64
 	retryInterval = time.Second
 	closeTimeout  = 2 * time.Second
 )
+
+// queueLength returns the number of records that can wait for one sink. It exceeds the changes of the largest request.
+func (c class) queueLength() int {
+	if c == changes {
+		return queueLength + audit.MaxEffects
+	}
+	return queueLength
+}
+
+// textBytes returns the size of the texts in which records differ most.
+func textBytes(r *audit.Record) int64 {
+	n := len(r.User) + len(r.Object.Name) + len(r.Object.VHost) + len(r.Reason)
+	for key, value := range r.Details {
+		n += len(key) + len(value)
+	}
+	return int64(n)
+}
 
 // sink stores the records of one class.
 type sink interface {
@@ -76,6 +98,7 @@ type output struct {
 	kind    string // "file" or "stream"
 	class   class
 	queue   chan *audit.Record
+	bytes   atomic.Int64 // of the records in the queue
 	writing atomic.Int64 // records that have left the queue, and are not stored yet
 	dropped atomic.Uint64
 }
@@ -103,9 +126,9 @@ type Store struct {
 func Open(log *audit.Log, o Options) (*Store, error) {
 	s := &Store{o: o, run: rand.Text()[:10]}
 	add := func(kind string, c class, to sink) {
-		s.outputs = append(s.outputs, &output{sink: to, kind: kind, class: c, queue: make(chan *audit.Record, queueLength)})
+		s.outputs = append(s.outputs, &output{sink: to, kind: kind, class: c, queue: make(chan *audit.Record, c.queueLength())})
 	}
-	for _, c := range []class{changes, denials} {
+	for _, c := range []class{changes, denials, routine} {
 		if o.File != "" {
 			file := newFileSink(o, c)
 			if err := file.open(); err != nil {
@@ -162,10 +185,9 @@ func (s *Store) Close() {
 func (s *Store) add(r audit.Record) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if classOf(&r) == changes {
-		s.enqueue(&r, changes)
-	} else if s.limiter.admit(&r) {
-		s.enqueue(&r, denials)
+	c := classOf(&r)
+	if r.Routine = c == routine; c != denials || s.limiter.admit(&r) {
+		s.enqueue(&r, c)
 	}
 }
 
@@ -189,21 +211,26 @@ func (s *Store) enqueue(r *audit.Record, c class) {
 		if out.class != c {
 			continue
 		}
-		select {
-		case out.queue <- r:
-		default:
+		if len(out.queue) == cap(out.queue) || out.bytes.Load() >= queueBytes {
 			out.dropped.Add(1)
+			continue
 		}
+		out.bytes.Add(textBytes(r))
+		out.queue <- r
 	}
 }
 
 // drain writes an output's queue until that is closed. It repeats a write until it succeeds.
 func (s *Store) drain(ctx context.Context, out *output) {
 	defer out.close()
+	take := func(r *audit.Record) entry {
+		out.bytes.Add(-textBytes(r))
+		return encode(r)
+	}
 	for first := range out.queue {
-		batch := []entry{encode(first)}
+		batch := []entry{take(first)}
 		for len(batch) < batchLength && len(out.queue) > 0 {
-			batch = append(batch, encode(<-out.queue))
+			batch = append(batch, take(<-out.queue))
 		}
 		out.writing.Store(int64(len(batch)))
 		for attempt := 0; ; attempt++ {

@@ -1,11 +1,14 @@
 package store
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -95,8 +98,8 @@ func TestFilesRotateWithinTheirShare(t *testing.T) {
 		}
 	}
 	for sink, complete := range map[*fileSink]bool{kept: true, flooded: false} {
-		s := &search{Query: Query{Max: written}, seen: map[string]bool{}}
-		if err := sink.scan(t.Context(), s); err != nil || (len(s.found) == written) != complete || len(s.found) < 500 {
+		s := &search{Query: Query{Max: written}}
+		if err := sink.scan(t.Context(), s); err != nil || (len(s.found) == written) != complete || len(s.found) < 250 {
 			t.Fatalf("%s: found %d records: %v", sink.path, len(s.found), err)
 		}
 		for i, r := range s.found {
@@ -139,7 +142,7 @@ func TestStreamIsSearchedAcrossRangesWithoutDuplicates(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s := &search{Query: Query{Max: 2 * written}, seen: map[string]bool{}}
+	s := &search{Query: Query{Max: 2 * written}}
 	if err := sink.scan(t.Context(), s); err != nil || len(s.found) != written {
 		t.Errorf("found %d of %d records: %v", len(s.found), written, err)
 	}
@@ -186,5 +189,106 @@ func TestRecordWhoseWriteFailsCountsAsWaiting(t *testing.T) {
 	<-attempts
 	if n := out.waiting(); n != 1 {
 		t.Errorf("%d records are waiting, want 1", n)
+	}
+}
+
+func TestSubscriptionsDoNotDisplaceChanges(t *testing.T) {
+	log, s := open(t, Options{File: filepath.Join(t.TempDir(), "audit.log")})
+	log.Add(change("orders"))
+	text := strings.Repeat("x", 500)
+	for _, outcome := range []audit.Outcome{audit.Success, audit.Failure} { // together more than the limit of all files
+		for range queueLength / 2 {
+			log.Add(audit.Record{User: "device", Protocol: "mqtt", Operation: "binding.create", Outcome: outcome, Reason: text,
+				Details: map[string]string{"routing_key": text}})
+		}
+	}
+	closeAndWait(s)
+	if found, err := s.SearchFiles(t.Context(), Query{Max: 1}); err != nil || len(found.Items) != 1 || found.Items[0].User != "ann" || found.More {
+		t.Errorf("got %+v, %v; want only the change", found, err)
+	}
+	for _, q := range []Query{{All: true}, {Protocol: "mqtt"}, {User: "device"}, {Text: "xxx"}} {
+		q.Max = 1
+		if found, err := s.SearchFiles(t.Context(), q); err != nil || !found.More {
+			t.Errorf("%+v does not find the subscriptions: %v", q, err)
+		}
+	}
+}
+
+func TestQueueTakesTheLargestRequestButBoundsItsMemory(t *testing.T) {
+	for _, c := range []struct{ nameBytes, dropped int }{{10, 0}, {4096, audit.MaxEffects - queueBytes/4096}} {
+		out := &output{queue: make(chan *audit.Record, changes.queueLength())}
+		s, r := &Store{outputs: []*output{out}}, change(strings.Repeat("x", c.nameBytes-len("ann")))
+		for range audit.MaxEffects {
+			s.add(r)
+		}
+		if got := out.dropped.Load(); got != uint64(c.dropped) {
+			t.Errorf("dropped %d records of %d bytes, want %d", got, c.nameBytes, c.dropped)
+		}
+	}
+}
+
+// Release 0.7.0 has written the file in testdata. It stored the same JSON in the streams.
+func TestRecordsOfAnEarlierReleaseAreSearchedAndExported(t *testing.T) {
+	stored, err := os.ReadFile("testdata/release-0.7.0.log")
+	if err != nil {
+		t.Fatal(err)
+	}
+	broker := fronttest.New(fronttest.RealTime())
+	defer broker.Close()
+	o := Options{File: filepath.Join(t.TempDir(), "audit.log"), Core: broker, StreamBytes: MinStreamBytes, Retention: time.Hour}
+	var entries []entry
+	for line := range bytes.Lines(stored) {
+		entries = append(entries, entry{time.Now(), bytes.TrimSpace(line)})
+	}
+	if err := cmp.Or(os.WriteFile(o.File, stored, 0o600), newStreamSink(o, changes).write(t.Context(), entries)); err != nil {
+		t.Fatal(err)
+	}
+	_, s := open(t, o)
+	defer closeAndWait(s)
+	for q, want := range map[Query]string{
+		{}:                              "node.drain queue.purge topic.create acl.delete acl.create user.set",
+		{Operation: "queue.purge"}:      "queue.purge",
+		{Operation: "acl"}:              "acl.delete acl.create",
+		{Text: "PAYROLL"}:               "acl.create",
+		{Protocol: "mqtt"}:              "binding.create queue.create",
+		{Operation: "queue", All: true}: "queue.create queue.purge",
+	} {
+		q.Max = 100
+		for _, kind := range []string{"file", "stream"} {
+			var found, exported []string
+			result, err := s.search(t.Context(), kind, q)
+			for _, r := range result.Items {
+				found = append(found, r.Operation)
+			}
+			for r, err := range s.export(t.Context(), kind, q) {
+				if err != nil {
+					t.Fatal(err)
+				}
+				exported = append(exported, r.Operation)
+			}
+			if err != nil || strings.Join(found, " ") != want || !slices.Equal(found, exported) {
+				t.Errorf("%s, %+v: found %q and exported %q, want %q: %v", kind, q, found, exported, want, err)
+			}
+		}
+	}
+}
+
+func TestFormerOperationNamesFindRenamedRecords(t *testing.T) {
+	for former, r := range map[string]audit.Record{
+		"queue.purge":   {Operation: "topic.purge"},
+		"node.drain":    {Operation: "node.undrain"},
+		"shovel.delete": audit.Change("parameter.delete", "s", "component", "shovel"),
+		"topic.set":     {Operation: "topic.create", Protocol: "rocketmq"},
+		"group.alter":   {Operation: "group.create", Protocol: "rocketmq"},
+	} {
+		kind, _, _ := strings.Cut(former, ".")
+		for _, q := range []Query{{Operation: former}, {Operation: kind}, {Text: former}, {Operation: r.Operation}} {
+			if !q.matches(&r) {
+				t.Errorf("%+v does not find %s", q, r.Operation)
+			}
+		}
+	}
+	if (&Query{Operation: "topic.set"}).matches(&audit.Record{Operation: "topic.create", Protocol: "kafka"}) {
+		t.Error("topic.set finds a Kafka request, which never had that name")
 	}
 }

@@ -20,6 +20,7 @@ const MinStreamBytes = 64 << 20
 
 const (
 	writeTimeout = 40 * time.Second
+	readTimeout  = 30 * time.Second
 	scanRecords  = 2048 // read at once
 	scanBytes    = 1 << 20
 )
@@ -86,9 +87,11 @@ func (s *streamSink) write(ctx context.Context, entries []entry) error {
 }
 
 func (s *streamSink) scan(ctx context.Context, q *search) error {
+	starting, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
 	stream := s.core.Streams().Lookup(s.definition.Name)
 	if stream == nil {
-		if err := front.Agreed(ctx, s.core.Cluster()); err != nil {
+		if err := front.Agreed(starting, s.core.Cluster()); err != nil {
 			return err
 		}
 		if stream = s.core.Streams().Lookup(s.definition.Name); stream == nil {
@@ -97,7 +100,7 @@ func (s *streamSink) scan(ctx context.Context, q *search) error {
 	}
 	find := func(f core.Find) (core.Offset, error) {
 		f.Stream = stream.ID
-		found, err := front.Await(ctx, func(done func(core.Found, error)) { s.core.Log().Find(f, done) })
+		found, err := front.Await(starting, func(done func(core.Found, error)) { s.core.Log().Find(f, done) })
 		return found.Offset, err
 	}
 	first := core.Find{Kind: core.FindStart}
@@ -120,6 +123,8 @@ func (s *streamSink) scan(ctx context.Context, q *search) error {
 
 // scanRange passes the records from an offset up to, but excluding, another to a search.
 func (s *streamSink) scanRange(ctx context.Context, id core.StreamID, from, to core.Offset, q *search) error {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
 	var values [][]byte
 	for from < to {
 		read := core.Read{Parts: []core.ReadPart{{Stream: id, From: from, BytesMax: scanBytes}}, BytesMax: scanBytes}

@@ -51,15 +51,20 @@ func (c *call) update(op operation) error {
 // put returns the operation that applies changes to the cluster metadata.
 func (s *server) put(c *call, changes ...core.Change) operation {
 	return func(done func(error)) {
-		s.f.Put(c.User, changes, func(_ core.Revision, err error) { done(err) })
+		audited := s.beginAudit(c, changes)
+		s.f.Put(c.User, changes, func(_ core.Revision, err error) {
+			audited(err)
+			done(err)
+		})
 	}
 }
 
-// withEvents returns op, which applies changes in its own way, and publishes their events if it succeeds.
+// withEvents returns op, which applies changes in its own way, and reports them to the event exchange and the audit log.
 func (s *server) withEvents(c *call, changes []core.Change, op operation) operation {
 	return func(done func(error)) {
-		publish := s.f.PrepareEvents(c.User, changes)
+		publish, audited := s.f.PrepareEvents(c.User, changes), s.beginAudit(c, changes)
 		op(func(err error) {
+			audited(err)
 			publish(err)
 			done(err)
 		})

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/front/audit"
 	"trine/internal/protocol/rabbitmq/client"
 	"trine/internal/protocol/rabbitmq/federation"
 	"trine/internal/protocol/rabbitmq/shovel"
@@ -115,7 +116,11 @@ func (s *server) startParameter(c *call) (any, error) {
 	if err := s.checkTransfer(c, p.Component, p.Name, p.Decode()); err != nil {
 		return nil, err
 	}
-	return nil, s.change(c, []core.Change{transfer.GiveConsent(p, c.author())})
+	record := audit.Change("parameter.start", p.Name, audit.ParameterDetails(p.Component, p.Decode())...).In(p.VHost)
+	audited := audit.EffectsOf(c.Context()).Begin(record)
+	err := s.change(c, []core.Change{transfer.GiveConsent(p, c.author())})
+	audited(err)
+	return nil, err
 }
 
 // checkTransfer validates a parameter that the caller sets or starts.

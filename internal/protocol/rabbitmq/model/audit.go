@@ -2,7 +2,9 @@ package model
 
 import (
 	"errors"
+	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"trine/internal/core"
@@ -14,18 +16,25 @@ import (
 	"trine/internal/protocol/rabbitmq/wire"
 )
 
-// The connections that carry out requests to the HTTP API have no audit log, because the API records those itself.
+// The connections that carry out requests to the HTTP API report their records to the audit.Effects of the request.
 
-func (c *Client) newRecord(operation, name string) audit.Record {
-	kind, _, _ := strings.Cut(operation, ".")
-	return audit.Record{User: c.user, Backend: auth.Principal{Token: c.token, Identity: c.identity}.AuditBackend(),
-		Operation: operation, Object: audit.Object{Kind: kind, Name: name, VHost: c.vhost}}
+func (c *Client) newRecord(operation, name string, details ...string) audit.Record {
+	r := audit.Change(operation, name, details...).In(c.vhost)
+	r.User, r.Backend = c.user, auth.Principal{Token: c.token, Identity: c.identity}.AuditBackend()
+	return r
 }
 
+// bindingRecord omits the values of the arguments, which are compared with the headers of messages.
 func (c *Client) bindingRecord(operation string, b Binding) audit.Record {
-	r := c.newRecord(operation, b.Source)
-	r.Details = map[string]string{"destination": b.Destination, "destination_type": destinationKind(b.ToQueue), "routing_key": b.Key}
+	r := c.newRecord(operation, b.Source, "destination", b.Destination, "destination_type", destinationKind(b.ToQueue),
+		"arguments", audit.List(slices.Collect(maps.Keys(b.Arguments.Any()))))
+	r.Details["routing_key"], r.Routine = b.Key, b.ToQueue && c.isExclusive(b.Destination)
 	return r
+}
+
+func (c *Client) isExclusive(queue string) bool {
+	q := c.broker.view.Queue(c.vhost, queue)
+	return q != nil && q.Exclusive
 }
 
 func (c *Client) record(r audit.Record, err error) {
@@ -118,19 +127,18 @@ func (ch *Channel) auditQueueDeclaration(name string, done func(QueueStatus, err
 	finish := ch.beginAudit(&r)
 	return func(s QueueStatus, err error) {
 		if s.Created { // the broker may have chosen the name
-			r.Object.Name, r.Details = s.Name, queueDetails(s.Queue)
+			r = ch.client.queueCreation(s.Name, s.Queue)
 		}
 		finish(s.Created, err)
 		done(s, err)
 	}
 }
 
-func queueDetails(q *Queue) map[string]string {
-	details := map[string]string{"type": q.Kind}
-	if q.Exclusive {
-		details["exclusive"] = "true"
-	}
-	return details
+func (c *Client) queueCreation(name string, q *Queue) audit.Record {
+	r := c.newRecord("queue.create", name, "type", q.Kind, "durable", strconv.FormatBool(q.Durable), "exclusive", audit.Flag(q.Exclusive),
+		"auto_delete", audit.Flag(q.AutoDelete), "arguments", audit.Arguments(q.Arguments.Without("x-queue-type").Any()))
+	r.Routine = q.Exclusive
+	return r
 }
 
 func (ch *Channel) auditTemporaryQueue(name string, done func(*Queue, error)) func(*Queue, error) {
@@ -143,7 +151,9 @@ func (ch *Channel) auditQueueRemoval(operation, name string, done func(int64, er
 	if !socket.Auditing(ch.client.wire) {
 		return done
 	}
-	finish := ch.beginAudit(new(ch.client.newRecord(operation, name)))
+	r := ch.client.newRecord(operation, name)
+	r.Routine = ch.client.isExclusive(name)
+	finish := ch.beginAudit(&r)
 	return func(messages int64, err error) {
 		finish(true, err)
 		done(messages, err)
@@ -155,8 +165,8 @@ func (ch *Channel) auditExchangeDeclaration(m *wire.ExchangeDeclare, done func(e
 	if m.Passive || !socket.Auditing(c.wire) {
 		return done
 	}
-	r := c.newRecord("exchange.create", declare.Name(m.Exchange))
-	r.Details = map[string]string{"type": m.Type}
+	r := c.newRecord("exchange.create", declare.Name(m.Exchange), "type", m.Type, "durable", strconv.FormatBool(m.Durable),
+		"auto_delete", audit.Flag(m.AutoDelete), "internal", audit.Flag(m.Internal), "arguments", audit.Arguments(m.Arguments.Any()))
 	return ch.audited(r, c.broker.view.Exchange(c.vhost, r.Object.Name) == nil, done)
 }
 

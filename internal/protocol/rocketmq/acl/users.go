@@ -67,6 +67,7 @@ const triesMax = 5
 // may have to be hashed for it, so that it is not done on the node's loop.
 func (s *Server) change(c *remoting.Conn, make func(*auth.Snapshot) ([]core.Change, error)) {
 	a, tries := c.Ask(), 0
+	cluster := s.o.Gate.AuditedCluster(s.cluster, a.Effects())
 	answer := func(err error) {
 		c.Locked(func(core.Now) {
 			if t, is := err.(*told); is {
@@ -87,7 +88,7 @@ func (s *Server) change(c *remoting.Conn, make func(*auth.Snapshot) ([]core.Chan
 			answer(no(err.Error()))
 			return
 		}
-		s.cluster.Put(cs, func(_ core.Revision, err error) {
+		cluster.Put(cs, func(_ core.Revision, err error) {
 			if tries++; core.KindOf(err) != core.Conflict || tries == triesMax {
 				answer(err)
 				return

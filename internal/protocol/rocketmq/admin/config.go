@@ -81,12 +81,13 @@ func (x *changes) read(key, value string, now []string) error {
 // stop.
 func (s *Service) updateConfig(c *remoting.Conn, group string, now core.Now) {
 	a := c.Ask()
-	x, err := s.parseConfig(group, strings.Split(string(c.Cmd.Body), "\n"), s.configLines(c, group))
+	lines := strings.Split(string(c.Cmd.Body), "\n")
+	x, err := s.parseConfig(group, lines, s.configLines(c, group))
 	if err != nil {
 		c.Fail(wire.InvalidParameter, err.Error())
 		return
 	}
-	s.applyConfig(group, x, now.Wall, func(err error) { c.Finish(a, err) })
+	s.applyConfig(group, x, now.Wall, audited(a.Effects(), func(err error) { c.Finish(a, err) }, brokerRecord(group, lines)))
 }
 
 // parseConfig validates KEY=VALUE lines. A read-only setting is accepted only if its line is in current.

@@ -125,7 +125,7 @@ func (s *Service) updateGroup(c *remoting.Conn, _ string, _ core.Now) {
 		c.Fail(wire.InvalidParameter, "invalid consumer group settings: "+err.Error())
 		return
 	}
-	s.put(c, put)
+	s.putGroups(c, put)
 }
 
 // updateGroups takes code 225: the settings of several groups.
@@ -143,7 +143,13 @@ func (s *Service) updateGroups(c *remoting.Conn, _ string, _ core.Now) {
 		c.Fail(wire.InvalidParameter, "invalid consumer group list: "+err.Error())
 		return
 	}
-	s.put(c, puts...)
+	s.putGroups(c, puts...)
+}
+
+func (s *Service) putGroups(c *remoting.Conn, puts ...core.Change) {
+	a := c.Ask()
+	done := audited(a.Effects(), func(err error) { c.Finish(a, err) }, s.groupRecords(puts...)...)
+	s.core.Cluster().Put(puts, func(_ core.Revision, err error) { done(err) })
 }
 
 // allGroups takes code 201: those with settings, and those that consume.

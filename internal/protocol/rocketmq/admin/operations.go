@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/audit"
 	"trine/internal/front/events"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
@@ -37,7 +38,9 @@ func (s *Service) PutTopic(ctx context.Context, name string, wishes []topology.W
 	change := &topology.Change{Topic: name, Wishes: wishes, Alter: func(d *topology.TopicDoc) {
 		d.Attributes = alterAttributes(d.Attributes, attributes)
 	}}
-	return wait(ctx, func(done func(error)) { s.putTopic(change, done) })
+	return wait(ctx, func(done func(error)) {
+		s.putTopic(change, audited(audit.EffectsOf(ctx), done, s.topicRecord(name, wishes, attributes)))
+	})
 }
 
 // RemoveTopic deletes a topic's queues at one broker, and the offsets of all groups in them.
@@ -69,7 +72,10 @@ func (s *Service) PutGroup(ctx context.Context, g *Group) error {
 	if err != nil {
 		return &core.Error{Op: "configure group", Name: g.Name, Kind: core.Invalid, Detail: err.Error()}
 	}
-	return s.putAndWait(ctx, put)
+	end := audit.EffectsOf(ctx).Begin(s.groupRecords(put)...)
+	err = s.putAndWait(ctx, put)
+	end(err)
+	return err
 }
 
 func (s *Service) putAndWait(ctx context.Context, changes ...core.Change) error {
@@ -83,5 +89,7 @@ func (s *Service) ConfigureBroker(ctx context.Context, name string, lines []stri
 	if err != nil {
 		return &core.Error{Op: "configure broker", Name: name, Kind: core.Invalid, Detail: events.Why(err)}
 	}
-	return wait(ctx, func(done func(error)) { s.applyConfig(name, x, core.Stamp(time.Now().UnixMilli()), done) })
+	return wait(ctx, func(done func(error)) {
+		s.applyConfig(name, x, core.Stamp(time.Now().UnixMilli()), audited(audit.EffectsOf(ctx), done, brokerRecord(name, lines)))
+	})
 }

@@ -95,8 +95,9 @@ func (s *Service) create(c *remoting.Conn, a remoting.Ask, group string, ts []se
 		}
 		t := ts[0]
 		ts = ts[1:]
-		s.putTopic(&topology.Change{Topic: t.Name, Alter: t.alter, Wishes: []topology.Wish{{Group: group,
-			Read: t.Read, Write: t.Write, Perm: t.Perm}}}, next)
+		wishes := []topology.Wish{{Group: group, Read: t.Read, Write: t.Write, Perm: t.Perm}}
+		s.putTopic(&topology.Change{Topic: t.Name, Alter: t.alter, Wishes: wishes},
+			audited(a.Effects(), next, s.topicRecord(t.Name, wishes, t.Attributes)))
 	}
 	if len(ts) == 0 {
 		c.FailTo(a, wire.Success, "")

@@ -9,7 +9,10 @@ import (
 )
 
 // pendingAudit holds the audit records of a request that has no result yet.
-type pendingAudit struct{ records []audit.Record }
+type pendingAudit struct {
+	records []audit.Record
+	effects audit.Effects
+}
 
 // auditState is the part of a Conn that tracks administrative requests.
 type auditState struct {
@@ -28,14 +31,22 @@ func (c *Conn) Audit(user string) {
 		if c.audits.pending == nil {
 			c.audits.pending = map[*pendingAudit]bool{}
 		}
-		c.audits.current = &pendingAudit{records}
+		c.audits.current = &pendingAudit{records: records}
 		c.audits.pending[c.audits.current] = true
 	}
 }
 
+// Effects returns where to report what a request changes. It is nil unless the request is recorded.
+func (a Ask) Effects() *audit.Effects {
+	if a.audit == nil {
+		return nil
+	}
+	return &a.audit.effects
+}
+
 // AuditDenial records that user lacks the permission for the present request, if it is an administrative change.
 func (c *Conn) AuditDenial(user, reason string) {
-	c.record(c.requestedChanges(user), audit.Denied, reason)
+	c.record(&pendingAudit{records: c.requestedChanges(user)}, audit.Denied, reason)
 }
 
 func (c *Conn) requestedChanges(user string) []audit.Record {
@@ -57,28 +68,28 @@ func (c *Conn) finishAudit(a Ask, code int, remark string) {
 	delete(c.audits.pending, a.audit)
 	if code == wire.Success {
 		c.audits.registered = c.audits.registered || a.code == wire.RegisterBroker
-		c.record(a.audit.records, audit.Success, "")
+		c.record(a.audit, audit.Success, "")
 		return
 	}
 	if remark == "" || a.code == wire.UpdateBrokerConfig || a.code == wire.UpdateNameSrvConf { // these quote the values
 		remark = "response code " + strconv.Itoa(code)
 	}
-	c.record(a.audit.records, audit.Failure, remark)
+	c.record(a.audit, audit.Failure, remark)
 }
 
 // abandonAudits records the requests that are still in progress when the connection ends.
 func (c *Conn) abandonAudits() {
 	for p := range c.audits.pending {
-		c.record(p.records, audit.Failure, audit.UnknownResult)
+		c.record(p, audit.Failure, audit.UnknownResult)
 	}
 	c.audits.pending = nil
 }
 
-func (c *Conn) record(records []audit.Record, outcome audit.Outcome, reason string) {
-	for i := range records {
-		records[i].Outcome, records[i].Reason = outcome, reason
+func (c *Conn) record(p *pendingAudit, outcome audit.Outcome, reason string) {
+	for i := range p.records {
+		p.records[i].Outcome, p.records[i].Reason = outcome, reason
 	}
-	for _, r := range audit.LimitFailures(records) {
+	for _, r := range p.effects.Resolve(audit.LimitFailures(p.records)...) {
 		socket.Audit(c.W, r)
 	}
 }

@@ -21,13 +21,13 @@ type changingRequest struct {
 
 // changingRequests are the requests to brokers and NameServers that the audit log records.
 var changingRequests = map[int]changingRequest{
-	wire.CreateTopic:        {"topic.set", "topic", []string{"readQueueNums", "writeQueueNums", "perm", "attributes"}, nil},
+	wire.CreateTopic:        {"topic.set", "topic", []string{"readQueueNums", "writeQueueNums", "perm"}, nil},
 	wire.CreateTopics:       {"topic.set", "", nil, listedTopics},
 	wire.DeleteTopic:        {"topic.delete", "topic", nil, nil},
 	wire.UpdateGroup:        {"group.alter", "", nil, namedGroup},
 	wire.UpdateGroups:       {"group.alter", "", nil, listedGroups},
 	wire.DeleteGroup:        {"group.delete", "groupName", []string{"cleanOffset", "removeOffset"}, nil},
-	wire.ResetOffsets:       {"group.reset-offsets", "group", []string{"topic", "timestamp", "queueId", "offset"}, nil},
+	wire.ResetOffsets:       {"group.reset-offsets", "group", []string{"topic"}, nil},
 	wire.CloneOffsets:       {"group.reset-offsets", "destGroup", []string{"srcGroup", "topic"}, nil},
 	wire.SetRequestMode:     {"group.alter", "", nil, requestMode},
 	wire.UpdateBrokerConfig: {"broker.alter", "", nil, configLines},
@@ -60,10 +60,17 @@ func IsChange(code int) bool { return changingRequests[code].operation != "" }
 // changesIn returns the records for a changing request, without user and outcome.
 func changesIn(c *wire.Command) []audit.Record {
 	request := changingRequests[c.Code]
-	kind, _, _ := strings.Cut(request.operation, ".")
-	r := audit.Record{Operation: request.operation, Object: audit.Object{Kind: kind}, Details: map[string]string{}}
+	r := Change(request.operation, "")
 	if request.name != "" {
 		r.Object.Name = c.Str(request.name)
+	}
+	switch c.Code {
+	case wire.CreateTopic:
+		setDetail(&r, "settings", SettingList(strings.Split(c.Str("attributes"), ",")))
+	case wire.ResetOffsets:
+		describeReset(&r, c)
+	case wire.DeleteACL:
+		r.Object.Name = userOf(r.Object.Name)
 	}
 	for _, field := range request.details {
 		setDetail(&r, field, c.Str(field))
@@ -75,6 +82,33 @@ func changesIn(c *wire.Command) []audit.Record {
 	}
 	return []audit.Record{r}
 }
+
+// Change is like audit.Change. It marks topics, groups and brokers as RocketMQ's, because Kafka can use the same names.
+func Change(operation, name string, details ...string) audit.Record {
+	r := audit.Change(operation, name, details...)
+	if kind := r.Object.Kind; kind == "topic" || kind == "group" || kind == "broker" {
+		r.Details["protocol"] = "rocketmq"
+	}
+	return r
+}
+
+// describeReset adds the new position of a group, in the terms of the HTTP API.
+func describeReset(r *audit.Record, c *wire.Command) {
+	oneQueue := c.Int("queueId", -1) >= 0
+	if oneQueue {
+		r.Details["queue"] = c.Str("queueId")
+	}
+	switch {
+	case oneQueue && c.Int("offset", -1) >= 0:
+		r.Details["to"], r.Details["offset"] = "offset", c.Str("offset")
+	case c.Int("timestamp", 0) < 0:
+		r.Details["to"] = "last"
+	default:
+		r.Details["to"], r.Details["time"] = "time", cmp.Or(c.Str("timestamp"), "0")
+	}
+}
+
+func userOf(subject string) string { return strings.TrimPrefix(subject, "User:") }
 
 func setDetail(r *audit.Record, key, value string) {
 	if value != "" {
@@ -128,14 +162,31 @@ func requestMode(r audit.Record, body []byte) []audit.Record {
 const maxListedItems = 256
 
 func configLines(r audit.Record, body []byte) []audit.Record {
-	var settings []string
-	for line := range strings.Lines(string(body)) {
-		if name, value, ok := strings.Cut(strings.TrimSpace(line), "="); ok && line[0] != '#' && len(settings) < maxListedItems {
-			settings = append(settings, audit.Setting(name, value))
+	setDetail(&r, "settings", SettingList(strings.Split(string(body), "\n")))
+	return []audit.Record{r}
+}
+
+// SettingList returns lines of the form KEY=VALUE as a detail of an audit record. The last line for a key counts.
+func SettingList(lines []string) string {
+	settings := map[string]string{}
+	for _, line := range lines {
+		name, value, ok := strings.Cut(strings.TrimSpace(line), "=")
+		if (ok || strings.HasPrefix(name, "-")) && !strings.HasPrefix(name, "#") && len(settings) < maxListedItems {
+			settings[name] = value
 		}
 	}
-	setDetail(&r, "settings", strings.Join(settings, ", "))
-	return []audit.Record{r}
+	return AttributeList(settings)
+}
+
+// AttributeList returns a change of attributes as a detail of an audit record. "+NAME" sets one, and "-NAME" deletes it.
+func AttributeList(attributes map[string]string) string {
+	changes := map[string]*string{}
+	for name, value := range attributes {
+		if changes[strings.TrimLeft(name, "+-")] = &value; strings.HasPrefix(name, "-") {
+			changes[strings.TrimLeft(name, "+-")] = nil
+		}
+	}
+	return audit.Settings(changes)
 }
 
 func userProperties(r audit.Record, body []byte) []audit.Record {
@@ -165,7 +216,7 @@ func aclEntries(r audit.Record, body []byte) []audit.Record {
 			entries = append(entries, entry)
 		}
 	}
-	r.Object.Name = cmp.Or(acl.Subject, r.Object.Name)
+	r.Object.Name = userOf(cmp.Or(acl.Subject, r.Object.Name))
 	setDetail(&r, "entries", strings.Join(entries, ", "))
 	return []audit.Record{r}
 }

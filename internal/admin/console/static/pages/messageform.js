@@ -1,6 +1,7 @@
 // The form of the message search. Its fields are stored in the page's address.
 import { html, nothing } from '../lit/lit-html.js';
 import { descriptions } from '../protocols.js';
+import { localTime } from '../text.js';
 
 const advanced = ['offset', 'to_offset', 'since', 'until'];
 const conditions = ['text', 'key', 'header', 'tag', 'partition', 'settled', ...advanced];
@@ -39,12 +40,6 @@ export function requestOf({ protocol, vhost, name }, query) {
     order: newestFirst(query) ? 'newest' : 'oldest',
     settled: Boolean(query.settled || query.tail), // consumers acknowledge new messages faster than a tail polls
   };
-}
-
-/** Converts a time in the address to the value of a datetime-local field. */
-function localTime(text) {
-  const date = new Date(text ?? NaN);
-  return Number.isNaN(date.getTime()) ? '' : new Date(date - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
 }
 
 /** Returns the form's values as a query for the address. */
