@@ -14,6 +14,7 @@ import (
 
 	"trine/internal/admin"
 	"trine/internal/admin/health"
+	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/core"
 	"trine/internal/front/ctxtime"
@@ -196,7 +197,7 @@ func (l *leave) drain() error {
 		}
 		next := admin.Leaving{}
 		if err := l.Call("GET", "nodes/leaving", url.Values{"node": {fmt.Sprint(l.node)}}, nil, &next); err != nil {
-			if time.Since(answered) > time.Minute {
+			if time.Since(answered) > time.Minute || remote.PasswordRefused(err) {
 				return err
 			}
 			fmt.Fprintln(term.Stderr, "trine:", err) // the node that is asked may be electing

@@ -128,7 +128,9 @@ func every(d time.Duration, show func() error) error {
 	ctx, stop := term.UntilInterrupted()
 	defer stop()
 	for {
-		if err := show(); err != nil {
+		if err := show(); remote.PasswordRefused(err) {
+			return err
+		} else if err != nil {
 			fmt.Fprintln(term.Stderr, "trine:", err)
 		}
 		if ctxtime.Sleep(ctx, d) != nil {
@@ -148,18 +150,29 @@ func (c *client) awaitOK(o *statusOptions) error {
 	return err
 }
 
-// loginGrace is how long --wait retries a login that a ready node refuses. A new cluster may still be importing its users.
+// loginGrace is how long --wait allows a new cluster to import its users. It retries a refused login during that time
+// if no directory can have seen the password. Otherwise, it retries once at the end, and only if it saw the node start.
 const loginGrace = 5 * time.Second
 
 func (c *client) untilOK(most time.Duration, o *statusOptions) (*clusterStatus, error) {
 	var previous *clusterStatus
-	notDenied := time.Now()
+	notDenied, sawStart, retried := time.Now(), false, false
 	for end := time.Now().Add(most); ; time.Sleep(min(500*time.Millisecond, time.Until(end))) {
 		s, err := c.status(o)
 		if err == nil && s.Verdict == unknown && s.inSyncSince(previous) && c.ready() == nil {
 			s.markHealthy()
 		}
 		previous = s
+		if remote.PasswordRefused(err) {
+			if !sawStart || retried {
+				return nil, err
+			}
+			retried = true
+			time.Sleep(min(loginGrace, time.Until(end)))
+			c.RetryPassword()
+			continue
+		}
+		sawStart = sawStart || err != nil
 		if !remote.AccessDenied(err) || c.ready() != nil {
 			notDenied = time.Now()
 		} else if time.Since(notDenied) > loginGrace {
@@ -235,17 +248,24 @@ func (c *client) status(o *statusOptions) (*clusterStatus, error) {
 }
 
 // statusWithConsumers is status with the consumers that fall behind, and the number of refused clients.
-// It sends both requests at once, because each may have to wait for a node that hangs.
+// It sends both requests at once, because each may have to wait for a node that hangs. With a password, the second
+// request waits for the first, so that a wrong password is sent only once.
 func (c *client) statusWithConsumers(o *statusOptions) (*clusterStatus, error) {
 	if _, err := c.Base(); err != nil { // selects the node for both
 		return nil, err
 	}
 	var all admin.Overview
 	second, asked := *c, make(chan error, 1)
-	go func() { asked <- second.Call(http.MethodGet, "overview", nil, nil, &all) }() // ends with the client's timeout
+	overview := func() { asked <- second.Call(http.MethodGet, "overview", nil, nil, &all) }
+	if !c.HasPassword() {
+		go overview() // ends with the client's timeout
+	}
 	s, err := c.status(o)
 	if err != nil || s.Verdict == unknown {
 		return s, err
+	}
+	if c.HasPassword() {
+		overview()
 	}
 	if err := <-asked; err != nil {
 		s.NoConsumers = os.IsTimeout(errors.Unwrap(err)) // a user who may not see them is not told each time

@@ -184,7 +184,7 @@ func (c *command) follow(w, problems io.Writer) error {
 	for {
 		all, err := c.find(last, problems)
 		switch {
-		case err != nil && first:
+		case err != nil && first, remote.PasswordRefused(err):
 			return err
 		case err != nil:
 			fmt.Fprintln(problems, "trine:", err) // the node that is asked may be the one that just died

@@ -158,7 +158,7 @@ func (c *commands) awaitRecovery(r *request) (*health.LinkStatus, error) {
 			return &s, nil
 		case err == nil:
 			seen = time.Now()
-		case isMissing(err) || time.Since(seen) > recoveryTimeout:
+		case isMissing(err) || remote.PasswordRefused(err) || time.Since(seen) > recoveryTimeout:
 			return nil, err
 		}
 	}

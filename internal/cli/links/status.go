@@ -12,6 +12,7 @@ import (
 
 	"trine/internal/admin"
 	"trine/internal/admin/health"
+	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/front/english"
 	"trine/internal/front/links"
@@ -119,7 +120,7 @@ func (c *commands) awaitCaughtUp(s *health.LinkStatus, timeout time.Duration) (*
 		switch {
 		case err == nil && caughtUp(s, waited):
 			return s, nil
-		case isMissing(err):
+		case isMissing(err) || remote.PasswordRefused(err):
 			return nil, err
 		case waited >= timeout:
 			return s, errors.Join(fmt.Errorf("link %q did not catch up within %v", s.Name, timeout), err)

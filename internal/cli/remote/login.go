@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"trine/internal/front/auth/grant"
@@ -134,12 +135,17 @@ type credentials struct {
 	source string // the flag, variable or context that specified them; empty for the default
 	ca     string // trusted for the token endpoint, in addition to the system's CAs
 
+	refused atomic.Pointer[Refusal] // of the password, which is then not sent again
+
 	mu                 sync.Mutex
 	issued             string // the last token from the file or the token endpoint
 	renewAt, expiresAt time.Time
 }
 
 func (c *credentials) authorize(r *http.Request) error {
+	if refusal := c.refused.Load(); refusal != nil {
+		return refusal
+	}
 	if !c.usesToken() {
 		r.SetBasicAuth(c.User, c.Password)
 		return nil
@@ -150,6 +156,16 @@ func (c *credentials) authorize(r *http.Request) error {
 	}
 	r.Header.Set("Authorization", "Bearer "+token)
 	return nil
+}
+
+// HasPassword reports whether the client logs in with a password that the user has specified. Call Base first.
+func (c *Client) HasPassword() bool { return c.login != nil && !c.login.usesToken() }
+
+// RetryPassword lets the client send a password again that a node has refused.
+func (c *Client) RetryPassword() {
+	if c.login != nil {
+		c.login.refused.Store(nil)
+	}
 }
 
 // WatchToken returns a function that reports whether the client has a newer token than at the time of this call.

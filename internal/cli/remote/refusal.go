@@ -23,6 +23,8 @@ type Refusal struct {
 	Reason string // the node's own text, if it sent one
 	TooOld bool   // the node does not have the route
 	text   string
+
+	passwordRefused bool // see PasswordRefused
 }
 
 func (r *Refusal) Error() string { return r.text }
@@ -43,6 +45,21 @@ func Forbidden(err error) bool { return Status(err) == http.StatusForbidden }
 
 // AccessDenied reports whether a node refused the login, or responded that the user lacks a permission.
 func AccessDenied(err error) bool { return Status(err) == http.StatusUnauthorized || Forbidden(err) }
+
+// PasswordRefused reports whether a node has refused a password that a directory may have checked. A command must
+// not retry after such an error, because directories lock an account after a few wrong passwords.
+func PasswordRefused(err error) bool {
+	r, ok := errors.AsType[*Refusal](err)
+	return ok && r.passwordRefused
+}
+
+// refusesPassword reports whether a response refuses the request's password, without saying that a retry is harmless.
+// RabbitMQ's API also uses the status 401 for a missing permission.
+func refusesPassword(u *url.URL, resp *http.Response, reason string) bool {
+	_, _, hasPassword := resp.Request.BasicAuth()
+	return hasPassword && resp.StatusCode == http.StatusUnauthorized && resp.Header.Get("Retry-After") == "" &&
+		(strings.HasPrefix(u.Path, "/api/trine/") || reason == "Not_Authorized" || reason == "invalid username or password")
+}
 
 // RefusedWith reports whether a node responded with the given reason.
 func RefusedWith(err error, reason string) bool {
@@ -105,7 +122,12 @@ func (c *Client) refusal(u *url.URL, resp *http.Response) error {
 	if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden {
 		text = strings.TrimSuffix(text, ".") + c.accessAdvice(text)
 	}
-	return &Refusal{Code: resp.StatusCode, Reason: reason, text: fmt.Sprintf("node at %s: %s", c.At, term.Text(text))}
+	r := &Refusal{Code: resp.StatusCode, Reason: reason, text: fmt.Sprintf("node at %s: %s", c.At, term.Text(text)),
+		passwordRefused: refusesPassword(u, resp, reason)}
+	if r.passwordRefused && c.login != nil {
+		c.login.refused.Store(r)
+	}
+	return r
 }
 
 // isUnknownRoute reports whether a node lacks a route of Trine's API. An unknown path falls through to RabbitMQ's API,
