@@ -46,6 +46,8 @@ type ConsumerOptions struct {
 	OnCancel func(err error)
 	// OnTimeoutChange reports that a policy has changed Consumer.Timeout. It is optional.
 	OnTimeoutChange func()
+	// Authorize checks permissions other than reading the queue, whenever they may have changed. It is optional.
+	Authorize func() error
 	// Describe sets the fields that only the protocol knows. It is optional.
 	Describe func(*ConsumerInfo)
 }
@@ -318,6 +320,9 @@ func lostReadAccess(cs *Consumer) error {
 		return nil
 	}
 	err := cs.channel.client.rights.May(acl.Read, auth.Queue, cs.Queue.Name)
+	if err == nil && cs.opts.Authorize != nil {
+		err = cs.opts.Authorize()
+	}
 	if e := (*wire.Error)(nil); errors.As(err, &e) && e.Code == wire.AccessRefused {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front/auth"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/declare"
 	"trine/internal/protocol/rabbitmq/model"
@@ -167,7 +168,20 @@ func (s *subscription) options() model.ConsumerOptions {
 	if s.acks && s.prefetch > 0 {
 		o.Prefetch, o.Attach.Messages = s.prefetch, int32(s.prefetch)
 	}
+	if s.destination.exchange != "" {
+		o.Authorize = s.authorizeBinding
+	}
 	return o
+}
+
+// authorizeBinding checks that the user may still read the exchange and the routing key of the subscription.
+func (s *subscription) authorizeBinding() error {
+	c, d := s.conn, s.destination
+	err := c.Rights().May(acl.Read, auth.Exchange, d.exchange)
+	if x := c.Broker().View().Exchange(c.VHost(), d.exchange); err == nil && x != nil {
+		err = c.Rights().MayBind(x, d.key)
+	}
+	return err
 }
 
 func (s *subscription) readsStream() bool { return s.Queue.Kind == topology.Stream }
