@@ -26,6 +26,7 @@ import (
 	"trine/internal/front/monitor"
 	"trine/internal/front/socket"
 	"trine/internal/front/tier"
+	"trine/internal/protocol"
 	"trine/internal/standby/driver"
 )
 
@@ -61,6 +62,9 @@ type Admin struct {
 
 	connected func(core.NodeID) bool // see SetConnected
 	started   atomic.Bool            // see checkStarted
+
+	requests auth.OpenRequests
+	jobs     []func(user string) []protocol.Job // see ListJobs
 }
 
 // side is what the node gives once it serves.
@@ -131,6 +135,7 @@ func New(log *slog.Logger) *Admin {
 	a.mux.HandleFunc("POST "+endClientPath, a.servePeers(a.endForNode))
 	a.routeDrills()
 	a.routeAccessRules()
+	a.routeBlockedUsers()
 	a.routeAudit()
 	a.mux.HandleFunc("GET /api/trine/v1/group", a.view(a.group))
 	a.mux.HandleFunc("DELETE /api/trine/v1/group", a.view(a.deleteGroup))
@@ -161,6 +166,7 @@ func (a *Admin) Begin(c front.Broker, g *auth.Gate, call auth.Call) {
 	if self := front.SelfIn(c.Cluster().Nodes()); !self.Witness { // a witness has no clients that could be locked out
 		g.MonitorBackends(ctx)
 	}
+	a.enforceBlocks(ctx, g)
 	a.side.Store(s)
 	a.watcher.Store(watch(c, a.events))
 }
@@ -200,6 +206,8 @@ func (a *Admin) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		a.work.AwaitMetadata(ctx.Done())
 		cancel()
 	}
+	r, finish := a.requests.Track(w, r)
+	defer finish()
 	a.guarded.ServeHTTP(w, auth.Remembered(r, a.events))
 }
 

@@ -2,11 +2,14 @@ package admin
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
 
+	"trine/internal/admin/await"
 	"trine/internal/core"
 	"trine/internal/front/auth"
 	"trine/internal/front/monitor"
@@ -22,7 +25,11 @@ func (a *Admin) localClients() []socket.Client {
 }
 
 func (a *Admin) clients(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
-	all, err := c.survey.Clients(r.Context())
+	list := c.survey.Clients
+	if q := r.URL.Query(); q.Get("fresh") != "" && cmp.Or(q.Get("page"), "1") == "1" { // later pages continue that list
+		list = c.survey.ClientsNow
+	}
+	all, err := list(r.Context())
 	if err != nil {
 		return nil, err
 	}
@@ -38,6 +45,9 @@ const endedBy = "closed by an operator"
 // endClient ends a connection. Who does not administer may end his own.
 func (a *Admin) endClient(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
 	q := r.URL.Query()
+	if q.Has("user") {
+		return done{}, a.DisconnectUser(r.Context(), v.Principal, q.Get("user"), cmp.Or(q.Get("reason"), endedBy))
+	}
 	none := &core.Error{Op: "close connection", Name: q.Get("id"), Kind: core.NotExist, Detail: "no such connection on node " + q.Get("node")}
 	all, err := c.survey.ClientsNow(r.Context())
 	if err != nil {
@@ -51,17 +61,46 @@ func (a *Admin) endClient(c *side, v *monitor.Viewer, r *http.Request) (any, err
 		if !v.Administers() && !v.Owns(one) {
 			return nil, fmt.Errorf("close another user's connection: %w", v.MissingTag(auth.AdministratorTag))
 		}
-		return done{}, a.end(c, r, one, cmp.Or(q.Get("reason"), endedBy))
+		return done{}, a.end(r.Context(), c, one, cmp.Or(q.Get("reason"), endedBy))
 	}
 	return nil, none
 }
 
-func (a *Admin) end(c *side, r *http.Request, one *monitor.Client, reason string) error {
+// DisconnectUser closes the connections of the users that a name selects. A caller who is not an administrator closes
+// only its own. For an administrator, DisconnectUser also ends the console sessions that an external backend has allowed.
+func (a *Admin) DisconnectUser(ctx context.Context, caller auth.Principal, name, reason string) error {
+	c, err := a.seam()
+	if err != nil {
+		return err
+	}
+	administrator := c.gate.Snapshot().IsAdministrator(caller)
+	var failure error
+	if administrator { // first, so that a client that reconnects at once finds no cached login
+		logout, cancel := context.WithTimeout(ctx, await.Timeout/2)
+		defer cancel()
+		if err := c.gate.EndBackendSessions(logout, name); err != nil {
+			failure = fmt.Errorf("end the console sessions of user %q: %w", name, err)
+		}
+	}
+	all, err := c.survey.ClientsNow(ctx)
+	for i := range all.Items {
+		if one := &all.Items[i]; one.HasUser(name) && (administrator || caller.Is(one.Backend(), one.User)) {
+			if err := a.end(ctx, c, one, reason); core.KindOf(err) != core.NotExist {
+				failure = cmp.Or(failure, err)
+			}
+		}
+	}
+	return cmp.Or(err, failure)
+}
+
+func (a *Admin) end(ctx context.Context, c *side, one *monitor.Client, reason string) error {
 	q := url.Values{"id": {one.ID}, "reason": {reason}}
 	for _, n := range c.Cluster().Nodes() {
 		if n.Node == one.Node && !n.Self {
-			_, err := c.nodes.Ask(r.Context(), n, http.MethodPost, endClientPath+"?"+q.Encode())
-			if err != nil {
+			_, err := c.nodes.Ask(ctx, n, http.MethodPost, endClientPath+"?"+q.Encode())
+			if status, ok := errors.AsType[*auth.StatusError](err); ok && status.Code == http.StatusNotFound {
+				return &core.Error{Op: "close connection", Name: one.ID, Kind: core.NotExist}
+			} else if err != nil {
 				return &core.Error{Op: "close connection", Name: one.ID, Kind: core.Unavailable, Err: err}
 			}
 			return nil

@@ -71,6 +71,9 @@ func (a *Admin) answer(fn func(*side, *http.Request) (any, error)) http.HandlerF
 		w.Header().Set("Content-Type", "application/json")
 		if err != nil {
 			auth.RecordDenial(r, err)
+			if errors.As(err, &stranger{}) && !c.gate.HasBackends() { // no directory can lock the account
+				w.Header().Set("Retry-After", "1")
+			}
 			w.WriteHeader(prepareError(w, err))
 			v = httpjson.Problem{Error: await.Explain(err), Kind: core.KindOf(err).String()}
 		}

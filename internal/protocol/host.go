@@ -94,6 +94,18 @@ type HTTP interface {
 
 	// ServeBulk registers a protocol for trine produce and trine consume.
 	ServeBulk(name interop.Protocol, p bulk.Protocol)
+	// ListJobs registers a function that returns the protocol's jobs for a name, which auth.NameMatches interprets.
+	ListJobs(of func(user string) []Job)
+	// DisconnectUser closes the connections of all protocols that a name selects and that the caller may close.
+	DisconnectUser(ctx context.Context, caller auth.Principal, name, reason string) error
+}
+
+// Job is something that runs in a user's name without a client, such as a shovel.
+type Job struct {
+	Kind   string `json:"kind"`
+	VHost  string `json:"vhost,omitempty"`
+	Name   string `json:"name"`
+	Reason string `json:"reason"` // how it is related to the user
 }
 
 // Server is what serves a listener.

@@ -72,6 +72,7 @@ func (s *server) serveProtocols(l *live, memory *limits, forClients *tls.Config)
 	s.host = h
 	s.admin.ServeLinks(h.Links)
 	h.Closing(stopOAuth)
+	h.Closing(users.Close)
 	traffic := counters.New()
 	s.admin.Count(traffic)
 	s.admin.SetWork(h.Work)

@@ -1,6 +1,6 @@
 // MQTT: a connection, its session, and retained messages.
 import assert from 'node:assert/strict';
-import { api, checkPage, checkView, go, login, open, run } from './browser.mjs';
+import { api, checkPage, checkView, go, login, open, run, until } from './browser.mjs';
 
 const { page, dialog, heading } = await open();
 const main = page.locator('main');
@@ -16,6 +16,8 @@ await run(page, {
     await main.getByRole('link', { name: 'View its session' }).click();
     await heading('MQTT sessions').waitFor();
     await button(main, `Details of ${clientID}`).waitFor();
+    await main.getByRole('columnheader', { name: 'Ready' }).waitFor();
+    await until('its backlog is known', async () => (await api('GET', 'trine/v1/mqtt/sessions')).items[0].ready === 0);
     await checkView(page, 'mqtt sessions');
     await button(main, `Details of ${clientID}`).click();
     await dialog.getByRole('cell', { name: 'console/commands/+' }).waitFor();

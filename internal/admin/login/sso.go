@@ -204,7 +204,7 @@ func finishCodeFlow(s *Sessions, w http.ResponseWriter, r *http.Request) (fragme
 	tokens, err := s.requestTokens(r.Context(), attempt.ConsoleURL, url.Values{"grant_type": {"authorization_code"}, "code": {query.Get("code")},
 		"redirect_uri": {attempt.ConsoleURL + callbackPath}, "code_verifier": {attempt.Verifier}})
 	if err == nil {
-		session := &auth.TokenSession{ConsoleURL: attempt.ConsoleURL, Ends: time.Now().Add(auth.SessionMax)}
+		session := &auth.TokenSession{ConsoleURL: attempt.ConsoleURL}
 		_, err = s.storeSession(w, r, session, tokens, "")
 	}
 	return attempt.Fragment, err
@@ -224,7 +224,6 @@ func acceptPortalToken(s *Sessions, w http.ResponseWriter, r *http.Request) (fra
 	if err := parseLoginForm(w, r, oauth.TokenBytesMax+formMax); err != nil {
 		return "", loginRefused("%v", err)
 	}
-	session := &auth.TokenSession{Ends: time.Now().Add(auth.SessionMax)}
-	_, err = s.storeSession(w, r, session, grant.Response{AccessToken: r.PostForm.Get("access_token")}, "")
+	_, err = s.storeSession(w, r, &auth.TokenSession{}, grant.Response{AccessToken: r.PostForm.Get("access_token")}, "")
 	return "", err
 }

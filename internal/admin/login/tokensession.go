@@ -58,6 +58,9 @@ func (s *Sessions) storeSession(w http.ResponseWriter, r *http.Request, session 
 		return nil, loginRefused("user %q cannot use the console: the token has no scope for the management, policymaker, "+
 			"monitoring or administrator tag", p.User)
 	}
+	if name == "" {
+		session.Ends = s.gate.SessionStart(p, time.Now()).Add(auth.SessionMax)
+	}
 	session.Token = p.Token.Encode()
 	session.RenewAt = time.Now().Add(time.Until(p.Token.NominalExpiry()) * 3 / 4)
 	session.RefreshToken = cmp.Or(tokens.RefreshToken, session.RefreshToken)

@@ -52,7 +52,7 @@ func User() *cobra.Command {
 		Example: "  trine user create shop --grant /\n  trine acl allow shop --producer --topic orders\n  trine user permissions shop"}
 	c.Flags(cmd)
 	cmd.AddCommand(c.listUsers(), c.createUser(), c.deleteUser(), c.setPassword(), c.setTags(), c.permissions(),
-		c.grant(), c.revoke(), c.authenticate())
+		c.grant(), c.revoke(), c.authenticate(), c.block(), c.unblock())
 	return cmd
 }
 
@@ -93,7 +93,10 @@ func (c *commands) listUsers() *cobra.Command {
 		for _, u := range all {
 			t.Row(u.Name, strings.Join(u.Tags, ", "), strings.Join(hosts[u.Name], ", "))
 		}
-		return t.End("No users.")
+		if err := t.End("No users."); err != nil {
+			return err
+		}
+		return c.printBlockedUsers(w)
 	})
 }
 

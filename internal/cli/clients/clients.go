@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strconv"
@@ -50,7 +51,7 @@ func (c *commands) list() *cobra.Command {
 	cmd.Flags().StringVar(&protocol, "protocol", "", "filter by protocol: "+interop.Words(protocols(), "or"))
 	cmd.Flags().StringVar(&sort, "sort", "name", "sort field: name, user, protocol, software, group, node (ascending) or in, out, unacked, since (descending)")
 	fetch := func(args []string) ([]monitor.Client, error) {
-		q := url.Values{"sort": {remote.Sort(sort, "name", "user", "protocol", "software", "group", "node")}}
+		q := url.Values{"fresh": {"1"}, "sort": {remote.Sort(sort, "name", "user", "protocol", "software", "group", "node")}}
 		if protocol != "" {
 			if !slices.Contains(protocols(), protocol) {
 				return nil, fmt.Errorf("unknown protocol %q (use %s)", protocol, interop.Words(protocols(), "or"))
@@ -71,7 +72,7 @@ func (c *commands) list() *cobra.Command {
 			if one.Blocked {
 				state = "blocked"
 			}
-			t.Row(one.FullProtocol(), one.Address, one.Node, one.User, one.Name, one.Software, one.Group, since(one.Since),
+			t.Row(one.FullProtocol(), one.Address, one.Node, one.QualifiedUser(), one.Name, one.Software, one.Group, since(one.Since),
 				term.Rate(one.In), term.Rate(one.Out), term.Known(one.Unacked), state)
 		}
 		if protocol != "" || cmd.Flags().NArg() > 0 {
@@ -97,36 +98,37 @@ func (c *commands) close() *cobra.Command {
 	var reason string
 	var yes bool
 	cmd := &cobra.Command{
-		Use:     "close ADDRESS...",
+		Use:     "close ADDRESS|USER...",
 		Aliases: []string{"end", "kill"},
 		Short:   "Close client connections",
-		Long:    "Close client connections. Most clients reconnect automatically.",
-		Example: "  trine client close 10.0.0.7:51234 --reason 'upgrade to release 7 first'",
+		Long: "Close the connection from an address, or all connections of a user. Most clients reconnect automatically.\n" +
+			"To keep a user out, use trine user block.",
+		Example: "  trine client close 10.0.0.7:51234 --reason 'upgrade to release 7 first'\n  trine client close shop",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			all, err := remote.All[monitor.Client](&c.Client, "clients", url.Values{})
+			all, err := remote.All[monitor.Client](&c.Client, "clients", url.Values{"fresh": {"1"}})
 			if err != nil {
 				return err
 			}
-			known := make([]string, len(all))
-			for i := range all {
-				known[i] = all[i].Address
-			}
-			for _, at := range args {
-				if !slices.Contains(known, at) {
-					return term.MissingName(fmt.Sprintf("client at %q", at), at, known)
+			queries := make([]url.Values, len(args))
+			for i, arg := range args {
+				if queries[i], err = selectClients(all, arg); err != nil {
+					return err
 				}
 			}
 			if err := term.Confirm(yes, "This will disconnect "+strings.Join(args, ", ")+"."); err != nil {
 				return err
 			}
-			for _, at := range args {
-				one := &all[slices.Index(known, at)]
-				q := url.Values{"id": {one.ID}, "node": {strconv.Itoa(int(one.Node))}, "reason": {reason}}
+			for i, q := range queries {
+				q.Set("reason", reason)
 				if err := c.Call(http.MethodDelete, "client", q, nil, nil); err != nil {
 					return err
 				}
-				fmt.Fprintf(cmd.OutOrStdout(), "Closed the connection from %s.\n", at)
+				if q.Has("user") {
+					fmt.Fprintf(cmd.OutOrStdout(), "Closed the connections of user %q.\n", args[i])
+				} else {
+					fmt.Fprintf(cmd.OutOrStdout(), "Closed the connection from %s.\n", args[i])
+				}
 			}
 			return nil
 		},
@@ -134,4 +136,23 @@ func (c *commands) close() *cobra.Command {
 	cmd.Flags().StringVar(&reason, "reason", "", "reason to send to the client, if the protocol supports it")
 	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
 	return cmd
+}
+
+// selectClients returns the query that closes the connection from an address, or else the connections of a user.
+func selectClients(all []monitor.Client, arg string) (url.Values, error) {
+	addresses, isUser := make([]string, len(all)), false
+	for i := range all {
+		one := &all[i]
+		if one.Address == arg {
+			return url.Values{"id": {one.ID}, "node": {strconv.Itoa(int(one.Node))}}, nil
+		}
+		addresses[i], isUser = one.Address, isUser || one.HasUser(arg)
+	}
+	if isUser {
+		return url.Values{"user": {arg}}, nil
+	}
+	if _, err := netip.ParseAddrPort(arg); err != nil {
+		return nil, fmt.Errorf("no client has the address or the user %q; trine client list shows the clients", arg)
+	}
+	return nil, term.MissingName(fmt.Sprintf("client at %q", arg), arg, addresses)
 }

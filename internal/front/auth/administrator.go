@@ -33,11 +33,13 @@ func (g *Gate) removesLast(changes []core.Change, counts func(*account) bool) st
 	if g.verifier != nil {
 		return ""
 	}
-	users := maps.Clone(g.Snapshot().users)
+	s := g.Snapshot()
+	users := maps.Clone(s.users)
+	maps.DeleteFunc(users, func(name string, _ *account) bool { return s.Blocked(Internal, name) })
 	var demoted string
 	for _, c := range changes {
 		name, ok := strings.CutPrefix(c.Key, userPrefix)
-		if !ok {
+		if !ok || s.Blocked(Internal, name) {
 			continue
 		}
 		if counts(users[name]) {

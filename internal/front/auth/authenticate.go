@@ -136,6 +136,8 @@ func (a *attempt) try(ctx context.Context, s step) (p Principal, detail string, 
 	p = Principal{User: a.User, Addr: Addr(a.info)}
 	local := a.gate.Snapshot().users[a.User]
 	switch {
+	case a.gate.Blocked(s.authz.name, a.User): // without waiting for a backend, which may be down
+		return p, "", Refusal(string(IsBlocked))
 	case s.authn.name != Internal:
 		if p.Identity, err = a.authenticate(ctx, s.authn); err != nil {
 			return p, "", err

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"log/slog"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -31,16 +32,19 @@ type backendCache struct {
 	slots   chan struct{}
 	failing atomic.Bool // the last call failed
 	logins  backendHealth
+	running *callGroup
 
 	mu      sync.Mutex
 	calls   map[callKey]*backendCall
 	entries map[callKey]cacheEntry
+	cleared int // counts the calls of forgetUsers
 }
 
 type backendCall struct {
 	done     chan struct{}
 	identity *Identity
 	err      error
+	cleared  int // backendCache.cleared when the call began
 }
 
 type cacheEntry struct {
@@ -52,7 +56,7 @@ func newBackendCache(name string, o BackendOptions, log *slog.Logger) *backendCa
 	if o.Decisions != nil {
 		o.Decisions.log = log.With("backend", name)
 	}
-	return &backendCache{BackendOptions: o, name: name, log: log, slots: make(chan struct{}, backendCallsMax),
+	return &backendCache{BackendOptions: o, name: name, log: log, slots: make(chan struct{}, backendCallsMax), running: newCallGroup(),
 		calls: map[callKey]*backendCall{}, entries: map[callKey]cacheEntry{}}
 }
 
@@ -71,9 +75,12 @@ func (b *backendCache) get(ctx context.Context, key callKey, ttl time.Duration, 
 	}
 	call := b.calls[key]
 	if call == nil && len(b.calls) < backendWaitingMax {
-		call = &backendCall{done: make(chan struct{})}
+		call = &backendCall{done: make(chan struct{}), cleared: b.cleared}
+		if !b.running.start(func(ctx context.Context) { b.run(ctx, key, call, ttl, ask) }) {
+			b.mu.Unlock()
+			return nil, errGateClosed
+		}
 		b.calls[key] = call
-		go b.run(key, call, ttl, ask)
 	}
 	b.mu.Unlock()
 	if call == nil {
@@ -90,21 +97,23 @@ func (b *backendCache) get(ctx context.Context, key callKey, ttl time.Duration, 
 // askBackend is one call of a backend's Authenticate or Lookup.
 type askBackend func(context.Context) (*Identity, error)
 
-func (b *backendCache) run(key callKey, call *backendCall, ttl time.Duration, ask askBackend) {
+func (b *backendCache) run(ctx context.Context, key callKey, call *backendCall, ttl time.Duration, ask askBackend) {
 	var began time.Time
 	select {
 	case b.slots <- struct{}{}:
 		began = time.Now()
-		call.identity, call.err = b.ask(ask)
+		call.identity, call.err = b.ask(ctx, ask)
 		<-b.slots
 	case <-time.After(backendQueueMax):
 		call.err = errBackendBusy
+	case <-ctx.Done():
+		call.err = errGateClosed
 	}
 	b.mu.Lock()
 	delete(b.calls, key)
 	if core.KindOf(call.err) == core.Denied {
 		delete(b.entries, key)
-	} else if call.err == nil && ttl > 0 {
+	} else if call.err == nil && ttl > 0 && call.cleared == b.cleared {
 		b.evict(ttl)
 		b.entries[key] = cacheEntry{call.identity, began}
 	}
@@ -113,8 +122,11 @@ func (b *backendCache) run(key callKey, call *backendCall, ttl time.Duration, as
 }
 
 // ask calls the backend, and logs when it fails and when it recovers.
-func (b *backendCache) ask(ask askBackend) (*Identity, error) {
-	id, err := ask(context.Background())
+func (b *backendCache) ask(ctx context.Context, ask askBackend) (*Identity, error) {
+	id, err := ask(ctx)
+	if ctx.Err() != nil {
+		return nil, errGateClosed
+	}
 	if err == nil {
 		err = b.authorize(id)
 	}
@@ -136,6 +148,23 @@ func (b *backendCache) authorize(id *Identity) error {
 	id.Backend = b.name
 	b.Backend.Authorize(id)
 	return id.compile()
+}
+
+func (b *backendCache) forget(key callKey) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	delete(b.entries, key)
+}
+
+// forgetUsers removes the cached logins and decisions of some users. The results of calls in progress are not cached.
+func (b *backendCache) forgetUsers(selected func(user string) bool) {
+	b.mu.Lock()
+	b.cleared++
+	maps.DeleteFunc(b.entries, func(_ callKey, e cacheEntry) bool { return selected(e.identity.Name) })
+	b.mu.Unlock()
+	if b.Decisions != nil {
+		b.Decisions.forgetUsers(selected)
+	}
 }
 
 // evict removes the expired entries among a few random ones, and makes room for one more.

@@ -118,7 +118,12 @@ func (g *Gate) BackendStatuses() (all []BackendStatus) {
 func (g *Gate) MonitorBackends(ctx context.Context) {
 	for _, b := range g.backends {
 		if p, ok := b.Backend.(Pinger); ok {
-			go b.monitor(ctx, p)
+			b.running.start(func(untilClosed context.Context) {
+				untilClosed, cancel := context.WithCancel(untilClosed)
+				defer cancel()
+				defer context.AfterFunc(ctx, cancel)()
+				b.monitor(untilClosed, p)
+			})
 		}
 	}
 }

@@ -39,7 +39,7 @@ func (g *Gate) NewSessionFor(ctx context.Context, p Principal, now time.Time) (s
 		token, err := g.NewSession(ctx, p.User, now)
 		return token, SessionMax, err
 	}
-	s := backendSession{User: p.User, Authn: Internal, Authz: Internal, Ends: now.Add(BackendSessionMax)}
+	s := backendSession{User: p.User, Authn: Internal, Authz: Internal, Ends: g.SessionStart(p, now).Add(BackendSessionMax)}
 	if p.CheckedBy != "" {
 		s.Authn, s.RecheckAuthn = p.CheckedBy, p.recheck
 	}
@@ -56,8 +56,10 @@ func (g *Gate) NewSessionFor(ctx context.Context, p Principal, now time.Time) (s
 	return backendSessionPrefix + sealed, BackendSessionMax, err
 }
 
+func (s *backendSession) start() time.Time { return s.Ends.Add(-BackendSessionMax) }
+
 // resumeBackendSession returns the principal of a session from NewSessionFor. Backends that can do so are asked
-// whether the user still exists. The session continues with its original rights while they are unavailable.
+// whether the user still exists and has the same groups.
 func (g *Gate) resumeBackendSession(ctx context.Context, token string, i socket.Info, now time.Time) (Principal, error) {
 	var s backendSession
 	if err := g.Unseal(ctx, backendSessionPurpose, strings.TrimPrefix(token, backendSessionPrefix), &s); err != nil {
@@ -67,20 +69,21 @@ func (g *Gate) resumeBackendSession(ctx context.Context, token string, i socket.
 	if at < 0 || !now.Before(s.Ends) || s.Authn == Internal && !g.isEnabledUser(s.User) {
 		return Principal{}, ErrSessionEnded
 	}
-	if s.RecheckAuthn && s.Authn != s.Authz {
-		if id, err := g.recheck(ctx, g.chain.steps[at].authn, s.User); err != nil {
-			return Principal{}, err
-		} else if id != nil {
-			s.AuthnTags = id.Tags
-		}
-	}
 	p := Principal{User: s.User, Addr: Addr(i)}
 	if s.Authn != Internal {
 		p.CheckedBy = s.Authn
 	}
+	if g.Snapshot().sessionEnded(s.User, s.Authz, p.CheckedBy, s.start()) {
+		return Principal{}, ErrSessionEnded
+	}
+	if s.RecheckAuthn && s.Authn != s.Authz {
+		if _, err := g.recheck(ctx, g.chain.steps[at].authn, &s, now); err != nil {
+			return Principal{}, err
+		}
+	}
 	var err error
 	if s.RecheckAuthz {
-		p.Identity, err = g.recheck(ctx, g.chain.steps[at].authz, s.User)
+		p.Identity, err = g.recheck(ctx, g.chain.steps[at].authz, &s, now)
 	}
 	if err == nil && s.Authz != Internal && p.Identity == nil {
 		p.Identity = &Identity{Name: s.User, Tags: s.Tags, Groups: s.Groups}
@@ -103,23 +106,49 @@ func (g *Gate) isEnabledUser(name string) bool {
 	return a != nil && !a.Disabled
 }
 
-// recheck returns a user's current identity, nil if the backend does not respond promptly, or ErrSessionEnded.
-func (g *Gate) recheck(ctx context.Context, from stepBackend, user string) (*Identity, error) {
-	wait, ttl := backendGrace, defaultCacheTTL // a console sends too many requests to ask for each of them
+// logoutWaitMax limits how long a request waits until the other nodes know that its session has ended.
+const logoutWaitMax = 2 * time.Second
+
+// recheck returns the current identity of a session's user. If the user was removed or has other groups, it ends the
+// user's sessions on all nodes, so that no node can go back to the earlier rights.
+//
+// While the backend is unavailable, recheck returns nil if the login is as recent as a cached result would be, and
+// otherwise an error of the kind Unavailable.
+func (g *Gate) recheck(ctx context.Context, from stepBackend, s *backendSession, now time.Time) (*Identity, error) {
+	wait, ttl := loginWaitMax, defaultCacheTTL // a console sends too many requests to ask for each of them
 	if from.cached {
 		ttl = g.chain.ttl
 	}
-	if g.backends[from.name].failing.Load() {
-		wait = 0
+	b, recentLogin := g.backends[from.name], now.Sub(s.start()) < ttl
+	if recentLogin || b.failing.Load() {
+		wait = backendGrace
 	}
-	ctx, cancel := context.WithTimeout(ctx, wait)
+	lookup, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	id, err := g.lookup(ctx, from.name, user, ttl)
-	switch {
-	case err == nil:
-		return id, nil
-	case core.KindOf(err) == core.Denied:
-		return nil, ErrSessionEnded
+	changed := func(id *Identity) bool {
+		if from.name != s.Authz {
+			return !slices.Equal(id.Tags, s.AuthnTags)
+		}
+		return !slices.Equal(id.Groups, s.Groups)
 	}
-	return nil, nil
+	id, err := g.lookup(lookup, from.name, s.User, ttl)
+	if err == nil && changed(id) { // the cached result may be older than the login
+		b.forget(g.callKey("lookup", s.User))
+		id, err = g.lookup(lookup, from.name, s.User, ttl)
+		recentLogin = false
+	}
+	switch {
+	case err == nil && !changed(id):
+		return id, nil
+	case err == nil || core.KindOf(err) == core.Denied:
+		store, cancel := context.WithTimeout(ctx, logoutWaitMax)
+		defer cancel()
+		if err := g.logOut(store, []string{from.name + ":" + foldName(s.User)}); err != nil {
+			g.log.Warn("failed to end a console session on the other nodes; they end it at their next check", "user", s.User, "err", err)
+		}
+		return nil, ErrSessionEnded
+	case recentLogin:
+		return nil, nil
+	}
+	return nil, &core.Error{Op: "check session", Name: s.User, Kind: core.Unavailable, Err: ErrBackendUnavailable}
 }

@@ -3,7 +3,6 @@ package auth
 import (
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -18,6 +17,8 @@ type Snapshot struct {
 	anonymous []netip.Prefix // from where those may come who give no name
 	grants    []Grant        // permissions, by tenant and user
 	topics    map[string]*Topic
+
+	revocations
 }
 
 // Reason says why something is allowed or denied.
@@ -96,11 +97,14 @@ func (s *Snapshot) known(p *Principal) (d Decision, known bool) {
 	if p.Token != nil && p.Token.Expired(time.Now()) {
 		return Decision{Why: Expired}, false
 	}
+	if len(s.blocked) > 0 && s.Blocked(p.AuditBackend(), p.User) {
+		return Decision{Why: IsBlocked}, false
+	}
 	if p.User == "" || p.Token != nil {
 		return Decision{}, true
 	}
-	if p.Identity != nil { // directories ignore the case of names
-		if !p.Addr.IsLoopback() && slices.ContainsFunc(s.near, func(name string) bool { return strings.EqualFold(name, p.User) }) {
+	if id := p.Identity; id != nil {
+		if !p.Addr.IsLoopback() && slices.ContainsFunc(s.near, func(name string) bool { return NameMatches(name, id.Backend, p.User) }) {
 			return Decision{Why: NotNear}, false
 		}
 		return Decision{}, true

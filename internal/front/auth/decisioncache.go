@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -61,6 +62,7 @@ type DecisionCache struct {
 	log     *slog.Logger
 	failing atomic.Bool // the last call failed
 	health  backendHealth
+	running *callGroup
 
 	mu       sync.Mutex
 	answers  generations[*answer]
@@ -71,7 +73,7 @@ type DecisionCache struct {
 // NewDecisionCache returns a cache whose decisions expire after ttl. If that is 0, each client asks for its own.
 func NewDecisionCache(backend Decider, ttl time.Duration) *DecisionCache {
 	return &DecisionCache{backend: backend, ttl: ttl, stale: cmp.Or(ttl, uncachedRefresh), log: slog.New(slog.DiscardHandler),
-		answers: generations[*answer]{limit: sharedBytesMax}}
+		answers: generations[*answer]{limit: sharedBytesMax}, running: newCallGroup()}
 }
 
 // answer is the result of one call of the Decider. Its other fields are valid once finished is set.
@@ -106,22 +108,37 @@ func (c *DecisionCache) lookup(q Question, background bool) *answer {
 		return a
 	}
 	q = q.clone()
+	if !c.running.start(func(ctx context.Context) { c.ask(ctx, q, a, background) }) {
+		c.finish(a, false, errGateClosed)
+		return a
+	}
 	c.answers.put(q, a)
 	c.count(background, 1)
-	go func() {
-		allowed, err := c.backend.Allows(context.Background(), q)
-		c.health.recordCall(err)
-		if wasFailing := c.failing.Swap(err != nil); err != nil && !wasFailing {
-			c.log.Warn("authorization backend is unavailable", "err", err)
-		} else if wasFailing && err == nil {
-			c.log.Info("authorization backend is available again")
-		}
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.count(background, -1)
-		c.finish(a, allowed, err)
-	}()
 	return a
+}
+
+// ask calls the Decider, and logs when it fails and when it recovers.
+func (c *DecisionCache) ask(ctx context.Context, q Question, a *answer, background bool) {
+	allowed, err := c.backend.Allows(ctx, q)
+	c.health.recordCall(err)
+	if wasFailing := c.failing.Swap(err != nil); err != nil && !wasFailing && ctx.Err() == nil {
+		c.log.Warn("authorization backend is unavailable", "err", err)
+	} else if wasFailing && err == nil {
+		c.log.Info("authorization backend is available again")
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.count(background, -1)
+	c.finish(a, allowed, err)
+}
+
+// forgetUsers removes the decisions about some users, including those that are in progress.
+func (c *DecisionCache) forgetUsers(selected func(user string) bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, answers := range []map[Question]*answer{c.answers.young, c.answers.old} {
+		maps.DeleteFunc(answers, func(q Question, _ *answer) bool { return selected(q.User) })
+	}
 }
 
 func (c *DecisionCache) age(a *answer) time.Duration { return time.Since(a.at) }

@@ -110,3 +110,19 @@ func TestDecisionsAndWaitingQuestionsAreBounded(t *testing.T) {
 		}
 	})
 }
+
+func TestForgottenDecisionsAreRequestedAgain(t *testing.T) {
+	withDecider(t, time.Hour, func(t *testing.T, _ *fakeDecider, newClient func() Principal) {
+		if err := readQueue(newClient().Blocking(t.Context()), "q"); err != nil {
+			t.Fatal(err)
+		}
+		b := newBackendCache("http", BackendOptions{}, nil)
+		b.Decisions = newClient().Identity.Authorizer.(*delegation).cache
+		for _, user := range []string{"bob", "alice"} {
+			b.forgetUsers(func(name string) bool { return name == user })
+			if asked := PendingIn(readQueue(newClient(), "q")) != nil; asked != (user == "alice") {
+				t.Errorf("after forgetting %s, the backend is asked about alice: %t", user, asked)
+			}
+		}
+	})
+}

@@ -7,6 +7,7 @@
 // response. The first matching line decides; a tenant is a virtual host:
 //
 //	the token has expired                                         denied
+//	the user is blocked ([Gate.Block])                            denied
 //	the user was deleted, or may not connect from this address    denied
 //	a super user, or an administrator outside of tenants          allowed
 //	a deny rule matches                                           denied
@@ -19,6 +20,7 @@
 // principal may then have an [Identity], whose rules take the place of those for its name.
 //
 // A principal with a token or an identity has no account. Never look up a caller by name: use [Snapshot.AccountOf].
+// Compare the names of callers only with [NameMatches] and [Principal.Is].
 //
 // Each node decides from an immutable [Snapshot] of its own copy of the cluster metadata. A rule that the node
 // cannot decode might be a deny rule, so it then permits only super users. A node refuses all logins until it has
@@ -35,6 +37,8 @@
 //	                                   pattern, ops}]}
 //	gate/permission/USER/TENANT       {"v":1, "configure":…, "write":…, "read":…}
 //	gate/topic/USER/TENANT/EXCHANGE   {"v":1, "write":…, "read":…}
+//	gate/blocked/NAME                 {"v":1, "since":…, "by":…}
+//	gate/logout/NAME                  {"v":1, "at":…}: console sessions that began until then have ended
 //	gate/installed                    {"v":1}: the user list is initialized, even if it is empty
 //
 // A password is stored as salted SCRAM keys (16,384 iterations of PBKDF2), and as RabbitMQ's password [Hash], which

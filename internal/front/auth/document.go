@@ -115,6 +115,8 @@ type book struct {
 	near   []string
 	from   []netip.Prefix
 
+	revocations revocations
+
 	guest          *account // the user that is there as installed; nil: none
 	asInstalled    *Grant   // what it may do
 	installedRules []*compiled
@@ -173,7 +175,7 @@ func (b *book) read(d core.Document) error {
 // snapshot gives what decisions rest on from here on.
 func (b *book) snapshot() *Snapshot {
 	s := &Snapshot{users: make(map[string]*account, len(b.users)+1), by: map[string][]*compiled{},
-		near: b.near, anonymous: b.from, unread: slices.Sorted(maps.Keys(b.unread))}
+		near: b.near, anonymous: b.from, unread: slices.Sorted(maps.Keys(b.unread)), revocations: b.revocations}
 	if b.guest != nil {
 		s.users[guestName] = b.guest
 	}

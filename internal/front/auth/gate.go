@@ -63,6 +63,8 @@ type Gate struct {
 	seen map[string][sha256.Size]byte    // of users: the password that was right last, keyed
 	told []func(user string, there bool) // called for each user that is made, changed or removed
 	hear []func()                        // called after each change of users, rules and permissions
+
+	onBlock []func()
 }
 
 // New begins to watch the catalog's users and rules.
@@ -117,12 +119,14 @@ func (g *Gate) changed(ds []core.Document) {
 			g.log.Error("failed to read a user or access rule from the cluster metadata", "key", d.Key, "err", err)
 		}
 	}
+	g.book.revocations = g.book.revocations.with(ds)
 	s := g.book.snapshot()
 	tell, hear := g.told, g.hear
 	g.mu.Unlock()
 	g.now.Store(s)
 	g.revision.Add(1)
 	g.learn()
+	g.enforce(ds)
 	for _, d := range ds {
 		if user, is := strings.CutPrefix(d.Key, userPrefix); is {
 			for _, fn := range tell {

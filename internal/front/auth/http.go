@@ -60,6 +60,9 @@ type logins interface {
 // Checks of the principal may wait for a backend; see [Principal.Blocking].
 func Caller(r *http.Request, g logins, c front.Cluster) (Principal, error) {
 	p, err := authenticateRequest(r, g, c)
+	if gate, ok := g.(*Gate); ok && err == nil {
+		err = gate.trackCaller(r.Context(), p)
+	}
 	if err == nil {
 		noteCaller(r.Context(), p)
 	} else if err != ErrNoLogin {

@@ -135,7 +135,7 @@ func (p Principal) Authority() string {
 // AuditBackend returns the value of audit.Record.Backend for p.
 func (p Principal) AuditBackend() string {
 	if p.Token != nil {
-		return "oauth"
+		return TokenBackend
 	}
 	return p.Authority()
 }

@@ -46,7 +46,8 @@ func (g *Gate) NewSession(ctx context.Context, user string, now time.Time) (stri
 	if err != nil {
 		return "", err
 	}
-	said := strconv.FormatInt(now.Add(SessionMax).Unix(), 10) + "." + encodePart([]byte(user))
+	ends := g.SessionStart(Principal{User: user}, now).Add(SessionMax)
+	said := strconv.FormatInt(ends.Unix(), 10) + "." + encodePart([]byte(user))
 	return said + "." + encodePart(signSession(secret, said, a)), nil
 }
 
@@ -74,7 +75,8 @@ func (g *Gate) resume(ctx context.Context, token string, i socket.Info, now time
 	if err != nil && core.KindOf(err) != core.NotExist {
 		return Principal{}, err
 	}
-	if err != nil || !hmac.Equal(signSession(secret, token[:cut], a), signature) {
+	if err != nil || !hmac.Equal(signSession(secret, token[:cut], a), signature) ||
+		g.Snapshot().sessionEnded(string(user), Internal, "", time.Unix(unix, 0).Add(-SessionMax)) {
 		return Principal{}, ErrSessionEnded
 	}
 	p := Principal{User: string(user), Addr: Addr(i)}

@@ -33,7 +33,12 @@ func (g *Gate) LoginToken(ctx context.Context, token string, i socket.Info) (Pri
 		}
 		return Principal{}, failure("log in", "", kind, err.Error())
 	}
-	return Principal{User: t.Name, Addr: Addr(i), Token: t}, nil
+	p := Principal{User: t.Name, Addr: Addr(i), Token: t}
+	if err := g.refuseBlocked(p); err != nil {
+		g.log.Info("OAuth token refused", "client", i.Remote, "user", p.User, "reason", IsBlocked)
+		return Principal{}, err
+	}
+	return p, nil
 }
 
 // accountOf returns the account that decides a principal's tags, or nil. A token or an identity has its own tags, and

@@ -105,7 +105,7 @@ func (g *Gate) SessionOf(r *http.Request) (*TokenSession, *oauth.Token, error) {
 		return nil, nil, err
 	}
 	t, err := oauth.DecodeToken(s.Token)
-	if err != nil || !time.Now().Before(s.Ends) {
+	if err != nil || !time.Now().Before(s.Ends) || g.Snapshot().sessionEnded(t.Name, TokenBackend, "", s.Ends.Add(-SessionMax)) {
 		return nil, nil, ErrSessionEnded
 	}
 	return s, t, nil

@@ -28,6 +28,10 @@ type Link struct {
 	Created core.Stamp      `json:"created"`
 	Config  json.RawMessage `json:"config"` // the driver's own; it can contain credentials, and is never shown
 
+	// The administrator who created the link. Both are empty if another cluster or an earlier release did.
+	Creator        string `json:"creator,omitempty"`
+	CreatorBackend string `json:"creator_backend,omitempty"`
+
 	Selection Selection     `json:"selection"`
 	Revision  core.Revision `json:"-"` // of the document
 }

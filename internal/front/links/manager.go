@@ -116,7 +116,7 @@ func (m *Manager) Create(ctx context.Context, name string, spec Spec, by auth.Pr
 	if err := cmp.Or(spec.checkAddresses(), front.Agreed(ctx, m.cluster)); err != nil {
 		return err
 	}
-	link := Link{Name: name, Kind: spec.Kind, Selection: spec.Selection()}
+	link := Link{Name: name, Kind: spec.Kind, Selection: spec.Selection(), Creator: by.User, CreatorBackend: by.AuditBackend()}
 	if err := m.checkNew(link); err != nil { // before the driver changes anything on the source
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front/auth"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/socket"
 )
@@ -96,8 +97,22 @@ func (c *Client) FullProtocol() string {
 	return string(c.Protocol) + "/" + c.Variant
 }
 
+// Backend returns where the client's user comes from, as auth.Principal.AuditBackend does.
+func (c *Client) Backend() string { return auth.BackendOf(c.AuthBackend, c.OAuth) }
+
+// QualifiedUser returns the user's name, with a prefix such as "ldap:" if an external backend provides its rights.
+func (c *Client) QualifiedUser() string {
+	if c.AuthBackend == "" {
+		return c.User
+	}
+	return c.AuthBackend + ":" + c.User
+}
+
+// HasUser reports whether a name that an operator has specified selects the client's user.
+func (c *Client) HasUser(name string) bool { return auth.NameMatches(name, c.Backend(), c.User) }
+
 var clientTexts = map[string]func(*Client) string{"name": func(c *Client) string { return c.Name + c.Address },
-	"user": func(c *Client) string { return c.User }, "protocol": (*Client).FullProtocol,
+	"user": (*Client).QualifiedUser, "protocol": (*Client).FullProtocol,
 	"software": func(c *Client) string { return c.Software }, "group": func(c *Client) string { return c.Group }}
 
 var clientNumbers = map[string]func(*Client) (float64, bool){
@@ -121,8 +136,9 @@ func FindClients(all []Client, v *Viewer, q url.Values) (*Page[*Client], error) 
 		}
 		visible = append(visible, c)
 		if p := q.Get("protocol"); p != "" && !strings.HasPrefix(c.FullProtocol()+"/", p+"/") ||
-			differs(q, "user", c.User) || differs(q, "group", c.Group) || differs(q, "node", strconv.Itoa(int(c.Node))) ||
-			!strings.Contains(strings.ToLower(strings.Join([]string{c.Name, c.Address + " -> " + c.Server, c.User}, "\n")), name) {
+			q.Get("user") != "" && !c.HasUser(q.Get("user")) ||
+			differs(q, "group", c.Group) || differs(q, "node", strconv.Itoa(int(c.Node))) ||
+			!strings.Contains(strings.ToLower(strings.Join([]string{c.Name, c.Address + " -> " + c.Server, c.QualifiedUser()}, "\n")), name) {
 			continue
 		}
 		found = append(found, c)

@@ -74,9 +74,7 @@ func (v *Viewer) SeesGroup(name string) bool {
 func (v *Viewer) SeesClient(c *Client) bool { return v.Monitors() || v.Owns(c) }
 
 // Owns reports whether a connection is the user's own. A token and a local user with the same name are different users.
-func (v *Viewer) Owns(c *Client) bool {
-	return c.User == v.User && c.OAuth == (v.Token != nil) && c.AuthBackend == v.Authority()
-}
+func (v *Viewer) Owns(c *Client) bool { return v.Is(c.Backend(), c.User) }
 
 func (v *Viewer) may(op auth.Op, t auth.Type, tenant, name string) bool {
 	return v.rules.Decide(v.Principal, auth.Need{Resource: auth.Resource{Type: t, Tenant: tenant, Name: name}, Op: op}).Allowed

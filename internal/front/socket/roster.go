@@ -148,6 +148,23 @@ func (c *socket) client() Client {
 	return one
 }
 
+// Evict ends the connections that match. One that does not end in order is closed after evictionGrace.
+func (r *Roster) Evict(match func(*Client) bool, reason string) (evicted int) {
+	for _, c := range r.sockets() {
+		if c.matches(match) {
+			c.evict(reason)
+			evicted++
+		}
+	}
+	return evicted
+}
+
+func (c *socket) matches(match func(*Client) bool) bool {
+	c.Lock()
+	defer c.Unlock()
+	return c.ready && !c.ending && match(new(c.client()))
+}
+
 // End ends a connection as an operator's doing; false: there is none.
 func (r *Roster) End(id uint64, reason string) bool {
 	r.mu.Lock()

@@ -49,6 +49,7 @@ var documentKinds = []struct {
 	format string
 }{
 	{"gate/user/", 1, "user %s"},
+	{"gate/blocked/", 1, "block of user %s"},
 	{"gate/rule/", 1, "access rule %s"},
 	{"gate/permission/", 2, "permissions of user %s in virtual host %s"},
 	{"gate/topic/", 3, "topic permissions of user %[1]s for exchange %[3]s in virtual host %[2]s"},

@@ -76,13 +76,10 @@ func (q *Query) matches(r *audit.Record) bool {
 
 // matchesUser ignores case for directory users, and for failed logins, which may have been meant for the directory.
 func (q *Query) matchesUser(r *audit.Record) bool {
-	switch {
-	case r.Operation == audit.Login:
+	if r.Operation == audit.Login {
 		return strings.EqualFold(q.User, r.User)
-	case r.Backend == auth.LDAPBackend:
-		return strings.EqualFold(q.User, r.User) || strings.EqualFold(q.User, r.QualifiedUser())
 	}
-	return q.User == r.User || q.User == cmp.Or(r.Backend, auth.Internal)+":"+r.User
+	return auth.NameMatches(q.User, r.Backend, r.User)
 }
 
 // search collects the matches in one sink.

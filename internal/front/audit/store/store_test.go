@@ -155,7 +155,7 @@ func TestUserFilterDistinguishesBackends(t *testing.T) {
 	records := []audit.Record{{User: "ann"}, {User: "ANN"}, {User: "ANN", Backend: "ldap"}, {User: "ann", Backend: "http"},
 		{User: "Ann", Operation: audit.Login}}
 	for user, want := range map[string]string{"ann": "ann ldap:ANN http:ann Ann", "ldap:ann": "ldap:ANN", "http:ann": "http:ann",
-		"http:ANN": "", "internal:ann": "ann"} {
+		"http:ANN": "http:ann", "internal:ann": "ann"} {
 		var got []string
 		for _, r := range records {
 			if (&Query{User: user}).matches(&r) {

@@ -137,6 +137,9 @@ func (b *Backend) Ping(ctx context.Context) error {
 	return nil
 }
 
+// Close closes the idle connections to the service. The gate calls it after the last request.
+func (b *Backend) Close() { b.transport.CloseIdleConnections() }
+
 // Authorize implements auth.Backend.
 func (b *Backend) Authorize(id *auth.Identity) { id.Authorizer = b.decisions.Delegate(id.Tags) }
 

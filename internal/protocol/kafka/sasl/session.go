@@ -89,6 +89,8 @@ func (s *Session) Untimely(key kmsg.Key, now core.Time) string {
 	switch {
 	case s.exchange != nil && key != kmsg.SASLAuthenticate:
 		return "request is not allowed during SASL authentication"
+	case s.gate != nil && s.gate.Blocked(s.Who.AuditBackend(), s.Who.User): // a certificate needs no login
+		return string(auth.IsBlocked)
 	case key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate || key == kmsg.ApiVersions:
 		return ""
 	case !s.Admitted():
@@ -161,7 +163,7 @@ func (s *Session) Token(now core.Time, token []byte) ([]byte, error) {
 	if err != nil || !over {
 		return answer, err
 	}
-	if s.by != "" && (who.User != s.Who.User || who.Authority() != s.Who.Authority()) {
+	if s.by != "" && !s.Who.Is(who.AuditBackend(), who.User) {
 		return nil, Refusal("Cannot change principals during re-authentication from User." +
 			s.Who.User + ": User." + who.User)
 	}

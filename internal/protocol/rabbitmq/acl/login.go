@@ -35,6 +35,8 @@ type Gate interface {
 	OnUser(fn func(user string, there bool))
 	// OnChange asks to be told when what Check says may have changed.
 	OnChange(fn func())
+	// Blocked reports whether a user is blocked. backend is the result of auth.Principal.AuditBackend.
+	Blocked(backend, user string) bool
 	// Account gives what is known of a user.
 	Account(name string) (auth.Account, bool)
 	// AccountOf returns a principal's tags and limits.
@@ -89,6 +91,8 @@ func (Guest) Account(name string) (auth.Account, bool) {
 func (Guest) AccountOf(p auth.Principal) (auth.Account, bool) { return Guest{}.Account(p.User) }
 
 func (Guest) Check(auth.Principal, ...auth.Need) error { return nil }
+
+func (Guest) Blocked(string, string) bool { return false }
 
 func (Guest) Revision() uint64 { return 0 }
 

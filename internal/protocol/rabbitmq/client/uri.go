@@ -57,6 +57,9 @@ func (u URI) Local() bool { return u.host == "" }
 // HasLogin reports whether u contains a username.
 func (u URI) HasLogin() bool { return u.login != nil }
 
+// Username returns the user in u, or "" if it has none.
+func (u URI) Username() string { return u.login.Username() }
+
 // MayLogInAs reports whether a connection to u can belong to the given user. With EXTERNAL, the server decides that.
 func (u URI) MayLogInAs(user string) bool {
 	if slices.Contains(u.mechanisms, "EXTERNAL") {

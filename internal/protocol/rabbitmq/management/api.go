@@ -1,6 +1,7 @@
 package management
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"log/slog"
@@ -34,6 +35,9 @@ type Options struct {
 	Call  auth.Call // how other nodes are asked; nil: at their HTTP listeners
 
 	Survey func() (*monitor.Survey, error) // for the progress of replicas; nil: they are judged by the metadata alone
+
+	// DisconnectUser closes a user's connections of the protocols that this API does not list. It is optional.
+	DisconnectUser func(ctx context.Context, caller auth.Principal, name, reason string) error
 
 	HasBucket bool // policies may enable tiered storage
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/front/auth"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/topology"
 )
@@ -75,8 +76,20 @@ func markOAuth(o object, i *model.ConnectionInfo) {
 // owns reports whether a connection or channel belongs to the caller. A token, a directory user and a local user with
 // the same name are different users.
 func (c *call) owns(o object) bool {
-	backend, _ := o["auth_backend"].(string)
-	return o["user"] == c.User && (o["oauth"] == true) == (c.Token != nil) && backend == c.Authority()
+	return c.Is(userOf(o))
+}
+
+// userOf returns the backend and the name of the user of a connection or channel.
+func userOf(o object) (backend, user string) {
+	return auth.BackendOf(text(o, "auth_backend"), o["oauth"] == true), text(o, "user")
+}
+
+// userConnections returns the connections of the users that a name selects.
+func (s *server) userConnections(c *call, name string) []object {
+	return slices.DeleteFunc(s.allConnections(c), func(o object) bool {
+		backend, user := userOf(o)
+		return !auth.NameMatches(name, backend, user)
+	})
 }
 
 // connectionDetails is a connection as its channels show it.
@@ -225,7 +238,7 @@ func one(all []object) (any, error) {
 
 func (s *server) connectionsOf(c *call) (any, error) {
 	all := []object{}
-	for _, o := range with(s.allConnections(c), "user", c.arg(2)) {
+	for _, o := range s.userConnections(c, c.arg(2)) {
 		all = append(all, object{"name": o["name"], "node": o["node"], "user": o["user"],
 			"vhost": o["vhost"]})
 	}
@@ -241,15 +254,24 @@ func (s *server) closeConnection(c *call) (any, error) {
 }
 
 func (s *server) closeConnectionsOf(c *call) (any, error) {
-	if err := s.close(c, with(s.allConnections(c), "user", c.arg(2))); err != nil {
+	if err := s.close(c, s.userConnections(c, c.arg(2))); err != nil {
 		return nil, err
+	}
+	if s.o.DisconnectUser != nil {
+		if err := s.o.DisconnectUser(c.Context(), c.Principal, c.arg(2), c.closeReason()); err != nil {
+			return nil, unavailable(err.Error())
+		}
 	}
 	return nil, c.incomplete()
 }
 
+func (c *call) closeReason() string {
+	return cmp.Or(c.Header.Get("X-Reason"), "Closed via management plugin")
+}
+
 // close ends connections, each on its node. Who does not administer may end their own.
 func (s *server) close(c *call, all []object) error {
-	reason := cmp.Or(c.Header.Get("X-Reason"), "Closed via management plugin")
+	reason := c.closeReason()
 	for _, o := range all {
 		if !c.is(administrators) && !c.owns(o) {
 			return called(http.StatusUnauthorized, "not_authorised", "User not authorised to access object")

@@ -109,8 +109,10 @@ func (c *conn) authorizeWill(rights *acl.Rights, w *session.Message) error {
 	if err := checkReservedTopic(w.Topic); err != nil {
 		return err
 	}
-	if c.Principal().Local() {
-		w.User = c.User()
+	if p := c.Principal(); p.Local() {
+		w.User = p.User
+	} else {
+		w.Backend, w.BackendUser = p.AuditBackend(), p.User
 	}
 	var writes acl.Writes
 	err := writes.May(rights, c.server.exchange)

@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -113,9 +114,13 @@ func (s *Server) limitOutboxes() (release func(), err error) {
 	}, nil
 }
 
-// unpackOutbox decodes a message. It returns nil for a will that was canceled, or whose user was deleted or disabled.
+// unpackOutbox decodes a message. It returns nil for a will that was canceled, or whose user was deleted, disabled
+// or blocked.
 func (s *Server) unpackOutbox(msg *session.Message, clientID string) *mapping.Message {
 	if a, exists := s.broker.Gate().Account(msg.User); len(msg.Packet) == 0 || msg.User != "" && (!exists || a.Disabled) {
+		return nil
+	}
+	if s.broker.Gate().Blocked(msg.Backend, cmp.Or(msg.User, msg.BackendUser)) {
 		return nil
 	}
 	m, err := mapping.Unpack(msg.Packet)

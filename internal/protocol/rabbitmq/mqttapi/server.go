@@ -19,6 +19,7 @@ type Options struct {
 	Server   *mqtt.Server
 	Exchange string // mqtt.exchange, whose permissions apply to retained messages
 	HasVHost func(name string) bool
+	Survey   func() (*monitor.Survey, error) // for the backlogs of sessions
 }
 
 type server struct{ Options }

@@ -2,6 +2,7 @@ package mqttapi
 
 import (
 	"cmp"
+	"context"
 	"strings"
 
 	"trine/internal/core"
@@ -30,6 +31,7 @@ type Session struct {
 	ExpiresAt     core.Stamp     `json:"expires_at,omitempty"` // if it is offline
 	WillTopic     string         `json:"will_topic,omitempty"`
 	Queue         string         `json:"queue,omitempty"`
+	Ready         *int64         `json:"ready,omitempty"` // messages in the queue; only in pages of the list
 	Subscriptions []Subscription `json:"subscriptions"`
 }
 
@@ -83,7 +85,31 @@ func (s *server) listSessions(r *httpjson.Request) (any, error) {
 	if q.Get("all") != "" { // each page would read all sessions again
 		return monitor.Page[Session]{Items: found, Page: 1, Size: len(found), Pages: 1, Total: len(all), Filtered: len(found)}, nil
 	}
-	return monitor.Cut(q, found, len(all))
+	page, err := monitor.Cut(q, found, len(all))
+	if err == nil {
+		s.addBacklogs(r.Context(), page.Items)
+	}
+	return page, err
+}
+
+// addBacklogs sets the number of ready messages of the sessions for which it is known.
+func (s *server) addBacklogs(ctx context.Context, sessions []Session) {
+	byQueue := map[[2]string]*Session{}
+	for i := range sessions {
+		if one := &sessions[i]; one.Queue != "" {
+			byQueue[[2]string{one.VHost, one.Queue}] = one
+		}
+	}
+	survey, err := s.Survey()
+	if err != nil || len(byQueue) == 0 {
+		return
+	}
+	queues, _ := survey.Objects(ctx) // the list is useful without the numbers
+	for _, q := range queues {
+		if one := byQueue[[2]string{q.VHost, q.Name}]; one != nil {
+			one.Ready = q.Waiting
+		}
+	}
 }
 
 // session returns the session that a request specifies.

@@ -15,6 +15,7 @@ func startMQTT(h *protocol.Host, b *model.Broker, config settings.MQTT) *mqtt.Se
 	server := mqtt.New(b, config)
 	h.Closing(server.Close)
 	mqttapi.Register(h.HTTP.Handle, mqttapi.Options{API: httpjson.API{Gate: h.Gate, Cluster: h.Core.Cluster()},
-		Server: server, Exchange: config.Exchange, HasVHost: func(name string) bool { return b.View().HasHost(name) }})
+		Server: server, Exchange: config.Exchange, Survey: h.HTTP.Survey,
+		HasVHost: func(name string) bool { return b.View().HasHost(name) }})
 	return server
 }

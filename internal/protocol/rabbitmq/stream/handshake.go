@@ -118,7 +118,7 @@ func (r *request) reauthenticate() {
 		refuse(wire.Errorf(wire.CannotChangeMechanism, "cannot change the authentication mechanism from %s to %q", c.mechanism, r.Name))
 	case r.Name != "PLAIN" && r.Name != "AMQPLAIN": // there is no secret to renew
 		r.reply(nil)
-	case !isToken && acl.Named(r.Name, r.Data) != c.User():
+	case !isToken && !c.Principal().Is(c.Principal().AuditBackend(), acl.Named(r.Name, r.Data)):
 		refuse(wire.Errorf(wire.CannotChangeUsername, "cannot change the user of a connection"))
 	default:
 		c.Reauthenticate(secret, func(err error) {

@@ -88,6 +88,9 @@ func (s *Supervisor) checkAuthor(a Author) error {
 	if account, exists := s.o.Gate.Account(a.User); !exists || account.Disabled || a.User == "" {
 		return fmt.Errorf("user %q, who started it, was deleted or disabled; start it again as another user", a.User)
 	}
+	if s.o.Gate.Blocked("", a.User) {
+		return fmt.Errorf("user %q, who started it, is blocked; start it again as another user", a.User)
+	}
 	return nil
 }
 

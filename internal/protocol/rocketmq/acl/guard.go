@@ -202,7 +202,7 @@ func (s *Server) Denial(who auth.Principal, kind auth.Type, name string, ops ...
 // refusedAs says why a user is not let in: whoever does not know the password learns nothing.
 func refusedAs(user string, err error) string {
 	var e *core.Error
-	if errors.As(err, &e) && e.Detail == string(auth.IsDisabled) {
+	if errors.As(err, &e) && (e.Detail == string(auth.IsDisabled) || e.Detail == string(auth.IsBlocked)) {
 		return subjectOf(user) + " is disabled."
 	}
 	return badSignature

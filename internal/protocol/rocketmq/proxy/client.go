@@ -106,7 +106,7 @@ func (s *Server) caller(ctx context.Context) (*client, *v2.Status) {
 	l.mu.Lock()
 	c, same := l.last, l.login == login
 	l.mu.Unlock()
-	if same && s.lives(c) {
+	if same && s.lives(c) && (c.user == "" || !s.o.Gate.Blocked("", c.user)) {
 		return c, nil
 	}
 	l.wire.Lock()

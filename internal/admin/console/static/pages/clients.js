@@ -48,7 +48,7 @@ export function view({ list, refused }, page) {
       columns: [
         { name: 'Client', sort: 'name', cell: c => html`${nameLink(c)}${c.name ? html` <small>${origin(c)}</small>` : nothing}${
           c.blocked ? html` ${state('warn', 'blocked')}` : nothing}` },
-        { name: 'User', sort: 'user', cell: c => c.user || html`<small>none</small>` },
+        { name: 'User', sort: 'user', cell: c => qualifiedUser(c) || html`<small>none</small>` },
         { name: 'Protocol', wide: true, short: true, sort: 'protocol', cell: protocolOf },
         { name: 'Software', wide: true, cell: c => c.software ?? none },
         { name: 'Channels', number: true, wide: true, cell: channelsLink },
@@ -65,6 +65,9 @@ export function view({ list, refused }, page) {
 
 /** Returns the connections that a row stands for. Kafka and RocketMQ clients open several. */
 const connectionsOf = c => c.connections ?? [c];
+
+/** Returns a client's user, with a prefix such as ldap: if an external backend provides its rights. */
+const qualifiedUser = c => (c.auth_backend ? `${c.auth_backend}:${c.user}` : c.user);
 
 const origin = c => (c.connections ? `${c.address}, ${several(c.connections.length, 'connection')}` : c.address);
 

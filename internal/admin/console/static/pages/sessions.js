@@ -55,6 +55,7 @@ export const view = (list, page) => html`
       { name: 'State', cell: stateCell },
       { name: 'User', wide: true, cell: s => s.user },
       { name: 'Node', number: true, wide: true, cell: s => (s.node ? html`<a href=${to('nodes', s.node)}>${s.node}</a>` : none) },
+      { name: 'Ready', number: true, cell: s => count(s.ready) },
       { name: 'Subscriptions', number: true, wide: true, cell: s => count(s.subscriptions.length) },
       { name: 'Expires', wide: true, cell: expiry },
       { name: '', number: true, cell: s => actions(page, s) },

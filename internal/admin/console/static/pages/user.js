@@ -6,6 +6,7 @@ import { crumbs, label, menu, section } from '../parts.js';
 import { ask as query, to } from '../route.js';
 import { table } from '../table.js';
 import { userRules } from './acls.js';
+import { blockUser } from './blockedusers.js';
 import { limits } from './limits.js';
 import { permissions } from './permissions.js';
 import { roles } from './users.js';
@@ -35,7 +36,7 @@ export function view({ user: u, may, topics, rules, path }, page) {
     ${crumbs(['Users', '#/users'])}
     <div class="head"><h1 tabindex="-1">${u.name}</h1>${u.tags.map(label)}<div class="buttons">
       <button type="button" @click=${password}>Change password</button><button type="button" @click=${role}>Edit tags</button>
-      ${u.name === page.me.name ? nothing : menu('More', [['Delete user…', drop, true]])}</div></div>
+      ${u.name === page.me.name ? nothing : menu('More', [['Block user…', () => blockUser(page, u.name), true], ['Delete user…', drop, true]])}</div></div>
     ${permissions(page, may, { user: u.name })}
     ${topics.length ? section('Topic permissions', table(page, { caption: 'Topic permissions', class: 'wrapping', rows: topics, key: t => t.vhost + '\n' + t.exchange, columns: [
       { name: 'Virtual host', cell: t => t.vhost }, { name: 'Exchange', cell: t => t.exchange },

@@ -5,19 +5,24 @@ import { ask } from '../dialog.js';
 import { adminTabs, filter, nothingYet } from '../parts.js';
 import { rabbit, to } from '../route.js';
 import { table } from '../table.js';
+import { blockedPath, blockedUsers, blockUser } from './blockedusers.js';
 import { hostNames } from './exchanges.js';
 
 export const title = 'Users';
 
-export const load = (get, { query }) => get('users' + rabbit(query));
+export async function load(get, { query }) {
+  const [list, blocked] = await Promise.all([get('users' + rabbit(query)), get(blockedPath)]);
+  return { list, blocked: blocked.items };
+}
 
 /** What a tag lets a user do here; clients need none. */
 export const roles = [['', 'None (for applications)'], ['management', 'management: view own virtual hosts'],
   ['policymaker', 'policymaker: also manage their policies'], ['monitoring', 'monitoring: view everything'],
   ['administrator', 'administrator: full access']];
 
-export const view = (list, page) => html`
+export const view = ({ list, blocked }, page) => html`
   <div class="head"><h1 tabindex="-1">Users</h1><div class="buttons">
+    <button type="button" @click=${() => blockUser(page)}>Block user</button>
     <button type="button" class="main" @click=${make}>Create user</button></div></div>
   ${adminTabs(page)}
   <div class="tools">${filter(page, 'name', 'Name')}</div>
@@ -28,7 +33,8 @@ export const view = (list, page) => html`
       { name: 'Tags', cell: u => u.tags.join(', ') || html`<small>none</small>` },
       { name: 'Limits', wide: true, cell: u => Object.entries(u.limits ?? {}).map(([k, v]) => `${k} ${v}`).join(', ') },
     ],
-  })}`;
+  })}
+  ${blockedUsers(page, blocked)}`;
 
 async function make() {
   const hosts = await hostNames();

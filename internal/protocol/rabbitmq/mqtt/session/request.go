@@ -146,6 +146,9 @@ type Message struct {
 
 	Before int64    // see Progress; it is stored only there
 	Queues []string // see Progress
+
+	// Backend and BackendUser identify the user who has set a will, if that is not a local user.
+	Backend, BackendUser string
 }
 
 // Routed reports whether the message is retained and routed, and only some queues still lack it.
@@ -161,6 +164,8 @@ func (m *Message) fields(c *codec.Coder) {
 	c.Flag(7, &m.NoLocal)
 	m.Owner.fields(c, 8)
 	c.Texts(10, &m.Queues)
+	c.Text(20, &m.Backend)
+	c.Text(21, &m.BackendUser)
 }
 
 // Progress is how far a message in an outbox has come.

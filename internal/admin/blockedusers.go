@@ -1,0 +1,154 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"trine/internal/core"
+	"trine/internal/front"
+	"trine/internal/front/auth"
+	"trine/internal/front/english"
+	"trine/internal/front/monitor"
+	"trine/internal/front/socket"
+	"trine/internal/protocol"
+)
+
+// BlockedUsers is the response to GET /blocked-users.
+type BlockedUsers struct {
+	Items []auth.BlockedUser `json:"items"`
+}
+
+// BlockResult is the response to PUT /blocked-users/NAME.
+type BlockResult struct {
+	Name string `json:"name"`
+	// Connections is the number that the user had on the nodes that answered. It is nil if they could not be counted.
+	Connections *int           `json:"connections,omitempty"`
+	Jobs        []protocol.Job `json:"jobs"`
+	Next        []string       `json:"next"` // what the operator must still do
+}
+
+// ListJobs implements protocol.HTTP. Call it before Begin.
+func (a *Admin) ListJobs(of func(user string) []protocol.Job) { a.jobs = append(a.jobs, of) }
+
+func (a *Admin) routeBlockedUsers() {
+	const path = "/api/trine/v1/blocked-users"
+	route := func(pattern string, fn func(*side, *monitor.Viewer, *http.Request) (any, error)) {
+		a.mux.HandleFunc(pattern, a.view(func(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
+			if !v.Administers() {
+				return nil, v.MissingTag(auth.AdministratorTag)
+			}
+			return fn(c, v, r)
+		}))
+	}
+	route("GET "+path, func(c *side, _ *monitor.Viewer, _ *http.Request) (any, error) {
+		return BlockedUsers{append([]auth.BlockedUser{}, c.gate.Snapshot().BlockedUsers()...)}, nil
+	})
+	route("PUT "+path+"/{name}", a.blockUser)
+	route("DELETE "+path+"/{name}", func(c *side, _ *monitor.Viewer, r *http.Request) (any, error) {
+		return done{}, c.gate.Unblock(r.Context(), r.PathValue("name"))
+	})
+}
+
+// countWaitMax limits how long counting a user's connections may delay the block.
+const countWaitMax = time.Second
+
+func (a *Admin) blockUser(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
+	result := BlockResult{Name: r.PathValue("name")}
+	ctx, cancel := context.WithTimeout(r.Context(), countWaitMax)
+	defer cancel()
+	if clients, err := c.survey.ClientsNow(ctx); err == nil {
+		result.Connections = new(0)
+		for i := range clients.Items {
+			if clients.Items[i].HasUser(result.Name) {
+				*result.Connections++
+			}
+		}
+	}
+	if err := c.gate.Block(r.Context(), result.Name, v.Principal); err != nil {
+		return nil, err
+	}
+	result.Jobs = a.jobsOf(result.Name)
+	result.Next = stepsAfterBlock(c.gate, c.Cluster(), &result)
+	return result, nil
+}
+
+func (a *Admin) jobsOf(name string) []protocol.Job {
+	jobs := []protocol.Job{}
+	for _, list := range a.jobs {
+		jobs = append(jobs, list(name)...)
+	}
+	if a.links == nil {
+		return jobs
+	}
+	for _, link := range a.links.List("") {
+		if link.Creator == "" {
+			jobs = append(jobs, protocol.Job{Kind: "link", Name: link.Name, Reason: "its creator is not recorded; keeps running"})
+		} else if auth.NameMatches(name, link.CreatorBackend, link.Creator) {
+			jobs = append(jobs, protocol.Job{Kind: "link", Name: link.Name, Reason: "created by the user; keeps running"})
+		}
+	}
+	return jobs
+}
+
+func stepsAfterBlock(g *auth.Gate, c front.Cluster, b *BlockResult) (steps []string) {
+	var unreachable []core.NodeID
+	for _, n := range c.Nodes() {
+		if !n.Self && !n.Witness && !n.Reachable() {
+			unreachable = append(unreachable, n.Node)
+		}
+	}
+	if len(unreachable) > 0 {
+		steps = append(steps, fmt.Sprintf("Restore or stop %s. An unreachable node applies the block when it rejoins the cluster.",
+			english.Nodes(unreachable)))
+	}
+	if len(b.Jobs) > 0 {
+		steps = append(steps, "Delete the listed shovels, upstreams and links, or start them as another user and replace their credentials.")
+	}
+	accounts := g.Snapshot().Accounts()
+	if i := slices.IndexFunc(accounts, func(a auth.Account) bool { return auth.NameMatches(b.Name, "", a.Name) }); i >= 0 {
+		steps = append(steps, fmt.Sprintf("Delete the local user %q, or change its password.", accounts[i].Name))
+	} else if !g.HasBackends() && g.OAuth() == nil {
+		steps = append(steps, fmt.Sprintf("Check the spelling, because there is no local user %q.", b.Name))
+	}
+	if g.UsesBackend(auth.LDAPBackend) {
+		steps = append(steps, "Disable the account in the directory. If it has other login names, block those too.")
+	}
+	if g.UsesBackend(auth.HTTPBackend) {
+		steps = append(steps, "Remove the user from the HTTP authentication service.")
+	}
+	if g.OAuth() != nil {
+		steps = append(steps, "Disable the account at the identity provider, and keep the block until its tokens have expired.")
+	}
+	return append(steps, "Change the passwords of shared accounts that the user knows, and check for users that the user has created.")
+}
+
+// enforceBlocks closes this node's connections and HTTP requests of blocked users, now and after each new block, until
+// ctx ends.
+func (a *Admin) enforceBlocks(ctx context.Context, g *auth.Gate) {
+	due := make(chan struct{}, 1)
+	due <- struct{}{} // the listeners are already open
+	g.OnBlock(func() {
+		select {
+		case due <- struct{}{}:
+		default:
+		}
+	})
+	go func() {
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-due:
+			}
+			s := g.Snapshot()
+			a.requests.AbortBlocked(s)
+			blocked := func(c *socket.Client) bool { return s.Blocked(auth.BackendOf(c.AuthBackend, c.OAuth), c.User) }
+			if n := a.roster.Evict(blocked, string(auth.IsBlocked)); n > 0 {
+				a.log.Info("closed the connections of blocked users", "connections", n)
+			}
+		}
+	}()
+}

@@ -1,0 +1,58 @@
+// Blocking and unblocking users, on the pages of users.
+import { html, nothing } from '../lit/lit-html.js';
+import { part, put, remove } from '../api.js';
+import { ask, report } from '../dialog.js';
+import { section } from '../parts.js';
+import { table } from '../table.js';
+import { moment, several } from '../text.js';
+
+export const blockedPath = 'trine/v1/blocked-users';
+
+/**
+ * Asks for a name, blocks it, and shows what is left to do.
+ * @param {object} page
+ * @param {string} [name]
+ */
+export async function blockUser(page, name = '') {
+  const result = await ask({
+    title: 'Block a user', action: 'Block user', danger: true,
+    text: 'All nodes will close the connections of this user, end its console sessions, and refuse its logins until you unblock it.',
+    fields: [{ name: 'name', label: 'Name', required: true, value: name,
+      help: 'Applies to local users, directory users, users of an HTTP service and tokens with this name.' }],
+    run: v => put(`${blockedPath}/${part(v.name)}`),
+  });
+  if (!result) return;
+  page.refresh();
+  const closed = result.connections === undefined ? 'its connections' : several(result.connections, 'connection');
+  await ask({
+    title: `Blocked user ${result.name}`, wide: true,
+    text: html`<p>Closed ${closed} and ended its console sessions.</p>
+      ${result.jobs.length ? jobTable(result.jobs) : html`<p>No shovel, upstream or link runs in its name.</p>`}
+      <p>Next steps:</p><ul>${result.next.map(step => html`<li>${step}</li>`)}</ul>`,
+  });
+}
+
+const jobTable = jobs => html`<div class="scroll"><table class="wrapping"><caption>Shovels, upstreams and links</caption>
+  <thead><tr><th scope="col">Kind</th><th scope="col">Name</th><th scope="col">Reason</th></tr></thead>
+  <tbody>${jobs.map(j => html`<tr><td>${j.kind}</td><td>${j.name} <small>${j.vhost}</small></td><td>${j.reason}</td></tr>`)}</tbody></table></div>`;
+
+const unblock = name => ask({
+  title: `Unblock ${name}`, action: 'Unblock user',
+  text: 'The user can log in again if its password, certificate or token is still valid.',
+  async run() {
+    await remove(`${blockedPath}/${part(name)}`);
+    report(`Unblocked user "${name}".`);
+  },
+});
+
+/** Returns the section with the blocked names, if there are any. */
+export const blockedUsers = (page, all) => (all.length ? section('Blocked users', table(page, {
+  caption: 'Blocked users', class: 'wrapping', rows: all, key: b => b.name,
+  columns: [
+    { name: 'Name', grow: true, cell: b => b.name },
+    { name: 'Since', wide: true, cell: b => moment(b.since) },
+    { name: 'Blocked by', wide: true, cell: b => b.by },
+    { name: '', number: true, cell: b => html`<button type="button" aria-label=${`Unblock ${b.name}`}
+      @click=${() => page.act(() => unblock(b.name))}>Unblock</button>` },
+  ],
+})) : nothing);

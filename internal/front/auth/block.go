@@ -1,0 +1,195 @@
+package auth
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"trine/internal/core"
+	"trine/internal/front"
+)
+
+// The keys of these documents end with a name as [NameMatches] understands it.
+const (
+	blockPrefix  = "gate/blocked/"
+	logoutPrefix = "gate/logout/"
+)
+
+const (
+	// blockVersion is the cluster version from which every node enforces blocks.
+	blockVersion = 14
+
+	blocksMax           = 10_000
+	blockedNameBytesMax = 1024
+)
+
+// IsBlocked is the reason for refusing a user whom [Gate.Block] has cut off.
+const IsBlocked Reason = "user is blocked"
+
+// BlockedUser is a name whose users may do nothing.
+type BlockedUser struct {
+	Name  string     `json:"name"`
+	Since core.Stamp `json:"since"`
+	By    string     `json:"by"` // the administrator
+}
+
+type blockDocument struct {
+	V     int        `json:"v"`
+	Since core.Stamp `json:"since"`
+	By    string     `json:"by"`
+}
+
+// revocations are the blocks and the forced logouts. A Snapshot's are immutable.
+type revocations struct {
+	blocks  map[string]BlockedUser // by name
+	logouts map[string]logout      // by name
+
+	blocked   map[userKey]bool
+	loggedOut map[userKey]int64 // the latest logout.At
+}
+
+// with returns the revocations after a change of the cluster metadata.
+func (r revocations) with(ds []core.Document) revocations {
+	if !slices.ContainsFunc(ds, func(d core.Document) bool { _, ok := revokedName(d); return ok }) {
+		return r
+	}
+	next := revocations{map[string]BlockedUser{}, map[string]logout{}, map[userKey]bool{}, map[userKey]int64{}}
+	maps.Copy(next.blocks, r.blocks)
+	maps.Copy(next.logouts, r.logouts)
+	for _, d := range ds {
+		if name, ok := strings.CutPrefix(d.Key, blockPrefix); ok {
+			if delete(next.blocks, name); d.Value != nil {
+				var b blockDocument
+				_ = json.Unmarshal(d.Value, &b) // an unreadable block also applies
+				next.blocks[name] = BlockedUser{name, b.Since, b.By}
+			}
+		} else if name, ok := strings.CutPrefix(d.Key, logoutPrefix); ok {
+			if delete(next.logouts, name); d.Value != nil {
+				next.logouts[name] = readLogout(d)
+			}
+		}
+	}
+	for name := range next.blocks {
+		for _, key := range selectedBy(name) {
+			next.blocked[key] = true
+		}
+	}
+	for name, l := range next.logouts {
+		for _, key := range selectedBy(name) {
+			next.loggedOut[key] = max(next.loggedOut[key], l.At)
+		}
+	}
+	return next
+}
+
+// revokedName returns the name in the key of a block or a logout.
+func revokedName(d core.Document) (string, bool) {
+	if name, ok := strings.CutPrefix(d.Key, blockPrefix); ok {
+		return name, true
+	}
+	return strings.CutPrefix(d.Key, logoutPrefix)
+}
+
+// Blocked reports whether a user is blocked. backend is the result of [Principal.AuditBackend].
+func (s *Snapshot) Blocked(backend, user string) bool {
+	return len(s.blocked) > 0 && user != "" && s.blocked[keyOf(backend, user)]
+}
+
+// Blocked is [Snapshot.Blocked] for the current snapshot.
+func (g *Gate) Blocked(backend, user string) bool { return g.Snapshot().Blocked(backend, user) }
+
+// BlockedUsers returns the blocks, sorted by name.
+func (s *Snapshot) BlockedUsers() []BlockedUser {
+	return slices.SortedFunc(maps.Values(s.blocks), func(a, b BlockedUser) int { return cmp.Compare(a.Name, b.Name) })
+}
+
+// Block refuses the users that a name selects until Unblock, and ends their console sessions permanently. It returns
+// once that holds on every node. The caller must have checked that by is an administrator.
+func (g *Gate) Block(ctx context.Context, name string, by Principal) error {
+	if err := g.checkBlock(name, by); err != nil {
+		return err
+	}
+	b, exists := g.Snapshot().blocks[name]
+	if !exists {
+		b = BlockedUser{name, core.Stamp(time.Now().UnixMilli()), by.QualifiedName()}
+	}
+	return g.logOut(ctx, []string{name}, core.Change{Key: blockPrefix + name, Value: encode(blockDocument{documentVersion, b.Since, b.By})})
+}
+
+func (g *Gate) checkBlock(name string, by Principal) error {
+	const op = "block user"
+	s := g.Snapshot()
+	_, exists := s.blocks[name]
+	backend, _, _ := strings.Cut(name, ":")
+	switch {
+	case g.cluster.Version() < blockVersion:
+		return core.NeedsVersion("blocking a user", blockVersion)
+	case name == "" || len(name) > blockedNameBytesMax:
+		return failure(op, "", core.Invalid, fmt.Sprintf("the name must have 1 to %d bytes", blockedNameBytesMax))
+	case NameMatches(name, by.AuditBackend(), by.User):
+		return failure(op, name, core.Invalid, "you cannot block yourself; log in as another administrator")
+	case backend != name && backend != Internal &&
+		slices.ContainsFunc(g.chain.steps, func(x step) bool { return x.authn.name == backend && x.authz.name != backend }):
+		return failure(op, name, core.Invalid, "users of "+backend+" get their permissions from another backend; omit the prefix")
+	case !exists && len(s.blocks) >= blocksMax:
+		return failure(op, name, core.Invalid, fmt.Sprintf("%d names are blocked, which is the maximum; "+
+			"unblock users whose accounts no longer exist", blocksMax))
+	}
+	return nil
+}
+
+// Unblock removes the block with exactly this name.
+func (g *Gate) Unblock(ctx context.Context, name string) error {
+	if err := front.Agreed(ctx, g.cluster); err != nil {
+		return err
+	}
+	if _, exists := g.Snapshot().blocks[name]; !exists {
+		return failure("unblock user", name, core.NotExist, "this name is not blocked")
+	}
+	return g.put(ctx, []core.Change{{Key: blockPrefix + name}})
+}
+
+func (g *Gate) put(ctx context.Context, changes []core.Change) error {
+	_, err := front.Await(ctx, func(done func(core.Revision, error)) { g.cluster.Put(changes, done) })
+	return err
+}
+
+// OnBlock registers a function that the event loop calls after a user was blocked. It must not block.
+func (g *Gate) OnBlock(fn func()) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.onBlock = append(g.onBlock, fn)
+}
+
+// enforce acts on new blocks and logouts, which the current snapshot already has. It runs on the event loop.
+func (g *Gate) enforce(ds []core.Document) {
+	users, blocked := map[userKey]bool{}, false
+	for _, d := range ds {
+		if name, ok := revokedName(d); ok && d.Value != nil {
+			blocked = blocked || strings.HasPrefix(d.Key, blockPrefix)
+			for _, key := range selectedBy(name) {
+				users[key] = true
+			}
+		}
+	}
+	if len(users) == 0 {
+		return
+	}
+	for name, b := range g.backends {
+		b.forgetUsers(func(user string) bool { return users[keyOf(name, user)] })
+	}
+	if !blocked {
+		return
+	}
+	g.mu.Lock()
+	handlers := g.onBlock
+	g.mu.Unlock()
+	for _, fn := range handlers {
+		fn()
+	}
+}

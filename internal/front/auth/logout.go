@@ -1,0 +1,96 @@
+package auth
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"trine/internal/core"
+)
+
+const (
+	// logoutRetention is how long a logout is stored. By then, all sessions that it has ended have expired.
+	logoutRetention = SessionMax + time.Hour
+	// expiredLogoutsMax limits the logouts that one change of the metadata removes.
+	expiredLogoutsMax = 256
+)
+
+// logout ends a user's console sessions, and makes every node forget what the backends have said about the user.
+type logout struct {
+	V  int   `json:"v"`
+	At int64 `json:"at"` // sessions that began in this Unix second or earlier have ended
+
+	revision core.Revision
+}
+
+func readLogout(d core.Document) logout {
+	l := logout{revision: d.Revision}
+	if json.Unmarshal(d.Value, &l) != nil {
+		l.At = time.Now().Unix()
+	}
+	return l
+}
+
+// EndBackendSessions ends the console sessions that depend on an external backend, for the users that a name selects.
+// Every node also forgets their cached logins and decisions, so the backend decides whether they may come back.
+func (g *Gate) EndBackendSessions(ctx context.Context, name string) error {
+	var names []string
+	for _, key := range selectedBy(name) {
+		if g.UsesBackend(key.backend) && len(name) <= blockedNameBytesMax {
+			names = append(names, key.backend+":"+key.name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return g.logOut(ctx, names)
+}
+
+// logOut stores a logout for each name, together with other changes. It also removes the logouts that have expired.
+func (g *Gate) logOut(ctx context.Context, names []string, changes ...core.Change) error {
+	s, now := g.Snapshot(), time.Now()
+	for _, name := range names {
+		at := now.Unix()
+		for _, key := range selectedBy(name) {
+			at = max(at, s.loggedOut[key]+1) // the latest result of SessionStart
+		}
+		changes = append(changes, core.Change{Key: logoutPrefix + name, Value: encode(logout{V: documentVersion, At: at})})
+	}
+	if err := g.put(ctx, changes); err != nil {
+		return err
+	}
+	var expired []core.Change
+	for name, l := range g.Snapshot().logouts {
+		if now.Sub(time.Unix(l.At, 0)) > logoutRetention && len(expired) < expiredLogoutsMax {
+			expired = append(expired, core.Change{Key: logoutPrefix + name, Expect: l.revision})
+		}
+	}
+	if len(expired) > 0 {
+		g.cluster.Put(expired, func(core.Revision, error) {}) // after a failure, the next logout removes them
+	}
+	return nil
+}
+
+// SessionStart returns the time at which a new session of p counts as started. That is now, unless a logout in the same
+// second or from a node with a faster clock would end the session at once.
+func (g *Gate) SessionStart(p Principal, now time.Time) time.Time {
+	if at := g.Snapshot().lastLogout(p.User, p.AuditBackend(), p.CheckedBy); at >= now.Unix() {
+		return time.Unix(at+1, 0)
+	}
+	return now
+}
+
+// lastLogout returns the time of the latest logout of a user whose rights come from backend, and whose password
+// checkedBy has checked. checkedBy is empty if that is no external backend.
+func (s *Snapshot) lastLogout(user, backend, checkedBy string) int64 {
+	at := s.loggedOut[keyOf(backend, user)]
+	if checkedBy != "" {
+		at = max(at, s.loggedOut[keyOf(checkedBy, user)])
+	}
+	return at
+}
+
+// sessionEnded reports whether a block or a logout has ended a session.
+func (s *Snapshot) sessionEnded(user, backend, checkedBy string, start time.Time) bool {
+	return s.Blocked(backend, user) || start.Unix() <= s.lastLogout(user, backend, checkedBy)
+}

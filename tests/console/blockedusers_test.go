@@ -1,0 +1,7 @@
+//go:build full
+
+package console
+
+import "testing"
+
+func TestUserIsBlockedAndUnblocked(t *testing.T) { runStories(t, sharedCluster(t), "blockedusers.mjs") }
