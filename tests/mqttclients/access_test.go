@@ -32,6 +32,11 @@ var accessScenarios = scenarios{
 		v.expectConnack(t, "another user without permission", notAuthorized, "device", stranger.login)
 		first.send(message("still connected"))
 
+		// A connection that has just ended does not keep its client ID.
+		for _, u := range []user{owner, stranger, owner} {
+			v.connect(t, "reused", u.login).crash()
+		}
+
 		second := v.connect(t, "device", owner.login)
 		first.expectClosed(sessionTakenOver)
 		v.connect(t, "device", v.createUser(t, "successor", permissions{"deviceqos0$", nothing, nothing}).login)

@@ -135,7 +135,8 @@ func processOwner(self core.Peer) core.Owner {
 // take sends Connect or Delete until the registry has carried it out. It closes the session's previous connection
 // unless authorize, which gets that connection's user, returns an error.
 func (s *Server) take(ctx context.Context, r *session.Request, reason wire.Reason, authorize func(user string) error) (a *session.Answer, err error) {
-	patientUntil := s.clock().Mono + core.Time(peerTimeout)
+	began := s.clock().Mono
+	patientUntil := began + core.Time(peerTimeout)
 	err = retry(ctx, func() error {
 		r.Impatient = s.clock().Mono > patientUntil
 		switch a, err = s.askRegistry(ctx, r); {
@@ -143,6 +144,9 @@ func (s *Server) take(ctx context.Context, r *session.Request, reason wire.Reaso
 			return err
 		case a.Code == session.InUse:
 			if err := authorize(a.User); err != nil {
+				if s.clock().Mono-began < core.Time(drainTimeout) { // that connection may already be closing
+					return errUnavailable
+				}
 				return err
 			}
 			s.evict(ctx, a.Owner, reason)
