@@ -170,8 +170,8 @@ func (a *attempt) try(ctx context.Context, s step) (p Principal, detail string, 
 	return a.gate.withAuthnTags(p), p.Identity.Detail, nil
 }
 
-// withAuthnTags gives p's identity the tags of another backend that has authenticated the user: those of p.Authn, or
-// else those of the local user.
+// withAuthnTags returns p with the tags of the other backend, which has authenticated the user, added to its identity.
+// They are those of p.Authn, or else those of the local user.
 func (g *Gate) withAuthnTags(p Principal) Principal {
 	var tags []string
 	if p.Authn != nil {

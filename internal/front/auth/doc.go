@@ -16,8 +16,8 @@
 //	anonymous, from an address where that is permitted            allowed
 //	anything else                                                 denied
 //
-// With external backends such as LDAP, a password is checked by [Gate.Authenticate] in the order of a [Chain]. The
-// principal may then have an [Identity], whose rules take the place of those for its name.
+// With external backends such as LDAP, a password or a certificate is checked by [Gate.Authenticate] in the order of a
+// [Chain]. The principal may then have an [Identity], whose rules take the place of those for its name.
 //
 // A principal with a token or an identity has no account. Never look up a caller by name: use [Snapshot.AccountOf].
 // Compare the names of callers only with [NameMatches] and [Principal.Is].
