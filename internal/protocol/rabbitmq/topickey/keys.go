@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
 	amqp "trine/internal/protocol/rabbitmq/wire"
@@ -74,7 +75,21 @@ func Topic(key []byte) string {
 }
 
 // Literal returns the topic in which each dot of a key is a slash.
-func Literal(key []byte) string { return sanitize(strings.ReplaceAll(string(key), ".", "/")) }
+func Literal(key []byte) string {
+	var buffer [amqp.ShortMax]byte
+	topic, plain := append(buffer[:0], key...), 0 < len(key) && len(key) <= len(buffer)
+	for i, c := range topic { // one pass, because every delivery needs it
+		if c == '.' {
+			topic[i] = '/'
+		} else if c == '+' || c == '#' || c == 0 || c >= utf8.RuneSelf {
+			plain = false
+		}
+	}
+	if plain {
+		return string(topic)
+	}
+	return sanitize(string(topic))
+}
 
 // sanitize replaces the characters that a topic must not contain.
 func sanitize(topic string) string {
