@@ -50,4 +50,4 @@ var exceptions = matrix.Exceptions{
 // failoverRows are the cells whose clients must leave an isolated node.
 const failoverRows = "mirrored-queue/client quorum-queue/client stream-queue/client single-active-consumer/client " +
 	"consumer-priority/client amqp10-links/client stomp-queue/client mqtt-persistent-session/client mqtt-shared-subscription/client " +
-	"kafka-fetch-session/* kafka-*-member/* kafka-share-session/*"
+	"stomp-queue-policy/client mqtt-queue-policy/client kafka-fetch-session/* kafka-*-member/* kafka-share-session/*"

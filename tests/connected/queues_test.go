@@ -34,6 +34,28 @@ func temporaryQueue(durable, autoDelete, exclusive bool) func(*cell) {
 	}
 }
 
+// withLimits runs a row with a policy for its queue, whose name is a format for the row's name. The disturbance must not
+// make any message reach one of the limits.
+func withLimits(queue, overflow string, test func(*cell)) func(*cell) {
+	return func(c *cell) {
+		dead := c.name + "-dead"
+		c.declare(dead, quorum)
+		c.put("policies/%2F/"+c.name, object{"pattern": "^" + fmt.Sprintf(queue, c.name) + "$", "apply-to": "queues", "definition": object{
+			"delivery-limit": 2, "max-length": 1000, "overflow": overflow, "message-ttl": time.Hour.Milliseconds(),
+			"dead-letter-exchange": "", "dead-letter-routing-key": dead}})
+		test(c)
+		var count int
+		c.eventually(func() error {
+			return c.withChannel(c.run.healthy, func(ch channel) error {
+				q, err := ch.QueueDeclarePassive(dead, true, false, false, false, nil)
+				count = q.Messages
+				return err
+			})
+		})
+		c.Expect("dead letters", count, "0")
+	}
+}
+
 func classicQueue(c *cell) {
 	c.declare(c.name, classic)
 	f := c.newFlow()

@@ -44,10 +44,12 @@ var holdingRows = []row{
 	{"amqp10-dynamic-queue", amqp10DynamicQueue},
 	{"stomp-queue", stompQueue},
 	{"stomp-topic", stompTopic},
+	{"stomp-queue-policy", withLimits("%s", "drop-head", stompQueue)},
 	{"stream-clients", streamClients},
 	{"stream-single-active-consumer", streamSingleActiveConsumer},
 
 	{"mqtt-persistent-session", mqttSubscription(true, "", 1)},
+	{"mqtt-queue-policy", withLimits("mqtt-subscription-%s-subscriberqos1", "reject-publish", mqttSubscription(true, "", 1))},
 	{"mqtt-shared-subscription", mqttSubscription(true, "$share/group/", 1)},
 	{"mqtt-clean-session", mqttSubscription(false, "", 1)},
 	{"mqtt-qos0", mqttSubscription(false, "", 0)},

@@ -91,5 +91,17 @@ var quickRows = []row{
 	{"mqtt-delayed-will", mqtt, mqttDelayedWill},
 	{"mqtt-exactly-once", mqtt, mqttExactlyOnce},
 
+	{"mqtt-policy-delivery-limit", mqtt, deliveryLimitPolicy(mqttSubscriber)},
+	{"mqtt-policy-drop-head", mqtt, dropHeadPolicy(mqttSubscriber)},
+	{"mqtt-policy-reject-publish", mqtt, rejectPublishPolicy(mqttSubscriber)},
+	{"mqtt-policy-ttl", mqtt, ttlPolicy(mqttSubscriber)},
+	{"mqtt-policy-retained", mqtt, mqttRetainedBeyondLimit},
+	{"mqtt-policy-refused", mqtt, mqttRefusedMessage},
+	{"stomp-policy-delivery-limit", several, deliveryLimitPolicy(stompSubscriber)},
+	{"stomp-policy-drop-head", several, dropHeadPolicy(stompSubscriber)},
+	{"stomp-policy-reject-publish", several, rejectPublishPolicy(stompSubscriber)},
+	{"stomp-policy-reject-publish-dlx", several, lengthPolicy(stompSubscriber, "reject-publish-dlx", "a, b", "a, b", "-, c, d")},
+	{"stomp-policy-ttl", several, ttlPolicy(stompSubscriber)},
+
 	{"shared-topic", several, sharedTopic},
 }
