@@ -83,15 +83,23 @@ func auditQuery(cmd *cobra.Command, text string, count int) (url.Values, error) 
 	}
 	flag := func(name string) string { return cmd.Flag(name).Value.String() }
 	query := url.Values{"text": {text}, "max": {strconv.Itoa(count)}, "user": {flag("by")}, "operation": {flag("operation")},
-		"outcome": {flag("outcome")}, "protocol": {strings.ToLower(flag("protocol"))}, "all": {flag("all")}}
+		"outcome": {flag("outcome")}, "protocol": {strings.ToLower(flag("protocol"))}}
+	if flag("all") == "true" {
+		query.Set("all", "true")
+	}
+	var since time.Time
 	for _, name := range []string{"since", "until"} {
 		at, err := parseAgeOrTime(name, flag(name))
 		if err != nil {
 			return nil, err
 		}
-		if !at.IsZero() {
-			query.Set(name, strconv.FormatInt(at.UnixMilli(), 10))
+		if at.IsZero() {
+			continue
+		} else if at.Before(since) {
+			return nil, fmt.Errorf("invalid time range: --until %q is before --since %q", flag("until"), flag("since"))
 		}
+		query.Set(name, strconv.FormatInt(at.UnixMilli(), 10))
+		since = at
 	}
 	return query, nil
 }
