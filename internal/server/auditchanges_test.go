@@ -42,9 +42,9 @@ var auditedChanges = map[string][]auditedChange{
 			byKafka(scramUpsertion("b")),
 			byRocketMQ(wire.UpdateUser, "username=NAME", `{"password":"S3CRET2"}`)),
 		change(`user.set NAME previous_tags=""; tags="administrator"`,
+			byCLI("user set-tags NAME administrator"), // also for the user from Kafka, who has no password hash
 			byRocketMQ(wire.UpdateUser, "username=NAME", `{"userType":"Super"}`),
-			byImport(`"users":[{"name":"NAME","password_hash":"S3CRETS3CRE2","tags":"administrator"}]`),
-			byCLI("user set-tags NAME administrator")),
+			byImport(`"users":[{"name":"NAME","password_hash":"S3CRETS3CRE2","tags":"administrator"}]`)),
 		change(`user-limit.set NAME limit="max-channels"; value="7"`,
 			byHTTP("PUT /api/user-limits/NAME/max-channels", `{"value":7}`),
 			byImport(`"users":[{"name":"NAME","password_hash":"S3CRETS3CRE2","tags":"administrator","limits":{"max-channels":7}}]`)),

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -259,7 +260,7 @@ func (c *commands) setTags() *cobra.Command {
 			}
 			delete(u, "name")
 			u["tags"] = strings.Join(args[1:], ",")
-			if err := c.Call(http.MethodPut, path, nil, u, nil); err != nil {
+			if err := c.Call(http.MethodPut, path, url.Values{"keep_password": {"true"}}, u, nil); err != nil {
 				return err
 			}
 			warnAboutTags(args[1:])

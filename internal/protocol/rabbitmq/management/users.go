@@ -100,7 +100,8 @@ func (s *server) putUser(c *call) (any, error) {
 	}
 	known := s.known()
 	_, there := known.Account(c.arg(1))
-	ch, err := User(known, c.arg(1), o, false)
+	// A user who was created through Kafka has credentials but no hash, so an empty hash is ambiguous.
+	ch, err := User(known, c.arg(1), o, c.URL.Query().Get("keep_password") == "true")
 	if err != nil {
 		return nil, err
 	}

@@ -118,7 +118,7 @@ func (v Value) convert(name string) (Value, error) {
 // parseBits returns the encoding of a number in the low bits of its result.
 func parseBits(text string, typ byte) (bits uint64, ok bool) {
 	switch typ {
-	case TypeInt8, TypeInt16, TypeInt32, TypeTimestamp: // Any gives a timestamp as a signed integer
+	case TypeInt8, TypeInt16, TypeInt32, TypeTimestamp: // Any returns a timestamp as a signed integer
 		n, err := strconv.ParseInt(text, 10, 8*fixedSize(typ))
 		return uint64(n), err == nil
 	case TypeUint8, TypeUint16, TypeUint32:

@@ -28,7 +28,7 @@ export function view({ user: u, may, topics, rules, path }, page) {
     run: v => put(path, { password: v.password, tags: u.tags.join(',') }) }));
   const role = () => done(ask({ title: `Edit tags for ${u.name}`, action: 'Save',
     fields: [{ name: 'tag', label: 'Console access', options: roles, value: roles.findLast(([tag]) => u.tags.includes(tag))?.[0] ?? '' }],
-    run: v => put(path, { password_hash: u.password_hash, hashing_algorithm: u.hashing_algorithm, tags: v.tag }) }));
+    run: v => put(`${path}?keep_password=true`, { password_hash: u.password_hash, hashing_algorithm: u.hashing_algorithm, tags: v.tag }) }));
   const drop = () => ask({ title: `Delete user ${u.name}`, action: 'Delete user', danger: true,
     text: 'Clients will not be able to log in as this user with any protocol.', run: () => remove(path),
   }).then(answer => { if (answer !== undefined) location.hash = to('users'); });
