@@ -26,6 +26,7 @@ import (
 
 	"trine/internal/admin"
 	"trine/internal/front/auth/oauth/oauthtest"
+	"trine/internal/front/links"
 	"trine/internal/front/socket"
 	"trine/tests/tier"
 )
@@ -250,7 +251,7 @@ func TestBlockCutsOffUserInEveryProtocol(t *testing.T) {
 	bystander := c.createUser("Lena")
 	c.call("PUT", "queues/%2F/wills", `{"durable":true,"arguments":{"x-queue-type":"quorum"}}`)
 	c.call("POST", "bindings/%2F/e/amq.topic/q/wills", `{"routing_key":"will"}`)
-	c.call("PUT", "parameters/federation-upstream/%2F/east", `{"value":{"uri":"amqp://hugo:service@127.0.244.9"}}`)
+	createJobs(t, c, people)
 
 	probes, kept := c.connect(other, people...), c.connect(other, bystander)
 	var cookies []string
@@ -263,11 +264,17 @@ func TestBlockCutsOffUserInEveryProtocol(t *testing.T) {
 	c.service.hangs.Store(true)
 	eventually(t, "node 3 is unreachable", func() bool { return !c.nodes[here].seam.Cluster().Nodes()[down].Reachable() })
 
-	for name, want := range map[string]string{"lena": `Delete the local user \"lena\"`, "http:hugo": `"name": "east"`, "tom": "node 3"} {
+	for name, want := range map[string]string{"lena": "of-lena", "http:hugo": "of-Hugo east", "tom": "of-Tom migration"} {
 		var result admin.BlockResult
 		body := c.call("PUT", "trine/v1/blocked-users/"+name, "")
-		if json.Unmarshal([]byte(body), &result) != nil || !strings.Contains(body, want) || result.Connections != nil && *result.Connections < 7 {
-			t.Errorf("blocking %s: got %s, want at least 7 connections and %s", name, body, want)
+		err := json.Unmarshal([]byte(body), &result)
+		var jobs []string
+		for _, job := range result.Jobs {
+			jobs = append(jobs, job.Name)
+		}
+		if err != nil || strings.Join(jobs, " ") != want || !strings.Contains(body, "stop node 3") ||
+			result.Connections != nil && *result.Connections < 7 {
+			t.Errorf("blocking %s: got %s, want at least 7 connections, the jobs %s, and advice about node 3", name, body, want)
 		}
 	}
 	blocked := time.Now()
@@ -310,10 +317,29 @@ func TestBlockCutsOffUserInEveryProtocol(t *testing.T) {
 	probes = c.connect(other, people...)
 
 	// Closing a user's connections covers the same protocols, and the sessions that the service has allowed.
+	if list := c.call("GET", "trine/v1/clients?fresh=1&protocol=kafka&name=http:hugo", ""); !strings.Contains(list, `"user": "Hugo"`) {
+		t.Errorf("a search with the backend's prefix finds %s", list)
+	}
 	c.call("DELETE", "connections/username/hugo", "")
 	eventually(t, "the connections are closed", func() bool { return !c.hasConnections("hugo") })
 	if probes["console session of Hugo on node 2"]() == nil || probes["console session of lena on node 2"]() != nil {
 		t.Error("closing the connections of Hugo must end the session of Hugo, and no other")
+	}
+}
+
+// createJobs lets each person start a shovel. It also adds an upstream with Hugo's password, and a link of Tom.
+func createJobs(t *testing.T, c *blockCluster, people []person) {
+	const shovel = `{"value":{"src-uri":"amqp://","src-queue":"from","dest-uri":"amqp://","dest-queue":"to"}}`
+	for _, p := range people {
+		put := fmt.Sprintf("PUT /api/parameters/shovel/%%2F/of-%s HTTP/1.1\r\nHost: node\r\n%sContent-Length: %d\r\n\r\n%s",
+			p.name, p.authorization(), len(shovel), shovel)
+		must(converse(t, c.hosts[0]+":15672", put, "201 Created"))(t)
+	}
+	c.call("PUT", "parameters/federation-upstream/%2F/east", `{"value":{"uri":"amqp://hugo:service@127.0.244.9"}}`)
+	link := links.Link{Name: "migration", Kind: links.Kafka, Config: []byte("{}"), Creator: "Tom", CreatorBackend: "oauth",
+		Selection: links.Spec{Kind: links.Kafka, Topics: []string{"none"}}.Selection()}
+	if err := c.nodes[0].host.Links.Store(t.Context(), link); err != nil {
+		t.Fatal(err)
 	}
 }
 

@@ -10,9 +10,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"trine/internal/core"
 	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
+	"trine/internal/protocol/kafka/sasl"
 )
 
 // groupDirectory accepts every password. All of its users have the same groups, each of which is also a tag.
@@ -196,6 +199,25 @@ func TestBlockKeepsAnAdministrator(t *testing.T) {
 			c.Error("the only administrator who is not blocked can be deleted")
 		}
 	})
+}
+
+func TestBlockRequiresThatEveryNodeEnforcesIt(t *testing.T) {
+	g, b := opened(t, auth.Options{})
+	b.SetVersion(13)
+	if err := g.Block(t.Context(), "ann", auth.Principal{User: "guest"}); err == nil || !strings.Contains(err.Error(), "cluster version 14") {
+		t.Errorf("got %v, want a refusal", err)
+	}
+}
+
+func TestBlockEndsKafkaSessionOfACertificate(t *testing.T) {
+	g, _ := opened(t, auth.Options{})
+	session := sasl.NewSession(g, far, 0)
+	session.Enter(auth.Principal{User: "CN=ann,O=shop", Shown: true})
+	before := session.Untimely(kmsg.Metadata, 0)
+	err := g.Block(t.Context(), "CN=ann,O=shop", auth.Principal{User: "guest"})
+	if after := session.Untimely(kmsg.Metadata, 0); err != nil || before != "" || after != string(auth.IsBlocked) {
+		t.Errorf("a request gets %q before the block and %q after it; the error is %v", before, after, err)
+	}
 }
 
 func TestExpiredLogoutsAreRemoved(t *testing.T) {

@@ -270,6 +270,14 @@ func TestOnlyOneOfConcurrentExclusiveLinksIsCreated(t *testing.T) {
 	}
 }
 
+func TestLinkRecordsItsCreator(t *testing.T) {
+	c := newTestCluster(t)
+	wantError(t, c.managers[1].Create(t.Context(), "in", testSpec, auth.Principal{User: "ann", Identity: &auth.Identity{Backend: "ldap"}}), "")
+	if link, _ := c.managers[1].Get("in"); link.Creator != "ann" || link.CreatorBackend != "ldap" {
+		t.Errorf("got %+v", link)
+	}
+}
+
 func TestInvalidLinksAreRefused(t *testing.T) {
 	c := newTestCluster(t)
 	create := func(name string, s Spec) error { return c.managers[1].Create(t.Context(), name, s, auth.Principal{}) }
