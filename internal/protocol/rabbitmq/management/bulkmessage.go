@@ -2,6 +2,7 @@ package management
 
 import (
 	"cmp"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -144,6 +145,9 @@ func encodeBinary(value any) any {
 			return fmt.Sprint(value)
 		}
 	case object:
+		if _, ambiguous := bulk.Binary(value); ambiguous { // a table that looks like a binary value
+			return object{"base64": object{"base64": base64.StdEncoding.EncodeToString([]byte(value["base64"].(string)))}}
+		}
 		for name, v := range value {
 			value[name] = encodeBinary(v)
 		}

@@ -26,7 +26,9 @@ func drawValue(t *rapid.T, depth int) wire.Value {
 	case wire.TypeDouble:
 		v.Raw = binary.BigEndian.AppendUint64(nil, math.Float64bits(rapid.Float64().Draw(t, "double")+0))
 	case wire.TypeTable:
-		v.Raw = drawTable(t, depth-1)
+		if v.Raw = drawTable(t, depth-1); rapid.IntRange(0, 4).Draw(t, "like binary") == 0 {
+			v.Raw = wire.Table(nil).PutString("base64", "aGk=")
+		}
 	case wire.TypeArray:
 		for range rapid.IntRange(0, 3).Draw(t, "elements") {
 			v.Raw = wire.Array(v.Raw).Put(drawValue(t, depth-1))
@@ -64,13 +66,23 @@ func TestHeadersKeepTheirTypesInJSON(t *testing.T) {
 	})
 }
 
+func TestDecimalsAreSigned(t *testing.T) {
+	m := bulk.Message{Attributes: []byte(`{"headers":{"n":"-0.05"},"header_types":{"n":"decimal"}}`)}
+	queue := &bulk.Target{Kind: bulk.Queue}
+	out, err := (&publishEncoder{target: queue}).encode(&m)
+	var a bulk.Attributes
+	if present(&out, queue, &m, &a); err != nil || a.Headers["n"] != "-5e-2" {
+		t.Errorf("got %v, %v", a.Headers, err)
+	}
+}
+
 func TestHeaderThatDoesNotFitItsTypeIsRejected(t *testing.T) {
 	for attributes, want := range map[string]string{
-		`{"headers":{"n":300},"header_types":{"n":"byte"}}`:        `"n": "300" is not a valid byte`,
-		`{"headers":{"n":[1.5]},"header_types":{"n":["decimal"]}}`: `"1.5" is not a valid decimal`,
-		`{"headers":{"n":1},"header_types":{"n":"binary"}}`:        `"1" is not a valid binary`,
-		`{"headers":{"n":1},"header_types":{"n":"int"}}`:           `unknown type "int"`,
-		`{"headers":{"n":1},"header_types":{"n":{"m":"decimal"}}}`: "does not match a value of type long",
+		`{"headers":{"n":300},"header_types":{"n":"byte"}}`:          `"n": "300" is not a valid byte`,
+		`{"headers":{"n":["1,5"]},"header_types":{"n":["decimal"]}}`: `"1,5" is not a valid decimal`,
+		`{"headers":{"n":1},"header_types":{"n":"binary"}}`:          `"1" is not a valid binary`,
+		`{"headers":{"n":1},"header_types":{"n":"int"}}`:             `unknown type "int"`,
+		`{"headers":{"n":1},"header_types":{"n":{"m":"decimal"}}}`:   "does not match a value of type long",
 	} {
 		encoder := publishEncoder{target: &bulk.Target{Kind: bulk.Queue}}
 		if _, err := encoder.encode(&bulk.Message{Attributes: []byte(attributes)}); err == nil || !strings.Contains(err.Error(), want) {

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"encoding/binary"
+	"fmt"
 	"math"
 )
 
@@ -37,6 +38,8 @@ func (v Value) Any() any {
 		return nil
 	case TypeTimestamp:
 		return int64(binary.BigEndian.Uint64(v.Raw))
+	case TypeDecimal: // the specification says unsigned, but client libraries send negative numbers
+		return fmt.Sprintf("%de-%d", int32(binary.BigEndian.Uint32(v.Raw[1:])), v.Raw[0])
 	case TypeDouble:
 		return math.Float64frombits(binary.BigEndian.Uint64(v.Raw))
 	case TypeFloat:

@@ -3,7 +3,9 @@ package wire
 import (
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -99,18 +101,22 @@ var convertibleTypes = map[string]byte{
 	"decimal": TypeDecimal, "binary": TypeBytes, "timestamp": TypeTimestamp,
 }
 
+var expectedForms = map[byte]string{
+	TypeDecimal: ` (expected a number of up to nine digits, such as "19.99")`, TypeTimestamp: " (expected seconds since 1970)",
+}
+
 // convert parses the text of a number or string as a value of the named type.
 func (v Value) convert(name string) (Value, error) {
 	typ, known := convertibleTypes[name]
 	if !known {
-		return v, fmt.Errorf("unknown type %q", name)
+		return v, fmt.Errorf("unknown type %.40q (use %s)", name, strings.Join(slices.Sorted(maps.Keys(convertibleTypes)), ", "))
 	}
 	if typ == TypeBytes && v.Type == TypeString {
 		return Value{Type: typ, Raw: v.Raw}, nil
 	}
 	bits, ok := parseBits(v.String(), typ)
 	if !ok {
-		return v, fmt.Errorf("%.40q is not a valid %s", v.String(), name)
+		return v, fmt.Errorf("%.40q is not a valid %s%s", v.String(), name, expectedForms[typ])
 	}
 	return Value{Type: typ, Raw: binary.BigEndian.AppendUint64(nil, bits)[8-fixedSize(typ):]}, nil
 }
@@ -131,10 +137,13 @@ func parseBits(text string, typ byte) (bits uint64, ok bool) {
 		f, err := strconv.ParseFloat(text, 64)
 		return math.Float64bits(f), err == nil
 	case TypeDecimal:
-		digits, exponent, _ := strings.Cut(text, "e-")
-		n, digitsErr := strconv.ParseUint(digits, 10, 32)
+		digits, exponent, scaled := strings.Cut(text, "e-")
+		if whole, fraction, _ := strings.Cut(text, "."); !scaled {
+			digits, exponent = whole+fraction, strconv.Itoa(len(fraction))
+		}
+		n, digitsErr := strconv.ParseInt(digits, 10, 32)
 		scale, scaleErr := strconv.ParseUint(exponent, 10, 8)
-		return scale<<32 | n, digitsErr == nil && scaleErr == nil
+		return scale<<32 | uint64(uint32(n)), digitsErr == nil && scaleErr == nil
 	}
 	return 0, false
 }
