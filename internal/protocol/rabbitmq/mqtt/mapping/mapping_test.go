@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"trine/internal/core"
+	"trine/internal/protocol/rabbitmq/amqp10/encoding"
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
 	"trine/internal/protocol/rabbitmq/topickey"
@@ -93,5 +94,39 @@ func TestExpiryCountsDown(t *testing.T) {
 	s.Load(&r, "queue")
 	if left := s.Properties(now+20_500, "").MessageExpiry.Value; left != 40 || s.Expired(now+59_000) || !s.Expired(now+61_000) {
 		t.Errorf("%d s are left after 20.5 s, or the message does not expire after 60 s", left)
+	}
+}
+
+// A publisher's topic permissions apply only to the keys by which its message is routed.
+func TestOnlyRoutingKeysGiveAMessageFurtherTopics(t *testing.T) {
+	slab, exchange, key := &message.Slab{}, []byte("amq.topic"), []byte("own")
+	f := amqp.Fields{Flags: amqp.HasHeaders, Headers: amqp.Table(nil).PutArray("CC", amqp.Array(nil).PutString("own.copy")).
+		PutArray("CC", amqp.Array(nil).PutString("forged"))}
+	amqp10 := func(section encoding.Descriptor, appendName func([]byte, string) []byte, name string, keys ...string) core.Record {
+		b, start := encoding.BeginCompound(encoding.AppendDescriptor(nil, section))
+		for _, key := range keys {
+			var list int
+			b, list = encoding.BeginCompound(appendName(b, name))
+			b = encoding.EndList(encoding.AppendString(b, key), list, 1)
+		}
+		b = encoding.AppendDescriptor(encoding.EndMap(b, start, len(keys)), encoding.SectionData)
+		var in message.Incoming
+		if err := in.Parse(encoding.AppendBinary(b, "payload")); err != nil {
+			t.Fatal(err)
+		}
+		return slab.Record10(now, exchange, key, &in)
+	}
+	for name, c := range map[string]struct {
+		record core.Record
+		want   string
+	}{
+		"second header":        {slab.Record(now, exchange, key, f.Append(nil), &f, nil), "own/copy"},
+		"second annotation":    {amqp10(encoding.SectionMessageAnnotations, encoding.AppendSymbol[string], "x-cc", "own.copy", "forged"), "own/copy"},
+		"application property": {amqp10(encoding.SectionApplicationProperties, encoding.AppendString[string], "CC", "forged"), ""},
+	} {
+		var s Stored
+		if s.Load(&c.record, "queue"); strings.Join(s.Others, " ") != c.want {
+			t.Errorf("%s: the further topics are %q, want %q", name, s.Others, c.want)
+		}
 	}
 }

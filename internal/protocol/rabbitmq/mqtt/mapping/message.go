@@ -119,13 +119,16 @@ func (s *Stored) Load(r *core.Record, queue string) {
 	if f.Flags&amqp.HasExpiration != 0 {
 		s.expires = r.Expires
 	}
+	var hasCopies bool
 	for name, v, rest, ok := f.Headers.Next(); ok; name, v, rest, ok = rest.Next() {
 		if bytes.HasPrefix(name, []byte(headerPrefix)) {
 			s.loadHeader(name, v)
 		} else if string(name) == "CC" && len(m.Exchange) > 0 { // for the default exchange, it lists queues
-			keys, _ := v.Array()
-			s.loadCopies(keys)
+			hasCopies = true
 		}
+	}
+	if hasCopies {
+		s.loadCopies(r)
 	}
 	if len(f.Headers) > 0 {
 		s.Topic, _, _ = topickey.FromHeader(m.Key, f.Headers)
@@ -141,8 +144,14 @@ func (s *Stored) Load(r *core.Record, queue string) {
 	}
 }
 
-// loadCopies adds the topics of the routing keys in the header CC.
-func (s *Stored) loadCopies(keys amqp.Array) {
+// loadCopies adds the topics of the routing keys in the header CC. The publisher's permissions were not checked for a
+// second header of that name, or for such an application property of AMQP 1.0.
+func (s *Stored) loadCopies(r *core.Record) {
+	cc, _ := message.RoutingFields(r).Headers.Get("CC")
+	keys, isArray := cc.Array()
+	if !isArray {
+		return
+	}
 	for v, rest, ok := keys.Next(); ok; v, rest, ok = rest.Next() {
 		if key, isText := v.Text(); isText && len(key) <= KeyMax {
 			s.Others = append(s.Others, topickey.Topic(key))
