@@ -49,10 +49,12 @@ func (c laggingCluster) SyncFor(id core.StreamID, done func(error)) {
 	}()
 }
 
-func startLaggingNode(t *testing.T) *laggingNode {
+func startLaggingNode(t *testing.T) *laggingNode { return startConfiguredNode(t, settings.Default()) }
+
+func startConfiguredNode(t *testing.T, config settings.MQTT) *laggingNode {
 	n, quiet := &laggingNode{Broker: fronttest.New(fronttest.RealTime()), t: t}, slog.New(slog.DiscardHandler)
 	t.Cleanup(n.Close)
-	n.server = New(model.NewBroker(n, model.Options{Gate: acl.Guest{}, Log: quiet}), settings.Default())
+	n.server = New(model.NewBroker(n, model.Options{Gate: acl.Guest{}, Log: quiet}), config)
 	t.Cleanup(n.server.Close)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	n.must(err)

@@ -41,6 +41,8 @@ type publication struct {
 	err       error
 	queues    []*model.Queue // that it waited for in the last survey
 	deferred  bool           // it has reached the third step
+	refused   bool
+	refusing  []string // the streams of the full queues that have rejected it
 }
 
 func (p *publication) pending() bool {
@@ -87,7 +89,6 @@ func (s *Server) publishOutbox(q session.Publish) (session.Unfinished, error) {
 	if unfinished, err := s.noteRetainedVersion(ctx, vhost, q.Messages, messages); unfinished != nil || err != nil {
 		return unfinished, err
 	}
-	// A message is routed even if the store of retained messages is full, because no client would send it again.
 	present := slices.DeleteFunc(slices.Clone(messages), func(m *mapping.Message) bool { return m == nil })
 	if err := s.storeRetained(ctx, vhost, &retained.Request{}, present); err != nil {
 		return nil, err
@@ -128,7 +129,7 @@ func (s *Server) unpackOutbox(msg *session.Message, clientID string) *mapping.Me
 		s.log.Error("dropped corrupt message of a session", "client_id", clientID, "err", err)
 		return nil
 	}
-	if m.ID, m.Before, m.Only = msg.ID, msg.Before, msg.Queues; msg.NoLocal {
+	if m.ID, m.Before, m.Only = cmp.Or(msg.Repeats, msg.ID), msg.Before, msg.Queues; msg.NoLocal {
 		m.Publisher = clientID
 	}
 	return m
@@ -151,7 +152,7 @@ func (s *Server) noteRetainedVersion(ctx context.Context, vhost string, stored [
 		if lacksVersion(messages[i]) {
 			msg.Before = a.Latest + 1
 		}
-		unfinished = append(unfinished, session.Progress{ID: msg.ID, Before: msg.Before, Queues: msg.Queues})
+		unfinished = append(unfinished, msg.Progress())
 	}
 	return unfinished, nil
 }
@@ -174,18 +175,30 @@ func (a *agent) start(stored []session.Message, messages []*mapping.Message, sta
 			if m == nil {
 				continue
 			}
-			if started[i] = a.publications[m.ID]; started[i] != nil { // by an earlier leadership of this node
+			msg := &stored[i]
+			if started[i] = a.publications[msg.ID]; started[i] != nil { // by an earlier leadership of this node
 				continue
 			}
 			now := a.Now()
 			started[i] = &publication{startedAt: now.Mono, finished: make(chan struct{})}
-			if a.publications[m.ID] = started[i]; stored[i].Will && !stored[i].Routed() {
+			if a.publications[msg.ID] = started[i]; msg.Will && !msg.Routed() {
 				a.server.wills.Add(1)
 			}
+			// A message that no client would send again is routed even if the store of retained messages is full.
+			if started[i].refused = msg.Refusable() && notRetained(m); started[i].refused {
+				a.finish(msg.ID, nil)
+				continue
+			}
 			a.router.setTopic(a.server, m.Topic)
-			a.router.route(a.publisher, m, now, model.Confirmed, m.ID)
+			a.router.route(a.publisher, m, now, model.Confirmed, msg.ID)
 		}
 	})
+}
+
+// noteRefusal implements model.PublisherOptions.OnQueueFull.
+func (a *agent) noteRefusal(id uint64, q *model.Queue) {
+	p := a.publications[id]
+	p.refused, p.refusing = true, append(p.refusing, q.Stream.Name)
 }
 
 // finish records the result of a publication. The caller holds the lock.
@@ -260,7 +273,8 @@ func (a *agent) survey(after core.Time) {
 	})
 }
 
-// report returns the progress of the messages whose publications are pending, and forgets the others.
+// report returns the progress of the messages whose publications are pending or were refused. It forgets the finished
+// ones. A full queue misses a message whose client cannot be told of the refusal, such as a will.
 func (a *agent) report(stored []session.Message, started []*publication) (unfinished session.Unfinished, err error) {
 	a.locked(func() {
 		for i, p := range started {
@@ -269,14 +283,18 @@ func (a *agent) report(stored []session.Message, started []*publication) (unfini
 			case !p.pending():
 				if a.forget(msg.ID, p); p.err != nil {
 					err = p.err
+				} else if p.refused && msg.Refusable() {
+					unfinished = append(unfinished, session.Progress{ID: msg.ID, Queues: p.refusing, Refused: true})
 				}
 			case !a.server.tracksProgress(): // an earlier leadership of this node has routed it
 				p.deferred, err = true, errUnavailable
 			default:
-				progress := session.Progress{ID: msg.ID, Before: msg.Before, Queues: msg.Queues}
+				progress := msg.Progress()
 				if p.deferred = true; !msg.Routed() {
 					a.survey(p.startedAt)
-					progress.Queues = streamNames(p.queues)
+					if progress.Queues = streamNames(p.queues); msg.Refusable() { // the next leader must find the refusal too
+						progress.Queues = append(progress.Queues, p.refusing...)
+					}
 				}
 				unfinished = append(unfinished, progress)
 			}
@@ -308,7 +326,7 @@ func (c *conn) watchOutbox(ctx context.Context) error {
 		}
 		var done bool
 		c.locked(func() {
-			c.setEarlier(min(a.Outbox, c.state.earlier))
+			c.setEarlier(min(a.Outbox, c.state.earlier), a.Rejected)
 			done = c.state.earlier == session.OutboxDone
 		})
 		if done {
@@ -319,12 +337,15 @@ func (c *conn) watchOutbox(ctx context.Context) error {
 }
 
 // setEarlier records the state of the messages of earlier connections, and continues what has waited for them.
-func (c *conn) setEarlier(state session.OutboxState) {
+func (c *conn) setEarlier(state session.OutboxState, rejected []session.Rejection) {
 	if state == session.OutboxWaiting && len(c.state.received) == 0 { // they belong to a session that has ended
 		state = session.OutboxDone
 	}
+	if c.state.earlier = state; state == session.OutboxDone {
+		c.mergeRejections(rejected)
+	}
 	in := c.inbound
-	if c.state.earlier = state; in == nil {
+	if in == nil {
 		return
 	}
 	if len(in.staged) > 0 {
@@ -332,7 +353,11 @@ func (c *conn) setEarlier(state session.OutboxState) {
 	}
 	if state == session.OutboxDone {
 		for _, tag := range in.repeated {
-			c.acknowledge(tag, wire.Success)
+			if c.state.refused.contains(in.ack(tag).packetID) {
+				c.afterCommit(func() { c.acknowledge(tag, wire.QuotaExceeded) })
+			} else {
+				c.acknowledge(tag, wire.Success)
+			}
 		}
 		in.repeated = nil
 	}

@@ -173,7 +173,7 @@ func (c *conn) handlePublish(now core.Now, flags byte, body []byte) error {
 		m.Publisher = c.clientID
 	}
 	if m.QoS == 2 {
-		m.ID, m.Only = randomID(), c.state.refused.take(m.PacketID, m.Dup)
+		c.state.identify(&m)
 		c.state.received.Add(m.PacketID)
 	}
 	switch {
@@ -226,9 +226,16 @@ func (c *conn) stagePublish(m *mapping.Message, size int) error {
 	kept.ID, kept.Publisher, kept.Only = m.ID, m.Publisher, m.Only
 	tag := in.expect(&m.Publish, size)
 	if m.QoS == 2 && c.persistent() {
-		in.ack(tag).outboxID = m.ID
+		msg := session.Message{ID: m.ID, Packet: packet, NoLocal: m.Publisher != "", Queues: m.Only}
+		if c.server.tracksProgress() {
+			msg.PacketID = m.PacketID
+		}
+		if c.state.repeats[m.PacketID] == m.ID { // the refused attempt may still be in the outbox
+			msg.ID, msg.Repeats = randomID(), m.ID
+		}
+		in.ack(tag).outboxID = msg.ID
 		changes := c.changes()
-		changes.outbox = append(changes.outbox, session.Message{ID: m.ID, Packet: packet, NoLocal: m.Publisher != "", Queues: m.Only})
+		changes.outbox = append(changes.outbox, msg)
 		c.watchProgress()
 	}
 	in.staged = append(in.staged, stagedPublish{kept, tag})
@@ -246,7 +253,7 @@ func (c *conn) routeStaged(staged []stagedPublish) {
 	}
 	for _, p := range staged {
 		m := p.message
-		full := m.Retain && m.Version == 0 && len(m.Only) == 0
+		full := notRetained(m)
 		if full {
 			c.RecordRefusal("MQTT PUBLISH", errRetainedFull)
 		}
@@ -263,6 +270,9 @@ func (c *conn) routeStaged(staged []stagedPublish) {
 	}
 	in.unrouted -= len(staged)
 }
+
+// notRetained reports whether storeRetained has omitted a message because the store is full.
+func notRetained(m *mapping.Message) bool { return m.Retain && m.Version == 0 && len(m.Only) == 0 }
 
 var errRetainedFull = violation(wire.QuotaExceeded, "the virtual host has reached mqtt.retained_message_store.max_messages "+
 	"or max_size_bytes")
@@ -296,8 +306,8 @@ func (c *conn) acknowledge(tag uint64, reason wire.Reason) {
 	}
 	if a.qos == 2 && reason.Failed() {
 		if c.state.received.Remove(a.packetID); a.outboxID != 0 { // the client will reuse the ID without PUBREL
-			a.outboxID = 0
 			c.rememberRefusal(tag)
+			a.outboxID = 0
 			c.afterCommit(func() { c.acknowledge(tag, reason) })
 			return
 		}
@@ -319,11 +329,14 @@ func (c *conn) acknowledge(tag uint64, reason wire.Reason) {
 
 // handleRelease handles PUBREL. The client may reuse the packet ID after PUBCOMP, so that must wait for the commit.
 func (c *conn) handleRelease(packetID uint16) {
-	reason := wire.Success
-	if !c.state.received.Contains(packetID) {
+	st, reason := &c.state, wire.Success
+	// After a node failure, a full queue can refuse the repetition of a message that was already acknowledged.
+	if _, refused := st.refused.take(packetID); !refused && !st.received.Contains(packetID) {
 		reason = wire.PacketIDNotFound
 	}
-	if c.state.received.Remove(packetID); c.persistent() {
+	st.inherited.Remove(packetID)
+	delete(st.repeats, packetID)
+	if st.received.Remove(packetID); c.persistent() {
 		c.afterCommit(func() { c.sendAck(wire.TypePubcomp, packetID, reason) })
 	} else {
 		c.sendAck(wire.TypePubcomp, packetID, reason)

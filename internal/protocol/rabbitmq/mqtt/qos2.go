@@ -1,10 +1,12 @@
 package mqtt
 
 import (
+	"cmp"
 	"slices"
 
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/model"
+	"trine/internal/protocol/rabbitmq/mqtt/mapping"
 	"trine/internal/protocol/rabbitmq/mqtt/session"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
 )
@@ -33,8 +35,9 @@ func (c *conn) handleRepetition(p *wire.Publish) bool {
 type refusals map[string]session.PacketIDs
 
 const (
+	// anyQueue stands for queues that are not recorded. If such a message is routed again, all queues get it.
 	anyQueue = ""
-	// refusingQueuesMax limits the queues in refusals. Further full queues get no second attempt.
+	// refusingQueuesMax limits the queues in refusals. Further ones count as anyQueue.
 	refusingQueuesMax = 1000
 )
 
@@ -59,23 +62,85 @@ func (all *refusals) add(queue string, packetID uint16) {
 	if *all == nil {
 		*all = refusals{}
 	}
-	if ids, known := (*all)[queue]; known || len(*all) < refusingQueuesMax {
-		ids.Add(packetID)
-		(*all)[queue] = ids
+	if _, known := (*all)[queue]; !known && len(*all) >= refusingQueuesMax {
+		queue = anyQueue
 	}
+	ids := (*all)[queue]
+	ids.Add(packetID)
+	(*all)[queue] = ids
 }
 
-// take forgets a packet ID. If the packet is a repetition, it returns the queues that have refused it.
-func (all refusals) take(packetID uint16, repetition bool) (queues []string) {
+func (all refusals) contains(packetID uint16) bool {
+	for _, ids := range all {
+		if ids.Contains(packetID) {
+			return true
+		}
+	}
+	return false
+}
+
+// take forgets a packet ID, and reports whether it was refused. It returns the queues that lack its message, or nil if
+// any queue may.
+func (all refusals) take(packetID uint16) (queues []string, refused bool) {
 	for queue, ids := range all {
-		if repetition && ids.Contains(packetID) {
+		if ids.Contains(packetID) {
 			queues = append(queues, queue)
 		}
 		if ids.Remove(packetID); len(ids) == 0 {
 			delete(all, queue)
 		}
 	}
-	return queues
+	if slices.Contains(queues, anyQueue) {
+		return nil, true
+	}
+	return queues, len(queues) > 0
+}
+
+// identify sets the ID of a new QoS 2 message. A repetition of a refused one keeps its ID, because a queue that has
+// rejected an attempt may have stored an earlier one, before a node failed.
+func (st *sessionState) identify(m *mapping.Message) {
+	queues, refused := st.refused.take(m.PacketID)
+	if refused && m.Dup {
+		m.ID, m.Only = st.repeats[m.PacketID], queues
+	} else {
+		delete(st.repeats, m.PacketID)
+	}
+	if m.ID == 0 {
+		m.ID = randomID()
+	}
+}
+
+// addRefusal records a refused message for the client's next attempt.
+func (c *conn) addRefusal(r session.Rejection) {
+	st := &c.state
+	if c.version == wire.V5 || len(r.Queues) == 0 {
+		r.Queues = []string{anyQueue}
+	}
+	for _, queue := range r.Queues {
+		st.refused.add(queue, r.PacketID)
+	}
+	if c.version != wire.V5 {
+		st.addRepeat(r)
+	}
+}
+
+func (st *sessionState) addRepeat(r session.Rejection) {
+	if st.repeats == nil {
+		st.repeats = map[uint16]uint64{}
+	}
+	st.repeats[r.PacketID] = r.ID
+}
+
+// mergeRejections treats the refused messages of earlier connections like the connection's own.
+func (c *conn) mergeRejections(rejected []session.Rejection) {
+	st := &c.state
+	for _, r := range rejected {
+		if st.inherited.Contains(r.PacketID) {
+			st.received.Remove(r.PacketID)
+			c.addRefusal(r)
+		}
+	}
+	st.inherited = nil
 }
 
 // noteRefusal implements model.PublisherOptions.OnQueueFull.
@@ -91,12 +156,9 @@ func (c *conn) noteRefusal(tag uint64, q *model.Queue) {
 // rememberRefusal adds a message that has failed to the session's refusals, if a queue has rejected it.
 func (c *conn) rememberRefusal(tag uint64) {
 	in := c.inbound
-	queues := in.refusing[tag]
-	if delete(in.refusing, tag); len(queues) > 0 && c.version == wire.V5 {
-		queues = []string{anyQueue}
-	}
-	for _, queue := range queues {
-		c.state.refused.add(queue, in.ack(tag).packetID)
+	if a, queues := in.ack(tag), in.refusing[tag]; len(queues) > 0 {
+		delete(in.refusing, tag)
+		c.addRefusal(session.Rejection{PacketID: a.packetID, ID: cmp.Or(c.state.repeats[a.packetID], a.outboxID), Queues: queues})
 	}
 }
 

@@ -2,6 +2,7 @@ package mqtt
 
 import (
 	"context"
+	"maps"
 
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/mqtt/mapping"
@@ -27,8 +28,11 @@ type sessionState struct {
 	worker   *task             // or nil
 
 	refused refusals
-	earlier session.OutboxState // of the messages of earlier connections, which later ones must not overtake
-	watcher *task               // updates earlier, or is nil
+	repeats map[uint16]uint64 // see State.Repeats
+
+	earlier   session.OutboxState // of the messages of earlier connections, which later ones must not overtake
+	inherited session.PacketIDs   // those of received that are from earlier connections, until earlier is OutboxDone
+	watcher   *task               // updates earlier, or is nil
 }
 
 // stateChanges is what has happened since the last commit began.
@@ -59,16 +63,20 @@ func (c *conn) loadState(a *session.Answer) {
 		c.rememberDelivered(id, 0)
 	}
 	st.refused, out.paged.stored = decodeRefusals(a.State.Refused), a.State.Replay
+	for _, r := range a.State.Repeats {
+		st.addRepeat(r)
+	}
 	if c.server.tracksProgress() {
-		c.setEarlier(a.Outbox)
+		st.inherited = maps.Clone(st.received)
+		c.setEarlier(a.Outbox, a.Rejected)
 	}
 }
 
 // resetState forgets the packets of a session that cannot be resumed.
 func (c *conn) resetState() {
 	c.state.received, c.outbound.released, c.outbound.sentBefore, c.outbound.knowsSent = nil, nil, nil, true
-	c.state.refused, c.outbound.paged.stored = nil, nil
-	c.setEarlier(c.state.earlier)
+	c.state.refused, c.state.repeats, c.state.inherited, c.outbound.paged.stored = nil, nil, nil, nil
+	c.setEarlier(c.state.earlier, nil)
 }
 
 // full reports whether too many packets wait for a commit.
@@ -112,9 +120,14 @@ func (c *conn) commitIfDue(now core.Time) core.Time {
 func (c *conn) stateRequest(op session.Op) *session.Request {
 	st, out := &c.state, &c.outbound
 	r := &session.Request{Op: op, Key: c.key(), Owner: c.owner, State: st.State, KeepState: !st.loaded,
-		DiscardWill: op == session.Disconnect && c.discardWill}
-	if c.persistent() {
+		DiscardWill: op == session.Disconnect && c.discardWill, Merged: st.loaded && st.earlier == session.OutboxDone}
+	if c.persistent() || st.earlier != session.OutboxDone { // the registry reports only the rejections of received packets
 		r.State.Received = st.received.Encode()
+	}
+	if c.persistent() {
+		for packetID, id := range st.repeats {
+			r.State.Repeats = append(r.State.Repeats, session.Rejection{PacketID: packetID, ID: id})
+		}
 		for _, id := range out.released {
 			r.State.Released = append(r.State.Released, uint32(id))
 		}

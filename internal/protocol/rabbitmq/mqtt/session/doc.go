@@ -15,5 +15,6 @@
 // publishes all others. It removes them afterwards, so a failure can repeat a message, but cannot lose it.
 //
 // If a queue is unavailable, the outbox records the [Progress] of a message. The message then waits only for that queue,
-// and delays neither later messages nor the next connection.
+// and delays neither later messages nor the next connection. If a full queue refuses a QoS 2 message of the leader, the
+// session keeps a [Rejection] for the client's next connection.
 package session

@@ -53,7 +53,7 @@ func (m *Machine) Step(now core.Now, e *statemachine.Event, out *effects) {
 	case r.Op == Update || r.Op == Disconnect:
 		m.update(now, e.ID, r, out)
 	case r.Op == Inspect:
-		out.Reply(e.ID, &Answer{Outbox: m.session(r.Key).outboxState()})
+		out.Reply(e.ID, m.session(r.Key).inspect())
 	case r.Op == List:
 		out.Reply(e.ID, m.list(r))
 	default:
@@ -118,13 +118,14 @@ func (m *Machine) take(now core.Now, id uint64, r *Request, out *effects) {
 func (m *Machine) connect(now core.Now, id uint64, r *Request, s *session, out *effects) {
 	h := header{Owner: r.Owner, User: r.User, Since: now.Wall, Resumed: s.header != nil}
 	if h.Resumed {
-		if h.State = s.header.State; r.User != s.header.User {
-			h.Received, h.Refused = nil, nil // another user must not make this one's messages look like duplicates
+		if h.State, h.Rejected = s.header.State, s.header.Rejected; r.User != s.header.User {
+			h.Received, h.Refused, h.Repeats = nil, nil, nil // another user must not make this one's messages look like duplicates
 		}
 	}
 	h.Expiry, h.Durable = r.State.Expiry, h.Durable || r.State.Durable
 	c, complete := &change{key: r.Key}, h.SentComplete
 	h.SentComplete = false
+	s.releaseOrphans(&h, c)
 	c.put(headerRecord, 0, h.fields)
 	if r.Will != nil {
 		c.put(willRecord, 0, r.Will.fields)
@@ -139,8 +140,17 @@ func (m *Machine) connect(now core.Now, id uint64, r *Request, s *session, out *
 	})
 }
 
+func (s *session) inspect() *Answer {
+	a := &Answer{Outbox: s.outboxState()}
+	if s.header != nil {
+		a.Rejected = s.header.Rejected
+	}
+	return a
+}
+
 func (s *session) connectAnswer() *Answer {
-	a := &Answer{Present: s.header.Resumed, State: s.header.State, Outbox: s.outboxState()}
+	a := s.inspect()
+	a.Present, a.State = s.header.Resumed, s.header.State
 	for _, d := range s.delivered {
 		a.Delivered = append(a.Delivered, d.IDs...)
 	}
@@ -155,18 +165,26 @@ func (m *Machine) update(now core.Now, id uint64, r *Request, out *effects) {
 		return
 	}
 	overflows := m.outboxBytes >= OutboxBytesMax && slices.ContainsFunc(r.Outbox, func(msg Message) bool { return s.find(msg.ID) < 0 })
+	h, will := *s.header, s.will
 	if s.updateOutbox(r, !overflows, c); overflows && r.Op == Update {
+		if len(r.Published) > 0 { // a refused message must leave the outbox and Received together
+			h.Received, h.Refused = withoutNewPackets(&s.header.State, &r.State)
+			s.releaseOrphans(&h, c)
+			c.put(headerRecord, 0, h.fields)
+		}
 		m.refuse(id, c, errOutboxFull, out)
 		return
 	}
 	s.remember(now.Wall, r.Delivered, c)
-	h, will := *s.header, s.will
 	if !r.KeepState {
 		h.State = r.State
 	}
-	if overflows { // the new messages were not acknowledged, so the client sends them again
-		h.Received, h.Refused = s.header.Received, s.header.Refused
+	if overflows {
+		h.Received, h.Refused = withoutNewPackets(&s.header.State, &r.State)
+	} else if r.Merged {
+		h.Rejected = nil
 	}
+	s.releaseOrphans(&h, c)
 	if r.DiscardWill && will != nil {
 		c.put(willRecord, 0, nil)
 		will = nil

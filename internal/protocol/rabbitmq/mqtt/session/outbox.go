@@ -58,7 +58,7 @@ func (m *Machine) publishOutbox(now core.Now, key Key, s *session, out *effects)
 		unfinished, isList := answer.(Unfinished)
 		if answer != nil && !isList {
 			out.Wake(string(key), now.Mono+retryDelay)
-		} else if c := recordProgress(key, messages, unfinished); len(c.records) > 0 {
+		} else if c := s.recordProgress(key, messages, unfinished); len(c.records) > 0 {
 			m.write(0, c, out, nil)
 		} else {
 			m.advance(now, key, out)
@@ -68,15 +68,22 @@ func (m *Machine) publishOutbox(now core.Now, key Key, s *session, out *effects)
 }
 
 // recordProgress returns the records for the answer to a Publish.
-func recordProgress(key Key, messages []Message, unfinished Unfinished) *change {
+func (s *session) recordProgress(key Key, messages []Message, unfinished Unfinished) *change {
 	c := &change{key: key}
+	s.reject(unfinished, c)
 	for i := range messages {
 		msg := &messages[i]
+		if at := s.find(msg.ID); at >= 0 { // it may have been released meanwhile
+			msg = &s.outbox[at]
+		}
 		if len(unfinished) == 0 || unfinished[0].ID != msg.ID {
 			c.removeFromOutbox(msg)
 			continue
 		}
-		if p := &unfinished[0]; p.Before != msg.Before || !slices.Equal(p.Queues, msg.Queues) {
+		if p := &unfinished[0]; p.Refused {
+			c.removeFromOutbox(msg)
+		} else if p.Before != msg.Before || !slices.Equal(p.Queues, msg.Queues) {
+			p.Released = msg.Released
 			c.put(progressRecord, p.ID, p.fields)
 		}
 		unfinished = unfinished[1:]

@@ -29,6 +29,24 @@ func (s PacketIDs) Remove(id uint16) {
 	}
 }
 
+func (s *PacketIDs) addAll(other PacketIDs) {
+	if *s == nil {
+		*s = PacketIDs{}
+	}
+	for key, bits := range other {
+		(*s)[key] |= bits
+	}
+}
+
+// intersect removes the IDs that are not in other.
+func (s PacketIDs) intersect(other PacketIDs) {
+	for key := range s {
+		if s[key] &= other[key]; s[key] == 0 {
+			delete(s, key)
+		}
+	}
+}
+
 // Encode returns the form of State.Received: each entry's key in the high half, and its bitmap in the low half.
 func (s PacketIDs) Encode() (entries []uint64) {
 	for _, key := range slices.Sorted(maps.Keys(s)) {

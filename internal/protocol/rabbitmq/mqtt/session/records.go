@@ -30,6 +30,8 @@ type header struct {
 	User    string
 	Since   core.Stamp // when it was connected or disconnected; 0 in a restored record
 	Resumed bool       // the Owner's Connect has found an existing session
+
+	Rejected []Rejection
 }
 
 func (h *header) fields(c *codec.Coder) {
@@ -37,6 +39,7 @@ func (h *header) fields(c *codec.Coder) {
 	c.Text(3, &h.User)
 	codec.Int(c, 4, &h.Since)
 	c.Flag(5, &h.Resumed)
+	codec.List(c, 6, &h.Rejected, (*Rejection).fields)
 	h.State.fields(c, 20)
 }
 
@@ -162,7 +165,7 @@ func (m *Machine) applyProgress(s *session, p *Progress, restored bool) {
 	if i := s.find(p.ID); i >= 0 {
 		msg := &s.outbox[i]
 		m.outboxBytes -= msg.outboxSize()
-		if msg.Before, msg.Queues = p.Before, p.Queues; restored { // the retained messages have new versions
+		if msg.Before, msg.Queues, msg.Released = p.Before, p.Queues, p.Released; restored { // the retained messages have new versions
 			msg.Before = 0
 		}
 		m.outboxBytes += msg.outboxSize()
@@ -229,7 +232,7 @@ func (c *change) put(kind byte, id uint64, fields func(*codec.Coder)) {
 
 // removeFromOutbox adds the tombstones for a message.
 func (c *change) removeFromOutbox(msg *Message) {
-	if c.put(outboxRecord, msg.ID, nil); msg.Before != 0 || msg.Routed() {
+	if c.put(outboxRecord, msg.ID, nil); msg.Before != 0 || msg.Routed() || msg.Released {
 		c.put(progressRecord, msg.ID, nil)
 	}
 }

@@ -18,8 +18,8 @@ const (
 	OutboxBytesMax = 64 << 20
 )
 
-// ProgressVersion is the cluster version from which all nodes know Progress, Inspect, and the fields of State from
-// ReservedFrom on. An older node would drop them.
+// ProgressVersion is the cluster version from which all nodes know Progress, Rejection, Inspect, and the fields of State
+// from ReservedFrom on. An older node would drop them.
 const ProgressVersion = 14
 
 // NeverExpires is the expiry interval of a session that does not expire.
@@ -76,7 +76,8 @@ type State struct {
 	ReservedFrom, ReservedTo uint64
 
 	Refused []Refusal
-	Replay  *Replay // or nil
+	Replay  *Replay     // or nil
+	Repeats []Rejection // without Queues: the IDs that the repetitions of refused messages keep, until PUBREL
 }
 
 // MaybeSent replaces the QoS in State.Sent for an offset that a failed connection had reserved.
@@ -84,7 +85,7 @@ const MaybeSent = 3
 
 // Refusal lists QoS 2 packets of the client that a full queue has rejected. Other queues may have their messages.
 type Refusal struct {
-	Queue   string   // the name of its stream; empty if a repeated packet must be refused again
+	Queue   string   // the name of its stream; empty if that is not recorded
 	Packets []uint64 // see PacketIDs
 }
 
@@ -129,6 +130,7 @@ func (s *State) fields(c *codec.Coder, first codec.Number) {
 	codec.Uint(c, first+8, &s.ReservedTo)
 	codec.List(c, first+9, &s.Refused, (*Refusal).fields)
 	codec.Value(c, first+10, &s.Replay, (*Replay).fields)
+	codec.List(c, first+11, &s.Repeats, (*Rejection).fields)
 }
 
 // Message is a will, or a message in an outbox.
@@ -142,10 +144,13 @@ type Message struct {
 
 	NoLocal bool // the session has a subscription that must not receive it
 
-	Owner Owner // the connection that publishes a QoS 2 message; the registry sets it
+	Owner    Owner  // the connection that publishes a QoS 2 message; the registry sets it
+	PacketID uint16 // of a QoS 2 message; 0 before ProgressVersion
+	Repeats  uint64 // the ID of a refused message that this one repeats, or 0; subscribers see that ID
 
-	Before int64    // see Progress; it is stored only there
-	Queues []string // see Progress
+	Before   int64    // see Progress; it is stored only there
+	Released bool     // likewise
+	Queues   []string // see Progress
 
 	// Backend and BackendUser identify the user who has set a will, if that is not a local user.
 	Backend, BackendUser string
@@ -153,6 +158,14 @@ type Message struct {
 
 // Routed reports whether the message is retained and routed, and only some queues still lack it.
 func (m *Message) Routed() bool { return len(m.Queues) > 0 }
+
+// Refusable reports whether the client may still send the message's packet again, and can then be told of a refusal.
+func (m *Message) Refusable() bool { return m.PacketID != 0 && !m.Released }
+
+// Progress returns the message's current progress.
+func (m *Message) Progress() Progress {
+	return Progress{ID: m.ID, Before: m.Before, Queues: m.Queues, Released: m.Released}
+}
 
 func (m *Message) fields(c *codec.Coder) {
 	codec.Name(c, 1, &m.ID)
@@ -164,6 +177,8 @@ func (m *Message) fields(c *codec.Coder) {
 	c.Flag(7, &m.NoLocal)
 	m.Owner.fields(c, 8)
 	c.Texts(10, &m.Queues)
+	codec.Uint(c, 11, &m.PacketID)
+	codec.Name(c, 12, &m.Repeats)
 	c.Text(20, &m.Backend)
 	c.Text(21, &m.BackendUser)
 }
@@ -173,12 +188,19 @@ type Progress struct {
 	ID     uint64
 	Before int64    // it replaces only a retained message with a lower version; 0 until that is known
 	Queues []string // the streams of the queues that have not stored it; empty until it is routed
+
+	// Released is set by the registry once the message's packet ID may belong to another message.
+	Released bool
+	// Refused is never stored. In Unfinished, it reports that the message is finished, and that Queues have rejected it.
+	// Without Queues, it was rejected before it was routed.
+	Refused bool
 }
 
 func (p *Progress) fields(c *codec.Coder) {
 	codec.Name(c, 1, &p.ID)
 	codec.Int(c, 2, &p.Before)
 	c.Texts(3, &p.Queues)
+	c.Flag(4, &p.Released)
 }
 
 // Delivered lists QoS 2 messages that the client has received, by their IDs.
@@ -213,7 +235,7 @@ const (
 	Delete                   // end the session
 	List                     // describe sessions
 	Count                    // count sessions
-	Inspect                  // report Answer.Outbox
+	Inspect                  // report Answer.Outbox and Answer.Rejected
 )
 
 // Request is a question for a Machine.
@@ -237,6 +259,7 @@ type Request struct {
 	Delivered   *Delivered
 	DiscardWill bool
 	KeepState   bool // the connection has not learned the result of its Connect, so State is not valid
+	Merged      bool // State includes Answer.Rejected
 
 	Prefix string // for List: only keys that start with it
 	Limit  int    // for List
@@ -260,6 +283,7 @@ func (r *Request) Fields(c *codec.Coder) {
 	c.Text(16, &r.Prefix)
 	codec.Int(c, 17, &r.Limit)
 	codec.List(c, 18, &r.Progress, (*Progress).fields)
+	c.Flag(19, &r.Merged)
 	r.State.fields(c, 20)
 }
 
@@ -296,6 +320,7 @@ type Answer struct {
 	State     State
 	Delivered []uint64    // oldest first
 	Outbox    OutboxState // also for Inspect
+	Rejected  []Rejection // likewise; complete if Outbox is OutboxDone
 
 	Sessions         []Info // for List, sorted by key
 	Total, Connected int    // for Count
@@ -311,6 +336,7 @@ func (a *Answer) Fields(c *codec.Coder) {
 	codec.Int(c, 7, &a.Total)
 	codec.Int(c, 8, &a.Connected)
 	codec.Uint(c, 9, &a.Outbox)
+	codec.List(c, 10, &a.Rejected, (*Rejection).fields)
 	c.Text(15, &a.User)
 	a.State.fields(c, 20)
 }
@@ -353,5 +379,5 @@ type (
 	CheckEmpty struct{ Key Key }
 )
 
-// Unfinished is an answer to Publish. It lists the messages that must stay in the outbox, in their order.
+// Unfinished is an answer to Publish. It lists the messages that must stay in the outbox or were refused, in their order.
 type Unfinished []Progress
