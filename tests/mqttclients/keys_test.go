@@ -125,6 +125,15 @@ var keyScenarios = scenarios{
 		expectTopic(subscribers, "end", "a/end")
 	},
 
+	"key-with-slashes": func(t *testing.T, v *vhost) {
+		subscribers, channel := v.subscribeEveryWay(t, "fw/v1/2/image"), v.channel(t)
+		everything := v.connect(t, "everything").subscribe(0, "#") // the node's queue for QoS 0 now gets every message
+		publishAMQP(t, channel, "amq.topic", "fw/v1.2/image", persistentText("two words"))
+		expectTopic([]*client{everything}, "two words", "fw/v1/2/image")
+		publishAMQP(t, channel, "amq.topic", "fw.v1.2.image", persistentText("four words"))
+		expectTopic(subscribers, "four words", "fw/v1/2/image")
+	},
+
 	"sparkplug-key-for-a-filter-with-slashes": func(t *testing.T, v *vhost) {
 		subscribers := v.subscribeEveryWay(t, "spBv1/0/#")
 		publishAMQP(t, v.channel(t), "amq.topic", "spBv1.0.plant", persistentText("command"))

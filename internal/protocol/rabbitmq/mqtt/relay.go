@@ -275,7 +275,14 @@ func (r *relay) collect(l *core.Lend, q *model.Queue) {
 	r.messages[n].Load(&l.Record, q.Name)
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	var routed map[*[]*relayed]bool // the message may be here only because of another client's filter
+	if topics := r.messages[n].Routed; topics != nil {
+		routed = r.matchingAny(topics)
+	}
 	add := func(list *[]*relayed) {
+		if routed != nil && !routed[list] {
+			return
+		}
 		for _, sub := range *list {
 			c := sub.conn
 			if len(c.relayBatch) == 0 {
@@ -290,6 +297,15 @@ func (r *relay) collect(l *core.Lend, q *model.Queue) {
 	for _, topic := range r.messages[n].Others {
 		r.filters.MatchTopic(topic, add)
 	}
+}
+
+// matchingAny returns the subscriptions of the filters that match one of the topics. r.mu must be held.
+func (r *relay) matchingAny(topics []string) map[*[]*relayed]bool {
+	lists := map[*[]*relayed]bool{}
+	for _, topic := range topics {
+		r.filters.MatchTopic(topic, func(list *[]*relayed) { lists[list] = true })
+	}
+	return lists
 }
 
 // flush sends the current batch.

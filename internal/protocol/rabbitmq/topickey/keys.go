@@ -154,3 +154,12 @@ func AppendAliases(aliases [][]byte, key []byte, headers amqp.Table) [][]byte {
 	}
 	return aliases
 }
+
+// Routed returns a topic that a filter matches if its Binding matches the key or an alias. That differs from Topic for a
+// key with a slash, which is part of a word, so that only a wildcard matches it.
+func Routed(key []byte) string {
+	if bytes.IndexByte(key, '/') < 0 || len(AppendAliases(nil, key, nil)) > 0 {
+		return Topic(key)
+	}
+	return strings.ReplaceAll(strings.ReplaceAll(string(key), "/", "\x00"), ".", "/") // no filter contains a NUL
+}

@@ -121,3 +121,15 @@ func TestRabbitMQUpstreamGetsBothSpellingsOfSparkplug(t *testing.T) {
 		}
 	}
 }
+
+func TestRoutedTopicMatchesTheFiltersWhoseBindingsMatchTheKey(t *testing.T) {
+	for _, key := range []string{"fw/v1.2/image", "fw.v1/2.image", "fw.v1.2.image", "fw/v1~dot~2/image"} {
+		for _, filter := range []string{"fw/v1/2/image", "fw/v1.2/image", "fw/#", "#", "+/+", "+/+/+/+"} {
+			binding, _ := Binding(filter)
+			if got, want := wire.Match(filter, Routed([]byte(key))), routes(binding, []byte(key), nil); got && !want ||
+				!got && want && wire.Match(filter, Topic([]byte(key))) {
+				t.Errorf("key %q: the filter %q matches: %t, but its binding: %t", key, filter, got, want)
+			}
+		}
+	}
+}

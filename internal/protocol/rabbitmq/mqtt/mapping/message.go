@@ -3,6 +3,7 @@ package mapping
 import (
 	"bytes"
 	"hash/crc32"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -100,6 +101,10 @@ type Stored struct {
 	Publisher []byte
 	Exchange  []byte
 
+	// Routed is nil unless the routing key has a slash. A subscription with its own binding then gets the message only if
+	// it also matches one of these topics. See topickey.Routed.
+	Routed []string
+
 	retainedFor int64
 	expires     core.Stamp
 	fields      amqp.Fields
@@ -138,6 +143,9 @@ func (s *Stored) Load(r *core.Record, queue string) {
 		if s.Topic = topickey.Topic(m.Key); strings.IndexByte(s.Topic, '.') >= 0 {
 			s.Others = append(s.Others, topickey.Literal(m.Key))
 		}
+	}
+	if bytes.IndexByte(m.Key, '/') >= 0 {
+		s.Routed = append(slices.Clone(s.Others), topickey.Routed(m.Key))
 	}
 	if s.QoS == 2 { // an AMQP consumer may publish another message with the same headers
 		s.ID ^= uint64(hash(s.Topic)) ^ uint64(crc32.ChecksumIEEE(s.Payload))
