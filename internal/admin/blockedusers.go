@@ -28,6 +28,8 @@ type BlockResult struct {
 	Connections *int           `json:"connections,omitempty"`
 	Jobs        []protocol.Job `json:"jobs"`
 	Next        []string       `json:"next"` // what the operator must still do
+	// Warnings explain why the name probably does not select the intended user.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // ListJobs implements protocol.HTTP. Call it before Begin.
@@ -72,6 +74,9 @@ func (a *Admin) blockUser(c *side, v *monitor.Viewer, r *http.Request) (any, err
 	}
 	result.Jobs = a.jobsOf(result.Name)
 	result.Next = stepsAfterBlock(c.gate, c.Cluster(), &result)
+	if warning := blockWarning(c.gate, result.Name, result.Connections != nil && *result.Connections > 0); warning != "" {
+		result.Warnings = []string{warning}
+	}
 	return result, nil
 }
 
@@ -110,8 +115,6 @@ func stepsAfterBlock(g *auth.Gate, c front.Cluster, b *BlockResult) (steps []str
 	accounts := g.Snapshot().Accounts()
 	if i := slices.IndexFunc(accounts, func(a auth.Account) bool { return auth.NameMatches(b.Name, "", a.Name) }); i >= 0 {
 		steps = append(steps, fmt.Sprintf("Delete the local user %q, or change its password.", accounts[i].Name))
-	} else if !g.HasBackends() && g.OAuth() == nil {
-		steps = append(steps, fmt.Sprintf("Check the spelling, because there is no local user %q.", b.Name))
 	}
 	if g.UsesBackend(auth.LDAPBackend) {
 		steps = append(steps, "Disable the account in the directory. If it has other login names, block those too.")

@@ -301,6 +301,24 @@ func TestBlockCutsOffUserInEveryProtocol(t *testing.T) {
 		t.Errorf("the block has no audit record: %s", log)
 	}
 
+	if jobs := c.call("PUT", "trine/v1/blocked-users/ldap:Tom", ""); strings.Contains(jobs, "of-Tom") {
+		t.Errorf("blocking a user of another backend lists the shovel of a token: %s", jobs)
+	}
+	for _, source := range []string{"audit?operation=login&user=hugo", "events?kind=refused"} {
+		var refusals struct {
+			Items []struct{ User, Protocol, Asked, Reason, Text string }
+		}
+		body := c.request(other, "GET", "/api/trine/v1/"+source, "").Body.Bytes()
+		if err := json.Unmarshal(body, &refusals); err != nil || !strings.Contains(string(body), "blocked in the backend http") {
+			t.Errorf("%s does not show the block: %s", source, body)
+		}
+		for _, r := range refusals.Items {
+			if strings.EqualFold(r.User, "hugo") && strings.Contains(r.Reason+r.Text, "invalid username") {
+				t.Errorf("%s hides the block: %+v", source, r)
+			}
+		}
+	}
+
 	c.start(down)
 	c.awaitReady(down)
 	c.expectRefused(down, people...)

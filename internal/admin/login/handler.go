@@ -2,6 +2,7 @@ package login
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -73,7 +74,7 @@ func notLoggedIn(w http.ResponseWriter, err error) {
 		return
 	}
 	reason := "Not_Authorized"
-	if e, ok := err.(*core.Error); ok && e.Detail != "" {
+	if e, ok := errors.AsType[*core.Error](err); ok && e.Detail != "" {
 		reason = e.Detail
 	}
 	refuse(w, http.StatusUnauthorized, "not_authorized", reason)

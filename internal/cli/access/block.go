@@ -17,6 +17,14 @@ import (
 
 const blockedUsersPath = "blocked-users"
 
+// oneBlockName refuses an empty name, for which the node would report an unknown route.
+func oneBlockName(cmd *cobra.Command, args []string) error {
+	if len(args) == 1 && args[0] == "" {
+		return fmt.Errorf("a name is required; for example: %s ann", cmd.CommandPath())
+	}
+	return one("ann")(cmd, args)
+}
+
 func (c *commands) block() *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
@@ -28,7 +36,7 @@ func (c *commands) block() *cobra.Command {
 			"NAME applies to all users with that name. To select one, add the prefix internal:, ldap:, http: or oauth:.\n" +
 			"Case is ignored, except for local users. trine user list shows the blocked names.",
 		Example:           "  trine user block ann\n  trine user block ldap:ann --yes",
-		Args:              one("ann"),
+		Args:              oneBlockName,
 		ValidArgsFunction: c.complete("users", 1),
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
@@ -36,6 +44,9 @@ func (c *commands) block() *cobra.Command {
 		err = term.Confirm(yes, fmt.Sprintf("This will disconnect user %q from all nodes, and refuse its logins.", args[0]))
 		if err == nil {
 			err = c.Call(http.MethodPut, blockedUsersPath+"/"+remote.Segment(args[0]), nil, nil, &result)
+		}
+		for _, warning := range result.Warnings {
+			term.Warn("the block may miss the intended user: %s", warning)
 		}
 		return result, err
 	}, printBlockResult)
@@ -72,7 +83,7 @@ func (c *commands) unblock() *cobra.Command {
 		Short:   "Allow a blocked user to log in again",
 		Long:    "Remove a block. Specify the name exactly as trine user list shows it. The user's console sessions stay ended.",
 		Example: "  trine user unblock ann",
-		Args:    one("ann"),
+		Args:    oneBlockName,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := c.Call(http.MethodDelete, blockedUsersPath+"/"+remote.Segment(args[0]), nil, nil, nil); err != nil {
 				return err
@@ -96,6 +107,16 @@ func (c *commands) blockedUsers() ([]auth.BlockedUser, error) {
 		return nil, err
 	}
 	return list.Items, nil
+}
+
+// warnIfBlocked warns about the blocks that apply to a local user.
+func (c *commands) warnIfBlocked(user string) {
+	all, _ := c.blockedUsers() // the user exists, so the command must not fail
+	for _, b := range all {
+		if auth.NameMatches(b.Name, auth.Internal, user) {
+			term.Warn("user %q is blocked and cannot log in; to allow it: %s", user, auth.SuggestCommand("user unblock", b.Name))
+		}
+	}
 }
 
 // printBlockedUsers adds the blocked names to the list of users, if there are any.

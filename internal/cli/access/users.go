@@ -165,6 +165,7 @@ func (c *commands) createUser() *cobra.Command {
 				return err
 			}
 			warnAboutTags(tags)
+			c.warnIfBlocked(args[0])
 			if grant != "" {
 				if err := c.setPermission(args[0], grant, permission{Configure: ".*", Write: ".*", Read: ".*"}); err != nil {
 					return fmt.Errorf("created user %q, but failed to grant permissions: %w", args[0], err)

@@ -128,7 +128,22 @@ func (a *attempt) run(ctx context.Context) (Principal, error) {
 	if local == nil && !a.Certificate { // the duration of a refusal must not reveal which local users exist
 		g.right(a.User, a.Password, nil)
 	}
-	return Principal{}, err
+	return Principal{}, a.withBlockReason(err, steps)
+}
+
+// withBlockReason tells operators if a block has contributed to a refusal. The client must not learn that, because it
+// has not proved its identity.
+func (a *attempt) withBlockReason(err error, steps []step) error {
+	blocked := func(s step) bool { return a.gate.Blocked(s.authz.name, a.User) }
+	first := slices.IndexFunc(steps, blocked)
+	if first < 0 || core.KindOf(err) != core.Denied {
+		return err
+	}
+	reason := string(IsBlocked)
+	if slices.ContainsFunc(steps, func(s step) bool { return !blocked(s) }) {
+		reason += " in the backend " + steps[first].authz.name + ", and no other backend accepts the credentials"
+	}
+	return events.WithPrivateReason(err, a.User, reason)
 }
 
 // try applies one step. detail describes what its backends have found.

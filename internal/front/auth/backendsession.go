@@ -73,8 +73,8 @@ func (g *Gate) resumeBackendSession(ctx context.Context, token string, i socket.
 	if s.Authn != Internal {
 		p.CheckedBy = s.Authn
 	}
-	if g.Snapshot().sessionEnded(s.User, s.Authz, p.CheckedBy, s.start()) {
-		return Principal{}, ErrSessionEnded
+	if err := g.Snapshot().checkSession(s.User, s.Authz, p.CheckedBy, s.start()); err != nil {
+		return Principal{}, err
 	}
 	if s.RecheckAuthn && s.Authn != s.Authz {
 		if _, err := g.recheck(ctx, g.chain.steps[at].authn, &s, now); err != nil {

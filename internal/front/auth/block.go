@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -125,7 +126,7 @@ func (g *Gate) checkBlock(name string, by Principal) error {
 	const op = "block user"
 	s := g.Snapshot()
 	_, exists := s.blocks[name]
-	backend, _, _ := strings.Cut(name, ":")
+	backend, _ := SplitName(name)
 	switch {
 	case g.cluster.Version() < blockVersion:
 		return core.NeedsVersion("blocking a user", blockVersion)
@@ -133,7 +134,7 @@ func (g *Gate) checkBlock(name string, by Principal) error {
 		return failure(op, "", core.Invalid, fmt.Sprintf("the name must have 1 to %d bytes", blockedNameBytesMax))
 	case NameMatches(name, by.AuditBackend(), by.User):
 		return failure(op, name, core.Invalid, "you cannot block yourself; log in as another administrator")
-	case backend != name && backend != Internal &&
+	case backend != "" && backend != Internal &&
 		slices.ContainsFunc(g.chain.steps, func(x step) bool { return x.authn.name == backend && x.authz.name != backend }):
 		return failure(op, name, core.Invalid, "users of "+backend+" get their permissions from another backend; omit the prefix")
 	case !exists && len(s.blocks) >= blocksMax:
@@ -148,10 +149,21 @@ func (g *Gate) Unblock(ctx context.Context, name string) error {
 	if err := front.Agreed(ctx, g.cluster); err != nil {
 		return err
 	}
-	if _, exists := g.Snapshot().blocks[name]; !exists {
+	s := g.Snapshot()
+	if _, exists := s.blocks[name]; exists {
+		return g.put(ctx, []core.Change{{Key: blockPrefix + name}})
+	}
+	var others []string
+	for _, b := range s.BlockedUsers() {
+		if NamesOverlap(b.Name, name) {
+			others = append(others, strconv.Quote(b.Name))
+		}
+	}
+	if len(others) == 0 {
 		return failure("unblock user", name, core.NotExist, "this name is not blocked")
 	}
-	return g.put(ctx, []core.Change{{Key: blockPrefix + name}})
+	return failure("unblock user", name, core.NotExist, "no block has exactly this name; remove each of the blocks that apply to it: "+
+		strings.Join(others, ", "))
 }
 
 func (g *Gate) put(ctx context.Context, changes []core.Change) error {

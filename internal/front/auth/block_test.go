@@ -14,6 +14,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/auth"
+	"trine/internal/front/events"
 	"trine/internal/front/fronttest"
 	"trine/internal/protocol/kafka/sasl"
 )
@@ -183,6 +184,23 @@ func TestBlockRefusesEverySpellingWithoutTheDirectory(t *testing.T) {
 	})
 }
 
+func TestOnlyOperatorsLearnThatAUserIsBlocked(t *testing.T) {
+	inSessionCluster(t, func(c sessionCluster) {
+		g := c.node()
+		r := httptest.NewRequest("GET", "/", nil)
+		r.Header.Set("Authorization", "Bearer "+c.logIn(g, "ann"))
+		c.check(g.Block(c.Context(), "ann", auth.Principal{User: "guest"}))
+		_, errSession := auth.Caller(r, g, c.broker.Cluster())
+		_, errLogin := g.Authenticate(c.Context(), auth.Credentials{User: "ann", Password: "any"}, far)
+		for _, err := range []error{errSession, errLogin} {
+			user, reason := events.LoginFailure("", err)
+			if user != "ann" || reason != string(auth.IsBlocked) || strings.Contains(err.Error()+events.Why(err), "blocked") {
+				c.Errorf("the client gets %q, and operators get %q about user %q", err, reason, user)
+			}
+		}
+	})
+}
+
 func TestBlockKeepsAnAdministrator(t *testing.T) {
 	inSessionCluster(t, func(c sessionCluster) {
 		g, guest := c.node(), auth.Principal{User: "guest"}
@@ -244,6 +262,7 @@ func TestNamesIgnoreCaseExceptForLocalUsers(t *testing.T) {
 		"ldap:ann":     "ldap:Ann internal:ldap:ann",
 		"internal:Ann": "internal:Ann",
 		"oauth:ANN":    "oauth:Ann",
+		"HTTP:ann":     "http:Ann",
 		"an":           "",
 	} {
 		g, _ := opened(t, auth.Options{})

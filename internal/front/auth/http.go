@@ -2,6 +2,7 @@ package auth
 
 import (
 	"context"
+	"errors"
 	"net"
 	"net/http"
 	"net/netip"
@@ -90,6 +91,11 @@ func authenticateRequest(r *http.Request, g logins, c front.Cluster) (Principal,
 	if err != nil && err != ErrNoLogin && syncMetadata(r.Context(), c, loginSyncMax) == nil && g.Revision() != known {
 		p, err = bySession(r, g)
 	}
+	if errors.Is(err, ErrSessionEnded) {
+		if user, reason := events.LoginFailure("", err); user != "" { // a session that has only expired is not an event
+			Refused(r, user, reason)
+		}
+	}
 	return p, err
 }
 
@@ -126,7 +132,8 @@ func LogIn(r *http.Request, user, password string, g logins, c front.Cluster) (P
 	if gate, ok := g.(*Gate); ok && gate.HasBackends() {
 		p, err := gate.Authenticate(r.Context(), Credentials{User: user, Password: password}, i)
 		if err != nil {
-			Refused(r, user, events.Why(err))
+			user, reason := events.LoginFailure(user, err)
+			Refused(r, user, reason)
 		}
 		return p, err
 	}

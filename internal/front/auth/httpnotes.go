@@ -47,7 +47,8 @@ func note(ctx context.Context, change func(*Notes)) {
 
 // NoteFailedLogin notes that a request's login failed. Caller does so by itself.
 func NoteFailedLogin(r *http.Request, user string, err error) {
-	note(r.Context(), func(n *Notes) { *n = Notes{Refused: true, User: user, Reason: events.Why(err), Err: err} })
+	user, reason := events.LoginFailure(user, err)
+	note(r.Context(), func(n *Notes) { *n = Notes{Refused: true, User: user, Reason: reason, Err: err} })
 }
 
 // NoteLogin notes that a request has begun a console session. See Notes.Login for the method.

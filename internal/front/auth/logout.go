@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front/events"
 )
 
 const (
@@ -90,7 +91,13 @@ func (s *Snapshot) lastLogout(user, backend, checkedBy string) int64 {
 	return at
 }
 
-// sessionEnded reports whether a block or a logout has ended a session.
-func (s *Snapshot) sessionEnded(user, backend, checkedBy string, start time.Time) bool {
-	return s.Blocked(backend, user) || start.Unix() <= s.lastLogout(user, backend, checkedBy)
+// checkSession returns ErrSessionEnded, with a reason for operators, if a block or a logout has ended a session.
+func (s *Snapshot) checkSession(user, backend, checkedBy string, start time.Time) error {
+	switch {
+	case s.Blocked(backend, user):
+		return events.WithPrivateReason(ErrSessionEnded, user, string(IsBlocked))
+	case start.Unix() <= s.lastLogout(user, backend, checkedBy):
+		return events.WithPrivateReason(ErrSessionEnded, user, "session was ended by an administrator or by a change of the account")
+	}
+	return nil
 }

@@ -29,11 +29,28 @@ func foldName(name string) string {
 	return strings.ToLower(strings.ToUpper(name)) // some letters, such as the Greek sigma, have two lowercase forms
 }
 
+// NamePrefixes are the backends that a name can start with, as in "ldap:ann".
+var NamePrefixes = []string{Internal, LDAPBackend, HTTPBackend, TokenBackend}
+
+// SplitName returns the backend that a name starts with, in any case, and the rest. Without such a prefix, it returns an
+// empty backend and the whole name.
+func SplitName(name string) (backend, user string) {
+	if prefix, rest, ok := strings.Cut(name, ":"); ok {
+		for _, backend := range NamePrefixes {
+			if strings.EqualFold(prefix, backend) {
+				return backend, rest
+			}
+		}
+	}
+	return "", name
+}
+
 // selectedBy returns the keys of all users for which NameMatches is true.
 func selectedBy(name string) (keys []userKey) {
-	for _, backend := range [...]string{Internal, LDAPBackend, HTTPBackend, TokenBackend} {
+	prefix, user := SplitName(name)
+	for _, backend := range NamePrefixes {
 		keys = append(keys, keyOf(backend, name))
-		if user, ok := strings.CutPrefix(name, backend+":"); ok {
+		if prefix == backend {
 			keys = append(keys, keyOf(backend, user))
 		}
 	}
@@ -45,7 +62,7 @@ func selectedBy(name string) (keys []userKey) {
 // is ignored, except for local users.
 func NameMatches(name, backend, user string) bool {
 	key := keyOf(backend, user)
-	if prefix, rest, ok := strings.Cut(name, ":"); ok && prefix == key.backend && keyOf(backend, rest) == key {
+	if prefix, rest := SplitName(name); prefix == key.backend && keyOf(backend, rest) == key {
 		name = rest
 	}
 	return user != "" && keyOf(backend, name) == key

@@ -75,9 +75,11 @@ func (g *Gate) resume(ctx context.Context, token string, i socket.Info, now time
 	if err != nil && core.KindOf(err) != core.NotExist {
 		return Principal{}, err
 	}
-	if err != nil || !hmac.Equal(signSession(secret, token[:cut], a), signature) ||
-		g.Snapshot().sessionEnded(string(user), Internal, "", time.Unix(unix, 0).Add(-SessionMax)) {
+	if err != nil || !hmac.Equal(signSession(secret, token[:cut], a), signature) {
 		return Principal{}, ErrSessionEnded
+	}
+	if err := g.Snapshot().checkSession(string(user), Internal, "", time.Unix(unix, 0).Add(-SessionMax)); err != nil {
+		return Principal{}, err
 	}
 	p := Principal{User: string(user), Addr: Addr(i)}
 	return p, g.admitLocalPassword(g.Snapshot(), p)

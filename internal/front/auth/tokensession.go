@@ -105,8 +105,11 @@ func (g *Gate) SessionOf(r *http.Request) (*TokenSession, *oauth.Token, error) {
 		return nil, nil, err
 	}
 	t, err := oauth.DecodeToken(s.Token)
-	if err != nil || !time.Now().Before(s.Ends) || g.Snapshot().sessionEnded(t.Name, TokenBackend, "", s.Ends.Add(-SessionMax)) {
+	if err != nil || !time.Now().Before(s.Ends) {
 		return nil, nil, ErrSessionEnded
+	}
+	if err := g.Snapshot().checkSession(t.Name, TokenBackend, "", s.Ends.Add(-SessionMax)); err != nil {
+		return nil, nil, err
 	}
 	return s, t, nil
 }

@@ -22,3 +22,23 @@ func Why(err error) string {
 	}
 	return err.Error()
 }
+
+// privateReason is a failed login about which operators may know more than the client.
+type privateReason struct {
+	error
+	user, reason string
+}
+
+func (p privateReason) Unwrap() error { return p.error }
+
+// WithPrivateReason returns an error that has the text of err, and a reason that only LoginFailure reveals.
+func WithPrivateReason(err error, user, reason string) error { return privateReason{err, user, reason} }
+
+// LoginFailure returns the user and the reason of a failed login, for events and the audit log. Never send them to the
+// client. tried is the name that the client has sent, if any.
+func LoginFailure(tried string, err error) (user, reason string) {
+	if p := (privateReason{}); errors.As(err, &p) {
+		return p.user, p.reason
+	}
+	return tried, Why(err)
+}

@@ -31,7 +31,8 @@ func (w *Socketless) AuditLog() (*audit.Log, string) { return w.info.Effects.Log
 // another way.
 func AuditLogin(w Wire, user string, err error) {
 	if Auditing(w) {
-		Audit(w, audit.FailedLogin(user, events.Why(err), err))
+		user, reason := events.LoginFailure(user, err)
+		Audit(w, audit.FailedLogin(user, reason, err))
 	}
 }
 

@@ -17,7 +17,8 @@ func Refuse(w Wire, r events.Refusal) {
 
 // RefuseLogin is Refuse for one who was not let in. Lock held.
 func RefuseLogin(w Wire, user string, err error) {
-	Refuse(w, events.Refusal{User: user, Asked: "login", Text: events.Why(err)})
+	user, reason := events.LoginFailure(user, err)
+	Refuse(w, events.Refusal{User: user, Asked: "login", Text: reason})
 	AuditLogin(w, user, err)
 }
 

@@ -37,11 +37,14 @@ type Author struct {
 	// instead of an account. Both could create a user with any permissions.
 	Unrestricted bool `json:"unrestricted,omitempty"`
 	OAuth        bool `json:"oauth,omitempty"` // the author has no account
+
+	// Backend is auth.Principal.AuditBackend. Releases before 0.9.0 do not store it, so it must not affect permissions.
+	Backend string `json:"backend,omitempty"`
 }
 
 // AuthorOf returns the author for the caller of a request.
 func AuthorOf(p auth.Principal, administrator bool) Author {
-	return Author{User: p.User, Addr: p.Addr, OAuth: !p.Local(), Unrestricted: !p.Local() && administrator}
+	return Author{User: p.User, Addr: p.Addr, OAuth: !p.Local(), Unrestricted: !p.Local() && administrator, Backend: p.AuditBackend()}
 }
 
 // Consent is a user's permission to run the transfers of a parameter.

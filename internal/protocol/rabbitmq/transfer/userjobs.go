@@ -18,11 +18,13 @@ func JobsOf(c front.Cluster, v *topology.View, name string) (jobs []protocol.Job
 			job, author := protocol.Job{Kind: component, VHost: p.VHost, Name: p.Name}, ConsentOf(c, p).Author
 			switch {
 			case logsInAs(p.Decode(), name):
-				job.Reason = "a URI contains the user's login"
+				job.Reason = "a URI logs in with this username; replace its credentials"
 			case !author.OAuth && auth.NameMatches(name, auth.Internal, author.User):
 				job.Reason = "started by the user; stops if it uses the user's permissions"
-			case author.OAuth && matchesExternalUser(name, author.User):
+			case author.OAuth && author.Backend != "" && auth.NameMatches(name, author.Backend, author.User):
 				job.Reason = "started by the user; keeps running"
+			case author.OAuth && author.Backend == "" && matchesExternalUser(name, author.User):
+				job.Reason = "started by a user with this name, whose backend is not recorded; keeps running"
 			default:
 				continue
 			}

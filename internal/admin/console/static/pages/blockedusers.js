@@ -2,7 +2,7 @@
 import { html, nothing } from '../lit/lit-html.js';
 import { part, put, remove } from '../api.js';
 import { ask, report } from '../dialog.js';
-import { section } from '../parts.js';
+import { notice, section } from '../parts.js';
 import { table } from '../table.js';
 import { moment, several } from '../text.js';
 
@@ -26,7 +26,8 @@ export async function blockUser(page, name = '') {
   const closed = result.connections === undefined ? 'its connections' : several(result.connections, 'connection');
   await ask({
     title: `Blocked user ${result.name}`, wide: true,
-    text: html`<p>Closed ${closed} and ended its console sessions.</p>
+    text: html`${result.warnings?.map(text => notice('warn', `The block may miss the intended user: ${text}`))}
+      <p>Closed ${closed} and ended its console sessions.</p>
       ${result.jobs.length ? jobTable(result.jobs) : html`<p>No shovel, upstream or link runs in its name.</p>`}
       <p>Next steps:</p><ul>${result.next.map(step => html`<li>${step}</li>`)}</ul>`,
   });
