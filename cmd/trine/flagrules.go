@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"trine/internal/cli/term"
 )
@@ -42,6 +43,9 @@ func checkFlags(cmd *cobra.Command, _ []string) error {
 		f := cmd.Flags().Lookup(name)
 		return f != nil && f.Changed && f.Value.String() != "" && f.Value.String() != "false"
 	}
+	if err := checkExclusiveFlags(cmd.Flags()); err != nil {
+		return err
+	}
 	command := strings.TrimPrefix(cmd.CommandPath(), "trine ")
 	for _, r := range flagRules {
 		if r.command != command || r.with != "" && !isSet(r.with) || isSet(r.without) {
@@ -58,6 +62,21 @@ func checkFlags(cmd *cobra.Command, _ []string) error {
 		}
 	}
 	return nil
+}
+
+// exclusiveAnnotation is where cobra's MarkFlagsMutuallyExclusive stores the groups of a flag.
+const exclusiveAnnotation = "cobra_annotation_mutually_exclusive"
+
+// checkExclusiveFlags refuses the same flags as cobra would later, but with a readable message.
+func checkExclusiveFlags(flags *pflag.FlagSet) (err error) {
+	flags.Visit(func(f *pflag.Flag) {
+		for _, other := range strings.Fields(strings.Join(f.Annotations[exclusiveAnnotation], " ")) {
+			if err == nil && other != f.Name && flags.Changed(other) {
+				err = fmt.Errorf("--%s and --%s cannot be used together", f.Name, other)
+			}
+		}
+	})
+	return err
 }
 
 func (r *flagRule) condition() string {

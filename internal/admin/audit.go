@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/audit"
 	"trine/internal/front/audit/store"
 	"trine/internal/front/auth"
@@ -24,6 +26,9 @@ type AuditLog struct {
 	Source string `json:"source"` // "stream", "file" or "off"
 	store.Result
 	Missing []core.NodeID `json:"missing,omitempty"` // nodes whose files could not be searched
+
+	Operations []string `json:"operations,omitempty"` // those searched for; releases before 0.9.0 understand only one, and omit this
+	Warnings   []string `json:"warnings,omitempty"`   // why the result may not be what the caller wants
 }
 
 // AuditRecordsMax is the largest number of records in a response.
@@ -55,7 +60,9 @@ func (a *Admin) routeAudit() {
 		if err != nil {
 			return nil, err
 		}
-		return a.searchAuditFiles(r.Context(), q)
+		log, err := a.searchAuditFiles(r.Context(), q)
+		log.Operations = AuditOperations(r.URL.Query())
+		return log, err
 	}))
 }
 
@@ -68,14 +75,19 @@ func (a *Admin) searchAudit(c *side, v *monitor.Viewer, r *http.Request) (any, e
 	if err != nil {
 		return nil, err
 	}
-	log := AuditLog{Source: "off", Result: store.Result{Items: []audit.Record{}}}
+	log := AuditLog{Source: "off", Result: store.Result{Items: []audit.Record{}},
+		Operations: AuditOperations(r.URL.Query()), Warnings: AuditWarnings(r.URL.Query())}
 	if a.audit.HasStream() {
 		ctx, cancel := context.WithTimeout(r.Context(), auditSearchTimeout)
 		defer cancel()
 		found, err := a.audit.SearchStreams(ctx, q)
 		log.Source = "stream"
 		log.Merge(found, q.Max)
-		return log, err
+		alone, _ := front.Alone(c.Cluster())
+		if alone && found.Incomplete {
+			log.Warnings = append(log.Warnings, auditNoQuorum)
+		}
+		return log, explainStreamError(err, alone)
 	}
 	if a.audit.HasFile() { // even if the search fails
 		log.Source = "file"
@@ -98,6 +110,23 @@ func (a *Admin) searchAudit(c *side, v *monitor.Viewer, r *http.Request) (any, e
 	return log, nil
 }
 
+const (
+	auditFilesAdvice = "; see trine status, or read the audit files on each node that has --audit-file"
+	auditNoQuorum    = "the audit streams cannot be read, because this node has no quorum" + auditFilesAdvice
+)
+
+// explainStreamError describes a failure to read the audit streams. alone is set if this node cannot reach a majority.
+func explainStreamError(err error, alone bool) error {
+	const op = "read audit log"
+	switch kind := core.KindOf(err); {
+	case err != nil && alone:
+		return core.Fail(op, core.Unavailable, auditNoQuorum)
+	case kind == core.NotLeader || kind == core.NoLeader:
+		return core.Fail(op, core.Unavailable, "an audit stream has no leader, so its replicas may have no quorum"+auditFilesAdvice)
+	}
+	return err
+}
+
 func (a *Admin) searchAuditFiles(ctx context.Context, q store.Query) (AuditLog, error) {
 	if !a.audit.HasFile() {
 		return AuditLog{Source: "off"}, nil
@@ -116,6 +145,9 @@ func askAuditFiles(ctx context.Context, nodes *auth.Nodes, n core.NodeInfo, quer
 	if !n.Reachable() {
 		return log, core.Fail("search audit log", core.Unavailable, "node %d is unreachable", n.Node)
 	}
+	operations := AuditOperations(query)
+	query = maps.Clone(query)
+	query.Set("operation", strings.Join(operations, ",")) // an earlier release does not ignore case
 	response, err := nodes.Post(ctx, n, auditFilesPath+"?"+query.Encode(), nil)
 	if err != nil {
 		return log, err
@@ -125,11 +157,14 @@ func askAuditFiles(ctx context.Context, nodes *auth.Nodes, n core.NodeInfo, quer
 		return log, core.Fail("search audit log", core.Unavailable, "node %d responded with %s", n.Node, response.Status)
 	}
 	err = json.NewDecoder(response.Body).Decode(&log)
+	if err == nil && log.Source == "file" && len(operations) > 1 && log.Operations == nil {
+		err = core.Fail("search audit log", core.Unavailable, "the release of node %d searches for only one operation at a time", n.Node)
+	}
 	return log, err
 }
 
 func parseAuditQuery(values url.Values) (store.Query, error) {
-	q := store.Query{User: values.Get("user"), Protocol: values.Get("protocol"), Operation: values.Get("operation"),
+	q := store.Query{User: values.Get("user"), Protocol: values.Get("protocol"), Operation: strings.Join(AuditOperations(values), ","),
 		Outcome: audit.Outcome(values.Get("outcome")), Text: values.Get("text"), All: values.Get("all") == "true"}
 	since, errSince := number(values, "since", 0)
 	until, errUntil := number(values, "until", 0)
@@ -139,8 +174,6 @@ func parseAuditQuery(values url.Values) (store.Query, error) {
 		return q, err
 	case !slices.Contains([]string{"", "true", "false"}, values.Get("all")):
 		return q, httpjson.InvalidParameter("all", values.Get("all"), "is not true or false")
-	case until != 0 && until < since:
-		return q, httpjson.InvalidParameter("until", values.Get("until"), "is before since")
 	case limit < 1 || limit > AuditRecordsMax:
 		return q, httpjson.InvalidParameter("max", values.Get("max"), "is not between 1 and 10000")
 	case !slices.Contains([]audit.Outcome{"", audit.Success, audit.Denied, audit.Failure}, q.Outcome):

@@ -17,6 +17,7 @@ import (
 
 	"trine/internal/admin/await"
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/audit"
 	"trine/internal/front/audit/store"
 	"trine/internal/front/auth"
@@ -70,7 +71,15 @@ func (a *Admin) selectAuditRecords(w http.ResponseWriter, r *http.Request, forma
 	case !slices.Contains(AuditFormats, format):
 		return nil, httpjson.InvalidParameter("format", format, "is not csv or jsonl")
 	case a.audit.HasStream():
-		return a.audit.ExportStreams(r.Context(), q), nil
+		return func(yield func(*audit.Record, error) bool) {
+			a.audit.ExportStreams(r.Context(), q)(func(record *audit.Record, err error) bool {
+				if err != nil {
+					alone, _ := front.Alone(c.Cluster())
+					err = explainStreamError(err, alone)
+				}
+				return yield(record, err)
+			})
+		}, nil
 	}
 	opening, cancel := context.WithTimeout(r.Context(), auditSearchTimeout+2*time.Second)
 	defer cancel()

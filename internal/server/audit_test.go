@@ -80,6 +80,9 @@ func startAuditedCluster(t *testing.T) (first, second *auditedNode) {
 			n.mu.Lock()
 			defer n.mu.Unlock()
 			n.records = append(n.records, r)
+			if r.Operation != "export.test" && !slices.Contains(audit.Operations(), r.Operation) {
+				t.Errorf("audit.Operations lacks %s", r.Operation)
+			}
 		})
 	}
 	return nodes[0], nodes[1]

@@ -54,7 +54,7 @@ func testDownloadsAndLoginsAreAudited(t *testing.T, n, _ *auditedNode) {
 		"/api/definitions/%2F": "definitions.export /:",
 		trineAPI + "backup":    "backup.download",
 		trineAPI + "backup/download?id=0123456789abcdef0123456789abcdef&topic=events": `backup.download  topic="events"`,
-		trineAPI + "audit/export?user=ann&text=S3CRET":                                `audit.export  user="ann"`,
+		trineAPI + "audit/export?user=ann&text=S3CRET&since=1000":                     `audit.export  since="1970-01-01T00:00:01Z"; user="ann"`,
 	} {
 		for login, result := range map[string]string{"guest": "guest success ", "watcher": "watcher denied ", "": " denied "} {
 			n.request(login, "GET", path, "")
@@ -114,7 +114,7 @@ func testAuditLogIsExported(t *testing.T, first, second *auditedNode) {
 	}
 	boundary()
 	add(second, "é\x1b[2J")
-	search := "audit --operation export.test --since " + since + " --until " + boundary()
+	search := "audit --operation export.test,queue.action --since " + since + " --until " + boundary()
 	add(first, "after")
 
 	// The second node does not write to the streams, and reads the first node's files.

@@ -20,6 +20,11 @@ await run(page, {
     assert.match(await row.innerText(), /guest[^]*Succeeded/);
     assert.equal(await main.locator('img').count(), 0);
     await checkView(page, 'audit log');
+    for (const [operations, shown] of [['queues', main.getByText('did you mean "queue"?')], ['user, queue.delete', row]]) {
+      await main.getByLabel('Operations').fill(operations);
+      await main.getByLabel('Operations').press('Enter');
+      await shown.waitFor();
+    }
     await main.getByLabel('Outcome').selectOption('denied');
     await main.getByText('No results for').waitFor();
   },

@@ -160,6 +160,12 @@ func (q *request) normalize() string {
 			delete(values, "back")
 			return "node.undrain"
 		}
+	case "audit.export":
+		for _, name := range []string{"since", "until"} {
+			if ms, err := strconv.ParseInt(values[name], 10, 64); err == nil && ms != 0 {
+				values[name] = time.UnixMilli(ms).UTC().Format(time.RFC3339Nano)
+			}
+		}
 	case "parameter.delete":
 		values["component"] = cmp.Or(values["component"], "shovel") // the route below /api/shovels has none
 	case "binding.create", "binding.delete":

@@ -19,6 +19,7 @@ import (
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/front/audit"
+	"trine/internal/front/english"
 )
 
 // Audit returns `trine audit`.
@@ -35,13 +36,19 @@ func Audit() *cobra.Command {
 			"--audit-stream or --audit-file.\n\n" +
 			"Routine records, such as those of MQTT subscriptions, are omitted unless you specify FILTER, --by, --protocol or --all.",
 		Example: "  trine audit orders --operation queue.delete\n  trine audit --by ann --since 2d\n" +
-			"  trine audit --operation login --json\n  trine audit --since 2026-10-01 --until 2027-01-01 --export csv > audit.csv",
-		Args: cobra.MaximumNArgs(1),
+			"  trine audit --operation user,acl --json\n  trine audit --since 2026-10-01 --until 2027-01-01 --export csv > audit.csv",
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) > 1 {
+				return fmt.Errorf("expected at most one FILTER, got %q; put quotes around a text or a time that contains a space", args)
+			}
+			return nil
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			query, err := auditQuery(cmd, strings.Join(args, ""), count)
 			if err != nil {
 				return err
 			}
+			warnAboutAuditQuery(cmd, query)
 			if cmd.Flag("export").Changed {
 				return exportAuditLog(cmd.OutOrStdout(), &client, query, format)
 			}
@@ -49,6 +56,7 @@ func Audit() *cobra.Command {
 			if err := client.Call(http.MethodGet, "audit", query, nil, &log); err != nil {
 				return err
 			}
+			warnAboutAuditResult(query, &log)
 			if err := explainAuditLog(cmd.ErrOrStderr(), &log); err != nil {
 				return err
 			}
@@ -62,7 +70,7 @@ func Audit() *cobra.Command {
 	client.Flags(cmd)
 	f := cmd.Flags()
 	f.String("by", "", "filter by the user who sent the request, such as ann, or ldap:ann for one backend")
-	f.String("operation", "", "filter by operation, such as login or queue.delete, or by the kind of object, such as queue")
+	f.StringArray("operation", nil, "filter by a comma-separated `list` of operations, such as queue.delete, or kinds of objects, such as user (repeatable)")
 	f.String("outcome", "", "filter by outcome: success, denied or failure")
 	f.String("protocol", "", "filter by protocol, such as http, amqp, mqtt or kafka")
 	f.String("since", "", "maximum age of records, such as 10m or 2d, or a time, such as '2026-12-24 08:00' (default: no limit)")
@@ -82,26 +90,60 @@ func auditQuery(cmd *cobra.Command, text string, count int) (url.Values, error) 
 		return nil, fmt.Errorf("invalid --count %d: must be between 1 and %d", count, admin.AuditRecordsMax)
 	}
 	flag := func(name string) string { return cmd.Flag(name).Value.String() }
-	query := url.Values{"text": {text}, "max": {strconv.Itoa(count)}, "user": {flag("by")}, "operation": {flag("operation")},
+	operations, _ := cmd.Flags().GetStringArray("operation") // the flag has this type
+	operations = admin.AuditOperations(url.Values{"operation": operations})
+	query := url.Values{"text": {text}, "max": {strconv.Itoa(count)}, "user": {flag("by")}, "operation": {strings.Join(operations, ",")},
 		"outcome": {flag("outcome")}, "protocol": {strings.ToLower(flag("protocol"))}}
 	if flag("all") == "true" {
 		query.Set("all", "true")
 	}
-	var since time.Time
 	for _, name := range []string{"since", "until"} {
 		at, err := parseAgeOrTime(name, flag(name))
 		if err != nil {
 			return nil, err
 		}
-		if at.IsZero() {
-			continue
-		} else if at.Before(since) {
-			return nil, fmt.Errorf("invalid time range: --until %q is before --since %q", flag("until"), flag("since"))
+		if !at.IsZero() {
+			query.Set(name, strconv.FormatInt(at.UnixMilli(), 10))
 		}
-		query.Set(name, strconv.FormatInt(at.UnixMilli(), 10))
-		since = at
 	}
 	return query, nil
+}
+
+// warnAboutAuditQuery warns about filters that cannot match, or that the user probably did not intend.
+func warnAboutAuditQuery(cmd *cobra.Command, query url.Values) {
+	for _, warning := range admin.AuditWarnings(query) {
+		term.Warn("%s", warning)
+	}
+	text := query.Get("text")
+	for _, name := range []string{"since", "until"} {
+		joined := cmd.Flag(name).Value.String() + " " + text
+		if _, err := term.ParseTime(joined); err == nil {
+			term.Warn("%q is used as FILTER, not as a time of day; did you mean --%s '%s'?", text, name, joined)
+		}
+	}
+}
+
+// warnAboutAuditResult prints the warnings that depend on the node's response.
+func warnAboutAuditResult(query url.Values, log *admin.AuditLog) {
+	printed := admin.AuditWarnings(query)
+	for _, warning := range log.Warnings {
+		if !slices.Contains(printed, warning) {
+			term.Warn("%s", warning)
+		}
+	}
+	if len(admin.AuditOperations(query)) > 1 && log.Operations == nil {
+		term.Warn("this node searches for only one operation at a time; call a node that runs release 0.9.0 or later")
+	}
+	if len(log.Items) == 0 {
+		warnAboutAuditUser(query)
+	}
+}
+
+// warnAboutAuditUser prints a likely reason for an empty result.
+func warnAboutAuditUser(query url.Values) {
+	if warning := admin.NameWarning(query.Get("user")); warning != "" {
+		term.Warn("%s", warning)
+	}
 }
 
 // exportAuditLog copies all matching records to w. It fails if any may be missing.
@@ -117,8 +159,12 @@ func exportAuditLog(w io.Writer, client *remote.Client, query url.Values, format
 		return err
 	}
 	defer response.Body.Close()
+	records := 0
+	if format == "csv" {
+		records-- // the header
+	}
 	// Whole lines are written, because w escapes a character that is split between two writes.
-	for lines := bufio.NewReader(response.Body); ; {
+	for lines := bufio.NewReader(response.Body); ; records++ {
 		line, err := lines.ReadBytes('\n')
 		if err == io.EOF {
 			break
@@ -129,6 +175,10 @@ func exportAuditLog(w io.Writer, client *remote.Client, query url.Values, format
 			return err
 		}
 	}
+	if records == 0 {
+		warnAboutAuditUser(query)
+	}
+	fmt.Fprintf(term.Stderr, "Exported %s.\n", english.Count(records, "record"))
 	if nodes := response.Header.Get(admin.AuditMissingHeader); nodes != "" {
 		return fmt.Errorf("the export is incomplete: the audit files of node %s could not be read; see trine status", nodes)
 	}

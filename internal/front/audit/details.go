@@ -115,7 +115,7 @@ func publicURI(text string) string {
 	if !found {
 		scheme, rest = "", text
 	}
-	u, err := url.Parse("//" + rest)
+	u, err := url.Parse("scheme://" + rest) // without a scheme, an empty host is read as part of the path
 	// An "@" after the host means that a password with a reserved character was read as the host.
 	if err != nil || strings.Contains(u.EscapedPath()+u.RawQuery+u.Fragment, "@") || strings.ContainsAny(scheme, ":@/?") {
 		return "[invalid URI]"

@@ -42,6 +42,7 @@ func TestURIsLoseTheirCredentials(t *testing.T) {
 		"amqps://u:S3CRET@[::1]:5671/%2F?password=S3CRET#S3CRET": "amqps://[::1]:5671/%2F",
 		"amqp://u:S3@CRET@host":                                  "amqp://host",
 		"amqp://":                                                "amqp://",
+		"amqp:///%2F":                                            "amqp:///%2F",
 		"u:S3CRET@host:9092":                                     "host:9092",
 		"amqp://u:S3CRET":                                        "[invalid URI]",
 		"amqp://u:12/S3CRET@host":                                "[invalid URI]",

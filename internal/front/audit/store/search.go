@@ -19,7 +19,7 @@ type Query struct {
 	Since, Until time.Time // both inclusive
 	User         string    // NAME for the users of all backends, or BACKEND:NAME
 	Protocol     string
-	Operation    string // such as queue.delete, or queue for all operations on queues
+	Operation    string // separated by commas; each is an operation such as queue.delete, or a kind such as queue
 	Outcome      audit.Outcome
 	Text         string // occurs in any field, regardless of case
 	All          bool   // includes routine records; so do User, Protocol and Text
@@ -51,7 +51,12 @@ func formerOperation(r *audit.Record) string {
 
 func (q *Query) matchesOperation(operation string) bool {
 	kind, _, _ := strings.Cut(operation, ".")
-	return q.Operation == "" || q.Operation == operation || q.Operation == kind
+	for wanted := range strings.SplitSeq(q.Operation, ",") {
+		if wanted == "" || wanted == operation || wanted == kind {
+			return true
+		}
+	}
+	return false
 }
 
 func (q *Query) matches(r *audit.Record) bool {

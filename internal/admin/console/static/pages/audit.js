@@ -10,7 +10,7 @@ export const title = 'Audit log';
 const outcomes = [['', 'All outcomes'], ['success', 'Succeeded'], ['denied', 'Denied'], ['failure', 'Failed']];
 
 /** Returns the API's parameters for the records that the address selects, on all pages. */
-const selection = q => ({ text: q.name, outcome: q.outcome, since: q.since, until: q.until, all: q.all && 'true' });
+const selection = q => ({ text: q.name, operation: q.operation, outcome: q.outcome, since: q.since, until: q.until, all: q.all && 'true' });
 
 const reversed = q => Number(q.until) < Number(q.since);
 
@@ -31,6 +31,9 @@ function tools(page) {
   const q = page.route.query;
   const exportLink = (format, text) => html`<a class="button" download href=${'api/trine/v1/audit/export' + query({ ...selection(q), format })}>${text}</a>`;
   return html`<div class="tools">${filter(page, 'name', 'User, operation or object')}
+      <label class="inline">Operations <input name="operation" placeholder="user, acl, queue.delete" spellcheck="false" autocomplete="off"
+        .value=${document.activeElement?.name === 'operation' ? noChange : q.operation ?? ''}
+        @change=${e => page.ask({ operation: e.target.value, before: undefined }, true)}></label>
       <select aria-label="Outcome" @change=${e => page.ask({ outcome: e.target.value, before: undefined }, true)}>${outcomes.map(([value, text]) =>
         html`<option value=${value} ?selected=${value === (q.outcome ?? '')}>${text}</option>`)}</select>
       <label class="check"><input type="checkbox" .checked=${Boolean(q.all || q.name)} ?disabled=${Boolean(q.name)}
@@ -52,7 +55,7 @@ const object = ({ object: o = {}, details = {} }) => html`${o.name}
 const outcome = record => html`${outcomes.find(([value]) => value === record.outcome)?.[1]}${record.count > 1 ? ` ${count(record.count)} times` : ''}
   <small>${record.reason}</small>`;
 
-export function view({ source, items, more, incomplete, missing }, page) {
+export function view({ source, items, more, incomplete, missing, warnings }, page) {
   const head = html`<div class="head"><h1 tabindex="-1">Audit log</h1><p>Administrative changes, downloads and logins on all nodes.</p></div>
     ${adminTabs(page)}
     ${missing ? notice('warn', `The audit files of node ${missing.join(', ')} could not be searched.`) : nothing}`;
@@ -61,6 +64,7 @@ export function view({ source, items, more, incomplete, missing }, page) {
   }
   return html`${head}
     ${incomplete ? notice('warn', 'The search timed out, so records may be missing.') : nothing}
+    ${warnings?.map(text => notice('warn', text[0].toUpperCase() + text.slice(1)))}
     ${tools(page)}
     ${table(page, {
       caption: title, rows: items, key: r => r.id,
