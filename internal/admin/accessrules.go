@@ -4,7 +4,6 @@ import (
 	"net/http"
 
 	"trine/internal/admin/acls"
-	"trine/internal/admin/await"
 	"trine/internal/front"
 	"trine/internal/front/audit"
 	"trine/internal/front/auth"
@@ -80,6 +79,6 @@ func (s *side) auditedCluster(r *http.Request) front.Cluster {
 
 // latestRules returns the rules after this node has applied all committed changes.
 func (s *side) latestRules(r *http.Request) (*auth.Snapshot, error) {
-	err := await.Done(r.Context(), s.Cluster().Sync)
+	err := front.AwaitDone(r.Context(), s.Cluster().Sync)
 	return s.gate.Snapshot(), err
 }

@@ -4,8 +4,8 @@ import (
 	"net/http"
 	"strings"
 
-	"trine/internal/admin/await"
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
 )
 
@@ -61,7 +61,7 @@ func (a *Admin) unshare(c *side, r *http.Request) (any, error) {
 
 // changeShared answers with what is shared once that changed.
 func (a *Admin) changeShared(c *side, r *http.Request, change func(done func(error))) (any, error) {
-	if err := await.Done(r.Context(), change); err != nil {
+	if err := front.AwaitDone(r.Context(), change); err != nil {
 		return nil, err
 	}
 	return a.shared(c, r)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 
-	"trine/internal/admin/await"
 	"trine/internal/core"
 	"trine/internal/front"
 )
@@ -61,7 +60,7 @@ func lookup(ctx context.Context, c front.Core, name string) (*core.Stream, error
 
 // synced waits until this node knows all that was agreed. It fails at once on a node without a majority.
 func synced(ctx context.Context, c front.Cluster) error {
-	_, err := front.WithMajority(ctx, c, func(ctx context.Context) (struct{}, error) { return struct{}{}, await.Done(ctx, c.Sync) })
+	_, err := front.WithMajority(ctx, c, func(ctx context.Context) (struct{}, error) { return struct{}{}, front.AwaitDone(ctx, c.Sync) })
 	return err
 }
 
@@ -136,7 +135,7 @@ func (a *Admin) move(c *side, r *http.Request, m Move) (any, error) {
 		return nil, &core.Error{Op: "move replicas of", Name: s.Name, Kind: core.Invalid,
 			Detail: "at least one target node is required"}
 	}
-	err = await.Done(r.Context(), func(done func(error)) { c.Cluster().Move(s.Name, m.Nodes, done) })
+	err = front.AwaitDone(r.Context(), func(done func(error)) { c.Cluster().Move(s.Name, m.Nodes, done) })
 	if err != nil {
 		return nil, err
 	}

@@ -69,9 +69,7 @@ func (r *restoring) restoreDeadLetters(ctx context.Context, st *staged) error {
 // adoptState applies a state, and retries while the queue's leader is unavailable or has not applied all messages.
 func (r *restoring) adoptState(ctx context.Context, a core.Adoption) error {
 	for until := time.Now().Add(appendFor); ; {
-		_, err := await(ctx, func(done func(struct{}, error)) {
-			r.s.c.Queue().Adopt(a, func(err error) { done(struct{}{}, err) })
-		})
+		err := awaitDone(ctx, func(done func(error)) { r.s.c.Queue().Adopt(a, done) })
 		retry := core.LeaderUnavailable(err) || core.KindOf(err) == core.OutOfRange
 		if !retry || time.Now().After(until) || ctxtime.Sleep(ctx, retryEvery) != nil {
 			return err

@@ -243,12 +243,13 @@ func limited[T any](ctx context.Context, most time.Duration, ask func(context.Co
 	return v, err
 }
 
-func (s *Server) sync(ctx context.Context) error {
-	_, err := await(ctx, func(done func(struct{}, error)) {
-		s.c.Cluster().Sync(func(err error) { done(struct{}{}, err) })
-	})
+// awaitDone is like await, for a callback whose only result is an error.
+func awaitDone(ctx context.Context, ask func(done func(error))) error {
+	_, err := limited(ctx, answerMax, func(ctx context.Context) (any, error) { return nil, front.AwaitDone(ctx, ask) })
 	return err
 }
+
+func (s *Server) sync(ctx context.Context) error { return awaitDone(ctx, s.c.Cluster().Sync) }
 
 // read reads some batches of a stream, with the options set in r. It is not an error if from lies outside the
 // stream: the answer says where the stream begins and ends.

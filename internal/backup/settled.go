@@ -18,10 +18,7 @@ const (
 )
 
 func (s *Server) keep(r *http.Request) (any, error) {
-	_, err := await(r.Context(), func(done func(struct{}, error)) {
-		s.c.KeepSettled(core.Time(keepFor), func(err error) { done(struct{}{}, err) })
-	})
-	return struct{}{}, err
+	return struct{}{}, awaitDone(r.Context(), func(done func(error)) { s.c.KeepSettled(core.Time(keepFor), done) })
 }
 
 // keepOnAll tells every live node that stores messages to keep what is settled. An error of kind Invalid means

@@ -19,3 +19,11 @@ func Await[T any](ctx context.Context, ask func(done func(T, error))) (T, error)
 		return none, ctx.Err()
 	}
 }
+
+// AwaitDone is like Await, for a callback whose only result is an error.
+func AwaitDone(ctx context.Context, ask func(done func(error))) error {
+	_, err := Await(ctx, func(done func(struct{}, error)) {
+		ask(func(err error) { done(struct{}{}, err) })
+	})
+	return err
+}

@@ -22,17 +22,9 @@ func Explain(err error) string {
 	return httpjson.Message(err)
 }
 
-// Done is front.Await for a request whose only result is an error.
-func Done(ctx context.Context, ask func(done func(error))) error {
-	_, err := front.Await(ctx, func(done func(struct{}, error)) {
-		ask(func(err error) { done(struct{}{}, err) })
-	})
-	return err
-}
-
 // Operate performs an operation on the cluster, and waits until it is committed.
 func Operate(ctx context.Context, m front.Members, op core.Operation) error {
-	return Done(ctx, func(done func(error)) { m.Operate(op, done) })
+	return front.AwaitDone(ctx, func(done func(error)) { m.Operate(op, done) })
 }
 
 // syncWait is how long a status request waits for the latest metadata before it asks the other nodes.

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"trine/internal/admin/await"
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/ctxtime"
 )
 
@@ -236,7 +236,7 @@ func (r *run) fault() error {
 		mark()
 		ctx, cancel := context.WithTimeout(r.ctx, askMax)
 		defer cancel()
-		if err := await.Done(ctx, func(done func(error)) { r.core.Cluster().Move(prefix+r.id, to, done) }); err != nil {
+		if err := front.AwaitDone(ctx, func(done func(error)) { r.core.Cluster().Move(prefix+r.id, to, done) }); err != nil {
 			return fmt.Errorf("transfer leadership to node %d: %w", to[0], err)
 		}
 		if !r.until(r.pace.ready, func() bool { return r.stream().Leader == to[0] }) {

@@ -154,6 +154,5 @@ const loginSyncMax = time.Second
 func syncMetadata(ctx context.Context, c front.Cluster, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	_, err := front.Await(ctx, func(done func(struct{}, error)) { c.Sync(func(err error) { done(struct{}{}, err) }) })
-	return err
+	return front.AwaitDone(ctx, c.Sync)
 }

@@ -173,9 +173,8 @@ func (f *Front) defineFollowing(changes []core.Change, name string, from, to, re
 // GroupCoordinator returns the node that coordinates a group, or 0. It creates the offsets topic if necessary.
 func (f *Front) GroupCoordinator(ctx context.Context, name string) core.NodeID {
 	if f.topics.get(offsetsTopic) == nil {
-		_, _ = front.Await(ctx, func(done func(struct{}, error)) { // a failure leaves the group without a coordinator
-			f.makeOwnTopic(offsetsTopic, func(err error) { done(struct{}{}, err) })
-		})
+		// A failure leaves the group without a coordinator.
+		_ = front.AwaitDone(ctx, func(done func(error)) { f.makeOwnTopic(offsetsTopic, done) })
 	}
 	if s := f.topics.get(offsetsTopic).coordinatorStream(name); s != nil {
 		return s.Leader

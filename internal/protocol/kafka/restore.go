@@ -15,9 +15,7 @@ import (
 // RestoreOffsets sets the offsets of a group even if it has members. A negative offset deletes the committed one.
 func (f *Front) RestoreOffsets(ctx context.Context, name string, at []monitor.Progress) error {
 	// Once this node knows the restored topics, it has also dropped the offsets of the topics that they replace.
-	if _, err := front.Await(ctx, func(done func(struct{}, error)) {
-		f.core.Cluster().Sync(func(err error) { done(struct{}{}, err) })
-	}); err != nil {
+	if err := front.AwaitDone(ctx, f.core.Cluster().Sync); err != nil {
 		return err
 	}
 	if len(at) > 0 && at[0].TopicID != "" {

@@ -266,21 +266,20 @@ func (f *Front) Prepare(ctx context.Context) error {
 	if f.topics.get(offsetsTopic) != nil {
 		return nil
 	}
-	_, err := front.Await(ctx, func(done func(struct{}, error)) {
+	return front.AwaitDone(ctx, func(done func(error)) {
 		f.core.Cluster().Sync(func(err error) {
 			if err != nil || f.topics.get(offsetsTopic) != nil {
-				done(struct{}{}, err)
+				done(err)
 				return
 			}
 			f.makeOwnTopic(offsetsTopic, func(err error) {
 				if core.KindOf(err) == core.Exist || core.KindOf(err) == core.Conflict {
 					err = nil // another node made it
 				}
-				done(struct{}{}, err)
+				done(err)
 			})
 		})
 	})
-	return err
 }
 
 func (f *Front) commitFor(ctx context.Context, op string, e group.Request, name string, at []monitor.Progress) error {

@@ -60,9 +60,7 @@ func (r surveyed) committed(ctx context.Context, queues map[core.StreamID]*topol
 	if len(queues) == 0 {
 		return all, nil
 	}
-	if _, err := front.Await(ctx, func(done func(struct{}, error)) {
-		r.f.offsets.current(func(err error) { done(struct{}{}, err) })
-	}); err != nil {
+	if err := front.AwaitDone(ctx, r.f.offsets.current); err != nil {
 		return nil, err
 	}
 	for id, q := range queues {
@@ -166,8 +164,8 @@ func (r surveyed) commit(ctx context.Context, queues map[core.StreamID]*topology
 	}
 	const recordsMax = 1000
 	for batch := range slices.Chunk(records, recordsMax) {
-		if _, err := front.Await(ctx, func(done func(struct{}, error)) {
-			r.f.offsets.append(core.Append{Records: batch, To: told{func(err error) { done(struct{}{}, err) }}})
+		if err := front.AwaitDone(ctx, func(done func(error)) {
+			r.f.offsets.append(core.Append{Records: batch, To: told{done}})
 		}); err != nil {
 			return err
 		}

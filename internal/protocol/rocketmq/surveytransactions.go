@@ -88,9 +88,7 @@ func (s surveyed) Abort(ctx context.Context, id string, started int64, _ bool) e
 			return &core.Error{Op: "abort transaction", Name: id, Kind: core.Conflict,
 				Detail: "it is no longer pending: it was committed or rolled back in the meantime"}
 		case idle:
-			_, err := front.Await(ctx, func(done func(struct{}, error)) {
-				t.abandon(h, at, "aborted by an operator", func(err error) { done(struct{}{}, err) })
-			})
+			err := front.AwaitDone(ctx, func(done func(error)) { t.abandon(h, at, "aborted by an operator", done) })
 			if err != nil {
 				return err
 			}

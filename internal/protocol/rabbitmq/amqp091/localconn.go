@@ -92,12 +92,11 @@ func (d *LocalConn) Call(ctx context.Context, m wire.Method) (wire.Method, error
 
 // Run starts an operation of the model on the connection's channel, and waits for its result.
 func (d *LocalConn) Run(ctx context.Context, start func(ch *model.Channel, done func(error))) error {
-	_, err := front.Await(ctx, func(done func(struct{}, error)) {
+	return front.AwaitDone(ctx, func(done func(error)) {
 		d.wire.Lock()
 		defer d.wire.Unlock()
-		start(d.c.(*conn).channels[1].Channel, func(err error) { done(struct{}{}, err) })
+		start(d.c.(*conn).channels[1].Channel, done)
 	})
-	return err
 }
 
 // LocalMessage is one message taken out of a queue.

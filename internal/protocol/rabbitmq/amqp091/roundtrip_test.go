@@ -134,8 +134,8 @@ func TestStreamBacklogOnAnotherNodeIsReadInLargeParts(t *testing.T) {
 			b := newBacklog(t, c.budget)
 			b.fill("log", wire.Table{}.PutString("x-queue-type", "stream"), count, func(int) int { return size })
 			name := b.c.(*conn).f.View().Queue("/", "log").Stream.Name
-			if _, err := front.Await(b.ctx, func(done func(struct{}, error)) {
-				b.core.Cluster().Move(name, []core.NodeID{c.node}, func(err error) { done(struct{}{}, err) })
+			if err := front.AwaitDone(b.ctx, func(done func(error)) {
+				b.core.Cluster().Move(name, []core.NodeID{c.node}, done)
 			}); err != nil {
 				t.Fatal(err)
 			}

@@ -89,8 +89,8 @@ func TestEveryHealthCheckCanFail(t *testing.T) {
 				s.want(201, "PUT", "queues/%2F/mirrored", object{"durable": true})
 				s.want(201, "PUT", "queues/%2F/quorum", object{"durable": true, "arguments": object{"x-queue-type": "quorum"}})
 				for _, q := range s.core.Streams().List("amqp/q/") { // the in-memory core does not add replicas by itself
-					_, err := front.Await(t.Context(), func(done func(struct{}, error)) {
-						s.core.Cluster().Move(q.Name, []core.NodeID{1, 2, 3}, func(err error) { done(struct{}{}, err) })
+					err := front.AwaitDone(t.Context(), func(done func(error)) {
+						s.core.Cluster().Move(q.Name, []core.NodeID{1, 2, 3}, done)
 					})
 					s.must(err)
 				}

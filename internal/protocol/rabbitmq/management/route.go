@@ -203,9 +203,7 @@ func (s *server) serve(r *http.Request) (any, error) {
 	ctx, cancel := context.WithTimeout(c.Context(), answerMax)
 	defer cancel()
 	_, err = front.WithMajority(ctx, s.f.Core().Cluster(), func(ctx context.Context) (struct{}, error) {
-		return front.Await(ctx, func(done func(struct{}, error)) {
-			s.f.Core().Cluster().Sync(func(err error) { done(struct{}{}, err) })
-		})
+		return struct{}{}, front.AwaitDone(ctx, s.f.Core().Cluster().Sync)
 	})
 	if err != nil {
 		return nil, unsure(err)

@@ -35,11 +35,7 @@ func retry(ctx context.Context, try func() error) error {
 	}
 }
 
-// await is front.Await for a call without a result.
-func await(ctx context.Context, call func(done func(error))) error {
-	_, err := front.Await(ctx, func(done func(struct{}, error)) { call(func(err error) { done(struct{}{}, err) }) })
-	return err
-}
+var await = front.AwaitDone
 
 // sync returns once this node's metadata includes every earlier change.
 func (s *Server) sync(ctx context.Context) error {

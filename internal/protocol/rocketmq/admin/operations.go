@@ -21,14 +21,6 @@ func (s *Service) View() *topology.View { return s.view }
 // ClusterName returns the name of the cluster that RocketMQ clients see.
 func (s *Service) ClusterName() string { return s.o.Cluster }
 
-// wait starts an operation and returns its result.
-func wait(ctx context.Context, start func(done func(error))) error {
-	_, err := front.Await(ctx, func(done func(struct{}, error)) {
-		start(func(err error) { done(struct{}{}, err) })
-	})
-	return err
-}
-
 // PutTopic creates or changes a topic at the brokers of wishes. An attribute whose name starts with "-" is removed.
 func (s *Service) PutTopic(ctx context.Context, name string, wishes []topology.Wish, attributes map[string]string) error {
 	t := settings{Name: name, Attributes: attributes}
@@ -38,14 +30,14 @@ func (s *Service) PutTopic(ctx context.Context, name string, wishes []topology.W
 	change := &topology.Change{Topic: name, Wishes: wishes, Alter: func(d *topology.TopicDoc) {
 		d.Attributes = alterAttributes(d.Attributes, attributes)
 	}}
-	return wait(ctx, func(done func(error)) {
+	return front.AwaitDone(ctx, func(done func(error)) {
 		s.putTopic(change, audited(audit.EffectsOf(ctx), done, s.topicRecord(name, wishes, attributes)))
 	})
 }
 
 // RemoveTopic deletes a topic's queues at one broker, and the offsets of all groups in them.
 func (s *Service) RemoveTopic(ctx context.Context, name, broker string) error {
-	return wait(ctx, func(done func(error)) { s.removeTopic(name, broker, done) })
+	return front.AwaitDone(ctx, func(done func(error)) { s.removeTopic(name, broker, done) })
 }
 
 // Group returns a copy of a consumer group's settings, and whether they were set explicitly. The caller must not
@@ -62,7 +54,7 @@ func (s *Service) GroupExists(ctx context.Context, name string) (bool, error) {
 	if s.groups.Configured(name) {
 		return true, nil
 	}
-	err := wait(ctx, s.host.Current)
+	err := front.AwaitDone(ctx, s.host.Current)
 	return s.exists(name), err
 }
 
@@ -89,7 +81,7 @@ func (s *Service) ConfigureBroker(ctx context.Context, name string, lines []stri
 	if err != nil {
 		return &core.Error{Op: "configure broker", Name: name, Kind: core.Invalid, Detail: events.Why(err)}
 	}
-	return wait(ctx, func(done func(error)) {
+	return front.AwaitDone(ctx, func(done func(error)) {
 		s.applyConfig(name, x, core.Stamp(time.Now().UnixMilli()), audited(audit.EffectsOf(ctx), done, brokerRecord(name, lines)))
 	})
 }

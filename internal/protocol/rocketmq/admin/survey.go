@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/monitor"
 	"trine/internal/protocol/rocketmq/interop"
@@ -28,7 +29,7 @@ func (s Survey) Clients(context.Context) ([]monitor.Client, error) { return nil,
 
 // Groups gives those of the cluster.
 func (s Survey) Groups(ctx context.Context) ([]monitor.Group, error) {
-	_ = wait(ctx, s.host.Current) // else what this node knew last
+	_ = front.AwaitDone(ctx, s.host.Current) // else what this node knew last
 	return s.KnownGroups(), nil
 }
 
@@ -132,7 +133,7 @@ func (s Survey) SetOffsets(ctx context.Context, name string, at []monitor.Progre
 		ps = append(ps, Place{q, *at[i].Offset})
 		told[q.Topic] = append(told[q.Topic], ends{queue: q, at: *at[i].Offset})
 	}
-	if err := wait(ctx, func(done func(error)) { s.host.Seek(name, ps, done) }); err != nil {
+	if err := front.AwaitDone(ctx, func(done func(error)) { s.host.Seek(name, ps, done) }); err != nil {
 		return err
 	}
 	for topic, es := range told {
@@ -152,10 +153,10 @@ func (s Survey) DeleteGroup(ctx context.Context, name string) error {
 	if n := len(s.host.Members(name)); n > 0 {
 		return fail(core.Conflict, fmt.Sprintf("the group has active members (%d); stop them first", n))
 	}
-	if err := wait(ctx, s.host.Current); err != nil {
+	if err := front.AwaitDone(ctx, s.host.Current); err != nil {
 		return err
 	}
-	if err := wait(ctx, func(done func(error)) { s.host.Forget(name, done) }); err != nil {
+	if err := front.AwaitDone(ctx, func(done func(error)) { s.host.Forget(name, done) }); err != nil {
 		return err
 	}
 	return s.putAndWait(ctx, core.Change{Key: groupPrefix + url.PathEscape(name)})

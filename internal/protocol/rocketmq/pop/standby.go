@@ -60,9 +60,7 @@ func (s *Service) Adopt(ctx context.Context, local, states map[ledger.Key][]byte
 		for size := 0; n < len(entries) && size < batchBytes; n++ {
 			size += len(entries[n]) + core.EntryOverhead
 		}
-		if _, err := front.Await(ctx, func(done func(struct{}, error)) {
-			s.clerk.write(entries[:n], false, func(err error) { done(struct{}{}, err) })
-		}); err != nil {
+		if err := front.AwaitDone(ctx, func(done func(error)) { s.clerk.write(entries[:n], false, done) }); err != nil {
 			return err
 		}
 		entries = entries[n:]

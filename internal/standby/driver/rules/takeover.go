@@ -20,9 +20,7 @@ func (r *Rules) Prepare(ctx context.Context) error {
 	if r.o.Choice.All() {
 		return nil
 	}
-	if _, err := front.Await(ctx, func(done func(struct{}, error)) {
-		r.o.Core.Cluster().Sync(func(err error) { done(struct{}{}, err) })
-	}); err != nil {
+	if err := front.AwaitDone(ctx, r.o.Core.Cluster().Sync); err != nil {
 		return err
 	}
 	streams := r.o.Core.Streams().List("")

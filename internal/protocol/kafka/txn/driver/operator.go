@@ -102,10 +102,10 @@ func (d *Desk) AbortHanging(ctx context.Context, s *core.Stream, producer int64,
 	if i < 0 {
 		return core.Fail(abortOp, core.Conflict, "the transaction has ended, or its producer has written to it in the meantime")
 	}
-	_, err = front.Await(ctx, func(done func(struct{}, error)) {
+	return front.AwaitDone(ctx, func(done func(error)) {
 		d.whose(s, &open[i], func(unknown bool) {
 			if !unknown {
-				done(struct{}{}, core.Fail(abortOp, core.Conflict, "a coordinator knows the transaction or did not respond; list the transactions again"))
+				done(core.Fail(abortOp, core.Conflict, "a coordinator knows the transaction or did not respond; list the transactions again"))
 				return
 			}
 			d.rollBack(s, &open[i], func(code int16) {
@@ -113,9 +113,8 @@ func (d *Desk) AbortHanging(ctx context.Context, s *core.Stream, producer int64,
 				if code != errcode.None {
 					err = core.Fail(abortOp, core.Unavailable, "failed to write the abort marker (Kafka error code %d)", code)
 				}
-				done(struct{}{}, err)
+				done(err)
 			})
 		})
 	})
-	return err
 }
