@@ -11,7 +11,10 @@ const (
 	// for those who wait for its outcome.
 	waitingMax  = 1 << 20
 	appendBytes = 1 << 10
-	defineAgain = 100 * core.Millisecond
+	retryPause  = 100 * core.Millisecond // after a failure to create or read the stream
+
+	followBytes = 1 << 20
+	followWait  = 30 * core.Second
 )
 
 // LazyStream appends to a stream that is created by its first entry. Until the stream exists, appends
@@ -100,6 +103,28 @@ func (s *LazyStream) define() {
 			s.Found(made.ID)
 			return
 		}
-		s.after(defineAgain, func(core.Now) { s.define() })
+		s.after(retryPause, func(core.Now) { s.define() })
+	})
+}
+
+// Follow reads the stream, which must be known, from the offset that next returns, until next returns false. It passes
+// each answer to apply on the node's loop, and retries failed reads. If the records at that offset were trimmed, the
+// answer has no batches, and the reader must continue at its Start.
+func (s *LazyStream) Follow(next func() (from core.Offset, ok bool), apply func(a *core.ReadAnswer, trimmed bool)) {
+	from, ok := next()
+	if !ok {
+		return
+	}
+	r := core.Read{Parts: []core.ReadPart{{Stream: s.ID(), From: from, BytesMax: followBytes}},
+		BytesMin: 1, BytesMax: followBytes, Wait: followWait, Copy: true}
+	s.core.Log().Read(r, func(as []core.ReadAnswer) {
+		a := &as[0]
+		trimmed := core.KindOf(a.Err) == core.OutOfRange && from < a.Start
+		if a.Err != nil && !trimmed {
+			s.after(retryPause, func(core.Now) { s.Follow(next, apply) })
+			return
+		}
+		apply(a, trimmed)
+		s.Follow(next, apply)
 	})
 }

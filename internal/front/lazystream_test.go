@@ -50,3 +50,41 @@ func TestWhatIsAppendedWhileTheStreamIsFoundComesBehindWhatWaited(t *testing.T) 
 		t.Errorf("taken in the order %v, begun %d times for stream %d", b.took, begun, s.ID())
 	}
 }
+
+// scriptedLog answers each read with the next of its answers, and records the offsets that were requested.
+type scriptedLog struct {
+	Core
+	script *readScript
+}
+
+type readScript struct {
+	Log
+	answers []core.ReadAnswer
+	from    []core.Offset
+}
+
+func (c scriptedLog) Log() Log { return c.script }
+
+func (s *readScript) Read(r core.Read, done func([]core.ReadAnswer)) {
+	s.from = append(s.from, r.Parts[0].From)
+	done(s.answers[len(s.from)-1:])
+}
+
+func TestFollowRetriesFailedReadsAndSkipsTrimmedRecords(t *testing.T) {
+	outOfRange := &core.Error{Kind: core.OutOfRange}
+	script := &readScript{answers: []core.ReadAnswer{{Err: &core.Error{Kind: core.NoLeader}}, {Err: outOfRange, Start: 5},
+		{Err: outOfRange, Start: 5}, {Committed: 9}}}
+	pauses, next := 0, core.Offset(0)
+	s := NewLazyStream(scriptedLog{script: script}, core.Definition{}, func(_ core.Time, do func(core.Now)) {
+		pauses++
+		do(core.Now{})
+	}, nil)
+	s.Follow(func() (core.Offset, bool) { return next, next < 9 }, func(a *core.ReadAnswer, trimmed bool) {
+		if next = a.Committed; trimmed {
+			next = a.Start
+		}
+	})
+	if want := []core.Offset{0, 0, 5, 5}; !slices.Equal(script.from, want) || pauses != 2 {
+		t.Errorf("read from %v with %d pauses, want %v with 2", script.from, pauses, want)
+	}
+}

@@ -56,7 +56,7 @@ func (o *offsets) init(f *Front) {
 // reset starts without a stream. A link replaces the stream with a copy of the other cluster's.
 func (o *offsets) reset() {
 	var stream *front.LazyStream
-	stream = front.NewLazyStream(o.f.core, offsetsDefinition(), o.f.after, func() { o.read(stream) })
+	stream = front.NewLazyStream(o.f.core, offsetsDefinition(), o.f.after, func() { o.follow(stream) })
 	o.mu.Lock()
 	waits := o.waits
 	o.next, o.at, o.waits = 0, map[string]map[string]int64{}, nil
@@ -111,44 +111,28 @@ func appendQueueKey(b []byte, topic, group string, id int) []byte {
 	return append(b, itoa(id)...)
 }
 
-const (
-	offsetsBytes = 1 << 20
-	offsetsWaitT = 30 * core.Second
-	offsetsRetry = 100 * core.Millisecond
-)
+const offsetsRetry = 100 * core.Millisecond
 
-func (o *offsets) read(stream *front.LazyStream) {
-	if o.stream.Load() != stream {
-		return
-	}
-	o.mu.Lock()
-	r := core.Read{Parts: []core.ReadPart{{Stream: stream.ID(), From: o.next, BytesMax: offsetsBytes}},
-		BytesMin: 1, BytesMax: offsetsBytes, Wait: offsetsWaitT, Copy: true}
-	o.mu.Unlock()
-	o.f.core.Log().Read(r, func(as []core.ReadAnswer) {
-		if o.take(stream, &as[0]) {
-			o.read(stream)
-			return
-		}
-		o.f.after(offsetsRetry, func(core.Now) { o.read(stream) })
-	})
+// follow applies the records of stream until reset replaces it.
+func (o *offsets) follow(stream *front.LazyStream) {
+	stream.Follow(func() (core.Offset, bool) {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		return o.next, o.stream.Load() == stream
+	}, func(a *core.ReadAnswer, trimmed bool) { o.take(stream, a, trimmed) })
 }
 
-// take brings at forward; false asks for a pause.
-func (o *offsets) take(stream *front.LazyStream, a *core.ReadAnswer) bool {
+// take applies the answer to a read, and runs the queries that waited for it.
+func (o *offsets) take(stream *front.LazyStream, a *core.ReadAnswer, trimmed bool) {
 	o.mu.Lock()
 	if o.stream.Load() != stream {
 		o.mu.Unlock()
-		return true
+		return
 	}
-	if core.KindOf(a.Err) == core.OutOfRange && o.next < a.Start {
+	if trimmed {
 		o.next = a.Start
 		o.mu.Unlock()
-		return true
-	}
-	if a.Err != nil {
-		o.mu.Unlock()
-		return false
+		return
 	}
 	var coder record.Coder
 	defer coder.Close()
@@ -185,7 +169,6 @@ func (o *offsets) take(stream *front.LazyStream, a *core.ReadAnswer) bool {
 	for _, do := range due {
 		do(nil)
 	}
-	return true
 }
 
 func (o *offsets) set(r *core.Record) {

@@ -39,12 +39,7 @@ type ledgerCopy struct {
 	summing bool
 }
 
-const (
-	readBytes = 1 << 20
-	readWait  = 30 * core.Second
-	retry     = 100 * core.Millisecond
-	sumMin    = 8 << 20
-)
+const sumMin = 8 << 20
 
 // newLedgerCopy begins to follow the ledger.
 func newLedgerCopy(c front.Core, o ledgerOptions) *ledgerCopy {
@@ -54,7 +49,7 @@ func newLedgerCopy(c front.Core, o ledgerOptions) *ledgerCopy {
 	k := &ledgerCopy{core: c, o: o, l: ledger.New(0), takes: map[uint64]func(bool, error){},
 		id: rand.Uint64()} // so that no two nodes mean the same
 	d := core.Definition{Name: o.Name, Policy: core.Majority(3), Keep: core.Keep{SegmentBytes: 16 << 20}}
-	k.stream = front.NewLazyStream(c, d, o.After, k.read)
+	k.stream = front.NewLazyStream(c, d, o.After, func() { k.stream.Follow(k.next, k.take) })
 	c.Streams().Watch(o.Name, func(s *core.Stream, gone bool) {
 		if s.Name == o.Name && !gone {
 			k.stream.Found(s.ID)
@@ -63,36 +58,23 @@ func newLedgerCopy(c front.Core, o ledgerOptions) *ledgerCopy {
 	return k
 }
 
-// read follows the stream.
-func (k *ledgerCopy) read() {
+func (k *ledgerCopy) next() (core.Offset, bool) {
 	k.mu.Lock()
-	r := core.Read{Parts: []core.ReadPart{{Stream: k.stream.ID(), From: k.l.At(), BytesMax: readBytes}},
-		BytesMin: 1, BytesMax: readBytes, Wait: readWait, Copy: true}
-	k.mu.Unlock()
-	k.core.Log().Read(r, func(as []core.ReadAnswer) {
-		if k.take(&as[0]) {
-			k.read()
-			return
-		}
-		k.o.After(retry, func(core.Now) { k.read() })
-	})
+	defer k.mu.Unlock()
+	return k.l.At(), true
 }
 
-// take brings the copy forward; false asks for a pause.
-func (k *ledgerCopy) take(a *core.ReadAnswer) bool {
+// take applies the answer to a read. If entries were trimmed, it starts again with an empty ledger.
+func (k *ledgerCopy) take(a *core.ReadAnswer, trimmed bool) {
 	k.mu.Lock()
-	if core.KindOf(a.Err) == core.OutOfRange && k.l.At() < a.Start {
+	if trimmed {
 		lost := k.takes
 		k.l, k.takes, k.bytes = ledger.New(a.Start), map[uint64]func(bool, error){}, 0
 		k.mu.Unlock()
 		for _, done := range lost { // in any order: nobody waits for two
 			done(false, unknown)
 		}
-		return true
-	}
-	if a.Err != nil {
-		k.mu.Unlock()
-		return false
+		return
 	}
 	var calls []func()
 	var keys []ledger.Key
@@ -129,7 +111,6 @@ func (k *ledgerCopy) take(a *core.ReadAnswer) bool {
 		k.o.Changed(keys)
 		k.sum()
 	}
-	return true
 }
 
 var unknown = &core.Error{Op: "pop messages", Kind: core.Unknown, Detail: "the pop ledger was reloaded"}
