@@ -125,23 +125,19 @@ func invalid(op, format string, args ...any) error {
 
 func (s *Server) forAdministrators(answer http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		p, err := auth.Caller(r, s.o.Gate, s.c.Cluster())
-		if err == nil {
-			err = s.o.Gate.Check(p, auth.Need{Resource: auth.Resource{Type: auth.Cluster}, Op: auth.Alter})
-			if core.KindOf(err) == core.Denied {
-				auth.RecordDenial(r, err)
-				problem(w, http.StatusForbidden, err)
-				return
-			}
+		unavailable := func(err error) { problem(w, http.StatusServiceUnavailable, err) }
+		p, ok := httpjson.API{Gate: s.o.Gate, Cluster: s.c.Cluster()}.Authenticate(w, r, unavailable)
+		if !ok {
+			return
 		}
-		switch core.KindOf(err) {
+		switch err := s.o.Gate.Check(p, auth.Need{Resource: auth.Resource{Type: auth.Cluster}, Op: auth.Alter}); core.KindOf(err) {
 		case core.OK:
 			answer(w, r)
 		case core.Denied:
-			w.Header().Set("WWW-Authenticate", `Basic realm="Trine"`)
-			problem(w, http.StatusUnauthorized, err)
+			auth.RecordDenial(r, err)
+			problem(w, http.StatusForbidden, err)
 		default:
-			problem(w, http.StatusServiceUnavailable, err)
+			unavailable(err)
 		}
 	}
 }

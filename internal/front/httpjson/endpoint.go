@@ -32,6 +32,21 @@ type Request struct {
 	api    API
 }
 
+// Authenticate returns the caller of r, and reports whether it has succeeded. It responds with status 401 if the
+// credentials are missing or invalid, and calls fail to respond to any other error.
+func (a API) Authenticate(w http.ResponseWriter, r *http.Request, fail func(error)) (auth.Principal, bool) {
+	caller, err := auth.Caller(r, a.Gate, a.Cluster)
+	if core.KindOf(err) == core.Denied {
+		if r.Header.Get(auth.ConsoleHeader) == "" { // the console has its own login form
+			w.Header().Set("WWW-Authenticate", `Basic realm="Trine"`)
+		}
+		WriteProblem(w, http.StatusUnauthorized, core.Denied, err)
+	} else if err != nil {
+		fail(err)
+	}
+	return caller, err == nil
+}
+
 // Endpoint returns a handler that authenticates the caller and responds with the result of handle as JSON. The status
 // is 204 if the result is nil, and otherwise 201 for POST and 200 for other methods. handle must call Request.Allow.
 func (a API) Endpoint(handle func(*Request) (any, error)) http.Handler {
@@ -40,24 +55,19 @@ func (a API) Endpoint(handle func(*Request) (any, error)) http.Handler {
 		defer cancel()
 		r = r.WithContext(ctx)
 		r.Body = http.MaxBytesReader(w, r.Body, bodyLimit)
-		caller, err := auth.Caller(r, a.Gate, a.Cluster)
-		if core.KindOf(err) == core.Denied {
-			if r.Header.Get("X-Trine-Console") == "" { // the console has its own login form
-				w.Header().Set("WWW-Authenticate", `Basic realm="Trine"`)
+		fail := func(err error) {
+			if errors.Is(err, context.DeadlineExceeded) {
+				err = fmt.Errorf("no response from the cluster within %v, but the request may still take effect: %w", requestTimeout, err)
 			}
-			WriteProblem(w, http.StatusUnauthorized, core.Denied, err)
+			WriteProblem(w, Status(err), core.KindOf(err), err)
+		}
+		caller, ok := a.Authenticate(w, r, fail)
+		if !ok {
 			return
 		}
-		var result any
-		if err == nil {
-			result, err = handle(&Request{r, caller, a})
-		}
-		if errors.Is(err, context.DeadlineExceeded) {
-			err = fmt.Errorf("no response from the cluster within %v, but the request may still take effect: %w", requestTimeout, err)
-		}
-		switch {
+		switch result, err := handle(&Request{r, caller, a}); {
 		case err != nil:
-			WriteProblem(w, Status(err), core.KindOf(err), err)
+			fail(err)
 		case result == nil:
 			w.WriteHeader(http.StatusNoContent)
 		default:

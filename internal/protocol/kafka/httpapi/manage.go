@@ -65,16 +65,9 @@ func (s *Server) Routes() (routes []string) {
 }
 
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	p, err := auth.Caller(r, s.Gate, s.Cluster)
-	if core.KindOf(err) == core.Denied {
-		if r.Header.Get("X-Trine-Console") == "" {
-			w.Header().Set("WWW-Authenticate", `Basic realm="Trine"`)
-		}
-		problem(w, http.StatusUnauthorized, err)
-		return
-	}
-	if err != nil {
-		problem(w, http.StatusServiceUnavailable, err)
+	api := httpjson.API{Gate: s.Gate, Cluster: s.Cluster}
+	p, ok := api.Authenticate(w, r, func(err error) { problem(w, http.StatusServiceUnavailable, err) })
+	if !ok {
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), answerMax)
@@ -83,6 +76,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	name := r.URL.Query().Get("name")
 	status := http.StatusNoContent
 	var t Topic
+	var err error
 	if r.Method == http.MethodPost || r.Method == http.MethodPatch {
 		if err := httpjson.Decode(io.LimitReader(r.Body, bodyMax), &t); err != nil {
 			problem(w, http.StatusBadRequest, err)
