@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/netip"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -16,8 +15,7 @@ import (
 // pair starts two nodes, the first with more flags, and waits until both serve.
 func pair(t *testing.T, flags ...string) (hosts [2]string) {
 	t.Helper()
-	first := netip.MustParseAddr(nodes.Host())
-	hosts = [2]string{first.String(), first.Next().String()}
+	hosts = [2]string(nodes.Hosts(0, 2))
 	var ps [2]*nodes.Process
 	for i, host := range hosts {
 		dir := t.TempDir()

@@ -3,7 +3,6 @@ package faults
 import (
 	"context"
 	"fmt"
-	"net/netip"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -21,12 +20,10 @@ import (
 // racks starts three nodes, node n in rack rn, which send consumers to the copy in theirs.
 func racks(t *testing.T) (hosts []string, all []*nodes.Process) {
 	t.Helper()
-	host := netip.MustParseAddr(nodes.Host())
+	hosts = nodes.Hosts(0, 3)
 	var peers []string
-	for n := range 3 {
-		hosts = append(hosts, host.String())
-		peers = append(peers, fmt.Sprintf("%d=%s:7400", n+1, host))
-		host = host.Next()
+	for i, host := range hosts {
+		peers = append(peers, fmt.Sprintf("%d=%s:7400", i+1, host))
 	}
 	for i, h := range hosts {
 		dir, n := t.TempDir(), strconv.Itoa(i+1)

@@ -46,8 +46,7 @@ func TestHTTPBackend(t *testing.T) {
 		n.Enable = []string{"mqtt", "stomp"}
 		return []string{"--amqp-settings", settings}
 	})
-	check(t, servers.Nodes.Start())
-	check(t, servers.Nodes.WaitReady(t.Context(), timeout))
+	servers.Start(t, timeout)
 	check(t, nodes.API(s.host, "PUT", "guest:guest", "vhosts/secret", nil, nil))
 
 	t.Run("logins", s.testLogins)

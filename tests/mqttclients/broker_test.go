@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"fmt"
-	"net/netip"
 	"os"
 	"reflect"
 	"strconv"
@@ -48,12 +47,8 @@ func newBroker(t *testing.T, hosts ...string) *broker {
 var usedHosts atomic.Int32
 
 // newHosts returns addresses that no other test uses. The first address is left for RabbitMQ.
-func newHosts(count int) (hosts []string) {
-	end := int(usedHosts.Add(int32(count)))
-	for address := netip.MustParseAddr(nodes.Host()); len(hosts) < end; hosts = append(hosts, address.String()) {
-		address = address.Next()
-	}
-	return hosts[end-count:]
+func newHosts(count int) []string {
+	return nodes.Hosts(1+int(usedHosts.Add(int32(count)))-count, count)
 }
 
 // prepareTrine returns a node for each of the broker's hosts. The settings have the form NAME=VALUE.
@@ -67,10 +62,8 @@ func (b *broker) prepareTrine(t *testing.T, settings []string, flags ...string) 
 }
 
 func start(t *testing.T, servers *nodes.Servers) {
-	check(t, servers.Nodes.Start())
-	check(t, servers.Nodes.WaitReady(t.Context(), timeout))
+	servers.Start(t, timeout)
 	servers.Until(t, 1, servers.Whole)
-	servers.SetFailureTimeout(t, nodes.LongFailureTimeout)
 }
 
 // startTrine starts a cluster with the default settings.
@@ -99,11 +92,8 @@ type vhost struct {
 	connections atomic.Int32
 }
 
-const allPermissions = `{"configure":".*","write":".*","read":".*"}`
-
 func (b *broker) createVhost(t *testing.T, name string) *vhost {
-	b.api(t, "PUT", "vhosts/"+name, "{}")
-	b.api(t, "PUT", "permissions/"+name+"/guest", allPermissions)
+	nodes.CreateVHost(t, b.hosts[0], name)
 	return &vhost{broker: b, name: name}
 }
 

@@ -218,7 +218,7 @@ var settingsScenarios = scenarios{
 		for _, name := range []string{"CN=mapped", "CN=unmapped"} {
 			v.api(t, "PUT", "users/"+url.PathEscape(name), `{"password_hash":"","tags":""}`)
 			for _, host := range []*vhost{v, byPort, byCertificate} {
-				v.api(t, "PUT", "permissions/"+host.name+"/"+url.PathEscape(name), allPermissions)
+				v.api(t, "PUT", "permissions/"+host.name+"/"+url.PathEscape(name), nodes.AllPermissions)
 			}
 		}
 

@@ -3,7 +3,6 @@
 package mqttconformance
 
 import (
-	"net/netip"
 	"os"
 	"testing"
 	"time"
@@ -15,16 +14,13 @@ import (
 func TestMain(m *testing.M) { os.Exit(nodes.Main(m.Run)) }
 
 func TestTrinePassesTheScenarios(t *testing.T) {
-	first := netip.MustParseAddr(nodes.Host())
-	hosts := []string{first.String(), first.Next().String(), first.Next().Next().String()}
+	hosts := nodes.Hosts(0, 3)
 	cluster := nodes.NewServers(t, hosts, func(n *launch.Node) []string {
 		n.Enable = []string{"mqtt", "web-mqtt"}
 		// By default, a denied request closes the connection, and the reason codes of acknowledgments would go untested.
 		return []string{"--amqp-settings", "mqtt.disconnect_on_unauthorized=false"}
 	})
-	nodes.Check(t, cluster.Nodes.Start())
-	nodes.Check(t, cluster.Nodes.WaitReady(t.Context(), time.Minute))
-	cluster.SetFailureTimeout(t, nodes.LongFailureTimeout)
+	cluster.Start(t, time.Minute)
 	for _, request := range [][3]string{
 		{"PUT", "users/limited", `{"password": "limited", "tags": ""}`},
 		{"PUT", "permissions/%2F/limited", `{"configure": ".*", "write": ".*", "read": ".*"}`},

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os/exec"
 	"strings"
+	"testing"
 )
 
 // API calls the HTTP API of the first node. See the function [API].
@@ -45,6 +46,18 @@ func API(host, method, user, path string, body, answer any) error {
 		err = json.Unmarshal(b, answer)
 	}
 	return err
+}
+
+// AllPermissions is the body of a request that grants every permission in a virtual host.
+const AllPermissions = `{"configure":".*","write":".*","read":".*"}`
+
+// CreateVHost creates a virtual host at host, in which guest and the given users have every permission.
+func CreateVHost(t *testing.T, host, name string, users ...string) {
+	t.Helper()
+	Check(t, API(host, "PUT", "guest:guest", "vhosts/"+name, "{}", nil))
+	for _, user := range append([]string{"guest"}, users...) {
+		Check(t, API(host, "PUT", "guest:guest", "permissions/"+name+"/"+user, AllPermissions, nil))
+	}
 }
 
 // Ready returns an error unless a node's /readyz succeeds with the given query.

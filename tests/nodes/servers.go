@@ -1,6 +1,7 @@
 package nodes
 
 import (
+	"net/netip"
 	"slices"
 	"testing"
 	"time"
@@ -40,12 +41,27 @@ func NewServers(t *testing.T, hosts []string, configure func(*launch.Node) (flag
 	return s
 }
 
+// Start starts the nodes, waits until all are ready, and sets LongFailureTimeout if there are several.
+func (s *Servers) Start(t *testing.T, timeout time.Duration) {
+	t.Helper()
+	Check(t, s.Nodes.Start())
+	Check(t, s.Nodes.WaitReady(t.Context(), timeout))
+	Check(t, s.tolerateStalls())
+}
+
+// Hosts returns count consecutive addresses. The first one is offset above that of [Host].
+func Hosts(offset, count int) []string {
+	var hosts []string
+	for address := netip.MustParseAddr(Host()); len(hosts) < offset+count; address = address.Next() {
+		hosts = append(hosts, address.String())
+	}
+	return hosts[offset:]
+}
+
 // Serve starts a node with the given flags on each host, and waits until all are ready. The nodes end with the test.
 func Serve(t *testing.T, timeout time.Duration, hosts []string, flags ...string) launch.Cluster {
 	t.Helper()
 	s := NewServers(t, hosts, func(*launch.Node) []string { return flags })
-	Check(t, s.Nodes.Start())
-	Check(t, s.Nodes.WaitReady(t.Context(), timeout))
-	Check(t, s.tolerateStalls())
+	s.Start(t, timeout)
 	return s.Nodes
 }

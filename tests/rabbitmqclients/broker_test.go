@@ -13,7 +13,6 @@ import (
 	"fmt"
 	"math/big"
 	"net"
-	"net/netip"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -67,20 +66,15 @@ func newBroker(t *testing.T, dir string, hosts []string, lifetime, skew time.Dur
 
 // startTrine starts a cluster whose first node has an address that is offset above that of [nodes.Host].
 func startTrine(t *testing.T, offset, size int) *broker {
-	var hosts []string
-	for address := netip.MustParseAddr(nodes.Host()); len(hosts) < offset+size; address = address.Next() {
-		hosts = append(hosts, address.String())
-	}
-	b := newBroker(t, t.TempDir(), hosts[offset:], tokenLifetime, clockSkew)
+	b := newBroker(t, t.TempDir(), nodes.Hosts(offset, size), tokenLifetime, clockSkew)
 	servers := nodes.NewServers(t, b.hosts, func(node *launch.Node) []string {
 		return []string{"--log-level", "warn", "--amqp-settings", fmt.Sprint("handshake_timeout=", timeout.Milliseconds()),
 			"--amqps", node.Host + ":5671", "--tls-cert", b.certFile, "--tls-key", b.keyFile, "--oauth-issuer", b.provider.Issuer,
 			"--oauth-resource-server-id", provider.Audience, "--oauth-clock-skew", clockSkew.String()}
 	})
 	b.processes = servers.Nodes
-	check(t, servers.Nodes.Start())
+	servers.Start(t, timeout)
 	check(t, b.awaitHealthy())
-	servers.SetFailureTimeout(t, nodes.LongFailureTimeout)
 	return b
 }
 
@@ -122,11 +116,8 @@ type vhost struct {
 }
 
 func (b *broker) createVhost(t *testing.T, name string) vhost {
-	check(t, b.api("PUT", "vhosts/"+name, "{}", nil))
 	check(t, b.api("PUT", "users/"+name, `{"password":"guest","tags":"management"}`, nil))
-	for _, user := range []string{"guest", name} {
-		check(t, b.api("PUT", "permissions/"+name+"/"+user, `{"configure":".*","write":".*","read":".*"}`, nil))
-	}
+	nodes.CreateVHost(t, b.hosts[0], name, name)
 	return vhost{b, name}
 }
 

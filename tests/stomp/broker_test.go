@@ -7,7 +7,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"net/netip"
 	"os"
 	"syscall"
 	"testing"
@@ -44,23 +43,15 @@ func newBroker(t *testing.T, product string, hosts ...string) *broker {
 
 // startTrine starts a cluster whose first node has an address that is offset above that of [nodes.Host].
 func startTrine(t *testing.T, offset, size int) *broker {
-	var hosts []string
-	for address := netip.MustParseAddr(nodes.Host()); len(hosts) < offset+size; address = address.Next() {
-		hosts = append(hosts, address.String())
-	}
-	b := newBroker(t, "trine", hosts[offset:]...)
+	b := newBroker(t, "trine", nodes.Hosts(offset, size)...)
 	b.servers = nodes.NewServers(t, b.hosts, func(node *launch.Node) []string {
 		node.Enable = []string{"stomp", "stomps", "web-stomp", "web-stomps"}
 		return []string{"--amqp-settings", "stomp.ssl_cert_login=true,stomp.login_timeout=60000", "--login-from", "common_name",
 			"--tls-cert", b.certFile, "--tls-key", b.keyFile, "--tls-clients-ca", b.authority.File,
 			"--oauth-issuer", "test", "--oauth-signing-keys", b.issuer.Settings.SigningKeys[0], "--oauth-resource-server-id", "trine"}
 	})
-	nodes.Check(t, b.servers.Nodes.Start())
-	nodes.Check(t, b.servers.Nodes.WaitReady(t.Context(), timeout))
-	if size > 1 {
-		b.servers.Until(t, 1, b.servers.Whole)
-		b.servers.SetFailureTimeout(t, nodes.LongFailureTimeout)
-	}
+	b.servers.Start(t, timeout)
+	b.servers.Until(t, 1, b.servers.Whole)
 	return b
 }
 
@@ -75,11 +66,8 @@ type vhost struct {
 }
 
 func (b *broker) createVhost(t *testing.T, name string) vhost {
-	nodes.Check(t, b.api("PUT", "vhosts/"+name, "{}", nil))
 	nodes.Check(t, b.api("PUT", "users/"+name, `{"password":"secret","tags":""}`, nil))
-	for _, user := range []string{"guest", name} {
-		nodes.Check(t, b.api("PUT", "permissions/"+name+"/"+user, `{"configure":".*","write":".*","read":".*"}`, nil))
-	}
+	nodes.CreateVHost(t, b.hosts[0], name, name)
 	return vhost{b, name}
 }
 

@@ -4,7 +4,6 @@ package tieredclients
 
 import (
 	"fmt"
-	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -38,13 +37,10 @@ func TestClientsReadTieredHistory(t *testing.T) {
 		name, value, _ := strings.Cut(variable, "=")
 		t.Setenv(name, value)
 	}
-	first := netip.MustParseAddr(nodes.Host())
-	c.Servers = nodes.NewServers(t, []string{first.String(), first.Next().String(), first.Next().Next().String()}, func(*launch.Node) []string {
+	c.Servers = nodes.NewServers(t, nodes.Hosts(0, 3), func(*launch.Node) []string {
 		return append(c.bucket.Flags(), "--unsafe-tier-fast", "--tier-upload-interval=100ms", "--kafka-replicas=3")
 	})
-	check(t, c.Nodes.Start())
-	check(t, c.Nodes.WaitReady(t.Context(), timeout))
-	c.SetFailureTimeout(t, nodes.LongFailureTimeout)
+	c.Start(t, timeout)
 	for name, scenario := range map[string]func(*testing.T){"kafka": c.kafka, "rabbitmq": c.rabbitMQ, "rocketmq": c.rocketMQ} {
 		t.Run(name, scenario)
 		c.bucket.Heal()
