@@ -37,7 +37,7 @@ test-full: test ## also run the linters, the race detector, other languages' cli
 	./tests/run
 
 race: ## run the race detector on more packages than test-full does
-	CGO_ENABLED=1 $(GO) test -race -timeout 20m ./internal/front/... ./internal/protocol/... ./internal/admin/... ./internal/backup/... ./internal/standby/driver/... ./internal/node/... ./internal/peerwire ./internal/journal/... ./internal/server/... ./internal/cli/... ./cmd/...
+	CGO_ENABLED=1 $(GO) test -race -timeout 20m ./internal/front/... ./internal/service/... ./internal/util/... ./internal/protocol/... ./internal/admin/... ./internal/backup/... ./internal/standby/driver/... ./internal/node/... ./internal/peerwire ./internal/journal/... ./internal/server/... ./internal/cli/... ./cmd/...
 
 lint: lint-go ## check the Go, JavaScript, Python, shell and Java sources
 	./tests/install && ./tests/lint/run

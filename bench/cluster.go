@@ -17,8 +17,8 @@ import (
 	"syscall"
 	"time"
 
-	"trine/internal/front/tier/s3/s3test"
 	"trine/internal/launch"
+	"trine/internal/service/tier/s3/s3test"
 )
 
 // cluster is a broker that runs: Trine's nodes, or a peer's.

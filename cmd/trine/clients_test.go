@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"trine/internal/front/monitor"
+	"trine/internal/service/monitor"
 )
 
 // TestClientsOfAllProtocolsAreListedAndClosed: with a reason, where the protocol can tell it.

@@ -14,7 +14,7 @@ import (
 
 	"trine/internal/cli/term"
 	"trine/internal/drill"
-	"trine/internal/front/textfile"
+	"trine/internal/util/textfile"
 )
 
 func drillCommand() *cobra.Command {

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"trine/internal/front/monitor"
+	"trine/internal/service/monitor"
 )
 
 // TestGroupsShowTheirLagAndGoOnFromElsewhere: a consumer of Kafka reads a part; then an operator looks, moves the group

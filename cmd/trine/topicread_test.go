@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"trine/internal/front/messages"
+	"trine/internal/service/messages"
 )
 
 func TestTopicReadShowsTheNewestReadableMessages(t *testing.T) {

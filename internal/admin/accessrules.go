@@ -6,7 +6,7 @@ import (
 	"trine/internal/admin/acls"
 	"trine/internal/front"
 	"trine/internal/front/audit"
-	"trine/internal/front/auth"
+	"trine/internal/service/auth"
 )
 
 // routeAccessRules adds the routes of `trine acl`. They require the same permissions as Kafka's ACL requests.

@@ -16,17 +16,17 @@ import (
 	"trine/internal/admin/metrics"
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/audit/store"
-	"trine/internal/front/auth"
-	"trine/internal/front/counters"
 	"trine/internal/front/events"
-	"trine/internal/front/httpjson"
 	"trine/internal/front/interop/sharing"
-	"trine/internal/front/links"
-	"trine/internal/front/monitor"
 	"trine/internal/front/socket"
-	"trine/internal/front/tier"
 	"trine/internal/protocol"
+	"trine/internal/service/auditlog"
+	"trine/internal/service/auth"
+	"trine/internal/service/counters"
+	"trine/internal/service/httpjson"
+	"trine/internal/service/links"
+	"trine/internal/service/monitor"
+	"trine/internal/service/tier"
 	"trine/internal/standby/driver"
 )
 
@@ -57,7 +57,7 @@ type Admin struct {
 	historyPath string             // see SaveHistory
 	sites       *driver.Driver     // see ServeSites
 	tier        func() tier.Status // see SetTier
-	audit       *store.Store       // see ServeAudit
+	audit       *auditlog.Store    // see ServeAudit
 	work        front.Work         // see SetWork
 
 	connected func(core.NodeID) bool // see SetConnected

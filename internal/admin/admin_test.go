@@ -13,8 +13,8 @@ import (
 
 	"trine/internal/admin/health"
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
+	"trine/internal/service/auth"
 )
 
 func ask(t *testing.T, at, method, path, body string) (int, string) {

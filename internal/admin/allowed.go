@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/monitor"
+	"trine/internal/service/auth"
+	"trine/internal/service/monitor"
 )
 
 // Allowed lists the operations that the caller may perform. The console uses it to hide actions that would be refused.

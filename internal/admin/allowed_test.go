@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
+	"trine/internal/service/auth"
 )
 
 func TestAllowedListsOnlyWhatTheRulesGrant(t *testing.T) {

@@ -14,17 +14,17 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/audit"
-	"trine/internal/front/audit/store"
-	"trine/internal/front/auth"
-	"trine/internal/front/httpjson"
-	"trine/internal/front/monitor"
-	"trine/internal/front/prom"
+	"trine/internal/service/auditlog"
+	"trine/internal/service/auth"
+	"trine/internal/service/httpjson"
+	"trine/internal/service/monitor"
+	"trine/internal/util/prom"
 )
 
 // AuditLog is the response to GET /audit.
 type AuditLog struct {
 	Source string `json:"source"` // "stream", "file" or "off"
-	store.Result
+	auditlog.Result
 	Missing []core.NodeID `json:"missing,omitempty"` // nodes whose files could not be searched
 
 	Operations []string `json:"operations,omitempty"` // those searched for; releases before 0.9.0 understand only one, and omit this
@@ -42,7 +42,7 @@ const (
 )
 
 // ServeAudit sets the store that GET /audit searches, which may be nil. Call it before Begin.
-func (a *Admin) ServeAudit(s *store.Store) {
+func (a *Admin) ServeAudit(s *auditlog.Store) {
 	if a.audit = s; s != nil {
 		a.Expose(MetricsPath, func(_ context.Context, _ url.Values, p *prom.Page) error {
 			s.AddMetrics(p)
@@ -75,7 +75,7 @@ func (a *Admin) searchAudit(c *side, v *monitor.Viewer, r *http.Request) (any, e
 	if err != nil {
 		return nil, err
 	}
-	log := AuditLog{Source: "off", Result: store.Result{Items: []audit.Record{}},
+	log := AuditLog{Source: "off", Result: auditlog.Result{Items: []audit.Record{}},
 		Operations: AuditOperations(r.URL.Query()), Warnings: AuditWarnings(r.URL.Query())}
 	if a.audit.HasStream() {
 		ctx, cancel := context.WithTimeout(r.Context(), auditSearchTimeout)
@@ -127,7 +127,7 @@ func explainStreamError(err error, alone bool) error {
 	return err
 }
 
-func (a *Admin) searchAuditFiles(ctx context.Context, q store.Query) (AuditLog, error) {
+func (a *Admin) searchAuditFiles(ctx context.Context, q auditlog.Query) (AuditLog, error) {
 	if !a.audit.HasFile() {
 		return AuditLog{Source: "off"}, nil
 	}
@@ -163,8 +163,8 @@ func askAuditFiles(ctx context.Context, nodes *auth.Nodes, n core.NodeInfo, quer
 	return log, err
 }
 
-func parseAuditQuery(values url.Values) (store.Query, error) {
-	q := store.Query{User: values.Get("user"), Protocol: values.Get("protocol"), Operation: strings.Join(AuditOperations(values), ","),
+func parseAuditQuery(values url.Values) (auditlog.Query, error) {
+	q := auditlog.Query{User: values.Get("user"), Protocol: values.Get("protocol"), Operation: strings.Join(AuditOperations(values), ","),
 		Outcome: audit.Outcome(values.Get("outcome")), Text: values.Get("text"), All: values.Get("all") == "true"}
 	since, errSince := number(values, "since", 0)
 	until, errUntil := number(values, "until", 0)

@@ -19,10 +19,10 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/audit"
-	"trine/internal/front/audit/store"
-	"trine/internal/front/auth"
-	"trine/internal/front/httpjson"
-	"trine/internal/front/monitor"
+	"trine/internal/service/auditlog"
+	"trine/internal/service/auth"
+	"trine/internal/service/httpjson"
+	"trine/internal/service/monitor"
 )
 
 // AuditFormats are the values of the parameter "format" of GET /audit/export. The first is the default.
@@ -53,7 +53,7 @@ func (a *Admin) exportAudit(w http.ResponseWriter, r *http.Request) {
 }
 
 // selectAuditRecords authorizes an export, and returns its records. They are valid until the request's context ends.
-func (a *Admin) selectAuditRecords(w http.ResponseWriter, r *http.Request, format string) (store.Records, error) {
+func (a *Admin) selectAuditRecords(w http.ResponseWriter, r *http.Request, format string) (auditlog.Records, error) {
 	c, err := a.seam()
 	if err != nil {
 		return nil, err
@@ -83,9 +83,9 @@ func (a *Admin) selectAuditRecords(w http.ResponseWriter, r *http.Request, forma
 	}
 	opening, cancel := context.WithTimeout(r.Context(), auditSearchTimeout+2*time.Second)
 	defer cancel()
-	var parts []store.Records
+	var parts []auditlog.Records
 	var missing []string
-	for _, part := range monitor.FanOut(opening, c.Cluster(), func(*core.NodeInfo) bool { return true }, func(n core.NodeInfo) (store.Records, error) {
+	for _, part := range monitor.FanOut(opening, c.Cluster(), func(*core.NodeInfo) bool { return true }, func(n core.NodeInfo) (auditlog.Records, error) {
 		if !n.Self {
 			return openAuditFiles(r.Context(), c.nodes, n, r.URL.Query())
 		} else if a.audit.HasFile() {
@@ -109,12 +109,12 @@ func (a *Admin) selectAuditRecords(w http.ResponseWriter, r *http.Request, forma
 	if len(missing) > 0 {
 		w.Header().Set(AuditMissingHeader, strings.Join(missing, ", "))
 	}
-	return store.Merge(parts), nil
+	return auditlog.Merge(parts), nil
 }
 
 // sendAuditRecords writes records as the response. If that fails after the response has begun, it aborts the connection,
 // so that the client cannot mistake a partial export for a complete one.
-func (a *Admin) sendAuditRecords(w http.ResponseWriter, records store.Records, format string, begun bool) error {
+func (a *Admin) sendAuditRecords(w http.ResponseWriter, records auditlog.Records, format string, begun bool) error {
 	out := bufio.NewWriterSize(w, 64<<10)
 	encoder := json.NewEncoder(out)
 	write := func(r *audit.Record) error { return encoder.Encode(r) }
@@ -160,7 +160,7 @@ func (a *Admin) exportAuditFiles(w http.ResponseWriter, r *http.Request) {
 
 // openAuditFiles returns the matches in the files of another node, or nil if it has no files. With an error, it may
 // return some of the matches. The connection is closed when ctx ends.
-func openAuditFiles(ctx context.Context, nodes *auth.Nodes, n core.NodeInfo, query url.Values) (store.Records, error) {
+func openAuditFiles(ctx context.Context, nodes *auth.Nodes, n core.NodeInfo, query url.Values) (auditlog.Records, error) {
 	if !n.Reachable() {
 		return nil, fmt.Errorf("node %d is unreachable", n.Node)
 	}
@@ -190,7 +190,7 @@ func openAuditFiles(ctx context.Context, nodes *auth.Nodes, n core.NodeInfo, que
 }
 
 // searchOlderNode is openAuditFiles for a node of a release before 0.9.0, which only answers searches.
-func searchOlderNode(ctx context.Context, nodes *auth.Nodes, n core.NodeInfo, query url.Values) (store.Records, error) {
+func searchOlderNode(ctx context.Context, nodes *auth.Nodes, n core.NodeInfo, query url.Values) (auditlog.Records, error) {
 	query = maps.Clone(query)
 	query.Set("max", strconv.Itoa(AuditRecordsMax))
 	log, err := askAuditFiles(ctx, nodes, n, query)
@@ -203,7 +203,7 @@ func searchOlderNode(ctx context.Context, nodes *auth.Nodes, n core.NodeInfo, qu
 	return listedRecords(log.Items), err
 }
 
-func listedRecords(records []audit.Record) store.Records {
+func listedRecords(records []audit.Record) auditlog.Records {
 	return func(yield func(*audit.Record, error) bool) {
 		for i := range records {
 			if !yield(&records[i], nil) {

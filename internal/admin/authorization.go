@@ -4,8 +4,8 @@ import (
 	"net/http"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/monitor"
+	"trine/internal/service/auth"
+	"trine/internal/service/monitor"
 )
 
 // stranger is the error that somebody has not shown who it is.

@@ -9,11 +9,11 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
-	"trine/internal/front/english"
-	"trine/internal/front/monitor"
 	"trine/internal/front/socket"
 	"trine/internal/protocol"
+	"trine/internal/service/auth"
+	"trine/internal/service/monitor"
+	"trine/internal/util/english"
 )
 
 // BlockedUsers is the response to GET /blocked-users.

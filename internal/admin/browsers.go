@@ -7,7 +7,7 @@ import (
 	"github.com/klauspost/compress/gzhttp"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
+	"trine/internal/service/auth"
 )
 
 // compressMin is from how many bytes on an answer is compressed.

@@ -5,10 +5,10 @@ import (
 	"net/http"
 
 	"trine/internal/admin/bulkapi"
-	"trine/internal/front/bulk"
 	"trine/internal/front/interop"
-	"trine/internal/front/monitor"
 	"trine/internal/front/socket"
+	"trine/internal/service/bulk"
+	"trine/internal/service/monitor"
 )
 
 // ServeBulk registers a protocol for the bulk routes. It must be called before Begin.

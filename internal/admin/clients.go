@@ -11,9 +11,9 @@ import (
 
 	"trine/internal/admin/await"
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/monitor"
 	"trine/internal/front/socket"
+	"trine/internal/service/auth"
+	"trine/internal/service/monitor"
 )
 
 // Roster is where the node's listeners tell of their clients.

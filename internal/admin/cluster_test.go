@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
+	"trine/internal/service/auth"
 )
 
 func TestOnlyAdministratorsSetAValidFailureTimeout(t *testing.T) {

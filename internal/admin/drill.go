@@ -7,9 +7,9 @@ import (
 
 	"trine/internal/admin/drills"
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/front/interop/sharing"
-	"trine/internal/front/monitor"
+	"trine/internal/service/auth"
+	"trine/internal/service/monitor"
 )
 
 // drillsPath is where drills are started, and drillHerePath where nodes ask each other for the one that runs there.

@@ -14,9 +14,9 @@ import (
 	"trine/internal/admin/health"
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/ctxtime"
-	"trine/internal/front/httpjson"
-	"trine/internal/front/monitor"
+	"trine/internal/service/httpjson"
+	"trine/internal/service/monitor"
+	"trine/internal/util/ctxtime"
 )
 
 // Elect names the node whose copy of a stream shall lead, whatever it lacks.

@@ -13,7 +13,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/events"
-	"trine/internal/front/monitor"
+	"trine/internal/service/monitor"
 )
 
 // Events are what happened lately, the newest first, as the nodes remember it that answer.

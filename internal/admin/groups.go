@@ -5,9 +5,9 @@ import (
 	"net/http"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/front/interop/sharing"
-	"trine/internal/front/monitor"
+	"trine/internal/service/auth"
+	"trine/internal/service/monitor"
 )
 
 func (a *Admin) groups(c *side, v *monitor.Viewer, r *http.Request) (any, error) {

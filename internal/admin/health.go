@@ -15,8 +15,8 @@ import (
 	"trine/internal/admin/metrics"
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/monitor"
-	"trine/internal/front/prom"
+	"trine/internal/service/monitor"
+	"trine/internal/util/prom"
 )
 
 // ready answers GET /readyz: whether the node serves clients and reaches a metadata quorum. With

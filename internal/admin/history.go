@@ -5,9 +5,9 @@ import (
 	"net/http"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/monitor"
-	"trine/internal/front/timeseries"
+	"trine/internal/service/auth"
+	"trine/internal/service/monitor"
+	"trine/internal/service/timeseries"
 )
 
 // SaveHistory sets the file in which the samples for charts are kept across restarts. Call it before Begin.

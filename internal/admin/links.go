@@ -12,10 +12,10 @@ import (
 	"trine/internal/admin/await"
 	"trine/internal/admin/health"
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/httpjson"
-	"trine/internal/front/links"
-	"trine/internal/front/monitor"
+	"trine/internal/service/auth"
+	"trine/internal/service/httpjson"
+	"trine/internal/service/links"
+	"trine/internal/service/monitor"
 )
 
 const linksPath = "/api/trine/v1/links"

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
-	"trine/internal/front/links"
+	"trine/internal/service/auth"
+	"trine/internal/service/links"
 )
 
 // fencedLink is the driver and the runner of a link that stores its password.

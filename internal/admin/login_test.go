@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
+	"trine/internal/service/auth"
 )
 
 // request sends one request with headers, given as name and value in turn.

@@ -14,8 +14,8 @@ import (
 	"trine/internal/admin/health"
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
+	"trine/internal/service/auth"
 )
 
 // listedBroker has a fixed list of streams, whose local replicas end at offset 3.

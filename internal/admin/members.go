@@ -11,7 +11,7 @@ import (
 	"trine/internal/admin/health"
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/monitor"
+	"trine/internal/service/monitor"
 )
 
 // Drain asks that everything leaves a node, or no longer.

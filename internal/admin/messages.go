@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/front/interop/sharing"
-	"trine/internal/front/messages"
-	"trine/internal/front/monitor"
+	"trine/internal/service/auth"
+	"trine/internal/service/messages"
+	"trine/internal/service/monitor"
 )
 
 func (a *Admin) messages(c *side, v *monitor.Viewer, r *http.Request) (any, error) {

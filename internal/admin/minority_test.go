@@ -9,8 +9,8 @@ import (
 
 	"trine/internal/admin/await"
 	"trine/internal/front"
-	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
+	"trine/internal/service/auth"
 )
 
 // minority is a node on which nothing that needs a majority is answered.

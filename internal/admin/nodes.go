@@ -3,7 +3,7 @@ package admin
 import (
 	"net/http"
 
-	"trine/internal/front/tier"
+	"trine/internal/service/tier"
 )
 
 // Disk says how to learn how much room the node's disk has. It is called before Begin.

@@ -8,8 +8,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/counters"
-	"trine/internal/front/monitor"
+	"trine/internal/service/counters"
+	"trine/internal/service/monitor"
 )
 
 // routeObjects adds what is asked of queues and topics.

@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"trine/internal/front"
-	"trine/internal/front/monitor"
+	"trine/internal/service/monitor"
 )
 
 // Tell takes what a protocol's front end tells of its own. All do so before Begin.

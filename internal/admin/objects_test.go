@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
 	"trine/internal/front/interop/sharing"
-	"trine/internal/front/monitor"
+	"trine/internal/service/auth"
+	"trine/internal/service/monitor"
 )
 
 // users adds some, each with its name as its password.

@@ -15,7 +15,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
-	"trine/internal/front/monitor"
+	"trine/internal/service/monitor"
 )
 
 // Overview is how all is at a glance. Who does not monitor is told of his own queues and topics alone.

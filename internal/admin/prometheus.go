@@ -6,8 +6,8 @@ import (
 	"strings"
 	"sync"
 
-	"trine/internal/front/auth"
-	"trine/internal/front/prom"
+	"trine/internal/service/auth"
+	"trine/internal/util/prom"
 )
 
 // The pages for Prometheus that name no queue, topic or group: they are open to all, as those of other brokers.

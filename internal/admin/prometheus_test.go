@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"trine/internal/front/fronttest"
-	"trine/internal/front/prom"
+	"trine/internal/util/prom"
 )
 
 func TestCombinedMetricsPageHasNodeAndStreamsAndNeedsALogin(t *testing.T) {

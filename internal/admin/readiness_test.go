@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
+	"trine/internal/service/auth"
 )
 
 func TestNodeIsReadyOnceItHasConnectedToAllRunningNodes(t *testing.T) {

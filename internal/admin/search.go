@@ -3,9 +3,9 @@ package admin
 import (
 	"net/http"
 
-	"trine/internal/front/auth"
-	"trine/internal/front/messages"
-	"trine/internal/front/monitor"
+	"trine/internal/service/auth"
+	"trine/internal/service/messages"
+	"trine/internal/service/monitor"
 )
 
 // SearchRequest is the body of POST /messages/search.

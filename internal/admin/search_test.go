@@ -4,8 +4,8 @@ import (
 	"net/http"
 	"testing"
 
-	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
+	"trine/internal/service/auth"
 )
 
 func TestSearchAndHistoryCheckPermissions(t *testing.T) {

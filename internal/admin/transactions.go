@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/interop/sharing"
-	"trine/internal/front/monitor"
+	"trine/internal/service/monitor"
 )
 
 func (a *Admin) routeTransactions() {

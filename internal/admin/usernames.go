@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"trine/internal/front/auth"
 	"trine/internal/protocol"
+	"trine/internal/service/auth"
 )
 
 // NameWarning returns why a name for auth.NameMatches looks mistyped, or "". Any text can be a username, so that is never

@@ -10,8 +10,8 @@ import (
 	"trine/internal/backup/archive"
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/ctxtime"
 	"trine/internal/front/interop/convert"
+	"trine/internal/util/ctxtime"
 )
 
 // batches appends batches to a stream, each at its old offset.

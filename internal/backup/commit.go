@@ -9,7 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/ctxtime"
+	"trine/internal/util/ctxtime"
 )
 
 // lockKey is the document that allows one node at a time to commit a restore or apply pending offsets. It is owned by

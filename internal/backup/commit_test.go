@@ -20,7 +20,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
-	"trine/internal/front/monitor"
+	"trine/internal/service/monitor"
 )
 
 // fault is what happens to one call of a restore.

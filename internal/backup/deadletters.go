@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/backup/archive"
 	"trine/internal/core"
-	"trine/internal/front/ctxtime"
+	"trine/internal/util/ctxtime"
 )
 
 // writeDeadLetters records which messages of each queue wait to be dead-lettered, and which targets have them

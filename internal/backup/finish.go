@@ -8,7 +8,7 @@ import (
 
 	"trine/internal/backup/archive"
 	"trine/internal/core"
-	"trine/internal/front/english"
+	"trine/internal/util/english"
 )
 
 // finish completes the staged streams and commits the restore.

@@ -10,7 +10,7 @@ import (
 	"trine/internal/front/audit"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
-	"trine/internal/front/links"
+	"trine/internal/service/links"
 	"trine/internal/standby"
 )
 

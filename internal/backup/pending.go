@@ -13,9 +13,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/ctxtime"
 	"trine/internal/front/interop/sharing"
-	"trine/internal/front/monitor"
+	"trine/internal/service/monitor"
+	"trine/internal/util/ctxtime"
 )
 
 // The offsets of consumer groups are not in the catalog, so they cannot change together with it. The commit of a

@@ -8,10 +8,10 @@ import (
 	"trine/internal/backup/archive"
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/ctxtime"
 	"trine/internal/front/interop/convert"
-	"trine/internal/front/messages"
-	"trine/internal/front/tier"
+	"trine/internal/service/messages"
+	"trine/internal/service/tier"
+	"trine/internal/util/ctxtime"
 )
 
 const (

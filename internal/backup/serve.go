@@ -14,12 +14,12 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
-	"trine/internal/front/httpjson"
 	"trine/internal/front/interop/sharing"
-	"trine/internal/front/messages"
-	"trine/internal/front/monitor"
 	"trine/internal/front/socket"
+	"trine/internal/service/auth"
+	"trine/internal/service/httpjson"
+	"trine/internal/service/messages"
+	"trine/internal/service/monitor"
 )
 
 // Core is the seam, with what only backups need of a node.

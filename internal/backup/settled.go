@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/ctxtime"
+	"trine/internal/service/auth"
+	"trine/internal/util/ctxtime"
 )
 
 // How long a node's disk keeps what is settled, and how often that request is renewed.

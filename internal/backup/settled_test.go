@@ -13,7 +13,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
+	"trine/internal/service/auth"
 )
 
 // mixed is a node whose cluster has one more member.

@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/backup/archive"
 	"trine/internal/core"
-	"trine/internal/front/ctxtime"
+	"trine/internal/util/ctxtime"
 )
 
 // writeTracking records the stored offsets and the IDs of named producers. The messages that they refer to are copied

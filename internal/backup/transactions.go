@@ -7,7 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/ctxtime"
+	"trine/internal/util/ctxtime"
 )
 
 // transactionWait is how long a backup waits for open transactions, in total. A commit is acknowledged before its

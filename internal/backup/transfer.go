@@ -15,7 +15,7 @@ import (
 
 	"trine/internal/backup/archive"
 	"trine/internal/core"
-	"trine/internal/front/httpjson"
+	"trine/internal/service/httpjson"
 )
 
 // DefaultRate is the default limit of a backup or restore in MB per second. It limits the impact on clients.

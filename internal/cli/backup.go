@@ -22,7 +22,7 @@ import (
 	"trine/internal/backup"
 	"trine/internal/backup/archive"
 	"trine/internal/cli/term"
-	"trine/internal/front/english"
+	"trine/internal/util/english"
 )
 
 // BackupCommand returns trine backup and its subcommands.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"trine/internal/cli/term"
-	"trine/internal/front/ctxtime"
+	"trine/internal/util/ctxtime"
 )
 
 // progress says on a terminal how far a transfer is, and keeps it below a rate.

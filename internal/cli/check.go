@@ -10,7 +10,7 @@ import (
 
 	"trine/internal/admin/health"
 	"trine/internal/cli/term"
-	"trine/internal/front/english"
+	"trine/internal/util/english"
 )
 
 // CheckCommand returns trine check.

@@ -12,7 +12,7 @@ import (
 	"trine/internal/admin/health"
 	"trine/internal/cli/term"
 	"trine/internal/core"
-	"trine/internal/front/english"
+	"trine/internal/util/english"
 )
 
 // electing is `trine stream elect`.

@@ -17,8 +17,8 @@ import (
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/core"
-	"trine/internal/front/ctxtime"
-	"trine/internal/front/english"
+	"trine/internal/util/ctxtime"
+	"trine/internal/util/english"
 )
 
 // How often a node that is drained is looked at, and for how long nothing of it may move before the

@@ -20,9 +20,9 @@ import (
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/core"
-	"trine/internal/front/ctxtime"
-	"trine/internal/front/monitor"
 	"trine/internal/protocol/rabbitmq/interop"
+	"trine/internal/service/monitor"
+	"trine/internal/util/ctxtime"
 )
 
 // clusterStatus is what trine status prints with --json.

@@ -14,7 +14,7 @@ import (
 	"trine/internal/admin/health"
 	"trine/internal/cli/links"
 	"trine/internal/cli/term"
-	"trine/internal/front/english"
+	"trine/internal/util/english"
 )
 
 // screen is what trine status prints: what is wrong first, and in the words of who runs the cluster.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"trine/internal/admin/health"
-	"trine/internal/front/monitor"
+	"trine/internal/service/monitor"
 )
 
 func TestStatusWrapsLongListsOfNames(t *testing.T) {

@@ -139,7 +139,7 @@ type ReadAnswer struct {
 	Aborted   []Span
 	Diverging *EpochStart // the reader's log diverges: where its epoch ends here
 
-	// Remote accompanies an Unavailable error if the records are in tiered storage. Package front/tier replaces both.
+	// Remote accompanies an Unavailable error if the records are in tiered storage. Package service/tier replaces both.
 	Remote *Remote
 	// Entries identifies each batch in the log, if Read.Identify is set.
 	Entries []EntryID
@@ -192,7 +192,7 @@ type Found struct {
 	Stamp  Stamp
 	Epoch  Epoch
 
-	// Remote lists objects in tiered storage that may have a better result. Package front/tier searches them.
+	// Remote lists objects in tiered storage that may have a better result. Package service/tier searches them.
 	Remote *Remote
 }
 

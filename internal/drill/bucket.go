@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"trine/internal/admin/health"
-	"trine/internal/front/tier/s3/s3test"
+	"trine/internal/service/tier/s3/s3test"
 )
 
 // tieredSettings make history remote within seconds, but leave a consumer at the end some slack.

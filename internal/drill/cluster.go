@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"trine/internal/admin/health"
-	"trine/internal/front/tier/s3/s3test"
+	"trine/internal/service/tier/s3/s3test"
 )
 
 // Cluster is what a drill breaks: nodes numbered from 1.

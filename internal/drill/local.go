@@ -19,9 +19,9 @@ import (
 	"time"
 
 	"trine/internal/admin/health"
-	"trine/internal/front/tier/s3/s3test"
 	"trine/internal/launch"
 	"trine/internal/node/secret"
+	"trine/internal/service/tier/s3/s3test"
 )
 
 // portPeers is where a node, and the proxies to it, listen for other nodes. Other people's

@@ -1,5 +1,5 @@
 // Package front defines the broker API that the protocol front ends use, and functions that wait for it. The code
-// calls this API the "seam". Its subpackages contain what the front ends share, such as client connections (socket).
+// calls this API the "seam". Its subpackages contain what a front end is built with, such as client connections (socket).
 //
 // Start with front.go. [Core] gives access to four protocol-neutral interfaces, each with at most eight methods:
 // [Streams], [Log], [Queue] and [Cluster]. [Broker] adds the node's own disk and the cluster's membership. Every call

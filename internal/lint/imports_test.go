@@ -10,24 +10,28 @@ import (
 // coreTypes are the only packages of the core that code above the node may use.
 const coreTypes = "core core/forecast core/record core/wire"
 
+// aboveNode is what the protocols and the tools around them are built with.
+const aboveNode = "service/... front/... util/... " + coreTypes
+
 // importRules lists what each folder of internal/ may import besides its own packages. The first row that matches a
 // package applies. Every row refers only to rows below it, so no import runs upward. Tests may import anything.
 var importRules = []struct{ folders, may string }{
-	{"drill", "admin admin/health/... front/tier/s3/s3test journal/... node/secret launch/... rocketclient core"},
-	{"sim", "admin/health/... standby front/tier journal/... peerwire core/..."},
-	{"server", "cli/... admin/... standby/... backup/... protocol/... front/... node/... journal/... core/... launch"},
-	{"cli", "admin/... standby/... backup/... protocol/... front/... " + coreTypes},
-	{"admin", "standby/... protocol front/... " + coreTypes},
-	{"standby/driver", "backup standby front/... " + coreTypes},
-	{"backup", "standby protocol front/... " + coreTypes},
-	{"protocol/*", "protocol front/... " + coreTypes},
-	{"protocol", "front/... " + coreTypes},
+	{"drill", "admin admin/health/... service/tier/s3/s3test journal/... node/secret launch/... rocketclient core"},
+	{"sim", "admin/health/... standby service/tier journal/... peerwire core/..."},
+	{"server", "cli/... admin/... standby/... backup/... protocol/... service/... front/... util/... node/... journal/... core/... launch"},
+	{"cli", "admin/... standby/... backup/... protocol/... " + aboveNode},
+	{"admin", "standby/... protocol " + aboveNode},
+	{"standby/driver", "backup standby " + aboveNode},
+	{"backup", "standby protocol " + aboveNode},
+	{"protocol/*", "protocol " + aboveNode},
+	{"protocol", aboveNode},
+	{"service", "front/... util/... " + coreTypes},
 	{"front/fronttest", "front core/..."},
-	{"front", coreTypes},
+	{"front", "util/... " + coreTypes},
 	{"standby", coreTypes},
 	{"node", "journal/... peerwire core core/ordered core/pace core/recovery core/shard"},
 	{"journal peerwire", "core/..."},
-	{"core launch lint rocketclient", ""},
+	{"core launch lint rocketclient util", ""},
 }
 
 // matches reports whether pkg matches one of the space-separated patterns. A pattern that ends in "/..." also

@@ -21,12 +21,12 @@ var rawReaders = map[string]string{
 	"cli/messages.run":                      "locks the pipe without reading it",
 	"cli/queues.body":                       "exact bytes of a message body",
 	"cli/topics.publish":                    "exact bytes of a message body",
-	"front/audit/store.open":                "written by Trine",
-	"front/audit/store.scanFile":            "written by Trine",
-	"front/outbound.ReadTLSFile":            "calls textfile.Decode",
-	"front/prom.field":                      "file of the kernel",
-	"front/tier/s3/s3test.GetObject":        "binary object",
-	"front/timeseries.readFile":             "written by Trine",
+	"service/auditlog.open":                 "written by Trine",
+	"service/auditlog.scanFile":             "written by Trine",
+	"util/outbound.ReadTLSFile":             "calls textfile.Decode",
+	"util/prom.field":                       "file of the kernel",
+	"service/tier/s3/s3test.GetObject":      "binary object",
+	"service/timeseries.readFile":           "written by Trine",
 	"protocol/rocketmq/nameserver.OpenFile": "calls textfile.Decode",
 	"protocol/rocketmq/nameserver.replace":  "flushes a directory",
 	"server.RecoverCommand":                 "passes standard input to term.RequireYes",
@@ -70,12 +70,12 @@ func isSafeCall(call *ast.CallExpr) bool {
 func undecodedInput(files []*file, allowed map[string]string) (bad []string) {
 	used := map[string]bool{}
 	for _, f := range files {
-		if f.test() || !matches(f.pkg(), "cmd/trine admin/... cli/... front/... protocol/... server/...") || f.pkg() == "front/textfile" {
+		if f.test() || !matches(f.pkg(), "cmd/trine admin/... cli/... front/... protocol/... server/... service/... util/...") || f.pkg() == "util/textfile" {
 			continue
 		}
 		for _, i := range f.imports() {
 			if strings.HasPrefix(i.path, "golang.org/x/text/encoding") {
-				bad = append(bad, f.path+": decodes text itself; use package front/textfile")
+				bad = append(bad, f.path+": decodes text itself; use package util/textfile")
 			}
 		}
 		for _, decl := range f.ast.Decls {
@@ -86,7 +86,7 @@ func undecodedInput(files []*file, allowed map[string]string) (bad []string) {
 			for _, use := range rawInputUses(decl) {
 				if used[name] = true; allowed[name] == "" {
 					bad = append(bad, fmt.Sprintf("%s: %s does not decode byte order marks, UTF-16 or CRLF; use package "+
-						"front/textfile, or add %q to rawReaders if people do not edit this input", f.set.Position(use.Pos()),
+						"util/textfile, or add %q to rawReaders if people do not edit this input", f.set.Position(use.Pos()),
 						types.ExprString(use), name))
 				}
 			}

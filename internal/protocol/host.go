@@ -11,17 +11,17 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
-	"trine/internal/front/bulk"
-	"trine/internal/front/counters"
 	"trine/internal/front/events"
 	"trine/internal/front/interop"
-	"trine/internal/front/links"
-	"trine/internal/front/monitor"
-	"trine/internal/front/outbound"
-	"trine/internal/front/prom"
 	"trine/internal/front/socket"
-	"trine/internal/front/tier"
+	"trine/internal/service/auth"
+	"trine/internal/service/bulk"
+	"trine/internal/service/counters"
+	"trine/internal/service/links"
+	"trine/internal/service/monitor"
+	"trine/internal/service/tier"
+	"trine/internal/util/outbound"
+	"trine/internal/util/prom"
 )
 
 // Host is what a node offers to its protocols. All fields are set. Protocol, Traffic and Live are specific to the

@@ -1,6 +1,6 @@
 package protocol
 
-import "trine/internal/front/auth"
+import "trine/internal/service/auth"
 
 // TopicForms tells the console how to manage a protocol's topics. The endpoint at Path creates a topic with POST, and
 // describes, changes and deletes the topic ?name=NAME with GET, PATCH and DELETE. Its bodies have the properties

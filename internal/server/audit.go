@@ -11,7 +11,7 @@ import (
 
 	"trine/internal/cli/term"
 	"trine/internal/core"
-	"trine/internal/front/audit/store"
+	"trine/internal/service/auditlog"
 )
 
 // auditConfig is the table [audit] of the configuration file.
@@ -37,12 +37,12 @@ func (a *auditConfig) flags(f *pflag.FlagSet) {
 }
 
 // limits returns the options of a store without its destinations.
-func (a *auditConfig) limits() (o store.Options, err error) {
-	if o.FileBytes, err = parseSize(a.FileMax); err != nil || o.FileBytes < store.MinFileBytes {
-		return o, fmt.Errorf("invalid --audit-file-max %q: use a size of at least %dMiB", a.FileMax, store.MinFileBytes>>20)
+func (a *auditConfig) limits() (o auditlog.Options, err error) {
+	if o.FileBytes, err = parseSize(a.FileMax); err != nil || o.FileBytes < auditlog.MinFileBytes {
+		return o, fmt.Errorf("invalid --audit-file-max %q: use a size of at least %dMiB", a.FileMax, auditlog.MinFileBytes>>20)
 	}
-	if o.StreamBytes, err = parseSize(a.StreamMax); err != nil || o.StreamBytes < store.MinStreamBytes {
-		return o, fmt.Errorf("invalid --audit-stream-max %q: use a size of at least %dMiB", a.StreamMax, store.MinStreamBytes>>20)
+	if o.StreamBytes, err = parseSize(a.StreamMax); err != nil || o.StreamBytes < auditlog.MinStreamBytes {
+		return o, fmt.Errorf("invalid --audit-stream-max %q: use a size of at least %dMiB", a.StreamMax, auditlog.MinStreamBytes>>20)
 	}
 	if o.Retention, err = term.ParseDuration(a.Retention); err != nil || o.Retention < time.Hour {
 		return o, fmt.Errorf("invalid --audit-retention %q: use a duration of at least 1h, such as 90d", a.Retention)
@@ -101,7 +101,7 @@ func (s *server) startAudit() error {
 	}
 	log := s.admin.Events().Audit()
 	log.SetNode(core.NodeID(c.Node))
-	if s.audit, err = store.Open(log, o); err != nil {
+	if s.audit, err = auditlog.Open(log, o); err != nil {
 		return fmt.Errorf("open --audit-file: %w", err)
 	}
 	s.admin.ServeAudit(s.audit)

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"trine/internal/front/auth"
-	"trine/internal/front/auth/httpauth"
-	"trine/internal/front/auth/ldap"
 	amqp "trine/internal/protocol/rabbitmq/setup"
+	"trine/internal/service/auth"
+	"trine/internal/service/auth/httpauth"
+	"trine/internal/service/auth/ldap"
 )
 
 // backendType is a kind of external authentication backend.

@@ -25,9 +25,9 @@ import (
 	"go.uber.org/goleak"
 
 	"trine/internal/admin"
-	"trine/internal/front/auth/oauth/oauthtest"
-	"trine/internal/front/links"
 	"trine/internal/front/socket"
+	"trine/internal/service/auth/oauth/oauthtest"
+	"trine/internal/service/links"
 	"trine/tests/tier"
 )
 

@@ -15,13 +15,13 @@ import (
 	"github.com/spf13/pflag"
 
 	"trine/internal/core"
-	"trine/internal/front/auth/oauth"
-	"trine/internal/front/outbound"
-	"trine/internal/front/textfile"
 	"trine/internal/node"
 	"trine/internal/protocol"
 	amqp "trine/internal/protocol/rabbitmq/setup"
 	"trine/internal/server/configimport"
+	"trine/internal/service/auth/oauth"
+	"trine/internal/util/outbound"
+	"trine/internal/util/textfile"
 )
 
 // config is what a node is told, by a TOML file and by flags, which win.

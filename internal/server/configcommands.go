@@ -15,9 +15,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"trine/internal/cli/term"
-	"trine/internal/front/auth/oauth"
 	"trine/internal/protocol"
 	amqp "trine/internal/protocol/rabbitmq/setup"
+	"trine/internal/service/auth/oauth"
 )
 
 // ConfigCommand returns trine config and its subcommands.

@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"trine/internal/cli/term"
-	"trine/internal/front/textfile"
 	"trine/internal/server/configimport"
+	"trine/internal/util/textfile"
 )
 
 func configImportCommand() *cobra.Command {

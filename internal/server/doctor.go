@@ -15,10 +15,10 @@ import (
 
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
-	"trine/internal/front/auth"
-	"trine/internal/front/auth/oauth"
-	"trine/internal/front/tier/s3"
 	"trine/internal/server/doctor"
+	"trine/internal/service/auth"
+	"trine/internal/service/auth/oauth"
+	"trine/internal/service/tier/s3"
 )
 
 // DoctorCommand returns trine doctor.

@@ -11,13 +11,13 @@ import (
 	"trine/internal/admin"
 	"trine/internal/backup"
 	"trine/internal/front"
-	"trine/internal/front/auth"
-	"trine/internal/front/auth/oauth"
-	"trine/internal/front/counters"
-	"trine/internal/front/links"
-	"trine/internal/front/monitor"
 	"trine/internal/front/socket"
 	"trine/internal/protocol"
+	"trine/internal/service/auth"
+	"trine/internal/service/auth/oauth"
+	"trine/internal/service/counters"
+	"trine/internal/service/links"
+	"trine/internal/service/monitor"
 )
 
 // memberMax is how long the front ends wait for the node to be seen as a member by

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"trine/internal/front/panics"
+	"trine/internal/util/panics"
 )
 
 // Limits of a request's line and headers together. They are read before any login, and many short headers take

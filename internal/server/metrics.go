@@ -9,12 +9,12 @@ import (
 
 	"trine/internal/admin"
 	"trine/internal/admin/metrics"
-	"trine/internal/front/counters"
-	"trine/internal/front/prom"
 	"trine/internal/journal"
 	"trine/internal/protocol"
 	"trine/internal/protocol/kafka"
 	kafkasetup "trine/internal/protocol/kafka/setup"
+	"trine/internal/service/counters"
+	"trine/internal/util/prom"
 )
 
 // serveMetrics opens the listeners for Prometheus alone that are wanted.

@@ -9,11 +9,11 @@ import (
 	"path/filepath"
 
 	"trine/internal/admin/metrics"
-	"trine/internal/front/prom"
 	"trine/internal/front/socket"
 	"trine/internal/journal/vfs"
 	"trine/internal/protocol/rocketmq/nameserver"
 	rocketmq "trine/internal/protocol/rocketmq/setup"
+	"trine/internal/util/prom"
 )
 
 // keysFile is the only thing that a NameServer alone keeps: its key-value table, by the

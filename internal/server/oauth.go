@@ -3,7 +3,7 @@ package server
 import (
 	"context"
 
-	"trine/internal/front/auth/oauth"
+	"trine/internal/service/auth/oauth"
 )
 
 // startOAuth returns the verifier of OAuth tokens, or nil if they are not configured. The verifier fetches the

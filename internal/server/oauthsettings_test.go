@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/internal/front/auth/oauth"
+	"trine/internal/service/auth/oauth"
 )
 
 func TestOAuthSettingsAcceptRabbitMQAndKafkaNames(t *testing.T) {

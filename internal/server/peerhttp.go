@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"trine/internal/front/panics"
+	"trine/internal/util/panics"
 )
 
 // nodesConnsMax is how many connections other nodes may have open to ask this one.

@@ -11,9 +11,9 @@ import (
 	"trine/internal/cli/term"
 	"trine/internal/core"
 	"trine/internal/core/recovery"
-	"trine/internal/front/english"
 	"trine/internal/journal/vfs"
 	"trine/internal/node"
+	"trine/internal/util/english"
 )
 
 // recovering is what trine node recover is told.

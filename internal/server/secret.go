@@ -15,10 +15,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/internal/front/textfile"
 	"trine/internal/journal/vfs"
 	"trine/internal/node"
 	"trine/internal/node/secret"
+	"trine/internal/util/textfile"
 )
 
 // secretName is the file in the data directory that holds the secret of the cluster's nodes,

@@ -21,18 +21,18 @@ import (
 	"trine/internal/cli/term"
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/internal/front/audit/store"
-	"trine/internal/front/auth"
-	"trine/internal/front/auth/oauth"
 	"trine/internal/front/events"
 	"trine/internal/front/interop"
-	"trine/internal/front/panics"
 	"trine/internal/front/socket"
-	"trine/internal/front/tier"
 	"trine/internal/journal/vfs"
 	"trine/internal/node"
 	"trine/internal/protocol"
+	"trine/internal/service/auditlog"
+	"trine/internal/service/auth"
+	"trine/internal/service/auth/oauth"
+	"trine/internal/service/tier"
 	"trine/internal/standby"
+	"trine/internal/util/panics"
 )
 
 // ServeCommand returns trine serve. The node reports release as its version to clients and to other nodes.
@@ -139,7 +139,7 @@ type server struct {
 	log     *slog.Logger
 	node    *node.Node
 	admin   *admin.Admin
-	audit   *store.Store // nil if the audit log is off
+	audit   *auditlog.Store // nil if the audit log is off
 	http    []*http.Server
 	pprof   *http.Server   // nil: not asked for
 	budget  *socket.Budget // of clients' requests

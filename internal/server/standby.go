@@ -1,7 +1,7 @@
 package server
 
 import (
-	"trine/internal/front/links"
+	"trine/internal/service/links"
 	"trine/internal/standby/driver"
 )
 

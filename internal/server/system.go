@@ -3,8 +3,8 @@ package server
 import (
 	"golang.org/x/sys/unix"
 
-	"trine/internal/front/monitor"
 	"trine/internal/journal/vfs"
+	"trine/internal/service/monitor"
 )
 
 // diskReserve is how much must stay free for a node to take messages.

@@ -4,9 +4,9 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
-	"trine/internal/front/tier"
 	"trine/internal/node"
 	rocketmq "trine/internal/protocol/rocketmq/interop"
+	"trine/internal/service/tier"
 )
 
 // startTier starts tiered storage, and completes the broker API with it. A node without a bucket runs the service

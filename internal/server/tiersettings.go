@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"trine/internal/front/tier"
-	"trine/internal/front/tier/s3"
+	"trine/internal/service/tier"
+	"trine/internal/service/tier/s3"
 )
 
 // tierRateMin keeps a paced upload far below the age at which the core rejects its object.

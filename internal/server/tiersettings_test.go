@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"trine/internal/cli/remote"
-	"trine/internal/front/tier/s3/s3test"
 	"trine/internal/server/doctor"
+	"trine/internal/service/tier/s3/s3test"
 )
 
 func configFrom(t *testing.T, variables ...string) *config {

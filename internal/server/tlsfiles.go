@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"trine/internal/front/textfile"
+	"trine/internal/util/textfile"
 )
 
 // tlsCheckInterval is how often TLS files are checked between handshakes, so that an idle node also reports a

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/tier"
+	"trine/internal/service/tier"
 )
 
 // The faults of the bucket.

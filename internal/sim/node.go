@@ -6,9 +6,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/internal/front/tier"
 	"trine/internal/journal"
 	"trine/internal/journal/vfs"
+	"trine/internal/service/tier"
 )
 
 // Node is one simulated node: its process comes and goes, its disk stays.

@@ -7,7 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/internal/front/tier"
+	"trine/internal/service/tier"
 )
 
 // tiering is the tiered storage of a world.

@@ -10,8 +10,8 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/core/shard"
-	"trine/internal/front/tier"
 	"trine/internal/journal/vfs"
+	"trine/internal/service/tier"
 )
 
 func TestReplacedDiskIsInSyncFirstAndCopiesItsLocalRetentionLater(t *testing.T) {

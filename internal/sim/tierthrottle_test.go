@@ -7,7 +7,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/core/shard"
-	"trine/internal/front/tier"
+	"trine/internal/service/tier"
 )
 
 const (

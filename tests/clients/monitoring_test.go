@@ -128,7 +128,7 @@ var metric = regexp.MustCompile(`\btrine_[a-z_]+`)
 // zoneMetrics exist only in clusters with several zones. TestMetricsReportZonesAndCauses in admin checks them.
 var zoneMetrics = []string{"trine_zone_streams_at_risk", "trine_zone_metadata_at_risk"}
 
-// linkMetrics is the prefix of the metrics that exist only with a link. TestAlertRulesUseExportedMetrics in front/links
+// linkMetrics is the prefix of the metrics that exist only with a link. TestAlertRulesUseExportedMetrics in service/links
 // checks them.
 const linkMetrics = "trine_link_"
 

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"trine/internal/front/tier/s3/s3test"
+	"trine/internal/service/tier/s3/s3test"
 	"trine/tests/nodes"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/rabbitmq/rabbitmq-stream-go-client/pkg/message"
 	"github.com/rabbitmq/rabbitmq-stream-go-client/pkg/stream"
 
-	"trine/internal/front/monitor"
+	"trine/internal/service/monitor"
 	"trine/tests/nodes"
 )
 

@@ -13,8 +13,8 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"trine/internal/front/links"
 	"trine/internal/server/certtest"
+	"trine/internal/service/links"
 	"trine/tests/nodes"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"trine/internal/front/links"
+	"trine/internal/service/links"
 	"trine/tests/nodes"
 )
 

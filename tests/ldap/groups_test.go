@@ -13,8 +13,8 @@ import (
 
 	goldap "github.com/go-ldap/ldap/v3"
 
-	"trine/internal/front/auth"
-	"trine/internal/front/auth/ldap"
+	"trine/internal/service/auth"
+	"trine/internal/service/auth/ldap"
 	"trine/tests/nodes"
 )
 

@@ -14,9 +14,9 @@ import (
 	goldap "github.com/go-ldap/ldap/v3"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/auth/ldap"
 	"trine/internal/server/certtest"
+	"trine/internal/service/auth"
+	"trine/internal/service/auth/ldap"
 	"trine/tests/nodes"
 )
 

@@ -53,7 +53,7 @@ var knownBugs = []knownBug{
 	},
 	{
 		"a lagging node deletes the objects of a new stream",
-		"internal/front/tier/sweep.go", "keeper.sweepRemoved",
+		"internal/service/tier/sweep.go", "keeper.sweepRemoved",
 		"k.node.Sync", "func(done func(error)) { done(nil) }",
 	},
 	{

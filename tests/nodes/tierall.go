@@ -5,7 +5,7 @@ import (
 	"os"
 	"strings"
 
-	"trine/internal/front/tier/s3/s3test"
+	"trine/internal/service/tier/s3/s3test"
 )
 
 // tierAllFlags are added to the flags of every node that Start, Dev, Serve or NewServers starts.

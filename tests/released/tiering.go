@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"trine/internal/front/tier/s3/s3test"
+	"trine/internal/service/tier/s3/s3test"
 )
 
 // tierVersion is the cluster version that adds tiered storage.

@@ -25,7 +25,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"trine/internal/admin/acls"
-	"trine/internal/front/auth"
+	"trine/internal/service/auth"
 	"trine/tests/nodes"
 )
 

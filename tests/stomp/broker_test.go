@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"trine/internal/front/auth/oauth/oauthtest"
 	"trine/internal/launch"
 	"trine/internal/protocol/rabbitmq/stomp/wire"
 	"trine/internal/server/certtest"
+	"trine/internal/service/auth/oauth/oauthtest"
 	"trine/tests/nodes"
 )
 

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"trine/internal/front/tier/s3/s3test"
 	"trine/internal/launch"
+	"trine/internal/service/tier/s3/s3test"
 	"trine/tests/nodes"
 )
 

@@ -20,7 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"trine/internal/front/tier/s3/s3test"
+	"trine/internal/service/tier/s3/s3test"
 	"trine/tests/nodes"
 	"trine/tests/standby/site"
 )

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"trine/internal/front/auth"
-	"trine/internal/front/auth/oauth"
+	"trine/internal/service/auth"
+	"trine/internal/service/auth/oauth"
 )
 
 // Checked is the response to a request that checks permissions.

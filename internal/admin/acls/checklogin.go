@@ -5,9 +5,9 @@ import (
 	"net"
 	"net/netip"
 
-	"trine/internal/front/auth"
 	"trine/internal/front/events"
 	"trine/internal/front/socket"
+	"trine/internal/service/auth"
 )
 
 // LoginCheck is the body of a request that checks a login. Its query string is a Selector.

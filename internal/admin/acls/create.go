@@ -10,8 +10,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
 	"trine/internal/front/events"
+	"trine/internal/service/auth"
 )
 
 // rulesMax bounds the rules that one request creates, and the permissions that one request checks.

@@ -7,7 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
+	"trine/internal/service/auth"
 )
 
 // Rules is the response to a request that lists or deletes rules.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"trine/internal/front/auth"
+	"trine/internal/service/auth"
 )
 
 // everyOp stands for the operation "all".

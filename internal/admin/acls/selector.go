@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
+	"trine/internal/service/auth"
 )
 
 // Selector names users, resources and operations. It is the body of a request that creates rules, and the query

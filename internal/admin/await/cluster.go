@@ -7,7 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/httpjson"
+	"trine/internal/service/httpjson"
 )
 
 // Timeout is how long a request waits for the cluster.

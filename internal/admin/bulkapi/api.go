@@ -7,12 +7,12 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
-	"trine/internal/front/bulk"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
-	"trine/internal/front/monitor"
 	"trine/internal/front/socket"
+	"trine/internal/service/auth"
+	"trine/internal/service/bulk"
+	"trine/internal/service/monitor"
 )
 
 // RequestBytesMax is the size limit of a produce request, unless the node's limit for all requests is lower.

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/front/interop"
-	"trine/internal/front/monitor"
+	"trine/internal/service/auth"
+	"trine/internal/service/monitor"
 )
 
 // targetNotFound returns the error for a name that the caller does not see in any of the protocols. It has one line

@@ -7,9 +7,9 @@ import (
 
 	"trine/internal/admin/await"
 	"trine/internal/core"
-	"trine/internal/front/bulk"
-	"trine/internal/front/ctxtime"
 	"trine/internal/front/socket"
+	"trine/internal/service/bulk"
+	"trine/internal/util/ctxtime"
 )
 
 // batchCopies is how many copies of a batch exist while a node converts it.

@@ -12,11 +12,11 @@ import (
 
 	"trine/internal/admin/await"
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/bulk"
-	"trine/internal/front/ctxtime"
-	"trine/internal/front/httpjson"
-	"trine/internal/front/monitor"
+	"trine/internal/service/auth"
+	"trine/internal/service/bulk"
+	"trine/internal/service/httpjson"
+	"trine/internal/service/monitor"
+	"trine/internal/util/ctxtime"
 )
 
 // stepBytesMax is the length limit of a line in the request body of a subscription.

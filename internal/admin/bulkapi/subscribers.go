@@ -5,8 +5,8 @@ import (
 	"errors"
 	"sync"
 
-	"trine/internal/front/bulk"
 	"trine/internal/front/socket"
+	"trine/internal/service/bulk"
 )
 
 // Subscribers tracks the open subscriptions, so that operators can list and close them like connections.

@@ -8,10 +8,10 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
-	"trine/internal/front/bulk"
 	"trine/internal/front/interop"
-	"trine/internal/front/monitor"
+	"trine/internal/service/auth"
+	"trine/internal/service/bulk"
+	"trine/internal/service/monitor"
 )
 
 // target returns the queue or topic that the parameters name, protocol and vhost select. The protocol can be

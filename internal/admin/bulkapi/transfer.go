@@ -12,10 +12,10 @@ import (
 
 	"trine/internal/admin/await"
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/bulk"
-	"trine/internal/front/httpjson"
-	"trine/internal/front/monitor"
+	"trine/internal/service/auth"
+	"trine/internal/service/bulk"
+	"trine/internal/service/httpjson"
+	"trine/internal/service/monitor"
 )
 
 // Produce stores the batch in the request body, and responds with the outcome of each message.

@@ -13,7 +13,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front"
-	"trine/internal/front/ctxtime"
+	"trine/internal/util/ctxtime"
 )
 
 const readBytes = 1 << 20

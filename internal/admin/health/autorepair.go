@@ -10,7 +10,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/forecast"
 	"trine/internal/front"
-	"trine/internal/front/english"
+	"trine/internal/util/english"
 )
 
 // RepairAfter is how long a node must be down before the cluster replaces its replicas.

@@ -8,8 +8,8 @@ import (
 	"trine/internal/admin/await"
 	"trine/internal/core"
 	"trine/internal/front/interop/sharing"
-	"trine/internal/front/monitor"
-	"trine/internal/front/tier"
+	"trine/internal/service/monitor"
+	"trine/internal/service/tier"
 )
 
 // NodeTier is the state of tiered storage on a node that has a bucket.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/english"
+	"trine/internal/util/english"
 )
 
 // SelfReport is what a node last reported about its disk and its connections.

@@ -10,10 +10,10 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/forecast"
 	"trine/internal/front"
-	"trine/internal/front/auth"
-	"trine/internal/front/links"
-	"trine/internal/front/monitor"
-	"trine/internal/front/tier"
+	"trine/internal/service/auth"
+	"trine/internal/service/links"
+	"trine/internal/service/monitor"
+	"trine/internal/service/tier"
 )
 
 // Options are the dependencies of a Checker.

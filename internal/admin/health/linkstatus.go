@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"trine/internal/front/english"
-	"trine/internal/front/links"
+	"trine/internal/service/links"
 	"trine/internal/standby"
+	"trine/internal/util/english"
 )
 
 // LinkStatus is the status of a link, with what it means for this cluster.

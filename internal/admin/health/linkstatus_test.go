@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"trine/internal/front/links"
+	"trine/internal/service/links"
 )
 
 func TestLinksAreAssessed(t *testing.T) {

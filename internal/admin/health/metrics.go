@@ -12,7 +12,7 @@ import (
 	"trine/internal/core/forecast"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
-	"trine/internal/front/prom"
+	"trine/internal/util/prom"
 )
 
 // Metrics returns the metrics about the cluster's health. It takes at most StatusWait.

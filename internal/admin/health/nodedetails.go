@@ -12,7 +12,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
-	"trine/internal/front/monitor"
+	"trine/internal/service/monitor"
 )
 
 // NodeDetails is what only nodes themselves know: of a node that does not answer nothing is said.

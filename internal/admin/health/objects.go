@@ -9,9 +9,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/forecast"
-	"trine/internal/front/english"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/util/english"
 )
 
 // Look is a line about queues or topics of one kind that are alike.

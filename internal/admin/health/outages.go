@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/monitor"
+	"trine/internal/service/monitor"
 )
 
 // The kinds of Cause for authentication backends.

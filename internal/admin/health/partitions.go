@@ -7,7 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/interop"
-	"trine/internal/front/monitor"
+	"trine/internal/service/monitor"
 )
 
 // DescribePartitions asks all nodes about their replicas of one queue or topic. parts must not be empty.

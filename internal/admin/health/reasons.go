@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/english"
+	"trine/internal/util/english"
 )
 
 // addReason records one thing that is wrong, unless count is 0, and worsens the verdict.

@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/english"
+	"trine/internal/util/english"
 )
 
 // Rebuild is the progress of a replica that copies its log from another one. See core.Rebuild.

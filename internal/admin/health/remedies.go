@@ -7,7 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/forecast"
-	"trine/internal/front/english"
+	"trine/internal/util/english"
 )
 
 // Stranded is a stream that stays down until an operator acts, because the disks with its in-sync replicas

@@ -8,7 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/monitor"
+	"trine/internal/service/monitor"
 )
 
 // farAway is above every offset: a Read from there is answered with where the copy

@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/forecast"
-	"trine/internal/front/english"
+	"trine/internal/util/english"
 )
 
 // Report is the cluster's health: what is wrong and where, what one more failure would stop or lose, and what to

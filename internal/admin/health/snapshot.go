@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front/tier"
+	"trine/internal/service/tier"
 )
 
 // Snapshot is the state of one node from which status is computed. The simulator uses it to get a [Report] without

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/monitor"
-	"trine/internal/front/tier"
+	"trine/internal/service/monitor"
+	"trine/internal/service/tier"
 )
 
 // summary returns the verdict, the reasons, the affected queues and topics, and the advice of a report.

@@ -8,7 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/forecast"
-	"trine/internal/front/english"
+	"trine/internal/util/english"
 )
 
 // takeProgress copies the leader's view of each replica into the members. st has the same members as s.

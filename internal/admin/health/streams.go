@@ -10,7 +10,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
-	"trine/internal/front/monitor"
+	"trine/internal/service/monitor"
 )
 
 // Stream describes a stream and its replicas.

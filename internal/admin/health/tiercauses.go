@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/english"
 	"trine/internal/front/interop/sharing"
-	"trine/internal/front/tier"
+	"trine/internal/service/auth"
+	"trine/internal/service/tier"
+	"trine/internal/util/english"
 )
 
 // The kinds of Cause that concern tiered storage.

@@ -8,8 +8,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/interop/sharing"
-	"trine/internal/front/monitor"
-	"trine/internal/front/tier"
+	"trine/internal/service/monitor"
+	"trine/internal/service/tier"
 )
 
 // tieredFacts describes three partitions: one whose leader was rebuilt, one that is entirely local, and one without tiering.

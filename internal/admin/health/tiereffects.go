@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front/tier"
+	"trine/internal/service/tier"
 )
 
 // Tiered storage also fails if the cluster does. The bucket must not be blamed for that.

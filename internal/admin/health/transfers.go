@@ -9,7 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/jobs"
+	"trine/internal/service/jobs"
 )
 
 // transferWarningsMax is how many shovels and federation links the cluster's health names.

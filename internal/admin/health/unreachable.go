@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/forecast"
-	"trine/internal/front/monitor"
+	"trine/internal/service/monitor"
 )
 
 // markDistant corrects the promises of streams whose leader has not failed, but is not heard by the asked

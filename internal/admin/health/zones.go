@@ -7,8 +7,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/forecast"
-	"trine/internal/front/english"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/util/english"
 )
 
 // ZoneRisk is what the failure of a whole zone would do now.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"trine/internal/front/audit"
-	"trine/internal/front/auth"
 	"trine/internal/front/interop"
+	"trine/internal/service/auth"
 )
 
 // Handler returns a handler that calls next, and adds the records of each request to the log.

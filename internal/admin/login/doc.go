@@ -2,6 +2,6 @@
 // (password.go), or by single sign-on (sso.go, tokensession.go). These routes require no login, and their paths and
 // errors have the form of RabbitMQ's management API. Start with [Handler.AddRoutes].
 //
-// A node stores no sessions. They are signed or encrypted cookies, which package front/auth creates, and verifies for
+// A node stores no sessions. They are signed or encrypted cookies, which package service/auth creates, and verifies for
 // all other routes.
 package login

@@ -12,8 +12,8 @@ import (
 	"trine/internal/admin/await"
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
-	"trine/internal/front/httpjson"
+	"trine/internal/service/auth"
+	"trine/internal/service/httpjson"
 )
 
 // PortalRoute is the only route that accepts requests from pages of other sites. Its handler checks the origin, so

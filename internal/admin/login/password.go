@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
+	"trine/internal/service/auth"
 )
 
 // newSessionTimeout limits how long a login waits for the cluster metadata.

@@ -16,10 +16,10 @@ import (
 
 	"trine/internal/admin/await"
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/auth/grant"
-	"trine/internal/front/auth/oauth"
 	"trine/internal/front/events"
+	"trine/internal/service/auth"
+	"trine/internal/service/auth/grant"
+	"trine/internal/service/auth/oauth"
 )
 
 // Single sign-on uses the authorization code flow with PKCE. The node exchanges the code, so scripts never see a token.

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"trine/internal/front/auth"
-	"trine/internal/front/auth/grant"
-	"trine/internal/front/auth/oauth"
+	"trine/internal/service/auth"
+	"trine/internal/service/auth/grant"
+	"trine/internal/service/auth/oauth"
 )
 
 // consoleClient returns the console's OAuth client and the provider's endpoints.

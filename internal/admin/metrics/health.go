@@ -1,6 +1,6 @@
 package metrics
 
-import "trine/internal/front/prom"
+import "trine/internal/util/prom"
 
 // Health is the state of the cluster as one node sees it. The zero value describes a node that is not running.
 type Health struct {

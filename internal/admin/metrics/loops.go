@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/url"
 
-	"trine/internal/front/prom"
+	"trine/internal/util/prom"
 )
 
 // EventLoops returns the source of the metrics of a node's event loops.

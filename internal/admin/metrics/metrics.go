@@ -8,15 +8,15 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/counters"
 	"trine/internal/front/events"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
-	"trine/internal/front/monitor"
-	"trine/internal/front/panics"
-	"trine/internal/front/prom"
 	"trine/internal/front/socket"
-	"trine/internal/front/tier"
+	"trine/internal/service/counters"
+	"trine/internal/service/monitor"
+	"trine/internal/service/tier"
+	"trine/internal/util/panics"
+	"trine/internal/util/prom"
 )
 
 // Options are where a node's figures are. All must be set.

@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/common/expfmt"
 
-	"trine/internal/front/prom"
+	"trine/internal/util/prom"
 )
 
 // Runtime returns the source of the standard Go and process metrics.

@@ -3,7 +3,7 @@ package metrics
 import (
 	"time"
 
-	"trine/internal/front/prom"
+	"trine/internal/util/prom"
 )
 
 // Repairs is the state of automatic repair.

@@ -1,6 +1,6 @@
 package metrics
 
-import "trine/internal/front/prom"
+import "trine/internal/util/prom"
 
 // Storage holds the statistics of a node's journal.
 type Storage struct {

@@ -9,8 +9,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/interop/sharing"
-	"trine/internal/front/monitor"
-	"trine/internal/front/prom"
+	"trine/internal/service/monitor"
+	"trine/internal/util/prom"
 )
 
 // row is a queue or topic with what this node knows of it.

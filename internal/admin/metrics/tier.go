@@ -2,9 +2,9 @@ package metrics
 
 import (
 	"trine/internal/core"
-	"trine/internal/front/monitor"
-	"trine/internal/front/prom"
-	"trine/internal/front/tier"
+	"trine/internal/service/monitor"
+	"trine/internal/service/tier"
+	"trine/internal/util/prom"
 )
 
 // addTier adds the metrics of tiered storage, if the node has a bucket or needs one. led is nil if it is unknown.

@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/prom"
-	"trine/internal/front/tier"
+	"trine/internal/service/tier"
+	"trine/internal/util/prom"
 )
 
 func tierPage(s tier.Status, led map[core.StreamID]core.Figures) string {

@@ -12,7 +12,7 @@ import (
 
 	"trine/internal/admin/acls"
 	"trine/internal/cli/term"
-	"trine/internal/front/auth"
+	"trine/internal/service/auth"
 )
 
 // ACL returns `trine acl`.

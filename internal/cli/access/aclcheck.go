@@ -11,7 +11,7 @@ import (
 
 	"trine/internal/admin/acls"
 	"trine/internal/cli/term"
-	"trine/internal/front/auth"
+	"trine/internal/service/auth"
 )
 
 // exitDenied is the exit code of `trine acl check` if an operation is denied. Errors exit with 1.

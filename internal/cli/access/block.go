@@ -11,8 +11,8 @@ import (
 	"trine/internal/admin"
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
-	"trine/internal/front/auth"
-	"trine/internal/front/english"
+	"trine/internal/service/auth"
+	"trine/internal/util/english"
 )
 
 const blockedUsersPath = "blocked-users"

@@ -15,7 +15,7 @@ import (
 	"trine/internal/admin/acls"
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
-	"trine/internal/front/auth"
+	"trine/internal/service/auth"
 )
 
 func (c *commands) setPermission(user, vhost string, p permission) error {

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"trine/internal/cli/term"
-	"trine/internal/front/auth"
+	"trine/internal/service/auth"
 )
 
 // warnAboutTags names the tags that grant nothing. They are not errors: RabbitMQ's users label accounts with any tags.

@@ -19,7 +19,7 @@ import (
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/front/audit"
-	"trine/internal/front/english"
+	"trine/internal/util/english"
 )
 
 // Audit returns `trine audit`.

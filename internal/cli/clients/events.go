@@ -17,13 +17,13 @@ import (
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/ctxtime"
 	"trine/internal/front/events"
 	"trine/internal/front/interop"
-	"trine/internal/front/jobs"
-	"trine/internal/front/links"
 	"trine/internal/protocol/rocketmq/proxy"
+	"trine/internal/service/auth"
+	"trine/internal/service/jobs"
+	"trine/internal/service/links"
+	"trine/internal/util/ctxtime"
 )
 
 // This file has the command that shows what happened lately: who was refused and why, and what became of nodes.

@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"trine/internal/cli/term"
-	"trine/internal/front/monitor"
 	"trine/internal/protocol/rocketmq/httpapi"
 	rocketmq "trine/internal/protocol/rocketmq/interop"
+	"trine/internal/service/monitor"
 )
 
 // description is a group's state and, for RocketMQ, its settings.

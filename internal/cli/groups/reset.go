@@ -11,8 +11,8 @@ import (
 
 	"trine/internal/cli/term"
 	"trine/internal/core"
-	"trine/internal/front/english"
-	"trine/internal/front/monitor"
+	"trine/internal/service/monitor"
+	"trine/internal/util/english"
 )
 
 // target reads where to: first, last, an offset or a time.

@@ -14,8 +14,8 @@ import (
 	"trine/internal/admin/health"
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
-	"trine/internal/front/links"
-	"trine/internal/front/textfile"
+	"trine/internal/service/links"
+	"trine/internal/util/textfile"
 )
 
 var kindsByScheme = map[string]links.Kind{

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"trine/internal/cli/term"
-	"trine/internal/front/links"
+	"trine/internal/service/links"
 )
 
 func (c *commands) cutover() *cobra.Command {

@@ -12,7 +12,7 @@ import (
 	"trine/internal/admin/health"
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
-	"trine/internal/front/links"
+	"trine/internal/service/links"
 	"trine/internal/standby"
 )
 

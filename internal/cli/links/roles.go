@@ -10,7 +10,7 @@ import (
 
 	"trine/internal/admin/health"
 	"trine/internal/cli/term"
-	"trine/internal/front/links"
+	"trine/internal/service/links"
 	"trine/internal/standby"
 	"trine/internal/standby/driver"
 )

@@ -14,8 +14,8 @@ import (
 	"trine/internal/admin/health"
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
-	"trine/internal/front/english"
-	"trine/internal/front/links"
+	"trine/internal/service/links"
+	"trine/internal/util/english"
 )
 
 // objectsShown is how many objects status lists without --all.

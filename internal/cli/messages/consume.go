@@ -16,8 +16,8 @@ import (
 
 	"trine/internal/cli/term"
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/bulk"
+	"trine/internal/service/auth"
+	"trine/internal/service/bulk"
 )
 
 // consumer is the flags and the shared state of trine consume.

@@ -6,7 +6,7 @@ import (
 	"os"
 	"time"
 
-	"trine/internal/front/ctxtime"
+	"trine/internal/util/ctxtime"
 )
 
 // interruptGrace is how long a signal may take to arrive after the end of the input.

@@ -16,8 +16,8 @@ import (
 	"unicode/utf8"
 
 	"trine/internal/core"
-	"trine/internal/front/bulk"
-	"trine/internal/front/textfile"
+	"trine/internal/service/bulk"
+	"trine/internal/util/textfile"
 )
 
 // input turns standard input or files into messages.

@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"trine/internal/front/bulk"
+	"trine/internal/service/bulk"
 )
 
 func scanAll(delimiter string, r io.Reader) (tokens []string, err error) {

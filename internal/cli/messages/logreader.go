@@ -14,8 +14,8 @@ import (
 
 	"trine/internal/cli/term"
 	"trine/internal/core"
-	"trine/internal/front/bulk"
-	"trine/internal/front/ctxtime"
+	"trine/internal/service/bulk"
+	"trine/internal/util/ctxtime"
 )
 
 const (

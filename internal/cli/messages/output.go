@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"trine/internal/cli/term"
-	"trine/internal/front/bulk"
-	"trine/internal/front/ctxtime"
+	"trine/internal/service/bulk"
+	"trine/internal/util/ctxtime"
 )
 
 // errOutputClosed reports that the program that read standard output has exited.

@@ -13,9 +13,9 @@ import (
 
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
-	"trine/internal/front/auth"
-	"trine/internal/front/bulk"
 	rocketmq "trine/internal/protocol/rocketmq/interop"
+	"trine/internal/service/auth"
+	"trine/internal/service/bulk"
 )
 
 // produceCommand is the flags of trine produce.

@@ -17,8 +17,8 @@ import (
 
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
-	"trine/internal/front/bulk"
-	"trine/internal/front/english"
+	"trine/internal/service/bulk"
+	"trine/internal/util/english"
 )
 
 // After a batch of lingerAfter messages, the next one may fill for the duration linger. Small batches cost the

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"trine/internal/cli/term"
-	"trine/internal/front/bulk"
+	"trine/internal/service/bulk"
 )
 
 // requeueWait is how long a reader that has reconnected waits for the cluster to requeue its unacknowledged messages.

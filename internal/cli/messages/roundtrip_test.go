@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"trine/internal/front/bulk"
+	"trine/internal/service/bulk"
 )
 
 // simulatedLink is a node behind a link. It runs in the virtual time of synctest.

@@ -23,10 +23,10 @@ import (
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/bulk"
-	"trine/internal/front/ctxtime"
 	"trine/internal/front/interop"
+	"trine/internal/service/auth"
+	"trine/internal/service/bulk"
+	"trine/internal/util/ctxtime"
 )
 
 const (

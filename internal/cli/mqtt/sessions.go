@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"trine/internal/cli/term"
-	"trine/internal/front/monitor"
 	"trine/internal/protocol/rabbitmq/mqtt/settings"
 	"trine/internal/protocol/rabbitmq/mqttapi"
+	"trine/internal/service/monitor"
 )
 
 func (c *commands) listSessions() *cobra.Command {

@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"trine/internal/cli/term"
-	"trine/internal/front/english"
-	"trine/internal/front/monitor"
 	amqp "trine/internal/protocol/rabbitmq/interop"
+	"trine/internal/service/monitor"
+	"trine/internal/util/english"
 )
 
 // detail is all about one queue.

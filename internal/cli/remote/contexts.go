@@ -20,7 +20,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"trine/internal/cli/term"
-	"trine/internal/front/textfile"
+	"trine/internal/util/textfile"
 )
 
 // LocalContext names the built-in context, which has the default settings: this machine, as guest.

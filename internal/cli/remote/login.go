@@ -18,9 +18,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"trine/internal/front/auth/grant"
-	"trine/internal/front/auth/oauth"
-	"trine/internal/front/textfile"
+	"trine/internal/service/auth/grant"
+	"trine/internal/service/auth/oauth"
+	"trine/internal/util/textfile"
 )
 
 // Login is one way to authenticate: a password, a token, a token file or client credentials.

@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"trine/internal/cli/term"
-	"trine/internal/front/auth"
+	"trine/internal/service/auth"
 )
 
 // Refusal is an error response from a node.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"trine/internal/front/textfile"
+	"trine/internal/util/textfile"
 )
 
 // tlsFiles names the PEM files of an HTTPS client. All are optional.

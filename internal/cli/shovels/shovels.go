@@ -13,7 +13,7 @@ import (
 
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
-	"trine/internal/front/english"
+	"trine/internal/util/english"
 )
 
 type commands struct {

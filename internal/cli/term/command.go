@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
-	"trine/internal/front/textfile"
+	"trine/internal/util/textfile"
 )
 
 // OneArg accepts exactly one argument. Its error describes the argument as what and shows the example.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"trine/internal/front/monitor"
+	"trine/internal/service/monitor"
 )
 
 // Copies says of each copy where it is, and what it lacks.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/internal/front/monitor"
+	"trine/internal/service/monitor"
 )
 
 // ParseSettings parses the NAME=VALUE arguments of --setting. An empty value becomes nil, which restores the default.

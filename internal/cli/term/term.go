@@ -17,8 +17,8 @@ import (
 	"golang.org/x/term"
 
 	"trine/internal/core"
-	"trine/internal/front/english"
-	"trine/internal/front/textfile"
+	"trine/internal/util/english"
+	"trine/internal/util/textfile"
 )
 
 // JSON prints a value as people and programs read it.

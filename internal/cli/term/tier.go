@@ -1,6 +1,6 @@
 package term
 
-import "trine/internal/front/monitor"
+import "trine/internal/service/monitor"
 
 // TierHeadings are the columns of [TierCells]. Tables have them only if one of their rows uses tiered storage.
 var TierHeadings = []string{"LOCAL SIZE", "REMOTE SIZE", "UPLOAD LAG", "FIRST LOCAL"}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/internal/front/textfile"
+	"trine/internal/util/textfile"
 )
 
 const uriFileMax = 64 << 10

@@ -13,11 +13,11 @@ import (
 	"trine/internal/cli/term"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
-	"trine/internal/front/monitor"
 	kafkaapi "trine/internal/protocol/kafka/httpapi"
 	kafka "trine/internal/protocol/kafka/interop"
 	rocketapi "trine/internal/protocol/rocketmq/httpapi"
 	rocketmq "trine/internal/protocol/rocketmq/interop"
+	"trine/internal/service/monitor"
 )
 
 // routes are the API paths that configure each protocol's topics.

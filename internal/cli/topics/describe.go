@@ -11,8 +11,8 @@ import (
 
 	"trine/internal/cli/term"
 	"trine/internal/front/interop"
-	"trine/internal/front/monitor"
 	rocketapi "trine/internal/protocol/rocketmq/httpapi"
+	"trine/internal/service/monitor"
 )
 
 // description is a topic's state and its configuration. Config is nil if it could not be read.

@@ -14,8 +14,8 @@ import (
 
 	"trine/internal/admin"
 	"trine/internal/cli/term"
-	"trine/internal/front/messages"
-	"trine/internal/front/monitor"
+	"trine/internal/service/messages"
+	"trine/internal/service/monitor"
 )
 
 func (c *commands) publish() *cobra.Command {

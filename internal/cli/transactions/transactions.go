@@ -15,7 +15,7 @@ import (
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/front/interop"
-	"trine/internal/front/monitor"
+	"trine/internal/service/monitor"
 )
 
 type commands struct {

@@ -7,7 +7,7 @@ import (
 
 // A leader slows the producers of a tiered stream by delaying their acknowledgments. Every front end stops reading from
 // a connection that has too many unacknowledged bytes, so this works for all protocols and causes no errors. Package
-// front/tier computes the limit (core.WriteLimit).
+// service/tier computes the limit (core.WriteLimit).
 
 const (
 	// throttleTick is how often delayed acknowledgments are examined.

@@ -9,7 +9,7 @@ import (
 	"trine/internal/core/wire"
 )
 
-// This file maintains the manifests of tiered streams. Package front/tier reads and writes the objects.
+// This file maintains the manifests of tiered streams. Package service/tier reads and writes the objects.
 //
 // copyOf.start is the first offset that a replica's disk may have. While the manifest has objects, the stream begins
 // at the manifest's Start instead, and the disk applies no retention. It deletes uploaded records only when a

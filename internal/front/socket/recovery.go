@@ -2,7 +2,7 @@ package socket
 
 import (
 	"trine/internal/core"
-	"trine/internal/front/panics"
+	"trine/internal/util/panics"
 )
 
 // errPanic is the error with which a connection ends after its handler has panicked.

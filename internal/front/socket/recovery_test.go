@@ -15,7 +15,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/panics"
+	"trine/internal/util/panics"
 )
 
 func containPanics(t *testing.T) {

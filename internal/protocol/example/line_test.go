@@ -14,13 +14,13 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front"
-	"trine/internal/front/auth"
-	"trine/internal/front/counters"
 	"trine/internal/front/events"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/convert"
 	"trine/internal/front/socket"
 	"trine/internal/protocol"
+	"trine/internal/service/auth"
+	"trine/internal/service/counters"
 )
 
 // Line is a protocol with one request per line. Each is answered with "OK [RESULT]" or "ERR REASON", which the client

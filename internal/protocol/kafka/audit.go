@@ -11,9 +11,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/audit"
-	"trine/internal/front/auth"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/kafka/errcode"
+	"trine/internal/service/auth"
 )
 
 // beginAudit notes the changes that an administrative request asks for. It must precede the permission check, which

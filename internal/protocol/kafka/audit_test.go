@@ -12,8 +12,8 @@ import (
 
 	"trine/internal/front/audit"
 	"trine/internal/front/audit/audittest"
-	"trine/internal/front/auth"
 	"trine/internal/front/socket"
+	"trine/internal/service/auth"
 )
 
 // unauditedRequests only read, or belong to the work of producers and consumers.

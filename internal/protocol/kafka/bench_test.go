@@ -7,8 +7,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/counters"
 	"trine/internal/front/fronttest"
+	"trine/internal/service/counters"
 )
 
 // instant is a broker whose log answers when the benchmark says so: what is left

@@ -14,10 +14,10 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/bulk"
-	"trine/internal/front/ctxtime"
 	"trine/internal/front/interop/convert"
 	"trine/internal/protocol/kafka/errcode"
+	"trine/internal/service/bulk"
+	"trine/internal/util/ctxtime"
 )
 
 // Bulk implements bulk.Protocol. It sends Produce requests with acks=all through a local connection.

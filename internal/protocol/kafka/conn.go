@@ -12,11 +12,11 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/audit"
-	"trine/internal/front/auth"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/sasl"
 	"trine/internal/protocol/kafka/wire"
+	"trine/internal/service/auth"
 )
 
 const (

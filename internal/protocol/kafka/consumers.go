@@ -7,11 +7,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/front/statemachine/host"
 	"trine/internal/protocol/kafka/group"
 	"trine/internal/protocol/kafka/group/assign"
 	"trine/internal/protocol/kafka/group/consumer"
+	"trine/internal/service/auth"
 )
 
 // groupTopics is the topics as groups must know them, whose partitions the server assigns.

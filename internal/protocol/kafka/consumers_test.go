@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"trine/internal/front/auth"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group"
+	"trine/internal/service/auth"
 )
 
 // beat sends a heartbeat of the consumer protocol, again while the coordinator loads.

@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/monitor"
-	"trine/internal/front/prom"
 	"trine/internal/protocol/kafka/interop"
+	"trine/internal/service/monitor"
+	"trine/internal/util/prom"
 )
 
 // Exporter shows topics and groups under the names that kafka_exporter has for them. As that does, each

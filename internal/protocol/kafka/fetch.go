@@ -4,12 +4,12 @@ import (
 	"sync"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/fetchsession"
 	"trine/internal/protocol/kafka/recordbatch"
 	"trine/internal/protocol/kafka/wire"
+	"trine/internal/service/auth"
 )
 
 // fetchBytesMax bounds one answer, whatever the client asks for; fetchBytesNear does while the

@@ -8,14 +8,13 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
 	"trine/internal/front/socket"
+	"trine/internal/service/auth"
 
 	"trine/internal/protocol/kafka/group"
 
 	"trine/internal/protocol/kafka/quota"
 
-	"trine/internal/front/counters"
 	shared "trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/statemachine/host"
@@ -24,6 +23,7 @@ import (
 	"trine/internal/protocol/kafka/sharegroup"
 	"trine/internal/protocol/kafka/txn"
 	"trine/internal/protocol/kafka/txn/driver"
+	"trine/internal/service/counters"
 )
 
 // Name is the front end's name in core.NodeInfo.Addresses and in logs; NameTLS is that of

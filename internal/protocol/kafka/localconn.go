@@ -7,9 +7,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"trine/internal/front/auth"
 	"trine/internal/front/events"
 	"trine/internal/front/socket"
+	"trine/internal/service/auth"
 )
 
 // localWire is the connection of a request that came through the HTTP API.

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/auth/oauth/oauthtest"
+	"trine/internal/service/auth"
+	"trine/internal/service/auth/oauth/oauthtest"
 )
 
 func bearerMessage(token string) string { return "n,,\x01auth=Bearer " + token + "\x01\x01" }

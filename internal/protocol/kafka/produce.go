@@ -8,9 +8,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/auth"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/recordbatch"
+	"trine/internal/service/auth"
 )
 
 // coders are what batches are looked into with. One holds the state of codecs,

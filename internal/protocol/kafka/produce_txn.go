@@ -3,9 +3,9 @@ package kafka
 import (
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/auth"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/txn"
+	"trine/internal/service/auth"
 )
 
 // The versions of Produce from which on clients know that a transaction can be aborted, and those from which on

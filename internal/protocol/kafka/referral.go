@@ -10,11 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	corewire "trine/internal/core/wire"
-	"trine/internal/front/auth"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/settings"
 	"trine/internal/protocol/kafka/wire"
+	"trine/internal/service/auth"
 )
 
 // A cluster that is not the primary passes Metadata requests to the primary. Both have the same cluster ID and topic

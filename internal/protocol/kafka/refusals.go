@@ -8,10 +8,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/front/events"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/kafka/errcode"
+	"trine/internal/service/auth"
 )
 
 // remember records the first refusal in a response as an event.

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"trine/internal/front/auth"
 	"trine/internal/front/events"
+	"trine/internal/service/auth"
 )
 
 func (s *server) wantRefusal(t *testing.T, asked, text string) events.Event {

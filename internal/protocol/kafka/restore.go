@@ -6,10 +6,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/front"
-	"trine/internal/front/monitor"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group"
 	"trine/internal/protocol/kafka/interop"
+	"trine/internal/service/monitor"
 )
 
 // RestoreOffsets sets the offsets of a group even if it has members. A negative offset deletes the committed one.

@@ -7,8 +7,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/monitor"
 	"trine/internal/protocol/kafka/errcode"
+	"trine/internal/service/monitor"
 )
 
 func TestGroupWaitsForRestoredOffsets(t *testing.T) {

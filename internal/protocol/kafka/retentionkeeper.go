@@ -2,7 +2,7 @@ package kafka
 
 import (
 	"trine/internal/core"
-	"trine/internal/front/tier"
+	"trine/internal/service/tier"
 )
 
 // The retention keeper empties partitions whose records are all older than retention.ms.

@@ -7,13 +7,13 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/kafka/acl"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/quota"
 	"trine/internal/protocol/kafka/sasl"
 	"trine/internal/protocol/kafka/settings"
+	"trine/internal/service/auth"
 )
 
 // asker is the client as its requests are screened.

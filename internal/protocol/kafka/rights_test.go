@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/protocol/kafka/acl"
 	"trine/internal/protocol/kafka/errcode"
+	"trine/internal/service/auth"
 	"trine/tests/tier"
 )
 

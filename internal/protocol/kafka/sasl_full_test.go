@@ -7,7 +7,7 @@ import (
 	"os/exec"
 	"testing"
 
-	"trine/internal/front/auth"
+	"trine/internal/service/auth"
 )
 
 func TestKcatLogsIn(t *testing.T) {

@@ -21,8 +21,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
+	"trine/internal/service/auth"
 	"trine/tests/tier"
 )
 

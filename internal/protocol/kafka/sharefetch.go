@@ -6,10 +6,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/sharegroup"
 	"trine/internal/protocol/kafka/sharegroup/inflight"
+	"trine/internal/service/auth"
 )
 
 // shared is the answer to a ShareFetch, and to a ShareAcknowledge, which has no records.

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/monitor"
 	"trine/internal/protocol/kafka/sharegroup/store"
+	"trine/internal/service/monitor"
 	"trine/tests/tier"
 )
 

@@ -12,11 +12,11 @@ import (
 
 	"trine/internal/core"
 	shared "trine/internal/front/interop"
-	"trine/internal/front/monitor"
 	"trine/internal/front/statemachine"
 	"trine/internal/protocol/kafka/group"
 	"trine/internal/protocol/kafka/interop"
 	"trine/internal/protocol/kafka/sharegroup/store"
+	"trine/internal/service/monitor"
 )
 
 // This file implements monitor.Replicator. A whole link copies the coordinators' streams, so only a selection

@@ -16,10 +16,10 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front"
-	"trine/internal/front/auth"
 	shared "trine/internal/front/interop"
-	"trine/internal/front/monitor"
 	"trine/internal/protocol/kafka/interop"
+	"trine/internal/service/auth"
+	"trine/internal/service/monitor"
 )
 
 func succeed(t *testing.T, err error) {

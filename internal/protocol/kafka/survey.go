@@ -11,12 +11,12 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
-	"trine/internal/front/monitor"
 	"trine/internal/front/socket"
 	"trine/internal/front/statemachine/host"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group"
 	"trine/internal/protocol/kafka/interop"
+	"trine/internal/service/monitor"
 )
 
 // The methods of this file make Front a survey.Keeper: what operators see of groups, and change.

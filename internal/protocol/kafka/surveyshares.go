@@ -11,12 +11,12 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/monitor"
 	"trine/internal/front/statemachine/host"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group"
 	"trine/internal/protocol/kafka/interop"
 	"trine/internal/protocol/kafka/settings"
+	"trine/internal/service/monitor"
 )
 
 // surveyShares returns share groups as operators see them: with the offsets from which on they read.

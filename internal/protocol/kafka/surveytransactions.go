@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/monitor"
 	"trine/internal/protocol/kafka/txn"
+	"trine/internal/service/monitor"
 )
 
 var _ monitor.Transactor = (*Front)(nil)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"trine/internal/front/counters"
+	"trine/internal/service/counters"
 )
 
 // TestTrafficCountsWhatPartitionsTakeAndGive also asks in the middle of a batch, and is refused.

@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/front/statemachine"
 	"trine/internal/protocol/kafka/acl"
 	"trine/internal/protocol/kafka/errcode"
@@ -16,6 +15,7 @@ import (
 	"trine/internal/protocol/kafka/settings"
 	"trine/internal/protocol/kafka/txn"
 	"trine/internal/protocol/kafka/txn/driver"
+	"trine/internal/service/auth"
 )
 
 // transactionsFrom is the version of the cluster from which on all nodes know what transactions need.

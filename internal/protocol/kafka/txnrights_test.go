@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"trine/internal/front/auth"
+	"trine/internal/service/auth"
 )
 
 // TestATransactionalProducerStaysWithinItsRights has one who may use the id "mine" and write to the topic "open".

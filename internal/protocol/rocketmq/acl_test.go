@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/auth"
 )
 
 // admin asks as who may do everything.

@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/monitor"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/admin"
 	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/service/monitor"
 )
 
 // Survey is what operators see of consumer groups, and change.

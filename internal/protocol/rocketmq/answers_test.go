@@ -21,9 +21,9 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/auth"
 )
 
 // asked is a request that RocketMQ 5.3.3 was sent once, with its whole answer.

@@ -8,10 +8,10 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front/interop/convert"
-	"trine/internal/front/tier"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/tier"
 )
 
 // search looks for messages by key and finds the newest. There is no index: it reads each queue

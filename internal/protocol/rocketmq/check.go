@@ -6,9 +6,9 @@ import (
 	"strconv"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/auth"
 )
 
 // An open transaction is abandoned after transactionCheckMax checks that reached a producer. Checks that reach none do

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/monitor"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/monitor"
 )
 
 // cppHeartbeat sends a heartbeat of a member of group "cg" as the C++ client does, and returns the response.

@@ -7,11 +7,11 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/monitor"
-	"trine/internal/front/prom"
 	"trine/internal/protocol/rocketmq/admin"
 	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/service/monitor"
+	"trine/internal/util/prom"
 )
 
 // surveyed is a survey.Meter too.

@@ -10,12 +10,10 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rocketmq/acl"
 	"trine/internal/protocol/rocketmq/admin"
+	"trine/internal/service/auth"
 
-	"trine/internal/front/counters"
-	"trine/internal/front/forward"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/lite"
@@ -25,6 +23,8 @@ import (
 	"trine/internal/protocol/rocketmq/stats"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/counters"
+	"trine/internal/service/forward"
 )
 
 // The names of what stands in the catalog beside what topology and nameserver have: see doc.go.

@@ -4,10 +4,10 @@ import (
 	"fmt"
 
 	"trine/internal/core"
-	"trine/internal/front/monitor"
 	"trine/internal/front/position"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/monitor"
 )
 
 // Each stored offset names the history of its queue's log (package position). A client that was running when the log

@@ -4,10 +4,10 @@ import (
 	"context"
 
 	"trine/internal/front"
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rocketmq/admin"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/auth"
 )
 
 // What follows is for front ends that turn another protocol's calls into requests of this one: see package rpc.

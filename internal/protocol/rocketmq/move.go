@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"trine/internal/core"
-	"trine/internal/front/forward"
 	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/service/forward"
 )
 
 // moveRetryInterval is the pause before a message that could not be moved is tried again.

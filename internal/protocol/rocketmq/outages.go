@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"trine/internal/front/monitor"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/monitor"
 )
 
 // Outages implements monitor.OutageReporter. It reports when wipeWritePerm has left producers without a route.

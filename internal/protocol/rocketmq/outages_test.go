@@ -4,9 +4,9 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/monitor"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/monitor"
 )
 
 func TestBrokersWithoutWritePermissionAreAnOutage(t *testing.T) {

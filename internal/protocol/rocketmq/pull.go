@@ -9,11 +9,11 @@ import (
 	"trine/internal/front/interop/convert"
 	"trine/internal/front/position"
 	"trine/internal/front/socket"
-	"trine/internal/front/tier"
 	"trine/internal/protocol/rocketmq/filter"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/tier"
 )
 
 // pull is a pull on its way. It holds no goroutine: it waits as a core.Read, or

@@ -7,9 +7,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/forward"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/forward"
 )
 
 // delayQueues is how many queues topology.ScheduleTopic has at least at a broker.

@@ -11,9 +11,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/monitor"
 	"trine/internal/protocol/rocketmq/pop/ledger"
 	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/service/monitor"
 )
 
 // This file implements monitor.Replicator. A whole link copies the offsets as a stream, so it transfers only the

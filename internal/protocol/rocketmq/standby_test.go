@@ -8,8 +8,8 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	shared "trine/internal/front/interop"
-	"trine/internal/front/monitor"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/monitor"
 	"trine/tests/tier"
 )
 

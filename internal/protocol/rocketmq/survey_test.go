@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/monitor"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/auth"
+	"trine/internal/service/monitor"
 )
 
 // TestOperatorsSeeGroupsAndMoveThem: members that are connected hear where they go on.

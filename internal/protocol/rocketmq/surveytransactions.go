@@ -10,8 +10,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/ctxtime"
-	"trine/internal/front/monitor"
+	"trine/internal/service/monitor"
+	"trine/internal/util/ctxtime"
 )
 
 var _ monitor.Transactor = surveyed{}

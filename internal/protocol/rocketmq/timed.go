@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/forward"
 	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/forward"
 )
 
 // A message that is to be delivered at a time of its own waits in its group's queue of

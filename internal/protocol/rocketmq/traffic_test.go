@@ -3,8 +3,8 @@ package rocketmq
 import (
 	"testing"
 
-	"trine/internal/front/counters"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/counters"
 )
 
 func TestTrafficCountsWhatQueuesTakeAndGive(t *testing.T) {

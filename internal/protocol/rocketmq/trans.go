@@ -7,10 +7,10 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rocketmq/acl"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/auth"
 )
 
 // A transaction's message first stands in its group's half topic, where no consumer

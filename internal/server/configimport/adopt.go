@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"trine/internal/front/textfile"
+	"trine/internal/util/textfile"
 )
 
 // Broker identifies the product that a setting belongs to.

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"trine/internal/front/auth"
-	"trine/internal/front/auth/httpauth"
-	"trine/internal/front/auth/ldap"
+	"trine/internal/service/auth"
+	"trine/internal/service/auth/httpauth"
+	"trine/internal/service/auth/ldap"
 )
 
 // authBackend is an external authentication backend. Its settings keep RabbitMQ's names.

@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"strings"
 
-	"trine/internal/front/textfile"
+	"trine/internal/util/textfile"
 )
 
 // The lines of rabbitmq.conf, whose format is that of the Erlang library cuttlefish. A value is in triple quotes,

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"trine/internal/front/textfile"
+	"trine/internal/util/textfile"
 )
 
 // bitnamiPrefix starts the variables that Bitnami's Kafka image copies to server.properties.

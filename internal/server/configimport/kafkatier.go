@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"trine/internal/front/tier/s3"
+	"trine/internal/service/tier/s3"
 )
 
 // aiven is the prefix of the storage settings of Aiven's plugin, the usual S3 backend for Kafka.

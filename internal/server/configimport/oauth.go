@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"trine/internal/front/auth/oauth"
+	"trine/internal/service/auth/oauth"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"trine/internal/front/textfile"
+	"trine/internal/util/textfile"
 )
 
 const ofCertificates = "certificates"

@@ -9,8 +9,8 @@ import (
 
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
-	"trine/internal/front/auth/ldap"
-	"trine/internal/front/tier/s3"
+	"trine/internal/service/auth/ldap"
+	"trine/internal/service/tier/s3"
 )
 
 // Level says how bad a finding is.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"trine/internal/cli/term"
-	"trine/internal/front/auth/oauth"
+	"trine/internal/service/auth/oauth"
 )
 
 const ofOAuth = "oauth"

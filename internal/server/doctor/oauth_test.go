@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"trine/internal/front/auth/oauth"
+	"trine/internal/service/auth/oauth"
 )
 
 func TestKeySetIsJudgedByItsLastFetch(t *testing.T) {

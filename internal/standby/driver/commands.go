@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/ctxtime"
-	"trine/internal/front/httpjson"
+	"trine/internal/service/auth"
+	"trine/internal/service/httpjson"
 	"trine/internal/standby"
+	"trine/internal/util/ctxtime"
 )
 
 const (

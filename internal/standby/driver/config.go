@@ -14,7 +14,7 @@ import (
 
 	"trine/internal/backup"
 	"trine/internal/core"
-	"trine/internal/front/links"
+	"trine/internal/service/links"
 )
 
 // siteKey is the document that identifies this cluster. Kafka's cluster ID cannot, because a standby copies it.

@@ -14,9 +14,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
 	"trine/internal/front/interop/sharing"
-	"trine/internal/front/links"
+	"trine/internal/service/auth"
+	"trine/internal/service/links"
 	"trine/internal/standby"
 	"trine/internal/standby/driver/rules"
 )

@@ -11,13 +11,13 @@ import (
 	"trine/internal/backup"
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
-	"trine/internal/front/bulk"
-	"trine/internal/front/httpjson"
 	"trine/internal/front/interop"
-	"trine/internal/front/links"
-	"trine/internal/front/monitor"
 	"trine/internal/front/socket"
+	"trine/internal/service/auth"
+	"trine/internal/service/bulk"
+	"trine/internal/service/httpjson"
+	"trine/internal/service/links"
+	"trine/internal/service/monitor"
 	"trine/internal/standby"
 )
 

@@ -12,10 +12,10 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/events"
 	"trine/internal/front/fronttest"
-	"trine/internal/front/links"
-	"trine/internal/front/outbound"
 	"trine/internal/front/socket"
+	"trine/internal/service/links"
 	"trine/internal/standby"
+	"trine/internal/util/outbound"
 )
 
 // testNode is an in-memory broker with what the driver needs from a node.

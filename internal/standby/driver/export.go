@@ -8,8 +8,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/bulk"
-	"trine/internal/front/monitor"
+	"trine/internal/service/bulk"
+	"trine/internal/service/monitor"
 	"trine/internal/standby"
 	"trine/internal/standby/driver/rules"
 )

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/ctxtime"
 	"trine/internal/standby"
 	"trine/internal/standby/driver/rules"
+	"trine/internal/util/ctxtime"
 )
 
 // startCheckTimeout is how long a starting primary waits for the other cluster. It then serves without an answer,

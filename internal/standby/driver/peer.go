@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/httpjson"
-	"trine/internal/front/links"
 	"trine/internal/front/socket"
+	"trine/internal/service/httpjson"
+	"trine/internal/service/links"
 	"trine/internal/standby"
 )
 

@@ -11,8 +11,8 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/wire"
 	"trine/internal/front"
-	"trine/internal/front/ctxtime"
 	"trine/internal/standby"
+	"trine/internal/util/ctxtime"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/httpjson"
-	"trine/internal/front/links"
+	"trine/internal/service/httpjson"
+	"trine/internal/service/links"
 	"trine/internal/standby"
 	"trine/internal/standby/driver/rules"
 )

@@ -8,7 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/links"
+	"trine/internal/service/links"
 	"trine/internal/standby"
 	"trine/internal/standby/driver/rules"
 )

@@ -5,8 +5,8 @@ import (
 	"net/http"
 
 	"trine/internal/core"
-	"trine/internal/front/httpjson"
-	"trine/internal/front/links"
+	"trine/internal/service/httpjson"
+	"trine/internal/service/links"
 	"trine/internal/standby"
 )
 

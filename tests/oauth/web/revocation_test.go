@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"trine/internal/front/bulk"
+	"trine/internal/service/bulk"
 	"trine/tests/nodes"
 	"trine/tests/oauth/provider"
 )

@@ -55,7 +55,7 @@ func apiPaths(t *testing.T) []string {
 // serverPackages parses the packages that can register routes.
 func serverPackages(t *testing.T) map[string][]*ast.File {
 	packages := map[string][]*ast.File{}
-	for _, root := range []string{"admin", "backup", "front", "protocol", "server", "standby"} {
+	for _, root := range []string{"admin", "backup", "front", "protocol", "server", "service", "standby"} {
 		err := filepath.WalkDir("../../../internal/"+root, func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err

@@ -16,10 +16,10 @@ import (
 	"testing"
 	"time"
 
-	"trine/internal/front/links"
-	"trine/internal/front/tier/s3/s3test"
 	"trine/internal/launch"
 	"trine/internal/server/certtest"
+	"trine/internal/service/links"
+	"trine/internal/service/tier/s3/s3test"
 	"trine/tests/nodes"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/panics"
 	"trine/internal/front/statemachine"
+	"trine/internal/util/panics"
 )
 
 // Leader is one partition while this node leads it. What happens waits in the inbox; one run at a time takes

@@ -7,8 +7,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/fronttest"
-	"trine/internal/front/panics"
 	"trine/internal/front/statemachine"
+	"trine/internal/util/panics"
 )
 
 // fragile is a register that corrupts its value and panics when it is asked "bug".

@@ -7,8 +7,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
 	"trine/internal/protocol/kafka/errcode"
+	"trine/internal/service/auth"
 )
 
 // askedMax bounds the bindings or filters of one request, as in Kafka.

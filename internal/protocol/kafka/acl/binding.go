@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"trine/internal/front/auth"
+	"trine/internal/service/auth"
 )
 
 // What stands for all, for a user, and for the cluster.

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 
-	"trine/internal/front/auth"
+	"trine/internal/service/auth"
 )
 
 // TestABindingComesBackFromItsRule: whatever Kafka's tools can say.

@@ -5,8 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"trine/internal/front/auth"
 	"trine/internal/protocol/kafka/errcode"
+	"trine/internal/service/auth"
 )
 
 // groups screens requests of group members and about groups.

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
+	"trine/internal/service/auth"
 )
 
 // Import returns the change that stores a binding from another cluster, or the reason why it is invalid here.

@@ -3,8 +3,8 @@ package acl
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"trine/internal/front/auth"
 	"trine/internal/protocol/kafka/errcode"
+	"trine/internal/service/auth"
 )
 
 // settings screens requests about settings, and what is shown of the cluster.

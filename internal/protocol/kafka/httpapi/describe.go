@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/monitor"
 	"trine/internal/protocol/kafka/settings"
+	"trine/internal/service/monitor"
 )
 
 // Description lists all settings of a topic, sorted by name.

@@ -17,10 +17,10 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
-	"trine/internal/front/httpjson"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/kafka"
+	"trine/internal/service/auth"
+	"trine/internal/service/httpjson"
 )
 
 // Path is where a Server answers.

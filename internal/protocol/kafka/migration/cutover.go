@@ -10,8 +10,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/ctxtime"
-	"trine/internal/front/links"
+	"trine/internal/service/links"
+	"trine/internal/util/ctxtime"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/links"
 	"trine/internal/protocol/kafka"
+	"trine/internal/service/links"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/links"
+	"trine/internal/service/links"
 )
 
 func TestCutoverCoversOnlyConfirmedTopics(t *testing.T) {

@@ -11,11 +11,11 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
-	"trine/internal/front/ctxtime"
-	"trine/internal/front/links"
 	"trine/internal/protocol/kafka"
 	"trine/internal/protocol/kafka/interop"
+	"trine/internal/service/auth"
+	"trine/internal/service/links"
+	"trine/internal/util/ctxtime"
 )
 
 // Options are the dependencies of a Driver.

@@ -13,8 +13,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/links"
 	"trine/internal/protocol/kafka/errcode"
+	"trine/internal/service/links"
 )
 
 // fenceOf returns the ACL that stops all writes to a topic on the source, except those of super users.

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/ctxtime"
 	"trine/internal/protocol/kafka/errcode"
+	"trine/internal/util/ctxtime"
 )
 
 const (

@@ -14,10 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/ctxtime"
-	"trine/internal/front/links"
 	"trine/internal/protocol/kafka"
 	"trine/internal/protocol/kafka/errcode"
+	"trine/internal/service/links"
+	"trine/internal/util/ctxtime"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"trine/internal/front/ctxtime"
+	"trine/internal/util/ctxtime"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/monitor"
+	"trine/internal/service/monitor"
 )
 
 // quietTime is how long the offsets of a group without members must stay the same before its standalone consumers are

@@ -11,9 +11,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/links"
-	"trine/internal/front/monitor"
 	"trine/internal/protocol/kafka"
+	"trine/internal/service/links"
+	"trine/internal/service/monitor"
 )
 
 const concurrentCommitsMax = 32

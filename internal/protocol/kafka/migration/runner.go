@@ -8,9 +8,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
-	"trine/internal/front/ctxtime"
-	"trine/internal/front/links"
+	"trine/internal/service/auth"
+	"trine/internal/service/links"
+	"trine/internal/util/ctxtime"
 )
 
 // How often a link reads the source's state.

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"trine/internal/core"
-	"trine/internal/front/links"
+	"trine/internal/service/links"
 )
 
 const (

@@ -19,11 +19,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/front/fronttest"
-	"trine/internal/front/links"
-	"trine/internal/front/outbound"
 	"trine/internal/protocol/kafka"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/server/certtest"
+	"trine/internal/service/links"
+	"trine/internal/util/outbound"
 )
 
 // fakeKafka is a source with one broker, named kafka.test.

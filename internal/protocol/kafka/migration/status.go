@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/links"
+	"trine/internal/service/links"
 )
 
 // The phases of a link, in addition to links.PhaseComplete.

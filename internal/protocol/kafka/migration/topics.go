@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/links"
 	"trine/internal/protocol/kafka"
+	"trine/internal/service/links"
 )
 
 // changesPerPut is the number of changes at which a Put for many topics is split.

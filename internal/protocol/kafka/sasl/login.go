@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/front/socket"
+	"trine/internal/service/auth"
 )
 
 const plain = "PLAIN"

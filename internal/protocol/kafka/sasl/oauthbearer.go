@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/auth/oauth"
+	"trine/internal/service/auth"
+	"trine/internal/service/auth/oauth"
 )
 
 // oauthBearer is the mechanism of RFC 7628. A valid token is answered with no bytes. An invalid one is answered with

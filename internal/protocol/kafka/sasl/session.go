@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/kafka/errcode"
+	"trine/internal/service/auth"
 )
 
 // Session is whom a connection speaks for. Who needs no name is anonymous until it logs

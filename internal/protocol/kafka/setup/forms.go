@@ -1,9 +1,9 @@
 package setup
 
 import (
-	"trine/internal/front/auth"
 	"trine/internal/protocol"
 	"trine/internal/protocol/kafka/httpapi"
+	"trine/internal/service/auth"
 )
 
 // topicForms are the console's forms for Kafka topics.

@@ -6,10 +6,10 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/position"
-	"trine/internal/front/tier"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/sharegroup/inflight"
 	"trine/internal/protocol/kafka/sharegroup/store"
+	"trine/internal/service/tier"
 )
 
 // part is one partition as one group reads it.

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rabbitmq/topickey"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
 )
 
 // delegatedKeysMax limits the CC and BCC keys of a message if each of them needs a request to a backend.

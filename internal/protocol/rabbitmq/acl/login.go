@@ -5,10 +5,10 @@ import (
 	"context"
 	"crypto/tls"
 
-	"trine/internal/front/auth"
-	"trine/internal/front/auth/oauth"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
+	"trine/internal/service/auth/oauth"
 )
 
 // Gate says who may do what.

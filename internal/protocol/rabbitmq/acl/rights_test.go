@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
 )
 
 type denyingGate struct{ Guest }

@@ -4,12 +4,12 @@ import (
 	"errors"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/auth/oauth"
 	"trine/internal/front/events"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
+	"trine/internal/service/auth/oauth"
 )
 
 // stage is how far a connection has come.

@@ -4,12 +4,12 @@ import (
 	"cmp"
 
 	"trine/internal/core"
-	"trine/internal/front/bulk"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/declare"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/bulk"
 )
 
 // getterKey names the attachment that a channel's basic.get uses for a queue. It

@@ -5,10 +5,10 @@ import (
 	"sync/atomic"
 
 	"trine/internal/front"
-	"trine/internal/front/auth"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
 )
 
 // A local connection has no socket. The HTTP API uses one to run AMQP methods with the same checks and replies

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/bulk"
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/bulk"
 )
 
 const (

@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/bulk"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
+	"trine/internal/service/bulk"
 )
 
 // Origin is the exchange and routing key that consumers see instead of those by which a message is routed. It has no

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"testing"
 
-	"trine/internal/front/bulk"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/bulk"
 )
 
 func TestPublishAllReportsTheOutcomeOfEachMessage(t *testing.T) {

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/auth/oauth"
 	"trine/internal/front/events"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/amqp10/encoding"
@@ -13,6 +12,7 @@ import (
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/topology"
 	amqpwire "trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth/oauth"
 )
 
 // idleTimeoutMin is the shortest idle-time-out that a client may request, in milliseconds.

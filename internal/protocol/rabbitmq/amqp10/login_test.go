@@ -13,14 +13,14 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
-	"trine/internal/front/auth/oauth/oauthtest"
 	"trine/internal/front/fronttest"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/amqp10/wire"
 	"trine/internal/protocol/rabbitmq/model"
 	amqpwire "trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
+	"trine/internal/service/auth/oauth/oauthtest"
 )
 
 func TestMechanisms(t *testing.T) {

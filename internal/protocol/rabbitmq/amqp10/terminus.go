@@ -4,7 +4,6 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/amqp10/encoding"
 	"trine/internal/protocol/rabbitmq/amqp10/wire"
@@ -12,6 +11,7 @@ import (
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/topology"
 	amqpwire "trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
 )
 
 // The capabilities with which a client requests a dynamic queue.

@@ -14,9 +14,9 @@ import (
 	"strings"
 	"time"
 
-	"trine/internal/front/outbound"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/util/outbound"
 )
 
 // Connect opens a TCP connection to a remote URI, with TLS if the URI requires it. Pass the result to Open.

@@ -11,10 +11,10 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
 	amqp "trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/management"
+	"trine/internal/service/auth"
 )
 
 func TestAUserMayDoWhatPermissionsSayAndNothingElse(t *testing.T) {

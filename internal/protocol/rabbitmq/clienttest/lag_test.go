@@ -11,10 +11,10 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
 	amqp "trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/service/auth"
 	"trine/tests/tier"
 )
 

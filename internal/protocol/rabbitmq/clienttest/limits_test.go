@@ -11,10 +11,10 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
 	"trine/internal/front/socket"
 	amqp "trine/internal/protocol/rabbitmq/amqp091"
+	"trine/internal/service/auth"
 )
 
 // seat is the seam as another node of the same cluster has it.

@@ -9,10 +9,10 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/auth/oauth/oauthtest"
 	"trine/internal/front/fronttest"
 	amqp "trine/internal/protocol/rabbitmq/amqp091"
+	"trine/internal/service/auth"
+	"trine/internal/service/auth/oauth/oauthtest"
 )
 
 func TestTokenLogins(t *testing.T) {

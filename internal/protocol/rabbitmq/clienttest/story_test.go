@@ -21,10 +21,10 @@ import (
 	"github.com/cockroachdb/datadriven"
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
-	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
 	amqp "trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/management"
+	"trine/internal/service/auth"
 	"trine/tests/tier"
 )
 

@@ -7,8 +7,8 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"trine/internal/core"
-	"trine/internal/front/counters"
 	amqp "trine/internal/protocol/rabbitmq/amqp091"
+	"trine/internal/service/counters"
 )
 
 // TestTrafficCountsWhatQueuesTakeAndGive rejects a message too, which its dead letters' queue takes.

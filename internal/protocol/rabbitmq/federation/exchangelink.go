@@ -7,12 +7,12 @@ import (
 	"slices"
 	"time"
 
-	"trine/internal/front/ctxtime"
 	"trine/internal/protocol/rabbitmq/client"
 	"trine/internal/protocol/rabbitmq/route"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/transfer"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/util/ctxtime"
 )
 
 // exchangeLink copies the messages of an upstream exchange that match the bindings of a local exchange:

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"time"
 
-	"trine/internal/front/ctxtime"
 	"trine/internal/protocol/rabbitmq/client"
 	"trine/internal/protocol/rabbitmq/route"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/util/ctxtime"
 )
 
 const (

@@ -6,10 +6,10 @@ import (
 	"log/slog"
 	"strings"
 
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/transfer"
+	"trine/internal/service/auth"
 )
 
 // Kind is the transfer.Spec.Kind of federation links.

@@ -10,12 +10,12 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/ctxtime"
 	"trine/internal/protocol/rabbitmq/client"
 	"trine/internal/protocol/rabbitmq/route"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/transfer"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/util/ctxtime"
 )
 
 // A queue link polls the state of its queue. The interval doubles from pollMin to pollMax while nothing changes.

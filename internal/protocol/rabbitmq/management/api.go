@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/monitor"
 	"trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/transfer"
+	"trine/internal/service/auth"
+	"trine/internal/service/monitor"
 )
 
 // answerMax is how long a request waits for the cluster.

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/httpjson"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/httpjson"
 )
 
 // object is a JSON object.

@@ -11,12 +11,12 @@ import (
 	"slices"
 	"strconv"
 
-	"trine/internal/front/bulk"
 	"trine/internal/front/interop"
 	"trine/internal/protocol/rabbitmq/amqp091"
 	amqpinterop "trine/internal/protocol/rabbitmq/interop"
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/bulk"
 )
 
 // publishEncoder converts the messages of a batch to AMQP. It parses repeated attributes only once.

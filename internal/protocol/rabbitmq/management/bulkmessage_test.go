@@ -10,9 +10,9 @@ import (
 
 	"pgregory.net/rapid"
 
-	"trine/internal/front/bulk"
 	"trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/bulk"
 )
 
 // drawValue returns a value of any type. It avoids NaN, whose payload has no text form, and negative zero, which is an

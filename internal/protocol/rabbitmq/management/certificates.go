@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"time"
 
-	"trine/internal/front/textfile"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/util/textfile"
 )
 
 // Secured is a listener that speaks TLS.

@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/service/auth"
 )
 
 // connectionRoutes are the paths of this file.

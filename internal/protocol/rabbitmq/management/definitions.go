@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
+	"trine/internal/service/auth"
 )
 
 // definitionRoutes are the paths of this file.

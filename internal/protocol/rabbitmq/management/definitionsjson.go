@@ -13,7 +13,7 @@ import (
 
 	"github.com/agnivade/levenshtein"
 
-	"trine/internal/front/textfile"
+	"trine/internal/util/textfile"
 )
 
 // Sections are the lists that a definitions file can contain.

@@ -11,11 +11,11 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/audit"
-	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
 	amqp "trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/service/auth"
 )
 
 // eventStage is a stage with a consumer of all events.

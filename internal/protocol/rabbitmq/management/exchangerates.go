@@ -4,8 +4,8 @@ import (
 	"strings"
 	"time"
 
-	"trine/internal/front/monitor"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/service/monitor"
 )
 
 var _ monitor.ExchangeSource = (*server)(nil)

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"trine/internal/front/auth"
+	"trine/internal/service/auth"
 )
 
 // sections returns the lists of a definitions file after checking all that does not depend on the cluster's state,

@@ -12,10 +12,10 @@ import (
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/amqp091"
 
-	"trine/internal/front/auth"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
 )
 
 // declarers is how many queues, exchanges or bindings are made at a time: what is asked for at

@@ -9,9 +9,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
 	"trine/internal/protocol/rabbitmq/amqp091"
+	"trine/internal/service/auth"
 )
 
 // together is a core that makes no stream before so many are asked for at once.

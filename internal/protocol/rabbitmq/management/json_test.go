@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"testing"
 
-	"trine/internal/front/auth"
+	"trine/internal/service/auth"
 )
 
 func TestTablesComeBackAsTheyWere(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/forecast"
-	"trine/internal/front/counters"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/service/counters"
 )
 
 // lengths remembers what queues said of their lengths when they were asked, to tell

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/prom"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/util/prom"
 )
 
 // nodeRoutes are the paths of this file.

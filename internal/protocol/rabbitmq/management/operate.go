@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/front/interop"
-	"trine/internal/front/monitor"
 	"trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
+	"trine/internal/service/monitor"
 )
 
 // What the console asks of AMQP's queues: survey.Queues. All of it is done as the user's own clients

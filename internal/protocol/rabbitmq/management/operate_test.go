@@ -10,8 +10,8 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/monitor"
+	"trine/internal/service/auth"
+	"trine/internal/service/monitor"
 )
 
 func TestStreamQueuesShowTheirMessagesAndConsumers(t *testing.T) {

@@ -11,10 +11,10 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/monitor"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/transfer"
+	"trine/internal/service/auth"
+	"trine/internal/service/monitor"
 )
 
 // Connections, channels, consumers and counts are known to the node that clients are

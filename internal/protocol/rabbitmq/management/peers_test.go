@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
+	"trine/internal/service/auth"
 )
 
 func TestConnectionOfASilentNodeIsUnavailableInsteadOfMissing(t *testing.T) {

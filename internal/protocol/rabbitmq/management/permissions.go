@@ -5,7 +5,7 @@ import (
 
 	"trine/internal/core"
 
-	"trine/internal/front/auth"
+	"trine/internal/service/auth"
 )
 
 // permissionRoutes are the paths of this file.

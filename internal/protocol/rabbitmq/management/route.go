@@ -10,9 +10,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
 	"trine/internal/front/events"
 	"trine/internal/front/socket"
+	"trine/internal/service/auth"
 )
 
 // who says whom a route is for, by the tags that a user has.

@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"trine/internal/front/counters"
 	"trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/service/counters"
 )
 
 // How long samples are kept: of one object, and of the node's total.

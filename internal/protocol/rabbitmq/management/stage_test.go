@@ -13,11 +13,11 @@ import (
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
-	"trine/internal/front/auth"
-	"trine/internal/front/counters"
 	"trine/internal/front/fronttest"
 	"trine/internal/front/socket"
 	amqp "trine/internal/protocol/rabbitmq/amqp091"
+	"trine/internal/service/auth"
+	"trine/internal/service/counters"
 )
 
 // stage is a front end with sockets, and the API over it. The sampler's clock is the

@@ -12,14 +12,14 @@ import (
 	"testing"
 	"time"
 
-	"trine/internal/front/counters"
-	"trine/internal/front/monitor"
-	"trine/internal/front/prom"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/metrics"
 	"trine/internal/protocol/rabbitmq/stream"
 	"trine/internal/protocol/rabbitmq/stream/coordinator"
 	"trine/internal/protocol/rabbitmq/stream/wire"
+	"trine/internal/service/counters"
+	"trine/internal/service/monitor"
+	"trine/internal/util/prom"
 )
 
 // listen starts another listener of the stage, and returns its address.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
+	"trine/internal/service/auth"
 )
 
 // UserLimits are the limits that a user may have.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
+	"trine/internal/service/auth"
 )
 
 // userRoutes are the paths of this file.

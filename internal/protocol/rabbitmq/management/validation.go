@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rabbitmq/declare"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
 )
 
 // CheckEntries returns the first entry of a definitions file that cannot be created, as far as that is known without

@@ -9,8 +9,8 @@ import (
 
 	"trine/internal/core"
 
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/service/auth"
 )
 
 // hostRoutes are the paths of this file.

@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/prom"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/util/prom"
 )
 
 // families are the metrics that are told of each thing, and of all things together.

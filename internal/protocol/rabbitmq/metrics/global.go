@@ -1,9 +1,9 @@
 package metrics
 
 import (
-	"trine/internal/front/prom"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/util/prom"
 )
 
 const globalPrefix = "rabbitmq_global_"

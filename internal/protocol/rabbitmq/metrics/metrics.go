@@ -8,14 +8,14 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/counters"
-	"trine/internal/front/monitor"
-	"trine/internal/front/prom"
 	"trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/mqtt"
 	"trine/internal/protocol/rabbitmq/stream/wire"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/transfer"
+	"trine/internal/service/counters"
+	"trine/internal/service/monitor"
+	"trine/internal/util/prom"
 )
 
 // Options are what the metrics say that the front end does not know.

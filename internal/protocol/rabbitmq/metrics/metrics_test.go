@@ -13,16 +13,16 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 	"trine/internal/core"
 
-	"trine/internal/front/auth"
 	"trine/internal/front/socket"
 	amqp "trine/internal/protocol/rabbitmq/amqp091"
+	"trine/internal/service/auth"
 
-	"trine/internal/front/counters"
 	"trine/internal/front/fronttest"
 	"trine/internal/front/fronttest/boards"
-	"trine/internal/front/monitor"
-	"trine/internal/front/prom"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/counters"
+	"trine/internal/service/monitor"
+	"trine/internal/util/prom"
 )
 
 // stage is a node with a queue of each kind. Each took two messages, and gave one away.

@@ -3,7 +3,7 @@ package metrics
 import (
 	"context"
 
-	"trine/internal/front/prom"
+	"trine/internal/util/prom"
 )
 
 // mqtt adds the MQTT sessions and retained messages whose replicas this node leads, and this node's counters.

@@ -5,10 +5,10 @@ import (
 	"net/url"
 	"time"
 
-	"trine/internal/front/counters"
-	"trine/internal/front/prom"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/service/counters"
+	"trine/internal/util/prom"
 )
 
 // identity says whose metrics a page has: boards join all others with it.

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/prom"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/util/prom"
 )
 
 // row is one thing that has metrics: only what it is is set.

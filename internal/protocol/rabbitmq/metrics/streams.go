@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"trine/internal/front/prom"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/stream/wire"
+	"trine/internal/util/prom"
 )
 
 // streamErrorNames holds RabbitMQ's metric name for each response code of the stream protocol that it counts.

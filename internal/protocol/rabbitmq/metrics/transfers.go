@@ -1,10 +1,10 @@
 package metrics
 
 import (
-	"trine/internal/front/prom"
 	"trine/internal/protocol/rabbitmq/federation"
 	"trine/internal/protocol/rabbitmq/shovel"
 	"trine/internal/protocol/rabbitmq/transfer"
+	"trine/internal/util/prom"
 )
 
 // transfers adds the shovels and federation links of this node.

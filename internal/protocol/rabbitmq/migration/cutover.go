@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/ctxtime"
-	"trine/internal/front/english"
-	"trine/internal/front/links"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/service/links"
+	"trine/internal/util/ctxtime"
+	"trine/internal/util/english"
 )
 
 const (

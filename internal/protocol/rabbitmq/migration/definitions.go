@@ -6,8 +6,8 @@ import (
 	"maps"
 	"slices"
 
-	"trine/internal/front/links"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/service/links"
 )
 
 // definitions returns the sections of the virtual host's definitions, including the users who may access it.

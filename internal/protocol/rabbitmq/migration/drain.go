@@ -10,11 +10,11 @@ import (
 	"sync"
 	"time"
 
-	"trine/internal/front/english"
-	"trine/internal/front/links"
 	"trine/internal/protocol/rabbitmq/client"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/links"
+	"trine/internal/util/english"
 )
 
 // counters is the number of queues that are counted at a time.

@@ -9,13 +9,13 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/links"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/management"
 	"trine/internal/protocol/rabbitmq/transfer"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
+	"trine/internal/service/links"
 )
 
 // Driver is the links.Driver of the kind links.RabbitMQ.

@@ -11,11 +11,11 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
-	"trine/internal/front/ctxtime"
-	"trine/internal/front/links"
 	"trine/internal/protocol/rabbitmq/client"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/service/auth"
+	"trine/internal/service/links"
+	"trine/internal/util/ctxtime"
 )
 
 // The pause between two polls of the management API. After a slow poll, it grows up to refreshIntervalMax.

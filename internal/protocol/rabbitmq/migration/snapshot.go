@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"trine/internal/front/english"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/util/english"
 )
 
 // tagPrefix begins the tags of a link's consumers on the source. The link's name and a colon follow.

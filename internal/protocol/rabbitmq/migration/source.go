@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/links"
 	"trine/internal/protocol/rabbitmq/client"
+	"trine/internal/service/links"
 )
 
 const (

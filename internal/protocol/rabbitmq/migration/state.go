@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/links"
+	"trine/internal/service/links"
 )
 
 // documentPrefix is the prefix of a link's documents. Like the link itself, they are not part of a backup.

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/english"
-	"trine/internal/front/links"
+	"trine/internal/service/links"
+	"trine/internal/util/english"
 )
 
 // Status implements links.Runner. It reports the last poll, and does not contact the source.

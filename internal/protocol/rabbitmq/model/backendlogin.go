@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
-	"trine/internal/front/auth"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
 )
 
 // loginWithBackends logs in a client with a password or a certificate. If a backend is unavailable, the error has the

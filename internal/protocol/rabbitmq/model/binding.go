@@ -5,12 +5,12 @@ import (
 	"encoding/json"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/declare"
 	"trine/internal/protocol/rabbitmq/route"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
 )
 
 // Binding connects an exchange to a queue or to another exchange.

@@ -12,12 +12,12 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/forward"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/interop"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/service/forward"
 )
 
 // RabbitMQ4Version is the cluster version that enables AMQP 1.0 and the stream protocol.

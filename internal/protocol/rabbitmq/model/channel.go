@@ -7,9 +7,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/audit"
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/service/auth"
 )
 
 type (

@@ -10,13 +10,13 @@ import (
 	"sync/atomic"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/auth/oauth"
 	"trine/internal/front/events"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
+	"trine/internal/service/auth/oauth"
 )
 
 // ClientHandler is the protocol's side of a Client. Its methods are called with the lock held.

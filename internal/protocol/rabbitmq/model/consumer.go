@@ -8,12 +8,12 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/counters"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
+	"trine/internal/service/counters"
 )
 
 // ConsumerOptions configures a Consumer. Its functions are called with the lock held.

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"trine/internal/front/counters"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/service/counters"
 )
 
 // Channels and consumers count under their connection's lock. Their counts are added to the shared, atomic counters

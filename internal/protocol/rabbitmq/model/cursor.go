@@ -7,7 +7,7 @@ import (
 	"trine/internal/core/record"
 	"trine/internal/front"
 	"trine/internal/front/interop/convert"
-	"trine/internal/front/tier"
+	"trine/internal/service/tier"
 )
 
 // cursor is a consumer's position in a stream. The connection's lock guards it, except while it is busy: its

@@ -3,10 +3,10 @@ package model
 import (
 	"context"
 
-	"trine/internal/front/auth"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
 )
 
 // RetryOrFail handles the error of a permission check. If a backend has yet to decide, the channel is Busy until it

@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
 )
 
 // internalUser is RabbitMQ's name for the broker as the cause of an event.

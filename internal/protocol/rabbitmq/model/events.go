@@ -5,11 +5,11 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"trine/internal/front/forward"
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/route"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/forward"
 )
 
 // EventOptions configures the exchange amq.rabbitmq.event.

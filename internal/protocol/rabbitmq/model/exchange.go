@@ -2,11 +2,11 @@ package model
 
 import (
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/declare"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
 )
 
 // DeclareExchange creates an exchange, or checks that the existing one is equivalent. With m.Passive, it only checks

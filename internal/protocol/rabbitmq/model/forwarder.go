@@ -11,12 +11,12 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/counters"
-	"trine/internal/front/forward"
 	"trine/internal/front/interop/convert"
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/route"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/service/counters"
+	"trine/internal/service/forward"
 )
 
 // forwarder routes the messages that the broker itself publishes: dead letters, messages of a delayed exchange, and

@@ -5,10 +5,10 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/forward"
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/route"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/service/forward"
 )
 
 const historyReadBytes = 1 << 20

@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/front/events"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
 )
 
 // LoginDelay is how long a protocol keeps a refused connection open, which slows down password guessing.

@@ -8,9 +8,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/audit"
-	"trine/internal/front/counters"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/acl"
+	"trine/internal/service/counters"
 )
 
 // SendTimeout is how long a client may leave its socket unread, as in RabbitMQ. Use it for socket.Options.TakeMax.

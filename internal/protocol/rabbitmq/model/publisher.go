@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/front/interop/convert"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/declare"
@@ -13,6 +12,7 @@ import (
 	"trine/internal/protocol/rabbitmq/route"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
 )
 
 // Mode specifies whether the publisher of a message waits for its Outcome.

@@ -8,11 +8,11 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/declare"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
 )
 
 // ErrQueueLimit is the cause of an error of DeclareQueue if the virtual host may have no more queues.

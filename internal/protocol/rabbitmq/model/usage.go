@@ -6,8 +6,8 @@ import (
 	"sync"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/service/auth"
 )
 
 // usageTracker counts connections and channels to enforce limits. A node counts its own directly, and reads the other

@@ -3,9 +3,9 @@ package mqtt
 import (
 	"strings"
 
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/service/auth"
 )
 
 // checkReservedTopic refuses a topic below $SYS, because monitoring tools take those for the broker's own reports. The

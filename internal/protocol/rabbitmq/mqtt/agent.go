@@ -2,10 +2,10 @@ package mqtt
 
 import (
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/model"
 	amqp "trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
 )
 
 // agent is the server's own client in a virtual host. It publishes outboxes, and consumes the relay queue. It is also

@@ -10,13 +10,13 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/audit/audittest"
-	"trine/internal/front/auth"
 	"trine/internal/front/events"
 	"trine/internal/front/fronttest"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/mqtt/settings"
+	"trine/internal/service/auth"
 )
 
 // restrictedGate denies everything about the queue of the client "denied".

@@ -8,7 +8,6 @@ import (
 	"sync"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/model"
@@ -16,6 +15,7 @@ import (
 	"trine/internal/protocol/rabbitmq/mqtt/session"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
 	amqp "trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
 )
 
 var protocols = map[wire.Version]model.Protocol{wire.V31: model.MQTT310, wire.V311: model.MQTT311, wire.V5: model.MQTT50}

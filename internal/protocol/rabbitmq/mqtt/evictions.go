@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/ctxtime"
 	"trine/internal/protocol/rabbitmq/mqtt/session"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/util/ctxtime"
 )
 
 // An eviction closes a connection that has lost its session. Normally, that is a question to the connection's node. If

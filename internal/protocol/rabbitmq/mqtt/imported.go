@@ -7,8 +7,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
-	"trine/internal/front/ctxtime"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/mqtt/mapping"
@@ -17,6 +15,8 @@ import (
 	"trine/internal/protocol/rabbitmq/topickey"
 	"trine/internal/protocol/rabbitmq/topology"
 	amqp "trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
+	"trine/internal/util/ctxtime"
 )
 
 // A persistent session that was imported from RabbitMQ differs from others in two ways:

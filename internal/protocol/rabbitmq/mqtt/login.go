@@ -8,12 +8,12 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/auth/oauth"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/mqtt/settings"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
 	amqp "trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth/oauth"
 )
 
 // The global parameters that assign clients to virtual hosts.

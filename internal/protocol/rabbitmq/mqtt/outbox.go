@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/ctxtime"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/mqtt/mapping"
 	"trine/internal/protocol/rabbitmq/mqtt/retained"
 	"trine/internal/protocol/rabbitmq/mqtt/session"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/util/ctxtime"
 )
 
 // The leader of the registry publishes the messages that no connection is responsible for in up to three steps, and

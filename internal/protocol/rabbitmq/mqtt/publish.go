@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/declare"
 	"trine/internal/protocol/rabbitmq/model"
@@ -14,6 +13,7 @@ import (
 	"trine/internal/protocol/rabbitmq/mqtt/session"
 	"trine/internal/protocol/rabbitmq/mqtt/topictree"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/service/auth"
 )
 
 // A connection's further packets wait while it has this many publishes, or bytes of them, that are not stored.

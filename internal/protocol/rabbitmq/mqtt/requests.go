@@ -8,7 +8,7 @@ import (
 	"trine/internal/core"
 	codec "trine/internal/core/wire"
 	"trine/internal/front"
-	"trine/internal/front/ctxtime"
+	"trine/internal/util/ctxtime"
 )
 
 // The functions in this file block, so they must not run with a lock held or on an event loop.

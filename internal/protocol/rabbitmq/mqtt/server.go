@@ -13,7 +13,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/ctxtime"
 	"trine/internal/front/socket"
 	"trine/internal/front/statemachine/host"
 	"trine/internal/protocol/rabbitmq/model"
@@ -21,6 +20,7 @@ import (
 	"trine/internal/protocol/rabbitmq/mqtt/settings"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/util/ctxtime"
 )
 
 const (

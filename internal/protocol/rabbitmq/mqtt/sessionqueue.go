@@ -8,7 +8,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/ctxtime"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/mqtt/mapping"
@@ -18,6 +17,7 @@ import (
 	"trine/internal/protocol/rabbitmq/topickey"
 	"trine/internal/protocol/rabbitmq/topology"
 	amqp "trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/util/ctxtime"
 )
 
 // The names of a session's queues are RabbitMQ's. The one for QoS 0 exists only if it was imported, but permissions

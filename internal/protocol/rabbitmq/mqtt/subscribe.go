@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/declare"
 	"trine/internal/protocol/rabbitmq/model"
@@ -14,6 +13,7 @@ import (
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
 	"trine/internal/protocol/rabbitmq/topickey"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/service/auth"
 )
 
 // queueFor returns the name of the queue whose permissions apply to a subscription.

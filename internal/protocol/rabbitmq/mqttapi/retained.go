@@ -7,10 +7,10 @@ import (
 	"unicode/utf8"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/httpjson"
 	"trine/internal/protocol/rabbitmq/mqtt"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/service/auth"
+	"trine/internal/service/httpjson"
 )
 
 // The limits of responses.

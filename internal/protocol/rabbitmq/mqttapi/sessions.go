@@ -6,11 +6,11 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/httpjson"
-	"trine/internal/front/monitor"
 	"trine/internal/protocol/rabbitmq/mqtt"
 	"trine/internal/protocol/rabbitmq/mqtt/settings"
+	"trine/internal/service/auth"
+	"trine/internal/service/httpjson"
+	"trine/internal/service/monitor"
 )
 
 // The states of a session.

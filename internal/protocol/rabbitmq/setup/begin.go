@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/ctxtime"
 	"trine/internal/protocol"
 	"trine/internal/protocol/rabbitmq/management"
 	"trine/internal/protocol/rabbitmq/model"
+	"trine/internal/util/ctxtime"
 )
 
 // firstMax is how long clients wait for the first user of a cluster that has no majority.

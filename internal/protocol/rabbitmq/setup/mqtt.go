@@ -1,12 +1,12 @@
 package setup
 
 import (
-	"trine/internal/front/httpjson"
 	"trine/internal/protocol"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/mqtt"
 	"trine/internal/protocol/rabbitmq/mqtt/settings"
 	"trine/internal/protocol/rabbitmq/mqttapi"
+	"trine/internal/service/httpjson"
 )
 
 // startMQTT starts the MQTT server and its HTTP routes. A node without a listener needs them too, because it may lead

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"trine/internal/front/socket/websocket"
-	"trine/internal/front/textfile"
 	"trine/internal/protocol"
 	"trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/mqtt/settings"
 	"trine/internal/protocol/rabbitmq/stomp"
+	"trine/internal/util/textfile"
 )
 
 // options are the parsed values of --amqp-settings.

@@ -12,10 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"trine/internal/core"
-	"trine/internal/front/httpjson"
-	"trine/internal/front/links"
 	"trine/internal/front/socket"
-	"trine/internal/front/textfile"
 	"trine/internal/protocol"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/amqp091"
@@ -28,6 +25,9 @@ import (
 	"trine/internal/protocol/rabbitmq/mqtt"
 	"trine/internal/protocol/rabbitmq/transfer"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/httpjson"
+	"trine/internal/service/links"
+	"trine/internal/util/textfile"
 )
 
 const port = 5672

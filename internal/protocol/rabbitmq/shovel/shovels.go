@@ -8,13 +8,13 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
-	"trine/internal/front/ctxtime"
 	"trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/client"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/transfer"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
+	"trine/internal/util/ctxtime"
 )
 
 // Kind is the kind of a shovel's transfer, and the component of its parameter.

@@ -10,12 +10,12 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
-	"trine/internal/front/auth/oauth/oauthtest"
 	"trine/internal/front/fronttest"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/service/auth"
+	"trine/internal/service/auth/oauth/oauthtest"
 )
 
 // The transcripts in tests/stomp cover what a client can cause by itself. These tests control the broker and the clock.

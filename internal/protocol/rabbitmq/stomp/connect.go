@@ -8,11 +8,11 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/stomp/wire"
 	amqp "trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
 )
 
 const supportedVersions = "1.0,1.1,1.2"

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
 	"trine/internal/protocol/rabbitmq/model"
+	"trine/internal/service/auth"
 )
 
 func TestChangedTopicPermissionCancelsSubscription(t *testing.T) {

@@ -6,12 +6,12 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/declare"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/topology"
 	amqp "trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
 )
 
 // A subscription's consumer tag is one of these prefixes, followed by its id header or else by its destination.

@@ -18,8 +18,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
-	"trine/internal/front/auth/oauth"
 	"trine/internal/front/events"
 	"trine/internal/front/fronttest"
 	"trine/internal/front/socket"
@@ -27,6 +25,8 @@ import (
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/stream/coordinator"
 	"trine/internal/protocol/rabbitmq/stream/wire"
+	"trine/internal/service/auth"
+	"trine/internal/service/auth/oauth"
 )
 
 const patience = 30 * time.Second

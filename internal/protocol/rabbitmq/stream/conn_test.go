@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/stream/wire"
+	"trine/internal/service/auth"
 )
 
 func TestHandshakeWorksByteByByte(t *testing.T) {

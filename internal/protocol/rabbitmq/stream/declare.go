@@ -4,13 +4,13 @@ import (
 	"strconv"
 	"strings"
 
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/declare"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/stream/wire"
 	"trine/internal/protocol/rabbitmq/topology"
 	amqpwire "trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
 )
 
 // nameMax is the length of the longest name or binding key, as in AMQP 0-9-1.

@@ -7,11 +7,11 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/auth/oauth"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/stream/wire"
 	amqpwire "trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth/oauth"
 )
 
 // FrameMin is the frame size that every connection may use, also during the handshake.

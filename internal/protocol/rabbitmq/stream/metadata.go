@@ -8,10 +8,10 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/stream/wire"
+	"trine/internal/service/auth"
 )
 
 // noLeader is the broker reference of a stream that cannot be used.

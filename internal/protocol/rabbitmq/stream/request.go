@@ -4,12 +4,12 @@ import (
 	"errors"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/stream/wire"
 	"trine/internal/protocol/rabbitmq/topology"
 	amqpwire "trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
 )
 
 // handler serves a command of an open connection. It must finish the request exactly once.

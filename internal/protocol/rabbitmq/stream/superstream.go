@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/declare"
 	"trine/internal/protocol/rabbitmq/model"
@@ -12,6 +11,7 @@ import (
 	"trine/internal/protocol/rabbitmq/stream/wire"
 	"trine/internal/protocol/rabbitmq/topology"
 	amqpwire "trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
 )
 
 // PartitionsMax limits the partitions of a new super stream.

@@ -10,7 +10,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/jobs"
+	"trine/internal/service/jobs"
 )
 
 var claimValue = []byte("{}")

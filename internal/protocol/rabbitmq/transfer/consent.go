@@ -10,8 +10,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/service/auth"
 )
 
 // The runtime's documents. Every release omits the prefix "cluster/" from backups, so a restore brings no consent.

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"trine/internal/front/fronttest"
-	"trine/internal/front/outbound"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/client"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/util/outbound"
 )
 
 // fakeBroker serves one channel. It rejects every published message, and closes a connection that reads nothing for

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/client"
+	"trine/internal/service/auth"
 )
 
 // pipeListener is the listener for connections to the local cluster. The front end serves them like any others, so

@@ -4,12 +4,12 @@ import (
 	"net"
 	"testing"
 
-	"trine/internal/front/auth"
-	"trine/internal/front/auth/oauth"
 	"trine/internal/front/fronttest"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/client"
+	"trine/internal/service/auth"
+	"trine/internal/service/auth/oauth"
 )
 
 func TestLocalEndLogsInAsItsAuthor(t *testing.T) {

@@ -16,12 +16,12 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/events"
 	"trine/internal/front/interop"
-	"trine/internal/front/jobs"
-	"trine/internal/front/outbound"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/client"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/service/jobs"
+	"trine/internal/util/outbound"
 )
 
 // reconcileInterval is how often a node compares the transfers that it runs with those that it should run.

@@ -4,10 +4,10 @@ import (
 	"slices"
 
 	"trine/internal/front"
-	"trine/internal/front/auth"
 	"trine/internal/protocol"
 	"trine/internal/protocol/rabbitmq/client"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/service/auth"
 )
 
 // JobsOf returns the shovels, upstreams and upstream sets that a user has started, or whose URIs log in as that user.

@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/ctxtime"
 	"trine/internal/front/events"
-	"trine/internal/front/jobs"
 	"trine/internal/protocol/rabbitmq/client"
+	"trine/internal/service/jobs"
+	"trine/internal/util/ctxtime"
 )
 
 const (

@@ -4,9 +4,9 @@ import (
 	"encoding/json"
 	"strings"
 
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/auth"
 )
 
 // need is one thing that a request needs: the resource stands in the field of that name,

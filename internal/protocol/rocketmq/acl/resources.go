@@ -1,6 +1,6 @@
 package acl
 
-import "trine/internal/front/auth"
+import "trine/internal/service/auth"
 
 // Needs returns the permissions that a RocketMQ request needs to perform op on a topic or group. It is for requests
 // that arrive through another interface. A name that identifies nothing needs the permission to alter the cluster.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
+	"trine/internal/service/auth"
 )
 
 // What there may be for all.

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/auth"
 )
 
 // Serve takes the requests about users and rules: codes 50 to 54, and 3001 to 3010. They

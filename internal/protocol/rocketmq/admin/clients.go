@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front/tier"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/tier"
 )
 
 // runningInfo takes code 307: what a consumer says of itself.

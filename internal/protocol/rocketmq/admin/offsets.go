@@ -6,10 +6,10 @@ import (
 	"strconv"
 
 	"trine/internal/core"
-	"trine/internal/front/tier"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/tier"
 )
 
 // ends is where a queue begins and ends, and when its last message was stored.

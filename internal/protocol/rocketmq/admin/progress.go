@@ -7,12 +7,12 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/tier"
 	"trine/internal/protocol/rocketmq/nameserver"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/stats"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/tier"
 )
 
 // place is how far a group is in a queue.

@@ -12,12 +12,12 @@ import (
 	"sync"
 	"time"
 
-	"trine/internal/front/monitor"
-	"trine/internal/front/prom"
 	"trine/internal/protocol/rocketmq/nameserver"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/stats"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/monitor"
+	"trine/internal/util/prom"
 )
 
 // runtimeNames are the names that rocketmq-exporter has for what brokers say of themselves (code 28).

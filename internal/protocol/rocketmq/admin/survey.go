@@ -10,9 +10,9 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
-	"trine/internal/front/monitor"
 	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/service/monitor"
 )
 
 // Survey is what operators see of RocketMQ's groups, and change: a survey.Keeper.

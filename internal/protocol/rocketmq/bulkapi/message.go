@@ -11,11 +11,11 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/front/bulk"
 	"trine/internal/front/interop/convert"
 	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/bulk"
 )
 
 // property maps one of bulk.RocketMQProperties to a system property.

@@ -8,14 +8,14 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/bulk"
 	"trine/internal/front/interop/convert"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq"
 	"trine/internal/protocol/rocketmq/proxy"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/auth"
+	"trine/internal/service/bulk"
 )
 
 // Protocol implements bulk.Protocol.

@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/httpjson"
-	"trine/internal/front/monitor"
 	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/service/auth"
+	"trine/internal/service/httpjson"
+	"trine/internal/service/monitor"
 )
 
 // Broker describes a broker name, which is a master and its slaves.

@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/httpjson"
-	"trine/internal/front/monitor"
 	"trine/internal/protocol/rocketmq/admin"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/auth"
+	"trine/internal/service/httpjson"
+	"trine/internal/service/monitor"
 )
 
 // Group is the request to create or change a consumer group. Settings have RocketMQ's names.

@@ -6,12 +6,12 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
-	"trine/internal/front/httpjson"
 	"trine/internal/protocol"
 	"trine/internal/protocol/rocketmq"
 	"trine/internal/protocol/rocketmq/acl"
 	"trine/internal/protocol/rocketmq/admin"
+	"trine/internal/service/auth"
+	"trine/internal/service/httpjson"
 )
 
 const prefix = "/api/trine/v1/rocketmq/"

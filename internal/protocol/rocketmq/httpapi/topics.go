@@ -7,11 +7,11 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/httpjson"
-	"trine/internal/front/monitor"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/auth"
+	"trine/internal/service/httpjson"
+	"trine/internal/service/monitor"
 )
 
 // Topic is the request to create or change a topic. An omitted field keeps its value, or has mqadmin's default.

@@ -7,12 +7,12 @@ import (
 	"strconv"
 
 	"trine/internal/core"
-	"trine/internal/front/tier"
 	"trine/internal/protocol/rocketmq/lite/dispatch"
 	"trine/internal/protocol/rocketmq/pop"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/tier"
 )
 
 const (

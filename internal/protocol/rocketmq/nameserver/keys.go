@@ -14,8 +14,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/textfile"
 	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/util/textfile"
 )
 
 // Keys is a NameServer's key-value table.

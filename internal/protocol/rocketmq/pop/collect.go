@@ -7,9 +7,9 @@ import (
 	"trine/internal/core/record"
 	"trine/internal/front/interop/convert"
 	"trine/internal/front/position"
-	"trine/internal/front/tier"
 	"trine/internal/protocol/rocketmq/pop/ledger"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/tier"
 )
 
 // collect takes from what was read what fits; false: there is nothing to be written.

@@ -5,9 +5,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/position"
-	"trine/internal/front/tier"
 	"trine/internal/protocol/rocketmq/pop/ledger"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/tier"
 )
 
 // amend writes down what was found to be otherwise than the ledger has it, and notes

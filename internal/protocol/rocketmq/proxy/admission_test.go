@@ -17,11 +17,11 @@ import (
 	grpcstatus "google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/proxy/v2"
 	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/service/auth"
 )
 
 func (s *served) connect() *grpc.ClientConn {

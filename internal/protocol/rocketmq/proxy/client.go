@@ -13,10 +13,10 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/front/events"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/proxy/v2"
+	"trine/internal/service/auth"
 )
 
 // identity is by what a client is known over all its connections.

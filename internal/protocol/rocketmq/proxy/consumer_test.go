@@ -13,11 +13,11 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
 	"trine/internal/protocol/rocketmq/admin"
 	"trine/internal/protocol/rocketmq/proxy/v2"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/auth"
 )
 
 func TestPrefixedNamesTakePrecedenceOverPlainNames(t *testing.T) {

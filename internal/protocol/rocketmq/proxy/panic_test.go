@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/panics"
 	"trine/internal/front/socket"
 	"trine/internal/node"
 	"trine/internal/protocol/rocketmq/proxy/v2"
+	"trine/internal/util/panics"
 )
 
 func containPanics(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 
 	"google.golang.org/grpc"
 
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rocketmq/acl"
 	"trine/internal/protocol/rocketmq/proxy/v2"
+	"trine/internal/service/auth"
 )
 
 // The broker authorizes every request that a call is translated into. The checks here are for what the server answers

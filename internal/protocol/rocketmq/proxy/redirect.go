@@ -6,9 +6,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/service/auth"
 )
 
 var _ socket.Redirectable = (*link)(nil)

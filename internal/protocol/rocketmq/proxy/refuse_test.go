@@ -14,11 +14,11 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/proxy/v2"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/auth"
 )
 
 func TestLargeMessagesAtOnceAllArriveInLittleMemory(t *testing.T) {

@@ -9,10 +9,10 @@ import (
 	"sync"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
 	"trine/internal/protocol/rocketmq/proxy/v2"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/auth"
 )
 
 var typeNames = map[string]v2.MessageType{"NORMAL": v2.MessageType_NORMAL, "FIFO": v2.MessageType_FIFO,

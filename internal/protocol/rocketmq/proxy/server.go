@@ -13,12 +13,12 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/auth"
 	"trine/internal/front/events"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq"
 	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/proxy/v2"
+	"trine/internal/service/auth"
 )
 
 // Name is the listeners' name, in logs and for operators.

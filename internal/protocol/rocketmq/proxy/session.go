@@ -11,11 +11,11 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/audit"
-	"trine/internal/front/auth"
 	"trine/internal/front/events"
-	"trine/internal/front/panics"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/auth"
+	"trine/internal/util/panics"
 )
 
 // session is a client's connection to the broker inside this process: a Wire without a socket. Requests

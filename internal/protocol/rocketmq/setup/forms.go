@@ -1,9 +1,9 @@
 package setup
 
 import (
-	"trine/internal/front/auth"
 	"trine/internal/protocol"
 	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/service/auth"
 )
 
 var messageTypeField = protocol.FormField{Name: "message_type", Label: "Message type", Options: [][2]string{

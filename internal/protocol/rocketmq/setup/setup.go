@@ -10,8 +10,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"trine/internal/core"
-	"trine/internal/front/auth"
-	"trine/internal/front/httpjson"
 	"trine/internal/protocol"
 	"trine/internal/protocol/rocketmq"
 	"trine/internal/protocol/rocketmq/bulkapi"
@@ -20,6 +18,8 @@ import (
 	"trine/internal/protocol/rocketmq/nameserver/route"
 	"trine/internal/protocol/rocketmq/proxy"
 	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/service/auth"
+	"trine/internal/service/httpjson"
 )
 
 // The standard ports.

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"strings"
 
-	"trine/internal/front/textfile"
+	"trine/internal/util/textfile"
 )
 
 // The names of RocketMQ's TLS settings.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/counters"
+	"trine/internal/service/counters"
 )
 
 // Broker counts what this node did for one broker name: clients ask for the figures of those.

@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 
 	"trine/internal/core"
-	"trine/internal/front/counters"
 	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/service/counters"
 )
 
 // Figures are one node's. Safe for any goroutine.

@@ -10,7 +10,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/interop"
-	"trine/internal/front/monitor"
+	"trine/internal/service/monitor"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"trine/internal/backup"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
-	"trine/internal/front/monitor"
+	"trine/internal/service/monitor"
 	"trine/internal/standby"
 )
 

@@ -9,7 +9,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/interop"
-	"trine/internal/front/monitor"
+	"trine/internal/service/monitor"
 	"trine/internal/standby"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"trine/internal/front/audit"
 	"trine/internal/front/audit/audittest"
-	"trine/internal/front/auth"
 	"trine/internal/front/socket"
+	"trine/internal/service/auth"
 )
 
 type auditedWire struct {

@@ -6,12 +6,12 @@ import (
 	"strings"
 	"testing"
 
-	"trine/internal/front/auth"
 	"trine/internal/front/fronttest"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/amqp10/encoding"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
 )
 
 type object = map[string]any
