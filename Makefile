@@ -70,14 +70,14 @@ soak: build ## run all protocols under random faults, as root; SEED and DURATION
 
 suites: ## run all AMQP 1.0 and stream clients, both test matrices, and public test suites; tests/suites/run describes the options
 	./tests/install --long
-	$(GO) test -tags full,long -count=1 -timeout 30m ./tests/rabbitmqclients
-	TRINE_TEST_TIERED=1 $(GO) test -tags full,long -p 1 -count=1 -timeout 30m ./tests/clients ./tests/rabbitmqclients
-	$(GO) test -tags full,long -count=1 -timeout 30m -run AllCopies ./tests/copies
-	$(GO) test -tags full,long -count=1 -timeout 60m -run AllDisturbances ./tests/connected
-	$(GO) test -tags full,long -count=1 -timeout 30m ./tests/tiering ./tests/helm
+	$(GO) test -tags full,long -count=1 -timeout 30m ./tests/protocol/rabbitmqclients
+	TRINE_TEST_TIERED=1 $(GO) test -tags full,long -p 1 -count=1 -timeout 30m ./tests/protocol/clients ./tests/protocol/rabbitmqclients
+	$(GO) test -tags full,long -count=1 -timeout 30m -run AllCopies ./tests/failure/copies
+	$(GO) test -tags full,long -count=1 -timeout 60m -run AllDisturbances ./tests/failure/connected
+	$(GO) test -tags full,long -count=1 -timeout 30m ./tests/failure/tieredstorage ./tests/operation/helm
 	ARCHIVES=all $(GO) test -tags full -count=1 -timeout 30m ./tests/released
-	$(GO) test -tags full,long -count=1 -timeout 60m ./tests/sizes
-	$(GO) test -tags full,long -count=1 -timeout 30m -v -run AtScale ./tests/mqttfaults
+	$(GO) test -tags full,long -count=1 -timeout 60m ./tests/protocol/sizes
+	$(GO) test -tags full,long -count=1 -timeout 30m -v -run AtScale ./tests/failure/mqttfaults
 	./tests/suites/run
 
 bench: build ## run the benchmarks

@@ -3,11 +3,11 @@ package main
 import (
 	"testing"
 
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 func TestNodeRunsTheConfiguredNumberOfEventLoops(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	sixteenCores := []string{"env", "-u", "TRINE_EVENT_LOOPS", "GOMAXPROCS=16"}
 	for _, c := range []struct {

@@ -12,8 +12,8 @@ import (
 
 	paho "github.com/eclipse/paho.mqtt.golang"
 
-	"trine/tests/nodes"
-	"trine/tests/tier"
+	"trine/tests/support/nodes"
+	"trine/tests/support/testtier"
 )
 
 // mqttNode is a node with sessions and retained messages, as operators see it.
@@ -67,7 +67,7 @@ func (n *mqttNode) expectAt(path string, patterns ...string) {
 }
 
 func TestOperatorsManageMQTTSessionsAndRetainedMessages(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	const host = "127.0.219.3"
 	p := startOn(t, host, "--mqtt", host+":1883", "--web-mqtt", host+":15675")

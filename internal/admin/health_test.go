@@ -15,7 +15,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/fronttest"
 	"trine/internal/service/auth"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // TestOnlyCopiesOnLivingNodesCount: the catalog keeps the last copy in sync, and a voter a voter, when its node dies.
@@ -51,7 +51,7 @@ func TestOnlyCopiesOnLivingNodesCount(t *testing.T) {
 
 // TestStatusAnswersWhileOtherNodesHang asks a node whose peers accept requests and never answer.
 func TestStatusAnswersWhileOtherNodesHang(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	b := fronttest.New(fronttest.Nodes(3))
 	defer b.Close()

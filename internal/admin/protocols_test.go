@@ -1,3 +1,3 @@
 package admin
 
-import _ "trine/tests/protocols"
+import _ "trine/tests/support/protocols"

@@ -12,7 +12,7 @@ import (
 	"trine/internal/core/record"
 	"trine/internal/front"
 	"trine/internal/node"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 type plainNode struct{ *node.Node }
@@ -24,7 +24,7 @@ func (n plainNode) Log() front.Log         { return n.Node.Log() }
 
 // A restored message belongs to no transaction: nobody could end it.
 func TestABackupHasWhatWasCommittedAndNothingElse(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	quiet := slog.New(slog.DiscardHandler)
 	start := func() *node.Node {
 		n := startNode(t, t.TempDir())

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	testnodes "trine/tests/nodes"
+	testnodes "trine/tests/support/nodes"
 )
 
 // commits is what members of a group were told of their commits: the last offset of each partition.

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"testing"
 
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 func TestInterruptedDrillReportsNoLoss(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	program := broker(t)
 	alone(t)
 	ctx, interrupt := context.WithCancel(t.Context())

@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	testnodes "trine/tests/nodes"
+	testnodes "trine/tests/support/nodes"
 )
 
 // download fetches what the tests need from the network, which they cannot reach from their network namespace.

@@ -15,7 +15,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/drill/mqttclient"
 	"trine/internal/launch"
-	testnodes "trine/tests/nodes"
+	testnodes "trine/tests/support/nodes"
 )
 
 // trio is three nodes of which each may run another program, on loopback addresses of their own.

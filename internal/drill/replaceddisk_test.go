@@ -10,13 +10,13 @@ import (
 	"testing"
 	"time"
 
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // TestReplacedDiskProcedureEndsWithAHealthyCluster follows "Replace a disk" of the manual on a node that had the
 // only replica of two queues, and then restarts all nodes.
 func TestReplacedDiskProcedureEndsWithAHealthyCluster(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	program := broker(t)
 	alone(t)
 	c := newTrio(t)

@@ -8,7 +8,7 @@ import (
 	"os/exec"
 	"testing"
 
-	testnodes "trine/tests/nodes"
+	testnodes "trine/tests/support/nodes"
 )
 
 // releases are the earlier ones whose nodes may share a cluster with this one's: their commits, and the cluster

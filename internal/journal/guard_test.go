@@ -9,7 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/journal/vfs"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // busy writes to one stream of either write path, cleans and closes, until the journal takes
@@ -39,7 +39,7 @@ func busy(j *Journal) (synced, unsynced core.Index) {
 }
 
 func TestNoDiskErrorLosesAcknowledgedEntries(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	fired := map[vfs.Op]int{}
 	for _, op := range []vfs.Op{vfs.OpWrite, vfs.OpSync, vfs.OpSyncDir, vfs.OpCreate, vfs.OpOpen, vfs.OpRename, vfs.OpRemove, vfs.OpTruncate} {
 		for _, errno := range []syscall.Errno{syscall.ENOSPC, syscall.EDQUOT, syscall.EIO, syscall.EROFS} {

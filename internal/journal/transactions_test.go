@@ -13,7 +13,7 @@ import (
 	"trine/internal/core/record"
 	memory "trine/internal/core/stream"
 	"trine/internal/journal/vfs"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // written is a record as the model has it.
@@ -254,7 +254,7 @@ func (w *transacted) check(bytesMax int) {
 
 // TestACompactedStreamKeepsWhatWasCommitted appends, commits, aborts, cleans, forgets and restarts in any order.
 func TestACompactedStreamKeepsWhatWasCommitted(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	gone := 0
 	rapid.Check(t, func(rt *rapid.T) {
 		w := newTransacted(t, core.Keep{Compact: true, SegmentBytes: 300,
@@ -308,7 +308,7 @@ func TestACompactedStreamKeepsWhatWasCommitted(t *testing.T) {
 
 // TestAbortedTransactionsLeaveNothing: neither their records nor their markers, and no list of them.
 func TestAbortedTransactionsLeaveNothing(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	w := newTransacted(t, core.Keep{Compact: true, SegmentBytes: 4000, TombstoneMs: 60_000})
 	bytes := func() (n int64) {
 		for i := range w.j.streams[3].parts {

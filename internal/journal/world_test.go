@@ -8,7 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/journal/vfs"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // world is a journal beside its model.
@@ -323,7 +323,7 @@ func (w *world) filling() {
 // TestWhatWasAcknowledgedComesBack compares a journal with a model while it is
 // killed, and the power is cut, at every step that it takes on its disk.
 func TestWhatWasAcknowledgedComesBack(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	checked := 0
 	rapid.Check(t, func(t *rapid.T) {
 		w := &world{t: t, streams: map[core.StreamID]*modelStream{}, now: 1_000_000,

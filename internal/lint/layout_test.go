@@ -120,7 +120,7 @@ var plants = []planted{
 
 	{"comments", "internal/node/a.go", ``, "internal/node: add a doc.go"},
 	{"comments", "release/a.go", ``, "release: add a doc.go"},
-	{"comments", "tests/faults/a_test.go", ``, ""},
+	{"comments", "tests/failure/faults/a_test.go", ``, ""},
 }
 
 // TestEveryRuleFindsWhatIsPlanted proves that each rule can fail.

@@ -10,7 +10,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/journal/vfs"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 type appended chan error
@@ -82,7 +82,7 @@ func TestANodeEndsWhenTheFlushBehindAFullDiskFails(t *testing.T) {
 }
 
 func TestANodeEndsWhenItsDirectoryIsDeleted(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	fs, n, append := alone(t, core.FlushEach)
 	if err := append(); err != nil {
 		t.Fatal(err)

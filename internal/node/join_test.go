@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // startAll starts empty nodes at once and gives them in the order of their ids.
@@ -130,7 +130,7 @@ func TestABusyPortIsRefusedWithWhatToDo(t *testing.T) {
 }
 
 func TestANodeOfAnotherClusterEndsWithTheReason(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	_, b, at := pairOf(t)
 	free := freeAddresses(t, 1)
 	stranger := mustStart(t, setup{id: 3, cluster: 6, listen: free[0],
@@ -146,7 +146,7 @@ func TestANodeOfAnotherClusterEndsWithTheReason(t *testing.T) {
 }
 
 func TestACloneEndsWithTheReasonAndTheOriginalGoesOn(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	a, b, at := pairOf(t)
 	beats := time.NewTicker(20 * time.Millisecond)
 	defer beats.Stop()

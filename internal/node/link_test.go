@@ -11,7 +11,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/shard"
 	wire "trine/internal/peerwire"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 func TestMessagesArriveInOrderOnBothLanes(t *testing.T) {
@@ -222,7 +222,7 @@ func TestNoMessageComesAfterItsLinkEnded(t *testing.T) {
 }
 
 func TestAReaderWaitsForALoopThatIsBehind(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	a, b, _ := pairOf(t)
 	hold := make(chan struct{})
 	b.onLoop(func() { <-hold })

@@ -9,7 +9,7 @@ import (
 	"trine/internal/core/shard"
 	"trine/internal/journal"
 	"trine/internal/journal/vfs"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // taker is a consumer whose messages are settled with their delivery.
@@ -40,7 +40,7 @@ func largestSegment(fs *vfs.MemFS) (name string, size int64) {
 }
 
 func TestAQueueDeliversWhatItsDiskDidNotLose(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	const messages = 400
 	fs := vfs.NewMemFS()
 	cfg := Config{Node: 1, Dir: "d", FS: fs, Listen: "127.0.0.1:0", Options: shard.Options{TailBytes: 20_000},

@@ -12,7 +12,7 @@ import (
 	wire "trine/internal/peerwire"
 )
 
-// The loss of real packets is tested in tests/faults.
+// The loss of real packets is tested in tests/failure/faults.
 
 func TestBothEndsCountTheSameBytes(t *testing.T) {
 	for _, secret := range []string{"", "a secret of two nodes"} {

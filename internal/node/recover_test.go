@@ -13,7 +13,7 @@ import (
 	"trine/internal/core/recovery"
 	"trine/internal/journal"
 	"trine/internal/journal/vfs"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // fill appends n records through a node and waits until all are acknowledged.
@@ -79,7 +79,7 @@ func (c *cluster) startAll(ids ...core.NodeID) {
 
 // TestSurvivorsChooseTheLongestCopies: two of five are left, which died one after the other.
 func TestSurvivorsChooseTheLongestCopies(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	c := newCluster(t, 5)
 	var all []*core.Stream
 	for i, p := range []core.Policy{core.Majority(5), core.Majority(3), core.Mirror(5, core.FlushEach), core.InSync(3, 2, core.FlushLazy)} {

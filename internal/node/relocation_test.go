@@ -11,7 +11,7 @@ import (
 
 	"trine/internal/core"
 	wire "trine/internal/peerwire"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 const relocationSecret = "a secret of the cluster"
@@ -68,7 +68,7 @@ func TestHostNameIsUsedAgainWhenTheNewAddressIsVacated(t *testing.T) {
 }
 
 func TestHostNameIsUsedAgainWhenTheNewAddressIsSilent(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	free := freeAddresses(t, 1)
 	silent, err := net.Listen("tcp", ownHost+":0")
 	if err != nil {
@@ -84,7 +84,7 @@ func TestHostNameIsUsedAgainWhenTheNewAddressIsSilent(t *testing.T) {
 }
 
 func TestOnlyAnAuthenticatedPeerWithAHostNameIsSearchedFor(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	for name, c := range map[string]struct {
 		secret                    string
 		plainToo, numeric, search bool

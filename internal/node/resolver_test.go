@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 func TestPeersLinkThroughASlowNameServerAndKeepTheLastAddress(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	free := freeAddresses(t, 2)
 	var down atomic.Bool
 	lookup := func(ctx context.Context, _, _ string) ([]netip.Addr, error) {
@@ -52,7 +52,7 @@ func TestPeersLinkThroughASlowNameServerAndKeepTheLastAddress(t *testing.T) {
 
 // TestWrongNodeBehindAHostNameIsRetried resolves the name of node 2 to node 3, as a stale DNS entry would.
 func TestWrongNodeBehindAHostNameIsRetried(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	other := mustStart(t, setup{id: 3, listen: freeAddresses(t, 1)[0]})
 	lookup := func(context.Context, string, string) ([]netip.Addr, error) {
 		return []netip.Addr{netip.MustParseAddr(ownHost)}, nil

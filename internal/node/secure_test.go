@@ -9,7 +9,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/journal/vfs"
 	"trine/internal/node/secret"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // guarded is a node on a disk that stays, which is started with one secret or another.
@@ -59,7 +59,7 @@ func linked(t *testing.T, a, b *guarded) {
 }
 
 func TestARunningClusterIsGivenASecretNodeByNode(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel() // each waits for refusalMax
 	const text = "a secret of two nodes"
 	a, b := pairOfGuarded(t, "")
@@ -89,7 +89,7 @@ func TestARunningClusterIsGivenASecretNodeByNode(t *testing.T) {
 }
 
 func TestNodesWithDifferentSecretsSaySoOnBothSides(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel() // each waits for refusalMax
 	a, b := pairOfGuarded(t, "a secret of two nodes")
 	linked(t, a, b)
@@ -108,7 +108,7 @@ func TestNodesWithDifferentSecretsSaySoOnBothSides(t *testing.T) {
 // TestANodeWithASecretWaitsForOnesWithout: it does not end, since a proxy whose node is down
 // looks the same, and it says what may be wrong.
 func TestANodeWithASecretWaitsForOnesWithout(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel() // each waits for refusalMax
 	a, b := pairOfGuarded(t, "")
 	linked(t, a, b)
@@ -124,7 +124,7 @@ func TestANodeWithASecretWaitsForOnesWithout(t *testing.T) {
 }
 
 func TestANewClusterIsRefusedWhereNodesWouldNotKnowEachOther(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel() // each waits for refusalMax
 	free := freeAddresses(t, 2)
 	at := map[core.NodeID]string{1: free[0], 2: free[1]}

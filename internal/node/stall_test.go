@@ -10,7 +10,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/shard"
 	"trine/internal/journal/vfs"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // stall makes calls hang until resume is called or the test ends.
@@ -144,7 +144,7 @@ func TestPeerIsHeardWhileItsMessageHangsOnTheDisk(t *testing.T) {
 
 // TestNodeAnswersWhileEveryCallToItsDiskHangs covers what status, metrics, handshakes and a stop need.
 func TestNodeAnswersWhileEveryCallToItsDiskHangs(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	for _, flush := range []core.Flush{core.FlushEach, core.FlushLazy} {
 		fs, n, write := alone(t, flush)
 		if err := write(); err != nil {

@@ -31,7 +31,7 @@ type container struct {
 // TestFilesForContainersDescribeNodesThatStart reads each service's variables as the image does.
 func TestFilesForContainersDescribeNodesThatStart(t *testing.T) {
 	files, err := filepath.Glob("../../deploy/*/*.yaml")
-	files = slices.DeleteFunc(files, func(f string) bool { return strings.Contains(f, "/deploy/helm/") }) // see tests/helm
+	files = slices.DeleteFunc(files, func(f string) bool { return strings.Contains(f, "/deploy/helm/") }) // see tests/operation/helm
 	if err != nil || len(files) < 5 {
 		t.Fatalf("%v %v", files, err)
 	}

@@ -9,7 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // elect has a node's copy of a stream go on without its group.
@@ -127,7 +127,7 @@ func TestACopyThatGoesOnAloneKeepsWhatItHas(t *testing.T) {
 
 // TestGroupsThatGoOnWithOneCopyLoseOnlyWhatThatLacks, with nodes that die in the middle of it and such that come back.
 func TestGroupsThatGoOnWithOneCopyLoseOnlyWhatThatLacks(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	from, n := 1, seeds(t, 6)
 	if s := os.Getenv("SIM_SEED"); s != "" {

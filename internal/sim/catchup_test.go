@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 const (
@@ -30,7 +30,7 @@ type busyLink struct {
 }
 
 func TestCatchUpFillsTheLinkWithoutDelayingLiveWrites(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	const ms = core.Millisecond
 	raft, inSync := core.Majority(3), core.InSync(3, 2, core.FlushLazy)
@@ -39,7 +39,7 @@ func TestCatchUpFillsTheLinkWithoutDelayingLiveWrites(t *testing.T) {
 		{name: "Raft60ms", roundTrip: 60 * ms, policy: raft, streams: 1, backlog: 100e6, record: 100_000},
 		{name: "OnlyTails10ms", roundTrip: 10 * ms, policy: inSync, streams: 30, backlog: 30e6, record: 20_000},
 	}
-	for _, s := range tier.Pick(scenarios, append(scenarios,
+	for _, s := range testtier.Pick(scenarios, append(scenarios,
 		busyLink{name: "Raft1ms", roundTrip: ms, policy: raft, streams: 1, backlog: 30e6, record: 20_000},
 		busyLink{name: "Raft10ms", roundTrip: 10 * ms, policy: raft, streams: 1, backlog: 30e6, record: 20_000},
 		busyLink{name: "Partition10ms", roundTrip: 10 * ms, policy: inSync, streams: 1, backlog: 30e6, record: 20_000},
@@ -52,7 +52,7 @@ func TestCatchUpFillsTheLinkWithoutDelayingLiveWrites(t *testing.T) {
 }
 
 func TestCatchUpKeepsTheRateLimits(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	const rate, backlog = 500_000, 2_000_000
 	for _, limit := range []core.Copying{{TakeBytesMax: rate}, {GiveBytesMax: rate}} {

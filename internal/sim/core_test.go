@@ -7,7 +7,7 @@ import (
 	"trine/internal/core/record"
 	"trine/internal/core/shard"
 	"trine/internal/journal/vfs"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // serves says whether a stream takes an append at a node within a time.
@@ -116,7 +116,7 @@ func TestASessionGoesOnWhereItsStreamLostATail(t *testing.T) {
 // TestAMoveTakesNoLeadershipAway: a primary acknowledges alone. Its home is moved while
 // clients append, and nothing acknowledged is lost, nor refused.
 func TestAMoveTakesNoLeadershipAway(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	for name, p := range map[string]core.Policy{"primary": core.Primary(2, core.FlushLazy),
 		"single": core.Single(core.FlushEach), "mirror": core.Mirror(2, core.FlushEach)} {
@@ -298,7 +298,7 @@ func batched(w *World, n *Node, st *core.Stream, seq int32) error {
 // killed before the seal holds, for one copy is stopped. Who leads then finds the seal, and
 // what it acknowledged must not be cut with the change.
 func TestNothingIsAppendedBehindASeal(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	for seed := uint64(1); seed <= 10; seed++ {
 		w := start(t, seed, 3)
@@ -361,13 +361,13 @@ func TestNothingIsAppendedBehindASeal(t *testing.T) {
 // TestRetentionIsSeenAtOnce: a stream that keeps little is written on; the disks let the
 // oldest go, and where it begins is known at once, at its leader and on every copy.
 func TestRetentionIsSeenAtOnce(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	retained(t, false)
 }
 
 // TestAChangedRetentionCountsAtOnce: what a stream keeps is changed while it is written.
 func TestAChangedRetentionCountsAtOnce(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	retained(t, true)
 }
 

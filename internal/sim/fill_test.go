@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // clock notes how long appends that come on schedule take.
@@ -44,7 +44,7 @@ func (c *clock) at(q float64) core.Time {
 // TestAFillHardlyDelaysWhoAppends: a mirrored stream of 64 MB gains a copy while 2,000
 // messages a second come. All nodes share one disk, which is worse than any cluster.
 func TestAFillHardlyDelaysWhoAppends(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	run := func(gain bool) (c *clock, took core.Time) {
 		w := start(t, 1, 3)
@@ -132,7 +132,7 @@ func bodies(t *testing.T, w *World, st core.StreamID, at ...core.NodeID) (ns []i
 // TestACopyThatIsOutrunComesNearer: while a stream of 2 MB gains a copy, 40 times as much is
 // written as its leader keeps in memory. Each checkpoint brings what the last one lacked.
 func TestACopyThatIsOutrunComesNearer(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	for _, p := range []core.Policy{core.Mirror(3, core.FlushEach), core.InSync(3, 2, core.FlushLazy), core.Majority(3)} {
 		t.Run(p.Mode(), func(t *testing.T) {
@@ -176,7 +176,7 @@ func TestACopyThatIsOutrunComesNearer(t *testing.T) {
 // TestAFillLacksNothingWhereItsCheckpointChanges: while the last piece is on its way to a slow
 // disk, the leader begins another epoch and sends a checkpoint that stands for more.
 func TestAFillLacksNothingWhereItsCheckpointChanges(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	for seed := uint64(1); seed < 10; seed++ {
 		w := NewWorld(seed, 3)
@@ -208,7 +208,7 @@ func TestAFillLacksNothingWhereItsCheckpointChanges(t *testing.T) {
 
 // TestANodeThatWasAwayFetchesWhatItMissed, and not all that was there before.
 func TestANodeThatWasAwayFetchesWhatItMissed(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	for _, p := range []core.Policy{core.Mirror(3, core.FlushEach), core.InSync(3, 2, core.FlushLazy), core.Majority(3)} {
 		t.Run(p.Mode(), func(t *testing.T) {
@@ -248,7 +248,7 @@ func TestANodeThatWasAwayFetchesWhatItMissed(t *testing.T) {
 // TestACopyThatHadMoreThanItsNewLeaderKeepsItsBody: an election that may lose what was
 // acknowledged takes the end of a copy's log, and nothing of what both had.
 func TestACopyThatHadMoreThanItsNewLeaderKeepsItsBody(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	w := start(t, 1, 5)
 	p := core.Policy{Copies: 3, MinInSync: 1, Commit: core.CommitInSync, Election: core.ElectAny, Flush: core.FlushEach}
@@ -301,7 +301,7 @@ func TestACopyThatHadMoreThanItsNewLeaderKeepsItsBody(t *testing.T) {
 // TestACopyThatCameBackOutlivesAStart: a stream leaves a node and returns. When the node
 // starts, it hears both again.
 func TestACopyThatCameBackOutlivesAStart(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	for _, p := range []core.Policy{core.Pair(2, 1, core.FlushEach), core.Mirror(2, core.FlushEach), core.Majority(3)} {
 		t.Run(p.Mode(), func(t *testing.T) {

@@ -6,13 +6,13 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // TestANewGroupNeedsNoFlushOfItsOwn: a client declares one queue after the other, and waits
 // for each. Under Raft it waits for the catalog as long as for any other kind.
 func TestANewGroupNeedsNoFlushOfItsOwn(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	w := start(t, 1, 3)
 	w.even, w.Trace = true, nil
@@ -53,7 +53,7 @@ func (w *World) flushes() (n int) {
 // not there any more, or not yet. It never leads again what an earlier run of it may have led,
 // and others lead soon.
 func TestANewGroupServesWhateverBecameOfItsFirstLeader(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	for _, how := range []struct {
 		name   string
@@ -156,7 +156,7 @@ func firstLeads(t *testing.T, seed uint64, name string, before, after func(*Worl
 // TestUnusedGroupsDoNotHoldUpANodeThatLeaves: it hands them over although nobody ever spoke
 // to them.
 func TestUnusedGroupsDoNotHoldUpANodeThatLeaves(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	w := start(t, 1, 3)
 	w.Trace = nil
@@ -189,7 +189,7 @@ func TestUnusedGroupsDoNotHoldUpANodeThatLeaves(t *testing.T) {
 // TestGroupsAreMadeAmidFaults: streams under Raft are made while nodes end, stand still and
 // lose sight of each other, and are used as soon as one node knows them.
 func TestGroupsAreMadeAmidFaults(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	made := 0
 	for seed := uint64(1); seed <= uint64(seeds(t, 20)); seed++ {

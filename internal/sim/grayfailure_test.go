@@ -7,7 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // meter publishes to a queue and consumes from it on one node, and records the interruptions.
@@ -159,7 +159,7 @@ func TestClientsContinueUnderGrayFailures(t *testing.T) {
 }
 
 func TestEquallySlowDisksMoveNoLeadership(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	for _, flush := range []core.Time{150 * core.Millisecond, 600 * core.Millisecond, 3 * core.Second} {
 		w, _ := meteredCluster(t, 1, 3)
@@ -175,7 +175,7 @@ func TestEquallySlowDisksMoveNoLeadership(t *testing.T) {
 }
 
 func TestAlternatingDiskInterruptsClientsOnce(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	w, meters := meteredCluster(t, 1, 3)
 	for range 6 {
@@ -192,7 +192,7 @@ func TestAlternatingDiskInterruptsClientsOnce(t *testing.T) {
 }
 
 func TestNodeThatIsHeardButHearsNobodyIsFenced(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	w, meters := meteredCluster(t, 1, 3)
 	w.Drop(2, 1)
@@ -233,7 +233,7 @@ func TestSlowReplicaStaysInSyncIfItIsTheSecond(t *testing.T) {
 }
 
 func TestStalledNodeGivesUpQuiescedStreams(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	w := start(t, 1, 3)
 	n := w.Nodes[1]

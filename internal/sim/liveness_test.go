@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"testing"
 
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // eachSeed calls play for the seeds 1 to count, and returns how often each fault occurred.
@@ -57,7 +57,7 @@ func eachSeed(t *testing.T, count int, play func(uint64, Variant) *Report) (fire
 const ciSeeds = 46
 
 func TestSeedsStayAvailableUnderPermanentFaults(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	fired, played := eachSeed(t, ciSeeds, RunLiveness)
 	t.Logf("%d seeds, %d streams had to survive, %d flapping nodes", played, fired[mustSurvive], fired[flapping])
@@ -67,7 +67,7 @@ func TestSeedsStayAvailableUnderPermanentFaults(t *testing.T) {
 }
 
 func TestRareCombinationsOfFaultsStayAvailable(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	for seed, what := range map[uint64]string{
 		1187: "a witness that hears the leader, but is not heard",
@@ -80,7 +80,7 @@ func TestRareCombinationsOfFaultsStayAvailable(t *testing.T) {
 }
 
 func TestSeedsConfirmWhatStatusPredicts(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	var all Accuracy
 	_, played := eachSeed(t, ciSeeds, func(seed uint64, v Variant) *Report {
@@ -106,7 +106,7 @@ func TestSeedsConfirmWhatStatusPredicts(t *testing.T) {
 }
 
 func TestRareCombinationsOfFaultsArePredicted(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	for seed, what := range map[uint64]string{
 		6:        "a synchronous pair whose leader has no report on the metadata",
@@ -122,7 +122,7 @@ func TestRareCombinationsOfFaultsArePredicted(t *testing.T) {
 
 // A planted bug must be caught within a few seeds of three nodes, by a seed that passes without it.
 func TestLivenessAndStatusChecksCatchPlantedBugs(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	const tries = 20
 	status := func(seed uint64, v Variant) *Report { rep, _ := RunStatus(seed, v); return rep }

@@ -6,11 +6,11 @@ import (
 	"strconv"
 	"testing"
 
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 func TestSeedsMoveReplicasSafely(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	const usual = 32
 	from, n, trace := 1, seeds(t, usual), io.Writer(nil)

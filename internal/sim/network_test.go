@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"testing"
 
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // eachNetworkSeed is like eachSeed for the seeds from networkSeeds on. In three of five, the nodes have data shards.
@@ -47,14 +47,14 @@ func eachNetworkSeed(t *testing.T, count int, play func(uint64, Variant) *Report
 
 // The full tier combines every aim with every topology.
 func TestSeedsStayAvailableUnderAimedFaults(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	eachNetworkSeed(t, len(aims)*len(topologies), RunLiveness, longLinks, lossyLinks, packetLost, faultStalled, faultCut,
 		faultLarge, faultConnection, faultLossy, linkStalled)
 }
 
 func TestSeedsCatchUpOnSaturatedLinks(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	eachNetworkSeed(t, 30, RunSaturated, fullLink, longLinks, lossyLinks)
 }

@@ -8,7 +8,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/pace"
 	"trine/internal/core/shard"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 const (
@@ -198,7 +198,7 @@ func stallsBulk(w *World, a, b core.NodeID) {
 }
 
 func TestWritesResumeWhenLargePacketsAreLost(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	faults := []struct {
 		name   string
@@ -228,7 +228,7 @@ func TestWritesResumeWhenLargePacketsAreLost(t *testing.T) {
 		for _, r := range roles {
 			for _, links := range []string{"one link", "all links"} {
 				seed++
-				if seed := seed; tier.Pick(seed%11 == 2, true) {
+				if seed := seed; testtier.Pick(seed%11 == 2, true) {
 					t.Run(f.name+"/"+r.name+"/"+links, func(t *testing.T) {
 						t.Parallel()
 						s := newLossScenario(t, seed, r.nodes, r.at, r.client)
@@ -282,7 +282,7 @@ func TestLinkThatStallsDespiteProbesIsSuspended(t *testing.T) {
 }
 
 func TestSlowProgressIsNoStall(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	for name, disturb := range map[string]func(s *lossScenario){
 		"a message that takes ten seconds": func(s *lossScenario) {

@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // fill puts n messages into a queue and waits until they are committed.
@@ -41,7 +41,7 @@ func ready(w *World, n *Node, st core.StreamID) int64 {
 // TestPurgedMessagesStayPurged purges queues after a rest, and kills all nodes, or their leader,
 // as soon as the purge is answered, or a moment before that.
 func TestPurgedMessagesStayPurged(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	for name, p := range map[string]core.Policy{"majority": core.Majority(3), "mirror": core.Mirror(3, core.FlushEach),
 		"single": core.Single(core.FlushEach)} {

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // quickDivisor sets the cost of the simulator in the quick tier, which runs this fraction of each test's seeds.
@@ -27,7 +27,7 @@ func seeds(t *testing.T, full int) int {
 
 // scaled returns full in the full tier, and a fraction of it otherwise.
 func scaled(full int) int {
-	return tier.Pick((full+quickDivisor-1)/quickDivisor, full)
+	return testtier.Pick((full+quickDivisor-1)/quickDivisor, full)
 }
 
 // safetySeed returns the seed for the nth safety run. Three of eleven are network seeds.
@@ -42,7 +42,7 @@ func safetySeed(n uint64) uint64 {
 const removalSeedsMax = 1000
 
 func TestSeedsLoseNothing(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	from := 1
 	n := seeds(t, 140)
@@ -86,7 +86,7 @@ func TestSeedsLoseNothing(t *testing.T) {
 }
 
 func TestOneSeedIsOneRun(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	short := func(r *runner) { r.storm(1500 * core.Millisecond) }
 	first := run(7, nil, "", short)

@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/stream"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // remoteHost returns a host that neither leads a stream nor runs the link, the stream's leader, and their wire.
@@ -25,7 +25,7 @@ func expectReached(t *testing.T, x *sites, situation string) {
 }
 
 func TestWriteConfirmedWithoutAnOffsetMayBeTrimmed(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	runSiteStory(t, threeAndOne, func(x *sites, primary, _ *site) {
 		h, leader, w := primary.remoteHost(trimmedLog)
@@ -42,7 +42,7 @@ func TestWriteConfirmedWithoutAnOffsetMayBeTrimmed(t *testing.T) {
 }
 
 func TestWriteSentToAStandbyBelongsToTheTermOfItsPromotion(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	runSiteStory(t, threeAndOne, func(x *sites, first, second *site) {
 		second.takeOver()

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 func siteTrace() io.Writer {
@@ -20,7 +20,7 @@ func siteTrace() io.Writer {
 }
 
 func TestSeedsKeepAStandbyConsistent(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	from, n := 1, seeds(t, 2*len(steps))
 	if s := os.Getenv("SIM_SEED"); s != "" {
@@ -78,10 +78,10 @@ func requiredSituations(seeds int) (required []string) {
 }
 
 func TestStandbySeedIsReproducible(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	hashes := map[uint64]bool{}
-	n := tier.Pick(1, 4)
+	n := testtier.Pick(1, 4)
 	for seed := range uint64(n) {
 		first, second := RunStandby(seed+20, nil), RunStandby(seed+20, nil)
 		if hashes[first.Hash] = true; first.Hash != second.Hash {
@@ -110,7 +110,7 @@ func expectClean(t *testing.T, r *Report) {
 }
 
 func TestCorruptResponsesDoNotCrashAStandby(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	for i := range seeds(t, 10) {
 		r := newSites(storySeed(oneAndOne, i), "", siteTrace()).run(func(x *sites) {

@@ -8,7 +8,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/core/shard"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 type outcome struct {
@@ -157,7 +157,7 @@ func attach(t *testing.T, w *World, n *Node, st *core.Stream, id core.ConsumerID
 }
 
 func TestLeaderDiesUnderLoad(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	for _, name := range []string{"majority", "insync", "mirror"} {
 		for seed := uint64(1); seed <= uint64(scaled(19)); seed++ {

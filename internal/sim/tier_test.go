@@ -8,11 +8,11 @@ import (
 	"strconv"
 	"testing"
 
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 func TestSeedsKeepTieredHistory(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	const usual = 24
 	from, n := 1, seeds(t, usual)
@@ -44,7 +44,7 @@ func TestSeedsKeepTieredHistory(t *testing.T) {
 }
 
 func TestTieringSeedIsReproducible(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	if a, b := RunTiering(3, nil, ""), RunTiering(3, nil, ""); a.Steps != b.Steps || !maps.Equal(a.Fired, b.Fired) {
 		t.Errorf("two runs of one seed differ: %+v and %+v", a, b)
@@ -52,7 +52,7 @@ func TestTieringSeedIsReproducible(t *testing.T) {
 }
 
 func TestPlantedTieringBugsAreCaught(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	bugs := TierBugs()
 	for _, bug := range slices.Sorted(maps.Keys(bugs)) {

@@ -11,7 +11,7 @@ import (
 	"trine/internal/core/shard"
 	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/stream/dedup"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // The bugs that nodeAPI plants between a publisher and the core.
@@ -229,7 +229,7 @@ func runNamedClients(seed uint64, plant string) *Report {
 }
 
 func TestNamedProducersStoreEveryEntryExactlyOnce(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	n, fired := seeds(t, 12), map[string]int{}
 	for seed := range uint64(n) {
@@ -247,7 +247,7 @@ func TestNamedProducersStoreEveryEntryExactlyOnce(t *testing.T) {
 }
 
 func TestPlantedTrackingBugsAreCaught(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	for plant, want := range map[string][]Class{unconditionalAppend: {Repeated}, ignoredConflict: {Lost}, LostOffset: {Lost, Differs}} {
 		caught := false
@@ -298,7 +298,7 @@ func TestStandbyHasTheTrackingOfItsPrimary(t *testing.T) {
 
 // A resend is confirmed without an append, so it must wait for the same zones as the original did.
 func TestDuplicateIsNotConfirmedWithTooFewZones(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	for _, policy := range []core.Policy{core.Majority(3), core.InSync(3, 2, core.FlushEach)} {
 		runZoned(t, 1, "aab", 3, 5*core.Millisecond, func(z zonedRun) bool {

@@ -10,11 +10,11 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/core/shard"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 func TestTransactionsAreReadWholeOrNotAtAll(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	from, n := 1, seeds(t, 16)
 	if s := os.Getenv("SIM_SEED"); s != "" {
@@ -44,7 +44,7 @@ func TestTransactionsAreReadWholeOrNotAtAll(t *testing.T) {
 }
 
 func TestSeedsWithRareFaultsKeepTransactions(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	for seed, what := range map[uint64]string{
 		39:  "a call tells a node that its disk is an older copy, and must be repeated",

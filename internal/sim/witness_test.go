@@ -8,13 +8,13 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/forecast"
 	"trine/internal/core/shard"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // TestAnyOfTwoNodesAndAWitnessMayDie ends each in turn while clients write and consume: the others go
 // on, and the next ends once the last is back and has caught up.
 func TestAnyOfTwoNodesAndAWitnessMayDie(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	for seed := uint64(1); seed <= uint64(seeds(t, 3)); seed++ {
 		rep := run(seed, nil, "", func(r *runner) {
@@ -64,7 +64,7 @@ func (r *runner) inTurn() bool {
 
 // TestStreamsWithAWitnessDoWhatIsPromised: see TestStreamsDoWhatIsPromised.
 func TestStreamsWithAWitnessDoWhatIsPromised(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	for _, dead := range [][]core.NodeID{nil, {1}, {2}, {3}, {1, 2}, {1, 3}, {2, 3}} {
 		w := NewWorld(1, 3)
@@ -108,7 +108,7 @@ func TestStreamsWithAWitnessDoWhatIsPromised(t *testing.T) {
 // TestAThirdNodeTakesTheWitnessesPlace: streams get their third copy, and the witness's vote goes, while
 // clients are at work.
 func TestAThirdNodeTakesTheWitnessesPlace(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	for seed := uint64(1); seed <= 3; seed++ {
 		w := NewWorld(seed, 4)
@@ -158,7 +158,7 @@ func TestAThirdNodeTakesTheWitnessesPlace(t *testing.T) {
 // TestReplacementWitnessVotes replaces the witness under load, by a new disk or by a second witness, and then
 // kills the leader.
 func TestReplacementWitnessVotes(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	for seed := uint64(1); seed <= 4; seed++ {
 		w := NewWorld(seed, 3+int(seed%2))

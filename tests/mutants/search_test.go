@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // The simulator of a small module. The two mutants of Offset hide each other, and one mutant of Steps never returns.
@@ -73,7 +73,7 @@ func everySite(f *sourceFile) (sites []site) {
 }
 
 func TestSearchNamesTheTestThatCatchesEachMutant(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	log.SetOutput(io.Discard)
 	defer log.SetOutput(os.Stderr)
 	const path = "internal/sim/sim.go"

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"trine/internal/rocketclient"
-	"trine/tests/nodes"
+	"trine/tests/support/nodes"
 )
 
 var sessions = nodes.Lite{Host: host(1), Topic: "sessions", Group: "session-readers"}

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"trine/tests/nodes"
+	"trine/tests/support/nodes"
 )
 
 func TestMain(m *testing.M) { os.Exit(nodes.Main(m.Run)) }

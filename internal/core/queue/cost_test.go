@@ -8,7 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // heap gives the bytes in use after a collection.
@@ -35,7 +35,7 @@ func batch(b *record.Builder, n, size int, base core.Offset, stamp core.Stamp) *
 // "A million ready messages cost kilobytes": appended one by one, of all sizes, over
 // a day, to a queue with a time and limits.
 func TestMillionReadyCostKilobytes(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	const n = 1 << 20
 	before := heap()
 	q := New(core.QueueSettings{TTLMs: 1 << 40, DeliveryLimit: 20, LengthMax: 2 * n, DropHead: true})

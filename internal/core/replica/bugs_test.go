@@ -6,7 +6,7 @@ import (
 	"testing/cryptotest"
 
 	"trine/internal/core"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // caught is a run that failed; it ends the run, not the test.
@@ -19,7 +19,7 @@ func (c catcher) Fatalf(format string, args ...any) { panic(caught(fmt.Sprintf(f
 // TestPlantedBugsAreCaught runs the torment with a defect in it, which must not
 // stay unseen for long: else what the torment shows is worth nothing.
 func TestPlantedBugsAreCaught(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	const seedsMost = 120
 	for _, p := range []struct {
 		bug    string

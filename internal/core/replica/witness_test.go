@@ -6,7 +6,7 @@ import (
 	"testing/cryptotest"
 
 	"trine/internal/core"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // withWitness stands for three disks of which the third is a witness's.
@@ -31,7 +31,7 @@ func (n *node) witnesses(e *core.Entry) {
 // TestAnyOneOfTwoCopiesAndAWitnessMayDie ends one process after the other, each once the last is back
 // and has caught up: the others go on, and nothing that was committed is lost.
 func TestAnyOneOfTwoCopiesAndAWitnessMayDie(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	for s := uint64(1); s <= uint64(*seeds); s++ {
 		t.Run(fmt.Sprint("seed ", s), func(t *testing.T) {
 			cryptotest.SetGlobalRandom(t, s)
@@ -42,7 +42,7 @@ func TestAnyOneOfTwoCopiesAndAWitnessMayDie(t *testing.T) {
 
 // TestPlantedBugsOfAWitnessAreCaught: see TestPlantedBugsAreCaught.
 func TestPlantedBugsOfAWitnessAreCaught(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	for _, bug := range []string{"its vote counts while both copies live", "it leads"} {
 		t.Run(bug, func(t *testing.T) {
 			for s := uint64(1); s <= 60; s++ {

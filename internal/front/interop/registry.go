@@ -30,7 +30,7 @@ func Register(idioms ...*Idiom) {
 // stream as internal and every message as plain.
 func All() []*Idiom {
 	if registered == nil {
-		panic(`no protocol is registered; tests can import "trine/tests/protocols"`)
+		panic(`no protocol is registered; tests can import "trine/tests/support/protocols"`)
 	}
 	return registered
 }

@@ -11,7 +11,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/fronttest/leaks"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // hoard is a protocol whose requests have hoardBytes: it keeps what has come of one, and
@@ -123,7 +123,7 @@ func TestManyLargeRequestsAtOnceArriveAll(t *testing.T) {
 // TestWhoSleepsOverHalfARequestDoesNotHoldUpOthers, and what was kept for clients that
 // vanish is free again.
 func TestWhoSleepsOverHalfARequestDoesNotHoldUpOthers(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	h, g := hoarders(t, 50*time.Millisecond)
 	half := make([]byte, hoardBytes-1)
 	var sleepers []net.Conn

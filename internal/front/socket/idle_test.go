@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // countGoroutines returns the number of goroutines that are in a method of socket.
@@ -47,7 +47,7 @@ func makeBusy(t *testing.T, s *socket, c net.Conn) {
 }
 
 func TestIdleConnectionKeepsNoBuffersAndNoWriter(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	for name, config := range map[string]*tls.Config{"plain": nil, "TLS": selfSigned(t)} {
 		t.Run(name, func(t *testing.T) {
 			h := serve(t, Options{TLS: config})
@@ -86,7 +86,7 @@ func TestIdleConnectionReportsAReset(t *testing.T) {
 }
 
 func TestBusyConnectionEndsAlthoughItsClientStays(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	h := serve(t, Options{})
 	c := h.dial(t)
 	say(t, c, "x")

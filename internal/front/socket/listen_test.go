@@ -22,7 +22,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/fronttest/leaks"
 	"trine/internal/node/rawsys"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // echo sends back what it is fed. "?" makes it owe; "!" makes it say bye and end; "#" holds it;
@@ -219,7 +219,7 @@ func (d *deaf) Read(b []byte) (int, error) {
 
 // TestLastWordsAreTakenInThoughTheirClientReadsNoMore: however busy the node is.
 func TestLastWordsAreTakenInThoughTheirClientReadsNoMore(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	h := serve(t, Options{Wrap: func(c net.Conn) net.Conn {
 		return &deaf{Conn: c, noted: make(chan struct{}), each: lingerMax / 8}
 	}})
@@ -319,7 +319,7 @@ func TestWhoSpokeWhileTheNodeStoodStillIsServed(t *testing.T) {
 }
 
 func TestShutdownSaysGoodbyeAndWaits(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	h := serve(t, Options{})
 	c := h.dial(t)
 	say(t, c, "x")
@@ -366,7 +366,7 @@ func TestTheSameOverTLS(t *testing.T) {
 }
 
 func TestEachClientBeginsWithTLSOrWithout(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	h := serve(t, Options{TLS: selfSigned(t), Either: true, Handshake: time.Minute})
 	plain := h.dial(t)
 	c := tls.Client(h.dial(t), &tls.Config{InsecureSkipVerify: true})

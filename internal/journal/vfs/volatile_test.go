@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 func TestVolatileWritesAreLostUntilFlushed(t *testing.T) {
@@ -51,7 +51,7 @@ func TestVolatileWritesAreLostUntilFlushed(t *testing.T) {
 // TestVolatileFileReadsAsAFileDoes compares with a plain slice of bytes, and what is
 // on the disk with that slice as it was at the last flush.
 func TestVolatileFileReadsAsAFileDoes(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	for seed := range int64(20) {
 		r := rand.New(rand.NewSource(seed))
 		name := filepath.Join(t.TempDir(), "a")

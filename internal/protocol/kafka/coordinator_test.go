@@ -10,7 +10,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // joined makes a group of one member that has not been assigned anything yet.
@@ -84,7 +84,7 @@ func TestAWriteIsSentAgainUntilSomebodyLeads(t *testing.T) {
 }
 
 func TestACoordinatorThatMissedAnEpochBeginsAnew(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	p := newPeer(t, Config{})
 	s := joined(p)
 	old := *p.offsetsStream()

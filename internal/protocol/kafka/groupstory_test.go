@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // TestGroupsAreAnsweredAsByKafka plays testdata/groups: requests of groups, byte for
@@ -26,7 +26,7 @@ import (
 // they were written by this test with KAFKA_PEER=HOST:PORT of a new node of it, whose
 // group.initial.rebalance.delay.ms is 0, and -rewrite.
 func TestGroupsAreAnsweredAsByKafka(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	addr := os.Getenv("KAFKA_PEER")
 	if addr == "" {
 		addr = serve(t, Config{}).addr

@@ -8,11 +8,11 @@ import (
 
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 func TestCommittedOffsetMovesBackToATruncation(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	s := serve(t, Config{})
 	s.topic(t, "t", 1, nil)
 	c, ctx := s.client(t), within(t)
@@ -56,7 +56,7 @@ func TestCommittedOffsetMovesBackToATruncation(t *testing.T) {
 }
 
 func TestShareGroupResumesWhereItsPartitionWasTruncated(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	s := serve(t, Config{})
 	s.topic(t, "jobs", 1, nil)
 	m := s.sharer(t, "g", "jobs", "a")

@@ -17,7 +17,7 @@ import (
 	"trine/internal/protocol/kafka/acl"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/service/auth"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // TestAKafkaClientStaysWithinItsRights is the day of a user with few rights.
@@ -270,7 +270,7 @@ func TestEveryRequestIsScreened(t *testing.T) {
 }
 
 func TestWhoUsesTooMuchWaits(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	s := guardedServer(t, Config{}, auth.Options{})
 	s.topic(t, "t", 1, nil)
 	a := kadm.NewClient(s.client(t))
@@ -424,7 +424,7 @@ func TestPartitionsAreMadeAsFastAsMayBe(t *testing.T) {
 }
 
 func TestAnAddressConnectsAsOftenAsItMay(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	s := serve(t, Config{})
 	a := kadm.NewClient(s.client(t))
 	rs, err := a.AlterClientQuotas(within(t), []kadm.AlterClientQuotaEntry{{

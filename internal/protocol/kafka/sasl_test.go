@@ -23,7 +23,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/fronttest"
 	"trine/internal/service/auth"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // guardedServer gives a server with users: guest, and those that a test makes.
@@ -170,7 +170,7 @@ func authenticate(r *raw, token string) *kmsg.SASLAuthenticateResponse {
 }
 
 func TestWhatIsWrongWithALoginIsToldAsInKafka(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	s := guardedServer(t, Config{}, auth.Options{})
 	for _, c := range []struct{ mechanism, token, want string }{
 		{"PLAIN", "guest", "Invalid SASL/PLAIN response: expected 3 tokens, got 1"},
@@ -315,7 +315,7 @@ func TestALoginIsRepeatedInTime(t *testing.T) {
 }
 
 func TestClientsLogInAgainByThemselves(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	s := guardedServer(t, Config{LoginMax: 2 * core.Second}, auth.Options{})
 	c := s.client(t, kgo.SASL(plain.Auth{User: "guest", Pass: "guest"}.AsMechanism()))
 	for range 5 {

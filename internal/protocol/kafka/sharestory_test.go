@@ -13,13 +13,13 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // TestShareGroupsAreAnsweredAsByKafka plays testdata/shares as TestGroupsAreAnsweredAsByKafka does its stories. The
 // answers are those of Kafka 4.2.0, a new node of it for each recording.
 func TestShareGroupsAreAnsweredAsByKafka(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	addr := os.Getenv("KAFKA_PEER")
 	if addr == "" {
 		addr = serve(t, Config{}).addr

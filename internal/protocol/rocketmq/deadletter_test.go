@@ -4,11 +4,11 @@ import (
 	"testing"
 
 	"trine/internal/protocol/rocketmq/wire"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 func TestExhaustedMessageBecomesOneDeadLetter(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	for _, order := range []bool{false, true} {
 		s := serve(t, Options{})
 		s.makeTopic(t, "t", 1)

@@ -14,7 +14,7 @@ import (
 	"trine/internal/front/fronttest"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/wire"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // deaf is a Wire that nobody listens at.
@@ -96,7 +96,7 @@ func FuzzRequests(f *testing.F) {
 
 // TestWhatWantsNoAnswerIsOwedUntilItHolds: else a flood of it has no bound.
 func TestWhatWantsNoAnswerIsOwedUntilItHolds(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic(t, "topic", 1)
 	d := &deaf{b: s.broker}

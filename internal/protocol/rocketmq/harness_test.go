@@ -18,7 +18,7 @@ import (
 	"trine/internal/front/fronttest"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/topology"
-	testnodes "trine/tests/nodes"
+	testnodes "trine/tests/support/nodes"
 )
 
 func TestMain(m *testing.M) {

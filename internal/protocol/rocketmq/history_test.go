@@ -8,7 +8,7 @@ import (
 	"trine/internal/front/fronttest"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 const truncatedQueue = "rocket/t/broker-1/0"
@@ -61,7 +61,7 @@ func TestGroupResumesWhereItsQueueWasTruncated(t *testing.T) {
 }
 
 func TestStoredOffsetOfAnIdleGroupIsCorrectedAfterATruncation(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	s, r := serveWithBacklog(t)
 	r.commit(5)
 	s.broker.Truncate(truncatedQueue, 2)
@@ -126,7 +126,7 @@ func TestPopConsumerResumesWhereItsQueueWasTruncated(t *testing.T) {
 }
 
 func TestDelayedMessagesAreDeliveredAfterTheirLevelWasTruncated(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic(t, "t", 1)
 	r := s.raw(t)

@@ -13,7 +13,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // await pulls from a queue's first message on until one is there.
@@ -37,7 +37,7 @@ func (r *raw) sendBack(group string, m wire.Message, level int) {
 // TestAMessageThatIsSentBackComesAgain though its group never sent a heartbeat, and though its retry
 // topic is deleted while it waits.
 func TestAMessageThatIsSentBackComesAgain(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic(t, "topic", 1)
 	r := s.raw(t)
@@ -59,7 +59,7 @@ func TestAMessageThatIsSentBackComesAgain(t *testing.T) {
 }
 
 func TestDelayedMessagesOfADeletedTopicDoNotHoldUpOthers(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic(t, "gone", 1)
 	s.makeTopic(t, "topic", 1)
@@ -104,7 +104,7 @@ func batch(props string, bodies ...string) string {
 
 // TestReceiptsAreNotForwarded with a message that was popped, in whatever request it is sent on.
 func TestReceiptsAreNotForwarded(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	s := serve(t, Options{})
 	const props = "POP_CK\x010 1700000000000 60000 0 0 broker-1 0 0\x02colour\x01red\x02"
 	for topic, send := range map[string]func(r *raw) wire.Command{
@@ -138,7 +138,7 @@ func TestReceiptsAreNotForwarded(t *testing.T) {
 // TestNothingOvertakesAMessageThatIsReturned where messages are popped in order: what was acknowledged
 // behind it comes again with it, unless it is acknowledged in the end.
 func TestNothingOvertakesAMessageThatIsReturned(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	s := serve(t, Options{})
 	r := s.raw(t)
 	order := fields{"order": true, "queueId": 0}
@@ -191,7 +191,7 @@ func TestNothingOvertakesAMessageThatIsReturned(t *testing.T) {
 
 // TestARecallReachesOnlyItsOwnTopic: who may write to one calls back no message of another.
 func TestARecallReachesOnlyItsOwnTopic(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic(t, "a", 1)
 	s.makeTopic(t, "b", 1)

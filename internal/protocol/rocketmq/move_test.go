@@ -9,7 +9,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // awaitOverdue waits until the timer queue has n messages that are due and that their topic has not stored.
@@ -28,7 +28,7 @@ func (s *served) awaitOverdue(t *testing.T, n int64) {
 }
 
 func TestFailingTopicDoesNotHoldUpDelayedMessagesOfOthers(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	const backlog = 300 // more than a queue forwards at a time
 	for name, delay := range map[string]string{"level": wire.PropDelay + "\x011\x02", "timer": wire.PropDelayMs + "\x01500\x02"} {
 		t.Run(name, func(t *testing.T) {

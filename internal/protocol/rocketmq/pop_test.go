@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"trine/internal/protocol/rocketmq/wire"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // taken is a message with what a client makes its receipt of.
@@ -158,7 +158,7 @@ func TestAMessageComesBackWhenItsHolderSays(t *testing.T) {
 }
 
 func TestNothingIsOvertakenInOrder(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic(t, "t", 1)
 	r := s.raw(t)
@@ -232,7 +232,7 @@ func TestWhatComesBackTooOftenGoesToTheDeadLetters(t *testing.T) {
 }
 
 func TestMessagesAreSeenCountedAndAcknowledgedTogether(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic(t, "t", 1)
 	r := s.raw(t)
@@ -354,7 +354,7 @@ func TestAnAcknowledgementCountsAtEveryNode(t *testing.T) {
 
 // A group that took messages goes on by offsets, and back, without losing its place.
 func TestAGroupChangesItsWay(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic(t, "t", 1)
 	r := s.raw(t)
@@ -385,7 +385,7 @@ func TestAGroupChangesItsWay(t *testing.T) {
 }
 
 func TestMessagesComeAtTheirTime(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic(t, "t", 1)
 	r := s.raw(t)
@@ -443,7 +443,7 @@ func TestMessagesComeAtTheirTime(t *testing.T) {
 
 // TestWhatWasTakenIsNotKept until the time is over for which its taker would have waited.
 func TestWhatWasTakenIsNotKept(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic(t, "t", 1)
 	r := s.raw(t)

@@ -1,3 +1,3 @@
 package rocketmq
 
-import _ "trine/tests/protocols"
+import _ "trine/tests/support/protocols"

@@ -13,7 +13,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // raw is a client that says exactly what a test wants.
@@ -350,7 +350,7 @@ func TestQueueIsLockedByOneClient(t *testing.T) {
 }
 
 func TestMessageGivenBackComesAgainAndThenDies(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic(t, "topic", 1)
 	r := s.raw(t)

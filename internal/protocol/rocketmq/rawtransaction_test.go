@@ -7,11 +7,11 @@ import (
 
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 func TestTransactionIsSeenOnceItIsCommitted(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic(t, "topic", 1)
 	r := s.raw(t)
@@ -63,7 +63,7 @@ func TestTransactionIsSeenOnceItIsCommitted(t *testing.T) {
 
 // TestATransactionsMessageComesAtItsTime, which begins with the commit.
 func TestATransactionsMessageComesAtItsTime(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic(t, "topic", 1)
 	r := s.raw(t)
@@ -85,7 +85,7 @@ func TestATransactionsMessageComesAtItsTime(t *testing.T) {
 }
 
 func TestATransactionOfWhichNobodyKnowsIsKeptForAdministrators(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic(t, "topic", 1)
 	r := s.raw(t)

@@ -10,7 +10,7 @@ import (
 	"trine/internal/front/fronttest"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // threeNodes serves node 1 of three.
@@ -50,7 +50,7 @@ func (s *served) redirectLast(t *testing.T, r *front.Reach) {
 }
 
 func TestIsolatedNodeSendsClientsOfADLedgerGroupElsewhere(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	t.Parallel()
 	s := threeNodes(t, topology.ModeDLedger)
 	r := s.raw(t)

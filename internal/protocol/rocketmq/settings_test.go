@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // has says whether a broker shows a line of its configuration.
@@ -16,7 +16,7 @@ func (r *raw) has(line string) bool {
 }
 
 func TestSettingsAreInForceAtOnceAtEveryNode(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic(t, "t", 1)
 	r, other := s.raw(t), s.beside(t, Options{}).raw(t)

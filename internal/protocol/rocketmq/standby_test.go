@@ -10,7 +10,7 @@ import (
 	shared "trine/internal/front/interop"
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/service/monitor"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // putCopied changes the catalog as a link does.
@@ -100,7 +100,7 @@ func TestImportedPopStateIsNotAheadOfItsQueue(t *testing.T) {
 }
 
 func TestDelayedMessagesWaitForTheTakeover(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic(t, "topic", 1)
 	r := s.raw(t)
@@ -115,7 +115,7 @@ func TestDelayedMessagesWaitForTheTakeover(t *testing.T) {
 }
 
 func TestDelayedMessagesOfACopiedTopicAreKeptAndDoNotHoldUpOthers(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic(t, "copied", 1)
 	s.makeTopic(t, "topic", 1)

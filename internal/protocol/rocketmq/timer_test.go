@@ -6,12 +6,12 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/protocol/rocketmq/wire"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // TestConsumersDivideTheirQueuesAgainOnceANodeIsBack: by themselves they would do so after 20 s.
 func TestConsumersDivideTheirQueuesAgainOnceANodeIsBack(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	s := serve(t, Options{})
 	r := s.raw(t)
 	wantCode(t, r.ask(wire.HeartBeat, nil, heartbeat("a", "cg", "topic")), wire.Success)

@@ -7,5 +7,5 @@ export default [
   { files: ['internal/admin/console/**'], languageOptions: { globals: globals.browser } },
   { ignores: ['internal/admin/console/**'], languageOptions: { globals: globals.node } },
   // The browser tests pass functions to the page.
-  { files: ['tests/console/**'], languageOptions: { globals: globals.browser } },
+  { files: ['tests/operation/console/**'], languageOptions: { globals: globals.browser } },
 ];

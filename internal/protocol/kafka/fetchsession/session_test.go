@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"trine/internal/core"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 func parts(n int) (ps []Part) {
@@ -54,7 +54,7 @@ func TestASessionThatRestsOrIsSmallerMakesWay(t *testing.T) {
 }
 
 func TestSessionsHoldABoundedNumberOfPartitions(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	var c Cache
 	for i := range partsMax/RequestMax - 1 {
 		open(&c, core.Time(i)+1, RequestMax)

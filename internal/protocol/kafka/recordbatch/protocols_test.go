@@ -1,3 +1,3 @@
 package recordbatch
 
-import _ "trine/tests/protocols"
+import _ "trine/tests/support/protocols"

@@ -13,7 +13,7 @@ import (
 	"trine/internal/front/statemachine"
 	"trine/internal/protocol/kafka/sharegroup/inflight"
 	"trine/internal/protocol/kafka/sharegroup/store"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 const lockTime = 30 * core.Second
@@ -272,7 +272,7 @@ func check(t *testing.T, seed uint64, planted string) string {
 }
 
 func TestEveryRecordIsSettledOnceOrComesAgainWhoeverDies(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	for seed := range uint64(60) {
 		if wrong := check(t, seed, ""); wrong != "" {
 			t.Fatalf("seed %d: %s", seed, wrong)

@@ -1,3 +1,3 @@
 package amqp091
 
-import _ "trine/tests/protocols"
+import _ "trine/tests/support/protocols"

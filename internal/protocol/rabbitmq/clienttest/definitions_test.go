@@ -16,7 +16,7 @@ import (
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // ask sends one request as guest.
@@ -90,7 +90,7 @@ func compare(t *testing.T, got, want []byte) {
 // TestDefinitionsOfRabbitMQComeInAndGoOutAgain takes what RabbitMQ 4.0.5 exported, and
 // exports the same; users log in with the passwords that they had there.
 func TestDefinitionsOfRabbitMQComeInAndGoOutAgain(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	file, err := os.ReadFile("testdata/definitions/rabbitmq-4.0.5.json")
 	ok(t, err)
 	h := gatedHouse(t)

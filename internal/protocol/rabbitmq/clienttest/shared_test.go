@@ -13,7 +13,7 @@ import (
 	"trine/internal/core/record"
 	"trine/internal/front/interop/sharing"
 	amqp "trine/internal/protocol/rabbitmq/amqp091"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // kafkas makes a topic of Kafka's and lets AMQP's clients use it.
@@ -108,7 +108,7 @@ func TestHeadersOfKafkasClientsAreNothingElse(t *testing.T) {
 
 // TestALargeBatchOfKafkasIsReadWhole: a few bytes may unpack to any number.
 func TestALargeBatchOfKafkasIsReadWhole(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	h := newHouse(t, amqp.Options{})
 	h.kafkas("k", 1)
 	rs := make([]core.Record, 40)
@@ -134,7 +134,7 @@ func TestALargeBatchOfKafkasIsReadWhole(t *testing.T) {
 // TestWhatIsBoundToAnothersTopicComesThere: an exchange of AMQP's own may give to it and take from it, on nodes that
 // begin later too, and no longer than it is shared.
 func TestWhatIsBoundToAnothersTopicComesThere(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	h := newHouse(t, amqp.Options{})
 	h.kafkas("k", 3)
 	var mu sync.Mutex

@@ -13,7 +13,7 @@ import (
 	"trine/internal/front/fronttest/leaks"
 	"trine/internal/protocol/rabbitmq/mqtt/session"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 func TestTakeoverClosesTheOldConnectionAndMovesItsMessages(t *testing.T) {
@@ -199,7 +199,7 @@ func TestCleanSessionWithAQueueLeavesANodeWithAFullDisk(t *testing.T) {
 
 // It does not run in parallel, because it examines all goroutines.
 func TestCloseWaitsForAllGoroutines(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	before := goleak.IgnoreCurrent()
 	t.Cleanup(func() { leaks.None(t, before) })
 	n := startLaggingNode(t)

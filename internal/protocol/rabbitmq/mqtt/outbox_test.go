@@ -10,7 +10,7 @@ import (
 	"trine/internal/protocol/rabbitmq/mqtt/session"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
 	"trine/internal/protocol/rabbitmq/topology"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 func (n *laggingNode) expectRetained(topic, want string) {
@@ -22,7 +22,7 @@ func (n *laggingNode) expectRetained(topic, want string) {
 }
 
 func TestUnavailableQueueDelaysNoLaterWill(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	n := startParallel(t)
 	archive, watcher := n.open("archive").subscribe("status/#", 1), n.open("watcher").subscribe("status/#", 1)
 	repair := n.failAppends(queueName("archive"), core.Unavailable)
@@ -45,7 +45,7 @@ func TestUnavailableQueueDelaysNoLaterWill(t *testing.T) {
 }
 
 func TestClientDoesNotOvertakeAWillThatCannotBeRetainedYet(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	n := startParallel(t)
 	watcher := n.open("watcher").publish("other", true, "creates the store").subscribe("status", 1)
 	repair := n.failAppends(topology.RetainedPrefix, core.Full)
@@ -78,7 +78,7 @@ func TestRepeatedWillDoesNotReplaceANewerRetainedMessage(t *testing.T) {
 }
 
 func TestQoS2MessagesKeepTheirOrderWhileAQueueIsUnavailable(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	n := startParallel(t)
 	archive := n.open("archive", receiveMaximum(1)).subscribe("orders", 2)
 	other := n.open("other").subscribe("orders", 1) // it would get every repetition
@@ -101,7 +101,7 @@ func TestQoS2MessagesKeepTheirOrderWhileAQueueIsUnavailable(t *testing.T) {
 }
 
 func TestMessageThatHasWaitedForLongIsRepeatedOnlyForItsUnavailableQueue(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	n := startParallel(t)
 	n.open("archive").subscribe("orders", 2).drop()
 	other := n.open("other").subscribe("orders", 1)

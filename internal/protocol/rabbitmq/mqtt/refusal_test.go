@@ -8,7 +8,7 @@ import (
 	"trine/internal/protocol/rabbitmq/mqtt/session"
 	"trine/internal/protocol/rabbitmq/mqtt/settings"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 func v5(*wire.Connect) {}
@@ -20,7 +20,7 @@ func (n *laggingNode) holdOutcomes() (repair func()) {
 }
 
 func TestPublisherLearnsOfARefusalAfterItsConnectionWasLost(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	n := startParallel(t)
 	n.setPolicy("full", `{"max-length": 1, "overflow": "reject-publish"}`)
 	n.open("full").subscribe("orders", 2).drop()
@@ -60,7 +60,7 @@ func TestPublisherLearnsOfARefusalAfterItsConnectionWasLost(t *testing.T) {
 }
 
 func TestQueueThatAMessageHasFilledDeliversItOnceAfterANodeFailure(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	n := startParallel(t)
 	n.setPolicy("full", `{"max-length": 1, "overflow": "reject-publish"}`)
 	n.open("full").subscribe("orders", 2).drop()

@@ -18,7 +18,7 @@ import (
 	"trine/internal/service/auth/oauth/oauthtest"
 )
 
-// The transcripts in tests/stomp cover what a client can cause by itself. These tests control the broker and the clock.
+// The transcripts in tests/protocol/stomp cover what a client can cause by itself. These tests control the broker and the clock.
 
 func TestRepliesWaitForTheCommitOfEarlierMessages(t *testing.T) {
 	for _, frames := range [][]string{

@@ -15,7 +15,7 @@ import (
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/stomp/wire"
-	_ "trine/tests/protocols"
+	_ "trine/tests/support/protocols"
 )
 
 // node is a server on a broker whose clock moves only when a test advances it.

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"trine/internal/protocol/rocketmq/proxy/v2"
-	"trine/tests/tier"
+	"trine/tests/support/testtier"
 )
 
 // produce opens a producer's stream and returns what it is told, and what ends it.
@@ -42,7 +42,7 @@ func (c *calls) produce(topic string) (told <-chan *v2.TelemetryCommand, end fun
 }
 
 func TestAnotherProducerChecksTheTransactionOfOneThatDied(t *testing.T) {
-	tier.Slow(t)
+	testtier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic("topic", "TRANSACTION", 1)
 	dead := s.dial("dead")

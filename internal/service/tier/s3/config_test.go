@@ -14,7 +14,7 @@ import (
 
 	"trine/internal/service/tier/s3"
 	"trine/internal/service/tier/s3/s3test"
-	"trine/tests/nodes"
+	"trine/tests/support/nodes"
 )
 
 func writeFile(t *testing.T, name, text string) string {

@@ -15,7 +15,7 @@ import (
 	"trine/internal/service/tier"
 	"trine/internal/service/tier/s3"
 	"trine/internal/service/tier/s3/s3test"
-	"trine/tests/nodes"
+	"trine/tests/support/nodes"
 )
 
 var check = nodes.Check

@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"trine/internal/launch"
-	"trine/tests/nodes"
-	"trine/tests/seaweedfs"
+	"trine/tests/support/nodes"
+	"trine/tests/support/seaweedfs"
 )
 
 func TestMain(m *testing.M) { os.Exit(nodes.Main(m.Run)) }

@@ -15,7 +15,7 @@ import (
 	"trine/internal/backup"
 	"trine/internal/front/interop"
 	"trine/internal/standby"
-	_ "trine/tests/protocols"
+	_ "trine/tests/support/protocols"
 )
 
 // Constants that look like the names of streams or documents.

@@ -1,3 +1,3 @@
 // Package oauthtest signs OAuth tokens for unit tests of the packages that accept them. Start with [New].
-// The tests in tests/oauth use a real identity provider instead.
+// The tests in tests/security/oauth use a real identity provider instead.
 package oauthtest

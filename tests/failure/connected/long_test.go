@@ -1,0 +1,11 @@
+//go:build full && long
+
+package connected
+
+import (
+	"testing"
+
+	"trine/tests/support/matrix"
+)
+
+func TestAllDisturbancesKeepClientsWorking(t *testing.T) { matrix.RunColumns(t, columns, 1) }

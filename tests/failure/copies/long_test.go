@@ -1,0 +1,11 @@
+//go:build full && long
+
+package copies
+
+import (
+	"testing"
+
+	"trine/tests/support/matrix"
+)
+
+func TestAllCopiesKeepState(t *testing.T) { matrix.RunColumns(t, columns, sampleSize) }

@@ -1,6 +1,0 @@
-// Package federation tests federated exchanges and queues between two real clusters. Its tests belong to the full
-// tier. The build tag rabbitmq adds a test that repeats them with RabbitMQ on either side:
-//
-//	bench/peers/rabbitmq/rabbitmq install 4.2
-//	go test -tags full,rabbitmq -run RabbitMQ ./tests/federation
-package federation

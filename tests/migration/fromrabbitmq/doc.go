@@ -1,0 +1,8 @@
+// Package fromrabbitmq tests the link that migrates a virtual host from RabbitMQ. In the full tier, a Trine node is
+// the source.
+//
+// The same tests run against RabbitMQ, outside of any tier:
+//
+//	bench/peers/rabbitmq/rabbitmq install 4.2
+//	RABBITMQ_CONDA_PREFIX=/tmp/trine-peers/rabbitmq/conda-4.2 go test -v -tags full,rabbitmq -run RabbitMQ ./tests/migration/fromrabbitmq
+package fromrabbitmq

@@ -1,0 +1,9 @@
+// Package kafkamigration tests links from Kafka between real processes. In the full tier, the source is a second Trine
+// cluster.
+//
+// The tests against Apache Kafka, which run the commands in docs/kafka/MIGRATION.md, are not part of any tier. They also
+// need kcat. Run them with:
+//
+//	bench/peers/kafka/kafka install
+//	go test -v -timeout 20m -tags full,kafka -run ApacheKafka ./tests/migration/kafkamigration
+package kafkamigration

@@ -1,7 +1,0 @@
-// Package shovels tests shovels between real processes.
-//
-// The tests against RabbitMQ are not part of any tier. Run them with:
-//
-//	bench/peers/rabbitmq/rabbitmq install 4.2
-//	go test -v -tags full,rabbitmq -run RabbitMQ ./tests/shovels
-package shovels

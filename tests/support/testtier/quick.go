@@ -1,0 +1,5 @@
+//go:build !full
+
+package testtier
+
+const isFull = false

@@ -1,3 +1,0 @@
-// Package tieredclients tests that the clients of each protocol can read history from tiered storage, and survive an
-// outage of the bucket.
-package tieredclients

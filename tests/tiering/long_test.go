@@ -1,8 +1,0 @@
-//go:build full && long
-
-package tiering
-
-import "testing"
-
-// Twelve kills combine each interruption with a committed and an aborted transaction.
-func TestManyKilledLeadersLeaveOneChainOfObjects(t *testing.T) { killLeaders(t, 12) }
