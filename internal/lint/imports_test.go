@@ -31,7 +31,8 @@ var importRules = []struct{ folders, may string }{
 	{"standby", coreTypes},
 	{"node", "journal/... peerwire core core/ordered core/pace core/recovery core/shard"},
 	{"journal peerwire", "core/..."},
-	{"core launch lint rocketclient util", ""},
+	{"util", "core"},
+	{"core launch lint rocketclient", ""},
 }
 
 // matches reports whether pkg matches one of the space-separated patterns. A pattern that ends in "/..." also
