@@ -86,9 +86,10 @@ func (s *durableSubscriber) awaitDeadLetterCount(n int) {
 
 func (s *durableSubscriber) expect(messages, deadLetters string) {
 	c := s.c
+	// A new leader applies a length limit only after it has served its consumers, so the subscriber must come later.
+	c.awaitDeadLetters("dead letters", c.collect(c.channel(), c.name+"-dead"), deadLetters)
 	received := s.read()
 	c.Await("messages", func() any { return received() }, messages)
-	c.awaitDeadLetters("dead letters", c.collect(c.channel(), c.name+"-dead"), deadLetters)
 }
 
 // deliveryLimitPolicy expects only the messages that a subscriber was sent to reach the limit.
