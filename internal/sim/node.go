@@ -291,6 +291,9 @@ func (n *Node) carryOut(events int, wake core.Time) {
 		n.w.check(n)
 	}
 	t := &n.turn
+	if n.w.observer != nil {
+		n.w.observer.stepped(n, t)
+	}
 	if n.w.Trace != nil || !n.w.light {
 		n.w.trace("node %d step in=%d writes=%d sends=%d answers=%d", n.ID, events, len(t.Writes), len(t.Sends), len(t.Answers))
 	}

@@ -52,6 +52,8 @@ type World struct {
 	onAppend  func([]core.Entry)
 	onEnd     func(*Node) // called before a process ends; may be nil
 
+	observer observer // may be nil
+
 	tiering *tiering // nil: the nodes have no bucket
 	reserve int64    // replaces reserveBytes, unless it is 0
 
@@ -67,12 +69,23 @@ type World struct {
 	recovered *recovery.Outcome // of the last recovery from a lost majority; nil: there was none
 }
 
+// observer sees the actions of all nodes. It can replace a request, to see its result.
+type observer interface {
+	stepped(*Node, *shard.Turn)
+	asked(shard.Ask) *shard.Ask
+}
+
+// newObserver is set by tests that observe every world.
+var newObserver func(*World) observer
+
 // NewWorld makes a cluster of n empty nodes that know each other. They start at once.
 func NewWorld(seed uint64, n int) *World {
 	w := &World{Seed: seed, rng: rand.New(rand.NewPCG(seed, 0x7472696e65)), Fired: map[string]int{},
 		links: map[[2]core.NodeID]*wire{}, leaders: map[string]core.NodeID{}, unsure: map[string]bool{}, hash: fnv.New64a(),
 		timeline: &timeline{now: core.Second}}
-	seedJitter(seed)
+	if seedJitter(seed); newObserver != nil {
+		w.observer = newObserver(w)
+	}
 	w.sharded = alwaysSharded || seed >= shardedSeeds
 	for i := 1; i <= n; i++ {
 		w.Nodes = append(w.Nodes, newNode(w, core.NodeID(i)))
