@@ -54,7 +54,7 @@ var sectionParts = []stackRule{
 	{"encoding", []string{"trine/internal/peerwire.(*Buffer).Add", "trine/internal/peerwire.(*Buffer).Seal"}},
 	{"socket writes", []string{"trine/internal/node/rawsys.(*Conn).TryWrite", "net.(*conn).Write", "net.(*Buffers).WriteTo"}},
 	{"socket reads", []string{"trine/internal/node/rawsys.(*Conn).Read", "net.(*conn).Read"}},
-	{"callbacks", []string{"trine/internal/core/shard.(*Answer).Deliver", "trine/internal/core/shard.(*Lent).Deliver"}},
+	{"callbacks", []string{"trine/internal/core/shard/step.(*Answer).Deliver", "trine/internal/core/shard/step.(*Lent).Deliver"}},
 	{"write calls", []string{"trine/internal/node/rawsys.(*file).WriteAt", "os.(*File).Write"}},
 	{"flushes", []string{"trine/internal/node/rawsys.(*file).Sync", "os.(*File).Sync"}},
 	{"other system calls", []string{"syscall."}},

@@ -4,6 +4,7 @@ import (
 	"hash/maphash"
 	"math"
 	"reflect"
+	"strings"
 	"unsafe"
 
 	"trine/internal/core/shard"
@@ -13,10 +14,13 @@ var fingerprintSeed = maphash.MakeSeed()
 
 // fingerprintAround returns a hash of all state that a data shard's step must not change: that of the node and of the
 // other shards. Replicas are not included, because the shard itself asserts that it changes only its own.
+// Each component calls its part of a replica Replica.
 func fingerprintAround(sh *shard.Shard) uint64 {
 	f := fingerprint{seen: map[pointee]bool{}}
 	self := reflect.ValueOf(sh)
-	f.seen[pointee{self.UnsafePointer(), self.Type()}] = true
+	for _, own := range []reflect.Value{self, self.Elem().FieldByName("loop")} {
+		f.seen[pointee{own.UnsafePointer(), own.Type()}] = true
+	}
 	f.of(self.Elem().FieldByName("nodeState"))
 	return f.total
 }
@@ -50,8 +54,10 @@ func (f *fingerprint) of(v reflect.Value) (sum uint64) {
 		for it := v.MapRange(); it.Next(); {
 			sum += mix(f.of(it.Key()), f.of(it.Value()))
 		}
-	case reflect.Interface, reflect.Func: // they refer to callers, which are outside of the shard
-		if !v.IsNil() {
+	case reflect.Interface, reflect.Func: // except for components, they refer to callers, which are outside of the shard
+		if !v.IsNil() && v.Kind() == reflect.Interface && strings.Contains(v.Type().PkgPath(), "core/shard/") {
+			return f.of(v.Elem())
+		} else if !v.IsNil() {
 			sum = 1
 		}
 	case reflect.String:
@@ -71,7 +77,7 @@ func (f *fingerprint) of(v reflect.Value) (sum uint64) {
 func (f *fingerprint) ofPointer(v reflect.Value) uint64 {
 	p := pointee{v.UnsafePointer(), v.Type()}
 	address := uint64(uintptr(p.at))
-	if !v.IsNil() && !f.seen[p] && v.Type().Elem().Name() != "copyOf" {
+	if name := v.Type().Elem().Name(); !v.IsNil() && !f.seen[p] && name != "copyOf" && name != "Replica" {
 		f.seen[p] = true
 		contents := f.of(v.Elem())
 		f.total += mix(address, contents)

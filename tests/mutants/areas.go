@@ -17,10 +17,10 @@ type area struct {
 
 var areas = []area{
 	{"replication", []string{"core/replica/*.go", "core/shard/replicate.go"}},
-	{"elections", []string{"core/election/*.go", "core/shard/elect.go", "core/catalog/elect.go"}},
-	{"leases", []string{"core/lease/*.go", "core/shard/lease.go"}},
-	{"health", []string{"core/health/*.go", "core/shard/condition.go", "core/shard/demotion.go", "core/shard/cutoff.go", "core/shard/stall.go"}},
-	{"catch-up", []string{"core/catchup/*.go", "core/pace/*.go", "core/shard/catchup*.go", "core/shard/heal.go", "core/shard/backfill.go"}},
+	{"elections", []string{"core/election/*.go", "core/shard/elections/*.go", "core/catalog/elect.go"}},
+	{"leases", []string{"core/lease/*.go", "core/shard/leases/*.go"}},
+	{"health", []string{"core/health/*.go", "core/shard/peers/*.go", "core/shard/transfer/successor.go"}},
+	{"catch-up", []string{"core/catchup/*.go", "core/pace/*.go", "core/shard/rebuild/*.go"}},
 	{"status", []string{"core/forecast/*.go", "core/progress.go"}},
 	{"standby", []string{"standby/*.go"}},
 }

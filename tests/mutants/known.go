@@ -18,18 +18,18 @@ type knownBug struct {
 var knownBugs = []knownBug{
 	{
 		"leaders on data loops ignore a change of health",
-		"internal/core/shard/demotion.go", "Shard.reviewLeaderships",
-		"!c.leads", "!c.leads || s.of(c.id) != s.shards[Control]",
+		"internal/core/shard/transfer/manager.go", "Manager.ReviewAll",
+		"!r.Leads", "!r.Leads || r.Loop != m.Loop",
 	},
 	{
 		"a leader keeps an unreachable follower",
-		"internal/core/shard/demotion.go", "Shard.hindrance",
-		"slices.Contains(s.ownHealth().Unreachable, n)", "false",
+		"internal/core/shard/transfer/successor.go", "Manager.delay",
+		"slices.Contains(m.Peers.Own().Unreachable, n)", "false",
 	},
 	{
 		"an unhealthy metadata leader stays",
-		"internal/core/shard/demotion.go", "Shard.tendMetadataLeader",
-		"!a.leads", "true",
+		"internal/core/shard/transfer/manager.go", "Manager.Tick",
+		"meta.Leads", "false",
 	},
 	{
 		"status says that the failure of an asynchronous leader loses nothing",
@@ -48,8 +48,8 @@ var knownBugs = []knownBug{
 	},
 	{
 		"catch-up stalls if the receiver restarts",
-		"internal/core/shard/life.go", "Shard.linkDown",
-		"s.sender.Disconnected", "func(core.NodeID) {}",
+		"internal/core/shard/rebuild/catchup.go", "Manager.Disconnected",
+		"m.sender.Disconnected", "func(core.NodeID) {}",
 	},
 	{
 		"a lagging node deletes the objects of a new stream",

@@ -19,9 +19,9 @@ type testCluster struct {
 
 type testNode struct {
 	*Shard
-	inbox []Event
-	log   []string
-	disk  map[core.StreamID]storedLog
+	inbox  []Event
+	log    []string
+	stored map[core.StreamID]storedLog
 }
 
 // storedLog is what a disk has of one stream.
@@ -60,7 +60,7 @@ func (l storedLog) batches(from core.Offset, bytesMax int) (found []core.Entry) 
 
 // indexes returns the indexes of a stream's entries on the node's disk.
 func (n *testNode) indexes(id core.StreamID) (list []core.Index) {
-	for _, e := range n.disk[id].entries {
+	for _, e := range n.stored[id].entries {
 		list = append(list, e.Index)
 	}
 	return list
@@ -79,7 +79,7 @@ func newTestCluster(t testing.TB, size int, zones ...string) *testCluster {
 		if len(zones) > 0 {
 			cfg.Rack = zones[v.Node-1]
 		}
-		n := &testNode{disk: map[core.StreamID]storedLog{}}
+		n := &testNode{stored: map[core.StreamID]storedLog{}}
 		for _, other := range voters {
 			if other != v {
 				cfg.Peers, n.inbox = append(cfg.Peers, other.Node), append(n.inbox, Event{Kind: LinkUp, Peer: runOf(other.Node)})
@@ -92,7 +92,7 @@ func newTestCluster(t testing.TB, size int, zones ...string) *testCluster {
 		c.nodes = append(c.nodes, n)
 	}
 	c.run(3 * core.Second)
-	if slices.ContainsFunc(c.nodes, func(n *testNode) bool { return !n.member }) {
+	if slices.ContainsFunc(c.nodes, func(n *testNode) bool { return !n.meta.Member }) {
 		t.Fatal("the cluster did not form")
 	}
 	return c
@@ -108,7 +108,7 @@ func runOf(n core.NodeID) core.Peer {
 func (c *testCluster) step(n *testNode, events ...Event) *Turn {
 	turn := &Turn{}
 	n.Step(core.Now{Mono: c.now, Wall: core.Stamp(c.now / core.Millisecond)}, events, turn)
-	n.out = &Turn{} // for tests that call the node's methods directly
+	n.loop.Begin(n.loop.Now, &Turn{}) // for tests that call the node's methods directly
 	return turn
 }
 
@@ -132,14 +132,14 @@ func (c *testCluster) perform(n *testNode, turn *Turn) {
 	}
 	for _, l := range turn.Loads {
 		if !l.ByIndex {
-			n.inbox = append(n.inbox, Event{Kind: Loaded, ID: l.ID, Found: n.disk[l.Stream].batches(l.From, l.BytesMax)})
+			n.inbox = append(n.inbox, Event{Kind: Loaded, ID: l.ID, Found: n.stored[l.Stream].batches(l.From, l.BytesMax)})
 			continue
 		}
-		found := slices.DeleteFunc(slices.Clone(n.disk[l.Stream].entries), func(e core.Entry) bool { return e.Index < l.Index })
+		found := slices.DeleteFunc(slices.Clone(n.stored[l.Stream].entries), func(e core.Entry) bool { return e.Index < l.Index })
 		n.inbox = append(n.inbox, Event{Kind: Loaded, ID: l.ID, Found: found})
 	}
 	for _, w := range turn.Writes {
-		n.disk[w.Stream] = n.disk[w.Stream].after(w)
+		n.stored[w.Stream] = n.stored[w.Stream].after(w)
 		n.inbox = append(n.inbox, Event{Kind: Flushed, ID: w.ID})
 	}
 	for _, s := range turn.Sends {
@@ -175,7 +175,7 @@ func (c *testCluster) create(d core.Definition) core.StreamID {
 		}}})
 	c.run(200 * core.Millisecond)
 	c.write(n, id)
-	if replica := n.copies[id]; replica == nil || !replica.leads {
+	if replica := n.copies[id]; replica == nil || !replica.Leads {
 		c.t.Fatalf("node %d does not lead %s", d.At[0], d.Name)
 	}
 	return id
@@ -187,27 +187,18 @@ func (c *testCluster) write(n *testNode, id core.StreamID, value ...byte) {
 	c.run(50 * core.Millisecond)
 }
 
-// report makes a node believe that a peer has the given health, until the next heartbeat.
-func (n *testNode) report(peer core.NodeID, h core.Health) {
-	h.Reported = true
-	n.detector.Heartbeat(n.now.Mono, n.peers[peer].Peer, &h)
-	n.condition.penalized = true
-}
-
 // exited returns the events from which a node learns that a peer's process has ended, and that a third node agrees.
 func exited(peer, third core.NodeID) []Event {
 	return []Event{{Kind: LinkDown, Peer: runOf(peer), Gone: true},
 		{Kind: Message, Peer: runOf(third), Msg: &core.Suspect{Peer: runOf(peer), Evidence: true}}}
 }
 
-// info returns what the node's metadata says about a node, for a test to modify.
-func (n *testNode) info(id core.NodeID) *core.NodeInfo { return &n.machine.Nodes()[id-1] }
-
 // dropTail removes all applied entries of a replica from memory, as a checkpoint does.
 func (n *testNode) dropTail(c *copyOf) {
-	cp := n.checkpointOf(c)
-	c.checkpoint, c.lastCheckpoint = cp.Index, cp
-	c.rep.Compact(cp, cp.Index)
+	cp := c.storage.BeginCheckpoint()
+	c.storage.CancelCheckpoint()
+	c.storage.Checkpoint = cp
+	c.Log.Compact(cp, cp.Index)
 }
 
 // sentBy returns the messages of one type in a turn.

@@ -1,9 +1,9 @@
 // Package shard is the state machine of one node. It makes the node's decisions about replication, delivery and
 // failover, and leaves all I/O to its caller: package node in a broker, and package sim in the simulator.
 //
-// The rules for each subject are in smaller state machines, such as packages replica, queue, catalog, lease and health.
-// A [Shard] connects them to each other, to the other nodes and to the front ends. Start with shard.go, state.go and
-// loop.go. Package core defines the terms, and docs/internals/REPLICATION.md explains the protocols.
+// Each subject has a component in a subpackage, which owns its state and has its own tests. A [Shard] creates the
+// components, passes events to them, and determines the order in which they run. Start with state.go, loop.go and
+// copies.go. Package core defines the terms, and docs/internals/REPLICATION.md explains the protocols.
 //
 // # Usage
 //
@@ -31,13 +31,62 @@
 // The caller does not wait for the disk before it sends messages. An action that depends on a write appears only in
 // the turn that follows the write's Flushed event.
 //
+// # Components
+//
+// All components build on these packages. Package env bundles them, except for local.
+//
+//	step        events and turns; the Loop, which has the time, the timers and the disk
+//	local       a replica's log, applied state and leadership
+//	metadata    this node's view of the cluster metadata
+//	peers       the other nodes: connections, heartbeats and health
+//	leases      when a leader may act alone; when the metadata is current
+//	rpc         requests to other nodes
+//
+// Each shard has its own components for the path of a message:
+//
+//	client's node         leader                                    consumer's node
+//	   outbox ──────▶ appender ──▶ local ──▶ delivery ──────────────▶ consumer
+//	                                 │          │
+//	                              storage    records
+//
+//	outbox      batches the records of clients, and resends them
+//	appender    checks, appends and acknowledges batches
+//	storage     writes entries and checkpoints; handles a full disk
+//	delivery    runs a queue on its leader
+//	records     finds the bytes of the messages to deliver
+//	consumer    tracks credit and unacknowledged messages
+//	reader      answers reads by offset
+//	retention   trims logs, and maintains the manifests of tiered streams
+//	question    carries requests to the front end on a leader's node
+//	quiesce     decides which replicas need a tick
+//
+// The other components exist once for the node:
+//
+//	proposer    submits metadata commands, and waits for the latest metadata
+//	commands    turns the requests of front ends and operators into commands
+//	membership  registers and fences processes; raises the cluster version
+//	placement   rebalances, drains and replaces replicas
+//	elections   starts the elections of Raft groups
+//	transfer    moves leaderships to better replicas
+//	insync      changes in-sync sets
+//	modechange  changes the replication mode of a stream
+//	rebuild     fetches logs from peers: catch-up, repair and backfill
+//	progress    reports changed streams to a link between clusters
+//
+// A component that keeps state for each replica declares a type Replica, which embeds the local.Replica. The type copyOf
+// has one field for each of these. A component never imports this package. If it needs another component that it cannot
+// import, it declares a small interface or takes a function, and state.go connects the two.
+//
+// To test a component, create it with a node from package shardtest. The tests in this package cover only the
+// interaction of several components.
+//
 // # Inside a step
 //
-// A step first handles its events and the timers that are due. Most handlers only change a replica (copyOf) or add
-// records to a stream's outbox (target), and mark it. The function finish then repeats two actions until nothing is
-// marked: it sends the outboxes to their leaders, and it calls work for each marked replica. The function work collects
-// the replica's writes and messages, applies its committed entries, assigns messages to consumers, and answers the
-// requests that were waiting. All events of a step thus share one batch for each stream.
+// A step first handles its events and the timers that are due. Most handlers only change a replica or add records to a
+// stream's outbox, and mark it. The function finish then repeats two actions until nothing is marked: it sends the
+// outboxes to their leaders, and it calls work for each marked replica. The function work collects the replica's writes
+// and messages, applies its committed entries, assigns messages to consumers, and answers the requests that were
+// waiting. All events of a step thus share one batch for each stream.
 //
 // # Control shard and data shards
 //
@@ -46,12 +95,12 @@
 //
 //	                                                      control step      data step
 //	nodeState  metadata, peers, lease, list of replicas   reads and writes  only reads
-//	Shard      its replicas, outboxes, consumers, timers  uses all shards'  uses its own
-//	stepState  the time, the turn, the marked replicas    shares one        uses its own
+//	Shard      its replicas, outboxes and consumers       uses all shards'  uses its own
+//	step.Loop  the time and the turn                      shares one turn   uses its own
 //
 // A data step handles the routine work of its streams: appends, replication, deliveries, acknowledgments and reads. It
-// passes anything else, such as a change of leadership, to the next control step (exclusively), and work for another
-// data shard to that shard's next step (post).
+// passes anything else, such as a change of leadership, to the next control step (Loop.Exclusively), and work for
+// another data shard to that shard's next step (Loop.Post).
 //
 // A [Router] assigns each event to a data shard, to [Control] or to [Barrier]. The events of one stream keep their
 // order, but those of different streams can overtake each other. A barrier is ordered with all other events, and every
@@ -65,149 +114,27 @@
 //
 // # Invariants
 //
-// Every change to this package must preserve these rules:
+// Every change to this package and its components must preserve these rules:
 //
 //   - The same events at the same times produce the same turns. The package uses no clock, I/O or goroutines, and its
 //     random numbers come from Config.Seed. The order of a map must never affect a turn, so iterate over sorted keys or
 //     over a list such as nodeState.list.
-//   - Step does not call the callback of a request. It adds the call to the turn (answer).
-//   - After calling any method of replica.Copy, call mark, even if the method failed. Otherwise, the replica's pending
+//   - Step does not call the callback of a request. It adds the call to the turn (Loop.Answer).
+//   - After calling any method of replica.Copy, call Mark, even if the method failed. Otherwise, the replica's pending
 //     messages are never sent. Every simulator run ends with a long idle period to detect a missing call.
-//   - A data step does not change nodeState or the streams of another shard. Assertions in control and mark guard
+//   - A data step does not change nodeState or the streams of another shard. Loop.AssertExclusive and Mark guard
 //     this, and the simulator verifies it with SIM_SHARDS=audit.
 //   - A timer or callback runs on the shard that registered it, and the result of a write, load or request returns to
 //     the shard that generated its ID. Code that can run in a control step therefore first switches to the shard that
-//     owns the state (of, control).
+//     owns the state (of).
 //   - Entries are applied in the order of their indexes, and only after they are committed. The exception is a queue
 //     with one replica, which delivers to consumers on its own node before the flush. Everything that outlives the
-//     process still waits for the flush, because offsets are reused after a crash (early.go).
+//     process still waits for the flush, because offsets are reused after a crash (package delivery).
 //   - Committed data depends only on epochs and logs. Whatever a leader does without asking its followers, such as a
-//     delivery or an acknowledgment before the commit, requires the node's lease if the stream can fail over (lease.go).
+//     delivery or an acknowledgment before the commit, requires the node's lease if the stream can fail over.
 //   - A node resends its batches and metadata commands while their outcome is unknown. They carry the node's session
-//     and a sequence number, so that they take effect at most once (enter.go, agree.go).
-//   - An idle stream causes no periodic work. A heartbeat visits only the replicas that are awake (rest.go).
+//     and a sequence number, so that they take effect at most once (packages outbox and proposer).
+//   - An idle stream causes no periodic work. A heartbeat visits only the replicas that are awake (package quiesce).
 //
 // docs/internals/INVARIANTS.md lists the guarantees that follow from these rules, and the tests for each.
-//
-// # Files
-//
-// Events and steps:
-//
-//	shard.go          the API: Event, Ask, Turn and Config
-//	state.go          the state of a shard, a step and the node
-//	loop.go           New and Step; dispatch of events and of messages from peers
-//	ask.go            dispatch of the front ends' requests; trims; results of dead-lettering
-//	request.go        requests to other nodes, and their responses
-//	route.go          the shard that receives each event
-//	parallel.go       handoffs between shards
-//
-// Replicas:
-//
-//	copies.go         a replica: opening it, writing and applying its entries
-//	replicate.go      replication messages from other nodes
-//	tell.go           sending the commit index to followers after the last entry
-//	checkpoint.go     checkpoints, and the memory limits of log tails
-//	rules.go          retention rules for the disk
-//	reclaim.go        freeing the space of acknowledged messages
-//	cleaned.go        removing aborted transactions from the state of compacted streams
-//	rest.go           idle streams
-//	witness.go        replicas that vote, but store no messages
-//	tier.go           manifests of tiered streams, and the split of a log between disk and bucket
-//	commit.go         storing the commit index at shutdown
-//
-// Appends on the client's node:
-//
-//	enter.go          batching, the outbox and retries
-//	linger.go         delaying small batches of busy queues
-//	size.go           the size limit of a batch
-//
-// Appends on the leader:
-//
-//	append.go         checking, appending and acknowledging a batch
-//	sequence.go       sequence numbers of producers
-//	limit.go          length limits of queues
-//	throttle.go       delaying acknowledgments while uploads are slower than writes
-//	rise.go           batches that wait for the election in an idle Raft group
-//	tracking.go       named producers and stored offsets
-//
-// Reads and other requests to a leader:
-//
-//	read.go           reads by offset, including long polling
-//	splitread.go      reads of streams in several shards
-//	readredirect.go   sending reads to another node while the disk is stalled
-//	find.go           lookups of offsets; retries of requests that only a leader answers
-//	question.go       requests to the front end on the leader's node
-//	commitwait.go     responses that wait for a commit
-//	figures.go        statistics of the streams that this node leads
-//	digest.go         state that the simulator checks
-//
-// Queues on the consumer's node:
-//
-//	hold.go           consumers, their credit and their acknowledgments
-//	handed.go         deliveries that arrive from the leader
-//
-// Queues on the leader:
-//
-//	lend.go           attaching consumers and sending deliveries; takeover after a failover
-//	detach.go         canceled and disconnected consumers, on both nodes
-//	activation.go     single active consumers, on both nodes
-//	records.go        loading the records for deliveries
-//	recordindex.go    loading single records, for deliveries out of order
-//	early.go          delivery before the flush
-//	lost.go           skipping messages that the disk has lost
-//	purge.go          purging a queue
-//	counts.go         message counts
-//	clock.go          differences between the nodes' clocks, for expiry
-//
-// Cluster metadata and membership:
-//
-//	agree.go          proposing commands, and waiting for the latest metadata (Ask.Sync)
-//	datasync.go       waiting for the latest metadata without a control step (Ask.SyncFor)
-//	propagation.go    confirming a change once it holds on every node; the freshness of this node's metadata
-//	views.go          following the metadata: creating and removing replicas, and Turn.View
-//	relay.go          receiving the metadata through another peer
-//	register.go       registering this process with the cluster
-//	operate.go        commands of operators
-//	version.go        raising the cluster version
-//	change.go         changing the replication mode of a stream
-//	members.go        rebalancing, and draining nodes
-//	release.go        removing a replica from its Raft group
-//	autorepair.go     replacing the replicas of nodes that stay down
-//
-// Failure detection and leases:
-//
-//	life.go           peers, heartbeats, and declaring a node failed
-//	suspension.go     keeping what a silent node's connections own
-//	condition.go      the health of this node and its peers
-//	stall.go          stalled connections
-//	doubt.go          suspected nodes, as shown to clients
-//	sight.go          since when a node has been reachable or unreachable
-//	lease.go          granting and renewing leases
-//	timeout.go        changing the failure timeout
-//
-// Leadership:
-//
-//	leadership.go     what a replica does when it gains or loses leadership
-//	elect.go          elections in Raft groups
-//	startup.go        limiting the concurrent elections after a start
-//	yield.go          leadership transfer
-//	demotion.go       transfers away from a degraded node
-//	cutoff.go         transfers away from a leader that cannot reach its followers
-//	stranded.go       a new leader for a stream whose leader has lost its disk
-//	alone.go          forcing one replica of a Raft group to continue alone
-//	tend.go           in-sync set changes; retries after a reconnect or a full disk; shutdown
-//
-// Catch-up and repair:
-//
-//	catchup.go        fetching the entries that a replica lacks
-//	catchupsource.go  sending those entries
-//	heal.go           repairing a corrupt replica
-//	head.go           opening a replica whose checkpoint is lost
-//
-// Links to other clusters:
-//
-//	role.go           stream roles, fencing and takeover
-//	copied.go         batches and queue state from the other cluster
-//	progress.go       reports of the committed state
-//	pause.go          pausing the streams at startup, in case the standby was promoted
 package shard

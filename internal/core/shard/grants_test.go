@@ -14,7 +14,8 @@ type testConsumer struct {
 	err      error // why it was refused or has ended
 }
 
-func (c *testConsumer) Drained(core.ConsumerID, int64)     {}
+func (c *testConsumer) Drained(core.ConsumerID, int64) {}
+
 func (c *testConsumer) Ended(_ core.ConsumerID, err error) { c.err = err }
 
 func (c *testConsumer) Lent(lends []core.Lend) {
@@ -136,7 +137,7 @@ func TestUnusedQueueWaitsForTheConsumerOfASilentNode(t *testing.T) {
 		consumer.expect(t, "after a short silence", core.OK, 0, 1)
 
 		c.silence(2, core.SuspensionLimit+3*core.Second)
-		if c.nodes[0].views[c.stream] != nil {
+		if c.nodes[0].meta.Stream(c.stream) != nil {
 			t.Errorf("%+v: the queue has outlasted the suspension", settings)
 		}
 		c.restore()
@@ -149,7 +150,7 @@ func TestAutoDeleteQueueDoesNotWaitForAKilledNode(t *testing.T) {
 	c.consume(2, false)
 	c.nodes[0].inbox = append(c.nodes[0].inbox, exited(2, 3)...)
 	c.nodes[2].inbox = append(c.nodes[2].inbox, exited(2, 1)...)
-	if c.silence(2, 2*core.Second); c.nodes[0].views[c.stream] != nil {
+	if c.silence(2, 2*core.Second); c.nodes[0].meta.Stream(c.stream) != nil {
 		t.Error("the queue still exists")
 	}
 }

@@ -1,334 +1,270 @@
 package shard
 
 import (
+	"cmp"
 	"slices"
-	"sort"
 
 	"trine/internal/core"
-	"trine/internal/core/health"
 	"trine/internal/core/queue"
+	"trine/internal/core/shard/outbox"
+	"trine/internal/core/shard/peers"
+	"trine/internal/core/shard/quiesce"
 )
 
-// peer is another node, as this one knows it.
-type peer struct {
-	node core.NodeID
-	id   core.Peer // of the last handshake
-	up   bool
-
-	*health.Peer // what the failure detector thinks of it
-
-	lost  core.Time // when its link ended last
-	gap   gap
-	beats uint64
-
-	fencing bool          // its fence is being proposed
-	stood   core.Revision // since when the catalog shows it alive; 0: it does not
-	cramped bool          // its disk, as it said
-	doubted bool          // as it was shown: see Detector.Doubted
-	unseen  bool          // likewise: see Peer.Suspected
-	verdict verdict       // of its report, as last acted on
-
-	applied  core.Index // of the metadata, by its last heartbeat
-	follows  bool       // it can relay the metadata
-	relaying relaying
-
-	firstSeen core.Time // when its current process first connected
-
-	suspension suspension
-}
-
-// leaseGrace returns how long attachments outlive the link to their node.
-func (s *Shard) leaseGrace() core.Time { return s.failureTimeout() + 2*core.Second }
-
-func (s *Shard) peer(n core.NodeID) *peer {
-	p := s.peers[n]
-	if p == nil {
-		p = &peer{node: n, Peer: s.detector.Peer(s.now.Mono, n)}
-		s.peers[n] = p
-		i := sort.Search(len(s.order), func(i int) bool { return s.order[i].node > n })
-		s.order = append(s.order, nil)
-		copy(s.order[i+1:], s.order[i:])
-		s.order[i] = p
-	}
-	return p
-}
-
-// nodeOf gives the node that a disk is bound to: what the handshakes said, else the
-// catalog.
-func (s *Shard) nodeOf(d core.DiskID) core.NodeID {
-	if d == s.cfg.Self.Disk {
-		return s.cfg.Self.Node
-	}
-	for _, p := range s.order {
-		if p.up && p.id.Disk == d {
-			return p.node
-		}
-	}
-	for _, n := range s.machine.Nodes() {
-		if n.Disk == d {
-			return n.Node
-		}
-	}
-	for _, m := range s.machine.Voters() {
-		if m.Disk == d {
-			return m.Node
-		}
-	}
-	return 0
-}
-
-func (s *Shard) diskOf(n core.NodeID) core.DiskID {
-	if n == s.cfg.Self.Node {
-		return s.cfg.Self.Disk
-	}
-	for _, i := range s.machine.Nodes() {
-		if i.Node == n {
-			return i.Disk
-		}
-	}
-	return 0
-}
-
 func (s *Shard) linkUp(id core.Peer) {
-	p := s.peer(id.Node)
-	if p.up {
-		s.linkDown(p.id, false)
+	p := s.peers.Add(id.Node)
+	if p.Up {
+		s.linkDown(p.ID, false)
 	}
-	again := p.id
-	p.id, p.up, p.follows, p.relaying = id, true, false, relaying{}
-	if p.Connected(s.now.Mono, id.Incarnation) {
-		s.tell(p)
+	before := p.ID.Incarnation
+	if s.proposer.Connected(p.Node); s.peers.Connect(p, id) {
+		s.lease.HoldOff(p.Node)
 	}
-	if again.Incarnation != id.Incarnation { // what was held of the run before is not held of this one
-		s.grantor.Forget(p.node)
-	}
-	if again.Incarnation != id.Incarnation || p.firstSeen == 0 { // meet may have known the process before its link
-		p.firstSeen = s.now.Mono
-	}
-	s.detector.ForgetSuspicionsOf(p.node)
-	for _, q := range s.order { // what either holds of others is said anew
-		if q != p && q.Suspected() {
-			s.send(p.node, q.suspicion())
-		}
+	if before != id.Incarnation {
+		s.lease.Restarted(p.Node)
 	}
 	s.judge(p)
 	s.announceTo(p)
-	s.reconnect(p, again)
-	s.heirBack(p)
-	if s.member || s.agreed != nil {
-		s.register()
+	s.elections.Reconnected(id.Disk)
+	if before != 0 && before != id.Incarnation {
+		s.delivery.Release(before, (*queue.Queue).ProcessEnded)
 	}
+	s.reattach(p.Node)
+	s.proposer.Resend(false)
+	s.proposer.RetrySync()
+	s.transfers.PeerReturned(p)
+	s.register()
 }
 
 // linkDown ends what stood on the connections. gone: its process is not there.
 func (s *Shard) linkDown(id core.Peer, gone bool) {
-	p := s.peer(id.Node)
-	if p.id.Incarnation != 0 && id.Incarnation != p.id.Incarnation {
+	p := s.peers.Add(id.Node)
+	if p.ID.Incarnation != 0 && id.Incarnation != p.ID.Incarnation {
 		return
 	}
-	if p.up {
-		p.up, p.lost = false, s.now.Mono
-		p.Disconnected()
-		s.lease.Drop(p.node)
-		s.metadata.horizon.Drop(p.node)
+	if p.Up {
+		s.peers.Disconnect(p)
+		s.lease.Disconnected(p.Node)
 		s.dropRequests(p, true)
-		s.receiver.Disconnected(p.node)
-		s.sender.Disconnected(p.node)
-		s.pollCatchUp()
-		s.out.Dials = append(s.out.Dials, p.node)
-		run, lost := p.id.Incarnation, p.lost
-		s.timers.Add(lost+s.leaseGrace(), func() {
-			if !p.up && p.lost == lost || p.id.Incarnation != run {
-				s.detachNode(run, (*queue.Queue).DetachNode)
-			}
-		})
+		s.rebuild.Disconnected(p.Node)
+		s.delivery.PeerDisconnected(p)
 	}
-	if gone && p.Exited() {
-		s.tell(p)
+	if gone && s.peers.Exit(p) {
+		s.lease.HoldOff(p.Node)
 		s.judge(p)
 	}
 }
 
-// beat says to every node that this one lives, and looks who does not.
-func (s *Shard) beat() {
-	s.detector.SetTimeout(s.failureTimeout())
-	s.forgiveLateness()
-	s.beatAt = s.now.Mono + s.opt.Beat
-	s.meet()
-	for _, p := range s.order {
-		s.checkSilence(p)
-		if p.Failed() {
-			s.proposeFence(p)
+// dropRequests fails the open requests to a node: all, or only those that another node can answer.
+func (s *Shard) dropRequests(p *peers.Peer, all bool) {
+	for _, d := range s.shards {
+		d.rpc.Abort(p.Node, all)
+	}
+}
+
+// reattach attaches this node's consumers again to the queues that a node leads, or to all if that is 0, and resends
+// what is in flight to them. The leader may have dropped the consumers while there was no contact.
+func (s *Shard) reattach(leader core.NodeID) {
+	var all []*outbox.Route
+	for _, d := range s.shards {
+		all = slices.AppendSeq(all, d.outbox.Routes())
+	}
+	slices.SortFunc(all, func(a, b *outbox.Route) int { return cmp.Compare(a.Stream, b.Stream) })
+	for _, r := range all {
+		if leader == 0 || r.Leader == leader {
+			r.Retry(true)
 		}
-		s.checkSuspension(p)
+	}
+}
+
+// announceTo tells one node, newly linked, what this one leads.
+func (s *Shard) announceTo(p *peers.Peer) {
+	var ls []core.Lead
+	for _, c := range s.list {
+		if st := c.Log.Status(); c.Raft && st.Leads && c != s.agreed {
+			ls = append(ls, core.Lead{Stream: c.ID, Gen: c.Gen, Epoch: st.Epoch, Leader: s.cfg.Self.Node})
+		}
+	}
+	if len(ls) > 0 {
+		s.rpc.Send(p.Node, &core.Leading{Leads: ls})
+	}
+}
+
+// beat says to every node that this one lives, and gives each component its periodic work.
+func (s *Shard) beat() {
+	now := s.loop.Now.Mono
+	s.peers.Detector.SetTimeout(s.lease.FailureTimeout(now))
+	if late := now - s.beatAt; late >= 2*s.opt.Beat { // this process was stopped, or had no processor
+		s.peers.Detector.Paused(now, late)
+	}
+	s.beatAt = now + s.opt.Beat
+	s.meet()
+	for _, p := range s.peers.All {
+		s.checkSilence(p)
+		s.membership.Fence(p)
+		s.membership.CheckSuspension(p)
 	}
 	s.evaluateHealth()
-	s.countUnavailableBeats()
-	s.chooseRelay()
-	b := core.Beat{Sent: s.now.Mono, Wall: s.now.Wall, Applied: s.agreed.done, Cramped: s.cramped,
-		Health: *s.ownHealth(), OffersRelay: s.followsLeader()}
-	probe := s.detector.LinksToProbe(s.now.Mono, s.membership())
-	for _, p := range s.order {
-		p.beats++
-		m := b
-		m.Seq, m.WantsRelay = p.beats, p.node == s.relay
-		m.Written, m.WantsProbe = p.Written(), slices.Contains(probe, p.node)
-		m.Others = s.appliedByUnheard(p)
-		s.send(p.node, &m)
-		if m.WantsProbe {
-			s.sendProbe(p)
-		}
-		s.checkVerdict(p)
+	s.lease.Tick()
+	s.proposer.ChooseRelay()
+	s.peers.SendHeartbeats(func(p *peers.Peer, b *core.Beat) {
+		s.proposer.CompleteHeartbeat(p, b)
+		s.lease.CompleteHeartbeat(p, b)
+	}, s.checkVerdict)
+	s.peers.UpdateDoubts(s.lease.Expired(now))
+	s.peers.PublishMeasurements()
+	s.elections.Tick()
+	limit := quiesce.TicksMax / max(1, len(s.shards)-1)
+	s.scheduler.Tick(limit, &s.agreed.quiesce, s.tickCopy, s.finish)
+	for _, d := range s.shards[1:] {
+		d.scheduler.Tick(limit, nil, d.tickCopy, s.finish)
 	}
-	s.showDoubts()
-	s.showMeasurements()
-	s.startPostponed()
-	for _, d := range s.shards {
-		d.tickCopies()
-	}
-	s.proposeMarks()
-	s.tendMetadataLeader()
-	s.tendHeirs()
-	s.tendStranded()
-	s.tendAlone()
-	s.tendVersion()
-	s.advanceTimeout()
-	s.tendMembers()
+	s.rebuild.ProposeMarks()
+	s.transfers.Tick(&s.agreed.transfer)
+	s.planner.PromoteStranded()
+	s.modes.Tick()
+	s.membership.CheckVersion()
+	s.lease.AdvanceTimeout(&s.proposer)
+	s.transfers.Drain()
+	s.planner.Tick()
 	s.register()
-	s.resendProposals(false)
+	s.proposer.Resend(false)
 	for _, d := range s.shards {
-		d.retryTargets()
+		d.outbox.Tick()
 	}
 	s.releaseHeld()
-	s.askSure()
-	s.askSync() // what was asked before there was a lease, or a leader
+	s.lease.SyncOnce(s.proposer.Sync, s.releaseHeld)
+	s.proposer.RetrySync() // what was asked before there was a lease, or a leader
 }
 
-// meet takes the runs that the catalog shows alive and that this node has never been
-// linked to as runs that it has not heard of: who is out of its reach from the
-// beginning must be held dead as one whose link ended, or nobody ever fences it.
+// meet monitors the runs that the catalog shows alive and that this node has never been linked to.
 func (s *Shard) meet() {
-	for _, n := range s.machine.Nodes() {
-		p := s.peers[n.Node]
-		if p == nil || p.up || !n.Alive || n.Incarnation == 0 || p.id.Incarnation == n.Incarnation {
-			continue
-		}
-		before := p.id.Incarnation
-		p.id = n.Peer
-		p.Expect(s.now.Mono, n.Incarnation)
+	for nodes, i := s.meta.Catalog.Nodes(), 0; i < len(nodes); i++ {
+		p, before := s.peers.Expect(&nodes[i])
 		if before != 0 {
-			s.detachNode(before, (*queue.Queue).Over)
-			s.detachNode(before, (*queue.Queue).ProcessEnded)
+			s.delivery.Release(before, (*queue.Queue).Over)
+			s.delivery.Release(before, (*queue.Queue).ProcessEnded)
 		}
-		s.judge(p)
+		if p != nil {
+			s.judge(p)
+		}
 	}
 }
 
-func (s *Shard) beaten(p *peer, b *core.Beat) {
-	p.gap.heard(s.now, b.Wall)
-	if p.cramped != b.Cramped {
-		p.cramped = b.Cramped
-		s.showNodes()
-	}
-	s.detector.Heartbeat(s.now.Mono, p.Peer, &b.Health)
-	p.Announced(b.Written)
-	if b.WantsProbe {
-		s.sendProbe(p)
-	}
-	if p.Supportable() {
-		s.answerBeat(p, b)
-	}
+func (s *Shard) beaten(p *peers.Peer, b *core.Beat) {
+	s.peers.ReceiveHeartbeat(p, b)
+	s.lease.Grant(p, b)
 	s.checkSilence(p)
 	s.checkVerdict(p)
-	s.relayRequested(p, b)
-	s.observeApplied(p, b)
+	s.proposer.Observe(p, b)
+	s.lease.Observe(p, b)
 }
 
 // checkSilence acts when two-way contact with a peer has been lost or restored.
-func (s *Shard) checkSilence(p *peer) {
-	if !s.detector.CheckSilence(s.now.Mono, p.Peer) {
+func (s *Shard) checkSilence(p *peers.Peer) {
+	if !s.peers.CheckSilence(p) {
 		return
 	}
-	s.tell(p)
-	s.judge(p)
-	if p.Silent() {
+	s.lease.HoldOff(p.Node)
+	if s.judge(p); p.Silent() {
 		s.dropRequests(p, false)
 		return
 	}
-	s.wishAgain(p.id.Disk)
-	s.reattachTo(p)
+	s.insync.Reconsider(p.ID.Disk)
+	s.reattach(p.Node)
 	s.announceTo(p)
-	s.heirBack(p)
-}
-
-// tell says to every node what this one holds of p.
-func (s *Shard) tell(p *peer) {
-	s.grantor.HoldOff(s.now.Mono, p.node) // also where it is back: not every node has heard that yet
-	m := p.suspicion()
-	for _, q := range s.order {
-		if q != p {
-			s.send(q.node, m)
-		}
-	}
-}
-
-// suspicion returns the message that tells other nodes what this one thinks of the peer.
-func (p *peer) suspicion() *core.Suspect {
-	return &core.Suspect{Peer: p.id, Evidence: p.Gone(), Silent: p.Silent(), Back: !p.Suspected()}
-}
-
-func (s *Shard) told(from *peer, m *core.Suspect) {
-	if m.Peer.Node == s.cfg.Self.Node {
-		return
-	}
-	p := s.peer(m.Peer.Node)
-	p.Told(from.node, m)
-	s.judge(p)
+	s.transfers.PeerReturned(p)
 }
 
 // judge acts when a majority of the voters has declared a peer failed, or no longer does.
-func (s *Shard) judge(p *peer) {
-	if !s.detector.CheckFailure(p.Peer, s.machine.Voters()) {
+func (s *Shard) judge(p *peers.Peer) {
+	if !s.peers.Detector.CheckFailure(p.Peer, s.meta.Catalog.Voters()) {
 		return
 	}
-	s.showDoubts()
-	s.needWitnesses()
-	if !p.Failed() {
-		s.note(0, "node is reachable again", "node", p.node)
-		return
-	}
-	s.note(4, "node declared failed", "node", p.node, "gone", p.Gone(), "silent", p.Silent())
-	s.leaderLost(p.id.Disk)
-	s.proposeFence(p)
+	s.peers.UpdateDoubts(s.lease.Expired(s.loop.Now.Mono))
+	witnesses := len(s.meta.Catalog.Witnesses()) > 0
 	for _, c := range s.list {
-		s.stopWaitingFor(p.node, c)
-	}
-}
-
-// proposeFence asks for the one entry that says that p's run is over.
-func (s *Shard) proposeFence(p *peer) {
-	if p.fencing || !s.agreed.leads || !p.Failed() || !s.aliveInCatalog(p.id) {
-		return
-	}
-	p.fencing = true
-	s.propose(s.fenceCommand(p), func(core.Index, []byte, error) { p.fencing = false })
-}
-
-func (s *Shard) aliveInCatalog(id core.Peer) bool {
-	for _, n := range s.machine.Nodes() {
-		if n.Node == id.Node {
-			return n.Alive && n.Incarnation == id.Incarnation
+		if witnesses && c.Raft && c.Leads { // it may now need a witness's vote, or no longer
+			c.Mark()
 		}
 	}
-	return false
+	if !p.Failed() {
+		s.loop.Info("node is reachable again", "node", p.Node)
+		return
+	}
+	s.loop.Warn("node declared failed", "node", p.Node, "gone", p.Gone(), "silent", p.Silent())
+	s.elections.LeaderFailed(p.ID.Disk)
+	s.membership.Fence(p)
+	for _, c := range s.list {
+		c.delivery.Reregistered(p.Node)
+	}
 }
 
-// living says whether a node is one to count on now: this one, or one linked and
-// not suspected.
-func (s *Shard) living(n core.NodeID) bool {
-	if n == s.cfg.Self.Node {
-		return true
+// evaluateHealth renews this node's report before it is sent.
+func (s *Shard) evaluateHealth() {
+	settled := s.peers.Evaluate()
+	for _, d := range s.shards {
+		d.reader.RedirectLoads()
 	}
-	p := s.peers[n]
-	return p != nil && p.Reachable()
+	if settled {
+		s.transfers.ReviewAll()
+	}
+	if was := s.peers.Verdict; s.peers.CheckOwnVerdict() {
+		s.verdictsChanged()
+		s.reader.Release()
+		for _, n := range s.peers.Verdict.Unreachable {
+			if !slices.Contains(was.Unreachable, n) {
+				s.delivery.PeerUnreachable(s.peers.Get(n))
+			}
+		}
+	}
+}
+
+// checkVerdict acts on a peer's report if its verdict has changed.
+func (s *Shard) checkVerdict(p *peers.Peer) {
+	was := p.Verdict
+	if !s.peers.CheckVerdict(p) {
+		return
+	}
+	if p.Verdict.Recovered(&was) {
+		s.insync.Reconsider(p.ID.Disk)
+	}
+	if !slices.Equal(p.Verdict.Unreachable, was.Unreachable) {
+		if leads := s.meta.LedBy(p.Verdict.Unreachable); len(leads) > 0 {
+			s.rpc.Send(p.Node, &core.Leading{Leads: leads})
+		}
+	}
+	s.verdictsChanged()
+}
+
+// verdictsChanged shows the new verdicts, and has the leaders on this node react to them.
+func (s *Shard) verdictsChanged() {
+	if s.peers.UpdatePenalties() {
+		s.transfers.ReviewAll()
+	}
+	s.peers.Publish()
+}
+
+// leaseAcquired verifies this node's leaderships for a new lease. Quiesced groups without consumers and messages
+// are verified when they are used next.
+func (s *Shard) leaseAcquired() {
+	for _, c := range s.list {
+		if c.Raft && c.Leads && (c == s.agreed || c.delivery.InUse() || !c.Log.Status().Quiet) {
+			s.lease.Confirm(&c.Replica)
+		}
+	}
+	s.lease.SyncOnce(s.proposer.Sync, s.releaseHeld)
+	s.peers.UpdateDoubts(s.lease.Expired(s.loop.Now.Mono))
+	s.releaseHeld()
+	s.proposer.RetrySync()
+}
+
+// releaseHeld answers what waited for the lease.
+func (s *Shard) releaseHeld() {
+	if s.lease.Valid(s.loop.Now.Mono) {
+		for _, d := range s.shards {
+			d.outbox.LeaseRenewed()
+			d.group.LeaseRenewed()
+		}
+	}
 }

@@ -1,82 +1,22 @@
 package shard
 
 import (
-	"cmp"
-
 	"trine/internal/core"
-	"trine/internal/core/catchup"
-	"trine/internal/core/health"
-	"trine/internal/core/lease"
-	"trine/internal/core/pace"
+	"trine/internal/core/shard/step"
 )
-
-// The defaults of Options.
-const (
-	beatDefault      = 100 * core.Millisecond
-	lagMaxDefault    = 10 * core.Second
-	tailBytesDefault = 4 << 20
-)
-
-// TailsBytes is what all tails have together unless Options say otherwise.
-const TailsBytes = 64 << 20
-
-// New returns the control shard of a node's run. Nothing is sent before its first Step, which must precede those of
-// the data shards.
-func New(cfg Config) (*Shard, error) {
-	if cfg.Self.Node <= 0 || cfg.Self.Disk == 0 || cfg.Self.Incarnation == 0 {
-		return nil, &core.Error{Op: "start", Kind: core.Invalid, Detail: "node, disk and process IDs are required"}
-	}
-	if cfg.Shards < 0 || cfg.Shards > DataShardsMax {
-		return nil, core.Fail("start", core.Invalid, "invalid number of data shards %d (maximum %d)", cfg.Shards, DataShardsMax)
-	}
-	n := &nodeState{
-		cfg: cfg, opt: cfg.Options.withDefaults(), rand: cfg.Seed | 1, router: Router{uint64(cfg.Shards)},
-		peers: map[core.NodeID]*peer{}, sights: map[core.NodeID]sight{}, session: core.SessionOf(cfg.Self.Incarnation),
-		views: map[core.StreamID]*core.Stream{}, hints: map[core.StreamID]core.Lead{},
-		copies: map[core.StreamID]*copyOf{}, recovered: map[core.StreamID]*core.Recovered{},
-		votes: map[core.StreamID]core.HardState{},
-	}
-	for index := range cfg.Shards + 1 {
-		n.shards = append(n.shards, newShard(n, index))
-	}
-	s := n.shards[Control]
-	s.lease, s.grantor = lease.NewHolder(cfg.Self.Disk), lease.NewGrantor(cfg.Self, leasePeers{s})
-	s.detector = health.New(cfg.Self.Node, core.FailureTimeoutMin)
-	if cfg.Witness {
-		s.opt.TailBytes = min(s.opt.TailBytes, witnessTail)
-	}
-	s.receiver, s.sender = catchup.NewReceiver(s.opt.TailsBytes/2), catchup.NewSender(s.opt.TailsBytes/2)
-	s.limitCatchUp(s.opt.Copying)
-	for i := range cfg.Disk.Streams {
-		r := &cfg.Disk.Streams[i]
-		s.recovered[r.Stream] = r
-	}
-	return s, s.openCatalog()
-}
-
-func (o Options) withDefaults() Options {
-	o.Beat = cmp.Or(o.Beat, beatDefault)
-	o.LagMax = cmp.Or(o.LagMax, lagMaxDefault)
-	o.EvenAfter = cmp.Or(o.EvenAfter, evenAfter)
-	o.TailBytes = cmp.Or(o.TailBytes, tailBytesDefault)
-	o.RaiseAfter = cmp.Or(o.RaiseAfter, raiseAfterDefault)
-	o.TailsBytes = cmp.Or(o.TailsBytes, TailsBytes)
-	return o
-}
 
 // Step processes the events since the last call, runs the timers that are due, and adds the resulting actions to out.
 //
 // A data shard takes only the events that the Router assigns to it, and may step while other data shards do. The
 // control shard takes any event, and no other shard may step at the same time.
 func (s *Shard) Step(now core.Now, in []Event, out *Turn) {
-	s.now, s.out = now, out
-	if s.exclusive {
+	if s.loop.Begin(now, out); s.loop.Exclusive {
 		s.controlStep(in)
 	} else {
 		s.dataStep(in)
 	}
 	out.WakeAt, out.Held = s.WakeAt(), s.Held()
-	s.out = nil
+	s.loop.End()
 }
 
 func (s *Shard) controlStep(in []Event) {
@@ -87,25 +27,23 @@ func (s *Shard) controlStep(in []Event) {
 	for i := range in {
 		s.dispatch(&in[i])
 	}
-	s.timers.Run(s.now.Mono)
-	if s.now.Mono >= s.beatAt {
+	s.loop.Timers.Run(s.loop.Now.Mono)
+	if s.loop.Now.Mono >= s.beatAt {
 		s.beat()
 	}
 	s.finish()
-	s.answerProgress()
-	s.sendWishes()
-	s.proposeTransfers()
-	s.relayMetadata()
-	s.sendClaims()
+	s.progress.Flush()
+	s.insync.Flush()
+	s.transfers.Flush()
+	s.proposer.Relay()
 	s.sendAnnouncements()
-	s.checkLeaving()
+	s.transfers.CheckShutdown()
 	if len(s.shards) > 1 { // A data step does not finish what the calls above have begun, as a single shard's would.
 		s.finish()
-		s.sendClaims()
 		s.sendAnnouncements()
 	}
-	s.propagate()
-	s.showWhatIsLeft()
+	s.lease.Flush()
+	s.meta.PruneView()
 	s.endControlStep()
 }
 
@@ -113,19 +51,26 @@ func (s *Shard) dataStep(in []Event) {
 	for i := range in {
 		s.event(&in[i])
 	}
-	s.timers.Run(s.now.Mono)
+	s.loop.Timers.Run(s.loop.Now.Mono)
 	s.finish()
-	s.sendClaims()
-	if len(s.progress.waiting) > 0 || s.leaving != nil && s.leaving.done != nil { // they wait for writes and commits
-		s.requestControlStep()
+	s.delivery.SendClaims()
+	if _, stopping := s.transfers.Stopping(); stopping || s.progress.Waiting() { // they wait for writes and commits
+		s.loop.RequestControlStep()
+	}
+}
+
+func (s *Shard) sendAnnouncements() {
+	s.delivery.SendClaims()
+	if leads := s.meta.TakeAnnouncements(); len(leads) > 0 {
+		s.rpc.Broadcast(&core.Leading{Leads: leads})
 	}
 }
 
 // WakeAt returns when the shard must step even without events, or 0 if it need not. A control step can change that
 // for every shard.
 func (s *Shard) WakeAt() core.Time {
-	at, ok := s.timers.Next()
-	if s.index == Control && (!ok || s.beatAt < at) {
+	at, ok := s.loop.Timers.Next()
+	if s.loop.Index == Control && (!ok || s.beatAt < at) {
 		return s.beatAt
 	}
 	return at
@@ -134,28 +79,28 @@ func (s *Shard) WakeAt() core.Time {
 // Held returns the memory that the shard uses for log tails, for record indexes, for batches in flight that no caller
 // waits for, and for replicas that are catching up.
 func (s *Shard) Held() int {
-	held := s.tails.Bytes() + s.indexBytes + s.unasked
-	if s.index == Control {
-		held += s.receiver.Bytes() + s.sender.Bytes()
+	held := s.writer.Tails.Bytes() + s.loader.IndexBytes + s.outbox.Bytes()
+	if s.loop.Index == Control {
+		held += s.rebuild.Bytes()
 	}
 	return held
 }
 
 // begin starts the clocks of the run.
 func (s *Shard) begin() {
-	now := s.now
-	s.out.Writes, s.anews = append(s.out.Writes, s.anews...), nil
-	s.beatAt, s.beganAt = now.Mono, now.Mono
-	s.beginLease()
+	s.loop.Out.Writes, s.anews, s.beatAt = append(s.loop.Out.Writes, s.anews...), nil, s.loop.Now.Mono
+	s.disk.Start(s.beatAt)
+	s.rebuild.Start()
+	s.lease.Start()
 	for _, n := range s.cfg.Peers {
-		s.peer(n)
+		s.peers.Add(n)
 	}
-	for _, m := range s.machine.Voters() {
+	for _, m := range s.meta.Catalog.Voters() {
 		if m.Node != s.cfg.Self.Node {
-			s.peer(m.Node)
+			s.peers.Add(m.Node)
 		}
 	}
-	s.seek(s.agreed, 0) // alone it leads at once
+	s.elections.Schedule(&s.agreed.elections, 0) // alone it leads at once
 }
 
 func (s *Shard) event(e *Event) {
@@ -170,30 +115,26 @@ func (s *Shard) event(e *Event) {
 	case Asked:
 		s.asked(e.Ask)
 	case Flushed:
-		s.flushed(e.ID, nil)
+		s.flushed(e.ID)
 	case Failed:
 		s.shards[s.router.issuer(e.ID)].failed(e.ID, e.Err)
+	case Loaded:
+		s.loop.Loaded(e.ID, e.Found, nil)
 	case Posted:
-		e.call()
+		e.Run()
 	case Room:
-		s.cramped = e.Gone
-		s.showNodes()
+		s.peers.SetLowOnSpace(e.Gone)
 	case Congested:
-		s.congested = e.Gone
+		s.disk.SetCongested(e.Gone)
 	case Measured:
-		s.measured(e)
+		s.peers.Measured(e.Disk, e.Network)
 	case ProbeFailed:
-		s.peer(e.Peer.Node).ProbeFailed(s.now.Mono)
+		s.peers.Add(e.Peer.Node).ProbeFailed(s.loop.Now.Mono)
 	case Began:
-		s.began(core.StreamID(e.ID), e.Start)
+		s.retention.Expired(core.StreamID(e.ID), e.Start)
 	case Harmed:
 		if c := s.copies[core.StreamID(e.ID)]; c != nil {
-			s.harmed(c, e.Err)
-		}
-	case Loaded:
-		if f := s.loads[e.ID]; f != nil {
-			delete(s.loads, e.ID)
-			f(e.Found, nil)
+			s.rebuild.ReadFailed(&c.Replica, e.Err)
 		}
 	}
 }
@@ -204,38 +145,25 @@ func (s *Shard) event(e *Event) {
 func (s *Shard) finish() {
 	for round := 0; ; round++ {
 		core.Assert(round < 1000, "event loop step did not finish within 1000 iterations")
-		if s.exclusive {
-			s.catchUpWithMetadata()
+		if s.loop.Exclusive {
+			if s.meta.TakeRestored() {
+				s.catalogChanged()
+			}
+			for _, d := range s.shards {
+				d.lateDelivery()
+			}
 		}
-		s.enterGathered()
-		if len(s.dirty) == 0 && len(s.touched) == 0 {
+		if s.outbox.Flush(); !s.group.Marked() {
 			break
 		}
-		dirty := s.dirty
-		s.dirty = s.cleaned
-		for _, c := range dirty {
-			c.dirty = false
-			s.work(c)
-		}
-		s.cleaned = core.Emptied(dirty)
+		s.group.Process(s.work)
 	}
-	s.sendLends()
-}
-
-// catchUpWithMetadata applies a restored checkpoint of the metadata, and the messages that waited for new streams.
-func (s *Shard) catchUpWithMetadata() {
-	if s.restored {
-		s.restored = false
-		s.catalogChanged()
-	}
-	for _, d := range s.shards {
-		d.lateDelivery()
-	}
+	s.delivery.Flush()
 }
 
 func (s *Shard) message(from core.Peer, m core.Message) {
-	p := s.peers[from.Node]
-	if p == nil || !p.up || p.id != from {
+	p := s.peers.Get(from.Node)
+	if p == nil || !p.Up || p.ID != from {
 		return // of an earlier run or connection
 	}
 	s.heard(p)
@@ -243,64 +171,44 @@ func (s *Shard) message(from core.Peer, m core.Message) {
 	case *core.Beat:
 		s.beaten(p, m)
 	case *core.BeatAnswer:
-		s.beatAnswered(p, m)
+		if s.lease.Renew(p, m) {
+			s.leaseAcquired()
+		}
 	case *core.Suspect:
-		s.told(p, m)
+		if m.Peer.Node != s.cfg.Self.Node {
+			s.peers.Add(m.Peer.Node).Told(p.Node, m)
+			s.judge(s.peers.Get(m.Peer.Node))
+		}
 	case *core.Replicate:
 		s.replicate(p, m)
 	case *core.Leading:
-		s.leading(m)
-		s.relayLeads(p, m.Leads)
-	case *core.Fill:
-		s.sender.Request(s.now.Mono, p.node, m)
-		s.pollCatchUp()
-	case *core.Filled:
-		s.receiver.Receive(s.now.Mono, p.node, m)
-		s.pollCatchUp()
-	case *core.FillAck:
-		s.sender.Acked(s.now.Mono, p.node, m, s.clientsWrote(linkBusyFor))
-		s.pollCatchUp()
+		for _, l := range m.Leads {
+			s.meta.Learn(l)
+		}
+		s.proposer.RelayLeaders(p.Node, m.Leads)
+	case *core.Fill, *core.Filled, *core.FillAck:
+		s.rebuild.Receive(p.Node, m)
 	case *core.Request:
-		s.requested(p, m)
+		s.requested(step.Caller{Node: p.Node, Process: from.Incarnation, ID: m.ID}, m.Body)
 	case *core.Response:
-		s.responded(p, m)
+		s.rpc.Receive(p.Node, m)
 	case *core.Lends:
-		s.lent(p, m)
+		s.consumers.Receive(p, m)
 	case *core.Holds:
-		s.holds(p, m)
+		var streams []core.StreamID
+		for _, l := range m.Leads {
+			if s.of(l.Stream).consumers.Reregister(p.Node, l) {
+				streams = append(streams, l.Stream)
+			}
+		}
+		if len(streams) > 0 {
+			s.rpc.Send(p.Node, &core.Held{Streams: streams})
+		}
 	case *core.Held:
-		s.held(p, m)
+		for _, id := range m.Streams {
+			if c := s.copies[id]; c != nil {
+				c.delivery.Reregistered(p.Node)
+			}
+		}
 	}
-}
-
-// id returns the next ID for a write, load or request of this run. Its result is routed back to this shard.
-func (s *Shard) id() uint64 {
-	s.nextID++
-	return s.nextID*uint64(len(s.shards)) + uint64(s.index)
-}
-
-// random gives the next pseudo-random number of this run (xorshift).
-func (s *Shard) random() uint64 {
-	s.rand ^= s.rand << 13
-	s.rand ^= s.rand >> 7
-	s.rand ^= s.rand << 17
-	return s.rand
-}
-
-func (s *Shard) note(level int, text string, args ...any) {
-	s.out.Log = append(s.out.Log, Note{Level: level, Text: text, Args: args})
-}
-
-func (s *Shard) send(to core.NodeID, m core.Message) {
-	if p := s.peers[to]; p != nil && p.up {
-		s.out.Sends = append(s.out.Sends, Send{To: to, Lane: pace.LaneOf(m), Msg: m})
-	}
-}
-
-func (s *Shard) answer(f func()) { s.out.Answers = append(s.out.Answers, Answer{Do: f}) }
-
-func (s *Shard) load(l core.Load, done func([]core.Entry, error)) {
-	l.ID = s.id()
-	s.loads[l.ID] = done
-	s.out.Loads = append(s.out.Loads, l)
 }

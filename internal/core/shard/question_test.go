@@ -11,7 +11,7 @@ func TestQuestionToASilentLeaderFailsAtOnce(t *testing.T) {
 	id := c.define("state", core.Majority(3), 3, 1, 2)
 	c.drop = func(from core.NodeID, s Send) bool { return from == 3 && s.To == 1 }
 	asker := c.nodes[0]
-	for end := c.now + core.Minute; !asker.peers[3].Silent(); c.run(10 * core.Millisecond) {
+	for end := c.now + core.Minute; !asker.peers.Get(3).Silent(); c.run(10 * core.Millisecond) {
 		if c.now > end {
 			t.Fatal("node 3 is not considered silent")
 		}

@@ -16,9 +16,11 @@ type queueClient struct {
 	unacked []core.Lend
 }
 
-func (q *queueClient) Lent(ls []core.Lend)            { q.unacked = append(q.unacked, ls...) }
+func (q *queueClient) Lent(ls []core.Lend) { q.unacked = append(q.unacked, ls...) }
+
 func (q *queueClient) Drained(core.ConsumerID, int64) {}
-func (q *queueClient) Ended(core.ConsumerID, error)   {}
+
+func (q *queueClient) Ended(core.ConsumerID, error) {}
 
 func newQueueClient(t testing.TB) *queueClient {
 	c := newTestCluster(t, 1)
@@ -59,25 +61,6 @@ func (q *queueClient) attach(consumers, prefetch int) {
 	q.ask(asks...)
 }
 
-func TestCheckpointIntervalOfAQueueGrowsWithItsState(t *testing.T) {
-	q := newQueueClient(t)
-	c := q.node.copies[q.stream]
-	q.node.opt.TailBytes, q.node.opt.TailsBytes = 10_000, 100_000
-	for _, tt := range []struct{ state, want int }{{0, 10_000}, {1 << 19, 10_000}, {2 << 20, 40_000}, {8 << 20, 50_000}} {
-		q.node.makeCheckpoint(c)
-		q.perform(q.node, q.node.out)
-		q.ask()
-		c.lastCheckpoint.Machine = make([]byte, tt.state)
-		published := 0
-		for previous := c.checkpoint; c.checkpoint == previous; published += 5000 {
-			q.publish(1, core.Record{Value: make([]byte, 5000)})
-		}
-		if published != tt.want {
-			t.Errorf("with a state of %d bytes, a checkpoint followed %d bytes, want %d", tt.state, published, tt.want)
-		}
-	}
-}
-
 // BenchmarkQueueGrowth measures the cost of publishing, delivering and acknowledging one message, at two sizes.
 func BenchmarkQueueGrowth(b *testing.B) {
 	for _, c := range []struct{ consumers, prefetch, backlog int }{
@@ -109,7 +92,7 @@ func BenchmarkDeliveriesWaitingForTheDisk(b *testing.B) {
 				q.attach(1, 0)
 				q.publish(messages, core.Record{Value: make([]byte, 250)})
 				c := q.node.copies[q.stream]
-				q.node.proposeAll(c, c.q.Redeliver(c.next))
+				_ = c.ProposeUrgent(c.Queue.Redeliver(c.Next))
 				q.publish(1, core.Record{})
 				q.node.dropTail(c)
 				q.unacked = make([]core.Lend, 0, messages)

@@ -1,60 +1,60 @@
 package shard
 
-import "trine/internal/core"
+import (
+	"trine/internal/core"
+	"trine/internal/core/shard/peers"
+)
 
 // replicate takes what another copy of a stream says.
-func (s *Shard) replicate(p *peer, m *core.Replicate) {
+func (s *Shard) replicate(p *peers.Peer, m *core.Replicate) {
 	c := s.copies[m.Stream]
 	if m.Stream == core.CatalogStream {
-		if s.relayedByFailed(p, m) {
-			return
+		if m.From != p.ID.Disk && s.peers.DiskFailed(m.From) {
+			return // it was relayed for a leader that has failed since, and would end the search for the next one
 		}
 		c = s.agreed
-		s.spare(m)
+		s.lease.Admit(m)
 	}
-	if c == nil || c != s.agreed && m.Gen > c.gen {
+	if c == nil || c != s.agreed && m.Gen > c.Gen {
 		s.of(m.Stream).early(p, m)
 		return
 	}
-	c.dormant = false
-	if c.alone || s.abstains(c, m) || s.obstructsElection(p, c, m) {
+	if c.elections.Activate(); c.modechange.Forced || s.elections.Ignores(&c.elections, p, m, c.storage.Empty) {
 		return
 	}
-	if !s.forgets(c, m) && !s.asksRelease(c, m) {
-		c.rep.Remind(s.now.Mono)
-		s.mark(c)
+	if !s.lease.Allows(&c.Replica, m) && !c.elections.FromRetiring(m) {
+		c.Log.Remind(c.Now())
+		c.Mark()
 		return
 	}
-	if m.Type == core.RepCheckpoint && c != s.agreed && m.Checkpoint != nil && !s.bare(c) {
-		s.beginCatchUp(p, c, m)
+	if m.Type == core.RepCheckpoint && c != s.agreed && m.Checkpoint != nil && !c.Witness {
+		s.rebuild.CatchUp(s.loop, &c.rebuild, p.Node, m)
 		return
 	}
 	if m.Type == core.RepAppend {
-		c.ledBy = p.node
-		if s.congested && c.raft && c != s.agreed {
+		if c.delivery.Following(p.Node); s.disk.Congested && c.Raft && c != s.agreed {
 			return // each group would add its window to what waits; Raft sends the entries again
 		}
 	}
-	c.rep.Step(s.now.Mono, m)
-	s.mark(c)
-	if m.Type == core.RepPreVote && c.raft {
-		s.advanceElection(c, m)
+	c.Log.Step(c.Now(), m)
+	if c.Mark(); m.Type == core.RepPreVote && c.Raft {
+		s.elections.PreVoted(&c.elections, m)
 	}
 }
 
 // early keeps what is said of a stream that this node has not applied yet: its
 // making, or its change of kind, is on its way.
-func (s *Shard) early(p *peer, m *core.Replicate) {
+func (s *Shard) early(p *peers.Peer, m *core.Replicate) {
 	if len(s.earlies) >= earliesMax {
 		s.earlies[0], s.earlies = earlyMessage{}, s.earlies[1:]
 	}
-	s.earlies = append(s.earlies, earlyMessage{p, p.id.Incarnation, m, s.now.Mono + core.Second})
+	s.earlies = append(s.earlies, earlyMessage{p, p.ID.Incarnation, m, s.loop.Now.Mono + core.Second})
 }
 
 const earliesMax = 4096
 
 type earlyMessage struct {
-	p     *peer
+	p     *peers.Peer
 	run   core.Incarnation
 	m     *core.Replicate
 	until core.Time
@@ -62,19 +62,15 @@ type earlyMessage struct {
 
 // lateDelivery hands on what was early, once its stream is here.
 func (s *Shard) lateDelivery() {
-	if len(s.earlies) == 0 {
-		return
-	}
 	all := s.earlies
 	s.earlies = nil
 	for _, e := range all {
-		c := s.copies[e.m.Stream]
-		switch {
-		case c != nil && e.m.Gen <= c.gen:
-			if e.p.up && e.p.id.Incarnation == e.run {
+		switch c := s.copies[e.m.Stream]; {
+		case c != nil && e.m.Gen <= c.Gen:
+			if e.p.Up && e.p.ID.Incarnation == e.run {
 				s.replicate(e.p, e.m)
 			}
-		case s.now.Mono < e.until:
+		case s.loop.Now.Mono < e.until:
 			s.earlies = append(s.earlies, e)
 		}
 	}

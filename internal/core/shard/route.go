@@ -115,7 +115,7 @@ func (r Router) destination(e *Event) int {
 		if e.Ask.Figures != nil || e.Ask.Progress != nil || e.Ask.Tiered != nil {
 			return Control
 		}
-		return r.streamDestination(e.Ask.stream())
+		return r.streamDestination(askStream(e.Ask))
 	}
 	return Barrier
 }
@@ -156,8 +156,8 @@ func requestStream(b core.Body) core.StreamID {
 	return core.StreamOf(b)
 }
 
-// stream returns the stream whose shard handles a request other than appends and settlements, or 0 if there is none.
-func (a *Ask) stream() core.StreamID {
+// askStream returns the stream whose shard handles a request other than appends and settlements, or 0 if there is none.
+func askStream(a *Ask) core.StreamID {
 	switch {
 	case a.Read != nil && len(a.Read.Parts) > 0:
 		return a.Read.Parts[0].Stream

@@ -1,84 +1,66 @@
 package shard
 
 import (
+	"cmp"
+	"iter"
+	"slices"
+
 	"trine/internal/core"
 	"trine/internal/core/catalog"
-	"trine/internal/core/catchup"
-	"trine/internal/core/election"
-	"trine/internal/core/health"
-	"trine/internal/core/lease"
-	"trine/internal/core/queue"
-	"trine/internal/core/record"
 	"trine/internal/core/replica"
-	"trine/internal/core/shard/timer"
-	"trine/internal/core/stream"
+	"trine/internal/core/shard/appender"
+	"trine/internal/core/shard/commands"
+	"trine/internal/core/shard/consumer"
+	"trine/internal/core/shard/delivery"
+	"trine/internal/core/shard/elections"
+	"trine/internal/core/shard/env"
+	"trine/internal/core/shard/insync"
+	"trine/internal/core/shard/leases"
+	"trine/internal/core/shard/local"
+	"trine/internal/core/shard/membership"
+	"trine/internal/core/shard/metadata"
+	"trine/internal/core/shard/modechange"
+	"trine/internal/core/shard/outbox"
+	"trine/internal/core/shard/peers"
+	"trine/internal/core/shard/placement"
+	"trine/internal/core/shard/progress"
+	"trine/internal/core/shard/proposer"
+	"trine/internal/core/shard/question"
+	"trine/internal/core/shard/quiesce"
+	"trine/internal/core/shard/reader"
+	"trine/internal/core/shard/rebuild"
+	"trine/internal/core/shard/records"
+	"trine/internal/core/shard/retention"
+	"trine/internal/core/shard/rpc"
+	"trine/internal/core/shard/step"
+	"trine/internal/core/shard/storage"
+	"trine/internal/core/shard/transfer"
 )
 
 // Shard is the state of one event loop. See the package documentation and parallel.go for its rules.
 type Shard struct {
 	*nodeState
-	*stepState // ownStep, or the control shard's during a control step
+	loop *step.Loop
 
-	index   int
-	ownStep stepState
-	handoff handoff
-	timers  timer.Timers
+	// The components of the streams that this shard owns.
+	rpc       rpc.Client
+	group     local.Group
+	scheduler quiesce.Scheduler
+	writer    storage.Writer
+	outbox    outbox.Outbox
+	appender  appender.Appender
+	reader    reader.Reader
+	consumers consumer.Manager
+	delivery  delivery.Dispatcher
+	loader    records.Loader
+	retention retention.Manager
+	questions question.Router
+	syncer    proposer.Syncer
 
-	// The replicas of the streams that this shard owns.
-	tails      replica.Tails
-	otherTails replica.Tails // of the other shards, as of the last control step
-	awake      []*copyOf     // checked at every heartbeat
-	untold     []*copyOf     // whose other copies may not know yet what holds: see tell.go
-	tellAt     core.Time     // when they are looked at next; 0: there are none
-	withheld   []*copyOf     // their responses and deliveries wait for this node's lease
-	earlies    []earlyMessage
-	liveAt     core.Time                                          // when an entry was last written that is no part of a body
-	excludes   func(core.StreamID, core.DiskID) replica.Exclusion // exclusion, shared by all copies
-
-	// The memory of record indexes: see recordindex.go.
-	indexBytes      int
-	otherIndexBytes int // of the other shards, as of the last control step
-
-	// Writes and loads under way.
-	nextID      uint64
-	writes      map[uint64]writeRef
-	writesFrom  uint64    // nextID when the map was made
-	fullLogAt   core.Time // when a refused write may be logged again
-	loads       map[uint64]func([]core.Entry, error)
-	clientLoads []clientLoad // to redirect if the disk stalls
-
-	// What this shard asked of other nodes, and entered for this node's clients.
-	requests  map[uint64]*request
-	dataSyncs syncs
-	targets   map[core.StreamID]*target
-	pending   []*target // which every beat looks at: with something under way, or owed
-	holdings  map[core.ConsumerID]*holding
-	unasked   int // bytes of batches in flight that no caller waits for, as of the last heartbeat
-}
-
-func newShard(n *nodeState, index int) *Shard {
-	s := &Shard{nodeState: n, index: index, ownStep: stepState{exclusive: index == Control},
-		writes: map[uint64]writeRef{}, loads: map[uint64]func([]core.Entry, error){},
-		requests: map[uint64]*request{}, targets: map[core.StreamID]*target{}, holdings: map[core.ConsumerID]*holding{}}
-	n.resumed = n.opt.PauseKey == ""
-	s.stepState, s.excludes = &s.ownStep, s.exclusion
-	return s
-}
-
-// stepState is the input, the output and the working memory of a step.
-type stepState struct {
-	exclusive bool // it is a control step
-	now       core.Now
-	out       *Turn
-
-	dirty, cleaned     []*copyOf         // of the second the memory is used
-	touched, untouched []*target         // as dirty and cleaned
-	builders           []*record.Builder // free
-	coder              record.Coder
-	claims             claims
-	lends              []lendsOut
-	ready              replica.Ready // reused, as is effects
-	effects            queue.Effects
+	handoff   handoff
+	earlies   []earlyMessage
+	ready     replica.Ready  // reused
+	logConfig replica.Config // what all its replicas have in common
 }
 
 // nodeState is shared by all shards of a node. Only a control step may change it.
@@ -87,88 +69,218 @@ type nodeState struct {
 	opt    Options
 	router Router
 	shards []*Shard // by index
-	rand   uint64
 	beatAt core.Time
 
-	// The peers and their health.
-	peers   map[core.NodeID]*peer
-	sights  map[core.NodeID]sight
-	order   []*peer // by node
-	session core.Session
-
-	detector  *health.Detector
-	condition condition
-	relay     core.NodeID // the peer that relays the metadata to this node; 0: none
-	relayed   core.Index  // the metadata has been relayed to others up to here
-	transfers []transfer  // to be proposed at the end of the turn
-
-	// The cluster metadata as applied on this node, and the callers that wait for it.
-	machine       *catalog.Catalog
-	agreed        *copyOf     // the catalog's own copy on this disk
-	leaderSeen    core.DiskID // its leader when it was last checked
-	epochSeen     core.Epoch
-	confirmedSeen uint64
-	seen          stream.Results
-	applied       timer.Waits // for an index of the catalog to be applied here
-	changes       catalog.Changes
-	version       int // of the cluster, as it was shown
-	raising       raising
-	views         map[core.StreamID]*core.Stream
-	hints         map[core.StreamID]core.Lead // who leads what Raft elects
-	member        bool                        // the catalog shows this run as alive
-	joining       bool                        // a registration is under way
-	older         bool                        // it is to be one of the first release
+	meta       *metadata.Store
+	peers      *peers.Set
+	lease      *leases.Keeper
+	disk       storage.Disk
+	proposer   proposer.Proposer
+	membership membership.Manager
+	commands   commands.Executor
+	planner    placement.Planner
+	elections  elections.Manager
+	transfers  transfer.Manager
+	insync     insync.Updater
+	modes      modechange.Manager
+	rebuild    rebuild.Manager
+	progress   progress.Tracker
 
 	// Copies on this disk. The state of each belongs to the shard that owns its stream.
+	agreed    *copyOf // the catalog's own copy on this disk
 	copies    map[core.StreamID]*copyOf
 	list      []*copyOf // in order of their streams
 	recovered map[core.StreamID]*core.Recovered
 	votes     map[core.StreamID]core.HardState // as they were found; nil once this run is a member
 	anews     []core.Write                     // remove the data of replicas that are recreated
-	announce  []core.Lead
+	changes   catalog.Changes                  // reused
+}
 
-	metadata   metadataState
-	proposals  proposals
-	syncs      syncs
-	syncTimed  bool // a timer for them runs
-	leaving    *leaving
-	doubtsSelf bool // as it was shown: this node doubts itself
-	cramped    bool // its disk is low on space
+// copyOf is one replica on this disk, with each component's state for it.
+type copyOf struct {
+	local.Replica
+	storage    storage.Replica
+	rebuild    rebuild.Replica
+	quiesce    quiesce.Replica
+	elections  elections.Replica
+	transfer   transfer.Replica
+	insync     insync.Replica
+	modechange modechange.Replica
+	appender   appender.Replica
+	reader     reader.Replica
+	delivery   delivery.Replica
+	retention  retention.Replica
+	question   question.Replica
+	progress   progress.Replica
+	progressed bool // in handoff.progressed
+}
 
-	uploadsStalled bool // see core.TierPoll
+// lookup returns the copyOf that contains a replica, which must not be dropped.
+func (n *nodeState) lookup(r *local.Replica) *copyOf {
+	if r.Def == nil {
+		return n.agreed
+	}
+	return n.copies[r.ID]
+}
 
-	congested bool // see the event Congested
-	beganAt   core.Time
-	resumed   bool // see pause.go
+// table implements local.Table for one component.
+type table[R any] struct {
+	n    *nodeState
+	part func(*copyOf) *R
+}
 
-	lease            lease.Holder
-	grantor          lease.Grantor
-	timeout          lease.Timeout
-	advancingTimeout bool // a proposal is in flight
+func tableOf[R any](n *nodeState, part func(*copyOf) *R) local.Table[R] { return &table[R]{n, part} }
 
-	elections   election.Scheduler[*copyOf]
-	postponed   []*copyOf // see startup.go
-	electionsAt core.Time // when they run next; 0: no group is leaderless
+func (t *table[R]) Get(id core.StreamID) *R {
+	if c := t.n.copies[id]; c != nil {
+		return t.part(c)
+	}
+	return nil
+}
 
-	receiver  *catchup.Receiver
-	sender    *catchup.Sender
-	catchUpAt core.Time // when they are polled next; 0: only after an event
-	fetchedAt core.Time // when fetched entries were last written
-	backfills backfills
+func (t *table[R]) All() iter.Seq[*R] {
+	return func(yield func(*R) bool) {
+		for _, c := range t.n.list {
+			if !yield(t.part(c)) {
+				return
+			}
+		}
+	}
+}
 
-	keepsUntil core.Time // until then, the space of acknowledged messages is not freed
-	retention  retention
+// TailsBytes is what all tails have together unless Options say otherwise.
+const TailsBytes = 64 << 20
 
-	progress  progressLog
-	wishes    []catalog.InSyncChange
-	heirs     []*copyOf // led here, and to be handed over
-	restored  bool      // a checkpoint of the catalog was taken and is not followed yet
-	growing   bool
-	reporting bool
-	strandeds map[core.StreamID]*stranded // while this node leads the catalog
-	arranging arranging                   // the same
-	outages   outages
-	usage     clusterUsage
+func (o Options) withDefaults(witness bool) Options {
+	o.Beat, o.LagMax = cmp.Or(o.Beat, 100*core.Millisecond), cmp.Or(o.LagMax, 10*core.Second)
+	o.EvenAfter, o.RaiseAfter = cmp.Or(o.EvenAfter, 10*core.Second), cmp.Or(o.RaiseAfter, 24*core.Hour)
+	o.TailBytes, o.TailsBytes = cmp.Or(o.TailBytes, storage.DefaultTailBytes), cmp.Or(o.TailsBytes, TailsBytes)
+	if witness { // its tails have only indexes and epochs, which are not needed once they are committed
+		o.TailBytes = min(o.TailBytes, 256<<10)
+	}
+	return o
+}
 
-	aloneAsked bool // a step of tendAlone is under way
+// New returns the control shard of a node's run. Nothing is sent before its first Step, which must precede those of
+// the data shards.
+func New(cfg Config) (*Shard, error) {
+	if cfg.Self.Node <= 0 || cfg.Self.Disk == 0 || cfg.Self.Incarnation == 0 {
+		return nil, &core.Error{Op: "start", Kind: core.Invalid, Detail: "node, disk and process IDs are required"}
+	}
+	if cfg.Shards < 0 || cfg.Shards > DataShardsMax {
+		return nil, core.Fail("start", core.Invalid, "invalid number of data shards %d (maximum %d)", cfg.Shards, DataShardsMax)
+	}
+	cfg.Knows = cmp.Or(cfg.Knows, core.ClusterVersion)
+	n := &nodeState{cfg: cfg, opt: cfg.Options.withDefaults(cfg.Witness), router: Router{uint64(cfg.Shards)}, agreed: &copyOf{},
+		copies: map[core.StreamID]*copyOf{}, recovered: map[core.StreamID]*core.Recovered{}, votes: map[core.StreamID]core.HardState{}}
+	for _, l := range step.NewLoops(cfg.Shards, cfg.Seed) {
+		n.shards = append(n.shards, &Shard{nodeState: n, loop: l})
+	}
+	s, machine := n.shards[Control], catalog.New(cmp.Or(cfg.Disk.Cluster, cfg.Cluster), cfg.Voters)
+	machine.Knows(cfg.Knows)
+	n.meta = metadata.New(s.loop, cfg.Self, &n.agreed.Replica, machine, n.opt.PauseKey, func(st *core.Stream) { s.of(st.ID).outbox.LeaderChanged(st) })
+	n.peers = peers.New(s.loop, n.meta)
+	n.lease = leases.New(s.loop, n.meta, n.peers, n.opt.Beat)
+	s.wireNode()
+	for _, d := range n.shards {
+		d.wireShard()
+	}
+	return s, s.openCatalog()
+}
+
+func (s *Shard) env() env.Env {
+	return env.Env{Self: s.cfg.Self, Heartbeat: s.opt.Beat, Loop: s.loop, RPC: &s.rpc,
+		Meta: s.meta, Peers: s.peers, Lease: s.lease, Proposer: &s.proposer}
+}
+
+// wireNode creates the components that exist once for the node.
+func (s *Shard) wireNode() {
+	n, e, cfg, d := s.nodeState, s.env(), &s.cfg, &s.cfg.Disk
+	registration := catalog.Registration{Rack: cfg.Rack, Addresses: cfg.Addresses, Clean: d.Clean && !d.Owes, SameBoot: d.SameBoot && !d.Owes,
+		Newest: cfg.Knows, Release: cfg.Release, Runs: d.Runs, Witness: cfg.Witness}
+	for i := range d.Streams {
+		r := &d.Streams[i]
+		if n.recovered[r.Stream] = r; r.Damage != "" {
+			registration.Damaged = append(registration.Damaged, r.Stream)
+		}
+	}
+	replicas := tableOf(n, (*copyOf).Base)
+	n.disk = storage.Disk{Config: storage.Config{TailBytes: n.opt.TailBytes, TailsBytes: n.opt.TailsBytes,
+		ConsumerState: n.opt.ConsumerState, Supported: cfg.Knows}}
+	n.proposer = proposer.New(e)
+	n.membership = membership.New(e, membership.Config{Registration: registration, DiskVersion: d.Version, Initial: cfg.Born,
+		RaiseAfter: n.opt.RaiseAfter}, n.proposer.Leader)
+	n.commands = commands.Executor{Env: e, Supported: cfg.Knows, Sync: n.proposer.Sync}
+	n.planner = placement.New(e, placement.Config{Replicas: replicas, Usage: n.rebuild.Usage, Survey: s.survey, BalanceAfter: n.opt.EvenAfter,
+		Replaceable: n.opt.Replaceable})
+	n.elections = elections.New(e, tableOf(n, func(c *copyOf) *elections.Replica { return &c.elections }), cfg.Witness)
+	n.transfers = transfer.New(e, tableOf(n, func(c *copyOf) *transfer.Replica { return &c.transfer }), n.opt.Return)
+	n.insync = insync.New(e, replicas)
+	n.modes = modechange.New(e, tableOf(n, func(c *copyOf) *modechange.Replica { return &c.modechange }), n.proposer.Sync)
+	n.rebuild = rebuild.New(e, rebuildHost{s}, tableOf(n, func(c *copyOf) *rebuild.Replica { return &c.rebuild }), n.opt.TailsBytes/2, cfg.Usage)
+	n.rebuild.SetLimits(n.opt.Copying)
+	n.progress = progress.Tracker{Env: e, Replicas: tableOf(n, func(c *copyOf) *progress.Replica { return &c.progress })}
+}
+
+// wireShard creates the components that exist once for each shard.
+func (s *Shard) wireShard() {
+	n, e, control := s.nodeState, s.env(), s.shards[Control]
+	s.rpc = rpc.New(s.loop, n.meta, n.peers)
+	s.group = local.NewGroup(s.loop, &control.group)
+	s.scheduler = quiesce.Scheduler{Loop: s.loop}
+	s.writer = storage.NewWriter(e, &n.disk)
+	s.outbox = outbox.New(e, &control.outbox, &s.appender, s.consumers.ForRoute)
+	s.appender = appender.New(e, tableOf(n, func(c *copyOf) *appender.Replica { return &c.appender }))
+	s.reader = reader.New(e, tableOf(n, func(c *copyOf) *reader.Replica { return &c.reader }), &n.rebuild,
+		func(id core.StreamID) *reader.Reader { return &s.of(id).reader })
+	s.consumers = consumer.New(e, &s.outbox, &s.delivery)
+	s.loader = records.NewLoader(n.opt.TailsBytes/2, n.rebuild.ReadFailed)
+	s.delivery = delivery.New(e, delivery.Config{Replicas: tableOf(n, func(c *copyOf) *delivery.Replica { return &c.delivery }),
+		Consumers: &s.consumers, Loader: &s.loader, Control: &control.delivery, Put: n.commands.PutLocal})
+	s.retention = retention.Manager{Env: e, Replicas: tableOf(n, func(c *copyOf) *retention.Replica { return &c.retention }), Survey: s.survey}
+	s.questions = question.Router{Env: e, Replicas: tableOf(n, func(c *copyOf) *question.Replica { return &c.question })}
+	s.syncer = proposer.NewSyncer(e, &n.proposer)
+	s.logConfig = replica.Config{Self: n.cfg.Self.Disk, LagMax: n.opt.LagMax, Failed: n.peers.DiskFailed,
+		FailureTimeout: func() core.Time { return n.lease.FailureTimeout(s.loop.Now.Mono) },
+		Exclusion: func(id core.StreamID, d core.DiskID) replica.Exclusion {
+			if !n.peers.Penalized {
+				return replica.Included
+			} else if id == core.CatalogStream {
+				return n.transfers.Exclusion(&n.agreed.transfer, d)
+			} else if c := n.copies[id]; c != nil {
+				return n.transfers.Exclusion(&c.transfer, d)
+			}
+			return replica.Included
+		}}
+}
+
+// wireCopy initializes a replica of this shard and its components' state. rec is what the disk has of it, or nil.
+func (s *Shard) wireCopy(c *copyOf, id core.StreamID, def *core.Stream, rec *core.Recovered) (err error) {
+	base, stored := &c.Replica, &c.storage
+	*c = copyOf{Replica: s.group.Open(id, def, s.cfg.Witness),
+		rebuild: rebuild.Replica{Replica: stored}, quiesce: quiesce.Replica{Replica: base, ActiveAt: s.loop.Now.Mono},
+		elections: elections.Replica{Replica: base}, transfer: transfer.Replica{Replica: stored},
+		insync: insync.Replica{Replica: base}, modechange: modechange.Replica{Replica: stored},
+		appender: appender.Replica{Replica: stored, Delivery: &c.delivery}, reader: reader.Replica{Replica: stored},
+		delivery: delivery.Replica{Replica: base}, retention: retention.Replica{Replica: stored},
+		question: question.Replica{Replica: base}, progress: progress.Replica{Replica: base}}
+	c.storage, err = s.writer.Open(base, &c.rebuild, rec)
+	return err
+}
+
+// rebuildHost implements rebuild.Host.
+type rebuildHost struct{ s *Shard }
+
+func (h rebuildHost) Process(r *local.Replica) { h.s.work(r) }
+
+func (h rebuildHost) Wake(r *local.Replica, corrupt bool) {
+	c := h.s.lookup(r)
+	if corrupt {
+		h.s.transfers.Review(&c.transfer, true)
+	}
+	h.s.of(c.ID).scheduler.Wake(&c.quiesce)
+}
+
+func (h rebuildHost) ClientsWrote(within core.Time) bool {
+	return slices.ContainsFunc(h.s.shards, func(d *Shard) bool { return h.s.loop.Now.Mono-d.writer.ClientAt < within })
 }

@@ -34,5 +34,5 @@
 // Requests and responses use franz-go's kmsg types. Produce and Fetch have their own codecs, so that records are not
 // copied or parsed twice.
 //
-// fetch.go only sets the limits of a fetch. The wait for fetch.min.bytes is in core/shard/read.go.
+// fetch.go only sets the limits of a fetch. The wait for fetch.min.bytes is in core/shard/reader/reader.go.
 package kafka

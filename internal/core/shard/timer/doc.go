@@ -1,3 +1,3 @@
-// Package timer schedules the deferred work of package shard in a deterministic order. [Timers] holds work that is
+// Package timer schedules the deferred work of a shard in a deterministic order. [Timers] holds work that is
 // due at a given time, and [Waits] holds work that is due once a log has been applied up to a given index.
 package timer

@@ -1,0 +1,12 @@
+// Package appender decides on a stream's leader whether a batch may be appended, and when it is acknowledged.
+//
+//	batch ──▶ duplicate? ──▶ role, lease, disk, in-sync replicas, length limit ──▶ append ──▶ commit ──▶ throttle ──▶ ack
+//	              └──────────────yes: wait for the original──────────────────────────────────────▲
+//
+// A batch that the log already has is never reported as refused. An acknowledgment that not all in-sync replicas back
+// needs the node's lease. When the leadership ends, unacknowledged batches fail with core.Unknown.
+//
+// A quiesced Raft group has no leader at the moment that a batch wakes it. A client's own batch then waits for the
+// election, because some clients take seconds to look for a new leader. The producers of a tiered stream are slowed by
+// delaying their acknowledgments, since every front end stops reading from a client with too many unacknowledged bytes.
+package appender

@@ -1,0 +1,145 @@
+package commands
+
+import (
+	"cmp"
+
+	"trine/internal/core"
+	"trine/internal/core/catalog"
+	"trine/internal/core/shard/env"
+	"trine/internal/core/shard/metadata"
+)
+
+// Executor executes the requests of one node, in control steps.
+type Executor struct {
+	env.Env
+	Supported int                    // the newest cluster version of this release
+	Sync      func(done func(error)) // waits for the latest metadata
+}
+
+func (x *Executor) check(changes []core.Change) error {
+	switch v := x.Meta.Catalog.Version(); {
+	case v < 2 && catalog.Renames(changes):
+		return core.NeedsVersion("rename stream", 2)
+	case v < core.ZonesVersion && catalog.SetsMinZones(changes):
+		return core.NeedsVersion("set minimum zones", core.ZonesVersion)
+	case v < core.LinksVersion && catalog.UsesLinks(changes):
+		return core.NeedsVersion("link clusters", core.LinksVersion)
+	case v < core.QueueTrackingVersion && catalog.SetsQueueOptions(changes):
+		return core.NeedsVersion("set queue options", core.QueueTrackingVersion)
+	}
+	if err := core.CheckTiering(changes, x.Meta.Catalog.Version()); err != nil {
+		return err
+	}
+	return x.Meta.Catalog.Strands(changes, x.Peers.Usable)
+}
+
+// PutLocal proposes changes, and calls done when they are applied on this node. The revision is 0 if they were not.
+func (x *Executor) PutLocal(changes []core.Change, done func(core.Revision, error)) {
+	if err := x.check(changes); err != nil {
+		done(0, err)
+		return
+	}
+	x.Proposer.Propose(catalog.Put(x.Self, changes), func(b []byte, err error) {
+		var r catalog.Result
+		if err == nil {
+			r, err = catalog.DecodeResult(b)
+		}
+		if err == nil {
+			err = r.Err("update cluster metadata")
+		}
+		done(r.Revision, err)
+	})
+}
+
+// Put is like PutLocal, but also waits for the other nodes, unless the first change has NoWait.
+func (x *Executor) Put(changes []core.Change, done func(core.Revision, error)) {
+	x.PutLocal(changes, func(revision core.Revision, err error) {
+		x.propagate(revision != 0 && (len(changes) == 0 || !changes[0].NoWait), err, func(err error) { done(revision, err) })
+	})
+}
+
+func (x *Executor) propagate(wait bool, err error, done func(error)) {
+	if !wait {
+		done(err)
+		return
+	}
+	x.Lease.WhenPropagated(func(unconfirmed error) { done(cmp.Or(err, unconfirmed)) })
+}
+
+// ChangeStream is like Put for a change of one stream, and returns that stream.
+func (x *Executor) ChangeStream(op, name string, change core.Change, done func(*core.Stream, error)) {
+	x.PutLocal([]core.Change{change}, func(revision core.Revision, err error) {
+		def := x.Meta.Catalog.ByName(name)
+		x.propagate(revision != 0, err, func(err error) {
+			if def != nil {
+				def = cmp.Or(x.Meta.Stream(def.ID), def)
+			}
+			if e, ok := err.(*core.Error); ok {
+				e.Op = op
+			}
+			done(def, err)
+		})
+	})
+}
+
+// Move reassigns the replicas of a stream.
+func (x *Executor) Move(name string, to []core.NodeID, done func(error)) {
+	if err := x.Meta.Catalog.StrandsByMove(name, to, x.Peers.Usable); err != nil {
+		done(err)
+		return
+	}
+	x.propose("move", 0, catalog.Move(name, to), func(err error) { x.propagate(err == nil, err, done) })
+}
+
+// Operate executes an operator's command. Package modechange handles elections in Raft groups instead.
+func (x *Executor) Operate(o *core.Operation, done func(error)) {
+	switch {
+	case o.Raise != nil:
+		x.raise(*o.Raise, done)
+	case o.Elect != nil:
+		x.propose("elect", 1, catalog.Decide(o.Elect.Stream, x.Meta.DiskOf(o.Elect.Node)), done)
+	case o.FailureTimeoutMs != 0:
+		x.propose("set failure timeout", catalog.TimeoutVersion, catalog.SetTimeout(o.FailureTimeoutMs), done)
+	case o.RepairAfterMs != nil:
+		x.propose("set repair delay", core.RepairVersion, catalog.SetRepairDelay(*o.RepairAfterMs), done)
+	case o.Drain != nil:
+		x.propose("drain node", 2, catalog.Drain(*o.Drain), done)
+	case o.Remove != nil:
+		r, n := *o.Remove, x.Meta.Node(o.Remove.Node)
+		if !n.Draining && x.Lease.SupportsForLong(r.Node) {
+			done(core.Fail("remove node", core.Unavailable, "node %d is running and holds a lease that lasts longer than one second; "+
+				"drain it first: trine node drain %[1]d", r.Node))
+			return
+		}
+		if n.Alive {
+			r.Run = n.Peer
+		}
+		x.propose("remove node", 2, catalog.Remove(r), done)
+	}
+}
+
+func (x *Executor) propose(op string, version int, command []byte, done func(error)) {
+	if x.Meta.Catalog.Version() < version {
+		done(core.NeedsVersion(op, version))
+		return
+	}
+	x.Proposer.Propose(command, metadata.Outcome(op, done))
+}
+
+func (x *Executor) raise(r core.Raise, done func(error)) {
+	const op = "raise cluster version"
+	if r.To > x.Supported {
+		done(core.Fail(op, core.Invalid, "this release supports up to version %d, not %d", x.Supported, r.To))
+		return
+	}
+	x.Sync(func(err error) {
+		switch against := x.Meta.Catalog.Against(r); {
+		case err != nil:
+			done(err)
+		case r.To > x.Meta.Catalog.Version() && len(against) > 0:
+			done(core.Fail(op, core.Unavailable, "not all nodes are ready for cluster version %d: %s", r.To, catalog.Stand(against)))
+		default:
+			x.propose(op, 1, catalog.Raise(r), done)
+		}
+	})
+}

@@ -1,0 +1,135 @@
+package commands_test
+
+import (
+	"fmt"
+	"testing"
+
+	"trine/internal/core"
+	"trine/internal/core/catalog"
+	"trine/internal/core/shard/commands"
+	"trine/internal/core/shard/shardtest"
+)
+
+var equal = shardtest.Equal
+
+type fixture struct {
+	*shardtest.Node
+	x       commands.Executor
+	results []core.Kind
+}
+
+func newFixture(t *testing.T) *fixture {
+	f := &fixture{Node: shardtest.NewNode(t, 3)}
+	f.x = commands.Executor{Env: f.Env, Supported: core.ClusterVersion, Sync: func(done func(error)) { done(nil) }}
+	return f
+}
+
+func (f *fixture) done(err error)                 { f.results = append(f.results, core.KindOf(err)) }
+func (f *fixture) put(_ core.Revision, err error) { f.done(err) }
+
+func (f *fixture) expect(when string, want ...core.Kind) {
+	f.T.Helper()
+	equal(f.T, when, f.results, want)
+	f.results = nil
+}
+
+// propagate lets all nodes apply the metadata.
+func (f *fixture) propagate() {
+	f.Metadata.Applied = f.Meta.Catalog.Applied()
+	for _, p := range f.Peers.All {
+		f.Lease.Observe(p, &core.Beat{Applied: f.Metadata.Applied})
+	}
+	f.Lease.Flush()
+}
+
+func TestAppliedChangeIsReportedOnceItIsInEffectEverywhere(t *testing.T) {
+	f := newFixture(t)
+	change := core.Change{Key: "k", Value: []byte{1}}
+	f.x.Put([]core.Change{change}, f.put)
+	f.Commit(&core.Error{Kind: core.Unknown})
+	f.expect("timeout", core.Unknown)
+	f.x.Put([]core.Change{change}, f.put)
+	f.x.Put([]core.Change{{Stream: "missing"}}, f.put)
+	f.x.Put([]core.Change{{Key: "other", Value: []byte{1}, NoWait: true}}, f.put)
+	f.Commit(nil)
+	f.expect("applied here", core.OK)
+	f.propagate()
+	f.expect("applied everywhere", core.OK, core.NotExist)
+}
+
+func TestStreamIsReturnedWithItsRaftLeader(t *testing.T) {
+	f, got := newFixture(t), []string{}
+	for range 2 {
+		f.x.ChangeStream("define", "s", core.Change{Define: &core.Definition{Name: "s", Policy: core.Majority(3), At: []core.NodeID{2, 1, 3}}},
+			func(def *core.Stream, err error) {
+				got = append(got, fmt.Sprint(def.Leader, err == nil || core.AsError("", err).Op == "define"))
+			})
+	}
+	f.Commit(nil)
+	equal(t, "before it has propagated", len(got), 0)
+	f.propagate()
+	equal(t, "results", got, "[2 true 2 true]")
+}
+
+func TestCommandsThatOlderNodesCannotApplyAreRefused(t *testing.T) {
+	zoned := core.Mirror(2, core.FlushEach).WithMinZones(2)
+	put := func(c core.Change) func(*fixture) { return func(f *fixture) { f.x.Put([]core.Change{c}, f.put) } }
+	operate := func(o core.Operation) func(*fixture) { return func(f *fixture) { f.x.Operate(&o, f.done) } }
+	for name, tt := range map[string]struct {
+		version int
+		request func(*fixture)
+	}{
+		"rename":  {2, put(core.Change{Stream: "a", To: "b"})},
+		"zones":   {core.ZonesVersion, put(core.Change{Define: &core.Definition{Policy: zoned}})},
+		"link":    {core.LinksVersion, put(core.Change{Define: &core.Definition{Role: core.RoleFollowing}})},
+		"options": {core.QueueTrackingVersion, put(core.Change{Define: &core.Definition{Queue: &core.QueueSettings{QueueOptions: core.QueueOptions{TrackReturns: true}}}})},
+		"tiering": {core.TierVersion, put(core.Change{Define: &core.Definition{Keep: core.Keep{Tier: core.Tiering{Upload: true}}}})},
+		"timeout": {catalog.TimeoutVersion, operate(core.Operation{FailureTimeoutMs: 2000})},
+		"repair":  {core.RepairVersion, operate(core.Operation{RepairAfterMs: new(int64(0))})},
+		"drain":   {2, operate(core.Operation{Drain: &core.Draining{Node: 2}})},
+		"remove":  {2, operate(core.Operation{Remove: &core.Removal{Node: 2}})},
+	} {
+		for _, version := range []int{tt.version - 1, tt.version} {
+			f := newFixture(t)
+			f.Meta.Catalog = catalog.New(1, f.Meta.Catalog.Voters())
+			f.Meta.Catalog.Knows(core.ClusterVersion)
+			f.Apply(catalog.Raise(core.Raise{To: version}))
+			tt.request(f)
+			equal(t, fmt.Sprint(name, " in version ", version), len(f.Commands) == 1 && len(f.results) == 0, version == tt.version)
+		}
+	}
+}
+
+func TestMoveIsRefusedIfItWouldStrandTheStream(t *testing.T) {
+	f := newFixture(t)
+	name := f.Define(core.Definition{Policy: core.Single(core.FlushEach)}, 2).Name
+	f.x.Move("missing", []core.NodeID{1}, f.done)
+	f.x.Move(name, []core.NodeID{1}, f.done)
+	f.Commit(nil)
+	f.expect("applied here", core.NotExist)
+	f.propagate()
+	f.expect("applied everywhere", core.OK)
+}
+
+func TestRemovalIdentifiesTheRunningProcess(t *testing.T) {
+	f := newFixture(t)
+	f.x.Operate(&core.Operation{Remove: &core.Removal{Node: 2}}, f.done)
+	f.x.Operate(&core.Operation{Elect: &core.Elect{Stream: "s", Node: 3}}, f.done)
+	equal(t, "removal", f.Commands[0].Data, catalog.Remove(core.Removal{Node: 2, Run: shardtest.Process(2)}))
+	equal(t, "election", f.Commands[1].Data, catalog.Decide("s", 30))
+}
+
+func TestVersionIsRaisedOnlyIfAllNodesSupportIt(t *testing.T) {
+	f := newFixture(t)
+	raise := func(to int) {
+		f.x.Operate(&core.Operation{Raise: &core.Raise{To: to}}, f.done)
+		f.Commit(nil)
+	}
+	raise(core.ClusterVersion + 1)
+	raise(core.ClusterVersion)
+	f.x.Supported++
+	raise(core.ClusterVersion + 1)
+	f.x.Sync = func(done func(error)) { done(&core.Error{Kind: core.NoLeader}) }
+	raise(core.ClusterVersion)
+	f.expect("results", core.Invalid, core.OK, core.Unavailable, core.NoLeader)
+}

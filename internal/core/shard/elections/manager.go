@@ -1,0 +1,222 @@
+package elections
+
+import (
+	"cmp"
+	"slices"
+
+	"trine/internal/core"
+	"trine/internal/core/election"
+	"trine/internal/core/shard/env"
+	"trine/internal/core/shard/local"
+	"trine/internal/core/shard/peers"
+)
+
+const (
+	searchesMax = 2048 // groups that look for a leader before further ones become dormant
+	startsMax   = 512  // dormant groups that start to look for a leader in one heartbeat
+	startsMin   = 32   // the same while searchesMax is reached, because those groups may have no majority
+
+	removalInterval = core.Second // between two questions of a replica that awaits its removal
+)
+
+// Replica is a replica with the state of this package.
+type Replica struct {
+	*local.Replica
+	Dormant  bool // it gets no ticks
+	Retiring bool // it is dropped once its group has removed it
+}
+
+// Activate ends a replica's dormancy.
+func (r *Replica) Activate() { r.Dormant = false }
+
+func (r *Replica) leaderless() bool { return r.Raft && r.Log.Status().Leader == 0 }
+
+// Manager runs the elections of one node, in control steps.
+type Manager struct {
+	env.Env
+	replicas  local.Table[Replica]
+	witness   bool
+	scheduler election.Scheduler[*Replica]
+	dormant   []*Replica
+	runAt     core.Time
+}
+
+// New returns a manager. A witness leaves elections to the other nodes.
+func New(e env.Env, replicas local.Table[Replica], witness bool) Manager {
+	return Manager{Env: e, replicas: replicas, witness: witness}
+}
+
+// Schedule starts an election after a delay, unless the group has a leader by then.
+func (m *Manager) Schedule(r *Replica, delay core.Time) {
+	m.wakeAt(m.scheduler.Add(r, r.Now()+delay, r.Def == nil))
+}
+
+func (m *Manager) wakeAt(t core.Time) {
+	m.Loop.AssertExclusive()
+	m.Loop.Timers.Soonest(&m.runAt, t, m.run)
+}
+
+func (m *Manager) run() {
+	if next, pending := m.scheduler.Run(m.Loop.Now.Mono, host{m}); pending {
+		m.wakeAt(next)
+	}
+}
+
+// LeaderFailed starts an election in every group that a disk led.
+func (m *Manager) LeaderFailed(d core.DiskID) {
+	found := false
+	for r := range m.replicas.All() {
+		if r.Raft && r.Log.Status().Leader == d {
+			r.Log.Forget(r.Now(), d)
+			r.Mark()
+			m.scheduler.Add(r, r.Now(), r.Def == nil)
+			found = true
+		}
+	}
+	if found {
+		m.run()
+	}
+}
+
+// Reconnected tells all replicas about a new connection, over which those without a leader may find one.
+func (m *Manager) Reconnected(d core.DiskID) {
+	for r := range m.replicas.All() {
+		r.Log.Reconnected(r.Now(), d)
+		if r.Mark(); !r.Dormant && r.leaderless() {
+			m.Schedule(r, election.OpenWait)
+		}
+	}
+}
+
+// PreVoted lets this node campaign sooner if a candidate lacks entries that it has.
+func (m *Manager) PreVoted(r *Replica, preVote *core.Replicate) {
+	if log := r.Log.Tail(); cmp.Or(cmp.Compare(preVote.LogEpoch, log.LastEpoch()), cmp.Compare(preVote.Index, log.Last())) < 0 {
+		if due, advanced := m.scheduler.Advance(r, r.Now(), host{m}); advanced {
+			m.wakeAt(due)
+		}
+	}
+}
+
+// Ignores reports whether a replica must ignore a message. empty means that the disk has nothing of the replica.
+func (m *Manager) Ignores(r *Replica, from *peers.Peer, msg *core.Replicate, empty bool) bool {
+	switch msg.Type {
+	case core.RepVote, core.RepPreVote: // the metadata may be outdated, and the replica deleted together with its votes
+		return empty && !m.Meta.Member
+	case core.RepAppend, core.RepHeartbeat, core.RepQuiet: // a failed leader must not end the search for its successor
+		return from.Failed() && r.Raft && r.Def != nil && r.Log.Status().Leader != msg.From
+	}
+	return false
+}
+
+// StartsDormant reports whether a replica that is being opened must wait for its turn to look for a leader.
+func (m *Manager) StartsDormant(r *Replica) bool {
+	return !r.Corrupt && (len(m.dormant) > 0 || m.scheduler.Len() >= searchesMax)
+}
+
+// Opened starts or postpones the search for the leader of a new replica, unless it knows a reachable one.
+func (m *Manager) Opened(r *Replica) {
+	leader := r.Log.Status().Leader
+	if !r.Raft || leader != 0 && m.Peers.DiskReachable(leader) {
+		return
+	}
+	r.Log.Forget(r.Now(), leader)
+	if r.Dormant = m.StartsDormant(r); r.Dormant {
+		m.dormant = append(m.dormant, r)
+	} else {
+		m.Schedule(r, election.OpenWait)
+	}
+}
+
+// Reopened starts the first election after a change of the replication mode.
+func (m *Manager) Reopened(r *Replica) {
+	switch r.Dormant = false; {
+	case !r.Raft:
+	case len(r.Def.Members) > 0 && r.Def.Members[0].Disk == m.Self.Disk:
+		r.Log.Campaign(r.Now())
+	default:
+		m.Schedule(r, election.OpenWait)
+	}
+}
+
+// Tick activates some dormant replicas. It must be called for each heartbeat.
+func (m *Manager) Tick() {
+	allowed := min(searchesMax-m.scheduler.Len(), startsMax)
+	if m.Meta.Member {
+		allowed = max(allowed, startsMin)
+	}
+	for allowed > 0 && len(m.dormant) > 0 {
+		r := m.dormant[0]
+		if m.dormant[0], m.dormant, r.Dormant = nil, m.dormant[1:], false; r.Dropped {
+			continue
+		}
+		if r.Mark(); r.leaderless() {
+			m.Schedule(r, 0)
+			allowed--
+		}
+	}
+	if len(m.dormant) == 0 {
+		m.dormant = nil
+	}
+}
+
+// Retire reports whether a replica that the metadata has removed must keep voting. def is nil if the stream is gone.
+func (m *Manager) Retire(r *Replica, def *core.Stream) (keep bool) {
+	keep = def != nil && r.Raft && def.Gen == r.Gen && r.Log.Tail().Last() != 0 && !r.Log.Status().Released
+	if keep && !r.Retiring {
+		r.Retiring = true
+		m.askForRemoval(r)
+	}
+	return keep
+}
+
+// askForRemoval periodically asks the leader for a vote. The leader tells any disk that is not a member so.
+func (m *Manager) askForRemoval(r *Replica) {
+	m.Loop.After(removalInterval, func() {
+		if r.Retiring = !r.Dropped && !m.Meta.PlacedHere(r.Def); !r.Retiring {
+			return
+		}
+		leader, st := m.Meta.LeaderOf(r.ID), r.Log.Status()
+		last, _ := r.Log.Tail().EpochAt(st.Last)
+		m.RPC.Send(leader, &core.Replicate{Stream: r.ID, Gen: r.Gen, Type: core.RepPreVote, From: m.Self.Disk,
+			To: m.Meta.DiskOf(leader), Epoch: st.Epoch + 1, Index: st.Last, LogEpoch: last})
+		m.askForRemoval(r)
+	})
+}
+
+// FromRetiring reports whether a leader's message comes from a disk that the metadata has removed from the group.
+func (r *Replica) FromRetiring(msg *core.Replicate) bool {
+	return r.Leads && r.Def != nil && msg.From != r.Def.Witness.Disk &&
+		!slices.ContainsFunc(r.Def.Members, func(m core.Member) bool { return m.Disk == msg.From })
+}
+
+// Retired reports whether a replica can be dropped, because its group has removed it.
+func (m *Manager) Retired(r *Replica) bool {
+	return r.Retiring && m.Meta.Member && r.Log.Status().Released && !m.Meta.PlacedHere(r.Def)
+}
+
+// host implements election.Host.
+type host struct{ *Manager }
+
+func (h host) Leaderless(r *Replica) bool { return !h.witness && !r.Dropped && r.leaderless() }
+func (h host) Random() uint64             { return h.Loop.Random() }
+
+func (h host) Voters(r *Replica) (voters []election.Voter) {
+	for _, m := range h.Meta.Voters(r.Replica) {
+		voters = append(voters, election.Voter{Self: m.Disk == h.Self.Disk, Unable: !h.Peers.CanFlush(m.Node),
+			Penalty: h.Peers.Penalty(m.Node), Witness: h.Meta.Catalog.IsWitness(m.Disk)})
+	}
+	return voters
+}
+
+// Handicap lets a corrupt replica campaign after all others, which can serve all of the data.
+func (h host) Handicap(r *Replica) int {
+	if r.Corrupt {
+		return len(h.Meta.Members(r.Replica))
+	}
+	return 0
+}
+
+func (h host) Campaign(r *Replica) {
+	r.Log.Campaign(r.Now())
+	r.Mark()
+}

@@ -1,0 +1,170 @@
+package membership_test
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+
+	"trine/internal/core"
+	"trine/internal/core/catalog"
+	"trine/internal/core/shard/membership"
+	"trine/internal/core/shard/peers"
+	"trine/internal/core/shard/shardtest"
+)
+
+var equal = shardtest.Equal
+
+func newManager(n *shardtest.Node, initial int) *membership.Manager {
+	cfg := membership.Config{Registration: catalog.Registration{Newest: core.ClusterVersion}, Initial: initial, RaiseAfter: 3 * core.Hour}
+	return new(membership.New(n.Env, cfg, func() core.NodeID { return n.Peers.NodeOf(n.Metadata.Log.State.Leader) }))
+}
+
+// firstVersion returns a node whose cluster has version 1, and that has not advertised what it supports.
+func firstVersion(t *testing.T, registered bool) *shardtest.Node {
+	n := shardtest.NewNode(t, 1)
+	n.Meta.Catalog, n.Meta.Version = catalog.New(1, n.Meta.Catalog.Voters()), 1
+	if n.Meta.Catalog.Knows(core.ClusterVersion); registered {
+		n.Apply(catalog.Register(n.Self, catalog.Registration{}))
+	}
+	return n
+}
+
+func TestFencedNodeRegistersAgainOnceItHasContact(t *testing.T) {
+	n, joined := shardtest.NewNode(t, 3), 0
+	m := newManager(n, 0)
+	register := func(when string, want int) {
+		t.Helper()
+		m.Register(func() { joined++ })
+		equal(t, when, len(n.Commands), want)
+	}
+	n.Metadata.Log.State.Leader = 20
+	register("alive", 0)
+	n.Apply(catalog.Fence(n.Self))
+	n.Peers.Own().Isolated = true
+	register("isolated", 0)
+	n.Peers.Own().Isolated, n.Metadata.Log.State.Leader = false, 0
+	register("without a leader", 0)
+	n.Metadata.Log.State.Leader = 20
+	register("fenced", 1)
+	register("in flight", 1)
+	n.Commit(nil)
+	equal(t, "joined", fmt.Sprint(joined, n.Meta.Alive(n.Self)), "1 true")
+	n.Apply(catalog.Fence(n.Self))
+	m.Stop()
+	register("stopping", 0)
+}
+
+func TestFailedRegistrationIsRetriedOrStopsTheNode(t *testing.T) {
+	for kind, want := range map[core.Kind]string{core.Unknown: "false false false", core.Unavailable: "false false false", core.NoLeader: "false false false",
+		core.Invalid: "false false true", core.Conflict: "true true false", core.Denied: "true false false"} {
+		n := firstVersion(t, false)
+		n.Metadata.Elect()
+		m := newManager(n, 2)
+		m.Register(nil)
+		n.Commit(&core.Error{Kind: kind})
+		m.Register(nil)
+		legacy := bytes.Equal(n.Commands[0].Data, catalog.Register(n.Self, catalog.Registration{}))
+		equal(t, fmt.Sprint(kind, ": stopped, forgot, legacy command"), fmt.Sprint(n.Loop.Out.Stop != nil, n.Loop.Out.Forgot, legacy), want)
+	}
+}
+
+func TestRemovedOrOutdatedDiskStopsTheNode(t *testing.T) {
+	for want, info := range map[core.Kind]core.NodeInfo{
+		core.OK:       {Peer: shardtest.Process(1)},
+		core.Denied:   {Former: []core.DiskID{10}},
+		core.Conflict: {Peer: shardtest.Process(1), DiskRun: 1 << 62},
+	} {
+		n := shardtest.NewNode(t, 1)
+		m := newManager(n, 0)
+		m.SetDiskRuns(core.DiskRuns{Tried: []core.DiskRun{4}})
+		m.CheckDisk(&info)
+		equal(t, "error and forgot", fmt.Sprint(core.KindOf(n.Loop.Out.Stop), n.Loop.Out.Forgot), fmt.Sprint(want, want == core.Conflict))
+	}
+}
+
+// silence makes all voters consider node 2 silent.
+func silence(n *shardtest.Node) *peers.Peer {
+	p := n.Peers.Get(2)
+	n.Advance(2 * core.Second)
+	n.Peers.CheckSilence(p)
+	p.Told(3, &core.Suspect{Peer: p.ID, Silent: true})
+	n.Peers.Detector.CheckFailure(p.Peer, n.Meta.Catalog.Voters())
+	return p
+}
+
+func TestLeaderSuspendsOnlyASilentProcessThatWasConnected(t *testing.T) {
+	for name, change := range map[string]func(*shardtest.Node, *peers.Peer){
+		"":                func(*shardtest.Node, *peers.Peer) {},
+		"exited":          func(n *shardtest.Node, p *peers.Peer) { p.Exited() },
+		"never connected": func(n *shardtest.Node, p *peers.Peer) { p.FirstSeen = 0 },
+		"old cluster":     func(n *shardtest.Node, _ *peers.Peer) { n.Meta.Version = core.SuspendVersion - 1 },
+	} {
+		n := shardtest.NewNode(t, 3)
+		m, p := newManager(n, 0), silence(n)
+		n.Meta.Version = core.SuspendVersion
+		change(n, p)
+		m.Fence(p)
+		equal(t, "commands of a follower", len(n.Commands), 0)
+		n.Metadata.Elect()
+		for _, p := range []*peers.Peer{p, p, n.Peers.Get(3)} {
+			m.Fence(p)
+		}
+		equal(t, name, fmt.Sprint(n.Commit(nil), n.Meta.Fenced(p.ID), n.Meta.Node(2).Suspended), fmt.Sprint(1, true, name == ""))
+		m.Fence(p)
+		equal(t, "commands after the fence", len(n.Commands), 0)
+	}
+}
+
+func TestSuspensionEndsWithTheProcessOrAfterItsLimit(t *testing.T) {
+	for _, exits := range []bool{true, false} {
+		n := shardtest.NewNode(t, 3)
+		m, p := newManager(n, 0), silence(n)
+		n.Apply(catalog.Suspend(p.ID))
+		m.CheckSuspension(p)
+		n.Metadata.Elect()
+		n.Advance(core.SuspensionLimit - 1)
+		m.CheckSuspension(p)
+		if equal(t, "early commands", len(n.Commands), 0); exits {
+			p.Exited()
+		} else {
+			n.Advance(1)
+		}
+		m.CheckSuspension(p)
+		m.CheckSuspension(p)
+		equal(t, "commands", n.Commit(nil), 1)
+		m.CheckSuspension(p)
+		equal(t, "suspended, commands and log", fmt.Sprint(n.Meta.Node(2).Suspended, len(n.Commands), len(n.Logged())), "false 0 1")
+	}
+}
+
+func TestVersionIsRaisedAfterAllNodesHaveSupportedItForTheDelay(t *testing.T) {
+	n := firstVersion(t, true)
+	m := newManager(n, 1)
+	check := func(after core.Time, err error, want string) {
+		t.Helper()
+		n.Advance(after)
+		m.CheckVersion()
+		m.CheckVersion()
+		equal(t, "commands and log entries", fmt.Sprint(n.Commit(err), len(n.Logged())), want)
+	}
+	check(0, &core.Error{Kind: core.Unknown}, "1 0")
+	check(0, nil, "1 0") // advertised
+	check(0, nil, "0 1")
+	check(2*core.Hour-1, nil, "0 0")
+	check(1, nil, "0 1")
+	n.Metadata.Elect()
+	check(core.Hour-1, nil, "0 0")
+	check(1, nil, "1 0")
+	n.Meta.Version = n.Meta.Catalog.Version()
+	check(0, nil, "0 0")
+	equal(t, "version", n.Meta.Version, core.ClusterVersion)
+}
+
+func TestNewClusterIsRaisedAtOnce(t *testing.T) {
+	n := firstVersion(t, false)
+	m := newManager(n, core.ClusterVersion+1)
+	for _, want := range []int{1, 0} {
+		m.RaiseNewCluster()
+		equal(t, "commands and version", fmt.Sprint(n.Commit(nil), n.Meta.Catalog.Version()), fmt.Sprint(want, core.ClusterVersion))
+	}
+}

@@ -1,0 +1,9 @@
+// Package modechange changes the replication mode of a stream while clients use it. A later leader can resume each step.
+//
+//	metadata: changing ──▶ the leader appends a seal ──▶ the seal is committed in the old mode
+//	  ──▶ metadata: next generation, with the replicas that have the seal ──▶ each replica drops what follows the seal
+//
+// The same commands let an operator force one replica of a Raft group to continue without its lost majority. That replica
+// ignores its group, and reports where its log ends instead of appending a seal. It then leads a generation alone, and
+// changes back to a Raft group of one. If the majority returns in time, the change ends as usual and nothing is lost.
+package modechange

@@ -1,0 +1,466 @@
+package outbox
+
+import (
+	"cmp"
+	"iter"
+	"maps"
+	"math"
+	"slices"
+
+	"trine/internal/core"
+	"trine/internal/core/record"
+	"trine/internal/core/shard/appender"
+	"trine/internal/core/shard/env"
+	"trine/internal/core/shard/rpc"
+	"trine/internal/core/shard/step"
+)
+
+const (
+	batchBytesMax   = 256 << 10
+	batchRecordsMax = 1024
+	buildersKept    = 32 // an idle route has none
+
+	// LingerInterval is the time between the small batches that a node sends to a busy queue.
+	LingerInterval = 1500 * core.Microsecond
+	lingerBurst    = 16       // batches to an idle queue before the interval applies
+	lingerBytesMax = 16 << 10 // from which a batch is sent at once
+)
+
+// Leader appends to the streams that this node leads.
+type Leader interface {
+	// AppendLocal appends a batch of the outbox, and may call to before it returns.
+	AppendLocal(m *core.Enter, to core.Appender, deadline core.Time, patient bool)
+	// Submit takes a request that already contains a batch.
+	Submit(*core.Append)
+}
+
+// Consumers are this node's consumers of one stream.
+type Consumers interface {
+	// Reset marks their requests as unsent. If unregister is set, they must also register again.
+	Reset(unregister bool)
+	// Register registers those that the route's leader does not know.
+	Register()
+	// Flush sends their unsent requests, unless the route is stale.
+	Flush()
+	// Busy reports whether there are requests in flight, and whether there are any consumers.
+	Busy() (requests, consumers bool)
+	// Close ends them because the stream was deleted, and fails their acknowledgments with err.
+	Close(def *core.Stream, err *core.Error)
+}
+
+// Outbox contains the routes of one shard.
+type Outbox struct {
+	env.Env
+	control      *Outbox // its list of touched routes is used in control steps
+	leader       Leader
+	newConsumers func(*Route) Consumers
+	routes       map[core.StreamID]*Route
+
+	touched, spare []*Route // with something to send in this step
+	watched        []*Route // checked at each heartbeat
+	builders       []*record.Builder
+	orphanedBytes  int
+}
+
+// Route is the way to the leader of one stream.
+type Route struct {
+	Stream    core.StreamID
+	Leader    core.NodeID // to which everything in flight was sent
+	Epoch     core.Epoch
+	Stale     bool // the leader must be determined before anything is sent
+	Consumers Consumers
+
+	box      *Outbox
+	builder  *record.Builder // of the open batch, or nil
+	open     batch
+	inflight []*batch
+	sequence int32 // of the next record
+	acked    int32 // the last sequence that was acknowledged, or -1
+
+	lingerUntil, lingerTimer, retryAt core.Time
+	mayLinger, touched, watched       bool
+	awaitsLease                       bool
+}
+
+type batch struct {
+	route    *Route
+	data     []byte
+	parts    []part
+	last     int32 // sequence
+	after    int32 // the sequence that precedes it, as last sent
+	level    core.Ack
+	deadline core.Time  // of its clients; while it is open, the duration
+	tried    core.Epoch // see core.Enter
+	attempts int
+
+	sent, patient bool
+	shared        bool // with this node's leader, which modifies and keeps the data
+	timedOut      bool
+}
+
+// part is one client's request in a batch.
+type part struct {
+	to    core.Appender
+	token uint64
+	count int32
+}
+
+// New returns the outbox of a shard. control is that of the control shard.
+func New(e env.Env, control *Outbox, leader Leader, newConsumers func(*Route) Consumers) Outbox {
+	return Outbox{Env: e, control: control, leader: leader, newConsumers: newConsumers, routes: map[core.StreamID]*Route{}}
+}
+
+// Bytes returns the size of the batches whose clients have timed out, as of the last heartbeat.
+func (o *Outbox) Bytes() int { return o.orphanedBytes }
+
+// Lookup returns the route of a stream, or nil.
+func (o *Outbox) Lookup(id core.StreamID) *Route { return o.routes[id] }
+
+// Routes returns all routes in no particular order.
+func (o *Outbox) Routes() iter.Seq[*Route] { return maps.Values(o.routes) }
+
+// Route returns the route of a stream, and creates it if necessary.
+func (o *Outbox) Route(id core.StreamID) *Route {
+	r := o.routes[id]
+	if r == nil {
+		r = &Route{Stream: id, box: o, acked: -1}
+		o.routes[id], r.Consumers = r, o.newConsumers(r)
+		r.Resolve()
+	}
+	return r
+}
+
+// Append accepts the requests of clients.
+func (o *Outbox) Append(requests []core.Append) {
+	for i := range requests {
+		a := &requests[i]
+		switch def, err := o.check(a); {
+		case err != nil:
+			o.answer(part{to: a.To, token: a.Token}, core.Appended{}, err)
+		case a.Copied != nil || a.Batch != nil:
+			o.leader.Submit(a)
+		default:
+			o.Route(a.Stream).add(a, def)
+		}
+	}
+}
+
+func (o *Outbox) check(a *core.Append) (def *core.Stream, err *core.Error) {
+	size := len(a.Batch)
+	for i := range a.Records {
+		size += a.Records[i].SizeBound()
+	}
+	if def = o.Meta.Stream(a.Stream); size > batchBytesMax {
+		if err = core.CheckEntrySize("append", size, o.Meta.Version); err == nil && a.Batch == nil && size > core.UnpackedBytesMax {
+			err = core.Fail("append", core.TooLarge, "%d bytes of records exceed the limit of %d", size, core.UnpackedBytesMax)
+		}
+		if r := o.routes[a.Stream]; err == nil && a.Batch == nil && r != nil && size > core.PeerPayloadBytesMax {
+			r.closeBatch() // earlier records must not push the batch over the limit
+		} else if err != nil && def != nil {
+			err.Name = def.Name
+		}
+	}
+	switch {
+	case err != nil || a.Copied != nil || a.Batch != nil:
+	case def == nil:
+		err = o.Meta.NotLeader("append", a.Stream)
+	case a.Named == nil:
+	case o.Meta.Version < core.TrackingVersion:
+		err = core.NeedsVersion("append", core.TrackingVersion)
+	case len(a.Records) == 0:
+		err = core.Fail("append", core.Invalid, "the batch of producer %q has no records", a.Named.Producer)
+	default:
+		err = a.Named.Validate()
+	}
+	return def, err
+}
+
+func (o *Outbox) answer(p part, result core.Appended, err *core.Error) {
+	if p.to != nil {
+		o.Loop.Out.Answers = append(o.Loop.Out.Answers, step.Answer{Appender: p.to, Token: p.token, Appended: result, Err: err.OrNil()})
+	}
+}
+
+// add adds records to the open batch. Those that the leader may refuse get a batch of their own.
+func (r *Route) add(a *core.Append, def *core.Stream) {
+	o, b, wait, limited := r.box, &r.open, cmp.Or(a.WaitMax, appender.Timeout), appender.RefusesAtLimit(def)
+	if r.builder != nil && (limited || a.Named != nil || b.deadline != wait || r.builder.Size() > batchBytesMax ||
+		r.builder.Len()+len(a.Records) > batchRecordsMax) {
+		r.closeBatch()
+	}
+	if r.builder == nil {
+		if n := len(o.builders); n > 0 {
+			r.builder, o.builders = o.builders[n-1], o.builders[:n-1]
+		} else {
+			r.builder = new(record.Builder)
+		}
+		r.builder.Reset(o.Meta.Session, r.sequence, o.Loop.Now.Wall)
+		b.level, b.deadline, b.patient, r.mayLinger = core.AckNone, wait, true, def.Queue != nil && len(def.Members) > 1 && !limited
+	}
+	b.level, b.patient, r.mayLinger = min(b.level, a.Ack), b.patient && a.Patient, r.mayLinger && a.Linger
+	b.parts = append(b.parts, part{a.To, a.Token, int32(len(a.Records))})
+	r.builder.For(def.Queue)
+	r.builder.AddAll(a.Records, a.Named)
+	if r.Touch(); a.Named != nil {
+		r.closeBatch()
+	}
+}
+
+func (r *Route) closeBatch() {
+	if r.builder == nil {
+		return
+	}
+	o, b, now := r.box, new(r.open), r.box.Loop.Now.Mono
+	r.sequence = int32((int64(r.sequence) + int64(r.builder.Len())) & math.MaxInt32)
+	b.route, b.data, b.parts = r, r.builder.Finish(), slices.Clone(b.parts)
+	b.last, b.deadline = (r.sequence-1)&math.MaxInt32, now+b.deadline
+	if len(o.builders) < buildersKept {
+		o.builders = append(o.builders, r.builder)
+	}
+	clear(r.open.parts)
+	r.open.parts, r.builder, r.inflight = r.open.parts[:0], nil, append(r.inflight, b)
+	// This is a token bucket. A batch that is sent without a token delays later ones by no more than the interval.
+	r.lingerUntil = min(max(r.lingerUntil, now-(lingerBurst-1)*LingerInterval), now) + LingerInterval
+}
+
+// Touch makes the next Flush send what the route has to send.
+func (r *Route) Touch() {
+	if o := r.box; !r.touched {
+		if o.Loop.Exclusive {
+			o = o.control
+		}
+		r.touched, o.touched = true, append(o.touched, r)
+	}
+	r.Watch()
+}
+
+// Watch makes each heartbeat check the route until nothing is in flight.
+func (r *Route) Watch() {
+	if !r.watched {
+		r.watched, r.box.watched = true, append(r.box.watched, r)
+	}
+}
+
+// Touched reports whether Flush has any work.
+func (o *Outbox) Touched() bool { return len(o.touched) > 0 }
+
+// Flush sends the batches and requests of the routes that were touched in this step.
+func (o *Outbox) Flush() {
+	for len(o.touched) > 0 {
+		touched := o.touched
+		o.touched = o.spare
+		for _, r := range touched {
+			r.touched = false
+			r.flush()
+		}
+		o.spare = core.Emptied(touched)
+	}
+}
+
+func (r *Route) flush() {
+	if l := r.box.Loop; r.builder == nil || !r.mayLinger || l.Now.Mono >= r.lingerUntil || r.builder.Size() >= lingerBytesMax {
+		r.closeBatch()
+	} else if r.lingerTimer == 0 {
+		l.Timers.Soonest(&r.lingerTimer, r.lingerUntil, r.Touch)
+	}
+	for i := 0; i < len(r.inflight) && !r.Stale; i++ {
+		if before := len(r.inflight); !r.inflight[i].sent {
+			r.send(i)
+			i -= before - len(r.inflight) // a local leader can answer at once
+		}
+	}
+	r.Consumers.Flush()
+}
+
+func (r *Route) send(i int) {
+	o, b := r.box, r.inflight[i]
+	if b.sent, b.attempts, b.after = true, b.attempts+1, r.acked; i > 0 {
+		b.after = r.inflight[i-1].last
+	}
+	m := &core.Enter{Stream: r.Stream, Ack: b.level, Agreed: o.Meta.Replica.Applied, Batch: b.data, After: b.after, Tried: b.tried}
+	// Such a leader may deliver messages that its crash takes back. This node may be the last to learn of a new mode.
+	if def := o.Meta.Stream(r.Stream); b.tried == 0 && def != nil && def.Queue != nil && (def.Changing || def.Policy.Commit == core.CommitLeader) {
+		b.tried = r.Epoch
+	}
+	if r.Leader == o.Self.Node {
+		if b.shared { // the data of the earlier attempt may still be on its way to a disk
+			m.Batch = slices.Clone(b.data)
+		}
+		b.shared = true
+		o.leader.AppendLocal(m, b, b.deadline, b.patient)
+		return
+	}
+	attempt := b.attempts
+	o.RPC.Call(r.Leader, m, func(response *core.Response) {
+		if body, err := rpc.Body[core.Entered](response); err == nil {
+			b.Appended(0, body.Appended, nil)
+		} else if b.attempts == attempt { // otherwise, the leader may still accept a later attempt
+			b.Appended(0, core.Appended{}, err)
+		}
+	})
+}
+
+// Retriable reports whether a request that has failed with this error must be sent again, possibly to another leader.
+func Retriable(err *core.Error) bool {
+	return err != nil && (core.LeaderUnavailable(err) || err.Kind == core.Shut || err.Kind == core.Fenced)
+}
+
+// Appended implements core.Appender. It handles the leader's response.
+func (b *batch) Appended(_ uint64, result core.Appended, failure error) {
+	r, err, kind := b.route, core.AsError("append", failure), core.KindOf(failure)
+	i := slices.Index(r.inflight, b)
+	switch {
+	case i < 0:
+		return
+	case kind == core.OutOfOrder && i == 0 && b.after >= 0 && b.after == r.acked:
+		// The stream's mode allows this loss, so later batches must not wait for the missing ones.
+		r.box.Loop.Error("leader is missing messages that it previously reported as written", "stream", r.Stream, "sequence", r.acked)
+		r.acked = -1
+		fallthrough
+	case kind == core.OutOfOrder || Retriable(err):
+		r.Retry(false)
+		return
+	case kind == core.Duplicate:
+		result.Base, err = -1, nil
+	}
+	r.inflight = slices.Delete(r.inflight, i, i+1)
+	if b.complete(result, err); err == nil {
+		r.acked = b.last
+	} else if !appender.RefusesEachBatch(kind) {
+		for _, later := range r.inflight[i:] { // they now follow another batch
+			later.sent = false
+		}
+		r.Touch()
+	}
+}
+
+// complete answers the batch's clients, unless they have timed out.
+func (b *batch) complete(result core.Appended, err *core.Error) {
+	for i := 0; i < len(b.parts) && !b.timedOut; i++ {
+		if b.route.box.answer(b.parts[i], result, err); result.Base >= 0 {
+			result.Base += core.Offset(b.parts[i].count)
+		}
+	}
+}
+
+func (r *Route) reset(unregister bool) {
+	for _, b := range r.inflight {
+		b.sent = false
+	}
+	r.Consumers.Reset(unregister)
+}
+
+func (r *Route) invalidate() {
+	r.Stale = true
+	r.Watch()
+}
+
+// Retry sends everything in flight again, in a moment or as soon as a leader is known. If unregister is set, the
+// consumers register again first.
+func (r *Route) Retry(unregister bool) {
+	r.reset(unregister)
+	r.invalidate()
+	if l := r.box.Loop; r.retryAt <= l.Now.Mono {
+		r.retryAt = l.Now.Mono + rpc.RetryDelay
+		l.Timers.Add(r.retryAt, r.Resolve)
+	}
+}
+
+// Resolve points the route at the leader that this node knows. It is stale afterward if there is no reachable one.
+func (r *Route) Resolve() {
+	leader, epoch := r.Leader, r.Epoch
+	if def := r.box.Meta.Stream(r.Stream); def != nil && def.Epoch >= epoch {
+		leader, epoch = def.Leader, def.Epoch
+	}
+	if r.box.routes[r.Stream] != r {
+		return
+	}
+	if r.invalidate(); r.box.Peers.Reachable(leader) {
+		r.Redirect(leader, epoch)
+	}
+}
+
+// Redirect points the route at a leader.
+func (r *Route) Redirect(leader core.NodeID, epoch core.Epoch) {
+	if r.Watch(); r.Leader != leader || r.Epoch != epoch {
+		r.reset(true)
+	}
+	r.Leader, r.Epoch, r.Stale = leader, epoch, false
+	r.Consumers.Register()
+	r.Touch()
+}
+
+// SetEpoch records that the route's leader has reported a newer epoch.
+func (r *Route) SetEpoch(epoch core.Epoch) { r.Epoch = epoch }
+
+// AwaitLease makes the consumers register again once the node's lease is current.
+func (r *Route) AwaitLease() {
+	r.awaitsLease = true
+	r.Watch()
+}
+
+// LeaseRenewed continues the routes that have called AwaitLease.
+func (o *Outbox) LeaseRenewed() {
+	for _, r := range o.watched {
+		if r.awaitsLease && o.Lease.Current(o.Loop.Now.Mono) {
+			r.awaitsLease = false
+			r.Retry(true)
+		}
+	}
+}
+
+// LeaderChanged follows a stream's new leader or epoch in the metadata.
+func (o *Outbox) LeaderChanged(def *core.Stream) {
+	switch r := o.routes[def.ID]; {
+	case r == nil || def.Epoch < r.Epoch:
+	case !o.Peers.Reachable(def.Leader):
+		r.invalidate()
+	case r.Stale || r.Leader != def.Leader || r.Epoch != def.Epoch:
+		r.Redirect(def.Leader, def.Epoch)
+	}
+}
+
+// Tick reports timeouts to clients, and retries the stale routes. It must be called for each heartbeat.
+func (o *Outbox) Tick() {
+	watched := o.watched
+	o.watched, o.orphanedBytes = nil, 0
+	watched = slices.DeleteFunc(watched, func(r *Route) bool {
+		r.watched = o.routes[r.Stream] == r && r.tick()
+		return !r.watched
+	})
+	o.watched = append(watched, o.watched...)
+}
+
+func (r *Route) tick() (watch bool) {
+	for _, b := range r.inflight {
+		if !b.timedOut && r.box.Loop.Now.Mono >= b.deadline {
+			b.complete(core.Appended{}, core.Fail("append", core.Unknown, "timed out waiting for the leader to acknowledge the write"))
+			b.timedOut = true
+		}
+		if b.timedOut && !b.shared {
+			r.box.orphanedBytes += len(b.data)
+		}
+	}
+	requests, consumers := r.Consumers.Busy()
+	if requests = requests || len(r.inflight) > 0; r.Stale && (requests || consumers) {
+		r.Resolve()
+		_, consumers = r.Consumers.Busy()
+	}
+	return requests || r.awaitsLease || r.Stale && consumers
+}
+
+// Remove fails everything that is in flight to a deleted stream.
+func (o *Outbox) Remove(def *core.Stream) {
+	r := o.routes[def.ID]
+	if r == nil {
+		return
+	}
+	delete(o.routes, def.ID)
+	err := &core.Error{Op: "append", Name: def.Name, Kind: core.NotExist, Detail: "the stream was deleted"}
+	r.closeBatch()
+	for _, b := range r.inflight {
+		b.complete(core.Appended{}, err)
+	}
+	r.inflight = nil // so that a late response is ignored
+	r.Consumers.Close(def, err)
+}

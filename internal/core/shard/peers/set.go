@@ -1,0 +1,176 @@
+package peers
+
+import (
+	"trine/internal/core"
+	"trine/internal/core/health"
+	"trine/internal/core/pace"
+	"trine/internal/core/shard/metadata"
+	"trine/internal/core/shard/step"
+)
+
+// Peer is another node.
+type Peer struct {
+	*health.Peer
+	Node           core.NodeID
+	ID             core.Peer // of its last known process
+	Up             bool      // it is connected
+	FirstSeen      core.Time // when its current process first connected
+	DisconnectedAt core.Time
+	Registered     core.Revision // since which the metadata shows it as alive, or 0
+	Verdict        Verdict       // of its last report
+
+	clock               clockOffset
+	heartbeats          uint64
+	lowOnSpace          bool
+	doubted, unreliable bool // as published
+}
+
+// Set is the state of all peers, and of this node's own health.
+type Set struct {
+	All        []*Peer // by node
+	Detector   *health.Detector
+	Verdict    Verdict // of this node's last report
+	LowOnSpace bool    // this node's disk is almost full
+	Isolated   bool    // this node hears no majority, or has lost its lease
+	Penalized  bool    // some node has a penalty, or a reachable peer is low on space
+	CutEpoch   uint32  // counts the changes of Verdict.Unreachable
+
+	loop        *step.Loop
+	meta        *metadata.Store
+	byNode      map[core.NodeID]*Peer
+	published   map[core.NodeID]presence
+	publishedAt core.Time
+	settledAt   core.Time // see settleTime; 0 once that has been reported
+}
+
+// New returns an empty set.
+func New(l *step.Loop, meta *metadata.Store) *Set {
+	return &Set{Detector: health.New(meta.Self.Node, core.FailureTimeoutMin), loop: l, meta: meta,
+		byNode: map[core.NodeID]*Peer{}, published: map[core.NodeID]presence{}}
+}
+
+// Get returns a peer, or nil.
+func (s *Set) Get(n core.NodeID) *Peer { return s.byNode[n] }
+
+// Connected returns a peer if the given process of it is connected, and otherwise nil.
+func (s *Set) Connected(n core.NodeID, process core.Incarnation) *Peer {
+	if p := s.byNode[n]; p != nil && p.Up && p.ID.Incarnation == process {
+		return p
+	}
+	return nil
+}
+
+// Send adds a message to the turn of a loop, unless the node is disconnected.
+func (s *Set) Send(l *step.Loop, to core.NodeID, m core.Message) {
+	if p := s.byNode[to]; p != nil && p.Up {
+		l.Out.Sends = append(l.Out.Sends, step.Send{To: to, Lane: pace.LaneOf(m), Msg: m})
+	}
+}
+
+// NodeOf returns the node that has a disk, or 0.
+func (s *Set) NodeOf(d core.DiskID) core.NodeID {
+	if d == s.meta.Self.Disk {
+		return s.meta.Self.Node
+	}
+	for _, p := range s.All {
+		if p.Up && p.ID.Disk == d {
+			return p.Node
+		}
+	}
+	if n := s.meta.NodeWithDisk(d).Node; n != 0 {
+		return n
+	}
+	for _, m := range s.meta.Catalog.Voters() {
+		if m.Disk == d {
+			return m.Node
+		}
+	}
+	return 0
+}
+
+// Reachable reports whether a node is this one, or is connected and not suspected.
+func (s *Set) Reachable(n core.NodeID) bool {
+	if n == s.meta.Self.Node {
+		return true
+	}
+	p := s.byNode[n]
+	return p != nil && p.Reachable()
+}
+
+// DiskReachable is Reachable for the node that has a disk.
+func (s *Set) DiskReachable(d core.DiskID) bool { return s.Reachable(s.NodeOf(d)) }
+
+// DiskFailed reports whether a disk's node has been declared failed, or has another disk.
+func (s *Set) DiskFailed(d core.DiskID) bool {
+	n := s.NodeOf(d)
+	p := s.byNode[n]
+	return n != s.meta.Self.Node && (n == 0 || p != nil && p.Failed())
+}
+
+// Health returns the last report of a node.
+func (s *Set) Health(n core.NodeID) *core.Health { return s.Detector.Of(n) }
+
+// Own returns this node's report.
+func (s *Set) Own() *core.Health { return s.Detector.Of(s.meta.Self.Node) }
+
+// Penalty returns the penalty of a node, or 0 if it is unknown.
+func (s *Set) Penalty(n core.NodeID) int {
+	if !s.Penalized {
+		return 0
+	}
+	return s.Health(n).Penalty
+}
+
+// Settling reports whether a verdict has changed so recently that other nodes may not have noticed the cause yet.
+func (s *Set) Settling(now core.Time) bool { return now < s.settledAt }
+
+// CanFlush reports whether a node is reachable and its disk accepts writes.
+func (s *Set) CanFlush(n core.NodeID) bool { return s.Reachable(n) && s.Health(n).Disk < core.DiskFull }
+
+// Usable is like CanFlush, but includes a node that has not connected yet.
+func (s *Set) Usable(n core.NodeID) bool {
+	p := s.byNode[n]
+	return (n == s.meta.Self.Node || p == nil || !p.Suspected() && !p.doubted) && s.Health(n).Disk < core.DiskFull
+}
+
+// HasSpace reports whether a node has disk space for more messages.
+func (s *Set) HasSpace(n core.NodeID) bool {
+	if n == s.meta.Self.Node {
+		return !s.LowOnSpace
+	}
+	p := s.byNode[n]
+	return p != nil && !p.lowOnSpace
+}
+
+const (
+	// ClockTolerance is the difference between two nodes' clocks that network delay may explain, in milliseconds.
+	ClockTolerance = 10
+	clockWindow    = 5 * core.Second
+)
+
+// clockOffset estimates how far a peer's clock is ahead, from the fastest heartbeat of the last two windows.
+type clockOffset struct {
+	current, previous core.Stamp
+	until             core.Time // the end of the current window; 0 before the first heartbeat
+}
+
+func (c *clockOffset) observe(now core.Now, sent core.Stamp) {
+	ahead := sent - now.Wall
+	if now.Mono >= c.until {
+		if c.previous = c.current; now.Mono >= c.until+clockWindow {
+			c.previous = ahead
+		}
+		c.current, c.until = ahead, now.Mono+clockWindow
+	}
+	c.current = max(c.current, ahead)
+}
+
+// ClockAhead returns how far this node's clock is ahead of a peer's, or 0 if that is unknown or within the tolerance.
+func (s *Set) ClockAhead(n core.NodeID) core.Stamp {
+	if p := s.byNode[n]; p != nil {
+		if d := -max(p.clock.current, p.clock.previous); d < -ClockTolerance || d > ClockTolerance {
+			return d
+		}
+	}
+	return 0
+}

@@ -1,0 +1,138 @@
+package placement_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"trine/internal/core"
+	"trine/internal/core/catalog"
+	"trine/internal/core/shard/local"
+	"trine/internal/core/shard/placement"
+	"trine/internal/core/shard/shardtest"
+)
+
+var equal = shardtest.Equal
+
+type fixture struct {
+	*shardtest.Node
+	p     placement.Planner
+	table shardtest.Table[local.Replica]
+	own   core.Survey
+}
+
+func newFixture(t *testing.T, nodes int) *fixture {
+	f := &fixture{Node: shardtest.NewNode(t, nodes)}
+	f.Metadata.Elect()
+	f.p = placement.New(f.Env, placement.Config{Replicas: &f.table, BalanceAfter: core.Hour,
+		Usage:       func(core.Time, core.StreamID) core.DiskUsage { return core.DiskUsage{Free: 1 << 40} },
+		Survey:      func(_ *core.SurveyAsk, done func(core.Survey, error)) { done(f.own, nil) },
+		Replaceable: func(*core.Stream, core.NodeID, func(string) (core.Document, bool)) bool { return true }})
+	return f
+}
+
+// run runs heartbeats, answers the requests for disk usage, and commits the plans. It returns the first log message
+// that contains a text, and when it appeared.
+func (f *fixture) run(d core.Time, text string) (after core.Time) {
+	for after = 0; after < d; after += f.Heartbeat {
+		f.p.Tick()
+		for _, r := range shardtest.Requests[core.SurveyAsk](f.Node) {
+			r.Reply(&core.Survey{Usage: &core.DiskUsage{Free: 1 << 40}})
+		}
+		f.Commit(nil)
+		found := slices.ContainsFunc(f.Logged(), func(s string) bool { return strings.Contains(s, text) })
+		if f.Advance(f.Heartbeat); found {
+			return after
+		}
+	}
+	return -1
+}
+
+func TestOnlyALeaderWithALeaseMovesReplicasOffADrainingNode(t *testing.T) {
+	f := newFixture(t, 4)
+	r := f.Follower(core.Definition{Policy: core.Majority(3)}, 1, 2, 3)
+	f.table.Add(r.ID, r.Base())
+	f.Apply(catalog.Drain(core.Draining{Node: 3}))
+	f.LoseLease()
+	equal(t, "without a lease", f.run(5*core.Second, placement.MoveLogMessage), -1)
+	f.RenewLease()
+	equal(t, "with a lease", f.run(5*core.Second, placement.MoveLogMessage), 1900*core.Millisecond)
+	equal(t, "target", slices.Contains(f.Meta.Stream(r.ID).To, 4), true)
+	var counts []int
+	for range 2 {
+		f.p.Remaining(3, func(l core.Leaving, _ error) { counts = append(counts, int(l.Counts)) })
+		f.run(core.Second/10, "")
+		r.Def.Members = r.Def.Members[:2]
+	}
+	equal(t, "groups that wait for a removed vote", counts, "[0 1]")
+}
+
+func TestReplicasOfAFailedNodeAreReplacedAfterTheDelay(t *testing.T) {
+	f := newFixture(t, 4)
+	f.Define(core.Definition{Policy: core.InSync(3, 2, core.FlushEach)}, 1, 2, 3)
+	f.Apply(catalog.SetRepairDelay(60_000))
+	f.Fail(3)
+	f.Apply(catalog.Fence(shardtest.Process(3)))
+	equal(t, "scheduled", f.run(core.Second, "automatic repair scheduled"), 0)
+	f.Advance(core.Hour) // a suspended process counts one second
+	equal(t, "within the delay", f.run(30*core.Second, "automatic repair started"), -1)
+	f.LoseLease()
+	f.run(core.Minute, "none")
+	f.RenewLease()
+	after := f.run(core.Minute, "automatic repair started")
+	equal(t, fmt.Sprint("started after ", after), after > 28*core.Second && after < 32*core.Second, true)
+}
+
+func TestLongestRemainingReplicaOfAStrandedStreamIsPromoted(t *testing.T) {
+	for held, want := range map[core.Index]core.NodeID{4: 1, 5: 3} {
+		f := newFixture(t, 3)
+		st := f.Define(core.Definition{Policy: core.Pair(3, 1, core.FlushEach)}, 2, 1, 3)
+		id := st.ID
+		for _, d := range []core.DiskID{10, 30} {
+			f.Apply(catalog.InSync([]catalog.InSyncChange{{Stream: id, Gen: st.Gen, Epoch: st.Epoch, Disk: d}}))
+		}
+		f.Apply(catalog.Fence(shardtest.Process(2)))
+		f.Apply(catalog.RegisterRun(core.Peer{Node: 2, Disk: 21, Incarnation: 9}, catalog.Registration{Newest: core.ClusterVersion}))
+		f.own = core.Survey{Held: 5, End: 1}
+		promote := func(after core.Time) {
+			f.Advance(after)
+			f.p.PromoteStranded()
+			f.p.PromoteStranded()
+		}
+		promote(0)
+		promote(5 * core.Second)
+		shardtest.Only[core.SurveyAsk](f.Node).Refuse(core.Unavailable)
+		promote(5*core.Second - 1)
+		equal(t, "early surveys and commands", fmt.Sprint(len(f.Take().Sends), len(f.Commands)), "0 0")
+		promote(1)
+		shardtest.Only[core.SurveyAsk](f.Node).Reply(&core.Survey{Held: held, End: 2})
+		f.Commit(nil)
+		equal(t, "leader", f.Meta.LeaderOf(id), want)
+	}
+}
+
+func TestLogEndIsReportedIfEveryReplicaMayHaveLostEntries(t *testing.T) {
+	f := newFixture(t, 3)
+	r := f.Follower(core.Definition{Policy: core.Mirror(2, core.FlushLazy)}, 1, 2)
+	f.table.Add(r.ID, r.Base())
+	r.Add("m")
+	f.p.ReportLogEnds()
+	f.p.Grow()
+	equal(t, "commands of a healthy cluster", len(f.Commands), 0)
+	for _, id := range []core.NodeID{1, 2} {
+		f.Apply(catalog.Fence(shardtest.Process(id)))
+	}
+	for _, id := range []core.NodeID{1, 2} {
+		f.Apply(catalog.RegisterRun(core.Peer{Node: id, Disk: shardtest.Disk(id), Incarnation: 9}, catalog.Registration{Newest: core.ClusterVersion}))
+	}
+	if len(f.Meta.Catalog.Asked(10)) == 0 {
+		t.Fatal("the metadata needs no report")
+	}
+	f.p.ReportLogEnds()
+	f.p.ReportLogEnds()
+	equal(t, "report", f.Commands[0].Data, catalog.Report(f.Self, []catalog.LogEnd{{Stream: r.ID, Index: 1, Epoch: 1}}))
+	equal(t, "commands", f.Commit(&core.Error{}), 1)
+	f.Advance(core.Second)
+	equal(t, "repeated", len(f.Commands), 1)
+}

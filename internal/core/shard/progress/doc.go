@@ -1,0 +1,8 @@
+// Package progress tells a link to another cluster which streams have changed since its last request.
+//
+//	Track ──changed──▶ [ oldest … newest ] ◀──walks back to its cursor── Report ──all is committed──▶ response
+//
+// The streams that this node leads, or has led, are ordered by their last change, so a report costs nothing for unchanged
+// ones. Tracking begins with the first report. A report describes only committed entries, and only streams that this node
+// is certain to lead. It lists any other changed stream as not led. A [Tracker] changes only in control steps.
+package progress

@@ -1,0 +1,12 @@
+// Package proposer is this node's client of the metadata leader. It submits commands, and waits until the node has applied
+// the latest metadata. A command carries the node's session and a sequence number, so it can be resent until it is applied.
+//
+// Raft stops sending the metadata to a node whose disk acknowledges nothing, and cannot send it to one that the leader
+// does not reach. Such a node still serves clients and leads streams, so it chooses a peer as its relay:
+//
+//	committed entries:        leader ──▶ relay ──▶ node
+//	proposals, read indexes:  leader ◀── relay ◀── node
+//
+// The relay sends only committed entries, in the name of the leader and epoch that it knows (see replica.Relay). The node
+// applies them at once, and acknowledges them after it has flushed them.
+package proposer

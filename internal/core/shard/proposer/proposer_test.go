@@ -1,0 +1,213 @@
+package proposer_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"trine/internal/core"
+	"trine/internal/core/catalog"
+	"trine/internal/core/shard/proposer"
+	"trine/internal/core/shard/rpc"
+	"trine/internal/core/shard/shardtest"
+	"trine/internal/core/shard/step"
+	"trine/internal/core/stream"
+)
+
+var equal = shardtest.Equal
+
+type fixture struct {
+	*shardtest.Node
+	p       proposer.Proposer
+	results []core.Kind
+}
+
+func newFixture(t *testing.T, leader core.NodeID) *fixture {
+	f := &fixture{Node: shardtest.NewNode(t, 4)}
+	if f.p, f.Metadata.Log.State.Leader = proposer.New(f.Env), shardtest.Disk(leader); leader == 1 {
+		f.Metadata.Elect()
+	}
+	return f
+}
+
+func (f *fixture) done(err error) { f.results = append(f.results, core.KindOf(err)) }
+
+func (f *fixture) propose(command []byte) {
+	f.p.Propose(command, func(_ []byte, err error) { f.done(err) })
+}
+
+func (f *fixture) expect(when string, want ...core.Kind) {
+	f.T.Helper()
+	equal(f.T, when, f.results, want)
+	f.results = nil
+}
+
+func TestCommandIsResentUntilItIsAppliedOrTimesOut(t *testing.T) {
+	f := newFixture(t, 0)
+	f.propose([]byte("a"))
+	f.Metadata.Log.State.Leader = 20
+	f.p.Resend(false)
+	shardtest.Only[core.Propose](f.Node).Refuse(core.NotLeader)
+	f.p.Resend(false)
+	shardtest.Only[core.Propose](f.Node).Reply(&core.Proposed{})
+	f.p.Resend(false)
+	equal(t, "sent after it was accepted", len(f.Take().Sends), 0)
+	f.Metadata.Elect()
+	f.p.Resend(true)
+	f.p.Resend(false)
+	f.propose([]byte("b"))
+	_, seq, command, _ := stream.Open(f.Metadata.Log.Tail().Entry(2).Data)
+	equal(t, "second entry", fmt.Sprint(seq, string(command)), "2b")
+	f.p.Complete(1, nil, nil)
+	f.p.Complete(1, nil, nil)
+	f.Advance(30*core.Second - 1)
+	f.expect("before the timeout", core.OK)
+	f.Advance(1)
+	f.expect("after it", core.Unknown)
+}
+
+func TestLeaderAppendsCommandsOfPeersButNoFenceOfASupportedProcess(t *testing.T) {
+	f := newFixture(t, 2)
+	serve := func(command []byte) *core.Response {
+		f.p.Serve(step.Caller{Node: 3, Process: 3}, &core.Propose{Command: stream.Enclose(core.SessionOf(3), 1, command)})
+		return shardtest.Sent[*core.Response](f.Take())[0]
+	}
+	equal(t, "leader in a follower's error", serve(nil).Err.Leader, 2)
+	f.Metadata.Elect()
+	equal(t, "fence", serve(catalog.Fence(shardtest.Process(2))).Err.Kind, core.Unavailable)
+	equal(t, "other command", serve(catalog.Grow()).Body, &core.Proposed{Index: 1})
+}
+
+func TestUnregisteredNodeAsksAnyConnectedPeer(t *testing.T) {
+	f := newFixture(t, 0)
+	f.Disconnect(2, 3)
+	equal(t, "member", f.p.Leader(), 0)
+	f.Meta.SetMember(false)
+	for i := 0; i < 10 && f.p.Leader() != 4; i++ {
+		equal(t, "attempts", i < 9, true)
+	}
+	f.Metadata.Log.State.Leader = 20
+	equal(t, "with an unreachable leader", f.p.Leader(), 0)
+}
+
+func TestSyncWaitsForTheLeadersCommitIndex(t *testing.T) {
+	f := newFixture(t, 2)
+	f.p.Sync(f.done)
+	f.p.Sync(f.done)
+	shardtest.Only[core.ReadIndex](f.Node).Refuse(core.NotLeader)
+	f.p.RetrySync()
+	f.p.Sync(f.done)
+	shardtest.Only[core.ReadIndex](f.Node).Reply(&core.ReadIndexDone{Index: 1})
+	f.expect("before the index is applied")
+	f.Metadata.Add("m")
+	f.Meta.NotifyApplied()
+	f.expect("the first two", core.OK, core.OK)
+	f.Advance(30 * core.Second)
+	f.Metadata.Log.State.Leader = 0
+	f.Advance(30 * core.Second)
+	f.expect("the third, without a leader", core.NoLeader)
+}
+
+func TestLeaderSyncsOnlyWithAConfirmedLease(t *testing.T) {
+	f := newFixture(t, 1)
+	f.p.Sync(f.done)
+	f.expect("confirmed", core.OK)
+	f.LoseLease()
+	f.RenewLease()
+	f.p.Sync(f.done)
+	f.Advance(core.Minute)
+	f.expect("new lease")
+	f.Metadata.Log.State.Confirmed = f.Lease.Number()
+	f.p.LeaderConfirmed(f.Lease.Number())
+	f.expect("confirmed again", core.OK)
+}
+
+// dataStep ends the control step, and returns the Syncer of a data shard.
+func (f *fixture) dataStep() (*proposer.Syncer, *rpc.Client) {
+	e, now, turn := f.Env, f.Loop.Now, f.Loop.Out
+	e.Loop, e.RPC = f.Data, new(rpc.New(f.Data, f.Meta, f.Peers))
+	f.Loop.End()
+	f.Data.Begin(now, turn)
+	return new(proposer.NewSyncer(e, &f.p)), e.RPC
+}
+
+func TestDataShardDelegatesASyncUnlessTheLeadersIndexIsApplied(t *testing.T) {
+	for index, delegated := range []bool{false, false, true} {
+		f := newFixture(t, 2)
+		f.Metadata.Add("m")
+		s, client := f.dataStep()
+		s.Sync(f.done)
+		s.Sync(f.done)
+		turn := f.Data.Out
+		client.Receive(2, &core.Response{ID: shardtest.Sent[*core.Request](turn)[0].ID, Body: &core.ReadIndexDone{Index: core.Index(index)}})
+		if equal(t, "control steps", len(turn.Posts) > 0, delegated); !delegated {
+			f.expect("first caller", core.OK)
+			equal(t, "requests", len(turn.Sends), 2)
+			continue
+		}
+		f.Loop.Begin(f.Data.Now, turn)
+		f.Metadata.Log.State.Leader = 0
+		f.Data.RunDeferred()
+		f.Advance(30 * core.Second)
+		f.expect("both callers", core.NoLeader, core.NoLeader)
+	}
+}
+
+func TestDataShardOfTheLeaderAnswersOnlyWithAConfirmedLease(t *testing.T) {
+	for name, change := range map[string]func(*fixture){
+		"":            func(*fixture) {},
+		"no lease":    (*fixture).LoseLease,
+		"unconfirmed": func(f *fixture) { f.LoseLease(); f.RenewLease() },
+		"not ready":   func(f *fixture) { _ = f.Metadata.Propose(core.Entry{Kind: core.EntryCatalog}); f.Metadata.Elect() },
+	} {
+		f := newFixture(t, 1)
+		change(f)
+		s, _ := f.dataStep()
+		s.Sync(f.done)
+		s.Serve(step.Caller{Node: 2, Process: 2}, &core.ReadIndex{})
+		equal(t, name, []bool{len(f.results) == 1, len(f.Data.Out.Sends) == 1, len(f.Data.Out.Posts) == 0}, slices.Repeat([]bool{name == ""}, 3))
+	}
+}
+
+func TestNodeChoosesTheRelayThatIsFurthestAhead(t *testing.T) {
+	f := newFixture(t, 2)
+	relay := func(third, fourth core.Index) (chosen core.NodeID, offers bool) {
+		f.p.Observe(f.Peers.Get(3), &core.Beat{Applied: third, OffersRelay: true})
+		f.p.Observe(f.Peers.Get(4), &core.Beat{Applied: fourth, OffersRelay: true})
+		f.p.ChooseRelay()
+		var b core.Beat
+		for _, p := range f.Peers.All {
+			if f.p.CompleteHeartbeat(p, &b); b.WantsRelay {
+				chosen = p.Node
+			}
+		}
+		return chosen, b.OffersRelay
+	}
+	f.propose(nil)
+	f.Take()
+	equal(t, "healthy", fmt.Sprint(relay(1, 1)), "0 true")
+	f.Peers.Own().Disk = core.DiskFull
+	equal(t, "full disk", fmt.Sprint(relay(1, 1)), "3 false")
+	equal(t, "resent while the leader is reachable", len(f.Take().Sends), 0)
+	f.Peers.Own().Disk = core.DiskHealthy
+	f.Disconnect(2)
+	equal(t, "unreachable leader", fmt.Sprint(relay(1, 2)), "4 false")
+	equal(t, "tie", fmt.Sprint(relay(2, 2)), "4 false")
+	equal(t, "resent to", shardtest.Only[core.Propose](f.Node).To, 4)
+}
+
+func TestRelayForwardsRequestsAndAnnouncements(t *testing.T) {
+	f := newFixture(t, 2)
+	f.p.Observe(f.Peers.Get(3), &core.Beat{WantsRelay: true})
+	f.p.Serve(step.Caller{Node: 3, Process: 3, ID: 7}, &core.Propose{})
+	shardtest.Only[core.Propose](f.Node).Reply(&core.Proposed{Index: 5})
+	equal(t, "response", shardtest.Sent[*core.Response](f.Take())[0].Body, &core.Proposed{Index: 5})
+	f.p.Connected(3)
+	new(proposer.NewSyncer(f.Env, &f.p)).Serve(step.Caller{Node: 3, Process: 3}, &core.ReadIndex{})
+	equal(t, "after a reconnection", shardtest.Sent[*core.Response](f.Take())[0].Err.Kind, core.NotLeader)
+	f.Peers.Get(3).Verdict.Unreachable = []core.NodeID{2}
+	f.p.RelayLeaders(2, []core.Lead{{Stream: 5, Leader: 4}})
+	f.p.RelayLeaders(2, []core.Lead{{Stream: 5, Leader: 4}, {Stream: 6, Leader: 2}})
+	turn := f.Take()
+	equal(t, "announcements", fmt.Sprint(len(turn.Sends), turn.Sends[0].To, turn.Sends[0].Msg), fmt.Sprint(1, 3, &core.Leading{Leads: []core.Lead{{Stream: 6, Leader: 2}}}))
+}

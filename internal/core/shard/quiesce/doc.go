@@ -1,0 +1,9 @@
+// Package quiesce decides which replicas need a tick, so that idle streams cost nothing but memory.
+//
+//	activity ──▶ awake: ticked at each heartbeat ──nothing to wait for──▶ idle
+//	               ▲                └──waits only for a time──▶ one timer ──┐
+//	               └────────────────────────────────────────────────────────┘
+//
+// Followers learn the commit index with the next entries, so after the last entry they would lack it until the next
+// heartbeat. A leader therefore sends it as soon as its stream is briefly idle. A busy stream needs no such message.
+package quiesce

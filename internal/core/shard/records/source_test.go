@@ -1,0 +1,155 @@
+package records_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"trine/internal/core"
+	"trine/internal/core/record"
+	"trine/internal/core/shard/local"
+	"trine/internal/core/shard/records"
+	"trine/internal/core/shard/shardtest"
+)
+
+var equal = shardtest.Equal
+
+// fixture is a queue whose batches are all on the disk. It implements records.Deliveries.
+type fixture struct {
+	*shardtest.Node
+	loader   records.Loader
+	source   records.Source
+	r        *shardtest.Replica
+	stored   []core.Entry // batch i is at the position i MiB
+	upcoming []core.Offset
+	lost     []core.OffsetRange
+	loads    string // "b" for each load of a batch, "r" for each of single records
+	retry    bool
+}
+
+func (f *fixture) Upcoming(missing core.Offset) []core.Offset {
+	return append([]core.Offset{missing}, f.upcoming...)
+}
+func (f *fixture) Discard(from, end core.Offset) {
+	f.lost = append(f.lost, core.OffsetRange{From: from, To: end - 1})
+}
+
+// newFixture stores batches in which each record's value is its offset, and its priority that offset modulo 4.
+func newFixture(t *testing.T, batches, size, limit int) *fixture {
+	f := &fixture{Node: shardtest.NewNode(t, 1)}
+	f.r = f.Leader(core.Definition{Policy: core.Single(core.FlushEach), Queue: &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1, Priorities: 3}}, 1)
+	for i := range batches {
+		var b record.Builder
+		b.Reset(f.Meta.Session, int32(i*size), 1)
+		for o := i * size; o < (i+1)*size; o++ {
+			b.Add(&core.Record{Stamp: -1, Value: fmt.Append(nil, o), Priority: uint8(o % 4)})
+		}
+		e := []core.Entry{{Kind: core.EntryBatch, Count: int32(size), Data: b.Finish()}}
+		_ = f.r.Propose(e...)
+		f.stored = append(f.stored, e[0])
+	}
+	f.r.Commit()
+	f.r.DropTail()
+	f.loader = records.NewLoader(limit, func(*local.Replica, error) bool { return f.retry })
+	f.source = f.loader.Open(f.r.Base(), f)
+	return f
+}
+
+// block requests a record that is not in memory, and returns the resulting load.
+func (f *fixture) block(o core.Offset) core.Load {
+	equal(f.T, "in memory", f.source.Take(o, new(core.Record)), false)
+	f.source.Load()
+	return f.Take().Loads[0]
+}
+
+// take returns records as a queue's leader would, and checks their values.
+func (f *fixture) take(offsets ...core.Offset) {
+	for _, o := range offsets {
+		var r core.Record
+		for !f.source.Take(o, &r) {
+			var found []core.Entry
+			l := f.block(o)
+			for _, s := range l.Records {
+				found = append(found, core.Entry{Base: s.Offset, Data: f.stored[s.Position>>20].Data[s.Position%(1<<20):][:s.Length]})
+			}
+			if i := int(o) / int(f.stored[0].Count); l.Records == nil {
+				found, *l.Positions = f.stored[i:i+1], []int64{int64(i) << 20}
+			}
+			f.loads += map[bool]string{true: "b", false: "r"}[l.Records == nil]
+			f.Loop.Loaded(l.ID, found, nil)
+		}
+		equal(f.T, "value and blocked", fmt.Sprint(string(r.Value), f.source.Blocked), fmt.Sprint(o, "false"))
+	}
+}
+
+func TestRecordsInOrderNeedNoIndex(t *testing.T) {
+	f := newFixture(t, 3, 2, 1<<20)
+	f.r.Add("6")
+	f.take(0, 1, 2, 3, 4, 5, 6, 0)
+	equal(t, "loads and index", fmt.Sprint(f.loads, f.loader.IndexBytes), "bbb0")
+	f.source.Shrink()
+	f.take(0)
+	equal(t, "loads after shrinking", f.loads, "bbbb")
+}
+
+func TestSkippedRecordsAreLoadedSingly(t *testing.T) {
+	f := newFixture(t, 8, 4, 1<<20)
+	f.take(3, 7, 11, 15, 19, 23, 27, 31)
+	f.upcoming = []core.Offset{10, 6, 6, 31}
+	f.take(2, 6, 10, 1)
+	equal(t, "loads", f.loads, "bbbbbbbbrr")
+	f.Loop.Loaded(f.block(0).ID, nil, nil) // the record has moved
+	f.take(0)
+	equal(t, "loads with an outdated entry", f.loads, "bbbbbbbbrrb")
+}
+
+func TestIndexKeepsTheHighestPrioritiesWithinItsLimit(t *testing.T) {
+	const batches, size, limit = 40, 100, 48 << 10
+	f := newFixture(t, batches, size, limit+1000)
+	f.loader.SetNodeBytes(1000)
+	var loads []int
+	for priority := core.Offset(3); priority >= 0; priority-- {
+		for o := priority; o < batches*size; o += 4 {
+			f.take(o)
+			if f.loader.IndexBytes > limit+10<<10 {
+				t.Fatalf("the index has %d bytes", f.loader.IndexBytes)
+			}
+			f.r.Queue.Missing(o)
+		}
+		loads, f.loads = append(loads, strings.Count(f.loads, "b")), ""
+	}
+	equal(t, fmt.Sprint("loads of batches ", loads), loads[0] == batches && slices.Max(loads[1:]) > 0, true)
+}
+
+func TestIndexIsFreedWhenItIsUnusedOrClosed(t *testing.T) {
+	for closed, lifetime := range map[bool]core.Time{false: core.Minute, true: 10 * core.Second} {
+		f := newFixture(t, 2, 2, 1<<20)
+		if f.take(0, 2); closed {
+			f.source.Close()
+		}
+		f.Advance(lifetime - 1)
+		equal(t, "before", f.loader.IndexBytes > 0, true)
+		f.Advance(1)
+		equal(t, "after", f.loader.IndexBytes, 0)
+	}
+}
+
+func TestFailedLoadIsRetriedAndAMissingRecordSkipped(t *testing.T) {
+	for retry, delay := range map[bool]core.Time{true: core.Second / 10, false: core.Second} {
+		f := newFixture(t, 3, 2, 1<<20)
+		f.retry = retry
+		f.Loop.Loaded(f.block(0).ID, nil, &core.Error{})
+		f.Advance(delay - 1)
+		equal(t, "blocked before the retry", f.source.Blocked, true)
+		f.Advance(1)
+		f.Loop.Loaded(f.block(0).ID, f.stored[1:], nil)
+		f.r.SetCorrupt(true)
+		f.Loop.Loaded(f.block(1).ID, f.stored[2:], nil)
+		f.source.Shrink()
+		f.Loop.Loaded(f.block(4).ID, nil, nil)
+		f.source.Close()
+		f.Loop.Loaded(f.block(0).ID, nil, nil)
+		equal(t, "lost", f.lost, "[{0 0} {1 3} {4 5}]")
+	}
+}

@@ -1,0 +1,11 @@
+// Package retention removes old data from streams, in a way that all replicas agree on. Each removal is an entry that the
+// leader appends:
+//
+//	trim request, or the leader's disk deleted a segment ──▶ core.EntryTrim     moves the first offset
+//	object uploaded, released or deleted                 ──▶ core.EntryTier     updates the manifest
+//	all replicas have compacted aborted transactions     ──▶ core.EntryCleaned  forgets those transactions
+//
+// Package service/tier reads and writes the objects. While a manifest has objects, the stream begins at the manifest's start,
+// and the disk applies no retention. It deletes uploaded records only when a checkpoint moves its start, so the manifest
+// that covers them cannot be rolled back without replacing the replica.
+package retention

@@ -1,0 +1,185 @@
+package retention_test
+
+import (
+	"fmt"
+	"testing"
+
+	"trine/internal/core"
+	"trine/internal/core/catalog"
+	"trine/internal/core/shard/local"
+	"trine/internal/core/shard/retention"
+	"trine/internal/core/shard/shardtest"
+)
+
+var equal = shardtest.Equal
+
+type fixture struct {
+	*shardtest.Node
+	m       retention.Manager
+	base    *shardtest.Replica
+	r       *retention.Replica
+	results []string
+}
+
+func newFixture(t *testing.T, keep core.Keep) *fixture {
+	f, table := &fixture{Node: shardtest.NewNode(t, 3)}, &shardtest.Table[retention.Replica]{}
+	f.base = f.Leader(core.Definition{Policy: core.Mirror(2, core.FlushEach), Keep: keep}, 1, 2)
+	f.r = table.Add(f.base.ID, &retention.Replica{Replica: f.base.Replica})
+	f.m = retention.Manager{Env: f.Env, Replicas: table, Survey: func(_ *core.SurveyAsk, done func(core.Survey, error)) {
+		done(core.Survey{LocalStart: f.r.LocalStart()}, nil)
+	}}
+	f.base.Add("a", "b", "c", "d")
+	return f
+}
+
+// commit commits the log, and returns the results since the last call.
+func (f *fixture) commit() (results []string) {
+	f.base.Commit()
+	f.r.AnswerCommitWaits()
+	results, f.results = f.results, nil
+	return results
+}
+
+func (f *fixture) trim(t core.Trim) {
+	t.Stream = f.r.ID
+	f.m.Trim(&t, func(start core.Offset, err error) { f.results = append(f.results, fmt.Sprint(start, core.KindOf(err))) })
+}
+
+func (f *fixture) update(u *core.ManifestUpdate, trim core.Offset) {
+	f.m.UpdateManifest(&core.TierRequest{Stream: f.r.ID, Update: u, Trim: trim}, func(_ *core.TierFigures, err error) {
+		f.results = append(f.results, fmt.Sprint(f.r.FirstOffset(), core.KindOf(err)))
+	})
+}
+
+func result(start core.Offset, kind core.Kind) []string { return []string{fmt.Sprint(start, kind)} }
+
+func (f *fixture) pause() {
+	f.Apply(catalog.Put(f.Self, []core.Change{{Key: "pause", Value: []byte{1}}}))
+}
+
+func TestTrimIsAnsweredOnceItIsCommitted(t *testing.T) {
+	f := newFixture(t, core.Keep{})
+	for _, tt := range []struct {
+		trim core.Trim
+		want []string
+	}{
+		{core.Trim{Before: 5}, result(0, core.OutOfRange)}, {core.Trim{Before: -2}, result(0, core.OutOfRange)}, {core.Trim{}, result(0, core.OK)},
+		{core.Trim{Before: 2}, result(2, core.OK)}, {core.Trim{Before: 2}, result(2, core.OK)},
+		{core.Trim{Before: 3, Copied: true}, result(2, core.NotWritable)}, {core.Trim{Before: -1}, result(4, core.OK)},
+	} {
+		f.trim(tt.trim)
+		equal(t, fmt.Sprint(tt.trim), f.commit(), tt.want)
+	}
+	equal(t, "entries", f.r.Applied, 3)
+	f.pause()
+	f.trim(core.Trim{})
+	equal(t, "paused", f.commit(), result(4, core.Unavailable))
+	f.Meta.Version = core.LinksVersion - 1
+	f.trim(core.Trim{Copied: true})
+	equal(t, "old cluster", f.commit(), result(-1, core.NeedsVersion("", 0).Kind))
+}
+
+func TestTrimIsRetriedUntilALeaderAppendsIt(t *testing.T) {
+	f := newFixture(t, core.Keep{})
+	f.base.Log.Refusal = &core.Error{}
+	f.trim(core.Trim{Before: 1})
+	f.base.Log.Refusal, f.r.Sealing = nil, true
+	f.Advance(core.Second)
+	equal(t, "while sealing", f.commit(), "[]")
+	f.r.Sealing = false
+	f.Advance(core.Second)
+	f.r.FailCommitWaits()
+	equal(t, "after losing the leadership", f.commit(), result(-1, core.Unknown))
+}
+
+func TestOnlyALeaderReplicatesTheExpiryOfItsDisk(t *testing.T) {
+	f := newFixture(t, core.Keep{})
+	for _, start := range []core.Offset{5, 0, 2, 2} {
+		f.m.Expired(f.r.ID, start)
+	}
+	f.r.StepDown()
+	f.m.Expired(f.r.ID, 4)
+	f.m.Expired(99, 1)
+	equal(t, "start and entries", fmt.Sprint(f.r.Start, f.r.Log.Tail().Last()), "4 2")
+}
+
+func TestManifestUpdateMustFitTheLog(t *testing.T) {
+	for name, tt := range map[string]struct {
+		change func(*fixture, *core.ManifestUpdate)
+		want   core.Kind
+	}{
+		"valid":             {func(*fixture, *core.ManifestUpdate) {}, core.OK},
+		"another directory": {func(_ *fixture, u *core.ManifestUpdate) { u.Directory = "e" }, core.Conflict},
+		"oldest upload":     {func(_ *fixture, u *core.ManifestUpdate) { u.Object.Created -= 3_600_000 }, core.OK},
+		"too old":           {func(_ *fixture, u *core.ManifestUpdate) { u.Object.Created -= 3_600_001 }, core.Conflict},
+		"unapplied entries": {func(_ *fixture, u *core.ManifestUpdate) { u.LastIndex++ }, core.Conflict},
+		"replaced entries":  {func(_ *fixture, u *core.ManifestUpdate) { u.LastEpoch++ }, core.Conflict},
+		"compacted":         {func(f *fixture, _ *core.ManifestUpdate) { f.r.Def.Keep.Compact = true }, core.Conflict},
+		"trimmed meanwhile": {func(f *fixture, _ *core.ManifestUpdate) { f.r.SetStart(1) }, core.Conflict},
+		"fenced":            {func(f *fixture, _ *core.ManifestUpdate) { f.r.Role = core.RoleFenced }, core.NotWritable},
+		"paused":            {func(f *fixture, _ *core.ManifestUpdate) { f.pause() }, core.Unavailable},
+		"no lease":          {func(f *fixture, _ *core.ManifestUpdate) { f.LoseLease() }, core.Unavailable},
+		"during a transfer": {func(f *fixture, _ *core.ManifestUpdate) { f.r.SetTransfer(&local.Transfer{}) }, core.Unavailable},
+		"follower":          {func(f *fixture, _ *core.ManifestUpdate) { f.r.StepDown() }, core.NotLeader},
+	} {
+		f := newFixture(t, core.Keep{})
+		f.Meta.Version = core.TierVersion
+		equal(t, "tiered before", len(f.m.ListTiered(&core.TierPoll{})), 0)
+		f.update(&core.ManifestUpdate{Op: core.ManifestOpen, Directory: "d"}, 0)
+		f.commit()
+		equal(t, "tiered", len(f.m.ListTiered(&core.TierPoll{})), 1)
+		u := &core.ManifestUpdate{Op: core.ManifestAdd, Directory: "d", LastIndex: 2, LastEpoch: 1,
+			Object: &core.TierObject{ID: 1, Next: 4, Bytes: 9, Created: f.Loop.Now.Wall}}
+		tt.change(f, u)
+		f.update(u, 0)
+		if core.LeaderUnavailable(&core.Error{Kind: tt.want}) {
+			f.Advance(5*core.Second - 1)
+			equal(t, name+" is retried", f.results, "[]")
+			f.Advance(1)
+		}
+		equal(t, name, f.commit(), result(f.r.Start, tt.want))
+		equal(t, name+": objects", f.r.Memory.Manifest().HasObjects(), tt.want == core.OK)
+	}
+}
+
+func TestObjectsAreDiscardedOnlyIfAllReplicasHaveTheSameRecords(t *testing.T) {
+	f := newFixture(t, core.Keep{})
+	f.base.Upload(4, 2)
+	discard := func(localStart core.Offset) []string {
+		f.update(&core.ManifestUpdate{Op: core.ManifestDiscard, Directory: "d"}, 0)
+		if r := shardtest.Only[core.SurveyAsk](f.Node); localStart < 0 {
+			r.Refuse(core.Unknown)
+		} else {
+			r.Reply(&core.Survey{LocalStart: localStart})
+		}
+		return f.commit()
+	}
+	equal(t, "not allowed", discard(2), result(0, core.Conflict))
+	f.r.Def.Keep.Tier.Discard = true
+	equal(t, "no response", discard(-1), result(0, core.Unavailable))
+	equal(t, "a replica lacks records", discard(3), result(0, core.Unavailable))
+	equal(t, "all have them", discard(2), result(2, core.OK))
+	f.update(&core.ManifestUpdate{Op: core.ManifestOpen, Directory: "e"}, 5)
+	equal(t, "trim beyond the end", f.commit(), result(2, core.Conflict))
+	f.update(nil, 4)
+	equal(t, "trim", f.commit(), result(4, core.OK))
+}
+
+func TestCompactedOffsetIsZeroWhileTheLogMayBeReplaced(t *testing.T) {
+	for name, change := range map[string]func(*shardtest.Replica){
+		"":            func(*shardtest.Replica) {},
+		"corrupt":     func(r *shardtest.Replica) { r.SetCorrupt(true) },
+		"catching up": func(r *shardtest.Replica) { r.IsCatchingUp = true },
+		"full":        (*shardtest.Replica).FillDisk,
+		"checkpoint":  (*shardtest.Replica).DropTail,
+		"dropped":     func(r *shardtest.Replica) { r.Drop() },
+	} {
+		f, got := newFixture(t, core.Keep{Compact: true}), core.Offset(-1)
+		f.m.ForgetAborted(f.r)
+		f.m.Compacted(f.r, func(o core.Offset) { got = o })
+		loads := f.Take().Loads
+		change(f.base)
+		f.Loop.Loaded(loads[0].ID, []core.Entry{{Base: 3}}, nil)
+		equal(t, name, fmt.Sprint(len(loads), got), fmt.Sprint(1, map[bool]int{true: 3}[name == ""]))
+	}
+}

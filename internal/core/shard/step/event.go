@@ -1,0 +1,145 @@
+package step
+
+import "trine/internal/core"
+
+// Kind says what an Event is.
+type Kind uint8
+
+// The kinds of Event.
+const (
+	Tick        Kind = iota // WakeAt has come
+	Message                 // Peer said Msg
+	LinkUp                  // all connections to Peer are established
+	LinkDown                // they ended; Gone says whether a redial was refused or met another run
+	Asked                   // a front end asks
+	Flushed                 // write ID is complete, as its road says
+	Failed                  // write or load ID failed: Err
+	Loaded                  // load ID is complete: Found
+	Began                   // the disk let go what stream ID had below Start
+	Harmed                  // the disk found that it lacks something of stream ID: Err
+	Room                    // the disk has hardly room for more (Gone), or room again
+	Measured                // the node measured Disk and Network. It does so at least once per heartbeat
+	Congested               // the disk is stalled, and as much waits for it as memory allows (Gone); or that is over
+	Posted                  // another shard has work for shard ID; see Turn.Posts
+	ProbeFailed             // no link to Peer.Node can be established, because large packets are lost
+)
+
+// Event is one thing that happened. It is a value: logged, counted, replayed.
+type Event struct {
+	Kind  Kind
+	Peer  core.Peer
+	ID    uint64
+	Gone  bool
+	Msg   core.Message
+	Ask   *Ask
+	Found []core.Entry
+	Start core.Offset
+	Err   error
+	Disk  *core.DiskStats
+
+	Network *core.NetworkStats // valid only during the step
+
+	call func() // of Posted
+}
+
+// Ask is what a front end asks, one of its groups of fields set, with whom to tell.
+type Ask struct {
+	Appends []core.Append
+	Settles []core.Settle
+
+	Read     *core.Read
+	ReadDone func([]core.ReadAnswer)
+
+	Find     *core.Find
+	FindDone func(core.Found, error)
+
+	Track     *core.TrackRequest
+	TrackDone func(core.Tracking, error)
+
+	Survey       *core.SurveyAsk
+	SurveyDone   func(core.Survey, error)
+	Figures      func([]core.Figures) // of all streams that this node leads
+	Progress     *core.ProgressAsk
+	ProgressDone func(core.ProgressReport)
+	Trim         *core.Trim
+	TrimDone     func(core.Offset, error)
+
+	Tier       *core.TierRequest
+	TierDone   func(*core.TierFigures, error)
+	Tiered     *core.TierPoll
+	TieredDone func([]*core.TierFigures)
+	Limit      *core.WriteLimit
+	LimitDone  func(delayed bool)
+
+	Attach *core.Attach
+	Holder core.Holder
+	Credit *core.Credit
+	Detach *core.DetachAsk // Consumer.Incarnation is filled in here
+
+	Inspect     *core.InspectAsk
+	InspectDone func(core.QueueInfo, error)
+
+	Purge     *core.PurgeAsk
+	PurgeDone func(int64, error)
+
+	Adopt  *core.Adoption
+	Resume bool // end the pause at the start; see shard.Options.PauseKey
+
+	Define     *core.Definition
+	Name       string // of the stream to alter or remove
+	Alter      *core.Alteration
+	StreamDone func(*core.Stream, error) // of Define and Alter
+
+	Remove bool
+	IfID   core.StreamID
+
+	Put     []core.Change
+	PutDone func(core.Revision, error)
+
+	Move []core.NodeID
+
+	KeepSettled core.Time // see storage.Disk.KeepAcknowledged
+
+	Operate *core.Operation
+
+	Leaving     core.NodeID // what is left there
+	LeavingDone func(core.Leaving, error)
+
+	Remains     string // what this node's copy has of the stream
+	RemainsDone func(core.Remains, error)
+
+	Copying *core.Copying
+
+	Confirm bool // wait until the applied metadata holds on every node
+	Sync    bool
+	SyncFor core.StreamID  // like Sync, but a request for this stream, which need not exist
+	Runs    *core.DiskRuns // the disk began another run
+
+	Stop bool // hand over what is led, then say Done
+
+	Question     *core.Question
+	QuestionDone func([]byte, error)
+
+	ForwardDone *ForwardDone // the front end has routed what a queue gave up
+	Answered    *Answered    // the front end has answered one of Turn.Questions
+
+	Done func(error) // of Attach, Detach, Adopt, Remove, Move, Operate, Confirm, Sync, SyncFor, Stop
+}
+
+// ForwardDone says that a Forward was routed, or why not.
+type ForwardDone struct {
+	Stream core.StreamID
+	Epoch  core.Epoch
+	Offset core.Offset
+	Err    error
+}
+
+// Answered is a front end's response to a Question.
+type Answered struct {
+	Question Question
+	Body     []byte
+	Err      error
+}
+
+// Run performs the work of a Posted event.
+func (e *Event) Run() { e.call() }

@@ -1,0 +1,187 @@
+package storage
+
+import (
+	"cmp"
+	"slices"
+
+	"trine/internal/core"
+	"trine/internal/core/replica"
+)
+
+const (
+	// DefaultTailBytes is the default of Config.TailBytes.
+	DefaultTailBytes = 4 << 20
+
+	queueStatePerInterval = 512 << 10   // of a queue's encoded state, for each TailBytes between its checkpoints
+	crowdedInterval       = core.Second // between two checkpoints of a replica that free memory for others
+	shareMin              = 4 << 10     // what a tail may use however many there are
+
+	// Limits for the age of a tail. A checkpoint costs a flush, so streams that keep their records for long make few.
+	idleDelay        = 5 * core.Second
+	tailAgeMin       = 5 * core.Second
+	tailAgeCompacted = 15 * core.Second
+	tailAgeMax       = 5 * core.Minute
+	followerWait     = core.Minute // how much longer a checkpoint waits for a follower that lags
+
+	// sessionKeepMs is how long a stream remembers the session of a process that has ended. This node must have run for
+	// as long, because it may receive the first batch of a new process before its registration.
+	sessionKeepMs = 3_600_000
+)
+
+// Checkpointed returns the index of the last checkpoint on the disk, or 0.
+func (r *Replica) Checkpointed() core.Index {
+	if r.Checkpoint == nil {
+		return 0
+	}
+	return r.Checkpoint.Index
+}
+
+// Restore replaces the applied state, including the cluster metadata, with that of a checkpoint.
+func (r *Replica) Restore(cp *core.Checkpoint) error {
+	err := r.Replica.Restore(cp)
+	if r.Checkpoint, r.appliedBytes, r.reclaims = cp, 0, nil; err == nil && r.Def == nil {
+		return r.writer.Meta.Restore(cp.Machine)
+	}
+	return err
+}
+
+// Rewind returns to the last checkpoint, after an unclean election has removed the applied entries from cut on.
+func (r *Replica) Rewind(cut core.Index) {
+	r.Loop.Error("truncating applied entries to match the leader's shorter log", "stream", r.Name(), "from", cut)
+	r.Reset()
+	if r.reclaims = nil; r.Checkpoint != nil {
+		r.Loop.Out.Stop = cmp.Or(r.Restore(r.Checkpoint), r.Loop.Out.Stop)
+	}
+}
+
+// Apply applies the next entry of a replica, and deletes the records that it trims.
+func (w *Writer) Apply(r *Replica, e *core.Entry) {
+	if r.appliedBytes += e.Size(); e.Kind == core.EntryTier && !r.Witness {
+		r.appliedBytes += w.disk.TailBytes // only a checkpoint frees the disk, and lets a new replica skip uploaded entries
+	}
+	if r.Apply(e) {
+		w.Loop.Write(core.Write{Stream: r.ID, Road: r.Flush, Trim: r.Start})
+	}
+}
+
+// CheckpointIfDue starts a checkpoint if the tail has exceeded its size or its age.
+func (r *Replica) CheckpointIfDue() {
+	r.writer.Tails.Weigh(&r.tailBytes, r.Log.Tail().Bytes())
+	if r.tailSince == 0 && r.Applied > r.Checkpointed() && !r.Checkpointing {
+		r.tailSince = r.Now()
+	}
+	if r.appliedBytes > r.interval() || r.exceedsShare() || r.tailExpired(0) {
+		r.startCheckpoint()
+	} else {
+		r.WaitForFlush(false)
+	}
+}
+
+// CheckpointIfIdle starts a checkpoint of a replica that has applied its last entry, some time after its last activity.
+// It returns that time, or 0 if no checkpoint is needed.
+func (r *Replica) CheckpointIfIdle(last core.Index, activeAt core.Time) core.Time {
+	if r.Applied <= r.Checkpointed() || r.Applied != last || r.Checkpointing {
+		return 0
+	}
+	if r.Now() > activeAt+idleDelay {
+		r.startCheckpoint()
+	}
+	return activeAt + idleDelay
+}
+
+// interval returns the bytes of entries after which a checkpoint is due. A queue's checkpoint lists each message that
+// has its own TTL, delay or priority, so with a fixed interval, the cost of a message would grow with the backlog.
+// Likewise, creating many streams would take quadratic time.
+func (r *Replica) interval() int {
+	switch d, cp := r.writer.disk, r.Checkpoint; {
+	case cp != nil && r.Def == nil && len(cp.Machine) > DefaultTailBytes:
+		return max(d.TailBytes, len(cp.Machine))
+	case cp != nil && r.Queue != nil:
+		return max(d.TailBytes, min(len(cp.Machine)/queueStatePerInterval*d.TailBytes, d.TailsBytes/2))
+	default:
+		return d.TailBytes
+	}
+}
+
+// tailExpired reports whether the tail has exceeded its age limit by more than extra.
+func (r *Replica) tailExpired(extra core.Time) bool {
+	age := r.Now() - r.tailSince - extra
+	return r.tailSince != 0 && age >= tailAgeMin && r.Def != nil && (age >= tailAgeMax ||
+		r.Def.Keep.Compact && age >= tailAgeCompacted || int64(age/core.Millisecond) >= r.Def.Keep.SegmentAgeMs()/2)
+}
+
+// crowded returns the tails of all shards, and reports whether they exceed a multiple of their limit.
+func (r *Replica) crowded(factor int) (replica.Tails, bool) {
+	all := r.writer.Tails.Plus(r.writer.otherTails)
+	return all, all.Bytes() > factor*r.writer.disk.TailsBytes && r.Now()-r.checkpointAt >= crowdedInterval
+}
+
+// exceedsShare reports whether all tails together are too large, and this one is worth the size of its checkpoint.
+func (r *Replica) exceedsShare() bool {
+	all, crowded := r.crowded(1)
+	return crowded && r.appliedBytes > max(all.Share(r.writer.disk.TailsBytes), shareMin) &&
+		(r.Checkpoint == nil || r.appliedBytes > len(r.Checkpoint.Machine)+len(r.Checkpoint.Memory))
+}
+
+// awaitsFollower reports whether a follower still needs the tail, and the tail is small and young enough to keep.
+func (r *Replica) awaitsFollower() bool {
+	w := r.writer
+	return r.Leads && r.Log.Tail().Bytes() <= 3*w.disk.TailBytes+r.interval() && !r.tailExpired(followerWait) &&
+		slices.ContainsFunc(r.Log.Progress(r.Now()), func(p replica.Progress) bool {
+			return p.Disk != w.Self.Disk && p.Match < r.Applied && w.Peers.DiskReachable(p.Disk) && !w.Meta.Catalog.IsWitness(p.Disk)
+		})
+}
+
+func (r *Replica) startCheckpoint() {
+	w, now := r.writer, r.Loop.Now
+	_, urgent := r.crowded(4)
+	if r.Checkpointing || r.Rebuild.CatchingUp() || r.Applied == r.Checkpointed() || r.Sealed || !urgent && r.awaitsFollower() {
+		return
+	}
+	unflushed := r.Committed() < r.Applied // the entries must reach the disk before their checkpoint
+	if r.WaitForFlush(unflushed); unflushed {
+		return
+	}
+	if r.dropThrough = 0; urgent {
+		r.dropThrough = r.Checkpointed()
+	}
+	if now.Mono-w.disk.StartedAt > sessionKeepMs*core.Millisecond {
+		r.Memory.EndSessions(now.Wall-sessionKeepMs, func(s core.Session) bool {
+			return s == w.Meta.Session ||
+				slices.ContainsFunc(w.Meta.Catalog.Nodes(), func(n core.NodeInfo) bool { return core.SessionOf(n.Incarnation) == s })
+		})
+	}
+	write := Write{Snapshot: r.BeginCheckpoint()}
+	if due := w.disk.reclaimableAt(now.Mono); r.Queue != nil && due > now.Mono {
+		w.deferReclaim(r, due)
+	} else if r.Queue != nil {
+		write.Reclaim, r.reclaims = new(r.Queue.Reclaim(r.Next)), nil
+	}
+	write.Checkpoint, r.tailSince, r.checkpointAt = write.Snapshot, 0, now.Mono
+	w.startAtOnce(r, write)
+}
+
+// BeginCheckpoint encodes the applied state. No other checkpoint starts until this one is written or canceled.
+func (r *Replica) BeginCheckpoint() *core.Checkpoint {
+	r.SetStart(r.LocalStart()) // the disk deletes released records once it has the checkpoint
+	r.Checkpointing, r.appliedBytes = true, 0
+	cp := &core.Checkpoint{Start: r.Start}
+	if r.Log.Checkpoint(cp); !r.Witness {
+		cp.Memory, cp.Machine = r.Encode()
+		core.Assert(cp.Index == r.Applied && cp.Next == r.Next, "checkpoint does not match the applied state")
+	}
+	return cp
+}
+
+// CancelCheckpoint undoes BeginCheckpoint.
+func (r *Replica) CancelCheckpoint() { r.Checkpointing = false }
+
+// Encode returns the state of the stream, and that of the queue or the cluster metadata.
+func (r *Replica) Encode() (memory, machine []byte) {
+	if memory = r.Memory.Encode(); r.Def == nil {
+		machine = r.writer.Meta.Encode()
+	} else if r.Queue != nil {
+		machine = r.Queue.Encode()
+	}
+	return memory, machine
+}

@@ -1,0 +1,238 @@
+package transfer_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"trine/internal/core"
+	"trine/internal/core/health"
+	"trine/internal/core/shard/local"
+	"trine/internal/core/shard/shardtest"
+)
+
+// tick lets time pass, and returns what the next heartbeat asks of the fixture's log.
+func (f *fixture) tick(d core.Time) []string {
+	f.Node.Advance(d)
+	f.Tick(f.meta)
+	return f.base.Log.Calls()
+}
+
+// penalized returns a leader of a mirror that has begun a transfer to a follower that lacks the last entry.
+func penalized(t *testing.T) *fixture {
+	f := newFixture(t, 3, mirror2)
+	f.base.Add("m")
+	f.Report(1, core.Health{Penalty: health.PenaltySlow})
+	f.Marked()
+	f.ReviewAll()
+	equal(t, "calls", f.base.Log.Calls(), "[Yield 20]")
+	equal(t, "marked", f.Marked(), true)
+	return f
+}
+
+func TestTransferIsProposedOnceTheSuccessorHasTheLog(t *testing.T) {
+	f := penalized(t)
+	f.Flush()
+	equal(t, "commands while the successor lags", len(f.Commands), 0)
+	f.base.Log.Followers[1].Match = 1
+	f.tick(core.Second/2 - 1)
+	f.Flush()
+	equal(t, "transfer", *f.r.Transfer, local.Transfer{To: 20, Deadline: f.r.Now() + 1, Proposed: true, Through: 1})
+	equal(t, "calls after the deadline", f.tick(core.Minute), "[Yield 20]")
+	f.Commit(core.Fail("test", core.Unknown, "timeout"))
+	f.Flush()
+	equal(t, "commands after a timeout", f.Commit(nil), 1)
+	equal(t, "leader", f.Node.Meta.LeaderOf(f.r.ID), 2)
+	equal(t, "still refuses appends", f.r.Transfer != nil, true)
+}
+
+func TestTransferIsCanceledAndRetried(t *testing.T) {
+	for name, cause := range map[string]func(*fixture){
+		"timeout":      func(f *fixture) { f.Node.Advance(core.Second / 2) },
+		"disconnected": func(f *fixture) { f.Disconnect(2) },
+		"refused": func(f *fixture) {
+			f.base.Log.Followers[1].Match, f.r.Epoch = 1, 99
+			f.tick(0)
+			f.Flush()
+			f.Commit(nil)
+		},
+	} {
+		f := penalized(t)
+		cause(f)
+		equal(t, name, f.tick(0), "[Yield 10]")
+		equal(t, name+": transfer", f.r.Transfer, nil)
+		if name == "timeout" {
+			equal(t, "before the retry", f.tick(2*core.Second-1), "[]")
+			equal(t, "retry", f.tick(1), "[Yield 20]")
+		}
+	}
+}
+
+func TestLeaderThatCannotWriteTransfersWhatItHasAcknowledged(t *testing.T) {
+	for name, cause := range map[string]func(*fixture){
+		"full": func(f *fixture) { f.base.FillDisk() },
+		"stalled": func(f *fixture) {
+			f.Report(1, core.Health{Penalty: health.PenaltyStalled, Disk: core.DiskStalled, Demoted: true})
+		},
+	} {
+		f := newFixture(t, 3, mirror2)
+		_ = f.r.Propose(core.Entry{Kind: core.EntryQueue})
+		cause(f)
+		f.Review(f.r, false)
+		f.Flush()
+		f.Commit(nil)
+		def := f.Node.Meta.Stream(f.r.ID)
+		equal(t, name+": leader and in-sync replicas", ids{def.Leader, core.NodeID(def.InSyncCount())}, "[2 1]")
+	}
+}
+
+func TestUrgentTransferWaitsForTheLeaseAndTheSuccessor(t *testing.T) {
+	f := newFixture(t, 3, raft3)
+	f.r.SetCorrupt(true)
+	f.lag(2)
+	f.base.Log.Calls()
+	f.Review(f.r, false)
+	equal(t, "lagging", f.tick(200*core.Millisecond), "[]")
+	f.base.Log.Followers[1].Match = 1
+	f.LoseLease()
+	equal(t, "without a lease", f.tick(200*core.Millisecond), "[]")
+	f.RenewLease()
+	equal(t, "before the retry", f.tick(200*core.Millisecond-1), "[]")
+	equal(t, "retry", f.tick(1), "[Yield 20]")
+	f.r.StepDown()
+	equal(t, "after the transfer", f.tick(core.Minute), "[]")
+}
+
+func TestPreferredReplicaLeadsAfterItsDelay(t *testing.T) {
+	for delay, want := range map[core.Time]core.Time{0: 10 * core.Second, -1: 10 * core.Second, core.Second: core.Second} {
+		f := newFixture(t, 3, raft3)
+		f.delay, f.r.Def.Members[0], f.r.Def.Members[1] = delay, f.r.Def.Members[1], f.r.Def.Members[0]
+		f.Review(f.r, false)
+		f.tick(want / 2)
+		f.PeerReturned(f.Node.Peers.Get(2))
+		f.tick(want / 2)
+		f.PeerReturned(f.Node.Peers.Get(3))
+		f.Redefined(f.r, f.r.Def)
+		equal(t, "before the delay", f.tick(want/2-1), "[]")
+		equal(t, "after the delay", f.tick(1), "[Yield 20]")
+	}
+}
+
+func TestRaftGroupMovesToANewFirstNodeAtOnce(t *testing.T) {
+	f := newFixture(t, 3, raft3)
+	old := *f.r.Def
+	f.r.Def.At = ids{3, 1, 2}
+	f.Redefined(f.r, &old)
+	equal(t, "first attempt", f.base.Log.Calls(), "[Yield 30]")
+	f.Report(3, core.Health{Penalty: 1})
+	equal(t, "during a penalty", f.tick(core.Second/2), "[]")
+	f.Report(3, core.Health{})
+	equal(t, "further attempts", len(f.tick(core.Minute)), 18)
+}
+
+func TestPenalizedMetadataLeaderRetriesItsTransferAtIntervals(t *testing.T) {
+	f := newFixture(t, 3, raft3)
+	f.base, f.info(2).Alive = f.Metadata, false // it may be unable to register until another node leads
+	f.Report(1, core.Health{Penalty: 1})
+	equal(t, "as a follower", f.tick(0), "[]")
+	f.Metadata.Elect()
+	f.lag(2)
+	f.lag(3)
+	equal(t, "the successors lag", f.tick(0), "[]")
+	f.base.Log.Followers[1].Lag = 0
+	equal(t, "first attempt", f.tick(0), "[Yield 20]")
+	equal(t, "before the retry", f.tick(2*core.Second-1), "[]")
+	equal(t, "retry", f.tick(1), "[Yield 20]")
+	f.Shutdown(func() {})
+	equal(t, "during the shutdown", f.tick(core.Minute), "[]")
+}
+
+func TestTransfersPerHeartbeatAreLimited(t *testing.T) {
+	for name, tt := range map[string]struct {
+		begin func(*fixture)
+		want  int
+	}{
+		"draining": {func(f *fixture) { f.info(1).Draining = true; f.Drain(); f.Drain() }, 8},
+		"healthy":  {func(f *fixture) { f.Drain() }, 0},
+		"quiesced groups of a penalized node": {func(f *fixture) {
+			f.Report(1, core.Health{Penalty: 1})
+			f.Node.Peers.CheckOwnVerdict()
+			f.ReviewAll()
+		}, 128},
+		"preferred": {func(f *fixture) {
+			for r := range f.table.All() {
+				if r.Def != nil {
+					slices.Reverse(r.Def.Members)
+				}
+			}
+			f.ReviewAll()
+			f.tick(10 * core.Second)
+		}, 64},
+	} {
+		f, transfers := newFixture(t, 3, core.Single(core.FlushEach)), 0
+		var logs []*shardtest.Log
+		for range 130 {
+			_, r := f.add(raft3)
+			r.Log.State.Quiet, r.Log.Followers, logs = true, nil, append(logs, r.Log)
+		}
+		tt.begin(f)
+		for _, l := range logs {
+			transfers += len(l.Calls())
+		}
+		equal(t, name, transfers, tt.want)
+	}
+}
+
+func TestShutdownTransfersEverything(t *testing.T) {
+	f, done := newFixture(t, 3, mirror2), 0
+	_, group := f.add(raft3)
+	_, single := f.add(core.Single(core.FlushEach))
+	f.add(core.Majority(1))
+	f.base.Add("m")
+	f.base.Log.Followers[0].Match = 1
+	equal(t, "before", fmt.Sprint(f.Stopping()), "false false")
+	f.Shutdown(func() { done++ })
+	f.CheckShutdown()
+	equal(t, "first calls", [][]string{f.base.Log.Calls(), group.Log.Calls(), single.Log.Calls()}, "[[Yield 0] [] []]")
+	equal(t, "commands while the follower lags", len(f.Commands), 0)
+	f.base.Log.Followers[1].Match = 1
+	f.CheckShutdown()
+	f.CheckShutdown()
+	equal(t, "commands", f.Commit(nil), 1)
+	f.Node.Advance(f.Node.Heartbeat)
+	f.CheckShutdown()
+	equal(t, "calls of the Raft group", group.Log.Calls(), "[Yield 0 Yield 0]")
+	equal(t, "during", fmt.Sprint(f.Stopping()), "true true")
+	group.StepDown()
+	f.Take()
+	f.CheckShutdown()
+	f.CheckShutdown()
+	equal(t, "after", fmt.Sprint(f.Stopping()), "true false")
+	equal(t, "calls of done, and the log", fmt.Sprint(done, f.Logged()), "1 []")
+}
+
+func TestShutdownIsLimitedInTime(t *testing.T) {
+	for _, commits := range []bool{true, false} {
+		f, done := newFixture(t, 3, mirror2), false
+		f.add(raft3)
+		f.base.Add("m")
+		f.Shutdown(func() { done = true })
+		f.Node.Advance(core.Second)
+		if f.CheckShutdown(); len(f.Commands) != 1 || commits && f.Commit(nil) != 1 {
+			t.Fatal("the node still waits for its follower")
+		}
+		f.Node.Advance(2*core.Second - 1)
+		f.CheckShutdown()
+		equal(t, "done before the timeout", done, false)
+		f.Node.Advance(1)
+		f.CheckShutdown()
+		equal(t, "done", done, true)
+		equal(t, "blames the metadata", strings.Contains(f.Logged()[1], "metadata"), !commits)
+	}
+	f, done := newFixture(t, 3, raft3), false
+	f.Disconnect(2, 3)
+	f.Shutdown(func() { done = true })
+	f.CheckShutdown()
+	equal(t, "done at once without peers", done, true)
+}
