@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 	}
 	var mu sync.Mutex
 	var all []*digest
-	testName := regexp.MustCompile(`sim\.(Test\w+)`)
+	testName := regexp.MustCompile(`(?s).*sim\.(Test\w+)`) // the outermost one
 	newObserver = func(w *World) observer {
 		d := &digest{name: fmt.Sprintf("seed %d", w.Seed)}
 		if found := testName.FindSubmatch(debug.Stack()); found != nil {
