@@ -355,7 +355,7 @@ func (w *Writer) ChangeMode(r *Replica, def *core.Stream, state *core.HardState,
 	}
 	w.Loop.Write(write)
 	maps.DeleteFunc(r.writer.writes, func(_ uint64, w Write) bool { return w.Replica == r })
-	r.Empty, r.Checkpointing = false, false
+	r.Empty, r.Checkpointing, r.inflight = false, false, 0
 }
 
 // SaveCommit stores the commit index of a leader-follower replica at shutdown, which otherwise only checkpoints record.

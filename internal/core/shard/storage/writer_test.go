@@ -370,3 +370,15 @@ func TestModeChangeCutsTheLogAndIgnoresEarlierWrites(t *testing.T) {
 	_, known := n.Writer.Flushed(writes[0].ID)
 	equal(t, "cuts, and the earlier write", fmt.Sprint(writes[1].Cut, writes[2].Cut, known), "0 1 false")
 }
+
+func TestRejectedWriteIsRetriedAfterAModeChangeWithAWriteInFlight(t *testing.T) {
+	n := shardtest.NewNode(t, 3)
+	r := n.Follower(mirror, 2, 1, 3)
+	r.Submit(entries(1))
+	n.Writer.ChangeMode(r.Replica, r.Def, &core.HardState{}, 0)
+	n.Writer.Flushed(n.Take().Writes[0].ID)
+	r.Submit(entries(1))
+	n.Writer.Failed(n.Take().Writes[0].ID, full)
+	n.Advance(core.Second)
+	equal(t, "retried writes, and blocked", fmt.Sprint(len(n.Take().Writes), r.Blocked()), "1 false")
+}
