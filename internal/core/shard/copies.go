@@ -5,7 +5,7 @@ import (
 	"trine/internal/core/shard/local"
 )
 
-// work carries a copy's consequences through: writes, messages, what committed.
+// work submits a replica's writes and messages, applies its committed entries, and answers waiting requests.
 func (s *Shard) work(r *local.Replica) {
 	if r.Dropped {
 		return
@@ -127,7 +127,7 @@ func (s *Shard) apply(c *copyOf) {
 	}
 }
 
-// applyCommand takes one agreed command into the machine.
+// applyCommand applies a committed metadata command.
 func (s *Shard) applyCommand(e *core.Entry) {
 	switch session, result := s.meta.Apply(e, s.catalogChanged); {
 	case result == nil:
@@ -138,7 +138,7 @@ func (s *Shard) applyCommand(e *core.Entry) {
 	}
 }
 
-// led looks whether the copy began or ended to lead, or knows another leader.
+// led handles a change of the replica's leader.
 func (s *Shard) led(c *copyOf) {
 	st := c.Log.Status()
 	if c.Leads && (!st.Leads || st.Epoch != c.Epoch) {
@@ -165,7 +165,7 @@ func (s *Shard) led(c *copyOf) {
 	}
 }
 
-// unlead ends what the copy did as leader. What was not answered is not known.
+// unlead ends a leadership, and fails pending requests with core.Unknown.
 func (s *Shard) unlead(c *copyOf) {
 	s.loop.AssertExclusive()
 	c.StepDown()
@@ -179,7 +179,7 @@ func (s *Shard) unlead(c *copyOf) {
 	s.meta.Announce(&c.Replica)
 }
 
-// decide starts a leader that has applied what it found, and lets its queue decide what follows from the turn.
+// decide starts a leader that has applied its inherited entries, and dispatches its queue.
 func (s *Shard) decide(c *copyOf) {
 	if !c.Leads || s.meta.Paused(&c.Replica) {
 		return
@@ -200,7 +200,7 @@ func (s *Shard) decide(c *copyOf) {
 	}
 }
 
-// tickCopy reports whether the next beat shall look at the copy again.
+// tickCopy reports whether the replica needs a tick at the next heartbeat.
 func (s *Shard) tickCopy(r *local.Replica) bool {
 	c := s.lookup(r)
 	s.appender.Expire(&c.appender)
@@ -214,7 +214,7 @@ func (s *Shard) tickCopy(r *local.Replica) bool {
 	}
 	missing := s.insync.ReportVoters(&c.insync)
 	if c.Def != nil && c.Leads && (c.Def.Changing || c.RolePending) {
-		c.Mark() // the change may wait for what no message says
+		c.Mark() // poll, because no message signals that the change can continue
 		return true
 	}
 	checkpointAt := c.storage.CheckpointIfIdle(st.Last, c.quiesce.ActiveAt)

@@ -5,6 +5,15 @@
 // components, passes events to them, and determines the order in which they run. Start with state.go, loop.go and
 // copies.go. Package core defines the terms, and docs/internals/REPLICATION.md explains the protocols.
 //
+// # Terms
+//
+//	lease                   a period in which the voters will not replace the leaders on a node
+//	fence                   to record that a process is no longer a member, so that its leaders are replaced
+//	penalty                 a node's verdict on its own health; 0 is healthy, and higher is worse
+//	leader-follower stream  a stream that is not replicated with Raft, and whose leader the metadata chooses
+//	tail                    the newest entries of a log, which are kept in memory
+//	role                    whether this cluster writes a stream, or copies it from another cluster
+//
 // # Usage
 //
 // [New] creates a shard from what the disk contained at startup. The caller then passes events to [Shard.Step] in a
@@ -38,8 +47,8 @@
 //	step        events and turns; the Loop, which has the time, the timers and the disk
 //	local       a replica's log, applied state and leadership
 //	metadata    this node's view of the cluster metadata
-//	peers       the other nodes: connections, heartbeats and health
-//	leases      when a leader may act alone; when the metadata is current
+//	peers       the other nodes: connections, heartbeats, and declaring a node failed
+//	leases      the node's lease, which lets a leader act alone
 //	rpc         requests to other nodes
 //
 // Each shard has its own components for the path of a message:
@@ -62,9 +71,9 @@
 //
 // The other components exist once for the node:
 //
-//	proposer    submits metadata commands, and waits for the latest metadata
+//	proposer    submits metadata commands; brings the metadata up to date
 //	commands    turns the requests of front ends and operators into commands
-//	membership  registers and fences processes; raises the cluster version
+//	membership  records started and failed processes in the metadata; raises the cluster version
 //	placement   rebalances, drains and replaces replicas
 //	elections   starts the elections of Raft groups
 //	transfer    moves leaderships to better replicas

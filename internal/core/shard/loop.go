@@ -139,9 +139,7 @@ func (s *Shard) event(e *Event) {
 	}
 }
 
-// finish carries consequences through until none is left: what was entered goes to
-// its leader, copies say what to write and send, what committed is applied, queues
-// decide, and all of that may touch further copies.
+// finish sends the outboxes and processes the marked replicas, which can mark further ones, until none is marked.
 func (s *Shard) finish() {
 	for round := 0; ; round++ {
 		core.Assert(round < 1000, "event loop step did not finish within 1000 iterations")

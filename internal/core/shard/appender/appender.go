@@ -49,7 +49,7 @@ type origin struct {
 	token    uint64
 	peer     step.Caller
 	deadline core.Time // of this node's outbox, whose batches never time out here; otherwise 0
-	patient  bool
+	patient  bool      // the flush may wait for later batches
 }
 
 // ack is a batch that has not been acknowledged yet.

@@ -3,8 +3,9 @@
 //	batch ──▶ duplicate? ──▶ role, lease, disk, in-sync replicas, length limit ──▶ append ──▶ commit ──▶ throttle ──▶ ack
 //	              └──────────────yes: wait for the original──────────────────────────────────────▲
 //
-// A batch that the log already has is never reported as refused. An acknowledgment that not all in-sync replicas back
-// needs the node's lease. When the leadership ends, unacknowledged batches fail with core.Unknown.
+// A batch that the log already has is never reported as refused. core.AckCommit is answered after the commit.
+// core.AckLeader is answered once the leader has persisted the batch, and requires the node's lease; in a Raft group, it
+// also waits for the commit. When the leadership ends, unacknowledged batches fail with core.Unknown.
 //
 // A quiesced Raft group has no leader at the moment that a batch wakes it. A client's own batch then waits for the
 // election, because some clients take seconds to look for a new leader. The producers of a tiered stream are slowed by

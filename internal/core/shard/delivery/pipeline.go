@@ -103,7 +103,7 @@ type deferred struct {
 	local  bool // some are for consumers on this node
 	remote bool // see HasRemoteConsumers
 
-	// A message above the queue's ceiling on the disk would not be flagged as redelivered after a crash.
+	// The ceiling is an offset in the queue's stored state. After a crash, only messages below it are flagged as redelivered.
 	ceiling, raised core.Offset // on the disk, and the newest one
 	raisedAt        core.Index
 }

@@ -4,6 +4,10 @@
 //	              ▲                            │
 //	              └────────heard again─────────┘
 //
+// Package peers decides that a process has failed, and [Manager.Fence] records that once the process can no longer hold
+// a lease. A silent process is suspended, which keeps what its connections own. One that has exited or never connected
+// ends at once.
+//
 // Each node registers itself. Only the metadata leader fences other nodes, ends suspensions and raises the cluster
 // version, but every node measures the time, because any of them can become the leader. The version is raised a day after
 // all nodes support a newer one, so that the previous release can be started again until then.

@@ -11,7 +11,7 @@ import (
 const (
 	// tickBatch is how many replicas are ticked before their results are processed, while they are in the CPU's cache.
 	tickBatch = 128
-	// TicksMax limits the replicas that a node ticks in one heartbeat. If more are awake, they take turns. Otherwise the
+	// TicksMax limits the replicas that a node ticks in one heartbeat and that stay awake. If there are more, they take turns. Otherwise the
 	// ticks would delay the node's heartbeats, and the resulting failover would wake even more replicas.
 	TicksMax = 5000
 

@@ -2,8 +2,11 @@
 // sender and the receiver of package catchup. There are three reasons to fetch:
 //
 //	catch-up  the leader sent a checkpoint ──▶ fetch the entries below it ──▶ install it
-//	repair    the disk is corrupt ──▶ step down, leave the in-sync set ──▶ fetch the whole log ──▶ replace it
+//	repair    the disk is corrupt ──▶ fetch the whole log ──▶ replace it
 //	backfill  a catch-up skipped uploaded records ──▶ survey the peers ──▶ fetch the whole log ──▶ replace it
+//
+// A corrupt leader tries to transfer its leadership, and otherwise repairs while it leads. A follower without Raft first
+// leaves the in-sync set.
 //
 // A replica has at most one transfer, and serves its old data until a single write makes the fetched entries its log. If
 // clients write more during a catch-up than the leader keeps in memory, the leader sends a later checkpoint. Each round is
