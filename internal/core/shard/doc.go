@@ -12,6 +12,8 @@
 //	penalty                 a node's verdict on its own health; 0 is healthy, and higher is worse
 //	leader-follower stream  a stream that is not replicated with Raft, and whose leader the metadata chooses
 //	tail                    the newest entries of a log, which are kept in memory
+//	quiesced                a Raft group that has stopped its heartbeats because it is idle
+//	tiered stream           a stream that uploads its records to a bucket; its manifest lists the objects
 //	role                    whether this cluster writes a stream, or copies it from another cluster
 //
 // # Usage
@@ -59,7 +61,7 @@
 //	                              storage    records
 //
 //	outbox      batches the records of clients, and resends them
-//	appender    checks, appends and acknowledges batches
+//	appender    checks, appends and acknowledges batches; throttles the producers of tiered streams
 //	storage     writes entries and checkpoints; handles a full disk
 //	delivery    runs a queue on its leader
 //	records     finds the bytes of the messages to deliver

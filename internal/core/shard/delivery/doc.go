@@ -2,7 +2,7 @@
 // its decisions, finds the records, and sends them in the order of those decisions.
 //
 //	new leader ──▶ ready ──all nodes have registered their consumers again, or timeout──▶ delivering
-//	                 └──a link has stopped writes──▶ suspended ──writable again──▶ ready
+//	                 └──a cluster link has stopped writes──▶ suspended ──writable again──▶ ready
 //
 // A new leader delivers no message that a consumer on a live node may still have, and admits no new consumer before the
 // existing ones. Only the remaining unacknowledged messages are redelivered. Delivering needs the node's lease.

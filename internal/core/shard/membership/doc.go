@@ -4,9 +4,9 @@
 //	              ▲                            │
 //	              └────────heard again─────────┘
 //
-// Package peers decides that a process has failed, and [Manager.Fence] records that once the process can no longer hold
-// a lease. A silent process is suspended, which keeps what its connections own. One that has exited or never connected
-// ends at once.
+// Package peers decides that a process has failed, and [Manager.Fence] proposes to record that. A silent process is
+// suspended, which keeps what its connections own. One that has exited or never connected ends at once. Package proposer
+// appends neither command while the process may still hold a lease.
 //
 // Each node registers itself. Only the metadata leader fences other nodes, ends suspensions and raises the cluster
 // version, but every node measures the time, because any of them can become the leader. The version is raised a day after

@@ -3,6 +3,8 @@
 //	metadata: changing ──▶ the leader appends a seal ──▶ the seal is committed in the old mode
 //	  ──▶ metadata: next generation, with the replicas that have the seal ──▶ each replica drops what follows the seal
 //
+// A generation is the part of a log that was written in one mode, and a seal is the entry that ends it.
+//
 // The same commands let an operator force one replica of a Raft group to continue without its lost majority. That replica
 // ignores its group, and reports where its log ends instead of appending a seal. It then leads a generation alone, and
 // changes back to a Raft group of one. If the majority returns in time, the change ends as usual and nothing is lost.

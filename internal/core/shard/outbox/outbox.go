@@ -278,7 +278,8 @@ func (r *Route) send(i int) {
 		b.after = r.inflight[i-1].last
 	}
 	m := &core.Enter{Stream: r.Stream, Ack: b.level, Agreed: o.Meta.Replica.Applied, Batch: b.data, After: b.after, Tried: b.tried}
-	// Such a leader may deliver messages that its crash takes back. This node may be the last to learn of a new mode.
+	// A leader that commits alone may deliver the batch and then lose it in a crash, so the next one must flag it as
+	// redelivered. During a mode change, this node may be the last to learn the new mode.
 	if def := o.Meta.Stream(r.Stream); b.tried == 0 && def != nil && def.Queue != nil && (def.Changing || def.Policy.Commit == core.CommitLeader) {
 		b.tried = r.Epoch
 	}

@@ -78,7 +78,7 @@ func (r *Replica) CheckpointIfDue() {
 }
 
 // CheckpointIfIdle starts a checkpoint of a replica that has applied its last entry, some time after its last activity.
-// It returns that time, or 0 if no checkpoint is needed.
+// It returns the time at which the checkpoint is due, or 0 if no checkpoint is needed.
 func (r *Replica) CheckpointIfIdle(last core.Index, activeAt core.Time) core.Time {
 	if r.Applied <= r.Checkpointed() || r.Applied != last || r.Checkpointing {
 		return 0
