@@ -13,6 +13,7 @@ import (
 	"trine/internal/core/shard/rpc"
 	"trine/internal/core/shard/shardtest"
 	"trine/internal/core/shard/step"
+	"trine/internal/core/stream"
 )
 
 var (
@@ -321,4 +322,123 @@ func TestStoredOffsetIsReturnedOnceItIsCommitted(t *testing.T) {
 	f = newFixture(t, limited)
 	track(core.TrackRequest{All: true})
 	f.expect("queue", core.Invalid)
+}
+
+func TestGapAfterATakeoverIsAcceptedWhenItsLowestBatchIsRepeated(t *testing.T) {
+	f := newFixture(t, mirror)
+	add := func(producer core.Session, sequence int32) {
+		f.submit(producer, sequence, core.Append{Ack: core.AckNone})
+	}
+	add(7, 0)
+	add(8, 0)
+	add(7, 10)
+	add(7, 10)
+	f.expect("without a takeover", 0, 2, core.OutOfOrder, core.OutOfOrder)
+	_ = f.r.Propose(stream.RoleEntry{Role: core.RoleOwn, Takeover: true}.Entry())
+	f.base.Log.State.MinOK = false
+	f.submit(7, 6, core.Append{})
+	f.base.Log.State.MinOK = true
+	f.expect("while the stream refuses batches", core.Refused)
+	for _, sequence := range []int32{8, 6, 10, 8} {
+		add(7, sequence)
+		add(8, 20-sequence)
+		f.expect("first attempts", core.Unavailable, core.Unavailable)
+	}
+	add(7, 6)
+	add(8, 10)
+	add(7, 8)
+	add(7, 20)
+	f.expect("repeated", 4, 6, 8, core.OutOfOrder)
+}
+
+func TestLeaderWithoutItsLeaseConfirmsOnlyCommittedDuplicates(t *testing.T) {
+	f := newFixture(t, mirror)
+	f.submit(7, 0, core.Append{})
+	f.gathered(0, core.AckCommit)
+	f.LoseLease()
+	f.submit(7, 0, core.Append{})
+	f.gathered(0, core.AckCommit)
+	f.expect("uncommitted", core.Unknown)
+	f.base.Commit()
+	f.submit(7, 0, core.Append{})
+	f.expect("committed", 2, 2, 0, 0)
+}
+
+func TestDelayLeavesHalfOfABatchsTimeForItsReplication(t *testing.T) {
+	f := newFixture(t, mirror)
+	equal(t, "unknown stream", f.a.Limit(&core.WriteLimit{Stream: 99}), false)
+	f.a.Limit(&core.WriteLimit{Stream: f.r.ID, DelayMax: core.Minute})
+	f.submit(-1, 0, core.Append{WaitMax: 2 * core.Second})
+	f.base.Commit()
+	f.Advance(core.Second - 1)
+	f.expect("delayed")
+	f.Advance(1)
+	f.expect("after half of the time", 0)
+	f.Advance(core.Second)
+	f.Marked()
+	f.a.Limit(&core.WriteLimit{Stream: f.r.ID, Burst: int64(len(shardtest.Batch(-1, 0, 1, "ab", "c"))), DelayMax: core.Minute})
+	f.submit(-1, 0, core.Append{Ack: core.AckNone})
+	f.expect("within the burst", 2)
+}
+
+func TestOnlyLastingRefusalsApplyToEachBatch(t *testing.T) {
+	for kind, want := range map[core.Kind]bool{core.NotWritable: true, core.Full: true, core.Refused: true, core.Unavailable: false} {
+		equal(t, kind.String(), appender.RefusesEachBatch(kind), want)
+	}
+	for want, settings := range map[bool]*core.QueueSettings{true: {LengthMax: 1}, false: {}} {
+		equal(t, "refuses at its limit", appender.RefusesAtLimit(&core.Stream{Definition: core.Definition{Queue: settings}}), want)
+	}
+}
+
+func TestCopiedBatchNeedsItsVersionAndWaitsBehindParkedOnes(t *testing.T) {
+	f := newFixture(t, core.Definition{Policy: core.Majority(3)})
+	f.r.Role = core.RoleFollowing
+	copied := &core.Copied{RoleRevision: f.r.RoleRevision}
+	f.Meta.Version = core.LinksVersion - 1
+	f.submit(7, 0, core.Append{Copied: copied})
+	f.expect("old cluster", core.KindOf(core.NeedsVersion("", 1)))
+	f.Meta.Version++
+	f.base.Log.Refusal, f.base.Log.State.Leads, f.base.Log.State.Leader = &core.Error{Kind: core.NoLeader}, false, 0
+	serve := func() {
+		f.a.Serve(step.Caller{Node: 2, Process: 2}, &core.Enter{Stream: f.r.ID, Batch: shardtest.Batch(7, 0, 1, "m"), Copied: copied})
+	}
+	serve()
+	f.r.StepDown()
+	serve()
+	f.a.Unpark(f.r)
+	equal(t, "responses during the election", len(f.Take().Sends), 0)
+	f.base.Log.State.Leader = 20
+	f.a.Unpark(f.r)
+	equal(t, "responses after it", len(f.Take().Sends), 2)
+}
+
+func TestProducerQueryNeedsASteadyLeaderAndItsZones(t *testing.T) {
+	f := newFixture(t, mirror)
+	query := func(req core.TrackRequest) {
+		req.Stream, req.All = cmp.Or(req.Stream, f.r.ID), true
+		f.a.TrackLocal(&req, func(got core.Tracking, err error) {
+			f.Appended(0, core.Appended{Base: core.Offset(len(got.Producers))}, err)
+		})
+	}
+	query(core.TrackRequest{Stream: 99})
+	f.r.Sealing = true
+	query(core.TrackRequest{})
+	f.r.Sealing, f.r.Ready = false, false
+	query(core.TrackRequest{})
+	f.r.Ready = true
+	f.expect("refusals", f.Meta.NotLeader("", 99).Kind, core.Unavailable, core.Unavailable)
+	commit := func(update core.Tracking) {
+		query(core.TrackRequest{Update: update})
+		f.base.Commit()
+		f.r.AnswerCommitWaits()
+		query(core.TrackRequest{Acknowledges: true})
+	}
+	f.base.Log.State.FewZones = true
+	commit(core.Tracking{Offsets: []core.Tracked{{Name: "c", Value: 5}}})
+	f.expect("only offsets", 0, 0)
+	commit(core.Tracking{Producers: []core.Tracked{{Name: "p", Value: 5}}})
+	f.expect("a producer", 1, core.Refused)
+	f.Meta.Version = core.TrackingVersion
+	f.a.Track(&core.TrackRequest{Stream: f.Define(mirror, 2, 3).ID, All: true}, nil)
+	equal(t, "forwarded to", shardtest.Only[core.TrackRequest](f.Node).To, 2)
 }

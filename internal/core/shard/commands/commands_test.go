@@ -133,3 +133,14 @@ func TestVersionIsRaisedOnlyIfAllNodesSupportIt(t *testing.T) {
 	raise(core.ClusterVersion)
 	f.expect("results", core.Invalid, core.OK, core.Unavailable, core.NoLeader)
 }
+
+func TestOldNodePreventsOnlyAHigherVersion(t *testing.T) {
+	f := newFixture(t)
+	f.Meta.Catalog = catalog.New(1, f.Meta.Catalog.Voters())
+	f.Meta.Catalog.Knows(core.ClusterVersion)
+	f.Apply(catalog.Register(f.Self, catalog.Registration{}))
+	f.x.Operate(&core.Operation{Raise: &core.Raise{To: 2}}, f.done)
+	f.expect("unsupported", core.Unavailable)
+	f.x.Operate(&core.Operation{Raise: &core.Raise{To: 1}}, f.done)
+	equal(t, "commands for the current version", len(f.Commands), 1)
+}

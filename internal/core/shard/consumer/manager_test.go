@@ -327,3 +327,51 @@ func TestConsumerLearnsWhyItsQueueWasDeleted(t *testing.T) {
 		f.expect("events", fmt.Sprint("settled ", core.NotExist), ended(tt.want))
 	}
 }
+
+func TestDeliveriesOfOneStepShareACallback(t *testing.T) {
+	f := registered(t, core.QueueSettings{}, core.Attach{})
+	f.deliver(2, 1, 1, 3, 4)
+	f.m.Drained(2, core.DrainedCredit{Consumer: 1})
+	f.deliver(2, 1, 1, 5)
+	equal(t, "callbacks", len(f.Loop.Out.Lends), 3)
+	f.expect("order", "message 3", "message 4", "drained", "message 5")
+}
+
+func TestOnlyTheCurrentRegistrationIsDrained(t *testing.T) {
+	f := registered(t, core.QueueSettings{}, core.Attach{})
+	f.m.Drained(2, core.DrainedCredit{Consumer: 9})
+	f.m.Drained(3, core.DrainedCredit{Consumer: 1})
+	f.m.Drained(2, core.DrainedCredit{Consumer: 1, Try: 2})
+	f.expect("outdated")
+	f.m.Drained(2, core.DrainedCredit{Consumer: 1, Try: 1})
+	f.expect("current", "drained")
+}
+
+func TestRouteIsBusyWithConsumersOrRequests(t *testing.T) {
+	f := registered(t, core.QueueSettings{}, core.Attach{})
+	busy := func() string { return fmt.Sprint(f.box.Route(f.def.ID).Consumers.Busy()) }
+	equal(t, "registered", busy(), "false true")
+	f.detach()
+	equal(t, "detaching", busy(), "true false")
+	shardtest.Only[core.DetachAsk](f.Node).Reply(nil)
+	equal(t, "detached", busy(), "false false")
+}
+
+func TestOnlyTheFirstRegistrationIsNew(t *testing.T) {
+	f := newFixture(t, core.QueueSettings{})
+	f.attach(core.Attach{})
+	first := f.accept()
+	f.lead(2)
+	equal(t, "new, watches, and new again", fmt.Sprint(first.New, first.WatchActive, f.accept().New), "true false false")
+}
+
+func TestLateResponseToAnEarlierRegistrationIsIgnored(t *testing.T) {
+	f := newFixture(t, core.QueueSettings{})
+	f.attach(core.Attach{})
+	first := shardtest.Only[core.AttachAsk](f.Node)
+	f.lead(2)
+	first.Refuse(core.Locked)
+	f.expect("earlier registration")
+	f.accept()
+	f.expect("current registration", "attached ok")
+}

@@ -65,7 +65,7 @@ func newFixture(t *testing.T, p core.Policy, settings core.QueueSettings) *fixtu
 
 // attach registers the only consumer of a node.
 func (f *fixture) attach(node core.NodeID, m core.AttachAsk) core.Kind {
-	m.Stream, m.Incarnation, m.Consumer, m.Messages, m.Bytes = f.r.ID, core.Incarnation(node), 1, cmp.Or(m.Messages, 10), 1<<20
+	m.Stream, m.Incarnation, m.Consumer, m.Messages, m.Bytes = f.r.ID, core.Incarnation(node), 1, cmp.Or(m.Messages, 10), 1<<30
 	_, err := f.d.Attach(&m, node)
 	return core.KindOf(err.OrNil())
 }

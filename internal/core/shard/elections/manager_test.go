@@ -189,3 +189,34 @@ func TestRemovedReplicaVotesUntilItsLeaderReleasesIt(t *testing.T) {
 	r.Def.Witness.Disk = 50
 	equal(t, "a leader recognizes it", []bool{from(30), from(40), from(50)}, "[false true false]")
 }
+
+func TestOnlyAppendsOfAFailedFormerLeaderAreIgnored(t *testing.T) {
+	f := newFixture(t, false)
+	r, _ := f.add(3, 2, 1)
+	ignores := func() bool {
+		return f.m.Ignores(r, f.Peers.Get(2), &core.Replicate{Type: core.RepAppend, From: 20}, false)
+	}
+	equal(t, "alive", ignores(), false)
+	f.Fail(2)
+	equal(t, "failed", ignores(), true)
+}
+
+func TestReconnectionStartsNoElectionInADormantGroup(t *testing.T) {
+	for _, dormant := range []bool{true, false} {
+		f := newFixture(t, false)
+		r, log := f.add(1, 2, 3)
+		r.Dormant, log.State.Leader = dormant, 0
+		f.m.Reconnected(20)
+		equal(t, "campaigns", f.campaignsAfter(log) >= 0, !dormant)
+	}
+}
+
+func TestReleasedReplicaIsRetiredOnlyOnAMember(t *testing.T) {
+	f := newFixture(t, false)
+	r, log := f.add(2, 3, 1)
+	r.Def, r.Retiring, log.State.Released = f.Define(core.Definition{Policy: core.Mirror(2, core.FlushEach)}, 2, 3), true, true
+	for _, member := range []bool{false, true} {
+		f.Meta.SetMember(member)
+		equal(t, "retired", f.m.Retired(r), member)
+	}
+}

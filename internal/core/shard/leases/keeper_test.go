@@ -190,3 +190,32 @@ func TestNodeStopsWaitingForTheMetadataAfterSomeHeartbeats(t *testing.T) {
 		equal(t, "with a lease", tick(), "false true")
 	}
 }
+
+func TestOnlyPeersThatLagAreQueried(t *testing.T) {
+	n := shardtest.NewNode(t, 3)
+	n.Lease.Observe(n.Peers.Get(2), &core.Beat{Applied: n.Meta.Catalog.Applied()})
+	n.Lease.QueryPeers()
+	equal(t, "queried", n.Take().Sends[0].To, 3)
+}
+
+func TestChangedFailureTimeoutIsLoggedOnce(t *testing.T) {
+	n := shardtest.NewNode(t, 3)
+	n.Apply(catalog.SetTimeout(5000))
+	n.Lease.FollowTimeout()
+	n.Lease.FollowTimeout()
+	log := n.Take().Log
+	equal(t, "entries, and their values", fmt.Sprint(len(log), log[0].Args), "1 [timeout_ms 5000 lease_ms 1000 wait_ms 5000]")
+}
+
+func TestIsolatedNodeIsStaleShortlyBeforeItsHorizon(t *testing.T) {
+	n := shardtest.NewNode(t, 3)
+	n.Peers.Own().Isolated = true
+	for range 6 {
+		n.Lease.Tick()
+	}
+	for _, after := range []core.Time{24*core.Hour - 2*n.Heartbeat, 1} {
+		n.Advance(after)
+		n.Lease.Flush()
+		equal(t, "stale", n.Take().View.Freshness.Stale, after == 1)
+	}
+}

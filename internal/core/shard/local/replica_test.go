@@ -224,3 +224,63 @@ func TestOnlyARaftQueueWithMessagesKeepsItsEpoch(t *testing.T) {
 	equal(t, "skips damage", []bool{r.SkipsDamage(), single.SkipsDamage()}, "[false true]")
 	equal(t, "in sync", []bool{r.InSync(30), r.InSync(40)}, "[true false]")
 }
+
+func TestCheckpointRestoresTheStateOfEachKindOfStream(t *testing.T) {
+	n := shardtest.NewNode(t, 2)
+	r := n.Leader(mirror, 1, 2)
+	r.Add("a")
+	r.DropTail()
+	other := n.Follower(mirror, 2, 1)
+	equal(t, "error, producers and forgotten", fmt.Sprint(other.Restore(r.Checkpoint), other.Memory.Producers(), other.Forgotten), fmt.Sprint(nil, r.Memory.Producers(), 1))
+	equal(t, "state without an index", other.Restore(&core.Checkpoint{Memory: []byte{0xff}}) != nil, true)
+	equal(t, "metadata", fmt.Sprintln(n.Metadata.Base().Restore(&core.Checkpoint{}), n.Metadata.Name(), other.Name()), fmt.Sprintln(nil, "catalog", other.Def.Name))
+}
+
+func TestQueueAdoptsItsSettingsAndLogsInvalidEntries(t *testing.T) {
+	n := shardtest.NewNode(t, 2)
+	r := n.Leader(sole, 1)
+	r.Queue.Lead(n.Loop.Now)
+	r.Add("a")
+	r.Shrink()
+	r.Def.Queue = &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1, LengthMax: 1}
+	r.Assign(replica.Assignment{})
+	equal(t, "full, and log entries", fmt.Sprint(r.Queue.Full(1, 1), len(n.Logged())), "true 0")
+	_ = r.Propose(core.Entry{Kind: core.EntryQueue, Data: []byte{0xff}})
+	r.Commit()
+	equal(t, "log", n.Logged(), "[failed to apply queue entry]")
+	plain := n.Leader(mirror, 1, 2)
+	plain.Def.Queue = r.Def.Queue
+	plain.Assign(replica.Assignment{})
+	plain.Shrink()
+	n.Metadata.Elect()
+	n.Metadata.Assign(replica.Assignment{})
+}
+
+func TestTakeoverIsRecordedOnlyInItsEpochAndBeforeASeal(t *testing.T) {
+	n := shardtest.NewNode(t, 3)
+	r := n.Leader(raft, 1, 2, 3)
+	r.Def.RoleRevision, r.Def.Takeover = 99, &core.Takeover{Revision: 99}
+	r.Def.Takeover.EpochMin, r.Def.Takeover.Redeliver = 2, true
+	r.Assign(replica.Assignment{})
+	for _, tt := range []struct {
+		epoch             core.Epoch
+		sealing, writable bool
+	}{{1, false, false}, {2, true, false}, {2, false, true}} {
+		r.Epoch, r.Sealing = tt.epoch, tt.sealing
+		r.RecordRole()
+		equal(t, fmt.Sprint(tt), r.Writable(), tt.writable)
+	}
+}
+
+func TestConfirmationsSlowDownWhenManyGroupsWait(t *testing.T) {
+	n := shardtest.NewNode(t, 3)
+	r := n.Leader(raft, 1, 2, 3)
+	for range 500 {
+		new(n.Group.Open(r.ID, r.Def, false)).AwaitLease()
+	}
+	r.Confirm(1, n.Heartbeat)
+	for _, after := range []core.Time{2*n.Heartbeat - 1, 1} {
+		n.Advance(after)
+		equal(t, "may confirm", r.MayConfirm(), after == 1)
+	}
+}

@@ -168,3 +168,45 @@ func TestNewClusterIsRaisedAtOnce(t *testing.T) {
 		equal(t, "commands and version", fmt.Sprint(n.Commit(nil), n.Meta.Catalog.Version()), fmt.Sprint(want, core.ClusterVersion))
 	}
 }
+
+func TestOnlyAMemberRecordsTheRunOfItsDisk(t *testing.T) {
+	n := shardtest.NewNode(t, 1)
+	m := newManager(n, 0)
+	runs := core.DiskRuns{Tried: []core.DiskRun{1 << 40}}
+	n.Apply(catalog.RegisterRun(n.Self, catalog.Registration{Newest: core.ClusterVersion, Runs: runs}))
+	runs.Tried = append(runs.Tried, 1<<41)
+	for _, member := range []bool{false, true} {
+		n.Meta.SetMember(member)
+		m.SetDiskRuns(core.DiskRuns{})
+		m.SetDiskRuns(runs)
+		equal(t, "one command", len(n.Commands) == 1, member)
+	}
+}
+
+func TestRegistrationUsesTheCommandOfTheClustersVersion(t *testing.T) {
+	for _, version := range []int{1, 2} {
+		n := firstVersion(t, false)
+		n.Apply(catalog.Raise(core.Raise{To: version}))
+		n.Metadata.Elect()
+		newManager(n, 0).Register(nil)
+		equal(t, "legacy command", bytes.Equal(n.Commands[0].Data, catalog.Register(n.Self, catalog.Registration{})), version == 1)
+	}
+}
+
+func TestOnlyANewClusterGetsTheDefaultsOfOne(t *testing.T) {
+	for _, initial := range []int{core.RepairVersion - 1, core.RepairVersion} {
+		n := firstVersion(t, false)
+		newManager(n, initial).RaiseNewCluster()
+		equal(t, "command", n.Commands[0].Data, catalog.Raise(core.Raise{To: initial, New: initial == core.RepairVersion}))
+	}
+}
+
+func TestFirstNodesRaiseTheVersionWithoutADelay(t *testing.T) {
+	for initial, want := range map[int]string{1: "0 3", core.ClusterVersion: "1 0"} {
+		n := firstVersion(t, true)
+		n.Apply(catalog.Put(n.Self, []core.Change{catalog.Supporting(n.Self, core.ClusterVersion, "")}))
+		n.Metadata.Elect()
+		newManager(n, initial).CheckVersion()
+		equal(t, "commands, and logged hours", fmt.Sprint(len(n.Commands), n.Take().Log[0].Args[3]), want)
+	}
+}

@@ -137,3 +137,64 @@ func TestForcedReplicaContinuesAloneAndChangesBack(t *testing.T) {
 	tick("as the leader", nil, "1 false")
 	equal(t, "changes back", f.Meta.Catalog.ByName("s").Changing, true)
 }
+
+func TestOnlyTheLeaderOfAStreamSeals(t *testing.T) {
+	f := newFixture(t, core.Mirror(3, core.FlushEach))
+	f.r.Def.Changing = true
+	f.m.Advance(f.r)
+	f.Metadata.Elect()
+	f.m.Advance(&modechange.Replica{Replica: f.Metadata.Replica})
+	equal(t, "entries", f.r.Log.Tail().Last()+f.Metadata.Log.Tail().Last(), 0)
+	f = sealed(t)
+	f.base.Log.Followers[1].Match, f.base.Log.Followers[2].Match = 1, 1
+	f.m.Advance(f.r)
+	f.Commit(nil)
+	f.m.Advance(f.r)
+	equal(t, "commands after a success", len(f.Commands), 0)
+}
+
+func TestReplicaWithAnotherEntryAtTheSealKeepsOnlyWhatItHasApplied(t *testing.T) {
+	for kind, want := range map[core.EntryKind]core.Index{core.EntrySeal: 1, core.EntryQueue: 0} {
+		f := sealed(t)
+		f.base.Log.Followers[1].Match, f.base.Log.Followers[2].Match = 1, 1
+		f.m.Advance(f.r)
+		f.Commit(nil)
+		f.r.Reset()
+		f.r.Log.Tail().Entry(1).Kind = kind
+		_, last := f.m.Finish(f.r, func(e *core.Entry) { f.r.Apply(e) })
+		equal(t, "last", last, want)
+	}
+}
+
+func TestNextLogBeginsAfterTheCheckpoint(t *testing.T) {
+	f := newFixture(t, core.Mirror(3, core.FlushEach))
+	f.base.Add("a")
+	f.base.Add("b")
+	f.r.Checkpoint = &core.Checkpoint{Index: 1}
+	rec, _ := f.m.Finish(f.r, nil)
+	equal(t, "entries", len(rec.Tail), 1)
+	equal(t, "cut", f.m.Truncate(&core.Stream{ID: f.r.ID, Gen: 9}, rec), 2)
+}
+
+func TestForcedElectionWaitsForMembershipAndYieldsToALeader(t *testing.T) {
+	f := newFixture(t, core.Majority(3))
+	f.Meta.Node(2).Alive, f.Meta.Node(3).Alive, f.Meta.Version = false, false, core.LinksVersion
+	f.m.Force(&core.Elect{Stream: "s", Node: 1, Force: true}, func(error) {})
+	changes := catalog.GoesAlone(f.Meta.Catalog.ByName("s"), f.Self.Disk)
+	for i := range changes {
+		changes[i].Copied = true
+	}
+	equal(t, "command for read-only metadata", f.Commands[0].Data, catalog.Put(f.Self, changes))
+	f.Commit(nil)
+	f.Meta.SetMember(false)
+	f.m.Tick()
+	equal(t, "before it has registered", f.r.Forced, false)
+	f.Meta.SetMember(true)
+	f.Meta.Node(2).Alive, f.base.Log.State.Leader = true, 20
+	f.m.Tick()
+	equal(t, "with a leader", fmt.Sprint(f.r.Forced, len(f.Commands)), "false 0")
+	f.Disconnect(2)
+	f.Take()
+	f.m.Tick()
+	equal(t, "with an unreachable leader: commands and warnings", fmt.Sprint(f.Commit(nil), len(f.Logged())), "1 0")
+}

@@ -298,3 +298,59 @@ func TestDeletionFailsAllBatches(t *testing.T) {
 	f.expect("results", core.NotExist, core.NotExist, core.NotExist, core.NotExist)
 	equal(t, "calls and routes", fmt.Sprint(f.calls, slices.Collect(f.box.Routes())), "[close] []")
 }
+
+func TestBatchRemembersTheFirstEpochThatMayHaveDeliveredIt(t *testing.T) {
+	sole := core.Single(core.FlushEach)
+	for name, tt := range map[string]struct {
+		def  core.Definition
+		at   []core.NodeID
+		want core.Epoch
+	}{
+		"asynchronous queue": {core.Definition{Policy: sole, Queue: plain.Queue}, []core.NodeID{2}, 1},
+		"asynchronous log":   {core.Definition{Policy: sole}, []core.NodeID{2}, 0},
+		"mirrored queue":     {plain, []core.NodeID{2, 3}, 0},
+	} {
+		f := newFixture(t, tt.def, tt.at...)
+		f.add(core.Append{})
+		f.sent(name, "[2:-1<0]")
+		for range 2 {
+			f.def.Epoch++
+			f.box.LeaderChanged(f.def)
+			equal(t, name, f.sent(name, "[2:-1<0]")[0].Body.Tried, tt.want)
+		}
+	}
+}
+
+func TestRouteFollowsANewLeaderInTheSameEpoch(t *testing.T) {
+	f := newFixture(t, log, 2, 3)
+	f.add(core.Append{})
+	f.sent("first", "[2:-1<0]")
+	f.def.Leader = 3
+	f.box.LeaderChanged(f.def)
+	f.sent("announced", "[3:-1<0]")
+	f.def.Leader = 2
+	f.box.Route(f.def.ID).Resolve()
+	f.sent("resolved", "[2:-1<0]")
+	f.add(core.Append{})
+	f.add(core.Append{})
+	f.sent("second", "[2:1<2]")[0].Reply(stored(0))
+	f.expect("offsets at the start of the log", 0, 2)
+	f.box.Flush()
+	equal(t, "touched", f.box.Touched(), false)
+	f.box.Tick()
+	equal(t, "bytes of timed-out batches", f.box.Bytes(), 0)
+}
+
+func TestSizeLimitsOfRecordsDoNotApplyToAClientsBatch(t *testing.T) {
+	f := newFixture(t, log, 2, 3)
+	f.add(core.Append{})
+	f.add(core.Append{Batch: make([]byte, core.PeerPayloadBytesMax+1)})
+	f.add(core.Append{Stream: 99, Copied: &core.Copied{}})
+	f.add(core.Append{Stream: 99, Records: slices.Repeat([]core.Record{{Value: make([]byte, 1<<20)}}, core.UnpackedBytesMax>>20)})
+	f.Meta.Version = core.TrackingVersion
+	f.add(core.Append{})
+	f.sent("one batch", "[2:-1<0]")
+	f.add(core.Append{Named: &core.NamedBatch{Producer: "p", Last: 2}})
+	f.sent("named", "[2:3<4]")
+	f.expect("errors", core.TooLarge)
+}

@@ -208,3 +208,16 @@ func TestViewShowsWhichNodesClientsShouldAvoid(t *testing.T) {
 	nodes = n.Take().View.Nodes
 	equal(t, "without a lease", fmt.Sprint(n.Peers.Isolated, nodes[0].Doubted, nodes[0].Since, nodes[1].Since), "true true 100001 100000")
 }
+
+func TestOnlyReachableNodesWithAWorkingDiskCanFlush(t *testing.T) {
+	n := shardtest.NewNode(t, 4)
+	n.Report(2, core.Health{Disk: core.DiskFull})
+	n.Disconnect(3)
+	var reachable, flushes []bool
+	for id := range core.NodeID(5) {
+		reachable, flushes = append(reachable, n.Peers.Reachable(id)), append(flushes, n.Peers.CanFlush(id))
+	}
+	equal(t, "reachable", reachable, "[false true true false true]")
+	equal(t, "can flush", flushes, "[false true false false true]")
+	equal(t, "usable, and connected", fmt.Sprint(n.Peers.Usable(2), n.Peers.Connected(3, 3) != nil), "false false")
+}

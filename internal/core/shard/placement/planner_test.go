@@ -136,3 +136,116 @@ func TestLogEndIsReportedIfEveryReplicaMayHaveLostEntries(t *testing.T) {
 	f.Advance(core.Second)
 	equal(t, "repeated", len(f.Commands), 1)
 }
+
+// logs runs heartbeats, and returns the log messages about repairs.
+func (f *fixture) logs(d core.Time) (messages []string) {
+	for range d / f.Heartbeat {
+		f.p.Tick()
+		for _, r := range shardtest.Requests[core.SurveyAsk](f.Node) {
+			r.Reply(&core.Survey{Usage: &core.DiskUsage{Free: 1 << 40}})
+		}
+		f.Commit(nil)
+		for _, note := range f.Take().Log {
+			if strings.HasPrefix(note.Text, "automatic repair") {
+				messages = append(messages, fmt.Sprint(note.Text, note.Args))
+			}
+		}
+		f.Advance(f.Heartbeat)
+	}
+	return messages
+}
+
+func (f *fixture) crash(id core.NodeID) {
+	f.Fail(id)
+	f.Apply(catalog.Fence(shardtest.Process(id)))
+}
+
+func TestEachStageOfARepairIsLoggedOnce(t *testing.T) {
+	f := newFixture(t, 4)
+	f.Define(core.Definition{Policy: core.InSync(3, 2, core.FlushEach)}, 1, 2, 3)
+	f.Apply(catalog.SetRepairDelay(60_000))
+	f.crash(3)
+	equal(t, "pending", f.logs(14*core.Second), "[automatic repair scheduled[node 3 replicas 1 begins_in_s 60]]")
+	f.Define(core.Definition{Policy: core.InSync(3, 2, core.FlushEach)}, 1, 2, 3)
+	equal(t, "another count", f.logs(5*core.Second), "[]")
+	f.LowOnSpace(4)
+	equal(t, "blocked", f.logs(5*core.Second), "[automatic repair is blocked[node 3 reason no_target replicas 2 example stream0]]")
+	f.Define(core.Definition{Policy: core.InSync(3, 2, core.FlushEach)}, 1, 2, 3)
+	equal(t, "blocked for the same reason", f.logs(5*core.Second), "[]")
+	f.Apply(catalog.RegisterRun(core.Peer{Node: 3, Disk: 30, Incarnation: 9}, catalog.Registration{Newest: core.ClusterVersion}))
+	equal(t, "returned", f.logs(5*core.Second), "[automatic repair canceled[node 3]]")
+}
+
+func TestVoteOfAFailedNodeMovesAfterAWhile(t *testing.T) {
+	f := newFixture(t, 3)
+	f.join(4)
+	f.crash(3)
+	equal(t, "after", f.run(core.Minute, "changing metadata voters"), 16*core.Second)
+}
+
+// join adds a node that does not vote.
+func (f *fixture) join(id core.NodeID) {
+	f.Apply(catalog.RegisterRun(shardtest.Process(id), catalog.Registration{Newest: core.ClusterVersion}))
+	f.Peers.Connect(f.Peers.Add(id), shardtest.Process(id))
+	f.Peers.ReceiveHeartbeat(f.Peers.Get(id), &core.Beat{Wall: f.Loop.Now.Wall, Health: core.Health{Reported: true}})
+	f.p.NodesChanged()
+}
+
+func TestNewNodeGetsReplicasAfterTheDelayIfItIsHealthy(t *testing.T) {
+	for name, tt := range map[string]struct {
+		change func(*fixture)
+		moves  bool
+	}{
+		"healthy":      {func(*fixture) {}, true},
+		"low on space": {func(f *fixture) { f.LowOnSpace(4) }, false},
+		"demoted":      {func(f *fixture) { f.Report(4, core.Health{Demoted: true}) }, false},
+		"cut off":      {func(f *fixture) { f.Report(4, core.Health{Unreachable: []core.NodeID{1, 2, 3}, Penalty: 1}) }, false},
+	} {
+		f := newFixture(t, 3)
+		for range 8 {
+			f.Define(core.Definition{Policy: core.Mirror(3, core.FlushEach)})
+		}
+		f.join(4)
+		tt.change(f)
+		f.Advance(core.Hour)
+		equal(t, name+": within the delay", f.run(f.Heartbeat, placement.MoveLogMessage), -1)
+		equal(t, name, f.run(5*core.Second, placement.MoveLogMessage) >= 0, tt.moves)
+	}
+}
+
+func TestCompleteDiskUsageIsReusedForAMoment(t *testing.T) {
+	f := newFixture(t, 4)
+	for range 10 {
+		f.Define(core.Definition{Policy: core.Majority(3)}, 1, 2, 3)
+	}
+	f.Apply(catalog.Drain(core.Draining{Node: 3}))
+	surveys := func(after core.Time, usage *core.DiskUsage) int {
+		f.Advance(after)
+		f.p.Remaining(3, func(core.Leaving, error) {})
+		requests := shardtest.Requests[core.SurveyAsk](f.Node)
+		for _, r := range requests {
+			r.Reply(&core.Survey{Usage: usage})
+		}
+		return len(requests)
+	}
+	usage, fresh := &core.DiskUsage{Free: 1 << 40}, 200*core.Millisecond+core.Time(f.Meta.StreamCount())*core.Millisecond/10
+	equal(t, "surveys", []int{surveys(0, nil), surveys(0, usage), surveys(fresh-1, usage), surveys(1, usage)}, "[3 3 0 3]")
+}
+
+func TestOnlyAMemberThatLeadsPlansAndOnlyAtIntervals(t *testing.T) {
+	f := newFixture(t, 4)
+	f.Define(core.Definition{Policy: core.Majority(3)}, 1, 2, 3)
+	f.Apply(catalog.Drain(core.Draining{Node: 3}))
+	plans := func(after core.Time) int {
+		f.Advance(after)
+		f.p.Tick()
+		for _, r := range shardtest.Requests[core.SurveyAsk](f.Node) {
+			r.Reply(&core.Survey{Usage: &core.DiskUsage{Free: 1 << 40}})
+		}
+		return f.Commit(&core.Error{})
+	}
+	f.Meta.SetMember(false)
+	equal(t, "before it has registered", plans(0), 0)
+	f.Meta.SetMember(true)
+	equal(t, "plans", []int{plans(2*core.Second - 1), plans(1), plans(200*core.Millisecond - 1), plans(1)}, "[0 1 0 1]")
+}

@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/catalog"
+	"trine/internal/core/replica"
 	"trine/internal/core/shard/proposer"
 	"trine/internal/core/shard/rpc"
 	"trine/internal/core/shard/shardtest"
@@ -210,4 +211,83 @@ func TestRelayForwardsRequestsAndAnnouncements(t *testing.T) {
 	f.p.RelayLeaders(2, []core.Lead{{Stream: 5, Leader: 4}, {Stream: 6, Leader: 2}})
 	turn := f.Take()
 	equal(t, "announcements", fmt.Sprint(len(turn.Sends), turn.Sends[0].To, turn.Sends[0].Msg), fmt.Sprint(1, 3, &core.Leading{Leads: []core.Lead{{Stream: 6, Leader: 2}}}))
+}
+
+// newRelay returns a follower of node 2 whose Raft log has 40 committed entries, each of which fills a message.
+func newRelay(t *testing.T) *fixture {
+	f, rec := newFixture(t, 2), &core.Recovered{State: core.HardState{Epoch: 1, Commit: 40}}
+	for i := range core.Index(40) {
+		rec.Tail = append(rec.Tail, core.Entry{Index: i + 1, Epoch: 1, Gen: 1, Kind: core.EntryCatalog, Data: []byte("command")})
+	}
+	cfg := replica.Config{Stream: core.CatalogStream, Self: 10, Gen: 1, Policy: core.Majority(3), Members: f.Meta.Catalog.Voters(), MessageBytesMax: 1}
+	if err := f.Metadata.OpenLog(cfg, rec); err != nil {
+		t.Fatal(err)
+	}
+	f.Meta.Replica.Log.Step(f.Loop.Now.Mono, &core.Replicate{Stream: cfg.Stream, Gen: 1, Type: core.RepHeartbeat, From: 20, To: 10, Epoch: 1})
+	f.Meta.Replica.Log.Ready(new(replica.Ready))
+	return f
+}
+
+// relayed returns the indexes of the entries that were sent since the last call, as the first one and their number.
+func (f *fixture) relayed() string {
+	all := shardtest.Sent[*core.Replicate](f.Take())
+	if len(all) == 0 {
+		return "none"
+	}
+	return fmt.Sprint(all[0].Index+1, "+", len(all))
+}
+
+func TestRelaySendsAWindowAndResendsOneMessageWithoutProgress(t *testing.T) {
+	f := newRelay(t)
+	f.Metadata.Applied = 40
+	for i, tt := range []struct {
+		after   core.Time
+		applied core.Index
+		want    string
+	}{
+		{0, 0, "1+16"},
+		{500 * core.Millisecond, 0, "none"},
+		{0, 2, "17+2"},
+		{500 * core.Millisecond, 2, "none"},
+		{1, 2, "3+1"},
+		{0, 2, "none"},
+		{0, 3, "4+16"},
+		{0, 30, "31+10"},
+		{core.Second, 40, "none"},
+	} {
+		f.Advance(tt.after)
+		f.p.Observe(f.Peers.Get(3), &core.Beat{Applied: tt.applied, WantsRelay: true})
+		equal(t, fmt.Sprint("heartbeat ", i), f.relayed(), tt.want)
+	}
+}
+
+func TestNewEntriesAreRelayedOnlyToReachablePeersThatWantThem(t *testing.T) {
+	for name, change := range map[string]func(*fixture){
+		"":           func(*fixture) {},
+		"not wanted": func(f *fixture) { f.p.Observe(f.Peers.Get(3), &core.Beat{Applied: 5}) },
+		"silent":     func(f *fixture) { f.Advance(core.Minute); f.Peers.CheckSilence(f.Peers.Get(3)) },
+		"no leader":  func(f *fixture) { f.Disconnect(2) },
+	} {
+		f := newRelay(t)
+		f.Metadata.Applied = 5
+		f.p.Observe(f.Peers.Get(3), &core.Beat{Applied: 5, WantsRelay: true})
+		change(f)
+		f.Metadata.Applied = 7
+		f.p.Relay()
+		equal(t, name, f.relayed(), map[bool]string{true: "6+2", false: "none"}[name == ""])
+	}
+}
+
+func TestEachCommandGetsItsOwnResultAndOnlyANewRelayGetsThemAgain(t *testing.T) {
+	f := newFixture(t, 2)
+	f.propose(nil)
+	f.p.Complete(2, nil, nil)
+	f.expect("another command")
+	f.Disconnect(2)
+	f.Take()
+	for i, want := range []int{0, 1, 0} {
+		f.p.Observe(f.Peers.Get(3), &core.Beat{OffersRelay: i > 0})
+		f.p.ChooseRelay()
+		equal(t, "resent", len(f.Take().Sends), want)
+	}
 }

@@ -2,7 +2,9 @@ package reader_test
 
 import (
 	"cmp"
+	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"strings"
 	"testing"
 
@@ -284,4 +286,137 @@ func TestFindLooksUpOffsetsOnTheLeader(t *testing.T) {
 	equal(t, "tiered", []string{find(core.Find{Kind: core.FindLocalStart}), find(core.Find{Kind: core.FindUploadedEnd})}, "[2 false ok 4 false ok]")
 	f.LoseLease()
 	equal(t, "without a lease", []string{find(core.Find{Kind: core.FindStart}), find(core.Find{Kind: core.FindEnd})}, "[0 false ok ]")
+}
+
+func TestFollowerServesItsWholeLogOnlyWhileItsMasterIsDown(t *testing.T) {
+	transactional := func(f *fixture) {
+		e := f.r.Log.Tail().Entry(3)
+		e.Data[22] |= 0x10
+		binary.BigEndian.PutUint32(e.Data[17:], crc32.Checksum(e.Data[21:], crc32.MakeTable(crc32.Castagnoli)))
+	}
+	for name, tt := range map[string]struct {
+		change func(*fixture)
+		want   string
+	}{
+		"master is down":     {func(*fixture) {}, "5 5"},
+		"in a transaction":   {transactional, "5 4"},
+		"master is up":       {func(f *fixture) { f.r.Def.Leader = 2 }, "4 4"},
+		"mode change":        {func(f *fixture) { f.r.Def.Changing = true }, "4 4"},
+		"Raft":               {func(f *fixture) { f.r.Raft = true }, "4 4"},
+		"automatic failover": {func(f *fixture) { f.r.Def.Policy.Election = core.ElectInSync }, "4 4"},
+	} {
+		f := newFixture(t, core.Pair(2, 1, core.FlushEach), 2, 1)
+		_ = f.r.Propose(core.Entry{Kind: core.EntryBatch, Count: 1, Data: shardtest.Batch(7, 0, 1, "c")})
+		f.r.Def.Leader = 0
+		tt.change(f)
+		f.read(core.Read{Copy: true}, part{})
+		equal(t, name, fmt.Sprint(f.got[0].Committed, f.got[0].Stable), tt.want)
+	}
+}
+
+func TestOnlyALeaderWithoutItsLeaseDoubtsTheEndOfItsLog(t *testing.T) {
+	f, follower := newFixture(t, mirror, 1, 2, 3), newFixture(t, mirror, 2, 1, 3)
+	f.LoseLease()
+	follower.LoseLease()
+	equal(t, "at the end", f.read(core.Read{}, part{From: 4}), "0")
+	equal(t, "on a follower", follower.read(core.Read{Copy: true}, part{From: 5}), core.OutOfRange)
+	equal(t, "at the end of an epoch", f.read(core.Read{}, part{From: 4, LastEpoch: 1}), "0")
+}
+
+func TestReadWithoutALeaderPrefersAHealthyReplica(t *testing.T) {
+	for demoted, want := range map[core.NodeID]core.NodeID{2: 3, 3: 2} {
+		f := newFixture(t, mirror, 1, 2, 3)
+		def := f.Define(core.Definition{Policy: core.Mirror(2, core.FlushEach)}, 2, 3)
+		def.Leader = 0
+		f.Report(demoted, core.Health{Demoted: true})
+		equal(t, "only from a leader", fmt.Sprint(f.read(core.Read{FailFast: true}, part{Stream: def.ID}), len(f.Take().Sends)), "0")
+		f.read(core.Read{Copy: true}, part{Stream: def.ID})
+		equal(t, "asked", shardtest.Only[core.Read](f.Node).To, want)
+	}
+}
+
+func TestDegradedNodeReleasesOnlyTheReadsOfItsFollowers(t *testing.T) {
+	for leader, want := range map[core.NodeID]string{1: "", 2: "0"} {
+		f := newFixture(t, core.Mirror(2, core.FlushEach), leader, 3-leader)
+		f.read(core.Read{Copy: true, BytesMin: 1, Wait: core.Second}, part{From: 4})
+		f.Peers.Verdict.Demoted = true
+		f.d.Release()
+		equal(t, "without a penalty", f.result(), "")
+		f.Peers.Verdict.Penalty = 1
+		f.d.Release()
+		f.d.Release()
+		f.Advance(core.Second - 1)
+		equal(t, "with a penalty", f.result(), want)
+		f.Advance(1)
+		equal(t, "answered once", f.result(), "0")
+	}
+}
+
+func TestWaitingReadIsAnsweredWhenItsLeaderStepsDown(t *testing.T) {
+	f := newFixture(t, mirror, 1, 2, 3)
+	f.read(core.Read{BytesMin: 1, Wait: core.Second}, part{From: 4})
+	f.d.Wake(f.r)
+	f.r.StepDown()
+	f.d.Wake(f.r)
+	equal(t, "answered", f.result() != "", true)
+}
+
+func TestLimitsOfAReadAreInclusive(t *testing.T) {
+	f := newFixture(t, mirror, 1, 2, 3)
+	size := len(f.stored[0].Data)
+	equal(t, "minimum", f.read(core.Read{BytesMin: size, Wait: core.Second}, part{From: 2}), "1")
+	f.base.DropTail()
+	for limit, want := range map[int]string{2 * size: "2", 2*size - 1: "1"} {
+		f.read(core.Read{}, part{BytesMax: limit})
+		equal(t, "a single part has no limit on its first batch", f.Loop.Out.Loads[0].FirstMax, 0)
+		equal(t, "maximum", f.loaded(f.stored, nil), want)
+	}
+	f.read(core.Read{}, part{})
+	equal(t, "too large without a limit", f.loaded(nil, &core.Error{Kind: core.TooLarge}), core.Unavailable)
+}
+
+func TestReadSkipsControlEntriesAfterRecordsThatTheDiskNoLongerHas(t *testing.T) {
+	f := newFixture(t, mirror, 1, 2, 3)
+	f.base.DropTail()
+	_ = f.r.Propose(core.Entry{Kind: core.EntryQueue, Data: make([]byte, 100)}, core.Entry{Kind: core.EntryQueue, Data: make([]byte, 100)})
+	f.base.Add("c")
+	f.base.Add("d")
+	f.read(core.Read{Identify: true}, part{BytesMax: 1})
+	equal(t, "skips damage", f.Loop.Out.Loads[0].Past, false)
+	f.loaded(nil, nil)
+	equal(t, "entries", f.got[0].Entries, "[{5 1}]")
+}
+
+func TestFollowerThatMayLackAnObjectAsksItsLeader(t *testing.T) {
+	f := newFixture(t, mirror, 2, 1, 3)
+	f.r.Def.Keep.Tier.Upload = true
+	f.r.SetStart(2)
+	for from, want := range map[core.Offset]string{-1: core.OutOfRange.String(), 0: "", 2: "1"} {
+		equal(t, fmt.Sprint("from ", from), f.read(core.Read{Copy: true}, part{From: from}), want)
+	}
+}
+
+func TestShardsLoadOnlyTheirShareOfARead(t *testing.T) {
+	f := newFixture(t, mirror, 1, 2, 3)
+	second, r := f.add(mirror, 1, 2, 3)
+	second.Add("a")
+	f.base.DropTail()
+	second.DropTail()
+	f.read(core.Read{BytesMax: 2000}, part{BytesMax: 1000}, part{BytesMax: 1000}, part{BytesMax: 1000}, part{Stream: r.ID, BytesMax: 1000})
+	var limits []int
+	for _, l := range f.Take().Loads {
+		limits = append(limits, l.BytesMax)
+	}
+	equal(t, "limits", limits, "[1000 500 1000]")
+}
+
+func TestReadAcrossShardsEndsWhenOneHasUsedHalfOfItsShare(t *testing.T) {
+	for slack, want := range []string{"", "1,0,0"} {
+		f := newFixture(t, mirror, 1, 2, 3)
+		_, r := f.add(mirror, 1, 2, 3)
+		share := 2*len(f.stored[0].Data) - slack
+		got := f.read(core.Read{BytesMin: share + 20, BytesMax: share * 3 / 2, Wait: core.Second},
+			part{From: 2, BytesMax: share}, part{From: 4, BytesMax: share}, part{Stream: r.ID, BytesMax: share})
+		equal(t, "result", got, want)
+	}
 }

@@ -1,0 +1,148 @@
+package delivery_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"trine/internal/core"
+	"trine/internal/core/queue"
+	"trine/internal/core/shard/shardtest"
+	"trine/internal/core/shard/step"
+)
+
+// sent lets the queue decide, and returns the node, the deliveries and the activations of each message.
+func (f *fixture) sent() (messages []string) {
+	for range 3 {
+		f.d.Dispatch(f.r)
+		f.base.Commit()
+	}
+	f.d.Flush()
+	for _, s := range f.Take().Sends {
+		m := s.Msg.(*core.Lends)
+		messages = append(messages, fmt.Sprint(s.To, ":", len(m.Lends), "+", len(m.Active)))
+	}
+	return messages
+}
+
+func TestDeliveriesForOneNodeShareAMessageUpToItsLimit(t *testing.T) {
+	f := newFixture(t, mirror, core.QueueSettings{})
+	f.attach(2, core.AttachAsk{Attach: core.Attach{Messages: 3}})
+	f.base.Add("a", "b")
+	equal(t, "small messages", f.sent(), "[2:2+0]")
+	f.attach(3, core.AttachAsk{Attach: core.Attach{Messages: 1}})
+	f.base.Add("c", "d")
+	equal(t, "two nodes", slices.Sorted(slices.Values(f.sent())), "[2:1+0 3:1+0]")
+	f.d.Credit(&core.CreditAsk{Credit: core.Credit{Stream: f.r.ID, Consumer: 1, Messages: 3}, Incarnation: 2})
+	large := string(make([]byte, core.PeerPayloadBytesMax/2))
+	f.base.Add(large, large, "e")
+	equal(t, "large messages", f.sent(), "[2:1+0 2:2+0]")
+}
+
+func TestActivationDoesNotOvertakeDeliveries(t *testing.T) {
+	f := newFixture(t, mirror, core.QueueSettings{SingleActive: true})
+	f.attach(2, core.AttachAsk{Attach: core.Attach{WatchActive: true}})
+	f.base.Add("a")
+	for range 3 {
+		f.d.Dispatch(f.r)
+		f.base.Commit()
+	}
+	f.d.Detach(&core.DetachAsk{Stream: f.r.ID, Consumer: core.Consumer{Incarnation: 2, ID: 1}})
+	f.attach(2, core.AttachAsk{Attach: core.Attach{WatchActive: true}})
+	equal(t, "messages", f.sent(), "[2:1+1 2:1+1]")
+}
+
+func TestOnlyRemoteDeliveriesCountAsRemoteConsumers(t *testing.T) {
+	f := newFixture(t, single, core.QueueSettings{})
+	f.attach(1, core.AttachAsk{})
+	f.base.Add("a")
+	f.d.Dispatch(f.r)
+	f.base.ApplyAll()
+	f.dispatch("before the ceiling is flushed")
+	f.d.Credit(&core.CreditAsk{Credit: core.Credit{Stream: f.r.ID, Consumer: 1, Drain: true}, Incarnation: 1})
+	f.attach(2, core.AttachAsk{})
+	f.d.Credit(&core.CreditAsk{Credit: core.Credit{Stream: f.r.ID, Consumer: 1, Drain: true}, Incarnation: 2})
+	f.dispatch("notices wait behind the delivery")
+	equal(t, "remote consumers", f.r.HasRemoteConsumers(), false)
+	f.expect("flushed", "1:a", "1:drained", "2:notice")
+	f.r.Shrink()
+	equal(t, "in use", f.r.InUse(), true)
+}
+
+func TestResultOfADeadLetterMarksOnlyAReadyLeader(t *testing.T) {
+	f := newFixture(t, mirror, core.QueueSettings{TTLMs: 1000, ForwardTo: []byte("x")})
+	f.r.BatchAppended(&core.Enter{Agreed: 5}, new(f.base.Add("a")), 0)
+	f.Advance(2 * core.Second)
+	f.expect("expired")
+	turn := f.Take()
+	equal(t, "routed with metadata that the node lacks, and warnings", fmt.Sprint(turn.Forwards[0].Sure, len(turn.Log)), "false 0")
+	f.Marked()
+	f.d.Forwarded(&step.ForwardDone{Stream: 99})
+	f.d.Forwarded(&step.ForwardDone{Stream: f.r.ID})
+	equal(t, "marked by the result", f.Marked(), true)
+	f.r.Ready = false
+	f.d.Forwarded(&step.ForwardDone{Stream: f.r.ID})
+	f.d.Release(2, (*queue.Queue).DetachNode)
+	equal(t, "marked before it is ready", f.Marked(), false)
+}
+
+func TestQueueWithoutAutoDeleteOutlivesItsConsumers(t *testing.T) {
+	f := newFixture(t, mirror, core.QueueSettings{})
+	f.attach(2, core.AttachAsk{})
+	f.expect("used")
+	f.d.Detach(&core.DetachAsk{Stream: f.r.ID, Consumer: core.Consumer{Incarnation: 2, ID: 1}})
+	f.expect("unused")
+	equal(t, "deletions", len(f.deleted), 0)
+}
+
+func TestBatchResentBeforeTheLeaderIsReadyIsFlagged(t *testing.T) {
+	f := newFixture(t, mirror, core.QueueSettings{})
+	f.r.StepDown()
+	f.d.Suspend(f.r)
+	f.r.Shrink()
+	equal(t, "remote consumers", f.r.HasRemoteConsumers(), false)
+	f.r.Epoch = 2
+	f.r.BatchAppended(&core.Enter{Tried: 1}, new(f.base.Add("a")), 0)
+	f.r.BatchAppended(&core.Enter{}, new(f.base.Add("b")), 0)
+	f.d.Start(f.r)
+	f.Advance(core.Second)
+	f.attach(1, core.AttachAsk{})
+	f.expect("deliveries", "1:a again", "1:b")
+}
+
+func TestLeaderOfAFencedQueueStartsSuspended(t *testing.T) {
+	f := newFixture(t, mirror, core.QueueSettings{})
+	f.r.StepDown()
+	f.r.Role = core.RoleFenced
+	f.d.Start(f.r)
+	f.r.Role = core.RoleOwn
+	equal(t, "consumer before the queue has resumed", f.attach(1, core.AttachAsk{}), core.Unavailable)
+}
+
+func TestRequestsGoToTheLeaderOnAnotherNode(t *testing.T) {
+	f := newFixture(t, mirror, core.QueueSettings{})
+	id := f.Define(core.Definition{Policy: mirror, Queue: f.r.Def.Queue}, 2, 3).ID
+	f.d.Inspect(&core.InspectAsk{Stream: id}, nil)
+	f.d.Purge(&core.PurgeAsk{Stream: id}, nil)
+	f.d.Adopt(&core.Adoption{Stream: id}, nil)
+	equal(t, "requests", len(shardtest.Sent[*core.Request](f.Take())), 3)
+}
+
+func TestRestoreNeedsItsVersionAndAnOwnedQueue(t *testing.T) {
+	f := newFixture(t, mirror, core.QueueSettings{})
+	adopt := func(version int, restore bool) (kind core.Kind) {
+		f.Meta.Version, kind = version, core.Shut
+		f.d.Adopt(&core.Adoption{Stream: f.r.ID, Restore: restore}, func(err error) { kind = core.KindOf(err) })
+		return kind
+	}
+	const current = core.ForwardProgressVersion
+	old := core.KindOf(core.NeedsVersion("", 1))
+	equal(t, "versions", []core.Kind{adopt(core.LinksVersion-1, false), adopt(core.LinksVersion, false), adopt(current-1, true), adopt(current, true)},
+		[]core.Kind{old, core.NotWritable, old, core.NotWritable})
+	f.r.Def.Owner.Node = 1
+	equal(t, "owned", []core.Kind{adopt(current, false), adopt(current, true)}, []core.Kind{core.NotWritable, core.OK})
+	f.r.Sealing = true
+	adopt(current, true)
+	f.d.AdoptLocal(&core.Adoption{Stream: f.r.ID, Restore: true}, func(err *core.Error) { f.event(core.KindOf(err.OrNil())) })
+	equal(t, "during a mode change", f.events, []core.Kind{core.Unavailable})
+}
