@@ -182,10 +182,11 @@ func (s *Shard) judge(p *peers.Peer) {
 		return
 	}
 	s.peers.UpdateDoubts(s.lease.Expired(s.loop.Now.Mono))
-	witnesses := len(s.meta.Catalog.Witnesses()) > 0
-	for _, c := range s.list {
-		if witnesses && c.Raft && c.Leads { // it may now need a witness's vote, or no longer
-			c.Mark()
+	if len(s.meta.Catalog.Witnesses()) > 0 {
+		for _, c := range s.list {
+			if c.Raft && c.Leads { // it may now need a witness's vote, or no longer
+				c.Mark()
+			}
 		}
 	}
 	if !p.Failed() {
@@ -211,7 +212,9 @@ func (s *Shard) evaluateHealth() {
 	}
 	if was := s.peers.Verdict; s.peers.CheckOwnVerdict() {
 		s.verdictsChanged()
-		s.reader.Release()
+		if s.peers.Verdict.Penalty > 0 {
+			s.reader.Release()
+		}
 		for _, n := range s.peers.Verdict.Unreachable {
 			if !slices.Contains(was.Unreachable, n) {
 				s.delivery.PeerUnreachable(s.peers.Get(n))
@@ -229,7 +232,7 @@ func (s *Shard) checkVerdict(p *peers.Peer) {
 	if p.Verdict.Recovered(&was) {
 		s.insync.Reconsider(p.ID.Disk)
 	}
-	if !slices.Equal(p.Verdict.Unreachable, was.Unreachable) {
+	if len(p.Verdict.Unreachable) > 0 && !slices.Equal(p.Verdict.Unreachable, was.Unreachable) {
 		if leads := s.meta.LedBy(p.Verdict.Unreachable); len(leads) > 0 {
 			s.rpc.Send(p.Node, &core.Leading{Leads: leads})
 		}

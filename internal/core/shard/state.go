@@ -229,7 +229,7 @@ func (s *Shard) wireShard() {
 	s.group = local.NewGroup(s.loop, &control.group)
 	s.scheduler = quiesce.Scheduler{Loop: s.loop}
 	s.writer = storage.NewWriter(e, &n.disk)
-	s.outbox = outbox.New(e, &control.outbox, &s.appender, s.consumers.ForRoute)
+	s.outbox = outbox.New(e, &control.outbox, func(id core.StreamID) bool { return s.of(id) == s }, &s.appender, s.consumers.ForRoute)
 	s.appender = appender.New(e, tableOf(n, func(c *copyOf) *appender.Replica { return &c.appender }))
 	s.reader = reader.New(e, tableOf(n, func(c *copyOf) *reader.Replica { return &c.reader }), &n.rebuild,
 		func(id core.StreamID) *reader.Reader { return &s.of(id).reader })

@@ -51,7 +51,8 @@ func (f *fixture) Settle(_ *core.SettleAsk, _ core.Incarnation, done func(*core.
 
 func newFixture(t *testing.T, settings core.QueueSettings) *fixture {
 	f := &fixture{Node: shardtest.NewNode(t, 3)}
-	f.box, f.m = outbox.New(f.Env, &f.box, nil, f.m.ForRoute), consumer.New(f.Env, &f.box, f)
+	ownsAll := func(core.StreamID) bool { return true }
+	f.box, f.m = outbox.New(f.Env, &f.box, ownsAll, nil, f.m.ForRoute), consumer.New(f.Env, &f.box, f)
 	settings.TTLMs, settings.DeliveryLimit = -1, -1
 	f.def = f.Define(core.Definition{Policy: core.Mirror(2, core.FlushEach), Queue: &settings}, 2, 3)
 	return f

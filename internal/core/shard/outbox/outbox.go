@@ -53,6 +53,7 @@ type Outbox struct {
 	env.Env
 	control      *Outbox // its list of touched routes is used in control steps
 	leader       Leader
+	owns         func(core.StreamID) bool
 	newConsumers func(*Route) Consumers
 	routes       map[core.StreamID]*Route
 
@@ -105,9 +106,10 @@ type part struct {
 	count int32
 }
 
-// New returns the outbox of a shard. control is that of the control shard.
-func New(e env.Env, control *Outbox, leader Leader, newConsumers func(*Route) Consumers) Outbox {
-	return Outbox{Env: e, control: control, leader: leader, newConsumers: newConsumers, routes: map[core.StreamID]*Route{}}
+// New returns the outbox of a shard. control is that of the control shard, and owns reports whether a stream belongs to
+// this one.
+func New(e env.Env, control *Outbox, owns func(core.StreamID) bool, leader Leader, newConsumers func(*Route) Consumers) Outbox {
+	return Outbox{Env: e, control: control, owns: owns, leader: leader, newConsumers: newConsumers, routes: map[core.StreamID]*Route{}}
 }
 
 // Bytes returns the size of the batches whose clients have timed out, as of the last heartbeat.
@@ -123,6 +125,8 @@ func (o *Outbox) Routes() iter.Seq[*Route] { return maps.Values(o.routes) }
 func (o *Outbox) Route(id core.StreamID) *Route {
 	r := o.routes[id]
 	if r == nil {
+		// A second route would repeat sequence numbers, and the leader would discard its batches as duplicates.
+		core.Assert(o.owns(id), "a shard used the outbox of a stream that it does not own")
 		r = &Route{Stream: id, box: o, acked: -1}
 		o.routes[id], r.Consumers = r, o.newConsumers(r)
 		r.Resolve()

@@ -48,7 +48,8 @@ func (f *fixture) Close(*core.Stream, *core.Error) { f.calls = append(f.calls, "
 
 func newFixture(t *testing.T, def core.Definition, at ...core.NodeID) *fixture {
 	f := &fixture{Node: shardtest.NewNode(t, 3)}
-	f.box, f.def = outbox.New(f.Env, &f.box, f, func(*outbox.Route) outbox.Consumers { return f }), f.Define(def, at...)
+	ownsAll := func(core.StreamID) bool { return true }
+	f.box, f.def = outbox.New(f.Env, &f.box, ownsAll, f, func(*outbox.Route) outbox.Consumers { return f }), f.Define(def, at...)
 	return f
 }
 

@@ -37,10 +37,9 @@ func (t *Router) Ask(q *core.Question, done func([]byte, error)) {
 		q.WaitMax = rpc.Timeout
 	}
 	answered := rpc.Decode(func(a core.Answered, err error) { done(a.Body, err) }, core.Answered{})
-	r, err := t.Replicas.Get(q.Stream), t.Meta.NotLeader(op, q.Stream)
-	switch leader := t.Peers.Get(err.Leader); {
+	switch r := t.Replicas.Get(q.Stream); {
 	case t.Meta.Version < 3:
-		err = core.NeedsVersion(op, 3)
+		err := core.NeedsVersion(op, 3)
 		err.Kind = core.Unavailable // the version may be raised at any time
 		done(nil, err)
 	case len(q.Body) > core.QuestionMax:
@@ -49,6 +48,16 @@ func (t *Router) Ask(q *core.Question, done func([]byte, error)) {
 		from := t.RPC.Expect(answered)
 		t.Serve(from, q)
 		t.RPC.Expire(from.ID, q.WaitMax)
+	default:
+		t.forward(q, answered, done)
+	}
+}
+
+// forward sends a question to a leader on another node.
+func (t *Router) forward(q *core.Question, answered func(*core.Response), done func([]byte, error)) {
+	const op = "send request"
+	err := t.Meta.NotLeader(op, q.Stream)
+	switch leader := t.Peers.Get(err.Leader); {
 	case err.Leader == 0:
 		done(nil, err)
 	case leader != nil && leader.Silent(): // the question would outlast the election of another leader

@@ -360,8 +360,10 @@ func (q *request) collect(i int, r *Replica, entries []core.Entry, limit core.Of
 
 // finish answers a request or lets it wait, unless it has loads in flight.
 func (d *Reader) finish(q *request) {
+	if q.answered || q.loads > 0 { // measuring after each load would take quadratic time
+		return
+	}
 	switch size, final := measure(q.results); {
-	case q.answered || q.loads > 0:
 	case q.retry:
 		d.Loop.After(repairRetry, func() { d.retry(q) })
 	case len(q.oversize) > 0 && size < bytesLimit(&q.Read):
