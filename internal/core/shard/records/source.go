@@ -184,7 +184,7 @@ func (s *Source) setLoaded(entries []core.Entry, positions []int64) {
 	s.unblock()
 }
 
-// skip gives up a message that the disk does not have, and all others that were lost with it.
+// skip abandons a message that the disk does not have, and all others that were lost with it.
 func (s *Source) skip(from core.Offset) {
 	r, end := s.replica, from+1
 	if next := r.TailStart(); r.SkipsDamage() {

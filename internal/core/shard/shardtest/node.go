@@ -80,7 +80,7 @@ func NewNode(t testing.TB, size int, zones ...string) *Node {
 	return n
 }
 
-// RenewLease gives the node a current lease for a day.
+// RenewLease grants the node a lease for a day.
 func (n *Node) RenewLease() {
 	for _, p := range n.Peers.All {
 		n.Lease.Renew(p, &core.BeatAnswer{Sent: n.Loop.Now.Mono, Duration: 24 * core.Hour})

@@ -10,14 +10,14 @@ const (
 	Tick        Kind = iota // WakeAt has come
 	Message                 // Peer said Msg
 	LinkUp                  // all connections to Peer are established
-	LinkDown                // they ended; Gone says whether a redial was refused or met another run
+	LinkDown                // they have closed; Gone is set if the process has exited or was replaced
 	Asked                   // a front end asks
-	Flushed                 // write ID is complete, as its road says
+	Flushed                 // write ID is as durable as it has requested
 	Failed                  // write or load ID failed: Err
 	Loaded                  // load ID is complete: Found
 	Began                   // the disk let go what stream ID had below Start
 	Harmed                  // the disk found that it lacks something of stream ID: Err
-	Room                    // the disk has hardly room for more (Gone), or room again
+	Room                    // the disk is low on space (Gone), or no longer is
 	Measured                // the node measured Disk and Network. It does so at least once per heartbeat
 	Congested               // the disk is stalled, and as much waits for it as memory allows (Gone); or that is over
 	Posted                  // another shard has work for shard ID; see Turn.Posts

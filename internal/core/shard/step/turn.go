@@ -19,7 +19,7 @@ type Answer struct {
 	Do       func() // any other answer
 }
 
-// Deliver calls whoever waits.
+// Deliver passes the result to the caller.
 func (a *Answer) Deliver() {
 	switch {
 	case a.Appender != nil:
@@ -31,7 +31,7 @@ func (a *Answer) Deliver() {
 	}
 }
 
-// Lent hands a consumer of this node what it was lent, in order.
+// Lent contains the deliveries for a consumer on this node, in order.
 type Lent struct {
 	Holder  core.Holder
 	Lends   []core.Lend
@@ -68,7 +68,7 @@ type View struct {
 
 // Turn is what a Step decided. The node reuses it. Its parts may be carried out in
 // any order: what must wait for a disk waits for Flushed. Only View comes first,
-// so that nobody who was answered finds less than the answer implied.
+// so that a client never sees older metadata than its response implied.
 type Turn struct {
 	View     View
 	Writes   []core.Write
