@@ -1,5 +1,5 @@
 # What promtool test rules checks.
-rule_files: [../../../release/files/monitoring/alerts.yml]
+rule_files: [../../../../release/files/monitoring/alerts.yml]
 evaluation_interval: 30s
 tests:
   - name: a calm cluster raises no alert
