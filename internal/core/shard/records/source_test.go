@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/queue"
 	"trine/internal/core/record"
 	"trine/internal/core/shard/local"
 	"trine/internal/core/shard/records"
@@ -51,9 +52,19 @@ func newFixture(t *testing.T, batches, size, limit int) *fixture {
 	}
 	f.r.Commit()
 	f.r.DropTail()
+	f.r.Queue.Lead(f.Loop.Now)
 	f.loader = records.NewLoader(limit, func(*local.Replica, error) bool { return f.retry })
 	f.source = f.loader.Open(f.r.Base(), f)
 	return f
+}
+
+// commit applies the queue's decisions.
+func (f *fixture) commit() {
+	var effects queue.Effects
+	if f.r.Queue.Turn(f.Loop.Now, &effects); effects.Propose != nil {
+		_ = f.r.Propose(core.Entry{Kind: core.EntryQueue, Data: effects.Propose})
+		f.r.Commit()
+	}
 }
 
 // block requests a record that is not in memory, and returns the resulting load.
@@ -116,10 +127,11 @@ func TestIndexKeepsTheHighestPrioritiesWithinItsLimit(t *testing.T) {
 				t.Fatalf("the index has %d bytes", f.loader.IndexBytes)
 			}
 			f.r.Queue.Missing(o)
+			f.commit()
 		}
 		loads, f.loads = append(loads, strings.Count(f.loads, "b")), ""
 	}
-	equal(t, fmt.Sprint("loads of batches ", loads), loads[0] == batches && slices.Max(loads[1:]) > 0, true)
+	equal(t, "loads of batches for each priority", loads, "[40 0 39 0]") // the index has room for one priority
 }
 
 func TestIndexIsFreedWhenItIsUnusedOrClosed(t *testing.T) {
@@ -152,4 +164,72 @@ func TestFailedLoadIsRetriedAndAMissingRecordSkipped(t *testing.T) {
 		f.Loop.Loaded(f.block(0).ID, nil, nil)
 		equal(t, "lost", f.lost, "[{0 0} {1 3} {4 5}]")
 	}
+}
+
+// indexed returns which of some offsets would be loaded singly.
+func (f *fixture) indexed(offsets ...core.Offset) (found []core.Offset) {
+	f.source.Shrink()
+	for _, o := range offsets {
+		if f.block(o).Records != nil {
+			found = append(found, o)
+		}
+	}
+	return found
+}
+
+func TestSweepRemovesExactlyTheSettledRecords(t *testing.T) {
+	f := newFixture(t, 3, 1000, 1<<20)
+	f.take(1000, 0, 2000)
+	before := f.loader.IndexBytes
+	for o := core.Offset(2); o < 2000; o++ {
+		if !slices.Contains([]core.Offset{1023, 1024, 1500, 1502}, o) {
+			f.r.Queue.Missing(o)
+		}
+	}
+	f.commit()
+	f.Advance(10 * core.Second)
+	equal(t, "indexed", f.indexed(1, 2, 1022, 1023, 1024, 1025, 1500, 1501, 1502, 1999), "[1 1023 1024 1500 1502]")
+	equal(t, "two full pages before, and almost nothing after", fmt.Sprint(before, f.loader.IndexBytes < 512), fmt.Sprint(2*(64+1024*32), true))
+}
+
+func TestLoadedRecordsCountTowardTheLimitUntilTheNextLoad(t *testing.T) {
+	f := newFixture(t, 2, 4, 1<<20)
+	f.take(0, 4)
+	f.source.Shrink()
+	pages := f.loader.IndexBytes
+	equal(t, "one page with room for eight records", pages, 64+8*32)
+	for _, o := range []core.Offset{1, 2} {
+		length := int(f.block(o).Records[0].Length)
+		f.take(o)
+		equal(t, "bytes", f.loader.IndexBytes, pages+length+128)
+	}
+}
+
+func TestIndexesOfOtherShardsCountTowardTheLimit(t *testing.T) {
+	for others, want := range map[int]int{999: 1, 1000: 0} {
+		f := newFixture(t, 2, 4, 1000)
+		f.loader.SetNodeBytes(others)
+		f.take(3, 4)
+		equal(t, "indexed", len(f.indexed(0, 1, 2, 3)), want)
+	}
+}
+
+func TestOnlyLostMessagesAreGivenUpAndOnlyCorruptOnesReported(t *testing.T) {
+	f := newFixture(t, 2, 2, 1<<20)
+	f.Loop.Loaded(f.block(0).ID, nil, nil)
+	f.commit()
+	equal(t, "unsettled", []bool{f.r.Queue.IsUnsettled(0), f.r.Queue.IsUnsettled(1)}, "[false true]")
+	equal(t, "logged range", f.Take().Log[0].Args[2:], "[from 0 to 0]")
+	f.Loop.Loaded(f.block(1).ID, f.stored[:1], nil)
+	equal(t, "intact", len(f.Take().Undecodable), 0)
+	f.stored[1].Data = f.stored[1].Data[:10]
+	f.Loop.Loaded(f.block(2).ID, f.stored[1:], nil)
+	equal(t, "truncated", f.Take().Undecodable[0].Offset, 3)
+}
+
+func TestRecordsFromTheTailDoNotCountAsLoaded(t *testing.T) {
+	f := newFixture(t, 2, 2, 1<<20)
+	f.r.Add("4")
+	f.take(2, 4, 0)
+	equal(t, "indexed", f.indexed(3), "[3]")
 }

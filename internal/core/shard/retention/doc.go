@@ -5,7 +5,7 @@
 //	object uploaded, released or deleted                 ──▶ core.EntryTier     updates the manifest
 //	all replicas have compacted aborted transactions     ──▶ core.EntryCleaned  forgets those transactions
 //
-// Package service/tier reads and writes the objects. While a manifest has objects, the stream begins at the manifest's start,
+// Package tier reads and writes the objects. While a manifest has objects, the stream begins at the manifest's start,
 // and the disk applies no retention. It deletes uploaded records only when a checkpoint moves its start, so the manifest
 // that covers them cannot be rolled back without replacing the replica.
 package retention

@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/catalog"
+	"trine/internal/core/record"
 	"trine/internal/core/shard/local"
 	"trine/internal/core/shard/retention"
 	"trine/internal/core/shard/shardtest"
@@ -182,4 +183,66 @@ func TestCompactedOffsetIsZeroWhileTheLogMayBeReplaced(t *testing.T) {
 		f.Loop.Loaded(loads[0].ID, []core.Entry{{Base: 3}}, nil)
 		equal(t, name, fmt.Sprint(len(loads), got), fmt.Sprint(1, map[bool]int{true: 3}[name == ""]))
 	}
+}
+
+// abort commits a number of aborted transactions.
+func (f *fixture) abort(transactions int64) {
+	for producer := range transactions {
+		batch := shardtest.Batch(-1, 0, 1, "m")
+		record.SetProducer(batch, producer, 0, 0, true)
+		_ = f.r.Propose(core.Entry{Kind: core.EntryBatch, Count: 1, Data: batch},
+			core.Entry{Kind: core.EntryBatch, Count: 1, Data: record.NewMarker(record.Abort, producer, 0, 0, 1)})
+	}
+	f.base.Commit()
+}
+
+// forgetAborted reports whether the leader appends an entry, if both replicas have compacted their whole log. It makes
+// one change before the survey, and one during it.
+func (f *fixture) forgetAborted(before, during func(*fixture)) bool {
+	last := f.r.Log.Tail().Last()
+	before(f)
+	f.m.ForgetAborted(f.r)
+	f.m.ForgetAborted(f.r)
+	loads := f.Take().Loads
+	equal(f.T, "at most one load", len(loads) <= 1, true)
+	for _, l := range loads {
+		f.Loop.Loaded(l.ID, []core.Entry{{Base: f.r.Next}}, nil)
+	}
+	during(f)
+	for _, r := range shardtest.Requests[core.SurveyAsk](f.Node) {
+		equal(f.T, "asked", r.To, 2)
+		r.Reply(&core.Survey{Cleaned: f.r.Next})
+	}
+	return f.r.Log.Tail().Last() > last
+}
+
+func TestAbortedTransactionsAreForgottenOnceAllReplicasHaveCompactedThem(t *testing.T) {
+	same := func(*fixture) {}
+	for name, tt := range map[string]struct {
+		aborted        int64
+		before, during func(*fixture)
+	}{
+		"":              {8, func(f *fixture) { f.Meta.Version = 3 }, same},
+		"too few":       {7, same, same},
+		"old cluster":   {8, func(f *fixture) { f.Meta.Version = 2 }, same},
+		"not compacted": {8, func(f *fixture) { f.r.Def.Keep.Compact = false }, same},
+		"follower":      {8, func(f *fixture) { f.r.StepDown() }, func(f *fixture) { f.base.Elect() }},
+		"deposed":       {8, same, func(f *fixture) { f.r.StepDown() }},
+		"new epoch":     {8, same, func(f *fixture) { f.r.Epoch++ }},
+		"new member":    {8, same, func(f *fixture) { f.r.Def.Members[1].Disk++ }},
+		"sealing":       {8, same, func(f *fixture) { f.r.Sealing = true }},
+		"fenced":        {8, same, func(f *fixture) { f.r.Role = core.RoleFenced }},
+	} {
+		f := newFixture(t, core.Keep{Compact: true})
+		f.abort(tt.aborted)
+		equal(t, name, f.forgetAborted(tt.before, tt.during), name == "")
+	}
+}
+
+func TestTrimGoesToTheLeaderOnAnotherNode(t *testing.T) {
+	f := newFixture(t, core.Keep{})
+	f.m.Trim(&core.Trim{Stream: f.Define(core.Definition{Policy: core.Single(core.FlushEach)}, 2).ID}, nil)
+	equal(t, "asked", shardtest.Only[core.Trim](f.Node).To, 2)
+	f.r.StepDown()
+	equal(t, "listed by a follower", len(f.m.ListTiered(&core.TierPoll{Also: func(*core.Stream) bool { return true }})), 0)
 }

@@ -236,3 +236,26 @@ func TestShutdownIsLimitedInTime(t *testing.T) {
 	f.CheckShutdown()
 	equal(t, "done at once without peers", done, true)
 }
+
+func TestTransferStopsWithTheLeadershipOrASeal(t *testing.T) {
+	for name, change := range map[string]func(*fixture){
+		"follower": func(f *fixture) { f.r.StepDown() },
+		"sealing":  func(f *fixture) { f.r.Sealing = true },
+	} {
+		f := penalized(t)
+		change(f)
+		f.Manager.Advance(f.r)
+		equal(t, name+": calls", f.base.Log.Calls(), "[]")
+	}
+	f := penalized(t)
+	f.r.StepDown()
+	f.ReviewAll()
+	equal(t, "follower is marked", f.Marked(), false)
+}
+
+func TestOnlyADrainingNodeSchedulesTransfersAtEachHeartbeat(t *testing.T) {
+	f := newFixture(t, 3, mirror2)
+	f.Report(1, core.Health{Penalty: health.PenaltySlow})
+	f.Drain()
+	equal(t, "calls", f.base.Log.Calls(), "[]")
+}
