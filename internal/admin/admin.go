@@ -157,7 +157,7 @@ func (a *Admin) Begin(c front.Broker, g *auth.Gate, call auth.Call) {
 	s.survey.SetShares(s.shared)
 	s.survey.JudgeBy(s.health.LeaderSurveys)
 	ctx, cancel := context.WithCancel(context.Background())
-	s.cancel, s.bulk = cancel, a.newBulkAPI(ctx, s)
+	s.bulk = a.newBulkAPI(ctx, s)
 	go func() { // ends with the metadata's answer, or with End
 		if err := nodes.Prepare(ctx); err != nil && ctx.Err() == nil {
 			a.log.Debug("failed to create the secret for requests between nodes; the first request will retry", "err", err)
@@ -166,7 +166,11 @@ func (a *Admin) Begin(c front.Broker, g *auth.Gate, call auth.Call) {
 	if self := front.SelfIn(c.Cluster().Nodes()); !self.Witness { // a witness has no clients that could be locked out
 		g.MonitorBackends(ctx)
 	}
-	a.enforceBlocks(ctx, g)
+	stopped := a.enforceBlocks(ctx, g)
+	s.cancel = func() {
+		cancel()
+		<-stopped
+	}
 	a.side.Store(s)
 	a.watcher.Store(watch(c, a.events))
 }

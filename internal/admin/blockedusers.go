@@ -129,9 +129,9 @@ func stepsAfterBlock(g *auth.Gate, c front.Cluster, b *BlockResult) (steps []str
 }
 
 // enforceBlocks closes this node's connections and HTTP requests of blocked users, now and after each new block, until
-// ctx ends.
-func (a *Admin) enforceBlocks(ctx context.Context, g *auth.Gate) {
-	due := make(chan struct{}, 1)
+// ctx ends. The returned channel is closed when it has stopped.
+func (a *Admin) enforceBlocks(ctx context.Context, g *auth.Gate) <-chan struct{} {
+	due, stopped := make(chan struct{}, 1), make(chan struct{})
 	due <- struct{}{} // the listeners are already open
 	g.OnBlock(func() {
 		select {
@@ -140,6 +140,7 @@ func (a *Admin) enforceBlocks(ctx context.Context, g *auth.Gate) {
 		}
 	})
 	go func() {
+		defer close(stopped)
 		for {
 			select {
 			case <-ctx.Done():
@@ -154,4 +155,5 @@ func (a *Admin) enforceBlocks(ctx context.Context, g *auth.Gate) {
 			}
 		}
 	}()
+	return stopped
 }
