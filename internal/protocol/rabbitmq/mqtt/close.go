@@ -175,7 +175,7 @@ func (c *conn) release(operation *task) {
 	var request *session.Request
 	ctx, cancel = context.WithTimeout(s.ctx, drainTimeout)
 	defer cancel()
-	_ = await(ctx, func(done func(error)) { // the next connection waits until the consumers are detached
+	_ = front.AwaitDone(ctx, func(done func(error)) { // the next connection waits until the consumers are detached
 		c.locked(func() {
 			request = c.stateRequest(session.Disconnect)
 			c.dropSubscriptions()

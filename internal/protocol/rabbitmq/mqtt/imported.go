@@ -150,7 +150,7 @@ func (c *conn) consumeImported(ctx context.Context) {
 	options := model.ConsumerOptions{Attach: core.Attach{Messages: sessionCreditMin, Renew: true, Tag: "mqtt-" + c.clientID},
 		OnMessage: func(l *core.Lend) { c.deliverImported(consumer, l) }, OnCancel: func(error) {},
 		Describe: func(info *model.ConsumerInfo) { info.TimeoutMs = 0 }}
-	err := await(ctx, func(done func(error)) { c.locked(func() { consumer = c.openChannel().Consume(q, options, done) }) })
+	err := front.AwaitDone(ctx, func(done func(error)) { c.locked(func() { consumer = c.openChannel().Consume(q, options, done) }) })
 	for err == nil {
 		var info core.QueueInfo
 		info, err = front.Await(ctx, func(done func(core.QueueInfo, error)) { c.server.core.Queue().Inspect(q.Stream.ID, done) })

@@ -59,7 +59,7 @@ func (s *Server) nodeAlive(node session.Node) bool {
 func (s *Server) withdrawNode(ctx context.Context) {
 	if own := s.core.Streams().Lookup(nodeStream(s.self())); own != nil {
 		_ = retry(ctx, func() error {
-			return await(ctx, func(done func(error)) { s.core.Streams().Remove(own.Name, own.ID, done) })
+			return front.AwaitDone(ctx, func(done func(error)) { s.core.Streams().Remove(own.Name, own.ID, done) })
 		})
 	}
 }

@@ -129,7 +129,7 @@ func (n *laggingNode) addPeer(info core.NodeInfo) session.Node {
 func (n *laggingNode) removePeer(node session.Node) {
 	ctx, cancel := context.WithTimeout(n.t.Context(), 30*time.Second)
 	defer cancel()
-	n.must(await(ctx, func(done func(error)) { n.Streams().Remove(nodeStream(node), 0, done) }))
+	n.must(front.AwaitDone(ctx, func(done func(error)) { n.Streams().Remove(nodeStream(node), 0, done) }))
 }
 
 func (n *laggingNode) hasEviction(o session.Owner) bool {

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/declare"
 	"trine/internal/protocol/rabbitmq/interop"
 	"trine/internal/protocol/rabbitmq/model"
@@ -243,7 +244,7 @@ func (r *relay) createQueue(ctx context.Context, node core.NodeID) (*model.Queue
 			consumer.Skipped(l) // each subscriber counts its own deliveries
 			r.collect(l, q)
 		}}
-	err = await(ctx, func(done func(error)) { a.locked(func() { consumer = a.channel.Consume(q, options, done) }) })
+	err = front.AwaitDone(ctx, func(done func(error)) { a.locked(func() { consumer = a.channel.Consume(q, options, done) }) })
 	if err != nil {
 		r.lose(q)
 	}

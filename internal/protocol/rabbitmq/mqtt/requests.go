@@ -35,11 +35,11 @@ func retry(ctx context.Context, try func() error) error {
 	}
 }
 
-var await = front.AwaitDone
-
 // sync returns once this node's metadata includes every earlier change.
 func (s *Server) sync(ctx context.Context) error {
-	return retry(ctx, func() error { return await(ctx, func(done func(error)) { s.core.Cluster().SyncFor(0, done) }) })
+	return retry(ctx, func() error {
+		return front.AwaitDone(ctx, func(done func(error)) { s.core.Cluster().SyncFor(0, done) })
+	})
 }
 
 // change applies the changes that build returns, if there are any. After a failure, it updates this node's metadata
@@ -78,7 +78,7 @@ func (s *Server) bind(ctx context.Context, build func() []core.Change) error {
 	if err != nil || !unchanged {
 		return err
 	}
-	return retry(ctx, func() error { return await(ctx, s.core.Cluster().Confirm) })
+	return retry(ctx, func() error { return front.AwaitDone(ctx, s.core.Cluster().Confirm) })
 }
 
 // rounds combines concurrent requests for the same work. The zero value is ready to use.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/mqtt/session"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
 	"trine/internal/protocol/rabbitmq/topology"
@@ -232,7 +233,7 @@ func (n *laggingNode) setPolicy(clientID, definition string) {
 	n.t.Helper()
 	p := topology.Policy{VHost: "/", Name: clientID, Pattern: "^" + queueName(clientID) + "$", ApplyTo: "queues"}
 	n.must(json.Unmarshal([]byte(definition), &p.Definition))
-	n.must(await(n.t.Context(), func(done func(error)) { topology.SetPolicy(n, p, done) }))
+	n.must(front.AwaitDone(n.t.Context(), func(done func(error)) { topology.SetPolicy(n, p, done) }))
 }
 
 // failAppends makes the streams with a text in their name reject writes, until repair is called.

@@ -191,7 +191,7 @@ func (c *conn) consume(ctx context.Context, q *model.Queue, filter string) (*mod
 	}
 	for {
 		var consumer *model.Consumer
-		err := await(ctx, func(done func(error)) {
+		err := front.AwaitDone(ctx, func(done func(error)) {
 			c.locked(func() {
 				o := c.consumerOptions(filter)
 				o.OnCancel = func(err error) {

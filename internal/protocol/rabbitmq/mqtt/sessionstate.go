@@ -5,6 +5,7 @@ import (
 	"maps"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/mqtt/mapping"
 	"trine/internal/protocol/rabbitmq/mqtt/retained"
 	"trine/internal/protocol/rabbitmq/mqtt/session"
@@ -103,7 +104,7 @@ func (c *conn) afterCommit(then func()) {
 
 // commit returns once the current state is committed. The caller does not hold the lock.
 func (c *conn) commit(ctx context.Context) error {
-	return await(ctx, func(done func(error)) { c.locked(func() { c.afterCommit(func() { done(nil) }) }) })
+	return front.AwaitDone(ctx, func(done func(error)) { c.locked(func() { c.afterCommit(func() { done(nil) }) }) })
 }
 
 // commitIfDue starts a lazy commit, and returns when to call it again, or 0.
