@@ -140,7 +140,7 @@ func Body[B any](r *core.Response) (*B, *core.Error) {
 	if r.Err != nil {
 		return nil, r.Err
 	}
-	return nil, core.Fail("append", core.Unknown, "unexpected response from the leader")
+	return nil, core.Fail("send request", core.Unknown, "unexpected response from the leader: got %T, expected %T", r.Body, (*B)(nil))
 }
 
 // Decode returns a callback that passes the body of a response to done, or none and the error.

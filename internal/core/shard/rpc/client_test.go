@@ -58,6 +58,9 @@ func TestResponseGoesOnlyToTheProcessThatAsked(t *testing.T) {
 		}, core.Trimmed{Start: -1})(r)
 	}
 	equal(t, "responses", got, "[*core.Done -1 false <nil> -1 false *core.Trimmed 4 true]")
+	_, err := rpc.Body[core.ReadDone](&core.Response{Body: &core.Done{}})
+	equal(t, "body of another type", []any{err.Op, err.Kind == core.Unknown, err.Detail},
+		"[send request true unexpected response from the leader: got *core.Done, expected *core.ReadDone]")
 	n.RPC.Broadcast(&core.Held{})
 	equal(t, "broadcast", len(n.Take().Sends), 2)
 }
