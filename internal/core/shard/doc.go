@@ -86,7 +86,8 @@
 //
 // A component that keeps state for each replica declares a type Replica, which embeds the local.Replica. The type copyOf
 // has one field for each of these. A component never imports this package. If it needs another component that it cannot
-// import, it declares a small interface or takes a function, and state.go connects the two.
+// import, it declares a small interface or takes a function, and state.go connects the two. It may read the exported
+// fields of another component, but changes them only through that component's methods. Package lint checks this.
 //
 // To test a component, create it with a node from package shardtest. The tests in this package cover only the
 // interaction of several components.

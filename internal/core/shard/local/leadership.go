@@ -33,13 +33,16 @@ type Leadership struct {
 	confirmAt   core.Time
 }
 
-// Transfer is a leadership transfer in progress. Only package transfer changes it.
+// Transfer is a leadership transfer in progress.
 type Transfer struct {
 	To       core.DiskID
 	Deadline core.Time  // it is canceled at this time, unless it has been proposed
 	Proposed bool       // the metadata may already name the successor
 	Through  core.Index // the successor had the log up to here when it was proposed
 }
+
+// Propose records that the metadata is asked to name the successor, which has the log up to an index.
+func (t *Transfer) Propose(through core.Index) { t.Proposed, t.Through = true, through }
 
 // Lead makes the replica the leader in the epoch that its log reports. lease is the number of the node's lease.
 func (r *Replica) Lead(st *replica.Status, lease uint64) {

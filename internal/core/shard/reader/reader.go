@@ -109,11 +109,10 @@ func (d *Reader) answersHere(read *core.Read) bool {
 
 // avoidsHere reports whether a read should go to another node, because this follower is falling behind.
 func (d *Reader) avoidsHere(read *core.Read) bool {
-	own := &d.Peers.Verdict
-	if own.Penalty == 0 || !read.Copy || len(read.Parts) != 1 {
+	if d.Peers.Verdict.Penalty == 0 || !read.Copy || len(read.Parts) != 1 {
 		return false
 	}
-	r, def := d.replicas.Get(read.Parts[0].Stream), d.Meta.Stream(read.Parts[0].Stream)
+	own, r, def := d.Peers.Verdict, d.replicas.Get(read.Parts[0].Stream), d.Meta.Stream(read.Parts[0].Stream)
 	return r != nil && !r.Leads && def != nil && (own.Demoted || slices.Contains(own.Unreachable, def.Leader)) &&
 		slices.ContainsFunc(def.Members, func(m core.Member) bool { return m.Node != d.Self.Node && d.Peers.Reachable(m.Node) && d.healthy(m) })
 }

@@ -193,7 +193,8 @@ func (m *Manager) Advance(r *Replica) {
 		return
 	}
 	if r.Log.Yield(r.Now(), t.To); !t.Proposed {
-		if t.Through = r.match(t.To); t.Through >= m.required(r) {
+		if match := r.match(t.To); match >= m.required(r) {
+			t.Propose(match)
 			m.enqueue(r, t)
 		}
 	}
@@ -213,7 +214,7 @@ func (m *Manager) begin(r *Replica) (waits bool) {
 	r.dueAt = r.Now() + retryInterval
 	switch leased := m.Lease.Valid(r.Now()); {
 	case leased && to == m.unreachableSuccessor(r):
-		r.SetTransfer(&local.Transfer{To: to, Through: r.match(to)})
+		r.SetTransfer(&local.Transfer{To: to, Proposed: true, Through: r.match(to)})
 		r.cutEpoch = m.Peers.CutEpoch
 		r.Log.Yield(r.Now(), to)
 		m.enqueue(r, r.Transfer)
@@ -275,7 +276,6 @@ func (r *Replica) match(d core.DiskID) core.Index {
 }
 
 func (m *Manager) enqueue(r *Replica, t *local.Transfer) {
-	t.Proposed = true
 	leaves := r.Blocked() || r.Corrupt || m.dispensable(r, m.Self.Node)
 	m.batch = append(m.batch, proposal{r, t, catalog.Yielding{Stream: r.ID, Gen: r.Gen, Epoch: r.Epoch, To: t.To, Out: leaves}})
 }
