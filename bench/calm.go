@@ -150,7 +150,7 @@ func epochs(ctx context.Context) (map[string]int, error) {
 	return out, nil
 }
 
-// changed counts the epochs that began, and names the streams.
+// changed counts the epochs that began, and names the first 20 streams.
 func changed(before, after map[string]int) (n int) {
 	var names []string
 	for name, e := range after {
@@ -160,8 +160,8 @@ func changed(before, after map[string]int) (n int) {
 		}
 	}
 	slices.Sort(names)
-	for _, s := range names {
-		fmt.Println(" ", s)
+	for _, s := range names[:min(len(names), 20)] {
+		fmt.Fprintln(os.Stderr, " ", s)
 	}
 	return n
 }
@@ -189,7 +189,7 @@ func (c *cluster) logged(from time.Time) (catalog, dead int, err error) {
 			default:
 				continue
 			}
-			fmt.Printf("  node %d: %s\n", i+1, l.Text())
+			fmt.Fprintf(os.Stderr, "  node %d: %s\n", i+1, l.Text())
 		}
 		f.Close()
 	}

@@ -33,6 +33,8 @@ type cluster struct {
 	cores int    // GOMAXPROCS of Trine's nodes; 0 leaves the default
 	home  int    // index of the node on which a load creates its queue or RocketMQ topic
 
+	settings []string // additional flags of Trine's nodes, or lines of Kafka's or RabbitMQ's configuration
+
 	bucket      *s3test.Server     // for tiered storage, or nil
 	topicConfig map[string]*string // of the topics that kafkaTopic creates
 
@@ -141,7 +143,7 @@ func (c *cluster) startTrine(ctx context.Context) error {
 		if c.row.mqtt {
 			node.Enable = []string{"mqtt"}
 		}
-		p := node.Process(c.o.trine, flags...)
+		p := node.Process(c.o.trine, append(flags, c.settings...)...)
 		if c.bucket != nil {
 			p.Args, p.Env = append(p.Args, c.bucket.Flags()...), append(p.Env, c.bucket.Env()...)
 		}
@@ -163,11 +165,8 @@ func (c *cluster) script(ctx context.Context, args ...string) (string, error) {
 	if c.row.peer == "kafka" && c.row.version != "" {
 		cmd.Env = append(os.Environ(), "KAFKA_VERSION="+c.row.version)
 	}
-	if c.row.peer == "rabbitmq" && c.tls != nil {
-		cmd.Env = append(os.Environ(), "RABBITMQ_EXTRA_CONF="+c.rabbitMQTLSFile())
-	}
-	if c.row.peer == "rabbitmq" && c.row.mqtt {
-		cmd.Env = append(os.Environ(), "RABBITMQ_EXTRA_CONF="+c.rabbitMQMQTTFile())
+	if c.row.peer == "rabbitmq" {
+		cmd.Env = append(os.Environ(), "RABBITMQ_EXTRA_CONF="+c.rabbitMQFile())
 	}
 	// A file and no pipe: the peer's processes keep it open.
 	f, err := os.CreateTemp("", "trine-bench-*")
@@ -205,9 +204,12 @@ func (c *cluster) startPeer(ctx context.Context) error {
 		if c.tls != nil {
 			args = append(args, c.kafkaTLSOptions()...)
 		}
+		for _, setting := range c.settings {
+			args = append(args, "-c", setting)
+		}
 	}
-	if c.row.peer == "rabbitmq" && c.row.mqtt {
-		if err := c.configureRabbitMQForMQTT(); err != nil {
+	if c.row.peer == "rabbitmq" {
+		if err := c.configureRabbitMQ(); err != nil {
 			return err
 		}
 	}
@@ -225,6 +227,29 @@ func (c *cluster) startPeer(ctx context.Context) error {
 		c.stop()
 	}
 	return err
+}
+
+func (c *cluster) rabbitMQFile() string { return filepath.Join(c.dir, "rabbitmq.conf") }
+
+// configureRabbitMQ writes the file that RabbitMQ's script appends to the configuration of each node.
+func (c *cluster) configureRabbitMQ() (err error) {
+	var conf []byte
+	if file := os.Getenv("RABBITMQ_EXTRA_CONF"); file != "" { // the generated file takes its place
+		if conf, err = os.ReadFile(file); err != nil {
+			return err
+		}
+	}
+	lines := append([]string{string(conf)}, c.settings...)
+	if c.tls != nil {
+		lines = append(lines, c.rabbitMQTLSSettings()...)
+	}
+	if c.row.mqtt {
+		lines = append(lines, rabbitMQMQTTSettings...)
+	}
+	if err := os.MkdirAll(c.dir, 0o750); err != nil {
+		return err
+	}
+	return os.WriteFile(c.rabbitMQFile(), []byte(strings.Join(lines, "\n")+"\n"), 0o600)
 }
 
 // pids are the processes of the broker that run, of a peer's with all that they began.

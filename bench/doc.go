@@ -21,6 +21,20 @@
 // The features command compares the CPU time of one feature at a time, at its usual size and at ten times that size.
 // features.go lists the workloads. Each consists of rounds that fail unless the feature took effect.
 //
+// # Neighbors
+//
+// The neighbors command measures how much one heavy job delays other clients, on three nodes with the default failure
+// timeout:
+//
+//	bench/run neighbors                                        # all jobs of neighborsjobs.go
+//	bench/run -only trine -profile /tmp/profiles neighbors large   # keep the CPU profiles and execution traces
+//
+// A probe sends 500 messages per second through a quorum queue, and another through a Kafka topic (neighborsprobe.go).
+// They run alone for half of -span, and then beside the job until it ends, but for at least -span. The job's clients
+// run in a process with the lowest priority (neighborsgenerator.go). RabbitMQ runs the AMQP and MQTT jobs beside the
+// queue's probe, and Kafka runs the Kafka jobs beside the topic's. The longest step of an event loop is taken from
+// execution traces of all nodes, so the results include the cost of tracing (neighborswatch.go).
+//
 // # Serial sections
 //
 // A serial section is work that only one goroutine can run at a time. The ceiling command finds the busiest one:

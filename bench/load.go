@@ -82,6 +82,12 @@ type measured struct {
 	Acked99  float64 `json:"acknowledged_p99_ms,omitempty"` // from when it was due, too
 	Unowned  float64 `json:"unowned_ms,omitempty"`          // in a rebalance: the mean time in which a revoked partition has no consumer
 
+	// The figures of bench/run neighbors. Only the first of Trine's probes has the last two.
+	QuietP99    float64 `json:"quiet_p99_ms,omitempty"`
+	FreeCPU     float64 `json:"free_cpu,omitempty"` // share of all processors
+	LongestStep float64 `json:"longest_step_ms,omitempty"`
+	Elections   int     `json:"elections,omitempty"`
+
 	PerConnection float64 `json:"kb_per_connection,omitempty"` // resident memory, less that of the empty broker
 	Core          float64 `json:"percent_of_a_core,omitempty"`
 }

@@ -190,7 +190,7 @@ func main() {
 	if other := map[string]func(context.Context, *options, []string) error{
 		"streams": streamsMain, "calm": calmMain, "declare": declareMain, "queues": queuesMain, "features": featuresMain,
 		"backlog": backlogMain, "mirror": mirrorMain, "move": moveMain, "kafka-link": kafkaLinkMain, "standby": standbyMain,
-		"catchup": catchUpMain, "ceiling": ceilingMain, "tier": tierMain,
+		"catchup": catchUpMain, "ceiling": ceilingMain, "tier": tierMain, "neighbors": neighborsMain, generatorCommand: generatorMain,
 		"table": tableMain, "nodes": nodesMain, "bytes": bytesMain}[flag.Arg(0)]; other != nil {
 		if err := other(ctx, &o, flag.Args()[1:]); err != nil {
 			exit(ctx, err)
@@ -245,6 +245,7 @@ func usage() {
 	fmt.Fprintln(os.Stderr, "usage: bench [OPTION]... [ROW]...   (default: all rows)\n"+
 		"       bench table [ROW]...          the comparison table of docs/reference/BENCHMARKS.md, in Markdown\n"+
 		"       bench features [FEATURE]...   CPU time of each feature, at its usual size and at ten times that\n"+
+		"       bench neighbors [JOB]...      latency of a queue and a topic beside one heavy job at a time\n"+
 		"       bench nodes [OPTION]...       idle cost of a node in clusters of different sizes\n"+
 		"       bench bytes [OPTION]...       disk and network bytes per message\n"+
 		"       bench streams [OPTION]...     cost of many idle streams, and their failover time\n"+

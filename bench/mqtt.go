@@ -4,8 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
-	"os"
-	"path/filepath"
 
 	"golang.org/x/sync/errgroup"
 
@@ -44,15 +42,8 @@ func mqttRows() []*row {
 	return rs
 }
 
-func (c *cluster) rabbitMQMQTTFile() string { return filepath.Join(c.dir, "mqtt.conf") }
-
-// configureRabbitMQForMQTT makes RabbitMQ replicate persistent sessions, as Trine does by default.
-func (c *cluster) configureRabbitMQForMQTT() error {
-	if err := os.MkdirAll(c.dir, 0o750); err != nil {
-		return err
-	}
-	return os.WriteFile(c.rabbitMQMQTTFile(), []byte("mqtt.durable_queue_type = quorum\nlog.file.level = warning\n"), 0o644)
-}
+// rabbitMQMQTTSettings make RabbitMQ replicate persistent sessions, as Trine does by default.
+var rabbitMQMQTTSettings = []string{"mqtt.durable_queue_type = quorum", "log.file.level = warning"}
 
 // mqttPair is a publisher and the subscriber of its topic.
 type mqttPair struct {

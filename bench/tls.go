@@ -24,12 +24,13 @@ const (
 	tlsHostName  = "bench.invalid"
 	// tlsCipher is what Trine selects on a processor with AES instructions. The peers are restricted to it.
 	tlsCipher = tls.TLS_AES_128_GCM_SHA256
+
+	kafkaTLSListeners = "listeners=PLAINTEXT://127.0.0.@N:9092,CONTROLLER://127.0.0.@N:9093,SSL://127.0.0.@N:" + kafkaTLSPort
+	kafkaTLSProtocols = "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL"
 )
 
 // keyFile returns the path of the PEM file with the broker's private key and certificate.
 func (c *cluster) keyFile() string { return filepath.Join(c.dir, "tls.pem") }
-
-func (c *cluster) rabbitMQTLSFile() string { return filepath.Join(c.dir, "rabbitmq-tls.conf") }
 
 // prepareTLS writes the files that the broker needs for TLS, and sets the clients' configuration.
 func (c *cluster) prepareTLS() error {
@@ -37,28 +38,29 @@ func (c *cluster) prepareTLS() error {
 	if err != nil {
 		return err
 	}
-	c.tls = &tls.Config{RootCAs: x509.NewCertPool(), ServerName: tlsHostName, VerifyConnection: checkCipher}
-	c.tls.RootCAs.AppendCertsFromPEM(keyAndCert)
+	c.tls = clientTLSConfig(keyAndCert)
 	if err := os.MkdirAll(c.dir, 0o750); err != nil {
 		return err
 	}
-	if err := os.WriteFile(c.keyFile(), keyAndCert, 0o600); err != nil || c.trine || c.row.peer != "rabbitmq" {
-		return err
+	return os.WriteFile(c.keyFile(), keyAndCert, 0o600)
+}
+
+func clientTLSConfig(certificate []byte) *tls.Config {
+	config := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: tlsHostName, VerifyConnection: checkCipher}
+	config.RootCAs.AppendCertsFromPEM(certificate)
+	return config
+}
+
+// rabbitMQTLSSettings returns the lines of rabbitmq.conf that add a TLS listener.
+func (c *cluster) rabbitMQTLSSettings() []string {
+	return []string{
+		"listeners.ssl.v4 = 127.0.0.@N:" + amqpTLSPort,
+		"ssl_options.certfile = " + c.keyFile(),
+		"ssl_options.keyfile = " + c.keyFile(),
+		"ssl_options.verify = verify_none",
+		"ssl_options.versions.1 = tlsv1.3",
+		"ssl_options.ciphers.1 = " + tls.CipherSuiteName(tlsCipher),
 	}
-	var conf []byte
-	if file := os.Getenv("RABBITMQ_EXTRA_CONF"); file != "" { // the generated file takes its place
-		if conf, err = os.ReadFile(file); err != nil {
-			return err
-		}
-	}
-	return os.WriteFile(c.rabbitMQTLSFile(), fmt.Appendf(conf, `
-listeners.ssl.v4 = %s
-ssl_options.certfile = %s
-ssl_options.keyfile = %[2]s
-ssl_options.verify = verify_none
-ssl_options.versions.1 = tlsv1.3
-ssl_options.ciphers.1 = %s
-`, withPort(c.amqp[0], amqpTLSPort), c.keyFile(), tls.CipherSuiteName(tlsCipher)), 0o600)
 }
 
 // checkCipher rejects a connection whose encryption would not cost the same as that of the other broker.
@@ -99,8 +101,8 @@ func (c *cluster) trineTLSFlags(host string) []string {
 // kafkaTLSOptions returns the options of Kafka's script that add a TLS listener.
 func (c *cluster) kafkaTLSOptions() []string {
 	return []string{
-		"-c", "listeners=PLAINTEXT://127.0.0.@N:9092,CONTROLLER://127.0.0.@N:9093,SSL://127.0.0.@N:" + kafkaTLSPort,
-		"-c", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL",
+		"-c", kafkaTLSListeners,
+		"-c", kafkaTLSProtocols,
 		"-c", "ssl.keystore.type=PEM",
 		"-c", "ssl.keystore.location=" + c.keyFile(),
 		"-c", "ssl.cipher.suites=" + tls.CipherSuiteName(tlsCipher),

@@ -1,0 +1,196 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+)
+
+const (
+	queueReplayRate  = 100 << 20 // bytes per second
+	queueReplayBytes = 16 << 10  // of a message
+	backlogMessages  = 1_000_000
+	fanoutQueues     = 10_000
+	importExchanges  = 2000
+	importQueues     = 4000
+)
+
+// amqpJob returns the setup of a job that uses an amqpClient.
+func amqpJob(build func(ctx context.Context, r *jobRun, a *amqpClient) func(context.Context) error) jobSetup {
+	return func(ctx context.Context, r *jobRun) (work func(context.Context) error, err error) {
+		_, err = withAMQP(func(ctx context.Context, a *amqpClient) round {
+			work = build(ctx, r, a)
+			return nil
+		})(ctx, &r.featureRun)
+		return work, err
+	}
+}
+
+// ready returns the number of ready messages in a queue.
+func (a *amqpClient) ready(queue string) (int, error) {
+	q, err := a.publisher.QueueDeclarePassive(queue, true, false, false, false, nil)
+	return q.Messages, err
+}
+
+// awaitReady waits until a queue has that many ready messages.
+func (a *amqpClient) awaitReady(ctx context.Context, queue string, want int) error {
+	var n int
+	err := waitFor(ctx, time.Minute, 100*time.Millisecond, func(context.Context) (_ bool, err error) {
+		n, err = a.ready(queue)
+		return n == want, err
+	})
+	if err != nil {
+		return fmt.Errorf("queue %s has %d messages, expected %d: %w", queue, n, want, err)
+	}
+	return nil
+}
+
+// publishConfirmed sends one persistent message, and waits for its confirm.
+func (a *amqpClient) publishConfirmed(ctx context.Context, exchange, key string, body []byte) error {
+	confirm, err := a.publisher.PublishWithDeferredConfirm(exchange, key, false, false, amqp.Publishing{DeliveryMode: amqp.Persistent, Body: body})
+	if err != nil {
+		return err
+	}
+	if ok, err := confirm.WaitContext(ctx); !ok {
+		return fmt.Errorf("message was not confirmed: %w", cmp.Or(err, errors.New("nack")))
+	}
+	return nil
+}
+
+var replayQueue = amqpJob(func(ctx context.Context, r *jobRun, a *amqpClient) func(context.Context) error {
+	const rate = queueReplayRate / queueReplayBytes
+	queue, n := a.queue(fresh("replay"), "classic", nil), r.count(rate)
+	a.check(r.fill(ctx, queue, n, plain(queueReplayBytes)))
+	a.check(r.evictData(ctx))
+	return func(ctx context.Context) error {
+		at, i := clockOf(rate), int64(0)
+		return a.consume(ctx, queue, nil, n, func(*amqp.Delivery) (settlement, error) {
+			at.await(ctx, i-i%amqpAcks)
+			i++
+			return acknowledge, nil
+		})
+	}
+})
+
+var largeMessages = amqpJob(func(_ context.Context, r *jobRun, a *amqpClient) func(context.Context) error {
+	queue, n, body := a.queue(fresh("large"), "quorum", nil), r.count(largeRate), noise(largeBytes)
+	deliveries, err := a.consumer.Consume(queue, "", false, false, false, false, nil)
+	a.check(err)
+	return func(ctx context.Context) error {
+		return offer(ctx, n, largeRate, 1, 1, func(ctx context.Context, _ int) error {
+			if err := a.publishConfirmed(ctx, "", queue, body); err != nil {
+				return err
+			}
+			select {
+			case d := <-deliveries:
+				if len(d.Body) != largeBytes {
+					return fmt.Errorf("received %d bytes, expected %d", len(d.Body), largeBytes)
+				}
+				return d.Ack(false)
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		})
+	}
+})
+
+// fillBacklog returns a quorum queue with a million messages, of which all but the first have the given expiration.
+func fillBacklog(ctx context.Context, r *jobRun, a *amqpClient, expiration string) string {
+	queue, body := a.queue(fresh("backlog"), "quorum", nil), make([]byte, amqpBytes)
+	a.check(r.fill(ctx, queue, backlogMessages, func(i int) amqp.Publishing {
+		if i == 0 {
+			return amqp.Publishing{DeliveryMode: amqp.Persistent, Body: body}
+		}
+		return amqp.Publishing{DeliveryMode: amqp.Persistent, Body: body, Expiration: expiration}
+	}))
+	if a.err == nil {
+		a.check(a.awaitReady(ctx, queue, backlogMessages))
+	}
+	return queue
+}
+
+var purgeBacklog = amqpJob(func(ctx context.Context, r *jobRun, a *amqpClient) func(context.Context) error {
+	queue := fillBacklog(ctx, r, a, "")
+	return func(ctx context.Context) error {
+		if n, err := a.publisher.QueuePurge(queue, false); err != nil || n != backlogMessages {
+			return errors.Join(err, fmt.Errorf("purged %d of %d messages", n, backlogMessages))
+		}
+		return a.awaitReady(ctx, queue, 0)
+	}
+})
+
+// expireBacklog relies on the rule that messages expire only at the head of a queue. The first message has no TTL, so
+// all others expire when it is taken.
+var expireBacklog = amqpJob(func(ctx context.Context, r *jobRun, a *amqpClient) func(context.Context) error {
+	queue := fillBacklog(ctx, r, a, "100")
+	return func(ctx context.Context) error {
+		if n, err := a.ready(queue); err != nil || n != backlogMessages {
+			return errors.Join(err, fmt.Errorf("only %d of %d messages were left when the job began", n, backlogMessages))
+		}
+		if _, _, err := a.consumer.Get(queue, true); err != nil {
+			return err
+		}
+		return a.awaitReady(ctx, queue, 0)
+	}
+})
+
+// definitions returns a definitions file with fanout exchanges, and classic queues that are bound to them in turn.
+func definitions(exchanges, queues int) []byte {
+	var es, qs, bs []object
+	for i := range exchanges {
+		es = append(es, object{"vhost": "/", "name": definedExchange(i), "type": "fanout", "durable": true, "auto_delete": false,
+			"internal": false, "arguments": object{}})
+	}
+	for i := range queues {
+		qs = append(qs, object{"vhost": "/", "name": definedQueue(i), "durable": true, "auto_delete": false,
+			"arguments": object{"x-queue-type": "classic"}})
+		bs = append(bs, object{"vhost": "/", "source": definedExchange(i % exchanges), "destination": definedQueue(i),
+			"destination_type": "queue", "routing_key": "", "arguments": object{}})
+	}
+	b, _ := json.Marshal(object{"exchanges": es, "queues": qs, "bindings": bs}) // never fails
+	return b
+}
+
+func definedExchange(i int) string { return fmt.Sprint("defined-exchange-", i) }
+func definedQueue(i int) string    { return fmt.Sprint("defined-queue-", i) }
+
+var importDefinitions = amqpJob(func(_ context.Context, r *jobRun, a *amqpClient) func(context.Context) error {
+	file := definitions(importExchanges, importQueues)
+	r.verify = func(ctx context.Context) error {
+		if err := a.publishConfirmed(ctx, definedExchange(importExchanges-1), "", nil); err != nil {
+			return err
+		}
+		return a.awaitReady(ctx, definedQueue(importQueues-1), 1)
+	}
+	return func(ctx context.Context) error { return r.manage(ctx, http.MethodPost, "/api/definitions", file) }
+})
+
+var fanOut = amqpJob(func(ctx context.Context, r *jobRun, a *amqpClient) func(context.Context) error {
+	exchange, n, body := definedExchange(0), r.count(1), make([]byte, amqpBytes)
+	a.check(a.publisher.ExchangeDeclare(exchange, "fanout", true, false, false, false, nil))
+	// Unlike an import, a declaration places the queue on the client's node in both brokers.
+	a.check(offer(ctx, declarers, unpaced, 1, declarers, func(ctx context.Context, first int) error {
+		ch, err := a.conn.Channel()
+		for i := first; err == nil && i < fanoutQueues; i += declarers {
+			_, err = ch.QueueDeclare(definedQueue(i), true, false, false, false, amqp.Table{"x-queue-type": "classic"})
+			err = cmp.Or(err, ch.QueueBind(definedQueue(i), "", exchange, false, nil), ctx.Err())
+		}
+		return err
+	}))
+	a.check(a.publishConfirmed(ctx, exchange, "", body)) // a queue's first message may create its files
+	r.verify = func(ctx context.Context) (err error) {
+		for i := 0; err == nil && i < fanoutQueues; i += 99 {
+			err = a.awaitReady(ctx, definedQueue(i), n+1)
+		}
+		return err
+	}
+	return func(ctx context.Context) error {
+		return offer(ctx, n, 1, 1, 1, func(ctx context.Context, _ int) error { return a.publishConfirmed(ctx, exchange, "", body) })
+	}
+})
