@@ -14,7 +14,7 @@ import (
 	"trine/internal/drill/rows"
 )
 
-// rowsCommand is the drill that docs/MODES.md compares with RabbitMQ.
+// rowsCommand is the drill that fails the leader of a classic, a mirrored and a quorum queue.
 func rowsCommand() *cobra.Command {
 	var o rows.Options
 	var faults []string

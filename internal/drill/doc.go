@@ -19,6 +19,7 @@
 // Each protocol has a workload: kafka.go, amqp.go, amqp10.go, stream.go, mqtt.go and rocket.go. The RabbitMQ clients do
 // not reconnect by themselves, so sessions.go does that for them. The RocketMQ clients come from package rocketclient.
 // The tests also run the drills with Apache's Go client, which the binary does not link (rocketlibrary.go).
+// The modes with Kafka transactions also send 10% of their Produce and EndTxn requests again, up to 2 s later.
 //
 // # Partial faults
 //
