@@ -73,52 +73,50 @@ func (s *Scanner) AppendSimilar(dst []byte, limit int) (_ []byte, n int) {
 	}
 	first := int(s.Offset-s.w.h.Base) + 1
 	last := min(first+min(limit, int(s.left)), shortVarintEnd)
-	from, to, delta := s.to, len(dst), first
-	for dst = dst[:cap(dst)]; delta < last; delta++ {
-		start, length, end := similarRecord(s.body, from, delta)
-		if start+length+len(s.Headers) != end || end > len(s.body) || length+4 > len(dst)-to ||
-			!equalShort(s.body[start+length:end], s.Headers) {
-			break
-		}
-		binary.BigEndian.PutUint32(dst[to:], uint32(length))
-		copy(dst[to+4:], s.body[start:start+length])
-		from, to = end, to+4+length
-	}
-	n = delta - first
-	s.Offset, s.to, s.left = s.Offset+core.Offset(n), from, s.left-int32(n)
-	return dst[:to], n
+	unread, unused, n := copySimilar(dst[len(dst):cap(dst)], s.body[s.to:], s.Headers, first, last)
+	s.Offset, s.to, s.left = s.Offset+core.Offset(n), len(s.body)-unread, s.left-int32(n)
+	return dst[:cap(dst)-unused], n
 }
 
 // shortVarintEnd is the lowest number whose varint has more than two bytes.
 const shortVarintEnd = 1 << 13
 
-// similarRecord locates the value and the end of the record at b[i:]. The end is -1 unless the record has no
-// attributes, no timestamp delta, the given offset delta, no key, and lengths below shortVarintEnd.
-func similarRecord(b []byte, i, delta int) (start, length, end int) {
-	if len(b)-i < 10 {
-		return 0, 0, -1
+// copySimilar copies the values of the records in src with the offset deltas from first up to last. It stops at a
+// record with attributes, a timestamp delta, a key, other headers, or a length from shortVarintEnd on. It returns how
+// much is left of src and dst, and the number of records.
+//
+// This loop is the largest part of a stream consumer's CPU time outside the kernel. Splitting it into functions makes
+// it a quarter slower.
+func copySimilar(dst, src, headers []byte, first, last int) (unread, unused, n int) {
+	delta := first
+	for ; delta < last && len(src) >= 10; delta++ {
+		size, word, i := uint64(src[0]), binary.LittleEndian.Uint64(src[1:]), 1
+		if size >= 0x80 {
+			size, word, i = size&0x7f|word&0xff<<7, binary.LittleEndian.Uint64(src[2:]), 2
+		}
+		end := i + int(size>>1)
+		// The bytes up to the value's length are known, so they are compared instead of decoded.
+		var wrong uint64
+		if d := uint64(delta); d < 0x40 {
+			wrong, word, i = word&(1<<32-1)^(d<<17|1<<24), word>>32, i+4
+		} else {
+			wrong, word, i = word&(1<<40-1)^(d&0x3f<<17|0x80<<16|d>>6<<24|1<<32), word>>40, i+5
+		}
+		varint := word & 0xff
+		if i++; varint >= 0x80 {
+			varint, i = varint&0x7f|word>>8&0xff<<7, i+1
+		}
+		wrong |= (size | varint) & (1<<14 | 1) // a third byte, or a negative number
+		length := int(varint >> 1)
+		if wrong != 0 || i+length+len(headers) != end || end > len(src) || 4+length > len(dst) ||
+			!equalShort(src[i+length:end], headers) {
+			break
+		}
+		binary.BigEndian.PutUint32(dst, uint32(length))
+		copy(dst[4:4+length], src[i:i+length])
+		src, dst = src[end:], dst[4+length:]
 	}
-	prefix := (*[10]byte)(b[i:])
-	size, word := uint64(prefix[0]), binary.LittleEndian.Uint64(prefix[1:])
-	if i++; size >= 0x80 {
-		size, word, i = size&0x7f|word&0xff<<7, binary.LittleEndian.Uint64(prefix[2:]), i+1
-	}
-	end = i + int(size>>1)
-	// The bytes up to the value's length are known, so they are compared instead of decoded.
-	var wrong uint64
-	if d := uint64(delta); d < 0x40 {
-		wrong, word, i = word&(1<<32-1)^(d<<17|1<<24), word>>32, i+4
-	} else {
-		wrong, word, i = word&(1<<40-1)^(d&0x3f<<17|0x80<<16|d>>6<<24|1<<32), word>>40, i+5
-	}
-	n := word & 0xff
-	if i++; n >= 0x80 {
-		n, i = n&0x7f|word>>8&0xff<<7, i+1
-	}
-	if wrong|(size|n)&(1<<14|1) != 0 { // a third byte, or a negative number
-		return 0, 0, -1
-	}
-	return i, int(n >> 1), end
+	return len(src), len(dst), delta - first
 }
 
 // equalShort compares slices of equal length. It avoids a call for the eight bytes of one minimal header.
