@@ -115,6 +115,9 @@ type Read struct {
 	Polling bool
 	// Identify requests ReadAnswer.Entries. It requires Here.
 	Identify bool
+	// Map declares that the caller only passes the batches to a socket, so they may be MappedBatches. It requires
+	// Borrow and Here, and is not sent to other nodes.
+	Map bool
 }
 
 // ReadPart is one stream's share of a Read.

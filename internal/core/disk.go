@@ -50,6 +50,9 @@ type Load struct {
 	Uploaded bool   // the bucket has the batch at From, so damage to it is an error, but no loss
 	Lent     *Lent  // takes the memory of the data; nil: it is nobody's
 
+	// Map allows the data to lie in a mapped file. It requires Lent, and a load by offset.
+	Map bool
+
 	// Positions, if it is not nil, receives the position of each entry's data in its file.
 	Positions *[]int64
 
@@ -71,7 +74,28 @@ func (r StoredRecord) End() int64 { return r.Position + int64(r.Length) }
 
 // Lent is memory that a disk lent for what it read. Who is done with all of it may say so, and it
 // is used again: new memory costs more than reading into it. Who does not leaves it as any other.
-type Lent struct{ Back []func() }
+type Lent struct {
+	Back   []func()
+	Mapped MappedBatches // nil unless the data lies in a mapped file; see Read.Map
+}
+
+// MappedBatches are verified batches that lie in a memory-mapped file. Go code must never read their bytes, because a
+// page fault can crash or freeze the process. Only an ordinary system call may, while the caller references this value.
+type MappedBatches interface {
+	// Header returns a verified copy of a batch's header, or nil if the batch is not one of these.
+	Header(batch []byte) []byte
+	// Detach replaces the parts that lie in these batches with copies in ordinary memory. It fails if the file has lost
+	// any of the batches, in which case a system call may have read wrong bytes from them. It can wait for the disk.
+	Detach(parts [][]byte) error
+}
+
+// MappedHeader returns the header of a batch that lies in a mapped file, or nil if the batch is in ordinary memory.
+func (l *Lent) MappedHeader(batch []byte) []byte {
+	if l == nil || l.Mapped == nil {
+		return nil
+	}
+	return l.Mapped.Header(batch)
+}
 
 // Free gives the memory back. Nobody may read it from here on.
 func (l *Lent) Free() {

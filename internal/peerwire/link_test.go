@@ -30,7 +30,7 @@ var stays = map[reflect.Type][]string{
 	reflect.TypeFor[core.Settle]():     {"To", "Token"},
 	reflect.TypeFor[core.Error]():      {"Err"},
 	reflect.TypeFor[core.Record]():     {"HasPriority"},
-	reflect.TypeFor[core.Read]():       {"Borrow", "FailFast", "Polling", "Identify"},
+	reflect.TypeFor[core.Read]():       {"Borrow", "FailFast", "Polling", "Identify", "Map"},
 	reflect.TypeFor[core.ReadAnswer](): {"Lent", "Entries"},
 	reflect.TypeFor[core.Enter]():      {"Txn"},
 	reflect.TypeFor[core.SurveyAsk]():  {"From", "Unsettled"},

@@ -14,7 +14,7 @@ func AvailableBytes(r *core.Read, answers []core.ReadAnswer) int {
 		}
 		returned += size
 		if size > 0 {
-			h, _ := Parse(a.Batches[len(a.Batches)-1]) // a damaged batch only ends the wait early
+			h, _ := ParseLent(a.Lent, a.Batches[len(a.Batches)-1]) // a damaged batch only ends the wait early
 			next = h.Next()
 		}
 		if r.Stable {

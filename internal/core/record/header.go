@@ -106,7 +106,18 @@ func broken(op string, cause error, detail string, args ...any) error {
 
 // Parse gives the header of the batch at the start of b. It checks the magic and
 // that b holds as many bytes as the batch says it has, not the checksum.
-func Parse(b []byte) (Header, error) {
+func Parse(b []byte) (Header, error) { return parse(b, len(b)) }
+
+// ParseLent is like Parse for a batch in the memory of l, which may be nil. It does not read a mapped batch.
+func ParseLent(l *core.Lent, batch []byte) (Header, error) {
+	if header := l.MappedHeader(batch); header != nil {
+		return parse(header, len(batch))
+	}
+	return Parse(batch)
+}
+
+// parse returns the header at the start of b, which is the beginning of size bytes.
+func parse(b []byte, size int) (Header, error) {
 	if len(b) < HeaderSize {
 		if len(b) > atMagic && b[atMagic] != MagicNow {
 			return Header{}, broken("parse batch", ErrMagic, "magic %d", int8(b[atMagic]))
@@ -133,8 +144,8 @@ func Parse(b []byte) (Header, error) {
 		return h, broken("parse batch", ErrMagic, "magic %d", h.Magic)
 	case h.Length < lengthMin:
 		return h, broken("parse batch", ErrForm, "length %d", h.Length)
-	case int64(h.Length) > int64(len(b)-atEpoch):
-		return h, broken("parse batch", ErrShort, "declared length %d, got %d bytes", h.Length, len(b)-atEpoch)
+	case int64(h.Length) > int64(size-atEpoch):
+		return h, broken("parse batch", ErrShort, "declared length %d, got %d bytes", h.Length, size-atEpoch)
 	case h.LastDelta < 0 || h.Count < 0 || int64(h.Count) > int64(h.LastDelta)+1:
 		return h, broken("parse batch", ErrForm, "%d records, last offset delta %d", h.Count, h.LastDelta)
 	}

@@ -279,7 +279,7 @@ func (d *Reader) loadPart(q *request, i int, r *Replica, limit core.Offset, byte
 	}
 	uploaded := r.onlyUploaded(from)
 	l := core.Load{Stream: r.ID, From: from, BytesMax: bytesMax, FirstMax: firstMax, Lent: a.Lent,
-		Uploaded: uploaded, Past: r.SkipsDamage() && !uploaded}
+		Map: q.Map, Uploaded: uploaded, Past: r.SkipsDamage() && !uploaded}
 	d.load(l, func(entries []core.Entry, err error) {
 		switch kind := core.KindOf(err); {
 		case firstMax > 0 && kind == core.TooLarge:
