@@ -1,7 +1,7 @@
 // Package lint contains the tests that enforce the project's source rules: allowed imports, the purity of
 // deterministic packages, no protocol names in the lower layers, the ownership of state in core/shard, size limits,
-// package comments, and valid references in the docs. Start with rules_test.go. Each rule has a test with a planted
-// violation, which proves that the rule can fail.
+// package comments, valid references in the docs, and the list of dependencies. Start with rules_test.go. Each rule has
+// a test with a planted violation, which proves that the rule can fail.
 //
 // The tests parse the source files themselves. If they called the go command, the test cache would not notice
 // changed files, and would hide new violations.
