@@ -16,6 +16,10 @@
 //	run           the lifetime of one node process
 //	session       the producer identity under which a run numbers its writes, so that retries are deduplicated
 //	lend          a delivery that the consumer has not acknowledged yet
+//	hold, held    of an entry: to be committed
+//	Enter         the message that takes a batch to its stream's leader; Entered is the result
+//	road          a write path, which either flushes each write (FlushEach) or does so later (FlushLazy)
+//	lane          a connection between two nodes; together, their connections form a link
 //
 // This package imports only fmt. Its subpackages implement the broker's logic, and they are pure: they use no clock,
 // random numbers, goroutines or I/O. None of them knows a client protocol.

@@ -55,5 +55,28 @@
 // leader applies it to its group, and reports the actual voters with an InSync command. The catalog does not record
 // the leader of such a stream; the first member is the preferred leader.
 //
+// # Placement
+//
+// Each step of a plan evens out the load between two nodes (plan.go, balance.go). Its command lists the chosen nodes, so
+// a later release can change the algorithm without changing how commands are applied. The priorities are, in order:
+//
+//   - Spread the replicas and voters over zones (voters.go, repair.go).
+//   - Spread the partitions of each topic over the nodes (spread.go). Streams named NAME/NUMBER count as one topic.
+//   - Balance the total numbers of replicas and leaders.
+//
+// The second member of a stream is the preferred successor of its leader. Streams get different successors, so that a
+// failed node's load is spread over the cluster (successors.go).
+//
+// With two sites and a witness, a Raft group with 3 or 5 replicas gets an extra one, so that neither site has a majority
+// by itself (core.Layout).
+//
+// Apply does not check whether a membership change is safe. The proposing node must therefore reject any change that
+// would leave a stream without a live replica (preview.go).
+//
 // Automatic repair (autorepairplan.go) chooses the replacement node with the planner of plan.go.
+//
+// # Terms
+//
+//	HandOver, Yield  the commands that transfer leaderships
+//	hurt             corrupt
 package catalog

@@ -14,6 +14,18 @@
 // receiver delays acknowledgments to enforce its memory budget and its rate limit. It writes entries in batches, and
 // leaves at least half of the disk's time to clients.
 //
+// A piece has 8 to 256 KiB, and a larger entry is sent in fragments. Streams take turns of 4 MiB. The receiver writes up
+// to 1 MiB at a time, and large transfers bypass the write-ahead log.
+//
+// A window grows until the queuing delay reaches a target, and shrinks above it. If live traffic keeps a link full, a
+// transfer slows down but does not stop. The target is the largest of these values:
+//
+//   - A quarter of the round-trip time.
+//   - The jitter of the round trips, so that overloaded nodes do not starve a transfer. Above a round-trip time of 20 ms,
+//     the time to send 16 KiB at the window's rate is added, so that a slow link does not go idle between bursts of live
+//     traffic.
+//   - 0.5 ms, or 5 ms if no client has written to the sender's node for a second.
+//
 // Releases before 0.5.0 send one piece of whole entries for each request, and no acknowledgments. Both types
 // recognize such a peer by its messages. The receiver then limits the requests in flight itself (receiver.go).
 //

@@ -19,11 +19,18 @@
 //	on probation         it has recovered recently                      lowest above 0
 //	isolated             no contact with a majority of the voters       none: the others fence it
 //
-// A node is demoted only while a majority of the nodes is measurably faster, so disks that are
-// all equally slow move no leadership. The probation doubles with each relapse.
+// A node is demoted only while a majority of the nodes is measurably faster: three times as fast
+// as a stalled disk, or four times as fast as a slow one. Disks that are all equally slow thus move
+// no leadership. While any disk appears slow, idle nodes flush a probe file, so that their latency
+// is available for this comparison. The probation doubles with each relapse.
 //
 // A link whose heartbeats pass but whose data does not is closed (stall.go), and then counts like
-// any other broken link.
+// any other broken link. A connection is stalled while bytes are due, the receiver is waiting for
+// them, and none arrive. Time counts only while another connection of the link makes progress, so a
+// paused process is not a stall. After 350 ms, the receiver reports the peer as overdue. The other
+// nodes then probe their own links to both ends, in both directions, to find the same fault on idle
+// links before leaderships move there. After four probes, a busy link is probed only once per
+// minute, so that probes do not add to congestion.
 //
 // The detector only proposes. Safety comes from epochs, logs and the lease, so a wrong verdict
 // costs a leadership transfer and never a message. The package is pure: the caller passes the time.

@@ -9,6 +9,11 @@
 // Each node has both roles. [Holder] is its own lease, and [Grantor] is the support that it gives to others.
 // [Timeout] decides how long that support lasts, also while the cluster's failure timeout changes.
 //
+// The second step of such a change waits until every node has applied the first one or is fenced. A
+// decrease then also waits for the old timeout. If two changes overlap, the new one keeps the shorter
+// lease and the longer wait. The progress is in the metadata, so the next metadata leader completes an
+// interrupted change. All nodes follow the rules of [Timeout], because any node can become a voter.
+//
 // The lease gates deliveries, reads, and acknowledgements that not all in-sync replicas back. Stored data
 // is protected by epochs and logs, never by the lease.
 //

@@ -33,11 +33,18 @@
 // or given up is neither ready nor delivered until that is committed. Dead-lettering begins only after the commit;
 // forward.go describes its retries.
 //
+// A queue reports that it is empty only after all earlier publishes have been applied ([Queue.Coming]).
+//
 // # Priorities and tracked returns
 //
 // The leader keeps ready messages in one "lane" per priority (priority.go). With core.QueueOptions.TrackReturns,
 // returned messages have a lane above all others, and their order, counters, retry time and annotations are facts
 // (returns.go).
+//
+// # Following another cluster
+//
+// A following queue receives its source's state as ranges of offsets (adoption.go). Adopting a state only settles
+// messages or raises their counts, so it is safe to repeat.
 //
 // # Encoding
 //

@@ -24,4 +24,37 @@
 // also docs/internals/REPLICATION.md.
 //
 // A vote request must pass lease.Grantor.MayVote and the checks in raft.go before Raft decides on it.
+//
+// After it has voted, a member waits up to 2 s for the result, so that the votes can be flushed. A vote is flushed in
+// every mode. A replica that may have lost the end of its log does not vote until a leader has confirmed that the log is
+// complete (repair.go).
+//
+// A witness would block an election if its log were longer than those of the surviving replicas. The leader therefore
+// sends it an entry only after the replicas that could become leader have flushed it (witness.go).
+//
+// # Idle groups
+//
+// A Raft group quiesces after one second without work, unless a member is down. The leader notifies the members. One that
+// misses this may start an election, and the leader then repeats the notification (Remind). After another 10 s, the Raft
+// state is freed, and the next write begins with an election. The leader of a queue with messages keeps its state,
+// because an election discards pending requeue requests.
+//
+// # Followers that lag
+//
+// On a slow link, a leader does not resend entries merely because they are unacknowledged. It sends an empty append, and
+// resends only if the follower rejects that. This requires that all appends of a stream use the same connection.
+//
+// Under steady load, a distant follower never has every committed entry. Once its lag is below 400 ms and has stopped
+// shrinking quickly, the leader delays commits until the follower has joined the in-sync set (join.go).
+//
+// A follower counts as caught up only after it has acknowledged a target: the end of the leader's log when that was
+// elected, or when their nodes reconnected (progress.go). A group that resumes from idle needs no target, because all
+// members had the whole log. The leader also measures how long each follower and the commit index have not advanced.
+// These timers continue after a reconnection, because a path that drops data breaks its connections repeatedly.
+//
+// # Terms
+//
+//	quiet, rest  quiesced
+//	hurt         corrupt, or possibly incomplete
+//	yield        to transfer the leadership
 package replica

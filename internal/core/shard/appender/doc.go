@@ -10,4 +10,12 @@
 // A quiesced Raft group has no leader at the moment that a batch wakes it. A client's own batch then waits for the
 // election, because some clients take seconds to look for a new leader. The producers of a tiered stream are slowed by
 // delaying their acknowledgments, since every front end stops reading from a client with too many unacknowledged bytes.
+//
+// A named producer's records form a batch of their own, with the ID that the sender expects and the new ID. If the stream
+// has another ID, the batch fails with core.Conflict, and so do all later batches of that sender. Stored offsets are
+// entries that use no offsets. The leader answers a query for IDs or offsets from its whole log, once that part is
+// committed. A reported ID acknowledges the messages that it covers, so a publisher's query also waits for the stream's
+// minimum number of zones.
+//
+// Messages expire by the leader's clock, so the timestamps of a queue's batch from another node are adjusted to it.
 package appender

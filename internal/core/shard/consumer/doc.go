@@ -10,4 +10,10 @@
 // lease, because the leader may have given those messages to another consumer.
 //
 // Acknowledgments are sent only when all consumers of the queue are registered, and are resent until they are committed.
+//
+// A registration, also called an attachment, is identified by the node's process, the consumer's ID and its number. If
+// the leader has let it expire, the node registers the consumer again. The consumer keeps its unacknowledged messages,
+// except those that were delivered to another consumer in the meantime. It has lost its queue if an exclusive consumer
+// now locks it out, or if another one has become the single active consumer while it has unacknowledged messages. Its
+// connection is then closed, so that its client library recovers.
 package consumer

@@ -7,6 +7,19 @@
 // A new leader delivers no message that a consumer on a live node may still have, and admits no new consumer before the
 // existing ones. Only the remaining unacknowledged messages are redelivered. Delivering needs the node's lease.
 //
+// The new leader waits for up to one failure timeout, but not for a node that was declared failed. It does wait for a
+// node that only it cannot reach, because that node may still deliver what the previous leader sent. Admitting no new
+// consumer protects an exclusive one. For a single active consumer, each registration has the consumer's position in the
+// order of arrival and whether it was active, and the leader restores both.
+//
+// The registrations of an unreachable node expire after the failure timeout plus 2 s, and those of a fenced node at once.
+// The leader then refuses their acknowledgments. An auto-delete or expiring queue waits up to 15 s for such a consumer,
+// unless its process has ended.
+//
+// A busy queue appends acknowledgments together with the next messages, but at most 3 ms after the previous ones. It does
+// so only if, in the last 100 ms, a consumer has sent an acknowledgment before its previous one was committed. Further
+// deliveries and rejections are not delayed.
+//
 // A queue with one replica applies entries before they are flushed. After a crash, their offsets can be reused, so only
 // the consumers on the leader's own node may see them early:
 //

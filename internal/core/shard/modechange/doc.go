@@ -8,4 +8,9 @@
 // The same commands let an operator force one replica of a Raft group to continue without its lost majority. That replica
 // ignores its group, and reports where its log ends instead of appending a seal. It then leads a generation alone, and
 // changes back to a Raft group of one. If the majority returns in time, the change ends as usual and nothing is lost.
+//
+// After a seal, the leader accepts no writes, and new messages wait on the nodes that received them. Once the seal is
+// committed, the leader waits up to 40 ms for the other live replicas to receive it. A new leader appends a second seal,
+// so that entries after the first one are not dropped. The next generation also begins a new epoch, and a replica delays
+// or rejects replication messages from another generation.
 package modechange

@@ -10,4 +10,7 @@
 //
 // Followers learn the commit index with the next entries, so after the last entry they would lack it until the next
 // heartbeat. A leader therefore sends it as soon as its stream is briefly idle. A busy stream needs no such message.
+//
+// A node ticks at most [TicksMax] replicas in one heartbeat, so the Raft timers of more replicas run slower. This does
+// not delay the detection of a failed node, which uses the nodes' heartbeats.
 package quiesce

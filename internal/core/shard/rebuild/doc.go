@@ -14,4 +14,14 @@
 //
 // Before a replica without its local retention gets in sync, the metadata marks it as partial, so that no move drops a
 // replica that has those records. A backfill gives way to clients: if it does not fit, it deletes what it has fetched.
+//
+// The mark is removed when the backfill is on disk, when the local retention has passed the missing records, or when no
+// other replica has them. A replica stays in sync during a backfill.
+//
+// A catch-up skips uploaded entries, unless the leader's disk has everything that the replica lacks. Each piece says
+// where the sender's disk begins, so a replica never mistakes released records for a gap in the log.
+//
+// From cluster version 10, appends of committed entries from the tail also use the window of package catchup, if the
+// follower is not in sync or lags by at least a second. Otherwise, each stream would put up to 4 MiB in front of the live
+// traffic. These appends take precedence over other pieces, and the operator's rate limit does not apply to them.
 package rebuild

@@ -11,8 +11,8 @@
 //
 //   - A stream that cannot commit without full disks rejects new messages at its leader, before the disks do.
 //   - Its replicas store the batches that were already accepted in the first half of the reserve.
-//   - Streams with the state of consumers keep accepting batches. They may use the first half of the reserve, and another
-//     quarter while they cannot commit without full disks.
+//   - Streams with the state of consumers (interop.Idiom.ConsumerState) keep accepting batches. They may use the first
+//     half of the reserve, and another quarter while they cannot commit without full disks.
 //
 // A checkpoint lets the entries below it leave memory. It is due when the tail exceeds Disk.TailBytes, when it exceeds its
 // share of Disk.TailsBytes, or when it is old, because the disk deletes and compacts only what a checkpoint covers.

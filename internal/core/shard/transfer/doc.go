@@ -11,6 +11,15 @@
 // A transfer loses no acknowledged entry, and needs the node's lease but not its disk. The exception is a leader that is
 // cut off. It does not wait for its in-sync successor, so it loses as much as a failover would.
 //
-// A leader that stays may instead stop waiting for an unhealthy follower ([Manager.Exclusion]). Before a node stops, it
-// transfers everything that it leads ([Manager.Shutdown]).
+// A leader is cut off if it cannot reach as many replicas or zones as the stream requires. Its successor is then an
+// in-sync follower that it cannot reach. A leader that has lost its links to several nodes within 10 s is likely to be
+// declared failed next. It therefore transfers its leadership instead of becoming the only in-sync replica, provided that
+// this loses no acknowledged entry.
+//
+// A leader that stays may instead stop waiting for a follower ([Manager.Exclusion]): one that is demoted, or one that is
+// unreachable while no other replica is better suited to lead. The stream must keep its minimum of in-sync replicas and
+// zones, and at least two replicas if the follower is only slow.
+//
+// Before a node stops, it transfers everything that it leads ([Manager.Shutdown]). One metadata command covers all
+// leader-follower streams, whereas each Raft group needs its own transfer.
 package transfer

@@ -8,4 +8,8 @@
 //	           ▲          │         (no leader)     ▲
 //	           └──────────┴─────────────────────────┘ another node is or was the leader
 //	      unknown write outcome, or panic
+//
+// Clients can still reach a leader that has been replaced. A leader therefore responds only if its node has a valid
+// lease, or if it has committed a write since the request arrived (proof.go). A response that is safe to send in any case
+// sets Reply.Unproved.
 package host

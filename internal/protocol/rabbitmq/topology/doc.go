@@ -13,4 +13,7 @@
 //
 // A queue has no document of its own. A binding records the stream and the exchange revision that it was created
 // for, so a stale binding never applies to a later queue or exchange with the same name.
+//
+// Each stateful exchange has its own stream (store.go). A delayed message is stored as an expiring message in a queue
+// without consumers, so it survives a node failure.
 package topology
