@@ -32,7 +32,7 @@ func addTier(p *prom.Page, s tier.Status, led map[core.StreamID]core.Figures) {
 		gauge("local_bytes", "Bytes on disk of the tiered partitions that this node leads.", sizes.LocalBytes)
 		gauge("remote_bytes", "Bytes in the bucket of the partitions that this node leads.", sizes.RemoteBytes)
 		gauge("remote_only_bytes", "Bytes of the partitions that this node leads that can be read only from the bucket.", sizes.RemoteOnlyBytes)
-		gauge("upload_lag_bytes", "Bytes not yet uploaded of the partitions that this node leads.", sizes.UploadLagBytes)
+		gauge("upload_lag_bytes", "Bytes not yet uploaded to tiered storage, summed over the partitions that this node leads.", sizes.UploadLagBytes)
 	}
 	byOperation := func(name, help string, upload, fetch, deletion int64) {
 		p.Family("trine_tier_"+name, prom.Counter, help)

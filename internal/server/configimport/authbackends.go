@@ -100,8 +100,8 @@ func (c *converter) rabbitAuthBackends() {
 		}
 	}
 	if err == nil && !chain.AcceptsLocalUsers() {
-		c.implied("auth_backends").warn("the list has no entry internal, so the first administrator cannot log in as a local user; " +
-			"add that entry, or use an administrator of another backend")
+		c.implied("auth_backends").warn("the list does not include the internal backend, so local users such as the first " +
+			"administrator cannot log in; add that backend, or log in as an administrator from another one")
 	}
 	for _, name := range chain.Names() {
 		listed := lines[slices.IndexFunc(lines, func(l *Line) bool { return strings.HasSuffix(l.value, name) })]

@@ -56,7 +56,7 @@ func TestChainWithoutInternalBackendCausesWarning(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if out := string(r.TOML("source")); strings.Contains(out, "no entry internal") != want {
+		if out := string(r.TOML("source")); strings.Contains(out, "does not include the internal backend") != want {
 			t.Errorf("%q: want a warning: %t, got:\n%s", source, want, out)
 		}
 	}

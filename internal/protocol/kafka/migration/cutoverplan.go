@@ -21,7 +21,8 @@ const (
 )
 
 // lateWrites ends each warning that the source may accept writes after a cutover.
-const lateWrites = "writes after the cutover are not copied, and the link reports them as an error only until it is deleted"
+const lateWrites = "records written to the source after the cutover are not copied, " +
+	"and trine status stops reporting them once you delete the link"
 
 // cutoverPlan is the result of the checks before a cutover.
 type cutoverPlan struct {
