@@ -63,7 +63,7 @@ type Thrifty interface {
 // Drained and Shut the lock is held already and Wake is implied.
 type Wire interface {
 	Lock()
-	// Unlock, when deferred, also recovers from a panic and closes the connection (see ContainPanics). Defer it
+	// Unlock, when deferred, also recovers from a panic and closes the connection (see panics.Contain). Defer it
 	// around any code that serves the client, and never around Work.End.
 	Unlock()
 	// Out is what is to be sent. Lock held.

@@ -32,7 +32,7 @@ var errOverhead = fmt.Errorf("client sent more than %d bytes of WebSocket frame 
 // The new Conn and the Wire are not wrapped, so each sees the other's optional interfaces.
 func Upgrade(w Wire, f Framing, open func(Wire) Conn, rest []byte) error {
 	c, isSocket := w.(*socket)
-	core.Assert(isSocket, "Upgrade needs the Wire of a listener")
+	core.Assert(isSocket, "socket.Upgrade called with a Wire that is not a client socket")
 	c.out.framing, c.out.framed = f, c.out.Len()
 	c.info.WebSocket = true
 	c.conn = open(c)

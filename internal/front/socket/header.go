@@ -7,7 +7,7 @@ import "trine/internal/core"
 func ByHeader(n int, choose func(w Wire, header []byte) Conn) func(Wire) Conn {
 	return func(w Wire) Conn {
 		s, isSocket := w.(*socket)
-		core.Assert(isSocket, "ByHeader needs the Wire of a listener")
+		core.Assert(isSocket, "socket.ByHeader called with a Wire that is not a client socket")
 		return &headerReader{socket: s, size: n, choose: choose}
 	}
 }
