@@ -31,6 +31,9 @@ func TestSearchWaitsForALeaderInTheRequestedEpoch(t *testing.T) {
 	f.r.Epoch = 2
 	f.Advance(rpc.RetryDelay)
 	equal(t, "after the election", result(), "4 false")
+	result = f.find(core.Find{Kind: core.FindEnd, IfEpoch: 3, Here: true})
+	f.Advance(core.Second)
+	equal(t, "epoch that never begins", result(), core.Unavailable)
 	f.base.Log.State.Caught = false
 	equal(t, "before the leader has caught up", f.find(core.Find{Kind: core.FindEnd})(), "waiting")
 	_, follower := f.add(mirror, 2, 1, 3)
@@ -67,5 +70,19 @@ func TestSearchListsOnlyReleasedObjectsThatAreRecentEnough(t *testing.T) {
 		f.base.Upload(4, released)
 		equal(t, "at the object's timestamp", f.find(core.Find{Kind: core.FindStamp, Stamp: f.Loop.Now.Wall})(), want)
 		equal(t, "after it", f.find(core.Find{Kind: core.FindStamp, Stamp: f.Loop.Now.Wall + 1})(), "-1 false")
+	}
+}
+
+func TestSearchOfTheOnlyReplicaIsRepeatedOnceToSkipDamage(t *testing.T) {
+	for retry, loads := range map[bool]int{true: 2, false: 1} {
+		f := newFixture(t, core.Single(core.FlushEach), 1)
+		f.base.DropTail()
+		f.repairs = retry
+		result := f.find(core.Find{Kind: core.FindStamp})
+		for i := range loads {
+			equal(t, "skips damage", f.Loop.Out.Loads[0].Past, i > 0)
+			f.loaded(nil, errCorrupt)
+		}
+		equal(t, "result", result(), core.Unavailable)
 	}
 }

@@ -42,6 +42,8 @@ type Replica struct {
 // Reader serves the replicas of one shard.
 type Reader struct {
 	env.Env
+	Measured int // counts the results that it has measured, so that tests can check the cost of a read
+
 	replicas local.Table[Replica]
 	repairer Repairer
 	owner    func(core.StreamID) *Reader
@@ -166,7 +168,8 @@ func bytesLimit(read *core.Read) int {
 }
 
 // measure returns the size of the batches in a response, and whether it reports something that must not wait.
-func measure(results []core.ReadAnswer) (size int, final bool) {
+func (d *Reader) measure(results []core.ReadAnswer) (size int, final bool) {
+	d.Measured += len(results)
 	for i := range results {
 		for _, b := range results[i].Batches {
 			size += len(b)
@@ -362,7 +365,7 @@ func (d *Reader) finish(q *request) {
 	if q.answered || q.loads > 0 { // measuring after each load would take quadratic time
 		return
 	}
-	switch size, final := measure(q.results); {
+	switch size, final := d.measure(q.results); {
 	case q.retry:
 		d.Loop.After(repairRetry, func() { d.retry(q) })
 	case len(q.oversize) > 0 && size < bytesLimit(&q.Read):

@@ -2,9 +2,7 @@ package reader_test
 
 import (
 	"cmp"
-	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"strings"
 	"testing"
 
@@ -252,6 +250,7 @@ func TestReadAcrossShardsEndsWhenAllTogetherHaveEnough(t *testing.T) {
 	equal(t, "limit within the second part", f.read(core.Read{BytesMax: 4 * size}, part{}, part{Stream: r.ID}), "2,2")
 	equal(t, "each part has at least one batch", f.read(core.Read{BytesMax: 2 * size}, part{}, part{Stream: r.ID}), "1,1")
 	equal(t, "limit within the first batch", f.read(core.Read{BytesMax: 1}, part{}, part{Stream: r.ID}), "1,0")
+	equal(t, "limit at the end of the first batch", f.read(core.Read{BytesMax: size}, part{}, part{Stream: r.ID}), "1,0")
 }
 
 func TestFindLooksUpOffsetsOnTheLeader(t *testing.T) {
@@ -289,27 +288,31 @@ func TestFindLooksUpOffsetsOnTheLeader(t *testing.T) {
 }
 
 func TestFollowerServesItsWholeLogOnlyWhileItsMasterIsDown(t *testing.T) {
-	transactional := func(f *fixture) {
-		e := f.r.Log.Tail().Entry(3)
-		e.Data[22] |= 0x10
-		binary.BigEndian.PutUint32(e.Data[17:], crc32.Checksum(e.Data[21:], crc32.MakeTable(crc32.Castagnoli)))
+	add := func(f *fixture, kind core.EntryKind, count int32) {
+		_ = f.r.Propose(core.Entry{Kind: kind, Count: count, Data: transactional()})
 	}
 	for name, tt := range map[string]struct {
 		change func(*fixture)
 		want   string
 	}{
 		"master is down":     {func(*fixture) {}, "5 5"},
-		"in a transaction":   {transactional, "5 4"},
-		"master is up":       {func(f *fixture) { f.r.Def.Leader = 2 }, "4 4"},
-		"mode change":        {func(f *fixture) { f.r.Def.Changing = true }, "4 4"},
-		"Raft":               {func(f *fixture) { f.r.Raft = true }, "4 4"},
-		"automatic failover": {func(f *fixture) { f.r.Def.Policy.Election = core.ElectInSync }, "4 4"},
+		"in a transaction":   {func(f *fixture) { add(f, core.EntryBatch, 1) }, "6 5"},
+		"after a checkpoint": {func(f *fixture) { f.base.DropTail() }, "5 5"},
+		"control entry that resembles a transaction": {func(f *fixture) {
+			add(f, core.EntryQueue, 0)
+			_ = f.r.Propose(core.Entry{Kind: core.EntryBatch, Count: 1, Data: shardtest.Batch(7, 1, 1, "d")})
+		}, "6 6"},
+		"in a committed transaction": {func(f *fixture) { add(f, core.EntryBatch, 1); f.base.Commit(); add(f, core.EntryBatch, 1) }, "6 5"},
+		"master is up":               {func(f *fixture) { f.r.Def.Leader = 2 }, "4 4"},
+		"mode change":                {func(f *fixture) { f.r.Def.Changing = true }, "4 4"},
+		"Raft":                       {func(f *fixture) { f.r.Raft = true }, "4 4"},
+		"automatic failover":         {func(f *fixture) { f.r.Def.Policy.Election = core.ElectInSync }, "4 4"},
 	} {
 		f := newFixture(t, core.Pair(2, 1, core.FlushEach), 2, 1)
 		_ = f.r.Propose(core.Entry{Kind: core.EntryBatch, Count: 1, Data: shardtest.Batch(7, 0, 1, "c")})
 		f.r.Def.Leader = 0
 		tt.change(f)
-		f.read(core.Read{Copy: true}, part{})
+		f.read(core.Read{Copy: true}, part{From: 4})
 		equal(t, name, fmt.Sprint(f.got[0].Committed, f.got[0].Stable), tt.want)
 	}
 }
@@ -332,6 +335,9 @@ func TestReadWithoutALeaderPrefersAHealthyReplica(t *testing.T) {
 		equal(t, "only from a leader", fmt.Sprint(f.read(core.Read{FailFast: true}, part{Stream: def.ID}), len(f.Take().Sends)), "0")
 		f.read(core.Read{Copy: true}, part{Stream: def.ID})
 		equal(t, "asked", shardtest.Only[core.Read](f.Node).To, want)
+		f.Disconnect(want)
+		f.read(core.Read{Copy: true}, part{Stream: def.ID})
+		equal(t, "asked as a last resort", shardtest.Only[core.Read](f.Node).To, demoted)
 	}
 }
 
@@ -365,6 +371,7 @@ func TestLimitsOfAReadAreInclusive(t *testing.T) {
 	f := newFixture(t, mirror, 1, 2, 3)
 	size := len(f.stored[0].Data)
 	equal(t, "minimum", f.read(core.Read{BytesMin: size, Wait: core.Second}, part{From: 2}), "1")
+	equal(t, "minimum that the next batch would exceed", f.read(core.Read{BytesMin: size + 1, Wait: core.Second}, part{BytesMax: size + 1}), "1")
 	f.base.DropTail()
 	for limit, want := range map[int]string{2 * size: "2", 2*size - 1: "1"} {
 		f.read(core.Read{}, part{BytesMax: limit})

@@ -55,7 +55,7 @@ func (d *Reader) readAcrossShards(read *core.Read, done func([]core.ReadAnswer))
 			g.enough = share/2 + 1 // whole batches rarely fill it exactly
 		}
 	}
-	if d.beginRound(x, read.BytesMin); x.results != nil && x.waits(d.Loop.Now.Mono) {
+	if d.beginRound(x, read.BytesMin); x.waits(d.Loop.Now.Mono) {
 		d.Loop.Timers.Add(x.until, func() { d.stopRound(x) })
 	}
 }
@@ -103,7 +103,7 @@ func (d *Reader) join(x *splitRead, g *group, results []core.ReadAnswer) {
 		d.stopRound(x)
 		return
 	}
-	_, final := measure(x.results)
+	_, final := d.measure(x.results)
 	size := 0
 	for i := range x.groups {
 		size, final = size+x.groups[i].size, final || x.groups[i].size >= x.groups[i].enough
