@@ -136,6 +136,7 @@ func TestNewLeaderWaitsForTheConsumersOfItsPredecessor(t *testing.T) {
 		f.attach(2, core.AttachAsk{Attach: core.Attach{Messages: 1}, Held: []core.OffsetRange{{}}})
 		f.r.Reregistered(2)
 		f.expect("after the registration", "1:b again")
+		equal(t, "new consumer afterward", f.attach(3, core.AttachAsk{New: true}), core.OK)
 	}
 }
 
@@ -153,6 +154,8 @@ func TestDeliveryNeedsTheLeaseAndStopsDuringATransfer(t *testing.T) {
 	f.expect("during a mode change")
 	f.r.Sealing = false
 	f.expect("afterward", "2:a")
+	f.base.Add("b")
+	f.dispatch("in the step that commits it", "2:b")
 	equal(t, "in use", f.r.InUse(), true)
 }
 
@@ -227,19 +230,42 @@ func TestAcknowledgmentIsAnsweredOnceItIsCommitted(t *testing.T) {
 }
 
 func TestPipelinedAcknowledgmentsWaitForTheNextMessages(t *testing.T) {
+	var acks int64
+	ack := func(f *fixture) {
+		acks++
+		f.settle(acks, core.Offset(acks-1))
+	}
+	publish := func(f *fixture) { f.r.BatchAppended(&core.Enter{}, new(f.base.Add("m")), 0) }
+	pipelinedBefore := func(ago core.Time) func(*fixture) {
+		return func(f *fixture) {
+			ack(f)
+			ack(f)
+			f.Advance(ago - 1)
+			f.expect("earlier", "settled ok", "settled ok")
+			publish(f)
+			f.Advance(1)
+		}
+	}
 	for name, tt := range map[string]struct {
 		policy core.Policy
-		acks   int64
+		before func(*fixture) // the last acknowledgment
 		waits  bool
-	}{"pipelined": {mirror, 2, true}, "one at a time": {mirror, 1, false}, "one replica": {single, 2, false}} {
-		f := newFixture(t, tt.policy, core.QueueSettings{})
-		f.attach(2, core.AttachAsk{})
-		f.r.BatchAppended(&core.Enter{}, new(f.base.Add("a", "b")), 0)
-		f.expect("delivered", "2:a", "2:b")
-		f.Advance(1)
-		for i := range tt.acks {
-			f.settle(i+1, core.Offset(i))
-		}
+	}{
+		"pipelined":          {mirror, func(f *fixture) { f.Advance(1); ack(f) }, true},
+		"one replica":        {single, func(f *fixture) { f.Advance(1); ack(f) }, false},
+		"with messages":      {mirror, func(f *fixture) { ack(f) }, false},
+		"one at a time":      {mirror, func(f *fixture) { f.Advance(1); ack(f); f.expect("earlier", "settled ok") }, false},
+		"pipelined recently": {mirror, pipelinedBefore(100*core.Millisecond - 1), true},
+		"pipelined long ago": {mirror, pipelinedBefore(100 * core.Millisecond), false},
+	} {
+		f := newFixture(t, tt.policy, core.QueueSettings{TTLMs: 60_000})
+		f.attach(2, core.AttachAsk{Attach: core.Attach{Messages: 3}})
+		f.base.Add("a", "b", "c")
+		publish(f) // it stays ready, so the queue has a later timer
+		f.expect("delivered", "2:a", "2:b", "2:c")
+		acks = 0
+		tt.before(f)
+		ack(f)
 		f.dispatch("acknowledged")
 		f.Marked()
 		equal(t, name, f.r.Log.Tail().Last() == f.r.Applied, tt.waits)

@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/queue"
+	"trine/internal/core/record"
 	"trine/internal/core/shard/shardtest"
 	"trine/internal/core/shard/step"
 )
@@ -71,6 +72,10 @@ func TestOnlyRemoteDeliveriesCountAsRemoteConsumers(t *testing.T) {
 
 func TestResultOfADeadLetterMarksOnlyAReadyLeader(t *testing.T) {
 	f := newFixture(t, mirror, core.QueueSettings{TTLMs: 1000, ForwardTo: []byte("x")})
+	f.base.Add("a")
+	f.Advance(2 * core.Second)
+	f.expect("expired")
+	equal(t, "routed with unknown metadata", f.Take().Forwards[0].Sure, false)
 	f.r.BatchAppended(&core.Enter{Agreed: 5}, new(f.base.Add("a")), 0)
 	f.Advance(2 * core.Second)
 	f.expect("expired")
@@ -142,7 +147,109 @@ func TestRestoreNeedsItsVersionAndAnOwnedQueue(t *testing.T) {
 	f.r.Def.Owner.Node = 1
 	equal(t, "owned", []core.Kind{adopt(current, false), adopt(current, true)}, []core.Kind{core.NotWritable, core.OK})
 	f.r.Sealing = true
-	adopt(current, true)
+	f.d.Adopt(&core.Adoption{Stream: f.r.ID, Restore: true}, func(err error) { f.event(core.KindOf(err)) })
 	f.d.AdoptLocal(&core.Adoption{Stream: f.r.ID, Restore: true}, func(err *core.Error) { f.event(core.KindOf(err.OrNil())) })
 	equal(t, "during a mode change", f.events, []core.Kind{core.Unavailable})
+	f.r.Sealing = false
+	_ = f.r.Propose(core.Entry{Kind: core.EntryCleaned}) // a request that changes nothing does not wait for this
+	f.Advance(core.Second)
+	equal(t, "retried afterward", f.events[1:], []core.Kind{core.OK})
+}
+
+func TestFirstLeaderAdmitsNewConsumersAtOnce(t *testing.T) {
+	f := newLeader(t, mirror, core.QueueSettings{})
+	f.r.Epoch = 1
+	equal(t, "new consumer", f.attach(1, core.AttachAsk{New: true}), core.OK)
+}
+
+func TestAutoDeleteQueueWaitsAMinuteForTheConsumersOfAFailedLeader(t *testing.T) {
+	for previous, want := range map[core.NodeID]string{0: "[0 0]", 2: "[0 0]", 3: "[0 1]"} {
+		f := newFixture(t, mirror, core.QueueSettings{AutoDelete: true})
+		f.attach(2, core.AttachAsk{})
+		f.expect("used")
+		f.r.StepDown()
+		f.r.Following(previous)
+		f.Fail(3)
+		f.r.Epoch++
+		f.d.Start(f.r)
+		var deletions []int
+		for _, pause := range []core.Time{core.Minute - 1, 1} {
+			f.Advance(pause)
+			f.expect("without consumers")
+			deletions = append(deletions, len(f.deleted))
+		}
+		equal(t, fmt.Sprint("deletions after the leader on node ", previous), deletions, want)
+	}
+}
+
+func TestFailedDeletionIsNotRetriedOnceTheQueueIsFenced(t *testing.T) {
+	f := newFixture(t, mirror, core.QueueSettings{IdleMs: 1000})
+	f.expect("new")
+	f.Advance(2 * core.Second)
+	f.expect("idle")
+	f.deleted[0](0, &core.Error{Kind: core.Unknown})
+	f.r.Role = core.RoleFenced
+	f.Advance(core.Second)
+	equal(t, "attempts, and deleting", fmt.Sprint(len(f.deleted), f.r.Deleting), "1 false")
+}
+
+func TestDiscardedAnnotationsAreLoggedOncePerMinute(t *testing.T) {
+	f := newFixture(t, mirror, core.QueueSettings{QueueOptions: core.QueueOptions{TrackReturns: true}})
+	f.attach(2, core.AttachAsk{})
+	f.base.Add("a")
+	f.sent()
+	tooLarge := core.Verdict{Outcome: core.Requeue, Modify: &core.Modification{Annotations: make([]byte, core.AnnotationsMax+1)}}
+	var warnings []int
+	for i, pause := range []core.Time{0, core.Minute - 1, 1} {
+		f.Advance(pause)
+		f.d.Settle(&core.SettleAsk{Stream: f.r.ID, Epoch: f.r.Epoch, Session: session, Seq: int64(i + 1),
+			Settles: []core.Settle{{Consumer: 1, Verdicts: []core.Verdict{tooLarge}}}}, 2, func(*core.Error) {})
+		f.d.Dispatch(f.r)
+		warnings = append(warnings, len(f.Logged()))
+		f.sent()
+	}
+	equal(t, "warnings", warnings, "[1 0 1]")
+}
+
+func TestOneLoadFetchesTheRecordsOfAllWaitingDeliveries(t *testing.T) {
+	const batches, size = 6, 40
+	f := newFixture(t, mirror, core.QueueSettings{Priorities: 1})
+	stored := make([]core.Entry, batches)
+	for i := range stored {
+		var b record.Builder
+		b.Reset(session, int32(i*size), 1)
+		b.For(f.r.Def.Queue)
+		for o := range size {
+			b.Add(&core.Record{Stamp: -1, Priority: uint8(o % 2)})
+		}
+		stored[i] = core.Entry{Kind: core.EntryBatch, Count: size, Data: b.Finish()}
+	}
+	_ = f.r.Propose(stored...)
+	f.base.Commit()
+	f.base.DropTail()
+	f.attach(1, core.AttachAsk{Attach: core.Attach{Messages: batches * size}})
+	f.expect("while loading")
+	for i := range stored { // for the higher priority
+		load := f.Take().Loads[0]
+		*load.Positions = []int64{0}
+		f.Loop.Loaded(load.ID, stored[i:i+1], nil)
+		f.d.Dispatch(f.r)
+	}
+	equal(t, "deliveries", len(f.events), batches*size/2)
+	equal(t, "records of all but the last batch, which is in memory", len(f.Take().Loads[0].Records), (batches-1)*size/2)
+}
+
+func TestAdoptedProgressOfDeadLettersNeedsItsVersion(t *testing.T) {
+	for version, want := range map[int]int{core.ForwardProgressVersion - 1: 0, core.ForwardProgressVersion: 1} {
+		f := newFixture(t, mirror, core.QueueSettings{ForwardTo: []byte("x"), ForwardRetry: true})
+		f.base.Add("a")
+		f.r.Role, f.Meta.Version = core.RoleFollowing, version
+		f.d.Suspend(f.r)
+		f.base.Commit()
+		state := core.QueueState{Known: 1, Unsettled: make([]core.OffsetRange, 1), GivenUp: []core.CountedRange{{Count: 1}},
+			Progress: []core.ForwardProgress{{Progress: []byte{1}}}}
+		f.d.Adopt(&core.Adoption{Stream: f.r.ID, RoleRevision: f.r.RoleRevision, State: state}, func(error) {})
+		f.base.Commit()
+		equal(t, fmt.Sprint("progress in version ", version), len(f.r.Queue.State().Progress), want)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"trine/internal/core"
@@ -354,4 +355,18 @@ func TestSizeLimitsOfRecordsDoNotApplyToAClientsBatch(t *testing.T) {
 	f.add(core.Append{Named: &core.NamedBatch{Producer: "p", Last: 2}})
 	f.sent("named", "[2:3<4]")
 	f.expect("errors", core.TooLarge)
+}
+
+func TestAppendToTheStreamOfAnotherShardPanics(t *testing.T) {
+	f := newFixture(t, log, 2, 3)
+	foreign := f.Define(log, 2, 3)
+	owns := func(id core.StreamID) bool { return id == f.def.ID }
+	f.box = outbox.New(f.Env, &f.box, owns, f, func(*outbox.Route) outbox.Consumers { return f })
+	f.add(core.Append{})
+	f.sent("own stream", "[2:-1<0]")
+	defer func() {
+		equal(t, "panic names the cause", strings.Contains(fmt.Sprint(recover()), "does not own"), true)
+		equal(t, "route", f.box.Lookup(foreign.ID) != nil, false)
+	}()
+	f.add(core.Append{Stream: foreign.ID})
 }

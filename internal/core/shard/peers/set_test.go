@@ -158,6 +158,12 @@ func TestRegisteredProcessIsExpectedBeforeItConnects(t *testing.T) {
 	s, info := n.Peers, &core.NodeInfo{Peer: shardtest.Process(3), Alive: true, Revision: 7}
 	equal(t, "removed node", fmt.Sprint(s.Track(&core.NodeInfo{Peer: info.Peer, Removed: true}), s.Get(3)), "<nil> <nil>")
 	equal(t, "new node", fmt.Sprint(s.Track(info), n.Take().Dials, s.Get(3).Registered), "<nil> [3] 7")
+	for name, other := range map[string]core.NodeInfo{
+		"unknown": {Peer: shardtest.Process(4), Alive: true}, "connected": {Peer: core.Peer{Node: 2, Incarnation: 9}, Alive: true}, "fenced": {Peer: info.Peer},
+	} {
+		p, _ := s.Expect(&other)
+		equal(t, name+" node is expected", p != nil, false)
+	}
 	p, previous := s.Expect(info)
 	again, _ := s.Expect(info)
 	equal(t, "expected", fmt.Sprint(p.ID, previous, p.FirstSeen, again), fmt.Sprint(info.Peer, 0, 0, nil))
@@ -167,6 +173,9 @@ func TestRegisteredProcessIsExpectedBeforeItConnects(t *testing.T) {
 	equal(t, "connected", fmt.Sprint(previous, p.FirstSeen == n.Loop.Now.Mono, s.Track(info)), "3 true <nil>")
 	info.Revision++
 	equal(t, "registered again", s.Track(info) == p, true)
+	equal(t, "fenced", s.Track(&core.NodeInfo{Peer: info.Peer, Revision: 9}), nil)
+	s.Disconnect(p)
+	equal(t, "disconnected", s.Track(info), nil)
 }
 
 func TestHeartbeatsAreNumberedAndProbesAnswered(t *testing.T) {

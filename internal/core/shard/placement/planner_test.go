@@ -17,9 +17,11 @@ var equal = shardtest.Equal
 
 type fixture struct {
 	*shardtest.Node
-	p     placement.Planner
-	table shardtest.Table[local.Replica]
-	own   core.Survey
+	p      placement.Planner
+	table  shardtest.Table[local.Replica]
+	own    core.Survey
+	idle   core.Time // of the other disks
+	pinned bool      // no replica may be replaced
 }
 
 func newFixture(t *testing.T, nodes int) *fixture {
@@ -28,7 +30,7 @@ func newFixture(t *testing.T, nodes int) *fixture {
 	f.p = placement.New(f.Env, placement.Config{Replicas: &f.table, BalanceAfter: core.Hour,
 		Usage:       func(core.Time, core.StreamID) core.DiskUsage { return core.DiskUsage{Free: 1 << 40} },
 		Survey:      func(_ *core.SurveyAsk, done func(core.Survey, error)) { done(f.own, nil) },
-		Replaceable: func(*core.Stream, core.NodeID, func(string) (core.Document, bool)) bool { return true }})
+		Replaceable: func(*core.Stream, core.NodeID, func(string) (core.Document, bool)) bool { return !f.pinned }})
 	return f
 }
 
@@ -38,7 +40,7 @@ func (f *fixture) run(d core.Time, text string) (after core.Time) {
 	for after = 0; after < d; after += f.Heartbeat {
 		f.p.Tick()
 		for _, r := range shardtest.Requests[core.SurveyAsk](f.Node) {
-			r.Reply(&core.Survey{Usage: &core.DiskUsage{Free: 1 << 40}})
+			r.Reply(&core.Survey{Usage: &core.DiskUsage{Free: 1 << 40, Idle: f.idle}})
 		}
 		f.Commit(nil)
 		found := slices.ContainsFunc(f.Logged(), func(s string) bool { return strings.Contains(s, text) })
@@ -80,20 +82,65 @@ func TestReplicasOfAFailedNodeAreReplacedAfterTheDelay(t *testing.T) {
 	f.LoseLease()
 	f.run(core.Minute, "none")
 	f.RenewLease()
+	f.Meta.SetMember(false)
+	f.run(core.Minute, "none")
+	f.Meta.SetMember(true)
 	after := f.run(core.Minute, "automatic repair started")
 	equal(t, fmt.Sprint("started after ", after), after > 28*core.Second && after < 32*core.Second, true)
 }
 
-func TestLongestRemainingReplicaOfAStrandedStreamIsPromoted(t *testing.T) {
-	for held, want := range map[core.Index]core.NodeID{4: 1, 5: 3} {
-		f := newFixture(t, 3)
-		st := f.Define(core.Definition{Policy: core.Pair(3, 1, core.FlushEach)}, 2, 1, 3)
-		id := st.ID
+// strand creates streams whose master on node 2 then returns with an empty disk. It returns the last one.
+func (f *fixture) strand(streams int) (st *core.Stream) {
+	for range streams {
+		st = f.Define(core.Definition{Policy: core.Pair(3, 1, core.FlushEach)}, 2, 1, 3)
 		for _, d := range []core.DiskID{10, 30} {
-			f.Apply(catalog.InSync([]catalog.InSyncChange{{Stream: id, Gen: st.Gen, Epoch: st.Epoch, Disk: d}}))
+			f.Apply(catalog.InSync([]catalog.InSyncChange{{Stream: st.ID, Gen: st.Gen, Epoch: st.Epoch, Disk: d}}))
 		}
-		f.Apply(catalog.Fence(shardtest.Process(2)))
-		f.Apply(catalog.RegisterRun(core.Peer{Node: 2, Disk: 21, Incarnation: 9}, catalog.Registration{Newest: core.ClusterVersion}))
+	}
+	f.Apply(catalog.Fence(shardtest.Process(2)))
+	f.Apply(catalog.RegisterRun(core.Peer{Node: 2, Disk: 21, Incarnation: 9}, catalog.Registration{Newest: core.ClusterVersion}))
+	return st
+}
+
+func (f *fixture) remove(st *core.Stream) {
+	f.Apply(catalog.Put(f.Self, []core.Change{{Stream: st.Name, IfID: st.ID}}))
+}
+
+func TestPromotionNeedsTheMetadataLeaderAndAStreamThatIsStillStranded(t *testing.T) {
+	for name, tt := range map[string]struct {
+		streams           int
+		before, meanwhile func(*fixture, *core.Stream)
+		want              string // surveys and commands
+	}{
+		"many streams":   {65, nil, nil, "64 64"},
+		"not the leader": {1, func(f *fixture, _ *core.Stream) { f.Metadata.StepDown() }, nil, "0 0"},
+		"not a member":   {1, func(f *fixture, _ *core.Stream) { f.Meta.SetMember(false) }, nil, "0 0"},
+		"stepped down":   {1, nil, func(f *fixture, _ *core.Stream) { f.Metadata.StepDown(); f.p.PromoteStranded() }, "1 0"},
+		"deleted":        {1, nil, (*fixture).remove, "1 0"},
+	} {
+		f := newFixture(t, 3)
+		st := f.strand(tt.streams)
+		if tt.before != nil {
+			tt.before(f, st)
+		}
+		f.p.PromoteStranded()
+		f.Advance(5 * core.Second)
+		f.p.PromoteStranded()
+		surveys := shardtest.Requests[core.SurveyAsk](f.Node)
+		if tt.meanwhile != nil {
+			tt.meanwhile(f, st)
+		}
+		for _, s := range surveys {
+			s.Reply(&core.Survey{})
+		}
+		equal(t, name, fmt.Sprint(len(surveys), len(f.Commands)), tt.want)
+	}
+}
+
+func TestLongestRemainingReplicaOfAStrandedStreamIsPromoted(t *testing.T) {
+	for other, want := range map[*core.Survey]core.NodeID{{Held: 4, End: 2}: 1, {Held: 5, End: 1}: 1, {Held: 5, End: 2}: 3} {
+		f := newFixture(t, 3)
+		id := f.strand(1).ID
 		f.own = core.Survey{Held: 5, End: 1}
 		promote := func(after core.Time) {
 			f.Advance(after)
@@ -106,7 +153,7 @@ func TestLongestRemainingReplicaOfAStrandedStreamIsPromoted(t *testing.T) {
 		promote(5*core.Second - 1)
 		equal(t, "early surveys and commands", fmt.Sprint(len(f.Take().Sends), len(f.Commands)), "0 0")
 		promote(1)
-		shardtest.Only[core.SurveyAsk](f.Node).Reply(&core.Survey{Held: held, End: 2})
+		shardtest.Only[core.SurveyAsk](f.Node).Reply(other)
 		f.Commit(nil)
 		equal(t, "leader", f.Meta.LeaderOf(id), want)
 	}
@@ -172,15 +219,79 @@ func TestEachStageOfARepairIsLoggedOnce(t *testing.T) {
 	equal(t, "blocked", f.logs(5*core.Second), "[automatic repair is blocked[node 3 reason no_target replicas 2 example stream0]]")
 	f.Define(core.Definition{Policy: core.InSync(3, 2, core.FlushEach)}, 1, 2, 3)
 	equal(t, "blocked for the same reason", f.logs(5*core.Second), "[]")
+	f.pinned = true
+	equal(t, "blocked for another reason", f.logs(5*core.Second), "[automatic repair is blocked[node 3 reason fixed_placement replicas 3 example stream0]]")
 	f.Apply(catalog.RegisterRun(core.Peer{Node: 3, Disk: 30, Incarnation: 9}, catalog.Registration{Newest: core.ClusterVersion}))
 	equal(t, "returned", f.logs(5*core.Second), "[automatic repair canceled[node 3]]")
 }
 
-func TestVoteOfAFailedNodeMovesAfterAWhile(t *testing.T) {
-	f := newFixture(t, 3)
-	f.join(4)
+// repairing returns a cluster that has just begun to replace the replica of a stream on node 3.
+func repairing(t *testing.T) (*fixture, *core.Stream) {
+	f := newFixture(t, 4)
+	st := f.Define(core.Definition{Policy: core.InSync(3, 2, core.FlushEach)}, 1, 2, 3)
+	f.Apply(catalog.SetRepairDelay(60_000))
 	f.crash(3)
-	equal(t, "after", f.run(core.Minute, "changing metadata voters"), 16*core.Second)
+	equal(t, "started", f.run(2*core.Minute, "automatic repair started") > 0, true)
+	return f, st
+}
+
+func TestCompletedRepairIsNotLoggedAsCanceled(t *testing.T) {
+	f, st := repairing(t)
+	f.remove(st)
+	equal(t, "no replica left", f.logs(5*core.Second), "[automatic repair completed[node 3]]")
+	f.Apply(catalog.RegisterRun(core.Peer{Node: 3, Disk: 30, Incarnation: 9}, catalog.Registration{Newest: core.ClusterVersion}))
+	equal(t, "returned", f.logs(5*core.Second), "[]")
+}
+
+func TestMoveToAnIdleDiskIsCanceledAfterTwoMinutes(t *testing.T) {
+	f, _ := repairing(t)
+	f.idle = core.Hour
+	after := f.run(3*core.Minute, "canceling reassignment")
+	equal(t, fmt.Sprint("canceled after ", after), after > 2*core.Minute && after < 2*core.Minute+3*core.Second, true)
+}
+
+func TestWaitingRepairIsExaminedLessOftenInALargeCluster(t *testing.T) {
+	for name, tt := range map[string]struct {
+		streams              int // each adds 1 ms to the pause, and the second plan follows after 200 ms
+		nodesChange, reviews bool
+	}{"small": {200, false, true}, "large": {201, false, false}, "large, but the nodes have changed": {201, true, true}} {
+		f, def := newFixture(t, 4), core.Definition{Policy: core.InSync(3, 2, core.FlushEach)}
+		for range tt.streams - 1 {
+			f.Define(def, 1, 2, 3)
+		}
+		f.Apply(catalog.SetRepairDelay(60_000))
+		if f.crash(3); tt.nodesChange {
+			f.p.NodesChanged()
+		}
+		f.logs(f.Heartbeat)
+		f.Define(def, 1, 2, 3)
+		f.logs(2 * f.Heartbeat)
+		equal(t, name, int(f.Meta.Catalog.Repair(3).Replicas) == tt.streams, tt.reviews)
+	}
+}
+
+func TestVoteOfAFailedNodeMovesAfterAWhile(t *testing.T) {
+	for absent, moves := range map[core.Time]bool{15 * core.Second: false, 15*core.Second + 1: true} {
+		f := newFixture(t, 3)
+		f.join(4)
+		f.crash(3)
+		equal(t, "at once", f.run(f.Heartbeat, "changing metadata voters"), -1)
+		f.Advance(absent - f.Heartbeat)
+		equal(t, fmt.Sprint("after ", absent), f.run(f.Heartbeat, "changing metadata voters") == 0, moves)
+	}
+}
+
+func TestPenalizedNodeGetsNoLeaderships(t *testing.T) {
+	for penalty, moves := range []bool{true, false} {
+		f := newFixture(t, 3)
+		for range 8 {
+			f.Define(core.Definition{Policy: core.Mirror(1, core.FlushEach)})
+		}
+		f.join(4)
+		f.Report(4, core.Health{Penalty: penalty})
+		f.Advance(2 * core.Hour)
+		equal(t, fmt.Sprint("moves with penalty ", penalty), f.run(5*core.Second, placement.MoveLogMessage) >= 0, moves)
+	}
 }
 
 // join adds a node that does not vote.

@@ -28,6 +28,7 @@ type fixture struct {
 	r     *rebuild.Replica
 	usage core.DiskUsage
 	calls []string
+	scans int // requests for the usage of all streams
 }
 
 func (f *fixture) Process(*local.Replica) { f.calls = append(f.calls, "process") }
@@ -38,7 +39,12 @@ func (f *fixture) ClientsWrote(core.Time) bool { return false }
 
 func newFixture(t *testing.T, p core.Policy, at ...core.NodeID) *fixture {
 	f := &fixture{Node: shardtest.NewNode(t, 4)}
-	f.m = rebuild.New(f.Env, f, &f.table, 1<<20, func(core.StreamID) core.DiskUsage { return f.usage })
+	f.m = rebuild.New(f.Env, f, &f.table, 1<<20, func(id core.StreamID) core.DiskUsage {
+		if id == 0 {
+			f.scans++
+		}
+		return f.usage
+	})
 	f.Peers.Own().Stats.Free = -1
 	if f.base = f.Follower(core.Definition{Policy: p}, at...); at[0] == 1 {
 		f.base.Elect()
@@ -215,9 +221,10 @@ func TestOnlyTheBacklogOfALaggingFollowerIsPaced(t *testing.T) {
 	equal(t, "old cluster", immediate(30, 1), true)
 	f.Meta.Version = 10
 	equal(t, "backlog", immediate(30, 1), false)
-	f.m.Send(f.r, &core.Replicate{Type: core.RepHeartbeat, To: 30})
+	f.m.Send(f.r, &core.Replicate{Stream: f.r.ID, Type: core.RepHeartbeat, To: 30})
+	equal(t, "the heartbeat", len(f.Take().Sends), 1)
 	f.Advance(0)
-	equal(t, "the heartbeat and the divided append", len(shardtest.Sent[*core.Replicate](f.Take())), 3)
+	equal(t, "the divided append", len(shardtest.Sent[*core.Replicate](f.Take())), 2)
 	equal(t, "after the queue has drained", immediate(30, 0), true)
 	f = newFixture(t, raft, 1, 2, 3)
 	f.base.Log.Followers[1].InSync, f.base.Log.State.Repairing = false, 20
@@ -225,6 +232,15 @@ func TestOnlyTheBacklogOfALaggingFollowerIsPaced(t *testing.T) {
 	f.Advance(0)
 	equal(t, "messages that restore lost entries", len(shardtest.Sent[*core.Replicate](f.Take())), 1)
 	equal(t, "backlog, and what follows it", []bool{immediate(20, 2), immediate(20, 0)}, "[false false]")
+	f.base.Log.Followers[2].InSync = false
+	equal(t, "backlog of another follower, and what follows the first", []bool{immediate(30, 2), immediate(20, 0)}, "[false false]")
+	f = newFixture(t, raft, 1, 2, 3)
+	f.base.Log.Followers[1].InSync = false
+	f.Disconnect(2)
+	immediate(20, 2)
+	f.Peers.Connect(f.Peers.Get(2), shardtest.Process(2))
+	f.Advance(0)
+	equal(t, "backlog for an earlier connection", len(f.Take().Sends), 0)
 }
 
 // The first failure is always retried, because a sole replica then skips the damage. Later ones need a repair.
@@ -328,7 +344,8 @@ func TestCanceledRepairAllowsCheckpointsAgain(t *testing.T) {
 	f.m.Advance(f.r)
 	equal(t, "starts a new log", f.Take().Writes[0].Anew, true)
 	f.m.Cancel(f.r)
-	equal(t, "checkpointing and repairing", []bool{f.r.Checkpointing, f.r.Replacing()}, "[false false]")
+	f.m.Advance(f.r)
+	equal(t, "checkpointing, repairing and writes", fmt.Sprint(f.r.Checkpointing, f.r.Replacing(), len(f.Take().Writes)), "false false 0")
 }
 
 // partial returns a follower that lacks the uploaded first entry, which it also returns, and has asked its peers.

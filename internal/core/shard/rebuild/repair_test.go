@@ -2,6 +2,7 @@ package rebuild_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"trine/internal/core"
@@ -159,4 +160,58 @@ func TestSourceOfATieredStreamReportsItsFirstOffset(t *testing.T) {
 		f.m.Receive(3, &core.Fill{Stream: f.r.ID, ID: 1, From: 1, BytesMax: 1 << 20})
 		equal(t, "start", shardtest.Sent[*core.Filled](f.Take())[0].Start, want)
 	}
+}
+
+func TestBackfillStartsOnlyIfTheMissingBytesAndTheHeadroomFit(t *testing.T) {
+	// It must fetch the 50 bytes that were not released and its own 30 again, of which it has 10. The headroom is 400.
+	const free, needed = 3960, 50 + 30 - 10 + 400*3/4
+	for excess, want := range []string{"true [replica is copying its local retention]", "false [not enough disk space to copy the local retention of a replica]"} {
+		f := newFixture(t, mirror, 2, 3, 1)
+		f.base.DropTail()
+		f.base.Upload(2, 1)
+		f.r.SetStart(2)
+		f.Peers.Own().Stats.Free = free
+		f.usage = core.DiskUsage{Reserved: free - needed + int64(excess), Streams: []core.StreamUsage{{Stream: f.r.ID, Bytes: 30, Fetched: 10}}}
+		offerAll(f.surveys(f.r))
+		equal(t, fmt.Sprint("with an excess of ", excess), fmt.Sprint(f.r.Replacing(), f.Logged()), want)
+	}
+}
+
+func TestBackfillMeasuresAllStreamsOnlyEveryTwoSeconds(t *testing.T) {
+	f, _, surveys := partial(t)
+	f.Peers.Own().Stats.Free = 1 << 40
+	offerAll(surveys)
+	var scans []int
+	for _, pause := range []core.Time{0, 2 * core.Second, 1} {
+		f.Loop.Now.Mono += pause
+		f.m.Tick(f.r)
+		scans = append(scans, f.scans)
+	}
+	equal(t, "scans", scans, "[1 1 2]")
+}
+
+func TestRepairWaitsForASourceAndFetchesWhatLeavesTheTailMeanwhile(t *testing.T) {
+	f := newFixture(t, mirror, 1, 2, 3)
+	f.base.Upload(2, 0)
+	stored := slices.Clone(f.r.Log.Tail().Slice(1, f.r.Applied, 1<<20))
+	f.base.DropTail()
+	f.r.SetCorrupt(true)
+	f.Disconnect(2, 3)
+	f.m.Tick(f.r)
+	equal(t, "repairing without a source", f.r.Replacing(), false)
+	f.Peers.Connect(f.Peers.Get(2), shardtest.Process(2))
+	f.m.Tick(f.r)
+	_, request := f.fetches()
+	equal(t, "progress", f.m.Progress(), []core.Rebuild{{Stream: f.r.ID}})
+	later := f.base.Add("c")
+	f.base.DropTail()
+	f.supply(2, request, stored...)
+	requests := shardtest.Sent[*core.Fill](f.Take())
+	equal(t, "next request", requests[0].From, later.Index)
+	f.supply(2, requests[0], later)
+	f.Advance(core.Second)
+	equal(t, "idle since the last write", f.m.Usage(f.Loop.Now.Mono, 0).Idle, core.Second)
+	f.m.Advance(f.r)
+	f.flush()
+	equal(t, "log", f.Logged(), "[repaired corrupt replica]")
 }

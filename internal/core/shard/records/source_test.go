@@ -38,13 +38,18 @@ func (f *fixture) Discard(from, end core.Offset) {
 
 // newFixture stores batches in which each record's value is its offset, and its priority that offset modulo 4.
 func newFixture(t *testing.T, batches, size, limit int) *fixture {
+	return newPaddedFixture(t, batches, size, limit, 0)
+}
+
+// newPaddedFixture also gives each record a key of so many bytes.
+func newPaddedFixture(t *testing.T, batches, size, limit, padding int) *fixture {
 	f := &fixture{Node: shardtest.NewNode(t, 1)}
 	f.r = f.Leader(core.Definition{Policy: core.Single(core.FlushEach), Queue: &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1, Priorities: 3}}, 1)
 	for i := range batches {
 		var b record.Builder
 		b.Reset(f.Meta.Session, int32(i*size), 1)
 		for o := i * size; o < (i+1)*size; o++ {
-			b.Add(&core.Record{Stamp: -1, Value: fmt.Append(nil, o), Priority: uint8(o % 4)})
+			b.Add(&core.Record{Stamp: -1, Key: make([]byte, padding), Value: fmt.Append(nil, o), Priority: uint8(o % 4)})
 		}
 		e := []core.Entry{{Kind: core.EntryBatch, Count: int32(size), Data: b.Finish()}}
 		_ = f.r.Propose(e...)
@@ -232,4 +237,57 @@ func TestRecordsFromTheTailDoNotCountAsLoaded(t *testing.T) {
 	f.r.Add("4")
 	f.take(2, 4, 0)
 	equal(t, "indexed", f.indexed(3), "[3]")
+}
+
+func TestOnlyTheLastFewBatchesStayInMemory(t *testing.T) {
+	f := newFixture(t, 5, 1, 1<<20)
+	f.take(0, 1, 2, 3, 4)
+	equal(t, "in memory", []bool{f.source.Take(2, new(core.Record)), f.source.Take(0, new(core.Record))}, "[true false]")
+}
+
+func TestLoadOfABatchKeepsTheRecordsThatWereLoadedSingly(t *testing.T) {
+	f := newFixture(t, 3, 4, 1<<20)
+	f.take(3, 7)
+	f.source.Shrink()
+	f.upcoming = []core.Offset{1}
+	f.take(2, 8, 1)
+	equal(t, "loads", f.loads, "bbrb")
+}
+
+func TestLoadOfSingleRecordsIsLimitedButHasAtLeastOne(t *testing.T) {
+	for size, want := range map[int]int{1 << 10: 3, 100 << 10: 2, 300 << 10: 1} {
+		f := newPaddedFixture(t, 2, 3, 1<<20, size)
+		f.take(0, 3)
+		f.source.Shrink()
+		f.upcoming = []core.Offset{1, 2}
+		equal(t, fmt.Sprint("records of ", size, " bytes"), len(f.block(0).Records), want)
+	}
+}
+
+func TestIndexWastesAtMostAQuarterOfItsMemory(t *testing.T) {
+	for count := 2; count < 200; count += 7 {
+		f := newFixture(t, 2, count, 1<<20)
+		f.take(0, core.Offset(count))
+		equal(t, fmt.Sprint(f.loader.IndexBytes, " bytes for ", count, " records"), f.loader.IndexBytes <= 64+32*(count+count/4+8), true)
+	}
+}
+
+func TestOwnIndexCountsOnceTowardTheLimitOfTheNode(t *testing.T) {
+	f := newFixture(t, 3, 4, 700)
+	f.take(0, 4)
+	f.loader.SetNodeBytes(f.loader.IndexBytes)
+	f.take(8)
+	equal(t, "indexed", f.indexed(1, 5, 6, 7), "[1 5 6 7]")
+}
+
+func TestIndexIsFreedOnceAllItsMessagesAreSettled(t *testing.T) {
+	f := newFixture(t, 2, 2, 1<<20)
+	f.take(0, 2)
+	f.source.Shrink()
+	f.take(1)
+	f.r.Queue.Missing(0)
+	f.r.Queue.Missing(1)
+	f.commit()
+	f.Advance(10 * core.Second)
+	equal(t, "bytes", f.loader.IndexBytes, 0)
 }

@@ -43,9 +43,25 @@ func TestFlushedWriteIsReportedToTheLog(t *testing.T) {
 	equal(t, "results", fmt.Sprint(attention, done, r.Log.Calls(), n.Writer.ClientAt-start), "[true false true false false] 1 [Persisted 7] 0")
 }
 
+func TestEachWriteOfABurstIsCompleted(t *testing.T) {
+	n := shardtest.NewNode(t, 3)
+	r := n.Follower(mirror, 2, 1, 3)
+	for range core.KeptMost + 2 {
+		r.Submit(storage.Write{})
+	}
+	for i, w := range n.Take().Writes {
+		if _, ok := n.Writer.Flushed(w.ID); !ok {
+			t.Fatalf("write %d is unknown", i)
+		}
+	}
+}
+
 func TestRejectedWritesAreRetriedInOrder(t *testing.T) {
 	n := shardtest.NewNode(t, 3)
 	r := n.Follower(mirror, 2, 1, 3)
+	n.Disk.TailBytes = 1
+	r.Add("m")
+	checkpoint(n, r) // it is not one of the ordered writes
 	for i := range core.Index(3) {
 		r.Submit(entries(i + 1))
 	}

@@ -189,6 +189,8 @@ func TestShutdownTransfersEverything(t *testing.T) {
 	_, group := f.add(raft3)
 	_, single := f.add(core.Single(core.FlushEach))
 	f.add(core.Majority(1))
+	_, follower := f.add(raft3)
+	follower.StepDown()
 	f.base.Add("m")
 	f.base.Log.Followers[0].Match = 1
 	equal(t, "before", fmt.Sprint(f.Stopping()), "false false")
@@ -203,6 +205,7 @@ func TestShutdownTransfersEverything(t *testing.T) {
 	f.Node.Advance(f.Node.Heartbeat)
 	f.CheckShutdown()
 	equal(t, "calls of the Raft group", group.Log.Calls(), "[Yield 0 Yield 0]")
+	equal(t, "calls of the others", [][]string{f.base.Log.Calls(), follower.Log.Calls()}, "[[] []]")
 	equal(t, "during", fmt.Sprint(f.Stopping()), "true true")
 	group.StepDown()
 	f.Take()
@@ -258,4 +261,46 @@ func TestOnlyADrainingNodeSchedulesTransfersAtEachHeartbeat(t *testing.T) {
 	f.Report(1, core.Health{Penalty: health.PenaltySlow})
 	f.Drain()
 	equal(t, "calls", f.base.Log.Calls(), "[]")
+}
+
+func TestTransferIsRepeatedOnlyAfterItsInterval(t *testing.T) {
+	f := newFixture(t, 3, raft3)
+	f.info(1).Draining = true
+	f.Drain()
+	equal(t, "first attempt", f.base.Log.Calls(), "[Yield 20]")
+	f.Drain()
+	equal(t, "before the retry", f.tick(2*core.Second-1), "[]")
+	equal(t, "retry", f.tick(1), "[Yield 20]")
+}
+
+func TestDrainingNodeDoesNotWaitForAPreferredReplicaOrTouchTheMetadata(t *testing.T) {
+	f := newFixture(t, 3, raft3)
+	f.Metadata.Elect()
+	slices.Reverse(f.r.Def.Members)
+	f.Review(f.meta, false)
+	f.Review(f.r, false)
+	f.info(1).Draining = true
+	f.Drain()
+	equal(t, "calls of the stream and the metadata", [][]string{f.base.Log.Calls(), f.Metadata.Log.Calls()}, "[[Yield 30] []]")
+}
+
+func TestOnlyARaftGroupWithAnotherFirstNodeMovesAtOnce(t *testing.T) {
+	for name, tt := range map[string]struct {
+		policy   core.Policy
+		old, now ids
+		want     string
+	}{
+		"first placement":   {raft3, nil, ids{2}, "[Yield 20]"},
+		"same first node":   {raft3, ids{2, 1}, ids{2, 3}, "[]"},
+		"placement removed": {raft3, ids{2}, nil, "[]"},
+		"this node":         {raft3, ids{2}, ids{1}, "[]"},
+		"unknown node":      {raft3, ids{2}, ids{9}, "[]"},
+		"leader-follower":   {mirror3, ids{1}, ids{2}, "[]"},
+	} {
+		f := newFixture(t, 3, tt.policy)
+		old := *f.r.Def
+		old.At, f.r.Def.At = tt.old, tt.now
+		f.Redefined(f.r, &old)
+		equal(t, name, f.base.Log.Calls(), tt.want)
+	}
 }

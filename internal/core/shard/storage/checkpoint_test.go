@@ -1,0 +1,113 @@
+package storage_test
+
+import (
+	"fmt"
+	"testing"
+
+	"trine/internal/core"
+	"trine/internal/core/replica"
+	"trine/internal/core/shard/shardtest"
+	"trine/internal/core/shard/storage"
+)
+
+// grow commits an entry with exactly the given size.
+func grow(r *shardtest.Replica, size int) {
+	_ = r.Propose(core.Entry{Kind: core.EntryQueue, Data: make([]byte, size-core.EntryOverhead)})
+	r.Commit()
+}
+
+// crowd limits all tails to 100,000 bytes, and gives the other shards some tails of the same size.
+func crowd(n *shardtest.Node, tails, size int) {
+	var others replica.Tails
+	for range tails {
+		others.Weigh(new(0), size)
+	}
+	n.Disk.TailBytes, n.Disk.TailsBytes = 1<<20, 100_000
+	n.Writer.SetNodeTails(others)
+}
+
+func TestCheckpointIsDueWithTheFirstByteAboveItsLimit(t *testing.T) {
+	type change = func(*shardtest.Node, *shardtest.Replica)
+	state := func(machine, memory int) change {
+		return func(_ *shardtest.Node, r *shardtest.Replica) {
+			r.Checkpoint = &core.Checkpoint{Machine: make([]byte, machine), Memory: make([]byte, memory)}
+		}
+	}
+	for name, tt := range map[string]struct {
+		metadata bool
+		change   change
+		limit    int
+	}{
+		"stream":         {false, state(0, 0), 10_000},
+		"small metadata": {true, state(storage.DefaultTailBytes, 0), 10_000},
+		"large metadata": {true, state(storage.DefaultTailBytes+1, 0), storage.DefaultTailBytes + 1},
+		"followers lag":  {false, func(_ *shardtest.Node, r *shardtest.Replica) { r.Elect() }, 40_000},
+		"followers have everything": {false, func(_ *shardtest.Node, r *shardtest.Replica) {
+			r.Elect()
+			r.Log.Followers[1].Match, r.Log.Followers[2].Match = 1, 1
+		}, 10_000},
+		"limit of all tails": {false, func(n *shardtest.Node, _ *shardtest.Replica) { crowd(n, 1, 30_000) }, 70_000},
+		"share of all tails": {false, func(n *shardtest.Node, _ *shardtest.Replica) { crowd(n, 3, 40_000) }, 25_000},
+		"minimum share":      {false, func(n *shardtest.Node, _ *shardtest.Replica) { crowd(n, 100, 2000) }, 4096},
+		"checkpoint is larger than the share": {false, func(n *shardtest.Node, r *shardtest.Replica) {
+			crowd(n, 3, 40_000)
+			state(20_000, 10_000)(n, r)
+		}, 30_000},
+	} {
+		for excess := range 2 {
+			n := shardtest.NewNode(t, 3)
+			n.Disk.TailBytes = 10_000
+			r := n.Follower(mirror, 1, 2, 3)
+			if tt.metadata {
+				r = n.Metadata
+			}
+			tt.change(n, r)
+			grow(r, tt.limit+excess)
+			equal(t, fmt.Sprint(name, ", excess of ", excess), checkpoint(n, r) != nil, excess > 0)
+		}
+	}
+}
+
+func TestCrowdedTailsCauseOneCheckpointPerSecond(t *testing.T) {
+	n := shardtest.NewNode(t, 3)
+	r := n.Follower(mirror, 2, 1, 3)
+	crowd(n, 3, 40_000)
+	var got []bool
+	for _, pause := range []core.Time{0, core.Second - 1, 1} {
+		n.Advance(pause)
+		grow(r, 30_000)
+		got = append(got, checkpoint(n, r) != nil)
+	}
+	equal(t, "checkpoints", got, "[true false true]")
+}
+
+func TestCheckpointForgetsOnlyOldSessionsOfEndedProcesses(t *testing.T) {
+	n := shardtest.NewNode(t, 3)
+	n.Disk.TailBytes, n.Meta.Session = 1, core.SessionOf(50) // a process that has not registered yet
+	n.Disk.Start(n.Loop.Now.Mono)
+	r := n.Follower(mirror, 2, 1, 3)
+	for _, process := range []core.Incarnation{50, 2, 60, 61} {
+		_ = r.Propose(core.Entry{Kind: core.EntryBatch, Count: 1, Data: shardtest.Batch(core.SessionOf(process), 0, 1, "m")})
+	}
+	var sessions []int
+	for _, pause := range []core.Time{core.Hour, 1} {
+		n.Advance(pause)
+		r.Add("from an ended process, but recent")
+		checkpoint(n, r)
+		sessions = append(sessions, r.Memory.Producers())
+	}
+	equal(t, "sessions in this node's first hour, and afterward", sessions, "[5 3]")
+}
+
+func TestCheckpointOfTheMetadataRestoresItsStreams(t *testing.T) {
+	n := shardtest.NewNode(t, 3)
+	before := n.Define(mirror, 1, 2, 3)
+	w := storage.Write{Write: core.Write{Install: n.Metadata.BeginCheckpoint()}}
+	after := n.Define(mirror, 1, 2, 3)
+	n.Metadata.Install(&w, 0)
+	equal(t, "error", n.Take().Stop, nil)
+	equal(t, "streams", []bool{n.Meta.Catalog.Stream(before.ID) != nil, n.Meta.Catalog.Stream(after.ID) != nil}, "[true false]")
+	w.Install.Machine = []byte{0xff}
+	n.Metadata.Install(&w, 0)
+	equal(t, "an invalid checkpoint stops the node", n.Take().Stop != nil, true)
+}

@@ -1,0 +1,196 @@
+package storage_test
+
+import (
+	"fmt"
+	"testing"
+
+	"trine/internal/core"
+	"trine/internal/core/shard/shardtest"
+	"trine/internal/core/shard/storage"
+)
+
+func TestFullReplicaGetsTheReserveOrRejoinsOnlyIfTheStreamNeedsIt(t *testing.T) {
+	n := shardtest.NewNode(t, 3)
+	n.Disk.ConsumerState = func(name string) bool { return name == "offsets" }
+	r, offsets := n.Leader(mirror, 1, 2, 3), n.Leader(core.Definition{Name: "offsets", Policy: mirror.Policy}, 1, 2, 3)
+	raft := n.Leader(core.Definition{Policy: core.Majority(3), Keep: core.Keep{Tier: core.Tiering{Upload: true}}}, 1, 2, 3)
+	n.LowOnSpace(2)
+	equal(t, "one full follower", []bool{offsets.MayRejoin(2), raft.CheckAppend(true) == nil}, "[false true]")
+	n.LowOnSpace(3)
+	equal(t, "two full followers", raft.CheckAppend(true).Detail, "too few replicas have free disk space")
+	r.Def.Members[1].InSync = false
+	equal(t, "rejoins with enough in-sync replicas", r.MayRejoin(2), false)
+	r.Def.Members[2].InSync = false
+	equal(t, "rejoins with too few", r.MayRejoin(2), true)
+	n.Peers.SetLowOnSpace(true)
+	equal(t, "full leader", r.CheckAppend(true).Detail, "the leader's disk is full")
+	n.Disconnect(3)
+	n.Metadata.Submit(storage.Write{})
+	r.Submit(storage.Write{Write: core.Write{Fill: true}})
+	w := n.Take().Writes
+	equal(t, "reserve of the metadata, and of a catch-up that is needed to commit",
+		[]core.Reserve{w[0].Reserve, w[1].Reserve}, []core.Reserve{core.ReserveNone, core.ReserveHalf})
+}
+
+func TestRulesThatDeleteNothingAreWrittenAtOnce(t *testing.T) {
+	for keep, want := range map[core.Keep]int{{}: 1, {MsMax: 1}: 0, {BytesMax: 1}: 0, {Compact: true}: 0} {
+		n := shardtest.NewNode(t, 3)
+		r := n.Follower(core.Definition{Policy: mirror.Policy, Keep: keep}, 2, 1, 3)
+		n.Meta.SetMember(false)
+		r.WriteRules(0)
+		equal(t, fmt.Sprintf("%+v", keep), len(n.Take().Writes), want)
+	}
+}
+
+// reclaimedAfter returns the second in which the disk is first told to free space, or -1. It calls each before every second.
+func reclaimedAfter(n *shardtest.Node, each func(second int)) int {
+	for second := range 120 {
+		each(second)
+		for _, w := range n.Take().Writes {
+			if n.Writer.Flushed(w.ID); w.Reclaim != nil {
+				return second
+			}
+		}
+		n.Advance(core.Second)
+	}
+	return -1
+}
+
+func TestSpaceIsFreedWhenTheLastRequestToKeepItEnds(t *testing.T) {
+	type event = func(*shardtest.Node, *shardtest.Replica)
+	backup := func(seconds core.Time) event {
+		return func(n *shardtest.Node, _ *shardtest.Replica) {
+			n.Disk.KeepAcknowledged(n.Loop.Now.Mono + seconds*core.Second)
+		}
+	}
+	link := func(seconds core.Time) event {
+		return func(n *shardtest.Node, _ *shardtest.Replica) {
+			n.Disk.RetainAcknowledged(n.Loop.Now.Mono, seconds*core.Second)
+		}
+	}
+	for name, tt := range map[string]struct {
+		events map[int]event // by second; the checkpoint begins in second 2
+		want   int
+	}{
+		"ended backup":    {map[int]event{0: backup(2)}, 2},
+		"backup":          {map[int]event{0: backup(60)}, 60},
+		"extended backup": {map[int]event{0: backup(60), 30: backup(60)}, 90},
+		"shorter link":    {map[int]event{0: link(60), 1: link(10)}, 60},
+		"longer link":     {map[int]event{0: link(10), 1: link(60)}, 61},
+		"renewed link":    {map[int]event{0: link(60), 50: link(60)}, 62},
+		"shortened link":  {map[int]event{0: link(60), 10: link(100), 40: link(70)}, 72},
+		"dropped":         {map[int]event{0: backup(60), 30: func(_ *shardtest.Node, r *shardtest.Replica) { r.Drop() }}, -1},
+		"catching up":     {map[int]event{0: backup(60), 30: func(_ *shardtest.Node, r *shardtest.Replica) { r.IsCatchingUp = true }}, -1},
+		"freed by a later checkpoint": {map[int]event{0: backup(60), 30: func(n *shardtest.Node, r *shardtest.Replica) {
+			backup(0)(n, r)
+			r.Add("m")
+			equal(t, "in the later checkpoint", checkpoint(n, r).Reclaim != nil, true)
+		}}, -1},
+	} {
+		n := shardtest.NewNode(t, 1)
+		n.Disk.TailBytes = 1
+		r := n.Leader(sole, 1)
+		r.Add("m")
+		tt.events[2] = func(*shardtest.Node, *shardtest.Replica) { r.CheckpointIfDue() }
+		equal(t, name, reclaimedAfter(n, func(second int) {
+			if do := tt.events[second]; do != nil {
+				do(n, r)
+			}
+		}), tt.want)
+	}
+}
+
+func TestRestartedQueueFreesItsSpaceIfMuchOfItIsUnused(t *testing.T) {
+	for name, tt := range map[string]struct {
+		checkpoint bool
+		unused     int64
+		want       int
+	}{"much": {true, 1<<20 + 1, 60}, "little": {true, 1 << 20, -1}, "no checkpoint": {false, 2 << 20, -1}} {
+		n := shardtest.NewNode(t, 1)
+		r := n.Leader(sole, 1)
+		if r.Add("m"); tt.checkpoint {
+			r.DropTail()
+		}
+		_, live := r.Queue.Live()
+		n.Writer.ReclaimAfterRestart(r.Replica, live+tt.unused)
+		equal(t, name, reclaimedAfter(n, func(int) {}), tt.want)
+	}
+}
+
+// retried lets the disk reject some writes, and returns them as they are retried.
+func retried(n *shardtest.Node, r *shardtest.Replica, writes ...storage.Write) (again []core.Write) {
+	for _, w := range writes {
+		r.Submit(w)
+	}
+	for _, w := range n.Take().Writes {
+		n.Writer.Failed(w.ID, full)
+	}
+	n.Advance(core.Second)
+	for _, w := range n.Take().Writes {
+		if w.Attempt != 0 {
+			again = append(again, w)
+		}
+	}
+	return again
+}
+
+func TestFetchedEntriesAreRetriedOnlyWhileTheirTransferCanComplete(t *testing.T) {
+	for _, state := range []string{"abandoned", "catching up", "interrupted", "replacing", "installing"} {
+		n := shardtest.NewNode(t, 3)
+		r, fetched, last := n.Follower(mirror, 2, 1, 3), entries(1), storage.Write{}
+		r.IsCatchingUp, r.IsInterrupted, r.IsReplacing = state == "catching up", state == "interrupted", state == "replacing"
+		if fetched.Fill = true; state == "installing" {
+			last.Install = &core.Checkpoint{}
+		}
+		discard := storage.Write{Write: core.Write{Fill: true, Anew: true}}
+		equal(t, state, len(retried(n, r, fetched, discard, last)), map[bool]int{true: 2, false: 3}[state == "abandoned"])
+	}
+}
+
+func TestEntriesBelowAnUploadedCheckpointMayUseMoreOfTheReserve(t *testing.T) {
+	for name, tt := range map[string]struct {
+		earlierCheckpoint, checkpointFirst bool
+		released, base                     core.Offset
+		want                               string // for the entries 3 and 4
+	}{
+		"uploaded":                      {true, false, 3, 2, "[true false]"},
+		"first checkpoint":              {false, false, 3, 2, "[true false]"},
+		"checkpoint was rejected first": {true, true, 3, 2, "[true false]"},
+		"not released":                  {true, false, 2, 2, "[false false]"},
+		"the disk ends at a checkpoint": {true, false, 3, 1, "[false false]"},
+	} {
+		n := shardtest.NewNode(t, 3)
+		r := n.Follower(mirror, 2, 1, 3)
+		if r.Add("a"); tt.earlierCheckpoint {
+			r.DropTail()
+		}
+		r.Add("b", "c")
+		r.Upload(3, tt.released)
+		writes := []storage.Write{entries(3), {Snapshot: &core.Checkpoint{Index: 3, Next: 3}}, entries(4)}
+		if writes[0].Entries[0].Base = tt.base; tt.checkpointFirst {
+			writes[0], writes[1] = writes[1], writes[0]
+		}
+		var got []bool
+		for _, w := range retried(n, r, writes...) {
+			if len(w.Entries) > 0 {
+				got = append(got, w.Reserve == core.ReserveThreeQuarters)
+			}
+		}
+		equal(t, name, got, tt.want)
+	}
+}
+
+func TestFullDiskIsLoggedOncePerMinuteUnlessTheReplicaWasDropped(t *testing.T) {
+	n := shardtest.NewNode(t, 3)
+	reject := func(after core.Time, dropped bool) string {
+		n.Advance(after)
+		r := n.Follower(mirror, 2, 1, 3)
+		if r.Submit(entries(1)); dropped {
+			r.Drop()
+		}
+		blocked, _ := n.Writer.Failed(n.Take().Writes[0].ID, full)
+		return fmt.Sprint(blocked != nil, len(n.Logged()))
+	}
+	equal(t, "blocked, and log entries", []string{reject(0, true), reject(0, false), reject(core.Minute-1, false), reject(1, false)},
+		"[false 0 true 1 true 0 true 1]")
+}
