@@ -3,6 +3,7 @@ package record
 import (
 	"encoding/binary"
 	"math/bits"
+	"slices"
 
 	"trine/internal/core"
 )
@@ -237,7 +238,9 @@ func (c *Coder) Filter(batch []byte, bytesMax int,
 // whether it changed one: at the same offsets, under the same codec, and no producer's. The
 // batch itself where nothing changed. Once they amount to most bytes the batch ends, and whole
 // is false: the next record is that behind its end.
-func (c *Coder) Rewrite(batch []byte, bytesMax int, from core.Offset, most int,
+//
+// An uncompressed result starts at buf[0] if it fits into the capacity of buf, which may be nil.
+func (c *Coder) Rewrite(buf, batch []byte, bytesMax int, from core.Offset, most int,
 	change func(*core.Record) bool) (out []byte, whole bool, err error) {
 	const op = "rewrite records"
 	w, err := c.records(op, batch, bytesMax, true)
@@ -245,18 +248,18 @@ func (c *Coder) Rewrite(batch []byte, bytesMax int, from core.Offset, most int,
 		return nil, false, err
 	}
 	w.pass(from - w.h.Base)
-	out = make([]byte, HeaderSize, HeaderSize+min(len(w.rest), max(most, 0)))
-	var r core.Record // declared once, because it escapes to change
+	out = slices.Grow(buf[:0], HeaderSize+min(len(w.rest), max(most, 0)))[:HeaderSize]
 	h, changed := w.h, false
 	h.Max, h.Count = -1, 0
 	for whole = true; w.next(true); h.Count++ {
 		if whole = h.Count == 0 || len(out)-HeaderSize < most; !whole {
 			break
 		}
-		r = w.r
-		changed = change(&r) || changed
+		r, headers := &w.r, w.r.Headers
+		changed = change(r) || changed
 		h.Max, h.LastDelta = max(h.Max, r.Stamp), w.delta
-		out = appendRecord(out, &r, int64(r.Stamp-h.First), w.delta, r.HasPriority)
+		out = appendRecord(out, r, int64(r.Stamp-h.First), w.delta, r.HasPriority)
+		r.Headers = headers // the next record must not be decoded into memory that belongs to change
 	}
 	if err := w.err(op); err != nil {
 		return nil, false, err

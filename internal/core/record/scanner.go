@@ -63,6 +63,19 @@ func (s *Scanner) Next() bool {
 	return true
 }
 
+// Header returns the value of the current record's first header with a key, or nil.
+func (s *Scanner) Header(key string) []byte {
+	b := s.Headers
+	for n, i := varintAt(b, 0); n > 0 && i < len(b); n-- {
+		var name, value []byte
+		name, i = bytesAt(b, i)
+		if value, i = bytesAt(b, i); string(name) == key {
+			return value
+		}
+	}
+	return nil
+}
+
 // AppendSimilar is a fast path for runs of small records. It advances over up to limit records that have no key, the
 // next offset, the batch's first timestamp and the same headers as the current one, and appends their values to the
 // spare capacity of dst, each after a 32-bit big-endian length. It returns their number, and may stop early. Call Next

@@ -139,3 +139,17 @@ func TestUnpackIntoRequiresTheExactSize(t *testing.T) {
 		c.Close()
 	}
 }
+
+func TestScannerFindsTheFirstHeaderWithAKey(t *testing.T) {
+	var b Builder
+	b.Reset(0, 0, 0)
+	b.Add(&core.Record{Priority: 1, Headers: []core.Header{{Key: "a"}, {Key: "b", Value: []byte("1")}, {Key: "b", Value: []byte("2")}}})
+	var c Coder
+	var s Scanner
+	if err := c.Scan(&s, b.Finish(), UnpackedMax); err != nil || !s.Next() {
+		t.Fatal("failed to scan the record:", err)
+	}
+	if found, missing := s.Header("b"), s.Header("c"); string(found) != "1" || missing != nil {
+		t.Errorf(`got %q and %q, want "1" and nil`, found, missing)
+	}
+}

@@ -60,10 +60,11 @@ type Idiom struct {
 	// A record stays as its writer sent it. What only this protocol says of a message is the value of one
 	// header with this name; "": its messages are records that everybody can read.
 	Header string
-	// Plain returns a record as others read it, given the value of that header; false where the header was not
-	// written by this protocol's front end. What it returns may alias the record. The first headers, as many as
-	// said counts, are what the protocol says of the message, the others its sender's own.
-	Plain func(r *core.Record, header []byte) (p core.Record, said int, ok bool)
+	// Plain converts r in place to the record that other protocols read, given the value of that header. It appends the
+	// new headers to the empty slice headers, and the result may alias the original's bytes. The first said headers are
+	// properties of the protocol, and the others are the sender's own. If this protocol's front end did not write the
+	// header, Plain returns false and leaves r unchanged.
+	Plain func(r *core.Record, header []byte, headers []core.Header) (said int, ok bool)
 	// Write returns a record that an operator publishes as the protocol's clients would have written it; nil:
 	// as it is.
 	Write func(r core.Record) core.Record

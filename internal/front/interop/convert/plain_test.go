@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/zlib"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -137,7 +138,7 @@ func TestABatchIsMadePlainWhereClientsSentRecords(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, batch := range [][]byte{whole, thin} {
-		p, _, err := Batch(&c, batch, 0, 1<<20)
+		p, _, err := Batch(&c, nil, batch, 0, 1<<20)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -153,7 +154,7 @@ func TestABatchIsMadePlainWhereClientsSentRecords(t *testing.T) {
 			return true
 		})
 	}
-	if p, _, err := Batch(&c, fill(0), 0, 1<<20); err != nil || !bytes.Equal(p, fill(0)) {
+	if p, _, err := Batch(&c, nil, fill(0), 0, 1<<20); err != nil || !bytes.Equal(p, fill(0)) {
 		t.Error("a batch that a client sent is changed")
 	}
 }
@@ -252,11 +253,11 @@ func amqpBatch(n int) []byte {
 	return b.Finish()
 }
 
-func TestBatchAllocatesOnlyTheHeaderListOfEachMessage(t *testing.T) {
+func TestBatchAllocatesNothingForEachMessage(t *testing.T) {
 	const messages = 100
 	var c record.Coder
 	batch := amqpBatch(messages)
-	if n := testing.AllocsPerRun(5, func() { Batch(&c, batch, 0, 1<<20) }); n > messages+5 {
+	if n := testing.AllocsPerRun(5, func() { Batch(&c, nil, batch, 0, 1<<20) }); n > 5 {
 		t.Errorf("%v allocations for %d messages", n, messages)
 	}
 }
@@ -266,6 +267,38 @@ func BenchmarkBatch(b *testing.B) {
 	batch := amqpBatch(100)
 	b.ReportAllocs()
 	for b.Loop() {
-		Batch(&c, batch, 0, 1<<20)
+		Batch(&c, nil, batch, 0, 1<<20)
+	}
+}
+
+func TestBatchConvertsEachRecordLikeOf(t *testing.T) {
+	var b record.Builder
+	var want []string
+	b.Reset(-2, 0, 0)
+	for i := range 40 { // The number of headers grows and shrinks, and the formats alternate.
+		var table amqp.Table
+		var props []byte
+		own := core.Record{Stamp: 7}
+		for k := range i * 3 % 7 {
+			name, value := fmt.Sprint("name", k), fmt.Sprint(i, k)
+			table, props = table.PutString(name, value), rocket.AppendProp(props, name, value)
+			own.Headers = append(own.Headers, core.Header{Key: name, Value: []byte(value)})
+		}
+		r := []*core.Record{letter("x", "key", table, nil), letter("x", "", table, nil), sent(&sents.Sent{Props: props}, nil), &own}[i%4]
+		b.Add(r)
+		want = append(want, said(Of(r)))
+	}
+	var c record.Coder
+	p, _, err := Batch(&c, make([]byte, 1<<16), b.Finish(), 0, 1<<20)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	err = record.Each(p, record.UnpackedMax, func(_ core.Offset, r *core.Record) bool {
+		got = append(got, said(*r))
+		return true
+	})
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %q (%v), want %q", got, err, want)
 	}
 }

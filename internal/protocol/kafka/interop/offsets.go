@@ -64,7 +64,7 @@ func renewOffsets(c *record.Coder, batch []byte, now core.Stamp) ([]byte, error)
 	if err != nil {
 		return nil, err
 	}
-	batch, _, err = c.Rewrite(batch, record.UnpackedMax, 0, record.UnpackedMax, func(r *core.Record) bool {
+	batch, _, err = c.Rewrite(nil, batch, record.UnpackedMax, 0, record.UnpackedMax, func(r *core.Record) bool {
 		var v kmsg.OffsetCommitValue
 		if v.ReadFrom(r.Value) != nil {
 			return false

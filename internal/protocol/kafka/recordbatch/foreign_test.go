@@ -1,6 +1,9 @@
 package recordbatch
 
 import (
+	"bytes"
+	"fmt"
+	"slices"
 	"testing"
 
 	"trine/internal/core"
@@ -67,5 +70,35 @@ func TestWhatUnpacksToManyBytesIsReadInParts(t *testing.T) {
 		if total > 2*(most+size+size/2) {
 			t.Fatalf("%d bytes for a read of %d", total, 2*most)
 		}
+	}
+}
+
+func TestBatchesAreConvertedIntoBorrowedBuffersWithoutOverlap(t *testing.T) {
+	var c record.Coder
+	var batches [][]byte
+	for i, size := range []int{30_000, 30_000, 30_000, 30_000, 90_000, 300_000, 100, 100_000, 100_000, 100_000, 100} {
+		sent, body := rocket.Sent{Props: fmt.Appendf(nil, "n\x01%d", i)}, bytes.Repeat([]byte{byte(i)}, size)
+		if i == 2 { // it outgrows the buffer when it is decompressed
+			sent.SysFlag = wire.SysCompressed | 2<<8
+			body, _ = c.Pack(record.Zstd, make([]byte, bufferBytes))
+		}
+		var b record.Builder
+		b.Reset(-5, 0, 0)
+		b.Add(&core.Record{Value: body, Headers: []core.Header{{Key: rocket.SentHeader, Value: sent.Append(nil)}}})
+		batches = append(batches, b.Finish())
+	}
+	convert := func(borrow bool, batches [][]byte) core.ReadAnswer {
+		as := []core.ReadAnswer{{Batches: batches}}
+		ask := core.Read{Borrow: borrow, BytesMax: 4 << 20, Parts: []core.ReadPart{{BytesMax: 4 << 20}}}
+		Plain(&ask, as, &c, func(_ core.StreamID, _ core.Offset, err error) { t.Fatal(err) })
+		return as[0]
+	}
+	want, got := convert(false, batches), convert(true, batches)
+	convert(true, batches[3:]) // must not reuse a buffer that has not been returned
+	if len(got.Batches) != len(batches) || !slices.EqualFunc(got.Batches, want.Batches, bytes.Equal) {
+		t.Error("the batches in borrowed buffers differ from those in new memory")
+	}
+	if got.Lent == nil || want.Lent != nil || convert(true, batches[:1]).Lent != nil {
+		t.Error("buffers must be borrowed exactly for large reads that allow it")
 	}
 }

@@ -59,36 +59,65 @@ func KeyOf(f *wire.Fields, exchange, routing []byte) []byte {
 	return routing
 }
 
-// plain gives the record of a Letter as others read it, and counts the first headers that are no headers of
-// the message.
-func plain(r *core.Record, header []byte) (p core.Record, said int, ok bool) {
+// plain implements Idiom.Plain.
+func plain(r *core.Record, header []byte, headers []core.Header) (said int, ok bool) {
 	l, ok := ReadLetter(header)
 	if !ok {
-		var m Message10
-		if ok = m.Read(header, r.Value); ok {
-			p, said = m.plain(r)
-		}
-		return p, said, ok
+		return plain10(r, header, headers)
 	}
 	var f wire.Fields
 	if _, err := f.Read(l.Props); err != nil {
 		f = wire.Fields{}
 	}
-	p, said = plainFields(core.Record{Key: r.Key, Value: r.Value, Stamp: r.Stamp}, l.Exchange, l.Key, &f)
-	return p, said, true
+	return plainFields(r, headers, l.Exchange, l.Key, &f), true
 }
 
-// plainFields adds a message's exchange, routing key and properties to the plain record p.
-func plainFields(p core.Record, exchange, key []byte, f *wire.Fields) (_ core.Record, said int) {
-	p.Value = interop.Body(p.Value)
-	if p.Key == nil {
-		p.Key = KeyOf(f, exchange, key)
-	}
-	add := func(name string, v []byte) { p.Headers = append(p.Headers, core.Header{Key: name, Value: v}) }
+// plainFields replaces the headers of p with hs, followed by a message's exchange, routing key, properties and headers.
+// It returns the number of those that precede the message's own.
+func plainFields(p *core.Record, hs []core.Header, exchange, key []byte, f *wire.Fields) (said int) {
 	if len(exchange) > 0 {
-		add("amqp.exchange", exchange)
-		add("amqp.routing_key", key)
+		hs = append(hs, core.Header{Key: "amqp.exchange", Value: exchange}, core.Header{Key: "amqp.routing_key", Value: key})
 	}
+	if f.Flags&^(wire.HasHeaders|wire.HasDeliveryMode) != 0 {
+		hs = appendProperties(hs, f)
+	}
+	if f.Flags&wire.HasTimestamp != 0 {
+		p.Stamp = core.Stamp(f.Timestamp) * 1000
+	}
+	p.Value, said = interop.Body(p.Value), len(hs)
+	keyed := p.Key != nil
+	if !keyed && len(exchange) > 0 && len(key) > 0 { // as in KeyOf, but without a second pass over the headers
+		p.Key = key
+	}
+	for t := f.Headers; len(t) > 0; {
+		name, v, rest, ok := t.Next()
+		if !ok {
+			break
+		}
+		switch t = rest; string(name) {
+		case interop.KeyHeader:
+			if !keyed {
+				p.Key, keyed = text(v), true
+			}
+		case interop.TombstoneHeader:
+			if yes, isBool := v.Bool(); isBool && yes || string(text(v)) == "true" {
+				p.Value = nil
+			}
+		case interop.StampHeader:
+			if ms, ok := v.Int(); ok {
+				p.Stamp = core.Stamp(ms)
+			}
+		default: // the name aliases the record, as its own keys do
+			hs = append(hs, core.Header{Key: unsafe.String(unsafe.SliceData(name), len(name)), Value: text(v)})
+		}
+	}
+	p.Headers = hs
+	return said
+}
+
+// appendProperties appends a header for each property that other protocols receive as one.
+func appendProperties(hs []core.Header, f *wire.Fields) []core.Header {
+	add := func(name string, v []byte) { hs = append(hs, core.Header{Key: name, Value: v}) }
 	for i, v := range namedValues(f) {
 		if f.Flags&names[i].flag != 0 {
 			add(names[i].name, *v)
@@ -103,26 +132,7 @@ func plainFields(p core.Record, exchange, key []byte, f *wire.Fields) (_ core.Re
 	if f.Flags&wire.HasExpiration != 0 {
 		add("amqp.expiration", f.Expiration)
 	}
-	if f.Flags&wire.HasTimestamp != 0 {
-		p.Stamp = core.Stamp(f.Timestamp) * 1000
-	}
-	said = len(p.Headers)
-	for name, v, rest, ok := f.Headers.Next(); ok; name, v, rest, ok = rest.Next() {
-		switch string(name) {
-		case interop.KeyHeader:
-		case interop.TombstoneHeader:
-			if yes, isBool := v.Bool(); isBool && yes || string(text(v)) == "true" {
-				p.Value = nil
-			}
-		case interop.StampHeader:
-			if ms, ok := v.Int(); ok {
-				p.Stamp = core.Stamp(ms)
-			}
-		default:
-			add(unsafe.String(unsafe.SliceData(name), len(name)), text(v)) // aliases the record, as its own keys do
-		}
-	}
-	return p, said
+	return hs
 }
 
 // names are the properties that have a header of the same name.

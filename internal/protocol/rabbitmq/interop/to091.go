@@ -199,9 +199,13 @@ var plainProperties = []struct {
 	{encoding.ReplyToGroupID, "amqp.reply_to_group_id"},
 }
 
-// plain converts the message in r for other protocols. Unlike a 0-9-1 consumer, they receive the content of a string
+// plain10 is plain for an AMQP 1.0 message. Unlike a 0-9-1 consumer, other protocols receive the content of a string
 // or binary amqp-value, all properties, and the creation time in milliseconds.
-func (m *Message10) plain(r *core.Record) (p core.Record, said int) {
+func plain10(r *core.Record, header []byte, headers []core.Header) (said int, ok bool) {
+	var m Message10
+	if !m.Read(header, r.Value) {
+		return 0, false
+	}
 	var f wire.Fields
 	m.Fields(&f)
 	body := m.Body()
@@ -212,17 +216,17 @@ func (m *Message10) plain(r *core.Record) (p core.Record, said int) {
 			setShort(&f, wire.HasType, &f.Type, annotation)
 		}
 	}
-	p = core.Record{Key: r.Key, Value: body, Stamp: r.Stamp}
+	r.Value = body
 	properties := m.allProperties()
 	if ms, ok := properties[encoding.CreationTime].Timestamp(); ok && ms >= 0 {
-		p.Stamp, f.Flags = core.Stamp(ms), f.Flags&^wire.HasTimestamp
+		r.Stamp, f.Flags = core.Stamp(ms), f.Flags&^wire.HasTimestamp
 	}
 	for _, extra := range plainProperties {
 		if v := properties[extra.property]; !v.IsNull() {
 			if converted, ok := TableValue(v); ok {
-				p.Headers = append(p.Headers, core.Header{Key: extra.name, Value: text(converted)})
+				headers = append(headers, core.Header{Key: extra.name, Value: text(converted)})
 			}
 		}
 	}
-	return plainFields(p, m.Exchange, m.Key, &f)
+	return plainFields(r, headers, m.Exchange, m.Key, &f), true
 }

@@ -70,48 +70,34 @@ const Persistent = 2
 
 // code walks the fields in order.
 func (f *Fields) code(c *coder) {
-	names := [...]struct {
-		flag  uint16
-		value *[]byte
-	}{
-		{HasCorrelationID, &f.CorrelationID}, {HasReplyTo, &f.ReplyTo},
-		{HasExpiration, &f.Expiration}, {HasMessageID, &f.MessageID},
+	flags := f.Flags
+	name := func(flag uint16, value *[]byte) {
+		if flags&flag != 0 {
+			c.name(value)
+		}
 	}
-	if f.Flags&HasContentType != 0 {
-		c.name(&f.ContentType)
-	}
-	if f.Flags&HasContentEncoding != 0 {
-		c.name(&f.ContentEncoding)
-	}
-	if f.Flags&HasHeaders != 0 {
+	name(HasContentType, &f.ContentType)
+	name(HasContentEncoding, &f.ContentEncoding)
+	if flags&HasHeaders != 0 {
 		c.table(&f.Headers)
 	}
-	if f.Flags&HasDeliveryMode != 0 {
+	if flags&HasDeliveryMode != 0 {
 		c.octet(&f.DeliveryMode)
 	}
-	if f.Flags&HasPriority != 0 {
+	if flags&HasPriority != 0 {
 		c.octet(&f.Priority)
 	}
-	for _, n := range names {
-		if f.Flags&n.flag != 0 {
-			c.name(n.value)
-		}
-	}
-	if f.Flags&HasTimestamp != 0 {
+	name(HasCorrelationID, &f.CorrelationID)
+	name(HasReplyTo, &f.ReplyTo)
+	name(HasExpiration, &f.Expiration)
+	name(HasMessageID, &f.MessageID)
+	if flags&HasTimestamp != 0 {
 		c.longlong(&f.Timestamp)
 	}
-	last := [...]struct {
-		flag  uint16
-		value *[]byte
-	}{
-		{HasType, &f.Type}, {HasUserID, &f.UserID}, {HasAppID, &f.AppID},
-		{HasClusterID, &f.ClusterID},
-	}
-	for _, n := range last {
-		if f.Flags&n.flag != 0 {
-			c.name(n.value)
-		}
-	}
+	name(HasType, &f.Type)
+	name(HasUserID, &f.UserID)
+	name(HasAppID, &f.AppID)
+	name(HasClusterID, &f.ClusterID)
 }
 
 // Read reads the properties out and says how many bytes they take.

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"unsafe"
 
 	"trine/internal/core"
 	"trine/internal/core/record"
@@ -97,6 +98,33 @@ func (s *Sent) Read(b []byte) bool {
 	return true
 }
 
+// SentProps returns the properties in a header's value without decoding the fields before them. It reports false if
+// it cannot find them.
+func SentProps(b []byte) (props []byte, ok bool) {
+	if len(b) == 0 || b[0] != sentVersion {
+		return nil, false
+	}
+	i := skipVarints(b, 1, 5)
+	if i >= len(b) {
+		return nil, false
+	}
+	if i = skipVarints(b, i+1+int(b[i]), 1); i > len(b) { // the address and the port
+		return nil, false
+	}
+	return b[i:], true
+}
+
+// skipVarints returns the index after n varints at b[i:]. That is beyond len(b) if there are fewer.
+func skipVarints(b []byte, i, n int) int {
+	for ; n > 0; i++ {
+		if i >= len(b) {
+			return len(b) + 1
+		}
+		n -= int(^b[i] >> 7)
+	}
+	return i
+}
+
 // uvarintAt decodes the unsigned varint at b[i:], and returns the index after it. That is beyond len(b) if there is none.
 func uvarintAt(b []byte, i int) (v uint64, next int) {
 	for shift := uint(0); i < len(b) && (shift < 63 || b[i] <= 1); shift += 7 {
@@ -112,15 +140,15 @@ func uvarintAt(b []byte, i int) (v uint64, next int) {
 // signed undoes the zigzag encoding of a varint.
 func signed(u uint64) int64 { return int64(u>>1) ^ -int64(u&1) }
 
-// plain gives the record of a Sent as others read it.
-func plain(r *core.Record, header []byte) (_ core.Record, said int, ok bool) {
-	s, ok := ReadSent(header)
-	if !ok {
-		return core.Record{}, 0, false
+// plain implements Idiom.Plain.
+func plain(p *core.Record, header []byte, headers []core.Header) (said int, ok bool) {
+	var s Sent
+	if !s.Read(header) {
+		return 0, false
 	}
-	p := core.Record{Key: r.Key, Value: interop.Body(s.body(r.Value)), Stamp: core.Stamp(s.BornMs)}
-	if s.BornMs <= 0 {
-		p.Stamp = r.Stamp
+	p.Value, p.Headers = interop.Body(s.body(p.Value)), headers
+	if s.BornMs > 0 {
+		p.Stamp = core.Stamp(s.BornMs)
 	}
 	wire.EachProp(s.Props, func(key, value []byte) bool {
 		switch string(key) {
@@ -134,11 +162,12 @@ func plain(r *core.Record, header []byte) (_ core.Record, said int, ok bool) {
 				p.Value = nil
 			}
 		default:
-			p.Headers = append(p.Headers, core.Header{Key: headerName(string(key)), Value: value})
+			name := unsafe.String(unsafe.SliceData(key), len(key)) // aliases the record, as its own keys do
+			p.Headers = append(p.Headers, core.Header{Key: headerName(name), Value: value})
 		}
 		return true
 	})
-	return p, 0, true
+	return 0, true
 }
 
 // bodyMax is what a body may amount to when decompressed: four times what a message may have.

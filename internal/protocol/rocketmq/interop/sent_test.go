@@ -22,10 +22,16 @@ func TestSentIsReadBackOnlyIfComplete(t *testing.T) {
 			if _, ok := ReadSent(fixed[:n]); ok {
 				t.Errorf("%+v was accepted with %d of %d bytes", want, n, len(fixed))
 			}
+			if _, ok := SentProps(fixed[:n]); ok {
+				t.Errorf("%+v has properties in %d of %d bytes", want, n, len(fixed))
+			}
 		}
 		want.Props = []byte("props")
 		if got, ok := ReadSent(want.Append(nil)); !ok || !reflect.DeepEqual(got, want) {
 			t.Errorf("read %+v (%t), want %+v", got, ok, want)
+		}
+		if got, ok := SentProps(want.Append(nil)); !ok || string(got) != "props" {
+			t.Errorf("%+v has the properties %q (%t)", want, got, ok)
 		}
 	}
 }
