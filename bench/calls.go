@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,6 +17,9 @@ const (
 	callSenders  = 64
 	callBytes    = 1024
 	callReceives = 4 // of a simple consumer, at a time
+
+	// By default, the client would collect its garbage several times per second, and the p99 latency would measure that.
+	callGCPercent = 2000
 )
 
 // rocketCalls measures messages that are sent, received and acknowledged one by one by clients of gRPC, in an open
@@ -24,6 +28,7 @@ func rocketCalls(kind v2.ClientType) sampler {
 	return func(ctx context.Context, c *cluster, warm time.Duration) (measured, error) {
 		ctx, cancel := context.WithTimeout(ctx, warm+c.o.span+90*time.Second)
 		defer cancel()
+		defer debug.SetGCPercent(debug.SetGCPercent(callGCPercent))
 		return c.calls(ctx, kind, warm)
 	}
 }
@@ -75,17 +80,17 @@ func (c *cluster) calls(ctx context.Context, kind v2.ClientType, warm time.Durat
 	for range callSenders {
 		ends.Go(p.send) // until all were sent
 	}
-	profiled := func() {}
-	for n := range total {
-		if !p.clk.await(ctx, n) {
-			break
-		}
-		if n == p.skip {
-			used, profiled = spending(pids), c.profiles(c.o.span)
-		}
+	var profiled func()
+	var measuring sync.WaitGroup
+	measuring.Go(func() { // reading /proc takes milliseconds, and must not delay the messages that are due meanwhile
+		p.clk.await(ctx, p.skip)
+		used, profiled = spending(pids), c.profiles(c.o.span)
+	})
+	for n := int64(0); n < total && p.clk.await(ctx, n); n++ {
 		p.due <- n
 	}
 	close(p.due)
+	measuring.Wait()
 	select {
 	case <-p.over:
 	case <-ctx.Done():
