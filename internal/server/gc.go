@@ -85,7 +85,7 @@ func giveBack(done <-chan struct{}) {
 			metrics.Read(sample)
 			r.gave(sample[0].Value.Uint64())
 		}
-		if burst || looks <= startLooks || looks%codeLooks == 0 && r.calm >= 2 {
+		if burst || r.releasesCode(looks) {
 			leaveCode()
 		}
 	}
@@ -101,6 +101,12 @@ func (r *rest) look(allocated, live uint64) bool {
 	}
 	r.last = allocated
 	return r.calm >= 2 && allocated-r.given > max(restBurst, live/restBurstDivisor)
+}
+
+// releasesCode reports whether to call leaveCode at the nth look. Under load, the page faults that follow would delay
+// clients. The first look cannot tell load from the node's start.
+func (r *rest) releasesCode(n int) bool {
+	return n == 1 || n <= startLooks && r.calm > 0 || n%codeLooks == 0 && r.calm >= 2
 }
 
 func (r *rest) gave(allocated uint64) { r.last, r.given = allocated, allocated }

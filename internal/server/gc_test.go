@@ -75,3 +75,17 @@ func TestPeriodicSamplesDoNotForceCollectionsOfALargeHeap(t *testing.T) {
 		t.Errorf("22 samples forced %d collections, want 1", collections)
 	}
 }
+
+func TestOnlyAnIdleNodeReleasesItsCodeAfterTheStart(t *testing.T) {
+	var busy, idle rest
+	for n := 1; n <= codeLooks; n++ {
+		busy.look(uint64(n)*2*restBytes, 0)
+		idle.look(2*restBytes, 0)
+		if got, want := busy.releasesCode(n), n == 1; got != want {
+			t.Errorf("look %d of a busy node: got %v, want %v", n, got, want)
+		}
+		if got, want := idle.releasesCode(n), n <= startLooks || n == codeLooks; got != want {
+			t.Errorf("look %d of an idle node: got %v, want %v", n, got, want)
+		}
+	}
+}
