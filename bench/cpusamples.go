@@ -34,7 +34,8 @@ func (s cpuSample) in(prefixes ...string) bool {
 // entry returns the function that the sample's goroutine was started to run.
 func (s cpuSample) entry() string {
 	for _, f := range slices.Backward(s.stack) {
-		if f.Func != "runtime.goexit" && !strings.HasPrefix(f.Func, "sync.") && !strings.Contains(f.Func, ".gowrap") {
+		library := strings.HasPrefix(f.Func, "sync.") || strings.HasPrefix(f.Func, "iter.") || f.Func == "runtime.corostart"
+		if f.Func != "runtime.goexit" && !library && !strings.Contains(f.Func, ".gowrap") {
 			return f.Func
 		}
 	}

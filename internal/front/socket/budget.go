@@ -26,6 +26,8 @@ type Budget struct {
 	gather gathering
 	places places
 
+	admission admission
+
 	mu    sync.Mutex
 	waits map[*socket]struct{}
 	looks bool      // a timer runs that looks after them

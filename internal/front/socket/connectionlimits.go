@@ -46,7 +46,7 @@ func (p *places) enter(c *socket) (entered, wait bool) {
 		oldest := p.fresh.Front()
 		silent := oldest.Value.(*socket)
 		patience := silentMax
-		if silent.held.Load() { // it waits for the node; replacing it would discard the work done for its login
+		if silent.held.Load() || silent.queued.Load() { // it waits for the node, so its client is not silent
 			patience = max(patience, silent.s.o.Handshake)
 		}
 		if time.Since(silent.began) < patience {
@@ -70,6 +70,15 @@ func (c *socket) abandon() {
 	c.Lock()
 	defer c.Unlock()
 	c.end(io.ErrUnexpectedEOF)
+}
+
+// renew treats c as if it had just connected, because the node has kept it waiting. The caller holds c's lock.
+func (p *places) renew(c *socket) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if c.began = time.Now(); c.fresh != nil {
+		p.fresh.MoveToBack(c.fresh) // unless it was removed
+	}
 }
 
 // knows takes that c has logged in.

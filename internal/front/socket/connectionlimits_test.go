@@ -78,18 +78,15 @@ func TestNoMoreClientsAreLetInThanThereArePlaces(t *testing.T) {
 func TestSilentClientsGiveWayToNewOnes(t *testing.T) {
 	h, b, _ := crowded(t)
 	silent := []net.Conn{h.dial(t), h.dial(t)}
-	fresh := func() int {
-		b.places.mu.Lock()
-		defer b.places.mu.Unlock()
-		return b.places.fresh.Len()
-	}
-	until(t, "both are there", func() bool { return fresh() == 2 })
+	opened := []*socket{(<-h.conns).w.(*socket), (<-h.conns).w.(*socket)}
 	refused(t, h.dial(t)) // they may still speak
-	b.places.mu.Lock()
-	for e := b.places.fresh.Front(); e != nil; e = e.Next() {
-		e.Value.(*socket).began = time.Now().Add(-silentMax)
+	for _, s := range opened {
+		s.Lock()
+		b.places.mu.Lock()
+		s.began = time.Now().Add(-silentMax)
+		b.places.mu.Unlock()
+		s.Unlock()
 	}
-	b.places.mu.Unlock()
 	c := h.dial(t)
 	say(t, c, "x")
 	hear(t, c, "x")

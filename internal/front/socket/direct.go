@@ -38,6 +38,7 @@ func (d *direct) Read(b []byte) (int, error) {
 	n, err := d.Conn.Read(b)
 	if n > 0 {
 		c := d.c
+		c.admitRead()
 		c.Lock()
 		if !c.heard {
 			c.heard = true

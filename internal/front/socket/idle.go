@@ -2,6 +2,7 @@ package socket
 
 import (
 	"errors"
+	"iter"
 	"os"
 	"sync"
 	"time"
@@ -9,28 +10,13 @@ import (
 	"trine/internal/core"
 )
 
-// A connection is idle or busy. An idle one keeps no buffers and no writer, and waits for input on a new goroutine,
-// whose stack has not grown. That costs a few microseconds for each read and write. A busy one avoids this cost by
-// keeping everything, and has a read deadline at which it checks whether it is still busy.
+// A connection is idle or busy. An idle one keeps no buffers and no writer, and waits for input on a goroutine whose
+// stack has not grown. That costs a few microseconds for each read and write. A busy one avoids this cost by keeping
+// everything, and has a read deadline at which it checks whether it is still busy.
 const (
 	activityPeriod = time.Second
 	busyOperations = 16 // reads and writes in one period
 )
-
-// Distant timers fire together, because waking the process costs far more than checking a keep-alive.
-const (
-	timerDistant = 10 * core.Second
-	timerGrain   = 100 * core.Millisecond
-)
-
-// timerDelay returns the duration of a timer that is due at t.
-func timerDelay(now, t core.Time) time.Duration {
-	d := max(t-now, 0)
-	if d >= timerDistant {
-		d = max(d, d+timerGrain-t%timerGrain) // unless that overflows
-	}
-	return time.Duration(d)
-}
 
 // inputWaiter is a connection that can wait for input without a buffer.
 type inputWaiter interface{ WaitForInput() }
@@ -54,10 +40,66 @@ func freeReadBuffer(b []byte) {
 	}
 }
 
-// readWhenReady is the goroutine of an idle connection. Until there is input, it must fit into the smallest stack.
+const (
+	sharedReadersMax = 128 // that a listener keeps while they are not in use
+	// wakeupsMax is how often an idle connection's goroutine is used before it is replaced. Its stack may be large,
+	// because the runtime sizes new stacks by the average of the existing ones.
+	wakeupsMax = 16
+)
+
+// sharedReader is a coroutine on whose stack idle connections call read. Switching to it bypasses the scheduler, whereas
+// starting or waking a goroutine wakes another thread, which costs more than answering a ping.
+type sharedReader struct {
+	socket *socket
+	read   func() (error, bool)
+	stop   func()
+}
+
+func newSharedReader() *sharedReader {
+	r := &sharedReader{}
+	r.read, r.stop = iter.Pull(func(yield func(error) bool) {
+		for yield(r.socket.read()) {
+		}
+	})
+	return r
+}
+
+// readWhenReady is the goroutine of an idle connection. While it uses shared readers, it must fit into the smallest stack.
 func (c *socket) readWhenReady() {
-	c.waiter().WaitForInput()
-	c.readToEnd()
+	err := errIdle
+	for i := 0; i < wakeupsMax && err == errIdle; i++ {
+		c.waiter().WaitForInput()
+		var r *sharedReader
+		select {
+		case r = <-c.s.readers:
+		default:
+			r, i = newSharedReader(), wakeupsMax // that may have grown this goroutine's stack
+		}
+		r.socket = c
+		err, _ = r.read()
+		if r.socket = nil; err == errReplaced { // the connection may have ended, and Shutdown with it
+			r.stop()
+			break
+		}
+		select {
+		case c.s.readers <- r:
+		default:
+			r.stop()
+		}
+	}
+	c.endReading(err)
+}
+
+// stopReaders ends the shared readers. Call it after all connections have ended.
+func (s *Server) stopReaders() {
+	for {
+		select {
+		case r := <-s.readers:
+			r.stop()
+		default:
+			return
+		}
+	}
 }
 
 // waiter returns nil if the reader must always wait in Read.

@@ -7,7 +7,9 @@ import (
 	"io"
 	"net"
 	"runtime"
+	"runtime/metrics"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -124,4 +126,62 @@ func TestIdleConnectionSendsWithoutAWriterAfterItsLastOneHasExited(t *testing.T)
 	if n := s.now.TryWrite([]byte("x")); n != 1 {
 		t.Error("the writer's deadline is still in effect")
 	}
+}
+
+func TestIdleConnectionAnswersPingsWithoutNewGoroutines(t *testing.T) {
+	const pings = 4 * wakeupsMax
+	h := serve(t, Options{})
+	c := h.dial(t)
+	s := (<-h.conns).w.(*socket)
+	ping := func() {
+		s.Lock()
+		s.operations = 0 // so that it stays idle
+		s.Unlock()
+		say(t, c, "x")
+		hear(t, c, "x")
+	}
+	for range setupReads {
+		ping()
+	}
+	created := []metrics.Sample{{Name: "/sched/goroutines-created:goroutines"}}
+	metrics.Read(created)
+	before := created[0].Value.Uint64()
+	for range pings {
+		ping()
+	}
+	if metrics.Read(created); created[0].Value.Uint64()-before > pings/4 {
+		t.Errorf("%d pings have started %d goroutines", pings, created[0].Value.Uint64()-before)
+	}
+}
+
+func TestDistantTicksShareATimer(t *testing.T) {
+	var clock atomic.Int64
+	h := serve(t, Options{Clock: func() core.Now { return core.Now{Mono: core.Time(clock.Load())} }})
+	const due = 3600 * core.Second
+	var clients []net.Conn
+	var slots []*timerSlot
+	for i := range 3 {
+		clients = append(clients, h.dial(t))
+		e := <-h.conns
+		e.w.Lock()
+		e.armed = true
+		e.w.TickAt(2 * due)
+		e.w.TickAt(due + core.Time(i))
+		slots = append(slots, e.w.(*socket).slot)
+		e.w.Unlock()
+	}
+	if slots[0] == nil || slots[0] != slots[1] || slots[0] != slots[2] {
+		t.Fatalf("the connections have the slots %v, want the same", slots)
+	}
+	clients[2].Close()
+	<-h.closed
+	h.timers.mu.Lock()
+	if n, m := len(h.timers.slots), len(slots[0].sockets); n != 1 || m != 2 {
+		t.Errorf("there are %d slots, and %d sockets in the first; want 1 and 2", n, m)
+	}
+	h.timers.mu.Unlock()
+	clock.Store(int64(slots[0].due))
+	slots[0].timer.Reset(0)
+	hear(t, clients[0], "tick")
+	hear(t, clients[1], "tick")
 }

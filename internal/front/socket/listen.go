@@ -47,6 +47,10 @@ type Server struct {
 	conns map[*socket]struct{}
 	shut  bool
 
+	accepting, opening, closing turnQueue
+	timers                      distantTimers
+	readers                     chan *sharedReader // those that are not in use
+
 	tlsLogged atomic.Pointer[time.Time] // when a failed handshake was last logged
 }
 
@@ -75,7 +79,7 @@ func Serve(l net.Listener, o Options) *Server {
 	if o.Log == nil {
 		o.Log = slog.Default()
 	}
-	s := &Server{o: o, l: l, conns: map[*socket]struct{}{}}
+	s := &Server{o: o, l: l, conns: map[*socket]struct{}{}, readers: make(chan *sharedReader, sharedReadersMax)}
 	s.group.Add(1)
 	go s.accept() // Shutdown waits for its end
 	return s
@@ -93,7 +97,10 @@ func (s *Server) Conns() int {
 
 func (s *Server) accept() {
 	defer s.group.Done()
-	for {
+	for n := 1; ; n++ {
+		if n%acceptsPerTurn == 0 {
+			s.o.Budget.admission.await(&s.accepting, 0, 1)
+		}
 		nc, err := s.l.Accept()
 		if errors.Is(err, net.ErrClosed) {
 			return
@@ -137,12 +144,12 @@ func (s *Server) take(nc net.Conn) {
 	go c.run() // Shutdown waits for its end
 }
 
-// enter reports whether there is a place for c. While too many logins are in progress it waits, and further clients
-// wait in the listen backlog. The caller holds s.mu, which is released while waiting.
+// enter reports whether there is a place for c. It waits while logins or teardowns that are in progress may free one,
+// and further clients wait in the listen backlog. The caller holds s.mu, which is released while waiting.
 func (s *Server) enter(c *socket) bool {
 	for !s.shut {
 		entered, wait := s.o.Budget.places.enter(c)
-		if !wait {
+		if entered || !wait && !s.o.Budget.admission.backlogged() {
 			return entered
 		}
 		s.mu.Unlock()
@@ -172,6 +179,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	}
 	s.mu.Unlock()
 	err := s.l.Close()
+	s.o.Budget.admission.unlimit(&s.opening, &s.closing)
 	for _, c := range open {
 		c.sayGoodbye()
 	}
@@ -186,6 +194,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		}
 		<-done
 	}
+	s.stopReaders()
 	return err
 }
 

@@ -54,6 +54,7 @@ type socket struct {
 	unsent   error  // why writing failed: the client is away, its last words may be unread
 	err      error
 	timer    *time.Timer
+	slot     *timerSlot // instead of timer
 	tickAt   core.Time
 
 	periodStart core.Time
@@ -79,6 +80,10 @@ type socket struct {
 	gone     bool        // the writer has ended, or the socket failed: nothing is sent any more
 	held     atomic.Bool // by Wire.Hold; places read it without the lock
 	busy     atomic.Bool // see idle.go; the reader also reads it without the lock
+
+	queued     atomic.Bool // the reader waits for a turn; see setup.go
+	teardown   atomic.Bool // AdmitTeardown was called
+	setupReads uint8
 }
 
 func newSocket(s *Server, nc net.Conn) *socket {
@@ -91,7 +96,7 @@ func newSocket(s *Server, nc net.Conn) *socket {
 
 // run begins the connection's life.
 func (c *socket) run() {
-	deadline := time.Now().Add(c.s.o.Handshake)
+	deadline := c.loginDeadline()
 	if !c.identifyClient(deadline) {
 		_ = c.nc.Close()
 		c.s.forget(c)
@@ -103,6 +108,7 @@ func (c *socket) run() {
 		c.Unlock()
 	}
 	if t, ok := c.nc.(*tls.Conn); ok {
+		t.NetConn().(*tlsTransport).afterRead = c.admitRead
 		_ = t.SetDeadline(deadline)
 		if err := t.Handshake(); err != nil {
 			c.refuseTLS(err)
@@ -110,11 +116,12 @@ func (c *socket) run() {
 			c.s.forget(c)
 			return
 		}
+		t.NetConn().(*tlsTransport).afterRead = nil
 		_ = t.SetDeadline(time.Time{})
 		state := t.ConnectionState()
 		c.info.TLS = &state
 	}
-	if c.open(deadline); c.conn == nil { // Open panicked
+	if c.open(); c.conn == nil { // Open panicked
 		c.s.forget(c)
 		return
 	}
@@ -147,7 +154,7 @@ func (c *socket) finish() {
 }
 
 // open creates the protocol's side of the connection.
-func (c *socket) open(loginDeadline time.Time) {
+func (c *socket) open() {
 	c.Lock()
 	defer c.Unlock()
 	if c.s.o.Work != nil {
@@ -155,7 +162,7 @@ func (c *socket) open(loginDeadline time.Time) {
 	}
 	c.conn = c.s.o.Open(c)
 	if !c.ready {
-		_ = c.nc.SetReadDeadline(loginDeadline)
+		_ = c.nc.SetReadDeadline(c.loginDeadline())
 	}
 	c.tick()
 }
@@ -164,7 +171,7 @@ func (c *socket) open(loginDeadline time.Time) {
 func (c *socket) closeConn() {
 	c.Lock()
 	defer c.Unlock()
-	if c.timer != nil {
+	if c.leaveSlot(); c.timer != nil {
 		c.timer.Stop()
 	}
 	c.conn.Closed(c.Now(), c.err)
@@ -365,7 +372,7 @@ func (c *socket) timed() {
 	c.Lock()
 	defer c.Unlock()
 	if now := c.Now().Mono; c.tickAt != 0 && now < c.tickAt {
-		c.timer.Reset(time.Duration(c.tickAt - now))
+		c.setTimer(now)
 		return
 	}
 	c.tick()
@@ -398,12 +405,7 @@ func (c *socket) TickAt(t core.Time) {
 		return
 	}
 	c.tickAt = t
-	d := timerDelay(c.Now().Mono, t)
-	if c.timer == nil {
-		c.timer = time.AfterFunc(d, c.timed) // ends by itself; stopped by closeConn
-		return
-	}
-	c.timer.Reset(d)
+	c.setTimer(c.Now().Mono)
 }
 
 func (c *socket) Owe(n int) {

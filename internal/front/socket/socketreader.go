@@ -15,8 +15,10 @@ import (
 var errReplaced = errors.New("connection reader was replaced")
 
 // readToEnd reads, and then ends the connection, unless another goroutine continues to read.
-func (c *socket) readToEnd() {
-	err := c.read()
+func (c *socket) readToEnd() { c.endReading(c.read()) }
+
+// endReading acts on the result of read.
+func (c *socket) endReading(err error) {
 	switch err {
 	case errReplaced:
 		return
@@ -25,6 +27,11 @@ func (c *socket) readToEnd() {
 		return
 	}
 	c.Lock()
+	if c.ready && !c.ending {
+		c.Unlock()
+		AdmitTeardown(c)
+		c.Lock()
+	}
 	if c.unsent != nil {
 		err = c.unsent
 	}
@@ -84,6 +91,7 @@ func (c *socket) read() error {
 // It returns the memory that a Receiver offers for the next read, whether the client has logged in, and whether
 // another goroutine reads from now on.
 func (c *socket) feed(b []byte) (offered []byte, ready, replaced bool) {
+	c.admitRead()
 	if w := c.s.o.Work; w != nil {
 		w.AwaitMetadata(nil)
 	}

@@ -17,6 +17,8 @@ type tlsTransport struct {
 	noWait   bool // Read fails with a timeout instead of waiting, from which a tls.Conn recovers
 	drained  bool // the last Read has emptied the socket
 	received bool // some Read has returned data
+
+	afterRead func() // during the handshake, called when data has arrived
 }
 
 func newTLSServer(nc net.Conn, config *tls.Config) *tls.Conn {
@@ -29,7 +31,9 @@ func (t *tlsTransport) Read(b []byte) (n int, err error) {
 	} else if r, ok := t.Conn.(tryReader); ok && !t.drained {
 		n = r.TryRead(b)
 	}
-	t.received = t.received || n > 0
+	if t.received = t.received || n > 0; n > 0 && t.afterRead != nil {
+		t.afterRead()
+	}
 	if t.drained = n < len(b); t.noWait && n == 0 {
 		err = os.ErrDeadlineExceeded
 	}

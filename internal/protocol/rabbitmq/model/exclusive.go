@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/declare"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
@@ -85,8 +86,9 @@ func (ch *Channel) DeleteTemporaryQueue(q *Queue, done func()) {
 
 // deleteOwned deletes an exclusive queue of the connection.
 func (c *Client) deleteOwned(q *Queue, done func()) {
-	b := c.broker
+	b, untrack := c.broker, socket.TrackOperation(c.wire)
 	b.Put("", b.view.RemoveQueue(q), func(_ core.Revision, err error) {
+		untrack()
 		b.retryDeletion(q.Stream, err)
 		c.locked(done)()
 	})

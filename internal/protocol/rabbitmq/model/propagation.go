@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/topology"
 )
 
@@ -42,8 +43,9 @@ func (op operation) put(changes []core.Change, step func(error) error) error {
 	if len(changes) > 0 {
 		changes[0].NoWait = op.noWait
 	}
-	resume := op.await()
+	resume, untrack := op.await(), socket.TrackOperation(op.client.wire)
 	op.client.broker.Put(op.client.user, changes, func(r core.Revision, err error) {
+		untrack()
 		resume(func() error {
 			if core.KindOf(err) == core.Fenced { // this node was paused; the synchronization waits until it has rejoined
 				return op.afterSync(func() error { return op.put(changes, step) })
@@ -58,8 +60,9 @@ func (op operation) put(changes []core.Change, step func(error) error) error {
 // define creates a queue's stream, and passes it to step. If the error is core.Exist, step gets the existing stream.
 // Before that, applied is called with the error, even if the channel was closed.
 func (op operation) define(d core.Definition, applied func(error), step func(*core.Stream, error) error) error {
-	api, resume := op.client.broker.core, op.await()
+	api, resume, untrack := op.client.broker.core, op.await(), socket.TrackOperation(op.client.wire)
 	done := func(s *core.Stream, err error) {
+		untrack()
 		applied(err)
 		resume(func() error {
 			if k := core.KindOf(err); k == core.Fenced || s == nil && (k == core.OK || k == core.Exist) {

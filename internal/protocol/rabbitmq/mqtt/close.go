@@ -164,6 +164,10 @@ func (c *conn) end() {
 // release lets the connection's work finish, detaches it from its queues, and updates its session.
 func (c *conn) release(operation *task) {
 	defer socket.CloseOnPanic(c.wire)
+	socket.AdmitTeardown(c.wire)
+	c.wire.Lock()
+	defer socket.TrackOperation(c.wire)()
+	c.wire.Unlock()
 	s := c.server
 	ctx, cancel := context.WithTimeout(s.ctx, drainTimeout)
 	defer cancel()

@@ -339,8 +339,13 @@ func (c *conn) start(slot **task, work func(context.Context) error) {
 	}
 	t := &task{cancel, make(chan struct{})}
 	*slot = t
+	untrack := func() {}
+	if slot == &c.operation {
+		untrack = socket.TrackOperation(c.wire)
+	}
 	c.server.tasks.start(func() {
 		err := errUnfinished
+		defer untrack()
 		defer close(t.done)
 		defer cancel()
 		defer func() {

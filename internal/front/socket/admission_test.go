@@ -1,0 +1,259 @@
+package socket
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"runtime"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"trine/internal/core"
+	"trine/internal/node/rawsys"
+)
+
+// costly is an echo that calls work when it gets "c" and when it is closed.
+type costly struct {
+	echo
+	work func()
+}
+
+func (c *costly) Feed(now core.Now, b []byte) error {
+	if string(b) == "c" {
+		c.work()
+	}
+	return c.echo.Feed(now, b)
+}
+
+func (c *costly) Closed(core.Now, error) { c.work() }
+
+func TestEstablishedClientOvertakesAStorm(t *testing.T) {
+	const storm = 100
+	for name, action := range map[string]func(net.Conn){
+		"logins":         func(c net.Conn) { _, _ = c.Write([]byte("c")) },
+		"disconnections": func(c net.Conn) { _ = c.Close() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+			var established net.Conn
+			var served, opened, ahead atomic.Int32
+			work := func() {
+				if served.Add(1) == 1 {
+					_, _ = established.Write([]byte("e"))
+				}
+			}
+			l, err := net.Listen("tcp", "127.0.0.1:0")
+			if err != nil {
+				t.Fatal(err)
+			}
+			h := &house{Server: Serve(rawsys.Listener{Listener: l}, Options{Handshake: time.Hour, Open: func(w Wire) Conn {
+				if opened.Add(1) == 1 {
+					return &marker{echo{w: w, closed: make(chan error, 1)}, func() { ahead.Store(served.Load()) }}
+				}
+				return &costly{echo{w: w}, work}
+			}})}
+			t.Cleanup(func() { _ = h.Shutdown(context.Background()) })
+			established = h.dial(t)
+			for range setupReads {
+				say(t, established, "x")
+				hear(t, established, "x")
+			}
+			clients := make([]net.Conn, storm)
+			for i := range clients {
+				if clients[i] = h.dial(t); name == "disconnections" {
+					say(t, clients[i], "x")
+					hear(t, clients[i], "x")
+				}
+			}
+			until(t, "all are connected", func() bool { return opened.Load() == storm+1 })
+			for _, c := range clients {
+				action(c)
+			}
+			hear(t, established, "e")
+			if n := ahead.Load(); n > storm/2 {
+				t.Errorf("%d of %d %s were served before an established client's request", n, storm, name)
+			}
+			until(t, "all are served", func() bool { return served.Load() == storm })
+		})
+	}
+}
+
+// marker is an echo that calls fed for each read.
+type marker struct {
+	echo
+	fed func()
+}
+
+func (m *marker) Feed(now core.Now, b []byte) error {
+	m.fed()
+	return m.echo.Feed(now, b)
+}
+
+// grantAll returns the IDs of the turns that a can grant, in order. Each turn must fill a batch.
+func grantAll(a *admission, now time.Time, turns map[uint64]turn) (ids []uint64) {
+	for range len(turns) {
+		a.grant(now)
+		for id, t := range turns {
+			select {
+			case <-t.granted:
+				ids = append(ids, id)
+				delete(turns, id)
+			default:
+			}
+		}
+	}
+	return ids
+}
+
+func TestQueuesTakeTurnsAndPauseWhileOperationsArePending(t *testing.T) {
+	var a admission
+	var mqtt, kafka turnQueue
+	now, turns := time.Now(), map[uint64]turn{}
+	request := func(q *turnQueue, ids ...uint64) {
+		for _, id := range ids {
+			turns[id] = turn{id, batchCost, make(chan struct{})}
+			a.push(q, turns[id])
+		}
+	}
+	expect := func(when string, want ...uint64) {
+		t.Helper()
+		if got := grantAll(&a, now, turns); !slices.Equal(got, want) {
+			t.Errorf("%s: granted %v, want %v", when, got, want)
+		}
+	}
+	fill := func() (done func()) {
+		for range pendingMax {
+			done = a.track(&mqtt, now)
+		}
+		return done
+	}
+	request(&mqtt, 3, 1, 2)
+	request(&kafka, 9, 8)
+	expect("at first", 1, 8, 2, 9, 3)
+
+	done := fill()
+	request(&mqtt, 4)
+	request(&kafka, 10)
+	expect("at the limit", 10)
+	done()
+	expect("after an operation has ended", 4)
+
+	done = fill()
+	request(&mqtt, 5)
+	expect("above the limit")
+	now = now.Add(pendingAgeMax)
+	expect("after the operations have expired", 5)
+
+	fill()
+	done()
+	request(&mqtt, 6)
+	expect("after an expired operation has ended")
+	a.unlimit(&mqtt)
+	expect("during a shutdown", 6)
+}
+
+// pause keeps a listener from granting the turns of a queue until resume is called.
+func pause(s *Server, q *turnQueue) (resume func()) {
+	for range pendingMax - 1 {
+		s.o.Budget.admission.track(q, time.Now().Add(time.Hour))
+	}
+	return s.o.Budget.admission.track(q, time.Now().Add(time.Hour))
+}
+
+// deadlines records the last deadline that was set for both directions.
+type deadlines struct {
+	net.Conn
+	last *atomic.Pointer[time.Time]
+}
+
+func (d deadlines) SetDeadline(t time.Time) error {
+	if !t.IsZero() {
+		d.last.Store(&t)
+	}
+	return d.Conn.SetDeadline(t)
+}
+
+func TestWaitingForATurnDoesNotCountTowardTheLoginTimeout(t *testing.T) {
+	var last atomic.Pointer[time.Time]
+	h := serve(t, Options{TLS: selfSigned(t), Handshake: time.Hour, Wrap: func(c net.Conn) net.Conn { return deadlines{c, &last} }})
+	resume := pause(h.Server, &h.opening)
+	c, handshake := tls.Client(h.dial(t), &tls.Config{InsecureSkipVerify: true}), make(chan error, 1)
+	go func() { handshake <- c.Handshake() }()
+	until(t, "the handshake waits", h.o.Budget.admission.backlogged)
+	time.Sleep(longWait)
+	resumed := time.Now()
+	resume()
+	if err := <-handshake; err != nil {
+		t.Fatal(err)
+	}
+	if left := last.Load().Sub(resumed); left < time.Hour {
+		t.Errorf("the client has %v for its login after its turn, want an hour", left)
+	}
+}
+
+func TestSlowClientsDoNotBlockLogins(t *testing.T) {
+	h := serve(t, Options{TLS: selfSigned(t), Handshake: time.Hour})
+	for i := range 2 * pendingMax {
+		if c := h.dial(t); i%2 == 0 {
+			say(t, c, "\x16\x03") // the start of a TLS record
+		}
+	}
+	c := tls.Client(h.dial(t), &tls.Config{InsecureSkipVerify: true})
+	_ = c.SetDeadline(time.Now().Add(30 * time.Second))
+	say(t, c, "x")
+	hear(t, c, "x")
+}
+
+func TestClientAtTheConnectionLimitWaitsForQueuedTeardowns(t *testing.T) {
+	h, b, _ := crowded(t)
+	var c net.Conn
+	for range b.places.max {
+		c = h.dial(t)
+		say(t, c, "x")
+		hear(t, c, "x")
+	}
+	resume := pause(h.Server, &h.closing)
+	c.Close()
+	until(t, "the teardown waits", b.admission.backlogged)
+	accepted := lastConnID.Load() + 1
+	c = h.dial(t)
+	until(t, "the next client is accepted", func() bool { return lastConnID.Load() == accepted })
+	time.Sleep(10 * enterRetry)
+	resume()
+	say(t, c, "x")
+	hear(t, c, "x")
+}
+
+func TestOnlyOperationsOfTheSetupAndTheTeardownAreTracked(t *testing.T) {
+	h := serve(t, Options{})
+	c := h.dial(t)
+	s := (<-h.conns).w.(*socket)
+	expect := func(want string) {
+		t.Helper()
+		s.Lock()
+		defer s.Unlock()
+		defer TrackOperation(s)()
+		a := &h.o.Budget.admission
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		if got := fmt.Sprint(h.opening.pending.Len(), h.closing.pending.Len()); got != want {
+			t.Errorf("the numbers of pending setups and teardowns are %s, want %s", got, want)
+		}
+	}
+	expect("1 0")
+	say(t, c, "x")
+	hear(t, c, "x")
+	s.Lock()
+	s.began = s.began.Add(-setupTime)
+	s.Unlock()
+	pause(h.Server, &h.opening)
+	say(t, c, "y") // it needs no turn
+	hear(t, c, "y")
+	expect(fmt.Sprint(pendingMax, 0))
+	c.Close()
+	<-h.closed
+	expect(fmt.Sprint(pendingMax, 1))
+}

@@ -1,0 +1,78 @@
+package socket
+
+import "time"
+
+// A connection is in its setup for its first setupReads reads, which cover the TLS handshake, the login and the usual
+// declarations and subscriptions. After the login, the setup also ends once the connection is setupTime old.
+const (
+	setupReads = 16
+	setupTime  = 2 * time.Second
+
+	acceptsPerTurn = 4 // accepting is cheap, and a full listen backlog would drop health probes too
+
+	// longWait is the time in the queue after which a client's time to log in starts again.
+	longWait = 100 * time.Millisecond
+)
+
+// admitRead waits for a turn if the connection is in its setup. The reader calls it without the lock, after it has
+// received bytes and before it processes them.
+func (c *socket) admitRead() {
+	if c.setupReads > setupReads || !c.countSetupRead() { // only the reader changes the field
+		return
+	}
+	began, cost := time.Now(), 1
+	if c.conn == nil {
+		cost = handshakeCost
+	}
+	c.queued.Store(true)
+	defer c.queued.Store(false)
+	c.s.o.Budget.admission.await(&c.s.opening, c.info.ID, cost)
+	if time.Since(began) < longWait {
+		return
+	}
+	c.Lock()
+	defer c.Unlock()
+	if !c.ready && !c.ending && !c.gone && !c.cutting {
+		c.s.o.Budget.places.renew(c)
+		if deadline := c.loginDeadline(); c.conn == nil {
+			_ = c.nc.SetDeadline(deadline) // of the TLS handshake
+		} else {
+			_ = c.nc.SetReadDeadline(deadline)
+		}
+	}
+}
+
+// countSetupRead reports whether a read belongs to the setup.
+func (c *socket) countSetupRead() bool {
+	c.Lock()
+	defer c.Unlock()
+	if c.setupReads++; c.ending || c.ready && time.Since(c.began) >= setupTime {
+		c.setupReads = setupReads + 1
+	}
+	return c.setupReads <= setupReads
+}
+
+func (c *socket) loginDeadline() time.Time { return c.began.Add(c.s.o.Handshake) }
+
+// AdmitTeardown waits until it is the turn of a closed connection to release what it has used. The socket does that by
+// itself before it calls Conn.Closed for a client that has disappeared. A protocol calls it if it has a goroutine for
+// such work. The caller must hold no lock.
+func AdmitTeardown(w Wire) {
+	if c, ok := w.(*socket); ok && !c.teardown.Swap(true) {
+		c.s.o.Budget.admission.await(&c.s.closing, c.info.ID, 1)
+	}
+}
+
+// TrackOperation reports that a connection waits for the cluster, for example to create a queue. If many do so during
+// their setup or teardown, the listener admits no more of that work. Call it with the lock held, and call done on any
+// goroutine when the operation has ended.
+func TrackOperation(w Wire) (done func()) {
+	switch c, ok := w.(*socket); {
+	case !ok:
+	case c.ending:
+		return c.s.o.Budget.admission.track(&c.s.closing, time.Now())
+	case c.setupReads <= setupReads:
+		return c.s.o.Budget.admission.track(&c.s.opening, time.Now())
+	}
+	return func() {}
+}
