@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/catalog"
 	"trine/internal/core/replica"
 	"trine/internal/core/shard/peers"
 	"trine/internal/core/shard/shardtest"
@@ -229,4 +230,12 @@ func TestOnlyReachableNodesWithAWorkingDiskCanFlush(t *testing.T) {
 	equal(t, "reachable", reachable, "[false true true false true]")
 	equal(t, "can flush", flushes, "[false true false false true]")
 	equal(t, "usable, and connected", fmt.Sprint(n.Peers.Usable(2), n.Peers.Connected(3, 3) != nil), "false false")
+}
+
+func TestHealthyPeerIsNotDoubtedAndAnUnconnectedNodeIsFoundByItsDisk(t *testing.T) {
+	n := shardtest.NewNode(t, 2)
+	n.Apply(catalog.RegisterRun(shardtest.Process(3), catalog.Registration{Newest: core.ClusterVersion}))
+	n.Peers.Publish()
+	equal(t, "doubted", n.Take().View.Nodes[1].Doubted, false)
+	equal(t, "node that does not vote", n.Peers.NodeOf(shardtest.Disk(3)), 3)
 }

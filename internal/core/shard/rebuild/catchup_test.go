@@ -99,3 +99,10 @@ func TestMemoryOfTheTransfersIncludesTheEntriesThatAreBeingSent(t *testing.T) {
 	f.m.Receive(2, &core.Fill{Stream: f.r.ID, ID: 1, From: 1, Through: f.r.Applied, Window: 1, BytesMax: 1 << 20})
 	equal(t, "while the window is full", f.m.Bytes() > 0, true)
 }
+
+func TestSourceLoadsItsLastEntryIfThatHasLeftTheTail(t *testing.T) {
+	f := newFixture(t, mirror, 1, 2, 3)
+	f.base.DropTail()
+	f.m.Receive(2, &core.Fill{Stream: f.r.ID, ID: 1, From: f.r.Applied, BytesMax: 1 << 20})
+	equal(t, "loads", len(f.Take().Loads), 1)
+}
