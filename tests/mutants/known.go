@@ -44,7 +44,7 @@ var knownBugs = []knownBug{
 	{
 		"status ignores the minimum of in-sync replicas",
 		"internal/core/forecast/risk.go", "scenario.ledBy",
-		"s.count(follows) >= s.quorum", "s.count(follows) >= s.quorum || !s.Policy.Raft()",
+		"refuses || !enough", "refuses && enough",
 	},
 	{
 		"catch-up stalls if the receiver restarts",
