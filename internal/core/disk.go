@@ -50,7 +50,7 @@ type Load struct {
 	Uploaded bool   // the bucket has the batch at From, so damage to it is an error, but no loss
 	Lent     *Lent  // takes the memory of the data; nil: it is nobody's
 
-	// Map allows the data to lie in a mapped file. It requires Lent, and a load by offset.
+	// Map allows the data to lie in a mapped file. It is only for loads by offset that borrow their memory.
 	Map bool
 
 	// Positions, if it is not nil, receives the position of each entry's data in its file.

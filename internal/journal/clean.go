@@ -48,6 +48,7 @@ func (j *Journal) CleanStep(now core.Stamp, budget int64) (did bool, err error) 
 	if err := j.writable(); err != nil {
 		return false, err
 	}
+	j.release(j.windows.sweep(now))
 	for _, step := range []func() (bool, error){
 		func() (bool, error) { return j.flushWaiting(now, false) },
 		j.recycle,

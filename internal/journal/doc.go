@@ -28,6 +28,9 @@
 // number that is known to be flushed (the "witness"). A failed flush is never retried, and the journal accepts no
 // writes after it.
 //
+// A read copies and verifies its entries. If a client reads them again soon, they can be sent from a mapped segment
+// instead (mapped.go).
+//
 // All disk access uses [vfs.FS], so that tests and the simulator can replace the disk. The codecs (frame.go, log.go
 // and core/varint) are independent of files and streams. They trust data only after verifying its CRC, and check
 // every length against the available bytes.

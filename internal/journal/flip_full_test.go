@@ -1,12 +1,17 @@
-//go:build full
+//go:build full && linux
 
 package journal
 
 import (
+	"bytes"
 	"fmt"
+	"hash/crc32"
+	"os"
+	"slices"
 	"strings"
 	"testing"
 
+	"trine/internal/core"
 	"trine/internal/journal/vfs"
 )
 
@@ -14,6 +19,11 @@ import (
 // Whatever a start or a read uses is reported with file and offset; what is exempt
 // is counted, and gives nothing else than before.
 func TestAnyFlippedByteIsFound(t *testing.T) {
+	t.Run("mapped", testFlippedByteOfMappedBatch)
+	t.Run("copied", testFlippedByteOfDirectory)
+}
+
+func testFlippedByteOfDirectory(t *testing.T) {
 	fs := restedDisk(t)
 	want, found := look(fs.Clone())
 	if len(found) > 0 {
@@ -52,4 +62,47 @@ func TestAnyFlippedByteIsFound(t *testing.T) {
 		t.Logf("%s: %d bytes, exempt %d: %s", name, len(b), n, strings.Join(exempt, " "))
 	}
 	t.Logf("%d bytes, %d exempt", total, harmless)
+}
+
+// testFlippedByteOfMappedBatch flips each byte of a frame's headers, and some of its records. A first read must find
+// it. After that, a client must get the right header, whose checksum then reveals any change to the records.
+func testFlippedByteOfMappedBatch(t *testing.T) {
+	f := newMappedFixture(t, vfs.OSFS(), 10, 8<<10)
+	file, err := os.OpenFile(f.segment, os.O_RDWR, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	want := f.batches[1].Data
+	start := int64(segmentHead + HeadBytes + len(f.batches[0].Data))
+	for at := int64(0); at < HeadBytes+int64(len(want)); at += max(1, at/128*97) {
+		flip := func() {
+			var b [1]byte
+			_, err := file.ReadAt(b[:], start+at)
+			if b[0] ^= 1 << (at % 8); err == nil {
+				_, err = file.WriteAt(b[:], start+at)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		f.loadTwice()
+		flip()
+		es, l, err := f.load(0, 1<<20)
+		if err != nil || l.Mapped == nil {
+			t.Fatalf("byte %d: the load is not mapped (error %v)", at, err)
+		}
+		sent := slices.Concat(l.MappedHeader(es[1].Data), es[1].Data[BatchHeader:])
+		intact := crc32.Checksum(sent[batchPrefix:], Castagnoli) == crc32.Checksum(want[batchPrefix:], Castagnoli)
+		if !bytes.Equal(sent[:BatchHeader], want[:BatchHeader]) || intact != (at < HeadBytes+BatchHeader) {
+			t.Errorf("byte %d: a client cannot detect the change", at)
+		}
+		f.clean(soundMs)
+		for range 2 {
+			if es, _, _ = f.load(0, 1<<20); slices.ContainsFunc(es, func(e core.Entry) bool { return e.Index > 1 }) {
+				t.Errorf("byte %d: a first read does not find the change", at)
+			}
+		}
+		flip()
+	}
 }

@@ -105,6 +105,8 @@ type Journal struct {
 
 	slabs [len(slabBytes)]sync.Pool // of *[]byte, lent to readers
 
+	windows windows
+
 	mu         sync.Mutex
 	turn       *sync.Cond // applied has moved, or the log failed
 	streams    map[core.StreamID]*stream
@@ -132,8 +134,9 @@ type Journal struct {
 	opened     map[core.StreamID]opened // of the cleaner alone
 	soundRound uint32                   // what was found sound in an earlier one is checked again
 	soundAt    core.Stamp               // when this one began
-	early      uint64                   // up to this generation the log goes, however few its files are
-	earlyAt    core.Stamp               // since when
+	tables     frameTables
+	early      uint64     // up to this generation the log goes, however few its files are
+	earlyAt    core.Stamp // since when
 	purge      purge
 	local      map[core.StreamID]core.LocalRules
 	unflushed  map[core.StreamID]backlog // of streams with a flush limit
@@ -205,6 +208,9 @@ func Open(fs vfs.FS, dir string, opt Options) (*Journal, *core.DiskReport, error
 
 // closeFiles closes all handles.
 func (j *Journal) closeFiles() {
+	if unpinned := j.windows.closeAll(); unpinned != nil {
+		j.release(unpinned)
+	}
 	for _, f := range j.logs {
 		if f.f != nil {
 			f.f.Close()

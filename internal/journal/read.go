@@ -45,6 +45,11 @@ func (j *Journal) Load(l core.Load) (es []core.Entry, err error) {
 			return nil, err
 		}
 	}
+	if l.Map {
+		if es = j.loadMapped(&l); es != nil {
+			return es, nil
+		}
+	}
 	oversize := false
 	err = j.steady("load", l.Stream, func() (changed bool, err error) {
 		es, changed, err = j.load(&l)
@@ -108,10 +113,14 @@ func (j *Journal) load(l *core.Load) (es []core.Entry, changed bool, err error) 
 		}
 		if err == nil {
 			err = r.through(hs[i], p, at, func(h *Head, data []byte) bool {
+				if mappable(l, p) {
+					r.recordFrame(h, data)
+				}
 				return r.take(h, data, l, from)
 			})
 		}
 		r.keepSound(hs[i])
+		r.keepFrames(p, err)
 		if r.full && p.kind == inSegment {
 			hs[i].saveResumePoint(r.next)
 		}
@@ -188,8 +197,9 @@ type reader struct {
 	lent     *core.Lent // as core.Load's
 	unused   []byte     // the rest of the last borrowed buffer
 	sound    sound
-	exact    bool // the current part is read from the first entry that is wanted
-	next     mark // the current frame; if full is set, the one that did not fit
+	verified []verifiedFrame // of the current part
+	exact    bool            // the current part is read from the first entry that is wanted
+	next     mark            // the current frame; if full is set, the one that did not fit
 
 	firstMax int         // as core.Load's
 	from     core.Offset // of the first record that is wanted

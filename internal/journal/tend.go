@@ -30,7 +30,7 @@ func (j *Journal) tend(now core.Stamp, budget int64) (did bool, err error) {
 		slices.Sort(j.round)
 		j.roundAt = now
 		if since := now - j.soundAt; since < 0 || since >= soundMs {
-			j.soundRound, j.soundAt = j.soundRound+1, now
+			j.soundRound, j.soundAt, j.tables = j.soundRound+1, now, frameTables{}
 		}
 	}
 	n := min(len(j.round), streamsAStep)

@@ -210,3 +210,5 @@ func (h *untouchedHandle) Close() error {
 	}
 	return h.base.Close()
 }
+
+func (*untouchedHandle) Map(int64, int64) (vfs.Mapping, error) { return nil, errors.ErrUnsupported }

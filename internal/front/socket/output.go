@@ -12,6 +12,8 @@ type Output struct {
 	lent  []*core.Lent // where they lie; given back once all is sent
 	going []*core.Lent // the same of what was taken
 
+	mapped *mappedOutput // nil unless parts lie in mapped files
+
 	framing Framing // nil: the bytes are sent as they are
 	framed  int     // of Len, the bytes that need no header anymore
 }
@@ -68,7 +70,7 @@ func (o *Output) Take(into [][]byte, spare []byte) (parts [][]byte, memory []byt
 	o.going = append(o.going, o.lent...)
 	clear(o.lent)
 	o.lent = o.lent[:0]
-	o.B, o.parts, o.from, o.size, o.framed = spare[:0], o.parts[:0], 0, 0, 0
+	o.B, o.parts, o.from, o.size, o.framed, o.mapped = spare[:0], o.parts[:0], 0, 0, 0, nil
 	if cap(memory) > outputKeepBytesMax {
 		memory = nil
 	}

@@ -46,6 +46,7 @@ type socket struct {
 	writing  int       // bytes in the hands of who writes: the writer or the reader
 	parts    [][]byte  // of who writes, as memory is
 	memory   []byte
+	mapped   *mappedOutput // of parts, until they are detached
 	received uint64
 	shown    uint64 // of received, when the handshake's time was last set
 	sent     uint64
@@ -229,10 +230,13 @@ func (c *socket) write() (idle bool) {
 			c.take()
 		}
 		c.rest = false
-		c.patient()
-		c.Unlock()
-		err := c.send(c.parts)
-		c.Lock()
+		err := c.finishMapped()
+		if err == nil {
+			c.patient()
+			c.Unlock()
+			err = c.send(c.parts)
+			c.Lock()
+		}
 		if errors.Is(err, errUntaken) {
 			c.end(err)
 			reset(c.nc)
@@ -253,7 +257,7 @@ func (c *socket) write() (idle bool) {
 // take has the caller write all that waits. Lock held.
 func (c *socket) take() {
 	c.out.EndMessage()
-	c.writing = c.out.Len()
+	c.writing, c.mapped = c.out.Len(), c.out.mapped
 	c.parts, c.memory = c.out.Take(c.parts[:0], c.memory)
 	if c.writing > sendNowMax {
 		c.sends(c.writing)
@@ -301,14 +305,10 @@ func (c *socket) sendNow() {
 	}
 	c.take()
 	c.Unlock()
-	n := c.now.TryWrite(c.parts...) // an error comes again, to the writer
+	n := c.tryWrite()
 	c.Lock()
 	if n < c.writing {
 		c.rest = true
-		for i, sent := 0, n; sent > 0; i++ {
-			k := min(sent, len(c.parts[i]))
-			c.parts[i], sent = c.parts[i][k:], sent-k
-		}
 	}
 	c.written(n)
 	if c.writing > 0 || c.ending {
@@ -320,7 +320,7 @@ func (c *socket) sendNow() {
 func (c *socket) sendLater() {
 	c.Lock()
 	defer c.Unlock()
-	if c.promised = false; c.out.Len() <= sendNowMax {
+	if c.promised = false; c.out.Len() <= sendNowMax && c.out.mapped == nil {
 		c.sendNow()
 	}
 	if c.out.Len() > 0 {

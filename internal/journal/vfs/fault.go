@@ -2,6 +2,7 @@ package vfs
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -283,3 +284,6 @@ func (f *faultFile) Truncate(n int64) error {
 }
 
 var _ io.Closer = (*faultFile)(nil)
+
+// Map fails, because reads from a mapping would bypass the faults.
+func (*faultFile) Map(int64, int64) (Mapping, error) { return nil, errors.ErrUnsupported }

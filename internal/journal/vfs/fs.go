@@ -41,6 +41,22 @@ type File interface {
 	Size() (int64, error)
 	// Check gives an error where the name that it was opened by leads to it no more.
 	Check() error
+	// Map maps size bytes from pos, which must be a multiple of the page size. They may extend beyond the file's end.
+	// Only OSFS on Linux supports it.
+	Map(pos, size int64) (Mapping, error)
+}
+
+// Mapping is a read-only view of a part of a file. Only system calls may read its memory: see core.MappedBatches.
+// Positions are those in the file.
+type Mapping interface {
+	// Slice returns the memory of a range. It is valid only while the Mapping is referenced.
+	Slice(from, to int64) []byte
+	// Position returns where b begins, if it lies in the Mapping.
+	Position(b []byte) (pos int64, ok bool)
+	// Cached reports whether a range is in the page cache, so that reading it will not wait for the disk.
+	Cached(from, to int64) bool
+	// Close releases the file. It is safe while slices are in use: a system call that reads one then fails with EFAULT.
+	Close()
 }
 
 var errElsewhere = errors.New("the path now refers to a different file; the directory was replaced while in use")

@@ -482,3 +482,5 @@ func (f *memFile) Check() error {
 }
 
 func (f *memFile) Close() error { return nil }
+
+func (*memFile) Map(int64, int64) (Mapping, error) { return nil, errors.ErrUnsupported }

@@ -25,3 +25,6 @@ func startWriteback(uintptr, int64, int64) {}
 
 // blockSize returns the unit of the block counts in st.
 func blockSize(st *syscall.Statfs_t) int64 { return int64(st.Bsize) }
+
+// Map implements File.
+func (osFile) Map(int64, int64) (Mapping, error) { return nil, errors.ErrUnsupported }

@@ -289,3 +289,5 @@ func (h *volatileHandle) Close() error {
 	}
 	return f.base.Close()
 }
+
+func (*volatileHandle) Map(int64, int64) (Mapping, error) { return nil, errors.ErrUnsupported }

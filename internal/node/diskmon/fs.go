@@ -123,6 +123,8 @@ func (f *timedFile) Check() error {
 	return f.file.Check()
 }
 
+func (f *timedFile) Map(pos, size int64) (vfs.Mapping, error) { return f.file.Map(pos, size) }
+
 func (f *timedFile) Close() error {
 	defer f.m.end(f.m.begin(backgroundGrace))
 	return f.file.Close()

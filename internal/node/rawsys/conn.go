@@ -4,6 +4,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"sync"
 	"syscall"
 )
 
@@ -22,6 +23,10 @@ type Conn struct {
 	tryRead func(fd uintptr) (done bool) // readOnce, allocated once
 	peek    func(fd uintptr) (done bool) // hasInput, allocated once
 	readErr error                        // from TryRead or WaitForInput; the kernel reports a reset only once
+
+	// mappedWrite keeps raw reads away from a write that may wait for the disk. The kernel locks the socket during that
+	// write, so a read would wait too.
+	mappedWrite sync.Mutex
 }
 
 // attempt is one call of Read or TryWrite: kept with the connection, it needs no memory.
@@ -73,7 +78,9 @@ func (c *Conn) Read(b []byte) (int, error) {
 
 func (c *Conn) read(fd uintptr) bool {
 	for {
+		c.mappedWrite.Lock()
 		c.in.n, c.in.err = read(fd, c.in.b)
+		c.mappedWrite.Unlock()
 		if c.in.err != syscall.EINTR {
 			return c.in.err != syscall.EAGAIN
 		}
@@ -104,7 +111,10 @@ func (c *Conn) WaitForInput() {
 
 func (c *Conn) hasInput(fd uintptr) bool {
 	for {
-		switch err := peek(fd); err {
+		c.mappedWrite.Lock()
+		err := peek(fd)
+		c.mappedWrite.Unlock()
+		switch err {
 		case syscall.EINTR:
 		case syscall.EAGAIN:
 			return false

@@ -7,5 +7,6 @@
 // Calls on sockets never block, so Conn makes them as raw system calls, which the scheduler does not
 // see. Calls on files may block for as long as the disk hangs, and a raw call would then stop the whole
 // process at the next garbage collection. Files therefore uses ordinary calls, and prevents the
-// wake-ups in another way: see placeholder.
+// wake-ups in another way: see placeholder. A write from a mapped file to a socket counts as a call on a file: see
+// Conn.WriteMapped.
 package rawsys

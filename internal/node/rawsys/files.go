@@ -59,6 +59,12 @@ func (f *file) ReadAt(b []byte, at int64) (int, error) {
 	return n, err
 }
 
+// Size counts as a quick read, because it is the only file call of a fetch from a mapped file.
+func (f *file) Size() (int64, error) {
+	f.fs.placeholder.count(true)
+	return f.File.Size()
+}
+
 func (f *file) Sync() error {
 	fs := f.fs
 	before, alone := fs.done(), fs.flushes.Add(1) == 1

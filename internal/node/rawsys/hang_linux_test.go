@@ -3,6 +3,8 @@
 package rawsys
 
 import (
+	"io"
+	"os"
 	"runtime"
 	"testing"
 	"unsafe"
@@ -34,6 +36,7 @@ func hangSystemCall(number uint32) (int, error) {
 
 // TestHungFileCallDoesNotStopTheCollector fails by hanging: a raw system call would stop the process.
 func TestHungFileCallDoesNotStopTheCollector(t *testing.T) {
+	t.Run("mapped write", testHungMappedWrite)
 	for _, call := range []uint32{unix.SYS_PWRITE64, unix.SYS_FDATASYNC} {
 		f, _ := newFile(t, func() int64 { return 0 })
 		use := func() error {
@@ -63,5 +66,54 @@ func TestHungFileCallDoesNotStopTheCollector(t *testing.T) {
 		if <-result == nil {
 			t.Errorf("system call %d was not blocked", call)
 		}
+	}
+}
+
+// hungPage returns a page on which system calls block, as on a mapped file on a hung disk, until the returned descriptor
+// is closed. The descriptor becomes readable when a call is blocked.
+func hungPage(t *testing.T) (page []byte, hang int) {
+	const ioctlAPI, ioctlRegister, apiVersion, modeMissing = 0xc018aa3f, 0xc020aa00, 0xaa, 1 // see userfaultfd(2)
+	page, err := unix.Mmap(-1, 0, os.Getpagesize(), unix.PROT_READ, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = unix.Munmap(page) })
+	fd, _, errno := unix.Syscall(unix.SYS_USERFAULTFD, unix.O_CLOEXEC|unix.O_NONBLOCK, 0, 0)
+	ioctl := func(request uintptr, argument [4]uint64) {
+		if errno == 0 {
+			_, _, errno = unix.Syscall(unix.SYS_IOCTL, fd, request, uintptr(unsafe.Pointer(&argument)))
+		}
+	}
+	ioctl(ioctlAPI, [4]uint64{apiVersion})
+	ioctl(ioctlRegister, [4]uint64{uint64(uintptr(unsafe.Pointer(&page[0]))), uint64(len(page)), modeMissing})
+	if errno != 0 {
+		t.Fatalf("this test needs root and userfaultfd: %v", errno)
+	}
+	return page, int(fd)
+}
+
+// testHungMappedWrite also reads from the socket, which the kernel keeps locked during the write.
+func testHungMappedWrite(t *testing.T) {
+	for _, read := range []func(*Conn){func(c *Conn) { _, _ = c.Read(make([]byte, 1)) }, (*Conn).WaitForInput} {
+		server, client := pair(t)
+		page, hang := hungPage(t)
+		sent, received := make(chan int), make(chan struct{})
+		go func() { sent <- server.WriteMapped([][]byte{page}, len(page), true) }()
+		for n := 0; n < 1; {
+			n, _ = unix.Poll([]unix.PollFd{{Fd: int32(hang), Events: unix.POLLIN}}, -1)
+		}
+		if _, err := io.WriteString(client, "request"); err != nil {
+			t.Error(err)
+		}
+		go func() { received <- struct{}{}; read(server); close(received) }()
+		<-received
+		for range 10 {
+			runtime.GC()
+		}
+		unix.Close(hang)
+		if n := <-sent; n != len(page) {
+			t.Errorf("sent %d of %d bytes after the disk responded", n, len(page))
+		}
+		<-received
 	}
 }

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"slices"
 	"sync"
 
 	"trine/internal/core"
@@ -119,6 +120,7 @@ func (f *fetching) begin(unsure error) {
 		Here: true, Borrow: true, Polling: true, Copy: f.ask.Rack != "", // it may have been sent to this copy
 		BytesMin: int(max(f.ask.BytesMin, 0)), BytesMax: int(min(max(f.ask.BytesMax, 0), most)),
 		Wait: core.Time(max(f.ask.WaitMs, 0)) * core.Millisecond}
+	read.Map = f.r.version >= batchesFrom && socket.AcceptsMapped(c.w)
 	var nodes []core.NodeInfo
 	if f.ask.Rack != "" && (c.f.cfg.NearestCopy || f.readsFollower()) {
 		nodes = c.f.core.Cluster().Nodes()
@@ -154,7 +156,7 @@ func (f *fetching) begin(unsure error) {
 		if p.nearer != 0 {
 			read.BytesMin, part.BytesMax = 0, 0
 		}
-		read.Parts = append(read.Parts, part)
+		read.Parts, read.Map = append(read.Parts, part), read.Map && p.topic.shared == nil
 	}
 	if read.BytesMin == 0 {
 		read.Wait = 0
@@ -167,16 +169,29 @@ func (f *fetching) begin(unsure error) {
 		f.finish()
 		return
 	}
+	f.read(read)
+}
+
+// read reads the partitions, converts their batches if necessary, and ends the request.
+func (f *fetching) read(read core.Read) {
+	c := f.r.c
 	c.f.core.Log().Read(read, func(as []core.ReadAnswer) {
-		if f.r.version < batchesFrom || recordbatch.Foreign(as) {
+		switch {
+		case f.r.version >= batchesFrom && !recordbatch.Foreign(as):
+			c.later(func() { f.end(as) })
+		case slices.ContainsFunc(as, func(a core.ReadAnswer) bool { return a.Lent != nil && a.Lent.Mapped != nil }):
+			for i := range as {
+				as[i].Lent.Free()
+			}
+			read.Map = false // conversion needs the batches in ordinary memory
+			f.read(read)
+		default:
 			c.f.cfg.Later(0, func() { // it may take long, and the node's loop waits for nobody
 				defer socket.CloseOnPanic(c.w)
 				f.convert(&read, as)
 				c.later(func() { f.end(as) })
 			})
-			return
 		}
-		c.later(func() { f.end(as) })
 	})
 }
 
@@ -220,7 +235,7 @@ func (f *fetching) end(as []core.ReadAnswer) {
 			if p.nearer != 0 {
 				a.Batches, a.Aborted = nil, nil
 			}
-			f.r.c.f.countOut(p.stream.ID, p.From, a.Batches)
+			f.r.c.f.countOut(p.stream.ID, p.From, a.Lent, a.Batches)
 			if f.ask.Stable && a.Stable < a.Committed && p.From >= a.Stable {
 				f.r.c.f.blockedFetches.record(f.r.c, p.stream.ID, a.Stable)
 			}

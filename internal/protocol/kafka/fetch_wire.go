@@ -48,25 +48,32 @@ func (f *fetching) share(o *socket.Output, header []byte) {
 	c := f.r.c
 	w := wire.Writer{B: append(c.scratch[:0], header...), Flexible: f.r.flexible}
 	type cut struct {
-		at    int
-		batch []byte
+		at     int
+		batch  []byte
+		mapped core.MappedBatches // nil: batch is in ordinary memory
 	}
 	var few [72]cut // a mebibyte in batches of 16 KiB, which is what most clients fetch and write
 	cuts, shared := few[:0], 0
-	f.append(&w, func(batch []byte) {
-		if len(batch) < copyBelow {
+	f.append(&w, func(lent *core.Lent, batch []byte) {
+		var mapped core.MappedBatches
+		if header := lent.MappedHeader(batch); header != nil { // the batch's checksum does not cover all of its header
+			w.B, batch, mapped = append(w.B, header...), batch[len(header):], lent.Mapped
+		} else if len(batch) < copyBelow {
 			w.B = append(w.B, batch...)
 			return
 		}
-		cuts = append(cuts, cut{len(w.B), batch})
+		cuts = append(cuts, cut{len(w.B), batch, mapped})
 		shared += len(batch)
 	})
 	binary.BigEndian.PutUint32(w.B, uint32(len(w.B)+shared-4))
 	at := 0
 	for _, k := range cuts {
 		o.B = append(o.B, w.B[at:k.at]...)
-		o.Share(k.batch)
-		at = k.at
+		if at = k.at; k.mapped != nil {
+			o.ShareMapped(k.batch, k.mapped)
+		} else {
+			o.Share(k.batch)
+		}
 	}
 	o.B = append(o.B, w.B[at:]...)
 	for i := range f.parts {
@@ -77,15 +84,15 @@ func (f *fetching) share(o *socket.Output, header []byte) {
 	}
 }
 
-// AppendTo appends the answer with its batches.
+// AppendTo appends the answer with its batches, which must not be mapped.
 func (f *fetching) AppendTo(b []byte) []byte {
 	w := wire.Writer{B: b, Flexible: f.r.flexible}
-	f.append(&w, func(batch []byte) { w.B = append(w.B, batch...) })
+	f.append(&w, func(_ *core.Lent, batch []byte) { w.B = append(w.B, batch...) })
 	return w.B
 }
 
 // append writes the answer; batches are given to put, in their places.
-func (f *fetching) append(w *wire.Writer, put func([]byte)) {
+func (f *fetching) append(w *wire.Writer, put func(*core.Lent, []byte)) {
 	v := f.r.version
 	if v >= 1 {
 		w.Int32(f.throttleMs)
@@ -130,7 +137,7 @@ func (f *fetching) append(w *wire.Writer, put func([]byte)) {
 	f.r.c.appendNodes(w, named)
 }
 
-func (f *fetching) appendPart(w *wire.Writer, p *fetched, put func([]byte)) {
+func (f *fetching) appendPart(w *wire.Writer, p *fetched, put func(*core.Lent, []byte)) {
 	a, v := &p.answer, f.r.version
 	committed, stable, start := a.Committed, a.Stable, a.Start
 	if p.code != errcode.None {
@@ -172,7 +179,7 @@ func (f *fetching) appendPart(w *wire.Writer, p *fetched, put func([]byte)) {
 	}
 	w.Count(size)
 	for _, b := range a.Batches {
-		put(b)
+		put(a.Lent, b)
 	}
 	switch {
 	case v >= 12 && a.Diverging != nil && p.code == errcode.None:

@@ -227,7 +227,7 @@ func (a *shareAnswer) took(places []sharegroup.Place, gs []sharegroup.Got, c *Co
 		a.parts = append(a.parts, c.sharedOf(gs[i], part))
 		if part != nil && len(gs[i].Acquired) > 0 {
 			if s := part.stream.Load(); s != nil {
-				c.f.countOut(s.ID, gs[i].Acquired[0].First, gs[i].Batches)
+				c.f.countOut(s.ID, gs[i].Acquired[0].First, gs[i].Lent, gs[i].Batches)
 			}
 		}
 	}

@@ -19,10 +19,10 @@ func (f *Front) countIn(part *produced) {
 
 // countOut counts what an answer gives of a partition. The first batch may begin before what
 // was asked for; markers are no messages.
-func (f *Front) countOut(s core.StreamID, from core.Offset, batches [][]byte) {
+func (f *Front) countOut(s core.StreamID, from core.Offset, lent *core.Lent, batches [][]byte) {
 	messages, bytes := 0, 0
 	for _, b := range batches {
-		h, err := record.Parse(b)
+		h, err := record.ParseLent(lent, b)
 		if err != nil || h.Control() {
 			continue
 		}

@@ -27,9 +27,9 @@ func MemoryLimit() uint64 {
 	return field("/proc/meminfo", "MemTotal:") * 1024
 }
 
-// Resident is what the process keeps of the machine's memory.
+// Resident returns the resident memory of the process. It excludes mapped files, which belong to the page cache.
 func Resident() uint64 {
-	if n := field("/proc/self/status", "VmRSS:"); n > 0 {
+	if n := field("/proc/self/status", "RssAnon:"); n > 0 {
 		return n * 1024
 	}
 	return Runtime("/memory/classes/total:bytes")

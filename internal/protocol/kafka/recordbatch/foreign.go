@@ -12,7 +12,7 @@ import (
 func Foreign(as []core.ReadAnswer) bool {
 	for i := range as {
 		for _, b := range as[i].Batches {
-			if h, err := record.Parse(b); err == nil && convert.Gathered(&h) {
+			if h, err := record.ParseLent(as[i].Lent, b); err == nil && convert.Gathered(&h) {
 				return true
 			}
 		}
