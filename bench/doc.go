@@ -29,7 +29,7 @@
 //	bench/run neighbors                                        # all jobs of neighborsjobs.go
 //	bench/run -only trine -profile /tmp/profiles neighbors large   # keep the CPU profiles and execution traces
 //
-// A probe sends 500 messages per second through a quorum queue, and another through a Kafka topic (neighborsprobe.go).
+// A probe sends 250 messages per second through a quorum queue, and another through a Kafka topic (neighborsprobe.go).
 // They run alone for half of -span, and then beside the job until it ends, but for at least -span. The job's clients
 // run in a process with the lowest priority (neighborsgenerator.go). RabbitMQ runs the AMQP and MQTT jobs beside the
 // queue's probe, and Kafka runs the Kafka jobs beside the topic's. The longest step of an event loop is taken from

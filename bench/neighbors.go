@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"syscall"
@@ -64,6 +65,7 @@ func neighborsMain(ctx context.Context, o *options, names []string) error {
 	rep.Rows = slices.DeleteFunc(rep.Rows, func(out outcome) bool {
 		return len(names) > 0 && slices.ContainsFunc(runs, func(r run) bool { return r.job.rowName(r.trine) == out.Row })
 	})
+	debug.SetGCPercent(1000) // this process's collections would count as the broker's latency
 	n := &neighbors{o: o, report: rep}
 	defer n.stopPeer()
 	for n.round = range o.comparisons {
@@ -171,7 +173,7 @@ func (n *neighbors) runningPeer(ctx context.Context, j *neighborJob) (*cluster, 
 		return nil, err
 	}
 	n.peer = c
-	probes, err := c.startProbes(ctx, 10*probeRate) // the higher rate makes a JVM compile its code sooner
+	probes, err := c.startProbes(ctx, 20*probeRate) // the higher rate makes a JVM compile its code sooner
 	defer probes.end()
 	if err != nil {
 		return nil, err

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	queueReplayRate  = 100 << 20 // bytes per second
-	queueReplayBytes = 16 << 10  // of a message
+	queueReplayRate  = 50 << 20 // bytes per second
+	queueReplayBytes = 16 << 10 // of a message
 	backlogMessages  = 1_000_000
 	fanoutQueues     = 10_000
 	importExchanges  = 2000

@@ -21,11 +21,11 @@ import (
 
 const (
 	// The rates are in bytes per second.
-	topicReplayRate  = 200 << 20
-	bucketReplayRate = 100 << 20
+	topicReplayRate  = 100 << 20
+	bucketReplayRate = 50 << 20
 	backupRate       = 50e6 // the default of trine backup create
 
-	replicaBytes     = 512 << 20
+	replicaBytes     = 256 << 20
 	compactedRecords = 2_000_000
 	compactedKeys    = 200_000
 	compactedSegment = 16 << 20

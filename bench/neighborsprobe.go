@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	probeRate    = 500 // messages per second
+	probeRate    = 250 // messages per second
 	probeTimeout = time.Minute
 )
 

@@ -1,0 +1,45 @@
+package main
+
+import (
+	"encoding/binary"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestProbeCountsMessagesFromWhenTheyWereDue(t *testing.T) {
+	start := time.Now().Add(-time.Hour)
+	p := &probe{load: &load{}, clock: clock{start, time.Minute}}
+	for _, n := range []uint64{0, 2, 1, 4} {
+		p.arrived(binary.BigEndian.AppendUint64(nil, n))
+	}
+	got, err := p.latencies(t.Context(), p.clock.due(1), p.clock.due(3))
+	if err != nil || got.count() != 2 || got.at()[0].Truncate(time.Minute) != 59*time.Minute {
+		t.Errorf("latencies of messages 1 and 2 = %v, %v; want 58 and 59 minutes", got, err)
+	}
+	lost := errors.New("connection lost")
+	p.fail(lost)
+	if _, err := p.latencies(t.Context(), p.clock.due(1), p.clock.due(5)); !errors.Is(err, lost) {
+		t.Errorf("a period with a missing message returned %v", err)
+	}
+}
+
+func TestNeighborsTableHasMediansAndAllElections(t *testing.T) {
+	jobs, err := chooseNeighborJobs([]string{"purge"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := &report{}
+	for round, p99 := range []float64{30, 10, 20} {
+		r.put(outcome{Row: jobs[0].rowName(true), Round: round, Done: true, Trine: []measured{
+			{QuietP99: 1, P99: p99, Most: 40, FreeCPU: 0.5, LongestStep: 7, Elections: round / 2}, {QuietP99: 2, P99: 3, Most: 4}}}, "")
+	}
+	r.put(outcome{Row: jobs[0].rowName(false), Done: true, Error: "timed out"}, "")
+	var out strings.Builder
+	r.printNeighbors(&out)
+	want := "| `purge` | 1.0 | 20.0 | 40.0 | 2.0 | 3.0 | 4.0 | 50 % | 1 | 7.0 | RabbitMQ | failed | failed | failed | failed |\n"
+	if !strings.HasSuffix(out.String(), want) {
+		t.Errorf("table:\n%swant as its last row:\n%s", &out, want)
+	}
+}
