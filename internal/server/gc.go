@@ -20,8 +20,8 @@ import (
 // runtime itself would keep what it needed last. So are the program's code and constants,
 // most of which only the start and bursts use.
 const (
-	collectSoon = 200 * time.Millisecond
-	collectLate = 2 * time.Second
+	collectSoon = time.Second // a run delays clients for some milliseconds, which should be under 1% of the time
+	collectLate = 3 * time.Second
 	roomMin     = 4 << 20
 	roomMax     = 64 << 20
 

@@ -24,8 +24,11 @@ func TestABusyNodeCollectsLessOftenAndARestingOneGivesRoomBack(t *testing.T) {
 	if n := step(time.Second, 8<<20); n != 800 {
 		t.Errorf("once a second: %d %%, should stay at 800", n)
 	}
-	if n := step(3*time.Second, 8<<20); n != 100 {
+	if n := step(4*time.Second, 8<<20); n != 100 {
 		t.Errorf("at rest: %d %%, should be 100 again", n)
+	}
+	if n := step(400*time.Millisecond, 4<<20); n != 200 {
+		t.Errorf("several runs per second: %d %%, should double to 200", n)
 	}
 }
 
