@@ -33,7 +33,8 @@ type compaction struct {
 	parts   []part
 	cleaned core.Index // what an earlier compaction has seen
 	through core.Index // what this one has seen
-	last    map[string]core.Offset
+	keyIDs  map[string]int
+	last    []core.Offset  // by key ID; assigning to a map would allocate the key again for each record
 	ends    *memory.Ends   // of transactions, as the checkpoint has them
 	left    map[int64]bool // producers of whose current transaction there are records
 	now     core.Stamp
@@ -124,7 +125,7 @@ func (c *compaction) due() bool {
 // learn notes where each key comes last in what is new, and how far it came. What an
 // earlier compaction has seen holds each key once.
 func (c *compaction) learn() error {
-	c.last = map[string]core.Offset{}
+	c.keyIDs = map[string]int{}
 	for i := range c.parts {
 		p := &c.parts[i]
 		var bad error
@@ -159,8 +160,13 @@ func (c *compaction) keys(h *Head, data []byte) error {
 		return nil
 	}
 	return c.coder.Each(data, record.UnpackedMax, func(o core.Offset, r *core.Record) bool {
-		if r.Key != nil {
-			c.last[string(r.Key)] = o
+		if r.Key == nil {
+			return true
+		}
+		if id, ok := c.keyIDs[string(r.Key)]; ok {
+			c.last[id] = o
+		} else {
+			c.keyIDs[string(r.Key)], c.last = len(c.last), append(c.last, o)
 		}
 		return true
 	})
@@ -200,9 +206,9 @@ func (c *compaction) filter(h *Head, data []byte) ([]byte, error) {
 	horizon, seen := b.Horizon()
 	left, deletions := 0, false
 	thin, err := c.coder.Filter(data, record.UnpackedMax, func(o core.Offset, r *core.Record) bool {
-		last, ok := c.last[string(r.Key)]
+		id, ok := c.keyIDs[string(r.Key)]
 		deletion := r.Key != nil && r.Value == nil
-		if r.Key != nil && ok && o < last || deletion && seen && horizon <= c.now {
+		if r.Key != nil && ok && o < c.last[id] || deletion && seen && horizon <= c.now {
 			return false
 		}
 		left++
