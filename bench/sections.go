@@ -28,7 +28,7 @@ const (
 // kinds. All work of such a goroutine counts toward its section, also if the goroutine replaces an earlier one.
 var ownerFuncs = map[string][]string{
 	nodePackage + "(*loop).run":       {loopSection},
-	nodePackage + "(*road).run":       {"synced writer", "unsynced writer", "catch-up writer"},
+	nodePackage + "(*road).run":       {"synced writer", "unsynced writer", "catch-up writer", "large writer"},
 	nodePackage + "(*laneReader).run": {"peer reader"},
 	nodePackage + "(*lane).write":     {"peer writer"},
 }
@@ -44,6 +44,7 @@ var sectionFuncs = []stackRule{
 	{loopSection, []string{stepFunc}},
 	{"synced writer", []string{journalPackage + "(*Journal).WriteEach"}},
 	{"catch-up writer", []string{journalPackage + "(*Journal).WriteFill"}},
+	{"large writer", []string{journalPackage + "(*LargeWriter).Write"}},
 	{"unsynced writer", []string{journalPackage + "(*LazyWriter).Write"}},
 }
 

@@ -100,7 +100,9 @@ func (r *round) writeFrames(f vfs.File, w *core.Write, pos int64) (err error) {
 		b = appendHead(b, entryHead(w.Stream, e, frameFlags(w)), e.Data)
 		if len(e.Data) > largeData {
 			write(b)
-			write(e.Data)
+			for piece := range slices.Chunk(e.Data, int(r.j.opt.LargeBytes)) { // the disk can begin with the first
+				write(piece)
+			}
 			b = b[:0]
 		} else if b = append(b, e.Data...); len(b) >= gatherBytes {
 			write(b)

@@ -17,7 +17,7 @@
 //	      the file is reused
 //
 // Each stream uses one path for its entries. Votes, truncations, retention rules and other state that must be
-// durable always go through the write-ahead log.
+// durable always go through the write-ahead log. A large entry of the synced path bypasses the log (large.go).
 //
 // The unsynced path may have several writers ([Journal.NewLazyWriter]), each with its own streams. They wait for
 // each other only in the write-ahead log.

@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 
 	"trine/internal/core"
+	"trine/internal/core/record"
 )
 
 // A frame is the one form in which anything is on a journal's disk: an entry, or
@@ -97,7 +98,7 @@ func AppendFrame(b []byte, h Head, data []byte) []byte {
 	if len(data) > largeData {
 		b = roomFor(b, HeadBytes+len(data)+largeRoom)
 	}
-	return append(appendHead(b, h, data), data...)
+	return record.AppendBytes(appendHead(b, h, data), data)
 }
 
 // appendHead appends the header of the frame that holds data.
@@ -189,7 +190,7 @@ func parseFrame(b []byte, sound bool) (Head, []byte, error) {
 	case !isBatch(data):
 		return h, nil, fmt.Errorf("batch length does not match its frame")
 	case sound:
-	case crc32.Checksum(data[batchPrefix:], Castagnoli) != binary.BigEndian.Uint32(data[17:]):
+	case record.Checksum(data[batchPrefix:]) != binary.BigEndian.Uint32(data[17:]):
 		return h, nil, fmt.Errorf("batch checksum mismatch")
 	}
 	return h, data, nil

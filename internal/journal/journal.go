@@ -24,6 +24,7 @@ type Options struct {
 	LogFiles     int                // 2: full files of the log that Clean leaves alone
 	SegmentBytes int64              // 64 MiB: where a stream's rules name none
 	SmallBytes   int64              // 64 KiB: remains of a stream below that share a pack
+	LargeBytes   int64              // 4 MiB: size from which an entry bypasses the log, and is written in pieces
 	ReserveBytes int64              // 64 MiB: kept for settlements, trims and checkpoints
 	FilesMax     int                // 512: segments and packs held open while unused
 	PurgeMs      int64              // 10 minutes: how long deleted records may stay in the log and in packs
@@ -60,7 +61,7 @@ func (o *Options) fill() {
 		p *int64
 		v int64
 	}{{&o.LogBytes, 64 << 20}, {&o.SegmentBytes, 64 << 20}, {&o.SmallBytes, 64 << 10},
-		{&o.ReserveBytes, 64 << 20}, {&o.PurgeMs, 10 * 60_000}} {
+		{&o.LargeBytes, 4 << 20}, {&o.ReserveBytes, 64 << 20}, {&o.PurgeMs, 10 * 60_000}} {
 		if *d.p == 0 {
 			*d.p = d.v
 		}

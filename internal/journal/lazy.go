@@ -225,12 +225,7 @@ func (r *round) segment(s *stream, lw *logWrite, w *core.Write) error {
 	}
 	r.newFile = true
 	e := &w.Entries[0]
-	lw.Add(Head{Stream: s.id, Kind: NoteSegment}, varint.Of(func(enc *varint.Encoder) {
-		enc.Uint(n)
-		enc.Int(int64(e.Index))
-		enc.Int(int64(e.Base))
-		enc.Bool(w.Fill)
-	}))
+	lw.Add(Head{Stream: s.id, Kind: NoteSegment}, segmentNote(n, e.Index, e.Base, w.Fill))
 	r.j.mu.Lock()
 	s.roll = false
 	r.j.mu.Unlock()
@@ -278,6 +273,15 @@ func (g *group) end(l lazyList) {
 		g.ended = map[lazyList]bool{}
 	}
 	g.ended[l] = true
+}
+
+func segmentNote(number uint64, first core.Index, base core.Offset, fill bool) []byte {
+	return varint.Of(func(e *varint.Encoder) {
+		e.Uint(number)
+		e.Int(int64(first))
+		e.Int(int64(base))
+		e.Bool(fill)
+	})
 }
 
 func flushedNote(p *part, fill bool) []byte {

@@ -133,10 +133,19 @@ func (o *copyOut) add(h *Head, data []byte) {
 		o.to, o.pos = part{file: n}, segmentHead
 	}
 	at := place{inSegment, o.to.file, o.pos + int64(len(o.buf))}
-	o.buf = AppendFrame(o.buf, c, data)
 	o.grow(&c, data, at)
-	if len(o.buf) >= readBytesMax {
-		o.err = o.drain()
+	if int64(len(data)) < o.r.j.opt.LargeBytes {
+		if o.buf = AppendFrame(o.buf, c, data); len(o.buf) >= readBytesMax {
+			o.err = o.drain()
+		}
+		return
+	}
+	o.buf = appendHead(o.buf, c, data)
+	o.err = o.drain()
+	for piece := range slices.Chunk(data, int(o.r.j.opt.LargeBytes)) {
+		if o.err == nil {
+			o.err = o.write(piece)
+		}
 	}
 }
 
@@ -159,13 +168,20 @@ func (o *copyOut) grow(h *Head, data []byte, at place) {
 // drain writes what is gathered and flushes it: whoever waits for the disk meanwhile
 // waits for one piece, and not for all that the cleaner copies.
 func (o *copyOut) drain() error {
-	if len(o.buf) == 0 {
+	b := o.buf
+	o.buf = o.buf[:0]
+	return o.write(b)
+}
+
+// write appends b to the segment, and flushes it.
+func (o *copyOut) write(b []byte) error {
+	if len(b) == 0 {
 		return nil
 	}
 	j := o.r.j
 	h, f, err := j.use(inSegment, o.to.file)
 	if err == nil {
-		if _, err = f.WriteAt(o.buf, o.pos); err != nil {
+		if _, err = f.WriteAt(b, o.pos); err != nil {
 			err = fmt.Errorf("write segment %q at byte offset %d: %w", h.name, o.pos, err)
 		} else {
 			err = f.Sync()
@@ -175,8 +191,7 @@ func (o *copyOut) drain() error {
 	if err != nil {
 		return err
 	}
-	o.pos += int64(len(o.buf))
-	o.buf = o.buf[:0]
+	o.pos += int64(len(b))
 	return nil
 }
 

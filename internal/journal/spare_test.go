@@ -15,7 +15,7 @@ func TestLargeMessagesGoToDiskInTheSameMemory(t *testing.T) {
 	testtier.Slow(t)
 	const large, times = 4 << 20, 4
 	for _, road := range []core.Flush{core.FlushEach, core.FlushLazy} {
-		j, _, err := Open(vfs.OSFS(), t.TempDir(), Options{NewDiskID: func() core.DiskID { return 7 }})
+		j, _, err := Open(vfs.OSFS(), t.TempDir(), Options{NewDiskID: func() core.DiskID { return 7 }, LargeBytes: 2 * large})
 		if err != nil {
 			t.Fatal(err)
 		}

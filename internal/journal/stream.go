@@ -392,13 +392,17 @@ func (s *stream) segment(h *Head, data []byte, gone func([]part)) error {
 	case NoteFlushed:
 		p := getPart(d)
 		ps := s.parts
-		if d.Bool() {
+		fill := d.Bool()
+		if fill {
 			ps = s.fill
 		} else if s.durable = nil; p.flags&partOpen != 0 {
 			s.durable = &p
 		}
 		for i := range ps {
 			if q := &ps[i]; q.kind == inSegment && q.file == p.file && q.end <= p.end {
+				if !fill && p.last > q.last { // the segment of a large write, or a replay
+					s.last = max(s.last, p.last)
+				}
 				*q = p
 			}
 		}

@@ -39,6 +39,9 @@ func (w *world) start(fs *vfs.MemFS) {
 	}
 	opt := tiny()
 	opt.LogGrowBytes = int64(w.seed%2) * 6 << 10
+	if w.seed%3 == 0 {
+		opt.LargeBytes = 300
+	}
 	j, _, err := Open(w.faults, "d", opt)
 	if err != nil {
 		w.t.Fatal(err)

@@ -24,11 +24,12 @@ const splitBytes = 4 << 20
 // all with one flush. The refused ones were not touched; later Writes of the same
 // stream that change its log are refused with them. An error means that the journal takes
 // nothing more, and that of the rest nobody knows.
-func (j *Journal) WriteEach(ws []core.Write) ([]Refusal, error) {
+func (j *Journal) WriteEach(ws []core.Write) ([]Refusal, error) { return j.each.writeEach(j, ws) }
+
+func (g *group) writeEach(j *Journal, ws []core.Write) ([]Refusal, error) {
 	if err := j.writable(); err != nil {
 		return nil, err
 	}
-	g := &j.each
 	g.begin(j, j.appending.Load())
 	defer g.leave()
 	for i := range ws {
@@ -42,6 +43,9 @@ func (j *Journal) WriteEach(ws []core.Write) ([]Refusal, error) {
 		}
 	}
 	err := g.commit()
+	if err == nil {
+		g.removeUnusedSegments()
+	}
 	return g.refused, err
 }
 
@@ -79,6 +83,8 @@ type group struct {
 	barred  map[core.StreamID]bool
 	ended   map[lazyList]bool      // open segments that end with these notes
 	held    map[core.StreamID]bool // shape locks, until the notes are applied
+
+	segments []ownSegment // see large.go
 }
 
 // begin starts a call. pending is how many bytes other calls are appending to segments.
@@ -269,9 +275,16 @@ func (g *group) encode(w *core.Write, road core.Flush) error {
 	if err := g.check(w); err != nil {
 		return err
 	}
+	s := g.stream(w.Stream)
+	var own *part
+	if g.j.IsLarge(w) {
+		var err error
+		if own, err = g.writeOwnSegment(s, w); err != nil {
+			return err
+		}
+	}
 	lw := &g.writes[len(g.writes)-1]
 	lw.of = append(lw.of, w)
-	s := g.stream(w.Stream)
 	g.giveUp(s, lw, w)
 	if w.Remove {
 		g.remove(s, lw)
@@ -291,7 +304,9 @@ func (g *group) encode(w *core.Write, road core.Flush) error {
 	if err := g.replace(s, lw, w); err != nil {
 		return err
 	}
-	if !w.Fill {
+	if own != nil {
+		g.addOwnSegment(s, lw, own)
+	} else if !w.Fill {
 		g.entries(s, lw, w, 0)
 	}
 	g.notes(lw, w)

@@ -13,9 +13,13 @@ import (
 // numbered returns the entry with the given index that the tests of this file write.
 func numbered(i core.Index, size int) core.Entry { return batchEntry(i, core.Offset(i-1), 1, 1, size) }
 
+type writer interface {
+	Write([]core.Write) ([]Refusal, error)
+}
+
 // blockedWrite starts a write and returns once it is blocked in its first call of op on a segment. The returned
 // function lets it finish.
-func blockedWrite(t *testing.T, fs *vfs.FaultFS, op vfs.Op, w *LazyWriter, ws []core.Write) (finish func()) {
+func blockedWrite(t *testing.T, fs *vfs.FaultFS, op vfs.Op, w writer, ws []core.Write) (finish func()) {
 	blocked, resume := make(chan struct{}), make(chan struct{})
 	fs.Inject(vfs.Fault{Op: op, Name: ".seg", Times: 1, Delay: func() { close(blocked); <-resume }})
 	var writer sync.WaitGroup

@@ -40,11 +40,12 @@ func roadOf(w *core.Write) core.Flush {
 	return w.Road
 }
 
-// disks are the roads to the disk: one for the unsynced writes of each data shard, and two that all
+// disks are the roads to the disk: one for the unsynced writes of each data shard, and three that all
 // shards share.
 type disks struct {
-	roads    []*road // the unsynced ones, then that of core.FlushEach, then aside
+	roads    []*road // the unsynced ones, then that of core.FlushEach, then aside, then that for large entries
 	unsynced []*road
+	isLarge  func(*core.Write) bool // nil if there is no road for large entries
 	waiters  diskWaiters
 }
 
@@ -59,11 +60,17 @@ func newDisks(n *Node, s store) *disks {
 	}
 	d.roads = append(slices.Clone(d.unsynced),
 		newRoad(n, "synced writer#0", s.WriteEach, s.Rest), newRoad(n, "catch-up writer#0", s.WriteFill, nil))
+	if j, ok := s.(*journal.Journal); ok {
+		d.roads, d.isLarge = append(d.roads, newRoad(n, "large writer#0", j.NewLargeWriter().Write, s.Rest)), j.IsLarge
+	}
 	return d
 }
 
 // indexOf returns the index in roads for a write of the given shard.
 func (d *disks) indexOf(w *core.Write, shard int) int {
+	if d.isLarge != nil && d.isLarge(w) {
+		return len(d.unsynced) + 2
+	}
 	switch roadOf(w) {
 	case core.FlushLazy:
 		return max(shard, 1) - 1

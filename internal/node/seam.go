@@ -85,7 +85,9 @@ func (s Streams) ReportUndecodable(id core.StreamID, at core.Offset, cause error
 
 // Append hands over appends in order. The slice stays the caller's.
 func (l Log) Append(as []core.Append) {
-	l.n.ask(&shard.Ask{Appends: slices.Clone(as)})
+	as = slices.Clone(as)
+	shard.EncodeLarge(as, func() core.Stamp { return l.n.now().Wall })
+	l.n.ask(&shard.Ask{Appends: as})
 }
 
 // Read asks for batches.

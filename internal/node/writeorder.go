@@ -12,21 +12,21 @@ type writeOrder struct {
 
 // flight is what a stream has on its way to disk.
 type flight struct {
-	road   core.Flush
+	road   int // index in disks.roads
 	writes int
 }
 
-// admit reports whether w may start now. Otherwise, it keeps w until complete returns it.
-func (o *writeOrder) admit(w *core.Write) bool {
+// admit reports whether w may start now with the given writer. Otherwise, it keeps w until complete returns it.
+func (o *writeOrder) admit(w *core.Write, road int) bool {
 	if o.flight == nil {
 		o.flight, o.held = map[core.StreamID]flight{}, map[core.StreamID][]core.Write{}
 	}
 	f, flying := o.flight[w.Stream]
-	if held := o.held[w.Stream]; len(held) > 0 || flying && f.road != roadOf(w) {
+	if held := o.held[w.Stream]; len(held) > 0 || flying && f.road != road {
 		o.held[w.Stream] = append(held, *w)
 		return false
 	}
-	o.flight[w.Stream] = flight{roadOf(w), f.writes + 1}
+	o.flight[w.Stream] = flight{road, f.writes + 1}
 	return true
 }
 
@@ -54,8 +54,8 @@ func (l *loop) submit(r *runner, ws []core.Write) {
 	}
 	d := l.n.disks
 	for i := range ws {
-		if owner := l.ownerOf(ws[i].Stream); owner.order.admit(&ws[i]) {
-			road := d.indexOf(&ws[i], owner.index)
+		owner := l.ownerOf(ws[i].Stream)
+		if road := d.indexOf(&ws[i], owner.index); owner.order.admit(&ws[i], road) {
 			l.staged[road] = append(l.staged[road], ws[i])
 		}
 	}

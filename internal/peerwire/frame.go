@@ -1,13 +1,13 @@
 package peerwire
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
 
 	"trine/internal/core"
+	"trine/internal/core/record"
 )
 
 // Version is the newest version of frames and messages that this program speaks, VersionMin the
@@ -137,7 +137,10 @@ func (a *Assembler) Add(f Frame) (core.Message, error) {
 		if a.parts = append(a.parts, f.payload); f.kind == framePart {
 			return nil, nil
 		}
-		b := bytes.Join(a.parts, nil)
+		b := make([]byte, 0, a.size)
+		for _, part := range a.parts {
+			b = record.AppendBytes(b, part)
+		}
 		a.parts, a.size = core.Emptied(a.parts), 0
 		return Decode(b, a.Version)
 	}

@@ -81,7 +81,7 @@ func appendRecord(b []byte, r *core.Record, stampDelta int64, delta int32, hasPr
 		size += varintSize(int64(len(h.Key))) + len(h.Key) + bytesSize(h.Value)
 	}
 	if n := varintSize(int64(size)) + size; n > cap(b)-len(b) && n > len(b) {
-		b = append(make([]byte, 0, len(b)+n), b...) // at once: a large one is copied once
+		b = AppendBytes(make([]byte, 0, len(b)+n), b) // at once: a large one is copied once
 	}
 	b = binary.AppendVarint(b, int64(size))
 	b = append(b, 0)
@@ -109,7 +109,7 @@ func appendBytes(b, v []byte) []byte {
 		return append(b, 1) // -1
 	}
 	b = binary.AppendVarint(b, int64(len(v)))
-	return append(b, v...)
+	return AppendBytes(b, v)
 }
 
 func bytesSize(v []byte) int {
@@ -139,8 +139,12 @@ func (b *Builder) Finish() []byte {
 	}
 	out := buf
 	if b.buf != nil || cap(buf)-len(buf) > len(buf)/8 {
-		out = make([]byte, len(buf))
-		copy(out, buf)
+		if len(buf) > pieceBytes {
+			out = AppendBytes(nil, buf)
+		} else {
+			out = make([]byte, len(buf))
+			copy(out, buf)
+		}
 	}
 	producer, pepoch, sequence := int64(-1), int16(-1), int32(-1)
 	if b.session != 0 {

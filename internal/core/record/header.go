@@ -162,7 +162,7 @@ func Check(b []byte) (Header, error) {
 	if h.Size() != len(b) {
 		return h, broken("check batch", ErrForm, "%d trailing bytes after the batch", len(b)-h.Size())
 	}
-	if crc := crc32.Checksum(b[atAttrs:], castagnoli); crc != h.CRC {
+	if crc := Checksum(b[atAttrs:]); crc != h.CRC {
 		return h, broken("check batch", ErrCRC, "computed %08x, expected %08x", crc, h.CRC)
 	}
 	switch {
@@ -211,7 +211,7 @@ func SetMax(b []byte, s core.Stamp) {
 
 // sum writes the checksum of a whole batch.
 func sum(b []byte) {
-	binary.BigEndian.PutUint32(b[atCRC:], crc32.Checksum(b[atAttrs:], castagnoli))
+	binary.BigEndian.PutUint32(b[atCRC:], Checksum(b[atAttrs:]))
 }
 
 // SetProducer writes whose batch it is, and sums it again: for tests, and for

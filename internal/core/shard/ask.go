@@ -2,9 +2,14 @@ package shard
 
 import (
 	"trine/internal/core"
+	"trine/internal/core/shard/outbox"
 	"trine/internal/core/shard/rpc"
 	"trine/internal/core/shard/step"
 )
+
+// EncodeLarge does the expensive part of large appends in advance, so that the event loop need not. It changes the
+// requests, and any goroutine may call it.
+func EncodeLarge(requests []core.Append, now func() core.Stamp) { outbox.EncodeLarge(requests, now) }
 
 // later returns a callback that passes its result to done after the turn.
 func later[T any](l *step.Loop, done func(T)) func(T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/core/record"
 	"trine/internal/front/audit"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/kafka/errcode"
@@ -179,7 +180,7 @@ func (c *Conn) cut(now core.Time, b []byte) error {
 
 // growFrame makes room for at least n more bytes of the frame.
 func (c *Conn) growFrame(n int) {
-	c.frame = append(socket.UnclearedBuffer(min(c.size, max(frameStep, 2*cap(c.frame)+n))), c.frame...)
+	c.frame = record.AppendBytes(socket.UnclearedBuffer(min(c.size, max(frameStep, 2*cap(c.frame)+n))), c.frame)
 }
 
 // ReceiveBuffer implements socket.Receiver. A frame with more memory than frameFirst is counted in the node's budget,

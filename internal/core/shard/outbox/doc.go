@@ -22,4 +22,6 @@
 // A front end sets it only for a publisher that uses confirms without transactions, and does not seem to be waiting. A
 // publisher may be waiting if it has no other unconfirmed message, or as many as it has had at most during its last 1,024
 // to 2,048 messages.
+//
+// [EncodeLarge] lets another goroutine encode large records, so that the event loop need not copy them.
 package outbox

@@ -138,23 +138,21 @@ func (o *Outbox) Route(id core.StreamID) *Route {
 func (o *Outbox) Append(requests []core.Append) {
 	for i := range requests {
 		a := &requests[i]
-		switch def, err := o.check(a); {
+		def := o.Meta.Stream(a.Stream)
+		encoded := takeEncoded(a, def)
+		switch err := o.check(a, def); {
 		case err != nil:
 			o.answer(part{to: a.To, token: a.Token}, core.Appended{}, err)
 		case a.Copied != nil || a.Batch != nil:
 			o.leader.Submit(a)
 		default:
-			o.Route(a.Stream).add(a, def)
+			o.Route(a.Stream).add(a, def, encoded)
 		}
 	}
 }
 
-func (o *Outbox) check(a *core.Append) (def *core.Stream, err *core.Error) {
-	size := len(a.Batch)
-	for i := range a.Records {
-		size += a.Records[i].SizeBound()
-	}
-	if def = o.Meta.Stream(a.Stream); size > batchBytesMax {
+func (o *Outbox) check(a *core.Append, def *core.Stream) (err *core.Error) {
+	if size := len(a.Batch) + recordBytes(a); size > batchBytesMax {
 		if err = core.CheckEntrySize("append", size, o.Meta.Version); err == nil && a.Batch == nil && size > core.UnpackedBytesMax {
 			err = core.Fail("append", core.TooLarge, "%d bytes of records exceed the limit of %d", size, core.UnpackedBytesMax)
 		}
@@ -176,7 +174,7 @@ func (o *Outbox) check(a *core.Append) (def *core.Stream, err *core.Error) {
 	default:
 		err = a.Named.Validate()
 	}
-	return def, err
+	return err
 }
 
 func (o *Outbox) answer(p part, result core.Appended, err *core.Error) {
@@ -185,10 +183,11 @@ func (o *Outbox) answer(p part, result core.Appended, err *core.Error) {
 	}
 }
 
-// add adds records to the open batch. Those that the leader may refuse get a batch of their own.
-func (r *Route) add(a *core.Append, def *core.Stream) {
+// add adds records to the open batch. Those that the leader may refuse get a batch of their own, and so do those that
+// are already encoded.
+func (r *Route) add(a *core.Append, def *core.Stream, encoded []byte) {
 	o, b, wait, limited := r.box, &r.open, cmp.Or(a.WaitMax, appender.Timeout), appender.RefusesAtLimit(def)
-	if r.builder != nil && (limited || a.Named != nil || b.deadline != wait || r.builder.Size() > batchBytesMax ||
+	if r.builder != nil && (limited || a.Named != nil || encoded != nil || b.deadline != wait || r.builder.Size() > batchBytesMax ||
 		r.builder.Len()+len(a.Records) > batchRecordsMax) {
 		r.closeBatch()
 	}
@@ -203,20 +202,29 @@ func (r *Route) add(a *core.Append, def *core.Stream) {
 	}
 	b.level, b.patient, r.mayLinger = min(b.level, a.Ack), b.patient && a.Patient, r.mayLinger && a.Linger
 	b.parts = append(b.parts, part{a.To, a.Token, int32(len(a.Records))})
+	if r.Touch(); encoded != nil {
+		record.SetSequence(encoded, int64(o.Meta.Session), r.sequence)
+		r.queueBatch(encoded, len(a.Records))
+		return
+	}
 	r.builder.For(def.Queue)
 	r.builder.AddAll(a.Records, a.Named)
-	if r.Touch(); a.Named != nil {
+	if a.Named != nil {
 		r.closeBatch()
 	}
 }
 
 func (r *Route) closeBatch() {
-	if r.builder == nil {
-		return
+	if r.builder != nil {
+		r.queueBatch(r.builder.Finish(), r.builder.Len())
 	}
+}
+
+// queueBatch closes the open batch, whose content is data with that many records.
+func (r *Route) queueBatch(data []byte, records int) {
 	o, b, now := r.box, new(r.open), r.box.Loop.Now.Mono
-	r.sequence = int32((int64(r.sequence) + int64(r.builder.Len())) & math.MaxInt32)
-	b.route, b.data, b.parts = r, r.builder.Finish(), slices.Clone(b.parts)
+	r.sequence = int32((int64(r.sequence) + int64(records)) & math.MaxInt32)
+	b.route, b.data, b.parts = r, data, slices.Clone(b.parts)
 	b.last, b.deadline = (r.sequence-1)&math.MaxInt32, now+b.deadline
 	if len(o.builders) < buildersKept {
 		o.builders = append(o.builders, r.builder)

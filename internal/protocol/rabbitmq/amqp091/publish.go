@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"trine/internal/core"
+	"trine/internal/core/record"
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/wire"
@@ -126,7 +127,7 @@ func (ch *channel) body(part []byte) error {
 		t.body = c.Slab.Take(min(t.size, max(len(part), 64<<10)))[:0]
 	}
 	if n := len(t.body) + len(part); n > cap(t.body) {
-		t.body = append(make([]byte, 0, min(t.size, 4*n)), t.body...)
+		t.body = record.AppendBytes(make([]byte, 0, min(t.size, 4*n)), t.body)
 	}
 	t.body = append(t.body, part...)
 	c.coming -= len(part)

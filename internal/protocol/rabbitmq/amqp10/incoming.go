@@ -1,6 +1,7 @@
 package amqp10
 
 import (
+	"trine/internal/core/record"
 	"trine/internal/protocol/rabbitmq/amqp10/management"
 	"trine/internal/protocol/rabbitmq/amqp10/wire"
 )
@@ -134,7 +135,7 @@ func (l *incomingLink) appendPartial(payload []byte, more bool) {
 		if more {
 			size = min(2*size, c.Limits.MessageMax)
 		}
-		l.partial = append(make([]byte, 0, size), l.partial...)
+		l.partial = record.AppendBytes(make([]byte, 0, size), l.partial)
 	}
 	l.partial = append(l.partial, payload...)
 	c.partialBytes += len(payload)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"trine/internal/core"
+	"trine/internal/core/record"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/mqtt/session"
@@ -93,7 +94,7 @@ func (c *conn) Feed(now core.Now, b []byte) error {
 	c.heardAt = now.Mono
 	c.SetEventTime(now.Mono)
 	if len(c.input) > 0 {
-		c.input = append(c.input, b...)
+		c.input = record.AppendBytes(c.input, b)
 		c.process()
 	} else if rest := c.handlePackets(now, b); len(rest) > 0 {
 		c.input = append([]byte(nil), rest...)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/core/record"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/stomp/wire"
@@ -79,7 +80,7 @@ type conn struct {
 // Feed implements socket.Conn.
 func (c *conn) Feed(now core.Now, b []byte) error {
 	c.heartbeats.receivedAt = now.Mono
-	c.in = append(c.in, b...)
+	c.in = record.AppendBytes(c.in, b)
 	c.process()
 	return nil
 }

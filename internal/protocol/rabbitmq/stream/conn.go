@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"trine/internal/core"
+	"trine/internal/core/record"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/stream/wire"
@@ -81,7 +82,7 @@ func (c *conn) Feed(now core.Now, b []byte) error {
 	c.heardAt = now.Mono
 	c.SetEventTime(now.Mono)
 	if len(c.in) > 0 {
-		c.in = append(c.in, b...)
+		c.in = record.AppendBytes(c.in, b)
 		b = c.in
 	}
 	c.process(b)

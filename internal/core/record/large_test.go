@@ -1,0 +1,48 @@
+package record
+
+import (
+	"bytes"
+	"hash/crc32"
+	"math/rand/v2"
+	"testing"
+
+	"trine/internal/core"
+)
+
+var sizesAroundPieces = []int{0, 1, 1000, pieceBytes - 1, pieceBytes, pieceBytes + 1, 3*pieceBytes + 77}
+
+func randomBytes(n int) []byte {
+	b := make([]byte, n)
+	_, _ = rand.NewChaCha8([32]byte{byte(n)}).Read(b) // never fails
+	return b
+}
+
+func TestPiecewiseFunctionsMatchTheStandardOnes(t *testing.T) {
+	for _, n := range sizesAroundPieces {
+		src := randomBytes(n)
+		if got, want := Checksum(src), crc32.Checksum(src, castagnoli); got != want {
+			t.Errorf("checksum of %d bytes is %08x, want %08x", n, got, want)
+		}
+		for _, m := range sizesAroundPieces {
+			dst := randomBytes(m)
+			if !bytes.Equal(AppendBytes(dst, src), append(dst, src...)) {
+				t.Errorf("appending %d bytes to %d gives other bytes than append", n, m)
+			}
+		}
+	}
+}
+
+func TestSetSequenceGivesTheBatchOfABuilderWithASession(t *testing.T) {
+	for _, n := range sizesAroundPieces {
+		build := func(session core.Session, sequence int32) []byte {
+			var b Builder
+			b.Reset(session, sequence, 1000)
+			b.Add(&core.Record{Stamp: -1, Value: randomBytes(n)})
+			return b.Finish()
+		}
+		got := build(0, 0)
+		if SetSequence(got, -12345, 678); !bytes.Equal(got, build(-12345, 678)) {
+			t.Errorf("with a value of %d bytes, the header is %x, want %x", n, got[:HeaderSize], build(-12345, 678)[:HeaderSize])
+		}
+	}
+}

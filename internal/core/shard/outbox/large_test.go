@@ -1,0 +1,38 @@
+package outbox_test
+
+import (
+	"bytes"
+	"testing"
+
+	"trine/internal/core"
+	"trine/internal/core/shard/outbox"
+)
+
+func TestEncodedRecordsAreSentWithoutACopyAndInOrder(t *testing.T) {
+	strict := plain
+	strict.Queue = &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1}
+	strict.Queue.StrictPriorities = true
+	for _, c := range []struct {
+		def    core.Definition
+		shared bool
+	}{{plain, true}, {strict, false}} {
+		large := core.Append{Records: []core.Record{{Stamp: -1, Value: make([]byte, 1<<20), HasPriority: true}}}
+		reference := newFixture(t, c.def, 2, 3)
+		reference.add(core.Append{})
+		reference.sent("small batch", "[2:-1<0]")
+		reference.add(large)
+		want := reference.sent("large batch", "[2:1<2]")[0].Body.Batch
+
+		f, requests := newFixture(t, c.def, 2, 3), []core.Append{{Records: make([]core.Record, 2)}, large}
+		outbox.EncodeLarge(requests, func() core.Stamp { return f.Loop.Now.Wall })
+		equal(t, "small request is encoded", requests[0].Batch != nil, false)
+		if f.add(requests[0]); !c.shared {
+			f.box.Flush()
+		}
+		f.add(requests[1])
+		f.add(core.Append{})
+		got := f.sent("batches", "[2:-1<0 2:1<2 2:2<3]")[1].Body.Batch
+		equal(t, "same bytes as without EncodeLarge", bytes.Equal(got, want), true)
+		equal(t, "same memory as the encoding", &got[0] == &requests[1].Batch[0], c.shared)
+	}
+}
