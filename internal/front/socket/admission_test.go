@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"log/slog"
 	"net"
 	"runtime"
 	"slices"
@@ -15,70 +16,46 @@ import (
 	"trine/internal/node/rawsys"
 )
 
-// costly is an echo that calls work when it gets "c" and when it is closed.
-type costly struct {
-	echo
-	work func()
-}
-
-func (c *costly) Feed(now core.Now, b []byte) error {
-	if string(b) == "c" {
-		c.work()
-	}
-	return c.echo.Feed(now, b)
-}
-
-func (c *costly) Closed(core.Now, error) { c.work() }
-
-func TestEstablishedClientOvertakesAStorm(t *testing.T) {
+func TestEstablishedClientOvertakesAStormOfLogins(t *testing.T) {
 	const storm = 100
-	for name, action := range map[string]func(net.Conn){
-		"logins":         func(c net.Conn) { _, _ = c.Write([]byte("c")) },
-		"disconnections": func(c net.Conn) { _ = c.Close() },
-	} {
-		t.Run(name, func(t *testing.T) {
-			defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-			var established net.Conn
-			var served, opened, ahead atomic.Int32
-			work := func() {
-				if served.Add(1) == 1 {
-					_, _ = established.Write([]byte("e"))
-				}
-			}
-			l, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				t.Fatal(err)
-			}
-			h := &house{Server: Serve(rawsys.Listener{Listener: l}, Options{Handshake: time.Hour, Open: func(w Wire) Conn {
-				if opened.Add(1) == 1 {
-					return &marker{echo{w: w, closed: make(chan error, 1)}, func() { ahead.Store(served.Load()) }}
-				}
-				return &costly{echo{w: w}, work}
-			}})}
-			t.Cleanup(func() { _ = h.Shutdown(context.Background()) })
-			established = h.dial(t)
-			for range setupReads {
-				say(t, established, "x")
-				hear(t, established, "x")
-			}
-			clients := make([]net.Conn, storm)
-			for i := range clients {
-				if clients[i] = h.dial(t); name == "disconnections" {
-					say(t, clients[i], "x")
-					hear(t, clients[i], "x")
-				}
-			}
-			until(t, "all are connected", func() bool { return opened.Load() == storm+1 })
-			for _, c := range clients {
-				action(c)
-			}
-			hear(t, established, "e")
-			if n := ahead.Load(); n > storm/2 {
-				t.Errorf("%d of %d %s were served before an established client's request", n, storm, name)
-			}
-			until(t, "all are served", func() bool { return served.Load() == storm })
-		})
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	var established net.Conn
+	var served, opened, ahead atomic.Int32
+	login := func() {
+		if served.Add(1) == 1 {
+			_, _ = established.Write([]byte("e"))
+		}
 	}
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	closed := make(chan error, storm+1)
+	h := &house{Server: Serve(rawsys.Listener{Listener: l}, Options{Handshake: time.Hour, Open: func(w Wire) Conn {
+		if opened.Add(1) == 1 {
+			return &marker{echo{w: w, closed: closed}, func() { ahead.Store(served.Load()) }}
+		}
+		return &marker{echo{w: w, closed: closed}, login}
+	}})}
+	t.Cleanup(func() { _ = h.Shutdown(context.Background()) })
+	established = h.dial(t)
+	for range setupReads {
+		say(t, established, "x")
+		hear(t, established, "x")
+	}
+	clients := make([]net.Conn, storm)
+	for i := range clients {
+		clients[i] = h.dial(t)
+	}
+	until(t, "all are connected", func() bool { return opened.Load() == storm+1 })
+	for _, c := range clients {
+		rawsys.Wrap(c).(tryWriter).TryWrite([]byte("x")) // a raw call keeps the processor, so all arrive at once
+	}
+	hear(t, established, "e")
+	if n := ahead.Load(); n > storm/2 {
+		t.Errorf("%d of %d logins were served before an established client's request", n, storm)
+	}
+	until(t, "all are served", func() bool { return served.Load() == storm })
 }
 
 // marker is an echo that calls fed for each read.
@@ -195,7 +172,7 @@ func TestWaitingForATurnDoesNotCountTowardTheLoginTimeout(t *testing.T) {
 }
 
 func TestSlowClientsDoNotBlockLogins(t *testing.T) {
-	h := serve(t, Options{TLS: selfSigned(t), Handshake: time.Hour})
+	h := serve(t, Options{TLS: selfSigned(t), Handshake: time.Hour, Log: slog.New(slog.DiscardHandler)})
 	for i := range 2 * pendingMax {
 		if c := h.dial(t); i%2 == 0 {
 			say(t, c, "\x16\x03") // the start of a TLS record

@@ -16,6 +16,7 @@ type places struct {
 
 	mu      sync.Mutex
 	open    int
+	leaving int       // of those, whose clients have disconnected
 	fresh   list.List // of *socket that have not logged in, the oldest in front
 	refused int       // since that was said last
 	said    time.Time
@@ -34,8 +35,8 @@ func (b *Budget) Limit(conns int) {
 	b.places.freshMax = max(min(conns/2, int(b.Max()/gatherFree)), 1) // each may keep gatherFree without being counted
 }
 
-// enter reports whether there is a place for c. If wait is set, only the memory for logins is exhausted: a place
-// becomes free soon, so the caller should try again instead of refusing the client.
+// enter reports whether there is a place for c. If wait is set, a place becomes free soon, so the caller should try
+// again instead of refusing the client.
 func (p *places) enter(c *socket) (entered, wait bool) {
 	if p.max == 0 {
 		return true, false
@@ -57,7 +58,7 @@ func (p *places) enter(c *socket) (entered, wait bool) {
 		go silent.abandon() // the socket's lock must not be taken under p.mu
 	}
 	if p.open >= p.max {
-		return false, false
+		return false, p.leaving > 0
 	}
 	p.open++
 	c.began = time.Now()
@@ -98,7 +99,17 @@ func (p *places) leave(c *socket) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.fresh.Remove(c.fresh)
-	p.open--
+	if p.open--; c.leaving {
+		p.leaving--
+	}
+}
+
+// expectLeave records that c's client has disconnected, and that leave will follow.
+func (p *places) expectLeave(c *socket) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	c.leaving = true
+	p.leaving++
 }
 
 // refuse tells the operator now and then that clients find no place.

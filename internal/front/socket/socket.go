@@ -85,6 +85,7 @@ type socket struct {
 	queued     atomic.Bool // the reader waits for a turn; see setup.go
 	teardown   atomic.Bool // AdmitTeardown was called
 	setupReads uint8
+	leaving    bool // guarded by the mutex of places
 }
 
 func newSocket(s *Server, nc net.Conn) *socket {

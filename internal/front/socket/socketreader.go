@@ -29,6 +29,7 @@ func (c *socket) endReading(err error) {
 	c.Lock()
 	if c.ready && !c.ending {
 		c.Unlock()
+		c.s.o.Budget.places.expectLeave(c)
 		AdmitTeardown(c)
 		c.Lock()
 	}
