@@ -40,7 +40,8 @@ func (c *Client) matchStoredOrder(b *Binding) {
 	for name, v, rest, ok := b.Arguments.Next(); ok; name, v, rest, ok = rest.Next() {
 		values[string(name)] = v
 	}
-	for _, stored := range view.BindingArguments(c.vhost, b.Source, b.ToQueue, b.Destination, b.Key) {
+	doc := topology.BindingDoc{Source: b.Source, Destination: b.Destination, ToQueue: b.ToQueue, Key: b.Key, Arguments: b.Arguments}
+	for _, stored := range view.ReorderedArguments(c.vhost, doc) {
 		if len(stored) == len(b.Arguments) && hasOnly(stored, values) {
 			b.Arguments = stored
 			return

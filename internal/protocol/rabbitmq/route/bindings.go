@@ -13,8 +13,8 @@ type Bindings[D comparable] struct {
 	Near   func(d D) bool   // it is led on this node
 	Count  int
 
-	byKey   map[string][]D
-	all     []D
+	byKey   Lists[D]
+	all     List[D]
 	topic   Topic[D]
 	headers headerIndex[D]
 	ring    ring[D]
@@ -37,11 +37,11 @@ func (b *Bindings[D]) Add(key string, args wire.Table, d D) {
 	switch b.Kind {
 	case Direct:
 		if b.byKey == nil {
-			b.byKey = map[string][]D{}
+			b.byKey = Lists[D]{}
 		}
-		b.byKey[key] = append(b.byKey[key], d)
+		b.byKey.Add(key, d)
 	case Fanout, Random, LocalRandom, RecentHistory, FederationUpstream:
-		b.all = append(b.all, d)
+		b.all.Add(d)
 	case ConsistentHash:
 		weight, _ := Weight(key)
 		b.ring.add(weight, d, b.Order, b.Target)
@@ -59,17 +59,13 @@ func (b *Bindings[D]) Remove(key string, args wire.Table, d D) {
 	b.Count--
 	switch b.Kind {
 	case Direct:
-		if ds := without(b.byKey[key], d); len(ds) > 0 {
-			b.byKey[key] = ds
-		} else {
-			delete(b.byKey, key)
-		}
+		b.byKey.Remove(key, d)
 	case Fanout, Random, LocalRandom, RecentHistory, FederationUpstream:
-		b.all = without(b.all, d)
+		b.all.Remove(d)
 	case ConsistentHash:
-		b.ring.remove(d, b.Target)
+		b.ring.remove(d, b.Order, b.Target)
 	case ModulusHash:
-		b.ring.remove(d, nil)
+		b.ring.remove(d, b.Order, nil)
 	case TopicKind:
 		b.topic.Remove(key, d)
 	case Headers:
@@ -82,12 +78,12 @@ func (b *Bindings[D]) Remove(key string, args wire.Table, d D) {
 func (b *Bindings[D]) Match(m *Message, s *Scratch, into []D) []D {
 	switch b.Kind {
 	case Direct:
-		into = append(into, b.byKey[string(m.Key)]...)
+		into = append(into, b.byKey[string(m.Key)].Items...)
 		for _, key := range m.More {
-			into = append(into, b.byKey[string(key)]...)
+			into = append(into, b.byKey[string(key)].Items...)
 		}
 	case Fanout, RecentHistory:
-		into = append(into, b.all...)
+		into = append(into, b.all.Items...)
 	case TopicKind:
 		into = b.topic.Match(m.Key, s, into)
 		for _, key := range m.More {
@@ -97,7 +93,7 @@ func (b *Bindings[D]) Match(m *Message, s *Scratch, into []D) []D {
 		into = b.headers.match(m.Headers(), s, into)
 	case FederationUpstream:
 		if b.Hops.Allows(m.Headers()) {
-			into = append(into, b.all...)
+			into = append(into, b.all.Items...)
 		}
 	default:
 		into = b.one(m, into)
@@ -109,20 +105,20 @@ func (b *Bindings[D]) Match(m *Message, s *Scratch, into []D) []D {
 func (b *Bindings[D]) one(m *Message, into []D) []D {
 	switch b.Kind {
 	case ConsistentHash:
-		if b.ring.total > 0 {
-			into = append(into, b.ring.bucket(jump(b.HashOn.hash(m), b.ring.total)))
+		if n := b.ring.buckets(); n > 0 {
+			into = append(into, b.ring.bucket(jump(b.HashOn.hash(m), n)))
 		}
 	case ModulusHash:
-		if n := uint64(b.ring.total); n > 0 {
+		if n := uint64(b.ring.buckets()); n > 0 {
 			into = append(into, b.ring.bucket(int64(hashOf(m.Key)%n)))
 		}
 	case Random:
-		if n := len(b.all); n > 0 {
-			into = append(into, b.all[below(m.Draw, n)])
+		if n := len(b.all.Items); n > 0 {
+			into = append(into, b.all.Items[below(m.Draw, n)])
 		}
 	case LocalRandom:
 		from := len(into)
-		for _, d := range b.all {
+		for _, d := range b.all.Items {
 			if b.Near(d) {
 				into = append(into, d)
 			}

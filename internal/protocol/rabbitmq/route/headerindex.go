@@ -30,7 +30,7 @@ type condition struct {
 
 type headerNode[D comparable] struct {
 	children int
-	ends     []D
+	ends     List[D]
 }
 
 type headerEdge[D comparable] struct {
@@ -81,7 +81,7 @@ func (x *headerIndex[D]) add(args wire.Table, d D) {
 				edge.parent.children++
 			}
 		}
-		n.ends = append(n.ends, d)
+		n.ends.Add(d)
 	}
 }
 
@@ -114,12 +114,12 @@ func (x *headerIndex[D]) countPath(keys []string, change int) []conditionID {
 
 func (x *headerIndex[D]) removePath(n *headerNode[D], path []conditionID, d D) {
 	if len(path) == 0 {
-		n.ends = without(n.ends, d)
+		n.ends.Remove(d)
 		return
 	}
 	edge := headerEdge[D]{n, path[0]}
 	child := x.edges[edge]
-	if x.removePath(child, path[1:], d); child.children == 0 && len(child.ends) == 0 {
+	if x.removePath(child, path[1:], d); child.children == 0 && len(child.ends.Items) == 0 {
 		delete(x.edges, edge)
 		n.children--
 	}
@@ -156,7 +156,7 @@ func firstValueIs(headers wire.Table, name []byte, v wire.Value) bool {
 
 // collect appends the destinations of n, and of the nodes below it to which the satisfied conditions lead.
 func (x *headerIndex[D]) collect(n *headerNode[D], satisfied []conditionID, into []D) []D {
-	into = append(into, n.ends...)
+	into = append(into, n.ends.Items...)
 	for i, left := 0, n.children; i < len(satisfied) && left > 0; i++ {
 		if child := x.edges[headerEdge[D]{n, satisfied[i]}]; child != nil {
 			into = x.collect(child, satisfied[i+1:], into)

@@ -63,7 +63,7 @@ func TestHeaderIndexFindsExactlyTheMatchingBindings(t *testing.T) {
 		for d, args := range bound {
 			index.remove(args, d)
 		}
-		if left := len(index.conditions) + len(index.edges) + index.root.children + len(index.root.ends); left > 0 {
+		if left := len(index.conditions) + len(index.edges) + index.root.children + len(index.root.ends.Items); left > 0 {
 			t.Fatalf("the index is not empty after all bindings were removed: %+v", index)
 		}
 	})

@@ -13,7 +13,7 @@ type node[D comparable] struct {
 	words map[string]*node[D]
 	star  *node[D]
 	many  *node[D]
-	ends  []D
+	ends  List[D]
 }
 
 // Scratch is memory that matching uses, kept by the caller between calls.
@@ -76,7 +76,7 @@ func (t *Topic[D]) Add(pattern string, d D) {
 		word, pattern, more = cutWord(pattern)
 		n = t.child(n, word)
 	}
-	n.ends = append(n.ends, d)
+	n.ends.Add(d)
 }
 
 func (t *Topic[D]) child(n *node[D], word string) *node[D] {
@@ -116,7 +116,7 @@ func (t *Topic[D]) Remove(pattern string, d D) {
 
 func (t *Topic[D]) remove(n *node[D], pattern string, more bool, d D) {
 	if !more {
-		n.ends = without(n.ends, d)
+		n.ends.Remove(d)
 		return
 	}
 	word, rest, more := cutWord(pattern)
@@ -133,7 +133,7 @@ func (t *Topic[D]) remove(n *node[D], pattern string, more bool, d D) {
 		return
 	}
 	t.remove(next, rest, more, d)
-	if next == n || len(next.ends)+len(next.words) > 0 || next.star != nil || next.many != nil {
+	if next == n || len(next.ends.Items)+len(next.words) > 0 || next.star != nil || next.many != nil {
 		return
 	}
 	t.free = append(t.free, next.id)
@@ -145,15 +145,6 @@ func (t *Topic[D]) remove(n *node[D], pattern string, more bool, d D) {
 	default:
 		delete(n.words, word)
 	}
-}
-
-func without[D comparable](ds []D, d D) []D {
-	for i := range ds {
-		if ds[i] == d {
-			return append(ds[:i], ds[i+1:]...)
-		}
-	}
-	return ds
 }
 
 // Match appends to into what the patterns that match key lead to; something that
@@ -185,7 +176,7 @@ func (t *Topic[D]) Match(key []byte, s *Scratch, into []D) []D {
 		now, next = next, now
 	}
 	for _, n := range now {
-		into = append(into, n.ends...)
+		into = append(into, n.ends.Items...)
 	}
 	return into
 }

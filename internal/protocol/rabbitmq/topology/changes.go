@@ -31,34 +31,33 @@ func (v *View) unbind(host string, changes []core.Change, pick func(*vhost) []*B
 	for _, c := range changes {
 		known[c.Key] = true
 	}
-	work := slices.Clone(pick(h))
-	for n := 0; n < len(work); n++ {
-		b := work[n]
+	var work orderedSet[*Binding]
+	lost := map[string]int{} // the number of linked bindings in work, by their source
+	add := func(bindings []*Binding) {
+		for _, b := range bindings {
+			if work.add(b) && b.linked {
+				lost[b.Source]++
+			}
+		}
+	}
+	add(pick(h))
+	for n := 0; n < len(work.items); n++ {
+		b := work.items[n]
 		if known[b.document] {
 			continue
 		}
 		known[b.document] = true
 		changes = append(changes, core.Change{Key: b.document, Expect: expect(b)})
 		x := h.exchanges[b.Source]
-		if x == nil || !x.AutoDelete || known[ExchangeKey(host, x.Name)] || !h.losesAll(x, work) {
+		if x == nil || !x.AutoDelete || known[ExchangeKey(host, x.Name)] || lost[x.Name] < x.out.Count {
 			continue
 		}
 		known[ExchangeKey(host, x.Name)] = true
 		changes = append(changes, core.Change{Key: ExchangeKey(host, x.Name), Expect: x.Revision})
 		changes = h.withStores(changes, x)
-		work = append(work, h.byTarget[x.Name]...) // it takes the bindings to it along
+		add(h.byTarget[x.Name].Items) // it takes the bindings to it along
 	}
 	return changes
-}
-
-// losesAll says whether all bindings from an exchange are among those that go.
-func (h *vhost) losesAll(x *Exchange, going []*Binding) bool {
-	for _, b := range h.bySource[x.Name] {
-		if b.linked && !slices.Contains(going, b) {
-			return false
-		}
-	}
-	return true
 }
 
 // Bound says whether a binding is there and in use.
@@ -72,7 +71,7 @@ func (v *View) Bound(vhost, key string) bool {
 // toStream gives the bindings that were made for one stream.
 func (h *vhost) toStream(name string, id core.StreamID) []*Binding {
 	var bs []*Binding
-	for _, b := range h.byQueue[name] {
+	for _, b := range h.byQueue[name].Items {
 		if b.Stream == id {
 			bs = append(bs, b)
 		}
@@ -109,7 +108,7 @@ func (v *View) RemoveExchange(vhostName string, x *Exchange) []core.Change {
 	}
 	v.mu.RUnlock()
 	return v.withoutBindings(vhostName, changes, func(h *vhost) []*Binding {
-		return slices.Concat(h.bySource[x.Name], h.byTarget[x.Name])
+		return slices.Concat(h.bySource[x.Name].Items, h.byTarget[x.Name].Items)
 	})
 }
 

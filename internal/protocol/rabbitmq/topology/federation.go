@@ -111,7 +111,7 @@ func (v *View) BindingRules(vhost, exchange string) []BindingRule {
 		return nil
 	}
 	var rules []BindingRule
-	for _, b := range h.bySource[exchange] {
+	for _, b := range h.bySource[exchange].Items {
 		if !b.linked {
 			continue
 		}

@@ -118,7 +118,7 @@ func (v *View) BindingArguments(host, source string, toQueue bool, destination, 
 		if toQueue {
 			byDestination = h.byQueue
 		}
-		for _, b := range byDestination[destination] {
+		for _, b := range byDestination[destination].Items {
 			if b.linked && b.Source == source && b.Key == key {
 				all = append(all, b.Arguments)
 			}

@@ -11,12 +11,14 @@ type orderedSet[T comparable] struct {
 	index map[T]struct{} // nil until it is needed
 }
 
-func (s *orderedSet[T]) add(item T) {
+// add reports whether the item is new.
+func (s *orderedSet[T]) add(item T) bool {
 	if len(s.items) < linearSearchMax {
-		if !slices.Contains(s.items, item) {
-			s.items = append(s.items, item)
+		if slices.Contains(s.items, item) {
+			return false
 		}
-		return
+		s.items = append(s.items, item)
+		return true
 	}
 	if s.index == nil {
 		s.index = map[T]struct{}{}
@@ -24,9 +26,11 @@ func (s *orderedSet[T]) add(item T) {
 			s.index[old] = struct{}{}
 		}
 	}
-	if s.index[item] = struct{}{}; len(s.index) > len(s.items) {
-		s.items = append(s.items, item)
+	if s.index[item] = struct{}{}; len(s.index) == len(s.items) {
+		return false
 	}
+	s.items = append(s.items, item)
+	return true
 }
 
 // reset empties the set. It drops the map, because clearing a large one would slow down every later use.

@@ -27,7 +27,7 @@ func (o owned) remove(q *Queue) {
 
 // dropQueue takes out a queue that is gone.
 func (h *vhost) dropQueue(name string) {
-	h.unlinkAll(h.byQueue[name])
+	h.unlinkAll(h.byQueue[name].Items)
 	h.owned.remove(h.queues[name])
 	delete(h.queues, name)
 }

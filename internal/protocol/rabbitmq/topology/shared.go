@@ -67,12 +67,12 @@ func (v *View) Shared(s *sharing.View, gone bool) (left []*Queue) {
 // SweepShared gives what to change for the bindings to go that a super stream leaves behind.
 func (v *View) SweepShared(name string) []core.Change {
 	return v.swept(FirstHost, func(h *vhost) (bs []*Binding) {
-		for _, b := range h.bySource[name] {
+		for _, b := range h.bySource[name].Items {
 			if b.SourceRevision == 0 {
 				bs = append(bs, b)
 			}
 		}
-		for _, b := range h.byTarget[name] {
+		for _, b := range h.byTarget[name].Items {
 			if b.DestRevision == 0 {
 				bs = append(bs, b)
 			}

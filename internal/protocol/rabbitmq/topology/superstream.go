@@ -22,7 +22,7 @@ func (v *View) Partitions(vhost, exchange string) (queues []*Queue) {
 	if x := h.exchanges[exchange]; x != nil && x.parts != nil {
 		return slices.DeleteFunc(slices.Clone(x.parts), func(q *Queue) bool { return q == nil })
 	}
-	bindings := slices.SortedFunc(slices.Values(h.bySource[exchange]), func(a, b *Binding) int {
+	bindings := slices.SortedFunc(slices.Values(h.bySource[exchange].Items), func(a, b *Binding) int {
 		return cmp.Or(cmp.Compare(a.partitionIndex(), b.partitionIndex()), cmp.Compare(a.Destination, b.Destination))
 	})
 	for _, b := range bindings {

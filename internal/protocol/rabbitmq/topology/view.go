@@ -3,7 +3,6 @@ package topology
 import (
 	"encoding/json"
 	"log/slog"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -39,11 +38,13 @@ type vhost struct {
 	exchanges map[string]*Exchange
 	queues    map[string]*Queue
 	bindings  map[string]*Binding   // by the document's key
-	bySource  map[string][]*Binding // by the source's name
-	byQueue   map[string][]*Binding // by the destination's name
-	byTarget  map[string][]*Binding // the same, of exchanges
+	bySource  route.Lists[*Binding] // by the source's name
+	byQueue   route.Lists[*Binding] // by the destination's name
+	byTarget  route.Lists[*Binding] // the same, of exchanges
 	stores    map[string]*Queue     // by the stream's name
 	owned     owned
+
+	byFingerprint route.Lists[*Binding] // those with several arguments; see BindingDoc.fingerprint
 
 	declared      bool // clients may open it
 	doc           HostDoc
@@ -160,9 +161,9 @@ var predeclared = []struct{ name, typ string }{
 
 func newVHost(name string) *vhost {
 	h := &vhost{name: name, exchanges: map[string]*Exchange{}, queues: map[string]*Queue{},
-		bindings: map[string]*Binding{}, bySource: map[string][]*Binding{},
-		byQueue: map[string][]*Binding{}, byTarget: map[string][]*Binding{},
-		stores: map[string]*Queue{}, owned: owned{}}
+		bindings: map[string]*Binding{}, bySource: route.Lists[*Binding]{},
+		byQueue: route.Lists[*Binding]{}, byTarget: route.Lists[*Binding]{},
+		stores: map[string]*Queue{}, owned: owned{}, byFingerprint: route.Lists[*Binding]{}}
 	for _, p := range predeclared {
 		x := &Exchange{Name: p.name, Kind: route.KindOf(p.typ), Tally: &Tally{}}
 		x.Type, x.Durable, x.Internal = p.typ, true, p.name == "amq.rabbitmq.trace"
@@ -229,13 +230,13 @@ func (h *vhost) setExchange(name string, d core.Document, here core.NodeID) {
 
 func (h *vhost) putExchange(x *Exchange) {
 	h.exchanges[x.Name] = x
-	h.linkAll(h.bySource[x.Name])
-	h.linkAll(h.byTarget[x.Name])
+	h.linkAll(h.bySource[x.Name].Items)
+	h.linkAll(h.byTarget[x.Name].Items)
 }
 
 func (h *vhost) dropExchange(name string) {
-	h.unlinkAll(h.bySource[name])
-	h.unlinkAll(h.byTarget[name])
+	h.unlinkAll(h.bySource[name].Items)
+	h.unlinkAll(h.byTarget[name].Items)
 	delete(h.exchanges, name)
 }
 
@@ -246,37 +247,30 @@ func (h *vhost) setBinding(d core.Document) {
 		}
 		h.unlink(old)
 		delete(h.bindings, d.Key)
-		drop(h.bySource, old.Source, old)
-		drop(h.destinations(old), old.Destination, old)
+		h.bySource.Remove(old.Source, old)
+		h.destinations(old).Remove(old.Destination, old)
+		if key, ok := old.fingerprint(); ok {
+			h.byFingerprint.Remove(key, old)
+		}
 	}
 	b := &Binding{document: d.Key, revision: d.Revision}
 	if d.Value == nil || json.Unmarshal(d.Value, &b.BindingDoc) != nil {
 		return
 	}
 	h.bindings[d.Key] = b
-	h.bySource[b.Source] = append(h.bySource[b.Source], b)
-	to := h.destinations(b)
-	to[b.Destination] = append(to[b.Destination], b)
+	h.bySource.Add(b.Source, b)
+	h.destinations(b).Add(b.Destination, b)
+	if key, ok := b.fingerprint(); ok {
+		h.byFingerprint.Add(key, b)
+	}
 	h.link(b)
 }
 
-func (h *vhost) destinations(b *Binding) map[string][]*Binding {
+func (h *vhost) destinations(b *Binding) route.Lists[*Binding] {
 	if b.ToQueue {
 		return h.byQueue
 	}
 	return h.byTarget
-}
-
-func drop(m map[string][]*Binding, name string, b *Binding) {
-	bs := m[name]
-	if i := slices.Index(bs, b); i >= 0 {
-		bs = slices.Delete(bs, i, i+1)
-	}
-	if len(bs) == 0 {
-		delete(m, name)
-		return
-	}
-	m[name] = bs
 }
 
 // link puts a binding to use where both its ends are there.
@@ -354,7 +348,7 @@ func (h *vhost) putQueue(q *Queue) {
 	h.owned.remove(h.queues[q.Name])
 	h.owned.add(q)
 	h.queues[q.Name] = q
-	for _, b := range h.byQueue[q.Name] {
+	for _, b := range h.byQueue[q.Name].Items {
 		if b.linked && b.Stream == q.Stream.ID {
 			b.queue = q
 			continue
