@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/core/record"
 	"trine/internal/front/interop/convert"
 	"trine/internal/front/position"
 	"trine/internal/front/socket"
@@ -305,53 +304,6 @@ func (c *Conn) expire(now core.Now) {
 	if due := c.ahead.Expire(now.Mono); due != 0 {
 		c.At(due, c.expire)
 	}
-}
-
-// collect encodes what matches into b.out. next is where the client goes on.
-func (p *pull) collect(b *bodies) (next core.Offset, found int) {
-	next = p.from
-	store := p.c.Local
-	b.out = b.out[:0]
-	full := false
-	p.rest = nil
-	aborted := convert.Aborted(p.answer.Aborted)
-	for i, batch := range p.answer.Batches {
-		h, err := record.Parse(batch)
-		if err != nil {
-			break
-		}
-		if aborted.Pass(&h, batch) {
-			next = max(next, h.Next())
-			continue
-		}
-		err = b.coder.EachFrom(p.from, batch, record.UnpackedMax, func(offset core.Offset, r *core.Record) bool {
-			if found >= p.max || found > 0 && len(b.out)+len(r.Value) > p.bytes {
-				full = true
-				return false
-			}
-			var m content
-			b.props = m.read(&h, r, b.props[:0])
-			next = offset + 1
-			if p.filter.Matches(m.props) {
-				s := p.c.f.stored(&m, p.queue, offset, r.Stamp, store)
-				b.out = wire.AppendMessage(b.out, &s)
-				if found++; found == 1 {
-					p.stored = r.Stamp
-				}
-			}
-			return true
-		})
-		if s := p.queue.Stream.Load(); err != nil && s != nil {
-			p.c.f.core.Streams().ReportUndecodable(s.ID, h.Last(), err)
-		}
-		if full {
-			p.rest = p.answer.Batches[i:]
-			break
-		}
-		next = max(next, h.Next())
-	}
-	p.answer.Aborted = aborted // for what is left
-	return next, found
 }
 
 // over takes the pull out of those that wait.
