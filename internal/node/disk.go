@@ -170,7 +170,7 @@ func (r *road) run() {
 		wrote := r.carry()
 		r.Unlock()
 		switch waits, closed := r.state(); {
-		case wrote && waits:
+		case wrote && waits && !r.inGap():
 			r.n.loops.wake(nil)
 		case wrote:
 			r.n.help(helper{writes: true})

@@ -101,3 +101,17 @@ func TestNobodyWaitsForAGapWhoWaitsForOneWrite(t *testing.T) {
 		t.Errorf("%d bytes wait for a gap to end", f.bytes)
 	}
 }
+
+func TestOnlyPatientWritesOnTheSyncedRoadLeaveTimeToHelp(t *testing.T) {
+	m := mustStart(t, setup{id: 1})
+	for _, c := range []struct{ synced, patient, want bool }{{true, true, true}, {true, false, false}, {false, true, false}} {
+		r := newRoad(m.Node, "", nil, nil)
+		if c.synced {
+			r.rest = m.disk.Rest
+		}
+		r.spacing.flushed = never - flushGap // the gap cannot end during the test
+		if r.start([]core.Write{{Patient: c.patient}}, true); r.inGap() != c.want {
+			t.Errorf("%+v: got the opposite", c)
+		}
+	}
+}
