@@ -90,6 +90,8 @@ type Front struct {
 	locksDoubtedUntil atomic.Int64 // a core.Stamp: until then, clients may rely on locks that others have claimed
 
 	undecodable sync.Map // from undecodableLocks to the core.Stamp at which they were first seen
+
+	answerPending atomic.Bool // see pull.answerLater
 }
 
 // New makes the front end of the node that c is. The node must be a member of a

@@ -14,6 +14,7 @@ import (
 	"github.com/apache/rocketmq-client-go/v2/rlog"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/events"
 	"trine/internal/front/fronttest"
 	"trine/internal/front/socket"
@@ -32,6 +33,7 @@ type served struct {
 	broker *fronttest.Broker
 	server *socket.Server
 	addr   string
+	work   front.Work
 	events *events.Events
 	last   atomic.Pointer[Conn] // the newest connection
 }
@@ -83,7 +85,8 @@ func (s *served) beside(t *testing.T, o Options) *served {
 // run serves until the test ends.
 func (s *served) run(t *testing.T, l net.Listener) {
 	s.events = events.NewEvents(nil)
-	s.server = socket.Serve(l, socket.Options{Name: "rocket", Open: s.open, Clock: s.broker.Now, Events: s.events})
+	s.server = socket.Serve(l, socket.Options{Name: "rocket", Open: s.open, Clock: s.broker.Now, Events: s.events,
+		Work: s.work})
 	stop := make(chan struct{})
 	var ticking sync.WaitGroup
 	ticking.Go(func() {

@@ -208,13 +208,38 @@ func (p *pull) done(as []core.ReadAnswer) {
 	}
 	p.answer = as[0]
 	now := c.W.Now()
-	if convert.Weight(p.answer.Batches) > convert.InlineMax {
+	switch weight := convert.Weight(p.answer.Batches); {
+	case weight <= convert.InlineMax:
+		p.answered(now)
+		c.W.Wake()
+	case weight > restBytesMax || convert.Compressed(p.answer.Batches) || !p.answerLater():
 		c.ready = append(c.ready, p)
 		c.W.TickAt(now.Mono)
-		return
 	}
-	p.answered(now)
-	c.W.Wake()
+}
+
+// answerLater has the goroutine that runs the event loop answer the pull after it has released the loop, and reports
+// whether it will. That goroutine has usually just read the batches, so they are in its CPU's cache. It has other
+// duties too, so a node has only one such answer pending.
+func (p *pull) answerLater() bool {
+	c, pending := p.c, &p.c.f.answerPending
+	if !pending.CompareAndSwap(false, true) {
+		return false
+	}
+	scheduled := socket.Later(c.W, func() {
+		defer socket.CloseOnPanic(c.W)
+		defer pending.Store(false)
+		c.W.Lock()
+		defer c.W.Unlock()
+		if !c.Gone {
+			p.answered(c.W.Now())
+			c.W.Wake()
+		}
+	})
+	if !scheduled {
+		pending.Store(false)
+	}
+	return scheduled
 }
 
 // answered answers the client from p.answer, or asks further. Lock held.

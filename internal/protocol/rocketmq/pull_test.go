@@ -2,6 +2,8 @@ package rocketmq
 
 import (
 	"fmt"
+	"strings"
+	"sync/atomic"
 	"testing"
 
 	"trine/internal/protocol/rocketmq/wire"
@@ -48,5 +50,36 @@ func TestABacklogIsPulledOnceAndInOrderByEachConsumer(t *testing.T) {
 	}
 	if _, ms := r.get("topic", 0, sent, nil); len(ms) != 1 || string(ms[0].Body) != "last" {
 		t.Fatalf("pulled %+v", ms)
+	}
+}
+
+// countingWork is a front.Work that counts the calls that are left to it.
+type countingWork struct{ calls atomic.Int32 }
+
+func (*countingWork) AwaitMetadata(<-chan struct{}) {}
+func (*countingWork) Begin()                        {}
+func (*countingWork) End(func()) bool               { return false }
+
+func (w *countingWork) Later(do func()) bool {
+	w.calls.Add(1)
+	go do()
+	return true
+}
+
+func TestLargePullIsAnsweredByTheGoroutineThatRunsTheLoop(t *testing.T) {
+	first, work := serve(t, Options{}), &countingWork{}
+	first.makeTopic(t, "topic", 1)
+	body, producer := strings.Repeat("x", 20<<10), first.raw(t)
+	for _, tag := range "aba" {
+		wantCode(t, producer.put("topic", 0, "TAGS\x01"+string(tag), body), wire.Success)
+	}
+	s := &served{broker: first.broker, Front: New(first.broker, Options{}), work: work}
+	s.run(t, s.listen(t))
+	r := s.raw(t)
+	for round := range int32(2) {
+		_, ms := r.get("topic", 0, 0, fields{"subscription": "a"})
+		if len(ms) != 2 || ms[1].QueueOffset != 2 || string(ms[1].Body) != body || work.calls.Load() != round+1 {
+			t.Fatalf("pull %d: got %d messages after %d deferred calls", round+1, len(ms), work.calls.Load())
+		}
 	}
 }
