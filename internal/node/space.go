@@ -60,7 +60,7 @@ func (s *spacing) flushes(now core.Time, left int) {
 	s.flushed, s.urgent, s.bytes, s.skip = now, left, 0, max(0, s.skip-1)
 }
 
-// inGap reports whether the queued writes would wait for others anyway. The road's goroutine then has time to deliver
+// inGap reports whether the queued writes would wait for others anyway. The flushing goroutine then has time to deliver
 // the results of its last flush, which saves waking the loop and the writers of the connections.
 func (r *road) inGap() bool {
 	now := r.n.now().Mono

@@ -17,7 +17,7 @@ type collector struct {
 	full  bool
 }
 
-// collect encodes what matches into b.out. next is where the client goes on.
+// collect encodes what matches into b.out. next is where the client continues.
 func (p *pull) collect(b *bodies) (next core.Offset, found int) {
 	c := collector{pull: p, b: b, next: p.from}
 	b.out, p.rest = b.out[:0], nil
@@ -75,7 +75,7 @@ func (c *collector) addMatching(h *record.Header, batch []byte) error {
 	return s.Err()
 }
 
-// fits reports whether the response has room for a message with this body, and otherwise marks it as full.
+// fits reports whether a message with this body fits into the response, and otherwise marks the response as full.
 func (c *collector) fits(body []byte) bool {
 	c.full = c.found >= c.max || c.found > 0 && len(c.b.out)+len(body) > c.bytes
 	return !c.full

@@ -58,7 +58,7 @@ var buffers = sync.Pool{New: func() any { return new([bufferBytes]byte) }}
 // withMargin estimates the size of a batch after its conversion. A larger result is moved to memory of its own.
 func withMargin(batch []byte) int { return len(batch) + len(batch)/4 }
 
-// borrow returns a buffer for converting the first batches, which a.Lent returns to the pool. It returns nil if they
+// borrow returns a buffer for converting the first batches, which is freed together with the answer. It returns nil if they
 // would leave most of it unused, or if the first does not fit.
 func borrow(a *core.ReadAnswer, batches [][]byte, most int) []byte {
 	size := 0
