@@ -2,7 +2,6 @@ package queue
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"trine/internal/core"
@@ -12,11 +11,11 @@ import (
 func (q *Queue) State() *core.QueueState {
 	s, out := &q.state, &core.QueueState{}
 	out.Unsettled, out.Known = q.Unsettled(0, core.QueueStateRangesMax)
-	for _, o := range slices.Sorted(maps.Keys(s.returns)) {
-		if n := len(out.Returned); n > 0 && out.Returned[n-1].To+1 == o && out.Returned[n-1].Count == s.returns[o] {
+	for o, count := range s.returns.all() {
+		if n := len(out.Returned); n > 0 && out.Returned[n-1].To+1 == o && out.Returned[n-1].Count == count {
 			out.Returned[n-1].To = o
 		} else {
-			out.Returned = append(out.Returned, core.CountedRange{OffsetRange: core.OffsetRange{From: o, To: o}, Count: s.returns[o]})
+			out.Returned = append(out.Returned, core.CountedRange{OffsetRange: core.OffsetRange{From: o, To: o}, Count: count})
 		}
 	}
 	out.GivenUp = s.givenUp(0, offsetMax)
@@ -148,7 +147,7 @@ func (q *Queue) Adopt(state *core.QueueState) []core.Entry {
 	for _, r := range state.Returned {
 		for _, live := range s.live.list(r.From, r.To) {
 			for o := live.From; o <= live.To; o++ {
-				if s.returns[o] < r.Count {
+				if s.returns.get(o) < r.Count {
 					f.giveBack(o, o, r.Count)
 				}
 			}
@@ -209,6 +208,7 @@ func (q *Queue) Suspend() ([]Ended, []core.Entry) {
 	if q.Follow(); l == nil {
 		return nil, nil
 	}
+	l.finishBulk(q)
 	l.mergeLost()
 	return l.ended, l.next.entries()
 }

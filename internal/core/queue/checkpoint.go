@@ -108,12 +108,12 @@ func appendSet(b []byte, s *ranges) []byte {
 	return b
 }
 
-func appendMap[V int32 | core.Stamp](b []byte, m map[core.Offset]V) []byte {
-	b = binary.AppendUvarint(b, uint64(len(m)))
+func appendMap[V int32 | core.Stamp](b []byte, m *offsetMap[V]) []byte {
+	b = binary.AppendUvarint(slices.Grow(b, 8*m.len()), uint64(m.len()))
 	last := core.Offset(0)
-	for _, o := range slices.Sorted(maps.Keys(m)) {
+	for o, v := range m.all() {
 		b = binary.AppendVarint(b, int64(o-last))
-		b = binary.AppendUvarint(b, uint64(m[o]))
+		b = binary.AppendUvarint(b, uint64(v))
 		last = o
 	}
 	return b
@@ -236,7 +236,7 @@ func (in *input) spans(s *spans) {
 	}
 }
 
-func readMap[V int32 | core.Stamp](in *input, m *map[core.Offset]V) {
+func readMap[V int32 | core.Stamp](in *input, m **offsetMap[V]) {
 	last := core.Offset(0)
 	for range in.Count(2) {
 		last += core.Offset(in.Int())

@@ -191,7 +191,7 @@ func (l *leader) release(q *Queue, o core.Offset) {
 
 // restore makes a message ready again in its old place.
 func (l *leader) restore(q *Queue, o core.Offset) {
-	if q.state.expires[o] == core.ExpiresAtOnce {
+	if q.state.expires.get(o) == core.ExpiresAtOnce {
 		l.fleeting.add(o, o)
 	}
 	l.dueAgain(q, o)
@@ -201,7 +201,7 @@ func (l *leader) restore(q *Queue, o core.Offset) {
 // dueAgain sees to it that a message expires whose time ended where it could not.
 func (l *leader) dueAgain(q *Queue, o core.Offset) {
 	if !l.overdue.empty() && l.overdue.remove(o, o) > 0 {
-		l.expiries.push(timed{l.mine(o, q.state.expires[o]), o})
+		l.expiries.push(timed{l.mine(o, q.state.expires.get(o)), o})
 	}
 }
 
@@ -406,7 +406,7 @@ func (q *Queue) End(why core.Kind) {
 
 // detach removes a consumer. Its messages go back with the given outcome.
 func (l *leader) detach(q *Queue, c *consumer, outcome core.Outcome) {
-	c.held.eachOffset(0, offsetMax, func(o core.Offset) { l.giveBack(q, o, outcome, nil, false) })
+	l.returnHeld(q, c, outcome)
 	l.reconnect(c)
 	l.unqueue(c)
 	delete(l.byName, c.id)

@@ -31,7 +31,7 @@
 //
 // A requeued message is ready immediately, while its new count is still being replicated. A message that was settled
 // or given up is neither ready nor delivered until that is committed. Dead-lettering begins only after the commit;
-// forward.go describes its retries.
+// forward.go describes its retries. Decisions about very many messages take several turns (bulk.go).
 //
 // A queue reports that it is empty only after all earlier publishes have been applied ([Queue.Coming]).
 //

@@ -2,7 +2,6 @@ package queue
 
 import (
 	"cmp"
-	"slices"
 
 	"trine/internal/core"
 )
@@ -23,7 +22,12 @@ func (a timed) compare(b timed) int {
 // due is a heap of timed messages, the earliest first.
 type due struct{ list []timed }
 
-func (d *due) sort() { slices.SortFunc(d.list, timed.compare) }
+// init makes a heap of a list in any order.
+func (d *due) init() {
+	for i := len(d.list)/2 - 1; i >= 0; i-- {
+		d.down(i)
+	}
+}
 
 // first gives the earliest stamp; false where there is none.
 func (d *due) first() (core.Stamp, bool) {
@@ -50,15 +54,20 @@ func (d *due) pop() timed {
 	last := len(d.list) - 1
 	d.list[0] = d.list[last]
 	d.list = d.list[:last]
-	for i := 0; ; {
+	d.down(0)
+	return t
+}
+
+func (d *due) down(i int) {
+	for {
 		low := i
-		for down := 2*i + 1; down <= 2*i+2 && down < last; down++ {
+		for down := 2*i + 1; down <= 2*i+2 && down < len(d.list); down++ {
 			if d.list[down].compare(d.list[low]) < 0 {
 				low = down
 			}
 		}
 		if low == i {
-			return t
+			return
 		}
 		d.list[low], d.list[i] = d.list[i], d.list[low]
 		i = low
@@ -68,14 +77,14 @@ func (d *due) pop() timed {
 // forgetExpiries lets go of the times of messages that are settled, once they are the most:
 // otherwise each would be remembered until it would have expired.
 func (l *leader) forgetExpiries(s *state) {
-	if len(l.expiries.list) <= 2*len(s.expires)+1024 {
+	if len(l.expiries.list) <= 2*s.expires.len()+1024 {
 		return
 	}
-	l.expiries.list = make([]timed, 0, len(s.expires))
-	for o, at := range s.expires {
+	l.expiries.list = make([]timed, 0, s.expires.len())
+	for o, at := range s.expires.all() {
 		if at != core.ExpiresAtOnce && !l.overdue.has(o) {
 			l.expiries.list = append(l.expiries.list, timed{l.mine(o, at), o})
 		}
 	}
-	l.expiries.sort()
+	l.expiries.init()
 }

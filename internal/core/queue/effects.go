@@ -14,8 +14,13 @@ type Effects struct {
 	Unused   bool      // the last consumer left
 	Idle     bool      // the queue was not used for as long as its settings say: it is to go
 
+	Work       int  // messages or ranges that count against Queue.LimitWork
+	Unfinished bool // the limit was reached, so another Turn must follow
+
 	Activations        []Activation // to be delivered before Lends
 	DroppedAnnotations int          // modifications that exceeded a limit on annotations
+
+	scratch []byte // for encoding Propose
 }
 
 // Activation tells a consumer with core.Attach.WatchActive whether it is active.
@@ -64,5 +69,5 @@ type Forwarding struct {
 
 func (e *Effects) reset() {
 	*e = Effects{Lends: e.Lends[:0], Drained: e.Drained[:0], Ended: e.Ended[:0],
-		Forwards: e.Forwards[:0], Activations: e.Activations[:0]}
+		Forwards: e.Forwards[:0], Activations: e.Activations[:0], scratch: e.scratch}
 }

@@ -7,11 +7,11 @@ func (l *leader) ripen(q *Queue, now core.Now) {
 	s := &q.state
 	for now.Wall >= 0 {
 		at, ok := l.delays.first()
-		if !ok || at > now.Wall {
+		if !ok || at > now.Wall || !l.proceed() {
 			return
 		}
 		o := l.delays.pop().offset
-		if l.mine(o, s.notBefore[o]) != at || !s.live.has(o) {
+		if l.mine(o, s.notBefore.get(o)) != at || !s.live.has(o) {
 			continue
 		}
 		l.restore(q, o)
@@ -24,12 +24,12 @@ func (l *leader) expire(q *Queue, now core.Now) {
 	s := &q.state
 	for now.Wall >= 0 {
 		at, ok := l.expiries.first()
-		if !ok || at > now.Wall {
+		if !ok || at > now.Wall || !l.proceed() {
 			break
 		}
 		o := l.expiries.pop().offset
 		switch {
-		case l.mine(o, s.expires[o]) != at:
+		case l.mine(o, s.expires.get(o)) != at:
 		case l.pull(s, o):
 			l.giveUp(q, core.ForwardExpired, o, o)
 		default:
@@ -53,7 +53,7 @@ func (l *leader) expireLane(q *Queue, lane, rule int, at core.Stamp) {
 			return
 		}
 		n, ok := q.state.spans.find(from)
-		if !ok || n.stamp <= 0 || l.mine(from, n.stamp) > at {
+		if !ok || n.stamp <= 0 || l.mine(from, n.stamp) > at || !l.proceed() {
 			return
 		}
 		l.discard(q, lane, from, min(n.to, to), core.ForwardExpired)

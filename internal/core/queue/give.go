@@ -12,12 +12,12 @@ func (l *leader) limit(q *Queue) {
 		return
 	}
 	if most, limited := limitOf(q.set.LengthMax); limited {
-		for most = max(most-l.retrying.n, 0); l.ready > most; {
+		for most = max(most-l.retrying.n, 0); l.ready > most && l.proceed(); {
 			l.discardHead(q, core.ForwardOverLength, l.ready-most)
 		}
 	}
 	if most, limited := limitOf(q.set.BytesMax); limited {
-		for l.ready > 0 && l.bytes+l.retryBytes > most {
+		for l.ready > 0 && l.bytes+l.retryBytes > most && l.proceed() {
 			l.discardHead(q, core.ForwardOverLength, 1)
 		}
 	}
@@ -72,7 +72,8 @@ func (l *leader) discardHead(q *Queue, why core.ForwardReason, most int64) {
 
 // discard gives up what a lane has between two offsets.
 func (l *leader) discard(q *Queue, lane int, from, to core.Offset, why core.ForwardReason) {
-	for _, r := range l.lanes[lane].list(from, to) {
+	for i, r := range l.lanes[lane].list(from, to) {
+		l.work += int32(min(i, 1)) // the caller has counted the first range
 		l.leave(&q.state, lane, r.From, r.To)
 		l.giveUp(q, why, r.From, r.To)
 	}
@@ -85,11 +86,16 @@ func (q *Queue) Purge() int64 {
 	if l == nil {
 		return 0
 	}
+	l.continueReturns(q)
 	n, from := l.ready+l.retrying.n, core.Offset(0)
 	if l.hold {
 		from = l.under
 	}
 	for i := range l.lanes {
+		if ln := &l.lanes[i]; from == 0 && len(ln.chunks) > purgeChunksMax {
+			p := l.postpone()
+			l.ready, p.purging, ln.ranges = l.ready-ln.n, append(p.purging, ln.ranges), ranges{}
+		}
 		for _, r := range l.lanes[i].list(from, offsetMax) {
 			l.leave(&q.state, i, r.From, r.To)
 			l.purge(r.From, r.To)
@@ -99,6 +105,9 @@ func (q *Queue) Purge() int64 {
 			l.take(&q.state, i, o, true)
 			l.purge(o, o)
 		}
+	}
+	if l.ready == 0 {
+		l.bytes = 0 // including the postponed messages
 	}
 	for _, r := range l.retrying.list(from, offsetMax) {
 		l.undelay(&q.state, r.From, r.To)
@@ -113,7 +122,10 @@ func (l *leader) purge(from, to core.Offset) {
 }
 
 // Purged says whether all that Purge dropped is gone for good: a later leader does not have it.
-func (q *Queue) Purged() bool { return q.lead == nil || q.lead.purged.empty() }
+func (q *Queue) Purged() bool {
+	l := q.lead
+	return l == nil || l.purged.empty() && (l.postponed == nil || len(l.postponed.purging) == 0)
+}
 
 // Missing ends a message whose bytes are no longer there: retention took them, or
 // damage. It leaves the hands that it was lent into.

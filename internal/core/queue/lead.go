@@ -14,8 +14,8 @@ import (
 const lendAhead = 4096
 
 // leader is what the leader decided and its copies do not know. Every live message
-// is in exactly one of these places: a lane, the delays, retrying, a consumer's hands, given
-// up, or decided upon and on its way through the log.
+// is in exactly one of these places: a lane, the delays, retrying, a consumer's hands, unfinished
+// bulk work, given up, or decided upon and on its way through the log.
 type leader struct {
 	taken    map[core.Session]int64 // settlements, whether they hold or not
 	under    core.Offset            // below it anything may have been lent by an earlier leader
@@ -25,7 +25,7 @@ type leader struct {
 	ready    int64
 	bytes    int64 // of ready messages
 	again    ranges
-	counts   map[core.Offset]int32 // returns that are not yet applied
+	counts   *offsetMap[int32] // returns that are not yet applied
 	expiries due
 	delays   due
 	overdue  ranges // expired where they were not ready
@@ -34,6 +34,7 @@ type leader struct {
 
 	tracking
 	forwarding
+	bulk
 
 	lives     []since   // how long messages live by the queue's rule
 	clocks    []since   // whose clock stamped them; nil: this node's
@@ -55,11 +56,10 @@ type leader struct {
 	disconnected []*consumer                 // in the order of their disconnection
 	absent       map[core.Consumer]core.Time // until when the queue is kept for each; 0 until the next Turn
 
-	next    *facts        // decided since the last proposal; nil: nothing for long
-	flight  deque[[]byte] // proposed and not yet applied
-	lost    [][]byte      // proposed and not appended
-	redoAt  core.Time     // when to propose them again; 0: to be timed
-	scratch []byte
+	next   *facts        // decided since the last proposal; nil: nothing for long
+	flight deque[[]byte] // proposed and not yet applied
+	lost   [][]byte      // proposed and not appended
+	redoAt core.Time     // when to propose them again; 0: to be timed
 
 	deferUntil core.Time // see DeferAcks
 
@@ -105,20 +105,20 @@ func (q *Queue) Lead(now core.Now) {
 		}
 	}
 	slices.SortFunc(l.forwards.list, func(a, b forward) int { return cmp.Compare(a.From, b.From) })
-	for o, at := range s.notBefore {
+	for o, at := range s.notBefore.all() {
 		if at = l.mine(o, at); at > now.Wall && open.remove(o, o) == 1 {
 			l.delays.list = append(l.delays.list, timed{at, o})
 		}
 	}
-	for o, at := range s.expires {
+	for o, at := range s.expires.all() {
 		if at == core.ExpiresAtOnce {
 			l.fleeting.add(o, o)
 			continue
 		}
 		l.expiries.list = append(l.expiries.list, timed{l.mine(o, at), o})
 	}
-	l.delays.sort()
-	l.expiries.sort()
+	l.delays.init()
+	l.expiries.init()
 	l.resumeTracking(s, &open, now)
 	l.fillLanes(q, &open)
 }
@@ -225,16 +225,17 @@ func (l *leader) relane(q *Queue) {
 func (l *leader) arrive(q *Queue, from, to core.Offset, lane int, bytes int64) {
 	s := &q.state
 	l.came = true
-	if len(s.expires) > 0 || len(s.notBefore) > 0 {
+	l.countArrivals(int64(to - from + 1))
+	if s.expires.len() > 0 || s.notBefore.len() > 0 {
 		for o := from; o <= to; o++ {
-			switch at := s.expires[o]; at {
+			switch at := s.expires.get(o); at {
 			case 0:
 			case core.ExpiresAtOnce:
 				l.fleeting.add(o, o)
 			default:
 				l.expiries.push(timed{l.mine(o, at), o})
 			}
-			if at := s.notBefore[o]; at != 0 {
+			if at := s.notBefore.get(o); at != 0 {
 				l.delays.push(timed{l.mine(o, at), o})
 				continue
 			}
@@ -308,8 +309,8 @@ func (l *leader) landed(data []byte) bool {
 // counted forgets a count that is now in the facts.
 func (l *leader) counted(s *state, r returned) {
 	r.To = min(r.To, s.next-1)
-	for o := r.From; len(l.counts) > 0 && o <= r.To; o++ {
-		if l.counts[o] == r.count {
+	for o := r.From; l.counts.len() > 0 && o <= r.To; o++ {
+		if l.counts.get(o) == r.count {
 			erase(&l.counts, o, o)
 		}
 	}
@@ -322,6 +323,7 @@ func (l *leader) forget(q *Queue, from, to core.Offset) {
 		l.leave(&q.state, i, from, to)
 	}
 	l.undelay(&q.state, from, to)
+	l.forgetBulk(from, to)
 	for o := from; o <= min(to, q.state.next-1); o++ {
 		l.pull(&q.state, o)
 	}
@@ -338,10 +340,10 @@ func (l *leader) forget(q *Queue, from, to core.Offset) {
 
 // returns gives how often a message was returned.
 func (l *leader) returns(s *state, o core.Offset) int32 {
-	if n, ok := l.counts[o]; ok {
+	if n := l.counts.get(o); n != 0 {
 		return n
 	}
-	return s.returns[o]
+	return s.returns.get(o)
 }
 
 // Extend takes in messages of another stream, which this one, a ledger, settles: with

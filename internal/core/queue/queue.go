@@ -33,9 +33,9 @@ type state struct {
 	raised    []raised
 	spans     spans
 	bytes     int64 // of live messages
-	expires   map[core.Offset]core.Stamp
-	notBefore map[core.Offset]core.Stamp
-	returns   map[core.Offset]int32
+	expires   *offsetMap[core.Stamp]
+	notBefore *offsetMap[core.Stamp]
+	returns   *offsetMap[int32]
 	tracked   map[core.Offset]core.TrackedMessage
 	given     []ranges               // given up and not yet forwarded, by reason; nil: never any
 	sessions  map[core.Session]int64 // and notes
@@ -139,17 +139,6 @@ func (q *Queue) message(run *run, o core.Offset, r *core.Record) {
 	if r.Expires != 0 || r.NotBefore != 0 {
 		q.flush(run)
 	}
-}
-
-// put remembers v of o, unless it is 0.
-func put[V int32 | core.Stamp](m *map[core.Offset]V, o core.Offset, v V) {
-	if v == 0 {
-		return
-	}
-	if *m == nil {
-		*m = make(map[core.Offset]V)
-	}
-	(*m)[o] = v
 }
 
 // flush makes a run of records live.
@@ -320,7 +309,9 @@ func (q *Queue) settle(fate Fate, from, to core.Offset) {
 	erase(&s.expires, from, to)
 	erase(&s.notBefore, from, to)
 	erase(&s.returns, from, to)
-	erase(&s.tracked, from, to)
+	if len(s.tracked) > 0 {
+		eraseEach(&s.tracked, from, to, func(core.TrackedMessage) {})
+	}
 	if s.live.empty() {
 		s.spans.trim(offsetMax)
 	} else {
@@ -336,18 +327,11 @@ func (q *Queue) settle(fate Fate, from, to core.Offset) {
 	}
 }
 
-// eraseByKeyMin is the length up to which erase looks up each offset of a range, even in a map with few elements.
+// eraseByKeyMin is the length up to which eraseEach looks up each offset of a range, even in a map with few elements.
 // Maps never shrink, so iterating over one costs as much as it did at its largest.
 const eraseByKeyMin = 1 << 14
 
-// erase removes the offsets from to to from a map, and frees the map if it is then empty.
-func erase[V any](p *map[core.Offset]V, from, to core.Offset) {
-	if len(*p) > 0 {
-		eraseEach(p, from, to, func(V) {})
-	}
-}
-
-// eraseEach is erase, and calls erased with each value that it removes.
+// eraseEach removes the offsets from to to from a map, and calls erased with each value. It frees the map if it is then empty.
 func eraseEach[V any](p *map[core.Offset]V, from, to core.Offset, erased func(V)) {
 	m := *p
 	if int64(to-from) < int64(max(len(m), eraseByKeyMin)) {
@@ -397,7 +381,6 @@ func (q *Queue) Rest() {
 	if l == nil {
 		return
 	}
-	l.scratch = nil
 	if len(l.byName) == 0 {
 		l.byName = nil // a map keeps the room that it had
 	}

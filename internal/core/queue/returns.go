@@ -36,7 +36,7 @@ func (l *leader) resumeTracking(s *state, open *ranges, now core.Now) {
 			l.retryTimes.list = append(l.retryTimes.list, timed{t.NotBefore, o})
 		}
 	}
-	l.retryTimes.sort()
+	l.retryTimes.init()
 }
 
 // track records that a consumer has given up a message. A negative notBefore is a delay that the next Turn converts
@@ -125,7 +125,7 @@ func (l *leader) retryDue(q *Queue, now core.Now) {
 	}
 	for {
 		at, ok := l.retryTimes.first()
-		if !ok || at > now.Wall {
+		if !ok || at > now.Wall || !l.proceed() {
 			return
 		}
 		if o := l.retryTimes.pop().offset; l.tracked[o].NotBefore == at && l.undelay(&q.state, o, o) {

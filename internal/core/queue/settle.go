@@ -108,7 +108,7 @@ func (l *leader) giveBack(q *Queue, o core.Offset, outcome core.Outcome, m *core
 		l.giveUp(q, core.ForwardDeliveryLimit, o, o)
 		return
 	}
-	if l.ttl(o) == 0 || s.expires[o] == core.ExpiresAtOnce { // it had its chance
+	if l.ttl(o) == 0 || s.expires.get(o) == core.ExpiresAtOnce { // it had its chance
 		l.giveUp(q, core.ForwardExpired, o, o)
 		return
 	}

@@ -18,9 +18,9 @@ func (q *Queue) Turn(now core.Now, out *Effects) {
 		return
 	}
 	disconnectAt := l.expireDisconnected(q, now)
+	l.continueReturns(q)
 	l.scheduleRetries(now)
 	l.redo(now)
-	l.blocked = false
 	l.ripen(q, now)
 	l.retryDue(q, now)
 	l.reportActivity(q, out)
@@ -28,13 +28,17 @@ func (q *Queue) Turn(now core.Now, out *Effects) {
 	if !l.hold { // what may be in hands is not given up
 		l.expire(q, now)
 	}
-	l.lendAll(q, now, out)
+	if l.blocked = l.unfinished; !l.blocked {
+		l.lendAll(q, now, out)
+	}
 	if !l.hold && !l.blocked { // what waits only for the ceiling can be lent
 		l.expireUnlent(q)
 		l.limit(q)
 	}
 	l.forward(q, now, out)
 	l.drained(q, out)
+	l.continuePurge()
+	l.endTurn(out)
 	l.raise(q)
 	l.keepRules(q)
 	out.Ended = append(out.Ended, l.ended...)
@@ -57,7 +61,7 @@ func (q *Queue) Turn(now core.Now, out *Effects) {
 	case now.Mono < l.deferUntil && l.next.onlyAcks():
 		proposeAt = l.deferUntil
 	default:
-		out.Propose, more = l.propose()
+		out.Propose, more = l.propose(out)
 	}
 	out.WakeAt = l.wake(q, now)
 	for _, at := range []core.Time{idleAt, l.removeAt, disconnectAt, absentUntil, proposeAt} {
@@ -111,14 +115,14 @@ func (l *leader) mergeLost() {
 
 // propose gives the bytes of what was decided, or of as much as fits an entry; more
 // says that something is left.
-func (l *leader) propose() (b []byte, more bool) {
+func (l *leader) propose(out *Effects) (b []byte, more bool) {
 	part := l.next
 	if l.next.count() > rangesMax {
 		part, more = l.next.cut(rangesMax), true
 	}
-	l.scratch = part.encode(l.scratch[:0])
+	out.scratch = part.encode(out.scratch[:0])
 	part.reset()
-	b = slices.Clone(l.scratch)
+	b = slices.Clone(out.scratch)
 	l.flight.push(b)
 	return b, more
 }
@@ -237,7 +241,7 @@ func (l *leader) drained(q *Queue, out *Effects) {
 		if c.after < 0 {
 			c.after = q.state.next + l.coming
 		}
-		if c.credit > 0 && c.after > q.state.next || l.blocked && l.ready > 0 && l.served(q, c) {
+		if c.credit > 0 && c.after > q.state.next || l.blocked && (l.ready > 0 || l.unfinished) && l.served(q, c) {
 			waiting = append(waiting, c)
 			continue
 		}
@@ -289,7 +293,8 @@ func (q *Queue) Count() (ready, lent, bytes int64, consumers int) {
 		}
 		return n, 0, q.state.bytes, 0
 	}
-	return l.ready, l.lent, l.bytes + l.retryBytes, l.counting
+	returning := l.returningCount()
+	return l.ready + returning, l.lent - returning, l.bytes + l.retryBytes, l.counting
 }
 
 // Delayed returns the number of returned messages that wait for their retry. Only the leader knows it.

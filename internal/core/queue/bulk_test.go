@@ -1,0 +1,226 @@
+package queue
+
+import (
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"trine/internal/core"
+	"trine/internal/core/record"
+)
+
+const (
+	bulkMessages = 6000
+	bulkLimit    = 100
+)
+
+// bulkQueue is a leader whose turns are limited, and a follower.
+type bulkQueue struct {
+	*Queue
+	t        *testing.T
+	follower *Queue
+	now      core.Now
+	lent     []Lending
+}
+
+// newBulkQueue returns a queue with bulkMessages messages of one byte, which fill may change.
+func newBulkQueue(t *testing.T, s core.QueueSettings, fill func(i int, r *core.Record)) *bulkQueue {
+	s.DeliveryLimit = -1
+	q := &bulkQueue{Queue: New(s), t: t, follower: New(s), now: core.Now{Mono: 1, Wall: 1}}
+	q.Lead(q.now)
+	q.publish(bulkMessages, fill)
+	q.finish()
+	return q
+}
+
+func (q *bulkQueue) publish(n int, fill func(i int, r *core.Record)) {
+	var b record.Builder
+	b.Reset(0, 0, q.now.Wall)
+	for i := range n {
+		r := core.Record{Stamp: -1, Value: []byte{0}}
+		fill(i, &r)
+		b.Add(&r)
+	}
+	data := b.Finish()
+	record.SetBase(data, q.Next(), 1)
+	q.apply(&core.Entry{Kind: core.EntryBatch, Base: q.Next(), Count: int32(n), Data: data})
+}
+
+func (q *bulkQueue) apply(e *core.Entry) {
+	for _, replica := range []*Queue{q.Queue, q.follower} {
+		if err := replica.Apply(e); err != nil {
+			q.t.Fatal(err)
+		}
+	}
+}
+
+func (q *bulkQueue) turn() (out Effects) {
+	q.LimitWork(bulkLimit)
+	if q.Turn(q.now, &out); out.Propose != nil {
+		q.apply(&core.Entry{Kind: core.EntryQueue, Data: out.Propose})
+	}
+	q.lent = append(q.lent, out.Lends...)
+	return out
+}
+
+// finish makes turns until nothing is left to do, and returns how many of them have reached the limit.
+func (q *bulkQueue) finish() (limited int) {
+	for {
+		switch out := q.turn(); {
+		case out.Unfinished:
+			limited++
+		case out.Propose == nil && len(out.Lends) == 0:
+			return limited
+		}
+	}
+}
+
+func (q *bulkQueue) attach(id core.ConsumerID, credit int32) core.Consumer {
+	who := core.Consumer{Incarnation: 1, ID: id}
+	q.Attach(who, 1, &core.Attach{Consumer: id, Messages: credit, Bytes: 1 << 40}, nil)
+	return who
+}
+
+func (q *bulkQueue) failOver() {
+	q.Follow()
+	q.Queue, q.follower = q.follower, q.Queue
+	q.Lead(q.now)
+}
+
+func (q *bulkQueue) expect(what string, got, want int64) {
+	if q.t.Helper(); got != want {
+		q.t.Errorf("%s: got %d, want %d", what, got, want)
+	}
+}
+
+func (q *bulkQueue) expectSplit() {
+	q.t.Helper()
+	if turns := q.finish(); turns < bulkMessages/bulkLimit*3/4 {
+		q.t.Errorf("only %d turns have reached the limit", turns)
+	}
+}
+
+func TestExpiryTakesSeveralTurnsAndDeliversNoExpiredMessage(t *testing.T) {
+	for _, failOver := range []bool{false, true} {
+		q := newBulkQueue(t, core.QueueSettings{TTLMs: -1}, func(i int, r *core.Record) {
+			if i < bulkMessages-1 {
+				r.Expires = 50
+			}
+		})
+		q.now.Wall = 50
+		if q.turn(); failOver {
+			q.failOver()
+		}
+		q.attach(1, -1)
+		q.expectSplit()
+		q.expect("expired", q.follower.Gone(Expired), bulkMessages-1)
+		q.expect("delivered", int64(len(q.lent)), 1)
+	}
+}
+
+func TestPublishersCannotOutrunTheExpiry(t *testing.T) {
+	q := newBulkQueue(t, core.QueueSettings{TTLMs: -1}, func(_ int, r *core.Record) { r.Expires = 1 })
+	q.publish(10*bulkLimit, func(_ int, r *core.Record) { r.Expires = 1 })
+	if out := q.turn(); out.Unfinished {
+		t.Errorf("the turn has expired only %d new messages", out.Work)
+	}
+}
+
+func TestDelayedMessagesBecomeReadyInSeveralTurnsAndInOrder(t *testing.T) {
+	q := newBulkQueue(t, core.QueueSettings{TTLMs: -1}, func(i int, r *core.Record) { r.NotBefore = core.Stamp(2*bulkMessages - i) })
+	q.attach(1, 1)
+	q.now.Wall = 2 * bulkMessages
+	q.expectSplit()
+	q.expect("first delivery", int64(q.lent[0].Offset), 0)
+}
+
+func TestLowerByteLimitTakesSeveralTurns(t *testing.T) {
+	q := newBulkQueue(t, core.QueueSettings{TTLMs: -1}, func(int, *core.Record) {})
+	q.Set(core.QueueSettings{TTLMs: -1, DropHead: true, BytesMax: 1})
+	q.expectSplit()
+	q.expect("dropped", q.follower.Gone(OverLength), bulkMessages-1)
+}
+
+func alternatePriorities(i int, r *core.Record) { r.Priority = uint8(i % 2) }
+
+func TestPurgeOfPrioritiesTakesSeveralTurnsAndKeepsLaterMessages(t *testing.T) {
+	q := newBulkQueue(t, core.QueueSettings{TTLMs: -1, Priorities: 1}, alternatePriorities)
+	q.expect("purged", q.Purge(), bulkMessages)
+	q.expect("bytes", q.Inspect().Bytes, 0)
+	q.attach(1, -1)
+	if q.turn(); q.Purged() {
+		t.Error("the purge is reported as committed after its first part")
+	}
+	q.publish(2, alternatePriorities)
+	if q.expectSplit(); !q.Purged() {
+		t.Error("the purge is not reported as committed")
+	}
+	q.expect("purged on the follower", q.follower.Gone(Purged), bulkMessages)
+	q.expect("delivered", int64(len(q.lent)), 2)
+}
+
+func TestMessagesOfADepartedConsumerReturnInSeveralTurnsAndInOrder(t *testing.T) {
+	depart := func() *bulkQueue {
+		q := newBulkQueue(t, core.QueueSettings{TTLMs: -1}, func(int, *core.Record) {})
+		who := q.attach(1, -1)
+		q.finish()
+		q.Detach(who)
+		q.turn()
+		q.expect("ready", q.Inspect().Ready, bulkMessages)
+		q.lent = nil
+		return q
+	}
+	q := depart()
+	q.attach(2, -1)
+	q.expectSplit()
+	q.expect("delivered again", int64(len(q.lent)), bulkMessages)
+	for i, l := range q.lent {
+		if l.Offset != core.Offset(i) || l.Returned != 1 {
+			t.Fatalf("delivery %d is %+v", i, l)
+		}
+	}
+	q = depart()
+	q.expect("purged meanwhile", q.Purge(), bulkMessages)
+	q = depart()
+	q.failOver()
+	q.expect("ready after a failover", q.Inspect().Ready, bulkMessages)
+	q = depart()
+	_, entries := q.Suspend()
+	q.apply(&entries[0])
+	q.expect("counted before a suspension", int64(q.follower.state.returns.len()), bulkMessages)
+}
+
+func TestOffsetMapAgreesWithAMap(t *testing.T) {
+	const offsets = 3000
+	var m *offsetMap[int32]
+	model, random := map[core.Offset]int32{}, rand.New(rand.NewPCG(1, 1))
+	for round := range int32(300) {
+		from := core.Offset(random.IntN(offsets))
+		to := from + core.Offset(random.IntN(1<<random.IntN(12)))
+		if random.IntN(2) == 0 {
+			erase(&m, from, to)
+			maps.DeleteFunc(model, func(o core.Offset, _ int32) bool { return from <= o && o <= to })
+		} else {
+			for o, step := from, core.Offset(1+random.IntN(3)); o <= to; o += step {
+				put(&m, o, round+1)
+				model[o] = round + 1
+			}
+		}
+		var keys []core.Offset
+		for o := range m.all() {
+			keys = append(keys, o)
+		}
+		if !slices.Equal(keys, slices.Sorted(maps.Keys(model))) || m.len() != len(model) {
+			t.Fatalf("round %d: the map has %d offsets and lists %d, want %d", round, m.len(), len(keys), len(model))
+		}
+		for o := range core.Offset(2 * offsets) {
+			if m.get(o) != model[o] {
+				t.Fatalf("round %d: offset %d has %d, want %d", round, o, m.get(o), model[o])
+			}
+		}
+	}
+	if erase(&m, 0, offsetMax); m != nil {
+		t.Error("an empty map is not nil")
+	}
+}
