@@ -107,20 +107,12 @@ func (c *Catalog) notePlacement(st *stream, at []core.NodeID) {
 // preferred leader.
 func (st *stream) hasExplicitPlacement() bool { return (st.Manual || len(st.At) > 1) && !st.reordered }
 
-// repairFields writes or reads the checkpoint fields of automatic repair.
-func (c *Catalog) repairFields(w *wire.Coder, n wire.Number) {
-	c.streamFlag(w, n, func(st *stream) *bool { return &st.repairing })
-	c.streamFlag(w, n+1, func(st *stream) *bool { return &st.reordered })
-}
-
 // streamFlag writes or reads the IDs of the streams in which a flag is set.
-func (c *Catalog) streamFlag(w *wire.Coder, n wire.Number, flag func(*stream) *bool) {
+func (c *Catalog) streamFlag(w *wire.Coder, n wire.Number, streams []*stream, flag func(*stream) *bool) {
 	var ids []core.StreamID
-	if !w.Reading() {
-		for _, id := range c.ids.list() {
-			if *flag(c.streams[id]) {
-				ids = append(ids, id)
-			}
+	for _, st := range streams {
+		if *flag(st) {
+			ids = append(ids, st.ID)
 		}
 	}
 	if wire.Uints(w, n, &ids); !w.Reading() {

@@ -35,7 +35,15 @@ func empty(cluster uint64) *Catalog {
 
 // Encode gives the whole catalog: equal catalogs give equal bytes.
 func (c *Catalog) Encode() []byte {
-	w := &writer{b: make([]byte, 0, 256+96*len(c.streams)+64*c.documents.Len())}
+	for e := c.NewEncoder(nil); ; {
+		if _, encoded := e.Next(); encoded != nil {
+			return encoded
+		}
+	}
+}
+
+// header writes what precedes the streams in a checkpoint.
+func (w *writer) header(c *Catalog) {
 	if c.version > 1 {
 		w.byte(checkpointFields)
 	} else {
@@ -59,20 +67,13 @@ func (c *Catalog) Encode() []byte {
 		w.int(int64(c.disks[d]))
 	}
 	w.uint(uint64(c.ids.size()))
-	for _, id := range c.ids.list() {
-		w.stream(c.streams[id])
-	}
-	w.uint(uint64(c.documents.Len()))
-	c.documents.Each("", func(key string, d *core.Document) {
-		w.string(key)
-		w.bytes(d.Value)
-		w.int(int64(d.Revision))
-		w.owner(d.Owner)
-	})
-	if c.version > 1 {
-		w.bytes(wire.Append(nil, c.fields))
-	}
-	return w.b
+}
+
+func (w *writer) document(d *core.Document) {
+	w.string(d.Key)
+	w.bytes(d.Value)
+	w.int(int64(d.Revision))
+	w.owner(d.Owner)
 }
 
 func (w *writer) node(n *node) {
@@ -149,7 +150,7 @@ func Decode(b []byte) (*Catalog, error) {
 		c.readDocument(r)
 	}
 	if version >= checkpointFields {
-		if err := wire.Decode(r.Bytes(), c.fields); err != nil {
+		if err := wire.Decode(r.Bytes(), c.readFields); err != nil {
 			r.Fail(err.Error())
 		} else if c.version < 2 {
 			r.Fail("missing cluster version")

@@ -6,11 +6,12 @@ import (
 	"trine/internal/core"
 )
 
-// idSet is a set of streams that is read in order. It sorts itself when it is read
-// after a change, so that a fence that moves ten thousand streams costs one sort.
+// idSet is a set of streams that is read in order. It updates the order when it is read after a change, so that a fence
+// that moves ten thousand streams costs one sort, and the removal of one stream costs none.
 type idSet struct {
-	at     map[core.StreamID]struct{}
-	sorted []core.StreamID // nil: to be made again
+	at      map[core.StreamID]struct{}
+	sorted  []core.StreamID
+	changed []core.StreamID // added or removed, which sorted does not show yet
 }
 
 func (s *idSet) add(id core.StreamID) {
@@ -21,22 +22,43 @@ func (s *idSet) add(id core.StreamID) {
 		return
 	}
 	s.at[id] = struct{}{}
-	switch n := len(s.sorted); {
-	case len(s.at) == 1:
-		s.sorted = []core.StreamID{id}
-	case n > 0 && s.sorted[n-1] < id: // new streams have the highest ids
+	if n := len(s.sorted); n == 0 || s.sorted[n-1] < id { // new streams have the highest ids
 		s.sorted = append(s.sorted, id)
-	default:
-		s.sorted = nil
+	} else {
+		s.noteChange(id)
 	}
 }
 
 func (s *idSet) remove(id core.StreamID) {
-	if _, there := s.at[id]; !there {
-		return
+	if _, there := s.at[id]; there {
+		delete(s.at, id)
+		s.noteChange(id)
 	}
-	delete(s.at, id)
-	s.sorted = nil
+}
+
+// changesPendingMax limits the memory of a set that is never read, and the work of the next read.
+const changesPendingMax = 4096
+
+func (s *idSet) noteChange(id core.StreamID) {
+	if s.changed = append(s.changed, id); len(s.changed) > min(len(s.at), changesPendingMax) {
+		s.merge()
+	}
+}
+
+// merge applies the changes to a copy of sorted.
+func (s *idSet) merge() {
+	slices.Sort(s.changed)
+	merged, rest := make([]core.StreamID, 0, len(s.at)), s.sorted
+	for _, id := range slices.Compact(s.changed) {
+		i, found := slices.BinarySearch(rest, id)
+		if merged, rest = append(merged, rest[:i]...), rest[i:]; found {
+			rest = rest[1:]
+		}
+		if s.has(id) {
+			merged = append(merged, id)
+		}
+	}
+	s.sorted, s.changed = append(merged, rest...), nil
 }
 
 func (s *idSet) set(id core.StreamID, in bool) {
@@ -65,12 +87,8 @@ func (s *idSet) list() []core.StreamID {
 	if s == nil {
 		return nil
 	}
-	if s.sorted == nil && len(s.at) > 0 {
-		s.sorted = make([]core.StreamID, 0, len(s.at))
-		for id := range s.at {
-			s.sorted = append(s.sorted, id)
-		}
-		slices.Sort(s.sorted)
+	if len(s.changed) > 0 {
+		s.merge()
 	}
 	return s.sorted[:len(s.sorted):len(s.sorted)]
 }

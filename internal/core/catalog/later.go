@@ -36,20 +36,39 @@ import (
 //
 // Equal catalogs must give equal bytes: a map is written in the order of its keys. What stands here
 // belongs also into without (preview.go), where it decides how streams are placed.
-func (c *Catalog) fields(w *wire.Coder) {
-	wire.Int(w, 1, &c.version)
-	c.runFields(w)
-	c.decisions(w, 10)
-	w.Flag(11, &c.uneven)
-	wire.Uints(w, 30, &c.witnesses)
-	c.votesOfWitnesses(w, 31)
-	c.manualPlacements(w, 50)
-	c.roleFields(w, 60)
-	c.repairFields(w, 70)
-	c.truncationFields(w, 90)
-	c.partialFields(w, 100)
-	c.streamFlag(w, 101, func(st *stream) *bool { return &st.automatic })
-	nodes(w, 102, &c.returned)
+//
+// The fields are divided into groups, of which each scans the streams at most once. A group gets all streams in the order
+// of their IDs when it writes, and none when it reads.
+func (c *Catalog) fields() []func(w *wire.Coder, streams []*stream) {
+	flag := func(n wire.Number, of func(*stream) *bool) func(*wire.Coder, []*stream) {
+		return func(w *wire.Coder, streams []*stream) { c.streamFlag(w, n, streams, of) }
+	}
+	return []func(*wire.Coder, []*stream){
+		func(w *wire.Coder, streams []*stream) {
+			wire.Int(w, 1, &c.version)
+			c.runFields(w)
+			c.decisions(w, 10)
+			w.Flag(11, &c.uneven)
+			wire.Uints(w, 30, &c.witnesses)
+			c.votesOfWitnesses(w, 31, streams)
+		},
+		flag(50, func(st *stream) *bool { return &st.Manual }),
+		func(w *wire.Coder, streams []*stream) { c.roleFields(w, 60, streams) },
+		flag(70, func(st *stream) *bool { return &st.repairing }),
+		flag(71, func(st *stream) *bool { return &st.reordered }),
+		func(w *wire.Coder, streams []*stream) { c.truncationFields(w, 90, streams) },
+		func(w *wire.Coder, streams []*stream) { c.partialFields(w, 100, streams) },
+		func(w *wire.Coder, streams []*stream) {
+			c.streamFlag(w, 101, streams, func(st *stream) *bool { return &st.automatic })
+			nodes(w, 102, &c.returned)
+		},
+	}
+}
+
+func (c *Catalog) readFields(w *wire.Coder) {
+	for _, group := range c.fields() {
+		group(w, nil)
+	}
 }
 
 // later gives a command of which all fields have numbers.

@@ -76,13 +76,11 @@ type partialReplicas struct {
 	disks []core.DiskID
 }
 
-func (c *Catalog) partialFields(w *wire.Coder, n wire.Number) {
+func (c *Catalog) partialFields(w *wire.Coder, n wire.Number, streams []*stream) {
 	var all []partialReplicas
-	if !w.Reading() {
-		for _, id := range c.ids.list() {
-			if s := c.streams[id]; len(s.Partial) > 0 {
-				all = append(all, partialReplicas{id, s.Partial})
-			}
+	for _, st := range streams {
+		if len(st.Partial) > 0 {
+			all = append(all, partialReplicas{st.ID, st.Partial})
 		}
 	}
 	wire.List(w, n, &all, func(p *partialReplicas, w *wire.Coder) {

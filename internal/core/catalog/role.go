@@ -162,13 +162,11 @@ func (r *streamRole) fields(w *wire.Coder) {
 	})
 }
 
-func (c *Catalog) roleFields(w *wire.Coder, n wire.Number) {
+func (c *Catalog) roleFields(w *wire.Coder, n wire.Number, streams []*stream) {
 	var all []streamRole
-	if !w.Reading() {
-		for _, id := range c.ids.list() {
-			if s := c.streams[id]; s.Role != core.RoleOwn || s.RoleRevision != s.Created || s.Origin != 0 {
-				all = append(all, streamRole{id, s.Role, s.InitialRole, s.RoleRevision, s.Origin, s.Takeover})
-			}
+	for _, st := range streams {
+		if st.Role != core.RoleOwn || st.RoleRevision != st.Created || st.Origin != 0 {
+			all = append(all, streamRole{st.ID, st.Role, st.InitialRole, st.RoleRevision, st.Origin, st.Takeover})
 		}
 	}
 	if wire.List(w, n, &all, (*streamRole).fields); !w.Reading() {

@@ -45,19 +45,17 @@ func (s *streamTruncations) fields(w *wire.Coder) {
 	})
 }
 
-func (c *Catalog) truncationFields(w *wire.Coder, n wire.Number) {
-	var streams []streamTruncations
-	if !w.Reading() {
-		for _, id := range c.ids.list() {
-			if s := c.streams[id]; len(s.Truncations) > 0 {
-				streams = append(streams, streamTruncations{id, s.Truncations})
-			}
+func (c *Catalog) truncationFields(w *wire.Coder, n wire.Number, streams []*stream) {
+	var all []streamTruncations
+	for _, st := range streams {
+		if len(st.Truncations) > 0 {
+			all = append(all, streamTruncations{st.ID, st.Truncations})
 		}
 	}
-	if wire.List(w, n, &streams, (*streamTruncations).fields); !w.Reading() {
+	if wire.List(w, n, &all, (*streamTruncations).fields); !w.Reading() {
 		return
 	}
-	for _, t := range streams {
+	for _, t := range all {
 		s := c.streams[t.id]
 		if s == nil {
 			w.Fail(fmt.Errorf("truncations of the unknown stream %d", t.id))

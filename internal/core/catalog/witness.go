@@ -170,13 +170,11 @@ func (a *attested) fields(w *wire.Coder) {
 }
 
 // votesOfWitnesses writes or reads in which streams witnesses vote.
-func (c *Catalog) votesOfWitnesses(w *wire.Coder, n wire.Number) {
+func (c *Catalog) votesOfWitnesses(w *wire.Coder, n wire.Number, streams []*stream) {
 	var all []attested
-	if !w.Reading() {
-		for _, id := range c.ids.list() {
-			if m := c.streams[id].Witness; m.Disk != 0 {
-				all = append(all, attested{id, m.Disk, m.InSync})
-			}
+	for _, st := range streams {
+		if m := st.Witness; m.Disk != 0 {
+			all = append(all, attested{st.ID, m.Disk, m.InSync})
 		}
 	}
 	if wire.List(w, n, &all, (*attested).fields); !w.Reading() {

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/core/wire"
 )
 
 // zoned reports whether commands apply the rules of core.ZonesVersion. Plans need no such check,
@@ -161,9 +160,4 @@ func (c *Catalog) checkAlteration(ch *core.Change, was core.Policy) Result {
 func (c *Catalog) forcedElection(id core.StreamID) bool {
 	_, ok := c.documents.Get(fmt.Sprint(alonePrefix, id))
 	return ok
-}
-
-// manualPlacements writes or reads which streams have core.Stream.Manual set.
-func (c *Catalog) manualPlacements(w *wire.Coder, n wire.Number) {
-	c.streamFlag(w, n, func(st *stream) *bool { return &st.Manual })
 }
