@@ -115,12 +115,11 @@ func (l Log) Survey(a core.SurveyAsk, done func(core.Survey, error)) {
 
 // Figures tells of all streams that this node leads.
 func (l Log) Figures(done func([]core.Figures)) {
-	l.n.ask(&shard.Ask{Figures: func(all []core.Figures) {
-		for i := range all {
-			all[i].Bytes = l.n.disk.Bytes(all[i].Stream)
-			l.n.addPending(all[i].Tier)
+	l.n.ask(&shard.Ask{Figures: done, AddFigures: func(part []core.Figures) {
+		for i := range part {
+			part[i].Bytes = l.n.disk.Bytes(part[i].Stream)
+			l.n.addPending(part[i].Tier)
 		}
-		done(all)
 	}})
 }
 

@@ -23,6 +23,7 @@ func laterOr[T any](l *step.Loop, done func(T, error)) func(T, error) {
 
 // asked takes what a front end asks. No callback is called before the turn is over.
 func (s *Shard) asked(a *Ask) {
+	s.startEarlierAppends(a)
 	switch l := s.loop; {
 	case a.Appends != nil:
 		s.outbox.Append(a.Appends)
@@ -67,11 +68,47 @@ func (s *Shard) asked(a *Ask) {
 	}
 }
 
+// startEarlierAppends keeps a request from overtaking the appends in the outboxes' backlogs that it may depend on. Requests
+// that only add to the metadata or read it depend on none.
+func (s *Shard) startEarlierAppends(a *Ask) {
+	shards := s.shards
+	if !s.loop.Exclusive {
+		shards = shards[s.loop.Index:][:1]
+	}
+	for _, d := range shards {
+		if !d.outbox.HasBacklog() {
+			continue
+		}
+		startNamed := func(name string) {
+			if def := s.meta.Catalog.ByName(name); def != nil {
+				d.outbox.StartBacklog(def.ID)
+			}
+		}
+		switch id := askStream(a); {
+		case id != 0:
+			d.outbox.StartBacklog(id)
+		case a.Settles != nil:
+			for i := range a.Settles {
+				d.outbox.StartBacklog(a.Settles[i].Stream)
+			}
+		case a.Put != nil:
+			for i := range a.Put {
+				startNamed(a.Put[i].Stream)
+			}
+		case a.Name != "":
+			startNamed(a.Name)
+		case a.Appends != nil, a.Define != nil, a.Sync, a.Confirm, a.Figures != nil, a.Progress != nil, a.Tiered != nil:
+		default:
+			d.outbox.StartAll()
+		}
+	}
+}
+
 // askedAboutNode handles the requests that need a control step.
 func (s *Shard) askedAboutNode(a *Ask) {
 	switch l, done := s.loop, later(s.loop, a.Done); {
 	case a.Figures != nil:
-		later(l, a.Figures)(s.figures())
+		s.figures(a)
 	case a.Tiered != nil:
 		s.disk.SetUploadsStalled(a.Tiered.Stalled)
 		later(l, a.TieredDone)(s.retention.ListTiered(a.Tiered))

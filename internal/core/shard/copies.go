@@ -111,14 +111,14 @@ func (s *Shard) apply(c *copyOf) {
 		if c.AppliesEarly() {
 			st.Committed = st.Last
 		}
-		es := c.Log.Tail().Slice(c.Applied+1, st.Committed, 1<<20)
-		if len(es) == 0 {
-			return
-		}
-		for i := range es {
+		es, from := c.Log.Tail().Slice(c.Applied+1, st.Committed, 1<<20), c.Applied
+		for i := 0; i < len(es) && (c != s.agreed || s.mayApplyCommand()); i++ {
 			if s.writer.Apply(&c.storage, &es[i]); es[i].Kind == core.EntryCatalog && c == s.agreed {
 				s.applyCommand(&es[i])
 			}
+		}
+		if c.Applied == from {
+			return
 		}
 		if c.Log.Applied(c.Applied); c == s.agreed {
 			s.meta.NotifyApplied()
@@ -127,8 +127,31 @@ func (s *Shard) apply(c *copyOf) {
 	}
 }
 
+// commandCost is the cost of a metadata command, in units of the step's budget.
+const commandCost = 8
+
+// mayApplyCommand reports whether the next entry of the metadata may be applied in this step. If not, the replica is marked
+// when it may. A node that is starting has no clients to delay, so it ignores the budget.
+func (s *Shard) mayApplyCommand() bool {
+	switch {
+	case s.agreed.storage.Encoding():
+	case s.loop.Budget() > 0 || !s.meta.Member:
+		return true
+	case !s.applyPostponed:
+		s.applyPostponed = true
+		s.loop.Continue(func() {
+			s.applyPostponed = false
+			s.agreed.Mark()
+		})
+	}
+	return false
+}
+
 // applyCommand applies a committed metadata command.
 func (s *Shard) applyCommand(e *core.Entry) {
+	if s.meta.Member {
+		s.loop.Spend(commandCost)
+	}
 	switch session, result := s.meta.Apply(e, s.catalogChanged); {
 	case result == nil:
 	case session == s.meta.Session:

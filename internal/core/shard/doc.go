@@ -46,7 +46,7 @@
 //
 // All components build on these packages. Package env bundles them, except for local.
 //
-//	step        events and turns; the Loop, which has the time, the timers and the disk
+//	step        events and turns; the Loop, which has the time, the timers, the budget and the disk
 //	local       a replica's log, applied state and leadership
 //	metadata    this node's view of the cluster metadata
 //	peers       the other nodes: connections, heartbeats, and declaring a node failed
@@ -100,6 +100,10 @@
 // and messages, applies its committed entries, assigns messages to consumers, and answers the requests that were
 // waiting. All events of a step thus share one batch for each stream.
 //
+// Work that grows with the number of streams or messages is charged to the step's budget, and continues in later steps
+// (step/budget.go). This applies to a request with appends to thousands of streams, the ticks of a heartbeat, figures,
+// metadata commands, the encoding of the metadata, and a queue's decisions about many messages, such as their expiry.
+//
 // # Control shard and data shards
 //
 // New returns the control shard, which can do all of the node's work. To use more cores, [Config.Shards] divides the
@@ -146,6 +150,8 @@
 //     delivery or an acknowledgment before the commit, requires the node's lease if the stream can fail over.
 //   - A node resends its batches and metadata commands while their outcome is unknown. They carry the node's session
 //     and a sequence number, so that they take effect at most once (packages outbox and proposer).
+//   - A request does not overtake the appends that wait in an outbox's backlog, if it can depend on them
+//     (startEarlierAppends).
 //   - An idle stream causes no periodic work. A heartbeat visits only the replicas that are awake (package quiesce).
 //
 // docs/internals/INVARIANTS.md lists the guarantees that follow from these rules, and the tests for each.

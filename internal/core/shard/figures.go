@@ -8,38 +8,49 @@ import (
 	"trine/internal/core/shard/rpc"
 )
 
-// figures tells in short of all streams that this node leads. It wakes none of them.
-func (s *Shard) figures() []core.Figures {
-	leaders := 0
-	for _, c := range s.list {
-		if c.Leads {
-			leaders++
-		}
-	}
-	all := make([]core.Figures, 0, leaders)
-	for _, c := range s.list {
-		if !c.Leads || c.Def == nil || c.delivery.Deleting {
-			continue
-		}
-		st := c.Log.Status()
-		f := core.Figures{Stream: c.ID, Start: c.FirstOffset(), Committed: c.Readable(), Epoch: st.Epoch, Held: st.Committed,
-			Last: st.Last, Before: c.storage.Checkpointed()}
-		if !st.Quiet {
-			for _, p := range c.Log.Progress(c.Now()) {
-				f.Lag = max(f.Lag, p.Lag)
+// figuresBatch is how many replicas figures visits between two checks of the budget.
+const figuresBatch = 32
+
+// figures reports the state of all streams that this node leads, in the order of their IDs. It wakes none of them.
+func (s *Shard) figures(a *Ask) {
+	all, next := make([]core.Figures, 0, s.figuresCount+s.figuresCount/8), core.StreamID(0)
+	s.loop.InSlices(func() bool {
+		rest, from := s.list[s.position(next):], len(all)
+		for _, c := range rest[:min(len(rest), figuresBatch)] {
+			if next = c.ID + 1; c.Leads && c.Def != nil && !c.delivery.Deleting {
+				all = append(all, c.figures())
 			}
 		}
-		if f.Queue = c.Queue != nil && c.Ready; f.Queue {
-			f.Ready, f.Lent, f.Waiting, f.Consumers = c.Queue.Count()
-			f.Delayed, f.Forwarding = c.Queue.Delayed(), c.Queue.Forwarding()
-			c.delivery.EachUnsent(func(core.Consumer) { f.Ready, f.Lent = f.Ready+1, f.Lent-1 })
+		if to := len(all); a.AddFigures != nil && to > from {
+			s.loop.Answer(func() { a.AddFigures(all[from:to]) })
 		}
-		if c.retention.Tiered() {
-			f.Tier = c.retention.TierFigures()
+		if s.loop.Spend(2 + len(all) - from); len(rest) > figuresBatch {
+			return false
 		}
-		all = append(all, f)
+		s.figuresCount = len(all)
+		later(s.loop, a.Figures)(all)
+		return true
+	})
+}
+
+func (c *copyOf) figures() core.Figures {
+	st := c.Log.Status()
+	f := core.Figures{Stream: c.ID, Start: c.FirstOffset(), Committed: c.Readable(), Epoch: st.Epoch, Held: st.Committed,
+		Last: st.Last, Before: c.storage.Checkpointed()}
+	if !st.Quiet {
+		for _, p := range c.Log.Progress(c.Now()) {
+			f.Lag = max(f.Lag, p.Lag)
+		}
 	}
-	return all
+	if f.Queue = c.Queue != nil && c.Ready; f.Queue {
+		f.Ready, f.Lent, f.Waiting, f.Consumers = c.Queue.Count()
+		f.Delayed, f.Forwarding = c.Queue.Delayed(), c.Queue.Forwarding()
+		c.delivery.EachUnsent(func(core.Consumer) { f.Ready, f.Lent = f.Ready+1, f.Lent-1 })
+	}
+	if c.retention.Tiered() {
+		f.Tier = c.retention.TierFigures()
+	}
+	return f
 }
 
 // survey says how this node's copy is; of the catalog, how its leader's is.

@@ -62,6 +62,7 @@ type Options struct {
 	LagMax     core.Time    // 10 s: a copy that lags longer leaves the in-sync set
 	TailBytes  int          // 4 MiB: of a stream's tail in memory; then it makes a checkpoint
 	TailsBytes int          // 64 MiB: of all tails together; above it each makes one at its share
+	StepBudget int          // 512: units of divisible work in one step; see step.DefaultBudget
 	Copying    core.Copying // until another is asked for
 	EvenAfter  core.Time    // 10 s: without nodes that come or leave, until copies are balanced
 

@@ -71,6 +71,9 @@ type nodeState struct {
 	shards []*Shard // by index
 	beatAt core.Time
 
+	applyPostponed bool // the metadata has committed commands that wait for a later step
+	figuresCount   int  // in the last result of figures
+
 	meta       *metadata.Store
 	peers      *peers.Set
 	lease      *leases.Keeper
@@ -155,6 +158,7 @@ func (o Options) withDefaults(witness bool) Options {
 	o.Beat, o.LagMax = cmp.Or(o.Beat, 100*core.Millisecond), cmp.Or(o.LagMax, 10*core.Second)
 	o.EvenAfter, o.RaiseAfter = cmp.Or(o.EvenAfter, 10*core.Second), cmp.Or(o.RaiseAfter, 24*core.Hour)
 	o.TailBytes, o.TailsBytes = cmp.Or(o.TailBytes, storage.DefaultTailBytes), cmp.Or(o.TailsBytes, TailsBytes)
+	o.StepBudget = cmp.Or(o.StepBudget, step.DefaultBudget)
 	if witness { // its tails have only indexes and epochs, which are not needed once they are committed
 		o.TailBytes = min(o.TailBytes, 256<<10)
 	}
@@ -225,9 +229,10 @@ func (s *Shard) wireNode() {
 // wireShard creates the components that exist once for each shard.
 func (s *Shard) wireShard() {
 	n, e, control := s.nodeState, s.env(), s.shards[Control]
+	s.loop.SetBudget(n.opt.StepBudget, s.finish)
 	s.rpc = rpc.New(s.loop, n.meta, n.peers)
 	s.group = local.NewGroup(s.loop, &control.group)
-	s.scheduler = quiesce.Scheduler{Loop: s.loop}
+	s.scheduler = quiesce.Scheduler{Loop: s.loop, Control: control.loop}
 	s.writer = storage.NewWriter(e, &n.disk)
 	s.outbox = outbox.New(e, &control.outbox, func(id core.StreamID) bool { return s.of(id) == s }, &s.appender, s.consumers.ForRoute)
 	s.appender = appender.New(e, tableOf(n, func(c *copyOf) *appender.Replica { return &c.appender }))

@@ -46,8 +46,10 @@ func (a *Appender) Acknowledge(r *Replica) {
 	// What only the leader has is lost if it is cut off, so it stops acknowledging that as soon as it seems to be.
 	trusted := r.Raft || a.Lease.Authoritative(r.Base()) && (!a.Peers.Isolated || !r.Def.NeedsLease())
 	keep, committed, allowed := r.acks[:0], r.Committed(), a.allowedPosition(r)
-	for i := range r.acks {
-		x := &r.acks[i]
+	// The batches are in the order of their indexes, so those that cannot be durable yet need no visit.
+	last, n := max(committed, min(st.Persisted, r.AckedEarly)), 0
+	for ; n < len(r.acks) && r.acks[n].index <= last; n++ {
+		x := &r.acks[n]
 		durable := x.index <= committed && (policy.MinZones == 0 || x.level != core.AckCommit || x.index <= st.Zoned)
 		if x.level == core.AckLeader && !r.Raft {
 			durable = x.index <= st.Persisted
@@ -65,8 +67,13 @@ func (a *Appender) Acknowledge(r *Replica) {
 		}
 		keep = append(keep, *x)
 	}
-	clear(r.acks[len(keep):])
-	r.acks = keep
+	if answered := n - len(keep); answered < (len(r.acks)-n)/8 { // moving a long list for each commit would take quadratic time
+		copy(r.acks[answered:], keep)
+		clear(r.acks[:answered])
+		r.acks = r.acks[answered:]
+	} else {
+		r.acks = slices.Delete(r.acks, len(keep), n)
+	}
 }
 
 // Expire fails the batches that have waited too long.

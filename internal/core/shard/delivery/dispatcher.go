@@ -75,6 +75,7 @@ type term struct {
 	unappliedBytes   int64
 	wakeAt, warnedAt core.Time
 	suspended        bool
+	postponed        bool // the queue's bulk work waits for a later step
 }
 
 // unappliedBatch is a batch that the leader has appended, and that the queue has not applied yet.

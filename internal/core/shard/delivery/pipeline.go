@@ -53,7 +53,7 @@ func (d *Dispatcher) decide(r *Replica) bool {
 	t, effects, now := r.term, &d.effects, r.Now()
 	r.Queue.Coming(r.Log.Tail().Next() - r.Next)
 	r.Queue.DeferAcks(t.batching.deadline(now))
-	if r.Queue.Turn(d.Loop.Now, effects); effects.Unused && r.Def.Queue.AutoDelete || effects.Idle {
+	if d.turn(r); effects.Unused && r.Def.Queue.AutoDelete || effects.Idle {
 		d.deleteUnused(r)
 	}
 	if effects.Propose != nil && r.Propose(core.Entry{Kind: core.EntryQueue, Data: effects.Propose}) != nil {
@@ -95,6 +95,28 @@ func (d *Dispatcher) decide(r *Replica) bool {
 		})
 	}
 	return true
+}
+
+const (
+	messagesPerUnit = 4  // that a queue expires, purges or requeues for one unit of the step's budget
+	unitsMin        = 16 // that a queue may use regardless of other work, so that a few expired messages never block it
+)
+
+// turn calls Queue.Turn within the step's budget. A queue that has exceeded it continues when it is its turn.
+func (d *Dispatcher) turn(r *Replica) {
+	t, units := r.term, max(d.Loop.Budget(), min(unitsMin, d.Loop.FullBudget()))
+	if t.postponed {
+		units = 0
+	}
+	r.Queue.LimitWork(units * messagesPerUnit)
+	r.Queue.Turn(d.Loop.Now, &d.effects)
+	if d.Loop.Spend(d.effects.Work / messagesPerUnit); d.effects.Unfinished && !t.postponed {
+		t.postponed = true
+		d.Loop.Continue(func() {
+			t.postponed = false
+			r.Mark()
+		})
+	}
 }
 
 // deferred contains the items that must wait for a flush.

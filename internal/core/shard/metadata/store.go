@@ -45,6 +45,9 @@ func New(l *step.Loop, self core.Peer, r *local.Replica, c *catalog.Catalog, pau
 // Encode returns the state for a checkpoint.
 func (s *Store) Encode() []byte { return append(s.results.Encode(), s.Catalog.Encode()...) }
 
+// NewEncoder returns an encoder that produces the result of Encode in pieces. No command may be applied until it is done.
+func (s *Store) NewEncoder() *catalog.Encoder { return s.Catalog.NewEncoder(s.results.Encode()) }
+
 // Restore replaces the state with the result of Encode.
 func (s *Store) Restore(b []byte) error {
 	results, rest, ok := stream.DecodeResults(b)

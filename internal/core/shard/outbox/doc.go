@@ -24,4 +24,5 @@
 // to 2,048 messages.
 //
 // [EncodeLarge] lets another goroutine encode large records, so that the event loop need not copy them.
+// A request with appends to thousands of streams is started gradually (backlog.go).
 package outbox

@@ -61,6 +61,7 @@ type Outbox struct {
 	watched        []*Route // checked at each heartbeat
 	builders       []*record.Builder
 	orphanedBytes  int
+	backlog        backlog
 }
 
 // Route is the way to the leader of one stream.
@@ -134,20 +135,28 @@ func (o *Outbox) Route(id core.StreamID) *Route {
 	return r
 }
 
-// Append accepts the requests of clients.
+// Append accepts the requests of clients. It may keep the slice.
 func (o *Outbox) Append(requests []core.Append) {
+	if len(requests) > directBudgets*o.Loop.FullBudget() {
+		o.postpone(requests)
+		return
+	}
 	for i := range requests {
-		a := &requests[i]
-		def := o.Meta.Stream(a.Stream)
-		encoded := takeEncoded(a, def)
-		switch err := o.check(a, def); {
-		case err != nil:
-			o.answer(part{to: a.To, token: a.Token}, core.Appended{}, err)
-		case a.Copied != nil || a.Batch != nil:
-			o.leader.Submit(a)
-		default:
-			o.Route(a.Stream).add(a, def, encoded)
-		}
+		o.StartBacklog(requests[i].Stream)
+		o.start(&requests[i])
+	}
+}
+
+func (o *Outbox) start(a *core.Append) {
+	def := o.Meta.Stream(a.Stream)
+	encoded := takeEncoded(a, def)
+	switch err := o.check(a, def); {
+	case err != nil:
+		o.answer(part{to: a.To, token: a.Token}, core.Appended{}, err)
+	case a.Copied != nil || a.Batch != nil:
+		o.leader.Submit(a)
+	default:
+		o.Route(a.Stream).add(a, def, encoded)
 	}
 }
 

@@ -14,6 +14,7 @@ const (
 	// TicksMax limits the replicas that a node ticks in one heartbeat and that stay awake. If there are more, they take turns. Otherwise the
 	// ticks would delay the node's heartbeats, and the resulting failover would wake even more replicas.
 	TicksMax = 5000
+	tickCost = 4 // in units of the step's budget
 
 	announceAfter    = 10 * core.Millisecond // without activity
 	announceInterval = 50 * core.Millisecond // the minimum for one stream
@@ -32,8 +33,17 @@ type Replica struct {
 // Scheduler serves the replicas of one shard.
 type Scheduler struct {
 	Loop               *step.Loop
+	Control            *step.Loop // continues the ticks that exceed the budget of a step
 	awake, unannounced []*Replica
 	announceAt         core.Time
+	round              round
+}
+
+// round is what remains of the ticks of one heartbeat.
+type round struct {
+	left, limit int      // replicas to visit, and how many of them may stay awake
+	ticked      *Replica // ahead of its turn
+	postponed   bool
 }
 
 // Wake makes each heartbeat tick a replica until it is idle.
@@ -52,29 +62,44 @@ func (s *Scheduler) WakeAt(r *Replica, at core.Time) (due bool) {
 }
 
 // Tick calls tick for the replicas that are awake, until limit of them have reported that they stay awake. It calls
-// flush after each batch. priority, which may be nil, is ticked regardless of the limit.
+// flush after each batch. What exceeds the step's budget follows in later control steps, which also spreads the heartbeats
+// of many Raft groups over time. priority, which may be nil, is ticked at once in any case.
 func (s *Scheduler) Tick(limit int, priority *Replica, tick func(*local.Replica) (awake bool), flush func()) {
+	s.round = round{left: len(s.awake), limit: limit, postponed: s.round.postponed}
+	s.advance(priority, tick, flush)
+}
+
+func (s *Scheduler) advance(priority *Replica, tick func(*local.Replica) (awake bool), flush func()) {
+	x := &s.round
 	all, kept, next, skipped := s.awake, 0, 0, priority != nil && priority.awake
-	for s.awake = nil; next < len(all) && kept < limit; next++ {
-		if next%tickBatch == tickBatch-1 {
+	for s.awake = nil; next < x.left && kept < x.limit && s.Loop.Budget() > 0; next++ {
+		if s.Loop.Spend(tickCost); next%tickBatch == tickBatch-1 {
 			flush()
 		}
 		r := all[next]
-		if skipped = skipped && r != priority; !r.Dropped && tick(r.Replica) {
+		if skipped = skipped && r != priority; r == x.ticked || !r.Dropped && tick(r.Replica) {
 			all[kept], kept = r, kept+1
 		} else {
 			r.awake = false
 		}
 	}
 	if skipped {
+		x.ticked = priority
 		tick(priority.Replica)
 	}
-	if all = slices.Delete(all, kept, next); kept < len(all) { // those that were left out go first next time
-		slices.Reverse(all[:kept])
-		slices.Reverse(all[kept:])
-		slices.Reverse(all)
+	if next == len(all) {
+		s.awake = append(slices.Delete(all, kept, next), s.awake...)
+	} else { // those that were left out go first next time
+		s.awake = append(append(all[next:], all[:kept]...), s.awake...)
+		clear(all[:next])
 	}
-	s.awake = append(all, s.awake...)
+	if x.left, x.limit = x.left-next, x.limit-kept; x.left > 0 && x.limit > 0 && !x.postponed {
+		x.postponed = true
+		s.Control.Continue(func() {
+			x.postponed = false
+			s.advance(nil, tick, flush)
+		})
+	}
 }
 
 // Active records that a replica's log has had work, and which index it has committed.

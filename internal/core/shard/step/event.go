@@ -59,6 +59,7 @@ type Ask struct {
 	Survey       *core.SurveyAsk
 	SurveyDone   func(core.Survey, error)
 	Figures      func([]core.Figures) // of all streams that this node leads
+	AddFigures   func([]core.Figures) // optional; it may complete each part of the result before Figures is called
 	Progress     *core.ProgressAsk
 	ProgressDone func(core.ProgressReport)
 	Trim         *core.Trim

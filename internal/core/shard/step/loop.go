@@ -10,6 +10,7 @@ type Step struct {
 	Now       core.Now
 	Out       *Turn // nil between steps
 	Exclusive bool  // it is a control step, so no other shard is running
+	spent     int   // of the budget
 }
 
 // Loop is the execution context of one shard.
@@ -24,6 +25,7 @@ type Loop struct {
 	random   uint64
 	loads    map[uint64]func([]core.Entry, error)
 	deferred []func()
+	jobs     jobs
 }
 
 // NewLoops returns the control shard's loop, followed by those of the data shards.
@@ -38,7 +40,7 @@ func NewLoops(dataShards int, seed uint64) []*Loop {
 
 // Begin starts a step.
 func (l *Loop) Begin(now core.Now, out *Turn) {
-	if l.Now, l.Out = now, out; l.Exclusive {
+	if l.Now, l.Out, l.spent = now, out, 0; l.Exclusive {
 		for _, other := range l.all {
 			other.Step = l.Step
 		}

@@ -16,6 +16,10 @@ const (
 	crowdedInterval       = core.Second // between two checkpoints of a replica that free memory for others
 	shareMin              = 4 << 10     // what a tail may use however many there are
 
+	// A checkpoint's cost in units of the step's budget, and the bytes of a queue's state that add one unit.
+	checkpointCost = 8
+	encodedPerUnit = 1 << 10
+
 	// Limits for the age of a tail. A checkpoint costs a flush, so streams that keep their records for long make few.
 	idleDelay        = 5 * core.Second
 	tailAgeMin       = 5 * core.Second
@@ -38,6 +42,9 @@ func (r *Replica) Checkpointed() core.Index {
 
 // Restore replaces the applied state, including the cluster metadata, with that of a checkpoint.
 func (r *Replica) Restore(cp *core.Checkpoint) error {
+	if r.Encoding() {
+		r.encoder, r.Checkpointing = nil, false
+	}
 	err := r.Replica.Restore(cp)
 	if r.Checkpoint, r.appliedBytes, r.reclaims = cp, 0, nil; err == nil && r.Def == nil {
 		return r.writer.Meta.Restore(cp.Machine)
@@ -151,25 +158,62 @@ func (r *Replica) startCheckpoint() {
 				slices.ContainsFunc(w.Meta.Catalog.Nodes(), func(n core.NodeInfo) bool { return core.SessionOf(n.Incarnation) == s })
 		})
 	}
+	if r.tailSince, r.checkpointAt = 0, now.Mono; r.Def == nil {
+		w.checkpointMetadata(r)
+		return
+	}
 	write := Write{Snapshot: r.BeginCheckpoint()}
 	if due := w.disk.reclaimableAt(now.Mono); r.Queue != nil && due > now.Mono {
 		w.deferReclaim(r, due)
 	} else if r.Queue != nil {
 		write.Reclaim, r.reclaims = new(r.Queue.Reclaim(r.Next)), nil
 	}
-	write.Checkpoint, r.tailSince, r.checkpointAt = write.Snapshot, 0, now.Mono
+	write.Checkpoint = write.Snapshot
+	w.Loop.Spend(checkpointCost + len(write.Snapshot.Machine)/encodedPerUnit)
 	w.startAtOnce(r, write)
 }
 
+// checkpointMetadata encodes the metadata in slices, and then writes it.
+func (w *Writer) checkpointMetadata(r *Replica) {
+	cp, encoder, postponed := r.newCheckpoint(), w.Meta.NewEncoder(), false
+	cp.Memory, r.encoder = r.Memory.Encode(), encoder
+	w.Loop.InSlices(func() bool {
+		if r.encoder != encoder { // the leader's checkpoint has replaced the state
+			return true
+		}
+		work, encoded := encoder.Next()
+		if w.Loop.Spend(work); encoded == nil {
+			return false
+		}
+		cp.Machine, r.encoder = encoded, nil
+		if w.startAtOnce(r, Write{Write: core.Write{Checkpoint: cp}, Snapshot: cp}); postponed {
+			r.Mark()
+		}
+		return true
+	})
+	postponed = true
+}
+
+// Encoding reports whether a checkpoint of the metadata is being encoded. No entry may be applied meanwhile. The replica is
+// marked when that has ended.
+func (r *Replica) Encoding() bool { return r.encoder != nil }
+
 // BeginCheckpoint encodes the applied state. No other checkpoint starts until this one is written or canceled.
 func (r *Replica) BeginCheckpoint() *core.Checkpoint {
+	cp := r.newCheckpoint()
+	if !r.Witness {
+		cp.Memory, cp.Machine = r.Encode()
+	}
+	return cp
+}
+
+// newCheckpoint is BeginCheckpoint without the encoded state.
+func (r *Replica) newCheckpoint() *core.Checkpoint {
 	r.SetStart(r.LocalStart()) // the disk deletes released records once it has the checkpoint
 	r.Checkpointing, r.appliedBytes = true, 0
 	cp := &core.Checkpoint{Start: r.Start}
-	if r.Log.Checkpoint(cp); !r.Witness {
-		cp.Memory, cp.Machine = r.Encode()
-		core.Assert(cp.Index == r.Applied && cp.Next == r.Next, "checkpoint does not match the applied state")
-	}
+	r.Log.Checkpoint(cp)
+	core.Assert(r.Witness || cp.Index == r.Applied && cp.Next == r.Next, "checkpoint does not match the applied state")
 	return cp
 }
 

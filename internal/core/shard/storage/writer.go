@@ -71,6 +71,7 @@ type Replica struct {
 	appliedBytes  int        // since then
 	tailBytes     int        // as counted in Writer.Tails
 	reclaims      []reclaim
+	encoder       *catalog.Encoder // of an unfinished checkpoint of the metadata
 	Checkpointing bool
 
 	Empty         bool // the disk has nothing of it, not even its rules

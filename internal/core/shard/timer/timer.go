@@ -51,10 +51,13 @@ func (t *Timers) Next() (core.Time, bool) {
 	return t.heap[0].at, true
 }
 
-// Run does all that is due. What it adds for now or earlier waits for the next run.
+// RunMax limits the timers of one call of Run. Many streams can have a timer for the same moment.
+const RunMax = 1024
+
+// Run calls the timers that are due, up to RunMax. Those that they add for now or earlier wait for the next call.
 func (t *Timers) Run(now core.Time) {
 	last := t.seq
-	for len(t.heap) > 0 && t.heap[0].at <= now && t.heap[0].seq <= last {
+	for n := 0; n < RunMax && len(t.heap) > 0 && t.heap[0].at <= now && t.heap[0].seq <= last; n++ {
 		t.pop().do()
 	}
 }
