@@ -131,8 +131,8 @@ func ledBy(node core.NodeID, nodes []core.NodeInfo, found []*core.Stream) (led [
 	return led
 }
 
-// streamsPerBatch limits the streams that are queried at once, so that heartbeats do not wait behind all of them.
-const streamsPerBatch = 1000
+// streamsPerBatch limits the streams that are queried at once, because the event loop handles them in one step.
+const streamsPerBatch = 100
 
 func surveyInto(ctx context.Context, c front.Core, ids []core.StreamID, all map[core.StreamID]*core.Survey) error {
 	for batch := range slices.Chunk(ids, streamsPerBatch) {
