@@ -100,14 +100,15 @@ var largeMessages = amqpJob(func(_ context.Context, r *jobRun, a *amqpClient) fu
 	}
 })
 
-// fillBacklog returns a quorum queue with a million messages, of which all but the first have the given expiration.
-func fillBacklog(ctx context.Context, r *jobRun, a *amqpClient, expiration string) string {
+// fillBacklog returns a quorum queue with a million messages. They all expire at the given time, unless that is zero.
+func fillBacklog(ctx context.Context, r *jobRun, a *amqpClient, expires time.Time) string {
 	queue, body := a.queue(fresh("backlog"), "quorum", nil), make([]byte, amqpBytes)
-	a.check(r.fill(ctx, queue, backlogMessages, func(i int) amqp.Publishing {
-		if i == 0 {
-			return amqp.Publishing{DeliveryMode: amqp.Persistent, Body: body}
+	a.check(r.fill(ctx, queue, backlogMessages, func(int) amqp.Publishing {
+		m := amqp.Publishing{DeliveryMode: amqp.Persistent, Body: body}
+		if !expires.IsZero() {
+			m.Expiration = fmt.Sprint(max(time.Until(expires).Milliseconds(), 1))
 		}
-		return amqp.Publishing{DeliveryMode: amqp.Persistent, Body: body, Expiration: expiration}
+		return m
 	}))
 	if a.err == nil {
 		a.check(a.awaitReady(ctx, queue, backlogMessages))
@@ -116,7 +117,7 @@ func fillBacklog(ctx context.Context, r *jobRun, a *amqpClient, expiration strin
 }
 
 var purgeBacklog = amqpJob(func(ctx context.Context, r *jobRun, a *amqpClient) func(context.Context) error {
-	queue := fillBacklog(ctx, r, a, "")
+	queue := fillBacklog(ctx, r, a, time.Time{})
 	return func(ctx context.Context) error {
 		if n, err := a.publisher.QueuePurge(queue, false); err != nil || n != backlogMessages {
 			return errors.Join(err, fmt.Errorf("purged %d of %d messages", n, backlogMessages))
@@ -125,16 +126,21 @@ var purgeBacklog = amqpJob(func(ctx context.Context, r *jobRun, a *amqpClient) f
 	}
 })
 
-// expireBacklog relies on the rule that messages expire only at the head of a queue. The first message has no TTL, so
-// all others expire when it is taken.
+// expireBacklog must choose the time of the expiry before it fills the queue. Its setup ends shortly before that time.
 var expireBacklog = amqpJob(func(ctx context.Context, r *jobRun, a *amqpClient) func(context.Context) error {
-	queue := fillBacklog(ctx, r, a, "100")
+	const warmUpMax = 4 * time.Second // including the start of the probes
+	fillMax := 150 * time.Second
+	if r.trine {
+		fillMax = time.Minute
+	}
+	ready := time.Now().Add(fillMax)
+	queue := fillBacklog(ctx, r, a, ready.Add(warmUpMax+r.span/2))
+	if a.err == nil {
+		a.check(pause(ctx, time.Until(ready)))
+	}
 	return func(ctx context.Context) error {
 		if n, err := a.ready(queue); err != nil || n != backlogMessages {
 			return errors.Join(err, fmt.Errorf("only %d of %d messages were left when the job began", n, backlogMessages))
-		}
-		if _, _, err := a.consumer.Get(queue, true); err != nil {
-			return err
 		}
 		return a.awaitReady(ctx, queue, 0)
 	}
