@@ -22,7 +22,7 @@ type bulk struct {
 
 // postponed contains the messages that wait for a later Turn.
 type postponed struct {
-	returning []returning // these still count in leader.lent
+	returning []returning // these still count as unacknowledged
 	purging   []ranges    // no longer ready, and not yet proposed as purged
 }
 

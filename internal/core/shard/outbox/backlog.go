@@ -6,7 +6,7 @@ import (
 	"trine/internal/core"
 )
 
-// A request with appends to thousands of streams, such as a message for a large fanout exchange, causes work on every node
+// A request with appends to thousands of streams, such as one message for that many queues, causes work on every node
 // and disk. If it were started at once, all other clients would wait behind it there. Its appends therefore wait in a
 // backlog, and only a window of streams is in flight at a time. When it is a stream's turn, all of its appends are started
 // together, so the batches grow if the messages arrive faster than the window advances.
