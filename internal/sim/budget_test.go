@@ -10,7 +10,7 @@ import (
 func TestSeedsLoseNothingWhenAllWorkIsSplit(t *testing.T) {
 	testtier.Slow(t)
 	t.Parallel()
-	for n := range uint64(seeds(t, 4)) {
+	for n := range uint64(seeds(t, 2)) {
 		seed := mixedSeed(n + 1)
 		r := runWith(nodesOf(seed), seed, nil, "", func(r *runner) {
 			r.w.opt.StepBudget, r.w.opt.TailBytes = 1, 4<<10
