@@ -25,7 +25,8 @@
 //
 // Writes go to the disk on write paths, which the code calls roads. A road passes everything that was queued during one
 // write to the next one. Each data loop has its own road for unsynced writes. All loops share the road for synced
-// writes, so that one flush serves them all, and the road for catch-up. Large entries have their own writer.
+// writes, so that one flush serves them all, and the road for catch-up.
+// Large entries have their own writer, which all loops share too.
 //
 // A loop is a lock rather than a fixed goroutine, and so is an unsynced road. A goroutine that has queued an event can
 // run the loop itself as a helper, which saves a context switch. Each loop and road also has a goroutine of its own.
