@@ -120,11 +120,11 @@ func TestExpiryTakesSeveralTurnsAndDeliversNoExpiredMessage(t *testing.T) {
 }
 
 func TestPublishersCannotOutrunTheExpiry(t *testing.T) {
-	q := newBulkQueue(t, core.QueueSettings{TTLMs: -1}, func(_ int, r *core.Record) { r.Expires = 1 })
-	q.publish(10*bulkLimit, func(_ int, r *core.Record) { r.Expires = 1 })
-	if out := q.turn(); out.Unfinished {
-		t.Errorf("the turn has expired only %d new messages", out.Work)
-	}
+	q := newBulkQueue(t, core.QueueSettings{TTLMs: -1}, func(int, *core.Record) {})
+	q.now.Wall = 50
+	q.publish(10*bulkLimit, func(_ int, r *core.Record) { r.Expires = 50 })
+	q.turn()
+	q.expect("expired in one turn", q.Gone(Expired), 10*bulkLimit)
 }
 
 func TestDelayedMessagesBecomeReadyInSeveralTurnsAndInOrder(t *testing.T) {
