@@ -18,6 +18,7 @@ type bulk struct {
 	work           int32      // of this Turn
 	limited        bool
 	unfinished     bool // this Turn has left work that is due
+	dropping       bool // the queue is still above its limit, so the next Turn must drop messages before it delivers any
 }
 
 // postponed contains the messages that wait for a later Turn.
@@ -68,13 +69,12 @@ func (b *bulk) endTurn(out *Effects) {
 	if p := b.postponed; p != nil && len(p.returning)+len(p.purging) == 0 {
 		b.postponed = nil
 	}
-	*b = bulk{postponed: b.postponed}
+	*b = bulk{postponed: b.postponed, dropping: b.dropping}
 }
 
 // returnHeld takes back all messages of a consumer that has left.
 func (l *leader) returnHeld(q *Queue, c *consumer, outcome core.Outcome) {
-	// A consumer that was released may come back and claim its messages, so those must be ready.
-	if c.held.n > returnsAtOnceMax && outcome != core.Release {
+	if c.held.n > returnsAtOnceMax && outcome != core.Release { // End releases messages, and no Turn may follow it
 		p := l.postpone()
 		p.returning = append(p.returning, returning{c.held, outcome})
 		return

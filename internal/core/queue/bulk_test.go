@@ -224,3 +224,23 @@ func TestOffsetMapAgreesWithAMap(t *testing.T) {
 		t.Error("an empty map is not nil")
 	}
 }
+
+func TestReturningConsumerKeepsItsMessages(t *testing.T) {
+	q := newBulkQueue(t, core.QueueSettings{TTLMs: -1}, func(int, *core.Record) {})
+	who := q.attach(1, -1)
+	q.finish()
+	q.expect("delivered", int64(len(q.lent)), bulkMessages)
+	q.DetachNode(who.Incarnation)
+	q.Attach(who, 1, &core.Attach{Consumer: 1, Messages: -1, Bytes: 1 << 40}, []core.OffsetRange{{From: 0, To: bulkMessages - 1}})
+	q.finish()
+	q.expect("delivered after the consumer has returned", int64(len(q.lent)), bulkMessages)
+}
+
+func TestLowerLimitDeliversNoExcessMessage(t *testing.T) {
+	q := newBulkQueue(t, core.QueueSettings{TTLMs: -1}, func(int, *core.Record) {})
+	q.Set(core.QueueSettings{TTLMs: -1, DeliveryLimit: -1, DropHead: true, BytesMax: 1})
+	q.turn()
+	q.attach(1, -1)
+	q.finish()
+	q.expect("delivered", int64(len(q.lent)), 1)
+}

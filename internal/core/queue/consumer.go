@@ -88,6 +88,9 @@ func (q *Queue) Attach(
 	c.stopped, c.drain, c.reported = false, false, false
 	l.reconnect(c)
 	l.activityChanged = l.activityChanged || a.WatchActive
+	if len(held) > 0 {
+		l.continueReturns(q) // keep finds only messages that were already returned
+	}
 	for _, r := range held {
 		l.keep(q, c, r)
 	}

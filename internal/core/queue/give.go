@@ -8,7 +8,7 @@ import (
 // limit gives up the oldest ready messages above the queue's limits, where it does
 // not refuse the newest. Messages that wait for a retry count, but stay.
 func (l *leader) limit(q *Queue) {
-	if !q.set.DropHead {
+	if l.dropping = false; !q.set.DropHead {
 		return
 	}
 	if most, limited := limitOf(q.set.LengthMax); limited {
@@ -21,6 +21,7 @@ func (l *leader) limit(q *Queue) {
 			l.discardHead(q, core.ForwardOverLength, 1)
 		}
 	}
+	l.dropping = l.unfinished
 }
 
 // limitOf reads a limit of the settings; false: there is none.

@@ -26,7 +26,9 @@ func (q *Queue) Turn(now core.Now, out *Effects) {
 	l.reportActivity(q, out)
 	out.DroppedAnnotations, l.dropped = l.dropped, 0
 	if !l.hold { // what may be in hands is not given up
-		l.expire(q, now)
+		if l.expire(q, now); l.dropping {
+			l.limit(q)
+		}
 	}
 	if l.blocked = l.unfinished; !l.blocked {
 		l.lendAll(q, now, out)
