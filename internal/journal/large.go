@@ -54,7 +54,7 @@ func (w *LargeWriter) Write(ws []core.Write) (refused []Refusal, err error) {
 
 // ownSegment is a segment that was made for the entries of one write.
 type ownSegment struct {
-	s      *stream
+	stream core.StreamID // the cleaner may forget a removed stream during the write
 	number uint64
 }
 
@@ -67,7 +67,7 @@ func (g *group) writeOwnSegment(s *stream, w *core.Write) (*part, error) {
 		out.add(&h, w.Entries[i].Data)
 	}
 	for _, number := range r.made {
-		g.segments = append(g.segments, ownSegment{s, number})
+		g.segments = append(g.segments, ownSegment{s.id, number})
 	}
 	err := out.close()
 	if err == nil {
@@ -94,7 +94,7 @@ func (g *group) removeUnusedSegments() {
 	}
 	g.j.mu.Lock()
 	for _, own := range g.segments {
-		if !own.s.anyIn(inSegment, own.number) {
+		if s := g.j.streams[own.stream]; s == nil || !s.anyIn(inSegment, own.number) {
 			g.j.doom(fileKey{inSegment, own.number})
 		}
 	}

@@ -61,3 +61,19 @@ func TestRefusedLargeWriteLeavesNoSegment(t *testing.T) {
 		checkRecovered(t, mem.Crashed(1, 0), es)
 	}
 }
+
+func TestLargeWriteSurvivesTheCleanupOfItsRemovedStream(t *testing.T) {
+	_, fs, j := openForLarge(t)
+	for _, ws := range [][]core.Write{syncedWrite(1, numbered(1, 10)), {{Stream: 1, Road: core.FlushEach, Remove: true}}} {
+		refused, err := j.WriteEach(ws)
+		must(t, refused, err)
+	}
+	finish := blockedWrite(t, fs, vfs.OpSync, j.NewLargeWriter(), syncedWrite(1, numbered(1, 3*largeTestBytes)))
+	for _, now := range []core.Stamp{1, 100_000} { // the second call purges the log
+		must(t, nil, j.Clean(now, 0))
+	}
+	finish()
+	if es, err := loadAll(j, 1); err != nil || len(es) != 1 {
+		t.Fatalf("loaded %d entries, want 1: %v", len(es), err)
+	}
+}
