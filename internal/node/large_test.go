@@ -46,3 +46,30 @@ func TestLargeWriteDelaysOnlyItsOwnStream(t *testing.T) {
 		}
 	}
 }
+
+func TestWritesThatWaitForAnotherWriterAreCountedAndWrittenAtClose(t *testing.T) {
+	const large = 4 << 20
+	fs, n, _ := alone(t, core.FlushEach)
+	defined := make(chan *core.Stream, 1)
+	n.Streams().Define(core.Definition{Name: "t/large", Policy: core.Single(core.FlushEach)}, func(s *core.Stream, _ error) { defined <- s })
+	id, results, resume := (<-defined).ID, make(appended, 3), make(chan struct{})
+	submit := func(size int) {
+		n.Log().Append([]core.Append{{Stream: id, To: results, Records: []core.Record{{Stamp: -1, Value: make([]byte, size)}}}})
+		stepped := make(chan struct{})
+		n.Log().Survey(core.SurveyAsk{Stream: id, Here: true}, func(core.Survey, error) { close(stepped) })
+		<-stepped
+	}
+	submit(1)
+	<-results
+	fs.Inject(vfs.Fault{Op: vfs.OpSync, Name: "/wal/", Times: 1, Delay: func() { <-resume }})
+	submit(1)
+	submit(large)
+	if got := n.memory.queued.Load(); got < large {
+		t.Errorf("only %d bytes count as queued", got)
+	}
+	go func() { <-n.loopDone; close(resume) }()
+	n.Close()
+	if got := n.disk.Bytes(id); got < large {
+		t.Errorf("only %d bytes were written", got)
+	}
+}

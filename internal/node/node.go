@@ -427,6 +427,9 @@ func (n *Node) close() error {
 			r.close()
 		}
 		n.diskWait.Wait()
+		for _, l := range n.loops.all {
+			l.writeWaiting()
+		}
 	}
 	if n.disk == nil {
 		return nil

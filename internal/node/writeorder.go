@@ -57,6 +57,8 @@ func (l *loop) submit(r *runner, ws []core.Write) {
 		owner := l.ownerOf(ws[i].Stream)
 		if road := d.indexOf(&ws[i], owner.index); owner.order.admit(&ws[i], road) {
 			l.staged[road] = append(l.staged[road], ws[i])
+		} else {
+			l.n.memory.queued.Add(int64(sizeOf(&ws[i])))
 		}
 	}
 	for road, staged := range l.staged {
@@ -70,6 +72,27 @@ func (l *loop) submit(r *runner, ws []core.Write) {
 // wrote records completed writes, one for each element of streams, and submits those that waited.
 func (l *loop) wrote(r *runner, streams []core.StreamID) {
 	for _, s := range streams {
-		l.submit(r, l.ownerOf(s).order.complete(s))
+		waiting := l.ownerOf(s).order.complete(s)
+		l.submit(r, waiting)
+		for i := range waiting { // submit has counted them again
+			l.n.memory.queued.Add(int64(-sizeOf(&waiting[i])))
+		}
+	}
+}
+
+// writeWaiting performs the writes that were still waiting when the loop stopped. The writers must have ended.
+func (l *loop) writeWaiting() {
+	l.acquire()
+	waiting := l.order.held
+	l.order = writeOrder{}
+	l.release()
+	for _, ws := range waiting {
+		for i := range ws {
+			w := l.n.disks.roads[l.n.disks.indexOf(&ws[i], l.index)]
+			w.start(ws[i:i+1], false)
+			w.Lock()
+			w.carry()
+			w.Unlock()
+		}
 	}
 }
