@@ -204,6 +204,20 @@ func TestClientAtTheConnectionLimitWaitsForQueuedTeardowns(t *testing.T) {
 	hear(t, c, "x")
 }
 
+func TestUrgentTeardownDoesNotWaitForATurn(t *testing.T) {
+	h := serve(t, Options{})
+	c := h.dial(t)
+	say(t, c, "x")
+	hear(t, c, "x")
+	e := <-h.conns
+	e.w.Lock()
+	e.urgent = true
+	e.w.Unlock()
+	defer pause(h.Server, &h.closing)()
+	c.Close()
+	until(t, "the connection is closed", func() bool { return len(h.closed) > 0 })
+}
+
 func TestOnlyOperationsOfTheSetupAndTheTeardownAreTracked(t *testing.T) {
 	h := serve(t, Options{})
 	c := h.dial(t)

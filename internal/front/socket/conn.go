@@ -49,6 +49,14 @@ type Paced interface{ SetPace(now core.Now, p Pace) }
 // them frees memory, so it is among the last that are not read.
 type Holder interface{ Holds() bool }
 
+// TeardownDeferrer is a Conn that may let Closed wait for a turn after its client has disappeared, so that a storm of
+// disconnections does not delay other clients. Any other Conn is closed at once.
+type TeardownDeferrer interface {
+	// DefersTeardown must report false if the connection keeps anything from other clients, or would discard their
+	// messages. It is called with the lock held.
+	DefersTeardown() bool
+}
+
 // Thrifty is a Wire that knows the node's memory.
 type Thrifty interface {
 	// Near says whether it is about to become short.

@@ -32,7 +32,10 @@ type echo struct {
 	closed chan error
 	armed  bool
 	fed    int
+	urgent bool // its teardown must not wait
 }
+
+func (e *echo) DefersTeardown() bool { return !e.urgent }
 
 func (e *echo) Feed(now core.Now, b []byte) error {
 	e.w.Ready()

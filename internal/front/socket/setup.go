@@ -55,8 +55,7 @@ func (c *socket) countSetupRead() bool {
 func (c *socket) loginDeadline() time.Time { return c.began.Add(c.s.o.Handshake) }
 
 // AdmitTeardown waits until it is the turn of a closed connection to release what it has used. The socket does that by
-// itself before it calls Conn.Closed for a client that has disappeared. A protocol calls it if it has a goroutine for
-// such work. The caller must hold no lock.
+// itself for a TeardownDeferrer. A protocol calls it if it has a goroutine for such work. The caller must hold no lock.
 func AdmitTeardown(w Wire) {
 	if c, ok := w.(*socket); ok && !c.teardown.Swap(true) {
 		c.s.o.Budget.admission.await(&c.s.closing, c.info.ID, 1)

@@ -27,7 +27,7 @@ func (c *socket) endReading(err error) {
 		return
 	}
 	c.Lock()
-	if c.ready && !c.ending {
+	if d, ok := c.conn.(TeardownDeferrer); ok && c.ready && !c.ending && d.DefersTeardown() {
 		c.Unlock()
 		c.s.o.Budget.places.expectLeave(c)
 		AdmitTeardown(c)

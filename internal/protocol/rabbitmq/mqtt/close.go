@@ -244,6 +244,10 @@ func (c *conn) evict(reason wire.Reason, done func()) {
 	}
 }
 
+// DefersTeardown implements socket.TeardownDeferrer. A client that reconnects takes over its session in any case, but a
+// member of a shared subscription would keep taking the messages of the other members.
+func (c *conn) DefersTeardown() bool { return c.subs.shared == 0 }
+
 // Closed implements socket.Conn. The packets that have arrived are still handled.
 func (c *conn) Closed(_ core.Now, err error) {
 	if c.stage == connected && err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {

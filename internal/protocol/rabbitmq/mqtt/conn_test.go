@@ -11,6 +11,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/fronttest/leaks"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/mqtt/session"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
 	"trine/tests/support/testtier"
@@ -29,6 +30,23 @@ func TestTakeoverClosesTheOldConnectionAndMovesItsMessages(t *testing.T) {
 		t.Errorf("the repetition has packet ID %d, want %d", next.last, id)
 	}
 	watcher.receive("offline")
+}
+
+func TestMemberOfASharedSubscriptionDoesNotDeferItsTeardown(t *testing.T) {
+	n := startParallel(t)
+	device := n.open("device").subscribe("commands", 1)
+	c := n.server.connections()[0]
+	defers := func() bool {
+		c.wire.Lock()
+		defer c.wire.Unlock()
+		return socket.TeardownDeferrer(c).DefersTeardown()
+	}
+	if !defers() {
+		t.Error("a client with an ordinary subscription does not defer its teardown")
+	}
+	if device.subscribe("$share/workers/jobs", 0); defers() {
+		t.Error("a member of a shared subscription defers its teardown")
+	}
 }
 
 // forEachLoss runs a test for both ways to lose a connection, and for each step of an exchange.
