@@ -389,10 +389,12 @@ func (s *server) takeBinding(o object, host string) (wire.Method, error) {
 	if err != nil {
 		return nil, err
 	}
-	if toQueue {
-		return &wire.QueueBind{Queue: dest, Exchange: source, RoutingKey: text(o, "routing_key"),
-			Arguments: args}, nil
+	switch key := text(o, "routing_key"); {
+	case v.Bound(host, topology.BindingKey(host, source, toQueue, dest, key, args)):
+		return nil, nil
+	case toQueue:
+		return &wire.QueueBind{Queue: dest, Exchange: source, RoutingKey: key, Arguments: args}, nil
+	default:
+		return &wire.ExchangeBind{Destination: dest, Source: source, RoutingKey: key, Arguments: args}, nil
 	}
-	return &wire.ExchangeBind{Destination: dest, Source: source, RoutingKey: text(o, "routing_key"),
-		Arguments: args}, nil
 }

@@ -116,3 +116,18 @@ func TestLimitsParameterIsEnforced(t *testing.T) {
 	s.want(204, "DELETE", path, nil)
 	s.want(201, "PUT", "queues/%2F/second", object{})
 }
+
+// An import is paced, and is repeated at every start, so it must not declare what already exists.
+func TestImportSkipsExistingBindings(t *testing.T) {
+	s := newStageWithUsers(t)
+	b := object{"source": "amq.headers", "vhost": "/", "destination": "q", "destination_type": "queue", "routing_key": "k",
+		"arguments": object{"color": "red", "size": "large"}}
+	s.want(204, "POST", "definitions", object{"queues": []object{{"name": "q", "vhost": "/"}}, "bindings": []object{b}})
+	if m, err := s.api.takeBinding(b, "/"); m != nil || err != nil {
+		t.Errorf("takeBinding returned %v, %v for an existing binding, want no declaration", m, err)
+	}
+	b["routing_key"] = "other"
+	if m, err := s.api.takeBinding(b, "/"); m == nil || err != nil {
+		t.Errorf("takeBinding returned %v, %v for a new binding, want a declaration", m, err)
+	}
+}
