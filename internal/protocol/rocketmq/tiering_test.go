@@ -121,6 +121,7 @@ func (l unavailableHistory) Read(r core.Read, done func([]core.ReadAnswer)) {
 func TestPullReportsTheBacklogDuringAnOutageOfTheBucket(t *testing.T) {
 	s, _ := serveWithBacklog(t)
 	other := &served{broker: s.broker, Front: New(bucketOutage{s.broker}, Options{HoldMax: core.Millisecond})}
+	s.broker.Idle() // until the new front end knows the queues
 	other.run(t, other.listen(t))
 	if c, _ := other.raw(t).get("t", 0, 1, nil); c.Code != wire.PullNotFound || c.Int("nextBeginOffset", 0) != 1 || c.Int("maxOffset", 0) != 5 {
 		t.Errorf("got code %d (%s), nextBeginOffset %s, maxOffset %s", c.Code, c.Remark, c.Get("nextBeginOffset"), c.Get("maxOffset"))

@@ -3,6 +3,7 @@ package stream
 import (
 	"math"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -234,14 +235,17 @@ func TestSingleActiveConsumerContinuesAfterAPause(t *testing.T) {
 }
 
 // countingWork is a front.Work that counts the calls that it accepts.
-type countingWork struct{ calls atomic.Int32 }
+type countingWork struct {
+	calls   atomic.Int32
+	running sync.WaitGroup
+}
 
 func (*countingWork) Begin()          {}
 func (*countingWork) End(func()) bool { return false }
 
 func (w *countingWork) Later(do func()) bool {
 	w.calls.Add(1)
-	go do()
+	w.running.Go(do)
 	return true
 }
 
@@ -272,6 +276,10 @@ func TestSingleSubscriptionReadsItsBacklogInLargeSteps(t *testing.T) {
 	for range messages {
 		n.appendRecords("s", core.Record{Value: make([]byte, 100_000)})
 	}
+	n.core.Fail(func(string, string) error {
+		work.running.Wait() // a read that overtakes the previous call is decoded without one, and would not be counted
+		return nil
+	})
 	c.call(wire.OK, subscribe(0, "s", first, messages))
 	c.receive(0, messages)
 	equal(t, "reads", work.calls.Load(), 3)
