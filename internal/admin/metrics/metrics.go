@@ -136,7 +136,7 @@ func (m *Metrics) machine(p *prom.Page) {
 		name, help string
 		v          float64
 	}{{"memory_limit_bytes", "Memory limit of the process in bytes.", float64(prom.MemoryLimit())},
-		{"memory_used_bytes", "Resident memory of the process in bytes.", float64(prom.Resident())},
+		{"memory_used_bytes", "Resident memory of the process in bytes, without mapped files.", float64(prom.Resident())},
 		{"budget_limit_bytes", "Memory budget for in-flight requests and responses in bytes.", float64(m.o.Budget.Max())},
 		{"budget_used_bytes", "Bytes of the memory budget in use. Clients are throttled above three quarters of the budget.", float64(m.o.Budget.Used())},
 		{"disk_free_bytes", "Free disk space for the data directory in bytes.", float64(free)},

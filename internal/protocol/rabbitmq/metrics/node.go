@@ -94,7 +94,7 @@ func (m *Metrics) process(p *prom.Page, prefix string) {
 		n          uint64
 	}{{"process_open_fds", "Open file descriptors.", open},
 		{"process_max_fds", "Maximum number of open file descriptors.", most},
-		{"process_resident_memory_bytes", "Resident memory in bytes.", prom.Resident()},
+		{"process_resident_memory_bytes", "Resident memory in bytes, without mapped files.", prom.Resident()},
 		{"resident_memory_limit_bytes", "Memory limit of the process in bytes.", prom.MemoryLimit()}} {
 		p.One(prefix+one.name, prom.Gauge, one.help, float64(one.n))
 	}
