@@ -144,7 +144,7 @@ func reconnectStorm(ctx context.Context, r *jobRun) (func(context.Context) error
 		}
 		return clients[i].subscribe(fmt.Sprintf("devices/%d/commands", i), 0)
 	}
-	r.cleanup(func() { clear(clients) }) // until then, the garbage collector must not close the connections
+	r.cleanup(func() { clear(clients) }) // keeps the garbage collector from closing the connections
 	return func(ctx context.Context) error {
 		return offer(ctx, idleClients, stormRate, 1, stormConnecting, connect)
 	}, offer(ctx, idleClients, unpaced, 1, idleConnecting, connect)

@@ -136,7 +136,7 @@ func TestIndexKeepsTheHighestPrioritiesWithinItsLimit(t *testing.T) {
 		}
 		loads, f.loads = append(loads, strings.Count(f.loads, "b")), ""
 	}
-	equal(t, "loads of batches for each priority", loads, "[40 0 39 0]") // the index has room for one priority
+	equal(t, "loads of batches for each priority", loads, "[40 0 39 0]") // only one priority fits into the index
 }
 
 func TestIndexIsFreedWhenItIsUnusedOrClosed(t *testing.T) {
