@@ -1,141 +1,187 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"go/ast"
 	"go/token"
 	"go/types"
-	"os"
-	"path/filepath"
+	"slices"
 	"strings"
 )
 
-// site is a mutation that Gremlins has found.
-type site struct {
-	Type         string
-	Line, Column int
-}
-
-// operator describes what a type of mutation does to a token.
+// operator describes a replacement for an operator.
 type operator struct {
 	to   token.Token
 	call call
 }
 
-// operators has the types of mutation that are used. Gremlins reports only the type and the position.
-var operators = map[string]map[token.Token]operator{
-	"CONDITIONALS_NEGATION": {
-		token.EQL: {token.NEQ, negation}, token.NEQ: {token.EQL, negation},
-		token.LSS: {token.GEQ, negation}, token.GEQ: {token.LSS, negation},
-		token.GTR: {token.LEQ, negation}, token.LEQ: {token.GTR, negation},
-	},
-	"CONDITIONALS_BOUNDARY": {
-		token.LSS: {token.LEQ, binary("Less")}, token.LEQ: {token.LSS, binary("LessOrEqual")},
-		token.GTR: {token.GEQ, binary("Greater")}, token.GEQ: {token.GTR, binary("GreaterOrEqual")},
-	},
-	"INVERT_LOGICAL": {
-		token.LAND: {token.LOR, logical("And")}, token.LOR: {token.LAND, logical("Or")},
-	},
-	"ARITHMETIC_BASE": {
-		token.ADD: {token.SUB, binary("Add")}, token.SUB: {token.ADD, binary("Subtract")},
-		token.MUL: {token.QUO, binary("Multiply")}, token.QUO: {token.MUL, binary("Divide")},
-		token.REM: {token.MUL, binary("Remainder")},
-	},
+var operators = map[token.Token][]operator{
+	token.EQL:  {{token.NEQ, negation}},
+	token.NEQ:  {{token.EQL, negation}},
+	token.LSS:  {{token.GEQ, negation}, {token.LEQ, binary("Less")}},
+	token.LEQ:  {{token.GTR, negation}, {token.LSS, binary("LessOrEqual")}},
+	token.GTR:  {{token.LEQ, negation}, {token.GEQ, binary("Greater")}},
+	token.GEQ:  {{token.LSS, negation}, {token.GTR, binary("GreaterOrEqual")}},
+	token.LAND: {{token.LOR, logical("And")}},
+	token.LOR:  {{token.LAND, logical("Or")}},
+	token.ADD:  {{token.SUB, binary("Add")}},
+	token.SUB:  {{token.ADD, binary("Subtract")}},
+	token.MUL:  {{token.QUO, binary("Multiply")}},
+	token.QUO:  {{token.MUL, binary("Divide")}},
+	token.REM:  {{token.MUL, binary("Remainder")}},
 }
 
-// generate returns all mutants of the areas.
-func generate(t *tree, areas []area, scratch string) ([]*mutant, error) {
+// generate returns all mutants of the areas. A file belongs to the first area that matches it.
+func generate(t *tree, selected func(area) bool) ([]*mutant, error) {
 	var paths []string
-	areaOf := map[string]string{}
-	for _, a := range areas {
+	areaOf := map[string]*area{}
+	for i, a := range areas {
 		files, err := a.sourceFiles(t.root)
 		if err != nil {
 			return nil, err
 		}
 		for _, path := range files {
-			paths, areaOf[path] = append(paths, path), a.name
+			if areaOf[path] != nil {
+				continue
+			}
+			if areaOf[path] = &areas[i]; selected(a) {
+				paths = append(paths, path)
+			}
 		}
+	}
+	if len(paths) == 0 {
+		return nil, nil
 	}
 	info, err := t.typeCheck(paths)
 	if err != nil {
 		return nil, err
 	}
-	sites, err := runGremlins(t, paths, filepath.Join(scratch, "gremlins"))
-	if err != nil {
-		return nil, err
-	}
 	var all []*mutant
 	for _, path := range paths {
-		all = append(all, mutantsAt(t.files[path], sites[path], info, areaOf[path])...)
+		if f := t.files[path]; f != nil { // the others are for another operating system
+			all = append(all, mutantsOf(f, info, areaOf[path])...)
+		}
 	}
 	return all, nil
 }
 
-// runGremlins returns the sites in each file. Even a dry run of Gremlins first runs all tests of its module, so it
-// gets a module without tests, in which the files are test data.
-func runGremlins(t *tree, paths []string, dir string) (map[string][]site, error) {
-	files := map[string]string{"go.mod": "module sample\n\ngo 1.26\n", "sample.go": "package sample\n"}
-	for _, path := range paths {
-		files["testdata/"+path] = t.files[path].text
-	}
-	for path, text := range files {
-		if err := writeFile(filepath.Join(dir, path), text); err != nil {
-			return nil, err
-		}
-	}
-	output := filepath.Join(dir, "sites.json")
-	_, err := goCommand("tests/mutants/gremlins", "tool", "gremlins", "unleash", "--dry-run", "--invert-logical", "--output", output, dir)
-	if err != nil {
-		return nil, err
-	}
-	data, err := os.ReadFile(output)
-	if err != nil {
-		return nil, err
-	}
-	var result struct {
-		Files []struct {
-			Name      string `json:"file_name"`
-			Mutations []site
-		}
-	}
-	if err := json.Unmarshal(data, &result); err != nil {
-		return nil, fmt.Errorf("invalid output of Gremlins: %w", err)
-	}
-	sites := map[string][]site{}
-	for _, f := range result.Files {
-		sites[strings.TrimPrefix(f.Name, "testdata/")] = f.Mutations
-	}
-	return sites, nil
+// generator collects the mutants of one file.
+type generator struct {
+	file     *sourceFile
+	info     *types.Info
+	area     *area
+	function string
+	seen     map[string]int
+	mutants  []*mutant
 }
 
-// mutantsAt returns the mutants for a file's sites. It omits constant expressions, which cannot contain a switch,
-// and the concatenation of strings, whose mutant does not compile.
-func mutantsAt(f *sourceFile, sites []site, info *types.Info, area string) []*mutant {
-	byPosition := map[token.Pos][]string{}
-	for _, s := range sites {
-		at := f.tokens.LineStart(s.Line) + token.Pos(s.Column-1)
-		byPosition[at] = append(byPosition[at], s.Type)
+// mutantsOf returns the mutants of a file.
+func mutantsOf(f *sourceFile, info *types.Info, a *area) []*mutant {
+	g := generator{file: f, info: info, area: a, seen: map[string]int{}}
+	for name, body := range f.functions {
+		g.function = name
+		ast.Inspect(body, g.visit)
 	}
-	var mutants []*mutant
-	seen := map[string]int{}
-	f.expressions(func(function string, e ast.Expr) {
-		b, ok := e.(*ast.BinaryExpr)
-		if !ok || info.Types[e].Value != nil || info.Types[e].Type.Underlying() == types.Typ[types.String] {
-			return
+	return g.mutants
+}
+
+func (g *generator) visit(n ast.Node) bool {
+	switch n := n.(type) {
+	case *ast.CallExpr:
+		return !g.exempt(n)
+	case *ast.IfStmt:
+		return n.Else != nil || !g.onlyExempt(n.Body)
+	case *ast.BinaryExpr:
+		g.changeOperator(n)
+		g.ignoreError(n)
+	case *ast.BlockStmt:
+		g.dropStatements(n.List)
+	case *ast.CaseClause:
+		g.dropStatements(n.Body)
+	case *ast.CommClause:
+		g.dropStatements(n.Body)
+	}
+	return true
+}
+
+func (g *generator) add(n ast.Node, c call, change string) {
+	name := fmt.Sprintf("%s %s: %s", strings.TrimPrefix(g.file.path, "internal/"), g.function, change)
+	if g.seen[name]++; g.seen[name] > 1 {
+		name += fmt.Sprintf(" (occurrence %d)", g.seen[name])
+	}
+	g.mutants = append(g.mutants, &mutant{name: name, area: g.area, file: g.file, node: n, call: c})
+}
+
+// changeOperator omits the concatenation of strings, whose mutant does not compile, and expressions that take their
+// type from the context, which a call cannot replace.
+func (g *generator) changeOperator(b *ast.BinaryExpr) {
+	if g.untyped(b) || g.info.TypeOf(b).Underlying() == types.Typ[types.String] {
+		return
+	}
+	for _, op := range operators[b.Op] {
+		g.add(b, op.call, fmt.Sprintf("%s {%s to %s} %s", g.file.source(b.X), b.Op, op.to, g.file.source(b.Y)))
+	}
+}
+
+// untyped reports whether an expression is constant, or consists of constants and their shifts.
+func (g *generator) untyped(e ast.Expr) bool {
+	if g.info.Types[e].Value != nil {
+		return true
+	}
+	b, ok := ast.Unparen(e).(*ast.BinaryExpr)
+	return ok && g.untyped(b.X) && (b.Op == token.SHL || b.Op == token.SHR || g.untyped(b.Y))
+}
+
+// ignoreError makes a comparison of an error with nil behave as if there were no error.
+func (g *generator) ignoreError(b *ast.BinaryExpr) {
+	if g.info.Types[b.Y].IsNil() && types.Identical(g.info.TypeOf(b.X), types.Universe.Lookup("error").Type()) {
+		g.add(b, call{function: "Replace", after: fmt.Sprint(", ", b.Op == token.EQL)}, "{ignore error} "+g.file.source(b))
+	}
+}
+
+// dropStatements drops each call and each assignment in a list. Declarations stay, because later code needs them.
+func (g *generator) dropStatements(list []ast.Stmt) {
+	for _, s := range list {
+		assignment, ok := s.(*ast.AssignStmt)
+		_, counts := s.(*ast.IncDecStmt)
+		if c := callOf(s); c != nil && !g.exempt(c) || ok && assignment.Tok != token.DEFINE || counts {
+			g.add(s, omission, fmt.Sprintf("{drop} %.80s", g.file.source(s)))
 		}
-		for _, kind := range byPosition[b.OpPos] {
-			op, ok := operators[kind][b.Op]
-			if !ok {
-				continue
-			}
-			name := fmt.Sprintf("%s %s: %s {%s to %s} %s", strings.TrimPrefix(f.path, "internal/"), function,
-				f.between(b.X.Pos(), b.X.End()), b.Op, op.to, f.between(b.Y.Pos(), b.Y.End()))
-			if seen[name]++; seen[name] > 1 {
-				name += fmt.Sprintf(" (occurrence %d)", seen[name])
-			}
-			mutants = append(mutants, &mutant{name: name, area: area, file: f, expr: e, call: op.call})
-		}
-	})
-	return mutants
+	}
+}
+
+// callOf returns the call of which a statement consists, or nil.
+func callOf(s ast.Stmt) *ast.CallExpr {
+	switch s := s.(type) {
+	case *ast.DeferStmt:
+		return s.Call
+	case *ast.GoStmt:
+		return s.Call
+	case *ast.ExprStmt:
+		c, _ := s.X.(*ast.CallExpr)
+		return c
+	}
+	return nil
+}
+
+// exempt reports whether a call and its arguments are left unchanged. Assertions and log entries do not affect a
+// correct run, and the race detector checks the locks.
+func (g *generator) exempt(c *ast.CallExpr) bool {
+	name, _ := c.Fun.(*ast.Ident)
+	if selector, ok := c.Fun.(*ast.SelectorExpr); ok {
+		name = selector.Sel
+	}
+	if name == nil {
+		return false
+	}
+	if pkg := g.info.ObjectOf(name).Pkg(); pkg != nil && pkg.Path() == "log/slog" {
+		return true
+	}
+	return strings.HasPrefix(name.Name, "Assert") ||
+		slices.Contains([]string{"panic", "Logf", "logf", "Lock", "Unlock", "RLock", "RUnlock"}, name.Name)
+}
+
+// onlyExempt reports whether a block consists of one exempt call, as in a check that panics.
+func (g *generator) onlyExempt(b *ast.BlockStmt) bool {
+	return len(b.List) == 1 && callOf(b.List[0]) != nil && g.exempt(callOf(b.List[0]))
 }

@@ -26,7 +26,13 @@ type call struct {
 	after    string // follows the expression
 }
 
-var negation = call{function: "Negate"}
+var (
+	negation = call{function: "Negate"}
+	omission = call{function: "Keep"} // becomes a condition around a statement
+)
+
+// importName refers to package mutation in an instrumented file. No identifier of the product hides it.
+const importName = "mutation_"
 
 func binary(function string) call { return call{function, ",", ""} }
 
@@ -42,21 +48,26 @@ type edit struct {
 func instrument(f *sourceFile, mutants []*mutant) string {
 	// Outer calls come first. A call that keeps the operator must enclose one that replaces it.
 	mutants = slices.SortedStableFunc(slices.Values(mutants), func(a, b *mutant) int {
-		return cmp.Or(cmp.Compare(a.expr.Pos(), b.expr.Pos()), cmp.Compare(b.expr.End(), a.expr.End()),
+		return cmp.Or(cmp.Compare(a.node.Pos(), b.node.Pos()), cmp.Compare(b.node.End(), a.node.End()),
 			cmp.Compare(a.call.operator, b.call.operator))
 	})
 	var opening, closing []edit
 	for _, m := range mutants {
-		opening = append(opening, edit{m.expr.Pos(), m.expr.Pos(), fmt.Sprintf("mutation.%s(%d, ", m.call.function, m.index)})
-		closing = append(closing, edit{m.expr.End(), m.expr.End(), m.call.after + ")"})
+		start := fmt.Sprintf("%s.%s(%d", importName, m.call.function, m.index)
+		before, after := start+", ", m.call.after+")"
+		if m.call == omission {
+			before, after = "if "+start+") { ", " }"
+		}
+		opening = append(opening, edit{m.node.Pos(), m.node.Pos(), before})
+		closing = append(closing, edit{m.node.End(), m.node.End(), after})
 		if m.call.operator != "" {
-			b := m.expr.(*ast.BinaryExpr)
+			b := m.node.(*ast.BinaryExpr)
 			opening = append(opening, edit{b.OpPos, b.OpPos + token.Pos(len(b.Op.String())), m.call.operator})
 		}
 	}
 	slices.Reverse(closing)
 	clause := f.syntax.Name.End()
-	edits := slices.Concat([]edit{{clause, clause, `; import "trine/tests/mutants/mutation"`}}, closing, opening)
+	edits := slices.Concat([]edit{{clause, clause, "; import " + importName + ` "trine/tests/mutants/mutation"`}}, closing, opening)
 	slices.SortStableFunc(edits, func(a, b edit) int { return cmp.Compare(a.from, b.from) })
 	var out strings.Builder
 	copied := 0

@@ -75,11 +75,13 @@ func (b knownBug) locate(t *tree) (*mutant, error) {
 		return nil, err
 	}
 	var found []ast.Expr
-	f.expressions(func(function string, e ast.Expr) {
-		if function == b.function && f.between(e.Pos(), e.End()) == b.original {
-			found = append(found, e)
+	for function, body := range f.functions {
+		for n := range ast.Preorder(body) {
+			if e, ok := n.(ast.Expr); ok && function == b.function && f.source(e) == b.original {
+				found = append(found, e)
+			}
 		}
-	})
+	}
 	if len(found) != 1 {
 		return nil, fmt.Errorf("known bug %q: %s in %s contains %q %d times instead of once; update tests/mutants/known.go",
 			b.name, b.function, b.file, b.original, len(found))
@@ -88,5 +90,5 @@ func (b knownBug) locate(t *tree) (*mutant, error) {
 	if strings.HasPrefix(b.mutated, "func(") {
 		function = "ReplaceFunc"
 	}
-	return &mutant{name: "known: " + b.name, file: f, expr: found[0], call: call{function: function, after: ", " + b.mutated}}, nil
+	return &mutant{name: "known: " + b.name, file: f, node: found[0], call: call{function: function, after: ", " + b.mutated}}, nil
 }

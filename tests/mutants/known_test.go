@@ -27,7 +27,7 @@ func TestKnownBugsApplyToTheSource(t *testing.T) {
 		m, err := bug.locate(source)
 		if err != nil {
 			t.Error(err)
-		} else if _, err := types.Eval(source.set, source.packages[filepath.Dir(bug.file)], m.expr.Pos(), bug.mutated); err != nil {
+		} else if _, err := types.Eval(source.set, source.packages[filepath.Dir(bug.file)], m.node.Pos(), bug.mutated); err != nil {
 			t.Errorf("known bug %q does not compile: %v", bug.name, err)
 		}
 	}

@@ -20,14 +20,15 @@ var equivalentList string
 var (
 	source   = flag.String("source", ".", "root `directory` of the source to mutate")
 	seed     = flag.Int("seed", 1, "seed of the sample")
-	perArea  = flag.Int("per-area", 17, "number of generated mutants in each area; 0 selects only the known bugs")
+	perArea  = flag.Int("per-area", 20, "number of generated mutants in each area")
+	inAreas  = flag.String("areas", "", "`regexp` for the areas to sample; the known bugs are the area 'known'")
 	only     = flag.String("run", "", "`regexp` for the IDs or names of the mutants to test")
 	packages = flag.String("packages", "", "`regexp` for the packages whose tests are used, such as 'core/lease' or 'sim$'")
 	tests    = flag.String("tests", "", "`regexp` for the names of the tests to use")
 	full     = flag.Bool("full", false, "also try the seeds of the full tier on generated mutants")
 	retry    = flag.Duration("retry", 5*time.Second, "CPU time for retrying each survivor without other mutants")
 	list     = flag.Bool("list", false, "print the mutants without testing them")
-	verbose  = flag.Bool("v", false, "log each test run")
+	verbose  = flag.Bool("v", false, "log each test run, and also report the mutants that were caught")
 )
 
 func main() {
@@ -47,7 +48,8 @@ func run() error {
 	selectedTests, err2 := regexp.Compile(*tests)
 	selectedPackages, err3 := regexp.Compile(*packages)
 	root, err4 := filepath.Abs(*source)
-	if err := errors.Join(err1, err2, err3, err4); err != nil {
+	selectedAreas, err5 := regexp.Compile(*inAreas)
+	if err := errors.Join(err1, err2, err3, err4, err5); err != nil {
 		return err
 	}
 	scratch, err := os.MkdirTemp("", "trine-mutants-")
@@ -57,25 +59,27 @@ func run() error {
 	defer os.RemoveAll(scratch)
 
 	t := newTree(root)
-	var mutants []*mutant
-	for _, bug := range knownBugs {
-		m, err := bug.locate(t)
-		if err != nil {
-			return err
-		}
-		mutants = append(mutants, m)
+	candidates, err := generate(t, func(a area) bool { return selectedAreas.MatchString(a.name) })
+	if err != nil {
+		return err
 	}
-	var stale error
-	if *perArea > 0 {
-		candidates, err := generate(t, areas, scratch)
-		if err != nil {
-			return err
+	stale := markEquivalent(equivalentList, candidates)
+	if *inAreas != "" {
+		stale = nil // the entries of the other areas have no candidates
+	}
+	mutants := sample(candidates, *seed, *perArea)
+	slices.SortFunc(mutants, func(a, b *mutant) int {
+		return cmp.Or(cmp.Compare(a.file.path, b.file.path), cmp.Compare(a.node.Pos(), b.node.Pos()), cmp.Compare(a.name, b.name))
+	})
+	log.Printf("sampled %d of %d generated mutants with seed %d", len(mutants), len(candidates), *seed)
+	if selectedAreas.MatchString("known") {
+		for _, bug := range knownBugs {
+			m, err := bug.locate(t)
+			if err != nil {
+				return err
+			}
+			mutants = append(mutants, m)
 		}
-		stale = markEquivalent(equivalentList, candidates)
-		sampled := sample(candidates, *seed, *perArea)
-		slices.SortFunc(sampled, func(a, b *mutant) int { return cmp.Compare(a.name, b.name) })
-		mutants = append(mutants, sampled...)
-		log.Printf("sampled %d of %d generated mutants with seed %d", len(sampled), len(candidates), *seed)
 	}
 	// The whole sample is compiled, so that the build cache serves any selection.
 	overlay, err := writeOverlay(root, filepath.Join(scratch, "overlay"), mutants)
@@ -92,10 +96,10 @@ func run() error {
 		}
 		return stale
 	}
-	s := search{builder: builder{root, overlay, scratch}, mutants: mutants, packages: selectedPackages, names: selectedTests,
+	s := search{builder: builder{root: root, overlay: overlay, scratch: scratch}, mutants: mutants, packages: selectedPackages, names: selectedTests,
 		full: *full, retry: *retry, verbose: *verbose}
 	if err := s.run(); err != nil {
 		return err
 	}
-	return errors.Join(report(os.Stdout, mutants), stale)
+	return errors.Join(report(os.Stdout, mutants, *verbose), stale)
 }

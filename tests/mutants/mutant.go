@@ -12,22 +12,27 @@ import (
 	"strings"
 )
 
-// mutant is a change to one expression.
+// mutant is a change to one expression or statement.
 type mutant struct {
 	name  string // identifies it without a line number: file, function and changed expression
-	area  string // empty for a known bug
+	area  *area  // nil for a known bug
 	file  *sourceFile
-	expr  ast.Expr
+	node  ast.Node
 	call  call
 	index int // its number in the test binaries
 
 	equivalent bool   // listed in equivalent.txt
 	caughtBy   string // the test that failed, if any
 	failure    string // the beginning of that test's output
-	reached    bool   // it made a difference to an expression in some test
+	reached    bool   // it made a difference in some test
+
+	passedInGroup []*test // the tests that have passed with it, but only together with other mutants
 }
 
-func (m *mutant) known() bool { return m.area == "" }
+func (m *mutant) known() bool { return m.area == nil }
+
+// pkg returns the mutated package as an argument for the go command.
+func (m *mutant) pkg() string { return "./" + filepath.Dir(m.file.path) }
 
 // id returns a short form of the name, for the command line and equivalent.txt.
 func (m *mutant) id() string { return fmt.Sprintf("%.4x", sha256.Sum256([]byte(m.name))) }
@@ -71,13 +76,13 @@ func (t *tree) file(path string) (*sourceFile, error) {
 	return t.files[path], nil
 }
 
-// between returns the source between two positions, on one line.
-func (f *sourceFile) between(from, to token.Pos) string {
-	return strings.Join(strings.Fields(f.text[f.tokens.Offset(from):f.tokens.Offset(to)]), " ")
+// source returns the source of a node, on one line.
+func (f *sourceFile) source(n ast.Node) string {
+	return strings.Join(strings.Fields(f.text[f.tokens.Offset(n.Pos()):f.tokens.Offset(n.End())]), " ")
 }
 
-// expressions calls visit for each expression in a function, outer ones first.
-func (f *sourceFile) expressions(visit func(function string, e ast.Expr)) {
+// functions yields the name and the body of each function.
+func (f *sourceFile) functions(yield func(name string, body *ast.BlockStmt) bool) {
 	for _, decl := range f.syntax.Decls {
 		fn, ok := decl.(*ast.FuncDecl)
 		if !ok || fn.Body == nil {
@@ -87,11 +92,8 @@ func (f *sourceFile) expressions(visit func(function string, e ast.Expr)) {
 		if fn.Recv != nil {
 			name = strings.TrimPrefix(types.ExprString(fn.Recv.List[0].Type), "*") + "." + name
 		}
-		ast.Inspect(fn.Body, func(n ast.Node) bool {
-			if e, ok := n.(ast.Expr); ok {
-				visit(name, e)
-			}
-			return true
-		})
+		if !yield(name, fn.Body) {
+			return
+		}
 	}
 }

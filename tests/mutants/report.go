@@ -7,8 +7,11 @@ import (
 	"strings"
 )
 
-// requiredPercent is the share of the generated mutants that the tests must catch, without the equivalent ones.
-const requiredPercent = 95
+// The shares of the generated mutants that the tests must catch, in percent and without the equivalent ones.
+const (
+	requiredPerArea = 90
+	requiredOverall = 95
+)
 
 // markEquivalent marks the candidates that list names. It returns an error for each entry that is stale or has no
 // reason. An entry is a mutant as the report prints it, followed by an indented line with the reason.
@@ -41,6 +44,8 @@ func (s score) String() string {
 	return fmt.Sprintf("caught %d of %d (%.1f%%), and %d more are equivalent", s.caught, total, 100*float64(s.caught)/float64(max(total, 1)), s.equivalent)
 }
 
+func (s score) below(percent int) bool { return 100*s.caught < percent*(s.caught+s.survived) }
+
 func scoreOf(mutants []*mutant, include func(*mutant) bool) (s score) {
 	for _, m := range mutants {
 		switch {
@@ -56,8 +61,9 @@ func scoreOf(mutants []*mutant, include func(*mutant) bool) (s score) {
 	return s
 }
 
-// report prints the outcome of each mutant and the totals. It returns an error if the tests are too weak.
-func report(w io.Writer, mutants []*mutant) error {
+// report prints the survivors, or with all set the outcome of each mutant, and the totals.
+// It returns an error if the tests are too weak.
+func report(w io.Writer, mutants []*mutant, all bool) error {
 	var errs []error
 	for _, m := range mutants {
 		outcome := "SURVIVED"
@@ -67,27 +73,32 @@ func report(w io.Writer, mutants []*mutant) error {
 		case m.equivalent:
 			outcome = "equivalent"
 		case !m.reached:
-			outcome += ": no test evaluates it with a different result"
+			outcome += ": no test reaches it"
 		}
-		fmt.Fprintf(w, "%v\n\tline %d: %s\n", m, m.file.tokens.Line(m.expr.Pos()), outcome)
+		if all || m.caughtBy == "" && !m.equivalent {
+			fmt.Fprintf(w, "%v\n\tline %d: %s\n", m, m.file.tokens.Line(m.node.Pos()), outcome)
+		}
 		if m.equivalent && m.caughtBy != "" {
 			errs = append(errs, fmt.Errorf("mutant %s was caught; remove it from equivalent.txt", m.id()))
 		}
 	}
 	fmt.Fprintln(w)
 	for _, a := range areas {
-		if s := scoreOf(mutants, func(m *mutant) bool { return m.area == a.name }); s != (score{}) {
-			fmt.Fprintf(w, "%-12s %v\n", a.name, s)
+		if s := scoreOf(mutants, func(m *mutant) bool { return !m.known() && m.area.name == a.name }); s != (score{}) {
+			fmt.Fprintf(w, "%-18s %v\n", a.name, s)
+			if s.below(requiredPerArea) {
+				errs = append(errs, fmt.Errorf("the tests catch less than %d%% of the mutants in %s", requiredPerArea, a.name))
+			}
 		}
 	}
 	if s := scoreOf(mutants, func(m *mutant) bool { return !m.known() }); s != (score{}) {
-		fmt.Fprintf(w, "%-12s %v\n", "generated", s)
-		if 100*s.caught < requiredPercent*(s.caught+s.survived) {
-			errs = append(errs, fmt.Errorf("the tests catch less than %d%% of the generated mutants", requiredPercent))
+		fmt.Fprintf(w, "%-18s %v\n", "generated", s)
+		if s.below(requiredOverall) {
+			errs = append(errs, fmt.Errorf("the tests catch less than %d%% of the generated mutants", requiredOverall))
 		}
 	}
 	if s := scoreOf(mutants, (*mutant).known); s != (score{}) {
-		fmt.Fprintf(w, "%-12s caught %d of %d\n", "known bugs", s.caught, s.caught+s.survived)
+		fmt.Fprintf(w, "%-18s caught %d of %d\n", "known bugs", s.caught, s.caught+s.survived)
 		if s.survived > 0 {
 			errs = append(errs, errors.New("the simulator's seeds miss a known bug"))
 		}

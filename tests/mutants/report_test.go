@@ -15,7 +15,7 @@ func generated(n, caught int) []*mutant {
 	file := &sourceFile{tokens: token.NewFileSet().AddFile("a.go", 1, 1)}
 	var all []*mutant
 	for i := range n {
-		all = append(all, &mutant{name: fmt.Sprint("mutant ", i), area: "leases", file: file, expr: ast.NewIdent("a")})
+		all = append(all, &mutant{name: fmt.Sprint("mutant ", i), area: &areas[0], file: file, node: ast.NewIdent("a")})
 		if i < caught {
 			all[i].caughtBy = "a test"
 		}
@@ -33,12 +33,13 @@ func TestReportFailsIfTheTestsAreTooWeak(t *testing.T) {
 		{"95 of 100", 95, func([]*mutant) {}, "<nil>"},
 		{"94 of 100", 94, func([]*mutant) {}, "less than 95%"},
 		{"94 of 98", 94, func(m []*mutant) { m[98].equivalent, m[99].equivalent = true, true }, "<nil>"},
+		{"one weak area", 99, func(m []*mutant) { m[0].area, m[99].area = &areas[1], &areas[1] }, "less than 90% of the mutants in " + areas[1].name},
 		{"caught equivalent mutant", 100, func(m []*mutant) { m[0].equivalent = true }, "remove it from equivalent.txt"},
-		{"surviving known bug", 99, func(m []*mutant) { m[99].area = "" }, "miss a known bug"},
+		{"surviving known bug", 99, func(m []*mutant) { m[99].area = nil }, "miss a known bug"},
 	} {
 		mutants := generated(100, tt.caught)
 		tt.change(mutants)
-		if err := report(io.Discard, mutants); !strings.Contains(fmt.Sprint(err), tt.want) {
+		if err := report(io.Discard, mutants, false); !strings.Contains(fmt.Sprint(err), tt.want) {
 			t.Errorf("%s: got %v, want %s", tt.name, err, tt.want)
 		}
 	}

@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"log"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 const simulator = "./internal/sim"
@@ -25,90 +28,108 @@ type search struct {
 	retry    time.Duration  // the CPU time for retrying each survivor
 	verbose  bool
 
-	passed map[*mutant][]*test // the tests that have passed with a mutant only in a group
+	slots chan struct{} // limits the number of running tests
 }
 
-// run tries the tests of the mutated packages, the simulator's scripted tests, and its seeds in both tiers.
+// stage is a part of one package's tests.
+type stage struct {
+	pkg, tags string
+	seeds     bool // whether these are the simulator's random seeds, or all other tests
+}
+
+// run tries the tests of the mutated packages, those that the areas list, and the simulator's seeds in both tiers.
 func (s *search) run() error {
-	s.passed = map[*mutant][]*test{}
-	var paths []string
-	for _, m := range s.remaining(false) {
-		paths = append(paths, m.file.path)
-	}
-	for _, pkg := range packagesOf(paths) {
-		if err := s.stage(pkg, "", false); err != nil {
-			return err
+	s.slots = make(chan struct{}, 2*runtime.GOMAXPROCS(0)) // many tests wait
+	var own, listed []string
+	for _, m := range s.mutants {
+		if !m.known() {
+			own, listed = append(own, m.pkg()), append(listed, m.area.testPackages()...)
 		}
 	}
-	if err := s.stage(simulator, "", false); err != nil {
-		return err
+	var stages []stage
+	for _, pkg := range slices.Concat(own, listed) {
+		if pkg != simulator && !slices.Contains(stages, stage{pkg: pkg}) {
+			stages = append(stages, stage{pkg: pkg})
+		}
 	}
-	for _, tags := range []string{"", "full"} {
-		if err := s.stage(simulator, tags, true); err != nil {
+	for _, st := range append(stages, stage{simulator, "", false}, stage{simulator, "", true}, stage{simulator, "full", true}) {
+		if err := s.runStage(st); err != nil {
 			return err
 		}
 	}
 	return s.retrySurvivors()
 }
 
-// remaining returns the known bugs or the generated mutants that no test has caught yet.
-func (s *search) remaining(known bool) []*mutant {
-	return slices.DeleteFunc(slices.Clone(s.mutants), func(m *mutant) bool { return m.caughtBy != "" || m.known() != known })
-}
-
 // candidates returns the known bugs and the generated mutants that a stage has to try.
-func (s *search) candidates(tags string, seeds bool) (known, generated []*mutant) {
-	if seeds {
-		known = s.remaining(true)
+func (s *search) candidates(st stage) (known, generated []*mutant) {
+	for _, m := range s.mutants {
+		switch {
+		case m.caughtBy != "":
+		case m.known():
+			if st.seeds {
+				known = append(known, m)
+			}
+		case st.tags != "" && (m.equivalent || !s.full):
+		case st.pkg == m.pkg() || slices.Contains(m.area.testPackages(), st.pkg):
+			generated = append(generated, m)
+		}
 	}
-	if tags == "" {
-		return known, s.remaining(false)
-	}
-	return known, slices.DeleteFunc(s.remaining(false), func(m *mutant) bool { return m.equivalent || !s.full })
+	return known, generated
 }
 
-// stage tries either the random seeds of a package or its other tests. Seeds are expensive, so each of those tests
-// is measured only when it is needed. The others are measured first and tried in the order of their cost.
-func (s *search) stage(pkg, tags string, seeds bool) error {
-	finished := func() bool {
-		known, generated := s.candidates(tags, seeds)
-		return len(known)+len(generated) == 0
+// runStage tries the tests of a stage. Seeds are expensive, so each of those tests is measured only when it is needed.
+// The others are measured first and tried in the order of their cost.
+func (s *search) runStage(st stage) error {
+	remaining := func() int {
+		known, generated := s.candidates(st)
+		return len(known) + len(generated)
 	}
-	if finished() || !s.packages.MatchString(packageLabel(pkg, tags)) {
+	label, before, began := packageLabel(st.pkg, st.tags), remaining(), time.Now()
+	if before == 0 || !s.packages.MatchString(label) {
 		return nil
 	}
-	tests, err := s.tests(pkg, tags)
+	tests, err := s.tests(st.pkg, st.tags)
 	if err != nil {
 		return err
 	}
 	tests = slices.DeleteFunc(tests, func(t *test) bool {
-		return !s.names.MatchString(t.name) || seeds != (pkg == simulator && strings.HasPrefix(t.name, "TestSeeds"))
+		return !s.names.MatchString(t.name) || st.seeds != (st.pkg == simulator && strings.HasPrefix(t.name, "TestSeeds"))
 	})
-	if !seeds {
-		for _, t := range tests {
-			if err := t.measure(); err != nil {
-				return err
-			}
+	if !st.seeds {
+		if err := each(tests, (*test).measure); err != nil {
+			return err
 		}
-		slices.SortStableFunc(tests, func(a, b *test) int { return cmp.Compare(a.cost, b.cost) })
+		slices.SortStableFunc(tests, byCost)
 	}
 	for _, t := range tests {
-		if finished() {
+		if remaining() == 0 {
 			break
 		}
-		if seeds {
+		if st.seeds {
 			if err := t.measure(); err != nil {
 				return err
 			}
 		}
-		known, generated := s.candidates(tags, seeds)
-		for _, group := range append(slices.Collect(slices.Chunk(known, 1)), generated) {
-			if err := s.try(t, group); err != nil {
-				return err
-			}
+		known, generated := s.candidates(st)
+		groups := append(slices.Collect(slices.Chunk(known, 1)), generated)
+		if err := each(groups, func(group []*mutant) error { return s.try(t, group) }); err != nil {
+			return err
 		}
 	}
+	log.Printf("%s caught %d of %d mutants in %v", label, before-remaining(), before, time.Since(began).Round(time.Second))
 	return nil
+}
+
+func byCost(a, b *test) int { return cmp.Compare(a.cost.cpu+a.cost.idle, b.cost.cpu+b.cost.idle) }
+
+// each calls f for several items at a time, and returns the first error.
+func each[T any](items []T, f func(T) error) error {
+	var g errgroup.Group
+	g.SetLimit(2 * runtime.GOMAXPROCS(0))
+	for _, item := range items {
+		g.Go(func() error { return f(item) })
+	}
+	return g.Wait()
 }
 
 // try finds the mutants in a group that a test catches.
@@ -117,7 +138,12 @@ func (s *search) try(t *test, group []*mutant) error {
 	if len(group) == 0 {
 		return nil
 	}
+	s.slots <- struct{}{}
 	r, err := t.run(group, t.limit())
+	if err == nil && r.failure != "" && len(group) == 1 && r.idle > 0 {
+		r, err = t.run(group, t.limit()) // a test that waits can also fail because the machine stalled
+	}
+	<-s.slots
 	if err != nil {
 		return err
 	}
@@ -127,35 +153,31 @@ func (s *search) try(t *test, group []*mutant) error {
 	for _, m := range group {
 		m.reached = true
 		if r.failure == "" && len(group) > 1 {
-			s.passed[m] = append(s.passed[m], t)
+			m.passedInGroup = append(m.passedInGroup, t)
 		}
 	}
-	switch {
+	switch half := len(group) / 2; {
 	case r.failure == "":
-	case len(group) == 1:
+	case half == 0:
 		group[0].caughtBy, group[0].failure = t.label, r.failure
-		log.Printf("caught %v", group[0])
 	default:
-		if err := s.try(t, group[:len(group)/2]); err != nil {
-			return err
-		}
-		return s.try(t, group[len(group)/2:])
+		return each([][]*mutant{group[:half], group[half:]}, func(part []*mutant) error { return s.try(t, part) })
 	}
 	return nil
 }
 
 // retrySurvivors runs each unexplained survivor alone, with the cheapest tests first.
 func (s *search) retrySurvivors() error {
-	for _, m := range s.remaining(false) {
+	return each(s.mutants, func(m *mutant) error {
 		budget := s.retry
-		for _, t := range slices.SortedStableFunc(slices.Values(s.passed[m]), func(a, b *test) int { return cmp.Compare(a.cost, b.cost) }) {
-			if budget -= t.cost; budget < 0 || m.equivalent || m.caughtBy != "" {
+		for _, t := range slices.SortedStableFunc(slices.Values(m.passedInGroup), byCost) {
+			if budget -= t.cost.cpu + t.cost.idle; budget < 0 || m.equivalent || m.caughtBy != "" {
 				break
 			}
 			if err := s.try(t, []*mutant{m}); err != nil {
 				return err
 			}
 		}
-	}
-	return nil
+		return nil
+	})
 }

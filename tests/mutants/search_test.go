@@ -1,7 +1,6 @@
 package main
 
 import (
-	"go/ast"
 	"io"
 	"log"
 	"os"
@@ -14,11 +13,32 @@ import (
 	"trine/tests/support/testtier"
 )
 
-// The simulator of a small module. The two mutants of Offset hide each other, and one mutant of Steps never returns.
+// The simulator of a small module. The two mutants of Offset hide each other, one mutant of Steps loops forever,
+// and one of Await blocks forever.
 const (
 	exampleSource = `package sim
 
+import "sync"
+
 const limit = 2 * 5
+
+var mu sync.Mutex
+
+func Await(err error) error {
+	mu.Lock()
+	defer mu.Unlock()
+	done := make(chan bool)
+	go close(done)
+	if !<-done && err != nil {
+		return err
+	}
+	if cap(done) > 0 {
+		panic("impossible")
+	}
+	return nil
+}
+
+func Mask(bits int) uint64 { return 1<<bits - 1 }
 
 func Quorum(votes, voters int, alone bool) bool {
 	return votes > voters/2 ||
@@ -42,7 +62,10 @@ func Live(stalled bool) bool { return !stalled }
 `
 	exampleTests = `package sim
 
-import "testing"
+import (
+	"io"
+	"testing"
+)
 
 func check(t *testing.T, ok bool) {
 	if !ok {
@@ -53,24 +76,11 @@ func check(t *testing.T, ok bool) {
 func TestQuorum(t *testing.T) { check(t, Quorum(2, 3, false) && !Quorum(0, 3, false)) }
 func TestOffset(t *testing.T) { check(t, Offset(5, 1) == 5) }
 func TestSteps(t *testing.T)  { check(t, Steps(3) == 3) }
+func TestAwait(t *testing.T)  { check(t, Await(io.EOF) == io.EOF) }
 func TestSafe(t *testing.T)   { check(t, !Safe(true)) }
 func TestSeeds(t *testing.T)  { check(t, !Live(true)) }
 `
 )
-
-// everySite returns the sites of all types for each operator in a file, as Gremlins would.
-func everySite(f *sourceFile) (sites []site) {
-	ast.Inspect(f.syntax, func(n ast.Node) bool {
-		if b, ok := n.(*ast.BinaryExpr); ok {
-			at := f.tokens.Position(b.OpPos)
-			for kind := range operators {
-				sites = append(sites, site{kind, at.Line, at.Column})
-			}
-		}
-		return true
-	})
-	return sites
-}
 
 func TestSearchNamesTheTestThatCatchesEachMutant(t *testing.T) {
 	testtier.Slow(t)
@@ -89,7 +99,7 @@ func TestSearchNamesTheTestThatCatchesEachMutant(t *testing.T) {
 	}
 	info, err := source.typeCheck([]string{path})
 	must(err)
-	mutants := mutantsAt(source.files[path], everySite(source.files[path]), info, "example")
+	mutants := mutantsOf(source.files[path], info, &area{name: "example"})
 	for _, bug := range []knownBug{{"unsafe", path, "Safe", "!lagging", "true"}, {"stalled", path, "Live", "!stalled", "true"}} {
 		m, err := bug.locate(source)
 		must(err)
@@ -111,6 +121,11 @@ func TestSearchNamesTheTestThatCatchesEachMutant(t *testing.T) {
 		"Steps: i {< to >=} n":                      "sim TestSteps",
 		"Steps: i {< to <=} n":                      "sim TestSteps",
 		"Steps: i {+ to -} 1":                       "sim TestSteps",
+		"Steps: {drop} steps++":                     "sim TestSteps",
+		"Await: {drop} go close(done)":              "sim TestAwait",
+		"Await: !<-done {&& to ||} err != nil":      "",
+		"Await: err {!= to ==} nil":                 "sim TestAwait",
+		"Await: {ignore error} err != nil":          "sim TestAwait",
 		"Untested: n {== to !=} limit*2":            "",
 		"known: unsafe":                             "", // only seeds count for a known bug
 		"known: stalled":                            "sim TestSeeds",

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"log"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,16 +20,17 @@ type test struct {
 	label  string // with its package and tier
 	binary string
 	dir    string
+	broker string // the trine binary with the mutants, if the test can start one
 
 	// measure sets these from a run without mutants.
-	cost    time.Duration
+	cost    usage
 	reaches map[int]bool
 }
 
 // result is the outcome of one run of a test.
 type result struct {
+	usage
 	failure string // empty if the test passed
-	cpu     time.Duration
 	reached map[int]bool
 }
 
@@ -37,7 +39,7 @@ type builder struct{ root, overlay, scratch string }
 
 // packageLabel returns a name such as "core/lease" or "sim (full)".
 func packageLabel(pkg, tags string) string {
-	label := strings.TrimPrefix(pkg, "./internal/")
+	label := strings.TrimPrefix(strings.TrimPrefix(pkg, "./"), "internal/")
 	if tags != "" {
 		label += " (" + tags + ")"
 	}
@@ -48,7 +50,7 @@ func packageLabel(pkg, tags string) string {
 func (b builder) tests(pkg, tags string) ([]*test, error) {
 	label := packageLabel(pkg, tags)
 	binary := filepath.Join(b.scratch, strings.ReplaceAll(label, "/", "-")+".test")
-	if _, err := goCommand(b.root, "test", "-c", "-vet=off", "-overlay", b.overlay, "-tags", tags, "-o", binary, pkg); err != nil {
+	if _, err := goCommand(b.root, "test", "-c", "-vet=off", "-ldflags=-w", "-overlay", b.overlay, "-tags", tags, "-o", binary, pkg); err != nil {
 		return nil, err
 	}
 	if _, err := os.Stat(binary); errors.Is(err, os.ErrNotExist) {
@@ -58,59 +60,77 @@ func (b builder) tests(pkg, tags string) ([]*test, error) {
 	if err != nil {
 		return nil, fmt.Errorf("failed to list the tests of %s: %w", pkg, err)
 	}
+	broker, err := b.broker(pkg)
+	if err != nil {
+		return nil, err
+	}
 	var tests []*test
 	for _, name := range strings.Fields(string(names)) {
-		tests = append(tests, &test{name: name, label: label + " " + name, binary: binary, dir: filepath.Join(b.root, pkg)})
+		tests = append(tests, &test{name: name, label: label + " " + name, binary: binary, dir: filepath.Join(b.root, pkg), broker: broker})
 	}
 	return tests, nil
 }
 
-// measure runs the test without mutants, to learn its cost and the mutants that would make a difference to it.
-func (t *test) measure() error {
-	r, err := t.run(nil, time.Hour)
-	if err != nil {
-		return err
+// broker builds the trine binary with the mutants and returns its path, if a package's tests start brokers.
+func (b builder) broker(pkg string) (string, error) {
+	imports, err := goCommand(b.root, "list", "-f", "{{.TestImports}} {{.XTestImports}}", pkg)
+	if err != nil || !strings.Contains(imports, "trine/tests/support/nodes") {
+		return "", err
 	}
-	if r.failure != "" {
-		return fmt.Errorf("%s fails without any mutant: %s", t.label, r.failure)
-	}
-	t.cost, t.reaches = r.cpu, r.reached
-	return nil
+	binary := filepath.Join(b.scratch, "trine")
+	_, err = goCommand(b.root, "build", "-buildvcs=false", "-ldflags=-w", "-overlay", b.overlay, "-o", binary, "./cmd/trine")
+	return binary, err
 }
 
-// limit returns the CPU time after which a run counts as an endless loop. Unlike elapsed time, CPU time hardly
-// depends on the load of the machine.
-func (t *test) limit() time.Duration { return 5*t.cost + 2*time.Second }
+// measure runs the test without mutants, to learn its cost and the mutants that would make a difference to it. A test
+// that fails then, for example because it counts the allocations of the switches, catches nothing.
+func (t *test) measure() error {
+	r, err := t.run(nil, usage{cpu: time.Hour, idle: 10 * time.Minute})
+	if r.failure != "" {
+		log.Printf("warning: omitting %s, which fails without any mutant: %s", t.label, r.failure)
+		return nil
+	}
+	t.cost, t.reaches = r.usage, r.reached
+	return err
+}
 
-// run runs the test with some mutants enabled, with a limit on its CPU time and 8 GiB of memory.
-func (t *test) run(mutants []*mutant, limit time.Duration) (result, error) {
+// limit returns the times after which a run counts as an endless loop or a deadlock.
+func (t *test) limit() usage {
+	return usage{cpu: 5*t.cost.cpu + 500*time.Millisecond, idle: 3*t.cost.idle + time.Second}
+}
+
+// run runs the test with some mutants enabled, with limits on its time and 8 GiB of memory.
+func (t *test) run(mutants []*mutant, limit usage) (result, error) {
 	var enabled []string
 	for _, m := range mutants {
 		enabled = append(enabled, strconv.Itoa(m.index))
 	}
-	reached := t.binary + ".reached"
+	scratch, err := os.MkdirTemp("", "m") // a short name, because tests create sockets in it
+	if err != nil {
+		return result{}, err
+	}
+	defer os.RemoveAll(scratch)
+	reached := filepath.Join(scratch, "reached")
 	if err := os.WriteFile(reached, nil, 0o600); err != nil {
 		return result{}, err
 	}
-	limit = limit.Truncate(time.Second)
-	script := fmt.Sprintf(`ulimit -t %.0f; ulimit -d 8388608; exec "$@"`, limit.Seconds())
-	cmd := exec.Command("sh", "-c", script, "sh", t.binary, "-test.run", "^"+t.name+"$", "-test.failfast")
-	cmd.Dir = t.dir
+	cmd := exec.Command("sh", "-c", `ulimit -d 8388608; exec "$@"`, "sh", t.binary, "-test.run", "^"+t.name+"$", "-test.failfast")
+	var output strings.Builder
+	cmd.Dir, cmd.Stdout, cmd.Stderr = t.dir, &output, &output
 	// The simulator's variables would select other seeds than those of CI.
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "SIM_") })
-	cmd.Env = append(cmd.Env, "MUTANTS_ENABLED="+strings.Join(enabled, " "), "MUTANTS_REACHED="+reached,
-		"GOMAXPROCS=1", "GOGC=400", "RAPID_SEED=1", "RAPID_NOFAILFILE=true", "RAPID_SHRINKTIME=0s")
-	output, err := cmd.CombinedOutput()
-	if cmd.ProcessState == nil {
-		return result{}, err
-	}
-	r := result{cpu: cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), reached: map[int]bool{}}
+	cmd.Env = append(cmd.Env, "MUTANTS_ENABLED="+strings.Join(enabled, " "), "MUTANTS_REACHED="+reached, "TMPDIR="+scratch,
+		"TRINE_TEST_BINARY="+t.broker, "GOMAXPROCS=1", "GOGC=400", "RAPID_SEED=1", "RAPID_NOFAILFILE=true", "RAPID_SHRINKTIME=0s")
+	r := result{reached: map[int]bool{}}
+	r.usage, r.failure, err = supervise(cmd, limit)
 	switch {
-	case err == nil:
+	case cmd.ProcessState == nil:
+		return result{}, err
+	case cmd.ProcessState.Success():
+		r.failure = ""
+	case r.failure != "":
 	case cmd.ProcessState.Exited():
-		r.failure = summarize(string(output))
-	case r.cpu > limit/2: // the kernel enforces the limit by samples, which are inexact under load
-		r.failure = fmt.Sprintf("exceeded %v of CPU time", limit)
+		r.failure = summarize(output.String())
 	default:
 		return result{}, fmt.Errorf("%s was interrupted after %v of CPU time: %w", t.label, r.cpu, err)
 	}

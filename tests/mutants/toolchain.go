@@ -53,7 +53,7 @@ func (t *tree) typeCheck(paths []string) (*types.Info, error) {
 	config := types.Config{Importer: importer.ForCompiler(t.set, "gc", func(path string) (io.ReadCloser, error) {
 		return os.Open(exports[path])
 	})}
-	info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}}
+	info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}, Uses: map[*ast.Ident]types.Object{}}
 	for line := range strings.Lines(listing) { // dependencies come first
 		fields := strings.Split(strings.TrimSuffix(line, "\n"), " ")
 		exports[fields[0]] = fields[1]

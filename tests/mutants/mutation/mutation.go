@@ -1,6 +1,6 @@
 // Package mutation contains the switches that tests/mutants compiles into a copy of the source.
 //
-// Each function replaces an operator. It returns the original result unless the mutant with the given number is
+// Each function replaces an operator or guards a statement. It returns the original result unless the mutant with the given number is
 // enabled. The environment variable MUTANTS_ENABLED lists the enabled numbers. If MUTANTS_REACHED names a file, the
 // number of each mutant that has or would have made a difference is appended to it.
 package mutation
@@ -14,7 +14,7 @@ import (
 )
 
 // Max is the number of mutants that a binary can contain.
-const Max = 1 << 14
+const Max = 1 << 16
 
 var (
 	enabled [Max]bool
@@ -66,6 +66,9 @@ func ReplaceFunc[F any](n int, original, mutated F) F {
 	return original
 }
 
+// Keep reports whether to execute a statement.
+func Keep(n int) bool { return !active(n) }
+
 // Negate negates a comparison.
 func Negate(n int, result bool) bool { return result != active(n) }
 
@@ -98,7 +101,7 @@ func Or(n int, a bool, b func() bool) bool {
 }
 
 type integer interface {
-	~int | ~int8 | ~int16 | ~int32 | ~int64 | ~uint | ~uint8 | ~uint16 | ~uint32 | ~uint64
+	~int | ~int8 | ~int16 | ~int32 | ~int64 | ~uint | ~uint8 | ~uint16 | ~uint32 | ~uint64 | ~uintptr
 }
 
 type number interface{ integer | ~float32 | ~float64 }

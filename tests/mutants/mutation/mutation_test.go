@@ -11,6 +11,7 @@ func TestSwitchesReplaceTheirOperators(t *testing.T) {
 			p, q := a > 2, func() bool { return b > 2 }
 			for name, results := range map[string][4]any{
 				"Replace":        {Replace(off, p, q()), p, Replace(on, p, q()), q()},
+				"Keep":           {Keep(off), true, Keep(on), false},
 				"Negate":         {Negate(off, p), p, Negate(on, p), !p},
 				"Less":           {Less(off, a, b), a < b, Less(on, a, b), a <= b},
 				"LessOrEqual":    {LessOrEqual(off, a, b), a <= b, LessOrEqual(on, a, b), a < b},
