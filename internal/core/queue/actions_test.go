@@ -2,6 +2,7 @@ package queue
 
 import (
 	"errors"
+	"maps"
 	"slices"
 
 	"pgregory.net/rapid"
@@ -62,7 +63,7 @@ func (w *world) reattach(t *rapid.T, c *client, held []core.OffsetRange) {
 // held gives what a client's node lists when it attaches it again.
 func (nd *node) held(c *client) []core.OffsetRange {
 	var s ranges
-	for o := range c.holds {
+	for _, o := range slices.Sorted(maps.Keys(c.holds)) {
 		s.add(o, o)
 	}
 	for _, u := range nd.unconfirmed {

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"maps"
 	"slices"
 
 	"trine/internal/core"
@@ -297,7 +298,7 @@ func (l *leader) retrySoon() {
 func (l *leader) purgeForwards(q *Queue) int64 {
 	all := l.waiting
 	l.waiting = ranges{}
-	for o := range l.routing {
+	for _, o := range slices.Sorted(maps.Keys(l.routing)) {
 		if q.set.ForwardRetry || all.has(o) {
 			l.endAttempt(o)
 			all.add(o, o)

@@ -94,6 +94,7 @@ type world struct {
 	lost    bool // a proposal waits to be made again
 	active  *client
 	returns int64 // the last TrackedMessage.Order
+	observe func(*world)
 }
 
 func (w *world) q() *Queue { return w.copies[w.leader] }
@@ -334,6 +335,7 @@ func (w *world) turn(t *rapid.T) {
 		w.index++
 		w.log = append(w.log, core.Entry{Index: w.index, Kind: core.EntryQueue, Base: w.next, Data: w.out.Propose})
 	}
+	w.observe(w)
 	w.compare(t)
 }
 

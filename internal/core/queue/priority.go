@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"maps"
 	"slices"
 
 	"trine/internal/core"
@@ -70,9 +71,11 @@ func (q *Queue) returnsLane() int {
 func (l *leader) fillLanes(q *Queue, open *ranges) {
 	s := &q.state
 	l.lanes, l.top, l.ready, l.bytes, l.returnOrder = nil, 0, 0, 0, due{}
-	for o := range l.tracked {
-		if q.set.TrackReturns && open.remove(o, o) == 1 {
-			l.enterOne(q, o, s.spans.bytes(o, o))
+	if q.set.TrackReturns {
+		for _, o := range slices.Sorted(maps.Keys(l.tracked)) {
+			if open.remove(o, o) == 1 {
+				l.enterOne(q, o, s.spans.bytes(o, o))
+			}
 		}
 	}
 	for _, r := range s.raised {

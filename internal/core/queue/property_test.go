@@ -1,6 +1,8 @@
 package queue
 
 import (
+	"maps"
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -28,7 +30,7 @@ func (w *world) finish(t *rapid.T) {
 		w.now.Wall += 100
 		w.turn(t)
 		w.commitAll(t)
-		for o := range w.routing {
+		for _, o := range slices.Sorted(maps.Keys(w.routing)) {
 			w.q().Forwarded(o, nil, core.ClusterVersion)
 			delete(w.routing, o)
 			w.msgs[o].place = atDecided
@@ -52,60 +54,63 @@ func (w *world) finish(t *rapid.T) {
 }
 
 func TestNothingIsLostNorSettledTwice(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		w := &world{now: core.Now{Mono: core.Second, Wall: 1000}, routing: map[core.Offset]bool{}}
-		w.set = core.QueueSettings{TTLMs: -1, DeliveryLimit: -1, DropHead: true,
-			Priorities: rapid.SampledFrom([]uint8{0, 2}).Draw(t, "priorities")}
-		if rapid.IntRange(0, 3).Draw(t, "limits") == 0 {
-			w.set.TTLMs = rapid.SampledFrom([]int64{-1, 50}).Draw(t, "ttl")
-			w.set.LengthMax = rapid.SampledFrom([]int64{0, 5}).Draw(t, "length")
-			w.set.DeliveryLimit = rapid.SampledFrom([]int32{-1, 1}).Draw(t, "deliveries")
+	rapid.Check(t, func(t *rapid.T) { playModel(t, func(*world) {}) })
+}
+
+// playModel compares a queue with the model during random actions. It calls observe after each turn.
+func playModel(t *rapid.T, observe func(*world)) {
+	w := &world{now: core.Now{Mono: core.Second, Wall: 1000}, routing: map[core.Offset]bool{}, observe: observe}
+	w.set = core.QueueSettings{TTLMs: -1, DeliveryLimit: -1, DropHead: true,
+		Priorities: rapid.SampledFrom([]uint8{0, 2}).Draw(t, "priorities")}
+	if rapid.IntRange(0, 3).Draw(t, "limits") == 0 {
+		w.set.TTLMs = rapid.SampledFrom([]int64{-1, 50}).Draw(t, "ttl")
+		w.set.LengthMax = rapid.SampledFrom([]int64{0, 5}).Draw(t, "length")
+		w.set.DeliveryLimit = rapid.SampledFrom([]int32{-1, 1}).Draw(t, "deliveries")
+	}
+	if rapid.IntRange(0, 3).Draw(t, "others") == 0 {
+		w.set.TTLMs, w.set.LengthMax = -1, 0
+		w.set.SingleActive = rapid.Bool().Draw(t, "single")
+		w.set.ReturnToBack = rapid.Bool().Draw(t, "back")
+	}
+	if rapid.Bool().Draw(t, "forwards") {
+		w.set.ForwardTo = []byte("elsewhere")
+		w.set.ForwardRetry = rapid.Bool().Draw(t, "retries")
+	}
+	w.copies = []*Queue{New(w.set), New(w.set), New(w.set)}
+	w.q().Lead(w.now)
+	w.nodes = []*node{{incarnation: 1}, {incarnation: 2}}
+	if !w.set.ReturnToBack && rapid.Bool().Draw(t, "upgraded") {
+		w.upgrade(t)
+	}
+	step := func(do func(*rapid.T)) func(*rapid.T) {
+		return func(t *rapid.T) {
+			do(t)
+			w.turn(t)
 		}
-		if rapid.IntRange(0, 3).Draw(t, "others") == 0 {
-			w.set.TTLMs, w.set.LengthMax = -1, 0
-			w.set.SingleActive = rapid.Bool().Draw(t, "single")
-			w.set.ReturnToBack = rapid.Bool().Draw(t, "back")
-		}
-		if rapid.Bool().Draw(t, "forwards") {
-			w.set.ForwardTo = []byte("elsewhere")
-			w.set.ForwardRetry = rapid.Bool().Draw(t, "retries")
-		}
-		w.copies = []*Queue{New(w.set), New(w.set), New(w.set)}
-		w.q().Lead(w.now)
-		w.nodes = []*node{{incarnation: 1}, {incarnation: 2}}
-		if !w.set.ReturnToBack && rapid.Bool().Draw(t, "upgraded") {
-			w.upgrade(t)
-		}
-		step := func(do func(*rapid.T)) func(*rapid.T) {
-			return func(t *rapid.T) {
-				do(t)
-				w.turn(t)
-			}
-		}
-		t.Repeat(map[string]func(*rapid.T){
-			"append":    step(w.append),
-			"attach":    step(w.attach),
-			"settle":    step(w.settle),
-			"settle2":   step(w.settle),
-			"detach":    step(w.detach),
-			"credit":    step(w.credit),
-			"commit":    step(func(t *rapid.T) { w.commit(t, rapid.IntRange(0, len(w.log)).Draw(t, "n")) }),
-			"commitAll": step(w.commitAll),
-			"lose":      step(w.lose),
-			"takeover":  step(w.takeover),
-			"upgrade":   step(w.upgrade),
-			"relink":    step(w.relink),
-			"die":       step(w.die),
-			"outcast":   step(w.outcast),
-			"forwarded": step(w.forwarded),
-			"rest":      step(func(*rapid.T) { w.copies[0].Rest(); w.q().Rest() }),
-			"wait": step(func(t *rapid.T) {
-				d := rapid.IntRange(1, 40).Draw(t, "ms")
-				w.now.Mono += core.Time(d) * core.Millisecond
-				w.now.Wall += core.Stamp(d)
-			}),
-			"": w.check,
-		})
-		w.finish(t)
+	}
+	t.Repeat(map[string]func(*rapid.T){
+		"append":    step(w.append),
+		"attach":    step(w.attach),
+		"settle":    step(w.settle),
+		"settle2":   step(w.settle),
+		"detach":    step(w.detach),
+		"credit":    step(w.credit),
+		"commit":    step(func(t *rapid.T) { w.commit(t, rapid.IntRange(0, len(w.log)).Draw(t, "n")) }),
+		"commitAll": step(w.commitAll),
+		"lose":      step(w.lose),
+		"takeover":  step(w.takeover),
+		"upgrade":   step(w.upgrade),
+		"relink":    step(w.relink),
+		"die":       step(w.die),
+		"outcast":   step(w.outcast),
+		"forwarded": step(w.forwarded),
+		"rest":      step(func(*rapid.T) { w.copies[0].Rest(); w.q().Rest() }),
+		"wait": step(func(t *rapid.T) {
+			d := rapid.IntRange(1, 40).Draw(t, "ms")
+			w.now.Mono += core.Time(d) * core.Millisecond
+			w.now.Wall += core.Stamp(d)
+		}),
+		"": w.check,
 	})
+	w.finish(t)
 }

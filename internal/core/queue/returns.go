@@ -28,7 +28,8 @@ type tracking struct {
 // resumeTracking initializes a new leader from the facts. It removes the messages that are not due from open.
 func (l *leader) resumeTracking(s *state, open *ranges, now core.Now) {
 	l.tracked = maps.Clone(s.tracked)
-	for o, t := range l.tracked {
+	for _, o := range slices.Sorted(maps.Keys(l.tracked)) {
+		t := l.tracked[o]
 		l.lastOrder = max(l.lastOrder, t.Order)
 		l.annotationBytes += len(t.Annotations)
 		if t.NotBefore > max(now.Wall, 0) && open.remove(o, o) == 1 {
