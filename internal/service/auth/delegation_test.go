@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strconv"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -58,6 +59,28 @@ func TestDecisionIsPendingUntilTheBackendAnswers(t *testing.T) {
 		d.allow, d.err = false, nil
 		if err := readQueue(p.Blocking(t.Context()), "other"); DenialIn(err) == nil {
 			t.Errorf("after the backend has recovered, got %v, want its denial", err)
+		}
+	})
+}
+
+// Callbacks of different event loops check the permissions of one connection concurrently. The race detector reports
+// any access to the connection's decisions that lacks the lock.
+func TestConcurrentChecksOfOneClientShareTheirDecisions(t *testing.T) {
+	withDecider(t, time.Minute, func(t *testing.T, d *fakeDecider, newClient func() Principal) {
+		const queues = 8
+		p := newClient().Blocking(t.Context())
+		var loops sync.WaitGroup
+		for range 4 {
+			loops.Go(func() {
+				for i := range queues {
+					if err := readQueue(p, strconv.Itoa(i)); err != nil {
+						t.Error(err)
+					}
+				}
+			})
+		}
+		if loops.Wait(); len(d.calls) != queues {
+			t.Errorf("got %d calls, want %d", len(d.calls), queues)
 		}
 	})
 }

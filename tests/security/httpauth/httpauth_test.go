@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/url"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -42,9 +43,10 @@ func TestHTTPBackend(t *testing.T) {
 	for _, path := range []string{"user", "vhost", "resource", "topic"} {
 		settings += fmt.Sprintf(",auth_http.%s_path=%s/%[1]s", path, s.url)
 	}
+	audit := filepath.Join(t.TempDir(), "audit.jsonl")
 	servers := nodes.NewServers(t, []string{s.host}, func(n *launch.Node) []string {
 		n.Enable = []string{"mqtt", "stomp"}
-		return []string{"--amqp-settings", settings}
+		return []string{"--amqp-settings", settings, "--audit-stream", "--audit-file", audit}
 	})
 	servers.Start(t, timeout)
 	check(t, nodes.API(s.host, "PUT", "guest:guest", "vhosts/secret", nil, nil))
@@ -63,6 +65,13 @@ func TestHTTPBackend(t *testing.T) {
 	if log := servers.Nodes[0].Output(); strings.Contains(log, password) || !strings.Contains(log, "authorization backend is unavailable") {
 		t.Error("the log must report the failure of the service, and contain no password")
 	}
+	poller.Until(t, "the audit log names a user of the backend", func() bool {
+		records := string(nodes.Must(os.ReadFile(audit))(t))
+		if strings.Contains(records, password) {
+			t.Fatal("the audit log contains a password")
+		}
+		return strings.Contains(records, "carol")
+	})
 }
 
 func deadline(t *testing.T) context.Context {
