@@ -4,7 +4,7 @@ export CGO_ENABLED = 0
 
 COMPILE = -trimpath -gcflags=all=-dwarf=false
 # Tests, and the programs that they build, use the flags of `make build`, so that each package is compiled only once.
-test test-full lint-go mutants: export GOFLAGS := $(GOFLAGS) $(COMPILE)
+test test-full lint-go mutants release-check sim drill suites: export GOFLAGS := $(GOFLAGS) $(COMPILE)
 
 # Property tests repeat the same cases. RAPID_SEED=0 draws new ones.
 export RAPID_SEED ?= 1
@@ -18,7 +18,7 @@ VERSION ?= $(shell sed -n 's/^const release = "\(.*\)"$$/\1/p' cmd/trine/version
 SOURCE = -X main.version=$(VERSION) -X main.commit=$(shell git rev-parse HEAD 2>/dev/null) \
 	-X main.date=$(shell git log -1 --format=%cI 2>/dev/null)
 
-.PHONY: install dist build test test-full race lint lint-go fuzz sim mutants drill drill-short soak suites bench scale calm year
+.PHONY: install dist build release-check test test-full race lint lint-go fuzz sim mutants drill drill-short soak suites bench scale calm year
 build: ## build the static binary bin/trine
 	$(GO) build $(COMPILE) -ldflags '-w $(SOURCE)' -o bin/trine ./cmd/trine
 
@@ -51,34 +51,22 @@ lint-go: ## check only the Go sources
 fuzz: ## run each fuzz target for a minute
 	./tests/fuzz 60s
 
-sim: ## run the simulator with 10,000 seeds
-	SIM_SEEDS=10000 $(GO) test -tags full -timeout 0 -run 'Seeds|TransactionsAreRead' ./internal/sim
+release-check: ## run and record all checks of a release, as root; PARTS selects parts or groups, and PARTS=-list lists them
+	$(GO) build -o bin/releasecheck ./tests/releasecheck
+	bin/releasecheck $(PARTS)
+
+sim drill suites: ## run that group of release-check on the work tree, without recording the results
+	$(GO) build -o bin/releasecheck ./tests/releasecheck
+	bin/releasecheck -try $@
 
 mutants: ## check that the tests catch planted bugs; MUTANTS passes options, and MUTANTS=-h lists them
 	$(GO) run ./tests/mutants $(MUTANTS)
-
-drill: build ## run every fault drill and upgrade from every earlier release (about an hour)
-	bin/trine drill run --all --runs 20
-	bin/trine drill site-loss
-	UPGRADES=all $(GO) test -tags full -count=1 -run Upgraded ./internal/drill
 
 drill-short: ## run only the drills of test-full
 	$(GO) test -tags full -count=1 ./internal/drill
 
 soak: build ## run all protocols under random faults, as root; SEED and DURATION (default 10m) are optional
 	bin/trine drill soak $(if $(SEED),--seed $(SEED)) $(if $(DURATION),--duration $(DURATION))
-
-suites: ## run all AMQP 1.0 and stream clients, both test matrices, and public test suites; tests/suites/run describes the options
-	./tests/install --long
-	$(GO) test -tags full,long -count=1 -timeout 30m ./tests/protocol/rabbitmqclients
-	TRINE_TEST_TIERED=1 $(GO) test -tags full,long -p 1 -count=1 -timeout 30m ./tests/protocol/clients ./tests/protocol/rabbitmqclients
-	$(GO) test -tags full,long -count=1 -timeout 30m -run AllCopies ./tests/failure/copies
-	$(GO) test -tags full,long -count=1 -timeout 60m -run AllDisturbances ./tests/failure/connected
-	$(GO) test -tags full,long -count=1 -timeout 30m ./tests/failure/tieredstorage ./tests/operation/helm
-	ARCHIVES=all $(GO) test -tags full -count=1 -timeout 30m ./tests/released
-	$(GO) test -tags full,long -count=1 -timeout 60m ./tests/protocol/sizes
-	$(GO) test -tags full,long -count=1 -timeout 30m -v -run AtScale ./tests/failure/mqttfaults
-	./tests/suites/run
 
 bench: build ## run the benchmarks
 	./bench/run
