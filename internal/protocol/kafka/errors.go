@@ -69,6 +69,14 @@ func produceCode(err error, fewer bool) int16 {
 	return dataCode(err, 0)
 }
 
+// storageCode replaces KAFKA_STORAGE_ERROR with a retriable code for clients that do not know it, and would give up.
+func storageCode(code int16, known bool) int16 {
+	if code == errcode.KafkaStorageError && !known {
+		return errcode.NotLeaderForPartition
+	}
+	return code
+}
+
 // adminCode gives the code for an error about a topic as a whole.
 func adminCode(err error) int16 {
 	switch core.KindOf(err) {

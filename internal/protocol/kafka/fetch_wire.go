@@ -144,7 +144,7 @@ func (f *fetching) appendPart(w *wire.Writer, p *fetched, put func(*core.Lent, [
 		committed, stable, start = -1, -1, -1
 	}
 	w.Int32(p.Index)
-	w.Int16(p.code)
+	w.Int16(storageCode(p.code, v >= 6))
 	w.Int64(int64(committed))
 	if v >= 4 {
 		w.Int64(int64(stable))

@@ -21,8 +21,6 @@ func refusal(q kmsg.Request, code int16) kmsg.Response {
 			r.ErrorCode = code
 		}
 		return r
-	case *kmsg.OffsetFetchRequest:
-		return offsetFetchRefusal(q, code)
 	case *kmsg.DescribeGroupsRequest:
 		r := answerTo[*kmsg.DescribeGroupsResponse](q)
 		for _, name := range q.Groups {
@@ -52,7 +50,7 @@ func refusal(q kmsg.Request, code int16) kmsg.Response {
 		}
 		return r
 	case *kmsg.SyncGroupRequest, *kmsg.LeaveGroupRequest, *kmsg.ListGroupsRequest, *kmsg.OffsetDeleteRequest,
-		*kmsg.OffsetCommitRequest, *kmsg.TxnOffsetCommitRequest:
+		*kmsg.OffsetFetchRequest, *kmsg.OffsetCommitRequest, *kmsg.TxnOffsetCommitRequest:
 		return acl.Refuse(q, code)
 	case *kmsg.ShareGroupHeartbeatRequest:
 		r := answerTo[*kmsg.ShareGroupHeartbeatResponse](q)
@@ -77,26 +75,4 @@ func refusal(q kmsg.Request, code int16) kmsg.Response {
 	}
 	core.Assert(false, "unexpected group request type %T", q)
 	return nil
-}
-
-func offsetFetchRefusal(q *kmsg.OffsetFetchRequest, code int16) kmsg.Response {
-	r := answerTo[*kmsg.OffsetFetchResponse](q)
-	r.ErrorCode = code
-	for i := range q.Topics {
-		t := kmsg.NewOffsetFetchResponseTopic()
-		t.Topic = q.Topics[i].Topic
-		for _, n := range q.Topics[i].Partitions {
-			p := kmsg.NewOffsetFetchResponseTopicPartition()
-			p.Partition, p.Offset, p.LeaderEpoch, p.Metadata, p.ErrorCode = n, -1, -1, kmsg.StringPtr(""),
-				code
-			t.Partitions = append(t.Partitions, p)
-		}
-		r.Topics = append(r.Topics, t)
-	}
-	for i := range q.Groups {
-		g := kmsg.NewOffsetFetchResponseGroup()
-		g.Group, g.ErrorCode = q.Groups[i].Group, code
-		r.Groups = append(r.Groups, g)
-	}
-	return r
 }

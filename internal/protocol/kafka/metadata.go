@@ -184,9 +184,6 @@ func (c *Conn) metadataAnswer(q *kmsg.MetadataRequest, all bool, unsure error,
 		default:
 			t.ErrorCode = errcode.UnknownTopicOrPartition
 		}
-		if t.Topic == nil && q.Version < 12 {
-			t.Topic = new(string)
-		}
 		a.Topics = append(a.Topics, t)
 	}
 	return a

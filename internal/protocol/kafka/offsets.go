@@ -15,8 +15,11 @@ const (
 	timeMax           = -3
 	timeEarliestLocal = -4
 	timeLatestTiered  = -5
-	timePendingUpload = -6 // from version 11 on
+	timePendingUpload = -6
 )
+
+// timesSince has the first version of ListOffsets that accepts each of the later additions.
+var timesSince = map[int64]int16{timeMax: 7, timeEarliestLocal: 8, timeLatestTiered: 9, timePendingUpload: 11}
 
 func (c *Conn) listOffsets(r *request, q *kmsg.ListOffsetsRequest) {
 	a := answerTo[*kmsg.ListOffsetsResponse](q)
@@ -45,8 +48,8 @@ func (c *Conn) listOffsets(r *request, q *kmsg.ListOffsetsRequest) {
 					continue
 				}
 				find, ok := findAt(asked.Timestamp, q.IsolationLevel == 1)
-				if !ok || asked.Timestamp == timePendingUpload && q.Version < 11 {
-					p.ErrorCode = errcode.InvalidRequest
+				if !ok || q.Version < timesSince[asked.Timestamp] {
+					p.ErrorCode = errcode.UnsupportedVersion
 					continue
 				}
 				find.Stream, find.Here, find.IfEpoch = s.ID, true, core.Epoch(max(asked.CurrentLeaderEpoch, 0))

@@ -141,7 +141,7 @@ func (p *producing) AppendTo(b []byte) []byte {
 
 func (p *producing) appendPart(w *wire.Writer, part *produced, v int16) {
 	w.Int32(part.index)
-	w.Int16(part.code)
+	w.Int16(storageCode(part.code, v >= 4))
 	w.Int64(int64(part.base))
 	if v >= 2 {
 		w.Int64(int64(part.stamp))

@@ -84,9 +84,7 @@ func (c *Conn) replyReferred(r *request, q *kmsg.MetadataRequest, a *kmsg.Metada
 	for i := range a.Topics { // the ID of a topic that only the primary knows has passed the permission check
 		if t := &a.Topics[i]; len(q.Topics) > 0 && t.Topic != nil && c.denies(auth.Describe, *t.Topic, nil) {
 			denied := kmsg.NewMetadataResponseTopic()
-			if denied.ErrorCode, denied.TopicID = errcode.TopicAuthorizationFailed, t.TopicID; q.Version < 12 {
-				denied.Topic = new(string)
-			}
+			denied.ErrorCode, denied.TopicID = errcode.TopicAuthorizationFailed, t.TopicID
 			*t = denied
 		}
 	}

@@ -240,3 +240,26 @@ func (a *Asker) describesConsumers(q *kmsg.ConsumerGroupDescribeRequest) amend {
 		}
 	}
 }
+
+// refuseFetch also puts the code in each partition, because version 1 has no code for the whole response.
+func refuseFetch(q *kmsg.OffsetFetchRequest, code int16) kmsg.Response {
+	r := q.ResponseKind().(*kmsg.OffsetFetchResponse)
+	r.ErrorCode = code
+	for i := range q.Topics {
+		t := kmsg.NewOffsetFetchResponseTopic()
+		t.Topic = q.Topics[i].Topic
+		for _, n := range q.Topics[i].Partitions {
+			p := kmsg.NewOffsetFetchResponseTopicPartition()
+			p.Partition, p.Offset, p.LeaderEpoch, p.Metadata, p.ErrorCode = n, -1, -1, kmsg.StringPtr(""),
+				code
+			t.Partitions = append(t.Partitions, p)
+		}
+		r.Topics = append(r.Topics, t)
+	}
+	for i := range q.Groups {
+		g := kmsg.NewOffsetFetchResponseGroup()
+		g.Group, g.ErrorCode = q.Groups[i].Group, code
+		r.Groups = append(r.Groups, g)
+	}
+	return r
+}

@@ -150,6 +150,10 @@ func Refuse(q kmsg.Request, code int16) kmsg.Response {
 		}
 	case *kmsg.OffsetCommitRequest:
 		r.(*kmsg.OffsetCommitResponse).Topics = refuseCommits(q.Topics, code)
+	case *kmsg.OffsetFetchRequest:
+		return refuseFetch(q, code)
+	case *kmsg.ElectLeadersRequest:
+		return refuseElections(q, code)
 	case *kmsg.AlterClientQuotasRequest:
 		a := r.(*kmsg.AlterClientQuotasResponse)
 		for i := range q.Entries {
@@ -177,6 +181,20 @@ func Refuse(q kmsg.Request, code int16) kmsg.Response {
 		if m := v.FieldByName("ErrorMessage"); m.IsValid() {
 			m.Set(reflect.ValueOf(&text))
 		}
+	}
+	return r
+}
+
+// refuseElections also puts the code in each partition, because version 0 has no code for the whole response.
+func refuseElections(q *kmsg.ElectLeadersRequest, code int16) kmsg.Response {
+	r := q.ResponseKind().(*kmsg.ElectLeadersResponse)
+	r.ErrorCode = code
+	for _, t := range q.Topics {
+		refused := kmsg.ElectLeadersResponseTopic{Topic: t.Topic}
+		for _, n := range t.Partitions {
+			refused.Partitions = append(refused.Partitions, kmsg.ElectLeadersResponseTopicPartition{Partition: n, ErrorCode: code})
+		}
+		r.Topics = append(r.Topics, refused)
 	}
 	return r
 }

@@ -63,9 +63,6 @@ func (a *Asker) metadata(q *kmsg.MetadataRequest) amend {
 	}) {
 		r := kmsg.NewMetadataResponseTopic()
 		r.ErrorCode, r.Topic, r.TopicID = errcode.TopicAuthorizationFailed, t.Topic, t.TopicID
-		if t.Topic == nil && q.Version < 12 {
-			r.Topic = new(string)
-		}
 		denied = append(denied, r)
 	}
 	none := !all && len(q.Topics) == 0
