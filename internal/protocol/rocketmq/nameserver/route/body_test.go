@@ -72,6 +72,24 @@ func request(body []byte, more ...string) *wire.Command {
 	return c
 }
 
+func TestCompressedRegistrationHasMappingsFromRelease5On(t *testing.T) {
+	const release500 = 413
+	text := func(b []byte, s string) []byte { return append(binary.BigEndian.AppendUint32(b, uint32(len(s))), s...) }
+	plain := text(binary.BigEndian.AppendUint32(text(nil, "{}"), 0), "[]") // the data version, no topics and no filter servers
+	plain = text(binary.BigEndian.AppendUint32(plain, 1), `{"topic":"T"}`)
+	var b bytes.Buffer
+	z := zlib.NewWriter(&b)
+	_, _ = z.Write(plain)
+	z.Close()
+	for version := range 2 * wire.ProtocolVersion {
+		c := request(b.Bytes(), "compressed", "true")
+		c.Version = version
+		if r, err := Read(c); err != nil || (r.Mappings["T"] != nil) != (version >= release500) {
+			t.Fatalf("version %d: got %+v and error %v", version, r, err)
+		}
+	}
+}
+
 func TestALengthInACompressedBodyIsNotBelieved(t *testing.T) {
 	var b bytes.Buffer
 	z := zlib.NewWriter(&b)
