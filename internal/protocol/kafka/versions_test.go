@@ -51,7 +51,7 @@ func inEveryVersion(t *testing.T, key kmsg.Key, name string, want since, run fun
 	}
 }
 
-// checkVersionRules gives each version of each rule a new broker with the topic "t", which has two partitions.
+// checkVersionRules runs each version of each rule on a new broker with the topic "t", which has two partitions.
 func checkVersionRules(t *testing.T, rules []versionRule) {
 	t.Parallel()
 	for _, r := range rules {

@@ -65,7 +65,7 @@ func TestHTTPBackend(t *testing.T) {
 	if log := servers.Nodes[0].Output(); strings.Contains(log, password) || !strings.Contains(log, "authorization backend is unavailable") {
 		t.Error("the log must report the failure of the service, and contain no password")
 	}
-	poller.Until(t, "the audit log names a user of the backend", func() bool {
+	poller.Until(t, "the audit log has a record of a user of the backend", func() bool {
 		records := string(nodes.Must(os.ReadFile(audit))(t))
 		if strings.Contains(records, password) {
 			t.Fatal("the audit log contains a password")
