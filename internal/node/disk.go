@@ -80,8 +80,11 @@ func (d *disks) indexOf(w *core.Write, shard int) int {
 	return len(d.unsynced) + 1
 }
 
-// wakeUnsynced wakes the goroutine of each unsynced road that has writes.
-func (d *disks) wakeUnsynced() {
+// wakeWriters wakes the goroutine of each road whose writes may have been left to the helpers.
+func (d *disks) wakeWriters() {
+	if r := d.synced(); r.takeOffer() {
+		r.signal()
+	}
 	for _, r := range d.unsynced {
 		if r.ready.Load() {
 			r.signal()
@@ -103,7 +106,9 @@ type road struct {
 	mu      sync.Mutex
 	queue   []core.Write
 	ready   atomic.Bool // queue is not empty; read without mu
+	offered atomic.Bool // a flush was left to the helpers, without a signal; read without mu
 	closed  bool
+	streak  flushStreak   // of the synced road
 	spacing spacing       // of the synced road
 	spaced  bool          // run waits for the end of a gap
 	wake    chan struct{} // of one
@@ -114,7 +119,7 @@ func newRoad(n *Node, region string, write func([]core.Write) ([]journal.Refusal
 	return &road{n: n, region: region, write: write, rest: rest, wake: make(chan struct{}, 1)}
 }
 
-// start queues writes. helped: the caller writes them, if they are not much.
+// start queues writes. If helped is set, it leaves small ones to the caller, unless a flush rules that out (inlineflush.go).
 func (r *road) start(ws []core.Write, helped bool) {
 	size := 0
 	for i := range ws {
@@ -129,8 +134,13 @@ func (r *road) start(ws []core.Write, helped bool) {
 		r.spacing.adds(now, &ws[i])
 	}
 	sleeps := r.spaced && r.spacing.gap(now, len(r.queue)) != 0
+	if helped = helped && few(ws); helped && r.rest != nil {
+		if helped = r.streak.allowsInline() && r.spacing.urgent > 0; helped {
+			r.offered.Store(true)
+		}
+	}
 	r.mu.Unlock()
-	if !sleeps && (!helped || !few(ws)) {
+	if !sleeps && !helped {
 		r.signal()
 	}
 }
@@ -200,9 +210,16 @@ func (r *road) carry() bool {
 	r.spacing.flushes(now, len(r.queue))
 	r.mu.Unlock()
 	var refused []journal.Refusal
+	done := r.n.done.Load()
 	err := r.n.disk.Mark(int(r.n.mark.Load()))
 	if err == nil {
 		refused, err = r.write(ws)
+	}
+	if r.rest != nil {
+		took, work := r.n.now().Mono-now, r.n.done.Load()-done
+		r.mu.Lock()
+		r.streak.record(took, work, r.spacing.urgent)
+		r.mu.Unlock()
 	}
 	r.n.memory.queued.Add(int64(-size))
 	r.n.loops.queueAll(len(ws), func(i int) shard.Event { return outcome(ws[i].ID, refused, err) },
@@ -239,11 +256,13 @@ func (r *road) idle(timer *time.Timer) {
 		<-r.wake
 		return
 	}
-	timer.Reset(restAfter)
-	select {
-	case <-r.wake:
-		return
-	case <-timer.C:
+	for wait := restAfter; wait > 0; wait = time.Duration(r.untilRest()) {
+		timer.Reset(wait)
+		select {
+		case <-r.wake:
+			return
+		case <-timer.C:
+		}
 	}
 	if err := r.rest(); err != nil {
 		r.n.log.Error("failed to mark the last journal write as flushed", "err", err)

@@ -28,7 +28,7 @@
 // writes, so that one flush serves them all, and the road for catch-up.
 // Large entries have their own writer, which all loops share too.
 //
-// A loop is a lock rather than a fixed goroutine, and so is an unsynced road. A goroutine that has queued an event can
+// A loop is a lock rather than a fixed goroutine, and so is a write path. A goroutine that has queued an event can
 // run the loop itself as a helper, which saves a context switch. Each loop and road also has a goroutine of its own.
 // That goroutine takes over when a helper has done its share, or when several loops have work.
 //
@@ -140,6 +140,7 @@
 //	disk.go        roads, and the goroutines that read
 //	writeorder.go  the order of each stream's writes
 //	space.go       the interval between flushes
+//	inlineflush.go when a connection's reader flushes
 //	takeover.go    replacing a connection's reader that is stuck on the disk
 //	monitor.go     disk measurements and probes; the version mark
 //	room.go        a cache of the free disk space

@@ -15,7 +15,8 @@ import (
 //
 //	Begin ── requests, which wake nobody ── End: loop ──▶ unsynced writer ──▶ loop ──▶ responses
 //
-// A helper writes to the sockets of peers and clients after it has released the loop.
+// A helper writes to the sockets of peers and clients after it has released the loop. It flushes only in the
+// case that inlineflush.go describes.
 //
 // No work is missed. A helper that finds a lock taken may leave, because the holder looks again after
 // releasing it. A helper that has done its share wakes the goroutines that own the remaining work.
@@ -120,15 +121,17 @@ func (n *Node) help(h helper) (replaced bool) {
 			replaced = n.useDisk(h, func() { n.loads.help(*load) })
 		case turned:
 		case !h.writes:
-			n.disks.wakeUnsynced()
+			n.disks.wakeWriters()
 			return false
 		default:
-			r := n.disks.tryLockUnsynced()
+			r := n.disks.tryLockWriter(h)
 			if r == nil {
 				return false
 			}
 			replaced = n.useDisk(h, func() { r.carry() })
-			r.Unlock()
+			if r.Unlock(); r.rest != nil {
+				r.endInlineFlush()
+			}
 		}
 	}
 	n.wakeOwners()
@@ -148,7 +151,7 @@ func crashOnPanic() {
 // wakeOwners passes the work that was left for helpers to the goroutines of the loops and writers.
 func (n *Node) wakeOwners() {
 	n.loops.wake(nil)
-	n.disks.wakeUnsynced()
+	n.disks.wakeWriters()
 }
 
 // useDisk calls use, and reports whether the helper was replaced in the meantime.
@@ -195,12 +198,15 @@ func (s *loops) help(mayRead bool) (turned bool, load *core.Load) {
 	return true, load
 }
 
-// tryLockUnsynced locks and returns an unsynced road that has writes and is free, or returns nil.
-func (d *disks) tryLockUnsynced() *road {
+// tryLockWriter locks and returns a free road that has writes for h, or returns nil.
+func (d *disks) tryLockWriter(h helper) *road {
 	for _, r := range d.unsynced {
 		if r.ready.Load() && r.TryLock() {
 			return r
 		}
+	}
+	if r := d.synced(); r.tryLockOffered(h) {
+		return r
 	}
 	return nil
 }

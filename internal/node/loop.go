@@ -183,7 +183,7 @@ func (s *loops) addTimerEvents(now core.Time, es []shard.Event) []shard.Event {
 	if now >= s.measureAt {
 		s.measureAt = now + measureGap
 		s.n.disks.waiters.replace(now - takeOverAfter)
-		s.n.disks.wakeUnsynced() // a helper that is stuck in one writer does not get to the others
+		s.n.disks.wakeWriters() // a helper that is stuck in one writer does not get to the others
 		s.pressure.measure()
 		stats := s.n.monitor.Measure()
 		all = append(all, shard.Event{Kind: shard.Measured, Disk: &stats, Network: s.measureNetwork()})

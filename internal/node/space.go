@@ -75,6 +75,9 @@ func (r *road) space(timer *time.Timer) {
 		now := r.n.now().Mono
 		r.mu.Lock()
 		until := r.spacing.gap(now, len(r.queue))
+		if end := r.spacing.flushed + flushGap; paused && len(r.queue) == 0 && r.streak.allowsInline() && now < end {
+			until = end // a helper has flushed them; the next patient write then need not wake this goroutine
+		}
 		if r.closed {
 			until = 0
 		}

@@ -57,9 +57,12 @@ func (h hungLoads) Load(l core.Load) ([]core.Entry, error) {
 }
 
 func TestClientReaderStuckOnTheDiskIsReplaced(t *testing.T) {
-	for _, use := range []string{"write", "read"} {
+	for _, use := range []string{"write", "flush", "read"} {
 		t.Run(use, func(t *testing.T) {
-			for !replacesReader(t, use) { // the loop's own goroutine took the request first
+			for attempt := 0; !replacesReader(t, use); attempt++ { // the loop's own goroutine took the request first
+				if attempt == 100 {
+					t.Fatal("the reader never used the disk")
+				}
 			}
 		})
 	}
@@ -71,6 +74,9 @@ func replacesReader(t *testing.T, use string) bool {
 	if use == "read" {
 		outcome = "loaded 1"
 	}
+	if use == "flush" {
+		m.setStreak(t, observedFlushes)
+	}
 	m.disk.gate = func(core.Flush, []core.Write) error { hang.wait(); return nil }
 	m.loads.load = hungLoads{m.disk, hang}.Load
 	m.decide(func(e shard.Event, out *turn) {
@@ -78,6 +84,8 @@ func replacesReader(t *testing.T, use string) bool {
 		case e.Kind != shard.Asked:
 		case use == "read":
 			out.Loads = append(out.Loads, core.Load{ID: 1, Stream: 1})
+		case use == "flush":
+			out.Writes = append(out.Writes, core.Write{ID: 1, Stream: 1, Road: core.FlushEach})
 		default:
 			out.Writes = append(out.Writes, core.Write{ID: 1, Stream: 1, Road: core.FlushLazy})
 		}

@@ -63,7 +63,8 @@ func (l *loop) submit(r *runner, ws []core.Write) {
 	}
 	for road, staged := range l.staged {
 		if len(staged) > 0 {
-			d.roads[road].start(staged, r.helps && road < len(d.unsynced))
+			inline := road < len(d.unsynced) || d.roads[road] == d.synced() && len(l.loops.links) == 0
+			d.roads[road].start(staged, r.helps && inline)
 			l.staged[road] = core.Emptied(staged)
 		}
 	}
