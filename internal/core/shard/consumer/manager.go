@@ -227,11 +227,7 @@ func (m *Manager) Deliver(from core.NodeID, id core.StreamID, epoch core.Epoch, 
 		c.Messages--
 	}
 	c.Bytes = max(1, c.Bytes-int64(len(l.Record.Value)))
-	if out := m.Loop.Out.Lends; len(out) > 0 && out[len(out)-1].Holder == c.holder && out[len(out)-1].Lends != nil {
-		out[len(out)-1].Lends = append(out[len(out)-1].Lends, l)
-	} else {
-		m.notify(step.Lent{Holder: c.holder, Lends: []core.Lend{l}})
-	}
+	m.Loop.Out.AddDelivery(c.holder, &l)
 }
 
 // Drained tells a consumer that the queue has no more messages for its credit.

@@ -80,3 +80,27 @@ func TestResultsReachTheirCallbacks(t *testing.T) {
 	}
 	equal(t, "calls", *r, "[appended settled other delivered drained ended activated]")
 }
+
+func TestTurnGroupsDeliveriesInReusedMemory(t *testing.T) {
+	var turn step.Turn
+	a, b := new(recorder), new(recorder)
+	fill := func() {
+		turn.Reset()
+		for i, to := range []*recorder{a, a, b, a, a, a} {
+			if i == 5 {
+				turn.Lends = append(turn.Lends, step.Lent{Holder: a}) // another kind of callback
+			}
+			turn.AddDelivery(to, &core.Lend{Offset: core.Offset(i)})
+		}
+	}
+	fill()
+	var offsets [][]core.Offset
+	for i, l := range turn.Lends {
+		offsets = append(offsets, nil)
+		for _, delivery := range l.Lends {
+			offsets[i] = append(offsets[i], delivery.Offset)
+		}
+	}
+	equal(t, "offsets of each callback", offsets, "[[0 1] [2] [3 4] [] [5]]")
+	equal(t, "allocations", testing.AllocsPerRun(10, fill), 0)
+}

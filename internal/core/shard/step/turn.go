@@ -98,6 +98,20 @@ type Turn struct {
 	Forgot bool          // with Stop: the disk was put back from an older copy, and is another one from now on
 	WakeAt core.Time     // a Tick is due then; 0: none
 	Held   int           // see shard.Shard.Held
+
+	deliveries []core.Lend // the memory that AddDelivery reuses
+}
+
+// AddDelivery adds a message for a consumer on this node. Consecutive ones for the same holder share one callback, which
+// must not keep its slice.
+func (t *Turn) AddDelivery(to core.Holder, l *core.Lend) {
+	last := len(t.Lends) - 1
+	if last < 0 || t.Lends[last].Holder != to || t.Lends[last].Lends == nil {
+		t.Lends, last = append(t.Lends, Lent{Holder: to}), last+1
+	}
+	t.deliveries = append(t.deliveries, *l)
+	end := len(t.deliveries)
+	t.Lends[last].Lends = t.deliveries[end-1-len(t.Lends[last].Lends) : end : end]
 }
 
 // Undecodable is a stored batch whose records could not be decoded for a delivery.
@@ -118,7 +132,8 @@ type Note struct {
 func (t *Turn) Reset() {
 	*t = Turn{Writes: core.Emptied(t.Writes), Loads: core.Emptied(t.Loads), Sends: core.Emptied(t.Sends),
 		Answers: core.Emptied(t.Answers), Lends: core.Emptied(t.Lends), Forwards: core.Emptied(t.Forwards),
-		Questions: core.Emptied(t.Questions), Posts: core.Emptied(t.Posts), Dials: t.Dials[:0], Log: core.Emptied(t.Log)}
+		Questions: core.Emptied(t.Questions), Posts: core.Emptied(t.Posts), Dials: t.Dials[:0], Log: core.Emptied(t.Log),
+		deliveries: core.Emptied(t.deliveries)}
 }
 
 // Freshness describes how current this node's metadata is.

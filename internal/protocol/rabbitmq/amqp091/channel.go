@@ -53,7 +53,10 @@ type channel struct {
 
 // channelFrame takes a frame of a channel other than 0.
 func (c *conn) channelFrame(now core.Now, f wire.Frame) error {
-	ch := c.channels[f.Channel]
+	if c.recent == nil || c.recent.id != f.Channel || c.recent.dead {
+		c.recent = c.channels[f.Channel]
+	}
+	ch := c.recent
 	if ch == nil {
 		return c.firstFrame(f)
 	}

@@ -81,6 +81,7 @@ type conn struct {
 	origins []Origin // of the next messages; see LocalConn.PublishAll
 
 	channels map[uint16]*channel
+	recent   *channel            // of the last frame, which saves a lookup in channels
 	refused  map[uint16]struct{} // channels closed for an error: what a thread of the client still sent is dropped
 	left     bool                // its channels are being put in order, or are
 	due      []*channel          // answers came: their backlog is to be worked off

@@ -13,6 +13,9 @@ type batch struct {
 
 	latest map[core.StreamID]int // the index of each stream's last append; nil up to appendsScannedMax appends
 
+	spare        [][]core.Record // empty slices of completed appends
+	spareRecords int             // their total capacity
+
 	groups     []*group // indexed by token
 	freeTokens []uint64
 	lastNumber uint64
@@ -30,6 +33,7 @@ type group struct {
 	messages  int
 	flushedAt core.Time
 	waiters   []waiter
+	records   []core.Record              // of appendRecord
 	overflow  *core.Record               // the only record, if a refusal may dead-letter it
 	done      func(core.Appended, error) // of Publisher.Append
 }
@@ -101,7 +105,25 @@ func (b *batch) newGroup() *group {
 	return g
 }
 
+// spareRecordsMax limits the memory that a connection keeps for the records of later appends.
+const spareRecordsMax = 512
+
+// newRecords returns a slice that contains only r, if possible in the memory of an earlier append.
+func (b *batch) newRecords(r core.Record) []core.Record {
+	last := len(b.spare) - 1
+	if last < 0 {
+		return []core.Record{r}
+	}
+	records := b.spare[last]
+	b.spare[last], b.spare, b.spareRecords = nil, b.spare[:last], b.spareRecords-cap(records)
+	return append(records, r)
+}
+
+// release frees a group that has its result. The broker API no longer uses its records then.
 func (b *batch) release(g *group) {
+	if n := cap(g.records); n > 1 && b.spareRecords+n <= spareRecordsMax { // most idle clients have sent single messages
+		b.spare, b.spareRecords = append(b.spare, core.Emptied(g.records)), b.spareRecords+n
+	}
 	clear(g.waiters)
 	*g = group{token: g.token, waiters: g.waiters[:0]}
 	b.freeTokens = append(b.freeTokens, g.token)
@@ -127,13 +149,16 @@ func (c *Client) appendRecord(q *Queue, r core.Record, u urgency) *group {
 	if i := b.lastAppend(q.Stream.ID); i >= 0 && !rejects {
 		a, g := &b.appends[i], b.open[i]
 		if g.bytes+len(r.Value) <= appendBytesMax && len(a.Records) < appendRecordsMax && g.done == nil {
-			a.Records = append(a.Records, r)
+			g.records = append(g.records, r)
+			a.Records = g.records
 			a.Patient, a.Linger = a.Patient && u >= patient, a.Linger && u == lingering
 			c.addToGroup(g, 1, len(r.Value))
 			return g
 		}
 	}
-	g := c.startAppend(q, core.Append{Records: []core.Record{r}, Patient: u >= patient, Linger: u == lingering})
+	records := b.newRecords(r)
+	g := c.startAppend(q, core.Append{Records: records, Patient: u >= patient, Linger: u == lingering})
+	g.records = records
 	if rejects && q.Stream.Queue.ForwardTo != nil {
 		g.overflow = new(r)
 	}
