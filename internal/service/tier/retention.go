@@ -176,10 +176,7 @@ func (k *keeper) verifyAll(st *stream, directory string, objects []core.TierObje
 
 // verify checks that an object exists and has its footer. If not, it uploads the object again or reports the damage.
 func (k *keeper) verify(st *stream, at *location, done func(error)) {
-	k.background(func(ctx context.Context) error {
-		_, err := k.loadFooter(ctx, at)
-		return err
-	}, func(damage error) {
+	k.checkFooter(at, func(damage error) {
 		if o := &at.object; !isDamage(damage) || o.Listed > 0 || o.Base < st.LocalStart {
 			k.noteResult(at, nil, damage)
 			done(damage)
@@ -196,7 +193,14 @@ func (k *keeper) verify(st *stream, at *location, done func(error)) {
 	})
 }
 
-// repair builds an object from the disk, and uploads it if it equals the original.
+func (k *keeper) checkFooter(at *location, done func(error)) {
+	k.background(func(ctx context.Context) error {
+		_, err := k.loadFooter(ctx, at)
+		return err
+	}, done)
+}
+
+// repair builds an object from the disk, uploads it if it equals the original, and reads its footer back.
 func (k *keeper) repair(at *location, done func(error)) {
 	rebuilt := *at
 	d := &draft{next: at.object.Base, end: at.object.Next, bytesMax: math.MaxInt64, spanMs: math.MaxInt64}
@@ -205,7 +209,13 @@ func (k *keeper) repair(at *location, done func(error)) {
 			return fmt.Errorf("failed to upload %s again: %w", at.key(), errOtherRecords)
 		}
 		return nil
-	}, done)
+	}, func(err error) {
+		if err != nil {
+			done(err)
+			return
+		}
+		k.checkFooter(at, done) // whatever has lost the first upload may lose this one too
+	})
 }
 
 // planIndex moves the oldest data objects into an index, which keeps the stream's checkpoints small.
