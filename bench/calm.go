@@ -123,7 +123,7 @@ func spinMain() {
 }
 
 // epochs gives the epoch of every stream, as the first node knows it.
-func epochs(ctx context.Context) (map[string]int, error) {
+func epochs(ctx context.Context) (map[string]leadership, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+trineHost(0)+":15672/api/trine/v1/streams", nil)
@@ -137,26 +137,33 @@ func epochs(ctx context.Context) (map[string]int, error) {
 	}
 	defer a.Body.Close()
 	var all []struct {
-		Name  string `json:"name"`
-		Epoch int    `json:"epoch"`
+		Name string `json:"name"`
+		leadership
 	}
 	if err := json.NewDecoder(a.Body).Decode(&all); err != nil {
 		return nil, fmt.Errorf("list streams: %w", err)
 	}
-	out := map[string]int{}
+	out := map[string]leadership{}
 	for _, s := range all {
-		out[s.Name] = s.Epoch
+		out[s.Name] = s.leadership
 	}
 	return out, nil
 }
 
+// leadership is a part of a stream's description in the HTTP API.
+type leadership struct {
+	Epoch   int                  `json:"epoch"`
+	Leader  int                  `json:"leader"`
+	Members []struct{ Node int } `json:"members"` // the first is the preferred leader
+}
+
 // changed counts the epochs that began, and names the first 20 streams.
-func changed(before, after map[string]int) (n int) {
+func changed(before, after map[string]leadership) (n int) {
 	var names []string
 	for name, e := range after {
-		if b, ok := before[name]; ok && e != b {
-			n += e - b
-			names = append(names, fmt.Sprintf("%s: epoch %d, was %d", name, e, b))
+		if b, ok := before[name]; ok && e.Epoch != b.Epoch {
+			n += e.Epoch - b.Epoch
+			names = append(names, fmt.Sprintf("%s: epoch %d, was %d", name, e.Epoch, b.Epoch))
 		}
 	}
 	slices.Sort(names)

@@ -43,3 +43,20 @@ func TestNeighborsTableHasMediansAndAllElections(t *testing.T) {
 		t.Errorf("table:\n%swant as its last row:\n%s", &out, want)
 	}
 }
+
+func TestOnlyATransferToThePreferredLeaderIsNoElection(t *testing.T) {
+	for name, c := range map[string]struct{ from, to, epochs, want int }{
+		"no change":              {1, 1, 0, 0},
+		"to the preferred node":  {1, 2, 1, 0},
+		"to another node":        {2, 3, 1, 1},
+		"to the same node":       {2, 2, 1, 1},
+		"after a lost leader":    {0, 2, 1, 1},
+		"after another election": {1, 2, 2, 2},
+	} {
+		members := []struct{ Node int }{{2}, {1}, {3}}
+		before, after := leadership{1, c.from, members}, leadership{1 + c.epochs, c.to, members}
+		if got := elections(map[string]leadership{name: before}, map[string]leadership{name: after}); got != c.want {
+			t.Errorf("%s: counted %d elections, want %d", name, got, c.want)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"os"
@@ -21,7 +22,7 @@ import (
 type nodeWatch struct {
 	c          *cluster
 	began      time.Time
-	epochs     map[string]int
+	epochs     map[string]leadership
 	recordings []*recording
 }
 
@@ -76,7 +77,7 @@ func (w *nodeWatch) finish(ctx context.Context, m *measured) error {
 	if err != nil {
 		return err
 	}
-	m.Elections = metadata + changed(w.epochs, after)
+	m.Elections = metadata + elections(w.epochs, after)
 	for _, r := range w.recordings {
 		if filepath.Ext(r.path) == ".trace" {
 			longest, err := longestStep(r.path)
@@ -87,6 +88,21 @@ func (w *nodeWatch) finish(ctx context.Context, m *measured) error {
 		}
 	}
 	return nil
+}
+
+// elections is like changed, but omits a single transfer to a stream's preferred leader. The cluster plans those to
+// balance the leaders, because the probes and the jobs create their streams on node 1.
+func elections(before, after map[string]leadership) int {
+	after = maps.Clone(after)
+	maps.DeleteFunc(after, func(name string, now leadership) bool {
+		was := before[name]
+		planned := now.Epoch == was.Epoch+1 && was.Leader != 0 && now.Leader != was.Leader && now.Leader == now.Members[0].Node
+		if planned {
+			fmt.Fprintf(os.Stderr, "  %s: moved from node %d to its preferred leader, node %d\n", name, was.Leader, now.Leader)
+		}
+		return planned
+	})
+	return changed(before, after)
 }
 
 func (w *nodeWatch) close() {
