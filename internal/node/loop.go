@@ -9,6 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/internal/util/ticks"
 )
 
 // turnEventsMax bounds the events of one Step, so that a turn ends soon.
@@ -166,6 +167,9 @@ func (l *loop) stepControl(now core.Now, es []shard.Event) {
 	l.shard.Step(now, es, &l.turn)
 	if due || l.wakeAt != l.turn.WakeAt {
 		l.n.monitor.ExpectTurn(l.turn.WakeAt)
+	}
+	if due {
+		ticks.Announce(time.Duration(l.turn.WakeAt - l.n.mono()))
 	}
 	if len(s.data) > 0 {
 		s.controlSteps.Add(1)

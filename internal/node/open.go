@@ -8,13 +8,13 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/shard"
 	"trine/internal/journal"
+	"trine/internal/util/ticks"
 )
 
 // cleanEvery is how often the cleaner looks, and cleanBytes how much it may
 // rewrite at a time, so that it takes no disk from those who wait.
 const (
 	cleanEvery = time.Second
-	roomEvery  = 100 * time.Millisecond
 	cleanBytes = 8 << 20
 
 	flushesAtOnce = 32 // of segments, when the node stops
@@ -56,10 +56,7 @@ func (n *Node) openJournal() (disk, *core.DiskReport, error) {
 func (n *Node) clean() {
 	defer n.diskWait.Done()
 	n.diskWait.Go(n.flushOverdue)
-	tick, look := time.NewTicker(cleanEvery), time.NewTicker(roomEvery)
-	defer tick.Stop()
-	defer look.Stop()
-	run := time.Now()
+	run, cleanAt := time.Now(), time.Now().Add(cleanEvery)
 	for cramped := false; ; {
 		if c := n.disk.Cramped(); c != cramped {
 			cramped = c
@@ -73,10 +70,12 @@ func (n *Node) clean() {
 		select {
 		case <-n.stop:
 			return
-		case <-look.C:
-			continue
-		case <-tick.C:
+		case <-ticks.Next():
 		}
+		if time.Now().Before(cleanAt) {
+			continue
+		}
+		cleanAt = time.Now().Add(cleanEvery - ticks.Period/2) // the nearest tick
 		if n.tendRuns(); time.Since(run) > runEvery {
 			run = time.Now()
 			n.beginRun()

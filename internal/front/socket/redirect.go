@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/util/ticks"
 )
 
 // Redirectable is a Conn that can send its client to another node. Its methods are called with the Wire's lock held.
@@ -22,7 +23,6 @@ type Redirectable interface {
 const StrandedWait = 500 * core.Millisecond
 
 const (
-	redirectEvery = 100 * time.Millisecond
 	// After redirectBurst, the time between two scans is at least this much for each connection. A node can be
 	// unreachable for days, and scanning many connections would use much of a core meanwhile.
 	redirectPausePerConn = 20 * core.Microsecond
@@ -42,15 +42,13 @@ func RedirectStranded(c front.Cluster, roster *Roster, clock func() core.Now, lo
 	done := make(chan struct{})
 	var running sync.WaitGroup
 	running.Go(func() {
-		tick := time.NewTicker(redirectEvery)
-		defer tick.Stop()
 		var tracker front.ReachTracker
 		var logged, nextScan core.Time
 		for {
 			select {
 			case <-done:
 				return
-			case <-tick.C:
+			case <-ticks.Next():
 			}
 			now := clock().Mono
 			r := tracker.Observe(now, c.Nodes(), front.FailureTimeout(c).Wait)

@@ -16,6 +16,7 @@ import (
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/nameserver"
+	"trine/internal/util/ticks"
 )
 
 // Listen says where a Service listens.
@@ -51,10 +52,7 @@ type Service struct {
 	failed  map[int]bool // those that could not be opened, which was said
 }
 
-const (
-	tickEvery   = 100 * time.Millisecond
-	fastPortGap = 2
-)
+const fastPortGap = 2
 
 // Serve begins to answer on the listeners, which the Service owns from here on.
 func (f *Front) Serve(l Listen) *Service {
@@ -131,13 +129,11 @@ func (s *Service) ports() {
 }
 
 func (s *Service) run() {
-	tick := time.NewTicker(tickEvery)
-	defer tick.Stop()
 	for {
 		select {
 		case <-s.stop:
 			return
-		case <-tick.C:
+		case <-ticks.Next():
 		}
 		s.Tick(s.l.Clock())
 		if s.l.Broker != nil {

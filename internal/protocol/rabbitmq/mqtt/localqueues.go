@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/util/ticks"
 )
 
 // localQueues tracks the connections whose clean sessions have a queue on this node's disk. If that disk is full, every
@@ -46,7 +47,7 @@ func (l *localQueues) remove(c *conn) {
 // schedule plans the next check, if there are connections. The caller holds l.mu.
 func (l *localQueues) schedule(s *Server) {
 	if l.watching = len(l.conns) > 0; l.watching {
-		s.later(s.clock().Mono+placementInterval, func() { l.check(s) })
+		s.later(s.clock().Mono+core.Time(ticks.Until()), func() { l.check(s) })
 	}
 }
 

@@ -5,10 +5,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/model"
+	"trine/internal/util/ticks"
 )
-
-// placementInterval is how often a relay checks that its queue is on a node that can store messages.
-const placementInterval = 250 * core.Millisecond
 
 // relayNode returns the node for a relay queue that is on the node current. That is this node unless its disk is full.
 func relayNode(nodes []core.NodeInfo, self, current core.NodeID) core.NodeID {
@@ -43,7 +41,7 @@ func (r *relay) watchPlacement() {
 		return
 	}
 	r.watching = true
-	s.later(s.clock().Mono+placementInterval, func() {
+	s.later(s.clock().Mono+core.Time(ticks.Until()), func() {
 		r.mu.Lock()
 		q, unfinished := r.queue, len(r.retired) > 0
 		r.mu.Unlock()
