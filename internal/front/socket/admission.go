@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -30,11 +31,23 @@ const (
 	pendingAgeMax = 250 * time.Millisecond
 )
 
+// A slow poll shows that the processors are saturated, possibly by other processes. While established clients are busy,
+// a full batch is therefore followed by a rest of restFactor times the poll's duration.
+const (
+	restFactor = 3
+	restMin    = time.Millisecond // the runtime rounds shorter sleeps up
+	restMax    = 20 * time.Millisecond
+	// restWaitMax is the wait for a turn at which the rests end, because clients would time out and start again.
+	restWaitMax = 10 * time.Second
+)
+
 // admission grants the turns of all listeners of a node. Its mutex is taken after that of a socket.
 type admission struct {
 	mu      sync.Mutex
 	waiting []*turnQueue  // the queues that are not empty, which are served in rotation
 	wake    chan struct{} // for dispatch; nil if that is not running
+
+	busyUntil atomic.Pointer[time.Time] // see noteBusyClient
 }
 
 // turnQueue holds one kind of work of one listener. The admission's mutex guards it.
@@ -49,6 +62,7 @@ type turn struct {
 	conn    uint64
 	cost    int
 	granted chan struct{}
+	since   time.Time
 }
 
 type turnHeap []turn
@@ -66,11 +80,11 @@ func (h *turnHeap) Pop() any {
 
 // await returns when it is the turn of the connection with the given ID. The caller must hold no lock.
 func (a *admission) await(q *turnQueue, conn uint64, cost int) {
-	t := turn{conn, cost, make(chan struct{})}
+	t := turn{conn, cost, make(chan struct{}), time.Now()}
 	a.mu.Lock()
 	if a.push(q, t); a.wake == nil {
 		a.wake = make(chan struct{}, 1)
-		go a.dispatch(a.wake) // ends when no turn is requested
+		go a.dispatch(a.wake, awaitNetworkPoll) // ends when no turn is requested
 	}
 	a.mu.Unlock()
 	<-t.granted
@@ -93,10 +107,15 @@ func (a *admission) signal() {
 	}
 }
 
-func (a *admission) dispatch(wake <-chan struct{}) {
+func (a *admission) dispatch(wake <-chan struct{}, awaitPoll func()) {
 	for {
-		a.grant(time.Now())
-		awaitNetworkPoll()
+		began := time.Now()
+		full, waited := a.grant(began)
+		awaitPoll()
+		rest := min(restFactor*time.Since(began), restMax)
+		if full && waited < restWaitMax && rest >= restMin && a.hasBusyClients() {
+			time.Sleep(rest)
+		}
 		a.mu.Lock()
 		finished, paused := len(a.waiting) == 0, a.nextQueue(time.Now()) < 0
 		if finished {
@@ -114,25 +133,34 @@ func (a *admission) dispatch(wake <-chan struct{}) {
 	}
 }
 
-// grant grants a batch of turns.
-func (a *admission) grant(now time.Time) {
+// noteBusyClient records that a connection has been busy for a whole activityPeriod.
+func (a *admission) noteBusyClient() { a.busyUntil.Store(new(time.Now().Add(2 * activityPeriod))) }
+
+func (a *admission) hasBusyClients() bool {
+	until := a.busyUntil.Load()
+	return until != nil && time.Now().Before(*until)
+}
+
+// grant grants a batch of turns. It returns whether the batch is full, and the longest wait for one of its turns.
+func (a *admission) grant(now time.Time) (full bool, waited time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for cost := 0; cost < batchCost; {
 		i := a.nextQueue(now)
 		if i < 0 {
-			return
+			return false, waited
 		}
 		q := a.waiting[i]
 		t := heap.Pop(&q.turns).(turn)
 		close(t.granted)
-		cost += t.cost
+		cost, waited = cost+t.cost, max(waited, now.Sub(t.since))
 		if a.waiting = slices.Delete(a.waiting, i, i+1); len(q.turns) > 0 {
 			a.waiting = append(a.waiting, q)
 		} else {
 			q.turns = nil
 		}
 	}
+	return true, waited
 }
 
 // nextQueue returns the index of the first waiting queue that is not paused, or -1. The caller holds a.mu.

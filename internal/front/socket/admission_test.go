@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
 	"runtime"
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"trine/internal/core"
@@ -91,7 +93,7 @@ func TestQueuesTakeTurnsAndPauseWhileOperationsArePending(t *testing.T) {
 	now, turns := time.Now(), map[uint64]turn{}
 	request := func(q *turnQueue, ids ...uint64) {
 		for _, id := range ids {
-			turns[id] = turn{id, batchCost, make(chan struct{})}
+			turns[id] = turn{id, batchCost, make(chan struct{}), now}
 			a.push(q, turns[id])
 		}
 	}
@@ -130,6 +132,58 @@ func TestQueuesTakeTurnsAndPauseWhileOperationsArePending(t *testing.T) {
 	expect("after an expired operation has ended")
 	a.unlimit(&mqtt)
 	expect("during a shutdown", 6)
+}
+
+func TestAdmissionRestsOnlyForBusyClientsOnSaturatedProcessors(t *testing.T) {
+	const ms, never = time.Millisecond, -1
+	for name, c := range map[string]struct {
+		turns                       int
+		poll, waited, busyAgo, rest time.Duration
+	}{
+		"slow poll":              {batchCost, 2 * ms, 0, activityPeriod, 6 * ms},
+		"two batches":            {2 * batchCost, 2 * ms, 0, 0, 12 * ms},
+		"very slow poll":         {batchCost, time.Second, 0, 0, restMax},
+		"quick poll":             {batchCost, ms / 10, 0, 0, 0},
+		"few logins":             {batchCost - 1, 2 * ms, 0, 0, 0},
+		"logins would time out":  {batchCost, 2 * ms, restWaitMax, 0, 0},
+		"no busy client":         {batchCost, 2 * ms, 0, never, 0},
+		"client has become idle": {batchCost, 2 * ms, 0, 2 * activityPeriod, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var a admission
+			var q turnQueue
+			if c.busyAgo != never {
+				a.noteBusyClient()
+				time.Sleep(c.busyAgo)
+			}
+			began, polled := time.Now(), time.Duration(0)
+			for id := range c.turns {
+				a.push(&q, turn{uint64(id), 1, make(chan struct{}), began.Add(-c.waited)})
+			}
+			a.dispatch(nil, func() {
+				polled += c.poll
+				time.Sleep(c.poll)
+			})
+			if rest := time.Since(began) - polled; rest != c.rest {
+				t.Errorf("%s: rested for %v, want %v", name, rest, c.rest)
+			}
+		})
+	}
+}
+
+func TestOnlyAClientThatStaysBusySlowsDownLogins(t *testing.T) {
+	for operations, want := range map[int]bool{busyOperations - 1: false, busyOperations: true} {
+		nc, other := net.Pipe()
+		c := newSocket(&Server{o: Options{Budget: NewBudget(NodeBytesMax)}}, nc)
+		c.busy.Store(true)
+		c.operations = operations
+		c.periodEnded(os.ErrDeadlineExceeded)
+		if got := c.s.o.Budget.admission.hasBusyClients(); got != want {
+			t.Errorf("after %d operations in a period, hasBusyClients() = %v, want %v", operations, got, want)
+		}
+		nc.Close()
+		other.Close()
+	}
 }
 
 // pause keeps a listener from granting the turns of a queue until resume is called.

@@ -143,7 +143,9 @@ func (c *socket) periodEnded(err error) bool {
 		return false
 	}
 	c.busy.Store(c.operations >= busyOperations && !c.ending && !c.gone)
-	c.operations = 0
+	if c.operations = 0; c.busy.Load() {
+		c.s.o.Budget.admission.noteBusyClient()
+	}
 	if !c.gone && !c.cutting {
 		c.restoreReadDeadline()
 	}

@@ -66,8 +66,18 @@ func AdmitTeardown(w Wire) {
 // their setup or teardown, the listener admits no more of that work. Call it with the lock held, and call done on any
 // goroutine when the operation has ended.
 func TrackOperation(w Wire) (done func()) {
-	switch c, ok := w.(*socket); {
-	case !ok:
+	if t, ok := w.(OperationTracker); ok {
+		return t.TrackOperation()
+	}
+	return func() {}
+}
+
+// OperationTracker is a Wire for which [TrackOperation] has an effect.
+type OperationTracker interface{ TrackOperation() (done func()) }
+
+// TrackOperation implements OperationTracker.
+func (c *socket) TrackOperation() (done func()) {
+	switch {
 	case c.ending:
 		return c.s.o.Budget.admission.track(&c.s.closing, time.Now())
 	case c.setupReads <= setupReads:
