@@ -53,7 +53,7 @@ func (e escaper) Write(p []byte) (int, error) {
 		switch {
 		case r == utf8.RuneError && size == 1:
 			out = fmt.Appendf(out, `\x%02x`, rest[0])
-		case r != '\n' && r != '\t' && unicode.In(r, unicode.Cc, unicode.Bidi_Control):
+		case (r < ' ' || r > '~') && r != '\n' && r != '\t' && unicode.In(r, unicode.Cc, unicode.Bidi_Control):
 			out = fmt.Appendf(out, `\u%04x`, r)
 		default:
 			out = append(out, rest[:size]...)

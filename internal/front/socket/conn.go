@@ -100,8 +100,8 @@ type Wire interface {
 
 // Metered is a Wire that counts its bytes.
 type Metered interface {
-	// Traffic gives the bytes that came and went so far. Lock held.
-	Traffic() (received, sent uint64)
+	// Traffic returns the connection's counts. Call it with the lock held.
+	Traffic() Traffic
 }
 
 // Cutter is a Wire that can end without a goodbye, for protocols that have none.

@@ -7,6 +7,6 @@
 //
 // connectionlimits.go enforces the node's connection limit, which server/descriptors.go derives from the open file
 // limit. admission.go paces the work of opening and closing connections, and setup.go defines which work that is.
-// idle.go and timers.go keep the cost of an idle connection small. proxyheader.go and proxyhttp.go implement the PROXY
-// protocol.
+// idle.go, timers.go and traffic.go keep the cost of an idle connection small. proxyheader.go and proxyhttp.go
+// implement the PROXY protocol.
 package socket

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/util/stack"
 )
 
 // Sizes of a connection's read buffer: small at first and before the login, large while reads fill it.
@@ -50,6 +51,7 @@ type socket struct {
 	received uint64
 	shown    uint64 // of received, when the handshake's time was last set
 	sent     uint64
+	rates    rates
 	later    func() // sendLater, for Work.Later
 	takeOver func() // resumeReading, for Work.End
 	unsent   error  // why writing failed: the client is away, its last words may be unread
@@ -98,6 +100,7 @@ func newSocket(s *Server, nc net.Conn) *socket {
 
 // run begins the connection's life.
 func (c *socket) run() {
+	stack.Grow()
 	deadline := c.loginDeadline()
 	if !c.identifyClient(deadline) {
 		_ = c.nc.Close()
@@ -204,6 +207,7 @@ func (c *socket) endHalf() {
 // writeToEnd is the writer's goroutine.
 func (c *socket) writeToEnd() {
 	if idle := c.write(); !idle {
+		stack.Grow()
 		c.endHalf()
 	}
 }
@@ -267,6 +271,8 @@ func (c *socket) take() {
 
 // written says that so much was sent. Lock held.
 func (c *socket) written(n int) {
+	now := c.Now()
+	c.advanceRates(now.Wall)
 	c.sent += uint64(n)
 	if c.writing -= n; c.writing > 0 {
 		return
@@ -275,7 +281,6 @@ func (c *socket) written(n int) {
 	c.sends(0)
 	c.readable.Signal()
 	if !c.ending {
-		now := c.Now()
 		c.countOperation(now.Mono)
 		c.conn.Drained(now)
 		c.releaseOutput()
@@ -426,8 +431,6 @@ func (c *socket) Gathered(n, size int) {
 		c.s.o.Budget.gather.set(c, n, size)
 	}
 }
-
-func (c *socket) Traffic() (received, sent uint64) { return c.received, c.sent }
 
 func (c *socket) Hold(on bool) {
 	if c.held.Store(on); !on {

@@ -123,12 +123,13 @@ func (c *socket) beginFeed(b []byte) (working bool) {
 	if c.cutting {
 		c.spare()
 	}
+	now := c.Now()
+	c.advanceRates(now.Wall)
 	c.received += uint64(len(b))
 	if w := c.s.o.Work; w != nil {
 		w.Begin()
 		c.turning, working = true, true
 	}
-	now := c.Now()
 	c.countOperation(now.Mono)
 	c.coalescing.observe(now.Mono, len(b))
 	if err := c.deliver(now, b); err != nil {

@@ -35,7 +35,6 @@ func (s *server) ownConnections() []object {
 	node := topology.NodeName(s.f.Core().Self().Node)
 	for _, i := range s.f.Connections() {
 		name, _ := i.Properties["connection_name"].(string)
-		received, sent := s.sampler.bytes(i.ID)
 		o := object{"name": i.Name, "user": i.User, "vhost": i.VHost, "node": node,
 			"user_who_performed_action": i.User, "client_properties": i.Properties,
 			"user_provided_name": name, "channels": i.Channels, "channel_max": i.ChannelMax,
@@ -43,7 +42,7 @@ func (s *server) ownConnections() []object {
 			"protocol": i.Protocol.String(), "type": "network", "auth_mechanism": i.Mechanism,
 			"connected_at": i.Since, "host": i.Host, "port": i.Port, "peer_host": i.PeerHost,
 			"recv_oct": i.Received, "send_oct": i.Sent, "send_pend": i.Pending,
-			"recv_oct_details": object{"rate": received}, "send_oct_details": object{"rate": sent},
+			"recv_oct_details": object{"rate": i.ReceiveRate}, "send_oct_details": object{"rate": i.SendRate},
 			"peer_port": i.PeerPort}
 		if i.Protocol == model.AMQP10 {
 			o["container_id"] = i.ContainerID

@@ -33,7 +33,6 @@ type sampler struct {
 	mu       sync.Mutex // guards all below
 	tallies  counters.SeriesMap[*topology.Tally, topology.Tallied]
 	channels counters.SeriesMap[channelKey, topology.Tallied]
-	traffic  counters.SeriesMap[uint64, [2]uint64] // by connection: bytes received and sent
 	total    series
 	churn    [churns]series
 	last     int64 // when, in ms
@@ -67,9 +66,6 @@ func (s *sampler) take(now time.Time) {
 		read := func(_, _ string, t *topology.Tally) { add(t, t.Read()) }
 		s.f.View().EachQueue(read)
 		s.f.View().EachExchange(read)
-	})
-	s.traffic.Sample(at, counters.Interval, func(add func(uint64, [2]uint64)) { // only the latest rate is shown
-		s.f.Traffic(func(conn, received, sent uint64) { add(conn, [2]uint64{received, sent}) })
 	})
 	s.total.Add(at, s.f.Counted(), nodeHistory)
 	for i, n := range churnOf(s.f.Churn()) {
@@ -115,17 +111,6 @@ func (s *sampler) channel(k channelKey, now topology.Tallied, samples bool) stat
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return statOf(s.channels.Series[k], now, samples, objectHistory)
-}
-
-// bytes gives how fast bytes come and go on a connection, a second.
-func (s *sampler) bytes(conn uint64) (received, sent float64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	first, last, seconds := s.traffic.Series[conn].Window(counters.Interval)
-	if seconds == 0 {
-		return 0, 0
-	}
-	return float64(last[0]-first[0]) / seconds, float64(last[1]-first[1]) / seconds
 }
 
 func (s *sampler) node(samples bool) (total stat, churn [churns]stat) {

@@ -39,9 +39,8 @@ type ConnectionInfo struct {
 	State       string
 	TLS         *tls.ConnectionState // nil without TLS
 	Since       core.Stamp
-	Received    uint64 // bytes
-	Sent        uint64 // bytes
-	Pending     int    // bytes in the output buffer
+	Pending     int // bytes in the output buffer
+	socket.Traffic
 }
 
 // ChannelInfo describes a Channel.
@@ -170,14 +169,6 @@ func (b *Broker) Sizes() (connections, channels, consumers int) {
 	return connections, channels, consumers
 }
 
-// Traffic calls fn with the ID and the byte counts of each connection to this node.
-func (b *Broker) Traffic(fn func(conn, received, sent uint64)) {
-	b.eachClient(func(c *Client) {
-		received, sent := c.traffic()
-		fn(c.wire.Info().ID, received, sent)
-	})
-}
-
 func (b *Broker) eachChannel(selected func(*Client) bool, detailed bool, fn func(*Channel, *ChannelInfo)) {
 	b.eachOpenClient(func(c *Client) {
 		if !selected(c) {
@@ -216,7 +207,7 @@ func (c *Client) info() *ConnectionInfo {
 		Pending: c.wire.Out().Len(), ClientID: c.mqttClientID(), WebSocket: socket.WebSocket}
 	info.Host, info.Port = hostPort(socket.Local)
 	info.PeerHost, info.PeerPort = hostPort(socket.Remote)
-	info.Received, info.Sent = c.traffic()
+	info.Traffic = c.traffic()
 	if c.protocol != Stream {
 		info.Channels = len(c.channels)
 	}
@@ -243,11 +234,11 @@ func hostPort(a net.Addr) (string, int) {
 	return a.String(), 0
 }
 
-func (c *Client) traffic() (received, sent uint64) {
+func (c *Client) traffic() socket.Traffic {
 	if m, ok := c.wire.(socket.Metered); ok {
 		return m.Traffic()
 	}
-	return 0, 0
+	return socket.Traffic{}
 }
 
 func (cs *Consumer) info(channel *ChannelInfo) ConsumerInfo {

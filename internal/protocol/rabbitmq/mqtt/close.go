@@ -17,6 +17,7 @@ import (
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
 	amqp "trine/internal/protocol/rabbitmq/wire"
 	"trine/internal/util/ctxtime"
+	"trine/internal/util/stack"
 )
 
 // drainTimeout is how long a closing connection waits until the messages that it has received are stored.
@@ -165,6 +166,7 @@ func (c *conn) end() {
 func (c *conn) release(operation *task) {
 	defer socket.CloseOnPanic(c.wire)
 	socket.AdmitTeardown(c.wire)
+	stack.Grow()
 	c.wire.Lock()
 	defer socket.TrackOperation(c.wire)()
 	c.wire.Unlock()

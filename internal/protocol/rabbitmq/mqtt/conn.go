@@ -11,6 +11,7 @@ import (
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/mqtt/session"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/util/stack"
 )
 
 // stage is how far a connection has come.
@@ -345,6 +346,7 @@ func (c *conn) start(slot **task, work func(context.Context) error) {
 		untrack = socket.TrackOperation(c.wire)
 	}
 	c.server.tasks.start(func() {
+		stack.Grow()
 		err := errUnfinished
 		defer untrack()
 		defer close(t.done)

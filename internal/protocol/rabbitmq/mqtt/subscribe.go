@@ -221,8 +221,10 @@ func (c *conn) subscribe(ctx context.Context, op *subscribing) (err error) {
 		defer c.locked(func() { c.dropUnused(op.relayed) })
 		err = c.subscribeRelayed(ctx, op.relayed)
 	}
-	if err == nil && len(op.replays) > 0 && c.server.core.Streams().Lookup(topology.RetainedName(c.VHost())) == nil {
-		err = c.server.sync(ctx) // another node may just have created the store
+	if err == nil && len(op.replays) > 0 && !c.hasRetainedStore() {
+		if err = c.server.sync(ctx); !c.hasRetainedStore() { // another node may just have created it
+			op.replays = nil
+		}
 	}
 	var unqueued []string
 	if err == nil {
@@ -239,6 +241,10 @@ func (c *conn) subscribe(ctx context.Context, op *subscribing) (err error) {
 		c.replayUnqueued(ctx, unqueued)
 	}
 	return err
+}
+
+func (c *conn) hasRetainedStore() bool {
+	return c.server.core.Streams().Lookup(topology.RetainedName(c.VHost())) != nil
 }
 
 // confirmSubscribe activates the subscriptions, and sends SUBACK.

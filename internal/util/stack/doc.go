@@ -1,0 +1,2 @@
+// Package stack makes short-lived goroutines cheaper.
+package stack
