@@ -362,12 +362,14 @@ func TestNothingIsAppendedBehindASeal(t *testing.T) {
 // oldest go, and where it begins is known at once, at its leader and on every copy.
 func TestRetentionIsSeenAtOnce(t *testing.T) {
 	testtier.Slow(t)
+	t.Parallel()
 	retained(t, false)
 }
 
 // TestAChangedRetentionCountsAtOnce: what a stream keeps is changed while it is written.
 func TestAChangedRetentionCountsAtOnce(t *testing.T) {
 	testtier.Slow(t)
+	t.Parallel()
 	retained(t, true)
 }
 

@@ -19,6 +19,9 @@ import (
 // TestMain writes one line for each simulated cluster to the file that SIM_DIGESTS specifies. Two versions of the code
 // behave the same in the selected tests if they write the same file.
 func TestMain(m *testing.M) {
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(400) // worlds are small, and allocate much
+	}
 	path := os.Getenv("SIM_DIGESTS")
 	if path == "" {
 		os.Exit(m.Run())

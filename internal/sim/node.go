@@ -294,9 +294,7 @@ func (n *Node) carryOut(events int, wake core.Time) {
 	if n.w.observer != nil {
 		n.w.observer.stepped(n, t)
 	}
-	if n.w.Trace != nil || !n.w.light {
-		n.w.trace("node %d step in=%d writes=%d sends=%d answers=%d", n.ID, events, len(t.Writes), len(t.Sends), len(t.Answers))
-	}
+	n.w.traceStep(n.ID, events, t)
 	for _, note := range t.Log {
 		n.w.trace("node %d says %s %v", n.ID, note.Text, note.Args)
 		if note.Text == shard.SaysMoved {

@@ -182,7 +182,8 @@ func (l *wire) send(from *Node, lane core.Lane, m core.Message) {
 
 func (l *wire) sendOn(from *Node, connection int, m core.Message) {
 	l.sent++
-	p := parcel{from: from, to: l.other(from), connection: connection, data: peerwire.Append(nil, m), n: l.sent}
+	l.w.scratch = peerwire.Append(l.w.scratch[:0], m)
+	p := parcel{from: from, to: l.other(from), connection: connection, data: slices.Clone(l.w.scratch), n: l.sent}
 	l.count(&p).written += uint64(len(p.data))
 	if l.physical {
 		l.write(&p)

@@ -1,7 +1,7 @@
 package sim
 
 import (
-	"container/heap"
+	"encoding/binary"
 	"fmt"
 	"hash/fnv"
 	"io"
@@ -27,6 +27,7 @@ type World struct {
 		io.Writer
 		Sum64() uint64
 	}
+	scratch     []byte // for encoding
 	steps       int
 	sums        map[string]uint64 // what was applied, by stream and index
 	diverged    []Finding
@@ -111,33 +112,48 @@ type event struct {
 	do  func()
 }
 
+func (e *event) before(o *event) bool { return e.at < o.at || e.at == o.at && e.seq < o.seq }
+
+// eventHeap is a binary heap. Unlike container/heap, it does not allocate for each event.
 type eventHeap []event
 
-func (h eventHeap) Len() int { return len(h) }
-func (h eventHeap) Less(i, j int) bool {
-	return h[i].at < h[j].at || h[i].at == h[j].at && h[i].seq < h[j].seq
+func (h *eventHeap) push(e event) {
+	*h = append(*h, e)
+	all, i := *h, len(*h)-1
+	for ; i > 0 && e.before(&all[(i-1)/2]); i = (i - 1) / 2 {
+		all[i] = all[(i-1)/2]
+	}
+	all[i] = e
 }
-func (h eventHeap) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
-func (h *eventHeap) Push(x any)   { *h = append(*h, x.(event)) }
-func (h *eventHeap) Pop() any {
-	old := *h
-	e := old[len(old)-1]
-	old[len(old)-1] = event{}
-	*h = old[:len(old)-1]
-	return e
+
+func (h *eventHeap) pop() event {
+	all, n := *h, len(*h)-1
+	first, last, i := all[0], all[n], 0
+	for child := 1; child < n; child = 2*i + 1 {
+		if child+1 < n && all[child+1].before(&all[child]) {
+			child++
+		}
+		if last.before(&all[child]) {
+			break
+		}
+		all[i], i = all[child], child
+	}
+	all[i] = last
+	all[n], *h = event{}, all[:n]
+	return first
 }
 
 // After has something happen later.
 func (w *World) After(d core.Time, do func()) {
 	w.seq++
-	heap.Push(&w.events, event{w.now + max(d, 0), w.seq, do})
+	w.events.push(event{w.now + max(d, 0), w.seq, do})
 }
 
 // Run lets time pass.
 func (w *World) Run(d core.Time) {
 	end := w.now + d
 	for len(w.events) > 0 && w.events[0].at <= end {
-		e := heap.Pop(&w.events).(event)
+		e := w.events.pop()
 		w.now = max(w.now, e.at)
 		e.do()
 	}
@@ -152,7 +168,7 @@ func (w *World) Until(d core.Time, holds func() bool) bool {
 			w.now = end
 			return holds()
 		}
-		e := heap.Pop(&w.events).(event)
+		e := w.events.pop()
 		w.now = max(w.now, e.at)
 		e.do()
 	}
@@ -178,8 +194,26 @@ func (w *World) trace(format string, args ...any) {
 		fmt.Fprintf(w.hash, format+"\n", args...)
 	}
 	if w.Trace != nil {
-		fmt.Fprintf(w.Trace, "%12.6f "+format+"\n", append([]any{float64(w.now) / float64(core.Second)}, args...)...)
+		w.print(format, args...)
 	}
+}
+
+// traceStep is like trace for a step of a node. Steps are so frequent that it formats them only for a reader.
+func (w *World) traceStep(node core.NodeID, events int, t *shard.Turn) {
+	if !w.light {
+		w.scratch = w.scratch[:0]
+		for _, n := range [...]int{int(node), events, len(t.Writes), len(t.Sends), len(t.Answers)} {
+			w.scratch = binary.AppendUvarint(w.scratch, uint64(n))
+		}
+		w.hash.Write(w.scratch)
+	}
+	if w.Trace != nil {
+		w.print("node %d step in=%d writes=%d sends=%d answers=%d", node, events, len(t.Writes), len(t.Sends), len(t.Answers))
+	}
+}
+
+func (w *World) print(format string, args ...any) {
+	fmt.Fprintf(w.Trace, "%12.6f "+format+"\n", append([]any{float64(w.now) / float64(core.Second)}, args...)...)
 }
 
 // between draws a time.
