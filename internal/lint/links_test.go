@@ -36,8 +36,12 @@ func anchors(page string) (all []string) {
 }
 
 // linkTargets returns the files and anchors that a file refers to, relative to the root of the repository.
-func linkTargets(name, text string) []string {
-	targets := pageName.FindAllString(text, -1)
+func linkTargets(name, text string) (targets []string) {
+	for line := range strings.Lines(text) {
+		if strings.Contains(line, "docs/") { // much faster than the expression
+			targets = append(targets, pageName.FindAllString(line, -1)...)
+		}
+	}
 	if !strings.HasSuffix(name, ".md") {
 		return targets
 	}
@@ -59,6 +63,7 @@ func brokenLinks(tree fs.FS) (broken []string, err error) {
 		return nil, err
 	}
 	indexed := append(linkTargets(index, string(text)), index)
+	anchorsOf := map[string][]string{}
 	err = fs.WalkDir(tree, ".", func(name string, d fs.DirEntry, err error) error {
 		if err == nil && d.IsDir() && (name == ".git" || name == "dist") {
 			return fs.SkipDir
@@ -75,7 +80,11 @@ func brokenLinks(tree fs.FS) (broken []string, err error) {
 			if _, err := fs.Stat(tree, file); err != nil {
 				broken = append(broken, name+": no file "+file)
 			} else if anchor != "" {
-				if page, _ := fs.ReadFile(tree, file); !slices.Contains(anchors(string(page)), anchor) {
+				if anchorsOf[file] == nil {
+					page, _ := fs.ReadFile(tree, file)
+					anchorsOf[file] = anchors(string(page))
+				}
+				if !slices.Contains(anchorsOf[file], anchor) {
 					broken = append(broken, name+": no heading "+target)
 				}
 			}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -75,8 +76,18 @@ func root(t *testing.T) string {
 	}
 }
 
-// source gives every source file of the module.
+// parsedSource caches the result of source. The tests of this package do not run in parallel.
+var parsedSource []*file
+
+// source returns every source file of the module. Tests share the files, and must not change them.
 func source(t *testing.T) []*file {
+	if parsedSource == nil {
+		parsedSource = parseSource(t)
+	}
+	return slices.Clone(parsedSource)
+}
+
+func parseSource(t *testing.T) []*file {
 	var files []*file
 	at := root(t)
 	err := filepath.WalkDir(at, func(path string, d fs.DirEntry, err error) error {
