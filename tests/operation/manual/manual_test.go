@@ -1,3 +1,5 @@
+//go:build full
+
 // Package manual holds the manual to its word: what it tells people to paste works as it stands there.
 package manual
 
@@ -11,7 +13,6 @@ import (
 	"testing"
 
 	"trine/tests/support/nodes"
-	"trine/tests/support/testtier"
 )
 
 func TestMain(m *testing.M) { os.Exit(nodes.Main(m.Run)) }
@@ -27,8 +28,6 @@ var (
 	// runnable are the blocks that a page marks as a shell's. Others name machines that only their readers have.
 	runnable = regexp.MustCompile("(?ms)^```sh\n(.*?)^```$")
 	prints   = regexp.MustCompile(`# prints (.+)`)
-	// commands are found in blocks and in sentences.
-	commands = regexp.MustCompile("(?m)(?:^ *(?:\\$ )?|`|\\| |&& |\t)(?:bin/|go run ./cmd/)?trine ([a-z][^`|>#;&()\n]*)")
 )
 
 func pages(t *testing.T) []string {
@@ -84,58 +83,33 @@ func tools(t *testing.T) string {
 	return strings.Join([]string{dir, nodes.Installed("venv", "bin"), os.Getenv("PATH")}, string(filepath.ListSeparator))
 }
 
-// TestTheManualNamesCommandsThatExist asks trine for the help of each command that a page names, with its
-// flags: an unknown one is an error.
-func TestTheManualNamesCommandsThatExist(t *testing.T) {
-	testtier.Slow(t)
-	seen := map[string]bool{}
+// TestTheManualsCommandsWork runs the blocks marked sh, page by page, against three new nodes.
+func TestTheManualsCommandsWork(t *testing.T) {
+	if nodes.Host() != "127.0.0.1" {
+		t.Fatal("this test needs a network namespace, because the manual uses 127.0.0.1; run it as root on Linux")
+	}
+	path := tools(t)
 	for _, page := range pages(t) {
 		b, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
 		}
-		text := strings.ReplaceAll(string(b), "\\\n", " ")
-		for _, m := range commands.FindAllStringSubmatch(text, -1) {
-			line := strings.TrimSpace(m[1])
-			if seen[line] {
-				continue
-			}
-			seen[line] = true
-			if err := exists(strings.Fields(strings.NewReplacer("'", "", `"`, "", "…", "", "$n", "1").Replace(line))); err != nil {
-				t.Errorf("%s: trine %s: %v", page, line, err)
-			}
+		blocks := runnable.FindAllStringSubmatch(string(b), -1)
+		if len(blocks) == 0 {
+			continue
 		}
+		t.Run(strings.TrimPrefix(page, "../../../"), func(t *testing.T) {
+			c, err := nodes.Dev(t.TempDir(), 3)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer c.Stop()
+			for _, block := range blocks {
+				if !paste(t, path, block[1]) {
+					t.Log(c.Complaints())
+					return
+				}
+			}
+		})
 	}
-	if len(seen) < 50 {
-		t.Errorf("only %d commands found: is the pattern right?", len(seen))
-	}
-}
-
-var usage = regexp.MustCompile(`(?m)^Usage:\n +trine ?(.*)`)
-
-// exists fails unless trine knows a command and its flags.
-func exists(args []string) error {
-	last := args[len(args)-1]
-	withoutValue := strings.HasPrefix(last, "--") && !strings.Contains(last, "=")
-	if withoutValue {
-		args = args[:len(args)-1]
-	}
-	out, err := nodes.Trine(append(args, "--help")...)
-	if err != nil {
-		return err
-	}
-	if withoutValue && !strings.Contains(out, last) {
-		return fmt.Errorf("there is no %s", last)
-	}
-	m := usage.FindStringSubmatch(out)
-	if m == nil {
-		return fmt.Errorf("no usage in %q", out)
-	}
-	if strings.HasSuffix(m[1], "[command]") { // a group of commands: the next word is none of them
-		named := strings.Fields(strings.TrimSuffix(m[1], "[command]"))
-		if len(args) > len(named) && !strings.HasPrefix(args[len(named)], "-") {
-			return fmt.Errorf("there is no %q", args[len(named)])
-		}
-	}
-	return nil
 }
