@@ -243,8 +243,9 @@ func TestAQueryFindsTheNewestMessagesWithAKey(t *testing.T) {
 	r := s.raw(t)
 	for i := range 700 {
 		wantCode(t, r.put("t", i%2, fmt.Sprintf("KEYS\x01customer k%d\x02UNIQ_KEY\x01id%d\x02", i, i), fmt.Sprint(i)), wire.Success)
-		if i == 349 {
-			time.Sleep(5 * time.Millisecond)
+		if i == 349 { // The broker's clock advances in ticks, which can be late.
+			stamp := s.broker.Now().Wall
+			await(t, "a later timestamp", func() bool { return s.broker.Now().Wall > stamp })
 		}
 	}
 	query := func(key string, more fields) (found []int, stamps []int64) {

@@ -134,7 +134,6 @@ func TestALargeBatchOfKafkasIsReadWhole(t *testing.T) {
 // TestWhatIsBoundToAnothersTopicComesThere: an exchange of AMQP's own may give to it and take from it, on nodes that
 // begin later too, and no longer than it is shared.
 func TestWhatIsBoundToAnothersTopicComesThere(t *testing.T) {
-	testtier.Slow(t)
 	h := newHouse(t, amqp.Options{})
 	h.kafkas("k", 3)
 	var mu sync.Mutex
@@ -148,7 +147,9 @@ func TestWhatIsBoundToAnothersTopicComesThere(t *testing.T) {
 			}
 		}
 	})
-	ch := h.channel()
+	conn := h.dial()
+	defer conn.Close() // The second front end closes the broker, after which closing this would wait for a timeout.
+	ch := open(t, conn)
 	exchange(t, ch, "shop", "topic", nil)
 	declare(t, ch, "own", nil)
 	ok(t, ch.ExchangeBind("k", "#", "shop", false, nil))
