@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/fnv"
+	"hash/maphash"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -260,15 +261,20 @@ func (n *node) check() {
 	}
 }
 
-func (w *world) sum(s string) {
-	h := fnv.New64a()
-	fmt.Fprint(h, w.hash, w.now, s)
-	w.hash = h.Sum64()
+// sum adds an event to the hash of the run.
+func (w *world) sum(event any) {
+	w.hash = maphash.Comparable(hashSeed, struct {
+		hash  uint64
+		now   core.Time
+		event any
+	}{w.hash, w.now, event})
 }
+
+var hashSeed = maphash.MakeSeed()
 
 func (w *world) post(n *node, m *core.Replicate) {
 	to := int(m.To) - 1
-	w.sum(fmt.Sprint(m.Type, m.From, m.To, m.Epoch, m.Index, m.Commit, len(m.Entries), m.Reject))
+	w.sum([...]any{m.Type, m.From, m.To, m.Epoch, m.Index, m.Commit, len(m.Entries), m.Reject})
 	if m.Stream != 9 || m.From != n.disk || to == n.i {
 		w.failf("disk %d sends %+v", n.disk, m)
 	}
