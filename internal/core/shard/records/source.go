@@ -129,7 +129,8 @@ func (s *Source) readerOf(o core.Offset) (reader *record.Reader) {
 	if len(s.readers) < readersMax {
 		reader = new(record.Reader)
 	} else {
-		reader, s.readers = s.readers[0], append(s.readers[:0], s.readers[1:]...)
+		reader = s.readers[0]
+		s.readers = slices.Delete(s.readers, 0, 1)
 	}
 	s.readers = append(s.readers, reader)
 	if err := reader.Reset(e.Data); err != nil {

@@ -291,3 +291,9 @@ func TestIndexIsFreedOnceAllItsMessagesAreSettled(t *testing.T) {
 	f.Advance(10 * core.Second)
 	equal(t, "bytes", f.loader.IndexBytes, 0)
 }
+
+func TestOldestOpenBatchIsEvicted(t *testing.T) {
+	f := newFixture(t, 5, 1, 1<<20)
+	f.take(0, 1, 2, 3, 4, 1, 2, 3, 4)
+	equal(t, "loads", f.loads, "bbbbb")
+}
