@@ -40,9 +40,15 @@ func AdvanceTimeout(r core.Revision) []byte {
 
 // FailureTimeout returns the setting and the revision of its last change, which is 0 if there was none.
 func (c *Catalog) FailureTimeout() (core.FailureTimeout, core.Revision) {
-	d, _ := c.Document(core.FailureTimeoutKey)
+	d, ok := c.Document(core.FailureTimeoutKey)
+	if !ok {
+		return defaultTimeout, d.Revision
+	}
 	return core.DecodeFailureTimeout(d.Value), d.Revision
 }
+
+// defaultTimeout is decoded only once, because a node looks up the timeout after every command.
+var defaultTimeout = core.DecodeFailureTimeout(nil)
 
 func (c *Catalog) applyTimeout(in *reader) Result {
 	var change timeoutChange
