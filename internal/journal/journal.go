@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"path"
+	"runtime"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -313,20 +315,49 @@ func (j *Journal) Damage(id core.StreamID) string {
 	return ""
 }
 
-// Stats returns the journal's counters. It never waits for the disk.
-func (j *Journal) Stats() Stats {
-	j.mu.Lock()
-	s := j.stats
-	s.LogFiles, s.FilesOpen = len(j.logs), len(j.files.open)
-	for _, x := range j.streams {
-		if x.removed || !x.known {
-			continue
+// DamagedStreams returns the streams for which Damage returns a text, in ascending order.
+func (j *Journal) DamagedStreams() (ids []core.StreamID) {
+	j.scanStreams(func(s *stream) {
+		if s.damageText() != "" {
+			ids = append(ids, s.id)
 		}
-		s.Streams++
-		if x.damageText() != "" {
-			s.Damaged++
+	})
+	slices.Sort(ids)
+	return ids
+}
+
+// scanStreams calls visit for each stream, with mu held. It releases mu regularly, because the event loops and the writers
+// need it. A stream that is added or removed meanwhile may be omitted.
+func (j *Journal) scanStreams(visit func(*stream)) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	n := 0
+	for _, s := range j.streams {
+		visit(s)
+		if n++; n%256 == 0 {
+			j.mu.Unlock()
+			runtime.Gosched() // otherwise this goroutine takes the lock again before a waiting one runs
+			j.mu.Lock()
 		}
 	}
+}
+
+// Stats returns the journal's counters. It never waits for the disk.
+func (j *Journal) Stats() Stats {
+	streams, damaged := 0, 0
+	j.scanStreams(func(x *stream) {
+		if x.removed || !x.known {
+			return
+		}
+		streams++
+		if x.damageText() != "" {
+			damaged++
+		}
+	})
+	j.mu.Lock()
+	s := j.stats
+	s.Streams, s.Damaged = streams, damaged
+	s.LogFiles, s.FilesOpen = len(j.logs), len(j.files.open)
 	for _, x := range j.waiting {
 		if p := x.open(false); p != nil {
 			flushed := p.pos

@@ -70,6 +70,7 @@ type disk interface {
 	Cramped() bool          // it has hardly room for more
 	Stats() journal.Stats
 	Damage(s core.StreamID) string
+	DamagedStreams() []core.StreamID
 	BytesFrom(s core.StreamID, from core.Offset) (estimate, atLeast int64)
 	Usage(s core.StreamID) core.DiskUsage
 	Close() error
@@ -329,6 +330,9 @@ func (n *Node) Disk() journal.Stats { return n.disk.Stats() }
 
 // Damage says what of a stream this node's disk lost; nothing where all of it is there.
 func (n *Node) Damage(id core.StreamID) string { return n.disk.Damage(id) }
+
+// DamagedStreams returns the streams for which Damage returns a text, in ascending order.
+func (n *Node) DamagedStreams() []core.StreamID { return n.disk.DamagedStreams() }
 
 // now reads both clocks. The monotonic one begins at a second, so that 0 is no time.
 func (n *Node) now() core.Now {

@@ -123,6 +123,12 @@ func (l Log) Figures(done func([]core.Figures)) {
 	}})
 }
 
+// SurveyLed calls each for every stream that this node leads, and then done. Both run on the control loop. The survey has
+// only the fields on the progress of replicas, and is valid only during the call.
+func (n *Node) SurveyLed(each func(*core.Stream, *core.Survey), done func(error)) {
+	n.ask(&shard.Ask{SurveyLed: each, Done: done})
+}
+
 // Progress reports the committed state of the streams that this node leads.
 func (l Log) Progress(a core.ProgressAsk, done func(core.ProgressReport, error)) {
 	l.n.ask(&shard.Ask{Progress: &a, ProgressDone: func(r core.ProgressReport) { done(r, nil) }})

@@ -164,6 +164,7 @@ func (*fakeDisk) Mark(int) error                   { return nil }
 func (*fakeDisk) Forget(core.DiskID) error         { return nil }
 func (*fakeDisk) Stats() journal.Stats             { return journal.Stats{} }
 func (*fakeDisk) Cramped() bool                    { return false }
+func (*fakeDisk) DamagedStreams() []core.StreamID  { return nil }
 func (*fakeDisk) Damage(core.StreamID) string      { return "" }
 
 func (*fakeDisk) Usage(core.StreamID) core.DiskUsage { return core.DiskUsage{} }

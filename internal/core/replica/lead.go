@@ -413,7 +413,7 @@ func (c *following) Progress(now core.Time) []Progress {
 		return nil
 	}
 	c.now = max(c.now, now)
-	var ps []Progress
+	ps := make([]Progress, 0, len(c.asg.Members))
 	for _, m := range c.asg.Members {
 		if m.Disk == c.cfg.Self {
 			ps = append(ps, Progress{Disk: m.Disk, Match: c.disk.persisted, InSync: true})

@@ -97,7 +97,7 @@ func (s *Shard) startEarlierAppends(a *Ask) {
 			}
 		case a.Name != "":
 			startNamed(a.Name)
-		case a.Appends != nil, a.Define != nil, a.Sync, a.Confirm, a.Figures != nil, a.Progress != nil, a.Tiered != nil:
+		case a.Appends != nil, a.Define != nil, a.Sync, a.Confirm, a.Figures != nil, a.SurveyLed != nil, a.Progress != nil, a.Tiered != nil:
 		default:
 			d.outbox.StartAll()
 		}
@@ -109,6 +109,8 @@ func (s *Shard) askedAboutNode(a *Ask) {
 	switch l, done := s.loop, later(s.loop, a.Done); {
 	case a.Figures != nil:
 		s.figures(a)
+	case a.SurveyLed != nil:
+		s.surveyLed(a)
 	case a.Tiered != nil:
 		s.disk.SetUploadsStalled(a.Tiered.Stalled)
 		later(l, a.TieredDone)(s.retention.ListTiered(a.Tiered))

@@ -238,3 +238,20 @@ func TestRestoreCancelsAnUnfinishedMetadataCheckpoint(t *testing.T) {
 	c.runFinely(300*core.Millisecond, nothing)
 	shardtest.Equal(t, "the checkpoint is the installed one, and another is in progress", []bool{r.Checkpoint == installed, r.Checkpointing}, "[true false]")
 }
+
+func TestLedStreamsAreSurveyedInSlices(t *testing.T) {
+	c := newCrowd(t, 3, 2*ledBatch, 1, 2, 3)
+	c.ask(c.publish(core.Record{}, c.queues[0])) // the followers lack it
+	var listed []core.StreamID
+	finished := false
+	c.ask(&Ask{Done: func(error) { finished = true }, SurveyLed: func(def *core.Stream, got *core.Survey) {
+		want := c.node.Survey(def.ID)
+		shardtest.Equal(t, "survey", *got, core.Survey{Leads: true, Held: want.Held, Copies: want.Copies})
+		shardtest.Equal(t, "replicas", len(got.Copies), 3)
+		listed = append(listed, def.ID)
+	}})
+	shardtest.Equal(t, "finished after one step", finished, false)
+	c.runFinely(50*core.Millisecond, nothing)
+	shardtest.Equal(t, "streams", listed, c.queues)
+	shardtest.Equal(t, "finished", finished, true)
+}

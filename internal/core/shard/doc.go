@@ -102,7 +102,7 @@
 //
 // Work that grows with the number of streams or messages is charged to the step's budget, and continues in later steps
 // (step/budget.go). This applies to a request with appends to thousands of streams, the ticks of a heartbeat, figures,
-// metadata commands, the encoding of the metadata, and a queue's decisions about many messages, such as their expiry.
+// surveys, metadata commands, the encoding of the metadata, and a queue's decisions about many messages, such as their expiry.
 //
 // # Control shard and data shards
 //

@@ -8,29 +8,72 @@ import (
 	"trine/internal/core/shard/rpc"
 )
 
-// figuresBatch is how many replicas figures visits between two checks of the budget.
-const figuresBatch = 32
+// ledBatch is how many replicas eachLed visits between two checks of the budget.
+const ledBatch = 32
 
-// figures reports the state of all streams that this node leads, in the order of their IDs. It wakes none of them.
-func (s *Shard) figures(a *Ask) {
-	all, next := make([]core.Figures, 0, s.figuresCount+s.figuresCount/8), core.StreamID(0)
+// eachLed passes the replicas that this node leads to visit, in batches and in the order of their IDs, and then calls done.
+// Each costs the given units of the budget. It wakes none of them.
+func (s *Shard) eachLed(cost int, visit func([]*copyOf), done func()) {
+	led, next := make([]*copyOf, 0, ledBatch), core.StreamID(0)
 	s.loop.InSlices(func() bool {
-		rest, from := s.list[s.position(next):], len(all)
-		for _, c := range rest[:min(len(rest), figuresBatch)] {
+		rest := s.list[s.position(next):]
+		led = led[:0]
+		for _, c := range rest[:min(len(rest), ledBatch)] {
 			if next = c.ID + 1; c.Leads && c.Def != nil && !c.delivery.Deleting {
-				all = append(all, c.figures())
+				led = append(led, c)
 			}
 		}
-		if to := len(all); a.AddFigures != nil && to > from {
-			s.loop.Answer(func() { a.AddFigures(all[from:to]) })
+		if len(led) > 0 {
+			visit(led)
 		}
-		if s.loop.Spend(2 + len(all) - from); len(rest) > figuresBatch {
+		if s.loop.Spend(2 + cost*len(led)); len(rest) > ledBatch {
 			return false
 		}
-		s.figuresCount = len(all)
-		later(s.loop, a.Figures)(all)
+		done()
 		return true
 	})
+}
+
+// figures reports the state of all streams that this node leads.
+func (s *Shard) figures(a *Ask) {
+	all := make([]core.Figures, 0, s.figuresCount+s.figuresCount/8)
+	s.eachLed(1, func(led []*copyOf) {
+		from := len(all)
+		for _, c := range led {
+			all = append(all, c.figures())
+		}
+		if to := len(all); a.AddFigures != nil {
+			s.loop.Answer(func() { a.AddFigures(all[from:to]) })
+		}
+	}, func() {
+		s.figuresCount = len(all)
+		later(s.loop, a.Figures)(all)
+	})
+}
+
+// surveyLed reports the progress of the replicas of all streams that this node leads.
+func (s *Shard) surveyLed(a *Ask) {
+	type progress struct { // much smaller than a core.Survey
+		def     *core.Stream
+		held    core.Index
+		lone    bool
+		stalled core.Time
+		copies  []core.CopyState
+	}
+	var about core.Survey
+	s.eachLed(2, func(led []*copyOf) {
+		part := make([]progress, len(led))
+		for i, c := range led {
+			st := c.Log.Status()
+			part[i] = progress{c.Def, st.Committed, st.Lone, c.Log.CommitStall(s.loop.Now.Mono), s.replicaStates(c, st.Last)}
+		}
+		s.loop.Answer(func() {
+			for _, p := range part {
+				about = core.Survey{Leads: true, Held: p.held, Lone: p.lone, Stalled: p.stalled, Copies: p.copies}
+				a.SurveyLed(p.def, &about)
+			}
+		})
+	}, func() { later(s.loop, a.Done)(nil) })
 }
 
 func (c *copyOf) figures() core.Figures {
@@ -90,7 +133,9 @@ func (s *Shard) survey(a *core.SurveyAsk, done func(core.Survey, error)) {
 
 // replicaStates returns what a leader whose log ends at last knows of each replica.
 func (s *Shard) replicaStates(c *copyOf, last core.Index) (all []core.CopyState) {
-	for _, p := range c.Log.Progress(s.loop.Now.Mono) {
+	progress := c.Log.Progress(s.loop.Now.Mono)
+	all = slices.Grow(all, len(progress))
+	for _, p := range progress {
 		if p.Late {
 			p.Lag = max(p.Lag, core.LagLimit) // a witness votes in its place
 		}

@@ -112,7 +112,7 @@ func (r Router) destination(e *Event) int {
 	case Message:
 		return r.messageDestination(e.Msg)
 	case Asked:
-		if e.Ask.Figures != nil || e.Ask.Progress != nil || e.Ask.Tiered != nil {
+		if e.Ask.Figures != nil || e.Ask.SurveyLed != nil || e.Ask.Progress != nil || e.Ask.Tiered != nil {
 			return Control
 		}
 		return r.streamDestination(askStream(e.Ask))

@@ -65,6 +65,10 @@ type Ask struct {
 	Trim         *core.Trim
 	TrimDone     func(core.Offset, error)
 
+	// SurveyLed is called for each stream that this node leads, and then Done. The survey has only the fields on the
+	// progress of replicas, and is valid only during the call.
+	SurveyLed func(*core.Stream, *core.Survey)
+
 	Tier       *core.TierRequest
 	TierDone   func(*core.TierFigures, error)
 	Tiered     *core.TierPoll
