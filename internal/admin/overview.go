@@ -16,6 +16,7 @@ import (
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/service/monitor"
+	"trine/internal/util/background"
 )
 
 // Overview is how all is at a glance. Who does not monitor is told of his own queues and topics alone.
@@ -135,7 +136,7 @@ func (o *Overview) total(all []*monitor.Object, v *monitor.Viewer) {
 	for _, p := range interop.All() {
 		o.Totals[p.Protocol] = &OneTotal{}
 	}
-	for _, one := range all {
+	for _, one := range background.All(all) {
 		if one.Internal || !v.Sees(one.Protocol, one.VHost, one.Name) {
 			continue
 		}

@@ -10,6 +10,7 @@ import (
 	"trine/internal/front/interop/sharing"
 	"trine/internal/service/monitor"
 	"trine/internal/service/tier"
+	"trine/internal/util/background"
 )
 
 // NodeTier is the state of tiered storage on a node that has a bucket.
@@ -64,7 +65,7 @@ func (c *Checker) localTier() *NodeTier {
 func (c *Checker) startTierFacts(ctx context.Context) func() *tierFacts {
 	f := &tierFacts{streams: c.core.Streams().List("")}
 	_, used := c.core.Cluster().Get(tier.DirectoryKey)
-	if !used && !slices.ContainsFunc(f.streams, func(st *core.Stream) bool { return st.Keep.Tier.Upload }) {
+	if !used && !background.ContainsFunc(f.streams, func(st *core.Stream) bool { return st.Keep.Tier.Upload }) {
 		return func() *tierFacts { return f }
 	}
 	deadline, tiers := time.Now().Add(StatusWait(len(f.streams))), await.Detach(c.survey.Tiers)
@@ -86,7 +87,7 @@ func (f *tierFacts) describeTiers(all []Stream) {
 // risk returns nil if the caller sees no tiered stream. It lists at most the given number of names.
 func (f *tierFacts) risk(names int, sees func(sharing.Protocol, string, string) bool) *BucketRisk {
 	var r *BucketRisk
-	for _, st := range f.streams {
+	for _, st := range background.All(f.streams) {
 		t := f.tiers[st.ID]
 		if t == nil && !st.Keep.Tier.Upload {
 			continue

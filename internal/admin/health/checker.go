@@ -14,6 +14,7 @@ import (
 	"trine/internal/service/links"
 	"trine/internal/service/monitor"
 	"trine/internal/service/tier"
+	"trine/internal/util/background"
 )
 
 // Options are the dependencies of a Checker.
@@ -28,6 +29,16 @@ type Options struct {
 	Tier       func() tier.Status         // nil if unknown
 
 	Backends func() []auth.BackendStatus
+	Scanner  Scanner // if nil, Core is asked about each stream, which is much slower
+}
+
+// Scanner reports on all replicas of this node at once.
+type Scanner interface {
+	// SurveyLed calls each for every stream that the node leads, and then done. The survey is valid only during the call,
+	// and the stream may not name its leader.
+	SurveyLed(each func(*core.Stream, *core.Survey), done func(error))
+	// DamagedStreams returns the streams whose local replicas are damaged, in ascending order.
+	DamagedStreams() []core.StreamID
 }
 
 // Checker describes the cluster as one node sees it. It is safe for concurrent use.
@@ -40,6 +51,7 @@ type Checker struct {
 	survey     *monitor.Survey
 	tier       func() tier.Status
 	backends   func() []auth.BackendStatus
+	scanner    Scanner
 
 	// Concurrent requests share these results.
 	progress monitor.Kept[*told]   // of all replicas, without offsets
@@ -54,18 +66,20 @@ type Checker struct {
 // NewChecker returns the Checker of a node that has just started to serve.
 func NewChecker(o Options) *Checker {
 	c := &Checker{core: o.Core, nodes: o.Nodes, links: o.Links, diskSpace: o.DiskSpace, eventLoops: o.EventLoops,
-		survey: o.Survey, tier: o.Tier, backends: o.Backends,
+		survey: o.Survey, tier: o.Tier, backends: o.Backends, scanner: o.Scanner,
 		initialSync: initialSync{graceStart: time.Now(), synced: map[core.StreamID]bool{}}}
 	c.transfers.watch(c.core.Cluster())
 	c.parts.Ask, c.disks.Ask = c.askParts(url.Values{}), c.askParts(url.Values{"replicas": {"0"}})
-	c.progress.For, c.progress.Ask = progressAge, func(ctx context.Context) (*told, error) {
+	c.progress.Ask = func(ctx context.Context) (*told, error) {
+		found := c.core.Streams().List("")
+		c.progress.For = progressAge + reportTime(len(found))
 		// The result is shared, so it must not depend on the patience of one caller.
-		return c.gather(context.WithoutCancel(ctx), url.Values{"progress": {"1"}}, c.core.Streams().List("")), nil
+		return c.gather(context.WithoutCancel(ctx), url.Values{"progress": {"1"}}, found), nil
 	}
 	c.summary.For, c.summary.Ask = progressAge, func(ctx context.Context) (*Report, error) {
 		statuses, tiers := c.startLinkStatuses(ctx), c.startTierFacts(ctx)
 		said := c.leaders(ctx)
-		h, _ := c.assess(said, 1)
+		h, _ := c.assess(said, 1, 0)
 		c.addTier(ctx, h, said, tiers(), 1)
 		h.addLinks(statuses())
 		return h, ctx.Err()
@@ -88,13 +102,10 @@ func (c *Checker) Check(ctx context.Context, names, listUpTo int) (*Report, []St
 	}
 	said := c.gather(ctx, query, found)
 	_, syncErr := synced.Result(ctx)
-	h, all := c.assess(said, names)
-	if query.Has("progress") && (h.usesOffsets() || len(all) <= listUpTo) {
+	h, all := c.assess(said, names, listUpTo)
+	if query.Has("progress") && (h.usesOffsets() || h.Counts.Streams <= listUpTo) {
 		said = c.gather(ctx, url.Values{}, c.core.Streams().List(""))
-		h, all = c.assess(said, names)
-	}
-	if len(all) > listUpTo {
-		all = nil
+		h, all = c.assess(said, names, listUpTo)
 	}
 	if syncErr != nil && !h.Old && !hasMetadataLeader(c.heard(said), said) {
 		h.noMetadataLeader()
@@ -113,7 +124,7 @@ func (c *Checker) Check(ctx context.Context, names, listUpTo int) (*Report, []St
 // anyOutOfSync reports whether the metadata shows a running node with a replica that is not in sync.
 func anyOutOfSync(streams []*core.Stream, nodes []core.NodeInfo) bool {
 	o := forecast.NewOutlook(nodes)
-	return slices.ContainsFunc(streams, func(st *core.Stream) bool {
+	return background.ContainsFunc(streams, func(st *core.Stream) bool {
 		return slices.ContainsFunc(st.Members, func(m core.Member) bool { return !m.InSync && o.Alive(m.Disk) })
 	})
 }
@@ -138,19 +149,22 @@ func (c *Checker) StartSummary() func(ctx context.Context, hasQuorum bool) *Repo
 			return h
 		}
 		said, _ := progress.Result(ctx) // nil if it is late: the risks are then unknown
-		h, _ := c.assess(said, 1)
+		h, _ := c.assess(said, 1, 0)
 		c.addTier(ctx, h, said, &tierFacts{streams: c.core.Streams().List("")}, 1)
 		h.addLinks(c.storedLinks())
 		return h
 	}
 }
 
-// assess builds a report from the current metadata and from what the nodes reported on their replicas.
-func (c *Checker) assess(said *told, names int) (*Report, []Stream) {
+// assess builds a report from the current metadata and from what the nodes reported on their replicas. If there are
+// at most listUpTo streams, it also describes each of them.
+func (c *Checker) assess(said *told, names, listUpTo int) (h *Report, all []Stream) {
 	cluster := c.core.Cluster()
 	found, nodes := c.core.Streams().List(""), c.heard(said)
-	all := c.describe(found, nodes, said)
-	h := sum(nodes, found, all, said, names)
+	if len(found) <= listUpTo {
+		all = c.describe(found, nodes, said)
+	}
+	h = sum(c.core.Self().Node, nodes, found, said, names)
 	h.Asked, h.FailureTimeout = c.core.Self().Node, FailureTimeoutOf(cluster)
 	h.Repairs = repairsOf(cluster, nodes, found, time.Now())
 	h.Warnings = append(h.Warnings, rebalancingWarnings(cluster)...)

@@ -12,6 +12,7 @@ import (
 	"trine/internal/core/forecast"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/util/background"
 	"trine/internal/util/prom"
 )
 
@@ -70,7 +71,7 @@ func countNodes(h *metrics.Health, nodes []core.NodeInfo, self core.NodeID) {
 }
 
 func countLeaders(h *metrics.Health, o *forecast.Outlook, streams []*core.Stream, self core.NodeID) {
-	for _, s := range streams {
+	for _, s := range background.All(streams) {
 		h.Led += one(s.Leader == self)
 		inSync, leads := 0, false
 		for _, copied := range s.Members {
@@ -91,7 +92,7 @@ func countPromises(h *metrics.Health, nodes []core.NodeInfo, streams []*core.Str
 	}
 	var all [len(stateNames)]int
 	outlookFor := outlooks(nodes, said)
-	for _, s := range streams {
+	for _, s := range background.All(streams) {
 		p := outlookFor(s).Promise(s, said.leader(s))
 		h.CopiesMissing += p.Short
 		h.InOneZone += one(p.OneZone && p.Now != forecast.Stopped)
@@ -112,7 +113,7 @@ func countPromises(h *metrics.Health, nodes []core.NodeInfo, streams []*core.Str
 func countZones(h *metrics.Health, o *forecast.Outlook, streams []*core.Stream, said *told) {
 	for _, z := range failureZones(o) {
 		n := 0
-		for _, s := range streams {
+		for _, s := range background.All(streams) {
 			if failsOver(s) {
 				f := o.Forecast(s, said.leader(s), z.Nodes)
 				n += one(f.Service < forecast.Serving || f.Loses >= forecast.LosesLatest)

@@ -10,9 +10,9 @@ import (
 
 	"trine/internal/admin/await"
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/service/monitor"
+	"trine/internal/util/background"
 )
 
 // NodeDetails is what only nodes themselves know: of a node that does not answer nothing is said.
@@ -73,7 +73,7 @@ const detailsWait = 500 * time.Millisecond
 func (c *Checker) LocalPart(ctx context.Context, q url.Values) NodePart {
 	p := NodePart{EventLoops: c.eventLoops}
 	if q.Get("replicas") != "0" {
-		p.Behind = lagging(ctx, c.core)
+		p.Behind = c.lagging(ctx)
 	}
 	if c.diskSpace != nil {
 		p.DiskTotal, p.DiskFree = c.diskSpace()
@@ -82,10 +82,10 @@ func (c *Checker) LocalPart(ctx context.Context, q url.Values) NodePart {
 }
 
 // lagging sums up what copies lack of streams that this node leads.
-func lagging(ctx context.Context, c front.Core) map[string]CatchingUp {
-	all, found := map[string]CatchingUp{}, c.Streams().List("")
-	led, _ := surveyLed(ctx, c, found) // without it, no replica is listed
-	for _, s := range found {
+func (c *Checker) lagging(ctx context.Context) map[string]CatchingUp {
+	all, found := map[string]CatchingUp{}, c.core.Streams().List("")
+	led, _ := c.surveyLed(ctx, found) // without it, no replica is listed
+	for _, s := range background.All(found) {
 		if led[s.ID] == nil {
 			continue
 		}

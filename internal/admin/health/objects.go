@@ -11,6 +11,7 @@ import (
 	"trine/internal/core/forecast"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/util/background"
 	"trine/internal/util/english"
 )
 
@@ -119,6 +120,10 @@ func (l *looks) add(st *core.Stream, is *Stream) {
 	}
 	l.broken = l.broken || state == stateDown && (p.Full > 0 || p.MinZones)
 	key := sharing.ObjectOf(st)
+	if key.Kind == "queue" && state == stateOK { // it has no other streams, and gets no line
+		l.countsOf(key).take(state)
+		return
+	}
 	key.Part = ""
 	o := l.object(key)
 	o.parts++
@@ -128,6 +133,14 @@ func (l *looks) add(st *core.Stream, is *Stream) {
 	case d == 0:
 		o.worst++
 	}
+}
+
+// countsOf returns the counts that include a queue or topic.
+func (l *looks) countsOf(o sharing.Object) *Counts {
+	if o.Internal {
+		return &l.internal
+	}
+	return &l.counts
 }
 
 // object returns the entry of a queue or topic, and adds it if it is new.
@@ -301,12 +314,8 @@ func (l *looks) lines(names int) []Look {
 	all, at := []Look{}, map[alike]int{}
 	// Only the first names are shown, and users care about their own topics more than about internal ones.
 	slices.SortStableFunc(l.list, func(a, b *object) int { return one(a.Internal) - one(b.Internal) })
-	for _, o := range l.list {
-		if o.Internal {
-			l.internal.take(o)
-		} else {
-			l.counts.take(o)
-		}
+	for _, o := range background.All(l.list) {
+		l.countsOf(o.Object).take(o.state)
 		if o.state == stateOK || o.state == stateSingle && o.Internal {
 			continue
 		}
@@ -344,9 +353,9 @@ func (o *object) named() string {
 }
 
 // take counts an object.
-func (c *Counts) take(o *object) {
+func (c *Counts) take(state string) {
 	c.All++
-	switch o.state {
+	switch state {
 	case stateOK:
 		c.Survive++
 	case stateSingle:

@@ -9,6 +9,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/forecast"
 	"trine/internal/front"
+	"trine/internal/util/background"
 )
 
 // progress is what a leader reports on its replicas. To keep answers small, it is sent only if it adds
@@ -78,19 +79,20 @@ func metadataReport(led map[core.StreamID]*core.Survey, nodes []core.NodeInfo) R
 
 // addLed records the streams that a node leads.
 func (t *told) addLed(n core.NodeID, ids []core.StreamID) {
-	if t.led == nil {
-		t.led = make(map[core.StreamID]bool, len(ids))
-	}
-	t.listers = append(t.listers, n)
-	for _, id := range ids {
-		t.led[id] = true
-	}
+	slices.Sort(ids)
+	t.listers, t.led = append(t.listers, n), append(t.led, ids)
 }
 
 // missed reports whether no node led a stream when it was asked, because the leadership was moving. The absence of
 // a report then says nothing about the replicas. A stream in its first epoch may simply be newer than the reports.
 func (t *told) missed(st *core.Stream) bool {
-	return len(st.Members) > 1 && (st.Epoch > 1 || st.ID == core.CatalogStream) && !t.led[st.ID] && slices.Contains(t.listers, st.Leader)
+	return len(st.Members) > 1 && (st.Epoch > 1 || st.ID == core.CatalogStream) && slices.Contains(t.listers, st.Leader) &&
+		!slices.ContainsFunc(t.led, func(ids []core.StreamID) bool { return containsSorted(ids, st.ID) })
+}
+
+func containsSorted(ids []core.StreamID, id core.StreamID) bool {
+	_, found := slices.BinarySearch(ids, id)
+	return found
 }
 
 // settling reports whether a survey was taken during an election, or before a new leader's followers had answered.
@@ -105,17 +107,39 @@ const wakeWait = 150 * time.Millisecond
 
 // surveyLed surveys the replicated streams that this node leads according to the metadata, and the metadata
 // itself if this node leads it.
-func surveyLed(ctx context.Context, c front.Core, found []*core.Stream) (map[core.StreamID]*core.Survey, error) {
-	led := ledBy(c.Self().Node, c.Cluster().Nodes(), found)
-	all := make(map[core.StreamID]*core.Survey, len(led))
-	if err := surveyInto(ctx, c, led, all); err != nil {
+// The surveys must not be modified.
+func (c *Checker) surveyLed(ctx context.Context, found []*core.Stream) (map[core.StreamID]*core.Survey, error) {
+	led := ledBy(c.core.Self().Node, c.core.Cluster().Nodes(), found)
+	all, rest := make(map[core.StreamID]*core.Survey, len(led)), led
+	if c.scanner != nil && len(led) > streamsPerBatch {
+		if err := c.scanInto(ctx, all); err != nil {
+			return nil, err
+		}
+		rest = slices.DeleteFunc(slices.Clone(led), func(id core.StreamID) bool { return all[id] != nil })
+	}
+	if err := surveyInto(ctx, c.core, rest, all); err != nil {
 		return nil, err
 	}
 	if led = slices.DeleteFunc(led, func(id core.StreamID) bool { return !settling(all[id]) }); len(led) == 0 {
 		return all, nil
 	}
 	time.Sleep(wakeWait)
-	return all, surveyInto(ctx, c, led, all)
+	return all, surveyInto(ctx, c.core, led, all)
+}
+
+// scanInto surveys all replicated streams that this node leads. After an error, the caller must not use the map.
+func (c *Checker) scanInto(ctx context.Context, all map[core.StreamID]*core.Survey) error {
+	return front.AwaitDone(ctx, func(done func(error)) {
+		c.scanner.SurveyLed(func(st *core.Stream, about *core.Survey) {
+			switch {
+			case len(st.Members) < 2:
+			case progressOf(st, about) == nil:
+				all[st.ID] = regularSurvey
+			default:
+				all[st.ID] = new(*about)
+			}
+		}, done)
+	})
 }
 
 // ledBy returns the streams that surveyLed surveys on a node.
@@ -123,7 +147,7 @@ func ledBy(node core.NodeID, nodes []core.NodeInfo, found []*core.Stream) (led [
 	if forecast.MetadataStream(nodes).Leader == node {
 		led = append(led, core.CatalogStream)
 	}
-	for _, s := range found {
+	for _, s := range background.All(found) {
 		if s.Leader == node && len(s.Members) > 1 {
 			led = append(led, s.ID)
 		}
@@ -228,7 +252,7 @@ func surveyFromLags(st *core.Stream, lags []behind) *core.Survey {
 	return about
 }
 
-// progressAge is how old the shared report on all replicas may be.
+// progressAge is how old the shared report on all replicas may be, apart from its reportTime.
 const progressAge = 500 * time.Millisecond
 
 // leaders returns the recent progress of all replicas, or nil if ctx ends first.

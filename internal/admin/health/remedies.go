@@ -45,13 +45,8 @@ func stranded(st *core.Stream, is *Stream, nodes []core.NodeInfo) (Stranded, boo
 	return Stranded{st.Name, best}, st.Leader == 0
 }
 
-// findStranded lists the stranded streams, and names the command that brings them back.
-func (h *Report) findStranded(nodes []core.NodeInfo, found []*core.Stream, all []Stream) {
-	for i, st := range found {
-		if s, ok := stranded(st, &all[i], nodes); ok && !h.Old {
-			h.Stranded = append(h.Stranded, s)
-		}
-	}
+// addStrandedStep names the command that brings the stranded streams back.
+func (h *Report) addStrandedStep() {
 	if n := len(h.Stranded); n > 0 {
 		what := h.Stranded[0].Stream
 		if n > 1 {

@@ -9,6 +9,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/service/monitor"
+	"trine/internal/util/background"
 )
 
 // farAway is above every offset: a Read from there is answered with where the copy
@@ -19,7 +20,7 @@ const farAway = core.Offset(1) << 60
 func (c *Checker) ends(ctx context.Context, found []*core.Stream) (map[core.StreamID]*Ends, error) {
 	var parts []core.ReadPart
 	self := c.core.Self().Node
-	for _, st := range found {
+	for _, st := range background.All(found) {
 		if slices.ContainsFunc(st.Members, func(m core.Member) bool { return m.Node == self }) {
 			parts = append(parts, core.ReadPart{Stream: st.ID, From: farAway})
 		}
@@ -93,13 +94,13 @@ func lacking(committed core.Index, replica core.CopyState) int64 {
 func (c *Checker) LocalReplicas(ctx context.Context, found []*core.Stream, offsets bool) ([]ReplicaReport, error) {
 	wanted := found
 	if !offsets {
-		wanted = slices.DeleteFunc(slices.Clone(found), func(st *core.Stream) bool { return c.core.Damage(st.ID) == "" })
+		wanted = c.damaged(found)
 	}
 	local, err := c.ends(ctx, wanted)
 	if err != nil {
 		return nil, err
 	}
-	led, err := surveyLed(ctx, c.core, found)
+	led, err := c.surveyLed(ctx, found)
 	if err != nil {
 		return nil, err
 	}
@@ -113,12 +114,25 @@ func (c *Checker) LocalReplicas(ctx context.Context, found []*core.Stream, offse
 	return rs, nil
 }
 
+// damaged returns the streams whose replicas on this node are damaged.
+func (c *Checker) damaged(found []*core.Stream) []*core.Stream {
+	intact := func(st *core.Stream) bool { return c.core.Damage(st.ID) == "" }
+	if c.scanner != nil && len(found) > streamsPerBatch {
+		ids := c.scanner.DamagedStreams()
+		if len(ids) == 0 {
+			return nil
+		}
+		intact = func(st *core.Stream) bool { return !containsSorted(ids, st.ID) }
+	}
+	return slices.DeleteFunc(slices.Clone(found), intact)
+}
+
 // replicaReports returns a node's reports, given the result of surveyLed and the offsets of its replicas. The first
 // is that on the cluster metadata.
 func replicaReports(nodes []core.NodeInfo, found []*core.Stream, led map[core.StreamID]*core.Survey,
 	local map[core.StreamID]*Ends) []ReplicaReport {
 	rs := []ReplicaReport{metadataReport(led, nodes)}
-	for _, st := range found {
+	for _, st := range background.All(found) {
 		r := ReplicaReport{ID: st.ID, Local: local[st.ID], NotLeader: st.Leader == 0 && len(st.Members) > 1}
 		if about := led[st.ID]; about != nil {
 			r.Behind, r.Progress, r.NotLeader = behinds(about), progressOf(st, about), !about.Leads
@@ -136,8 +150,8 @@ type told struct {
 	answered []core.NodeID
 	mute     []core.NodeID // they seemed to run
 
-	listers []core.NodeID          // nodes that listed the streams that they lead
-	led     map[core.StreamID]bool // by any of them
+	listers []core.NodeID     // nodes that listed the streams that they lead
+	led     [][]core.StreamID // by each of them, in ascending order
 
 	buckets map[core.NodeID]*NodeTier
 }
@@ -173,8 +187,11 @@ func (t *told) add(n core.NodeID, rs []ReplicaReport) {
 // StatusWait returns how long a status request waits for other nodes. It leaves time to answer within two
 // seconds, and grows with the number of streams, whose reports take time to produce.
 func StatusWait(streams int) time.Duration {
-	return 1200*time.Millisecond + time.Duration(streams)*20*time.Microsecond
+	return 1200*time.Millisecond + reportTime(streams)
 }
+
+// reportTime returns the time that a busy node may need to report on its streams.
+func reportTime(streams int) time.Duration { return time.Duration(streams) * 20 * time.Microsecond }
 
 // gather asks all nodes, this one included, about their replicas of the streams found, which the parameters
 // prefix and name select. With the parameter progress it omits their offsets. A node that does not answer

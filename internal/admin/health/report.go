@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/forecast"
+	"trine/internal/util/background"
 	"trine/internal/util/english"
 )
 
@@ -94,7 +95,7 @@ type Counts struct {
 }
 
 // sum judges from what was gathered. said may be nil.
-func sum(nodes []core.NodeInfo, found []*core.Stream, all []Stream, said *told, names int) *Report {
+func sum(self core.NodeID, nodes []core.NodeInfo, found []*core.Stream, said *told, names int) *Report {
 	o, now := said.outlook(nodes), time.Now()
 	h := &Report{Verdict: OK, Reasons: []Reason{}, At: core.Stamp(now.UnixMilli()), Old: !o.Majority(), Look: []Look{},
 		Next: []string{}, Causes: joinZoneCuts(causesOf(nodes, now), nodes), Unanswered: said.unanswered(),
@@ -102,9 +103,12 @@ func sum(nodes []core.NodeInfo, found []*core.Stream, all []Stream, said *told, 
 	for _, n := range describeNodes(nodes) {
 		h.Nodes = append(h.Nodes, NodeHealth{Node: n})
 	}
-	l := newLooks(o, nodes)
-	for i, st := range found {
-		is := &all[i]
+	l, a, is := newLooks(o, nodes), newAssessor(self, nodes, said), new(Stream)
+	for _, st := range background.All(found) {
+		a.assess(is, st)
+		if s, ok := stranded(st, is, nodes); ok && !h.Old {
+			h.Stranded = append(h.Stranded, s)
+		}
 		h.count(is)
 		l.add(st, is)
 		h.stalls.addStream(is)
@@ -124,7 +128,7 @@ func sum(nodes []core.NodeInfo, found []*core.Stream, all []Stream, said *told, 
 	h.pendingVoters = pendingVoters(nodes)
 	h.stalls.addMetadata(o.Metadata())
 	h.reasons(l)
-	h.findStranded(nodes, found, all)
+	h.addStrandedStep()
 	h.steps(nodes)
 	h.addOutages(said)
 	return h

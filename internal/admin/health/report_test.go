@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/forecast"
 )
 
 // three gives the nodes as the first sees them: each is alive, dead or silent.
@@ -52,15 +51,7 @@ func answering(ns []core.NodeInfo, reports ...from) *told {
 
 // looked judges streams with what their nodes said.
 func looked(ns []core.NodeInfo, found []*core.Stream, said *told) *Report {
-	o, all := forecast.NewSurveyedOutlook(ns, said.leader), make([]Stream, len(found))
-	for i, s := range found {
-		all[i] = describe(s, forecast.NewPromiseCache(o), said.leader(s))
-		if said != nil {
-			all[i].take(said, 1)
-		}
-	}
-	markDistant(all, found, ns, said)
-	return sum(ns, found, all, said, 3)
+	return sum(1, ns, found, said, 3)
 }
 
 // lags returns the report of a stream's leader that a replica has lacked entries for some time.

@@ -11,6 +11,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/forecast"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/util/background"
 )
 
 // Risk is what else stops, and what is lost, if more nodes fail.
@@ -98,7 +99,7 @@ func named(nodes []core.NodeInfo, text string) (ns []core.NodeID, err error) {
 func riskOf(o *forecast.Outlook, failed []core.NodeID, found []*core.Stream, said *told,
 	sees func(sharing.Protocol, string, string) bool) *Risk {
 	stops, loses, unknown := map[sharing.Object]*AtRisk{}, map[sharing.Object]*AtRisk{}, map[sharing.Object]*AtRisk{}
-	for _, s := range found {
+	for _, s := range background.All(found) {
 		is := sharing.ObjectOf(s)
 		if is.Internal || is.Kind == "exchange" || !sees(is.Protocol, is.VHost, is.Name) {
 			continue

@@ -37,7 +37,7 @@ func (s *Snapshot) Check(ask func(core.NodeID) *Snapshot) (*Report, []Stream) {
 	}
 	nodes := markSilent(slices.Clone(s.Nodes), said)
 	all := describeAll(s.Node, s.Streams, nodes, said)
-	h := sum(nodes, s.Streams, all, said, names)
+	h := sum(s.Node, nodes, s.Streams, said, names)
 	if h.Asked = s.Node; !h.Old && !hasMetadataLeader(nodes, said) {
 		h.noMetadataLeader()
 	}

@@ -11,6 +11,7 @@ import (
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/service/monitor"
+	"trine/internal/util/background"
 )
 
 // Stream describes a stream and its replicas.
@@ -153,15 +154,25 @@ func (c *Checker) describe(found []*core.Stream, nodes []core.NodeInfo, said *to
 }
 
 func describeAll(self core.NodeID, found []*core.Stream, nodes []core.NodeInfo, said *told) []Stream {
-	outlookFor, all := outlooks(nodes, said), make([]Stream, len(found))
-	for i, st := range found {
-		all[i] = describe(st, outlookFor(st), said.leader(st))
-		if said != nil {
-			all[i].take(said, self)
-		}
+	a, all := newAssessor(self, nodes, said), make([]Stream, len(found))
+	for i, st := range background.All(found) {
+		a.assess(&all[i], st)
+		all[i].addSettings(st)
 	}
-	markDistant(all, found, nodes, said)
 	return all
+}
+
+// assessor determines the state of streams from their metadata and the reports on their replicas.
+type assessor struct {
+	self       core.NodeID
+	said       *told // may be nil
+	outlookFor func(*core.Stream) *forecast.PromiseCache
+	distant    *monitor.Distant
+	diskNames  map[core.DiskID]string
+}
+
+func newAssessor(self core.NodeID, nodes []core.NodeInfo, said *told) *assessor {
+	return &assessor{self, said, outlooks(nodes, said), monitor.NewDistant(nodes, said.unanswered()), map[core.DiskID]string{}}
 }
 
 // outlooks returns a function that selects the outlook for a stream. Low disk space does not affect the state of
@@ -184,33 +195,44 @@ func outlooks(nodes []core.NodeInfo, said *told) func(*core.Stream) *forecast.Pr
 	}
 }
 
-// describe describes a stream from its metadata and its leader's survey. Only replicas on running nodes count.
-func describe(s *core.Stream, o *forecast.PromiseCache, leader *core.Survey) Stream {
-	d := Stream{Name: s.Name, ID: s.ID, Mode: sharing.ModeOf(s), Copies: s.Policy.Copies,
-		MinInSync: s.Policy.MinInSync, MinZones: s.Policy.MinZones, Flush: flushName(s.Policy.Flush), Queue: s.Queue != nil,
-		Epoch: s.Epoch, Kind: int(s.Gen), Changing: s.Changing}
-	d.Members = slices.Grow(d.Members, len(s.Members))
+// assess overwrites d with the state of a stream, and reuses the memory of d.Members. Only replicas on running nodes count.
+func (a *assessor) assess(d *Stream, s *core.Stream) {
+	o := a.outlookFor(s)
+	*d = Stream{ID: s.ID, Changing: s.Changing, Members: slices.Grow(d.Members[:0], len(s.Members)), leader: a.said.leader(s)}
 	for _, m := range s.Members {
-		alive := o.Alive(m.Disk)
+		alive, disk := o.Alive(m.Disk), a.diskNames[m.Disk]
 		if alive && m.InSync {
 			d.InSync++
 		}
 		if alive && m.Node == s.Leader {
 			d.Leader = s.Leader
 		}
-		d.Members = append(d.Members, Member{Node: m.Node, Disk: hex(m.Disk), Alive: alive, InSync: alive && m.InSync,
+		if disk == "" {
+			disk = hex(m.Disk)
+			a.diskNames[m.Disk] = disk
+		}
+		d.Members = append(d.Members, Member{Node: m.Node, Disk: disk, Alive: alive, InSync: alive && m.InSync,
 			Partial: s.IsPartial(m.Disk)})
 	}
-	d.Witness = s.Witness.Node
-	is := sharing.ObjectOf(s)
-	d.Protocol, d.Object, d.VHost, d.Display = string(is.Protocol), is.Kind, is.VHost, is.Name
-	if is.Part != "" {
-		d.Display += "/" + is.Part
-	}
-	d.leader, d.verdict = leader, o.Promise(s, leader)
+	d.verdict = o.Promise(s, d.leader)
 	d.Promise = promise(d.verdict)
 	d.takeProgress(s)
-	return d
+	if a.said != nil {
+		d.take(a.said, a.self)
+	}
+	a.markDistant(d, s)
+}
+
+// addSettings sets the fields that only a list of streams shows.
+func (s *Stream) addSettings(st *core.Stream) {
+	s.Name, s.Mode, s.Queue, s.Flush = st.Name, sharing.ModeOf(st), st.Queue != nil, flushName(st.Policy.Flush)
+	s.Copies, s.MinInSync, s.MinZones = st.Policy.Copies, st.Policy.MinInSync, st.Policy.MinZones
+	s.Epoch, s.Kind, s.Witness = st.Epoch, int(st.Gen), st.Witness.Node
+	is := sharing.ObjectOf(st)
+	s.Protocol, s.Object, s.VHost, s.Display = string(is.Protocol), is.Kind, is.VHost, is.Name
+	if is.Part != "" {
+		s.Display += "/" + is.Part
+	}
 }
 
 func flushName(f core.Flush) string {

@@ -9,24 +9,21 @@ import (
 	"trine/internal/service/monitor"
 )
 
-// markDistant corrects the promises of streams whose leader has not failed, but is not heard by the asked
-// node. They may be serving other nodes' clients, so they are neither down nor about to elect a leader.
-func markDistant(all []Stream, found []*core.Stream, nodes []core.NodeInfo, said *told) {
-	distant := monitor.NewDistant(nodes, said.unanswered())
-	for i, st := range found {
-		atBest, ok := distant.Leads(st)
-		if !ok {
-			continue
-		}
-		why := fmt.Sprintf("the leader, node %d, is running and reachable from other nodes", st.Leader)
-		if slices.Contains(said.unanswered(), st.Leader) {
-			why = fmt.Sprintf("the leader, node %d, is not responding and has not been declared failed", st.Leader)
-		}
-		if atBest == forecast.ReadOnly {
-			why += "; writes are rejected"
-		}
-		all[i].distant, all[i].Promise = why, Promise{State: stateUnknown, Next: stateUnknown, Short: all[i].Promise.Short}
+// markDistant corrects the promise of a stream whose leader has not failed, but is not heard by the asked
+// node. It may be serving other nodes' clients, so it is neither down nor about to elect a leader.
+func (a *assessor) markDistant(d *Stream, st *core.Stream) {
+	atBest, ok := a.distant.Leads(st)
+	if !ok {
+		return
 	}
+	why := fmt.Sprintf("the leader, node %d, is running and reachable from other nodes", st.Leader)
+	if slices.Contains(a.said.unanswered(), st.Leader) {
+		why = fmt.Sprintf("the leader, node %d, is not responding and has not been declared failed", st.Leader)
+	}
+	if atBest == forecast.ReadOnly {
+		why += "; writes are rejected"
+	}
+	d.distant, d.Promise = why, Promise{State: stateUnknown, Next: stateUnknown, Short: d.Promise.Short}
 }
 
 // hasMetadataLeader reports whether a node leads the cluster metadata and has not failed.

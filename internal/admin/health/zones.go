@@ -8,6 +8,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/forecast"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/util/background"
 	"trine/internal/util/english"
 )
 
@@ -115,7 +116,7 @@ func voterWarning(nodes []core.NodeInfo, z forecast.Zone, zones int) Warning {
 func replicaWarnings(o *forecast.Outlook, zones []forecast.Zone, found []*core.Stream, sites int) (all []Warning) {
 	var misplaced, limited []string
 	seen := map[sharing.Object]bool{}
-	for _, st := range found {
+	for _, st := range background.All(found) {
 		if len(zones) == 0 || !failsOver(st) || survivesZones(o, st, zones) {
 			continue
 		}

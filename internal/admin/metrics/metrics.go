@@ -15,6 +15,7 @@ import (
 	"trine/internal/service/counters"
 	"trine/internal/service/monitor"
 	"trine/internal/service/tier"
+	"trine/internal/util/background"
 	"trine/internal/util/panics"
 	"trine/internal/util/prom"
 )
@@ -153,7 +154,7 @@ func (m *Metrics) backlog(ctx context.Context, p *prom.Page, led map[core.Stream
 	for _, f := range led {
 		lag, forwarding = max(lag, f.Lag), forwarding+float64(f.Forwarding)
 	}
-	for _, s := range m.core.Streams().List("") {
+	for _, s := range background.All(m.core.Streams().List("")) {
 		if f, is := led[s.ID]; is && f.Queue {
 			if of := sharing.ObjectOf(s); of.Kind != "" && of.Kind != "topic" { // else it is what a protocol delays
 				waits[of.Protocol] += float64(f.Ready)

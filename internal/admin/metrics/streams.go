@@ -10,6 +10,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/service/monitor"
+	"trine/internal/util/background"
 	"trine/internal/util/prom"
 )
 
@@ -87,7 +88,7 @@ func (m *Metrics) Streams(ctx context.Context, q url.Values, p *prom.Page) error
 	rows := m.rows(led, &w)
 	for _, f := range ofStreams {
 		p.Family("trine_stream_"+f.name, f.t, f.help)
-		for _, r := range rows {
+		for _, r := range background.All(rows) {
 			if v, known := f.value(r); known {
 				p.Add(r.labels, v)
 			}
@@ -106,7 +107,7 @@ func (m *Metrics) rows(led map[core.StreamID]core.Figures, w *wanted) []*row {
 	}
 	of, passed := map[key]*row{}, m.o.Traffic.Streams()
 	var all []*row
-	for _, s := range m.core.Streams().List("") {
+	for _, s := range background.All(m.core.Streams().List("")) {
 		f, leads := led[s.ID]
 		traffic, counted := passed[s.ID]
 		if !leads && !counted {

@@ -10,6 +10,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/interop"
+	"trine/internal/util/background"
 )
 
 // Sum is a number of messages and their total size.
@@ -110,7 +111,7 @@ func (m *Meter) Total() Traffic {
 func (m *Meter) prune(streams front.Streams) {
 	gone := map[core.StreamID]bool{} // filled first: a stream that has a counter was created before the listing
 	m.streams.each(func(e *entry) { gone[e.stream] = true })
-	for _, s := range streams.List("") {
+	for _, s := range background.All(streams.List("")) {
 		delete(gone, s.ID)
 	}
 	if len(gone) == 0 {
@@ -162,6 +163,12 @@ func (t *Tally) Streams() map[core.StreamID]Traffic {
 		m.streams.each(func(e *entry) { all[e.stream] = all[e.stream].plus(e.read()) })
 	}
 	return all
+}
+
+// Messages returns the number of messages that the clients of all protocols have sent and received.
+func (t *Tally) Messages() uint64 {
+	all := t.Total()
+	return all.In.Messages + all.Out.Messages
 }
 
 // Total returns the traffic of all protocols.

@@ -46,7 +46,12 @@ func FanOut[T any](ctx context.Context, c front.Cluster, include func(*core.Node
 
 // Decode parses the result of auth.Nodes.Ask or Poll as JSON.
 func Decode[T any](body []byte, err error) (v T, _ error) {
-	if err == nil {
+	if err != nil {
+		return v, err
+	}
+	if r, ok := any(&v).(*report); ok {
+		err = r.decode(body)
+	} else {
 		err = json.Unmarshal(body, &v)
 	}
 	return v, err

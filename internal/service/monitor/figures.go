@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/util/background"
 )
 
 // report is what one node tells of the streams that it leads.
@@ -53,7 +54,7 @@ func (s *sampler) report(ctx context.Context) (*report, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := &report{Led: make([]figure, len(all)), Moments: slices.Clone(s.moments)}
-	for i, f := range all {
+	for i, f := range background.All(all) {
 		r.Led[i] = figure{Stream: f.Stream, Start: f.Start, Committed: f.Committed, Bytes: f.Bytes, Queue: f.Queue, Ready: f.Ready,
 			Lent: f.Lent, Waiting: f.Waiting, Consumers: f.Consumers, Tier: TierOf(&f)}
 		t := s.led[f.Stream]
@@ -96,7 +97,7 @@ func (s *Survey) askFigures(ctx context.Context) (*figures, error) {
 				all.given[id] += n
 			}
 		}
-		for i := range r.Led {
+		for i := range background.All(r.Led) {
 			f := &r.Led[i]
 			if old := all.of[f.Stream]; old == nil || old.Committed <= f.Committed { // it may have moved meanwhile
 				if all.of[f.Stream] = f; f.Tier != nil {

@@ -13,7 +13,7 @@ const KeptFor = 5 * time.Second
 // Kept is one answer for all who ask within KeptFor.
 type Kept[T any] struct {
 	Ask func(ctx context.Context) (T, error)
-	For time.Duration // overrides KeptFor
+	For time.Duration // overrides KeptFor; Ask may change it
 
 	turn chan struct{} // has a token while nobody asks
 	once sync.Once

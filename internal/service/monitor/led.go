@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/util/background"
 )
 
 // Led tells of the streams that this node leads, to all who ask at about the same time.
@@ -18,7 +19,7 @@ func NewLed(log front.Log) *Led {
 	l.kept.Ask = func(ctx context.Context) (map[core.StreamID]core.Figures, error) {
 		all, err := ledFigures(ctx, log)
 		of := make(map[core.StreamID]core.Figures, len(all))
-		for _, f := range all {
+		for _, f := range background.All(all) {
 			of[f.Stream] = f
 		}
 		return of, err

@@ -14,6 +14,7 @@ import (
 	"trine/internal/core/forecast"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/service/bulk"
+	"trine/internal/util/background"
 )
 
 // shape is what the catalog has of an object.
@@ -133,7 +134,7 @@ func sight(nodes []core.NodeInfo) string {
 func shapes(all []*core.Stream) []shape {
 	found := make([]shape, 0, len(all))
 	topics := map[sharing.Object]int{}
-	for _, st := range all {
+	for _, st := range background.All(all) {
 		is := sharing.ObjectOf(st)
 		if is.Kind != "queue" && is.Kind != "stream" && is.Kind != "topic" {
 			continue
@@ -212,11 +213,13 @@ func list(shapes []shape, of *figures, readers map[topic]int, nodes []core.NodeI
 	leader func(*core.Stream) *core.Survey) []*Object {
 	seen, distant := forecast.NewPromiseCache(forecast.NewSurveyedOutlook(nodes, leader)), NewDistant(nodes, nil)
 	all, found := make([]counted, len(shapes)), make([]*Object, len(shapes))
+	var pacer background.Pacer
 	for i := range shapes {
 		from, o := &shapes[i], &all[i]
 		o.Object, found[i] = from.Object, &o.Object
 		whole, skipped := true, 0
 		for _, st := range from.streams {
+			pacer.Step()
 			p := promiseOf(st, seen, distant, leader(st))
 			o.Promise.add(p)
 			f := of.of[st.ID]

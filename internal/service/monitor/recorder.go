@@ -10,6 +10,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/service/counters"
 	"trine/internal/service/timeseries"
+	"trine/internal/util/background"
 	"trine/internal/util/prom"
 )
 
@@ -96,7 +97,7 @@ func (s *Survey) sample(ctx context.Context, now time.Time) {
 	// Outdated metadata, as after a restart, would lack streams that exist.
 	if now.Equal(now.Truncate(pruneEvery)) && front.Refresh(ctx, s.core.Cluster()) == nil {
 		exists := map[core.StreamID]bool{}
-		for _, st := range s.core.Streams().List("") {
+		for _, st := range background.All(s.core.Streams().List("")) {
 			exists[st.ID] = true
 		}
 		r.store.Retain(func(k timeseries.Key) bool { return k.Kind != seriesStream || exists[core.StreamID(k.ID)] })
@@ -126,7 +127,9 @@ func (s *sampler) export(at int64, values map[timeseries.Key]timeseries.Values) 
 	total := s.moments[n-1]
 	values[timeseries.Key{Kind: seriesCluster}] = timeseries.Values{
 		valueIn: float32(total.In), valueOut: float32(*total.Out), valueBacklog: float32(total.Waiting), valueObserved: 1}
+	var pacer background.Pacer
 	for id, t := range s.led {
+		pacer.Step()
 		if r := t.rates(sampleEvery); r.known {
 			values[streamSeries(id)] = timeseries.Values{valueIn: float32(max(0, r.in)),
 				valueBacklog: float32(t.length() - t.Lent), valueObserved: 1}

@@ -10,6 +10,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/service/counters"
+	"trine/internal/util/background"
 )
 
 const sampleEvery = counters.Interval
@@ -92,7 +93,7 @@ func (s *sampler) sample(ctx context.Context, now time.Time) {
 	s.take(now.UnixMilli(), all, func(id core.StreamID) bool {
 		if internal == nil {
 			internal = map[core.StreamID]bool{}
-			for _, st := range s.core.Streams().List("") {
+			for _, st := range background.All(s.core.Streams().List("")) {
 				internal[st.ID] = sharing.ObjectOf(st).Internal
 			}
 		}
@@ -108,7 +109,9 @@ func (s *sampler) take(at int64, all []core.Figures, internal func(core.StreamID
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	keep := retention(len(all))
+	var pacer background.Pacer
 	for i := range all {
+		pacer.Step()
 		t := s.led[all[i].Stream]
 		if t == nil {
 			t = &track{internal: internal(all[i].Stream), since: at, low: all[i].Ready}
@@ -119,6 +122,7 @@ func (s *sampler) take(at int64, all []core.Figures, internal func(core.StreamID
 	}
 	m, settled := Moment{At: at}, 0.0
 	for id, t := range s.led {
+		pacer.Step()
 		if t.seen != at {
 			s.retire(id, t) // gone, or another node leads it
 			continue

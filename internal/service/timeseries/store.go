@@ -5,6 +5,8 @@ import (
 	"sort"
 	"sync"
 	"time"
+
+	"trine/internal/util/background"
 )
 
 // Resolution is the length of the intervals over which samples are averaged, and how many intervals are kept.
@@ -83,7 +85,9 @@ func (s *Store) Record(at time.Time, values map[Key]Values) {
 	if s.unsaved.IsZero() || at.Before(s.unsaved) {
 		s.unsaved = at
 	}
+	var pacer background.Pacer
 	for key, v := range values {
+		pacer.Step()
 		if s.series[key] == nil && v != (Values{}) && len(s.series) < seriesMax {
 			s.series[key] = &series{}
 		}
@@ -94,7 +98,7 @@ func (s *Store) Record(at time.Time, values map[Key]Values) {
 	}
 	counts, total := s.count(intervals), 0
 	for key, one := range s.series {
-		if key == countsKey {
+		if pacer.Step(); key == countsKey {
 			continue
 		}
 		v, points := values[key], 0

@@ -7,11 +7,13 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/util/background"
 )
 
 // Source adds its metrics to a page. q is what was asked for.
@@ -63,7 +65,11 @@ func Handler(log *slog.Logger, sources ...Source) http.Handler {
 		z := packers.Get().(*gzip.Writer)
 		defer packers.Put(z)
 		z.Reset(&packed)
-		z.Write(p.Text) // into memory: it does not fail
+		var pacer background.Pacer
+		for part := range slices.Chunk(p.Text, 1024) {
+			pacer.Step()
+			z.Write(part) // into memory: it does not fail
+		}
 		z.Close()
 		w.Header().Set("Content-Encoding", "gzip")
 		w.Write(packed.Bytes())

@@ -52,7 +52,10 @@ func object(s *core.Stream, rest string) interop.Object {
 	if group == "mqtt" {
 		return interop.Object{Name: s.Name, Internal: true}
 	}
-	o := interop.Object{VHost: hostNames.Replace(host), Name: name}
+	o := interop.Object{VHost: "/", Name: name}
+	if host != "%2F" { // status calls this for every queue, and Replace allocates
+		o.VHost = hostNames.Replace(host)
+	}
 	switch {
 	case group != "q":
 		o.Kind = "exchange" // what it delays, or has last seen

@@ -15,7 +15,7 @@ var families = slices.Concat(ofQueues, ofRaft, ofPassed, ofClients)
 
 // led makes a metric of the queues that a node leads.
 func led(of []string, name, help string, value func(*core.Figures) int64) family {
-	return family{of, name, prom.Gauge, help, func(r *rows) []row { return r.queues },
+	return family{of, name, prom.Gauge, help, func(r *rows) []*row { return r.queues },
 		func(r *row) (float64, bool) { return float64(value(r.leads)), true }}
 }
 
@@ -54,7 +54,7 @@ var ofQueues = []family{
 	led(coarse, "queue_messages", "Sum of ready, unacknowledged and delayed messages, and waiting dead letters.",
 		func(f *core.Figures) int64 { return ready(f) + f.Lent + f.Delayed + f.Forwarding }),
 	{[]string{"queue_metrics", "queue_consumer_count"}, "queue_consumers", prom.Gauge, "Number of consumers.",
-		func(r *rows) []row { return r.read }, consumers},
+		func(r *rows) []*row { return r.read }, consumers},
 	led(details, "queue_messages_ready_bytes", "Size of ready messages in bytes.",
 		readyBytes),
 	led(details, "queue_messages_bytes", "Size of the queue on the leader's disk in bytes, including acknowledged messages not yet cleaned up.",
@@ -69,21 +69,21 @@ func raft(help string, value func(*core.Figures) int64, names ...string) (all []
 		if strings.HasSuffix(name, "_total") {
 			f.t = prom.Counter
 		}
-		f.rows = func(r *rows) []row { return r.quorum }
+		f.rows = func(r *rows) []*row { return r.quorum }
 		all = append(all, f)
 	}
 	return all
 }
 
 // counted makes a metric of what was counted.
-func counted(of, name, help string, from func(*rows) []row, c ...topology.Count) family {
+func counted(of, name, help string, from func(*rows) []*row, c ...topology.Count) family {
 	return family{[]string{of}, name, prom.Counter, help, from,
 		func(r *row) (float64, bool) { return sum(&r.counted, c), true }}
 }
 
 // taken are the counts of what was taken out of a queue, under the names that follow a prefix.
 // got has the counts of basic.get, and from those of consumers.
-func taken(of, prefix string, got, from func(*rows) []row) []family {
+func taken(of, prefix string, got, from func(*rows) []*row) []family {
 	return []family{
 		counted(of, prefix+"_get_ack_total", "Messages fetched with basic.get in manual acknowledgment mode.", got, topology.Got),
 		counted(of, prefix+"_get_total", "Messages fetched with basic.get in automatic acknowledgment mode.", got, topology.GotAll),
@@ -97,25 +97,25 @@ func taken(of, prefix string, got, from func(*rows) []row) []family {
 	}
 }
 
-func passed(r *rows) []row { return r.passed }
+func passed(r *rows) []*row { return r.passed }
 
 var ofPassed = slices.Concat(taken("queue_delivery_metrics", "queue", passed, passed),
 	[]family{counted("exchange_metrics", "exchange_messages_published_total", "Messages published.",
-		func(r *rows) []row { return r.exchanges }, topology.Published)},
-	taken("channel_queue_metrics", "channel", channels, func(r *rows) []row { return r.consumed }))
+		func(r *rows) []*row { return r.exchanges }, topology.Published)},
+	taken("channel_queue_metrics", "channel", channels, func(r *rows) []*row { return r.consumed }))
 
 // ofChannel makes a metric of channels, ofConn one of connections.
 func ofChannel(name, help string, value func(*model.ChannelInfo) int) family {
-	return family{[]string{"channel_metrics"}, name, prom.Gauge, help, func(r *rows) []row { return r.channels },
+	return family{[]string{"channel_metrics"}, name, prom.Gauge, help, func(r *rows) []*row { return r.channels },
 		func(r *row) (float64, bool) { return float64(value(r.channel)), true }}
 }
 
 func ofConn(of, name string, t prom.Type, help string, value func(*model.ConnectionInfo) uint64) family {
-	return family{[]string{of}, name, t, help, func(r *rows) []row { return r.conns },
+	return family{[]string{of}, name, t, help, func(r *rows) []*row { return r.conns },
 		func(r *row) (float64, bool) { return float64(value(r.conn)), true }}
 }
 
-func channels(r *rows) []row { return r.channels }
+func channels(r *rows) []*row { return r.channels }
 
 var ofClients = []family{
 	ofChannel("channel_consumers", "Number of consumers on the channel.", func(c *model.ChannelInfo) int { return c.Consumers }),

@@ -8,6 +8,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/util/background"
 	"trine/internal/util/prom"
 )
 
@@ -24,14 +25,14 @@ type row struct {
 
 // rows are all things of a node, by kind.
 type rows struct {
-	queues    []row // that this node leads
-	quorum    []row // of these, the quorum queues
-	read      []row // queues, and the streams that this node's clients read
-	passed    []row // queues with which this node's clients did something
-	exchanges []row
-	channels  []row
-	consumed  []row // what a channel got of a queue
-	conns     []row
+	queues    []*row // that this node leads
+	quorum    []*row // of these, the quorum queues
+	read      []*row // queues, and the streams that this node's clients read
+	passed    []*row // queues with which this node's clients did something
+	exchanges []*row
+	channels  []*row
+	consumed  []*row // what a channel got of a queue
+	conns     []*row
 }
 
 // gather asks the node and its connections. sums: nobody reads what the queues and exchanges are called.
@@ -49,16 +50,21 @@ func (m *Metrics) gather(ctx context.Context, of all, sums bool) (*rows, error) 
 	for i := range consumers {
 		readers[consumers[i].Stream]++
 	}
-	m.f.View().Each(func(q *topology.Queue) {
+	for _, q := range background.All(m.f.View().Snapshot()) {
 		if q.Reply || !of.has(q.VHost, q.Name) {
-			return
+			continue
 		}
-		one := row{kind: q.Kind, labels: labels("vhost", q.VHost, "queue", q.Name), counted: q.Tally.Read()}
+		f, leads := led[q.Stream.ID]
+		counted := q.Tally.Read()
+		if !leads && counted.Zero() && readers[q.Stream.ID] == 0 {
+			continue
+		}
+		one := &row{kind: q.Kind, labels: labels("vhost", q.VHost, "queue", q.Name), counted: counted}
 		if q.Kind == topology.Stream { // a stream's leader does not know its consumers
 			one.readers = readers[q.Stream.ID]
 		}
-		if f, leads := led[q.Stream.ID]; leads {
-			one.leads = &f
+		if leads {
+			one.leads = new(f)
 			r.queues = append(r.queues, one)
 			if q.Kind == topology.Quorum {
 				r.quorum = append(r.quorum, one)
@@ -70,17 +76,17 @@ func (m *Metrics) gather(ctx context.Context, of all, sums bool) (*rows, error) 
 		if !one.counted.Zero() {
 			r.passed = append(r.passed, one)
 		}
-	})
+	}
 	m.f.View().EachExchange(func(host, name string, t *topology.Tally) {
 		if n := t.Read(); of.host(host) && !n.Zero() {
-			r.exchanges = append(r.exchanges, row{labels: labels("vhost", host, "exchange", name), counted: n})
+			r.exchanges = append(r.exchanges, &row{labels: labels("vhost", host, "exchange", name), counted: n})
 		}
 	})
 	for _, c := range m.f.Connections() {
-		r.conns = append(r.conns, row{labels: prom.Labels("connection", c.Name), conn: &c})
+		r.conns = append(r.conns, &row{labels: prom.Labels("connection", c.Name), conn: &c})
 	}
 	for _, ch := range m.f.Channels() {
-		r.channels = append(r.channels, row{labels: prom.Labels("channel", ch.Name()), channel: &ch, counted: ch.Counted})
+		r.channels = append(r.channels, &row{labels: prom.Labels("channel", ch.Name()), channel: &ch, counted: ch.Counted})
 	}
 	at := map[string]int{}
 	for _, cs := range consumers {
@@ -92,15 +98,15 @@ func (m *Metrics) gather(ctx context.Context, of all, sums bool) (*rows, error) 
 		if !known {
 			i = len(r.consumed)
 			at[labels] = i
-			r.consumed = append(r.consumed, row{labels: labels})
+			r.consumed = append(r.consumed, &row{labels: labels})
 		}
 		r.consumed[i].counted.Add(&cs.Counted)
 	}
 	if sums {
 		return r, nil
 	}
-	for _, some := range [][]row{r.queues, r.quorum, r.read, r.passed, r.exchanges} {
-		slices.SortFunc(some, func(a, b row) int { return strings.Compare(a.labels, b.labels) })
+	for _, some := range [][]*row{r.queues, r.quorum, r.read, r.passed, r.exchanges} {
+		slices.SortFunc(some, func(a, b *row) int { return strings.Compare(a.labels, b.labels) })
 	}
 	return r, nil
 }
@@ -111,7 +117,7 @@ type family struct {
 	name  string
 	t     prom.Type
 	help  string
-	rows  func(*rows) []row
+	rows  func(*rows) []*row
 	value func(*row) (v float64, known bool)
 }
 
@@ -119,8 +125,10 @@ type family struct {
 func (f *family) write(p *prom.Page, prefix string, r *rows, sums bool) {
 	p.Family(prefix+f.name, f.t, f.help)
 	all := 0.0
+	var pacer background.Pacer
 	for i, some := 0, f.rows(r); i < len(some); i++ {
-		if v, known := f.value(&some[i]); !known {
+		pacer.Step()
+		if v, known := f.value(some[i]); !known {
 			continue
 		} else if all += v; !sums {
 			p.Add(some[i].labels, v)

@@ -3,6 +3,7 @@ package topology
 import (
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/util/background"
 )
 
 // QueueInfo is one queue, as it was declared and as it is kept.
@@ -170,9 +171,19 @@ func (v *View) Each(fn func(q *Queue)) {
 	}
 }
 
-// EachQueue calls fn for every queue, with the view locked.
+// Snapshot returns all queues in no order. Use it instead of Each for slow work, because an event loop waits for the lock.
+func (v *View) Snapshot() []*Queue {
+	queues, _ := v.Sizes()
+	all := make([]*Queue, 0, queues)
+	v.Each(func(q *Queue) { all = append(all, q) })
+	return all
+}
+
+// EachQueue calls fn for every queue. It may sleep, so it must not be called on an event loop.
 func (v *View) EachQueue(fn func(vhost, name string, t *Tally)) {
-	v.Each(func(q *Queue) { fn(q.VHost, q.Name, q.Tally) })
+	for _, q := range background.All(v.Snapshot()) {
+		fn(q.VHost, q.Name, q.Tally)
+	}
 }
 
 // EachExchange calls fn for every exchange, with the view locked.
