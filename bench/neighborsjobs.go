@@ -33,6 +33,7 @@ const (
 	largeRate  = 0.5
 
 	statusStreams = 100_000
+	statusRate    = 0.4
 
 	kafkaSASLPort = "9095"
 )
@@ -238,7 +239,7 @@ func kafkaLoginSettings(span time.Duration) []string {
 	}
 }
 
-// requestStatus runs trine status, and then makes the requests of Prometheus and the console, one per second.
+// requestStatus runs trine status and scrapes two pages of metrics every 15 s, while a console refreshes its overview every 5 s.
 func requestStatus(ctx context.Context, r *jobRun) (func(context.Context) error, error) {
 	if err := r.makeStreams(ctx, "mixed", 0, statusStreams, true); err != nil {
 		return nil, err
@@ -251,9 +252,10 @@ func requestStatus(ctx context.Context, r *jobRun) (func(context.Context) error,
 		}
 		return err
 	}
-	paths := []string{"", "/metrics", "/metrics/streams", "/api/trine/v1/overview"}
+	const overview = "/api/trine/v1/overview"
+	paths := []string{"", overview, "/metrics", overview, "/metrics/streams", overview}
 	return func(ctx context.Context) error {
-		return offer(ctx, max(r.count(1), len(paths)), 1, 1, 1, func(ctx context.Context, i int) error {
+		return offer(ctx, max(r.count(statusRate), len(paths)), statusRate, 1, 1, func(ctx context.Context, i int) error {
 			if path := paths[i%len(paths)]; path != "" {
 				return fetchInto(ctx, "http://"+at+path, io.Discard)
 			}
