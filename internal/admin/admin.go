@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net/http"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -61,6 +62,8 @@ type Admin struct {
 	work        front.Work         // see SetWork
 
 	connected func(core.NodeID) bool // see SetConnected
+	scanner   health.Scanner         // see SetScanner
+	awaited   sync.Map               // see DelayReadiness; the keys are *error
 	started   atomic.Bool            // see checkStarted
 
 	requests auth.OpenRequests
@@ -152,7 +155,7 @@ func (a *Admin) Begin(c front.Broker, g *auth.Gate, call auth.Call) {
 		append(a.sources, &monitor.Connected{Node: c.Self().Node, List: a.localClients}), a.traffic), drills: drills.New(c),
 		links: a.links, sessions: login.NewSessions(g, c.Cluster(), a.log)}
 	s.health = health.NewChecker(health.Options{Core: c, Nodes: nodes, Links: a.links, Survey: s.survey, DiskSpace: a.room,
-		EventLoops: a.loops, Tier: a.tier, Backends: g.BackendStatuses})
+		EventLoops: a.loops, Tier: a.tier, Backends: g.BackendStatuses, Scanner: a.scanner})
 	a.recordHistory(s.survey)
 	s.survey.SetShares(s.shared)
 	s.survey.JudgeBy(s.health.LeaderSurveys)

@@ -35,6 +35,9 @@ func (a *Admin) ready(w http.ResponseWriter, r *http.Request) {
 		err = front.Refresh(r.Context(), c.Cluster())
 	}
 	if err == nil {
+		err = a.checkDelays()
+	}
+	if err == nil {
 		err = a.checkRole(query)
 	}
 	if err == nil && query.Has("replicas") {
@@ -48,6 +51,23 @@ func (a *Admin) ready(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Write([]byte("ready\n"))
 }
+
+// DelayReadiness makes the readiness probe fail with the given reason until done is called.
+func (a *Admin) DelayReadiness(reason error) (done func()) {
+	a.awaited.Store(&reason, nil)
+	return func() { a.awaited.Delete(&reason) }
+}
+
+// checkDelays returns the reason of a call of DelayReadiness that is still in effect.
+func (a *Admin) checkDelays() error {
+	for reason := range a.awaited.Range {
+		return *reason.(*error)
+	}
+	return nil
+}
+
+// SetScanner sets the source of reports on all replicas of this node. Call it before Begin.
+func (a *Admin) SetScanner(s health.Scanner) { a.scanner = s }
 
 // SetConnected sets the function that reports whether this node has a link to another one. Call it before Begin.
 func (a *Admin) SetConnected(connected func(core.NodeID) bool) { a.connected = connected }

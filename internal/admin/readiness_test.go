@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"errors"
 	"log/slog"
 	"net/http/httptest"
 	"sync/atomic"
@@ -66,5 +67,25 @@ func TestDrainedNodeFailsOnlyTheProbeOfLoadBalancers(t *testing.T) {
 		if code, text := askAs(t, "", at, "GET", "/readyz"+c.query, ""); code != c.code {
 			t.Errorf("%+v: got %d %s", c, code, text)
 		}
+	}
+}
+
+func TestNodeIsNotReadyWhileAProtocolDelaysIt(t *testing.T) {
+	b := fronttest.New()
+	defer b.Close()
+	g, err := auth.New(b.Cluster(), auth.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := New(slog.New(slog.DiscardHandler))
+	done := a.DelayReadiness(errors.New("importing"))
+	a.Begin(b, g, nil)
+	defer a.End()
+	for _, want := range []string{"importing\n", "ready\n"} {
+		w := httptest.NewRecorder()
+		if a.ready(w, httptest.NewRequest("GET", "/readyz", nil)); w.Body.String() != want {
+			t.Errorf("got %d %q, want %q", w.Code, w.Body, want)
+		}
+		done()
 	}
 }

@@ -37,6 +37,7 @@ type Host struct {
 	Disk       func() (total, free int64)          // bytes where the data is
 	Room       func() (free, least int64)          // bytes there, and below how many the node takes nothing
 	Unflushed  func() int64                        // bytes that are written and not yet flushed
+	Activity   func() uint64                       // changes while clients of any protocol send or receive messages on this node
 	Gate       *auth.Gate                          // the users of all protocols
 	Traffic    *counters.Meter
 	Budget     *socket.Budget
@@ -92,6 +93,8 @@ type HTTP interface {
 	Events() *events.Events            // what clients are refused
 	Roster() *socket.Roster            // who is connected
 
+	// DelayReadiness makes the node's readiness probe fail with the given reason until done is called.
+	DelayReadiness(reason error) (done func())
 	// ServeBulk registers a protocol for trine produce and trine consume.
 	ServeBulk(name interop.Protocol, p bulk.Protocol)
 	// ListJobs registers a function that returns the protocol's jobs for a name, which auth.NameMatches interprets.

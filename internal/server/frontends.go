@@ -74,6 +74,7 @@ func (s *server) serveProtocols(l *live, memory *limits, forClients *tls.Config)
 	h.Closing(stopOAuth)
 	h.Closing(users.Close)
 	traffic := counters.New()
+	h.Activity = traffic.Messages
 	s.admin.Count(traffic)
 	s.admin.SetWork(h.Work)
 	s.admin.LimitBulk(s.budget, memory.request)

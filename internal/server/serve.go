@@ -245,6 +245,7 @@ func (s *server) startAdmin() {
 	s.admin.SetTier(s.tier.Status)
 	s.admin.SetEventLoops(s.node.EventLoops())
 	s.admin.SaveHistory(filepath.Join(dir, "history"))
+	s.admin.SetScanner(s.node)
 	s.admin.SetConnected(s.node.Connected)
 	s.admin.Begin(s.seam, s.host.Gate, s.node.Call)
 }

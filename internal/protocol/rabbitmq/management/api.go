@@ -39,6 +39,8 @@ type Options struct {
 	// DisconnectUser closes a user's connections of the protocols that this API does not list. It is optional.
 	DisconnectUser func(ctx context.Context, caller auth.Principal, name, reason string) error
 
+	Activity func() uint64 // see background.NewWindow; nil: imports do not give way to clients
+
 	HasBucket bool // policies may enable tiered storage
 
 	Transfers *transfer.Supervisor // runs shovels and federation links; nil: none are listed

@@ -6,43 +6,22 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"runtime"
 	"strings"
 	"sync"
-	"time"
 
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/amqp091"
+	"trine/internal/util/background"
 
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
 	"trine/internal/service/auth"
-	"trine/internal/util/ctxtime"
 )
 
-// declarers is how many queues, exchanges or bindings are made at a time: what is asked for at
-// once is agreed upon and flushed together.
+// declarers is the most queues, exchanges or bindings that are declared at a time. Concurrent declarations share
+// flushes and messages between nodes.
 const declarers = 256
-
-// declarationsPerCore limits the declarations of an import per second. Each costs all nodes about 0.2 ms of CPU time, so at
-// full speed an import would delay the messages of other clients until it ends.
-const declarationsPerCore = 500
-
-// pacer spaces the declarations of an import evenly.
-type pacer struct {
-	mu   sync.Mutex
-	next time.Time
-}
-
-// wait returns when the next declaration may begin, or when ctx ends.
-func (p *pacer) wait(ctx context.Context) error {
-	p.mu.Lock()
-	delay := max(time.Until(p.next), 0)
-	p.next = time.Now().Add(delay + time.Second/time.Duration(declarationsPerCore*runtime.GOMAXPROCS(0)))
-	p.mu.Unlock()
-	return ctxtime.Sleep(ctx, delay)
-}
 
 // take makes all that definitions name, in the order in which things need each other;
 // what is there already stays as it is, but for users, virtual hosts, permissions,
@@ -252,7 +231,7 @@ func (s *server) each(c *call, list []object, host string,
 	method func(object, string) (wire.Method, error)) error {
 	ctx, cancel := context.WithCancelCause(c.Context())
 	defer cancel(nil)
-	var pace pacer
+	window := background.NewWindow(s.o.Activity)
 	work := func(list []object) {
 		d := declarer{f: s.f, client: c.info()}
 		defer d.close()
@@ -267,9 +246,7 @@ func (s *server) each(c *call, list []object, host string,
 			}
 			m, err := method(o, h)
 			if err == nil && m != nil {
-				if err = pace.wait(ctx); err == nil {
-					err = d.declare(ctx, h, m)
-				}
+				err = window.Do(func() error { return d.declare(ctx, h, m) })
 			}
 			if err != nil {
 				cancel(err)

@@ -1,11 +1,15 @@
 package management
 
 import (
+	"encoding/json"
 	"fmt"
 	"log/slog"
+	"math"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"trine/internal/core"
 	"trine/internal/front"
@@ -71,6 +75,35 @@ func TestAnImportDeclaresManyQueuesAtOnce(t *testing.T) {
 	if n := len(s.get("bindings/%2F").([]any)); n != 2*all {
 		t.Fatalf("%d bindings, want each queue's two", n)
 	}
+}
+
+func TestImportGivesWayToActiveClients(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &together{Broker: fronttest.New(), of: math.MaxInt}
+		defer b.Close()
+		quiet := slog.New(slog.DiscardHandler)
+		var messages atomic.Uint64
+		api := New(amqp091.New(b, amqp091.Options{Log: quiet}), Options{Log: quiet, Activity: func() uint64 { return messages.Add(1) }})
+		defer api.Close()
+		var queues []object
+		for i := range 100 {
+			queues = append(queues, object{"name": fmt.Sprint("q", i), "vhost": "/"})
+		}
+		file, _ := json.Marshal(object{"queues": queues})
+		imported := make(chan error)
+		go func() { imported <- api.Import(t.Context(), file) }()
+		synctest.Wait()
+		b.mu.Lock()
+		waiting := b.waiting
+		b.of, b.waiting = 0, nil
+		b.mu.Unlock()
+		for _, define := range waiting {
+			define()
+		}
+		if err := <-imported; err != nil || len(waiting) != 16 || len(b.Streams().List("amqp/q/")) != len(queues) {
+			t.Errorf("the import began with %d declarations, want 16; it returned %v", len(waiting), err)
+		}
+	})
 }
 
 func TestFilesThatAreNotDefinitionsAreRejected(t *testing.T) {

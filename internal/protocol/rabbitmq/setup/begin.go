@@ -66,7 +66,10 @@ func (c *Settings) begin(h *protocol.Host, tools *management.Server, first model
 		return nil
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan struct{})
+	ended, ready := make(chan struct{}), func() {}
+	if definitions != nil {
+		ready = h.HTTP.DelayReadiness(fmt.Errorf("--definitions %q has not been imported yet", c.Definitions))
+	}
 	go func() { // awaited by the closer below
 		defer close(ended)
 		for _, step := range steps {
@@ -75,6 +78,7 @@ func (c *Settings) begin(h *protocol.Host, tools *management.Server, first model
 				return
 			}
 		}
+		ready()
 	}()
 	h.Closing(func() { cancel(); <-ended })
 	return nil

@@ -253,7 +253,7 @@ func (c *Settings) front(h *protocol.Host, parsed *options) (*amqp091.Front, *se
 	transfers := startTransfers(h, a, c.LoopbackUsers())
 	tools := management.New(a, management.Options{Dir: h.Data, TLS: all, Log: h.Log, Call: h.Call, Disk: h.Room, Short: h.Budget.Short,
 		Survey: h.HTTP.Survey, Transfers: transfers, Autostart: c.Autostart, StreamAddress: streams.listenAddress,
-		HasBucket: h.Tier.Configured(), DisconnectUser: h.HTTP.DisconnectUser})
+		HasBucket: h.Tier.Configured(), DisconnectUser: h.HTTP.DisconnectUser, Activity: h.Activity})
 	h.HTTP.ListJobs(func(user string) []protocol.Job { return transfer.JobsOf(h.Core.Cluster(), a.View(), user) })
 	h.Closing(tools.Close)
 	h.Links.Register(links.RabbitMQ, &migration.Driver{Front: a, Management: tools, Transfers: transfers, Links: h.Links,
