@@ -247,7 +247,7 @@ func TestLedStreamsAreSurveyedInSlices(t *testing.T) {
 	c.ask(&Ask{Done: func(error) { finished = true }, SurveyLed: func(def *core.Stream, got *core.Survey) {
 		want := c.node.Survey(def.ID)
 		shardtest.Equal(t, "survey", *got, core.Survey{Leads: true, Held: want.Held, Copies: want.Copies})
-		shardtest.Equal(t, "replicas", len(got.Copies), 3)
+		shardtest.Equal(t, "lists its replicas, unlike a quiesced leader", len(got.Copies) == 3, def.ID == c.queues[0])
 		listed = append(listed, def.ID)
 	}})
 	shardtest.Equal(t, "finished after one step", finished, false)

@@ -33,7 +33,7 @@ type Window struct {
 	checkAt time.Time
 }
 
-// NewWindow returns a Window. activity returns a count that changes while clients are active. If it is nil, there is no limit.
+// NewWindow returns a Window. activity returns a count that changes while clients are active. If it is nil, requests never wait.
 func NewWindow(activity func() uint64) *Window {
 	w := &Window{activity: activity, limited: activity != nil, checkAt: time.Now().Add(idleCheck)}
 	if w.free.L = &w.mu; w.limited {
@@ -42,7 +42,7 @@ func NewWindow(activity func() uint64) *Window {
 	return w
 }
 
-// Do waits until the window has room, calls request, and returns its result.
+// Do waits until the limit allows it, calls request, and returns its result.
 func (w *Window) Do(request func() error) error {
 	w.enter()
 	began := time.Now()
