@@ -65,17 +65,8 @@ func (m *Metrics) gather(ctx context.Context, of all, sums bool) (*rows, error) 
 		}
 		if leads {
 			one.leads = new(f)
-			r.queues = append(r.queues, one)
-			if q.Kind == topology.Quorum {
-				r.quorum = append(r.quorum, one)
-			}
 		}
-		if one.leads != nil || one.readers > 0 {
-			r.read = append(r.read, one)
-		}
-		if !one.counted.Zero() {
-			r.passed = append(r.passed, one)
-		}
+		r.addQueue(one)
 	}
 	m.f.View().EachExchange(func(host, name string, t *topology.Tally) {
 		if n := t.Read(); of.host(host) && !n.Zero() {
@@ -109,6 +100,22 @@ func (m *Metrics) gather(ctx context.Context, of all, sums bool) (*rows, error) 
 		slices.SortFunc(some, func(a, b *row) int { return strings.Compare(a.labels, b.labels) })
 	}
 	return r, nil
+}
+
+// addQueue adds a queue to the lists to which it belongs.
+func (r *rows) addQueue(one *row) {
+	if one.leads != nil {
+		r.queues = append(r.queues, one)
+		if one.kind == topology.Quorum {
+			r.quorum = append(r.quorum, one)
+		}
+	}
+	if one.leads != nil || one.readers > 0 {
+		r.read = append(r.read, one)
+	}
+	if !one.counted.Zero() {
+		r.passed = append(r.passed, one)
+	}
 }
 
 // family is one metric, of one kind of rows.
