@@ -12,6 +12,8 @@ import (
 	"regexp"
 	"slices"
 	"time"
+
+	"trine/internal/launch/netns"
 )
 
 //go:embed equivalent.txt
@@ -50,6 +52,13 @@ func run() error {
 	root, err4 := filepath.Abs(*source)
 	selectedAreas, err5 := regexp.Compile(*inAreas)
 	if err := errors.Join(err1, err2, err3, err4, err5); err != nil {
+		return err
+	}
+	// A mutant can make a client ignore its test server and connect to a default, such as a cloud's metadata address.
+	if _, err := goCommand(root, "mod", "download"); err != nil {
+		return err
+	}
+	if err := netns.Isolate(); err != nil {
 		return err
 	}
 	scratch, err := os.MkdirTemp("", "trine-mutants-")
