@@ -2,7 +2,6 @@ package record
 
 import (
 	"encoding/binary"
-	"math/bits"
 	"slices"
 
 	"trine/internal/core"
@@ -60,68 +59,76 @@ func (b *Builder) Add(r *core.Record) {
 }
 
 func appendRecord(b []byte, r *core.Record, stampDelta int64, delta int32, hasPriority bool) []byte {
-	var queue [1 + 3*binary.MaxVarintLen64]byte
-	q, headers := queue[:0], len(r.Headers)
+	var q []byte
+	headers := len(r.Headers)
+	size := 1 + varintSize(stampDelta) + varintSize(int64(delta)) + bytesSize(r.Key) + bytesSize(r.Value)
 	if hasPriority || r.Priority != 0 || r.Expires != 0 || r.NotBefore != 0 {
-		if q = append(q, queueVersion); hasPriority {
-			q[0] = queueVersionPriority
-		}
-		q = binary.AppendUvarint(q, uint64(r.Priority))
-		q = binary.AppendUvarint(q, uint64(r.Expires))
-		q = binary.AppendUvarint(q, uint64(r.NotBefore))
+		q = appendQueue(make([]byte, 0, 1+3*binary.MaxVarintLen64), r, hasPriority)
+		size += varintSize(int64(len(QueueHeader))) + len(QueueHeader) + bytesSize(q)
 		headers++
 	}
-	size := 1 + varintSize(stampDelta) + varintSize(int64(delta)) +
-		bytesSize(r.Key) + bytesSize(r.Value) + varintSize(int64(headers))
-	if len(q) > 0 {
-		size += varintSize(int64(len(QueueHeader))) + len(QueueHeader) + bytesSize(q)
-	}
+	size += varintSize(int64(headers))
 	for i := range r.Headers {
 		h := &r.Headers[i]
 		size += varintSize(int64(len(h.Key))) + len(h.Key) + bytesSize(h.Value)
 	}
-	if n := varintSize(int64(size)) + size; n > cap(b)-len(b) && n > len(b) {
-		b = AppendBytes(make([]byte, 0, len(b)+n), b) // at once: a large one is copied once
+	at, n := len(b), varintSize(int64(size))+size
+	if n > cap(b)-at {
+		b = grow(b, n)
 	}
-	b = binary.AppendVarint(b, int64(size))
-	b = append(b, 0)
-	b = binary.AppendVarint(b, stampDelta)
-	b = binary.AppendVarint(b, int64(delta))
-	b = appendBytes(b, r.Key)
-	b = appendBytes(b, r.Value)
-	b = binary.AppendVarint(b, int64(headers))
-	if len(q) > 0 {
-		b = binary.AppendVarint(b, int64(len(QueueHeader)))
-		b = append(b, QueueHeader...)
-		b = appendBytes(b, q)
+	b = b[:at+n]
+	at = putVarint(b, at, int64(size))
+	b[at] = 0 // attributes
+	at = putVarint(b, at+1, stampDelta)
+	at = putVarint(b, at, int64(delta))
+	if at = putLength(b, at, r.Key); len(r.Key) > 0 {
+		at = putBytes(b, at, r.Key)
+	}
+	at = putBytes(b, putLength(b, at, r.Value), r.Value)
+	at = putVarint(b, at, int64(headers))
+	if q != nil {
+		at = putVarint(b, at, int64(len(QueueHeader)))
+		at = putLength(b, at+copy(b[at:], QueueHeader), q)
+		at += copy(b[at:], q)
 	}
 	for i := range r.Headers {
 		h := &r.Headers[i]
-		b = binary.AppendVarint(b, int64(len(h.Key)))
-		b = append(b, h.Key...)
-		b = appendBytes(b, h.Value)
+		at = putVarint(b, at, int64(len(h.Key)))
+		at = putLength(b, at+copy(b[at:], h.Key), h.Value)
+		at = putBytes(b, at, h.Value)
 	}
 	return b
 }
 
-func appendBytes(b, v []byte) []byte {
-	if v == nil {
-		return append(b, 1) // -1
+// appendQueue appends the value of a record's QueueHeader.
+func appendQueue(q []byte, r *core.Record, hasPriority bool) []byte {
+	version := byte(queueVersion)
+	if hasPriority {
+		version = queueVersionPriority
 	}
-	b = binary.AppendVarint(b, int64(len(v)))
-	return AppendBytes(b, v)
+	q = binary.AppendUvarint(append(q, version), uint64(r.Priority))
+	q = binary.AppendUvarint(q, uint64(r.Expires))
+	return binary.AppendUvarint(q, uint64(r.NotBefore))
 }
 
-func bytesSize(v []byte) int {
-	if v == nil {
-		return 1
+// grow returns a copy of b with room for n more bytes. A record that is larger than b gets no spare room.
+func grow(b []byte, n int) []byte {
+	switch {
+	case n > len(b):
+	case len(b) <= pieceBytes:
+		return slices.Grow(b, n)
+	default:
+		n = max(n, len(b)/4)
 	}
-	return varintSize(int64(len(v))) + len(v)
+	return AppendBytes(make([]byte, 0, len(b)+n), b)
 }
 
-func varintSize(v int64) int {
-	z := uint64(v)<<1 ^ uint64(v>>63)
-	return (bits.Len64(z|1) + 6) / 7
+// putBytes copies v to b[i:], and returns the index after it.
+func putBytes(b []byte, i int, v []byte) int {
+	if len(v) > pieceBytes {
+		return len(appendPieces(b[:i], v))
+	}
+	return i + copy(b[i:], v)
 }
 
 // ownBytesMax is how large a batch is copied out of the Builder's buffer, which is then used

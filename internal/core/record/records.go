@@ -42,7 +42,8 @@ func (w *walk) next(full bool) bool {
 		}
 		return false
 	}
-	size, i := varintAt(w.rest, 0)
+	n, i := varintAt(w.rest, 0)
+	size := n.signed()
 	if size < recordMin-1 || size > int64(len(w.rest)-i) {
 		w.failed = "invalid record length"
 		return false
@@ -50,8 +51,10 @@ func (w *walk) next(full bool) bool {
 	end := i + int(size)
 	b := w.rest[:end:end]
 	w.raw, w.rest = b, w.rest[end:]
-	w.stamp, i = varintAt(b, i+1) // after the attributes
-	wide, i := varintAt(b, i)
+	n, i = varintAt(b, i+1) // after the attributes
+	w.stamp = n.signed()
+	n, i = varintAt(b, i)
+	wide := n.signed()
 	delta := int32(wide)
 	switch {
 	case i > len(b) || int64(delta) != wide:
@@ -62,8 +65,10 @@ func (w *walk) next(full bool) bool {
 	}
 	w.delta = delta
 	w.seen++
-	w.r.Key, i = bytesAt(b, i)
-	w.r.Value, i = bytesAt(b, i)
+	n, i = varintAt(b, i)
+	w.r.Key, i = bytesAt(b, n, i)
+	n, i = varintAt(b, i)
+	w.r.Value, i = bytesAt(b, n, i)
 	if w.headers(b, i, full) != len(b) {
 		w.failed = "invalid record"
 		return false
@@ -80,13 +85,15 @@ func (w *walk) next(full bool) bool {
 func (w *walk) pass(delta core.Offset) {
 	rest, last, seen := w.rest, w.delta, w.seen
 	for ; seen < w.h.Count; seen++ {
-		size, i := varintAt(rest, 0)
+		n, i := varintAt(rest, 0)
+		size := n.signed()
 		if size < recordMin-1 || size > int64(len(rest)-i) {
 			break
 		}
 		b := rest[:i+int(size)]
 		_, i = varintAt(b, i+1) // the timestamp, after the attributes
-		at, i := varintAt(b, i)
+		n, i = varintAt(b, i)
+		at := n.signed()
 		if i > len(b) || at < 0 || at > math.MaxInt32 || core.Offset(at) >= delta || seen > 0 && int32(at) <= last {
 			break
 		}
@@ -100,14 +107,17 @@ func (w *walk) headers(b []byte, at int, full bool) int {
 	w.r.Headers = w.r.Headers[:0]
 	w.r.Priority, w.r.HasPriority, w.r.Expires, w.r.NotBefore = 0, false, 0, 0
 	w.queue = nil
-	n, at := varintAt(b, at)
+	count, at := varintAt(b, at)
+	n := count.signed()
 	if n < 0 || n > int64(len(b)-at)/2 {
 		return len(b) + 1
 	}
 	for i := range n {
 		var key, value []byte
-		key, at = bytesAt(b, at)
-		if value, at = bytesAt(b, at); key == nil || at > len(b) {
+		size, start := varintAt(b, at)
+		key, at = bytesAt(b, size, start)
+		size, start = varintAt(b, at)
+		if value, at = bytesAt(b, size, start); key == nil || at > len(b) {
 			return len(b) + 1
 		}
 		if i == 0 && string(key) == QueueHeader {
@@ -120,10 +130,17 @@ func (w *walk) headers(b []byte, at int, full bool) int {
 		if !full || w.queue != nil && i == 0 && readQueue(value, &w.r) {
 			continue
 		}
-		w.r.Headers = append(w.r.Headers, core.Header{
-			Key: unsafe.String(unsafe.SliceData(key), len(key)), Value: value})
+		w.r.Headers = AppendHeader(w.r.Headers, unsafe.String(unsafe.SliceData(key), len(key)), value)
 	}
 	return at
+}
+
+// AppendHeader is faster than appending a composite literal, which is built on the stack and then copied.
+func AppendHeader(headers []core.Header, key string, value []byte) []core.Header {
+	headers = append(headers, core.Header{})
+	h := &headers[len(headers)-1]
+	h.Key, h.Value = key, value
+	return headers
 }
 
 // readQueue reads a queue header's value; false where it is none that is known.

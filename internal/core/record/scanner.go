@@ -2,6 +2,7 @@ package record
 
 import (
 	"encoding/binary"
+	"unsafe"
 
 	"trine/internal/core"
 )
@@ -37,7 +38,8 @@ func (s *Scanner) Next() bool {
 		return false
 	}
 	b := s.body
-	size, i := varintAt(b, s.to)
+	n, i := varintAt(b, s.to)
+	size := n.signed()
 	if size < recordMin-1 || size > int64(len(b)-i) {
 		return s.fail()
 	}
@@ -46,13 +48,12 @@ func (s *Scanner) Next() bool {
 	for i < len(b) && b[i] >= 0x80 { // timestamp
 		i++
 	}
-	delta, i := varintAt(b, i+1)
-	if i < len(b) && b[i] == 1 { // no key
-		i++
-	} else if _, i = bytesAt(b, i); i > len(b) {
-		return s.fail()
-	}
-	value, i := bytesAt(b, i)
+	n, i = varintAt(b, i+1)
+	delta := n.signed()
+	n, i = varintAt(b, i)
+	_, i = bytesAt(b, n, i) // key
+	n, i = varintAt(b, i)
+	value, i := bytesAt(b, n, i)
 	offset := s.w.h.Base + core.Offset(delta)
 	if i >= len(b) || delta > int64(s.w.h.LastDelta) || offset <= s.Offset {
 		return s.fail()
@@ -66,10 +67,13 @@ func (s *Scanner) Next() bool {
 // Header returns the value of the current record's first header with a key, or nil.
 func (s *Scanner) Header(key string) []byte {
 	b := s.Headers
-	for n, i := varintAt(b, 0); n > 0 && i < len(b); n-- {
-		var name, value []byte
-		name, i = bytesAt(b, i)
-		if value, i = bytesAt(b, i); string(name) == key {
+	count, i := varintAt(b, 0)
+	for left := count.signed(); left > 0 && i < len(b); left-- {
+		n, at := varintAt(b, i)
+		name, at := bytesAt(b, n, at)
+		n, at = varintAt(b, at)
+		value, at := bytesAt(b, n, at)
+		if i = at; string(name) == key {
 			return value
 		}
 	}
@@ -78,36 +82,45 @@ func (s *Scanner) Header(key string) []byte {
 
 // AppendSimilar is a fast path for runs of small records. It advances over up to limit records that have no key, the
 // next offset, the batch's first timestamp and the same headers as the current one, and appends their values to the
-// spare capacity of dst, each after a 32-bit big-endian length. It returns their number, and may stop early. Call Next
-// before using s again.
+// spare capacity of dst, each after a 32-bit big-endian length. It returns their number, may stop early, and may
+// overwrite the rest of that capacity. Call Next before using s again.
 func (s *Scanner) AppendSimilar(dst []byte, limit int) (_ []byte, n int) {
-	if s.w.h.Count != s.w.h.Span() || s.Offset != s.w.h.Base+core.Offset(s.w.h.Count-s.left-1) { // gaps are possible
+	gaps := s.w.h.Count != s.w.h.Span() || s.Offset != s.w.h.Base+core.Offset(s.w.h.Count-s.left-1)
+	if gaps || len(s.Headers) < 8 {
 		return dst, 0
 	}
 	first := int(s.Offset-s.w.h.Base) + 1
 	last := min(first+min(limit, int(s.left)), shortVarintEnd)
-	unread, unused, n := copySimilar(dst[len(dst):cap(dst)], s.body[s.to:], s.Headers, first, last)
-	s.Offset, s.to, s.left = s.Offset+core.Offset(n), len(s.body)-unread, s.left-int32(n)
-	return dst[:cap(dst)-unused], n
+	read, written, n := copySimilar(dst[len(dst):cap(dst)], s.body[s.to:], s.Headers, first, last)
+	s.Offset, s.to, s.left = s.Offset+core.Offset(n), s.to+read, s.left-int32(n)
+	return dst[:len(dst)+written], n
 }
 
 // shortVarintEnd is the lowest number whose varint has more than two bytes.
 const shortVarintEnd = 1 << 13
 
+// copyStep is how many bytes copySimilar moves at once. It needs that much room after a record, in both buffers.
+const copyStep = 32
+
 // copySimilar copies the values of the records in src with the offset deltas from first up to last. It stops at a
 // record with attributes, a timestamp delta, a key, other headers, or a length from shortVarintEnd on. It returns how
-// much is left of src and dst, and the number of records.
+// much it has read and written, and the number of records. headers must have at least eight bytes.
 //
-// This loop is the largest part of a stream consumer's CPU time outside the kernel. Splitting it into functions makes
-// it a quarter slower.
-func copySimilar(dst, src, headers []byte, first, last int) (unread, unused, n int) {
+// This loop is the largest part of a stream consumer's CPU time outside the kernel. It checks the bounds once for each
+// record, and makes no call, so that its variables stay in registers.
+func copySimilar(dst, src, headers []byte, first, last int) (read, written, n int) {
+	in, out := unsafe.Pointer(unsafe.SliceData(src)), unsafe.Pointer(unsafe.SliceData(dst))
+	readMax, writtenMax := len(src)-copyStep, len(dst)-copyStep-4
+	tail := binary.LittleEndian.Uint64(headers[len(headers)-8:])
 	delta := first
-	for ; delta < last && len(src) >= 10; delta++ {
-		size, word, i := uint64(src[0]), binary.LittleEndian.Uint64(src[1:]), 1
+records:
+	for ; delta < last && read <= readMax; delta++ {
+		p := unsafe.Add(in, read)
+		size, i := uint64(*(*byte)(p)), 1
 		if size >= 0x80 {
-			size, word, i = size&0x7f|word&0xff<<7, binary.LittleEndian.Uint64(src[2:]), 2
+			size, i = size&0x7f|uint64(*(*byte)(unsafe.Add(p, 1)))<<7, 2
 		}
-		end := i + int(size>>1)
+		word, end := wordAt(p, i), i+int(size>>1)
 		// The bytes up to the value's length are known, so they are compared instead of decoded.
 		var wrong uint64
 		if d := uint64(delta); d < 0x40 {
@@ -121,23 +134,29 @@ func copySimilar(dst, src, headers []byte, first, last int) (unread, unused, n i
 		}
 		wrong |= (size | varint) & (1<<14 | 1) // a third byte, or a negative number
 		length := int(varint >> 1)
-		if wrong != 0 || i+length+len(headers) != end || end > len(src) || 4+length > len(dst) ||
-			!equalShort(src[i+length:end], headers) {
+		if wrong != 0 || i+length+len(headers) != end || read+end > readMax || written+length > writtenMax ||
+			wordAt(p, end-8) != tail {
 			break
 		}
-		binary.BigEndian.PutUint32(dst, uint32(length))
-		copy(dst[4:4+length], src[i:i+length])
-		src, dst = src[end:], dst[4+length:]
+		for k := 0; k < len(headers)-8; k += 8 {
+			if wordAt(p, i+length+k) != wordAt(unsafe.Pointer(unsafe.SliceData(headers)), k) {
+				break records
+			}
+		}
+		q := unsafe.Add(out, written)
+		binary.BigEndian.PutUint32((*[4]byte)(q)[:], uint32(length))
+		p = unsafe.Add(p, i)
+		for k := 0; k < length; k += copyStep {
+			*(*[16]byte)(unsafe.Add(q, k+4)) = *(*[16]byte)(unsafe.Add(p, k))
+			*(*[16]byte)(unsafe.Add(q, k+20)) = *(*[16]byte)(unsafe.Add(p, k+16))
+		}
+		read, written = read+end, written+4+length
 	}
-	return len(src), len(dst), delta - first
+	return read, written, delta - first
 }
 
-// equalShort compares slices of equal length. It avoids a call for the eight bytes of one minimal header.
-func equalShort(a, b []byte) bool {
-	if len(a) == 8 && len(b) == 8 {
-		return [8]byte(a) == [8]byte(b)
-	}
-	return string(a) == string(b)
+func wordAt(p unsafe.Pointer, i int) uint64 {
+	return binary.LittleEndian.Uint64((*[8]byte)(unsafe.Add(p, i))[:])
 }
 
 func (s *Scanner) fail() bool {
@@ -162,41 +181,4 @@ func (s *Scanner) Err() error {
 		return nil
 	}
 	return broken("read records", ErrForm, "invalid record after offset %d", s.Offset)
-}
-
-// varintAt decodes the varint at b[i:], and returns the index after it. That is beyond len(b) if there is none.
-func varintAt(b []byte, i int) (v int64, next int) {
-	if i+1 < len(b) {
-		u := uint64(b[i])
-		if u < 0x80 {
-			return int64(u>>1) ^ -int64(u&1), i + 1
-		}
-		if high := uint64(b[i+1]); high < 0x80 {
-			u = u&0x7f | high<<7
-			return int64(u>>1) ^ -int64(u&1), i + 2
-		}
-	}
-	if i < len(b) {
-		if v, n := binary.Varint(b[i:]); n > 0 {
-			return v, i + n
-		}
-	}
-	return 0, len(b) + 1
-}
-
-// bytesAt is varintAt for a length and the bytes that follow it.
-func bytesAt(b []byte, i int) (v []byte, next int) {
-	var n int64
-	if uint(i) < uint(len(b)) && b[i] < 0x80 {
-		n, i = int64(b[i]>>1)^-int64(b[i]&1), i+1
-	} else {
-		n, i = varintAt(b, i)
-	}
-	switch {
-	case n == -1:
-		return nil, i
-	case n < 0 || n > int64(len(b)-i):
-		return nil, len(b) + 1
-	}
-	return b[i : i+int(n) : i+int(n)], i + int(n)
 }
