@@ -264,10 +264,10 @@ func TestBatchAllocatesNothingForEachMessage(t *testing.T) {
 
 func BenchmarkBatch(b *testing.B) {
 	var c record.Coder
-	batch := amqpBatch(100)
+	batch, buf := amqpBatch(100), make([]byte, 32<<10)
 	b.ReportAllocs()
 	for b.Loop() {
-		Batch(&c, nil, batch, 0, 1<<20)
+		Batch(&c, buf, batch, 0, 1<<20)
 	}
 }
 

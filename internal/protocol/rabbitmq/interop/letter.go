@@ -33,16 +33,23 @@ type Letter struct {
 
 // ReadLetter reads a header's value; false where it is no Letter.
 func ReadLetter(b []byte) (l Letter, ok bool) {
-	if len(b) < 3 || b[0] != Published && b[0] != Forwarded || int(b[1]) > len(b)-3 {
+	exchange, at := shortAt(b, 1)
+	key, at := shortAt(b, at)
+	if at > len(b)-2 || b[0] != Published && b[0] != Forwarded {
 		return l, false
 	}
-	n := 2 + int(b[1])
-	l.Exchange, b = b[2:n], b[n:]
-	if n = 1 + int(b[0]); n > len(b)-2 {
-		return l, false
-	}
-	l.Key, l.Props = b[1:n], wire.Properties(b[n:])
+	l.Exchange, l.Key, l.Props = exchange, key, b[at:]
 	return l, true
+}
+
+// shortAt returns the short string at b[at:], and the index after it. That is beyond len(b) if there is none.
+func shortAt(b []byte, at int) (s []byte, end int) {
+	if at < len(b) {
+		if end = at + 1 + int(b[at]); end <= len(b) {
+			return b[at+1 : end : end], end
+		}
+	}
+	return nil, len(b) + 1
 }
 
 // KeyOf gives the key that a message has among records: what its header says, else its
@@ -59,8 +66,23 @@ func KeyOf(f *wire.Fields, exchange, routing []byte) []byte {
 	return routing
 }
 
+// Headers of a plain record.
+const (
+	exchangeHeader   = "amqp.exchange"
+	routingKeyHeader = "amqp.routing_key"
+	priorityHeader   = "amqp.priority"
+)
+
 // plain implements Idiom.Plain.
 func plain(r *core.Record, header []byte, headers []core.Header) (said int, ok bool) {
+	if said, ok = plainSimple(r, header, headers); ok {
+		return said, true
+	}
+	return plainGeneral(r, header, headers)
+}
+
+// plainGeneral is plain for any message.
+func plainGeneral(r *core.Record, header []byte, headers []core.Header) (said int, ok bool) {
 	l, ok := ReadLetter(header)
 	if !ok {
 		return plain10(r, header, headers)
@@ -76,7 +98,7 @@ func plain(r *core.Record, header []byte, headers []core.Header) (said int, ok b
 // It returns the number of those that precede the message's own.
 func plainFields(p *core.Record, hs []core.Header, exchange, key []byte, f *wire.Fields) (said int) {
 	if len(exchange) > 0 {
-		hs = append(hs, core.Header{Key: "amqp.exchange", Value: exchange}, core.Header{Key: "amqp.routing_key", Value: key})
+		hs = append(hs, core.Header{Key: exchangeHeader, Value: exchange}, core.Header{Key: routingKeyHeader, Value: key})
 	}
 	if f.Flags&^(wire.HasHeaders|wire.HasDeliveryMode) != 0 {
 		hs = appendProperties(hs, f)
@@ -127,7 +149,7 @@ func appendProperties(hs []core.Header, f *wire.Fields) []core.Header {
 		add("user_id", f.UserID)
 	}
 	if f.Flags&wire.HasPriority != 0 {
-		add("amqp.priority", strconv.AppendUint(nil, uint64(f.Priority), 10))
+		add(priorityHeader, strconv.AppendUint(nil, uint64(f.Priority), 10))
 	}
 	if f.Flags&wire.HasExpiration != 0 {
 		add("amqp.expiration", f.Expiration)
