@@ -37,11 +37,12 @@ type laneReader struct {
 	filled    bool                 // the last read found more than the buffer had room for
 	from, to  int                  // what was read and not yet cut
 	need      int                  // bytes of the incomplete frame at from
+	unowed    int                  // bytes that were read, and do not count toward the window yet
 }
 
 func newLaneReader(l *lane) *laneReader {
-	r := &laneReader{lane: l, assembler: wire.Assembler{Version: l.link.version, Limit: l.link.limit},
-		buffer: make([]byte, smallBuffer)}
+	r := &laneReader{lane: l, buffer: make([]byte, smallBuffer), assembler: wire.Assembler{Version: l.link.version,
+		Limit: l.link.limit, Interleaved: wire.Interleaves(l.link.version, l.kind)}}
 	if l.kind == core.LaneBulk { // the control lane carries heartbeats, which must never wait for the disk
 		r.helper = helper{writes: true, takeOver: r.run}
 	}
@@ -57,22 +58,23 @@ func (r *laneReader) run() {
 }
 
 func (r *laneReader) readAll() error {
-	unowed := 0 // bytes read since messages were delivered last
 	for r.awaitWindow() {
 		n, err := r.read()
 		if err != nil {
 			return err
 		}
-		unowed += n
+		r.unowed += n
 		if len(r.events) == 0 {
 			continue
 		}
+		// The messages that pass a large one must not repay its bytes, because its own loop may be behind.
+		bytes := max(r.unowed-r.assembler.Unfinished(), 0)
+		r.unowed -= bytes
+		r.owed.Add(int64(bytes))
 		// Messages enter the inbox only while the link is the peer's, so that none follows its LinkDown.
-		r.owed.Add(int64(unowed))
-		if !r.link.of.deliver(r.lane, r.events, unowed) {
+		if !r.link.of.deliver(r.lane, r.events, bytes) {
 			return errEnded
 		}
-		unowed = 0
 		if r.link.n.help(r.helper) {
 			return errTakenOver
 		}

@@ -24,8 +24,11 @@ const (
 	// indicate a stalled peer, and would only be sent again on the next link.
 	messageWeightMax = 4 << 20
 
-	inlineMax     = 64 << 10 // the most that tryWrite sends
-	keptBufferMax = 1 << 20  // a send buffer that has grown beyond this is not reused
+	inlineMax = 64 << 10 // the most that tryWrite sends
+
+	// shallowBytes limits the unsent data in a socket while it carries a large message. The kernel would otherwise
+	// accept megabytes of fragments, which no other message can pass.
+	shallowBytes = wire.BulkMax
 )
 
 // add queues m. The caller must then call tryWrite or wakeWriter.
@@ -36,7 +39,7 @@ func (l *lane) add(m core.Message) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.pending.Limit = l.link.limit
-	err := l.pending.Add(l.link.version, m)
+	err := l.pending.Add(m)
 	l.count(l.pending.Len())
 	return err
 }
@@ -90,18 +93,27 @@ func skipBytes(parts [][]byte, n int) [][]byte {
 	return parts
 }
 
-// take turns the queued messages into l.unwritten, unless they exceed limit. The caller holds writeMu, and has
-// released what it took before.
+// take turns the next batch of queued messages into l.unwritten, unless the queue exceeds limit. The caller holds
+// writeMu, and has released what it took before.
 func (l *lane) take(limit int) bool {
 	l.mu.Lock()
-	if l.pending.Len() > limit {
+	queued := l.pending.Len()
+	if queued > limit {
 		l.mu.Unlock()
 		return false
 	}
-	l.pending, l.sending = l.sending, l.pending
-	l.taken()
+	l.pending.Take(&l.sending)
+	left := l.pending.Len()
+	l.mustCount = l.taken(queued - left)
 	l.mu.Unlock()
-	l.unwritten = l.sending.Seal(l.link.version, l.kind)
+	if left > 0 {
+		l.wakeWriter()
+	}
+	if l.shallow != l.sending.HasFragments() {
+		l.shallow = !l.shallow
+		limitUnsent(socketOf(l.conn), l.shallow)
+	}
+	l.unwritten = l.sending.Seal()
 	size := 0
 	for _, part := range l.unwritten {
 		size += len(part)
@@ -112,13 +124,11 @@ func (l *lane) take(limit int) bool {
 
 // release frees what was taken, once it has been written.
 func (l *lane) release() {
-	if l.sending.Len() >= unsentMin {
+	if l.mustCount {
 		l.sent(false)
 	}
-	if l.sending.Reset(); l.sending.Cap() > keptBufferMax {
-		l.sending = wire.Buffer{}
-	}
-	l.unwritten = nil
+	l.sending.Reset()
+	l.unwritten, l.mustCount = nil, false
 }
 
 // write is the lane's writer. It runs until the link ends.
@@ -138,7 +148,7 @@ func (l *lane) write() {
 	}
 }
 
-// writeAll writes what tryWrite has left over, and then the queued messages.
+// writeAll writes what tryWrite has left over, and then the next batch.
 func (l *lane) writeAll() error {
 	l.writeMu.Lock()
 	defer l.writeMu.Unlock()

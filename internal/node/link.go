@@ -47,6 +47,7 @@ func newLink(n *Node, of *peer, remote wire.Hello, told int, conns []net.Conn) *
 			wake: make(chan struct{}, 1), paid: make(chan struct{}, 1),
 			readerRegion: fmt.Sprintf("peer reader#%d.%d", p.Node, i),
 			writerRegion: fmt.Sprintf("peer writer#%d.%d", p.Node, i)}
+		l.pending = wire.SendQueue{Version: version, Lane: l.kind}
 		l.raw, _ = l.conn.(*rawsys.Conn)
 		k.lanes = append(k.lanes, l)
 	}
@@ -88,15 +89,18 @@ type lane struct {
 
 	readerRegion, writerRegion string // names in execution traces
 
-	writeMu   sync.Mutex  // held while sealing and writing
-	sending   wire.Buffer // taken from pending
-	unwritten [][]byte    // the part of sending that the socket has not accepted yet
+	writeMu   sync.Mutex // held while sealing and writing
+	sending   wire.Batch // taken from pending
+	unwritten [][]byte   // the part of sending that the socket has not accepted yet
+	mustCount bool       // sending counts in the node's memory
+	shallow   bool       // the socket accepts little unsent data; see take
 
 	mu      sync.Mutex
-	pending wire.Buffer
+	pending wire.SendQueue
 	counted int  // bytes of pending in the node's memory; see memory.go
 	writing int  // and of sending
 	weight  int  // of pending, as it counts toward pendingMax
+	backlog int  // bytes to take until weight is reset
 	over    bool // nothing is written any more
 	wake    chan struct{}
 

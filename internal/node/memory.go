@@ -47,14 +47,21 @@ func (l *lane) count(n int) {
 	}
 }
 
-// taken has the writer hold what was counted, until sent. Call it with mu held.
-func (l *lane) taken() {
-	if l.counted > 0 && !l.over {
-		if l.link.pending.Add(int64(-l.weight)) <= pendingMax {
+// taken records that the writer has taken n bytes, and reports whether it must call sent for them. The weight is reset
+// whenever the writer has taken as much as was queued at the previous reset. Call it with mu held.
+func (l *lane) taken(n int) bool {
+	if l.over {
+		return false
+	}
+	if l.backlog -= n; l.backlog <= 0 {
+		if l.weight > 0 && l.link.pending.Add(int64(-l.weight)) <= pendingMax {
 			l.link.fullAt.Store(0)
 		}
-		l.writing, l.counted, l.weight = l.writing+l.counted, 0, 0
+		l.weight, l.backlog = 0, l.pending.Len()
 	}
+	moved := max(l.counted-l.pending.Len(), 0)
+	l.writing, l.counted = l.writing+moved, l.counted-moved
+	return moved > 0
 }
 
 // sent says that what was taken has left; over: and that nothing will any more.

@@ -14,10 +14,15 @@
 //	         2 part:  the message continues in the next frame
 //	         3 last:  the final part of a message
 //	         4 go:    no payload; the dialer has accepted the peer's Hello
+//	         5 announcement: the size of a large message, in 4 bytes
+//	         6 fragment: the next bytes of that message
 //	CRC32C   of version, kind and payload
 //
-// A frame is limited to 16 KiB on the control lane and 256 KiB on a bulk lane, so a small message never waits long
-// behind a large one. A message is limited to [Hello.MessageLimit] on a lane, and to [MessageMax] elsewhere.
+// A frame is limited to 16 KiB on the control lane and 256 KiB on a bulk lane. A message is limited to
+// [Hello.MessageLimit] on a lane, and to [MessageMax] elsewhere.
+//
+// The parts of a message are consecutive. Since version 8, a bulk lane sends messages of 2 MiB or more in fragments
+// instead, one message at a time. Other messages may pass between the fragments (sendqueue.go).
 //
 // A message is a type byte followed by its fields, in the order of their declaration in package core. Integers are
 // varints (zigzag if they may be negative), random IDs take 8 bytes, byte slices are prefixed with their length plus
@@ -25,7 +30,7 @@
 // fields (core/wire) may follow, and a receiver skips those that it does not know. Callbacks and the caller's token
 // are not transmitted.
 //
-// A connection's sender collects messages in a [Buffer], and its receiver passes frames to an [Assembler], whose
+// A connection's sender collects messages in a [SendQueue], and its receiver passes frames to an [Assembler], whose
 // messages have memory of their own. With [Decode], byte slices alias the input, so the caller must not modify or
 // reuse it. Every length is checked against the input before memory is allocated for it.
 package peerwire

@@ -13,9 +13,12 @@ import (
 // Version is the newest version of frames and messages that this program speaks, VersionMin the
 // oldest. The two sides of a connection speak the newest that both know (Hello.Common).
 const (
-	Version    = 7 // a message may end with added fields, which older programs skip
+	Version    = 8
 	VersionMin = 6
 )
+
+// versionFragments is the first version in which a bulk lane may carry fragments.
+const versionFragments = 8
 
 // HeaderSize is the length of a frame without its payload.
 const HeaderSize = 10
@@ -41,6 +44,8 @@ const (
 	framePart
 	frameLast
 	frameGo
+	frameAnnounce
+	frameFragment
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -100,7 +105,7 @@ func Cut(b []byte, version uint8, l core.Lane) (f Frame, size, need int, err err
 		return f, 0, 0, fmt.Errorf("read frame: checksum mismatch (computed %08x, expected %08x); data was corrupted in transit", got, want)
 	}
 	f = Frame{frameKind(b[5]), b[HeaderSize:]}
-	if f.kind < frameWhole || f.kind > frameGo || f.kind == frameGo && len(f.payload) > 0 {
+	if f.kind < frameWhole || f.kind > frameFragment || f.kind == frameGo && len(f.payload) > 0 {
 		return f, 0, 0, fmt.Errorf("read frame: unknown frame type %d", b[5])
 	}
 	return f, int(n), 0, nil
@@ -111,13 +116,16 @@ func partsMax(size int) int { return size/(ControlMax-HeaderSize) + 1 }
 
 // Assembler joins the parts of messages. It serves one connection.
 type Assembler struct {
-	Version uint8 // which the connection speaks
-	Limit   int   // of one message; 0 means MessageMax
-	parts   [][]byte
-	size    int
+	Version     uint8 // which the connection speaks
+	Limit       int   // of one message; 0 means MessageMax
+	Interleaved bool  // it accepts fragments; see Interleaves
+	parts       [][]byte
+	size        int
+	large       fragments
 }
 
-// Incomplete reports whether a message has begun and not ended. Until it ends, the Assembler refers to its frames.
+// Incomplete reports whether a message in parts has begun and not ended. Until it ends, the Assembler refers to its
+// frames. It never refers to fragments.
 func (a *Assembler) Incomplete() bool { return len(a.parts) > 0 }
 
 // Add takes the next frame and returns the message that it completes, or nil if more frames must follow. The message
@@ -126,6 +134,10 @@ func (a *Assembler) Add(f Frame) (core.Message, error) {
 	switch {
 	case f.kind == frameWhole && !a.Incomplete():
 		return decode(f.payload, a.Version, true)
+	case f.kind == frameAnnounce && a.Interleaved && !a.Incomplete():
+		return nil, a.announce(f.payload)
+	case f.kind == frameFragment && a.Interleaved && !a.Incomplete():
+		return a.addFragment(f.payload)
 	case f.kind == framePart || f.kind == frameLast && a.Incomplete():
 		limit := cmp.Or(a.Limit, MessageMax)
 		if a.size += len(f.payload); a.size > limit {

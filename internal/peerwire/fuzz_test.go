@@ -57,13 +57,20 @@ func FuzzCut(f *testing.F) {
 	for _, m := range seeds() {
 		b, _ := AppendFrames(AppendGo(nil, Version), Version, core.LaneControl, m)
 		f.Add(b, true)
+		var q SendQueue
+		var batch Batch
+		size := len(Append(nil, m))
+		q.Version, q.Lane = Version, core.LaneBulk
+		q.large = []*largeMessage{{left: size, size: size, sealer: sealer{encoded: Append(nil, m)}}}
+		q.Take(&batch)
+		f.Add(bytes.Join(batch.Seal(), nil), true)
 	}
 	f.Fuzz(func(t *testing.T, b []byte, bulk bool) {
 		l := core.LaneControl
 		if bulk {
 			l = core.LaneBulk
 		}
-		a := Assembler{Version: Version}
+		a := Assembler{Version: Version, Interleaved: bulk}
 		for {
 			fr, size, need, err := Cut(b, Version, l)
 			if err != nil {

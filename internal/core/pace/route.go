@@ -34,7 +34,8 @@ func Route(lane core.Lane, m core.Message, bulk int, send func(connection int, m
 			send(1+i, m)
 		}
 	default:
-		send(1+Bucket(orderKey(m), bulk), m)
+		key, _ := OrderKey(m)
+		send(1+Bucket(key, bulk), m)
 	}
 }
 
@@ -53,27 +54,31 @@ func divide[T any](items []T, n int, stream func(T) core.StreamID) (groups [Bulk
 	return groups
 }
 
-// orderKey returns a number that is equal for all bulk messages that must stay in order.
-func orderKey(m core.Message) uint64 {
+// OrderKey returns a number that is equal for all bulk messages that must stay in order. Messages with different keys
+// may pass each other, on different connections or on the same one. If single is false, m is about several streams, and
+// must stay in order with all messages on its connection.
+func OrderKey(m core.Message) (key uint64, single bool) {
 	switch m := m.(type) {
+	case *core.Holds, *core.Held:
+		return 0, false
 	case *core.Replicate:
-		return uint64(m.Stream)
+		return uint64(m.Stream), true
 	case *core.Filled:
-		return uint64(m.Stream)
+		return uint64(m.Stream), true
 	case *core.Lends:
-		return uint64(m.Stream)
+		return uint64(m.Stream), true
 	case *core.Request:
 		switch b := m.Body.(type) {
 		case *core.CreditAsk:
-			return uint64(b.Stream)
+			return uint64(b.Stream), true
 		case *core.DetachAsk:
-			return uint64(b.Stream)
+			return uint64(b.Stream), true
 		}
-		return uint64(core.StreamOf(m.Body))
+		return uint64(core.StreamOf(m.Body)), true
 	case *core.Response:
 		if _, ok := m.Body.(*core.ReadDone); ok {
-			return m.ID // reads complete in any order
+			return m.ID, true // reads complete in any order
 		}
 	}
-	return 0 // other responses name no stream, so all of them stay in order
+	return 0, true // other responses name no stream, so all of them stay in order
 }
