@@ -139,6 +139,9 @@ func (osFS) BootID() (string, error) { return bootID() }
 
 // WriteAt implements File.
 func (f osFile) WriteAt(b []byte, pos int64) (int, error) {
+	if f.writeback != nil && len(b) >= writebackBytes {
+		return writePaced(b, pos, f.File.WriteAt, f.advanceWriteback)
+	}
 	n, err := f.File.WriteAt(b, pos)
 	if err == nil && f.writeback != nil {
 		if offset, size := f.writeback.due(pos, pos+int64(n), time.Now); size > 0 {
@@ -146,6 +149,15 @@ func (f osFile) WriteAt(b []byte, pos int64) (int, error) {
 		}
 	}
 	return n, err
+}
+
+// advanceWriteback waits for the writeback that has been started in a range, and starts it for the rest. The kernel
+// reports a failed write only once, so an error counts as that of a flush.
+func (f osFile) advanceWriteback(offset, n int64) error {
+	if err := awaitAndStartWriteback(f.Fd(), offset, n); err != nil {
+		return &FlushError{Name: f.Name(), Err: err}
+	}
+	return nil
 }
 
 // Sync is File's.

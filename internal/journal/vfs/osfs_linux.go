@@ -24,6 +24,16 @@ func startWriteback(fd uintptr, offset, n int64) {
 	_ = unix.SyncFileRange(int(fd), offset, n, unix.SYNC_FILE_RANGE_WRITE)
 }
 
+// awaitAndStartWriteback is like startWriteback, but first waits for the parts of the range that are being written.
+func awaitAndStartWriteback(fd uintptr, offset, n int64) error {
+	switch err := unix.SyncFileRange(int(fd), offset, n, unix.SYNC_FILE_RANGE_WAIT_BEFORE|unix.SYNC_FILE_RANGE_WRITE); err {
+	case unix.ENOSYS, unix.EPERM, unix.EINVAL, unix.EOPNOTSUPP, unix.EINTR: // sandboxes may not implement or permit it
+		return nil
+	default:
+		return err
+	}
+}
+
 // blockSize returns the unit of the block counts in st. Bsize is only the preferred size of a write, which is 256
 // times as large on virtiofs.
 func blockSize(st *syscall.Statfs_t) int64 { return int64(cmp.Or(st.Frsize, st.Bsize)) }

@@ -1,6 +1,9 @@
 package vfs
 
 import (
+	"bytes"
+	"slices"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -28,5 +31,32 @@ func TestOnlyFastGrowingSegmentsAreWrittenBackEarly(t *testing.T) {
 		if size = step.end; offset != step.offset || n != step.n {
 			t.Errorf("%s: %d bytes at %d, want %d at %d", step.name, n, offset, step.n, step.offset)
 		}
+	}
+}
+
+func TestLargeWriteWaitsForEachPieceBeforeItStartsTheNext(t *testing.T) {
+	const piece, start = pacedBytes, 100
+	data := bytes.Repeat([]byte("odd"), piece)
+	var file []byte
+	var steps [][3]int64 // the range, and the file's size at that time
+	var failure error
+	write := func(b []byte, pos int64) (int, error) {
+		file = append(file[:pos], b...)
+		return len(b), nil
+	}
+	advance := func(offset, n int64) error {
+		steps = append(steps, [3]int64{offset, n, int64(len(file))})
+		return failure
+	}
+	file = make([]byte, start)
+	if n, err := writePaced(data, start, write, advance); n != len(data) || err != nil || !bytes.Equal(file[start:], data) {
+		t.Errorf("wrote %d of %d bytes, or other ones: %v", n, len(data), err)
+	}
+	if want := [][3]int64{{0, piece, piece}, {0, 2 * piece, 2 * piece}, {piece, 2 * piece, 3 * piece}}; !slices.Equal(steps, want) {
+		t.Errorf("got the writeback steps %v, want %v", steps, want)
+	}
+	failure = syscall.EIO
+	if n, err := writePaced(data, start, write, advance); n != piece-start || err != failure {
+		t.Errorf("after a failed writeback: got %d bytes and the error %v", n, err)
 	}
 }
