@@ -67,4 +67,7 @@ func upgraded(t *testing.T, commit string, knows int) {
 		fmt.Printf("%s, %s: the longest time without an acknowledgement was %v\n", r.Fault, r.Mode, r.GapMax)
 	}
 	t.Run("then the release before is refused", func(t *testing.T) { refusedOnceRaised(t, older, program, knows) })
+	if commit == releases[len(releases)-1].commit {
+		t.Run("large messages survive a rollback", func(t *testing.T) { largeMessagesSurviveARollback(t, older, program) })
+	}
 }
