@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/core/pace"
 )
 
 // The types of bodies. The values are on the wire and are never reused; 0 is no body.
@@ -169,7 +170,11 @@ func (c *coder) bodyFields(b core.Body) {
 		sig(c, &b.IfEpoch)
 		sig(c, &b.After)
 		sig(c, &b.Agreed)
-		c.kept(&b.Batch) // not immutable: if the sender becomes the leader, it writes offsets into it
+		if len(b.Batch) >= pace.LargeBytes {
+			c.immutable(&b.Batch)
+		} else {
+			c.kept(&b.Batch) // if the sender becomes the leader, it writes offsets into it
+		}
 	case *core.Entered:
 		c.appended(&b.Appended)
 	case *core.Read:

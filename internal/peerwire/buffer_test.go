@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"trine/internal/core"
+	"trine/internal/core/pace"
 )
 
 // randomBytes returns n bytes that depend on n only.
@@ -77,6 +78,7 @@ func TestBufferRefersOnlyToLargeImmutablePayloads(t *testing.T) {
 		"read":            {read(core.ReadAnswer{Batches: [][]byte{large}}), 3},
 		"borrowed read":   {read(core.ReadAnswer{Batches: [][]byte{large}, Lent: &core.Lent{}}), 1},
 		"forwarded batch": {&core.Request{Body: &core.Enter{Batch: large}}, 1},
+		"large batch":     {&core.Request{Body: &core.Enter{Batch: make([]byte, pace.LargeBytes)}}, 18}, // nine frames
 	} {
 		var b Buffer
 		b.Add(Version, c.m)

@@ -9,12 +9,8 @@ import (
 	"trine/internal/core/pace"
 )
 
-const (
-	// largeMin is the size from which a message is sent in fragments. It exceeds the usual appends and reads.
-	largeMin = 2 << 20
-	// fragmentMax is the payload of a full fragment.
-	fragmentMax = BulkMax - HeaderSize
-)
+// fragmentMax is the payload of a full fragment.
+const fragmentMax = BulkMax - HeaderSize
 
 // Interleaves reports whether a connection may carry fragments, between which other messages pass.
 func Interleaves(version uint8, l core.Lane) bool {
@@ -62,7 +58,7 @@ func (q *SendQueue) Add(m core.Message) error {
 		return err
 	}
 	size := b.size - before - HeaderSize
-	if size < largeMin || !Interleaves(q.Version, q.Lane) {
+	if size < pace.LargeBytes || !Interleaves(q.Version, q.Lane) {
 		q.size += HeaderSize + size
 		if blocker != nil {
 			_, single := pace.OrderKey(m)

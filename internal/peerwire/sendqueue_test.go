@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/pace"
 )
 
 // testConnection passes the batches of a SendQueue to an Assembler.
@@ -73,7 +74,7 @@ func appendTo(stream core.StreamID, index core.Index, payloads ...[]byte) core.M
 }
 
 func TestSmallMessagesPassLargeOnesOfOtherStreams(t *testing.T) {
-	data := randomBytes(largeMin)
+	data := randomBytes(pace.LargeBytes)
 	sent := []core.Message{appendTo(2, 0, data), appendTo(3, 1, data), appendTo(2, 2), appendTo(4, 3, data[:3*BulkMax]),
 		appendTo(3, 4), &core.Held{Streams: []core.StreamID{5, 6}}, appendTo(5, 6)}
 	for name, c := range map[string]struct {
@@ -101,7 +102,7 @@ func TestSmallMessagesPassLargeOnesOfOtherStreams(t *testing.T) {
 }
 
 func TestLargeMessageGetsAnEqualShareOfEachWrite(t *testing.T) {
-	c, data := newTestConnection(t, Version, core.LaneBulk), randomBytes(largeMin)
+	c, data := newTestConnection(t, Version, core.LaneBulk), randomBytes(pace.LargeBytes)
 	c.add(appendTo(2, 0, data))
 	if c.write(); c.assembler.Unfinished() != fragmentMax {
 		t.Errorf("a write without other messages has %d bytes of the large one, want one fragment", c.assembler.Unfinished())
@@ -114,18 +115,18 @@ func TestLargeMessageGetsAnEqualShareOfEachWrite(t *testing.T) {
 
 func TestSendQueueKeepsEachStreamInOrder(t *testing.T) {
 	const streams = 3
-	data := randomBytes(largeMin + BulkMax)
+	data := randomBytes(pace.LargeBytes + BulkMax)
 	for seed := range uint64(12) {
 		rng, c := rand.New(rand.NewPCG(seed, 0)), newTestConnection(t, Version, core.LaneBulk)
 		var sent []core.Message
 		add := func() {
 			stream, index := core.StreamID(rng.IntN(streams)), core.Index(len(sent))
 			m := appendTo(stream, index, data[:1+rng.IntN(2*referenceMin)])
-			switch size := largeMin - 100 + rng.IntN(BulkMax); rng.IntN(16) {
+			switch size := pace.LargeBytes - 100 + rng.IntN(BulkMax); rng.IntN(16) {
 			case 0:
 				m = appendTo(stream, index, data[:size/2], data[:10], data[size/2:size])
-			case 1: // is copied instead of referred to
-				m = &core.Request{ID: uint64(index), Body: &core.Enter{Stream: stream, Batch: data[:size]}}
+			case 1: // is copied unless the batch itself is large
+				m = &core.Request{ID: uint64(index), Body: &core.Enter{Stream: stream, Batch: data[:pace.LargeBytes-size%2]}}
 			case 2:
 				m = &core.Holds{Leads: []core.Lead{{Epoch: core.Epoch(index)}}}
 			}

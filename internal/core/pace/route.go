@@ -5,6 +5,10 @@ import "trine/internal/core"
 // BulkMax is the largest number of bulk connections between two nodes.
 const BulkMax = 8
 
+// LargeBytes is the size from which a bulk message lets others pass. It exceeds the usual appends and reads. A
+// connection does not copy a core.Enter's batch of this size, so its sender must not modify it afterward.
+const LargeBytes = 2 << 20
+
 // Route calls send with the connection on which m must travel: 0 is the control connection, and 1 to bulk are the
 // bulk connections. lane is LaneOf(m).
 //

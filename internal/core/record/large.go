@@ -52,14 +52,19 @@ func SetSequence(batch []byte, producer int64, sequence int32) {
 	be.PutUint64(batch[atProducer:], uint64(producer))
 	be.PutUint16(batch[atPEpoch:], 0)
 	be.PutUint32(batch[atSequence:], uint32(sequence))
-	// A CRC is linear: the header's change contributes its own CRC, multiplied by x^8 for each byte that follows.
-	change := before ^ Checksum(header)
-	for n, power := len(batch)-HeaderSize, uint32(1)<<(31-8); n > 0; n, power = n>>1, multiply(power, power) {
+	patchSum(batch, before^Checksum(header), len(batch)-HeaderSize)
+}
+
+// patchSum updates the checksum of a batch in which a range has changed. change is the XOR of the range's checksums
+// before and after that, and following is the number of bytes behind it.
+func patchSum(batch []byte, change uint32, following int) {
+	// A CRC is linear: the change contributes its own CRC, multiplied by x^8 for each byte that follows.
+	for n, power := following, uint32(1)<<(31-8); n > 0; n, power = n>>1, multiply(power, power) {
 		if n&1 != 0 {
 			change = multiply(change, power)
 		}
 	}
-	be.PutUint32(batch[atCRC:], be.Uint32(batch[atCRC:])^change)
+	binary.BigEndian.PutUint32(batch[atCRC:], binary.BigEndian.Uint32(batch[atCRC:])^change)
 }
 
 // multiply returns the product of two polynomials modulo that of CRC32C. The highest bit is the coefficient of x^0.

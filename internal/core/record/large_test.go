@@ -46,3 +46,21 @@ func TestSetSequenceGivesTheBatchOfABuilderWithASession(t *testing.T) {
 		}
 	}
 }
+
+func TestShiftDoesNotReadLargeValues(t *testing.T) {
+	const now, by = 1_700_000_000_000, 5000
+	batchAt := func(stamp core.Stamp) []byte {
+		var b Builder
+		b.Reset(0, 0, stamp)
+		b.Add(&core.Record{Stamp: -1, Key: []byte("key"), Value: randomBytes(3 * patchBytes), Expires: stamp + 10})
+		b.Add(&core.Record{Stamp: -1, Value: randomBytes(patchBytes)})
+		b.Add(&core.Record{Stamp: -1, NotBefore: stamp + 20, Headers: []core.Header{{Key: "name"}}})
+		return b.Finish()
+	}
+	got := batchAt(now)
+	got[patchBytes]++ // a new checksum would cover this
+	err := new(Coder).Shift(got, by)
+	if got[patchBytes]--; err != nil || !bytes.Equal(got, batchAt(now+by)) {
+		t.Errorf("the header is %x, want %x; error: %v", got[:HeaderSize], batchAt(now + by)[:HeaderSize], err)
+	}
+}

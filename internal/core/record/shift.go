@@ -6,6 +6,9 @@ import (
 	"trine/internal/core"
 )
 
+// patchBytes is the average size of a batch's records from which patching its checksum is faster than computing it.
+const patchBytes = 64 << 10
+
 // Shift moves the times of a batch by d, in place: the stamps of its records, and when a queue
 // delays or ends them. So who takes it in counts them by a clock of its own. A batch that is
 // compressed, or that nobody can read, stays as it is.
@@ -18,15 +21,29 @@ func (c *Coder) Shift(batch []byte, d core.Stamp) error {
 	if w.h.Codec() != None {
 		return broken(op, ErrForm, "batch is compressed")
 	}
+	patch := len(batch)/patchBytes > int(w.h.Count)
 	for w.next(false) {
+		if !patch {
+			shiftQueue(w.queue, d)
+			continue
+		}
+		headers := w.raw[len(w.r.Key)+len(w.r.Value):] // and a few bytes before them
+		before := Checksum(headers)
 		shiftQueue(w.queue, d)
+		patchSum(batch, before^Checksum(headers), len(batch)-w.h.Size()+len(w.rest))
 	}
 	if err := w.err(op); err != nil {
 		return err
 	}
+	header := batch[atAttrs:HeaderSize]
+	before := Checksum(header)
 	binary.BigEndian.PutUint64(batch[atFirst:], uint64(w.h.First+d))
 	binary.BigEndian.PutUint64(batch[atMax:], uint64(w.h.Max+d))
-	sum(batch)
+	if patch {
+		patchSum(batch, before^Checksum(header), len(batch)-HeaderSize)
+	} else {
+		sum(batch)
+	}
 	return nil
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/catalog"
+	"trine/internal/core/pace"
 	"trine/internal/core/record"
 	"trine/internal/core/shard/appender"
 	"trine/internal/core/shard/local"
@@ -202,6 +203,15 @@ func TestClientsBatchIsForwardedOnce(t *testing.T) {
 	f.Disconnect(2)
 	f.submit(-1, 0, core.Append{Stream: id})
 	f.expect("results", 9, core.Unavailable, core.NotLeader, core.Unknown, core.NotLeader)
+}
+
+func TestClientsLargeBatchIsForwardedAsACopy(t *testing.T) {
+	f := newFixture(t, mirror)
+	batch := make([]byte, pace.LargeBytes)
+	f.a.Submit(&core.Append{Stream: f.Define(mirror, 2, 3).ID, Batch: batch, To: f})
+	batch[0]++
+	sent := shardtest.Only[core.Enter](f.Node).Body.Batch
+	equal(t, "size and first byte", []int{len(sent), int(sent[0])}, []int{len(batch), 0})
 }
 
 func TestClientsBatchesWaitForAQuiescedGroupsElection(t *testing.T) {

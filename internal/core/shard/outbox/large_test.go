@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/pace"
 	"trine/internal/core/shard/outbox"
 )
 
@@ -35,4 +36,15 @@ func TestEncodedRecordsAreSentWithoutACopyAndInOrder(t *testing.T) {
 		equal(t, "same bytes as without EncodeLarge", bytes.Equal(got, want), true)
 		equal(t, "same memory as the encoding", &got[0] == &requests[1].Batch[0], c.shared)
 	}
+}
+
+func TestLocalLeaderGetsACopyOfALargeBatchThatAConnectionMayReferTo(t *testing.T) {
+	f := newFixture(t, log, 2, 1)
+	f.add(core.Append{Records: []core.Record{{Stamp: -1, Value: make([]byte, pace.LargeBytes)}}})
+	sent := f.sent("remote leader", "[2:-1<0]")[0].Body.Batch
+	f.def.Leader, f.def.Epoch = 1, f.def.Epoch+1
+	f.box.LeaderChanged(f.def)
+	f.box.Flush()
+	equal(t, "same bytes", bytes.Equal(f.local[0].Batch, sent), true)
+	equal(t, "same memory", &f.local[0].Batch[0] == &sent[0], false)
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/core/pace"
 	"trine/internal/core/record"
 	"trine/internal/core/shard/appender"
 	"trine/internal/core/shard/env"
@@ -305,7 +306,7 @@ func (r *Route) send(i int) {
 		b.tried = r.Epoch
 	}
 	if r.Leader == o.Self.Node {
-		if b.shared { // the data of the earlier attempt may still be on its way to a disk
+		if b.shared { // the data of the earlier attempt may still be on its way to a disk or a peer
 			m.Batch = slices.Clone(b.data)
 		}
 		b.shared = true
@@ -313,6 +314,7 @@ func (r *Route) send(i int) {
 		return
 	}
 	attempt := b.attempts
+	b.shared = b.shared || len(b.data) >= pace.LargeBytes
 	o.RPC.Call(r.Leader, m, func(response *core.Response) {
 		if body, err := rpc.Body[core.Entered](response); err == nil {
 			b.Appended(0, body.Appended, nil)
