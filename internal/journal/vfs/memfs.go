@@ -52,18 +52,6 @@ type memDirOp struct {
 	node       *memNode
 }
 
-type memNode struct {
-	data   []byte
-	stable []byte // as flushed
-	ops    []memOp
-}
-
-// memOp is a write, or a truncation where data is nil.
-type memOp struct {
-	pos  int64
-	data []byte
-}
-
 // NewMemFS gives an empty disk.
 func NewMemFS() *MemFS {
 	return &MemFS{run: &memRun{locks: map[string]bool{}}, boot: 1,
@@ -142,37 +130,6 @@ func (m *MemFS) Crashed(seed uint64, keptPercent int) *MemFS {
 	return n
 }
 
-// crashed gives the file as it is after the power was cut.
-func (d *memNode) crashed(kept func() bool) *memNode {
-	b := slices.Clone(d.stable)
-	for _, op := range d.ops {
-		if op.data == nil {
-			if kept() {
-				b = resized(b, op.pos)
-			}
-			continue
-		}
-		for at := op.pos; at < op.pos+int64(len(op.data)); {
-			end := min((at/sectorBytes+1)*sectorBytes, op.pos+int64(len(op.data)))
-			if kept() {
-				if end > int64(len(b)) {
-					b = resized(b, end)
-				}
-				copy(b[at:end], op.data[at-op.pos:end-op.pos])
-			}
-			at = end
-		}
-	}
-	return &memNode{data: b, stable: slices.Clone(b)}
-}
-
-func resized(b []byte, n int64) []byte {
-	if n <= int64(len(b)) {
-		return b[:n]
-	}
-	return append(b, make([]byte, n-int64(len(b)))...)
-}
-
 // enter begins a call; leave ends it.
 func (m *MemFS) enter(op, name string) (dir *memDir, base string, err error) {
 	m.mu.Lock()
@@ -212,8 +169,7 @@ func (m *MemFS) Create(name string) (File, error) {
 		d.ops = append(d.ops, memDirOp{made: base, node: n})
 	} else {
 		m.used -= int64(len(n.data))
-		n.data = nil
-		n.ops = append(n.ops, memOp{})
+		n.truncate(0)
 	}
 	return &memFile{fs: m, run: m.run, node: n, name: name}, nil
 }
@@ -352,7 +308,7 @@ func (m *MemFS) Clone() *MemFS {
 	for name, d := range m.dirs {
 		nd := newMemDir()
 		for k, v := range d.names {
-			c := &memNode{data: slices.Clone(v.data), stable: slices.Clone(v.data)}
+			c := &memNode{data: slices.Clone(v.data)}
 			nd.names[k], nd.stable[k] = c, c
 		}
 		n.dirs[name] = nd
@@ -369,8 +325,9 @@ func (m *MemFS) dropUnflushed(name string) {
 		return
 	}
 	n := d.names[base]
-	m.used += int64(len(n.stable)) - int64(len(n.data))
-	n.data, n.ops = slices.Clone(n.stable), nil
+	flushed, _ := n.undo()
+	m.used += int64(len(flushed)) - int64(len(n.data))
+	n.data, n.ops = flushed, nil
 }
 
 type memFile struct {
@@ -413,14 +370,8 @@ func (f *memFile) WriteAt(b []byte, pos int64) (int, error) {
 		}
 	}
 	if len(b) > 0 {
-		old := int64(len(f.node.data))
-		end := pos + int64(len(b))
-		if end > old {
-			f.node.data = resized(f.node.data, end)
-			f.fs.used += end - old
-		}
-		copy(f.node.data[pos:], b)
-		f.node.ops = append(f.node.ops, memOp{pos, slices.Clone(b)})
+		f.fs.used += max(0, pos+int64(len(b))-int64(len(f.node.data)))
+		f.node.write(b, pos)
 	}
 	if full {
 		return len(b), &fs.PathError{Op: "write", Path: f.name, Err: syscall.ENOSPC}
@@ -434,18 +385,7 @@ func (f *memFile) Sync() error {
 	if err != nil {
 		return err
 	}
-	n := f.node
-	for _, op := range n.ops {
-		if op.data == nil {
-			n.stable = resized(n.stable, op.pos)
-			continue
-		}
-		if end := op.pos + int64(len(op.data)); end > int64(len(n.stable)) {
-			n.stable = resized(n.stable, end)
-		}
-		copy(n.stable[op.pos:], op.data)
-	}
-	n.ops = nil
+	f.node.ops = nil
 	return nil
 }
 
@@ -456,8 +396,7 @@ func (f *memFile) Truncate(size int64) error {
 		return err
 	}
 	f.fs.used += size - int64(len(f.node.data))
-	f.node.data = resized(f.node.data, size)
-	f.node.ops = append(f.node.ops, memOp{pos: size})
+	f.node.truncate(size)
 	return nil
 }
 
