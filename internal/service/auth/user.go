@@ -5,6 +5,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"testing"
 
 	"github.com/xdg-go/scram"
 
@@ -14,11 +15,16 @@ import (
 // guestName and its password are what is there as installed.
 const guestName = "guest"
 
-// How passwords are kept. Tools of protocols that know SCRAM accept 4,096 to 16,384.
-const (
-	iterations = 16384
-	saltBytes  = 16
-)
+const saltBytes = 16
+
+// iterations is the PBKDF2 iteration count for new passwords. SCRAM clients accept 4,096 to 16,384. Binaries built by
+// go test use the minimum, because hashing would otherwise take most of their time.
+var iterations = func() int {
+	if testing.Testing() {
+		return iterationsMin
+	}
+	return 16384
+}()
 
 // AdministratorTag is the tag of those who operate the broker. They may do everything
 // where there are no tenants; in a tenant they may do what they are permitted.
