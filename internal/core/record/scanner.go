@@ -2,7 +2,6 @@ package record
 
 import (
 	"encoding/binary"
-	"unsafe"
 
 	"trine/internal/core"
 )
@@ -82,45 +81,36 @@ func (s *Scanner) Header(key string) []byte {
 
 // AppendSimilar is a fast path for runs of small records. It advances over up to limit records that have no key, the
 // next offset, the batch's first timestamp and the same headers as the current one, and appends their values to the
-// spare capacity of dst, each after a 32-bit big-endian length. It returns their number, may stop early, and may
-// overwrite the rest of that capacity. Call Next before using s again.
+// spare capacity of dst, each after a 32-bit big-endian length. It returns their number, and may stop early. Call Next
+// before using s again.
 func (s *Scanner) AppendSimilar(dst []byte, limit int) (_ []byte, n int) {
-	gaps := s.w.h.Count != s.w.h.Span() || s.Offset != s.w.h.Base+core.Offset(s.w.h.Count-s.left-1)
-	if gaps || len(s.Headers) < 8 {
+	if s.w.h.Count != s.w.h.Span() || s.Offset != s.w.h.Base+core.Offset(s.w.h.Count-s.left-1) { // gaps are possible
 		return dst, 0
 	}
 	first := int(s.Offset-s.w.h.Base) + 1
 	last := min(first+min(limit, int(s.left)), shortVarintEnd)
-	read, written, n := copySimilar(dst[len(dst):cap(dst)], s.body[s.to:], s.Headers, first, last)
-	s.Offset, s.to, s.left = s.Offset+core.Offset(n), s.to+read, s.left-int32(n)
-	return dst[:len(dst)+written], n
+	unread, unused, n := copySimilar(dst[len(dst):cap(dst)], s.body[s.to:], s.Headers, first, last)
+	s.Offset, s.to, s.left = s.Offset+core.Offset(n), len(s.body)-unread, s.left-int32(n)
+	return dst[:cap(dst)-unused], n
 }
 
 // shortVarintEnd is the lowest number whose varint has more than two bytes.
 const shortVarintEnd = 1 << 13
 
-// copyStep is how many bytes copySimilar moves at once. It needs that much room after a record, in both buffers.
-const copyStep = 32
-
 // copySimilar copies the values of the records in src with the offset deltas from first up to last. It stops at a
 // record with attributes, a timestamp delta, a key, other headers, or a length from shortVarintEnd on. It returns how
-// much it has read and written, and the number of records. headers must have at least eight bytes.
+// much is left of src and dst, and the number of records.
 //
-// This loop is the largest part of a stream consumer's CPU time outside the kernel. It checks the bounds once for each
-// record, and makes no call, so that its variables stay in registers.
-func copySimilar(dst, src, headers []byte, first, last int) (read, written, n int) {
-	in, out := unsafe.Pointer(unsafe.SliceData(src)), unsafe.Pointer(unsafe.SliceData(dst))
-	readMax, writtenMax := len(src)-copyStep, len(dst)-copyStep-4
-	tail := binary.LittleEndian.Uint64(headers[len(headers)-8:])
+// This loop is the largest part of a stream consumer's CPU time outside the kernel. Splitting it into functions makes
+// it a quarter slower.
+func copySimilar(dst, src, headers []byte, first, last int) (unread, unused, n int) {
 	delta := first
-records:
-	for ; delta < last && read <= readMax; delta++ {
-		p := unsafe.Add(in, read)
-		size, i := uint64(*(*byte)(p)), 1
+	for ; delta < last && len(src) >= 10; delta++ {
+		size, word, i := uint64(src[0]), binary.LittleEndian.Uint64(src[1:]), 1
 		if size >= 0x80 {
-			size, i = size&0x7f|uint64(*(*byte)(unsafe.Add(p, 1)))<<7, 2
+			size, word, i = size&0x7f|word&0xff<<7, binary.LittleEndian.Uint64(src[2:]), 2
 		}
-		word, end := wordAt(p, i), i+int(size>>1)
+		end := i + int(size>>1)
 		// The bytes up to the value's length are known, so they are compared instead of decoded.
 		var wrong uint64
 		if d := uint64(delta); d < 0x40 {
@@ -134,29 +124,23 @@ records:
 		}
 		wrong |= (size | varint) & (1<<14 | 1) // a third byte, or a negative number
 		length := int(varint >> 1)
-		if wrong != 0 || i+length+len(headers) != end || read+end > readMax || written+length > writtenMax ||
-			wordAt(p, end-8) != tail {
+		if wrong != 0 || i+length+len(headers) != end || end > len(src) || 4+length > len(dst) ||
+			!equalShort(src[i+length:end], headers) {
 			break
 		}
-		for k := 0; k < len(headers)-8; k += 8 {
-			if wordAt(p, i+length+k) != wordAt(unsafe.Pointer(unsafe.SliceData(headers)), k) {
-				break records
-			}
-		}
-		q := unsafe.Add(out, written)
-		binary.BigEndian.PutUint32((*[4]byte)(q)[:], uint32(length))
-		p = unsafe.Add(p, i)
-		for k := 0; k < length; k += copyStep {
-			*(*[16]byte)(unsafe.Add(q, k+4)) = *(*[16]byte)(unsafe.Add(p, k))
-			*(*[16]byte)(unsafe.Add(q, k+20)) = *(*[16]byte)(unsafe.Add(p, k+16))
-		}
-		read, written = read+end, written+4+length
+		binary.BigEndian.PutUint32(dst, uint32(length))
+		copy(dst[4:4+length], src[i:i+length])
+		src, dst = src[end:], dst[4+length:]
 	}
-	return read, written, delta - first
+	return len(src), len(dst), delta - first
 }
 
-func wordAt(p unsafe.Pointer, i int) uint64 {
-	return binary.LittleEndian.Uint64((*[8]byte)(unsafe.Add(p, i))[:])
+// equalShort compares slices of equal length. It avoids a call for the eight bytes of one minimal header.
+func equalShort(a, b []byte) bool {
+	if len(a) == 8 && len(b) == 8 {
+		return [8]byte(a) == [8]byte(b)
+	}
+	return string(a) == string(b)
 }
 
 func (s *Scanner) fail() bool {

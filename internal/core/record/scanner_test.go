@@ -24,8 +24,8 @@ func FuzzScannerAgreesWithEach(f *testing.F) {
 	b.Add(&core.Record{Key: []byte{}, Value: make([]byte, 9000)})
 	mixed := b.Finish()
 	b.Reset(0, 0, 5)
-	for i := range 70 { // AppendSimilar requires equal timestamps, and a header
-		b.Add(&core.Record{Stamp: -1, Value: bytes.Repeat([]byte{byte(i)}, i%3*40), Headers: []core.Header{{Key: "a header"}}})
+	for i := range 70 { // AppendSimilar requires equal timestamps
+		b.Add(&core.Record{Stamp: -1, Value: make([]byte, i%3*40)})
 	}
 	for _, batch := range [][]byte{mixed, b.Finish()} {
 		f.Add(batch)
@@ -96,57 +96,6 @@ func TestAppendSimilarStopsAtADifferentRecord(t *testing.T) {
 		s.Next()
 		if _, n := s.AppendSimilar(make([]byte, 0, 1<<20), 1000); n != 99 || !s.Next() || s.Offset != 100 {
 			t.Errorf("%s: appended %d records, and continued at offset %d", name, n, s.Offset)
-		}
-	}
-}
-
-func TestAppendSimilarComparesEveryByteOfTheHeaders(t *testing.T) {
-	for length := 1; length < 30; length++ {
-		for changed := range length {
-			r := core.Record{Value: make([]byte, 2*copyStep), Headers: []core.Header{{Key: "name", Value: make([]byte, length)}}}
-			var b Builder
-			b.Reset(0, 0, 0)
-			for i := range 6 {
-				if i == 3 {
-					r.Headers[0].Value[changed] = 1
-				}
-				b.Add(&r)
-			}
-			var s Scanner
-			new(Coder).Scan(&s, b.Finish(), 1<<20)
-			s.Next()
-			if _, n := s.AppendSimilar(make([]byte, 0, 1000), 10); n != 2 {
-				t.Errorf("appended %d records with a difference at byte %d of %d, want 2", n, changed, length)
-			}
-		}
-	}
-}
-
-// The loop has no implicit bounds checks, and copies more than it needs.
-func TestCopySimilarStaysWithinItsBuffers(t *testing.T) {
-	const records = 3
-	for length := range 3*copyStep + 2 {
-		r := core.Record{Value: make([]byte, length), Headers: []core.Header{{Key: "name", Value: []byte("a")}}}
-		for i := range r.Value {
-			r.Value[i] = byte(i + 1)
-		}
-		var src, want []byte
-		for delta := range int32(records) {
-			src = appendRecord(src, &r, 0, delta, false)
-			want = append(binary.BigEndian.AppendUint32(want, uint32(length)), r.Value...)
-		}
-		headers := src[len(src)-8:]
-		src = append(src, make([]byte, copyStep)...)
-		for room := range len(src) + 1 {
-			dst := bytes.Repeat([]byte{0xff}, len(src)+2*copyStep)
-			_, written, _ := copySimilar(dst[:room], src, headers, 0, records)
-			if !bytes.Equal(dst[:written], want[:written]) || bytes.Count(dst[room:], []byte{0xff}) != len(dst)-room {
-				t.Fatalf("values of %d bytes in a buffer of %d: got %x", length, room, dst)
-			}
-			read, _, n := copySimilar(dst, src[:room], headers, 0, records)
-			if n > 0 && read+copyStep > room || room == len(src) && n != records {
-				t.Fatalf("values of %d bytes: read %d records in %d of %d bytes", length, n, read, room)
-			}
 		}
 	}
 }
