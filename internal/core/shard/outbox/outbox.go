@@ -98,6 +98,7 @@ type batch struct {
 
 	sent, patient bool
 	shared        bool // with this node's leader, which modifies and keeps the data
+	referenced    bool // a connection may still refer to the data
 	timedOut      bool
 }
 
@@ -306,15 +307,15 @@ func (r *Route) send(i int) {
 		b.tried = r.Epoch
 	}
 	if r.Leader == o.Self.Node {
-		if b.shared { // the data of the earlier attempt may still be on its way to a disk or a peer
-			m.Batch = slices.Clone(b.data)
+		if b.shared || b.referenced { // the data of the earlier attempt may still be on its way to a disk or a peer
+			m.Batch = record.AppendBytes(nil, b.data)
 		}
 		b.shared = true
 		o.leader.AppendLocal(m, b, b.deadline, b.patient)
 		return
 	}
 	attempt := b.attempts
-	b.shared = b.shared || len(b.data) >= pace.LargeBytes
+	b.referenced = len(b.data) >= pace.LargeBytes
 	o.RPC.Call(r.Leader, m, func(response *core.Response) {
 		if body, err := rpc.Body[core.Entered](response); err == nil {
 			b.Appended(0, body.Appended, nil)

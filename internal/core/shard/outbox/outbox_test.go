@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/pace"
 	"trine/internal/core/record"
 	"trine/internal/core/shard/outbox"
 	"trine/internal/core/shard/rpc"
@@ -224,8 +225,14 @@ func TestLocalLeaderGetsACopyOfABatchThatItHasSeen(t *testing.T) {
 }
 
 func TestBatchStaysInFlightAfterItsClientsHaveTimedOut(t *testing.T) {
+	for _, size := range []int{1, pace.LargeBytes} {
+		timeOutInFlight(t, core.Record{Stamp: -1, Value: make([]byte, size)})
+	}
+}
+
+func timeOutInFlight(t *testing.T, message core.Record) {
 	f := newFixture(t, log, 2, 3)
-	f.add(core.Append{WaitMax: core.Second})
+	f.add(core.Append{WaitMax: core.Second, Records: []core.Record{message}})
 	r := f.sent("first", "[2:-1<0]")[0]
 	f.Advance(core.Second - 1)
 	f.box.Tick()
