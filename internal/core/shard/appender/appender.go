@@ -6,7 +6,6 @@ import (
 	"math"
 
 	"trine/internal/core"
-	"trine/internal/core/pace"
 	"trine/internal/core/queue"
 	"trine/internal/core/record"
 	"trine/internal/core/shard/env"
@@ -114,9 +113,6 @@ func (a *Appender) Submit(req *core.Append) {
 }
 
 func (a *Appender) forward(to core.NodeID, m *core.Enter, wait core.Time, o origin) {
-	if len(m.Batch) >= pace.LargeBytes { // the caller may submit it again while a connection still refers to it
-		m.Batch = record.AppendBytes(nil, m.Batch)
-	}
 	id := a.RPC.Call(to, m, func(r *core.Response) {
 		if b, err := rpc.Body[core.Entered](r); err != nil {
 			a.refuse(o, err)

@@ -205,13 +205,12 @@ func TestClientsBatchIsForwardedOnce(t *testing.T) {
 	f.expect("results", 9, core.Unavailable, core.NotLeader, core.Unknown, core.NotLeader)
 }
 
-func TestClientsLargeBatchIsForwardedAsACopy(t *testing.T) {
+func TestClientsLargeBatchIsForwardedWithoutACopy(t *testing.T) {
 	f := newFixture(t, mirror)
 	batch := make([]byte, pace.LargeBytes)
 	f.a.Submit(&core.Append{Stream: f.Define(mirror, 2, 3).ID, Batch: batch, To: f})
-	batch[0]++
 	sent := shardtest.Only[core.Enter](f.Node).Body.Batch
-	equal(t, "size and first byte", []int{len(sent), int(sent[0])}, []int{len(batch), 0})
+	equal(t, "same memory", &sent[0] == &batch[0], true)
 }
 
 func TestClientsBatchesWaitForAQuiescedGroupsElection(t *testing.T) {
