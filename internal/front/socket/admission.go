@@ -38,7 +38,10 @@ const (
 	restMin    = time.Millisecond // the runtime rounds shorter sleeps up
 	restMax    = 20 * time.Millisecond
 	// restWaitMax is the wait for a turn at which the rests end, because clients would time out and start again.
-	restWaitMax = 10 * time.Second
+	// RabbitMQ's Java client waits five seconds for the first response.
+	restWaitMax = 3 * time.Second
+	// overdueTime is how long the rests then stay off. The later turns of a login go first, so they hide the backlog.
+	overdueTime = time.Second
 )
 
 // admission grants the turns of all listeners of a node. Its mutex is taken after that of a socket.
@@ -108,12 +111,16 @@ func (a *admission) signal() {
 }
 
 func (a *admission) dispatch(wake <-chan struct{}, awaitPoll func()) {
+	var overdueUntil time.Time
 	for {
 		began := time.Now()
 		full, waited := a.grant(began)
+		if waited >= restWaitMax {
+			overdueUntil = began.Add(overdueTime)
+		}
 		awaitPoll()
 		rest := min(restFactor*time.Since(began), restMax)
-		if full && waited < restWaitMax && rest >= restMin && a.hasBusyClients() {
+		if full && began.After(overdueUntil) && rest >= restMin && a.hasBusyClients() {
 			time.Sleep(rest)
 		}
 		a.mu.Lock()

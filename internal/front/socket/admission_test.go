@@ -171,6 +171,31 @@ func TestAdmissionRestsOnlyForBusyClientsOnSaturatedProcessors(t *testing.T) {
 	}
 }
 
+func TestLaterTurnsOfALoginDoNotHideAnOverdueBacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const poll = 2 * time.Millisecond
+		var a admission
+		var q turnQueue
+		a.noteBusyClient()
+		began, polls := time.Now(), 0
+		request := func(n int, since time.Time) {
+			for id := range n {
+				a.push(&q, turn{uint64(id), 1, make(chan struct{}), since})
+			}
+		}
+		request(2*batchCost, began.Add(-restWaitMax))
+		a.dispatch(nil, func() {
+			if polls++; polls == 1 {
+				request(batchCost, time.Now()) // the clients of the first batch have answered
+			}
+			time.Sleep(poll)
+		})
+		if rest := time.Since(began) - time.Duration(polls)*poll; rest != 0 {
+			t.Errorf("rested for %v, want no rest", rest)
+		}
+	})
+}
+
 func TestOnlyAClientThatStaysBusySlowsDownLogins(t *testing.T) {
 	for operations, want := range map[int]bool{busyOperations - 1: false, busyOperations: true} {
 		nc, other := net.Pipe()
