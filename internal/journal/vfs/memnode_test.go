@@ -39,3 +39,23 @@ func TestPowerCutLeavesTheFlushedOrTheWrittenContents(t *testing.T) {
 		})
 	})
 }
+
+func TestPowerCutKeepsOrLosesEachSectorOfAWrite(t *testing.T) {
+	sectors := func(values ...byte) (b []byte) {
+		for _, v := range values {
+			b = append(b, bytes.Repeat([]byte{v}, sectorBytes)...)
+		}
+		return b
+	}
+	var file memNode
+	file.write(sectors('A', 'A', 'A'), 0)
+	file.write(sectors('B', 'B', 'B'), 0)
+	kept := []bool{true, false, true, false, false, true}
+	got := file.crashed(func() (keep bool) {
+		keep, kept = kept[0], kept[1:]
+		return keep
+	}).data
+	if !bytes.Equal(got, sectors('A', 0, 'B')) || len(kept) > 0 {
+		t.Errorf("got %q with %d decisions left, want a sector of A, one of zeros and one of B", got, len(kept))
+	}
+}

@@ -26,12 +26,12 @@ func startWriteback(fd uintptr, offset, n int64) {
 
 // awaitAndStartWriteback is like startWriteback, but first waits for the parts of the range that are being written.
 func awaitAndStartWriteback(fd uintptr, offset, n int64) error {
-	switch err := unix.SyncFileRange(int(fd), offset, n, unix.SYNC_FILE_RANGE_WAIT_BEFORE|unix.SYNC_FILE_RANGE_WRITE); err {
-	case unix.ENOSYS, unix.EPERM, unix.EINVAL, unix.EOPNOTSUPP, unix.EINTR: // sandboxes may not implement or permit it
+	err := unix.SyncFileRange(int(fd), offset, n, unix.SYNC_FILE_RANGE_WAIT_BEFORE|unix.SYNC_FILE_RANGE_WRITE)
+	// A sandbox may not implement the wait, or reject every call. Any other error is that of a failed write.
+	if err == nil || err == unix.EINTR || err == unix.ENOSYS || unix.SyncFileRange(int(fd), 0, 0, 0) != nil {
 		return nil
-	default:
-		return err
 	}
+	return err
 }
 
 // blockSize returns the unit of the block counts in st. Bsize is only the preferred size of a write, which is 256
