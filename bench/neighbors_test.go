@@ -55,8 +55,11 @@ func TestOnlyATransferToThePreferredLeaderIsNoElection(t *testing.T) {
 	} {
 		members := []struct{ Node int }{{2}, {1}, {3}}
 		before, after := leadership{1, c.from, members}, leadership{1 + c.epochs, c.to, members}
-		if got := elections(map[string]leadership{name: before}, map[string]leadership{name: after}); got != c.want {
+		if got := elections(map[string]leadership{mqttSessions: before}, map[string]leadership{mqttSessions: after}); got != c.want {
 			t.Errorf("%s: counted %d elections, want %d", name, got, c.want)
+		}
+		if got := elections(map[string]leadership{"probe": before}, map[string]leadership{"probe": after}); got != c.epochs {
+			t.Errorf("%s: counted %d elections of another stream, want %d", name, got, c.epochs)
 		}
 	}
 }

@@ -90,13 +90,16 @@ func (w *nodeWatch) finish(ctx context.Context, m *measured) error {
 	return nil
 }
 
-// elections is like changed, but omits a single transfer to a stream's preferred leader. The cluster plans those to
-// balance the leaders, because the probes and the jobs create their streams on node 1.
+const mqttSessions = "amqp/mqtt/sessions/"
+
+// elections is like changed, but omits a single transfer of an MQTT session partition to its preferred leader. The
+// cluster plans that to balance the leaders, because the job storm creates its streams on node 1.
 func elections(before, after map[string]leadership) int {
 	after = maps.Clone(after)
 	maps.DeleteFunc(after, func(name string, now leadership) bool {
 		was := before[name]
-		planned := now.Epoch == was.Epoch+1 && was.Leader != 0 && now.Leader != was.Leader && now.Leader == now.Members[0].Node
+		planned := strings.HasPrefix(name, mqttSessions) && now.Epoch == was.Epoch+1 &&
+			was.Leader != 0 && now.Leader != was.Leader && now.Leader == now.Members[0].Node
 		if planned {
 			fmt.Fprintf(os.Stderr, "  %s: moved from node %d to its preferred leader, node %d\n", name, was.Leader, now.Leader)
 		}
