@@ -20,12 +20,13 @@ func (n *Node) flushOverdue() {
 	if !ok {
 		return
 	}
-	for {
+	for next := ticks.Next(); ; {
 		select {
 		case <-n.stop:
 			return
-		case <-ticks.Next():
+		case <-next:
 		}
+		next = ticks.Next() // before the flush, whose duration must not delay the next check
 		if j.FlushOverdue(n.now().Wall) != nil {
 			return // the journal has reported its failure, which stops the node
 		}
