@@ -5,7 +5,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -37,7 +39,7 @@ func franzReadShared(addresses, group string, n int, streams []string) (all []me
 	defer cancel()
 	for len(all) < n {
 		f := cl.PollFetches(ctx)
-		if err := f.Err(); err != nil {
+		if err := f.Err(); err != nil && !resetWhileJoining(err) {
 			return nil, fmt.Errorf("after %d of %d: %w", len(all), n, err)
 		}
 		f.EachRecord(func(r *kgo.Record) {
@@ -109,6 +111,14 @@ func franzReadBy(addresses, group string, n int, streams []string, opts ...kgo.O
 		return nil, err
 	}
 	return all, committed(ctx, cl, group, n)
+}
+
+// resetWhileJoining reports whether a group's connection was reset before its dial returned. A cluster resets new
+// connections while it changes roles. The client reports that as an error, and joins the group again.
+func resetWhileJoining(err error) bool {
+	_, joining := errors.AsType[*kgo.ErrGroupSession](err)
+	dial, _ := errors.AsType[*net.OpError](err)
+	return joining && dial != nil && dial.Op == "dial" && errors.Is(err, syscall.ECONNRESET)
 }
 
 // committed is nil once the group's offsets sum up to n.
