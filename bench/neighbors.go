@@ -127,6 +127,9 @@ func (n *neighbors) run(ctx context.Context, j *neighborJob, trine bool) (result
 	if err := g.next(); err != nil {
 		return nil, fmt.Errorf("set up: %w", err)
 	}
+	if !j.scheduled {
+		c.settle(ctx)
+	}
 	if results, err = c.measureBeside(ctx, g); err == nil {
 		err = g.next()
 	}
@@ -203,7 +206,6 @@ func (c *cluster) settle(ctx context.Context) {
 
 // measureBeside runs the probes alone for half of the span, and then beside the generator's job for at least the span.
 func (c *cluster) measureBeside(ctx context.Context, g *generator) ([]measured, error) {
-	c.settle(ctx)
 	probes, err := c.startProbes(ctx, probeRate)
 	defer probes.end()
 	if err != nil {

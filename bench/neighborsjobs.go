@@ -43,6 +43,7 @@ type neighborJob struct {
 	name, peer, what string // peer is empty if neither RabbitMQ nor Kafka can run the job
 	setup            jobSetup
 	bucket           bool // the nodes have tiered storage
+	scheduled        bool // the setup has chosen when the job begins, so there is no time for the cluster to settle
 	restartsPeer     bool // starting a new peer is faster than cleaning up
 }
 
@@ -60,7 +61,7 @@ var neighborJobs = []*neighborJob{
 	{name: "large-amqp", peer: "rabbitmq", what: "a message of 60 MiB through a quorum queue every 2 s", setup: largeMessages},
 	{name: "large-kafka", peer: "kafka", what: "a record of 60 MiB through three replicas every 2 s", setup: largeRecords},
 	{name: "purge", peer: "rabbitmq", what: "purge a million messages from a quorum queue", setup: purgeBacklog},
-	{name: "expiry", peer: "rabbitmq", what: "a million messages of a quorum queue expire at once", setup: expireBacklog},
+	{name: "expiry", peer: "rabbitmq", what: "a million messages of a quorum queue expire at once", setup: expireBacklog, scheduled: true},
 	{name: "compaction", peer: "kafka", what: "compact two million records with 200,000 keys", setup: compactTopic},
 	{name: "backup", what: "back up a partition at the default rate of 50 MB/s", setup: backUpTopic},
 	{name: "catchup", peer: "kafka", what: "add a replica of a partition of 256 MiB on node 3", setup: addReplica},
