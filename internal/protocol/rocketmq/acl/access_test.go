@@ -1,0 +1,142 @@
+package acl
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/auth"
+)
+
+const shopperKeys = "accessKey=shopper secretKey=" + password + " "
+
+// expectAccess checks what ACL 1.0 reports about a user.
+func (n *node) expectAccess(want access) {
+	n.t.Helper()
+	var body struct{ PlainAccessConfigs []json.RawMessage }
+	text := n.admin(wire.GetAccess, "", "")
+	err := json.Unmarshal([]byte(text), &body)
+	if err != nil || len(body.PlainAccessConfigs) != len(n.Gate.Snapshot().Accounts()) || !strings.Contains(text, string(wire.Encode(want))) {
+		n.t.Errorf("got %s, want all users, including %s", text, wire.Encode(want))
+	}
+}
+
+func TestNamedPermissionOverridesTheDefault(t *testing.T) {
+	n := newNode(t)
+	n.resetUsers()
+	permissions := []string{"PUB|SUB", "PUB", "DENY", "SUB"}
+	for _, kind := range []auth.Type{auth.Queue, auth.Group} {
+		for _, others := range permissions {
+			for _, named := range permissions {
+				reported := strings.TrimSuffix(others, "DENY") // no rule is stored for it
+				fields := fmt.Sprintf("defaultTopicPerm=%s topicPerms=a=%s", others, named)
+				want := access{Key: "shopper", AllTopics: reported, Topics: []string{"a=" + named}}
+				if kind == auth.Group { // the last permissions for topics remain
+					fields = fmt.Sprintf("defaultGroupPerm=%s groupPerms=a=%s", others, named)
+					want = access{Key: "shopper", AllTopics: "SUB", Topics: []string{"a=SUB"}, AllGroups: reported, Groups: want.Topics}
+				}
+				n.admin(wire.UpdateAccess, shopperKeys+fields, "")
+				n.expectAccess(want)
+				for name, permission := range map[string]string{"a": named, "b": others} {
+					for op, word := range map[auth.Op]string{auth.Write: "PUB", auth.Read: "SUB"} {
+						if d := n.server.Denial(auth.Principal{User: "shopper"}, kind, name, op); (d == nil) != strings.Contains(permission, word) {
+							t.Errorf("%s: %s for %s: got %v", fields, word, name, d)
+						}
+					}
+				}
+			}
+		}
+	}
+}
+
+func TestAccessUpdateKeepsTheRulesThatItCannotExpress(t *testing.T) {
+	n := newNode(t)
+	n.resetUsers()
+	kept := []string{"allow shopper read topic prefix*", "allow shopper read topic host from ::1", "allow shopper delete topic other",
+		"allow shopper write transactional-id x", "allow shopper read any *", "allow ops read topic e"}
+	n.AddRules(kept...)
+	n.AddRules("allow shopper all topic e", "allow shopper write topic d", "allow shopper read topic c", "deny shopper all topic b",
+		"allow shopper read topic a", "allow shopper read group old")
+	n.expectAccess(access{Key: "shopper", Groups: []string{"old=SUB"}, Topics: []string{"a=SUB", "b=DENY", "c=SUB", "d=PUB", "e=PUB|SUB"}})
+
+	n.admin(wire.UpdateAccess, shopperKeys+"topicPerms=a=PUB,b=DENY,c=SUB groupPerms=g=SUB|PUB defaultTopicPerm= admin=", "")
+	n.ExpectRules("update", append(kept, "allow shopper write topic a", "deny shopper write topic b", "deny shopper read topic b",
+		"allow shopper read topic c", "allow shopper read group g", "allow shopper write group g")...)
+}
+
+func TestAccessRequestsChangeUsers(t *testing.T) {
+	n := newNode(t)
+	for _, row := range []struct {
+		sender             string
+		code               int
+		name, fields, want string
+		puts               int
+	}{
+		{"ops", wire.UpdateAccess, "seventh", "secretKey=7-bytes", "7-bytes", 1},
+		{"root", wire.UpdateAccess, "shopper", "secretKey=7-bytes admin=true", "7-bytes administrator", 1},
+		{"root", wire.UpdateAccess, "shopper", "secretKey=first-password admin=true", password + " administrator", 1},
+		{"root", wire.UpdateAccess, "manager", "secretKey=first-password admin=false", password + " monitoring", 1},
+		{"root", wire.UpdateAccess, "manager", "secretKey=first-password admin=", password + " monitoring administrator", 0},
+		{"ops", wire.DeleteAccess, "shopper", "", "", 1},
+		{"ops", wire.DeleteAccess, "unknown", "", "", 0},
+	} {
+		n.resetUsers()
+		n.addSpecialUsers()
+		n.connect("10.0.0.1").expect(request{user: row.sender, code: row.code, fields: "accessKey=" + row.name + " " + row.fields}, wire.Success, "")
+		if n.expectUser(row, row.name, row.want); len(n.Puts) != row.puts {
+			t.Errorf("%+v: got %d changes", row, len(n.Puts))
+		}
+	}
+	n.expectAccess(access{Key: "manager", Admin: true})
+}
+
+func TestInvalidOrForbiddenAccessRequestIsRefused(t *testing.T) {
+	n := newNode(t)
+	n.resetUsers()
+	n.addSpecialUsers()
+	const onlySuper, unparsed = "The super user can only be update by super user", "Parse resource permission error"
+	for _, row := range []struct {
+		code   int
+		fields string
+		reply  int
+		remark string
+	}{
+		{wire.UpdateAccess, "accessKey=6bytes secretKey=7-bytes", wire.AccessNotUpdated, "length should longer than 6"},
+		{wire.UpdateAccess, "accessKey=shopper secretKey=6bytes", wire.AccessNotUpdated, "length should longer than 6"},
+		{wire.UpdateAccess, shopperKeys + "whiteRemoteAddress=*", wire.AccessNotUpdated, "use --anonymous-from"},
+		{wire.UpdateAccess, shopperKeys + "topicPerms=a", wire.AccessNotUpdated, unparsed},
+		{wire.UpdateAccess, shopperKeys + "topicPerms==PUB", wire.AccessNotUpdated, unparsed},
+		{wire.UpdateAccess, shopperKeys + "topicPerms=a=READ", wire.AccessNotUpdated, unparsed},
+		{wire.UpdateAccess, shopperKeys + "groupPerms=a=SUB|DENY", wire.AccessNotUpdated, unparsed},
+		{wire.UpdateAccess, shopperKeys + "admin=true", wire.NoPermission, onlySuper},
+		{wire.UpdateAccess, "accessKey=manager secretKey=7-bytes admin=false", wire.NoPermission, onlySuper},
+		{wire.DeleteAccess, "accessKey=manager", wire.NoPermission, onlySuper},
+		{wire.UpdateWhiteAddrs, "globalWhiteAddrs=*", wire.AddrsNotUpdated, "Use --anonymous-from"},
+	} {
+		n.refuses(request{user: "ops", code: row.code, fields: row.fields}, row.reply, row.remark)
+	}
+}
+
+func TestAccessVersionDependsOnlyOnUsersAndRules(t *testing.T) {
+	n := newNode(t)
+	version := func() string {
+		r := n.connect("10.0.0.1").expect(request{user: "root", code: wire.AccessVersion}, wire.Success, "")
+		got := fmt.Sprint(r.Str("clusterName"), " ", r.Str("brokerName"), " ", r.Str("brokerAddr"), " ", r.Str("allAclFileVersion"))
+		if want := `main broker-a 127.0.0.1:1000 {"users and rules":` + r.Str("version") + "}"; got != want || !json.Valid(r.Get("version")) {
+			t.Errorf("got %s, want %s", got, want)
+		}
+		return r.Str("version")
+	}
+	n.resetUsers()
+	original := version()
+	for name, change := range map[string]func(){"user": func() { n.AddUser("new") }, "rule": func() { n.AddRules("allow ops read topic t") }} {
+		if change(); version() == original {
+			t.Errorf("a new %s has not changed the version", name)
+		}
+		if n.resetUsers(); version() != original {
+			t.Errorf("the version differs after the %s was removed", name)
+		}
+	}
+}
