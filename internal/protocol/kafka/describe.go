@@ -8,6 +8,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/settings"
+	"trine/internal/service/auth"
 )
 
 // describedMax is how many partitions one answer has at most.
@@ -32,7 +33,9 @@ func (c *Conn) describeTopicPartitions(r *request, q *kmsg.DescribeTopicPartitio
 		all := names == nil
 		if all {
 			for _, t := range c.f.topics.all() {
-				names = append(names, t.name)
+				if !c.denies(auth.Describe, t.name, nil) { // the cursor would reveal its name
+					names = append(names, t.name)
+				}
 			}
 		}
 		if at != nil {

@@ -158,6 +158,27 @@ func TestLastAdministratorKeepsAPassword(t *testing.T) {
 	}
 }
 
+func TestCursorNamesOnlyTopicsThatTheClientMayDescribe(t *testing.T) {
+	s := guardedServer(t, Config{}, auth.Options{})
+	for _, name := range []string{"a", "b", "c"} {
+		s.topic(t, name, 1, nil)
+	}
+	ctx, anonymous := within(t), s.client(t)
+	if rs, err := kadm.NewClient(s.client(t, asGuest)).CreateACLs(ctx, kadm.NewACLs().Deny("User:ANONYMOUS").DenyHosts("*").Topics("b").
+		ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpDescribe)); err != nil || rs[0].Err != nil {
+		t.Fatal(rs, err)
+	}
+	q := kmsg.NewPtrDescribeTopicPartitionsRequest()
+	q.ResponsePartitionLimit = 1
+	r, err := q.RequestWith(ctx, anonymous)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r.NextCursor == nil || r.NextCursor.Topic != "c" {
+		t.Errorf("got the cursor %+v, want the topic c", r.NextCursor)
+	}
+}
+
 // TestATopicFoundByItsIDIsJudgedByItsName: whatever name a request puts beside the id.
 func TestATopicFoundByItsIDIsJudgedByItsName(t *testing.T) {
 	s := guardedServer(t, Config{}, auth.Options{})
