@@ -199,7 +199,7 @@ func (s *Server) updateAccess(c *remoting.Conn) {
 				old = append(old, auth.RemoveRules(r.ID))
 			}
 		}
-		return replace(cs, old, rules), nil
+		return replace(cs, old, rules)
 	})
 }
 

@@ -110,6 +110,7 @@ func TestInvalidOrForbiddenAccessRequestIsRefused(t *testing.T) {
 		{wire.UpdateAccess, shopperKeys + "topicPerms==PUB", wire.AccessNotUpdated, unparsed},
 		{wire.UpdateAccess, shopperKeys + "topicPerms=a=READ", wire.AccessNotUpdated, unparsed},
 		{wire.UpdateAccess, shopperKeys + "groupPerms=a=SUB|DENY", wire.AccessNotUpdated, unparsed},
+		{wire.UpdateAccess, shopperKeys + "topicPerms=" + strings.Repeat("t", 5000) + "=PUB", wire.NoPermission, "pattern is too long"},
 		{wire.UpdateAccess, shopperKeys + "admin=true", wire.NoPermission, onlySuper},
 		{wire.UpdateAccess, "accessKey=manager secretKey=7-bytes admin=false", wire.NoPermission, onlySuper},
 		{wire.DeleteAccess, "accessKey=manager", wire.NoPermission, onlySuper},

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front/events"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/service/auth"
@@ -69,21 +70,25 @@ func (s *Server) putPolicies(c *remoting.Conn) {
 		}
 		var cs []core.Change
 		for _, resource := range slices.Sorted(maps.Keys(last)) {
-			cs = replace(cs, removing(known, user, &resource), last[resource])
+			if cs, err = replace(cs, removing(known, user, &resource), last[resource]); err != nil {
+				return nil, err
+			}
 		}
 		return cs, nil
 	})
 }
 
 // replace appends the changes that take old rules away and put new ones.
-func replace(cs, old []core.Change, rules []auth.Rule) []core.Change {
+func replace(cs, old []core.Change, rules []auth.Rule) ([]core.Change, error) {
 	for _, r := range rules {
 		put, err := auth.PutACL(r)
-		core.Assert(err == nil, "failed to build rule from validated policy: %v", err)
+		if err != nil {
+			return nil, no(events.Why(err))
+		}
 		same := func(c core.Change) bool { return c.Key == put.Key }
 		old, cs = slices.DeleteFunc(old, same), append(slices.DeleteFunc(cs, same), put)
 	}
-	return append(cs, old...)
+	return append(cs, old...), nil
 }
 
 // subject gives the user that a request is about.
@@ -111,6 +116,9 @@ func (s *Server) deletePolicies(c *remoting.Conn) {
 		}
 		if resource == "" {
 			return removing(known, user, nil), nil
+		}
+		if named(resource) == "" { // it would select the rules that mqadmin cannot express
+			return nil, no("The resource is null.")
 		}
 		return removing(known, user, &resource), nil
 	})

@@ -83,6 +83,7 @@ func TestPoliciesAreDeletedByResourceOrByUser(t *testing.T) {
 	n.resetUsers()
 	n.AddRules(otherRules...)
 	n.AddRules("allow shopper read topic orders", "deny shopper write topic orders from ::1")
+	n.refuses(request{user: "root", code: wire.DeleteACL, fields: "subject=User:shopper resource=orders"}, wire.NoPermission, "The resource is null.")
 	n.admin(wire.DeleteACL, "subject=User:shopper resource=topic:orders", "")
 	n.ExpectRules("one resource", otherRules...)
 	n.admin(wire.DeleteACL, "subject=User:shopper", "")
@@ -106,6 +107,7 @@ func TestInvalidPolicyChangesNothing(t *testing.T) {
 		{policyBody(valid, "Topic:t Pub,Any Allow"), "The actions can not be Any."},
 		{policyBody(valid, "Topic:t Write Allow"), "The actions is empty."},
 		{policyBody(valid, "Topic:t Pub Allow localhost"), "The source ip is invalid."},
+		{policyBody(valid, "Topic:"+strings.Repeat("t", 5000)+" Pub Allow"), "pattern is too long"},
 	} {
 		n.refuses(request{user: "root", code: wire.CreateACL, fields: "subject=User:shopper", body: row[0]}, wire.NoPermission, row[1])
 	}
