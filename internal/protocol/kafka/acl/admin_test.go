@@ -147,6 +147,7 @@ func TestFilterSelectsTheSameBindingsToDescribeAndToDelete(t *testing.T) {
 		"ANY ANY ord - - ANY ANY":           "lp",
 		"ANY LITERAL ord - - ANY ANY":       "l",
 		"ANY PREFIXED ord - - ANY ANY":      "p",
+		"TOPIC LITERAL orders - - ANY ANY":  "ad",
 		"TOPIC MATCH orders - - ANY ANY":    "wpad",
 		"TOPIC MATCH other - - ANY ANY":     "w",
 		"TOPIC LITERAL other - - ANY ANY":   "",
