@@ -111,7 +111,7 @@ func TestIneffectiveRulesCauseWarnings(t *testing.T) {
 	c.AddUser("http:root", auth.AdministratorTag)
 	const ann = "effect=allow user=ann operation=read "
 	for query, want := range map[string][]string{
-		ann + "topic=orders.v1-%25|$_* group=a/b":            nil,
+		ann + "topic=orders.v1-%25|$_* group=a/b":          nil,
 		ann + "group=g user=* user=http:bob":               nil,
 		ann + "group=g user=bob":                           {`user "bob" does not exist`},
 		ann + "group=g user=ANONYMOUS":                     {`"ANONYMOUS" has a special meaning`},
