@@ -65,8 +65,11 @@ func (j *Journal) readCheckpointAt(id core.StreamID, where place) (*core.Checkpo
 	if err := vfs.ReadFull(f, b, at); err != nil {
 		return nil, &Damage{h.name, at, err}
 	}
+	size, err := f.Size()
+	if err != nil {
+		return nil, &Damage{h.name, at, err}
+	}
 	hd, err := ParseHead(b)
-	size, _ := f.Size()
 	if err == nil && hd.Size() > size-at {
 		err = errors.New("truncated frame")
 	}

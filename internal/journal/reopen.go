@@ -93,7 +93,7 @@ func (j *Journal) extend(s *stream, p *part) error {
 			err = errors.New("unexpected frame")
 		}
 		if err != nil {
-			return j.ragged(s, h.name, at, b, err)
+			return j.ragged(s, f, h.name, at, b, err)
 		}
 		s.entered(&hd, data, place{inSegment, p.file, at})
 		b, at = b[hd.Size():], at+hd.Size()
@@ -104,7 +104,7 @@ func (j *Journal) extend(s *stream, p *part) error {
 // ragged judges a segment whose end cannot be read. A killed process may leave a
 // last write in part, a power cut anything. What is bad and whole, on a machine that
 // did not stop, is damage.
-func (j *Journal) ragged(s *stream, name string, at int64, b []byte, err error) error {
+func (j *Journal) ragged(s *stream, f vfs.File, name string, at int64, b []byte, err error) error {
 	h, bad := ParseHead(b)
 	whole := bad == nil && int64(len(b)) >= h.Size() || bad != nil && len(b) >= HeadBytes
 	d := &Damage{name, at, err}
@@ -114,12 +114,5 @@ func (j *Journal) ragged(s *stream, name string, at int64, b []byte, err error) 
 		return nil
 	}
 	j.note(&Damage{name, at, fmt.Errorf("truncated the unflushed end of the segment: %w", err)})
-	if f, err := j.fs.Open(name); err == nil { // so that nothing of it can come back
-		defer f.Close()
-		if err := f.Truncate(at); err != nil {
-			return err
-		}
-		return f.Sync()
-	}
-	return nil
+	return cutOff(f, at)
 }

@@ -2,6 +2,9 @@ package journal
 
 import (
 	"encoding/binary"
+	"errors"
+	"fmt"
+	"io/fs"
 	"path"
 
 	"trine/internal/core"
@@ -35,7 +38,10 @@ func (j *Journal) runsCard(run []byte) []byte {
 // readRuns reads them, and begins one. A file of the first release has none.
 func (j *Journal) readRuns() error {
 	full, err := vfs.ReadFile(j.fs, path.Join(j.dir, runName), 4096)
-	if err == nil && len(full) > cardAgain+runsAt {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("open journal %q: %w", j.dir, err)
+	}
+	if len(full) > cardAgain+runsAt {
 		b, err := j.cardAt(full, runName, runsMagic, runsAt)
 		if err != nil { // it cannot be told whether the disk is an older copy
 			j.report.Runs.Last = ^core.DiskRun(0)
