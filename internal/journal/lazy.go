@@ -223,7 +223,7 @@ func (r *round) segment(s *stream, lw *logWrite, w *core.Write) error {
 	if err != nil {
 		return err
 	}
-	r.newFile = true
+	r.newFile, r.segments = true, append(r.segments, ownSegment{s.id, n})
 	e := &w.Entries[0]
 	lw.Add(Head{Stream: s.id, Kind: NoteSegment}, segmentNote(n, e.Index, e.Base, w.Fill))
 	r.j.mu.Lock()
@@ -374,6 +374,10 @@ func (r *round) finish() error {
 	}
 	logFull := len(r.refused) > before
 	r.refused = r.refused[:before]
+	if logFull {
+		r.removeUnusedSegments()
+	}
+	r.segments = nil
 	for _, a := range r.appends {
 		var err error
 		switch {

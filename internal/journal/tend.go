@@ -258,7 +258,8 @@ func (j *Journal) rewrite(s *stream, old []part, held core.Offset,
 	if err == nil && len(old) > 0 {
 		out.to.held = held
 		err = j.replaceParts(s, old, out.to)
-	} else {
+	}
+	if err != nil || len(old) == 0 { // after a failure, guardFS keeps the files: the log may refer to them
 		j.mu.Lock()
 		for _, n := range r.made {
 			j.doom(fileKey{inSegment, n})
