@@ -58,7 +58,7 @@ func (r *recycling) copy(m *move, u *run) error {
 	}
 	for i := range u.old {
 		err := r.j.intactEntriesOf(m.s, &u.old[i], func(h *Head, data []byte) bool {
-			if m.keep.wants(h) {
+			if u.fill || m.keep.wants(h) {
 				out.add(h, data)
 			}
 			return out.err == nil

@@ -68,6 +68,7 @@ type move struct {
 // run is consecutive parts that become one, or none.
 type run struct {
 	old   []part
+	fill  bool    // they are catch-up entries: all are kept, because their checkpoint is not known yet
 	own   bool    // they go to a segment of the stream's own, not to the pack
 	into  *part   // the segment before them, which they are appended to
 	file  *handle // of into
@@ -208,7 +209,11 @@ func (r *recycling) plan(s *stream) *move {
 		m.cp, m.cpAt = true, s.cpAt
 	}
 	r.planParts(m, s.parts, r.j.awaitsCompaction(s, r.j.roundAt))
+	regular := len(m.runs)
 	r.planParts(m, s.fill, false)
+	for i := regular; i < len(m.runs); i++ {
+		m.runs[i].fill = true
+	}
 	return m
 }
 
