@@ -132,7 +132,16 @@ func (s *stream) entered(h *Head, data []byte, at place) {
 		}
 		s.last = h.Index
 	}
+	limitCutPart(*ps, h.Base)
 	appendPart(ps, h, data, at, s.keep)
+}
+
+// limitCutPart ends the offsets of the last part at base, if that part was truncated. A truncation does not always
+// know the offset, but the next entry does.
+func limitCutPart(ps []part, base core.Offset) {
+	if n := len(ps); n > 0 && ps[n-1].flags&partCut != 0 {
+		ps[n-1].next = min(ps[n-1].next, base)
+	}
 }
 
 // appendPart adds an entry to the last part where that goes on, else as a new part. In the
@@ -337,6 +346,7 @@ func (s *stream) install(h *Head, data []byte, at place, gone func([]part)) erro
 	gone(above)
 	if n := len(filled); n > 0 {
 		filled[n-1].flags &^= partOpen
+		limitCutPart(s.parts, filled[0].base)
 	}
 	s.parts = append(s.parts, filled...)
 	s.fill, s.reclaim, s.uncut = nil, nil, false
@@ -388,6 +398,7 @@ func (s *stream) segment(h *Head, data []byte, gone func([]part)) error {
 		if n := len(*ps); n > 0 {
 			(*ps)[n-1].flags &^= partOpen
 		}
+		limitCutPart(*ps, p.base)
 		*ps = append(*ps, p)
 	case NoteFlushed:
 		p := getPart(d)
@@ -443,6 +454,9 @@ func (s *stream) replace(old []uint64, ps []part) (gone []part) {
 	if at < 0 { // they are gone already
 		return append(gone, ps...)
 	}
+	end := gone[len(gone)-1] // an install may have truncated them during the rewrite
+	ps, cut := cutParts(ps, end.last+1)
+	limitCutPart(ps, end.next)
 	s.parts = slices.Insert(left, at, ps...)
-	return gone
+	return append(gone, cut...)
 }
