@@ -1,0 +1,256 @@
+package journal
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"trine/internal/core"
+	"trine/internal/core/record"
+)
+
+// compactedLog has one closed segment for each record, such as "k=v". "k=" is a tombstone. The records are 20 s apart.
+func compactedLog(t *testing.T, keep core.Keep, records string) *fixture {
+	f := newFixture(t, func(o *Options) { o.SegmentBytes, o.ConfirmRules = 1, true })
+	f.addRecords(records)
+	keep.Compact = true
+	f.keep(1, keep)
+	return f
+}
+
+func (f *fixture) addRecords(records string) {
+	for _, text := range strings.Fields(records) {
+		key, value, _ := strings.Cut(text, "=")
+		m := f.model(1)
+		f.now += 20_000
+		f.write(core.Write{Stream: 1, Entries: []core.Entry{recordsEntry(m.last+1, m.next, f.now, [2]string{key, value})}})
+		f.checkpoint(1, m.last)
+	}
+}
+
+// compact returns the records that are left, or "idle" if no compaction is due.
+func (f *fixture) compact() string {
+	f.Helper()
+	did := f.did(f.j.compact(f.j.streams[1], f.now))
+	if f.checkInvariants(); !did {
+		return "idle"
+	}
+	return strings.Join(keysOf(f.T, f.j, 1), ", ")
+}
+
+func TestCompactionRunsOnlyWhenItIsDue(t *testing.T) {
+	f := compactedLog(t, core.Keep{DirtyRatio: 0.5, CompactLagMs: 1000}, "a=1 a=2 b=1")
+	f.now += 999
+	expect(t, "last record is young", f.compact(), "1 a=2, 2 b=1")
+	expect(t, "compacted offsets", fmt.Sprint(f.j.cleanedTo(1), f.j.cleanedTo(9)), "2 0")
+	f.now++
+	expect(t, "half is new", f.compact(), "1 a=2, 2 b=1")
+	expect(t, "compacted offsets", f.j.cleanedTo(1), 3)
+	expect(t, "nothing is new", f.compact(), "idle")
+	f.addRecords("a=3")
+	f.now += 1999
+	expect(t, "a third is new", f.fs.trace(func() { expect(t, "result", f.compact(), "idle") }, "read wal"), "[]")
+	f.j.SetLocalRules(1, core.LocalRules{MaxCompactionLagMs: 2000})
+	expect(t, "before the maximum lag", f.compact(), "idle")
+	f.now++
+	f.j.streams[1].damage = "text"
+	expect(t, "damaged", f.compact(), "idle")
+	f.restart(closed)
+	f.j.SetLocalRules(1, core.LocalRules{MaxCompactionLagMs: 2000})
+	expect(t, "unconfirmed rules", f.compact(), "idle")
+	f.keep(1, core.Keep{DirtyRatio: 0.5})
+	expect(t, "not compacted", f.compact(), "idle")
+	f.keep(1, core.Keep{DirtyRatio: 0.5, Compact: true})
+	expect(t, "at the maximum lag", f.compact(), "2 b=1, 3 a=3")
+
+	f = compactedLog(t, core.Keep{}, "a=1")
+	f.now -= 100 // the record's timestamp is in the future
+	f.put(1, unsynced, "a", "2")
+	f.put(1, unsynced, "a", "3")
+	expect(t, "entries above the checkpoint", f.compact(), "0 a=1, 1 a=2, 2 a=3")
+	f.write(core.Write{Stream: 1, Checkpoint: checkpointAt(3)})
+	f.did(f.j.flushWaiting(0, false))
+	expect(t, "open segment", f.compact(), "1 a=2, 2 a=3")
+}
+
+func TestCompactionMergesSegmentsThatFitAndExpireTogether(t *testing.T) {
+	frame := int64(HeadBytes + len(recordsEntry(1, 0, 0, [2]string{"a", "1"}).Data))
+	for keep, want := range map[core.Keep]string{
+		{SegmentBytes: 3 * frame}:                  "segment 1-3, segment 4-4",
+		{SegmentBytes: 3*frame - 1}:                "segment 1-2, segment 3-4",
+		{SegmentBytes: 1 << 20, MsMax: 4 * 40_000}: "segment 1-3, segment 4-4",
+		{SegmentBytes: 1 << 20, MsMax: 4 * 39_999}: "segment 1-2, segment 3-4",
+		{SegmentBytes: 1 << 20, SegmentMs: 1}:      "segment 1-4",
+	} {
+		f := compactedLog(t, keep, "a=1 b=1 c=1 d=1")
+		f.compact()
+		expect(t, fmt.Sprintf("%+v", keep), f.layout(1), want)
+		f.verify()
+	}
+}
+
+func TestTombstoneStaysForItsTimeAfterTheFirstCompaction(t *testing.T) {
+	f := compactedLog(t, core.Keep{TombstoneMs: 40_001}, "a=1 a= b=1")
+	expect(t, "first compaction", f.compact(), "1 a=, 2 b=1")
+	f.addRecords("b=2 b=3")
+	expect(t, "before the end of its time", f.compact(), "1 a=, 4 b=3")
+	f.now -= 19_999
+	f.addRecords("b=")
+	expect(t, "at the end of its time", f.compact(), "5 b=")
+}
+
+func TestCompactionKeepsRecordsWithoutKeysAndDropsOtherEntries(t *testing.T) {
+	var b record.Builder
+	b.Reset(0, 0, 1)
+	for _, r := range []core.Record{{Value: []byte("1")}, {}, {Key: []byte{}, Value: []byte("2")}, {Key: []byte{}, Value: []byte("3")}, {Value: []byte("4")}} {
+		b.Add(&r)
+	}
+	f := compactedLog(t, core.Keep{}, "")
+	opaque := core.Entry{Index: 2, Kind: core.EntryBatch, Base: 5, Count: 1, Data: []byte("not a batch")}
+	last := recordsEntry(3, 6, 1, [2]string{"", "5"})
+	last.Kind, last.Count = core.EntryQueue, 0
+	f.write(core.Write{Stream: 1, Entries: []core.Entry{{Index: 1, Kind: core.EntryBatch, Count: 5, Data: b.Finish()}, opaque, last}})
+	f.write(core.Write{Stream: 1, Road: synced, Checkpoint: &core.Checkpoint{Index: 3, Next: 6}})
+	f.did(f.j.compact(f.j.streams[1], f.now))
+	es, err := loadAll(f.j, 1)
+	f.ok(err)
+	var offsets []core.Offset
+	f.ok(record.Each(es[0].Data, 1<<10, func(o core.Offset, _ *core.Record) bool { offsets = append(offsets, o); return true }))
+	expect(t, "entries and records", fmt.Sprint(indexesOf(es), offsets), "[1 2] [0 1 3 4]")
+}
+
+func TestCompactionWithTooManyKeysStopsAndLeavesTheRest(t *testing.T) {
+	f := compactedLog(t, core.Keep{}, "")
+	for _, keys := range [][]string{{"a", "b", "a"}, {"b"}} {
+		w, first := core.Write{Stream: 1}, f.model(1).last
+		for i, key := range keys {
+			w.Entries = append(w.Entries, recordsEntry(first+core.Index(i+1), core.Offset(first)+core.Offset(i), 1, [2]string{key, ""}))
+		}
+		f.write(w)
+	}
+	c := f.j.newCompaction(f.j.streams[1], f.now)
+	c.parts, c.last = c.s.parts, make([]core.Offset, keysMax-2, keysMax)
+	reads := f.fs.trace(func() { f.ok(c.learn()) }, "read seg")
+	expect(t, "last entry seen, and reads", fmt.Sprint(c.through, len(reads)), "2 1")
+	e := f.model(1).entries[2]
+	h := entryHead(1, &e, 0)
+	expect(t, "later entry", fmt.Sprint(c.filter(&h, e.Data)), fmt.Sprint(e.Data, nil))
+}
+
+func TestCompactionOfCorruptDataChangesNothing(t *testing.T) {
+	for name, harm := range map[string]func(*fixture){
+		"segment":    func(f *fixture) { f.corrupt(firstSegment, segmentHead+100) },
+		"checkpoint": func(f *fixture) { f.corrupt(firstLog, f.j.streams[1].cpAt.pos+HeadBytes) },
+	} {
+		f := compactedLog(t, core.Keep{}, "a=1 a=2")
+		harm(f)
+		f.clean(0)
+		expect(t, name, fmt.Sprint(f.damaged, f.j.cleanedTo(1), len(f.files(".seg"))), "[1] 0 2")
+	}
+
+	// The checksums of these are right, so the data is the same on all replicas.
+	for name, cleaned := range map[string]core.Index{"new batch": 0, "compacted batch": 1, "checkpoint": 2} {
+		f := compactedLog(t, core.Keep{}, "")
+		f.append(1, unsynced, 200)
+		f.addRecords("a=1 a=2")
+		if f.j.streams[1].cleaned = cleaned; name == "checkpoint" {
+			f.write(core.Write{Stream: 1, Road: synced, Checkpoint: &core.Checkpoint{Index: 3, Next: 3, Memory: []byte{0xff}}})
+		}
+		segments := f.files(".seg")
+		if _, err := f.j.compact(f.j.streams[1], f.now); err == nil || !slices.Equal(f.files(".seg"), segments) {
+			t.Errorf("undecodable %s: %v; segments %v", name, err, f.files(".seg"))
+		}
+		f.verify()
+	}
+}
+
+func TestLogIsRecycledEarlyForAStreamThatAwaitsCompaction(t *testing.T) {
+	young, old := partOf(inLog, 1, 3, 4).between(9001, 9001), partOf(inPack, 1, 3, 3).between(9000, 9000)
+	for name, c := range map[string]struct {
+		change func(*stream)
+		want   bool
+	}{
+		"old record":        {func(*stream) {}, true},
+		"not compacted":     {func(s *stream) { s.keep.Compact = false }, false},
+		"unconfirmed":       {func(s *stream) { s.unconfirmed = true }, false},
+		"damaged":           {func(s *stream) { s.damage = "text" }, false},
+		"in the tail":       {func(s *stream) { s.cp.Index = 2 }, false},
+		"at the checkpoint": {func(s *stream) { s.cp.Index = 3 }, true},
+		"not dirty":         {func(s *stream) { s.cleaned = 5 }, false},
+		"no records":        {func(s *stream) { s.parts[1].next = s.parts[1].base }, false},
+		"young":             {func(s *stream) { s.parts = []part{s.parts[0], young} }, false},
+		"young and many":    {func(s *stream) { s.parts, s.keep.SegmentBytes = []part{young}, 200 }, true},
+	} {
+		s := &stream{keep: &core.Keep{Compact: true, SegmentMs: 1000, SegmentBytes: 201}, cp: point{Index: 5},
+			parts: []part{partOf(inSegment, 1, 1, 2), old, partOf(inLog, 1, 4, 4).between(9001, 9001)}}
+		c.change(s)
+		expect(t, name, (&Journal{}).awaitsCompaction(s, 10_000), c.want)
+	}
+
+	f := newFixture(t)
+	f.put(1, synced, "key", "old")
+	f.put(1, synced, "key", "new")
+	f.checkpoint(1, 2)
+	f.recycleLog()
+	f.keep(1, core.Keep{Compact: true, SegmentBytes: 1})
+	for i, c := range []struct {
+		now  core.Stamp
+		want bool
+	}{{5, true}, {5, false}, {4 + earlyMs, false}, {5 + earlyMs, true}, {4 + earlyMs, true}} {
+		expect(t, fmt.Sprint("step ", i), f.did(f.j.takeEarly(f.j.streams[1], c.now)), c.want)
+	}
+	f.clean(0)
+	expect(t, "records and log files", fmt.Sprint(keysOf(t, f.j, 1), f.j.Stats().LogFiles), "[1 key=new] 1")
+
+	f = newFixture(t)
+	f.keep(1, core.Keep{Compact: true, SegmentMs: 1000})
+	f.put(1, synced, "key", "value")
+	f.checkpoint(1, 1)
+	f.recycleLog()
+	f.clean(1000)
+	expect(t, "stream that is only in a pack", f.layout(1), "segment 1-1")
+}
+
+func TestCompactionWaitsForOpenTransactionsAndKeepsTheirMarkers(t *testing.T) {
+	w := newTransacted(t, core.Keep{Compact: true, SegmentBytes: 1, TombstoneMs: 1000})
+	fs := newTracedFS(w.fs.Kill())
+	w.j, _ = open(t, fs, Options{ReserveBytes: 1})
+	w.lazy = true
+	compact := func(elapsed core.Stamp) []core.Index {
+		w.lazy = false
+		w.checkpoint()
+		w.lazy, w.now = true, w.now+elapsed
+		_, err := w.j.compact(w.j.streams[3], w.now)
+		expectError(t, "compaction", err, "")
+		es, _ := loadAll(w.j, 3)
+		return indexesOf(slices.DeleteFunc(es, func(e core.Entry) bool { return e.Kind != core.EntryBatch }))
+	}
+	put := func(producer int64, key string) { w.append(producer, [2]string{key, "v"}) }
+	put(-1, "a")
+	put(-1, "a")
+	put(7, "b")
+	put(-1, "a")
+	expect(t, "open transaction", compact(0), "[2 3 4]")
+	compact(0)
+	expect(t, "reads while it stays open", fs.trace(func() { w.j.compact(w.j.streams[3], w.now) }), "[]")
+	w.end(7, true)
+	put(8, "a")
+	w.end(8, false)
+	expect(t, "committed and aborted", compact(0), "[3 4 5 7]")
+	put(7, "b")
+	w.end(7, true)
+	expect(t, "first transaction is superseded", compact(5000), "[4 5 7 8 9]")
+	put(-1, "z")
+	expect(t, "before its marker expires", compact(999), "[4 5 7 8 9 10]")
+	put(-1, "z")
+	expect(t, "when it expires", compact(1), "[4 7 8 9 11]")
+
+	for id := range core.StreamID(openedMost) {
+		w.j.opened[100+id] = opened{}
+	}
+	delete(w.j.opened, 3)
+	put(9, "c")
+	compact(0)
+	expect(t, "remembered streams", len(w.j.opened), 1)
+}

@@ -1,0 +1,422 @@
+package journal
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"trine/internal/core"
+	"trine/internal/core/varint"
+	"trine/internal/journal/vfs"
+)
+
+const firstSegment = "d/seg/0000000000000001.seg"
+
+func TestInvalidEndOfASegmentIsJudgedByHowTheRunEnded(t *testing.T) {
+	const end = segmentHead + 2*200
+	frame := func(id core.StreamID, i core.Index) []byte { return AppendEntry(nil, id, &entriesAt(i)[0], 0) }
+	for name, c := range map[string]struct {
+		tail     []byte
+		complete bool
+		cause    string
+	}{
+		"part of a header": {frame(1, 3)[:HeadBytes-1], false, "truncated frame header"},
+		"part of a frame":  {frame(1, 3)[:199], false, "truncated frame (expected 200 bytes)"},
+		"invalid header":   {make([]byte, HeadBytes), true, "invalid frame header"},
+		"corrupt frame":    {append(frame(1, 3)[:199], 0), true, "batch checksum mismatch"},
+		"another stream":   {frame(2, 3), true, "unexpected frame"},
+		"gap":              {frame(1, 4), true, "unexpected frame"},
+		"note":             {AppendFrame(nil, Head{Stream: 1, Index: 3, Kind: NoteRemove}, nil), true, "unexpected frame"},
+	} {
+		for _, how := range []shutdown{closed, killed, powerCut} {
+			t.Run(fmt.Sprint(name, ", ", how), func(t *testing.T) {
+				f := newFixture(t)
+				f.append(1, unsynced, 200, 200)
+				f.overwrite(firstSegment, end, c.tail)
+				f.restart(how)
+				size := end
+				if how == closed || how == killed && c.complete {
+					f.expectRecovered([]core.Index{2}, blamed(damageText(firstSegment, end, c.cause), 1))
+					expect(t, "parts", f.layout(1), "segment 1-2")
+					size += len(c.tail)
+				} else {
+					f.expectRecovered([]core.Index{2}, nil, damageText(firstSegment, end, "truncated the unflushed end of the segment: "+c.cause))
+					expect(t, "parts", f.layout(1), "segment 1-2 open")
+				}
+				f.checkInvariants()
+				f.mem = f.mem.Crashed(1, 0)
+				expect(t, "size after a power cut", len(f.read(firstSegment)), size)
+			})
+		}
+	}
+}
+
+func TestMissingSegmentIsDamageIfItMayHaveHadDurableEntries(t *testing.T) {
+	flush := func(f *fixture) { f.did(f.j.flushWaiting(0, true)) }
+	closeSegment := func(f *fixture) { f.checkpoint(1, 2) }
+	remove := func(f *fixture) { f.ok(f.mem.Remove(firstSegment)) }
+	shorten := func(f *fixture) { truncateTo(t, f.mem, firstSegment, segmentHead+397) }
+	notFound := fmt.Sprintf("open %s: file does not exist", firstSegment)
+	missing, short := damageText(firstSegment, 0, notFound), damageText(firstSegment, segmentHead+397, "the last 3 bytes are missing")
+	for name, c := range map[string]struct {
+		before, after func(*fixture)
+		how           shutdown
+		last          core.Index
+		damage, note  string
+	}{
+		"unflushed, power cut": {nil, remove, powerCut, 0, "", damageText(firstSegment, 0, "segment was never flushed: "+notFound)},
+		"unflushed, killed":    {nil, remove, killed, 0, missing, ""},
+		"flushed, power cut":   {flush, remove, powerCut, 0, missing + "; entries 1 to 2 are lost (offsets 0 to 1)", ""},
+		"flushed, short":       {flush, shorten, powerCut, 1, short + "; entries 2 to 2 are lost (offsets 1 to 1)", ""},
+		"closed, missing":      {closeSegment, remove, powerCut, 2, missing, ""},
+		"closed, short":        {closeSegment, shorten, powerCut, 2, short, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			if f.append(1, unsynced, 200, 200); c.before != nil {
+				c.before(f)
+			}
+			f.stop(c.how)
+			c.after(f)
+			f.start()
+			f.expectRecovered([]core.Index{c.last}, blamed(c.damage, 1), c.note)
+			expect(t, "damage", f.j.Damage(1), c.damage)
+			f.checkReleased()
+
+			f.restart(closed)
+			f.expectRecovered([]core.Index{c.last}, blamed(strings.Split(c.damage, ";")[0], 1))
+			f.append(1, unsynced, 300)
+			f.restart(closed)
+			f.expectRecovered([]core.Index{c.last + 1}, blamed(strings.Split(c.damage, ";")[0], 1))
+			if len(f.files(".seg")) == 0 || f.j.number < 2 {
+				t.Errorf("the segment's number was used again: %v", f.files(".seg"))
+			}
+		})
+	}
+}
+
+// Entries after a corrupt one stay on the disk until something replaces them, because they may be the only replica.
+func TestEntriesAfterDamageAreDiscardedByTheNextChangeOfTheLog(t *testing.T) {
+	for _, road := range writePaths {
+		for name, c := range map[string]struct {
+			w    core.Write
+			cut  bool
+			last core.Index
+		}{
+			"vote":    {core.Write{State: &core.HardState{Epoch: 2}}, false, 2},
+			"fill":    {core.Write{Fill: true, Entries: entriesAt(1)}, false, 2},
+			"entries": {core.Write{Entries: entriesAt(3)}, true, 3},
+			"cut":     {core.Write{Cut: 9}, true, 2},
+			"install": {core.Write{Install: checkpointAt(2), Above: 2}, true, 2},
+		} {
+			f := newFixture(t, func(o *Options) { o.SegmentBytes = 800 })
+			f.append(1, unsynced, 200, 200, 200, 200, 200)
+			f.write(core.Write{Stream: 1, Checkpoint: checkpointAt(1), State: &core.HardState{Epoch: 1, Commit: 5}})
+			f.stop(closed)
+			f.corrupt(firstSegment, segmentHead+2*200+150)
+			f.start()
+			r := f.report.Streams[0]
+			expect(t, "damage", r.Damage, damageText(firstSegment, segmentHead+400, "batch checksum mismatch; entries 3 to 5 are lost (offsets 2 to 4)"))
+			expect(t, "commit index and offsets", fmt.Sprint(r.State.Commit, f.j.streams[1].parts[0].next), "2 2")
+			expect(t, "segments", len(f.files(".seg")), 2)
+
+			c.w.Stream, c.w.Road = 1, road
+			writes := f.logged(func() { f.write(c.w) })
+			expect(t, name+" logs a truncation", slices.Contains(writes[0], NoteCut), c.cut)
+			if c.cut {
+				writes = f.logged(func() { f.append(1, road, 200) })
+				expect(t, "the next write logs a truncation", slices.Contains(slices.Concat(writes...), NoteCut), false)
+				c.last++
+			}
+			f.restart(closed)
+			if r = f.report.Streams[0]; lastIndex(&r) != c.last || r.Damage == "" {
+				t.Errorf("%s: the stream ends at %d, with the damage %q", name, lastIndex(&r), r.Damage)
+			}
+		}
+	}
+}
+
+func TestGapAboveTheCheckpointIsDamage(t *testing.T) {
+	for want, spacing := range map[string]int{
+		`"d": corrupt data at byte offset 0: entry 3 is missing; entries 3 to 5 are lost (offsets 2 to 4)`: 0,
+		fmt.Sprintf(`%q: corrupt data at byte offset 5608: entries 3 to 4 are missing`, firstLog):          1000,
+	} {
+		f := newFixture(t)
+		f.j.own.Reset()
+		for i, e := range entriesAt(1, 2, 5) {
+			if i == 2 && spacing > 0 {
+				f.j.own.Add(Head{Stream: 2, Kind: NoteTrim}, make([]byte, spacing))
+			}
+			f.j.own.AddEntry(1, &e, 0)
+		}
+		f.ok(f.j.commit(&f.j.own))
+		f.restart(killed)
+		expect(t, "damage", f.report.Streams[0].Damage, "read "+want)
+		expect(t, "entries", f.indexes(1), "[1 2]")
+	}
+}
+
+func TestLostCheckpointIsReplacedByTheEntriesIfAllAreThere(t *testing.T) {
+	for name, c := range map[string]struct {
+		parts []part
+		want  bool
+	}{
+		"none":          {nil, false},
+		"all":           {[]part{{first: 1, last: 2}, {first: 3, last: 4}}, true},
+		"not the last":  {[]part{{first: 1, last: 3}}, false},
+		"not the first": {[]part{{first: 2, last: 4}}, false},
+		"gap between":   {[]part{{first: 1, last: 1}, {first: 3, last: 4}}, false},
+		"gap inside":    {[]part{{first: 1, last: 4, flags: partGaps}}, false},
+	} {
+		expect(t, name, (&stream{parts: c.parts, cp: point{Index: 4}}).whole(), c.want)
+	}
+
+	frame := func(id core.StreamID, kind uint8, data []byte) []byte {
+		return AppendFrame(nil, Head{Stream: id, Kind: kind}, data)
+	}
+	valid := varint.EncodeCheckpoint(checkpointAt(2))
+	corrupt, long := frame(1, NoteCheckpoint, valid), frame(1, NoteCheckpoint, make([]byte, 9000))[:HeadBytes]
+	corrupt[HeadBytes]++
+	for cause, replacement := range map[string][]byte{
+		"invalid frame header": make([]byte, HeadBytes),
+		"truncated frame":      long,
+		"frame checksum":       corrupt,
+		"unexpected frame":     frame(2, NoteCheckpoint, valid),
+		"unexpected":           frame(1, NoteKeep, valid),
+		"":                     frame(1, NoteCheckpoint, append([]byte{0xff}, valid[1:]...)),
+	} {
+		f := newFixture(t)
+		f.append(1, synced, 200, 200, 200)
+		f.checkpoint(1, 2)
+		f.append(2, synced, 200)
+		f.checkpoint(2, 1)
+		f.recycleLog()
+		at := f.j.streams[1].cpAt
+		name := f.j.fileName(fileKey{inPack, at.file})
+		f.overwrite(name, at.pos, replacement)
+		f.overwrite(name, at.pos+int64(len(corrupt)), corrupt)
+		f.restart(closed)
+		f.expectRecovered([]core.Index{3, 1}, blamed(damageText(name, at.pos, cause), 1))
+		if r := f.report.Streams[0]; r.Checkpoint != nil || r.Headless || r.Bytes != 600 {
+			t.Errorf("%s: recovered %+v", cause, r)
+		}
+	}
+}
+
+func TestStreamWithoutItsCheckpointReportsWhatItStillWanted(t *testing.T) {
+	f := newFixture(t)
+	f.append(1, synced, 200, 200, 200)
+	reclaim := &core.Reclaim{Below: 2, Keep: []core.OffsetRange{{From: 1, To: 1}}}
+	f.write(core.Write{Stream: 1, Road: synced, Checkpoint: checkpointAt(2), Reclaim: reclaim})
+	f.recycleLog()
+	f.stop(closed)
+	behead(t, f.mem, 1, 2)
+	f.start()
+	r := f.report.Streams[0]
+	expect(t, "recovered", fmt.Sprint(r.Headless, r.Checkpoint, r.Wanted, indexesOf(r.Tail)), fmt.Sprint(true, checkpointAt(2), reclaim, []int{3}))
+
+	f.j.purge.pack = f.j.number
+	f.recycleLog()
+	expect(t, "entries after recycling the pack", f.indexes(1), "[2 3]")
+}
+
+func TestStartRemovesLeftoversUnlessThereIsDamage(t *testing.T) {
+	leftovers := []string{"d/pack/0000000000000010.dir", "d/pack/0000000000000010.pack.tmp", "d/seg/0000000000000020.seg"}
+	foreign := []string{"d/pack/notes", "d/seg/notes", "d/wal/7", "d/wal/notes.wal"}
+	for name, c := range map[string]struct {
+		harm func(*fixture)
+		kept []string
+	}{
+		"no damage":      {func(*fixture) {}, nil},
+		"damaged stream": {func(f *fixture) { f.ok(f.mem.Remove(firstSegment)) }, leftovers[2:]},
+		"lost log":       {func(f *fixture) { f.ok(f.mem.Remove(firstLog)) }, leftovers[2:]},
+	} {
+		f := newFixture(t)
+		f.append(1, unsynced, 200)
+		f.endLog()
+		f.stop(closed)
+		c.harm(f)
+		for _, name := range slices.Concat(leftovers, foreign) {
+			f.ok(vfs.WriteFile(f.mem, "d", name, make([]byte, 5000)))
+		}
+		f.start()
+		for _, file := range slices.Concat(leftovers, foreign) {
+			expect(t, name+": "+file, slices.Contains(f.mem.Names(), file), slices.Contains(slices.Concat(c.kept, foreign), file))
+		}
+		f.append(2, unsynced, 200)
+		expect(t, "next segment", f.j.streams[2].parts[0].file, 0x21)
+		expect(t, "notes about foreign files", strings.Contains(fmt.Sprint(f.report.Damage), "wal/"), false)
+	}
+}
+
+func TestStartOnAFullDiskStillReportsDamage(t *testing.T) {
+	f := newFixture(t)
+	f.append(1, unsynced, 200)
+	f.stop(closed)
+	f.ok(f.mem.Remove(firstSegment))
+	fs := newTracedFS(f.mem)
+	fs.fail(syscall.ENOSPC, "write wal")
+	_, report := open(t, fs, tiny())
+	expect(t, "damaged", report.Streams[0].Damage != "", true)
+}
+
+// packedStreams has two packs. The second one has the directory of streams 2 and 3, an entry of each, and a checkpoint.
+func packedStreams(t *testing.T) (f *fixture, name string, directory, size int64) {
+	f = newFixture(t)
+	f.append(1, synced, 200)
+	f.append(2, synced, 200)
+	f.recycleLog()
+	f.append(2, synced, 200)
+	f.checkpoint(2, 1)
+	f.append(3, synced, 200)
+	f.recycleLog()
+	f.append(3, synced, 200)
+	f.stop(closed)
+	name = f.files(".pack")[1]
+	size = int64(len(f.read(name)))
+	return f, name, size - 2*int64(len(f.read(directoryCopy(name)))), size
+}
+
+func TestPackIsReadFromAnyIntactCopyOfItsDirectory(t *testing.T) {
+	f, name, directory, size := packedStreams(t)
+	intact, spare := f.mem, directoryCopy(name)
+	footer1, footer2 := size-2*footBytes, size-footBytes
+	length := (footer1 - directory) / 2
+	at := func(pos int64, cause string) string { return damageText(name, pos, cause) }
+	const badFooter, badDirectory = "footer checksum mismatch", "pack directory checksum mismatch"
+	corrupt := func(positions ...int64) func(*fixture) { return func(f *fixture) { f.corrupt(name, positions...) } }
+	footers := func(pos, length int64, sum uint32) func(*fixture) {
+		footer := sealed(64, "TRPE\x01\x00\x00\x00", pos, length, [28]byte{}, sum)
+		return func(f *fixture) { f.overwrite(name, footer1, fields(footer, footer)) }
+	}
+	withoutSpare := func(size int64) func(*fixture) {
+		return func(f *fixture) { f.ok(f.mem.Remove(spare)); truncateTo(t, f.mem, name, size) }
+	}
+	outOfBounds, noFooters := []string{at(size, "pack directory is out of bounds")}, "both footers are corrupt"
+	for what, c := range map[string]struct {
+		harm  func(*fixture)
+		notes []string
+	}{
+		"header":           {corrupt(10), []string{at(0, "header checksum mismatch")}},
+		"first footer":     {corrupt(footer1), []string{at(footer1, badFooter)}},
+		"second footer":    {corrupt(footer2 + 30), []string{at(footer2, badFooter)}},
+		"both footers":     {corrupt(footer1, footer2), []string{at(size, noFooters)}},
+		"first directory":  {corrupt(directory), []string{at(directory, badDirectory)}},
+		"second directory": {corrupt(directory + length), []string{at(directory+length, badDirectory)}},
+		"both directories": {corrupt(directory, directory+length), []string{at(directory+length, badDirectory), at(directory, badDirectory),
+			at(directory, "both copies of the pack directory are corrupt")}},
+		"inside the header":  {footers(segmentHead-1, length, 0), outOfBounds},
+		"negative length":    {footers(directory, -1, 0), outOfBounds},
+		"beyond the end":     {footers(size-2*length+1, length, 0), outOfBounds},
+		"overflowing start":  {footers(1<<63-1, length, 0), outOfBounds},
+		"overflowing length": {footers(directory, 1<<62, 0), outOfBounds},
+		"empty directory":    {footers(directory, 0, 0), []string{at(directory, varint.Decode(nil).End().Error())}},
+		"corrupt spare":      {func(f *fixture) { f.corrupt(spare, 70) }, []string{damageText(spare, 0, "checksum mismatch")}},
+		"spare's footer":     {func(f *fixture) { f.corrupt(spare, 30) }, []string{damageText(spare, 0, "checksum mismatch")}},
+		"short spare":        {func(f *fixture) { truncateTo(t, f.mem, spare, 3) }, []string{damageText(spare, 0, "checksum mismatch")}},
+		"no spare":           {withoutSpare(size), nil},
+		"one directory left": {withoutSpare(directory + length), []string{at(directory+length, noFooters)}},
+		"and a part":         {withoutSpare(directory + length + 5), []string{at(directory+length+5, noFooters)}},
+	} {
+		t.Run(what, func(t *testing.T) {
+			f := newFixture(t)
+			f.mem = intact.Clone()
+			c.harm(f)
+			f.start()
+			f.expectRecovered([]core.Index{1, 2, 2}, nil, c.notes...)
+			expect(t, "entries", fmt.Sprint(f.indexes(1), f.indexes(2), f.indexes(3)), "[1] [1 2] [1 2]")
+			f.checkReleased()
+			f.append(1, synced, 200)
+			f.restart(killed)
+			f.expectRecovered([]core.Index{2, 2, 2}, nil, c.notes...)
+		})
+	}
+
+	footer := sealed(64, "TRPE\x02")
+	f.overwrite(name, footer1, fields(footer, footer))
+	_, _, err := Open(f.mem, "d", tiny())
+	expectError(t, "newer pack", err, "unsupported format version 2")
+}
+
+func TestPackWithoutADirectoryIsRebuiltFromItsFrames(t *testing.T) {
+	for _, left := range []int64{0, 3} {
+		f, name, directory, _ := packedStreams(t)
+		f.ok(f.mem.Remove(directoryCopy(name)))
+		for _, log := range f.files(".wal") { // only the last file of the log is left
+			if h, _, _ := ParseLogHead(f.read(log)); h.Gen < 3 {
+				f.ok(f.mem.Remove(log))
+			}
+		}
+		truncateTo(t, f.mem, name, directory+left)
+		f.start()
+		why := damageText(name, directory+left, "both footers are corrupt")
+		f.expectRecovered([]core.Index{1, 2, 2}, blamed(why, 1, 2, 3), why)
+		expect(t, "checkpoint", f.report.Streams[1].Checkpoint, checkpointAt(1))
+		expect(t, "entries", fmt.Sprint(f.indexes(1), f.indexes(2), f.indexes(3)), "[1] [1 2] [1 2]")
+		f.checkReleased()
+	}
+}
+
+func TestTruncatedPackDamagesTheStreamsBeyondItsEnd(t *testing.T) {
+	f, name, directory, _ := packedStreams(t)
+	intact := f.mem
+	for size, damaged := range map[int64][]core.StreamID{directory: nil, directory - 1: {3}, directory - 200: {3}, directory - 201: {2, 3}} {
+		f.mem = intact.Clone()
+		truncateTo(t, f.mem, name, size)
+		f.start()
+		for _, r := range f.report.Streams {
+			expect(t, fmt.Sprintf("size %d, stream %d: %s", size, r.Stream, r.Damage),
+				strings.HasPrefix(r.Damage, damageText(name, size, "file is truncated")), slices.Contains(damaged, r.Stream))
+		}
+	}
+}
+
+func TestSalvageKeepsOnlyWhatFitsTogether(t *testing.T) {
+	for _, c := range []struct {
+		gens []uint64
+		want string
+	}{{[]uint64{4}, "1 0"}, {[]uint64{3, 4, 5}, "3 0"}, {[]uint64{1, 2, 4, 5}, "2 2"}, {[]uint64{1, 3}, "1 1"}} {
+		var files []found
+		for _, gen := range c.gens {
+			files = append(files, found{h: LogHead{Gen: gen}})
+		}
+		left, free := newest(files)
+		expect(t, fmt.Sprint("generations ", c.gens), fmt.Sprint(len(left), len(free)), c.want)
+	}
+
+	s := stream{parts: []part{partOf(inLog, 1, 1, 3), partOf(inLog, 2, 4, 4), partOf(inLog, 3, 5, 6)}, last: 6}
+	s.splice(partOf(inPack, 1, 3, 4))
+	s.splice(partOf(inPack, 1, 7, 8))
+	expect(t, "spliced", fmt.Sprint(partsText(s.parts), "; ", s.last), "log 1-2, pack 3-4, log 5-6, pack 7-8; 8")
+
+	directory := varint.Of(func(e *varint.Encoder) { e.Uint(1); putMention(e, &s, place{}, s.parts, nil) })
+	for i, c := range []struct{ b, want []byte }{
+		{fields(directory, directory, "footer"), directory},
+		{fields(directory, "other"), nil},
+		{directory[:len(directory)-1], nil},
+		{[]byte{1, 0, 1, 0}, nil},
+	} {
+		expectBytes(t, fmt.Sprint("directory ", i), wholeDirectory(c.b), c.want)
+	}
+}
+
+func TestStaleLogFilesAreNotReplayedAfterAPackWasSalvaged(t *testing.T) {
+	f := newFixture(t, func(o *Options) { o.LogFiles = 5 })
+	f.append(1, synced, 200)
+	f.endLog()
+	f.append(1, synced, 200)
+	f.recycleLog()
+	f.endLog() // reuses the file of generation 2
+	f.append(1, synced, 200)
+	f.stop(closed)
+	for _, name := range f.files(".pack") {
+		f.ok(f.mem.Remove(directoryCopy(name)))
+		f.corrupt(name, int64(len(f.read(name)))-1, int64(len(f.read(name)))-1-footBytes)
+	}
+	f.start()
+	expect(t, "entries and damage", fmt.Sprint(f.indexes(1), f.j.Damage(1)), "[1 2 3]")
+	expect(t, "log files", fmt.Sprint(len(f.j.logs), f.j.wal.free, f.j.covered), fmt.Sprint(2, []string{firstLog}, 2))
+	f.checkReleased()
+}
