@@ -454,9 +454,11 @@ func (s *stream) replace(old []uint64, ps []part) (gone []part) {
 	if at < 0 { // they are gone already
 		return append(gone, ps...)
 	}
-	end := gone[len(gone)-1] // an install may have truncated them during the rewrite
-	ps, cut := cutParts(ps, end.last+1)
-	limitCutPart(ps, end.next)
+	var cut []part
+	if end := gone[len(gone)-1]; end.flags&partCut != 0 || end.file != old[len(old)-1] { // by an install during the rewrite
+		ps, cut = cutParts(ps, end.last+1)
+		limitCutPart(ps, end.next)
+	}
 	s.parts = slices.Insert(left, at, ps...)
 	return append(gone, cut...)
 }
