@@ -48,7 +48,7 @@ func (l *liveness) promises(s *subject) bool {
 	case v.Policy.Raft():
 		return 2*inSync > voters
 	case v.Policy.Election == core.ElectNone:
-		return l.isHealthy(cmp.Or(v.Leader, v.Members[0].Node)) && healthy >= v.Policy.MinInSync
+		return l.isHealthy(cmp.Or(v.Leader, v.Home, v.Members[0].Node)) && healthy >= v.Policy.MinInSync
 	}
 	return inSync > 0 && healthy >= v.Policy.MinInSync
 }
