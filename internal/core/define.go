@@ -123,6 +123,11 @@ type Stream struct {
 	InitialRole  Role      // the role with which it was created
 	Takeover     *Takeover // the last one, or nil
 
+	// ComparingLogs reports that the stream has no leader because in-sync replicas may have lost entries, for example in
+	// a power failure. The metadata waits for the ends of the logs, and then elects the longest. The field is derived, and
+	// can change while Revision stays the same.
+	ComparingLogs bool
+
 	Truncations []Truncation // oldest first; they require TruncationsVersion
 
 	// Partial lists the replicas of a tiered stream that may lack records within the local retention, which another

@@ -40,7 +40,7 @@ func (c *Catalog) addStream(st *stream) {
 	c.countFirst(st, 1)
 	c.indexLead(st, true)
 	c.indexShort(st)
-	c.waiting.set(st.ID, len(st.doubt) > 0)
+	c.indexWaiting(st)
 	c.moving.set(st.ID, st.to != nil)
 	if st.Owner != (core.Owner{}) {
 		c.belongings(st.Owner).streams.add(st.ID)
@@ -94,7 +94,7 @@ func (c *Catalog) place(st *stream, ms []core.Member) {
 	c.witness(st)
 	c.countFirst(st, 1)
 	c.indexShort(st)
-	c.waiting.set(st.ID, len(st.doubt) > 0)
+	c.indexWaiting(st)
 	if st.ID == core.CatalogStream {
 		c.changedNodes()
 	}
@@ -136,6 +136,21 @@ func (c *Catalog) setPolicy(st *stream, p core.Policy) {
 
 func (c *Catalog) indexShort(st *stream) {
 	c.short.set(st.ID, st.ID != core.CatalogStream && len(st.Members) < st.Policy.Copies)
+}
+
+// indexWaiting must follow every change of st.doubt. It does not raise the stream's revision, because older releases
+// do not, and all nodes must agree on it.
+func (c *Catalog) indexWaiting(st *stream) {
+	comparing := len(st.doubt) > 0
+	c.waiting.set(st.ID, comparing)
+	if st.ComparingLogs == comparing {
+		return
+	}
+	if st.Revision != c.revision() { // the snapshot may have been published
+		st.Stream = new(*st.Stream)
+	}
+	st.ComparingLogs = comparing
+	c.touch(st)
 }
 
 func (c *Catalog) indexLead(st *stream, in bool) {

@@ -20,7 +20,7 @@ func (c *Catalog) copyDoubtful(st *stream, d core.DiskID) {
 	case !st.Members[i].InSync || slices.Contains(st.doubt, d):
 	case home || st.InSyncCount() == 1 || len(st.doubt) > 0:
 		st.doubt = append(st.doubt, d)
-		c.waiting.add(st.ID)
+		c.indexWaiting(st)
 		c.dethrone(st)
 	default:
 		c.edit(st).Members[i].InSync = false

@@ -152,7 +152,7 @@ func (c *Catalog) replaceDisk(st *stream, old, d core.DiskID) {
 		Why: "the disk of the last in-sync replica was replaced"})
 	if st.Policy.Election == core.ElectAny && st.Leader == 0 {
 		st.forget(old)
-		c.waiting.set(st.ID, len(st.doubt) > 0)
+		c.indexWaiting(st)
 		c.elect(st)
 	}
 }

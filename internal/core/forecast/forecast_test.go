@@ -51,10 +51,9 @@ func TestStreamServesWhileItSpansItsMinimumOfZones(t *testing.T) {
 	}
 }
 
-// A promotion does not reorder the members, so the first one need not be the one that the stream waits for.
 func TestComparisonOfLogsWaitsForAllInSyncReplicas(t *testing.T) {
 	for want, inSync := range map[string]bool{"2 of [4 5]": true, "1 of [4]": false} {
-		w := newWorld(5, core.Pair(3, 1, core.FlushLazy), allVote, elsewhere, leaderOn(0), homeOn(3), dead(4), dead(5))
+		w := newWorld(5, core.Pair(3, 1, core.FlushLazy), allVote, elsewhere, comparingLogs, homeOn(3), dead(4), dead(5))
 		w.s.Members[2].InSync = inSync
 		if p := NewOutlook(w.nodes).Promise(w.s, nil); fmt.Sprint(p.Needs, " of ", p.WaitsFor) != want {
 			t.Errorf("waits for %d of %v, want %s", p.Needs, p.WaitsFor, want)
@@ -62,6 +61,7 @@ func TestComparisonOfLogsWaitsForAllInSyncReplicas(t *testing.T) {
 	}
 }
 
+// A promotion does not reorder the members, so the first one need not be the one that the stream waits for.
 func TestLeaderlessStreamIsJudgedByTheReplicaThatItWaitsFor(t *testing.T) {
 	pair, primary := core.Pair(2, 1, core.FlushLazy), core.Primary(2, core.FlushEach)
 	for _, roles := range [][2]core.NodeID{{3, 4}, {4, 3}} {
@@ -79,6 +79,7 @@ func TestLeaderlessStreamIsJudgedByTheReplicaThatItWaitsFor(t *testing.T) {
 			{"an asynchronous slave waits for its master", primary, master, ReadOnly, LosesLatest},
 		} {
 			w, down := newWorld(5, tt.policy, allVote, elsewhere, leaderOn(0), homeOn(master), dead(tt.down)), []core.NodeID{tt.down}
+			w.s.ComparingLogs = tt.down == slave // otherwise the master would lead
 			o := NewOutlook(w.nodes)
 			if p := o.Promise(w.s, nil); p.Now != tt.now || p.Now == ReadOnly && !slices.Equal(p.WaitsFor, down) {
 				t.Errorf("%s, master %d: got the service %d, waiting for %v; want %d and %v", tt.name, master, p.Now, p.WaitsFor, tt.now, down)

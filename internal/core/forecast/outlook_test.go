@@ -25,6 +25,9 @@ func leaderOn(n core.NodeID) change     { return func(w *world) { w.s.Leader = n
 func homeOn(n core.NodeID) change       { return func(w *world) { w.s.Home = n } }
 func minZones(n int) change             { return func(w *world) { w.s.Policy.MinZones = n } }
 
+// comparingLogs leaves the stream without a leader, as after a power failure of the replica that would lead.
+func comparingLogs(w *world) { w.s.Leader, w.s.ComparingLogs = 0, true }
+
 // elsewhere moves the stream to the nodes from 3 on, of which only the first is a metadata voter by default.
 func elsewhere(w *world) { w.s = kept(w.s.Policy, w.nodes, 2) }
 
@@ -161,11 +164,12 @@ func TestLossDependsOnTheRemainingReplicas(t *testing.T) {
 	}{
 		{"a flushed replica is down", newWorld(5, core.InSync(2, 2, core.FlushEach), allVote, dead(2)), quiesced, []core.NodeID{1}, LosesNothing},
 		{"an unflushed replica lacks entries", newWorld(3, core.InSync(2, 2, core.FlushLazy)), progress(voter(1), inFlight(2)), []core.NodeID{1}, LosesLatest},
-		{"the last in-sync replica is back, but not elected", newWorld(5, core.InSync(3, 2, core.FlushLazy), outOfSync(1), outOfSync(3), leaderOn(0)), nil, []core.NodeID{3}, LosesUnknown},
-		{"it waits for an in-sync replica that is down", newWorld(5, core.InSync(2, 2, core.FlushLazy), allVote, elsewhere, dead(3), leaderOn(0)), nil, []core.NodeID{3}, LosesUnknown},
-		{"a master waits for its slave", newWorld(5, core.Pair(2, 2, core.FlushLazy), allVote, dead(2), leaderOn(0)), nil, []core.NodeID{2}, LosesUnknown},
-		{"a promoted slave is back, but not elected", newWorld(3, core.Pair(2, 1, core.FlushLazy), outOfSync(1), leaderOn(0), homeOn(2)), nil, []core.NodeID{1}, LosesUnknown},
+		{"the last in-sync replica is back, but not elected", newWorld(5, core.InSync(3, 2, core.FlushLazy), outOfSync(1), outOfSync(3), comparingLogs), nil, []core.NodeID{3}, LosesUnknown},
+		{"it waits for an in-sync replica that is down", newWorld(5, core.InSync(2, 2, core.FlushLazy), allVote, elsewhere, dead(3), comparingLogs), nil, []core.NodeID{3}, LosesUnknown},
+		{"a master waits for its slave", newWorld(5, core.Pair(2, 2, core.FlushLazy), allVote, dead(2), comparingLogs), nil, []core.NodeID{2}, LosesUnknown},
+		{"a promoted slave is back, but not elected", newWorld(3, core.Pair(2, 1, core.FlushLazy), outOfSync(1), comparingLogs, homeOn(2)), nil, []core.NodeID{1}, LosesUnknown},
 		{"a slave waits for its master", newWorld(5, core.Pair(2, 2, core.FlushLazy), allVote, elsewhere, dead(3), leaderOn(0)), nil, []core.NodeID{3}, LosesNothing},
+		{"both lost power, and the master failed again", newWorld(5, core.Pair(2, 2, core.FlushLazy), allVote, elsewhere, dead(3), comparingLogs), nil, []core.NodeID{3}, LosesUnknown},
 		{"the failing replicas commit alone", newWorld(5, core.InSync(3, 2, core.FlushEach)), secondLags, []core.NodeID{1, 3}, LosesLatest},
 		{"they need the lagging replica", newWorld(5, core.InSync(3, 3, core.FlushEach)), secondLags, []core.NodeID{1, 3}, LosesNothing},
 		{"they need its zone", newWorld(5, core.InSync(3, 2, core.FlushEach), racks("abacc"), minZones(2)), secondLags, []core.NodeID{1, 3}, LosesNothing},

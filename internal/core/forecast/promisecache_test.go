@@ -44,6 +44,12 @@ func TestCachedPromisesEqualComputedOnes(t *testing.T) {
 			s := kept(core.Primary(3, core.FlushEach), nodes, 0)
 			s.Leader, s.Home = 0, home
 			check(s, nil)
+			s = kept(core.Pair(3, 1, core.FlushLazy), nodes, 0)
+			s.Leader, s.Home = 0, home
+			check(s, nil)
+			s = new(*s)
+			s.ComparingLogs = true
+			check(s, nil)
 		}
 	}
 }

@@ -176,21 +176,31 @@ func (c scenario) ledBy(s *replicaSet, leader *replicaView, metadataCommits bool
 func (c scenario) serviceWithoutElections(s *replicaSet, leader *replicaView) Service {
 	readable := func(r *replicaView) bool { return c.runs(r.nodeView) && !r.stalled }
 	home := func(r *replicaView) bool { return r.id == homeOf(s.Stream) && readable(r) }
-	// A synchronous stream cannot finish comparing its logs until every in-sync replica has reported.
-	missing := func(r *replicaView) bool {
-		return s.Policy.Commit == core.CommitInSync && r.inSync && !c.runs(r.nodeView)
-	}
 	switch {
 	case leader != nil:
 		return c.ledBy(s, leader, s.Policy.Commit != core.CommitInSync || c.metadataCommits())
 	case s.count(readable) == 0:
 		return Stopped
-	case s.Leader == 0 && s.count(home) > 0 && s.count(missing) == 0:
+	case s.Leader == 0 && s.count(home) > 0 && c.missingLogs(s) == nil:
 		return Electing
 	case s.Queue != nil:
 		return Stopped
 	}
 	return ReadOnly
+}
+
+// missingLogs returns the nodes that keep a synchronous stream without elections from comparing its logs, for which it
+// requires all in-sync replicas.
+func (c scenario) missingLogs(s *replicaSet) (nodes []core.NodeID) {
+	if !s.ComparingLogs || elects(s.Policy) || s.Policy.Commit != core.CommitInSync {
+		return nil
+	}
+	for i, m := range s.Members {
+		if m.InSync && !c.runs(s.replicas[i].nodeView) {
+			nodes = append(nodes, m.Node)
+		}
+	}
+	return nodes
 }
 
 // keeps reports whether a replica's messages outlast the scenario, even if its node is down.
@@ -207,7 +217,7 @@ func (c scenario) loses(s *replicaSet) Loss {
 		return LosesAll
 	case s.Policy.Raft():
 		loss = c.raftLoss(s)
-	case s.comparesLogs():
+	case s.ComparingLogs: // any replica may be the only one with an acknowledged message
 		loss = max(c.inSyncLoss(s), LosesUnknown)
 	default:
 		loss = c.inSyncLoss(s)
@@ -216,19 +226,6 @@ func (c scenario) loses(s *replicaSet) Loss {
 		return max(loss, LosesUnknown) // the replicas or the rule may have changed without this node's knowledge
 	}
 	return loss
-}
-
-// comparesLogs reports whether a leader-follower stream has no leader although the replica that would lead is
-// registered. That replica may have lost entries, for example in a power failure, so the metadata is waiting to elect
-// the one with the longest log. Until then, any replica may be the only one with an acknowledged message.
-func (s *replicaSet) comparesLogs() bool {
-	if s.Leader != 0 {
-		return false
-	}
-	wouldLead := func(r *replicaView) bool {
-		return r.inSync && !r.fenced && (elects(s.Policy) || r.id == homeOf(s.Stream))
-	}
-	return s.count(wouldLead) > 0
 }
 
 // mayHaveShrunk reports whether there are signs that the in-sync set or the leader in the asked node's metadata
@@ -309,18 +306,11 @@ func (c scenario) waitsFor(s *replicaSet, is Service) (nodes []core.NodeID, need
 		}
 		return nodes, min(len(nodes), max(1, len(c.voters)/2+1-(len(c.voters)-len(nodes))))
 	}
+	if nodes = c.missingLogs(s); nodes != nil {
+		return nodes, len(nodes)
+	}
 	home := homeOf(s.Stream)
 	led := s.count(func(r *replicaView) bool { return r.id == home && c.stores(r) }) > 0
-	if s.Leader == 0 && led && !elects(s.Policy) && s.Policy.Commit == core.CommitInSync {
-		for i, m := range s.Members { // the comparison of logs requires all in-sync replicas
-			if m.InSync && !c.runs(s.replicas[i].nodeView) {
-				nodes = append(nodes, m.Node)
-			}
-		}
-		if len(nodes) > 0 {
-			return nodes, len(nodes)
-		}
-	}
 	for i, m := range s.Members {
 		helps := m.InSync || is == ReadOnly
 		if !elects(s.Policy) {
