@@ -36,7 +36,7 @@ type Store struct {
 	restored      bool
 }
 
-// New returns a store. It calls leaderChanged when it publishes a stream with a new leader or epoch.
+// New returns a store. It calls leaderChanged when it publishes a stream with a new leader, epoch or commit rule.
 func New(l *step.Loop, self core.Peer, r *local.Replica, c *catalog.Catalog, pauseKey string, leaderChanged func(*core.Stream)) *Store {
 	return &Store{Self: self, Session: core.SessionOf(self.Incarnation), Replica: r, Catalog: c, loop: l, pauseKey: pauseKey, restored: true,
 		leaderChanged: leaderChanged, streams: map[core.StreamID]*core.Stream{}, leaders: map[core.StreamID]core.Lead{}}
@@ -323,7 +323,7 @@ func (s *Store) publish(v *core.Stream) {
 		view.Gone = append(view.Gone, old)
 	}
 	s.streams[v.ID], view.Streams = v, append(view.Streams, v)
-	if old == nil || old.Leader != v.Leader || old.Epoch != v.Epoch {
+	if old == nil || old.Leader != v.Leader || old.Epoch != v.Epoch || old.Policy.Commit != v.Policy.Commit {
 		s.leaderChanged(v)
 	}
 }

@@ -94,8 +94,9 @@ type batch struct {
 	level    core.Ack
 	deadline core.Time // of its clients; while it is open, the duration
 
-	firstEpoch core.Epoch // of the first attempt
-	mayBeLost  bool       // the leader of an attempt may have committed alone; see core.Enter.Tried
+	firstEpoch core.Epoch      // of the first attempt
+	firstGen   core.Generation // of the stream, as this node knew it at the first attempt
+	mayBeLost  bool            // the leader of an attempt may have committed alone; see core.Enter.Tried
 
 	attempts int
 
@@ -303,10 +304,7 @@ func (r *Route) send(i int) {
 	if b.sent, b.attempts, b.after = true, b.attempts+1, r.acked; i > 0 {
 		b.after = r.inflight[i-1].last
 	}
-	// A leader that commits alone may deliver the batch and then lose it in a crash, so the next one must flag it as
-	// redelivered. This node may learn of a change to such a mode only after an attempt.
-	def := o.Meta.Stream(r.Stream)
-	b.mayBeLost = b.mayBeLost || def != nil && def.Queue != nil && (def.Changing || def.Policy.Commit == core.CommitLeader)
+	b.noteMode(o.Meta.Stream(r.Stream))
 	m := &core.Enter{Stream: r.Stream, Ack: b.level, Agreed: o.Meta.Replica.Applied, Batch: b.data, After: b.after}
 	if b.mayBeLost {
 		m.Tried = b.firstEpoch
@@ -331,6 +329,17 @@ func (r *Route) send(i int) {
 			b.Appended(0, core.Appended{}, err)
 		}
 	})
+}
+
+// noteMode records whether a leader may have committed the batch alone. Such a leader may deliver the batch and then
+// lose it in a crash, so the next one must flag it as redelivered. This node may learn of such a mode only after an
+// attempt, and the mode may be gone again before the next one.
+func (b *batch) noteMode(def *core.Stream) {
+	if b.attempts == 0 || def == nil || def.Queue == nil {
+		return
+	}
+	b.firstGen = cmp.Or(b.firstGen, def.Gen)
+	b.mayBeLost = b.mayBeLost || def.Changing || def.Policy.Commit == core.CommitLeader || def.Gen != b.firstGen
 }
 
 // Retriable reports whether a request that has failed with this error must be sent again, possibly to another leader.
@@ -442,10 +451,17 @@ func (o *Outbox) LeaseRenewed() {
 	}
 }
 
-// LeaderChanged follows a stream's new leader or epoch in the metadata.
+// LeaderChanged follows a stream's new leader, epoch or commit rule in the metadata.
 func (o *Outbox) LeaderChanged(def *core.Stream) {
-	switch r := o.routes[def.ID]; {
-	case r == nil || def.Epoch < r.Epoch:
+	r := o.routes[def.ID]
+	if r == nil {
+		return
+	}
+	for _, b := range r.inflight {
+		b.noteMode(def)
+	}
+	switch {
+	case def.Epoch < r.Epoch:
 	case !o.Peers.Reachable(def.Leader):
 		r.invalidate()
 	case r.Stale || r.Leader != def.Leader || r.Epoch != def.Epoch:

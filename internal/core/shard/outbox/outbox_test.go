@@ -332,6 +332,65 @@ func TestBatchRemembersTheFirstEpochThatMayHaveDeliveredIt(t *testing.T) {
 	}
 }
 
+func TestRepeatedBatchIsFlaggedIfTheModeChangedAfterItsFirstAttempt(t *testing.T) {
+	type change func(*core.Stream)
+	mirrored, quorum := plain.Policy, core.Majority(3)
+	mode := func(p core.Policy) change { return func(s *core.Stream) { s.Policy = p } }
+	single := mode(core.Single(core.FlushEach))
+	for name, tt := range map[string]struct {
+		policy  core.Policy
+		changes []change // that the sender sees between its attempts
+		want    core.Epoch
+	}{
+		"mirrored, failover only":          {mirrored, nil, 0},
+		"quorum, failover only":            {quorum, nil, 0},
+		"mirrored, replica added":          {mirrored, []change{mode(core.Mirror(3, core.FlushEach))}, 0},
+		"mirrored to one replica":          {mirrored, []change{single}, 1},
+		"quorum, change in progress":       {quorum, []change{func(s *core.Stream) { s.Changing = true }}, 1},
+		"mirrored to one replica and back": {mirrored, []change{single, mode(mirrored)}, 1},
+		"quorum to another mode and back":  {quorum, []change{func(s *core.Stream) { s.Gen += 2 }}, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t, core.Definition{Policy: tt.policy, Queue: plain.Queue}, []core.NodeID{2, 3, 1}[:tt.policy.Copies]...)
+			f.OnLeaderChanged = f.box.LeaderChanged
+			f.add(core.Append{})
+			equal(t, "first attempt", f.sent("first leader", "[2:-1<0]")[0].Body.Tried, 0)
+			for _, apply := range tt.changes {
+				def := *f.Meta.Stream(f.def.ID)
+				apply(&def)
+				f.Meta.Publish(&def)
+				f.sent("during the change", "[]")
+			}
+			f.failOver(3, 2)
+			equal(t, "second attempt", f.sent("second leader", "[3:-1<0]")[0].Body.Tried, tt.want)
+			f.failOver(2, 3)
+			equal(t, "third attempt", f.sent("third leader", "[2:-1<0]")[0].Body.Tried, tt.want)
+		})
+	}
+}
+
+func TestBatchIsNotFlaggedForAModeThatEndedBeforeItsFirstAttempt(t *testing.T) {
+	f := newFixture(t, plain, 2, 3)
+	f.OnLeaderChanged = f.box.LeaderChanged
+	f.add(core.Append{})
+	f.add(core.Append{WaitMax: core.Second}) // closes the first batch
+	for _, policy := range []core.Policy{core.Single(core.FlushEach), plain.Policy} {
+		def := *f.def
+		def.Policy = policy
+		f.Meta.Publish(&def)
+	}
+	f.sent("first leader", "[2:-1<0 2:1<2]")
+	f.failOver(3, 2)
+	equal(t, "second attempt", f.sent("second leader", "[3:-1<0 3:1<2]")[0].Body.Tried, 0)
+}
+
+// failOver gives the stream a new leader.
+func (f *fixture) failOver(leader core.NodeID, epoch core.Epoch) {
+	def := f.Meta.Stream(f.def.ID)
+	def.Leader, def.Epoch = leader, epoch
+	f.box.LeaderChanged(def)
+}
+
 func TestRouteFollowsANewLeaderInTheSameEpoch(t *testing.T) {
 	f := newFixture(t, log, 2, 3)
 	f.add(core.Append{})
