@@ -190,10 +190,11 @@ func (l *leave) drain() error {
 			return nil
 		case left.Copies > 0 && left.Held == left.Copies && time.Since(moved) > drainStill:
 			return l.stuck(&left)
+		case l.force && left.Copies == 0 && left.State == "dead" && time.Since(moved) > drainStill:
+			return nil // a group that has lost its majority can never remove the vote
 		}
 		if ctxtime.Sleep(ctx, drainLook) != nil {
-			return fmt.Errorf("node %d is still draining; run this command again to watch, or trine node undrain %d to cancel",
-				l.node, l.node)
+			return drainInterruptedError{l.node}
 		}
 		next := admin.Leaving{}
 		if err := l.Call("GET", "nodes/leaving", url.Values{"node": {fmt.Sprint(l.node)}}, nil, &next); err != nil {
@@ -210,11 +211,18 @@ func (l *leave) drain() error {
 	}
 }
 
-// drainProgressed reports whether replicas or leaderships moved. The size on disk does not count: it changes
+// drainInterruptedError is returned if the user stops waiting for a drain.
+type drainInterruptedError struct{ node core.NodeID }
+
+func (e drainInterruptedError) Error() string {
+	return fmt.Sprintf("node %d is still draining; run this command again to watch, or trine node undrain %[1]d to cancel", e.node)
+}
+
+// drainProgressed reports whether replicas, leaderships or votes moved. The size on disk does not count: it changes
 // as long as clients write.
 func drainProgressed(before, after *admin.Leaving) bool {
 	return before.Copies != after.Copies || before.Leads != after.Leads || before.Held != after.Held ||
-		before.Moving != after.Moving
+		before.Moving != after.Moving || before.Votes != after.Votes
 }
 
 // say prints what is left, where that has changed.
@@ -298,7 +306,7 @@ func (l *leave) remove() error {
 			return nil
 		}
 	}
-	if err := l.drain(); err != nil && !l.force {
+	if err := l.drain(); err != nil && (!l.force || errors.As(err, new(drainInterruptedError))) {
 		return err
 	}
 	var left admin.Leaving

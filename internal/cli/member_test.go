@@ -1,10 +1,16 @@
 package cli
 
 import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"trine/internal/admin"
+	"trine/tests/support/testtier"
 )
 
 func TestGrowingDataIsNotDrainProgress(t *testing.T) {
@@ -32,5 +38,48 @@ func TestBlockedDrainSuggestsTheRemedyForEitherWording(t *testing.T) {
 			strings.Contains(text, free) != (hint == free) {
 			t.Errorf("want hint %q, got:\n%s", hint, text)
 		}
+	}
+}
+
+// forceRemoval runs trine node remove 3 --force against a server whose drain never gets past left. The server calls
+// polled when the command asks for its progress.
+func forceRemoval(left admin.Leaving, polled func()) (removed bool, err error) {
+	var requested atomic.Bool
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var response any = left
+		switch strings.TrimPrefix(r.URL.Path, "/api/trine/v1/") {
+		case "nodes":
+			response = []any{}
+		case "nodes/leaving":
+			polled()
+		case "nodes/remove":
+			requested.Store(true)
+		}
+		json.NewEncoder(w).Encode(response)
+	}))
+	defer server.Close()
+	cmd := nodeRemoveCommand()
+	cmd.SilenceErrors, cmd.SilenceUsage = true, true
+	cmd.SetArgs([]string{"3", "--force", "--http", server.URL})
+	err = cmd.Execute()
+	return requested.Load(), err
+}
+
+func TestInterruptedForcedRemovalKeepsTheNode(t *testing.T) {
+	var interrupted atomic.Bool
+	removed, err := forceRemoval(admin.Leaving{Node: 3, State: "draining", Copies: 1, Moving: 1}, func() {
+		if !interrupted.Swap(true) {
+			syscall.Kill(syscall.Getpid(), syscall.SIGINT)
+		}
+	})
+	if removed || err == nil || !strings.Contains(err.Error(), "trine node undrain 3") {
+		t.Errorf("removed = %v, error = %v; want no removal, and the command that cancels the drain", removed, err)
+	}
+}
+
+func TestForcedRemovalDoesNotWaitForTheVotesOfAFailedNode(t *testing.T) {
+	testtier.Slow(t)
+	if removed, err := forceRemoval(admin.Leaving{Node: 3, State: "dead", Votes: 1}, func() {}); !removed || err != nil {
+		t.Errorf("removed = %v, error = %v; want a removal", removed, err)
 	}
 }
