@@ -138,6 +138,44 @@ func TestLastLogWriteIsTornUnlessItIsKnownToBeFlushed(t *testing.T) {
 	}
 }
 
+// Bytes after a corrupt write may look like a write header, for example if a message contains a copy of a log file.
+// If recovery trusted them, it would report a torn write as lost data.
+func TestOnlyALaterWriteOfTheSameFileConfirmsAFlush(t *testing.T) {
+	f, _, third, end := threeLogWrites(t)
+	gen, seq := f.j.wal.gen, f.j.wal.seq
+	f.stop(killed)
+	f.corrupt(firstLog, third+200)
+	corrupted := f.mem
+	for name, c := range map[string]struct {
+		gen, seq, flushed uint64
+		pos               int64
+		confirms          bool
+	}{
+		"next write":       {gen, seq + 1, seq, end, true},
+		"same flush":       {gen, seq + 1, seq - 1, end, false},
+		"other generation": {gen + 1, seq + 1, seq, end, false},
+		"other position":   {gen, seq + 1, seq, end + 8, false},
+		"same sequence":    {gen, seq, seq, end, false},
+		"earlier sequence": {gen, seq - 1, seq, end, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			f.mem = corrupted.Clone()
+			var w Write
+			w.Reset()
+			f.overwrite(firstLog, end, w.Seal(c.gen, c.seq, c.flushed, c.pos))
+			f.start()
+			var damage map[core.StreamID]string
+			note := fmt.Sprintf("read %q: the last write, at byte offset %d, is incomplete and was never confirmed as flushed", firstLog, third)
+			if c.confirms {
+				damage = blamed(damageText(firstLog, third+WriteHeadBytes, "batch checksum mismatch"), 1)
+				note = damageText(firstLog, third, "write checksum mismatch")
+			}
+			f.expectRecovered([]core.Index{2, 2, 1}, damage, note)
+		})
+	}
+}
+
 // unflushedWrite passes an entry to the log without flushing it.
 func (f *fixture) unflushedWrite(id core.StreamID, i core.Index) *logWrite {
 	w := &logWrite{}
