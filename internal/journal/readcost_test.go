@@ -2,6 +2,7 @@ package journal
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
 	"syscall"
 	"testing"
@@ -102,6 +103,38 @@ func TestBorrowedMemoryHasTheSmallestSufficientSize(t *testing.T) {
 		r, p := reader{bytesMax: c[1] + 500, bytes: 500}, partOf(inLog, 1, 101, core.Index(100+c[0]))
 		r.expect(nil, &p)
 		expect(t, fmt.Sprint("room for entries in ", c), cap(r.es), cap(slices.Grow([]core.Entry(nil), c[2])))
+	}
+}
+
+// Every search in a large segment updates its index, so the cost must not depend on what is already indexed.
+func TestIndexAllocatesOnlyForTheBytesThatItReads(t *testing.T) {
+	const slack = 128 << 10 // for the marks, and for other goroutines
+	f := segmentOf(t, 2*readBytesMax)
+	h, _, err := f.j.use(inSegment, 1)
+	f.ok(err)
+	for _, c := range []struct {
+		name             string
+		appended, buffer int
+	}{
+		{"new index", 0, readBytesMax},
+		{"complete index", 0, 0},
+		{"small append", 200, 200},
+		{"large append", readBytesMax / 4, readBytesMax / 4},
+	} {
+		if c.appended > 0 {
+			f.append(1, unsynced, c.appended)
+		}
+		expect(t, "parts", len(f.j.streams[1].parts), 1)
+		p := &f.j.streams[1].parts[0]
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		_, err := f.j.index(h, p, 1)
+		runtime.ReadMemStats(&after)
+		f.ok(err)
+		expect(t, c.name+": end of the index", h.indexed, p.end)
+		if got := after.TotalAlloc - before.TotalAlloc; got > uint64(c.buffer+slack) {
+			t.Errorf("%s: allocated %d bytes, want about %d", c.name, got, c.buffer)
+		}
 	}
 }
 

@@ -400,6 +400,10 @@ func TestLargeBuffersAreKeptOnlyWhileTheyAreUsed(t *testing.T) {
 		w.Room(c[1])
 		expect(t, fmt.Sprint("room for ", c), fmt.Sprint(cap(w.buf), &w.buf[0] == &memory[0]), fmt.Sprint(c[2], c[0] == c[2]))
 	}
+	for size, room := range map[int]int{0: 0, largeData - 1: 0, largeData: 0, largeData + 1: largeRoom} {
+		b := AppendFrame(make([]byte, 0, HeadBytes+size), Head{}, memory[:size])
+		expect(t, fmt.Sprint("room after a frame with ", size, " bytes of data"), cap(b)-len(b), room)
+	}
 	expect(t, "capacity for a large frame", cap(AppendFrame(nil, Head{}, memory[:largeData+1])), HeadBytes+largeData+1+largeRoom)
 
 	f := newFixture(t, largeFiles)
