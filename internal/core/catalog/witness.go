@@ -32,6 +32,9 @@ func (c *Catalog) asWitness(p core.Peer, witness bool) Result {
 	return res
 }
 
+// replacedDisksCountFrom is the cluster version from which replicas on any earlier disk keep a node from becoming a witness.
+const replacedDisksCountFrom = 14
+
 // mayWitness refuses a disk that others count on for messages, or a node that left some elsewhere.
 func (c *Catalog) mayWitness(p core.Peer) Result {
 	n := c.nodes[p.Node]
@@ -42,9 +45,15 @@ func (c *Catalog) mayWitness(p core.Peer) Result {
 		return refused(core.Denied, "", "the data directory of node %d has already been used in this cluster; "+
 			"a witness requires an empty data directory", p.Node)
 	}
-	left := c.on[n.Disk].size()
-	if c.streams[core.CatalogStream].member(n.Disk) >= 0 {
-		left--
+	left := 0
+	for d, owner := range c.disks {
+		// A last in-sync replica stays on a replaced disk, and would later move to the node's current one.
+		if d == n.Disk || owner == p.Node && c.version >= replacedDisksCountFrom {
+			left += c.on[d].size()
+			if c.streams[core.CatalogStream].member(d) >= 0 {
+				left--
+			}
+		}
 	}
 	if left > 0 && !n.alive {
 		return refused(core.Denied, "", "node %d still has %d replicas assigned to its previous data directory; "+
