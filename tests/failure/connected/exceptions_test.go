@@ -40,7 +40,7 @@ var exceptions = matrix.Exceptions{
 		Page:    "COMPATIBILITY.md", Line: "A client that reconnects and subscribes to one of its queues before that receives `basic.cancel`."},
 	{Rows: "backup/*", Columns: "broken-link*",
 		Reason: "every running node must agree to keep acknowledged messages until the backup has read them",
-		Page:   "operate/BACKUP.md", Line: "If the link between two nodes is broken, a backup through either of them fails"},
+		Page:   "operate/BACKUP.md", Line: "If two nodes cannot reach each other, a backup through either of them fails"},
 	{Rows: strings.Join(matrix.Describe(operationRows, func(r row) string { return r.name + "/client" }), " "), Columns: "previous-release",
 		Instead: matrix.Results{"contradicting nodes": "|healthy|third|healthy, third|disturbed, healthy, third"},
 		Reason:  "a node of release 0.7.0 confirms a change before the other nodes have applied it",
