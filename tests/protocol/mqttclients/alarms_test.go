@@ -150,6 +150,9 @@ func TestPublishersWaitWhileMemoryIsLow(t *testing.T) {
 		}()
 	}
 	b.awaitAlarm(t, "memory")
+	first := take(t, tokens)
+	equal(t, "acknowledged while the disk hangs", first.WaitTimeout(300*time.Millisecond), false)
+	tokens <- first
 	disk.Hang(false)
 	for range cap(tokens) {
 		publishers[0].await(take(t, tokens))

@@ -104,9 +104,7 @@ func Start(log string, args ...string) (*Process, error) {
 // StartOther runs a program that is not trine.
 func StartOther(log, program string, args ...string) (*Process, error) {
 	p := &launch.Process{Name: filepath.Base(program), Program: program, Args: args, Log: log, Env: []string{launch.CrashOnPanic}}
-	if d := watched.Load(); d != nil {
-		p.BeforeStart = d.watch
-	}
+	watchDisk(p)
 	return &Process{p}, p.Start()
 }
 

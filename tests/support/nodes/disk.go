@@ -3,6 +3,8 @@ package nodes
 import (
 	"sync"
 	"sync/atomic"
+
+	"trine/internal/launch"
 )
 
 // Disk is the disk of programs, as they see it: their flushes can be made to hang.
@@ -19,6 +21,13 @@ func Watched() (d *Disk, back func()) {
 	d = &Disk{}
 	watched.Store(d)
 	return d, func() { d.Hang(false); watched.Store(nil) }
+}
+
+// watchDisk gives a process the disk of [Watched], if there is one.
+func watchDisk(p *launch.Process) {
+	if d := watched.Load(); d != nil {
+		p.BeforeStart = d.watch
+	}
 }
 
 // Hang has flushes hang from now on, or end all that hang.

@@ -26,7 +26,9 @@ func NewServers(t *testing.T, hosts []string, configure func(*launch.Node) (flag
 		peers := launch.Peers(i+1, len(hosts), func(n int) string { return launch.Address(hosts[n-1], "listen") })
 		node := launch.Node{ID: i + 1, Host: host, Data: s.Node(i + 1), Peers: peers}
 		flags := slices.Concat(tierAllFlags, configure(&node))
-		s.Nodes = append(s.Nodes, node.Process(program, flags...))
+		p := node.Process(program, flags...)
+		watchDisk(p)
+		s.Nodes = append(s.Nodes, p)
 	}
 	t.Cleanup(func() {
 		if s.Nodes.Kill(); !t.Failed() {
