@@ -28,6 +28,9 @@ const (
 	drainStill = 6 * time.Second
 )
 
+// forcedDrainWait is how long a forced removal waits without progress for a node that is down or has no replicas.
+var forcedDrainWait = time.Minute
+
 func nodeListCommand() *cobra.Command {
 	var c client
 	var asJSON bool
@@ -190,14 +193,18 @@ func (l *leave) drain() error {
 			return nil
 		case left.Copies > 0 && left.Held == left.Copies && time.Since(moved) > drainStill:
 			return l.stuck(&left)
-		case l.force && left.Copies == 0 && left.State == "dead" && time.Since(moved) > drainStill:
-			return nil // a group that has lost its majority can never remove the vote
+		case l.force && (left.Copies == 0 || left.State == "dead") && time.Since(moved) > forcedDrainWait:
+			return nil // no data can be moved off the node, and a group that has lost its majority never finishes
 		}
 		if ctxtime.Sleep(ctx, drainLook) != nil {
 			return drainInterruptedError{l.node}
 		}
 		next := admin.Leaving{}
-		if err := l.Call("GET", "nodes/leaving", url.Values{"node": {fmt.Sprint(l.node)}}, nil, &next); err != nil {
+		err := l.Call("GET", "nodes/leaving", url.Values{"node": {fmt.Sprint(l.node)}}, nil, &next)
+		if ctx.Err() != nil {
+			return drainInterruptedError{l.node}
+		}
+		if err != nil {
 			if time.Since(answered) > time.Minute || remote.PasswordRefused(err) {
 				return err
 			}

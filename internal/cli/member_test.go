@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"trine/internal/admin"
-	"trine/tests/support/testtier"
 )
 
 func TestGrowingDataIsNotDrainProgress(t *testing.T) {
@@ -66,6 +66,8 @@ func forceRemoval(left admin.Leaving, polled func()) (removed bool, err error) {
 }
 
 func TestInterruptedForcedRemovalKeepsTheNode(t *testing.T) {
+	defer func(d time.Duration) { forcedDrainWait = d }(forcedDrainWait)
+	forcedDrainWait = 0 // it must not apply to a running node that has replicas
 	var interrupted atomic.Bool
 	removed, err := forceRemoval(admin.Leaving{Node: 3, State: "draining", Copies: 1, Moving: 1}, func() {
 		if !interrupted.Swap(true) {
@@ -77,9 +79,12 @@ func TestInterruptedForcedRemovalKeepsTheNode(t *testing.T) {
 	}
 }
 
-func TestForcedRemovalDoesNotWaitForTheVotesOfAFailedNode(t *testing.T) {
-	testtier.Slow(t)
-	if removed, err := forceRemoval(admin.Leaving{Node: 3, State: "dead", Votes: 1}, func() {}); !removed || err != nil {
-		t.Errorf("removed = %v, error = %v; want a removal", removed, err)
+func TestForcedRemovalStopsWaitingIfNoDataCanBeMoved(t *testing.T) {
+	defer func(d time.Duration) { forcedDrainWait = d }(forcedDrainWait)
+	forcedDrainWait = 0
+	for _, left := range []admin.Leaving{{Node: 3, State: "dead", Copies: 1, Moving: 1}, {Node: 3, State: "draining", Votes: 1}} {
+		if removed, err := forceRemoval(left, func() {}); !removed || err != nil {
+			t.Errorf("%+v: removed = %v, error = %v; want a removal", left, removed, err)
+		}
 	}
 }
