@@ -47,7 +47,7 @@ func (c *Catalog) mayWitness(p core.Peer) Result {
 	}
 	left := 0
 	for d, owner := range c.disks {
-		// A last in-sync replica stays on a replaced disk, and would later move to the node's current one.
+		// A last in-sync replica stays on a replaced disk, and a forced election moves it to the node's current one.
 		if d == n.Disk || owner == p.Node && c.version >= replacedDisksCountFrom {
 			left += c.on[d].size()
 			if c.streams[core.CatalogStream].member(d) >= 0 {
