@@ -149,5 +149,6 @@ func TestRandomRoutingDependsOnTheConfiguredSource(t *testing.T) {
 			func(_ *fixture, o *Options) { o.Rand = rand.NewChaCha8([32]byte{seed}) })
 		return n
 	}
-	equal(t, "same number with the same seed, and with another", []bool{first(1) == first(1), first(1) == first(2)}, "[true false]")
+	n := first(1)
+	equal(t, "same number with the same seed, and with another", []bool{first(1) == n, first(2) == n}, "[true false]")
 }

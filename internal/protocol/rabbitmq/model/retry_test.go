@@ -20,7 +20,8 @@ func TestRetriedMessageIsStoredOnceBeforeItIsConfirmed(t *testing.T) {
 			c.p.RetryUnavailable()
 			f.failNext("append", failure(core.Unavailable))
 			c.do("publish " + exchange + " - a")
-			backlog := c.p.confirms.retrier.backlogs[destination(f).Stream.ID].waiting
+			var backlog []waitingRecord
+			c.call(func() { backlog = c.p.confirms.retrier.backlogs[destination(f).Stream.ID].waiting })
 			f.advance(50)
 			c.expect(map[string]string{"amq.fanout": "a accepted", "history": "a unroutable"}[exchange]) // it has no bindings
 			f.equal("messages stored through "+exchange, len(f.records(destination(f))), 1)
