@@ -135,7 +135,10 @@ await run(page, {
 
     await choose('Delete topic…');
     await dialog.getByLabel('to confirm').fill('t_payments');
+    // A busy browser fires the close event late, so the console must leave the topic's page without it.
+    await dialog.evaluate(element => element.addEventListener('close', e => e.stopImmediatePropagation(), { capture: true }));
     await submit('Delete topic');
+    assert.equal(await page.evaluate(() => location.hash), '#/queues?protocol=rocketmq');
     await assert.rejects(config(), /404/);
   },
 

@@ -27,6 +27,7 @@ export function ask(question) {
   return new Promise(resolve => {
     let result;
     const draw = () => render(form(question, now, { draw, submit, close: () => dialog.close() }), dialog);
+    const finish = () => { dialog.remove(); back?.focus?.(); resolve(result); };
     async function submit(event) {
       event.preventDefault();
       if (now.busy) return;
@@ -34,14 +35,17 @@ export function ask(question) {
       draw();
       try {
         result = await question.run?.(now.values) ?? true;
+        // The close event fires later, and a caller that navigated only then could undo the user's own navigation.
+        dialog.removeEventListener('close', finish);
         dialog.close();
+        finish();
       } catch (e) {
         Object.assign(now, { busy: false, error: e.message });
         draw();
         dialog.querySelector('[role=alert]').scrollIntoView({ block: 'nearest' });
       }
     }
-    dialog.addEventListener('close', () => { dialog.remove(); back?.focus?.(); resolve(result); });
+    dialog.addEventListener('close', finish);
     dialog.addEventListener('click', e => { if (e.target === dialog) dialog.close(); });
     dialog.className = question.wide ? 'broad' : question.columns ? 'columns' : '';
     dialog.setAttribute('aria-labelledby', 'question');
