@@ -163,13 +163,20 @@ func loadAverage() float64 {
 // processors is how many there are.
 var processors = float64(runtime.NumCPU())
 
-// bytesWritten returns how many bytes a process has caused to be written to disk, in whole pages.
-func bytesWritten(pid int) (float64, error) {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
-	if err != nil {
-		return 0, err
+// deviceBytesWritten flushes the page cache, and returns how many bytes have been written to the block device of a
+// directory. A process's own counter is not usable, because it counts a whole folio for each modified page.
+func deviceBytesWritten(dir string) (float64, error) {
+	var file unix.Stat_t
+	if err := unix.Stat(dir, &file); err != nil {
+		return 0, &os.PathError{Op: "stat", Path: dir, Err: err}
 	}
-	_, rest, _ := strings.Cut(string(b), "\nwrite_bytes: ")
-	value, _, _ := strings.Cut(rest, "\n")
-	return strconv.ParseFloat(value, 64)
+	unix.Sync()
+	device := uint64(file.Dev)
+	stat, err := os.ReadFile(fmt.Sprintf("/sys/dev/block/%d:%d/stat", unix.Major(device), unix.Minor(device)))
+	if err != nil {
+		return 0, fmt.Errorf("%s is not on a block device: %w", dir, err)
+	}
+	var other, sectors float64
+	_, err = fmt.Sscan(string(stat), &other, &other, &other, &other, &other, &other, &sectors)
+	return sectors * 512, err
 }

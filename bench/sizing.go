@@ -114,6 +114,12 @@ func (w byteWorkload) measure(ctx context.Context, o *options, span time.Duratio
 	if err := pause(ctx, o.warm); err != nil {
 		return err
 	}
+	// Flushing takes time, so the bytes that are written have their own count of messages.
+	written, err := deviceBytesWritten(c.dir)
+	if err != nil {
+		return err
+	}
+	flushed := l.done.Load()
 	stored, messages, began := onDisk(c.dir), l.done.Load(), time.Now()
 	used, err := measureUsage(ctx, c.pids(), span)
 	messages, took := l.done.Load()-messages, time.Since(began)
@@ -130,10 +136,14 @@ func (w byteWorkload) measure(ctx context.Context, o *options, span time.Duratio
 	if w.replicas > 0 {
 		perReplica = formatBytes((onDisk(c.dir) - stored) * (1 << 20) / float64(messages) / w.replicas)
 	}
+	total, err := deviceBytesWritten(c.dir)
+	if err != nil {
+		return err
+	}
+	toDisk := formatBytes((total - written) / float64(l.done.Load()-flushed))
 	printMarkdownRow(os.Stdout, w.what, perMessage(func(u nodeUsage) float64 { return u.clients.received }),
 		perMessage(func(u nodeUsage) float64 { return u.clients.sent }),
-		perMessage(func(u nodeUsage) float64 { return u.peers.sent }),
-		perMessage(func(u nodeUsage) float64 { return u.written }), perReplica)
+		perMessage(func(u nodeUsage) float64 { return u.peers.sent }), toDisk, perReplica)
 	return nil
 }
 
@@ -147,8 +157,7 @@ func formatBytes(n float64) string {
 // nodeUsage is what a node uses per second, apart from the number of connections.
 type nodeUsage struct {
 	nodeTraffic
-	cpu     float64 // cores
-	written float64 // bytes for the disk
+	cpu float64 // cores
 }
 
 type clusterUsage []nodeUsage
@@ -186,7 +195,7 @@ func measureUsage(ctx context.Context, pids []int, span time.Duration) (clusterU
 	for i, now := range used {
 		then := before[i]
 		used[i] = nodeUsage{nodeTraffic{rate(now.peers, then.peers), rate(now.clients, then.clients)},
-			(now.cpu - then.cpu) / seconds, (now.written - then.written) / seconds}
+			(now.cpu - then.cpu) / seconds}
 	}
 	return used, err
 }
@@ -198,11 +207,7 @@ func readCounters(ctx context.Context, pids []int) (totals clusterUsage, err err
 		return nil, err
 	}
 	for _, pid := range pids {
-		written, err := bytesWritten(pid)
-		if err != nil {
-			return nil, err
-		}
-		totals = append(totals, nodeUsage{sockets[pid], cpu([]int{pid}).Seconds(), written})
+		totals = append(totals, nodeUsage{sockets[pid], cpu([]int{pid}).Seconds()})
 	}
 	return totals, nil
 }
