@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { api, checkPage, checkView, go, login, open, run, until } from './browser.mjs';
 
-const { page, dialog, heading } = await open();
+const { page, dialog, dialogRemoved, heading } = await open();
 const main = page.locator('main');
 const field = name => dialog.locator(`[name="${name}"]`);
 const press = (name, scope = main) => scope.getByRole('button', { name, exact: true }).press('Enter');
@@ -60,12 +60,35 @@ await run(page, {
     await press(`Details ${markup}`);
     await checkView(page, 'shovel details');
     await page.keyboard.press('Escape');
+    await dialogRemoved();
   },
 
   async 'a shovel is restarted'() {
     await press('Restart orders-to-archive');
     await page.getByRole('status').getByText('Restarted shovel').waitFor();
     await until('its counter is reset', async () => (await status('orders-to-archive')).forwarded === 0);
+  },
+
+  async 'the next page keeps refreshing after a slow action of the previous one'() {
+    const held = new Promise(resolve => { page.route('**/restart', resolve, { times: 1 }); });
+    await go(page, '#/shovels');
+    await press('Restart orders-to-archive');
+    const restart = await held;
+    await go(page, '#/vhosts');
+    await Promise.all([page.waitForResponse('**/restart'), restart.continue()]);
+    await page.waitForRequest(/api\/vhosts/);
+    await go(page, '#/shovels');
+  },
+
+  async 'a filter does not undo a navigation'() {
+    await main.getByRole('searchbox').evaluate(input => {
+      input.value = 'orders';
+      input.dispatchEvent(new Event('input'));
+      location.hash = '#/vhosts';
+      return new Promise(resolve => { setTimeout(resolve, 500); }); // fires after the filter's own timer
+    });
+    assert.equal(await page.evaluate(() => location.hash), '#/vhosts');
+    await go(page, '#/shovels');
   },
 
   async 'a stopped shovel is started after a confirmation'() {

@@ -64,7 +64,7 @@ async function show() {
   const page = app.page = { route, address: location.hash, state: same ? before.state : {}, data: same ? before.data : undefined,
     at: same ? before.at : undefined, module: same ? before.module : undefined, gone: new AbortController(), draw, may,
     get me() { return app.me; },
-    refresh: () => load(page), ask: (query, quietly) => change(route, query, quietly), act: (fn, said) => act(page, fn, said) };
+    refresh: () => load(page), ask: (query, quietly) => change(page, query, quietly), act: (fn, said) => act(page, fn, said) };
   const name = places[route.page]?.[route.args.length ? 1 : 0];
   try {
     if (!name) throw new api.Refusal(404, 'Page not found.');
@@ -95,7 +95,8 @@ function reveal() {
   }
 }
 
-function change(route, query, quietly) {
+function change({ route, state }, query, quietly) {
+  if (state !== app.page.state) return; // a filter's timer can fire after the user has left its page
   const address = to(route.page, ...route.args) + ask({ ...route.query, ...query });
   history[quietly ? 'replaceState' : 'pushState'](null, '', address);
   show();
@@ -104,6 +105,7 @@ function change(route, query, quietly) {
 /** Loads a page's data, one request after the other. */
 async function load(page) {
   if (!page.module) return; // the previous page's timer can fire while this one is being imported
+  if (page !== app.page) return; // an action can finish after the user has left its page
   if (page.loading) { page.again = true; return; }
   clearTimeout(timer);
   page.loading = true;
