@@ -43,6 +43,8 @@ export async function open() {
     browser,
     page,
     dialog: page.getByRole('dialog'),
+    // A dismissed dialog is hidden at once, but it restores the focus only when it is removed, a frame later.
+    dialogRemoved: () => page.locator('dialog').first().waitFor({ state: 'detached' }),
     heading: name => page.getByRole('heading', { level: 1, name, exact: true }),
     usable: async () => fail(await faults(page)),
   };

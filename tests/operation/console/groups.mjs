@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { api, checkPage, checkView, go, login, open, run, until } from './browser.mjs';
 
-const { page, dialog, heading } = await open();
+const { page, dialog, dialogRemoved, heading } = await open();
 const main = page.locator('main');
 const button = name => main.getByRole('button', { name, exact: true });
 const input = label => dialog.getByLabel(label);
@@ -99,6 +99,7 @@ await run(page, {
     await button(`Details of ${transaction}`).press('Enter');
     await checkView(page, 'transaction details');
     await page.keyboard.press('Escape');
+    await dialogRemoved();
     await button(`Abort ${transaction}`).press('Enter');
     await checkView(page, 'abort transaction');
     await submit('Abort transaction');

@@ -38,7 +38,7 @@ const stories = {
     await until('10,000 queues', async () => (await api('GET', 'trine/v1/objects?vhost=many&page_size=1')).filtered_count === 10_000);
     await page.keyboard.press('/');
     await page.keyboard.type('042.orders-17');
-    await page.getByRole('option', { name: 'region-042.orders-17' }).waitFor();
+    await page.getByRole('option', { name: 'region-042.orders-17', selected: true }).waitFor();
     await usable();
     await page.keyboard.press('Enter');
     await heading('region-042.orders-17').waitFor();
@@ -286,7 +286,7 @@ const stories = {
       await zone.getByText('unknown for 4').first().waitFor();
       if (await zone.getByText('none').count()) throw new Error('an unknown risk is shown as none');
     } finally {
-      for (const path of Object.keys(changes)) await page.unroute(path);
+      await page.unrouteAll({ behavior: 'ignoreErrors' }); // a refresh may still be in a handler
     }
   },
 
