@@ -99,7 +99,7 @@ func slowestRow(rows []ceilingRow) ceilingRow {
 	return slices.MaxFunc(rows, func(a, b ceilingRow) int { return cmp.Compare(a.perMessage, b.perMessage) })
 }
 
-// summary returns the workload's row in the table of docs/reference/BENCHMARKS.md.
+// summary returns the workload's row in the final table.
 func (r *ceilingResult) summary(workload string) []string {
 	sections, micros := r.rows(sectionSamples), 0.0
 	for _, n := range r.nodes {
