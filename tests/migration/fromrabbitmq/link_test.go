@@ -362,7 +362,9 @@ func testCutover(t *testing.T, from, to site) {
 	check(t, err)
 	check(t, contains(result.Obstacles, "the source has 1 publisher", `queue "orders" has 1 consumer`))
 	to.await("Phase:following")
-	check(t, contains(to.api("DELETE", "trine/v1/links/VHOST", nil, nil), "the source still has 250", "in 2 queues"))
+	eventually(t, func() error { // only RabbitMQ's statistics count unacknowledged messages, and they lag
+		return contains(to.api("DELETE", "trine/v1/links/VHOST", nil, nil), "the source still has 250", "in 2 queues")
+	})
 	disconnectPublisher()
 	disconnectConsumer()
 	to.awaitNoObstacles()
