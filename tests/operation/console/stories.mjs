@@ -44,6 +44,16 @@ const stories = {
     await heading('region-042.orders-17').waitFor();
   },
 
+  async 'Enter in the search waits for the results'() {
+    const held = new Promise(resolve => { page.route(/v1\/objects\?name=letters&/, resolve, { times: 1 }); });
+    await page.keyboard.press('/');
+    await page.keyboard.type('letters');
+    const request = await held;
+    await page.keyboard.press('Enter');
+    await request.continue();
+    await heading('letters').waitFor();
+  },
+
   async 'a queue that does not drain says why'() {
     await go(page, '#/queues?name=consumers:1');
     await page.getByRole('link', { name: 'grows', exact: true }).waitFor();

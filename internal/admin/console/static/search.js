@@ -68,8 +68,12 @@ export function search(may) {
   const dialog = document.body.appendChild(document.createElement('dialog'));
   const now = { text: '', found: pages(may).map(asPage), at: 0, wrong: '' };
   let late, asked;
+  let outdated = false; // the results are those of an earlier text
+  let enterPending = false; // Enter was pressed while they were outdated
   const type = e => {
     now.text = e.target.value.trim();
+    outdated = true;
+    enterPending = false;
     clearTimeout(late);
     asked?.abort();
     late = setTimeout(async () => {
@@ -79,9 +83,12 @@ export function search(may) {
         const found = now.text ? await find(now.text, signal, may) : pages(may).map(asPage);
         if (!signal.aborted) Object.assign(now, { found, at: 0, wrong: '' });
       } catch (error) {
-        if (!signal.aborted) now.wrong = error.message;
+        if (!signal.aborted) Object.assign(now, { found: [], at: 0, wrong: error.message });
       }
-      if (!signal.aborted) draw();
+      if (signal.aborted) return;
+      outdated = false;
+      draw();
+      if (enterPending && dialog.open && now.found.length) open(now.found[0][2]);
     }, 120);
   };
   const key = e => {
@@ -91,6 +98,8 @@ export function search(may) {
       now.at = Math.max(0, Math.min(now.found.length - 1, now.at + step));
       draw();
       dialog.querySelector('[aria-selected=true]')?.scrollIntoView({ block: 'nearest' });
+    } else if (e.key === 'Enter' && outdated) {
+      enterPending = true;
     } else if (e.key === 'Enter' && now.found[now.at]) {
       e.preventDefault();
       open(now.found[now.at][2]);
