@@ -16,6 +16,18 @@ func TestRunsAreSpacedWhileGroupsWaitForTheLimit(t *testing.T) {
 	}
 }
 
+func TestGroupsThatAreNotDueDoNotCountTowardTheLimit(t *testing.T) {
+	var s Scheduler[int]
+	for group := range campaignsMax {
+		s.Add(group, core.Minute, false)
+	}
+	s.Add(campaignsMax, 0, false)
+	h := &host{voters: []Voter{self, peer, peer}}
+	if s.Run(0, h); len(h.started) != 1 {
+		t.Errorf("%d campaigns started, want 1", len(h.started))
+	}
+}
+
 func TestLaterRankWaitsLongerForManyGroups(t *testing.T) {
 	const groups = 1000
 	var s Scheduler[int]

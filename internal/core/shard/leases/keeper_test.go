@@ -191,6 +191,23 @@ func TestNodeStopsWaitingForTheMetadataAfterSomeHeartbeats(t *testing.T) {
 	}
 }
 
+func TestShortIsolationDoesNotExtendTheWaitForALease(t *testing.T) {
+	for isolatedBeats, want := range map[int]int{5: 30, 6: 36} {
+		n := shardtest.NewNode(t, 3)
+		n.LoseLease()
+		lastWaiting := 0
+		for beat := 1; beat <= 40; beat++ {
+			n.Peers.Own().Isolated = beat <= isolatedBeats
+			n.Lease.Tick()
+			n.Lease.Flush()
+			if n.Take().View.Freshness.Waits {
+				lastWaiting = beat
+			}
+		}
+		equal(t, "heartbeat at which the node gives up", lastWaiting+1, want)
+	}
+}
+
 func TestOnlyPeersThatLagAreQueried(t *testing.T) {
 	n := shardtest.NewNode(t, 3)
 	n.Lease.Observe(n.Peers.Get(2), &core.Beat{Applied: n.Meta.Catalog.Applied()})
