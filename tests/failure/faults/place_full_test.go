@@ -61,8 +61,8 @@ func TestThreeNodesShareOneAddress(t *testing.T) {
 	c := devWithDefaultTimeout(t, 3) // setting the timeout requires an address for each node
 	for n, port := range []int{9092, 9192, 9292} {
 		address := fmt.Sprintf("127.0.0.1:%d", port)
-		if !strings.Contains(c.Output(), address) {
-			t.Errorf("trine dev does not say that node %d is at %s:\n%s", n+1, address, c.Output())
+		if err := c.Await(address); err != nil {
+			t.Errorf("node %d: %v", n+1, err)
 		}
 		if got := toldOf(t, address); len(got) != 3 || !strings.Contains(fmt.Sprint(got), address) {
 			t.Errorf("called at %s, it sends clients to %s", address, got)
