@@ -54,6 +54,18 @@ const stories = {
     await heading('letters').waitFor();
   },
 
+  async 'a failed search removes the earlier results'() {
+    await page.route(/v1\/objects\?name=grows&/, route => route.fulfill({ status: 500, json: { reason: 'search failed' } }), { times: 1 });
+    await page.keyboard.press('/');
+    await dialog.getByRole('option', { name: 'Overview' }).waitFor();
+    await page.keyboard.type('grows');
+    await page.keyboard.press('Enter');
+    await dialog.getByRole('status').getByText(/search failed/i).waitFor();
+    if (await dialog.getByRole('option').count() > 0) throw new Error('the earlier results are still listed');
+    await page.keyboard.press('Escape');
+    await dialog.waitFor({ state: 'hidden' });
+  },
+
   async 'a queue that does not drain says why'() {
     await go(page, '#/queues?name=consumers:1');
     await page.getByRole('link', { name: 'grows', exact: true }).waitFor();
