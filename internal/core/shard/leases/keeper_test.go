@@ -191,6 +191,7 @@ func TestNodeStopsWaitingForTheMetadataAfterSomeHeartbeats(t *testing.T) {
 	}
 }
 
+// A node waits 30 heartbeats for a lease. The count starts again only after an isolation of at least 6 heartbeats.
 func TestShortIsolationDoesNotExtendTheWaitForALease(t *testing.T) {
 	for isolatedBeats, want := range map[int]int{5: 30, 6: 36} {
 		n := shardtest.NewNode(t, 3)
