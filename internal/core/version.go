@@ -20,7 +20,8 @@ package core
 //	12 replicated sessions of the front ends
 //	13 what a process's connections own outlives its short silence
 //	14 partial replicas of tiered streams, and canceled moves
-const ClusterVersion = 14
+//	15 eligible leader replicas, recorded losses, and the cluster time
+const ClusterVersion = 15
 
 // SafeMovesVersion is the cluster version from which the metadata records partial replicas, and moves can be canceled.
 const SafeMovesVersion = 14
