@@ -194,6 +194,13 @@ func (f *tracedFile) ReadAt(b []byte, pos int64) (int, error) {
 	return f.base.ReadAt(b, pos)
 }
 
+func (f *tracedFile) ReadDirect(b []byte, pos int64) error {
+	if err := f.enter("verify", pos, len(b)); err != nil {
+		return err
+	}
+	return f.base.ReadDirect(b, pos)
+}
+
 func (f *tracedFile) WriteAt(b []byte, pos int64) (int, error) {
 	if err := f.enter("write", pos, len(b)); err != nil {
 		n, _ := f.base.WriteAt(b[:len(b)/2], pos)

@@ -161,6 +161,9 @@ func (h *untouchedHandle) ReadAt(b []byte, pos int64) (int, error) {
 	return n, nil
 }
 
+// ReadDirect reads from the cache, because nothing is flushed through this handle.
+func (h *untouchedHandle) ReadDirect(b []byte, pos int64) error { return vfs.ReadFull(h, b, pos) }
+
 func (h *untouchedHandle) WriteAt(b []byte, pos int64) (int, error) {
 	f, err := h.written()
 	if err != nil {

@@ -87,7 +87,7 @@ var faultList = []fault{
 	{"failing flush", 4, func(r *runner, n, _ *Node) bool {
 		return r.alone(func() {
 			n.faults.Inject(vfs.Fault{Kind: "failing flush", Op: vfs.OpSync, Name: "/wal/", Times: 1,
-				Err: syscall.EIO, Drop: true})
+				Err: syscall.EIO})
 		})
 	}},
 	{"full disk", 4, func(r *runner, n, _ *Node) bool {

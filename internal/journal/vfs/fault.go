@@ -26,10 +26,11 @@ const (
 	OpRemove
 	OpSyncDir
 	OpTruncate
+	OpReadDirect
 )
 
 var opTexts = [...]string{"any", "read", "write", "sync", "create", "open", "rename", "remove",
-	"syncdir", "truncate"}
+	"syncdir", "truncate", "direct read"}
 
 func (o Op) String() string { return opTexts[o] }
 
@@ -45,8 +46,10 @@ type Fault struct {
 	Err   error  // what the call answers; nil: it goes on
 	Torn  int    // OpWrite: so many bytes are written before Err
 	Flip  int64  // OpRead, from 1: this bit of what was read is turned over
-	Drop  bool   // OpSync: what was written since the last flush is forgotten, as by a kernel
+	Drop  bool   // OpSync: a MemFS keeps the unflushed writes in its cache, but never stores them
 	Delay func() // called before the call goes on: a slow disk
+
+	Stored func() bool // with Drop: selects the sectors that are stored nevertheless; nil: none
 
 	met, fired int
 }
@@ -238,6 +241,13 @@ func (f *faultFile) ReadAt(b []byte, pos int64) (int, error) {
 	return n, err
 }
 
+func (f *faultFile) ReadDirect(b []byte, pos int64) error {
+	if err := f.fs.err(OpReadDirect, f.name); err != nil {
+		return err
+	}
+	return f.File.ReadDirect(b, pos)
+}
+
 func (f *faultFile) WriteAt(b []byte, pos int64) (int, error) {
 	if x := f.fs.meet(OpWrite, f.name); x != nil && x.Err != nil {
 		n, _ := f.File.WriteAt(b[:min(len(b), x.Torn)], pos)
@@ -270,8 +280,8 @@ func (f *faultFile) Sync() error {
 	if x == nil || x.Err == nil {
 		return f.File.Sync()
 	}
-	if m, ok := f.fs.FS.(*MemFS); ok && x.Drop {
-		m.dropUnflushed(f.name)
+	if m, ok := f.File.(*memFile); ok && x.Drop {
+		m.failFlush(x.Stored)
 	}
 	return fmt.Errorf("sync %q: %w", f.name, x.Err)
 }

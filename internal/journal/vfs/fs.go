@@ -37,6 +37,9 @@ type File interface {
 	io.WriterAt
 	io.Closer
 	Sync() error // flushes the content and the size
+	// ReadDirect fills b from the disk, bypassing the page cache. It needs no alignment. It returns
+	// errors.ErrUnsupported if the file system has no direct I/O.
+	ReadDirect(b []byte, pos int64) error
 	Truncate(size int64) error
 	Size() (int64, error)
 	// Check gives an error where the name that it was opened by leads to it no more.

@@ -17,15 +17,16 @@ import (
 // sectorBytes is what a disk writes whole or not at all.
 const sectorBytes = 512
 
-// MemFS is a disk in memory that can lose its power. It knows of every file what
-// was flushed and, in order, what was not; of every directory likewise.
+// MemFS is a disk in memory with a page cache. It tracks what was flushed of each file and directory.
 //
-//	Kill   the process ends: all that was written stays, the boot id too
-//	Crash  the power goes: of what was not flushed, sectors and directory entries
-//	       survive one by one as the seed decides, and the boot id is another
+//	Kill     the process ends; the cache and the boot ID stay
+//	Crash    the power fails; the seed selects the unflushed sectors and directory entries that survive
+//	Remount  like Crash, but the boot ID stays
+//	Evict    the cache drops its clean pages
 //
-// Both give the disk as the next process finds it; the handles of the process
-// before are dead from then on. The same calls give the same bytes.
+// The first three return the disk as the next process finds it, and invalidate all handles. As on Linux, a failed
+// flush (Fault.Drop) leaves its bytes readable until they are evicted, but no later flush stores them.
+// The same calls always produce the same bytes.
 type MemFS struct {
 	mu    sync.Mutex
 	run   *memRun // of the process that has it
@@ -88,6 +89,24 @@ func (m *MemFS) Crash(seed uint64, keptPercent int) *MemFS {
 	m.run.dead = true
 	m.mu.Unlock()
 	return n
+}
+
+// Remount is like Crash, but keeps the boot ID, as when a volume is detached and mounted again.
+func (m *MemFS) Remount(seed uint64, keptPercent int) *MemFS {
+	n := m.Crash(seed, keptPercent)
+	n.boot = m.boot
+	return n
+}
+
+// Evict drops all clean pages from the cache. Bytes whose flush failed revert to the disk's contents, or to zeros.
+func (m *MemFS) Evict() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, d := range m.dirs {
+		for _, n := range d.names {
+			n.evict()
+		}
+	}
 }
 
 // Crashed gives what Crash would give, and leaves the disk and its process alone.
@@ -316,20 +335,6 @@ func (m *MemFS) Clone() *MemFS {
 	return n
 }
 
-// dropUnflushed forgets what was written to a file and not flushed, as a kernel
-// does whose flush failed.
-func (m *MemFS) dropUnflushed(name string) {
-	d, base, err := m.enter("drop", name)
-	defer m.mu.Unlock()
-	if err != nil || d.names[base] == nil {
-		return
-	}
-	n := d.names[base]
-	flushed, _ := n.undo()
-	m.used += int64(len(flushed)) - int64(len(n.data))
-	n.data, n.ops = flushed, nil
-}
-
 type memFile struct {
 	fs   *MemFS
 	run  *memRun
@@ -385,8 +390,29 @@ func (f *memFile) Sync() error {
 	if err != nil {
 		return err
 	}
-	f.node.ops = nil
+	f.node.flush()
 	return nil
+}
+
+// failFlush implements Fault.Drop.
+func (f *memFile) failFlush(stored func() bool) {
+	err := f.enter()
+	defer f.fs.mu.Unlock()
+	if stored == nil {
+		stored = never
+	}
+	if err == nil {
+		f.node.failFlush(stored)
+	}
+}
+
+func (f *memFile) ReadDirect(b []byte, pos int64) error {
+	err := f.enter()
+	defer f.fs.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	return ReadFull(bytes.NewReader(f.node.uncached()), b, pos)
 }
 
 func (f *memFile) Truncate(size int64) error {

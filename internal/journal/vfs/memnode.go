@@ -2,11 +2,14 @@ package vfs
 
 import "slices"
 
-// memNode is a file of a MemFS. It stores the current contents once, and an undo log back to the last flush, so that
-// appends and flushes copy nothing else.
+// memNode is a file of a MemFS. It stores the cached contents once, and an undo log back to the last flush, so that
+// appends and flushes copy nothing else. Only a failed flush makes a second copy necessary.
 type memNode struct {
 	data []byte
 	ops  []memOp
+
+	diverged bool   // a flush has failed, so undoing ops does not yield the contents of the disk
+	stored   []byte // the contents of the disk, if diverged
 }
 
 // memOp is an unflushed write or truncation.
@@ -41,11 +44,60 @@ func (d *memNode) undo() (flushed []byte, written [][]byte) {
 	return flushed, written
 }
 
+func always() bool { return true }
+
+func never() bool { return false }
+
+// flush stores the writes since the last flush, whether that succeeded or failed, and the file's size.
+func (d *memNode) flush() {
+	if d.diverged {
+		d.stored = resized(d.writeBack(always, always), int64(len(d.data)))
+	}
+	d.ops = nil
+}
+
+// failFlush stores only the sectors for which stored returns true, but marks all as clean.
+func (d *memNode) failFlush(stored func() bool) {
+	d.stored = d.writeBack(always, stored)
+	d.diverged, d.ops = true, nil
+}
+
+// evict replaces the clean bytes in the cache with those on the disk. The size and the unflushed writes stay.
+func (d *memNode) evict() {
+	if !d.diverged {
+		return
+	}
+	flushed, written := d.undo()
+	ops := d.ops
+	d.data, d.ops = resized(slices.Clone(d.stored), int64(len(flushed))), nil
+	for i, op := range ops {
+		if op.written == 0 {
+			d.truncate(op.pos)
+		} else {
+			d.write(written[i], op.pos)
+		}
+	}
+}
+
+// uncached returns what a direct read finds. The caller must not modify it.
+func (d *memNode) uncached() []byte {
+	if !d.diverged {
+		return d.data
+	}
+	return d.writeBack(always, always)
+}
+
 // crashed returns the file after a power cut. It calls kept once for each unflushed truncation and sector.
-func (d *memNode) crashed(kept func() bool) *memNode {
+func (d *memNode) crashed(kept func() bool) *memNode { return &memNode{data: d.writeBack(kept, kept)} }
+
+// writeBack returns a copy of the stored contents, with the unflushed truncations and sectors that are selected.
+func (d *memNode) writeBack(truncated, kept func() bool) []byte {
 	b, written := d.undo()
+	if d.diverged {
+		b = slices.Clone(d.stored)
+	}
 	for i, op := range d.ops {
-		if op.written == 0 && kept() {
+		if op.written == 0 && truncated() {
 			b = resized(b, op.pos)
 		}
 		for at := op.pos; at < op.pos+op.written; {
@@ -57,7 +109,7 @@ func (d *memNode) crashed(kept func() bool) *memNode {
 			at = end
 		}
 	}
-	return &memNode{data: b}
+	return b
 }
 
 // resized cuts b to n bytes, or extends it with zeros.

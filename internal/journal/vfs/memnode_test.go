@@ -10,8 +10,10 @@ import (
 func TestPowerCutLeavesTheFlushedOrTheWrittenContents(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var file memNode
-		var flushed, current []byte
-		resize := func(n int) { current = append(bytes.Clone(current), make([]byte, n)...)[:n] }
+		var flushed, current, pending []byte // pending: the disk after the writeback of all dirty bytes
+		var truncations []int                // since the last flush
+		sized := func(b []byte, n int) []byte { return append(bytes.Clone(b), make([]byte, n)...)[:n] }
+		resize := func(n int) { current = sized(current, n) }
 		position := rapid.IntRange(0, 3*sectorBytes)
 		t.Repeat(map[string]func(*rapid.T){
 			"write": func(t *rapid.T) {
@@ -20,14 +22,32 @@ func TestPowerCutLeavesTheFlushedOrTheWrittenContents(t *testing.T) {
 				file.write(b, int64(pos))
 				resize(max(len(current), pos+len(b)))
 				copy(current[pos:], b)
+				pending = sized(pending, max(len(pending), pos+len(b)))
+				copy(pending[pos:], b)
 			},
 			"truncate": func(t *rapid.T) {
 				resize(position.Draw(t, "size"))
 				file.truncate(int64(len(current)))
+				pending, truncations = sized(pending, len(current)), append(truncations, len(current))
 			},
-			"flush": func(*rapid.T) { file.ops, flushed = nil, current },
+			"flush": func(*rapid.T) {
+				file.flush()
+				pending = sized(pending, len(current))
+				flushed, truncations = pending, nil
+			},
+			"failed flush": func(*rapid.T) {
+				file.failFlush(never)
+				for _, size := range truncations {
+					flushed = sized(flushed, size)
+				}
+				pending, truncations = flushed, nil
+			},
+			"evict": func(*rapid.T) {
+				file.evict()
+				current = sized(pending, len(current))
+			},
 			"": func(t *rapid.T) {
-				for kept, want := range map[bool][]byte{false: flushed, true: current} {
+				for kept, want := range map[bool][]byte{false: flushed, true: pending} {
 					if got := file.crashed(func() bool { return kept }).data; !bytes.Equal(got, want) {
 						t.Fatalf("unflushed changes kept: %t; got %x, want %x", kept, got, want)
 					}

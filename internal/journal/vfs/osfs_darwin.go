@@ -31,3 +31,6 @@ func blockSize(st *syscall.Statfs_t) int64 { return int64(st.Bsize) }
 
 // Map implements File.
 func (osFile) Map(int64, int64) (Mapping, error) { return nil, errors.ErrUnsupported }
+
+// ReadDirect implements File. F_NOCACHE is no substitute for direct I/O, because it still uses cached pages.
+func (osFile) ReadDirect([]byte, int64) error { return errors.ErrUnsupported }

@@ -291,3 +291,6 @@ func (h *volatileHandle) Close() error {
 }
 
 func (*volatileHandle) Map(int64, int64) (Mapping, error) { return nil, errors.ErrUnsupported }
+
+// ReadDirect reads what was flushed.
+func (h *volatileHandle) ReadDirect(b []byte, pos int64) error { return h.f.base.ReadDirect(b, pos) }

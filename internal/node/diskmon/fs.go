@@ -108,6 +108,11 @@ func (f *timedFile) ReadAt(b []byte, at int64) (int, error) {
 	return f.file.ReadAt(b, at)
 }
 
+func (f *timedFile) ReadDirect(b []byte, at int64) error {
+	defer f.m.end(f.m.begin(backgroundGrace))
+	return f.file.ReadDirect(b, at)
+}
+
 func (f *timedFile) Truncate(size int64) error {
 	defer f.m.end(f.m.begin(f.grace))
 	return f.file.Truncate(size)
