@@ -128,6 +128,11 @@ type Stream struct {
 	// can change while Revision stays the same.
 	ComparingLogs bool
 
+	// Eligible lists the replicas whose departure left the in-sync set below its minimum. Nothing has been committed
+	// since, so they can become leader without a loss. One that returns with a possibly truncated log moves to
+	// LastKnownEligible. Both lists require EligibleVersion.
+	Eligible, LastKnownEligible []DiskID
+
 	Truncations []Truncation // oldest first; they require TruncationsVersion
 
 	// Partial lists the replicas of a tiered stream that may lack records within the local retention, which another

@@ -13,6 +13,7 @@ type Write struct {
 	Attempt uint64
 
 	Patient    bool        // nobody waits for this write alone: it may be flushed with later ones
+	FlushSoon  bool        // the disk flushes the stream in the background, after which it is not Recovered.Unflushed
 	Reserve    Reserve     // how much of the disk's reserve its batches may use
 	Remove     bool        // the stream is gone: its bytes may be deleted
 	Install    *Checkpoint // everything the copy had above Above is replaced by this checkpoint
@@ -118,6 +119,7 @@ type Recovered struct {
 	Start      Offset
 	Bytes      int64    // on disk
 	Damage     string   // not empty: bytes that were flushed are not there; what stands here is what is left
+	Unflushed  bool     // it may have lost completed writes in an unclean shutdown
 	Headless   bool     // of the checkpoint only Index, Epoch, Gen, Next and Start are left
 	Wanted     *Reclaim // Headless: which records below were still wanted, nil: all
 }
