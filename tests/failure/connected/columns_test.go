@@ -267,8 +267,8 @@ func renumber(r *run) {
 	r.hosts[r.disturbed-1] = address
 }
 
-// previousRelease is the commit of release 0.7.0.
-const previousRelease = "43b2a89c"
+// previousRelease is the commit of release 0.9.0.
+const previousRelease = "b782794f"
 
 func usePreviousRelease(r *run) {
 	r.disturbed = 1

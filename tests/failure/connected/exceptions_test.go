@@ -3,7 +3,6 @@
 package connected
 
 import (
-	"strings"
 	"testing"
 
 	"trine/tests/support/matrix"
@@ -41,10 +40,6 @@ var exceptions = matrix.Exceptions{
 	{Rows: "backup/*", Columns: "broken-link*",
 		Reason: "every running node must agree to keep acknowledged messages until the backup has read them",
 		Page:   "operate/BACKUP.md", Line: "If two nodes cannot reach each other, a backup through either of them fails"},
-	{Rows: strings.Join(matrix.Describe(operationRows, func(r row) string { return r.name + "/client" }), " "), Columns: "previous-release",
-		Instead: matrix.Results{"contradicting nodes": "|healthy|third|healthy, third|disturbed, healthy, third"},
-		Reason:  "a node of release 0.7.0 confirms a change before the other nodes have applied it",
-		Page:    "operate/UPGRADING.md", Line: "apply once all nodes are upgraded"},
 }
 
 // failoverRows are the cells whose clients must leave an isolated node.
