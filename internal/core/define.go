@@ -232,6 +232,10 @@ type NodeInfo struct {
 	Former    []DiskID // of it, that were removed from the cluster and never come back
 	DiskRun   DiskRun  // the last run of its disk; 0: not known
 
+	// ClockOffset is how many milliseconds the node's system clock is ahead of the cluster time. It is 0 if that is
+	// unknown or within ClockTolerance.
+	ClockOffset Stamp
+
 	// Health is the node's latest report, or the zero value if this node has no recent one. The view
 	// is renewed when a verdict changes, and at least once per second while Stats show trouble.
 	Health Health

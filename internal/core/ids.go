@@ -42,12 +42,6 @@ const (
 	Hour             = 60 * Minute
 )
 
-// Now is one reading of both clocks. It is read once a turn and passed down.
-type Now struct {
-	Mono Time
-	Wall Stamp
-}
-
 // Peer is one run of a node on one disk: what a handshake establishes.
 type Peer struct {
 	Node        NodeID

@@ -30,6 +30,8 @@ type Beat struct {
 	WantsProbe bool     // the sender asks for a Probe
 
 	Others []AppliedIndex // of the nodes that the receiver does not hear
+
+	Clock ClockReport // describes Wall
 }
 
 // AppliedIndex is the index up to which a node has applied the cluster metadata.

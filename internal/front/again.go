@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/util/uptime"
 )
 
 const askAgain = 20 * core.Millisecond
@@ -12,9 +13,9 @@ const askAgain = 20 * core.Millisecond
 // leader changes, or its front end is starting. harmless says that it may be asked once more where it may
 // have done already what it was asked for. Questions overtake each other then.
 func AskAgain(l Log, ts *Timers, q core.Question, within time.Duration, harmless bool, done func([]byte, error)) {
-	end := time.Now().Add(within)
+	end := uptime.Now().Add(within)
 	l.Ask(q, func(b []byte, err error) {
-		left := time.Until(end)
+		left := end.Sub(uptime.Now())
 		switch core.KindOf(err) {
 		case core.NotLeader, core.NoLeader, core.Unavailable:
 		case core.Unknown:

@@ -34,7 +34,7 @@ func syncWithin(ctx context.Context, c Cluster, limit time.Duration) error {
 	synced, waiting := make(chan error, 1), false
 	for {
 		alone, since := Alone(c)
-		if alone && time.Since(time.UnixMilli(int64(since))) > aloneFirst {
+		if alone && int64(c.Now().Wall-since) > aloneFirst.Milliseconds() {
 			return errAlone
 		}
 		if !alone && !waiting {
@@ -83,7 +83,7 @@ func IsAlone(err error) bool { return errors.Is(err, errAlone) }
 func WithMajority[T any](ctx context.Context, c Cluster, ask func(context.Context) (T, error)) (T, error) {
 	lost := func() bool {
 		alone, since := Alone(c)
-		return alone && time.Since(time.UnixMilli(int64(since))) > aloneFirst
+		return alone && int64(c.Now().Wall-since) > aloneFirst.Milliseconds()
 	}
 	if lost() {
 		return *new(T), errAlone

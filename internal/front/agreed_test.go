@@ -21,6 +21,8 @@ func (c *slowCluster) Nodes() []core.NodeInfo {
 	return []core.NodeInfo{{Self: true, Doubted: !time.Now().Before(c.aloneAt), Since: core.Stamp(c.aloneAt.UnixMilli())}}
 }
 
+func (c *slowCluster) Now() core.Now { return core.Now{Wall: core.Stamp(time.Now().UnixMilli())} }
+
 func (c *slowCluster) Sync(done func(error)) {
 	var err error
 	if c.failures--; c.failures >= 0 {

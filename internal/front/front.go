@@ -75,6 +75,8 @@ type Cluster interface {
 	// turn's changes together. A deleted document has a nil Value.
 	Watch(prefix string, changed func([]core.Document))
 	Nodes() []core.NodeInfo
+	// Now returns the cluster time. It may be called from any goroutine, and is cheap enough for each message.
+	Now() core.Now
 	// Version gives the cluster's version. What another release has to understand is written only
 	// from the version on that brought it; before, core.NeedsVersion says why not.
 	Version() int

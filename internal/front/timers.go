@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/util/uptime"
 )
 
 // Timers call functions later, on the system's clock, and let their owner wait for the end
@@ -69,11 +70,5 @@ func (t *Timers) Close() {
 	}
 }
 
-// SystemClock returns a clock whose monotonic time begins now.
-func SystemClock() func() core.Now {
-	start := time.Now()
-	return func() core.Now {
-		t := time.Now()
-		return core.Now{Mono: core.Time(t.Sub(start)) + core.Second, Wall: core.Stamp(t.UnixMilli())}
-	}
-}
+// SystemClock returns this machine's clock, with a monotonic time that begins now. Code that has a Core uses Cluster.Now.
+func SystemClock() func() core.Now { return uptime.NewClock().Read }

@@ -31,6 +31,9 @@ func (n *Node) Queue() Queue { return Queue{n} }
 // Cluster gives the seam's view of what the nodes agree on.
 func (n *Node) Cluster() Cluster { return Cluster{n} }
 
+// Now returns the cluster time.
+func (c Cluster) Now() core.Now { return c.n.now() }
+
 // Self is this run of this node.
 func (n *Node) Self() core.Peer { return n.self }
 

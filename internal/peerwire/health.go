@@ -36,6 +36,17 @@ func beatFields(b *core.Beat, c *wire.Coder) {
 		wire.Int(c, 1, &a.Node)
 		wire.Int(c, 2, &a.Index)
 	})
+	clock := &b.Clock
+	c.Flag(30, &clock.Reported)
+	c.Flag(31, &clock.Established)
+	wire.Int(c, 32, &clock.Offset)
+	wire.Int(c, 33, &clock.Floor)
+	wire.Int(c, 34, &clock.Downtime.From)
+	wire.Int(c, 35, &clock.Downtime.To)
+	wire.List(c, 36, &clock.Skipped, func(i *core.Interval, c *wire.Coder) {
+		wire.Int(c, 1, &i.From)
+		wire.Int(c, 2, &i.To)
+	})
 }
 
 func nodeField(n *core.NodeID, c *wire.Coder) { wire.Int(c, 1, n) }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"trine/internal/core"
 	"trine/internal/front"
@@ -149,3 +150,6 @@ func (m *Metadata) SetNodes(nodes ...core.NodeInfo) {
 	defer m.mu.Unlock()
 	m.nodes = nodes
 }
+
+// Now returns the system clock as the cluster time.
+func (m *Metadata) Now() core.Now { return core.Now{Wall: core.Stamp(time.Now().UnixMilli())} }
