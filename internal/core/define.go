@@ -134,6 +134,7 @@ type Stream struct {
 	Eligible, LastKnownEligible []DiskID
 
 	Truncations []Truncation // oldest first; they require TruncationsVersion
+	Losses      LossCounts   // of acknowledged messages; they require LossesVersion
 
 	// Partial lists the replicas of a tiered stream that may lack records within the local retention, which another
 	// replica has. It requires SafeMovesVersion.

@@ -132,7 +132,9 @@ func (c *Catalog) changeKind(st *stream, k *KindChange) {
 	s.Epoch = min(max(s.Epoch, k.Floor), epochMax-1) + 1
 	if slices.ContainsFunc(c.Alones(), func(a Alone) bool { return a.Stream == st.ID && a.Gen == k.Gen }) {
 		c.recordTruncation(st, s.Epoch) // a forced election
+		c.noteLoss(st, firstInSync(k.Members), core.LossForcedElection)
 	}
+	st.loss.asyncLeader = 0
 	s.Leader = 0
 	st.seal, st.seen, st.doubt, st.told = k.Seal, 0, nil, nil
 	c.leads(st, 0)

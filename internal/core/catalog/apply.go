@@ -11,7 +11,9 @@ import (
 func (c *Catalog) Apply(index core.Index, command []byte) []byte {
 	core.Assert(index > c.applied, "metadata entry %d applied after entry %d", index, c.applied)
 	c.applied, c.minted = index, 0
+	earlier := len(c.changed.losses)
 	res := c.apply(newReader(command))
+	c.recordLosses(c.changed.losses[earlier:])
 	if res.Revision == 0 {
 		res.Revision = c.revision()
 	}

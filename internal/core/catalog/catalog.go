@@ -76,6 +76,8 @@ type stream struct {
 	automatic bool // the planner has begun the move in progress
 	reordered bool // At only orders the replicas; see notePlacement
 
+	loss lossState
+
 	dirty bool // in changed.streams
 }
 

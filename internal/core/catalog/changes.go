@@ -14,6 +14,7 @@ type Changes struct {
 	Documents []core.Document // in order of their keys; Value nil: deleted
 	Nodes     bool
 	Losses    []Loss
+	Announced []core.LossIncident // see LossReport.Announce
 }
 
 // Loss says that a copy leads which may lack what was acknowledged.
@@ -22,7 +23,9 @@ type Loss struct {
 	Disk   core.DiskID
 	Epoch  core.Epoch // of its last entry, where it was reported
 	Index  core.Index // its last entry, where it was reported
-	Why    string
+	Cause  core.LossCause
+
+	damaged bool // see markDamaged
 }
 
 // changed gathers Changes. Its documents are those that changed; what became of
@@ -33,12 +36,13 @@ type changed struct {
 	documents map[string]core.Document
 	nodes     bool
 	losses    []Loss
+	announced []core.LossIncident
 }
 
 // Changes gives in out, which is reused, what changed since the last call.
 func (c *Catalog) Changes(out *Changes) {
 	*out = Changes{Streams: out.Streams[:0], Gone: out.Gone[:0], Documents: out.Documents[:0],
-		Losses: out.Losses[:0]}
+		Losses: out.Losses[:0], Announced: c.changed.announced}
 	for _, id := range c.changed.streams {
 		if st := c.streams[id]; st != nil {
 			st.dirty = false

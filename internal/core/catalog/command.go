@@ -34,11 +34,12 @@ const (
 	kindRemove      kind = 35
 	kindRename      kind = 39
 	kindArrange     kind = 40
-	kindTimeout     kind = 50 // from cluster version 6 on
-	kindLinkedPut   kind = 60 // from cluster version 7 on
-	kindRepairDelay kind = 70 // from cluster version 10 on
-	kindSuspend     kind = 80 // from cluster version 13 on
-	kindPartial     kind = 90 // from cluster version 14 on
+	kindTimeout     kind = 50  // from cluster version 6 on
+	kindLinkedPut   kind = 60  // from cluster version 7 on
+	kindRepairDelay kind = 70  // from cluster version 10 on
+	kindSuspend     kind = 80  // from cluster version 13 on
+	kindPartial     kind = 90  // from cluster version 14 on
+	kindLosses      kind = 120 // from cluster version 15 on
 )
 
 func begin(k kind) *writer { return &writer{b: []byte{version, byte(k)}} }

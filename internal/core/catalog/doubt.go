@@ -15,8 +15,7 @@ func (c *Catalog) copyDoubtful(st *stream, d core.DiskID) {
 	switch {
 	case len(st.Members) == 1:
 		c.truncatedByElection(st)
-		c.changed.losses = append(c.changed.losses, Loss{Stream: st.ID, Disk: d,
-			Why: "the only replica may have lost acknowledged messages"})
+		c.noteLoss(st, d, core.LossOnlyReplica)
 	case !st.Members[i].InSync || slices.Contains(st.doubt, d):
 	case home || st.InSyncCount() == 1 || len(st.doubt) > 0:
 		st.doubt = append(st.doubt, d)
@@ -68,8 +67,7 @@ func (c *Catalog) settle(st *stream) {
 			best = t
 		}
 	}
-	c.crown(st, best.disk, Loss{Epoch: best.epoch, Index: best.index,
-		Why: "all in-sync replicas may have lost acknowledged messages; elected the one with the longest log"})
+	c.crown(st, best.disk, Loss{Epoch: best.epoch, Index: best.index, Cause: core.LossAllReplicas})
 }
 
 // needs says whether a stream in doubt waits even for a copy that is away: for those
@@ -154,13 +152,15 @@ func (c *Catalog) decide(name string, d core.DiskID) Result {
 	case st.Leader != 0 && st.lead == d:
 		return Result{IDs: []core.StreamID{st.ID}}
 	}
+	cause := core.LossForcedElection
 	if st.member(d) < 0 {
+		cause = core.LossNoReplica
 		ms := slices.Clone(st.Members)
 		i := st.memberOn(c.disks[d])
 		ms[i].Disk, ms[i].InSync = d, true
 		c.leads(st, d)
 		c.place(st, ms)
 	}
-	c.crown(st, d, Loss{Why: "the leader election was forced"})
+	c.crown(st, d, Loss{Cause: cause})
 	return Result{IDs: []core.StreamID{st.ID}}
 }

@@ -23,6 +23,7 @@ func (c *Catalog) elect(st *stream) {
 // stream would wait for is gone for ever.
 func (c *Catalog) electAmongInSync(st *stream) {
 	if st.Policy.Commit == core.CommitLeader { // even a replica that is in sync may lack the last records
+		c.noteLoss(st, st.lead, core.LossAsyncFailover)
 		c.truncatedByElection(st)
 	}
 	c.enthrone(st, c.firstStanding(st, true))
@@ -88,9 +89,9 @@ func (c *Catalog) enthrone(st *stream, d core.DiskID) {
 	c.leads(st, d)
 	if !st.inSync(d) {
 		c.onlyInSync(st, d)
-		c.changed.losses = append(c.changed.losses, Loss{Stream: st.ID, Disk: d,
-			Why: "no in-sync replica was available; elected an out-of-sync replica"})
+		c.noteLoss(st, d, core.LossUncleanElection)
 	}
+	c.noteFailover(st, d)
 }
 
 func (c *Catalog) dethrone(st *stream) {

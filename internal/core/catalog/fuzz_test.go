@@ -41,6 +41,7 @@ func seeds() [][]byte {
 		MarkPartial(PartialChanges{By: by, Partial: []core.StreamID{5 << 16}, Complete: []core.StreamID{5<<16 + 1}}),
 		Arrange(Arrangement{Moves: []Relocation{{Stream: 5 << 16, Revision: 5, Cancel: cancelStalled}},
 			Rebalancing: &core.RepairObstacle{Reason: core.RepairNoSpace, Replicas: 1, Target: 2, Bytes: 7}}),
+		ReportLosses(LossReport{Disk: 16, Announce: 9, Evidence: []LossEvidence{{Stream: 5<<16 + 2, Cause: core.LossCorruption, End: 7}}}),
 		Remove(core.Removal{Node: 3, Force: true, Run: core.Peer{Node: 3, Disk: 48, Incarnation: 3}}),
 		Arrange(Arrangement{Moves: []Relocation{{Stream: 5 << 16, Revision: 5, To: []core.NodeID{2, 1}}},
 			Voters: []core.NodeID{1, 2, 3}, Even: true}),

@@ -33,6 +33,7 @@ import (
 //	70 to 79  automatic repair
 //	90 to 99  truncations
 //	100 to 109  moves
+//	120 to 129  losses
 //
 // Equal catalogs must give equal bytes: a map is written in the order of its keys. What stands here
 // belongs also into without (preview.go), where it decides how streams are placed.
@@ -62,6 +63,7 @@ func (c *Catalog) fields() []func(w *wire.Coder, streams []*stream) {
 			c.streamFlag(w, 101, streams, func(st *stream) *bool { return &st.automatic })
 			nodes(w, 102, &c.returned)
 		},
+		func(w *wire.Coder, streams []*stream) { c.lossFields(w, 120, streams) },
 	}
 }
 
@@ -104,6 +106,7 @@ var laters = map[kind]func(*Catalog, *reader) Result{
 	kindRepairDelay: (*Catalog).applyRepairDelay,
 	kindSuspend:     (*Catalog).applySuspend,
 	kindPartial:     (*Catalog).applyPartial,
+	kindLosses:      (*Catalog).applyLossReport,
 }
 
 // Knows says which cluster versions the program knows; without it, all. What came later is passed

@@ -235,8 +235,7 @@ func (c *Catalog) abandon(st *stream, id core.NodeID) {
 		for j := range ms {
 			ms[j].InSync = ms[j].Disk == d
 		}
-		c.changed.losses = append(c.changed.losses, Loss{Stream: st.ID, Disk: d,
-			Why: "the last in-sync replica was on a node that was forcibly removed"})
+		c.noteLoss(st, d, core.LossNodeRemoved)
 		c.truncatedByElection(st)
 	}
 	led, waited := st.lead == gone.Disk, len(st.doubt) > 0
@@ -268,7 +267,6 @@ func (c *Catalog) renew(st *stream, gone core.DiskID) {
 	c.removeStream(st)
 	if c.canPlace(&d) {
 		id := c.define(&d, spreads{})
-		c.changed.losses = append(c.changed.losses, Loss{Stream: id, Disk: gone,
-			Why: "the only replica was on a node that was forcibly removed; the stream was recreated empty"})
+		c.noteLoss(c.streams[id], gone, core.LossNoReplica)
 	}
 }

@@ -35,7 +35,9 @@ func (c *Catalog) begins(p core.Peer, reg *Registration) Result {
 	if !reg.Runs.Know(c.lastRun(p.Disk)) && c.disks[p.Disk] == p.Node {
 		return refused(core.Conflict, "", "disk %x was restored from an older copy", uint64(p.Disk))
 	}
+	earlier := len(c.changed.losses)
 	res := c.register(p, reg)
+	markDamaged(c.changed.losses[earlier:], reg.Damaged)
 	if now := reg.Runs.Now(); res.Kind == core.OK && now != 0 {
 		c.diskRuns[p.Disk] = now
 	}
@@ -148,8 +150,7 @@ func (c *Catalog) replaceDisk(st *stream, old, d core.DiskID) {
 		}
 		return
 	}
-	c.changed.losses = append(c.changed.losses, Loss{Stream: st.ID, Disk: old,
-		Why: "the disk of the last in-sync replica was replaced"})
+	c.noteLoss(st, old, core.LossDiskReplaced)
 	if st.Policy.Election == core.ElectAny && st.Leader == 0 {
 		st.forget(old)
 		c.indexWaiting(st)
@@ -234,6 +235,7 @@ func (c *Catalog) handOver(p core.Peer) Result {
 			continue
 		}
 		if d := c.candidate(st); d != st.lead {
+			st.loss.asyncLeader = 0 // the leader has waited for its followers
 			c.enthrone(st, d)
 		}
 	}

@@ -8,9 +8,10 @@ import (
 
 // Remain is what is left of a stream on the disks of the survivors.
 type Remain struct {
-	Disk  core.DiskID // of the copy that goes on; 0: there is none
-	Index core.Index  // of its last entry
-	Epoch core.Epoch  // the highest that any of the survivors' copies has seen
+	Disk  core.DiskID    // of the copy that goes on; 0: there is none
+	Index core.Index     // of its last entry
+	Epoch core.Epoch     // the highest that any of the survivors' copies has seen
+	Loss  core.LossCause // 0 if the survivors have all acknowledged messages
 }
 
 // Recovery takes the place of a majority of the voters that is lost for good.
@@ -45,7 +46,11 @@ func (c *Catalog) Recover(r *Recovery) (n *Catalog, renewed []core.StreamID, err
 	n.forgetWitnesses(lost)
 	n.votesAlone(r.Voter)
 	for _, id := range slices.Clone(n.ids.list()) {
-		switch st := n.streams[id]; {
+		st := n.streams[id]
+		if id != core.CatalogStream && r.Remains(id).Loss != 0 {
+			n.noteLoss(st, 0, r.Remains(id).Loss)
+		}
+		switch {
 		case id == core.CatalogStream:
 		case n.concerns(st, lost):
 			n.goesOn(st, r, lost)
@@ -61,6 +66,7 @@ func (c *Catalog) Recover(r *Recovery) (n *Catalog, renewed []core.StreamID, err
 			n.forgetNode(id)
 		}
 	}
+	n.recordLosses(n.changed.losses)
 	n, err = Decode(n.Encode()) // which validates it, and rebuilds the counts and indexes
 	return n, renewed, err
 }
@@ -121,6 +127,7 @@ func (c *Catalog) goesOn(st *stream, r *Recovery, lost func(core.NodeID) bool) {
 		ms[i].InSync = ms[i].Disk == left.Disk
 	}
 	st.doubt, st.told, st.first = nil, nil, nil
+	c.noteFailover(st, left.Disk)
 	c.leads(st, 0)
 	c.place(st, ms)
 	s.Epoch = r.beyond(max(s.Epoch, st.seen, left.Epoch))

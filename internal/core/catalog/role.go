@@ -134,6 +134,9 @@ func (c *Catalog) changeRole(s *core.Stream, r *core.RoleChange) {
 	if s.Role == core.RoleFollowing && r.Role == core.RoleOwn {
 		s.Takeover = &core.Takeover{RoleChange: *r, Revision: c.revision()}
 		s.Epoch = max(s.Epoch, r.EpochMin)
+		if r.Redeliver {
+			c.noteLoss(c.streams[s.ID], 0, core.LossPromotion)
+		}
 	}
 	if r.Role == core.RoleFollowing { // from now on, positions come from the other cluster
 		s.Truncations = nil

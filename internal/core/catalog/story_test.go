@@ -123,11 +123,14 @@ func (s *story) apply(command []byte) string {
 		fmt.Fprintln(&b, "gone", g.Name)
 	}
 	for _, doc := range ch.Documents {
+		if doc.Key == core.LossHistoryKey {
+			continue
+		}
 		fmt.Fprintf(&b, "document %s = %q, revision %d\n", doc.Key, doc.Value, doc.Revision)
 	}
 	for _, l := range ch.Losses {
 		fmt.Fprintf(&b, "loss: %s on disk %x at (%d, %d): %s\n", s.c.Stream(l.Stream).Name, uint64(l.Disk),
-			l.Epoch, l.Index, l.Why)
+			l.Epoch, l.Index, l.Cause)
 	}
 	return b.String()
 }

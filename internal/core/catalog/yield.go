@@ -69,6 +69,7 @@ func (c *Catalog) yield(y *Yielding) bool {
 		return false
 	}
 	was := st.lead
+	st.loss.asyncLeader = 0 // the leader keeps running, and reports what it has to discard
 	c.enthrone(st, y.To)
 	if y.Out {
 		c.edit(st).Members[st.member(was)].InSync = false

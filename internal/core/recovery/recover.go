@@ -71,6 +71,12 @@ func (d *Disk) Recover(lost []core.NodeID, all []Survivor) (*Outcome, error) {
 	for _, st := range d.machine.List("") {
 		s, left := j.stream(st)
 		out.Report.Streams = append(out.Report.Streams, s)
+		switch s.State {
+		case Lost:
+			left.Loss = core.LossNoReplica
+		case Partial:
+			left.Loss = core.LossRecovery
+		}
 		remains[st.ID] = left
 	}
 	r.Remains = func(id core.StreamID) catalog.Remain { return remains[id] }

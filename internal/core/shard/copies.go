@@ -54,6 +54,9 @@ func (s *Shard) work(r *local.Replica) {
 }
 
 func (s *Shard) write(c *copyOf, request *core.Write) {
+	if request.Cut != 0 {
+		c.losses.Truncating(request.Cut)
+	}
 	if request.Cut != 0 && request.Cut <= c.Applied {
 		s.rewind(c, request.Cut)
 	}
@@ -227,6 +230,7 @@ func (s *Shard) decide(c *copyOf) {
 func (s *Shard) tickCopy(r *local.Replica) bool {
 	c := s.lookup(r)
 	s.appender.Expire(&c.appender)
+	s.losses.Collect(&c.losses)
 	st := c.Log.Status()
 	if st.Quiet = st.Quiet || c.elections.Dormant; c.HasLiveMessages() {
 		st.TickAt = 0 // the tick of a quiet group frees its Raft state

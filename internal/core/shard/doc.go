@@ -83,6 +83,7 @@
 //	modechange  changes the replication mode of a stream
 //	rebuild     fetches logs from peers: catch-up, repair and backfill
 //	progress    reports changed streams to a link between clusters
+//	losses      reports losses of acknowledged messages
 //
 // A component that keeps state for each replica declares a type Replica, which embeds the local.Replica. The type copyOf
 // has one field for each of these. A component never imports this package. If it needs another component that it cannot

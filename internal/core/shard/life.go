@@ -120,6 +120,7 @@ func (s *Shard) beat() {
 		d.scheduler.Tick(limit, nil, d.tickCopy, s.finish)
 	}
 	s.rebuild.ProposeMarks()
+	s.losses.Tick()
 	s.transfers.Tick(&s.agreed.transfer)
 	s.planner.PromoteStranded()
 	s.modes.Tick()

@@ -17,6 +17,7 @@ import (
 	"trine/internal/core/shard/insync"
 	"trine/internal/core/shard/leases"
 	"trine/internal/core/shard/local"
+	"trine/internal/core/shard/losses"
 	"trine/internal/core/shard/membership"
 	"trine/internal/core/shard/metadata"
 	"trine/internal/core/shard/modechange"
@@ -88,6 +89,7 @@ type nodeState struct {
 	modes      modechange.Manager
 	rebuild    rebuild.Manager
 	progress   progress.Tracker
+	losses     losses.Reporter
 
 	// Copies on this disk. The state of each belongs to the shard that owns its stream.
 	agreed    *copyOf // the catalog's own copy on this disk
@@ -115,6 +117,7 @@ type copyOf struct {
 	retention  retention.Replica
 	question   question.Replica
 	progress   progress.Replica
+	losses     losses.Replica
 	progressed bool // in handoff.progressed
 }
 
@@ -219,6 +222,7 @@ func (s *Shard) wireNode() {
 		Replaceable: n.opt.Replaceable})
 	n.elections = elections.New(e, tableOf(n, func(c *copyOf) *elections.Replica { return &c.elections }), cfg.Witness)
 	n.transfers = transfer.New(e, tableOf(n, func(c *copyOf) *transfer.Replica { return &c.transfer }), n.opt.Return)
+	n.losses = losses.Reporter{Env: e}
 	n.insync = insync.New(e, replicas)
 	n.modes = modechange.New(e, tableOf(n, func(c *copyOf) *modechange.Replica { return &c.modechange }), n.proposer.Sync)
 	n.rebuild = rebuild.New(e, rebuildHost{s}, tableOf(n, func(c *copyOf) *rebuild.Replica { return &c.rebuild }), n.opt.TailsBytes/2, cfg.Usage)
@@ -269,7 +273,7 @@ func (s *Shard) wireCopy(c *copyOf, id core.StreamID, def *core.Stream, rec *cor
 		insync: insync.Replica{Replica: base}, modechange: modechange.Replica{Replica: stored},
 		appender: appender.Replica{Replica: stored, Delivery: &c.delivery}, reader: reader.Replica{Replica: stored},
 		delivery: delivery.Replica{Replica: base}, retention: retention.Replica{Replica: stored},
-		question: question.Replica{Replica: base}, progress: progress.Replica{Replica: base}}
+		question: question.Replica{Replica: base}, progress: progress.Replica{Replica: base}, losses: losses.Replica{Replica: base}}
 	c.storage, err = s.writer.Open(base, &c.rebuild, rec)
 	return err
 }

@@ -82,13 +82,11 @@ func (s *Shard) catalogChanged() {
 		}
 	}
 	s.loop.Out.View.Documents = append(s.loop.Out.View.Documents, ch.Documents...)
-	for _, l := range ch.Losses {
-		s.loop.Error("new leader may be missing acknowledged messages", "stream", l.Stream, "why", l.Why)
-	}
 	if ch.Nodes {
 		s.nodesChanged()
 		s.agreed.Assign(s.meta.Assignment(machine.Stream(core.CatalogStream)))
 	}
+	s.losses.MetadataChanged(ch)
 	s.planner.Grow()
 	s.resume(false)
 	s.planner.ReportLogEnds()

@@ -61,6 +61,9 @@ func (a *Appender) Acknowledge(r *Replica) {
 		case leaderOnly && !trusted:
 			r.AwaitLease()
 		default:
+			if x.level == core.AckLeader {
+				r.AckAlone(x.index)
+			}
 			x.result.InSync = st.InSync
 			a.respond(&x.origin, x.result, nil)
 			continue

@@ -31,6 +31,10 @@ type Replica struct {
 	CorruptAt    core.Time
 	Leadership
 
+	// The last entry that this process has acknowledged with core.AckLeader. It outlives the leadership.
+	AckedAlone      core.Index
+	AckedAloneEpoch core.Epoch
+
 	Flush   core.Flush
 	Raft    bool
 	Witness bool // it stores only indexes and epochs
@@ -159,6 +163,13 @@ func (r *Replica) Assign(a replica.Assignment) {
 		r.Queue.Set(*r.Def.Queue)
 	}
 	r.Mark()
+}
+
+// AckAlone records that an entry is acknowledged with core.AckLeader.
+func (r *Replica) AckAlone(index core.Index) {
+	if r.AckedAloneEpoch != r.Epoch || index > r.AckedAlone {
+		r.AckedAlone, r.AckedAloneEpoch = index, r.Epoch
+	}
 }
 
 // Drop records that the replica was removed from this node.
