@@ -78,7 +78,7 @@ func policyRecord(operation, name string, policy object) audit.Record {
 }
 
 func hostLimitRecords(vhost string, before, after object) (all []audit.Record) {
-	for _, name := range hostLimits {
+	for _, name := range VHostLimits {
 		if value, set := number(after, name); set && after[name] != before[name] {
 			all = append(all, audit.Change("vhost-limit.set", name, "value", strconv.Itoa(value)).In(vhost))
 		} else if !set && before[name] != nil {

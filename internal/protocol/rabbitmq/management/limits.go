@@ -22,8 +22,8 @@ var limitRoutes = []route{
 	{"DELETE", "user-limits/*/*", administrators, false, (*server).limitUser},
 }
 
-// hostLimits are those that a virtual host may have.
-var hostLimits = []string{topology.ConnectionsMax, topology.QueuesMax}
+// VHostLimits are the limits that a virtual host may have.
+var VHostLimits = []string{topology.ConnectionsMax, topology.QueuesMax}
 
 // limitsComponent is the component of the runtime parameter that is another name for a virtual host's limits.
 const limitsComponent = "vhost-limits"
@@ -35,7 +35,7 @@ func checkHostLimits(value any) error {
 		return bad("Validation failed\n\nlimits should be an object, actually was " + erlang(value) + "\n")
 	}
 	for _, name := range slices.Sorted(maps.Keys(limits)) {
-		if !slices.Contains(hostLimits, name) {
+		if !slices.Contains(VHostLimits, name) {
 			return unknownLimit(name, limits[name])
 		}
 		if _, ok := number(limits, name); !ok {
@@ -55,7 +55,7 @@ func invalidLimit(name string, value any) error {
 
 // setHostLimits applies limits that checkHostLimits has accepted. With replace, it removes those that are not named.
 func (s *server) setHostLimits(c *call, host string, limits object, replace bool) error {
-	for _, name := range hostLimits {
+	for _, name := range VHostLimits {
 		var value *int
 		if n, ok := number(limits, name); ok {
 			value = &n
@@ -104,7 +104,7 @@ func (s *server) limitHost(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if o != nil && !slices.Contains(hostLimits, name) {
+	if o != nil && !slices.Contains(VHostLimits, name) {
 		return nil, unknownLimit(name, o["value"])
 	}
 	if o != nil && n == nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -168,6 +169,12 @@ var settings = map[string]setting{
 	"local-max-age": {"local-max-age; use a positive number and one of Y, M, D, h, m or s", false,
 		func(v any) bool { s, _ := v.(string); _, ok := topology.MaxAge(s); return ok }},
 	"local-max-length-bytes": {"local-max-length-bytes; use a positive number", false, atLeast(1)},
+}
+
+// PolicyKeys returns the sorted keys that policies and operator policies accept.
+func PolicyKeys() (all, operator []string) {
+	all = slices.Sorted(maps.Keys(settings))
+	return all, slices.DeleteFunc(slices.Clone(all), func(key string) bool { return !settings[key].operator })
 }
 
 // targets are what a policy may apply to.

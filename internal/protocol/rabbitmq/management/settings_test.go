@@ -126,7 +126,7 @@ func TestEverySettingHasAnEffectOrIsDocumented(t *testing.T) {
 			return before, behavior(t, p.kind, args, nil, nil)
 		})
 	}
-	for _, name := range slices.Concat(consumerArgs, components, hostLimits, UserLimits) {
+	for _, name := range slices.Concat(consumerArgs, components, VHostLimits, UserLimits) {
 		check(name, "", nil)
 	}
 }

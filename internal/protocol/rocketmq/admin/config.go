@@ -25,6 +25,8 @@ const (
 	confZones   = "trineMinZones" // zones that must have a message before it is acknowledged
 )
 
+var modeKeys = []string{confRole, confFlush, confDLedger, confCopies, confMode, confPromote, confZones}
+
 // changes are what an administrator wants of a broker.
 type changes struct {
 	conf     topology.GroupConf
@@ -40,7 +42,7 @@ func (x *changes) read(key, value string, now []string) error {
 		x.conf.Mode, x.conf.Copies = m, x.replicas
 		x.conf.Promote = x.conf.Promote && (m == topology.ModeSync || m == topology.ModeStrict)
 	}
-	x.moded = x.moded || slices.Contains([]string{confRole, confFlush, confDLedger, confCopies, confMode, confPromote, confZones}, key)
+	x.moded = x.moded || slices.Contains(modeKeys, key)
 	switch {
 	case topology.IsSetting(key):
 		x.settings[key] = value
@@ -71,8 +73,8 @@ func (x *changes) read(key, value string, now []string) error {
 		x.conf.MinZones = core.Policy{}.WithMinZones(n).MinZones
 	case slices.Contains(now, key+"="+value):
 	default:
-		return fmt.Errorf("cannot set %s=%s; supported settings: %s", key, value, strings.Join(append([]string{confRole, confFlush,
-			confDLedger, confCopies, confMode, confPromote, confZones}, topology.SettingNames()...), ", "))
+		supported, _, _ := SettingNames()
+		return fmt.Errorf("cannot set %s=%s; supported settings: %s", key, value, strings.Join(supported, ", "))
 	}
 	return nil
 }

@@ -43,6 +43,7 @@ type Site struct {
 type Options struct {
 	Nodes int // 1 to 3
 	TLS   bool
+	Zones bool     // each node is in its own zone
 	Flags []string // for trine serve
 
 	Enable []string // listeners that are off by default, such as "mqtt"
@@ -73,10 +74,15 @@ func Start(t *testing.T, o Options) *Site {
 		o.Flags = append(append(o.Bucket.Flags(), "--unsafe-tier-fast", "--tier-upload-interval", "100ms"), o.Flags...)
 	}
 	s.Servers = nodes.NewServers(t, hosts, func(node *launch.Node) []string {
-		if node.Enable = o.Enable; !o.TLS {
-			return o.Flags
+		node.Enable = o.Enable
+		var flags []string
+		if o.TLS {
+			flags = append(flags, "--https", node.Host+":15671", "--tls-cert", cert, "--tls-key", key)
 		}
-		return append([]string{"--https", node.Host + ":15671", "--tls-cert", cert, "--tls-key", key}, o.Flags...)
+		if o.Zones {
+			flags = append(flags, "--rack", fmt.Sprint("zone-", node.ID))
+		}
+		return append(flags, o.Flags...)
 	})
 	if o.Bucket != nil {
 		for _, p := range s.Nodes {
