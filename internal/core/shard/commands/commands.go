@@ -30,6 +30,9 @@ func (x *Executor) check(changes []core.Change) error {
 	if err := core.CheckTiering(changes, x.Meta.Catalog.Version()); err != nil {
 		return err
 	}
+	if err := x.checkModeChanges(changes); err != nil {
+		return err
+	}
 	return x.Meta.Catalog.Strands(changes, x.Peers.Usable)
 }
 
