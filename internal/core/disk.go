@@ -15,6 +15,7 @@ type Write struct {
 	Patient    bool        // nobody waits for this write alone: it may be flushed with later ones
 	FlushSoon  bool        // the disk flushes the stream in the background, after which it is not Recovered.Unflushed
 	Reserve    Reserve     // how much of the disk's reserve its batches may use
+	Sync       bool        // with FlushEach: earlier writes with FlushLazy are flushed, even if this one has no entries
 	Remove     bool        // the stream is gone: its bytes may be deleted
 	Install    *Checkpoint // everything the copy had above Above is replaced by this checkpoint
 	Above      Index       // 0: all of it

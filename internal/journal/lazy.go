@@ -340,7 +340,7 @@ func (j *Journal) sync(h *handle) error {
 // takeRoad notes that a stream takes another road from here on. The old one is
 // flushed first.
 func (g *group) takeRoad(s *stream, lw *logWrite, w *core.Write, road core.Flush) error {
-	if s.tipRoad == road || len(w.Entries) == 0 && w.Install == nil &&
+	if s.tipRoad == road || !w.Sync && len(w.Entries) == 0 && w.Install == nil &&
 		(s.tipKnown || w.State == nil) {
 		return nil
 	}

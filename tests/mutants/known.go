@@ -22,6 +22,11 @@ var knownBugs = []knownBug{
 		"!r.Leads", "!r.Leads || r.Loop != m.Loop",
 	},
 	{
+		"a replica adopts a flush policy only with a new generation",
+		"internal/core/shard/local/replica.go", "Replica.Redefine",
+		"def.Policy.Flush != r.Flush", "def.Gen > r.Gen",
+	},
+	{
 		"a leader keeps an unreachable follower",
 		"internal/core/shard/transfer/successor.go", "Manager.delay",
 		"slices.Contains(m.Peers.Own().Unreachable, n)", "false",

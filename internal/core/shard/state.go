@@ -207,7 +207,8 @@ func (s *Shard) wireNode() {
 		Newest: cfg.Knows, Release: cfg.Release, Runs: d.Runs, Witness: cfg.Witness}
 	for i := range d.Streams {
 		r := &d.Streams[i]
-		if n.recovered[r.Stream] = r; r.Damage != "" {
+		n.recovered[r.Stream] = r
+		if r.Damage != "" || storage.PossiblyTruncated(d, r) {
 			registration.Damaged = append(registration.Damaged, r.Stream)
 		}
 	}

@@ -138,6 +138,7 @@ func (s *Shard) memberNow() {
 			c.Assign(s.meta.Assignment(c.Def))
 		}
 		c.storage.WritePendingRules()
+		c.storage.FlushEarlierWrites()
 	}
 	s.resume(false)
 	s.planner.ReportLogEnds()

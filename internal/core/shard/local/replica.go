@@ -151,8 +151,12 @@ func (r *Replica) OpenLog(cfg replica.Config, rec *core.Recovered) error {
 
 // Redefine adopts a new version of the stream's metadata.
 func (r *Replica) Redefine(def *core.Stream) {
-	if r.Def = def; def.Gen > r.Gen {
-		r.Raft, r.Gen, r.Flush, r.Sealed = def.Policy.Raft(), def.Gen, def.Policy.Flush, false
+	r.Def = def
+	if def.Policy.Flush != r.Flush {
+		r.Flush = def.Policy.Flush
+	}
+	if def.Gen > r.Gen {
+		r.Raft, r.Gen, r.Sealed = def.Policy.Raft(), def.Gen, false
 	}
 }
 

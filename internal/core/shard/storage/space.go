@@ -126,6 +126,7 @@ func (r *Replica) Update(def *core.Stream) {
 	if r.classify(); changed && !r.Empty {
 		r.WriteRules(0)
 	}
+	r.FlushEarlierWrites()
 }
 
 // FollowManifest updates the rules when the stream gets its first object in tiered storage, or loses its last one.

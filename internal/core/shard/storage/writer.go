@@ -36,6 +36,7 @@ type Disk struct {
 
 	uploadsStalled                    bool
 	keepUntil, retainFor, retainUntil core.Time
+	lastSyncAt                        core.Time // see FlushEarlierWrites
 }
 
 // Start records the time of the first step.
@@ -77,6 +78,7 @@ type Replica struct {
 	Empty         bool // the disk has nothing of it, not even its rules
 	HasObjects    bool // the disk has the rules for a stream with objects in tiered storage
 	rulesPending  bool
+	unsynced      bool // the disk may have writes that were not flushed
 	consumerState bool
 }
 
@@ -125,6 +127,7 @@ func (w *Writer) Open(base *local.Replica, rebuild Rebuild, rec *core.Recovered)
 			err = r.Restore(rec.Checkpoint)
 		}
 		r.SetCorrupt(rec.Damage != "")
+		r.unsynced = rec.Road == core.FlushLazy
 	}
 	r.HasObjects = r.Memory.Manifest().HasObjects()
 	return r, err
@@ -189,7 +192,7 @@ func (r *Replica) Install(w *Write, kept core.Index) {
 
 // Submit passes a write to the disk, or queues it behind the rejected ones.
 func (r *Replica) Submit(w Write) {
-	w.Replica, w.Stream, w.Road = r, r.ID, r.Flush
+	w.Replica, w.Stream = r, r.ID
 	if w.ID, w.Reserve = r.Loop.NextID(), r.reserve(&w.Write); r.Blocked() {
 		r.rejected = append(r.rejected, w)
 		return
@@ -200,7 +203,8 @@ func (r *Replica) Submit(w Write) {
 // start begins an attempt at a write. The write keeps its first ID, which orders it among the rejected ones.
 func (r *Replica) start(w Write, id uint64, reserve core.Reserve) {
 	r.attempt, r.inflight = cmp.Or(r.attempt, id), r.inflight+1
-	w.Attempt = r.attempt
+	w.Attempt, w.Road = r.attempt, r.Flush
+	r.unsynced = r.unsynced || r.Flush == core.FlushLazy
 	r.writer.track(id, &w)
 	w.ID, w.Reserve = id, reserve
 	r.Loop.Out.Writes = append(r.Loop.Out.Writes, w.Write)
