@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"syscall"
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
@@ -84,12 +83,7 @@ var faultList = []fault{
 		}
 		return up
 	}},
-	{"failing flush", 4, func(r *runner, n, _ *Node) bool {
-		return r.alone(func() {
-			n.faults.Inject(vfs.Fault{Kind: "failing flush", Op: vfs.OpSync, Name: "/wal/", Times: 1,
-				Err: syscall.EIO})
-		})
-	}},
+	{"failing flush", 8, func(r *runner, n, _ *Node) bool { return r.alone(func() { r.failFlush(n) }) }},
 	{"full disk", 4, func(r *runner, n, _ *Node) bool {
 		if !n.up {
 			return false
@@ -127,7 +121,7 @@ var faultList = []fault{
 // faultNames gives what must have fired once all seeds have run.
 func faultNames() []string {
 	names := []string{"clock drift", "witness", "node removed", "copies moved by themselves", connectionDelayed,
-		longLinks, lossyLinks, fullLink, faultLarge, faultConnection, faultLossy}
+		longLinks, lossyLinks, fullLink, faultLarge, faultConnection, faultLossy, faultEviction}
 	for _, f := range faultList {
 		names = append(names, f.name)
 	}

@@ -102,6 +102,8 @@ type runner struct {
 	active   []*lastingFault
 	skewMax  core.Stamp // the furthest that any wall clock has been ahead
 	drained  *Node      // the one that an operator has everything leave
+
+	failedFlush []*Node // nodes on which a flush has failed
 }
 
 func (r *runner) fail(c Class, format string, args ...any) {
@@ -216,6 +218,7 @@ func (r *runner) end() {
 		r.fail(Stuck, "three nodes do not vote again: %+v", w.Nodes[0].Infos)
 	}
 	r.checkChurn()
+	r.checkStored()
 	left := r.leave()
 	w.Run(longRest)
 	r.honest()
