@@ -42,6 +42,10 @@ func (r *round) append(s *stream, w *core.Write) error {
 // appended makes the entries that were written at the given place visible. Call it with mu held.
 func (r *round) appended(s *stream, w *core.Write, at place) {
 	j := r.j
+	if !w.Fill {
+		s.dirty = s.dirty && at.pos > segmentHead // the previous segment was flushed when it ended
+		j.aging.written(s)
+	}
 	for i := range w.Entries {
 		e := &w.Entries[i]
 		h := entryHead(s.id, e, frameFlags(w))

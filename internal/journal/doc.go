@@ -26,7 +26,7 @@
 // streams to be repaired from other replicas; it never truncates them silently. Invalid data that was never flushed
 // is a torn write, and is truncated. To tell the two apart, every write to the log records the highest sequence
 // number that is known to be flushed (the "witness"). A failed flush is never retried, and the journal accepts no
-// writes after it.
+// writes after it. The next process does not trust what that flush left in the page cache (recovery.go).
 //
 // A read copies and verifies its entries. If a client reads them again soon, they can be sent from a mapped segment
 // instead (mapped.go).
@@ -36,5 +36,5 @@
 // every length against the available bytes.
 //
 // An idle stream costs a few hundred bytes of memory, and no goroutine, open file or buffer. The package reads no
-// clock, and starts goroutines only to flush many segments in parallel.
+// clock, and starts goroutines only to flush many files in parallel.
 package journal

@@ -27,7 +27,7 @@ const (
 	logDir     = vfs.LogDir
 	packDir    = vfs.PackDir
 	segmentDir = vfs.SegmentDir
-	unfinished = ".tmp" // ends the name of a pack until it is whole
+	unfinished = ".tmp" // ends the name of a file until it is whole
 )
 
 func fileHead(magic uint32, disk core.DiskID, number uint64, s core.StreamID) []byte {
@@ -42,7 +42,10 @@ func fileHead(magic uint32, disk core.DiskID, number uint64, s core.StreamID) []
 	return b
 }
 
-var errHead = errors.New("header checksum mismatch")
+var (
+	errHead      = errors.New("header checksum mismatch")
+	errBlankHead = fmt.Errorf("%w: all bytes are zero", errHead)
+)
 
 // checkFileHead says what is wrong with the head of a segment or pack.
 func checkFileHead(f vfs.File, magic uint32, disk core.DiskID, number uint64) error {
@@ -51,6 +54,8 @@ func checkFileHead(f vfs.File, magic uint32, disk core.DiskID, number uint64) er
 	switch err := vfs.ReadFull(f, b, 0); {
 	case err != nil:
 		return err
+	case hasHole(b, 0):
+		return errBlankHead
 	case be.Uint32(b[60:]) != crc32.Checksum(b[:60], Castagnoli):
 		return errHead
 	case be.Uint32(b) != magic:
@@ -158,6 +163,7 @@ func (j *Journal) unpin(h *handle) (closing []*handle) {
 
 // doom gives up a file for ever. Call it with mu held.
 func (j *Journal) doom(k fileKey) {
+	delete(j.unverified, k)
 	h := j.files.open[k]
 	if h == nil {
 		h = &handle{key: k, name: j.fileName(k)}
@@ -221,7 +227,7 @@ func (j *Journal) file(h *handle) (vfs.File, error) {
 		magic = packMagic
 	}
 	err = checkFileHead(f, magic, j.disk, h.key.number)
-	if err == errHead && h.key.kind == inPack { // its footers and frames speak for themselves
+	if errors.Is(err, errHead) && h.key.kind == inPack { // its footers and frames speak for themselves
 		if err = nil; j.recovering {
 			j.note(&Damage{File: h.name, Err: errHead})
 		}

@@ -113,6 +113,7 @@ func (j *Journal) flushOpen(ss []*stream, atOnce bool) error {
 	j.mu.Lock()
 	for i, s := range ss {
 		all[i].s, all[i].last = s, s.last
+		s.dirty = false
 		if o := s.open(false); o != nil {
 			all[i].p = *o
 			hs = append(hs, j.pin(inSegment, o.file)) // before the stream can let go of it
@@ -225,19 +226,28 @@ func (j *Journal) notedOpen(all []openFlush) {
 
 // syncAll flushes pinned files and lets go of them: several at once if told so and allowed.
 func (j *Journal) syncAll(hs []*handle, atOnce bool) error {
-	errs := make([]error, len(hs))
-	if !atOnce || j.opt.FlushesAtOnce < 2 {
-		for i, h := range hs {
-			errs[i] = j.sync(h)
+	workers := 1
+	if atOnce {
+		workers = j.opt.FlushesAtOnce
+	}
+	return forEach(len(hs), workers, func(i int) error { return j.sync(hs[i]) })
+}
+
+// forEach calls do for 0 to n-1, and returns the first error. With fewer than two workers, it starts no goroutine.
+func forEach(n, workers int, do func(int) error) error {
+	errs := make([]error, n)
+	if workers < 2 {
+		for i := range n {
+			errs[i] = do(i)
 		}
 		return cmp.Or(errs...)
 	}
 	var all sync.WaitGroup
 	var next atomic.Int64
-	for range min(len(hs), j.opt.FlushesAtOnce) {
+	for range min(n, workers) {
 		all.Go(func() {
-			for i := next.Add(1) - 1; i < int64(len(hs)); i = next.Add(1) - 1 {
-				errs[i] = j.sync(hs[i])
+			for i := next.Add(1) - 1; i < int64(n); i = next.Add(1) - 1 {
+				errs[i] = do(int(i))
 			}
 		})
 	}

@@ -14,7 +14,7 @@ import (
 // guardFS stands between a journal and its disk. The first flush that fails, whatever the
 // reason, and the first other change that fails for more than want of room, end the journal
 // there and then, whoever asked for it and whatever is done with the error. From then on
-// nothing on the disk is changed: a second flush may succeed though what the first was to
+// no data on the disk is changed: a second flush may succeed though what the first was to
 // flush is lost, and what is about to be removed may be all that is left.
 type guardFS struct {
 	vfs.FS
@@ -131,6 +131,9 @@ func (j *Journal) fail(err error) error {
 	j.mu.Lock() // whoever looked before and is about to wait has begun to wait by now
 	j.turn.Broadcast()
 	j.mu.Unlock()
+	if flush := (*vfs.FlushError)(nil); errors.As(err, &flush) {
+		j.markFailedFlush()
+	}
 	if j.opt.Failed != nil {
 		j.opt.Failed(e)
 	}

@@ -35,7 +35,7 @@ type Options struct {
 	// flushes cheaper. With 0, a file grows with each write.
 	LogGrowBytes int64
 
-	// FlushesAtOnce is how many segments Close and flush limits flush at a time, each in a goroutine of its
+	// FlushesAtOnce is how many files Open, Close and flush limits flush at a time, each in a goroutine of its
 	// own; 0 or 1: one after the other, in the caller's.
 	FlushesAtOnce int
 
@@ -128,11 +128,6 @@ type Journal struct {
 	turns      uint64
 	closed     bool
 	recovering bool
-	ends       []segmentEnd    // while recovering: open segments that cannot go on
-	unfilled   []core.StreamID // while recovering: whose filling was broken off
-	keepAll    bool            // damage was found: nothing that nobody names is removed
-	unsure     bool            // while recovering: a pack does not say which files of the log it covers
-	doubt      *Damage         // while recovering: flushed bytes are not there, of nobody knows whom
 	report     core.DiskReport
 	stats      Stats
 	round      []core.StreamID          // that the cleaner has yet to look at
@@ -147,6 +142,8 @@ type Journal struct {
 	local      map[core.StreamID]core.LocalRules
 	unflushed  map[core.StreamID]backlog // of streams with a flush limit
 	flushClock core.Stamp                // when FlushOverdue last ran
+	aging      flushQueue
+	unverified map[fileKey]inheritedRange // segments that were not flushed since recovery
 }
 
 // Stats counts what a journal did since it was opened.
@@ -175,7 +172,8 @@ func Open(fs vfs.FS, dir string, opt Options) (*Journal, *core.DiskReport, error
 	opt.fill()
 	j := &Journal{dir: dir, opt: opt, streams: map[core.StreamID]*stream{},
 		logs: map[uint64]*logFile{}, files: newFiles(opt.FilesMax), opened: map[core.StreamID]opened{},
-		local: map[core.StreamID]core.LocalRules{}, unflushed: map[core.StreamID]backlog{}}
+		local: map[core.StreamID]core.LocalRules{}, unflushed: map[core.StreamID]backlog{},
+		unverified: map[fileKey]inheritedRange{}}
 	j.fs, j.shape, j.lazy = guardFS{fs, j}, newShapeLocks(), j.NewLazyWriter()
 	j.turn = sync.NewCond(&j.mu)
 	j.wal = wal{fs: j.fs, dir: path.Join(dir, logDir), limit: opt.LogBytes, grow: min(opt.LogGrowBytes, LogGrowBytesMax)}

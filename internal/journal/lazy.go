@@ -333,6 +333,9 @@ func (j *Journal) sync(h *handle) error {
 	if err == nil {
 		err = f.Sync()
 	}
+	if err == nil {
+		err = j.verifyInherited(h, f)
+	}
 	j.release([]*handle{h})
 	return err
 }

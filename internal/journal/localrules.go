@@ -44,15 +44,15 @@ func (j *Journal) countUnflushed(id core.StreamID, entries []core.Entry) bool {
 	return rules.FlushRecords > 0 && b.records >= rules.FlushRecords
 }
 
-// FlushOverdue flushes the streams whose oldest unflushed write has reached LocalRules.FlushMs.
+// FlushOverdue flushes the streams whose oldest unflushed write has reached LocalRules.FlushMs or flushAgeMs.
 // The caller's interval determines how late that may happen. It runs beside the cleaner, which can
 // be busy with one compaction for a long time.
 func (j *Journal) FlushOverdue(now core.Stamp) error {
 	if err := j.writable(); err != nil {
 		return err
 	}
-	var due []core.StreamID
 	j.mu.Lock()
+	due := j.aging.advance(j.flushClock, now)
 	j.flushClock = now
 	for id, b := range j.unflushed {
 		if limit := j.local[id].FlushMs; limit > 0 && (int64(now-b.since) >= limit || now < b.since) {
@@ -61,7 +61,7 @@ func (j *Journal) FlushOverdue(now core.Stamp) error {
 	}
 	j.mu.Unlock()
 	slices.Sort(due)
-	return j.flushBacklogs(due)
+	return j.flushBacklogs(slices.Compact(due))
 }
 
 // flushBacklogs flushes the open segments of the streams. It records nothing in the log: recovery
@@ -75,6 +75,7 @@ func (j *Journal) flushBacklogs(ids []core.StreamID) error {
 	for _, id := range ids {
 		delete(j.unflushed, id)
 		if s := j.streams[id]; s != nil && s.open(false) != nil {
+			s.dirty = false
 			files = append(files, j.pin(inSegment, s.open(false).file))
 		}
 	}

@@ -12,13 +12,32 @@ import (
 
 // logScan reads one file of the log.
 type logScan struct {
-	j    *Journal
+	rc   *recovery
 	f    *logFile
 	b    []byte
 	next uint64 // the sequence that comes next
 	end  uint64 // the file's last, known from the file after it; 0: not known
 	rest bool   // the last write has no frames: it is the witness of those before
 	said bool   // its end was reported as torn
+
+	flushedEnd  int64       // of the last write whose flush is recorded in this file; 0: none
+	unwitnessed []WriteHead // the valid writes after it
+}
+
+// witness advances flushedEnd over the writes that w records as flushed.
+func (c *logScan) witness(w *WriteHead) {
+	n := 0
+	for ; n < len(c.unwitnessed) && c.unwitnessed[n].Seq <= w.Flushed; n++ {
+		c.flushedEnd = c.unwitnessed[n].Pos + c.unwitnessed[n].Size()
+	}
+	c.unwitnessed = append(slices.Delete(c.unwitnessed, 0, n), *w)
+}
+
+// inherited returns the valid bytes whose flush the file does not record. It ignores the header of the next file,
+// which releases before 0.10.0 wrote without verifying these bytes.
+func (c *logScan) inherited() inheritedRange {
+	end := min(c.f.end, int64(len(c.b)))
+	return inheritedRange{c.flushedEnd, end, crc32.Checksum(c.b[c.flushedEnd:end], Castagnoli)}
 }
 
 // run shows all writes of the file, and tells damage from a torn tail.
@@ -28,7 +47,8 @@ func (c *logScan) run() {
 		w, head := ParseWriteHead(c.b, pos, c.f.gen)
 		head = head && w.Seq == c.next
 		if head && pos+w.Size() <= int64(len(c.b)) && c.whole(&w) {
-			c.j.show(c.f, pos+WriteHeadBytes, c.frames(&w), w.Seq)
+			c.rc.show(c.f, pos+WriteHeadBytes, c.frames(&w), w.Seq)
+			c.witness(&w)
 			c.next++
 			pos += w.Size()
 			c.rest = w.frames == 0
@@ -71,7 +91,7 @@ func (c *logScan) whole(w *WriteHead) bool {
 		return false
 	}
 	if _, ok := ParseTrailer(c.b[w.Pos+WriteHeadBytes+padded : w.Pos+w.Size()]); !ok {
-		c.j.report.Damage = append(c.j.report.Damage, (&Damage{c.f.name,
+		c.rc.report.Damage = append(c.rc.report.Damage, (&Damage{c.f.name,
 			w.Pos + WriteHeadBytes + padded, errors.New("trailer checksum mismatch")}).Error())
 	}
 	return true
@@ -110,27 +130,28 @@ func (c *logScan) torn(pos int64) {
 	}
 	if c.said = like >= 2; c.said {
 		how := "incomplete and was never confirmed as flushed"
-		if c.j.report.Clean {
-			how = "truncated" + c.j.missed()
+		if c.rc.report.Clean {
+			how = "truncated" + c.rc.missed()
 		}
-		c.j.report.Damage = append(c.j.report.Damage, fmt.Sprintf(
+		c.rc.report.Damage = append(c.rc.report.Damage, fmt.Sprintf(
 			"read %q: the last write, at byte offset %d, is %s", c.f.name, pos, how))
 	}
 }
 
 // missed says what a log that ends early means after a stop in order.
-func (j *Journal) missed() string {
-	if j.report.Clean {
+func (rc *recovery) missed() string {
+	if rc.report.Clean {
 		return " despite a clean shutdown; all later data is missing"
 	}
 	return ""
 }
 
 // unrested takes that the last write has no witness: a stop in order leaves one.
-func (j *Journal) unrested(c *logScan) {
-	if j.wal.said--; j.report.Clean && !c.said {
-		j.report.Damage = append(j.report.Damage, fmt.Sprintf("read %q: the log ends at byte offset %d%s",
-			c.f.name, c.f.end, j.missed()))
+func (rc *recovery) unrested(c *logScan) {
+	rc.unwitnessed = true
+	if rc.report.Clean && !c.said {
+		rc.report.Damage = append(rc.report.Damage, fmt.Sprintf("read %q: the log ends at byte offset %d%s",
+			c.f.name, c.f.end, rc.missed()))
 	}
 }
 
@@ -143,7 +164,7 @@ func (c *logScan) damaged(w *WriteHead) {
 	for len(b) > 0 {
 		h, _, err := ParseFrame(b)
 		if err == nil {
-			c.j.show(c.f, at, b[:h.Size()], w.Seq)
+			c.rc.show(c.f, at, b[:h.Size()], w.Seq)
 			at, b = at+h.Size(), b[h.Size():]
 			continue
 		}
@@ -157,11 +178,11 @@ func (c *logScan) damaged(w *WriteHead) {
 		if known {
 			c.blame(d, w.Seq, streams...)
 		} else {
-			c.j.blameAll(d)
+			c.rc.blameAll(d)
 		}
 		return
 	}
-	c.j.note(&Damage{c.f.name, w.Pos, errors.New("write checksum mismatch")})
+	c.rc.note(&Damage{c.f.name, w.Pos, errors.New("write checksum mismatch")})
 }
 
 // blame says of streams that they may lack something with a write: not of one of which
@@ -170,15 +191,15 @@ func (c *logScan) blame(d *Damage, seq uint64, ids ...core.StreamID) {
 	here := func(p part) bool { return p.kind == inLog && p.file == c.f.gen }
 	blamed := false
 	for _, id := range ids {
-		s := c.j.streamOf(id)
+		s := c.rc.streamOf(id)
 		if seq > s.skip || s.cpAt.kind == inLog && s.cpAt.file == c.f.gen ||
 			slices.ContainsFunc(s.parts, here) || slices.ContainsFunc(s.fill, here) {
-			c.j.blame(d, id)
+			c.rc.blame(d, id)
 			blamed = true
 		}
 	}
 	if !blamed {
-		c.j.note(d)
+		c.rc.note(d)
 	}
 }
 
@@ -201,14 +222,14 @@ func (c *logScan) lost(pos, at int64) {
 	d := &Damage{c.f.name, pos, errors.New("flushed data is unreadable")}
 	if at > 0 && c.one(pos, at) {
 		if streams, ok := TrailerBefore(c.b, at); ok {
-			c.j.note(d)
+			c.rc.note(d)
 			if !c.salvage(pos, at-TrailerSize(len(streams))) {
-				c.j.blame(d, streams...)
+				c.rc.blame(d, streams...)
 			}
 			return
 		}
 	}
-	c.j.blameAll(d)
+	c.rc.blameAll(d)
 }
 
 // one says whether a single write lies between pos and at.
@@ -226,7 +247,7 @@ func (c *logScan) salvage(pos, trailer int64) bool {
 		if err != nil {
 			return false
 		}
-		c.j.show(c.f, at, c.b[at:at+h.Size()], c.next)
+		c.rc.show(c.f, at, c.b[at:at+h.Size()], c.next)
 		at += h.Size()
 	}
 	return (at+7)&^7 == trailer
@@ -236,9 +257,9 @@ func (c *logScan) salvage(pos, trailer int64) bool {
 func (j *Journal) note(d *Damage) { j.report.Damage = append(j.report.Damage, d.Error()) }
 
 // blame says of streams that flushed bytes of theirs are not there.
-func (j *Journal) blame(d *Damage, ids ...core.StreamID) {
+func (rc *recovery) blame(d *Damage, ids ...core.StreamID) {
 	for _, id := range ids {
-		s := j.streamOf(id)
+		s := rc.streamOf(id)
 		s.known = true
 		if s.damage == "" {
 			s.damage = d.Error()
@@ -247,9 +268,9 @@ func (j *Journal) blame(d *Damage, ids ...core.StreamID) {
 }
 
 // blameAll says that nobody knows whose bytes are not there.
-func (j *Journal) blameAll(d *Damage) {
-	j.note(d)
-	if j.doubt == nil {
-		j.doubt = d
+func (rc *recovery) blameAll(d *Damage) {
+	rc.note(d)
+	if rc.unattributed == nil {
+		rc.unattributed = d
 	}
 }

@@ -274,9 +274,9 @@ func TestCorruptWriteThatAPackCoversDamagesOnlyItsUsers(t *testing.T) {
 		{stream{skip: 5, parts: elsewhere, fill: elsewhere, cpAt: place{inLog, 3, 0}}, false},
 		{stream{skip: 5, cpAt: place{inPack, 2, 0}}, false},
 	} {
-		scan := logScan{j: &Journal{streams: map[core.StreamID]*stream{1: &c.s}}, f: &logFile{gen: 2}}
+		scan := logScan{rc: &recovery{Journal: &Journal{streams: map[core.StreamID]*stream{1: &c.s}}}, f: &logFile{gen: 2}}
 		scan.blame(&Damage{Err: errors.New("corrupt")}, 5, 1)
-		expect(t, fmt.Sprint("stream ", i), fmt.Sprint(c.s.damage != "", c.s.known, len(scan.j.report.Damage) == 0), fmt.Sprint(c.want, c.want, c.want))
+		expect(t, fmt.Sprint("stream ", i), fmt.Sprint(c.s.damage != "", c.s.known, len(scan.rc.report.Damage) == 0), fmt.Sprint(c.want, c.want, c.want))
 	}
 }
 

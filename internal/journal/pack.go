@@ -104,44 +104,44 @@ func getMention(d *varint.Decoder) *stream {
 
 // readPacks shows all packs' directories and gives the log generation they cover.
 // Of a pack that cannot be read what is left is taken.
-func (j *Journal) readPacks() (covered uint64, err error) {
-	dir := path.Join(j.dir, packDir)
-	names, err := j.fs.List(dir)
+func (rc *recovery) readPacks() (covered uint64, err error) {
+	dir := path.Join(rc.dir, packDir)
+	names, err := rc.fs.List(dir)
 	if err != nil {
-		return 0, fmt.Errorf("open journal %q: %w", j.dir, err)
+		return 0, fmt.Errorf("open journal %q: %w", rc.dir, err)
 	}
 	for _, n := range names {
 		number, err := strconv.ParseUint(strings.TrimSuffix(n, ".pack"), 16, 64)
 		if err != nil {
 			if strings.HasSuffix(n, unfinished) {
-				j.fs.Remove(path.Join(dir, n)) // it was never finished
+				rc.leftovers = append(rc.leftovers, path.Join(dir, n))
 			}
 			continue
 		}
-		j.packs = append(j.packs, &pack{number: number, entryBytes: -1})
-		j.number = max(j.number, number)
+		rc.packs = append(rc.packs, &pack{number: number, entryBytes: -1})
+		rc.number = max(rc.number, number)
 	}
-	j.sweepCopies(names)
-	sort.Slice(j.packs, func(a, b int) bool { return j.packs[a].number < j.packs[b].number })
-	for _, p := range j.packs {
-		c, err := j.readPack(p)
+	rc.findUnusedCopies(names)
+	sort.Slice(rc.packs, func(a, b int) bool { return rc.packs[a].number < rc.packs[b].number })
+	for _, p := range rc.packs {
+		c, err := rc.readPack(p)
 		var d *Damage
 		if errors.As(err, &d) {
-			c, err = j.salvage(p, d)
+			c, err = rc.salvage(p, d)
 		} else if err == nil {
-			j.checkCopy(p)
+			rc.checkCopy(p)
 		}
 		if err != nil {
-			return 0, fmt.Errorf("open journal %q: %w", j.dir, err)
+			return 0, fmt.Errorf("open journal %q: %w", rc.dir, err)
 		}
 		covered = max(covered, c)
 	}
 	return covered, nil
 }
 
-func (j *Journal) readPack(p *pack) (covered uint64, err error) {
-	h, f, err := j.use(inPack, p.number)
-	defer j.release([]*handle{h})
+func (rc *recovery) readPack(p *pack) (covered uint64, err error) {
+	h, f, err := rc.use(inPack, p.number)
+	defer rc.release([]*handle{h})
 	if err != nil {
 		return 0, err
 	}
@@ -151,7 +151,7 @@ func (j *Journal) readPack(p *pack) (covered uint64, err error) {
 	if p.size < segmentHead+2*footBytes {
 		return 0, &Damage{h.name, p.size, errors.New("file is truncated")}
 	}
-	foot, err := j.readFoot(h.name, f, p)
+	foot, err := rc.readFoot(h.name, f, p)
 	if err != nil {
 		return 0, err
 	}
@@ -171,7 +171,7 @@ func (j *Journal) readPack(p *pack) (covered uint64, err error) {
 			return 0, &Damage{h.name, at + i*size, err}
 		}
 		if crc32.Checksum(b, Castagnoli) != be.Uint32(foot[52:]) {
-			j.note(&Damage{h.name, at + i*size, errors.New("pack directory checksum mismatch")})
+			rc.note(&Damage{h.name, at + i*size, errors.New("pack directory checksum mismatch")})
 			continue
 		}
 		dir = b
@@ -179,15 +179,15 @@ func (j *Journal) readPack(p *pack) (covered uint64, err error) {
 	if dir == nil {
 		return 0, &Damage{h.name, at, errors.New("both copies of the pack directory are corrupt")}
 	}
-	if err := j.showPack(p, dir, be.Uint64(foot[32:])); err != nil {
+	if err := rc.showPack(p, dir, be.Uint64(foot[32:])); err != nil {
 		return 0, &Damage{h.name, at, err}
 	}
-	j.wal.seq = max(j.wal.seq, be.Uint64(foot[32:]))
+	rc.wal.seq = max(rc.wal.seq, be.Uint64(foot[32:]))
 	return be.Uint64(foot[24:]), nil
 }
 
 // readFoot gives a footer that is whole. The last one may lack its end.
-func (j *Journal) readFoot(name string, f vfs.File, p *pack) ([]byte, error) {
+func (rc *recovery) readFoot(name string, f vfs.File, p *pack) ([]byte, error) {
 	at := p.size - 2*footBytes
 	b := make([]byte, 2*footBytes)
 	if err := vfs.ReadFull(f, b, at); err != nil {
@@ -198,15 +198,15 @@ func (j *Journal) readFoot(name string, f vfs.File, p *pack) ([]byte, error) {
 	case first && last:
 		return b[footBytes:], nil
 	case last:
-		j.note(&Damage{name, at, bad})
+		rc.note(&Damage{name, at, bad})
 		return b[footBytes:], nil
 	case first:
-		j.note(&Damage{name, at + footBytes, bad})
+		rc.note(&Damage{name, at + footBytes, bad})
 		return b[:footBytes], nil
 	}
 	for cut := int64(1); cut < footBytes; cut++ {
 		if isFoot(b[cut:]) {
-			j.note(&Damage{name, p.size, fmt.Errorf("the last %d bytes are missing", cut)})
+			rc.note(&Damage{name, p.size, fmt.Errorf("the last %d bytes are missing", cut)})
 			return b[cut:][:footBytes], nil
 		}
 	}
@@ -218,21 +218,21 @@ func isFoot(b []byte) bool {
 	return be.Uint32(b) == footMagic && be.Uint32(b[60:]) == crc32.Checksum(b[:60], Castagnoli)
 }
 
-func (j *Journal) showPack(p *pack, dir []byte, seq uint64) error {
+func (rc *recovery) showPack(p *pack, dir []byte, seq uint64) error {
 	d := varint.Decode(dir)
 	for n := d.Count(1); n > 0 && !d.Failed(); n-- {
 		s := getMention(d)
 		if d.Failed() {
 			break
 		}
-		if was := j.streams[s.id]; was != nil && s.removed {
+		if was := rc.streams[s.id]; was != nil && s.removed {
 			if s.alive = was.alive; !was.buried {
 				s.alive = was.home
 			}
 		}
 		s.home, s.buried, s.skip = p.number, s.removed, seq
-		j.streams[s.id] = s
-		j.count(s)
+		rc.streams[s.id] = s
+		rc.count(s)
 	}
 	return d.End()
 }

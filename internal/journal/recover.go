@@ -1,10 +1,10 @@
 package journal
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"path"
 	"slices"
 	"sort"
@@ -15,46 +15,6 @@ import (
 	"trine/internal/journal/vfs"
 )
 
-// recover reads what is there: the packs' directories, then the log behind the last
-// pack, then of open segments what may not be flushed. No body is read below that.
-func (j *Journal) recover() error {
-	j.recovering = true
-	covered, err := j.readPacks()
-	if err != nil {
-		return err
-	}
-	j.covered = covered
-	if err := j.readLogs(covered); err != nil {
-		return err
-	}
-	var hurt []*stream
-	for _, id := range slices.Sorted(maps.Keys(j.streams)) {
-		s := j.streams[id]
-		if !s.known || s.removed {
-			continue
-		}
-		if s.damage == "" && j.doubt != nil {
-			s.damage = j.doubt.Error()
-		}
-		if err := j.openSegments(s); err != nil {
-			return err
-		}
-		j.cutPacks(s)
-		r, err := j.recovered(s)
-		if err != nil {
-			return err
-		}
-		j.report.Streams = append(j.report.Streams, r)
-		if s.damage != "" {
-			hurt = append(hurt, s)
-		}
-	}
-	if err := j.sweep(); err != nil {
-		return err
-	}
-	return j.remember(hurt)
-}
-
 // segmentEnd is an open segment that cannot go on.
 type segmentEnd struct {
 	stream core.StreamID
@@ -63,28 +23,26 @@ type segmentEnd struct {
 
 // remember notes damage that was found, so that it is known after the file where it
 // was found is gone, segments that cannot go on, and fillings that were broken off.
-func (j *Journal) remember(hurt []*stream) error {
-	j.recovering = false
-	if len(hurt)+len(j.ends)+len(j.unfilled) == 0 {
+func (rc *recovery) remember() error {
+	if len(rc.damaged)+len(rc.ends)+len(rc.unfilled) == 0 {
 		return nil
 	}
-	j.own.Reset()
-	for i := range j.ends {
-		e := &j.ends[i]
-		j.own.Add(Head{Stream: e.stream, Kind: NoteFlushed}, flushedNote(&e.p, false))
+	rc.own.Reset()
+	for i := range rc.ends {
+		e := &rc.ends[i]
+		rc.own.Add(Head{Stream: e.stream, Kind: NoteFlushed}, flushedNote(&e.p, false))
 		// The note describes the whole segment. Applying it must not restore the entries that lose has removed.
-		s := j.streams[e.stream]
+		s := rc.streams[e.stream]
 		defer func(parts []part, last core.Index) { s.parts, s.last = parts, last }(slices.Clone(s.parts), s.last)
 	}
-	for _, id := range j.unfilled {
-		j.own.Add(Head{Stream: id, Kind: NoteUnfill}, nil)
+	for _, id := range rc.unfilled {
+		rc.own.Add(Head{Stream: id, Kind: NoteUnfill}, nil)
 	}
-	j.unfilled = nil
-	for _, s := range hurt {
-		j.own.Add(Head{Stream: s.id, Kind: NoteDamage}, []byte(s.damage))
+	for _, s := range rc.damaged {
+		rc.own.Add(Head{Stream: s.id, Kind: NoteDamage}, []byte(s.damage))
 		s.uncut = true
 	}
-	err := j.commit(&j.own)
+	err := rc.commit(&rc.own)
 	if core.KindOf(err) == core.Full {
 		return nil // it will be found again
 	}
@@ -93,26 +51,31 @@ func (j *Journal) remember(hurt []*stream) error {
 
 // found is a file of the log.
 type found struct {
-	f *logFile
-	h LogHead
+	f      *logFile
+	h      LogHead
+	header []byte // from which h was parsed
 }
 
 // readLogs shows the files of the log behind generation covered, in order.
-func (j *Journal) readLogs(covered uint64) error {
-	names, err := j.fs.List(j.wal.dir)
+func (rc *recovery) readLogs(covered uint64) error {
+	names, err := rc.fs.List(rc.wal.dir)
 	if err != nil {
-		return fmt.Errorf("open journal %q: %w", j.dir, err)
+		return fmt.Errorf("open journal %q: %w", rc.dir, err)
 	}
-	j.wal.disk = j.disk
+	rc.wal.disk = rc.disk
 	var live []found
 	for _, n := range names {
+		if strings.HasSuffix(n, unfinished) {
+			rc.leftovers = append(rc.leftovers, path.Join(rc.wal.dir, n))
+		}
 		slot, err := strconv.Atoi(strings.TrimSuffix(n, ".wal"))
 		if err != nil || !strings.HasSuffix(n, ".wal") {
 			continue
 		}
-		j.wal.slots = max(j.wal.slots, slot+1)
-		f := &logFile{name: path.Join(j.wal.dir, n)}
-		h, err := j.readLogHead(f)
+		rc.wal.slots = max(rc.wal.slots, slot+1)
+		f := &logFile{name: path.Join(rc.wal.dir, n)}
+		header := make([]byte, LogHeadAgain+LogHeadBytes)
+		h, err := rc.readLogHead(f, header)
 		if err != nil {
 			return err
 		}
@@ -120,63 +83,67 @@ func (j *Journal) readLogs(covered uint64) error {
 			if f.f != nil {
 				f.f.Close()
 			}
-			j.wal.free = append(j.wal.free, f.name)
+			rc.wal.free = append(rc.wal.free, f.name)
 			continue
 		}
 		f.gen = h.Gen
-		live = append(live, found{f, h})
+		live = append(live, found{f, h, header})
 	}
 	sort.Slice(live, func(a, b int) bool { return live[a].h.Gen < live[b].h.Gen })
-	if j.unsure && len(live) > 0 {
+	if rc.coverageUnknown && len(live) > 0 {
 		var free []found
 		live, free = newest(live)
 		for _, l := range free {
 			l.f.f.Close()
-			j.wal.free = append(j.wal.free, l.f.name)
+			rc.wal.free = append(rc.wal.free, l.f.name)
 		}
 		covered = live[0].h.Gen - 1
-		j.covered = covered
+		rc.covered = covered
 	}
-	j.wal.gen = covered
+	rc.wal.gen = covered
+	return rc.replayLogs(live)
+}
+
+// replayLogs applies the writes of the files that are in use.
+func (rc *recovery) replayLogs(live []found) (err error) {
 	var buf []byte
 	var c logScan
 	for i, l := range live {
-		if l.h.Gen != j.wal.gen+1 {
-			j.blameAll(&Damage{j.wal.dir, 0, fmt.Errorf("generations %d to %d are missing",
-				j.wal.gen+1, l.h.Gen-1)})
+		if l.h.Gen != rc.wal.gen+1 {
+			rc.blameAll(&Damage{rc.wal.dir, 0, fmt.Errorf("generations %d to %d are missing",
+				rc.wal.gen+1, l.h.Gen-1)})
 		}
-		if buf, err = wholeFile(l.f.f, buf); err != nil {
+		buf, err = wholeFile(l.f.f, buf)
+		if err == nil && !bytes.HasPrefix(buf, l.header) { // it was only in the cache, and has been evicted
+			err = errRangeDiffers
+		}
+		if err != nil {
 			return fmt.Errorf("read log %q: %w", l.f.name, err)
 		}
-		c = logScan{j: j, f: l.f, b: buf, next: l.h.First, rest: c.rest}
+		c = logScan{rc: rc, f: l.f, b: buf, next: l.h.First, rest: c.rest}
 		if i+1 < len(live) && live[i+1].h.Before == l.h.Gen {
 			c.end = live[i+1].h.Last
 		}
-		j.logs[l.f.gen] = l.f
+		rc.logs[l.f.gen] = l.f
 		c.run()
-		j.wal.gen, j.wal.seq = l.h.Gen, max(j.wal.seq, c.next-1)
-		if err := l.f.f.Sync(); err != nil { // what a killed process wrote counts from now on
-			return err
-		}
+		rc.wal.gen, rc.wal.seq = l.h.Gen, max(rc.wal.seq, c.next-1)
+		rc.tails = append(rc.tails, fileTail{inheritedRange: c.inherited(), name: l.f.name, log: l.f})
 	}
-	j.wal.flushed, j.wal.said, j.wal.meat = j.wal.seq, j.wal.seq, j.wal.seq
-	j.applied = j.wal.seq
 	if len(live) > 0 && !c.rest {
-		j.unrested(&c)
+		rc.unrested(&c)
 	}
 	return nil
 }
 
-// readLogHead reads a file's generation, from its writes where both headers are corrupt.
-func (j *Journal) readLogHead(f *logFile) (LogHead, error) {
+// readLogHead reads a file's two headers into b. If both are corrupt, it takes the generation from the file's writes.
+func (rc *recovery) readLogHead(f *logFile, b []byte) (LogHead, error) {
 	var err error
-	if f.f, err = j.fs.Open(f.name); err != nil {
+	if f.f, err = rc.fs.Open(f.name); err != nil {
 		return LogHead{}, fmt.Errorf("read log %q: %w", f.name, err)
 	}
-	b := make([]byte, LogDataStart)
 	if n, err := f.f.ReadAt(b, 0); err != nil && !errors.Is(err, io.EOF) {
 		return LogHead{}, fmt.Errorf("read log %q: %w", f.name, err)
-	} else if b = b[:n]; n < LogHeadAgain+LogHeadBytes {
+	} else if n < len(b) {
 		return LogHead{}, nil // it was never flushed
 	}
 	h, v, ok := ParseLogHead(b)
@@ -185,35 +152,35 @@ func (j *Journal) readLogHead(f *logFile) (LogHead, error) {
 		h, h2, v, ok, ok2 = h2, h, v2, true, ok
 	}
 	if ok && (!ok2 || h2.Gen != h.Gen) {
-		j.note(&Damage{f.name, 0, errors.New("one of the two headers is corrupt")})
+		rc.note(&Damage{f.name, 0, errors.New("one of the two headers is corrupt")})
 	}
 	if ok {
 		if v == 0 || v > LogVersion {
 			return h, fmt.Errorf("read log %q: unsupported format version %d (this release supports %d)",
 				f.name, v, LogVersion)
 		}
-		if h.Disk != j.disk {
+		if h.Disk != rc.disk {
 			return h, fmt.Errorf("read log %q: file belongs to disk %x, expected disk %x", f.name,
-				uint64(h.Disk), uint64(j.disk))
+				uint64(h.Disk), uint64(rc.disk))
 		}
 		return h, nil
 	}
-	return j.guessLogHead(f)
+	return rc.guessLogHead(f)
 }
 
 // guessLogHead takes the generation from the first write that names one.
-func (j *Journal) guessLogHead(f *logFile) (LogHead, error) {
+func (rc *recovery) guessLogHead(f *logFile) (LogHead, error) {
 	b, err := wholeFile(f.f, nil)
 	if err != nil {
 		return LogHead{}, fmt.Errorf("read log %q: %w", f.name, err)
 	}
 	w, ok := ParseWriteHead(b, LogDataStart, 0)
 	if !ok {
-		j.note(&Damage{f.name, 0, errors.New("no valid header or data found")})
+		rc.note(&Damage{f.name, 0, errors.New("no valid header or data found")})
 		return LogHead{}, nil
 	}
-	j.note(&Damage{f.name, 0, errors.New("both headers are corrupt")})
-	return LogHead{Disk: j.disk, Gen: w.Gen, First: w.Seq}, nil
+	rc.note(&Damage{f.name, 0, errors.New("both headers are corrupt")})
+	return LogHead{Disk: rc.disk, Gen: w.Gen, First: w.Seq}, nil
 }
 
 func wholeFile(f vfs.File, buf []byte) ([]byte, error) {
@@ -229,16 +196,16 @@ func wholeFile(f vfs.File, buf []byte) ([]byte, error) {
 }
 
 // recovered gives what the disk knows of a stream, and cuts what does not follow.
-func (j *Journal) recovered(s *stream) (core.Recovered, error) {
+func (rc *recovery) recovered(s *stream) (core.Recovered, error) {
 	r := core.Recovered{Stream: s.id, State: s.state, Road: s.road, Start: s.start}
 	if s.hasCP {
-		cp, err := j.readCheckpoint(s.id, s.cpAt)
+		cp, err := rc.readCheckpoint(s.id, s.cpAt)
 		if err != nil {
 			var d *Damage
 			if !errors.As(err, &d) {
 				return r, err
 			}
-			j.blame(d, s.id)
+			rc.blame(d, s.id)
 			if s.whole() { // all that it said follows from the entries below it
 				s.hasCP, s.cp = false, point{}
 			} else {
@@ -257,7 +224,7 @@ func (j *Journal) recovered(s *stream) (core.Recovered, error) {
 			continue
 		}
 		if p.first > at+1 {
-			j.blame(&Damage{j.partName(p), p.pos, fmt.Errorf("entries %d to %d are missing", at+1,
+			rc.blame(&Damage{rc.partName(p), p.pos, fmt.Errorf("entries %d to %d are missing", at+1,
 				p.first-1)}, s.id)
 			s.parts, _ = cutParts(s.parts, p.first)
 			break
@@ -265,7 +232,7 @@ func (j *Journal) recovered(s *stream) (core.Recovered, error) {
 		at = p.last
 	}
 	var err error
-	if r.Tail, err = j.tail(s); err != nil {
+	if r.Tail, err = rc.tail(s); err != nil {
 		return r, err
 	}
 	if n := len(r.Tail); n > 0 {
@@ -329,24 +296,24 @@ func (j *Journal) partName(p *part) string {
 }
 
 // tail reads the contiguous entries above the checkpoint.
-func (j *Journal) tail(s *stream) ([]core.Entry, error) {
+func (rc *recovery) tail(s *stream) ([]core.Entry, error) {
 	var all []core.Entry
 	for next := s.cp.Index + 1; ; {
 		l := core.Load{Stream: s.id, ByIndex: true, Index: next, BytesMax: readBytesMax}
-		es, _, err := j.load(&l)
+		es, _, err := rc.load(&l)
 		var d *Damage
 		if err != nil && !errors.As(err, &d) {
 			return nil, err
 		}
 		if err != nil {
-			j.blame(d, s.id)
+			rc.blame(d, s.id)
 		}
 		if len(es) == 0 {
 			return all, nil
 		}
 		for _, e := range es {
 			if e.Index != next {
-				j.blame(&Damage{j.dir, 0, fmt.Errorf("entry %d is missing", next)}, s.id)
+				rc.blame(&Damage{rc.dir, 0, fmt.Errorf("entry %d is missing", next)}, s.id)
 				return all, nil
 			}
 			all = append(all, e)
@@ -357,31 +324,35 @@ func (j *Journal) tail(s *stream) ([]core.Entry, error) {
 
 // sweep removes what a stopped cleaner left, unless damage was found: then every
 // byte may be needed.
-func (j *Journal) sweep() error {
+func (rc *recovery) sweep() error {
+	keepAll := rc.unattributed != nil
 	named := map[uint64]bool{}
-	for _, s := range j.streams {
+	for _, s := range rc.streams {
 		for _, ps := range [][]part{s.parts, s.fill} {
 			for _, n := range ownFiles(ps) {
 				named[n] = true
 			}
 		}
 		if s.damage != "" {
-			j.keepAll = true
+			keepAll = true
 		}
 	}
-	dir := path.Join(j.dir, segmentDir)
-	names, err := j.fs.List(dir)
+	dir := path.Join(rc.dir, segmentDir)
+	names, err := rc.fs.List(dir)
 	if err != nil {
-		return fmt.Errorf("open journal %q: %w", j.dir, err)
+		return fmt.Errorf("open journal %q: %w", rc.dir, err)
 	}
 	for _, n := range names {
+		if strings.HasSuffix(n, unfinished) {
+			rc.fs.Remove(path.Join(dir, n))
+		}
 		number, err := strconv.ParseUint(strings.TrimSuffix(n, ".seg"), 16, 64)
 		if err != nil {
 			continue
 		}
-		j.number = max(j.number, number)
-		if !named[number] && !j.keepAll && j.doubt == nil {
-			j.fs.Remove(path.Join(dir, n))
+		rc.number = max(rc.number, number)
+		if !named[number] && !keepAll {
+			rc.fs.Remove(path.Join(dir, n))
 		}
 	}
 	return nil

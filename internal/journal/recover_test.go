@@ -14,17 +14,20 @@ import (
 
 const firstSegment = "d/seg/0000000000000001.seg"
 
+var corruptHeader = slices.Repeat([]byte{0xff}, HeadBytes)
+
 func TestInvalidEndOfASegmentIsJudgedByHowTheRunEnded(t *testing.T) {
 	const end = segmentHead + 2*200
 	frame := func(id core.StreamID, i core.Index) []byte { return AppendEntry(nil, id, &entriesAt(i)[0], 0) }
 	for name, c := range map[string]struct {
-		tail     []byte
-		complete bool
-		cause    string
+		tail    []byte
+		corrupt bool // a lost write cannot look like this
+		cause   string
 	}{
-		"part of a header": {frame(1, 3)[:HeadBytes-1], false, "truncated frame header"},
-		"part of a frame":  {frame(1, 3)[:199], false, "truncated frame (expected 200 bytes)"},
-		"invalid header":   {make([]byte, HeadBytes), true, "invalid frame header"},
+		"part of a header": {frame(1, 3)[:HeadBytes-1], false, "truncated frame"},
+		"part of a frame":  {frame(1, 3)[:199], false, "truncated frame"},
+		"invalid header":   {corruptHeader, true, "invalid frame header"},
+		"hole":             {make([]byte, HeadBytes), false, "invalid frame header"},
 		"corrupt frame":    {append(frame(1, 3)[:199], 0), true, "batch checksum mismatch"},
 		"another stream":   {frame(2, 3), true, "unexpected frame"},
 		"gap":              {frame(1, 4), true, "unexpected frame"},
@@ -37,12 +40,16 @@ func TestInvalidEndOfASegmentIsJudgedByHowTheRunEnded(t *testing.T) {
 				f.overwrite(firstSegment, end, c.tail)
 				f.restart(how)
 				size := end
-				if how == closed || how == killed && c.complete {
+				if how == closed || how == killed && c.corrupt {
 					f.expectRecovered([]core.Index{2}, blamed(damageText(firstSegment, end, c.cause), 1))
 					expect(t, "parts", f.layout(1), "segment 1-2")
 					size += len(c.tail)
 				} else {
-					f.expectRecovered([]core.Index{2}, nil, damageText(firstSegment, end, "truncated the unflushed end of the segment: "+c.cause))
+					note := ""
+					if c.corrupt {
+						note = damageText(firstSegment, end, "truncated the unflushed end of the segment: "+c.cause)
+					}
+					f.expectRecovered([]core.Index{2}, nil, note)
 					expect(t, "parts", f.layout(1), "segment 1-2 open")
 				}
 				f.checkInvariants()

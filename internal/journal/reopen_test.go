@@ -19,7 +19,7 @@ func TestEntriesBeforeACorruptEndOfASegmentSurviveLaterRestarts(t *testing.T) {
 			f.stop(killed)
 			file, err := f.mem.Open(firstSegment)
 			f.ok(err)
-			_, err = file.WriteAt(make([]byte, HeadBytes), segmentHead+400) // not flushed
+			_, err = file.WriteAt(corruptHeader, segmentHead+400) // not flushed
 			f.ok(err)
 			f.start()
 			f.append(1, road, 200)
@@ -70,7 +70,7 @@ func TestIOErrorDuringRecoveryFromDamageIsReportedAndLosesNothing(t *testing.T) 
 			f.start()
 			f.append(4, unsynced, 200)
 			f.stop(killed)
-			f.overwrite(f.files(".seg")[0], segmentHead+200, make([]byte, HeadBytes))
+			f.overwrite(f.files(".seg")[0], segmentHead+200, corruptHeader)
 		},
 	} {
 		f, pack, _, size := packedStreams(t)

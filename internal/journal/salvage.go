@@ -37,11 +37,11 @@ func (w *packWriter) copyDirectory(foot, dir []byte) error {
 	return f.Sync()
 }
 
-// sweepCopies removes the copies that belong to no pack.
-func (j *Journal) sweepCopies(names []string) {
+// findUnusedCopies lists the copies that belong to no pack.
+func (rc *recovery) findUnusedCopies(names []string) {
 	for _, n := range names {
 		if strings.HasSuffix(n, copyExt) && !slices.Contains(names, strings.TrimSuffix(n, copyExt)+".pack") {
-			j.fs.Remove(path.Join(j.dir, packDir, n))
+			rc.leftovers = append(rc.leftovers, path.Join(rc.dir, packDir, n))
 		}
 	}
 }
@@ -60,28 +60,28 @@ func (j *Journal) readCopy(p *pack) (foot, dir []byte, err error) {
 }
 
 // checkCopy reports a bad copy before it is needed. Packs of earlier releases have none.
-func (j *Journal) checkCopy(p *pack) {
-	if _, _, err := j.readCopy(p); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		j.note(&Damage{directoryCopy(j.fileName(fileKey{inPack, p.number})), 0, err})
+func (rc *recovery) checkCopy(p *pack) {
+	if _, _, err := rc.readCopy(p); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		rc.note(&Damage{directoryCopy(rc.fileName(fileKey{inPack, p.number})), 0, err})
 	}
 }
 
 // salvage shows what is left of a pack whose own directory cannot be read.
-func (j *Journal) salvage(p *pack, why *Damage) (covered uint64, err error) {
-	name := j.fileName(fileKey{inPack, p.number})
-	if foot, dir, err := j.readCopy(p); err == nil {
+func (rc *recovery) salvage(p *pack, why *Damage) (covered uint64, err error) {
+	name := rc.fileName(fileKey{inPack, p.number})
+	if foot, dir, err := rc.readCopy(p); err == nil {
 		seq := binary.BigEndian.Uint64(foot[32:])
-		if err := j.showPack(p, dir, seq); err == nil {
-			j.note(why)
-			j.wal.seq = max(j.wal.seq, seq)
+		if err := rc.showPack(p, dir, seq); err == nil {
+			rc.note(why)
+			rc.wal.seq = max(rc.wal.seq, seq)
 			return binary.BigEndian.Uint64(foot[24:]), nil
 		}
 	}
-	b, err := vfs.ReadFile(j.fs, name, 1<<40)
+	b, err := vfs.ReadFile(rc.fs, name, 1<<40)
 	if err != nil {
 		return 0, fmt.Errorf("read pack %q: %w", name, err)
 	}
-	j.unsure = true
+	rc.coverageUnknown = true
 	at := int64(segmentHead)
 	var frames []int64
 	for at < int64(len(b)) {
@@ -92,27 +92,27 @@ func (j *Journal) salvage(p *pack, why *Damage) (covered uint64, err error) {
 		frames, at = append(frames, at), at+h.Size()
 	}
 	if at < int64(len(b)) {
-		if dir := wholeDirectory(b[at:]); dir != nil && j.showPack(p, dir, 0) == nil {
-			j.note(why)
+		if dir := wholeDirectory(b[at:]); dir != nil && rc.showPack(p, dir, 0) == nil {
+			rc.note(why)
 			return 0, nil
 		}
 	}
-	j.blameAll(why)
+	rc.blameAll(why)
 	left := map[core.StreamID][]part{}
 	for _, pos := range frames {
 		h, data, _ := ParseFrame(b[pos:])
-		s, at := j.streamOf(h.Stream), place{inPack, p.number, pos}
+		s, at := rc.streamOf(h.Stream), place{inPack, p.number, pos}
 		s.known, s.skip = true, 0 // all that the log still has comes on top
 		if h.Entry() {
 			ps := left[h.Stream]
 			appendPart(&ps, &h, data, at, nil)
 			left[h.Stream] = ps
-		} else if err := s.note(&h, data, at, j.gone); err != nil {
-			j.note(&Damage{name, pos, err})
+		} else if err := s.note(&h, data, at, rc.gone); err != nil {
+			rc.note(&Damage{name, pos, err})
 		}
 	}
 	for id, ps := range left {
-		s := j.streamOf(id)
+		s := rc.streamOf(id)
 		for _, p := range ps {
 			s.splice(p)
 		}
@@ -156,12 +156,12 @@ func newest(live []found) (left, free []found) {
 }
 
 // cutPacks says of a stream that it has something behind the end of a pack.
-func (j *Journal) cutPacks(s *stream) {
+func (rc *recovery) cutPacks(s *stream) {
 	for i := range s.parts {
 		p := &s.parts[i]
-		for _, x := range j.packs {
+		for _, x := range rc.packs {
 			if p.kind == inPack && x.number == p.file && p.end > x.size {
-				j.blame(&Damage{j.partName(p), x.size, errors.New("file is truncated")}, s.id)
+				rc.blame(&Damage{rc.partName(p), x.size, errors.New("file is truncated")}, s.id)
 			}
 		}
 	}

@@ -96,6 +96,8 @@ type stream struct {
 	roll     bool             // the open segment is old enough to end
 	writing  bool             // somebody is about to append to the open segment
 	buried   bool             // home mentions it as removed
+	dirty    bool             // the open segment was written to since its last flush began
+	flushAt  int64            // see flushQueue
 	pend     *core.Checkpoint // lazy road: to be written once the segments are flushed
 	pendRec  *core.Reclaim
 	restEnd  int64 // of the open segment when the cleaner last looked

@@ -26,8 +26,10 @@ func (c diskCall) String() string {
 	return c.op + " " + cmp.Or(strings.TrimPrefix(path.Ext(name), "."), path.Base(name))
 }
 
+// modifies reports whether the call changes data. The marker of a failed flush has none.
 func (c diskCall) modifies() bool {
-	return slices.Contains([]string{"create", "write", "truncate", "sync", "syncdir", "rename", "remove"}, c.op)
+	return c.String() != "create "+flushFailedName &&
+		slices.Contains([]string{"create", "write", "truncate", "sync", "syncdir", "rename", "remove"}, c.op)
 }
 
 // tracedFS records all calls and open files. Unlike with vfs.FaultFS, any call can fail, and a closed file is unusable.

@@ -13,7 +13,7 @@ func (n *Node) SetLocalRules(id core.StreamID, rules core.LocalRules) {
 	}
 }
 
-// flushOverdue enforces LocalRules.FlushMs until the node stops. A flush may begin one tick late. It has its own
+// flushOverdue flushes old writes until the node stops. A flush may begin one tick late. It has its own
 // goroutine so that a long compaction delays no flush.
 func (n *Node) flushOverdue() {
 	j, ok := n.disk.(*journal.Journal)

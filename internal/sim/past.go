@@ -1,6 +1,9 @@
 package sim
 
 import (
+	"errors"
+	"syscall"
+
 	"trine/internal/core"
 	"trine/internal/core/shard"
 	"trine/internal/journal/vfs"
@@ -10,7 +13,7 @@ import (
 func (n *Node) forget() {
 	disk := core.DiskID(1000 + 100*(n.used+1) + int(n.ID))
 	err := n.j.Forget(disk)
-	if vfs.Full(err) { // the process ends, and its next run tries again
+	if vfs.Full(err) || errors.Is(err, syscall.EIO) { // the process ends, and its next run tries again
 		return
 	}
 	n.used, n.disk, n.lost = n.used+1, disk, true

@@ -17,6 +17,11 @@ type knownBug struct {
 // knownBugs are bugs of the kind that random seeds miss most easily.
 var knownBugs = []knownBug{
 	{
+		"recovery trusts the page cache after a failed flush",
+		"internal/journal/stored.go", "inheritedRange.verify",
+		"err != nil", "false",
+	},
+	{
 		"leaders on data loops ignore a change of health",
 		"internal/core/shard/transfer/manager.go", "Manager.ReviewAll",
 		"!r.Leads", "!r.Leads || r.Loop != m.Loop",
