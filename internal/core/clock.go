@@ -108,6 +108,15 @@ func (n Now) Remaining(since Stamp, durationMs int64) int64 {
 	return max(durationMs-int64(age), 0)
 }
 
+// Clamp returns Wall for a timestamp that lies in the future, and otherwise the timestamp. Keep the result as the start
+// of a duration, so that this ends in time. It changes nothing while this node's time may be behind that of the others.
+func (n Now) Clamp(since Stamp) Stamp {
+	if d := n.Doubt(); d == ClockUnknown || d == ClockDisputed {
+		return since
+	}
+	return min(since, n.Wall)
+}
+
 // Cutoff returns the latest of the broker's own timestamps that is at least ageMs old. While the time is unknown, the
 // result precedes every timestamp.
 func (n Now) Cutoff(ageMs int64) Stamp {

@@ -72,3 +72,9 @@ func (t *Timers) Close() {
 
 // SystemClock returns this machine's clock, with a monotonic time that begins now. Code that has a Core uses Cluster.Now.
 func SystemClock() func() core.Now { return uptime.NewClock().Read }
+
+// Time returns the cluster time as a date. Use package uptime to measure intervals.
+func Time(c Cluster) time.Time { return time.UnixMilli(int64(c.Now().Wall)) }
+
+// TimeOf converts a result of uptime.Now to the cluster time.
+func TimeOf(c Cluster, t time.Time) time.Time { return Time(c).Add(-uptime.Since(t)) }

@@ -13,12 +13,24 @@ import (
 // concurrent use.
 type Log struct {
 	node        atomic.Uint64
+	clock       atomic.Pointer[func() core.Now]
 	mu          sync.Mutex                      // serializes changes of subscribers
 	subscribers atomic.Pointer[[]*func(Record)] // nil if there are none
 }
 
 // SetNode sets the node ID of later records.
 func (l *Log) SetNode(id core.NodeID) { l.node.Store(uint64(id)) }
+
+// SetClock sets the source of the time of later records. Until the node has started, that is the system clock.
+func (l *Log) SetClock(clock func() core.Now) { l.clock.Store(&clock) }
+
+// Now returns the time that a new record would get.
+func (l *Log) Now() core.Stamp {
+	if clock := l.clock.Load(); clock != nil {
+		return (*clock)().Wall
+	}
+	return core.Stamp(time.Now().UnixMilli())
+}
 
 // Enabled reports whether records are used at all. Call it to avoid the work of building one.
 func (l *Log) Enabled() bool { return l != nil && l.subscribers.Load() != nil }
@@ -34,7 +46,7 @@ func (l *Log) Add(r Record) {
 		return
 	}
 	r = r.sanitized()
-	r.Time, r.Node = time.Now().UTC().Truncate(time.Millisecond), core.NodeID(l.node.Load())
+	r.Time, r.Node = time.UnixMilli(int64(l.Now())).UTC(), core.NodeID(l.node.Load())
 	for _, receive := range *subscribers {
 		(*receive)(r)
 	}

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 	"unicode"
 	"unicode/utf8"
 
@@ -80,12 +79,13 @@ type refusedIn struct {
 	refused int
 }
 
-// NewEvents begins with nothing. now nil: the system's clock.
+// NewEvents begins with nothing. If now is nil, events use the clock of the audit log.
 func NewEvents(now func() core.Stamp) *Events {
+	e := &Events{now: now, same: map[Event]*list.Element{}, hosts: map[string]int{}, refusals: map[string]uint64{}}
 	if now == nil {
-		now = func() core.Stamp { return core.Stamp(time.Now().UnixMilli()) }
+		e.now = e.Audit().Now
 	}
-	return &Events{now: now, same: map[Event]*list.Element{}, hosts: map[string]int{}, refusals: map[string]uint64{}}
+	return e
 }
 
 // Add remembers an event that is no refusal.

@@ -103,3 +103,6 @@ func Now() time.Time {
 
 // Since returns the time that has passed since a result of Now.
 func Since(t time.Time) time.Duration { return Now().Sub(t) }
+
+// Until returns the time that is left until t, which is derived from a result of Now.
+func Until(t time.Time) time.Duration { return t.Sub(Now()) }
