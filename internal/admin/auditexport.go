@@ -38,7 +38,7 @@ func (a *Admin) exportAudit(w http.ResponseWriter, r *http.Request) {
 	format := cmp.Or(r.URL.Query().Get("format"), AuditFormats[0])
 	records, err := a.selectAuditRecords(w, r.WithContext(ctx), format)
 	if err == nil {
-		name := "trine-audit-" + time.Now().UTC().Format("2006-01-02-150405") + "." + format
+		name := "trine-audit-" + time.UnixMilli(int64(a.events.Audit().Now())).UTC().Format("2006-01-02-150405") + "." + format
 		w.Header().Set("Content-Disposition", fmt.Sprintf("attachment; filename=%q", name))
 		w.Header().Set("Cache-Control", "no-store")
 		err = a.sendAuditRecords(w, records, format, false)
@@ -98,7 +98,7 @@ func (a *Admin) selectAuditRecords(w http.ResponseWriter, r *http.Request, forma
 		}
 		if part.Err != nil { // whoever reads the file must learn that it is incomplete
 			missing = append(missing, strconv.Itoa(int(part.Node)))
-			parts = append(parts, listedRecords([]audit.Record{{Time: time.Now().UTC().Truncate(time.Millisecond), Node: part.Node,
+			parts = append(parts, listedRecords([]audit.Record{{Time: time.UnixMilli(int64(a.events.Audit().Now())).UTC(), Node: part.Node,
 				Protocol: Name, Operation: "audit.export", Outcome: audit.Failure,
 				Reason: fmt.Sprintf("this export lacks records of node %d: %v", part.Node, part.Err)}}))
 		}

@@ -13,6 +13,7 @@ import (
 	"trine/internal/service/auth"
 	"trine/internal/service/messages"
 	"trine/internal/service/monitor"
+	"trine/internal/util/uptime"
 )
 
 func (a *Admin) messages(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
@@ -176,7 +177,7 @@ func (a *Admin) moveMessages(c *side, v *monitor.Viewer, r *http.Request) (any, 
 	if a.queues == nil {
 		return nil, errNoQueues
 	}
-	moved, left, err := a.queues.Move(r.Context(), by(v, r), from.VHost, from.Name, to.Name, time.Now().Add(movesFor))
+	moved, left, err := a.queues.Move(r.Context(), by(v, r), from.VHost, from.Name, to.Name, uptime.Now().Add(movesFor))
 	if err != nil && moved > 0 {
 		err = core.Fail("move messages", core.KindOf(err), "failed after moving %d messages: %v", moved, err)
 	}

@@ -13,6 +13,7 @@ import (
 	"trine/internal/admin/await"
 	"trine/internal/admin/health"
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/service/monitor"
@@ -84,9 +85,11 @@ func (a *Admin) overview(c *side, v *monitor.Viewer, r *http.Request) (any, erro
 	var refused *await.Call[int]
 	if v.Monitors() {
 		history = await.Detach(c.survey.History)
-		refused = await.Detach(func(ctx context.Context) (int, error) { return a.refusals(ctx, c, time.Now().Add(-refusedFor)), nil })
+		refused = await.Detach(func(ctx context.Context) (int, error) {
+			return a.refusals(ctx, c, front.Time(c.Cluster()).Add(-refusedFor)), nil
+		})
 	}
-	o := &Overview{Version: c.Cluster().Version(), Node: c.Self().Node, At: time.Now().UnixMilli(), Reasons: []health.Reason{},
+	o := &Overview{Version: c.Cluster().Version(), Node: c.Self().Node, At: front.Time(c.Cluster()).UnixMilli(), Reasons: []health.Reason{},
 		Counts: map[string]int{"ok": 0, "single": 0, "at_risk": 0, "down": 0, "unknown": 0}, Totals: map[sharing.Protocol]*OneTotal{}}
 	if a.queues != nil {
 		o.Cluster = a.queues.ClusterName()

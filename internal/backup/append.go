@@ -5,13 +5,13 @@ import (
 	"context"
 	"math"
 	"sync"
-	"time"
 
 	"trine/internal/backup/archive"
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front/interop/convert"
 	"trine/internal/util/ctxtime"
+	"trine/internal/util/uptime"
 )
 
 // batches appends batches to a stream, each at its old offset.
@@ -57,7 +57,7 @@ func (r *restoring) padStreams(ctx context.Context, c *archive.Contents) error {
 			continue
 		}
 		padding := run{producer: convert.RestoredPlain + r.producer, offsets: h.Next - st.next}
-		padding.appends = st.skip(nil, padding.producer, h.Next, stamp())
+		padding.appends = st.skip(nil, padding.producer, h.Next, r.s.stamp())
 		if err := r.queue.add(ctx, st, padding); err != nil {
 			return err
 		}
@@ -88,7 +88,7 @@ func (st *staged) numbered(b []byte, producer int64, span int32) core.Append {
 // append appends batches of one stream, in order. They bear a producer's sequence, so that what is
 // sent again after an outcome that nobody knows stands there once.
 func (r *restoring) append(ctx context.Context, name string, as []core.Append) error {
-	until := time.Now().Add(appendFor)
+	until := uptime.Now().Add(appendFor)
 	for len(as) > 0 {
 		o := &outcomes{left: len(as), errs: make([]error, len(as)), done: make(chan struct{})}
 		for i := range as {
@@ -113,7 +113,7 @@ func (r *restoring) append(ctx context.Context, name string, as []core.Append) e
 		case core.Invalid, core.NotExist, core.TooLarge, core.Fenced:
 			return err
 		}
-		if time.Now().After(until) {
+		if uptime.Now().After(until) {
 			return core.Fail("restore", core.Unavailable, "failed to write messages to %s within %v: %v", name, appendFor, err)
 		}
 		if ctxtime.Sleep(ctx, retryEvery) != nil {

@@ -74,7 +74,7 @@ func (s *Server) write(ctx context.Context, choice Choice, w io.Writer, compress
 	reserved, release := s.memory.reserve(2 * remoteReadBytes) // for the reads in flight and those being written
 	defer release()
 	b.remoteBytes = reserved / 2
-	b.contents.Begin = archive.Begin{At: stamp(), Release: s.o.Release, Only: choice.words()}
+	b.contents.Begin = archive.Begin{At: s.stamp(), Release: s.o.Release, Only: choice.words()}
 	if choice.LocalOnly {
 		b.contents.Only = append(b.contents.Only, "messages on local disks")
 	}
@@ -90,7 +90,7 @@ func (s *Server) write(ctx context.Context, choice Choice, w io.Writer, compress
 	return &b.contents, err
 }
 
-func stamp() core.Stamp { return core.Stamp(time.Now().UnixMilli()) }
+func (s *Server) stamp() core.Stamp { return s.c.Cluster().Now().Wall }
 
 func (b *writing) run(ctx context.Context) error {
 	if _, err := b.look(ctx); err != nil {
@@ -282,6 +282,6 @@ func (b *writing) end(ds []core.Document) error {
 		b.contents.Streams = append(b.contents.Streams, t.Held)
 	}
 	slices.SortFunc(b.contents.Streams, func(x, y archive.Held) int { return strings.Compare(x.Name, y.Name) })
-	b.contents.Ended = stamp()
+	b.contents.Ended = b.s.stamp()
 	return b.out.End(wire.Append(nil, b.contents.Fields))
 }

@@ -37,7 +37,7 @@ func TestIndexDescribesTheBackup(t *testing.T) {
 			}
 			return nil
 		}
-		began := stamp()
+		began := c.s.stamp()
 		f := c.backup(Choice{})
 		expect(t, "beginning", f.Begin, archive.Begin{At: began, Release: "1.2.3"})
 		expect(t, "duration and documents", fmt.Sprint(f.Ended-began, f.Documents), "200 2")

@@ -2,11 +2,11 @@ package backup
 
 import (
 	"context"
-	"time"
 
 	"trine/internal/backup/archive"
 	"trine/internal/core"
 	"trine/internal/util/ctxtime"
+	"trine/internal/util/uptime"
 )
 
 // writeDeadLetters records which messages of each queue wait to be dead-lettered, and which targets have them
@@ -68,10 +68,10 @@ func (r *restoring) restoreDeadLetters(ctx context.Context, st *staged) error {
 
 // adoptState applies a state, and retries while the queue's leader is unavailable or has not applied all messages.
 func (r *restoring) adoptState(ctx context.Context, a core.Adoption) error {
-	for until := time.Now().Add(appendFor); ; {
+	for until := uptime.Now().Add(appendFor); ; {
 		err := awaitDone(ctx, func(done func(error)) { r.s.c.Queue().Adopt(a, done) })
 		retry := core.LeaderUnavailable(err) || core.KindOf(err) == core.OutOfRange
-		if !retry || time.Now().After(until) || ctxtime.Sleep(ctx, retryEvery) != nil {
+		if !retry || uptime.Now().After(until) || ctxtime.Sleep(ctx, retryEvery) != nil {
 			return err
 		}
 	}

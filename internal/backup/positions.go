@@ -38,7 +38,7 @@ func (r *restoring) renewOffsets(st *staged, batch []byte) ([]byte, error) {
 	if !strings.HasPrefix(st.to, consumerOffsets) {
 		return batch, nil
 	}
-	return interop.Find(kafka).Backup.RenewOffsets(&r.coder, batch, stamp())
+	return interop.Find(kafka).Backup.RenewOffsets(&r.coder, batch, r.s.stamp())
 }
 
 // takesPosition reports whether a record of positions is wanted.

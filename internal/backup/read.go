@@ -13,6 +13,7 @@ import (
 	"trine/internal/service/messages"
 	"trine/internal/service/tier"
 	"trine/internal/util/ctxtime"
+	"trine/internal/util/uptime"
 )
 
 const (
@@ -109,14 +110,14 @@ func (s *Server) leaderless(st *core.Stream) bool { return !s.alive(st.Leader) }
 // the backup has no time left to wait.
 func (r *reader) some(ctx context.Context, t *taken) (a core.ReadAnswer, queue *messages.QueueState, err error) {
 	for retry := false; ; retry = true {
-		began, st := time.Now(), t.Stream
+		began, st := uptime.Now(), t.Stream
 		if now := r.s.c.Streams().Lookup(st.Name); now != nil && now.ID == st.ID {
 			st = now // it may have another leader by now
 		}
 		patient := r.waited.Load() <= int64(waitedMost)
 		replica := retry && !patient || r.s.leaderless(st) && (retry || t.fromReplica || !patient)
 		a, queue, err = r.attempt(ctx, t, st, replica)
-		for tier.IsUnavailable(err) && time.Since(began) < bucketWait && ctxtime.Sleep(ctx, retryEvery) == nil {
+		for tier.IsUnavailable(err) && uptime.Since(began) < bucketWait && ctxtime.Sleep(ctx, retryEvery) == nil {
 			a, queue, err = r.attempt(ctx, t, st, replica)
 		}
 		switch {
@@ -134,7 +135,7 @@ func (r *reader) some(ctx context.Context, t *taken) (a core.ReadAnswer, queue *
 		if ctxtime.Sleep(ctx, retryEvery) != nil {
 			return a, queue, context.Cause(ctx)
 		}
-		r.waited.Add(int64(time.Since(began)))
+		r.waited.Add(int64(uptime.Since(began)))
 	}
 }
 

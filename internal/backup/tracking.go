@@ -2,11 +2,11 @@ package backup
 
 import (
 	"context"
-	"time"
 
 	"trine/internal/backup/archive"
 	"trine/internal/core"
 	"trine/internal/util/ctxtime"
+	"trine/internal/util/uptime"
 )
 
 // writeTracking records the stored offsets and the IDs of named producers. The messages that they refer to are copied
@@ -43,12 +43,12 @@ func (b *writing) readTracking(ctx context.Context, t *taken) (core.Tracking, er
 		if st := b.s.c.Streams().Lookup(t.Stream.Name); st != nil && b.s.leaderless(st) && (t.Lacks != "" || !patient) {
 			return core.Tracking{}, core.Fail("read", core.NoLeader, "the stream's leader is down")
 		}
-		began := time.Now()
+		began := uptime.Now()
 		tracking, err := b.s.track(ctx, core.TrackRequest{Stream: t.ID, All: true})
 		if !core.LeaderUnavailable(err) || !patient || ctxtime.Sleep(ctx, retryEvery) != nil {
 			return tracking, err
 		}
-		b.waited.Add(int64(time.Since(began)))
+		b.waited.Add(int64(uptime.Since(began)))
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/util/ctxtime"
+	"trine/internal/util/uptime"
 )
 
 // transactionWait is how long a backup waits for open transactions, in total. A commit is acknowledged before its
@@ -43,8 +44,8 @@ func (o *omissions) omits(h *record.Header) bool {
 
 // awaitTransaction pauses briefly. It returns false once the backup has waited for transactionWait.
 func (b *writing) awaitTransaction(ctx context.Context) bool {
-	b.firstTransaction.Do(func() { b.transactionDeadline = time.Now().Add(transactionWait) })
-	return time.Now().Before(b.transactionDeadline) && ctxtime.Sleep(ctx, retryEvery) == nil
+	b.firstTransaction.Do(func() { b.transactionDeadline = uptime.Now().Add(transactionWait) })
+	return uptime.Now().Before(b.transactionDeadline) && ctxtime.Sleep(ctx, retryEvery) == nil
 }
 
 // passOpenTransactions prepares the reader to continue behind the first open transaction, up to end. Reads list

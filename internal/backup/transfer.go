@@ -15,7 +15,9 @@ import (
 
 	"trine/internal/backup/archive"
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/service/httpjson"
+	"trine/internal/util/uptime"
 )
 
 // DefaultRate is the default limit of a backup or restore in MB per second. It limits the impact on clients.
@@ -67,7 +69,7 @@ func (ts *transfers) start(id string) *transfer {
 		evicted := max(0, slices.IndexFunc(ts.recent, func(t *transfer) bool { return t.snapshot().Done }))
 		ts.recent = slices.Delete(ts.recent, evicted, evicted+1)
 	}
-	t := &transfer{id: id, started: time.Now()}
+	t := &transfer{id: id, started: uptime.Now()}
 	ts.recent = append(ts.recent, t)
 	return t
 }
@@ -109,7 +111,7 @@ func (t *transfer) metered(move func([]byte) (int, error)) ioFunc {
 		t.progress.Bytes += int64(n)
 		due := t.started.Add(time.Duration(t.progress.Bytes/DefaultRate) * time.Microsecond)
 		t.mu.Unlock()
-		time.Sleep(time.Until(due))
+		time.Sleep(uptime.Until(due))
 		return n, err
 	}
 }
@@ -143,7 +145,7 @@ func (s *Server) download(w http.ResponseWriter, r *http.Request, id string) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
-	w.Header().Set("Content-Disposition", fmt.Sprintf("attachment; filename=%q", FileName(t.started)))
+	w.Header().Set("Content-Disposition", fmt.Sprintf("attachment; filename=%q", FileName(front.Time(s.c.Cluster()))))
 	_ = http.NewResponseController(w).Flush() // shows the download at once; a failure also fails the next write
 	ctx, cancel := s.untilClosed(r)
 	defer cancel()

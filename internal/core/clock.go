@@ -109,9 +109,9 @@ func (n Now) Remaining(since Stamp, durationMs int64) int64 {
 }
 
 // Clamp returns Wall for a timestamp that lies in the future, and otherwise the timestamp. Keep the result as the start
-// of a duration, so that this ends in time. It changes nothing while this node's time may be behind that of the others.
+// of a duration, so that this ends in time. It changes nothing while the time is unknown.
 func (n Now) Clamp(since Stamp) Stamp {
-	if d := n.Doubt(); d == ClockUnknown || d == ClockDisputed {
+	if n.Doubt() == ClockUnknown {
 		return since
 	}
 	return min(since, n.Wall)

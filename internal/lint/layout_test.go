@@ -86,6 +86,8 @@ var plants = []planted{
 	{"pure", "internal/core/queue/a.go", `func f() { go f() }`, "goroutine"},
 	{"pure", "internal/core/queue/a.go", `var c chan int`, "channel"},
 	{"pure", "internal/core/queue/a_test.go", `import "time"`, ""},
+	{"clock", "internal/service/tier/a.go", `var now = time.Now`, "time.Now depends on the system clock"},
+	{"clock", "internal/protocol/kafka/a.go", `func f() { c.SetReadDeadline(time.Now()) }`, ""},
 	{"pure", "internal/node/a.go", `import "time"`, ""},
 
 	{"words", "internal/core/a.go", `// as Kafka does`, "a.go:2: a protocol's word, Kafka"},

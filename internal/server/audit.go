@@ -101,6 +101,7 @@ func (s *server) startAudit() error {
 	}
 	log := s.admin.Events().Audit()
 	log.SetNode(core.NodeID(c.Node))
+	log.SetClock(s.seam.Cluster().Now)
 	if s.audit, err = auditlog.Open(log, o); err != nil {
 		return fmt.Errorf("open --audit-file: %w", err)
 	}

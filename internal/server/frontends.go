@@ -65,7 +65,7 @@ func (s *server) serveProtocols(l *live, memory *limits, forClients *tls.Config)
 		Unflushed: func() int64 { return seam.Disk().Unflushed }, Gate: users, Budget: s.budget,
 		RequestMax: memory.request, MemoryMax: memory.process, Outbound: policy, Tier: s.tier,
 		ClientTLS: forClients, Proxies: c.proxies(), Secured: c.secured(), ClusterID: func() string { return clusterID(seam) },
-		Led: monitor.NewLed(seam.Log()), HTTP: s.admin, Clock: front.SystemClock(), Log: s.log, Fail: s.fail,
+		Led: monitor.NewLed(seam.Log()), HTTP: s.admin, Clock: seam.Cluster().Now, Log: s.log, Fail: s.fail,
 		Listen: func(flag, at string) (net.Listener, error) { return listen(flag, at, s.log) }}
 	h.Links = links.NewManager(links.Options{Core: seam, Call: seam.Call, Policy: policy, Budget: s.budget,
 		Events: s.admin.Events(), Log: s.log})
@@ -78,7 +78,7 @@ func (s *server) serveProtocols(l *live, memory *limits, forClients *tls.Config)
 	s.admin.Count(traffic)
 	s.admin.SetWork(h.Work)
 	s.admin.LimitBulk(s.budget, memory.request)
-	h.Closing(traffic.Follow(seam.Streams()))
+	h.Closing(traffic.Follow(seam))
 	h.Closing(socket.RedirectStranded(seam.Cluster(), s.admin.Roster(), h.Clock, s.log))
 	s.exposeMetrics(traffic)
 	s.serveStandby()
@@ -121,7 +121,8 @@ func (c *config) openGate(seam front.Core, verifier *oauth.Verifier, log *slog.L
 			log.Warn("LDAP setting may not have the intended effect", "reason", warning)
 		}
 	}
-	users, err := auth.New(seam.Cluster(), auth.Options{LoopbackUsers: near, Anonymous: from, OAuth: verifier, Chain: chain, Log: log})
+	users, err := auth.New(seam.Cluster(), auth.Options{LoopbackUsers: near, Anonymous: from, OAuth: verifier, Chain: chain, Log: log,
+		Clock: seam.Cluster().Now})
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,8 @@ import (
 	"runtime/metrics"
 	"sync/atomic"
 	"time"
+
+	"trine/internal/util/uptime"
 )
 
 // The collector runs when the heap has doubled. A broker's heap is small and its
@@ -50,7 +52,7 @@ func paceCollector() (stop func()) {
 	if os.Getenv("GOGC") != "" {
 		return func() {}
 	}
-	p := &pacer{last: time.Now(), room: roomMin, percent: 100,
+	p := &pacer{last: uptime.Now(), room: roomMin, percent: 100,
 		live: []metrics.Sample{{Name: "/gc/heap/live:bytes"}}}
 	p.watch()
 	done := make(chan struct{})
@@ -120,7 +122,7 @@ func (p *pacer) watch() {
 			return
 		}
 		metrics.Read(p.live)
-		if n := p.next(time.Now(), p.live[0].Value.Uint64()); n != p.percent {
+		if n := p.next(uptime.Now(), p.live[0].Value.Uint64()); n != p.percent {
 			p.percent = n
 			debug.SetGCPercent(n)
 		}

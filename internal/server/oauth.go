@@ -2,7 +2,9 @@ package server
 
 import (
 	"context"
+	"time"
 
+	"trine/internal/service/auth"
 	"trine/internal/service/auth/oauth"
 )
 
@@ -16,6 +18,7 @@ func (s *server) startOAuth() (v *oauth.Verifier, stop func(), err error) {
 	if v == nil {
 		return nil, func() {}, err
 	}
+	v.SetClock(func() time.Time { return auth.TokenTime(s.seam.Cluster().Now()) })
 	ctx, cancel := context.WithCancel(context.Background())
 	go v.Run(ctx)
 	return v, cancel, nil

@@ -8,6 +8,8 @@ import (
 	"os/signal"
 	"syscall"
 	"time"
+
+	"trine/internal/util/uptime"
 )
 
 // The longest that a stop may take, and its parts. Who supervises processes kills them after 10 s
@@ -34,7 +36,7 @@ func (l *live) untilSignal() context.Context {
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
 	go func() { // ends with the process
 		s := <-signals
-		by := &stopped{time.Now()}
+		by := &stopped{uptime.Now()}
 		l.log.Info("stopping", "signal", s.String())
 		l.manager.stopping(s.String())
 		cancel(by)
@@ -49,7 +51,7 @@ func (l *live) untilSignal() context.Context {
 func (l *live) ended(ctx context.Context, err error, clean bool) error {
 	var by *stopped
 	if errors.As(context.Cause(ctx), &by) && (err == nil || errors.As(err, &by)) {
-		took := time.Since(by.at).Round(time.Millisecond)
+		took := uptime.Since(by.at).Round(time.Millisecond)
 		if clean {
 			l.log.Info("stopped", "took", took)
 		} else {

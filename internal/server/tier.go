@@ -16,7 +16,7 @@ func (s *server) startTier(opt tier.Options, memory *limits) {
 	opt.ShortTimeouts = func(st *core.Stream) bool { return sharing.ObjectOf(st).Protocol == rocketmq.Name }
 	opt.CacheBytes = min(tier.DefaultCacheBytes, memory.budget/4)
 	opt.ObjectBytes = min(tier.DefaultObjectBytes, memory.budget/8)
-	s.tierRuntime = tier.NewSystemRuntime()
+	s.tierRuntime = tier.NewSystemRuntime(s.node.Cluster().Now)
 	s.tier = tier.Start(tierNode{s.node.Log(), s.node.Cluster(), s.node}, s.tierRuntime, opt)
 	s.seam = seam{s.node, s.tier.Wrap(s.node.Log())}
 }

@@ -3,6 +3,7 @@ package acls
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"net/netip"
 	"slices"
 	"strings"
@@ -64,7 +65,7 @@ func Check(rules *auth.Snapshot, s *Selector, acceptsTokens bool) (*Checked, err
 
 // asToken returns the principal of a token without scopes that has the name and the address of p.
 func asToken(p auth.Principal) auth.Principal {
-	return auth.Principal{User: p.User, Addr: p.Addr, Token: &oauth.Token{Name: p.User, Expires: time.Now().Add(time.Hour)}}
+	return auth.Principal{User: p.User, Addr: p.Addr, Token: &oauth.Token{Name: p.User, Expires: time.UnixMilli(math.MaxInt64)}}
 }
 
 func decide(rules *auth.Snapshot, who auth.Principal, need auth.Need) Decision {

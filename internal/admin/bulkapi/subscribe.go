@@ -17,6 +17,7 @@ import (
 	"trine/internal/service/httpjson"
 	"trine/internal/service/monitor"
 	"trine/internal/util/ctxtime"
+	"trine/internal/util/uptime"
 )
 
 // stepBytesMax is the length limit of a line in the request body of a subscription.
@@ -54,9 +55,9 @@ func (a *API) Subscribe(v *monitor.Viewer, w http.ResponseWriter, r *http.Reques
 	lines := bufio.NewScanner(r.Body)
 	lines.Buffer(nil, stepBytesMax)
 	var sizer bulk.Sizer
-	for sent, began := 0, time.Now(); lines.Scan(); {
-		sizer.Observe(sent, time.Since(began)) // the next step shows that the client has received the batch
-		began = time.Now()
+	for sent, began := 0, uptime.Now(); lines.Scan(); {
+		sizer.Observe(sent, uptime.Since(began)) // the next step shows that the client has received the batch
+		began = uptime.Now()
 		var ok bool
 		if sent, ok = a.serveStep(w, r, sub, lines.Bytes(), a.memory.batchSize(sizer.Bytes())); !ok {
 			return nil

@@ -13,6 +13,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/util/uptime"
 )
 
 // The faults.
@@ -175,7 +176,7 @@ func (d *Drills) Start(ctx context.Context, w *Wanted) (*Drill, error) {
 		return nil, err
 	}
 	self := d.core.Self()
-	now := time.Now()
+	now := front.Time(d.core.Cluster())
 	one := Drill{ID: fmt.Sprint(now.UnixMilli()), Protocol: w.Protocol, VHost: w.VHost, Name: w.Name, Fault: w.Fault,
 		Promise: w.Promise, State: Running, By: w.By, Node: self.Node, Target: at[0], Since: now.UnixMilli(), Samples: []int64{}}
 	one.Stream = prefix + one.ID
@@ -194,7 +195,7 @@ func (d *Drills) Start(ctx context.Context, w *Wanted) (*Drill, error) {
 		}
 		return nil, err
 	}
-	r := &run{Drills: d, id: one.ID, drill: one, policy: w.Like.Policy, at: at, began: now}
+	r := &run{Drills: d, id: one.ID, drill: one, policy: w.Like.Policy, at: at, began: uptime.Now()}
 	r.ctx, r.cancel = context.WithCancel(d.end)
 	d.mu.Lock()
 	d.now = r

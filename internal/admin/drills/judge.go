@@ -14,6 +14,7 @@ import (
 	"trine/internal/core/record"
 	"trine/internal/front"
 	"trine/internal/util/ctxtime"
+	"trine/internal/util/uptime"
 )
 
 const readBytes = 1 << 20
@@ -23,14 +24,14 @@ func (r *run) readBack() (map[int]int, error) {
 	found, at := map[int]int{}, core.Offset(0)
 	var c record.Coder
 	defer c.Close()
-	began := time.Now()
+	began := uptime.Now()
 	for {
 		a, err := r.read(at)
 		if r.ctx.Err() != nil {
 			return nil, r.ctx.Err()
 		}
 		if err != nil {
-			past := time.Since(began)
+			past := uptime.Since(began)
 			if past > r.pace.back {
 				return nil, fmt.Errorf("the test queue could not be read within %v: %w", r.pace.back, err)
 			}
@@ -76,7 +77,7 @@ func (r *run) judge(found map[int]int, err error) {
 	r.state.Lock()
 	defer r.state.Unlock()
 	d := &r.drill
-	d.Ended, d.Next = time.Now().UnixMilli(), ""
+	d.Ended, d.Next = int64(r.core.Cluster().Now().Wall), ""
 	if err != nil {
 		d.State, d.Why = Failed, err.Error()
 		return

@@ -11,6 +11,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/util/ctxtime"
+	"trine/internal/util/uptime"
 )
 
 // pace is how fast and for how long the test stream is loaded.
@@ -73,7 +74,7 @@ func (r *run) Appended(token uint64, _ core.Appended, err error) {
 	} else {
 		r.drill.Unknown++
 	}
-	r.waited(time.Since(m.at))
+	r.waited(uptime.Since(m.at))
 }
 
 // waited notes how long a message had to wait. Lock held.
@@ -86,7 +87,7 @@ func (r *run) waited(d time.Duration) {
 func (r *run) snapshot() *Drill {
 	r.state.Lock()
 	defer r.state.Unlock()
-	r.sample(time.Now())
+	r.sample(uptime.Now())
 	one := r.drill
 	one.Samples = slices.Clone(one.Samples)
 	return &one
@@ -145,8 +146,8 @@ func (r *run) carryOut() {
 
 // until looks again and again, at most for so long.
 func (r *run) until(most time.Duration, is func() bool) bool {
-	for end := time.Now().Add(most); !is(); {
-		if ctxtime.Sleep(r.ctx, stepFor) != nil || time.Now().After(end) {
+	for end := uptime.Now().Add(most); !is(); {
+		if ctxtime.Sleep(r.ctx, stepFor) != nil || uptime.Now().After(end) {
 			return false
 		}
 	}
@@ -192,7 +193,7 @@ func (r *run) load() error {
 }
 
 func (r *run) pause(d time.Duration) {
-	for end := time.Now().Add(d); time.Now().Before(end) && r.ctx.Err() == nil; time.Sleep(stepFor) {
+	for end := uptime.Now().Add(d); uptime.Now().Before(end) && r.ctx.Err() == nil; time.Sleep(stepFor) {
 		r.look()
 	}
 }
@@ -201,7 +202,7 @@ func (r *run) send(ctx context.Context, id core.StreamID) {
 	tick := time.NewTicker(r.pace.every)
 	defer tick.Stop()
 	r.state.Lock()
-	r.second = time.Now()
+	r.second = uptime.Now()
 	r.state.Unlock()
 	for {
 		select {
@@ -215,7 +216,7 @@ func (r *run) send(ctx context.Context, id core.StreamID) {
 			r.state.Unlock()
 			continue
 		}
-		r.sent = append(r.sent, message{at: time.Now()})
+		r.sent = append(r.sent, message{at: uptime.Now()})
 		r.open++
 		r.state.Unlock()
 		r.core.Log().Append([]core.Append{{Stream: id, Ack: core.AckCommit, To: r, Token: uint64(n),
@@ -227,7 +228,7 @@ func (r *run) send(ctx context.Context, id core.StreamID) {
 func (r *run) fault() error {
 	mark := func() {
 		r.state.Lock()
-		r.broken = time.Now()
+		r.broken = uptime.Now()
 		r.state.Unlock()
 	}
 	target := r.at[0]

@@ -134,7 +134,7 @@ func (r *Repair) beginsIn(now time.Time) time.Duration {
 }
 
 func countRepairs(m *metrics.Repairs, c front.Cluster, nodes []core.NodeInfo, streams []*core.Stream) {
-	now := time.Now()
+	now := front.Time(c)
 	repairs := repairsOf(c, nodes, streams, now)
 	m.After = time.Duration(RepairAfterOf(c).AfterMs) * time.Millisecond
 	for _, state := range []core.RepairState{core.RepairPending, core.RepairRunning, core.RepairBlocked, core.RepairOff} {

@@ -18,6 +18,8 @@ type storedEntries struct {
 	values map[string][]byte
 }
 
+func (storedEntries) Now() core.Now { return front.SystemClock()() }
+
 func (s storedEntries) Get(key string) (core.Document, bool) {
 	value, ok := s.values[key]
 	return core.Document{Key: key, Value: value}, ok

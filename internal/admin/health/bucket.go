@@ -11,6 +11,7 @@ import (
 	"trine/internal/service/monitor"
 	"trine/internal/service/tier"
 	"trine/internal/util/background"
+	"trine/internal/util/uptime"
 )
 
 // NodeTier is the state of tiered storage on a node that has a bucket.
@@ -68,9 +69,9 @@ func (c *Checker) startTierFacts(ctx context.Context) func() *tierFacts {
 	if !used && !background.ContainsFunc(f.streams, func(st *core.Stream) bool { return st.Keep.Tier.Upload }) {
 		return func() *tierFacts { return f }
 	}
-	deadline, tiers := time.Now().Add(StatusWait(len(f.streams))), await.Detach(c.survey.Tiers)
+	deadline, tiers := uptime.Now().Add(StatusWait(len(f.streams))), await.Detach(c.survey.Tiers)
 	return func() *tierFacts {
-		ctx, cancel := context.WithDeadline(ctx, deadline)
+		ctx, cancel := context.WithTimeout(ctx, uptime.Until(deadline))
 		defer cancel()
 		f.tiers, _ = tiers.Result(ctx) // without them, the streams count as unknown
 		return f

@@ -59,10 +59,11 @@ const (
 	causeIsolated    = "isolated"
 	causeUnreachable = "unreachable"
 	causePacketLoss  = "large_packets_lost"
+	causeClock       = "clock_wrong"
 	causeProbation   = "probation" // the only one that is no degradation by itself
 )
 
-var causeKinds = []string{causeStalled, causeFull, causeSlow, causeIsolated, causeUnreachable, causePacketLoss, causeProbation}
+var causeKinds = []string{causeStalled, causeFull, causeSlow, causeIsolated, causeUnreachable, causePacketLoss, causeClock, causeProbation}
 
 // causesOf returns the faults that the nodes report about themselves.
 func causesOf(nodes []core.NodeInfo, now time.Time) []Cause {
@@ -72,7 +73,7 @@ func causesOf(nodes []core.NodeInfo, now time.Time) []Cause {
 			all = append(all, ownCauses(n, now)...)
 		}
 	}
-	return slices.Concat(all, lossyLinks(nodes), brokenLinks(nodes))
+	return slices.Concat(all, lossyLinks(nodes), brokenLinks(nodes), wrongClocks(nodes))
 }
 
 // lossyLinks returns the links that lose large packets, once each. One end may have been declared failed because of

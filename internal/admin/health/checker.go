@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/url"
 	"slices"
-	"time"
 
 	"trine/internal/admin/await"
 	"trine/internal/core"
@@ -15,6 +14,7 @@ import (
 	"trine/internal/service/monitor"
 	"trine/internal/service/tier"
 	"trine/internal/util/background"
+	"trine/internal/util/uptime"
 )
 
 // Options are the dependencies of a Checker.
@@ -67,7 +67,7 @@ type Checker struct {
 func NewChecker(o Options) *Checker {
 	c := &Checker{core: o.Core, nodes: o.Nodes, links: o.Links, diskSpace: o.DiskSpace, eventLoops: o.EventLoops,
 		survey: o.Survey, tier: o.Tier, backends: o.Backends, scanner: o.Scanner,
-		initialSync: initialSync{graceStart: time.Now(), synced: map[core.StreamID]bool{}}}
+		initialSync: initialSync{graceStart: uptime.Now(), synced: map[core.StreamID]bool{}}}
 	c.transfers.watch(c.core.Cluster())
 	c.parts.Ask, c.disks.Ask = c.askParts(url.Values{}), c.askParts(url.Values{"replicas": {"0"}})
 	c.progress.Ask = func(ctx context.Context) (*told, error) {
@@ -164,9 +164,9 @@ func (c *Checker) assess(said *told, names, listUpTo int) (h *Report, all []Stre
 	if len(found) <= listUpTo {
 		all = c.describe(found, nodes, said)
 	}
-	h = sum(c.core.Self().Node, nodes, found, said, names)
+	h = sum(cluster.Now(), c.core.Self().Node, nodes, found, said, names)
 	h.Asked, h.FailureTimeout = c.core.Self().Node, FailureTimeoutOf(cluster)
-	h.Repairs = repairsOf(cluster, nodes, found, time.Now())
+	h.Repairs = repairsOf(cluster, nodes, found, front.Time(cluster))
 	h.Warnings = append(h.Warnings, rebalancingWarnings(cluster)...)
 	h.Warnings = append(h.Warnings, c.transfers.warnings()...)
 	return h, all

@@ -10,6 +10,7 @@ import (
 	"trine/internal/admin/metrics"
 	"trine/internal/core"
 	"trine/internal/core/forecast"
+	"trine/internal/front"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/util/background"
@@ -22,7 +23,8 @@ func (c *Checker) Metrics(ctx context.Context) metrics.Health {
 	nodes, streams := c.heard(said), c.core.Streams().List("")
 	o := said.outlook(nodes)
 	h := metrics.Health{Serving: one(o.Majority()), Nodes: len(nodes), Streams: len(streams)}
-	countNodes(&h, nodes, self)
+	countNodes(&h, nodes, self, front.Time(c.core.Cluster()))
+	countClocks(&h, nodes, c.core.Cluster().Now())
 	countLeaders(&h, o, streams, self)
 	countPromises(&h, nodes, streams, said)
 	countRepairs(&h.Repairs, c.core.Cluster(), nodes, streams)
@@ -40,8 +42,8 @@ func addSample(to *[]metrics.Sample, v int, labels ...string) {
 	*to = append(*to, metrics.Sample{Labels: prom.Labels(labels...), Value: v})
 }
 
-func countNodes(h *metrics.Health, nodes []core.NodeInfo, self core.NodeID) {
-	causes := causesOf(nodes, time.Now())
+func countNodes(h *metrics.Health, nodes []core.NodeInfo, self core.NodeID, now time.Time) {
+	causes := causesOf(nodes, now)
 	for i := range nodes {
 		n := &nodes[i]
 		h.NodesAlive += one(n.Reachable())

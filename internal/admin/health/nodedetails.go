@@ -13,6 +13,7 @@ import (
 	"trine/internal/front/interop/sharing"
 	"trine/internal/service/monitor"
 	"trine/internal/util/background"
+	"trine/internal/util/uptime"
 )
 
 // NodeDetails is what only nodes themselves know: of a node that does not answer nothing is said.
@@ -118,13 +119,13 @@ func (c *Checker) askParts(q url.Values) func(context.Context) (map[core.NodeID]
 // startParts starts to get the parts of all nodes. The result waits until detailsWait after the start,
 // and returns nil if they have not arrived.
 func startParts(ctx context.Context, cached *monitor.Kept[map[core.NodeID]NodePart]) func() map[core.NodeID]NodePart {
-	deadline := time.Now().Add(detailsWait)
+	deadline := uptime.Now().Add(detailsWait)
 	parts := await.Detach(func(ctx context.Context) (map[core.NodeID]NodePart, error) {
 		parts, _, err := cached.Get(ctx)
 		return parts, err
 	})
 	return func() map[core.NodeID]NodePart {
-		ctx, cancel := context.WithDeadline(ctx, deadline)
+		ctx, cancel := context.WithTimeout(ctx, uptime.Until(deadline))
 		defer cancel()
 		all, _ := parts.Result(ctx)
 		return all

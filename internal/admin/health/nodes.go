@@ -39,14 +39,13 @@ type Node struct {
 func (c *Checker) DescribeNodes(ctx context.Context, list func() []core.NodeInfo) []Node {
 	details := startParts(ctx, &c.parts)
 	front.Refresh(ctx, c.core.Cluster()) // without a quorum, the last known metadata is used
-	all := describeNodes(list())
+	all := describeNodes(list(), front.Time(c.core.Cluster()))
 	c.countReplicas(all)
 	detail(all, details())
 	return all
 }
 
-func describeNodes(ns []core.NodeInfo) []Node {
-	now := time.Now()
+func describeNodes(ns []core.NodeInfo, now time.Time) []Node {
 	all, causes := []Node{}, causesOf(ns, now)
 	for i := range ns {
 		n := &ns[i]

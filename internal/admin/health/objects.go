@@ -62,8 +62,7 @@ type object struct {
 	parts, worst     int
 }
 
-func newLooks(o *forecast.Outlook, nodes []core.NodeInfo) *looks {
-	now := time.Now()
+func newLooks(o *forecast.Outlook, nodes []core.NodeInfo, now time.Time) *looks {
 	l := &looks{o: o, objects: map[sharing.Object]*object{}, unable: map[core.NodeID]string{},
 		links: joinZoneCuts(brokenLinks(nodes), nodes), awaited: map[core.NodeID]bool{}, replaced: map[core.NodeID]bool{},
 		cutOff: map[core.NodeID]bool{}, paused: map[core.NodeID]bool{}}

@@ -3,10 +3,10 @@ package health
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"trine/internal/core"
 	"trine/internal/service/monitor"
+	"trine/internal/util/uptime"
 )
 
 // The kinds of Cause for authentication backends.
@@ -22,7 +22,7 @@ func (c *Checker) localOutages() []monitor.Outage {
 	for _, b := range c.backends() {
 		if b.Error != "" {
 			all = append(all, monitor.Outage{Kind: causeAuthBackend,
-				Text:   fmt.Sprintf("node %d: authentication backend %s unavailable for %s (%s)", self, b.Name, Lasting(time.Since(b.Since)), b.Error),
+				Text:   fmt.Sprintf("node %d: authentication backend %s unavailable for %s (%s)", self, b.Name, Lasting(uptime.Since(b.Since)), b.Error),
 				Remedy: fmt.Sprintf("check that the authentication backend %s is running and reachable", b.Name)})
 		}
 		for _, group := range b.MissingGroups {

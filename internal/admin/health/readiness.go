@@ -11,6 +11,7 @@ import (
 	"trine/internal/admin/await"
 	"trine/internal/core"
 	"trine/internal/core/forecast"
+	"trine/internal/util/uptime"
 )
 
 const (
@@ -77,13 +78,13 @@ func (y *initialSync) check(ctx context.Context, c *Checker) error {
 	if slices.Contains(pendingVoters(nodes), self.Node) {
 		return fmt.Errorf("node %d is not a metadata voter yet", self.Node)
 	}
-	pending := y.pending(c.core.Streams().List(""), self, nodes, time.Now())
+	pending := y.pending(c.core.Streams().List(""), self, nodes, uptime.Now())
 	if len(pending) == 0 {
 		return nil
 	}
 	all := c.core.Streams().List("")
 	reports := c.gatherWithin(ctx, max(2*time.Second, StatusWait(len(all))), url.Values{}, all)
-	for deadline := time.Now().Add(catchUpWait); ; time.Sleep(catchUpPoll) {
+	for deadline := uptime.Now().Add(catchUpWait); ; time.Sleep(catchUpPoll) {
 		local, err := c.ends(ctx, pending)
 		if err != nil {
 			return err
@@ -95,7 +96,7 @@ func (y *initialSync) check(ctx context.Context, c *Checker) error {
 		if len(pending) == 0 {
 			return nil
 		}
-		if time.Now().After(deadline) {
+		if uptime.Now().After(deadline) {
 			// The probe needs no login, so the answer names no queue or topic.
 			return fmt.Errorf("node %d has replicas that are still catching up (%d); see trine status", self.Node, len(pending))
 		}

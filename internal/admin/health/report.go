@@ -95,15 +95,15 @@ type Counts struct {
 }
 
 // sum judges from what was gathered. said may be nil.
-func sum(self core.NodeID, nodes []core.NodeInfo, found []*core.Stream, said *told, names int) *Report {
-	o, now := said.outlook(nodes), time.Now()
-	h := &Report{Verdict: OK, Reasons: []Reason{}, At: core.Stamp(now.UnixMilli()), Old: !o.Majority(), Look: []Look{},
+func sum(clock core.Now, self core.NodeID, nodes []core.NodeInfo, found []*core.Stream, said *told, names int) *Report {
+	o, now := said.outlook(nodes), time.UnixMilli(int64(clock.Wall))
+	h := &Report{Verdict: OK, Reasons: []Reason{}, At: clock.Wall, Old: !o.Majority(), Look: []Look{},
 		Next: []string{}, Causes: joinZoneCuts(causesOf(nodes, now), nodes), Unanswered: said.unanswered(),
 		uncommitted: map[core.StreamID]bool{}}
-	for _, n := range describeNodes(nodes) {
+	for _, n := range describeNodes(nodes, now) {
 		h.Nodes = append(h.Nodes, NodeHealth{Node: n})
 	}
-	l, a, is := newLooks(o, nodes), newAssessor(self, nodes, said), new(Stream)
+	l, a, is := newLooks(o, nodes, now), newAssessor(self, nodes, said), new(Stream)
 	for _, st := range background.All(found) {
 		a.assess(is, st)
 		if s, ok := stranded(st, is, nodes); ok && !h.Old {
@@ -125,6 +125,7 @@ func sum(self core.NodeID, nodes []core.NodeInfo, found []*core.Stream, said *to
 	h.Counts = l.counts
 	h.Counts.Streams = len(found)
 	h.Zones, h.Warnings = zoneRisks(o, nodes, found, said, names), layoutWarnings(nodes, found)
+	h.Warnings = append(h.Warnings, clockWarnings(clock)...)
 	h.pendingVoters = pendingVoters(nodes)
 	h.stalls.addMetadata(o.Metadata())
 	h.reasons(l)

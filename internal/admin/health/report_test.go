@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/front"
 )
 
 // three gives the nodes as the first sees them: each is alive, dead or silent.
@@ -51,7 +52,7 @@ func answering(ns []core.NodeInfo, reports ...from) *told {
 
 // looked judges streams with what their nodes said.
 func looked(ns []core.NodeInfo, found []*core.Stream, said *told) *Report {
-	return sum(1, ns, found, said, 3)
+	return sum(front.SystemClock()(), 1, ns, found, said, 3)
 }
 
 // lags returns the report of a stream's leader that a replica has lacked entries for some time.

@@ -11,6 +11,7 @@ import (
 // requests between nodes.
 type Snapshot struct {
 	Node    core.NodeID
+	Now     core.Now // the cluster time
 	Nodes   []core.NodeInfo
 	Streams []*core.Stream
 	Survey  func(core.StreamID) core.Survey // of the node's own replica
@@ -37,7 +38,7 @@ func (s *Snapshot) Check(ask func(core.NodeID) *Snapshot) (*Report, []Stream) {
 	}
 	nodes := markSilent(slices.Clone(s.Nodes), said)
 	all := describeAll(s.Node, s.Streams, nodes, said)
-	h := sum(s.Node, nodes, s.Streams, said, names)
+	h := sum(s.Now, s.Node, nodes, s.Streams, said, names)
 	if h.Asked = s.Node; !h.Old && !hasMetadataLeader(nodes, said) {
 		h.noMetadataLeader()
 	}

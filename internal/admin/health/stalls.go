@@ -126,7 +126,7 @@ func (t *stalls) remedies(causes []Cause, short []core.NodeID) (steps []string) 
 		}
 		unexplained := slices.DeleteFunc(slices.Clone(t.followers[leader]), func(n core.NodeID) bool {
 			return slices.Contains(short, n) ||
-				slices.ContainsFunc(causesAt(causes, n), func(c Cause) bool { return c.Kind != causeProbation })
+				slices.ContainsFunc(causesAt(causes, n), func(c Cause) bool { return c.Kind != causeProbation && c.Kind != causeClock })
 		})
 		if len(unexplained) > 0 {
 			steps = append(steps, fmt.Sprintf("check the network between node %d and %s, and run trine doctor on these nodes",

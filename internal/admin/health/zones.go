@@ -22,7 +22,7 @@ type ZoneRisk struct {
 // Warning is a weakness of the layout: something would not survive a zone even with all nodes healthy.
 // It can also be a shovel or federation link that moves no messages. It does not change the verdict.
 type Warning struct {
-	Kind  string `json:"kind"`            // no_rack, zone_names, no_witness, zone_voters, zone_replicas, min_zones, rebalancing or transfer
+	Kind  string `json:"kind"`            // no_rack, zone_names, no_witness, zone_voters, zone_replicas, min_zones, rebalancing, transfer or clock_in_doubt
 	Count int    `json:"count,omitempty"` // zone_replicas and min_zones: queues and topics
 	Text  string `json:"text"`
 }

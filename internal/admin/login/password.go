@@ -50,7 +50,7 @@ func (h Handler) logIn(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		ctx, cancel := context.WithTimeout(r.Context(), newSessionTimeout)
 		defer cancel()
-		value, lifetime, err = s.gate.NewSessionFor(ctx, p, time.Now())
+		value, lifetime, err = s.gate.NewSessionFor(ctx, p, s.gate.Now())
 	}
 	if err != nil {
 		auth.NoteFailedLogin(r, r.PostForm.Get("username"), err)

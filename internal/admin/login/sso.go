@@ -117,7 +117,7 @@ func beginCodeFlow(s *Sessions, w http.ResponseWriter, r *http.Request) (any, er
 	if err := parseLoginForm(w, r, formMax); err != nil {
 		return nil, loginRefused("%v", err)
 	}
-	attempt, err := newAttempt(r)
+	attempt, err := newAttempt(r, s.gate.Now())
 	if err != nil {
 		return nil, err
 	}
@@ -152,14 +152,14 @@ type redirect struct {
 }
 
 // newAttempt reads the console's URL from the form, because a node behind a proxy does not know it.
-func newAttempt(r *http.Request) (*loginAttempt, error) {
+func newAttempt(r *http.Request, now time.Time) (*loginAttempt, error) {
 	const bytesMax = 1024 // of the URL and of the fragment; together they must fit into a cookie
 	u, err := url.Parse(r.PostForm.Get("url"))
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Scheme+"://"+u.Host != r.Header.Get("Origin") ||
 		len(u.EscapedPath())+len(u.Host) > bytesMax {
 		return nil, loginRefused("the console's URL does not match the Origin header")
 	}
-	attempt := &loginAttempt{State: rand.Text(), Verifier: rand.Text() + rand.Text(), Expires: time.Now().Add(attemptTimeout),
+	attempt := &loginAttempt{State: rand.Text(), Verifier: rand.Text() + rand.Text(), Expires: now.Add(attemptTimeout),
 		ConsoleURL: u.Scheme + "://" + u.Host + strings.TrimSuffix(u.EscapedPath(), "/") + "/"}
 	if fragment := u.EscapedFragment(); fragment != "" && len(fragment) <= bytesMax {
 		attempt.Fragment = "#" + fragment
@@ -190,7 +190,7 @@ func finishCodeFlow(s *Sessions, w http.ResponseWriter, r *http.Request) (fragme
 	o, query := s.gate.OAuthSettings(), r.URL.Query()
 	var attempt loginAttempt
 	cookie, err := r.Cookie(attemptCookie)
-	if err != nil || s.gate.Unseal(r.Context(), attemptCookie, cookie.Value, &attempt) != nil || time.Now().After(attempt.Expires) ||
+	if err != nil || s.gate.Unseal(r.Context(), attemptCookie, cookie.Value, &attempt) != nil || s.gate.Now().After(attempt.Expires) ||
 		subtle.ConstantTimeCompare([]byte(attempt.State), []byte(query.Get("state"))) != 1 {
 		return "", loginRefused("the login has expired or was started elsewhere; try again")
 	}

@@ -59,10 +59,10 @@ func (s *Sessions) storeSession(w http.ResponseWriter, r *http.Request, session 
 			"monitoring or administrator tag", p.User)
 	}
 	if name == "" {
-		session.Ends = s.gate.SessionStart(p, time.Now()).Add(auth.SessionMax)
+		session.Ends = s.gate.SessionStart(p, s.gate.Now()).Add(auth.SessionMax)
 	}
 	session.Token = p.Token.Encode()
-	session.RenewAt = time.Now().Add(time.Until(p.Token.NominalExpiry()) * 3 / 4)
+	session.RenewAt = s.gate.Now().Add(p.Token.NominalExpiry().Sub(s.gate.TokenTime()) * 3 / 4)
 	session.RefreshToken = cmp.Or(tokens.RefreshToken, session.RefreshToken)
 	session.IDToken = cmp.Or(tokens.IDToken, session.IDToken)
 	parts, err := s.gate.SealSession(r.Context(), session)
@@ -90,7 +90,7 @@ func renewSession(s *Sessions, w http.ResponseWriter, r *http.Request) (any, err
 	if err != nil {
 		return nil, err
 	}
-	if session.RefreshToken != "" && time.Now().After(session.RenewAt) {
+	if session.RefreshToken != "" && s.gate.Now().After(session.RenewAt) {
 		tokens, err := s.requestTokens(r.Context(), session.ConsoleURL,
 			url.Values{"grant_type": {"refresh_token"}, "refresh_token": {session.RefreshToken}})
 		if err == nil {
@@ -100,12 +100,12 @@ func renewSession(s *Sessions, w http.ResponseWriter, r *http.Request) (any, err
 			return nil, err
 		}
 	}
-	if t.Expired(time.Now()) {
+	if t.Expired(s.gate.TokenTime()) {
 		return nil, auth.ErrSessionEnded
 	}
-	result := renewal{ExpiresIn: time.Until(t.NominalExpiry()).Seconds()}
+	result := renewal{ExpiresIn: t.NominalExpiry().Sub(s.gate.TokenTime()).Seconds()}
 	if session.RefreshToken != "" {
-		result.RenewIn = new(time.Until(session.RenewAt).Seconds())
+		result.RenewIn = new(session.RenewAt.Sub(s.gate.Now()).Seconds())
 	}
 	result.User, err = s.managing(auth.Principal{User: t.Name, Token: t})
 	return result, err

@@ -17,6 +17,9 @@ type Health struct {
 	AuthBackends     []Sample // backend
 	AuthGroups       []Sample // backend
 
+	ClockOffsets []Sample // node_id
+	TimeInDoubt  int
+
 	Repairs Repairs
 }
 
@@ -58,6 +61,8 @@ func (h *Health) AddTo(p *prom.Page) {
 	gauges("trine_node_unreachable", "Whether a running node is unable to reach a running peer (1) or not (0).", h.Unreachable...)
 	gauges("trine_node_large_packets_lost", "Set to 1 while the link between two nodes is down because it loses large packets.",
 		h.LargePacketsLost...)
+	gauges("trine_node_clock_offset_seconds", "Whole seconds by which the system clock of a node is ahead of the cluster time.", h.ClockOffsets...)
+	gauge("trine_cluster_time_in_doubt", "Whether this node postpones retention by age because the time is in doubt (1) or not (0).", h.TimeInDoubt)
 	gauges("trine_zone_streams_at_risk", "Number of queues and partitions with automatic failover that would become unavailable "+
 		"or lose messages if the zone failed.", h.ZoneStreams...)
 	gauges("trine_zone_metadata_at_risk", "Whether the cluster metadata would lose quorum if the zone failed (1) or not (0).", h.ZoneMetadata...)

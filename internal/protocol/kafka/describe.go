@@ -136,7 +136,7 @@ func (c *Conn) describeProducers(r *request, q *kmsg.DescribeProducersRequest) {
 		}
 		a.Topics = append(a.Topics, t)
 	}
-	expired := c.w.Now().Wall - core.Stamp(c.f.brokers.Now().Int(settings.ProducerExpiration))
+	expired := c.w.Now().Cutoff(c.f.brokers.Now().Int(settings.ProducerExpiration))
 	c.certain(sure, func(unsure error) {
 		for i := range a.Topics {
 			known := c.f.topics.get(a.Topics[i].Topic)

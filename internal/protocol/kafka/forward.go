@@ -74,7 +74,7 @@ func (p *producing) judgeForwarded(part *produced, unsure error) bool {
 	unmodified.settings.AppendTime, unmodified.settings.Producers = false, true
 	coder := coders.Get().(*record.Coder)
 	part.topic = &unmodified
-	part.code, part.why = p.judge(part, coder, p.r.c.w.Now().Wall, unsure)
+	part.code, part.why = p.judge(part, coder, p.r.c.w.Now(), unsure)
 	part.topic = local
 	coders.Put(coder)
 	if h, _ := record.Parse(part.batch); part.code == errcode.None && h.Transactional() {

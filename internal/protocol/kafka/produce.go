@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"fmt"
+	"math"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -66,7 +67,7 @@ func (p *producing) begin(unsure error) {
 		return
 	}
 	c := p.r.c
-	now := c.w.Now().Wall
+	now := c.w.Now()
 	ack := core.AckCommit
 	switch p.acks {
 	case 0:
@@ -168,7 +169,7 @@ func (p *producing) topicName(part *produced) string {
 }
 
 // judge gives the code with which a part's batch is refused, and why.
-func (p *producing) judge(part *produced, coder *record.Coder, now core.Stamp,
+func (p *producing) judge(part *produced, coder *record.Coder, now core.Now,
 	unsure error) (int16, string) {
 	switch {
 	case p.acks < -1 || p.acks > 1:
@@ -195,7 +196,12 @@ func (p *producing) judge(part *produced, coder *record.Coder, now core.Stamp,
 	p.r.c.uses(part.stream)
 	b := recordbatch.Validate{Bytes: part.batch, Version: p.r.version, Txn: p.txn != nil && p.r.c.mayTransact(*p.txn),
 		To: part.stream.Name[len(streamPrefix):]}
-	part.stamp, part.code, part.why = b.Judge(coder, &part.topic.settings, now)
+	rules := &part.topic.settings
+	if now.InDoubt() { // the producer's clock may be the correct one
+		rules = new(*rules)
+		rules.BeforeMsMax, rules.AfterMsMax = math.MaxInt64, math.MaxInt64
+	}
+	part.stamp, part.code, part.why = b.Judge(coder, rules, now.Wall)
 	part.batch, part.faults = b.Bytes, b.Faults
 	return part.code, part.why
 }

@@ -48,7 +48,12 @@ func (f *Front) emptyExpired(led []*core.Stream) {
 		})
 	}
 	find(core.FindEnd, 0, func(end core.Offset, _ bool) {
-		find(core.FindStamp, f.cfg.Now().Wall-core.Stamp(s.Keep.MsMax), func(_ core.Offset, young bool) {
+		cutoff := f.cfg.Now().RetentionCutoff(s.Keep.MsMax)
+		if cutoff <= 0 {
+			done()
+			return
+		}
+		find(core.FindStamp, cutoff, func(_ core.Offset, young bool) {
 			if young {
 				done()
 				return

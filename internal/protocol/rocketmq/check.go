@@ -38,7 +38,9 @@ func (t *transactions) check(h *halves, now core.Now) {
 	due := map[string][]pendingCheck{}
 	var exhausted []core.Offset
 	t.mu.Lock()
+	latest := t.f.core.Cluster().Now() // a transaction may have begun since the tick
 	for at, o := range h.open {
+		o.stamp, o.checked = latest.Clamp(o.stamp), latest.Clamp(o.checked)
 		if o.busy || o.due(settings) > now.Wall {
 			continue
 		}
@@ -46,7 +48,7 @@ func (t *transactions) check(h *halves, now core.Now) {
 			exhausted = append(exhausted, at)
 			continue
 		}
-		due[o.producers] = append(due[o.producers], pendingCheck{at, o.checks + 1, int64(now.Wall-o.stamp) > settings.OrphanMs()})
+		due[o.producers] = append(due[o.producers], pendingCheck{at, o.checks + 1, o.stamp < now.Cutoff(settings.OrphanMs())})
 	}
 	t.mu.Unlock()
 	for _, producers := range slices.Sorted(maps.Keys(due)) {

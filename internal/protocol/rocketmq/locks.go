@@ -34,6 +34,21 @@ type lock struct {
 	At     core.Stamp `json:"at"`
 }
 
+// followSteps renews the locks that would otherwise last too long or end early, because a fast clock wrote them or the
+// cluster time has stepped. It reports whether it changed any.
+func (d *lockDoc) followSteps(now core.Now) (changed bool) {
+	for key, l := range d.Locks {
+		switch {
+		case l.At > now.Wall+2*core.ClockTolerance: // two nodes can deviate in opposite directions
+		case now.SkippedSince(l.At) > 0 && now.Remaining(l.At, lockMs) > 0:
+		default:
+			continue
+		}
+		d.Locks[key], changed = lock{l.Client, now.Wall}, true
+	}
+	return changed
+}
+
 // lockBody is the body of codes 41 and 42.
 type lockBody struct {
 	Group  string      `json:"consumerGroup"`
@@ -111,7 +126,7 @@ func (f *Front) lockHolders(group string, now core.Stamp) map[string]bool {
 	d, _, _ := f.readLocks(group, now)
 	holders := map[string]bool{}
 	for _, l := range d.Locks {
-		if l.At+lockMs > now {
+		if l.At+lockMs > now && l.At < now+lockMs {
 			holders[l.Client] = true
 		}
 	}
@@ -169,7 +184,8 @@ func (c *Conn) changeLocks(change func(*lockDoc, *lockBody, core.Stamp) ([]lockQ
 			reply(nil, err)
 			return
 		}
-		now := c.W.Now().Wall
+		clock := c.W.Now()
+		now := clock.Wall
 		d, expect, err := c.f.readLocks(b.Group, now)
 		if err != nil {
 			reply(nil, err)
@@ -178,8 +194,9 @@ func (c *Conn) changeLocks(change func(*lockDoc, *lockBody, core.Stamp) ([]lockQ
 		if d.Locks == nil {
 			d.Locks = map[string]lock{}
 		}
+		adjusted := d.followSteps(clock)
 		got, write := change(&d, b, now)
-		if !write {
+		if !write && !adjusted {
 			reply(got, nil)
 			return
 		}

@@ -37,9 +37,29 @@ type level struct {
 	stream *core.Stream // of q, when this leadership began
 	by     *topology.Settings
 	next   core.Offset
-	due    core.Stamp // of the head
+	end    core.Offset // of the queue, at the last read
+	due    core.Stamp  // of the head
 	busy   bool
 	left   int // appends that must hold
+
+	readAt core.Stamp // when due was computed
+
+	// The messages below presentEnd were stored by presentAt, whatever their timestamps say.
+	presentEnd core.Offset
+	presentAt  core.Stamp
+}
+
+// storedAt returns when the delay of a message began. If its timestamp lies in the future, the delay begins now for
+// all messages in the level, so that they wait together.
+func (l *level) storedAt(now core.Now, at core.Offset, stamp core.Stamp) core.Stamp {
+	if at < l.presentEnd {
+		stamp = min(stamp, l.presentAt)
+	}
+	if stamp > now.Wall+core.ClockTolerance {
+		l.presentEnd, l.presentAt = l.end, now.Wall
+		return now.Wall
+	}
+	return stamp
 }
 
 func (s *schedule) init(f *Front) { s.f, s.at = f, map[string]*level{} }
@@ -68,7 +88,7 @@ func (s *schedule) tick(now core.Now) {
 			if by := s.f.view.Group(q.Group).Settings; l.by != by {
 				l.by, l.due = by, 0 // the levels may be others
 			}
-			if !l.busy && l.due <= now.Wall {
+			if !l.busy && (l.due <= now.Wall || now.Wall < l.readAt-core.ClockTolerance) {
 				l.busy = true
 				start = append(start, l)
 			}
@@ -139,6 +159,7 @@ func (s *schedule) read(l *level) {
 		case len(a.Batches) == 0:
 			s.read(l)
 		default:
+			l.end = a.Committed
 			s.move(l, a.Batches, nil)
 		}
 	})
@@ -160,7 +181,7 @@ const scheduleTimeout = 10 * core.Second
 // move appends what is due among batches to where it belongs. looked has the topics that were
 // looked for already: what is not there then is gone.
 func (s *schedule) move(l *level, batches [][]byte, looked map[string]bool) {
-	now := s.f.clock().Wall
+	now := s.f.core.Cluster().Now()
 	by := s.f.view.Group(l.q.Group).Settings
 	var ms []*moved
 	missing := ""
@@ -170,7 +191,8 @@ func (s *schedule) move(l *level, batches [][]byte, looked map[string]bool) {
 			if at < next || due > 0 || missing != "" {
 				return due == 0 && missing == ""
 			}
-			if t := r.Stamp + core.Stamp(by.Delay(l.q.ID, r.Stamp)); t > now {
+			stored := l.storedAt(now, at, r.Stamp)
+			if t := stored + core.Stamp(by.Delay(l.q.ID, stored)); t > now.Wall {
 				due = t
 				return false
 			}
@@ -199,7 +221,7 @@ func (s *schedule) move(l *level, batches [][]byte, looked map[string]bool) {
 		return
 	}
 	s.mu.Lock()
-	l.due, l.left = due, len(ms)
+	l.due, l.readAt, l.left = due, now.Wall, len(ms)
 	s.mu.Unlock()
 	if len(ms) == 0 {
 		s.placed(l, next)

@@ -27,14 +27,18 @@ import (
 const recallGroup = interop.RecallGroup
 
 // deliverAt gives when a message wants to be delivered, 0: at once. It may not be more than most ms ahead.
-func deliverAt(m *content, now core.Stamp, most int64) (at core.Stamp, ok bool) {
+func deliverAt(m *content, clock core.Now, most int64) (at core.Stamp, ok bool) {
 	if m.prop(wire.PropTimerOut) != nil {
 		return 0, true // it has waited already
+	}
+	now, ahead := clock.Wall, core.Stamp(0)
+	if clock.InDoubt() && m.bornMs > 0 { // the producer's clock may be the correct one, so keep the delay that it intended
+		ahead = now - core.Stamp(m.bornMs)
 	}
 	for _, p := range []struct {
 		name        string
 		scale, from core.Stamp
-	}{{wire.PropDelaySeconds, 1000, now}, {wire.PropDelayMs, 1, now}, {wire.PropDeliverMs, 1, 0}} {
+	}{{wire.PropDelaySeconds, 1000, now}, {wire.PropDelayMs, 1, now}, {wire.PropDeliverMs, 1, ahead}} {
 		v := m.prop(p.name)
 		if v == nil {
 			continue
@@ -54,7 +58,7 @@ func deliverAt(m *content, now core.Stamp, most int64) (at core.Stamp, ok bool) 
 // timed puts a message aside until its time; false where it has none.
 func (c *Conn) timed(now core.Now, s send, q *topology.Queue, m *content) bool {
 	most := c.f.view.Group(q.Group).Settings.TimerMaxMs
-	at, ok := deliverAt(m, now.Wall, most)
+	at, ok := deliverAt(m, now, most)
 	switch {
 	case !ok:
 		c.Fail(wire.MessageIllegal, fmt.Sprintf("timer message illegal, the delay time should not be bigger "+
@@ -218,7 +222,7 @@ func (c *Conn) recall(now core.Now) {
 	}
 	c.f.offsets.mu.Lock()
 	for id, was := range c.f.offsets.at[recallGroup] { // of messages that never were
-		if was+3600_000 < int64(now.Wall) {
+		if core.Stamp(was) < now.Cutoff(3600_000) {
 			rs = append(rs, core.Record{Stamp: -1, Key: recallKey(id)})
 		}
 	}

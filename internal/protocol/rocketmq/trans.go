@@ -88,14 +88,14 @@ func (c *Conn) endTransaction(core.Now) {
 		case state != offset:
 			fail("the transaction state table offset wrong")
 		default:
-			now := c.W.Now().Wall
+			now := c.W.Now()
 			end := func(err error) {
 				answer := func(err error) { c.Finish(a, err) }
 				if err != nil {
 					answer(err)
 					return
 				}
-				c.f.deliver(topology.OpTopic, q.Group, 0, opFor(offset, now, peer), answer)
+				c.f.deliver(topology.OpTopic, q.Group, 0, opFor(offset, now.Wall, peer), answer)
 			}
 			if verdict == wire.SysCommit {
 				c.f.commitHalf(q, offset, m, now, end)
@@ -112,7 +112,7 @@ func opFor(offset int64, now core.Stamp, born wire.Host) *content {
 }
 
 // commitHalf stores a half message in its topic, or in the timer queue if it has a delay, which begins now.
-func (f *Front) commitHalf(half *topology.Queue, offset int64, m *content, now core.Stamp, done func(error)) {
+func (f *Front) commitHalf(half *topology.Queue, offset int64, m *content, now core.Now, done func(error)) {
 	topic := string(m.prop(wire.PropRealTopic))
 	id, _ := wire.ParseInt(m.prop(wire.PropRealQueue))
 	m.props = wire.WithoutProps(nil, m.props, wire.PropRealTopic, wire.PropRealQueue, wire.PropCheckTimes)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/util/uptime"
 )
 
 // Limits for each backend on each node.
@@ -69,7 +70,7 @@ var (
 // that its result is cached for the client's next attempt.
 func (b *backendCache) get(ctx context.Context, key callKey, ttl time.Duration, ask askBackend) (*Identity, error) {
 	b.mu.Lock()
-	if e, ok := b.entries[key]; ok && time.Since(e.at) < ttl {
+	if e, ok := b.entries[key]; ok && uptime.Since(e.at) < ttl {
 		b.mu.Unlock()
 		return e.identity, nil
 	}
@@ -101,7 +102,7 @@ func (b *backendCache) run(ctx context.Context, key callKey, call *backendCall, 
 	var began time.Time
 	select {
 	case b.slots <- struct{}{}:
-		began = time.Now()
+		began = uptime.Now()
 		call.identity, call.err = b.ask(ctx, ask)
 		<-b.slots
 	case <-time.After(backendQueueMax):
@@ -172,7 +173,7 @@ func (b *backendCache) evict(ttl time.Duration) {
 	const samples = 8
 	n := 0
 	for key, e := range b.entries {
-		if time.Since(e.at) >= ttl || len(b.entries) >= backendEntriesMax {
+		if uptime.Since(e.at) >= ttl || len(b.entries) >= backendEntriesMax {
 			delete(b.entries, key)
 		}
 		if n++; n == samples {

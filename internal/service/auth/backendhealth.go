@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"trine/internal/util/uptime"
 )
 
 // Pinger is a Backend that can check its service without a user's credentials.
@@ -33,7 +35,7 @@ const (
 type BackendStatus struct {
 	Name  string
 	Error string    // empty if the backend is available
-	Since time.Time // when the outage began
+	Since time.Time // when the outage began, from uptime.Now
 
 	MissingGroups []string // see GroupReporter
 }
@@ -49,7 +51,7 @@ type backendHealth struct {
 
 // errLocked returns why the backend is unavailable, or nil.
 func (h *backendHealth) errLocked() error {
-	if h.pingErr == nil && time.Since(h.lastCall) < failureMemory {
+	if h.pingErr == nil && uptime.Since(h.lastCall) < failureMemory {
 		return h.callErr
 	}
 	return h.pingErr
@@ -59,7 +61,7 @@ func (h *backendHealth) update(change func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.errLocked() == nil {
-		h.since = time.Now()
+		h.since = uptime.Now()
 	}
 	change()
 }
@@ -67,7 +69,7 @@ func (h *backendHealth) update(change func()) {
 // recordCall records the result of a client's call. err is nil if the service has answered, even with a refusal.
 func (h *backendHealth) recordCall(err error) {
 	h.update(func() {
-		if h.callErr, h.lastCall = err, time.Now(); err == nil {
+		if h.callErr, h.lastCall = err, uptime.Now(); err == nil {
 			h.pingErr = nil
 		}
 	})
@@ -85,7 +87,7 @@ func (h *backendHealth) recordPing(err error) {
 func (h *backendHealth) answeredRecently() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.callErr == nil && time.Since(h.lastCall) < pingInterval
+	return h.callErr == nil && uptime.Since(h.lastCall) < pingInterval
 }
 
 func (h *backendHealth) status(name string) BackendStatus {

@@ -55,7 +55,7 @@ type revocations struct {
 }
 
 // with returns the revocations after a change of the cluster metadata.
-func (r revocations) with(ds []core.Document) revocations {
+func (r revocations) with(ds []core.Document, now time.Time) revocations {
 	if !slices.ContainsFunc(ds, func(d core.Document) bool { _, ok := revokedName(d); return ok }) {
 		return r
 	}
@@ -71,7 +71,7 @@ func (r revocations) with(ds []core.Document) revocations {
 			}
 		} else if name, ok := strings.CutPrefix(d.Key, logoutPrefix); ok {
 			if delete(next.logouts, name); d.Value != nil {
-				next.logouts[name] = readLogout(d)
+				next.logouts[name] = readLogout(d, now)
 			}
 		}
 	}
@@ -117,7 +117,7 @@ func (g *Gate) Block(ctx context.Context, name string, by Principal) error {
 	}
 	b, exists := g.Snapshot().blocks[name]
 	if !exists {
-		b = BlockedUser{name, core.Stamp(time.Now().UnixMilli()), by.QualifiedName()}
+		b = BlockedUser{name, g.clock().Wall, by.QualifiedName()}
 	}
 	return g.logOut(ctx, []string{name}, core.Change{Key: blockPrefix + name, Value: encode(blockDocument{documentVersion, b.Since, b.By})})
 }

@@ -3,7 +3,8 @@ package auth
 import (
 	"net/netip"
 	"slices"
-	"time"
+
+	"trine/internal/core"
 )
 
 // Snapshot is all that a decision rests on, at one moment. It is immutable; the same
@@ -19,6 +20,8 @@ type Snapshot struct {
 	topics    map[string]*Topic
 
 	revocations
+
+	clock func() core.Now
 }
 
 // Reason says why something is allowed or denied.
@@ -94,7 +97,7 @@ func (s *Snapshot) Decide(p Principal, n Need) Decision {
 
 // known decides what rests on the principal alone: known false is a denial.
 func (s *Snapshot) known(p *Principal) (d Decision, known bool) {
-	if p.Token != nil && p.Token.Expired(time.Now()) {
+	if p.Token != nil && p.Token.Expired(TokenTime(s.clock())) {
 		return Decision{Why: Expired}, false
 	}
 	if len(s.blocked) > 0 && s.Blocked(p.AuditBackend(), p.User) {

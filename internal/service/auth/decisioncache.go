@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/util/uptime"
 )
 
 // Decider is a backend that decides each access to a virtual host and its resources.
@@ -141,7 +142,7 @@ func (c *DecisionCache) forgetUsers(selected func(user string) bool) {
 	}
 }
 
-func (c *DecisionCache) age(a *answer) time.Duration { return time.Since(a.at) }
+func (c *DecisionCache) age(a *answer) time.Duration { return uptime.Since(a.at) }
 
 func (c *DecisionCache) count(background bool, n int) {
 	if c.inFlight += n; background {
@@ -150,7 +151,7 @@ func (c *DecisionCache) count(background bool, n int) {
 }
 
 func (c *DecisionCache) finish(a *answer, allowed bool, err error) {
-	if a.allowed, a.at = allowed && err == nil, time.Now(); err != nil {
+	if a.allowed, a.at = allowed && err == nil, uptime.Now(); err != nil {
 		a.err = &core.Error{Op: "authorize", Kind: core.Unavailable, Err: fmt.Errorf("%w: %w", ErrUndecided, err)}
 	}
 	a.finished.Store(true)

@@ -120,6 +120,8 @@ type book struct {
 	guest          *account // the user that is there as installed; nil: none
 	asInstalled    *Grant   // what it may do
 	installedRules []*compiled
+
+	clock func() core.Now
 }
 
 func newBook() *book {
@@ -174,7 +176,7 @@ func (b *book) read(d core.Document) error {
 
 // snapshot gives what decisions rest on from here on.
 func (b *book) snapshot() *Snapshot {
-	s := &Snapshot{users: make(map[string]*account, len(b.users)+1), by: map[string][]*compiled{},
+	s := &Snapshot{clock: b.clock, users: make(map[string]*account, len(b.users)+1), by: map[string][]*compiled{},
 		near: b.near, anonymous: b.from, unread: slices.Sorted(maps.Keys(b.unread)), revocations: b.revocations}
 	if b.guest != nil {
 		s.users[guestName] = b.guest

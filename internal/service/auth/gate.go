@@ -33,6 +33,7 @@ type Options struct {
 	Log           *slog.Logger
 	OAuth         *oauth.Verifier // nil: OAuth tokens are refused
 	Chain         Chain
+	Clock         func() core.Now // nil: the system clock
 }
 
 // Loopback is this machine's own addresses.
@@ -42,6 +43,7 @@ var Loopback = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"),
 // Gate is one node's gate. Its methods may be called from any goroutine.
 type Gate struct {
 	cluster front.Cluster
+	clock   func() core.Now
 	log     *slog.Logger
 	secret  [sha256.Size]byte // of this run: keys seen, and the salts of users who are not there
 	nobody  *account          // keys of no password: a user who is not there costs as much
@@ -75,7 +77,10 @@ func New(c front.Cluster, o Options) (*Gate, error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	g := &Gate{cluster: c, log: o.Log, verifier: o.OAuth, book: newBook(), known: make(chan struct{}),
+	if o.Clock == nil {
+		o.Clock = front.SystemClock()
+	}
+	g := &Gate{cluster: c, clock: o.Clock, log: o.Log, verifier: o.OAuth, book: newBook(), known: make(chan struct{}),
 		seen:    map[string][sha256.Size]byte{},
 		derives: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}
 	if _, err := io.ReadFull(o.Rand, g.secret[:]); err != nil {
@@ -95,7 +100,7 @@ func New(c front.Cluster, o Options) (*Gate, error) {
 		}
 		g.book.install(guest)
 	}
-	g.book.near, g.book.from = o.LoopbackUsers, o.Anonymous
+	g.book.near, g.book.from, g.book.clock = o.LoopbackUsers, o.Anonymous, o.Clock
 	if o.LoopbackUsers == nil {
 		g.book.near = []string{guestName}
 	}
@@ -119,7 +124,7 @@ func (g *Gate) changed(ds []core.Document) {
 			g.log.Error("failed to read a user or access rule from the cluster metadata", "key", d.Key, "err", err)
 		}
 	}
-	g.book.revocations = g.book.revocations.with(ds)
+	g.book.revocations = g.book.revocations.with(ds, g.Now())
 	s := g.book.snapshot()
 	tell, hear := g.told, g.hear
 	g.mu.Unlock()

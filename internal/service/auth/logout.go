@@ -24,10 +24,10 @@ type logout struct {
 	revision core.Revision
 }
 
-func readLogout(d core.Document) logout {
+func readLogout(d core.Document, now time.Time) logout {
 	l := logout{revision: d.Revision}
 	if json.Unmarshal(d.Value, &l) != nil {
-		l.At = time.Now().Unix()
+		l.At = now.Unix()
 	}
 	return l
 }
@@ -49,7 +49,7 @@ func (g *Gate) EndBackendSessions(ctx context.Context, name string) error {
 
 // logOut stores a logout for each name, together with other changes. It also removes the logouts that have expired.
 func (g *Gate) logOut(ctx context.Context, names []string, changes ...core.Change) error {
-	s, now := g.Snapshot(), time.Now()
+	s, now := g.Snapshot(), g.Now()
 	for _, name := range names {
 		at := now.Unix()
 		for _, key := range selectedBy(name) {
@@ -60,9 +60,10 @@ func (g *Gate) logOut(ctx context.Context, names []string, changes ...core.Chang
 	if err := g.put(ctx, changes); err != nil {
 		return err
 	}
+	cutoff := g.clock().Cutoff(logoutRetention.Milliseconds())
 	var expired []core.Change
 	for name, l := range g.Snapshot().logouts {
-		if now.Sub(time.Unix(l.At, 0)) > logoutRetention && len(expired) < expiredLogoutsMax {
+		if core.Stamp(l.At*1000) < cutoff && len(expired) < expiredLogoutsMax {
 			expired = append(expired, core.Change{Key: logoutPrefix + name, Expect: l.revision})
 		}
 	}
@@ -91,12 +92,16 @@ func (s *Snapshot) lastLogout(user, backend, checkedBy string) int64 {
 	return at
 }
 
-// checkSession returns ErrSessionEnded, with a reason for operators, if a block or a logout has ended a session.
+// checkSession returns ErrSessionEnded, with a reason for operators, if a block or a logout has ended a session. A
+// session that starts in the future has also ended, because it would otherwise outlast its lifetime.
 func (s *Snapshot) checkSession(user, backend, checkedBy string, start time.Time) error {
+	loggedOut := s.lastLogout(user, backend, checkedBy)
 	switch {
 	case s.Blocked(backend, user):
 		return events.WithPrivateReason(ErrSessionEnded, user, string(IsBlocked))
-	case start.Unix() <= s.lastLogout(user, backend, checkedBy):
+	case start.Unix() > loggedOut+1 && start.Add(-skewMax).UnixMilli() > int64(s.clock().Wall):
+		return events.WithPrivateReason(ErrSessionEnded, user, "session was started by a clock that was ahead")
+	case start.Unix() <= loggedOut:
 		return events.WithPrivateReason(ErrSessionEnded, user, "session was ended by an administrator or by a change of the account")
 	}
 	return nil

@@ -1,7 +1,6 @@
 package auth
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -22,7 +21,7 @@ func (n *Nodes) Post(ctx context.Context, to core.NodeInfo, path string, body []
 	if strings.Contains(path, "?") {
 		separator = "&"
 	}
-	return n.send(ctx, to, http.MethodPost, path+separator+digestParameter+"="+bodyDigest(body), bytes.NewReader(body))
+	return n.send(ctx, to, http.MethodPost, path+separator+digestParameter+"="+bodyDigest(body), body)
 }
 
 // SignedBody returns the body of a request, and reports whether a node of this cluster sent it with Post.

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"bytes"
 	"context"
 	"crypto/hmac"
 	"crypto/rand"
@@ -25,8 +26,8 @@ const HTTPName = "http"
 // secretKey is where the secret stands that nodes sign with: nodes alone can read it.
 const secretKey = "nodes/secret"
 
-// signedHeader bears a request's time and signature; skewMax is how far apart two
-// nodes' clocks may be.
+// signedHeader bears a request's time and signature; skewMax is how far that time
+// may be from the cluster time.
 const (
 	signedHeader = "Trine-Node"
 	skewMax      = time.Minute
@@ -128,12 +129,23 @@ func (n *Nodes) Ask(ctx context.Context, to core.NodeInfo, method, path string) 
 }
 
 // send signs a request and sends it to another node.
-func (n *Nodes) send(ctx context.Context, to core.NodeInfo, method, path string, body io.Reader) (*http.Response, error) {
+func (n *Nodes) send(ctx context.Context, to core.NodeInfo, method, path string, body []byte) (*http.Response, error) {
 	if self := front.SelfIn(n.cluster.Nodes()); slices.Contains(self.Health.Unreachable, to.Node) {
 		return nil, fmt.Errorf("node %d cannot reach node %d", self.Node, to.Node)
 	}
+	response, err := n.sendAt(ctx, to, 0, method, path, body)
+	if err != nil || response.StatusCode != http.StatusUnauthorized || to.ClockOffset == 0 {
+		return response, err
+	}
+	// A node uses its system clock if it runs an earlier release, or has not agreed with this one on a time.
+	response.Body.Close()
+	return n.sendAt(ctx, to, to.ClockOffset, method, path, body)
+}
+
+// sendAt sends a request whose signature has the cluster time plus an offset.
+func (n *Nodes) sendAt(ctx context.Context, to core.NodeInfo, offset core.Stamp, method, path string, body []byte) (*http.Response, error) {
 	ctx = context.WithValue(ctx, calledKey{}, to)
-	r, err := http.NewRequestWithContext(ctx, method, fmt.Sprintf("http://node-%d%s", to.Node, path), body)
+	r, err := http.NewRequestWithContext(ctx, method, fmt.Sprintf("http://node-%d%s", to.Node, path), bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
@@ -141,7 +153,7 @@ func (n *Nodes) send(ctx context.Context, to core.NodeInfo, method, path string,
 	if err != nil {
 		return nil, err
 	}
-	r.Header.Set(signedHeader, sign(secret, time.Now().Unix(), r))
+	r.Header.Set(signedHeader, sign(secret, int64(n.cluster.Now().Wall+offset)/1000, r))
 	return n.client.Do(r)
 }
 
@@ -165,7 +177,7 @@ func sign(secret []byte, at int64, r *http.Request) string {
 func (n *Nodes) Signed(r *http.Request) bool {
 	at, _, ok := strings.Cut(r.Header.Get(signedHeader), " ")
 	unix, err := strconv.ParseInt(at, 10, 64)
-	if !ok || err != nil || time.Since(time.Unix(unix, 0)).Abs() > skewMax {
+	if !ok || err != nil || front.Time(n.cluster).Sub(time.Unix(unix, 0)).Abs() > skewMax {
 		return false
 	}
 	secret, err := n.drawn(r.Context())

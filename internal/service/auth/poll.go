@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/util/uptime"
 )
 
 const (
@@ -27,11 +28,11 @@ func (n *Nodes) Poll(ctx context.Context, to core.NodeInfo, path string) ([]byte
 	go func() { // ends when Poll returns
 		tick := time.NewTicker(pollCheck)
 		defer tick.Stop()
-		for began := time.Now(); ctx.Err() == nil; {
+		for began := uptime.Now(); ctx.Err() == nil; {
 			select {
 			case <-ctx.Done():
 			case <-tick.C:
-				if err := n.unresponsive(to.Node, time.Since(began)); err != nil {
+				if err := n.unresponsive(to.Node, uptime.Since(began)); err != nil {
 					cancel(err)
 				}
 			}

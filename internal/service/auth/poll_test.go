@@ -118,7 +118,7 @@ func TestSignatureCoversTheRequestForAMinute(t *testing.T) {
 		authtest.Equal(t, "parameter", r.URL.Query().Get("a"), "b")
 		time.Sleep(time.Minute)
 		authtest.Equal(t, "after a minute", n.Signed(r), true)
-		time.Sleep(time.Nanosecond)
+		time.Sleep(time.Millisecond)
 		authtest.Equal(t, "later", n.Signed(r), false)
 
 		n.meta.Store(core.Change{Key: nodeSecretKey, Value: []byte{}}) // the key that a missing secret would result in

@@ -135,5 +135,5 @@ func bySession(r *http.Request, g logins) (Principal, error) {
 	if keeper.OAuthSettings().DisableBasicAuth {
 		return Principal{}, ErrPasswordsDisabled
 	}
-	return keeper.resume(r.Context(), token, InfoOf(r), time.Now())
+	return keeper.resume(r.Context(), token, InfoOf(r), keeper.Now())
 }

@@ -105,7 +105,7 @@ func (g *Gate) SessionOf(r *http.Request) (*TokenSession, *oauth.Token, error) {
 		return nil, nil, err
 	}
 	t, err := oauth.DecodeToken(s.Token)
-	if err != nil || !time.Now().Before(s.Ends) {
+	if err != nil || !g.Now().Before(s.Ends) {
 		return nil, nil, ErrSessionEnded
 	}
 	if err := g.Snapshot().checkSession(t.Name, TokenBackend, "", s.Ends.Add(-SessionMax)); err != nil {
@@ -123,7 +123,7 @@ func (g *Gate) resumeTokenSession(r *http.Request) (Principal, error) {
 	if err != nil {
 		return Principal{}, err
 	}
-	if t.Expired(time.Now()) {
+	if t.Expired(g.TokenTime()) {
 		return Principal{}, ErrSessionEnded
 	}
 	return Principal{User: t.Name, Addr: Addr(InfoOf(r)), Token: t}, nil

@@ -6,23 +6,26 @@ import (
 	"sort"
 	"time"
 
+	"trine/internal/front"
 	"trine/internal/util/ctxtime"
 )
 
 // Interval is the time between two samples, as in RabbitMQ.
 const Interval = 5 * time.Second
 
-// StartSampler calls sample at once, and then at every whole multiple of Interval, so that the samples of different
-// nodes can be added. stop cancels the context and waits for the current call.
-func StartSampler(sample func(ctx context.Context, now time.Time)) (stop func()) {
+// StartSampler calls sample at once, and then at every whole multiple of Interval in cluster time, so that the samples
+// of different nodes can be added. stop cancels the context and waits for the current call.
+func StartSampler(c front.Cluster, sample func(ctx context.Context, now time.Time)) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for now := time.Now(); ctx.Err() == nil; {
+		for now := front.Time(c); ctx.Err() == nil; {
 			sample(ctx, now)
-			now = time.Now().Truncate(Interval).Add(Interval)
-			_ = ctxtime.Sleep(ctx, time.Until(now))
+			const early = 10 * time.Millisecond // a timer can end just before the cluster time reaches its target
+			current := front.Time(c)
+			now = current.Add(early).Truncate(Interval).Add(Interval)
+			_ = ctxtime.Sleep(ctx, now.Sub(current))
 		}
 	}()
 	return func() { cancel(); <-done }
@@ -40,6 +43,9 @@ type Series[V comparable] []Sample[V]
 
 // Add appends a sample, and drops those that are not needed to cover the period keep before it.
 func (s *Series[V]) Add(at int64, v V, keep time.Duration) {
+	if n := len(*s); n > 0 && (*s)[n-1].At > at { // the cluster time has stepped back
+		*s = nil
+	}
 	all := slices.Delete(*s, 0, s.index(at-keep.Milliseconds()))
 	if n := len(all); n < 2 || all[n-1].Value != v || all[n-2].Value != v {
 		all = append(all, Sample[V]{at, v})

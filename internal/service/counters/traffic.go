@@ -180,14 +180,14 @@ func (t *Tally) Total() (all Traffic) {
 }
 
 // Follow samples the commit times, and prunes the counters of removed streams once a minute, until stop is called.
-func (t *Tally) Follow(streams front.Streams) (stop func()) {
-	return StartSampler(func(_ context.Context, now time.Time) {
+func (t *Tally) Follow(c front.Core) (stop func()) {
+	return StartSampler(c.Cluster(), func(_ context.Context, now time.Time) {
 		for _, m := range t.all() {
 			m.mu.Lock()
 			m.recentCommits.Add(now.UnixMilli(), m.Commits(), Interval)
 			m.mu.Unlock()
 			if now.Second() == 0 {
-				m.prune(streams)
+				m.prune(c.Streams())
 			}
 		}
 	})

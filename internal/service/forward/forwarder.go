@@ -12,6 +12,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/util/uptime"
 )
 
 const (
@@ -178,7 +179,7 @@ func (f *Forwarder) endLate(key writeKey, err error) {
 		delete(f.stalled, key.target)
 	}
 	if delete(f.late, key); err == nil {
-		f.late[key] = time.Now()
+		f.late[key] = uptime.Now()
 	}
 }
 
@@ -194,7 +195,7 @@ func (f *Forwarder) scheduleCheck() {
 func (f *Forwarder) check() {
 	var ended []*attempt
 	f.mu.Lock()
-	maps.DeleteFunc(f.late, func(_ writeKey, at time.Time) bool { return !at.IsZero() && time.Since(at) > lateRetention })
+	maps.DeleteFunc(f.late, func(_ writeKey, at time.Time) bool { return !at.IsZero() && uptime.Since(at) > lateRetention })
 	for w := range f.active {
 		if w.checks++; w.checks < lateAfterChecks {
 			continue
@@ -280,8 +281,8 @@ func (f *Forwarder) Unroutable(fw *core.Forward, destination string, cause error
 
 func (f *Forwarder) warn(message string, source *core.Stream, target string, err error) {
 	f.mu.Lock()
-	if time.Since(f.warnedAt) > warnInterval {
-		f.warnedAt, f.warned = time.Now(), map[core.StreamID]bool{}
+	if uptime.Since(f.warnedAt) > warnInterval {
+		f.warnedAt, f.warned = uptime.Now(), map[core.StreamID]bool{}
 	}
 	repeated := f.warned[source.ID]
 	f.warned[source.ID] = true

@@ -9,6 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/util/uptime"
 )
 
 // claimStep is how long a node leaves an unclaimed job to each node that ranks higher. Nodes of an earlier release
@@ -34,9 +35,9 @@ func (u Unclaimed) Due(id string, available bool, preferred core.NodeID, nodes [
 		return false
 	}
 	if u[id].IsZero() {
-		u[id] = time.Now()
+		u[id] = uptime.Now()
 	}
-	return time.Since(u[id]) >= claimDelay(id, preferred, nodes)
+	return uptime.Since(u[id]) >= claimDelay(id, preferred, nodes)
 }
 
 // claimDelay returns how long this node must wait before it claims a job that has no node. Hashing spreads the jobs

@@ -17,6 +17,7 @@ import (
 	"trine/internal/service/auth/oauth"
 	"trine/internal/service/httpjson"
 	"trine/internal/util/ctxtime"
+	"trine/internal/util/uptime"
 )
 
 // NodePath is where a Manager serves the other nodes of its cluster.
@@ -98,7 +99,7 @@ func (p *principal) decode() (decoded auth.Principal, err error) {
 // route passes a call to the node that runs its link.
 func (m *Manager) route(ctx context.Context, c call) ([]byte, error) {
 	unplaced := Errorf(core.Unavailable, "no node runs link %q; run trine status to check the nodes", c.Link)
-	for deadline := time.Now().Add(placementTimeout); time.Now().Before(deadline); {
+	for deadline := uptime.Now().Add(placementTimeout); uptime.Now().Before(deadline); {
 		if _, err := m.find(ctx, c.Link); err != nil {
 			return nil, err
 		}

@@ -7,7 +7,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"trine/internal/core"
 	"trine/internal/front"
@@ -109,7 +108,7 @@ func (m *Manager) checkNew(link Link) error {
 // Store creates a link without calling its driver, together with other changes. It fails with core.Exist if the name
 // is in use, and with core.Conflict if the link cannot coexist with another.
 func (m *Manager) Store(ctx context.Context, link Link, changes ...core.Change) error {
-	link.Created = core.Stamp(time.Now().UnixMilli())
+	link.Created = m.cluster.Now().Wall
 	err := m.changeIndex(ctx, func(names []string) ([]string, []core.Change, error) {
 		create := core.Change{Key: Prefix + link.Name, Value: marshal(link), Expect: core.NoRevision}
 		return append(names, link.Name), append([]core.Change{create}, changes...), m.checkNew(link)

@@ -11,6 +11,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/events"
 	"trine/internal/util/ctxtime"
+	"trine/internal/util/uptime"
 )
 
 // EventKind is the kind of the events about links.
@@ -69,14 +70,14 @@ func (w *worker) observe() {
 	}
 	w.phase = s.Phase
 	if s.Error == "" {
-		if w.failure != "" && time.Since(w.failedAt) >= recoveryTime {
+		if w.failure != "" && uptime.Since(w.failedAt) >= recoveryTime {
 			w.failure = ""
 			w.m.record(w.link, "link recovered", "has recovered")
 		}
 		return
 	}
-	w.failedAt = time.Now()
-	if s.Error != w.failure && time.Since(w.reportedAt) >= recoveryTime {
+	w.failedAt = uptime.Now()
+	if s.Error != w.failure && uptime.Since(w.reportedAt) >= recoveryTime {
 		w.failure, w.reportedAt = s.Error, w.failedAt
 		w.m.recordAt(slog.LevelWarn, w.link, "link is failing", "is failing: "+s.Error, "err", s.Error)
 	}

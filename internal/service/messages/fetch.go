@@ -14,6 +14,7 @@ import (
 	"trine/internal/service/bulk"
 	"trine/internal/service/httpjson"
 	"trine/internal/util/ctxtime"
+	"trine/internal/util/uptime"
 )
 
 const (
@@ -175,7 +176,7 @@ func (f *Fetcher) Read(ctx context.Context) error {
 // ReadReserved calls reserve before each attempt to read, and waits for records if the request asks for that. No memory
 // is reserved while it waits. Unless it fails, the caller must call release when it has sent the result.
 func (f *Fetcher) ReadReserved(ctx context.Context, reserve func() (func(), error)) (release func(), err error) {
-	for deadline := time.Now().Add(fetchWait); ; {
+	for deadline := uptime.Now().Add(fetchWait); ; {
 		if release, err = reserve(); err != nil {
 			return nil, err
 		}
@@ -185,7 +186,7 @@ func (f *Fetcher) ReadReserved(ctx context.Context, reserve func() (func(), erro
 			return nil, err
 		}
 		failed := len(f.request.Cursors) == 1 && (len(f.answers) == 0 || f.answers[0].Err != nil)
-		if found || failed || !f.request.Wait || !time.Now().Before(deadline) {
+		if found || failed || !f.request.Wait || !uptime.Now().Before(deadline) {
 			return release, nil
 		}
 		release()
@@ -213,10 +214,10 @@ func (f *Fetcher) awaitRecords(ctx context.Context, deadline time.Time) error {
 	cursors := f.request.Cursors
 	pause := min(pollInterval+time.Duration(len(cursors))*time.Millisecond, fetchWait)
 	if len(cursors) == 1 {
-		if a := f.readPartition(ctx, &cursors[0], 1, time.Until(deadline)); len(a.Batches) > 0 {
+		if a := f.readPartition(ctx, &cursors[0], 1, uptime.Until(deadline)); len(a.Batches) > 0 {
 			return nil
 		}
-		pause = min(pause, time.Until(deadline))
+		pause = min(pause, uptime.Until(deadline))
 	}
 	return ctxtime.Sleep(ctx, pause)
 }

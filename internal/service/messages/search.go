@@ -9,6 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/service/bulk"
+	"trine/internal/util/uptime"
 )
 
 // Limits of the work for searches. A request stops at the end of the round in which it reaches one.
@@ -79,8 +80,8 @@ func (br *Browser) Search(ctx context.Context, t *bulk.Target, q *Query) (*Searc
 	if err := x.open(ctx, t); err != nil {
 		return nil, err
 	}
-	for began := time.Now(); ctx.Err() == nil && x.scanRound(ctx); {
-		if full := x.merge(); full || x.overBudget() || time.Since(began) >= searchTime {
+	for began := uptime.Now(); ctx.Err() == nil && x.scanRound(ctx); {
+		if full := x.merge(); full || x.overBudget() || uptime.Since(began) >= searchTime {
 			break
 		}
 	}

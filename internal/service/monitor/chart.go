@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/service/httpjson"
 	"trine/internal/service/timeseries"
@@ -88,7 +89,7 @@ type charts struct {
 func (s *Survey) Chart(ctx context.Context, q ChartQuery) (*Chart, error) {
 	span := chartRanges[q.Range]
 	resolution := timeseries.Resolutions[span.resolution]
-	last := resolution.Interval(time.Now().Add(-sampleEvery / 2)) // by then, all nodes have taken their sample
+	last := resolution.Interval(front.Time(s.core.Cluster()).Add(-sampleEvery / 2)) // by then, all nodes have taken their sample
 	first := last + 1 - uint32(span.period/resolution.Step)
 	path := PartPath + "?" + url.Values{"of": {ofSeries}, "subject": {q.Of}, "protocol": {string(q.Protocol)}, "vhost": {q.VHost},
 		"name": {q.Name}, "range": {q.Range}}.Encode()
@@ -173,7 +174,7 @@ func (s *Survey) ownSeries(q ChartQuery) []timeseries.Average {
 			keys = append(keys, streamSeries(st.ID))
 		}
 	}
-	span, now := chartRanges[q.Range], time.Now()
+	span, now := chartRanges[q.Range], front.Time(s.core.Cluster())
 	resolution := timeseries.Resolutions[span.resolution]
 	return s.charts.store.Query(keys, span.resolution, resolution.Interval(now.Add(-span.period)), resolution.Interval(now))
 }

@@ -13,6 +13,7 @@ import (
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/socket"
 	"trine/internal/service/auth"
+	"trine/internal/util/uptime"
 )
 
 // Connected is the Source of the clients of all protocols: their sockets know them.
@@ -45,7 +46,7 @@ func (c *Connected) Groups(context.Context) ([]Group, error) { return nil, nil }
 func (c *Connected) Clients(context.Context) ([]Client, error) {
 	all := []Client{}
 	here := c.List()
-	rates := c.trace(here, time.Now())
+	rates := c.trace(here, uptime.Now())
 	for i := range here {
 		x := &here[i]
 		one := Client{Protocol: sharing.Protocol(x.Protocol), ID: strconv.FormatUint(x.ID, 10), Name: x.Name, Address: x.Address,

@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/front"
 	"trine/internal/service/counters"
+	"trine/internal/util/uptime"
 )
 
 // commitRate describes how a group advances. The node that coordinates the group measures it.
@@ -42,9 +43,14 @@ const samplingShare = 50
 
 // sampleCommits starts to sample the groups.
 func (s *Survey) sampleCommits() (stop func()) {
-	resume := time.Now().Truncate(sampleEvery).Add(sampleEvery)
-	return counters.StartSampler(func(ctx context.Context, now time.Time) {
-		if now.Before(resume) {
+	var resume time.Time
+	return counters.StartSampler(s.core.Cluster(), func(ctx context.Context, now time.Time) {
+		began := uptime.Now()
+		if resume.IsZero() { // the first call is not at a whole interval
+			resume = began
+			return
+		}
+		if began.Before(resume) {
 			return
 		}
 		asking, cancel := context.WithTimeout(ctx, sampleEvery/2)
@@ -58,7 +64,7 @@ func (s *Survey) sampleCommits() (stop func()) {
 		if err == nil {
 			s.commits.take(now.UnixMilli(), groups)
 		}
-		resume = time.Now().Add(min(samplingShare*time.Since(now), changeMax/2))
+		resume = uptime.Now().Add(min(samplingShare*uptime.Since(began), changeMax/2))
 		if err == nil {
 			s.measureLags(ctx, now, groups)
 		}

@@ -125,7 +125,7 @@ func (s *Survey) Describe(ctx context.Context, o *Object, queues Queues) *Detail
 		}
 		b, err := s.Messages.Browse(ctx, s.Target(o), messages.Want{Partition: -1, From: "first", Max: 1})
 		if err == nil && len(b.Items) > 0 && b.Items[0].At > 0 {
-			old := max(0, time.Now().UnixMilli()-b.Items[0].At)
+			old := max(0, front.Time(s.core.Cluster()).UnixMilli()-b.Items[0].At)
 			d.OldestMs = &old
 		}
 	})
@@ -241,7 +241,7 @@ func (s *Survey) history(ctx context.Context, o *Object) []Moment {
 	for _, p := range parts {
 		reports[p.Node] = p.V
 	}
-	now := time.Now()
+	now := front.Time(s.core.Cluster())
 	return total(s.historyOf(o, now).merge(reports, now), reports, now)
 }
 
@@ -259,7 +259,7 @@ func (s *Survey) ownHistory(o *Object) []Moment {
 			all = append(all, ms)
 		}
 	}
-	return sum(all, latest(all, time.Now()))
+	return sum(all, latest(all, front.Time(s.core.Cluster())))
 }
 
 // settingsOf says how an object is kept: what is not set is left out.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/util/background"
 )
 
@@ -112,7 +113,7 @@ func (s *Survey) askFigures(ctx context.Context) (*figures, error) {
 		add(&parts[i].V)
 		reports[parts[i].Node] = parts[i].V.Moments
 	}
-	now := time.Now()
+	now := front.Time(s.core.Cluster())
 	byNode := s.totals.merge(reports, now)
 	all.moments = total(byNode, reports, now)
 	markPartial(all.moments, byNode, s.core.Cluster().Nodes())

@@ -194,7 +194,7 @@ func (s *Survey) ages(ctx context.Context, all []Group) {
 	}
 	wait.Wait()
 	s.lags.stored = stored
-	now := core.Stamp(time.Now().UnixMilli())
+	now := s.core.Cluster().Now().Wall
 	for _, p := range late {
 		if at, known := stored[message{p.Stream, p.next()}]; known {
 			age := int64(max(0, now-at))

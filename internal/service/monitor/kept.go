@@ -5,6 +5,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"trine/internal/util/uptime"
 )
 
 // KeptFor is how old an answer may be that somebody else asked for.
@@ -26,18 +28,18 @@ type Kept[T any] struct {
 // answer. An error is not kept.
 func (k *Kept[T]) Get(ctx context.Context) (v T, at time.Time, err error) {
 	k.once.Do(k.begin)
-	came := time.Now()
+	came := uptime.Now()
 	select {
 	case <-k.turn:
 	case <-ctx.Done():
 		return v, at, ctx.Err()
 	}
 	defer func() { k.turn <- struct{}{} }()
-	if now := time.Now(); k.at.IsZero() || now.Sub(k.at) >= cmp.Or(k.For, KeptFor) && k.done.Before(came) {
+	if now := uptime.Now(); k.at.IsZero() || now.Sub(k.at) >= cmp.Or(k.For, KeptFor) && k.done.Before(came) {
 		if v, err = k.Ask(ctx); err != nil {
 			return v, now, err
 		}
-		k.v, k.at, k.done = v, now, time.Now()
+		k.v, k.at, k.done = v, now, uptime.Now()
 	}
 	return k.v, k.at, nil
 }

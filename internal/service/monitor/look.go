@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
 )
 
@@ -35,7 +36,7 @@ func (s *Survey) Look(ctx context.Context, v *Viewer, queues Queues) ([]Look, er
 	if err != nil {
 		return nil, err
 	}
-	old := time.Now().Add(-growsFor).UnixMilli()
+	old := front.Time(s.core.Cluster()).Add(-growsFor).UnixMilli()
 	var grow []*Object
 	for _, o := range all {
 		if o.Waiting != nil && o.Change != nil && *o.Change >= few && *o.Waiting > o.low && o.since > 0 && o.since <= old &&

@@ -15,6 +15,7 @@ import (
 	"trine/internal/front/interop/sharing"
 	"trine/internal/service/bulk"
 	"trine/internal/util/background"
+	"trine/internal/util/uptime"
 )
 
 // shape is what the catalog has of an object.
@@ -50,7 +51,7 @@ func (s *Survey) Objects(ctx context.Context) ([]*Object, error) {
 	o := &s.objects
 	s.follow()
 	old, readers, current := o.of != of, o.readers, o.list
-	now := time.Now()
+	now := uptime.Now()
 	stale := old || o.seen != seen || now.Sub(o.at) > promisesKeptFor
 	s.mu.Unlock()
 	if !stale {
@@ -64,7 +65,7 @@ func (s *Survey) Objects(ctx context.Context) ([]*Object, error) {
 	defer s.mu.Unlock()
 	s.follow()
 	if o.of != of || o.seen != seen || now.Sub(o.at) > promisesKeptFor {
-		o.at = time.Now()
+		o.at = uptime.Now()
 		o.list, o.of, o.readers, o.seen = list(o.shapes, of, readers, nodes, leader), of, readers, seen
 	}
 	return o.list, nil

@@ -89,7 +89,7 @@ func New(c front.Core, nodes *auth.Nodes, sources []Source, traffic *counters.Ta
 	s.clients.Ask = func(ctx context.Context) (List[Client], error) {
 		return join(ctx, s, ofClients, s.ownClients)
 	}
-	s.stops = append(s.stops, counters.StartSampler(s.sample))
+	s.stops = append(s.stops, counters.StartSampler(c.Cluster(), s.sample))
 	if len(sources) > 0 {
 		s.stops = append(s.stops, s.sampleCommits())
 	}

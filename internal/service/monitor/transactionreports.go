@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"trine/internal/core"
 	"trine/internal/front"
@@ -44,7 +43,7 @@ func (s *Survey) ownTransactions(ctx context.Context) ([]TransactionReport, erro
 }
 
 func (s *Survey) askTransactions(ctx context.Context) (*transactionList, error) {
-	return findTransactions(func() (List[TransactionReport], error) { return join(ctx, s, ofTransactions, s.ownTransactions) })
+	return findTransactions(s.core.Cluster().Now, func() (List[TransactionReport], error) { return join(ctx, s, ofTransactions, s.ownTransactions) })
 }
 
 // findTransactions merges the nodes' reports, and adds the hanging transactions.
@@ -52,7 +51,7 @@ func (s *Survey) askTransactions(ctx context.Context) (*transactionList, error) 
 // Nodes report at different instants, so a short transaction can appear in a partition's report and not in its
 // coordinator's. A write is hanging only if it is unmatched in three consecutive rounds: it was then open both before
 // and after all coordinators of the second round were asked.
-func findTransactions(gather func() (List[TransactionReport], error)) (*transactionList, error) {
+func findTransactions(clock func() core.Now, gather func() (List[TransactionReport], error)) (*transactionList, error) {
 	var l *transactionList
 	var suspects map[writeKey]Transaction
 	for round := range 3 {
@@ -60,7 +59,7 @@ func findTransactions(gather func() (List[TransactionReport], error)) (*transact
 		if err != nil {
 			return nil, err
 		}
-		l = mergeReports(reports, time.Now().UnixMilli())
+		l = mergeReports(reports, int64(clock().Wall))
 		for key := range l.unmatched {
 			if _, before := suspects[key]; !l.allCoordinators || round > 0 && !before {
 				delete(l.unmatched, key)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front"
 )
 
 // reportsOf returns the reports of a cluster with two coordinators, one on each node. Node 2 leads partition 0 of "orders".
@@ -46,7 +47,7 @@ func TestOnlyWritesThatNoCoordinatorKnowsAreHanging(t *testing.T) {
 		"a node without coordinators is down": {[]List[TransactionReport]{silent}, true},
 	} {
 		n := 0
-		l, err := findTransactions(func() (List[TransactionReport], error) {
+		l, err := findTransactions(front.SystemClock(), func() (List[TransactionReport], error) {
 			n++
 			return c.rounds[min(n, len(c.rounds))-1], nil
 		})

@@ -54,7 +54,7 @@ func (k *keeper) planDiscard(st *stream) task {
 // limit is a rule for how long, and up to which size, records are kept. Zero fields mean no limit.
 type limit struct {
 	ms, bytes int64
-	now       core.Stamp
+	now       core.Now
 	stampOf   func(*core.TierObject) core.Stamp
 }
 
@@ -65,7 +65,7 @@ func (l *limit) exceeded(objects []core.TierObject, later int64) []core.TierObje
 	}
 	for i := range objects {
 		later -= objects[i].Bytes
-		if old := l.ms > 0 && int64(l.now-l.stampOf(&objects[i])) > l.ms; !old && (l.bytes == 0 || later < l.bytes) {
+		if old := l.ms > 0 && l.stampOf(&objects[i]) < l.now.RetentionCutoff(l.ms); !old && (l.bytes == 0 || later < l.bytes) {
 			return objects[:i]
 		}
 	}
@@ -114,7 +114,7 @@ func (k *keeper) planExpiry(st *stream) task {
 	if keep.MsMax == 0 && keep.BytesMax == 0 {
 		return nil
 	}
-	l := limit{ms: keep.MsMax, bytes: keep.BytesMax, now: k.runtime.Now().Wall, stampOf: func(o *core.TierObject) core.Stamp {
+	l := limit{ms: keep.MsMax, bytes: keep.BytesMax, now: k.runtime.Now(), stampOf: func(o *core.TierObject) core.Stamp {
 		if o.MaxStamp < 0 {
 			return o.Created
 		}
@@ -136,7 +136,7 @@ func (k *keeper) planRelease(st *stream) task {
 	if !settings.Upload || settings.LocalMs == 0 && settings.LocalBytes == 0 || !k.bucket.ready() {
 		return nil
 	}
-	l := limit{ms: settings.LocalMs, bytes: settings.LocalBytes, now: k.runtime.Now().Wall,
+	l := limit{ms: settings.LocalMs, bytes: settings.LocalBytes, now: k.runtime.Now(),
 		stampOf: func(o *core.TierObject) core.Stamp { // a timestamp in the future must not fill the disks
 			if o.MaxStamp < 0 {
 				return o.Created

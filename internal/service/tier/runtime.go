@@ -16,9 +16,9 @@ type SystemRuntime struct {
 	cancel context.CancelFunc
 }
 
-// NewSystemRuntime returns a runtime that uses the system's clock and goroutines.
-func NewSystemRuntime() *SystemRuntime {
-	r := &SystemRuntime{clock: front.SystemClock()}
+// NewSystemRuntime returns a runtime that uses goroutines, the system's timers and the given clock.
+func NewSystemRuntime(clock func() core.Now) *SystemRuntime {
+	r := &SystemRuntime{clock: clock}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	return r
 }

@@ -48,7 +48,7 @@ func TestWrappedLogIncludesTheBucket(t *testing.T) {
 
 func TestSystemRuntimeRunsNothingAfterClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, events := NewSystemRuntime(), make(chan string, 10)
+		r, events := NewSystemRuntime(front.SystemClock()), make(chan string, 10)
 		began := r.Now().Mono
 		note := func(name string) { events <- name + " at " + time.Duration(r.Now().Mono-began).String() }
 		r.After(core.Second, func() { note("timer") })

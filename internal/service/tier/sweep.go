@@ -210,18 +210,19 @@ func (w *sweep) expand(ctx context.Context) (listed, unknown []core.TierObject, 
 // isGarbage reports whether an object that the manifest does not list can be deleted.
 func (w *sweep) isGarbage(key string, unknown []core.TierObject) bool {
 	o, _ := parseKey(key)
-	m, ageMs := w.manifest, int64(w.runtime.Now().Wall-o.Created)
+	m, now := w.manifest, w.runtime.Now()
+	orphaned := o.Created < now.RetentionCutoff(orphanAgeMs)
 	switch data := m.DataObjects(); {
 	case path.Dir(key) != w.directory: // it belongs to a manifest that was lost, and may be the only copy of its records
-		return w.keep.MsMax > 0 && ageMs > max(w.keep.MsMax, orphanAgeMs)
+		return w.keep.MsMax > 0 && orphaned && o.Created < now.RetentionCutoff(w.keep.MsMax)
 	case o.Next <= expiredBelow(m):
 		return o.Next <= w.horizon
 	case slices.ContainsFunc(unknown, func(index core.TierObject) bool { return o.Base >= index.Base && o.Next <= index.Next }):
 		return false
 	case o.Listed > 0 && len(data) > 0:
-		return o.Base < data[0].Base || ageMs > orphanAgeMs
+		return o.Base < data[0].Base || orphaned
 	default:
-		return o.Base < m.End || ageMs > orphanAgeMs
+		return o.Base < m.End || orphaned
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"trine/internal/service/httpjson"
 	"trine/internal/standby"
 	"trine/internal/util/ctxtime"
+	"trine/internal/util/uptime"
 )
 
 const (
@@ -101,11 +102,11 @@ func (r *runner) state() standby.State {
 
 // begin starts a command in the worker, and repeats it for a while if the worker refuses.
 func (r *runner) begin(ctx context.Context, command func(*standby.Worker, func(error))) error {
-	for deadline := time.Now().Add(settleTimeout); ; {
+	for deadline := uptime.Now().Add(settleTimeout); ; {
 		_, err := withWorker(ctx, r, func(w *standby.Worker, done func(struct{}, error)) {
 			command(w, func(err error) { done(struct{}{}, err) })
 		})
-		if core.KindOf(err) != core.Conflict || time.Now().After(deadline) || ctxtime.Sleep(ctx, 5*commandInterval) != nil {
+		if core.KindOf(err) != core.Conflict || uptime.Now().After(deadline) || ctxtime.Sleep(ctx, 5*commandInterval) != nil {
 			return err
 		}
 	}
@@ -113,12 +114,12 @@ func (r *runner) begin(ctx context.Context, command func(*standby.Worker, func(e
 
 // awaitPhase waits until the link has left the given phases, and returns its state.
 func (r *runner) awaitPhase(ctx context.Context, op string, timeout time.Duration, leaving ...standby.Phase) (standby.State, error) {
-	for deadline := time.Now().Add(timeout); ; {
+	for deadline := uptime.Now().Add(timeout); ; {
 		state := r.state()
 		if !slices.Contains(leaving, state.Phase) {
 			return state, nil
 		}
-		if time.Now().After(deadline) {
+		if uptime.Now().After(deadline) {
 			cause := ""
 			if s, err := r.engineStatus(ctx); err == nil && s.Error != nil {
 				cause = fmt.Sprintf(" (%s)", httpjson.Message(s.Error))

@@ -28,11 +28,11 @@ type gate struct {
 	checked chan struct{} // closed when the start check has ended
 
 	mu       sync.Mutex
-	started  core.Stamp // when the catalog was first read
-	asked    bool       // the start check has begun
-	checking bool       // the start check is in progress
-	peerTerm int64      // from the start check
-	secret   []byte     // of the link that peerTerm belongs to; a link that replaces it begins with the first term
+	started  core.Time // when the catalog was first read
+	asked    bool      // the start check has begun
+	checking bool      // the start check is in progress
+	peerTerm int64     // from the start check
+	secret   []byte    // of the link that peerTerm belongs to; a link that replaces it begins with the first term
 	closed   bool
 	resuming bool // the cluster's role is known, and the node resumes as soon as its streams have that role
 }
@@ -40,13 +40,16 @@ type gate struct {
 // adjustGate suspends or resumes the node's listeners. The caller holds d.gate.mu.
 func (d *Driver) adjustGate(l *localLink) {
 	g := &d.gate
-	if l != nil && !g.asked && l.state.Phase == standby.Primary && (g.started == 0 || l.state.Since < g.started) {
+	// The cluster time may have been unknown at the start, so the start is dated from the present.
+	now := d.o.Clock()
+	startedAt := now.Wall - core.Stamp((now.Mono-g.started)/core.Millisecond)
+	if l != nil && !g.asked && l.state.Phase == standby.Primary && (g.started == 0 || l.state.Since < startedAt) {
 		// Without a quorum, this node can learn of an earlier phase long after its start.
 		g.asked, g.checking = true, true
 		go d.checkAtStart(l)
 	}
 	if g.started == 0 {
-		g.started = d.o.Clock().Wall
+		g.started = now.Mono
 	}
 	if l != nil && !g.resuming && !g.checking && !g.superseded(l) {
 		g.resuming = true

@@ -18,6 +18,7 @@ import (
 	"trine/internal/service/httpjson"
 	"trine/internal/service/links"
 	"trine/internal/standby"
+	"trine/internal/util/uptime"
 )
 
 const (
@@ -119,7 +120,7 @@ func joinFailures(failures []error) (all error) {
 func (r *caller) callAt(ctx context.Context, base string, body []byte) ([]byte, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	began, stall := time.Now(), max(time.Duration(r.stall.Load()), stallTimeoutMin)
+	began, stall := uptime.Now(), max(time.Duration(r.stall.Load()), stallTimeoutMin)
 	watchdog := time.AfterFunc(connectTimeout, func() { cancel(errStalled) })
 	defer watchdog.Stop()
 	var fresh atomic.Bool // the node has just accepted the connection, so it is slow rather than gone
@@ -137,7 +138,7 @@ func (r *caller) callAt(ctx context.Context, base string, body []byte) ([]byte, 
 	})
 	switch {
 	case err == nil:
-		if time.Since(began) < stallTimeoutMin {
+		if uptime.Since(began) < stallTimeoutMin {
 			r.stall.Store(0)
 		}
 		return response, nil

@@ -62,6 +62,20 @@ groups:
         annotations:
           summary: "The disk of node {{ $labels.node_id }} is much slower than those of the other nodes"
           description: "The cluster is moving the leaders of queues and partitions to other nodes. Run 'trine status' to see the flush latency."
+      - alert: TrineClockWrong
+        expr: max by (job, namespace, node_id) (trine_node_condition{condition="clock_wrong"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of node {{ $labels.node_id }} differs from the cluster time"
+          description: "Check the time synchronization (NTP) of the node. Run 'trine status' to see the offset."
+      - alert: TrineClusterTimeInDoubt
+        expr: max by (job, namespace) (trine_cluster_time_in_doubt) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Retention by age is postponed because the cluster time is in doubt"
+          description: "Check the clocks of all nodes. Run 'trine status' to see the reason, and when their time will be accepted."
       - alert: TrineNodesPartitioned
         expr: max by (job, namespace, node_id, peer_id) (trine_node_unreachable) > 0
         for: 1m

@@ -293,7 +293,7 @@ func (c *Coordinator) expireOffsets() {
 			empty = false // nobody has to commit anything for it to stay
 		}
 		if g.modern != nil { // a member that comes back to a group that is gone would stop for good
-			empty = empty && g.since+core.Stamp(c.cfg.RetentionMs) <= c.now.Wall
+			empty = empty && g.since <= c.now.Cutoff(c.cfg.RetentionMs)
 		}
 		if len(gone) > 0 || empty {
 			c.forget(g, gone, empty, func(int16) {})
@@ -303,13 +303,13 @@ func (c *Coordinator) expireOffsets() {
 
 func (c *Coordinator) expired(g *group, o *offset) bool {
 	if o.expires >= 0 {
-		return o.expires <= c.now.Wall
+		return c.now.Remaining(o.stamp, int64(o.expires-o.stamp)) == 0
 	}
 	since := o.stamp
 	if (g.protocolType != "" || g.modern != nil) && g.vacant() { // the retention begins when the last member goes
 		since = max(since, g.since)
 	}
-	return since+core.Stamp(c.cfg.RetentionMs) <= c.now.Wall
+	return since <= c.now.Cutoff(c.cfg.RetentionMs)
 }
 
 // topicGone forgets what was committed for a topic.

@@ -99,7 +99,7 @@ func (r *runner) execute(ctx context.Context, plan *cutoverPlan, args links.Cuto
 	defer signal(r.refreshNeeded)
 	if err == nil {
 		r.Log.Info("topics were cut over", "link", r.link.Name, "topics", len(plan.topics))
-		if err := r.source.probeFences(ctx, fencedNames(plan.topics)); err != nil {
+		if err := r.source.probeFences(ctx, fencedNames(plan.topics), r.Core.Cluster().Now().Wall); err != nil {
 			plan.Warnings = append(plan.Warnings, err.Error()+"; "+lateWrites)
 		}
 		if err := r.syncGroups(ctx, true); err != nil {

@@ -12,6 +12,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/protocol/kafka"
 	"trine/internal/service/links"
+	"trine/internal/util/uptime"
 )
 
 const (
@@ -157,13 +158,13 @@ func (r *runner) checkPartitions(ctx context.Context, plan *cutoverPlan) error {
 	defer r.mu.Unlock()
 	for _, p := range partitions {
 		end := ends[p.topicPartition]
-		if time.Since(p.directAt) < directWriteWindow {
+		if uptime.Since(p.directAt) < directWriteWindow {
 			once(p.topic, "a producer still writes to topic %q on the source", p.topic)
 		}
 		if stable[p.topicPartition] < end {
 			once(p.topic, "a transaction is open in %v on the source", p.topicPartition)
 		}
-		if p.copied < end && !p.behindSince.IsZero() && time.Since(p.behindSince) > cutoverLagMax {
+		if p.copied < end && !p.behindSince.IsZero() && uptime.Since(p.behindSince) > cutoverLagMax {
 			once(p.topic, "the copy of %v lags by %d records", p.topicPartition, end-max(p.copied, 0))
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -112,12 +111,12 @@ func (s *source) checkFences(ctx context.Context, topics []string, want bool) er
 
 // probeFences returns an error unless the source refuses the link's own writes to the topics. Redpanda stores and lists
 // ACLs even if authorization is off. The probe names a partition that cannot exist, so it never stores a record.
-func (s *source) probeFences(ctx context.Context, topics []string) error {
+func (s *source) probeFences(ctx context.Context, topics []string, now core.Stamp) error {
 	if len(topics) == 0 {
 		return nil
 	}
 	var batch record.Builder
-	batch.Reset(0, 0, core.Stamp(time.Now().UnixMilli()))
+	batch.Reset(0, 0, now)
 	batch.Add(&core.Record{Stamp: -1})
 	partitions := []kmsg.ProduceRequestTopicPartition{{Partition: math.MaxInt32, Records: batch.Finish()}}
 	q := kmsg.NewPtrProduceRequest()

@@ -9,8 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/util/ctxtime"
+	"trine/internal/util/uptime"
 )
 
 const (
@@ -56,7 +58,7 @@ func (f *fetcher) run(ctx context.Context) {
 			waitFor(ctx, f.wake, fetchWait)
 			continue
 		}
-		began := time.Now()
+		began := uptime.Now()
 		response, err := f.r.source.Broker(int(f.broker)).Request(ctx, q)
 		if err == nil {
 			err = f.handle(ctx, response.(*kmsg.FetchResponse), began)
@@ -143,7 +145,7 @@ func (f *fetcher) handle(ctx context.Context, response *kmsg.FetchResponse, bega
 	if err := f.store(ctx, response, size); err != nil {
 		return err
 	}
-	if wait := fetchLinger - time.Since(began); wait > 0 && size < lingerBytes {
+	if wait := fetchLinger - uptime.Since(began); wait > 0 && size < lingerBytes {
 		_ = ctxtime.Sleep(ctx, wait)
 	}
 	return nil
@@ -166,7 +168,7 @@ func (f *fetcher) store(ctx context.Context, response *kmsg.FetchResponse, size 
 		for i := range t.Partitions {
 			fetched := &t.Partitions[i]
 			if w := f.begin(topicPartition{t.Topic, fetched.Partition}, fetched); w != nil {
-				appends = append(appends, f.commit(w, w.addRecords(fetched.RecordBatches, size))...)
+				appends = append(appends, f.commit(w, w.addRecords(fetched.RecordBatches, size, f.r.Core.Cluster().Now().Wall))...)
 			}
 		}
 	}
@@ -204,7 +206,7 @@ func (f *fetcher) begin(tp topicPartition, fetched *kmsg.FetchResponseTopicParti
 		if p.copied >= p.sourceEnd {
 			p.behindSince, p.reachedEnd = time.Time{}, true
 		} else if p.behindSince.IsZero() {
-			p.behindSince = time.Now()
+			p.behindSince = uptime.Now()
 		}
 		return &write{r: f.r, p: p, group: f.previous, before: p.cursor, after: p.cursor, sourceEnd: p.sourceEnd,
 			nextProducer: f.r.Front.NextProducerID()}
@@ -231,7 +233,8 @@ func (f *fetcher) commit(w *write, err error) []core.Append {
 	p.cursor = w.after
 	p.writes++
 	if w.direct > 0 { // an old batch does not show that its producer is still running
-		p.directAt = time.UnixMilli(min(int64(w.direct), time.Now().UnixMilli()))
+		age := front.Time(f.r.Core.Cluster()).Sub(time.UnixMilli(int64(w.direct)))
+		p.directAt = uptime.Now().Add(-max(age, 0))
 	}
 	w.group.open.Add(1)
 	appends := w.appends

@@ -18,6 +18,7 @@ import (
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/service/links"
 	"trine/internal/util/ctxtime"
+	"trine/internal/util/uptime"
 )
 
 const (
@@ -51,7 +52,7 @@ func (b *pendingBatch) finish(code int16, message string) {
 func (d *Driver) Forward(batches []*kafka.ForwardedBatch, acks int16, timeoutMs int32) {
 	// The producer should get a response before its own timeout.
 	timeout := min(max(time.Duration(timeoutMs)*time.Millisecond*9/10, forwardTimeoutMin), forwardTimeoutMax)
-	deadline := time.Now().Add(timeout)
+	deadline := uptime.Now().Add(timeout)
 	pending := make([]*pendingBatch, len(batches))
 	for i, b := range batches {
 		b.Base, b.Start, b.Stamp = -1, -1, -1
@@ -62,7 +63,7 @@ func (d *Driver) Forward(batches []*kafka.ForwardedBatch, acks int16, timeoutMs 
 			f.send(d.ctx, sendable, acks, timeout)
 			d.release(sendable)
 		}
-		now := time.Now()
+		now := uptime.Now()
 		pending = slices.DeleteFunc(pending, func(b *pendingBatch) bool {
 			return b.done || !b.giveUp.IsZero() && now.After(b.giveUp)
 		})
@@ -93,7 +94,7 @@ func (d *Driver) admit(pending []*pendingBatch) map[*forwarder][]*pendingBatch {
 			b.finish(errcode.NotEnoughReplicas, isolatedMessage)
 		default:
 			if b.giveUp.IsZero() {
-				b.giveUp = time.Now().Add(forwardRetryTime)
+				b.giveUp = uptime.Now().Add(forwardRetryTime)
 			}
 			d.inFlight[b.Topic]++
 			sendable[f] = append(sendable[f], b)
@@ -219,7 +220,7 @@ func (f *forwarder) leader(ctx context.Context, s *source, b *pendingBatch) (int
 	t := f.leadersOf(b.Topic)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if _, known := t.leaders[b.Partition]; !known && time.Since(t.loadedAt) >= leaderRefreshMin {
+	if _, known := t.leaders[b.Partition]; !known && uptime.Since(t.loadedAt) >= leaderRefreshMin {
 		ctx, cancel := context.WithTimeout(ctx, forwardRetryTime)
 		defer cancel()
 		t.load(ctx, s, b.Topic)
@@ -235,7 +236,7 @@ func (f *forwarder) leader(ctx context.Context, s *source, b *pendingBatch) (int
 
 func (t *topicLeaders) load(ctx context.Context, s *source, topic string) {
 	m, err := s.metadata(ctx, []string{topic})
-	if t.loadedAt, t.err = time.Now(), err; err != nil {
+	if t.loadedAt, t.err = uptime.Now(), err; err != nil {
 		return
 	}
 	t.leaders = map[int32]int32{}

@@ -13,6 +13,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/service/monitor"
+	"trine/internal/util/uptime"
 )
 
 // quietTime is how long the offsets of a group without members must stay the same before its standalone consumers are
@@ -39,9 +40,9 @@ type trackedGroup struct {
 func (g *trackedGroup) observe(now *sourceGroup) {
 	switch {
 	case g.seenAt.IsZero():
-		g.seenAt = time.Now()
+		g.seenAt = uptime.Now()
 	case now.members == 0 && g.members == 0 && !g.unstable && len(now.offsets) > 0 && !maps.Equal(now.offsets, g.offsets):
-		g.committedAt = time.Now()
+		g.committedAt = uptime.Now()
 	}
 	g.sourceGroup = *now
 }
@@ -53,7 +54,7 @@ func (g *trackedGroup) activity() string {
 		return fmt.Sprintf("has members on the source (%d)", g.members)
 	case g.unstable:
 		return "has offsets in an open transaction on the source"
-	case time.Since(g.committedAt) < quietTime:
+	case uptime.Since(g.committedAt) < quietTime:
 		return "has recently committed offsets on the source"
 	}
 	return ""
@@ -61,7 +62,7 @@ func (g *trackedGroup) activity() string {
 
 // idle reports whether the group has no clients on the source, as far as that can be known.
 func (g *trackedGroup) idle() bool {
-	return g.activity() == "" && (!g.standalone || len(g.offsets) == 0 || time.Since(g.seenAt) >= quietTime)
+	return g.activity() == "" && (!g.standalone || len(g.offsets) == 0 || uptime.Since(g.seenAt) >= quietTime)
 }
 
 // usesAny reports whether the group subscribes to, or has offsets for, a topic for which match reports true.
@@ -84,7 +85,7 @@ func (g *sourceGroup) sum() (sum int64) {
 // syncGroupsIfDue handles the groups whose clients are waiting, and all groups once per groupsInterval.
 func (r *runner) syncGroupsIfDue(ctx context.Context) error {
 	r.groups.Lock()
-	due := time.Since(r.groups.listedAt) >= groupsInterval-repeatInterval
+	due := uptime.Since(r.groups.listedAt) >= groupsInterval-repeatInterval
 	r.groups.Unlock()
 	return r.syncGroups(ctx, due && !r.store.paused(r.link.Name))
 }
@@ -101,7 +102,7 @@ func (r *runner) syncGroups(ctx context.Context, all bool) (err error) {
 	if all {
 		var listed, shareGroups []string
 		listed, shareGroups, err = r.source.listGroups(ctx)
-		r.groups.listedAt = time.Now()
+		r.groups.listedAt = uptime.Now()
 		names = slices.Concat(names, listed, r.store.waitingGroups(r.link.Name))
 		r.warnOfShareGroups(shareGroups)
 	}

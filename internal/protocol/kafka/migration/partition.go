@@ -10,6 +10,7 @@ import (
 	"trine/internal/core/record"
 	"trine/internal/protocol/kafka/interop"
 	"trine/internal/protocol/kafka/recordbatch"
+	"trine/internal/util/uptime"
 )
 
 const (
@@ -57,7 +58,7 @@ func (p *partition) fetchable() bool {
 func (p *partition) park(problem string) {
 	p.parked, p.problem = true, problem
 	if p.behindSince.IsZero() {
-		p.behindSince = time.Now()
+		p.behindSince = uptime.Now()
 	}
 }
 
@@ -87,7 +88,7 @@ type writeGroup struct {
 }
 
 func newWriteGroup(release func()) *writeGroup {
-	g := &writeGroup{fetchedAt: time.Now(), release: release, done: make(chan struct{})}
+	g := &writeGroup{fetchedAt: uptime.Now(), release: release, done: make(chan struct{})}
 	g.open.Store(1)
 	return g
 }
@@ -103,10 +104,10 @@ var coders = sync.Pool{New: func() any { return new(record.Coder) }}
 
 // addRecords adds the batches of a fetch response. A batch is copied out of the response if it is a small part of
 // responseBytes, because the stream's cache would otherwise keep the whole response in memory.
-func (w *write) addRecords(records []byte, responseBytes int) error {
+func (w *write) addRecords(records []byte, responseBytes int, now core.Stamp) error {
 	for entry, rest := recordbatch.NextStored(records); entry != nil; entry, rest = recordbatch.NextStored(rest) {
 		if recordbatch.Old(entry) {
-			if err := w.addLegacy(entry); err != nil {
+			if err := w.addLegacy(entry, now); err != nil {
 				return err
 			}
 			continue
@@ -119,16 +120,16 @@ func (w *write) addRecords(records []byte, responseBytes int) error {
 		}
 	}
 	if w.after.from > w.after.end && w.after.from == w.sourceEnd { // the source has deleted all of its records
-		w.add(record.Pad(nil, w.after.end, w.after.from, core.Stamp(time.Now().UnixMilli())), -1)
+		w.add(record.Pad(nil, w.after.end, w.after.from, now), -1)
 		w.after.end = w.after.from
 	}
 	return nil
 }
 
-func (w *write) addLegacy(entry []byte) error {
+func (w *write) addLegacy(entry []byte, now core.Stamp) error {
 	coder := coders.Get().(*record.Coder)
 	defer coders.Put(coder)
-	batches, err := recordbatch.UpStored(coder, entry, w.after.end, core.Stamp(time.Now().UnixMilli()))
+	batches, err := recordbatch.UpStored(coder, entry, w.after.end, now)
 	for i := 0; err == nil && i < len(batches); i++ {
 		err = w.addBatch(batches[i])
 	}

@@ -72,7 +72,7 @@ func TestFetchedRecordsKeepTheirOffsets(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := &write{p: &partition{}, before: c.at, after: c.at, sourceEnd: 100}
-			if err := w.addRecords(c.records, 1<<20); (err != nil) != c.fails {
+			if err := w.addRecords(c.records, 1<<20, 1); (err != nil) != c.fails {
 				t.Errorf("got error %v, want one: %t", err, c.fails)
 			}
 			var got []core.Offset

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/util/uptime"
 )
 
 // fastRetryTime covers a leader election on the source.
@@ -38,7 +39,7 @@ func (r *runner) position(ctx context.Context) {
 // retrySoon requests a refresh for a partition that has failed, unless that has been of no use for some time. The caller
 // holds r.mu.
 func (r *runner) retrySoon(p *partition) {
-	if p.behindSince.IsZero() || time.Since(p.behindSince) < fastRetryTime {
+	if p.behindSince.IsZero() || uptime.Since(p.behindSince) < fastRetryTime {
 		signal(r.refreshNeeded)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"trine/internal/service/auth"
 	"trine/internal/service/links"
 	"trine/internal/util/ctxtime"
+	"trine/internal/util/uptime"
 )
 
 // How often a link reads the source's state.
@@ -140,7 +141,7 @@ func (r *runner) put(ctx context.Context, changes ...core.Change) error {
 	}
 	r.writing.RLock()
 	defer r.writing.RUnlock()
-	if time.Now().Before(r.frozenUntil) {
+	if uptime.Now().Before(r.frozenUntil) {
 		return links.Errorf(core.Unavailable, "link %q is being deleted", r.link.Name)
 	}
 	all := append([]core.Change{r.claim}, markCopied(changes)...)
@@ -228,7 +229,7 @@ func (r *runner) Delete(ctx context.Context, force bool) (changes []core.Change,
 		if len(unfinished) > 0 && !force {
 			return r.refuseDeletion()
 		}
-		r.frozenUntil = time.Now().Add(deleteTimeout) // a document that is added now would outlive the link
+		r.frozenUntil = uptime.Now().Add(deleteTimeout) // a document that is added now would outlive the link
 		for _, t := range unfinished {
 			changes = append(changes, r.takeoverChanges(t.name)...)
 		}

@@ -251,7 +251,7 @@ func TestUnenforcedFenceIsReported(t *testing.T) {
 		errcode.TopicAuthorizationFailed: "<nil>",
 		errcode.UnknownTopicOrPartition:  `still accepts writes to topic "orders"`,
 	} {
-		err := (&fakeKafka{produceError: code}).connect(t).probeFences(t.Context(), []string{"orders"})
+		err := (&fakeKafka{produceError: code}).connect(t).probeFences(t.Context(), []string{"orders"}, 1)
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("error code %d: got %v, want %q", code, err, want)
 		}

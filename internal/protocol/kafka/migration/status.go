@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/service/links"
+	"trine/internal/util/uptime"
 )
 
 // The phases of a link, in addition to links.PhaseComplete.
@@ -100,7 +102,7 @@ func (r *runner) Status(context.Context) (links.Status, error) {
 	r.mu.Lock()
 	s.Connected, s.Error = r.report.connected, cmp.Or(r.report.errors[:]...)
 	if !r.report.contactAt.IsZero() {
-		s.ContactAt = core.Stamp(r.report.contactAt.UnixMilli())
+		s.ContactAt = core.Stamp(front.TimeOf(r.Core.Cluster(), r.report.contactAt).UnixMilli())
 	}
 	if len(r.report.alarms) > 0 {
 		s.Error = r.report.alarms[slices.Min(slices.Collect(maps.Keys(r.report.alarms)))]
@@ -138,7 +140,7 @@ func (r *runner) addTopics(s *links.Status, topics []topicState) {
 		if p.behindSince.IsZero() {
 			continue
 		}
-		lag := time.Since(p.behindSince)
+		lag := uptime.Since(p.behindSince)
 		s.LagMs = max(s.LagMs, lag.Milliseconds())
 		caughtUp = caughtUp && p.reachedEnd
 		if first := problems[p.topic]; p.problem != "" && lag > problemDelay && (first == nil || p.index < first.index) {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,6 +14,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/protocol/kafka"
 	"trine/internal/service/links"
+	"trine/internal/util/uptime"
 )
 
 // changesPerPut is the number of changes at which a Put for many topics is split.
@@ -40,7 +40,7 @@ func (r *runner) refresh(ctx context.Context) error {
 	m, err := r.source.metadata(ctx, nil)
 	r.mu.Lock()
 	if r.report.connected = err == nil; err == nil {
-		r.report.contactAt = time.Now()
+		r.report.contactAt = uptime.Now()
 	}
 	r.mu.Unlock()
 	if err != nil {
@@ -205,7 +205,7 @@ func (r *runner) assign(selected sourceTopics) {
 			tp := topicPartition{name, int32(i)}
 			if r.partitions[tp] == nil {
 				r.partitions[tp] = &partition{topicPartition: tp, stream: s.ID, streamName: s.Name, roleRevision: s.RoleRevision,
-					copied: -1, sourceEnd: -1, behindSince: time.Now()}
+					copied: -1, sourceEnd: -1, behindSince: uptime.Now()}
 			}
 			r.partitions[tp].parked = true
 		}

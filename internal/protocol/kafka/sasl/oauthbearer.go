@@ -113,9 +113,9 @@ func (e *Exchange) bearerStep() ([]byte, error) {
 
 // tokenLifetime returns the session lifetime to announce for a token, and the time after which the session ends. The
 // first is shorter by the clock skew, so that clients renew tokens on time. Neither is 0, which means no limit.
-func tokenLifetime(t *oauth.Token) (announced, enforced core.Time) {
-	enforced = max(core.Time(time.Until(t.Expires)), core.Millisecond)
-	if announced = core.Time(time.Until(t.NominalExpiry())); announced < core.Second {
+func tokenLifetime(t *oauth.Token, now time.Time) (announced, enforced core.Time) {
+	enforced = max(core.Time(t.Expires.Sub(now)), core.Millisecond)
+	if announced = core.Time(t.NominalExpiry().Sub(now)); announced < core.Second {
 		announced = enforced
 	}
 	return announced, enforced

@@ -170,7 +170,7 @@ func (s *Session) Token(now core.Time, token []byte) ([]byte, error) {
 	s.Who, s.known, s.by, s.exchange, s.began = who, true, x.Mechanism, nil, now
 	s.announced, s.enforced = s.max, s.max
 	if t := x.verified.principal.Token; t != nil {
-		s.announced, s.enforced = tokenLifetime(t)
+		s.announced, s.enforced = tokenLifetime(t, s.gate.TokenTime())
 		if s.max > 0 {
 			s.announced, s.enforced = min(s.announced, s.max), min(s.enforced, s.max)
 		}

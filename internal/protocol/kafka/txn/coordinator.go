@@ -227,7 +227,8 @@ func (c *Coordinator) settle(now core.Now, id string, out *statemachine.Effects)
 	}
 	var wake core.Time
 	if s := t.current(); !s.state.prepared() {
-		if wake = after(now, c.deadline(s)); len(t.postponed) > 0 {
+		wake = now.After(max(c.remaining(now, s), 1))
+		if len(t.postponed) > 0 {
 			wake = min(wake, t.writeAt)
 		}
 		out.Wake(id, max(t.again, wake))
@@ -249,17 +250,14 @@ func (c *Coordinator) settle(now core.Now, id string, out *statemachine.Effects)
 	out.Wake(id, wake)
 }
 
-// deadline returns when an open transaction is aborted, or an id without one is forgotten.
-func (c *Coordinator) deadline(s *status) core.Stamp {
+// remaining returns the milliseconds until an open transaction is aborted, or an id without one is forgotten. If that
+// period starts in the future, it moves the start to now.
+func (c *Coordinator) remaining(now core.Now, s *status) int64 {
+	s.started, s.updated = now.Clamp(s.started), now.Clamp(s.updated)
 	if s.state == Ongoing {
-		return s.started + core.Stamp(s.timeoutMs)
+		return now.Remaining(s.started, int64(s.timeoutMs))
 	}
-	return s.updated + core.Stamp(c.cfg.ExpirationMs)
-}
-
-// after is when the clock shows a time that lies ahead.
-func after(now core.Now, at core.Stamp) core.Time {
-	return now.Mono + core.Time(max(at-now.Wall, 1))*core.Millisecond
+	return now.Remaining(s.updated, c.cfg.ExpirationMs)
 }
 
 // later sets when it is tried again.
@@ -279,7 +277,8 @@ func (c *Coordinator) due(now core.Now, id string, out *statemachine.Effects) {
 		t.waiting = t.waiting[1:]
 	}
 	s := t.current()
-	switch late := !s.state.prepared() && c.deadline(s) <= now.Wall; {
+	late := !s.state.prepared() && c.remaining(now, s) == 0
+	switch {
 	case len(t.postponed) > 0 && (late || t.writeAt <= now.Mono):
 		c.write(now, id, nil, nil, out)
 	case !late:
@@ -294,7 +293,7 @@ func (c *Coordinator) due(now core.Now, id string, out *statemachine.Effects) {
 // abort ends a transaction that took too long.
 func (c *Coordinator) abort(now core.Now, id string, drawn int64, out *statemachine.Effects) {
 	t := c.ids[id]
-	if t == nil || t.state != Ongoing || t.started+core.Stamp(t.timeoutMs) > now.Wall {
+	if t == nil || t.state != Ongoing || now.Remaining(t.started, int64(t.timeoutMs)) > 0 {
 		return // it has ended while a producer id was drawn
 	}
 	ch := t.fence(now.Wall, drawn)

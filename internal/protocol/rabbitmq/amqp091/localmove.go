@@ -9,6 +9,7 @@ import (
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/wire"
 	"trine/internal/service/bulk"
+	"trine/internal/util/uptime"
 )
 
 const (
@@ -31,8 +32,8 @@ func (d *LocalConn) Move(ctx context.Context, from, to string, most int, until t
 	budget := c.f.Budget()
 	d.wire.Unlock()
 	var sizer bulk.Sizer
-	for n := moveFirst; moved < most && time.Now().Before(until); {
-		began := time.Now()
+	for n := moveFirst; moved < most && uptime.Now().Before(until); {
+		began := uptime.Now()
 		ms, err := d.getBatch(ctx, from, min(n, most-moved))
 		if err != nil || len(ms) == 0 {
 			return moved, err
@@ -47,7 +48,7 @@ func (d *LocalConn) Move(ctx context.Context, from, to string, most int, until t
 		if moved += done; err != nil {
 			return moved, err
 		}
-		if sizer.Observe(size, time.Since(began)); budget.Near() {
+		if sizer.Observe(size, uptime.Since(began)); budget.Near() {
 			sizer.Reset()
 		}
 		limit := min(sizer.Bytes(), int(budget.Max()/4/moveCopies))

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math"
 	"time"
+
+	"trine/internal/util/uptime"
 )
 
 const (
@@ -63,15 +65,15 @@ func (ch *Channel) admit(m *Message) bool {
 			return true
 		}
 		if c.slowSince.IsZero() {
-			c.slowSince, c.progress = time.Now(), 0
+			c.slowSince, c.progress = uptime.Now(), 0
 		}
-		if len(ch.spooled) > 0 || time.Since(c.slowSince) >= spoolAfter {
+		if len(ch.spooled) > 0 || uptime.Since(c.slowSince) >= spoolAfter {
 			if ch.allocate(m) {
 				return true
 			}
-			c.stalledAt = time.Now()
+			c.stalledAt = uptime.Now()
 		}
-		c.pausedAt = time.Now()
+		c.pausedAt = uptime.Now()
 		c.mu.Unlock()
 		select {
 		case <-c.released:
@@ -144,7 +146,7 @@ func (ch *Channel) loadSpooled(loaded []*Message) []*Message {
 
 // dropBacklog frees the messages of a channel that has ended.
 func (ch *Channel) dropBacklog() {
-	if ch.unreleased > 0 && time.Since(ch.Conn.stalledAt) < callTimeout {
+	if ch.unreleased > 0 && uptime.Since(ch.Conn.stalledAt) < callTimeout {
 		total := ch.retained
 		for _, m := range ch.spooled {
 			total += m.size
@@ -165,7 +167,7 @@ func (ch *Channel) dropBacklog() {
 func (c *Conn) pausedWithin(d time.Duration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return time.Since(c.pausedAt) < d
+	return uptime.Since(c.pausedAt) < d
 }
 
 // Messages returns the messages that have arrived since the last call, as far as they fit in memory. Pass each of them

@@ -14,6 +14,7 @@ import (
 	"trine/internal/protocol/rabbitmq/transfer"
 	"trine/internal/service/auth"
 	"trine/internal/service/monitor"
+	"trine/internal/util/uptime"
 )
 
 // answerMax is how long a request waits for the cluster.
@@ -88,7 +89,7 @@ func New(f *amqp091.Front, o Options) *Server {
 		o.Short = func() bool { return false }
 	}
 	s := &server{f: f, o: o, log: o.Log, sampler: newSampler(f), others: auth.NewNodes(f.Core().Cluster(), o.Call),
-		since: time.Now(), build: build()}
+		since: uptime.Now(), build: build()}
 	s.lengths.queues = map[core.StreamID]*lengthSeries{}
 	return s
 }

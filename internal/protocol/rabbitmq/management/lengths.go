@@ -9,6 +9,7 @@ import (
 	"trine/internal/core/forecast"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/service/counters"
+	"trine/internal/util/uptime"
 )
 
 // lengths remembers what queues said of their lengths when they were asked, to tell
@@ -48,9 +49,9 @@ const forgetAfter = 2 * time.Minute
 func (l *lengths) take(id core.StreamID, now time.Time, i *core.QueueInfo) series {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if now.Sub(l.swept) > forgetAfter {
+	if now.Sub(l.swept).Abs() > forgetAfter {
 		for id, s := range l.queues {
-			if now.Sub(s.seen) > forgetAfter {
+			if now.Sub(s.seen).Abs() > forgetAfter {
 				delete(l.queues, id)
 			}
 		}
@@ -62,7 +63,7 @@ func (l *lengths) take(id core.StreamID, now time.Time, i *core.QueueInfo) serie
 		l.queues[id] = s
 	}
 	s.seen = now
-	if n, at := len(s.samples), now.UnixMilli(); n == 0 || at-s.samples[n-1].At >= counters.Interval.Milliseconds() {
+	if n, at := len(s.samples), now.UnixMilli(); n == 0 || at < s.samples[n-1].At-counters.Interval.Milliseconds() || at-s.samples[n-1].At >= counters.Interval.Milliseconds() {
 		if n == lengthSamplesMax {
 			s.samples = slices.Delete(s.samples, 0, 1)
 		}
@@ -86,7 +87,7 @@ func (s *server) totals(c *call, host *string) object {
 	l := &s.lengths
 	l.sweep.Lock()
 	defer l.sweep.Unlock()
-	if now := time.Now(); now.Sub(l.asked) >= counters.Interval {
+	if now := uptime.Now(); now.Sub(l.asked) >= counters.Interval {
 		var all []*core.Stream
 		of := map[core.StreamID]string{}
 		seen := s.outlook()

@@ -6,11 +6,11 @@ import (
 	"runtime"
 	"slices"
 	"strconv"
-	"time"
 
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/util/prom"
+	"trine/internal/util/uptime"
 )
 
 // nodeRoutes are the paths of this file.
@@ -63,7 +63,7 @@ func (s *server) memory(c *call) (any, error) {
 func (s *server) nodeInfo() object {
 	fdTotal, fdUsed := prom.Descriptors()
 	rss := prom.Resident()
-	o := object{"os_pid": strconv.Itoa(os.Getpid()), "uptime": time.Since(s.since).Milliseconds(),
+	o := object{"os_pid": strconv.Itoa(os.Getpid()), "uptime": uptime.Since(s.since).Milliseconds(),
 		"processors": runtime.GOMAXPROCS(0), "run_queue": prom.Runtime("/sched/goroutines/runnable:goroutines"),
 		"fd_total": fdTotal, "fd_used": fdUsed, "sockets_total": fdTotal,
 		"proc_total": procTotal, "proc_used": runtime.NumGoroutine(),

@@ -3,10 +3,10 @@ package management
 import (
 	"context"
 	"slices"
-	"time"
 
 	"trine/internal/core"
 	"trine/internal/core/forecast"
+	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
@@ -235,7 +235,7 @@ func (s *server) counts(o object, id core.StreamID, i *core.QueueInfo, single bo
 		}
 	}
 	o["consumer_capacity"], o["consumer_utilisation"] = capacity, capacity
-	samples := s.lengths.take(id, time.Now(), i)
+	samples := s.lengths.take(id, front.Time(s.f.Core().Cluster()), i)
 	o["messages_details"] = lengthDetails(samples, want, slices.Concat(lengthOf[0], lengthOf[1]))
 	o["messages_ready_details"] = lengthDetails(samples, want, lengthOf[0])
 	o["messages_unacknowledged_details"] = lengthDetails(samples, want, lengthOf[1])

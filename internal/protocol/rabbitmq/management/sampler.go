@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/service/counters"
@@ -45,8 +46,8 @@ type channelKey struct {
 
 func newSampler(f *amqp091.Front) *sampler {
 	s := &sampler{f: f}
-	s.take(time.Now()) // before any client connects
-	s.stop = counters.StartSampler(func(_ context.Context, now time.Time) { s.take(now) })
+	s.take(front.Time(f.Core().Cluster())) // before any client connects
+	s.stop = counters.StartSampler(f.Core().Cluster(), func(_ context.Context, now time.Time) { s.take(now) })
 	return s
 }
 

@@ -16,6 +16,7 @@ import (
 	"trine/internal/service/counters"
 	"trine/internal/service/monitor"
 	"trine/internal/util/prom"
+	"trine/internal/util/uptime"
 )
 
 // Options are what the metrics say that the front end does not know.
@@ -40,7 +41,7 @@ type Metrics struct {
 }
 
 // New asks nobody until it is asked.
-func New(f *amqp091.Front, o Options) *Metrics { return &Metrics{f: f, o: o, since: time.Now()} }
+func New(f *amqp091.Front, o Options) *Metrics { return &Metrics{f: f, o: o, since: uptime.Now()} }
 
 // Sums adds what this node has, together.
 func (m *Metrics) Sums(ctx context.Context, _ url.Values, p *prom.Page) error {

@@ -3,12 +3,12 @@ package metrics
 import (
 	"context"
 	"net/url"
-	"time"
 
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/service/counters"
 	"trine/internal/util/prom"
+	"trine/internal/util/uptime"
 )
 
 // identity says whose metrics a page has: boards join all others with it.
@@ -104,7 +104,7 @@ func (m *Metrics) process(p *prom.Page, prefix string) {
 		p.One(prefix+"disk_space_available_limit_bytes", prom.Gauge,
 			"Free disk space in bytes below which unreplicated queues stop accepting messages.", float64(least))
 	}
-	p.One(prefix+"erlang_uptime_seconds", prom.Gauge, "Node uptime in seconds.", time.Since(m.since).Seconds())
+	p.One(prefix+"erlang_uptime_seconds", prom.Gauge, "Node uptime in seconds.", uptime.Since(m.since).Seconds())
 }
 
 // latency adds how long publishers lately waited for what they sent to be safe, on average.

@@ -13,6 +13,7 @@ import (
 	"trine/internal/service/links"
 	"trine/internal/util/ctxtime"
 	"trine/internal/util/english"
+	"trine/internal/util/uptime"
 )
 
 const (
@@ -77,13 +78,13 @@ func (r *runner) setPhase(ctx context.Context, from, to string, forced bool) err
 }
 
 func (r *runner) awaitComplete(ctx context.Context, timeout time.Duration) error {
-	for deadline := time.Now().Add(timeout); ; {
+	for deadline := uptime.Now().Add(timeout); ; {
 		switch v := r.view(); {
 		case v.state.Phase == links.PhaseComplete:
 			return nil
 		case v.state.Phase != phaseDraining || v.state.Paused:
 			return links.Errorf(core.Conflict, "the cutover of link %q was aborted or paused", r.link.Name)
-		case time.Now().After(deadline):
+		case uptime.Now().After(deadline):
 			return links.Errorf(core.Conflict, "the cutover of link %q is not complete after %s, and continues in the "+
 				"background: %s", r.link.Name, timeout, v.drainStatus())
 		case ctxtime.Sleep(ctx, cutoverPoll) != nil:

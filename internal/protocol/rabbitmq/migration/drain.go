@@ -15,6 +15,7 @@ import (
 	"trine/internal/protocol/rabbitmq/wire"
 	"trine/internal/service/links"
 	"trine/internal/util/english"
+	"trine/internal/util/uptime"
 )
 
 // counters is the number of queues that are counted at a time.
@@ -60,14 +61,14 @@ func (r *runner) count(ctx context.Context, s *snapshot) (map[string]queueCount,
 func (r *runner) countQueue(ctx context.Context, name string, q *sourceQueue) (queueCount, error) {
 	mover := r.view().movers[name]
 	wasConsuming := mover != nil && mover.consuming.Load()
-	began := time.Now()
+	began := uptime.Now()
 	reply, err := r.remote.call(ctx, &wire.QueueDeclare{Queue: name, Passive: true})
 	if err != nil {
 		return queueCount{}, err
 	}
 	declared := reply.(*wire.QueueDeclareOk)
 	count := queueCount{int64(declared.Messages), int64(declared.Consumers)}
-	if q.kind == topology.Quorum && count == (queueCount{}) && time.Since(began) >= quorumCountTimeout {
+	if q.kind == topology.Quorum && count == (queueCount{}) && uptime.Since(began) >= quorumCountTimeout {
 		count.ready = max(q.messages, 0)
 	}
 	if wasConsuming || mover != nil && mover.consuming.Load() {

@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/protocol/rabbitmq/client"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/util/uptime"
 )
 
 // channelsPerConnection limits how many queues share a connection.
@@ -76,13 +77,13 @@ func (p *pool) reserve(ctx context.Context) (*pooledConn, error) {
 			return c, nil
 		}
 	}
-	if time.Since(p.failedAt) < retryDelay/2 {
+	if uptime.Since(p.failedAt) < retryDelay/2 {
 		return nil, p.err
 	}
 	conn, err := p.dial(ctx)
 	if err != nil {
 		if ctx.Err() == nil {
-			p.err, p.failedAt = err, time.Now()
+			p.err, p.failedAt = err, uptime.Now()
 		}
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	"trine/internal/protocol/rabbitmq/transfer"
 	"trine/internal/protocol/rabbitmq/wire"
 	"trine/internal/util/ctxtime"
+	"trine/internal/util/uptime"
 )
 
 const (
@@ -188,18 +189,18 @@ func (q *queueMover) control(ctx context.Context, m *transfer.Mover) error {
 		var err error
 		switch {
 		case open:
-			ackedAt = time.Now()
+			ackedAt = uptime.Now()
 			if m.Acknowledge(); !consuming && m.Source.Idle() {
 				err = q.consume(ctx, m, d)
 			}
 		case !consuming:
 			m.Acknowledge()
 		case d.expires && d.hasConsumers:
-			if time.Since(ackedAt) > expiringHoldMax {
-				ackedAt = time.Now()
+			if uptime.Since(ackedAt) > expiringHoldMax {
+				ackedAt = uptime.Now()
 				m.Acknowledge()
 			}
-		case !d.hasConsumers || time.Since(ackedAt) > holdMax:
+		case !d.hasConsumers || uptime.Since(ackedAt) > holdMax:
 			err = q.cancel(ctx, m)
 			m.Acknowledge()
 		}

@@ -16,6 +16,7 @@ import (
 	"trine/internal/service/auth"
 	"trine/internal/service/links"
 	"trine/internal/util/ctxtime"
+	"trine/internal/util/uptime"
 )
 
 // The pause between two polls of the management API. After a slow poll, it grows up to refreshIntervalMax.
@@ -119,14 +120,14 @@ func (r *runner) run(ctx context.Context) {
 	close(r.loaded)
 	var progress drainProgress
 	for ctx.Err() == nil {
-		began := time.Now()
+		began := uptime.Now()
 		if r.refresh(ctx) == nil {
 			r.advanceCutover(ctx, &progress)
 		}
 		r.countLateArrivals(ctx, &progress)
-		interval := max(refreshInterval, min(5*time.Since(began), refreshIntervalMax))
+		interval := max(refreshInterval, min(5*uptime.Since(began), refreshIntervalMax))
 		if v := r.view(); v.state.Phase == phaseDraining && !v.state.Paused {
-			interval = max(drainRefreshInterval, time.Since(began))
+			interval = max(drainRefreshInterval, uptime.Since(began))
 		}
 		select {
 		case <-time.After(interval):

@@ -13,6 +13,7 @@ import (
 
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/util/english"
+	"trine/internal/util/uptime"
 )
 
 // tagPrefix begins the tags of a link's consumers on the source. The link's name and a colon follow.
@@ -101,7 +102,7 @@ func exclusion(queue object) string {
 }
 
 func (r *runner) readSnapshot(ctx context.Context) (*snapshot, error) {
-	s := &snapshot{at: time.Now(), queues: map[string]*sourceQueue{}}
+	s := &snapshot{at: uptime.Now(), queues: map[string]*sourceQueue{}}
 	var queues []object
 	err := r.source.get(ctx, "queues/"+r.source.vhost+"?enable_queue_totals=true&"+
 		"columns=name,type,state,exclusive,auto_delete,arguments,messages,message_stats.publish_details.rate", &queues)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/service/links"
 	"trine/internal/util/english"
 )
@@ -30,7 +31,8 @@ func (r *runner) Status(context.Context) (links.Status, error) {
 	if s == nil {
 		return status, nil
 	}
-	status.ContactAt, status.Total, status.Backlog = core.Stamp(s.at.UnixMilli()), len(s.queues), s.backlog()
+	status.ContactAt = core.Stamp(front.TimeOf(r.Front.Core().Cluster(), s.at).UnixMilli())
+	status.Total, status.Backlog = len(s.queues), s.backlog()
 	if status.Backlog == 0 && status.Connected {
 		status.LagMs = 0
 	}

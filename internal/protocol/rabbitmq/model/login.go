@@ -325,7 +325,7 @@ func (c *Client) closeIfExpired(now core.Time) core.Time {
 	if c.token == nil || c.state != open {
 		return 0
 	}
-	if left := time.Until(c.token.Expires); left > 0 {
+	if left := c.token.Expires.Sub(auth.TokenTime(c.broker.opts.Clock())); left > 0 {
 		return now + core.Time(min(left, expiryCheckMax))
 	}
 	socket.Refuse(c.wire, events.Refusal{User: c.user, Asked: "connection",

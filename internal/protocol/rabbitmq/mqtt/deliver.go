@@ -150,7 +150,7 @@ func (c *conn) deliver(d *delivery) bool {
 	}
 	var m mapping.Stored
 	m.Load(&l.Record, consumer.Queue.Name)
-	to, now := c.matchDelivery(d, &m), c.wire.Now().Wall
+	to, now := c.matchDelivery(d, &m), mapping.AgedTime(c.wire.Now(), l.Record.Stamp)
 	p := wire.Publish{QoS: min(m.QoS, to.qos), PacketID: d.packetID(), Dup: l.Again && d.shared == "" && !o.knowsSent}
 	started, listed := o.sentBefore[l.Offset]
 	wasSent := listed && d.shared == "" && started != session.MaybeSent

@@ -168,7 +168,7 @@ func (c *conn) deliverImported(consumer *model.Consumer, l *core.Lend) {
 	}
 	var m mapping.Stored
 	m.Load(&l.Record, consumer.Queue.Name)
-	to, now := c.subs.matchMessage(&m, false), c.wire.Now().Wall
+	to, now := c.subs.matchMessage(&m, false), mapping.AgedTime(c.wire.Now(), l.Record.Stamp)
 	if m.Expired(now) || !c.sendPublish(&wire.Publish{}, &m, &to, now) {
 		consumer.Skipped(l)
 		consumer.Settle(l.Offset, core.Reject)

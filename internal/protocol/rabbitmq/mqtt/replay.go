@@ -74,15 +74,16 @@ func (c *conn) scan(ctx context.Context, filter string, from core.Offset, page f
 	_, err := c.server.scanRetained(ctx, c.VHost(), filter, from, math.MaxInt32, func(found []retainedMessage) error {
 		messages := make([]*mapping.Message, 0, len(found))
 		c.locked(func() {
-			now, permitted := c.wire.Now().Wall, c.Rights().Topic(c.server.settings.Exchange)
+			now, permitted := c.wire.Now(), c.Rights().Topic(c.server.settings.Exchange)
 			if c.Rights().Delegated() { // the backend has allowed the filter, and is not asked about each topic
 				permitted = nil
 			}
 			for _, m := range found {
+				aged := mapping.AgedTime(now, m.stored)
 				if m.expires != 0 {
-					m.Properties.MessageExpiry = wire.Some(mapping.SecondsLeft(now, m.expires))
+					m.Properties.MessageExpiry = wire.Some(mapping.SecondsLeft(aged, m.expires))
 				}
-				if (m.expires == 0 || m.expires > now) && (permitted == nil || permitted.MayRead(c.server.RoutingKey(m.Topic))) {
+				if (m.expires == 0 || m.expires > aged) && (permitted == nil || permitted.MayRead(c.server.RoutingKey(m.Topic))) {
 					messages = append(messages, m.Message)
 				}
 			}

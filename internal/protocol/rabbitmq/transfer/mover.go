@@ -11,6 +11,7 @@ import (
 
 	"trine/internal/protocol/rabbitmq/client"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/util/uptime"
 )
 
 // AckMode says when a message is acknowledged at the source.
@@ -235,7 +236,7 @@ func (f *forwarder) send(ctx context.Context) {
 			next.reserved = true
 			if wait := f.w.s.o.Policy.Reserve(size); wait > 0 {
 				f.pause = time.After(wait)
-				f.w.throttledAt.Store(time.Now().Add(wait).UnixNano())
+				f.w.throttledAt.Store(uptime.Now().Add(wait).UnixMilli())
 				break
 			}
 		}

@@ -307,7 +307,7 @@ func (s *Supervisor) Merge(kind string, reported []Status) []Status {
 		id := transferID(kind, spec.VHost, spec.Name)
 		status, ok := byID[id]
 		if !ok || spec.Stopped != "" || status.Version != spec.Version {
-			status = Status{Kind: kind, VHost: spec.VHost, Name: spec.Name, State: Starting, Since: time.Now(),
+			status = Status{Kind: kind, VHost: spec.VHost, Name: spec.Name, State: Starting, Since: front.Time(s.cluster),
 				Node: cmp.Or(s.claimedBy(id), s.o.Core.Self().Node), Info: spec.Info}
 		}
 		if spec.Stopped != "" {

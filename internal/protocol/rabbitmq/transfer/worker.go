@@ -14,10 +14,12 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/events"
 	"trine/internal/protocol/rabbitmq/client"
 	"trine/internal/service/jobs"
 	"trine/internal/util/ctxtime"
+	"trine/internal/util/uptime"
 )
 
 const (
@@ -73,7 +75,7 @@ type worker struct {
 	rejected           atomic.Bool
 	refusing           atomic.Int64 // local queues for which messages wait; see amqp091.InProcessAddr.Refusing
 	prefetchMax        atomic.Int64 // 0 unless reducePrefetch has set it
-	throttledAt        atomic.Int64 // Unix time in nanoseconds
+	throttledAt        atomic.Int64 // from uptime.Now, in milliseconds
 
 	mu       sync.Mutex
 	state    State
@@ -86,7 +88,7 @@ type worker struct {
 }
 
 func (s *Supervisor) newWorker(spec *Spec, claim core.Revision) *worker {
-	return &worker{s: s, spec: spec, claim: claim, done: make(chan struct{}), state: Starting, since: time.Now(),
+	return &worker{s: s, spec: spec, claim: claim, done: make(chan struct{}), state: Starting, since: uptime.Now(),
 		info: spec.Info, reported: map[string]bool{}}
 }
 
@@ -135,7 +137,7 @@ func (w *worker) fail(err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.state != Failed {
-		w.since = time.Now()
+		w.since = uptime.Now()
 	}
 	w.state, w.reason, w.info, w.dest = Failed, reason, w.spec.Info, nil
 	if !w.reported[reason] && len(w.reported) < reportedMax {
@@ -154,7 +156,7 @@ func (w *worker) suspend(err error) (resume func(dest *client.Conn)) {
 	return func(dest *client.Conn) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.state, w.reason, w.since, w.info, w.dest = Running, "", time.Now(), info, dest
+		w.state, w.reason, w.since, w.info, w.dest = Running, "", uptime.Now(), info, dest
 	}
 }
 
@@ -167,7 +169,7 @@ func (w *worker) addEvent(what string) {
 func (w *worker) lastingFailure() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.outage != "" && w.state == Running && time.Since(w.since) >= stableAfter {
+	if w.outage != "" && w.state == Running && uptime.Since(w.since) >= stableAfter {
 		w.outage = ""
 		clear(w.reported)
 		w.s.o.Log.Info("transfer recovered", "kind", w.spec.Kind, "vhost", w.spec.VHost, "name", w.spec.Name)
@@ -180,11 +182,11 @@ func (w *worker) status() Status {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	status := Status{Kind: w.spec.Kind, VHost: w.spec.VHost, Name: w.spec.Name, Version: w.spec.Version,
-		Node: w.s.o.Core.Self().Node, State: w.state, Reason: w.reason, Since: w.since, Info: w.info,
+		Node: w.s.o.Core.Self().Node, State: w.state, Reason: w.reason, Since: front.TimeOf(w.s.cluster, w.since), Info: w.info,
 		Forwarded: w.forwarded.Load(), Pending: w.pending.Load()}
 	if w.dest != nil {
 		status.Blocked = w.dest.Blocked() || w.rejected.Load() || w.refusing.Load() > 0
-		status.Throttled = time.Since(time.Unix(0, w.throttledAt.Load())) < time.Second
+		status.Throttled = uptime.Since(time.UnixMilli(w.throttledAt.Load())) < time.Second
 	}
 	return status
 }
@@ -274,7 +276,7 @@ func (r *Run) Running(info map[string]any) {
 		w.s.o.Log.Info("transfer started", "kind", w.spec.Kind, "vhost", w.spec.VHost, "name", w.spec.Name)
 	}
 	if w.state != Running {
-		w.since = time.Now()
+		w.since = uptime.Now()
 	}
 	w.state, w.reason, w.info = Running, "", merged
 }

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"time"
 
 	"trine/internal/core"
 	"trine/internal/front"
@@ -82,6 +81,6 @@ func (s *Service) ConfigureBroker(ctx context.Context, name string, lines []stri
 		return &core.Error{Op: "configure broker", Name: name, Kind: core.Invalid, Detail: events.Why(err)}
 	}
 	return front.AwaitDone(ctx, func(done func(error)) {
-		s.applyConfig(name, x, core.Stamp(time.Now().UnixMilli()), audited(audit.EffectsOf(ctx), done, brokerRecord(name, lines)))
+		s.applyConfig(name, x, s.core.Cluster().Now().Wall, audited(audit.EffectsOf(ctx), done, brokerRecord(name, lines)))
 	})
 }

@@ -18,6 +18,7 @@ import (
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/service/monitor"
 	"trine/internal/util/prom"
+	"trine/internal/util/uptime"
 )
 
 // runtimeNames are the names that rocketmq-exporter has for what brokers say of themselves (code 28).
@@ -69,7 +70,7 @@ func (s *Service) logTable(ctx context.Context, group string) map[string]string 
 	s.logs.mu.Lock()
 	known := s.logs.at[group]
 	s.logs.mu.Unlock()
-	if known.table != nil && time.Since(known.when) < logsKept {
+	if known.table != nil && uptime.Since(known.when) < logsKept {
 		return known.table
 	}
 	told := make(chan map[string]string, 1)
@@ -85,7 +86,7 @@ func (s *Service) logTable(ctx context.Context, group string) map[string]string 
 		if s.logs.at == nil {
 			s.logs.at = map[string]logged{}
 		}
-		s.logs.at[group] = logged{time.Now(), table}
+		s.logs.at[group] = logged{uptime.Now(), table}
 		return table
 	case <-ctx.Done():
 		return nil
@@ -177,10 +178,10 @@ func (c *consumers) get(ctx context.Context, s *Service) []monitor.Reading {
 	if len(c.told) == 0 {
 		keep = monitor.KeptFor // the first one may have come since
 	}
-	if !c.when.IsZero() && time.Since(c.when) < keep {
+	if !c.when.IsZero() && uptime.Since(c.when) < keep {
 		return slices.Clone(c.told)
 	}
-	c.when, c.told = time.Now(), nil
+	c.when, c.told = uptime.Now(), nil
 	for _, one := range s.askConsumers(ctx) {
 		var topics map[string]running
 		if json.Unmarshal(tableIn(one.said, "statusTable"), &topics) != nil {

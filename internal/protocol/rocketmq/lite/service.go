@@ -51,7 +51,7 @@ type Service struct {
 
 // New starts to run the state streams that this node leads. Close ends that.
 func New(c front.Core, o Options) *Service {
-	s := &Service{core: c, o: o, now: front.SystemClock(), hosts: map[core.StreamID]*host.Hosts{},
+	s := &Service{core: c, o: o, now: c.Cluster().Now, hosts: map[core.StreamID]*host.Hosts{},
 		pollsOf: map[*remoting.Conn]int{}}
 	s.capacity.sizes, s.capacity.checks = map[*sizedMachine]int64{}, map[core.StreamID]*check{}
 	c.OnAsk(interop.LiteState, s.answer)

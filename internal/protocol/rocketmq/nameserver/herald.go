@@ -16,6 +16,7 @@ import (
 
 	"trine/internal/protocol/rocketmq/nameserver/route"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/util/uptime"
 )
 
 // Herald tells NameServers elsewhere, RocketMQ's own or such that stand alone, of the
@@ -90,7 +91,7 @@ func (h *Herald) serve(server string) {
 		case <-tick.C:
 		}
 		_, next = h.own.changed() // before the round: what changes meanwhile is told at once after it
-		if on && time.Since(failed) < heraldRetries {
+		if on && uptime.Since(failed) < heraldRetries {
 			continue
 		}
 		err := h.round(server, posts, on)
@@ -105,7 +106,7 @@ func (h *Herald) serve(server string) {
 				h.log.Warn("failed to register with NameServer; retrying", "nameserver", server,
 					"err", err)
 			}
-			failed = time.Now()
+			failed = uptime.Now()
 		}
 	}
 }
@@ -161,8 +162,8 @@ func (p *post) tell(h *Herald, name string) error {
 		p.conn = conn
 	}
 	changes, _ := h.own.changed()
-	due := p.said == nil || p.changes != changes || time.Since(p.told) >= heraldRepeats
-	if !due && time.Since(p.asked) >= heraldAsks {
+	due := p.said == nil || p.changes != changes || uptime.Since(p.told) >= heraldRepeats
+	if !due && uptime.Since(p.asked) >= heraldAsks {
 		has, err := p.has()
 		if err != nil {
 			return err
@@ -191,7 +192,7 @@ func (p *post) tell(h *Herald, name string) error {
 		err = fmt.Errorf("register broker %q: code %d: %s", r.Name, p.cmd.Code, p.cmd.Remark)
 	}
 	if err == nil {
-		p.said, p.changes, p.told, p.asked = r, changes, time.Now(), time.Now()
+		p.said, p.changes, p.told, p.asked = r, changes, uptime.Now(), uptime.Now()
 	}
 	return err
 }
@@ -205,7 +206,7 @@ func (p *post) identify(w *wire.Writer, r *route.Registration) {
 
 // has asks whether the NameServer gives clients the address that it was told last.
 func (p *post) has() (bool, error) {
-	p.asked = time.Now()
+	p.asked = uptime.Now()
 	if err := p.ask(wire.TopicRoute, func(w *wire.Writer) { w.Str("topic", p.said.Name) }, nil); err != nil {
 		return false, err
 	}

@@ -166,7 +166,7 @@ const (
 // Tick wakes who waits for what comes back, and commits positions. Call it at least
 // every 100 ms.
 func (s *Service) Tick(now core.Now) {
-	var due, stale, save []*counter
+	var due, stale, save, inspect []*counter
 	s.mu.Lock()
 	saves := now.Mono-s.saved >= saveEvery
 	if saves {
@@ -183,6 +183,9 @@ func (s *Service) Tick(now core.Now) {
 		}
 		if len(d.line) > 0 || d.busy || d.used == 0 {
 			d.used = now.Mono
+		}
+		if saves {
+			inspect = append(inspect, d)
 		}
 		if saves && d.dirty {
 			d.dirty = false
@@ -208,6 +211,23 @@ func (s *Service) Tick(now core.Now) {
 	}
 	for _, d := range save {
 		s.save(d)
+	}
+	for _, d := range inspect {
+		s.restartFuture(d)
+	}
+}
+
+// restartFuture limits how long messages stay invisible after a clock was set back.
+func (s *Service) restartFuture(d *counter) {
+	var entries [][]byte
+	s.clerk.With(func(l *ledger.Ledger) {
+		// The time is read after the ledger, so that a delayed Tick does not mistake new holds for future ones.
+		if now := s.core.Cluster().Now(); now.Doubt() != core.ClockUnknown {
+			entries = l.RestartFuture(d.Key, now.Wall)
+		}
+	})
+	if len(entries) > 0 {
+		s.clerk.Write(entries, func(error) {}) // a later Tick retries
 	}
 }
 

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"time"
 	"unicode"
 	"unicode/utf8"
 
+	"trine/internal/core"
 	"trine/internal/protocol/rocketmq/proxy/v2"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
@@ -49,7 +49,7 @@ func (s *Server) SendMessage(ctx context.Context, ask *v2.SendMessageRequest) (*
 		group := cmp.Or(m.GetSystemProperties().GetMessageGroup(), m.GetSystemProperties().GetLiteTopic())
 		t, at, wrong := s.writable(ctx, topic, group)
 		if wrong == nil {
-			wrong = check(m, t, s.front.BrokerGroup(at.broker).Settings)
+			wrong = check(m, s.o.Clock(), t, s.front.BrokerGroup(at.broker).Settings)
 		}
 		if wrong != nil {
 			return refuse(cmp.Or(c.authorize(ctx, auth.Queue, topic, auth.Write), wrong))
@@ -80,7 +80,7 @@ func (s *Server) SendMessage(ctx context.Context, ask *v2.SendMessageRequest) (*
 }
 
 // check refuses what a message may not be.
-func check(m *v2.Message, t *topology.Topic, limits *topology.Settings) *v2.Status {
+func check(m *v2.Message, now core.Now, t *topology.Topic, limits *topology.Settings) *v2.Status {
 	sys := m.GetSystemProperties()
 	switch {
 	case len(m.Body) == 0:
@@ -112,7 +112,7 @@ func check(m *v2.Message, t *topology.Topic, limits *topology.Settings) *v2.Stat
 	if st := checkProperties(m.UserProperties); st != nil {
 		return st
 	}
-	if st := checkTime(m, limits.TimerMaxMs); st != nil {
+	if st := checkTime(m, now, limits.TimerMaxMs); st != nil {
 		return st
 	}
 	for _, takes := range typesOf(t) {
@@ -146,7 +146,7 @@ func checkProperties(all map[string]string) *v2.Status {
 }
 
 // checkTime refuses what a transaction or a delayed message lacks or may not have.
-func checkTime(m *v2.Message, mostMs int64) *v2.Status {
+func checkTime(m *v2.Message, now core.Now, mostMs int64) *v2.Status {
 	sys := m.SystemProperties
 	if sys.MessageType == v2.MessageType_TRANSACTION && sys.OrphanedTransactionRecoveryDuration != nil &&
 		sys.OrphanedTransactionRecoveryDuration.AsDuration().Seconds() < recoverySecondMin {
@@ -155,7 +155,7 @@ func checkTime(m *v2.Message, mostMs int64) *v2.Status {
 	if sys.DeliveryTimestamp != nil && !sys.DeliveryTimestamp.IsValid() {
 		return status(v2.Code_ILLEGAL_DELIVERY_TIME, "invalid delivery timestamp")
 	}
-	if sys.DeliveryTimestamp != nil && time.Until(sys.DeliveryTimestamp.AsTime()).Milliseconds() > mostMs {
+	if sys.DeliveryTimestamp != nil && !now.InDoubt() && sys.DeliveryTimestamp.AsTime().UnixMilli()-int64(now.Wall) > mostMs {
 		return status(v2.Code_ILLEGAL_DELIVERY_TIME, fmt.Sprintf("the max delay time of message is too large, max is %d", mostMs))
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 
 	"trine/internal/protocol/rocketmq/proxy/v2"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/util/uptime"
 )
 
 // EndTransaction commits a transaction's message or rolls it back. Its id is where that message waits.
@@ -110,7 +111,7 @@ func (c *client) question(ask *wire.Command, cmd *v2.TelemetryCommand) {
 		if c.questions.open == nil {
 			c.questions.open = map[string]openQuestion{}
 		}
-		c.questions.open[itoa(int64(ask.Opaque))] = openQuestion{ask, time.Now()}
+		c.questions.open[itoa(int64(ask.Opaque))] = openQuestion{ask, uptime.Now()}
 	}
 	c.questions.mu.Unlock()
 	if full || !c.command(cmd) {
@@ -137,7 +138,7 @@ func (c *client) answered(nonce, stack string, st *v2.Status) {
 			result = "CR_LATER"
 		}
 		body = map[string]any{"order": false, "autoCommit": true, "consumeResult": result, "remark": st.GetMessage(),
-			"spentTimeMills": time.Since(sent).Milliseconds()}
+			"spentTimeMills": uptime.Since(sent).Milliseconds()}
 	}
 	c.reply(ask, wire.Success, "", body)
 }

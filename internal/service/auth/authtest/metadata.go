@@ -26,6 +26,7 @@ type Metadata struct {
 	Puts            [][]core.Change // the arguments of all calls of Put
 	Syncs           int
 	ClusterVersion  int
+	ClockAhead      time.Duration // of the cluster time, compared with the system clock
 
 	t         testing.TB
 	mu        sync.Mutex
@@ -38,6 +39,11 @@ type Metadata struct {
 // NewMetadata returns the metadata of a new cluster.
 func NewMetadata(t testing.TB) *Metadata {
 	return &Metadata{ClusterVersion: core.ClusterVersion, t: t, documents: map[string]core.Document{}}
+}
+
+// Now implements front.Cluster.
+func (m *Metadata) Now() core.Now {
+	return core.Now{Wall: core.Stamp(time.Now().Add(m.ClockAhead).UnixMilli())}
 }
 
 // Store applies changes that must succeed.

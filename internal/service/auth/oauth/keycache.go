@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"trine/internal/util/ctxtime"
+	"trine/internal/util/uptime"
 )
 
 const (
@@ -86,7 +87,7 @@ func (c *keyCache) update(ctx context.Context) error {
 		c.log.Info("fetched OAuth signing keys", "key_ids", keyIDs(keys))
 	}
 	if c.err = err; err == nil {
-		c.keys, c.fetchedAt = keys, time.Now()
+		c.keys, c.fetchedAt = keys, uptime.Now()
 	}
 	return err
 }

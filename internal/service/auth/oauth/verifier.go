@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+
+	"trine/internal/util/uptime"
 )
 
 // TokenBytesMax is the size of the largest token that is accepted.
@@ -31,6 +33,7 @@ type Verifier struct {
 	settings Settings
 	policy
 	client   *http.Client
+	now      func() time.Time
 	static   []key
 	cache    *keyCache // nil if there are only static keys
 	metadata atomic.Pointer[Metadata]
@@ -46,7 +49,7 @@ func New(s Settings, log *slog.Logger) (*Verifier, error) {
 	if _, err := s.ConsoleSecret(); err != nil {
 		return nil, err
 	}
-	v := &Verifier{settings: s, policy: p}
+	v := &Verifier{settings: s, policy: p, now: time.Now}
 	if v.client, err = newClient(&v.settings); err != nil {
 		return nil, err
 	}
@@ -67,6 +70,9 @@ func New(s Settings, log *slog.Logger) (*Verifier, error) {
 	}
 	return v, nil
 }
+
+// SetClock replaces the system clock as the time against which tokens are checked. Call it before Verify.
+func (v *Verifier) SetClock(now func() time.Time) { v.now = now }
 
 // Run keeps the key set up to date until ctx is canceled.
 func (v *Verifier) Run(ctx context.Context) {
@@ -98,7 +104,7 @@ func (v *Verifier) Status() KeyStatus {
 	}
 	keys, fetchedAt, err := v.cache.current()
 	if s.Keys = len(keys); s.Keys > 0 {
-		s.AgeSeconds = time.Since(fetchedAt).Seconds()
+		s.AgeSeconds = uptime.Since(fetchedAt).Seconds()
 	}
 	if err != nil {
 		s.Error = err.Error()
@@ -143,7 +149,7 @@ func (v *Verifier) Verify(ctx context.Context, text string) (*Token, error) {
 	if err := v.verifySignature(ctx, signed, len(text)); err != nil {
 		return nil, err
 	}
-	return v.accept(c, time.Now())
+	return v.accept(c, v.now())
 }
 
 // verifySignature checks a signature with the known keys, and again with a new key set if the key may be missing.

@@ -11,6 +11,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/interop"
 	"trine/internal/service/monitor"
+	"trine/internal/util/uptime"
 )
 
 const (
@@ -62,7 +63,7 @@ func (r *Rules) export(current bool) ([]byte, error) {
 	e := &r.exports
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if !current && time.Since(e.checked) < exportInterval {
+	if !current && uptime.Since(e.checked) < exportInterval {
 		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, exportTimeout)
@@ -75,11 +76,11 @@ func (r *Rules) export(current bool) ([]byte, error) {
 		}
 		return err
 	})
-	if e.checked = time.Now(); err != nil && current { // otherwise, the other protocols do not have to wait
+	if e.checked = uptime.Now(); err != nil && current { // otherwise, the other protocols do not have to wait
 		return nil, err
 	}
 	data, err := json.Marshal(p)
-	if err != nil || !current && bytes.Equal(data, e.last) && time.Since(e.sent) < repeatInterval {
+	if err != nil || !current && bytes.Equal(data, e.last) && uptime.Since(e.sent) < repeatInterval {
 		return nil, err
 	}
 	e.last, e.sent = data, e.checked

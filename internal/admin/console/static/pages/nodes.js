@@ -32,7 +32,7 @@ const words = { leaving: 'stopping', silent: 'unreachable', alone: 'no quorum', 
 
 const conditions = { disk_stalled: ['bad', 'disk stalled'], disk_full: ['bad', 'disk full'], disk_slow: ['warn', 'disk slow'],
   isolated: ['bad', 'isolated'], unreachable: ['warn', 'partially connected'], large_packets_lost: ['bad', 'large packets lost'],
-  probation: ['warn', 'not yet eligible to lead'] };
+  clock_wrong: ['warn', 'wrong clock'], probation: ['warn', 'not yet eligible to lead'] };
 
 /** A node's state, or for a running node its worst fault. */
 export const nodeState = n => state(...(n.state === 'alive' && conditions[n.causes?.[0].kind]

@@ -205,6 +205,15 @@ func hash(s string) int64 {
 	return int64(h | 1)
 }
 
+// AgedTime returns a message's timestamp plus its age. Compare that with its expiry, because the cluster time may have
+// stepped since the message was stored.
+func AgedTime(now core.Now, stored core.Stamp) core.Stamp {
+	if now.Doubt() == core.ClockUnknown {
+		return stored
+	}
+	return max(now.Wall-now.SkippedSince(stored), stored)
+}
+
 // SecondsLeft returns the Message Expiry Interval of a message that expires at the given time.
 func SecondsLeft(now, expires core.Stamp) uint32 {
 	return uint32(min(max((expires-now+999)/1000, 0), 1<<32-1))

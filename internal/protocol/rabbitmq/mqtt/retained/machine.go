@@ -19,7 +19,7 @@ type Limits struct{ Messages, Bytes int64 }
 type Machine struct {
 	limits Limits
 	topics topictree.Tree[entry]
-	expiry map[string]core.Stamp // of the topics that have one
+	expiry map[string]*lifetime // of the topics that have one
 	bytes  int64
 	latest int64 // the Version of the last applied record
 
@@ -30,10 +30,18 @@ type Machine struct {
 }
 
 type entry struct {
-	offset  core.Offset
-	expires core.Stamp
-	size    int64
+	offset core.Offset
+	expiry *lifetime // nil if it does not expire
+	size   int64
 }
+
+// lifetime is the period for which a message is kept.
+type lifetime struct {
+	since core.Stamp
+	ms    int64
+}
+
+func (l *lifetime) expired(now core.Now) bool { return l != nil && now.Remaining(l.since, l.ms) == 0 }
 
 // size returns what a message counts toward Limits.Bytes. A topic with many levels needs far more memory than its length.
 func size(topic string, packet []byte) int64 {
@@ -46,7 +54,7 @@ const retryDelay = core.Second
 
 // New returns an empty Machine.
 func New(limits Limits) *Machine {
-	return &Machine{limits: limits, expiry: map[string]core.Stamp{}, writing: map[string]int{}}
+	return &Machine{limits: limits, expiry: map[string]*lifetime{}, writing: map[string]int{}}
 }
 
 // Apply implements statemachine.Machine.
@@ -60,10 +68,13 @@ func (m *Machine) Apply(_ *record.Header, at core.Offset, r *core.Record) {
 		m.topics.Delete(topic)
 		return
 	}
-	m.topics.Put(topic, entry{offset: at, expires: v.Expires, size: size(topic, v.Packet)})
-	if m.bytes += size(topic, v.Packet); v.Expires != 0 {
-		m.expiry[topic] = v.Expires
+	e := entry{offset: at, size: size(topic, v.Packet)}
+	if v.Expires != 0 {
+		e.expiry = &lifetime{since: r.Stamp, ms: int64(v.Expires - r.Stamp)}
+		m.expiry[topic] = e.expiry
 	}
+	m.topics.Put(topic, e)
+	m.bytes += e.size
 }
 
 // End implements statemachine.Machine.
@@ -80,8 +91,9 @@ func (m *Machine) Lead(now core.Now, out *statemachine.Effects) {
 }
 
 func (m *Machine) scheduleExpiry(now core.Now, topic string, least core.Time, out *statemachine.Effects) {
-	if at, ok := m.expiry[topic]; ok {
-		out.Wake(topic, now.Mono+max(core.Time(at-now.Wall)*core.Millisecond, least))
+	if l := m.expiry[topic]; l != nil {
+		l.since = now.Clamp(l.since)
+		out.Wake(topic, max(now.After(now.Remaining(l.since, l.ms)), now.Mono+least))
 	} else {
 		out.Wake(topic, 0)
 	}
@@ -92,7 +104,7 @@ func (m *Machine) Step(now core.Now, e *statemachine.Event, out *statemachine.Ef
 	r, isRequest := e.What.(*Request)
 	switch {
 	case !isRequest:
-		if at, ok := m.expiry[e.Key]; ok && at <= now.Wall && m.writing[e.Key] == 0 {
+		if m.expiry[e.Key].expired(now) && m.writing[e.Key] == 0 {
 			m.store(0, []Message{{Topic: e.Key}}, out)
 		} else {
 			m.scheduleExpiry(now, e.Key, retryDelay, out)
@@ -100,17 +112,17 @@ func (m *Machine) Step(now core.Now, e *statemachine.Event, out *statemachine.Ef
 	case len(r.Messages) > 0:
 		m.store(e.ID, r.Messages, out)
 	case r.Limit > 0:
-		out.Reply(e.ID, m.search(now.Wall, r))
+		out.Reply(e.ID, m.search(now, r))
 	default:
 		answer := &Answer{Count: int64(m.topics.Len()), Bytes: m.bytes}
 		out.Replies = append(out.Replies, statemachine.Reply{ID: e.ID, What: answer, Unproved: true})
 	}
 }
 
-func (m *Machine) search(now core.Stamp, r *Request) *Answer {
+func (m *Machine) search(now core.Now, r *Request) *Answer {
 	a := &Answer{Latest: m.latest}
 	add := func(e entry) {
-		if e.offset >= r.From && (e.expires == 0 || e.expires > now) {
+		if e.offset >= r.From && !e.expiry.expired(now) {
 			a.Offsets = append(a.Offsets, uint64(e.offset))
 		}
 	}

@@ -8,16 +8,19 @@ import (
 // retryDelay is the time before the leader repeats a step that has failed.
 const retryDelay = 100 * core.Millisecond
 
-func after(t core.Stamp, seconds uint32) core.Stamp { return t + core.Stamp(seconds)*1000 }
+// remaining returns the milliseconds that are left of an interval that began when the session went offline.
+func (h *header) remaining(now core.Now, seconds uint32) int64 {
+	return now.Remaining(h.Since, int64(seconds)*1000)
+}
 
 // expired reports whether an offline session has reached its end.
-func (h *header) expired(now core.Stamp) bool {
-	return h.Expiry == 0 || h.Expiry != NeverExpires && h.Since != 0 && now >= after(h.Since, h.Expiry)
+func (h *header) expired(now core.Now) bool {
+	return h.Expiry == 0 || h.Expiry != NeverExpires && h.Since != 0 && h.remaining(now, h.Expiry) == 0
 }
 
 // disconnect adds the records that take a session offline now, with the given header and will.
-func (s *session) disconnect(now core.Stamp, h header, will *Message, c *change) {
-	h.Owner, h.Since = Owner{}, now
+func (s *session) disconnect(now core.Now, h header, will *Message, c *change) {
+	h.Owner, h.Since = Owner{}, now.Wall
 	if !s.settle(now, &h, will, c) {
 		c.put(headerRecord, 0, h.fields)
 	}
@@ -25,9 +28,9 @@ func (s *session) disconnect(now core.Stamp, h header, will *Message, c *change)
 
 // settle adds the records for what is due in an offline session with the given header and will. It moves the will to
 // the outbox, and deletes a session that has expired once its queue is gone. It reports whether it has done the latter.
-func (s *session) settle(now core.Stamp, h *header, will *Message, c *change) (deleted bool) {
+func (s *session) settle(now core.Now, h *header, will *Message, c *change) (deleted bool) {
 	expired := h == nil || h.expired(now)
-	if will != nil && (expired || will.Delay == 0 || now >= after(h.Since, will.Delay)) {
+	if will != nil && (expired || will.Delay == 0 || h.remaining(now, will.Delay) == 0) {
 		c.put(willRecord, 0, nil)
 		c.put(outboxRecord, will.ID, will.fields)
 	}
@@ -46,19 +49,22 @@ func (s *session) settle(now core.Stamp, h *header, will *Message, c *change) (d
 // advance starts the leader's next step for a session, or sets the timer for it. No write for the key may be pending.
 func (m *Machine) advance(now core.Now, key Key, out *effects) {
 	s, c := m.session(key), &change{key: key}
+	if s.header != nil {
+		s.header.Since = now.Clamp(s.header.Since)
+	}
 	switch owner := s.owner(); {
 	case s.revoked && (owner != Owner{} || s.will != nil || s.header.Expiry != 0):
 		h := *s.header
 		if h.Expiry = 0; s.will != nil {
 			c.put(willRecord, 0, nil)
 		}
-		s.disconnect(now.Wall, h, nil, c)
+		s.disconnect(now, h, nil, c)
 	case owner != Owner{} && !m.nodes[owner.Node]:
 		m.awaitFailure(owner.Node, out)
 	case owner != Owner{} || s.header != nil && s.header.Since == 0:
-		s.disconnect(now.Wall, *s.header, s.will, c)
+		s.disconnect(now, *s.header, s.will, c)
 	default:
-		s.settle(now.Wall, s.header, s.will, c)
+		s.settle(now, s.header, s.will, c)
 	}
 	if len(c.records) > 0 {
 		m.write(0, c, out, nil)
@@ -66,18 +72,13 @@ func (m *Machine) advance(now core.Now, key Key, out *effects) {
 	}
 	wake := earlier(m.publishOutbox(now, key, s, out), m.expireDelivered(now, key, s, out))
 	if h := s.header; h != nil && h.Owner == (Owner{}) {
-		if h.expired(now.Wall) {
+		if h.expired(now) {
 			m.discard(key, s, out)
-		} else if at := s.nextDeadline(); at != 0 {
-			wake = earlier(wake, timeOf(now, at))
+		} else {
+			wake = earlier(wake, s.nextDeadline(now))
 		}
 	}
 	out.Wake(string(key), wake)
-}
-
-// timeOf converts a time of the wall clock to the monotonic clock.
-func timeOf(now core.Now, at core.Stamp) core.Time {
-	return now.Mono + core.Time(at-now.Wall)*core.Millisecond
 }
 
 // earlier returns the earlier of two times, where 0 means never.
@@ -89,7 +90,7 @@ func earlier(a, b core.Time) core.Time {
 }
 
 // nextDeadline returns when the will of an offline session is due or the session expires, or 0 for never.
-func (s *session) nextDeadline() core.Stamp {
+func (s *session) nextDeadline(now core.Now) core.Time {
 	seconds := s.header.Expiry
 	if s.will != nil {
 		seconds = min(seconds, s.will.Delay)
@@ -97,7 +98,7 @@ func (s *session) nextDeadline() core.Stamp {
 	if seconds == NeverExpires {
 		return 0
 	}
-	return after(s.header.Since, seconds)
+	return now.After(s.header.remaining(now, seconds))
 }
 
 // awaitFailure arranges for the sessions of a node to be disconnected when it fails.
@@ -133,8 +134,8 @@ func (m *Machine) expireDelivered(now core.Now, key Key, s *session, out *effect
 		return 0
 	}
 	last := s.delivered[n-1].Added
-	if at := max(last+DeliveredAge, s.checkAt); now.Wall < at {
-		return timeOf(now, at)
+	if at := max(now.After(now.Remaining(last, int64(DeliveredAge))), s.checkAt); now.Mono < at {
+		return at
 	}
 	s.checking = true
 	out.Ask(statemachine.Ask{Key: string(key), What: CheckEmpty{key}, Then: func(now core.Now, err any, out *effects) {
@@ -142,9 +143,9 @@ func (m *Machine) expireDelivered(now core.Now, key Key, s *session, out *effect
 		switch n := len(s.delivered); {
 		case n == 0 || s.delivered[n-1].Added != last:
 		case err != nil: // the pause doubles, because an offline session can keep its messages for a long time
-			s.foundEmpty, s.checkAt = false, now.Wall+(now.Wall-last)
+			s.foundEmpty, s.checkAt = false, now.After(int64(now.Wall-last-now.SkippedSince(last)))
 		case !s.foundEmpty:
-			s.foundEmpty, s.checkAt = true, now.Wall+DeliveredAge
+			s.foundEmpty, s.checkAt = true, now.After(int64(DeliveredAge))
 		default:
 			c := &change{key: key}
 			for _, d := range s.delivered {

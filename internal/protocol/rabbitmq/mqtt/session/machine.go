@@ -89,9 +89,9 @@ func (m *Machine) take(now core.Now, id uint64, r *Request, out *effects) {
 		if ends {
 			h.Expiry = 0
 		}
-		s.disconnect(now.Wall, h, s.will, c)
+		s.disconnect(now, h, s.will, c)
 	default:
-		s.settle(now.Wall, s.header, s.will, c)
+		s.settle(now, s.header, s.will, c)
 	}
 	switch {
 	case len(c.records) > 0:
@@ -99,7 +99,7 @@ func (m *Machine) take(now core.Now, id uint64, r *Request, out *effects) {
 			m.take(now, id, r, out)
 			return true
 		})
-	case s.discarding, s.header != nil && s.header.expired(now.Wall), s.outboxState() == OutboxUnrouted && !r.Impatient:
+	case s.discarding, s.header != nil && s.header.expired(now), s.outboxState() == OutboxUnrouted && !r.Impatient:
 		out.Reply(id, &Answer{Code: Wait})
 		m.advance(now, r.Key, out)
 	case r.Op == Delete:
@@ -190,7 +190,7 @@ func (m *Machine) update(now core.Now, id uint64, r *Request, out *effects) {
 		will = nil
 	}
 	if r.Op == Disconnect {
-		s.disconnect(now.Wall, h, will, c)
+		s.disconnect(now, h, will, c)
 	} else {
 		c.put(headerRecord, 0, h.fields)
 	}

@@ -56,7 +56,7 @@ type session struct {
 	revoked                           bool      // see Revoke
 	publishAt                         core.Time // when routed messages are asked about again
 	checking, foundEmpty              bool      // see expireDelivered
-	checkAt                           core.Stamp
+	checkAt                           core.Time
 }
 
 func (s *session) empty() bool {

@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/util/uptime"
 )
 
 // Coordinator stores offsets and runs the group members of one node. It is safe for concurrent use. It holds no lock
@@ -36,7 +37,7 @@ type Coordinator struct {
 // New returns a Coordinator.
 func New(c front.Core, log *slog.Logger) *Coordinator {
 	return &Coordinator{core: c, log: log, writers: map[core.StreamID]*offsetWriter{},
-		verification: verification{origin: time.Now()}}
+		verification: verification{origin: uptime.Now()}}
 }
 
 // Close stops all activity, and waits until no member's callback is running. It first waits a moment for offsets that

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/util/uptime"
 )
 
 const (
@@ -116,8 +117,8 @@ func (c *Coordinator) write(w *offsetWriter) {
 func (c *Coordinator) written(w *offsetWriter, err error) (finished []func(error)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err != nil && core.KindOf(err) != core.NotExist && time.Since(c.warnedAt) > warnInterval {
-		c.warnedAt = time.Now()
+	if err != nil && core.KindOf(err) != core.NotExist && uptime.Since(c.warnedAt) > warnInterval {
+		c.warnedAt = uptime.Now()
 		c.log.Warn("failed to store consumer offsets", "stream", w.stream, "err", err)
 	}
 	if w.writing = false; len(w.unsent) == 0 {

@@ -3,6 +3,8 @@ package coordinator
 import (
 	"sync/atomic"
 	"time"
+
+	"trine/internal/util/uptime"
 )
 
 // verifiedFor is how long members may deliver after a check. It is shorter than any failure timeout, so a node that was
@@ -18,9 +20,9 @@ type verification struct {
 	synced  time.Time // when the last successful synchronization began
 }
 
-func (v *verification) valid() bool { return int64(time.Since(v.origin)) < v.until.Load() }
+func (v *verification) valid() bool { return int64(uptime.Since(v.origin)) < v.until.Load() }
 
-func (v *verification) extend() { v.until.Store(int64(time.Since(v.origin) + verifiedFor)) }
+func (v *verification) extend() { v.until.Store(int64(uptime.Since(v.origin) + verifiedFor)) }
 
 // Verified reports whether an active member may deliver now. It is false after a pause of this node, until the node has
 // updated its metadata and has deactivated the members that were replaced. It is cheap enough for each delivery.
@@ -32,11 +34,11 @@ func (c *Coordinator) verify() {
 	case v.valid():
 		v.extend()
 	case c.running || v.syncing: // deactivations may be pending
-	case time.Since(v.synced) < verifiedFor:
+	case uptime.Since(v.synced) < verifiedFor:
 		v.extend()
 	default:
 		v.syncing = true
-		began := time.Now()
+		began := uptime.Now()
 		c.core.Cluster().SyncFor(0, func(err error) {
 			c.mu.Lock()
 			defer c.mu.Unlock()

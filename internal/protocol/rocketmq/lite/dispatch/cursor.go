@@ -64,6 +64,13 @@ func (c *cursor) blocked() (until core.Stamp) {
 	return until
 }
 
+// moveBack converts the deadlines of the deliveries from a clock that was ahead by the given milliseconds.
+func (c *cursor) moveBack(by core.Stamp) {
+	for i := range c.unacked {
+		c.unacked[i].until = max(c.unacked[i].until-by, 0)
+	}
+}
+
 // available reports whether a group can take messages of a lite topic now.
 func (m *Machine) available(t *topic, group string) bool {
 	c := t.find(group)

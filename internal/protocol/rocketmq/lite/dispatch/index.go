@@ -148,7 +148,8 @@ func (m *Machine) expire(ttl core.Stamp) {
 		t := m.sweep[0]
 		m.sweep[0], m.sweep = nil, m.sweep[1:]
 		keep, _ := m.next(t, t.first)
-		if ttl > 0 && m.now.Wall-t.newest > ttl {
+		t.newest = m.now.Clamp(t.newest)
+		if ttl > 0 && t.newest < m.now.Cutoff(int64(ttl)) {
 			keep = t.end
 		}
 		for len(t.pages) > 0 && min(t.first+pageSize, t.end) <= keep && !m.full() {

@@ -18,7 +18,7 @@ type Parent struct {
 // Machine is the state of one parent topic.
 type Machine struct {
 	parent func() Parent
-	loaded map[string][]byte // records, until Lead
+	loaded map[string]loadedRecord // records, until Lead
 
 	queues        []*queue // by number
 	topics        map[string]*topic
@@ -50,7 +50,7 @@ const (
 
 // New returns a machine that has loaded nothing.
 func New(parent func() Parent) *Machine {
-	return &Machine{parent: parent, loaded: map[string][]byte{}, topics: map[string]*topic{},
+	return &Machine{parent: parent, loaded: map[string]loadedRecord{}, topics: map[string]*topic{},
 		subscribers: map[Client]*subscriber{}, readers: map[string][]*subscriber{}, attempts: map[attempt][]*cursor{},
 		dirty: map[string][]byte{}, timers: map[string]func(){}}
 }
@@ -62,7 +62,7 @@ func (m *Machine) Apply(_ *record.Header, _ core.Offset, r *core.Record) {
 	case r.Value == nil:
 		delete(m.loaded, string(r.Key))
 	default:
-		m.loaded[string(r.Key)] = slices.Clone(r.Value)
+		m.loaded[string(r.Key)] = loadedRecord{slices.Clone(r.Value), r.Stamp}
 	}
 }
 
@@ -118,7 +118,15 @@ func (m *Machine) full() bool { return len(m.dirty) >= dirtyMax }
 
 // turn runs do, and then writes what changed, unless a write is under way.
 func (m *Machine) turn(now core.Now, out *statemachine.Effects, do func()) {
+	back := m.now.Wall + core.Stamp((now.Mono-m.now.Mono)/core.Millisecond) - now.Wall
 	m.now, m.out = now, out
+	if back > core.ClockTolerance { // the cluster time has stepped back
+		for _, t := range m.sweep {
+			for _, c := range t.cursors {
+				c.moveBack(back)
+			}
+		}
+	}
 	do()
 	if m.writing {
 		return

@@ -74,10 +74,16 @@ func (m *Machine) saveSubscription(s *subscriber, name string) {
 	m.save(s.key(name), (&subscription{s.names[name]}).fields)
 }
 
+// loadedRecord is the value of a record, and when it was written.
+type loadedRecord struct {
+	value []byte
+	stamp core.Stamp
+}
+
 // restore builds the state from the loaded records.
 func (m *Machine) restore() {
 	for _, key := range slices.Sorted(maps.Keys(m.loaded)) {
-		if err := m.restoreRecord(key, m.loaded[key]); err != nil {
+		if err := m.restoreRecord(key, m.loaded[key].value, m.loaded[key].stamp); err != nil {
 			m.out.Note("skipping invalid lite topic record", "key", key, "err", err)
 		}
 	}
@@ -86,7 +92,7 @@ func (m *Machine) restore() {
 
 var errOrphan = errors.New("record is inconsistent with earlier records")
 
-func (m *Machine) restoreRecord(key string, value []byte) error {
+func (m *Machine) restoreRecord(key string, value []byte, written core.Stamp) error {
 	if key == "" {
 		return errOrphan
 	}
@@ -107,6 +113,7 @@ func (m *Machine) restoreRecord(key string, value []byte) error {
 		}
 		c := m.cursor(m.topics[name], rest)
 		err := wire.Decode(value, c.fields)
+		c.moveBack(written - m.now.Clamp(written))
 		m.round = max(m.round, c.round)
 		if len(c.unacked) > 0 {
 			m.setAttempt(c, c.attempt)
