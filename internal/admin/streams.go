@@ -96,6 +96,9 @@ func (ch Change) apply(p core.Policy) (core.Policy, error) {
 			Detail: fmt.Sprintf("unknown flush policy %q (use each or lazy)", ch.Flush)}
 	}
 	mode := cmp.Or(ch.Mode, p.Mode())
+	if ch.Mode == "" && mode == "mirror" {
+		mode = "insync" // the same mode, but it can have a minimum
+	}
 	if ch.MinInSync != 0 {
 		minimum = ch.MinInSync
 	} else if ch.Mode == "insync" {
@@ -121,6 +124,17 @@ func (ch Change) apply(p core.Policy) (core.Policy, error) {
 	}
 	if ch.MinZones < 0 {
 		return p, core.Fail("change replication settings", core.Invalid, "min_zones must be positive, not %d", ch.MinZones)
+	}
+	if ch.Copies > next.Copies {
+		return p, core.Fail("change replication settings", core.Invalid,
+			"mode %q cannot have %d replicas; specify another mode", mode, ch.Copies)
+	}
+	if ch.MinInSync > next.MinInSync && (!next.Raft() || ch.MinInSync > next.Copies/2+1) {
+		return p, core.Fail("change replication settings", core.Invalid,
+			"mode %q cannot require %d in-sync replicas; use mode insync or pair", mode, ch.MinInSync)
+	}
+	if ch.Mode == "" {
+		next.Election = p.Election // keeps unclean elections
 	}
 	next = next.WithMinZones(cmp.Or(ch.MinZones, p.MinZones))
 	return next, next.Check()
