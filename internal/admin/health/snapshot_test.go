@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/service/monitor"
 	"trine/internal/service/tier"
 )
@@ -28,7 +29,7 @@ func summary(h *Report) string {
 func checkWith(nodes []core.NodeInfo, bucket tier.Status, streams ...*core.Stream) *Report {
 	nodes[0].Leads = true
 	snapshot := func(n core.NodeID) *Snapshot {
-		return &Snapshot{Node: n, Nodes: nodes, Streams: streams, Tier: bucket, Damage: func(core.StreamID) string { return "" },
+		return &Snapshot{Now: front.SystemClock()(), Node: n, Nodes: nodes, Streams: streams, Tier: bucket, Damage: func(core.StreamID) string { return "" },
 			Survey: func(core.StreamID) core.Survey { return core.Survey{Leads: true} }}
 	}
 	h, _ := snapshot(1).Check(snapshot)

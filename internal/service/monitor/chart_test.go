@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/service/timeseries"
 )
 
@@ -57,7 +58,7 @@ func TestChartShowsRecordedRatesBacklogAndLag(t *testing.T) {
 	s.survey.Close() // the test takes the samples
 	s.survey.sampler.led = map[core.StreamID]*track{}
 	s.survey.Record(timeseries.File{DiskFree: func() int64 { return 1 << 30 }}, nil)
-	st, at := s.define("kafka/t/0", nil), time.Now().Truncate(sampleEvery).Add(-time.Minute)
+	st, at := s.define("kafka/t/0", nil), front.Time(s.Cluster()).Truncate(sampleEvery).Add(-time.Minute)
 	s.survey.sample(t.Context(), at)
 	s.publish(st, make([]core.Record, 10)...)
 	at = at.Add(sampleEvery)

@@ -156,6 +156,3 @@ func (m *Metadata) SetNodes(nodes ...core.NodeInfo) {
 	defer m.mu.Unlock()
 	m.nodes = nodes
 }
-
-// Now returns the system clock as the cluster time.
-func (m *Metadata) Now() core.Now { return core.Now{Wall: core.Stamp(time.Now().UnixMilli())} }
