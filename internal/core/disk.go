@@ -131,8 +131,8 @@ type DiskReport struct {
 	Node     NodeID // the node it is bound to; 0: none yet
 	Cluster  uint64 // 0: it is empty
 	Clean    bool   // it was closed in order
-	SameBoot bool   // the machine has not restarted since it was last written
-	Owes     bool   // a run of it ended with its machine, this last one or one before, and no cluster was told: Told
+	SameBoot bool   // the machine has not restarted since it was last written; writes may be lost all the same
+	Owes     bool   // it is possibly truncated: a process did not close it, and no later one has registered
 	Version  int    // of the cluster, as the disk bears it
 	Runs     DiskRuns
 	Anew     bool // it is another disk than it was, since Forget, and registers as that for the first time

@@ -25,6 +25,7 @@ const (
 	LossNoReplica
 	LossCorruption
 	LossTruncation
+	LossConflict
 )
 
 var lossCauses = map[LossCause]struct{ name, text string }{
@@ -39,6 +40,7 @@ var lossCauses = map[LossCause]struct{ name, text string }{
 	LossPromotion:       {"standby_promotion", "this cluster was promoted without waiting for the primary"},
 	LossNoReplica:       {"all_replicas_lost", "an empty replica replaced the lost ones"},
 	LossCorruption:      {"corruption", "the only replica is corrupt"},
+	LossConflict:        {"conflicting_replica", "a replica has acknowledged messages that the leader lacks, and stays out of sync until you choose one with `trine stream elect`"},
 	LossTruncation:      {"truncation", "a replica discarded acknowledged messages that the new leader does not have"},
 }
 

@@ -50,6 +50,9 @@ func (j *Journal) flushWaiting(now core.Stamp, closing bool) (did bool, err erro
 		return false, nil
 	}
 	err = j.flushOpen(ss, closing)
+	for i := 0; i < len(ss) && err == nil && !closing; i++ {
+		err = j.rollIfRequested(ss[i])
+	}
 	if core.KindOf(err) == core.Full && !closing {
 		j.mu.Lock()
 		for _, s := range ss {
@@ -79,7 +82,7 @@ func (j *Journal) due(now core.Stamp, closing bool) (ss []*stream) {
 			end = p.end
 		}
 		switch {
-		case s.pend != nil || s.pendRec != nil || closing || end == s.restEnd && now-s.restAt >= restMs:
+		case s.pend != nil || s.pendRec != nil || s.flushSoon || closing || end == s.restEnd && now-s.restAt >= restMs:
 			s.waiting = false
 			ss = append(ss, s)
 		default:

@@ -212,16 +212,23 @@ func (j *Journal) readRun() error {
 		if d := (*Damage)(nil); !errors.As(err, &d) {
 			return err
 		}
-		j.report.Owes = true
+		j.report.Owes, j.owedBefore = true, true
 	case binary.BigEndian.Uint32(b[4:]) != runVersion:
 		return fmt.Errorf("open journal %q: file %q has unsupported version %d (this release supports %d)",
 			j.dir, runName, binary.BigEndian.Uint32(b[4:]), runVersion)
 	default:
 		j.report.Clean = b[8] == 1
 		j.report.SameBoot = string(b[10:10+min(int(b[9]), bootMax)]) == j.boot
-		j.report.Owes = b[58] == 1 || !j.report.Clean && !j.report.SameBoot
+		j.owedBefore = b[58] == 1
+		j.report.Owes = j.owedBefore || !j.report.Clean // a volume can lose its cache without a reboot
 	}
 	return nil
+}
+
+// mayBeTruncated reports whether a stream may have lost completed writes. Recovery must call it before it closes a segment.
+// Only an open segment can have unflushed entries, but an earlier process that never registered may have closed it.
+func (j *Journal) mayBeTruncated(s *stream) bool {
+	return j.report.Owes && (s.open(false) != nil || j.owedBefore && s.road == core.FlushLazy)
 }
 
 func (j *Journal) writeRun(clean bool) error {
@@ -242,7 +249,7 @@ func (j *Journal) writeRun(clean bool) error {
 	return nil
 }
 
-// Told takes that the cluster knows this run, and every one that ended with its machine. Until then
+// Told takes that the cluster knows this run, and every unclean shutdown before it. Until then
 // each Open reports one: a node may be killed before it could tell.
 func (j *Journal) Told() error {
 	j.cards.Lock()

@@ -87,14 +87,15 @@ func (o *Options) fill() {
 // order of its sequence, once its flush is done. Only what the lazy road wrote
 // runs ahead, as far as its open segments go.
 type Journal struct {
-	fs    vfs.FS
-	dir   string
-	opt   Options
-	lock  io.Closer
-	disk  core.DiskID // as its files say
-	alias core.DiskID // as which it is known since Forget; 0: as before
-	boot  string
-	wal   wal
+	fs         vfs.FS
+	dir        string
+	opt        Options
+	lock       io.Closer
+	disk       core.DiskID // as its files say
+	alias      core.DiskID // as which it is known since Forget; 0: as before
+	owedBefore bool        // report.Owes was already set in the previous process
+	boot       string
+	wal        wal
 
 	each  group       // of WriteEach
 	lazy  *LazyWriter // of WriteLazy

@@ -447,7 +447,7 @@ func (r *round) flush() error {
 
 // postpone keeps a checkpoint until the entries that it covers are flushed.
 func (j *Journal) postpone(s *stream, w *core.Write) {
-	if w.Checkpoint == nil && w.Reclaim == nil {
+	if w.Checkpoint == nil && w.Reclaim == nil && !w.FlushSoon {
 		return
 	}
 	j.mu.Lock()
@@ -458,5 +458,6 @@ func (j *Journal) postpone(s *stream, w *core.Write) {
 	if w.Reclaim != nil {
 		s.pendRec = w.Reclaim
 	}
+	s.flushSoon = s.flushSoon || w.FlushSoon
 	j.wait(s)
 }

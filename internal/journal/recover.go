@@ -197,7 +197,7 @@ func wholeFile(f vfs.File, buf []byte) ([]byte, error) {
 
 // recovered gives what the disk knows of a stream, and cuts what does not follow.
 func (rc *recovery) recovered(s *stream) (core.Recovered, error) {
-	r := core.Recovered{Stream: s.id, State: s.state, Road: s.road, Start: s.start}
+	r := core.Recovered{Stream: s.id, State: s.state, Road: s.road, Start: s.start, Unflushed: s.truncated}
 	if s.hasCP {
 		cp, err := rc.readCheckpoint(s.id, s.cpAt)
 		if err != nil {

@@ -11,6 +11,7 @@ import (
 // openSegments reads what a stream's open segments hold beyond what is known to be
 // flushed, and ends them there.
 func (rc *recovery) openSegments(s *stream) error {
+	s.truncated = rc.mayBeTruncated(s)
 	if p := s.open(false); p != nil {
 		d := *p
 		s.durable = &d

@@ -38,8 +38,23 @@ func (p *part) olderThan(age int64, now core.Stamp) bool {
 // rollAged closes the stream's open segment once it is old, because retention and compaction only
 // work on closed segments. It does not wait for the next write, which may never come.
 func (j *Journal) rollAged(s *stream, now core.Stamp) (bool, error) {
+	return j.rollIf(s, func() bool { return j.rollDue(s, now) })
+}
+
+// rollIfRequested closes the open segment after core.Write.FlushSoon, which proves to the next recovery that no write was lost.
+func (j *Journal) rollIfRequested(s *stream) error {
+	_, err := j.rollIf(s, func() bool {
+		p, requested := s.open(false), s.flushSoon
+		s.flushSoon = false
+		return requested && p != nil && p.next > p.base && s.damage == ""
+	})
+	return err
+}
+
+// rollIf flushes and closes the open segment if due, which is called with mu held, returns true.
+func (j *Journal) rollIf(s *stream, due func() bool) (bool, error) {
 	j.mu.Lock()
-	if !j.rollDue(s, now) {
+	if !due() {
 		j.mu.Unlock()
 		return false, nil
 	}

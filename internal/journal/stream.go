@@ -84,6 +84,8 @@ type stream struct {
 
 	undecodable undecodable
 	unconfirmed bool // keep was written by an earlier process; see Options.ConfirmRules
+	truncated   bool // see core.Recovered.Unflushed
+	flushSoon   bool // see core.Write.FlushSoon
 
 	turn     uint64     // the call of the writer for which tip stands
 	tip      core.Index // last, and what the writer is about to append

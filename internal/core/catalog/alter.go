@@ -77,7 +77,7 @@ func (c *Catalog) sweep(st *stream) {
 	}
 	for i, m := range st.Members {
 		if m.InSync && !c.standing(m.Disk) && st.InSyncCount() > 1 {
-			c.edit(st).Members[i].InSync = false
+			c.leaveInSync(st, i)
 		}
 	}
 	if !st.inSync(st.lead) {
@@ -137,6 +137,8 @@ func (c *Catalog) changeKind(st *stream, k *KindChange) {
 	st.loss.asyncLeader = 0
 	s.Leader = 0
 	st.seal, st.seen, st.doubt, st.told = k.Seal, 0, nil, nil
+	c.clearEligible(st)
+	c.allowTruncation(st, s.Epoch) // replicas may have committed entries after the seal
 	c.leads(st, 0)
 	c.place(st, slices.Clone(k.Members))
 	st.first = nil

@@ -78,6 +78,8 @@ type stream struct {
 
 	loss lossState
 
+	protection protection
+
 	dirty bool // in changed.streams
 }
 
@@ -86,6 +88,7 @@ type told struct {
 	disk  core.DiskID
 	epoch core.Epoch
 	index core.Index
+	LogDetails
 }
 
 // run is one run of a node, as what owns streams and documents.

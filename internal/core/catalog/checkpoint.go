@@ -201,7 +201,7 @@ func (c *Catalog) readStream(r *reader, version byte) {
 	}
 	for i := r.Count(3); i > 0; i-- {
 		st.told = append(st.told,
-			told{core.DiskID(r.Uint()), core.Epoch(r.int32()), core.Index(r.Int())})
+			told{disk: core.DiskID(r.Uint()), epoch: core.Epoch(r.int32()), index: core.Index(r.Int())})
 	}
 	if !r.Failed() {
 		if why := c.wrong(st); why != "" {

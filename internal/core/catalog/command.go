@@ -1,6 +1,8 @@
 package catalog
 
 import (
+	"slices"
+
 	"trine/internal/core"
 	entered "trine/internal/core/stream"
 )
@@ -28,18 +30,20 @@ const (
 
 // The kinds that came with cluster version 2: see later.go.
 const (
-	kindRaise       kind = 32
-	kindRegisterRun kind = 33
-	kindDrain       kind = 34
-	kindRemove      kind = 35
-	kindRename      kind = 39
-	kindArrange     kind = 40
-	kindTimeout     kind = 50  // from cluster version 6 on
-	kindLinkedPut   kind = 60  // from cluster version 7 on
-	kindRepairDelay kind = 70  // from cluster version 10 on
-	kindSuspend     kind = 80  // from cluster version 13 on
-	kindPartial     kind = 90  // from cluster version 14 on
-	kindLosses      kind = 120 // from cluster version 15 on
+	kindRaise        kind = 32
+	kindRegisterRun  kind = 33
+	kindDrain        kind = 34
+	kindRemove       kind = 35
+	kindRename       kind = 39
+	kindArrange      kind = 40
+	kindTimeout      kind = 50  // from cluster version 6 on
+	kindLinkedPut    kind = 60  // from cluster version 7 on
+	kindRepairDelay  kind = 70  // from cluster version 10 on
+	kindSuspend      kind = 80  // from cluster version 13 on
+	kindPartial      kind = 90  // from cluster version 14 on
+	kindReportLogs   kind = 110 // from cluster version 15 on
+	kindUpdateInSync kind = 111 // from cluster version 15 on
+	kindLosses       kind = 120 // from cluster version 15 on
 )
 
 func begin(k kind) *writer { return &writer{b: []byte{version, byte(k)}} }
@@ -66,15 +70,17 @@ func Put(by core.Peer, cs []core.Change) []byte {
 type Registration struct {
 	Rack      string
 	Addresses map[string]string // core.NodeInfo.Addresses
-	Clean     bool              // its disk was closed in order
-	SameBoot  bool              // its machine has not restarted since it was last written
+	Clean     bool              // its disk has every completed write
+	SameBoot  bool              // counts like Clean; only releases before 0.10.0 set it
 	Damaged   []core.StreamID   // streams of which its disk lacks what was flushed
+	Unflushed []core.StreamID   // other streams that may have lost writes; encoded as the end of Damaged
 
 	// With RegisterRun alone.
-	Newest  int    // the newest cluster version that its program knows
-	Release string // of its program
-	Runs    core.DiskRuns
-	Witness bool // it votes, and keeps no messages
+	Newest   int    // the newest cluster version that its program knows
+	Release  string // of its program
+	Runs     core.DiskRuns
+	Witness  bool // it votes, and keeps no messages
+	Itemized bool // streams that are neither Damaged nor Unflushed are complete; ignored before core.EligibleVersion
 }
 
 // Register begins a run of a node: an older run of it is over. A node that is not
@@ -87,8 +93,8 @@ func Register(p core.Peer, r Registration) []byte {
 	w.addresses(r.Addresses)
 	w.bool(r.Clean)
 	w.bool(r.SameBoot)
-	w.uint(uint64(len(r.Damaged)))
-	for _, id := range r.Damaged {
+	w.uint(uint64(len(r.Damaged) + len(r.Unflushed)))
+	for _, id := range slices.Concat(r.Damaged, r.Unflushed) {
 		w.uint(uint64(id))
 	}
 	return w.b
@@ -164,6 +170,10 @@ type InSyncChange struct {
 	Epoch  core.Epoch
 	Disk   core.DiskID
 	Add    bool
+
+	// With UpdateInSync alone.
+	Process  core.Incarnation // unless it is 0, the change is refused if another process runs on Disk
+	Conflict bool             // see replica.InSyncChange
 }
 
 // InSync changes in-sync sets, of many streams in one entry. An item is refused
@@ -194,6 +204,7 @@ type LogEnd struct {
 	Stream core.StreamID
 	Epoch  core.Epoch
 	Index  core.Index
+	LogDetails
 }
 
 // Report says where copies on one disk end, of streams in Catalog.Asked: of which

@@ -91,6 +91,7 @@ func (c *Catalog) place(st *stream, ms []core.Member) {
 		c.diskSet(m.Disk).add(st.ID)
 	}
 	s.Members = ms
+	c.pruneEligible(st)
 	c.witness(st)
 	c.countFirst(st, 1)
 	c.indexShort(st)
@@ -130,7 +131,11 @@ func (st *stream) elects() bool { return st.Policy.Election != core.ElectNone }
 // setPolicy changes a stream's policy, and the counts that depend on it.
 func (c *Catalog) setPolicy(st *stream, p core.Policy) {
 	c.countFirst(st, -1)
+	if st.Policy.Commit == core.CommitLeader && p.Commit != core.CommitLeader { // only the leader has its last commits
+		c.allowTruncation(st, st.nextEpoch())
+	}
 	c.edit(st).Policy = p
+	c.pruneEligible(st)
 	c.countFirst(st, 1)
 }
 
@@ -143,6 +148,9 @@ func (c *Catalog) indexShort(st *stream) {
 func (c *Catalog) indexWaiting(st *stream) {
 	comparing := len(st.doubt) > 0
 	c.waiting.set(st.ID, comparing)
+	if !comparing && c.version >= core.EligibleVersion {
+		st.told = nil // the logs can change again
+	}
 	if st.ComparingLogs == comparing {
 		return
 	}

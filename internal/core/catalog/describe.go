@@ -122,6 +122,12 @@ func (c *Catalog) DescribeStream(id core.StreamID) string {
 	if st.to != nil {
 		fmt.Fprintf(b, ", moving from %v to %v", st.From, st.to)
 	}
+	if len(st.Eligible) > 0 {
+		fmt.Fprintf(b, ", eligible disks %x", st.Eligible)
+	}
+	if len(st.LastKnownEligible) > 0 {
+		fmt.Fprintf(b, ", last known eligible disks %x", st.LastKnownEligible)
+	}
 	for _, d := range st.doubt {
 		fmt.Fprintf(b, ", disk %x may be incomplete", uint64(d))
 	}

@@ -7,11 +7,12 @@ import (
 )
 
 // copyDoubtful is what one stream makes of a copy that may lack what it
-// acknowledged. The epoch rises even where another leads, so that what the leader
-// said of this copy before counts no more.
+// acknowledged. What the leader said of this copy before must no longer count. InSyncChange.Process
+// ensures that; before core.EligibleVersion, the epoch rises instead.
 func (c *Catalog) copyDoubtful(st *stream, d core.DiskID) {
 	i := st.member(d)
 	home := st.Policy.Election == core.ElectNone && st.lead == d
+	follows := st.Leader != 0 && st.lead != d
 	switch {
 	case len(st.Members) == 1:
 		c.truncatedByElection(st)
@@ -22,17 +23,20 @@ func (c *Catalog) copyDoubtful(st *stream, d core.DiskID) {
 		c.indexWaiting(st)
 		c.dethrone(st)
 	default:
-		c.edit(st).Members[i].InSync = false
+		c.leaveInSync(st, i)
 		if st.lead == d {
 			c.leads(st, firstInSync(st.Members))
 		}
 	}
+	c.distrustEligible(st, d)
 	if len(st.doubt) > 0 {
 		c.touch(st) // whoever can report is asked again
 		c.settle(st)
 		return
 	}
-	c.elect(st)
+	if !follows || c.version < core.EligibleVersion {
+		c.elect(st)
+	}
 }
 
 // asks says whether a waiting stream needs a report of the copy on a disk before it
@@ -43,14 +47,18 @@ func (c *Catalog) asks(st *stream, d core.DiskID) bool {
 		!slices.ContainsFunc(st.told, func(t told) bool { return t.disk == d })
 }
 
-// settle ends the wait of a stream whose copies all have reported: the longest by
-// (epoch, index) leads.
+// settle ends the wait of a stream whose copies all have reported. Before core.EligibleVersion, the
+// longest by (epoch, index) leads.
 func (c *Catalog) settle(st *stream) {
 	if len(st.doubt) == 0 {
 		c.waiting.remove(st.ID)
 		if st.Leader == 0 {
 			c.elect(st)
 		}
+		return
+	}
+	if c.version >= core.EligibleVersion {
+		c.compareLogs(st)
 		return
 	}
 	for _, m := range st.Members {
@@ -102,6 +110,11 @@ func (c *Catalog) crown(st *stream, d core.DiskID, note Loss) {
 	c.changed.losses = append(c.changed.losses, note)
 	c.truncatedByElection(st)
 	c.onlyInSync(st, d)
+	c.resumeUnder(st, d)
+}
+
+// resumeUnder elects an in-sync replica, and continues the changes of members that have waited for a leader.
+func (c *Catalog) resumeUnder(st *stream, d core.DiskID) {
 	c.enthrone(st, d)
 	if st.to == nil {
 		c.growStream(st)
@@ -119,6 +132,10 @@ func (c *Catalog) applyReport(r *reader) Result {
 	if r.bad() {
 		return r.invalid()
 	}
+	return c.report(by, ends)
+}
+
+func (c *Catalog) report(by core.Peer, ends []LogEnd) Result {
 	if !c.runs(by.Node, by.Incarnation) || !c.standing(by.Disk) || c.disks[by.Disk] != by.Node {
 		return refused(core.Fenced, "", "the process running as node %d is no longer registered", by.Node)
 	}
@@ -128,7 +145,7 @@ func (c *Catalog) applyReport(r *reader) Result {
 		if st == nil || !c.asks(st, by.Disk) || e.Epoch < 0 || e.Epoch > st.Epoch || e.Index < 0 {
 			continue
 		}
-		st.told = append(st.told, told{by.Disk, e.Epoch, e.Index})
+		st.told = append(st.told, told{by.Disk, e.Epoch, e.Index, e.LogDetails})
 		if c.settle(st); st.Leader != 0 {
 			res.IDs = append(res.IDs, e.Stream)
 		}
@@ -149,7 +166,7 @@ func (c *Catalog) decide(name string, d core.DiskID) Result {
 		return refused(core.Unavailable, name, "disk %x is offline", uint64(d))
 	case st.memberOn(c.disks[d]) < 0:
 		return refused(core.NotExist, name, "no replica on node %d", c.disks[d])
-	case st.Leader != 0 && st.lead == d:
+	case st.Leader != 0 && st.lead == d && !st.protection.conflict:
 		return Result{IDs: []core.StreamID{st.ID}}
 	}
 	cause := core.LossForcedElection

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"math"
 
 	"trine/internal/core"
@@ -30,7 +31,7 @@ func (c *Catalog) electAmongInSync(st *stream) {
 }
 
 // candidate gives the copy that may lead next, 0 where none may: under none the one
-// that the stream waits for, else the first in sync in the members' order, and
+// that the stream waits for, else the first in sync in the members' order, then an eligible one, and
 // under any then the first that stands. A node that is about to end, or drained, comes last.
 func (c *Catalog) candidate(st *stream) core.DiskID {
 	if st.Policy.Election == core.ElectNone && st.lead != 0 {
@@ -39,9 +40,9 @@ func (c *Catalog) candidate(st *stream) core.DiskID {
 		}
 		return 0
 	}
-	d := c.firstStanding(st, true)
+	d := cmp.Or(c.firstStanding(st, true), c.firstRunning(st.Eligible))
 	if d == 0 && st.Policy.Election == core.ElectAny {
-		d = c.firstStanding(st, false)
+		d = cmp.Or(c.firstRunning(st.LastKnownEligible), c.firstStanding(st, false))
 	}
 	return d
 }
@@ -73,12 +74,15 @@ func (c *Catalog) firstStanding(st *stream, inSync bool) core.DiskID {
 	return 0
 }
 
-// enthrone makes a copy the leader in a new epoch. One that is not in sync becomes
-// the only one that is, and the loss is noted.
+// enthrone makes a copy the leader in a new epoch. One that is neither in sync nor eligible becomes
+// the only one in sync, and the loss is noted.
 func (c *Catalog) enthrone(st *stream, d core.DiskID) {
 	if d == 0 || st.Epoch == epochMax {
 		c.dethrone(st)
 		return
+	}
+	if st.IsEligible(d) {
+		c.enterInSync(st, d)
 	}
 	if !st.inSync(d) {
 		c.truncatedByElection(st)
@@ -87,6 +91,7 @@ func (c *Catalog) enthrone(st *stream, d core.DiskID) {
 	s.Epoch++
 	s.Leader = c.disks[d]
 	c.leads(st, d)
+	c.pruneEligible(st)
 	if !st.inSync(d) {
 		c.onlyInSync(st, d)
 		c.noteLoss(st, d, core.LossUncleanElection)
@@ -104,6 +109,7 @@ func (c *Catalog) dethrone(st *stream) {
 // it has, on the disks that their nodes have now.
 func (c *Catalog) onlyInSync(st *stream, d core.DiskID) {
 	st.doubt, st.told = nil, nil
+	c.clearEligible(st)
 	ms := append([]core.Member(nil), st.Members...)
 	for i := range ms {
 		ms[i].InSync = ms[i].Disk == d

@@ -1,6 +1,39 @@
 package catalog
 
-import "trine/internal/core"
+import (
+	"trine/internal/core"
+	"trine/internal/core/wire"
+)
+
+type inSyncUpdate struct{ changes []InSyncChange }
+
+func (u *inSyncUpdate) fields(w *wire.Coder) {
+	wire.List(w, 1, &u.changes, func(ch *InSyncChange, w *wire.Coder) {
+		wire.Uint(w, 1, &ch.Stream)
+		wire.Uint(w, 2, &ch.Gen)
+		wire.Int(w, 3, &ch.Epoch)
+		wire.Name(w, 4, &ch.Disk)
+		w.Flag(5, &ch.Add)
+		wire.Name(w, 6, &ch.Process)
+		w.Flag(7, &ch.Conflict)
+	})
+}
+
+// UpdateInSync is InSync with all fields of InSyncChange. It requires core.EligibleVersion.
+func UpdateInSync(cs []InSyncChange) []byte {
+	return later(kindUpdateInSync, (&inSyncUpdate{cs}).fields)
+}
+
+func (c *Catalog) applyUpdateInSync(in *reader) Result {
+	var u inSyncUpdate
+	if !in.fields(u.fields) {
+		return in.invalid()
+	}
+	if c.version < core.EligibleVersion {
+		return refused(core.Invalid, "", "%s", core.NeedsVersion("", core.EligibleVersion).Detail)
+	}
+	return c.changeInSync(u.changes)
+}
 
 func (c *Catalog) applyInSync(r *reader) Result {
 	cs := make([]InSyncChange, r.Count(5))
@@ -11,6 +44,10 @@ func (c *Catalog) applyInSync(r *reader) Result {
 	if r.bad() {
 		return r.invalid()
 	}
+	return c.changeInSync(cs)
+}
+
+func (c *Catalog) changeInSync(cs []InSyncChange) Result {
 	var res Result
 	for i := range cs {
 		if !c.inSync(&cs[i]) {
@@ -34,7 +71,7 @@ func (c *Catalog) inSync(ch *InSyncChange) bool {
 		}
 		return true
 	}
-	if i < 0 {
+	if i < 0 || ch.Process != 0 && !c.runs(st.Members[i].Node, ch.Process) {
 		return false
 	}
 	if st.Policy.Raft() {
@@ -45,13 +82,24 @@ func (c *Catalog) inSync(ch *InSyncChange) bool {
 	} else if st.Epoch != ch.Epoch || st.Leader == 0 || st.lead == ch.Disk && !ch.Add {
 		return false
 	}
+	if ch.Conflict {
+		if c.ProtectedFrom(st.ID) != 0 && c.standing(ch.Disk) {
+			c.resolveConflict(st, st.Members[i])
+		}
+		return true
+	}
 	if st.Members[i].InSync == ch.Add {
 		return true
 	}
 	if ch.Add && !c.standing(ch.Disk) || !ch.Add && st.InSyncCount() == 1 {
 		return false
 	}
-	c.edit(st).Members[i].InSync = ch.Add
+	if ch.Add {
+		c.edit(st).Members[i].InSync = true
+		c.pruneEligible(st)
+	} else {
+		c.leaveInSync(st, i)
+	}
 	if st.ID == core.CatalogStream {
 		c.changedNodes()
 	}

@@ -33,6 +33,7 @@ import (
 //	70 to 79  automatic repair
 //	90 to 99  truncations
 //	100 to 109  moves
+//	110 to 119  eligible leader replicas
 //	120 to 129  losses
 //
 // Equal catalogs must give equal bytes: a map is written in the order of its keys. What stands here
@@ -63,6 +64,7 @@ func (c *Catalog) fields() []func(w *wire.Coder, streams []*stream) {
 			c.streamFlag(w, 101, streams, func(st *stream) *bool { return &st.automatic })
 			nodes(w, 102, &c.returned)
 		},
+		func(w *wire.Coder, streams []*stream) { c.electionFields(w, 110, streams) },
 		func(w *wire.Coder, streams []*stream) { c.lossFields(w, 120, streams) },
 	}
 }
@@ -95,18 +97,20 @@ func (r *reader) fields(fields func(*wire.Coder)) bool {
 // laters has what carries out each command that came with cluster version 2. It reads the whole
 // command before it changes anything.
 var laters = map[kind]func(*Catalog, *reader) Result{
-	kindRegisterRun: (*Catalog).applyRegisterRun,
-	kindRaise:       (*Catalog).applyRaise,
-	kindRename:      (*Catalog).applyRename,
-	kindDrain:       (*Catalog).applyDrain,
-	kindRemove:      (*Catalog).applyRemove,
-	kindArrange:     (*Catalog).applyArrange,
-	kindTimeout:     (*Catalog).applyTimeout,
-	kindLinkedPut:   (*Catalog).applyLinkedPut,
-	kindRepairDelay: (*Catalog).applyRepairDelay,
-	kindSuspend:     (*Catalog).applySuspend,
-	kindPartial:     (*Catalog).applyPartial,
-	kindLosses:      (*Catalog).applyLossReport,
+	kindRegisterRun:  (*Catalog).applyRegisterRun,
+	kindRaise:        (*Catalog).applyRaise,
+	kindRename:       (*Catalog).applyRename,
+	kindDrain:        (*Catalog).applyDrain,
+	kindRemove:       (*Catalog).applyRemove,
+	kindArrange:      (*Catalog).applyArrange,
+	kindTimeout:      (*Catalog).applyTimeout,
+	kindLinkedPut:    (*Catalog).applyLinkedPut,
+	kindRepairDelay:  (*Catalog).applyRepairDelay,
+	kindSuspend:      (*Catalog).applySuspend,
+	kindPartial:      (*Catalog).applyPartial,
+	kindReportLogs:   (*Catalog).applyReportLogs,
+	kindUpdateInSync: (*Catalog).applyUpdateInSync,
+	kindLosses:       (*Catalog).applyLossReport,
 }
 
 // Knows says which cluster versions the program knows; without it, all. What came later is passed

@@ -212,6 +212,7 @@ func (c *Catalog) abandon(st *stream, id core.NodeID) {
 		return
 	}
 	gone := st.Members[i]
+	c.replaceLastInSync(st, gone.Disk)
 	ms := slices.Delete(slices.Clone(st.Members), i, i+1)
 	if slices.Contains(st.to, id) {
 		c.heads(st, nil)

@@ -161,7 +161,7 @@ func (c *Catalog) beginMove(st *stream, at, to []core.NodeID, repair bool) {
 	}
 	keepsAll := repair || c.version >= core.SafeMovesVersion
 	for _, m := range s.Members {
-		if !slices.Contains(to, m.Node) && (m.InSync || m.Disk == st.lead || keepsAll && slices.Contains(s.From, m.Node)) {
+		if !slices.Contains(to, m.Node) && (m.InSync || st.ReceivedAll(m) || m.Disk == st.lead || keepsAll && slices.Contains(s.From, m.Node)) {
 			ms = append(ms, m)
 		}
 	}

@@ -93,10 +93,11 @@ func (c *Catalog) register(p core.Peer, reg *Registration) Result {
 		}
 	}
 	// A run that was fenced and goes on has lost nothing since it first registered.
-	lossy := !reg.Clean && !reg.SameBoot && !same
+	itemized := reg.Itemized && c.version >= core.EligibleVersion
+	lossy := !reg.Clean && !reg.SameBoot && !same && !itemized
 	var damaged []core.StreamID
 	if !same {
-		damaged = slices.Clone(reg.Damaged)
+		damaged = slices.Concat(reg.Damaged, reg.Unflushed)
 	}
 	slices.Sort(damaged)
 	for _, id := range c.on[p.Disk].list() {
@@ -130,6 +131,7 @@ func (c *Catalog) copyBack(st *stream, d core.DiskID, doubtful bool) {
 // replaceDisk is what one stream makes of a node's other disk: the place of the old
 // one in the in-sync set ends, unless it was the last.
 func (c *Catalog) replaceDisk(st *stream, old, d core.DiskID) {
+	c.replaceLastInSync(st, old)
 	ms := slices.Clone(st.Members)
 	i := st.member(old)
 	if st.Policy.Raft() || !ms[i].InSync || st.InSyncCount() > 1 {
@@ -209,7 +211,7 @@ func (c *Catalog) copyAway(st *stream, d core.DiskID) {
 	home := st.Policy.Election == core.ElectNone && st.lead == d
 	led := st.Leader != 0 && st.lead == d
 	if i := st.member(d); st.Members[i].InSync && st.InSyncCount() > 1 && !home {
-		c.edit(st).Members[i].InSync = false
+		c.leaveInSync(st, i)
 		if st.lead == d && !led {
 			c.leads(st, firstInSync(st.Members))
 		}

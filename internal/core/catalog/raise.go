@@ -71,7 +71,11 @@ func (c *Catalog) applyRaise(in *reader) Result {
 	if r.New && c.version < core.RepairVersion && r.To >= core.RepairVersion {
 		c.setRepairDelay(core.RepairDelayDefault)
 	}
+	protects := c.version < core.EligibleVersion && r.To >= core.EligibleVersion
 	c.version = r.To
+	if protects {
+		c.beginProtection()
+	}
 	c.changedNodes()
 	return Result{}
 }

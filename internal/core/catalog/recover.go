@@ -57,6 +57,8 @@ func (c *Catalog) Recover(r *Recovery) (n *Catalog, renewed []core.StreamID, err
 			renewed = append(renewed, id)
 		case !st.Policy.Raft(): // the lost nodes may have agreed on other leaders
 			n.edit(st).Epoch = r.beyond(st.Epoch)
+			n.clearEligible(st)
+			n.allowTruncation(st, st.Epoch)
 		case n.version >= core.LinksVersion: // its new revision outranks any role that only its log remembers
 			n.edit(st)
 		}
@@ -127,6 +129,7 @@ func (c *Catalog) goesOn(st *stream, r *Recovery, lost func(core.NodeID) bool) {
 		ms[i].InSync = ms[i].Disk == left.Disk
 	}
 	st.doubt, st.told, st.first = nil, nil, nil
+	c.clearEligible(st)
 	c.noteFailover(st, left.Disk)
 	c.leads(st, 0)
 	c.place(st, ms)

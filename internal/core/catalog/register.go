@@ -19,6 +19,7 @@ type registering struct {
 	core.Peer
 	Registration
 	addresses []address
+	unflushed uint32 // how many streams at the end of Damaged belong to Unflushed
 }
 
 type address struct{ name, at string }
@@ -42,11 +43,14 @@ func (r *registering) fields(w *wire.Coder) {
 	wire.Name(w, 11, &r.Runs.Last)
 	wire.Uints(w, 12, &r.Runs.Tried)
 	w.Flag(13, &r.Witness)
+	wire.Uint(w, 14, &r.unflushed)
+	w.Flag(15, &r.Itemized)
 }
 
 // RegisterRun begins a run of a node as Register does, and of its disk.
 func RegisterRun(p core.Peer, r Registration) []byte {
-	x := registering{Peer: p, Registration: r}
+	x := registering{Peer: p, Registration: r, unflushed: uint32(len(r.Unflushed))}
+	x.Damaged = slices.Concat(r.Damaged, r.Unflushed)
 	for _, name := range slices.Sorted(maps.Keys(r.Addresses)) {
 		x.addresses = append(x.addresses, address{name, r.Addresses[name]})
 	}
@@ -58,6 +62,8 @@ func (c *Catalog) applyRegisterRun(in *reader) Result {
 	if !in.fields(x.fields) {
 		return in.invalid()
 	}
+	corrupt := max(0, len(x.Damaged)-int(x.unflushed))
+	x.Damaged, x.Unflushed = x.Damaged[:corrupt], x.Damaged[corrupt:]
 	if len(x.addresses) > 0 {
 		x.Addresses = make(map[string]string, len(x.addresses))
 		for _, a := range x.addresses {

@@ -11,6 +11,7 @@ import (
 // recordTruncation notes that a log may lack committed records from an epoch on. Queues keep their consumers' state in
 // their own log, and a link copies the same records into a following stream again, so neither needs the note.
 func (c *Catalog) recordTruncation(st *stream, from core.Epoch) {
+	c.allowTruncation(st, from)
 	if c.version < core.TruncationsVersion || st.Queue != nil || st.Role == core.RoleFollowing {
 		return
 	}

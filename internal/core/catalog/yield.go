@@ -72,7 +72,7 @@ func (c *Catalog) yield(y *Yielding) bool {
 	st.loss.asyncLeader = 0 // the leader keeps running, and reports what it has to discard
 	c.enthrone(st, y.To)
 	if y.Out {
-		c.edit(st).Members[st.member(was)].InSync = false
+		c.leaveInSync(st, st.member(was))
 	}
 	c.arrived(st)
 	return true

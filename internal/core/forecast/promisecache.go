@@ -47,5 +47,6 @@ func (c *PromiseCache) Promise(s *core.Stream, leader *core.Survey) Promise {
 func (s *replicaSet) equivalent(t *replicaSet) bool {
 	return s.groupState == t.groupState && slices.Equal(s.replicas, t.replicas) &&
 		s.Policy == t.Policy && s.Leader == t.Leader && s.Home == t.Home && s.Changing == t.Changing && s.Witness == t.Witness &&
-		s.ComparingLogs == t.ComparingLogs && (s.Queue == nil) == (t.Queue == nil) && s.Keep.Tier.Upload == t.Keep.Tier.Upload && slices.Equal(s.Members, t.Members)
+		s.ComparingLogs == t.ComparingLogs && (s.Queue == nil) == (t.Queue == nil) && s.Keep.Tier.Upload == t.Keep.Tier.Upload && slices.Equal(s.Members, t.Members) &&
+		slices.Equal(s.Eligible, t.Eligible) && slices.Equal(s.LastKnownEligible, t.LastKnownEligible)
 }

@@ -11,6 +11,7 @@ type replicaView struct {
 	*nodeView
 	member   bool // it is in the metadata; a Raft group may still count a disk that is not
 	inSync   bool // it counts for commit; Raft: it votes
+	eligible bool // see Stream.Eligible
 	lagging  bool // see CopyState.Lagging
 	distant  bool // it lags by LagLimit or more, so it cannot take part in the next commits
 	inactive bool // it has acknowledged nothing for StallLimit, for whatever reason
@@ -50,7 +51,7 @@ func (o *Outlook) replicaSet(s *core.Stream, leader *core.Survey, buf []replicaV
 	for _, m := range s.Members {
 		v := o.node(m.Disk)
 		led = led || m.Node == s.Leader && v.up && (leader == nil || leader.Leads)
-		buf = append(buf, replicaView{nodeView: v, member: true, inSync: m.InSync, complete: m.InSync && v.up})
+		buf = append(buf, replicaView{nodeView: v, member: true, inSync: m.InSync, eligible: s.IsEligible(m.Disk), complete: m.InSync && v.up})
 	}
 	if w := s.Witness; w.Disk != 0 {
 		buf = append(buf, replicaView{nodeView: o.node(w.Disk), inSync: w.InSync})

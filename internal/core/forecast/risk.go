@@ -118,6 +118,9 @@ func (c scenario) serviceByHealth(s *replicaSet) Service {
 	if !s.NeedsLease() {
 		return c.serviceWithoutElections(s, leader)
 	}
+	if c.missingLogs(s) != nil {
+		return Stopped
+	}
 	commits := c.metadataCommits()
 	if !commits && (c.future() || leader == nil) || s.witnessed && c.future() && c.raftLoss(s) == LosesLatest {
 		return Stopped // in the second case the witness rightly refuses its vote to a replica that lacks entries
@@ -130,7 +133,7 @@ func (c scenario) serviceByHealth(s *replicaSet) Service {
 	}
 	for i := range s.Members {
 		r := &s.replicas[i]
-		if r == leader || !commits || !c.stores(r) || !r.inSync && s.Policy.Election != core.ElectAny || !c.leased(r.nodeView) {
+		if r == leader || !commits || !c.stores(r) || !r.inSync && !r.eligible && s.Policy.Election != core.ElectAny || !c.leased(r.nodeView) {
 			continue
 		}
 		if s.witnessed && s.lone && !r.complete || c.blocksTransfer(s, r) {
@@ -189,18 +192,12 @@ func (c scenario) serviceWithoutElections(s *replicaSet, leader *replicaView) Se
 	return ReadOnly
 }
 
-// missingLogs returns the nodes that keep a synchronous stream without elections from comparing its logs, for which it
-// requires all in-sync replicas.
-func (c scenario) missingLogs(s *replicaSet) (nodes []core.NodeID) {
-	if !s.ComparingLogs || elects(s.Policy) || s.Policy.Commit != core.CommitInSync {
+// missingLogs returns the nodes that keep a stream from comparing its logs.
+func (c scenario) missingLogs(s *replicaSet) []core.NodeID {
+	if !s.ComparingLogs {
 		return nil
 	}
-	for i, m := range s.Members {
-		if m.InSync && !c.runs(s.replicas[i].nodeView) {
-			nodes = append(nodes, m.Node)
-		}
-	}
-	return nodes
+	return s.Awaited(func(m core.Member) bool { return c.runs(c.node(m.Disk)) })
 }
 
 // keeps reports whether a replica's messages outlast the scenario, even if its node is down.
@@ -312,7 +309,7 @@ func (c scenario) waitsFor(s *replicaSet, is Service) (nodes []core.NodeID, need
 	home := homeOf(s.Stream)
 	led := s.count(func(r *replicaView) bool { return r.id == home && c.stores(r) }) > 0
 	for i, m := range s.Members {
-		helps := m.InSync || is == ReadOnly
+		helps := m.InSync || s.IsEligible(m.Disk) || is == ReadOnly
 		if !elects(s.Policy) {
 			helps = led || m.Node == home
 		}

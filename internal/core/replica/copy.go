@@ -66,6 +66,9 @@ type Copy interface {
 	// leader-follower it then counts no longer as in sync, once others do; under Raft
 	// Config.Doubtful says what that means for its vote.
 	Hurt(now core.Time, hurt bool)
+	// RefuseTruncation must be called before a follower discards committed entries. It reports whether they are protected,
+	// in which case the leader's message must be ignored, and Ready reports a conflict.
+	RefuseTruncation() bool
 	Status() Status
 	// Votes says whether a disk votes, as far as this copy has applied its group's log; false
 	// under leader-follower. Voters gives all that do.
@@ -92,6 +95,8 @@ type Assignment struct {
 	Members []core.Member
 	Policy  core.Policy
 
+	// ProtectedFrom is the first epoch whose committed entries a follower refuses to discard; 0: none.
+	ProtectedFrom core.Epoch
 	// EpochMin is the lowest epoch that a Raft leader may keep.
 	EpochMin core.Epoch
 	// Learners are given everything and never vote (Raft); none is also of Members.
@@ -126,6 +131,8 @@ type InSyncChange struct {
 	Epoch core.Epoch
 	Disk  core.DiskID
 	Add   bool
+
+	Conflict bool // instead, the follower on Disk reports that the leader lacks committed entries
 }
 
 // Status is what a copy knows of itself. It is cheap to get.

@@ -27,6 +27,12 @@ func (c *following) follow(m *core.Replicate) {
 // match takes entries after (m.Index, m.LogEpoch). m.Hint is where the leader's
 // log ended when its epoch began: behind it, nothing older than the epoch stands.
 func (c *following) match(m *core.Replicate) {
+	if c.matched < c.committed && c.lacksCommitted(m) {
+		refused := c.RefuseTruncation()
+		if refused {
+			return
+		}
+	}
 	prev, es := m.Index, m.Entries
 	if prev < c.tail.base {
 		// What a checkpoint covers held, so the leader has it too; if it was elected

@@ -66,6 +66,9 @@ func NewFollowing(cfg Config, rec *core.Recovered) Copy {
 		c.floor = rec.State.Epoch
 		c.committed = max(c.tail.base, min(rec.State.Commit, c.tail.Last()))
 		c.applied = c.tail.base
+		if rec.State.Commit > c.committed { // the entries that replace the lost ones must not count as committed
+			c.disk.state = &core.HardState{Epoch: rec.State.Epoch, Vote: rec.State.Vote, Commit: c.committed}
+		}
 	}
 	c.disk.persisted, c.disk.from = c.tail.Last(), c.tail.Last()+1
 	return c

@@ -1,6 +1,10 @@
 package replica
 
-import "trine/internal/core"
+import (
+	"slices"
+
+	"trine/internal/core"
+)
 
 // What a leader is doing for another copy.
 const (
@@ -302,7 +306,7 @@ func (c *following) wish(p *peer) {
 	case p.inSync && (c.unwanted(p) || c.lag(p) > c.cfg.LagMax):
 		c.wishes = append(c.wishes, InSyncChange{Epoch: c.asg.Epoch, Disk: p.disk})
 		p.wishAt = c.now
-	case !p.inSync && !p.hurt && (p.adding || c.caughtUp(p) && !c.unwanted(p)):
+	case !p.inSync && !p.hurt && c.caughtUp(p) && (p.adding || !c.unwanted(p)):
 		c.wishes = append(c.wishes, InSyncChange{Epoch: c.asg.Epoch, Disk: p.disk, Add: true})
 		p.adding, p.wishAt = true, c.now
 		p.asked++
@@ -389,8 +393,19 @@ func (c *following) Reconnected(now core.Time, disk core.DiskID) {
 	c.now = max(c.now, now)
 	if p := c.peer(disk); p != nil {
 		p.down, p.tries, p.match, p.waitAt, p.mark = false, 0, 0, c.now, 0
+		c.withdrawAddition(p)
 		p.denied, p.target = 0, c.tail.Last()
 		p.probe(c.tail.Last() + 1)
+	}
+}
+
+// withdrawAddition drops a request to add a follower that Ready has not returned yet. The follower may have restarted with
+// a shorter log.
+func (c *following) withdrawAddition(p *peer) {
+	addition := InSyncChange{Epoch: c.asg.Epoch, Disk: p.disk, Add: true}
+	if i := slices.Index(c.wishes, addition); i >= 0 {
+		c.wishes, p.wishAt = slices.Delete(c.wishes, i, i+1), 0
+		c.Wished(addition, false)
 	}
 }
 

@@ -1,6 +1,10 @@
 package replica
 
-import "trine/internal/core"
+import (
+	"sort"
+
+	"trine/internal/core"
+)
 
 // Tail is a copy's log above its checkpoint, in memory: what it sends to others,
 // and all that Raft calls storage.
@@ -201,4 +205,24 @@ func GenerationOf(rec *core.Recovered) core.Generation {
 		gen = max(gen, rec.Tail[i].Gen)
 	}
 	return gen
+}
+
+// EpochEnd is the last entry that a log has of an epoch.
+type EpochEnd struct {
+	Epoch core.Epoch
+	Index core.Index
+}
+
+// EpochEnds returns the end of each epoch, from that of the last entry down to that of the checkpoint.
+func (t *Tail) EpochEnds() (ends []EpochEnd) {
+	for last := t.Last(); last >= t.base; {
+		epoch, _ := t.EpochAt(last)
+		ends = append(ends, EpochEnd{epoch, last})
+		older := sort.Search(int(last-t.base), func(i int) bool {
+			e, _ := t.EpochAt(t.base + core.Index(i))
+			return e >= epoch
+		})
+		last = t.base + core.Index(older) - 1
+	}
+	return ends
 }

@@ -19,7 +19,7 @@ func (s *Shard) replicate(p *peers.Peer, m *core.Replicate) {
 		s.of(m.Stream).early(p, m)
 		return
 	}
-	if c.elections.Activate(); c.modechange.Forced || s.elections.Ignores(&c.elections, p, m, c.storage.Empty) {
+	if c.elections.Activate(); c.modechange.Forced || c.storage.AwaitsRegistration() || s.elections.Ignores(&c.elections, p, m, c.storage.Empty) {
 		return
 	}
 	if !s.lease.Allows(&c.Replica, m) && !c.elections.FromRetiring(m) {

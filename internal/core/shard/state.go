@@ -203,13 +203,15 @@ func (s *Shard) env() env.Env {
 // wireNode creates the components that exist once for the node.
 func (s *Shard) wireNode() {
 	n, e, cfg, d := s.nodeState, s.env(), &s.cfg, &s.cfg.Disk
-	registration := catalog.Registration{Rack: cfg.Rack, Addresses: cfg.Addresses, Clean: d.Clean && !d.Owes, SameBoot: d.SameBoot && !d.Owes,
+	registration := catalog.Registration{Rack: cfg.Rack, Addresses: cfg.Addresses, Clean: d.Clean && !d.Owes, Itemized: true,
 		Newest: cfg.Knows, Release: cfg.Release, Runs: d.Runs, Witness: cfg.Witness}
 	for i := range d.Streams {
 		r := &d.Streams[i]
 		n.recovered[r.Stream] = r
 		if r.Damage != "" || storage.PossiblyTruncated(d, r) {
 			registration.Damaged = append(registration.Damaged, r.Stream)
+		} else if r.Unflushed {
+			registration.Unflushed = append(registration.Unflushed, r.Stream)
 		}
 	}
 	replicas := tableOf(n, (*copyOf).Base)

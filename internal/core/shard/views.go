@@ -136,6 +136,7 @@ func (s *Shard) memberNow() {
 			s.dropCopy(c)
 		} else if !c.Raft {
 			c.Assign(s.meta.Assignment(c.Def))
+			c.storage.FlushBelowMinimum()
 		}
 		c.storage.WritePendingRules()
 		c.storage.FlushEarlierWrites()
@@ -181,6 +182,7 @@ func (s *Shard) follow(st *core.Stream) {
 		}
 		old := c.Def
 		c.storage.Update(st)
+		c.storage.FlushBelowMinimum()
 		c.Assign(s.meta.Assignment(st))
 		s.transfers.Redefined(&c.transfer, old)
 	}

@@ -33,7 +33,17 @@ func New(e env.Env, replicas local.Table[local.Replica]) Updater {
 
 // Request adds a change to the next batch. It may be called in a data step.
 func (u *Updater) Request(r *local.Replica, c replica.InSyncChange) {
-	change := catalog.InSyncChange{Stream: r.ID, Gen: r.Gen, Epoch: c.Epoch, Disk: c.Disk, Add: c.Add}
+	change := catalog.InSyncChange{Stream: r.ID, Gen: r.Gen, Epoch: c.Epoch, Disk: c.Disk, Add: c.Add, Conflict: c.Conflict}
+	switch p := u.Peers.Get(u.Peers.NodeOf(c.Disk)); {
+	case c.Conflict:
+		change.Process = u.Self.Incarnation
+		r.Loop.Error("the leader lacks committed entries; keeping them", "stream", r.Name(), "leader", r.Def.Leader)
+	case c.Add && !r.Raft && p != nil && p.Up:
+		change.Process = p.ID.Incarnation // a later process may have lost what this one acknowledged
+	case c.Add && !r.Raft:
+		r.Log.Wished(c, false)
+		return
+	}
 	r.Loop.Exclusively(func() { u.batch = append(u.batch, change) })
 }
 
@@ -78,7 +88,7 @@ func (u *Updater) Reconsider(d core.DiskID) {
 func (u *Updater) Flush() {
 	var changes []catalog.InSyncChange
 	for _, c := range u.batch {
-		if u.Meta.Member && (!c.Add || u.Meta.DiskAlive(c.Disk)) {
+		if c.Conflict || u.Meta.Member && (!c.Add || u.Meta.DiskAlive(c.Disk)) {
 			changes = append(changes, c)
 		} else {
 			u.complete(c, false)
@@ -90,7 +100,11 @@ func (u *Updater) Flush() {
 }
 
 func (u *Updater) propose(changes []catalog.InSyncChange) {
-	u.Proposer.Propose(catalog.InSync(changes), func(b []byte, err error) {
+	command := catalog.UpdateInSync
+	if u.Meta.Catalog.Version() < core.EligibleVersion {
+		command = catalog.InSync
+	}
+	u.Proposer.Propose(command(changes), func(b []byte, err error) {
 		if result, invalid := catalog.DecodeResult(b); err == nil && invalid == nil {
 			slices.Sort(result.IDs)
 			for _, c := range changes {

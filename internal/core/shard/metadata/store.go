@@ -197,6 +197,8 @@ func (s *Store) Assignment(def *core.Stream) replica.Assignment {
 	a := replica.Assignment{Gen: def.Gen, Epoch: def.Epoch, Members: def.Members, Policy: def.Policy}
 	if def.Policy.Raft() {
 		a.Witnesses = s.Catalog.Witnesses()
+	} else {
+		a.ProtectedFrom = s.Catalog.ProtectedFrom(def.ID)
 	}
 	if def.Takeover != nil {
 		a.EpochMin = def.Takeover.EpochMin

@@ -260,18 +260,28 @@ func (p *Planner) ReportLogEnds() {
 		return
 	}
 	var ends []catalog.LogEnd
-	for _, id := range p.Meta.Catalog.Asked(p.Self.Disk) {
-		end := catalog.LogEnd{Stream: id}
+	asked := p.Meta.Catalog.Asked(p.Self.Disk)
+	for _, id := range asked {
+		end := catalog.LogEnd{Stream: id, LogDetails: catalog.LogDetails{Impaired: true}}
 		if r := p.cfg.Replicas.Get(id); r != nil {
-			end.Index = r.Log.Status().Last
-			end.Epoch, _ = r.Log.Tail().EpochAt(end.Index)
+			epochs := r.Log.Tail().EpochEnds()
+			end.Epoch, end.Index, end.Earlier = epochs[0].Epoch, epochs[0].Index, epochs[1:]
+			end.Impaired = r.Corrupt || r.Log.Status().Persisted < end.Index
 		}
 		ends = append(ends, end)
 	}
+	command := catalog.ReportLogs
+	if p.Meta.Catalog.Version() < core.EligibleVersion {
+		command = catalog.Report
+	}
 	if p.reporting = len(ends) > 0; p.reporting {
-		p.Proposer.Propose(catalog.Report(p.Self, ends), func([]byte, error) {
+		p.Proposer.Propose(command(p.Self, ends), func([]byte, error) {
 			p.reporting = false
-			p.Loop.After(core.Second, p.ReportLogEnds)
+			if slices.Equal(asked, p.Meta.Catalog.Asked(p.Self.Disk)) { // the report had no effect
+				p.Loop.After(core.Second, p.ReportLogEnds)
+			} else {
+				p.ReportLogEnds()
+			}
 		})
 	}
 }

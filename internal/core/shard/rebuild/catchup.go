@@ -175,6 +175,13 @@ func (r *Replica) current() *catchup.Transfer {
 // CatchUp handles a leader's checkpoint, and fetches the entries below it that the replica lacks. l is the caller's loop.
 func (m *Manager) CatchUp(l *step.Loop, r *Replica, from core.NodeID, msg *core.Replicate) {
 	cp, epoch, now := msg.Checkpoint, r.Log.Status().Epoch, r.Now()
+	if msg.Epoch == epoch && r.conflictsWith(msg) {
+		refused := r.Log.RefuseTruncation()
+		if refused {
+			r.Mark()
+			return
+		}
+	}
 	if cp.Index == 0 || cp.Index <= r.Applied && !msg.Reject || msg.Epoch < epoch {
 		r.Log.Step(now, msg) // the replica has all entries, or the sender is no longer the leader
 		r.Mark()
@@ -208,6 +215,18 @@ func (m *Manager) CatchUp(l *step.Loop, r *Replica, from core.NodeID, msg *core.
 	m.mayInstall(r) // requests the mark early
 	m.receiver.Start(t, from, cp.Index)
 	m.Poll()
+}
+
+// conflictsWith reports whether a leader-follower replica has applied an entry that the sender of a checkpoint lacks.
+func (r *Replica) conflictsWith(msg *core.Replicate) bool {
+	if r.Raft {
+		return false
+	}
+	if msg.Checkpoint.Index < r.Applied {
+		return msg.Reject
+	}
+	memory, err := stream.DecodeMemory(msg.Checkpoint.Memory)
+	return err == nil && memory.EpochAt(r.Applied) != 0 && memory.EpochAt(r.Applied) != r.AppliedEpoch
 }
 
 func (m *Manager) transferEnded(t *catchup.Transfer, finished bool) {

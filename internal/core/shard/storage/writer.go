@@ -77,6 +77,8 @@ type Replica struct {
 
 	Empty         bool // the disk has nothing of it, not even its rules
 	HasObjects    bool // the disk has the rules for a stream with objects in tiered storage
+	truncated     bool // see core.Recovered.Unflushed
+	belowMinimum  bool // see FlushBelowMinimum
 	rulesPending  bool
 	unsynced      bool // the disk may have writes that were not flushed
 	consumerState bool
@@ -128,6 +130,7 @@ func (w *Writer) Open(base *local.Replica, rebuild Rebuild, rec *core.Recovered)
 		}
 		r.SetCorrupt(rec.Damage != "")
 		r.unsynced = rec.Road == core.FlushLazy
+		r.truncated = rec.Unflushed
 	}
 	r.HasObjects = r.Memory.Manifest().HasObjects()
 	return r, err
