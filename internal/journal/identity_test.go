@@ -107,7 +107,7 @@ func TestRunsAreRememberedUntilTheClusterKnowsOne(t *testing.T) {
 	expect(t, "runs", identityText(f.report), "disk 7, node 0 of 0, version 1, runs 5")
 }
 
-func TestMachineCrashIsReportedUntilTheClusterIsTold(t *testing.T) {
+func TestUncleanShutdownIsReportedUntilTheClusterIsTold(t *testing.T) {
 	f := newFixture(t)
 	for i, c := range []struct {
 		told                  bool
@@ -116,12 +116,12 @@ func TestMachineCrashIsReportedUntilTheClusterIsTold(t *testing.T) {
 		clean, sameBoot, owes bool
 	}{
 		{how: closed, clean: true, sameBoot: true},
-		{how: killed, sameBoot: true},
-		{how: closed, reboot: true, clean: true},
+		{how: killed, sameBoot: true, owes: true},
+		{told: true, how: closed, reboot: true, clean: true},
 		{how: powerCut, owes: true},
 		{how: killed, sameBoot: true, owes: true},
 		{how: closed, clean: true, sameBoot: true, owes: true},
-		{told: true, how: killed, sameBoot: true},
+		{told: true, how: closed, clean: true, sameBoot: true},
 	} {
 		if c.told {
 			f.ok(f.j.Told())

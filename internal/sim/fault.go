@@ -25,6 +25,8 @@ type fault struct {
 var faultList = []fault{
 	{"kill", 18, func(r *runner, n, _ *Node) bool { return r.alone(func() { r.killed(n) }) }},
 	{"power cut", 12, func(r *runner, n, _ *Node) bool { return r.alone(func() { r.powerCut(n, 2*core.Second) }) }},
+	{"remount", 8, func(r *runner, n, _ *Node) bool { return r.alone(func() { r.remount(n, 2*core.Second) }) }},
+	{"cascading failure", 12, func(r *runner, n, _ *Node) bool { return r.cascade(n) }},
 	{"kill of all", 4, func(r *runner, _, _ *Node) bool {
 		for _, x := range r.w.Nodes {
 			x.Kill("fault")
@@ -170,7 +172,7 @@ func (r *runner) killed(n *Node) {
 }
 
 func (r *runner) powerCut(n *Node, within core.Time) {
-	r.cuts[n.ID] = true
+	r.noteCacheLoss(n)
 	n.PowerCut()
 	r.restart(n, within)
 }
@@ -399,7 +401,7 @@ func (r *runner) choose() {
 			s.lossy = func() bool { return len(r.cuts) > 0 }
 			w.unsure[name] = true
 		default:
-			s.lossy = func() bool { return len(r.cuts) > 1 }
+			s.lossy = func() bool { return r.cacheLossesOverlap }
 			w.unsure[name] = true
 		}
 		if p.Copies > 1 {

@@ -120,7 +120,8 @@ func (r *runner) inject(f *lastingFault) {
 		n.held = true
 		n.Kill("fault")
 	case faultVanished:
-		n.held, r.cuts[n.ID] = true, true
+		n.held = true
+		r.noteCacheLoss(n)
 		w.Isolate(n.ID)
 		n.PowerCut()
 	case faultPaused:

@@ -81,7 +81,7 @@ func (r *runner) recover(survivors []int) bool {
 	var lost []core.NodeID
 	for _, n := range w.Nodes {
 		if w.chance(30) && n.up && stays[n.ID] {
-			r.cuts[n.ID] = true
+			r.noteCacheLoss(n)
 			n.PowerCut()
 		}
 		if n.Kill("a majority is lost"); !stays[n.ID] {

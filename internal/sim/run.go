@@ -88,11 +88,14 @@ func runWith(nodes int, seed uint64, trace io.Writer, plant string, play func(*r
 const witnessEvery = 5
 
 type runner struct {
+	recovering         []*Node // see noteCacheLoss
+	cacheLossesOverlap bool
+
 	w        *World
 	subjects []*subject
 	broken   []Finding
 	calm     bool
-	cuts     map[core.NodeID]bool // nodes whose power was cut
+	cuts     map[core.NodeID]bool // nodes that have lost their page cache
 	hurt     core.NodeID          // the one node whose disk is damaged or deleted in this run
 	churned  int
 	churn    map[string]bool // streams defined and removed by the way: whether they shall be there

@@ -118,7 +118,7 @@ func (r *runner) openMeteredStream(p core.Policy) bool {
 	if p.Flush == core.FlushLazy {
 		s.name += "-lazy"
 		w.unsure[s.name] = true
-		s.lossy = func() bool { return len(r.cuts) > 1 || len(r.cuts) > 0 && p.Commit == core.CommitLeader }
+		s.lossy = func() bool { return r.cacheLossesOverlap || len(r.cuts) > 0 && p.Commit == core.CommitLeader }
 	}
 	w.tierSome(s)
 	if clients := w.clients(); p.Copies <= len(clients) && p.MinZones == 0 && w.chance(50) {

@@ -67,6 +67,16 @@ var knownBugs = []knownBug{
 		"k.node.Sync", "func(done func(error)) { done(nil) }",
 	},
 	{
+		"an unchanged boot ID proves that no write was lost",
+		"internal/journal/identity.go", "Journal.readRun",
+		"!j.report.Clean", "!j.report.Clean && !j.report.SameBoot",
+	},
+	{
+		"the last in-sync replica does not wait for an eligible one",
+		"internal/core/catalog/eligible.go", "Catalog.leaveInSync",
+		"s.BelowMinInSync()", "false",
+	},
+	{
 		"a move does not wait for a partial replica",
 		"internal/core/catalog/move.go", "Catalog.arrived",
 		"st.awaitsBackfill(m)", "false",

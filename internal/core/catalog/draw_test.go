@@ -52,6 +52,10 @@ func (w *world) draw(t *rapid.T) []byte {
 		if uniform(t, 0, 5, "old") == 0 {
 			ch.Epoch--
 		}
+		if uniform(t, 0, 7, "conflict") == 0 {
+			ch.Add, ch.Conflict = false, true
+			return UpdateInSync([]InSyncChange{ch})
+		}
 		return InSync([]InSyncChange{ch})
 	case 12:
 		return Move(w.drawStream(t).Name, drawNodes(t, 1))

@@ -41,6 +41,8 @@ func seeds() [][]byte {
 		MarkPartial(PartialChanges{By: by, Partial: []core.StreamID{5 << 16}, Complete: []core.StreamID{5<<16 + 1}}),
 		Arrange(Arrangement{Moves: []Relocation{{Stream: 5 << 16, Revision: 5, Cancel: cancelStalled}},
 			Rebalancing: &core.RepairObstacle{Reason: core.RepairNoSpace, Replicas: 1, Target: 2, Bytes: 7}}),
+		ReportLogs(by, []LogEnd{{Stream: 5 << 16, Epoch: 1, Index: 7, LogDetails: LogDetails{Impaired: true}}}),
+		UpdateInSync([]InSyncChange{{Stream: 5 << 16, Gen: 1, Epoch: 1, Disk: 32, Process: 2, Conflict: true}}),
 		ReportLosses(LossReport{Disk: 16, Announce: 9, Evidence: []LossEvidence{{Stream: 5<<16 + 2, Cause: core.LossCorruption, End: 7}}}),
 		Remove(core.Removal{Node: 3, Force: true, Run: core.Peer{Node: 3, Disk: 48, Incarnation: 3}}),
 		Arrange(Arrangement{Moves: []Relocation{{Stream: 5 << 16, Revision: 5, To: []core.NodeID{2, 1}}},

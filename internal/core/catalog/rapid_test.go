@@ -107,7 +107,7 @@ type fataler interface {
 func (w *world) step(t fataler, command []byte) {
 	before := map[core.StreamID]stream{}
 	for id, st := range w.a.streams {
-		before[id] = *st
+		before[id] = *st.alone()
 	}
 	index := w.a.Applied() + 1
 	ra, rb := w.a.Apply(index, command), w.b.Apply(index, command)
@@ -177,6 +177,12 @@ func check(t fataler, c *Catalog, st *stream) {
 			fail("two copies on one node")
 		}
 	}
+	eligible := slices.Concat(st.Eligible, st.LastKnownEligible)
+	for i, d := range eligible {
+		if st.inSync(d) || !c.bound(d) || slices.Index(eligible, d) != i || st.Leader != 0 && !st.BelowMinInSync() {
+			fail("a replica must not be eligible")
+		}
+	}
 	if st.Policy.Raft() {
 		return
 	}
@@ -188,7 +194,7 @@ func check(t fataler, c *Catalog, st *stream) {
 	case st.Leader != 0 && len(st.doubt) > 0:
 		fail("it is led in doubt")
 	case st.Leader == 0 && len(st.doubt) == 0 && st.Epoch != epochMax && c.candidate(st) != 0 &&
-		st.inSync(c.candidate(st)):
+		(st.inSync(c.candidate(st)) || st.IsEligible(c.candidate(st))):
 		fail("it could be led")
 	case c.waiting.has(st.ID) != (len(st.doubt) > 0):
 		fail("it waits for nothing")
@@ -213,7 +219,10 @@ func (w *world) compare(t fataler, k kind, was, st *stream) {
 	if st.Leader == 0 || st.lead == lead || k == kindInSync || k == kindChanged {
 		return
 	}
-	if !was.inSync(st.lead) && w.losses[st.ID] != st.lead {
+	compared := len(was.doubt) > 0 && w.a.version >= core.EligibleVersion && slices.ContainsFunc(was.Members, func(m core.Member) bool {
+		return was.hasCommitted(m.Disk) // the new leader's log contains that replica's
+	})
+	if !was.inSync(st.lead) && !was.IsEligible(st.lead) && !compared && w.losses[st.ID] != st.lead {
 		fail("a copy leads that was not in sync, and no loss is noted")
 	}
 }

@@ -20,7 +20,7 @@ func newTruncationCluster(t *testing.T, version int, d core.Definition) *truncat
 		tc.start(n, core.DiskID(n*16), Registration{})
 	}
 	tc.c.version = version
-	d.Name, d.At = "s", []core.NodeID{1, 2}[:d.Policy.Copies]
+	d.Name, d.At = "s", []core.NodeID{1, 2, 3}[:d.Policy.Copies]
 	mustPut(t, tc.c, core.Change{Define: &d})
 	return tc
 }

@@ -115,7 +115,7 @@ func TestRegistrationReportsWhatTheDiskMayHaveLost(t *testing.T) {
 	for _, disk := range []core.DiskReport{{}, {Clean: true}, {SameBoot: true}, {Clean: true, SameBoot: true, Owes: true}} {
 		c := newTestCluster(t, 3)
 		n, id := c.nodes[2], c.define("log", mirror2, 1, 3)
-		want := catalog.Registration{Clean: disk.Clean && !disk.Owes, SameBoot: disk.SameBoot && !disk.Owes, Newest: core.ClusterVersion, Damaged: []core.StreamID{id}}
+		want := catalog.Registration{Clean: disk.Clean && !disk.Owes, Itemized: true, Newest: core.ClusterVersion, Damaged: []core.StreamID{id}}
 		sent := watchMessages(c, func(_, _ core.NodeID, r *core.Request) bool {
 			p, ok := r.Body.(*core.Propose)
 			return ok && bytes.HasSuffix(p.Command, catalog.RegisterRun(n.cfg.Self, want))
