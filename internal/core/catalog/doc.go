@@ -37,14 +37,13 @@
 //
 // A replica leaves the in-sync set when its node is fenced or gets a new disk, when it may have lost acknowledged
 // data, or when its leader removes it. The last in-sync replica never leaves, nor does the replica that a stream
-// without elections waits for. A replica that restarts on the same disk stays in the set, because it still has
-// everything that it acknowledged. A cluster therefore keeps its in-sync sets through a power failure.
+// without elections waits for. If the set is then below its minimum, the replica remains eligible to lead (eligible.go).
 //
-// A replica is doubtful if its disk reports it as corrupt, or if it may have lost unflushed writes: the stream does
-// not flush each write, and the machine rebooted without a clean shutdown. If other replicas are in sync, the
-// doubtful one leaves the set. Otherwise the stream waits (Asked) until every replica that is eligible or reachable
-// has reported the end of its log. The highest (epoch, index) then leads, even if that replica had left the set
-// earlier.
+// A replica is doubtful if its disk reports it as corrupt, or if it may have lost unflushed writes in an unclean
+// shutdown. If other replicas are in sync, the doubtful one leaves the set. Otherwise the running replicas report the
+// ends of their logs (Asked). Unless one of them is known to be complete, the stream also waits for every replica that
+// received all committed entries. The longest log then leads (comparison.go; doubt.go has the rules before cluster
+// version 15). Followers discard committed entries only after an election that recorded a loss (protection.go).
 //
 // A Suspend has the same effect on leaders and in-sync sets as a Fence. It differs in what the process keeps
 // (suspension.go).

@@ -75,12 +75,14 @@ func roundTrip[T any](t *testing.T, fields func(*T, *wire.Coder), want T) {
 func TestNumberedFieldsRoundTrip(t *testing.T) {
 	roundTrip(t, (*Arrangement).fields, wiretest.Filled[Arrangement]())
 	roundTrip(t, (*PartialChanges).fields, wiretest.Filled[PartialChanges]())
+	roundTrip(t, (*logReport).fields, logReport{wiretest.Filled[core.Peer](), []LogEnd{wiretest.Filled[LogEnd]()}})
+	roundTrip(t, (*inSyncUpdate).fields, inSyncUpdate{[]InSyncChange{wiretest.Filled[InSyncChange]()}})
 	roundTrip(t, (*raising).fields, wiretest.Filled[raising]())
 	roundTrip(t, (*draining).fields, wiretest.Filled[draining]())
 	roundTrip(t, roleChangeFields, wiretest.Filled[core.RoleChange]())
 	roundTrip(t, (*streamRole).fields, streamRole{1, 2, 3, 4, 5, new(wiretest.Filled[core.Takeover]())})
 	x := registering{Peer: wiretest.Filled[core.Peer](), Registration: wiretest.Filled[Registration](), addresses: []address{{"a", "b"}}}
-	x.Addresses = nil
+	x.Addresses, x.Unflushed, x.unflushed = nil, nil, 1
 	roundTrip(t, (*registering).fields, x)
 }
 

@@ -254,6 +254,9 @@ func TestLongestReplicaLeadsAfterAPowerFailure(t *testing.T) {
 	c.kill(c.nodes...)
 	for _, n := range c.nodes {
 		c.restart(n, func(cfg *Config) {
+			for i := range cfg.Disk.Streams {
+				cfg.Disk.Streams[i].Unflushed = cfg.Disk.Streams[i].Stream == id
+			}
 			if cfg.Disk.Clean, cfg.Disk.Owes = true, true; cfg.Self.Node == 2 { // an earlier process has lost its page cache
 				recoveredIn(cfg, id).Tail, n.stored[id] = nil, storedLog{}
 			}

@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/catalog"
+	"trine/internal/core/replica"
 	"trine/internal/core/shard/local"
 	"trine/internal/core/shard/placement"
 	"trine/internal/core/shard/shardtest"
@@ -178,7 +179,8 @@ func TestLogEndIsReportedIfEveryReplicaMayHaveLostEntries(t *testing.T) {
 	}
 	f.p.ReportLogEnds()
 	f.p.ReportLogEnds()
-	equal(t, "report", f.Commands[0].Data, catalog.Report(f.Self, []catalog.LogEnd{{Stream: r.ID, Index: 1, Epoch: 1}}))
+	details := catalog.LogDetails{Earlier: []replica.EpochEnd{{}}} // the log has no checkpoint
+	equal(t, "report", f.Commands[0].Data, catalog.ReportLogs(f.Self, []catalog.LogEnd{{Stream: r.ID, Index: 1, Epoch: 1, LogDetails: details}}))
 	equal(t, "commands", f.Commit(&core.Error{}), 1)
 	f.Advance(core.Second)
 	equal(t, "repeated", len(f.Commands), 1)
