@@ -20,13 +20,13 @@ func TestOnlyStreamsWithAnOpenSegmentMayBeTruncated(t *testing.T) {
 		{"clean shutdown", func(*fixture) {}, closed, false},
 		{"kill", func(*fixture) {}, killed, true},
 		{"requested flush", flush, powerCut, false},
-		{"write after a requested flush", func(f *fixture) { flush(f); f.append(1, core.FlushLazy, 100) }, killed, true},
-		{"change to the synced path", func(f *fixture) { f.append(1, core.FlushEach, 100) }, killed, false},
+		{"write after a requested flush", func(f *fixture) { flush(f); f.append(1, core.FlushLazy, 200) }, killed, true},
+		{"change to the synced path", func(f *fixture) { f.append(1, core.FlushEach, 200) }, killed, false},
 		{"flush by an unregistered process", func(f *fixture) { f.restart(killed); flush(f) }, closed, true},
 	} {
 		f := newFixture(t)
-		f.append(1, core.FlushLazy, 100)
-		f.append(2, core.FlushEach, 100)
+		f.append(1, core.FlushLazy, 200)
+		f.append(2, core.FlushEach, 200)
 		c.steps(f)
 		f.restart(c.how)
 		expect(t, c.name+": unsynced stream", recoveredStream(f.report, 1).Unflushed, c.want)

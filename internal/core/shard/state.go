@@ -208,7 +208,7 @@ func (s *Shard) wireNode() {
 	for i := range d.Streams {
 		r := &d.Streams[i]
 		n.recovered[r.Stream] = r
-		if r.Damage != "" || storage.PossiblyTruncated(d, r) {
+		if r.Damage != "" {
 			registration.Damaged = append(registration.Damaged, r.Stream)
 		} else if r.Unflushed {
 			registration.Unflushed = append(registration.Unflushed, r.Stream)

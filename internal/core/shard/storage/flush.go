@@ -7,7 +7,7 @@ const syncInterval = 10 * core.Millisecond
 
 // FlushEarlierWrites flushes what a replica wrote before its policy required flushes. Call it in a control step.
 //
-// Until then, the disk records that the replica is unsynced, and the next process reports it: see PossiblyTruncated.
+// Until then, the disk records that the replica is unsynced, and the next process reports it: see core.Recovered.Unflushed.
 // That record must therefore remain until this process has registered.
 func (r *Replica) FlushEarlierWrites() {
 	if !r.unsynced || r.Flush != core.FlushEach || r.Def == nil || !r.writer.Meta.Member {
@@ -21,10 +21,4 @@ func (r *Replica) FlushEarlierWrites() {
 			r.Submit(Write{Write: core.Write{Sync: true}})
 		}
 	})
-}
-
-// PossiblyTruncated reports whether a replica may have lost unflushed writes when the previous process ended. The stream's
-// policy cannot tell, because it may have changed since those writes.
-func PossiblyTruncated(d *core.DiskReport, rec *core.Recovered) bool {
-	return d.Owes && rec.Road == core.FlushLazy
 }
