@@ -37,18 +37,28 @@ func TestSeedsSurviveTheLossOfOneCache(t *testing.T) {
 	}
 }
 
-// replicatedLog is a stream on nodes 4 to 6. Nodes 1 to 3 never fail, so the metadata keeps its majority.
+// replicatedLog is a stream in a cluster whose metadata keeps its majority if all replicas fail.
 type replicatedLog struct {
 	t        *testing.T
 	w        *World
 	observer *Node
+	nodes    []*Node // the voters come last
 	acked    core.Offset
 }
 
 func newReplicatedLog(t *testing.T, p core.Policy) *replicatedLog {
 	w := start(t, 1, 6)
+	w.Run(3 * core.Second) // five nodes become voters
 	l := &replicatedLog{t: t, w: w, observer: w.Nodes[0]}
-	define(t, w, l.observer, core.Definition{Name: "s", Policy: p, At: []core.NodeID{4, 5, 6}[:p.Copies]})
+	var at []core.NodeID
+	for _, voter := range []bool{false, true} {
+		for _, n := range w.Nodes[1:] {
+			if l.observer.info(n.ID).Voter == voter {
+				l.nodes, at = append(l.nodes, n), append(at, n.ID)
+			}
+		}
+	}
+	define(t, w, l.observer, core.Definition{Name: "s", Policy: p, At: at[:p.Copies]})
 	ledEverywhere(w, "s")
 	return l
 }
@@ -56,7 +66,7 @@ func newReplicatedLog(t *testing.T, p core.Policy) *replicatedLog {
 func (l *replicatedLog) stream() *core.Stream { return l.observer.Streams["s"] }
 
 // replica returns the node of a replica. The first one leads initially.
-func (l *replicatedLog) replica(i int) *Node { return l.w.Nodes[3+i] }
+func (l *replicatedLog) replica(i int) *Node { return l.nodes[i] }
 
 func (l *replicatedLog) await(what string, done func() bool) {
 	l.t.Helper()

@@ -58,7 +58,7 @@ func (r *runner) flushFailed(n *Node, f vfs.Fault) {
 	}
 	w.After(w.between(2*core.Millisecond, core.Second), func() {
 		if !n.up && f.Name == "/seg/" { // this loses unflushed writes, like a power cut
-			r.cuts[n.ID] = true
+			r.noteCacheLoss(n)
 		}
 		w.fired(faultEviction)
 		n.fs.Evict()
