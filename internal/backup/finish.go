@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/backup/archive"
 	"trine/internal/core"
+	"trine/internal/front/reconcile"
 	"trine/internal/util/english"
 )
 
@@ -103,7 +104,7 @@ func (r *restoring) adopt() (cs []core.Change) {
 		if st.merged {
 			continue
 		}
-		a := core.Alteration{Keep: &st.Keep, Queue: st.Queue, Labels: r.here.Labels(st.Labels)}
+		a := core.Alteration{Keep: &st.Keep, Queue: st.Queue, Labels: reconcile.Restored(r.here.Labels(st.Labels))}
 		if !st.Policy.Raft() && st.Policy.MinInSync > 1 || st.Policy.MinZones > 0 {
 			a.Policy = &st.Policy
 		}

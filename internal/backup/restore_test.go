@@ -129,7 +129,7 @@ func TestSettingsThatCouldDropOrRefuseMessagesApplyOnlyWithTheCommit(t *testing.
 		f := source.backup(Choice{})
 		done := c.restore(f, Wish{})
 		expect(t, "restored", describe(), fmt.Sprint(strict, keep, []core.NodeID{1, 2}, core.Owner{}, zoned, queue))
-		expect(t, "labels", string(c.Streams().Lookup(mail).Labels), `{"node":1}`)
+		expect(t, "labels", string(c.Streams().Lookup(mail).Labels), `{"configured":"restored","node":1}`)
 		expectNotes(t, done, "kafka topic jobs requires 3 in-sync replicas, but this cluster has 2 nodes", "queue mail requires 2 zones, but this cluster has 1")
 
 		c.before = nil

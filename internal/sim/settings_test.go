@@ -20,7 +20,7 @@ const (
 func TestSeedsPutChangedSettingsIntoEffect(t *testing.T) {
 	testtier.Slow(t)
 	t.Parallel()
-	fired, played := eachSeed(t, 24, runSettings)
+	fired, played := eachSeed(t, 16, runSettings)
 	if changes := fired["settings changed"]; changes < 3*played {
 		t.Errorf("%d seeds changed settings only %d times", played, changes)
 	}

@@ -100,7 +100,7 @@ func (f *Front) planTopicAlteration(a *alteration, unsure error) ([]core.Change,
 		}
 	}
 	return append([]core.Change{{Key: topicKey(t.name), Value: encodeTopic(t.id, len(t.parts), written),
-		Expect: t.revision}}, t.conform(&s)...), nil
+		Expect: t.revision}}, t.conform(&s, f.findConflict(f.brokers.Now()))...), nil
 }
 
 // planBrokers gives the changes that tell a broker, or all, its settings: with them the streams
@@ -116,6 +116,7 @@ func (f *Front) planBrokers(a *alteration) ([]core.Change, error) {
 	if err := with.Defaults().CheckChange(f.brokers.Now().Defaults()); err != nil {
 		return nil, err
 	}
+	conflict := f.findConflict(with)
 	for _, t := range f.topics.all() {
 		s, err := with.Topic(t.settings.Written)
 		if err != nil {
@@ -124,14 +125,15 @@ func (f *Front) planBrokers(a *alteration) ([]core.Change, error) {
 		if err := with.CheckTiering(&s, &t.settings, f.core.Cluster().Version()); err != nil && t.shared == nil {
 			return nil, faultf(errcode.InvalidConfig, "Topic '%s' uses tiered storage: %v", t.name, err)
 		}
-		cs = append(cs, t.conform(&s)...)
+		cs = append(cs, t.conform(&s, conflict)...)
 	}
 	return cs, nil
 }
 
 // conform gives the changes that make a topic's streams what other settings say. What was
 // made of a stream beside its topic's settings stays, where these are as before.
-func (t *topic) conform(to *settings.Topic) []core.Change {
+func (t *topic) conform(to *settings.Topic, conflict *defaultsConflict) []core.Change {
+	longest, _, _ := conflict.resolve(to)
 	var cs []core.Change
 	for _, p := range t.parts {
 		s := p.stream.Load()
@@ -140,10 +142,10 @@ func (t *topic) conform(to *settings.Topic) []core.Change {
 		}
 		change := core.Alteration{}
 		if policy := to.Policy(s.Policy.Copies); policy != t.settings.Policy(s.Policy.Copies) {
-			change.Policy = &policy
+			change.Policy, change.Labels = &policy, modeOf(to).Applied(s)
 		}
 		// Only turning tiered storage off deletes remote data. Later changes keep the request, which may be pending.
-		keep := to.Keep
+		keep := longest
 		keep.Tier.Discard = !to.Tiered && (t.settings.Tiered || s.Keep.Tier.Discard)
 		if to.Keep != t.settings.Keep || keep.Tier.Discard != s.Keep.Tier.Discard {
 			change.Keep = &keep

@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/url"
 	"strconv"
-	"strings"
 
 	"trine/internal/core"
 	"trine/internal/protocol/kafka/interop"
@@ -38,7 +37,7 @@ func (f *Front) exportBrokers(p *prom.Page) (ns []node) {
 	for _, n := range f.core.Cluster().Nodes() {
 		address := ""
 		for listener, at := range n.Addresses {
-			if (listener == Name || listener == NameTLS || strings.HasPrefix(listener, Name+"/")) && (address == "" || listener == Name) {
+			if isKafkaListener(listener) && (address == "" || listener == Name) {
 				address = at
 			}
 		}

@@ -1,85 +1,149 @@
 package kafka
 
 import (
-	"bytes"
 	"encoding/json"
+	"fmt"
 	"maps"
+	"slices"
 	"strconv"
+	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front/reconcile"
 	"trine/internal/protocol/kafka/settings"
 )
 
 // A partition's stream stores its retention and replication rules, including those that its topic inherits from the
-// node's configuration. Each node therefore records the topic defaults that it was started with. When it starts with
-// different ones, it applies the difference to existing topics. A node without a record changes nothing, so neither
-// an upgrade nor a restore shortens the retention of a topic.
+// nodes' configuration. Each node therefore records the topic defaults that it was started with. While these records
+// differ, existing topics have the longest retention of any node, and keep their replication rules.
 const (
 	startedPrefix = "kafka/started/"
 	inheritRetry  = core.Second
+	// conflictRecheck is how soon a conflict ends after the node that caused it was removed.
+	conflictRecheck = 10 * core.Second
 )
 
-// applyStartedDefaults updates existing topics for this node's configuration, and retries until that succeeds.
-func (f *Front) applyStartedDefaults() {
-	finish := func(err error) {
+// defaultsConflict describes nodes that were started with different topic defaults. It is immutable.
+type defaultsConflict struct {
+	brokers     []*settings.Broker // the settings of each node
+	description string
+}
+
+// recordStartedDefaults stores this node's topic defaults, and retries until that succeeds. It also stores unchanged
+// ones, because the other nodes have ignored them if this node last ran without Kafka.
+func (f *Front) recordStartedDefaults() {
+	defaults := maps.Clone(f.brokers.Now().Started)
+	maps.DeleteFunc(defaults, func(name, _ string) bool { return !f.cfg.Topics.Has(name) && name != settings.MinInSync })
+	record := core.Change{Key: startedKey(f.self()), NoWait: true}
+	record.Value, _ = json.Marshal(defaults) // a map of strings cannot fail
+	f.core.Cluster().Put([]core.Change{record}, func(_ core.Revision, err error) {
 		if err != nil && core.KindOf(err) != core.Shut {
-			f.log.Debug("failed to apply topic defaults; retrying", "err", err)
-			f.cfg.Later(f.cfg.Now().Mono+inheritRetry, f.applyStartedDefaults)
+			f.log.Debug("failed to store topic defaults; retrying", "err", err)
+			f.cfg.Later(f.cfg.Now().Mono+inheritRetry, f.recordStartedDefaults)
+		}
+	})
+}
+
+func startedKey(n core.NodeID) string { return startedPrefix + strconv.Itoa(int(n)) }
+
+// servesKafka reports whether a node has a Kafka listener.
+func servesKafka(n *core.NodeInfo) bool {
+	for listener := range n.Addresses {
+		if isKafkaListener(listener) {
+			return true
 		}
 	}
-	f.core.Cluster().Sync(func(err error) {
-		if err != nil {
-			finish(err)
-			return
+	return false
+}
+
+func isKafkaListener(name string) bool {
+	return name == Name || name == NameTLS || strings.HasPrefix(name, Name+"/")
+}
+
+// findConflict compares the topic defaults of all nodes, given this node's settings. It returns nil if they agree.
+func (f *Front) findConflict(own *settings.Broker) *defaultsConflict {
+	var nodes []core.NodeID
+	var brokers []*settings.Broker
+	for _, n := range f.core.Cluster().Nodes() {
+		if n.Node == f.self() {
+			nodes, brokers = append(nodes, n.Node), append(brokers, own)
+		} else if b := f.recordedDefaults(&n, own.All); b != nil {
+			nodes, brokers = append(nodes, n.Node), append(brokers, b)
 		}
-		f.cfg.Later(f.cfg.Now().Mono, func() { // not on the node's loop: there may be many topics
-			changes, previous := f.planStartedDefaults()
-			if len(changes) == 0 {
-				return
+	}
+	var differences []string
+	for i := range settings.Topics {
+		s := &settings.Topics[i]
+		ownValue, _ := s.Value(nil, own)
+		for k, b := range brokers {
+			if value, _ := s.Value(nil, b); value != ownValue {
+				differences = append(differences, fmt.Sprintf("%s is %s on node %d, but %s on node %d", s.Broker, value, nodes[k], ownValue, f.self()))
 			}
-			f.core.Cluster().Put(changes, func(_ core.Revision, err error) {
-				if err == nil && len(changes) > 1 {
-					f.log.Warn("topic defaults changed since the last start; updated existing topics",
-						"before", string(previous), "now", string(changes[0].Value), "partitions", len(changes)-1)
-				}
-				finish(err)
-			})
+		}
+	}
+	if len(differences) == 0 {
+		return nil
+	}
+	return &defaultsConflict{brokers, strings.Join(differences, "; ")}
+}
+
+// recordedDefaults returns another node's settings with the given dynamic defaults, or nil if it has none.
+func (f *Front) recordedDefaults(n *core.NodeInfo, dynamic map[string]string) (b *settings.Broker) {
+	record, ok := f.core.Cluster().Get(startedKey(n.Node))
+	if !ok || !servesKafka(n) {
+		return nil
+	}
+	var started map[string]string
+	err := json.Unmarshal(record.Value, &started)
+	if err == nil {
+		b, err = settings.NewBroker(nil, dynamic, started)
+	}
+	if err != nil {
+		f.log.Error("failed to decode the topic defaults of a node", "node", n.Node, "err", err)
+	}
+	return b
+}
+
+// compareDefaults updates f.conflict, and reports any change of it. It runs on the event loop.
+func (f *Front) compareDefaults() {
+	before, now := f.conflict, f.findConflict(f.brokers.Now())
+	f.conflict = now
+	switch {
+	case now == nil && before != nil:
+		f.log.Info("all nodes have the same topic defaults again")
+		f.reconciler.ReviewAll()
+	case now != nil && (before == nil || before.description != now.description):
+		f.log.Warn("nodes have different topic defaults; existing topics keep the longest retention until they agree",
+			"differences", now.description)
+		f.reconciler.ReviewAll()
+	}
+	if now == nil || f.recheckScheduled {
+		return
+	}
+	f.recheckScheduled = true
+	f.cfg.Later(f.cfg.Now().Mono+conflictRecheck, func() {
+		f.core.Cluster().Sync(func(err error) {
+			if core.KindOf(err) != core.Shut {
+				f.recheckScheduled = false
+				f.compareDefaults()
+			}
 		})
 	})
 }
 
-// planStartedDefaults returns the new record of this node's topic defaults, followed by the changes to streams, and
-// the record that it replaces. It returns nothing if the record is current.
-func (f *Front) planStartedDefaults() (changes []core.Change, replaced []byte) {
-	now := f.brokers.Now()
-	defaults := maps.Clone(now.Started)
-	maps.DeleteFunc(defaults, func(name, _ string) bool { return !f.cfg.Topics.Has(name) && name != settings.MinInSync })
-	record := core.Change{Key: startedPrefix + strconv.Itoa(int(f.self())), Expect: core.NoRevision}
-	record.Value, _ = json.Marshal(defaults) // a map of strings cannot fail
-	old, recorded := f.core.Cluster().Get(record.Key)
-	if !recorded {
-		return []core.Change{record}, nil
+// resolve returns the longest retention that any node specifies for a topic, and whether the nodes disagree about the
+// topic's retention and about its replication. c may be nil.
+func (c *defaultsConflict) resolve(own *settings.Topic) (keep core.Keep, keepDiffers, modeDiffers bool) {
+	keep = own.Keep
+	if c == nil {
+		return keep, false, false
 	}
-	if bytes.Equal(old.Value, record.Value) {
-		return nil, nil
-	}
-	record.Expect = old.Revision
-	changes = []core.Change{record}
-	var previous map[string]string
-	var before *settings.Broker
-	err := json.Unmarshal(old.Value, &previous)
-	if err == nil {
-		before, err = settings.NewBroker(now.Own, now.All, previous)
-	}
-	if err != nil {
-		f.log.Error("failed to decode previous topic defaults; existing topics are not updated", "key", record.Key, "err", err)
-		return changes, old.Value
-	}
-	for _, t := range f.topics.all() {
-		was := *t
-		if was.settings, err = before.Topic(t.settings.Written); err == nil {
-			changes = append(changes, was.conform(&t.settings)...)
+	for _, b := range slices.Backward(c.brokers) { // the first node decides the fields that delete nothing
+		if t, err := b.Topic(own.Written); err == nil {
+			keep = reconcile.Lengthen(t.Keep, keep)
+			keepDiffers = keepDiffers || reconcile.Lengthen(t.Keep, own.Keep) != t.Keep || reconcile.Lengthen(own.Keep, t.Keep) != own.Keep
+			modeDiffers = modeDiffers || modeOf(&t) != modeOf(own)
 		}
 	}
-	return changes, old.Value
+	return keep, keepDiffers, modeDiffers
 }

@@ -1,51 +1,121 @@
 package kafka
 
 import (
+	"fmt"
 	"log/slog"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front/fronttest"
+	"trine/internal/front/reconcile"
 	"trine/internal/protocol/kafka/settings"
+	"trine/internal/service/auth/authtest"
 )
 
-func TestChangedTopicDefaultsReachExistingTopics(t *testing.T) {
-	const hour, week, year = 3_600_000, 168 * 3_600_000, 8760 * 3_600_000
-	p := newPeer(t, Config{})
-	p.make("inherits", 2, nil)
-	p.make("own", 1, map[string]string{"retention.ms": "3600000"})
-	key := startedPrefix + "1"
-	awaitRecord := func(after core.Revision) core.Revision {
-		t.Helper()
-		for ctx := within(t); ctx.Err() == nil; time.Sleep(time.Millisecond) {
-			if d, ok := p.b.Cluster().Get(key); ok && d.Revision > after {
-				return d.Revision
-			}
-		}
-		t.Fatal("the topic defaults were not recorded")
-		return 0
-	}
-	revision := awaitRecord(0)
-	restart := func(hours string, want int64) {
-		t.Helper()
-		f := New(p.b, Config{Now: p.b.Now, Log: slog.New(slog.DiscardHandler),
-			Topics: settings.TopicDefaults{"log.retention.hours": hours}})
-		defer f.Close()
-		revision = awaitRecord(revision)
-		for stream, want := range map[string]int64{"kafka/inherits/0": want, "kafka/inherits/1": want, "kafka/own/0": hour} {
-			if got := p.b.Streams().Lookup(stream).Keep.MsMax; got != want {
-				t.Errorf("log.retention.hours=%s: %s is kept for %d ms, want %d", hours, stream, got, want)
-			}
-		}
-	}
-	restart("8760", year)
-	restart("168", week)
+// defaultsFixture is node 1 of two. It has started with a retention of two hours and a minimum of one in-sync replica.
+// Node 2 and the topics have 100 hours and two replicas.
+type defaultsFixture struct {
+	t     *testing.T
+	node  *fronttest.Broker
+	front *Front
+	log   authtest.Log
+}
 
-	// After an upgrade or a restore, the node has no record.
-	deleted := make(chan error)
-	p.b.Cluster().Put([]core.Change{{Key: key, Expect: revision}}, func(_ core.Revision, err error) { go func() { deleted <- err }() })
-	if err := <-deleted; err != nil {
-		t.Fatal(err)
+func withDifferentDefaults(t *testing.T, body func(*defaultsFixture)) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &defaultsFixture{t: t, node: fronttest.New(fronttest.Nodes(2))}
+		defer f.node.Close()
+		nodes := f.node.Cluster().Nodes()
+		nodes[1].Addresses = map[string]string{NameTLS: ":9093"}
+		f.node.SetNodes(nodes)
+		f.restartOther(100, 2)
+		labels := reconcile.ModeOf(core.InSync(7, 2, core.FlushLazy)).Labels(nil)
+		f.create("inherits", nil, labels)
+		f.create("own", map[string]string{"retention.ms": "3600000"}, labels)
+		f.front = New(f.node, Config{Now: f.node.Now, Log: slog.New(&f.log), MinInSync: 1,
+			Topics: settings.TopicDefaults{"log.retention.hours": "2"}})
+		defer f.front.Close()
+		synctest.Wait()
+		body(f)
+	})
+}
+
+func (f *defaultsFixture) put(changes ...core.Change) {
+	f.node.Cluster().Put(changes, func(_ core.Revision, err error) {
+		if err != nil {
+			f.t.Error(err)
+		}
+	})
+	synctest.Wait()
+}
+
+func (f *defaultsFixture) create(name string, written map[string]string, labels []byte) {
+	f.put(core.Change{Key: topicKey(name), Value: encodeTopic([16]byte{name[0]}, 1, written)},
+		core.Change{Define: &core.Definition{Name: streamName(name, 0), Policy: core.InSync(2, 2, core.FlushLazy),
+			Keep: core.Keep{MsMax: 100 * time.Hour.Milliseconds()}, Labels: labels}})
+}
+
+func (f *defaultsFixture) restartOther(hours int64, minInSync int) {
+	f.put(core.Change{Key: startedKey(2),
+		Value: fmt.Appendf(nil, `{"log.retention.ms":"%d","min.insync.replicas":"%d"}`, hours*time.Hour.Milliseconds(), minInSync)})
+}
+
+func (f *defaultsFixture) expect(topic string, hours int64, minInSync int) {
+	f.t.Helper()
+	s := f.node.Streams().Lookup(streamName(topic, 0))
+	if got := s.Keep.MsMax / time.Hour.Milliseconds(); got != hours || s.Policy.MinInSync != minInSync {
+		f.t.Errorf("%s has %d hours and a minimum of %d, want %d and %d", topic, got, s.Policy.MinInSync, hours, minInSync)
 	}
-	restart("2", week)
+}
+
+func TestShorterDefaultAppliesOnlyOnceAllNodesHaveIt(t *testing.T) {
+	withDifferentDefaults(t, func(f *defaultsFixture) {
+		f.expect("inherits", 100, 2)
+		f.expect("own", 1, 2)
+		if logged := fmt.Sprint(f.log.Messages()); !strings.Contains(logged, "nodes have different topic defaults") {
+			t.Errorf("the log has only %q", logged)
+		}
+		f.restartOther(200, 2)
+		f.expect("inherits", 200, 2)
+		f.restartOther(50, 1)
+		f.expect("inherits", 200, 1)
+		f.restartOther(2, 1)
+		f.expect("inherits", 2, 1)
+	})
+}
+
+func TestUnrelatedChangeDoesNotApplyOneNodesShorterDefault(t *testing.T) {
+	withDifferentDefaults(t, func(f *defaultsFixture) {
+		changes := authtest.Must(f.front.planTopicAlteration(&alteration{name: "inherits",
+			edit: func(map[string]string) (map[string]string, error) {
+				return map[string]string{"segment.ms": "60000"}, nil
+			}}, nil))
+		if keep := changes[1].Alter.Keep; keep.MsMax != 100*time.Hour.Milliseconds() || keep.SegmentMs != 60000 {
+			t.Errorf("the partition gets %+v", keep)
+		}
+	})
+}
+
+func TestDefaultsOfARemovedNodeNoLongerCount(t *testing.T) {
+	withDifferentDefaults(t, func(f *defaultsFixture) {
+		f.node.SetNodes(f.node.Cluster().Nodes()[:1])
+		time.Sleep(time.Duration(conflictRecheck))
+		synctest.Wait()
+		f.expect("inherits", 2, 1)
+	})
+}
+
+func TestRestoreAndUpgradeDoNotShortenRetention(t *testing.T) {
+	withDifferentDefaults(t, func(f *defaultsFixture) {
+		f.restartOther(2, 1)
+		f.create("restored", nil, reconcile.Restored(nil))
+		f.create("upgraded", nil, nil)
+		f.create("concurrent", nil, reconcile.ModeOf(core.InSync(7, 2, core.FlushLazy)).Labels(nil))
+		f.expect("restored", 100, 2)
+		f.expect("upgraded", 100, 2)
+		f.expect("concurrent", 2, 1)
+	})
 }

@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/reconcile"
 	"trine/internal/front/socket"
 	"trine/internal/service/auth"
 
@@ -125,6 +126,11 @@ type Front struct {
 
 	sessions  sessions
 	returning socket.Returning // clients that got no answer to Metadata: see awaitLeaders
+
+	// Only the event loop uses these.
+	reconciler       *reconcile.Reconciler
+	conflict         *defaultsConflict // nil while all nodes have the same topic defaults
+	recheckScheduled bool
 }
 
 // New makes the front end over a node, and begins to watch what it needs.
@@ -136,7 +142,7 @@ func New(c front.Broker, cfg Config) *Front {
 	f.cfg.setDefaults()
 	f.log = f.cfg.Log.With("front", Name)
 	f.apis = newAPIs()
-	f.topics = newTopics(f)
+	f.topics, f.reconciler = newTopics(f), f.newReconciler()
 	f.brokers = settings.NewBrokerStore(f.self(), f.started(), f.log)
 	f.groups, f.stores, f.shares = newGroups(f), newStores(f), newShares(f)
 	f.transactions = newTransactions(f)
@@ -149,11 +155,12 @@ func New(c front.Broker, cfg Config) *Front {
 	if len(cfg.Rates) > 0 { // the watch reports nothing until an admin client sets something
 		f.brokersTold(nil)
 	}
-	c.Cluster().Watch(settings.BrokerPrefix, f.brokersTold)
-	c.Cluster().Watch(topicPrefix, f.topics.documents)
+	c.Cluster().Watch(settings.BrokerPrefix, f.brokerSettingsChanged)
+	c.Cluster().Watch(startedPrefix, func([]core.Document) { f.compareDefaults() })
+	c.Cluster().Watch(topicPrefix, f.topicsChanged)
 	// The watch for streams starts the transaction coordinators, which must already know the shared topics.
 	sharing.Follow(c, interop.Name, f.log, f.topics.shared)
-	c.Streams().Watch(streamPrefix, f.topics.stream)
+	c.Streams().Watch(streamPrefix, f.streamChanged)
 	c.OnAsk(streamPrefix+sharesTopic+"/", f.answerStore)
 	// This must follow the watches for topics. Until then, a transaction marker would be answered with "unknown topic",
 	// and its coordinator would complete the transaction without that partition.
@@ -163,7 +170,7 @@ func New(c front.Broker, cfg Config) *Front {
 	c.Cluster().Watch(settings.GroupPrefix, func(ds []core.Document) { f.complain(f.groupBook.Take(ds)) })
 	f.transactions.Watch()
 	f.scheduleRetention()
-	f.applyStartedDefaults()
+	f.recordStartedDefaults()
 	return f
 }
 

@@ -37,7 +37,7 @@ func (f *Front) renewOffsetsTopic() {
 	s, err := f.brokers.Now().Topic(ownSettings)
 	core.Assert(err == nil, "invalid settings for internal topic: %v", err)
 	cs := append([]core.Change{{Key: topicKey(t.name), Value: encodeTopic(t.id, len(t.parts), ownSettings),
-		Expect: t.revision}}, t.conform(&s)...)
+		Expect: t.revision}}, t.conform(&s, f.findConflict(f.brokers.Now()))...)
 	f.core.Cluster().Put(cs, func(_ core.Revision, err error) {
 		if err != nil { // it works as it is
 			f.log.Warn("failed to update settings of internal topic", "topic", offsetsTopic, "err", err)

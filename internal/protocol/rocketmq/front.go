@@ -10,6 +10,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/reconcile"
 	"trine/internal/protocol/rocketmq/acl"
 	"trine/internal/protocol/rocketmq/admin"
 	"trine/internal/service/auth"
@@ -92,6 +93,8 @@ type Front struct {
 	undecodable sync.Map // from undecodableLocks to the core.Stamp at which they were first seen
 
 	answerPending atomic.Bool // see pull.answerLater
+
+	reconciler *reconcile.Reconciler // only the event loop uses it
 }
 
 // New makes the front end of the node that c is. The node must be a member of a
@@ -132,12 +135,12 @@ func New(c front.Core, o Options) *Front {
 	f.pops = pop.New(c, f.view, popHost{f}, pop.Options{Bytes: o.PullBytes, Log: o.Log})
 	f.admin = admin.New(c, f.view, f.groups, f.figures, adminHost{popHost{f}}, admin.Options{Cluster: o.Cluster,
 		NoAuto: o.NoAuto, Disk: o.Disk, Unflushed: o.Unflushed})
+	f.reconciler = f.newReconciler()
 	f.watch()
 	f.lite = lite.New(c, lite.Options{View: f.view, Groups: f.groups, Host: popHost{f}, Orphaned: f.orphaned,
 		Bytes: o.PullBytes, IndexBytes: o.LiteBytes, Log: o.Log})
 	f.after(0, f.startSettings)
 	f.restoreWritePermission(nil)
-	f.after(retainEvery, f.retain)
 	f.after(repairIdle, f.repairZones)
 	return f
 }
@@ -171,6 +174,7 @@ func (f *Front) watch() {
 
 func (f *Front) streamChanged(s *core.Stream, gone bool) {
 	f.view.StreamChanged(s, gone)
+	f.reconciler.StreamChanged(s, gone)
 	if s.Name == offsetsName {
 		f.offsets.streamChanged(s, gone)
 	}
@@ -185,6 +189,7 @@ func (f *Front) streamChanged(s *core.Stream, gone bool) {
 
 func (f *Front) documentsChanged(ds []core.Document) {
 	f.view.DocumentsChanged(ds)
+	f.view.Review(f.reconciler, ds)
 	f.names.DocumentsChanged(ds)
 	var changed []string // consumer groups whose members changed
 	f.mu.Lock()

@@ -4,13 +4,11 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/front/reconcile"
 	"trine/internal/protocol/rocketmq/topology"
 )
 
-const (
-	settingsRetry = core.Second
-	retainEvery   = 60 * core.Second
-)
+const settingsRetry = core.Second
 
 // startSettings tells the cluster with which settings this node's broker was started, until it knows. Topics
 // that other protocols share have what a node was started with last.
@@ -69,13 +67,16 @@ func (f *Front) restoreWritePermission(names []string) {
 	})
 }
 
-// retain has the queues kept as long as settings say, of each group for which this node speaks: one that was
-// made at the same moment as a change, or by a node of an earlier release, is kept by other rules.
-func (f *Front) retain(core.Now) {
-	for _, g := range f.view.Groups() {
-		if f.own.Speaks(g) {
-			f.view.Retain(g.Name, func(error) {}) // next time
-		}
-	}
-	f.after(retainEvery, f.retain)
+// newReconciler returns the reconciler that applies modes, settings and topic attributes to existing queues.
+func (f *Front) newReconciler() *reconcile.Reconciler {
+	return reconcile.New(f.core, reconcile.Options{
+		Target:  f.view.Target,
+		Sources: f.view.Sources,
+		Serves: func(n *core.NodeInfo) bool {
+			_, listens := n.Addresses[topology.AddressName]
+			return listens
+		},
+		After: func(delay core.Time, do func()) { f.after(delay, func(core.Now) { do() }) },
+		Log:   f.o.Log.With("front", "rocket"),
+	})
 }

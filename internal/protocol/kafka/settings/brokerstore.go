@@ -22,6 +22,9 @@ const (
 	all          = "all"
 )
 
+// ClusterDefaultsKey is the key of the document with the cluster-wide defaults.
+const ClusterDefaultsKey = BrokerPrefix + all
+
 // brokerDocument is the stored form of dynamic broker settings.
 type brokerDocument struct {
 	Version  int               `json:"version"`

@@ -13,6 +13,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/front/reconcile"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/interop"
@@ -57,14 +58,15 @@ type Broker struct {
 	decodeSlots     chan struct{} // limits concurrent decompression, which can need much memory
 	decodePending   atomic.Bool   // see Client.decodeLater
 
-	deferredPolicies map[string]bool // streams whose policy must wait for a leader; only the event loop uses it
+	reconciler *reconcile.Reconciler
 }
 
 // NewBroker returns a Broker that follows the cluster metadata. The node must be a member of its cluster.
 func NewBroker(c front.Core, o Options) *Broker {
 	o.setDefaults()
 	b := &Broker{core: c, opts: o, view: topology.NewView(), log: o.Log, decodeSlots: make(chan struct{}, 4),
-		usage: newUsageTracker(topology.CountKey(c.Self().Node)), deferredPolicies: map[string]bool{}}
+		usage: newUsageTracker(topology.CountKey(c.Self().Node))}
+	b.reconciler = b.newReconciler()
 	b.SetLimits(o)
 	b.view.Here, b.view.Locator, b.view.Log = c.Self().Node, o.Locator, o.Log
 	b.forwarder = forwarder{core: c, view: b.view, clock: o.Clock, log: o.Log, traffic: o.Traffic}

@@ -2,52 +2,40 @@ package model
 
 import (
 	"trine/internal/core"
-	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/front/reconcile"
 )
 
-// applyPolicies changes every queue according to the current policies, if this node is the caretaker.
-func (b *Broker) applyPolicies() {
-	if !b.isCaretaker() {
-		return
-	}
-	for _, a := range b.view.Alterations() {
-		if a.Queue != nil || a.Policy != nil || a.Keep != nil || a.At != nil {
-			b.alter(a)
-		}
-		if a.Dating != nil {
-			b.applyTTLIfEmpty(a.Dating)
-		}
-	}
+// newReconciler returns the reconciler that applies the policies to existing queues.
+func (b *Broker) newReconciler() *reconcile.Reconciler {
+	return reconcile.New(b.core, reconcile.Options{
+		Target:  b.view.Target,
+		Sources: b.view.PolicyKeys,
+		Serves:  func(*core.NodeInfo) bool { return true }, // the model also runs without a listener
+		Visit: func(s *core.Stream) {
+			if q := b.view.Governed(s); q != nil && q.Dates() {
+				b.applyTTLIfEmpty(q)
+			}
+		},
+		Log: b.log.With("front", "amqp"),
+	})
+}
+
+// versionChanged is called by the event loop with the initial cluster version, and after it was raised. Quorum queues
+// get more options with a later version.
+func (b *Broker) versionChanged(version int) {
+	b.view.SetClusterVersion(version)
+	b.reconciler.ReviewAll()
 }
 
 // applyTTLIfEmpty makes a policy's message TTL a setting of the queue, which is possible only while it is empty.
+// A failure is harmless, because publishers set the expiration of each message until it succeeds.
 func (b *Broker) applyTTLIfEmpty(q *Queue) {
 	b.core.Queue().Inspect(q.Stream.ID, func(info core.QueueInfo, err error) {
 		if err != nil || info.Messages() > 0 {
 			return
 		}
-		if a, changed := b.view.Emptied(q); changed {
-			b.alter(a)
-		}
-	})
-}
-
-// recheckPolicy applies a policy that was set concurrently with the declaration of a queue.
-func (b *Broker) recheckPolicy(vhost, name string) {
-	b.core.Cluster().Sync(func(err error) {
-		if a, changed := b.view.Alteration(vhost, name); err == nil && changed {
-			b.alter(a)
-		}
-	})
-}
-
-func (b *Broker) alter(a topology.Alteration) {
-	b.core.Streams().Alter(a.Stream, a.Alteration, func(_ *core.Stream, err error) {
-		if core.KindOf(err) == core.Refused { // it would remove the last live replica
-			b.deferredPolicies[a.Stream] = true
-		}
-		if k := core.KindOf(err); err != nil && k != core.NotExist && k != core.NotWritable {
-			b.log.Warn("failed to apply policy", "front", "amqp", "stream", a.Stream, "err", err)
+		if settings := b.view.SettingsIfEmpty(q.Stream); settings != nil {
+			b.core.Streams().Alter(q.Stream.Name, core.Alteration{Queue: settings}, func(*core.Stream, error) {})
 		}
 	})
 }

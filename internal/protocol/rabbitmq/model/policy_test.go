@@ -33,27 +33,52 @@ func TestPoliciesChangeExistingQueues(t *testing.T) {
 		f.put(policyChange(`"max-length":5,"max-age":"1s"`))
 		f.equal("limits", []int64{f.queue("q").Stream.Queue.LengthMax, f.queue("s").Stream.Keep.MsMax}, "[5 1000]")
 		c.must("delete s")
-		f.failNext("alter", failure(core.NotExist), failure(core.NotWritable), failure(core.Refused))
-		for _, logged := range []string{"", "", "failed to apply policy"} {
-			f.setLeader("q", 1)
-			f.put(policyChange(`"max-length":5,"ha-mode":"exactly","ha-params":2`))
-			f.equal("log", f.log.Messages(), logged)
-		}
+		f.failNext("put", failure(core.Refused))
+		f.put(policyChange(`"max-length":5,"ha-mode":"exactly","ha-params":2`))
+		f.equal("log", f.log.Messages(), "failed to apply configured settings*")
 		f.setLeader("q", 0)
 		f.equal("replicas without a leader", f.queue("q").Stream.Policy.Copies, 1)
 		f.setLeader("q", 1)
-		f.equal("replicas and deferred queues", []int{f.queue("q").Stream.Policy.Copies, len(f.b.deferredPolicies)}, "[2 0]")
+		f.equal("replicas", f.queue("q").Stream.Policy.Copies, 2)
+		f.put(policyChange(`"ha-mode":"nodes","ha-params":["trine@node1","trine@node3"]`))
+		f.equal("nodes", f.queue("q").Stream.At, []core.NodeID{1, 3})
 
-		f.resign()
 		release := f.delayNext("define")
 		c.do("queue new")
 		f.put(policyChange(`"max-length":7`))
 		release(nil)
-		f.equal("limits", []int64{f.queue("q").Stream.Queue.LengthMax, f.queue("new").Stream.Queue.LengthMax}, "[5 7]")
+		f.equal("limit of a queue that was declared meanwhile", f.queue("new").Stream.Queue.LengthMax, 7)
 		f.calls("")
 		c.must("queue unchanged")
-		f.called("alter")
+		f.called("put")
 	})
+}
+
+func TestRecreatedPolicyOutlastsTheEffectOfItsDeletion(t *testing.T) {
+	run(t, func(f *fixture, c *conn) {
+		policy := policyChange(`"max-length":5`)
+		f.put(policy)
+		c.must("queue q")
+		release := f.delayNext("put")
+		f.put(core.Change{Key: policy.Key})
+		f.put(policy)
+		release(nil)
+		f.equal("limit", f.queue("q").Stream.Queue.LengthMax, 5)
+	})
+}
+
+func TestDeletedPolicyIsNotAppliedLate(t *testing.T) {
+	for _, key := range []string{topology.PolicyKey("/", "p"), topology.OperatorKey("/", "p")} {
+		run(t, func(f *fixture, c *conn) {
+			c.must("queue q")
+			before := f.queue("q").Stream.Revision
+			release := f.delayNext("put")
+			f.put(core.Change{Key: key, Value: policyChange(`"max-length":1`).Value})
+			f.put(core.Change{Key: key})
+			release(nil)
+			f.equal("revision of the queue", f.queue("q").Stream.Revision, before)
+		})
+	}
 }
 
 func TestShorterTTLAppliesOnlyToLaterMessages(t *testing.T) {
@@ -77,23 +102,16 @@ func TestShorterTTLAppliesOnlyToLaterMessages(t *testing.T) {
 	})
 }
 
-func TestLeaderUpgradesOlderQuorumQueues(t *testing.T) {
+func TestRaisedVersionUpgradesOlderQuorumQueues(t *testing.T) {
 	run(t, func(f *fixture, c *conn) {
 		c.must("queue classic; queue stream x-queue-type=stream; queue q x-queue-type=quorum; queue moved x-queue-type=quorum")
 		f.define("remote", topology.Label{Node: 2, Kind: topology.Quorum}, core.Owner{})
 		f.put(core.Change{Stream: f.queue("moved").Stream.Name, Alter: &core.Alteration{Policy: new(core.Majority(5))}})
-		f.called("sync", "*", "*", "*", "*") // of the declarations
 		f.onLoop(func() { f.node.SetVersion(core.QueueTrackingVersion) })
-		f.equal("calls", f.api.calls, "[[sync all] [sync all] [alter */moved] [alter */q]]")
-		f.equal("upgraded, replicas", []any{f.queue("moved").Stream.Queue.TrackReturns, f.queue("moved").Stream.Policy.Copies}, "[true 5]")
-		f.calls("")
-		f.changeStream("remote", func(s *core.Stream) { s.Leader, s.Changing = 1, true })
-		f.changeStream("remote", func(s *core.Stream) { s.Changing, s.Role = false, core.RoleFollowing })
-		f.failNext("sync", failure(core.Unavailable))
-		f.changeStream("remote", func(s *core.Stream) { s.Role = core.RoleOwn })
-		f.called("alter")
-		f.setLeader("remote", 1)
-		f.called("alter", "*/remote")
+		for name, want := range map[string]bool{"classic": false, "q": true, "moved": true, "remote": true} {
+			f.equal(name+" tracks returns", f.queue(name).Stream.Queue.TrackReturns, want)
+		}
+		f.equal("overridden replicas", f.queue("moved").Stream.Policy.Copies, 5)
 	}, func(f *fixture, _ *Options) { f.node.SetVersion(core.QueueTrackingVersion - 1) })
 }
 

@@ -18,7 +18,7 @@ func TestMessagesAreRoutedByTheCurrentBindings(t *testing.T) {
 		c.must("queue a; queue b; queue h; exchange x direct; bind x a a; bind x b b; bind amq.headers h - color=red; bind amq.topic h a.*")
 		c.do("publish x a 1; publish x a 2; publish x b 3; publish x a 4; publish - a 5; publish amq.topic a.b 6",
 			"1 accepted", "2 accepted", "4 accepted", "5 accepted", "3 accepted", "6 accepted")
-		f.called("sync", "all", "all", "all") // of the declarations
+		f.called("sync")
 		c.script("publish x a 7 CC=b,", "7 accepted", "publish x a 8 BCC=b, only-key", "8 accepted",
 			"publish x a 9 CC=b, other-protocol", "9 accepted", "publish x a 0 CC=1", "PRECONDITION_FAILED - *",
 			"publish amq.headers - r color=red", "r accepted", "publish amq.headers - g color=green", "g unroutable",
@@ -219,7 +219,7 @@ func TestNodeWithoutMajorityVerifiesRoutesBeforeConfirming(t *testing.T) {
 	run(t, func(f *fixture, c *conn) {
 		f.define("remote", topology.Label{Node: 2}, core.Owner{})
 		c.must("queue local; queue q x-queue-type=quorum; exchange x direct; bind x q k; queue q x-queue-type=quorum; bind x q k")
-		f.called("sync", "all", "all")
+		f.called("sync")
 		f.node.SetCurrent(false)
 		f.changeNode(1, func(n *core.NodeInfo) { n.Silent = true })
 		c.must("publish - local a; publish - remote a; publish - q a unconfirmed; publish - q a synced; queue local; bind x local l")

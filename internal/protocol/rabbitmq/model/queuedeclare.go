@@ -142,7 +142,6 @@ func (d *queueDeclaration) create() error {
 		}
 		b.churn.QueuesDeclared.Add(1)
 		b.churn.QueuesCreated.Add(1)
-		b.recheckPolicy(c.vhost, d.name)
 		return d.ok(QueueStatus{Name: d.name, Queue: q, Created: true})
 	})
 }
@@ -154,7 +153,7 @@ func (b *Broker) streamDefinition(vhost, name string, label topology.Label) (cor
 		return core.Definition{}, err
 	}
 	effective := b.view.Effective(vhost, name, label)
-	d := core.Definition{Name: topology.StreamName(vhost, name), Labels: labels}
+	d := core.Definition{Name: topology.StreamName(vhost, name), Labels: effective.Mode(label).Labels(labels)}
 	if d.Policy, d.At = effective.Copies(label); label.Kind == topology.Stream {
 		d.Keep = effective.Keep(label)
 		return d, nil

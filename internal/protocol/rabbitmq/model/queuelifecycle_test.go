@@ -70,7 +70,7 @@ func TestDeleteIfEmptyKeepsAnyMixOfReadyAndDelayedMessages(t *testing.T) {
 func TestQueueHasItsSettingsWithoutALaterAlteration(t *testing.T) {
 	run(t, func(f *fixture, c *conn) {
 		c.must("queue s x-queue-type=stream x-max-age=2s x-max-length-bytes=5000; queue q x-queue-type=quorum")
-		f.called("alter")
+		f.called("put")
 		keep := f.queue("s").Stream.Keep
 		f.equal("retention", []int64{keep.MsMax, keep.BytesMax}, "[2000 5000]")
 		f.equal("tracks returns", f.queue("q").Stream.Queue.TrackReturns, true)
@@ -80,14 +80,13 @@ func TestQueueHasItsSettingsWithoutALaterAlteration(t *testing.T) {
 func TestNewQueueIsNotAlteredByMetadataThatMayBeOutdated(t *testing.T) {
 	for syncError, want := range map[error]int{nil: 1, failure(core.Unavailable): 0} {
 		run(t, func(f *fixture, c *conn) {
-			f.resign()
 			release := f.delayNext("define")
 			c.do("queue q")
 			f.put(policyChange(`"max-length":7`))
 			f.failNext("sync", syncError)
 			release(nil)
 			c.expect("created q")
-			f.equal(fmt.Sprint("alterations after ", syncError), len(f.calls("alter")), want)
+			f.equal(fmt.Sprint("alterations after ", syncError), len(f.calls("put")), want)
 		})
 	}
 }

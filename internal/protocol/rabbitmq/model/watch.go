@@ -19,7 +19,7 @@ func (b *Broker) documentsChanged(docs []core.Document) {
 		if b.view.ApplyRules() {
 			b.updateConsumerTimeouts()
 		}
-		b.applyPolicies()
+		b.reconciler.ReviewAll()
 	}
 	for _, name := range deletedVHosts {
 		b.vhostDeleted(name)
@@ -96,9 +96,7 @@ func (b *Broker) rightsChanged() {
 func (b *Broker) streamChanged(s *core.Stream, deleted bool) {
 	known := b.view.StreamChanged(s, deleted)
 	vhost, name, _ := topology.CutName(s.Name, topology.StreamPrefix)
-	if !deleted {
-		b.upgradeQueue(s)
-	}
+	b.reconciler.StreamChanged(s, deleted)
 	switch {
 	case deleted:
 		b.queueDeleted(s.ID)
@@ -108,10 +106,6 @@ func (b *Broker) streamChanged(s *core.Stream, deleted bool) {
 		}
 	case known:
 		b.cancelAfterFailure(b.view.Queue(vhost, name), s)
-		if s.Leader != 0 && b.deferredPolicies[s.Name] {
-			delete(b.deferredPolicies, s.Name)
-			b.recheckPolicy(vhost, name)
-		}
 	case b.departed(s.Owner):
 		b.deleteAbandoned(s)
 	}

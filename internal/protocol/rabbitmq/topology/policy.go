@@ -3,9 +3,10 @@ package topology
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 	"math"
 	"regexp"
+	"strconv"
+	"strings"
 
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/wire"
@@ -31,8 +32,10 @@ const (
 	Stream  = "stream"
 )
 
+const nodeNamePrefix = "trine@node"
+
 // NodeName is a node's name as clients see it.
-func NodeName(n core.NodeID) string { return fmt.Sprintf("trine@node%d", n) }
+func NodeName(n core.NodeID) string { return nodeNamePrefix + strconv.Itoa(int(n)) }
 
 func textOf(args wire.Table, name string) (string, bool) {
 	v, ok := args.Get(name)
@@ -129,10 +132,9 @@ func (e *Effective) haNames() (names []string) {
 func (e *Effective) haNodes() []core.NodeID {
 	var at []core.NodeID
 	for _, n := range e.haNames() {
-		for id := core.NodeID(1); id <= 999; id++ {
-			if n == NodeName(id) {
-				at = append(at, id)
-			}
+		id, _ := strconv.Atoi(strings.TrimPrefix(n, nodeNamePrefix))
+		if id >= 1 && id <= 999 && n == NodeName(core.NodeID(id)) {
+			at = append(at, core.NodeID(id))
 		}
 	}
 	return at
@@ -254,92 +256,6 @@ func (v *View) Effective(vhost, queue string, l Label) *Effective {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
 	return v.policies.effective(vhost, queue, l)
-}
-
-// Alteration is what has to change for a stream to be what is in force.
-type Alteration struct {
-	Stream string
-	core.Alteration
-	Dating *Queue // not nil: Emptied has more to change for it
-}
-
-// Alterations gives what has to change for all queues to be what is in force.
-func (v *View) Alterations() []Alteration {
-	v.mu.RLock()
-	defer v.mu.RUnlock()
-	var all []Alteration
-	for _, host := range sortedKeys(v.vhosts) {
-		h := v.vhosts[host]
-		for _, name := range sortedKeys(h.queues) {
-			q := h.queues[name]
-			if q.Reply || q.Stream.Role != core.RoleOwn { // a link keeps the settings of its copies
-				continue
-			}
-			a, changed := v.policies.effective(host, name, q.Label).alter(q, false)
-			one := Alteration{Stream: q.Stream.Name, Alteration: a}
-			if q.Dates() {
-				one.Dating = q
-			}
-			if changed || one.Dating != nil {
-				all = append(all, one)
-			}
-		}
-	}
-	return all
-}
-
-// Alteration gives what has to change for one queue to be what is in force.
-func (v *View) Alteration(vhost, name string) (Alteration, bool) {
-	v.mu.RLock()
-	defer v.mu.RUnlock()
-	h := v.vhosts[vhost]
-	if h == nil || h.queues[name] == nil {
-		return Alteration{}, false
-	}
-	q := h.queues[name]
-	a, changed := v.policies.effective(vhost, name, q.Label).alter(q, false)
-	return Alteration{Stream: q.Stream.Name, Alteration: a}, changed
-}
-
-// Emptied gives what has to change for a queue in which no message was when the policies were
-// known: a shorter time to live may be its own, and its messages needn't be dated.
-func (v *View) Emptied(q *Queue) (Alteration, bool) {
-	v.mu.RLock()
-	defer v.mu.RUnlock()
-	h := v.vhosts[q.VHost]
-	if h == nil || h.queues[q.Name] == nil || h.queues[q.Name].Stream.ID != q.Stream.ID {
-		return Alteration{}, false
-	}
-	q = h.queues[q.Name]
-	a, changed := v.policies.effective(q.VHost, q.Name, q.Label).alter(q, true)
-	return Alteration{Stream: q.Stream.Name, Alteration: a}, changed
-}
-
-// alter gives what has to change for a queue to be what is in force. A shorter time to live may
-// not hold for messages that are there: unless it is empty, a queue keeps the one that it has.
-func (e *Effective) alter(q *Queue, empty bool) (a core.Alteration, changed bool) {
-	switch {
-	case q.Shared != nil:
-		return a, false
-	case q.Kind == Stream:
-		return e.alterStream(q)
-	}
-	settings := e.Settings(q.Label)
-	old := q.Stream.Queue
-	if old != nil && !empty && shorter(settings.TTLMs, old.TTLMs) {
-		settings.TTLMs = old.TTLMs
-	}
-	if old == nil || !sameSettings(*old, settings) {
-		a.Queue, changed = &settings, true
-	}
-	policy, at := e.Copies(q.Label)
-	if policy != q.Stream.Policy {
-		a.Policy, changed = &policy, true
-		if e.HaMode == "nodes" {
-			a.At = at
-		}
-	}
-	return a, changed
 }
 
 func sameSettings(a, b core.QueueSettings) bool {

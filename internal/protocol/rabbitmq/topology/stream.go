@@ -76,14 +76,3 @@ func (e *Effective) streamPolicy(l Label) core.Policy {
 	}
 	return e.majority(int(min(n, copiesMax)))
 }
-
-// alterStream gives what has to change for a stream to be what is in force.
-func (e *Effective) alterStream(q *Queue) (a core.Alteration, changed bool) {
-	if keep := e.Keep(q.Label); keep != q.Stream.Keep {
-		a.Keep, changed = &keep, true
-	}
-	if policy := e.streamPolicy(q.Label); policy != q.Stream.Policy {
-		a.Policy, changed = &policy, true
-	}
-	return a, changed
-}

@@ -300,14 +300,13 @@ func (v *View) alterSettings(group string, now core.Stamp, alter func(d *setting
 		case err != nil:
 			done(err)
 		default:
-			v.Retain(group, done)
+			v.retain(group, done)
 		}
 	})
 }
 
-// Retain has a group's messages kept as long as its settings say, where that is not so yet: nodes of an
-// earlier release make queues by the default.
-func (v *View) Retain(group string, done func(error)) {
+// retain applies a group's settings to its existing queues.
+func (v *View) retain(group string, done func(error)) {
 	var puts []core.Change
 	for _, name := range v.Topics() {
 		if t := v.Topic([]byte(name)); t != nil && t.Part(group) != nil {

@@ -265,12 +265,12 @@ func (v *View) apply(d *TopicDoc, c *Change, w Wish, next *uint32) ([]core.Chang
 func (v *View) queueDefinition(topic string, d *TopicDoc, groupName string, id int) core.Definition {
 	g := v.Group(groupName)
 	if topic == TimerTopic { // a queue in which messages expire
-		return core.Definition{Name: streamName(topic, groupName, id), Policy: g.timerPolicy(),
+		return core.Definition{Name: streamName(topic, groupName, id), Policy: g.timerPolicy(), Labels: g.mode(topic).Labels(nil),
 			Queue: &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1, ForwardTo: []byte("{}"),
 				ForwardRetry: true}}
 	}
 	return core.Definition{Name: streamName(topic, groupName, id), Policy: g.Policy(), Keep: g.Settings.keep(topic, d),
-		At: g.Places(v.core.Cluster().Nodes())}
+		At: g.Places(v.core.Cluster().Nodes()), Labels: g.mode(topic).Labels(nil)}
 }
 
 // Everywhere wishes the same of every group that takes writes at present: one whose
@@ -314,19 +314,7 @@ func (v *View) SetGroup(name string, conf GroupConf, done func(error)) {
 		}
 	}
 	change, g := v.groupChange(name, func(d *GroupDoc) { d.GroupConf = conf })
-	alters, altered := v.queueAlters(g), map[core.StreamID]bool{}
-	for i := range alters {
-		altered[alters[i].IfID] = true
-	}
-	v.putAlters(append([]core.Change{change}, alters...), func(err error) {
-		if err != nil {
-			done(err)
-			return
-		}
-		v.putAlters(slices.DeleteFunc(v.queueAlters(v.Group(name)), func(c core.Change) bool {
-			return altered[c.IfID] // others were made meanwhile
-		}), done)
-	})
+	v.putAlters(append([]core.Change{change}, v.queueAlters(g)...), done)
 }
 
 // AlterGroup changes a group's document, which may not be there yet.
@@ -380,9 +368,10 @@ func (v *View) queueAlters(g *Group) (puts []core.Change) {
 			if s == nil || s.Role != core.RoleOwn {
 				continue
 			}
+			labels := g.mode(topicName).Applied(s)
 			if topicName == TimerTopic {
 				if timer := g.timerPolicy(); timer.MinZones != s.Policy.MinZones {
-					led = append(led, core.Change{Stream: q.Name, IfID: s.ID, Alter: &core.Alteration{Policy: &timer}})
+					led = append(led, core.Change{Stream: q.Name, IfID: s.ID, Alter: &core.Alteration{Policy: &timer, Labels: labels}})
 				}
 				continue
 			}
@@ -390,7 +379,7 @@ func (v *View) queueAlters(g *Group) (puts []core.Change) {
 			if s.Policy == policy && slices.Equal(s.At, at) {
 				continue
 			}
-			put := core.Change{Stream: q.Name, IfID: s.ID, Alter: &core.Alteration{Policy: &policy, At: at}}
+			put := core.Change{Stream: q.Name, IfID: s.ID, Alter: &core.Alteration{Policy: &policy, At: at, Labels: labels}}
 			if s.Leader == 0 {
 				puts = append(puts, put)
 			} else {

@@ -11,6 +11,7 @@ import (
 
 	"trine/internal/backup/archive"
 	"trine/internal/core/wire"
+	"trine/internal/front/interop"
 	"trine/internal/standby/driver/rules"
 	"trine/tests/migration/standby/site"
 	"trine/tests/support/nodes"
@@ -31,6 +32,10 @@ func metadata(t *testing.T, s *site.Site) map[string]string {
 			var s archive.Stream
 			err = wire.Decode(data, s.Fields)
 			d := s.Definition
+			d.Labels = interop.Edit(d.Labels, func(f interop.Fields) {
+				mode, _, _ := strings.Cut(f.Text("configured"), "@") // the rest identifies the last takeover
+				f.Set("configured", mode)
+			})
 			all["stream "+d.Name] = fmt.Sprintf("id %d on %v: %+v %+v %+v %s", s.ID, d.At, d.Policy, d.Keep, d.Queue, d.Labels)
 			if listed, _ := rules.Listed(d.Name); !listed {
 				t.Errorf("no rule lists the stream %s", d.Name)

@@ -1,0 +1,105 @@
+package reconcile
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"trine/internal/core"
+)
+
+// Target is what the configuration specifies for one stream. It must depend only on the cluster metadata.
+type Target struct {
+	Mode   Mode // empty: the replication stays as it is
+	Policy core.Policy
+	Nodes  func() []core.NodeID // returns the placement for a change of Mode; may be nil
+
+	Queue *core.QueueSettings // nil if the stream already has the right ones
+	Keep  *core.Keep          // nil: the retention stays as it is
+
+	// Inherited is set if Keep can come from the defaults of the nodes, which backups and links do not copy. A stream from
+	// another cluster or an earlier release then keeps a longer retention until Keep changes.
+	Inherited bool
+	// Disputed is set while the nodes disagree about Keep. The retention is not shortened then.
+	Disputed bool
+}
+
+// alteration returns what has to change for s to match the target, or nil.
+func (t *Target) alteration(s *core.Stream) *core.Alteration {
+	applied, origin := recordOf(s)
+	a, labels := core.Alteration{Queue: t.Queue}, s.Labels
+	if t.Mode != "" && t.Mode != applied && !s.Changing {
+		labels = withField(labels, configuredField, string(t.Mode)+roleSuffix(s))
+		if origin == configuredHere || origin == earlierRelease && safer(t.Policy, s) {
+			a.Policy, a.At = t.replication(s)
+		}
+	}
+	if t.Keep != nil {
+		keep, kept := t.retention(s, origin)
+		labels = withField(labels, keptField, kept)
+		if keep != s.Keep {
+			a.Keep = new(keep)
+		}
+	}
+	if !bytes.Equal(labels, s.Labels) {
+		a.Labels = labels
+	}
+	if a.Policy == nil && a.Keep == nil && a.Queue == nil && a.Labels == nil {
+		return nil
+	}
+	return new(a)
+}
+
+// replication returns the policy and the placement for s, or nil if it has them.
+func (t *Target) replication(s *core.Stream) (*core.Policy, []core.NodeID) {
+	var at []core.NodeID
+	if t.Nodes != nil {
+		at = t.Nodes()
+	}
+	if t.Policy == s.Policy && (at == nil || slices.Equal(at, s.At)) {
+		return nil, nil
+	}
+	return new(t.Policy), at
+}
+
+// retention returns the retention for s, and the value of keptField.
+func (t *Target) retention(s *core.Stream, origin origin) (keep core.Keep, kept string) {
+	longer := Lengthen(*t.Keep, s.Keep)
+	if !t.Inherited || longer == *t.Keep && !t.Disputed {
+		return *t.Keep, ""
+	}
+	kept = string(field(s.Labels, keptField))
+	configured := fmt.Sprint(t.Keep.MsMax, t.Keep.BytesMax, t.Keep.Compact)
+	switch {
+	case origin != configuredHere:
+		return longer, configured
+	case t.Disputed || kept == configured:
+		return longer, kept
+	}
+	return *t.Keep, ""
+}
+
+// Lengthen returns k, changed so that it deletes no record that other keeps.
+func Lengthen(k, other core.Keep) core.Keep {
+	longer := func(a, b int64) int64 {
+		if a == 0 || b == 0 {
+			return 0
+		}
+		return max(a, b)
+	}
+	k.MsMax, k.BytesMax = longer(k.MsMax, other.MsMax), longer(k.BytesMax, other.BytesMax)
+	k.Compact = k.Compact && other.Compact
+	if k.Compact {
+		k.TombstoneMs, k.CompactLagMs = max(k.TombstoneMs, other.TombstoneMs), max(k.CompactLagMs, other.CompactLagMs)
+	}
+	return k
+}
+
+// safer reports whether p protects messages better than the policy of s, and is weaker in no respect. It is false
+// if the replicas of s might not satisfy p's minimums, because the stream would then reject writes.
+func safer(p core.Policy, s *core.Stream) bool {
+	now := s.Policy
+	return p != now && p.Copies >= now.Copies && p.Commit >= now.Commit && p.Flush >= now.Flush && p.MinZones == now.MinZones &&
+		(p.Raft() || p.MinInSync >= now.MinInSync) && p.MinInSync <= max(now.MinInSync, len(s.Members)) &&
+		(p.Election == now.Election || p.Election == core.ElectInSync || p.Raft())
+}

@@ -1,0 +1,40 @@
+package rocketmq
+
+import (
+	"log/slog"
+	"testing"
+	"testing/synctest"
+
+	"trine/internal/core"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/rocketmq/topology"
+)
+
+// Each step stores only a document, like a node that fails before it has changed the queues.
+func TestInterruptedChangeReachesExistingQueues(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const hour, name, parts = 3_600_000, "rocket/orders/broker-1/0", `"parts":[{"group":"broker-1","numbers":[1]}]`
+		node := fronttest.New(fronttest.Nodes(3))
+		defer node.Close()
+		f := New(node, Options{Log: slog.New(slog.DiscardHandler)})
+		defer f.Close()
+		node.Streams().Define(core.Definition{Name: name, Policy: core.Single(core.FlushLazy)}, func(*core.Stream, error) {})
+		for _, step := range []struct {
+			key, value string
+			flush      core.Flush
+			hours      int64
+		}{
+			{"topic/orders", `{` + parts + `}`, core.FlushLazy, 72},
+			{"group/broker-1", `{"mode":"single","flush":true}`, core.FlushEach, 72},
+			{"group/broker-1", `{"mode":"single"}`, core.FlushLazy, 72},
+			{"settings/broker-1", `{"set":{"fileReservedTime":"5"}}`, core.FlushLazy, 5},
+			{"topic/orders", `{` + parts + `,"attributes":{"` + topology.AttributeReserve + `":"9"}}`, core.FlushLazy, 9},
+		} {
+			node.Cluster().Put([]core.Change{{Key: topology.Prefix + step.key, Value: []byte(step.value)}}, func(core.Revision, error) {})
+			synctest.Wait()
+			if s := node.Streams().Lookup(name); s.Policy.Flush != step.flush || s.Keep.MsMax != step.hours*hour {
+				t.Errorf("after %+v: flush policy %d, retention of %d hours", step, s.Policy.Flush, s.Keep.MsMax/hour)
+			}
+		}
+	})
+}
