@@ -131,17 +131,23 @@ func (c *Catalog) changeRole(s *core.Stream, r *core.RoleChange) {
 	if s.Role == r.Role {
 		return
 	}
-	if s.Role == core.RoleFollowing && r.Role == core.RoleOwn {
+	takeover := s.Role == core.RoleFollowing && r.Role == core.RoleOwn
+	if takeover {
 		s.Takeover = &core.Takeover{RoleChange: *r, Revision: c.revision()}
 		s.Epoch = max(s.Epoch, r.EpochMin)
-		if r.Redeliver {
-			c.noteLoss(c.streams[s.ID], 0, core.LossPromotion)
-		}
 	}
 	if r.Role == core.RoleFollowing { // from now on, positions come from the other cluster
 		s.Truncations = nil
 	}
 	s.Role, s.RoleRevision = r.Role, c.revision()
+	if takeover && r.Redeliver { // a promotion
+		st := c.streams[s.ID]
+		c.noteLoss(st, 0, core.LossPromotion)
+		if c.version >= core.LossesVersion && r.EpochMin > 0 {
+			// Copied positions can be beyond the end of the log, which may be unavailable until much later.
+			c.recordTruncation(st, r.EpochMin)
+		}
+	}
 }
 
 // streamRole is what a checkpoint has about a stream that a link has created or changed.

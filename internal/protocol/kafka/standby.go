@@ -262,7 +262,7 @@ func (f *Front) TakeOver(ctx context.Context, l monitor.Link, promoted bool) err
 }
 
 // clampPositions moves groups back to the end of partitions that the link had left out. Otherwise, they would skip
-// the next records.
+// the next records. From core.LossesVersion on, a promotion is also a truncation, which covers unavailable partitions.
 func (f *Front) clampPositions(ctx context.Context, l monitor.Link) error {
 	stored, err := f.storedGroups(ctx, nil)
 	if err != nil {
@@ -281,7 +281,7 @@ func (f *Front) clampPositions(ctx context.Context, l monitor.Link) error {
 		groups = append(groups, ahead)
 	}
 	unchecked, err := ends.Unchecked(f.core)
-	if err == nil && len(unchecked) > 0 {
+	if err == nil && len(unchecked) > 0 && f.core.Cluster().Version() < core.LossesVersion {
 		f.log.Warn("partitions are unavailable; consumer offsets may be beyond their ends", "streams", unchecked)
 	}
 	return errors.Join(err, ctx.Err(), f.setPositions(groups, func(g *copiedGroup) error {

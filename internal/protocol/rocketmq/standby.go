@@ -194,7 +194,7 @@ func (r surveyed) TakeOver(ctx context.Context, l monitor.Link, promoted bool) e
 		return clamped, known && clamped < offset
 	})
 	unchecked, err := ends.Unchecked(r.f.core)
-	if err == nil && len(unchecked) > 0 {
+	if err == nil && len(unchecked) > 0 && r.f.core.Cluster().Version() < core.LossesVersion { // otherwise, package position corrects them
 		r.f.o.Log.Warn("queues are unavailable; consumer offsets may be beyond their ends", "streams", unchecked)
 	}
 	return cmp.Or(failed, err)
