@@ -103,7 +103,7 @@ func describedPartition(p *partition, ns []node) kmsg.DescribeTopicPartitionsRes
 	d := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
 	d.Partition, d.LeaderID, d.LeaderEpoch = m.Partition, m.Leader, m.LeaderEpoch
 	d.Replicas, d.ISR, d.OfflineReplicas = m.Replicas, m.ISR, m.OfflineReplicas
-	d.EligibleLeaderReplicas, d.LastKnownELR = []int32{}, []int32{}
+	describeEligible(&d, p.stream.Load(), ns)
 	return d
 }
 
