@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"trine/internal/admin/health"
 	"trine/internal/core"
 	"trine/internal/front/events"
 	"trine/internal/service/monitor"
@@ -45,6 +46,10 @@ func (a *Admin) recent(c *side, r *http.Request) (any, error) {
 			all.Items = append(all.Items, t.V.Items...)
 		}
 		all.Items, all.Missing = merged(all.Items), missing
+		if kind := q.Get("kind"); kind == "" || kind == events.EventLoss {
+			all.Items = append(all.Items, health.LossEvents(c, core.Stamp(since))...)
+			slices.SortStableFunc(all.Items, func(a, b events.Event) int { return cmp.Compare(b.At, a.At) })
+		}
 	}
 	if most := int(max(most, 0)); len(all.Items) > most {
 		all.Items, all.More = all.Items[:most], true

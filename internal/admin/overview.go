@@ -44,6 +44,10 @@ type Overview struct {
 	Warnings   []health.Warning `json:"warnings,omitempty"`
 	Unanswered []core.NodeID    `json:"unanswered,omitempty"` // running nodes whose figures are missing
 	Missing    []string         `json:"missing,omitempty"`    // parts that were not ready in time: objects, clients, look, history, refused_10m
+
+	Waiting      []health.Waiting `json:"waiting,omitempty"`
+	WaitingCount int              `json:"waiting_count,omitempty"`
+	RecentLoss   string           `json:"recent_loss,omitempty"`
 }
 
 // NodeState is one node in short.
@@ -112,6 +116,7 @@ func (a *Admin) overview(c *side, v *monitor.Viewer, r *http.Request) (any, erro
 		return o, nil
 	}
 	o.Reasons, o.Causes, o.Warnings, o.Repairs = h.Reasons, h.Causes, h.Warnings, h.Repairs
+	o.Waiting, o.WaitingCount, o.RecentLoss = h.Waiting, h.WaitingCount, h.RecentLoss
 	for _, cause := range slices.Backward(h.Causes) {
 		if remedy, name := cause.Remedy(), fmt.Sprint(cause.Node); remedy != "" &&
 			!slices.ContainsFunc(o.Look, func(l monitor.Look) bool { return l.Kind == "node" && l.Name == name }) {

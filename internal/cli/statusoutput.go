@@ -45,6 +45,10 @@ func (s *clusterStatus) screen(o *statusOptions) []byte {
 	s.bucket(&b)
 	s.repairs(&b)
 	s.growing(&b)
+	s.waiting(&b)
+	if s.RecentLoss != "" {
+		fmt.Fprintf(&b, "\nWithin the last hour, %s (see trine events --kind loss).\n", term.Text(s.RecentLoss))
+	}
 	if len(s.Next) > 0 {
 		fmt.Fprintf(&b, "\nNext: %s.\n", term.Text(strings.Join(s.Next, "; ")))
 	}

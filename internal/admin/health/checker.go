@@ -80,6 +80,9 @@ func NewChecker(o Options) *Checker {
 		statuses, tiers := c.startLinkStatuses(ctx), c.startTierFacts(ctx)
 		said := c.leaders(ctx)
 		h, _ := c.assess(said, 1, 0)
+		if h.electsByOffsets() {
+			c.compareOffsets(ctx, &h.Waiting[0])
+		}
 		c.addTier(ctx, h, said, tiers(), 1)
 		h.addLinks(statuses())
 		return h, ctx.Err()
@@ -130,9 +133,9 @@ func anyOutOfSync(streams []*core.Stream, nodes []core.NodeInfo) bool {
 }
 
 // usesOffsets reports whether the report has a value that depends on the offsets of replicas: the records that
-// a node lacks, or the longest replica of a stranded stream.
+// a node lacks, or the longest replica of a stranded or waiting stream.
 func (h *Report) usesOffsets() bool {
-	return len(h.Stranded) > 0 || slices.ContainsFunc(h.Nodes, func(n NodeHealth) bool { return n.Behind > 0 })
+	return len(h.Stranded) > 0 || h.electsByOffsets() || slices.ContainsFunc(h.Nodes, func(n NodeHealth) bool { return n.Behind > 0 })
 }
 
 // StartSummary starts to get a recent report with one name in each list, and returns a function that waits for it.
@@ -169,5 +172,6 @@ func (c *Checker) assess(said *told, names, listUpTo int) (h *Report, all []Stre
 	h.Repairs = repairsOf(cluster, nodes, found, front.Time(cluster))
 	h.Warnings = append(h.Warnings, rebalancingWarnings(cluster)...)
 	h.Warnings = append(h.Warnings, c.transfers.warnings()...)
+	h.RecentLoss = recentLoss(c.core, h.At)
 	return h, all
 }

@@ -32,6 +32,10 @@ type Report struct {
 
 	Stranded []Stranded `json:"stranded,omitempty"` // need trine stream elect
 
+	Waiting      []Waiting `json:"waiting,omitempty"` // the first of WaitingCount
+	WaitingCount int       `json:"waiting_count,omitempty"`
+	RecentLoss   string    `json:"recent_loss,omitempty"` // of acknowledged messages, within the last hour
+
 	Causes     []Cause       `json:"causes"`               // faults of nodes that are still running
 	Zones      []ZoneRisk    `json:"zones,omitempty"`      // if there are several
 	Bucket     *BucketRisk   `json:"bucket,omitempty"`     // if any stream uses tiered storage
@@ -109,6 +113,7 @@ func sum(clock core.Now, self core.NodeID, nodes []core.NodeInfo, found []*core.
 		if s, ok := stranded(st, is, nodes); ok && !h.Old {
 			h.Stranded = append(h.Stranded, s)
 		}
+		h.addWaiting(o, st, is, names)
 		h.count(is)
 		l.add(st, is)
 		h.stalls.addStream(is)
@@ -148,7 +153,7 @@ func (h *Report) count(s *Stream) {
 		}
 	}
 	alone := alive == 1 || s.verdict.Current == 1 && s.verdict.Loses == forecast.LosesLatest
-	if len(s.Members) > 1 && alone && s.Promise.State != stateDown && s.distant == "" {
+	if len(s.Members) > 1 && alone && s.Leader != 0 && s.Promise.State != stateDown && s.distant == "" {
 		h.lone++
 	}
 	for i := range h.Nodes {

@@ -60,6 +60,7 @@ func (m *Metrics) Node(ctx context.Context, _ url.Values, p *prom.Page) error {
 	m.clients(p)
 	m.traffic(p)
 	m.machine(p)
+	m.losses(p)
 	led, err := m.o.Led.Get(ctx)
 	if addTier(p, m.o.Tier(), led); err != nil {
 		return nil // what came before it is true

@@ -25,6 +25,7 @@ type row struct {
 	lag                                     core.Time
 	tiered                                  bool
 	tier                                    monitor.TierSizes
+	losses                                  core.LossCounts
 }
 
 // ofStreams are the metrics of queues and topics. Traffic is told of those that had any here, the rest of
@@ -94,6 +95,7 @@ func (m *Metrics) Streams(ctx context.Context, q url.Values, p *prom.Page) error
 			}
 		}
 	}
+	addStreamLosses(p, rows)
 	groups, _ := m.groups(ctx)
 	late(p, groups, led, &w)
 	return nil
@@ -110,7 +112,7 @@ func (m *Metrics) rows(led map[core.StreamID]core.Figures, w *wanted) []*row {
 	for _, s := range background.All(m.core.Streams().List("")) {
 		f, leads := led[s.ID]
 		traffic, counted := passed[s.ID]
-		if !leads && !counted {
+		if !leads && !counted && s.Losses == (core.LossCounts{}) {
 			continue
 		}
 		is := sharing.ObjectOf(s)
@@ -137,6 +139,8 @@ func (m *Metrics) rows(led map[core.StreamID]core.Figures, w *wanted) []*row {
 			r.tiered = true
 			r.tier.Add(t.TierSizes)
 		}
+		r.losses.Certain += s.Losses.Certain
+		r.losses.Possible += s.Losses.Possible
 		r.in, r.bytesIn = r.in+float64(traffic.In.Messages), r.bytesIn+float64(traffic.In.Bytes)
 		r.out, r.bytesOut = r.out+float64(traffic.Out.Messages), r.bytesOut+float64(traffic.Out.Bytes)
 	}

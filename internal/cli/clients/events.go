@@ -47,7 +47,7 @@ func Events() *cobra.Command {
 	c := &command{}
 	var follow bool
 	var since string
-	kinds := []string{events.EventRefused, events.EventNode, events.EventElection, events.EventVersion, jobs.EventKind, links.EventKind}
+	kinds := []string{events.EventRefused, events.EventNode, events.EventElection, events.EventLoss, events.EventVersion, jobs.EventKind, links.EventKind}
 	protocols := append(interop.Names(), proxy.Name, auth.HTTPName)
 	cmd := &cobra.Command{
 		Use:        "events [FILTER]",
@@ -62,6 +62,7 @@ func Events() *cobra.Command {
 			"  refused   a client login or request was rejected\n" +
 			"  node      a node failed, recovered, or was drained or removed\n" +
 			"  election  leadership moved to another node\n" +
+			"  loss      acknowledged messages were lost, or may have been lost (kept across restarts)\n" +
 			"  transfer  a shovel or federation link failed or recovered\n" +
 			"  link      a link to another cluster changed its phase, failed or recovered\n" +
 			"  version   a node's release or the cluster version changed",

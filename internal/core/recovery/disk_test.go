@@ -169,6 +169,25 @@ func TestRecoveryWritesACheckpointThatCanBeReadAgain(t *testing.T) {
 	}
 }
 
+func TestRecoveryRecordsTheLossesOfIncompleteStreams(t *testing.T) {
+	report := diskReport()
+	report.Streams[1].Tail[0].Data = stream.Enclose(core.SessionOf(1), 1, catalog.Raise(core.Raise{To: core.LossesVersion}))
+	d := mustRead(t, report)
+	d.machine.Apply(9, catalog.Put(core.Peer{}, []core.Change{
+		{Define: &core.Definition{Name: "kept", Policy: core.Single(core.FlushEach), At: []core.NodeID{1}}},
+		{Define: &core.Definition{Name: "lost", Policy: core.Single(core.FlushEach), At: []core.NodeID{2}}}}))
+	out, err := d.Recover([]core.NodeID{2, 3}, []Survivor{d.Survivor})
+	if err != nil {
+		t.Fatal(err)
+	}
+	next := mustRead(t, &core.DiskReport{Streams: []core.Recovered{{Stream: core.CatalogStream, Checkpoint: out.Checkpoint}}})
+	for name, want := range map[string]core.LossCounts{"kept": {}, "lost": {Certain: 1}, "mirror": {Possible: 1}} {
+		if got := next.machine.ByName(name).Losses; got != want {
+			t.Errorf("%s: got the losses %+v, want %+v", name, got, want)
+		}
+	}
+}
+
 func TestDateReadsALimitedNumberOfLastRecords(t *testing.T) {
 	d := &Disk{Survivor: Survivor{Copies: []Copy{{Next: 5, Stamp: 7}, {}, {Next: 5, Damaged: true}, {Stream: 9, Next: 5}}}}
 	d.Copies = append(d.Copies, slices.Repeat([]Copy{{Next: 5}}, datedMost)...)

@@ -30,6 +30,8 @@ type Event struct {
 	Times    int         `json:"times"`
 	Remedy   *Remedy     `json:"remedy,omitempty"`   // set if a permission was missing
 	Combined bool        `json:"combined,omitempty"` // it counts different refusals of one host, so it has no user or request
+	Cause    string      `json:"cause,omitempty"`    // of a loss; see core.LossCause
+	Certain  bool        `json:"certain,omitempty"`  // the loss is not just possible
 }
 
 // The kinds of events.
@@ -37,6 +39,7 @@ const (
 	EventRefused  = "refused"  // a client
 	EventNode     = "node"     // died, returned, is drained or removed
 	EventElection = "election" // another node leads
+	EventLoss     = "loss"     // of acknowledged messages; stored in the metadata instead of Events
 	EventVersion  = "version"  // of the cluster, or of a node's program
 )
 

@@ -134,6 +134,18 @@ groups:
         annotations:
           summary: "A replica is {{ $value | humanizeDuration }} behind its leader on {{ $labels.instance }}"
           description: "The node that hosts the replica is overloaded, or its disk or network is slow."
+      - alert: TrineMessagesLost
+        expr: time() - max by (job, namespace) (trine_last_loss_timestamp_seconds{certainty="certain"} > 0) < 3600
+        labels: {severity: critical}
+        annotations:
+          summary: "Acknowledged messages were lost within the last hour"
+          description: "Run 'trine events --kind loss' to see the cause and the affected queues and topics."
+      - alert: TrineMessagesPossiblyLost
+        expr: time() - max by (job, namespace) (trine_last_loss_timestamp_seconds{certainty="possible"} > 0) < 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "Acknowledged messages may have been lost within the last hour"
+          description: "Run 'trine events --kind loss' to see the cause and the affected queues and topics."
       - alert: TrineDataDamaged
         expr: trine_disk_streams_damaged > 0
         labels: {severity: critical}

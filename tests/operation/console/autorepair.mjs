@@ -17,4 +17,14 @@ await run(page, {
     await api('PUT', 'trine/v1/cluster/repair-after', { after_ms: 0 });
     await page.getByText(/Automatic repair is off, so \d+ replicas? on node 4 will not be replaced/).waitFor();
   },
+
+  async 'the overview shows a recent loss, and how to stop waiting for a node'() {
+    const command = 'trine stream elect kafka/clicks/0 --node 2';
+    const json = { ...await api('GET', 'trine/v1/overview'), recent_loss: 'topic "views" lost acknowledged messages',
+      waiting: [{ stream: 'kafka/clicks/0', waits_for: [4], node: 2, command }], waiting_count: 7 };
+    await page.route('**/v1/overview*', route => route.fulfill({ json }));
+    await go(page, '#/');
+    for (const text of ['kafka/clicks/0 is waiting for node 4', command, 'lists all 7', json.recent_loss]) await page.getByText(text).waitFor();
+    await checkView(page, 'waiting partition');
+  },
 });

@@ -6,6 +6,7 @@ import { protocols } from '../protocols.js';
 import { to, toGroup, toObject } from '../route.js';
 import { table } from '../table.js';
 import { ago, bytes, change, count, none, outages, rate, sentence, several } from '../text.js';
+import { commandLine } from './aclforms.js';
 import { repairs } from './nodes.js';
 
 export const title = 'Overview';
@@ -40,6 +41,8 @@ export function view(o, page) {
   return html`
     <h1 tabindex="-1" class="unseen">Overview</h1>
     ${verdict(o, page)}
+    ${waiting(o)}
+    ${o.recent_loss ? notice('warn', html`<p>Within the last hour, ${o.recent_loss}.</p>`) : nothing}
     ${repairs(o)}
     ${incomplete(o)}
     ${o.warnings?.length ? notice('warn', o.warnings.map(w => html`<p><b>Warning:</b> ${w.text}.</p>`)) : nothing}
@@ -47,6 +50,17 @@ export function view(o, page) {
     ${made ? html`<div class="two">${next(o, page)}${looks(o, page)}</div>` : empty()}
     ${page.may('monitoring') ? charts(page, 'cluster') : nothing}
     ${made && !o.missing?.includes('objects') ? byProtocol(o, page) : nothing}`;
+}
+
+/** The first queue or partition that waits for a node that is down, and how to continue without that node. */
+function waiting(o) {
+  const first = o.waiting?.[0];
+  if (!first) return nothing;
+  return notice('warn', html`<div class="remedy">
+    <p>${first.stream} is waiting for ${first.waits_for.map(n => `node ${n}`).join(' and ')}, which may have acknowledged messages.
+      If a restart is not possible, elect the replica on node ${first.node} to continue without those messages.</p>
+    ${commandLine(first.command)}
+    ${o.waiting_count > 1 ? html`<p><code>trine status --at-risk</code> lists all ${count(o.waiting_count)} that are waiting.</p>` : nothing}</div>`);
 }
 
 const partNames = { objects: 'queues and topics', clients: 'clients', look: 'consumer lag', history: 'history', refused_10m: 'rejected requests' };

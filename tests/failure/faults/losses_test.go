@@ -1,0 +1,86 @@
+//go:build full
+
+package faults
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"trine/internal/admin"
+	"trine/internal/front/events"
+	"trine/tests/support/nodes"
+)
+
+func TestSuggestedElectionEndsTheWaitAndItsLossIsReportedOnce(t *testing.T) {
+	c := dev(t, 3)
+	address, client := c.Hosts[0]+":15672", kafka(t, c.Hosts[0]+":9092")
+	nodes.Must(kadm.NewClient(client).CreateTopic(t.Context(), 1, 2, map[string]*string{"min.insync.replicas": new("1")}, "clicks"))(t)
+	nodes.Check(t, c.Move("kafka/clicks/0", 3, 2))
+	c.Until(t, 1, func(s *nodes.Status) error {
+		for _, st := range s.Streams {
+			if st.Name == "kafka/clicks/0" && st.Leader == 3 && st.InSync == 2 && len(st.Members) == 2 {
+				return nil
+			}
+		}
+		return fmt.Errorf("the partition is not on nodes 3 and 2: %+v", s.Streams)
+	})
+	c.Do(t, "stop", 2)
+	produce(t, client, "clicks", []string{"only on node 3"})
+	c.Do(t, "stop", 3)
+	c.Do(t, "start", 2)
+
+	suggestion := regexp.MustCompile(`(?m)^  trine (stream elect kafka/clicks/0 .*# waiting for node 3)$`)
+	var command []string
+	await(t, "the suggested command", func() error {
+		status, err := nodes.Trine("status", "--at-risk", "--http", address)
+		command = suggestion.FindStringSubmatch(status)
+		if command == nil {
+			return fmt.Errorf("status (error: %v):\n%s", err, status)
+		}
+		return nil
+	})
+	await(t, "the console's overview", func() error {
+		var o admin.Overview
+		err := c.API("GET", "guest:guest", "trine/v1/overview", "", &o)
+		if err == nil && (len(o.Waiting) == 0 || o.Waiting[0].Node != 2) {
+			err = fmt.Errorf("it lists %+v", o.Waiting)
+		}
+		return err
+	})
+	out, err := nodes.Shell(fmt.Sprintf(`TRINE_HTTP=%s "$0" %s`, address, command[1]))
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", command[0], err, out)
+	}
+	produce(t, client, "clicks", []string{"after the election"})
+
+	reportedOnce := func() error {
+		var all admin.Events
+		err := c.API("GET", "guest:guest", "trine/v1/events?kind=loss", "", &all)
+		forced := slices.DeleteFunc(all.Items, func(e events.Event) bool { return e.Cause != "forced_election" })
+		if err == nil && (len(forced) != 1 || !strings.Contains(forced[0].Text, `topic "clicks" may have lost`)) {
+			err = fmt.Errorf("got the events %+v", forced)
+		}
+		return err
+	}
+	await(t, "the event", reportedOnce)
+	c.Do(t, "kill", 1)
+	c.Do(t, "start", 1)
+	await(t, "the event after a restart", reportedOnce)
+	response := nodes.Must(http.Get("http://guest:guest@" + address + "/metrics/all"))(t)
+	defer response.Body.Close()
+	page := nodes.Must(io.ReadAll(response.Body))(t)
+	for _, sample := range []string{`trine_stream_losses_total{protocol="kafka",name="clicks",certainty="possible"} 1\n`,
+		`trine_losses_total{certainty="possible"} [1-9]`, `trine_losses_total{certainty="certain"} 0\n`,
+		`trine_last_loss_timestamp_seconds{certainty="possible"} [1-9]`, `trine_last_loss_timestamp_seconds{certainty="certain"} 0\n`} {
+		if !regexp.MustCompile(sample).Match(page) {
+			t.Errorf("no metric matches %s", sample)
+		}
+	}
+}
