@@ -115,3 +115,14 @@ func starts(t *testing.T, c *container, settings string) {
 		}
 	}
 }
+
+func TestSystemdNeverStopsRestartingTheNode(t *testing.T) {
+	text, err := os.ReadFile("../../release/files/trine.service")
+	if err != nil {
+		t.Fatal(err)
+	}
+	unit, service, _ := strings.Cut(string(text), "[Service]") // systemd ignores a key in the wrong section
+	if !strings.Contains(unit, "\nStartLimitIntervalSec=0\n") || !strings.Contains(service, "\nRestart=on-failure\n") {
+		t.Errorf("the unit has a start limit, or is not restarted:\n%s", text)
+	}
+}
