@@ -23,8 +23,10 @@ build: ## build the static binary bin/trine
 	$(GO) build $(COMPILE) -ldflags '-w $(SOURCE)' -o bin/trine ./cmd/trine
 
 install: build ## install the binary, the manual, man pages and shell completions under PREFIX
-	install -D bin/trine $(DESTDIR)$(PREFIX)/bin/trine
-	for f in LICENSE NOTICE *.md $$(find docs -type f); do install -D -m 644 $$f $(DESTDIR)$(PREFIX)/share/doc/trine/$$f || exit; done
+	umask 022 && mkdir -p $(DESTDIR)$(PREFIX)/bin
+	install bin/trine $(DESTDIR)$(PREFIX)/bin/trine
+	umask 022 && for d in $$(find docs -type d); do mkdir -p $(DESTDIR)$(PREFIX)/share/doc/trine/$$d || exit; done
+	for f in LICENSE NOTICE *.md $$(find docs -type f); do install -m 644 $$f $(DESTDIR)$(PREFIX)/share/doc/trine/$$f || exit; done
 	$(GO) run $(COMPILE) -tags documents -ldflags '$(SOURCE)' ./cmd/trine documents $(DESTDIR)$(PREFIX)
 
 dist: ## build archives, deb and rpm packages, container images and checksums in dist/
