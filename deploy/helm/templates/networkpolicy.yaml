@@ -57,7 +57,7 @@ spec:
     # The sources of a role's credentials: STS, the instance metadata service and the EKS Pod Identity agent.
     - ports: [{port: 443, protocol: TCP}]
     - ports: [{port: 80, protocol: TCP}]
-      to: [{ipBlock: {cidr: 169.254.169.254/32}}, {ipBlock: {cidr: 169.254.170.23/32}}]
+      to: [{ipBlock: {cidr: 169.254.169.254/32}}, {ipBlock: {cidr: 169.254.170.23/32}}, {ipBlock: {cidr: "fd00:ec2::23/128"}}]
     {{- end }}
     {{- with $policy.extraEgress }}
     {{- toYaml . | nindent 4 }}

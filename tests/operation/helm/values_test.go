@@ -207,6 +207,16 @@ func TestPodsGetTheBucketsKeysAndMayConnectToIt(t *testing.T) {
 	}
 }
 
+func TestPodsWithARoleMayReachThePodIdentityAgent(t *testing.T) {
+	policy := fmt.Sprint(renderObject(t, "networkpolicy.yaml", "--values", features,
+		"--set", "tieredStorage.instanceCredentials=true,tieredStorage.existingSecret="))
+	for _, want := range []string{"cidr:169.254.170.23/32", "cidr:fd00:ec2::23/128"} {
+		if !strings.Contains(policy, want) {
+			t.Errorf("%s not found in %s", want, policy)
+		}
+	}
+}
+
 func TestPodsGetTheSecretsOfAuthBackendsAndMayConnectToThem(t *testing.T) {
 	for template, wanted := range map[string][]string{
 		"statefulset.yaml": {"key:password path:auth_ldap.dn_lookup_bind.password_file]] name:directory]",
