@@ -21,6 +21,8 @@ type tierConfig struct {
 	Addressing          string `toml:"addressing"`
 	CredentialsFile     string `toml:"credentials-file"`
 	InstanceCredentials bool   `toml:"instance-credentials"`
+	Encryption          string `toml:"encryption"`
+	KMSKey              string `toml:"kms-key"`
 	UploadInterval      string `toml:"upload-interval"`
 	UploadRate          string `toml:"upload-rate"`
 
@@ -40,6 +42,9 @@ func (t *tierConfig) flags(f *pflag.FlagSet) {
 		"format; changes apply without a restart (default: use $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY)")
 	f.BoolVar(&t.InstanceCredentials, "tier-instance-credentials", t.InstanceCredentials,
 		"use the IAM role of the EC2 instance, ECS task or Kubernetes service account for the bucket, instead of keys")
+	f.StringVar(&t.Encryption, "tier-encryption", t.Encryption,
+		"server-side encryption of uploads: AES256 or aws:kms (default: the bucket's)")
+	f.StringVar(&t.KMSKey, "tier-kms-key", t.KMSKey, "key ID or ARN for --tier-encryption aws:kms (default: the AWS managed key)")
 	f.StringVar(&t.UploadInterval, "tier-upload-interval", t.UploadInterval,
 		"maximum time that messages wait for a full object before they are uploaded")
 	f.StringVar(&t.UploadRate, "tier-upload-rate", t.UploadRate,
@@ -65,14 +70,15 @@ func (t *tierConfig) args() (args []string) {
 
 func (t *tierConfig) bucket() s3.Config {
 	return s3.Config{URL: t.URL, Endpoint: t.Endpoint, Addressing: t.Addressing, CredentialsFile: t.CredentialsFile,
-		InstanceCredentials: t.InstanceCredentials}
+		InstanceCredentials: t.InstanceCredentials, Encryption: t.Encryption, KMSKey: t.KMSKey}
 }
 
 // options validates the settings, and returns the service's options without a store.
 func (t *tierConfig) options() (opt tier.Options, err error) {
 	if t.URL == "" {
 		if t.bucket() != (s3.Config{}) {
-			err = errors.New("--tier-endpoint, --tier-addressing, --tier-credentials-file and --tier-instance-credentials require --tier-url")
+			err = errors.New("--tier-endpoint, --tier-addressing, --tier-credentials-file, --tier-instance-credentials, " +
+				"--tier-encryption and --tier-kms-key require --tier-url")
 		}
 	} else {
 		err = t.bucket().Check()

@@ -28,6 +28,8 @@ func TestTierSettingsAreValidated(t *testing.T) {
 	for variable, want := range map[string]string{
 		"TRINE_TIER_URL=bucket":                  "invalid --tier-url",
 		"TRINE_TIER_ENDPOINT=http://127.0.0.1:1": "require --tier-url",
+		"TRINE_TIER_ENCRYPTION=AES256":           "require --tier-url",
+		"TRINE_TIER_KMS_KEY=key":                 "require --tier-url",
 		"TRINE_TIER_UPLOAD_INTERVAL=5m":          "require --tier-url",
 		"TRINE_TIER_UPLOAD_RATE=50MB":            "require --tier-url",
 		"TRINE_TIER_UPLOAD_INTERVAL=10":          "invalid --tier-upload-interval",

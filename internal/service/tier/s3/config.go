@@ -22,6 +22,8 @@ type Config struct {
 	Addressing          string // "path" or "virtual"; empty: selected by the endpoint
 	CredentialsFile     string
 	InstanceCredentials bool
+	Encryption          string // "AES256" or "aws:kms"; empty: the bucket's default
+	KMSKey              string
 
 	StallTimeout time.Duration // how long a request may make no progress; zero means 10 s
 }
@@ -34,6 +36,9 @@ func (c Config) Check() error {
 	_, _, err := c.location()
 	if err == nil {
 		_, err = c.endpoint()
+	}
+	if err == nil {
+		_, err = c.encryption()
 	}
 	if _, known := addressingStyles[c.Addressing]; err == nil && !known {
 		err = fmt.Errorf("invalid --tier-addressing %q (use path or virtual)", c.Addressing)
@@ -112,7 +117,12 @@ func (c Config) open(transport *transport) (s *Store, err error) {
 	if s.keys, err = c.keySource(); err != nil {
 		return nil, err
 	}
-	s.bucket, s.prefix, _ = c.location() // Open has checked both
+	if c.InstanceCredentials {
+		s.role = newRoleKeys(s.keys.Provider, transport)
+		s.keys.Provider = s.role
+	}
+	s.bucket, s.prefix, _ = c.location() // Open has checked all three
+	s.encryption, _ = c.encryption()
 	endpoint, _ := c.endpoint()
 	// Without a region, the client would need the permission s3:GetBucketLocation.
 	s.region = cmp.Or(s3utils.GetRegionFromURL(*endpoint), os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), "us-east-1")

@@ -39,6 +39,8 @@ func TestInvalidSettingsAreRefusedWithoutTheirSecrets(t *testing.T) {
 		{URL: "s3://bucket//a"}:                         "the prefix must",
 		{URL: "s3://bucket/a b"}:                        "the prefix must",
 		{URL: "s3://bucket--usw2-az1--x-s3"}:            "directory buckets",
+		{URL: url, Encryption: "kms"}:                   "use AES256 or aws:kms",
+		{URL: url, KMSKey: "key"}:                       "requires --tier-encryption aws:kms",
 		{URL: url, Addressing: "dns"}:                   "use path or virtual",
 		{URL: url, Endpoint: "host:9000"}:               "expected https://HOST",
 		{URL: url, Endpoint: "https://host/bucket"}:     "without a bucket",

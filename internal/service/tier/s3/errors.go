@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/minio/minio-go/v7"
 
@@ -24,13 +25,28 @@ func retriable(err error) bool {
 	return !errors.Is(err, errStalled) && !errors.Is(err, errCredentials) && !errors.Is(err, tier.ErrMissing)
 }
 
+// invalidKeys reports whether an error code means that the store does not accept the keys.
+func invalidKeys(code string) bool {
+	return slices.Contains([]string{"InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "InvalidToken",
+		"TokenRefreshRequired", "Unauthorized"}, code)
+}
+
+// shorten removes the middle of a long message. Amazon states the cause last, after the role and the object.
+func shorten(message string) string {
+	const keptBytes = 300 // at each end
+	if len(message) <= 2*keptBytes {
+		return message
+	}
+	return strings.ToValidUTF8(message[:keptBytes]+" ... "+message[len(message)-keptBytes:], "")
+}
+
 // explain returns the cause of a failed request, with a remedy and without credentials.
 func (s *Store) explain(err error) error {
 	if errors.Is(err, tier.ErrMissing) || errors.Is(err, errCredentials) {
 		return err
 	}
 	if r, ok := errors.AsType[minio.ErrorResponse](err); ok {
-		return fmt.Errorf("%s: %.200s%s", r.Code, s.keys.redact(r.Error()), s.remedy(r))
+		return fmt.Errorf("%s: %s%s", r.Code, shorten(s.keys.redact(r.Error())), s.remedy(r))
 	}
 	if u, ok := errors.AsType[*url.Error](err); ok {
 		err = u.Err
@@ -55,10 +71,14 @@ func (s *Store) remedy(r minio.ErrorResponse) string {
 		return "; correct this node's clock"
 	case r.Code == "InvalidObjectState":
 		return "; restore the object, and remove the lifecycle rule that archives it"
+	case strings.HasPrefix(r.Code, "KMS.") || r.Code == minio.AccessDenied && strings.Contains(r.Message, " kms:"):
+		return "; check --tier-kms-key or the bucket's default key, and allow kms:GenerateDataKey and kms:Decrypt on it"
+	case r.Code == minio.AccessDenied && strings.Contains(r.Message, "explicit deny"):
+		return "; check that policy's Deny statements, and set --tier-encryption and --tier-kms-key if they require encryption"
 	case r.Code == minio.AccessDenied:
 		return "; check the credentials, and allow them s3:ListBucket on the bucket, and s3:GetObject, s3:PutObject and " +
 			"s3:DeleteObject on the prefix"
-	case slices.Contains([]string{"InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "InvalidToken", "Unauthorized"}, r.Code):
+	case invalidKeys(r.Code):
 		return "; check the access key, the secret key and the session token"
 	case r.XMLName.Local == "" && r.StatusCode/100 == 4:
 		return "; check --tier-endpoint"

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 
 	"trine/internal/service/tier"
 	"trine/internal/util/ctxtime"
@@ -28,6 +29,8 @@ const (
 type Store struct {
 	client         *minio.Client
 	keys           *keySource
+	role           *roleKeys          // nil unless the keys belong to an IAM role
+	encryption     encrypt.ServerSide // nil selects the bucket's default
 	bucket, region string
 	prefix         string // empty, or ends in a slash
 }
@@ -41,7 +44,7 @@ func (s *Store) retry(ctx context.Context, verb, key string, request func() erro
 		return fmt.Errorf("%s %s: invalid key %q", verb, s, key)
 	}
 	for attempt := 1; ; attempt++ {
-		err := request()
+		err := s.attempt(ctx, request)
 		switch {
 		case ctx.Err() != nil: // the library then ends listings and deletions without an error
 			return fmt.Errorf("%s %s/%s: %w", verb, s, key, ctx.Err())
@@ -52,6 +55,21 @@ func (s *Store) retry(ctx context.Context, verb, key string, request func() erro
 		}
 		ctxtime.Sleep(ctx, retryDelay<<attempt)
 	}
+}
+
+// attempt runs a request. If the store refuses a role's keys, it repeats the request with new ones.
+func (s *Store) attempt(ctx context.Context, request func() error) error {
+	began := time.Now()
+	err := request()
+	code := minio.ToErrorResponse(err).Code
+	if s.role == nil || !invalidKeys(code) && code != minio.AccessDenied { // Amazon denies access to a revoked session
+		return err
+	}
+	replaced := s.role.replace(ctx, began)
+	if !replaced {
+		return err
+	}
+	return request()
 }
 
 func (s *Store) checkKeys(keys ...string) error {
@@ -77,7 +95,7 @@ func (s *Store) Put(ctx context.Context, key string, parts [][]byte) error {
 		body := &partsReader{parts: slices.Clone(parts)}
 		defer body.detach()
 		info, err := minio.Core{Client: s.client}.PutObject(ctx, s.bucket, s.prefix+key, body, size, digest, "",
-			minio.PutObjectOptions{DisableContentSha256: true})
+			minio.PutObjectOptions{DisableContentSha256: true, ServerSideEncryption: s.encryption})
 		if err == nil && info.ETag == "" {
 			return errNotS3
 		}
