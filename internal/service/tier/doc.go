@@ -11,6 +11,7 @@
 //	sweep.go      deletes objects that no manifest lists, and finds missing ones
 //	bucket.go     checks that the bucket is available
 //	marker.go     checks that it is the right one, and that no copy of the cluster uses it
+//	hold.go       keeps unknown objects for a week after the cluster was restored from a snapshot
 //
 // Both parts report the objects that they cannot read (damage.go), and the cluster metadata keeps that list
 // (damagerecord.go).

@@ -37,6 +37,7 @@ type keeper struct {
 	nextUpload   core.Time // for the rate limit
 	stalledUntil core.Time
 	removal      removalState
+	hold         holdState
 }
 
 // stream is the keeper's state of one stream.
@@ -99,6 +100,7 @@ func (k *keeper) poll() {
 			k.noteStall()
 			k.tendBucket()
 			k.writeDamageRecord()
+			k.countDownHold()
 			k.sweepRemoved()
 			k.after(core.Time(k.opt.PollInterval), k.poll)
 		})

@@ -86,17 +86,30 @@ func (k *keeper) checkMarker(c claim, done func(error)) {
 			done(err)
 		case slices.Contains(c.tokens, string(token)):
 			k.renewToken(c, string(token), done)
-		default: // this node's metadata may be out of date
-			k.node.Sync(func(err error) {
-				k.after(0, func() {
-					if c, _ = k.readClaim(); err == nil && !slices.Contains(c.tokens, string(token)) {
-						err = k.markerError(&c, "was changed by another copy of this cluster, or the data directories are "+
-							"an old copy. If no other copy runs, and its newer objects may be deleted")
-					}
-					done(err)
-				})
-			})
+		default:
+			k.checkUnknownToken(string(token), done)
 		}
+	})
+}
+
+// checkUnknownToken looks for the marker's token in current metadata, because this node's may be out of date.
+func (k *keeper) checkUnknownToken(token string, done func(error)) {
+	k.node.Sync(func(err error) {
+		k.after(0, func() {
+			c, _ := k.readClaim()
+			if err != nil || slices.Contains(c.tokens, token) {
+				done(err)
+				return
+			}
+			// The operator learns how to confirm the marker only after the hold is stored.
+			k.startHold(func(err error) {
+				if err == nil {
+					err = k.markerError(&c, "was changed by another copy of this cluster, or the data directories are "+
+						"an old copy. If no other copy runs, and its newer objects may be deleted after a week")
+				}
+				done(err)
+			})
+		})
 	})
 }
 

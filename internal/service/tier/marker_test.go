@@ -140,13 +140,16 @@ func TestNothingChangesUntilTheMarkerIsConfirmed(t *testing.T) {
 			equal(t, "objects", w.objects, before)
 			w.expectTimes("GET", 0, 10, 20, 30, 40, 50, 60)
 			w.expectTimes("Tier")
-			w.expectTimes("Put")
+			equal(t, "metadata changes other than the hold", w.count("Put")-w.count("Put "+holdKey), 0)
 			l.expectReadable()
 
 			w.heal()
 			w.objects[testMarker] = []byte(testToken)
 			w.until(100 * sec)
 			equal(t, "local start", l.localStart, l.end)
+			if strings.Contains(want, "another copy") {
+				w.runHours(holdHours + 1)
+			}
 			w.expectNoGarbage()
 		})
 	}

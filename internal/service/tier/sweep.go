@@ -213,6 +213,8 @@ func (w *sweep) isGarbage(key string, unknown []core.TierObject) bool {
 	m, now := w.manifest, w.runtime.Now()
 	orphaned := o.Created < now.RetentionCutoff(orphanAgeMs)
 	switch data := m.DataObjects(); {
+	case w.onHold(): // only the retention applies
+		return path.Dir(key) == w.directory && o.Next <= w.horizon
 	case path.Dir(key) != w.directory: // it belongs to a manifest that was lost, and may be the only copy of its records
 		return w.keep.MsMax > 0 && orphaned && o.Created < now.RetentionCutoff(w.keep.MsMax)
 	case o.Next <= expiredBelow(m):
@@ -285,7 +287,7 @@ func (k *keeper) sweepRemoved() {
 			return
 		}
 		k.node.Sync(func(err error) {
-			if err != nil {
+			if err != nil || k.onHold() { // a stream that was created after a snapshot looks like a deleted one
 				k.after(0, func() { finish(err) })
 				return
 			}
