@@ -50,6 +50,8 @@ const (
 	refreshDelay = time.Second
 	// uncachedRefresh is the age at which a client's decisions are refreshed if they are not shared.
 	uncachedRefresh = 15 * time.Second
+	// reuseMax is how long a client can continue to use a decision after it has expired.
+	reuseMax = 5 * time.Minute
 )
 
 // ErrUndecided is wrapped by the error for an access that the Decider has failed to decide.

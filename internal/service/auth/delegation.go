@@ -22,8 +22,8 @@ const clientBytesMax = 1 << 20
 // delegation is an Authorizer that passes each access to a Decider.
 //
 // A client remembers the decisions that it has used. If one of them has expired, it stays in force until a refresh in
-// the background replaces it, so the Decider never delays what a client has done before. Any other access needs an
-// unexpired decision. Until there is one, checks return a [Pending].
+// the background replaces it, but at most for reuseMax. The Decider thus never delays what a client does regularly.
+// Any other access needs an unexpired decision. Until there is one, checks return a [Pending].
 type delegation struct {
 	cache    *DecisionCache
 	tags     string
@@ -94,6 +94,9 @@ func (d *delegation) lookup(q Question) *answer {
 	}
 	if u.next != nil && u.next.decided() {
 		u.current, u.next = u.next, nil
+	}
+	if u.current != nil && d.cache.age(u.current)-d.cache.stale >= reuseMax {
+		u.current = nil
 	}
 	if u.current == nil {
 		if u.next == nil || u.next.failed() {

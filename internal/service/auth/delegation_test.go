@@ -149,3 +149,24 @@ func TestForgottenDecisionsAreRequestedAgain(t *testing.T) {
 		}
 	})
 }
+
+func TestExpiredDecisionIsReusedForALimitedTime(t *testing.T) {
+	for name, outage := range map[string]error{"outage": errors.New("down"), "idle client": nil} {
+		withDecider(t, time.Minute, func(t *testing.T, d *fakeDecider, newClient func() Principal) {
+			p := newClient()
+			if err := readQueue(p.Blocking(t.Context()), "q"); err != nil {
+				t.Fatal(err)
+			}
+			d.allow, d.err = false, outage
+			time.Sleep(time.Minute + reuseMax - 1)
+			if outage != nil && readQueue(p, "q") != nil {
+				t.Errorf("%s: the decision was dropped before the limit", name)
+			}
+			time.Sleep(time.Nanosecond)
+			err := readQueue(p.Blocking(t.Context()), "q")
+			if err == nil || errors.Is(err, ErrUndecided) != (outage != nil) {
+				t.Errorf("%s: got %v at the limit", name, err)
+			}
+		})
+	}
+}

@@ -415,7 +415,7 @@ func (p *Publisher) Append(a core.Append, messages, size int, done func(core.App
 func (p *Publisher) writableQueue() (*Queue, error) {
 	c, q := p.channel.client, p.opts.Queue
 	if revision := c.rights.Gate.Revision(); !p.authorized || p.authorizedAt != revision {
-		// A backend has allowed the publisher's declaration. That decision stands until the backend makes another.
+		// The caller had a backend's decision when it accepted the messages, even if that has become too old since.
 		if err := c.rights.May(acl.Write, auth.Queue, q.Name); err != nil && !acl.IsUndecided(err) {
 			return nil, err
 		}

@@ -37,6 +37,8 @@ type gate struct {
 	denied   sync.Map // of auth.Op values and names
 	revision atomic.Uint64
 	changed  func()
+
+	delegated atomic.Pointer[auth.Principal] // see delegate
 }
 
 func (g *gate) OnChange(fn func()) { g.changed = fn }
@@ -49,6 +51,9 @@ func (g *gate) deny(op auth.Op) {
 }
 
 func (g *gate) Check(_ auth.Principal, needs ...auth.Need) error {
+	if p := g.delegated.Load(); p != nil {
+		return new(auth.Snapshot).Check(*p, needs...)
+	}
 	for _, n := range needs {
 		_, operation := g.denied.Load(n.Op)
 		if _, name := g.denied.Load(n.Resource.Name); operation || name {

@@ -4,7 +4,9 @@ import (
 	"bytes"
 
 	"trine/internal/core"
+	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/stream/wire"
+	"trine/internal/service/auth"
 )
 
 // unconfirmedBytesMax is how much a connection may have published without confirmation before it has to wait.
@@ -21,6 +23,7 @@ type ingest struct {
 	unconfirmed int          // bytes of all publishers
 	unpacked    int          // bytes that were decompressed with the lock held, since it was last released
 	unpacking   bool         // an entry is being decompressed without the lock
+	authorizing bool         // the frame waits for the decision of an authorization backend
 
 	awaited   *int // the count of unconfirmed bytes for which onDrained waits
 	onDrained func()
@@ -28,7 +31,7 @@ type ingest struct {
 
 // paused reports whether the unfinished frame has to wait.
 func (in *ingest) paused() bool {
-	return in.unpacking || in.publisher != nil && in.unconfirmed >= unconfirmedBytesMax
+	return in.unpacking || in.authorizing || in.publisher != nil && in.unconfirmed >= unconfirmedBytesMax
 }
 
 // publish starts to handle a Publish frame.
@@ -39,11 +42,37 @@ func (c *conn) publish(m *wire.Command) error {
 	in := &c.ingest
 	in.entries, in.copied = wire.NewEntries(m.Data, m.Version), false
 	if in.publisher = c.publishers[m.ID]; in.publisher == nil {
-		c.refuseEntries(m.ID)
+		c.refuseEntries(m.ID, wire.PublisherDoesNotExist)
 	} else {
+		c.awaitDecision(in.publisher)
 		c.continuePublish()
 	}
 	return nil
+}
+
+// awaitDecision pauses the frame if the connection has no recent decision of its authorization backend. The append
+// then applies the decision. If the backend fails, the client must declare the publisher again.
+func (c *conn) awaitDecision(p *publisher) {
+	if !c.Rights().Delegated() {
+		return
+	}
+	err := c.Rights().May(acl.Write, auth.Queue, p.queue.Name)
+	if auth.PendingIn(err) == nil {
+		return
+	}
+	c.ingest.authorizing = true
+	resume := func() {
+		c.ingest.authorizing = false
+		c.resume()
+	}
+	c.channel.RetryOrFail(err, resume, func(err error) {
+		if !p.closed {
+			c.RecordRefusal("Publish", err)
+			c.refuseEntries(p.id, codeOf(err))
+			c.endStream(p.queue.Name)
+		}
+		resume()
+	})
 }
 
 // continuePublish adds entries of the unfinished frame to batches, until it ends or pauses.
@@ -63,7 +92,7 @@ func (c *conn) continuePublish() {
 		}
 	}
 	if p.closed {
-		c.refuseEntries(p.id)
+		c.refuseEntries(p.id, wire.PublisherDoesNotExist)
 	}
 	switch rest := in.entries.Rest(); {
 	case len(rest) == 0:
@@ -74,14 +103,14 @@ func (c *conn) continuePublish() {
 	}
 }
 
-// refuseEntries fails the rest of a frame whose publisher does not exist.
-func (c *conn) refuseEntries(publisher uint8) {
+// refuseEntries fails the rest of a frame.
+func (c *conn) refuseEntries(publisher uint8, code wire.Code) {
 	var ids []uint64
 	for e := new(wire.Entry); c.ingest.entries.Next(e); {
 		ids = append(ids, e.ID)
 	}
 	if c.stage == running {
-		c.sendErrors(publisher, ids, wire.PublisherDoesNotExist)
+		c.sendErrors(publisher, ids, code)
 	}
 }
 
