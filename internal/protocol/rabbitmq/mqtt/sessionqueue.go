@@ -23,15 +23,15 @@ import (
 // The names of a session's queues are RabbitMQ's. The one for QoS 0 exists only if it was imported, but permissions
 // apply to its name.
 const (
-	queueNameStart = "mqtt-subscription-"
+	queueNameStart = topology.MQTTSessionPrefix
 	clientIDMax    = mapping.KeyMax - len(queueNameStart+"qos1")
 )
 
 func queueName(clientID string) string        { return queueNameStart + clientID + "qos1" }
 func relayedQueueName(clientID string) string { return queueNameStart + clientID + "qos0" }
 
-// queueLengthMax is the number of messages at which a queue drops its oldest ones. A policy can lower it.
-const queueLengthMax = 1_000_000
+// queueLengthMax is the number of messages at which a queue drops its oldest ones. A policy can change it.
+const queueLengthMax = topology.MQTTQueueLength
 
 // A subscription is a binding with RabbitMQ's arguments. The field "filter" is Trine's own.
 const (

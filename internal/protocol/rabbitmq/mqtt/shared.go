@@ -15,6 +15,7 @@ import (
 	"trine/internal/protocol/rabbitmq/mqtt/mapping"
 	"trine/internal/protocol/rabbitmq/mqtt/session"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/protocol/rabbitmq/topology"
 )
 
 // The members of a shared subscription compete for the messages of one queue, which is deleted when the last member
@@ -41,7 +42,7 @@ func (g groupName) memberKey(clientID string) string { return g.key() + "/" + ur
 
 // sharedQueueName returns the name of the queue for a filter that starts with $share/.
 func sharedQueueName(filter string) string {
-	const prefix = "mqtt-shared-"
+	const prefix = topology.MQTTSharedPrefix
 	rest := strings.TrimPrefix(filter, wire.SharedPrefix)
 	if len(prefix)+len(rest) <= mapping.KeyMax && !strings.ContainsAny(rest, "\r\n") {
 		return prefix + rest

@@ -2,10 +2,34 @@ package topology
 
 import (
 	"slices"
+	"strings"
 
 	"trine/internal/protocol/rabbitmq/route"
 	"trine/internal/protocol/rabbitmq/topickey"
 )
+
+// The names of the queues of MQTT sessions and shared subscriptions begin with these prefixes.
+const (
+	MQTTSessionPrefix = "mqtt-subscription-"
+	MQTTSharedPrefix  = "mqtt-shared-"
+)
+
+// MQTTQueueLength is the x-max-length with which those queues are declared.
+const MQTTQueueLength = 1_000_000
+
+func isMQTTQueue(name string) bool {
+	return strings.HasPrefix(name, MQTTSessionPrefix) || strings.HasPrefix(name, MQTTSharedPrefix)
+}
+
+// maxLength returns a queue's length limit, or -1. The lower of the argument and the policy applies, except that no
+// client has chosen the argument of an MQTT queue. A policy therefore replaces it; an operator policy only lowers it.
+func (e *Effective) maxLength(l Label) int64 {
+	declared := l.Arguments.Int("x-max-length", -1)
+	if e.mqtt && declared == MQTTQueueLength && e.user != nil && e.user.Definition.MaxLength != nil {
+		return *e.MaxLength
+	}
+	return least(declared, e.MaxLength)
+}
 
 // SetMQTTExchange sets the name of the exchange whose routing keys are MQTT topics, in all virtual hosts.
 func (v *View) SetMQTTExchange(name string) {

@@ -48,11 +48,12 @@ type Effective struct {
 	PolicyDefinition
 	user, operator *Policy // nil: none matches
 	version        int     // of the cluster
+	mqtt           bool    // the queue belongs to MQTT subscriptions
 }
 
 func (p *policies) effective(vhost, queue string, l Label) *Effective {
 	e := &Effective{user: strongest(p.list, vhost, queue, l.Kind),
-		operator: strongest(p.operators, vhost, queue, l.Kind), version: p.version}
+		operator: strongest(p.operators, vhost, queue, l.Kind), version: p.version, mqtt: isMQTTQueue(queue)}
 	if e.user != nil {
 		e.PolicyDefinition = e.user.Definition
 	}
@@ -209,7 +210,7 @@ func stricter(limit int64, other *int64) int64 {
 func (e *Effective) Settings(l Label) core.QueueSettings {
 	a := l.Arguments
 	s := core.QueueSettings{TTLMs: least(a.Int("x-message-ttl", -1), e.MessageTTL),
-		LengthMax: limitOf(least(a.Int("x-max-length", -1), e.MaxLength)),
+		LengthMax: limitOf(e.maxLength(l)),
 		BytesMax:  limitOf(least(a.Int("x-max-length-bytes", -1), e.MaxBytes)),
 		IdleMs:    max(least(a.Int("x-expires", -1), e.Expires), 0), DropHead: true,
 		DeliveryLimit: -1, AutoDelete: l.AutoDelete,

@@ -1,0 +1,38 @@
+package topology
+
+import (
+	"regexp"
+	"testing"
+
+	"trine/internal/protocol/rabbitmq/wire"
+)
+
+func TestOnlyAUserPolicyRaisesOnlyTheBuiltInMQTTLimit(t *testing.T) {
+	const session, shared, builtIn = MQTTSessionPrefix + "aqos1", MQTTSharedPrefix + "g/t", MQTTQueueLength
+	limit := func(n int64) []*Policy {
+		if n == 0 {
+			return nil
+		}
+		return []*Policy{{VHost: "/", pattern: regexp.MustCompile("."), ApplyTo: "queues", Definition: PolicyDefinition{MaxLength: &n}}}
+	}
+	for _, c := range []struct {
+		queue                          string
+		argument, user, operator, want int64
+	}{
+		{session, builtIn, 0, 0, builtIn},
+		{session, builtIn, 5, 0, 5},
+		{session, builtIn, 3 * builtIn, 0, 3 * builtIn},
+		{shared, builtIn, 3 * builtIn, 0, 3 * builtIn},
+		{session, builtIn, 3 * builtIn, 2 * builtIn, 2 * builtIn},
+		{session, builtIn, 0, 2 * builtIn, builtIn},
+		{session, 10, 3 * builtIn, 0, 10},
+		{"orders", builtIn, 3 * builtIn, 0, builtIn},
+	} {
+		p := policies{list: limit(c.user), operators: limit(c.operator)}
+		label := Label{Kind: Quorum, Arguments: wire.Table(nil).PutInt("x-max-length", c.argument)}
+		got := p.effective("/", c.queue, label).Settings(label).LengthMax
+		if got != c.want {
+			t.Errorf("%+v: got the limit %d", c, got)
+		}
+	}
+}
