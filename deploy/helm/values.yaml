@@ -153,7 +153,7 @@ containerSecurityContext:
   readOnlyRootFilesystem: true
   capabilities: {drop: [ALL]}
 
-# The startup and liveness probes check only that the process responds, so they do not interrupt a recovery.
+# The startup and liveness probes fail only if the process or its event loops hang, so they do not interrupt a recovery.
 startupProbe:
   enabled: true
   periodSeconds: 2

@@ -66,6 +66,7 @@ type Admin struct {
 	awaited   sync.Map               // see DelayReadiness; the keys are *error
 	started   atomic.Bool            // see checkStarted
 
+	liveness liveness
 	requests auth.OpenRequests
 	jobs     []func(user string) []protocol.Job // see ListJobs
 }
@@ -95,9 +96,7 @@ func New(log *slog.Logger) *Admin {
 	protection := http.NewCrossOriginProtection()
 	protection.AddInsecureBypassPattern(login.PortalRoute) // its handler checks the origin
 	a.guarded = httpaudit.Handler(a.events.Audit(), protection.Handler(forBrowsers(a.mux)))
-	a.mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) {
-		w.Write([]byte("alive\n"))
-	})
+	a.mux.HandleFunc("GET /livez", a.liveness.serve)
 	a.mux.HandleFunc("GET /readyz", a.ready)
 	a.Expose(MetricsPath, metrics.Runtime())
 	a.Expose(MetricsPath, a.healthMetrics)

@@ -2,7 +2,7 @@
 // the console and the command line use. docs/reference/API.md documents the endpoints. Start with [Admin] and the routes in
 // admin.go. Each other file has the handlers of one subject, and handlers.go and authorization.go have what they share.
 //
-//	/livez            200 while the process responds
+//	/livez            200 unless the event loops hang
 //	/readyz           200 while the node serves clients, otherwise 503 with the reason
 //	/metrics          Prometheus metrics
 //	/api/trine/v1/…   Trine's API

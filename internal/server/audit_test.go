@@ -58,7 +58,7 @@ func startAuditedCluster(t *testing.T) (first, second *auditedNode) {
 		n.server = &server{config: c, release: "0.0.0", log: slog.New(slog.DiscardHandler), fail: func(err error) { t.Error(err) }}
 		n.stopOnce = sync.OnceFunc(func() { n.stop(false) })
 		starting.Go(func() {
-			if err := n.start(t.Context(), &live{config: c, takers: map[string]func(*config){}}, tierOptions); err != nil {
+			if err := n.start(t.Context(), liveWithoutSignals(c), tierOptions); err != nil {
 				t.Error(err)
 			}
 		})

@@ -114,7 +114,7 @@ func (c *blockCluster) start(i int) {
 	if err = cmp.Or(err, errTier, cfg.check()); err == nil {
 		cfg.TLS.loaded = &[]reloader{}
 		c.nodes[i] = &server{config: cfg, release: "0.0.0", log: slog.New(slog.DiscardHandler), fail: func(err error) { c.t.Error(err) }}
-		err = c.nodes[i].start(c.t.Context(), &live{config: cfg, takers: map[string]func(*config){}}, tierOptions)
+		err = c.nodes[i].start(c.t.Context(), liveWithoutSignals(cfg), tierOptions)
 	}
 	if err != nil {
 		c.t.Error(err)

@@ -2,13 +2,13 @@ package server
 
 import (
 	"fmt"
-	"log/slog"
 	"math"
 	"os"
 	"path"
 	"runtime/debug"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -24,6 +24,9 @@ const (
 	// memoryOutsideGo is left for what Go's limit does not count: the program's code and constants, and
 	// what the heap overshoots while it is collected.
 	memoryOutsideGo = 64 << 20
+
+	// memoryCheckInterval is how often a node checks whether its container or machine was resized.
+	memoryCheckInterval = 5 * time.Second
 )
 
 func (c *config) memoryFlag(f *pflag.FlagSet) {
@@ -38,7 +41,10 @@ var units = map[string]float64{"": 1, "b": 1, "kb": 1e3, "mb": 1e6, "gb": 1e9, "
 
 // memoryMax gives how many bytes of memory the process may use; 0: the machine does not say how
 // much it has.
-func (c *config) memoryMax() (int64, error) {
+func (c *config) memoryMax() (int64, error) { return c.memoryMaxOf(machineMemory()) }
+
+// memoryMaxOf is like memoryMax for a machine with the given bytes of memory.
+func (c *config) memoryMaxOf(machine int64) (int64, error) {
 	s := strings.TrimSpace(c.MemoryMax)
 	digits := strings.TrimRight(s, "%kKmMgGtTiIbB ")
 	n, err := strconv.ParseFloat(digits, 64)
@@ -47,7 +53,7 @@ func (c *config) memoryMax() (int64, error) {
 		if err != nil || n <= 0 || n > 100 {
 			return 0, fmt.Errorf("invalid --memory-max %q: a percentage must be above 0%% and at most 100%%", c.MemoryMax)
 		}
-		return int64(float64(machineMemory()) * n / 100), nil
+		return int64(float64(machine) * n / 100), nil
 	}
 	size, err := parseSize(s)
 	if err != nil {
@@ -80,8 +86,9 @@ type limits struct {
 }
 
 // limitMemory tells Go's collector how much memory there is, unless GOMEMLIMIT did, and shares it out.
-func (c *config) limitMemory(log *slog.Logger) limits {
-	most, _ := c.memoryMax() // checked when the node started
+func (l *live) limitMemory() limits {
+	most, _ := l.config.memoryMaxOf(l.machineMemory()) // checked when the node started
+	l.memoryMax = most
 	if set := debug.SetMemoryLimit(-1); os.Getenv("GOMEMLIMIT") != "" && set < math.MaxInt64 {
 		if most == 0 || set < most {
 			most = set
@@ -89,16 +96,24 @@ func (c *config) limitMemory(log *slog.Logger) limits {
 	} else if most > 0 {
 		debug.SetMemoryLimit(most - min(most/5, memoryOutsideGo))
 	}
-	l := limits{process: most, budget: socket.NodeBytesMax, tails: shard.TailsBytes, request: core.RequestBytesMax}
+	shares := limits{process: most, budget: socket.NodeBytesMax, tails: shard.TailsBytes, request: core.RequestBytesMax}
 	if most > 0 {
-		l.budget = min(l.budget, most/4) // a message on its way to disk is there up to three times
-		l.tails = min(l.tails, int(most/16))
-		l.request = min(l.request, int(most/4))
+		shares.budget = min(shares.budget, most/4) // a message on its way to disk is there up to three times
+		shares.tails = min(shares.tails, int(most/16))
+		shares.request = min(shares.request, int(most/4))
 	}
-	inFlight := fmt.Sprintf("%d MiB", l.budget>>20)
-	log.Info("memory limit", "max", fmt.Sprintf("%d MiB", most>>20), "max_in_flight", inFlight,
+	inFlight := fmt.Sprintf("%d MiB", shares.budget>>20)
+	l.log.Info("memory limit", "max", fmt.Sprintf("%d MiB", most>>20), "max_in_flight", inFlight,
 		"under way", inFlight) // the key of earlier releases
-	return l
+	return shares
+}
+
+// followMemory applies a change in the memory of the container or machine.
+func (l *live) followMemory() {
+	most, _ := l.config.memoryMaxOf(l.machineMemory()) // checked when the node started
+	if most != l.memoryMax {
+		l.budget.Resize(l.limitMemory().budget)
+	}
 }
 
 // cgroupMemory gives the least limit that the control groups of this process have, those above its
@@ -113,18 +128,21 @@ func cgroupMemory(root string) (least int64) {
 		if len(parts) != 3 {
 			continue
 		}
-		dir, file := path.Join(root, "sys/fs/cgroup"), "memory.max" // version 2
+		// Version 2 throttles a process above memory.high, so that is a limit too.
+		dir, files := path.Join(root, "sys/fs/cgroup"), []string{"memory.max", "memory.high"}
 		if parts[1] != "" {
 			if !strings.Contains(","+parts[1]+",", ",memory,") {
 				continue
 			}
-			dir, file = path.Join(dir, "memory"), "memory.limit_in_bytes"
+			dir, files = path.Join(dir, "memory"), []string{"memory.limit_in_bytes"}
 		}
 		for group := path.Clean("/" + parts[2]); ; group = path.Dir(group) {
-			b, err := os.ReadFile(path.Join(dir, group, file))
-			n, bad := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64)
-			if err == nil && bad == nil && n > 0 && (least == 0 || n < least) {
-				least = n
+			for _, file := range files {
+				b, err := os.ReadFile(path.Join(dir, group, file))
+				n, bad := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64)
+				if err == nil && bad == nil && n > 0 && (least == 0 || n < least) {
+					least = n
+				}
 			}
 			if group == "/" {
 				break

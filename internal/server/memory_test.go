@@ -1,10 +1,17 @@
 package server
 
 import (
+	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"trine/internal/front/socket"
 )
 
 func TestMemoryMaxTakesSizesAndShares(t *testing.T) {
@@ -44,6 +51,8 @@ func TestTheContainersMemoryCounts(t *testing.T) {
 			"sys/fs/cgroup/memory/memory.limit_in_bytes":          "9223372036854771712\n"}, 1 << 30},
 		"version 1, seen from within the container": {map[string]string{"proc/self/cgroup": "2:memory:/docker/1\n",
 			"sys/fs/cgroup/memory/memory.limit_in_bytes": "536870912\n"}, 512 << 20},
+		"memory.high": {map[string]string{"proc/self/cgroup": "0::/trine\n",
+			"sys/fs/cgroup/trine/memory.max": "536870912\n", "sys/fs/cgroup/trine/memory.high": "268435456\n"}, 256 << 20},
 		"none": {map[string]string{"proc/self/cgroup": "0::/\n"}, 0},
 	} {
 		root := t.TempDir()
@@ -59,4 +68,33 @@ func TestTheContainersMemoryCounts(t *testing.T) {
 			t.Errorf("%s: %d bytes, not %d", name, got, one.want)
 		}
 	}
+}
+
+// liveWithoutSignals is like newLive, but leaves the signals of the test process alone.
+func liveWithoutSignals(c config) *live {
+	return &live{config: c, log: slog.New(slog.DiscardHandler), machineMemory: machineMemory, takers: map[string]func(*config){}}
+}
+
+func TestMemoryLimitFollowsAResize(t *testing.T) {
+	t.Setenv("GOMEMLIMIT", "")
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	synctest.Test(t, func(t *testing.T) {
+		var machine atomic.Int64
+		machine.Store(4 << 30)
+		l := liveWithoutSignals(config{MemoryMax: "50%"})
+		l.machineMemory = machine.Load
+		l.config.TLS.loaded = &[]reloader{}
+		budget := socket.NewBudget(l.limitMemory().budget)
+		l.limits(budget)
+		go l.await(t.Context(), nil, nil)
+		for _, size := range []int64{1 << 30, 2 << 30} {
+			machine.Store(size)
+			time.Sleep(memoryCheckInterval)
+			synctest.Wait()
+			goLimit := debug.SetMemoryLimit(-1)
+			if budget.Max() != size/8 || goLimit != size/2-memoryOutsideGo {
+				t.Errorf("with %d bytes, the budget is %d and Go's limit is %d", size, budget.Max(), goLimit)
+			}
+		}
+	})
 }

@@ -61,7 +61,7 @@ func serveNames(ctx context.Context, c *config, l *live) error {
 	if err != nil {
 		return err
 	}
-	files, budget := limitFiles(log), socket.NewBudget(c.limitMemory(log).budget)
+	files, budget := limitFiles(log), socket.NewBudget(l.limitMemory().budget)
 	budget.Limit(files.clients)
 	l.limits(budget)
 	server := socket.Serve(at, socket.Options{Name: "nameserver", Open: names.Open, TLS: own.ServerTLS(forClients),

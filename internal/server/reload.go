@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/pelletier/go-toml/v2"
 
@@ -28,12 +29,16 @@ type live struct {
 	hangups chan os.Signal
 	takers  map[string]func(*config) // what takes a setting over, by its key in the file
 	serving bool                     // it has begun: its end is an event of its log
+
+	machineMemory func() int64
+	memoryMax     int64 // the value of --memory-max that was last applied, in bytes
+	budget        *socket.Budget
 }
 
 // newLive also keeps the process alive when its terminal, or the pipe that takes its log, is closed.
 func newLive(c config, read func() (config, error), level *slog.LevelVar, log *slog.Logger) *live {
 	l := &live{config: c, read: read, level: level, log: log, manager: newManager(log),
-		hangups: make(chan os.Signal, 1)}
+		hangups: make(chan os.Signal, 1), machineMemory: machineMemory}
 	l.takers = map[string]func(*config){"log-level": func(next *config) {
 		_ = setLevel(level, next.LogLevel) // reload has tried it
 		l.config.LogLevel = next.LogLevel
@@ -45,9 +50,10 @@ func newLive(c config, read func() (config, error), level *slog.LevelVar, log *s
 
 // limits lets the memory that clients' requests may take change.
 func (l *live) limits(b *socket.Budget) {
+	l.budget = b
 	l.takers["memory-max"] = func(next *config) {
-		b.Resize(next.limitMemory(l.log).budget)
 		l.config.MemoryMax = next.MemoryMax
+		b.Resize(l.limitMemory().budget)
 	}
 }
 
@@ -65,12 +71,16 @@ func (l *live) await(ctx context.Context, ended <-chan struct{}, works func(cont
 	}
 	go l.manager.keepAlive(ctx, works)          // ends with ctx, or with the process
 	go watchTLSFiles(ctx, *l.config.TLS.loaded) // likewise
+	memoryCheck := time.NewTicker(memoryCheckInterval)
+	defer memoryCheck.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-ended:
 			return
+		case <-memoryCheck.C:
+			l.followMemory()
 		case <-l.hangups:
 			l.manager.reloading()
 			if err := l.reload(); err != nil {

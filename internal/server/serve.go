@@ -201,7 +201,7 @@ func (s *server) start(ctx context.Context, l *live, tierOptions tier.Options) e
 	if err != nil {
 		return err
 	}
-	memory := c.limitMemory(s.log)
+	memory := l.limitMemory()
 	disk, err := c.fileSystem(s.log)
 	if err != nil {
 		return err
@@ -245,6 +245,7 @@ func (s *server) startAdmin() {
 	s.admin.SetTier(s.tier.Status)
 	s.admin.SetEventLoops(s.node.EventLoops())
 	s.admin.SaveHistory(filepath.Join(dir, "history"))
+	s.admin.SetLoopCheck(s.node.Turn)
 	s.admin.SetScanner(s.node)
 	s.admin.SetConnected(s.node.Connected)
 	s.admin.Begin(s.seam, s.host.Gate, s.node.Call)
