@@ -33,7 +33,7 @@ var rawReaders = map[string]string{
 	"server.cgroupMemory":                   "file of the kernel",
 	"server.keptSecret":                     "needs both the raw and the decoded secret",
 	"server.readState":                      "written by Trine",
-	"server.secret":                         "needs both the raw and the decoded secret",
+	"server.readSecret":                     "needs both the raw and the decoded secret",
 	"server/doctor.lines":                   "file of the kernel",
 }
 

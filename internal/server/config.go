@@ -48,6 +48,8 @@ type config struct {
 	SecretFile     string `toml:"secret-file"`     // by which the nodes know each other
 	SecretOptional bool   `toml:"secret-optional"` // nodes without it may join
 
+	PreviousSecretFile string `toml:"previous-secret-file"` // also accepted during a rotation
+
 	IgnoreVariables []string `toml:"ignore-variables"` // of other brokers' images, which would stop the start
 
 	HTTP httpConfig `toml:"http"`
@@ -130,6 +132,8 @@ func (c *config) flags(f *pflag.FlagSet) {
 	f.StringSliceVar(&c.Peers, "peers", c.Peers, "IDs and addresses of the other nodes, such as 2=host:port,3=host:port")
 	f.StringVar(&c.SecretFile, "secret-file", c.SecretFile,
 		"file with the cluster secret, which authenticates nodes to each other (see trine secret)")
+	f.StringVar(&c.PreviousSecretFile, "previous-secret-file", c.PreviousSecretFile,
+		"file with the previous cluster secret, which is also accepted during a rotation")
 	f.BoolVar(&c.SecretOptional, "secret-optional", c.SecretOptional,
 		"also accept nodes without the secret; use it only while adding a secret to a running cluster")
 	f.StringVar(&c.Rack, "rack", c.Rack, "failure zone of this node; replicas and voters are spread across zones")
@@ -289,8 +293,8 @@ func (c *config) check() error {
 	if err := c.checkMetrics(); err != nil {
 		return err
 	}
-	if c.TLS.CA != "" && (c.SecretFile != "" || c.SecretOptional) {
-		return errors.New("--secret-file and --secret-optional cannot be used with --tls-ca: " +
+	if c.TLS.CA != "" && (c.SecretFile != "" || c.PreviousSecretFile != "" || c.SecretOptional) {
+		return errors.New("--secret-file, --previous-secret-file and --secret-optional cannot be used with --tls-ca: " +
 			"nodes then authenticate with certificates instead of the secret")
 	}
 	if err := c.TLS.check(slices.ContainsFunc(c.listeners(), func(l protocol.Listener) bool { return l.Secured && *l.At != off })); err != nil {

@@ -107,6 +107,9 @@ func (c *config) checkFiles() error {
 	if _, _, err := c.secret(); err != nil {
 		return err
 	}
+	if _, err := c.previousSecret(); err != nil {
+		return err
+	}
 	for _, p := range c.protocols {
 		if f, is := p.(protocol.WithFiles); is {
 			if err := f.CheckFiles(); err != nil {

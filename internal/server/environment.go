@@ -91,7 +91,7 @@ func misspelled(variables []string) map[string]string {
 	for key := range anyConfig().fields() {
 		known = append(known, variable(key))
 	}
-	known = append(append(known, remote.Variables...), secretVariable, imageVariable, configVariable)
+	known = append(append(known, remote.Variables...), secretVariable, previousSecretVariable, imageVariable, configVariable)
 	for alias := range aliases {
 		known = append(known, variable(alias))
 	}

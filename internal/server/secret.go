@@ -26,6 +26,8 @@ import (
 const (
 	secretName     = "secret"
 	secretVariable = "TRINE_SECRET"
+
+	previousSecretVariable = "TRINE_PREVIOUS_SECRET" // the alternative to --previous-secret-file
 )
 
 // guard says how nodes know each other.
@@ -53,8 +55,14 @@ func (c *config) guard(log *slog.Logger) (g guard, err error) {
 	if err != nil {
 		return g, err
 	}
-	if info, err := os.Stat(c.SecretFile); err == nil && info.Mode().Perm()&0o004 != 0 {
-		log.Warn("cluster secret file is readable by all users; restrict it with chmod 600", "file", c.SecretFile)
+	previous, err := c.previousSecret()
+	if err != nil {
+		return g, err
+	}
+	for _, file := range []string{c.SecretFile, c.PreviousSecretFile} {
+		if info, err := os.Stat(file); err == nil && info.Mode().Perm()&0o004 != 0 {
+			log.Warn("cluster secret file is readable by all users; restrict it with chmod 600", "file", file)
+		}
 	}
 	if text == "" && c.SecretOptional {
 		return g, errors.New("--secret-optional requires a secret: set --secret-file or TRINE_SECRET")
@@ -65,7 +73,12 @@ func (c *config) guard(log *slog.Logger) (g guard, err error) {
 		}
 	}
 	if text != "" {
-		g.server, g.client = secret.TLSWithRaw(decodeSecret(text), text)
+		if previous == "" {
+			g.server, g.client = secret.TLSWithRaw(decodeSecret(text), text)
+		} else {
+			log.Warn("previous cluster secret is still accepted; restart without it once all nodes have the new one")
+			g.server, g.client = secret.RotatingTLS(decodeSecret(text), previous)
+		}
 		g.plain = c.SecretOptional || near && !given
 		if given {
 			g.fresh = text
@@ -87,28 +100,54 @@ func (c *config) guard(log *slog.Logger) (g guard, err error) {
 // secret gives the cluster's secret, "" where this node has none, and whether it was given
 // with this start.
 func (c *config) secret() (text string, given bool, err error) {
-	from := "$" + secretVariable
-	text = os.Getenv(secretVariable)
-	given = text != ""
-	if c.SecretFile != "" {
-		from, given = c.SecretFile, true
-		b, err := textfile.ReadRaw(c.SecretFile)
-		if err != nil {
-			return "", true, fmt.Errorf("--secret-file: %w", err)
-		}
-		text = string(b)
+	text, err = readSecret("--secret-file", c.SecretFile, secretVariable)
+	if err != nil {
+		return "", true, err
 	}
-	if !given {
+	if text == "" {
 		return keptSecret(c.Data)
-	}
-	if text, err = secret.Clean(text); err != nil {
-		return "", true, fmt.Errorf("read secret from %s: %w", from, err)
 	}
 	// Peers of earlier releases know only the stored form, even if the file was saved in another encoding since.
 	if stored, _, err := keptSecret(c.Data); err == nil && decodeSecret(stored) == decodeSecret(text) {
 		text = stored
 	}
 	return text, true, nil
+}
+
+// previousSecret returns the decoded secret that a rotation replaces, or "" if there is no rotation.
+func (c *config) previousSecret() (string, error) {
+	previous, err := readSecret("--previous-secret-file", c.PreviousSecretFile, previousSecretVariable)
+	if err != nil || previous == "" {
+		return "", err
+	}
+	current, given, err := c.secret()
+	if err != nil {
+		return "", err
+	}
+	if !given || decodeSecret(current) == decodeSecret(previous) {
+		return "", errors.New("--previous-secret-file or TRINE_PREVIOUS_SECRET requires a different, new secret " +
+			"in --secret-file or TRINE_SECRET")
+	}
+	return decodeSecret(previous), nil
+}
+
+// readSecret returns the secret in a flag's file, or else in an environment variable. It returns "" if neither is set.
+func readSecret(flag, file, variable string) (string, error) {
+	from, text := "$"+variable, os.Getenv(variable)
+	if file != "" {
+		b, err := textfile.ReadRaw(file)
+		if err != nil {
+			return "", fmt.Errorf("%s: %w", flag, err)
+		}
+		from, text = file, string(b)
+	} else if text == "" {
+		return "", nil
+	}
+	text, err := secret.Clean(text)
+	if err != nil {
+		return "", fmt.Errorf("read secret from %s: %w", from, err)
+	}
+	return text, nil
 }
 
 // decodeSecret returns a secret as the text that an editor shows. It returns a binary secret unchanged.

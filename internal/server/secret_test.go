@@ -40,3 +40,20 @@ func TestBinaryAndShortSecretsAreNotDecoded(t *testing.T) {
 		}
 	}
 }
+
+func TestPreviousSecretRequiresANewOne(t *testing.T) {
+	const old, fresh = "the previous secret", "the current secret"
+	for _, c := range []struct{ current, previous, wantErr string }{
+		{fresh, "\ufeff" + old + "\n", ""},
+		{"", old, "requires a different, new secret"},
+		{old, old, "requires a different, new secret"},
+		{fresh, "short", "$TRINE_PREVIOUS_SECRET: cluster secret has 5 characters"},
+	} {
+		t.Setenv(secretVariable, c.current)
+		t.Setenv(previousSecretVariable, c.previous)
+		got, err := (&config{Data: t.TempDir()}).previousSecret()
+		if c.wantErr == "" && got != old || c.wantErr != "" && (err == nil || !strings.Contains(err.Error(), c.wantErr)) {
+			t.Errorf("%+v: got %q, %v", c, got, err)
+		}
+	}
+}

@@ -5,5 +5,5 @@
 //
 // The TLS handshake proves that both sides have the key. No certificate authority is needed, and a new node needs
 // only the secret. Anyone who connects sees the public key and can test guesses against it, so the derivation is
-// deliberately slow and secrets have a minimum length.
+// deliberately slow and secrets have a minimum length. [RotatingTLS] accepts two secrets while one replaces the other.
 package secret

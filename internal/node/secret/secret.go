@@ -55,7 +55,17 @@ func TLS(text string) (server, client *tls.Config) { return TLSWithRaw(text, tex
 // TLSWithRaw is like TLS for a secret whose file had a byte order mark or another encoding. Releases before 0.4.0
 // derive their key from those raw bytes, so the node trusts the keys of both forms.
 func TLSWithRaw(text, raw string) (server, client *tls.Config) {
-	load := sync.OnceValues(func() (*identity, error) { return newIdentity(text, raw) })
+	return configs(func() (authenticator, error) { return newIdentity(text, raw) })
+}
+
+// authenticator selects this node's certificate, and verifies those of its peers.
+type authenticator interface {
+	present() *tls.Certificate
+	verify(peer *x509.Certificate) error
+}
+
+func configs(derive func() (authenticator, error)) (server, client *tls.Config) {
+	load := sync.OnceValues(derive)
 	go load() // ends by itself after a moment's work
 	verify := func(s tls.ConnectionState) error {
 		id, err := load()
@@ -69,7 +79,7 @@ func TLSWithRaw(text, raw string) (server, client *tls.Config) {
 		if err != nil {
 			return nil, err
 		}
-		return id.presented.Load(), nil
+		return id.present(), nil
 	}
 	server = &tls.Config{MinVersion: tls.VersionTLS13, SessionTicketsDisabled: true,
 		ClientAuth: tls.RequireAnyClientCert, VerifyConnection: verify,
@@ -104,6 +114,8 @@ func newIdentity(text, raw string) (id *identity, err error) {
 	id.presented.Store(id.raw)
 	return id, nil
 }
+
+func (id *identity) present() *tls.Certificate { return id.presented.Load() }
 
 // verify returns ErrOther unless a peer's certificate belongs to the same secret. If the peer runs an earlier release,
 // this node presents that peer's key from then on.
