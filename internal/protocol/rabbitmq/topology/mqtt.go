@@ -17,6 +17,9 @@ const (
 // MQTTQueueLength is the x-max-length with which those queues are declared.
 const MQTTQueueLength = 1_000_000
 
+// mqttLengthVersion is the cluster version from which a policy can raise that limit. An older node would lower it again.
+const mqttLengthVersion = 15
+
 func isMQTTQueue(name string) bool {
 	return strings.HasPrefix(name, MQTTSessionPrefix) || strings.HasPrefix(name, MQTTSharedPrefix)
 }
@@ -25,7 +28,8 @@ func isMQTTQueue(name string) bool {
 // client has chosen the argument of an MQTT queue. A policy therefore replaces it; an operator policy only lowers it.
 func (e *Effective) maxLength(l Label) int64 {
 	declared := l.Arguments.Int("x-max-length", -1)
-	if e.mqtt && declared == MQTTQueueLength && e.user != nil && e.user.Definition.MaxLength != nil {
+	builtIn := e.mqtt && declared == MQTTQueueLength
+	if builtIn && e.version >= mqttLengthVersion && e.user != nil && e.user.Definition.MaxLength != nil {
 		return *e.MaxLength
 	}
 	return least(declared, e.MaxLength)
