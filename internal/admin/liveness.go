@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"trine/internal/util/uptime"
 )
 
 const (
@@ -45,10 +47,10 @@ func (l *liveness) probe() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.pending {
-		return time.Since(l.began)
+		return uptime.Since(l.began)
 	}
-	if l.check != nil && time.Since(l.began) >= loopCheckInterval {
-		l.began, l.pending = time.Now(), true
+	if l.check != nil && uptime.Since(l.began) >= loopCheckInterval {
+		l.began, l.pending = uptime.Now(), true
 		go l.run(l.check)
 	}
 	return 0

@@ -16,6 +16,7 @@ var systemClockUsers = map[string]string{
 	"admin.AuditWarnings":                       "the CLI calls it too, and it only warns",
 	"front/audit.Now":                           "records before the node has started",
 	"service/auth.TokenTime":                    "a second opinion while the cluster time is in doubt",
+	"service/tier/s3.refresh":                   "S3 requests are signed with the system clock",
 	"service/auth/oauth.New":                    "a default for commands without a node",
 	"protocol/rabbitmq/management.certificates": "crypto/tls uses the system clock",
 	"protocol/rabbitmq/shovel.transform":        "an informational header, as a client would set it",

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"trine/internal/util/uptime"
 )
 
 // refreshIntervalMin is the minimum time between two requests to the source of a role's keys.
@@ -21,9 +23,10 @@ type roleKeys struct {
 
 	mu        sync.Mutex
 	keys      credentials.Value
-	err       error         // of the last refresh
-	endedAt   time.Time     // of the last refresh
-	refreshAt time.Time     // after 80% of the keys' lifetime
+	err       error     // of the last refresh
+	endedAt   time.Time // of the last refresh
+	refreshAt time.Time // after 80% of the keys' lifetime
+	expiresAt time.Time
 	running   chan struct{} // closed when the current refresh ends; nil if there is none
 }
 
@@ -49,11 +52,11 @@ func (r *roleKeys) RetrieveWithCredContext(c *credentials.CredContext) (credenti
 func (r *roleKeys) get(ctx context.Context) (credentials.Value, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	now := time.Now()
+	now := uptime.Now()
 	if !now.Before(r.refreshAt) {
 		r.startRefresh()
 	}
-	if now.Before(r.keys.Expiration) {
+	if now.Before(r.expiresAt) {
 		return r.keys, nil
 	}
 	if err := r.awaitRefresh(ctx); err != nil {
@@ -74,7 +77,7 @@ func (r *roleKeys) replace(ctx context.Context, began time.Time) bool {
 
 // startRefresh asks the source for keys, unless a refresh is running or has just ended. The caller holds mu.
 func (r *roleKeys) startRefresh() {
-	if r.running == nil && time.Since(r.endedAt) >= refreshIntervalMin {
+	if r.running == nil && uptime.Since(r.endedAt) >= refreshIntervalMin {
 		r.running = make(chan struct{})
 		go r.refresh() // the transport ends a stalled request
 	}
@@ -100,10 +103,11 @@ func (r *roleKeys) refresh() {
 	keys, err := r.source.RetrieveWithCredContext(&credentials.CredContext{Client: r.client})
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	now := time.Now()
+	now := uptime.Now()
 	if err == nil {
-		r.keys, r.refreshAt = keys, keys.Expiration.Add(-max(0, keys.Expiration.Sub(now))/5)
-	} else if r.err == nil && now.Before(r.keys.Expiration) {
+		lifetime := max(0, time.Until(keys.Expiration))
+		r.keys, r.refreshAt, r.expiresAt = keys, now.Add(lifetime/5*4), now.Add(lifetime)
+	} else if r.err == nil && now.Before(r.expiresAt) {
 		slog.Warn("failed to refresh the bucket's credentials; using the current ones", "expires", r.keys.Expiration, "err", err)
 	}
 	close(r.running)

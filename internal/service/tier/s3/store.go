@@ -18,6 +18,7 @@ import (
 
 	"trine/internal/service/tier"
 	"trine/internal/util/ctxtime"
+	"trine/internal/util/uptime"
 )
 
 const (
@@ -59,7 +60,7 @@ func (s *Store) retry(ctx context.Context, verb, key string, request func() erro
 
 // attempt runs a request. If the store refuses a role's keys, it repeats the request with new ones.
 func (s *Store) attempt(ctx context.Context, request func() error) error {
-	began := time.Now()
+	began := uptime.Now()
 	err := request()
 	code := minio.ToErrorResponse(err).Code
 	if s.role == nil || !invalidKeys(code) && code != minio.AccessDenied { // Amazon denies access to a revoked session
