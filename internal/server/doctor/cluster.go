@@ -96,7 +96,7 @@ func (e *examination) clocks(nodes []health.NodeHealth) {
 			e.warn(ofClocks, "allow connections from this host to the HTTP port of every node", "failed to read the clock of node %d: %v", n.Node.Node, err)
 		case off > clocksMax || off < -clocksMax:
 			e.problem(ofClocks, "synchronize the clocks of all nodes with NTP (chrony or systemd-timesyncd)",
-				"the clock of node %d differs from this host's by %v, which affects message expiration and delays", n.Node.Node, off)
+				"the clock of node %d differs from this host's by %v", n.Node.Node, off)
 		default:
 			e.ok(ofClocks, "the clock of node %d is in sync", n.Node.Node)
 		}
