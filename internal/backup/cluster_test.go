@@ -329,3 +329,6 @@ func (c *testCluster) dial(to core.NodeID) (net.Conn, error) {
 	}()
 	return client, nil
 }
+
+// Now returns the time of the test, which passes during retries.
+func () Now() core.Now { return front.SystemClock()() }

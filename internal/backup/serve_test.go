@@ -25,7 +25,7 @@ import (
 func (c *testCluster) addUsers() {
 	gate, metadata := authtest.Open(c.t, auth.Options{NoGuest: true})
 	metadata.Store(authtest.User(auth.Account{Name: "root", Tags: []string{auth.AdministratorTag}}), authtest.User(auth.Account{Name: "app"}))
-	c.s.o.Gate, c.events = gate, events.NewEvents(stamp)
+	c.s.o.Gate, c.events = gate, events.NewEvents(c.s.stamp)
 }
 
 // request sends a request such as "GET /progress?id=a", whose path is below Path.

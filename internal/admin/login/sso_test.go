@@ -121,7 +121,7 @@ func TestFailedCallbackStartsNoSession(t *testing.T) {
 			{"state=other", func() {}, invalidAttempt},
 			{"state=STATE", func() { delete(b.cookies, attemptCookie) }, invalidAttempt},
 			{"state=", func() { b.cookies[attemptCookie].Value += "AAAA" }, invalidAttempt},
-			{"state=STATE", func() { time.Sleep(attemptTimeout + 1) }, invalidAttempt},
+			{"state=STATE", func() { time.Sleep(attemptTimeout + time.Millisecond) }, invalidAttempt},
 			{"state=STATE&iss=other", func() {}, "not from the issuer"},
 			{"state=STATE&error=access_denied&error_description=no", func() {}, `refused the request: "access_denied": "no"`},
 			{"state=STATE", func() { b.responses["/token"] = `400 {"error":"invalid_grant"}` }, "invalid_grant"},

@@ -109,7 +109,7 @@ func TestExpiredLogoutsAreRemovedInBatches(t *testing.T) {
 		for _, step := range []struct {
 			after time.Duration
 			left  int
-		}{{9 * time.Hour, 300}, {1, 300 - 256}, {0, 0}} {
+		}{{9 * time.Hour, 300}, {time.Millisecond, 300 - 256}, {0, 0}} {
 			time.Sleep(step.after)
 			authtest.Error(t, "logout", f.EndBackendSessions(t.Context(), "ann"), "")
 			left := 0

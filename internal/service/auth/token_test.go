@@ -80,7 +80,7 @@ func TestTokenGetsNothingFromLocalUserWithSameName(t *testing.T) {
 		t.Error("a rule or a scope for an exchange has no effect")
 	}
 
-	p.Token.Expires = time.Now()
+	p.Token.Expires = time.Now().Truncate(time.Millisecond)
 	if s.Admits(p) == nil || g.MayEnter(p, "v") || g.Check(p, need(auth.Write, auth.Queue, "", "granted")) == nil {
 		t.Error("an expired token still has access")
 	}

@@ -40,6 +40,8 @@ var (
 // Tests count, delay and fail requests by patterns such as "GET .log": an operation, and optionally a part of the key.
 // The bucket's operations are PUT, GET, LIST, DIRS and DELETE. The node's are Read, Find, Poll, Tier, Limit, Put and Sync.
 type world struct {
+	clock *core.Clock
+
 	*testing.T
 	*fakeNode
 	service *Service
@@ -111,7 +113,7 @@ func (w *world) restart() {
 }
 
 func (w *world) Now() core.Now {
-	return core.Now{Mono: w.now, Wall: startStamp + core.Stamp((w.now-startTime)/core.Millisecond)}
+	return core.Now{Clock: w.clock, Mono: w.now, Wall: startStamp + core.Stamp((w.now-startTime)/core.Millisecond)}
 }
 
 func (w *world) Random() uint64 { w.random++; return w.random }

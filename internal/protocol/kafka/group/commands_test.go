@@ -171,6 +171,8 @@ func (s *story) control(t *testing.T, c command) (known bool) {
 		s.step(statemachine.Event{What: EndSessions{}})
 	case "reads":
 		s.post("", statemachine.Event{What: ReadBy(c.group())})
+	case "step-clock":
+		s.now = s.now.Stepped(core.Stamp(c.number("ms", 0)))
 	case "pass":
 		s.pass(core.Time(c.number("ms", 0)) * core.Millisecond)
 	case "hold":

@@ -133,7 +133,7 @@ func (f *fixture) connectBackend(p Protocol, allowed ...string) *conn {
 // addToken returns a token that is valid for an hour.
 func (f *fixture) addToken(user string, scopes ...string) string {
 	text := fmt.Sprintf("eyJh.%d.x", len(f.gate.principals))
-	f.gate.principals[text] = auth.Principal{User: user, Token: &oauth.Token{Name: user, Scopes: scopes, Expires: time.Now().Add(time.Hour)}}
+	f.gate.principals[text] = auth.Principal{User: user, Token: &oauth.Token{Name: user, Scopes: scopes, Expires: auth.TokenTime(f.node.Now()).Add(time.Hour)}}
 	return text
 }
 

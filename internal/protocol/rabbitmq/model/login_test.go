@@ -156,7 +156,7 @@ func TestNewSecretReplacesTheRightsOfAConnection(t *testing.T) {
 		f.equal("has the new tags", []any{c.CheckUserID([]byte("bob")), c.Rights().Authn == renewed}, "[<nil> true]")
 
 		c = f.newConn(LocalSpace)
-		c.Client = f.b.ConnectLocal(c, c, auth.Principal{User: "tim", Token: &oauth.Token{Scopes: []string{"q"}, Expires: time.Now().Add(time.Hour)}}, "/")
+		c.Client = f.b.ConnectLocal(c, c, auth.Principal{User: "tim", Token: &oauth.Token{Scopes: []string{"q"}, Expires: auth.TokenTime(f.node.Now()).Add(time.Hour)}}, "/")
 		c.openChannel(1)
 		c.script("find q", "q", "find s", "ACCESS_REFUSED - *")
 	}, withUsers)

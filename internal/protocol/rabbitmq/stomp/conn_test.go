@@ -245,7 +245,7 @@ func TestExpiredTokenClosesTheConnection(t *testing.T) {
 		p.run().locked(func() { waiting = p.conn.Waiting() })
 	}
 	p.want("CONNECTED").wait(time.Minute).want("")
-	p.conn.Principal().Token.Expires = time.Now()
+	p.conn.Principal().Token.Expires = auth.TokenTime(p.conn.w.Now())
 	p.wait(time.Minute).want("ERROR connection_forced, EOF").wantDetail("credential expired")
 }
 

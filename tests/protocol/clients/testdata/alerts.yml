@@ -120,6 +120,17 @@ tests:
           - {labels: '{alertname="TrineDiskSlow",node_id="3"}', value: 1}
           - {labels: '{alertname="TrineNodeFlapping",node_id="4"}', value: 1}
           - {labels: '{alertname="TrineNodesPartitioned",node_id="1"}', value: 1}
+  - name: a wrong clock, and a time that is in doubt
+    interval: 30s
+    input_series:
+      - {series: 'trine_node_condition{job="trine",instance="a",node_id="2",condition="clock_wrong"}', values: '1x20'}
+      - {series: 'trine_cluster_time_in_doubt{job="trine",instance="a"}', values: '1x20'}
+    promql_expr_test:
+      - expr: 'count by (alertname, node_id) (ALERTS{alertstate="firing"})'
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="TrineClockWrong",node_id="2"}', value: 1}
+          - {labels: '{alertname="TrineClusterTimeInDoubt"}', value: 1}
   - name: zones that the cluster would not survive, and risks that no node knows
     interval: 30s
     input_series:

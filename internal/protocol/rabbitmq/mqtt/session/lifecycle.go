@@ -49,9 +49,6 @@ func (s *session) settle(now core.Now, h *header, will *Message, c *change) (del
 // advance starts the leader's next step for a session, or sets the timer for it. No write for the key may be pending.
 func (m *Machine) advance(now core.Now, key Key, out *effects) {
 	s, c := m.session(key), &change{key: key}
-	if s.header != nil {
-		s.header.Since = now.Clamp(s.header.Since)
-	}
 	switch owner := s.owner(); {
 	case s.revoked && (owner != Owner{} || s.will != nil || s.header.Expiry != 0):
 		h := *s.header
@@ -61,7 +58,7 @@ func (m *Machine) advance(now core.Now, key Key, out *effects) {
 		s.disconnect(now, h, nil, c)
 	case owner != Owner{} && !m.nodes[owner.Node]:
 		m.awaitFailure(owner.Node, out)
-	case owner != Owner{} || s.header != nil && s.header.Since == 0:
+	case owner != Owner{} || s.header != nil && (s.header.Since == 0 || now.Clamp(s.header.Since) < s.header.Since):
 		s.disconnect(now, *s.header, s.will, c)
 	default:
 		s.settle(now, s.header, s.will, c)

@@ -31,6 +31,7 @@ type (
 	result    struct{ any } // answers the oldest question other than AwaitFailure
 	failure   Node
 	stall     time.Duration // passes before any timer can fire
+	clockStep time.Duration // of the cluster time
 	nextTimer struct{}
 	failWrite struct{} // applies to the next write
 	restore   struct{} // replaces the stream with its backup
@@ -110,8 +111,10 @@ func (p *player) act(action any) {
 	case time.Duration:
 		p.act(stall(a))
 		p.Tick(p.now)
+	case clockStep:
+		p.now = p.now.Stepped(core.Stamp(time.Duration(a).Milliseconds()))
 	case stall:
-		p.now = core.Now{Mono: p.now.Mono + core.Time(a), Wall: p.now.Wall + core.Stamp(time.Duration(a).Milliseconds())}
+		p.now = core.Now{Clock: p.now.Clock, Mono: p.now.Mono + core.Time(a), Wall: p.now.Wall + core.Stamp(time.Duration(a).Milliseconds())}
 	case nextTimer:
 		if p.wakeAt != 0 {
 			p.trace = append(p.trace, time.Duration(p.wakeAt-p.now.Mono).String())

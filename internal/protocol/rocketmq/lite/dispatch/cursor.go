@@ -64,10 +64,13 @@ func (c *cursor) blocked() (until core.Stamp) {
 	return until
 }
 
-// moveBack converts the deadlines of the deliveries from a clock that was ahead by the given milliseconds.
-func (c *cursor) moveBack(by core.Stamp) {
+// moveBack converts the deadlines of a cursor from a clock that was ahead by the given milliseconds.
+func (m *Machine) moveBack(c *cursor, by core.Stamp) {
 	for i := range c.unacked {
 		c.unacked[i].until = max(c.unacked[i].until-by, 0)
+	}
+	if by > 0 && len(c.unacked) > 0 && !m.full() { // otherwise the next leader converts them again
+		m.saveCursor(c)
 	}
 }
 

@@ -31,6 +31,8 @@ type driver struct {
 	id       uint64   // of the last request
 	notes    int
 	last     *Answer // the last one with messages
+
+	writtenAt core.Stamp // of the last record
 }
 
 // parentQueue is a queue of the parent topic. A scan waits until its answer would be news.
@@ -53,7 +55,7 @@ func (d *driver) load() *Machine {
 	m := New(func() Parent { return d.parent })
 	for key, value := range d.store {
 		m.Apply(nil, 0, &core.Record{Key: []byte(key), Value: []byte("outdated")})
-		m.Apply(nil, 0, &core.Record{Key: []byte(key), Value: value})
+		m.Apply(nil, 0, &core.Record{Key: []byte(key), Value: value, Stamp: d.writtenAt})
 	}
 	return m
 }
@@ -106,7 +108,7 @@ func (d *driver) finishWrite(err error) {
 	w := d.write
 	if d.write = nil; err == nil {
 		for _, r := range w.Records {
-			d.store[string(r.Key)] = r.Value
+			d.store[string(r.Key)], d.writtenAt = r.Value, r.Stamp
 			d.m.Apply(nil, 0, &r)
 		}
 		d.reply(w.Replies)

@@ -148,7 +148,6 @@ func (m *Machine) expire(ttl core.Stamp) {
 		t := m.sweep[0]
 		m.sweep[0], m.sweep = nil, m.sweep[1:]
 		keep, _ := m.next(t, t.first)
-		t.newest = m.now.Clamp(t.newest)
 		if ttl > 0 && t.newest < m.now.Cutoff(int64(ttl)) {
 			keep = t.end
 		}

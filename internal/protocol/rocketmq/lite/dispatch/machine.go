@@ -123,7 +123,7 @@ func (m *Machine) turn(now core.Now, out *statemachine.Effects, do func()) {
 	if back > core.ClockTolerance { // the cluster time has stepped back
 		for _, t := range m.sweep {
 			for _, c := range t.cursors {
-				c.moveBack(back)
+				m.moveBack(c, back)
 			}
 		}
 	}

@@ -113,7 +113,7 @@ func (m *Machine) restoreRecord(key string, value []byte, written core.Stamp) er
 		}
 		c := m.cursor(m.topics[name], rest)
 		err := wire.Decode(value, c.fields)
-		c.moveBack(written - m.now.Clamp(written))
+		m.moveBack(c, written-m.now.Clamp(written))
 		m.round = max(m.round, c.round)
 		if len(c.unacked) > 0 {
 			m.setAttempt(c, c.attempt)
