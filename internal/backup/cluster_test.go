@@ -331,4 +331,4 @@ func (c *testCluster) dial(to core.NodeID) (net.Conn, error) {
 }
 
 // Now returns the time of the test, which passes during retries.
-func () Now() core.Now { return front.SystemClock()() }
+func (hookedMetadata) Now() core.Now { return front.SystemClock()() }
