@@ -1,15 +1,10 @@
 package core
 
-import (
-	"math"
-	"slices"
-)
-
 // ClockTolerance is the largest difference between two clocks that still agree, in milliseconds.
 const ClockTolerance Stamp = 1000
 
 // noCutoff precedes every timestamp, and leaves room for arithmetic.
-const noCutoff Stamp = math.MinInt64 / 4
+const noCutoff Stamp = -1 << 61
 
 // Now is one reading of the time. It is read once per step and passed down.
 //
@@ -124,7 +119,8 @@ func (n Now) Cutoff(ageMs int64) Stamp {
 		return noCutoff
 	}
 	cutoff := n.Wall - min(Stamp(ageMs), -noCutoff)
-	for _, s := range slices.Backward(n.skipped()) {
+	for i := len(n.skipped()) - 1; i >= 0; i-- {
+		s := n.Clock.Skipped[i]
 		if end := min(s.To, n.Wall); cutoff < end {
 			cutoff -= max(end-s.From, 0)
 		}

@@ -38,13 +38,13 @@ type compaction struct {
 	last    []core.Offset  // by key ID; assigning to a map would allocate the key again for each record
 	ends    *memory.Ends   // of transactions, as the checkpoint has them
 	left    map[int64]bool // producers of whose current transaction there are records
-	now     core.Stamp
+	now     core.Now
 	coder   record.Coder
 }
 
 // newCompaction returns a compaction without parts. Call it with mu held.
 func (j *Journal) newCompaction(s *stream, now core.Stamp) compaction {
-	return compaction{j: j, s: s, now: now, keep: *s.keep, maxLag: j.local[s.id].MaxCompactionLagMs,
+	return compaction{j: j, s: s, now: j.ageClock(now), keep: *s.keep, maxLag: j.local[s.id].MaxCompactionLagMs,
 		cleaned: s.cleaned, end: s.cp.Next, start: s.start}
 }
 
@@ -58,7 +58,7 @@ func (j *Journal) compact(s *stream, now core.Stamp) (bool, error) {
 	c := j.newCompaction(s, now)
 	for i := range s.parts {
 		p := s.parts[i]
-		young := c.keep.CompactLagMs > 0 && p.stamp > now-core.Stamp(c.keep.CompactLagMs)
+		young := c.keep.CompactLagMs > 0 && p.stamp > c.now.RetentionCutoff(c.keep.CompactLagMs)
 		if p.kind != inSegment || p.flags&partOpen != 0 || p.last > s.cp.Index || young {
 			break
 		}
@@ -142,7 +142,7 @@ func (c *compaction) due() bool {
 		p := &c.parts[i]
 		if total += p.bytes(); p.last > c.cleaned {
 			dirty += p.bytes()
-			if c.maxLag > 0 && p.olderThan(c.maxLag, c.now) {
+			if c.maxLag > 0 && p.olderThan(c.maxLag, c.now.Wall) {
 				return true
 			}
 		}
@@ -236,7 +236,7 @@ func (c *compaction) filter(h *Head, data []byte) ([]byte, error) {
 	thin, err := c.coder.Filter(data, record.UnpackedMax, func(o core.Offset, r *core.Record) bool {
 		id, ok := c.keyIDs[string(r.Key)]
 		deletion := r.Key != nil && r.Value == nil
-		if r.Key != nil && ok && o < c.last[id] || deletion && seen && horizon <= c.now {
+		if r.Key != nil && ok && o < c.last[id] || deletion && seen && c.passed(horizon) {
 			return false
 		}
 		left++
@@ -244,8 +244,7 @@ func (c *compaction) filter(h *Head, data []byte) ([]byte, error) {
 		return true
 	})
 	if err == nil && deletions && !seen {
-		thin, err = c.coder.SetHorizon(thin, c.now+core.Stamp(min(c.keep.TombstoneMs, 1<<62)),
-			record.UnpackedMax)
+		thin, err = c.coder.SetHorizon(thin, c.newHorizon(), record.UnpackedMax)
 	}
 	if err != nil {
 		return nil, err

@@ -49,6 +49,13 @@ type Options struct {
 	// on because its rules let go what is older or too much; nil: nobody is.
 	Began func(core.StreamID, core.Offset)
 
+	// Aged, if not nil, replaces retention by age unless the disk is full. The cleaner calls it with the offset below which
+	// a stream's records have expired, and repeats that until the stream is trimmed.
+	Aged func(core.StreamID, core.Offset)
+
+	// Now returns the cluster time, which determines the age of records. If it is nil, the argument of Clean does.
+	Now func() core.Now
+
 	// Damaged is told, with nothing held, of the first damage that is met in a stream after
 	// Open; nil: nobody is.
 	Damaged func(core.StreamID, error)

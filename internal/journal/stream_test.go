@@ -181,11 +181,13 @@ func TestRetentionDeletesWholePartsBelowTheCheckpoint(t *testing.T) {
 		{&core.Keep{BytesMax: 1}, 1000, 10, 0, 8},
 	} {
 		s := stream{keep: c.keep, parts: parts, cp: point{Index: c.checkpoint}, start: c.start}
-		expect(t, fmt.Sprintf("%+v with %+v", c, c.keep), s.expired(c.now), c.want)
+		start, _ := s.expired(core.Now{Wall: c.now})
+		expect(t, fmt.Sprintf("%+v with %+v", c, c.keep), start, c.want)
 	}
 	s := stream{keep: &core.Keep{MsMax: 100}, parts: []part{partOf(inLog, 1, 1, 2).between(0, 0), partOf(inLog, 1, 3, 4).between(0, 0)}, cp: point{Index: 4}}
 	s.parts[1].stamp = -1
-	expect(t, "part without timestamps at the end", s.expired(1000), 2)
+	start, _ := s.expired(core.Now{Wall: 1000})
+	expect(t, "part without timestamps at the end", start, 2)
 }
 
 func TestSegmentIsRewrittenIfLessThanHalfIsWanted(t *testing.T) {

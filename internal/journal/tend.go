@@ -71,11 +71,19 @@ func (j *Journal) tend(now core.Stamp, budget int64) (did bool, err error) {
 // retain gives up the oldest parts by age and size, as the stream's rules say. Only
 // whole parts below the checkpoint go; the new start is flushed before they do.
 func (j *Journal) retain(s *stream, now core.Stamp) (bool, error) {
+	clock := j.ageClock(now)
 	j.mu.Lock()
-	start := s.expired(now)
-	now0, unconfirmed := s.start, s.unconfirmed
+	start, bySize := s.expired(clock)
+	current, unconfirmed := s.start, s.unconfirmed
 	j.mu.Unlock()
-	if start <= now0 || unconfirmed && !j.Cramped() { // Without space the node could never rejoin.
+	if start <= current || unconfirmed && !j.Cramped() { // Without space the node could never rejoin.
+		return false, nil
+	}
+	if start > bySize && j.opt.Aged != nil && !j.Cramped() {
+		j.opt.Aged(s.id, start)
+		start = bySize
+	}
+	if start == current {
 		return false, nil
 	}
 	if err := j.noteStart(s.id, start); err != nil {
@@ -142,33 +150,37 @@ func (j *Journal) noteStart(id core.StreamID, start core.Offset) error {
 	return j.commit(&j.own)
 }
 
-// expired gives the offset where the stream shall start by its rules. Call it with
+// expired returns where the stream should start by all its rules, and by its size limit alone. Call it with
 // mu held.
-func (s *stream) expired(now core.Stamp) core.Offset {
+func (s *stream) expired(now core.Now) (start, bySize core.Offset) {
 	k := s.keep
 	if k == nil || k.MsMax <= 0 && k.BytesMax <= 0 {
-		return s.start
+		return s.start, s.start
 	}
 	total := int64(0)
 	for i := range s.parts {
 		total += s.parts[i].bytes()
 	}
-	start := s.start
+	start, bySize = s.start, s.start
+	cutoff := now.RetentionCutoff(k.MsMax)
 	for i := range s.parts {
 		p := &s.parts[i]
 		if p.last > s.cp.Index || p.flags&partOpen != 0 {
 			break
 		}
-		old := k.MsMax > 0 && p.stamp >= 0 && p.stamp < now-core.Stamp(k.MsMax)
+		old := k.MsMax > 0 && p.stamp >= 0 && p.stamp < cutoff
 		large := k.BytesMax > 0 && total-p.bytes() >= k.BytesMax
 		total -= p.bytes()
+		if large {
+			bySize = max(bySize, p.next)
+		}
 		if old || large {
 			start = max(start, p.next)
-		} else if p.next > start && p.stamp >= 0 {
-			break // a part without timestamps is deleted with the next one that expires
+		} else if p.next > start && p.dated(now) {
+			break // a part without usable timestamps is deleted with the next one that expires
 		}
 	}
-	return start
+	return start, bySize
 }
 
 // thin rewrites segments of which a reclaim leaves little.

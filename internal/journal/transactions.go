@@ -73,12 +73,12 @@ func (c *compaction) marker(b *record.Header, at core.Offset, data []byte) ([]by
 	switch {
 	case left || c.ends.Aborted(b.Producer, at):
 		return data, nil
-	case seen && horizon <= c.now:
+	case seen && c.passed(horizon):
 		return nil, nil
 	case seen:
 		return data, nil
 	}
-	return c.coder.SetHorizon(data, c.now+core.Stamp(min(c.keep.TombstoneMs, 1<<62)), record.UnpackedMax)
+	return c.coder.SetHorizon(data, c.newHorizon(), record.UnpackedMax)
 }
 
 // cleanedTo gives the offset below which compaction has left no record of an aborted transaction.

@@ -126,7 +126,7 @@ func (r *road) start(ws []core.Write, helped bool) {
 		size += sizeOf(&ws[i])
 	}
 	r.n.memory.queued.Add(int64(size))
-	now := r.n.now().Mono
+	now := r.n.mono()
 	r.mu.Lock()
 	r.queue = append(r.queue, ws...)
 	r.ready.Store(true)
@@ -206,7 +206,7 @@ func (r *road) carry() bool {
 	ws := all[:portion]
 	r.queue = append(r.spare, all[len(ws):]...)
 	r.ready.Store(len(r.queue) > 0)
-	now := r.n.now().Mono
+	now := r.n.mono()
 	r.spacing.flushes(now, len(r.queue))
 	r.mu.Unlock()
 	var refused []journal.Refusal
@@ -216,7 +216,7 @@ func (r *road) carry() bool {
 		refused, err = r.write(ws)
 	}
 	if r.rest != nil {
-		took, work := r.n.now().Mono-now, r.n.done.Load()-done
+		took, work := r.n.mono()-now, r.n.done.Load()-done
 		r.mu.Lock()
 		r.streak.record(took, work, r.spacing.urgent)
 		r.mu.Unlock()

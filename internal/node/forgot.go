@@ -9,6 +9,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/shard"
 	wire "trine/internal/peerwire"
+	"trine/internal/util/uptime"
 )
 
 // ErrForgot ends a node whose data directory was put back from an older copy. The disk has lost what it
@@ -32,8 +33,8 @@ func (n *Node) awaitEnd(ctx context.Context) error {
 			}
 			waits = append(waits, fmt.Errorf("node %d: %w", id, err))
 		}
-		if time.Since(said) > joinSay {
-			said = time.Now()
+		if uptime.Since(said) > joinSay {
+			said = uptime.Now()
 			n.log.Info("waiting for peers to fence the previous process of this node", "for", errors.Join(waits...).Error())
 		}
 		select {

@@ -15,6 +15,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/pace"
 	wire "trine/internal/peerwire"
+	"trine/internal/util/uptime"
 )
 
 // heardMax is how long after the last message of a connected run another run of the same node or disk
@@ -235,7 +236,7 @@ func (n *Node) greet(c net.Conn) {
 		c.Close()
 		if end := net.Error(nil); !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) &&
 			!errors.As(err, &end) { // not only the end of the connection
-			if times, say := n.refusals.due(c.RemoteAddr(), sortOf(err), time.Now()); say {
+			if times, say := n.refusals.due(c.RemoteAddr(), sortOf(err), uptime.Now()); say {
 				n.log.Warn("rejected peer connection", "from", c.RemoteAddr().String(), "err", err, "times", times)
 			}
 		}
@@ -252,7 +253,7 @@ func (n *Node) greet(c net.Conn) {
 		back.Refusal, back.Text = n.judge(h)
 	}
 	if back.Refusal > wire.Accepted && back.Refusal < wire.NotReady || back.Refusal > wire.Misplaced {
-		if times, say := n.refusals.due(c.RemoteAddr(), back.Refusal.String(), time.Now()); say {
+		if times, say := n.refusals.due(c.RemoteAddr(), back.Refusal.String(), uptime.Now()); say {
 			n.log.Error("rejected peer connection", "from", c.RemoteAddr().String(), "peer", h.Peer.String(),
 				"why", back.Refusal.String(), "detail", back.Text, "times", times)
 		}
@@ -323,7 +324,7 @@ func (n *Node) judge(h wire.Hello) (wire.Refusal, string) {
 			"or configuration", n.self)
 	}
 	if k := n.peers.holder(h.Peer); k != nil {
-		silence := n.now().Mono - core.Time(k.heard.Load())
+		silence := n.mono() - core.Time(k.heard.Load())
 		if silence < heardMax {
 			return wire.Cloned, fmt.Sprintf("another process is already connected to node %d as %v",
 				n.self.Node, k.peer)

@@ -63,7 +63,7 @@ func (r *road) endInlineFlush() {
 // untilRest returns how long the writer's goroutine must still wait before it calls rest, because helpers have flushed
 // meanwhile. If that is not positive, it ends the streak.
 func (r *road) untilRest() core.Time {
-	now := r.n.now().Mono
+	now := r.n.mono()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if wait := r.spacing.flushed + core.Time(restAfter) - now; wait > 0 && r.streak.allowsInline() {

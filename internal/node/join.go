@@ -15,6 +15,7 @@ import (
 
 	"trine/internal/core"
 	wire "trine/internal/peerwire"
+	"trine/internal/util/uptime"
 )
 
 // How often a node without a cluster asks, and how often it says that it waits.
@@ -42,9 +43,9 @@ func (n *Node) join(ctx context.Context) (found, error) {
 		if err != nil || f.cluster != 0 {
 			return f, err
 		}
-		since := time.Since(said)
+		since := uptime.Since(said)
 		if text := waits.Error(); since > joinSay || text != what && since > joinSay/10 {
-			said, what = time.Now(), text
+			said, what = uptime.Now(), text
 			n.log.Info("waiting for peers to form or join a cluster", "for", text)
 		}
 		select {
@@ -107,7 +108,7 @@ func (n *Node) joinOnce(refusals *shut) (f found, waits, err error) {
 	if err := refusals.judge(calls); err != nil {
 		return found{}, nil, err
 	}
-	if n.cfg.NoCluster != nil && refusals.since.IsZero() && time.Since(n.began) > refusalMax {
+	if n.cfg.NoCluster != nil && refusals.since.IsZero() && uptime.Since(n.began) > refusalMax {
 		return found{}, nil, n.cfg.NoCluster // nobody there has one
 	}
 	return f, errors.Join(problems...), nil

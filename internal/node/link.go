@@ -51,7 +51,7 @@ func newLink(n *Node, of *peer, remote wire.Hello, told int, conns []net.Conn) *
 		l.raw, _ = l.conn.(*rawsys.Conn)
 		k.lanes = append(k.lanes, l)
 	}
-	k.heard.Store(int64(n.now().Mono))
+	k.heard.Store(int64(n.mono()))
 	return k
 }
 

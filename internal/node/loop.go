@@ -144,7 +144,7 @@ func (l *loop) runQueued(r *runner) {
 // step calls the shard, and carries out its turn.
 func (l *loop) step(r *runner, es []shard.Event) {
 	l.n.done.Add(1)
-	now := l.n.now()
+	now := l.n.machineNow()
 	l.turn.Reset()
 	if l == l.loops.control {
 		l.stepControl(now, es)

@@ -12,6 +12,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/recovery"
 	wire "trine/internal/peerwire"
+	"trine/internal/util/uptime"
 )
 
 // Several survivors of a lost majority must agree on whose catalog is the newest, and on the longest copy
@@ -56,8 +57,8 @@ func (n *Node) meet(ctx context.Context) (bool, error) {
 		if out != nil {
 			return true, n.decide(f, out)
 		}
-		if text := waits.Error(); time.Since(said) > joinSay || text != what {
-			said, what = time.Now(), text
+		if text := waits.Error(); uptime.Since(said) > joinSay || text != what {
+			said, what = uptime.Now(), text
 			n.log.Info("waiting for the other surviving nodes; if one of them is also lost, add it to "+
 				"`trine node recover --lost` on every survivor", "lost", nodeList(f.LostNodes()), "for", text)
 		}

@@ -15,11 +15,13 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/core/clustertime"
 	"trine/internal/core/recovery"
 	"trine/internal/core/shard"
 	"trine/internal/journal"
 	"trine/internal/journal/vfs"
 	"trine/internal/node/diskmon"
+	"trine/internal/util/uptime"
 )
 
 // Config is what a node starts with.
@@ -49,6 +51,9 @@ type Config struct {
 
 	// NoPlaceholder turns off the scheduler placeholder of package rawsys.
 	NoPlaceholder bool
+
+	// ClockOffset, if not nil, returns the milliseconds that a drill adds to the system clock.
+	ClockOffset func() core.Stamp
 
 	// Tests replace the shard, the disk, the network and the name server.
 	network  network
@@ -89,6 +94,7 @@ type Node struct {
 	resolver *resolver
 	timeout  atomic.Int64 // see failureTimeout
 	began    time.Time
+	clocks   clocks
 
 	coming atomic.Int32 // goroutines between Work.Begin and Work.End
 	after  afterwards
@@ -157,7 +163,8 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 func newNode(cfg Config) *Node {
 	cfg.EventLoops = min(max(cfg.EventLoops, 1), EventLoopsMax)
 	cfg.ServerTLS, cfg.ClientTLS = withFullRecords(cfg.ServerTLS), withFullRecords(cfg.ClientTLS)
-	n := &Node{cfg: cfg, log: cfg.Log, began: time.Now(), view: newView(), stop: make(chan struct{})}
+	n := &Node{cfg: cfg, log: cfg.Log, began: uptime.Now(), view: newView(), stop: make(chan struct{})}
+	n.clocks.machine, n.clocks.unsaved = uptime.NewClock(), make(chan *clustertime.Saved, 1)
 	if n.log == nil {
 		n.log = slog.New(slog.DiscardHandler)
 	}
@@ -273,7 +280,7 @@ func (n *Node) begin(ctx context.Context, report *core.DiskReport) error {
 		start = newShards
 	}
 	s, err := start(shard.Config{Self: n.self, Witness: n.cfg.Witness, Rack: n.cfg.Rack, Release: n.cfg.Release, Addresses: addresses,
-		Peers: n.namedPeers(), Cluster: f.cluster, Voters: f.voters, Born: f.born, Disk: *report,
+		Peers: n.namedPeers(), Cluster: f.cluster, Voters: f.voters, Born: f.born, Disk: *report, Clock: n.clockConfig(),
 		Seed: drawID(), Shards: len(n.loops.data), Options: n.cfg.Options, Usage: n.disk.Usage})
 	if err != nil {
 		return err
@@ -323,6 +330,7 @@ func (n *Node) run(f found, s shards) {
 	}
 	go n.clean()
 	n.diskWait.Go(n.probeDisk)
+	n.diskWait.Go(n.saveClock)
 	n.loopDone = make(chan struct{})
 	go n.loops.run() // Close waits for loopDone
 	n.bornVersion.Store(int64(f.born))
@@ -343,13 +351,6 @@ func (n *Node) Damage(id core.StreamID) string { return n.disk.Damage(id) }
 
 // DamagedStreams returns the streams for which Damage returns a text, in ascending order.
 func (n *Node) DamagedStreams() []core.StreamID { return n.disk.DamagedStreams() }
-
-// now reads both clocks. The monotonic one begins at a second, so that 0 is no time.
-func (n *Node) now() core.Now {
-	return core.Now{Mono: n.mono(), Wall: core.Stamp(time.Now().UnixMilli())}
-}
-
-func (n *Node) mono() core.Time { return core.Time(time.Since(n.began)) + core.Second }
 
 // HandOver gives up what the node leads and waits until others lead it, or ctx ends.
 func (n *Node) HandOver(ctx context.Context) error {

@@ -9,6 +9,7 @@ import (
 	"trine/internal/core/shard"
 	"trine/internal/journal"
 	"trine/internal/util/ticks"
+	"trine/internal/util/uptime"
 )
 
 // cleanEvery is how often the cleaner looks, and cleanBytes how much it may
@@ -25,6 +26,10 @@ func (n *Node) openJournal() (disk, *core.DiskReport, error) {
 	opt.Began = func(id core.StreamID, o core.Offset) {
 		n.loops.put(shard.Event{Kind: shard.Began, ID: uint64(id), Start: o})
 	}
+	opt.Aged = func(id core.StreamID, o core.Offset) {
+		n.loops.put(shard.Event{Kind: shard.Aged, ID: uint64(id), Start: o})
+	}
+	opt.Now = n.now
 	opt.Damaged = func(id core.StreamID, err error) {
 		n.loops.put(shard.Event{Kind: shard.Harmed, ID: uint64(id), Err: &core.Error{Op: "read",
 			Name: fmt.Sprintf("stream %d", id), Kind: core.Unavailable, Err: err}})
@@ -59,7 +64,7 @@ func (n *Node) openJournal() (disk, *core.DiskReport, error) {
 func (n *Node) clean() {
 	defer n.diskWait.Done()
 	n.diskWait.Go(n.flushOverdue)
-	run, cleanAt := time.Now(), time.Now().Add(cleanEvery)
+	run, cleanAt := uptime.Now(), uptime.Now().Add(cleanEvery)
 	for cramped := false; ; {
 		if c := n.disk.Cramped(); c != cramped {
 			cramped = c
@@ -75,12 +80,12 @@ func (n *Node) clean() {
 			return
 		case <-ticks.Next():
 		}
-		if time.Now().Before(cleanAt) {
+		if uptime.Now().Before(cleanAt) {
 			continue
 		}
-		cleanAt = time.Now().Add(cleanEvery - ticks.Period/2) // the nearest tick
-		if n.tendRuns(); time.Since(run) > runEvery {
-			run = time.Now()
+		cleanAt = uptime.Now().Add(cleanEvery - ticks.Period/2) // the nearest tick
+		if n.tendRuns(); uptime.Since(run) > runEvery {
+			run = uptime.Now()
 			n.beginRun()
 		}
 		if err := n.disk.Clean(n.now().Wall, cleanBytes); err != nil && !n.stopped() {

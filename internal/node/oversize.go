@@ -2,11 +2,11 @@ package node
 
 import (
 	"fmt"
-	"time"
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
 	wire "trine/internal/peerwire"
+	"trine/internal/util/uptime"
 )
 
 // refuseOversize handles a message that is too large for the peer, which normally runs an earlier release. Other
@@ -39,7 +39,7 @@ func (o *outbox) refuseOversize(l *lane, m core.Message, size *wire.SizeError) {
 
 // logOversize reports a message that was not sent, at a limited rate for each stream.
 func (k *link) logOversize(m core.Message, stream core.StreamID, size *wire.SizeError) {
-	times, due := k.n.oversized.due(k.lanes[0].conn.RemoteAddr(), fmt.Sprint(k.peer.Node, stream), time.Now())
+	times, due := k.n.oversized.due(k.lanes[0].conn.RemoteAddr(), fmt.Sprint(k.peer.Node, stream), uptime.Now())
 	if !due {
 		return
 	}

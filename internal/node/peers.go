@@ -10,6 +10,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/internal/util/uptime"
 )
 
 // How a node calls another one again: at once and every redialFast for redialFor
@@ -196,7 +197,7 @@ func (s *peers) close() {
 // hurry has the peer called at once, and often for redialFor.
 func (p *peer) hurry() {
 	p.mu.Lock()
-	p.fast = time.Now().Add(redialFor)
+	p.fast = uptime.Now().Add(redialFor)
 	p.mu.Unlock()
 	p.wake()
 }
@@ -314,7 +315,7 @@ func (p *peer) call() {
 		if removed {
 			continue // until it calls, with another disk
 		}
-		if wait = min(2*wait, redialSlow); time.Now().Before(fast) {
+		if wait = min(2*wait, redialSlow); uptime.Now().Before(fast) {
 			wait = redialFast
 		}
 		timer.Reset(wait)

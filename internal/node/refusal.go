@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/core"
 	wire "trine/internal/peerwire"
+	"trine/internal/util/uptime"
 )
 
 // A refusal that will not pass by itself is said again every refusalAgain; it ends
@@ -35,7 +36,7 @@ func (r refusal) lasting() bool {
 func (r refusal) final() bool { return r.lasting() && !r.what.soft }
 
 // expired reports whether a final refusal has lasted long enough to stop the node.
-func (r refusal) expired() bool { return r.final() && time.Since(r.since) > r.what.patience() }
+func (r refusal) expired() bool { return r.final() && uptime.Since(r.since) > r.what.patience() }
 
 // patience returns how long a refusal is retried before it counts as a configuration error.
 func (r *refused) patience() time.Duration {
@@ -48,7 +49,7 @@ func (r *refused) patience() time.Duration {
 // refused takes note of how the peer answered a call: r is nil where it did not
 // refuse. A node that is refused by everybody, or is a clone, has no work to do.
 func (p *peer) refused(r *refused) {
-	now := time.Now()
+	now := uptime.Now()
 	p.mu.Lock()
 	if r == nil || p.refusal.what == nil || p.refusal.what.why != r.why ||
 		p.refusal.what.soft != r.soft || p.refusal.what.stale != r.stale {
@@ -93,7 +94,7 @@ func (s *shut) judge(replies []error) *core.Error {
 			last = r
 		}
 	}
-	now := time.Now()
+	now := uptime.Now()
 	switch {
 	case last == nil:
 		s.since = time.Time{}

@@ -10,6 +10,7 @@ import (
 
 	"trine/internal/core"
 	wire "trine/internal/peerwire"
+	"trine/internal/util/uptime"
 )
 
 // A peer that restarts at another IP address keeps its host name, but DNS caches return the old address for a while.
@@ -80,7 +81,7 @@ func (n *Node) locate(h wire.Hello, from net.Addr) {
 	if r.process != h.Peer {
 		*r = relocation{process: h.Peer, checking: r.checking}
 	}
-	if _, _, named := splitHostName(address); !named || r.settled || r.checking || time.Now().Before(r.retryAt) {
+	if _, _, named := splitHostName(address); !named || r.settled || r.checking || uptime.Now().Before(r.retryAt) {
 		return
 	}
 	r.checking = true
@@ -121,7 +122,7 @@ func (p *peer) located(process core.Peer, via string, found bool) {
 	if r.checking = false; r.process != process {
 		return
 	}
-	if r.retryAt = time.Now().Add(redialSlow); !found {
+	if r.retryAt = uptime.Now().Add(redialSlow); !found {
 		return
 	}
 	if via != "" && via != r.via {

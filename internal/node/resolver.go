@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"trine/internal/util/uptime"
 )
 
 // lookupWait is how long a connection attempt waits for a lookup.
@@ -99,7 +101,7 @@ func (r *resolver) resolve(host string) (addresses []netip.Addr, current bool, e
 		h = &resolvedHost{}
 		r.hosts[host] = h
 	}
-	start := h.running == nil && time.Since(h.finished) >= lookupInterval && !r.closed
+	start := h.running == nil && uptime.Since(h.finished) >= lookupInterval && !r.closed
 	if start {
 		h.running = make(chan struct{})
 		r.lookups.Go(func() { r.refresh(host, h) })
@@ -124,7 +126,7 @@ func (r *resolver) resolve(host string) (addresses []netip.Addr, current bool, e
 
 // refresh looks up a host name, and logs a lookup that fails or is slow.
 func (r *resolver) refresh(host string, h *resolvedHost) {
-	start := time.Now()
+	start := uptime.Now()
 	addresses, err := r.lookup(r.ctx, "ip", host)
 	for i := range addresses {
 		addresses[i] = addresses[i].Unmap()
@@ -135,9 +137,9 @@ func (r *resolver) refresh(host string, h *resolvedHost) {
 		h.addresses = addresses
 	}
 	close(h.running)
-	h.running, h.finished = nil, time.Now()
-	switch took := time.Since(start); {
-	case r.ctx.Err() != nil || time.Since(h.logged) < refusalAgain:
+	h.running, h.finished = nil, uptime.Now()
+	switch took := uptime.Since(start); {
+	case r.ctx.Err() != nil || uptime.Since(h.logged) < refusalAgain:
 	case err != nil:
 		h.logged = h.finished
 		r.log.Warn("failed to resolve a peer's host name", "host", host, "err", err, "last_addresses", h.addresses)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"trine/internal/journal/vfs"
+	"trine/internal/util/uptime"
 )
 
 // roomy remembers how much is free on the machine's own disk, which every write asks. The disk is
@@ -26,7 +27,7 @@ const (
 func (r *roomy) FreeBytes(dir string) (int64, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if now := time.Now(); r.dir != dir || now.After(r.until) {
+	if now := uptime.Now(); r.dir != dir || now.After(r.until) {
 		n, err := r.FS.FreeBytes(dir)
 		if err != nil || n < freeMuch {
 			return n, err

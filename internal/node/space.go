@@ -63,7 +63,7 @@ func (s *spacing) flushes(now core.Time, left int) {
 // inGap reports whether the queued writes would wait for others anyway. The flushing goroutine then has time to deliver
 // the results of its last flush, which saves waking the loop and the writers of the connections.
 func (r *road) inGap() bool {
-	now := r.n.now().Mono
+	now := r.n.mono()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.rest != nil && r.spacing.gap(now, len(r.queue)) != 0
@@ -72,7 +72,7 @@ func (r *road) inGap() bool {
 // space waits until the writes that wait are to be flushed.
 func (r *road) space(timer *time.Timer) {
 	for paused := false; ; paused = true {
-		now := r.n.now().Mono
+		now := r.n.mono()
 		r.mu.Lock()
 		until := r.spacing.gap(now, len(r.queue))
 		if end := r.spacing.flushed + flushGap; paused && len(r.queue) == 0 && r.streak.allowsInline() && now < end {

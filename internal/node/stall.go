@@ -12,6 +12,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/shard"
 	wire "trine/internal/peerwire"
+	"trine/internal/util/uptime"
 )
 
 // The failure detector finds stalled connections in the byte counts of a link (core/health). After a stall or a
@@ -40,7 +41,7 @@ func (s *loops) measureNetwork() *core.NetworkStats {
 // reset closes a stalled link, and keeps it closed for pause.
 func (k *link) reset(pause time.Duration) {
 	k.of.mu.Lock()
-	k.of.suspendedUntil = time.Now().Add(pause)
+	k.of.suspendedUntil = uptime.Now().Add(pause)
 	k.of.mu.Unlock()
 	k.end(errStalled)
 }
@@ -65,7 +66,7 @@ func (p *peer) probeMode() wire.ProbeMode {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	switch {
-	case time.Now().Before(p.suspendedUntil):
+	case uptime.Now().Before(p.suspendedUntil):
 		return wire.ProbeSuspended
 	case p.needsProbe:
 		return wire.ProbeRequired

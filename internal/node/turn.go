@@ -31,6 +31,9 @@ func (l *loop) carryOut(r *runner, t *shard.Turn) {
 		r.outbox.flush(false)
 	}
 	l.submit(r, t.Writes)
+	if t.SaveClock != nil {
+		l.n.clocks.saveLater(t.SaveClock)
+	}
 	if t.ProbeDisk {
 		l.n.monitor.Probe()
 	}
@@ -83,6 +86,9 @@ func (l *loop) carryOut(r *runner, t *shard.Turn) {
 func (l *loop) publish(c *shard.View) {
 	if l != l.loops.control {
 		return
+	}
+	if c.Clock != nil {
+		l.n.clocks.cluster.Store(c.Clock)
 	}
 	v := l.n.view
 	rejoined := v.rejoin.collect(l.n.self, v, c)

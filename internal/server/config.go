@@ -69,6 +69,7 @@ type config struct {
 	emptyFile    bool                 // the configuration file contains no settings
 	volatile     bool                 // the drill's: what is not flushed is lost with the process
 	faultFile    string               // for drills: the file that stalls or slows the disk
+	clockFile    string               // for drills: the file that steps the clock
 }
 
 // The roles that a process may have.
@@ -181,6 +182,8 @@ func (c *config) flags(f *pflag.FlagSet) {
 	_ = f.MarkHidden("unsafe-volatile-writes") // it is there
 	f.StringVar(&c.faultFile, "unsafe-disk-faults", c.faultFile, "control file for injecting disk stalls and delays")
 	_ = f.MarkHidden("unsafe-disk-faults") // defined above
+	f.StringVar(&c.clockFile, "unsafe-clock-offset", c.clockFile, "control file with a duration to add to the system clock")
+	_ = f.MarkHidden("unsafe-clock-offset") // defined above
 	addAliasFlags(f)
 }
 

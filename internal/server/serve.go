@@ -207,6 +207,10 @@ func (s *server) start(ctx context.Context, l *live, tierOptions tier.Options) e
 		return err
 	}
 	cfg := s.nodeConfig(guard)
+	cfg.ClockOffset, err = followClockOffset(ctx, c.clockFile, s.log)
+	if err != nil {
+		return err
+	}
 	cfg.FS, cfg.Peers, cfg.Journal.FilesMax, cfg.Options.TailsBytes = disk, peers, files.idle, memory.tails
 	if err = s.startNode(ctx, cfg); err == nil {
 		err = guard.keep(c.Data)

@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/tests/support/testtier"
 )
 
 // TestMessagesExpireByTheClockOfTheirQueuesLeader publishes at nodes whose clocks are a minute ahead and
@@ -43,4 +44,10 @@ func TestMessagesExpireByTheClockOfTheirQueuesLeader(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestSeedsKeepTimeWithWrongClocks(t *testing.T) {
+	testtier.Slow(t)
+	t.Parallel()
+	eachSeedWith(t, 100, []string{"clock step", "all clocks step", "clock wrong from boot"}, RunClocks)
 }

@@ -107,11 +107,7 @@ var faultList = []fault{
 	{"disk deleted", 3, func(r *runner, n, _ *Node) bool { return r.damage(n, true) }},
 	{"disk copied while it runs", 8, func(_ *runner, n, _ *Node) bool { return n.copyRunning() }},
 	{"older copy put back", 9, func(r *runner, n, _ *Node) bool { return r.putBack(n) }},
-	{"clock step", 5, func(r *runner, n, _ *Node) bool {
-		n.skew += core.Stamp(r.w.between(-3600_000, 3600_000))
-		r.skewMax = max(r.skewMax, n.skew)
-		return true
-	}},
+	{"clock step", 5, (*runner).stepClock},
 	{"kind changed", 6, func(r *runner, n, _ *Node) bool { return r.alter(n) }},
 	{"copies moved", 5, func(r *runner, n, _ *Node) bool { return r.move(n) }},
 	{"node drained", 8, func(r *runner, n, _ *Node) bool { return r.drain(n) }},

@@ -39,6 +39,9 @@ const (
 	Unstored      Class = "neither on a disk nor in the bucket"
 	DeletedListed Class = "listed object deleted"
 
+	Premature Class = "expired or delivered early"
+	Overdue   Class = "timer has stopped"
+
 	Thinned Class = "a move has removed a copy"
 	Crowded Class = "a move has filled a disk"
 )

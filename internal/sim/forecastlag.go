@@ -119,7 +119,7 @@ func (c *statusRun) stallBulk(n *Node, bothWays bool) {
 // writeBacklog appends about size bytes to a stream that a node leads. The messages are delayed, because a follower
 // need not fetch those that a queue has delivered.
 func writeBacklog(n *Node, id core.StreamID, size int) {
-	const recordBytes, hourMs = 8 << 10, 3600_000
+	const recordBytes = 8 << 10
 	for range size / recordBytes {
 		var b record.Builder
 		b.Reset(0, 0, n.now().Wall)

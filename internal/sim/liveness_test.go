@@ -12,6 +12,11 @@ import (
 // eachSeed calls play for the seeds 1 to count, and returns how often each fault occurred.
 // SIM_SEEDS sets another count, SIM_SEED the first seed, and SIM_TRACE prints what happens.
 func eachSeed(t *testing.T, count int, play func(uint64, Variant) *Report) (fired map[string]int, played int) {
+	return eachSeedWith(t, count, lastingKinds, play)
+}
+
+// eachSeedWith is like eachSeed, but specifies the faults that must occur.
+func eachSeedWith(t *testing.T, count int, required []string, play func(uint64, Variant) *Report) (fired map[string]int, played int) {
 	first := uint64(1)
 	if s := os.Getenv("SIM_SEED"); s != "" {
 		var err error
@@ -42,7 +47,7 @@ func eachSeed(t *testing.T, count int, play func(uint64, Variant) *Report) (fire
 	if played < ciSeeds {
 		return fired, played
 	}
-	for _, kind := range lastingKinds {
+	for _, kind := range required {
 		for seed := first; seed < first+3 && fired[kind] == 0; seed++ { // no seed has drawn this kind
 			playSeed(seed, kind)
 		}

@@ -36,6 +36,7 @@ type Node struct {
 	drift     core.Time // of the monotonic clock's reading
 	rate      core.Time // and what it gains in a million
 	skew      core.Stamp
+	clock     nodeClock
 	stall     core.Time  // until then no flush ends
 	late      core.Time  // what was read from the disk comes so much later
 	hurried   int        // writes that may not wait for others
@@ -107,13 +108,6 @@ func firstDisk(id core.NodeID) core.DiskID { return core.DiskID(1000 + id) }
 
 func (n *Node) runs() bool { return n.up && !n.paused }
 
-func (n *Node) now() core.Now {
-	return core.Now{Mono: n.w.now + n.drift + n.w.now/1_000_000*n.rate, Wall: stampAt(n.w.now) + n.skew}
-}
-
-// stampAt returns the reading of a correct wall clock.
-func stampAt(t core.Time) core.Stamp { return 1_700_000_000_000 + core.Stamp(t/core.Millisecond) }
-
 // Start begins a run of the node's process on its disk.
 func (n *Node) Start() error {
 	n.faults = vfs.NewFaultFS(n.fs)
@@ -156,7 +150,7 @@ func (n *Node) Start() error {
 	shards := n.w.drawShards()
 	n.sh, err = shard.New(shard.Config{Self: n.self, Peers: peers, Disk: *rep, Cluster: n.w.cluster(), Voters: n.w.voters(),
 		Rack: n.Rack, Born: born, Knows: knows, Witness: n.ID == n.w.witness || n.ID == n.w.spare,
-		Seed: n.w.rng.Uint64(), Shards: shards, Options: opt, Usage: n.j.Usage})
+		Seed: n.w.rng.Uint64(), Shards: shards, Options: opt, Usage: n.j.Usage, Clock: n.startClock()})
 	if err != nil {
 		return fmt.Errorf("start node %d: %w", n.ID, err)
 	}
@@ -189,7 +183,7 @@ const reserveBytes = 64 << 10
 func (n *Node) options() journal.Options {
 	o := journal.Options{NewDiskID: func() core.DiskID { return n.disk }, LogBytes: 1 << 20,
 		SegmentBytes: 256 << 10, ReserveBytes: cmp.Or(n.w.reserve, reserveBytes), Began: n.began, Damaged: n.harmed,
-		DrawRun: n.w.rng.Uint64, ConfirmRules: true}
+		DrawRun: n.w.rng.Uint64, ConfirmRules: true, Aged: n.aged, Now: n.now}
 	if n.w.tiny {
 		o.LogBytes, o.SegmentBytes, o.SmallBytes, o.ReserveBytes = 8<<10, 2<<10, 2<<10, cmp.Or(n.w.reserve, 4<<10)
 		o.PurgeMs = 3000
@@ -276,7 +270,7 @@ func (n *Node) step() {
 	n.controlSteps++
 	in := n.measure(n.takeControlEvents())
 	n.turn.Reset()
-	n.sh.Step(n.now(), in, &n.turn)
+	n.sh.Step(n.machineNow(), in, &n.turn)
 	for _, l := range n.loops {
 		n.wakeLoop(l)
 	}
@@ -301,6 +295,7 @@ func (n *Node) carryOut(events int, wake core.Time) {
 			n.w.fired("copies moved by themselves")
 		}
 	}
+	n.followClock(t)
 	n.show(&t.View)
 	n.notifyFrontEnd(t)
 	for i := range t.Writes {

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"io"
-	"slices"
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
@@ -103,8 +102,8 @@ type runner struct {
 	only     []string // the random faults to draw from; nil: all
 	lasting  string   // the kind of lasting fault to draw; "": any
 	active   []*lastingFault
-	skewMax  core.Stamp // the furthest that any wall clock has been ahead
-	drained  *Node      // the one that an operator has everything leave
+	badClock *Node // the one node whose wall clock steps
+	drained  *Node // the one that an operator has everything leave
 
 	failedFlush []*Node // nodes on which a flush has failed
 }
@@ -207,7 +206,7 @@ func (r *runner) end() {
 	}
 	w.Run(2 * core.Second)
 	for _, s := range r.subjects {
-		if s.queue && !r.drains(s) {
+		if s.queue && !w.Until(5*core.Second, s.drained) {
 			s.broken(Stuck, "its consumers do not come to its end")
 		}
 		r.probe(s, "probe.1")
@@ -235,22 +234,6 @@ func (r *runner) end() {
 			r.fail(Silent, "%s: asked for its message after a rest, node %d says %q", s.name, n.ID, got)
 		}
 	}
-}
-
-// drains reports whether a queue's consumers receive all of its messages. A retry delay ends by the wall clock of the
-// current leader, so one that another clock has set may first need all clocks to catch up with that one.
-func (r *runner) drains(s *subject) bool {
-	if r.w.Until(5*core.Second, s.drained) {
-		return true
-	}
-	if !slices.ContainsFunc(r.w.Nodes, func(n *Node) bool { return n.skew < r.skewMax }) {
-		return false
-	}
-	for _, n := range r.w.Nodes {
-		n.skew = r.skewMax
-	}
-	r.probe(s, "probe.0") // its timer was set before the clock changed
-	return r.w.Until(5*core.Second, s.drained)
 }
 
 // leave makes queues of every kind that have a message and no consumer.
@@ -384,6 +367,9 @@ func (r *runner) former(n *Node) (ended bool) {
 
 // heal ends all faults.
 func (r *runner) heal() {
+	if r.badClock != nil {
+		r.badClock.skew = 0
+	}
 	r.calm = true
 	r.w.trace("calm")
 	for i := range r.w.Nodes {

@@ -117,7 +117,7 @@ func (n *Node) stepLoop(l *dataLoop) {
 	if audited {
 		before = fingerprintAround(l.sh)
 	}
-	l.sh.Step(n.now(), in, &n.turn)
+	l.sh.Step(n.machineNow(), in, &n.turn)
 	if audited && fingerprintAround(l.sh) != before {
 		n.w.bad(Differs, "node %d: a data step changed state that other shards use, with the events %+v", n.ID, in)
 	}

@@ -167,11 +167,11 @@ func TestFingerprintCoversTheNodeButNotTheShardItself(t *testing.T) {
 		own, other := p.n.sh.Data(owner), p.n.sh.Data(owner%len(p.n.loops)+1)
 		ownBefore, otherBefore := fingerprintAround(own), fingerprintAround(other)
 		ask := &shard.Ask{Appends: []core.Append{{Stream: id, Records: []core.Record{{Stamp: -1}}}}}
-		own.Step(p.n.now(), []shard.Event{{Kind: shard.Asked, Ask: ask}}, new(shard.Turn))
+		own.Step(p.n.machineNow(), []shard.Event{{Kind: shard.Asked, Ask: ask}}, new(shard.Turn))
 		if fingerprintAround(own) != ownBefore || fingerprintAround(other) == otherBefore {
 			p.t.Error("an append must change only the fingerprints around other shards")
 		}
-		p.n.sh.Step(p.n.now(), []shard.Event{{Kind: shard.Congested, Gone: true}}, new(shard.Turn))
+		p.n.sh.Step(p.n.machineNow(), []shard.Event{{Kind: shard.Congested, Gone: true}}, new(shard.Turn))
 		if fingerprintAround(own) == ownBefore {
 			p.t.Error("a control step did not change the fingerprint")
 		}

@@ -316,26 +316,8 @@ func (x *sites) drain() {
 		}
 		return true
 	}
-	await := func() bool { return x.eventually(20*core.Second, 200*core.Millisecond, drained) }
-	if !await() && !(x.alignClocks() && await()) {
+	if !x.eventually(20*core.Second, 200*core.Millisecond, drained) {
 		x.fail(Vanished, "no consumer received %v", missing.writes)
 	}
 	x.settle()
-}
-
-// alignClocks sets all wall clocks to the most advanced one, and reports whether any was behind. A retry delay ends by
-// the clock of the queue's current leader, so a clock that is behind the former leader's prolongs it.
-func (x *sites) alignClocks() (changed bool) {
-	skew := max(x.both[0].skewMax, x.both[1].skewMax)
-	for _, s := range x.both {
-		for _, n := range s.w.Nodes {
-			changed, n.skew = changed || n.skew < skew, skew
-		}
-	}
-	if primary, _ := x.roles(); changed && primary != nil {
-		if h := primary.anyHost(); h != nil {
-			h.produce(workQueue, &write{message: &message{}}, nil) // its timer was set before the clock changed
-		}
-	}
-	return changed
 }

@@ -31,7 +31,7 @@ func (n *Node) status() (*health.Report, []health.Stream) {
 }
 
 func (n *Node) snapshot() *health.Snapshot {
-	s := &health.Snapshot{Node: n.ID, Nodes: n.w.lies.health(n.Infos), Damage: n.j.Damage,
+	s := &health.Snapshot{Node: n.ID, Now: n.now(), Nodes: n.w.lies.health(n.Infos), Damage: n.j.Damage,
 		Survey: func(id core.StreamID) core.Survey { return *n.w.lies.progress(new(n.sh.Survey(id))) }}
 	for _, v := range withPrefix(n.Streams, "") {
 		renamed := *v
@@ -54,6 +54,9 @@ func (w *World) faults(kinds ...string) *healthtest.Faults {
 		}
 		if n.diskFaults.stalled || n.diskFaults.flush > 0 || n.stall > w.now {
 			f.SlowDisks = append(f.SlowDisks, n.ID)
+		}
+		if n.skew != 0 {
+			f.Kinds = append(f.Kinds, "clock_")
 		}
 		if n.up && n.j.Cramped() {
 			f.FullDisks = append(f.FullDisks, n.ID)

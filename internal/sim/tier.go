@@ -175,7 +175,7 @@ func (t *tierRun) sweep() {
 	}
 	for _, n := range w.Nodes {
 		n.Kill("a day later")
-		n.skew = t.skewMax + 25*3_600_000
+		n.clock.skipped = 25 * core.Hour
 		t.start(n)
 	}
 	for tries := 0; a.unsettled() != ""; tries++ {

@@ -411,7 +411,7 @@ func TestOldCopyOfAClusterDeletesNothingUntilItIsConfirmed(t *testing.T) {
 	s.w.Run(5 * core.Second)
 	keys := s.dataKeys()
 
-	n.skew, s.next = 48*3_600_000, 20
+	n.clock.skipped, s.next = 48*core.Hour, 20
 	restart(old)
 	s.write(60)
 	s.w.Run(30 * core.Second)

@@ -204,7 +204,7 @@ func (l *leader) restore(q *Queue, o core.Offset) {
 // dueAgain sees to it that a message expires whose time ended where it could not.
 func (l *leader) dueAgain(q *Queue, o core.Offset) {
 	if !l.overdue.empty() && l.overdue.remove(o, o) > 0 {
-		l.expiries.push(timed{l.mine(o, q.state.expires.get(o)), o})
+		l.expiries.push(timed{l.expiryTime(o, q.state.expires.get(o)), o})
 	}
 }
 

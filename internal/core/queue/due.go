@@ -65,6 +65,18 @@ func (d *due) remove(from, to core.Offset) {
 	d.init()
 }
 
+// reschedule computes all times again from the stored ones, and drops the messages that have none.
+func (d *due) reschedule(stored *offsetMap[core.Stamp], convert func(core.Offset, core.Stamp) core.Stamp) {
+	kept := d.list[:0]
+	for _, t := range d.list {
+		if at := stored.get(t.offset); at != 0 {
+			kept = append(kept, timed{convert(t.offset, at), t.offset})
+		}
+	}
+	d.list = kept
+	d.init()
+}
+
 func (d *due) down(i int) {
 	for {
 		low := i
@@ -90,7 +102,7 @@ func (l *leader) forgetExpiries(s *state) {
 	l.expiries.list = make([]timed, 0, s.expires.len())
 	for o, at := range s.expires.all() {
 		if at != core.ExpiresAtOnce && !l.overdue.has(o) {
-			l.expiries.list = append(l.expiries.list, timed{l.mine(o, at), o})
+			l.expiries.list = append(l.expiries.list, timed{l.expiryTime(o, at), o})
 		}
 	}
 	l.expiries.init()

@@ -11,25 +11,28 @@ func (l *leader) ripen(q *Queue, now core.Now) {
 			return
 		}
 		o := l.delays.pop().offset
-		if l.mine(o, s.notBefore.get(o)) != at || !s.live.has(o) {
+		if l.delayTime(o, s.notBefore.get(o)) != at || !s.live.has(o) {
 			continue
 		}
 		l.restore(q, o)
 	}
 }
 
+// mayExpire reports whether the age of messages is known.
+func mayExpire(now core.Now) bool { return now.Wall >= 0 && now.Doubt() != core.ClockUnknown }
+
 // expire gives up ready messages whose time is over: by their own stamp wherever
 // they stand, by the queue's from the oldest on.
 func (l *leader) expire(q *Queue, now core.Now) {
 	s := &q.state
-	for now.Wall >= 0 {
+	for mayExpire(now) {
 		at, ok := l.expiries.first()
 		if !ok || at > now.Wall || !l.proceed() {
 			break
 		}
 		o := l.expiries.pop().offset
 		switch {
-		case l.mine(o, s.expires.get(o)) != at:
+		case l.expiryTime(o, s.expires.get(o)) != at:
 		case l.pull(s, o):
 			l.giveUp(q, core.ForwardExpired, o, o)
 		default:
@@ -37,7 +40,7 @@ func (l *leader) expire(q *Queue, now core.Now) {
 		}
 	}
 	for i := range l.lives {
-		if ttl := core.Stamp(l.lives[i].value); ttl > 0 && now.Wall >= 0 {
+		if ttl := core.Stamp(l.lives[i].value); ttl > 0 && mayExpire(now) {
 			for lane := range l.lanes {
 				l.expireLane(q, lane, i, now.Wall-ttl)
 			}
@@ -53,7 +56,7 @@ func (l *leader) expireLane(q *Queue, lane, rule int, at core.Stamp) {
 			return
 		}
 		n, ok := q.state.spans.find(from)
-		if !ok || n.stamp <= 0 || l.mine(from, n.stamp) > at || !l.proceed() {
+		if !ok || n.stamp <= 0 || l.expiryTime(from, n.stamp) > at || !l.proceed() {
 			return
 		}
 		l.discard(q, lane, from, min(n.to, to), core.ForwardExpired)
@@ -64,7 +67,7 @@ func (l *leader) expireLane(q *Queue, lane, rule int, at core.Stamp) {
 func (q *Queue) overdue(o core.Offset, now core.Now) bool {
 	n, ok := q.state.spans.find(o)
 	ttl := core.Stamp(q.lead.ttl(o))
-	return ok && ttl > 0 && now.Wall >= 0 && n.stamp > 0 && q.lead.mine(o, n.stamp)+ttl <= now.Wall
+	return ok && ttl > 0 && mayExpire(now) && n.stamp > 0 && q.lead.expiryTime(o, n.stamp)+ttl <= now.Wall
 }
 
 // nextTTL gives when the oldest ready message expires by the queue's rule.
@@ -82,7 +85,7 @@ func (l *leader) nextTTL(q *Queue) (first core.Stamp, found bool) {
 				continue
 			}
 			n, ok := q.state.spans.find(from)
-			at := l.mine(from, n.stamp) + core.Stamp(rule.value)
+			at := l.expiryTime(from, n.stamp) + core.Stamp(rule.value)
 			if ok && n.stamp > 0 && (!found || at < first) {
 				first, found = at, true
 			}

@@ -36,11 +36,12 @@ type leader struct {
 	forwarding
 	bulk
 
+	corrections *corrections // or nil
+
 	lives     []since   // how long messages live by the queue's rule
 	clocks    []since   // whose clock stamped them; nil: this node's
 	livesTold int32     // how many of lives are noted
-	clockOwed bool      // the last of clocks is not
-	came      bool      // messages came under this leader
+	arrivals  uint32    // see Queue.Rank
 	removeAt  core.Time // when the queue goes if nobody consumes from it; 0: not at all
 
 	consumers []*consumer // as they came
@@ -50,7 +51,6 @@ type leader struct {
 	exclusive *consumer // who has the queue alone
 	active    *consumer // of a queue with one active consumer
 	first     *consumer // who should be it
-	arrivals  uint32    // see Queue.Rank
 	lent      int64
 
 	disconnected []*consumer                 // in the order of their disconnection
@@ -74,6 +74,8 @@ type leader struct {
 
 	unusedSeen      bool // an earlier Turn has seen unused, but consumers were absent
 	activityChanged bool // since the last reportActivity
+	clockOwed       bool // the last of clocks is not noted
+	came            bool // messages came under this leader
 }
 
 // lane is the ready messages of one priority.
@@ -97,6 +99,7 @@ func (q *Queue) Lead(now core.Now) {
 		taken: maps.Clone(s.sessions)}
 	q.lead, q.slept = l, 0
 	l.learn(q, now)
+	l.reviewStamps(q, now, s.next)
 	open := s.live.clone()
 	for i := range s.given {
 		for _, r := range s.given[i].all() {
@@ -106,7 +109,7 @@ func (q *Queue) Lead(now core.Now) {
 	}
 	slices.SortFunc(l.forwards.list, func(a, b forward) int { return cmp.Compare(a.From, b.From) })
 	for o, at := range s.notBefore.all() {
-		if at = l.mine(o, at); at > now.Wall && open.remove(o, o) == 1 {
+		if at = l.delayTime(o, at); at > now.Wall && open.remove(o, o) == 1 {
 			l.delays.list = append(l.delays.list, timed{at, o})
 		}
 	}
@@ -115,11 +118,12 @@ func (q *Queue) Lead(now core.Now) {
 			l.fleeting.add(o, o)
 			continue
 		}
-		l.expiries.list = append(l.expiries.list, timed{l.mine(o, at), o})
+		l.expiries.list = append(l.expiries.list, timed{l.expiryTime(o, at), o})
 	}
 	l.delays.init()
 	l.expiries.init()
 	l.resumeTracking(s, &open, now)
+	l.limitRetries(q, now)
 	l.fillLanes(q, &open)
 }
 
@@ -231,10 +235,10 @@ func (l *leader) arrive(q *Queue, from, to core.Offset, lane int, bytes int64) {
 			case core.ExpiresAtOnce:
 				l.fleeting.add(o, o)
 			default:
-				l.expiries.push(timed{l.mine(o, at), o})
+				l.expiries.push(timed{l.expiryTime(o, at), o})
 			}
 			if at := s.notBefore.get(o); at != 0 {
-				l.delays.push(timed{l.mine(o, at), o})
+				l.delays.push(timed{l.delayTime(o, at), o})
 				continue
 			}
 			l.enter(o, o, lane, s.spans.bytes(o, o))

@@ -21,8 +21,9 @@ type Queue struct {
 	in      *facts    // of the entry that was applied last, to be used again
 	records *intake   // the same for batches
 
-	self       core.NodeID // whose clock stamps what comes while this copy leads; 0: nobody said it
-	succession *Succession // until the copy leads
+	self         core.NodeID // whose clock stamps what comes while this copy leads; 0: nobody said it
+	clockChanges int32       // core.Clock.Changes when the leader last reviewed the timestamps
+	succession   *Succession // until the copy leads
 }
 
 // state is what the entries alone made: equal on every copy, whatever its settings.

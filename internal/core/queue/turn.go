@@ -17,6 +17,7 @@ func (q *Queue) Turn(now core.Now, out *Effects) {
 	if l == nil {
 		return
 	}
+	l.followClock(q, now)
 	disconnectAt := l.expireDisconnected(q, now)
 	l.continueReturns(q)
 	l.scheduleRetries(now)
@@ -269,10 +270,10 @@ func (l *leader) wake(q *Queue, now core.Now) core.Time {
 	if s, ok := l.retryTimes.first(); ok {
 		sooner(s)
 	}
-	if s, ok := l.expiries.first(); ok && !l.hold {
+	if s, ok := l.expiries.first(); ok && !l.hold && mayExpire(now) {
 		sooner(s)
 	}
-	if s, ok := l.nextTTL(q); ok && !l.hold {
+	if s, ok := l.nextTTL(q); ok && !l.hold && mayExpire(now) {
 		sooner(s)
 	}
 	wake := core.Time(0)

@@ -99,6 +99,7 @@ func (s *Shard) beat() {
 	}
 	s.beatAt = now + s.opt.Beat
 	s.meet()
+	s.updateClock()
 	for _, p := range s.peers.All {
 		s.checkSilence(p)
 		s.membership.Fence(p)
@@ -107,10 +108,7 @@ func (s *Shard) beat() {
 	s.evaluateHealth()
 	s.lease.Tick()
 	s.proposer.ChooseRelay()
-	s.peers.SendHeartbeats(func(p *peers.Peer, b *core.Beat) {
-		s.proposer.CompleteHeartbeat(p, b)
-		s.lease.CompleteHeartbeat(p, b)
-	}, s.checkVerdict)
+	s.peers.SendHeartbeats(s.completeHeartbeat, s.checkVerdict)
 	s.peers.UpdateDoubts(s.lease.Expired(now))
 	s.peers.PublishMeasurements()
 	s.elections.Tick()
@@ -138,6 +136,24 @@ func (s *Shard) beat() {
 	s.proposer.RetrySync() // what was asked before there was a lease, or a leader
 }
 
+func (s *Shard) completeHeartbeat(p *peers.Peer, b *core.Beat) {
+	s.proposer.CompleteHeartbeat(p, b)
+	s.lease.CompleteHeartbeat(p, b)
+}
+
+// updateClock reviews the cluster time. If that has stepped, the queues set their timers again.
+func (s *Shard) updateClock() {
+	changed := s.peers.UpdateClock(s.machine)
+	if !changed {
+		return
+	}
+	for _, c := range s.list {
+		if c.Leads && c.HasLiveMessages() {
+			c.Mark()
+		}
+	}
+}
+
 // meet monitors the runs that the catalog shows alive and that this node has never been linked to.
 func (s *Shard) meet() {
 	for nodes, i := s.meta.Catalog.Nodes(), 0; i < len(nodes); i++ {
@@ -153,7 +169,13 @@ func (s *Shard) meet() {
 }
 
 func (s *Shard) beaten(p *peers.Peer, b *core.Beat) {
-	s.peers.ReceiveHeartbeat(p, b)
+	first := s.peers.ReceiveHeartbeat(p, b)
+	if first { // a starting peer must learn the time before it gets a lease and serves clients
+		s.updateClock()
+		reply := s.peers.NextHeartbeat(p)
+		s.completeHeartbeat(p, reply)
+		s.rpc.Send(p.Node, reply)
+	}
 	s.lease.Grant(p, b)
 	s.checkSilence(p)
 	s.checkVerdict(p)

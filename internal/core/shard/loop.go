@@ -6,11 +6,17 @@ import (
 )
 
 // Step processes the events since the last call, runs the timers that are due, and adds the resulting actions to out.
+// machine is a reading of the machine's clocks. The components see only the cluster time.
 //
 // A data shard takes only the events that the Router assigns to it, and may step while other data shards do. The
 // control shard takes any event, and no other shard may step at the same time.
-func (s *Shard) Step(now core.Now, in []Event, out *Turn) {
-	if s.loop.Begin(now, out); s.loop.Exclusive {
+func (s *Shard) Step(machine core.Now, in []Event, out *Turn) {
+	if s.beatAt == 0 {
+		s.peers.StartClock(s.cfg.Clock, machine)
+	}
+	s.loop.Begin(s.peers.Clock().At(machine), out)
+	if s.loop.Exclusive {
+		s.machine = machine
 		s.controlStep(in)
 	} else {
 		s.dataStep(in)
@@ -132,6 +138,8 @@ func (s *Shard) event(e *Event) {
 		s.peers.Add(e.Peer.Node).ProbeFailed(s.loop.Now.Mono)
 	case Began:
 		s.retention.Expired(core.StreamID(e.ID), e.Start)
+	case Aged:
+		s.retention.Aged(core.StreamID(e.ID), e.Start)
 	case Harmed:
 		if c := s.copies[core.StreamID(e.ID)]; c != nil {
 			s.rebuild.ReadFailed(&c.Replica, e.Err)

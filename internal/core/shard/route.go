@@ -107,7 +107,7 @@ func (r Router) destination(e *Event) int {
 		return r.issuer(e.ID)
 	case Posted:
 		return int(e.ID)
-	case Began:
+	case Began, Aged:
 		return r.streamDestination(core.StreamID(e.ID))
 	case Message:
 		return r.messageDestination(e.Msg)

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"trine/internal/core"
+	"trine/internal/core/clustertime"
 	"trine/internal/core/shard/placement"
 	"trine/internal/core/shard/step"
 )
@@ -29,6 +30,7 @@ const (
 	Tick, Message, LinkUp, LinkDown, Asked         = step.Tick, step.Message, step.LinkUp, step.LinkDown, step.Asked
 	Flushed, Failed, Loaded, Began, Harmed         = step.Flushed, step.Failed, step.Loaded, step.Began, step.Harmed
 	Room, Measured, Congested, Posted, ProbeFailed = step.Room, step.Measured, step.Congested, step.Posted, step.ProbeFailed
+	Aged                                           = step.Aged
 )
 
 // SaysMoved is what the log says of a stream whose copies move without an operator's word.
@@ -47,6 +49,7 @@ type Config struct {
 	Voters    []core.Member     // the first voters of the catalog, as Join found them; what the disk knows wins
 	Born      int               // the cluster's version when it was formed or found; 0: not known
 	Disk      core.DiskReport
+	Clock     clustertime.Config
 	Seed      uint64 // of the shard's own pseudo-random numbers
 	Shards    int    // number of data shards, up to DataShardsMax; with 0, the control shard owns all streams
 	Options   Options

@@ -72,6 +72,8 @@ type nodeState struct {
 	shards []*Shard // by index
 	beatAt core.Time
 
+	machine core.Now // the reading of the machine's clocks for the last control step
+
 	applyPostponed bool // the metadata has committed commands that wait for a later step
 	figuresCount   int  // in the last result of figures
 

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"trine/internal/util/uptime"
 )
 
 // Go runs goroutines in the order in which they become runnable, and polls the network only when none is left. If
@@ -83,7 +85,7 @@ func (h *turnHeap) Pop() any {
 
 // await returns when it is the turn of the connection with the given ID. The caller must hold no lock.
 func (a *admission) await(q *turnQueue, conn uint64, cost int) {
-	t := turn{conn, cost, make(chan struct{}), time.Now()}
+	t := turn{conn, cost, make(chan struct{}), uptime.Now()}
 	a.mu.Lock()
 	if a.push(q, t); a.wake == nil {
 		a.wake = make(chan struct{}, 1)
@@ -113,18 +115,18 @@ func (a *admission) signal() {
 func (a *admission) dispatch(wake <-chan struct{}, awaitPoll func()) {
 	var overdueUntil time.Time
 	for {
-		began := time.Now()
+		began := uptime.Now()
 		full, waited := a.grant(began)
 		if waited >= restWaitMax {
 			overdueUntil = began.Add(overdueTime)
 		}
 		awaitPoll()
-		rest := min(restFactor*time.Since(began), restMax)
+		rest := min(restFactor*uptime.Since(began), restMax)
 		if full && began.After(overdueUntil) && rest >= restMin && a.hasBusyClients() {
 			time.Sleep(rest)
 		}
 		a.mu.Lock()
-		finished, paused := len(a.waiting) == 0, a.nextQueue(time.Now()) < 0
+		finished, paused := len(a.waiting) == 0, a.nextQueue(uptime.Now()) < 0
 		if finished {
 			a.wake = nil
 		}
@@ -141,11 +143,11 @@ func (a *admission) dispatch(wake <-chan struct{}, awaitPoll func()) {
 }
 
 // noteBusyClient records that a connection has been busy for a whole activityPeriod.
-func (a *admission) noteBusyClient() { a.busyUntil.Store(new(time.Now().Add(2 * activityPeriod))) }
+func (a *admission) noteBusyClient() { a.busyUntil.Store(new(uptime.Now().Add(2 * activityPeriod))) }
 
 func (a *admission) hasBusyClients() bool {
 	until := a.busyUntil.Load()
-	return until != nil && time.Now().Before(*until)
+	return until != nil && uptime.Now().Before(*until)
 }
 
 // grant grants a batch of turns. It returns whether the batch is full, and the longest wait for one of its turns.

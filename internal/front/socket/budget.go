@@ -4,6 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"trine/internal/util/uptime"
 )
 
 // Budget is the memory that a node has for what is under way: requests that have not arrived
@@ -126,7 +128,7 @@ func (b *Budget) wait(c *socket) {
 	defer b.mu.Unlock()
 	b.waits[c] = struct{}{}
 	if !b.looks {
-		b.looks, b.since = true, time.Now()
+		b.looks, b.since = true, uptime.Now()
 		time.AfterFunc(lookEvery, b.look) // ends once nobody waits
 	}
 }
@@ -144,7 +146,7 @@ func (b *Budget) look() {
 	for c := range b.waits {
 		waits = append(waits, c)
 	}
-	now := time.Now()
+	now := uptime.Now()
 	late := len(waits) > 0 && now.Sub(b.since) >= b.gather.patience
 	if late {
 		b.since = now

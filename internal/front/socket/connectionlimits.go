@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"trine/internal/util/uptime"
 )
 
 // places are the connections for which a process has file descriptors, over all its listeners.
@@ -50,7 +52,7 @@ func (p *places) enter(c *socket) (entered, wait bool) {
 		if silent.held.Load() || silent.queued.Load() { // it waits for the node, so its client is not silent
 			patience = max(patience, silent.s.o.Handshake)
 		}
-		if time.Since(silent.began) < patience {
+		if uptime.Since(silent.began) < patience {
 			return false, p.freshMax < p.max/2
 		}
 		p.fresh.Remove(oldest)
@@ -61,7 +63,7 @@ func (p *places) enter(c *socket) (entered, wait bool) {
 		return false, p.leaving > 0
 	}
 	p.open++
-	c.began = time.Now()
+	c.began = uptime.Now()
 	c.fresh = p.fresh.PushBack(c)
 	return true, false
 }
@@ -77,7 +79,7 @@ func (c *socket) abandon() {
 func (p *places) renew(c *socket) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if c.began = time.Now(); c.fresh != nil {
+	if c.began = uptime.Now(); c.fresh != nil {
 		p.fresh.MoveToBack(c.fresh) // unless it was removed
 	}
 }
@@ -116,7 +118,7 @@ func (p *places) expectLeave(c *socket) {
 func (p *places) refuse(log *slog.Logger, front string, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.refused++; time.Since(p.said) < refusalEach {
+	if p.refused++; uptime.Since(p.said) < refusalEach {
 		return
 	}
 	args := []any{"front", front, "refused", p.refused, "open", p.open, "max", p.max}
@@ -124,7 +126,7 @@ func (p *places) refuse(log *slog.Logger, front string, err error) {
 		args = append(args, "err", err)
 	}
 	log.Warn("new connections refused: connection limit reached", args...)
-	p.refused, p.said = 0, time.Now()
+	p.refused, p.said = 0, uptime.Now()
 }
 
 // Ready is the Wire's: the client has logged in, or need not.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/util/uptime"
 )
 
 const (
@@ -73,7 +74,7 @@ func (g *gathering) set(c *socket, n, size int) {
 		g.move(c, nil)
 	}
 	if a.has, a.size = n, max(n, size); n > 0 && a.in == nil {
-		a.since, a.had = time.Now(), c.received
+		a.since, a.had = uptime.Now(), c.received
 		g.move(c, &g.read)
 	}
 	g.count(c)
@@ -153,7 +154,7 @@ func (g *gathering) stops(c *socket) bool {
 	q := g.queue(a)
 	if a.in == &g.read {
 		if a.came.IsZero() {
-			a.came = time.Now()
+			a.came = uptime.Now()
 		}
 		g.put(c, &q.line)
 	}
@@ -171,7 +172,7 @@ func (g *gathering) stops(c *socket) bool {
 	q.open++
 	g.window.used += int64(a.size)
 	a.admitted, a.let, a.came = q, a.size, time.Time{}
-	a.since, a.had = time.Now(), c.received
+	a.since, a.had = uptime.Now(), c.received
 	g.count(c)
 	return false
 }

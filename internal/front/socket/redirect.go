@@ -4,11 +4,11 @@ import (
 	"hash/maphash"
 	"log/slog"
 	"sync"
-	"time"
 
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/util/ticks"
+	"trine/internal/util/uptime"
 )
 
 // Redirectable is a Conn that can send its client to another node. Its methods are called with the Wire's lock held.
@@ -75,7 +75,7 @@ func redirect(conns []*socket, reach *front.Reach) (n int) {
 		c.Lock()
 		now := c.Now()
 		conn, ok := c.conn.(Redirectable)
-		if ok && !c.ending && redirectDue(reach, now.Mono, core.Time(time.Since(c.began))) && conn.Stranded(now, reach) {
+		if ok && !c.ending && redirectDue(reach, now.Mono, core.Time(uptime.Since(c.began))) && conn.Stranded(now, reach) {
 			conn.Redirect(now, reach)
 			c.Wake()
 			n++

@@ -141,7 +141,7 @@ func (r *Roster) Clients() []Client {
 // client tells of the socket's. Lock held.
 func (c *socket) client() Client {
 	one := Client{ID: c.info.ID, Protocol: c.s.o.Protocol, Address: c.info.Remote.String(), Server: c.info.Local.String(), TLS: c.info.TLS != nil,
-		Since: core.Stamp(c.began.UnixMilli()), Received: c.received, Sent: c.sent, Paused: c.pace != Flowing, Unacked: -1}
+		Since: c.acceptedAt, Received: c.received, Sent: c.sent, Paused: c.pace != Flowing, Unacked: -1}
 	if t, is := c.conn.(Teller); is {
 		t.Tell(&one)
 	}

@@ -6,6 +6,8 @@ import (
 	"net"
 	"os"
 	"time"
+
+	"trine/internal/util/uptime"
 )
 
 var errUntaken = errors.New("write timed out: the client is not reading from the connection")
@@ -37,7 +39,7 @@ func (c *socket) send(parts [][]byte) error {
 	for bufs := net.Buffers(parts); ; {
 		var n int64
 		var err error
-		began := time.Now()
+		began := uptime.Now()
 		if whole && most > 0 {
 			n, err = sendPiece(c.nc, &bufs)
 		} else {
@@ -55,11 +57,11 @@ func (c *socket) send(parts [][]byte) error {
 		case !on:
 			return err
 		case took.IsZero():
-			took = time.Now()
+			took = uptime.Now()
 		case n > 0:
 			took = began
 		}
-		if late && (whole || time.Since(took) >= most) {
+		if late && (whole || uptime.Since(took) >= most) {
 			return errUntaken
 		}
 	}

@@ -1,6 +1,10 @@
 package socket
 
-import "time"
+import (
+	"time"
+
+	"trine/internal/util/uptime"
+)
 
 // A connection is in its setup for its first setupReads reads, which cover the TLS handshake, the login and the usual
 // declarations and subscriptions. After the login, the setup also ends once the connection is setupTime old.
@@ -20,14 +24,14 @@ func (c *socket) admitRead() {
 	if c.setupReads > setupReads || !c.countSetupRead() { // only the reader changes the field
 		return
 	}
-	began, cost := time.Now(), 1
+	began, cost := uptime.Now(), 1
 	if c.conn == nil {
 		cost = handshakeCost
 	}
 	c.queued.Store(true)
 	defer c.queued.Store(false)
 	c.s.o.Budget.admission.await(&c.s.opening, c.info.ID, cost)
-	if time.Since(began) < longWait {
+	if uptime.Since(began) < longWait {
 		return
 	}
 	c.Lock()
@@ -46,13 +50,15 @@ func (c *socket) admitRead() {
 func (c *socket) countSetupRead() bool {
 	c.Lock()
 	defer c.Unlock()
-	if c.setupReads++; c.ending || c.ready && time.Since(c.began) >= setupTime {
+	if c.setupReads++; c.ending || c.ready && uptime.Since(c.began) >= setupTime {
 		c.setupReads = setupReads + 1
 	}
 	return c.setupReads <= setupReads
 }
 
-func (c *socket) loginDeadline() time.Time { return c.began.Add(c.s.o.Handshake) }
+func (c *socket) loginDeadline() time.Time {
+	return time.Now().Add(c.s.o.Handshake - uptime.Since(c.began))
+}
 
 // AdmitTeardown waits until it is the turn of a closed connection to release what it has used. The socket does that by
 // itself for a TeardownDeferrer. A protocol calls it if it has a goroutine for such work. The caller must hold no lock.
@@ -79,9 +85,9 @@ type OperationTracker interface{ TrackOperation() (done func()) }
 func (c *socket) TrackOperation() (done func()) {
 	switch {
 	case c.ending:
-		return c.s.o.Budget.admission.track(&c.s.closing, time.Now())
+		return c.s.o.Budget.admission.track(&c.s.closing, uptime.Now())
 	case c.setupReads <= setupReads:
-		return c.s.o.Budget.admission.track(&c.s.opening, time.Now())
+		return c.s.o.Budget.admission.track(&c.s.opening, uptime.Now())
 	}
 	return func() {}
 }

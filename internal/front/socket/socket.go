@@ -11,6 +11,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/util/stack"
+	"trine/internal/util/uptime"
 )
 
 // Sizes of a connection's read buffer: small at first and before the login, large while reads fill it.
@@ -31,8 +32,9 @@ type socket struct {
 	nc   net.Conn // as it is spoken by
 	info Info
 
-	began time.Time
-	fresh *list.Element // among those that have not logged in; the places' own
+	began      time.Time
+	acceptedAt core.Stamp
+	fresh      *list.Element // among those that have not logged in; the places' own
 
 	sync.Mutex
 	conn     Conn
@@ -91,7 +93,7 @@ type socket struct {
 }
 
 func newSocket(s *Server, nc net.Conn) *socket {
-	c := &socket{s: s, as: nc, nc: nc, began: time.Now()}
+	c := &socket{s: s, as: nc, nc: nc, began: uptime.Now(), acceptedAt: s.o.Clock().Wall}
 	c.info = Info{ID: lastConnID.Add(1), Local: nc.LocalAddr(), Remote: nc.RemoteAddr()}
 	c.writable.L, c.readable.L = &c.Mutex, &c.Mutex
 	c.later, c.takeOver = c.sendLater, c.resumeReading

@@ -9,6 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/events"
+	"trine/internal/util/uptime"
 )
 
 // errReplaced ends a reader whose job another goroutine has taken over.
@@ -177,7 +178,7 @@ func (c *socket) await() {
 				c.s.o.Budget.leave(c)
 			}
 			c.pace = p
-			c.since, c.had = time.Now(), c.received
+			c.since, c.had = uptime.Now(), c.received
 			if t, ok := c.conn.(Paced); ok {
 				t.SetPace(c.Now(), p)
 				c.Wake()

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 	"trine/internal/front/events"
+	"trine/internal/util/uptime"
 )
 
 // tlsLogInterval is the minimum time between two failed handshakes that a listener logs at level info.
@@ -24,7 +25,7 @@ func (c *socket) refuseTLS(err error) {
 	level, reason := slog.LevelDebug, explainHandshake(err)
 	if !errors.Is(err, io.EOF) && !c.resetWithoutData(err) {
 		c.refuse(events.Refusal{Asked: "TLS", Text: reason})
-		last, now := c.s.tlsLogged.Load(), time.Now()
+		last, now := c.s.tlsLogged.Load(), uptime.Now()
 		if (last == nil || now.Sub(*last) >= tlsLogInterval) && c.s.tlsLogged.CompareAndSwap(last, &now) {
 			level = slog.LevelInfo
 		}

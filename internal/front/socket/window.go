@@ -3,6 +3,8 @@ package socket
 import (
 	"container/list"
 	"time"
+
+	"trine/internal/util/uptime"
 )
 
 const (
@@ -39,7 +41,7 @@ type storing struct {
 
 // fits says whether size more bytes may come in beside what is under way.
 func (w *window) fits(size int) bool {
-	for e := w.stores.Front(); e != nil && time.Since(e.Value.(*storing).since) > w.lost; e = w.stores.Front() {
+	for e := w.stores.Front(); e != nil && uptime.Since(e.Value.(*storing).since) > w.lost; e = w.stores.Front() {
 		w.leave(e.Value.(*storing))
 	}
 	return w.used+int64(size) <= w.bytes
@@ -62,13 +64,13 @@ func (g *gathering) owes(s *storing, was, now int) {
 	defer g.mu.Unlock()
 	w := &g.window
 	if now > modestMax {
-		*s = storing{size: now, since: time.Now()}
+		*s = storing{size: now, since: uptime.Now()}
 		s.place = w.stores.PushBack(s)
 		w.used += int64(now)
 		return
 	}
 	w.leave(s)
-	switch took := time.Since(s.since); {
+	switch took := uptime.Since(s.since); {
 	case took < windowSoon:
 		w.bytes = min(w.bytes+int64(s.size), max(g.b.share(3), windowMin))
 	case took > windowLate:

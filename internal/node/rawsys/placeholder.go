@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"sync/atomic"
 	"time"
+
+	"trine/internal/util/uptime"
 )
 
 const (
@@ -54,7 +56,7 @@ func (p *placeholder) run() {
 	p.holding.Store(true)
 	defer p.holding.Store(false)
 	for again := true; again; again = p.paysOff() {
-		for end := time.Now().Add(window); time.Now().Before(end); {
+		for end := uptime.Now().Add(window); uptime.Now().Before(end); {
 			holdProcessor(nap)
 		}
 	}

@@ -226,7 +226,7 @@ func (a *Appender) appendOwn(r *Replica, m *core.Enter, h *record.Header, x *ack
 	if verdict == stream.NotBegun { // its sender asks whether the transaction may begin, and tries again
 		return r.Fail("append", core.NotBegun, ""), nil
 	}
-	// Messages expire by the leader's clock, and that of the node that received them may be wrong.
+	// Messages expire by the leader's time. A node of an earlier release uses its system clock, which may be wrong.
 	if d := r.Loop.Now.Wall - h.First; r.Queue != nil && fromOutbox(h) && (d < -peers.ClockTolerance || d > peers.ClockTolerance) {
 		if err := a.coder.Shift(m.Batch, d); err != nil {
 			a.Loop.Error("failed to adjust batch timestamps", "stream", r.Name(), "err", err)

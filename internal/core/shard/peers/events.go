@@ -5,6 +5,7 @@ import (
 	"sort"
 
 	"trine/internal/core"
+	"trine/internal/core/clustertime"
 	"trine/internal/core/health"
 )
 
@@ -22,9 +23,9 @@ func (s *Set) Add(n core.NodeID) *Peer {
 // suspicion of the peer itself.
 func (s *Set) Connect(p *Peer, id core.Peer) (withdrawn bool) {
 	if p.ID.Incarnation != id.Incarnation || p.FirstSeen == 0 {
-		p.FirstSeen = s.loop.Now.Mono
+		p.FirstSeen, p.clock = s.loop.Now.Mono, clustertime.Peer{}
 	}
-	p.ID, p.Up = id, true
+	p.ID, p.Up, p.greeted = id, true, false
 	withdrawn = s.gossipIf(p, p.Connected(s.loop.Now.Mono, id.Incarnation))
 	s.Detector.ForgetSuspicionsOf(p.Node)
 	for _, other := range s.All {
@@ -98,17 +99,22 @@ func (s *Set) cluster() health.Cluster {
 
 // SendHeartbeats sends a heartbeat to each peer. It calls complete before each one is sent, and sent afterward.
 func (s *Set) SendHeartbeats(complete func(*Peer, *core.Beat), sent func(*Peer)) {
-	now, report := s.loop.Now, *s.Own()
-	probe := s.Detector.LinksToProbe(now.Mono, s.cluster())
+	probe := s.Detector.LinksToProbe(s.loop.Now.Mono, s.cluster())
 	for _, p := range s.All {
-		p.heartbeats++
-		b := &core.Beat{Seq: p.heartbeats, Sent: now.Mono, Wall: now.Wall, Applied: s.meta.Replica.Applied, Cramped: s.LowOnSpace,
-			Health: report, Written: p.Written(), WantsProbe: slices.Contains(probe, p.Node)}
+		b := s.NextHeartbeat(p)
+		b.WantsProbe = slices.Contains(probe, p.Node)
 		complete(p, b)
 		s.Send(s.loop, p.Node, b)
 		s.probeIfWanted(p, b)
 		sent(p)
 	}
+}
+
+// NextHeartbeat returns a heartbeat for a peer, with the fields that this package knows.
+func (s *Set) NextHeartbeat(p *Peer) *core.Beat {
+	p.heartbeats++
+	return &core.Beat{Seq: p.heartbeats, Sent: s.loop.Now.Mono, Wall: s.loop.Now.Wall, Clock: s.time.keeper.Report(),
+		Applied: s.meta.Replica.Applied, Cramped: s.LowOnSpace, Health: *s.Own(), Written: p.Written()}
 }
 
 func (s *Set) probeIfWanted(p *Peer, b *core.Beat) {
@@ -117,9 +123,11 @@ func (s *Set) probeIfWanted(p *Peer, b *core.Beat) {
 	}
 }
 
-// ReceiveHeartbeat records a peer's heartbeat.
-func (s *Set) ReceiveHeartbeat(p *Peer, b *core.Beat) {
-	if p.clock.observe(s.loop.Now, b.Wall); p.lowOnSpace != b.Cramped {
+// ReceiveHeartbeat records a peer's heartbeat, and reports whether it is the first on its connection.
+func (s *Set) ReceiveHeartbeat(p *Peer, b *core.Beat) (first bool) {
+	first, p.greeted = !p.greeted, true
+	p.clock.Observe(s.loop.Now.Mono, b)
+	if p.lowOnSpace != b.Cramped {
 		if now := s.loop.Now.Mono; p.lowOnSpace {
 			p.spaceRelapsed, p.spaceFreedAt = p.spaceFreedAt != 0 && now-p.spaceFreedAt < spaceRelapseWithin, now
 		}
@@ -129,6 +137,7 @@ func (s *Set) ReceiveHeartbeat(p *Peer, b *core.Beat) {
 	s.Detector.Heartbeat(s.loop.Now.Mono, p.Peer, &b.Health)
 	p.Announced(b.Written)
 	s.probeIfWanted(p, b)
+	return first
 }
 
 // SetLowOnSpace records whether this node's disk is almost full.
@@ -291,10 +300,10 @@ func (s *Set) Publish() {
 		n := &nodes[i]
 		n.Self, n.Leads, n.Health = n.Node == s.meta.Self.Node, n.Disk != 0 && n.Disk == s.meta.Leader, *s.Health(n.Node)
 		if p := s.byNode[n.Node]; n.Self {
-			n.Doubted, n.Cramped = s.Isolated, s.LowOnSpace
+			n.Doubted, n.Cramped, n.ClockOffset = s.Isolated, s.LowOnSpace, s.time.offset
 		} else if p != nil {
 			n.Doubted, n.Cramped, n.Silent = n.Alive && p.doubted, n.Alive && p.lowOnSpace, s.unreliable(p)
-			n.Gone = p.Gone()
+			n.Gone, n.ClockOffset = p.Gone(), p.clockOffset
 		}
 		current := presence{present: n.Reachable() && !(n.Self && n.Doubted)}
 		if was, known := s.published[n.Node]; known && was.present == current.present {

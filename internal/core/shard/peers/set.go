@@ -2,6 +2,7 @@ package peers
 
 import (
 	"trine/internal/core"
+	"trine/internal/core/clustertime"
 	"trine/internal/core/health"
 	"trine/internal/core/pace"
 	"trine/internal/core/shard/metadata"
@@ -19,7 +20,9 @@ type Peer struct {
 	Registered     core.Revision // since which the metadata shows it as alive, or 0
 	Verdict        Verdict       // of its last report
 
-	clock               clockOffset
+	clock               clustertime.Peer
+	clockOffset         core.Stamp // as published
+	greeted             bool       // it has sent a heartbeat on the current connection
 	heartbeats          uint64
 	lowOnSpace          bool
 	spaceFreedAt        core.Time // when lowOnSpace last ended, or 0
@@ -39,6 +42,7 @@ type Set struct {
 
 	loop        *step.Loop
 	meta        *metadata.Store
+	time        clockState
 	byNode      map[core.NodeID]*Peer
 	published   map[core.NodeID]presence
 	publishedAt core.Time
@@ -154,37 +158,4 @@ const (
 func (s *Set) Unstable(now core.Time, n core.NodeID) bool {
 	p := s.byNode[n]
 	return p != nil && p.spaceRelapsed || s.Detector.Unstable(now, n)
-}
-
-const (
-	// ClockTolerance is the difference between two nodes' clocks that network delay may explain, in milliseconds.
-	ClockTolerance = 10
-	clockWindow    = 5 * core.Second
-)
-
-// clockOffset estimates how far a peer's clock is ahead, from the fastest heartbeat of the last two windows.
-type clockOffset struct {
-	current, previous core.Stamp
-	until             core.Time // the end of the current window; 0 before the first heartbeat
-}
-
-func (c *clockOffset) observe(now core.Now, sent core.Stamp) {
-	ahead := sent - now.Wall
-	if now.Mono >= c.until {
-		if c.previous = c.current; now.Mono >= c.until+clockWindow {
-			c.previous = ahead
-		}
-		c.current, c.until = ahead, now.Mono+clockWindow
-	}
-	c.current = max(c.current, ahead)
-}
-
-// ClockAhead returns how far this node's clock is ahead of a peer's, or 0 if that is unknown or within the tolerance.
-func (s *Set) ClockAhead(n core.NodeID) core.Stamp {
-	if p := s.byNode[n]; p != nil {
-		if d := -max(p.clock.current, p.clock.previous); d < -ClockTolerance || d > ClockTolerance {
-			return d
-		}
-	}
-	return 0
 }

@@ -28,6 +28,7 @@ const (
 type Replica struct {
 	*storage.Replica
 	surveying bool // it is asking how far the replicas are compacted
+	expiring  bool // a trim for retention by age is in flight
 }
 
 // Manager serves the replicas of one shard.
@@ -86,6 +87,18 @@ func (r *Replica) trim(before core.Offset, done func(core.Offset, error)) bool {
 		}})
 	}
 	return true
+}
+
+// Aged handles the disk's report that the records below an offset are older than the retention. Only the leader acts on
+// it, so all replicas delete the same records. The disk repeats the report until then.
+func (m *Manager) Aged(id core.StreamID, start core.Offset) {
+	r := m.Replicas.Get(id)
+	if r == nil || !r.Leads || r.Sealing || r.expiring || start <= r.Start {
+		return
+	}
+	r.expiring = true
+	accepted := r.trim(start, func(core.Offset, error) { r.expiring = false })
+	r.expiring = r.expiring && accepted
 }
 
 // Expired records that this disk has deleted the records below an offset. A leader makes that the stream's start.

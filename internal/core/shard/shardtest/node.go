@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/catalog"
+	"trine/internal/core/clustertime"
 	"trine/internal/core/shard/env"
 	"trine/internal/core/shard/leases"
 	"trine/internal/core/shard/local"
@@ -59,6 +60,7 @@ func NewNode(t testing.TB, size int, zones ...string) *Node {
 	n.Meta = metadata.New(n.Loop, n.Self, new(n.Group.Open(core.CatalogStream, nil, false)), catalog.New(1, voters), "pause",
 		func(def *core.Stream) { n.OnLeaderChanged(def) })
 	n.Peers = peers.New(n.Loop, n.Meta)
+	n.Peers.StartClock(clustertime.Config{}, n.Loop.Now)
 	n.Lease, n.RPC = leases.New(n.Loop, n.Meta, n.Peers, n.Heartbeat), new(rpc.New(n.Loop, n.Meta, n.Peers))
 	n.Disk.Config = storage.Config{TailBytes: 1 << 20, TailsBytes: 8 << 20, Supported: core.ClusterVersion}
 	n.Writer = storage.NewWriter(n.Env, &n.Disk)
@@ -69,7 +71,7 @@ func NewNode(t testing.TB, size int, zones ...string) *Node {
 	for i, v := range voters {
 		if n.Apply(catalog.RegisterRun(Process(v.Node), catalog.Registration{Rack: zones[i], Newest: core.ClusterVersion})); i > 0 {
 			n.Peers.Connect(n.Peers.Add(v.Node), Process(v.Node))
-			n.Peers.ReceiveHeartbeat(n.Peers.Get(v.Node), &core.Beat{Wall: n.Loop.Now.Wall, Health: core.Health{Reported: true}})
+			n.Peers.ReceiveHeartbeat(n.Peers.Get(v.Node), &core.Beat{Sent: n.Loop.Now.Mono, Wall: n.Loop.Now.Wall, Health: core.Health{Reported: true}})
 		}
 	}
 	n.Meta.PublishVersion(core.ClusterVersion)
@@ -116,7 +118,7 @@ func (n *Node) Report(id core.NodeID, h core.Health) {
 // LowOnSpace makes a peer report that its disk is almost full.
 func (n *Node) LowOnSpace(id core.NodeID) {
 	p := n.Peers.Get(id)
-	n.Peers.ReceiveHeartbeat(p, &core.Beat{Wall: n.Loop.Now.Wall, Cramped: true, Health: *p.Report()})
+	n.Peers.ReceiveHeartbeat(p, &core.Beat{Sent: n.Loop.Now.Mono, Wall: n.Loop.Now.Wall, Cramped: true, Health: *p.Report()})
 	n.Peers.CheckVerdict(p)
 	n.Peers.Penalized = true
 }

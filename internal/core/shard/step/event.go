@@ -22,6 +22,7 @@ const (
 	Congested               // the disk is stalled, and as much waits for it as memory allows (Gone); or that is over
 	Posted                  // another shard has work for shard ID; see Turn.Posts
 	ProbeFailed             // no link to Peer.Node can be established, because large packets are lost
+	Aged                    // the records of stream ID below Start are older than its retention
 )
 
 // Event is one thing that happened. It is a value: logged, counted, replayed.

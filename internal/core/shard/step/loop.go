@@ -47,6 +47,9 @@ func (l *Loop) Begin(now core.Now, out *Turn) {
 	}
 }
 
+// SetNow replaces the time of the step after the cluster time has changed.
+func (l *Loop) SetNow(now core.Now) { l.Now = now }
+
 // End ends the step that Begin started.
 func (l *Loop) End() {
 	if l.Out = nil; l.Exclusive {

@@ -1,6 +1,9 @@
 package step
 
-import "trine/internal/core"
+import (
+	"trine/internal/core"
+	"trine/internal/core/clustertime"
+)
 
 // Send is a message to a peer.
 type Send struct {
@@ -63,6 +66,7 @@ type View struct {
 	Gone      []*core.Stream  // removed
 	Documents []core.Document // in the order of their changes
 	Nodes     []core.NodeInfo // nil: unchanged; else all
+	Clock     *core.Clock     // nil: unchanged
 	Freshness *Freshness      // after each control step; publish it after the other fields
 }
 
@@ -88,6 +92,8 @@ type Turn struct {
 	// ProbeDisk asks for a small write and a flush, so that the next DiskStats are fresh although
 	// the node is idle. It is ignored while an earlier probe is pending, and has no answer.
 	ProbeDisk bool
+
+	SaveClock *clustertime.Saved // store it for the next process; nothing waits for that
 
 	Resets []core.LinkReset // close these links
 

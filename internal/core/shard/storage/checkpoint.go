@@ -153,7 +153,7 @@ func (r *Replica) startCheckpoint() {
 		r.dropThrough = r.Checkpointed()
 	}
 	if now.Mono-w.disk.StartedAt > sessionKeepMs*core.Millisecond {
-		r.Memory.EndSessions(now.Wall-sessionKeepMs, func(s core.Session) bool {
+		r.Memory.EndSessions(now.Cutoff(sessionKeepMs), func(s core.Session) bool {
 			return s == w.Meta.Session ||
 				slices.ContainsFunc(w.Meta.Catalog.Nodes(), func(n core.NodeInfo) bool { return core.SessionOf(n.Incarnation) == s })
 		})
