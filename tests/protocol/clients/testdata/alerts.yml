@@ -196,6 +196,19 @@ tests:
           - {labels: '{alertname="TrineLinkFailing",link="failing"}', value: 1}
           - {labels: '{alertname="TrineLinkLagging",link="lagging"}', value: 1}
           - {labels: '{alertname="TrineLinkPaused",link="paused"}', value: 1}
+  - name: a recent certain loss, a recent possible one, an old one, and none
+    interval: 1m
+    input_series:
+      - {series: 'trine_last_loss_timestamp_seconds{job="certain",certainty="certain"}', values: '_x65 3800x5'}
+      - {series: 'trine_last_loss_timestamp_seconds{job="possible",certainty="possible"}', values: '0x64 3800x5'}
+      - {series: 'trine_last_loss_timestamp_seconds{job="old",certainty="certain"}', values: '1x70'}
+      - {series: 'trine_last_loss_timestamp_seconds{job="none",certainty="possible"}', values: '0x70'}
+    promql_expr_test:
+      - expr: 'count by (alertname, job) (ALERTS{alertstate="firing"})'
+        eval_time: 68m
+        exp_samples:
+          - {labels: '{alertname="TrineMessagesLost",job="certain"}', value: 1}
+          - {labels: '{alertname="TrineMessagesPossiblyLost",job="possible"}', value: 1}
   - name: a bucket that is unavailable, uploads that fail, a damaged object, and a short outage
     interval: 30s
     input_series:
