@@ -34,7 +34,12 @@ func TestLossAtTheStartOfAllNodesIsLoggedOnce(t *testing.T) {
 		for i := range 20 {
 			c.define(fmt.Sprint("log", i), core.Single(core.FlushLazy), 2)
 		}
-		c.restartAll(func(cfg *Config) { cfg.Disk.SameBoot = false })
+		c.restartAll(func(cfg *Config) {
+			for i := range cfg.Disk.Streams {
+				r := &cfg.Disk.Streams[i]
+				r.Unflushed = r.Road == core.FlushLazy
+			}
+		})
 		c.checkLosses(core.LossCounts{Possible: 20}, core.LossCounts{Possible: 1})
 		c.restartAll(func(cfg *Config) { cfg.Disk.Clean = true })
 		c.checkLosses(core.LossCounts{Possible: 20}, core.LossCounts{})
