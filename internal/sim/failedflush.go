@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"syscall"
 
 	"trine/internal/core"
@@ -44,7 +45,10 @@ func (r *runner) failFlush(n *Node) {
 func (r *runner) flushFailed(n *Node, f vfs.Fault) {
 	w, run := r.w, n.run
 	w.fired(f.Kind)
-	r.failedFlush = append(r.failedFlush, n)
+	if !slices.Contains(r.failedFlush, n) {
+		r.failedFlush = append(r.failedFlush, n)
+	}
+	w.After(1200*core.Millisecond, r.checkStored) // after the restart, and before a repair or the cleaner hides a hole
 	if w.chance(50) { // the journal cannot record the failure
 		n.faults.Inject(vfs.Fault{Op: vfs.OpCreate, Err: syscall.EIO})
 	}

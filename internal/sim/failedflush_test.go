@@ -14,7 +14,7 @@ import (
 func TestSeedsSurviveFailedFlushes(t *testing.T) {
 	testtier.Slow(t)
 	t.Parallel()
-	first, count, fired := 1, seeds(t, 30), map[string]int{}
+	first, count, fired := 1, seeds(t, 40), map[string]int{}
 	if seed, err := strconv.Atoi(os.Getenv("SIM_SEED")); err == nil {
 		first, count = seed, seeds(t, 1)
 	}
