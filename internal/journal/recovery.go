@@ -89,6 +89,11 @@ func (rc *recovery) open() error {
 	if err := rc.sweep(); err != nil {
 		return err
 	}
+	if len(rc.ends) > 0 && rc.report.Owes { // once a segment is closed, mayBeTruncated depends on the file run
+		if err := rc.writeRun(false); err != nil {
+			return err
+		}
+	}
 	rc.recovering = false
 	return rc.remember()
 }
