@@ -5,7 +5,8 @@
 // corrects differences. The others look again every second while they know of one, so they take over if that node
 // fails. Nothing runs while all streams match their targets.
 //
-// Queue settings and retention always follow the target. Replication can also be changed on purpose, by an operator, a
-// move or a restore. A stream's labels therefore record the replication that was last configured, and the stream is
-// changed only if the target differs from that record. target.go has these rules, and reconciler.go the scheduling.
+// Queue settings and retention follow the target, which has exceptions only for streams from another cluster or release.
+// Replication can also be changed on purpose, by an operator or a move. A stream's labels therefore record the
+// replication that was last configured, and the stream is changed only if the target differs from that record.
+// target.go has these rules, and reconciler.go the scheduling.
 package reconcile

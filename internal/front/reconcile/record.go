@@ -11,12 +11,15 @@ import (
 
 // The fields that this package adds to the JSON object in a stream's labels. See docs/internals/FORMAT.md.
 const (
-	configuredField = "configured"     // the Mode that was last applied, followed by roleSuffix
-	keptField       = "kept_retention" // the shorter retention that was not applied
+	configuredField = "configured" // the Mode that was last applied, followed by roleSuffix
+	keptField       = "kept"       // keptAll, or the shorter retention that was not applied
 )
 
 // restored is the value of configuredField until a restored stream is first compared.
 const restored = "restored"
+
+// keptAll is the value of keptField for a stream that keeps its settings because of Target.Unconfigured.
+const keptAll = "all"
 
 // Mode identifies a configured replication.
 type Mode string

@@ -22,6 +22,9 @@ type Target struct {
 	Inherited bool
 	// Disputed is set while the nodes disagree about Keep. The retention is not shortened then.
 	Disputed bool
+	// Unconfigured is set if no policy matches the stream. One that came from another cluster without its policy keeps its
+	// queue settings and retention for as long as that is so.
+	Unconfigured bool
 }
 
 // alteration returns what has to change for s to match the target, or nil.
@@ -34,12 +37,16 @@ func (t *Target) alteration(s *core.Stream) *core.Alteration {
 			a.Policy, a.At = t.replication(s)
 		}
 	}
-	if t.Keep != nil {
-		keep, kept := t.retention(s, origin)
+	keep, kept := t.retention(s, origin)
+	if keep != s.Keep {
+		a.Keep = new(keep)
+	}
+	imported := origin == otherCluster || string(field(s.Labels, keptField)) == keptAll
+	if t.Unconfigured && imported && (a.Queue != nil || a.Keep != nil) {
+		a.Queue, a.Keep, kept = nil, nil, keptAll
+	}
+	if t.Mode != "" || t.Keep != nil {
 		labels = withField(labels, keptField, kept)
-		if keep != s.Keep {
-			a.Keep = new(keep)
-		}
 	}
 	if !bytes.Equal(labels, s.Labels) {
 		a.Labels = labels
@@ -64,6 +71,9 @@ func (t *Target) replication(s *core.Stream) (*core.Policy, []core.NodeID) {
 
 // retention returns the retention for s, and the value of keptField.
 func (t *Target) retention(s *core.Stream, origin origin) (keep core.Keep, kept string) {
+	if t.Keep == nil {
+		return s.Keep, ""
+	}
 	longer := Lengthen(*t.Keep, s.Keep)
 	if !t.Inherited || longer == *t.Keep && !t.Disputed {
 		return *t.Keep, ""

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/front/reconcile"
 	"trine/internal/protocol/rabbitmq/topology"
 )
 
@@ -79,6 +80,22 @@ func TestDeletedPolicyIsNotAppliedLate(t *testing.T) {
 			f.equal("revision of the queue", f.queue("q").Stream.Revision, before)
 		})
 	}
+}
+
+func TestQueueThatIsRestoredWithoutItsPolicyKeepsTheEffectsUntilOneMatches(t *testing.T) {
+	run(t, func(f *fixture, c *conn) {
+		c.must("queue q")
+		s := f.queue("q").Stream
+		settings := *s.Queue
+		settings.LengthMax = 5
+		f.put(core.Change{Stream: s.Name, Alter: &core.Alteration{Queue: &settings, Labels: reconcile.Restored(s.Labels)}})
+		f.equal("restored limit", f.queue("q").Stream.Queue.LengthMax, 5)
+		policy := policyChange(`"max-length":7`)
+		f.put(policy)
+		f.equal("limit with a policy", f.queue("q").Stream.Queue.LengthMax, 7)
+		f.put(core.Change{Key: policy.Key})
+		f.equal("limit after its deletion", f.queue("q").Stream.Queue.LengthMax, 0)
+	})
 }
 
 func TestShorterTTLAppliesOnlyToLaterMessages(t *testing.T) {

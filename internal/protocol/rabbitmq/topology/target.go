@@ -35,6 +35,8 @@ func (v *View) Target(s *core.Stream) (t reconcile.Target) {
 	} else {
 		t.Queue = e.changedSettings(q, false)
 	}
+	lacksOptions := t.Queue != nil && t.Queue.TrackReturns && (s.Queue == nil || !s.Queue.TrackReturns) // of a later cluster version
+	t.Unconfigured = e.user == nil && e.operator == nil && !lacksOptions
 	return t
 }
 
