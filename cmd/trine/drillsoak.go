@@ -17,7 +17,8 @@ import (
 
 const soakHelp = "Start a test cluster in private network namespaces, and inject random faults while clients of every\n" +
 	"protocol send and receive messages. The seed selects the cluster and the faults: kills, power losses,\n" +
-	"pauses, stalled disks, network partitions, delay and packet loss. Some faults overlap.\n\n" +
+	"pauses, stalled disks, detached volumes, clock steps, network partitions, delay and packet loss.\n" +
+	"Some faults overlap.\n\n" +
 	"The exit code is 1 if any of the following occurs:\n\n" +
 	"  - A message is lost, duplicated or reordered, or a transaction is partially visible.\n" +
 	"  - A client stops for longer than --max-stop plus its own timeouts while a majority is healthy.\n" +
@@ -27,7 +28,9 @@ const soakHelp = "Start a test cluster in private network namespaces, and inject
 	"  - The cluster status names a fault that does not exist, or does not explain a stop of more than 30s.\n" +
 	"  - A node crashes or logs a data race, or the cluster does not recover.\n\n" +
 	"Data and logs are kept after a failure. The test requires Linux, root privileges, iproute2 and\n" +
-	"nftables. It does not change the machine's network, and several tests can run at the same time."
+	"nftables. It does not change the machine's network, and several tests can run at the same time.\n\n" +
+	"Each node's data is on a file system image, such as node-1.img. Without loop devices, or without\n" +
+	"mkfs.ext4 and mkfs.xfs, the test says so and uses plain directories with simulated power losses."
 
 func soakCommand() *cobra.Command {
 	var o drill.SoakOptions

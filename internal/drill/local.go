@@ -163,7 +163,7 @@ func (c *local) process(program, dir string, node int, peers, own []string) *lau
 	if c.stomp {
 		enable = append(enable, "stomp")
 	}
-	p := launch.Node{ID: node, Host: c.host(node), Data: filepath.Join(dir, fmt.Sprintf("node-%d", node)), Peers: peers, Enable: enable,
+	p := launch.Node{ID: node, Host: c.host(node), Data: dataDir(dir, node), Peers: peers, Enable: enable,
 		Overrides: map[string]string{"listen": net.JoinHostPort(c.host(node), fmt.Sprint(c.portOf(node)))},
 	}.Process(program, append(args, own...)...)
 	p.Env = append(p.Env, launch.CrashOnPanic)
@@ -173,6 +173,8 @@ func (c *local) process(program, dir string, node int, peers, own []string) *lau
 	p.OnCrash = func(*os.ProcessState) { c.crashed[node].Store(true) }
 	return p
 }
+
+func dataDir(dir string, node int) string { return filepath.Join(dir, fmt.Sprintf("node-%d", node)) }
 
 // portOf is the first port on which a node listens for others.
 func (c *local) portOf(node int) int { return portPeers + c.apart*node }

@@ -29,8 +29,12 @@ func faultFile(dir string, node int) string {
 
 // SetDisk replaces the content of a node's disk fault file. See vfs.ControlledFS.
 func (c *local) SetDisk(node int, state string) error {
-	name := faultFile(c.dir, node)
-	if err := os.WriteFile(name+".tmp", []byte(state), 0o600); err != nil {
+	return replaceFile(faultFile(c.dir, node), state)
+}
+
+// replaceFile replaces a control file atomically, so that a node never reads a part of it.
+func replaceFile(name, content string) error {
+	if err := os.WriteFile(name+".tmp", []byte(content), 0o600); err != nil {
 		return err
 	}
 	return os.Rename(name+".tmp", name)

@@ -29,6 +29,8 @@ func causePattern(fault string, target int, t Topology) *regexp.Regexp {
 		return regexp.MustCompile(node + `.* cannot reach|cannot reach ` + node)
 	case "bucket-stall", "bucket-loss":
 		return regexp.MustCompile(node + `: bucket .* unavailable`)
+	case faultClock:
+		return regexp.MustCompile(node + `.*clock|clock of ` + node)
 	case "disk-slow-all":
 		return nil
 	}

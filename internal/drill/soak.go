@@ -106,7 +106,7 @@ func (s *soak) runInDirectory(ctx context.Context) (r *SoakResult, err error) {
 }
 
 func (s *soak) runIn(ctx context.Context, dir string) (_ *SoakResult, err error) {
-	if s.cluster, err = startSoakCluster(ctx, s.options.Program, dir, s.plan); err != nil {
+	if s.cluster, err = startSoakCluster(ctx, s.options.Program, dir, s.plan, s.options.Progress); err != nil {
 		return nil, err
 	}
 	defer s.cluster.Close()

@@ -29,6 +29,11 @@ func runShortSoak(t *testing.T, length, maxStop time.Duration, groups [][]soakFa
 	if err != nil {
 		t.Fatal(err)
 	}
+	for _, n := range firstNodes(nodes) {
+		if s.cluster.machines[n] == nil {
+			t.Errorf("node %d did not run on a file system image", n)
+		}
+	}
 	var report strings.Builder
 	if err := r.Print(&report); err != nil || len(r.Violations) > 0 || r.Faults != planned {
 		t.Fail()
@@ -45,6 +50,7 @@ func TestShortSoakFindsNoViolation(t *testing.T) {
 		{{kind: faultDiskStall, nodes: []int{3}}},
 		{{kind: faultCutInbound, nodes: []int{1}}},
 		{{kind: faultPower, nodes: []int{2}}},
+		{{kind: faultVolume, nodes: []int{1}}, {kind: faultClock, clockNode: 3, clockOffset: 365 * 24 * time.Hour}},
 		{{kind: faultLargePackets, nodes: []int{3}, maxPacket: 1000, direction: bothDirections}},
 	})
 }

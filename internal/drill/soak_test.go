@@ -37,7 +37,7 @@ func TestSoakSchedulesHaveEveryFaultAndOnlySurvivablePowerLosses(t *testing.T) {
 					kinds[kind] = kinds[kind] || f.kind == faultPause && f.length == length
 				}
 				for _, n := range f.nodes {
-					if f.kind == faultPower {
+					if f.losesUnflushedWrites() {
 						zonesWithoutPower[p.topology.zone(n)] = true
 					}
 					if n == f.peer {
@@ -205,6 +205,18 @@ func TestStatusThatContradictsAFaultIsReported(t *testing.T) {
 		ending()
 		if a.audit(h, time.Now().Add(time.Hour)); a.compared != 1 {
 			t.Errorf("%d answers were compared with the fault, want 1", a.compared)
+		}
+	}
+}
+
+func TestStatusMustNameAWrongClock(t *testing.T) {
+	for reason, complaints := range map[string]int{"the clock of node 2 is 1h ahead": 0, "the clock of node 1 is 1h behind": 1,
+		"node 2 did not report replica status in time": 1} {
+		a := newStatusAuditor(Topology{}, time.Hour)
+		a.track(&soakFault{kind: faultClock, clockNode: 2, clockOffset: time.Hour})
+		a.audit(&health.Report{Verdict: health.Degraded, Asked: 2, Reasons: []health.Reason{{Because: reason}}}, time.Now().Add(time.Hour))
+		if len(a.wrong) != complaints {
+			t.Errorf("%q: got %q, want %d complaints", reason, a.wrong, complaints)
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"trine/internal/journal/vfs"
 	"trine/internal/launch"
+	"trine/internal/launch/machine"
 	"trine/internal/launch/netns"
 	"trine/internal/node/secret"
 )
@@ -25,12 +26,13 @@ const restartMax = time.Minute
 // soakCluster is a local cluster whose nodes run on the hosts of a test network, without proxies.
 type soakCluster struct {
 	*local
-	network *netns.Network
-	args    [maxNodes + 1][]string
-	endings [maxNodes + 1][]string // see soakPlan.endings; Start removes the first
+	network  *netns.Network
+	machines [maxNodes + 1]*machine.Machine // nil if file system images are unavailable
+	args     [maxNodes + 1][]string
+	endings  [maxNodes + 1][]soakFault // see soakPlan.endings; Start removes the first
 }
 
-func startSoakCluster(ctx context.Context, program, dir string, p *soakPlan) (*soakCluster, error) {
+func startSoakCluster(ctx context.Context, program, dir string, p *soakPlan, progress func(line string)) (*soakCluster, error) {
 	secretFile := filepath.Join(dir, "secret")
 	if err := os.WriteFile(secretFile, []byte(secret.New()), 0o600); err != nil {
 		return nil, err
@@ -51,11 +53,14 @@ func startSoakCluster(ctx context.Context, program, dir string, p *soakPlan) (*s
 		peers := launch.Peers(n, size, func(peer int) string { return launch.Address(network.IP(peer), "listen") })
 		c.procs[n] = network.Attach(n, c.process(program, dir, n, peers, []string{
 			"--secret-file", secretFile, "--loopback-users", "none", "--anonymous-from", network.Subnet(),
+			"--unsafe-clock-offset", clockFile(dir, n),
 			"--event-loops", fmt.Sprint(p.eventLoops[n-1]), "--kafka-copies", "3", "--kafka-min-in-sync", "2",
 			"--kafka-settings", fmt.Sprintf("group.consumer.session.timeout.ms=%d,group.consumer.heartbeat.interval.ms=1000",
 				soakGroupTimeout.Milliseconds())}))
 		c.args[n], c.endings[n] = c.procs[n].Args, p.endings(n)
-		if err := errors.Join(c.SetDisk(n, ""), c.Start(n)); err != nil {
+		volume := c.addMachine(n)
+		progress(fmt.Sprintf("Volume of node %d: %s", n, volume))
+		if err := errors.Join(c.SetDisk(n, ""), c.setClock(n, 0), c.Start(n)); err != nil {
 			c.Close()
 			return nil, err
 		}
@@ -66,21 +71,27 @@ func startSoakCluster(ctx context.Context, program, dir string, p *soakPlan) (*s
 	return c, nil
 }
 
-// Start starts a node. If this process will end in a power loss, it keeps unflushed writes only in its memory.
+// Start starts a node. If it has no machine and is going to lose its unflushed writes, it keeps them in its memory.
 func (c *soakCluster) Start(node int) error {
 	p := c.procs[node]
 	p.Args = c.args[node]
 	if next := c.endings[node]; len(next) > 0 {
-		if c.endings[node] = next[1:]; next[0] == faultPower {
+		c.endings[node] = next[1:]
+		if c.machines[node] == nil && next[0].losesUnflushedWrites() {
 			p.Args = append(slices.Clone(p.Args), "--unsafe-volatile-writes")
 		}
 	}
 	return p.Start()
 }
 
-// Close kills the nodes and removes the network.
+// Close kills the nodes and removes their machines and the network.
 func (c *soakCluster) Close() {
 	c.local.Close()
+	for _, m := range c.machines {
+		if m != nil {
+			m.Close()
+		}
+	}
 	c.network.Close()
 }
 
@@ -95,8 +106,12 @@ func (c *soakCluster) inject(f *soakFault) (repair func(context.Context) error, 
 		return func(ctx context.Context) error { return c.restart(ctx, f.nodes) }, nil
 	case faultPower: // a machine without power does not close its connections
 		heal, err := c.network.Inject(c.paths(f), netns.Fault{Partition: true})
-		c.end(f.nodes, syscall.SIGKILL)
-		return func(ctx context.Context) error { return errors.Join(heal(), c.restart(ctx, f.nodes)) }, err
+		err = errors.Join(err, c.cutPower(f.nodes))
+		return func(ctx context.Context) error { return errors.Join(heal(), c.remountAndRestart(ctx, f.nodes)) }, err
+	case faultVolume:
+		return func(ctx context.Context) error { return c.remountAndRestart(ctx, f.nodes) }, c.failVolume(f.nodes[0])
+	case faultClock:
+		return func(context.Context) error { return c.setClock(f.clockNode, 0) }, c.setClock(f.clockNode, f.clockOffset)
 	case faultPause:
 		c.Signal(f.nodes[0], syscall.SIGSTOP)
 		return func(context.Context) error { c.Signal(f.nodes[0], syscall.SIGCONT); return nil }, nil

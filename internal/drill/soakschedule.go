@@ -13,6 +13,8 @@ const (
 	faultKill         = "kill"
 	faultTerm         = "term"
 	faultPower        = "power-loss"
+	faultVolume       = "volume-loss" // the volume is detached and mounted again, without a reboot
+	faultClock        = "clock-step"
 	faultPause        = "pause"
 	faultDiskStall    = "disk-stall"
 	faultDiskSlow     = "disk-slow"
@@ -39,7 +41,11 @@ var fixedPauses = map[string]time.Duration{faultBriefPause: 300 * time.Milliseco
 // soakDeck is shuffled and used up before it is shuffled again, so that even a short run has many kinds of faults.
 var soakDeck = []string{faultKill, faultKill, faultTerm, faultPower, faultPower, faultPause, faultDiskStall, faultDiskSlow,
 	faultCut, faultUnplug, faultCutInbound, faultCutOutbound, faultCutOneWay, faultCutPair, faultDelay, faultPacketLoss,
-	faultLargePackets, faultLargePackets, faultPoorNetwork, faultOutage, faultBriefPause, faultShortPause, faultLongPause}
+	faultLargePackets, faultLargePackets, faultPoorNetwork, faultOutage, faultBriefPause, faultShortPause, faultLongPause,
+	faultVolume, faultClock, faultClock}
+
+// clockSteps are the amounts by which a clock is set forward or back. Status must report each of them.
+var clockSteps = []time.Duration{45 * time.Second, 2 * time.Hour, 8 * 24 * time.Hour, 50 * 365 * 24 * time.Hour}
 
 // The directions in which large packets are dropped.
 const (
@@ -60,6 +66,9 @@ type soakFault struct {
 	loss      float64
 	maxPacket int
 	direction string
+
+	clockNode   int // not in nodes, because a wrong clock excuses no stop
+	clockOffset time.Duration
 }
 
 // episode is a pause without faults, followed by one fault or by two that overlap.
@@ -158,6 +167,11 @@ func (s *scheduler) fault(node int) soakFault {
 		f.maxPacket, f.direction = 1000+100*s.IntN(5), []string{bothDirections, inbound, outbound}[s.IntN(3)]
 	case faultPoorNetwork:
 		f.nodes, f.delay, f.loss = nil, s.between(time.Millisecond, 15*time.Millisecond), 0.005
+	case faultClock:
+		f.nodes, f.clockNode, f.clockOffset = nil, node, clockSteps[s.IntN(len(clockSteps))]
+		if s.IntN(2) == 0 {
+			f.clockOffset = -f.clockOffset
+		}
 	case faultBriefPause, faultShortPause, faultLongPause:
 		f.kind, f.length = faultPause, fixedPauses[f.kind]
 	case faultOutage:
@@ -169,16 +183,19 @@ func (s *scheduler) fault(node int) soakFault {
 	return f
 }
 
-// conflictsWith reports whether two faults cannot overlap. They would control the same process or the same disk, or
-// they would be power losses that replicas without flushes are not meant to survive together.
+// conflictsWith reports whether two faults cannot overlap. They would control the same process or the same disk, make
+// two clocks wrong, or discard the unflushed writes of more replicas than a topic is meant to survive.
 func (f *soakFault) conflictsWith(other *soakFault) bool {
 	sameNode := slices.ContainsFunc(f.nodes, func(n int) bool { return slices.Contains(other.nodes, n) })
-	return f.kind == faultPower && other.kind == faultPower || sameNode && f.resource() != "" && f.resource() == other.resource()
+	return f.losesUnflushedWrites() && other.losesUnflushedWrites() || f.kind == faultClock && other.kind == faultClock ||
+		sameNode && f.resource() != "" && f.resource() == other.resource()
 }
+
+func (f *soakFault) losesUnflushedWrites() bool { return f.kind == faultPower || f.kind == faultVolume }
 
 func (f *soakFault) resource() string {
 	switch f.kind {
-	case faultKill, faultTerm, faultPower, faultPause:
+	case faultKill, faultTerm, faultPower, faultVolume, faultPause:
 		return "process"
 	case faultDiskStall, faultDiskSlow:
 		return "disk"
@@ -189,16 +206,16 @@ func (f *soakFault) resource() string {
 // endsProcess reports whether the fault's nodes have to be started again.
 func (f *soakFault) endsProcess() bool { return f.resource() == "process" && f.kind != faultPause }
 
-// endings returns the kinds of the faults that end a node's process, in order.
-func (p *soakPlan) endings(node int) (kinds []string) {
+// endings returns the faults that end a node's process, in order.
+func (p *soakPlan) endings(node int) (faults []soakFault) {
 	for _, e := range p.episodes {
 		for _, f := range e.faults {
 			if f.endsProcess() && slices.Contains(f.nodes, node) {
-				kinds = append(kinds, f.kind)
+				faults = append(faults, f)
 			}
 		}
 	}
-	return kinds
+	return faults
 }
 
 // String describes the fault for the schedule and for reports.
@@ -208,6 +225,9 @@ func (f *soakFault) String() string {
 		parts = append(parts, fmt.Sprint("node ", f.nodes[0]))
 	} else if len(f.nodes) > 1 {
 		parts = append(parts, "nodes "+strings.ReplaceAll(strings.Trim(fmt.Sprint(f.nodes), "[]"), " ", ","))
+	}
+	if f.kind == faultClock {
+		parts = append(parts, fmt.Sprintf("node %d (by %v)", f.clockNode, f.clockOffset))
 	}
 	if f.peer > 0 {
 		parts = append(parts, fmt.Sprint("from node ", f.peer))

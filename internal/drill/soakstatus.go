@@ -88,7 +88,7 @@ func (a *statusAuditor) audit(h *health.Report, asked time.Time) {
 	a.auditCauses(h, asked)
 	var evident []*soakFault
 	for f, since := range a.active {
-		if f.evident() && asked.Sub(since) >= a.grace {
+		if a.isEvident(f, asked) && asked.Sub(since) >= a.grace {
 			evident = append(evident, f)
 		}
 	}
@@ -104,6 +104,14 @@ func (a *statusAuditor) audit(h *health.Report, asked time.Time) {
 		a.reported[evident[0]] = true
 		a.wrong = append(a.wrong, fmt.Sprintf("status of node %d at %s, during %v: %s", h.Asked, asked.Format("15:04:05.000"), evident, claim))
 	}
+}
+
+// isEvident reports whether status must show an active fault. Another fault can keep the nodes from comparing clocks.
+func (a *statusAuditor) isEvident(f *soakFault, asked time.Time) bool {
+	if f.kind == faultClock {
+		return len(a.active) == 1 && asked.Sub(a.repaired) >= a.grace
+	}
+	return f.evident()
 }
 
 // auditCauses checks that an answer names no fault that does not exist. A busy machine causes real stalls, so a false
@@ -141,6 +149,9 @@ func (a *statusAuditor) faultsAt(at time.Time) *healthtest.Faults {
 }
 
 func (f *soakFault) addTo(all *healthtest.Faults, t Topology) {
+	if f.kind == faultClock {
+		all.Kinds = append(all.Kinds, "clock_")
+	}
 	for _, n := range f.nodes {
 		id := core.NodeID(n)
 		switch f.resource() {
@@ -219,7 +230,11 @@ func falseClaim(h *health.Report, faults []*soakFault) string {
 
 // missingCause returns a complaint if a healthy node's status does not name the only fault, or "".
 func missingCause(h *health.Report, f *soakFault, t Topology) string {
-	cause := causePattern(f.kind, f.nodes[0], t)
+	node := f.clockNode
+	if f.kind != faultClock {
+		node = f.nodes[0]
+	}
+	cause := causePattern(f.kind, node, t)
 	if slices.Contains(f.nodes, int(h.Asked)) || slices.ContainsFunc(h.Reasons, func(r health.Reason) bool { return cause.MatchString(r.Because) }) {
 		return ""
 	}
