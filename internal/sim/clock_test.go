@@ -51,3 +51,58 @@ func TestSeedsKeepTimeWithWrongClocks(t *testing.T) {
 	t.Parallel()
 	eachSeedWith(t, 100, []string{"clock step", "all clocks step", "clock wrong from boot"}, RunClocks)
 }
+
+func TestFollowerDeletesByAgeOnlyAfterItsLeader(t *testing.T) {
+	t.Parallel()
+	for _, policy := range []core.Policy{core.Majority(3), core.InSync(3, 2, core.FlushLazy)} {
+		w := start(t, 1, 3)
+		s := &timedStream{w: w}
+		s.Stream = define(t, w, w.Nodes[0], core.Definition{Name: "log", Policy: policy, At: []core.NodeID{1, 2, 3}, Keep: core.Keep{MsMax: 1000}})
+		ledEverywhere(w, "log")
+		s.publish(w.Nodes[0])
+		follower := w.Nodes[1]
+		keptAfterCleaning := func(nodes ...*Node) bool {
+			for range 8 {
+				w.Run(6 * core.Second)
+				for _, n := range nodes {
+					n.tended(n.j.Clean(n.now().Wall, 0))
+				}
+			}
+			return s.firstOnDisk(follower) == 0
+		}
+		keptAlone := keptAfterCleaning(follower)
+		keptWithLeader := keptAfterCleaning(w.Nodes...)
+		if !keptAlone || keptWithLeader {
+			t.Errorf("%s: the follower has the record before the leader expires it: %t, and afterward: %t", policy.Mode(), keptAlone, keptWithLeader)
+		}
+	}
+}
+
+func TestNodeLearnsTheTimeBeforeItServesAndNamesTheWrongClock(t *testing.T) {
+	t.Parallel()
+	w := start(t, 1, 3)
+	wrong := w.Nodes[2]
+	w.onView = func(n *Node, v *shard.View) {
+		if v.Freshness != nil && v.Freshness.CurrentUntil > n.now().Mono && n.now().Wall > stampAt(w.now)+core.ClockTolerance {
+			t.Fatalf("node %d serves clients with its system clock", n.ID)
+		}
+	}
+	for range 5 {
+		wrong.PowerCut()
+		wrong.skew = 300 * yearMs
+		w.Run(w.between(core.Second, 2*core.Second))
+		err := wrong.Start()
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.Run(2 * core.Second)
+	}
+	for _, n := range w.Nodes {
+		for _, info := range n.Infos {
+			want := w.Nodes[info.Node-1].skew
+			if max(info.ClockOffset-want, want-info.ClockOffset) > core.ClockTolerance {
+				t.Errorf("node %d shows an offset of %d ms for node %d, want %d", n.ID, info.ClockOffset, info.Node, want)
+			}
+		}
+	}
+}

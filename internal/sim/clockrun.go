@@ -201,7 +201,7 @@ func (c *clockRun) checkQueue(s *timedStream) {
 	s.countReady(func(ready int) {
 		young := len(c.young(acked))
 		// A delay ends by the date, so the correction of a provisional time can shorten it.
-		stepped := c.w.Nodes[0].now().SkippedSince(0) > 0
+		stepped := !c.allClocks && c.w.Nodes[0].now().SkippedSince(0) > 0
 		if s.Name == delayed && !stepped && ready > len(s.sentAt)-young || s.Name != delayed && ready < young {
 			c.fail(Premature, "%s has %d ready messages, but %d of its %d are young", s.Name, ready, young, len(s.sentAt))
 		}

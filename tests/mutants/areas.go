@@ -25,7 +25,7 @@ var (
 var areas = []area{
 	{"replication", []string{"core/replica", "core/shard/replicate.go"}, simulated},
 	{"elections", []string{"core/election", "core/shard/elections", "core/catalog/elect.go"}, simulated},
-	{"leases", []string{"core/lease", "core/shard/leases"}, simulated},
+	{"leases", []string{"core/lease", "core/clustertime", "core/shard/leases"}, simulated},
 	{"health", []string{"core/health", "core/shard/peers", "core/shard/transfer/successor.go"}, simulated},
 	{"catch-up", []string{"core/catchup", "core/pace", "core/shard/rebuild"}, simulated},
 	{"status", []string{"core/forecast", "core/progress.go"}, []string{"core/forecast", "core/shard", "sim"}},

@@ -57,6 +57,31 @@ var knownBugs = []knownBug{
 		"refuses || !enough", "refuses && enough",
 	},
 	{
+		"each node stamps and expires by its system clock",
+		"internal/core/clock.go", "Clock.At",
+		"-rounding <= d && d <= rounding", "true",
+	},
+	{
+		"a jump of all clocks is accepted at once",
+		"internal/core/clustertime/keeper.go", "Keeper.awaitJump",
+		"k.machine.Mono < k.jump.acceptAt", "false",
+	},
+	{
+		"the correction of a slow clock counts as age",
+		"internal/core/clustertime/keeper.go", "Keeper.skip",
+		"period.From < period.To", "false",
+	},
+	{
+		"a restart forgets the cluster time",
+		"internal/core/clustertime/keeper.go", "New",
+		"s.Boot == cfg.Boot", "false",
+	},
+	{
+		"one of two clocks is a majority",
+		"internal/core/clustertime/peer.go", "Keeper.count",
+		"n != 2", "true",
+	},
+	{
 		"catch-up stalls if the receiver restarts",
 		"internal/core/shard/rebuild/catchup.go", "Manager.Disconnected",
 		"m.sender.Disconnected", "func(core.NodeID) {}",
