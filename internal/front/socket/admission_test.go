@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/node/rawsys"
 )
 
@@ -200,7 +201,7 @@ func TestOnlyAClientThatStaysBusySlowsDownLogins(t *testing.T) {
 	for operations, want := range map[int]bool{busyOperations - 1: false, busyOperations: true} {
 		synctest.Test(t, func(t *testing.T) { // the result expires after two periods
 			nc, other := net.Pipe()
-			c := newSocket(&Server{o: Options{Budget: NewBudget(NodeBytesMax)}}, nc)
+			c := newSocket(&Server{o: Options{Clock: front.SystemClock(), Budget: NewBudget(NodeBytesMax)}}, nc)
 			c.busy.Store(true)
 			c.operations = operations
 			c.periodEnded(os.ErrDeadlineExceeded)
