@@ -157,6 +157,11 @@ func (s *server) startNode(ctx context.Context, c node.Config) error {
 	if err := s.config.recordDefaults(); err != nil {
 		return err
 	}
+	offset, err := followClockOffset(ctx, s.config.clockFile, s.log)
+	if err != nil {
+		return err
+	}
+	c.ClockOffset = offset
 	for {
 		n, err := node.Start(ctx, c)
 		if err != nil {
@@ -207,10 +212,6 @@ func (s *server) start(ctx context.Context, l *live, tierOptions tier.Options) e
 		return err
 	}
 	cfg := s.nodeConfig(guard)
-	cfg.ClockOffset, err = followClockOffset(ctx, c.clockFile, s.log)
-	if err != nil {
-		return err
-	}
 	cfg.FS, cfg.Peers, cfg.Journal.FilesMax, cfg.Options.TailsBytes = disk, peers, files.idle, memory.tails
 	if err = s.startNode(ctx, cfg); err == nil {
 		err = guard.keep(c.Data)

@@ -77,11 +77,6 @@ var knownBugs = []knownBug{
 		"s.Boot == cfg.Boot", "false",
 	},
 	{
-		"one of two clocks is a majority",
-		"internal/core/clustertime/peer.go", "Keeper.count",
-		"n != 2", "true",
-	},
-	{
 		"catch-up stalls if the receiver restarts",
 		"internal/core/shard/rebuild/catchup.go", "Manager.Disconnected",
 		"m.sender.Disconnected", "func(core.NodeID) {}",

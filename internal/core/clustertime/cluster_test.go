@@ -14,7 +14,7 @@ const (
 	epoch             = 56 * year // the true time at which a test begins
 )
 
-// cluster exchanges heartbeats between keepers once per second.
+// cluster passes heartbeats between keepers once per second.
 type cluster struct {
 	t     *testing.T
 	now   core.Stamp // the true time

@@ -11,7 +11,7 @@
 // cannot make anything look too old. An established time follows small differences from the majority gradually, and
 // steps only after the majority has kept another time for long. It survives a restart, but not a reboot.
 //
-// The period that a forward step skips does not count as age. The nodes exchange these periods, and store them.
+// The period that a forward step skips does not count as age. The nodes share these periods, and store them.
 //
 // Start reading at Keeper.Update.
 package clustertime
