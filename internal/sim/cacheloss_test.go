@@ -114,6 +114,7 @@ func (l *replicatedLog) start(i int) {
 func (l *replicatedLog) expectComplete(replicas ...int) {
 	l.t.Helper()
 	l.await("the replicas are in sync", func() bool { return l.stream().Leader != 0 && l.stream().InSyncCount() == len(replicas) })
+	l.w.Run(100 * core.Millisecond) // the leader may learn that after the observer
 	l.write(1)
 	for _, i := range replicas {
 		if got := l.end(i); got != l.acked {

@@ -378,6 +378,7 @@ func TestProgressReportsOnlyChanges(t *testing.T) {
 		leader := l.w.Nodes[0]
 		define(t, l.w, leader, core.Definition{Name: "idle", Policy: core.Single(core.FlushEach), At: []core.NodeID{1}})
 		l.progress()
+		l.w.Run(core.Second) // the beginning of the node's lease counts as a change
 		report := l.report(leader, core.ProgressAsk{})
 		next := func() []core.Progress {
 			report = l.report(leader, core.ProgressAsk{Since: report.Cursor})

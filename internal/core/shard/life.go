@@ -108,7 +108,10 @@ func (s *Shard) beat() {
 	s.evaluateHealth()
 	s.lease.Tick()
 	s.proposer.ChooseRelay()
-	s.peers.SendHeartbeats(s.completeHeartbeat, s.checkVerdict)
+	s.peers.SendHeartbeats(func(p *peers.Peer, b *core.Beat) {
+		s.proposer.CompleteHeartbeat(p, b)
+		s.lease.CompleteHeartbeat(p, b)
+	}, s.checkVerdict)
 	s.peers.UpdateDoubts(s.lease.Expired(now))
 	s.peers.PublishMeasurements()
 	s.elections.Tick()
@@ -134,11 +137,6 @@ func (s *Shard) beat() {
 	s.releaseHeld()
 	s.lease.SyncOnce(s.proposer.Sync, s.releaseHeld)
 	s.proposer.RetrySync() // what was asked before there was a lease, or a leader
-}
-
-func (s *Shard) completeHeartbeat(p *peers.Peer, b *core.Beat) {
-	s.proposer.CompleteHeartbeat(p, b)
-	s.lease.CompleteHeartbeat(p, b)
 }
 
 // updateClock reviews the cluster time. If that has stepped, the queues set their timers again.
@@ -169,13 +167,14 @@ func (s *Shard) meet() {
 }
 
 func (s *Shard) beaten(p *peers.Peer, b *core.Beat) {
-	first := s.peers.ReceiveHeartbeat(p, b)
-	if first { // a starting peer must learn the time before it gets a lease and serves clients
+	clockOnly := s.peers.ObserveClock(p, b)
+	if clockOnly || !p.Introduced() {
 		s.updateClock()
-		reply := s.peers.NextHeartbeat(p)
-		s.completeHeartbeat(p, reply)
-		s.rpc.Send(p.Node, reply)
 	}
+	if clockOnly {
+		return
+	}
+	s.peers.ReceiveHeartbeat(p, b)
 	s.lease.Grant(p, b)
 	s.checkSilence(p)
 	s.checkVerdict(p)

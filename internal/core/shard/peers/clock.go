@@ -26,6 +26,18 @@ func (s *Set) StartClock(cfg clustertime.Config, machine core.Now) {
 // Clock returns the snapshot of the cluster time.
 func (s *Set) Clock() *core.Clock { return s.time.keeper.Clock() }
 
+// sendClock sends a heartbeat without a number, which contains only the time. It answers the first heartbeat on a
+// connection, so that a starting peer knows the time before it gets a lease and serves clients.
+func (s *Set) sendClock(p *Peer) {
+	s.Send(s.loop, p.Node, &core.Beat{Sent: s.loop.Now.Mono, Wall: s.loop.Now.Wall, Clock: s.time.keeper.Report()})
+}
+
+// ObserveClock records the time in a heartbeat, and reports whether the heartbeat contains nothing else.
+func (s *Set) ObserveClock(p *Peer, b *core.Beat) (clockOnly bool) {
+	p.clock.Observe(s.loop.Now.Mono, b)
+	return b.Seq == 0 && b.Clock.Reported
+}
+
 // UpdateClock reviews and publishes the cluster time, given the step's reading of the machine's clocks. It reports
 // whether timers that were derived from timestamps must be set again.
 func (s *Set) UpdateClock(machine core.Now) (changed bool) {

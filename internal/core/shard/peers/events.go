@@ -25,7 +25,7 @@ func (s *Set) Connect(p *Peer, id core.Peer) (withdrawn bool) {
 	if p.ID.Incarnation != id.Incarnation || p.FirstSeen == 0 {
 		p.FirstSeen, p.clock = s.loop.Now.Mono, clustertime.Peer{}
 	}
-	p.ID, p.Up, p.greeted = id, true, false
+	p.ID, p.Up = id, true
 	withdrawn = s.gossipIf(p, p.Connected(s.loop.Now.Mono, id.Incarnation))
 	s.Detector.ForgetSuspicionsOf(p.Node)
 	for _, other := range s.All {
@@ -99,22 +99,17 @@ func (s *Set) cluster() health.Cluster {
 
 // SendHeartbeats sends a heartbeat to each peer. It calls complete before each one is sent, and sent afterward.
 func (s *Set) SendHeartbeats(complete func(*Peer, *core.Beat), sent func(*Peer)) {
-	probe := s.Detector.LinksToProbe(s.loop.Now.Mono, s.cluster())
+	now, report := s.loop.Now, *s.Own()
+	probe := s.Detector.LinksToProbe(now.Mono, s.cluster())
 	for _, p := range s.All {
-		b := s.NextHeartbeat(p)
-		b.WantsProbe = slices.Contains(probe, p.Node)
+		p.heartbeats++
+		b := &core.Beat{Seq: p.heartbeats, Sent: now.Mono, Wall: now.Wall, Applied: s.meta.Replica.Applied, Cramped: s.LowOnSpace,
+			Health: report, Written: p.Written(), WantsProbe: slices.Contains(probe, p.Node), Clock: s.time.keeper.Report()}
 		complete(p, b)
 		s.Send(s.loop, p.Node, b)
 		s.probeIfWanted(p, b)
 		sent(p)
 	}
-}
-
-// NextHeartbeat returns a heartbeat for a peer, with the fields that this package knows.
-func (s *Set) NextHeartbeat(p *Peer) *core.Beat {
-	p.heartbeats++
-	return &core.Beat{Seq: p.heartbeats, Sent: s.loop.Now.Mono, Wall: s.loop.Now.Wall, Clock: s.time.keeper.Report(),
-		Applied: s.meta.Replica.Applied, Cramped: s.LowOnSpace, Health: *s.Own(), Written: p.Written()}
 }
 
 func (s *Set) probeIfWanted(p *Peer, b *core.Beat) {
@@ -123,10 +118,11 @@ func (s *Set) probeIfWanted(p *Peer, b *core.Beat) {
 	}
 }
 
-// ReceiveHeartbeat records a peer's heartbeat, and reports whether it is the first on its connection.
-func (s *Set) ReceiveHeartbeat(p *Peer, b *core.Beat) (first bool) {
-	first, p.greeted = !p.greeted, true
-	p.clock.Observe(s.loop.Now.Mono, b)
+// ReceiveHeartbeat records a peer's heartbeat, except for its time: see ObserveClock.
+func (s *Set) ReceiveHeartbeat(p *Peer, b *core.Beat) {
+	if !p.Introduced() && b.Clock.Reported {
+		s.sendClock(p)
+	}
 	if p.lowOnSpace != b.Cramped {
 		if now := s.loop.Now.Mono; p.lowOnSpace {
 			p.spaceRelapsed, p.spaceFreedAt = p.spaceFreedAt != 0 && now-p.spaceFreedAt < spaceRelapseWithin, now
@@ -137,7 +133,6 @@ func (s *Set) ReceiveHeartbeat(p *Peer, b *core.Beat) (first bool) {
 	s.Detector.Heartbeat(s.loop.Now.Mono, p.Peer, &b.Health)
 	p.Announced(b.Written)
 	s.probeIfWanted(p, b)
-	return first
 }
 
 // SetLowOnSpace records whether this node's disk is almost full.

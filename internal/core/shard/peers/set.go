@@ -22,7 +22,6 @@ type Peer struct {
 
 	clock               clustertime.Peer
 	clockOffset         core.Stamp // as published
-	greeted             bool       // it has sent a heartbeat on the current connection
 	heartbeats          uint64
 	lowOnSpace          bool
 	spaceFreedAt        core.Time // when lowOnSpace last ended, or 0

@@ -213,7 +213,7 @@ func TestClockOffsetComesFromTheFastestRecentHeartbeat(t *testing.T) {
 		behind, want core.Stamp
 	}{{10 * core.Second, 10, 0}, {0, 50, 0}, {5 * core.Second, 30, 0}, {5 * core.Second, 40, 30}, {10 * core.Second, 60, 40}, {5 * core.Second, 60, 60}, {0, -10, 0}, {0, -11, -11}} {
 		n.Advance(tt.after)
-		n.Peers.ReceiveHeartbeat(n.Peers.Get(2), &core.Beat{Sent: n.Loop.Now.Mono - core.Time(tt.behind)*core.Millisecond, Wall: n.Loop.Now.Wall - tt.behind})
+		n.Peers.ObserveClock(n.Peers.Get(2), &core.Beat{Sent: n.Loop.Now.Mono - core.Time(tt.behind)*core.Millisecond, Wall: n.Loop.Now.Wall - tt.behind})
 		equal(t, fmt.Sprint(tt), n.Peers.ClockAhead(2), tt.want)
 	}
 }

@@ -71,7 +71,7 @@ func NewNode(t testing.TB, size int, zones ...string) *Node {
 	for i, v := range voters {
 		if n.Apply(catalog.RegisterRun(Process(v.Node), catalog.Registration{Rack: zones[i], Newest: core.ClusterVersion})); i > 0 {
 			n.Peers.Connect(n.Peers.Add(v.Node), Process(v.Node))
-			n.Peers.ReceiveHeartbeat(n.Peers.Get(v.Node), &core.Beat{Sent: n.Loop.Now.Mono, Wall: n.Loop.Now.Wall, Health: core.Health{Reported: true}})
+			n.Peers.ReceiveHeartbeat(n.Peers.Get(v.Node), &core.Beat{Wall: n.Loop.Now.Wall, Health: core.Health{Reported: true}})
 		}
 	}
 	n.Meta.PublishVersion(core.ClusterVersion)
@@ -118,7 +118,7 @@ func (n *Node) Report(id core.NodeID, h core.Health) {
 // LowOnSpace makes a peer report that its disk is almost full.
 func (n *Node) LowOnSpace(id core.NodeID) {
 	p := n.Peers.Get(id)
-	n.Peers.ReceiveHeartbeat(p, &core.Beat{Sent: n.Loop.Now.Mono, Wall: n.Loop.Now.Wall, Cramped: true, Health: *p.Report()})
+	n.Peers.ReceiveHeartbeat(p, &core.Beat{Wall: n.Loop.Now.Wall, Cramped: true, Health: *p.Report()})
 	n.Peers.CheckVerdict(p)
 	n.Peers.Penalized = true
 }
