@@ -34,8 +34,8 @@ func (r *runner) inSyncAgain(n *Node) bool {
 	})
 }
 
-// cascade kills the followers of a stream that does not flush, one after the other. Once the leader is the last in-sync
-// replica, it loses its cache. The follower that has all acknowledged messages returns last.
+// cascade kills the followers of a stream that does not flush, one after the other. Once the metadata knows of both
+// failures, the leader loses its cache. The follower that has all acknowledged messages returns last.
 func (r *runner) cascade(observer *Node) bool {
 	for _, s := range r.subjects {
 		v := observer.Streams[s.name]
@@ -62,7 +62,7 @@ func (r *runner) failLastInSync(s *subject, leader, first, second *Node, deadlin
 	v := leader.Streams[s.name]
 	switch {
 	case r.calm:
-	case v != nil && v.InSyncCount() == 1:
+	case v != nil && v.InSyncCount() == 1 || second.up && second.Member:
 		second.Kill("fault")
 		if r.w.chance(50) {
 			r.remount(leader, 50*core.Millisecond)

@@ -96,7 +96,7 @@ func end(r *core.Recovered) (core.Epoch, core.Index) {
 
 // read takes where a copy ends.
 func (d *Disk) read(r *core.Recovered) Copy {
-	c := Copy{Stream: r.Stream, Damaged: r.Damage != "", Next: r.Start}
+	c := Copy{Stream: r.Stream, Damaged: r.Damage != "", Unflushed: r.Unflushed, Next: r.Start}
 	if r.Checkpoint != nil {
 		c.Next = r.Checkpoint.Next
 	}

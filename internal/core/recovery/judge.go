@@ -56,7 +56,7 @@ func (j *judging) best(st *core.Stream) (who *Survivor, c *Copy, highest core.Ep
 // unsound reports whether a survivor's copy may lack what it confirmed.
 func unsound(st *core.Stream, s *Survivor) bool {
 	c := s.copyOf(st.ID)
-	return c != nil && c.Damaged || s.Cut && st.Policy.Flush == core.FlushLazy
+	return c != nil && (c.Damaged || c.Unflushed) || s.Cut && st.Policy.Flush == core.FlushLazy
 }
 
 // stream says what is left of a stream, and which copy goes on.

@@ -138,3 +138,16 @@ func TestTheHighestEpochThenIndexWins(t *testing.T) {
 		t.Errorf("it reads back as %+v, %v", again, err)
 	}
 }
+
+func TestReplicaWithUnflushedWritesIsPartialAlthoughItsPolicyFlushes(t *testing.T) {
+	d := cluster(t, core.Definition{Name: "s", Policy: core.Single(core.FlushEach), At: []core.NodeID{1}})
+	d.Survivor = survivor(d, 1, 10)
+	d.Copies[0].Unflushed = true
+	out, err := d.Recover([]core.NodeID{2, 3, 4, 5}, []Survivor{d.Survivor})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := out.Report.Streams[0].State; got != Partial {
+		t.Errorf("got %v, want %v", got, Partial)
+	}
+}

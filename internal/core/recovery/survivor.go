@@ -12,7 +12,7 @@ import (
 type Survivor struct {
 	Node    core.NodeID
 	Disk    core.DiskID
-	Cut     bool       // its machine stopped, and what was not flushed may be missing
+	Cut     bool       // it was not shut down cleanly, and what was not flushed may be missing
 	Epoch   core.Epoch // of the catalog's last entry here; 0, with Index: it cannot be read
 	Index   core.Index
 	Highest core.Epoch // that its copy of the catalog has seen
@@ -38,6 +38,8 @@ type Copy struct {
 	Damaged bool
 	Stamp   core.Stamp    // of the last record; 0: not known
 	Voters  []core.DiskID // under Raft: of its group, by this log
+
+	Unflushed bool // see core.Recovered.Unflushed; earlier releases report only Survivor.Cut
 }
 
 // Fields walks over what is sent.
@@ -68,6 +70,7 @@ func (p *Copy) fields(c *wire.Coder) {
 	wire.Int(c, 7, &p.Stamp)
 	wire.Uints(c, 8, &p.Voters)
 	wire.Int(c, 9, &p.Held)
+	c.Flag(10, &p.Unflushed)
 }
 
 // longer compares two copies of one stream: the highest epoch wins, then the highest index.
