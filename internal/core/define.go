@@ -142,9 +142,11 @@ type Stream struct {
 }
 
 // IsPartial reports whether a disk is listed in Partial.
-func (s *Stream) IsPartial(d DiskID) bool {
-	for _, partial := range s.Partial {
-		if partial == d {
+func (s *Stream) IsPartial(d DiskID) bool { return containsDisk(s.Partial, d) }
+
+func containsDisk(disks []DiskID, d DiskID) bool {
+	for _, listed := range disks {
+		if listed == d {
 			return true
 		}
 	}

@@ -1,7 +1,5 @@
 package core
 
-import "slices"
-
 // EligibleVersion is the cluster version from which the metadata records eligible leader replicas, and followers
 // refuse to discard committed entries.
 const EligibleVersion = 15
@@ -12,7 +10,7 @@ func (s *Stream) BelowMinInSync() bool {
 }
 
 // IsEligible reports whether a disk is listed in Eligible.
-func (s *Stream) IsEligible(d DiskID) bool { return slices.Contains(s.Eligible, d) }
+func (s *Stream) IsEligible(d DiskID) bool { return containsDisk(s.Eligible, d) }
 
 // ReceivedAll reports whether a replica of a leader-follower stream has received every committed entry. It may have
 // lost some of them since, in an unclean shutdown.
@@ -20,7 +18,7 @@ func (s *Stream) ReceivedAll(m Member) bool {
 	if s.Policy.Commit == CommitLeader {
 		return m.Node == s.Home
 	}
-	return m.InSync || s.IsEligible(m.Disk) || slices.Contains(s.LastKnownEligible, m.Disk)
+	return m.InSync || s.IsEligible(m.Disk) || containsDisk(s.LastKnownEligible, m.Disk)
 }
 
 // Awaited returns the nodes that a leader-follower stream without a leader waits for, because they may have
