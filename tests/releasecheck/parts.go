@@ -48,6 +48,7 @@ var parts = []part{
 
 	{"suites-copies", 6, `gotest full,long -run AllCopies ./tests/failure/copies`},
 	{"suites-connected", 10, `gotest full,long -run AllDisturbances ./tests/failure/connected`},
+	{"suites-settings", 10, `gotest full,long -run InAllColumns ./tests/failure/settings`},
 	{"suites-archives", 5, `ARCHIVES=all gotest full -run StoredDataOfEarlierReleases ./tests/released`},
 	{"suites-sizes", 4, `gotest full,long -run LargestMessageSurvives ./tests/protocol/sizes`},
 	{"suites-mqtt", 6, `gotest full,long -run 'AtScale|WillsOfASilentNodeArriveAfter' ./tests/failure/mqttfaults`},
