@@ -22,7 +22,6 @@ var systemClockUsers = map[string]string{
 	"protocol/rabbitmq/shovel.transform":        "an informational header, as a client would set it",
 	"protocol/rocketmq/interop.write":           "the born timestamp, as a client would set it",
 	"protocol/rocketmq/nameserver.NewHerald":    "identifies the process",
-	"protocol/rocketmq/proxy.secured":           "a self-signed certificate that clients do not verify",
 	"protocol/rocketmq/proxy.pollingTime":       "the deadline of a context",
 }
 
