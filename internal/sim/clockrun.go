@@ -15,8 +15,10 @@ const (
 // clockRun steps wall clocks while nodes fail, and compares all expiries and delays with the true time.
 type clockRun struct {
 	*runner
-	allClocks bool // the clocks of all nodes step together
-	streams   []*timedStream
+	allClocks  bool      // the clocks of all nodes step together
+	corrected  bool      // a provisional time has stepped forward, which ends delays early
+	staleUntil core.Time // until then, a replaced leader may report an outdated number of messages
+	streams    []*timedStream
 }
 
 // timedStream is a stream without consumers, whose messages have one kind of timer.
@@ -53,6 +55,9 @@ func RunClocks(seed uint64, v Variant) *Report {
 		w := r.w
 		c := &clockRun{runner: r, allClocks: size == 1 || w.chance(20)}
 		w.tiny, w.drifts = true, w.chance(50)
+		w.onView = func(_ *Node, v *shard.View) {
+			c.corrected = c.corrected || !c.allClocks && v.Clock != nil && len(v.Clock.Skipped) > 0
+		}
 		if seed%5 == 4 {
 			w.witness = 3
 		}
@@ -130,9 +135,11 @@ func (c *clockRun) disturb() {
 		w.fired("clock step")
 		c.stepClock(n, nil)
 	case kind == 4:
+		c.staleUntil = w.now + 4*core.Second
 		w.Isolate(n.ID)
 		w.After(w.between(0, 3*core.Second), w.Repair)
 	case kind == 5:
+		c.staleUntil = w.now + 4*core.Second
 		n.Pause()
 		w.After(w.between(0, 3*core.Second), n.Resume)
 	default:
@@ -197,12 +204,13 @@ func (s *timedStream) countReady(done func(ready int)) {
 }
 
 func (c *clockRun) checkQueue(s *timedStream) {
+	if c.w.now < c.staleUntil {
+		return
+	}
 	acked := s.acked
 	s.countReady(func(ready int) {
 		young := len(c.young(acked))
-		// A delay ends by the date, so the correction of a provisional time can shorten it.
-		stepped := !c.allClocks && c.w.Nodes[0].now().SkippedSince(0) > 0
-		if s.Name == delayed && !stepped && ready > len(s.sentAt)-young || s.Name != delayed && ready < young {
+		if s.Name == delayed && !c.corrected && ready > len(s.sentAt)-young || s.Name != delayed && ready < young {
 			c.fail(Premature, "%s has %d ready messages, but %d of its %d are young", s.Name, ready, young, len(s.sentAt))
 		}
 	})
@@ -253,6 +261,9 @@ func (c *clockRun) checkRetentionRan(s *timedStream) {
 		for end := w.now + 2*core.Minute; s.firstOnDisk(n) <= last && len(c.broken) == 0; {
 			s.publish(n)
 			c.observe(250 * core.Millisecond)
+			if c.corrected && n.now().Doubt() == core.ClockDowntime {
+				return // a node has rebooted with a saved time that was far behind, so retention waits for an hour
+			}
 			if w.now > end {
 				c.fail(Overdue, "node %d still has offset %d; its time is %s", n.ID, last, n.now().Doubt())
 			}

@@ -49,7 +49,7 @@ func (r *runner) flushFailed(n *Node, f vfs.Fault) {
 		r.failedFlush = append(r.failedFlush, n)
 	}
 	w.After(1200*core.Millisecond, r.checkStored) // after the restart, and before a repair or the cleaner hides a hole
-	if w.chance(50) { // the journal cannot record the failure
+	if w.chance(50) {                             // the journal cannot record the failure
 		n.faults.Inject(vfs.Fault{Op: vfs.OpCreate, Err: syscall.EIO})
 	}
 	w.After(core.Millisecond, func() {

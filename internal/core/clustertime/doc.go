@@ -7,7 +7,7 @@
 //	unknown ──hears a quorum──▶ provisional ──a majority agrees──▶ established
 //	   └───────────────────hears an established peer──────────────────▲
 //
-// While the time is unknown, nothing is deleted by age. A provisional time follows the earliest plausible clock, which
+// While the time is unknown, nothing is deleted by age. A provisional time begins at the earliest plausible clock, which
 // cannot make anything look too old. An established time follows small differences from the majority gradually, and
 // steps only after the majority has kept another time for long. It survives a restart, but not a reboot.
 //

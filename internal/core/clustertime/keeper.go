@@ -147,8 +147,11 @@ func (k *Keeper) establish(v *vote) core.ClockDoubt {
 		k.established = agree(v.majority, k.system()) || k.machine.Mono-k.knownAt >= peerWait
 		return core.ClockDisputed
 	case !v.decided && first >= 0:
-		k.assume(v.clocks[first])
-		k.established = k.machine.Mono-k.knownAt >= Hold && v.clocks[1]-v.clocks[0] <= spreadMax
+		k.established = k.known && k.machine.Mono-k.knownAt >= Hold && v.clocks[1]-v.clocks[0] <= spreadMax
+		// Once the two nodes share a time, further steps of the wrong clock must not move it.
+		if !k.known || k.established || !agree(v.Peers[0].base, k.base) {
+			k.assume(v.clocks[first])
+		}
 		return core.ClockDisputed
 	case !k.known || !plausible(k.base):
 		k.assume(k.lowestBase())

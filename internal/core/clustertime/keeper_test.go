@@ -54,6 +54,7 @@ func TestTwoNodesThatDisagreeUseTheEarlierPlausibleClock(t *testing.T) {
 	for skew, ahead := range map[core.Stamp]core.Stamp{year: 0, -year: -year, -epoch: 0} {
 		c := newCluster(t, skew, 0)
 		stamp := c.nodes[0].now().Wall
+		c.nodes[0].skew = -2 * year
 		c.run(2 * hour)
 		c.expect(ahead, core.ClockDisputed)
 		c.setClocks(0)

@@ -71,7 +71,7 @@ func (s *Set) Expect(n *core.NodeInfo) (p *Peer, previous core.Incarnation) {
 	if p = s.byNode[n.Node]; p == nil || p.Up || !n.Alive || n.Incarnation == 0 || p.ID.Incarnation == n.Incarnation {
 		return nil, 0
 	}
-	previous, p.ID = p.ID.Incarnation, n.Peer
+	previous, p.ID, p.clock = p.ID.Incarnation, n.Peer, clustertime.Peer{}
 	p.Expect(s.loop.Now.Mono, n.Incarnation)
 	return p, previous
 }

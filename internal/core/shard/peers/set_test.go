@@ -256,3 +256,19 @@ func TestHealthyPeerIsNotDoubtedAndAnUnconnectedNodeIsFoundByItsDisk(t *testing.
 	equal(t, "doubted", n.Take().View.Nodes[1].Doubted, false)
 	equal(t, "node that does not vote", n.Peers.NodeOf(shardtest.Disk(3)), 3)
 }
+
+func TestClockOfANewProcessIsMeasuredAfresh(t *testing.T) {
+	for _, registeredFirst := range []bool{false, true} {
+		n := shardtest.NewNode(t, 2)
+		p, next := n.Peers.Get(2), shardtest.Process(2)
+		n.Peers.ObserveClock(p, &core.Beat{Sent: core.Hour, Wall: n.Loop.Now.Wall})
+		n.Peers.Disconnect(p)
+		next.Incarnation++
+		if registeredFirst {
+			n.Peers.Expect(&core.NodeInfo{Peer: next, Alive: true})
+		}
+		n.Peers.Connect(p, next)
+		n.Peers.ObserveClock(p, &core.Beat{Sent: core.Second, Wall: n.Loop.Now.Wall - 50})
+		equal(t, "offset", n.Peers.ClockAhead(2), core.Stamp(50))
+	}
+}
