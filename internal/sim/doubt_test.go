@@ -228,3 +228,21 @@ func TestAFenceThatIsLateFindsNoLease(t *testing.T) {
 		t.Errorf("of 10, they were given %v and %v", beside.got, far.got)
 	}
 }
+
+func TestProcessIsFencedAlthoughItsSuccessorFallsSilentBeforeRegistering(t *testing.T) {
+	t.Parallel()
+	w := start(t, 1, 3)
+	for _, n := range w.Nodes {
+		n.Kill("test")
+	}
+	for _, n := range w.Nodes {
+		if err := n.Start(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	w.Until(core.Second, func() bool { return w.wire(1, 3).up && w.wire(2, 3).up })
+	w.Isolate(3)
+	if !w.Until(10*core.Second, func() bool { return w.Nodes[0].Member && !w.Nodes[0].info(3).Alive }) {
+		t.Error("the former process of node 3 still counts as alive")
+	}
+}

@@ -66,9 +66,16 @@ func (p *Peer) suspicion() *core.Suspect {
 }
 
 // Expect starts to monitor a registered process that has never connected, so that it can be declared failed. It returns
-// the peer and its previous process, or nil if nothing has changed.
+// the peer and its previous process, or nil if nothing has changed. A silent link to another process of that node would
+// prevent this indefinitely, so it is closed first.
 func (s *Set) Expect(n *core.NodeInfo) (p *Peer, previous core.Incarnation) {
-	if p = s.byNode[n.Node]; p == nil || p.Up || !n.Alive || n.Incarnation == 0 || p.ID.Incarnation == n.Incarnation {
+	if p = s.byNode[n.Node]; p == nil || !n.Alive || n.Incarnation == 0 || p.ID.Incarnation == n.Incarnation {
+		return nil, 0
+	}
+	if p.Up {
+		if p.Silent() {
+			s.loop.Out.Resets = append(s.loop.Out.Resets, core.LinkReset{Node: p.Node})
+		}
 		return nil, 0
 	}
 	previous, p.ID, p.clock = p.ID.Incarnation, n.Peer, clustertime.Peer{}
