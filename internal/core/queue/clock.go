@@ -97,10 +97,10 @@ func (l *leader) followClock(q *Queue, now core.Now) {
 // because their consumer may have chosen the time.
 func (l *leader) limitRetries(q *Queue, now core.Now) {
 	r := &q.set.Retry
-	if r.MinMs <= 0 {
+	if r.MinMs <= 0 || !timeKnown(now) {
 		return
 	}
-	latest := max(now.Wall, 0) + min(core.Stamp(max(r.MinMs, r.MaxMs)), stampMax)
+	latest := now.Wall + min(core.Stamp(max(r.MinMs, r.MaxMs)), stampMax)
 	for i, retry := range l.retryTimes.list {
 		if t := l.tracked[retry.offset]; retry.at > latest+core.ClockTolerance && t.NotBefore == retry.at && len(t.Annotations) == 0 {
 			t.NotBefore, l.retryTimes.list[i].at = latest, latest

@@ -84,3 +84,16 @@ func TestNothingExpiresWhileTheTimeIsUnknown(t *testing.T) {
 		}
 	}
 }
+
+func TestStartingLeaderWithAFastClockEndsNoDelay(t *testing.T) {
+	d := newDatedDriver(t, -1)
+	d.publish(core.Record{NotBefore: d.now.Wall + 5000}, core.Record{})
+	right := d.now
+	d.now.Wall, d.now.Clock = d.now.Wall+yearMs, &core.Clock{Doubt: core.ClockUnknown}
+	d.failOver(&Succession{})
+	d.consume(1, 10)
+	d.want(0, 1)
+	d.now = right.Stepped(0)
+	d.want(4999, 0)
+	d.want(1, 1)
+}

@@ -5,7 +5,7 @@ import "trine/internal/core"
 // ripen makes ready what was not to be lent before now.
 func (l *leader) ripen(q *Queue, now core.Now) {
 	s := &q.state
-	for now.Wall >= 0 {
+	for timeKnown(now) {
 		at, ok := l.delays.first()
 		if !ok || at > now.Wall || !l.proceed() {
 			return
@@ -18,14 +18,14 @@ func (l *leader) ripen(q *Queue, now core.Now) {
 	}
 }
 
-// mayExpire reports whether the age of messages is known.
-func mayExpire(now core.Now) bool { return now.Wall >= 0 && now.Doubt() != core.ClockUnknown }
+// timeKnown reports whether deadlines can be compared with the time. A starting node can lead just before they can.
+func timeKnown(now core.Now) bool { return now.Wall >= 0 && now.Doubt() != core.ClockUnknown }
 
 // expire gives up ready messages whose time is over: by their own stamp wherever
 // they stand, by the queue's from the oldest on.
 func (l *leader) expire(q *Queue, now core.Now) {
 	s := &q.state
-	for mayExpire(now) {
+	for timeKnown(now) {
 		at, ok := l.expiries.first()
 		if !ok || at > now.Wall || !l.proceed() {
 			break
@@ -40,7 +40,7 @@ func (l *leader) expire(q *Queue, now core.Now) {
 		}
 	}
 	for i := range l.lives {
-		if ttl := core.Stamp(l.lives[i].value); ttl > 0 && mayExpire(now) {
+		if ttl := core.Stamp(l.lives[i].value); ttl > 0 && timeKnown(now) {
 			for lane := range l.lanes {
 				l.expireLane(q, lane, i, now.Wall-ttl)
 			}
@@ -67,7 +67,7 @@ func (l *leader) expireLane(q *Queue, lane, rule int, at core.Stamp) {
 func (q *Queue) overdue(o core.Offset, now core.Now) bool {
 	n, ok := q.state.spans.find(o)
 	ttl := core.Stamp(q.lead.ttl(o))
-	return ok && ttl > 0 && mayExpire(now) && n.stamp > 0 && q.lead.expiryTime(o, n.stamp)+ttl <= now.Wall
+	return ok && ttl > 0 && timeKnown(now) && n.stamp > 0 && q.lead.expiryTime(o, n.stamp)+ttl <= now.Wall
 }
 
 // nextTTL gives when the oldest ready message expires by the queue's rule.

@@ -109,7 +109,7 @@ func (q *Queue) Lead(now core.Now) {
 	}
 	slices.SortFunc(l.forwards.list, func(a, b forward) int { return cmp.Compare(a.From, b.From) })
 	for o, at := range s.notBefore.all() {
-		if at = l.delayTime(o, at); at > now.Wall && open.remove(o, o) == 1 {
+		if at = l.delayTime(o, at); (at > now.Wall || !timeKnown(now)) && open.remove(o, o) == 1 {
 			l.delays.list = append(l.delays.list, timed{at, o})
 		}
 	}

@@ -32,7 +32,7 @@ func (l *leader) resumeTracking(s *state, open *ranges, now core.Now) {
 		t := l.tracked[o]
 		l.lastOrder = max(l.lastOrder, t.Order)
 		l.annotationBytes += len(t.Annotations)
-		if t.NotBefore > max(now.Wall, 0) && open.remove(o, o) == 1 {
+		if t.NotBefore > 0 && (t.NotBefore > now.Wall || !timeKnown(now)) && open.remove(o, o) == 1 {
 			l.delay(s, o)
 			l.retryTimes.list = append(l.retryTimes.list, timed{t.NotBefore, o})
 		}
@@ -124,7 +124,7 @@ func (l *leader) retryDue(q *Queue, now core.Now) {
 	if l.retrying.empty() {
 		l.retryTimes.list = nil
 	}
-	for {
+	for timeKnown(now) {
 		at, ok := l.retryTimes.first()
 		if !ok || at > now.Wall || !l.proceed() {
 			return

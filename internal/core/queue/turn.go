@@ -270,14 +270,14 @@ func (l *leader) wake(q *Queue, now core.Now) core.Time {
 	if s, ok := l.retryTimes.first(); ok {
 		sooner(s)
 	}
-	if s, ok := l.expiries.first(); ok && !l.hold && mayExpire(now) {
+	if s, ok := l.expiries.first(); ok && !l.hold {
 		sooner(s)
 	}
-	if s, ok := l.nextTTL(q); ok && !l.hold && mayExpire(now) {
+	if s, ok := l.nextTTL(q); ok && !l.hold {
 		sooner(s)
 	}
 	wake := core.Time(0)
-	if at != 0 && now.Wall >= 0 {
+	if at != 0 && timeKnown(now) {
 		wake = after(now.Mono, int64(max(at-now.Wall, 1)))
 	}
 	if retry := l.nextRetry(); retry != 0 && (wake == 0 || retry < wake) {

@@ -227,7 +227,8 @@ func (a *Appender) appendOwn(r *Replica, m *core.Enter, h *record.Header, x *ack
 		return r.Fail("append", core.NotBegun, ""), nil
 	}
 	// Messages expire by the leader's time. A node of an earlier release uses its system clock, which may be wrong.
-	if d := r.Loop.Now.Wall - h.First; r.Queue != nil && fromOutbox(h) && (d < -peers.ClockTolerance || d > peers.ClockTolerance) {
+	adjustable := r.Queue != nil && fromOutbox(h) && r.Loop.Now.Doubt() != core.ClockUnknown
+	if d := r.Loop.Now.Wall - h.First; adjustable && (d < -peers.ClockTolerance || d > peers.ClockTolerance) {
 		if err := a.coder.Shift(m.Batch, d); err != nil {
 			a.Loop.Error("failed to adjust batch timestamps", "stream", r.Name(), "err", err)
 		} else {
