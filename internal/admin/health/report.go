@@ -118,7 +118,7 @@ func sum(clock core.Now, self core.NodeID, nodes []core.NodeInfo, found []*core.
 		l.add(st, is)
 		h.stalls.addStream(is)
 		h.pendingVotes += one(o.Alive(st.Witness.Disk) && !st.Witness.InSync)
-		if now := is.verdict.Now; now != forecast.Serving && (now != forecast.ReadOnly || !o.OutOfSpace(st)) {
+		if now := is.verdict.Now; now != forecast.Serving && (now != forecast.ReadOnly || !o.OutOfSpace(st) || st.BelowMinInSync()) {
 			h.uncommitted[st.ID] = true
 		}
 		h.damaged += one(is.damage() != "")

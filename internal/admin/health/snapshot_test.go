@@ -100,6 +100,10 @@ func TestBucketIsNotBlamedForFaultsOfTheCluster(t *testing.T) {
 	expectSummary(t, checkWith(three("alive", "alive", "dead"), failing, tiered), "tiered storage keeps failing", "read_only")
 	expectSummary(t, checkWith(three("alive", "dead", "alive"), failing, tiered), "restart node 2", "tiered storage")
 	expectSummary(t, checkWith(three("alive", "dead", "dead"), tier.Status{URL: "s3://b", Error: "no quorum"}, tiered), "critical", "bucket")
+
+	full := three("alive", "dead", "alive")
+	full[0].Cramped, tiered.Members[1].InSync = true, false
+	expectSummary(t, checkWith(full, failing, tiered), "restart node 2", "tiered storage")
 }
 
 func TestStalledLeaderExplainsFollowersWithoutProgress(t *testing.T) {
