@@ -176,3 +176,20 @@ func TestEarlierClusterVersionsDistrustUnflushedReplicasAndRecordNoEligibleOnes(
 		t.Errorf("after the upgrade, entries are protected from epoch %d, want %d", got, s.Epoch)
 	}
 }
+
+func TestUpgradeDiscardsReportsOfAnAbandonedComparison(t *testing.T) {
+	e := electionCluster{newTruncationCluster(t, core.EligibleVersion-1, core.Definition{Policy: core.Pair(3, 1, core.FlushLazy)})}
+	id := e.stream().ID
+	e.returnDoubtful(1)
+	e.apply(Report(e.peers[3], []LogEnd{{Stream: id, Epoch: 1, Index: 5}}))
+	e.stop(1)
+	e.start(1, 17, Registration{}) // ends the comparison
+	for n := core.NodeID(1); n <= 3; n++ {
+		mustPut(t, e.c, Supporting(e.peers[n], core.EligibleVersion, ""))
+	}
+	e.apply(Raise(core.Raise{To: core.EligibleVersion}))
+	e.returnDoubtful(2)
+	if !slices.Contains(e.c.Asked(e.peers[3].Disk), id) {
+		t.Errorf("node 3 is not asked for the current end of its log: %s", e.c.DescribeStream(id))
+	}
+}

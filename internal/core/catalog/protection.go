@@ -34,7 +34,9 @@ func (st *stream) nextEpoch() core.Epoch { return min(st.Epoch, epochMax-1) + 1 
 // allowed to lose entries, including one that is still pending.
 func (c *Catalog) beginProtection() {
 	for _, id := range c.ids.list() {
-		switch st := c.streams[id]; {
+		st := c.streams[id]
+		c.indexWaiting(st) // earlier versions keep the reports of an abandoned comparison
+		switch {
 		case st.Policy.Raft():
 		case st.Leader == 0:
 			c.allowTruncation(st, st.nextEpoch())
