@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"slices"
+	"strings"
 
 	"trine/internal/core"
 )
@@ -115,6 +116,11 @@ func (c *logScan) later(pos int64) (at int64, seq uint64, witness bool) {
 	return at, seq, false
 }
 
+const tornWrite = "incomplete and was never confirmed as flushed"
+
+// IsTornWrite reports whether an element of core.DiskReport.Damage describes a write that an unclean shutdown can explain.
+func IsTornWrite(damage string) bool { return strings.HasSuffix(damage, tornWrite) }
+
 // torn reports a last write that was never known to be flushed.
 func (c *logScan) torn(pos int64) {
 	if int64(len(c.b))-pos < 24 {
@@ -129,7 +135,7 @@ func (c *logScan) torn(pos int64) {
 		}
 	}
 	if c.said = like >= 2; c.said {
-		how := "incomplete and was never confirmed as flushed"
+		how := tornWrite
 		if c.rc.report.Clean {
 			how = "truncated" + c.rc.missed()
 		}

@@ -103,6 +103,8 @@ func TestLastLogWriteIsTornUnlessItIsKnownToBeFlushed(t *testing.T) {
 	_, _, third, end := threeLogWrites(t)
 	const incomplete, missing = "incomplete and was never confirmed as flushed", " despite a clean shutdown; all later data is missing"
 	torn := fmt.Sprintf("read %q: the last write, at byte offset %d, is ", firstLog, third)
+	expect(t, "torn after an unclean shutdown", IsTornWrite(torn+incomplete), true)
+	expect(t, "torn after a clean shutdown", IsTornWrite(torn+"truncated"+missing), false)
 	data, unreadable := damageText(firstLog, third+64, "batch checksum mismatch"), damageText(firstLog, third, "flushed data is unreadable")
 	nextFile := func(f *fixture) { f.ok(f.j.beginLog()); f.stop(killed) }
 	kill, closeJournal := func(f *fixture) { f.stop(killed) }, func(f *fixture) { f.stop(closed) }

@@ -296,7 +296,11 @@ func (n *Node) begin(ctx context.Context, report *core.DiskReport) error {
 // complain tells the operator what the disk was found to lack, with file and offset.
 func (n *Node) complain(report *core.DiskReport) {
 	for _, d := range report.Damage {
-		n.log.Warn("found corruption in the data directory", "damage", d)
+		if journal.IsTornWrite(d) {
+			n.log.Warn("discarded an incomplete write after an unclean shutdown", "damage", d)
+		} else {
+			n.log.Warn("found corruption in the data directory", "damage", d)
+		}
 	}
 	for i := range report.Streams {
 		if r := &report.Streams[i]; r.Damage != "" {
