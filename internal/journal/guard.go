@@ -1,11 +1,13 @@
 package journal
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
 	"slices"
+	"sync"
 
 	"trine/internal/core"
 	"trine/internal/journal/vfs"
@@ -56,7 +58,7 @@ func (g guardFS) Create(name string) (vfs.File, error) {
 	if g.changed(err) != nil {
 		return nil, err
 	}
-	return &guardFile{f, g, name}, nil
+	return g.guard(f, name), nil
 }
 
 // Open is FS's.
@@ -65,7 +67,7 @@ func (g guardFS) Open(name string) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &guardFile{f, g, name}, nil
+	return g.guard(f, name), nil
 }
 
 // Rename is FS's.
@@ -96,6 +98,16 @@ type guardFile struct {
 	vfs.File
 	fs   guardFS
 	name string
+
+	mu       sync.Mutex
+	flushing int       // flushes whose result is not known yet
+	idle     sync.Cond // signaled when flushing reaches 0
+}
+
+func (g guardFS) guard(file vfs.File, name string) *guardFile {
+	f := &guardFile{File: file, fs: g, name: name}
+	f.idle.L = &f.mu
+	return f
 }
 
 func (f *guardFile) WriteAt(b []byte, pos int64) (int, error) {
@@ -113,11 +125,25 @@ func (f *guardFile) Truncate(size int64) error {
 	return f.fs.changed(f.File.Truncate(size))
 }
 
+// Sync succeeds only if all flushes that overlap it do, because Linux reports a failed writeback to only one of them.
 func (f *guardFile) Sync() error {
 	if err := f.fs.end(); err != nil {
 		return err
 	}
-	return f.fs.flushed(f.name, f.File.Sync())
+	f.mu.Lock()
+	f.flushing++
+	f.mu.Unlock()
+	err := f.fs.flushed(f.name, f.File.Sync())
+
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.flushing--
+	if f.flushing == 0 {
+		f.idle.Broadcast()
+	} else if err == nil {
+		f.idle.Wait() // no loop: flushes that begin after the signal do not matter
+	}
+	return cmp.Or(err, f.fs.end())
 }
 
 // fail makes the journal refuse all writes from now on: after a failed flush nobody

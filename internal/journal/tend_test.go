@@ -56,7 +56,10 @@ func TestFlushRecordsOnlyWhatIsStillTrue(t *testing.T) {
 		f.write(core.Write{Stream: 1, Checkpoint: checkpointAt(1)})
 		c.during.Stream = 1
 		concurrent := 0
-		f.fs.during("sync seg", func() { concurrent = len(f.logged(func() { f.write(c.during) })) })
+		f.fs.during("sync seg", func() {
+			defer suspendFlushes(f.j)()
+			concurrent = len(f.logged(func() { f.write(c.during) }))
+		})
 		writes := f.logged(func() { f.did(f.j.flushWaiting(f.now, false)) })
 		expect(t, name, writes[concurrent:], c.want)
 		f.verify()
@@ -241,7 +244,10 @@ func TestOldSegmentThatIsBeingWrittenIsClosedByItsWriter(t *testing.T) {
 		f.keep(1, core.Keep{SegmentMs: 1})
 		write(f)
 		f.did(f.j.rollAged(f.j.streams[1], f.now))
-		f.fs.during(c.call, func() { c.next(f) })
+		f.fs.during(c.call, func() {
+			defer suspendFlushes(f.j)()
+			c.next(f)
+		})
 		c.outer(f)
 		write(f)
 		expect(t, name, f.layout(1), c.want)

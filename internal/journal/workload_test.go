@@ -59,6 +59,7 @@ func (w *workload) runCleaner(concurrent bool) {
 		unlocked := c.op == "read" && c.pos > 0 || c.modifies() && c.op != "remove" && !strings.Contains(c.name, logDir)
 		if unlocked && w.oneIn(10) {
 			w.Log("during", c)
+			defer suspendFlushes(w.j)()
 			w.fs.heal()
 			w.writeSome()
 			w.checkLoads()

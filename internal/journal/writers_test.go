@@ -42,6 +42,7 @@ func TestSlowSegmentRollDelaysNoOtherStream(t *testing.T) {
 	refused, err := slow.Write(first)
 	must(t, refused, err)
 	finish := blockedWrite(t, fs, vfs.OpSync, slow, lazily(1, numbered(2, full)))
+	resume := suspendFlushes(j) // the cleaner flushes the same segment
 
 	for i := core.Index(1); i <= 3; i++ { // each write begins a segment
 		ws := lazily(2, numbered(i, full))
@@ -62,6 +63,7 @@ func TestSlowSegmentRollDelaysNoOtherStream(t *testing.T) {
 	if got := checkpoint(2); got != 3 {
 		t.Errorf("checkpoint of the other stream = %d, want 3", got)
 	}
+	resume()
 	finish()
 	if err := <-cleaned; err != nil {
 		t.Fatal(err)
