@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -36,6 +37,10 @@ func (o *object) kafka() *kgo.Client {
 		o.kafkaClient = o.newKafka(kgo.DisableIdempotentWrite())
 	}
 	return o.kafkaClient
+}
+
+func (o *object) kafkaBroker(node int) *kgo.Broker {
+	return o.newKafka(kgo.SeedBrokers(o.cluster.Address(node, "kafka"))).SeedBrokers()[0]
 }
 
 func (o *object) admin() *kadm.Client { return kadm.NewClient(o.kafka()) }
@@ -106,7 +111,7 @@ func (o *object) alterConfigs(kind kmsg.ConfigResourceType, name string, setting
 	}
 	request := kmsg.IncrementalAlterConfigsRequest{ValidateOnly: validateOnly}
 	request.Resources = append(request.Resources, resource)
-	broker := o.newKafka(kgo.SeedBrokers(o.cluster.Address(adminNode, "kafka"))).SeedBrokers()[0]
+	broker := o.kafkaBroker(cmp.Or(o.row.broker, adminNode)) // only a broker itself accepts changes of its own settings
 	result := must(request.RequestWith(o.ctx, broker)).Resources[0]
 	return kafkaError(result.ErrorCode, result.ErrorMessage)
 }

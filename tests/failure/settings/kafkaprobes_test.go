@@ -106,22 +106,35 @@ var (
 		response := must(request.RequestWith(o.ctx, client.Broker(int(o.partition().Leader))))
 		return failsWith(kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode), kerr.InvalidTxnState)
 	})
+)
 
-	// catchesUpQuickly adds a replica to a partition of 9 MB.
-	catchesUpQuickly = slowly(func(o *object) bool {
+// catchesUpQuickly adds a replica to a partition of 9 MB.
+func catchesUpQuickly(leader, follower int) probe {
+	return slowly(func(o *object) bool {
 		topic := o.sibling()
 		createIsolatedTopic(topic)
 		defer o.retry("the deletion of the topic", func(o *object) { must(o.admin().DeleteTopics(o.ctx, topic.name)) })
-		check(o.cluster.Move(topic.stream(), 1))
+		check(o.cluster.Move(topic.stream(), leader))
 		o.await("a single replica", func() bool { return len(topic.partition().Replicas) == 1 })
 		for range 10 {
 			topic.write(strings.Repeat("x", 900_000))
 		}
 		time.Sleep(7 * time.Second) // until the next checkpoint, records are replicated from memory without a limit
-		check(o.cluster.Move(topic.stream(), 1, 2))
+		check(o.cluster.Move(topic.stream(), leader, follower))
 		return o.happens(8*time.Second, func() bool { return len(topic.partition().ISR) == 2 })
 	})
-)
+}
+
+// ledByClientNode runs a probe once that node leads the object's partition.
+func ledByClientNode(p probe) probe {
+	observe := p.observe
+	p.observe = func(o *object) bool {
+		check(o.cluster.Move(o.stream(), clientNode, adminNode, 1))
+		o.await("the preferred leader", func() bool { return o.partition().Leader == clientNode })
+		return observe(o)
+	}
+	return p
+}
 
 func (o *object) createDefaultTopic() kadm.TopicDetail {
 	name := must(o.admin().CreateTopic(o.ctx, -1, -1, nil, unique())).Topic

@@ -55,8 +55,18 @@ var kafkaBrokerRows = []row{
 	{batch: 2, setting: "default.replication.factor", value: 2, probe: newTopicsHaveTwoReplicas},
 	{batch: 2, setting: "producer.id.expiration.ms", value: 1, probe: not(listsIdleProducers)},
 	{batch: 2, setting: "transaction.partition.verification.enable", value: false, probe: not(verifiesTransactions)},
-	{batch: 1, setting: "leader.replication.throttled.rate", value: 100_000, probe: not(catchesUpQuickly)},
-	{batch: 2, setting: "follower.replication.throttled.rate", value: 100_000, probe: not(catchesUpQuickly)},
+	{batch: 1, setting: "leader.replication.throttled.rate", value: 100_000, probe: not(catchesUpQuickly(1, 2))},
+	{batch: 2, setting: "follower.replication.throttled.rate", value: 100_000, probe: not(catchesUpQuickly(1, 2))},
+}
+
+// kafkaSingleBrokerRows share their clusters with kafkaBrokerRows, whose defaults must not produce the same effects.
+// The rates therefore change in the opposite direction, and on other nodes than those rows use in the same role.
+var kafkaSingleBrokerRows = []row{
+	{batch: 1, broker: clientNode, setting: "producer.id.expiration.ms", value: 1, probe: ledByClientNode(not(listsIdleProducers))},
+	{batch: 1, broker: clientNode, setting: "transaction.partition.verification.enable", value: false,
+		probe: ledByClientNode(not(verifiesTransactions))},
+	{batch: 1, broker: 2, setting: "leader.replication.throttled.rate", value: 1 << 30, other: 100_000, probe: catchesUpQuickly(2, 3)},
+	{batch: 2, broker: 3, setting: "follower.replication.throttled.rate", value: 1 << 30, other: 100_000, probe: catchesUpQuickly(2, 3)},
 }
 
 var kafkaGroupRows = []row{
@@ -97,11 +107,16 @@ func kafkaTables() []table {
 		topics.accepted = append(topics.accepted, setting.Name)
 	}
 	brokers := table{name: "kafka-broker", rows: slices.Concat(kafkaBrokerRows, inheritedRows()), exempt: ignoredKafkaSettings,
-		kind: kafkaTopic, change: alterKafkaDefault, create: func(o *object, settings values) {
-			alterKafkaDefault(o, settings)
+		kind: kafkaTopic, change: alterKafkaBroker, create: func(o *object, settings values) {
+			alterKafkaBroker(o, settings)
 			createIsolatedTopic(o)
 		}}
+	singleBroker := brokers
+	singleBroker.name, singleBroker.rows = "kafka-single-broker", kafkaSingleBrokerRows
 	for _, setting := range kafka.Brokers {
+		if setting.Scope == kafka.ForEach {
+			singleBroker.accepted = append(singleBroker.accepted, setting.Name)
+		}
 		if setting.Scope != kafka.Fixed {
 			brokers.accepted = append(brokers.accepted, setting.Name)
 		}
@@ -114,7 +129,7 @@ func kafkaTables() []table {
 	for _, setting := range kafka.ShowGroup(nil, nil, kafka.Asked{}) {
 		groups.accepted = append(groups.accepted, setting.Name)
 	}
-	return []table{topics, brokers, groups}
+	return []table{topics, brokers, singleBroker, groups, kafkaQuotaTable()}
 }
 
 // inheritedRows returns the rows for the defaults of topics. Their base consists of topic settings.
@@ -149,8 +164,13 @@ func alterKafkaTopic(o *object, settings values) {
 	check(o.alterConfigs(kmsg.ConfigResourceTypeTopic, o.name, settings, false))
 }
 
-func alterKafkaDefault(o *object, settings values) {
-	check(o.alterConfigs(kmsg.ConfigResourceTypeBroker, "", values{o.row.setting: settings[o.row.setting]}, false))
+// alterKafkaBroker changes the row's broker, or the default for all brokers if the row has none.
+func alterKafkaBroker(o *object, settings values) {
+	name := ""
+	if o.row.broker != 0 {
+		name = o.text(o.row.broker)
+	}
+	check(o.alterConfigs(kmsg.ConfigResourceTypeBroker, name, values{o.row.setting: settings[o.row.setting]}, false))
 }
 
 func alterKafkaGroup(o *object, settings values) {

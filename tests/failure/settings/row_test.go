@@ -20,7 +20,7 @@ type row struct {
 
 	// A setting of a broker affects other rows. Such a row therefore runs in a numbered batch, which has its own clusters.
 	batch  int
-	broker int // the RocketMQ broker, if the row needs a particular one
+	broker int // the Kafka or RocketMQ broker, if the row needs a particular one
 }
 
 // settings returns all settings of an object with or without the row's value. An absent setting is nil.
@@ -88,5 +88,5 @@ func not(p probe) probe {
 }
 
 func tables() []table {
-	return slices.Concat(policyTables(), limitTables(), kafkaTables(), rocketTables(), streamAlterTables())
+	return slices.Concat(policyTables(), limitTables(), kafkaTables(), rocketTables(), streamAlterTables(), []table{vhostTable()})
 }

@@ -146,7 +146,7 @@ func (a *alteration) checkValues(ip bool) {
 		case seen[op.Key]:
 			a.why = "Duplicate quota key " + op.Key
 		case op.Remove:
-		case !whole && op.Key != string(Busy) && op.Key != string(Mutated) || ofIP != ip:
+		case !slices.Contains(Kinds, Kind(op.Key)) || ofIP != ip:
 			a.why = "Invalid configuration key " + op.Key
 		case !(op.Value > 0) || math.IsInf(op.Value, 0):
 			a.why = "Quota " + op.Key + " must be greater than 0"

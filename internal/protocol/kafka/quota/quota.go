@@ -30,6 +30,9 @@ const (
 	Created  Kind = "connection_creation_rate" // of an address
 )
 
+// Kinds lists the quotas that can be set.
+var Kinds = []Kind{Produced, Fetched, Busy, Mutated, Created}
+
 // The types of an entity's parts.
 const (
 	userType   = "user"
