@@ -96,11 +96,14 @@ func (s *clusterStatus) line() string {
 			why = append(slices.Clip(why), c.Text)
 		}
 	}
-	zones, transfers := 0, 0
+	zones, transfers, others := 0, 0, 0
 	for _, w := range s.Warnings {
-		if w.Kind == "transfer" {
+		switch w.Kind {
+		case "transfer":
 			transfers += w.Count
-		} else {
+		case "topic_defaults", "clock_in_doubt":
+			others++
+		default:
 			zones++
 		}
 	}
@@ -109,6 +112,9 @@ func (s *clusterStatus) line() string {
 	}
 	if transfers > 0 {
 		why = append(slices.Clip(why), english.Count(transfers, "shovel or federation warning")+" (see trine status)")
+	}
+	if others > 0 {
+		why = append(slices.Clip(why), english.Count(others, "warning")+" (see trine status)")
 	}
 	return strings.ToUpper(s.Verdict) + "  " + strings.Join(why, "; ")
 }

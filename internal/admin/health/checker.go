@@ -172,6 +172,9 @@ func (c *Checker) assess(said *told, names, listUpTo int) (h *Report, all []Stre
 	h.Repairs = repairsOf(cluster, nodes, found, front.Time(cluster))
 	h.Warnings = append(h.Warnings, rebalancingWarnings(cluster)...)
 	h.Warnings = append(h.Warnings, c.transfers.warnings()...)
+	for _, w := range c.survey.ProtocolWarnings() {
+		h.Warnings = append(h.Warnings, Warning{Kind: w.Kind, Text: w.Text})
+	}
 	h.RecentLoss = recentLoss(c.core, h.At)
 	return h, all
 }

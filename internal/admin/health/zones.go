@@ -20,9 +20,9 @@ type ZoneRisk struct {
 }
 
 // Warning is a weakness of the layout: something would not survive a zone even with all nodes healthy.
-// It can also be a shovel or federation link that moves no messages. It does not change the verdict.
+// It can also be a shovel or federation link that moves no messages, or a monitor.Warning. It does not change the verdict.
 type Warning struct {
-	Kind  string `json:"kind"`            // no_rack, zone_names, no_witness, zone_voters, zone_replicas, min_zones, rebalancing, transfer or clock_in_doubt
+	Kind  string `json:"kind"`            // docs/reference/API.md lists the kinds
 	Count int    `json:"count,omitempty"` // zone_replicas and min_zones: queues and topics
 	Text  string `json:"text"`
 }

@@ -18,7 +18,7 @@ type Target struct {
 	Keep  *core.Keep          // nil: the retention stays as it is
 
 	// Inherited is set if Keep can come from the defaults of the nodes, which backups and links do not copy. A stream from
-	// another cluster or an earlier release then keeps a longer retention until Keep changes.
+	// another cluster or an earlier release then keeps a longer retention until Keep lowers that limit.
 	Inherited bool
 	// Disputed is set while the nodes disagree about Keep. The retention is not shortened then.
 	Disputed bool
@@ -86,7 +86,35 @@ func (t *Target) retention(s *core.Stream, origin origin) (keep core.Keep, kept 
 	case t.Disputed || kept == configured:
 		return longer, kept
 	}
-	return *t.Keep, ""
+	previous := *t.Keep
+	_, err := fmt.Sscan(kept, &previous.MsMax, &previous.BytesMax, &previous.Compact)
+	keep = ChangeRetention(s.Keep, previous, *t.Keep)
+	if err != nil || keep == *t.Keep { // it has kept nothing, or no longer does
+		return *t.Keep, ""
+	}
+	return keep, configured
+}
+
+// ChangeRetention returns a stream's retention after the configured one has changed. The actual retention can be longer
+// than both, and only a limit that the change lowers is shortened.
+func ChangeRetention(actual, from, to core.Keep) core.Keep {
+	longer := Lengthen(to, from)
+	if longer.MsMax != to.MsMax {
+		actual.MsMax = to.MsMax
+	}
+	if longer.BytesMax != to.BytesMax {
+		actual.BytesMax = to.BytesMax
+	}
+	if longer.Compact != to.Compact {
+		actual.Compact = to.Compact
+	}
+	if to.TombstoneMs < from.TombstoneMs {
+		actual.TombstoneMs = to.TombstoneMs
+	}
+	if to.CompactLagMs < from.CompactLagMs {
+		actual.CompactLagMs = to.CompactLagMs
+	}
+	return Lengthen(to, actual)
 }
 
 // Lengthen returns k, changed so that it deletes no record that other keeps.

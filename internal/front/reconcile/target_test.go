@@ -72,7 +72,10 @@ func TestRestoredStreamKeepsItsModeAndInheritedRetention(t *testing.T) {
 		{core.Keep{MsMax: 10, BytesMax: 5, Compact: true}, false, core.Keep{MsMax: 100}},
 		{core.Keep{MsMax: 20}, true, core.Keep{MsMax: 100}},
 		{core.Keep{MsMax: 10, BytesMax: 5, Compact: true, SegmentMs: 1}, false, core.Keep{MsMax: 100, SegmentMs: 1}},
-		{core.Keep{MsMax: 20}, false, core.Keep{MsMax: 20}},
+		{core.Keep{MsMax: 20, BytesMax: 6}, false, core.Keep{MsMax: 100}},
+		{core.Keep{MsMax: 20, BytesMax: 4}, false, core.Keep{MsMax: 100, BytesMax: 4}},
+		{core.Keep{MsMax: 20, Compact: true}, false, core.Keep{MsMax: 100, Compact: true}},
+		{core.Keep{MsMax: 15}, false, core.Keep{MsMax: 15}},
 	} {
 		converge(t, s, Target{Mode: ModeOf(mirror(3)), Policy: mirror(3), Keep: &step.configured, Inherited: true, Disputed: step.disputed})
 		if s.Keep != step.want || s.Policy != mirror(2) {

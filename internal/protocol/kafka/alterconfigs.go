@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/front/reconcile"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/settings"
 )
@@ -144,10 +145,11 @@ func (t *topic) conform(to *settings.Topic, conflict *defaultsConflict) []core.C
 		if policy := to.Policy(s.Policy.Copies); policy != t.settings.Policy(s.Policy.Copies) {
 			change.Policy, change.Labels = &policy, modeOf(to).Applied(s)
 		}
+		actual := t.withNewOverrides(s.Keep, to)
+		keep := reconcile.ChangeRetention(actual, t.settings.Keep, longest)
 		// Only turning tiered storage off deletes remote data. Later changes keep the request, which may be pending.
-		keep := longest
 		keep.Tier.Discard = !to.Tiered && (t.settings.Tiered || s.Keep.Tier.Discard)
-		if to.Keep != t.settings.Keep || keep.Tier.Discard != s.Keep.Tier.Discard {
+		if to.Keep != t.settings.Keep || actual != s.Keep || keep.Tier.Discard != s.Keep.Tier.Discard {
 			change.Keep = &keep
 		}
 		if change.Policy != nil || change.Keep != nil {
@@ -155,6 +157,29 @@ func (t *topic) conform(to *settings.Topic, conflict *defaultsConflict) []core.C
 		}
 	}
 	return cs
+}
+
+// withNewOverrides returns a partition's retention with the limits that a change sets on the topic itself. Unlike a
+// raised default, they replace a longer retention that the partition has kept after a restore.
+func (t *topic) withNewOverrides(keep core.Keep, to *settings.Topic) core.Keep {
+	for name, value := range to.Written {
+		if value == t.settings.Written[name] {
+			continue
+		}
+		switch name {
+		case "retention.ms":
+			keep.MsMax = to.Keep.MsMax
+		case "retention.bytes":
+			keep.BytesMax = to.Keep.BytesMax
+		case "cleanup.policy":
+			keep.Compact = to.Keep.Compact
+		case "delete.retention.ms":
+			keep.TombstoneMs = to.Keep.TombstoneMs
+		case "min.compaction.lag.ms":
+			keep.CompactLagMs = to.Keep.CompactLagMs
+		}
+	}
+	return keep
 }
 
 func (c *Conn) incrementalAlterConfigs(r *request, q *kmsg.IncrementalAlterConfigsRequest) {

@@ -11,6 +11,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/reconcile"
 	"trine/internal/protocol/kafka/settings"
+	"trine/internal/service/monitor"
 )
 
 // A partition's stream stores its retention and replication rules, including those that its topic inherits from the
@@ -106,8 +107,8 @@ func (f *Front) recordedDefaults(n *core.NodeInfo, dynamic map[string]string) (b
 
 // compareDefaults updates f.conflict, and reports any change of it. It runs on the event loop.
 func (f *Front) compareDefaults() {
-	before, now := f.conflict, f.findConflict(f.brokers.Now())
-	f.conflict = now
+	now := f.findConflict(f.brokers.Now())
+	before := f.conflict.Swap(now)
 	switch {
 	case now == nil && before != nil:
 		f.log.Info("all nodes have the same topic defaults again")
@@ -129,6 +130,16 @@ func (f *Front) compareDefaults() {
 			}
 		})
 	})
+}
+
+// Warnings implements monitor.WarningReporter.
+func (f *Front) Warnings() []monitor.Warning {
+	c := f.conflict.Load()
+	if c == nil {
+		return nil
+	}
+	return []monitor.Warning{{Kind: "topic_defaults",
+		Text: "nodes have different topic defaults (" + c.description + "); restart them with the same Kafka settings"}}
 }
 
 // resolve returns the longest retention that any node specifies for a topic, and whether the nodes disagree about the

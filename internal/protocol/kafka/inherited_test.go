@@ -8,11 +8,15 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"trine/internal/core"
 	"trine/internal/front/fronttest"
 	"trine/internal/front/reconcile"
 	"trine/internal/protocol/kafka/settings"
+	"trine/internal/service/auth"
 	"trine/internal/service/auth/authtest"
+	"trine/internal/service/monitor"
 )
 
 // defaultsFixture is node 1 of two. It has started with a retention of two hours and a minimum of one in-sync replica.
@@ -117,5 +121,44 @@ func TestRestoreAndUpgradeDoNotShortenRetention(t *testing.T) {
 		f.expect("restored", 100, 2)
 		f.expect("upgraded", 100, 2)
 		f.expect("concurrent", 2, 1)
+	})
+}
+
+func TestRaisedDefaultDoesNotShortenRestoredRetention(t *testing.T) {
+	withDifferentDefaults(t, func(f *defaultsFixture) {
+		set := func(kind kmsg.ConfigResourceType, name, setting string, hours int64) {
+			edit := func(map[string]string) (map[string]string, error) {
+				return map[string]string{setting: fmt.Sprint(hours * time.Hour.Milliseconds())}, nil
+			}
+			f.put(authtest.Must(f.front.planAlteration(&alteration{kind, name, edit}, nil))...)
+		}
+		f.restartOther(2, 1)
+		f.create("restored", nil, reconcile.Restored(nil))
+		f.create("explicit", nil, reconcile.Restored(nil))
+
+		set(kmsg.ConfigResourceTypeBroker, "", "log.retention.ms", 14)
+		f.expect("inherits", 14, 1)
+		f.expect("restored", 100, 2)
+		set(kmsg.ConfigResourceTypeTopic, "restored", "segment.ms", 1)
+		f.expect("restored", 100, 2)
+		set(kmsg.ConfigResourceTypeTopic, "explicit", "retention.ms", 14)
+		f.expect("explicit", 14, 2)
+		set(kmsg.ConfigResourceTypeBroker, "", "log.retention.ms", 10)
+		f.expect("restored", 10, 2)
+	})
+}
+
+func TestDifferentDefaultsAreAWarningUntilNodesAgree(t *testing.T) {
+	withDifferentDefaults(t, func(f *defaultsFixture) {
+		survey := monitor.New(f.node, auth.NewNodes(f.node.Cluster(), nil), []monitor.Source{f.front}, nil)
+		defer survey.Close()
+		const want = "log.retention.ms is 360000000 on node 2, but 7200000 on node 1"
+		if got := survey.ProtocolWarnings(); len(got) != 1 || !strings.Contains(got[0].Text, want) {
+			t.Errorf("the warnings are %q, want one with %q", got, want)
+		}
+		f.restartOther(2, 1)
+		if got := survey.ProtocolWarnings(); len(got) != 0 {
+			t.Errorf("the nodes agree, but the warnings are %q", got)
+		}
 	})
 }

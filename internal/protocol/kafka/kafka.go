@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 
 	"trine/internal/core"
 	"trine/internal/front"
@@ -127,9 +128,10 @@ type Front struct {
 	sessions  sessions
 	returning socket.Returning // clients that got no answer to Metadata: see awaitLeaders
 
+	conflict atomic.Pointer[defaultsConflict] // nil while all nodes have the same topic defaults
+
 	// Only the event loop uses these.
 	reconciler       *reconcile.Reconciler
-	conflict         *defaultsConflict // nil while all nodes have the same topic defaults
 	recheckScheduled bool
 }
 

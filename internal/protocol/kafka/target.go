@@ -24,7 +24,7 @@ func (f *Front) target(s *core.Stream) reconcile.Target {
 	if !ok || t.part(index) == nil || t.shared != nil {
 		return reconcile.Target{}
 	}
-	keep, keepDiffers, modeDiffers := f.conflict.resolve(&t.settings)
+	keep, keepDiffers, modeDiffers := f.conflict.Load().resolve(&t.settings)
 	keep.Tier.Discard = !t.settings.Tiered && s.Keep.Tier.Discard // see topic.conform
 	target := reconcile.Target{Keep: &keep, Inherited: true, Disputed: keepDiffers}
 	if !modeDiffers {
