@@ -33,3 +33,10 @@ var lostTransactions = feature{"lost-transactions", forVersions(9, 0, func(c *cl
 	}
 	return c.shows("trine/v1/standby/lost", `"from":20,"end":27,"count":3}`)
 }}
+
+// recordedLoss is the possible loss that the forced promotion in lostTransactions has left in the metadata.
+var recordedLoss = feature{"recorded-loss", forVersions(15, 0, showsPromotionLoss), showsPromotionLoss}
+
+func showsPromotionLoss(c *cluster) error {
+	return c.shows("trine/v1/events?kind=loss", `"cause":"standby_promotion"`)
+}

@@ -35,7 +35,7 @@ func features() (all []feature) {
 	all = append(all, coordinatedFeatures...)
 	all = append(all, rocketFeatures...)
 	all = append(all, liteTopics, storedSettings, minZones, failureTimeout, takenOver, lostTransactions, rejoined)
-	all = append(all, waitingDeadLetter, repairAfter, tieredTopic, mqttState)
+	all = append(all, waitingDeadLetter, repairAfter, tieredTopic, mqttState, recordedLoss)
 	all = append(all, rabbitMQ4Features...)
 	return append(all, packed) // the last: it moves what the others wrote
 }
@@ -209,6 +209,12 @@ func opened(program, name string, do func(c *cluster, has map[string]bool) error
 	c := &cluster{program: program, dir: dir, n: 1}
 	if _, err := os.Stat(c.node(2)); err == nil {
 		c.n = 3
+	}
+	// The age of an archive would count as downtime, which postpones retention for an hour. Package node tests this file.
+	for n := 1; n <= c.n; n++ {
+		if err := os.RemoveAll(filepath.Join(c.node(n), "clock")); err != nil {
+			return err
+		}
 	}
 	if err := c.openBucket(); err != nil {
 		return err
