@@ -59,7 +59,7 @@ func (a *Admin) elect(c *side, r *http.Request, ask Elect) (any, error) {
 	if s.Policy.Raft() {
 		out.Remains, err = c.electAlone(r.Context(), s, &ask)
 	} else if !ask.DryRun {
-		err = await.Operate(r.Context(), c.Members(), core.Operation{Elect: &core.Elect{Stream: s.Name, Node: ask.Node}})
+		err = c.electReplica(r.Context(), s.Name, ask.Node)
 	}
 	if err == nil {
 		s, err = lookup(r.Context(), c, s.Name)
@@ -69,6 +69,22 @@ func (a *Admin) elect(c *side, r *http.Request, ask Elect) (any, error) {
 	}
 	out.Stream = c.health.DescribeStream(r.Context(), s)
 	return out, nil
+}
+
+// electReplica forces an election in a leader-follower stream. Its errors name the node instead of its disk.
+func (s *side) electReplica(ctx context.Context, name string, id core.NodeID) error {
+	err := await.Operate(ctx, s.Members(), core.Operation{Elect: &core.Elect{Stream: name, Node: id}})
+	if core.KindOf(err) != core.Unavailable {
+		return err
+	}
+	nodes, state := s.Cluster().Nodes(), "down"
+	switch i := slices.IndexFunc(nodes, func(n core.NodeInfo) bool { return n.Node == id }); {
+	case i < 0:
+		state = "not a cluster member"
+	case nodes[i].Alive:
+		return err
+	}
+	return &core.Error{Op: "elect leader", Name: name, Kind: core.Unavailable, Detail: fmt.Sprintf("node %d is %s", id, state)}
 }
 
 // electAlone has one copy of a group go on without the others.

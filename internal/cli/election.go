@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/url"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -23,6 +25,7 @@ type electing struct {
 	json   bool
 
 	replacedDisks bool // elect in all streams that lost their in-sync replicas with a disk
+	waiting       bool // elect in all streams that wait for nodes that are down
 }
 
 func (c *client) electCommand() *cobra.Command {
@@ -41,10 +44,14 @@ func (c *client) electCommand() *cobra.Command {
 			"Before making any change, the command shows which messages may be lost.",
 		Example: "  trine stream elect amqp/q/%2F/orders --node 3\n" +
 			"  trine stream elect amqp/q/%2F/payments --dry-run\n" +
-			"  trine stream elect --replaced-disks",
+			"  trine stream elect --replaced-disks\n" +
+			"  trine stream elect --waiting --dry-run",
 		Args: func(cmd *cobra.Command, args []string) error {
-			if !e.replacedDisks {
+			if !e.replacedDisks && !e.waiting {
 				return term.OneArg("a name from trine stream list", "kafka/greetings/0 --node 3")(cmd, args)
+			}
+			if e.waiting && (len(args) > 0 || node != 0 || e.json || e.replacedDisks) {
+				return errors.New("--waiting cannot be combined with a queue or partition name, --node, --json or --replaced-disks")
 			}
 			if len(args) > 0 || node != 0 || e.json {
 				return errors.New("--replaced-disks cannot be combined with a queue or partition name, --node or --json")
@@ -52,8 +59,8 @@ func (c *client) electCommand() *cobra.Command {
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if e.replacedDisks {
-				return e.electStranded(cmd.InOrStdin(), cmd.OutOrStdout())
+			if e.replacedDisks || e.waiting {
+				return e.electAll(cmd.InOrStdin(), cmd.OutOrStdout())
 			}
 			e.ask.Node = core.NodeID(node)
 			return e.run(args[0], cmd.InOrStdin(), term.Stdout)
@@ -66,23 +73,55 @@ func (c *client) electCommand() *cobra.Command {
 	cmd.Flags().BoolVar(&e.json, "json", false, "output as JSON")
 	cmd.Flags().BoolVar(&e.replacedDisks, "replaced-disks", false,
 		"elect leaders for all queues and partitions whose in-sync replicas were on replaced disks (omit NAME)")
+	cmd.Flags().BoolVar(&e.waiting, "waiting", false,
+		"elect leaders for all queues and partitions that are waiting for nodes that are down (omit NAME)")
 	return cmd
 }
 
-// electStranded brings back every stream that waits for a replaced disk, after the operator has confirmed the loss.
-func (e *electing) electStranded(in io.Reader, out io.Writer) error {
+// candidates returns the streams that --waiting or --replaced-disks selects, each with the node to elect.
+func (e *electing) candidates() (map[string]core.NodeID, error) {
 	var h health.Report
-	if err := e.client.Call("GET", "health", nil, nil, &h); err != nil {
+	if err := e.client.Call("GET", "health", url.Values{"names": {"1000000"}}, nil, &h); err != nil {
+		return nil, err
+	}
+	nodes := map[string]core.NodeID{}
+	if e.replacedDisks {
+		for _, s := range h.Stranded {
+			nodes[s.Stream] = s.Node
+		}
+		return nodes, nil
+	}
+	if h.Old {
+		return nil, errors.New("no changes were made: an election requires a majority of the nodes; see trine status")
+	}
+	for _, w := range h.Waiting {
+		if w.Node == 0 {
+			return nil, fmt.Errorf("no changes were made: %q: %s; try again", w.Stream, logsNotReported)
+		}
+		nodes[w.Stream] = w.Node
+	}
+	return nodes, nil
+}
+
+// electAll elects a leader for each of the candidates, after the operator has confirmed the loss.
+func (e *electing) electAll(in io.Reader, out io.Writer) error {
+	nodes, err := e.candidates()
+	if err != nil {
 		return err
 	}
-	if len(h.Stranded) == 0 {
-		fmt.Fprintln(out, "No queue or partition is waiting for a replaced disk.")
+	awaited, source, lost := "a replaced disk", "remaining replica, or start empty", "the old disks"
+	if e.waiting {
+		awaited, source, lost = "a forced election", "running replica", "the nodes that are down"
+	}
+	if len(nodes) == 0 {
+		fmt.Fprintf(out, "No queue or partition is waiting for %s.\n", awaited)
 		return nil
 	}
-	fmt.Fprintln(out, "The following queues and partitions will resume from their most up-to-date remaining replica, or start empty.\n"+
-		"Messages stored only on the old disks will be lost:")
-	for _, s := range h.Stranded {
-		fmt.Fprintf(out, "  %q\n", s.Stream)
+	fmt.Fprintf(out, "The following queues and partitions will resume from their most up-to-date %s.\n"+
+		"Messages stored only on %s will be lost:\n", source, lost)
+	names := slices.Sorted(maps.Keys(nodes))
+	for _, name := range names {
+		fmt.Fprintf(out, "  %q\n", name)
 	}
 	if e.ask.DryRun {
 		fmt.Fprintln(out, "Dry run: no changes were made.")
@@ -92,14 +131,25 @@ func (e *electing) electStranded(in io.Reader, out io.Writer) error {
 		if err := term.RequireYes(in, out); err != nil {
 			return err
 		}
-	}
-	for _, s := range h.Stranded {
-		ask := admin.Elect{Node: s.Node, Force: s.Node == 0}
-		if err := e.client.Call("POST", "elect", url.Values{"name": {s.Stream}}, ask, &admin.Elected{}); err != nil {
-			return fmt.Errorf("failed to elect a leader for %q; run the command again to continue: %w", s.Stream, err)
+		// A node may have returned during the prompt, and an election would discard its messages.
+		nodes, err = e.candidates()
+		if err != nil {
+			return err
 		}
 	}
-	fmt.Fprintf(out, "Elected a leader for %s.\n", english.Count(len(h.Stranded), "queue or partition", "queues and partitions"))
+	elected := 0
+	for _, name := range names {
+		node, needed := nodes[name]
+		if !needed {
+			continue
+		}
+		ask := admin.Elect{Node: node, Force: node == 0}
+		if err := e.client.Call("POST", "elect", url.Values{"name": {name}}, ask, &admin.Elected{}); err != nil {
+			return fmt.Errorf("failed to elect a leader for %q; run the command again to continue: %w", name, err)
+		}
+		elected++
+	}
+	fmt.Fprintf(out, "Elected a leader for %s.\n", english.Count(elected, "queue or partition", "queues and partitions"))
 	return nil
 }
 

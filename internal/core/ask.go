@@ -246,6 +246,9 @@ type Survey struct {
 	Damaged  []DiskID // replicas that lost entries to a disk error; added by callers that have asked their nodes
 	Forwards          // among Unsettled
 	TTLRules []TTLRule
+
+	LastEpoch Epoch // of the last entry in the log; not sent either
+	LastIndex Index
 }
 
 // Figures are what the leader of a stream says of it in short.

@@ -127,6 +127,9 @@ type Stream struct {
 	// a power failure. The metadata waits for the ends of the logs, and then elects the longest. The field is derived, and
 	// can change while Revision stays the same.
 	ComparingLogs bool
+	// BestLog is the node that the comparison would elect if it did not wait for replicas that are down. It is 0 until
+	// all running replicas have reported, and is derived like ComparingLogs.
+	BestLog NodeID
 
 	// Eligible lists the replicas whose departure left the in-sync set below its minimum. Nothing has been committed
 	// since, so they can become leader without a loss. One that returns with a possibly truncated log moves to

@@ -30,7 +30,7 @@ const (
 
 var lossCauses = map[LossCause]struct{ name, text string }{
 	LossOnlyReplica:     {"unclean_shutdown", "the only replica was not shut down cleanly"},
-	LossAllReplicas:     {"all_replicas_failed", "all in-sync replicas may have lost acknowledged messages; elected the one with the longest log"},
+	LossAllReplicas:     {"all_replicas_failed", "all in-sync replicas failed; elected the one with the longest log"},
 	LossUncleanElection: {"unclean_election", "no in-sync replica was available; elected an out-of-sync replica"},
 	LossForcedElection:  {"forced_election", "the leader election was forced"},
 	LossAsyncFailover:   {"async_failover", "the previous leader acknowledged messages before replicating them"},

@@ -34,7 +34,7 @@ var stays = map[reflect.Type][]string{
 	reflect.TypeFor[core.ReadAnswer](): {"Lent", "Entries"},
 	reflect.TypeFor[core.Enter]():      {"Txn"},
 	reflect.TypeFor[core.SurveyAsk]():  {"From", "Unsettled"},
-	reflect.TypeFor[core.Survey]():     {"Unsettled", "Known", "Lent", "Leads", "Lone", "Stalled", "Damaged", "Forwards", "TTLRules"},
+	reflect.TypeFor[core.Survey]():     {"Unsettled", "Known", "Lent", "Leads", "Lone", "Stalled", "Damaged", "Forwards", "TTLRules", "LastEpoch", "LastIndex"},
 	reflect.TypeFor[core.DiskUsage]():  {"Rebuilds"},
 	reflect.TypeFor[core.CopyState]():  {"CatchingUp", "Restoring", "Stalled"},
 

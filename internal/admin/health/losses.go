@@ -44,6 +44,9 @@ func recentLoss(c front.Core, now core.Stamp) string {
 		return ""
 	}
 	worst := max(0, slices.IndexFunc(recent, func(e events.Event) bool { return e.Certain }))
+	if others := len(recent) - 1; others > 0 {
+		return recent[worst].Text + "; there " + english.Plural(others, "was ", "were ") + english.Count(others, "other incident", "other incidents")
+	}
 	return recent[worst].Text
 }
 

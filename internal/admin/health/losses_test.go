@@ -30,7 +30,7 @@ func TestLossesAreEventsAndRecentOnesAWarning(t *testing.T) {
 		t.Errorf("got %+v, want the two announced incidents, the newest first", got)
 	}
 	for now, want := range map[core.Stamp]string{
-		2000:                 `queue "carts" in vhost "shop" lost acknowledged messages: the only replica is corrupt`,
+		2000:                 `queue "carts" in vhost "shop" lost acknowledged messages: the only replica is corrupt; there was 1 other incident`,
 		1000 + lossWarningMs: `topic "t9" and 480 more queues and partitions may have lost acknowledged messages`,
 	} {
 		if got := recentLoss(broker, now); !strings.Contains(got, want) {

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -42,7 +43,8 @@ func stranded(st *core.Stream, is *Stream, nodes []core.NodeInfo) (Stranded, boo
 	if st.Policy.Raft() {
 		return Stranded{Stream: st.Name}, is.Promise.State == stateDown && st.Witness.Disk == 0
 	}
-	return Stranded{st.Name, best}, st.Leader == 0
+	// Releases before 0.10.0 report only their committed offsets.
+	return Stranded{st.Name, cmp.Or(bestReplica(st, is), best)}, st.Leader == 0
 }
 
 // addStrandedStep names the command that brings the stranded streams back.

@@ -105,6 +105,9 @@ func (c *Checker) LocalReplicas(ctx context.Context, found []*core.Stream, offse
 		return nil, err
 	}
 	if offsets {
+		if err := c.addLogEnds(ctx, found, local); err != nil {
+			return nil, err
+		}
 		if err := c.addRebuilds(ctx, local); err != nil {
 			return nil, err
 		}
@@ -235,6 +238,7 @@ func (s *Stream) take(all *told, self core.NodeID) {
 			m := &s.Members[i]
 			if m.Node == r.node && r.Local != nil {
 				m.Committed, m.Damage, m.rebuild = &r.Local.Committed, r.Local.Damage, r.Local.Rebuild
+				m.last = r.Local.Last
 			}
 			if k := slices.IndexFunc(r.Behind, func(b behind) bool { return b.Disk == m.Disk }); k >= 0 {
 				m.BehindMs = r.Behind[k].Ms

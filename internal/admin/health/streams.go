@@ -60,6 +60,7 @@ type Member struct {
 	Partial    bool  `json:"partial,omitempty"`     // see core.Stream.Partial
 
 	rebuild *Rebuild
+	last    *LogEnd
 }
 
 // Ends is the range of offsets that can be read from a replica.
@@ -69,6 +70,7 @@ type Ends struct {
 	Damage    string      `json:"damage,omitempty"` // what of it the disk lost
 
 	Rebuild *Rebuild `json:"rebuild,omitempty"`
+	Last    *LogEnd  `json:"last,omitempty"` // without a leader; releases before 0.10.0 do not report it
 }
 
 // QueueState counts a queue's messages and consumers.

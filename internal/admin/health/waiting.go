@@ -1,7 +1,6 @@
 package health
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -17,10 +16,10 @@ import (
 type Waiting struct {
 	Stream   string        `json:"stream"`
 	WaitsFor []core.NodeID `json:"waits_for"`
-	Node     core.NodeID   `json:"node"`              // has the best running replica
-	Command  string        `json:"command,omitempty"` // elects it; empty if the name cannot be displayed
+	Node     core.NodeID   `json:"node"`              // has the best running replica; 0 until the replicas have reported
+	Command  string        `json:"command,omitempty"` // elects it; empty without Node, or if the name cannot be displayed
 
-	byOffsets bool // there were several candidates
+	byOffsets bool // the choice requires the nodes' reports on their offsets
 }
 
 // addWaiting counts a stream if it is waiting, and lists it unless the list has reached its limit.
@@ -43,22 +42,11 @@ func (h *Report) addWaiting(o *forecast.Outlook, st *core.Stream, is *Stream, li
 
 // chooseReplica selects the running replica whose election loses the least.
 func (w *Waiting) chooseReplica(st *core.Stream, is *Stream) {
-	var running []int
-	for i := range is.Members {
-		if is.Members[i].Alive {
-			running = append(running, i)
-		}
+	w.Node = bestReplica(st, is)
+	w.byOffsets = w.Node == 0 && !st.ComparingLogs
+	if w.Node != 0 {
+		w.Command = auth.SuggestCommand("stream elect", st.Name, "--node", fmt.Sprint(w.Node))
 	}
-	if len(running) == 0 {
-		return
-	}
-	committed := func(i int) core.Offset { return *cmp.Or(is.Members[i].Committed, new(core.Offset(-1))) }
-	// A replica that has restarted can have more than it knows to be committed, so offsets only break ties.
-	best := slices.MaxFunc(running, func(a, b int) int {
-		return cmp.Or(one(st.ReceivedAll(st.Members[a]))-one(st.ReceivedAll(st.Members[b])), cmp.Compare(committed(a), committed(b)))
-	})
-	w.Node, w.byOffsets = st.Members[best].Node, len(running) > 1
-	w.Command = auth.SuggestCommand("stream elect", st.Name, "--node", fmt.Sprint(w.Node))
 }
 
 // compareOffsets repeats a choice that was made without the offsets of the replicas.

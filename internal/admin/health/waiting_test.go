@@ -17,16 +17,39 @@ func leaderless(name string, p core.Policy, at ...core.NodeID) *core.Stream {
 	return s
 }
 
+func logOf(node core.NodeID, s *core.Stream, committed core.Offset, last LogEnd) from {
+	return from{node, ReplicaReport{ID: s.ID, Local: &Ends{Committed: committed, Last: &last}}}
+}
+
+func TestSuggestedReplicaHasTheBestLog(t *testing.T) {
+	s, nodes := leaderless("kafka/t/0", core.InSync(3, 2, core.FlushLazy), 3, 1, 2), three("alive", "alive", "dead")
+	s.LastKnownEligible = []core.DiskID{1}
+	found, first := []*core.Stream{s}, logOf(1, s, 5, LogEnd{2, 5})
+	for second, want := range map[LogEnd]core.NodeID{{2, 9}: 2, {3, 6}: 2, {1, 9}: 1, {3, 4}: 1} {
+		if got := looked(nodes, found, answering(nodes, first, logOf(2, s, 0, second))).Waiting[0].Node; got != want {
+			t.Errorf("with %+v on node 2: got node %d, want %d", second, got, want)
+		}
+	}
+	if got := looked(nodes, found, answering(nodes, first)).Waiting[0]; got.Node != 0 || got.Command != "" {
+		t.Errorf("got %+v before node 2 has reported", got)
+	}
+	nodes = three("alive", "alive", "alive")
+	nodes[2].Disk = 33
+	if got := looked(nodes, found, answering(nodes, first, logOf(2, s, 0, LogEnd{2, 9}))).Stranded; len(got) != 1 || got[0].Node != 2 {
+		t.Errorf("with a replaced disk: got %+v, want node 2", got)
+	}
+}
+
 func TestWaitingStreamNamesTheNodeAndTheCommand(t *testing.T) {
 	policy, nodes := core.InSync(3, 2, core.FlushLazy), three("alive", "alive", "dead")
 	comparing := leaderless("kafka/t/0", policy, 1, 2, 3)
-	comparing.ComparingLogs, comparing.Eligible = true, []core.DiskID{3}
+	comparing.ComparingLogs, comparing.BestLog, comparing.Eligible = true, 1, []core.DiskID{3}
 	for command, s := range map[string]*core.Stream{
 		"trine stream elect kafka/t/0 --node 2":         leaderless("kafka/t/0", policy, 3, 1, 2),
 		"trine stream elect kafka/t/0 --node 1":         comparing,
 		"trine stream elect 'amqp/q/%2F/a $b' --node 1": leaderless("amqp/q/%2F/a $b", policy, 3, 1),
 	} {
-		said := answering(nodes, from{1, ReplicaReport{ID: s.ID, Local: &Ends{Committed: 5}}}, from{2, ReplicaReport{ID: s.ID, Local: &Ends{Committed: 9}}})
+		said := answering(nodes, logOf(1, s, 5, LogEnd{1, 5}), logOf(2, s, 0, LogEnd{1, 9}))
 		h := looked(nodes, slices.Repeat([]*core.Stream{s}, 5), said)
 		if h.WaitingCount != 5 || len(h.Waiting) != 3 || h.Waiting[0].Command != command || !slices.Equal(h.Waiting[0].WaitsFor, []core.NodeID{3}) {
 			t.Errorf("got %+v of %d, want 3 of 5 that wait for node 3, with %q", h.Waiting, h.WaitingCount, command)

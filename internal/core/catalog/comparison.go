@@ -77,9 +77,22 @@ func (st *stream) hasCommitted(d core.DiskID) bool {
 	return st.Policy.Commit == core.CommitInSync && (st.inSync(d) && !slices.Contains(st.doubt, d) || st.IsEligible(d))
 }
 
+// hasCompleteLog reports whether one of the reported logs has every committed entry.
+func (st *stream) hasCompleteLog() bool {
+	return slices.ContainsFunc(st.told, func(t told) bool { return st.hasCommitted(t.disk) })
+}
+
+// bestRunning returns the value of core.Stream.BestLog.
+func (c *Catalog) bestRunning(st *stream) core.NodeID {
+	if len(st.doubt) == 0 || len(st.told) == 0 || slices.ContainsFunc(st.Members, func(m core.Member) bool { return c.asks(st, m.Disk) }) {
+		return 0
+	}
+	return c.disks[st.equalLogs(st.bestLog(st.hasCompleteLog()))[0]]
+}
+
 // compareLogs elects a leader for a stream with doubtful replicas, once no missing report can prevent a loss.
 func (c *Catalog) compareLogs(st *stream) {
-	lossless := slices.ContainsFunc(st.told, func(t told) bool { return st.hasCommitted(t.disk) })
+	lossless := st.hasCompleteLog()
 	for _, m := range st.Members {
 		home := !st.elects() && m.Disk == st.lead
 		awaited := home || !lossless && st.ReceivedAll(m) && st.Policy.Election != core.ElectAny

@@ -151,13 +151,19 @@ func (c *Catalog) indexWaiting(st *stream) {
 	if !comparing && c.version >= core.EligibleVersion {
 		st.told = nil // the logs can change again
 	}
-	if st.ComparingLogs == comparing {
+	c.publishComparison(st)
+}
+
+// publishComparison updates the fields that are derived from st.doubt and st.told.
+func (c *Catalog) publishComparison(st *stream) {
+	comparing, best := len(st.doubt) > 0, c.bestRunning(st)
+	if st.ComparingLogs == comparing && st.BestLog == best {
 		return
 	}
 	if st.Revision != c.revision() { // the snapshot may have been published
 		st.Stream = new(*st.Stream)
 	}
-	st.ComparingLogs = comparing
+	st.ComparingLogs, st.BestLog = comparing, best
 	c.touch(st)
 }
 

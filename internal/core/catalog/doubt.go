@@ -50,6 +50,7 @@ func (c *Catalog) asks(st *stream, d core.DiskID) bool {
 // settle ends the wait of a stream whose copies all have reported. Before core.EligibleVersion, the
 // longest by (epoch, index) leads.
 func (c *Catalog) settle(st *stream) {
+	c.publishComparison(st)
 	if len(st.doubt) == 0 {
 		c.waiting.remove(st.ID)
 		if st.Leader == 0 {

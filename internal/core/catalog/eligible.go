@@ -153,5 +153,6 @@ func (c *Catalog) electionFields(w *wire.Coder, n wire.Number, streams []*stream
 		for i := range st.told {
 			st.told[i].LogDetails = s.reports[i]
 		}
+		c.publishComparison(st)
 	}
 }

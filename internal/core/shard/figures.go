@@ -120,6 +120,8 @@ func (s *Shard) survey(a *core.SurveyAsk, done func(core.Survey, error)) {
 		out := core.Survey{Start: c.FirstOffset(), Committed: c.Readable(), End: st.LogEnd, Epoch: st.Epoch, Leader: st.Leader,
 			Held: st.Committed, Producers: c.Memory.Clients(a.Producers), Leads: c.Leads, Lone: c.Leads && st.Lone,
 			LocalStart: c.rebuild.SurveyedStart(), Copies: s.replicaStates(c, st.Last), Stalled: c.Log.CommitStall(now)}
+		out.LastIndex = st.Last
+		out.LastEpoch, _ = c.Log.Tail().EpochAt(st.Last)
 		if a.Usage {
 			out.Usage = new(s.rebuild.Usage(now, c.ID))
 		}

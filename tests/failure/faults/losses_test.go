@@ -10,11 +10,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"trine/internal/admin"
 	"trine/internal/front/events"
+	"trine/internal/launch"
 	"trine/tests/support/nodes"
 )
 
@@ -36,16 +38,7 @@ func TestSuggestedElectionEndsTheWaitAndItsLossIsReportedOnce(t *testing.T) {
 	c.Do(t, "stop", 3)
 	c.Do(t, "start", 2)
 
-	suggestion := regexp.MustCompile(`(?m)^  trine (stream elect kafka/clicks/0 .*# waiting for node 3)$`)
-	var command []string
-	await(t, "the suggested command", func() error {
-		status, err := nodes.Trine("status", "--at-risk", "--http", address)
-		command = suggestion.FindStringSubmatch(status)
-		if command == nil {
-			return fmt.Errorf("status (error: %v):\n%s", err, status)
-		}
-		return nil
-	})
+	command := suggestedElection(t, address)
 	await(t, "the console's overview", func() error {
 		var o admin.Overview
 		err := c.API("GET", "guest:guest", "trine/v1/overview", "", &o)
@@ -54,9 +47,9 @@ func TestSuggestedElectionEndsTheWaitAndItsLossIsReportedOnce(t *testing.T) {
 		}
 		return err
 	})
-	out, err := nodes.Shell(fmt.Sprintf(`TRINE_HTTP=%s "$0" %s`, address, command[1]))
+	out, err := nodes.Shell(fmt.Sprintf(`TRINE_HTTP=%s "$0" %s`, address, command))
 	if err != nil {
-		t.Fatalf("%s: %v\n%s", command[0], err, out)
+		t.Fatalf("%s: %v\n%s", command, err, out)
 	}
 	produce(t, client, "clicks", []string{"after the election"})
 
@@ -82,5 +75,59 @@ func TestSuggestedElectionEndsTheWaitAndItsLossIsReportedOnce(t *testing.T) {
 		if !regexp.MustCompile(sample).Match(page) {
 			t.Errorf("no metric matches %s", sample)
 		}
+	}
+}
+
+// suggestedElection returns the arguments of the command that the status prints for the topic "clicks".
+func suggestedElection(t *testing.T, address string) string {
+	t.Helper()
+	suggestion := regexp.MustCompile(`(?m)^  trine (stream elect kafka/clicks/0 .*# waiting for node 3)$`)
+	var command []string
+	await(t, "the suggested command", func() error {
+		status, err := nodes.Trine("status", "--at-risk", "--http", address)
+		command = suggestion.FindStringSubmatch(status)
+		if command == nil {
+			return fmt.Errorf("status (error: %v):\n%s", err, status)
+		}
+		return nil
+	})
+	return command[1]
+}
+
+func TestSuggestedElectionsKeepTheMessagesOfRunningNodes(t *testing.T) {
+	c := nodes.NewServers(t, nodes.Hosts(0, 3), func(n *launch.Node) []string {
+		return []string{fmt.Sprintf("--unsafe-volatile-writes=%t", n.ID != 1)}
+	})
+	c.Start(t, time.Minute)
+	address, broker := c.Hosts[0]+":15672", c.Hosts[0]+":9092"
+	client, records := kafka(t, broker), lines(0, 100)
+	topics := []string{"clicks", "a", "b", "c", "d", "e", "f"} // more than the status lists by default
+	nodes.Must(kadm.NewClient(client).CreateTopics(t.Context(), 1, 3, map[string]*string{"min.insync.replicas": new("2")}, topics...))(t)
+	c.Until(t, 1, c.Whole)
+	for _, name := range topics {
+		produce(t, client, name, records)
+	}
+	c.Nodes.Kill()
+	nodes.Check(t, c.Nodes[:2].Start())
+	command := suggestedElection(t, address)
+	awaitStatusText(t, c.Hosts[0], "trine stream elect --waiting")
+	for _, step := range []struct{ command, want string }{
+		{"stream elect kafka/clicks/0 --node 9", "node 9 is not a cluster member"},
+		{"stream elect kafka/clicks/0 --node 3", "node 3 is down"},
+		{command, "clicks"},
+		{"stream elect --waiting --dry-run", `"kafka/f/0"`},
+		{"stream elect --waiting --yes", "Elected a leader for"},
+		{"stream elect --waiting", "No queue or partition is waiting"},
+	} {
+		await(t, step.command, func() error {
+			out, err := nodes.Shell(fmt.Sprintf(`TRINE_HTTP=%s "$0" %s`, address, step.command))
+			if got := fmt.Sprint(out, err); !strings.Contains(got, step.want) {
+				return fmt.Errorf("got %q, want %q", got, step.want)
+			}
+			return nil
+		})
+	}
+	for _, name := range topics {
+		same(t, name, everything(t, broker, name, len(records)), records)
 	}
 }

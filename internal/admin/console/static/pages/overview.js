@@ -58,7 +58,8 @@ function waiting(o) {
   if (!first) return nothing;
   return notice('warn', html`<div class="remedy">
     <p>${first.stream} is waiting for ${first.waits_for.map(n => `node ${n}`).join(' and ')}, which may have acknowledged messages.
-      If a restart is not possible, elect the replica on node ${first.node} to continue without those messages.</p>
+      ${first.node ? `If a restart is not possible, elect the replica on node ${first.node} to continue without those messages.`
+        : 'The running replicas have not all reported their logs yet.'}</p>
     ${commandLine(first.command)}
     ${o.waiting_count > 1 ? html`<p><code>trine status --at-risk</code> lists all ${count(o.waiting_count)} that are waiting.</p>` : nothing}</div>`);
 }
