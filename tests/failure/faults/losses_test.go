@@ -101,8 +101,10 @@ func TestSuggestedElectionsKeepTheMessagesOfRunningNodes(t *testing.T) {
 	c.Start(t, time.Minute)
 	address, broker := c.Hosts[0]+":15672", c.Hosts[0]+":9092"
 	client, records := kafka(t, broker), lines(0, 100)
-	topics := []string{"clicks", "a", "b", "c", "d", "e", "f"} // more than the status lists by default
+	topics := []string{"a", "b", "c", "d", "e", "f", "clicks"} // more than the status lists by default
 	nodes.Must(kadm.NewClient(client).CreateTopics(t.Context(), 1, 3, map[string]*string{"min.insync.replicas": new("2")}, topics...))(t)
+	// Node 2 is the first replica of "clicks", so a comparison that finds no difference chooses it.
+	leadsStream(t, c.Cluster, "kafka/clicks/0", 2)
 	c.Until(t, 1, c.Whole)
 	for _, name := range topics {
 		produce(t, client, name, records)
@@ -110,6 +112,7 @@ func TestSuggestedElectionsKeepTheMessagesOfRunningNodes(t *testing.T) {
 	c.Nodes.Kill()
 	nodes.Check(t, c.Nodes[:2].Start())
 	command := suggestedElection(t, address)
+	t.Logf("suggested: %s", command)
 	awaitStatusText(t, c.Hosts[0], "trine stream elect --waiting")
 	for _, step := range []struct{ command, want string }{
 		{"stream elect kafka/clicks/0 --node 9", "node 9 is not a cluster member"},
