@@ -322,7 +322,7 @@ func TestChannelRemembersWritePermissionsUntilTheyChange(t *testing.T) {
 			if i == 0 {
 				b.revoked = true
 			}
-			time.Sleep(time.Hour)
+			time.Sleep(time.Minute)
 		}
 	})
 }
