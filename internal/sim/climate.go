@@ -51,6 +51,9 @@ func (c Climate) Run(seed uint64, planted bool, trace io.Writer) *Report {
 		if c.Plant == EarlyCommand {
 			r.w.older = 1
 		}
+		if c.Plant == CommitOff || c.Plant == HastyHeir { // in later versions, a follower refuses to discard the entries
+			r.w.older = core.EligibleVersion - 1
+		}
 		if r.begin() && c.play(r) {
 			r.end()
 		}
