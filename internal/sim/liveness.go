@@ -84,6 +84,8 @@ type liveness struct {
 
 // leadership is the history of one stream's leaders, as the healthy nodes know it.
 type leadership struct {
+	slowFlush, slowUntil core.Time // the last positive result of slowestNeeded, and until when it applied
+
 	leader core.NodeID
 	moved  core.Time
 	moves  []leaderMove
@@ -278,6 +280,7 @@ func (l *liveness) observe() {
 	for {
 		w.lies.unsettle(l)
 		name, moved := l.trackLeaders()
+		l.trackSlowReplicas()
 		if w.now >= l.deadline+observeAtLeast && w.now-moved >= quiet {
 			return
 		}
@@ -286,6 +289,16 @@ func (l *liveness) observe() {
 			return
 		}
 		w.Run(trackLeadersEvery)
+	}
+}
+
+// trackSlowReplicas records until when each stream had to wait for a slow replica, which rebalancing can replace.
+func (l *liveness) trackSlowReplicas() {
+	for _, s := range l.promised {
+		h, v := l.leaders[s.name], newestView(l.healthy, s)
+		if h != nil && v != nil && l.slowestNeeded(v) > 0 {
+			h.slowFlush, h.slowUntil = l.slowestNeeded(v), l.w.now+trackLeadersEvery
+		}
 	}
 }
 

@@ -213,18 +213,29 @@ func (l *liveness) checkService(s *subject) {
 	if s.queue {
 		consumed = opSettle
 	}
+	h, usual := l.leaders[s.name], l.withTransfers(s, limit)
+	allowed := func(begun, ended core.Time) core.Time {
+		if begun < h.slowUntil {
+			return usual(begun, ended) + 3*max(h.slowFlush-l.slowestNeeded(v), 0)
+		}
+		return usual(begun, ended)
+	}
 	for _, n := range nodes {
-		if o := s.meter.late(n, l.deadline+l.splitVotes(s), l.withTransfers(s, limit)); o != nil {
+		if o := s.meter.late(n, l.deadline+l.splitVotes(s), allowed); o != nil {
 			fail("%s", o)
 			return
 		}
 		for _, kind := range []string{opPublish, consumed} {
-			if !slices.ContainsFunc(s.meter.since(l.deadline, kind, n.ID), (*operation).succeeded) {
+			served := func() bool { return slices.ContainsFunc(s.meter.since(l.deadline, kind, n.ID), (*operation).succeeded) }
+			if l.lossy() && !served() { // one operation may take longer than the observation
+				l.w.Until(limit, served)
+			}
+			if !served() {
 				fail("no %s succeeded on node %d", kind, n.ID)
 				return
 			}
 		}
-		if took := s.meter.median(l.deadline, n); l.slowestNeeded(v) == 0 && took >= slowFlushMin+answerTrips*l.w.network.latency && !l.flapping() && !l.lossy() {
+		if took := s.meter.median(max(l.deadline, h.slowUntil), n); l.slowestNeeded(v) == 0 && took >= slowFlushMin+answerTrips*l.w.network.latency && !l.flapping() && !l.lossy() {
 			fail("the median publish on node %d takes %s", n.ID, seconds(took))
 			return
 		}
