@@ -366,3 +366,12 @@ func TestReplicaThatTheLeaderDoesNotListCountsForNothing(t *testing.T) {
 		t.Errorf("got the loss %d if both listed replicas fail", f.Loses)
 	}
 }
+
+func TestForecastDoesNotRelyOnALaggingReplicaForTheLease(t *testing.T) {
+	w, survey := newWorld(5, core.Majority(3), allVote), progress(voter(1), voter(2), lagging(3))
+	for want, failed := range map[Service][]core.NodeID{Serving: {4}, Stopped: {4, 5}} {
+		if got := NewOutlook(w.nodes).Forecast(w.s, survey, failed).Service; got != want {
+			t.Errorf("without nodes %v: got service %v, want %v", failed, got, want)
+		}
+	}
+}

@@ -107,6 +107,15 @@ func (c scenario) stalls(s *replicaSet) bool {
 	return s.count(active) < s.quorum || s.zones(active) < s.Policy.MinZones
 }
 
+// leaseNeedsLaggard reports whether a leader's lease depends on a metadata voter whose replica of the stream lags. The
+// backlog can saturate the link to that node, and delay its heartbeats until the lease has expired.
+func (c scenario) leaseNeedsLaggard(s *replicaSet, leader *replicaView) bool {
+	prompt := func(_ scenario, v *nodeView) bool {
+		return s.count(func(r *replicaView) bool { return r.id == v.id && r.member && r.inSync && r.lagging }) == 0
+	}
+	return !c.reachesVoters(leader.nodeView, prompt) && c.reachesVoters(leader.nodeView, scenario.runs)
+}
+
 // serviceByHealth is service on the assumption that healthy nodes with working connections make progress.
 func (c scenario) serviceByHealth(s *replicaSet) Service {
 	var leader *replicaView
@@ -124,6 +133,9 @@ func (c scenario) serviceByHealth(s *replicaSet) Service {
 	commits := c.metadataCommits()
 	if !commits && (c.future() || leader == nil) || s.witnessed && c.future() && c.raftLoss(s) == LosesLatest {
 		return Stopped // in the second case the witness rightly refuses its vote to a replica that lacks entries
+	}
+	if leader != nil && c.future() && s.Policy.Raft() && c.leaseNeedsLaggard(s, leader) {
+		return Stopped
 	}
 	best := Stopped
 	if leader != nil && c.leased(leader.nodeView) {
