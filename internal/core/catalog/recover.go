@@ -8,7 +8,7 @@ import (
 
 // Remain is what is left of a stream on the disks of the survivors.
 type Remain struct {
-	Disk  core.DiskID    // of the copy that goes on; 0: there is none
+	Disk  core.DiskID    // of the copy that continues; 0: there is none
 	Index core.Index     // of its last entry
 	Epoch core.Epoch     // the highest that any of the survivors' copies has seen
 	Loss  core.LossCause // 0 if the survivors have all acknowledged messages

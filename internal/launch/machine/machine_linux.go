@@ -125,7 +125,7 @@ func (m *Machine) Detach() error {
 	})
 }
 
-// Reboot gives the machine a new boot ID.
+// Reboot changes the boot ID of the machine.
 func (m *Machine) Reboot() error {
 	return os.WriteFile(m.bootIDFile(), []byte(rand.Text()+"\n"), 0o600)
 }
