@@ -62,6 +62,14 @@ type Coder struct {
 	zenc *zstd.Encoder
 }
 
+// Shrink drops large buffers. Call it before the Coder is idle, for example in a pool.
+func (c *Coder) Shrink() {
+	c.src.Reset(nil)
+	if max(cap(c.buf), c.out.Cap()) > bufferKeepMax {
+		c.Close() // the codecs refer to them too
+	}
+}
+
 // Unpack gives what src was before it was compressed, at most bytesMax bytes, and
 // of Zstd never more than UnpackedMax.
 // A None src is returned as it is. The result lives until the next call.
@@ -88,7 +96,7 @@ func (c *Coder) Unpack(codec Codec, src []byte, bytesMax int) ([]byte, error) {
 			err = c.gunzip.Reset(&c.src)
 		}
 		if err == nil {
-			b, err = readMax(b, c.gunzip, bytesMax)
+			b, err = readMax(b, c.gunzip, codec, src, bytesMax)
 		} else {
 			c.gunzip = nil
 		}
@@ -101,7 +109,7 @@ func (c *Coder) Unpack(codec Codec, src []byte, bytesMax int) ([]byte, error) {
 		} else {
 			c.unlz4.Reset(&c.src)
 		}
-		b, err = readMax(b, c.unlz4, bytesMax)
+		b, err = readMax(b, c.unlz4, codec, src, bytesMax)
 	case Zstd:
 		b, err = c.unpackZstd(b, src, bytesMax)
 	default:
@@ -117,9 +125,24 @@ func (c *Coder) Unpack(codec Codec, src []byte, bytesMax int) ([]byte, error) {
 	return b, nil
 }
 
-// readMax appends what r gives to b, growing it as bytes come.
-func readMax(b []byte, r io.Reader, bytesMax int) ([]byte, error) {
+// growAtOnceFrom is the size from which a buffer grows to its estimated size in one step. Gradual growth would take
+// several times that memory.
+const growAtOnceFrom = 1 << 20
+
+// growAtOnce returns b with room for all of the decompressed src, if that is large.
+func growAtOnce(b []byte, codec Codec, src []byte, bytesMax int) []byte {
+	if size := min(EstimateSize(codec, src), bytesMax); size >= max(cap(b), growAtOnceFrom) {
+		return append(make([]byte, 0, size+2*zstdBlockMax), b...) // decoders need spare capacity
+	}
+	return b
+}
+
+// readMax appends what r decompresses from src to b, growing it as bytes come.
+func readMax(b []byte, r io.Reader, codec Codec, src []byte, bytesMax int) ([]byte, error) {
 	for {
+		if len(b) == cap(b) && len(b) >= growAtOnceFrom {
+			b = growAtOnce(b, codec, src, bytesMax)
+		}
 		if len(b) == cap(b) {
 			b = append(b, 0)[:len(b)]
 		}
@@ -153,6 +176,7 @@ func unsnappy(b, src []byte, bytesMax int) ([]byte, error) {
 	if len(src) < xerialHead {
 		return b, io.ErrUnexpectedEOF
 	}
+	b = growAtOnce(b, Snappy, src, bytesMax)
 	for src = src[xerialHead:]; len(src) > 0; {
 		if len(src) < 4 {
 			return b, io.ErrUnexpectedEOF
@@ -210,8 +234,7 @@ func (c *Coder) unpackZstd(b, src []byte, bytesMax int) ([]byte, error) {
 		}
 	}
 	// The decoder's own limit is not bytesMax: it would refuse windows larger than
-	// that, which Java's producer announces whatever it sends. Memory grows with what
-	// comes out, not with what is announced.
+	// that, which Java's producer announces whatever it sends. The window is not allocated.
 	if c.unzstd == nil {
 		d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
 			zstd.WithDecoderMaxWindow(zstdWindowMax), zstd.WithDecoderMaxMemory(UnpackedMax))
@@ -220,7 +243,7 @@ func (c *Coder) unpackZstd(b, src []byte, bytesMax int) ([]byte, error) {
 		}
 		c.unzstd = d
 	}
-	b, err := c.unzstd.DecodeAll(src, b)
+	b, err := c.unzstd.DecodeAll(src, growAtOnce(b, Zstd, src, bytesMax))
 	if errors.Is(err, zstd.ErrDecoderSizeExceeded) || err == nil && len(b) > bytesMax {
 		err = ErrLarge
 	}
