@@ -21,6 +21,7 @@ import (
 	"trine/internal/journal"
 	"trine/internal/journal/vfs"
 	"trine/internal/node/diskmon"
+	mem "trine/internal/util/memory"
 	"trine/internal/util/uptime"
 )
 
@@ -44,6 +45,9 @@ type Config struct {
 	Roots     func() *x509.CertPool // nil: as ClientTLS says
 	PlainToo  bool                  // nodes that speak no TLS are taken and called, too
 	NoCluster error                 // why this node must not form a new cluster; nil: it may
+
+	// Account is the memory account of the process. If it is nil, every reservation is granted.
+	Account *mem.Account
 
 	// EventLoops is how many event loops and unsynced writers share the node's streams, up to
 	// EventLoopsMax. 0 means 1. It may differ between nodes, and change with every start.

@@ -211,7 +211,9 @@ func (s *server) start(ctx context.Context, l *live, tierOptions tier.Options) e
 	if err != nil {
 		return err
 	}
+	s.budget = socket.NewBudget(memory.budget)
 	cfg := s.nodeConfig(guard)
+	cfg.Account = s.budget.Account()
 	cfg.FS, cfg.Peers, cfg.Journal.FilesMax, cfg.Options.TailsBytes = disk, peers, files.idle, memory.tails
 	if err = s.startNode(ctx, cfg); err == nil {
 		err = guard.keep(c.Data)
@@ -224,7 +226,6 @@ func (s *server) start(ctx context.Context, l *live, tierOptions tier.Options) e
 	if err := s.node.Err(); err != nil {
 		return err
 	}
-	s.budget = socket.NewBudget(memory.budget)
 	s.budget.Count(s.node.Memory)
 	s.budget.Limit(files.clients)
 	l.limits(s.budget)

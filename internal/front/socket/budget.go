@@ -5,13 +5,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"trine/internal/util/memory"
 	"trine/internal/util/uptime"
 )
 
-// Budget is the memory that a node has for what is under way: requests that have not arrived
-// whole, what was handed to the core and is not yet answered, large answers on their way to
-// clients, and what the node itself holds (tails of its streams, messages to its peers). All
-// listeners of a node share one.
+// Budget decides which connections are read, according to the node's memory account. All listeners of a node share one.
+// The size of a request is known only after its first bytes, so it is counted as memory.Requests, and the rest of a
+// large one is reserved before it is read (gather.go). The method level defines what counts as used.
 //
 //	used        who is read
 //	below 3/4   everybody, of requests above 1 MiB as many as are answered in time
@@ -20,13 +20,12 @@ import (
 //	to 5/4      those who owe nothing or hold unacked deliveries, and one large request
 //	above       those who owe nothing, and one large request
 type Budget struct {
-	max    atomic.Int64
-	used   atomic.Int64                     // by requests
-	aside  atomic.Int64                     // by answers
-	large  atomic.Int64                     // of used, by those who owe more than modestMax
-	node   func() (held int64, behind bool) // nil: it holds nothing
-	gather gathering
-	places places
+	account *memory.Account
+	large   atomic.Int64                     // pending bytes of the connections that have more than modestMax
+	medium  atomic.Int64                     // the same for more than gatherFree
+	node    func() (held int64, behind bool) // nil: it holds nothing
+	gather  gathering
+	places  places
 
 	admission admission
 
@@ -37,54 +36,73 @@ type Budget struct {
 }
 
 // NodeBytesMax is the largest Budget that a node makes use of: more under way makes nothing faster.
-const NodeBytesMax = 512 << 20
+const NodeBytesMax = memory.BudgetMax
 
 // lookEvery is how often it is seen whether those who wait may go on.
 const lookEvery = 5 * time.Millisecond
 
 // NewBudget gives a budget of max bytes.
 func NewBudget(max int64) *Budget {
-	b := &Budget{waits: map[*socket]struct{}{}}
-	b.max.Store(max)
+	b := &Budget{account: memory.NewAccount(max), waits: map[*socket]struct{}{}}
 	b.gather = gathering{b: b, patience: gatherPatience}
 	b.gather.window = window{bytes: windowFirst, lost: windowLost}
 	return b
 }
 
+// Account returns the node's memory account, or nil if b is nil.
+func (b *Budget) Account() *memory.Account {
+	if b == nil {
+		return nil
+	}
+	return b.account
+}
+
 // Resize changes how many bytes it has, while it is used too.
-func (b *Budget) Resize(max int64) { b.max.Store(max) }
+func (b *Budget) Resize(max int64) { b.account.SetBudget(max) }
 
 // Count has the node's own memory count too. node is asked for every read: it says at once how many
 // bytes the node holds, and whether its disk is behind.
 // Call it before the budget is used.
-func (b *Budget) Count(node func() (held int64, behind bool)) { b.node = node }
+func (b *Budget) Count(node func() (held int64, behind bool)) {
+	b.node = node
+	b.account.ObserveReplication(func() (held int64) {
+		if node != nil {
+			held, _ = node()
+		}
+		return held
+	})
+}
 
 // Keep counts what is kept for a client to be read (n < 0: no longer). It is for large pieces, not
 // for every message.
-func (b *Budget) Keep(n int) { b.aside.Add(int64(n)) }
+func (b *Budget) Keep(n int) { b.account.Add(memory.Responses, n) }
 
-// level gives what is used. Answers and what the node holds take half at the most: it is clients'
-// requests that free them.
+// level returns the bytes by which clients are throttled, and whether the disk is behind. It counts requests and
+// replication, which grow with each read. The other uses count as far as they exceed a second budget.
 func (b *Budget) level() (used int64, behind bool) {
-	held := b.aside.Load()
 	if b.node != nil {
-		n, late := b.node()
-		held, behind = held+n, late
+		_, behind = b.node()
 	}
-	return b.used.Load() + min(held, b.max.Load()/2), behind
+	writes := b.account.Used(memory.Requests) + b.account.Used(memory.Replication)
+	return max(writes, b.Used()-b.Max()), behind
 }
 
 // share returns so many quarters of the budget.
-func (b *Budget) share(quarters int64) int64 { return b.max.Load() * quarters / 4 }
+func (b *Budget) share(quarters int64) int64 { return b.Max() * quarters / 4 }
 
-// Used gives the bytes that count at present.
-func (b *Budget) Used() int64 {
+// Level returns the bytes that count toward throttling.
+func (b *Budget) Level() int64 {
 	used, _ := b.level()
 	return used
 }
 
-// Max gives how many bytes there are.
-func (b *Budget) Max() int64 { return b.max.Load() }
+// Used returns the bytes of all data in flight. It excludes buffers and caches, which throttling would not free.
+func (b *Budget) Used() int64 {
+	return b.account.Total() - b.account.Used(memory.Connections) - b.account.Used(memory.Caches)
+}
+
+// Max returns the size of the budget in bytes.
+func (b *Budget) Max() int64 { return b.account.Budget() }
 
 // Near says whether memory is about to become short: whoever has a choice takes less.
 func (b *Budget) Near() bool {
@@ -100,16 +118,21 @@ func (b *Budget) Short() bool {
 
 // owes takes that a connection owes now bytes, and before was.
 func (b *Budget) owes(was, now int) {
-	b.used.Add(int64(now - was))
-	if was > modestMax || now > modestMax {
-		largeOf := func(n int) int64 {
-			if n > modestMax {
-				return int64(n)
-			}
-			return 0
-		}
-		b.large.Add(largeOf(now) - largeOf(was))
+	b.account.Add(memory.Requests, now-was)
+	if was > gatherFree || now > gatherFree {
+		b.medium.Add(ifAbove(now, gatherFree) - ifAbove(was, gatherFree))
 	}
+	if was > modestMax || now > modestMax {
+		b.large.Add(ifAbove(now, modestMax) - ifAbove(was, modestMax))
+	}
+}
+
+// ifAbove returns n if it exceeds the threshold, and otherwise 0.
+func ifAbove(n, threshold int) int64 {
+	if n > threshold {
+		return int64(n)
+	}
+	return 0
 }
 
 // stops says whether c, which owes something, may not be read at present. Its lock is held.
@@ -164,14 +187,6 @@ func (b *Budget) look() {
 			c.readable.Broadcast()
 		}
 		c.Unlock()
-	}
-}
-
-// sends takes that so many bytes of answers are being sent; 0: none, or not many. Lock held.
-func (c *socket) sends(n int) {
-	if n != c.sending {
-		c.s.o.Budget.Keep(n - c.sending)
-		c.sending = n
 	}
 }
 

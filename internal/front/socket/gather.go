@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/util/memory"
 	"trine/internal/util/uptime"
 )
 
@@ -63,7 +64,7 @@ type arriving struct {
 
 // set takes that c keeps n bytes now of requests that will have size bytes. c's lock is held.
 func (g *gathering) set(c *socket, n, size int) {
-	if n <= gatherFree {
+	if n <= gatherFree && !g.queuesEarly(c, n, size) {
 		n = 0
 	}
 	a := &c.arriving
@@ -80,6 +81,16 @@ func (g *gathering) set(c *socket, n, size int) {
 	g.count(c)
 }
 
+// queuesEarly reports whether a large request must be admitted before gatherFree of it has arrived. When memory is low,
+// thousands of waiting clients could not keep that much each.
+func (g *gathering) queuesEarly(c *socket, n, size int) bool {
+	if size <= gatherFree || !c.ready || c.stranger {
+		return false
+	}
+	continued := c.has > 0 && n >= c.has
+	return continued || g.b.Level() >= g.b.share(3)
+}
+
 // count has the budget know what c keeps, or will.
 func (g *gathering) count(c *socket) {
 	a := &c.arriving
@@ -91,7 +102,7 @@ func (g *gathering) count(c *socket) {
 		// never log in could use up the whole budget.
 		n = max(n-gatherFree, 0)
 	}
-	g.b.used.Add(int64(n - a.counted))
+	g.b.account.Add(memory.Requests, n-a.counted)
 	a.counted = n
 }
 
@@ -164,7 +175,7 @@ func (g *gathering) stops(c *socket) bool {
 	used, behind := g.b.level() // others were admitted while this one waited for the lock
 	room := !behind && used+int64(a.size-a.has) <= g.b.share(3) && g.window.fits(a.size)
 	// A client that has logged in does not wait for an unauthenticated request, which may never be completed.
-	alone := g.known.open == 0 && g.b.large.Load() <= min(storingMax, g.b.share(4)/8)
+	alone := g.known.open == 0 && g.b.large.Load() <= min(storingMax, g.b.share(4)/8) && g.b.medium.Load() <= g.b.share(4)
 	if !room && !alone {
 		return true
 	}

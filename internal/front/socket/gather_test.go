@@ -64,7 +64,7 @@ func (g *gathering) now() (kept int64, line, waits int) {
 	defer g.b.mu.Unlock()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.b.used.Load(), g.read.Len() + g.known.line.Len() + g.strangers.line.Len(), len(g.b.waits)
+	return g.b.Used(), g.read.Len() + g.known.line.Len() + g.strangers.line.Len(), len(g.b.waits)
 }
 
 func until(t *testing.T, what string, ok func() bool) {

@@ -154,9 +154,18 @@ func (c *socket) periodEnded(err error) bool {
 	return true
 }
 
-// releaseOutput frees the output buffers of an idle connection that has sent everything. Call it with the lock held.
+// releaseOutput frees the output buffers of a connection that has sent everything, unless it is busy and the account has
+// room for them. Call it with the lock held.
 func (c *socket) releaseOutput() {
-	if !c.busy.Load() && c.writing == 0 && c.out.Len() == 0 {
+	if c.writing > 0 || c.out.Len() > 0 {
+		return
+	}
+	size := 0
+	if c.busy.Load() {
+		size = cap(c.memory) + cap(c.out.B)
+	}
+	fits := c.keepBuffers(size)
+	if !fits || !c.busy.Load() {
 		c.parts, c.memory, c.out.B, c.out.parts = nil, nil, nil, nil
 	}
 }

@@ -35,6 +35,8 @@ type Options struct {
 	Refers    bool                    // its connections implement Referrer
 	Events    *events.Events          // the node's: what clients are refused; nil: nobody remembers it
 	Wrap      func(net.Conn) net.Conn // nil: none; tests put faults in here
+
+	stallInterval time.Duration // replaces the constant in tests
 }
 
 // Server accepts connections and runs each: one goroutine reads and feeds, one
@@ -69,6 +71,9 @@ func Serve(l net.Listener, o Options) *Server {
 	}
 	if o.OutMax == 0 {
 		o.OutMax = 4 << 20
+	}
+	if o.stallInterval == 0 {
+		o.stallInterval = stallInterval
 	}
 	if o.Budget == nil {
 		o.Budget = NewBudget(NodeBytesMax)

@@ -13,6 +13,7 @@ type Output struct {
 	going []*core.Lent // the same of what was taken
 
 	mapped *mappedOutput // nil unless parts lie in mapped files
+	held   *outputMemory
 
 	framing Framing // nil: the bytes are sent as they are
 	framed  int     // of Len, the bytes that need no header anymore
@@ -39,6 +40,10 @@ func (o *Output) Lent(l *core.Lent) {
 // Sent forgets the parts that were taken, all of which are sent.
 func (o *Output) Sent(parts [][]byte) {
 	clear(parts)
+	if m := o.tracked(); m != nil {
+		m.taken = m.release(m.taken)
+		m.progress, m.stalls = 0, 0
+	}
 	for _, l := range o.going {
 		l.Free()
 	}
@@ -67,6 +72,9 @@ func (o *Output) Take(into [][]byte, spare []byte) (parts [][]byte, memory []byt
 	o.cut()
 	parts, memory = append(into, o.parts...), o.B
 	clear(o.parts)
+	if m := o.tracked(); m != nil {
+		m.taken, m.queued = m.queued, m.release(m.taken)
+	}
 	o.going = append(o.going, o.lent...)
 	clear(o.lent)
 	o.lent = o.lent[:0]

@@ -22,10 +22,14 @@ func (c *socket) patient() bool {
 	if c.ending {
 		return false
 	}
-	if d := c.s.o.TakeMax; d > 0 {
-		if _, whole := c.nc.(*tls.Conn); !whole {
-			d /= looks
+	d := c.s.o.TakeMax
+	if _, whole := c.nc.(*tls.Conn); !whole {
+		d /= looks
+		if d == 0 {
+			d = c.s.o.stallInterval // checkStall must see the progress of a long write
 		}
+	}
+	if d > 0 {
 		_ = c.nc.SetWriteDeadline(time.Now().Add(d))
 	}
 	return true
@@ -40,16 +44,17 @@ func (c *socket) send(parts [][]byte) error {
 		var n int64
 		var err error
 		began := uptime.Now()
-		if whole && most > 0 {
+		if whole {
 			n, err = sendPiece(c.nc, &bufs)
 		} else {
 			n, err = bufs.WriteTo(c.nc)
 		}
-		late := most > 0 && errors.Is(err, os.ErrDeadlineExceeded)
+		late := errors.Is(err, os.ErrDeadlineExceeded)
 		if err != nil && !late || err == nil && len(bufs) == 0 {
 			return err
 		}
 		c.Lock()
+		c.noteProgress(int(n))
 		on := c.patient()
 		c.Unlock()
 		switch {
@@ -61,7 +66,7 @@ func (c *socket) send(parts [][]byte) error {
 		case n > 0:
 			took = began
 		}
-		if late && (whole || uptime.Since(took) >= most) {
+		if late && (whole || most > 0 && uptime.Since(took) >= most) {
 			return errUntaken
 		}
 	}

@@ -44,7 +44,6 @@ type socket struct {
 	owed     int
 	storing  storing // where it is much
 	arriving
-	sending  int       // of an answer, as far as it counts for the node
 	now      tryWriter // nil: he does not send himself
 	writing  int       // bytes in the hands of who writes: the writer or the reader
 	parts    [][]byte  // of who writes, as memory is
@@ -155,7 +154,7 @@ func (c *socket) finish() {
 	c.s.o.Budget.gather.owes(&c.storing, c.owed, 0)
 	c.owed = 0
 	c.s.o.Budget.gather.set(c, 0, 0)
-	c.sends(0)
+	c.closeOutput()
 	c.Unlock()
 	c.s.o.Budget.leave(c)
 }
@@ -250,12 +249,12 @@ func (c *socket) write() (idle bool) {
 		}
 		if err != nil {
 			c.unsent, c.writing = err, 0 // a deadline bounds how long the reader goes on
-			c.sends(0)
 			break
 		}
 		c.written(c.writing)
 	}
 	c.gone = true
+	c.closeOutput()
 	c.readable.Broadcast()
 	c.linger()
 	return false
@@ -266,9 +265,7 @@ func (c *socket) take() {
 	c.out.EndMessage()
 	c.writing, c.mapped = c.out.Len(), c.out.mapped
 	c.parts, c.memory = c.out.Take(c.parts[:0], c.memory)
-	if c.writing > sendNowMax {
-		c.sends(c.writing)
-	}
+	c.countOutput()
 }
 
 // written says that so much was sent. Lock held.
@@ -280,7 +277,7 @@ func (c *socket) written(n int) {
 		return
 	}
 	c.out.Sent(c.parts)
-	c.sends(0)
+	c.countOutput()
 	c.readable.Signal()
 	if !c.ending {
 		c.countOperation(now.Mono)
@@ -391,6 +388,7 @@ func (c *socket) timed() {
 func (c *socket) Out() *Output { return &c.out }
 
 func (c *socket) Wake() {
+	c.countOutput()
 	switch {
 	case c.out.Len() == 0 || c.turning || c.promised:
 	case c.now != nil && c.s.o.Work.Later(c.later):

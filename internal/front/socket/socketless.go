@@ -63,6 +63,7 @@ func (w *Socketless) Close(c Conn) {
 	if !w.closed {
 		w.closed, w.over = true, true
 		c.Closed(w.Now(), nil)
+		w.out.Close()
 	}
 }
 
@@ -99,6 +100,7 @@ func (w *Socketless) Await(ctx context.Context, c Conn, b []byte) ([]byte, error
 	for _, p := range parts {
 		b = append(b, p...)
 	}
+	w.out.Sent(parts)
 	if !w.over {
 		c.Drained(now)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/events"
+	"trine/internal/util/memory"
 	"trine/internal/util/uptime"
 )
 
@@ -53,6 +54,8 @@ func (c *socket) resumeReading() {
 func (c *socket) read() error {
 	buf := smallReadBuffer()
 	defer func() { freeReadBuffer(buf) }()
+	var reserved memory.Reservation // for a large buffer
+	defer reserved.Release()
 	small := 0
 	var offered []byte // by a Receiver
 	for {
@@ -74,13 +77,17 @@ func (c *socket) read() error {
 		case n < len(into) && len(offered) == 0 && !c.busy.Load() && c.waiter() != nil:
 			return errIdle // after a short read, TLS has no complete record left in its own buffer
 		case ready && n == len(buf) && n < readBytesMax:
-			freeReadBuffer(buf)
-			buf, small = largeReadBuffer(), 0
+			reserved, _ = c.Account().TryReserve(memory.Connections, readBytesMax)
+			if reserved.Bytes() > 0 {
+				freeReadBuffer(buf)
+				buf, small = largeReadBuffer(), 0
+			}
 		case n >= readBytesMin || len(buf) == readBytesMin:
 			small = 0
 		default:
 			if small++; small > 256 {
 				freeReadBuffer(buf)
+				reserved.Release()
 				buf, small = smallReadBuffer(), 0
 			}
 		}
