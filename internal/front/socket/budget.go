@@ -27,7 +27,8 @@ type Budget struct {
 	gather  gathering
 	places  places
 
-	admission admission
+	admission       admission
+	fullSendBuffers atomic.Int64 // see sendbuffer.go
 
 	mu    sync.Mutex
 	waits map[*socket]struct{}

@@ -68,6 +68,7 @@ func (d *direct) Write(b []byte) (n int, err error) {
 	}
 	d.c.Lock()
 	d.c.sent += uint64(n)
+	d.c.chooseSendBuffer()
 	d.c.Unlock()
 	return n, err
 }

@@ -88,6 +88,7 @@ type socket struct {
 	queued     atomic.Bool // the reader waits for a turn; see setup.go
 	teardown   atomic.Bool // AdmitTeardown was called
 	setupReads uint8
+	sendBuffer sendBuffer
 	leaving    bool // guarded by the mutex of places
 }
 
@@ -155,6 +156,7 @@ func (c *socket) finish() {
 	c.owed = 0
 	c.s.o.Budget.gather.set(c, 0, 0)
 	c.closeOutput()
+	c.releaseSendBuffer()
 	c.Unlock()
 	c.s.o.Budget.leave(c)
 }
@@ -265,6 +267,7 @@ func (c *socket) take() {
 	c.out.EndMessage()
 	c.writing, c.mapped = c.out.Len(), c.out.mapped
 	c.parts, c.memory = c.out.Take(c.parts[:0], c.memory)
+	c.chooseSendBuffer()
 	c.countOutput()
 }
 

@@ -8,8 +8,9 @@ const (
 	Requests     Use = iota // requests that are arriving or not answered yet
 	Transactions            // messages in open transactions
 	Retries                 // messages that wait for an unavailable destination
+	HTTP                    // large bodies of HTTP requests
 	Links                   // standby and migration links, shovels and federation
-	Admin                   // requests to the HTTP API
+	Admin                   // messages that operators browse or search
 	Backup                  // backups and restores
 	Forwarding              // dead letters and delayed messages on their way to their targets
 	Responses               // responses and deliveries, until they are sent
@@ -32,6 +33,7 @@ var uses = [UseCount]struct {
 	Requests:     {"requests", 4},
 	Transactions: {"transactions", 2},
 	Retries:      {"retries", 1},
+	HTTP:         {"http", 1},
 	Links:        {"links", 1},
 	Admin:        {"admin", 1},
 	Backup:       {"backup", 1},
