@@ -24,11 +24,12 @@ type Updater struct {
 	env.Env
 	replicas local.Table[local.Replica]
 	batch    []catalog.InSyncChange
+	awaited  map[catalog.InSyncChange]int // proposed additions, and how often a log has requested each
 }
 
 // New returns an updater.
 func New(e env.Env, replicas local.Table[local.Replica]) Updater {
-	return Updater{Env: e, replicas: replicas}
+	return Updater{Env: e, replicas: replicas, awaited: map[catalog.InSyncChange]int{}}
 }
 
 // Request adds a change to the next batch. It may be called in a data step.
@@ -88,10 +89,15 @@ func (u *Updater) Reconsider(d core.DiskID) {
 func (u *Updater) Flush() {
 	var changes []catalog.InSyncChange
 	for _, c := range u.batch {
-		if c.Conflict || u.Meta.Member && (!c.Add || u.Meta.DiskAlive(c.Disk)) {
-			changes = append(changes, c)
-		} else {
+		if !c.Conflict && (!u.Meta.Member || c.Add && !u.Meta.DiskAlive(c.Disk)) {
 			u.complete(c, false)
+			continue
+		}
+		if u.awaited[c] == 0 {
+			changes = append(changes, c)
+		}
+		if needsResult(c) {
+			u.awaited[c]++
 		}
 	}
 	if u.batch = u.batch[:0]; len(changes) > 0 {
@@ -99,16 +105,30 @@ func (u *Updater) Flush() {
 	}
 }
 
+// needsResult reports whether c adds a follower outside Raft. Its leader's commits wait for that follower until the result
+// is known, because a command can still be applied after it has timed out.
+func needsResult(c catalog.InSyncChange) bool { return c.Add && c.Process != 0 }
+
 func (u *Updater) propose(changes []catalog.InSyncChange) {
 	command := catalog.UpdateInSync
 	if u.Meta.Catalog.Version() < core.EligibleVersion {
 		command = catalog.InSync
 	}
-	u.Proposer.Propose(command(changes), func(b []byte, err error) {
-		if result, invalid := catalog.DecodeResult(b); err == nil && invalid == nil {
-			slices.Sort(result.IDs)
-			for _, c := range changes {
-				_, refused := slices.BinarySearch(result.IDs, c.Stream)
+	propose := u.Proposer.Propose
+	if slices.ContainsFunc(changes, needsResult) {
+		propose = u.Proposer.ProposeUntilApplied
+	}
+	propose(command(changes), func(b []byte, err error) {
+		result, invalid := catalog.DecodeResult(b)
+		slices.Sort(result.IDs)
+		for _, c := range changes {
+			requests := max(u.awaited[c], 1)
+			delete(u.awaited, c)
+			if err != nil || invalid != nil {
+				continue
+			}
+			_, refused := slices.BinarySearch(result.IDs, c.Stream)
+			for range requests {
 				u.complete(c, !refused)
 			}
 		}

@@ -113,3 +113,17 @@ func TestEachRefusalReachesItsStreamAndAnUnknownResultNone(t *testing.T) {
 	}
 	equal(t, "marked by the result", n.Marked(), true)
 }
+
+func TestEveryRequestToAddAFollowerGetsAResult(t *testing.T) {
+	n, u, add := newUpdater(t)
+	r := add(n.Leader(mirror, 1, 2, 3))
+	for range 2 {
+		for range 3 {
+			u.Request(r.Base(), replica.InSyncChange{Epoch: 1, Disk: 20, Add: true})
+			u.Flush()
+		}
+		equal(t, "proposed without a timeout", n.Commands[0].NoTimeout, true)
+		equal(t, "commands", n.Commit(nil), 1)
+		equal(t, "results", r.Log.Calls(), slices.Repeat([]string{"Wished 20 true"}, 3))
+	}
+}

@@ -255,6 +255,8 @@ func ErrPaused(op string, r *local.Replica) *core.Error {
 type Proposer interface {
 	// Propose calls done when the command has been applied on this node, or has timed out.
 	Propose(command []byte, done func(result []byte, err error))
+	// ProposeUntilApplied is like Propose without a timeout. The caller must limit the number of such commands.
+	ProposeUntilApplied(command []byte, done func(result []byte, err error))
 }
 
 // Outcome returns a callback for Propose that passes the error in a command's result to done.

@@ -40,6 +40,15 @@ func New(e env.Env) Proposer { return Proposer{Env: e, links: map[core.NodeID]*l
 
 // Propose submits a command, and calls done when it has been applied on this node or has timed out.
 func (p *Proposer) Propose(command []byte, done func([]byte, error)) {
+	p.submit(command, done, p.expire)
+}
+
+// ProposeUntilApplied is like Propose without a timeout.
+func (p *Proposer) ProposeUntilApplied(command []byte, done func([]byte, error)) {
+	p.submit(command, done, p.retry)
+}
+
+func (p *Proposer) submit(command []byte, done func([]byte, error), onTimeout func(seq uint64)) {
 	p.Loop.AssertExclusive()
 	x := &proposal{seq: p.seq + 1, data: stream.Enclose(p.Meta.Session, p.seq+1, command), done: done}
 	if err := core.CheckEntrySize("update cluster metadata", len(x.data), p.Meta.Version); err != nil {
@@ -48,15 +57,28 @@ func (p *Proposer) Propose(command []byte, done func([]byte, error)) {
 	}
 	p.seq, p.proposals = x.seq, append(p.proposals, x)
 	seq := x.seq // the timer must not keep the command in memory
-	p.Loop.After(timeout, func() {
-		p.Complete(seq, nil, core.Fail("update cluster metadata", core.Unknown, "timed out after 30s"))
-	})
+	p.Loop.After(timeout, func() { onTimeout(seq) })
 	p.send(x)
+}
+
+func (p *Proposer) expire(seq uint64) {
+	p.Complete(seq, nil, core.Fail("update cluster metadata", core.Unknown, "timed out after 30s"))
+}
+
+func (p *Proposer) retry(seq uint64) {
+	if i := p.index(seq); i >= 0 {
+		p.Loop.After(timeout, func() { p.retry(seq) })
+		p.send(p.proposals[i])
+	}
+}
+
+func (p *Proposer) index(seq uint64) int {
+	return slices.IndexFunc(p.proposals, func(x *proposal) bool { return x.seq == seq })
 }
 
 // Complete reports the result of this node's command with a sequence number, unless it has already been reported.
 func (p *Proposer) Complete(seq uint64, result []byte, err error) {
-	if i := slices.IndexFunc(p.proposals, func(x *proposal) bool { return x.seq == seq }); i >= 0 {
+	if i := p.index(seq); i >= 0 {
 		done := p.proposals[i].done
 		p.proposals = slices.Delete(p.proposals, i, i+1)
 		done(result, err)

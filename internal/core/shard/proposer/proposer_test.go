@@ -67,6 +67,20 @@ func TestCommandIsResentUntilItIsAppliedOrTimesOut(t *testing.T) {
 	f.expect("after it", core.Unknown)
 }
 
+func TestCommandWithoutATimeoutOutlastsAnOutage(t *testing.T) {
+	f := newFixture(t, 0)
+	f.p.ProposeUntilApplied([]byte("a"), func(_ []byte, err error) { f.done(err) })
+	f.Advance(30 * core.Second)
+	f.Metadata.Log.State.Leader = 20
+	f.Advance(30 * core.Second)
+	shardtest.Only[core.Propose](f.Node).Reply(&core.Proposed{})
+	f.expect("before it is applied")
+	f.p.Complete(1, nil, nil)
+	f.Advance(30 * core.Second)
+	f.expect("after it is applied", core.OK)
+	equal(t, "sent after it was applied", len(f.Take().Sends), 0)
+}
+
 func TestLeaderAppendsCommandsOfPeersButNoFenceOfASupportedProcess(t *testing.T) {
 	f := newFixture(t, 2)
 	serve := func(command []byte) *core.Response {

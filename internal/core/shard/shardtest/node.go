@@ -37,6 +37,8 @@ type Node struct {
 type Command struct {
 	Data []byte
 	Done func([]byte, error)
+
+	NoTimeout bool
 }
 
 // Process returns the identity of a node. Node n has the disk 10n.
@@ -190,7 +192,12 @@ func (n *Node) Marked() (marked bool) {
 
 // Propose implements metadata.Proposer.
 func (n *Node) Propose(command []byte, done func([]byte, error)) {
-	n.Commands = append(n.Commands, Command{command, done})
+	n.Commands = append(n.Commands, Command{Data: command, Done: done})
+}
+
+// ProposeUntilApplied implements metadata.Proposer.
+func (n *Node) ProposeUntilApplied(command []byte, done func([]byte, error)) {
+	n.Commands = append(n.Commands, Command{Data: command, Done: done, NoTimeout: true})
 }
 
 // Apply applies a command to the metadata, publishes the changed streams, and returns its result.
