@@ -28,6 +28,8 @@ var holdingRows = []row{
 	{"mirrored-queue", replicatedQueue(classic, nil)},
 	{"quorum-queue", replicatedQueue(quorum, nil)},
 	{"stream-queue", replicatedQueue(streamQueue, amqp.Table{"x-stream-offset": "first"})},
+	{"publisher-without-confirms", publisherWithoutConfirms},
+	{"healthy-queue", healthyQueue},
 	{"exclusive-consumer-mirrored", exclusiveConsumer},
 	{"single-active-consumer", singleActiveConsumer},
 	{"consumer-priority", consumerPriority},

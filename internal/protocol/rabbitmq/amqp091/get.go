@@ -29,7 +29,7 @@ func (ch *channel) get(m *wire.BasicGet) error {
 				"basic.get operations are not supported by quorum queues with single active consumer",
 				q.Name, q.VHost)
 		}
-		ch.Barrier(func() { ch.getFrom(q, m.NoAck) })
+		ch.QueueBarrier(q, func() { ch.getFrom(q, m.NoAck) })
 		return nil
 	})
 }

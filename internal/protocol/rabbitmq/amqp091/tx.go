@@ -145,14 +145,14 @@ func (ch *channel) txCommit() error {
 // result.
 func (ch *channel) commitMessages() error {
 	for ch.submitMessages(commitStepBytes); len(ch.tx.messages) > 0; ch.submitMessages(commitStepBytes) {
-		if ch.Barrier(func() {}); ch.Busy() {
+		if ch.CommitBarrier(func() {}); ch.Busy() {
 			ch.then = ch.commitMessages
 			return nil
 		}
 	}
 	if !ch.closing {
 		ch.tx.messages, ch.tx.committing = nil, false
-		ch.Barrier(ch.commitSettlements)
+		ch.CommitBarrier(ch.commitSettlements)
 	}
 	return nil
 }
@@ -202,11 +202,7 @@ func (ch *channel) commitSettlements() {
 		return
 	}
 	ch.deliverWaiting()
-	if len(settles) == 0 { // another barrier would wait for what other channels have sent meanwhile
-		ch.c.send(ch.id, &wire.TxCommitOk{})
-		return
-	}
-	ch.Barrier(func() { ch.c.send(ch.id, &wire.TxCommitOk{}) })
+	ch.CommitBarrier(func() { ch.c.send(ch.id, &wire.TxCommitOk{}) })
 }
 
 func (ch *channel) txRollback() error {

@@ -1,6 +1,9 @@
 package message
 
 import (
+	"bytes"
+	"slices"
+
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/wire"
 )
@@ -25,6 +28,19 @@ func (s *Slab) Take(n int) []byte {
 	b := s.bytes[:n:n]
 	s.bytes = s.bytes[n:]
 	return b
+}
+
+// Detach returns a copy of a record that refers to no Slab, so that keeping it does not keep other messages in memory.
+// A large body is not copied.
+func Detach(r core.Record) core.Record {
+	if len(r.Value) <= slabBytes/4 {
+		r.Value = bytes.Clone(r.Value)
+	}
+	r.Key, r.Headers = bytes.Clone(r.Key), slices.Clone(r.Headers)
+	for i := range r.Headers {
+		r.Headers[i].Value = bytes.Clone(r.Headers[i].Value)
+	}
+	return r
 }
 
 // header gives a record's headers with one in them.

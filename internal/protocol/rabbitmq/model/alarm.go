@@ -172,6 +172,7 @@ func (c *Client) SetPace(now core.Now, p socket.Pace) {
 		a.lowMemoryAt = now.Mono + lowMemoryDelay
 		c.wire.TickAt(a.lowMemoryAt)
 	}
+	c.watchStalls(now.Mono)
 	c.reportAlarm()
 }
 

@@ -28,8 +28,11 @@ type group struct {
 	number    uint64 // in order of creation
 	token     uint64
 	inFlight  bool
-	queue     *Queue // nil for a settlement
-	bytes     int    // charged to the memory budget
+	answered  bool      // its result is being reported, which can close the connection
+	queue     *Queue    // nil for a settlement
+	consumer  *Consumer // nil for an append
+	bytes     int       // charged to the connection, unless they are set aside
+	aside     asidePart
 	messages  int
 	flushedAt core.Time
 	waiters   []waiter
@@ -42,13 +45,6 @@ type group struct {
 type waiter struct {
 	publisher *Publisher
 	seq       uint64
-}
-
-// barrier waits for all groups up to a number.
-type barrier struct {
-	last uint64
-	left int
-	then func()
 }
 
 // The limits of one append, which becomes one record batch.
@@ -173,7 +169,7 @@ const relayWait = core.Second
 // appendToRelay adds a record for a relay. No Outcome waits for its result. A relay on a suspended node misses it.
 func (c *Client) appendToRelay(q *Queue, r core.Record) {
 	if !q.Homeless() || c.broker.isLocal(q) {
-		c.appendRecord(q, r, patient)
+		c.admitRecord(q, r, patient)
 	}
 }
 
@@ -210,13 +206,16 @@ func (c *Client) Flush() {
 		appends := b.appends
 		clear(b.open)
 		b.appends, b.open, b.latest = nil, b.open[:0], nil
+		c.watchStalls(now)
 		c.broker.core.Log().Append(appends)
 	}
 	if len(b.settling) > 0 {
 		settles := make([]core.Settle, len(b.settling))
 		for i, cs := range b.settling {
+			g := b.newGroup()
+			g.consumer = cs
 			settles[i] = core.Settle{Stream: cs.Queue.Stream.ID, Consumer: cs.ID, Verdicts: cs.verdicts,
-				To: (*receiver)(c), Token: b.newGroup().token}
+				To: (*receiver)(c), Token: g.token}
 			cs.verdicts = nil
 		}
 		clear(b.settling)
@@ -234,7 +233,14 @@ func (r *receiver) Appended(token uint64, result core.Appended, err error) {
 	defer c.wire.Unlock()
 	g := c.batch.groups[token]
 	core.Assert(g.inFlight, "append completed twice")
-	c.wire.Owe(-g.bytes)
+	c.wire.Owe(g.aside.bytes - g.bytes)
+	if g.aside.charge > 0 {
+		c.releaseAside(g, err)
+	}
+	g.answered = true
+	if err != nil && core.KindOf(err) == core.Unknown && len(g.records) > len(g.waiters) && !g.queue.Relay {
+		c.logDropped(g.queue, len(g.records)-len(g.waiters), err)
+	}
 	if err == nil {
 		b.opts.Traffic.InUnsized(g.queue.Stream.ID, g.messages, g.bytes-g.messages*core.EntryOverhead)
 		b.opts.Traffic.Committed(c.wire.Now().Mono - g.flushedAt)
@@ -284,12 +290,11 @@ func (r *receiver) Settled(token uint64, _ error) {
 
 // finishGroup releases a group, and runs the barriers that have waited only for it. It reports whether there were any.
 func (c *Client) finishGroup(g *group) bool {
-	b, number := &c.batch, g.number
-	b.release(g)
+	b := &c.batch
 	waiting := b.barriers[:0]
 	var passed []*barrier
 	for _, barrier := range b.barriers {
-		if number <= barrier.last {
+		if g.number <= barrier.last && barrier.selects(g) {
 			barrier.left--
 		}
 		if barrier.left == 0 {
@@ -300,6 +305,7 @@ func (c *Client) finishGroup(g *group) bool {
 	}
 	clear(b.barriers[len(waiting):])
 	b.barriers = waiting
+	b.release(g)
 	for _, barrier := range passed {
 		barrier.then()
 	}

@@ -41,6 +41,7 @@ type Broker struct {
 
 	registry  registry
 	forwarder forwarder
+	stalls    stalls
 	events    eventPublisher
 	counters  [len(Protocols)]protocolCounters
 	churn     topology.Churn

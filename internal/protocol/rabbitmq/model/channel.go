@@ -174,18 +174,6 @@ func (ch *Channel) Sync(done func(error)) {
 	}))
 }
 
-// Barrier calls done once everything that the connection has published and settled has a result.
-func (ch *Channel) Barrier(done func()) {
-	c := ch.client
-	if c.Flush(); c.batch.inFlight == 0 {
-		done()
-		return
-	}
-	resume := ch.Suspend()
-	c.batch.barriers = append(c.batch.barriers, &barrier{last: c.batch.lastNumber, left: c.batch.inFlight,
-		then: func() { resume(done) }})
-}
-
 // operation is a request in progress. Each of its steps returns an error, which ends it, or nil after it has either
 // reported success or scheduled the next step.
 type operation struct {
@@ -234,8 +222,8 @@ func (op operation) afterSync(step func() error) error {
 	return nil
 }
 
-func (op operation) afterBarrier(step func() error) error {
-	op.Barrier(func() { op.check(step()) })
+func (op operation) afterBarrier(q *Queue, step func() error) error {
+	op.QueueBarrier(q, func() { op.check(step()) })
 	return nil
 }
 

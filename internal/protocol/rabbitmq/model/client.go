@@ -84,6 +84,7 @@ type Client struct {
 
 	lastRemote   *Queue // the last queue it published to that depends on other nodes
 	lastRemoteAt core.Time
+	stallCheckAt core.Time // see watchStalls; 0 if no check is due
 }
 
 // Connect registers a new connection. The Client stays registered until its Closed method is called.
@@ -154,7 +155,9 @@ func (c *Client) Tick(now core.Now) core.Time {
 		c.notifyReaders()
 	}
 	next := Earlier(c.closeIfExpired(now.Mono), c.checkAlarms(now.Mono))
+	c.checkStalls(now.Mono)
 	c.Flush()
+	next = Earlier(next, c.stallCheckAt)
 	return Earlier(next, Earlier(c.refunds.due, c.rereadAt))
 }
 
@@ -210,6 +213,7 @@ func (c *Client) Close(done func()) {
 	pending := newCountdown(done)
 	if !c.departed.Swap(true) && c.vhost != "" {
 		c.Flush()
+		c.leaveStalled(pending)
 		c.releaseUsage()
 		for _, ch := range c.sortedChannels() {
 			ch.temporary = nil // they are deleted below

@@ -22,7 +22,7 @@ type Mode uint8
 const (
 	Unconfirmed   Mode = iota // without an Outcome
 	Confirmed                 // with one Outcome
-	Transactional             // like Confirmed, but for a commit that waits for a Barrier
+	Transactional             // like Confirmed, but for a commit that waits for a CommitBarrier
 )
 
 // Message is a message to publish. The model keeps only Record, Properties and the bytes that Fields refers to, so
@@ -70,7 +70,8 @@ func (m *Message) fields() *wire.Fields {
 // PublisherOptions configures a Publisher. Its functions are called with the lock held.
 type PublisherOptions struct {
 	// SkipSuspended makes an Outcome not wait for an exclusive queue of a suspended node. The queue still gets the
-	// message if that node returns while this one is running.
+	// message if that node returns while this one is running. An Outcome does wait
+	// if the queue is at its limit of waiting messages.
 	SkipSuspended bool
 
 	// OnOutcomes receives the outcomes of messages, not necessarily in order. It must not keep the slice.
@@ -326,9 +327,13 @@ func (p *Publisher) enqueue(m *Message, to *topology.Resolved, unverified bool) 
 // appendTo adds a message's record for one queue to the batch.
 func (p *Publisher) appendTo(q *Queue, m *Message, r core.Record, seq uint64) {
 	if p.opts.SkipSuspended && m.Mode == Confirmed && q.Exclusive && q.Homeless() {
-		p.channel.client.appendRecord(q, r, patient)
-		p.confirms.record(seq, q, nil)
-	} else if t := p.confirms.retrier; t == nil || m.Mode != Confirmed || len(m.Exchange) == 0 || !t.hold(q, r, seq) {
+		g := p.channel.client.admitRecord(q, r, patient)
+		if g != nil {
+			p.confirms.record(seq, q, nil)
+			return
+		}
+	}
+	if t := p.confirms.retrier; t == nil || m.Mode != Confirmed || len(m.Exchange) == 0 || !t.hold(q, r, seq) {
 		p.appendNow(q, m, r, seq)
 	}
 }
@@ -351,8 +356,13 @@ func (p *Publisher) appendNow(q *Queue, m *Message, r core.Record, seq uint64) {
 		}
 		return
 	}
-	g := c.appendRecord(q, r, p.urgency(m, seq))
-	if m.Mode != Unconfirmed {
+	g := c.admitRecord(q, r, p.urgency(m, seq))
+	switch {
+	case g == nil && m.Mode == Unconfirmed:
+		c.logDropped(q, 1, errQueueDown)
+	case g == nil:
+		p.confirms.answer(seq, q, errQueueDown)
+	case m.Mode != Unconfirmed:
 		g.waiters = append(g.waiters, waiter{p, seq})
 	}
 }
@@ -429,6 +439,8 @@ func (p *Publisher) writableQueue() (*Queue, error) {
 	switch {
 	case c.broker.refusesMessages(q):
 		return nil, errNoReplica
+	case c.broker.refusesAppends(q, now):
+		return nil, errQueueDown
 	case c.checkQueueDisk(now, q):
 		return nil, errDiskFull
 	}

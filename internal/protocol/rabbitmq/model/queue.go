@@ -119,7 +119,7 @@ func (op operation) reportStatus(q *Queue, skipCounts bool, deleted func() error
 // runs deleted instead, or fails if that is nil.
 func (op operation) readCounts(q *Queue, deleted func() error, step func(core.QueueInfo) error) error {
 	b := op.client.broker
-	return op.afterBarrier(func() error {
+	return op.afterBarrier(q, func() error {
 		resume := op.await()
 		op.inspectedQueue = q
 		done := func(info core.QueueInfo, err error) {
@@ -193,7 +193,7 @@ func (ch *Channel) PurgeQueue(name string, done func(int64, error)) {
 		case q.Kind == topology.Stream:
 			op.fail(declare.NotOfStreams("queue.purge", q))
 		default:
-			op.check(op.afterBarrier(func() error { return purge(q) }))
+			op.check(op.afterBarrier(q, func() error { return purge(q) }))
 		}
 	})
 }

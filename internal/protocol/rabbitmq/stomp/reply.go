@@ -123,7 +123,8 @@ func (c *conn) resolve(number uint64, err error) {
 	}
 }
 
-// replyAfterSettlements queues a reply that waits until the queues have processed all earlier frames.
+// replyAfterSettlements queues a reply that waits until the queues have processed all earlier acknowledgments. The
+// reply to DISCONNECT also waits for the messages without a receipt.
 func (c *conn) replyAfterSettlements(r reply) {
 	if r.receipt, r.pending = c.takeReceipt(), true; r.wanted || r.disconnect {
 		c.replies.settling = append(c.replies.settling, c.queueReply(r))
@@ -137,7 +138,11 @@ func (c *conn) awaitSettlements() {
 		return
 	}
 	c.replies.settling = nil
-	c.channel.Barrier(func() {
+	barrier := c.channel.CommitBarrier
+	if c.stage == leaving {
+		barrier = c.channel.Barrier
+	}
+	barrier(func() {
 		for _, number := range numbers {
 			c.resolve(number, nil)
 		}

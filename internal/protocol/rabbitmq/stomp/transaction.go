@@ -96,7 +96,7 @@ func (c *conn) commit(tx *transaction) {
 	if len(tx.settlements) == 0 {
 		return // the receipt follows the replies of the messages
 	}
-	c.channel.Barrier(func() {
+	c.channel.CommitBarrier(func() {
 		if c.stage == connected {
 			c.settle(tx.settlements...)
 		}

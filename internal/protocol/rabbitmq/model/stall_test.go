@@ -1,0 +1,193 @@
+package model
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"trine/internal/core"
+	"trine/internal/front/socket"
+	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/util/memory"
+)
+
+// With smallBudget, one message of fillingSize takes a stalled queue to its limit, and two such queues use the node's share.
+const fillingSize = 2 << 20
+
+func smallBudget(_ *fixture, o *Options) { o.Budget = socket.NewBudget(8 * fillingSize) }
+
+// publishStalled publishes a message without a confirm, whose append has no result until release is called.
+func (c *conn) publishStalled(queue string, size int) (release func(error)) {
+	release = c.f.delayNext("append")
+	c.do(fmt.Sprintf("publish - %s x unconfirmed size=%d", queue, size))
+	return release
+}
+
+// throttle tells the connection that its socket is not read, and lets some time pass.
+func (c *conn) throttle(ms int) {
+	c.event(func() { c.SetPace(c.Now(), socket.Paused) })
+	c.f.advance(ms)
+}
+
+func (f *fixture) stopNodes(ids ...core.NodeID) {
+	for _, id := range ids {
+		f.changeNode(id, func(n *core.NodeInfo) { n.Silent, n.Gone = true, true })
+	}
+}
+
+func (f *fixture) expectNothingSetAside() {
+	f.t.Helper()
+	f.equal("bytes in the account", f.b.Budget().Account().Used(memory.Retries), 0)
+	f.equal("bytes that are set aside", f.b.stalls.bytes.Load(), 0)
+	for id := range f.b.stalls.queues.Range {
+		f.t.Errorf("stream %v is still stalled", id)
+	}
+}
+
+func TestQueueThatIsDownKeepsMessagesUpToItsLimit(t *testing.T) {
+	run(t, func(f *fixture, c *conn) {
+		c.must("queue healthy")
+		for _, name := range []string{"a", "b", "c"} {
+			f.define(name, topology.Label{Node: 2, Exclusive: true}, ownerOn(2))
+			f.setLeader(name, 0)
+		}
+		releaseA := c.publishStalled("a", fillingSize)
+		c.do("publish - a dropped unconfirmed; publish - a refused", "refused unavailable a")
+		c.do("publish - c first unconfirmed; publish - c second", "second accepted")
+		releaseB := c.publishStalled("b", fillingSize)
+		f.equal("bytes of the connection", c.owed, 0)
+		c.do("publish - c dropped unconfirmed; publish - healthy other", "other accepted")
+		f.equal("warnings", strings.Count(f.log.Messages(), "queue is unavailable"), 1)
+
+		releaseA(failure(core.Unknown))
+		releaseB(nil)
+		c.do("publish - a later unconfirmed")
+		f.stored("a", "later")
+		f.stored("c", "first second")
+		f.expectNothingSetAside()
+	}, smallBudget)
+}
+
+func TestFailoverThrottlesAndDropsNothing(t *testing.T) {
+	run(t, func(f *fixture, c *conn) {
+		c.must("queue q x-queue-type=quorum")
+		f.setLeader("q", 2)
+		f.stopNodes(2)
+		first := c.publishStalled("q", fillingSize)
+		c.throttle(100)
+		f.equal("bytes of the connection within the limit", c.owed, 0)
+		second := c.publishStalled("q", 1)
+		f.advance(9000)
+		f.equal("bytes of the connection beyond the limit", c.owed, 1+core.EntryOverhead)
+
+		short := f.connect(AMQP091, "ann")
+		third := short.publishStalled("q", 1)
+		short.call(func() { short.Close(short.finished) })
+		first(nil)
+		second(nil)
+		short.expect()
+		third(nil)
+		short.expect("finished")
+		f.equal("stored messages", len(f.records(f.queue("q"))), 3)
+		f.expectNothingSetAside()
+	}, smallBudget)
+}
+
+func TestSlowQueuesShareASmallLimit(t *testing.T) {
+	run(t, func(f *fixture, c *conn) {
+		const size = slowBytesMax * 2 / 3
+		c.must("queue a; queue b")
+		first, second := c.publishStalled("a", size), c.publishStalled("b", size)
+		c.throttle(400)
+		f.equal("messages of the connection at first", c.owed/size, 2)
+		f.advance(20_000)
+		f.equal("messages of the connection later", c.owed/size, 1)
+		c.do("publish - a more", "more accepted")
+		first(nil)
+		second(nil)
+		f.expectNothingSetAside()
+	})
+}
+
+func TestClosedConnectionCountsTowardTheLimitOfAQueueWithoutMajority(t *testing.T) {
+	run(t, func(f *fixture, c *conn) {
+		c.must("queue q x-queue-type=quorum")
+		f.stopNodes(2, 3)
+		short := f.connect(AMQP091, "ann")
+		release := short.publishStalled("q", fillingSize)
+		short.call(func() { short.Close(short.finished) }, "finished")
+		c.do("publish - q refused", "refused unavailable q")
+		release(nil)
+		f.expectNothingSetAside()
+	}, smallBudget)
+}
+
+func TestAppendToAStreamThatIsDownFailsOnceItStopsTheConnection(t *testing.T) {
+	run(t, func(f *fixture, c *conn) {
+		c.must("queue s x-queue-type=stream")
+		p := c.ch.NewPublisher(PublisherOptions{Queue: f.queue("s")})
+		publish := func() {
+			p.Append(core.Append{Records: []core.Record{{Value: []byte("a")}}}, 1, 1, func(_ core.Appended, err error) { c.done(err) })
+		}
+		release := f.delayNext("append")
+		c.call(publish)
+		f.setLeader("s", 0)
+		c.throttle(1000)
+		c.expect()
+		f.stopNodes(2, 3)
+		f.advance(100)
+		c.expect(errQueueDown.Error())
+		f.equal("bytes of the connection", c.owed, 0)
+		c.call(publish, errQueueDown.Error())
+		release(nil)
+		c.call(publish, "ok")
+		f.expectNothingSetAside()
+	})
+}
+
+func TestAvailabilityOfAQuorumQueue(t *testing.T) {
+	type nodes = []core.NodeInfo
+	for name, test := range map[string]struct {
+		fail       func(nodes)
+		soon, late availability
+	}{
+		"busy":                {func(nodes) {}, queueSlow, queueSlow},
+		"failed follower":     {func(n nodes) { n[2].Alive = false }, queueSlow, queueSlow},
+		"failed leader":       {func(n nodes) { n[1].Alive = false }, queueInterrupted, queueDown},
+		"silent leader":       {func(n nodes) { n[1].Silent = true }, queueInterrupted, queueDown},
+		"stalled leader disk": {func(n nodes) { n[1].Health.Disk = core.DiskStalled }, queueInterrupted, queueDown},
+		"no majority":         {func(n nodes) { n[1].Alive, n[2].Alive = false, false }, queueDown, queueDown},
+		"isolated":            {func(n nodes) { n[0].Doubted, n[1].Silent, n[2].Silent = true, true, true }, queueSlow, queueSlow},
+	} {
+		run(t, func(f *fixture, c *conn) {
+			c.must("queue q x-queue-type=quorum")
+			f.setLeader("q", 2)
+			all := f.node.Cluster().Nodes()
+			test.fail(all)
+			f.node.SetNodes(all)
+			state := readClusterState(f.node.Cluster(), 0)
+			f.equal(name+" after 9 s", state.availability(f.queue("q"), 9*core.Second), test.soon)
+			f.equal(name+" after 10 s", state.availability(f.queue("q"), 10*core.Second), test.late)
+		})
+	}
+}
+
+func TestRequestsWaitOnlyForTheirOwnQueueOrChannel(t *testing.T) {
+	for verb, command := range map[string]string{"append": "publish - stalled b transactional", "settle": "ack 0"} {
+		run(t, func(f *fixture, c *conn) {
+			c.must("queue healthy; queue stalled; publish - stalled a; consume stalled credit=1")
+			release := f.delayNext(verb)
+			c.do(command)
+			committed, reached := false, false
+			c.call(func() { c.ch.CommitBarrier(func() { committed = true }) })
+			c.openChannel(2)
+			c.do("publish - healthy c unconfirmed; inspect healthy", "healthy: 1 ready, 0 consumers")
+			c.do("purge healthy", "1")
+			c.call(func() { c.ch.CommitBarrier(c.finished) }, "finished")
+			c.call(func() { c.ch.QueueBarrier(f.queue("stalled"), func() { reached = true }) })
+			f.equal("a barrier has passed before the result of "+verb, committed || reached, false)
+			release(nil)
+			f.equal("both barriers have passed after the result of "+verb, committed && reached, true)
+		})
+	}
+}
