@@ -5,13 +5,9 @@ package connected
 import (
 	"errors"
 	"sync/atomic"
-	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 )
-
-// pauseLimit is how long a healthy queue may receive nothing on a busy machine. It is shorter than a suspension.
-const pauseLimit = 13 * time.Second
 
 // publishUnconfirmed starts a publisher without confirms. A message counts as confirmed once send has returned.
 func (f *flow) publishUnconfirmed(node int, send func(channel, amqp.Publishing) error) {
@@ -78,7 +74,7 @@ func healthyQueue(c *cell) {
 	if len(c.run.faults.FullDisks) == 0 { // a disk alarm blocks the whole connection, as in RabbitMQ
 		burst.Store(12) // more than a connection may have in flight
 		patience := c.Patience
-		c.Patience = pauseLimit
+		c.Patience = changeLimit
 		f.awaitMessages("messages meanwhile")
 		c.Patience = patience
 	}

@@ -13,6 +13,10 @@ type batch struct {
 
 	latest map[core.StreamID]int // the index of each stream's last append; nil up to appendsScannedMax appends
 
+	bodyBytes int  // of the messages since the last Flush, each counted once
+	owed      int  // the charges of all groups
+	orphaned  bool // the socket has closed
+
 	spare        [][]core.Record // empty slices of completed appends
 	spareRecords int             // their total capacity
 
@@ -28,10 +32,11 @@ type group struct {
 	number    uint64 // in order of creation
 	token     uint64
 	inFlight  bool
-	answered  bool      // its result is being reported, which can close the connection
 	queue     *Queue    // nil for a settlement
 	consumer  *Consumer // nil for an append
-	bytes     int       // charged to the connection, unless they are set aside
+	bytes     int       // of its messages
+	owed      int       // charged to the connection, in addition to shared
+	shared    *sharedCharge
 	aside     asidePart
 	messages  int
 	flushedAt core.Time
@@ -148,7 +153,7 @@ func (c *Client) appendRecord(q *Queue, r core.Record, u urgency) *group {
 			g.records = append(g.records, r)
 			a.Records = g.records
 			a.Patient, a.Linger = a.Patient && u >= patient, a.Linger && u == lingering
-			c.addToGroup(g, 1, len(r.Value))
+			g.add(1, len(r.Value))
 			return g
 		}
 	}
@@ -158,7 +163,7 @@ func (c *Client) appendRecord(q *Queue, r core.Record, u urgency) *group {
 	if rejects && q.Stream.Queue.ForwardTo != nil {
 		g.overflow = new(r)
 	}
-	c.addToGroup(g, 1, len(r.Value))
+	g.add(1, len(r.Value))
 	return g
 }
 
@@ -186,11 +191,10 @@ func (c *Client) startAppend(q *Queue, a core.Append) *group {
 	return g
 }
 
-func (c *Client) addToGroup(g *group, messages, size int) {
+func (g *group) add(messages, size int) {
 	size += messages * core.EntryOverhead
 	g.messages += messages
 	g.bytes += size
-	c.wire.Owe(size)
 }
 
 // Flush submits the collected publishes and settlements.
@@ -203,12 +207,14 @@ func (c *Client) Flush() {
 			g.queue.Tally.Add(topology.Published, uint64(g.messages))
 			c.noteTarget(g.queue, now)
 		}
+		c.chargeOpenGroups()
 		appends := b.appends
 		clear(b.open)
 		b.appends, b.open, b.latest = nil, b.open[:0], nil
 		c.watchStalls(now)
 		c.broker.core.Log().Append(appends)
 	}
+	b.bodyBytes = 0
 	if len(b.settling) > 0 {
 		settles := make([]core.Settle, len(b.settling))
 		for i, cs := range b.settling {
@@ -233,11 +239,10 @@ func (r *receiver) Appended(token uint64, result core.Appended, err error) {
 	defer c.wire.Unlock()
 	g := c.batch.groups[token]
 	core.Assert(g.inFlight, "append completed twice")
-	c.wire.Owe(g.aside.bytes - g.bytes)
+	c.uncharge(g)
 	if g.aside.charge > 0 {
 		c.releaseAside(g, err)
 	}
-	g.answered = true
 	if err != nil && core.KindOf(err) == core.Unknown && len(g.records) > len(g.waiters) && !g.queue.Relay {
 		c.logDropped(g.queue, len(g.records)-len(g.waiters), err)
 	}

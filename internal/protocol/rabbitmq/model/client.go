@@ -242,6 +242,7 @@ func (c *Client) Closed(_ core.Now, err error) {
 		c.broker.churn.ConnectionsClosed.Add(1)
 	}
 	c.Close(nil)
+	c.orphanAppends()
 	c.publishConnection("connection.closed")
 	c.broker.registry.remove(c)
 }

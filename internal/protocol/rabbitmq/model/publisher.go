@@ -308,6 +308,7 @@ func (p *Publisher) enqueue(m *Message, to *topology.Resolved, unverified bool) 
 	if unverified {
 		p.verifyRoute(m.clone(), slices.Concat(to.Queues, to.Stores), seq)
 	}
+	c.batch.bodyBytes += len(m.Record.Value)
 	c.pipeline = pipeline{received: c.pipeline.received + 1, publisher: p}
 	for _, q := range to.Queues {
 		if q.Relay {
@@ -407,7 +408,7 @@ func (p *Publisher) Append(a core.Append, messages, size int, done func(core.App
 	ch.published.routed += uint64(messages)
 	ch.published.confirmable += uint64(messages)
 	g := c.startAppend(q, a)
-	c.addToGroup(g, messages, size)
+	g.add(messages, size)
 	g.done = func(result core.Appended, err error) {
 		if err == nil {
 			p.confirmed += uint64(messages)

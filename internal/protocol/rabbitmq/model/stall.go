@@ -24,8 +24,6 @@ const (
 
 	stallCheckInterval = 100 * core.Millisecond
 	dropLogInterval    = 10 * core.Second
-
-	groupOverhead = 512 // the memory of an append without its records, here and in the core
 )
 
 var errQueueDown = core.Fail("publish", core.Unavailable, "too many messages are waiting for a queue that is down")
@@ -102,7 +100,7 @@ func (c *Client) setAside(g *group, since core.Time) {
 	if g.aside.charge == 0 {
 		size += groupOverhead
 	}
-	c.wire.Owe(g.aside.bytes - g.bytes)
+	c.uncharge(g)
 	g.aside = asidePart{records: len(g.records), bytes: g.bytes, charge: g.aside.charge + size}
 
 	s := &c.broker.stalls
@@ -154,17 +152,16 @@ func (c *Client) checkStalls(now core.Time) {
 	if c.stallCheckAt == 0 || now < c.stallCheckAt {
 		return
 	}
-	c.Flush()
 	c.setAsideStalled(now)
 	c.stallCheckAt = 0
 	c.watchStalls(now)
 }
 
-// setAsideStalled sets aside the connection's appends that wait for stalled queues. The batch must be flushed.
+// setAsideStalled sets aside the connection's appends that wait for stalled queues.
 func (c *Client) setAsideStalled(now core.Time) {
 	b := c.broker
 	for _, g := range c.batch.groups {
-		if g.bytes == g.aside.bytes || g.answered {
+		if g.owed == 0 {
 			continue
 		}
 		q := currentQueue(b.view, g.queue)
@@ -195,7 +192,7 @@ func (c *Client) leaveStalled(closing *countdown) {
 	c.setAsideStalled(c.wire.Now().Mono)
 	excess := map[*group]bool{}
 	for _, g := range c.batch.groups {
-		if g.bytes > g.aside.bytes && c.broker.stalls.lookup(g.queue) != nil {
+		if g.owed > 0 && c.broker.stalls.lookup(g.queue) != nil {
 			excess[g] = true
 		}
 	}

@@ -29,6 +29,14 @@ func (c *conn) throttle(ms int) {
 	c.f.advance(ms)
 }
 
+// declareReplicated declares a queue with a replica on each node.
+func (c *conn) declareReplicated(name, kind string) {
+	c.must("queue " + name + " x-queue-type=" + kind)
+	c.f.changeStream(name, func(s *core.Stream) {
+		s.Members = []core.Member{{Node: 1, Disk: 1, InSync: true}, {Node: 2, Disk: 2, InSync: true}, {Node: 3, Disk: 3, InSync: true}}
+	})
+}
+
 func (f *fixture) stopNodes(ids ...core.NodeID) {
 	for _, id := range ids {
 		f.changeNode(id, func(n *core.NodeInfo) { n.Silent, n.Gone = true, true })
@@ -70,7 +78,7 @@ func TestQueueThatIsDownKeepsMessagesUpToItsLimit(t *testing.T) {
 
 func TestFailoverThrottlesAndDropsNothing(t *testing.T) {
 	run(t, func(f *fixture, c *conn) {
-		c.must("queue q x-queue-type=quorum")
+		c.declareReplicated("q", "quorum")
 		f.setLeader("q", 2)
 		f.stopNodes(2)
 		first := c.publishStalled("q", fillingSize)
@@ -111,7 +119,7 @@ func TestSlowQueuesShareASmallLimit(t *testing.T) {
 
 func TestClosedConnectionCountsTowardTheLimitOfAQueueWithoutMajority(t *testing.T) {
 	run(t, func(f *fixture, c *conn) {
-		c.must("queue q x-queue-type=quorum")
+		c.declareReplicated("q", "quorum")
 		f.stopNodes(2, 3)
 		short := f.connect(AMQP091, "ann")
 		release := short.publishStalled("q", fillingSize)
@@ -124,7 +132,7 @@ func TestClosedConnectionCountsTowardTheLimitOfAQueueWithoutMajority(t *testing.
 
 func TestAppendToAStreamThatIsDownFailsOnceItStopsTheConnection(t *testing.T) {
 	run(t, func(f *fixture, c *conn) {
-		c.must("queue s x-queue-type=stream")
+		c.declareReplicated("s", "stream")
 		p := c.ch.NewPublisher(PublisherOptions{Queue: f.queue("s")})
 		publish := func() {
 			p.Append(core.Append{Records: []core.Record{{Value: []byte("a")}}}, 1, 1, func(_ core.Appended, err error) { c.done(err) })
@@ -160,7 +168,7 @@ func TestAvailabilityOfAQuorumQueue(t *testing.T) {
 		"isolated":            {func(n nodes) { n[0].Doubted, n[1].Silent, n[2].Silent = true, true, true }, queueSlow, queueSlow},
 	} {
 		run(t, func(f *fixture, c *conn) {
-			c.must("queue q x-queue-type=quorum")
+			c.declareReplicated("q", "quorum")
 			f.setLeader("q", 2)
 			all := f.node.Cluster().Nodes()
 			test.fail(all)
