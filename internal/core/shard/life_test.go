@@ -205,8 +205,8 @@ func TestHeartbeatTimesOutTheAppendsOfClients(t *testing.T) {
 		own := c.call(c.nodes[0], Ask{Appends: []core.Append{a}})
 		c.run(core.Second / 2)
 		c.check("results", []*result{gathered, own}, []core.Kind{core.Unknown, core.Unknown})
-		for _, n := range c.nodes[:2] {
-			c.check("the tail or the outbox counts as used memory", c.stepShard(n, n.Router().Of(id)).Held > 5000, true)
+		for i, n := range c.nodes[:2] {
+			c.check("only the leader keeps the batch in memory", c.stepShard(n, n.Router().Of(id)).Held > 5000, i == 0)
 		}
 	})
 }

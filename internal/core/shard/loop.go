@@ -82,10 +82,9 @@ func (s *Shard) WakeAt() core.Time {
 	return at
 }
 
-// Held returns the memory that the shard uses for log tails, for record indexes, for batches in flight that no caller
-// waits for, and for replicas that are catching up.
+// Held returns the memory that the shard uses for log tails, for record indexes, and for replicas that are catching up.
 func (s *Shard) Held() int {
-	held := s.writer.Tails.Bytes() + s.loader.IndexBytes + s.outbox.Bytes()
+	held := s.writer.Tails.Bytes() + s.loader.IndexBytes
 	if s.loop.Index == Control {
 		held += s.rebuild.Bytes()
 	}

@@ -9,24 +9,25 @@ import (
 )
 
 type batch struct {
-	route    *Route
-	data     []byte
-	parts    []part
-	last     int32 // sequence
-	after    int32 // the sequence that precedes it, as last sent
-	level    core.Ack
-	deadline core.Time // of its clients; while it is open, the duration
+	route       *Route
+	data        []byte
+	parts       []part
+	first, last int32 // sequence
+	after       int32 // the sequence that precedes it, as last sent
+	level       core.Ack
+	deadline    core.Time // of its clients; while it is open, the duration
 
 	firstEpoch core.Epoch      // of the first attempt
 	firstGen   core.Generation // of the stream, as this node knew it at the first attempt
 	mayBeLost  bool            // the leader of an attempt may have committed alone; see core.Enter.Tried
 
-	attempts int
+	attempts     int
+	call         uint64   // the request of the last attempt at another node
+	earlierCalls []uint64 // those that had no response when the next attempt began
 
 	sent, patient bool
 	shared        bool // with this node's leader, which modifies and keeps the data
 	referenced    bool // a connection may still refer to the data
-	timedOut      bool
 }
 
 // part is one client's request in a batch.
@@ -76,9 +77,9 @@ func (b *batch) Appended(_ uint64, result core.Appended, failure error) {
 	}
 }
 
-// complete answers the batch's clients, unless they have timed out.
+// complete answers the batch's clients.
 func (b *batch) complete(result core.Appended, err *core.Error) {
-	for i := 0; i < len(b.parts) && !b.timedOut; i++ {
+	for i := range b.parts {
 		if b.route.box.answer(b.parts[i], result, err); result.Base >= 0 {
 			result.Base += core.Offset(b.parts[i].count)
 		}

@@ -5,7 +5,7 @@
 //	                                   └───────────────────resend from the first batch─────────────────────┘
 //
 // Each batch carries the node's session and a sequence number, by which a leader recognizes duplicates and gaps. A batch
-// therefore stays in flight until its outcome is known, even after its clients have timed out with core.Unknown.
+// therefore stays in flight until its outcome is known, or until it times out with core.Unknown and is dropped (timeout.go).
 // It is resent when the leader changes, or when its request fails because the leader's node has disconnected or fallen
 // silent. A timeout alone resends nothing. A batch that a client has built itself is sent only once.
 //
@@ -24,5 +24,5 @@
 // to 2,048 messages.
 //
 // [EncodeLarge] lets another goroutine encode large records, so that the event loop need not copy them.
-// A request with appends to thousands of streams is started gradually (backlog.go).
+// A request with appends to thousands of streams is started gradually (backlog.go). Package node/fanout limits the bytes.
 package outbox

@@ -61,7 +61,6 @@ type Outbox struct {
 	touched, spare []*Route // with something to send in this step
 	watched        []*Route // checked at each heartbeat
 	builders       []*record.Builder
-	orphanedBytes  int
 	backlog        backlog
 }
 
@@ -78,6 +77,7 @@ type Route struct {
 	open     batch
 	inflight []*batch
 	sequence int32 // of the next record
+	unsent   int32 // the first sequence that was never sent
 	acked    int32 // the last sequence that was acknowledged, or -1
 
 	lingerUntil, lingerTimer, retryAt core.Time
@@ -90,9 +90,6 @@ type Route struct {
 func New(e env.Env, control *Outbox, owns func(core.StreamID) bool, leader Leader, newConsumers func(*Route) Consumers) Outbox {
 	return Outbox{Env: e, control: control, owns: owns, leader: leader, newConsumers: newConsumers, routes: map[core.StreamID]*Route{}}
 }
-
-// Bytes returns the size of the batches whose clients have timed out, as of the last heartbeat.
-func (o *Outbox) Bytes() int { return o.orphanedBytes }
 
 // Lookup returns the route of a stream, or nil.
 func (o *Outbox) Lookup(id core.StreamID) *Route { return o.routes[id] }
@@ -210,6 +207,7 @@ func (r *Route) closeBatch() {
 // queueBatch closes the open batch, whose content is data with that many records.
 func (r *Route) queueBatch(data []byte, records int) {
 	o, b, now := r.box, new(r.open), r.box.Loop.Now.Mono
+	b.first = r.sequence
 	r.sequence = int32((int64(r.sequence) + int64(records)) & math.MaxInt32)
 	b.route, b.data, b.parts = r, data, slices.Clone(b.parts)
 	b.last, b.deadline = (r.sequence-1)&math.MaxInt32, now+b.deadline
@@ -273,6 +271,9 @@ func (r *Route) flush() {
 
 func (r *Route) send(i int) {
 	o, b := r.box, r.inflight[i]
+	if b.attempts == 0 {
+		r.renumber(b)
+	}
 	if b.sent, b.attempts, b.after = true, b.attempts+1, r.acked; i > 0 {
 		b.after = r.inflight[i-1].last
 	}
@@ -294,7 +295,10 @@ func (r *Route) send(i int) {
 	}
 	attempt := b.attempts
 	b.referenced = len(b.data) >= pace.LargeBytes
-	o.RPC.Call(r.Leader, m, func(response *core.Response) {
+	if o.RPC.Pending(b.call) {
+		b.earlierCalls = append(b.earlierCalls, b.call)
+	}
+	b.call = o.RPC.Call(r.Leader, m, func(response *core.Response) {
 		if body, err := rpc.Body[core.Entered](response); err == nil {
 			b.Appended(0, body.Appended, nil)
 		} else if b.attempts == attempt { // otherwise, the leader may still accept a later attempt
@@ -395,7 +399,7 @@ func (o *Outbox) LeaderChanged(def *core.Stream) {
 // Tick reports timeouts to clients, and retries the stale routes. It must be called for each heartbeat.
 func (o *Outbox) Tick() {
 	watched := o.watched
-	o.watched, o.orphanedBytes = nil, 0
+	o.watched = nil
 	watched = slices.DeleteFunc(watched, func(r *Route) bool {
 		r.watched = o.routes[r.Stream] == r && r.tick()
 		return !r.watched
@@ -404,15 +408,7 @@ func (o *Outbox) Tick() {
 }
 
 func (r *Route) tick() (watch bool) {
-	for _, b := range r.inflight {
-		if !b.timedOut && r.box.Loop.Now.Mono >= b.deadline {
-			b.complete(core.Appended{}, core.Fail("append", core.Unknown, "timed out waiting for the leader to acknowledge the write"))
-			b.timedOut = true
-		}
-		if b.timedOut && !b.shared {
-			r.box.orphanedBytes += len(b.data)
-		}
-	}
+	r.dropExpired()
 	requests, consumers := r.Consumers.Busy()
 	if requests = requests || len(r.inflight) > 0; r.Stale && (requests || consumers) {
 		r.Resolve()

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/pace"
 	"trine/internal/core/record"
 	"trine/internal/core/shard/outbox"
 	"trine/internal/core/shard/rpc"
@@ -226,29 +225,6 @@ func TestLocalLeaderGetsACopyOfABatchThatItHasSeen(t *testing.T) {
 	equal(t, "attempts, and shared data", fmt.Sprint(len(f.local), &f.local[0].Batch[0] == &f.local[1].Batch[0]), "3 false")
 }
 
-func TestBatchStaysInFlightAfterItsClientsHaveTimedOut(t *testing.T) {
-	for _, size := range []int{1, pace.LargeBytes} {
-		timeOutInFlight(t, core.Record{Stamp: -1, Value: make([]byte, size)})
-	}
-}
-
-func timeOutInFlight(t *testing.T, message core.Record) {
-	f := newFixture(t, log, 2, 3)
-	f.add(core.Append{WaitMax: core.Second, Records: []core.Record{message}})
-	r := f.sent("first", "[2:-1<0]")[0]
-	f.Advance(core.Second - 1)
-	f.box.Tick()
-	f.expect("early")
-	f.Advance(1)
-	f.box.Tick()
-	f.box.Tick()
-	equal(t, "bytes", f.box.Bytes(), len(r.Body.Batch))
-	r.Reply(stored(0))
-	f.box.Tick()
-	f.expect("once", core.Unknown)
-	equal(t, "bytes afterward", f.box.Bytes(), 0)
-}
-
 func TestSmallBatchesOfABusyQueueLinger(t *testing.T) {
 	for name, tt := range map[string]struct {
 		def     core.Definition
@@ -407,8 +383,6 @@ func TestRouteFollowsANewLeaderInTheSameEpoch(t *testing.T) {
 	f.expect("offsets at the start of the log", 0, 2)
 	f.box.Flush()
 	equal(t, "touched", f.box.Touched(), false)
-	f.box.Tick()
-	equal(t, "bytes of timed-out batches", f.box.Bytes(), 0)
 }
 
 func TestSizeLimitsOfRecordsDoNotApplyToAClientsBatch(t *testing.T) {

@@ -77,6 +77,12 @@ func (c *Client) Expire(id uint64, timeout core.Time) {
 	c.loop.After(timeout, func() { c.abandon(id) })
 }
 
+// Forget frees a request without calling its callback. A later response is ignored.
+func (c *Client) Forget(id uint64) { delete(c.pending, id) }
+
+// Pending reports whether a request is waiting for its response.
+func (c *Client) Pending(id uint64) bool { return c.pending[id] != nil }
+
 func (c *Client) abandon(id uint64) {
 	if r := c.pending[id]; r != nil {
 		c.Receive(r.to, &core.Response{ID: id, Err: core.Fail("send request", core.Unknown, "no response from node %d", r.to)})
