@@ -29,7 +29,8 @@ func (a *Appender) await(r *Replica, x *ack) {
 		x.position, x.delayEnd = t.written, r.Now()+min(t.delayMax, (min(x.until, cmp.Or(x.deadline, x.until))-r.Now())/2)
 		delayed = x.position > t.allowed
 	}
-	if x.level == core.AckNone && !delayed {
+	x.awaitsCommit = x.level != core.AckCommit && r.TailIsFull()
+	if x.level == core.AckNone && !delayed && !x.awaitsCommit {
 		a.respond(&x.origin, x.result, nil)
 	} else {
 		r.acks = append(r.acks, *x)
@@ -52,7 +53,7 @@ func (a *Appender) Acknowledge(r *Replica) {
 		x := &r.acks[n]
 		durable := x.index <= committed && (policy.MinZones == 0 || x.level != core.AckCommit || x.index <= st.Zoned)
 		if x.level == core.AckLeader && !r.Raft {
-			durable = x.index <= st.Persisted
+			durable = x.index <= st.Persisted && (durable || !x.awaitsCommit)
 		}
 		leaderOnly := x.level == core.AckLeader || policy.Commit == core.CommitLeader
 		switch t := r.Transfer; {

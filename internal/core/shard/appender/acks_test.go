@@ -67,3 +67,23 @@ func TestThrottleEarnsItsRateOnlyWhileABatchWaits(t *testing.T) {
 	_, pending := f.Loop.Timers.Next()
 	equal(t, "timer and delay afterward", []bool{pending, f.a.Limit(&core.WriteLimit{Stream: f.r.ID})}, "[false false]")
 }
+
+func TestEarlyAcknowledgmentsWaitForTheCommitWhileTailsAreFull(t *testing.T) {
+	f := newFixture(t, mirror)
+	for range 100 {
+		f.Writer.Tails.Weigh(new(0), 1<<20)
+	}
+	f.gathered(0, core.AckNone)
+	f.expect("small tail", 0)
+	_ = f.r.Propose(core.Entry{Kind: core.EntryQueue, Data: make([]byte, 1<<20)})
+	f.r.CheckpointIfDue()
+	f.gathered(2, core.AckLeader)
+	f.gathered(4, core.AckNone)
+	f.base.Log.State.Persisted = 4
+	f.expect("large tail")
+	f.base.Log.State.MinOK = false
+	f.gathered(6, core.AckLeader)
+	f.expect("too few replicas for a commit", core.Refused)
+	f.base.Commit()
+	f.expect("committed", 2, 4)
+}

@@ -60,6 +60,8 @@ type ack struct {
 	until  core.Time
 	result core.Appended
 
+	awaitsCommit bool // regardless of its level; see storage.Replica.TailIsFull
+
 	position float64   // in the throttle, or 0
 	delayEnd core.Time // from which the throttle no longer delays it
 }
@@ -365,7 +367,7 @@ func (a *Appender) checkCapacity(r *Replica, m *core.Enter, h *record.Header) *c
 		return err
 	}
 	switch st := r.Log.Status(); {
-	case m.Ack == core.AckCommit && !st.MinOK && !r.Raft: // a Raft leader waits for its majority
+	case !st.MinOK && !r.Raft && (m.Ack == core.AckCommit || r.TailIsFull()): // a Raft leader waits for its majority
 		return &core.Error{Op: "append", Name: r.Name(), Kind: core.Refused, Epoch: r.Epoch}
 	case m.Ack == core.AckCommit && st.FewZones:
 		return r.tooFewZones("append")

@@ -16,6 +16,11 @@ const (
 	crowdedInterval       = core.Second // between two checkpoints of a replica that free memory for others
 	shareMin              = 4 << 10     // what a tail may use however many there are
 
+	// Multiples of Config.TailsBytes at which large tails are dropped at once, and at which their producers are slowed.
+	dropFactor, throttleFactor = 4, 5
+	tailsBytesMin              = 4 << 20 // the least to which the factors apply
+	largeTailBytes             = 64 << 10
+
 	// A checkpoint's cost in units of the step's budget, and the bytes of a queue's state that add one unit.
 	checkpointCost = 8
 	encodedPerUnit = 1 << 10
@@ -77,7 +82,7 @@ func (r *Replica) CheckpointIfDue() {
 	if r.tailSince == 0 && r.Applied > r.Checkpointed() && !r.Checkpointing {
 		r.tailSince = r.Now()
 	}
-	if r.appliedBytes > r.interval() || r.exceedsShare() || r.tailExpired(0) {
+	if r.appliedBytes > r.interval() || r.exceedsShare() || r.mustDropTail() || r.tailExpired(0) {
 		r.startCheckpoint()
 	} else {
 		r.WaitForFlush(false)
@@ -130,6 +135,21 @@ func (r *Replica) exceedsShare() bool {
 		(r.Checkpoint == nil || r.appliedBytes > len(r.Checkpoint.Machine)+len(r.Checkpoint.Memory))
 }
 
+// overLimit reports whether all tails exceed a multiple of their limit, and so many bytes are a large part of that.
+func (r *Replica) overLimit(factor, bytes int) bool {
+	all, limit := r.writer.Tails.Plus(r.writer.otherTails), max(r.writer.disk.TailsBytes, tailsBytesMin)
+	return all.Bytes() > factor*limit && bytes > max(all.Share(limit), largeTailBytes)
+}
+
+// mustDropTail reports whether the applied entries must leave memory now, even if a follower lacks them.
+func (r *Replica) mustDropTail() bool {
+	return r.overLimit(dropFactor, r.appliedBytes) &&
+		(r.Checkpoint == nil || r.appliedBytes > len(r.Checkpoint.Machine)+len(r.Checkpoint.Memory))
+}
+
+// TailIsFull reports whether producers must wait for the commit, because only committed entries can leave memory.
+func (r *Replica) TailIsFull() bool { return r.overLimit(throttleFactor, r.tailBytes-r.appliedBytes) }
+
 // awaitsFollower reports whether a follower still needs the tail, and the tail is small and young enough to keep.
 func (r *Replica) awaitsFollower() bool {
 	w := r.writer
@@ -142,15 +162,21 @@ func (r *Replica) awaitsFollower() bool {
 func (r *Replica) startCheckpoint() {
 	w, now := r.writer, r.Loop.Now
 	_, urgent := r.crowded(4)
-	if r.Checkpointing || r.Rebuild.CatchingUp() || r.Applied == r.Checkpointed() || r.Sealed || !urgent && r.awaitsFollower() {
+	dropAll := r.mustDropTail()
+	if r.Checkpointing || r.Rebuild.CatchingUp() || r.Applied == r.Checkpointed() || r.Sealed || !urgent && !dropAll && r.awaitsFollower() {
 		return
 	}
 	unflushed := r.Committed() < r.Applied // the entries must reach the disk before their checkpoint
 	if r.WaitForFlush(unflushed); unflushed {
 		return
 	}
-	if r.dropThrough = 0; urgent {
+	switch {
+	case dropAll:
+		r.dropThrough = r.Applied
+	case urgent:
 		r.dropThrough = r.Checkpointed()
+	default:
+		r.dropThrough = 0
 	}
 	if now.Mono-w.disk.StartedAt > sessionKeepMs*core.Millisecond {
 		r.Memory.EndSessions(now.Cutoff(sessionKeepMs), func(s core.Session) bool {

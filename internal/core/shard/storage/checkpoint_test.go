@@ -177,3 +177,16 @@ func TestCheckpointOfTheMetadataWithAnInvalidStreamStateIsRefused(t *testing.T) 
 	n.Metadata.Install(&w, 0)
 	equal(t, "stopped, and log", fmt.Sprint(n.Loop.Out.Stop != nil, n.Logged()), "true [failed to read checkpoint]")
 }
+
+func TestLargeTailIsDroppedAtOnceFarAboveTheLimit(t *testing.T) {
+	n := shardtest.NewNode(t, 3)
+	r := n.Follower(mirror, 1, 2, 3)
+	r.Elect() // its followers lag
+	crowd(n, 100, 1<<20)
+	for range 3 {
+		grow(r, 100_000)
+		equal(t, "checkpoint", checkpoint(n, r) != nil, true)
+	}
+	grow(r, 1000)
+	equal(t, "checkpoint of a small tail", checkpoint(n, r) != nil, false)
+}
