@@ -35,9 +35,9 @@ const (
 
 // forwarding is the part of a leader that forwards messages.
 type forwarding struct {
-	forwards      deque[forward]           // before their first attempt
-	routing       map[core.Offset]*backlog // attempts in progress; nil for a first attempt
-	firstAttempts int                      // in routing
+	forwards deque[forward]           // before their first attempt
+	routing  map[core.Offset]*backlog // attempts in progress; nil for a first attempt
+	usage    *forwardUsage            // of routing; nil in an idle queue
 
 	waiting  ranges // messages for which an attempt has failed
 	backlogs []*backlog
@@ -91,15 +91,19 @@ func (l *leader) forward(q *Queue, now core.Now, out *Effects) {
 	if len(l.backlogs) > 0 && !l.retryBacklogs(q, now, out) {
 		return
 	}
-	for l.forwards.len() > 0 && l.firstAttempts < routingMax {
+	for l.forwards.len() > 0 && l.attempts().first < routingMax {
 		f := l.forwards.front()
 		o, ok := q.state.live.next(f.From)
 		if !ok || o > f.To {
 			l.forwards.pop()
 			continue
 		}
+		reserved := l.reserveAttempt(q, o)
+		if !reserved {
+			return
+		}
 		f.From = o + 1
-		l.firstAttempts++
+		l.attempts().first++
 		l.attempt(q, o, f.why, nil, out)
 	}
 }
@@ -113,7 +117,7 @@ func (l *leader) retryBacklogs(q *Queue, now core.Now, out *Effects) (proceed bo
 	l.backlogs = slices.DeleteFunc(l.backlogs, func(b *backlog) bool {
 		// First attempts that are in progress will still join an empty backlog. Without a break, it would never end.
 		ending := b.offsets.empty() && (b.inFlight == 0 || b.failures == 0)
-		if ending && b.inFlight == 0 && l.firstAttempts == 0 {
+		if ending && b.inFlight == 0 && l.attempts().first == 0 {
 			return true
 		}
 		proceed = proceed && b.target != allTargets && (!ending || b.target == core.NoTarget)
@@ -146,6 +150,10 @@ func (l *leader) retry(q *Queue, b *backlog, now core.Now, out *Effects) {
 			b.endSweep(&q.state, now)
 		}
 		if _, busy := l.routing[o]; !ok || busy || b.paused || b.sweeping && o > b.sweep.To {
+			break
+		}
+		limited := l.waiting.has(o) && !l.reserveAttempt(q, o)
+		if limited {
 			break
 		}
 		if b.offsets.remove(o, o); b.sweeping {
@@ -190,11 +198,12 @@ func (l *leader) progressOf(s *state, o core.Offset) string {
 
 // endAttempt forgets the attempt for a message, and returns its backlog.
 func (l *leader) endAttempt(o core.Offset) *backlog {
+	l.attempts().release(o)
 	b, ok := l.routing[o]
 	if delete(l.routing, o); b != nil {
 		b.inFlight--
 	} else if ok {
-		l.firstAttempts--
+		l.attempts().first--
 	}
 	return b
 }

@@ -228,7 +228,7 @@ func (a *auditor) forwards() {
 	for _, b := range l.routing {
 		attempts[b]++
 	}
-	a.must(attempts[nil] == l.firstAttempts && len(l.targets) == len(l.backlogs), "firstAttempts and targets match their sources")
+	a.must(attempts[nil] == l.attempts().first && len(l.targets) == len(l.backlogs), "first attempts and targets match their sources")
 	for i, b := range l.backlogs {
 		a.must(attempts[b] == b.inFlight && l.targets[i] == b.target, "inFlight and targets match their sources")
 	}

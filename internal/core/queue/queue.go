@@ -386,7 +386,7 @@ func (q *Queue) Rest() {
 		l.byName = nil // a map keeps the room that it had
 	}
 	if len(l.routing) == 0 {
-		l.routing = nil
+		l.routing, l.usage = nil, nil
 	}
 	if l.flight.len() == 0 {
 		l.flight = deque[[]byte]{}

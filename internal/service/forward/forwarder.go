@@ -19,6 +19,12 @@ const (
 	// A write is late after it was in progress at lateAfterChecks checks.
 	checkInterval   = 500 * time.Millisecond
 	lateAfterChecks = 3
+	// The copies of a large attempt are stored gradually. Up to largeChecksMax checks do not count for its writes while
+	// such copies complete, because a retry would read the message again while they still refer to it.
+	largeAttemptBytes = 1 << 20
+	largeChecksMax    = 240
+	// leaderlessBytesMax is the size up to which a message waits in memory for an election. Others wait in their source.
+	leaderlessBytesMax = 64 << 10
 	// lateRetention is how long the success of a late write is kept for a retry. There is none if the source has moved
 	// to another node.
 	lateRetention = time.Hour
@@ -54,6 +60,7 @@ type Forwarder struct {
 	active   map[*write]struct{}    // in progress and not late
 	late     map[writeKey]time.Time // when the write succeeded; zero while it is in progress
 	stalled  map[core.StreamID]int  // late writes in progress
+	copying  bool                   // a write of a large attempt has completed since the last check
 	checking bool                   // a call of check is scheduled
 	warned   map[core.StreamID]bool // since warnedAt
 	warnedAt time.Time
@@ -72,17 +79,19 @@ type attempt struct {
 	progress string
 	writes   []write
 	left     int // writes without an outcome; guarded by f.mu
+	large    bool
 	done     func(error)
 }
 
 // write is the part of an attempt for one target.
 type write struct {
-	attempt *attempt
-	key     writeKey
-	target  *core.Stream
-	record  [1]core.Record
-	checks  int
-	err     error
+	attempt       *attempt
+	key           writeKey
+	target        *core.Stream
+	record        [1]core.Record
+	checks        int
+	skippedChecks int
+	err           error
 }
 
 // writeKey identifies the writes of one message to one target.
@@ -114,6 +123,7 @@ func (f *Forwarder) Send(fw *core.Forward, targets []Target, done func(error)) {
 		}
 	}
 	a.left = len(appends)
+	a.large = a.left > 1 && a.left*len(appends[0].Records[0].Value) >= largeAttemptBytes
 	f.scheduleCheck()
 	f.mu.Unlock()
 	if len(appends) == 0 {
@@ -143,7 +153,7 @@ func (f *Forwarder) admit(w *write, state *core.ForwardState) bool {
 		w.err = errStalled
 	case w.target.Role != core.RoleOwn:
 		w.err = errFenced
-	case w.target.Leader == 0 && w.target.Policy.Election == core.ElectNone:
+	case w.target.Leader == 0 && (w.target.Policy.Election == core.ElectNone || len(w.record[0].Value) > leaderlessBytesMax):
 		w.err = errDown
 	default:
 		return true
@@ -158,6 +168,7 @@ func (w *write) Appended(_ uint64, _ core.Appended, err error) {
 		f.count(w.target.ID, w.record[:])
 	}
 	f.mu.Lock()
+	f.copying = f.copying || a.large
 	last := false
 	if w.checks < lateAfterChecks {
 		delete(f.active, w)
@@ -197,6 +208,11 @@ func (f *Forwarder) check() {
 	f.mu.Lock()
 	maps.DeleteFunc(f.late, func(_ writeKey, at time.Time) bool { return !at.IsZero() && uptime.Since(at) > lateRetention })
 	for w := range f.active {
+		if f.copying && w.attempt.large && w.skippedChecks < largeChecksMax {
+			w.checks = 0
+			w.skippedChecks++
+			continue
+		}
 		if w.checks++; w.checks < lateAfterChecks {
 			continue
 		}
@@ -207,7 +223,7 @@ func (f *Forwarder) check() {
 			ended = append(ended, w.attempt)
 		}
 	}
-	f.checking = false
+	f.checking, f.copying = false, false
 	f.scheduleCheck()
 	f.mu.Unlock()
 	for _, a := range ended {

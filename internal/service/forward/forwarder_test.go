@@ -135,3 +135,29 @@ func TestAtMostOnceWaitsOnlyForUnavailableTargets(t *testing.T) {
 		}
 	})
 }
+
+func TestLargeFanoutIsNotLateWhileItsCopiesAreStored(t *testing.T) {
+	run(t, func(_ *testing.T, f fixture) {
+		var targets []*core.Stream
+		for id := range core.StreamID(8) {
+			targets, f.log.errs[id+1] = append(targets, stream(id+1)), errHangs
+		}
+		go func() {
+			synctest.Wait()
+			for _, a := range f.log.hanging[:7] {
+				time.Sleep(900 * time.Millisecond)
+				a.To.Appended(0, core.Appended{}, nil)
+			}
+		}()
+		f.send(&core.Forward{Stream: stream(9)}, string(make([]byte, largeAttemptBytes)), targets, 8)
+	})
+}
+
+func TestLargeMessageWaitsInItsSourceDuringAnElection(t *testing.T) {
+	run(t, func(_ *testing.T, f fixture) {
+		targets := []*core.Stream{stream(1)}
+		targets[0].Leader, targets[0].Policy = 0, core.Majority(3)
+		f.send(&core.Forward{Stream: stream(9)}, "small", targets)
+		f.send(&core.Forward{Stream: stream(9)}, string(make([]byte, leaderlessBytesMax+1)), targets, 1)
+	})
+}

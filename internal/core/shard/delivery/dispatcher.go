@@ -35,6 +35,7 @@ type Dispatcher struct {
 	env.Env
 	cfg      Config
 	effects  queue.Effects
+	forwards forwardWindow
 	messages []message
 	claims   []core.Lead // of new leaders that are waiting for consumers
 }
@@ -70,6 +71,7 @@ type term struct {
 	attempts map[core.Consumer]uint32 // the current registration of each consumer
 	metadata core.Index               // the latest that a producer or a consumer has known
 	batching ackBatching
+	forwards forwardShare
 
 	unapplied        []unappliedBatch // only with a byte limit
 	unappliedBytes   int64
@@ -112,7 +114,7 @@ func (d *Dispatcher) Start(r *Replica) {
 }
 
 func (d *Dispatcher) start(r *Replica, from core.Offset, leaderDied bool) {
-	t := &term{replica: r.Replica, awaited: map[core.NodeID]bool{}}
+	t := &term{replica: r.Replica, awaited: map[core.NodeID]bool{}, forwards: forwardShare{window: &d.forwards}}
 	r.term, t.source = t, d.cfg.Loader.Open(r.Replica, t)
 	r.Queue.Succeeds(&queue.Succession{Self: d.Self.Node, From: from, Ahead: d.Peers.ClockAhead, LeaderDied: leaderDied})
 	r.Queue.Lead(d.Loop.Now)
@@ -192,6 +194,7 @@ func (t *term) failSettles(err *core.Error) {
 
 func (t *term) close(purgeErr *core.Error) {
 	t.source.Close()
+	t.chargeForwards(0)
 	for _, w := range t.purges {
 		w.done(core.Purged{}, purgeErr)
 	}

@@ -29,6 +29,7 @@ type fixture struct {
 	*shardtest.Node
 	d       delivery.Dispatcher
 	base    *shardtest.Replica
+	table   *shardtest.Table[delivery.Replica]
 	r       *delivery.Replica
 	events  []string
 	deleted []func(core.Revision, error)
@@ -52,6 +53,7 @@ func newLeader(t *testing.T, p core.Policy, settings core.QueueSettings) *fixtur
 	settings.TTLMs, settings.DeliveryLimit = cmp.Or(settings.TTLMs, -1), -1
 	f.base = f.Leader(core.Definition{Policy: p, Queue: &settings}, []core.NodeID{1, 2}[:p.Copies]...)
 	f.r = table.Add(f.base.ID, &delivery.Replica{Replica: f.base.Base()})
+	f.table = table
 	f.d.Start(f.r)
 	return f
 }

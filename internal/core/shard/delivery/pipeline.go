@@ -109,7 +109,9 @@ func (d *Dispatcher) turn(r *Replica) {
 		units = 0
 	}
 	r.Queue.LimitWork(units * messagesPerUnit)
+	t.limitForwards()
 	r.Queue.Turn(d.Loop.Now, &d.effects)
+	t.countForwards()
 	if d.Loop.Spend(d.effects.Work / messagesPerUnit); d.effects.Unfinished && !t.postponed {
 		t.postponed = true
 		d.Loop.Continue(func() {

@@ -138,6 +138,7 @@ func (r *Replica) answerSettles() {
 func (d *Dispatcher) Forwarded(f *step.ForwardDone) {
 	if r := d.cfg.Replicas.Get(f.Stream); r != nil && r.Ready && r.Queue != nil {
 		r.Queue.Forwarded(f.Offset, f.Err, d.Meta.Version)
+		r.term.forwarded()
 		r.Mark()
 	}
 }
