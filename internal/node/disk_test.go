@@ -288,7 +288,7 @@ func TestLoadsRunInParallelUntilClose(t *testing.T) {
 }
 
 func TestCongestionNeedsAStallAndABacklog(t *testing.T) {
-	n := &Node{}
+	n := newNode(Config{})
 	for _, c := range []struct {
 		pending core.Time
 		queued  int64

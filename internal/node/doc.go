@@ -133,6 +133,8 @@
 //	dispatch.go    selecting the inbox for an event; barriers
 //	help.go        running loops and roads on the caller's goroutine
 //	pressure.go    when helpers leave the work to the loops' goroutines
+//	appends.go     the window for the copies of a fanout (package fanout)
+//	backpressure.go limits for the entries that wait for a peer or the disk
 //	memory.go      memory accounting; congestion behind a stalled disk
 //
 // Disk:

@@ -58,7 +58,7 @@ func (r *laneReader) run() {
 }
 
 func (r *laneReader) readAll() error {
-	for r.awaitWindow() {
+	for r.awaitWindow() && r.awaitDisk() {
 		n, err := r.read()
 		if err != nil {
 			return err
@@ -140,7 +140,9 @@ func (r *laneReader) decode() error {
 		if m == nil {
 			continue
 		}
-		r.events = append(r.events, shard.Event{Kind: shard.Message, Peer: r.link.peer, Msg: m})
+		if n := r.link.n; !n.shouldDrop(m, n.memory.queued.Load()) {
+			r.events = append(r.events, shard.Event{Kind: shard.Message, Peer: r.link.peer, Msg: m})
+		}
 		for _, b := range r.retained {
 			largeBuffers.Put(b)
 		}

@@ -33,7 +33,7 @@ const (
 
 // add queues m. The caller must then call tryWrite or wakeWriter.
 func (l *lane) add(m core.Message) error {
-	if pending := l.link.pending.Load(); pending > pendingMax && l.link.staysFull() {
+	if pending := l.link.pending.Load(); pending > l.link.pendingLimit() && l.link.staysFull() {
 		return fmt.Errorf("send buffer is full (%d bytes pending); the peer is not reading", pending)
 	}
 	l.mu.Lock()
@@ -44,7 +44,10 @@ func (l *lane) add(m core.Message) error {
 	return err
 }
 
-// staysFull is called while the link exceeds pendingMax. It reports whether that has lasted for pendingGrace.
+// pendingLimit returns pendingMax, or less on a node with little memory.
+func (k *link) pendingLimit() int64 { return min(pendingMax, 2*k.n.queueLimit()) }
+
+// staysFull is called while the link exceeds its limit. It reports whether that has lasted for pendingGrace.
 func (k *link) staysFull() bool {
 	now := int64(k.n.mono())
 	if k.fullAt.CompareAndSwap(0, now) {

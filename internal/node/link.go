@@ -31,7 +31,8 @@ type link struct {
 	told    int                    // the cluster's version, as this side's Hello said
 	heard   atomic.Int64           // core.Time at which the peer last said anything
 	pending atomic.Int64           // the sum of the lanes' weights
-	fullAt  atomic.Int64           // core.Time since which pending has exceeded pendingMax, or 0
+	unsent  atomic.Int64           // its part of memory.unsent
+	fullAt  atomic.Int64           // core.Time since which pending has exceeded its limit, or 0
 	stats   []core.ConnectionStats // see measureNetwork
 	once    sync.Once
 	done    chan struct{}

@@ -21,7 +21,10 @@ const behindBytes = 2 * carryBytesMax
 // Memory says how many bytes of streams and messages the node holds, and whether its disk is behind.
 // A congested disk does not count as behind, because that slows all clients, also those of other nodes' streams.
 func (n *Node) Memory() (held int64, behind bool) {
-	return n.memory.held.Load() + n.memory.unsent.Load(), n.memory.queued.Load() > behindBytes && !n.memory.congested.Load()
+	queued := n.memory.queued.Load()
+	// Queued writes and local copies are usually in a tail as well, and remote copies in a send queue.
+	held = max(max(n.memory.held.Load(), queued)+n.memory.unsent.Load(), n.fanouts.Bytes())
+	return held, queued > behindBytes && !n.memory.congested.Load()
 }
 
 // congestedAfter is how long a disk that is behind must be stalled before it counts as congested.
@@ -41,6 +44,7 @@ const unsentMin = 1 << 20
 func (l *lane) count(n int) {
 	if n-l.counted >= unsentMin && !l.over {
 		l.link.n.memory.unsent.Add(int64(n - l.counted))
+		l.link.unsent.Add(int64(n - l.counted))
 		weight := min(n-l.counted, messageWeightMax)
 		l.link.pending.Add(int64(weight))
 		l.counted, l.weight = n, l.weight+weight
@@ -54,7 +58,7 @@ func (l *lane) taken(n int) bool {
 		return false
 	}
 	if l.backlog -= n; l.backlog <= 0 {
-		if l.weight > 0 && l.link.pending.Add(int64(-l.weight)) <= pendingMax {
+		if l.weight > 0 && l.link.pending.Add(int64(-l.weight)) <= l.link.pendingLimit() {
 			l.link.fullAt.Store(0)
 		}
 		l.weight, l.backlog = 0, l.pending.Len()
@@ -74,4 +78,5 @@ func (l *lane) sent(over bool) {
 		n += l.counted
 	}
 	l.link.n.memory.unsent.Add(int64(-n))
+	l.link.unsent.Add(int64(-n))
 }

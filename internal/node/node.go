@@ -21,6 +21,7 @@ import (
 	"trine/internal/journal"
 	"trine/internal/journal/vfs"
 	"trine/internal/node/diskmon"
+	"trine/internal/node/fanout"
 	mem "trine/internal/util/memory"
 	"trine/internal/util/uptime"
 )
@@ -116,6 +117,7 @@ type Node struct {
 	peers      *peers
 	disks      *disks
 	loads      *loads
+	fanouts    *fanout.Window
 	loops      *loops
 
 	cluster     atomic.Uint64                 // 0: none yet
@@ -168,6 +170,7 @@ func newNode(cfg Config) *Node {
 	cfg.EventLoops = min(max(cfg.EventLoops, 1), EventLoopsMax)
 	cfg.ServerTLS, cfg.ClientTLS = withFullRecords(cfg.ServerTLS), withFullRecords(cfg.ClientTLS)
 	n := &Node{cfg: cfg, log: cfg.Log, began: uptime.Now(), view: newView(), stop: make(chan struct{})}
+	n.fanouts = n.newFanoutWindow()
 	n.clocks.machine, n.clocks.unsaved = uptime.NewClock(), make(chan *clustertime.Saved, 1)
 	if n.log == nil {
 		n.log = slog.New(slog.DiscardHandler)

@@ -19,6 +19,9 @@ type outbox struct {
 // send encodes a message at once, because the next turn may change what it refers to. It ends the link if the
 // peer has stopped reading. Each connection keeps the order of the calls, whoever flushes them.
 func (o *outbox) send(k *link, s *shard.Send) {
+	if k.n.shouldDrop(s.Msg, k.unsent.Load()) {
+		return
+	}
 	pace.Route(s.Lane, s.Msg, len(k.lanes)-1, func(i int, m core.Message) { o.add(k.lanes[i], m) })
 }
 

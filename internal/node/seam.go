@@ -87,11 +87,7 @@ func (s Streams) ReportUndecodable(id core.StreamID, at core.Offset, cause error
 }
 
 // Append hands over appends in order. The slice stays the caller's.
-func (l Log) Append(as []core.Append) {
-	as = slices.Clone(as)
-	shard.EncodeLarge(as, func() core.Stamp { return l.n.now().Wall })
-	l.n.ask(&shard.Ask{Appends: as})
-}
+func (l Log) Append(as []core.Append) { l.n.fanouts.Append(slices.Clone(as)) }
 
 // Read asks for batches.
 func (l Log) Read(r core.Read, done func([]core.ReadAnswer)) {

@@ -18,6 +18,7 @@ type view struct {
 
 	mu        sync.RWMutex
 	streams   *ordered.Map[*core.Stream]
+	byID      map[core.StreamID]*core.Stream
 	documents *ordered.Map[core.Document]
 	nodes     []core.NodeInfo
 
@@ -40,7 +41,7 @@ type documentWatcher struct {
 }
 
 func newView() *view {
-	return &view{streams: ordered.NewMap[*core.Stream](), documents: ordered.NewMap[core.Document]()}
+	return &view{streams: ordered.NewMap[*core.Stream](), byID: map[core.StreamID]*core.Stream{}, documents: ordered.NewMap[core.Document]()}
 }
 
 // publish takes over what changed and tells the watchers. Only turns of the control loop have changes.
@@ -56,12 +57,14 @@ func (v *view) publish(c *shard.View) {
 	}
 	v.mu.Lock()
 	for _, s := range c.Gone {
+		delete(v.byID, s.ID)
 		if at, ok := v.streams.Get(s.Name); ok && at.ID == s.ID {
 			v.streams.Delete(s.Name)
 		}
 	}
 	for _, s := range c.Streams {
 		v.streams.Put(s.Name, s)
+		v.byID[s.ID] = s
 	}
 	for _, d := range c.Documents {
 		if d.Value == nil {
@@ -122,6 +125,12 @@ func (v *view) lookup(name string) *core.Stream {
 	defer v.mu.RUnlock()
 	s, _ := v.streams.Get(name)
 	return s
+}
+
+func (v *view) stream(id core.StreamID) *core.Stream {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	return v.byID[id]
 }
 
 func (v *view) list(prefix string) []*core.Stream {

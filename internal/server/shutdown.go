@@ -119,6 +119,7 @@ func (s *server) stop(handOver bool) (clean bool) {
 	if s.node == nil {
 		return true
 	}
+	s.node.DrainFanouts(ctx)
 	failed := s.node.Err() != nil
 	err := s.node.Close()
 	if err != nil && !failed {
