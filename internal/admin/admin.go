@@ -155,6 +155,7 @@ func (a *Admin) Begin(c front.Broker, g *auth.Gate, call auth.Call) {
 		links: a.links, sessions: login.NewSessions(g, c.Cluster(), a.log)}
 	s.health = health.NewChecker(health.Options{Core: c, Nodes: nodes, Links: a.links, Survey: s.survey, DiskSpace: a.room,
 		EventLoops: a.loops, Tier: a.tier, Backends: g.BackendStatuses, Scanner: a.scanner})
+	s.survey.Messages.Account = a.bulk.Account
 	a.recordHistory(s.survey)
 	s.survey.SetShares(s.shared)
 	s.survey.JudgeBy(s.health.LeaderSurveys)
@@ -211,6 +212,11 @@ func (a *Admin) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), metadataWait)
 		a.work.AwaitMetadata(ctx.Done())
 		cancel()
+	}
+	if a.side.Load() != nil && r.ContentLength != 0 {
+		var release func()
+		r, release = httpjson.WithAccount(r, a.bulk.Account)
+		defer release()
 	}
 	r, finish := a.requests.Track(w, r)
 	defer finish()

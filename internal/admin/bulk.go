@@ -6,9 +6,9 @@ import (
 
 	"trine/internal/admin/bulkapi"
 	"trine/internal/front/interop"
-	"trine/internal/front/socket"
 	"trine/internal/service/bulk"
 	"trine/internal/service/monitor"
+	"trine/internal/util/memory"
 )
 
 // ServeBulk registers a protocol for the bulk routes. It must be called before Begin.
@@ -17,15 +17,15 @@ func (a *Admin) ServeBulk(name interop.Protocol, p bulk.Protocol) { a.bulk.Proto
 // BulkProtocol returns a protocol that was registered with ServeBulk, or nil.
 func (a *Admin) BulkProtocol(name interop.Protocol) bulk.Protocol { return a.bulk.Protocols[name] }
 
-// LimitBulk sets the memory budget and the request size limit of the bulk routes. It must be called before Begin.
-func (a *Admin) LimitBulk(budget *socket.Budget, requestMax int) {
-	a.bulk.Budget, a.bulk.RequestMax = budget, min(requestMax, bulkapi.RequestBytesMax)
+// LimitMemory sets the memory account, and the request size limit of the bulk routes. It must be called before Begin.
+func (a *Admin) LimitMemory(account *memory.Account, requestMax int) {
+	a.bulk.Account, a.bulk.RequestMax = account, min(requestMax, bulkapi.RequestBytesMax)
 }
 
 func (a *Admin) routeBulk() {
 	a.bulk = bulkapi.Options{Protocols: map[interop.Protocol]bulk.Protocol{}, Subscribers: new(bulkapi.Subscribers),
 		Authenticate: a.authenticate, CheckWritable: a.checkWritable}
-	a.LimitBulk(socket.NewBudget(socket.NodeBytesMax), bulkapi.RequestBytesMax)
+	a.LimitMemory(memory.NewAccount(memory.BudgetMax), bulkapi.RequestBytesMax)
 	a.mux.HandleFunc("GET /api/trine/v1/bulk/target", a.view(func(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
 		return c.bulk.DescribeTarget(v, r)
 	}))

@@ -57,8 +57,8 @@ func (a *Admin) answer(fn func(*side, *http.Request) (any, error)) http.HandlerF
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), await.Timeout)
 		defer cancel()
-		r.Body = http.MaxBytesReader(w, r.Body, 1<<20)
 		r = r.WithContext(ctx)
+		r.Body = httpjson.LimitBody(w, r, 1<<20)
 		c, err := a.seam()
 		var v any
 		if err == nil {

@@ -69,7 +69,7 @@ func getRole(s *side, _ *monitor.Viewer, _ *http.Request) (any, error) {
 // changeLink is serve for administrators, without its time limit.
 func (a *Admin) changeLink(success int, handle func(*side, *http.Request, auth.Principal) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		r.Body = http.MaxBytesReader(w, r.Body, 1<<20)
+		r.Body = httpjson.LimitBody(w, r, 1<<20)
 		var caller auth.Principal
 		var result any
 		s, err := a.seam()

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/front/socket"
 )
 
 func TestAppendQueueJoinsRunsWithinItsLimits(t *testing.T) {
@@ -75,20 +74,4 @@ func TestAppendQueueKeepsItsFirstFailure(t *testing.T) {
 		}
 		expect(t, "error", q.flush(), errRefused)
 	})
-}
-
-func TestTransfersShareAQuarterOfTheMemoryBudget(t *testing.T) {
-	const mib = 1 << 20
-	m := memory{budget: socket.NewBudget(400 * mib)}
-	first, release := m.reserve(60 * mib)
-	second, _ := m.reserve(60 * mib)
-	third, _ := m.reserve(60 * mib)
-	expect(t, "MiB", []int{first / mib, second / mib, third / mib, int(m.budget.Used() / mib)}, "[60 40 0 100]")
-	release()
-	fourth, _ := m.reserve(100 * mib)
-	expect(t, "MiB after a release", []int{fourth / mib, int(m.budget.Used() / mib)}, "[60 100]")
-	m = memory{budget: socket.NewBudget(400 * mib)}
-	m.budget.Count(func() (int64, bool) { return 0, true })
-	first, _ = m.reserve(mib)
-	expect(t, "while the disk is behind", first, 0)
 }

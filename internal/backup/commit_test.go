@@ -118,7 +118,7 @@ func restoreWithFault(t *testing.T, f backupFile, force bool, fault string, n in
 	if c.before = nil; fault == "killed" {
 		c.restart()
 	}
-	expect(t, "staged streams and reserved memory", fmt.Sprint(c.Streams().List(staging), c.s.memory.budget.Used()), "[] 0")
+	expect(t, "staged streams and reserved memory", fmt.Sprint(c.Streams().List(staging), c.s.o.Budget.Used()), "[] 0")
 	c.resume()
 	return c, before, failed, committed, err
 }

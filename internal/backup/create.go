@@ -14,6 +14,7 @@ import (
 	"trine/internal/backup/archive"
 	"trine/internal/core"
 	"trine/internal/core/wire"
+	"trine/internal/util/memory"
 )
 
 // taken is a stream that is being taken.
@@ -71,9 +72,9 @@ func (s *Server) write(ctx context.Context, choice Choice, w io.Writer, compress
 		return nil, err
 	}
 	b := &writing{s: s, choice: choice, out: out, streams: map[core.StreamID]*taken{}}
-	reserved, release := s.memory.reserve(2 * remoteReadBytes) // for the reads in flight and those being written
-	defer release()
-	b.remoteBytes = reserved / 2
+	reserved, _ := s.o.Budget.Account().ReserveUpTo(memory.Backup, 0, 2*remoteReadBytes) // reads in flight and being written
+	defer reserved.Release()
+	b.remoteBytes = reserved.Bytes() / 2
 	b.contents.Begin = archive.Begin{At: s.stamp(), Release: s.o.Release, Only: choice.words()}
 	if choice.LocalOnly {
 		b.contents.Only = append(b.contents.Only, "messages on local disks")

@@ -133,7 +133,7 @@ func TestBackupIsCompleteOrFailsWhicheverStepFails(t *testing.T) {
 				}
 			}
 		}
-		expect(t, "reserved memory", c.s.memory.budget.Used(), 0)
+		expect(t, "reserved memory", c.s.o.Budget.Used(), 0)
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"trine/internal/backup/archive"
+	"trine/internal/service/httpjson"
 )
 
 // A request to inspect a backup has the first excerptHead bytes of the file, followed by its end. The index is at the
@@ -59,7 +60,7 @@ func (e *excerpt) report() (*Report, error) {
 
 // inspect responds with the Report of a file, or with status 416 if it needs more of the file's end.
 func (s *Server) inspect(w http.ResponseWriter, r *http.Request) {
-	data, err := io.ReadAll(http.MaxBytesReader(w, r.Body, excerptMax))
+	data, err := io.ReadAll(httpjson.LimitBody(w, r, excerptMax))
 	if err != nil {
 		problem(w, http.StatusBadRequest, invalid("inspect backup", "failed to read the request (limit: %d bytes): %v", excerptMax, err))
 		return

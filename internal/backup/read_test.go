@@ -13,6 +13,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/service/auth/authtest"
+	"trine/internal/util/memory"
 )
 
 func TestQueueIsRestoredWithoutItsSettledMessages(t *testing.T) {
@@ -355,7 +356,7 @@ func TestOnlyRemoteStreamsAreReadAhead(t *testing.T) {
 		c := newCluster(t)
 		c.queue(mail, row.states, row.leader)
 		if c.readMax = 1; row.lowOnRAM {
-			c.s.memory.reserve(1 << 30)
+			c.s.o.Budget.Account().Add(memory.Backup, 1<<30)
 		}
 		var begun []int
 		authtest.Must(0, c.s.Write(t.Context(), Choice{}, ioFunc(func(b []byte) (int, error) {

@@ -15,6 +15,7 @@ import (
 	"trine/internal/core/record"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/convert"
+	"trine/internal/util/memory"
 )
 
 // Wish is what to restore, and how.
@@ -96,9 +97,9 @@ func (s *Server) Restore(ctx context.Context, wish Wish, in io.Reader) (*Restore
 		return nil, exists(s.things(), "the cluster is not empty", "restore individual topics and queues with --topic and --queue, "+
 			"or overwrite existing ones with --force")
 	}
-	reserved, release := s.memory.reserve(queuedBytesMax * 3 / 2) // an append copies the batches in flight
-	defer release()
-	r.queue = newAppendQueue(reserved*2/3, r.append)
+	reserved, _ := s.o.Budget.Account().ReserveUpTo(memory.Backup, 0, queuedBytesMax*3/2) // an append copies the batches in flight
+	defer reserved.Release()
+	r.queue = newAppendQueue(reserved.Bytes()*2/3, r.append)
 	defer r.clean()
 	c, err := r.load(ctx, in)
 	if err != nil {

@@ -64,7 +64,6 @@ type Server struct {
 	open   context.Context
 	stop   context.CancelCauseFunc
 
-	memory     memory
 	transfers  transfers
 	committing sync.Mutex    // held by the goroutine that may use the cluster's restore lock
 	resumed    chan struct{} // closed when resume has returned
@@ -77,7 +76,7 @@ const Path = "/api/trine/v1/backup"
 func New(c Core, o Options) *Server {
 	s := &Server{c: c, o: o, nodes: auth.NewNodes(c.Cluster(), o.Call), mux: new(httpjson.Mux), resumed: make(chan struct{})}
 	s.queues = messages.QueueQuery{Core: c, Nodes: s.nodes, Route: Path + "/unsettled?", RangesMax: rangesMost, Backup: true}
-	s.memory.budget = cmp.Or(o.Budget, socket.NewBudget(socket.NodeBytesMax))
+	s.o.Budget = cmp.Or(o.Budget, socket.NewBudget(socket.NodeBytesMax))
 	s.open, s.stop = context.WithCancelCause(context.Background())
 	s.mux.HandleFunc("GET "+Path, s.forAdministrators(s.create))
 	s.mux.HandleFunc("POST "+Path, s.forAdministrators(s.restore))

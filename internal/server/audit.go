@@ -95,7 +95,7 @@ func (s *server) startAudit() error {
 	if err != nil {
 		return err
 	}
-	o.File, o.Log = c.auditFile(), s.log
+	o.File, o.Log, o.Account = c.auditFile(), s.log, s.budget.Account()
 	if c.Audit.Stream {
 		o.Core = s.seam
 	}

@@ -77,7 +77,7 @@ func (s *server) serveProtocols(l *live, memory *limits, forClients *tls.Config)
 	h.Activity = traffic.Messages
 	s.admin.Count(traffic)
 	s.admin.SetWork(h.Work)
-	s.admin.LimitBulk(s.budget, memory.request)
+	s.admin.LimitMemory(s.budget.Account(), memory.request)
 	h.Closing(traffic.Follow(seam))
 	h.Closing(socket.RedirectStranded(seam.Cluster(), s.admin.Roster(), h.Clock, s.log))
 	s.exposeMetrics(traffic)

@@ -229,7 +229,7 @@ func (s *server) start(ctx context.Context, l *live, tierOptions tier.Options) e
 	s.budget.Count(s.node.Memory)
 	s.budget.Limit(files.clients)
 	l.limits(s.budget)
-	s.startTier(tierOptions, &memory)
+	s.startTier(tierOptions)
 	if err := s.startAudit(); err != nil {
 		return err
 	}

@@ -7,15 +7,18 @@ import (
 	"trine/internal/node"
 	rocketmq "trine/internal/protocol/rocketmq/interop"
 	"trine/internal/service/tier"
+	"trine/internal/util/memory"
 )
 
 // startTier starts tiered storage, and completes the broker API with it. A node without a bucket runs the service
 // too, so that its reads of history fail with the reason.
-func (s *server) startTier(opt tier.Options, memory *limits) {
-	opt.Log, opt.CountMemory = s.log, s.budget.Keep
+func (s *server) startTier(opt tier.Options) {
+	share := s.budget.Account().For(memory.Tier)
+	opt.Log, opt.CountMemory = s.log, share.Add
 	opt.ShortTimeouts = func(st *core.Stream) bool { return sharing.ObjectOf(st).Protocol == rocketmq.Name }
-	opt.CacheBytes = min(tier.DefaultCacheBytes, memory.budget/4)
-	opt.ObjectBytes = min(tier.DefaultObjectBytes, memory.budget/8)
+	opt.CacheBytes = min(tier.DefaultCacheBytes, int64(share.Limit()/2))
+	opt.ObjectBytes = min(tier.DefaultObjectBytes, int64(share.Limit()/4))
+	opt.DownloadBytes = opt.CacheBytes
 	s.tierRuntime = tier.NewSystemRuntime(s.node.Cluster().Now)
 	s.tier = tier.Start(tierNode{s.node.Log(), s.node.Cluster(), s.node}, s.tierRuntime, opt)
 	s.seam = seam{s.node, s.tier.Wrap(s.node.Log())}

@@ -9,10 +9,10 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
-	"trine/internal/front/socket"
 	"trine/internal/service/auth"
 	"trine/internal/service/bulk"
 	"trine/internal/service/monitor"
+	"trine/internal/util/memory"
 )
 
 // RequestBytesMax is the size limit of a produce request, unless the node's limit for all requests is lower.
@@ -30,7 +30,7 @@ type Options struct {
 	Protocols   map[interop.Protocol]bulk.Protocol // those that are enabled on this node
 	Subscribers *Subscribers
 
-	Budget     *socket.Budget
+	Account    *memory.Account
 	RequestMax int // the size limit of a produce request, in bytes
 
 	// Authenticate returns the sender of a request. A subscription calls it again for as long as it lasts.
@@ -44,12 +44,11 @@ type Options struct {
 type API struct {
 	o       Options
 	running context.Context
-	memory  memory
 }
 
 // New returns an API whose subscriptions end when ctx does.
 func New(ctx context.Context, o Options) *API {
-	return &API{o: o, running: ctx, memory: memory{budget: o.Budget}}
+	return &API{o: o, running: ctx}
 }
 
 func (a *API) protocol(t *bulk.Target) (bulk.Protocol, error) {

@@ -17,6 +17,7 @@ import (
 	"trine/internal/service/httpjson"
 	"trine/internal/service/monitor"
 	"trine/internal/util/ctxtime"
+	"trine/internal/util/memory"
 	"trine/internal/util/uptime"
 )
 
@@ -59,7 +60,7 @@ func (a *API) Subscribe(v *monitor.Viewer, w http.ResponseWriter, r *http.Reques
 		sizer.Observe(sent, uptime.Since(began)) // the next step shows that the client has received the batch
 		began = uptime.Now()
 		var ok bool
-		if sent, ok = a.serveStep(w, r, sub, lines.Bytes(), a.memory.batchSize(sizer.Bytes())); !ok {
+		if sent, ok = a.serveStep(w, r, sub, lines.Bytes(), a.batchSize(sizer.Bytes())); !ok {
 			return nil
 		}
 	}
@@ -149,8 +150,8 @@ func (a *API) serveStep(w http.ResponseWriter, r *http.Request, sub bulk.Subscri
 		return 0, false
 	}
 	// The batch is sent even if memory is short, because the client's acknowledgments free memory.
-	a.memory.budget.Keep(len(batch.Data))
-	defer a.memory.budget.Keep(-len(batch.Data))
+	a.o.Account.Add(memory.Responses, len(batch.Data))
+	defer a.o.Account.Add(memory.Responses, -len(batch.Data))
 	return len(batch.Data), writeFrame(w, header, batch) == nil
 }
 

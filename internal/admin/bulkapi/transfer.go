@@ -16,6 +16,7 @@ import (
 	"trine/internal/service/bulk"
 	"trine/internal/service/httpjson"
 	"trine/internal/service/monitor"
+	"trine/internal/util/memory"
 )
 
 // Produce stores the batch in the request body, and responds with the outcome of each message.
@@ -42,11 +43,11 @@ func (a *API) Produce(v *monitor.Viewer, w http.ResponseWriter, r *http.Request)
 	if err := a.o.Survey.Messages.CheckAvailable(t); err != nil { // unlike a basic.nack, this shows that nothing was stored
 		return err
 	}
-	release, err := a.memory.reserve(r.Context(), int(r.ContentLength))
+	reserved, err := a.reserve(r.Context(), memory.Requests, int(r.ContentLength))
 	if err != nil {
 		return err
 	}
-	defer release()
+	defer reserved.Release()
 	messages, err := readBatch(w, r)
 	if err != nil {
 		return err
@@ -110,7 +111,7 @@ func (a *API) Commit(v *monitor.Viewer, r *http.Request) error {
 // Fetch responds with the next batch of messages of a topic or stream.
 func (a *API) Fetch(v *monitor.Viewer, w http.ResponseWriter, r *http.Request) error {
 	var req bulk.Fetch
-	if err := httpjson.Decode(http.MaxBytesReader(w, r.Body, 1<<20), &req); err != nil {
+	if err := httpjson.Decode(httpjson.LimitBody(w, r, 1<<20), &req); err != nil {
 		return err
 	}
 	t, err := a.authorizedTarget(r, v, auth.Read)
@@ -132,10 +133,14 @@ func (a *API) Fetch(v *monitor.Viewer, w http.ResponseWriter, r *http.Request) e
 	if err != nil {
 		return core.Fail("fetch", core.Invalid, "bytes must be a non-negative 32-bit integer")
 	}
-	fetcher.BytesMax = a.memory.batchSize(int(size))
+	fetcher.BytesMax = a.batchSize(int(size))
 	ctx, cancel := context.WithTimeout(r.Context(), await.Timeout)
 	defer cancel()
-	release, err := fetcher.ReadReserved(ctx, func() (func(), error) { return a.memory.reserve(ctx, fetcher.BytesMax) })
+	var reserved memory.Reservation
+	release, err := fetcher.ReadReserved(ctx, func() (_ func(), err error) {
+		reserved, err = a.reserve(ctx, memory.Admin, fetcher.BytesMax)
+		return reserved.Release, err
+	})
 	if err != nil {
 		return err
 	}
@@ -146,6 +151,7 @@ func (a *API) Fetch(v *monitor.Viewer, w http.ResponseWriter, r *http.Request) e
 	if err != nil {
 		return err
 	}
+	reserved.Resize(2 * len(batch.Data)) // the records and their encoding
 	if batch.Count == 0 && slices.ContainsFunc(header.Cursors, func(c bulk.Cursor) bool { return c.Error != "" }) {
 		if _, err := a.target(r, v, auth.Read); core.KindOf(err) == core.NotExist {
 			return err // it was deleted during the read

@@ -16,6 +16,7 @@ import (
 	"trine/internal/service/monitor"
 	"trine/internal/service/tier"
 	"trine/internal/util/background"
+	"trine/internal/util/memory"
 	"trine/internal/util/panics"
 	"trine/internal/util/prom"
 )
@@ -141,10 +142,19 @@ func (m *Metrics) machine(p *prom.Page) {
 	}{{"memory_limit_bytes", "Memory limit of the process in bytes.", float64(prom.MemoryLimit())},
 		{"memory_used_bytes", "Resident memory of the process in bytes, without mapped files.", float64(prom.Resident())},
 		{"budget_limit_bytes", "Memory budget for in-flight requests and responses in bytes.", float64(m.o.Budget.Max())},
-		{"budget_used_bytes", "Bytes of the memory budget in use. Clients are throttled above three quarters of the budget.", float64(m.o.Budget.Used())},
+		{"budget_used_bytes", "Bytes of the memory budget in use. Clients are throttled above three quarters of the budget.", float64(m.o.Budget.Level())},
 		{"disk_free_bytes", "Free disk space for the data directory in bytes.", float64(free)},
 		{"disk_reserve_bytes", "Free disk space in bytes below which unreplicated queues and topics reject writes.", float64(least)}} {
 		p.One("trine_"+one.name, prom.Gauge, one.help, one.v)
+	}
+	account := m.o.Budget.Account()
+	p.Family("trine_memory_reserved_bytes", prom.Gauge, "Memory that is reserved for each use in bytes.")
+	for use := range memory.UseCount {
+		p.Add(prom.Labels("use", use.String()), float64(account.Used(use)))
+	}
+	p.Family("trine_memory_waiting_reservations", prom.Gauge, "Number of reservations that wait for memory.")
+	for use := range memory.UseCount {
+		p.Add(prom.Labels("use", use.String()), float64(account.Waiting(use)))
 	}
 }
 

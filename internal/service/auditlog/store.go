@@ -13,6 +13,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/audit"
 	"trine/internal/util/ctxtime"
+	"trine/internal/util/memory"
 	"trine/internal/util/prom"
 )
 
@@ -25,7 +26,8 @@ type Options struct {
 	StreamBytes int64      // of all streams together
 	Retention   time.Duration
 
-	Log *slog.Logger
+	Account *memory.Account // counts and limits the records that wait to be stored
+	Log     *slog.Logger
 }
 
 // class is a group of records with its own share of the space.
@@ -211,20 +213,26 @@ func (s *Store) enqueue(r *audit.Record, c class) {
 		if out.class != c {
 			continue
 		}
-		if len(out.queue) == cap(out.queue) || out.bytes.Load() >= queueBytes {
+		if len(out.queue) == cap(out.queue) || out.bytes.Load() >= int64(min(queueBytes, s.o.Account.Limit(memory.Caches)/2)) {
 			out.dropped.Add(1)
 			continue
 		}
-		out.bytes.Add(textBytes(r))
+		s.countQueued(out, textBytes(r))
 		out.queue <- r
 	}
+}
+
+// countQueued changes the size of an output's queue.
+func (s *Store) countQueued(out *output, bytes int64) {
+	out.bytes.Add(bytes)
+	s.o.Account.Add(memory.Caches, int(bytes))
 }
 
 // drain writes an output's queue until that is closed. It repeats a write until it succeeds.
 func (s *Store) drain(ctx context.Context, out *output) {
 	defer out.close()
 	take := func(r *audit.Record) entry {
-		out.bytes.Add(-textBytes(r))
+		s.countQueued(out, -textBytes(r))
 		return encode(r)
 	}
 	for first := range out.queue {

@@ -54,7 +54,7 @@ func (a API) Endpoint(handle func(*Request) (any, error)) http.Handler {
 		ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 		defer cancel()
 		r = r.WithContext(ctx)
-		r.Body = http.MaxBytesReader(w, r.Body, bodyLimit)
+		r.Body = LimitBody(w, r, bodyLimit)
 		fail := func(err error) {
 			if errors.Is(err, context.DeadlineExceeded) {
 				err = fmt.Errorf("no response from the cluster within %v, but the request may still take effect: %w", requestTimeout, err)

@@ -13,7 +13,7 @@ import (
 	"trine/internal/core"
 )
 
-// Decode reads a request body into v, which points to a struct. Unknown fields are errors. Errors have the kind
+// Decode reads a request body into v, which points to a struct. Unknown fields are errors. Parse errors have the kind
 // core.Invalid, and name JSON's fields and types instead of Go's.
 func Decode(body io.Reader, v any) error {
 	d := json.NewDecoder(body)
@@ -23,8 +23,8 @@ func Decode(body io.Reader, v any) error {
 	var syntax *json.SyntaxError
 	var mismatch *json.UnmarshalTypeError
 	switch {
-	case err == nil:
-		return nil
+	case err == nil || errors.Is(err, errBodyMemory):
+		return err
 	case err == io.EOF:
 		err = errors.New("the body is empty; expected a JSON object")
 	case err == io.ErrUnexpectedEOF:

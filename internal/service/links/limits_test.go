@@ -10,10 +10,10 @@ import (
 	"trine/internal/util/outbound"
 )
 
-func TestAcquireStaysWithinAQuarterOfTheBudget(t *testing.T) {
+func TestAcquireAdmitsOneRequestBeyondTheLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		budget := socket.NewBudget(400)
-		m := &Manager{memory: memory{budget: budget}}
+		m := &Manager{o: Options{Budget: budget}}
 		acquire := func(bytes int) (func(), error) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
@@ -23,11 +23,11 @@ func TestAcquireStaysWithinAQuarterOfTheBudget(t *testing.T) {
 		if wantError(t, err, ""); budget.Used() != 150 {
 			t.Errorf("the budget counts %d bytes, want 150", budget.Used())
 		}
-		_, err = acquire(1)
+		_, err = acquire(150)
 		wantError(t, err, "deadline")
 		releaseLarge()
 		releaseLarge()
-		for _, want := range []string{"", "", "deadline"} {
+		for _, want := range []string{"", "", "", "deadline"} {
 			_, err = acquire(50)
 			wantError(t, err, want)
 		}

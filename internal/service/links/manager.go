@@ -45,7 +45,6 @@ type Options struct {
 type Manager struct {
 	o       Options
 	cluster front.Cluster
-	memory  memory
 
 	// Commands have their own connections, so that long ones cannot delay other requests.
 	requests, commands *auth.Nodes
@@ -62,7 +61,7 @@ type Manager struct {
 // NewManager returns a manager. Register the drivers, serve it at NodePath, and then call Start.
 func NewManager(o Options) *Manager {
 	cluster := o.Core.Cluster()
-	return &Manager{o: o, cluster: cluster, memory: memory{budget: o.Budget},
+	return &Manager{o: o, cluster: cluster,
 		requests: auth.NewNodes(cluster, o.Call), commands: auth.NewNodes(cluster, o.Call),
 		wake: make(chan struct{}, 1), stopped: make(chan struct{}),
 		drivers: map[Kind]Driver{}, workers: map[string]*worker{}}

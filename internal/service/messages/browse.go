@@ -94,19 +94,34 @@ type shelf struct {
 
 // Browse shows messages and takes none: neither queues nor consumers notice.
 func (br *Browser) Browse(ctx context.Context, t *bulk.Target, w Want) (*Browsed, error) {
-	shelves, err := br.shelves(ctx, t, w)
+	scanners, release, err := br.reserveScanners(ctx, min(len(t.Streams), partitionsAtOnce))
 	if err != nil {
 		return nil, err
 	}
-	if err := together(shelves, func(sh *shelf) error { return br.look(ctx, sh, w) }); err != nil {
+	defer release()
+	shelves, err := br.shelves(ctx, t, w, scanners)
+	if err != nil {
 		return nil, err
 	}
+	page := candidates{want: w}
+	err = together(shelves, scanners, func(sh *shelf) error {
+		err := br.look(ctx, sh, w)
+		page.add(sh.found)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	w.Max = len(page.best)
 	return pick(shelves, w), nil
 }
 
-// together does something with all shelves at once, but for those that failed before. It fails where all did.
-func together(shelves []*shelf, do func(*shelf) error) error {
-	inParallel(len(shelves), 16, func(i int) {
+// partitionsAtOnce is how many partitions a request accesses concurrently if memory allows.
+const partitionsAtOnce = 16
+
+// together calls do for the shelves that have not failed yet, at most limit at a time. It fails if all have failed.
+func together(shelves []*shelf, limit int, do func(*shelf) error) error {
+	inParallel(len(shelves), limit, func(i int) {
 		if sh := shelves[i]; sh.err == nil {
 			sh.err = do(sh)
 		}
@@ -161,7 +176,7 @@ func pick(shelves []*shelf, w Want) *Browsed {
 }
 
 // shelves finds where to begin in each partition that is wanted.
-func (br *Browser) shelves(ctx context.Context, t *bulk.Target, w Want) (all []*shelf, err error) {
+func (br *Browser) shelves(ctx context.Context, t *bulk.Target, w Want, scanners int) (all []*shelf, err error) {
 	for i, st := range t.Streams {
 		if w.Partition < 0 || w.Partition == i {
 			all = append(all, &shelf{number: i, stream: st})
@@ -174,7 +189,7 @@ func (br *Browser) shelves(ctx context.Context, t *bulk.Target, w Want) (all []*
 	if err != nil {
 		return nil, err
 	}
-	return all, together(all, func(sh *shelf) error {
+	return all, together(all, scanners, func(sh *shelf) error {
 		sh.at = starts[sh.number] // where it cannot be read, the next answer begins there
 		a, err := br.Bounds(ctx, sh.stream)
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/service/auth"
 	"trine/internal/service/tier"
+	"trine/internal/util/memory"
 )
 
 // rangesMax is the number of unsettled ranges that a Browser requests at a time.
@@ -19,7 +20,8 @@ const farAway = core.Offset(1) << 60
 
 // Browser reads the messages of any queue or topic in the cluster. It is safe for concurrent use.
 type Browser struct {
-	Queues QueueQuery
+	Queues  QueueQuery
+	Account *memory.Account // may be set before the first request
 
 	core     front.Core
 	searches chan struct{} // has a token for each running search

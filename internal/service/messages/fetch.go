@@ -60,7 +60,7 @@ func (br *Browser) Seek(ctx context.Context, t *bulk.Target, req *bulk.Seek, off
 		}
 	}
 	all := make([]bulk.Cursor, t.Partitions)
-	_ = together(partitions, func(p *shelf) (err error) { // each error is checked below
+	_ = together(partitions, partitionsAtOnce, func(p *shelf) (err error) { // each error is checked below
 		from := req.From
 		if offset, ok := committed[p.stream.ID]; ok {
 			from = bulk.Position{Offset: &offset}

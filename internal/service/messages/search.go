@@ -44,7 +44,7 @@ type search struct {
 	query    *Query
 	newest   bool
 	parts    []*searchPartition
-	scanners [searchWorkers]scanner
+	scanners []scanner
 	result   SearchResult
 	returned int // bytes in result.Items
 }
@@ -72,7 +72,13 @@ func (br *Browser) Search(ctx context.Context, t *bulk.Target, q *Query) (*Searc
 	case <-time.After(searchQueueTime):
 		return nil, core.Fail("search messages", core.Unavailable, "this node is already running %d searches; retry shortly", searchesMax)
 	}
+	scanners, release, err := br.reserveScanners(ctx, searchWorkers)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	x := &search{browser: br, query: q, newest: q.Order == "newest", result: SearchResult{Items: []Message{}}}
+	x.scanners = make([]scanner, scanners)
 	for i := range x.scanners {
 		x.scanners[i] = scanner{browser: br, matcher: newMatcher(q, t.Protocol == "rocketmq")}
 		defer x.scanners[i].coder.Close()
@@ -231,7 +237,7 @@ func (x *search) scanRound(ctx context.Context) bool {
 	slices.SortStableFunc(next, x.compare)
 	ctx, cancel := context.WithTimeout(ctx, searchReadWait)
 	defer cancel()
-	inParallel(min(len(next), searchWorkers), searchWorkers, func(i int) {
+	inParallel(min(len(next), len(x.scanners)), len(x.scanners), func(i int) {
 		step := x.scanners[i].forward
 		if x.newest {
 			step = x.scanners[i].backward

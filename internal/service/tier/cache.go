@@ -57,14 +57,15 @@ func keyOf(at *location, b *block) pieceKey {
 type cache struct {
 	*Service
 
-	mu         sync.Mutex // also guards the state of pending reads
-	pieces     map[pieceKey]*piece
-	order      list.List // of *piece, the least recently used first
-	bytes      int64
-	aheadBytes int64
-	active     int
-	queue      []*piece // wait for a download
-	expiring   bool     // a timer is set
+	mu          sync.Mutex // also guards the state of pending reads
+	pieces      map[pieceKey]*piece
+	order       list.List // of *piece, the least recently used first
+	bytes       int64
+	aheadBytes  int64
+	active      int
+	activeBytes int64
+	queue       []*piece // wait for a download
+	expiring    bool     // a timer is set
 }
 
 // get returns a piece, which may still be loading. Call it with mu held.
@@ -152,12 +153,16 @@ func (c *cache) evict() {
 func (c *cache) startDownloads() {
 	for len(c.queue) > 0 && c.active < downloadsMax {
 		p := c.queue[0]
+		if limit := c.opt.DownloadBytes; limit > 0 && c.active > 0 && c.activeBytes+p.size > limit {
+			return
+		}
 		c.queue[0], c.queue = nil, c.queue[1:]
 		if c.now()-p.used > readWait { // its readers have given up
 			c.finish(p, errSlow)
 			continue
 		}
 		c.active++
+		c.activeBytes += p.size
 		var f *footer
 		var batches [][]byte
 		c.runtime.Go(func(ctx context.Context) (err error) {
@@ -168,6 +173,7 @@ func (c *cache) startDownloads() {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			c.active--
+			c.activeBytes -= p.size
 			p.footer, p.batches = f, batches
 			c.finish(p, err)
 			c.startDownloads()

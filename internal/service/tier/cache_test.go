@@ -101,6 +101,20 @@ func TestDownloadsAreLimitedAndAbandonedOnesAreDropped(t *testing.T) {
 	equal(t, "wanted piece is loading", all[downloadsMax+1].loading && c.active == 1, true)
 }
 
+func TestDownloadsStayWithinTheirBytes(t *testing.T) {
+	for limit, want := range map[int64]int{1: 1, 3 * footerBytes: 3} {
+		w := start(t, Options{DownloadBytes: limit})
+		w.slow("GET .log", 2*sec)
+		for _, at := range pieces(10) {
+			w.service.cache.get(at, nil)
+		}
+		w.until(sec)
+		equal(t, "downloads", w.count("GET .log"), want)
+		w.until(3 * sec)
+		equal(t, "downloads after the first have ended", w.count("GET .log"), 2*want)
+	}
+}
+
 func TestReadAheadLeavesRoomForReaders(t *testing.T) {
 	for cacheBytes, want := range map[int64]int{mib: downloadsMax * 3 / 4, 10 * footerBytes: 5} {
 		w := start(t, Options{CacheBytes: cacheBytes})

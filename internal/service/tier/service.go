@@ -43,6 +43,7 @@ type Options struct {
 	UploadInterval time.Duration // 1 h: how long records wait for a full object
 	UploadRate     int64         // bytes per second; 0 means no limit
 	CacheBytes     int64         // 128 MiB
+	DownloadBytes  int64         // of concurrent downloads, or one larger block; 0 means no limit
 	BlockBytes     int64         // 1 MiB: the unit of a download
 	IndexObjects   int           // 128: the data objects in one index; a manifest has at most twice as many
 	DeleteDelay    time.Duration // 10 min: how long an expired object remains for readers with an older manifest

@@ -18,6 +18,7 @@ import (
 	"trine/internal/service/httpjson"
 	"trine/internal/service/links"
 	"trine/internal/standby"
+	"trine/internal/util/memory"
 	"trine/internal/util/uptime"
 )
 
@@ -177,13 +178,13 @@ func (r *caller) exchange(ctx context.Context, base string, body []byte, progres
 		acquired = standby.FetchSize(body) // by peer.Fetch
 	}
 	counted := 0
-	defer func() { r.client.budget.Keep(-counted) }()
+	defer func() { r.client.budget.Account().Add(memory.Links, -counted) }()
 	var data bytes.Buffer
 	data.Grow(int(min(max(response.ContentLength, 0), limit, 16<<20)) + bytes.MinRead)
 	for int64(data.Len()) <= limit && response.ContentLength <= limit {
 		n, err := io.CopyN(&data, response.Body, chunkBytes)
 		if more := data.Cap() - acquired - counted; more > 0 {
-			r.client.budget.Keep(more)
+			r.client.budget.Account().Add(memory.Links, more)
 			counted += more
 		}
 		if stopped := progress(int(n)); stopped != nil {
@@ -269,12 +270,12 @@ func (p *peer) Fetch(request []byte, done func([]byte, func(), error)) {
 
 // fetchBytesMax returns the size of the largest fetch for a budget. It leaves half of the links' share to other fetches.
 func fetchBytesMax(budget *socket.Budget) int {
-	return int(min(max(budget.Max()/8, standby.FetchBytes), standby.LargeFetchBytes))
+	return min(max(budget.Account().Limit(memory.Links)/2, standby.FetchBytes), standby.LargeFetchBytes)
 }
 
 // countExcess counts the memory that a request uses beyond what it has acquired.
 func countExcess(budget *socket.Budget, used, acquired int) (release func()) {
 	excess := max(used-acquired, 0)
-	budget.Keep(excess)
-	return func() { budget.Keep(-excess) }
+	budget.Account().Add(memory.Links, excess)
+	return func() { budget.Account().Add(memory.Links, -excess) }
 }

@@ -104,7 +104,7 @@ func (d *Driver) forPeer(serve func(context.Context, http.ResponseWriter, *local
 		if err == nil {
 			control := http.NewResponseController(w)
 			_ = control.SetReadDeadline(time.Now().Add(transferTimeout)) // fails only if the client is gone
-			request, err = io.ReadAll(http.MaxBytesReader(w, r.Body, requestBytesMax))
+			request, err = io.ReadAll(httpjson.LimitBody(w, r, requestBytesMax))
 			_ = control.SetReadDeadline(time.Time{})
 		}
 		if err == nil {

@@ -13,6 +13,7 @@ import (
 	"trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/transfer"
 	"trine/internal/service/auth"
+	"trine/internal/service/httpjson"
 	"trine/internal/service/monitor"
 	"trine/internal/util/uptime"
 )
@@ -112,7 +113,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if s.peer(w, r) {
 		return
 	}
-	r.Body = http.MaxBytesReader(w, r.Body, bodyMaxOf(r))
+	r.Body = httpjson.LimitBody(w, r, bodyMaxOf(r))
 	v, err := s.serve(r)
 	if err != nil {
 		writeError(w, err)
