@@ -36,13 +36,6 @@ func (s *Server) importedQueue(vhost, clientID string) *model.Queue {
 	return nil
 }
 
-// isImported reports whether a binding with these options, which may be nil, was created by RabbitMQ or an operator.
-// Trine writes the QoS with 32 bits, whereas an import of definitions writes all integers with 64.
-func isImported(options amqp.Table) bool {
-	qos, _ := options.Get("qos")
-	return qos.Type != amqp.TypeInt32
-}
-
 // matchImported adds the imported subscriptions that match a topic only because they take its dots for slashes.
 func (all *subscriptions) matchImported(topic string, own bool, m *match) {
 	for _, sub := range all.list {
@@ -115,7 +108,7 @@ func (c *conn) adopt(ctx context.Context, imported, q *model.Queue) (*model.Queu
 // withQoS0 returns the arguments for an imported binding that moves to the session's queue. RabbitMQ stores no options
 // before MQTT 5.0.
 func withQoS0(b *topology.BindingDoc) amqp.Table {
-	options := slices.Clip(optionsOf(b).Without("qos")).PutInt("qos", 0)
+	options := slices.Clip(b.MQTTOptions().Without("qos")).PutInt("qos", 0)
 	return amqp.Table(nil).PutString(keyArgument, b.Key).PutTable(optionsArgument, options)
 }
 

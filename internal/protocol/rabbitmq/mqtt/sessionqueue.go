@@ -35,7 +35,7 @@ const queueLengthMax = topology.MQTTQueueLength
 
 // A subscription is a binding with RabbitMQ's arguments. The field "filter" is Trine's own.
 const (
-	optionsArgument = "x-mqtt-subscription-opts"
+	optionsArgument = topology.MQTTOptionsArgument
 	keyArgument     = "x-binding-key"
 )
 
@@ -53,25 +53,14 @@ func (sub *subscription) binding() (key string, args amqp.Table) {
 	return key, args.PutString(keyArgument, key).PutTable(optionsArgument, options)
 }
 
-// optionsOf returns the subscription options in a binding, or nil.
-func optionsOf(b *topology.BindingDoc) amqp.Table {
-	v, _ := b.Arguments.Get(optionsArgument)
-	if options, ok := v.Table(); ok {
-		return options
-	}
-	return nil
-}
-
 // subscriptionOf is the inverse of binding. A binding without options, such as an operator's, has QoS 1.
 func (s *Server) subscriptionOf(b *topology.BindingDoc) (sub subscription, ok bool) {
-	options := optionsOf(b)
-	sub.Subscription = wire.Subscription{Filter: topickey.Filter(b.Key), QoS: uint8(min(max(options.Int("qos", 1), 0), 2)),
+	options := b.MQTTOptions()
+	sub.Subscription = wire.Subscription{Filter: b.MQTTFilter(), QoS: uint8(min(max(options.Int("qos", 1), 0), 2)),
 		NoLocal: options.Bool("no-local"), RetainAsPublished: options.Bool("retain-as-published"),
 		RetainHandling: wire.RetainHandling(options.Int("retain-handling", 0))}
 	sub.id = uint32(min(max(options.Int("id", 0), 0), wire.MaxBodySize))
-	if filter := options.Text("filter"); filter != "" {
-		sub.Filter = filter
-	} else if isImported(options) {
+	if sub.Filter == "" {
 		sub.Filter, sub.importedKey = topickey.ImportedFilter(b.Key), b.Key
 	}
 	return sub, b.Source == s.settings.Exchange && wire.ValidFilter(sub.Filter) && !isShared(sub.Filter) && !topictree.TooDeep(sub.Filter)

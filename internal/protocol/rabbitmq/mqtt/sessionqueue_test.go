@@ -28,9 +28,9 @@ func TestSubscriptionIsStoredInItsBinding(t *testing.T) {
 		{Subscription: wire.Subscription{Filter: "a.b/#", QoS: 2, NoLocal: true, RetainAsPublished: true, RetainHandling: 2}, id: 9}} {
 		b := topology.BindingDoc{Source: "amq.topic"}
 		b.Key, b.Arguments = want.binding()
-		_, hasID := optionsOf(&b).Get("id")
+		_, hasID := b.MQTTOptions().Get("id")
 		if got, ok := s.subscriptionOf(&b); !ok || got != *want || hasID != (want.id != 0) {
-			t.Errorf("got %+v from the options %v, want %+v", got, optionsOf(&b), want)
+			t.Errorf("got %+v from the options %v, want %+v", got, b.MQTTOptions(), want)
 		}
 	}
 	if got, ok := s.subscriptionOf(&topology.BindingDoc{Source: "amq.topic", Key: "a.*"}); !ok || got.Filter != "a/+" || got.QoS != 1 || got.importedKey != "a.*" {

@@ -8,6 +8,6 @@
 //	the key, in which ~dot~ is a dot within a level       fw.v1~dot~2         fw/v1.2
 //
 // The binding of a subscription has yet another form, in which one level is always one word ([Binding]). Package
-// topology routes each message that reaches MQTT's exchange by all keys of its topic ([AppendAliases]), so no publisher
+// topology routes each message that reaches MQTT's exchange by all keys of its topic ([Aliases]), so no publisher
 // needs to know about them. The package is pure.
 package topickey

@@ -2,7 +2,6 @@ package topickey
 
 import (
 	"bytes"
-	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -21,9 +20,11 @@ const (
 	addressDot = "~dot~"
 )
 
+const bindingAsterisk = "%2A"
+
 var (
 	dotted    = strings.NewReplacer("/", ".", "+", "*")
-	escaped   = strings.NewReplacer("/", ".", "+", "*", ".", bindingDot, "*", "%2A")
+	escaped   = strings.NewReplacer("/", ".", "+", "*", ".", bindingDot, "*", bindingAsterisk)
 	addressed = strings.NewReplacer("/", ".", ".", addressDot)
 	slashed   = strings.NewReplacer(".", "/", "*", "+")
 	sanitized = strings.NewReplacer("+", "_", "#", "_", "\x00", "_")
@@ -137,28 +138,53 @@ func Unescape(key []byte) (unescaped []byte, differs bool) {
 	return bytes.ReplaceAll(key, []byte(addressDot), []byte(".")), true
 }
 
-// AppendAliases appends the other keys of a message's topic. Most topics have none.
-func AppendAliases(aliases [][]byte, key []byte, headers amqp.Table) [][]byte {
+// Aliases are the other keys of a message's topics. Most topics have none.
+type Aliases struct {
+	Routing [][]byte // the routing keys that RabbitMQ can give the topics
+	Escaped [][]byte // keys in the form of Binding, in which each level is one word
+}
+
+// Add adds the aliases of one routing key.
+func (a *Aliases) Add(key []byte, headers amqp.Table) {
 	topic, _, ok := FromHeader(key, headers)
 	if !ok {
 		if !hasDotInLevel(key) && bytes.IndexByte(key, '*') < 0 {
-			return aliases
+			return
 		}
 		topic = Topic(key)
 	}
-	all := [...]string{escaped.Replace(topic), Routing(topic, false), Routing(topic, true)}
-	for i, alias := range all {
-		if alias != string(key) && !slices.Contains(all[:i], alias) {
-			aliases = append(aliases, []byte(alias))
-		}
+	plain, renamed, levels := Routing(topic, false), Routing(topic, true), escaped.Replace(topic)
+	if plain != string(key) {
+		a.Routing = append(a.Routing, []byte(plain))
 	}
-	return aliases
+	if renamed != string(key) && renamed != plain {
+		a.Routing = append(a.Routing, []byte(renamed))
+	}
+	if levels != plain {
+		a.Escaped = append(a.Escaped, []byte(levels))
+	}
+}
+
+// IsEscaped reports whether a binding key spells a dot or an asterisk as Binding does.
+func IsEscaped(key string) bool {
+	return strings.Contains(key, bindingDot) || strings.Contains(key, bindingAsterisk)
+}
+
+// AppendTopics appends the topics under which a subscriber can receive a message with this key.
+func AppendTopics(topics []string, key []byte, headers amqp.Table) []string {
+	if topic, _, ok := FromHeader(key, headers); ok {
+		return append(topics, topic)
+	}
+	if hasDotInLevel(key) {
+		topics = append(topics, Topic(key))
+	}
+	return append(topics, Literal(key))
 }
 
 // Routed returns a topic that a filter matches if its Binding matches the key or an alias. That differs from Topic for a
 // key with a slash, which is part of a word, so that only a wildcard matches it.
 func Routed(key []byte) string {
-	if bytes.IndexByte(key, '/') < 0 || len(AppendAliases(nil, key, nil)) > 0 {
+	if bytes.IndexByte(key, '/') < 0 || hasDotInLevel(key) || bytes.IndexByte(key, '*') >= 0 {
 		return Topic(key)
 	}
 	return strings.ReplaceAll(strings.ReplaceAll(string(key), "/", "\x00"), ".", "/") // no filter contains a NUL

@@ -29,10 +29,16 @@ func publish(topic string, sparkplug bool) (key []byte, headers amqp.Table) {
 	return key[:min(len(key), amqp.ShortMax)], headers
 }
 
+func allAliases(key []byte, headers amqp.Table) [][]byte {
+	var a Aliases
+	a.Add(key, headers)
+	return slices.Concat(a.Escaped, a.Routing)
+}
+
 func routes(binding string, key []byte, headers amqp.Table) bool {
 	bindings := route.Bindings[int]{Kind: route.TopicKind}
 	bindings.Add(binding, nil, 1)
-	return len(bindings.Match(&route.Message{Key: key, More: AppendAliases(nil, key, headers)}, &route.Scratch{}, nil)) > 0
+	return len(bindings.Match(&route.Message{Key: key, More: allAliases(key, headers)}, &route.Scratch{}, nil)) > 0
 }
 
 func TestForwardedMessageKeepsItsTopicAndReachesEveryMatchingFilter(t *testing.T) {
@@ -89,7 +95,7 @@ func TestMessageIsRoutedByAllKeysOfItsTopic(t *testing.T) {
 		{"spBv1___0.a", "", "[spBv1%2E0.a spBv1.0.a]"},
 		{"spBv1.0.a", "spBv1/0/a", "[]"},
 	} {
-		if got := fmt.Sprintf("%s", AppendAliases(nil, []byte(c.key), amqp.Table(nil).PutString(Header, c.header))); got != c.want {
+		if got := fmt.Sprintf("%s", allAliases([]byte(c.key), amqp.Table(nil).PutString(Header, c.header))); got != c.want {
 			t.Errorf("key %q with the header %q has the aliases %s, want %s", c.key, c.header, got, c.want)
 		}
 	}

@@ -1,12 +1,6 @@
 package topology
 
-import (
-	"slices"
-	"strings"
-
-	"trine/internal/protocol/rabbitmq/route"
-	"trine/internal/protocol/rabbitmq/topickey"
-)
+import "strings"
 
 // The names of the queues of MQTT sessions and shared subscriptions begin with these prefixes.
 const (
@@ -48,18 +42,4 @@ func (v *View) MQTTExchange() string {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
 	return v.mqttExchange
-}
-
-// withAliases returns a message that also has the other routing keys of its MQTT topics. It does not change m.
-func withAliases(m *route.Message) *route.Message {
-	aliases := topickey.AppendAliases(nil, m.Key, m.Headers())
-	for _, key := range m.More {
-		aliases = topickey.AppendAliases(aliases, key, nil)
-	}
-	if len(aliases) == 0 {
-		return m
-	}
-	extended := *m
-	extended.More = slices.Concat(m.More, aliases)
-	return &extended
 }

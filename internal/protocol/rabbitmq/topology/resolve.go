@@ -24,6 +24,7 @@ type resolver struct {
 	found     []*Binding
 	exchanges orderedSet[*Exchange] // in the order in which they are followed
 	queues    orderedSet[*Queue]
+	mqtt      mqttRouting
 }
 
 // resolvers are shared, because their size depends on the number of bindings.
@@ -44,7 +45,7 @@ func (v *View) Resolve(vhost string, x *Exchange, m *route.Message) Resolved {
 	for i := 0; i < len(s.exchanges.items); i++ {
 		x := s.exchanges.items[i]
 		if x.Name == v.mqttExchange {
-			m = withAliases(m)
+			m = s.mqtt.enter(x, m)
 		}
 		r.ByKey = r.ByKey && x.out.ByKey() && !x.Delays && x.parts == nil
 		if !h.follow(x, m, s, &r) {
@@ -56,6 +57,7 @@ func (v *View) Resolve(vhost string, x *Exchange, m *route.Message) Resolved {
 	r.Queues = append(r.Queues, s.queues.items...)
 	s.exchanges.reset()
 	s.queues.reset()
+	s.mqtt = mqttRouting{}
 	resolvers.Put(s)
 	return r
 }
@@ -92,6 +94,9 @@ func (h *vhost) follow(x *Exchange, m *route.Message, s *resolver, r *Resolved) 
 	}
 	spread := x.parts != nil && x.spread(m, &s.queues)
 	s.found = x.out.Match(m, &s.scratch, s.found[:0])
+	if s.mqtt.exchange != nil {
+		s.found = s.mqtt.refine(x, &s.scratch, s.found)
+	}
 	for _, b := range s.found {
 		if b.exchange != nil {
 			s.exchanges.add(b.exchange)

@@ -127,6 +127,7 @@ type Binding struct {
 	revision core.Revision
 	queue    *Queue // where it leads, once linked: one of the two
 	exchange *Exchange
+	filter   string // see exactFilter
 	linked   bool
 }
 
@@ -257,6 +258,7 @@ func (h *vhost) setBinding(d core.Document) {
 	if d.Value == nil || json.Unmarshal(d.Value, &b.BindingDoc) != nil {
 		return
 	}
+	b.filter = b.exactFilter()
 	h.bindings[d.Key] = b
 	h.bySource.Add(b.Source, b)
 	h.destinations(b).Add(b.Destination, b)
