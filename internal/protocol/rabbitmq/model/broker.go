@@ -66,7 +66,7 @@ type Broker struct {
 func NewBroker(c front.Core, o Options) *Broker {
 	o.setDefaults()
 	b := &Broker{core: c, opts: o, view: topology.NewView(), log: o.Log, decodeSlots: make(chan struct{}, 4),
-		usage: newUsageTracker(topology.CountKey(c.Self().Node))}
+		usage: newUsageTracker(c)}
 	b.reconciler = b.newReconciler()
 	b.SetLimits(o)
 	b.view.Here, b.view.Locator, b.view.Log = c.Self().Node, o.Locator, o.Log

@@ -250,7 +250,7 @@ func (c *Client) releaseUsage() {
 	if c.counted {
 		c.counted = false
 		c.broker.usage.removeConnection(c.vhost, c.localUser())
-		c.broker.publishUsage()
+		c.broker.publishUsageNow() // the client may reconnect to another node
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/service/auth"
 )
@@ -16,12 +17,13 @@ import (
 // nodes' counts from a document that each of them maintains. Only users and virtual hosts with a limit are recorded,
 // so nothing is written unless a limit is set. It is safe for concurrent use.
 type usageTracker struct {
-	key string // of this node's document
+	cluster front.Cluster
+	key     string // of this node's document
 
 	mu        sync.Mutex
 	local     usage
-	remote    map[string]usage // by document key
-	published usage            // the contents of this node's document
+	remote    map[string]remoteUsage // by document key
+	published usage                  // the contents of this node's document
 	writing   bool
 	stale     bool // local may have changed during the write
 
@@ -35,12 +37,22 @@ type usage struct {
 	Channels map[string]int `json:"channels,omitempty"` // channels by user
 }
 
-func (u usage) equal(other usage) bool {
-	return maps.Equal(u.Hosts, other.Hosts) && maps.Equal(u.Users, other.Users) && maps.Equal(u.Channels, other.Channels)
+// remoteUsage is the document of another node.
+type remoteUsage struct {
+	usage
+	owner core.Owner
 }
 
-func newUsageTracker(key string) *usageTracker {
-	return &usageTracker{key: key, remote: map[string]usage{},
+func (u usage) equal(other usage) bool {
+	return u.sameConnections(other) && maps.Equal(u.Channels, other.Channels)
+}
+
+func (u usage) sameConnections(other usage) bool {
+	return maps.Equal(u.Hosts, other.Hosts) && maps.Equal(u.Users, other.Users)
+}
+
+func newUsageTracker(c front.Core) *usageTracker {
+	return &usageTracker{cluster: c.Cluster(), key: topology.CountKey(c.Self().Node), remote: map[string]remoteUsage{},
 		local: usage{map[string]int{}, map[string]int{}, map[string]int{}}}
 }
 
@@ -54,14 +66,19 @@ const (
 
 // reached reports whether the sum of a count over all nodes has reached limit. A negative limit is never reached.
 func (t *usageTracker) reached(limit int, count func(usage) int) bool {
-	if limit < 0 {
-		return false
-	}
+	return limit >= 0 && t.total(count) >= limit
+}
+
+// total returns the sum of a count over all nodes. It omits suspended nodes, which cannot report that their clients
+// have left for other nodes.
+func (t *usageTracker) total(count func(usage) int) int {
 	n := count(t.local)
 	for _, u := range t.remote {
-		n += count(u)
+		if _, suspended := front.Claim(t.cluster, u.owner); !suspended {
+			n += count(u.usage)
+		}
 	}
-	return n >= limit
+	return n
 }
 
 func (t *usageTracker) addConnection(vhost, user string, vhostLimit, userLimit int) admission {
@@ -120,7 +137,7 @@ func (t *usageTracker) setRemote(d core.Document) {
 		delete(t.remote, d.Key)
 		return
 	}
-	t.remote[d.Key] = u
+	t.remote[d.Key] = remoteUsage{u, d.Owner}
 }
 
 // forgetPublished records that this node's document was deleted.
@@ -139,13 +156,43 @@ func (b *Broker) userLimit(user, name string) int {
 	return -1
 }
 
-// publishUsage writes this node's document if its contents have changed. Only one write is in progress at a time.
+// limitedUsage returns what this node's document should contain. The caller holds the tracker's lock.
+func (b *Broker) limitedUsage() usage {
+	local := b.usage.local
+	return usage{onlyLimited(local.Hosts, b.view.Limit, topology.ConnectionsMax),
+		onlyLimited(local.Users, b.userLimit, auth.ConnectionsMax),
+		onlyLimited(local.Channels, b.userLimit, auth.ChannelsMax)}
+}
+
+// headroomPerChannel is how many more channels a user must be allowed for each one that a node has not published.
+const headroomPerChannel = 4
+
+// publishUsage updates this node's document. It delays the write if only channels have changed, and their users are
+// far from their limits.
 func (b *Broker) publishUsage() {
 	t := b.usage
 	t.mu.Lock()
-	current := usage{onlyLimited(t.local.Hosts, b.view.Limit, topology.ConnectionsMax),
-		onlyLimited(t.local.Users, b.userLimit, auth.ConnectionsMax),
-		onlyLimited(t.local.Channels, b.userLimit, auth.ChannelsMax)}
+	current := b.limitedUsage()
+	changed, urgent := !current.equal(t.published), !current.sameConnections(t.published)
+	for user, n := range current.Channels {
+		if unpublished := n - t.published.Channels[user]; unpublished > 0 && !urgent {
+			headroom := b.userLimit(user, auth.ChannelsMax) - t.total(func(u usage) int { return u.Channels[user] })
+			urgent = headroom < unpublished*headroomPerChannel
+		}
+	}
+	t.mu.Unlock()
+	if urgent {
+		b.publishUsageNow()
+	} else if changed {
+		b.publishUsageSoon()
+	}
+}
+
+// publishUsageNow writes this node's document if its contents have changed. Only one write is in progress at a time.
+func (b *Broker) publishUsageNow() {
+	t := b.usage
+	t.mu.Lock()
+	current := b.limitedUsage()
 	if t.writing || current.equal(t.published) {
 		t.stale = t.writing
 		t.mu.Unlock()
@@ -164,21 +211,23 @@ func (b *Broker) publishUsage() {
 		repeat := t.stale
 		t.mu.Unlock()
 		if repeat {
-			b.publishUsage()
+			b.publishUsageNow()
+		} else if err == nil {
+			b.publishUsage() // changes during the write were compared with the previous document
 		}
 	})
 }
 
-// usageDelay is how long the other nodes may count a closed channel.
+// usageDelay is how long the other nodes may have an outdated number of channels.
 const usageDelay = time.Second
 
-// publishUsageSoon calls publishUsage after usageDelay, so that a client that opens a channel for each message does
+// publishUsageSoon calls publishUsageNow after usageDelay, so that a client that opens a channel for each message does
 // not cause two metadata writes each time.
 func (b *Broker) publishUsageSoon() {
 	if t := b.usage; !t.scheduled.Swap(true) {
 		time.AfterFunc(usageDelay, func() {
 			t.scheduled.Store(false)
-			b.publishUsage()
+			b.publishUsageNow()
 		})
 	}
 }
