@@ -14,7 +14,11 @@ import (
 // The event loop calls the functions in this file when the cluster metadata changes.
 
 func (b *Broker) documentsChanged(docs []core.Document) {
+	unbound := b.view.AutoDeleteSources(docs)
 	policiesChanged, deletedVHosts := b.view.Documents(docs)
+	for x, vhost := range unbound {
+		b.sweepExchange(vhost, x)
+	}
 	if policiesChanged {
 		if b.view.ApplyRules() {
 			b.updateConsumerTimeouts()
@@ -102,7 +106,7 @@ func (b *Broker) streamChanged(s *core.Stream, deleted bool) {
 		b.queueDeleted(s.ID)
 		b.publishAutomaticDeletion(s)
 		if s.Role == core.RoleOwn { // otherwise the link removes the bindings
-			b.sweepBindings(s.Name, sweepAttempts, func() []core.Change { return b.view.Sweep(s) })
+			b.sweepBindings(s.Name, func() []core.Change { return b.view.Sweep(s) })
 		}
 	case known:
 		b.cancelAfterFailure(b.view.Queue(vhost, name), s)
@@ -157,31 +161,12 @@ func (b *Broker) cancelAfterFailure(q *Queue, s *core.Stream) {
 func (b *Broker) sharingChanged(v *sharing.View, deleted bool) {
 	removed := b.view.Shared(v, deleted)
 	for _, q := range removed {
-		b.sweepBindings(q.Name, sweepAttempts, func() []core.Change { return b.view.SweepQueue(q.VHost, q.Name, q.Stream.ID) })
+		b.sweepBindings(q.Name, func() []core.Change { return b.view.SweepQueue(q.VHost, q.Name, q.Stream.ID) })
 	}
 	if deleted {
-		b.sweepBindings(v.Name, sweepAttempts, func() []core.Change { return b.view.SweepShared(v.Name) })
+		b.sweepBindings(v.Name, func() []core.Change { return b.view.SweepShared(v.Name) })
 	}
 	for _, q := range removed {
 		b.queueDeleted(q.Stream.ID) // a shared topic appears as streams
 	}
-}
-
-// sweepAttempts limits how often sweepBindings retries after concurrent changes.
-const sweepAttempts = 5
-
-// sweepBindings removes the bindings of an object that was deleted without them, if this node is the caretaker.
-func (b *Broker) sweepBindings(name string, attempts int, find func() []core.Change) {
-	changes := find()
-	if len(changes) == 0 || !b.isCaretaker() {
-		return
-	}
-	b.Put("", changes, func(_ core.Revision, err error) {
-		switch k := core.KindOf(err); {
-		case k == core.Conflict && attempts > 0: // some were recreated for a new object with the same name
-			b.core.Cluster().Sync(func(error) { b.sweepBindings(name, attempts-1, find) })
-		case k != core.OK && k != core.Conflict && k != core.NotExist && k != core.NotWritable:
-			b.log.Warn("failed to remove bindings of deleted queue or exchange", "front", "amqp", "name", name, "err", err)
-		}
-	})
 }

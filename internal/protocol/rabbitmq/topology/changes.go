@@ -16,7 +16,10 @@ func (v *View) withoutBindings(host string, changes []core.Change,
 
 // swept is withoutBindings for what went by itself: a queue of the same name may have the same bindings by now.
 func (v *View) swept(host string, pick func(*vhost) []*Binding) []core.Change {
-	return v.unbind(host, nil, pick, func(b *Binding) core.Revision { return b.revision })
+	unlinked := func(h *vhost) []*Binding { // a topic may be shared again
+		return slices.DeleteFunc(pick(h), func(b *Binding) bool { return b.linked })
+	}
+	return v.unbind(host, nil, unlinked, func(b *Binding) core.Revision { return b.revision })
 }
 
 func (v *View) unbind(host string, changes []core.Change, pick func(*vhost) []*Binding,
@@ -49,7 +52,7 @@ func (v *View) unbind(host string, changes []core.Change, pick func(*vhost) []*B
 		known[b.document] = true
 		changes = append(changes, core.Change{Key: b.document, Expect: expect(b)})
 		x := h.exchanges[b.Source]
-		if x == nil || !x.AutoDelete || known[ExchangeKey(host, x.Name)] || lost[x.Name] < x.out.Count {
+		if x == nil || !x.AutoDelete || x.Revision != b.SourceRevision || known[ExchangeKey(host, x.Name)] || lost[x.Name] < x.out.Count {
 			continue
 		}
 		known[ExchangeKey(host, x.Name)] = true
@@ -97,6 +100,41 @@ func (v *View) Sweep(s *core.Stream) []core.Change {
 // SweepQueue gives the same for a queue of any stream.
 func (v *View) SweepQueue(host, name string, id core.StreamID) []core.Change {
 	return v.swept(host, func(h *vhost) []*Binding { return h.toStream(name, id) })
+}
+
+// AutoDeleteSources returns the auto-delete exchanges whose bindings are deleted in docs, each with its virtual host.
+// Call it before Documents.
+func (v *View) AutoDeleteSources(docs []core.Document) map[*Exchange]string {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	sources := map[*Exchange]string{}
+	for _, d := range docs {
+		if d.Value != nil {
+			continue
+		}
+		host, _, _ := CutName(d.Key, bindingPrefix)
+		h := v.vhosts[host]
+		if h == nil || h.bindings[d.Key] == nil {
+			continue
+		}
+		b := h.bindings[d.Key]
+		if x := h.exchanges[b.Source]; x != nil && x.AutoDelete && x.Revision == b.SourceRevision {
+			sources[x] = host
+		}
+	}
+	return sources
+}
+
+// SweepExchange returns the changes that delete an exchange, or nil if it is gone or is the source of a binding.
+func (v *View) SweepExchange(host string, x *Exchange) []core.Change {
+	v.mu.RLock()
+	h := v.vhosts[host]
+	unused := h != nil && h.declared && h.exchanges[x.Name] == x && x.out.Count == 0
+	v.mu.RUnlock()
+	if !unused {
+		return nil
+	}
+	return v.RemoveExchange(host, x)
 }
 
 // RemoveExchange gives what to change for an exchange to go, with all bindings.
