@@ -1,7 +1,6 @@
 package health
 
 import (
-	"slices"
 	"testing"
 
 	"trine/internal/core"
@@ -75,12 +74,13 @@ func TestProbationRunsOnlyWhileTheDiskIsHealthy(t *testing.T) {
 	step("recovered again", ms, 8*core.Second, true)
 }
 
-func TestPeerThatMissesDataIsEvidenceOfLostPackets(t *testing.T) {
+func TestPeerThatMissesDataIsNoEvidenceOfLostPackets(t *testing.T) {
 	l := newTestLink(core.Second)
 	l.Heartbeat(l.now, l.peer, &core.Health{Reported: true, Overdue: []core.NodeID{1}})
 	l.Evaluate(core.Now{Mono: l.now}, Cluster{})
 	l.peer.Disconnected()
-	if l.Evaluate(core.Now{Mono: l.now + core.Second}, Cluster{}); !slices.Equal(l.report.LargePacketsLost, []core.NodeID{2}) {
+	l.Evaluate(core.Now{Mono: l.now + core.Second}, Cluster{})
+	if len(l.report.LargePacketsLost) > 0 {
 		t.Errorf("got %+v", l.report)
 	}
 }

@@ -137,18 +137,19 @@ func (d *Detector) pauseAfterStall(now core.Time, p *Peer) core.Time {
 }
 
 // judgeTransport fills in the peers whose data is overdue, and those that are cut off by the loss of large packets.
+// Only a failed probe is evidence of that, because an overloaded node also makes data overdue.
 func (d *Detector) judgeTransport(now core.Time) {
 	r := &d.report
 	r.Overdue, r.LargePacketsLost = nil, nil
 	for _, p := range d.peers {
 		h := &p.stalls
+		if p.up {
+			h.lossAt = 0
+		}
 		switch {
 		case p.up && p.transport.longestStall() > d.doubtAfter():
-			r.Overdue, h.lossAt = append(r.Overdue, p.node), now
-		case p.up && slices.Contains(p.report.Overdue, d.self):
-			h.lossAt = now
-		case p.up:
-			h.lossAt = 0
+			r.Overdue = append(r.Overdue, p.node)
+		case p.up && !slices.Contains(p.report.Overdue, d.self):
 			h.wasReset = h.wasReset && now-p.transport.connectedAt <= 3*d.timeout+stallGrace
 		case h.lossAt != 0 && now-h.lossAt < lossMemory && now-p.heard > d.doubtAfter():
 			r.LargePacketsLost = append(r.LargePacketsLost, p.node)

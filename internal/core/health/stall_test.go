@@ -120,7 +120,7 @@ func TestLossOfLargePacketsIsReportedWhileThereIsEvidence(t *testing.T) {
 	}
 	nothing := func(*testLink) {}
 	expect("just after the reset", 5*core.Second, (*testLink).heartbeat, false)
-	expect("without a new link", core.Second, nothing, true)
+	expect("while the peer answers no handshake", core.Second, nothing, false)
 	expect("while probes fail", core.Minute, func(l *testLink) { l.peer.ProbeFailed(l.now) }, true)
 	expect("after the peer has stopped answering", lossMemory, nothing, false)
 	l.peer.ProbeFailed(l.now)

@@ -234,7 +234,7 @@ func (s *Set) CheckOwnVerdict() bool {
 	}
 	for _, n := range now.LargePacketsLost {
 		if !slices.Contains(was.LargePacketsLost, n) {
-			s.loop.Error("large packets are lost on the path to peer; check the MTU of the network", "node", n)
+			s.loop.Error("large packets are lost on the path to peer, or a node is overloaded; check the MTU and the load", "node", n)
 		}
 	}
 	if now.Penalty == 0 && was.Penalty > 0 && now.Disk == core.DiskHealthy {

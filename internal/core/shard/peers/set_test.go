@@ -35,7 +35,7 @@ func TestChangeOfHealthIsLoggedOnce(t *testing.T) {
 		{core.Health{}, cut, "[{4 node is partially connected [unreachable [2]]}]"},
 		{cut, core.Health{Unreachable: ids{2}, Penalty: 2}, "[]"},
 		{cut, core.Health{Penalty: 1}, "[]"},
-		{lossy, core.Health{LargePacketsLost: ids{2, 3}}, "[{8 large packets are lost on the path to peer; check the MTU of the network [node 3]}]"},
+		{lossy, core.Health{LargePacketsLost: ids{2, 3}}, "[{8 large packets are lost on the path to peer, or a node is overloaded; check the MTU and the load [node 3]}]"},
 	} {
 		n := shardtest.NewNode(t, 1)
 		n.Report(1, tt.was)
