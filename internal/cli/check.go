@@ -101,7 +101,9 @@ func (s *clusterStatus) line() string {
 		switch w.Kind {
 		case "transfer":
 			transfers += w.Count
-		case "topic_defaults", "clock_in_doubt":
+		case "draining":
+			why = append(slices.Clip(why), w.Text)
+		case "topic_defaults", "clock_in_doubt", "rebalancing":
 			others++
 		default:
 			zones++

@@ -3,6 +3,7 @@ package health
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"time"
 
 	"trine/internal/core"
@@ -122,4 +123,16 @@ func hex[T ~uint64](v T) string {
 		digits[i] = "0123456789abcdef"[v>>(60-4*i)&15]
 	}
 	return string(digits[:])
+}
+
+// drainWarnings reports the nodes that are draining. A drain lasts until the node is removed or undrained, even if the
+// command that started it has failed.
+func drainWarnings(nodes []core.NodeInfo) (all []Warning) {
+	for i := range nodes {
+		if n := &nodes[i]; n.Draining && !n.Removed {
+			all = append(all, Warning{Kind: "draining", Text: fmt.Sprintf("node %d is draining, so it accepts no replicas or MQTT "+
+				"clients; finish with trine node remove %[1]d, or cancel with trine node undrain %[1]d", n.Node)})
+		}
+	}
+	return all
 }

@@ -130,7 +130,7 @@ func sum(clock core.Now, self core.NodeID, nodes []core.NodeInfo, found []*core.
 	h.Counts = l.counts
 	h.Counts.Streams = len(found)
 	h.Zones, h.Warnings = zoneRisks(o, nodes, found, said, names), layoutWarnings(nodes, found)
-	h.Warnings = append(h.Warnings, clockWarnings(clock)...)
+	h.Warnings = slices.Concat(h.Warnings, clockWarnings(clock), drainWarnings(nodes))
 	h.pendingVoters = pendingVoters(nodes)
 	h.stalls.addMetadata(o.Metadata())
 	h.reasons(l)

@@ -157,3 +157,13 @@ func TestHealthOmitsInternalStreamsThatEndWithTheirNode(t *testing.T) {
 		t.Errorf("got %+v, want one line with the names %q", got, want)
 	}
 }
+
+func TestDrainingNodeIsAWarningWithARemedy(t *testing.T) {
+	nodes := three("alive", "alive", "alive")
+	nodes[2].Draining = true
+	h := looked(nodes, nil, answering(nodes))
+	if h.Verdict != OK || len(h.Warnings) != 1 || h.Warnings[0].Kind != "draining" ||
+		!strings.HasSuffix(h.Warnings[0].Text, "trine node undrain 3") {
+		t.Errorf("got %s with the warnings %v, want ok with one about node 3", h.Verdict, h.Warnings)
+	}
+}
