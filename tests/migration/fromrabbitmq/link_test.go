@@ -40,6 +40,7 @@ func testFeatures(t *testing.T, source string, queues int) {
 		"refused":     testRefusedMessage,
 		"blocked":     testBlockedQueue,
 		"uncounted":   testUncountedQueue,
+		"late":        testLateStatistics,
 		"protocols":   testOtherProtocols,
 		"expiry":      testExpiringQueue,
 		"cutover":     testCutover,

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	amqp10 "github.com/Azure/go-amqp"
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -21,18 +22,30 @@ import (
 // withoutStatistics returns the URL of a proxy for the source's management API. While state is not empty, the proxy
 // reports every queue in that state and without statistics, as RabbitMQ does for a quorum queue without a leader.
 func withoutStatistics(from site, state *atomic.Value) string {
+	return editStatistics(from, func(q object) {
+		current := state.Load()
+		if current == "" {
+			return
+		}
+		delete(q, "messages")
+		if q["state"] != nil { // the link must request the column
+			q["state"] = current
+		}
+	})
+}
+
+// editStatistics returns the URL of a proxy for the source's management API, which calls edit for each listed queue.
+func editStatistics(from site, edit func(queue object)) string {
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: from.host + ":15672"})
 	proxy.ModifyResponse = func(r *http.Response) error {
-		if !strings.HasPrefix(r.Request.URL.Path, "/api/queues/") || state.Load() == "" {
+		if !strings.HasPrefix(r.Request.URL.Path, "/api/queues/") {
 			return nil
 		}
 		defer r.Body.Close()
 		var queues []object
 		err := json.NewDecoder(r.Body).Decode(&queues)
 		for _, q := range queues {
-			if delete(q, "messages"); q["state"] != nil { // the link must request the column
-				q["state"] = state.Load()
-			}
+			edit(q)
 		}
 		body, _ := json.Marshal(queues)
 		r.Body = io.NopCloser(bytes.NewReader(body))
@@ -69,6 +82,22 @@ func testUncountedQueue(t *testing.T, from, to site) {
 	state.Store("")
 	to.await("Phase:complete")
 	check(t, to.api("DELETE", "trine/v1/links/VHOST", nil, nil))
+}
+
+func testLateStatistics(t *testing.T, from, to site) {
+	from.declare("orders", nil)
+	var reportedAt atomic.Pointer[time.Time] // of a message that a client has not acknowledged
+	spec := from.spec()
+	spec["management"] = editStatistics(from, func(q object) {
+		q["messages"] = 0
+		if at := reportedAt.Load(); at != nil && time.Now().After(*at) {
+			q["messages"] = 1
+		}
+	})
+	check(t, to.api("POST", "trine/v1/links", spec, nil))
+	reportedAt.Store(new(time.Now().Add(10 * time.Second)))
+	check(t, contains(to.api("DELETE", "trine/v1/links/VHOST", nil, nil), "the source still has 1 message"))
+	check(t, to.api("DELETE", "trine/v1/links/VHOST?force=true", nil, nil))
 }
 
 func testOtherProtocols(t *testing.T, from, to site) {

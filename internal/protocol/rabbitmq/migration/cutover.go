@@ -19,6 +19,10 @@ import (
 const (
 	cutoverTimeout = 5 * time.Minute // unless the command has its own
 	cutoverPoll    = 100 * time.Millisecond
+
+	// statisticsDelay is how late RabbitMQ can report an unacknowledged message. By default, a queue emits its statistics
+	// every 5 s, and the management plugin collects them at the same interval.
+	statisticsDelay = 11 * time.Second
 )
 
 // cutover starts to drain the source, and waits until the runner has found it empty.
@@ -143,6 +147,22 @@ func (r *runner) Delete(ctx context.Context, force bool) ([]core.Change, error) 
 	if err := r.awaitLoaded(ctx); err != nil {
 		return nil, err
 	}
+	final, err := r.checkSourceEmpty(ctx)
+	if err == nil && !final {
+		if err := ctxtime.Sleep(ctx, statisticsDelay); err != nil {
+			return nil, err
+		}
+		_, err = r.checkSourceEmpty(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return deleteState(r.link.Name), nil
+}
+
+// checkSourceEmpty returns an error if messages may remain on the source. final is false if newer statistics could
+// still reveal some.
+func (r *runner) checkSourceEmpty(ctx context.Context) (final bool, err error) {
 	s, err := r.readSnapshot(ctx)
 	var counts map[string]queueCount
 	if err == nil {
@@ -151,24 +171,24 @@ func (r *runner) Delete(ctx context.Context, force bool) ([]core.Change, error) 
 	v := r.view()
 	if err != nil {
 		if v.state.Phase == links.PhaseComplete && s == nil && v.snapshot != nil && v.snapshot.backlog() == 0 {
-			return deleteState(r.link.Name), nil // the source has been shut down
+			return true, nil // the source has been shut down
 		}
-		return nil, links.Errorf(core.Conflict, "failed to check whether messages remain on the source: %v; "+
+		return false, links.Errorf(core.Conflict, "failed to check whether messages remain on the source: %v; "+
 			"use --force to delete the link anyway", err)
 	}
 	var queues []string
 	var total int64
 	for _, name := range slices.Sorted(maps.Keys(counts)) {
 		if reason := s.queues[name].uncounted(); reason != "" {
-			return nil, links.Errorf(core.Conflict, "queue %q %s; try again later, or use --force to leave them there", name, reason)
+			return false, links.Errorf(core.Conflict, "queue %q %s; try again later, or use --force to leave them there", name, reason)
 		}
 		if left := max(counts[name].ready, s.queues[name].messages); left > 0 {
 			queues, total = append(queues, fmt.Sprintf("%q", name)), total+left
 		}
 	}
 	if total > 0 {
-		return nil, links.Errorf(core.Conflict, "the source still has %s in %s; run trine link cutover to move them, "+
+		return false, links.Errorf(core.Conflict, "the source still has %s in %s; run trine link cutover to move them, "+
 			"or use --force to leave them there", english.Count(total, "message"), summarize("queue", queues))
 	}
-	return deleteState(r.link.Name), nil
+	return len(counts) == 0, nil
 }
