@@ -41,6 +41,20 @@ func (c *Conn) withResolvedOffsets(q *kmsg.OffsetFetchRequest, outdated *[]group
 	}
 }
 
+// historyAt implements group.Config.HistoryAt. A consumer of a copied partition may have its epoch from the other cluster.
+func (f *Front) historyAt(topic string, partition int32, epoch core.Epoch) (history core.Revision) {
+	s := f.topics.get(topic).stream(partition)
+	if !s.TruncatedSince(epoch) || s.Role != core.RoleOwn {
+		return s.History().Revision
+	}
+	for _, t := range s.Truncations {
+		if t.Epoch <= epoch {
+			history = t.Revision
+		}
+	}
+	return history
+}
+
 // rewind answers a group.Rewind from its element i on, one lookup at a time. unsure is the error that kept this node
 // from updating its metadata.
 func (f *Front) rewind(q group.Rewind, i int, unsure error, done func(any)) {

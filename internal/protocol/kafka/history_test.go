@@ -53,6 +53,15 @@ func TestCommittedOffsetMovesBackToATruncation(t *testing.T) {
 	}
 	commit("without-epoch", 5, -1)
 	expect("without-epoch", 5)
+
+	commit("late", 4, 1)
+	expect("late", 2)
+	commit("late", 1, 1)
+	expect("late", 1)
+	commit("late", 4, int32(s.front.topics.get("t").stream(0).Epoch))
+	expect("late", 4)
+	commit("late", 5, 0)
+	expect("late", 5)
 }
 
 func TestShareGroupResumesWhereItsPartitionWasTruncated(t *testing.T) {

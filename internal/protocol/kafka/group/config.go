@@ -32,6 +32,8 @@ type Config struct {
 
 	// History returns the core.Truncation.Revision of a partition's current history. It is optional.
 	History func(topic string, partition int32) core.Revision
+	// HistoryAt returns that of the history to which a leader epoch belongs. It is optional.
+	HistoryAt func(topic string, partition int32, epoch core.Epoch) core.Revision
 }
 
 // Migration is which live groups change their protocol with their members.

@@ -52,6 +52,7 @@ type Coordinator struct {
 	leads    bool
 	recorded map[string][]byte  // until Lead: the last record of each classic group
 	spans    map[int64]*unended // of producers' transactions, by producer
+	rewindAt core.Time          // when rewindOffsets is due
 
 	now core.Now // of the present Step
 	out *statemachine.Effects

@@ -27,7 +27,7 @@ type offset struct {
 	stamp    core.Stamp
 	expires  core.Stamp    // when the client said so; -1: as the rules go
 	record   core.Offset   // which said so: an earlier one that counts later does not replace it
-	history  core.Revision // of the partition's log, when the offset was committed
+	history  core.Revision // of the partition's log, in which the offset is valid
 }
 
 // Outdated is a committed offset from before its partition may have been truncated.
@@ -83,7 +83,8 @@ func (c *Coordinator) commit(e *Request, q *kmsg.OffsetCommitRequest) {
 			in := &q.Topics[i].Partitions[j]
 			p := kmsg.NewOffsetCommitResponseTopicPartition()
 			p.Partition, p.ErrorCode = in.Partition, code
-			o := offset{at: in.Offset, epoch: in.LeaderEpoch, stamp: c.now.Wall, expires: -1, history: c.history(t.Topic, in.Partition)}
+			o := offset{at: in.Offset, epoch: in.LeaderEpoch, stamp: c.now.Wall, expires: -1,
+				history: c.historyOfCommit(e, place{t.Topic, in.Partition}, in.LeaderEpoch)}
 			if q.Version <= 4 && q.RetentionTimeMillis >= 0 {
 				o.expires = c.now.Wall + core.Stamp(q.RetentionTimeMillis)
 			}

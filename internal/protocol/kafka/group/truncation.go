@@ -19,7 +19,26 @@ const (
 
 // scheduleRewind has the outdated offsets corrected soon, so that lag figures, backups and links do not depend on
 // their groups' next OffsetFetch.
-func (c *Coordinator) scheduleRewind() { c.out.Wake(rewindKey, c.now.Mono+rewindDelay) }
+func (c *Coordinator) scheduleRewind() {
+	if c.rewindAt <= c.now.Mono { // frequent commits must not keep postponing it
+		c.rewindAt = c.now.Mono + rewindDelay
+		c.out.Wake(rewindKey, c.rewindAt)
+	}
+}
+
+// historyOfCommit returns the history in which a committed offset is valid. That is an earlier one if the consumer's
+// last record precedes a truncation. Some clients send the epoch 0 if they know none.
+func (c *Coordinator) historyOfCommit(e *Request, p place, epoch int32) core.Revision {
+	current := c.history(p.topic, p.partition)
+	if current == 0 || epoch <= 0 || e.Restore || c.cfg.HistoryAt == nil {
+		return current
+	}
+	history := c.cfg.HistoryAt(p.topic, p.partition, core.Epoch(epoch))
+	if history != current {
+		c.scheduleRewind()
+	}
+	return history
+}
 
 // rewindOffsets corrects the outdated offsets of all groups.
 func (c *Coordinator) rewindOffsets() {
@@ -54,6 +73,9 @@ func (c *Coordinator) storeRewound(g *group, before []offset, after Rewind) {
 	for i, to := range after {
 		p, o := place{to.Topic, to.Partition}, before[i]
 		if to.History != o.history && g.offsets[p] == o && g.stable(p) {
+			if *to.Offset < o.at { // the epoch is that of a lost record, and some clients would repeat it in every commit
+				o.epoch = -1
+			}
 			o.at, o.history = *to.Offset, to.History
 			rs = append(rs, offsetRecord(g.name, p, &o, c.now.Wall))
 		}
