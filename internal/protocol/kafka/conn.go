@@ -18,6 +18,7 @@ import (
 	"trine/internal/protocol/kafka/sasl"
 	"trine/internal/protocol/kafka/wire"
 	"trine/internal/service/auth"
+	"trine/internal/util/memory"
 )
 
 const (
@@ -60,6 +61,8 @@ type Conn struct {
 	shut    bool   // the node stops
 	served  bool   // something but ApiVersions and a login was answered
 	scratch []byte // where Fetch's answers are put together
+
+	response memory.Reservation // see fetch_memory.go
 
 	needsQuorum bool // the client has used a replicated partition or a coordinator: see redirect.go
 	syncing     int  // calls of certain that wait
@@ -288,6 +291,9 @@ func (c *Conn) advance() {
 		if len(c.pending) > 0 && !(r.key == kmsg.Produce && c.pending[len(c.pending)-1].key == kmsg.Produce) {
 			break
 		}
+		if (r.key == kmsg.Fetch || r.key == kmsg.ShareFetch) && socket.Backlogged(c.w) {
+			break
+		}
 		c.waiting[0] = nil
 		c.waiting = c.waiting[1:]
 		c.pending = append(c.pending, r)
@@ -353,6 +359,7 @@ func (r *request) send() {
 	}
 	if s, ok := r.response.(sharer); ok {
 		s.share(o, head[:n])
+		o.Attach(&c.response)
 		return
 	}
 	start := len(o.B)
@@ -364,8 +371,8 @@ func (r *request) send() {
 // Tick is not needed: waits are the core's.
 func (c *Conn) Tick(core.Now) core.Time { return 0 }
 
-// Drained ends a connection that was shut and could not be reset yet.
-func (c *Conn) Drained(core.Now) { c.endIfIdle() }
+// Drained begins a fetch that has waited for the previous response, or ends a connection that was shut and could not be reset yet.
+func (c *Conn) Drained(core.Now) { c.advance() }
 
 // Shut ends the connection; clients look for another node by themselves. What was
 // handed to the core is answered first, so that no producer must send it twice.
@@ -392,6 +399,7 @@ func (c *Conn) endIfIdle() {
 // Closed is the last call.
 func (c *Conn) Closed(_ core.Now, err error) {
 	c.closed = true
+	c.response.Release()
 	c.finishAudit(nil)
 	if c.shares {
 		c.f.shares.Closed(c)

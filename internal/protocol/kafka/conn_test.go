@@ -21,6 +21,7 @@ import (
 	"trine/internal/front/socket"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/fetchsession"
+	"trine/internal/util/memory"
 )
 
 // wire is a socket.Wire without a socket.
@@ -34,6 +35,7 @@ type testWire struct {
 	b        *fronttest.Broker
 	slow     core.Time // so much time passes from one look at the clock to the next
 	late     core.Time
+	account  *memory.Account
 }
 
 func (w *testWire) Out() *socket.Output { return &w.out }

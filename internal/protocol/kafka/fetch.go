@@ -13,12 +13,8 @@ import (
 	"trine/internal/service/auth"
 )
 
-// fetchBytesMax bounds one answer, whatever the client asks for; fetchBytesNear does while the
-// node's memory is about to become short. One batch always fits.
-const (
-	fetchBytesMax  = 55 << 20
-	fetchBytesNear = 1 << 20
-)
+// fetchBytesMax limits a response, except for its first batch. The core returns less while memory is short.
+const fetchBytesMax = 55 << 20
 
 // sessions are the fetch sessions that this node's clients have.
 type sessions struct {
@@ -112,13 +108,10 @@ func (f *fetching) resolve() bool {
 
 // begin reads what can be read; unsure prevented that the catalog was asked.
 func (f *fetching) begin(unsure error) {
-	c, most := f.r.c, int32(fetchBytesMax)
-	if c.near() {
-		most = fetchBytesNear
-	}
+	c := f.r.c
 	read := core.Read{Parts: make([]core.ReadPart, 0, len(f.parts)), Stable: f.ask.Stable,
 		Here: true, Borrow: true, Polling: true, Copy: f.ask.Rack != "", // it may have been sent to this copy
-		BytesMin: int(max(f.ask.BytesMin, 0)), BytesMax: int(min(max(f.ask.BytesMax, 0), most)),
+		BytesMin: int(max(f.ask.BytesMin, 0)), BytesMax: int(min(max(f.ask.BytesMax, 0), fetchBytesMax)),
 		Wait: core.Time(max(f.ask.WaitMs, 0)) * core.Millisecond}
 	read.Map = f.r.version >= batchesFrom && socket.AcceptsMapped(c.w)
 	var nodes []core.NodeInfo
@@ -186,9 +179,10 @@ func (f *fetching) read(read core.Read) {
 			read.Map = false // conversion needs the batches in ordinary memory
 			f.read(read)
 		default:
+			convert := c.prepareConversion(&read, as, f.convert)
 			c.f.cfg.Later(0, func() { // it may take long, and the node's loop waits for nobody
 				defer socket.CloseOnPanic(c.w)
-				f.convert(&read, as)
+				convert()
 				c.later(func() { f.end(as) })
 			})
 		}

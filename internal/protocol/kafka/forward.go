@@ -76,7 +76,7 @@ func (p *producing) judgeForwarded(part *produced, unsure error) bool {
 	part.topic = &unmodified
 	part.code, part.why = p.judge(part, coder, p.r.c.w.Now(), unsure)
 	part.topic = local
-	coders.Put(coder)
+	putCoder(coder)
 	if h, _ := record.Parse(part.batch); part.code == errcode.None && h.Transactional() {
 		part.code, part.why = errcode.NotEnoughReplicas,
 			"The topic follows another cluster, and accepts transactions only after `trine link cutover`."

@@ -24,8 +24,8 @@ func (f *fetching) convert(asked *core.Read, as []core.ReadAnswer) {
 		return
 	}
 	coder := coders.Get().(*record.Coder)
-	defer coders.Put(coder)
-	n := 0
+	defer putCoder(coder)
+	n, left := 0, max(asked.BytesMax, 1)
 	for i := range f.parts {
 		p := &f.parts[i]
 		if p.code != errcode.None || n >= len(as) {
@@ -33,14 +33,14 @@ func (f *fetching) convert(asked *core.Read, as []core.ReadAnswer) {
 		}
 		a := &as[n]
 		n++
-		recordbatch.Answer(a, coder, magic, p.From)
+		left -= recordbatch.Answer(a, coder, magic, p.From, left)
 	}
 }
 
 // plain turns what other protocols' clients wrote into records as Kafka's have them.
 func (f *Front) plain(asked *core.Read, as []core.ReadAnswer) {
 	coder := coders.Get().(*record.Coder)
-	defer coders.Put(coder)
+	defer putCoder(coder)
 	recordbatch.Plain(asked, as, coder, func(s core.StreamID, at core.Offset, err error) {
 		f.core.Streams().ReportUndecodable(s, at, err)
 	})

@@ -60,14 +60,9 @@ func (p *producing) resolve() bool {
 	return sure
 }
 
-// begin judges the batches and appends those that pass. unsure prevented that the
-// catalog was asked.
-func (p *producing) begin(unsure error) {
-	if p.forward(unsure) {
-		return
-	}
+// submit appends the valid batches.
+func (p *producing) submit() {
 	c := p.r.c
-	now := c.w.Now()
 	ack := core.AckCommit
 	switch p.acks {
 	case 0:
@@ -75,16 +70,12 @@ func (p *producing) begin(unsure error) {
 	case 1:
 		ack = core.AckLeader
 	}
-	coder := coders.Get().(*record.Coder)
 	appends := p.oneAppend[:0]
 	if len(p.parts) > 1 {
 		appends = make([]core.Append, 0, len(p.parts))
 	}
 	for i := range p.parts {
 		part := &p.parts[i]
-		if !part.decided {
-			part.code, part.why = p.judge(part, coder, now, unsure)
-		}
 		if p.r.failed = p.r.failed || part.code != errcode.None; part.decided || part.code != errcode.None {
 			continue
 		}
@@ -99,18 +90,9 @@ func (p *producing) begin(unsure error) {
 		}
 		appends = append(appends, p.append(i, ack))
 	}
-	coders.Put(coder)
 	p.open = len(appends)
 	if p.acks == 0 {
 		p.r.silent = true
-		for i := range p.parts {
-			if code := p.parts[i].code; code != errcode.None { // all that can be said without an answer
-				c.f.log.Debug("record batch rejected", "topic", p.topicName(&p.parts[i]), "code", code)
-				p.r.report(p.refusal())
-				c.w.End(nil)
-				return
-			}
-		}
 		for i := range appends {
 			c.f.countIn(&p.parts[appends[i].Token])
 			c.sendUnanswered(&appends[i], p.parts[appends[i].Token].stream)
@@ -119,6 +101,10 @@ func (p *producing) begin(unsure error) {
 	}
 	if len(appends) > 0 {
 		c.f.core.Log().Append(appends)
+	}
+	if p.acks == 0 && p.r.failed {
+		p.disconnect()
+		return
 	}
 	if p.open == 0 {
 		p.r.reply(p)
@@ -129,6 +115,18 @@ func (p *producing) begin(unsure error) {
 		return
 	}
 	c.advance() // the next may begin
+}
+
+// disconnect closes the connection, which is the only way to tell a producer with acks=0 that a batch was rejected.
+func (p *producing) disconnect() {
+	c := p.r.c
+	for i := range p.parts {
+		if code := p.parts[i].code; code != errcode.None {
+			c.f.log.Debug("record batch rejected", "topic", p.topicName(&p.parts[i]), "code", code)
+		}
+	}
+	p.r.report(p.refusal())
+	c.w.End(nil)
 }
 
 // sendUnanswered prepares an append with acks=0. Its producer cannot be told that the leader has changed, so it is
@@ -195,14 +193,18 @@ func (p *producing) judge(part *produced, coder *record.Coder, now core.Now,
 	}
 	p.r.c.uses(part.stream)
 	b := recordbatch.Validate{Bytes: part.batch, Version: p.r.version, Txn: p.txn != nil && p.r.c.mayTransact(*p.txn),
-		To: part.stream.Name[len(streamPrefix):]}
+		To: part.stream.Name[len(streamPrefix):], UnpackedMax: p.unpackedMax}
 	rules := &part.topic.settings
 	if now.InDoubt() { // the producer's clock may be the correct one
 		rules = new(*rules)
 		rules.BeforeMsMax, rules.AfterMsMax = math.MaxInt64, math.MaxInt64
 	}
 	part.stamp, part.code, part.why = b.Judge(coder, rules, now.Wall)
-	part.batch, part.faults = b.Bytes, b.Faults
+	if b.NeedsMemory {
+		p.underestimated = true
+	} else {
+		part.batch, part.faults = b.Bytes, b.Faults
+	}
 	return part.code, part.why
 }
 

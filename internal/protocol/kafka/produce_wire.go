@@ -29,6 +29,10 @@ type producing struct {
 	holds     bool  // requests behind it wait
 	forwarded bool  // its batches for following topics have been sent to their source
 
+	validated      int  // parts
+	unpackedMax    int  // see recordbatch.Validate
+	underestimated bool // the next part needs more memory than its headers say
+
 	throttled
 
 	// Where the slices above and the appends lie while there is one of each.

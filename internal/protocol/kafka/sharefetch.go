@@ -160,10 +160,8 @@ func (c *Conn) shareWork(a *shareAnswer, q *kmsg.ShareFetchRequest, places []sha
 	})
 	f := &sharegroup.Fetch{Group: name, Member: id, Records: int(q.MaxRecords), Exact: q.ShareAcquireMode == 1,
 		Split: int(q.BatchSize), BytesMin: int(q.MinBytes), BytesMax: int(min(q.MaxBytes, fetchBytesMax)),
-		Wait: core.Time(max(q.MaxWaitMillis, 0)) * core.Millisecond}
-	if c.near() {
-		f.BytesMax = min(f.BytesMax, fetchBytesNear)
-	}
+		Wait: core.Time(max(q.MaxWaitMillis, 0)) * core.Millisecond, Convert: c.convertShared,
+		Discard: func() { c.later(c.response.Release) }}
 	for _, p := range places {
 		part, s, code := c.sharePart(p)
 		if code != errcode.None {
@@ -180,6 +178,7 @@ func (c *Conn) shareWork(a *shareAnswer, q *kmsg.ShareFetchRequest, places []sha
 	c.f.shares.Fetch(f, func(gs []sharegroup.Got) {
 		c.later(func() {
 			a.took(places, gs, c)
+			c.keepResponse(a.recordBytes()) // the acknowledgments may take longer
 			end()
 		})
 	})

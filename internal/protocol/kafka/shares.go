@@ -6,7 +6,6 @@ import (
 	"trine/internal/front/statemachine"
 	"trine/internal/front/statemachine/host"
 	"trine/internal/protocol/kafka/group"
-	"trine/internal/protocol/kafka/recordbatch"
 	"trine/internal/protocol/kafka/settings"
 	"trine/internal/protocol/kafka/sharegroup"
 	"trine/internal/protocol/kafka/sharegroup/inflight"
@@ -31,7 +30,7 @@ func newShares(f *Front) *sharegroup.Shares {
 	return sharegroup.New(sharegroup.Config{Self: f.self, Log: func() sharegroup.Log { return f.core.Log() },
 		Store: f.askStore, Group: f.shareGroup, SessionsMax: rules.Sessions,
 		Limits: inflight.Limits{Deliveries: rules.Deliveries, InFlight: rules.InFlight},
-		Now:    f.cfg.Now, Later: f.cfg.Later, Convert: f.convertShared, Logger: f.log})
+		Now:    f.cfg.Now, Later: f.cfg.Later, Logger: f.log})
 }
 
 // shareGroup returns what a share group was told.
@@ -39,14 +38,6 @@ func (f *Front) shareGroup(name string) sharegroup.Group {
 	s := settings.ShareGroup(f.groupBook.Told(name), f.cfg.Groups.Shares.WithDefaults().LockMs)
 	return sharegroup.Group{Lock: core.Time(s.LockMs) * core.Millisecond, Stable: s.Committed,
 		Reset: sharegroup.Reset{Earliest: s.Earliest, Ago: core.Stamp(s.AgoMs)}}
-}
-
-// convertShared prepares what clients of other protocols wrote.
-func (f *Front) convertShared(asked *core.Read, as []core.ReadAnswer) (bool, func()) {
-	if !recordbatch.Foreign(as) {
-		return false, nil
-	}
-	return true, func() { f.plain(asked, as) }
 }
 
 // askStore asks whoever keeps what a share group has settled.

@@ -174,10 +174,14 @@ func Down(dst []byte, c *record.Coder, batch []byte, magic byte, from core.Offse
 	return dst, err
 }
 
-// Answer turns the batches that were read from an offset on into messages of a version.
-func Answer(a *core.ReadAnswer, c *record.Coder, magic byte, from core.Offset) {
+// Answer turns the batches that were read from an offset on into messages of a version, and returns their size.
+// It drops the remaining batches once the messages have reached bytesMax.
+func Answer(a *core.ReadAnswer, c *record.Coder, magic byte, from core.Offset, bytesMax int) int {
 	var out []byte
 	for _, b := range a.Batches {
+		if len(out) >= bytesMax {
+			break
+		}
 		var err error
 		if out, err = Down(out, c, b, magic, from); err != nil {
 			a.Err = &core.Error{Op: "convert batch", Kind: core.Unavailable, Err: err}
@@ -187,6 +191,7 @@ func Answer(a *core.ReadAnswer, c *record.Coder, magic byte, from core.Offset) {
 	if a.Batches = nil; len(out) > 0 {
 		a.Batches = [][]byte{out}
 	}
+	return len(out)
 }
 
 func appendField(b, v []byte) []byte {

@@ -1,6 +1,7 @@
 package recordbatch
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -26,6 +27,38 @@ type Validate struct {
 	To      string
 
 	Faults []Fault // the records for which Judge refused it
+
+	UnpackedMax int  // the memory that is reserved for decompression; 0: record.UnpackedMax
+	NeedsMemory bool // Judge has failed only because of UnpackedMax
+}
+
+// ValidationCost estimates the memory that Judge needs while it runs, and for the bytes that replace the batch.
+func ValidationCost(batch []byte, s *settings.Topic) (working, output int) {
+	if Old(batch) {
+		size := len(batch)
+		for m, rest, err := cut(batch); err == nil; m, rest, err = cut(rest) {
+			size = min(size+record.EstimateSize(record.Codec(m.attrs&codecMask), m.r.Value), record.UnpackedMax)
+		}
+		return 3 * size, min(size, s.RecordsMax)
+	}
+	size := record.UnpackedSize(batch)
+	if s.Producers {
+		return size, 0
+	}
+	if h, err := record.Parse(batch); err != nil || h.Codec() == s.Codec {
+		return size, 0
+	}
+	size = max(size, len(batch))
+	return 2 * size, min(size, s.RecordsMax)
+}
+
+func (b *Validate) unpackedMax() int {
+	return max(cmp.Or(b.UnpackedMax, record.UnpackedMax), len(b.Bytes))
+}
+
+// checkMemory sets NeedsMemory from the error of a decompression.
+func (b *Validate) checkMemory(err error) {
+	b.NeedsMemory = errors.Is(err, record.ErrLarge) && b.unpackedMax() < record.UnpackedMax
 }
 
 // Judge gives the code with which a batch is refused, and why. Else the batch's bytes are those
@@ -68,7 +101,8 @@ func (b *Validate) check(coder *record.Coder, s *settings.Topic, now core.Stamp)
 	code int16, why string) {
 	if b.Version < batchesFrom && Old(b.Bytes) {
 		var err error
-		if b.Bytes, err = Up(coder, b.Bytes, now, record.UnpackedMax); err != nil {
+		if b.Bytes, err = Up(coder, b.Bytes, now, b.unpackedMax()); err != nil {
+			b.checkMemory(err)
 			return h, codeOf(err, h), err.Error()
 		}
 	}
@@ -103,8 +137,9 @@ func (b *Validate) check(coder *record.Coder, s *settings.Topic, now core.Stamp)
 // checkRecords looks into the batch, and gives the greatest of its records' times.
 func (b *Validate) checkRecords(coder *record.Coder, s *settings.Topic, h *record.Header, now core.Stamp) (
 	greatest core.Stamp, code int16, why string) {
-	all, err := coder.Survey(b.Bytes, record.UnpackedMax)
+	all, err := coder.Survey(b.Bytes, b.unpackedMax())
 	if err != nil {
+		b.checkMemory(err)
 		return 0, codeOf(err, *h), err.Error()
 	}
 	if t := timesOf(s, now); s.Compact && all.NoKey || !t.has(all.Greatest) || !t.has(all.Least) {

@@ -36,6 +36,12 @@ type Fetch struct {
 	Split              int  // ranges of new records are about as long
 	BytesMin, BytesMax int
 	Wait               core.Time
+
+	// Convert reports whether other protocols' clients wrote some of the records. It then returns a function that
+	// converts them, and may block. Convert is optional.
+	Convert func(asked *core.Read, as []core.ReadAnswer) (converts bool, convert func())
+	// Discard is called, without a lock, if none of the records of a read are delivered. It is optional.
+	Discard func()
 }
 
 // Got is what a member acquired of a partition; nothing where Acquired is empty.
@@ -208,8 +214,8 @@ func (s *Shares) round(f *fetch) bool {
 	}
 	f.reading = true
 	s.cfg.Log().Read(read, func(as []core.ReadAnswer) {
-		if s.cfg.Convert != nil {
-			if foreign, convert := s.cfg.Convert(&read, as); foreign {
+		if f.Convert != nil {
+			if foreign, convert := f.Convert(&read, as); foreign {
 				s.cfg.Later(0, func() { // it may take long, and the node's loop waits for nobody
 					convert()
 					s.taken(f, parts, &read, as)
@@ -260,6 +266,8 @@ func (s *Shares) taken(f *fetch, parts []*part, read *core.Read, as []core.ReadA
 	}
 	if !f.over && (len(f.got) > 0 || final) {
 		s.finish(f)
+	} else if f.Discard != nil {
+		s.after(f.Discard)
 	}
 	for _, p := range parts {
 		s.moved(p)

@@ -232,7 +232,7 @@ func TestMarkersAndAbortedRecordsAreSkipped(t *testing.T) {
 func TestFetchConvertsForeignRecordsOutsideTheCallback(t *testing.T) {
 	for _, foreign := range []bool{false, true} {
 		n, converted := nodeWithRecords(t), false
-		n.cfg.Convert = func(*core.Read, []core.ReadAnswer) (bool, func()) { return foreign, func() { converted = true } }
+		n.convert = func(*core.Read, []core.ReadAnswer) (bool, func()) { return foreign, func() { converted = true } }
 		n.produce(0, 1)
 		n.fetch("b")
 		if n.expect(0, "b: 5-5x1"); converted != foreign {
@@ -243,7 +243,7 @@ func TestFetchConvertsForeignRecordsOutsideTheCallback(t *testing.T) {
 
 func TestDamagedBatchIsNotDelivered(t *testing.T) {
 	n := nodeWithRecords(t)
-	n.cfg.Convert = func(_ *core.Read, as []core.ReadAnswer) (bool, func()) {
+	n.convert = func(_ *core.Read, as []core.ReadAnswer) (bool, func()) {
 		as[0].Batches = slices.Clone(as[0].Batches)
 		as[0].Batches[len(as[0].Batches)-1] = []byte{1}
 		return false, nil

@@ -21,6 +21,7 @@ type node struct {
 	t       *testing.T
 	w       *world
 	group   Group
+	convert func(*core.Read, []core.ReadAnswer) (bool, func())
 	logs    [2]scriptedLog
 	latency struct{ read, find, store core.Time }
 	findErr error
@@ -181,6 +182,7 @@ func waitFor(d core.Time) func(*Fetch) { return func(q *Fetch) { q.Wait = d } }
 // such as "a: 0-4x1", or the error code. A slash precedes each range of partition 1.
 func (n *node) fetch(id string, options ...func(*Fetch)) {
 	q := &Fetch{Group: "g", Member: id, From: make([]Target, 1), Records: 100, Split: 100, BytesMin: 1, BytesMax: 1 << 20, Wait: core.Second}
+	q.Convert = n.convert
 	for _, option := range options {
 		option(q)
 	}

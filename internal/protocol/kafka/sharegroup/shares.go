@@ -50,9 +50,7 @@ type Config struct {
 	SessionsMax int
 	Now         func() core.Now
 	Later       func(at core.Time, do func()) // calls do at that time, or soon; never at once
-	// Convert turns what other protocols' clients wrote into records of Kafka's; nil: there are none.
-	Convert func(asked *core.Read, as []core.ReadAnswer) (converts bool, convert func())
-	Logger  *slog.Logger
+	Logger      *slog.Logger
 }
 
 // Shares are the share groups' parts of one node. Its functions may be called with a connection's lock held; what
