@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/util/memory"
 )
 
 // bodies is memory for encoding messages: connections share a few.
@@ -26,16 +27,18 @@ func withBodies(do func(b *bodies)) {
 	if cap(b.out) > bodiesKeepMax {
 		b.out = nil
 	}
+	b.coder.Shrink()
 	bodyPool.Put(b)
 }
 
-// fetch reads one message and calls done on the node's loop. m is done's to keep.
+// fetch reads one message and calls done on the node's loop. Its memory is reserved until done returns,
+// unless done calls takeReservation.
 func (f *Front) fetch(s *core.Stream, offset core.Offset, done func(m *content, stamp core.Stamp,
 	err error)) {
 	r := core.Read{Parts: []core.ReadPart{{Stream: s.ID, From: offset, BytesMax: 1}}, BytesMax: 1,
 		Copy: f.orphaned(s)}
-	f.core.Log().Read(r, func(as []core.ReadAnswer) {
-		a := &as[0]
+	f.readToForward(r, func(a *core.ReadAnswer, reserved memory.Reservation) {
+		defer reserved.Release()
 		if a.Err != nil {
 			done(nil, 0, a.Err)
 			return
@@ -51,6 +54,7 @@ func (f *Front) fetch(s *core.Stream, offset core.Offset, done func(m *content, 
 			}
 			m := &content{}
 			m.read(&h, &rec, nil)
+			m.reserved = &reserved
 			done(m, rec.Stamp, nil)
 			return
 		}

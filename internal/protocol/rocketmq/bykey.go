@@ -12,6 +12,7 @@ import (
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/service/tier"
+	"trine/internal/util/memory"
 )
 
 // search looks for messages by key and finds the newest. There is no index: it reads each queue
@@ -34,6 +35,9 @@ type search struct {
 	read   int         // bytes of the window
 	oldest core.Stamp  // of the window
 	found  []hit       // the newest, in the order in which they were stored
+
+	reserved  *memory.Reservation // for found
+	exhausted bool                // it could not grow
 }
 
 // hit is a message that was found.
@@ -68,6 +72,8 @@ func (c *Conn) queryMessage(now core.Now) {
 		most:  int(min(max(c.Cmd.Int("maxNum", searchUnique), 1), searchMax)),
 		begin: core.Stamp(c.Cmd.Int("beginTimestamp", 0)),
 		end:   core.Stamp(c.Cmd.Int("endTimestamp", 1<<62)), until: now.Mono + searchTime}
+	reserved, _ := c.f.o.Account.TryReserve(memory.Admin, 0)
+	s.reserved = c.own(reserved)
 	if c.Cmd.Bool("_UNIQUE_KEY_QUERY") {
 		s.most = searchUnique
 	}
@@ -144,6 +150,23 @@ func (s *search) then(do func()) {
 	s.c.Locked(func(now core.Now) { s.c.At(now.Mono, func(core.Now) { do() }) })
 }
 
+// thenWithMemory is like then, for a step that decodes the results of a read.
+func (s *search) thenWithMemory(results []core.ReadAnswer, do func()) {
+	c := s.c
+	convert.Reserve(c.f.o.Account, memory.Conversion, 0, results, func(reserved memory.Reservation) {
+		var owned *memory.Reservation
+		c.Locked(func(core.Now) { owned = c.own(reserved) })
+		if owned == nil {
+			reserved.Release()
+			return
+		}
+		s.then(func() {
+			defer c.release(owned)
+			do()
+		})
+	})
+}
+
 // window begins to look at what lies before what was looked at.
 func (s *search) window() {
 	full := len(s.found) == s.most && s.oldest != 0 && s.found[0].stamp >= s.oldest
@@ -157,7 +180,7 @@ func (s *search) window() {
 
 // look reads on in the window, which began at from.
 func (s *search) look(from core.Offset) {
-	if s.c.W.Now().Mono >= s.until {
+	if s.exhausted || s.c.W.Now().Mono >= s.until {
 		s.answer()
 		return
 	}
@@ -169,7 +192,7 @@ func (s *search) look(from core.Offset) {
 	r := core.Read{Parts: []core.ReadPart{{Stream: st.ID, From: s.at, BytesMax: searchReadBytes}},
 		BytesMax: searchReadBytes, Stable: true, Copy: s.c.f.orphaned(st)}
 	tier.Local(s.c.f.core.Log()).Read(r, func(as []core.ReadAnswer) {
-		s.then(func() {
+		s.thenWithMemory(as, func() {
 			if remote := as[0].Remote; remote != nil {
 				s.low = remote.Objects[0].Next
 				s.window()
@@ -236,15 +259,33 @@ func (s *search) judge(h *record.Header, at core.Offset, r *core.Record) {
 	if !has {
 		return
 	}
+	s.exhausted = s.exhausted || !s.reserved.TryGrow(len(m.body)+len(m.props))
+	if s.exhausted {
+		return
+	}
 	stored := s.c.f.stored(&m, s.queue, at, r.Stamp, s.c.Local)
 	i, _ := slices.BinarySearchFunc(s.found, r.Stamp+1, func(h hit, t core.Stamp) int { return cmp.Compare(h.stamp, t) })
 	s.found = slices.Insert(s.found, i, hit{r.Stamp, wire.AppendMessage(nil, &stored)})
-	s.found = s.found[max(len(s.found)-s.most, 0):]
+	size, from := 0, len(s.found)
+	for from > max(len(s.found)-s.most, 0) && (size == 0 || size+len(s.found[from-1].message) <= searchBytesMax) {
+		from--
+		size += len(s.found[from].message)
+	}
+	if from > 0 { // the response is full, so older messages must not take the place of these
+		s.begin = max(s.begin, s.found[from-1].stamp)
+	}
+	s.found = slices.Delete(s.found, 0, from)
+	s.reserved.Resize(size)
 }
 
 func (s *search) answer() {
 	s.c.searches--
 	s.c.f.searches.Add(-1)
+	defer s.c.release(s.reserved)
+	if s.exhausted {
+		s.c.FailTo(s.Ask, wire.ServiceNotAvailable, "not enough memory for concurrent queries by key; retry later")
+		return
+	}
 	if len(s.found) == 0 {
 		why := "can not find message, maybe time range not correct"
 		if s.queue != nil && s.c.W.Now().Mono >= s.until {
@@ -253,13 +294,8 @@ func (s *search) answer() {
 		s.c.FailTo(s.Ask, wire.QueryNotFound, why)
 		return
 	}
-	size, from := 0, len(s.found)
-	for from > 0 && (size == 0 || size+len(s.found[from-1].message) <= searchBytesMax) {
-		from--
-		size += len(s.found[from].message)
-	}
-	body := make([]byte, 0, size)
-	for _, h := range s.found[from:] {
+	body := make([]byte, 0, s.reserved.Bytes())
+	for _, h := range s.found {
 		body = append(body, h.message...)
 	}
 	w := s.c.AnswerTo(s.Ask, wire.Success, "")

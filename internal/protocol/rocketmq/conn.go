@@ -17,6 +17,7 @@ import (
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/util/memory"
 )
 
 // appendsKept is how many appends a connection keeps memory for.
@@ -52,6 +53,10 @@ type Conn struct {
 	updates updates  // consumer offsets of this turn
 	carries bool     // and of pulls: they will be handed over
 	ready   []*pull  // with answers to be written
+
+	owned        map[*memory.Reservation]struct{} // see own
+	stalled      map[*topology.Queue]*stalledQueue
+	checksStalls bool // checkStalls is scheduled
 
 	client    string
 	locksAs   string // the client ID of its last request for locks
@@ -184,6 +189,7 @@ func (c *Conn) Tick(now core.Now) core.Time {
 func (c *Conn) Closed(core.Now, error) {
 	c.Over()
 	c.ahead.Close()
+	c.releaseAll()
 	c.updates.flush(c.f)
 	c.f.searches.Add(-c.searches)
 	c.f.closed(c)

@@ -172,7 +172,9 @@ func (c *Conn) sendBack(now core.Now) {
 				c.FailTo(a, wire.SystemError, "look message by offset failed: "+err.Error())
 				return
 			}
+			reserved := c.own(m.takeReservation())
 			s := send{Ask: a, group: g, count: 1, then: func(_ core.Now, _ core.Appended, err error) {
+				c.release(reserved)
 				if err == nil {
 					c.f.figures.SentBack(group, q)
 				}

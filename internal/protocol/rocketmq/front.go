@@ -26,6 +26,7 @@ import (
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/service/counters"
 	"trine/internal/service/forward"
+	"trine/internal/util/memory"
 )
 
 // The names of what stands in the catalog beside what topology and nameserver have: see doc.go.
@@ -52,6 +53,7 @@ type Options struct {
 	Settings    map[string]string          // with which the node's broker starts, by RocketMQ's names
 	Disk        func() (total, free int64) // bytes where the data is; nil: not told
 	Unflushed   func() int64               // bytes that are written and not yet flushed; nil: not told
+	Account     *memory.Account            // of the node; nil: memory is not limited
 	Traffic     *counters.Meter            // optional
 	Gate        *auth.Gate                 // the users of all protocols; nil: everybody may do everything
 	Nodes       *auth.Nodes                // asks the other nodes; nil: nobody does
@@ -112,7 +114,7 @@ func New(c front.Core, o Options) *Front {
 	}
 	f := &Front{core: c, o: o, view: topology.NewView(c, o.Default, o.MessageMax),
 		groups: admin.NewGroups(), members: newMembers(), figures: stats.New()}
-	f.view.HasBucket = o.HasBucket
+	f.view.HasBucket, f.ahead.account = o.HasBucket, o.Account
 	f.own = nameserver.NewGroups(c, f.view, nameserver.Options{Cluster: o.Cluster, PortStep: o.PortStep,
 		NoAuto: o.NoAuto})
 	f.names = nameserver.New(f.own, o.Names)
@@ -132,13 +134,13 @@ func New(c front.Core, o Options) *Front {
 	f.offsets.init(f)
 	f.back.init(f)
 	f.trans.init(f)
-	f.pops = pop.New(c, f.view, popHost{f}, pop.Options{Bytes: o.PullBytes, Log: o.Log})
+	f.pops = pop.New(c, f.view, popHost{f}, pop.Options{Bytes: o.PullBytes, Account: o.Account, Log: o.Log})
 	f.admin = admin.New(c, f.view, f.groups, f.figures, adminHost{popHost{f}}, admin.Options{Cluster: o.Cluster,
 		NoAuto: o.NoAuto, Disk: o.Disk, Unflushed: o.Unflushed})
 	f.reconciler = f.newReconciler()
 	f.watch()
 	f.lite = lite.New(c, lite.Options{View: f.view, Groups: f.groups, Host: popHost{f}, Orphaned: f.orphaned,
-		Bytes: o.PullBytes, IndexBytes: o.LiteBytes, Log: o.Log})
+		Bytes: o.PullBytes, IndexBytes: o.LiteBytes, Account: o.Account, Log: o.Log})
 	f.after(0, f.startSettings)
 	f.restoreWritePermission(nil)
 	f.after(repairIdle, f.repairZones)

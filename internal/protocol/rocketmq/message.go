@@ -7,6 +7,7 @@ import (
 	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/util/memory"
 )
 
 // A message is a record: body is its value, KEYS its key, the time it was stored its stamp.
@@ -24,6 +25,8 @@ type content struct {
 	lasts      bool // body stays as it is
 	props      []byte
 	expires    core.Stamp // of one that waits: see timed.go
+
+	reserved *memory.Reservation // set by Front.fetch
 }
 
 func (m *content) prop(name string) []byte { return wire.Prop(m.props, name) }

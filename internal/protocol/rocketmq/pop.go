@@ -106,7 +106,12 @@ func (h popHost) Bury(group string, q *topology.Queue, m *wire.Message, done fun
 func (h popHost) After(d core.Time, do func(now core.Now)) { h.f.after(d, do) }
 
 // deliver appends a message of the broker's own to a queue, which is made if need be.
-func (f *Front) deliver(topic, group string, id int, m *content, done func(err error)) {
+func (f *Front) deliver(topic, group string, id int, m *content, then func(err error)) {
+	reserved := m.takeReservation()
+	done := func(err error) {
+		reserved.Release()
+		then(err)
+	}
 	if len(m.props) > wire.PropsBytesMax {
 		done(&core.Error{Op: "send", Name: topic, Kind: core.TooLarge, Detail: "message properties exceed the size limit"})
 		return

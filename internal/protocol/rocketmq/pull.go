@@ -13,6 +13,7 @@ import (
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/service/tier"
+	"trine/internal/util/memory"
 )
 
 // pull is a pull on its way. It holds no goroutine: it waits as a core.Read, or
@@ -22,6 +23,7 @@ type pull struct {
 	c      *Conn
 	group  string
 	queue  *topology.Queue
+	stream core.StreamID // of the last read
 	from   core.Offset
 	max    int // messages
 	bytes  int // of messages
@@ -35,6 +37,8 @@ type pull struct {
 	told   bool     // it was answered
 	began  core.Now
 	stored core.Stamp // of the first message that is told
+
+	reserved memory.Reservation // for answer and the response
 
 	reading *reading
 	epoch   core.Epoch // the first of the history in which from was verified
@@ -184,8 +188,16 @@ func (p *pull) read(now core.Now) {
 	if !p.verified(s) {
 		return
 	}
-	p.slave = p.c.f.orphaned(s)
-	if a, ok := p.c.ahead.Take(now.Mono, s.ID, p.from); ok {
+	p.stream, p.slave = s.ID, p.c.f.orphaned(s)
+	if socket.Backlogged(p.c.W) {
+		p.c.At(now.Mono+pullRetry, p.read)
+		return
+	}
+	a, ok := p.c.ahead.Take(now.Mono, s.ID, p.from)
+	if ok {
+		p.reserved, ok = p.c.f.o.Account.TryReserve(memory.Responses, convert.Cost(p.bytes, a))
+	}
+	if ok {
 		p.answer = a
 		p.answered(now)
 		return
@@ -200,13 +212,38 @@ func (p *pull) read(now core.Now) {
 
 // done is called on the node's loop.
 func (p *pull) done(as []core.ReadAnswer) {
+	account, size, cost := p.c.f.o.Account, convert.Size(as...), convert.Cost(p.bytes, as...)
+	reserved, ok := account.TryReserve(memory.Responses, cost)
+	switch {
+	case ok:
+		p.received(&as[0], reserved)
+	case size > rereadBytesMax:
+		convert.Reserve(account, memory.Responses, p.bytes, as, func(reserved memory.Reservation) { p.received(&as[0], reserved) })
+	default:
+		account.Wait(memory.Responses, cost, cost, func(reserved memory.Reservation) { p.reread(size, reserved) })
+	}
+}
+
+// rereadBytesMax is the size up to which the core never delays a read. Any number of pulls can have such a result, so
+// they wait for memory without it. A larger read could wait for the pull's own reservation.
+const rereadBytesMax = 320 << 10
+
+// reread repeats a read whose result was discarded.
+func (p *pull) reread(size int, reserved memory.Reservation) {
+	r := core.Read{Parts: []core.ReadPart{{Stream: p.stream, From: p.from, BytesMax: size}}, BytesMax: size, Stable: true, Copy: p.slave}
+	p.c.f.core.Log().Read(r, func(as []core.ReadAnswer) { p.received(&as[0], reserved) })
+}
+
+// received responds, or schedules the response if it is expensive to encode.
+func (p *pull) received(a *core.ReadAnswer, reserved memory.Reservation) {
 	c := p.c
 	c.W.Lock()
 	defer c.W.Unlock()
-	if c.Gone {
+	if c.Gone || p.told {
+		reserved.Release()
 		return
 	}
-	p.answer = as[0]
+	p.answer, p.reserved = *a, reserved
 	now := c.W.Now()
 	switch weight := convert.Weight(p.answer.Batches); {
 	case weight <= convert.InlineMax:
@@ -303,7 +340,7 @@ func (p *pull) answered(now core.Now) {
 	}
 	passed := next > p.from
 	p.from = next
-	p.answer.Batches = nil
+	p.discard()
 	switch p.scans++; {
 	case passed && next < end && p.scans < pullScansMax, now.Mono < p.until && p.scans < pullScansMax:
 		p.read(now)
@@ -331,9 +368,16 @@ func (c *Conn) expire(now core.Now) {
 	}
 }
 
+// discard frees what was read, before the pull waits again.
+func (p *pull) discard() {
+	p.answer.Batches = nil
+	p.reserved.Release()
+}
+
 // over takes the pull out of those that wait.
 func (p *pull) over() {
 	p.told = true
+	p.reserved.Release()
 	if i := slices.Index(p.c.pulls, p); i >= 0 {
 		p.c.pulls = slices.Delete(p.c.pulls, i, i+1)
 	}
@@ -356,8 +400,10 @@ func (p *pull) header(code int, next core.Offset, remark string) *wire.Writer {
 }
 
 func (p *pull) found(next core.Offset, messages []byte) {
+	reserved := p.reserved
+	p.reserved = memory.Reservation{}
 	p.header(wire.Success, next, "")
-	p.c.EndBody(messages)
+	p.c.EndReserved(messages, &reserved)
 }
 
 func (p *pull) empty(code int, next core.Offset, remark string) {
@@ -385,6 +431,7 @@ func (p *pull) moved() {
 // unavailable holds a pull while its queue has no leader: clients wait 3 s after an
 // error, but ask again at once after PULL_NOT_FOUND.
 func (p *pull) unavailable(now core.Now, why string) {
+	p.discard()
 	if now.Mono+pullRetry < p.hold {
 		p.c.At(now.Mono+pullRetry, p.read)
 		return

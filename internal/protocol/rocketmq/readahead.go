@@ -5,6 +5,8 @@ import (
 	"sync/atomic"
 
 	"trine/internal/core"
+	"trine/internal/front/interop/convert"
+	"trine/internal/util/memory"
 )
 
 // Read-ahead keeps, per connection, the messages that were read from a queue but did not fit in the pull response.
@@ -22,23 +24,10 @@ const (
 	restBytesMax = 512 << 10
 )
 
-// readAheadMemory is the node's, of which rests are a part.
-type readAheadMemory interface {
-	Near() bool // it is about to become short
-	Keep(n int) // bytes more are kept
-}
-
 // readAheadBudget counts the rests of all connections of a node.
 type readAheadBudget struct {
-	Memory readAheadMemory // nil: there is enough
-	rests  atomic.Int32
-}
-
-func (b *readAheadBudget) keep(rests, bytes int) {
-	b.rests.Add(int32(rests))
-	if b.Memory != nil {
-		b.Memory.Keep(bytes)
-	}
+	account *memory.Account
+	rests   atomic.Int32
 }
 
 // readAhead is what is kept for one connection, whose lock guards it.
@@ -50,26 +39,27 @@ type readAhead struct {
 
 // rest is what a read gave from next on.
 type rest struct {
-	stream core.StreamID
-	next   core.Offset
-	until  core.Time
-	answer core.ReadAnswer
-	size   int // of all that was read with it
+	stream   core.StreamID
+	next     core.Offset
+	until    core.Time
+	answer   core.ReadAnswer
+	reserved memory.Reservation // for all that was read with it
 }
 
 // Put keeps those batches of an answer that hold what comes from next on. Where due is not 0, Expire is to be called then.
 func (a *readAhead) Put(now core.Time, s core.StreamID, next core.Offset, r core.ReadAnswer, batches [][]byte) (due core.Time) {
-	size := 0
-	for _, b := range r.Batches {
-		size += len(b)
-	}
-	if len(batches) == 0 || size > restBytesMax || a.Budget.rests.Load() >= restsMax ||
-		a.Budget.Memory != nil && a.Budget.Memory.Near() {
+	size := convert.Size(r)
+	if len(batches) == 0 || size > restBytesMax || a.Budget.rests.Load() >= restsMax {
 		return 0
 	}
-	a.Budget.keep(1, size)
+	reserved, _ := a.Budget.account.ReserveUpTo(memory.Caches, 0, size)
+	if reserved.Bytes() < size {
+		reserved.Release()
+		return 0
+	}
+	a.Budget.rests.Add(1)
 	r.Batches = batches
-	a.rests = append(a.rests, rest{s, next, now + keep, r, size})
+	a.rests = append(a.rests, rest{s, next, now + keep, r, reserved})
 	if a.timed {
 		return 0
 	}
@@ -111,6 +101,7 @@ func (a *readAhead) Close() {
 }
 
 func (a *readAhead) drop(i int) {
-	a.Budget.keep(-1, -a.rests[i].size)
+	a.Budget.rests.Add(-1)
+	a.rests[i].reserved.Release()
 	a.rests = slices.Delete(a.rests, i, i+1)
 }

@@ -10,6 +10,7 @@ import (
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/service/forward"
+	"trine/internal/util/memory"
 )
 
 // delayQueues is how many queues topology.ScheduleTopic has at least at a broker.
@@ -41,6 +42,8 @@ type level struct {
 	due    core.Stamp  // of the head
 	busy   bool
 	left   int // appends that must hold
+
+	reserved memory.Reservation // for the messages that are being moved
 
 	readAt core.Stamp // when due was computed
 
@@ -125,11 +128,18 @@ func (s *schedule) start(l *level) {
 
 // pause makes the level be started again a little later.
 func (s *schedule) pause(l *level) {
+	s.release(l)
 	s.f.after(200*core.Millisecond, func(core.Now) {
 		s.mu.Lock()
 		l.busy = false
 		s.mu.Unlock()
 	})
+}
+
+func (s *schedule) release(l *level) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	l.reserved.Release()
 }
 
 // current says whether a level is still this node's: a newer leadership has another.
@@ -148,8 +158,8 @@ func (s *schedule) read(l *level) {
 	}
 	r := core.Read{Parts: []core.ReadPart{{Stream: st.ID, From: l.next, BytesMax: scheduleBytes}},
 		BytesMin: 1, BytesMax: scheduleBytes, Wait: 20 * core.Second}
-	s.f.core.Log().Read(r, func(as []core.ReadAnswer) {
-		a := &as[0]
+	s.f.readToForward(r, func(a *core.ReadAnswer, reserved memory.Reservation) {
+		defer reserved.Release()
 		switch {
 		case core.KindOf(a.Err) == core.OutOfRange && l.next < a.Start:
 			l.next = a.Start
@@ -159,7 +169,7 @@ func (s *schedule) read(l *level) {
 		case len(a.Batches) == 0:
 			s.read(l)
 		default:
-			l.end = a.Committed
+			l.end, l.reserved, reserved = a.Committed, reserved, l.reserved
 			s.move(l, a.Batches, nil)
 		}
 	})
@@ -307,6 +317,8 @@ func (m *moved) park() {
 		f.after(moveRetryInterval, func(core.Now) {
 			if m.s.current(m.l) {
 				m.deliver()
+			} else {
+				m.s.release(m.l)
 			}
 		})
 	})
@@ -331,6 +343,7 @@ func (s *schedule) placed(l *level, next core.Offset) {
 	}
 	s.mu.Lock()
 	l.next = next
+	l.reserved.Release()
 	waits := l.due > 0
 	if waits {
 		l.busy = false

@@ -26,11 +26,12 @@ type send struct {
 	tries  []core.Record                                  // kept where a refusal is tried again: see retry
 	until  core.Time                                      // and how long
 	then   func(now core.Now, a core.Appended, err error) // instead of the answer
+	parked *stalledQueue                                  // it counts against that queue instead of the connection
 }
 
 // unasked is what is owed for a send beside its answer: where it wants none, its bytes.
 func (s *send) unasked() int {
-	if s.Oneway {
+	if s.Oneway && s.parked == nil {
 		return s.bytes
 	}
 	return 0
@@ -281,6 +282,10 @@ func (c *Conn) enter(s send, records []core.Record) {
 		c.refuse(s, err)
 		return
 	}
+	if err := c.admitSend(&s, stream); err != nil {
+		c.refuse(s, err)
+		return
+	}
 	for i := range records {
 		if s.queue.Shared {
 			records[i] = convert.Keyed(records[i])
@@ -311,6 +316,7 @@ func (c *Conn) slot(s send) uint32 {
 }
 
 func (c *Conn) refuse(s send, err error) {
+	c.endSend(&s, err)
 	if s.then != nil {
 		s.then(c.W.Now(), core.Appended{}, err)
 		return
@@ -334,8 +340,11 @@ func (c *Conn) Appended(token uint64, a core.Appended, err error) {
 		c.f.countIn(s.queue, s.count, s.bytes)
 		c.f.o.Traffic.Committed(c.W.Now().Mono - s.began)
 	}
+	if c.retry(s, err) {
+		return
+	}
+	c.endSend(&s, err)
 	switch {
-	case c.retry(s, err):
 	case s.then != nil:
 		s.then(c.W.Now(), a, err)
 		c.EndTurn(core.Now{})

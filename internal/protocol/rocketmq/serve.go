@@ -62,9 +62,6 @@ func (f *Front) Serve(l Listen) *Service {
 	if l.Clock == nil {
 		l.Clock = front.SystemClock()
 	}
-	if l.Budget != nil {
-		f.ahead.Memory = l.Budget
-	}
 	s := &Service{Front: f, l: l, stop: make(chan struct{}), open: map[int]bool{},
 		failed: map[int]bool{}}
 	f.Tick(l.Clock())

@@ -26,6 +26,7 @@ type simulation struct {
 	fronts    []*Front
 	pipes     []*pipe
 	syncFails atomic.Bool
+	hung      hungStream
 }
 
 var errInjected = core.Fail("test", core.Unavailable, "injected")

@@ -181,6 +181,17 @@ func (s *Sent) body(b []byte) []byte {
 	return b
 }
 
+// UnpackedSize returns an upper bound for the memory of Unpack's result. It is 0 if the body is not compressed.
+func UnpackedSize(sysFlag int32, b []byte) int {
+	switch {
+	case sysFlag&wire.SysCompressed == 0:
+		return 0
+	case sysFlag&wire.SysCodec>>8 == 2:
+		return min(record.EstimateSize(record.Zstd, b), bodyMax)
+	}
+	return int(min(int64(len(b))*record.DeflateRatio, bodyMax))
+}
+
 // Unpack returns a body as it was before its client compressed it, as its system flag says. Clients of
 // RocketMQ 5 write gzip where others write zlib, and the flag is the same.
 func Unpack(sysFlag int32, b []byte) (out []byte, err error) {

@@ -10,8 +10,9 @@ import (
 	"trine/internal/protocol/rocketmq/lite/dispatch"
 )
 
-// capacity bounds the indexes of lite topics. A stored message is always indexed, so the bound is kept by refusing
-// producers: each node asks the leader of a parent topic's index whether that node's indexes are full.
+// capacity bounds the indexes of lite topics. The bound is normally kept by refusing producers: each node asks the
+// leader of a parent topic's index whether that node's indexes are full. Messages that were stored anyway, for example
+// by a restore, are indexed up to a margin.
 type capacity struct {
 	mu     sync.Mutex
 	sizes  map[*sizedMachine]int64 // of the indexes that this node leads
@@ -53,10 +54,14 @@ func (s *Service) resize(m *sizedMachine, size int64) {
 	c := &s.capacity
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	wasFull := s.exceeds(c.total)
+	wasFull, wasPaused := s.exceeds(c.total), s.exceedsMargin(c.total)
 	c.total += size - c.sizes[m]
 	if c.sizes[m] = size; size == 0 {
 		delete(c.sizes, m)
+	}
+	if s.exceedsMargin(c.total) && !wasPaused {
+		s.o.Log.Warn("lite topic index is far above its limit; new messages are not delivered until it shrinks",
+			"bytes", c.total, "limit", s.o.IndexBytes)
 	}
 	switch full := s.exceeds(c.total); {
 	case full && !wasFull:
@@ -67,6 +72,20 @@ func (s *Service) resize(m *sizedMachine, size int64) {
 }
 
 func (s *Service) exceeds(size int64) bool { return s.o.IndexBytes > 0 && size > s.o.IndexBytes }
+
+// marginMin is the least by which the indexes may exceed their limit. Producers are refused only after a few seconds.
+const marginMin = 16 << 20
+
+func (s *Service) exceedsMargin(size int64) bool {
+	return s.exceeds(size - max(s.o.IndexBytes/2, marginMin))
+}
+
+// paused reports whether no more messages may be indexed.
+func (s *Service) paused() bool {
+	s.capacity.mu.Lock()
+	defer s.capacity.mu.Unlock()
+	return s.exceedsMargin(s.capacity.total)
+}
 
 // room answers dispatch.Room.
 func (s *Service) room() *dispatch.Answer {

@@ -7,6 +7,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	codec "trine/internal/core/wire"
+	"trine/internal/front/interop/convert"
 	"trine/internal/front/position"
 	"trine/internal/front/statemachine"
 	"trine/internal/front/statemachine/host"
@@ -15,6 +16,7 @@ import (
 	"trine/internal/protocol/rocketmq/pop"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/util/memory"
 )
 
 // streamChanged starts and ends the machine of a state stream.
@@ -146,11 +148,18 @@ func (s *Service) scan(topic string, ask dispatch.Scan, done func(any)) {
 	}
 	r.Parts[0].LastEpoch, r.BytesMin, r.Wait = position.LastEpoch(st, ask.Epoch), 1, scanWait
 	s.core.Log().Read(r, func(as []core.ReadAnswer) {
-		s.after(0, func() {
-			found := s.scanned(q, ask, &as[0], r.Copy)
-			found.Failed = found.Failed || position.Outdated(st, &as[0])
-			found.Epoch = max(found.Epoch, st.History().Epoch)
-			done(found)
+		var delay core.Time
+		if s.paused() { // the index still learns which messages retention has deleted
+			as[0].Batches, delay = nil, checkEvery
+		}
+		convert.Reserve(s.o.Account, memory.Conversion, 0, as, func(reserved memory.Reservation) {
+			s.after(delay, func() {
+				defer reserved.Release()
+				found := s.scanned(q, ask, &as[0], r.Copy)
+				found.Failed = found.Failed || position.Outdated(st, &as[0])
+				found.Epoch = max(found.Epoch, st.History().Epoch)
+				done(found)
+			})
 		})
 	})
 }

@@ -7,12 +7,14 @@ import (
 	"strconv"
 
 	"trine/internal/core"
+	"trine/internal/front/interop/convert"
 	"trine/internal/protocol/rocketmq/lite/dispatch"
 	"trine/internal/protocol/rocketmq/pop"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/service/tier"
+	"trine/internal/util/memory"
 )
 
 const (
@@ -42,7 +44,8 @@ type poll struct {
 	left      []dispatch.Message // to be read
 	delivered []dispatch.Message // in body
 	body      []byte
-	stalled   bool // tiered storage has delayed this round, which therefore uses it no more
+	reserved  memory.Reservation // for the last read
+	stalled   bool               // tiered storage has delayed this round, which therefore uses it no more
 }
 
 // pop takes code 200070. The answer names its delivery in the field round, and has each message's position within its
@@ -127,6 +130,7 @@ func (p *poll) read() {
 		p.answer()
 		return
 	}
+	p.reserved.Release()
 	var r core.Read
 	q, readable := p.s.queue(p.topic, p.left[0].Queue)
 	if readable {
@@ -140,7 +144,12 @@ func (p *poll) read() {
 	if r.Polling = true; p.stalled {
 		log = tier.Local(log)
 	}
-	log.Read(r, func(as []core.ReadAnswer) { p.s.after(0, func() { p.found(q, &as[0], r.Copy) }) })
+	log.Read(r, func(as []core.ReadAnswer) {
+		convert.Reserve(p.s.o.Account, memory.Responses, 0, as, func(reserved memory.Reservation) {
+			p.reserved = reserved
+			p.s.after(0, func() { p.found(q, &as[0], r.Copy) })
+		})
+	})
 }
 
 // found takes the next message out of what was read. One that is no longer there is settled, unless only a slave lacks
@@ -247,13 +256,14 @@ func (p *poll) answer() {
 			w.Int("invisibleTime", int64(p.take.Invisible))
 			w.Int("round", p.round)
 			w.Bytes("positions", positions)
-			p.c.EndBody(p.body)
+			p.c.EndReserved(p.body, &p.reserved)
 		case p.s.now().Mono >= p.until:
 			p.c.FailTo(p.ask, wire.PollingTimeout, "no new message")
 		default:
 			again = true
 		}
 	})
+	p.reserved.Release()
 	p.tell(dispatch.Return, p.round, 0, unsent...)
 	if again {
 		p.next()

@@ -17,6 +17,7 @@ import (
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/util/memory"
 )
 
 // clusterVersion is the first one in which every node can lead a state stream.
@@ -24,6 +25,7 @@ const clusterVersion = 4
 
 // Options are what a Service needs of the broker around it.
 type Options struct {
+	Account  *memory.Account
 	View     *topology.View
 	Groups   *admin.Groups
 	Host     pop.Host

@@ -22,7 +22,11 @@ func (p *pop) collect(ts []*part, as []core.ReadAnswer) bool {
 	for i, t := range ts {
 		a := &as[i]
 		t.end = t.from
-		t.stalled = tier.IsUnavailable(a.Err) || a.Err == nil && a.Diverging == nil && len(a.Batches) == 0 && t.from < a.Stable
+		if !t.answered {
+			t.stalled = true
+			continue
+		}
+		t.stalled = tier.IsUnavailable(a.Err) || a.Err == nil && a.Diverging == nil && len(a.Batches) == 0 && t.from < a.Stable && !t.dropped
 		if t.judge(a) && left > 0 && bytes > 0 {
 			t.take = &ledger.Take{Key: t.d.Key, From: t.next, Next: max(t.next, t.from), Epoch: t.epoch,
 				At: p.at, Until: p.at + p.invisible, Same: t.same, Attempt: p.attempt}

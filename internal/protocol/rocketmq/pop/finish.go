@@ -8,6 +8,7 @@ import (
 	"trine/internal/protocol/rocketmq/pop/ledger"
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/service/tier"
+	"trine/internal/util/memory"
 )
 
 // amend writes down what was found to be otherwise than the ledger has it, and notes
@@ -29,7 +30,9 @@ func (s *Service) amend(ts []*part) {
 
 // finish leaves the counters and answers, or stays in line. No connection is locked.
 func (s *Service) finish(p *pop) {
-	found := p.has()
+	found, reserved := p.has(), p.reserved
+	p.reserved = memory.Reservation{}
+	defer reserved.Release()
 	now := p.c.W.Now()
 	var wake []*counter
 	s.mu.Lock()
@@ -52,7 +55,7 @@ func (s *Service) finish(p *pop) {
 			wake = append(wake, d)
 		}
 	}
-	parts := p.parts
+	parts, incomplete := p.parts, p.repeatsForDropped()
 	p.working = found // another try would change the time that the answer reports
 	s.mu.Unlock()
 	defer s.trySkipped(parts)
@@ -67,6 +70,9 @@ func (s *Service) finish(p *pop) {
 	switch {
 	case found:
 		s.answer(p, parts)
+	case incomplete:
+		s.try(p)
+		return
 	case now.Mono >= p.until:
 		if s.leave(p, true) { // if another goroutine has begun a new try, that one responds
 			p.c.Locked(func(core.Now) { p.none(false) })
@@ -214,10 +220,15 @@ func (s *Service) answer(p *pop, parts []*part) {
 		starts = wire.AppendPlace(starts, id, os[0])
 		offsets = wire.AppendPlace(offsets, id, os...)
 		counts = wire.AppendPlace(counts, id, least)
-		out = append(out, t.out...)
+		if out == nil {
+			out = t.out
+		} else {
+			out = append(out, t.out...)
+		}
 		if p.purpose != noticing {
 			s.host.Got(p.group, t.d.q.Load(), len(os), len(t.out))
 		}
+		t.out = nil // timers refer to the request until its polling time is over
 	}
 	p.c.Locked(func(core.Now) {
 		if p.Oneway {

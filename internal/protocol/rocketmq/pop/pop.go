@@ -9,6 +9,7 @@ import (
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/util/memory"
 )
 
 // purpose is what a request wants of the messages.
@@ -44,13 +45,15 @@ type pop struct {
 
 	// Guarded by Service.mu.
 	working bool
+	repeats int  // see repeatsForDropped
 	again   bool // something changed meanwhile
 	told    bool
 	skipped bool // it does not wait for messages, and its last try found all its counters busy
 	away    bool // its connection's goroutine is to go on with it
 
-	parts []*part // of the present try
-	at    core.Stamp
+	parts    []*part // of the present try
+	at       core.Stamp
+	reserved memory.Reservation
 }
 
 // Bounds.

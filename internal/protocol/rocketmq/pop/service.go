@@ -15,6 +15,7 @@ import (
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/util/memory"
 )
 
 // Host is the broker around it.
@@ -52,8 +53,9 @@ type Host interface {
 
 // Options are what a Service needs to know.
 type Options struct {
-	Bytes int // of an answer's messages, about
-	Log   *slog.Logger
+	Bytes   int // of an answer's messages, about
+	Account *memory.Account
+	Log     *slog.Logger
 }
 
 // Name is the ledger's stream.
@@ -70,8 +72,9 @@ type Service struct {
 	mu       sync.Mutex
 	counters map[ledger.Key]*counter
 	pops     map[*remoting.Conn]*asker // until they end
-	waiting  int                       // pops
-	saved    core.Time                 // when positions were last committed
+	reads    map[*pendingRead]bool
+	waiting  int       // pops
+	saved    core.Time // when positions were last committed
 }
 
 // counter is where a group takes from a queue on this node: one at a time.
@@ -93,12 +96,14 @@ type counter struct {
 	dirty    bool        // its position is to be committed
 	placed   core.Offset
 	used     core.Time
+
+	unresponsive bool // a read was overdue, and none has succeeded since
 }
 
 // New begins to follow the ledger.
 func New(c front.Core, view *topology.View, host Host, o Options) *Service {
 	s := &Service{core: c, view: view, host: host, o: o, counters: map[ledger.Key]*counter{},
-		pops: map[*remoting.Conn]*asker{}}
+		pops: map[*remoting.Conn]*asker{}, reads: map[*pendingRead]bool{}}
 	s.clerk = newLedgerCopy(c, ledgerOptions{Name: Name, Streams: "", After: host.After,
 		Changed: s.changed, Log: o.Log})
 	return s
@@ -166,6 +171,7 @@ const (
 // Tick wakes who waits for what comes back, and commits positions. Call it at least
 // every 100 ms.
 func (s *Service) Tick(now core.Now) {
+	s.endOverdueReads(now.Mono)
 	var due, stale, save, inspect []*counter
 	s.mu.Lock()
 	saves := now.Mono-s.saved >= saveEvery

@@ -8,6 +8,7 @@ import (
 	"trine/internal/front/position"
 	"trine/internal/protocol/rocketmq/pop/ledger"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/util/memory"
 )
 
 // part is what one try looks for, and finds, at one counter.
@@ -30,9 +31,11 @@ type part struct {
 	lost    *ledger.Seek  // the stream does not go on where the ledger has it
 	blocked bool          // nothing may be taken before something is settled or due
 	refused bool
-	stalled bool // its messages have yet to arrive from tiered storage
+	stalled bool // its messages have yet to arrive from tiered storage or from another node
 	expired bool // again has used up its retries, and goes to the dead-letter topic
 
+	answered  bool // its read has returned in time
+	dropped   bool // its batches were discarded, because the other parts have enough
 	truncated bool // next belongs to an earlier history of the log, so nothing is read
 	outdated  bool // the answer came from a leader that this node does not know yet
 }
@@ -220,7 +223,7 @@ func (p *pop) read() {
 		p.s.host.After(0, func(core.Now) { p.s.finish(p) })
 		return
 	}
-	as, left, size := make([]core.ReadAnswer, len(ts)), len(ts), 0
+	pending := p.beginRead(ts)
 	most := max(p.s.o.Bytes/len(ts), convert.InlineMax)
 	for i, t := range ts {
 		part := core.ReadPart{Stream: t.d.Stream, From: t.from, BytesMax: most}
@@ -229,22 +232,22 @@ func (p *pop) read() {
 		}
 		r := core.Read{Parts: []core.ReadPart{part}, BytesMax: most, Stable: true, Copy: t.slave, FailFast: true, Polling: true}
 		p.s.core.Log().Read(r, func(one []core.ReadAnswer) {
-			p.s.mu.Lock()
-			as[i] = one[0]
-			size += convert.Weight(one[0].Batches)
-			left--
-			last := left == 0
-			p.s.mu.Unlock()
+			last := pending.receive(i, &one[0])
 			if last {
-				p.found(ts, as, size)
+				pending.finish()
 			}
 		})
 	}
 }
 
 // found goes on with what was read.
-func (p *pop) found(ts []*part, as []core.ReadAnswer, size int) {
-	if size > convert.InlineMax {
+func (p *pop) found(ts []*part, as []core.ReadAnswer, reserved memory.Reservation) {
+	p.reserved = reserved
+	weight := 0
+	for i := range as {
+		weight += convert.Weight(as[i].Batches)
+	}
+	if weight > convert.InlineMax {
 		p.aside(func() bool { return p.collect(ts, as) })
 		return
 	}

@@ -49,9 +49,9 @@ func serveWithLogin(t *testing.T) *served {
 // awaitUsed waits until the memory in use satisfies ok.
 func awaitUsed(t *testing.T, budget *socket.Budget, what string, ok func(used int64) bool) {
 	t.Helper()
-	for end := time.Now().Add(30 * time.Second); !ok(budget.Used()); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(30 * time.Second); !ok(budget.Account().Total()); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("%s: %d bytes of the budget are used", what, budget.Used())
+			t.Fatalf("%s: %d bytes of the budget are used", what, budget.Account().Total())
 		}
 	}
 }
@@ -141,9 +141,7 @@ func TestCompressedBodiesOfOneRequestAreLimitedTogether(t *testing.T) {
 	a, err := c.SendMessage(c.ctx, request)
 	s.is("1000 MiB", a.GetStatus(), err, v2.Code_MESSAGE_BODY_TOO_LARGE)
 	c.send(m, m)
-	if !s.memory.inflated.permits.TryAcquire(s.memory.inflated.size) {
-		t.Error("memory for decompression was not released")
-	}
+	awaitUsed(t, s.o.Budget, "after the calls", func(used int64) bool { return used == 0 })
 }
 
 func TestLargeRequestsOfOneConnectionWaitForMemoryOrAreToldToRetry(t *testing.T) {

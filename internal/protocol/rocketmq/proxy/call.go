@@ -13,6 +13,8 @@ import (
 	"google.golang.org/grpc/mem"
 	grpcstatus "google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
+
+	"trine/internal/util/memory"
 )
 
 const overloaded = "too many requests are waiting for memory (--memory-max); retry later"
@@ -33,18 +35,17 @@ func (q quota) acquire(ctx context.Context, n int) error {
 
 func (q quota) release(n int) { q.permits.Release(min(int64(n), q.size)) }
 
-// memory bounds what the requests of all connections take before the broker has them.
-type memory struct {
+// requestLimits bounds what the requests of all connections take before the broker has them.
+type requestLimits struct {
 	buffered    atomic.Int64 // in flow control windows, by requests that are not read completely
 	bufferedMax int64
 	decoded     quota // by requests with many elements
-	inflated    quota // by bodies that arrived compressed
 }
 
-// init assigns each of the three a quarter of the node's budget, and at least room for the largest request.
-func (m *memory) init(budget int64) {
+// init assigns each of the two a quarter of the node's budget, and at least room for the largest request.
+func (m *requestLimits) init(budget int64) {
 	share := max(budget/4, requestBytesMax)
-	m.bufferedMax, m.decoded, m.inflated = share, newQuota(share), newQuota(share)
+	m.bufferedMax, m.decoded = share, newQuota(share)
 }
 
 // serverCall is an authenticated call. It reads requests only when there is memory for them, and counts each in the
@@ -61,6 +62,26 @@ type serverCall struct {
 	owed    int // slows the connection down
 	kept    int // does not: the call may wait for a long time
 	decoded int // of memory.decoded
+
+	response atomic.Int64 // bytes that count as responses until the call ends
+}
+
+// callKey is the context key of the *serverCall.
+type callKey struct{}
+
+// park stops a call from slowing its connection down, because its messages wait for a stalled queue.
+func (c *serverCall) park() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.link.owe(-c.owed)
+	c.link.s.o.Budget.Account().Add(memory.Connections, c.owed)
+	c.kept, c.owed = c.kept+c.owed, 0
+}
+
+// keepResponse counts messages for a consumer, which holds back further reads while gRPC has not sent them.
+func (c *serverCall) keepResponse(n int) {
+	c.response.Add(int64(n))
+	c.link.s.o.Budget.Account().Add(memory.Responses, n)
 }
 
 // rawStream is implemented by gRPC's transport. Unlike RecvMsg, it tells a request's length before it lets the
@@ -171,7 +192,7 @@ func (c *serverCall) charge(n, decoded int) {
 		c.link.owe(n)
 	} else {
 		c.kept += n
-		c.link.s.o.Budget.Keep(n)
+		c.link.s.o.Budget.Account().Add(memory.Connections, n)
 	}
 	c.decoded += decoded
 	closed := c.closed
@@ -190,7 +211,7 @@ func (c *serverCall) release() {
 		c.link.owe(-c.owed)
 	}
 	if c.kept > 0 {
-		s.o.Budget.Keep(-c.kept)
+		s.o.Budget.Account().Add(memory.Connections, -c.kept)
 	}
 	if c.decoded > 0 {
 		s.memory.decoded.release(c.decoded)
@@ -200,6 +221,7 @@ func (c *serverCall) release() {
 
 // close is called when the handler has returned.
 func (c *serverCall) close() {
+	c.keepResponse(-int(c.response.Load()))
 	c.mu.Lock()
 	c.closed = true
 	c.mu.Unlock()

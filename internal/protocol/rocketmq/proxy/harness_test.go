@@ -52,7 +52,10 @@ func serveBroker(t *testing.T, b *fronttest.Broker, o Options, broker rocketmq.O
 	if err != nil {
 		t.Fatal(err)
 	}
-	if o.Clock = b.Now; o.Budget == nil {
+	if o.Clock == nil {
+		o.Clock = b.Now
+	}
+	if o.Budget == nil {
 		o.Budget = socket.NewBudget(64 << 20)
 	}
 	o.pollLeast = pollFor

@@ -4,13 +4,12 @@ import (
 	"context"
 	"fmt"
 
+	"trine/internal/core/record"
 	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/proxy/v2"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/util/memory"
 )
-
-// deflateRatioMax is the most that the deflate format can expand a byte to.
-const deflateRatioMax = 1032
 
 // inflate replaces compressed bodies by their contents, which together may be as large as an uncompressed request.
 // They count in the node's memory until release is called, which the caller must do unless the request is refused.
@@ -24,22 +23,15 @@ func (s *Server) inflate(ctx context.Context, messages []*v2.Message) (release f
 	if compressed == 0 {
 		return func() {}, nil
 	}
-	reserved := int(min(int64(compressed)*deflateRatioMax, requestBytesMax))
-	if err := s.memory.inflated.acquire(ctx, reserved); err != nil {
+	// Conversion is for short-lived memory, but these bodies stay until they are stored.
+	cost := int(min(int64(compressed)*record.DeflateRatio, requestBytesMax))
+	reserved, err := s.o.Budget.Account().Reserve(ctx, memory.Requests, cost, cost)
+	if err != nil {
 		return nil, failed(err)
 	}
 	size, refused := inflateBodies(messages)
-	size = min(size, reserved)
-	s.memory.inflated.release(reserved - size)
-	if refused != nil {
-		return nil, refused
-	}
-	l := linkOf(ctx)
-	l.owe(size)
-	return func() {
-		l.owe(-size)
-		s.memory.inflated.release(size)
-	}, nil
+	reserved.Resize(size)
+	return reserved.Release, refused
 }
 
 func isCompressed(m *v2.Message) bool {

@@ -19,6 +19,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/socket"
+	"trine/internal/util/memory"
 )
 
 // link is one connection of a client: the front's side of its socket, which gRPC speaks with.
@@ -107,7 +108,7 @@ func (l *link) expect(n int) {
 // buffer counts n bytes of a call's flow control window, or releases them if n is negative. It reports whether they
 // fit: every connection may fill one window, and all share memory.bufferedMax beyond that.
 func (l *link) buffer(n int) bool {
-	l.s.o.Budget.Keep(n)
+	l.s.o.Budget.Account().Add(memory.Connections, n)
 	own, all := l.buffered.Add(int64(n)), l.s.memory.buffered.Add(int64(n))
 	return own <= streamWindow || all <= l.s.memory.bufferedMax
 }

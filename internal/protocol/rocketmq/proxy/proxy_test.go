@@ -21,7 +21,7 @@ import (
 )
 
 // RocketMQ needs enableLmq, enableMultiDispatch, enablePropertyFilter and recallMessageEnable.
-var record = flag.String("record", "", "PROXY,BROKER: addresses of an empty RocketMQ, whose answers replace "+recorded)
+var recordFrom = flag.String("record", "", "PROXY,BROKER: addresses of an empty RocketMQ, whose answers replace "+recorded)
 
 const (
 	recorded    = "testdata/proxy-5.5.0.txt"
@@ -33,14 +33,14 @@ func TestAnswersAreThoseOfRocketMQsProxy(t *testing.T) {
 	testtier.Slow(t)
 	t.Parallel()
 	s := &script{served: serve(t, Options{}), patience: pollFor + answerIn}
-	s.proxy, s.broker, _ = strings.Cut(*record, ",")
-	if *record == "" {
+	s.proxy, s.broker, _ = strings.Cut(*recordFrom, ",")
+	if *recordFrom == "" {
 		s.proxy = s.Addr().String()
 	} else {
 		s.patience = 8 * time.Second
 	}
 	s.play()
-	if *record != "" {
+	if *recordFrom != "" {
 		if err := os.WriteFile(recorded, []byte(strings.Join(s.lines, "\n")+"\n"), 0o644); err != nil {
 			t.Fatal(err)
 		}

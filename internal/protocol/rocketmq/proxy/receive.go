@@ -11,10 +11,12 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/pop"
 	"trine/internal/protocol/rocketmq/proxy/v2"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/util/memory"
 )
 
 // Bounds of what consumers may ask for, as RocketMQ has them.
@@ -207,9 +209,15 @@ func (c *client) deliver(stream receiving, ask *v2.ReceiveMessageRequest, group,
 	if ask.AutoRenew {
 		c.kept.add(group, topic, receipts)
 	}
+	var unpacked memory.Reservation // gRPC has sent a large message only when the next Send returns
+	defer unpacked.Release()
 	if err = sendStatus(stream, ok()); err == nil {
 		for i := range ms {
-			m := shown(&ms[i])
+			var m *v2.Message
+			m, err = c.s.showReserved(stream.Context(), &ms[i], &unpacked)
+			if err != nil {
+				break
+			}
 			m.Topic = ask.MessageQueue.Topic
 			m.SystemProperties.ReceiptHandle = proto.String(receipts[i].String())
 			if err = stream.Send(&v2.ReceiveMessageResponse{Content: &v2.ReceiveMessageResponse_Message{Message: m}}); err != nil {
@@ -222,6 +230,22 @@ func (c *client) deliver(stream receiving, ask *v2.ReceiveMessageRequest, group,
 		return err
 	}
 	return sendTime(stream)
+}
+
+// showReserved is like shown, but first waits for memory to decompress the body, which replaces the reservation.
+func (s *Server) showReserved(ctx context.Context, m *wire.Message, reserved *memory.Reservation) (_ *v2.Message, err error) {
+	cost := interop.UnpackedSize(m.SysFlag, m.Body)
+	if cost == 0 {
+		return shown(m), nil
+	}
+	reserved.Release()
+	*reserved, err = s.o.Budget.Account().Reserve(ctx, memory.Responses, cost, cost)
+	if err != nil {
+		return nil, err
+	}
+	result := shown(m)
+	reserved.Resize(2 * len(result.Body))
+	return result, nil
 }
 
 // giveBack has messages delivered again that were taken for a call which had ended.

@@ -51,7 +51,7 @@ type Server struct {
 	sockets  *socket.Server
 	accepted *accepted
 	grpc     *grpc.Server
-	memory   memory
+	memory   requestLimits
 	served   sync.WaitGroup
 	stopping chan struct{} // closed when clients are to go elsewhere
 

@@ -75,6 +75,7 @@ type request struct {
 	frame  []byte // in which answer's fields lie
 	opaque int32
 	done   chan struct{}
+	call   *serverCall      // that it belongs to, or nil
 	late   func(r *request) // what becomes of an answer that nobody waits for any more; nil: nothing
 }
 
@@ -104,7 +105,7 @@ func (r *request) free() {
 	if cap(r.frame) > keptBytes {
 		r.frame = nil
 	}
-	r.late = nil
+	r.late, r.call = nil, nil
 	requests.Put(r)
 }
 
@@ -115,6 +116,10 @@ func (s *session) ask(ctx context.Context, rs ...*request) error { return s.askU
 func (s *session) askUntil(ctx context.Context, stop <-chan struct{}, rs ...*request) error {
 	if work := s.c.s.o.Work; work != nil {
 		work.AwaitMetadata(ctx.Done())
+	}
+	call, _ := ctx.Value(callKey{}).(*serverCall)
+	for _, r := range rs {
+		r.call = call
 	}
 	if !s.submit(rs) {
 		return errOver
@@ -220,6 +225,9 @@ func (s *session) take(frame []byte) {
 	}
 	delete(s.calls, opaque)
 	r.frame = append(r.frame[:0], frame...)
+	if r.call != nil && r.late != nil {
+		r.call.keepResponse(2 * len(frame)) // gRPC encodes another copy
+	}
 	if r.done != nil {
 		r.done <- struct{}{}
 	} else if r.late != nil {
@@ -307,6 +315,13 @@ func (s *session) TickAt(t core.Time) {
 		return
 	}
 	s.timer.Reset(d)
+}
+
+// Parked implements remoting.Relay.
+func (s *session) Parked(opaque int32) {
+	if r := s.calls[opaque]; r != nil && r.call != nil {
+		go r.call.park() // it takes the socket's lock
+	}
 }
 
 // Refused has the node remember what the client was refused.

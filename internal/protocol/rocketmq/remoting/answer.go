@@ -5,6 +5,7 @@ import (
 	"trine/internal/front/events"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/util/memory"
 )
 
 // Ask is what is needed to answer a request later.
@@ -34,6 +35,21 @@ func (c *Conn) Patient() Ask {
 	c.W.Owe(-free)
 	c.owed -= free
 	return c.Ask()
+}
+
+// Park stops counting a request against the connection's pending bytes, because the caller has reserved its memory.
+func (c *Conn) Park(a *Ask) {
+	c.W.Owe(-a.owed)
+	a.owed = 0
+	if w, ok := c.W.(Relay); ok {
+		w.Parked(a.opaque)
+	}
+}
+
+// Relay is a Wire that passes on the calls of another protocol, and counts their memory itself.
+type Relay interface {
+	// Parked is called by Conn.Park, with the lock held.
+	Parked(opaque int32)
 }
 
 // Answer opens the frame that answers the present request; with End it goes out.
@@ -67,6 +83,13 @@ func (c *Conn) EndBody(body []byte) {
 	c.out.Body()
 	c.out.B = append(c.out.B, body...)
 	c.End()
+}
+
+// EndReserved is like EndBody, and takes over a reservation until the body is sent.
+func (c *Conn) EndReserved(body []byte, reserved *memory.Reservation) {
+	c.EndBody(body)
+	reserved.Resize(len(body))
+	c.W.Out().Attach(reserved)
 }
 
 // Reply answers the present request with a body of JSON.

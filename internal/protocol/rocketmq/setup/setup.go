@@ -163,7 +163,7 @@ func (c *Settings) Serve(h *protocol.Host) error {
 	nodes := auth.NewNodes(h.Core.Cluster(), h.Call)
 	h.Closing(nodes.Close)
 	f := rocketmq.New(h.Core, rocketmq.Options{Names: names, Settings: settings, Gate: h.Gate, Nodes: nodes, Log: h.Log,
-		Traffic: h.Traffic, Disk: h.Disk, Unflushed: h.Unflushed, LiteBytes: h.MemoryMax / liteShare,
+		Traffic: h.Traffic, Disk: h.Disk, Unflushed: h.Unflushed, Account: h.Budget.Account(), LiteBytes: h.MemoryMax / liteShare,
 		HasBucket: h.Tier.Configured()})
 	h.HTTP.Tell(f.Survey())
 	h.HTTP.ServeBulk(h.Protocol, &bulkapi.Protocol{Front: f, Clock: h.Clock})

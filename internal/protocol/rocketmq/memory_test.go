@@ -1,0 +1,101 @@
+package rocketmq
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/util/memory"
+)
+
+func TestReadsWaitForMemoryAndReleaseIt(t *testing.T) {
+	body := strings.Repeat("x", 600<<10)
+	for _, test := range []struct {
+		name, props string
+		use         memory.Use
+		code        int
+		returnsBody bool
+	}{
+		{"pull", "", memory.Responses, wire.PullMessage, true},
+		{"pop", "", memory.Forwarding, wire.PopMessage, true},
+		{"query", "KEYS\x01k\x02", memory.Conversion, wire.QueryMessage, true},
+		{"send back", "", memory.Forwarding, wire.SendMessageBack, false},
+		{"commit", "TRAN_MSG\x01true\x02PGROUP\x01pg\x02", memory.Forwarding, wire.EndTransaction, false},
+		{"delay", "DELAY\x011\x02", memory.Forwarding, wire.PullMessage, true},
+	} {
+		for _, disconnect := range []bool{false, true} {
+			account := memory.NewAccount(16 << 20)
+			regular, _ := account.TryReserve(test.use, account.Limit(test.use))
+			overdraft, _ := account.TryReserve(test.use, 1<<20)
+			s := simulate(t, Options{Account: account})
+			s.makeTopic(t, "topic", 1)
+			r := s.raw(t)
+			sent := r.put("topic", 0, test.props, body)
+			_, physical, _ := wire.ParseMessageID(sent.Get("msgId"))
+			r.send(test.code, 0, fields{"consumerGroup": "cg", "group": "cg", "producerGroup": "pg", "topic": "topic", "key": "k",
+				"queueId": 0, "queueOffset": 0, "maxMsgNums": 32, "invisibleTime": 60000, "initMode": 0, "subscription": "*",
+				"sysFlag": wire.PullSubscription | wire.PullSuspend, "suspendTimeoutMillis": 60000,
+				"offset": physical, "commitLogOffset": physical, "commitOrRollback": wire.SysCommit}, "")
+			s.await(t, test.name+" to wait for memory", func() bool { return account.Waiting(test.use) > 0 })
+			if disconnect {
+				r.c.Close()
+			}
+			regular.Release()
+			overdraft.Release()
+			if !disconnect {
+				s.await(t, "the response to "+test.name, r.pipe().readable)
+				response := r.next()
+				equal(t, test.name+": code", response.Code, wire.Success)
+				equal(t, test.name+": has the message", len(response.Body) > len(body), test.returnsBody)
+				r.pipe().readable() // the response has been sent
+			}
+			s.await(t, test.name+" to release its memory", func() bool { return account.Total() == 0 })
+		}
+	}
+}
+
+func TestPopDeliversLargeMessagesOfManyQueuesWithLittleMemory(t *testing.T) {
+	const queues, size = 8, 1 << 20
+	account := memory.NewAccount(32 << 20)
+	s := simulate(t, Options{Account: account})
+	s.makeTopic(t, "topic", queues)
+	r := s.raw(t)
+	for queue := range queues {
+		r.put("topic", queue, "", strings.Repeat("x", size))
+	}
+	account.TryReserve(memory.Forwarding, account.Limit(memory.Forwarding)+1) // takes the overdraft
+	for range queues {
+		_, messages := r.pop("topic", nil)
+		equal(t, "messages", len(messages), 1)
+	}
+}
+
+func TestWaitingPullsAndPopsDoNotAccumulateBatches(t *testing.T) {
+	const consumers = 40
+	for code, use := range map[int]memory.Use{wire.PullMessage: memory.Responses, wire.PopMessage: memory.Forwarding} {
+		account := memory.NewAccount(2 << 20)
+		s := simulate(t, Options{Account: account})
+		s.makeTopic(t, "topic", 1)
+		r := s.raw(t)
+		r.put("topic", 0, "", strings.Repeat("x", 200<<10))
+		regular, _ := account.TryReserve(use, account.Limit(use))
+		overdraft, _ := account.TryReserve(use, 100<<10)
+		for i := range consumers {
+			r.send(code, 0, fields{"consumerGroup": "g" + itoa(i), "topic": "topic", "queueId": 0, "queueOffset": 0, "maxMsgNums": 1,
+				"invisibleTime": 600000, "pollTime": 60000, "initMode": 0, "subscription": "*", "sysFlag": wire.PullSubscription}, "")
+		}
+		if used := account.Total(); used > 3<<20 {
+			t.Errorf("code %d: waiting requests keep %d bytes", code, used)
+		}
+		regular.Release()
+		overdraft.Release()
+		for range consumers {
+			for end := time.Now().Add(30 * time.Second); len(r.in) == 0 && !r.pipe().readable() && time.Now().Before(end); {
+				time.Sleep(5 * time.Millisecond) // grants arrive on other goroutines, in real time
+				s.sleep(time.Millisecond)
+			}
+			wantCode(t, r.next(), wire.Success)
+		}
+	}
+}
