@@ -50,25 +50,30 @@ func (j *Journal) Load(l core.Load) (es []core.Entry, err error) {
 			return es, nil
 		}
 	}
-	oversize := false
+	var oversize oversizeError
 	err = j.steady("load", l.Stream, func() (changed bool, err error) {
 		es, changed, err = j.load(&l)
-		if oversize = err == errOversize; oversize {
-			err = nil
+		if size, ok := err.(oversizeError); ok {
+			oversize, err = size, nil
 		}
 		if d, damaged := errors.AsType[*Damage](err); damaged && l.Uploaded {
 			err = errors.New(d.Error()) // the stream has lost nothing
 		}
 		return changed, err
 	})
-	if oversize {
-		return nil, errOversize
+	if oversize > 0 {
+		return nil, &core.Error{Op: "load", Kind: core.TooLarge, Err: oversize}
 	}
 	return es, err
 }
 
-// errOversize is the result of a Load whose first entry exceeds its FirstMax.
-var errOversize error = &core.Error{Op: "load", Kind: core.TooLarge}
+// oversizeError is the size of a first entry that exceeds the FirstMax of its Load.
+type oversizeError int
+
+func (e oversizeError) Error() string { return fmt.Sprintf("the first entry has %d bytes", int(e)) }
+
+// EntryBytes returns the memory that the caller needs for the entry.
+func (e oversizeError) EntryBytes() int { return int(e) }
 
 // steady reads, and again where what was read had been cut off or moved meanwhile.
 func (j *Journal) steady(op string, id core.StreamID, read func() (changed bool, err error)) error {
@@ -132,8 +137,8 @@ func (j *Journal) load(l *core.Load) (es []core.Entry, changed bool, err error) 
 		}
 	}
 	j.release(hs)
-	if r.oversize {
-		return nil, false, errOversize
+	if r.oversize > 0 {
+		return nil, false, oversizeError(r.oversize)
 	}
 	if n := len(ps); l.Past && err == nil && n > 0 && len(r.es) == 0 { // all of that is lost
 		on := *l
@@ -203,7 +208,7 @@ type reader struct {
 
 	firstMax int         // as core.Load's
 	from     core.Offset // of the first record that is wanted
-	oversize bool        // the first entry exceeds firstMax, and was not read
+	oversize int         // the size of a first entry that exceeds firstMax and was not read, or 0
 }
 
 func (r *reader) take(h *Head, data []byte, l *core.Load, from core.Offset) bool {
@@ -238,8 +243,10 @@ func (r *reader) chunk() int64 {
 
 // sated says, by the head of an entry alone, that no more is to be taken.
 func (r *reader) sated(h *Head) bool {
-	r.oversize = len(r.es) == 0 && r.firstMax > 0 && int(h.Length) > r.firstMax && h.Next() > r.from
-	r.full = r.oversize || len(r.es) > 0 && r.bytes+int(h.Length)+core.EntryOverhead > r.bytesMax
+	if len(r.es) == 0 && r.firstMax > 0 && int(h.Length) > r.firstMax && h.Next() > r.from {
+		r.oversize = int(h.Length)
+	}
+	r.full = r.oversize > 0 || len(r.es) > 0 && r.bytes+int(h.Length)+core.EntryOverhead > r.bytesMax
 	return r.full
 }
 

@@ -288,7 +288,8 @@ func (n *Node) begin(ctx context.Context, report *core.DiskReport) error {
 	}
 	s, err := start(shard.Config{Self: n.self, Witness: n.cfg.Witness, Rack: n.cfg.Rack, Release: n.cfg.Release, Addresses: addresses,
 		Peers: n.namedPeers(), Cluster: f.cluster, Voters: f.voters, Born: f.born, Disk: *report, Clock: n.clockConfig(),
-		Seed: drawID(), Shards: len(n.loops.data), Options: n.cfg.Options, Usage: n.disk.Usage})
+		Seed: drawID(), Shards: len(n.loops.data), Options: n.cfg.Options, Usage: n.disk.Usage,
+		ReadMemory: newReadMemory(n.cfg.Account, n.loops)})
 	if err != nil {
 		return err
 	}

@@ -67,6 +67,7 @@
 //	records     finds the bytes of the messages to deliver
 //	consumer    tracks credit and unacknowledged messages
 //	reader      answers reads by offset
+//	readmem     bounds the memory of reads and deliveries
 //	retention   trims logs, and maintains the manifests of tiered streams
 //	question    carries requests to the front end on a leader's node
 //	quiesce     decides which replicas need a tick

@@ -4,6 +4,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/clustertime"
 	"trine/internal/core/shard/placement"
+	"trine/internal/core/shard/readmem"
 	"trine/internal/core/shard/step"
 )
 
@@ -57,6 +58,9 @@ type Config struct {
 	// Usage returns the size of one stream on the disk, or of all for the ID 0, and DiskUsage.Reserved. It must not wait
 	// for the disk. If it is nil, the node reports its free space as unknown.
 	Usage func(core.StreamID) core.DiskUsage
+
+	// ReadMemory limits the memory of reads and deliveries. If it is nil, they are unlimited.
+	ReadMemory readmem.Account
 }
 
 // Options are the shard's times and bounds; zero fields take the defaults.

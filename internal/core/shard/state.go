@@ -29,6 +29,7 @@ import (
 	"trine/internal/core/shard/question"
 	"trine/internal/core/shard/quiesce"
 	"trine/internal/core/shard/reader"
+	"trine/internal/core/shard/readmem"
 	"trine/internal/core/shard/rebuild"
 	"trine/internal/core/shard/records"
 	"trine/internal/core/shard/retention"
@@ -238,6 +239,7 @@ func (s *Shard) wireNode() {
 // wireShard creates the components that exist once for each shard.
 func (s *Shard) wireShard() {
 	n, e, control := s.nodeState, s.env(), s.shards[Control]
+	e.ReadMemory = readmem.NewGate(s.loop, n.cfg.ReadMemory)
 	s.loop.SetBudget(n.opt.StepBudget, s.finish)
 	s.rpc = rpc.New(s.loop, n.meta, n.peers)
 	s.group = local.NewGroup(s.loop, &control.group)

@@ -72,6 +72,8 @@ type term struct {
 	metadata core.Index               // the latest that a producer or a consumer has known
 	batching ackBatching
 	forwards forwardShare
+	windows  map[core.Consumer]*window
+	current  *window // of the last message for which memory was requested
 
 	unapplied        []unappliedBatch // only with a byte limit
 	unappliedBytes   int64
@@ -115,7 +117,7 @@ func (d *Dispatcher) Start(r *Replica) {
 
 func (d *Dispatcher) start(r *Replica, from core.Offset, leaderDied bool) {
 	t := &term{replica: r.Replica, awaited: map[core.NodeID]bool{}, forwards: forwardShare{window: &d.forwards}}
-	r.term, t.source = t, d.cfg.Loader.Open(r.Replica, t)
+	r.term, t.source = t, d.cfg.Loader.Open(r.Replica, t, d.ReadMemory)
 	r.Queue.Succeeds(&queue.Succession{Self: d.Self.Node, From: from, Ahead: d.Peers.ClockAhead, LeaderDied: leaderDied})
 	r.Queue.Lead(d.Loop.Now)
 	for _, x := range r.repeated {
@@ -195,6 +197,9 @@ func (t *term) failSettles(err *core.Error) {
 func (t *term) close(purgeErr *core.Error) {
 	t.source.Close()
 	t.chargeForwards(0)
+	for who := range t.windows {
+		t.closeWindow(who)
+	}
 	for _, w := range t.purges {
 		w.done(core.Purged{}, purgeErr)
 	}
@@ -279,7 +284,7 @@ func (r *Replica) Shrink() {
 	if t := r.term; t != nil && len(t.pending) == 0 {
 		t.source.Shrink()
 		if t.pending, t.settles = nil, slices.Concat(t.settles); len(t.attempts) == 0 {
-			t.attempts = nil
+			t.attempts, t.windows = nil, nil
 		}
 	}
 }
@@ -309,6 +314,7 @@ func (d *Dispatcher) Release(process core.Incarnation, release func(*queue.Queue
 	for r := range d.cfg.Replicas.All() {
 		if r.Queue != nil && r.Ready {
 			release(r.Queue, process)
+			r.term.abandonWindows()
 			r.Mark()
 		}
 	}

@@ -154,20 +154,25 @@ func (d *Dispatcher) pump(r *Replica) {
 	if t.source.Blocked {
 		return
 	}
+	stopped := false // an item waits for memory or for its record
 	if all := f.items; len(all) > 0 && (all[0].after <= committed || f.local) {
 		f.items, f.local = all[:0], false
 		for i := range all {
-			if x := &all[i]; x.after > committed && !f.early(x, self) || t.source.Blocked || !d.send(r, x) {
+			if x := &all[i]; x.after > committed && !f.early(x, self) || stopped {
+				f.add(x, self)
+			} else if !d.send(r, x) {
+				stopped = true
 				f.add(x, self)
 			}
 		}
 		clear(all[len(f.items):])
 	}
 	n := 0
-	for ; n < len(t.pending) && !t.source.Blocked; n++ {
+	for ; n < len(t.pending) && !stopped; n++ {
 		if x := &t.pending[n]; (x.after > committed || len(f.items) > 0) && !f.early(x, self) {
 			f.add(x, self)
 		} else if !d.send(r, x) {
+			stopped = true
 			break
 		}
 	}
@@ -177,20 +182,29 @@ func (d *Dispatcher) pump(r *Replica) {
 	} else {
 		t.pending = slices.Delete(t.pending, 0, n)
 	}
+	if !stopped {
+		t.releaseNext()
+	}
+	t.source.Trim()
 	if t.source.Blocked {
 		t.source.Load()
 	}
 }
 
-// send sends or discards an item. It reports false if its record must be loaded first.
+// send sends or discards an item. It reports false if the item must wait for memory or for its record.
 func (d *Dispatcher) send(r *Replica, x *item) bool {
 	var rec core.Record
 	t, self, id, here := r.term, d.Self.Node, x.Consumer.ID, x.Consumer.Incarnation == d.Self.Incarnation
 	switch {
 	case x.kind == deliverItem && x.attempt != t.attempts[x.Consumer], x.kind == forwardItem && !r.Queue.Attempting(x.Offset):
 		return true // the queue has taken the message back
-	case x.kind <= forwardItem && !t.source.Take(x.Offset, &rec):
+	case x.kind == forwardItem && !t.source.Take(x.Offset, &rec):
 		return false
+	case x.kind == deliverItem:
+		result := t.take(x, &rec)
+		if result != taken {
+			return result == discarded
+		}
 	}
 	switch x.kind {
 	case deliverItem:

@@ -50,12 +50,15 @@ func (d *Dispatcher) Attach(m *core.AttachAsk, node core.NodeID) (core.Attached,
 	}
 	if kind := r.Queue.Attach(who, node, &m.Attach, m.Held); kind != core.OK {
 		delete(t.attempts, who)
+		t.closeWindow(who)
+		r.Mark()
 		return core.Attached{}, r.Fail("consume", kind, "")
 	}
 	if t.attempts == nil {
 		t.attempts = map[core.Consumer]uint32{}
 	}
 	t.attempts[who] = m.Try
+	d.openWindow(t, m, node)
 	r.Mark()
 	return core.Attached{Epoch: r.Epoch, Rank: r.Queue.Rank(who, r.Epoch, m.Rank, m.WasActive)}, nil
 }
@@ -63,7 +66,11 @@ func (d *Dispatcher) Attach(m *core.AttachAsk, node core.NodeID) (core.Attached,
 // Credit changes a consumer's credit.
 func (d *Dispatcher) Credit(m *core.CreditAsk) {
 	if r, err := d.active("consume", m.Stream); err == nil {
-		r.Queue.Credit(core.Consumer{Incarnation: m.Incarnation, ID: m.Consumer}, &m.Credit)
+		who := core.Consumer{Incarnation: m.Incarnation, ID: m.Consumer}
+		r.Queue.Credit(who, &m.Credit)
+		if w := r.term.windows[who]; w != nil {
+			w.credit(&m.Credit)
+		}
 		r.Mark()
 	}
 }
@@ -80,6 +87,7 @@ func (d *Dispatcher) Detach(m *core.DetachAsk) *core.Error {
 		r.Queue.Detach(m.Consumer)
 	}
 	delete(r.term.attempts, m.Consumer)
+	r.term.closeWindow(m.Consumer)
 	r.Mark()
 	return nil
 }

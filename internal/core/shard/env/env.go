@@ -5,6 +5,7 @@ import (
 	"trine/internal/core/shard/leases"
 	"trine/internal/core/shard/metadata"
 	"trine/internal/core/shard/peers"
+	"trine/internal/core/shard/readmem"
 	"trine/internal/core/shard/rpc"
 	"trine/internal/core/shard/step"
 )
@@ -19,4 +20,6 @@ type Env struct {
 	Peers     *peers.Set
 	Lease     *leases.Keeper
 	Proposer  metadata.Proposer // only for control steps
+
+	ReadMemory *readmem.Gate
 }

@@ -8,6 +8,7 @@ import (
 	"trine/internal/core/record"
 	"trine/internal/core/shard/env"
 	"trine/internal/core/shard/local"
+	"trine/internal/core/shard/readmem"
 	"trine/internal/core/shard/rpc"
 	"trine/internal/core/shard/step"
 	"trine/internal/core/shard/storage"
@@ -16,10 +17,6 @@ import (
 const (
 	repairRetry = 50 * core.Millisecond // between two attempts to read what is being repaired
 	repairWait  = 3 * core.Second
-
-	// firstBatchSlack is by how much each part of a read may exceed its limit while all of them are loaded in parallel.
-	// Larger first batches are loaded one at a time, and only until the response is full.
-	firstBatchSlack = 1 << 20
 )
 
 // Repairer restores missing records.
@@ -61,12 +58,18 @@ type request struct {
 	done               func([]core.ReadAnswer)
 	until, repairUntil core.Time
 	results            []core.ReadAnswer
-	loads              int      // in flight
-	oversize           []func() // each loads a part whose first batch is much larger than its limit
+	loads              int            // in flight
+	oversize           []oversizePart // loaded one at a time, and only until the response is full
+
+	memory    readmem.Reservation
+	admitted  int  // bytes that the current attempt may use
+	needed    int  // the reservation with which an omitted part would fit, or 0
+	shortened bool // the attempt has taken less than it could, for lack of memory
 
 	answered, waiting, listed bool
 	retry                     bool // its records are being repaired, or have moved
 	partial                   bool // it is one shard's part of a read, whose coordinator keeps the time
+	alone                     bool // the other shards have answered without data
 }
 
 // New returns the reader of a shard. owner returns the reader of the shard that owns a stream.
@@ -75,21 +78,24 @@ func New(e env.Env, replicas local.Table[Replica], repairer Repairer, owner func
 }
 
 // Read answers a read on this node, or forwards it.
-func (d *Reader) Read(read *core.Read, done func([]core.ReadAnswer)) { d.read(read, 0, done) }
+func (d *Reader) Read(read *core.Read, done func([]core.ReadAnswer)) { d.read(read, 0, 0, done) }
 
 // Serve answers a read from another node.
 func (d *Reader) Serve(from step.Caller, read *core.Read) {
 	read.Here, read.BytesMax = true, min(bytesLimit(read), core.PeerPayloadBytesMax)
-	d.Read(read, func(results []core.ReadAnswer) { d.RPC.Respond(from, &core.ReadDone{Parts: results}, nil) })
+	d.read(read, from.Node, 0, func(results []core.ReadAnswer) { d.RPC.Respond(from, &core.ReadDone{Parts: results}, nil) })
 }
 
-func (d *Reader) read(read *core.Read, until core.Time, done func([]core.ReadAnswer)) {
+// read starts a read for a peer, or for this node if that is 0.
+func (d *Reader) read(read *core.Read, peer core.NodeID, until core.Time, done func([]core.ReadAnswer)) {
+	read.BytesMax = min(bytesLimit(read), d.ReadMemory.ReadBytesMax())
 	read.BytesMin = record.ReachableMinimum(read, read.BytesMin)
 	switch now := d.Loop.Now.Mono; {
 	case len(read.Parts) > 1 && slices.ContainsFunc(read.Parts, func(p core.ReadPart) bool { return d.owner(p.Stream) != d }):
 		d.readAcrossShards(read, done)
 	case d.answersHere(read):
-		d.try(&request{Read: *read, done: done, until: now + read.Wait, repairUntil: now + repairWait})
+		d.try(&request{Read: *read, done: done, until: now + read.Wait, repairUntil: now + repairWait,
+			memory: d.ReadMemory.Open(readmem.Pool{Kind: readmem.Reads, Peer: peer})})
 	default:
 		d.forward(read, until, done)
 	}
@@ -130,7 +136,7 @@ func (d *Reader) forward(read *core.Read, until core.Time, done func([]core.Read
 	}
 	retry := func() {
 		read.Wait = max(read.Wait-(d.Loop.Now.Mono+rpc.RetryDelay-began), 0)
-		d.Loop.After(rpc.RetryDelay, func() { d.read(read, until, done) })
+		d.Loop.After(rpc.RetryDelay, func() { d.read(read, 0, until, done) })
 	}
 	to := err.Leader
 	if !d.Peers.Reachable(to) {
@@ -143,14 +149,11 @@ func (d *Reader) forward(read *core.Read, until core.Time, done func([]core.Read
 	}
 	switch {
 	case to != 0:
-		remote := *read
-		remote.Here = true
-		d.RPC.Call(to, &remote, func(response *core.Response) {
-			b, err := rpc.Body[core.ReadDone](response)
-			if err != nil || len(b.Parts) != 1 || core.KindOf(b.Parts[0].Err) == core.NotLeader || core.KindOf(b.Parts[0].Err) == core.NoLeader {
+		d.readRemote(to, *read, func(results []core.ReadAnswer) {
+			if results == nil {
 				retry()
 			} else {
-				done(b.Parts)
+				done(results)
 			}
 		})
 	case read.FailFast && !def.NeedsLease() && (def.Leader == 0 || slices.Contains(d.Peers.Own().Unreachable, def.Leader)):
@@ -158,6 +161,19 @@ func (d *Reader) forward(read *core.Read, until core.Time, done func([]core.Read
 	default:
 		retry()
 	}
+}
+
+// call sends a read of one part to another node. done receives nil if that node cannot answer.
+func (d *Reader) call(to core.NodeID, read core.Read, done func([]core.ReadAnswer)) {
+	read.Here = true
+	d.RPC.Call(to, &read, func(response *core.Response) {
+		b, err := rpc.Body[core.ReadDone](response)
+		if err != nil || len(b.Parts) != 1 || core.KindOf(b.Parts[0].Err) == core.NotLeader || core.KindOf(b.Parts[0].Err) == core.NoLeader {
+			done(nil)
+		} else {
+			done(b.Parts)
+		}
+	})
 }
 
 func bytesLimit(read *core.Read) int {
@@ -182,6 +198,7 @@ func (d *Reader) measure(results []core.ReadAnswer) (size int, final bool) {
 // try reads what is available now.
 func (d *Reader) try(q *request) {
 	q.results, q.waiting, q.retry, q.oversize = make([]core.ReadAnswer, len(q.Parts)), false, false, nil
+	q.admitted, q.needed, q.shortened = 0, 0, false
 	left := bytesLimit(&q.Read)
 	for i := range q.Parts {
 		left -= d.readPart(q, i, left)
@@ -263,15 +280,11 @@ func (d *Reader) fetch(q *request, i int, r *Replica, bytesMax int) int {
 	at := t.AtOffset(from)
 	switch e := t.Entry(at); {
 	case e != nil && (at != t.First() || e.Base <= from):
-		return q.collect(i, r, t.Slice(at, t.Last(), bytesMax), limit, bytesMax)
+		return q.collectTail(i, r, t.Slice(at, t.Last(), bytesMax), limit, bytesMax)
 	case from >= r.TailStart():
 		return 0
-	case len(q.Parts) > 1 || q.partial:
-		d.loadPart(q, i, r, limit, bytesMax, bytesMax+firstBatchSlack)
-	default:
-		d.loadPart(q, i, r, limit, bytesMax, 0)
 	}
-	return bytesMax
+	return d.startLoad(q, i, r, limit, bytesMax)
 }
 
 // loadPart reads a part's batches from the disk. firstMax is as in core.Load.
@@ -286,13 +299,14 @@ func (d *Reader) loadPart(q *request, i int, r *Replica, limit core.Offset, byte
 	d.load(l, func(entries []core.Entry, err error) {
 		switch kind := core.KindOf(err); {
 		case firstMax > 0 && kind == core.TooLarge:
-			q.oversize = append(q.oversize, func() {
+			a.Lent.Free()
+			q.oversize = append(q.oversize, oversizePart{readmem.EntryBytes(err), func() {
 				if r.Dropped {
 					d.try(q)
 				} else {
 					d.loadPart(q, i, r, limit, bytesMax, 0)
 				}
-			})
+			}})
 		case q.Stable && forgotten != r.Forgotten, r.isRemote(from), r.lags(from):
 			q.retry, entries = true, nil // they may include forgotten aborted transactions, or omit released records
 		case err == nil:
@@ -313,7 +327,8 @@ func (d *Reader) loadPart(q *request, i int, r *Replica, limit core.Offset, byte
 			for at < t.Last() && t.Entry(at).Kind != core.EntryBatch {
 				at++
 			}
-			q.collect(i, r, t.Slice(at, t.Last(), bytesMax), limit, bytesMax)
+			q.admitted -= firstMax
+			q.collectTail(i, r, t.Slice(at, t.Last(), bytesMax), limit, bytesMax)
 		}
 		q.loads--
 		d.finish(q)
@@ -367,18 +382,20 @@ func (d *Reader) finish(q *request) {
 	}
 	switch size, final := d.measure(q.results); {
 	case q.retry:
+		q.discard()
 		d.Loop.After(repairRetry, func() { d.retry(q) })
 	case len(q.oversize) > 0 && size < bytesLimit(&q.Read):
-		load := q.oversize[0]
-		q.oversize = q.oversize[1:]
-		load()
+		d.loadOversize(q, size)
+	case q.needed > 0 && size == 0 && !final && q.mayAwaitMemory(d.Loop.Now.Mono):
+		d.awaitMemory(q)
 	case final || size >= q.BytesMin || d.Loop.Now.Mono >= q.until || record.AvailableBytes(&q.Read, q.results) >= q.BytesMin ||
-		!q.partial && d.avoidsHere(&q.Read):
-		q.answered, q.oversize = true, nil
-		q.done(q.results)
+		q.needed > 0 || q.shortened && size > 0 || !q.partial && d.avoidsHere(&q.Read):
+		d.answer(q)
 	case q.listed:
+		q.discard()
 		q.waiting = true
 	default:
+		q.discard()
 		q.waiting, q.listed = true, true
 		for i := range q.Parts {
 			r := d.replicas.Get(q.Parts[i].Stream)
@@ -403,11 +420,12 @@ func (d *Reader) tryIfIdle(q *request) {
 
 func (d *Reader) retry(q *request) {
 	switch {
-	case q.answered:
+	case q.answered || q.loads > 0:
 	case d.answersHere(&q.Read):
 		d.try(q)
 	default:
 		q.answered = true
+		q.discard()
 		d.forward(&q.Read, 0, q.done)
 	}
 }

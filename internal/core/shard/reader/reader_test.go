@@ -9,6 +9,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/shard/local"
 	"trine/internal/core/shard/reader"
+	"trine/internal/core/shard/readmem"
 	"trine/internal/core/shard/rpc"
 	"trine/internal/core/shard/shardtest"
 	"trine/internal/core/shard/step"
@@ -375,10 +376,11 @@ func TestLimitsOfAReadAreInclusive(t *testing.T) {
 	f.base.DropTail()
 	for limit, want := range map[int]string{2 * size: "2", 2*size - 1: "1"} {
 		f.read(core.Read{}, part{BytesMax: limit})
-		equal(t, "a single part has no limit on its first batch", f.Loop.Out.Loads[0].FirstMax, 0)
+		equal(t, "limit on the first batch", f.Loop.Out.Loads[0].FirstMax, readmem.SmallBytes)
 		equal(t, "maximum", f.loaded(f.stored, nil), want)
 	}
 	f.read(core.Read{}, part{})
+	f.loaded(nil, &core.Error{Kind: core.TooLarge})
 	equal(t, "too large without a limit", f.loaded(nil, &core.Error{Kind: core.TooLarge}), core.Unavailable)
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/core/shard/readmem"
 )
 
 // splitRead is a read of streams that belong to several shards. The shard that received it coordinates it.
@@ -23,11 +24,12 @@ type splitRead struct {
 type group struct {
 	owner    *Reader
 	parts    []core.ReadPart
-	at       []int // their positions in the whole read
-	bytesMax int   // their share of its limit
-	enough   int   // with so many bytes, that share may be what keeps the read from reaching its minimum
-	size     int   // bytes that were available in the last round
-	request  *request
+	at       []int    // their positions in the whole read
+	bytesMax int      // their share of its limit
+	enough   int      // with so many bytes, that share may be what keeps the read from reaching its minimum
+	size     int      // bytes that were available in the last round
+	request  *request // nil once it has answered
+	finished *request // of the last round; it has the reservation for its results
 }
 
 func (d *Reader) readAcrossShards(read *core.Read, done func([]core.ReadAnswer)) {
@@ -65,11 +67,13 @@ func (x *splitRead) waits(now core.Time) bool { return x.BytesMin > 0 && now < x
 // beginRound lets each group read. If the missing bytes arrive, at least one group receives its share of them.
 func (d *Reader) beginRound(x *splitRead, missing int) {
 	x.open, x.stopped = len(x.groups), !x.waits(d.Loop.Now.Mono)
+	clear(x.results)
 	requests := make([]request, len(x.groups))
 	for i := range x.groups {
 		g, q := &x.groups[i], &requests[i]
 		*q = request{Read: x.Read, until: x.until, repairUntil: d.Loop.Now.Mono + repairWait, partial: true}
 		q.Parts, q.BytesMax, q.BytesMin, q.Here = g.parts, g.bytesMax, min(g.size+(missing+len(x.groups)-1)/len(x.groups), g.enough), true
+		q.memory = g.owner.ReadMemory.Open(readmem.Pool{Kind: readmem.Reads})
 		g.request, q.done = q, func(results []core.ReadAnswer) { g.owner.Loop.Post(d.Loop, func() { d.join(x, g, results) }) }
 	}
 	for i, g := range x.groups {
@@ -86,11 +90,27 @@ func (d *Reader) stopRound(x *splitRead) {
 	for _, g := range slices.Clone(x.groups) { // the last answer may begin the next round
 		if q := g.request; q != nil {
 			d.Loop.Post(g.owner.Loop, func() {
-				if q.until = 0; q.waiting && !q.answered {
-					g.owner.try(q)
+				if q.until = 0; q.waiting || q.memory.Waiting() {
+					g.owner.tryIfIdle(q)
 				}
 			})
 		}
+	}
+}
+
+// repeatAlone lets one group wait for memory. If several did, each could hold what another one waits for.
+func (d *Reader) repeatAlone(x *splitRead, g *group) {
+	q := &request{Read: g.finished.Read, done: g.finished.done, until: x.until, repairUntil: d.Loop.Now.Mono + repairWait,
+		partial: true, alone: true, memory: g.owner.ReadMemory.Open(readmem.Pool{Kind: readmem.Reads})}
+	q.BytesMin = 0
+	x.open, x.stopped, g.request = 1, false, q
+	d.Loop.Post(g.owner.Loop, func() { g.owner.try(q) })
+}
+
+// release ends the reservations of a round.
+func (d *Reader) release(groups []group) {
+	for i := range groups {
+		groups[i].finished.memory.ReleaseAfterAnswers(d.Loop)
 	}
 }
 
@@ -99,20 +119,29 @@ func (d *Reader) join(x *splitRead, g *group, results []core.ReadAnswer) {
 	for i, at := range g.at {
 		x.results[at] = results[i]
 	}
+	g.finished = g.request
 	if g.size, g.request, x.open = record.AvailableBytes(&g.request.Read, results), nil, x.open-1; x.open > 0 {
 		d.stopRound(x)
 		return
 	}
-	_, final := d.measure(x.results)
+	returned, final := d.measure(x.results)
+	starved := slices.IndexFunc(x.groups, func(g group) bool { return g.finished.needed > 0 })
+	if starved >= 0 && returned == 0 && !final && !g.finished.alone {
+		d.release(x.groups)
+		d.repeatAlone(x, &x.groups[starved])
+		return
+	}
 	size := 0
 	for i := range x.groups {
 		size, final = size+x.groups[i].size, final || x.groups[i].size >= x.groups[i].enough
 	}
-	if !final && size < x.BytesMin && x.waits(d.Loop.Now.Mono) {
+	if !final && starved < 0 && size < x.BytesMin && x.waits(d.Loop.Now.Mono) {
+		d.release(x.groups)
 		d.beginRound(x, x.BytesMin-size)
 		return
 	}
 	all, done, left := x.results, x.done, bytesLimit(&x.Read)
+	defer d.release(x.groups)
 	*x = splitRead{stopped: true} // its timer must not keep the batches in memory
 	// Each group reads at least one batch, but the whole read may exceed its limit by only one.
 	for i := range all {

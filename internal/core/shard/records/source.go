@@ -9,6 +9,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/core/shard/local"
+	"trine/internal/core/shard/readmem"
 	"trine/internal/core/shard/step"
 )
 
@@ -54,23 +55,34 @@ type Source struct {
 	Blocked   bool // a record is missing
 	closed    bool
 	missing   core.Offset
-	readers   []*record.Reader // the most recently opened last
-	loaded    []core.Entry     // the batches that the disk returned last, in order
-	positions []int64          // of loaded; see core.Load
-	unread    int64            // an estimate of the records in loaded that were not delivered
-	index     *index           // nil while messages are delivered in the order in which they are stored
+	readers   []*batchReader // the most recently opened last
+	loaded    []core.Entry   // the batches that the disk returned last, in order
+	positions []int64        // of loaded; see core.Load
+	unread    int64          // an estimate of the records in loaded that were not delivered
+	index     *index         // nil while messages are delivered in the order in which they are stored
+
+	memory      readmem.Reservation // for readers and loaded
+	loadedBytes int
+	known       knownSize
+	short       bool // the last batches were not kept, so the next load is small
 }
 
 // Open returns a source for a queue.
-func (l *Loader) Open(r *local.Replica, waiting Deliveries) Source {
-	return Source{loader: l, replica: r, waiting: waiting}
+func (l *Loader) Open(r *local.Replica, waiting Deliveries, memory *readmem.Gate) Source {
+	return Source{loader: l, replica: r, waiting: waiting, memory: memory.Open(readmem.Pool{Kind: readmem.ReadAhead})}
 }
 
-// Close makes the source ignore the results of its loads.
-func (s *Source) Close() { s.closed = true }
+// Close frees the batches, and makes the source ignore the results of its loads.
+func (s *Source) Close() {
+	s.closed = true
+	s.Shrink()
+}
 
 // Shrink frees the batches in memory.
-func (s *Source) Shrink() { s.readers, s.loaded, s.positions, s.unread = nil, nil, nil, 0 }
+func (s *Source) Shrink() {
+	s.readers, s.loaded, s.positions, s.unread, s.loadedBytes = nil, nil, nil, 0, 0
+	s.memory.Release()
+}
 
 // Take stores a message's record in r. If that is not in memory, it sets Blocked and reports false, and Load must follow.
 func (s *Source) Take(o core.Offset, r *core.Record) bool {
@@ -78,10 +90,15 @@ func (s *Source) Take(o core.Offset, r *core.Record) bool {
 		s.Blocked, s.missing = true, o
 		return false
 	}
-	if n := len(s.loaded); n > 0 && s.loaded[0].Base <= o && o < s.loaded[n-1].Next() {
+	if s.isLoaded(o) {
 		s.unread--
 	}
 	return true
+}
+
+func (s *Source) isLoaded(o core.Offset) bool {
+	n := len(s.loaded)
+	return n > 0 && s.loaded[0].Base <= o && o < s.loaded[n-1].Next()
 }
 
 func (s *Source) find(o core.Offset, r *core.Record) bool {
@@ -113,7 +130,7 @@ func (s *Source) loadedFrom(o core.Offset) *core.Entry {
 }
 
 // readerOf returns a reader of the batch that contains an offset, or nil if that batch is not in memory.
-func (s *Source) readerOf(o core.Offset) (reader *record.Reader) {
+func (s *Source) readerOf(o core.Offset) (reader *batchReader) {
 	for i := len(s.readers) - 1; i >= 0; i-- {
 		if s.readers[i].Contains(o) {
 			return s.readers[i]
@@ -127,12 +144,12 @@ func (s *Source) readerOf(o core.Offset) (reader *record.Reader) {
 		}
 	}
 	if len(s.readers) < readersMax {
-		reader = new(record.Reader)
+		reader = new(batchReader)
 	} else {
 		reader = s.readers[0]
 		s.readers = slices.Delete(s.readers, 0, 1)
 	}
-	s.readers = append(s.readers, reader)
+	s.readers, reader.bytes = append(s.readers, reader), len(e.Data)
 	if err := reader.Reset(e.Data); err != nil {
 		s.undecodable(e.Next()-1, err)
 		return nil
@@ -148,9 +165,13 @@ func (s *Source) Load() {
 		s.loadIndexed()
 		return
 	}
-	load := core.Load{Stream: r.ID, From: o, BytesMax: loadBytes, Past: r.SkipsDamage(), Positions: new([]int64)}
+	load := core.Load{Stream: r.ID, From: o, Past: r.SkipsDamage(), Positions: new([]int64)}
+	load.BytesMax, load.FirstMax = s.loadLimits()
 	r.Loop.Load(load, func(entries []core.Entry, err error) {
-		if delay := core.Second; err != nil && !s.closed {
+		if core.KindOf(err) == core.TooLarge && !s.closed {
+			s.known = knownSize{offset: o, bytes: readmem.EntryBytes(err), large: true}
+			s.unblock()
+		} else if delay := core.Second; err != nil && !s.closed {
 			r.Loop.Error("failed to read message from disk", "stream", r.Name(), "offset", o, "err", err)
 			if s.loader.readFailed(r, err) {
 				delay /= 10
@@ -169,9 +190,10 @@ func (s *Source) unblock() {
 
 func (s *Source) setLoaded(entries []core.Entry, positions []int64) {
 	previous, previousPositions, skipped := s.loaded, s.positions, s.unread > 0
-	s.loaded, s.positions, s.unread = entries, positions, 0
+	s.loaded, s.positions, s.unread, s.loadedBytes = entries, positions, 0, 0
 	for i := range entries {
 		s.unread += int64(entries[i].Count)
+		s.loadedBytes += len(entries[i].Data)
 	}
 	var r core.Record
 	if !s.find(s.missing, &r) {
@@ -213,7 +235,7 @@ func (s *Source) indexBatches(batches []core.Entry, positions []int64) {
 		data := batches[i].Data
 		record.Locate(data, func(o core.Offset, r *core.Record, start, end int) {
 			priority := q.Priority(r)
-			if x.saturated || priority < x.priorityMin || !q.IsUnsettled(o) {
+			if x.saturated || priority < x.priorityMin || !q.IsUnsettled(o) || end-start > readmem.SmallBytes {
 				return
 			}
 			if s.loader.full() {

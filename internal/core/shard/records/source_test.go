@@ -59,7 +59,7 @@ func newPaddedFixture(t *testing.T, batches, size, limit, padding int) *fixture 
 	f.r.DropTail()
 	f.r.Queue.Lead(f.Loop.Now)
 	f.loader = records.NewLoader(limit, func(*local.Replica, error) bool { return f.retry })
-	f.source = f.loader.Open(f.r.Base(), f)
+	f.source = f.loader.Open(f.r.Base(), f, nil)
 	return f
 }
 
