@@ -1,8 +1,6 @@
 package amqp091
 
 import (
-	"sync/atomic"
-
 	"trine/internal/front"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/model"
@@ -14,7 +12,6 @@ type Options = model.Options
 // Front serves AMQP 0-9-1 on one node.
 type Front struct {
 	*model.Broker
-	sharedTxBytes atomic.Int64 // by which the connections' open transactions exceed ownTxBytes
 }
 
 // New creates the node's Broker, and returns its AMQP 0-9-1 front end.

@@ -87,7 +87,6 @@ type conn struct {
 	due      []*channel          // answers came: their backlog is to be worked off
 	partial  int                 // bytes of unfinished messages
 	coming   int                 // that they lack
-	txBytes  int                 // memory of the messages in open transactions
 	ackAt    core.Time           // 0, or when a message may be with the client for too long
 }
 
@@ -115,10 +114,9 @@ func (c *conn) Feed(now core.Now, b []byte) error {
 	return err
 }
 
-// endTurn submits the collected publishes and settlements, and reports the memory of incomplete messages and of
-// open transactions.
+// endTurn submits the collected publishes and settlements, and reports the memory of incomplete messages.
 func (c *conn) endTurn() {
-	c.w.Gathered(c.txBytes+c.partial, c.txBytes+min(c.partial+c.coming, partialBytesMax))
+	c.w.Gathered(c.partial, min(c.partial+c.coming, partialBytesMax))
 	c.Flush()
 }
 

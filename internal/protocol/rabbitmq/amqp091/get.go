@@ -122,6 +122,7 @@ func (ch *channel) answerGet(cs *consumer, ready int64) {
 	for i := range taken {
 		ch.sendGetOk(cs, &taken[i], ready)
 	}
+	clear(taken) // an idle channel must not keep a large body
 	if len(taken) == 0 || c.getBatch > 0 {
 		c.send(ch.id, &wire.BasicGetEmpty{})
 	}

@@ -2,6 +2,7 @@ package amqp091
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 
 	"trine/internal/front"
@@ -209,7 +210,7 @@ func (d *LocalConn) frame(f wire.Frame) error {
 		r.size, r.props = int(h.BodySize), append(wire.Properties(nil), h.Raw...)
 	case wire.FrameBody:
 		r := &d.replies[len(d.replies)-1]
-		r.body = append(r.body, f.Payload...)
+		r.body = append(slices.Grow(r.body, max(r.size-len(r.body), 0)), f.Payload...)
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/wire"
 	"trine/internal/service/bulk"
+	"trine/internal/util/memory"
 	"trine/internal/util/uptime"
 )
 
@@ -29,7 +30,7 @@ func (d *LocalConn) Move(ctx context.Context, from, to string, most int, until t
 	d.wire.Lock()
 	c := d.c.(*conn)
 	c.envelopes, c.moving = true, true
-	budget := c.f.Budget()
+	account := c.f.Budget().Account()
 	d.wire.Unlock()
 	var sizer bulk.Sizer
 	for n := moveFirst; moved < most && uptime.Now().Before(until); {
@@ -42,16 +43,17 @@ func (d *LocalConn) Move(ctx context.Context, from, to string, most int, until t
 		for i := range ms {
 			size += len(ms[i].Properties) + len(ms[i].Body)
 		}
-		budget.Keep(moveCopies * size)
+		account.Add(memory.Admin, moveCopies*size)
 		done, err := d.moveBatch(ctx, from, to, ms)
-		budget.Keep(-moveCopies * size)
+		account.Add(memory.Admin, -moveCopies*size)
 		if moved += done; err != nil {
 			return moved, err
 		}
-		if sizer.Observe(size, uptime.Since(began)); budget.Near() {
+		sizer.Observe(size, uptime.Since(began))
+		if account.Available(memory.Admin) == 0 {
 			sizer.Reset()
 		}
-		limit := min(sizer.Bytes(), int(budget.Max()/4/moveCopies))
+		limit := min(sizer.Bytes(), account.Limit(memory.Admin)/moveCopies)
 		n = max(min(moveMax, moveGrowth*n, limit*len(ms)/max(size, 1)), 1)
 	}
 	return moved, nil

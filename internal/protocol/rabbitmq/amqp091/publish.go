@@ -214,5 +214,5 @@ func (ch *channel) giveBack(m *model.Message) {
 	o := ch.c.w.Out()
 	o.B = wire.AppendMethod(o.B, ch.id, &wire.BasicReturn{Code: wire.NoRoute, Text: "NO_ROUTE",
 		Exchange: m.Exchange, RoutingKey: m.Key})
-	o.B = wire.AppendContent(o.B, ch.id, m.Properties, m.Record.Value, ch.c.frameMax)
+	ch.c.content(ch.id, m.Properties, m.Record.Value)
 }

@@ -10,6 +10,7 @@ import (
 	"trine/internal/front/fronttest"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/util/memory"
 )
 
 func TestAMessageOfATransactionLivesFromItsCommit(t *testing.T) {
@@ -126,7 +127,7 @@ func TestCommitReturnsMessagesWithoutAQueue(t *testing.T) {
 	c.has("kept", 1)
 }
 
-// newTransaction returns a client with an open transaction, on a node whose connections share 8 MiB for large ones.
+// newTransaction returns a client with an open transaction, on a node whose connections share 8 MiB for them.
 func newTransaction(t *testing.T) *client {
 	b := fronttest.New()
 	t.Cleanup(b.Close)
@@ -157,15 +158,15 @@ func TestLargeTransactionsShareTheNodesLimit(t *testing.T) {
 	first := newTransaction(t)
 	second := first.another().beginsTransaction()
 	first.wants(first.sendsMiB(70), "")
-	second.wants(second.sendsMiB(65), "")
-	if got := second.sendsMiB(2); !strings.HasPrefix(got, "ConnectionClose RESOURCE_ERROR - open transactions exceed") {
+	second.wants(second.sendsMiB(1), "")
+	if got := second.sendsMiB(8); !strings.HasPrefix(got, "ConnectionClose RESOURCE_ERROR - open transactions exceed") {
 		t.Errorf("got %q, want an error about the limit of transactions", got)
 	}
 	first.wants(first.sendsMiB(1), "")
 	first.wants(first.says(&wire.TxCommit{}), "TxCommitOk")
 	first.has("q", 71)
-	if c := first.conn.(*conn); c.txBytes != 0 || c.f.sharedTxBytes.Load() != 0 {
-		t.Errorf("%d bytes of the connection and %d of the node are still in use", c.txBytes, c.f.sharedTxBytes.Load())
+	if used := first.conn.(*conn).f.Budget().Account().Used(memory.Transactions); used != 0 {
+		t.Errorf("%d bytes are still reserved", used)
 	}
 }
 
@@ -177,7 +178,7 @@ func TestLargeCommitIsCompletedAfterItsClientIsGone(t *testing.T) {
 	if err := c.conn.Feed(c.b.Now(), wire.AppendMethod(nil, 1, &wire.TxCommit{})); err != nil {
 		t.Error(err)
 	}
-	if c.owed > commitStepBytes+1<<20 {
+	if c.owed > 5<<20 {
 		t.Errorf("the commit has submitted %d bytes at once", c.owed)
 	}
 	c.conn.Closed(c.b.Now(), io.ErrUnexpectedEOF)

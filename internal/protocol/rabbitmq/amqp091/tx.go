@@ -9,21 +9,18 @@ import (
 )
 
 const (
-	// ownTxBytes is the memory that the open transactions of every connection can use. For anything beyond that, the
-	// connections of a node share half of its memory budget.
-	ownTxBytes = 64 << 20
 	// txMessageOverhead is the memory that a txMessage uses in addition to its data.
 	txMessageOverhead = 256
-	// commitStepBytes is how much a commit submits before it waits for the results. Much more at once would occupy an
+	// commitStepBytes is the most that a commit submits before it waits for the results. Much more at once would occupy an
 	// event loop for so long that the node could miss its heartbeats.
-	commitStepBytes = ownTxBytes
+	commitStepBytes = 64 << 20
 )
 
 // tx is what a transaction has gathered: nothing of it happens before its commit.
 type tx struct {
 	messages   []*txMessage
 	settles    []outcome
-	bytes      int  // of messages, as counted in conn.txBytes
+	bytes      int  // of messages, as reserved
 	committing bool // messages has the rest of a commit
 	lost       bool // a queue refused a message of the commit under way
 }
@@ -78,24 +75,13 @@ func (ch *channel) chargeMessage(m *txMessage) error {
 	if ch.closing {
 		return nil
 	}
-	m.bytes = len(m.exchange) + len(m.key) + len(m.props) + len(m.body) + m.route.Size() + txMessageOverhead
-	if shared, limit := ch.tx.charge(ch.c, m.bytes), ch.c.f.Budget().Max()/2; shared > limit {
-		return wire.Errorf(wire.ResourceError, "open transactions exceed the limit of %d bytes per connection, plus %d "+
-			"bytes for all connections of the node; commit more often", ownTxBytes, limit)
+	size := len(m.exchange) + len(m.key) + len(m.props) + len(m.body) + m.route.Size() + txMessageOverhead
+	err := ch.c.ReserveTransaction(size)
+	if err == nil {
+		m.bytes = size
+		ch.tx.bytes += size
 	}
-	return nil
-}
-
-// charge counts n more bytes of messages, or releases them if n is negative. If that changes the connection's use of
-// the node's shared memory, it returns how much of that is in use, and otherwise 0.
-func (t *tx) charge(c *conn, n int) (shared int64) {
-	before := max(c.txBytes-ownTxBytes, 0)
-	t.bytes += n
-	c.txBytes += n
-	if change := max(c.txBytes-ownTxBytes, 0) - before; change != 0 {
-		return c.f.sharedTxBytes.Add(int64(change))
-	}
-	return 0
+	return err
 }
 
 // settle puts a settlement off. What it names is settled for the client from now on: it can't
@@ -125,7 +111,7 @@ func (t *tx) orphan(cs *consumer) int {
 
 // clear forgets it.
 func (t *tx) clear(c *conn) {
-	t.charge(c, -t.bytes)
+	c.ReleaseTransaction(t.bytes)
 	*t = tx{}
 }
 
@@ -144,7 +130,8 @@ func (ch *channel) txCommit() error {
 // commitMessages publishes the messages of a transaction in steps, and continues with its settlements once all have a
 // result.
 func (ch *channel) commitMessages() error {
-	for ch.submitMessages(commitStepBytes); len(ch.tx.messages) > 0; ch.submitMessages(commitStepBytes) {
+	step := min(commitStepBytes, int(ch.c.f.Budget().Account().Budget()/4)) // each submitted message is copied
+	for ch.submitMessages(step); len(ch.tx.messages) > 0; ch.submitMessages(step) {
 		if ch.CommitBarrier(func() {}); ch.Busy() {
 			ch.then = ch.commitMessages
 			return nil
@@ -170,7 +157,8 @@ func (ch *channel) submitMessages(size int) {
 	for t := &ch.tx; len(t.messages) > 0 && size > 0; {
 		m := t.messages[0]
 		t.messages[0], t.messages = nil, t.messages[1:]
-		t.charge(ch.c, -m.bytes)
+		t.bytes -= m.bytes
+		ch.c.ReleaseTransaction(m.bytes)
 		size -= m.bytes
 		ch.commitMessage(m)
 	}

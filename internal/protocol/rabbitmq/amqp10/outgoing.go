@@ -168,7 +168,7 @@ func (l *outgoingLink) stop() {
 	s := l.session
 	l.endpoint.stop()
 	if s.unfinished.link == l {
-		s.unfinished = unfinishedDelivery{}
+		s.dropUnfinished()
 	}
 	s.unsettled.removeLink(l)
 	if l.source != nil {

@@ -213,6 +213,7 @@ func (q *queueSource) startRound(credit int32, refill bool) {
 func (q *queueSource) releaseHeld() {
 	for i := range q.held {
 		q.link.session.conn.unhold(&q.held[i])
+		q.consumer.Skipped(&q.held[i])
 		q.consumer.Settle(q.held[i].Offset, core.Release)
 	}
 	q.held = nil

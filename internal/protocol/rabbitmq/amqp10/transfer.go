@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/protocol/rabbitmq/amqp10/wire"
 	"trine/internal/protocol/rabbitmq/message"
+	"trine/internal/util/memory"
 )
 
 // shareBytesMin is the size from which a part of a message is sent without being copied.
@@ -21,6 +22,8 @@ type unfinishedDelivery struct {
 	link *outgoingLink // nil if there is none
 	id   uint32
 	rest payload
+
+	counted int // as memory.Responses
 }
 
 // canSend reports whether the session can start another delivery. A client that has sent close would drop it.
@@ -83,9 +86,18 @@ func (s *session) continueDelivery() {
 		s.nextOutgoingID++
 		s.peerWindow--
 		if !t.More {
-			*d = unfinishedDelivery{}
+			s.dropUnfinished()
 		}
 	}
+	if d.link != nil && d.counted == 0 {
+		d.counted = d.rest.size()
+		s.conn.Broker().Budget().Account().Add(memory.Responses, d.counted)
+	}
+}
+
+func (s *session) dropUnfinished() {
+	s.conn.Broker().Budget().Account().Add(memory.Responses, -s.unfinished.counted)
+	s.unfinished = unfinishedDelivery{}
 }
 
 // sending reports whether a delivery of the link is unfinished. A flow must not overtake it.

@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"trine/internal/util/memory"
 	"trine/internal/util/uptime"
 )
 
@@ -37,19 +38,16 @@ type spooledContent struct {
 	propertiesSize int
 }
 
-// fits reports whether the channel may keep size more bytes in memory. Like the other functions in this file that
-// are not exported, it runs with Conn.mu held.
+// fits reports whether the channel may keep size more bytes in memory. If so, retain must follow.
+// Like the other functions in this file that are not exported, it runs with Conn.mu held.
 func (ch *Channel) fits(size int) bool {
 	c := ch.Conn
-	switch {
-	case c.retained == 0: // transfers must make progress
-		return true
-	case c.budget.Near():
-		return false
-	case c.retained+size <= retainedMax:
-		return true
+	if c.retained == 0 { // a transfer of small messages must make progress beside blocked ones
+		return size <= channelShare || c.reserved.TryGrow(size)
 	}
-	return (ch.retained == 0 || ch.retained+size <= channelShare) && c.budget.Used()+int64(size) < c.budget.Max()/2
+	// Further messages leave half of the memory to the first ones of other transfers.
+	spare := c.account.Available(memory.Links) - c.account.Limit(memory.Links)/2
+	return size <= spare && (c.retained+size <= retainedMax || ch.retained == 0 || ch.retained+size <= channelShare)
 }
 
 // admit waits until m has a place in memory or in the spool, and releases Conn.mu meanwhile. It returns false if the

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/util/memory"
 )
 
 const (
@@ -32,7 +32,8 @@ type Conn struct {
 	socket     net.Conn
 	in         *bufio.Reader
 	frame      []byte // the reader's buffer for one frame
-	budget     *socket.Budget
+	account    *memory.Account
+	reserved   memory.Reservation // for retained; guarded by mu
 	spool      *Spool
 	frameMax   int
 	channelMax int
@@ -114,7 +115,7 @@ func (c *Conn) fail(err error) {
 // retain changes the number of bytes that count against the memory budget. The caller holds c.mu.
 func (c *Conn) retain(n int) {
 	c.retained += n
-	c.budget.Keep(n)
+	c.reserved.Resize(c.retained)
 }
 
 // Channel opens a channel.
@@ -221,8 +222,8 @@ func (c *Conn) write(b []byte) error {
 	if len(b) == 0 {
 		return nil
 	}
-	c.budget.Keep(len(b))
-	defer c.budget.Keep(-len(b))
+	c.account.Add(memory.Links, len(b))
+	defer c.account.Add(memory.Links, -len(b))
 	_, err := c.socket.Write(b)
 	return err
 }

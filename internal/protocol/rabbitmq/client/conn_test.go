@@ -56,11 +56,10 @@ func TestPropertiesAreKeptByteForByte(t *testing.T) {
 }
 
 func TestReadingStopsAtTheMemoryLimit(t *testing.T) {
-	for budgetSize, want := range map[int64]int{1 << 30: 15, 4 << 20: 3} {
+	for budgetSize, want := range map[int64]int{1 << 30: 15, 32 << 20: 3, 1 << 20: 1} {
 		synctest.Test(t, func(t *testing.T) {
 			budget := socket.NewBudget(budgetSize)
 			ch, server := openChannel(t, budget)
-			budget.Count(func() (int64, bool) { return 0, budgetSize < 1<<30 && ch.Conn.retained > 3<<20 })
 			go func() { _, _ = server.Write(bytes.Repeat(delivery(wire.NoProperties, 1<<20), 20)) }()
 			synctest.Wait()
 			messages := ch.Messages()

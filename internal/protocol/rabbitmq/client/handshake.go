@@ -16,6 +16,7 @@ import (
 
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/util/memory"
 	"trine/internal/util/outbound"
 )
 
@@ -81,7 +82,9 @@ func (u URI) tlsConfig(policy *outbound.Policy) (*tls.Config, error) {
 // Open logs in over socket and opens the virtual host of u. The server shows the connection under name. Received
 // messages count against budget, or wait in spool, which may be nil. Open closes the socket if it fails.
 func Open(ctx context.Context, socket net.Conn, u URI, name string, budget *socket.Budget, spool *Spool) (*Conn, error) {
-	c := &Conn{URI: u, socket: socket, budget: budget, spool: spool, frameMax: u.frameMax, channels: map[uint16]*Channel{},
+	reserved, _ := budget.Account().TryReserve(memory.Links, 0)
+	c := &Conn{URI: u, socket: socket, account: budget.Account(), reserved: reserved, spool: spool,
+		frameMax: u.frameMax, channels: map[uint16]*Channel{},
 		done: make(chan struct{}), queued: make(chan struct{}, 1), released: make(chan struct{}, 1)}
 	c.in = bufio.NewReaderSize(heartbeatReader{c}, readBufferSize)
 	ctx, cancel := context.WithTimeout(ctx, u.connectTimeout)

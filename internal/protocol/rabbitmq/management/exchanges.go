@@ -13,6 +13,7 @@ import (
 	kinds "trine/internal/protocol/rabbitmq/route"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/util/memory"
 )
 
 // exchangeRoutes are the paths of this file.
@@ -176,6 +177,9 @@ func (s *server) publish(c *call) (any, error) {
 // getMax bounds how many messages one request takes.
 const getMax = 10000
 
+// getReserveBytes is reserved before a request takes messages, because their sizes are not known.
+const getReserveBytes = 16 << 20
+
 // ackmodes say what becomes of what was got: taken at once, or rejected afterwards,
 // to go back or not.
 var ackmodes = map[string]struct{ noAck, requeue bool }{"ack_requeue_true": {false, true},
@@ -212,8 +216,14 @@ func (s *server) get(c *call) (any, error) {
 	defer d.Close()
 	ctx, cancel := context.WithTimeout(c.Context(), answerMax)
 	defer cancel()
-	all, tags := []object{}, []uint64{}
-	for range min(count, getMax) {
+	account := s.f.Budget().Account()
+	reserved, err := account.Reserve(ctx, memory.Admin, getReserveBytes, getReserveBytes)
+	if err != nil {
+		return nil, fromChannel(err)
+	}
+	defer reserved.Release()
+	all, tags, size := []object{}, []uint64{}, 0
+	for len(all) < min(count, getMax) && size < account.Limit(memory.Admin) {
 		m, err := d.Get(ctx, c.arg(2), mode.noAck)
 		if err != nil {
 			return nil, fromChannel(err)
@@ -222,6 +232,8 @@ func (s *server) get(c *call) (any, error) {
 			break
 		}
 		all, tags = append(all, got(m, enc, truncate)), append(tags, m.Tag)
+		size += len(m.Properties) + len(truncated(m.Body, truncate))
+		reserved.Resize(getReserveBytes + size)
 	}
 	if !mode.noAck {
 		for _, tag := range tags {
@@ -233,11 +245,16 @@ func (s *server) get(c *call) (any, error) {
 	return all, nil
 }
 
-func got(m *amqp091.LocalMessage, enc string, truncate int) object {
-	body := m.Body
-	if truncate >= 0 && len(body) >= truncate {
-		body = body[:truncate]
+// truncated returns the first n bytes of a body, or all of it if n is negative.
+func truncated(body []byte, n int) []byte {
+	if n < 0 {
+		return body
 	}
+	return body[:min(len(body), n)]
+}
+
+func got(m *amqp091.LocalMessage, enc string, truncate int) object {
+	body := truncated(m.Body, truncate)
 	o := object{"payload_bytes": len(m.Body), "redelivered": m.Redelivered, "exchange": m.Exchange,
 		"routing_key": m.Key, "message_count": m.Ready, "properties": propertiesOf(m.Properties)}
 	if enc == "auto" && utf8.Valid(body) {

@@ -48,16 +48,14 @@ type Broker struct {
 	usage     *usageTracker
 	returning socket.Returning // clients that were redirected to other nodes
 
-	onVHostDeleted  atomic.Pointer[func(vhost string)]
-	limits          atomic.Pointer[Limits]
-	fullDisks       atomic.Pointer[fullDisks]
-	lastConsumerID  atomic.Uint64
-	failoverUsed    atomic.Bool   // a consumer has set CancelOnFailover
-	rightsChanges   atomic.Int64  // permission changes that were not applied to consumers yet
-	remoteReadBytes atomic.Int64  // of the large reads from other nodes that are in progress
-	keptBytes       atomic.Int64  // the sum of Client.keptBytes
-	decodeSlots     chan struct{} // limits concurrent decompression, which can need much memory
-	decodePending   atomic.Bool   // see Client.decodeLater
+	onVHostDeleted atomic.Pointer[func(vhost string)]
+	limits         atomic.Pointer[Limits]
+	fullDisks      atomic.Pointer[fullDisks]
+	lastConsumerID atomic.Uint64
+	failoverUsed   atomic.Bool   // a consumer has set CancelOnFailover
+	rightsChanges  atomic.Int64  // permission changes that were not applied to consumers yet
+	decodeSlots    chan struct{} // limits concurrent decompression, which can need much memory
+	decodePending  atomic.Bool   // see Client.decodeLater
 
 	reconciler *reconcile.Reconciler
 }

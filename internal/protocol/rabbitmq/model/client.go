@@ -17,6 +17,7 @@ import (
 	"trine/internal/protocol/rabbitmq/wire"
 	"trine/internal/service/auth"
 	"trine/internal/service/auth/oauth"
+	"trine/internal/util/memory"
 )
 
 // ClientHandler is the protocol's side of a Client. Its methods are called with the lock held.
@@ -76,11 +77,13 @@ type Client struct {
 	readers   []*Consumer // of streams
 	rereadAt  core.Time   // when failed reads are repeated, or 0
 	keptBytes int         // of the entries that readers have not delivered
-	refunds   refunds
-	batch     batch
-	pipeline  pipeline
-	alarm     alarm
-	tracing   tracing
+
+	transactionMemory memory.Reservation
+	refunds           refunds
+	batch             batch
+	pipeline          pipeline
+	alarm             alarm
+	tracing           tracing
 
 	lastRemote   *Queue // the last queue it published to that depends on other nodes
 	lastRemoteAt core.Time
@@ -172,6 +175,7 @@ func Earlier(a, b core.Time) core.Time {
 // Drained implements socket.Conn. It lets consumers continue after the output was written to the socket.
 func (c *Client) Drained(now core.Now) {
 	c.eventTime = now.Mono
+	c.refunds.unsent = c.wire.Out().Len()
 	c.refund(false)
 	c.notifyReaders()
 	c.Flush()
@@ -243,6 +247,7 @@ func (c *Client) Closed(_ core.Now, err error) {
 	}
 	c.Close(nil)
 	c.orphanAppends()
+	c.transactionMemory.Release()
 	c.publishConnection("connection.closed")
 	c.broker.registry.remove(c)
 }

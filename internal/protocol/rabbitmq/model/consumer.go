@@ -14,6 +14,7 @@ import (
 	"trine/internal/protocol/rabbitmq/wire"
 	"trine/internal/service/auth"
 	"trine/internal/service/counters"
+	"trine/internal/util/memory"
 )
 
 // ConsumerOptions configures a Consumer. Its functions are called with the lock held.
@@ -169,7 +170,8 @@ func (cs *Consumer) Delivered(l *core.Lend) {
 	if c.traced() {
 		cs.channel.traceDelivery(message.Of(&l.Record, cs.Queue.Name), cs.Queue.Name, l.Again)
 	}
-	if !cs.opts.Attach.Aside {
+	// Take returns the credit for small messages. The queue does not count batches, which have a limit in bytes.
+	if a := &cs.opts.Attach; !a.Aside || a.Bytes == 0 && len(l.Record.Value) > memory.Small {
 		c.scheduleRefund(cs, len(l.Record.Value))
 	}
 }
@@ -179,6 +181,7 @@ func (cs *Consumer) Skipped(l *core.Lend) { cs.channel.client.scheduleRefund(cs,
 
 // CountDelivered counts deliveries for which neither Delivered nor Advance is called.
 func (cs *Consumer) CountDelivered(messages, size int) {
+	cs.channel.client.refunds.unsent += size
 	cs.traffic.Messages += uint64(messages)
 	cs.traffic.Bytes += uint64(size)
 	count := topology.Delivered

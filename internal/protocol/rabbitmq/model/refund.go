@@ -1,6 +1,10 @@
 package model
 
-import "trine/internal/core"
+import (
+	"trine/internal/core"
+	"trine/internal/front/socket"
+	"trine/internal/util/memory"
+)
 
 // WindowBytes limits the bytes that are on their way from a queue to a consumer's socket.
 const WindowBytes = 1 << 20
@@ -17,6 +21,7 @@ const (
 type refunds struct {
 	consumers []*Consumer
 	due       core.Time // of the next check for idle consumers, or 0
+	unsent    int       // bytes of deliveries that the socket may not have accepted yet
 }
 
 type refundState struct {
@@ -47,9 +52,15 @@ func (c *Client) refundIdle(now core.Time) {
 	}
 }
 
-// refund returns byte credit to the queues while the socket keeps up. checkIdle is set once per refundDelay.
+// backlogged reports whether the client must read its deliveries before it gets more, because memory is low.
+func (c *Client) backlogged() bool {
+	return c.refunds.unsent > memory.Small && socket.Backlogged(c.wire)
+}
+
+// refund returns byte credit to the queues while the socket keeps up, which also releases the memory that
+// they have reserved. checkIdle is set once per refundDelay.
 func (c *Client) refund(checkIdle bool) {
-	if c.wire.Out().Len() > WindowBytes/2 {
+	if c.wire.Out().Len() > WindowBytes/2 || c.refunds.unsent > WindowBytes/2 || c.backlogged() {
 		return
 	}
 	remaining := c.refunds.consumers[:0]

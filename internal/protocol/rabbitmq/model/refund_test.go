@@ -1,6 +1,11 @@
 package model
 
-import "testing"
+import (
+	"fmt"
+	"testing"
+
+	"trine/internal/core"
+)
 
 func TestDetachedConsumerIsRemovedFromTheRefunds(t *testing.T) {
 	run(t, func(f *fixture, c *conn) {
@@ -13,4 +18,20 @@ func TestDetachedConsumerIsRemovedFromTheRefunds(t *testing.T) {
 		f.called("credit")
 		f.equal("listed and referenced", []bool{c.cs.refund.listed, listed[0] != nil}, "[false false]")
 	})
+}
+
+func TestCreditForALargeMessageReturnsOnlyAfterItIsSent(t *testing.T) {
+	for _, aside := range []bool{false, true} {
+		run(t, func(f *fixture, c *conn) {
+			c.must("queue q; consume q")
+			c.cs.opts.Attach.Aside = aside
+			f.calls("")
+			c.call(func() { c.cs.Delivered(&core.Lend{Record: core.Record{Value: make([]byte, WindowBytes)}}) })
+			f.advance(100)
+			f.called("credit")
+			c.event(func() { c.Drained(c.Now()) })
+			f.settle()
+			f.called("credit", fmt.Sprint("Bytes:", WindowBytes))
+		})
+	}
 }

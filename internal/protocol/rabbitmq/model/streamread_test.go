@@ -199,13 +199,12 @@ func TestEntriesBeforeACorruptBatchAreKeptWhenMemoryIsLow(t *testing.T) {
 	budget := socket.NewBudget(1 << 20)
 	run(t, func(f *fixture, c *conn) {
 		f.fillStream()
-		f.equal("node's limit", []bool{c.canKeep(1 << 18), c.canKeep(1<<18 + 1)}, "[true false]")
+		f.equal("node's limit", []bool{c.CanKeep(1 << 18), c.CanKeep(1<<18 + 1)}, "[true false]")
 		c.read("s slow", fromFirst)
-		budget.Count(func() (int64, bool) { return 0, true })
+		budget.Resize(1)
 		f.api.editAnswer = func(a *core.ReadAnswer) { a.Batches = [][]byte{a.Batches[0], {1}} }
 		c.read("s slow", fromFirst)
 		f.equal("entries", len(c.cs.Entries()), 2)
-		budget.Count(nil)
 	}, func(_ *fixture, o *Options) { o.Budget = budget })
 }
 

@@ -11,6 +11,7 @@ import (
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/util/memory"
 )
 
 // StartKind specifies where a consumer starts to read a stream.
@@ -180,7 +181,7 @@ func (cs *Consumer) FindEnd(done func(core.Offset, error)) {
 }
 
 // OutputFull reports whether stream consumers should stop delivering. OnReadable is called once the output has drained.
-func (c *Client) OutputFull() bool { return c.wire.Out().Len() >= WindowBytes }
+func (c *Client) OutputFull() bool { return c.wire.Out().Len() >= WindowBytes || c.backlogged() }
 
 // Read waits for more of the stream, and then calls OnReadable. It does nothing while Entries is not empty, a read is
 // in progress or the output is full.
@@ -204,11 +205,10 @@ func (cs *Consumer) Read() {
 	}
 	local, extra := b.hasReplica(s), 0
 	if !local { // each read takes a round trip
-		extra = b.reserveRemoteRead(cur.backlogBytes - cur.usualBytes())
+		extra = max(cur.backlogBytes-cur.usualBytes(), 0)
 	}
 	cur.read(b.core.Log(), local, extra, func(a core.ReadAnswer) {
 		defer socket.CloseOnPanic(cs.channel.client.wire)
-		defer b.releaseRemoteRead(extra)
 		if s != nil && a.Epoch > s.Epoch && b.mayBeTruncated(s.Name, cur.epoch, &a) {
 			a.Lent.Free()
 			a = core.ReadAnswer{Err: &core.Error{Op: "read", Name: s.Name, Kind: core.Unavailable}}
@@ -218,7 +218,13 @@ func (cs *Consumer) Read() {
 			cs.finishRead(cur, cur.decode(a), weight)
 			return
 		}
+		size := 0
+		for _, batch := range a.Batches {
+			size += len(batch)
+		}
+		b.Budget().Account().Add(memory.Responses, size) // the node's reservation ends with this callback
 		finish := func() {
+			defer b.Budget().Account().Add(memory.Responses, -size)
 			defer socket.CloseOnPanic(c.wire)
 			cs.finishRead(cur, cur.decode(a), weight)
 		}
@@ -232,28 +238,6 @@ func (cs *Consumer) Read() {
 			finish()
 		}()
 	})
-}
-
-// reserveRemoteRead counts the bytes by which a read exceeds its usual size against the budget, and returns them. It
-// returns 0 if memory is low, or if such reads would take more than a sixteenth of the budget.
-func (b *Broker) reserveRemoteRead(extra int) int {
-	budget := b.opts.Budget
-	if extra <= 0 || budget.Near() {
-		return 0
-	}
-	if b.remoteReadBytes.Add(int64(extra)) > budget.Max()/16 {
-		b.remoteReadBytes.Add(-int64(extra))
-		return 0
-	}
-	budget.Keep(extra)
-	return extra
-}
-
-func (b *Broker) releaseRemoteRead(extra int) {
-	if extra > 0 {
-		b.remoteReadBytes.Add(-int64(extra))
-		b.opts.Budget.Keep(-extra)
-	}
 }
 
 // hasReplica reports whether this node has a replica of a stream, so that reads need not go to its leader.
@@ -294,32 +278,27 @@ func (cs *Consumer) finishRead(cur *cursor, result readResult, weight int) {
 // keptBytesMax limits the entries that the stream consumers of one connection have read but cannot deliver yet.
 const keptBytesMax = 64 << 20
 
-// keepEntries charges the undelivered entries of a read to the memory budget. If the connection already keeps others
-// and a limit is reached, it drops them to be read again.
+// keepEntries counts the undelivered entries of a read, or drops them to be read again.
 func (cs *Consumer) keepEntries(size int) {
-	if c := cs.channel.client; c.keptBytes > 0 && !c.canKeep(size) {
+	if !cs.channel.client.CanKeep(size) {
 		cs.Rewind(cs.Position())
 		return
 	}
 	cs.setKeptBytes(size)
 }
 
-// canKeep reports whether the connection and the node may keep more undelivered entries. The node needs its own
-// limit, because kept bytes count for at most half of the budget, and so never make it Near by themselves.
-func (c *Client) canKeep(size int) bool {
-	budget := c.broker.opts.Budget
-	return c.keptBytes+size <= keptBytesMax && c.broker.keptBytes.Load()+int64(size) <= budget.Max()/4 && !budget.Near()
+// CanKeep reports whether there is memory for more of a stream than the client can receive now. A client can withhold
+// credit indefinitely, so half of the memory for reads stays free.
+func (c *Client) CanKeep(size int) bool {
+	account := c.broker.Budget().Account()
+	return c.keptBytes+size <= keptBytesMax && size <= account.Available(memory.Reads)-account.Limit(memory.Reads)/2
 }
 
 func (cs *Consumer) setKeptBytes(n int) {
 	c, change := cs.channel.client, n-cs.keptBytes
-	if change == 0 {
-		return
-	}
 	cs.keptBytes = n
 	c.keptBytes += change
-	c.broker.keptBytes.Add(int64(change))
-	c.broker.opts.Budget.Keep(change)
+	c.broker.Budget().Account().Add(memory.Reads, change)
 }
 
 // notifyReaders lets the consumers of streams continue.

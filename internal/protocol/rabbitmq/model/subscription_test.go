@@ -13,6 +13,7 @@ import (
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/util/memory"
 )
 
 // read subscribes to a stream and starts to read it.
@@ -209,7 +210,7 @@ func TestUndeliveredEntriesAreChargedToTheBudget(t *testing.T) {
 		f.admin.must(fmt.Sprint("queue s x-queue-type=stream; publish - s a size=", size))
 		kept := func(want int) {
 			t.Helper()
-			f.equal("kept reads", []int64{budget.Used() / size, f.b.keptBytes.Load() / size, int64(c.keptBytes / size)}, []int{want, want, want})
+			f.equal("kept reads", []int64{budget.Used() / size, int64(c.keptBytes / size)}, []int{want, want})
 		}
 		var readers []*Consumer
 		for i := range 3 {
@@ -224,12 +225,12 @@ func TestUndeliveredEntriesAreChargedToTheBudget(t *testing.T) {
 		c.call(func() { readers[0].Advance(0); readers[1].Advance(1) })
 		kept(1)
 		f.equal("positions", []core.Offset{readers[0].Position(), readers[1].Position()}, "[0 1]")
-		budget.Count(func() (int64, bool) { return 0, true })
+		budget.Account().Add(memory.Reads, size/2)
 		c.call(readers[2].Read)
 		kept(1)
 		c.call(func() { readers[0].Rewind(0) })
 		kept(0)
-		c.call(readers[2].Read) // one read is always kept
+		c.call(readers[2].Read)
 		kept(1)
 		c.call(func() { readers[2].Seek(fromFirst, c.done) }, "ok")
 		kept(0)
@@ -239,15 +240,14 @@ func TestUndeliveredEntriesAreChargedToTheBudget(t *testing.T) {
 		kept(0)
 		c.call(readers[0].Read)
 		kept(1)
-		budget.Count(nil)
+		budget.Account().Add(memory.Reads, -size/2)
 		budget.Resize(1 << 40)
-		f.equal("connection's limit", []bool{c.canKeep(keptBytesMax - c.keptBytes), c.canKeep(keptBytesMax - c.keptBytes + 1)}, "[true false]")
+		f.equal("connection's limit", []bool{c.CanKeep(keptBytesMax - c.keptBytes), c.CanKeep(keptBytesMax - c.keptBytes + 1)}, "[true false]")
 		f.equal("decoding goroutines", len(f.b.decodeSlots), 0)
 	}, func(_ *fixture, o *Options) { o.Budget = budget })
 }
 
 func TestBacklogOnAnotherNodeIsReadInLargerParts(t *testing.T) {
-	budget := socket.NewBudget(16 * remoteReadBytesMax)
 	run(t, func(f *fixture, c *conn) {
 		f.define("remote", topology.Label{Node: 2, Kind: topology.Stream}, core.Owner{})
 		f.admin.must("queue local x-queue-type=stream; publish - local a; publish - local b; publish - remote a size=999; publish - remote b")
@@ -263,17 +263,9 @@ func TestBacklogOnAnotherNodeIsReadInLargerParts(t *testing.T) {
 			return release
 		}
 		second("local", "Bytes:1 From:1 Local:true")(nil)
-		release := second("remote", "Bytes:3* From:1")
-		f.equal("reserved bytes", budget.Used()-int64(c.keptBytes), c.cs.cursor.backlogBytes-1)
-		second("remote", "Bytes:1 From:1")(nil)
-		release(nil)
-		f.equal("reserved bytes", budget.Used(), c.keptBytes)
+		second("remote", "Bytes:3* From:1")(nil)
 		f.equal("behind", c.cs.Behind(), false)
-		f.equal("reserved at the limit", f.b.reserveRemoteRead(remoteReadBytesMax), remoteReadBytesMax)
-		f.b.releaseRemoteRead(remoteReadBytesMax)
-		budget.Count(func() (int64, bool) { return 0, true })
-		f.equal("reserved while memory is low", f.b.reserveRemoteRead(1), 0)
-	}, func(_ *fixture, o *Options) { o.Budget = budget })
+	})
 }
 
 func batchAt(base core.Offset, records ...core.Record) []byte {

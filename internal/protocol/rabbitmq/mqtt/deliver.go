@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/mqtt/mapping"
 	"trine/internal/protocol/rabbitmq/mqtt/session"
@@ -26,6 +27,8 @@ const (
 	// without that setting at relayOutputMax.
 	slowOutputBytes = 1 << 20
 	relayOutputMax  = 64 << 20
+	// While memory is low, it drops them if the client is backloggedOutputMax behind.
+	backloggedOutputMax = 128 << 10
 
 	sharedPayloadMin = 8 << 10 // larger payloads are sent without being copied
 )
@@ -288,7 +291,7 @@ func (c *conn) writePublish(p *wire.Publish) bool {
 		out.B = p.Append(c.version, out.B)
 	} else {
 		out.B = p.AppendHead(c.version, out.B)
-		out.Share(p.Payload)
+		socket.ShareCommon(c.wire, p.Payload)
 	}
 	out.EndMessage()
 	return true
@@ -316,6 +319,10 @@ func (c *conn) sendRelayed(messages []mapping.Stored, indexes []int32) {
 		m := &messages[i]
 		to := c.subs.matchMessage(m, string(m.Publisher) == c.clientID)
 		if !to.found || to.queued || m.Replayed() {
+			continue
+		}
+		if max(behind, len(c.wire.Out().B)) >= backloggedOutputMax && socket.Backlogged(c.wire) {
+			c.server.droppedQoS0.Add(1)
 			continue
 		}
 		if c.version == wire.V5 && now == 0 {

@@ -14,6 +14,7 @@ import (
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/util/ctxtime"
+	"trine/internal/util/memory"
 )
 
 // The leader of the registry publishes the messages that no connection is responsible for in up to three steps, and
@@ -80,6 +81,11 @@ func (s *Server) publishOutbox(q session.Publish) (session.Unfinished, error) {
 	if err := s.sync(ctx); err != nil || s.view.Exchange(vhost, s.settings.Exchange) == nil {
 		return nil, err
 	}
+	reserved, err := s.reserveOutbox(ctx, q.Messages)
+	if err != nil {
+		return nil, err
+	}
+	defer reserved.Release()
 	messages := make([]*mapping.Message, len(q.Messages)) // nil for those that need not be routed
 	for i := range q.Messages {
 		if started[i] == nil {
@@ -98,6 +104,18 @@ func (s *Server) publishOutbox(q session.Publish) (session.Unfinished, error) {
 		return nil, err
 	}
 	return a.report(q.Messages, started)
+}
+
+// reserveOutbox reserves the memory to route messages. outboxesMax bounds that of small ones.
+func (s *Server) reserveOutbox(ctx context.Context, messages []session.Message) (memory.Reservation, error) {
+	size := 0
+	for i := range messages {
+		size += len(messages[i].Packet)
+	}
+	if size <= sharedPayloadMin {
+		return memory.Reservation{}, nil
+	}
+	return s.broker.Budget().Account().Reserve(ctx, memory.Forwarding, size, size)
 }
 
 // limitOutboxes waits until another outbox may be routed. Call release afterwards.

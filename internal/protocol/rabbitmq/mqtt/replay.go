@@ -10,6 +10,7 @@ import (
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/mqtt/mapping"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/util/memory"
 )
 
 // replayOutputMax is how much output may be unsent before the next page of retained messages is written.
@@ -20,6 +21,9 @@ const spaceCheckInterval = 100 * time.Millisecond
 
 // errOutOfSpace means that a session's queue cannot store messages until its consumer has freed disk space.
 var errOutOfSpace = errors.New("the session's queue is out of disk space")
+
+// errLargePage means that retained messages should be sent from their store, so that all subscribers share one copy.
+var errLargePage = errors.New("the retained messages are too large to be copied to the session's queue")
 
 // replayState keeps a retained message that is replayed for a new subscription from following a newer message of its
 // topic. A publisher stores a retained message before it routes it, so the newer one has a higher version.
@@ -112,6 +116,11 @@ func (c *conn) replayToQueue(ctx context.Context, q *model.Queue, filter string)
 		if c.Broker().OutOfSpace(q) {
 			return errOutOfSpace
 		}
+		reserved, err := c.reserveCopies(ctx, messages, publisher == nil)
+		if err != nil {
+			return err
+		}
+		defer reserved.Release()
 		waiting := true
 		c.locked(func() {
 			if publisher == nil {
@@ -146,15 +155,31 @@ func (c *conn) replayToQueue(ctx context.Context, q *model.Queue, filter string)
 	})
 }
 
+// reserveCopies reserves the memory to store a page in the session's queue. It can return errLargePage only for the
+// first page, because the replay then starts again.
+func (c *conn) reserveCopies(ctx context.Context, page []*mapping.Message, first bool) (memory.Reservation, error) {
+	size := 0
+	for _, m := range page {
+		size += len(m.Payload)
+	}
+	switch {
+	case size <= sharedPayloadMin:
+		return memory.Reservation{}, nil
+	case size > retainedReadBytes && first && c.server.tracksProgress():
+		return memory.Reservation{}, errLargePage
+	}
+	return c.Broker().Budget().Account().Reserve(ctx, memory.Conversion, size, size)
+}
+
 // replayQueued puts the retained messages for some subscriptions into the session's queue, which may be nil. It returns
-// the filters whose messages must be sent directly instead. That is so if they would count toward the queue's limits, or
-// if the queue is out of disk space, because waiting for it would keep the client from freeing that space.
+// the filters whose messages must be sent directly instead. That is so if they are large or would count toward the queue's
+// limits, or if the queue is out of disk space, because waiting for it would keep the client from freeing it.
 func (c *conn) replayQueued(ctx context.Context, q *model.Queue, filters []string) (remaining []string, err error) {
 	if q != nil && c.server.tracksProgress() && c.server.limited(q) {
 		return filters, nil
 	}
 	for ; len(filters) > 0 && q != nil; filters = filters[1:] {
-		if err := c.replayToQueue(ctx, q, filters[0]); errors.Is(err, errOutOfSpace) {
+		if err := c.replayToQueue(ctx, q, filters[0]); errors.Is(err, errOutOfSpace) || errors.Is(err, errLargePage) {
 			break
 		} else if err != nil {
 			return nil, err

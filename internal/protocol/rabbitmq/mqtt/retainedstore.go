@@ -8,7 +8,6 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	codec "trine/internal/core/wire"
-	"trine/internal/front"
 	"trine/internal/front/statemachine"
 	"trine/internal/front/statemachine/host"
 	"trine/internal/protocol/rabbitmq/mqtt/mapping"
@@ -129,17 +128,9 @@ func (s *Server) scanRetained(ctx context.Context, vhost, filter string, from co
 		}
 		total = max(total, a.Matches)
 		for offsets := a.Offsets; len(offsets) > 0; {
-			var messages []retainedMessage
-			err := s.withTimeout(ctx, func(ctx context.Context) error {
-				return retry(ctx, func() (err error) {
-					messages, offsets, err = s.readRetained(ctx, name, offsets)
-					return err
-				})
-			})
+			var err error
+			offsets, err = s.scanPage(ctx, name, offsets, page)
 			if err != nil {
-				return total, ignoreNotExist(err)
-			}
-			if err := page(messages); err != nil {
 				return total, err
 			}
 		}
@@ -168,40 +159,55 @@ const (
 	retainedSizeGuess = 512 // of a record, so that a read for few messages is small
 )
 
-// readRetained reads the messages at the first offsets, and returns the offsets that remain. It skips those that
-// compaction has removed: they were replaced, and a subscriber receives the new message like any other.
-func (s *Server) readRetained(ctx context.Context, name string, offsets []uint64) (found []retainedMessage, rest []uint64, err error) {
+// scanPage calls page with the messages at the first offsets, and returns the offsets that remain. Their memory is
+// reserved until page returns.
+func (s *Server) scanPage(ctx context.Context, name string, offsets []uint64, page func([]retainedMessage) error) (rest []uint64, err error) {
 	stream := s.core.Streams().Lookup(name)
 	if stream == nil {
-		return nil, nil, nil
+		return nil, nil
 	}
-	size := min(len(offsets)*retainedSizeGuess, retainedReadBytes)
-	read := core.Read{BytesMax: size, Parts: []core.ReadPart{{Stream: stream.ID, From: core.Offset(offsets[0]), BytesMax: size}}}
-	a, err := front.Await(ctx, func(done func(core.ReadAnswer, error)) {
-		s.core.Log().Read(read, func(answers []core.ReadAnswer) { done(answers[0], answers[0].Err) })
+	part := core.ReadPart{Stream: stream.ID, From: core.Offset(offsets[0]), BytesMax: min(len(offsets)*retainedSizeGuess, retainedReadBytes)}
+	read, release := s.retainedReads.open(part)
+	defer release()
+	var messages []retainedMessage
+	err = s.withTimeout(ctx, func(ctx context.Context) error {
+		return retry(ctx, func() (err error) {
+			var a core.ReadAnswer
+			a, err = read.load(ctx, s.core.Log(), s.broker.Budget().Account(), part)
+			a.Err = err
+			messages, rest, err = s.decodeRetained(name, &a, offsets)
+			return err
+		})
 	})
+	if err != nil {
+		return nil, ignoreNotExist(err)
+	}
+	return rest, page(messages)
+}
+
+// decodeRetained returns the messages of a read, and the offsets that remain. It skips those that compaction has
+// removed: they were replaced, and a subscriber receives the new message like any other.
+func (s *Server) decodeRetained(name string, a *core.ReadAnswer, offsets []uint64) (found []retainedMessage, rest []uint64, err error) {
 	skipTo := func(next core.Offset) {
 		for len(rest) > 0 && rest[0] < uint64(next) {
 			rest = rest[1:]
 		}
 	}
 	switch rest = offsets; {
-	case core.KindOf(err) == core.OutOfRange && a.Start > core.Offset(offsets[0]):
+	case core.KindOf(a.Err) == core.OutOfRange && a.Start > core.Offset(offsets[0]):
 		skipTo(a.Start)
 		return nil, rest, nil
-	case err != nil:
-		return nil, rest, err
+	case a.Err != nil:
+		return nil, rest, a.Err
 	case len(a.Batches) == 0 && a.Committed > core.Offset(offsets[0]):
 		skipTo(a.Committed)
 	case len(a.Batches) == 0: // a new leader has not caught up
 		return nil, rest, errUnavailable
 	}
-	var coder record.Coder
-	defer coder.Close()
 	for _, batch := range a.Batches {
 		h, err := record.Parse(batch)
 		if err == nil {
-			err = coder.Each(batch, record.UnpackedMax, func(at core.Offset, r *core.Record) bool {
+			err = record.Each(batch, record.UnpackedMax, func(at core.Offset, r *core.Record) bool {
 				if skipTo(at); len(rest) > 0 && rest[0] == uint64(at) {
 					found = s.appendRetained(found, at, r)
 				}
@@ -221,7 +227,7 @@ func (s *Server) appendRetained(found []retainedMessage, at core.Offset, r *core
 	var m *mapping.Message
 	err := codec.Decode(r.Value, v.Fields)
 	if err == nil {
-		m, err = mapping.Unpack(slices.Clone(v.Packet))
+		m, err = mapping.Unpack(v.Packet)
 	}
 	if err != nil {
 		s.log.Error("skipped corrupt retained message", "topic", string(r.Key), "offset", at, "err", err)

@@ -35,6 +35,8 @@ const (
 // Server serves MQTT on one node. It also runs the state machines on the streams that the node leads, so every node
 // needs one. It is safe for concurrent use.
 type Server struct {
+	retainedReads retainedReads
+
 	broker   *model.Broker
 	core     front.Core
 	view     *topology.View

@@ -65,10 +65,9 @@ type conn struct {
 	deadlineErr error
 	heartbeats  heartbeats
 
-	publisher        *model.Publisher // nil until the first SEND
-	declared         map[string]bool  // the /queue destinations that it has declared
-	transactions     map[string]*transaction
-	transactionBytes int
+	publisher    *model.Publisher // nil until the first SEND
+	declared     map[string]bool  // the /queue destinations that it has declared
+	transactions map[string]*transaction
 
 	subscriptions map[string]*subscription // by tag
 	prefetch      int                      // of later subscriptions; 0 for no limit
@@ -110,11 +109,11 @@ func (c *conn) process() {
 	c.Flush()
 	// Not reading bounds the buffer. It also hides the end of the input until the frames before it were handled.
 	c.w.Hold(c.stage < closed && c.busy())
-	kept, expected := c.transactionBytes+len(c.in), c.transactionBytes
+	expected := 0
 	if len(c.in) > 0 && !c.busy() {
-		expected += c.decoder.Expected()
+		expected = c.decoder.Expected()
 	}
-	c.w.Gathered(kept, expected)
+	c.w.Gathered(len(c.in), expected)
 }
 
 // nextFrame starts to handle the next frame, and reports whether the input had one, or a heartbeat.

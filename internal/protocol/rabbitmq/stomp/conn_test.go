@@ -16,6 +16,7 @@ import (
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/service/auth"
 	"trine/internal/service/auth/oauth/oauthtest"
+	"trine/internal/util/memory"
 )
 
 // The transcripts in tests/protocol/stomp cover what a client can cause by itself. These tests control the broker and the clock.
@@ -83,16 +84,19 @@ func TestTransactionWithAMissingExchangePublishesNothing(t *testing.T) {
 }
 
 func TestOpenTransactionsAreLimited(t *testing.T) {
-	p := defaultNode(t).connect()
+	budget := socket.NewBudget(8 << 20)
+	p := newNode(t, fronttest.New(), model.Options{Budget: budget}).connect()
 	large := "SEND|destination:/topic/t|transaction:t||" + strings.Repeat("x", 4<<20-100)
-	if p.send("BEGIN|transaction:t", large); p.gathered < 4<<20 {
-		t.Errorf("the memory budget knows of %d bytes", p.gathered)
+	p.send("BEGIN|transaction:t", large)
+	if used := budget.Account().Used(memory.Transactions); used < 4<<20 {
+		t.Errorf("the memory budget knows of %d bytes", used)
 	}
 	p.send("ABORT|transaction:t", "BEGIN|transaction:t")
-	for range 15 {
+	for range 16 {
 		p.send(large).want("")
 	}
-	p.send(large).want("ERROR resource_error, EOF").wantDetail("limit of 67108864 bytes")
+	p.connect().send("BEGIN|transaction:t", large).want("ERROR resource_error, EOF").wantDetail("for all connections")
+	p.send(large).want("ERROR resource_error, EOF").wantDetail("limit of 71303168 bytes")
 }
 
 func TestSizesAreLimited(t *testing.T) {

@@ -8,8 +8,6 @@ import (
 )
 
 const (
-	// transactionBytesMax limits the memory of a connection's open transactions.
-	transactionBytesMax = 64 << 20
 	// The memory that an entry uses in addition to its data.
 	messageOverhead, entryOverhead = 768, 128
 )
@@ -33,11 +31,11 @@ func (c *conn) transactionOf(r *request) (tx *transaction) {
 
 // charge counts memory toward the limit of the connection's transactions.
 func (c *conn) charge(tx *transaction, size int) error {
-	tx.bytes += size
-	if c.transactionBytes += size; c.transactionBytes > transactionBytesMax {
-		return amqp.Errorf(amqp.ResourceError, "open transactions exceed the connection's limit of %d bytes", transactionBytesMax)
+	err := c.ReserveTransaction(size)
+	if err == nil {
+		tx.bytes += size
 	}
-	return nil
+	return err
 }
 
 func (c *conn) controlTransaction(r *request) error {
@@ -51,7 +49,8 @@ func (c *conn) controlTransaction(r *request) error {
 	}
 	if tx := c.transactionOf(r); tx != nil {
 		delete(c.transactions, id)
-		if c.transactionBytes -= tx.bytes; r.Command == "COMMIT" {
+		c.ReleaseTransaction(tx.bytes)
+		if r.Command == "COMMIT" {
 			c.commit(tx)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/util/memory"
 )
 
 // These limits bound the memory of a connection, however many subscriptions it has and however slowly it reads.
@@ -41,10 +42,11 @@ func (s *subscription) readable() {
 	}
 	s.endBacklogRead()
 	if f := s.chunker.take(); f != nil {
-		crowded := c.outflow.pendingBytes >= pendingBytesMax
+		crowded := c.outflow.pendingBytes >= pendingBytesMax || !c.CanKeep(cap(f.buf))
 		s.pending, s.next = f, 0
 		c.addPending(cap(f.buf))
-		if s.deliver(); s.pending != nil && (crowded || c.outflow.pendingBytes > cap(f.buf) && c.server.opts.Budget.Near()) {
+		s.deliver()
+		if s.pending != nil && crowded {
 			s.consumer.Rewind(f.chunks[s.next].first)
 			s.dropPending()
 		}
@@ -80,7 +82,7 @@ func (c *conn) serveSubscriptions() {
 func (s *subscription) read() {
 	o, size := &s.conn.outflow, readBytes
 	if !s.catching && s.consumer.Behind() {
-		if o.pendingBytes == 0 && o.backlogReads == 0 && !s.conn.server.opts.Budget.Near() {
+		if o.pendingBytes == 0 && o.backlogReads == 0 && s.conn.CanKeep(largeReadBytes) {
 			size = largeReadBytes
 		}
 		s.catching = true
@@ -138,5 +140,5 @@ func (s *subscription) dropPending() {
 
 func (c *conn) addPending(n int) {
 	c.outflow.pendingBytes += n
-	c.server.opts.Budget.Keep(n)
+	c.server.opts.Budget.Account().Add(memory.Reads, n)
 }
