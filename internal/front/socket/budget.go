@@ -26,6 +26,7 @@ type Budget struct {
 	node    func() (held int64, behind bool) // nil: it holds nothing
 	gather  gathering
 	places  places
+	common  commonParts
 
 	admission       admission
 	fullSendBuffers atomic.Int64 // see sendbuffer.go

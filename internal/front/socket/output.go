@@ -42,6 +42,7 @@ func (o *Output) Sent(parts [][]byte) {
 	clear(parts)
 	if m := o.tracked(); m != nil {
 		m.taken = m.release(m.taken)
+		m.releaseCommon(m.commonTaken)
 		m.progress, m.stalls = 0, 0
 	}
 	for _, l := range o.going {
@@ -74,6 +75,7 @@ func (o *Output) Take(into [][]byte, spare []byte) (parts [][]byte, memory []byt
 	clear(o.parts)
 	if m := o.tracked(); m != nil {
 		m.taken, m.queued = m.queued, m.release(m.taken)
+		m.commonTaken = len(m.common)
 	}
 	o.going = append(o.going, o.lent...)
 	clear(o.lent)

@@ -21,7 +21,9 @@ const (
 // outputMemory is what an Output holds of the account. Most idle connections have none.
 type outputMemory struct {
 	queued, taken []memory.Reservation // attached since and before the last Take
-	attached      int                  // their bytes
+	attached      int                  // their bytes, and those of common
+	common        []commonPart         // oldest first
+	commonTaken   int                  // how many of them precede the last Take
 
 	// Only a socket uses the other fields.
 	unsent   int // counted as memory.Responses in addition to the reservations
@@ -105,7 +107,10 @@ func (m *outputMemory) release(reservations []memory.Reservation) []memory.Reser
 	return reservations[:0]
 }
 
-func (m *outputMemory) releaseAll() { m.queued, m.taken = m.release(m.queued), m.release(m.taken) }
+func (m *outputMemory) releaseAll() {
+	m.queued, m.taken = m.release(m.queued), m.release(m.taken)
+	m.releaseCommon(len(m.common))
+}
 
 // The following methods must be called with the socket's lock held, except for checkStall.
 
