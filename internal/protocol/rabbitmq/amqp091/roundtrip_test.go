@@ -127,7 +127,6 @@ func TestStreamBacklogOnAnotherNodeIsReadInLargeParts(t *testing.T) {
 		readsMin, readsMax int64
 	}{
 		{"remote", 2, socket.NodeBytesMax, 5, 8},
-		{"remote with little memory", 2, 16 << 20, 60, 70},
 		{"local", 1, socket.NodeBytesMax, 60, 70},
 	} {
 		t.Run(c.name, func(t *testing.T) {

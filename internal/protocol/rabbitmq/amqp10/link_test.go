@@ -11,6 +11,7 @@ import (
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/amqp10/wire"
 	"trine/internal/protocol/rabbitmq/model"
+	"trine/internal/util/memory"
 )
 
 // pairedDriver returns a driver with a session and management links, and a function that encodes a request.
@@ -117,12 +118,15 @@ func testKeptEntries(t *testing.T, links uint32, budget *socket.Budget, limit in
 			kept += size * len(l.(*outgoingLink).source.(*streamSource).consumer.Entries())
 		}
 	})
-	if charged := int(budget.Used()); kept == 0 || charged < kept || charged > limit {
+	if charged := int(budget.Account().Used(memory.Reads)); kept == 0 || charged < kept || charged > limit {
 		t.Errorf("the links keep %d bytes and the budget counts %d, want both up to %d", kept, charged, limit)
 	}
 	receive(2) // some links read the message again
 	d.feed(frames(fromFirst(receiverFrom(links, "/queues/log")), linkCredit(links, 1)))
-	s.eventually("another link keeps the second message", func() bool { return budget.Used() >= size && budget.Used() < 2*size })
+	s.eventually("another link keeps the second message", func() bool {
+		kept := budget.Account().Used(memory.Reads)
+		return kept >= size && kept < 2*size && budget.Account().Used(memory.Responses) == 0
+	})
 	if d.close(); budget.Used() != 0 {
 		t.Errorf("the budget counts %d bytes after the connection was closed", budget.Used())
 	}
