@@ -73,6 +73,8 @@ func (g *gathering) set(c *socket, n, size int) {
 	}
 	if n < a.has { // something arrived whole: what is left is another request
 		g.move(c, nil)
+	} else if a.admitted != nil && size > max(2*a.let, modestMax) { // some protocols do not announce the size
+		g.move(c, nil)
 	}
 	if a.has, a.size = n, max(n, size); n > 0 && a.in == nil {
 		a.since, a.had = uptime.Now(), c.received

@@ -12,7 +12,7 @@ const (
 	// the shared account.
 	countStep = 8 << 10
 
-	// While memory for responses is exhausted, a client is disconnected after stallChecks consecutive intervals in
+	// While memory for responses is low, a client is disconnected after stallChecks consecutive intervals in
 	// which it has read less than gatherLeast in total.
 	stallChecks   = 5
 	stallInterval = gatherPatience / stallChecks
@@ -191,12 +191,15 @@ func (c *socket) checkStall() {
 		return
 	}
 	m.stalls++
-	if m.stalls <= stallChecks || !responsesExhausted(c.Account()) {
+	// Deliveries from other nodes stop at their share of the limit, without waiting in the account.
+	a := c.Account()
+	low := responsesExhausted(a) || a.Used(memory.Responses) >= int64(a.Limit(memory.Responses)/2)
+	if m.stalls <= stallChecks || !low {
 		m.timer.Reset(c.s.o.stallInterval)
 		return
 	}
 	err := &core.Error{Op: "send response", Name: c.info.Remote.String(), Kind: core.Unavailable,
-		Detail: "client stopped reading while memory for responses was exhausted"}
+		Detail: "client stopped reading while memory for responses was low"}
 	c.s.o.Log.Warn("closed connection with unread responses", "front", c.s.o.Name, "bytes", held, "err", err)
 	c.end(err)
 	reset(c.nc)

@@ -123,3 +123,22 @@ func TestLargeRequestWaitsAfterItsFirstReadWhileOthersFillTheBudget(t *testing.T
 	g.b.owes(modestMax, 0)
 	hear(t, client, "k")
 }
+
+func TestRequestThatOutgrowsItsAdmissionWaitsAgain(t *testing.T) {
+	g := &NewBudget(32 << 20).gather
+	clients := []*socket{{}, {}, {}}
+	admitted := func(size int) (n int) {
+		for _, c := range clients {
+			g.set(c, modestMax, size)
+			stopped := g.stops(c)
+			if !stopped {
+				n++
+			}
+		}
+		return n
+	}
+	small, large := admitted(modestMax), admitted(16<<20)
+	if small != 3 || large != 1 {
+		t.Errorf("%d small and %d large requests were admitted, want 3 and 1", small, large)
+	}
+}

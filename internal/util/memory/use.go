@@ -10,7 +10,7 @@ const (
 	Retries                 // messages that wait for an unavailable destination
 	HTTP                    // large bodies of HTTP requests
 	Links                   // standby and migration links, shovels and federation
-	Admin                   // messages that operators browse or search
+	Admin                   // messages that operators browse, search or fetch
 	Backup                  // backups and restores
 	Forwarding              // dead letters and delayed messages on their way to their targets
 	Responses               // responses and deliveries, until they are sent
