@@ -13,11 +13,11 @@ import (
 // startTier starts tiered storage, and completes the broker API with it. A node without a bucket runs the service
 // too, so that its reads of history fail with the reason.
 func (s *server) startTier(opt tier.Options) {
-	share := s.budget.Account().For(memory.Tier)
-	opt.Log, opt.CountMemory = s.log, share.Add
+	account := s.budget.Account()
+	opt.Log, opt.CountMemory = s.log, func(n int) { account.Add(memory.Tier, n) }
 	opt.ShortTimeouts = func(st *core.Stream) bool { return sharing.ObjectOf(st).Protocol == rocketmq.Name }
-	opt.CacheBytes = min(tier.DefaultCacheBytes, int64(share.Limit()/2))
-	opt.ObjectBytes = min(tier.DefaultObjectBytes, int64(share.Limit()/4))
+	opt.CacheBytes = min(tier.DefaultCacheBytes, int64(account.Limit(memory.Tier)/2))
+	opt.ObjectBytes = min(tier.DefaultObjectBytes, int64(account.Limit(memory.Tier)/4))
 	opt.DownloadBytes = opt.CacheBytes
 	s.tierRuntime = tier.NewSystemRuntime(s.node.Cluster().Now)
 	s.tier = tier.Start(tierNode{s.node.Log(), s.node.Cluster(), s.node}, s.tierRuntime, opt)

@@ -78,8 +78,8 @@ func TestOtherUsesReduceALimitToAQuarter(t *testing.T) {
 func TestPartsLeaveMemoryForOthers(t *testing.T) {
 	a := NewAccount(budget)
 	for _, want := range []int{8 * mib, 4 * mib, 3 * mib, 3 * mib, 0} {
-		got, _ := a.For(Responses).TryReserve(3*mib, budget)
-		if got != want {
+		r, _ := a.ReserveUpTo(Responses, 3*mib, budget)
+		if got := r.Bytes(); got != want {
 			t.Errorf("got %d bytes, want %d", got, want)
 		}
 	}

@@ -12,7 +12,7 @@ const (
 	Links                   // standby and migration links, shovels and federation
 	Admin                   // messages that operators browse, search or fetch
 	Backup                  // backups and restores
-	Forwarding              // dead letters and delayed messages on their way to their targets
+	Forwarding              // messages that a protocol moves between queues
 	Responses               // responses and deliveries, until they are sent
 	Tier                    // uploads, downloads and the cache of tiered storage
 	Reads                   // reads from the disk or from other nodes
