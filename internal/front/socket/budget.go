@@ -75,10 +75,6 @@ func (b *Budget) Count(node func() (held int64, behind bool)) {
 	})
 }
 
-// Keep counts what is kept for a client to be read (n < 0: no longer). It is for large pieces, not
-// for every message.
-func (b *Budget) Keep(n int) { b.account.Add(memory.Responses, n) }
-
 // level returns the bytes by which clients are throttled, and whether the disk is behind. It counts requests and
 // replication, which grow with each read. The other uses count as far as they exceed a second budget.
 func (b *Budget) level() (used int64, behind bool) {
