@@ -223,12 +223,16 @@ func (c *Coder) Filter(batch []byte, bytesMax int,
 		return nil, err
 	}
 	var body []byte
-	h := w.h
+	h, all := w.h, w.rest
 	h.Count, h.Max = 0, -1
 	for w.next(true) {
 		if keep(h.Base+core.Offset(w.delta), &w.r) {
-			body = append(body, w.raw...)
 			h.Count++
+			if h.Count == w.seen { // nothing is copied until a record is removed
+				body = slices.Clip(all[:len(body)+len(w.raw)])
+			} else {
+				body = append(body, w.raw...)
+			}
 			h.Max = max(h.Max, w.r.Stamp)
 		}
 	}
