@@ -51,6 +51,7 @@ func (r *Replica) Restore(cp *core.Checkpoint) error {
 		r.encoder, r.Checkpointing = nil, false
 	}
 	err := r.Replica.Restore(cp)
+	r.storedBacklog = r.backlogBytes()
 	if r.Checkpoint, r.appliedBytes, r.reclaims = cp, 0, nil; err == nil && r.Def == nil {
 		return r.writer.Meta.Restore(cp.Machine)
 	}
@@ -82,7 +83,7 @@ func (r *Replica) CheckpointIfDue() {
 	if r.tailSince == 0 && r.Applied > r.Checkpointed() && !r.Checkpointing {
 		r.tailSince = r.Now()
 	}
-	if r.appliedBytes > r.interval() || r.exceedsShare() || r.mustDropTail() || r.tailExpired(0) {
+	if r.appliedBytes > r.interval() || r.exceedsShare() || r.mustDropTail() || r.backlogShrank() || r.tailExpired(0) {
 		r.startCheckpoint()
 	} else {
 		r.WaitForFlush(false)
@@ -194,7 +195,7 @@ func (r *Replica) startCheckpoint() {
 	} else if r.Queue != nil {
 		write.Reclaim, r.reclaims = new(r.Queue.Reclaim(r.Next)), nil
 	}
-	write.Checkpoint = write.Snapshot
+	write.Checkpoint, r.storedBacklog = write.Snapshot, r.backlogBytes()
 	w.Loop.Spend(checkpointCost + len(write.Snapshot.Machine)/encodedPerUnit)
 	w.startAtOnce(r, write)
 }

@@ -16,6 +16,6 @@
 //
 // A checkpoint lets the entries below it leave memory. It is due when the tail exceeds Disk.TailBytes, when it exceeds its
 // share of Disk.TailsBytes, or when it is old, because the disk deletes and compacts only what a checkpoint covers.
-// It is also due when the replica has become idle, and after a change of its manifest.
+// It is also due when the replica has become idle, when a queue's backlog has shrunk, and after a change of its manifest.
 // The metadata can be large, so its checkpoint is encoded over several steps, during which it applies no commands.
 package storage

@@ -71,6 +71,7 @@ type Replica struct {
 	dropThrough   core.Index // these entries leave memory with it, even if a follower lacks them
 	appliedBytes  int        // since then
 	tailBytes     int        // as counted in Writer.Tails
+	storedBacklog int64      // backlogBytes at the last checkpoint
 	reclaims      []reclaim
 	encoder       *catalog.Encoder // of an unfinished checkpoint of the metadata
 	Checkpointing bool
