@@ -297,6 +297,7 @@ func (n *Node) begin(ctx context.Context, report *core.DiskReport) error {
 		"cluster", fmt.Sprintf("%016x", f.cluster), "streams", len(report.Streams), "clean", report.Clean,
 		"event_loops", n.cfg.EventLoops)
 	n.complain(report)
+	report.Streams = nil // n.runs points into the report, which would keep the recovered tails in memory
 	n.run(f, s)
 	return nil
 }

@@ -209,7 +209,7 @@ func (s *Shard) wireNode() {
 	registration := catalog.Registration{Rack: cfg.Rack, Addresses: cfg.Addresses, Clean: d.Clean && !d.Owes, Itemized: true,
 		Newest: cfg.Knows, Release: cfg.Release, Runs: d.Runs, Witness: cfg.Witness}
 	for i := range d.Streams {
-		r := &d.Streams[i]
+		r := new(d.Streams[i])
 		n.recovered[r.Stream] = r
 		if r.Damage != "" {
 			registration.Damaged = append(registration.Damaged, r.Stream)
@@ -217,6 +217,7 @@ func (s *Shard) wireNode() {
 			registration.Unflushed = append(registration.Unflushed, r.Stream)
 		}
 	}
+	d.Streams = nil // it would keep the recovered tails in memory
 	replicas := tableOf(n, (*copyOf).Base)
 	n.disk = storage.Disk{Config: storage.Config{TailBytes: n.opt.TailBytes, TailsBytes: n.opt.TailsBytes,
 		ConsumerState: n.opt.ConsumerState, Supported: cfg.Knows}}
