@@ -8,14 +8,12 @@ import (
 	memory "trine/internal/core/stream"
 )
 
-// keysMax bounds the keys that one compaction keeps in mind. Where there are more, it
-// stops before them and the next one goes on.
-const keysMax = 1 << 20
-
 // compaction keeps the last record of every key in a stream's closed segments. It
 // reads them once to learn where each key comes last, and writes them anew in groups
 // of a segment's size. Offsets never change: a batch keeps its base and last delta,
 // and one without records goes.
+//
+// If the keys do not fit into the table, it stops before the first that does not, and the next compaction continues there.
 //
 // The deletion of a key goes too, but not before TombstoneMs after the compaction that
 // saw it first: who reads on from the key's last value meets it until then. When that
@@ -34,18 +32,30 @@ type compaction struct {
 	parts   []part
 	cleaned core.Index // what an earlier compaction has seen
 	through core.Index // what this one has seen
-	keyIDs  map[string]int
-	last    []core.Offset  // by key ID; assigning to a map would allocate the key again for each record
+	keys    keyTable
+	resumed *partialEntry  // where an earlier compaction has stopped
+	partial *partialEntry  // where this one stops
+	pauseAt int64          // see pause
 	ends    *memory.Ends   // of transactions, as the checkpoint has them
 	left    map[int64]bool // producers of whose current transaction there are records
 	now     core.Now
 	coder   record.Coder
 }
 
+// partialEntry is a batch in which only the keys below an offset were compacted. A restart forgets it, and repeats them.
+type partialEntry struct {
+	index core.Index
+	epoch core.Epoch
+	next  core.Offset
+}
+
+func (p *partialEntry) is(h *Head) bool { return p != nil && p.index == h.Index && p.epoch == h.Epoch }
+
 // newCompaction returns a compaction without parts. Call it with mu held.
 func (j *Journal) newCompaction(s *stream, now core.Stamp) compaction {
 	return compaction{j: j, s: s, now: j.ageClock(now), keep: *s.keep, maxLag: j.local[s.id].MaxCompactionLagMs,
-		cleaned: s.cleaned, end: s.cp.Next, start: s.start}
+		cleaned: s.cleaned, end: s.cp.Next, start: s.start, resumed: s.partial,
+		keys: keyTable{limit: max(1, int(j.opt.memoryShare(keyTableShare, keysMax*keyTableBytes)/keyTableBytes))}}
 }
 
 // compact runs a compaction if the stream's rules ask for one and it is due.
@@ -73,26 +83,66 @@ func (j *Journal) compact(s *stream, now core.Stamp) (bool, error) {
 		return false, err
 	}
 	defer c.coder.Close()
-	if err := c.learn(); err != nil {
-		return true, c.suspendIfUndecodable(err)
+	err := c.run(now)
+	if err == errUnreadable {
+		return true, nil
 	}
-	for len(c.parts) > 0 && c.parts[0].first <= c.through {
+	return true, c.suspendIfUndecodable(err)
+}
+
+// run compacts the parts, and records how far it came. now is the argument of Clean.
+func (c *compaction) run(now core.Stamp) error {
+	j := c.j
+	c.pauseAt = j.cleaner.read + j.opt.LogBytes
+	if err := c.learn(now); err != nil {
+		return err
+	}
+	defer j.opt.countMemory(len(c.keys.last) * keyTableBytes)()
+	last := c.through
+	if c.partial != nil {
+		last = c.partial.index
+	}
+	for len(c.parts) > 0 && c.parts[0].first <= last {
 		n, bytes := 1, c.parts[0].bytes()
-		for n < len(c.parts) && c.parts[n].first <= c.through &&
+		for n < len(c.parts) && c.parts[n].first <= last &&
 			bytes+c.parts[n].bytes() <= c.segmentBytes() && c.expireTogether(&c.parts[0], &c.parts[n]) {
 			bytes += c.parts[n].bytes()
 			n++
 		}
-		if err := j.rewrite(s, c.parts[:n], 0, c.filterKeepingLast); err != nil {
-			return true, c.suspendIfUndecodable(err)
+		if err := c.pause(now); err != nil {
+			return err
+		}
+		if err := j.rewrite(c.s, c.parts[:n], 0, c.filterKeepingLast); err != nil {
+			return err
 		}
 		c.parts = c.parts[n:]
 	}
+	j.mu.Lock()
+	c.s.partial = c.partial
+	j.mu.Unlock()
 	j.ownMu.Lock()
 	defer j.ownMu.Unlock()
 	j.own.Reset()
-	j.own.Add(Head{Stream: s.id, Kind: NoteCleaned, Index: c.through}, nil)
-	return true, j.commit(&j.own)
+	j.own.Add(Head{Stream: c.s.id, Kind: NoteCleaned, Index: c.through}, nil)
+	return j.commit(&j.own)
+}
+
+// pause regularly stores checkpoints and frees the space of queues, which must not wait for a long compaction.
+func (c *compaction) pause(now core.Stamp) error {
+	j := c.j
+	if j.cleaner.read < c.pauseAt {
+		return nil
+	}
+	c.pauseAt, j.cleaner.compacting = j.cleaner.read+j.opt.LogBytes, c.s
+	defer func() { j.cleaner.compacting = nil }()
+	p := newCleanerPass(j, now, 0)
+	err := p.run(p.flush, p.recycle, p.dropSegments)
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if err == nil && c.s.removed { // recycling may have forgotten it, and a note would then create it again
+		return errUnreadable
+	}
+	return err
 }
 
 // batchError is the failure to decode the batch that contains an offset.
@@ -152,51 +202,45 @@ func (c *compaction) due() bool {
 
 // learn notes where each key comes last in what is new, and how far it came. What an
 // earlier compaction has seen holds each key once.
-func (c *compaction) learn() error {
-	c.keyIDs = map[string]int{}
-	for i := range c.parts {
+func (c *compaction) learn(now core.Stamp) error {
+	for i := 0; i < len(c.parts) && c.partial == nil; i++ {
 		p := &c.parts[i]
-		var bad error
-		err := c.j.entriesOf(c.s, p, func(h *Head, data []byte) bool {
-			if h.Index <= c.cleaned {
-				return true
-			}
-			if len(c.last) >= keysMax {
-				return false
-			}
-			if bad = c.undecodable(h, c.keys(h, data)); bad == nil {
-				c.through = h.Index
-			}
-			return bad == nil
-		})
-		if err == nil {
-			err = bad
+		if p.last <= c.cleaned {
+			continue
 		}
-		if d, ok := err.(*Damage); ok {
-			c.j.found(c.s.id, d)
-			return nil
-		}
-		if err != nil || len(c.last) >= keysMax {
+		if err := c.pause(now); err != nil {
 			return err
 		}
+		err := c.j.scan(c.s, p, func(h *Head, data []byte) (bool, error) {
+			err := c.learnKeys(h, data)
+			return c.partial == nil, c.undecodable(h, err)
+		})
+		if err != nil {
+			return err
+		}
+		c.through = p.last
+	}
+	if c.partial != nil {
+		c.through = c.partial.index - 1
 	}
 	return nil
 }
 
-func (c *compaction) keys(h *Head, data []byte) error {
-	if b, ok := compactable(h, data); !ok || b.Control() || c.aborted(&b, h.Base) {
+// learnKeys adds the keys of an entry to the table. It sets c.partial if one does not fit.
+func (c *compaction) learnKeys(h *Head, data []byte) error {
+	if b, ok := compactable(h, data); !ok || h.Index <= c.cleaned || b.Control() || c.aborted(&b, h.Base) {
 		return nil
 	}
-	return c.coder.Each(data, record.UnpackedMax, func(o core.Offset, r *core.Record) bool {
-		if r.Key == nil {
-			return true
+	from := core.Offset(0)
+	if c.resumed.is(h) && h.Index == c.cleaned+1 {
+		from = c.resumed.next
+	}
+	return c.coder.EachFrom(from, data, record.UnpackedMax, func(o core.Offset, r *core.Record) bool {
+		fits := r.Key == nil || c.keys.put(r.Key, o)
+		if !fits {
+			c.partial = &partialEntry{h.Index, h.Epoch, o}
 		}
-		if id, ok := c.keyIDs[string(r.Key)]; ok {
-			c.last[id] = o
-		} else {
-			c.keyIDs[string(r.Key)], c.last = len(c.last), append(c.last, o)
-		}
-		return true
+		return fits
 	})
 }
 
@@ -222,7 +266,7 @@ func (c *compaction) filter(h *Head, data []byte) ([]byte, error) {
 		return nil, nil // below the checkpoint nobody reads it
 	}
 	b, ok := compactable(h, data)
-	if h.Index > c.through || !ok {
+	if h.Index > c.through && !c.partial.is(h) || !ok {
 		return data, nil
 	}
 	switch {
@@ -234,9 +278,8 @@ func (c *compaction) filter(h *Head, data []byte) ([]byte, error) {
 	horizon, seen := b.Horizon()
 	left, deletions := 0, false
 	thin, err := c.coder.Filter(data, record.UnpackedMax, func(o core.Offset, r *core.Record) bool {
-		id, ok := c.keyIDs[string(r.Key)]
-		deletion := r.Key != nil && r.Value == nil
-		if r.Key != nil && ok && o < c.last[id] || deletion && seen && c.passed(horizon) {
+		deletion := r.Key != nil && r.Value == nil && h.Index <= c.through // else the key's older records may remain
+		if r.Key != nil && c.keys.superseded(r.Key, o) || deletion && seen && c.passed(horizon) {
 			return false
 		}
 		left++

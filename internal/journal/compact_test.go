@@ -163,7 +163,9 @@ func (w *compacted) readOn() {
 func TestACompactedStreamKeepsItsPromises(t *testing.T) {
 	cleaned := 0
 	rapid.Check(t, func(rt *rapid.T) {
-		j, _ := open(t, vfs.NewMemFS(), tiny())
+		opt := tiny()
+		opt.MemoryBytes = memoryForKeys(rapid.SampledFrom([]int{1, 2, keysMax}).Draw(rt, "keys in the table"))
+		j, _ := open(t, vfs.NewMemFS(), opt)
 		w := &compacted{t: rt, j: j, now: 10_000_000, known: map[string]string{}, began: 10_000_000,
 			each: rapid.Bool().Draw(rt, "each write flushed"),
 			keep: core.Keep{Compact: true, SegmentBytes: 500,

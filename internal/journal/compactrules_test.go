@@ -120,24 +120,6 @@ func TestCompactionKeepsRecordsWithoutKeysAndDropsOtherEntries(t *testing.T) {
 	expect(t, "entries and records", fmt.Sprint(indexesOf(es), offsets), "[1 2] [0 1 3 4]")
 }
 
-func TestCompactionWithTooManyKeysStopsAndLeavesTheRest(t *testing.T) {
-	f := compactedLog(t, core.Keep{}, "")
-	for _, keys := range [][]string{{"a", "b", "a"}, {"b"}} {
-		w, first := core.Write{Stream: 1}, f.model(1).last
-		for i, key := range keys {
-			w.Entries = append(w.Entries, recordsEntry(first+core.Index(i+1), core.Offset(first)+core.Offset(i), 1, [2]string{key, ""}))
-		}
-		f.write(w)
-	}
-	c := f.j.newCompaction(f.j.streams[1], f.now)
-	c.parts, c.last = c.s.parts, make([]core.Offset, keysMax-2, keysMax)
-	reads := f.fs.trace(func() { f.ok(c.learn()) }, "read seg")
-	expect(t, "last entry seen, and reads", fmt.Sprint(c.through, len(reads)), "2 1")
-	e := f.model(1).entries[2]
-	h := entryHead(1, &e, 0)
-	expect(t, "later entry", fmt.Sprint(c.filter(&h, e.Data)), fmt.Sprint(e.Data, nil))
-}
-
 func TestCompactionOfCorruptDataChangesNothing(t *testing.T) {
 	for name, harm := range map[string]func(*fixture){
 		"segment":    func(f *fixture) { f.corrupt(firstSegment, segmentHead+100) },

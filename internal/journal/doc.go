@@ -28,6 +28,8 @@
 // number that is known to be flushed (the "witness"). A failed flush is never retried, and the journal accepts no
 // writes after it. The next process does not trust what that flush left in the page cache (recovery.go).
 //
+// The cleaner (clean.go) frees disk space. memory.go limits the memory that it and recovery use.
+//
 // A read copies and verifies its entries. If a client reads them again soon, they can be sent from a mapped segment
 // instead (mapped.go).
 //

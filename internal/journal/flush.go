@@ -105,6 +105,11 @@ type openFlush struct {
 	cp    *core.Checkpoint
 	rec   *core.Reclaim
 	noted bool
+
+	// What was waiting before the flush, and stream.ver at that time.
+	earlierCP  *core.Checkpoint
+	earlierRec *core.Reclaim
+	ver        uint32
 }
 
 // flushOpen flushes the open segments of streams and then notes how far they go, with the
@@ -115,7 +120,7 @@ func (j *Journal) flushOpen(ss []*stream, atOnce bool) error {
 	var hs []*handle
 	j.mu.Lock()
 	for i, s := range ss {
-		all[i].s, all[i].last = s, s.last
+		all[i] = openFlush{s: s, last: s.last, earlierCP: s.pend, earlierRec: s.pendRec, ver: s.ver}
 		s.dirty = false
 		if o := s.open(false); o != nil {
 			all[i].p = *o
@@ -179,6 +184,9 @@ func (j *Journal) noteOpen(o *openFlush) {
 	j.mu.Lock()
 	known, gone := s.durable, s.removed
 	o.cp, o.rec = s.pend, s.pendRec
+	if !o.covers() && o.ver == s.ver { // a fast writer replaces its checkpoint during every flush
+		o.cp, o.rec = o.earlierCP, o.earlierRec
+	}
 	j.mu.Unlock()
 	if gone {
 		return

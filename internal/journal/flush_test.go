@@ -32,7 +32,7 @@ func TestCheckpointWaitsForASegmentThatBeganDuringTheFlush(t *testing.T) {
 	}})
 
 	for step, want := range []int{1, 2} {
-		if _, err := w.j.CleanStep(w.now, 0); err != nil {
+		if _, err := w.j.flushWaiting(w.now, false); err != nil {
 			t.Fatal(err)
 		}
 		j, _ := open(t, mem.Crashed(1, 0), Options{ReserveBytes: 1})

@@ -75,6 +75,12 @@ func must(t testing.TB, refused []Refusal, err error) {
 	}
 }
 
+// cleanStep gives each stage of the cleaner one turn.
+func cleanStep(j *Journal, now core.Stamp, budget int64) (bool, error) {
+	p := newCleanerPass(j, now, budget)
+	return p.step(p.stages()...)
+}
+
 // loadAll reads a stream by index, in small pieces.
 func loadAll(j *Journal, s core.StreamID) ([]core.Entry, error) {
 	var all []core.Entry

@@ -164,7 +164,7 @@ func checkStopped(f *fixture, cause error, later []diskCall) {
 	later = append(later, f.fs.trace(func() {
 		_, err1 := f.j.WriteEach(nil)
 		_, err2 := f.j.WriteLazy(nil)
-		_, err3 := f.j.CleanStep(f.now, 0)
+		_, err3 := cleanStep(f.j, f.now, 0)
 		for i, err := range []error{err1, err2, err3, f.j.FlushOverdue(f.now), f.j.Mark(2), f.j.Close()} {
 			if !errors.Is(err, cause) {
 				f.Fatalf("call %d after the failure returns %v", i, err)

@@ -22,7 +22,7 @@ const LogGrowBytesMax = 256 << 10
 // Options bound a journal. Zero fields take the defaults.
 type Options struct {
 	NewDiskID    func() core.DiskID // draws the id of an empty directory; required
-	LogBytes     int64              // 64 MiB: size at which a file of the log ends
+	LogBytes     int64              // 64 MiB, or less with little memory: size at which a file of the log ends
 	LogFiles     int                // 2: full files of the log that Clean leaves alone
 	SegmentBytes int64              // 64 MiB: where a stream's rules name none
 	SmallBytes   int64              // 64 KiB: remains of a stream below that share a pack
@@ -30,6 +30,15 @@ type Options struct {
 	ReserveBytes int64              // 64 MiB: kept for settlements, trims and checkpoints
 	FilesMax     int                // 512: segments and packs held open while unused
 	PurgeMs      int64              // 10 minutes: how long deleted records may stay in the log and in packs
+
+	// MemoryBytes is the memory limit of the process, from which the journal derives its own (memory.go). 0 means unknown.
+	MemoryBytes int64
+
+	// CountMemory, if not nil, receives each change in the memory that the cleaner uses. It must not block.
+	CountMemory func(bytes int)
+
+	// Spill, if not nil, is called like vfs.Spill with the recovered entries that exceed their share of MemoryBytes.
+	Spill func(data [][]byte) error
 
 	// LogGrowBytes is the step in which small writes extend a file of the log with zeros, which makes their
 	// flushes cheaper. With 0, a file grows with each write.
@@ -72,7 +81,7 @@ func (o *Options) fill() {
 	for _, d := range []struct {
 		p *int64
 		v int64
-	}{{&o.LogBytes, 64 << 20}, {&o.SegmentBytes, 64 << 20}, {&o.SmallBytes, 64 << 10},
+	}{{&o.LogBytes, o.memoryShare(logFileShare, 64<<20)}, {&o.SegmentBytes, 64 << 20}, {&o.SmallBytes, 64 << 10},
 		{&o.LargeBytes, 4 << 20}, {&o.ReserveBytes, 64 << 20}, {&o.PurgeMs, 10 * 60_000}} {
 		if *d.p == 0 {
 			*d.p = d.v
@@ -120,6 +129,7 @@ type Journal struct {
 	slabs [len(slabBytes)]sync.Pool // of *[]byte, lent to readers
 
 	windows windows
+	cleaner cleaner
 
 	mu         sync.Mutex
 	turn       *sync.Cond // applied has moved, or the log failed

@@ -46,10 +46,8 @@ func (r *round) carryOut(j *Journal, ws []core.Write, fills bool) ([]Refusal, er
 	if err := j.writable(); err != nil {
 		return nil, err
 	}
-	size := int64(0)
-	for i := range ws {
-		size += int64(framesOf(&ws[i]) - largeRoom)
-	}
+	size := entryBytes(ws)
+	j.cleaner.written.Add(size)
 	r.begin(j, j.appending.Add(size)-size)
 	defer j.appending.Add(-size)
 	defer r.leave()

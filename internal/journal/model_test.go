@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/core/record"
 )
 
 // modelStream is what a stream must be, kept as plainly as can be.
@@ -24,6 +25,8 @@ type modelStream struct {
 	start   core.Offset
 	reclaim *core.Reclaim
 	floor   core.Index // lazy: flushed for certain
+
+	reclaims []*core.Reclaim // all so far; an install does not restore their records
 }
 
 func (m *modelStream) clone() *modelStream {
@@ -122,7 +125,7 @@ func (m *modelStream) apply(w *core.Write) {
 		m.start = max(m.start, w.Checkpoint.Start)
 	}
 	if w.Reclaim != nil {
-		m.reclaim = w.Reclaim
+		m.reclaim, m.reclaims = w.Reclaim, append(slices.Clip(m.reclaims), w.Reclaim)
 	}
 }
 
@@ -188,7 +191,7 @@ func (m *modelStream) checkEntries(j *Journal, tail []core.Entry, cp, last core.
 	got := map[core.Index]bool{}
 	for i := range all {
 		e := byIndex[all[i].Index]
-		if e == nil || !sameEntry(e, &all[i]) {
+		if e == nil || !sameEntry(e, &all[i]) && (e.Index > cp || !m.lacksOnlyReclaimed(*e, &all[i])) {
 			return fmt.Errorf("load gives %s", entryText(&all[i]))
 		}
 		got[e.Index] = true
@@ -202,4 +205,15 @@ func (m *modelStream) checkEntries(j *Journal, tail []core.Entry, cp, last core.
 		}
 	}
 	return nil
+}
+
+// lacksOnlyReclaimed reports whether got is the written entry without some records that were reclaimed.
+func (m *modelStream) lacksOnlyReclaimed(written core.Entry, got *core.Entry) bool {
+	var coder record.Coder
+	var err error
+	written.Data, err = coder.Filter(written.Data, record.UnpackedMax, func(o core.Offset, _ *core.Record) bool {
+		_, missing := record.One(got.Data, o)
+		return missing == nil || !slices.ContainsFunc(m.reclaims, func(r *core.Reclaim) bool { return !wanted(r, o, o+1) })
+	})
+	return err == nil && sameEntry(&written, got)
 }

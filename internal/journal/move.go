@@ -58,8 +58,10 @@ func (r *recycling) copy(m *move, u *run) error {
 	}
 	for i := range u.old {
 		err := r.j.intactEntriesOf(m.s, &u.old[i], func(h *Head, data []byte) bool {
-			if u.fill || m.keep.wants(h) {
+			if u.fill {
 				out.add(h, data)
+			} else if m.keep.wants(h) {
+				out.add(h, m.keep.shrink(h, data))
 			}
 			return out.err == nil
 		})
@@ -116,7 +118,7 @@ type copyOut struct {
 func (o *copyOut) add(h *Head, data []byte) {
 	c := *h
 	c.Flags, c.Length = 0, uint32(len(data))
-	o.r.copied += h.Size()
+	o.r.copied += c.Size()
 	if !o.own {
 		at, err := o.r.pack.add(c, data)
 		o.err = err

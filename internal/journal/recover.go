@@ -106,7 +106,15 @@ func (rc *recovery) readLogs(covered uint64) error {
 
 // replayLogs applies the writes of the files that are in use.
 func (rc *recovery) replayLogs(live []found) (err error) {
-	var buf []byte
+	largest := int64(0)
+	for _, l := range live {
+		size, err := l.f.f.Size()
+		if err != nil {
+			return fmt.Errorf("read log %q: %w", l.f.name, err)
+		}
+		largest = max(largest, size)
+	}
+	buf := make([]byte, largest) // one buffer for all files
 	var c logScan
 	for i, l := range live {
 		if l.h.Gen != rc.wal.gen+1 {
@@ -317,6 +325,7 @@ func (rc *recovery) tail(s *stream) ([]core.Entry, error) {
 				return all, nil
 			}
 			all = append(all, e)
+			rc.spiller.add(&all)
 			next++
 		}
 	}

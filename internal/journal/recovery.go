@@ -28,11 +28,12 @@ type recovery struct {
 	unfilled  []core.StreamID // streams whose catch-up was interrupted
 	damaged   []*stream
 	frames    frameScanner
+	spiller   tailSpiller
 }
 
 func (j *Journal) recover() error {
 	j.recovering = true
-	rc := &recovery{Journal: j}
+	rc := &recovery{Journal: j, spiller: tailSpiller{j: j}}
 	if err := rc.scan(); err != nil {
 		if errors.Is(err, syscall.EIO) && j.report.SameBoot { // ext4 can refuse to read the blocks of a failed flush
 			return fmt.Errorf("%w; check the disk, and mount the volume again", err)

@@ -76,32 +76,6 @@ type run struct {
 	moved bool
 }
 
-// keeper says which entries are still wanted. It is a copy, for use without mu.
-type keeper struct {
-	above   core.Index
-	start   core.Offset
-	reclaim *core.Reclaim
-}
-
-func (s *stream) keeper() keeper { return keeper{s.cp.Index, s.start, s.reclaim} }
-
-func (k *keeper) wants(h *Head) bool {
-	if h.Index > k.above {
-		return true
-	}
-	return h.Kind == uint8(core.EntryBatch) && h.Next() > k.start &&
-		wanted(k.reclaim, h.Base, h.Next())
-}
-
-// wanted says whether a reclaim leaves any of the offsets from to next-1.
-func wanted(r *core.Reclaim, from, next core.Offset) bool {
-	if r == nil || next > r.Below {
-		return true
-	}
-	i := sort.Search(len(r.Keep), func(i int) bool { return r.Keep[i].To >= from })
-	return i < len(r.Keep) && r.Keep[i].From < next
-}
-
 // planRecycle chooses the files that go and lists who has something in them.
 func (j *Journal) planRecycle() *recycling {
 	j.mu.Lock()
@@ -243,7 +217,7 @@ func (r *recycling) planParts(m *move, ps []part, separate bool) {
 			r.planSmall(m, ps[from:i])
 		default:
 			u := run{old: slices.Clone(ps[from:i]), own: true}
-			if from > 0 {
+			if from > 0 && m.s != r.j.cleaner.compacting {
 				if p := ps[from-1]; p.kind == inSegment && p.flags == 0 && !spans(p.oldest, last, age) &&
 					p.bytes()+bytes <= r.j.segmentBytes(m.s) {
 					u.into, u.file = &p, r.j.pin(p.kind, p.file)
@@ -359,6 +333,7 @@ func (m *move) keepFiles() {
 	for i := range m.runs {
 		if u := &m.runs[i]; u.file != nil && m.s.anyIn(inSegment, u.into.file) {
 			u.file.doomed = false
+			delete(m.s.uses, u.into.file) // it has grown since it was measured
 		}
 	}
 }

@@ -23,6 +23,7 @@ func logFiles(t *testing.T, n int) *fixture {
 func TestOldestLogFilesAreRecycledAndReused(t *testing.T) {
 	for budget, want := range map[int64]int64{-1: 5, 0: 5, 1: 1, 400: 2, 401: 3} {
 		f := logFiles(t, 7)
+		f.j.opt.LogBytes = 200 // the files have no garbage
 		f.ok(f.j.Clean(f.now, budget))
 		expect(t, fmt.Sprint("files and bytes with the budget ", budget), fmt.Sprint(f.j.Stats().Recycled, f.j.Stats().CopiedBytes), fmt.Sprint(want, 200*want))
 		expect(t, "spare files", f.j.wal.free, []string{firstLog, "d/wal/00000001.wal", "d/wal/00000002.wal"}[:min(want, 3)])
@@ -32,7 +33,11 @@ func TestOldestLogFilesAreRecycledAndReused(t *testing.T) {
 		f.verify()
 	}
 
-	f := logFiles(t, 2)
+	f := logFiles(t, 7)
+	f.ok(f.j.Clean(f.now, 1))
+	expect(t, "recycled files that are mostly garbage", f.j.Stats().Recycled, 5)
+
+	f = logFiles(t, 2)
 	expect(t, "two full files", f.did(f.j.recycle()), false)
 	f.restart(killed)
 	expect(t, "three full files", f.did(f.j.recycle()), true)
@@ -132,7 +137,7 @@ func TestChangesDuringRecyclingApplyToTheCopy(t *testing.T) {
 				f.endLog()
 				c.w.Stream, c.w.Road = 1, synced
 				f.fs.during(call, func() { f.write(c.w) })
-				f.did(f.j.CleanStep(f.now, 0))
+				f.did(cleanStep(f.j, f.now, 0))
 				if s := f.j.streams[1]; s != nil {
 					expect(t, "parts", f.layout(1), c.want)
 				}

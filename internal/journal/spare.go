@@ -36,3 +36,11 @@ func framesOf(w *core.Write) int {
 	}
 	return n
 }
+
+// entryBytes returns the size of the frames for the entries of writes.
+func entryBytes(ws []core.Write) (n int64) {
+	for i := range ws {
+		n += int64(framesOf(&ws[i]) - largeRoom)
+	}
+	return n
+}

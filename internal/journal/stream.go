@@ -112,6 +112,9 @@ type stream struct {
 	touched  uint64     // the log generation that it was last noted in
 	skip     uint64     // while recovering: writes up to here are known already
 	cleaned  core.Index
+
+	partial *partialEntry          // where the last compaction has stopped, if its keys did not fit
+	uses    map[uint64]*segmentUse // by segment; see reclaimer.candidates
 }
 
 func (s *stream) bytes() (n int64) {
@@ -121,13 +124,13 @@ func (s *stream) bytes() (n int64) {
 	return n
 }
 
-// entered notes one entry at pos of a file.
-func (s *stream) entered(h *Head, data []byte, at place) {
+// entered notes one entry at pos of a file. It returns the parts of a catch-up that the entry replaces.
+func (s *stream) entered(h *Head, data []byte, at place) (replaced []part) {
 	ps := &s.parts
 	if h.Flags&FlagFill != 0 {
 		ps = &s.fill
 		if n := len(*ps); n > 0 && (*ps)[n-1].last >= h.Index {
-			*ps, _ = cutParts(*ps, h.Index)
+			*ps, replaced = cutParts(*ps, h.Index)
 		}
 	} else {
 		if s.last >= h.Index { // an index comes again only after a cut
@@ -138,6 +141,7 @@ func (s *stream) entered(h *Head, data []byte, at place) {
 	}
 	limitCutPart(*ps, h.Base)
 	appendPart(ps, h, data, at, s.keep)
+	return replaced
 }
 
 // limitCutPart ends the offsets of the last part at base, if that part was truncated. A truncation does not always
@@ -325,8 +329,7 @@ func (s *stream) trim(gone func([]part)) {
 func (s *stream) reap() {
 	k, left := s.keeper(), []part(nil)
 	for _, p := range s.parts {
-		if p.kind == inSegment || p.last > k.above ||
-			p.next > max(k.start, p.base) && wanted(k.reclaim, p.base, p.next) {
+		if p.kind == inSegment || k.wantsPart(&p) {
 			left = append(left, p)
 		}
 	}

@@ -1,12 +1,9 @@
 package journal
 
 import (
-	"fmt"
-	"path"
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/core/varint"
 )
 
 const (
@@ -15,7 +12,7 @@ const (
 )
 
 // tend looks at the next streams in turn, until one needed something.
-func (j *Journal) tend(now core.Stamp, budget int64) (did bool, err error) {
+func (j *Journal) tend(now core.Stamp) (did bool, err error) {
 	j.mu.Lock()
 	if len(j.round) == 0 {
 		if since := now - j.roundAt; since >= 0 && since < roundMs {
@@ -42,9 +39,9 @@ func (j *Journal) tend(now core.Stamp, budget int64) (did bool, err error) {
 			func(s *stream) (bool, error) { return j.rollAged(s, now) },
 			func(s *stream) (bool, error) { return j.retain(s, now) },
 			j.vacate,
-			func(s *stream) (bool, error) { return j.thin(s, budget) },
+			func(s *stream) (bool, error) { return reclaimer{j}.roll(s, now) },
 			func(s *stream) (bool, error) { return j.takeEarly(s, now) },
-			func(s *stream) (bool, error) { return j.compact(s, now) },
+			func(s *stream) (bool, error) { j.schedule(s); return false, nil },
 		} {
 			j.mu.Lock()
 			s := j.streams[id]
@@ -66,6 +63,21 @@ func (j *Journal) tend(now core.Stamp, budget int64) (did bool, err error) {
 		}
 	}
 	return n > 0, nil
+}
+
+// schedule passes a stream to the stages that delete and rewrite segments.
+func (j *Journal) schedule(s *stream) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if !slices.ContainsFunc(s.parts, func(p part) bool { return p.closedSegment() }) {
+		return
+	}
+	if s.reclaim != nil {
+		j.cleaner.reclaimed.push(s)
+	}
+	if s.reclaim != nil || s.keep != nil && s.keep.Compact {
+		j.cleaner.rewrites.push(s)
+	}
 }
 
 // retain gives up the oldest parts by age and size, as the stream's rules say. Only
@@ -181,128 +193,4 @@ func (s *stream) expired(now core.Now) (start, bySize core.Offset) {
 		}
 	}
 	return start, bySize
-}
-
-// thin rewrites segments of which a reclaim leaves little.
-func (j *Journal) thin(s *stream, budget int64) (bool, error) {
-	j.mu.Lock()
-	k := s.keeper()
-	var ps []part
-	for i := range s.parts {
-		p := s.parts[i]
-		if p.kind == inSegment && p.flags&partOpen == 0 && p.last <= s.cp.Index && k.mostlyDead(&p) {
-			if ps = append(ps, p); p.bytes() > budget {
-				break
-			}
-			budget -= p.bytes()
-		}
-	}
-	j.mu.Unlock()
-	for i := range ps {
-		if err := j.rewrite(s, ps[i:i+1], k.live(&ps[i]), func(h *Head, data []byte) ([]byte, error) {
-			if !k.wants(h) {
-				return nil, nil
-			}
-			return data, nil
-		}); err != nil {
-			return true, err
-		}
-	}
-	return len(ps) > 0, nil
-}
-
-// mostlyDead says whether a reclaim leaves less than half of the offsets that a part
-// holds.
-func (k *keeper) mostlyDead(p *part) bool {
-	if k.reclaim == nil || p.next > k.reclaim.Below || p.next <= p.base {
-		return false
-	}
-	held := p.held
-	if held == 0 {
-		held = p.next - p.base
-	}
-	return 2*k.live(p) < held
-}
-
-// live counts the offsets of a part that are still wanted.
-func (k *keeper) live(p *part) (n core.Offset) {
-	for _, x := range k.reclaim.Keep {
-		if from, to := max(x.From, p.base), min(x.To+1, p.next); from < to {
-			n += to - from
-		}
-	}
-	return n
-}
-
-// rewrite replaces a row of segments by one that has what fn leaves of each entry's
-// data, none where that is nil. Indexes, offsets and counts stay; held is as in part.
-func (j *Journal) rewrite(s *stream, old []part, held core.Offset,
-	fn func(*Head, []byte) ([]byte, error)) error {
-	r := &recycling{j: j}
-	out := &copyOut{r: r, s: s, own: true}
-	err := func() error {
-		for i := range old {
-			var bad error
-			err := j.entriesOf(s, &old[i], func(h *Head, data []byte) bool {
-				data, bad = fn(h, data)
-				if bad == nil && data != nil {
-					out.add(h, data)
-				}
-				return bad == nil && out.err == nil
-			})
-			if err == nil {
-				err = bad
-			}
-			if err != nil {
-				return err
-			}
-		}
-		if err := out.close(); err != nil {
-			return err
-		}
-		return j.fs.SyncDir(path.Join(j.dir, segmentDir))
-	}()
-	if d, ok := err.(*Damage); ok {
-		j.found(s.id, d)
-		err = nil
-		old = nil
-	}
-	if err == nil && len(old) > 0 {
-		out.to.held = held
-		err = j.replaceParts(s, old, out.to)
-	}
-	if err != nil || len(old) == 0 { // after a failure, guardFS keeps the files: the log may refer to them
-		j.mu.Lock()
-		for _, n := range r.made {
-			j.doom(fileKey{inSegment, n})
-		}
-		j.mu.Unlock()
-	}
-	if err != nil {
-		return fmt.Errorf("rewrite segments of %s: %w", streamName(s.id), err)
-	}
-	j.mu.Lock()
-	j.stats.CopiedBytes += r.copied
-	j.mu.Unlock()
-	return nil
-}
-
-// replaceParts notes that segments are replaced by p, or by nothing.
-func (j *Journal) replaceParts(s *stream, old []part, p part) error {
-	j.ownMu.Lock()
-	defer j.ownMu.Unlock()
-	j.own.Reset()
-	j.own.Add(Head{Stream: s.id, Kind: NoteParts}, varint.Of(func(e *varint.Encoder) {
-		e.Uint(uint64(len(old)))
-		for i := range old {
-			e.Uint(old[i].file)
-		}
-		if p.kind == 0 {
-			putParts(e, nil)
-			return
-		}
-		p.flags |= partGaps
-		putParts(e, []part{p})
-	}))
-	return j.commit(&j.own)
 }

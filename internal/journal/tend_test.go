@@ -49,7 +49,7 @@ func TestFlushRecordsOnlyWhatIsStillTrue(t *testing.T) {
 	}{
 		"removal":      {core.Write{Remove: true}, nil},
 		"next segment": {core.Write{Cut: 2, Entries: entriesAt(2)}, [][]uint8{{NoteCheckpoint}}},
-		"checkpoint":   {core.Write{Entries: entriesAt(3), Checkpoint: checkpointAt(3)}, [][]uint8{{NoteFlushed}}},
+		"checkpoint":   {core.Write{Entries: entriesAt(3), Checkpoint: checkpointAt(3)}, [][]uint8{{NoteFlushed, NoteCheckpoint}}},
 		"install":      {core.Write{Install: checkpointAt(1)}, nil},
 	} {
 		f := segmentOf(t, 200, 200)
@@ -315,7 +315,7 @@ func TestCleanerVisitsEachStreamOncePerRound(t *testing.T) {
 	f := expiring(t, 4)
 	step := func(elapsed core.Stamp) string {
 		f.now, f.began = f.now+elapsed, nil
-		return fmt.Sprint(f.did(f.j.tend(f.now, 1)), f.began)
+		return fmt.Sprint(f.did(f.j.tend(f.now)), f.began)
 	}
 	expect(t, "first step", step(0), "true [1@1]")
 	delete(f.j.streams, 2)
@@ -374,7 +374,7 @@ func TestReclaimRewritesClosedSegmentsWithinTheBudget(t *testing.T) {
 		rewritten  int64
 	}{{12, 599, 1}, {12, 600, 2}, {12, 1199, 2}, {12, 9000, 3}, {9, 9000, 3}, {8, 9000, 2}} {
 		f := reclaimed(t, c.checkpoint)
-		expect(t, "work", f.did(f.j.thin(f.j.streams[1], c.budget)), true)
+		expect(t, "work", f.did(reclaimer{f.j}.thin(f.j.streams[1], f.now, c.budget)), true)
 		expect(t, fmt.Sprintf("bytes copied with %+v", c), f.j.Stats().CopiedBytes, 200*c.rewritten)
 		expect(t, "records held by the first segment", f.j.streams[1].parts[0].held, 1)
 		f.verify()
@@ -391,6 +391,6 @@ func TestRewriteDoesNotRestoreEntriesThatAnInstallHasRemoved(t *testing.T) {
 	f := reclaimed(t, 3)
 	f.write(core.Write{Stream: 1, Fill: true, Entries: entriesAt(2, 3)})
 	f.fs.during("syncdir seg", func() { f.write(core.Write{Stream: 1, Install: checkpointAt(3), Above: 1}) })
-	f.did(f.j.thin(f.j.streams[1], 1))
+	f.did(reclaimer{f.j}.thin(f.j.streams[1], f.now, 1))
 	f.verify()
 }

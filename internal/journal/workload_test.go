@@ -73,7 +73,7 @@ func (w *workload) runCleaner(concurrent bool) {
 	w.Log("clean")
 	w.now += core.Stamp(w.rng.IntN(20_000))
 	for range 8 {
-		w.did(w.j.CleanStep(w.now, 1<<20))
+		w.did(cleanStep(w.j, w.now, 1<<20))
 	}
 	w.fs.heal()
 }
@@ -228,8 +228,13 @@ func (w *workload) checkLoads() {
 	if len(all) > 0 {
 		stamp = stampOf(all[w.rng.IntN(len(all))]) + core.Stamp(w.rng.IntN(2))
 	}
-	if i := slices.IndexFunc(all, func(e core.Entry) bool { return stampOf(e) >= stamp }); i >= 0 {
-		wantOffset, wantStamp = max(all[i].Base, start), stampOf(all[i])
+	for _, e := range all {
+		w.ok(record.Each(e.Data, record.UnpackedMax, func(o core.Offset, r *core.Record) bool {
+			if wantOffset < 0 && o >= start && r.Stamp >= stamp {
+				wantOffset, wantStamp = o, r.Stamp
+			}
+			return true
+		}))
 	}
 	if offset, at, err := w.j.FindStamp(id, stamp); offset != wantOffset || at != wantStamp || err != nil {
 		w.Fatalf("stream %d at time %d: got offset %d at %d, want %d at %d: %v", id, stamp, offset, at, wantOffset, wantStamp, err)

@@ -32,6 +32,7 @@ func (g *group) writeEach(j *Journal, ws []core.Write) ([]Refusal, error) {
 	}
 	g.begin(j, j.appending.Load())
 	defer g.leave()
+	j.cleaner.written.Add(entryBytes(ws))
 	for i := range ws {
 		g.split()
 		err := g.encode(&ws[i], core.FlushEach)
@@ -236,11 +237,14 @@ func (j *Journal) showFrame(f *logFile, h *Head, data []byte, pos int64, seq uin
 		s.removed = false
 	}
 	if h.Entry() {
-		s.entered(h, data, at)
+		j.gone(s.entered(h, data, at))
 		return nil
 	}
 	err := s.note(h, data, at, j.gone)
 	j.purge.wanted = j.purge.wanted || h.Kind == NoteRemove // a queue may have forgotten its parts
+	if h.Kind == NoteReclaim && !j.recovering {
+		j.cleaner.reclaimed.push(s)
+	}
 	if j.recovering && (h.Kind == NoteSegment || h.Kind == NoteParts) {
 		j.count(s)
 	}

@@ -8,12 +8,14 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/shard"
 	"trine/internal/journal"
+	"trine/internal/journal/vfs"
+	mem "trine/internal/util/memory"
 	"trine/internal/util/ticks"
 	"trine/internal/util/uptime"
 )
 
-// cleanEvery is how often the cleaner looks, and cleanBytes how much it may
-// rewrite at a time, so that it takes no disk from those who wait.
+// cleanEvery is how often the cleaner looks, and cleanBytes its budget
+// on an idle node; see journal.Journal.Clean.
 const (
 	cleanEvery = time.Second
 	cleanBytes = 8 << 20
@@ -40,6 +42,14 @@ func (n *Node) openJournal() (disk, *core.DiskReport, error) {
 	opt.Failed, opt.FlushesAtOnce, opt.LogGrowBytes = n.fail, flushesAtOnce, journal.LogGrowBytesMax
 	if opt.NewDiskID == nil {
 		opt.NewDiskID = func() core.DiskID { return core.DiskID(drawID()) }
+	}
+	opt.CountMemory = func(bytes int) { n.cfg.Account.Add(mem.Storage, bytes) }
+	opt.Spill = func(data [][]byte) error {
+		err := vfs.Spill(n.cfg.Dir, data)
+		if err != nil {
+			n.log.Warn("failed to move recovered entries to a temporary file; keeping them in memory", "err", err)
+		}
+		return err
 	}
 	opt.DrawRun, opt.ConfirmRules = drawID, true
 	j, report, err := journal.Open(n.cfg.FS, n.cfg.Dir, opt)

@@ -213,6 +213,7 @@ func (s *server) start(ctx context.Context, l *live, tierOptions tier.Options) e
 	}
 	s.budget = socket.NewBudget(memory.budget)
 	cfg := s.nodeConfig(guard)
+	cfg.Journal.MemoryBytes = memory.process
 	cfg.Account = s.budget.Account()
 	cfg.FS, cfg.Peers, cfg.Journal.FilesMax, cfg.Options.TailsBytes = disk, peers, files.idle, memory.tails
 	if err = s.startNode(ctx, cfg); err == nil {

@@ -34,3 +34,6 @@ func (osFile) Map(int64, int64) (Mapping, error) { return nil, errors.ErrUnsuppo
 
 // ReadDirect implements File. F_NOCACHE is no substitute for direct I/O, because it still uses cached pages.
 func (osFile) ReadDirect([]byte, int64) error { return errors.ErrUnsupported }
+
+// Spill leaves data in memory, because macOS has swap space.
+func Spill(string, [][]byte) error { return nil }
