@@ -225,6 +225,7 @@ func Open(fs vfs.FS, dir string, opt Options) (*Journal, *core.DiskReport, error
 	j.report.Version = int(j.format.Load())
 	j.report.Disk = cmp.Or(j.alias, j.disk)
 	r := j.report
+	j.report.Streams = nil // it would keep the recovered tails in memory
 	return j, &r, nil
 }
 

@@ -3,9 +3,11 @@ package journal
 import (
 	"bytes"
 	"fmt"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
+	"weak"
 
 	"trine/internal/core"
 )
@@ -92,4 +94,15 @@ func TestRecoveredTailsBeyondTheirShareAreSpilled(t *testing.T) {
 			t.Errorf("%d bytes are in memory, want at most %d", resident, limit)
 		}
 	}
+}
+
+func TestJournalDoesNotKeepRecoveredTails(t *testing.T) {
+	f := newFixture(t)
+	f.append(1, synced, 1000)
+	f.restart(killed)
+	data := weak.Make(&f.report.Streams[0].Tail[0].Data[0])
+	f.report.Streams = nil
+	runtime.GC()
+	expect(t, "the tail was freed", data.Value() == nil, true)
+	f.verify()
 }
