@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/shard/rpc"
 	"trine/internal/core/shard/shardtest"
 )
 
@@ -163,4 +164,14 @@ func TestSingleActiveConsumerEndsGracefullyOnlyIfItWasActive(t *testing.T) {
 		detaches := shardtest.Requests[core.DetachAsk](f.Node)
 		equal(t, "ended", []bool{len(detaches) == 1, len(detaches) == 1 && detaches[0].Body.Graceful}, []bool{active, active})
 	}
+}
+
+// An append that the leader refuses makes the route stale for a moment, but its consumers do not register again.
+func TestCreditReachesTheLeaderWhileTheRouteRetries(t *testing.T) {
+	f := registered(t, core.QueueSettings{}, core.Attach{Messages: 3})
+	f.box.Route(f.def.ID).Retry(false)
+	f.m.Credit(&core.Credit{Stream: f.def.ID, Consumer: 1, Messages: 4, Bytes: 30})
+	f.Advance(rpc.RetryDelay)
+	equal(t, "registrations", sent[core.AttachAsk](f), 0)
+	equal(t, "credits", sent[core.CreditAsk](f), 1)
 }

@@ -107,9 +107,23 @@ func (m *Manager) Credit(credit *core.Credit) {
 	if credit.Stop {
 		c.Messages, c.Renew, c.Aside = 0, false, true
 	}
-	if r := m.outbox.Route(c.Stream); !r.Stale && c.leader == r.Leader { // otherwise, the next registration includes it
-		m.sendCredit(r.Leader, *credit)
+	if !m.willRegister(c) { // otherwise, that registration includes it
+		m.sendCredit(c.leader, *credit)
 	}
+}
+
+// willRegister reports whether a consumer is certain to register again. A stale route alone does not imply that: after
+// a refused append, it returns to the same leader and keeps its registrations.
+func (m *Manager) willRegister(c *consumer) bool {
+	r := m.outbox.Route(c.Stream)
+	if c.leader == 0 || c.leader != r.Leader {
+		return true
+	}
+	if !r.Stale {
+		return false
+	}
+	def := m.Meta.Stream(c.Stream)
+	return def != nil && def.Epoch > r.Epoch
 }
 
 func (m *Manager) sendCredit(to core.NodeID, credit core.Credit) {
