@@ -45,12 +45,11 @@ func (t *term) limitForwards() {
 func (t *term) countForwards() {
 	s := &t.forwards
 	bytes, limited := t.replica.Queue.ForwardsInProgress()
-	if limited && bytes < queueForwardBytes && !s.waiting {
-		s.waiting, s.window.waiting = true, append(s.window.waiting, t)
-	}
 	s.stuck = s.stuck && bytes > 0
-	if s.stuck {
+	if s.stuck { // it could not use a turn, and would request the next one at once
 		bytes = 0
+	} else if limited && bytes < queueForwardBytes && !s.waiting {
+		s.waiting, s.window.waiting = true, append(s.window.waiting, t)
 	}
 	t.chargeForwards(min(bytes, queueForwardBytes))
 	if bytes > 0 && s.checkAt == 0 {

@@ -58,3 +58,14 @@ func TestQueuesThatCannotReadDoNotStopOthersFromForwarding(t *testing.T) {
 	f.Advance(5 * core.Second)
 	equal(t, "later", run(), []int{0, 0, 1})
 }
+
+func TestQueueThatCannotReadDoesNotKeepTheLoopBusy(t *testing.T) {
+	f, queues, run := expiringQueues(t, 2<<20, 600<<10, 1<<20)
+	queues[2].DropTail() // its first message is larger than the rest of the window
+	equal(t, "started", run(), []int{1, 2, 0})
+	f.Advance(5 * core.Second)
+	run()
+	f.Marked()
+	f.Advance(core.Millisecond)
+	equal(t, "another turn", f.Marked(), false)
+}
