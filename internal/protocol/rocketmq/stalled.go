@@ -33,7 +33,7 @@ func (c *Conn) stall(q *topology.Queue) *stalledQueue {
 }
 
 // admitSend parks a send if its queue is stalled. Beyond the limit, it returns an error if the queue is down. A queue
-// that is only slow holds up the connection instead, because one-way messages would otherwise be lost.
+// that is only slow or electing a leader holds up the connection instead, because one-way messages would otherwise be lost.
 func (c *Conn) admitSend(s *send, stream *core.Stream) error {
 	q, retried := c.stalled[s.queue], s.tries != nil
 	if retried && c.W.Now().Mono-s.began >= stallTime {
@@ -43,7 +43,11 @@ func (c *Conn) admitSend(s *send, stream *core.Stream) error {
 		c.checksStalls = true
 		c.At(c.W.Now().Mono+stallCheck, c.checkStalls)
 	}
-	if q == nil || s.then != nil || c.park(s, q) || !q.failing && stream.Leader != 0 && c.f.alive(stream.Leader) {
+	if q == nil || s.then != nil || c.park(s, q) {
+		return nil
+	}
+	awaitsElection := s.Oneway && stream.Policy.Election != core.ElectNone
+	if !q.failing && (awaitsElection || stream.Leader != 0 && c.f.alive(stream.Leader)) {
 		return nil
 	}
 	return &core.Error{Op: "send", Name: s.queue.Name, Kind: core.NoLeader,

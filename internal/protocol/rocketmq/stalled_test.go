@@ -115,3 +115,22 @@ func TestUnresponsiveQueueDoesNotDelayPopsFromOthers(t *testing.T) {
 		}
 	}
 }
+
+func TestOneWaySendsBeyondTheLimitWaitForAnElection(t *testing.T) {
+	s := simulate(t, Options{})
+	s.makeTopic(t, "topic", 1)
+	r := s.raw(t)
+	s.hang("topic", 0)
+	q := s.queueAt("topic", topology.HomeGroup(1), 0)
+	electing := *q.Stream.Load()
+	electing.Leader, electing.Policy.Election = 0, core.ElectMajority
+	const sends = stalledBytesMax>>20 + 2
+	for i := range sends {
+		r.send(wire.SendMessageV2, wire.FlagOneway, fields{"b": "topic", "e": 0}, strings.Repeat("x", 1<<20))
+		if i == 0 {
+			s.sleep(time.Second)
+			q.Stream.Store(&electing)
+		}
+	}
+	equal(t, "appends", len(s.sim.hung.appends), sends)
+}
