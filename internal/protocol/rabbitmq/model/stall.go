@@ -211,6 +211,20 @@ func (b *Broker) refusesAppends(q *Queue, now core.Time) bool {
 	return state == queueDown
 }
 
+// CheckDown returns an error if the publisher's Queue is down. The caller has waited for it since the given time.
+func (p *Publisher) CheckDown(since, now core.Time) error {
+	b := p.channel.client.broker
+	q := currentQueue(b.view, p.opts.Queue)
+	if q == nil {
+		return nil
+	}
+	state, _ := b.assessQueue(q, since, now)
+	if state == queueDown {
+		return errQueueDown
+	}
+	return nil
+}
+
 // logDropped reports messages whose publishers cannot be told that they have exceeded the limit of size or time.
 func (c *Client) logDropped(q *Queue, messages int, cause error) {
 	s, now := &c.broker.stalls, c.wire.Now().Mono

@@ -218,6 +218,7 @@ func (c *conn) after(delay core.Time, fn func()) {
 // Tick implements socket.Conn.
 func (c *conn) Tick(now core.Now) core.Time {
 	next := c.Client.Tick(now)
+	next = model.Earlier(next, c.checkQueries(now.Mono))
 	for len(c.deferred) > 0 {
 		fn := c.deferred[0]
 		c.deferred = c.deferred[1:]

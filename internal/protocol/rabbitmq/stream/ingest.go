@@ -24,6 +24,7 @@ type ingest struct {
 	unpacked    int          // bytes that were decompressed with the lock held, since it was last released
 	unpacking   bool         // an entry is being decompressed without the lock
 	authorizing bool         // the frame waits for the decision of an authorization backend
+	querying    bool         // a publisher needs checkQueries
 
 	awaited   *int // the count of unconfirmed bytes for which onDrained waits
 	onDrained func()

@@ -25,6 +25,7 @@ type publisher struct {
 	queue     *model.Queue
 	target    *model.Publisher
 	named     *dedup.Publisher // nil without a reference
+	queriedAt core.Time        // since when named has been querying, or 0
 	closed    bool
 
 	batch       *batch // not submitted yet; nil: none
@@ -199,6 +200,33 @@ func (p *publisher) submitNamed(b *batch, size int) {
 	b.memory = nil // it is still in use
 	b.recycle()
 	p.named.Flush()
+	if c := p.conn; p.named.Querying() && p.queriedAt == 0 {
+		p.queriedAt, c.ingest.querying = c.w.Now().Mono, true
+		c.w.TickAt(p.queriedAt + queryCheckInterval)
+	}
+}
+
+const queryCheckInterval = 100 * core.Millisecond
+
+// checkQueries fails the named publishers that block the connection while they query a stream that is down. The model
+// does the same for appends. It returns when to call it again, or 0.
+func (c *conn) checkQueries(now core.Time) (next core.Time) {
+	if !c.ingest.querying {
+		return 0
+	}
+	for _, p := range c.publishers {
+		if p.queriedAt == 0 || !p.named.Querying() {
+			p.queriedAt = 0
+			continue
+		}
+		next = now + queryCheckInterval
+		err := p.target.CheckDown(p.queriedAt, now)
+		if err != nil && (c.Throttled() || c.ingest.unconfirmed >= unconfirmedBytesMax) {
+			p.named.Fail(err)
+		}
+	}
+	c.ingest.querying = next != 0
+	return next
 }
 
 // appendNamed implements dedup.Config.Append.

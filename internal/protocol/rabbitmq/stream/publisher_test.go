@@ -12,6 +12,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/stream/wire"
 )
@@ -143,6 +144,27 @@ func TestFailedAppendIsReported(t *testing.T) {
 	c.expectError(2, wire.StreamNotAvailable)
 	c.expectUnavailable("s")
 }
+
+func TestNamedPublisherFailsIfItsQueryOfADownStreamBlocksTheConnection(t *testing.T) {
+	t.Parallel()
+	n := newNode(t)
+	n.server.broker = model.NewBroker(unansweredQueries{n.core}, model.Options{Gate: n.gate, Log: n.server.broker.Log()})
+	c := n.listen(nil).connect("s")
+	c.call(wire.OK, declarePublisher(0, "app", "s"))
+	n.core.SetNodes([]core.NodeInfo{{Peer: core.Peer{Node: 1}}, {Peer: core.Peer{Node: 2}, Alive: true, Self: true}})
+	c.send(publishEntries(batchOf(1, record.Zstd, string(make([]byte, unconfirmedBytesMax)))))
+	c.expectError(1, wire.StreamNotAvailable)
+	c.expectUnavailable("s")
+}
+
+// unansweredQueries is a broker that never answers a query for a publishing ID.
+type unansweredQueries struct{ front.Core }
+
+func (c unansweredQueries) Streams() front.Streams { return untrackedStreams{c.Core.Streams()} }
+
+type untrackedStreams struct{ front.Streams }
+
+func (untrackedStreams) Track(core.TrackRequest, func(core.Tracking, error)) {}
 
 func TestSubEntryBatchesAreUnpackedInOrder(t *testing.T) {
 	t.Parallel()

@@ -94,6 +94,9 @@ func (p *Publisher) Flush() {
 // Pending returns the number of entries that have no outcome yet.
 func (p *Publisher) Pending() int { return len(p.entries) }
 
+// Querying reports whether the entries wait for the stream's highest ID.
+func (p *Publisher) Querying() bool { return p.querying && p.err == nil }
+
 // Close drops the entries that have no outcome, and returns the sum of their sizes. Those that were sent may still be
 // stored. Config.Done is not called for them.
 func (p *Publisher) Close() (size int) {
@@ -123,7 +126,7 @@ func (p *Publisher) query(attempt int) {
 			case attempt < queryAttempts && core.LeaderUnavailable(err):
 				p.query(attempt + 1)
 			default:
-				p.fail(err)
+				p.Fail(err)
 			}
 		})
 	})
@@ -186,11 +189,12 @@ func (p *Publisher) appended(b *batch, err error) {
 		p.batches, p.sent, p.next, p.synced = nil, 0, 0, false
 		p.sync()
 	default:
-		p.fail(err)
+		p.Fail(err)
 	}
 }
 
-func (p *Publisher) fail(err error) {
+// Fail reports an error to Config.Done for all pending and later entries.
+func (p *Publisher) Fail(err error) {
 	p.batches, p.err = nil, err
 	p.finish(len(p.entries), err)
 }
