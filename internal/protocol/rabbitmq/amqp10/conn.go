@@ -56,11 +56,12 @@ type conn struct {
 	failure      error
 	timeoutsDue  core.Time // of the next check for consumer timeouts, or 0
 
-	backlogBytes int // in the backlogs of all sessions
-	attachBytes  int // see attachBytesMax
-	partialBytes int // of incomplete incoming messages
-	held         heldMessages
-	scheduled    []*outgoingLink // links that have something to send, or whose credit has changed
+	backlogBytes  int // in the backlogs of all sessions
+	attachBytes   int // see attachBytesMax
+	partialBytes  int // of incomplete incoming messages
+	held          heldMessages
+	windowCheckAt core.Time       // of the next checkClosedWindows, or 0
+	scheduled     []*outgoingLink // links that have something to send, or whose credit has changed
 
 	// These are reused for each message.
 	incoming message.Incoming
@@ -225,6 +226,7 @@ func (c *conn) Tick(now core.Now) core.Time {
 	}
 	next = model.Earlier(next, c.checkConsumerTimeouts(now.Mono))
 	next = model.Earlier(next, c.checkHeldMessages(now.Mono))
+	next = model.Earlier(next, c.checkClosedWindows(now.Mono))
 	next = model.Earlier(next, c.checkHeartbeats(now.Mono))
 	c.finishTurn()
 	return model.Earlier(next, c.deadline)

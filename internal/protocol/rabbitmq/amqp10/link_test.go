@@ -131,3 +131,23 @@ func testKeptEntries(t *testing.T, links uint32, budget *socket.Budget, limit in
 		t.Errorf("the budget counts %d bytes after the connection was closed", budget.Used())
 	}
 }
+
+func TestSessionWithAClosedWindowEndsOnlyWhileMemoryIsLow(t *testing.T) {
+	for name, frameMax := range map[string]int{"unfinished delivery": 512, "held message": 1 << 20} {
+		d, _ := pairedDriver(t)
+		account, message := d.broker.Budget().Account(), settledTransfer(0, data(strings.Repeat("x", 100<<10)))
+		d.conn.peerFrameMax = frameMax
+		d.feed(frames(senderTo(0, "q")))
+		d.feed(bytes.Repeat(message, 2))
+		d.feed(frames(receiverFrom(1, "/queues/q"), &wire.Flow{IncomingWindow: 1, Handle: wire.Some(1), LinkCredit: wire.Some(2)}))
+		for _, others := range []int{0, account.Limit(memory.Responses)} {
+			account.Add(memory.Responses, others)
+			d.advance(closedWindowTimeout)
+			account.Add(memory.Responses, -others)
+			ended, kept := strings.Contains(d.output(), "window stayed closed"), account.Used(memory.Responses)
+			if ended != (others > 0) || ended != (kept == 0) {
+				t.Errorf("%s beside %d bytes: ended is %v, and %d bytes are kept", name, others, ended, kept)
+			}
+		}
+	}
+}

@@ -252,6 +252,7 @@ func heldSize(m *core.Lend) int {
 }
 
 func (c *conn) hold(m *core.Lend) {
+	c.countUnsent(heldSize(m))
 	if c.held.bytes += heldSize(m); c.held.bytes > heldBytesMax && c.held.due == 0 {
 		c.held.due = c.EventTime() + heldTimeout
 		c.wire.TickAt(c.held.due)
@@ -259,6 +260,7 @@ func (c *conn) hold(m *core.Lend) {
 }
 
 func (c *conn) unhold(m *core.Lend) {
+	c.countUnsent(-heldSize(m))
 	if c.held.bytes -= heldSize(m); c.held.bytes <= heldBytesMax {
 		c.held.due = 0
 	} else {

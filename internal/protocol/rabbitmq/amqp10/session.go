@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/amqp10/encoding"
 	"trine/internal/protocol/rabbitmq/amqp10/wire"
 	"trine/internal/protocol/rabbitmq/model"
@@ -37,6 +38,7 @@ type session struct {
 	peerWindow     uint32 // transfers that the server may still send
 	deliveries     uint64 // number of deliveries sent; the lower 32 bits are the next delivery ID
 	unfinished     unfinishedDelivery
+	transferredAt  core.Time // of the last transfer frame to the client
 	unsettled      unsettledList
 }
 

@@ -6,7 +6,6 @@ import (
 
 	"trine/internal/protocol/rabbitmq/amqp10/wire"
 	"trine/internal/protocol/rabbitmq/message"
-	"trine/internal/util/memory"
 )
 
 // shareBytesMin is the size from which a part of a message is sent without being copied.
@@ -85,18 +84,19 @@ func (s *session) continueDelivery() {
 		}
 		s.nextOutgoingID++
 		s.peerWindow--
+		s.transferredAt = s.conn.EventTime()
 		if !t.More {
 			s.dropUnfinished()
 		}
 	}
 	if d.link != nil && d.counted == 0 {
 		d.counted = d.rest.size()
-		s.conn.Broker().Budget().Account().Add(memory.Responses, d.counted)
+		s.conn.countUnsent(d.counted)
 	}
 }
 
 func (s *session) dropUnfinished() {
-	s.conn.Broker().Budget().Account().Add(memory.Responses, -s.unfinished.counted)
+	s.conn.countUnsent(-s.unfinished.counted)
 	s.unfinished = unfinishedDelivery{}
 }
 
