@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"sync"
@@ -17,6 +16,7 @@ import (
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
+	"trine/internal/launch/cgroup"
 	"trine/internal/rocketclient"
 )
 
@@ -61,20 +61,12 @@ func (c *confirmed) lacks(t *testing.T, what string, there map[string]bool) {
 // inContainer returns a command prefix that runs a program in a new cgroup with the given memory limit.
 func inContainer(t *testing.T, memory int) []string {
 	t.Helper()
-	root, file := "/sys/fs/cgroup", "memory.max"
-	if _, err := os.Stat(filepath.Join(root, "cgroup.controllers")); err != nil {
-		root, file = filepath.Join(root, "memory"), "memory.limit_in_bytes"
-	}
-	group := filepath.Join(root, fmt.Sprintf("trine-test-%d", os.Getpid()))
-	err := os.Mkdir(group, 0o755)
-	if err == nil {
-		t.Cleanup(func() { os.Remove(group) })
-		err = os.WriteFile(filepath.Join(group, file), []byte(strconv.Itoa(memory)), 0o644)
-	}
+	group, err := cgroup.New(memory)
 	if err != nil {
 		t.Fatalf("this test needs permission to create a memory cgroup; run it as root on Linux: %v", err)
 	}
-	return []string{"sh", "-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, group}
+	t.Cleanup(group.Close)
+	return group.Prefix()
 }
 
 // watch gives up as soon as the node has ended.

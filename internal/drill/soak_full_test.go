@@ -12,10 +12,10 @@ import (
 )
 
 // runShortSoak injects each group of faults for the given time, and fails the test on any violation.
-func runShortSoak(t *testing.T, length, maxStop time.Duration, groups [][]soakFault) *SoakResult {
+func runShortSoak(t *testing.T, length, maxStop time.Duration, memory int, groups [][]soakFault) *SoakResult {
 	t.Helper()
 	s := &soak{options: SoakOptions{Program: broker(t), Seed: 1, MaxStop: maxStop, Progress: func(line string) { t.Log(line) }},
-		plan: &soakPlan{eventLoops: []int{2, 3, 4}}}
+		plan: &soakPlan{eventLoops: []int{2, 3, 4}, memory: memory}}
 	planned := 0
 	for _, faults := range groups {
 		for i := range faults {
@@ -33,6 +33,9 @@ func runShortSoak(t *testing.T, length, maxStop time.Duration, groups [][]soakFa
 		if s.cluster.machines[n] == nil {
 			t.Errorf("node %d did not run on a file system image", n)
 		}
+		if s.cluster.cgroups[n] == nil {
+			t.Errorf("node %d did not run in a control group", n)
+		}
 	}
 	var report strings.Builder
 	if err := r.Print(&report); err != nil || len(r.Violations) > 0 || r.Faults != planned {
@@ -44,7 +47,8 @@ func runShortSoak(t *testing.T, length, maxStop time.Duration, groups [][]soakFa
 
 // TestShortSoakFindsNoViolation checks messages but not stops, because the race detector slows its brokers down.
 func TestShortSoakFindsNoViolation(t *testing.T) {
-	runShortSoak(t, 4*time.Second, 3*time.Minute, [][]soakFault{
+	const memory = 8 * soakMemory // a node cannot account for the memory of the race detector
+	runShortSoak(t, 4*time.Second, 3*time.Minute, memory, [][]soakFault{
 		{{kind: faultKill, nodes: []int{1}}, {kind: faultPoorNetwork, delay: 5 * time.Millisecond, loss: 0.005}},
 		{{kind: faultPause, nodes: []int{2}}},
 		{{kind: faultDiskStall, nodes: []int{3}}},
@@ -57,7 +61,7 @@ func TestShortSoakFindsNoViolation(t *testing.T) {
 
 // TestClientsResumeWhileSilentFaultsLast has faults that last longer than clients may stop, so only a failover passes.
 func TestClientsResumeWhileSilentFaultsLast(t *testing.T) {
-	r := runShortSoak(t, 20*time.Second, 2*DefaultMaxStop, [][]soakFault{
+	r := runShortSoak(t, 20*time.Second, 2*DefaultMaxStop, soakMemory, [][]soakFault{
 		{{kind: faultPause, nodes: []int{2}}},
 		{{kind: faultLargePackets, nodes: []int{3}, maxPacket: 1000, direction: bothDirections}},
 	})

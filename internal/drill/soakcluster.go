@@ -2,6 +2,7 @@ package drill
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 
 	"trine/internal/journal/vfs"
 	"trine/internal/launch"
+	"trine/internal/launch/cgroup"
 	"trine/internal/launch/machine"
 	"trine/internal/launch/netns"
 	"trine/internal/node/secret"
@@ -28,6 +30,7 @@ type soakCluster struct {
 	*local
 	network  *netns.Network
 	machines [maxNodes + 1]*machine.Machine // nil if file system images are unavailable
+	cgroups  [maxNodes + 1]*cgroup.Group    // nil if control groups are unavailable
 	args     [maxNodes + 1][]string
 	endings  [maxNodes + 1][]soakFault // see soakPlan.endings; Start removes the first
 }
@@ -57,6 +60,8 @@ func startSoakCluster(ctx context.Context, program, dir string, p *soakPlan, pro
 			"--event-loops", fmt.Sprint(p.eventLoops[n-1]), "--kafka-copies", "3", "--kafka-min-in-sync", "2",
 			"--kafka-settings", fmt.Sprintf("group.consumer.session.timeout.ms=%d,group.consumer.heartbeat.interval.ms=1000",
 				soakGroupTimeout.Milliseconds())}))
+		memory := c.limitMemory(n, cmp.Or(p.memory, soakMemory))
+		progress(fmt.Sprintf("Memory of node %d: %s", n, memory))
 		c.args[n], c.endings[n] = c.procs[n].Args, p.endings(n)
 		volume := c.addMachine(n)
 		progress(fmt.Sprintf("Volume of node %d: %s", n, volume))
@@ -84,12 +89,17 @@ func (c *soakCluster) Start(node int) error {
 	return p.Start()
 }
 
-// Close kills the nodes and removes their machines and the network.
+// Close kills the nodes and removes their machines, their control groups and the network.
 func (c *soakCluster) Close() {
 	c.local.Close()
 	for _, m := range c.machines {
 		if m != nil {
 			m.Close()
+		}
+	}
+	for _, g := range c.cgroups {
+		if g != nil {
+			g.Close()
 		}
 	}
 	c.network.Close()
@@ -185,6 +195,9 @@ func (c *soakCluster) crashes() (found []string) {
 		found = append(found, fmt.Sprintf("node %d exited unexpectedly", n))
 	}
 	for _, n := range firstNodes(c.joined) {
+		if g := c.cgroups[n]; g != nil && g.OutOfMemory() {
+			found = append(found, fmt.Sprintf("node %d exceeded its memory limit and was killed", n))
+		}
 		if problem := scanLog(c.procs[n].Log); problem != "" {
 			found = append(found, problem)
 		}

@@ -8,11 +8,28 @@ import (
 	"syscall"
 	"time"
 
+	"trine/internal/launch/cgroup"
 	"trine/internal/launch/machine"
 )
 
 // failedVolumeRunTime is how long a node can run on a failed volume before it is killed, unless it exits by itself.
 const failedVolumeRunTime = time.Second
+
+// soakMemory is the memory limit of each node in bytes.
+const soakMemory = 512 << 20
+
+// limitMemory runs a node in a control group. If that is unavailable, only the node itself enforces the limit.
+func (c *soakCluster) limitMemory(node, limit int) (description string) {
+	p := c.procs[node]
+	g, err := cgroup.New(limit)
+	if err != nil {
+		p.Args = append(p.Args, "--memory-max", fmt.Sprint(limit))
+		return fmt.Sprintf("%d MiB, not enforced by the kernel (%v)", limit>>20, err)
+	}
+	c.cgroups[node] = g
+	g.Attach(p)
+	return fmt.Sprintf("%d MiB", limit>>20)
+}
 
 // addMachine puts a node's data directory on a file system image. It alternates between ext4 and XFS if both are
 // available. If neither is, the node simulates the loss of its unflushed writes; see soakCluster.Start.

@@ -86,6 +86,7 @@ func (e *episode) length() (d time.Duration) {
 
 // soakPlan is everything that a seed determines. A longer run with the same seed begins with the same episodes.
 type soakPlan struct {
+	memory     int // overrides soakMemory
 	topology   Topology
 	eventLoops []int // by node, from index 0
 	flush      bool  // Kafka topics flush each batch, so all nodes may lose power at once
