@@ -18,6 +18,7 @@ stage() {
 	tests/install
 	# Other parts run all cases of these tests.
 	local sampled='StoredDataOfEarlierReleasesOpens|NodesAreUpgradedOneByOne|SampleOfCopies|SampleOfDisturbances|LargestMessageSurvives'
+	sampled+='|WorkloadsStayWithinLimits'
 	go tool gotestsum --format pkgname --raw-command -- tests/packages "$1" "^Test($sampled)"
 }
 public() {
@@ -49,6 +50,7 @@ var parts = []part{
 	{"suites-copies", 6, `gotest full,long -run AllCopies ./tests/failure/copies`},
 	{"suites-connected", 10, `gotest full,long -run AllDisturbances ./tests/failure/connected`},
 	{"suites-settings", 10, `gotest full,long -run InAllColumns ./tests/failure/settings`},
+	{"suites-workloads", 25, `WORKLOAD_SEEDS=1-200 gotest full ./tests/failure/workloads`},
 	{"suites-archives", 5, `ARCHIVES=all gotest full -run StoredDataOfEarlierReleases ./tests/released`},
 	{"suites-sizes", 4, `gotest full,long -run LargestMessageSurvives ./tests/protocol/sizes`},
 	{"suites-mqtt", 6, `gotest full,long -run 'AtScale|WillsOfASilentNodeArriveAfter' ./tests/failure/mqttfaults`},
