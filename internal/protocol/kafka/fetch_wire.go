@@ -79,6 +79,7 @@ func (f *fetching) share(o *socket.Output, header []byte) {
 	for i := range f.parts {
 		o.Lent(f.parts[i].answer.Lent)
 	}
+	f.parts = nil // the timer of a long poll still refers to f
 	if c.scratch = w.B[:0]; cap(c.scratch) > 16<<10 {
 		c.scratch = nil
 	}

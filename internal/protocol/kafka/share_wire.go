@@ -36,6 +36,7 @@ func (a *shareAnswer) share(o *socket.Output, header []byte) {
 	for i := range a.parts {
 		o.Lent(a.parts[i].Lent)
 	}
+	a.parts = nil // the timer of a long poll still refers to a
 }
 
 // AppendTo appends the answer with its batches.

@@ -1,6 +1,8 @@
 package rocketmq
 
 import (
+	"bytes"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -69,6 +71,29 @@ func TestPopDeliversLargeMessagesOfManyQueuesWithLittleMemory(t *testing.T) {
 		_, messages := r.pop("topic", nil)
 		equal(t, "messages", len(messages), 1)
 	}
+}
+
+func TestIdleConnectionsDoNotKeepTheirLastResponse(t *testing.T) {
+	const connections, size = 32, 2 << 20
+	s := simulate(t, Options{})
+	s.makeTopic(t, "topic", 1)
+	s.raw(t).put("topic", 0, "", strings.Repeat("x", size))
+	heap := func() int64 {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return int64(stats.HeapAlloc)
+	}
+	before := heap()
+	for range connections {
+		r := s.raw(t)
+		r.get("topic", 0, 0, nil)
+		r.pipe().in = bytes.Buffer{}
+	}
+	if grown := heap() - before; grown > connections*size/2 {
+		t.Errorf("%d idle connections keep %d bytes", connections, grown)
+	}
+	runtime.KeepAlive(s)
 }
 
 func TestWaitingPullsAndPopsDoNotAccumulateBatches(t *testing.T) {

@@ -336,6 +336,7 @@ func (p *pull) answered(now core.Now) {
 		}
 		c.f.figures.Reached(p.group, p.queue, next)
 		p.keep(now, next)
+		p.discard()
 		return
 	}
 	passed := next > p.from
@@ -368,9 +369,9 @@ func (c *Conn) expire(now core.Now) {
 	}
 }
 
-// discard frees what was read, before the pull waits again.
+// discard frees what was read. Timers can refer to a pull long after its response.
 func (p *pull) discard() {
-	p.answer.Batches = nil
+	p.answer.Batches, p.rest = nil, nil
 	p.reserved.Release()
 }
 

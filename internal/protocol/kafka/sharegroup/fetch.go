@@ -100,7 +100,13 @@ func (s *Shares) finish(f *fetch) {
 		return
 	}
 	f.over = true
-	s.after(func() { f.done(f.got) })
+	s.after(func() {
+		s.mu.Lock()
+		got := f.got
+		f.got = nil // its timer must not keep the batches in memory
+		s.mu.Unlock()
+		f.done(got)
+	})
 	for _, p := range f.parts {
 		p.waiting = slices.DeleteFunc(slices.Clone(p.waiting), func(o *fetch) bool { return o == f })
 	}

@@ -75,7 +75,7 @@ func (c *Conn) AnswerTo(a Ask, code int, remark string) *wire.Writer {
 // End ends the frame that was opened last.
 func (c *Conn) End() {
 	c.out.End()
-	c.W.Out().B = c.out.B
+	c.W.Out().B, c.out.B = c.out.B, nil // an idle connection must not keep its last response
 }
 
 // EndBody ends the frame with a body.
