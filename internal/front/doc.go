@@ -14,6 +14,8 @@
 //   - Requests for one stream are processed in the order of the calls, and its callbacks run one at a time. This
 //     covers Append, Find, Trim, Survey, Ask, Track, Attach, Credit, Settle, Detach, Inspect, Purge, Adopt, SyncFor,
 //     a Read of one stream, and the handlers of OnAsk and OnForward.
+//   - As an exception, an Append of records can wait for memory, and then keeps its order only with other such appends
+//     to its stream. A request of any kind that depends on it must wait for its callback.
 //   - Requests for different streams can overtake each other, and their callbacks can run concurrently. The callback
 //     of a Read of several streams can run concurrently with any of them. State that they share needs a lock, usually
 //     the connection's. To order two requests for different streams, make the second in the callback of the first.
