@@ -81,8 +81,14 @@ func parseSize(s string) (int64, error) {
 type limits struct {
 	process int64 // 0: not known
 	budget  int64 // for what is under way: socket.Budget
+	surplus int64 // see memory.Account.SetSurplus
 	tails   int   // shard.Options.TailsBytes
 	request int   // the longest request of a Kafka client
+}
+
+func (l limits) applyTo(b *socket.Budget) {
+	b.Resize(l.budget)
+	b.Account().SetSurplus(l.surplus)
 }
 
 // limitMemory tells Go's collector how much memory there is, unless GOMEMLIMIT did, and shares it out.
@@ -99,6 +105,7 @@ func (l *live) limitMemory() limits {
 	shares := limits{process: most, budget: socket.NodeBytesMax, tails: shard.TailsBytes, request: core.RequestBytesMax}
 	if most > 0 {
 		shares.budget = min(shares.budget, most/4) // a message on its way to disk is there up to three times
+		shares.surplus = most/4 - shares.budget
 		shares.tails = min(shares.tails, int(most/16))
 		shares.request = min(shares.request, int(most/4))
 	}
@@ -112,7 +119,7 @@ func (l *live) limitMemory() limits {
 func (l *live) followMemory() {
 	most, _ := l.config.memoryMaxOf(l.machineMemory()) // checked when the node started
 	if most != l.memoryMax {
-		l.budget.Resize(l.limitMemory().budget)
+		l.limitMemory().applyTo(l.budget)
 	}
 }
 

@@ -53,7 +53,7 @@ func (l *live) limits(b *socket.Budget) {
 	l.budget = b
 	l.takers["memory-max"] = func(next *config) {
 		l.config.MemoryMax = next.MemoryMax
-		b.Resize(l.limitMemory().budget)
+		l.limitMemory().applyTo(b)
 	}
 }
 

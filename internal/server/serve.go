@@ -212,6 +212,7 @@ func (s *server) start(ctx context.Context, l *live, tierOptions tier.Options) e
 		return err
 	}
 	s.budget = socket.NewBudget(memory.budget)
+	memory.applyTo(s.budget)
 	cfg := s.nodeConfig(guard)
 	cfg.Journal.MemoryBytes = memory.process
 	cfg.Account = s.budget.Account()

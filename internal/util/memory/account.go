@@ -17,6 +17,7 @@ const (
 // reservation, and reports the limits of BudgetMax.
 type Account struct {
 	budget      atomic.Int64
+	surplus     atomic.Int64
 	replication atomic.Pointer[func() int64]
 	pools       [UseCount]pool
 	total       atomic.Int64 // of all pools
@@ -67,6 +68,17 @@ func (a *Account) Budget() int64 {
 // SetBudget changes the budget. Existing reservations remain valid.
 func (a *Account) SetBudget(budget int64) { a.budget.Store(budget) }
 
+// SetSurplus gives Transactions n more bytes outside the budget. It is for a node that could afford more than BudgetMax,
+// because a transaction that does not fit is refused instead of delayed.
+func (a *Account) SetSurplus(n int64) { a.surplus.Store(n) }
+
+func (a *Account) surplusFor(use Use) int64 {
+	if a == nil || use != Transactions {
+		return 0
+	}
+	return a.surplus.Load()
+}
+
 // ObserveReplication counts the result of held as Replication. It is for the deterministic core, which cannot call the
 // account. held is called for every reservation, so it must be fast and take no lock.
 func (a *Account) ObserveReplication(held func() int64) { a.replication.Store(&held) }
@@ -86,7 +98,7 @@ func (a *Account) Add(use Use, n int) {
 }
 
 // Limit returns the nominal limit of a use, from which windows and caches can be sized.
-func (a *Account) Limit(use Use) int { return int(use.limit(a.Budget())) }
+func (a *Account) Limit(use Use) int { return int(use.limit(a.Budget()) + a.surplusFor(use)) }
 
 // Available returns how many bytes are free within the limit of a use. It returns 0 while reservations are waiting.
 func (a *Account) Available(use Use) int {
@@ -113,12 +125,12 @@ func (a *Account) Used(use Use) int64 {
 	return n
 }
 
-// Total returns the bytes that are counted for all uses.
+// Total returns the bytes that are counted for all uses, except those in the surplus.
 func (a *Account) Total() int64 {
 	if a == nil {
 		return 0
 	}
-	return a.total.Load() + a.observed()
+	return a.total.Load() + a.observed() - min(a.pools[Transactions].bytes[regular].Load(), a.surplus.Load())
 }
 
 // Waiting returns the number of reservations that wait for a use.
@@ -132,10 +144,11 @@ func (a *Account) Waiting(use Use) int {
 // limit returns the current limit for the regular source.
 func (p *pool) limit() int64 {
 	budget := p.account.Budget()
+	limit := p.use.limit(budget)
 	if p.account.Total() > 2*budget {
-		return p.use.limit(budget) / 4
+		limit /= 4
 	}
-	return p.use.limit(budget)
+	return limit + p.account.surplusFor(p.use)
 }
 
 // add changes a count unconditionally, and passes freed bytes on to waiters.

@@ -176,3 +176,15 @@ func TestReservationDoesNotAllocate(t *testing.T) {
 		t.Errorf("got %v allocations, want 0", allocations)
 	}
 }
+
+func TestTransactionsInTheSurplusLimitNothingElse(t *testing.T) {
+	a := NewAccount(budget)
+	a.SetSurplus(8 * limit)
+	for range 10 { // the surplus, the limit and the overdraft
+		mustReserve(t, a, Transactions, limit)
+	}
+	mustRefuse(t, a, Transactions, mib)
+	if got := a.Available(Responses); got != limit {
+		t.Errorf("%d bytes are available for responses, want %d", got, limit)
+	}
+}

@@ -12,8 +12,7 @@ const transactionBytesMin = 64 << 20
 // It does not wait, because other clients can keep their transactions open for as long as they like.
 func (c *Client) ReserveTransaction(n int) error {
 	account, r := c.broker.Budget().Account(), &c.transactionMemory
-	shared := account.Limit(memory.Transactions)
-	if limit := transactionBytesMin + shared; r.Bytes()+n > limit {
+	if limit := transactionBytesMin + int(account.Budget()/2); r.Bytes()+n > limit {
 		return wire.Errorf(wire.ResourceError, "open transactions exceed the connection's limit of %d bytes; commit more often", limit)
 	}
 	var ok bool
@@ -24,7 +23,7 @@ func (c *Client) ReserveTransaction(n int) error {
 	}
 	if !ok {
 		return wire.Errorf(wire.ResourceError, "open transactions exceed the limit of %d bytes for all connections of the node; "+
-			"retry later, commit more often or raise --memory-max", shared)
+			"retry later, commit more often or raise --memory-max", account.Limit(memory.Transactions))
 	}
 	return nil
 }
