@@ -17,6 +17,7 @@ type world struct {
 	mem     *vfs.MemFS
 	faults  *vfs.FaultFS
 	j       *Journal
+	report  *core.DiskReport
 	now     core.Stamp
 	streams map[core.StreamID]*modelStream
 	seed    uint64
@@ -42,11 +43,11 @@ func (w *world) start(fs *vfs.MemFS) {
 	if w.seed%3 == 0 {
 		opt.LargeBytes = 300
 	}
-	j, _, err := Open(w.faults, "d", opt)
+	j, report, err := Open(w.faults, "d", opt)
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	w.j = j
+	w.j, w.report = j, report
 }
 
 func (w *world) snap(what string) {
@@ -378,25 +379,25 @@ func (w *world) restart() {
 		}
 		w.check("closed", w.mem.Crashed(w.seed, 0), false, nil, nil, true)
 		w.start(w.mem.Kill())
-		if !w.j.report.Clean {
+		if !w.report.Clean {
 			t.Fatal("a stop in order is not clean")
 		}
 	case 1:
 		w.start(w.mem.Kill())
-		if w.j.report.Clean || !w.j.report.SameBoot {
+		if w.report.Clean || !w.report.SameBoot {
 			t.Fatal("a kill looks like something else")
 		}
 	case 2:
 		w.start(w.mem.Crash(w.seed, rapid.IntRange(0, 100).Draw(t, "kept")))
-		if w.j.report.SameBoot {
+		if w.report.SameBoot {
 			t.Fatal("a power cut looks like something else")
 		}
 	}
 	for _, m := range w.streams {
 		m.fill = nil // it begins again
 	}
-	for i := range w.j.report.Streams {
-		r := &w.j.report.Streams[i]
+	for i := range w.report.Streams {
+		r := &w.report.Streams[i]
 		m := w.model(r.Stream)
 		last := core.Index(len(r.Tail))
 		if r.Checkpoint != nil {
