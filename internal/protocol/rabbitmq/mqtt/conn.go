@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -95,7 +96,7 @@ func (c *conn) Feed(now core.Now, b []byte) error {
 	c.heardAt = now.Mono
 	c.SetEventTime(now.Mono)
 	if len(c.input) > 0 {
-		c.input = record.AppendBytes(c.input, b)
+		c.appendInput(b)
 		c.process()
 	} else if rest := c.handlePackets(now, b); len(rest) > 0 {
 		c.input = append([]byte(nil), rest...)
@@ -105,14 +106,30 @@ func (c *conn) Feed(now core.Now, b []byte) error {
 	return nil
 }
 
+// appendInput adds b to c.input. The buffer of a large packet grows in a few steps, which leaves little garbage.
+func (c *conn) appendInput(b []byte) {
+	if size := len(c.input) + len(b); size > cap(c.input) && size > backlogMax {
+		h, err := wire.ParseHeader(c.version, c.input)
+		if err == nil && h.PacketSize() > size && c.stage == connected {
+			capacity := min(2*size, h.PacketSize()+backlogMax) // the last read can include the start of the next packet
+			c.input = record.AppendBytes(make([]byte, 0, capacity), c.input)
+		}
+	}
+	c.input = record.AppendBytes(c.input, b)
+}
+
 // process handles the input that has waited.
 func (c *conn) process() {
 	if c.processing || len(c.input) == 0 && !c.inputEnded {
 		return
 	}
 	now := c.wire.Now()
-	if c.input = c.handlePackets(now, c.input); len(c.input) == 0 {
+	before := len(c.input)
+	c.input = c.handlePackets(now, c.input)
+	if len(c.input) == 0 {
 		c.input = nil
+	} else if before > backlogMax && len(c.input) < before/2 { // a short remainder must not keep a large buffer
+		c.input = bytes.Clone(c.input)
 	}
 	c.reportBacklog(now.Mono)
 	if c.inputEnded && !c.blocked() {

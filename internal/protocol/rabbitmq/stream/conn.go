@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"bytes"
 	"fmt"
 
 	"trine/internal/core"
@@ -128,9 +129,12 @@ func (c *conn) waiting() bool {
 
 // keep stores unprocessed input, and counts it toward the memory budget.
 func (c *conn) keep(rest []byte) {
+	budget := c.server.opts.Budget
 	switch {
 	case c.stage == ended, len(rest) == 0 && cap(c.in) > inputKeepMax:
 		c.in = nil
+	case cap(c.in) > inputKeepMax && len(rest) < len(c.in)/2 && budget.Level() >= budget.Max()/4:
+		c.in = bytes.Clone(rest) // the connection may have to wait for memory, and spare capacity is not counted
 	case len(rest) != len(c.in) || len(rest) > 0 && &rest[0] != &c.in[0]:
 		c.in = append(c.in[:0], rest...)
 	}
