@@ -122,5 +122,7 @@ func (ch *Channel) resolveUncached(m *Message, x *Exchange, extraKeys [][]byte) 
 	if x.Name != "" { // the default exchange needs only the keys
 		cache.message.Fields = m.fields()
 	}
-	return b.view.Resolve(ch.client.vhost, x, &cache.message)
+	to := b.view.Resolve(ch.client.vhost, x, &cache.message)
+	cache.message = route.Message{} // its fields would keep the message's body in memory
+	return to
 }
