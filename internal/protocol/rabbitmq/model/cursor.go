@@ -191,27 +191,41 @@ func (cur *cursor) decodeBatch(r *readResult, h *record.Header, data []byte, end
 		}
 		return err
 	}
-	return record.Each(data, record.UnpackedMax, func(offset core.Offset, rec *core.Record) bool {
+	return cur.decodeEntries(r, h, data, from)
+}
+
+// decodeEntries adds the records of a batch to r.entries, starting at an offset.
+func (cur *cursor) decodeEntries(r *readResult, h *record.Header, data []byte, from core.Offset) error {
+	sizeBefore, batchSize := r.size, 0
+	err := record.Each(data, record.UnpackedMax, func(offset core.Offset, rec *core.Record) bool {
+		size := len(rec.Key) + len(rec.Value)
+		for _, header := range rec.Headers {
+			size += len(header.Key) + len(header.Value)
+		}
+		batchSize += size
 		if offset < from {
 			return true
 		}
 		if r.size >= decodeBytesMax {
+			batchSize = record.UnpackedSize(data)
 			return false
 		}
 		r.next, r.entries = offset+1, append(r.entries, Entry{offset, h, *rec})
 		e := &r.entries[len(r.entries)-1]
 		if cur.Filter != nil && !cur.Filter(e) {
+			*e = Entry{}
 			r.entries = r.entries[:len(r.entries)-1]
 			return true
 		}
 		r.headers = append(r.headers, rec.Headers...) // Each reuses the slice
 		e.Record.Headers = r.headers[len(r.headers)-len(rec.Headers) : len(r.headers) : len(r.headers)]
-		r.size += core.EntryOverhead + len(rec.Key) + len(rec.Value)
-		for _, header := range rec.Headers {
-			r.size += headerOverhead + len(header.Key) + len(header.Value)
-		}
+		r.size += size + core.EntryOverhead + len(rec.Headers)*headerOverhead
 		return true
 	})
+	if h.Codec() != record.None && r.size > sizeBefore { // one entry keeps the whole decompressed batch in memory
+		r.size = max(r.size, sizeBefore+batchSize)
+	}
+	return err
 }
 
 // headerOverhead is the size of a core.Header in memory.

@@ -194,7 +194,7 @@ func (cs *Consumer) Read() {
 	if cur.position.byTime {
 		cur.findTime(b.core.Log(), func(r readResult) {
 			defer socket.CloseOnPanic(c.wire)
-			cs.finishRead(cur, r, 0)
+			cs.finishRead(cur, r, 0, nil)
 		})
 		return
 	}
@@ -213,31 +213,45 @@ func (cs *Consumer) Read() {
 			a.Lent.Free()
 			a = core.ReadAnswer{Err: &core.Error{Op: "read", Name: s.Name, Kind: core.Unavailable}}
 		}
-		weight := convert.Weight(a.Batches)
-		if weight <= convert.InlineMax {
-			cs.finishRead(cur, cur.decode(a), weight)
-			return
-		}
-		size := 0
-		for _, batch := range a.Batches {
-			size += len(batch)
-		}
-		b.Budget().Account().Add(memory.Responses, size) // the node's reservation ends with this callback
-		finish := func() {
-			defer b.Budget().Account().Add(memory.Responses, -size)
-			defer socket.CloseOnPanic(c.wire)
-			cs.finishRead(cur, cur.decode(a), weight)
-		}
-		// A borrowed buffer was just filled from the disk, usually by this goroutine.
-		if a.Lent != nil && !convert.Compressed(a.Batches) && c.decodeLater(finish) {
-			return
-		}
-		go func() { // decompression must not delay the event loop
-			b.decodeSlots <- struct{}{}
-			defer func() { <-b.decodeSlots }()
-			finish()
-		}()
+		cs.decodeAnswer(cur, a)
 	})
+}
+
+// decodeAnswer decodes the result of a read, and calls finishRead. Only a small result is decoded on the event loop.
+func (cs *Consumer) decodeAnswer(cur *cursor, a core.ReadAnswer) {
+	if weight := convert.Weight(a.Batches); weight <= convert.InlineMax {
+		cs.finishRead(cur, cur.decode(a), weight, nil)
+		return
+	}
+	c, size := cs.channel.client, convert.Size(a)
+	account := c.broker.Budget().Account()
+	if convert.Compressed(a.Batches) { // the node has reserved only the compressed size
+		convert.Reserve(account, memory.Responses, decodeBytesMax, []core.ReadAnswer{a}, func(reserved memory.Reservation) {
+			go c.broker.withDecodeSlot(func() {
+				defer reserved.Release()
+				defer socket.CloseOnPanic(c.wire)
+				cs.finishRead(cur, cur.decode(a), size, &reserved)
+			})
+		})
+		return
+	}
+	account.Add(memory.Responses, size) // the node's reservation ends with the read's callback
+	finish := func() {
+		defer account.Add(memory.Responses, -size)
+		defer socket.CloseOnPanic(c.wire)
+		cs.finishRead(cur, cur.decode(a), size, nil)
+	}
+	// A borrowed buffer was just filled from the disk, usually by this goroutine.
+	scheduled := a.Lent != nil && c.decodeLater(finish)
+	if !scheduled {
+		go c.broker.withDecodeSlot(finish)
+	}
+}
+
+func (b *Broker) withDecodeSlot(decode func()) {
+	b.decodeSlots <- struct{}{}
+	defer func() { <-b.decodeSlots }()
+	decode()
 }
 
 // hasReplica reports whether this node has a replica of a stream, so that reads need not go to its leader.
@@ -245,8 +259,9 @@ func (b *Broker) hasReplica(s *core.Stream) bool {
 	return s != nil && slices.ContainsFunc(s.Members, func(m core.Member) bool { return m.Node == b.view.Here })
 }
 
-// finishRead passes on the result of a read. weight is the approximate size of its batches.
-func (cs *Consumer) finishRead(cur *cursor, result readResult, weight int) {
+// finishRead passes on the result of a read. weight is the approximate size of its batches. If the consumer
+// delivers anything, the output takes over reserved, which may be nil.
+func (cs *Consumer) finishRead(cur *cursor, result readResult, weight int, reserved *memory.Reservation) {
 	c := cs.channel.client
 	c.wire.Lock()
 	defer c.wire.Unlock()
@@ -257,7 +272,12 @@ func (cs *Consumer) finishRead(cur *cursor, result readResult, weight int) {
 	}
 	switch core.KindOf(result.err) {
 	case core.OK:
+		out := c.wire.Out()
+		before := out.Len()
 		cs.opts.OnReadable()
+		if reserved != nil && out.Len() > before {
+			out.Attach(reserved)
+		}
 	case core.NotExist:
 		cs.cancel(c.broker.QueueError(cs.Queue, result.err))
 	default:

@@ -25,6 +25,6 @@ func (cs *Consumer) rewindToTruncation(s *core.Stream) {
 				result.position, cur.minimum = position{next: to}, min(cur.minimum, to)
 			}
 		}
-		cs.finishRead(cur, result, 0)
+		cs.finishRead(cur, result, 0, nil)
 	})
 }

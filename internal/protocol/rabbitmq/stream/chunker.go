@@ -79,6 +79,10 @@ func (k *chunker) addBatch(b model.Batch) (next core.Offset, size int, err error
 	defer coders.Put(coder)
 	scanners := idleScanners.Get().(*[2]record.Scanner)
 	defer idleScanners.Put(scanners)
+	if b.Header.Codec() != record.None { // the pools must not keep a large decompressed batch
+		defer coder.Shrink()
+		defer clear(scanners[:])
+	}
 	s, ahead := &scanners[0], &scanners[1]
 	if err := coder.Scan(s, b.Data, record.UnpackedMax); err != nil {
 		return 0, 0, err
