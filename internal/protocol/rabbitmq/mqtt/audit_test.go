@@ -31,7 +31,7 @@ func (restrictedGate) Check(_ auth.Principal, needs ...auth.Need) error {
 func TestChangesOfSessionQueuesAreAudited(t *testing.T) {
 	b, e := fronttest.New(fronttest.RealTime()), events.NewEvents(nil)
 	defer b.Close()
-	s := New(model.NewBroker(b, model.Options{Gate: restrictedGate{}, Log: quiet}), settings.Default())
+	s := New(model.NewBroker(b, model.Options{Gate: restrictedGate{}, Log: quiet}), b, settings.Default())
 	defer s.Close()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -28,6 +28,7 @@ type laggingNode struct {
 	server    *Server
 	address   string
 	simulated bool
+	rules     sync.Map // of core.LocalRules, by stream ID
 
 	stale     atomic.Bool
 	syncFails atomic.Bool
@@ -61,7 +62,7 @@ var quiet = slog.New(slog.DiscardHandler)
 func newLaggingNode(t *testing.T, options ...fronttest.Option) *laggingNode {
 	n := &laggingNode{Broker: fronttest.New(options...), t: t}
 	t.Cleanup(n.Close)
-	n.server = New(model.NewBroker(n, model.Options{Gate: accounts{}, Log: quiet}), settings.Default())
+	n.server = New(model.NewBroker(n, model.Options{Gate: accounts{}, Log: quiet}), n, settings.Default())
 	t.Cleanup(n.server.Close)
 	return n
 }

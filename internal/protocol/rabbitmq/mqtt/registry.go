@@ -66,9 +66,11 @@ func partitionOf(stream *core.Stream) int32 {
 func (s *Server) registryChanged(stream *core.Stream, deleted bool) {
 	partition := partitionOf(stream)
 	if !deleted {
+		s.disk.SetLocalRules(stream.ID, compactHourly) // wills and QoS 2 messages can be large
 		s.registry.Led(partition, stream)
 		return
 	}
+	s.disk.SetLocalRules(stream.ID, core.LocalRules{})
 	s.registry.Led(partition, nil)
 	for _, c := range s.connections() {
 		c.locked(func() {

@@ -24,6 +24,8 @@ func (s *Server) retainedChanged(stream *core.Stream, deleted bool) {
 		limits := retained.Limits{Messages: s.settings.RetainedMaxMessages, Bytes: s.settings.RetainedMaxBytes}
 		h = host.New(s.hostConfig("MQTT retained messages", func(int32) statemachine.Machine { return retained.New(limits) }))
 		s.retained[stream.ID] = h
+		monitor := &garbageMonitor{server: s, stream: stream}
+		monitor.schedule()
 	}
 	if deleted || s.ctx.Err() != nil {
 		h.Close()

@@ -39,6 +39,7 @@ type Server struct {
 
 	broker   *model.Broker
 	core     front.Core
+	disk     front.LocalStore
 	view     *topology.View
 	settings settings.MQTT
 	exchange []byte // settings.Exchange
@@ -70,8 +71,8 @@ type Server struct {
 }
 
 // New returns a Server that follows the cluster metadata. It creates nothing until a client connects.
-func New(b *model.Broker, config settings.MQTT) *Server {
-	s := &Server{broker: b, core: b.Core(), view: b.View(), settings: config, exchange: []byte(config.Exchange),
+func New(b *model.Broker, disk front.LocalStore, config settings.MQTT) *Server {
+	s := &Server{broker: b, core: b.Core(), disk: disk, view: b.View(), settings: config, exchange: []byte(config.Exchange),
 		clock: b.Clock(), log: b.Log().With("front", "mqtt"), outboxes: make(chan struct{}, outboxesMax),
 		conns: map[uint64]*conn{}, agents: map[string]*agent{}, retained: map[core.StreamID]*host.Hosts{}}
 	s.ctx, s.cancel = context.WithCancel(context.Background())

@@ -12,7 +12,7 @@ import (
 // startMQTT starts the MQTT server and its HTTP routes. A node without a listener needs them too, because it may lead
 // the streams with the sessions.
 func startMQTT(h *protocol.Host, b *model.Broker, config settings.MQTT) *mqtt.Server {
-	server := mqtt.New(b, config)
+	server := mqtt.New(b, h.Core, config)
 	h.Closing(server.Close)
 	mqttapi.Register(h.HTTP.Handle, mqttapi.Options{API: httpjson.API{Gate: h.Gate, Cluster: h.Core.Cluster()},
 		Server: server, Exchange: config.Exchange, Survey: h.HTTP.Survey,
