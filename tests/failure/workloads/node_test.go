@@ -4,6 +4,7 @@ package workloads
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -11,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -129,7 +131,10 @@ func (n *node) memoryMetrics() (string, error) {
 	return selected.String(), err
 }
 
-var budgetUsed = regexp.MustCompile(`trine_budget_used_bytes\S* (\S+)`)
+var (
+	budgetUsed    = regexp.MustCompile(`trine_budget_used_bytes\S* (\S+)`)
+	reservedByUse = regexp.MustCompile(`trine_memory_reserved_bytes\S*use="(\w+)"\S* (\S+)`)
+)
 
 func (n *node) checkMemoryReturned(workload) error {
 	if resident := n.resident(); resident > n.idle+residentSlack {
@@ -148,10 +153,38 @@ func (n *node) checkMemoryReturned(workload) error {
 	if used < 0 || used > budgetSlack {
 		return fmt.Errorf("%s still has %.0f bytes of its budget in use", n.Name, used)
 	}
-	return err
+	return errors.Join(err, n.checkReservationsReleased(metrics))
 }
 
+func (n *node) checkReservationsReleased(metrics string) error {
+	matches := reservedByUse.FindAllStringSubmatch(metrics, -1)
+	if len(matches) == 0 {
+		return fmt.Errorf("%s has no metric that matches %s", n.Name, reservedByUse)
+	}
+	for _, match := range matches {
+		use, value := match[1], match[2]
+		reserved, err := strconv.ParseFloat(value, 64)
+		if err != nil || reserved < 0 || reserved > budgetSlack && use != "caches" {
+			return fmt.Errorf("%s still has %s bytes reserved for %s", n.Name, value, use)
+		}
+	}
+	return nil
+}
+
+// checkDiskReturned allows for deleted retained messages, which stay until a compaction.
 func (n *node) checkDiskReturned(w workload) error {
+	retainedBytes := 0
+	for _, f := range w.flows {
+		if f.feature == retained {
+			retainedBytes += f.messages * (f.size + kib)
+		}
+	}
+	return n.checkDisk(w, retainedBytes)
+}
+
+func (n *node) checkCompacted(w workload) error { return n.checkDisk(w, 0) }
+
+func (n *node) checkDisk(w workload, extraBytes int) error {
 	var segments, others int
 	err := filepath.WalkDir(n.data, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
@@ -169,14 +202,13 @@ func (n *node) checkDiskReturned(w workload) error {
 		return nil
 	})
 	otherFilesMax := n.limit * 3 / 4 // mostly the write-ahead log, whose size depends on the memory limit
-	segmentsMax := segmentSlack
+	segmentsMax := segmentSlack + extraBytes
 	for _, f := range w.flows {
 		if f.kind == queues || f.kind == mqttTopics {
 			segmentsMax += f.consumers * queueSlack
 		}
-		// A delay level keeps its messages for at least three days. Deleted retained messages stay until further writes
-		// make a compaction due.
-		if f.kind == rocketTopic && f.feature == delayed || f.feature == retained {
+		// A delay level keeps its messages for at least three days.
+		if f.kind == rocketTopic && f.feature == delayed {
 			segmentsMax += f.messages * (f.size + kib)
 		}
 	}

@@ -29,6 +29,7 @@ const (
 	blockedMax = 25 * time.Second
 	stepMax    = 5 * time.Minute // even with progress, which endless retries also make
 
+	compactionMax        = 2 * time.Minute // according to the manual
 	pausedFailureTimeout = 6 * time.Second
 )
 
@@ -89,6 +90,7 @@ func testWorkload(t *testing.T, w workload, hosts []string) {
 
 	// Space must be freed as fast as it was written. Consumers stay connected until then, to remove duplicates.
 	r.awaitNodes("free disk space", 30*time.Second+time.Since(loadBegan), (*node).checkDiskReturned)
+	r.awaitNodes("compact retained messages", compactionMax, (*node).checkCompacted)
 	consumers.stop()
 	r.awaitNodes("free memory", stallMax, (*node).checkMemoryReturned)
 	r.restartNodes()
@@ -237,7 +239,7 @@ func (r *run) perform(step string, f *flow, operation func(context.Context) erro
 		f.retry(ctx, step, operation)
 		done.Store(true)
 	})
-	r.await(step+" "+f.name, 2*stallMax, done.Load) // the manual allows a compaction two minutes
+	r.await(step+" "+f.name, compactionMax, done.Load) // the slowest operation
 }
 
 // awaitNodes waits until a check passes on every node.
