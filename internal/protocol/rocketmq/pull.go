@@ -339,6 +339,11 @@ func (p *pull) answered(now core.Now) {
 		p.discard()
 		return
 	}
+	p.skipTo(now, next, end)
+}
+
+// skipTo continues or ends a pull that has found no message before next.
+func (p *pull) skipTo(now core.Now, next, end core.Offset) {
 	passed := next > p.from
 	p.from = next
 	p.discard()
