@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/fronttest/leaks"
+	"trine/internal/util/memory"
 )
 
 // unproven is a hoard that treats a client whose first byte is 'u' as unauthenticated, with a request that never ends.
@@ -60,7 +61,7 @@ func TestLoggedInClientDoesNotWaitForUnauthenticatedRequests(t *testing.T) {
 	if g.b.Short() {
 		t.Errorf("unauthenticated clients use %d of the budget's %d bytes", g.b.Used(), g.b.Max())
 	}
-	g.b.Keep(hoardBytes) // the request no longer fits beside the unauthenticated one
+	g.b.Account().Add(memory.Replication, hoardBytes) // the request no longer fits beside the unauthenticated one
 	c := h.dial(t)
 	go c.Write(make([]byte, hoardBytes)) // ends with the connection
 	hear(t, c, "k")
