@@ -322,6 +322,28 @@ func TestPeerIsUnstableAfterItsThirdOutage(t *testing.T) {
 	}
 }
 
+func TestUnstablePeerGetsOneMoreChanceWhenALinkBreaks(t *testing.T) {
+	c := newTestCluster(3)
+	failThird := func() {
+		for _, c.cluster.Nodes[2].Alive = range []bool{true, false, true} {
+			c.run(core.Second)
+		}
+	}
+	for range unstableFrom {
+		failThird()
+	}
+	before := c.nodes[0].Unstable(c.now, 3)
+	c.drop(1, 2)
+	c.drop(2, 1)
+	c.run(3 * core.Second)
+	afterCut := c.nodes[0].Unstable(c.now, 3)
+	failThird()
+	afterRelapse := c.nodes[0].Unstable(c.now, 3)
+	if !before || afterCut || !afterRelapse {
+		t.Errorf("unstable before the cut: %v, after it: %v, after another outage: %v", before, afterCut, afterRelapse)
+	}
+}
+
 func TestCutIsNotReportedAsHealthyWhileANodeReturns(t *testing.T) {
 	c := newTestCluster(3)
 	c.drop(1, 3)

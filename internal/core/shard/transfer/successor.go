@@ -61,20 +61,13 @@ func (m *Manager) healthier(r *Replica) (members []core.Member) {
 		case own != health.PenaltyStalled && r.Def != nil && !m.Peers.HasSpace(o.Node):
 		case own < health.PenaltyFull && r.Def != nil && len(r.Def.To) > 0 && !slices.Contains(r.Def.To, o.Node):
 			// The replica is moving away, and would return the leadership.
-		case own < health.PenaltyRelapsed && (m.avoidsUnstable(r, o.Node) || penalty > 0 && m.Peers.Settling(r.Now())):
+		case own < health.PenaltyRelapsed && (m.Peers.Unstable(r.Now(), o.Node) || penalty > 0 && m.Peers.Settling(r.Now())):
 			// This leader works, and that one is likely to fail too.
 		default:
 			members = append(members, o)
 		}
 	}
 	return members
-}
-
-// avoidsUnstable reports whether a node's recent failures are a reason to keep the leadership here. They are not if only
-// that node reaches all others: transactions stop while their partitions are led on both sides of a broken link.
-func (m *Manager) avoidsUnstable(r *Replica, n core.NodeID) bool {
-	bridges := len(m.Peers.Own().Unreachable) > 0 && m.Peers.Penalty(n) == 0
-	return !bridges && m.Peers.Unstable(r.Now(), n)
 }
 
 // eligible reports whether a member is in sync, and on another node that can lead and will stay. The leader of the

@@ -139,18 +139,6 @@ func TestLeadershipMovesOnlyToAHealthierReplica(t *testing.T) {
 	}
 }
 
-func TestPartiallyConnectedLeaderGivesWayToAnUnstableNode(t *testing.T) {
-	f := newFixture(t, 3, core.Majority(3))
-	for _, f.info(2).Alive = range []bool{true, false, true, false, true, false, true} {
-		f.Node.Peers.Evaluate()
-	}
-	f.Report(1, core.Health{Penalty: health.PenaltyProbation + 1})
-	f.Disconnect(3)
-	equal(t, "without a broken link", f.successor(), 0)
-	f.cutOff(3)
-	equal(t, "with one", f.successor(), 2)
-}
-
 func TestRaftLeaderStaysUnlessAMajorityCanElectASuccessor(t *testing.T) {
 	f := newFixture(t, 4, core.Majority(4))
 	f.Report(1, core.Health{Penalty: health.PenaltySlow})
