@@ -49,7 +49,6 @@ func Spill(dir string, data [][]byte) error {
 // mapIntoHeap maps a file over the pages of a new heap object, so that the garbage collector tracks the slices of the
 // mapping. The collector neither moves nor reads an object without pointers.
 func mapIntoHeap(f *os.File, size int) ([]byte, error) {
-	const access, flags = unix.PROT_READ | unix.PROT_WRITE, unix.MAP_FIXED | unix.MAP_PRIVATE
 	page := uintptr(os.Getpagesize())
 	length := (uintptr(size)/page + 1) * page
 	object := make([]byte, length+page)
@@ -58,12 +57,23 @@ func mapIntoHeap(f *os.File, size int) ([]byte, error) {
 	// Unlike a cleanup, a finalizer runs before the memory can be reused.
 	var restore func(*byte)
 	restore = func(first *byte) {
-		_, err := unix.MmapPtr(-1, 0, unsafe.Add(unsafe.Pointer(first), padding), length, access, flags|unix.MAP_ANONYMOUS)
+		err := mapAt(unsafe.Add(unsafe.Pointer(first), padding), length, -1, unix.MAP_ANONYMOUS)
 		if err != nil {
 			runtime.SetFinalizer(first, restore)
 		}
 	}
 	runtime.SetFinalizer(&object[0], restore)
-	_, err := unix.MmapPtr(int(f.Fd()), 0, unsafe.Pointer(&object[padding]), length, access, flags)
+	err := mapAt(unsafe.Pointer(&object[padding]), length, int(f.Fd()), 0)
 	return object[padding:][:size], err
+}
+
+// mapAt replaces the pages at an address with a private mapping. unix.MmapPtr would convert the returned address to a
+// pointer, which is not allowed for the heap.
+func mapAt(address unsafe.Pointer, length uintptr, fd int, flags uintptr) error {
+	_, _, errno := unix.Syscall6(unix.SYS_MMAP, uintptr(address), length, unix.PROT_READ|unix.PROT_WRITE,
+		unix.MAP_FIXED|unix.MAP_PRIVATE|flags, uintptr(fd), 0)
+	if errno != 0 {
+		return errno
+	}
+	return nil
 }
