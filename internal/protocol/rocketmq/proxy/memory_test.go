@@ -96,12 +96,12 @@ func TestLiteIndexPausesFarAboveItsLimitUntilMessagesAreDeleted(t *testing.T) {
 	store := func(name string) core.StreamID {
 		return s.storeDirectly(interop.Sent{Props: wire.AppendProp(nil, wire.PropLiteTopic, name)}, []byte("body"))
 	}
+	c := s.dial("client")
+	c.subscribe(v2.Code_OK, "last")
 	const liteTopics = 72_000
 	for i := range int64(liteTopics) {
 		store(itoa(i))
 	}
-	c := s.dial("client")
-	c.subscribe(v2.Code_OK, "last")
 	waitUntil(t, "the index pauses", log.paused.Load)
 	id := store("last")
 	if _, messages := c.receive("group", "topic", nil); len(messages) > 0 {
