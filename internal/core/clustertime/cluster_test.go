@@ -87,6 +87,8 @@ func (m *machine) beat() {
 		if other.peers[m.keeper] == nil {
 			other.peers[m.keeper] = &Peer{}
 		}
+		roundTrip := core.Time(m.delay+other.delay) * core.Millisecond
+		other.peers[m.keeper].ObserveAnswer(&core.BeatAnswer{Sent: other.read().Mono - roundTrip})
 		other.peers[m.keeper].Observe(other.read().Mono, &b)
 	}
 }

@@ -211,7 +211,7 @@ func TestNodeCatchesUpAfterAHypervisorStoppedItsClocks(t *testing.T) {
 func TestDelayedHeartbeatsAreNotWrongClocks(t *testing.T) {
 	c := newCluster(t, 0, 0, 0)
 	c.now += minute
-	for _, phase := range []struct{ delay, duration core.Stamp }{{minute, 3 * second}, {200, minute}} {
+	for _, phase := range []struct{ delay, duration core.Stamp }{{minute, 3 * second}, {200, minute}, {3 * second, minute}} {
 		for _, m := range c.nodes {
 			m.delay = phase.delay
 		}

@@ -6,8 +6,14 @@ import (
 	"trine/internal/core"
 )
 
-// window is how long a heartbeat counts as recent.
-const window = 5 * core.Second
+const (
+	// window is how long a heartbeat counts as recent.
+	window = 5 * core.Second
+
+	// Round trips up to roundTripUsual are normal. Beyond roundTripMax, the peer has stopped answering heartbeats.
+	roundTripUsual = 500 * core.Millisecond
+	roundTripMax   = core.Minute
+)
 
 // baseOf returns the base of a clock: its reading when this node's monotonic time was 0. Unlike readings, bases that
 // were determined at different times can be compared.
@@ -29,13 +35,31 @@ type Peer struct {
 	// monotonic times tell a delayed heartbeat from a step of the clock.
 	current, previous core.Time
 	windowEnd         core.Time
+
+	answered core.Time // when this node sent the last heartbeat that the peer has answered, or 0
+}
+
+// ObserveAnswer records the peer's answer to a heartbeat.
+func (p *Peer) ObserveAnswer(a *core.BeatAnswer) { p.answered = max(p.answered, a.Sent) }
+
+// possibleDelay returns how much longer than usual a heartbeat that arrives now may have taken. The peer sent it after
+// its last answer, so the delay is less than that round trip.
+func (p *Peer) possibleDelay(now core.Time) core.Time {
+	if p.answered == 0 || now-p.answered > roundTripMax {
+		return 0
+	}
+	return max(now-p.answered-roundTripUsual, 0)
 }
 
 // Observe records a heartbeat.
 func (p *Peer) Observe(now core.Time, b *core.Beat) {
 	ahead := b.Sent - now
 	if p.heardAt == 0 {
-		p.current = ahead
+		p.current, p.previous = ahead, ahead
+	}
+	// Overload can delay all heartbeats of a window. That is no evidence that the peer's clocks have fallen behind.
+	if late := max(p.current, p.previous) - ahead; late > 0 {
+		ahead += min(late, p.possibleDelay(now))
 	}
 	if now >= p.windowEnd {
 		p.previous, p.current, p.windowEnd = p.current, ahead, now+window

@@ -176,6 +176,7 @@ func (s *Shard) message(from core.Peer, m core.Message) {
 	case *core.Beat:
 		s.beaten(p, m)
 	case *core.BeatAnswer:
+		p.ObserveAnswer(m)
 		if s.lease.Renew(p, m) {
 			s.leaseAcquired()
 		}

@@ -38,6 +38,9 @@ func (s *Set) ObserveClock(p *Peer, b *core.Beat) (clockOnly bool) {
 	return b.Seq == 0 && b.Clock.Reported
 }
 
+// ObserveAnswer records the round trip of a heartbeat, which distinguishes a delay from a wrong clock.
+func (p *Peer) ObserveAnswer(a *core.BeatAnswer) { p.clock.ObserveAnswer(a) }
+
 // UpdateClock reviews and publishes the cluster time, given the step's reading of the machine's clocks. It reports
 // whether timers that were derived from timestamps must be set again.
 func (s *Set) UpdateClock(machine core.Now) (changed bool) {
