@@ -21,7 +21,11 @@ package core
 //	13 what a process's connections own outlives its short silence
 //	14 partial replicas of tiered streams, and canceled moves
 //	15 eligible leader replicas, recorded losses, and the cluster time
-const ClusterVersion = 15
+//	16 compact state of queued messages, and the expiration of producers
+const ClusterVersion = 16
+
+// CompactStateVersion is the cluster version from which checkpoints use their compact encodings.
+const CompactStateVersion = 16
 
 // SafeMovesVersion is the cluster version from which the metadata records partial replicas, and moves can be canceled.
 const SafeMovesVersion = 14
