@@ -64,6 +64,9 @@ type Health struct {
 	// voters have caught up, none of them can be elected.
 	LoneMetadata bool
 
+	// Delay is about how long work for streams waits in its event loops. It is 0 unless the node is overloaded.
+	Delay Time
+
 	// Demoted is set while it gives up its leaderships because of its disk, and stays out of
 	// in-sync sets. It remains set for a probation period after the disk has recovered.
 	Demoted bool

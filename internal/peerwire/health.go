@@ -36,6 +36,7 @@ func beatFields(b *core.Beat, c *wire.Coder) {
 		wire.Int(c, 1, &a.Node)
 		wire.Int(c, 2, &a.Index)
 	})
+	wire.Int(c, 26, &h.Delay)
 	clock := &b.Clock
 	c.Flag(30, &clock.Reported)
 	c.Flag(31, &clock.Established)
