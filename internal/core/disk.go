@@ -61,6 +61,10 @@ type Load struct {
 	// Records, if it is not empty, selects single records instead of entries. Its offsets ascend. The result has an
 	// entry for each record that is still at its position and matches its checksum, with the offset as Base.
 	Records []StoredRecord
+
+	// Compute, if it is not nil, is called instead of reading. It is for work that is too long for an event loop. It runs
+	// concurrently with the loops, so it may only read immutable data, and write its own result.
+	Compute func()
 }
 
 // StoredRecord locates one record of a batch that an earlier Load has returned. The disk may have moved it since.

@@ -71,4 +71,7 @@ type Checkpoint struct {
 	Members []byte // core/replica: Raft's ConfState; empty elsewhere
 	Memory  []byte // core/stream: epochs, producers, sessions, open spans
 	Machine []byte // core/queue or core/catalog: the machine's facts
+
+	// State is the decoded form of a large queue's Machine, which it replaces in memory. It is neither stored nor sent.
+	State any
 }

@@ -64,6 +64,12 @@ type Health struct {
 	// voters have caught up, none of them can be elected.
 	LoneMetadata bool
 
+	// LargeStates lists the streams with the largest state in memory, sorted, while that memory is running out. Front
+	// ends that can block a publisher do so for these streams.
+	LargeStates []StreamID
+	// StateFull is set while that memory is exhausted. Leaders then reject the writes that would need more of it.
+	StateFull bool
+
 	// Delay is about how long work for streams waits in its event loops. It is 0 unless the node is overloaded.
 	Delay Time
 

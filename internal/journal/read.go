@@ -34,6 +34,10 @@ type mark struct {
 // where nothing comes, nothing is left from there on.
 // Many may call it at once. A damaged place gives a *Damage.
 func (j *Journal) Load(l core.Load) (es []core.Entry, err error) {
+	if l.Compute != nil {
+		l.Compute()
+		return nil, nil
+	}
 	if l.Cleaned {
 		return []core.Entry{{Base: j.cleanedTo(l.Stream)}}, nil
 	}

@@ -37,7 +37,7 @@ func (l *loop) carryOut(r *runner, t *shard.Turn) {
 	if t.ProbeDisk {
 		l.n.monitor.Probe()
 	}
-	if r.mayRead && r.load == nil && len(t.Loads) == 1 && !l.n.disks.waiters.anyStuck() {
+	if r.mayRead && r.load == nil && len(t.Loads) == 1 && t.Loads[0].Compute == nil && !l.n.disks.waiters.anyStuck() {
 		own := t.Loads[0]
 		r.load = &own
 	} else {

@@ -48,6 +48,8 @@ func beatFields(b *core.Beat, c *wire.Coder) {
 		wire.Int(c, 1, &i.From)
 		wire.Int(c, 2, &i.To)
 	})
+	c.Flag(40, &h.StateFull)
+	wire.List(c, 41, &h.LargeStates, func(id *core.StreamID, c *wire.Coder) { wire.Uint(c, 1, id) })
 }
 
 func nodeField(n *core.NodeID, c *wire.Coder) { wire.Int(c, 1, n) }

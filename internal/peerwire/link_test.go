@@ -32,6 +32,7 @@ var stays = map[reflect.Type][]string{
 	reflect.TypeFor[core.Record]():     {"HasPriority"},
 	reflect.TypeFor[core.Read]():       {"Borrow", "FailFast", "Polling", "Identify", "Map"},
 	reflect.TypeFor[core.ReadAnswer](): {"Lent", "Entries"},
+	reflect.TypeFor[core.Checkpoint](): {"State"},
 	reflect.TypeFor[core.Enter]():      {"Txn"},
 	reflect.TypeFor[core.SurveyAsk]():  {"From", "Unsettled"},
 	reflect.TypeFor[core.Survey]():     {"Unsettled", "Known", "Lent", "Leads", "Lone", "Stalled", "Damaged", "Forwards", "TTLRules", "LastEpoch", "LastIndex"},
