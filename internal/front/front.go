@@ -16,7 +16,8 @@ type Streams interface {
 	// List gives the streams whose names begin with prefix, in order of their names.
 	List(prefix string) []*core.Stream
 	// Watch tells every stream below prefix that is there, then each change: of its
-	// definition, members, epoch or leader. gone: the stream was removed.
+	// definition, members, epoch or leader. gone: the stream was removed. With very many streams, Watch waits
+	// until it has told them, so a callback may call it only for a narrow prefix.
 	Watch(prefix string, changed func(s *core.Stream, gone bool))
 	// Track updates and reads the IDs of a stream's named producers and its stored offsets.
 	Track(r core.TrackRequest, done func(core.Tracking, error))
