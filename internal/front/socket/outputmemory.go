@@ -15,7 +15,7 @@ const (
 	// While memory for responses is low, a client is disconnected after stallChecks consecutive intervals in
 	// which it has read less than gatherLeast in total.
 	stallChecks   = 5
-	stallInterval = gatherPatience / stallChecks
+	stallInterval = memory.StallTimeout / stallChecks
 )
 
 // outputMemory is what an Output holds of the account. Most idle connections have none.
@@ -132,7 +132,7 @@ func (c *socket) countOutput() {
 	}
 }
 
-// keepBuffers counts n bytes of empty output buffers. If there is no room for them, it counts none and returns false.
+// keepBuffers counts n bytes of empty output buffers. If they do not fit, it counts none and returns false.
 func (c *socket) keepBuffers(n int) bool {
 	n = n / countStep * countStep
 	if c.out.held == nil && n == 0 || c.out.held == closedOutput {
@@ -191,10 +191,7 @@ func (c *socket) checkStall() {
 		return
 	}
 	m.stalls++
-	// Deliveries from other nodes stop at their share of the limit, without waiting in the account.
-	a := c.Account()
-	low := responsesExhausted(a) || a.Used(memory.Responses) >= int64(a.Limit(memory.Responses)/2)
-	if m.stalls <= stallChecks || !low {
+	if m.stalls <= stallChecks || !c.Account().ResponsesScarce() {
 		m.timer.Reset(c.s.o.stallInterval)
 		return
 	}

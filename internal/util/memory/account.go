@@ -21,6 +21,7 @@ type Account struct {
 	replication atomic.Pointer[func() int64]
 	pools       [UseCount]pool
 	total       atomic.Int64 // of all pools
+	overdraftMu sync.Mutex   // serializes the grants of overdrafts; it follows pool.mu
 }
 
 // source is where the bytes of a reservation are counted. The package comment describes the sources.
@@ -68,8 +69,8 @@ func (a *Account) Budget() int64 {
 // SetBudget changes the budget. Existing reservations remain valid.
 func (a *Account) SetBudget(budget int64) { a.budget.Store(budget) }
 
-// SetSurplus gives Transactions n more bytes outside the budget. It is for a node that could afford more than BudgetMax,
-// because a transaction that does not fit is refused instead of delayed.
+// SetSurplus raises the limit of Transactions by n bytes. It is for a node that could afford more than BudgetMax,
+// because clients decide how long a transaction keeps its memory.
 func (a *Account) SetSurplus(n int64) { a.surplus.Store(n) }
 
 func (a *Account) surplusFor(use Use) int64 {
@@ -160,7 +161,7 @@ func (p *pool) add(s source, n int64) {
 	}
 }
 
-// take counts between least and most bytes if the regular source or the headroom has room for them.
+// take counts between least and most bytes if they fit into the regular source or the headroom.
 func (p *pool) take(s source, least, most int) (n int, ok bool) {
 	limit := p.limit()
 	if s == headroom {

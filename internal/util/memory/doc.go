@@ -8,7 +8,8 @@
 //   - The headroom, which is a further quarter of the limit for reservations up to [Small]. It keeps small clients
 //     working beside large or stalled ones.
 //   - The overdraft, which is one reservation of any size. It lets a message of the maximum size through, and
-//     guarantees that each use makes progress.
+//     guarantees that each use makes progress. The uses for incoming data get none while all overdrafts together
+//     exceed the budget.
 //
 // To rule out deadlocks, never wait for a use while you hold a reservation of the same or a later use, in the order of
 // their declaration. The methods that do not wait can be called at any time, under any lock and on event loops.

@@ -52,20 +52,31 @@ func (p *pool) reserve(least, most int) (Reservation, bool) {
 	return Reservation{pool: p, bytes: n, source: s}, true
 }
 
-// overdraw grants the overdraft if it is free.
+// overdraw grants the overdraft if it is free. Incoming data also waits until the other overdrafts fit into the budget.
 func (p *pool) overdraw(n int) (Reservation, bool) {
-	if !p.overdrawn.CompareAndSwap(false, true) {
+	a := p.account
+	a.overdraftMu.Lock()
+	defer a.overdraftMu.Unlock()
+	if p.overdrawn.Load() || p.use.incoming() && a.overdraftBytes() > a.Budget() {
 		return Reservation{}, false
 	}
+	p.overdrawn.Store(true)
 	p.add(overdraft, int64(n))
 	return Reservation{pool: p, bytes: n, source: overdraft}, true
+}
+
+func (a *Account) overdraftBytes() (total int64) {
+	for use := range a.pools {
+		total += a.pools[use].bytes[overdraft].Load()
+	}
+	return total
 }
 
 // Bytes returns the size of the reservation.
 func (r Reservation) Bytes() int { return r.bytes }
 
 // TryGrow adds n bytes if that is possible without waiting. Of several reservations that grow beyond the limit, one
-// gets the overdraft and can then always grow.
+// gets the overdraft and can then grow until it shrinks.
 func (r *Reservation) TryGrow(n int) bool {
 	p := r.pool
 	if p == nil || r.source == overdraft || n <= 0 {
@@ -87,7 +98,8 @@ func (r *Reservation) TryGrow(n int) bool {
 	return ok
 }
 
-// Resize sets the size to n bytes, even beyond the limit. Call it when the actual size of the data is known.
+// Resize sets the size to n bytes, even beyond the limit. Call it when the actual size of the data is known. A
+// reservation returns the overdraft once it has shrunk enough to do without it.
 func (r *Reservation) Resize(n int) {
 	p, before, from := r.pool, r.bytes, r.source
 	r.bytes = n
@@ -99,6 +111,13 @@ func (r *Reservation) Resize(n int) {
 			p.overdrawn.Store(false)
 		}
 		p.add(from, int64(-before))
+	case from == overdraft && n < before:
+		smaller, fits := p.reserve(n, n)
+		if fits {
+			*r = smaller
+			p.overdrawn.Store(false)
+		}
+		p.add(overdraft, int64(n-smaller.bytes-before))
 	case from == headroom && n > Small:
 		r.source = regular
 		p.add(regular, int64(n))

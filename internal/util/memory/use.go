@@ -18,6 +18,7 @@ const (
 	Reads                   // reads from the disk or from other nodes
 	Conversion              // decompression and encoding
 	Replication             // log tails, and what is queued for the disk and for other nodes
+	Outboxes                // MQTT wills and QoS 2 messages that a queue has yet to store
 	Storage                 // compaction and recovery
 	Connections             // buffers of client connections
 	Caches                  // caches and indexes
@@ -43,6 +44,7 @@ var uses = [UseCount]struct {
 	Reads:        {"reads", 2},
 	Conversion:   {"conversion", 1},
 	Replication:  {"replication", 2},
+	Outboxes:     {"outboxes", 1},
 	Storage:      {"storage", 1},
 	Connections:  {"connections", 2},
 	Caches:       {"caches", 2},
@@ -50,5 +52,8 @@ var uses = [UseCount]struct {
 
 // String returns the label of the use in metrics.
 func (u Use) String() string { return uses[u].name }
+
+// incoming reports whether a use only admits new data from clients, so that no other use depends on its progress.
+func (u Use) incoming() bool { return u <= HTTP }
 
 func (u Use) limit(budget int64) int64 { return budget * uses[u].quarters / 4 }
