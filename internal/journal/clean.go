@@ -118,7 +118,7 @@ func (p *cleanerPass) run(stages ...stage) error {
 	}
 }
 
-// step gives each stage one turn.
+// step runs each stage once.
 func (p *cleanerPass) step(stages ...stage) (more bool, err error) {
 	j := p.j
 	j.release(j.windows.sweep(p.now))

@@ -75,7 +75,7 @@ func must(t testing.TB, refused []Refusal, err error) {
 	}
 }
 
-// cleanStep gives each stage of the cleaner one turn.
+// cleanStep runs each stage of the cleaner once.
 func cleanStep(j *Journal, now core.Stamp, budget int64) (bool, error) {
 	p := newCleanerPass(j, now, budget)
 	return p.step(p.stages()...)

@@ -73,7 +73,7 @@ func (t *term) checkForwards() {
 	}
 }
 
-// chargeForwards sets the queue's part of the window, and lets the next queue continue if there is room.
+// chargeForwards sets the queue's part of the window, and lets the next queue continue unless the window is full.
 func (t *term) chargeForwards(bytes int) {
 	if s := &t.forwards; s.window != nil {
 		s.window.bytes += bytes - s.bytes

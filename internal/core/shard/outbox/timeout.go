@@ -27,7 +27,7 @@ func (r *Route) dropExpired() {
 	})
 }
 
-// renumber gives a batch its final sequence numbers, before its first attempt. It reuses those of dropped batches that
+// renumber sets a batch's final sequence numbers, before its first attempt. It reuses those of dropped batches that
 // were never sent. In a long outage, they could otherwise wrap around, and new batches would look like duplicates.
 func (r *Route) renumber(b *batch) {
 	if b.first != r.unsent {

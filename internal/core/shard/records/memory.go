@@ -36,7 +36,7 @@ func (s *Source) Postpone(o core.Offset, size int) {
 	}
 }
 
-// Trim frees the batches in memory, unless they are useful and the node has room for them. Call it after each series of
+// Trim frees the batches in memory, unless they are useful and fit into the node's limit. Call it after each series of
 // calls to Take.
 func (s *Source) Trim() {
 	open, large := 0, false

@@ -170,7 +170,7 @@ func (c *Client) setAsideStalled(now core.Time) {
 		}
 		state, hasRoom := b.assessQueue(q, g.flushedAt, now)
 		switch {
-		case state == queueDown: // even without room, because the memory is already in use
+		case state == queueDown: // even beyond the limit, because the memory is already in use
 			c.setAside(g, g.flushedAt)
 			if done := g.done; done != nil { // the caller of Append has its own limit, which only a result frees
 				g.done = nil
@@ -183,7 +183,7 @@ func (c *Client) setAsideStalled(now core.Time) {
 	}
 }
 
-// leaveStalled sets aside the messages of a connection that closes. If a stalled queue has no room for them, the close
+// leaveStalled sets aside the messages of a connection that closes. If a stalled queue is at its limit, the close
 // waits for their results, because nothing else slows down a client that opens a connection for each message.
 func (c *Client) leaveStalled(closing *countdown) {
 	if c.batch.inFlight == 0 {
