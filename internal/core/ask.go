@@ -208,6 +208,12 @@ type Trim struct {
 	Copied bool // by a link; must be set exactly if the stream is not RoleOwn, or the trim fails with NotWritable
 }
 
+// ProducerExpiry requests the removal of the producers that have not written to a stream for IdleMs.
+type ProducerExpiry struct {
+	Stream StreamID
+	IdleMs int64
+}
+
 // SurveyAsk asks how a copy of a stream is.
 type SurveyAsk struct {
 	Stream    StreamID

@@ -17,6 +17,7 @@ const (
 	EntryRole                          // the stream's role, or the source epoch of copied batches: core/stream reads it
 	EntryTracking                      // changes to the stream's Tracking: core/stream reads it
 	EntryTier                          // a ManifestUpdate: core/stream reads it
+	EntryExpiry                        // removes idle producers: core/stream reads it
 )
 
 // Entry is what is replicated. Data is immutable once the entry was proposed and

@@ -39,6 +39,9 @@ type Log interface {
 	Ask(q core.Question, done func(answer []byte, err error))
 	// Trim gives the stream's new first offset.
 	Trim(t core.Trim, done func(core.Offset, error))
+	// ExpireProducers removes idle producers from all replicas of a stream, if this node leads it and it accepts writes.
+	// A producer's idle time starts at the first call after its last write, so call it regularly.
+	ExpireProducers(x core.ProducerExpiry, done func())
 	// Survey says how this node's copy is; of core.CatalogStream, how its leader's is.
 	Survey(a core.SurveyAsk, done func(core.Survey, error))
 	// Figures tells of all streams that this node leads, in order of their ids. It costs about as much

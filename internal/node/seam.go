@@ -104,6 +104,11 @@ func (l Log) Trim(t core.Trim, done func(core.Offset, error)) {
 	l.n.ask(&shard.Ask{Trim: &t, TrimDone: done})
 }
 
+// ExpireProducers removes idle producers from a stream that this node leads.
+func (l Log) ExpireProducers(x core.ProducerExpiry, done func()) {
+	l.n.ask(&shard.Ask{Expire: &x, Done: func(error) { done() }})
+}
+
 // Survey says how this node's copy of a stream is; of the catalog, how its leader's is.
 func (l Log) Survey(a core.SurveyAsk, done func(core.Survey, error)) {
 	l.n.ask(&shard.Ask{Survey: &a, SurveyDone: func(v core.Survey, err error) {

@@ -18,7 +18,7 @@ import (
 // ranges are the values that enums take on the wire.
 var ranges = map[reflect.Type][2]uint64{
 	reflect.TypeFor[core.ReplicateType](): {uint64(core.RepAppend), uint64(core.RepQuiet)},
-	reflect.TypeFor[core.EntryKind]():     {uint64(core.EntryBatch), uint64(core.EntryTier)},
+	reflect.TypeFor[core.EntryKind]():     {uint64(core.EntryBatch), uint64(core.EntryExpiry)},
 	reflect.TypeFor[core.Kind]():          {0, uint64(core.NotWritable)},
 	reflect.TypeFor[core.Ack]():           {0, uint64(core.AckNone)},
 	reflect.TypeFor[core.FindKind]():      {0, uint64(core.FindUploadedEnd)},

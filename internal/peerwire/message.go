@@ -260,7 +260,7 @@ func (c *coder) entry(e *core.Entry) {
 	sig(c, &e.Index)
 	sig(c, &e.Epoch)
 	uns(c, &e.Gen)
-	enum(c, &e.Kind, core.EntryBatch, core.EntryTier)
+	enum(c, &e.Kind, core.EntryBatch, core.EntryExpiry)
 	sig(c, &e.Base)
 	sig(c, &e.Count)
 	if c.read {

@@ -37,6 +37,8 @@ func (s *Shard) asked(a *Ask) {
 		s.survey(a.Survey, laterOr(l, a.SurveyDone))
 	case a.Trim != nil:
 		s.retention.Trim(a.Trim, laterOr(l, a.TrimDone))
+	case a.Expire != nil:
+		s.retention.ExpireProducers(a.Expire, func() { later(l, a.Done)(nil) })
 	case a.Attach != nil:
 		s.consumers.Attach(a.Attach, a.Holder, a.Done)
 	case a.Credit != nil:

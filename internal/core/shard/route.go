@@ -181,6 +181,8 @@ func askStream(a *Ask) core.StreamID {
 		return a.Limit.Stream
 	case a.Survey != nil:
 		return a.Survey.Stream
+	case a.Expire != nil:
+		return a.Expire.Stream
 	case a.Trim != nil:
 		return a.Trim.Stream
 	case a.Inspect != nil:

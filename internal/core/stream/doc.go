@@ -10,5 +10,5 @@
 // way.
 //
 // The state depends only on the entries, applied in index order. It is therefore equal on all replicas, and is part
-// of every checkpoint.
+// of every checkpoint. Idle producers are also removed by an entry (expiry.go).
 package stream

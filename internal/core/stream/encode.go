@@ -21,6 +21,7 @@ const version = 1
 // Encode gives the memory's bytes for a checkpoint. Equal memories have equal
 // bytes.
 func (m *Memory) Encode() []byte {
+	core.Assert(!m.forked, "a fork of the producer state cannot be encoded")
 	b := []byte{version}
 	put := func(vs ...int64) {
 		for _, v := range vs {
@@ -31,23 +32,23 @@ func (m *Memory) Encode() []byte {
 	for _, e := range m.epochs {
 		put(int64(e.Epoch), int64(e.Index), int64(e.Base))
 	}
-	put(int64(len(m.producers)))
+	put(int64(m.producers.count))
 	var endings []ending
-	for _, id := range m.ids() {
-		p := m.producers[id]
-		put(id, int64(p.epoch), int64(p.open), int64(p.stamp), int64(p.index), int64(p.n))
-		for _, s := range p.window[:p.n] {
+	for p := range m.producers.all() {
+		put(p.id, int64(p.epoch), int64(p.open), int64(p.stamp), int64(p.index), int64(p.batches))
+		for i := range p.batches {
+			s := p.batch(i)
 			put(int64(s.first), int64(s.last), int64(s.base))
 		}
 		if p.marker >= 0 {
-			endings = append(endings, ending{id, p.marker, p.coordinator})
+			endings = append(endings, ending{p.id, p.marker, p.coordinator})
 		}
 	}
 	put(int64(len(m.aborted)))
 	for _, a := range m.aborted {
 		put(a.producer, int64(a.first), int64(a.last))
 	}
-	return wire.Append(b, m.added(&endings))
+	return wire.Append(b, m.added(&endings, new(m.encodeIdle())))
 }
 
 // decoder reads what Encode wrote.
@@ -89,19 +90,16 @@ func DecodeMemory(b []byte) (*Memory, error) {
 	}
 	for range d.count() {
 		id := d.get(math.MinInt64, most)
-		p := producer{epoch: int16(d.get(math.MinInt16, math.MaxInt16)), open: core.Offset(d.get(-1,
-			most)),
-			stamp: core.Stamp(d.get(math.MinInt64, most)), index: core.Index(d.get(0, most)),
-			marker: -1, coordinator: -1}
-		for range d.get(0, WindowBatches) {
-			p.push(span{int32(d.get(0, math.MaxInt32)), int32(d.get(0, math.MaxInt32)),
-				core.Offset(d.get(0, most))})
-		}
-		if d.Failed() || m.producers[id] != nil {
+		if d.Failed() || m.HasProducer(id) {
 			d.Fail("duplicate producer")
 			break
 		}
-		*m.producer(id) = p
+		p := m.producers.add(id)
+		p.epoch, p.open = int16(d.get(math.MinInt16, math.MaxInt16)), core.Offset(d.get(-1, most))
+		p.stamp, p.index = core.Stamp(d.get(math.MinInt64, most)), core.Index(d.get(0, most))
+		for range d.get(0, WindowBatches) {
+			m.producers.push(p, span{int32(d.get(0, math.MaxInt32)), int32(d.get(0, math.MaxInt32)), core.Offset(d.get(0, most))})
+		}
 	}
 	for range d.count() {
 		a := aborted{producer: d.get(math.MinInt64, most), first: core.Offset(d.get(0, most)),
@@ -113,7 +111,8 @@ func DecodeMemory(b []byte) (*Memory, error) {
 		m.aborted = append(m.aborted, a)
 	}
 	var endings []ending
-	if d.Failed() || wire.Decode(d.Rest(), m.added(&endings)) != nil || !m.restoreEndings(endings) {
+	var idle []byte
+	if d.Failed() || wire.Decode(d.Rest(), m.added(&endings, &idle)) != nil || !m.restoreEndings(endings) || !m.restoreIdle(idle) {
 		return nil, &core.Error{Op: "decode producer state", Kind: core.Invalid, Detail: "malformed"}
 	}
 	m.restoreOpen()

@@ -24,29 +24,32 @@ func TestInconsistentCheckpointsAreRejected(t *testing.T) {
 		for _, v := range values {
 			b = binary.AppendVarint(b, v)
 		}
-		return wire.Append(b, NewMemory().added(&endings))
+		return wire.Append(b, NewMemory().added(&endings, new([]byte)))
 	}
 	one := []int64{0, 1, 7, 0, -1, 0, 0, 0, 0} // no epochs, the producer 7, no aborted transactions
 	for name, c := range map[string]struct {
 		data  []byte
 		valid bool
 	}{
-		"ascending epochs":    {encode([]int64{2, 1, 1, 0, 2, 2, 0, 0, 0}), true},
-		"equal epochs":        {encode([]int64{2, 1, 1, 0, 1, 2, 0, 0, 0}), false},
-		"equal indexes":       {encode([]int64{2, 1, 1, 0, 2, 1, 0, 0, 0}), false},
-		"negative index":      {encode([]int64{1, 1, -1, 0, 0, 0}), false},
-		"highest epoch":       {encode([]int64{1, 1<<31 - 1, 1, 0, 0, 0}), true},
-		"epoch too high":      {encode([]int64{1, 1 << 31, 1, 0, 0, 0}), false},
-		"duplicate producer":  {encode([]int64{0, 2, 7, 0, -1, 0, 0, 0, 7, 0, -1, 0, 0, 0, 0}), false},
-		"ascending aborts":    {encode([]int64{0, 0, 2, 7, 1, 2, 8, 0, 2}), true},
-		"descending aborts":   {encode([]int64{0, 0, 2, 7, 1, 3, 8, 0, 2}), false},
-		"marker":              {encode(one, ending{7, 0, 1}), true},
-		"two markers":         {encode(one, ending{7, 0, 1}, ending{7, 1, 1}), false},
-		"negative marker":     {encode(one, ending{7, -1, 1}), false},
-		"marker of no client": {encode(one, ending{8, 0, 1}), false},
-		"invalid field":       {append(encode(one), 0), false},
-		"truncated":           {encode(one[:8]), false},
-		"other version":       {append([]byte{version + 1}, encode(one)[1:]...), false},
+		"ascending epochs":      {encode([]int64{2, 1, 1, 0, 2, 2, 0, 0, 0}), true},
+		"equal epochs":          {encode([]int64{2, 1, 1, 0, 1, 2, 0, 0, 0}), false},
+		"equal indexes":         {encode([]int64{2, 1, 1, 0, 2, 1, 0, 0, 0}), false},
+		"negative index":        {encode([]int64{1, 1, -1, 0, 0, 0}), false},
+		"highest epoch":         {encode([]int64{1, 1<<31 - 1, 1, 0, 0, 0}), true},
+		"epoch too high":        {encode([]int64{1, 1 << 31, 1, 0, 0, 0}), false},
+		"duplicate producer":    {encode([]int64{0, 2, 7, 0, -1, 0, 0, 0, 7, 0, -1, 0, 0, 0, 0}), false},
+		"ascending aborts":      {encode([]int64{0, 0, 2, 7, 1, 2, 8, 0, 2}), true},
+		"descending aborts":     {encode([]int64{0, 0, 2, 7, 1, 3, 8, 0, 2}), false},
+		"marker":                {encode(one, ending{7, 0, 1}), true},
+		"two markers":           {encode(one, ending{7, 0, 1}, ending{7, 1, 1}), false},
+		"negative marker":       {encode(one, ending{7, -1, 1}), false},
+		"marker of no client":   {encode(one, ending{8, 0, 1}), false},
+		"idle time":             {append(encode(one), 6<<3|2, 1, 2), true},
+		"too many idle times":   {append(encode(one), 6<<3|2, 2, 2, 2), false},
+		"idle in a transaction": {append(encode([]int64{0, 1, 7, 0, 0, 0, 0, 0, 0}), 6<<3|2, 1, 2), false},
+		"invalid field":         {append(encode(one), 0), false},
+		"truncated":             {encode(one[:8]), false},
+		"other version":         {append([]byte{version + 1}, encode(one)[1:]...), false},
 	} {
 		m, err := DecodeMemory(c.data)
 		_, endsErr := EndsOf(&core.Checkpoint{Memory: c.data})

@@ -2,7 +2,6 @@ package stream
 
 import (
 	"cmp"
-	"maps"
 	"math"
 	"slices"
 
@@ -41,30 +40,11 @@ var verdictTexts = [...]string{"new", "repeated", "repeated, offset unknown", "g
 
 func (v Verdict) String() string { return verdictTexts[v] }
 
-// span is one batch of a producer.
-type span struct {
-	first, last int32 // sequences
-	base        core.Offset
-}
-
-type producer struct {
-	epoch  int16
-	n      int8 // of batches, the oldest first
-	open   core.Offset
-	stamp  core.Stamp
-	index  core.Index // of its last entry
-	window [WindowBatches]span
-
-	marker      core.Offset // the last one, -1: none
-	coordinator int32       // the greatest epoch of those who wrote its markers, -1: none
-}
-
-const closed core.Offset = -1 // producer.open without a span
-
 // Memory is a stream's memory. One caller at a time.
 type Memory struct {
 	epochs    []core.EpochStart
-	producers map[int64]*producer
+	producers producerTable
+	idle      idleSummary
 	open      int       // producers with an open span
 	opened    []opened  // all of them, in order, and some that have ended
 	aborted   []aborted // in order of their markers
@@ -73,13 +53,27 @@ type Memory struct {
 	named, offsets table // see core.Tracking
 
 	manifest *core.Manifest // immutable
+
+	unlisted int32 // the aborted transactions of a fork
+	revision uint16
+	forked   bool
 }
 
 // NewMemory is the memory of a stream without entries.
 func NewMemory() *Memory { return &Memory{} }
 
 // Producers counts the producers and sessions that are remembered.
-func (m *Memory) Producers() int { return len(m.producers) }
+func (m *Memory) Producers() int { return m.producers.count }
+
+// HasProducer reports whether a producer or session is remembered.
+func (m *Memory) HasProducer(id int64) bool { return m.producers.get(id) != nil }
+
+// Bytes returns the approximate memory of the producers, transactions, epochs and tracked names. It takes constant time.
+func (m *Memory) Bytes() int {
+	const openedBytes, abortedBytes, epochBytes, nameBytes = 16, 32, 24, 128
+	return m.producers.count*producerBytes + m.producers.withOlder*olderBytes + len(m.opened)*openedBytes +
+		cap(m.aborted)*abortedBytes + len(m.epochs)*epochBytes + (len(m.named)+len(m.offsets))*nameBytes
+}
 
 // Append takes in the next entry, as it is appended. No Memory remembers nothing.
 func (m *Memory) Append(e *core.Entry) {
@@ -97,6 +91,9 @@ func (m *Memory) Append(e *core.Entry) {
 	}
 	if e.Kind == core.EntryCleaned {
 		m.cleaned(e.Data)
+	}
+	if e.Kind == core.EntryExpiry {
+		m.expire(e.Data)
 	}
 	if e.Kind == core.EntryTracking {
 		m.track(e)
@@ -116,67 +113,39 @@ func (m *Memory) Append(e *core.Entry) {
 	}
 	p := m.producer(h.Producer)
 	if p.epoch != h.ProducerEpoch {
-		p.epoch, p.n = h.ProducerEpoch, 0
+		p.epoch, p.batches = h.ProducerEpoch, 0
 	}
-	p.index, p.stamp = e.Index, max(p.stamp, h.Max)
+	p.index, p.stamp, p.idleSince = e.Index, max(p.stamp, h.Max), 0
+	m.idle.pending = m.idle.pending || !isSession(p.id)
 	if h.Control() {
 		m.end(h.Producer, p, e)
 		return
 	}
 	if h.Sequence >= 0 {
-		p.push(span{h.Sequence, lastSequence(&h), e.Base})
+		m.producers.push(p, span{h.Sequence, lastSequence(&h), e.Base})
 	}
 	if h.Transactional() && p.open == closed && h.Count > 0 { // a copied batch may have been emptied by compaction
 		m.begin(h.Producer, p, e.Base)
 	}
 }
 
+// producer returns a producer that the caller may change, and adds it if necessary.
 func (m *Memory) producer(id int64) *producer {
-	p := m.producers[id]
-	if p != nil {
+	if p := m.producers.edit(id); p != nil {
 		return p
 	}
-	if m.producers == nil {
-		m.producers = map[int64]*producer{}
-	}
-	if len(m.producers) >= ProducersMax {
+	if m.producers.count >= ProducersMax {
 		m.evict()
 	}
-	p = &producer{open: closed, stamp: -1, epoch: -1, marker: -1, coordinator: -1}
-	m.producers[id] = p
-	return p
+	if (m.producers.count+1)%revisionProducers == 0 {
+		m.revision++
+	}
+	return m.producers.add(id)
 }
 
 // isSession says whether a producer is a node's session. What it sent last is known for
 // as long as its run lasts: it is not evicted, and EndSessions ends it.
 func isSession(producer int64) bool { return producer < -1 }
-
-// evict forgets the eighth of the producers that was silent longest.
-func (m *Memory) evict() {
-	ids := m.ids()
-	slices.SortStableFunc(ids, func(a, b int64) int {
-		return cmp.Compare(m.producers[a].index, m.producers[b].index)
-	})
-	n := 0
-	for _, id := range ids {
-		if m.producers[id].open == closed && !isSession(id) {
-			delete(m.producers, id)
-			if n++; n == ProducersMax/8 {
-				return
-			}
-		}
-	}
-}
-
-// ids gives the known producers in ascending order.
-func (m *Memory) ids() []int64 {
-	ids := make([]int64, 0, len(m.producers))
-	for id := range m.producers {
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
-	return ids
-}
 
 // Clients gives the producers that are no node's session, in order of their ids, if they
 // are wanted.
@@ -184,28 +153,18 @@ func (m *Memory) Clients(wanted bool) (out []core.ProducerState) {
 	if !wanted {
 		return nil
 	}
-	for _, id := range m.ids() {
-		p := m.producers[id]
-		if isSession(id) {
+	for p := range m.producers.all() {
+		if isSession(p.id) {
 			continue
 		}
-		s := core.ProducerState{Producer: id, Epoch: int32(p.epoch), Sequence: -1, Stamp: p.stamp, Open: p.open,
+		s := core.ProducerState{Producer: p.id, Epoch: int32(p.epoch), Sequence: -1, Stamp: p.stamp, Open: p.open,
 			Coordinator: p.coordinator, Marker: p.marker}
-		if p.n > 0 {
-			s.Sequence = p.window[p.n-1].last
+		if p.batches > 0 {
+			s.Sequence = p.newest.last
 		}
 		out = append(out, s)
 	}
 	return out
-}
-
-func (p *producer) push(s span) {
-	if p.n == WindowBatches {
-		copy(p.window[:], p.window[1:])
-		p.n--
-	}
-	p.window[p.n] = s
-	p.n++
 }
 
 // lastSequence gives the sequence of a batch's last record; sequences go on at 0
@@ -223,7 +182,7 @@ func (m *Memory) Check(h *record.Header, batch []byte, t *core.TxnAppend) (Verdi
 	if t == nil {
 		t = &untold
 	}
-	p := m.producers[h.Producer]
+	p := m.producers.get(h.Producer)
 	if h.Control() {
 		_, coordinator := record.Ending(batch)
 		return p.checkMarker(h.ProducerEpoch, coordinator, t)
@@ -254,19 +213,17 @@ func (p *producer) checkSequence(h *record.Header, strict bool) (Verdict, core.O
 			return Gap, -1
 		}
 		return New, -1
-	case p.n == 0: // only markers were seen of this epoch
+	case p.batches == 0: // only markers were seen of this epoch
 		if h.Sequence != 0 {
 			return Gap, -1
 		}
 		return New, -1
 	}
 	last := lastSequence(h)
-	for _, s := range p.window[:p.n] {
-		if s.first == h.Sequence && s.last == last {
-			return Repeated, s.base
-		}
+	if base, found := p.findBatch(h.Sequence, last); found {
+		return Repeated, base
 	}
-	newest := p.window[p.n-1].last
+	newest := p.newest.last
 	switch ahead := (h.Sequence - newest) & math.MaxInt32; {
 	case ahead == 1:
 		return New, -1
@@ -282,24 +239,22 @@ func (p *producer) checkSequence(h *record.Header, strict bool) (Verdict, core.O
 // sequence before it that the session does not know to be refused, -1 for none: what was
 // refused leaves a hole that is no gap. A sequence never names two batches.
 func (m *Memory) CheckEntered(h *record.Header, after int32) (Verdict, core.Offset) {
-	p := m.producers[h.Producer]
-	if p == nil || p.n == 0 {
+	p := m.producers.get(h.Producer)
+	if p == nil || p.batches == 0 {
 		if after >= 0 {
 			return Gap, -1
 		}
 		return New, -1
 	}
 	last := lastSequence(h)
-	for _, s := range p.window[:p.n] {
-		if s.first == h.Sequence && s.last == last {
-			return Repeated, s.base
-		}
+	if base, found := p.findBatch(h.Sequence, last); found {
+		return Repeated, base
 	}
 	ahead := func(seq, of int32) bool {
 		d := (seq - of) & math.MaxInt32
 		return d != 0 && d < 1<<30
 	}
-	switch newest := p.window[p.n-1].last; {
+	switch newest := p.newest.last; {
 	case !ahead(h.Sequence, newest):
 		return RepeatedLost, -1
 	case after >= 0 && ahead(after, newest):
@@ -310,11 +265,11 @@ func (m *Memory) CheckEntered(h *record.Header, after int32) (Verdict, core.Offs
 
 // LastSequence gives the last sequence that was appended of a producer or session.
 func (m *Memory) LastSequence(producer int64) (int32, bool) {
-	p := m.producers[producer]
-	if p == nil || p.n == 0 {
+	p := m.producers.get(producer)
+	if p == nil || p.batches == 0 {
 		return 0, false
 	}
-	return p.window[p.n-1].last, true
+	return p.newest.last, true
 }
 
 // Epochs gives where each epoch began, in order. It is not to be changed.
@@ -373,26 +328,6 @@ func (m *Memory) EndUnderLeader(epoch, current core.Epoch, last core.Index, next
 	return core.EpochStart{Epoch: epoch, Index: last + 1, Base: next}
 }
 
-// Expire forgets producers and sessions that sent nothing since before, except
-// those with an open span.
-func (m *Memory) Expire(before core.Stamp) {
-	for id, p := range m.producers {
-		if p.stamp < before && p.open == closed {
-			delete(m.producers, id)
-		}
-	}
-}
-
-// EndSessions forgets the sessions that sent nothing since before and whose node's run has
-// ended: nothing comes of them any more.
-func (m *Memory) EndSessions(before core.Stamp, runs func(core.Session) bool) {
-	for id, p := range m.producers {
-		if isSession(id) && p.stamp < before && !runs(core.Session(id)) {
-			delete(m.producers, id)
-		}
-	}
-}
-
 // Trim forgets what lies below the stream's first offset: ended spans, and epochs
 // that nothing is left of, except the last such, which start may stand in.
 func (m *Memory) Trim(start core.Offset) {
@@ -402,22 +337,4 @@ func (m *Memory) Trim(start core.Offset) {
 		i++
 	}
 	m.epochs = slices.Delete(m.epochs, 0, i)
-}
-
-// Clone gives a memory of its own with the same content.
-func (m *Memory) Clone() *Memory {
-	c := &Memory{epochs: slices.Clone(m.epochs), open: m.open, opened: slices.Clone(m.opened),
-		aborted: slices.Clone(m.aborted), named: maps.Clone(m.named), offsets: maps.Clone(m.offsets), manifest: m.manifest}
-	if m.roles != nil {
-		roles := *m.roles
-		c.roles = &roles
-	}
-	if len(m.producers) > 0 {
-		c.producers = make(map[int64]*producer, len(m.producers))
-		for id, p := range m.producers {
-			q := *p
-			c.producers[id] = &q
-		}
-	}
-	return c
 }

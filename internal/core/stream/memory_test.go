@@ -106,7 +106,7 @@ func TestStories(t *testing.T) {
 				return fmt.Sprintf("%+v", l.m.Aborted(core.Offset(arg("from", 0)), core.Offset(arg("to",
 					int(l.next)))))
 			case "expire":
-				l.m.Expire(core.Stamp(arg("before", 0)))
+				l.expire(core.Now{Wall: core.Stamp(arg("now", 0))})
 			case "end-sessions":
 				l.m.EndSessions(core.Stamp(arg("before", 0)), func(x core.Session) bool {
 					return int(x) == arg("runs", 0)

@@ -85,12 +85,11 @@ func TestProducersAreListedUntilTheyExpire(t *testing.T) {
 	if m.EndSessions(50, func(core.Session) bool { return false }); m.Producers() != 5 || m.Clients(false) != nil {
 		t.Errorf("got %d producers and sessions, of which %d are listed unasked", m.Producers(), len(m.Clients(false)))
 	}
-	for _, c := range []struct {
-		before core.Stamp
-		want   []core.ProducerState
-	}{{10, want}, {11, want[1:]}, {99, want[2:3]}} {
-		if m.Expire(c.before); !slices.Equal(m.Clients(true), c.want) {
-			t.Errorf("after expiry before %d: got %+v, want %+v", c.before, m.Clients(true), c.want)
+	l.m = m
+	for i, want := range [][]core.ProducerState{want, want[2:3]} {
+		l.expire(core.Now{Wall: core.Stamp(1 + i*idleMs)})
+		if got := m.Clients(true); !slices.Equal(got, want) {
+			t.Errorf("after check %d: got %+v, want %+v", i, got, want)
 		}
 	}
 }

@@ -46,6 +46,6 @@ func (r *Roles) Missing(s *core.Stream, end core.Offset, now core.Stamp) (entrie
 // PrecedesTakeover reports whether a producer has appended nothing since the last takeover, and has no open transaction.
 // The other cluster may then have acknowledged later batches of it.
 func (m *Memory) PrecedesTakeover(producer int64) bool {
-	p := m.producers[producer]
+	p := m.producers.get(producer)
 	return p != nil && p.open == closed && m.roles != nil && p.index < m.roles.Takeover.Index
 }

@@ -46,7 +46,7 @@ func (m *Memory) begin(id int64, p *producer, at core.Offset) {
 
 // over reports whether a transaction has ended.
 func (m *Memory) over(o opened) bool {
-	p := m.producers[o.producer]
+	p := m.producers.get(o.producer)
 	return p == nil || p.open != o.first
 }
 
@@ -63,7 +63,9 @@ func (m *Memory) end(id int64, p *producer, e *core.Entry) {
 	a := aborted{producer: id, first: p.open, last: e.Base}
 	p.open = closed
 	m.open--
-	if k == record.Abort {
+	if k == record.Abort && m.forked {
+		m.unlisted++
+	} else if k == record.Abort {
 		a.beyond = m.Stable(e.Next())
 		m.aborted = append(m.aborted, a)
 	}
@@ -103,9 +105,9 @@ func (m *Memory) Aborted(from, to core.Offset) (out []core.Span) {
 // because its source may have deleted their markers before they were copied.
 func (m *Memory) ForgetOpenBelow(start core.Offset) {
 	for _, o := range m.opened {
-		if p := m.producers[o.producer]; !m.over(o) && p.n > 0 {
-			if last := p.window[p.n-1]; last.base+core.Offset((last.last-last.first)&math.MaxInt32) < start {
-				p.open = closed
+		if p := m.producers.get(o.producer); !m.over(o) && p.batches > 0 {
+			if last := p.newest; last.base+core.Offset((last.last-last.first)&math.MaxInt32) < start {
+				m.producers.edit(p.id).open, m.idle.pending = closed, true
 				m.open--
 			}
 		}
@@ -121,7 +123,15 @@ func (m *Memory) cleaned(data []byte) {
 
 // forget gives up the aborted transactions that ended below an offset.
 func (m *Memory) forget(below core.Offset) {
-	m.aborted = slices.Delete(m.aborted, 0, m.AbortedBelow(below))
+	n := m.AbortedBelow(below)
+	if n == 0 {
+		return
+	}
+	m.aborted = slices.Delete(m.aborted, 0, n)
+	if len(m.aborted) <= cap(m.aborted)/4 {
+		m.aborted = append([]aborted(nil), m.aborted...)
+	}
+	m.revision++
 }
 
 // AbortedBelow counts the aborted transactions that ended below an offset.
@@ -132,9 +142,9 @@ func (m *Memory) AbortedBelow(o core.Offset) int {
 
 // restoreOpen finds what follows from the producers and the aborted transactions of a checkpoint.
 func (m *Memory) restoreOpen() {
-	for id, p := range m.producers {
+	for p := range m.producers.all() {
 		if p.open != closed {
-			m.opened = append(m.opened, opened{id, p.open})
+			m.opened = append(m.opened, opened{p.id, p.open})
 		}
 	}
 	slices.SortFunc(m.opened, func(a, b opened) int { return cmp.Compare(a.first, b.first) })
@@ -191,7 +201,7 @@ func (m *Memory) checkTransaction(p *producer, h *record.Header, t *core.TxnAppe
 		return NotBegun, marker
 	case open: // of an earlier epoch: both would end as one
 		return InTransaction, -1
-	case m.open >= OpenMax || len(m.aborted) >= AbortedMax:
+	case m.open >= OpenMax || len(m.aborted)+int(m.unlisted) >= AbortedMax:
 		return Crowded, -1
 	}
 	return New, -1
@@ -227,20 +237,21 @@ func (e *ending) fields(c *wire.Coder) {
 }
 
 // added is what checkpoints have since there are transactions.
-func (m *Memory) added(endings *[]ending) func(*wire.Coder) {
+func (m *Memory) added(endings *[]ending, idle *[]byte) func(*wire.Coder) {
 	return func(c *wire.Coder) {
 		wire.List(c, 1, endings, (*ending).fields)
 		wire.Value(c, 2, &m.roles, (*Roles).fields)
 		m.named.code(c, 3)
 		m.offsets.code(c, 4)
 		wire.Value(c, 5, &m.manifest, (*core.Manifest).Fields)
+		c.Bytes(6, idle)
 	}
 }
 
 // restoreEndings gives the producers their last markers; false where that cannot be.
 func (m *Memory) restoreEndings(all []ending) bool {
 	for _, e := range all {
-		p := m.producers[e.producer]
+		p := m.producers.edit(e.producer)
 		if p == nil || e.at < 0 || p.marker >= 0 {
 			return false
 		}

@@ -40,7 +40,7 @@ func TestCheckpointsOfStreamsWithoutTransactionsAreAsBefore(t *testing.T) {
 		t.Fatalf("%d aborted spans, and %d bytes behind them", n, d.Len())
 	}
 	l.append(1, record.NewMarker(record.Commit, 2, 0, 7, 0))
-	if m, err := DecodeMemory(l.m.Encode()); err != nil || m.producers[2].coordinator != 7 {
+	if m, err := DecodeMemory(l.m.Encode()); err != nil || m.producers.get(2).coordinator != 7 {
 		t.Fatal(err)
 	}
 }

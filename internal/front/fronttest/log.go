@@ -364,6 +364,16 @@ func (l logs) Trim(t core.Trim, done func(core.Offset, error)) {
 	})
 }
 
+func (l logs) ExpireProducers(x core.ProducerExpiry, done func()) {
+	b := l.b
+	b.post(func() {
+		if l := b.byID[x.Stream]; l != nil && l.stream.Leader == b.self.Node {
+			l.takeAll(l.memory.ExpiryEntries(b.now, x.IdleMs))
+		}
+		b.callFor(x.Stream, done)
+	})
+}
+
 func (l logs) Figures(done func([]core.Figures)) {
 	b := l.b
 	b.post(func() {

@@ -136,7 +136,6 @@ func (c *Conn) describeProducers(r *request, q *kmsg.DescribeProducersRequest) {
 		}
 		a.Topics = append(a.Topics, t)
 	}
-	expired := c.w.Now().Cutoff(c.f.brokers.Now().Int(settings.ProducerExpiration))
 	c.certain(sure, func(unsure error) {
 		for i := range a.Topics {
 			known := c.f.topics.get(a.Topics[i].Topic)
@@ -153,7 +152,7 @@ func (c *Conn) describeProducers(r *request, q *kmsg.DescribeProducersRequest) {
 				c.f.core.Log().Survey(core.SurveyAsk{Stream: s.ID, Producers: true}, func(about core.Survey, err error) {
 					c.later(func() {
 						p.ErrorCode = dataCode(err, 0)
-						p.ActiveProducers = activeProducers(about.Producers, expired)
+						p.ActiveProducers = activeProducers(about.Producers)
 						parts.done()
 					})
 				})
@@ -163,14 +162,9 @@ func (c *Conn) describeProducers(r *request, q *kmsg.DescribeProducersRequest) {
 	})
 }
 
-// activeProducers returns the producers that have an open transaction, or have written since expired.
-func activeProducers(
-	ps []core.ProducerState, expired core.Stamp,
-) (out []kmsg.DescribeProducersResponseTopicPartitionActiveProducer) {
+// activeProducers converts a partition's producers for DescribeProducers.
+func activeProducers(ps []core.ProducerState) (out []kmsg.DescribeProducersResponseTopicPartitionActiveProducer) {
 	for _, p := range ps {
-		if p.Stamp < expired && p.Open < 0 {
-			continue
-		}
 		s := kmsg.NewDescribeProducersResponseTopicPartitionActiveProducer()
 		s.ProducerID, s.ProducerEpoch, s.LastSequence = p.Producer, p.Epoch, p.Sequence
 		s.LastTimestamp, s.CurrentTxnStartOffset, s.CoordinatorEpoch = int64(p.Stamp), int64(p.Open), p.Coordinator

@@ -117,6 +117,7 @@ type Front struct {
 
 	transactions   *driver.Desk
 	blockedFetches blockedFetches
+	producerExpiry producerExpiry
 
 	quotas    quota.Book
 	migration Migration // may be nil
@@ -172,6 +173,7 @@ func New(c front.Broker, cfg Config) *Front {
 	c.Cluster().Watch(settings.GroupPrefix, func(ds []core.Document) { f.complain(f.groupBook.Take(ds)) })
 	f.transactions.Watch()
 	f.scheduleRetention()
+	f.scheduleProducerExpiry()
 	f.recordStartedDefaults()
 	return f
 }

@@ -40,7 +40,7 @@ func TestPartitionVerificationCanBeDisabled(t *testing.T) {
 	expect("48", "produce", "v=9", "by=a/0", "to=1")
 }
 
-func TestExpiredProducersAreNotListedAndStillDeduplicated(t *testing.T) {
+func TestExpiredProducerReturnsWithAnySequence(t *testing.T) {
 	s := serve(t, Config{})
 	a, expect := storyteller(t, s)
 	listed := func() int {
@@ -55,10 +55,13 @@ func TestExpiredProducersAreNotListedAndStillDeduplicated(t *testing.T) {
 	if n := listed(); n != 2 {
 		t.Fatalf("%d producers are listed, want 2", n)
 	}
+	expect("45", "produce", "v=9", "by=a/0", "plain", "no-id", "seq=7")
 	tell(t, kadm.NewClient(s.client(t)), settings.ProducerExpiration, "1")
-	time.Sleep(20 * time.Millisecond)
+	for listed() == 2 && a.ctx.Err() == nil {
+		time.Sleep(100 * time.Millisecond)
+	}
 	if n := listed(); n != 1 {
 		t.Errorf("%d producers are listed, want only the one with an open transaction", n)
 	}
-	expect("0 at 0", "produce", "v=9", "by=a/0", "plain", "no-id")
+	expect("0 at 2", "produce", "v=9", "by=a/0", "plain", "no-id", "seq=7")
 }

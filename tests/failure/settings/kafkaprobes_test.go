@@ -87,12 +87,17 @@ var (
 	newTopicsHaveTwoPartitions = quickly(func(o *object) bool { return len(o.createDefaultTopic().Partitions) == 2 })
 	newTopicsHaveTwoReplicas   = quickly(func(o *object) bool { return len(o.createDefaultTopic().Partitions[0].Replicas) == 2 })
 
-	listsIdleProducers = quickly(func(o *object) bool {
+	listsIdleProducers = slowly(func(o *object) bool {
 		check(o.newKafka().ProduceSync(o.ctx, kgo.StringRecord("idempotent")).FirstErr())
-		time.Sleep(500 * time.Millisecond)
-		partition := must(o.admin().DescribeProducers(o.ctx, kadm.TopicsSet{o.name: {0: {}}}))[o.name].Partitions[0]
-		check(partition.Err)
-		return len(partition.ActiveProducers) > 0
+		for range 16 { // expiration takes two checks, which are a second apart
+			time.Sleep(500 * time.Millisecond)
+			partition := must(o.admin().DescribeProducers(o.ctx, kadm.TopicsSet{o.name: {0: {}}}))[o.name].Partitions[0]
+			check(partition.Err)
+			if len(partition.ActiveProducers) == 0 {
+				return false
+			}
+		}
+		return true
 	})
 
 	// verifiesTransactions produces with transaction version 1, but does not add the partition to the transaction.

@@ -80,7 +80,7 @@ func (r *Replica) Appended() *stream.Memory {
 		return r.Memory
 	}
 	if r.appended == nil {
-		r.appended = r.Memory.Clone()
+		r.appended = r.Memory.Fork()
 		for t, i := r.Log.Tail(), r.Applied+1; i <= t.Last(); i++ {
 			r.appended.Append(t.Entry(i))
 		}
@@ -130,9 +130,7 @@ func (r *Replica) MayDelay(w *core.Write, remoteConsumers bool) bool {
 
 // Shrink frees memory that an idle replica does not need.
 func (r *Replica) Shrink() {
-	if r.Memory.Producers() <= 16 { // more would be expensive to copy again
-		r.appended = nil
-	}
+	r.appended = nil
 	if r.Queue != nil {
 		r.Queue.Rest()
 	}

@@ -226,9 +226,11 @@ func (r *Replica) Apply(e *core.Entry) (trimmed bool) {
 	if r.Applied, r.AppliedEpoch, r.Next = e.Index, e.Epoch, e.Next(); r.Witness {
 		return false
 	}
-	switch r.Memory.Append(e); {
+	revision := r.Memory.Revision()
+	r.Memory.Append(e)
+	switch {
 	case e.Kind == core.EntryTrim:
-		return len(e.Data) == 8 && r.trim(core.Offset(binary.BigEndian.Uint64(e.Data)))
+		trimmed = len(e.Data) == 8 && r.trim(core.Offset(binary.BigEndian.Uint64(e.Data)))
 	case e.Kind == core.EntryCleaned:
 		r.Forgotten++
 	case e.Kind == core.EntrySeal:
@@ -238,7 +240,10 @@ func (r *Replica) Apply(e *core.Entry) (trimmed bool) {
 			r.Loop.Error("failed to apply queue entry", "stream", r.Name(), "index", e.Index, "err", err)
 		}
 	}
-	return false
+	if r.Memory.Revision() != revision {
+		r.appended = nil
+	}
+	return trimmed
 }
 
 func (r *Replica) trim(start core.Offset) (advanced bool) {

@@ -315,14 +315,36 @@ func TestRefusedEntriesLeaveNoTrace(t *testing.T) {
 	equal(t, "producers after an accepted entry", r.Appended().Producers(), producers+1)
 }
 
-func TestIdleLeaderKeepsItsAppendedStateOnlyIfThatIsLarge(t *testing.T) {
+func TestLeaderReplacesItsAppendedStateWhenIdleOrOutdated(t *testing.T) {
 	r := shardtest.NewNode(t, 2).Leader(mirror, 1, 2)
-	for producer := range core.Session(17) {
-		_ = r.Propose(core.Entry{Kind: core.EntryBatch, Count: 1, Data: shardtest.Batch(producer+1, 0, 1, "m")})
-		r.Commit()
+	write := func(producer int64, transactional bool) {
+		e := batch("m")
+		record.SetProducer(e.Data, producer, 0, 0, transactional)
+		_ = r.Propose(e)
+	}
+	for _, step := range []struct {
+		name     string
+		do       func()
+		replaced bool
+	}{
+		{"transaction", func() { write(0, true) }, false},
+		{"abort", func() {
+			_ = r.Propose(core.Entry{Kind: core.EntryBatch, Count: 1, Data: record.NewMarker(record.Abort, 0, 0, 0, 1)})
+		}, false},
+		{"trim within the aborted transaction", func() { _ = r.Propose(trim(1)) }, false},
+		{"trim of the aborted transaction", func() { _ = r.Propose(trim(2)) }, true},
+		{"many new producers", func() {
+			for producer := range int64(600) {
+				write(producer+1, false)
+			}
+		}, true},
+		{"expiration", func() { _ = r.Propose(r.Memory.ExpiryEntries(core.Now{Wall: 1}, 1)...) }, true},
+		{"idle", r.Shrink, true},
+	} {
 		before := r.Appended()
-		r.Shrink()
-		equal(t, fmt.Sprint("kept with ", producer+1, " producers"), r.Appended() == before, producer == 16)
+		step.do()
+		r.Commit()
+		equal(t, step.name+": replaced", r.Appended() != before, step.replaced)
 	}
 }
 

@@ -4,6 +4,7 @@
 //	trim request, or the leader's disk deleted a segment ──▶ core.EntryTrim     moves the first offset
 //	object uploaded, released or deleted                 ──▶ core.EntryTier     updates the manifest
 //	all replicas have compacted aborted transactions     ──▶ core.EntryCleaned  forgets those transactions
+//	regular request of a front end                       ──▶ core.EntryExpiry   forgets idle producers
 //
 // The markers of an aborted transaction can be deleted only after it has been forgotten in this way.
 //

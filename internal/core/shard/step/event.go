@@ -65,6 +65,7 @@ type Ask struct {
 	ProgressDone func(core.ProgressReport)
 	Trim         *core.Trim
 	TrimDone     func(core.Offset, error)
+	Expire       *core.ProducerExpiry // answered with Done
 
 	// SurveyLed is called for each stream that this node leads, and then Done. The survey has only the fields on the
 	// progress of replicas, and is valid only during the call.

@@ -153,8 +153,8 @@ var texts = map[string]string{
 	"replica.selector.class": "Selects the replica that a consumer fetches from: the leader by default, or a replica " +
 		"in the consumer's rack with RackAwareReplicaSelector (--kafka-nearest-replica).",
 	"sasl.enabled.mechanisms": "SASL mechanisms that clients can authenticate with.",
-	ProducerExpiration: "How long DescribeProducers lists a producer after its last record, in milliseconds. " +
-		"Duplicate detection lasts longer: it covers the 65,536 most recent producers of each partition.",
+	ProducerExpiration: "How long a partition remembers a producer after its last write, in milliseconds. " +
+		"A producer with an open transaction does not expire.",
 	VerifyPartitions: "Whether a partition checks with the coordinator before accepting the first write of a transaction " +
 		"from a client that uses transaction version 1.",
 	"transaction.max.timeout.ms":           "Maximum transaction.timeout.ms that a producer can request.",
