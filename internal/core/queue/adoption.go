@@ -28,7 +28,7 @@ func (q *Queue) State() *core.QueueState {
 	out.Unsettled = clip(out.Unsettled, out.Known, func(r *core.OffsetRange) *core.OffsetRange { return r })
 	out.Returned, out.GivenUp = clip(out.Returned, out.Known, counted), clip(out.GivenUp, out.Known, counted)
 	room := core.QueueStateAnnotationsMax
-	for _, t := range s.trackedList() {
+	for _, t := range s.tracked.from(0) {
 		if room -= len(t.Annotations); room < 0 || t.Offset >= out.Known || len(out.Tracked) == core.QueueStateRangesMax {
 			break
 		}
@@ -154,7 +154,7 @@ func (q *Queue) Adopt(state *core.QueueState) []core.Entry {
 		}
 	}
 	for _, t := range state.Tracked {
-		if s.live.has(t.Offset) && s.tracked[t.Offset].Order < t.Order {
+		if s.live.has(t.Offset) && s.tracked.get(t.Offset).Order < t.Order {
 			f.tracked = append(f.tracked, t)
 		}
 	}

@@ -8,7 +8,8 @@ import "trine/internal/core"
 
 const (
 	returnsAtOnceMax = 4096 // messages that a departing consumer returns without waiting for a Turn
-	purgeChunksMax   = 4    // of a lane that is purged without waiting for a Turn; priorities can fragment it
+	purgeSegmentsMax = 32   // of a set that is purged without waiting for a Turn
+	rowsPerWork      = 64   // that can be read from the table in the time that one message takes
 )
 
 // bulk is the part of a leader that limits the work of a Turn.
@@ -56,12 +57,25 @@ func (q *Queue) LimitWork(messages int) {
 
 // proceed must be called before each piece of work that is due. It reports false if that must wait for a later Turn.
 func (b *bulk) proceed() bool {
-	if b.limited && b.work >= b.quota {
-		b.unfinished = true
+	if !b.hasQuota() {
 		return false
 	}
 	b.work++
 	return true
+}
+
+// hasQuota is like proceed, for a caller that counts its work itself.
+func (b *bulk) hasQuota() bool {
+	if b.limited && b.work >= b.quota {
+		b.unfinished = true
+		return false
+	}
+	return true
+}
+
+// countRange counts the work of adding up the sizes in a range. Whole blocks have their totals.
+func (b *bulk) countRange(r core.OffsetRange) {
+	b.work += int32(min(r.To-r.From, blockSize) / rowsPerWork)
 }
 
 func (b *bulk) endTurn(out *Effects) {
@@ -105,13 +119,26 @@ func (b *bulk) returningCount() (n int64) {
 	return n
 }
 
+// purgeSet purges messages that are in no other place, and takes over their set.
+func (l *leader) purgeSet(set ranges) {
+	if set.segments() > purgeSegmentsMax {
+		p := l.postpone()
+		p.purging = append(p.purging, set)
+		return
+	}
+	for _, r := range set.all() {
+		l.purge(r.From, r.To)
+	}
+}
+
 func (l *leader) continuePurge() {
 	for p := l.postponed; p != nil && len(p.purging) > 0; p.purging = p.purging[1:] {
 		for set := &p.purging[0]; !set.empty(); {
 			if !l.proceed() {
 				return
 			}
-			r := set.chunks[0][0]
+			r, _ := set.firstRange(0, offsetMax)
+			l.countRange(r)
 			set.remove(r.From, r.To)
 			l.purge(r.From, r.To)
 		}

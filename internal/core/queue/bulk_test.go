@@ -196,7 +196,12 @@ func TestOffsetMapAgreesWithAMap(t *testing.T) {
 	const offsets = 3000
 	var m *offsetMap[int32]
 	model, random := map[core.Offset]int32{}, rand.New(rand.NewPCG(1, 1))
+	clone, cloneModel := m, map[core.Offset]int32{}
 	for round := range int32(300) {
+		if round%10 == 0 {
+			equal(t, "an earlier clone is unchanged", maps.Equal(maps.Collect(clone.all()), cloneModel), true)
+			clone, cloneModel = m.clone(), maps.Clone(model)
+		}
 		from := core.Offset(random.IntN(offsets))
 		to := from + core.Offset(random.IntN(1<<random.IntN(12)))
 		if random.IntN(2) == 0 {
@@ -271,8 +276,8 @@ func TestWorkOfATurnIsCountedAndLimited(t *testing.T) {
 	d.publish(core.Record{}, core.Record{Priority: 1}, core.Record{}, core.Record{}, core.Record{Priority: 1}, core.Record{})
 	turn(0, 0, false)
 	d.pass(10)
-	turn(1, 3, true) // the ranges of one batch in one lane
-	turn(math.MaxInt, 2, false)
+	turn(1, 1, true) // one range
+	turn(math.MaxInt, 4, false)
 }
 
 func TestOnlyLargeReturnsArePostponed(t *testing.T) {
@@ -299,7 +304,7 @@ func TestOnlyLargeReturnsArePostponed(t *testing.T) {
 }
 
 func TestOnlyFragmentedLanesArePurgedLater(t *testing.T) {
-	const atOnce = purgeChunksMax * chunkMax
+	const atOnce = purgeSegmentsMax * wordSize / 2
 	purge := func(ranges int) *driver {
 		d := newDriver(t, plain, 0)
 		for o := range core.Offset(ranges) {

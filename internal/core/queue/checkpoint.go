@@ -9,74 +9,54 @@ import (
 	"trine/internal/core"
 )
 
-// The first byte of an encoded Queue. A later version is written only for facts that the earlier ones cannot express.
+// The first byte of a checkpoint. listformat.go describes versions 1 to 3, and blockformat.go version 4.
 const (
 	stateVersion         = 1
 	stateVersionTracked  = 2 // from core.QueueTrackingVersion on
 	stateVersionProgress = 3 // from core.ForwardProgressVersion on
+	stateVersionBlocks   = 4 // from core.CompactStateVersion on
 )
 
-// Encode gives the facts that the entries so far made: the same bytes on every
-// copy that applied the same entries.
+// messagesMax is the number of messages above which a range is considered corrupt, instead of allocating its blocks.
+const messagesMax = 1 << 36
+
+// Encode returns a checkpoint for any cluster version. Replicas that have applied the same entries return the same bytes,
+// unless one has only estimates for some sizes. It visits each message; see Snapshot for large queues.
+func (q *Queue) Encode() []byte { return q.state.encodeLists() }
+
+// Decode returns a follower with the facts of a checkpoint. It does not retain b.
+func Decode(b []byte, set core.QueueSettings) (*Queue, error) {
+	if len(b) == 0 || b[0] < stateVersion || b[0] > stateVersionBlocks {
+		return nil, fmt.Errorf("read queue checkpoint: data is truncated or has an unsupported version (length %d)", len(b))
+	}
+	q := New(set)
+	s, in := &q.state, newInput(b[1:])
+	s.next = core.Offset(in.nonNegative())
+	s.ceiling = core.Offset(in.nonNegative())
+	if b[0] == stateVersionBlocks {
+		in.blocks(s)
+	} else {
+		in.lists(s, b[0])
+	}
+	in.trailer(s, b[0])
+	if _, beyond := s.live.next(s.next); beyond || in.Failed() || in.more() {
+		return nil, fmt.Errorf("read queue checkpoint: malformed data (%d bytes)", len(b))
+	}
+	s.bytes, s.givenBytes = s.measure(s.live), s.measure(s.given...)
+	return q, nil
+}
+
+func (s *state) appendHeader(b []byte, version byte) []byte {
+	return binary.AppendUvarint(binary.AppendUvarint(append(b, version), uint64(s.next)), uint64(s.ceiling))
+}
+
+// appendTrailer writes the end of a checkpoint:
 //
-//	byte version | uvarint next | uvarint ceiling
-//	list live | uvarint n { byte priority | list live } ...
-//	uvarint n { varint from | uvarint more | uvarint bytes | varint stamp } ...
-//	uvarint n { varint offset | uvarint stamp } ...   expires
-//	uvarint n { varint offset | uvarint stamp } ...   not before
-//	uvarint n { varint offset | uvarint count } ...   returns
-//	uvarint n { list given up } ...                   by reason, from 1
 //	uvarint n { varint session | uvarint seq } ...    and notes: see notes.go
 //	uvarint n { uvarint gone } ...                    by fate, from 1
-//
-// In version 2, a priority is a uvarint, and these follow up to the end:
-//
-//	{ varint offset | uvarint order | uvarint requeued | uvarint not before | uvarint n | annotations } ...
-//
-// In version 3, they are preceded by a uvarint length and the result of appendProgress.
-//
-// A list is uvarint n and n times {varint from | uvarint more}, each less the end of
-// the one before.
-func (q *Queue) Encode() []byte {
-	s := &q.state
-	b := []byte{stateVersion}
-	if len(s.tracked) > 0 || slices.ContainsFunc(s.raised, func(r raised) bool { return r.priority >= explicit && !r.live.empty() }) {
-		b[0] = stateVersionTracked
-	}
-	if len(s.progress) > 0 {
-		b[0] = stateVersionProgress
-	}
-	b = binary.AppendUvarint(b, uint64(s.next))
-	b = binary.AppendUvarint(b, uint64(s.ceiling))
-	b = appendSet(b, &s.live)
-	n := 0
-	for i := range s.raised {
-		if !s.raised[i].live.empty() {
-			n++
-		}
-	}
-	b = binary.AppendUvarint(b, uint64(n))
-	for i := range s.raised {
-		switch r := &s.raised[i]; {
-		case r.live.empty():
-		case b[0] == stateVersion:
-			b = appendSet(append(b, byte(r.priority)), &r.live)
-		default:
-			b = appendSet(binary.AppendUvarint(b, uint64(r.priority)), &r.live)
-		}
-	}
-	b = s.spans.encode(b)
-	b = appendMap(b, s.expires)
-	b = appendMap(b, s.notBefore)
-	b = appendMap(b, s.returns)
-	b = binary.AppendUvarint(b, uint64(reasons-1))
-	for i := 1; i < int(reasons); i++ {
-		if s.given == nil {
-			b = appendSet(b, &ranges{})
-			continue
-		}
-		b = appendSet(b, &s.given[i])
-	}
+//	uvarint length | the result of appendProgress     from version 3 on
+//	the result of appendTracked                       from version 2 on
+func (s *state) appendTrailer(b []byte, version byte) []byte {
 	b = binary.AppendUvarint(b, uint64(len(s.sessions)))
 	for _, k := range slices.Sorted(maps.Keys(s.sessions)) {
 		b = binary.AppendVarint(b, int64(k))
@@ -86,79 +66,14 @@ func (q *Queue) Encode() []byte {
 	for i := 1; i < int(fates); i++ {
 		b = binary.AppendUvarint(b, uint64(s.gone[i]))
 	}
-	if b[0] == stateVersionProgress {
+	if version >= stateVersionProgress {
 		progress := appendProgress(nil, s.progress.list())
 		b = append(binary.AppendUvarint(b, uint64(len(progress))), progress...)
 	}
 	return appendTracked(b, s.trackedList())
 }
 
-func appendSet(b []byte, s *ranges) []byte {
-	n := 0
-	for _, c := range s.chunks {
-		n += len(c)
-	}
-	b = binary.AppendUvarint(b, uint64(n))
-	last := core.Offset(0)
-	for _, c := range s.chunks {
-		for _, r := range c {
-			b, last = appendRange(b, last, r)
-		}
-	}
-	return b
-}
-
-func appendMap[V int32 | core.Stamp](b []byte, m *offsetMap[V]) []byte {
-	b = binary.AppendUvarint(slices.Grow(b, 8*m.len()), uint64(m.len()))
-	last := core.Offset(0)
-	for o, v := range m.all() {
-		b = binary.AppendVarint(b, int64(o-last))
-		b = binary.AppendUvarint(b, uint64(v))
-		last = o
-	}
-	return b
-}
-
-func (s *spans) encode(b []byte) []byte {
-	b = binary.AppendUvarint(b, uint64(len(s.list)))
-	last, stamp := core.Offset(0), core.Stamp(0)
-	for _, n := range s.list {
-		b, last = appendRange(b, last, core.OffsetRange{From: n.from, To: n.to})
-		b = binary.AppendUvarint(b, uint64(n.sum))
-		b = binary.AppendVarint(b, int64(n.stamp-stamp))
-		stamp = n.stamp
-	}
-	return b
-}
-
-// Decode gives the machine that Encode described. It follows.
-func Decode(b []byte, set core.QueueSettings) (*Queue, error) {
-	if len(b) == 0 || b[0] < stateVersion || b[0] > stateVersionProgress {
-		return nil, fmt.Errorf("read queue checkpoint: data is truncated or has an unsupported version (length %d)", len(b))
-	}
-	q := New(set)
-	s := &q.state
-	in := newInput(b[1:])
-	s.next = core.Offset(in.nonNegative())
-	s.ceiling = core.Offset(in.nonNegative())
-	in.set(&s.live)
-	for range in.Count(2) {
-		in.set(s.withPriority(in.priority(b[0])))
-	}
-	in.spans(&s.spans)
-	readMap(in, &s.expires)
-	readMap(in, &s.notBefore)
-	readMap(in, &s.returns)
-	for i := range in.Count(1) {
-		if i+1 >= int(reasons) {
-			in.fail()
-			break
-		}
-		var set ranges
-		if in.set(&set); !set.empty() {
-			*s.gives(core.ForwardReason(i + 1)) = set
-		}
-	}
+func (in *input) trailer(s *state, version byte) {
 	for range in.Count(2) {
 		if s.sessions == nil {
 			s.sessions = make(map[core.Session]int64)
@@ -173,7 +88,7 @@ func Decode(b []byte, set core.QueueSettings) (*Queue, error) {
 		}
 		s.gone[i+1] = in.nonNegative()
 	}
-	if b[0] >= stateVersionProgress {
+	if version >= stateVersionProgress {
 		progress := newInput(in.Take(in.Uint()))
 		for _, r := range progress.progress() {
 			s.applyProgress(r)
@@ -182,64 +97,114 @@ func Decode(b []byte, set core.QueueSettings) (*Queue, error) {
 			in.fail()
 		}
 	}
-	for last := core.Offset(0); b[0] >= stateVersionTracked && in.more(); {
+	for last := core.Offset(0); version >= stateVersionTracked && in.more(); {
 		s.applyTracked(in.tracked(&last))
 	}
-	if in.Failed() || in.more() {
-		return nil, fmt.Errorf("read queue checkpoint: malformed data (%d bytes)", len(b))
-	}
-	s.sumBytes()
-	return q, nil
 }
 
-// priority reads a priority other than 0.
-func (in *input) priority(version byte) priority {
-	var p uint64
-	if version == stateVersion {
-		p = uint64(in.Byte())
-	} else {
-		p = in.Uint()
+func (s *state) appendGiven(b []byte, appendSet func([]byte, *ranges) []byte) []byte {
+	given := s.given
+	if given == nil {
+		given = make([]ranges, reasons)
 	}
-	if p == 0 || p >= 2*uint64(explicit) {
+	b = binary.AppendUvarint(b, uint64(reasons-1))
+	for i := 1; i < int(reasons); i++ {
+		b = appendSet(b, &given[i])
+	}
+	return b
+}
+
+func (in *input) given(s *state, readSet func(*ranges)) {
+	for i := range in.Count(1) {
+		if i+1 >= int(reasons) {
+			in.fail()
+			return
+		}
+		var set ranges
+		readSet(&set)
+		in.requireLive(s, &set)
+		if !set.empty() {
+			*s.gives(core.ForwardReason(i + 1)) = set
+		}
+	}
+}
+
+// requireLive fails the input unless a set contains only live messages.
+func (in *input) requireLive(s *state, set *ranges) {
+	if set.empty() {
+		return
+	}
+	rest := s.live.clone()
+	rest.removeAll(set)
+	if rest.n+set.n != s.live.n {
 		in.fail()
 	}
-	return priority(p)
 }
 
-func (in *input) set(s *ranges) {
-	last := core.Offset(0)
-	end := core.Offset(-1)
-	for range in.Count(2) {
-		r := in.offsets(&last)
-		if in.Failed() || r.From <= end {
-			in.fail()
-			return
-		}
-		s.add(r.From, r.To)
-		end = r.To
+// appendReturns writes the counts of returns, after some offsets with the count 0.
+func (s *state) appendReturns(b []byte, marks []core.Offset) []byte {
+	var w listWriter
+	for _, o := range marks {
+		w.addValue(o, 0)
 	}
+	for o, count := range s.returns.all() {
+		w.addValue(o, int64(count))
+	}
+	return w.appendTo(b)
 }
 
-func (in *input) spans(s *spans) {
+func (in *input) returns(s *state) (marks []core.Offset) {
+	o := core.Offset(0)
+	for range in.Count(2) {
+		o += core.Offset(in.Int())
+		count := in.int32()
+		switch {
+		case o < 0 || o > offsetMax>>1:
+			in.fail()
+		case count == 0:
+			marks = append(marks, o)
+		default:
+			put(&s.returns, o, count)
+		}
+	}
+	return marks
+}
+
+// liveEstimates returns the estimates that are still needed.
+func (s *state) liveEstimates() (list []sizedSpan, guessedBelow core.Offset) {
+	if s.estimates == nil {
+		return nil, 0
+	}
+	for _, n := range s.estimates.list {
+		if o, ok := s.live.next(n.from); ok && o <= n.to {
+			list, guessedBelow = append(list, n), s.estimates.guessedBelow
+		}
+	}
+	return list, guessedBelow
+}
+
+func appendSpans(b []byte, list []sizedSpan) []byte {
+	b = binary.AppendUvarint(b, uint64(len(list)))
+	last, stamp := core.Offset(0), core.Stamp(0)
+	for _, n := range list {
+		b, last = appendRange(b, last, core.OffsetRange{From: n.from, To: n.to})
+		b = binary.AppendUvarint(b, uint64(n.sum))
+		b = binary.AppendVarint(b, int64(n.stamp-stamp))
+		stamp = n.stamp
+	}
+	return b
+}
+
+func (in *input) spans() (list []sizedSpan) {
 	last, end, stamp := core.Offset(0), core.Offset(-1), core.Stamp(0)
 	for range in.Count(4) {
-		r := in.offsets(&last)
-		n := span{from: r.From, to: r.To, sum: in.nonNegative()}
+		r, sum := in.offsets(&last), in.nonNegative()
 		stamp += core.Stamp(in.Int())
-		n.stamp = stamp
 		if in.Failed() || r.From <= end {
 			in.fail()
-			return
+			return nil
 		}
-		end = r.To
-		s.list = append(s.list, n)
+		list, end = append(list, sizedSpan{span{r.From, r.To, stamp}, sum}), r.To
 	}
-}
-
-func readMap[V int32 | core.Stamp](in *input, m **offsetMap[V]) {
-	last := core.Offset(0)
-	for range in.Count(2) {
-		last += core.Offset(in.Int())
-		put(m, last, V(in.nonNegative()))
-	}
+	return list
 }

@@ -48,6 +48,20 @@ func (l *leader) delayTime(o core.Offset, stored core.Stamp) core.Stamp {
 	return l.mine(o, stored) + l.corrections.of(o).delay
 }
 
+// lowestShift returns a lower bound for what expiryTime and delayTime add to a stored time.
+func (l *leader) lowestShift() core.Stamp {
+	var ahead, corrected core.Stamp
+	for _, c := range l.clocks {
+		ahead = min(ahead, c.ahead)
+	}
+	if l.corrections != nil {
+		for _, c := range l.corrections.list {
+			corrected = min(corrected, c.expiry, c.delay)
+		}
+	}
+	return ahead + corrected
+}
+
 func clockChanges(now core.Now) int32 {
 	if now.Clock == nil {
 		return 0
@@ -88,24 +102,34 @@ func (l *leader) followClock(q *Queue, now core.Now) {
 		return
 	}
 	if old != nil || l.corrections != nil {
-		l.expiries.reschedule(s.expires, l.expiryTime)
-		l.delays.reschedule(s.notBefore, l.delayTime)
+		l.resetTimers(s)
 	}
 }
 
-// limitRetries ensures that no retry is further away than the queue's longest delay. It exempts messages with annotations,
-// because their consumer may have chosen the time.
+// limitRetries calls limitRetry for each waiting message.
 func (l *leader) limitRetries(q *Queue, now core.Now) {
-	r := &q.set.Retry
-	if r.MinMs <= 0 || !timeKnown(now) {
-		return
-	}
-	latest := now.Wall + min(core.Stamp(max(r.MinMs, r.MaxMs)), stampMax)
 	for i, retry := range l.retryTimes.list {
-		if t := l.tracked[retry.offset]; retry.at > latest+core.ClockTolerance && t.NotBefore == retry.at && len(t.Annotations) == 0 {
-			t.NotBefore, l.retryTimes.list[i].at = latest, latest
-			l.tracked[retry.offset] = t
+		if retry.at <= q.latestRetry(now)+core.ClockTolerance {
+			continue
+		}
+		if t := l.tracked.get(retry.offset); t.NotBefore == retry.at {
+			l.retryTimes.list[i].at = l.limitRetry(q, t, now)
 		}
 	}
 	l.retryTimes.init()
+}
+
+// limitRetry ensures that a retry is no further away than the queue's longest delay, and returns its time. It exempts
+// messages with annotations, because their consumer may have chosen the time.
+func (l *leader) limitRetry(q *Queue, t core.TrackedMessage, now core.Now) core.Stamp {
+	latest := q.latestRetry(now)
+	if q.set.Retry.MinMs > 0 && timeKnown(now) && t.NotBefore > latest+core.ClockTolerance && len(t.Annotations) == 0 {
+		t.NotBefore = latest
+		l.tracked = l.tracked.with(t)
+	}
+	return t.NotBefore
+}
+
+func (q *Queue) latestRetry(now core.Now) core.Stamp {
+	return now.Wall + min(core.Stamp(max(q.set.Retry.MinMs, q.set.Retry.MaxMs)), stampMax)
 }

@@ -171,7 +171,7 @@ func TestValuesInEntriesAreCheckedAtTheirLimits(t *testing.T) {
 	}
 }
 
-// checkpointParts are the parts of a checkpoint of version 3, as Queue.Encode documents them.
+// checkpointParts are the parts of a checkpoint of version 3, as listformat.go documents them.
 type checkpointParts struct{ version, next, live, priorities, spans, times, given, sessions, gone, progress, tracked []byte }
 
 func (p checkpointParts) bytes() []byte {
@@ -204,12 +204,54 @@ func TestCheckpointHasTheDocumentedFormat(t *testing.T) {
 	f.settle(Accepted, 0, 0)
 	f.settle(Missing, 3, 3)
 	d.apply(entryOf(f))
-	want := sampleCheckpoint.bytes()
+	marked := sampleCheckpoint
+	marked.spans = encoded(2, signed(1), 1, 2, signed(1000), signed(2), 1, 2, signed(-10))
+	marked.times = encoded(2, signed(4), 2000, signed(1), 3000, 1, signed(5), 1500, 3, signed(1), 0, signed(-1), 0, signed(2), 7)
+	want := marked.bytes()
 	equal(t, "checkpoint", d.Encode(), want)
-	for n := range len(want) + 1 {
-		_, err := Decode(want[:n], plain)
-		// The list of tracked messages has no length.
-		equal(t, fmt.Sprint("accepted with a length of ", n), err == nil, n == len(want) || n == len(want)-len(sampleCheckpoint.tracked))
+	equal(t, "compact checkpoint", d.Snapshot().Encode(core.CompactStateVersion), sampleBlocks(sampleRows))
+	old, err := Decode(sampleCheckpoint.bytes(), plain)
+	equal(t, "error for the checkpoint of an earlier release", err, nil)
+	equal(t, "rewritten checkpoint of an earlier release", old.Encode(), sampleCheckpoint.bytes())
+	for _, b := range [][]byte{want, sampleBlocks(sampleRows)} {
+		for n := range len(b) + 1 {
+			_, err := Decode(b[:n], plain)
+			// The list of tracked messages has no length.
+			equal(t, fmt.Sprint("accepted with a length of ", n), err == nil, n == len(b) || n == len(b)-len(sampleCheckpoint.tracked))
+		}
+	}
+}
+
+// sampleRows has three rows, which start at the offsets 0, 4 and 5.
+var sampleRows = append(encoded(3, 4, 10, 1, 2000, 1, 1, 1500, 0, 0, 1, 1, 1, 256+3, 1, 1, 3),
+	0x00, 0x04, 0x90, 0x3e, 0b100, 0b010, 0b110)
+
+// sampleBlocks returns sampleCheckpoint in version 4.
+func sampleBlocks(rows []byte) []byte {
+	p := sampleCheckpoint
+	set := func(word uint64) []byte { return binary.BigEndian.AppendUint64(encoded(1, 0, 0), word) }
+	return slices.Concat(encoded(4), p.next, set(0b110110), set(0b100000), encoded(4, 0), set(0b10), encoded(0, 0),
+		encoded(2, signed(0), 3, 0, signed(1000), signed(1), 1, 0, signed(-10), 0, 0),
+		encoded(4), rows, encoded(1, signed(2), 7), p.sessions, p.gone, p.progress, p.tracked)
+}
+
+func TestPackedRowsAreCheckedAtTheirLimits(t *testing.T) {
+	rows := func(n, width, literals, base int, starts ...byte) []byte {
+		return slices.Concat(encoded(n, 4), make([]byte, 3*startField), encoded(width, literals, base), starts)
+	}
+	for name, c := range map[string]struct{ valid, invalid []byte }{
+		"fewest rows": {rows(1, 0, 0, 0), rows(0, 0, 0, 0)},
+		"most rows":   {rows(blockSize, 0, 0, 0), rows(blockSize+1, 0, 0, 0)},
+		"last start":  {rows(2, 0, 0, blockSize-2), rows(2, 0, 0, blockSize-1)},
+		"order":       {rows(2, 8, 0, 0, 1, 1), rows(2, 8, 0, 0, 1, 0)},
+		"literals":    {rows(1, 8, 2, 0, 0), rows(1, 8, 3, 0, 0)},
+		"width":       {rows(1, 57, 0, 0, make([]byte, 8)...), rows(1, 58, 0, 0, make([]byte, 8)...)},
+	} {
+		_, valid := Decode(sampleBlocks(c.valid), plain)
+		_, invalid := Decode(sampleBlocks(c.invalid), plain)
+		if valid != nil || invalid == nil {
+			t.Errorf("%s: got %v for the valid value, and %v for the invalid one", name, valid, invalid)
+		}
 	}
 }
 
@@ -222,7 +264,7 @@ func TestValuesInCheckpointsAreCheckedAtTheirLimits(t *testing.T) {
 		"valid: version 1":                 version1,
 		"valid: version 2":                 func(p *parts) { p.version, p.progress = encoded(2), nil },
 		"invalid: version 0":               func(p *parts) { version1(p); p.version, p.priorities = encoded(0), encoded(0) },
-		"invalid: version 4":               func(p *parts) { p.version = encoded(4) },
+		"invalid: version 5":               func(p *parts) { p.version = encoded(5) },
 		"invalid: tracked in version 1":    func(p *parts) { version1(p); p.tracked = sampleCheckpoint.tracked },
 		"valid: highest priority":          func(p *parts) { p.priorities = encoded(1, 511, 0) },
 		"invalid: priority above that":     func(p *parts) { p.priorities = encoded(1, 512, 0) },
@@ -230,6 +272,9 @@ func TestValuesInCheckpointsAreCheckedAtTheirLimits(t *testing.T) {
 		"valid: adjacent ranges":           func(p *parts) { p.live = encoded(2, signed(0), 2, signed(1), 2) },
 		"invalid: overlapping ranges":      func(p *parts) { p.live = encoded(2, signed(0), 2, signed(0), 3) },
 		"invalid: overlapping spans":       func(p *parts) { p.spans = encoded(2, signed(0), 3, 4, signed(1), signed(0), 2, 3, signed(1)) },
+		"invalid: message without a span":  func(p *parts) { p.spans = encoded(1, signed(0), 4, 5, signed(1)) },
+		"invalid: message at the end":      func(p *parts) { p.next = encoded(5, 40) },
+		"invalid: settled dead letter":     func(p *parts) { p.given = encoded(1, 1, signed(3), 0) },
 		"valid: fewer reasons and fates":   func(p *parts) { p.given, p.gone = encoded(0), encoded(0) },
 		"invalid: another reason":          func(p *parts) { p.given = encoded(5, 0, 0, 0, 0, 0) },
 		"invalid: count of reasons":        func(p *parts) { p.given = encoded(5, 0, 0, 0, 0) },

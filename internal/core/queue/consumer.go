@@ -14,21 +14,21 @@ const bytesCredit = 1 << 20
 // consumer is one attachment.
 type consumer struct {
 	core.Attach
-	id      core.Consumer
-	node    core.NodeID
-	credit  int64 // messages; noLimit: any number
-	bytes   int64
-	held    ranges
-	queued  bool // it stands in its group
-	drain   bool
-	after   core.Offset // with drain: what lies below it comes first; -1: all that is coming
-	stopped bool
-	counted bool // the rules for consumers see it
+	id     core.Consumer
+	node   core.NodeID
+	credit int64 // messages; noLimit: any number
+	bytes  int64
+	held   ranges
+	after  core.Offset // with drain: what lies below it comes first; -1: all that is coming
+	rank   int64       // see Queue.Rank
+
+	queued    bool // it stands in its group
+	drain     bool
+	stopped   bool
+	counted   bool // the rules for consumers see it
+	wasActive bool // under the previous leader
 
 	reported, reportedActive bool // what Effects.Activations said last
-
-	rank      int64 // see Queue.Rank
-	wasActive bool  // under the previous leader
 
 	disconnected   bool      // its node is unreachable, but it keeps its messages
 	disconnectedAt core.Time // 0 until the next Turn
@@ -158,7 +158,7 @@ func (l *leader) keep(q *Queue, c *consumer, r core.OffsetRange) {
 	s := &q.state
 	for _, part := range s.live.list(r.From, r.To) {
 		for o := part.From; o <= part.To; o++ {
-			if o >= l.under && !l.again.has(o) || !l.pull(s, o) && !l.undelay(s, o, o) {
+			if o >= l.under && !l.again.has(o) || !l.pull(s, o) && !l.undelay(s, o, o) && !l.cancelDelay(o, o) {
 				continue
 			}
 			l.again.add(o, o)
@@ -194,17 +194,19 @@ func (l *leader) release(q *Queue, o core.Offset) {
 
 // restore makes a message ready again in its old place.
 func (l *leader) restore(q *Queue, o core.Offset) {
-	if q.state.expires.get(o) == core.ExpiresAtOnce {
-		l.fleeting.add(o, o)
+	if l.deadlines != nil && q.state.expires(o) == core.ExpiresAtOnce {
+		l.deadlines.fleeting.add(o, o)
 	}
 	l.dueAgain(q, o)
-	l.enterOne(q, o, q.state.spans.bytes(o, o))
+	l.place(q, o)
+	l.ready++
+	l.bytes.add(&q.state, o, o)
 }
 
 // dueAgain sees to it that a message expires whose time ended where it could not.
 func (l *leader) dueAgain(q *Queue, o core.Offset) {
-	if !l.overdue.empty() && l.overdue.remove(o, o) > 0 {
-		l.expiries.push(timed{l.expiryTime(o, q.state.expires.get(o)), o})
+	if l.deadlines != nil && l.deadlines.overdue.remove(o, o) > 0 {
+		l.startTimer(&q.state, expiresField, o, q.state.expires(o))
 	}
 }
 

@@ -20,7 +20,7 @@ func membersIn(members []bool, from, to core.Offset) []core.OffsetRange {
 }
 
 func TestRangesAgreeWithABitmap(t *testing.T) {
-	for seed, size := range []int{12, 60, 3000, 3000} {
+	for seed, size := range []int{12, 200, 3000, 40_000} {
 		r, members := rand.New(rand.NewPCG(uint64(seed), 0)), make([]bool, size)
 		var s ranges
 		change := func(from, to int, add bool) {
@@ -40,18 +40,31 @@ func TestRangesAgreeWithABitmap(t *testing.T) {
 				t.Fatalf("seed %d: malformed after a change from %d to %d: %v", seed, from, to, s)
 			}
 		}
-		for o := 0; o < size; o += 4 { // fills whole chunks
+		for o := 0; o < size; o += 4 + size/1000 { // fills whole chunks
 			change(o, o, true)
 		}
+		var older ranges
+		var olderMembers []bool
 		for step := range 600 {
+			if step%50 == 0 {
+				equal(t, "earlier clone", older.all(), membersIn(olderMembers, 0, offsetMax))
+				add := chance(r, 2)
+				map[bool]func(*ranges){true: s.addAll, false: s.removeAll}[add](&older)
+				older.eachOffset(0, offsetMax, func(o core.Offset) { members[o] = add })
+				older, olderMembers = s.clone(), slices.Clone(members)
+			}
 			from := r.IntN(size)
 			if len(s.chunks) > 1 && chance(r, 3) { // at the border between two chunks
-				from = int(oneOf(r, s.chunks[1:]...)[0].From) - r.IntN(3)
+				from = int(wordStart(oneOf(r, s.chunks[1:]...).list[0].first)) - r.IntN(wordSize)
 			}
-			change(from, min(from+oneOf(r, 0, 0, 0, 1, 2, 5, step/500*400), size-1), chance(r, 2))
+			change(from, min(from+oneOf(r, 0, 0, 0, 1, 5, 64, 200, step/500*size/3), size-1), chance(r, 2))
 			low := core.Offset(max(from-r.IntN(4), 0))
 			high := low + core.Offset(oneOf(r, -1, 0, 3, 20, 20, size))
 			want := membersIn(members, low, high)
+			if count := int64(0); low <= high {
+				s.eachOffset(low, high, func(core.Offset) { count++ })
+				equal(t, "count", s.count(low, high), count)
+			}
 			next, found := s.next(low)
 			first := slices.Index(members[low:], true)
 			if !slices.Equal(s.list(low, high), want) || s.has(low) != members[low] || found != (first >= 0) ||
@@ -70,15 +83,15 @@ func TestRangesAgreeWithABitmap(t *testing.T) {
 func TestRangesFillTheirChunks(t *testing.T) {
 	var s ranges
 	for o := range core.Offset(chunkMax - 1) {
-		s.add(2*o+4, 2*o+4)
+		s.add(wordSize*(o+2), wordSize*(o+2))
 	}
 	for i, want := range []int{1, 2} {
-		s.add(core.Offset(2*i), core.Offset(2*i))
+		s.add(core.Offset(wordSize*i), core.Offset(wordSize*i))
 		equal(t, "chunks", len(s.chunks), want)
 	}
 	chunks := s.chunks
-	s.remove(0, chunks[1][0].From-1)
-	equal(t, "ranges that the removed chunk keeps in memory", len(chunks[0]), 0)
+	s.remove(0, wordStart(chunks[1].list[0].first)-1)
+	equal(t, "ranges that the removed chunk keeps in memory", len(chunks[0].list), 0)
 }
 
 func TestDequeAgreesWithASlice(t *testing.T) {
@@ -132,7 +145,7 @@ func TestOffsetMapNeedsMemoryOnlyForItsElements(t *testing.T) {
 	var m *offsetMap[int32]
 	lengths := func() (all []int) {
 		for _, chunk := range m.chunks {
-			all = append(all, len(chunk))
+			all = append(all, len(chunk.list))
 		}
 		return all
 	}
@@ -143,24 +156,13 @@ func TestOffsetMapNeedsMemoryOnlyForItsElements(t *testing.T) {
 	}
 	equal(t, "chunks after ascending offsets", lengths(), "[256 256 256 256]")
 	put(&m, 1, 1)
-	equal(t, "chunks after an insertion", lengths(), "[128 129 256 256 256]")
+	equal(t, "chunks after an insertion", lengths(), "[129 128 256 256 256]")
 	chunks := m.chunks
 	erase(&m, 0, 2*chunkMax-1)
-	equal(t, "elements that the removed chunks keep in memory", len(chunks[0])+len(chunks[1]), 0)
+	equal(t, "elements that the removed chunks keep in memory", len(chunks[0].list)+len(chunks[1].list), 0)
 	erase(&m, 2*chunkMax+1, 6*chunkMax-1)
 	equal(t, "chunks after a removal", lengths(), "[1 256]")
-	equal(t, "a single element keeps its whole chunk", cap(m.chunks[0]) > 8, false)
-}
-
-func TestEraseEachRemovesExactlyItsRange(t *testing.T) {
-	for _, to := range []core.Offset{12, eraseByKeyMin + 10, offsetMax - 1} {
-		m, sum := map[core.Offset]int{9: 1, 10: 2, 11: 4, to: 8, to + 1: 16}, 0
-		eraseEach(&m, 10, to, func(v int) { sum += v })
-		equal(t, "sum of the erased values", sum, 14)
-		equal(t, "remaining elements", m, map[core.Offset]int{9: 1, to + 1: 16})
-		eraseEach(&m, 0, offsetMax, func(int) {})
-		equal(t, "the empty map is nil", m == nil, true)
-	}
+	equal(t, "a single element keeps its whole chunk", cap(m.chunks[0].list) > 8, false)
 }
 
 func TestProgressMapStoresOneRunForEqualNeighbors(t *testing.T) {

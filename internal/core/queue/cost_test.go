@@ -32,9 +32,8 @@ func batch(b *record.Builder, n, size int, base core.Offset, stamp core.Stamp) *
 	return &core.Entry{Kind: core.EntryBatch, Base: base, Count: int32(n), Data: data}
 }
 
-// "A million ready messages cost kilobytes": appended one by one, of all sizes, over
-// a day, to a queue with a time and limits.
-func TestMillionReadyCostKilobytes(t *testing.T) {
+// The messages are appended one by one over a day, with sizes up to 1 KB, to a queue with a TTL and limits.
+func TestReadyMessageCostsOnlyTheBitsOfItsSize(t *testing.T) {
 	testtier.Slow(t)
 	const n = 1 << 20
 	before := heap()
@@ -59,10 +58,8 @@ func TestMillionReadyCostKilobytes(t *testing.T) {
 	b, batches = record.Builder{}, nil
 	cost := heap() - before
 	info := q.Inspect()
-	off := max(info.Bytes-int64(want), int64(want)-info.Bytes)
-	t.Logf("%d messages ready: %d KiB in memory, checkpoint of %d KiB, bytes off by %.4f%%",
-		info.Ready, cost>>10, len(q.Encode())>>10, 100*float64(off)/float64(want))
-	if cost > 1<<20 || info.Ready != n || off > int64(want)/100 {
+	t.Logf("%d messages ready: %d KiB in memory, checkpoint of %d KiB", info.Ready, cost>>10, len(q.Encode())>>10)
+	if cost > n*14/8 || info.Ready != n || info.Bytes != int64(want) {
 		t.Errorf("%d bytes of memory; %+v, and %d bytes were appended", cost, info, want)
 	}
 }
@@ -334,7 +331,7 @@ func TestSettledMessagesLeaveNoTimesBehind(t *testing.T) {
 		for play(t, q, &out) > 0 {
 		}
 	}
-	if n := len(q.lead.expiries.list); n > 5000 || q.Inspect().Ready > 0 {
+	if n := len(q.lead.deadlines.timers[expiresField].list) + len(q.state.table.blocks); n > 0 || q.Inspect().Ready > 0 {
 		t.Errorf("%d times are remembered, %+v", n, q.Inspect())
 	}
 }

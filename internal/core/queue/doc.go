@@ -3,7 +3,8 @@
 // since the previous turn.
 //
 // A Queue is a deterministic state machine: replicas that apply the same entries reach the same state. It stores no
-// message bodies, only ranges of offsets, so consecutive messages in the same state need no extra memory.
+// message bodies, only sets of offsets (ranges.go) and a table of each message's size, priority and deadlines (table.go).
+// A new leader reads only the summaries of the table's blocks, and the rest as it needs it (sorting.go, timers.go).
 //
 // In the code, to "lend" is to deliver, to "settle" is to acknowledge or reject, and to "return" is to requeue. A
 // message that is "given up" is waiting to be dead-lettered ("forwarded").
@@ -49,8 +50,8 @@
 // # Encoding
 //
 // An entry (core.EntryQueue) is a version byte followed by sections of {tag byte, uvarint length, body}; see
-// facts.go. [Queue.Encode] describes the checkpoint.
+// facts.go. checkpoint.go describes the checkpoints, which are encoded from a [Snapshot].
 //
-// Byte counts refer to record values. They are exact for short queues, and are averaged over neighboring batches
-// once a queue has thousands of them; see spans.go.
+// Byte counts refer to record values. They are exact, except for messages from a checkpoint with averaged sizes. Limits
+// count those only as far as their size is certain; see volume.go.
 package queue

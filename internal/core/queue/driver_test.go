@@ -84,8 +84,8 @@ type driver struct {
 	seen     Effects  // of all turns of the last advance
 	proposed [][]byte // not committed yet
 
-	largestEntry, dropped int
-	activations           []string
+	largestEntry, dropped, failOvers int
+	activations                      []string
 }
 
 // newDriver returns a leader with messages of one byte. Its wall clock shows 1000.
@@ -120,7 +120,8 @@ func (d *driver) change(edit func(*core.QueueSettings)) {
 
 // failOver replaces the leader with one that starts from its checkpoint. by may be nil.
 func (d *driver) failOver(by *Succession) {
-	q, err := Decode(d.Encode(), d.set)
+	d.failOvers++ // alternates between the formats
+	q, err := Decode(d.Snapshot().Encode(core.CompactStateVersion-d.failOvers%2), d.set)
 	if err != nil {
 		d.t.Fatal(err)
 	}

@@ -2,7 +2,6 @@ package queue
 
 import (
 	"cmp"
-	"slices"
 
 	"trine/internal/core"
 )
@@ -59,24 +58,6 @@ func (d *due) pop() timed {
 	return t
 }
 
-// remove deletes the messages between two offsets, both included.
-func (d *due) remove(from, to core.Offset) {
-	d.list = slices.DeleteFunc(d.list, func(t timed) bool { return from <= t.offset && t.offset <= to })
-	d.init()
-}
-
-// reschedule computes all times again from the stored ones, and drops the messages that have none.
-func (d *due) reschedule(stored *offsetMap[core.Stamp], convert func(core.Offset, core.Stamp) core.Stamp) {
-	kept := d.list[:0]
-	for _, t := range d.list {
-		if at := stored.get(t.offset); at != 0 {
-			kept = append(kept, timed{convert(t.offset, at), t.offset})
-		}
-	}
-	d.list = kept
-	d.init()
-}
-
 func (d *due) down(i int) {
 	for {
 		low := i
@@ -91,19 +72,4 @@ func (d *due) down(i int) {
 		d.list[low], d.list[i] = d.list[i], d.list[low]
 		i = low
 	}
-}
-
-// forgetExpiries lets go of the times of messages that are settled, once they are the most:
-// otherwise each would be remembered until it would have expired.
-func (l *leader) forgetExpiries(s *state) {
-	if len(l.expiries.list) <= 2*s.expires.len()+1024 {
-		return
-	}
-	l.expiries.list = make([]timed, 0, s.expires.len())
-	for o, at := range s.expires.all() {
-		if at != core.ExpiresAtOnce && !l.overdue.has(o) {
-			l.expiries.list = append(l.expiries.list, timed{l.expiryTime(o, at), o})
-		}
-	}
-	l.expiries.init()
 }

@@ -220,6 +220,11 @@ func FuzzFacts(f *testing.F) {
 		if third := y.encode(nil); !bytes.Equal(again, third) {
 			t.Fatalf("%x is read as %x", again, third)
 		}
+		for _, r := range x.extended {
+			if r.To-r.From > fuzzMessagesMax {
+				return
+			}
+		}
 		q := New(plain)
 		var rb record.Builder
 		if err := q.Apply(batch(&rb, 30, 1, 0, 1)); err != nil {
@@ -230,6 +235,9 @@ func FuzzFacts(f *testing.F) {
 		}
 	})
 }
+
+// fuzzMessagesMax excludes inputs that are valid, but describe a queue that needs much memory.
+const fuzzMessagesMax = 1 << 20
 
 func FuzzCheckpoint(f *testing.F) {
 	q := New(plain)
@@ -249,17 +257,28 @@ func FuzzCheckpoint(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Add(q.Encode())
+	f.Add(sampleCheckpoint.bytes())
+	f.Add(sampleBlocks(sampleRows))
 	f.Fuzz(func(t *testing.T, b []byte) {
+		header := newInput(b)
+		version, next := header.Byte(), header.Uint()
+		if next > fuzzMessagesMax {
+			return
+		}
+		encode := (*Queue).Encode
+		if version == stateVersionBlocks {
+			encode = func(q *Queue) []byte { return q.Snapshot().Encode(core.CompactStateVersion) }
+		}
 		q, err := Decode(b, plain)
 		if err != nil {
 			return
 		}
-		again := q.Encode()
+		again := encode(q)
 		other, err := Decode(again, plain)
 		if err != nil {
 			t.Fatalf("what was read is written, and not read: %v", err)
 		}
-		if !bytes.Equal(again, other.Encode()) {
+		if !bytes.Equal(again, encode(other)) {
 			t.Fatal("it is not read as it was written")
 		}
 		q.Lead(core.Now{Mono: 1, Wall: 1})

@@ -24,6 +24,9 @@ const (
 	retryMin    = 100 * core.Millisecond
 	retryMax    = 5 * core.Second
 
+	// orderedForwardsMax limits the ranges that wait for their first attempt in the order in which they were given up.
+	orderedForwardsMax = 1 << 18
+
 	// Messages in the backlog of core.NoTarget can fail for different reasons, so a sweep retries all of them. These
 	// are the pauses between two sweeps.
 	sweepPausePerMessage = 2 * core.Millisecond
@@ -35,9 +38,10 @@ const (
 
 // forwarding is the part of a leader that forwards messages.
 type forwarding struct {
-	forwards deque[forward]           // before their first attempt
-	routing  map[core.Offset]*backlog // attempts in progress; nil for a first attempt
-	usage    *forwardUsage            // of routing; nil in an idle queue
+	forwards  deque[forward]           // before their first attempt
+	unordered []ranges                 // by reason; they follow forwards, in the order of their offsets; or nil
+	routing   map[core.Offset]*backlog // attempts in progress; nil for a first attempt
+	usage     *forwardUsage            // of routing; nil in an idle queue
 
 	waiting  ranges // messages for which an attempt has failed
 	backlogs []*backlog
@@ -78,12 +82,43 @@ func (l *leader) scheduleForwards(s *state, g given) {
 	for why := range s.given {
 		if o, ok := s.given[why].next(g.From); ok && o <= g.To {
 			for _, r := range s.notGivenUp(g.OffsetRange) {
-				l.forwards.push(forward{r, g.why})
+				l.pushForward(forward{r, g.why})
 			}
 			return
 		}
 	}
-	l.forwards.push(forward(g))
+	l.pushForward(forward(g))
+}
+
+func (l *leader) pushForward(f forward) {
+	if l.unordered == nil && l.forwards.len() < orderedForwardsMax {
+		l.forwards.push(f)
+		return
+	}
+	if l.unordered == nil {
+		l.unordered = make([]ranges, reasons)
+	}
+	l.unordered[f.why].add(f.From, f.To)
+}
+
+// nextForward returns the next messages that wait for their first attempt, or nil.
+func (l *leader) nextForward() *forward {
+	if l.forwards.len() > 0 {
+		return l.forwards.front()
+	}
+	var first forward
+	for why := range l.unordered {
+		if r, ok := l.unordered[why].firstRange(0, offsetMax); ok && (first.why == 0 || r.From < first.From) {
+			first = forward{r, core.ForwardReason(why)}
+		}
+	}
+	if first.why == 0 {
+		l.unordered = nil
+		return nil
+	}
+	l.unordered[first.why].remove(first.From, first.To)
+	l.forwards.push(first)
+	return l.forwards.front()
 }
 
 // forward starts the attempts that are due.
@@ -91,8 +126,7 @@ func (l *leader) forward(q *Queue, now core.Now, out *Effects) {
 	if len(l.backlogs) > 0 && !l.retryBacklogs(q, now, out) {
 		return
 	}
-	for l.forwards.len() > 0 && l.attempts().first < routingMax {
-		f := l.forwards.front()
+	for f := l.nextForward(); f != nil && l.attempts().first < routingMax; f = l.nextForward() {
 		o, ok := q.state.live.next(f.From)
 		if !ok || o > f.To {
 			l.forwards.pop()
@@ -172,7 +206,7 @@ func (l *leader) retry(q *Queue, b *backlog, now core.Now, out *Effects) {
 func (b *backlog) endSweep(s *state, now core.Now) {
 	b.sweeping, b.sweep = false, core.OffsetRange{}
 	b.sweepAt = now.Mono + core.Time(b.offsets.n)*sweepPausePerMessage +
-		core.Time(s.bytesIn(&b.offsets, 0, offsetMax)>>10)*sweepPausePerKiB
+		core.Time(s.measure(b.offsets).total>>10)*sweepPausePerKiB
 	b.pause()
 }
 
@@ -182,7 +216,7 @@ func (l *leader) attempt(q *Queue, o core.Offset, why core.ForwardReason, b *bac
 		l.routing = make(map[core.Offset]*backlog)
 	}
 	l.routing[o] = b
-	f := Forwarding{Offset: o, Why: why, Count: l.returns(&q.state, o), Annotations: l.tracked[o].Annotations}
+	f := Forwarding{Offset: o, Why: why, Count: l.returns(&q.state, o), Annotations: l.tracked.get(o).Annotations}
 	if f.Progress, f.Blocked = l.progressOf(&q.state, o), l.targets; b != nil {
 		f.Retrying = b.target
 	}
@@ -322,9 +356,13 @@ func (l *leader) purgeForwards(q *Queue) int64 {
 	for _, b := range l.backlogs {
 		b.offsets = ranges{}
 	}
-	for _, r := range all.all() {
-		l.purge(r.From, r.To)
+	if q.set.ForwardRetry {
+		for i := range l.unordered {
+			all.addAll(&l.unordered[i])
+		}
+		l.unordered = nil
 	}
+	l.purgeSet(all)
 	return all.n
 }
 
@@ -346,9 +384,9 @@ func (q *Queue) Forwarding() (n int64) {
 func (q *Queue) forwardingBytes() int64 {
 	switch {
 	case q.set.ForwardRetry:
-		return q.state.givenBytes
+		return q.state.givenBytes.total
 	case q.lead != nil:
-		return q.state.bytesIn(&q.lead.waiting, 0, offsetMax)
+		return q.state.measure(q.lead.waiting).total
 	}
 	return 0
 }
@@ -366,18 +404,7 @@ func (s *state) reason(o core.Offset) core.ForwardReason {
 // removeGiven removes offsets from the messages that were given up, and reports whether there were any.
 func (s *state) removeGiven(from, to core.Offset) (removed bool) {
 	for i := range s.given {
-		if set := &s.given[i]; !set.empty() {
-			s.givenBytes -= s.bytesIn(set, from, to)
-			removed = set.remove(from, to) > 0 || removed
-		}
+		removed = s.givenBytes.removeFrom(s, &s.given[i], from, to) > 0 || removed
 	}
 	return removed
-}
-
-// sumBytes recomputes the sizes of the live messages and of those that were given up.
-func (s *state) sumBytes() {
-	s.bytes, s.givenBytes = s.bytesIn(&s.live, 0, offsetMax), 0
-	for i := range s.given {
-		s.givenBytes += s.bytesIn(&s.given[i], 0, offsetMax)
-	}
 }

@@ -41,7 +41,7 @@ func (q *Queue) ForwardsInProgress() (bytes int, limited bool) {
 
 // reserveAttempt reports whether the limit allows an attempt for a message. If so, the caller must start it.
 func (l *leader) reserveAttempt(q *Queue, o core.Offset) bool {
-	m, excess := l.attempts(), int(q.state.spans.bytes(o, o))-attemptBytesMin
+	m, excess := l.attempts(), int(q.state.size(o))-attemptBytesMin
 	bytes, _ := q.ForwardsInProgress()
 	if m.enabled && bytes >= m.bytesMax && (bytes > 0 || excess > 0) {
 		m.reached = true

@@ -20,10 +20,17 @@ func Found(start, next core.Offset, wanted *core.Reclaim, bytes int64, stamp cor
 		n += max(0, r.To+1-r.From)
 	}
 	q := New(core.QueueSettings{})
+	var guesses []sizedSpan
 	for _, r := range live {
+		r.From = max(r.From, q.state.next)
 		if r.From <= r.To {
-			q.extend(extended{r, bytes / int64(n) * int64(r.To+1-r.From), stamp})
+			q.extend(extended{r, 0, stamp})
+			guesses = append(guesses, sizedSpan{span{r.From, r.To, stamp}, bytes / int64(n) * int64(r.To+1-r.From)})
 		}
+	}
+	if len(guesses) > 0 {
+		q.state.estimates = &estimates{guesses, next}
+		q.state.bytes = q.state.measure(q.state.live)
 	}
 	q.state.next, q.state.ceiling = next, next
 	return q

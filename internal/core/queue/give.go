@@ -12,17 +12,20 @@ func (l *leader) limit(q *Queue) {
 		return
 	}
 	if most, limited := limitOf(q.set.LengthMax); limited {
-		for most = max(most-l.retrying.n, 0); l.ready > most && l.proceed(); {
+		for most = max(most-l.retrying.n, 0); l.ready > most && l.sortHead(q) && l.proceed(); {
 			l.discardHead(q, core.ForwardOverLength, l.ready-most)
 		}
 	}
 	if most, limited := limitOf(q.set.BytesMax); limited {
-		for l.ready > 0 && l.bytes+l.retryBytes > most && l.proceed() {
+		for l.ready > 0 && l.certainBytes() > most && l.sortHead(q) && l.proceed() {
 			l.discardHead(q, core.ForwardOverLength, 1)
 		}
 	}
 	l.dropping = l.unfinished
 }
+
+// certainBytes returns the size of the messages that count toward the limit, without what is only estimated.
+func (l *leader) certainBytes() int64 { return l.bytes.certain() + l.retryBytes.certain() }
 
 // limitOf reads a limit of the settings; false: there is none.
 func limitOf(n int64) (most int64, limited bool) { return max(n, 0), n != 0 }
@@ -36,11 +39,11 @@ func (q *Queue) Full(messages, bytes int64) bool {
 		return false
 	}
 	if s.ForwardRetry {
-		messages, bytes = messages+q.Forwarding(), bytes+q.state.givenBytes
+		messages, bytes = messages+q.Forwarding(), bytes+q.state.givenBytes.certain()
 	}
 	length, limited := limitOf(s.LengthMax)
 	size, sized := limitOf(s.BytesMax)
-	return limited && l.ready+l.retrying.n+messages > length || sized && l.bytes+l.retryBytes+bytes > size
+	return limited && l.ready+l.retrying.n+messages > length || sized && l.certainBytes()+bytes > size
 }
 
 // ValueBytes returns how many bytes the messages of a batch add to a queue.
@@ -58,26 +61,34 @@ func ValueBytes(c *record.Coder, h *record.Header, batch []byte) int64 {
 // discardHead gives up what would be lent next, and up to most-1 that follow.
 func (l *leader) discardHead(q *Queue, why core.ForwardReason, most int64) {
 	lane, o, back := l.head(q)
-	if back || lane == q.returnsLane() {
+	if back || most == 1 || lane == q.returnsLane() {
 		l.take(&q.state, lane, o, back)
 		l.giveUp(q, why, o, o)
 		return
 	}
-	c, i, _ := l.lanes[lane].at(o)
-	to := l.lanes[lane].chunks[c][i].To
+	to := o + core.Offset(min(most, 1<<40)-1)
 	if b := &l.lanes[lane].back; b.len() > 0 {
 		to = min(to, b.front().before-1)
 	}
-	l.discard(q, lane, o, min(to, o+core.Offset(min(most, 1<<40)-1)), why)
+	r, _ := l.lanes[lane].firstRange(o, to)
+	l.discardRange(q, lane, r, why)
 }
 
-// discard gives up what a lane has between two offsets.
+// discard gives up the messages of a readySet between two offsets, within the limit of the Turn.
 func (l *leader) discard(q *Queue, lane int, from, to core.Offset, why core.ForwardReason) {
-	for i, r := range l.lanes[lane].list(from, to) {
-		l.work += int32(min(i, 1)) // the caller has counted the first range
-		l.leave(&q.state, lane, r.From, r.To)
-		l.giveUp(q, why, r.From, r.To)
+	for {
+		r, ok := l.readySet(lane).firstRange(from, to)
+		if !ok || !l.proceed() {
+			return
+		}
+		l.discardRange(q, lane, r, why)
 	}
+}
+
+func (l *leader) discardRange(q *Queue, lane int, r core.OffsetRange, why core.ForwardReason) {
+	l.countRange(r)
+	l.leave(&q.state, l.readySet(lane), r.From, r.To)
+	l.giveUp(q, why, r.From, r.To)
 }
 
 // Purge drops the ready messages and those that wait for a retry or to be forwarded, and returns their number. During
@@ -93,27 +104,27 @@ func (q *Queue) Purge() int64 {
 		from = l.under
 	}
 	for i := range l.lanes {
-		if ln := &l.lanes[i]; from == 0 && len(ln.chunks) > purgeChunksMax {
-			p := l.postpone()
-			l.ready, p.purging, ln.ranges = l.ready-ln.n, append(p.purging, ln.ranges), ranges{}
-		}
-		for _, r := range l.lanes[i].list(from, offsetMax) {
-			l.leave(&q.state, i, r.From, r.To)
-			l.purge(r.From, r.To)
-		}
 		for l.lanes[i].back.len() > 0 {
 			o := l.lanes[i].back.front().offset
 			l.take(&q.state, i, o, true)
 			l.purge(o, o)
 		}
 	}
-	if l.ready == 0 {
-		l.bytes = 0 // including the postponed messages
+	purgeFrom := func(set *ranges) {
+		purged := set.clone()
+		purged.remove(0, from-1)
+		set.remove(from, offsetMax)
+		l.purgeSet(purged)
 	}
-	for _, r := range l.retrying.list(from, offsetMax) {
-		l.undelay(&q.state, r.From, r.To)
-		l.purge(r.From, r.To)
+	var kept []ranges
+	l.ready = 0
+	for i := range len(l.lanes) + 1 {
+		set := l.readySet(i)
+		purgeFrom(set)
+		kept, l.ready = append(kept, *set), l.ready+set.n
 	}
+	purgeFrom(&l.retrying)
+	l.bytes, l.retryBytes = q.state.measure(kept...), q.state.measure(l.retrying)
 	return n - l.ready - l.retrying.n + l.purgeForwards(q)
 }
 

@@ -106,7 +106,7 @@ func (w *workload) settle(n int, outcome core.Outcome) {
 	w.turn()
 }
 
-func TestByteCountsStayConsistentWhenSpansMerge(t *testing.T) {
+func TestByteCountsStayConsistentInALongQueue(t *testing.T) {
 	w := newWorkload(t)
 	w.set(func(s *core.QueueSettings) {
 		s.ForwardTo, s.Retry = []byte("x"), core.RetryDelay{Failed: true, MinMs: 1 << 30, MaxMs: 1 << 30}
@@ -118,13 +118,13 @@ func TestByteCountsStayConsistentWhenSpansMerge(t *testing.T) {
 		for _, outcome := range []core.Outcome{core.Accept, core.Reject, core.Return, core.Requeue} {
 			w.settle(50, outcome)
 		}
-		s, l, ready := w.q.state, w.q.lead, int64(0)
-		for i := range l.lanes {
-			ready += s.bytesIn(&l.lanes[i].ranges, 0, offsetMax)
+		s, l, ready := &w.q.state, w.q.lead, int64(0)
+		for i := range len(l.lanes) + 1 {
+			ready += s.measure(*l.readySet(i)).total
 		}
-		s.sumBytes()
-		got := [...]int64{w.q.state.bytes, w.q.state.givenBytes, l.bytes, l.retryBytes}
-		if want := [...]int64{s.bytes, s.givenBytes, ready, s.bytesIn(&l.retrying, 0, offsetMax)}; got != want || slices.Contains(want[:], 0) {
+		got := [...]int64{s.bytes.total, s.givenBytes.total, l.bytes.total, l.retryBytes.total}
+		want := [...]int64{s.measure(s.live).total, s.measure(s.given...).total, ready, s.measure(l.retrying).total}
+		if got != want || slices.Contains(want[:], 0) {
 			t.Fatalf("round %d: live, given up, ready and retrying bytes are %d, want %d", round, got, want)
 		}
 	}

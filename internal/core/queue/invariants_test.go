@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"cmp"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -35,18 +36,19 @@ func (a *auditor) must(ok bool, rule string) {
 	}
 }
 
-// wellFormed reports whether a set consists of ascending ranges that do not touch, in chunks of the permitted sizes.
+// wellFormed reports whether a set consists of ascending segments that cannot be joined, in chunks of the permitted sizes.
 func wellFormed(s *ranges) bool {
-	n, next := int64(0), core.Offset(0)
+	n, previous := int64(0), segment{last: -1}
 	for _, chunk := range s.chunks {
-		if len(chunk) == 0 || len(chunk) > chunkMax {
+		if len(chunk.list) == 0 || len(chunk.list) > chunkMax {
 			return false
 		}
-		for _, r := range chunk {
-			if r.From < next || r.To < r.From {
+		for _, g := range chunk.list {
+			if g.first <= previous.last || g.last < g.first || g.bits == 0 || g.first < g.last && g.bits != fullWord ||
+				g.first == previous.last+1 && g.bits&previous.bits == fullWord {
 				return false
 			}
-			n, next = n+int64(r.To-r.From+1), r.To+2
+			n, previous = n+g.count(), g
 		}
 	}
 	return n == s.n
@@ -57,35 +59,51 @@ func (a *auditor) within(set, all *ranges, rule string) (bytes int64) {
 	a.must(wellFormed(set), "sets are well-formed")
 	set.eachOffset(0, a.s.next-1, func(o core.Offset) {
 		a.must(all.has(o), rule)
-		bytes += a.s.spans.bytes(o, o)
+		bytes += a.s.size(o)
 	})
 	return bytes
 }
 
 func (a *auditor) facts() {
 	s, givenBytes := a.s, int64(0)
-	a.must(a.within(&s.live, &s.live, "") == s.bytes, "state.bytes is the size of the live messages")
+	a.must(a.within(&s.live, &s.live, "") == s.bytes.total, "state.bytes is the size of the live messages")
 	for i := range s.given {
 		givenBytes += a.within(&s.given[i], &s.live, "only live messages are given up")
 	}
-	a.must(givenBytes == s.givenBytes, "givenBytes is the size of the messages that were given up")
-	for i := range s.raised {
-		a.within(&s.raised[i].live, &s.live, "only live messages have a priority")
-		a.must(i == 0 || s.raised[i-1].priority < s.raised[i].priority, "priorities ascend")
-	}
-	for _, stamps := range []*offsetMap[core.Stamp]{s.expires, s.notBefore} {
-		for o := range stamps.all() {
-			a.must(s.live.has(o), "only live messages have times")
-		}
-	}
+	a.must(givenBytes == s.givenBytes.total, "givenBytes is the size of the messages that were given up")
+	a.table()
 	for o := range s.returns.all() {
 		a.must(s.live.has(o), "only live messages have counts")
 	}
-	for o := range s.tracked {
+	for o := range s.tracked.from(0) {
 		a.must(s.live.has(o), "only live messages are tracked")
 	}
 	a.progress(s.progress)
 	a.must(len(s.spans.list) == 0 || s.spans.list[0].to >= a.q.Oldest(), "spans below the oldest message are dropped")
+}
+
+func (a *auditor) table() {
+	s, t := a.s, &a.s.table
+	var delayed ranges
+	messages, memory := int64(0), 0
+	for i, b := range t.blocks {
+		live, bytes := int32(0), int64(0)
+		s.live.eachOffset(b.base, b.last(), func(o core.Offset) {
+			live, bytes = live+1, bytes+t.get(sizeField, o)
+			if t.get(notBeforeField, o) != 0 && s.reason(o) == 0 {
+				delayed.add(o, o)
+			}
+		})
+		a.must(live > 0 && live == b.live && bytes == b.bytes, "a block has live messages, and counts them")
+		a.must((b.packed == nil) == (i == len(t.blocks)-1 && len(t.open) > 0), "only the last block can be open")
+		messages, memory = messages+int64(live), memory+b.packed.memory()
+	}
+	a.must(messages == s.live.n && memory == t.packedBytes, "the table has each live message, and counts its memory")
+	a.must((s.delayed == nil) == delayed.empty(), "state.delayed exists if a message has a delay")
+	if d := s.delayed; d != nil {
+		a.must(d.n == delayed.n && a.within(&d.ranges, &delayed, "delayed messages have a delay") == d.bytes.total,
+			"state.delayed counts the messages with a delay")
+	}
 }
 
 func (a *auditor) progress(m progressMap) {
@@ -109,11 +127,12 @@ func (a *auditor) uncommitted() (f facts) {
 func (a *auditor) places() {
 	s, l, f := a.s, a.l, a.uncommitted()
 	var placed, decided ranges
+	d := cmp.Or(l.deadlines, new(deadlines))
 	place := func(o core.Offset) {
 		a.must(s.live.has(o) && !placed.has(o), "no message is in two places, or in one after it was settled")
 		placed.add(o, o)
 	}
-	sets := []*ranges{&l.retrying, &decided}
+	sets := []*ranges{&l.retrying, &l.unsorted, &d.delayed, &decided}
 	for i := range l.lanes {
 		sets = append(sets, &l.lanes[i].ranges)
 		for _, b := range l.lanes[i].back.list[l.lanes[i].back.head:] {
@@ -144,13 +163,8 @@ func (a *auditor) places() {
 	for _, set := range sets {
 		set.eachOffset(0, offsetMax, place)
 	}
-	for _, x := range l.delays.list {
-		if s.live.has(x.offset) {
-			place(x.offset)
-		}
-	}
 	a.must(placed.n == s.live.n, "each live message is in some place")
-	for _, set := range []*ranges{&l.again, &l.overdue, &l.fleeting, &l.purged, &l.waiting} {
+	for _, set := range []*ranges{&l.again, &d.overdue, &d.fleeting, &l.purged, &l.waiting} {
 		a.within(set, &s.live, "the leader forgets settled messages")
 	}
 	a.must(l.counts.len() == 0 || len(f.returned) > 0, "the leader forgets counts once they are facts")
@@ -162,26 +176,31 @@ func (a *auditor) readyMessages() {
 	for i := range l.lanes {
 		count := func(o core.Offset) {
 			want := q.lane(s.priority(o))
-			if _, returned := l.tracked[o]; returned && q.set.TrackReturns {
+			if l.tracked.get(o).Order != 0 && q.set.TrackReturns {
 				want = q.returnsLane()
 			}
 			a.must(i == want && i <= l.top, "each ready message is in its lane, at or below top")
-			ready, bytes = ready+1, bytes+s.spans.bytes(o, o)
+			ready, bytes = ready+1, bytes+s.size(o)
 		}
 		l.lanes[i].eachOffset(0, offsetMax, count)
 		for _, b := range l.lanes[i].back.list[l.lanes[i].back.head:] {
 			count(b.offset)
-			a.must(b.size == s.spans.bytes(b.offset, b.offset), "a message at the back has its size")
 		}
 	}
-	a.must(ready == l.ready && bytes == l.bytes, "ready and bytes count the lanes")
-	a.must(a.within(&l.retrying, &s.live, "retrying messages are live") == l.retryBytes, "retryBytes is the size of retrying")
+	l.unsorted.eachOffset(0, offsetMax, func(o core.Offset) {
+		i, lanes := q.lane(s.priority(o)), s.table.block(o).index.lanes
+		a.must(i <= l.top && l.lanes[i].partial && o >= l.lanes[i].sortedTo && (lanes == nil || lanes.has(i)),
+			"each unsorted message will be found by its lane")
+		ready, bytes = ready+1, bytes+s.size(o)
+	})
+	a.must(ready == l.ready && bytes == l.bytes.total, "ready and bytes count the lanes")
+	a.must(a.within(&l.retrying, &s.live, "retrying messages are live") == l.retryBytes.total, "retryBytes is the size of retrying")
 	annotations := 0
-	for o, m := range l.tracked {
+	for o, m := range l.tracked.from(0) {
 		a.must(s.live.has(o) && m.NotBefore >= 0, "tracked messages are live, and their retry is scheduled")
 		annotations += len(m.Annotations)
 	}
-	a.must(annotations == l.annotationBytes, "annotationBytes is the size of the annotations")
+	a.must(annotations == l.tracked.value().annotationBytes, "annotationBytes is the size of the annotations")
 }
 
 func (a *auditor) consumers() {
@@ -239,6 +258,7 @@ func (a *auditor) forwards() {
 			_, routing := l.routing[o]
 			settled := slices.ContainsFunc(settling, func(r core.OffsetRange) bool { return r.From <= o && o <= r.To })
 			fresh := slices.ContainsFunc(l.forwards.list[l.forwards.head:], func(r forward) bool { return r.From <= o && o <= r.To })
+			fresh = fresh || l.unordered != nil && l.unordered[why].has(o)
 			waits := l.waiting.has(o) && slices.ContainsFunc(l.backlogs, func(b *backlog) bool { return b.offsets.has(o) })
 			a.must(routing || settled || fresh || waits, "each dead letter has another attempt before it, or is being settled")
 			a.must(!settled || !routing && !l.waiting.has(o), "a dead letter that is being settled has no further attempt")
@@ -344,6 +364,7 @@ func TestInvariantsHoldAfterRandomCalls(t *testing.T) {
 		t.Run("", func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))
 			d := newDriver(t, randomSettings(r), 0)
+			d.state.next = blockSize - core.Offset(seed) // the messages cross the end of a block
 			for range 150 {
 				d.randomCall(r)
 				d.pass(oneOf[int64](r, 0, 0, 10, 30))

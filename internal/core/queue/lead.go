@@ -2,7 +2,6 @@ package queue
 
 import (
 	"bytes"
-	"cmp"
 	"maps"
 	"slices"
 
@@ -14,7 +13,7 @@ import (
 const lendAhead = 4096
 
 // leader is what the leader decided and its copies do not know. Every live message
-// is in exactly one of these places: a lane, the delays, retrying, a consumer's hands, unfinished
+// is in exactly one of these places: a lane, unsorted, delayed, retrying, a consumer's hands, unfinished
 // bulk work, given up, or decided upon and on its way through the log.
 type leader struct {
 	taken    map[core.Session]int64 // settlements, whether they hold or not
@@ -22,20 +21,18 @@ type leader struct {
 	ceiling  core.Offset            // asked for
 	lanes    []lane                 // by priority
 	top      int                    // no lane above it has anything
+	unsorted ranges                 // ready, and not in a lane yet: see sorting.go
 	ready    int64
-	bytes    int64 // of ready messages
+	bytes    volume // of ready messages
 	again    ranges
 	counts   *offsetMap[int32] // returns that are not yet applied
-	expiries due
-	delays   due
-	overdue  ranges // expired where they were not ready
-	fleeting ranges // ready, and to be given up where they can't be lent at once
-	purged   ranges // purged, and not yet gone: that is on its way through the log
+	purged   ranges            // purged, and not yet gone: that is on its way through the log
 
 	tracking
 	forwarding
 	bulk
 
+	deadlines   *deadlines   // nil until a message has one
 	corrections *corrections // or nil
 
 	lives     []since   // how long messages live by the queue's rule
@@ -82,12 +79,14 @@ type leader struct {
 type lane struct {
 	ranges
 	back deque[behind]
+
+	partial  bool // leader.unsorted may have more of its messages, but none below sortedTo
+	sortedTo core.Offset
 }
 
 // behind is a returned message that stands behind those that were ready then.
 type behind struct {
 	offset, before core.Offset // before: what has this offset or a higher one comes later
-	size           int64
 }
 
 // Lead makes this copy decide. All entries of earlier leaders must have been
@@ -100,31 +99,27 @@ func (q *Queue) Lead(now core.Now) {
 	q.lead, q.slept = l, 0
 	l.learn(q, now)
 	l.reviewStamps(q, now, s.next)
-	open := s.live.clone()
+	l.unsorted, l.bytes = s.live.clone(), s.bytes.clone()
+	if segmentsOf(s.given) > 0 {
+		l.unordered = cloneSets(s.given)
+	}
 	for i := range s.given {
-		for _, r := range s.given[i].all() {
-			open.remove(r.From, r.To)
-			l.forwards.push(forward{r, core.ForwardReason(i)})
-		}
+		l.unsorted.removeAll(&s.given[i])
 	}
-	slices.SortFunc(l.forwards.list, func(a, b forward) int { return cmp.Compare(a.From, b.From) })
-	for o, at := range s.notBefore.all() {
-		if at = l.delayTime(o, at); (at > now.Wall || !timeKnown(now)) && open.remove(o, o) == 1 {
-			l.delays.list = append(l.delays.list, timed{at, o})
-		}
+	l.bytes.subtract(s, &s.givenBytes)
+	if d := s.delayed; d != nil {
+		l.useDeadlines().delayed = d.clone()
+		l.unsorted.removeAll(&d.ranges)
+		l.bytes.subtract(s, &d.bytes)
 	}
-	for o, at := range s.expires.all() {
-		if at == core.ExpiresAtOnce {
-			l.fleeting.add(o, o)
-			continue
-		}
-		l.expiries.list = append(l.expiries.list, timed{l.expiryTime(o, at), o})
-	}
-	l.delays.init()
-	l.expiries.init()
-	l.resumeTracking(s, &open, now)
-	l.limitRetries(q, now)
-	l.fillLanes(q, &open)
+	l.ready = l.unsorted.n
+	l.tracked, l.review = s.tracked.clone(), &trackedReview{takeover: true}
+	l.resetLanes(q)
+	l.resetTimers(s)
+	q.LimitWork(sortAtOnceMax)
+	l.reviewTracked(q, now)
+	l.runTimers(q, notBeforeField, now)
+	l.bulk = bulk{}
 }
 
 // says gives what is to be proposed next, to be added to.
@@ -137,7 +132,10 @@ func (l *leader) says() *facts {
 
 // Follow makes this copy decide no longer. What was decided and is not in the log
 // is forgotten: sessions send it again, to the next leader.
-func (q *Queue) Follow() { q.lead, q.slept = nil, 0 }
+func (q *Queue) Follow() {
+	q.lead, q.slept = nil, 0
+	q.state.table.clearIndex()
+}
 
 // Leads says whether this copy decides.
 func (q *Queue) Leads() bool { return q.lead != nil || q.slept != 0 }
@@ -207,95 +205,62 @@ func (q *Queue) Set(s core.QueueSettings) {
 	}
 }
 
-// relane sorts ready messages into other lanes. What stood at the back goes to its
-// old place.
-func (l *leader) relane(q *Queue) {
-	var open ranges
-	for i := range l.lanes {
-		for _, r := range l.lanes[i].all() {
-			open.add(r.From, r.To)
-		}
-		for b := &l.lanes[i].back; b.len() > 0; {
-			o := b.pop().offset
-			open.add(o, o)
-		}
-	}
-	l.fillLanes(q, &open)
-}
-
-// arrive takes messages that were just applied.
-func (l *leader) arrive(q *Queue, from, to core.Offset, lane int, bytes int64) {
-	s := &q.state
+// arrive takes messages with the same attributes that were just applied.
+func (l *leader) arrive(q *Queue, from, to core.Offset, r *row) {
+	s, n := &q.state, int64(to-from+1)
 	l.came = true
-	l.countArrivals(int64(to - from + 1))
-	if s.expires.len() > 0 || s.notBefore.len() > 0 {
+	l.countArrivals(n)
+	if r.expires == core.ExpiresAtOnce {
+		l.useDeadlines().fleeting.add(from, to)
+	}
+	for o := from; o <= to && r.expires > core.ExpiresAtOnce; o++ {
+		l.startTimer(s, expiresField, o, r.expires)
+	}
+	if r.notBefore != 0 {
+		l.useDeadlines().delayed.add(from, to)
 		for o := from; o <= to; o++ {
-			switch at := s.expires.get(o); at {
-			case 0:
-			case core.ExpiresAtOnce:
-				l.fleeting.add(o, o)
-			default:
-				l.expiries.push(timed{l.expiryTime(o, at), o})
-			}
-			if at := s.notBefore.get(o); at != 0 {
-				l.delays.push(timed{l.delayTime(o, at), o})
-				continue
-			}
-			l.enter(o, o, lane, s.spans.bytes(o, o))
+			l.startTimer(s, notBeforeField, o, r.notBefore)
 		}
 		return
 	}
-	l.enter(from, to, lane, bytes)
+	l.placeNew(q.lane(r.priority), from, to)
+	l.ready += n
+	l.bytes.total += n * int64(r.size)
 }
 
-// enter makes messages ready, in the place that their offsets give them.
-func (l *leader) enter(from, to core.Offset, lane int, bytes int64) {
-	l.laneAt(lane).add(from, to)
-	l.top = max(l.top, lane)
-	l.ready += int64(to - from + 1)
-	l.bytes += bytes
-}
-
-// leave takes ready messages out of a lane, without its back.
-func (l *leader) leave(s *state, lane int, from, to core.Offset) {
-	l.lanes[lane].each(from, to, func(from, to core.Offset) bool {
-		l.bytes -= s.spans.bytes(from, to)
-		return true
-	})
-	l.ready -= l.lanes[lane].remove(from, to)
+// leave removes a range from a set of ready messages.
+func (l *leader) leave(s *state, set *ranges, from, to core.Offset) {
+	l.ready -= l.bytes.removeFrom(s, set, from, to)
 }
 
 // pull takes one ready message out of wherever it is; false where it is not ready.
 func (l *leader) pull(s *state, o core.Offset) bool {
-	for i := range l.lanes {
-		if l.lanes[i].has(o) {
-			l.leave(s, i, o, o)
+	for i := len(l.lanes); i >= 0; i-- {
+		if l.readySet(i).remove(o, o) > 0 {
+			l.ready--
+			l.bytes.remove(s, o, o)
 			return true
 		}
-		b := &l.lanes[i].back
-		for j := b.head; j < len(b.list); j++ {
-			if b.list[j].offset == o {
-				l.ready--
-				l.bytes -= b.list[j].size
-				b.list = slices.Delete(b.list, j, j+1)
-				return true
-			}
-		}
 	}
-	return false
+	return l.pullFromBacks(s, o, o)
 }
 
-// weigh corrects the sizes of the ready and the retrying messages after a merge.
-func (l *leader) weigh(s *state, r *resizing) {
-	l.retryBytes += r.growth(&l.retrying)
+// pullFromBacks removes a range of messages from the backs of the lanes, and reports whether there were any.
+func (l *leader) pullFromBacks(s *state, from, to core.Offset) (found bool) {
 	for i := range l.lanes {
-		l.bytes += r.growth(&l.lanes[i].ranges)
 		b := &l.lanes[i].back
-		for j := b.head; j < len(b.list); j++ {
-			size := s.spans.bytes(b.list[j].offset, b.list[j].offset)
-			l.bytes, b.list[j].size = l.bytes+size-b.list[j].size, size
-		}
+		kept := slices.DeleteFunc(b.list[b.head:], func(x behind) bool {
+			if x.offset < from || x.offset > to {
+				return false
+			}
+			found = true
+			l.ready--
+			l.bytes.remove(s, x.offset, x.offset)
+			return true
+		})
+		b.list = b.list[:b.head+len(kept)]
 	}
+	return found
 }
 
 // landed says whether an applied entry is this leader's oldest in flight. One that
@@ -321,15 +286,13 @@ func (l *leader) counted(s *state, r returned) {
 // forget takes messages out of wherever they are, because another leader had
 // decided upon them.
 func (l *leader) forget(q *Queue, from, to core.Offset) {
-	for i := range l.lanes {
-		l.leave(&q.state, i, from, to)
+	for i := range len(l.lanes) + 1 {
+		l.leave(&q.state, l.readySet(i), from, to)
 	}
+	l.pullFromBacks(&q.state, from, to)
 	l.undelay(&q.state, from, to)
-	l.delays.remove(from, to)
+	l.cancelDelay(from, to)
 	l.forgetBulk(from, to)
-	for o := from; o <= min(to, q.state.next-1); o++ {
-		l.pull(&q.state, o)
-	}
 	for _, c := range l.consumers {
 		n := c.held.remove(from, to)
 		l.lent -= n

@@ -211,8 +211,8 @@ func TestRestReleasesTheMemoryOfFinishedWork(t *testing.T) {
 			}
 		}
 	}
-	released(d.in, d.records, cap(s.spans.list), s.live, s.given, s.tracked, l.routing, l.flight, l.next, l.forwards, l.lanes, l.top,
-		l.again, l.retrying, l.waiting, l.overdue, l.consumers[0].held, l.tracked, l.retryTimes)
+	released(d.in, d.records, cap(s.spans.list), s.live, s.table.blocks, s.table.open, l.deadlines, s.given, s.tracked, l.routing, l.flight, l.next, l.forwards, l.lanes, l.top,
+		l.again, l.retrying, l.waiting, l.consumers[0].held, l.tracked, l.retryTimes)
 
 	d.add(2)
 	d.delivers(0, "2")

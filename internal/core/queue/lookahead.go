@@ -14,19 +14,30 @@ func (q *Queue) EachUnsettled(from, to core.Offset, fn func(from, to core.Offset
 	q.state.live.each(from, to, fn)
 }
 
+// lookaheadBlocksMax limits the blocks that one call of Upcoming sorts.
+const lookaheadBlocksMax = 16
+
 // Upcoming appends the offsets of up to n ready messages that are likely to be delivered next.
 func (q *Queue) Upcoming(offsets []core.Offset, n int) []core.Offset {
 	l := q.lead
 	if l == nil || l.ready == 0 {
 		return offsets
 	}
+	refills := 0
 	for lane := l.top; lane >= 0 && n > 0; lane-- {
-		l.lanes[lane].each(0, offsetMax, func(from, to core.Offset) bool {
+		ln := &l.lanes[lane]
+		for ; ln.partial && ln.n < int64(n) && refills < lookaheadBlocksMax; refills++ {
+			l.refill(q, lane)
+		}
+		ln.each(0, offsetMax, func(from, to core.Offset) bool {
 			for o := from; o <= to && n > 0; o, n = o+1, n-1 {
 				offsets = append(offsets, o)
 			}
 			return n > 0
 		})
+		if ln.partial {
+			break
+		}
 	}
 	return offsets
 }

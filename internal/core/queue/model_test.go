@@ -471,7 +471,8 @@ func (w *world) check(t *rapid.T) {
 			t.Fatalf("copy %d is not equal to copy 0", i)
 		}
 	}
-	again, err := Decode(state, w.set)
+	version := rapid.IntRange(core.CompactStateVersion-1, core.CompactStateVersion).Draw(t, "cluster version")
+	again, err := Decode(w.q().Snapshot().Encode(version), w.set)
 	if err != nil {
 		t.Fatal(err)
 	}

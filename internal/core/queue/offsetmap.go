@@ -8,10 +8,10 @@ import (
 	"trine/internal/core"
 )
 
-// offsetMap has a value other than 0 for some messages. It keeps them in the order of their offsets, in chunks, so that it
+// offsetMap has a value for some messages. It keeps them in the order of their offsets, in chunks, so that it
 // is encoded without a sort, and a range is removed without a visit to each message. An empty map is nil.
-type offsetMap[V int32 | core.Stamp] struct {
-	chunks [][]offsetValue[V] // none is empty
+type offsetMap[V any] struct {
+	chunks []chunk[offsetValue[V]] // none is empty
 	n      int
 }
 
@@ -27,15 +27,22 @@ func (m *offsetMap[V]) len() int {
 	return m.n
 }
 
+func (m *offsetMap[V]) clone() *offsetMap[V] {
+	if m == nil {
+		return nil
+	}
+	return &offsetMap[V]{shareChunks(m.chunks), m.n}
+}
+
 // search returns the place of the first element at or after an offset. If there is none, that is the end of the last chunk.
 func (m *offsetMap[V]) search(o core.Offset) (c, i int) {
 	last := len(m.chunks) - 1
-	if first := m.chunks[0]; o > first[len(first)-1].offset {
-		if c = last; o < m.chunks[last][0].offset {
-			c = sort.Search(last, func(c int) bool { return m.chunks[c][len(m.chunks[c])-1].offset >= o })
+	if o > m.chunks[0].last().offset {
+		if c = last; o < m.chunks[last].list[0].offset {
+			c = sort.Search(last, func(c int) bool { return m.chunks[c].last().offset >= o })
 		}
 	}
-	chunk := m.chunks[c]
+	chunk := m.chunks[c].list
 	switch distance := o - chunk[0].offset; {
 	case distance <= 0:
 		return c, 0
@@ -47,22 +54,28 @@ func (m *offsetMap[V]) search(o core.Offset) (c, i int) {
 	return c, sort.Search(len(chunk), func(i int) bool { return chunk[i].offset >= o })
 }
 
-// get returns the value of a message, or 0.
-func (m *offsetMap[V]) get(o core.Offset) V {
+// get returns the value of a message, or the zero value.
+func (m *offsetMap[V]) get(o core.Offset) (v V) {
 	if m == nil {
-		return 0
+		return v
 	}
-	if c, i := m.search(o); i < len(m.chunks[c]) && m.chunks[c][i].offset == o {
-		return m.chunks[c][i].value
+	if c, i := m.search(o); i < len(m.chunks[c].list) && m.chunks[c].list[i].offset == o {
+		return m.chunks[c].list[i].value
 	}
-	return 0
+	return v
 }
 
 // all returns the elements in the order of their offsets.
-func (m *offsetMap[V]) all() iter.Seq2[core.Offset, V] {
+func (m *offsetMap[V]) all() iter.Seq2[core.Offset, V] { return m.from(0) }
+
+// from is like all, for the elements from an offset on. The caller may replace the value of the current one.
+func (m *offsetMap[V]) from(o core.Offset) iter.Seq2[core.Offset, V] {
 	return func(yield func(core.Offset, V) bool) {
-		for c := 0; m != nil && c < len(m.chunks); c++ {
-			for _, x := range m.chunks[c] {
+		if m == nil {
+			return
+		}
+		for c, i := m.search(o); c < len(m.chunks); c, i = c+1, 0 {
+			for _, x := range m.chunks[c].list[i:] {
 				if !yield(x.offset, x.value) {
 					return
 				}
@@ -71,42 +84,39 @@ func (m *offsetMap[V]) all() iter.Seq2[core.Offset, V] {
 	}
 }
 
-// put sets the value of a message, unless v is 0.
-func put[V int32 | core.Stamp](p **offsetMap[V], o core.Offset, v V) {
+// put sets the count of a message, unless it is 0.
+func put(p **offsetMap[int32], o core.Offset, count int32) {
+	if count != 0 {
+		store(p, o, count)
+	}
+}
+
+// store sets the value of a message.
+func store[V any](p **offsetMap[V], o core.Offset, v V) {
 	m, x := *p, offsetValue[V]{o, v}
-	if v == 0 {
-		return
-	} else if m == nil {
-		*p = &offsetMap[V]{chunks: [][]offsetValue[V]{{x}}, n: 1}
+	if m == nil {
+		*p = &offsetMap[V]{chunks: []chunk[offsetValue[V]]{{list: []offsetValue[V]{x}}}, n: 1}
 		return
 	}
 	c, i := m.search(o)
-	switch chunk := m.chunks[c]; {
-	case i < len(chunk) && chunk[i].offset == o:
-		chunk[i] = x
+	if k := &m.chunks[c]; i < len(k.list) && k.list[i].offset == o {
+		k.own()[i] = x
 		return
-	case len(chunk) < chunkMax:
-		m.chunks[c] = slices.Insert(chunk, i, x)
-	case i == len(chunk):
-		m.chunks = append(m.chunks, append(make([]offsetValue[V], 0, chunkMax), x))
-	default:
-		chunk = slices.Insert(chunk, i, x)
-		m.chunks[c] = slices.Clone(chunk[:chunkMax/2])
-		m.chunks = slices.Insert(m.chunks, c+1, slices.Clone(chunk[chunkMax/2:]))
 	}
+	m.chunks = insertElement(m.chunks, c, i, x)
 	m.n++
 }
 
 // erase removes the messages from one offset through another.
-func erase[V int32 | core.Stamp](p **offsetMap[V], from, to core.Offset) {
+func erase[V any](p **offsetMap[V], from, to core.Offset) {
 	m := *p
 	if m == nil {
 		return
 	}
 	c, i := m.search(from)
 	emptyFrom, emptied := 0, 0 // the chunks that have become empty are adjacent
-	for ; c < len(m.chunks) && i < len(m.chunks[c]) && m.chunks[c][i].offset <= to; c, i = c+1, 0 {
-		chunk := m.chunks[c]
+	for ; c < len(m.chunks) && i < len(m.chunks[c].list) && m.chunks[c].list[i].offset <= to; c, i = c+1, 0 {
+		chunk := m.chunks[c].list
 		end := len(chunk)
 		if chunk[end-1].offset > to {
 			for end = i + 1; chunk[end].offset <= to; {
@@ -117,12 +127,13 @@ func erase[V int32 | core.Stamp](p **offsetMap[V], from, to core.Offset) {
 		case end-i == len(chunk):
 			emptyFrom, emptied = c-emptied, emptied+1
 		case i == 0:
-			m.chunks[c] = chunk[end:]
+			clear(m.chunks[c].own()[:end])
+			m.chunks[c].list = m.chunks[c].list[end:]
 		default:
-			m.chunks[c] = slices.Delete(chunk, i, end)
+			m.chunks[c].list = slices.Delete(m.chunks[c].own(), i, end)
 		}
-		if rest := m.chunks[c]; len(rest) < cap(rest)/8 { // a few old messages must not keep a whole chunk in memory
-			m.chunks[c] = slices.Clone(rest)
+		if rest := m.chunks[c].list; len(rest) < cap(rest)/8 { // a few old messages must not keep a whole chunk in memory
+			m.chunks[c].list = slices.Clone(rest)
 		}
 	}
 	switch {

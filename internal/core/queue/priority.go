@@ -1,17 +1,15 @@
 package queue
 
-import (
-	"maps"
-	"slices"
-
-	"trine/internal/core"
-)
+import "trine/internal/core"
 
 // priority is a record's priority as it is stored: core.Record.Priority, plus explicit for core.Record.HasPriority.
 // It is a fact, whereas the lane that it leads to depends on the settings.
 type priority uint16
 
-const explicit priority = 1 << 8
+const (
+	explicit    priority = 1 << 8
+	priorityMax          = 2*explicit - 1
+)
 
 func priorityOf(r *core.Record) priority {
 	if r.HasPriority {
@@ -20,30 +18,8 @@ func priorityOf(r *core.Record) priority {
 	return priority(r.Priority)
 }
 
-// raised is the live messages of one priority other than 0.
-type raised struct {
-	priority priority
-	live     ranges
-}
-
-// withPriority returns the set of live messages that have a priority other than 0, and creates it if necessary.
-func (s *state) withPriority(p priority) *ranges {
-	i, ok := slices.BinarySearchFunc(s.raised, p, func(r raised, p priority) int { return int(r.priority) - int(p) })
-	if !ok {
-		s.raised = slices.Insert(s.raised, i, raised{priority: p})
-	}
-	return &s.raised[i].live
-}
-
 // priority returns a live message's priority.
-func (s *state) priority(o core.Offset) priority {
-	for i := range s.raised {
-		if s.raised[i].live.has(o) {
-			return s.raised[i].priority
-		}
-	}
-	return 0
-}
+func (s *state) priority(o core.Offset) priority { return priority(s.table.get(priorityField, o)) }
 
 // lane returns the lane of new messages with priority p.
 func (q *Queue) lane(p priority) int {
@@ -67,43 +43,20 @@ func (q *Queue) returnsLane() int {
 	return int(q.set.Priorities) + 1
 }
 
-// fillLanes replaces the ready messages with those in open, which it consumes.
-func (l *leader) fillLanes(q *Queue, open *ranges) {
-	s := &q.state
-	l.lanes, l.top, l.ready, l.bytes, l.returnOrder = nil, 0, 0, 0, due{}
-	if q.set.TrackReturns {
-		for _, o := range slices.Sorted(maps.Keys(l.tracked)) {
-			if open.remove(o, o) == 1 {
-				l.enterOne(q, o, s.spans.bytes(o, o))
-			}
-		}
-	}
-	for _, r := range s.raised {
-		for _, part := range r.live.all() {
-			for _, p := range open.list(part.From, part.To) {
-				open.remove(p.From, p.To)
-				l.enter(p.From, p.To, q.lane(r.priority), s.spans.bytes(p.From, p.To))
-			}
-		}
-	}
-	for _, p := range open.all() {
-		l.enter(p.From, p.To, q.lane(0), s.spans.bytes(p.From, p.To))
-	}
-}
-
-// enterOne makes a message ready in the lane in which it belongs.
-func (l *leader) enterOne(q *Queue, o core.Offset, size int64) {
-	t, returned := l.tracked[o]
-	if !returned || !q.set.TrackReturns {
-		l.enter(o, o, q.lane(q.state.priority(o)), size)
+// place puts a ready message into the lane in which it belongs.
+func (l *leader) place(q *Queue, o core.Offset) {
+	t := l.tracked.get(o)
+	if t.Order == 0 || !q.set.TrackReturns {
+		l.useLane(q.lane(q.state.priority(o))).add(o, o)
 		return
 	}
-	l.enter(o, o, q.returnsLane(), size)
+	l.useLane(q.returnsLane()).add(o, o)
 	l.returnOrder.push(timed{core.Stamp(t.Order), o})
 }
 
-// laneAt returns a lane. Lanes are allocated on demand, because most queues use only one.
-func (l *leader) laneAt(i int) *lane {
+// useLane returns a lane to which messages will be added. Lanes are allocated on demand, because most queues use only one.
+func (l *leader) useLane(i int) *lane {
+	l.top = max(l.top, i)
 	if i >= len(l.lanes) {
 		l.lanes = append(l.lanes, make([]lane, i+1-len(l.lanes))...)
 	}

@@ -31,19 +31,25 @@ type state struct {
 	next      core.Offset // that the next batch takes, or a later one
 	ceiling   core.Offset
 	live      ranges // not settled
-	raised    []raised
+	table     table
 	spans     spans
-	bytes     int64 // of live messages
-	expires   *offsetMap[core.Stamp]
-	notBefore *offsetMap[core.Stamp]
+	estimates *estimates // or nil
+	bytes     volume     // of live messages
+	delayed   *sizedSet  // messages that have a delay, even a past one, and are not given up; or nil
 	returns   *offsetMap[int32]
-	tracked   map[core.Offset]core.TrackedMessage
+	tracked   *trackedMap
 	given     []ranges               // given up and not yet forwarded, by reason; nil: never any
 	sessions  map[core.Session]int64 // and notes
 	gone      [fates]int64
 
-	givenBytes int64
+	givenBytes volume
 	progress   progressMap // of given
+}
+
+// sizedSet is a set of messages with their size.
+type sizedSet struct {
+	ranges
+	bytes volume
 }
 
 // New gives the machine of an empty stream.
@@ -84,6 +90,9 @@ func (q *Queue) batch(e *core.Entry) error {
 	if in == nil {
 		in = new(intake)
 		in.each = func(o core.Offset, r *core.Record) bool {
+			if o+in.shift <= in.through || o+in.shift >= q.state.next {
+				return true // the table needs ascending offsets
+			}
 			in.through = o + in.shift
 			q.message(&in.run, in.through, r)
 			return true
@@ -100,8 +109,7 @@ func (q *Queue) batch(e *core.Entry) error {
 		// Nobody looks into what is compressed: it has no neutral header, and the
 		// size of a message is taken to be that of a share.
 		in.run.from, in.run.n = in.through+1, int64(e.Next()-in.through-1)
-		in.run.size = int64(h.Size()-record.HeaderSize) / int64(e.Count)
-		in.run.priority = 0
+		in.run.row = row{size: uint32((h.Size() - record.HeaderSize) / int(e.Count))}
 		q.flush(&in.run)
 	}
 	return nil
@@ -118,28 +126,19 @@ type intake struct {
 
 // run is neighbours among a batch's records that are alike.
 type run struct {
-	from     core.Offset
-	n        int64
-	size     int64
-	priority priority
-	stamp    core.Stamp
+	from  core.Offset
+	n     int64
+	stamp core.Stamp
+	row
 }
 
 func (q *Queue) message(run *run, o core.Offset, r *core.Record) {
-	size, priority := int64(len(r.Value)), priorityOf(r)
-	if r.Expires != 0 || r.NotBefore != 0 {
+	attributes := row{expires: r.Expires, notBefore: r.NotBefore, size: uint32(len(r.Value)), priority: priorityOf(r)}
+	if run.n == 0 || !run.alike(&attributes) || run.from+core.Offset(run.n) != o {
 		q.flush(run)
-		put(&q.state.expires, o, r.Expires)
-		put(&q.state.notBefore, o, r.NotBefore)
-	}
-	if run.n == 0 || run.size != size || run.priority != priority || run.from+core.Offset(run.n) != o {
-		q.flush(run)
-		run.from, run.size, run.priority = o, size, priority
+		run.from, run.row = o, attributes
 	}
 	run.n++
-	if r.Expires != 0 || r.NotBefore != 0 {
-		q.flush(run)
-	}
 }
 
 // flush makes a run of records live.
@@ -150,59 +149,64 @@ func (q *Queue) flush(run *run) {
 	s := &q.state
 	from, to := run.from, run.from+core.Offset(run.n-1)
 	s.live.add(from, to)
-	if run.priority > 0 {
-		s.withPriority(run.priority).add(from, to)
+	s.table.append(&s.live, from, to, run.row)
+	s.bytes.total += int64(run.size) * run.n
+	if run.notBefore != 0 {
+		s.addDelayed(from, to)
 	}
-	s.bytes += run.size * run.n
-	full := s.spans.append(span{from: from, to: to, sum: run.size * run.n, stamp: run.stamp})
+	s.spans.append(span{from, to, run.stamp})
+	if len(s.spans.list) > spansMax {
+		s.spans.merge(&s.live)
+	}
 	if q.lead != nil {
-		q.lead.arrive(q, from, to, q.lane(run.priority), run.size*run.n)
-	}
-	if full {
-		q.merge()
+		q.lead.arrive(q, from, to, &run.row)
 	}
 	run.n = 0
 }
 
-// extend makes messages of the stream that a ledger settles live.
+// extend makes messages of the stream that a ledger settles live. They share their bytes equally.
 func (q *Queue) extend(x extended) {
-	s := &q.state
-	x.From = max(x.From, s.next)
+	x.From = max(x.From, q.state.next)
 	if x.From > x.To {
 		return
 	}
-	s.next = x.To + 1
-	s.live.add(x.From, x.To)
-	s.bytes += x.bytes
-	full := s.spans.append(span{from: x.From, to: x.To, sum: x.bytes, stamp: x.stamp})
-	if q.lead != nil {
-		q.lead.arrive(q, x.From, x.To, q.lane(0), x.bytes)
+	q.state.next = x.To + 1
+	n := int64(x.To - x.From + 1)
+	size, larger := uint32(x.bytes/n), x.bytes%n
+	q.flush(&run{x.From, n - larger, x.stamp, row{size: size}})
+	q.flush(&run{x.To + 1 - core.Offset(larger), larger, x.stamp, row{size: size + 1}})
+}
+
+func (s *state) expires(o core.Offset) core.Stamp { return core.Stamp(s.table.get(expiresField, o)) }
+
+// addDelayed adds messages that are not in s.delayed.
+func (s *state) addDelayed(from, to core.Offset) {
+	if s.delayed == nil {
+		s.delayed = new(sizedSet)
 	}
-	if full {
-		q.merge()
+	s.delayed.add(from, to)
+	s.delayed.bytes.add(s, from, to)
+}
+
+func (s *state) removeDelayed(from, to core.Offset) {
+	if d := s.delayed; d != nil {
+		d.bytes.removeFrom(s, &d.ranges, from, to)
+		if d.empty() {
+			s.delayed = nil
+		}
 	}
 }
 
-// merge makes the memory of sizes coarser. That changes the sizes of some messages, so it corrects the sums.
-func (q *Queue) merge() {
-	s := &q.state
-	r := s.spans.merge(&s.live)
-	s.bytes += r.growth(&s.live)
-	for i := range s.given {
-		s.givenBytes += r.growth(&s.given[i])
+// applyDelay replaces the delay of some messages.
+func (s *state) applyDelay(d delayed) {
+	if d.until == 0 {
+		return
 	}
-	if q.lead != nil {
-		q.lead.weigh(s, &r)
+	s.table.setNotBefore(&s.live, d.From, d.To, d.until)
+	s.removeDelayed(d.From, d.To)
+	for _, r := range s.notGivenUp(d.OffsetRange) {
+		s.addDelayed(r.From, r.To)
 	}
-}
-
-// bytesIn returns the size of the messages of a set between two offsets.
-func (s *state) bytesIn(set *ranges, from, to core.Offset) (n int64) {
-	set.each(from, to, func(from, to core.Offset) bool {
-		n += s.spans.bytes(from, to)
-		return true
-	})
-	return n
 }
 
 // gives gives the set of what was given up for a reason, to be added to.
@@ -224,7 +228,11 @@ func (q *Queue) facts(data []byte) error {
 		return err
 	}
 	own := q.lead == nil || q.lead.landed(data)
+	s.table.repacks = 0
 	for _, x := range f.extended {
+		if x.To-x.From > messagesMax {
+			return fmt.Errorf("read queue entry: too many messages from offset %d to %d", x.From, x.To)
+		}
 		q.extend(x)
 	}
 	s.ceiling = max(s.ceiling, f.ceiling)
@@ -243,12 +251,7 @@ func (q *Queue) facts(data []byte) error {
 		s.applyTracked(t)
 	}
 	for _, d := range f.delayed {
-		s.live.each(d.From, d.To, func(from, to core.Offset) bool {
-			for o := from; o <= to; o++ {
-				put(&s.notBefore, o, d.until)
-			}
-			return true
-		})
+		s.applyDelay(d)
 	}
 	for _, g := range f.given {
 		if !own {
@@ -283,7 +286,8 @@ func (q *Queue) give(g given) {
 		}
 		s.removeGiven(from, to)
 		s.gives(g.why).add(from, to)
-		s.givenBytes += s.spans.bytes(from, to)
+		s.givenBytes.add(s, from, to)
+		s.removeDelayed(from, to)
 		return true
 	})
 }
@@ -291,27 +295,33 @@ func (q *Queue) give(g given) {
 // settle ends messages.
 func (q *Queue) settle(fate Fate, from, to core.Offset) {
 	s := &q.state
-	s.bytes -= s.bytesIn(&s.live, from, to)
-	n := s.live.remove(from, to)
-	if n == 0 {
-		return
-	}
-	s.gone[fate] += n
-	for i := len(s.raised) - 1; i >= 0 && n > 0; i-- { // the highest priority is the most likely
-		n -= s.raised[i].live.remove(from, to)
-	}
+	s.removeDelayed(from, to)
 	if s.removeGiven(from, to) {
 		s.progress.set(from, to, "")
 		if q.lead != nil {
 			q.lead.progress.set(from, to, "")
 			q.lead.waiting.remove(from, to)
+			for i := range q.lead.unordered {
+				q.lead.unordered[i].remove(from, to)
+			}
 		}
 	}
-	erase(&s.expires, from, to)
-	erase(&s.notBefore, from, to)
+	s.live.each(from, to, func(from, to core.Offset) bool {
+		s.bytes.change(s, from, to, s.table.remove(from, to), -1)
+		return true
+	})
+	n := s.live.remove(from, to)
+	if n == 0 {
+		return
+	}
+	s.gone[fate] += n
+	s.table.shrink(&s.live, from, to)
+	if s.bytes.estimated == nil {
+		s.estimates = nil
+	}
 	erase(&s.returns, from, to)
-	if len(s.tracked) > 0 {
-		eraseEach(&s.tracked, from, to, func(core.TrackedMessage) {})
+	if s.tracked != nil {
+		s.tracked = s.tracked.without(from, to)
 	}
 	if s.live.empty() {
 		s.spans.trim(offsetMax)
@@ -320,38 +330,12 @@ func (q *Queue) settle(fate Fate, from, to core.Offset) {
 	}
 	if l := q.lead; l != nil {
 		l.again.remove(from, to)
-		l.overdue.remove(from, to)
-		l.fleeting.remove(from, to)
-		l.forgetExpiries(s)
+		if d := l.deadlines; d != nil {
+			d.overdue.remove(from, to)
+			d.fleeting.remove(from, to)
+		}
 		l.purged.remove(from, to)
 		l.untrack(from, to)
-	}
-}
-
-// eraseByKeyMin is the length up to which eraseEach looks up each offset of a range, even in a map with few elements.
-// Maps never shrink, so iterating over one costs as much as it did at its largest.
-const eraseByKeyMin = 1 << 14
-
-// eraseEach removes the offsets from to to from a map, and calls erased with each value. It frees the map if it is then empty.
-func eraseEach[V any](p *map[core.Offset]V, from, to core.Offset, erased func(V)) {
-	m := *p
-	if int64(to-from) < int64(max(len(m), eraseByKeyMin)) {
-		for o := from; o <= to && len(m) > 0; o++ {
-			if v, ok := m[o]; ok {
-				erased(v)
-				delete(m, o)
-			}
-		}
-	} else {
-		for o, v := range m {
-			if o >= from && o <= to {
-				erased(v)
-				delete(m, o)
-			}
-		}
-	}
-	if len(m) == 0 {
-		*p = nil
 	}
 }
 
@@ -375,6 +359,7 @@ func (q *Queue) Rest() {
 	s := &q.state
 	s.spans.list = slices.Clone(s.spans.list)
 	s.live.rest()
+	s.table.rest(&s.live)
 	if !slices.ContainsFunc(s.given, func(r ranges) bool { return !r.empty() }) {
 		s.given = nil
 	}
@@ -406,10 +391,13 @@ func (q *Queue) Rest() {
 	for i := range l.lanes {
 		l.lanes[i].rest()
 	}
+	if s.live.empty() {
+		l.deadlines = nil
+	}
+	l.unsorted.rest()
 	l.again.rest()
 	l.retrying.rest()
 	l.waiting.rest()
-	l.overdue.rest()
 	q.sleep()
 }
 
@@ -448,4 +436,4 @@ func (q *Queue) Oldest() core.Offset {
 func (q *Queue) Gone(f Fate) int64 { return q.state.gone[f] }
 
 // Live counts the messages that are not settled, and their bytes.
-func (q *Queue) Live() (messages, bytes int64) { return q.state.live.n, q.state.bytes }
+func (q *Queue) Live() (messages, bytes int64) { return q.state.live.n, q.state.bytes.total }

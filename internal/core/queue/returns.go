@@ -1,7 +1,6 @@
 package queue
 
 import (
-	"maps"
 	"math"
 	"slices"
 
@@ -13,58 +12,72 @@ import (
 
 // tracking is the part of a leader that handles tracked returns.
 type tracking struct {
-	tracked         map[core.Offset]core.TrackedMessage
-	lastOrder       int64
-	annotationBytes int // in tracked
-	dropped         int // annotations that did not fit since the last Turn
+	tracked *trackedMap
+	review  *trackedReview // usually nil
+	dropped int            // annotations that did not fit since the last Turn
 
 	// Entries of the two heaps are not removed with their message, so they must be checked before use.
 	returnOrder due    // of the lane of returned messages; the stamp is TrackedMessage.Order
 	retrying    ranges // returned messages that wait for their NotBefore
-	retryBytes  int64  // of retrying
+	retryBytes  volume // of retrying
 	retryTimes  due
 }
 
-// resumeTracking initializes a new leader from the facts. It removes the messages that are not due from open.
-func (l *leader) resumeTracking(s *state, open *ranges, now core.Now) {
-	l.tracked = maps.Clone(s.tracked)
-	for _, o := range slices.Sorted(maps.Keys(l.tracked)) {
-		t := l.tracked[o]
-		l.lastOrder = max(l.lastOrder, t.Order)
-		l.annotationBytes += len(t.Annotations)
-		if t.NotBefore > 0 && (t.NotBefore > now.Wall || !timeKnown(now)) && open.remove(o, o) == 1 {
-			l.delay(s, o)
-			l.retryTimes.list = append(l.retryTimes.list, timed{t.NotBefore, o})
+// trackedReview is a pass over the returned messages, after a takeover or a change of the lanes. Those that it has not
+// reached count as ready, so a Turn must finish it before it delivers or drops a message.
+type trackedReview struct {
+	next     core.Offset
+	takeover bool
+}
+
+// reviewTracked moves returned messages to their lane, or to those that wait for their retry.
+func (l *leader) reviewTracked(q *Queue, now core.Now) {
+	if l.review == nil {
+		return
+	}
+	s := &q.state
+	for o, t := range l.tracked.from(l.review.next) {
+		if !l.proceed() {
+			l.review.next = o
+			return
+		}
+		switch {
+		case l.review.takeover && t.NotBefore > 0 && (t.NotBefore > now.Wall || !timeKnown(now)):
+			found := l.pull(s, o) || l.cancelDelay(o, o)
+			if found {
+				l.delay(s, o)
+				l.retryTimes.push(timed{l.limitRetry(q, t, now), o})
+			}
+		case q.set.TrackReturns && !l.useLane(q.returnsLane()).has(o):
+			wasReady := l.pull(s, o)
+			if wasReady {
+				l.restore(q, o)
+			}
 		}
 	}
-	l.retryTimes.init()
+	l.review = nil
 }
 
 // track records that a consumer has given up a message. A negative notBefore is a delay that the next Turn converts
 // to a time.
 func (l *leader) track(o core.Offset, requeued bool, notBefore core.Stamp, m *core.Modification) {
-	t := l.tracked[o]
-	l.lastOrder++
-	t.Offset, t.Order, t.NotBefore = o, l.lastOrder, notBefore
+	t := l.tracked.get(o)
+	t.Offset, t.Order, t.NotBefore = o, l.tracked.value().lastOrder+1, notBefore
 	if requeued && t.Requeued < math.MaxInt32/2 { // leaves room for the sum with the failed deliveries
 		t.Requeued++
 	}
 	fact := t
 	fact.Annotations = nil
 	if m != nil && len(m.Annotations) > 0 {
-		total := l.annotationBytes - len(t.Annotations) + len(m.Annotations)
+		total := l.tracked.value().annotationBytes - len(t.Annotations) + len(m.Annotations)
 		if len(m.Annotations) > core.AnnotationsMax || total > core.QueueAnnotationsMax {
 			l.dropped++
 		} else {
-			l.annotationBytes = total
 			t.Annotations = slices.Clone(m.Annotations) // do not retain the message from another node
 			fact.Annotations = t.Annotations
 		}
 	}
-	if l.tracked == nil {
-		l.tracked = make(map[core.Offset]core.TrackedMessage)
-	}
-	l.tracked[o] = t
+	l.tracked = l.tracked.with(t)
 	n := l.says()
 	n.tracked = append(n.tracked, fact)
 }
@@ -91,13 +104,12 @@ const stampMax = core.Stamp(1) << 50
 // delay adds a message to those that wait for their retry.
 func (l *leader) delay(s *state, o core.Offset) {
 	l.retrying.add(o, o)
-	l.retryBytes += s.spans.bytes(o, o)
+	l.retryBytes.add(s, o, o)
 }
 
 // undelay removes messages from those that wait for their retry, and reports whether there were any.
 func (l *leader) undelay(s *state, from, to core.Offset) bool {
-	l.retryBytes -= s.bytesIn(&l.retrying, from, to)
-	return l.retrying.remove(from, to) > 0
+	return l.retryBytes.removeFrom(s, &l.retrying, from, to) > 0
 }
 
 // scheduleRetries sets the timers of the messages that were returned since the last Turn.
@@ -111,9 +123,9 @@ func (l *leader) scheduleRetries(now core.Now) {
 			continue
 		}
 		fact.NotBefore = max(now.Wall, 0) - fact.NotBefore
-		if t := l.tracked[fact.Offset]; t.Order == fact.Order {
+		if t := l.tracked.get(fact.Offset); t.Order == fact.Order {
 			t.NotBefore = fact.NotBefore
-			l.tracked[fact.Offset] = t
+			l.tracked = l.tracked.with(t)
 			l.retryTimes.push(timed{t.NotBefore, t.Offset})
 		}
 	}
@@ -129,7 +141,7 @@ func (l *leader) retryDue(q *Queue, now core.Now) {
 		if !ok || at > now.Wall || !l.proceed() {
 			return
 		}
-		if o := l.retryTimes.pop().offset; l.tracked[o].NotBefore == at && l.undelay(&q.state, o, o) {
+		if o := l.retryTimes.pop().offset; l.tracked.get(o).NotBefore == at && l.undelay(&q.state, o, o) {
 			l.restore(q, o)
 		}
 	}
@@ -139,7 +151,7 @@ func (l *leader) retryDue(q *Queue, now core.Now) {
 func (l *leader) firstReturned(ln *lane) core.Offset {
 	for {
 		first := l.returnOrder.list[0]
-		if ln.has(first.offset) && l.tracked[first.offset].Order == int64(first.at) {
+		if ln.has(first.offset) && l.tracked.get(first.offset).Order == int64(first.at) {
 			return first.offset
 		}
 		l.returnOrder.pop()
@@ -152,20 +164,17 @@ func (s *state) applyTracked(t core.TrackedMessage) {
 		return
 	}
 	if len(t.Annotations) == 0 {
-		t.Annotations = s.tracked[t.Offset].Annotations
+		t.Annotations = s.tracked.get(t.Offset).Annotations
 	}
-	if s.tracked == nil {
-		s.tracked = make(map[core.Offset]core.TrackedMessage)
-	}
-	s.tracked[t.Offset] = t
+	s.tracked = s.tracked.with(t)
 }
 
 // untrack forgets settled messages.
 func (l *leader) untrack(from, to core.Offset) {
-	if len(l.tracked) == 0 {
+	if l.tracked == nil {
 		return
 	}
-	eraseEach(&l.tracked, from, to, func(t core.TrackedMessage) { l.annotationBytes -= len(t.Annotations) })
+	l.tracked = l.tracked.without(from, to)
 	if l.tracked == nil {
 		l.returnOrder.list = nil
 	}
@@ -173,8 +182,8 @@ func (l *leader) untrack(from, to core.Offset) {
 
 // trackedList returns the facts about returned messages, ordered by offset.
 func (s *state) trackedList() (all []core.TrackedMessage) {
-	for _, o := range slices.Sorted(maps.Keys(s.tracked)) {
-		all = append(all, s.tracked[o])
+	for _, t := range s.tracked.from(0) {
+		all = append(all, t)
 	}
 	return all
 }

@@ -108,7 +108,7 @@ func (l *leader) keepRules(q *Queue) {
 			l.forgetNote(ttlNote(old.from))
 		}
 	}
-	if l.clockOwed && (ruled || s.expires.len() > 0 || s.notBefore.len() > 0) {
+	if l.clockOwed && (ruled || l.deadlines != nil) {
 		from := core.Offset(0)
 		if n := len(l.clocks); n > 0 {
 			from = l.clocks[n-1].from

@@ -108,7 +108,7 @@ func (l *leader) giveBack(q *Queue, o core.Offset, outcome core.Outcome, m *core
 		l.giveUp(q, core.ForwardDeliveryLimit, o, o)
 		return
 	}
-	if l.ttl(o) == 0 || s.expires.get(o) == core.ExpiresAtOnce { // it had its chance
+	if l.ttl(o) == 0 || s.expires(o) == core.ExpiresAtOnce { // it had its chance
 		l.giveUp(q, core.ForwardExpired, o, o)
 		return
 	}
@@ -122,11 +122,9 @@ func (l *leader) giveBack(q *Queue, o core.Offset, outcome core.Outcome, m *core
 		l.restore(q, o)
 	default:
 		l.dueAgain(q, o)
-		lane, size := q.lane(s.priority(o)), s.spans.bytes(o, o)
-		l.laneAt(lane).back.push(behind{o, s.next, size})
-		l.top = max(l.top, lane)
+		l.useLane(q.lane(s.priority(o))).back.push(behind{o, s.next})
 		l.ready++
-		l.bytes += size
+		l.bytes.add(s, o, o)
 	}
 }
 

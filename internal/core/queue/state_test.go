@@ -128,8 +128,9 @@ func (m *factsModel) compare(t *testing.T, q *Queue, some core.OffsetRange) {
 	version, oldest := stateVersion, len(m.messages)
 	for i, x := range m.messages {
 		o := core.Offset(i)
-		if q.IsUnsettled(o) == x.settled || q.state.expires.get(o) != x.Expires || q.state.notBefore.get(o) != x.NotBefore ||
-			uint8(q.state.priority(o)) != x.Priority || (q.state.priority(o) >= explicit) != x.HasPriority || q.state.reason(o) != x.reason {
+		if q.IsUnsettled(o) == x.settled || q.state.reason(o) != x.reason || !x.settled && (q.state.expires(o) != x.Expires ||
+			q.state.table.get(notBeforeField, o) != int64(x.NotBefore) || q.state.size(o) != int64(len(x.Value)) ||
+			uint8(q.state.priority(o)) != x.Priority || (q.state.priority(o) >= explicit) != x.HasPriority) {
 			t.Fatalf("the facts about message %d differ from %+v", o, x)
 		}
 		if !x.settled {
@@ -174,7 +175,7 @@ func TestReplicasCheckpointsAndStandbysAgreeWithAModelOfTheFacts(t *testing.T) {
 				replica.apply(m.randomFacts(r, step))
 			}
 			if chance(r, 2) {
-				decoded, err := Decode(replica.Encode(), set)
+				decoded, err := Decode(replica.Snapshot().Encode(core.CompactStateVersion-r.IntN(2)), set)
 				equal(t, "error of Decode", err, nil)
 				replica.Queue = decoded
 			}

@@ -19,10 +19,11 @@ func (q *Queue) Turn(now core.Now, out *Effects) {
 	}
 	l.followClock(q, now)
 	disconnectAt := l.expireDisconnected(q, now)
+	l.reviewTracked(q, now)
 	l.continueReturns(q)
 	l.scheduleRetries(now)
 	l.redo(now)
-	l.ripen(q, now)
+	l.runTimers(q, notBeforeField, now)
 	l.retryDue(q, now)
 	l.reportActivity(q, out)
 	out.DroppedAnnotations, l.dropped = l.dropped, 0
@@ -138,6 +139,10 @@ func (l *leader) lendAll(q *Queue, now core.Now, out *Effects) {
 		if c == nil {
 			return
 		}
+		l.blocked = !l.sortHead(q)
+		if l.blocked {
+			return
+		}
 		ln, o, back := l.head(q)
 		if o >= s.ceiling || l.hold && o < l.under {
 			l.blocked = true
@@ -150,8 +155,8 @@ func (l *leader) lendAll(q *Queue, now core.Now, out *Effects) {
 		}
 		lend := Lending{Consumer: c.id, Node: c.node, Offset: o,
 			Returned: l.returns(s, o), Again: o < l.under || l.again.has(o)}
-		if len(l.tracked) > 0 {
-			t := l.tracked[o]
+		if l.tracked != nil {
+			t := l.tracked.get(o)
 			lend.Requeued, lend.Annotations = t.Requeued, t.Annotations
 		}
 		out.Lends = append(out.Lends, lend)
@@ -169,21 +174,16 @@ func (l *leader) lendAll(q *Queue, now core.Now, out *Effects) {
 	}
 }
 
-// head gives the message that is lent next: its lane, itself, and whether it stands
-// at the lane's back.
+// head returns the next message to deliver, its lane, and whether it is at the lane's back. headSorted must have
+// reported true.
 func (l *leader) head(q *Queue) (lane int, o core.Offset, back bool) {
-	for {
-		ln := &l.lanes[l.top]
-		switch {
-		case ln.back.len() > 0 && (ln.empty() || ln.back.front().before <= ln.first()):
-			return l.top, ln.back.front().offset, true
-		case !ln.empty() && l.top == q.returnsLane():
-			return l.top, l.firstReturned(ln), false
-		case !ln.empty():
-			return l.top, ln.first(), false
-		}
-		core.Assert(l.top > 0, "%d messages are ready, but all priority levels are empty", l.ready)
-		l.top--
+	switch ln := &l.lanes[l.top]; {
+	case ln.back.len() > 0 && (ln.empty() || ln.back.front().before <= ln.first()):
+		return l.top, ln.back.front().offset, true
+	case l.top == q.returnsLane():
+		return l.top, l.firstReturned(ln), false
+	default:
+		return l.top, ln.first(), false
 	}
 }
 
@@ -191,24 +191,23 @@ func (l *leader) head(q *Queue) (lane int, o core.Offset, back bool) {
 func (l *leader) take(s *state, lane int, o core.Offset, back bool) int64 {
 	ln := &l.lanes[lane]
 	l.ready--
-	size := int64(0)
 	if back {
-		size = ln.back.pop().size
+		ln.back.pop()
 	} else {
-		size = s.spans.bytes(o, o)
-		ln.remove(o, o)
+		ln.setBits(wordOf(o), 1<<(o&(wordSize-1)), 0)
 	}
 	// A release adds the same entry again, so firstReturned would never find this one to be stale.
 	if order := l.returnOrder.list; len(order) > 0 && order[0].offset == o {
 		l.returnOrder.pop()
 	}
-	l.bytes -= size
-	return size
+	before := l.bytes.total
+	l.bytes.remove(s, o, o)
+	return before - l.bytes.total
 }
 
 // raise asks for a higher ceiling in good time, where there is somebody to lend to.
 func (l *leader) raise(q *Queue) {
-	if len(l.consumers) == 0 {
+	if len(l.consumers) == 0 || l.ready > 0 && !l.headSorted() {
 		return
 	}
 	base := q.state.next
@@ -264,14 +263,16 @@ func (l *leader) wake(q *Queue, now core.Now) core.Time {
 			at = s
 		}
 	}
-	if s, ok := l.delays.first(); ok {
-		sooner(s)
-	}
 	if s, ok := l.retryTimes.first(); ok {
 		sooner(s)
 	}
-	if s, ok := l.expiries.first(); ok && !l.hold {
-		sooner(s)
+	if l.deadlines != nil {
+		if b, s := l.firstTimer(&q.state, notBeforeField); b != nil {
+			sooner(s)
+		}
+		if b, s := l.firstTimer(&q.state, expiresField); b != nil && !l.hold {
+			sooner(s)
+		}
 	}
 	if s, ok := l.nextTTL(q); ok && !l.hold {
 		sooner(s)
@@ -294,10 +295,10 @@ func (q *Queue) Count() (ready, lent, bytes int64, consumers int) {
 		for i := range q.state.given {
 			n -= q.state.given[i].n
 		}
-		return n, 0, q.state.bytes, 0
+		return n, 0, q.state.bytes.total, 0
 	}
 	returning := l.returningCount()
-	return l.ready + returning, l.lent - returning, l.bytes + l.retryBytes, l.counting
+	return l.ready + returning, l.lent - returning, l.bytes.total + l.retryBytes.total, l.counting
 }
 
 // Delayed returns the number of returned messages that wait for their retry. Only the leader knows it.
