@@ -123,10 +123,13 @@ func spinMain() {
 }
 
 // epochs gives the epoch of every stream, as the first node knows it.
-func epochs(ctx context.Context) (map[string]leadership, error) {
+func epochs(ctx context.Context) (map[string]leadership, error) { return epochsAt(ctx, 0) }
+
+// epochsAt is like epochs for the node with any index.
+func epochsAt(ctx context.Context, node int) (map[string]leadership, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+trineHost(0)+":15672/api/trine/v1/streams", nil)
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+trineHost(node)+":15672/api/trine/v1/streams", nil)
 	if err != nil {
 		return nil, err
 	}

@@ -35,6 +35,16 @@
 // queue's probe, and Kafka runs the Kafka jobs beside the topic's. The longest step of an event loop is taken from
 // execution traces of all nodes, so the results include the cost of tracing (neighborswatch.go).
 //
+// # Failover
+//
+// The failover command fills three nodes with one workload of failoverworkloads.go, kills a node, and restarts it:
+//
+//	bench/run -only trine failover priorities        # with an empty queue, and with ten million messages
+//	bench/run failover -n 1000,50000 groups          # two sizes, beside Kafka
+//
+// A wait is the longest time between two successes of a probing client, so it includes that client's pause of 2 or 20 ms.
+// The longest step of a restarted node counts from the time at which it is ready. The peers have smaller default sizes.
+//
 // # Serial sections
 //
 // A serial section is work that only one goroutine can run at a time. The ceiling command finds the busiest one:

@@ -191,7 +191,7 @@ func main() {
 		"streams": streamsMain, "calm": calmMain, "declare": declareMain, "queues": queuesMain, "features": featuresMain,
 		"backlog": backlogMain, "mirror": mirrorMain, "move": moveMain, "kafka-link": kafkaLinkMain, "standby": standbyMain,
 		"catchup": catchUpMain, "ceiling": ceilingMain, "tier": tierMain, "neighbors": neighborsMain, generatorCommand: generatorMain,
-		"table": tableMain, "nodes": nodesMain, "bytes": bytesMain}[flag.Arg(0)]; other != nil {
+		"failover": failoverMain, "table": tableMain, "nodes": nodesMain, "bytes": bytesMain}[flag.Arg(0)]; other != nil {
 		if err := other(ctx, &o, flag.Args()[1:]); err != nil {
 			exit(ctx, err)
 		}
@@ -249,6 +249,7 @@ func usage() {
 		"       bench nodes [OPTION]...       idle cost of a node in clusters of different sizes\n"+
 		"       bench bytes [OPTION]...       disk and network bytes per message\n"+
 		"       bench streams [OPTION]...     cost of many idle streams, and their failover time\n"+
+		"       bench failover [WORKLOAD]...  failover and restart with many messages, queues, groups or sessions\n"+
 		"       bench calm [OPTION]...        spurious elections while other processes saturate the CPUs\n"+
 		"       bench catchup [OPTION]...     bandwidth of a replica that catches up, and its effect on live writes\n"+
 		"       bench ceiling [OPTION]...     CPU time in serial sections, which limits the rate on many cores\n"+

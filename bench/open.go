@@ -119,6 +119,11 @@ func (c *cluster) dial(n int) (*amqp.Connection, *amqp.Channel, error) {
 // fill publishes n messages, each as shape gives it for its number, and returns when all are
 // confirmed.
 func (c *cluster) fill(ctx context.Context, queue string, n int, shape func(i int) amqp.Publishing) error {
+	return c.fillThrough(ctx, "", queue, n, shape)
+}
+
+// fillThrough is like fill for an exchange to which the queue is bound by its name.
+func (c *cluster) fillThrough(ctx context.Context, exchange, queue string, n int, shape func(i int) amqp.Publishing) error {
 	conn, ch, err := c.dial(0)
 	if err != nil {
 		return err
@@ -153,7 +158,7 @@ func (c *cluster) fill(ctx context.Context, queue string, n int, shape func(i in
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		if err := ch.PublishWithContext(ctx, "", queue, false, false, shape(i)); err != nil {
+		if err := ch.PublishWithContext(ctx, exchange, queue, false, false, shape(i)); err != nil {
 			return fmt.Errorf("publish to %s: %w", queue, err)
 		}
 	}
