@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"runtime/trace"
@@ -246,6 +247,9 @@ func portion(ws []core.Write) (n, size int) {
 func sizeOf(w *core.Write) (size int) {
 	for i := range w.Entries {
 		size += len(w.Entries[i].Data)
+	}
+	if cp := cmp.Or(w.Checkpoint, w.Install); cp != nil {
+		size += len(cp.Memory) + len(cp.Machine)
 	}
 	return size
 }

@@ -148,6 +148,7 @@ func (l *loop) step(r *runner, es []shard.Event) {
 	l.turn.Reset()
 	if l == l.loops.control {
 		l.stepControl(now, es)
+		l.n.memory.states.Store(int64(l.turn.States))
 	} else {
 		l.shard.Step(now, es, &l.turn)
 	}

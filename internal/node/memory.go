@@ -11,6 +11,7 @@ type memory struct {
 	held   atomic.Int64 // as the shard said with its last turn
 	unsent atomic.Int64 // to peers, of lanes where it is much
 	queued atomic.Int64 // for the disk
+	states atomic.Int64 // see StateBytes
 
 	congested atomic.Bool // see checkCongestion
 }
@@ -26,6 +27,9 @@ func (n *Node) Memory() (held int64, behind bool) {
 	held = max(max(n.memory.held.Load(), queued)+n.memory.unsent.Load(), n.fanouts.Bytes())
 	return held, queued > behindBytes && !n.memory.congested.Load()
 }
+
+// StateBytes returns the memory that replicas use for the backlogs of queues and for the producers of topics.
+func (n *Node) StateBytes() int64 { return n.memory.states.Load() }
 
 // congestedAfter is how long a disk that is behind must be stalled before it counts as congested.
 const congestedAfter = core.Second

@@ -278,7 +278,7 @@ func (c *coder) checkpoint(p *core.Checkpoint) {
 	sig(c, &p.Start)
 	c.bytes(&p.Members)
 	c.bytes(&p.Memory)
-	c.bytes(&p.Machine)
+	c.immutable(&p.Machine)
 }
 
 func (c *coder) lead(l *core.Lead) {

@@ -217,6 +217,7 @@ func (s *server) start(ctx context.Context, l *live, tierOptions tier.Options) e
 	cfg.Journal.MemoryBytes = memory.process
 	cfg.Account = s.budget.Account()
 	cfg.FS, cfg.Peers, cfg.Journal.FilesMax, cfg.Options.TailsBytes = disk, peers, files.idle, memory.tails
+	cfg.Options.StatesBytes = int(memory.process / 8) // a checkpoint briefly needs three more copies
 	if err = s.startNode(ctx, cfg); err == nil {
 		err = guard.keep(c.Data)
 	}
@@ -229,6 +230,7 @@ func (s *server) start(ctx context.Context, l *live, tierOptions tier.Options) e
 		return err
 	}
 	s.budget.Count(s.node.Memory)
+	s.budget.Account().ObserveState(s.node.StateBytes)
 	s.budget.Limit(files.clients)
 	l.limits(s.budget)
 	s.startTier(tierOptions)

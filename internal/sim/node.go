@@ -144,6 +144,9 @@ func (n *Node) Start() error {
 	opt := n.w.opt
 	if n.w.Seed%2 == 0 && !n.w.ampleMemory { // hardly any memory: checkpoints all the time
 		opt.TailsBytes = tailsLittle
+		if n.w.Seed%4 == 2 { // all queues are encoded and decoded outside the loop
+			opt.LargeState = 1
+		}
 	}
 	born, knows := n.release()
 	n.knows = knows

@@ -32,6 +32,9 @@ type Node struct {
 	Causes    []Cause           `json:"causes,omitempty"`
 	NodeDetails
 
+	// MemoryShort is set while the node is low on memory for backlogs and producers.
+	MemoryShort bool `json:"memory_short,omitempty"`
+
 	// NotResponding is set in the states dead and silent while the node's process may be only paused.
 	NotResponding bool `json:"not_responding,omitempty"`
 }
@@ -52,7 +55,8 @@ func describeNodes(ns []core.NodeInfo, now time.Time) []Node {
 		n := &ns[i]
 		all = append(all, Node{Node: n.Node, Disk: hex(n.Disk), Run: hex(n.Incarnation), Alive: n.Reachable(),
 			State: NodeState(n), Since: n.Since, DiskShort: n.Cramped, Release: n.Release,
-			Self: n.Self, Voter: n.Voter, Witness: n.Witness, Leads: n.Leads, Rack: n.Rack, Addresses: n.Addresses,
+			MemoryShort: n.Reachable() && len(n.Health.LargeStates) > 0,
+			Self:        n.Self, Voter: n.Voter, Witness: n.Witness, Leads: n.Leads, Rack: n.Rack, Addresses: n.Addresses,
 			Health: selfReport(&n.Health), Causes: causesAt(causes, n.Node), NotResponding: notResponding(n, now)})
 	}
 	return all

@@ -79,6 +79,18 @@ func (h *Report) reasons(l *looks) {
 	}
 	h.addReason(Degraded, "damaged", h.damaged, "some stored data is corrupt or missing")
 	h.addReason(Degraded, "disk_short", short, "nodes with low disk space reject new messages")
+	if low := h.lowOnMemory(); len(low) > 0 {
+		h.addReason(Degraded, "memory_short", len(low), "%s, so the largest backlogs and producer tables cannot grow", nodesAre(low, "low on memory"))
+	}
+}
+
+func (h *Report) lowOnMemory() (nodes []core.NodeID) {
+	for i := range h.Nodes {
+		if n := &h.Nodes[i]; n.MemoryShort {
+			nodes = append(nodes, n.Node.Node)
+		}
+	}
+	return nodes
 }
 
 // whyDown names what the queues and topics that are down wait for.
@@ -178,6 +190,9 @@ func (h *Report) steps(nodes []core.NodeInfo) {
 			short = append(short, n.Node.Node)
 			add((&Cause{Node: n.Node.Node, Kind: causeFull}).Remedy())
 		}
+	}
+	if low := h.lowOnMemory(); len(low) > 0 {
+		add("consume or purge the longest queues, reuse Kafka producers, or raise --memory-max on " + english.Nodes(low))
 	}
 	for i := range h.Nodes {
 		add(h.Nodes[i].rebuildRemedy())

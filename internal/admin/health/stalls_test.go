@@ -139,3 +139,13 @@ func TestReadinessWaitsForEntriesWithoutOffsets(t *testing.T) {
 		}
 	}
 }
+
+func TestLowMemoryForBacklogsDegradesTheCluster(t *testing.T) {
+	nodes := three("alive", "alive", "alive")
+	nodes[0].Leads, nodes[1].Health.LargeStates = true, []core.StreamID{7}
+	h := looked(nodes, nil, answering(nodes))
+	want := []string{"consume or purge the longest queues, reuse Kafka producers, or raise --memory-max on node 2"}
+	if h.Verdict != Degraded || !slices.Equal(h.Next, want) {
+		t.Errorf("got %s and %q, want %s and %q", h.Verdict, h.Next, Degraded, want)
+	}
+}

@@ -154,6 +154,11 @@ func (d *Detector) Evaluate(now core.Now, c Cluster) {
 	d.judgePenalty(now, c)
 }
 
+// SetLargeStates sets core.Health.LargeStates and core.Health.StateFull in this node's report.
+func (d *Detector) SetLargeStates(large []core.StreamID, full bool) {
+	d.report.LargeStates, d.report.StateFull = large, full
+}
+
 // SetLoneMetadata sets core.Health.LoneMetadata in this node's report.
 func (d *Detector) SetLoneMetadata(lone bool) { d.report.LoneMetadata = lone }
 

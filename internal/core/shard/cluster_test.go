@@ -210,6 +210,11 @@ func (c *testCluster) perform(n *testNode, turn *Turn) {
 		n.inbox = append(n.inbox, Event{Kind: Asked, Ask: &Ask{Answered: &Answered{Question: q, Body: q.Body}}})
 	}
 	for _, l := range turn.Loads {
+		if l.Compute != nil {
+			l.Compute()
+			n.inbox = append(n.inbox, Event{Kind: Loaded, ID: l.ID})
+			continue
+		}
 		if n.ignoresLoads {
 			break
 		}

@@ -109,7 +109,7 @@ func (s *Shard) failed(id uint64, err error) {
 
 // apply takes what committed since the last call.
 func (s *Shard) apply(c *copyOf) {
-	for !c.rebuild.CatchingUp() {
+	for start := c.Next; !c.rebuild.CatchingUp() && s.mayApplyMore(c, c.Next-start); {
 		st := c.Log.Status()
 		if c.AppliesEarly() {
 			st.Committed = st.Last

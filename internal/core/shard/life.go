@@ -105,6 +105,7 @@ func (s *Shard) beat() {
 		s.membership.Fence(p)
 		s.membership.CheckSuspension(p)
 	}
+	s.reviewStates()
 	s.evaluateHealth()
 	s.lease.Tick()
 	s.proposer.ChooseRelay()

@@ -18,6 +18,7 @@ func (s *Shard) Step(machine core.Now, in []Event, out *Turn) {
 	if s.loop.Exclusive {
 		s.machine = machine
 		s.controlStep(in)
+		out.States = s.stateBytes
 	} else {
 		s.dataStep(in)
 	}

@@ -73,6 +73,11 @@ type Options struct {
 	Copying    core.Copying // until another is asked for
 	EvenAfter  core.Time    // 10 s: without nodes that come or leave, until copies are balanced
 
+	// StatesBytes limits the memory for the backlogs and producers of all replicas. 0 means no limit.
+	StatesBytes int
+	// LargeState is the size above which a queue's state is encoded outside the loop. The default is 128 KiB.
+	LargeState int
+
 	// Return says how long a stream's preferred copy must have been in sync until it leads again;
 	// below 0: only where that is asked for, which holds for leader-follower streams. nil: 10 s.
 	Return func(stream string) core.Time

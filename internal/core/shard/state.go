@@ -102,26 +102,29 @@ type nodeState struct {
 	votes     map[core.StreamID]core.HardState // as they were found; nil once this run is a member
 	anews     []core.Write                     // remove the data of replicas that are recreated
 	changes   catalog.Changes                  // reused
+
+	stateBytes int // as of the last call of reviewStates
 }
 
 // copyOf is one replica on this disk, with each component's state for it.
 type copyOf struct {
 	local.Replica
-	storage    storage.Replica
-	rebuild    rebuild.Replica
-	quiesce    quiesce.Replica
-	elections  elections.Replica
-	transfer   transfer.Replica
-	insync     insync.Replica
-	modechange modechange.Replica
-	appender   appender.Replica
-	reader     reader.Replica
-	delivery   delivery.Replica
-	retention  retention.Replica
-	question   question.Replica
-	progress   progress.Replica
-	losses     losses.Replica
-	progressed bool // in handoff.progressed
+	storage        storage.Replica
+	rebuild        rebuild.Replica
+	quiesce        quiesce.Replica
+	elections      elections.Replica
+	transfer       transfer.Replica
+	insync         insync.Replica
+	modechange     modechange.Replica
+	appender       appender.Replica
+	reader         reader.Replica
+	delivery       delivery.Replica
+	retention      retention.Replica
+	question       question.Replica
+	progress       progress.Replica
+	losses         losses.Replica
+	progressed     bool // in handoff.progressed
+	applyPostponed bool // see mayApplyMore
 }
 
 // lookup returns the copyOf that contains a replica, which must not be dropped.
@@ -164,6 +167,7 @@ func (o Options) withDefaults(witness bool) Options {
 	o.Beat, o.LagMax = cmp.Or(o.Beat, 100*core.Millisecond), cmp.Or(o.LagMax, 10*core.Second)
 	o.EvenAfter, o.RaiseAfter = cmp.Or(o.EvenAfter, 10*core.Second), cmp.Or(o.RaiseAfter, 24*core.Hour)
 	o.TailBytes, o.TailsBytes = cmp.Or(o.TailBytes, storage.DefaultTailBytes), cmp.Or(o.TailsBytes, TailsBytes)
+	o.LargeState = cmp.Or(o.LargeState, storage.DefaultLargeState)
 	o.StepBudget = cmp.Or(o.StepBudget, step.DefaultBudget)
 	if witness { // its tails have only indexes and epochs, which are not needed once they are committed
 		o.TailBytes = min(o.TailBytes, 256<<10)
@@ -220,7 +224,7 @@ func (s *Shard) wireNode() {
 	d.Streams = nil // it would keep the recovered tails in memory
 	replicas := tableOf(n, (*copyOf).Base)
 	n.disk = storage.Disk{Config: storage.Config{TailBytes: n.opt.TailBytes, TailsBytes: n.opt.TailsBytes,
-		ConsumerState: n.opt.ConsumerState, Supported: cfg.Knows}}
+		StatesBytes: n.opt.StatesBytes, LargeState: n.opt.LargeState, ConsumerState: n.opt.ConsumerState, Supported: cfg.Knows}}
 	n.proposer = proposer.New(e)
 	n.membership = membership.New(e, membership.Config{Registration: registration, DiskVersion: d.Version, Initial: cfg.Born,
 		RaiseAfter: n.opt.RaiseAfter}, n.proposer.Leader)

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"trine/internal/core"
+	"trine/internal/core/record"
 	"trine/internal/core/wire"
 )
 
@@ -19,7 +20,7 @@ type Encoder struct{ b []byte }
 // Int puts a number as a zigzag varint; Uint as a varint; Bytes behind their length.
 func (e *Encoder) Int(v int64)    { e.b = binary.AppendVarint(e.b, v) }
 func (e *Encoder) Uint(v uint64)  { e.b = binary.AppendUvarint(e.b, v) }
-func (e *Encoder) Bytes(v []byte) { e.Uint(uint64(len(v))); e.b = append(e.b, v...) }
+func (e *Encoder) Bytes(v []byte) { e.Uint(uint64(len(v))); e.b = record.AppendBytes(e.b, v) }
 
 // Bool puts one byte.
 func (e *Encoder) Bool(v bool) {
@@ -80,12 +81,16 @@ func EncodeCheckpoint(c *core.Checkpoint) []byte {
 	return e.b
 }
 
-// DecodeCheckpoint reads what EncodeCheckpoint gave.
+// DecodeCheckpoint reads what EncodeCheckpoint gave. Its Machine, which can be large, refers to b.
 func DecodeCheckpoint(b []byte) (*core.Checkpoint, error) {
 	d := Decode(b)
 	c := &core.Checkpoint{Index: core.Index(d.Int()), Epoch: core.Epoch(d.Int()),
 		Gen: core.Generation(d.Uint()), Next: core.Offset(d.Int()), Start: core.Offset(d.Int()),
-		Members: d.Bytes(), Memory: d.Bytes(), Machine: d.Bytes()}
+		Members: d.Bytes(), Memory: d.Bytes()}
+	machine := d.Take(d.Uint())
+	if len(machine) > 0 {
+		c.Machine = machine
+	}
 	return c, d.End()
 }
 

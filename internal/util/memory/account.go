@@ -19,6 +19,7 @@ type Account struct {
 	budget      atomic.Int64
 	surplus     atomic.Int64
 	replication atomic.Pointer[func() int64]
+	state       atomic.Pointer[func() int64]
 	pools       [UseCount]pool
 	total       atomic.Int64 // of all pools
 	overdraftMu sync.Mutex   // serializes the grants of overdrafts; it follows pool.mu
@@ -70,19 +71,27 @@ func (a *Account) Budget() int64 {
 func (a *Account) SetBudget(budget int64) { a.budget.Store(budget) }
 
 // SetSurplus raises the limit of Transactions by n bytes. It is for a node that could afford more than BudgetMax,
-// because clients decide how long a transaction keeps its memory.
+// because clients decide how long a transaction keeps its memory. State gets half as much.
 func (a *Account) SetSurplus(n int64) { a.surplus.Store(n) }
 
 func (a *Account) surplusFor(use Use) int64 {
-	if a == nil || use != Transactions {
-		return 0
+	switch {
+	case a == nil:
+	case use == Transactions:
+		return a.surplus.Load()
+	case use == State:
+		return a.surplus.Load() / 2
 	}
-	return a.surplus.Load()
+	return 0
 }
 
 // ObserveReplication counts the result of held as Replication. It is for the deterministic core, which cannot call the
 // account. held is called for every reservation, so it must be fast and take no lock.
 func (a *Account) ObserveReplication(held func() int64) { a.replication.Store(&held) }
+
+// ObserveState counts the result of held as State. The core enforces its limit. It is not part of Total, because it is not
+// in flight: limiting the other uses would only slow down the consumers that free it.
+func (a *Account) ObserveState(held func() int64) { a.state.Store(&held) }
 
 func (a *Account) observed() int64 {
 	if held := a.replication.Load(); held != nil {
@@ -122,6 +131,9 @@ func (a *Account) Used(use Use) int64 {
 	n := p.bytes[regular].Load() + p.bytes[headroom].Load() + p.bytes[overdraft].Load()
 	if use == Replication {
 		n += a.observed()
+	}
+	if held := a.state.Load(); use == State && held != nil {
+		n += (*held)()
 	}
 	return n
 }

@@ -22,6 +22,7 @@ const (
 	Storage                 // compaction and recovery
 	Connections             // buffers of client connections
 	Caches                  // caches and indexes
+	State                   // what replicas know about backlogs and producers
 
 	// UseCount is the number of uses.
 	UseCount
@@ -48,6 +49,7 @@ var uses = [UseCount]struct {
 	Storage:      {"storage", 1},
 	Connections:  {"connections", 2},
 	Caches:       {"caches", 2},
+	State:        {"state", 2},
 }
 
 // String returns the label of the use in metrics.

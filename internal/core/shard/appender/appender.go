@@ -363,7 +363,12 @@ func (a *Appender) checkCapacity(r *Replica, m *core.Enter, h *record.Header) *c
 		return r.Fail("append", core.Unavailable, "leadership transfer in progress")
 	}
 	// Consumers need their stored offsets, which have no batch, and wait for the markers of transactions.
-	if err := r.CheckAppend(m.Batch != nil && !h.Control()); err != nil {
+	hasMessages := m.Batch != nil && !h.Control()
+	err := r.CheckAppend(hasMessages)
+	if err == nil && hasMessages {
+		err = r.CheckState(h.Producer)
+	}
+	if err != nil {
 		return err
 	}
 	switch st := r.Log.Status(); {

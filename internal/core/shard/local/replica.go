@@ -211,6 +211,18 @@ func (r *Replica) Restore(cp *core.Checkpoint) (err error) {
 	return err
 }
 
+// RestoreQueue completes Restore for a checkpoint whose queue is already decoded.
+func (r *Replica) RestoreQueue(s *queue.Snapshot) { r.Queue = s.Restore(*r.Def.Queue) }
+
+// StateBytes returns the memory of the stream's producers and of its queue.
+func (r *Replica) StateBytes() int {
+	bytes := r.Memory.Bytes()
+	if r.Queue != nil {
+		bytes += r.Queue.Bytes()
+	}
+	return bytes
+}
+
 // Reset discards the applied state.
 func (r *Replica) Reset() {
 	if r.Memory, r.Applied, r.AppliedEpoch, r.Next = stream.NewMemory(), 0, 0, 0; r.Queue != nil {

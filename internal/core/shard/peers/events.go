@@ -137,7 +137,11 @@ func (s *Set) ReceiveHeartbeat(p *Peer, b *core.Beat) {
 		p.lowOnSpace = b.Cramped
 		s.Publish()
 	}
+	statesChanged := statesDiffer(p.Report(), b.Health.LargeStates, b.Health.StateFull)
 	s.Detector.Heartbeat(s.loop.Now.Mono, p.Peer, &b.Health)
+	if statesChanged {
+		s.Publish()
+	}
 	p.Announced(b.Written)
 	s.probeIfWanted(p, b)
 }

@@ -49,6 +49,8 @@ type Replica struct {
 	completeFrom core.Offset   // a start below which no peer has records
 	pacedTo      []core.NodeID // followers whose messages pass through the sender
 	marking      bool          // a change of its mark as partial is in flight
+
+	unsent map[core.DiskID]*core.Replicate // see sendLargeCheckpoint
 }
 
 type catchUp struct {
@@ -56,6 +58,7 @@ type catchUp struct {
 	message    *core.Replicate // with the checkpoint
 	manifest   *core.Manifest  // in the checkpoint
 	awaitsMark bool            // the transfer has finished, but the replica must first be marked as partial
+	decoded    bool            // see decodeLargeCheckpoint
 }
 
 // CatchingUp, Interrupted and Replacing implement storage.Rebuild.
@@ -237,6 +240,10 @@ func (m *Manager) transferEnded(t *catchup.Transfer, finished bool) {
 			m.host.Wake(r.Base(), false)
 			return
 		}
+		if finished && !r.catchUp.decoded && r.NeedsDecoding(r.catchUp.message.Checkpoint) {
+			m.decodeLargeCheckpoint(r)
+			return
+		}
 		msg, cp := *r.catchUp.message, *r.catchUp.message.Checkpoint
 		msg.Checkpoint, cp.Start = &cp, min(r.startAfterCatchUp(), cp.Next)
 		// If the transfer has failed or the replica rejects the checkpoint, the next checkpoint resumes it.
@@ -355,6 +362,10 @@ func upTo(applied core.Index, entries []core.Entry) *core.Filled {
 // Send sends a replica's message. Appends for a follower that is catching up from the tail go through the sender's
 // congestion window. Otherwise, each stream would put megabytes in front of the live traffic at once.
 func (m *Manager) Send(r *Replica, msg *core.Replicate) {
+	if msg.Checkpoint != nil && msg.Checkpoint.State != nil {
+		m.sendLargeCheckpoint(r, msg)
+		return
+	}
 	to := m.Peers.NodeOf(msg.To)
 	backlog := len(msg.Entries) > 0 && msg.Entries[0].Index <= msg.Commit && m.lags(r, msg.To)
 	if !backlog && (!slices.Contains(r.pacedTo, to) || pace.LaneOf(msg) != core.LaneBulk) {

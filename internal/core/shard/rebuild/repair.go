@@ -193,7 +193,14 @@ func (m *Manager) writeTail(r *Replica, x *replacement) bool {
 	if x.transfer != nil {
 		r.SetStart(max(r.Start, min(x.transfer.Start, r.Next)))
 	}
-	if x.checkpoint = r.BeginCheckpoint(); x.backfill {
+	x.writing++
+	x.checkpoint = r.EncodeCheckpoint(func(*core.Checkpoint, *core.Reclaim) {
+		x.writing--
+		if x.checkpoint != nil { // otherwise, Advance is still running
+			r.Mark()
+		}
+	})
+	if x.backfill {
 		x.checkpoint.Start = max(x.transfer.Start, r.Memory.Manifest().Local)
 	}
 	return true

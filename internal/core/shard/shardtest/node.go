@@ -64,7 +64,7 @@ func NewNode(t testing.TB, size int, zones ...string) *Node {
 	n.Peers = peers.New(n.Loop, n.Meta)
 	n.Peers.StartClock(clustertime.Config{}, n.Loop.Now)
 	n.Lease, n.RPC = leases.New(n.Loop, n.Meta, n.Peers, n.Heartbeat), new(rpc.New(n.Loop, n.Meta, n.Peers))
-	n.Disk.Config = storage.Config{TailBytes: 1 << 20, TailsBytes: 8 << 20, Supported: core.ClusterVersion}
+	n.Disk.Config = storage.Config{TailBytes: 1 << 20, TailsBytes: 8 << 20, LargeState: storage.DefaultLargeState, Supported: core.ClusterVersion}
 	n.Writer = storage.NewWriter(n.Env, &n.Disk)
 	n.Metadata = n.open(n.Meta.Replica)
 	n.Meta.Catalog.Knows(core.ClusterVersion)
@@ -293,5 +293,15 @@ func Equal(t testing.TB, what string, got, want any) {
 	t.Helper()
 	if fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("%s: got %v, want %v", what, got, want)
+	}
+}
+
+// Compute completes the pending calls of step.Loop.Compute. No other load may be pending.
+func (n *Node) Compute() {
+	loads := n.Loop.Out.Loads
+	n.Loop.Out.Loads = nil
+	for _, l := range loads {
+		l.Compute()
+		n.Loop.Loaded(l.ID, nil, nil)
 	}
 }

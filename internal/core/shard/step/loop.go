@@ -123,6 +123,11 @@ func (l *Loop) Load(load core.Load, done func([]core.Entry, error)) uint64 {
 	return load.ID
 }
 
+// Compute calls work outside the loop, and then done in a later step. See core.Load.Compute for what work may access.
+func (l *Loop) Compute(work, done func()) {
+	l.Load(core.Load{Compute: work}, func([]core.Entry, error) { done() })
+}
+
 // Loading reports whether a load is in progress.
 func (l *Loop) Loading(id uint64) bool { return l.loads[id] != nil }
 

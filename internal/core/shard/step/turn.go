@@ -104,6 +104,7 @@ type Turn struct {
 	Forgot bool          // with Stop: the disk was put back from an older copy, and is another one from now on
 	WakeAt core.Time     // a Tick is due then; 0: none
 	Held   int           // see shard.Shard.Held
+	States int           // the memory of all replicas' applied state; only control steps set it
 
 	deliveries []core.Lend // the memory that AddDelivery reuses
 }

@@ -47,11 +47,9 @@ func (r *Replica) Checkpointed() core.Index {
 
 // Restore replaces the applied state, including the cluster metadata, with that of a checkpoint.
 func (r *Replica) Restore(cp *core.Checkpoint) error {
-	if r.Encoding() {
-		r.encoder, r.Checkpointing = nil, false
-	}
-	err := r.Replica.Restore(cp)
-	r.storedBacklog = r.backlogBytes()
+	r.cancelEncoding()
+	err := r.restoreState(cp)
+	r.storedBacklog, r.storedState = r.backlogBytes(), r.StateBytes()
 	if r.Checkpoint, r.appliedBytes, r.reclaims = cp, 0, nil; err == nil && r.Def == nil {
 		return r.writer.Meta.Restore(cp.Machine)
 	}
@@ -61,6 +59,7 @@ func (r *Replica) Restore(cp *core.Checkpoint) error {
 // Rewind returns to the last checkpoint, after an unclean election has removed the applied entries from cut on.
 func (r *Replica) Rewind(cut core.Index) {
 	r.Loop.Error("truncating applied entries to match the leader's shorter log", "stream", r.Name(), "from", cut)
+	r.cancelEncoding()
 	r.Reset()
 	if r.reclaims = nil; r.Checkpoint != nil {
 		r.Loop.Out.Stop = cmp.Or(r.Restore(r.Checkpoint), r.Loop.Out.Stop)
@@ -80,10 +79,12 @@ func (w *Writer) Apply(r *Replica, e *core.Entry) {
 // CheckpointIfDue starts a checkpoint if the tail has exceeded its size or its age.
 func (r *Replica) CheckpointIfDue() {
 	r.writer.Tails.Weigh(&r.tailBytes, r.Log.Tail().Bytes())
+	r.WeighState()
 	if r.tailSince == 0 && r.Applied > r.Checkpointed() && !r.Checkpointing {
 		r.tailSince = r.Now()
 	}
-	if r.appliedBytes > r.interval() || r.exceedsShare() || r.mustDropTail() || r.backlogShrank() || r.tailExpired(0) {
+	if r.appliedBytes > r.interval() || r.exceedsShare() || r.mustDropTail() || r.backlogShrank() ||
+		r.tailExpired(0) && (r.Queue == nil || r.worthWriting()) {
 		r.startCheckpoint()
 	} else {
 		r.WaitForFlush(false)
@@ -96,31 +97,50 @@ func (r *Replica) CheckpointIfIdle(last core.Index, activeAt core.Time) core.Tim
 	if r.Applied <= r.Checkpointed() || r.Applied != last || r.Checkpointing {
 		return 0
 	}
-	if r.Now() > activeAt+idleDelay {
+	due := activeAt + idleDelay
+	if !r.worthWriting() {
+		if r.Queue != nil {
+			return 0
+		}
+		due = max(due, r.tailSince+r.tailAgeLimit()) // retention and compaction wait for the checkpoint
+	}
+	if r.Now() > due {
 		r.startCheckpoint()
 	}
-	return activeAt + idleDelay
+	return due
 }
 
-// interval returns the bytes of entries after which a checkpoint is due. A queue's checkpoint lists each message that
-// has its own TTL, delay or priority, so with a fixed interval, the cost of a message would grow with the backlog.
-// Likewise, creating many streams would take quadratic time.
+// interval returns the bytes of entries after which a checkpoint is due. A queue's checkpoint describes each message, so
+// with a fixed interval, the cost of a message would grow with the backlog. Likewise, creating many streams would take
+// quadratic time.
 func (r *Replica) interval() int {
-	switch d, cp := r.writer.disk, r.Checkpoint; {
-	case cp != nil && r.Def == nil && len(cp.Machine) > DefaultTailBytes:
-		return max(d.TailBytes, len(cp.Machine))
-	case cp != nil && r.Queue != nil:
-		return max(d.TailBytes, min(len(cp.Machine)/queueStatePerInterval*d.TailBytes, d.TailsBytes/2))
+	switch d, size := r.writer.disk, r.checkpointBytes(); {
+	case r.Def == nil && size > DefaultTailBytes:
+		return max(d.TailBytes, size)
+	case r.Queue != nil:
+		return max(d.TailBytes, min(size/queueStatePerInterval*d.TailBytes, d.TailsBytes/2), (size-cheapBytes)/amplificationMax)
 	default:
 		return d.TailBytes
 	}
 }
 
+// tailAgeLimit returns the age of the tail at which a checkpoint is due.
+func (r *Replica) tailAgeLimit() core.Time {
+	limit := tailAgeMax
+	if r.Def == nil {
+		return limit
+	}
+	if r.Def.Keep.Compact {
+		limit = tailAgeCompacted
+	}
+	ms := min(int64(limit/core.Millisecond), r.Def.Keep.SegmentAgeMs()/2)
+	return max(tailAgeMin, core.Time(ms)*core.Millisecond)
+}
+
 // tailExpired reports whether the tail has exceeded its age limit by more than extra.
 func (r *Replica) tailExpired(extra core.Time) bool {
 	age := r.Now() - r.tailSince - extra
-	return r.tailSince != 0 && age >= tailAgeMin && r.Def != nil && (age >= tailAgeMax ||
-		r.Def.Keep.Compact && age >= tailAgeCompacted || int64(age/core.Millisecond) >= r.Def.Keep.SegmentAgeMs()/2)
+	return r.tailSince != 0 && age >= tailAgeMin && r.Def != nil && age >= r.tailAgeLimit()
 }
 
 // crowded returns the tails of all shards, and reports whether they exceed a multiple of their limit.
@@ -132,8 +152,7 @@ func (r *Replica) crowded(factor int) (replica.Tails, bool) {
 // exceedsShare reports whether all tails together are too large, and this one is worth the size of its checkpoint.
 func (r *Replica) exceedsShare() bool {
 	all, crowded := r.crowded(1)
-	return crowded && r.appliedBytes > max(all.Share(r.writer.disk.TailsBytes), shareMin) &&
-		(r.Checkpoint == nil || r.appliedBytes > len(r.Checkpoint.Machine)+len(r.Checkpoint.Memory))
+	return crowded && r.appliedBytes > max(all.Share(r.writer.disk.TailsBytes), shareMin) && r.appliedBytes > r.checkpointBytes()
 }
 
 // overLimit reports whether all tails exceed a multiple of their limit, and so many bytes are a large part of that.
@@ -144,8 +163,7 @@ func (r *Replica) overLimit(factor, bytes int) bool {
 
 // mustDropTail reports whether the applied entries must leave memory now, even if a follower lacks them.
 func (r *Replica) mustDropTail() bool {
-	return r.overLimit(dropFactor, r.appliedBytes) &&
-		(r.Checkpoint == nil || r.appliedBytes > len(r.Checkpoint.Machine)+len(r.Checkpoint.Memory))
+	return r.overLimit(dropFactor, r.appliedBytes) && r.appliedBytes > r.checkpointBytes()
 }
 
 // TailIsFull reports whether producers must wait for the commit, because only committed entries can leave memory.
@@ -160,11 +178,21 @@ func (r *Replica) awaitsFollower() bool {
 		})
 }
 
+// reapplying reports whether the replica has yet to apply some entries again after Rewind, which can take several steps.
+func (r *Replica) reapplying() bool {
+	var position core.Checkpoint
+	r.Log.Checkpoint(&position)
+	return r.Applied < position.Index
+}
+
 func (r *Replica) startCheckpoint() {
 	w, now := r.writer, r.Loop.Now
 	_, urgent := r.crowded(4)
 	dropAll := r.mustDropTail()
 	if r.Checkpointing || r.Rebuild.CatchingUp() || r.Applied == r.Checkpointed() || r.Sealed || !urgent && !dropAll && r.awaitsFollower() {
+		return
+	}
+	if r.Queue != nil && r.reapplying() {
 		return
 	}
 	unflushed := r.Committed() < r.Applied // the entries must reach the disk before their checkpoint
@@ -189,15 +217,21 @@ func (r *Replica) startCheckpoint() {
 		w.checkpointMetadata(r)
 		return
 	}
-	write := Write{Snapshot: r.BeginCheckpoint()}
-	if due := w.disk.reclaimableAt(now.Mono); r.Queue != nil && due > now.Mono {
-		w.deferReclaim(r, due)
-	} else if r.Queue != nil {
-		write.Reclaim, r.reclaims = new(r.Queue.Reclaim(r.Next)), nil
-	}
-	write.Checkpoint, r.storedBacklog = write.Snapshot, r.backlogBytes()
-	w.Loop.Spend(checkpointCost + len(write.Snapshot.Machine)/encodedPerUnit)
-	w.startAtOnce(r, write)
+	backlog, state, applied := r.backlogBytes(), r.StateBytes(), r.appliedBytes
+	r.EncodeCheckpoint(func(cp *core.Checkpoint, needed *core.Reclaim) {
+		if r.Rebuild.CatchingUp() || r.Sealed { // that began during the encoding
+			r.Checkpointing, r.appliedBytes = false, r.appliedBytes+applied
+			return
+		}
+		write := Write{Write: core.Write{Checkpoint: cp}, Snapshot: cp}
+		if due := w.disk.reclaimableAt(r.Now()); needed != nil && due > r.Now() {
+			w.deferReclaim(r, needed, due)
+		} else {
+			write.Reclaim, r.reclaims = needed, nil
+		}
+		r.storedBacklog, r.storedState = backlog, state
+		w.startAtOnce(r, write)
+	})
 }
 
 // checkpointMetadata encodes the metadata in slices, and then writes it.
@@ -228,7 +262,9 @@ func (r *Replica) Encoding() bool { return r.encoder != nil }
 // BeginCheckpoint encodes the applied state. No other checkpoint starts until this one is written or canceled.
 func (r *Replica) BeginCheckpoint() *core.Checkpoint {
 	cp := r.newCheckpoint()
-	if !r.Witness {
+	if r.Queue != nil {
+		cp.Memory, cp.Machine = r.Memory.Encode(), r.Queue.Snapshot().Encode(r.writer.Meta.Version)
+	} else if !r.Witness {
 		cp.Memory, cp.Machine = r.Encode()
 	}
 	return cp
@@ -244,10 +280,18 @@ func (r *Replica) newCheckpoint() *core.Checkpoint {
 	return cp
 }
 
-// CancelCheckpoint undoes BeginCheckpoint.
-func (r *Replica) CancelCheckpoint() { r.Checkpointing = false }
+// CancelCheckpoint undoes BeginCheckpoint or EncodeCheckpoint.
+func (r *Replica) CancelCheckpoint() { r.Checkpointing, r.encoder, r.pending = false, nil, nil }
 
-// Encode returns the state of the stream, and that of the queue or the cluster metadata.
+// cancelEncoding cancels a checkpoint that has not been passed to the disk yet.
+func (r *Replica) cancelEncoding() {
+	if r.encoder != nil || r.pending != nil {
+		r.CancelCheckpoint()
+	}
+}
+
+// Encode returns the state of the stream, and that of the queue or the cluster metadata. Replicas that have applied
+// the same entries return the same bytes.
 func (r *Replica) Encode() (memory, machine []byte) {
 	if memory = r.Memory.Encode(); r.Def == nil {
 		machine = r.writer.Meta.Encode()

@@ -17,5 +17,9 @@
 // A checkpoint lets the entries below it leave memory. It is due when the tail exceeds Disk.TailBytes, when it exceeds its
 // share of Disk.TailsBytes, or when it is old, because the disk deletes and compacts only what a checkpoint covers.
 // It is also due when the replica has become idle, when a queue's backlog has shrunk, and after a change of its manifest.
+// A large checkpoint waits until enough has changed to justify its size (shrink.go).
+//
+// A large queue is encoded and decoded outside the loop, and only a copy-on-write snapshot of its last checkpoint stays in
+// memory (snapshot.go). The memory of all applied states has a limit (statelimit.go).
 // The metadata can be large, so its checkpoint is encoded over several steps, during which it applies no commands.
 package storage

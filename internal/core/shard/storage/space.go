@@ -162,14 +162,14 @@ func (d *Disk) reclaimableAt(takenAt core.Time) core.Time {
 func (w *Writer) ReclaimAfterRestart(r *Replica, stored int64) {
 	if r.Queue != nil && r.Checkpointed() > 0 {
 		if _, live := r.Queue.Live(); stored-live > 1<<20 {
-			w.deferReclaim(r, r.Now()+core.Minute)
+			w.deferReclaim(r, coarsen(r.Queue.Reclaim(r.Next), r.backlogBytes()), r.Now()+core.Minute)
 		}
 	}
 }
 
 // deferReclaim keeps the oldest and the newest reclaim, so space is freed after at most twice the retention.
-func (w *Writer) deferReclaim(r *Replica, due core.Time) {
-	if r.reclaims = append(r.reclaims[:min(len(r.reclaims), 1)], reclaim{r.Queue.Reclaim(r.Next), r.Now()}); len(r.reclaims) == 1 {
+func (w *Writer) deferReclaim(r *Replica, needed *core.Reclaim, due core.Time) {
+	if r.reclaims = append(r.reclaims[:min(len(r.reclaims), 1)], reclaim{*needed, r.Now()}); len(r.reclaims) == 1 {
 		w.scheduleReclaim(r, due)
 	}
 }

@@ -23,9 +23,10 @@ const (
 
 // Config is the fixed part of a Disk.
 type Config struct {
-	TailBytes, TailsBytes int                      // see shard.Options
-	ConsumerState         func(stream string) bool // likewise; may be nil
-	Supported             int                      // the newest cluster version of this release
+	TailBytes, TailsBytes   int                      // see shard.Options
+	StatesBytes, LargeState int                      // likewise
+	ConsumerState           func(stream string) bool // likewise; may be nil
+	Supported               int                      // the newest cluster version of this release
 }
 
 // Disk is the state that all shards of a node share. Only control steps change it.
@@ -37,6 +38,9 @@ type Disk struct {
 	uploadsStalled                    bool
 	keepUntil, retainFor, retainUntil core.Time
 	lastSyncAt                        core.Time // see FlushEarlierWrites
+
+	statesLow  bool                        // see ReviewStates
+	rejectFrom map[core.StreamID]core.Time // see CheckState
 }
 
 // Start records the time of the first step.
@@ -66,12 +70,15 @@ type Replica struct {
 	inflight int
 	rejected []Write
 
-	checkpointAt  core.Time  // when the last checkpoint was started
-	tailSince     core.Time  // when the first entry after it was applied, or 0
-	dropThrough   core.Index // these entries leave memory with it, even if a follower lacks them
-	appliedBytes  int        // since then
-	tailBytes     int        // as counted in Writer.Tails
-	storedBacklog int64      // backlogBytes at the last checkpoint
+	checkpointAt  core.Time        // when the last checkpoint was started
+	tailSince     core.Time        // when the first entry after it was applied, or 0
+	dropThrough   core.Index       // these entries leave memory with it, even if a follower lacks them
+	appliedBytes  int              // since then
+	tailBytes     int              // as counted in Writer.Tails
+	storedBacklog int64            // backlogBytes at the last checkpoint
+	storedState   int              // StateBytes at the last checkpoint
+	stateBytes    int              // as counted in Writer.States
+	pending       *core.Checkpoint // it is being encoded outside the loop
 	reclaims      []reclaim
 	encoder       *catalog.Encoder // of an unfinished checkpoint of the metadata
 	Checkpointing bool
@@ -102,6 +109,7 @@ func (w Write) installs() bool { return w.Install != nil }
 type Writer struct {
 	env.Env
 	Tails    replica.Tails // the memory of this shard's tails
+	States   States        // and that of its applied states
 	ClientAt core.Time     // when entries other than fetched ones were last written
 
 	disk       *Disk
@@ -112,7 +120,9 @@ type Writer struct {
 }
 
 // NewWriter returns the writer of a shard.
-func NewWriter(e env.Env, d *Disk) Writer { return Writer{Env: e, disk: d, writes: map[uint64]Write{}} }
+func NewWriter(e env.Env, d *Disk) Writer {
+	return Writer{Env: e, disk: d, writes: map[uint64]Write{}, States: States{limited: map[*Replica]struct{}{}}}
+}
 
 // SetNodeTails records the memory of the tails of all shards.
 func (w *Writer) SetNodeTails(all replica.Tails) { w.otherTails = all.Minus(w.Tails) }
@@ -181,7 +191,9 @@ func (r *Replica) Prepare(request *core.Write, remoteConsumers bool) Write {
 // Install applies the checkpoint in a write. The disk keeps the replica's entries up to kept.
 func (r *Replica) Install(w *Write, kept core.Index) {
 	w.Above, w.Replaces = kept, kept == 0
-	if err := r.Restore(w.Install); err != nil {
+	cp := w.Install
+	w.Install = new(*cp) // Restore may remove the encoded state
+	if err := r.Restore(cp); err != nil {
 		r.Loop.Error("failed to read checkpoint", "stream", r.ID, "err", err)
 		r.Loop.Out.Stop = err
 	}
@@ -250,8 +262,8 @@ func (w *Writer) Flushed(id uint64) (Write, bool) {
 		w.ClientAt = w.Loop.Now.Mono
 	}
 	if write.Snapshot != nil {
-		r.Checkpointing, r.Checkpoint = false, write.Snapshot
-		r.Log.Compact(write.Snapshot, r.dropThrough)
+		r.Checkpointing, r.Checkpoint = false, withoutMachine(write.Snapshot)
+		r.Log.Compact(r.Checkpoint, r.dropThrough)
 	}
 	return write, true
 }
@@ -346,6 +358,7 @@ func (r *Replica) Installing() bool {
 
 // Remove deletes the data of a dropped replica.
 func (w *Writer) Remove(r *Replica) {
+	r.writer.States.weigh(r, 0)
 	if r.writer.Tails.Weigh(&r.tailBytes, 0); !r.Empty {
 		w.startAtOnce(r, Write{Write: core.Write{Remove: true}})
 	}
@@ -369,7 +382,8 @@ func (w *Writer) ChangeMode(r *Replica, def *core.Stream, state *core.HardState,
 	}
 	w.Loop.Write(write)
 	maps.DeleteFunc(r.writer.writes, func(_ uint64, w Write) bool { return w.Replica == r })
-	r.Empty, r.Checkpointing, r.inflight = false, false, 0
+	r.CancelCheckpoint()
+	r.Empty, r.inflight = false, 0
 }
 
 // SaveCommit stores the commit index of a leader-follower replica at shutdown, which otherwise only checkpoints record.

@@ -207,12 +207,12 @@ func checkpoint(n *shardtest.Node, r *shardtest.Replica) *core.Write {
 }
 
 func TestCheckpointIntervalOfAQueueGrowsWithItsState(t *testing.T) {
-	for state, want := range map[int]int{0: 10_000, 1 << 19: 10_000, 2 << 20: 40_000, 8 << 20: 50_000} {
+	for state, want := range map[int]int{0: 1_000_000, 1 << 19: 1_000_000, 1 << 20: 2_000_000, 8 << 20: 3_000_000, 30 << 20: 4_000_000} {
 		n := shardtest.NewNode(t, 1)
-		n.Disk.TailBytes, n.Disk.TailsBytes = 10_000, 100_000
+		n.Disk.TailBytes, n.Disk.TailsBytes = 1_000_000, 6_000_000
 		r, published := n.Leader(sole, 1), 0
-		for r.Checkpoint = (&core.Checkpoint{Machine: make([]byte, state)}); checkpoint(n, r) == nil; published += 5000 {
-			r.Add(string(make([]byte, 5000)))
+		for r.Checkpoint = (&core.Checkpoint{Machine: make([]byte, state)}); checkpoint(n, r) == nil; published += 500_000 {
+			r.Add(string(make([]byte, 500_000)))
 		}
 		equal(t, fmt.Sprint("with a state of ", state), fmt.Sprint(published, r.Checkpointed()), fmt.Sprint(want, r.Applied))
 	}

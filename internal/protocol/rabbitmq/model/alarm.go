@@ -9,11 +9,14 @@ import (
 
 // alarm tracks why a connection is blocked: the node is low on memory, every disk is full, or the only disk of a
 // queue that it publishes to is full. In the last case, a confirmed message is refused immediately. An unconfirmed one
-// is parked and the socket is not read, because its publisher would not notice a loss.
+// is parked and the socket is not read, because its publisher would not notice a loss. A queue that lacks the
+// memory for its backlog is treated similarly: see checkQueue.
 type alarm struct {
-	blocked   bool          // as last reported to the handler
-	disks     []core.NodeID // full disks that it has published to
-	allFull   bool          // it has published while every disk was full
+	blocked   bool            // as last reported to the handler
+	disks     []core.NodeID   // full disks that it has published to
+	allFull   bool            // it has published while every disk was full
+	backlogs  []core.StreamID // queues that it has published to, and that are low on memory
+	held      bool            // the socket is not read because of those
 	lowMemory bool
 	parked    []parkedRecord
 	pace      socket.Pace
@@ -32,11 +35,13 @@ const (
 	lowMemoryDelay    = core.Second // shorter shortages are not reported
 )
 
-// fullDisks is a snapshot of the nodes that are low on disk space.
+// fullDisks is a snapshot of the nodes that are low on disk space, or on memory for backlogs.
 type fullDisks struct {
 	takenAt core.Time
 	nodes   []core.NodeID
 	all     bool // every live data node is
+
+	lowMemory []core.Health // the reports that have LargeStates
 }
 
 // fullDisksAt returns a recent snapshot. It is called for every message.
@@ -51,6 +56,9 @@ func (b *Broker) fullDisksAt(now core.Time) *fullDisks {
 		if !n.Alive || n.Witness {
 			continue
 		}
+		if len(n.Health.LargeStates) > 0 {
+			d.lowMemory = append(d.lowMemory, n.Health)
+		}
 		if live++; n.Cramped {
 			d.nodes = append(d.nodes, n.Node)
 		}
@@ -63,10 +71,11 @@ func (b *Broker) fullDisksAt(now core.Time) *fullDisks {
 // DisksFull reports whether every live node is low on disk space.
 func (b *Broker) DisksFull() bool { return b.fullDisksAt(b.opts.Clock().Mono).all }
 
-// OutOfSpace reports whether a queue rejects messages because disks are full.
+// OutOfSpace reports whether a queue rejects messages because disks are full, or because its backlog fills the memory.
 func (b *Broker) OutOfSpace(q *Queue) bool {
-	if len(b.fullDisksAt(b.opts.Clock().Mono).nodes) == 0 {
-		return false
+	d := b.fullDisksAt(b.opts.Clock().Mono)
+	if _, full := d.backlogState(q.Stream.ID); full || len(d.nodes) == 0 {
+		return full
 	}
 	if current := b.view.Queue(q.VHost, q.Name); current != nil {
 		q = current
@@ -87,7 +96,7 @@ func (c *Client) checkQueueDisk(now core.Time, q *Queue) bool {
 	if node := q.Stream.Members[0].Node; !slices.Contains(c.alarm.disks, node) {
 		c.alarm.disks = append(c.alarm.disks, node)
 	}
-	c.raiseDiskAlarm(now)
+	c.raiseAlarm(now)
 	return true
 }
 
@@ -95,11 +104,11 @@ func (c *Client) checkQueueDisk(now core.Time, q *Queue) bool {
 func (c *Client) checkClusterDisks(now core.Time) {
 	if !c.alarm.allFull && c.broker.fullDisksAt(now).all {
 		c.alarm.allFull = true
-		c.raiseDiskAlarm(now)
+		c.raiseAlarm(now)
 	}
 }
 
-func (c *Client) raiseDiskAlarm(now core.Time) {
+func (c *Client) raiseAlarm(now core.Time) {
 	c.alarm.recheckAt = now + diskCheckInterval
 	c.wire.TickAt(c.alarm.recheckAt)
 	c.reportAlarm()
@@ -117,26 +126,26 @@ func (c *Client) releaseParked() {
 		s := c.broker.core.Streams().Lookup(p.queue.Stream.Name)
 		return s == nil || s.ID != p.queue.Stream.ID
 	})
-	if len(a.disks) > 0 && len(a.parked) > 0 {
+	if len(a.disks) > 0 && len(a.parked) > 0 || len(a.backlogs) > 0 {
 		return
 	}
 	for _, p := range a.parked {
 		c.appendRecord(p.queue, p.record, urgent)
 	}
-	a.parked = nil
+	a.parked, a.held = nil, false
 	c.wire.Hold(false)
 }
 
 func (c *Client) reportAlarm() {
 	a := &c.alarm
-	blocked := len(a.disks) > 0 || a.allFull || a.lowMemory
+	blocked := len(a.disks) > 0 || a.allFull || a.lowMemory || len(a.backlogs) > 0
 	if blocked == a.blocked || c.state != open {
 		return
 	}
 	switch a.blocked = blocked; {
 	case !blocked:
 		c.handler.Blocked("")
-	case a.lowMemory:
+	case a.lowMemory || len(a.backlogs) > 0:
 		c.handler.Blocked("low on memory")
 	default:
 		c.handler.Blocked("low on disk")
@@ -153,10 +162,14 @@ func (c *Client) checkAlarms(now core.Time) core.Time {
 		full := c.broker.fullDisksAt(now)
 		a.recheckAt, a.allFull = 0, a.allFull && full.all
 		a.disks = slices.DeleteFunc(a.disks, func(n core.NodeID) bool { return !slices.Contains(full.nodes, n) })
-		if len(a.parked) > 0 {
+		a.backlogs = slices.DeleteFunc(a.backlogs, func(id core.StreamID) bool {
+			low, _ := full.backlogState(id)
+			return !low
+		})
+		if c.Parked() {
 			c.releaseParked()
 		}
-		if len(a.disks) > 0 || a.allFull {
+		if len(a.disks) > 0 || a.allFull || len(a.backlogs) > 0 {
 			a.recheckAt = now + diskCheckInterval
 		}
 	}
@@ -179,5 +192,5 @@ func (c *Client) SetPace(now core.Now, p socket.Pace) {
 // Throttled reports whether the node has stopped reading the socket. Missing heartbeats are then not the peer's fault.
 func (c *Client) Throttled() bool { return c.alarm.pace != socket.Flowing }
 
-// Parked reports whether messages wait for disk space. The socket must not be read until they are stored.
-func (c *Client) Parked() bool { return len(c.alarm.parked) > 0 }
+// Parked reports whether the connection waits for disk space or memory. The socket must not be read meanwhile.
+func (c *Client) Parked() bool { return len(c.alarm.parked) > 0 || c.alarm.held }

@@ -349,11 +349,12 @@ func (p *Publisher) appendNow(q *Queue, m *Message, r core.Record, seq uint64) {
 		r = convert.Keyed(r)
 	}
 	r = q.Dated(r, m.Now.Wall)
-	if c.checkQueueDisk(m.Now.Mono, q) {
+	err := c.checkQueue(m.Now.Mono, q)
+	if err != nil {
 		if m.Mode == Unconfirmed {
 			c.park(q, r)
 		} else {
-			p.confirms.answer(seq, q, errDiskFull)
+			p.confirms.answer(seq, q, err)
 		}
 		return
 	}

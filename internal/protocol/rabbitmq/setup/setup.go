@@ -251,7 +251,7 @@ func (c *Settings) front(h *protocol.Host, parsed *options) (*amqp091.Front, *se
 		}
 	}
 	transfers := startTransfers(h, a, c.LoopbackUsers())
-	tools := management.New(a, management.Options{Dir: h.Data, TLS: all, Log: h.Log, Call: h.Call, Disk: h.Room, Short: h.Budget.Short,
+	tools := management.New(a, management.Options{Dir: h.Data, TLS: all, Log: h.Log, Call: h.Call, Disk: h.Room, Short: memoryAlarm(h),
 		Survey: h.HTTP.Survey, Transfers: transfers, Autostart: c.Autostart, StreamAddress: streams.listenAddress,
 		HasBucket: h.Tier.Configured(), DisconnectUser: h.HTTP.DisconnectUser, Activity: h.Activity})
 	h.HTTP.ListJobs(func(user string) []protocol.Job { return transfer.JobsOf(h.Core.Cluster(), a.View(), user) })
@@ -297,11 +297,19 @@ func live(h *protocol.Host, a *amqp091.Front) {
 
 // expose shows RabbitMQ's users what their boards ask for.
 func expose(h *protocol.Host, a *amqp091.Front, transfers *transfer.Supervisor, s *services) {
-	m := metrics.New(a, metrics.Options{Release: h.Release, Led: h.Led, Traffic: h.Traffic, Short: h.Budget.Short,
+	m := metrics.New(a, metrics.Options{Release: h.Release, Led: h.Led, Traffic: h.Traffic, Short: memoryAlarm(h),
 		Cluster: h.ClusterID, Disk: h.Room, Transfers: transfers, StreamErrors: s.streams.Errors, MQTT: s.mqtt.Stats})
 	h.ClusterID() // drawn now, it is there for the first who asks
 	h.HTTP.Expose("/metrics", m.Sums)
 	h.HTTP.Expose("/metrics/per-object", m.PerObject)
 	h.HTTP.Expose("/metrics/detailed", m.Detailed)
 	h.HTTP.Expose("/metrics/memory-breakdown", m.Memory)
+}
+
+// memoryAlarm returns a function that reports whether publishers are blocked because this node is low on memory.
+func memoryAlarm(h *protocol.Host) func() bool {
+	return func() bool {
+		return h.Budget.Short() ||
+			slices.ContainsFunc(h.Core.Cluster().Nodes(), func(n core.NodeInfo) bool { return n.Self && len(n.Health.LargeStates) > 0 })
+	}
 }
