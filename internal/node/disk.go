@@ -203,8 +203,12 @@ func (r *road) carry() bool {
 		return false
 	}
 	defer trace.StartRegion(context.Background(), r.region).End()
-	portion, size := portion(all)
-	ws := all[:portion]
+	count, size := portion(all)
+	if count < len(all) {
+		metadataFirst(all)
+		count, size = portion(all)
+	}
+	ws := all[:count]
 	r.queue = append(r.spare, all[len(ws):]...)
 	r.ready.Store(len(r.queue) > 0)
 	now := r.n.mono()
@@ -223,7 +227,7 @@ func (r *road) carry() bool {
 		r.mu.Unlock()
 	}
 	r.n.memory.queued.Add(int64(-size))
-	r.n.loops.queueAll(len(ws), func(i int) shard.Event { return outcome(ws[i].ID, refused, err) },
+	r.n.loops.queueAll(len(ws), func(i int) shard.Event { return outcome(&ws[i], refused, err) },
 		func(i int, b *batch) { b.wrote = append(b.wrote, ws[i].Stream) })
 	r.spare = core.Emptied(all)
 	return true
@@ -242,6 +246,22 @@ func portion(ws []core.Write) (n, size int) {
 		size += more
 	}
 	return len(ws), size
+}
+
+// metadataFirst moves the writes of the cluster metadata to the front. The writes of each stream keep their order.
+func metadataFirst(ws []core.Write) {
+	var metadata []core.Write
+	end := len(ws)
+	for _, w := range slices.Backward(ws) {
+		if w.Stream == core.CatalogStream {
+			metadata = append(metadata, w)
+		} else {
+			end--
+			ws[end] = w
+		}
+	}
+	slices.Reverse(metadata)
+	copy(ws, metadata)
 }
 
 func sizeOf(w *core.Write) (size int) {
@@ -275,16 +295,15 @@ func (r *road) idle(timer *time.Timer) {
 }
 
 // outcome returns the event for one write of a call that returned refused and err.
-func outcome(id uint64, refused []journal.Refusal, err error) shard.Event {
-	for _, r := range refused {
-		if r.ID == id {
-			return shard.Event{Kind: shard.Failed, ID: id, Err: r.Err}
-		}
+func outcome(w *core.Write, refused []journal.Refusal, err error) shard.Event {
+	e := shard.Event{Kind: shard.Flushed, ID: w.ID, Err: err, Metadata: w.Stream == core.CatalogStream}
+	if i := slices.IndexFunc(refused, func(r journal.Refusal) bool { return r.ID == w.ID }); i >= 0 {
+		e.Err = refused[i].Err
 	}
-	if err != nil {
-		return shard.Event{Kind: shard.Failed, ID: id, Err: err}
+	if e.Err != nil {
+		e.Kind = shard.Failed
 	}
-	return shard.Event{Kind: shard.Flushed, ID: id}
+	return e
 }
 
 // loadersMin is how many loads run at once on a node with few event loops.

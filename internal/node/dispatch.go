@@ -10,7 +10,8 @@ import (
 //
 // A barrier sets loops.barrier, which diverts all later events to the control loop's inbox. The control
 // loop then takes what the data loops had queued before, followed by its own inbox, and clears the
-// flag. No data loop runs before it has finished that batch, so nothing overtakes the barrier.
+// flag. No data loop runs before it has finished that batch, so only urgent events overtake the barrier
+// (overload.go).
 
 // router is shard.Router, which tests replace.
 type router interface {
@@ -40,22 +41,36 @@ func (s *loops) lockInbox(to int) *inbox {
 	}
 }
 
-// take moves the loop's queued events to l.batch, which is empty. The caller holds the loop.
-func (l *loop) take() {
+// take moves the loop's queued events to l.batch, which is empty. If oneStep is set and they need several steps, it
+// leaves them and reports false. The caller holds the loop.
+func (l *loop) take(oneStep bool) bool {
 	l.inbox.mu.Lock()
 	defer l.inbox.unlock()
-	s := l.loops
-	if l != s.control || !s.barrier.Load() {
-		l.batch, l.inbox.now = l.inbox.now, l.batch
-		return
+	s, events := l.loops, len(l.inbox.now.events)
+	barrier := l == s.control && s.barrier.Load()
+	for i := 0; barrier && oneStep && i < len(s.data); i++ { // the barrier keeps these inboxes from growing
+		d := s.data[i]
+		d.inbox.mu.Lock()
+		events += d.backlog.Len() + len(d.inbox.now.events)
+		d.inbox.mu.Unlock()
 	}
+	if oneStep && events > turnEventsMax {
+		return false
+	}
+	if !barrier {
+		l.batch, l.inbox.now = l.inbox.now, l.batch
+		return true
+	}
+	now := l.n.mono()
 	for _, d := range s.data {
+		d.backlog.moveTo(now, &l.batch)
 		d.inbox.mu.Lock()
 		d.inbox.now.moveTo(&l.batch)
 		d.inbox.unlock()
 	}
 	l.inbox.now.moveTo(&l.batch)
 	s.barrier.Store(false)
+	return true
 }
 
 // ownerOf returns the loop of a stream that l's turn concerns: l itself, or any loop if l is the control loop.

@@ -59,7 +59,9 @@
 //     callbacks of different streams can run concurrently.
 //   - A turn's view is published before its callbacks run. Once a client has a response, all other clients of the node
 //     can see the request's effects on the metadata.
-//   - Nothing overtakes a barrier. While one is queued, all later events go to the control loop's inbox (dispatch.go).
+//   - No work for a stream overtakes a barrier. While one is queued, all later events go to the control loop's inbox
+//     (dispatch.go).
+//   - Heartbeats and the metadata do not wait behind a backlog of other events (overload.go).
 //   - No event is left in an inbox. A helper that finds a loop or road locked may leave, because the holder checks for
 //     new work after it has released the lock.
 //   - The writes of a stream reach the disk in order, even when the stream changes its road (writeorder.go).
@@ -131,6 +133,7 @@
 //	turn.go        performing the actions of a turn
 //	inbox.go       the queue of events for a loop
 //	dispatch.go    selecting the inbox for an event; barriers
+//	overload.go    processing more events than fit into one step
 //	help.go        running loops and roads on the caller's goroutine
 //	pressure.go    when helpers leave the work to the loops' goroutines
 //	appends.go     the window for the copies of a fanout (package fanout)

@@ -18,6 +18,8 @@ import (
 // A helper writes to the sockets of peers and clients after it has released the loop. It flushes only in the
 // case that inlineflush.go describes.
 //
+// A helper leaves a backlog to the loop's goroutine. While it runs a loop, it reads no heartbeats and sends none.
+//
 // No work is missed. A helper that finds a lock taken may leave, because the holder looks again after
 // releasing it. A helper that has done its share wakes the goroutines that own the remaining work.
 //
@@ -104,6 +106,7 @@ func (a *afterwards) run(coming *atomic.Int32) {
 // helper describes what a goroutine that takes part in the node's work may do.
 type helper struct {
 	client   bool   // it serves a single client
+	control  bool   // it reads heartbeats, and must soon return to them
 	writes   bool   // it may write what is not flushed
 	reads    bool   // it may carry out a single read, which is most likely its own
 	takeOver func() // replaces it if the disk keeps it (see diskWaiters); nil for the disk's own goroutines
@@ -113,12 +116,19 @@ type helper struct {
 // replaced through h.takeOver.
 func (n *Node) help(h helper) (replaced bool) {
 	defer crashOnPanic()
+	var began core.Time
+	if h.control {
+		began = n.mono()
+	}
 	for round := 0; round < helpRoundsMax && !replaced && !n.loops.pressure.handOff(n.loops.data, h.client); round++ {
 		turned, load := n.loops.help(h.reads)
 		switch {
 		case load != nil:
 			n.wakeOwners() // other work must not wait for the read
 			replaced = n.useDisk(h, func() { n.loads.help(*load) })
+		case turned && h.control && n.mono()-began > refillInterval:
+			n.wakeOwners()
+			return false
 		case turned:
 		case !h.writes:
 			n.disks.wakeWriters()
@@ -183,7 +193,10 @@ func (s *loops) help(mayRead bool) (turned bool, load *core.Load) {
 				s.n.after.begin()
 			}
 			if l.inbox.ready.Load() {
-				l.runQueued(r)
+				ran := l.runQueued(r)
+				if !ran {
+					l.inbox.signal()
+				}
 			}
 		}
 		l.release()

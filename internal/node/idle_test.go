@@ -78,7 +78,7 @@ func idle(t *testing.T, s setup) *member {
 // takeEvents empties the inbox of an idle node's control loop.
 func (m *member) takeEvents() []shard.Event {
 	l := m.loops.control
-	l.take()
+	l.take(false)
 	es := l.batch.events
 	l.batch = batch{}
 	return es

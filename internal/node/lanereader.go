@@ -45,6 +45,8 @@ func newLaneReader(l *lane) *laneReader {
 		Limit: l.link.limit, Interleaved: wire.Interleaves(l.link.version, l.kind)}}
 	if l.kind == core.LaneBulk { // the control lane carries heartbeats, which must never wait for the disk
 		r.helper = helper{writes: true, takeOver: r.run}
+	} else {
+		r.helper.control = true
 	}
 	return r
 }

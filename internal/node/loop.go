@@ -12,8 +12,8 @@ import (
 	"trine/internal/util/ticks"
 )
 
-// turnEventsMax bounds the events of one Step, so that a turn ends soon.
-const turnEventsMax = 1024
+// turnEventsMax bounds the events of one Step, so that a turn ends soon. Urgent events have a share of their own.
+const turnEventsMax = 256
 
 // measureGap is the shortest time between two measurements of the disk.
 const measureGap = 10 * core.Millisecond
@@ -30,16 +30,17 @@ type loop struct {
 	inbox  inbox
 
 	// The fields below belong to the holder of this loop, or of the control loop. See acquire.
-	mu     sync.Mutex
-	shard  stepper
-	turn   shard.Turn
-	batch  batch
-	order  writeOrder     // of the shard's streams
-	staged [][]core.Write // by road, until the end of submit
-	held   int            // the shard's part of memory.held
-	wakeAt core.Time      // when the shard's next timer is due; 0: it has none
-	timer  *time.Timer    // wakes the loop's goroutine
-	sleeps core.Time      // when timer fires; never: it is not set; 0: the goroutine is awake
+	mu      sync.Mutex
+	shard   stepper
+	turn    shard.Turn
+	batch   batch
+	backlog backlog
+	order   writeOrder     // of the shard's streams
+	staged  [][]core.Write // by road, until the end of submit
+	held    int            // the shard's part of memory.held
+	wakeAt  core.Time      // when the shard's next timer is due; 0: it has none
+	timer   *time.Timer    // wakes the loop's goroutine
+	sleeps  core.Time      // when timer fires; never: it is not set; 0: the goroutine is awake
 }
 
 // runner is the state of a goroutine that runs loops.
@@ -113,32 +114,41 @@ func (l *loop) setHeld(bytes int) {
 	}
 }
 
-// runQueued takes the inbox through the shard, in turns of a bounded number of events. The caller holds
-// the loop.
-func (l *loop) runQueued(r *runner) {
+// runQueued passes the inbox to the shard. It reports false if the caller is a helper and there is too much for one step.
+// The caller holds the loop.
+func (l *loop) runQueued(r *runner) bool {
 	defer trace.StartRegion(context.Background(), l.region).End()
-	l.take()
-	b := &l.batch
-	defer b.reset()
-	for _, call := range b.calls {
-		call()
+	if !l.beginBatch(r) {
+		return false
 	}
-	l.wrote(r, b.wrote)
-	for es, links := b.events, b.links; ; {
-		k := min(len(es), turnEventsMax)
-		if len(links) > 0 {
-			links = l.loops.follow(es[:k], links)
-		}
-		if k > 0 || len(b.calls) == 0 {
-			l.step(r, es[:k])
-		}
-		if es = es[k:]; len(es) == 0 || l.n.stopped() {
-			break
-		}
+	b := &l.batch
+	if len(b.events) > turnEventsMax {
+		l.runBacklog(r)
+		return true
+	}
+	if len(b.links) > 0 {
+		l.loops.follow(b.events, b.links)
+	}
+	if len(b.events) > 0 || len(b.calls) == 0 {
+		l.step(r, b.events)
 	}
 	for _, d := range b.debts {
 		d.lane.pay(d.bytes)
 	}
+	b.reset()
+	return true
+}
+
+// beginBatch is like take, and also does the part of the batch's work that does not concern the shard.
+func (l *loop) beginBatch(r *runner) bool {
+	if !l.take(r.helps) {
+		return false
+	}
+	for _, call := range l.batch.calls {
+		call()
+	}
+	l.wrote(r, l.batch.wrote)
+	return true
 }
 
 // step calls the shard, and carries out its turn.
@@ -191,7 +201,7 @@ func (s *loops) addTimerEvents(now core.Time, es []shard.Event) []shard.Event {
 		s.n.disks.wakeWriters() // a helper that is stuck in one writer does not get to the others
 		s.pressure.measure()
 		stats := s.n.monitor.Measure()
-		all = append(all, shard.Event{Kind: shard.Measured, Disk: &stats, Network: s.measureNetwork()})
+		all = append(all, shard.Event{Kind: shard.Measured, Disk: &stats, Network: s.measureNetwork(), Delay: s.takeDelay()})
 		if congested, changed := s.n.memory.checkCongestion(&stats); changed {
 			all = append(all, shard.Event{Kind: shard.Congested, Gone: congested})
 		}

@@ -221,7 +221,7 @@ func TestBarrierTakesOverAllThatDataLoopsOwe(t *testing.T) {
 		check(t, "messages", list(s.data[0].inbox.messages.Load(), s.data[1].inbox.messages.Load(), s.control.inbox.ready.Load()), "35 35 false")
 		s.queue(shard.Event{Gone: true})
 		s.queue(message)
-		s.control.take()
+		s.control.take(false)
 		got := &s.control.batch
 		check(t, "batch", list(len(got.events), got.wrote, slices.Equal(got.debts, []debt{{a, 100}, {b, 7}}), s.barrier.Load(),
 			s.data[0].inbox.ready.Load(), s.data[0].inbox.messages.Load()), "15 [1] true false false 0")

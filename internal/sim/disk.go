@@ -140,5 +140,6 @@ func (n *Node) measure(in []shard.Event) []shard.Event {
 		in = append(in, shard.Event{Kind: shard.Congested, Gone: congested})
 	}
 	return append(in, shard.Event{Kind: shard.Measured, Disk: n.w.lies.disk(&core.DiskStats{Pending: n.flushAge(),
-		Latency: m.latency, Idle: n.w.now - m.flushed, Free: free, Full: free == 0}), Network: n.measureNetwork()})
+		Latency: m.latency, Idle: n.w.now - m.flushed, Free: free, Full: free == 0}), Network: n.measureNetwork(),
+		Delay: n.cpu.takeDelay()})
 }

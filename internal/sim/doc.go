@@ -23,6 +23,8 @@
 // [RunConfiguration] draws clusters and policies of every valid kind, and tests the production status in both
 // directions. Its checks are in status.go, and other seeds use them too.
 //
+// [RunOverloaded] has many streams on slow nodes, whose steps take time in proportion to their work (cpu.go).
+//
 // [RunTiering] adds a model of the bucket (bucket.go) and the production tier service. tieraudit.go has its rules.
 //
 // [RunMoves] combines that with small disks, and with repairs, drains and rebalancing. moveaudit.go has its rules.

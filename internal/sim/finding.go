@@ -27,6 +27,7 @@ const (
 
 	Unavailable     Class = "unavailable despite a healthy majority"
 	Restless        Class = "leaderships keep moving"
+	LongStep        Class = "a step grows with the data"
 	UnpredictedStop Class = "stopped without warning"
 	UnpredictedLoss Class = "lost messages without warning"
 

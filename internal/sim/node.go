@@ -52,6 +52,7 @@ type Node struct {
 	loops        []*dataLoop
 	barrier      bool // n.in has an event of the class shard.Barrier
 	controlSteps int
+	cpu          *cpu // nil: steps take no time
 
 	in     []shard.Event // for the control shard
 	turn   shard.Turn
@@ -153,7 +154,7 @@ func (n *Node) Start() error {
 	shards := n.w.drawShards()
 	n.sh, err = shard.New(shard.Config{Self: n.self, Peers: peers, Disk: *rep, Cluster: n.w.cluster(), Voters: n.w.voters(),
 		Rack: n.Rack, Born: born, Knows: knows, Witness: n.ID == n.w.witness || n.ID == n.w.spare,
-		Seed: n.w.rng.Uint64(), Shards: shards, Options: opt, Usage: n.j.Usage, Clock: n.startClock()})
+		Seed: n.w.rng.Uint64(), Shards: shards, Options: opt, Usage: n.j.Usage, Clock: n.startClock(), WrapLog: n.cpu.start(shards)})
 	if err != nil {
 		return fmt.Errorf("start node %d: %w", n.ID, err)
 	}
@@ -266,20 +267,6 @@ func (n *Node) schedule() {
 	})
 }
 
-func (n *Node) step() {
-	if !n.runs() {
-		return
-	}
-	n.controlSteps++
-	in := n.measure(n.takeControlEvents())
-	n.turn.Reset()
-	n.sh.Step(n.machineNow(), in, &n.turn)
-	for _, l := range n.loops {
-		n.wakeLoop(l)
-	}
-	n.carryOut(len(in), n.turn.WakeAt)
-}
-
 // carryOut performs the actions of a step that had a number of events. It wakes the control shard at wake, unless
 // that is 0.
 func (n *Node) carryOut(events int, wake core.Time) {
@@ -347,13 +334,14 @@ func (n *Node) carryOut(events int, wake core.Time) {
 
 // wakeAt schedules a step for a time on the node's clock.
 func (n *Node) wakeAt(at core.Time) {
-	if n.w.light && n.wake != 0 && n.wake <= at {
+	once := n.w.light || n.cpu != nil // redundant steps would take time
+	if once && n.wake != 0 && n.wake <= at {
 		return
 	}
 	n.wake = at
 	run := n.run
 	n.w.After((at-n.now().Mono)*1001/1000+1, func() {
-		if n.run == run && n.up && (!n.w.light || n.wake == at) {
+		if n.run == run && n.up && (!once || n.wake == at) {
 			n.wake = 0
 			n.schedule()
 		}
@@ -444,7 +432,7 @@ func (n *Node) drain(l *lane, by core.Flush) {
 				n.rest()
 			}
 			for i := range ws {
-				e := shard.Event{Kind: shard.Flushed, ID: ws[i].ID, Err: err}
+				e := shard.Event{Kind: shard.Flushed, ID: ws[i].ID, Err: err, Metadata: ws[i].Stream == core.CatalogStream}
 				for _, r := range refused {
 					if r.ID == e.ID {
 						e.Err = r.Err

@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"slices"
+
 	"trine/internal/core"
 	"trine/internal/core/shard"
 )
@@ -109,7 +111,29 @@ func (n *Node) scheduleLoop(l *dataLoop) {
 	})
 }
 
+func (n *Node) step() {
+	if !n.runs() {
+		return
+	}
+	if n.cpu != nil {
+		n.awaitCPU(shard.Control)
+		return
+	}
+	n.controlSteps++
+	in := n.measure(n.takeControlEvents())
+	n.turn.Reset()
+	n.sh.Step(n.machineNow(), in, &n.turn)
+	for _, l := range n.loops {
+		n.wakeLoop(l)
+	}
+	n.carryOut(len(in), n.turn.WakeAt)
+}
+
 func (n *Node) stepLoop(l *dataLoop) {
+	if n.cpu != nil {
+		n.awaitCPU(1 + slices.Index(n.loops, l))
+		return
+	}
 	in := l.in
 	l.in = nil
 	n.turn.Reset()

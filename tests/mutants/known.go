@@ -106,6 +106,16 @@ var knownBugs = []knownBug{
 		"internal/core/catalog/space.go", "planner.withRoom",
 		"lacking <= 0", "true",
 	},
+	{
+		"heartbeats and metadata wait behind the work for streams",
+		"internal/core/shard/step/backlog.go", "Backlog.Add",
+		"!e.urgent()", "true",
+	},
+	{
+		"a step does all of its work at once",
+		"internal/core/shard/step/budget.go", "Loop.FullBudget",
+		"l.jobs.budget == 0", "true",
+	},
 }
 
 // locate finds the bug's condition, which must occur exactly once in its function.

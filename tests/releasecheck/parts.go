@@ -26,7 +26,7 @@ public() {
 	make build
 	GOFLAGS= TRINE=$PWD/bin/trine LAYOUTS=${LAYOUTS:-three} tests/suites/run "$@"
 }
-seeds='Seeds|TransactionsAreRead' slow='WithAutomaticRepair|WhenAllWorkIsSplit|TransactionsAreRead'
+seeds='Seeds|TransactionsAreRead' slow='WithAutomaticRepair|AfterOverload|WhenAllWorkIsSplit|TransactionsAreRead'
 features='SeedsKeepTiered|SeedsKeepAStandby'
 set -x
 `

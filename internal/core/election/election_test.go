@@ -47,6 +47,7 @@ func TestRank(t *testing.T) {
 
 // host has groups that are all alike, and records their campaigns.
 type host struct {
+	delay    core.Time
 	voters   []Voter
 	handicap int
 	led      bool
@@ -57,6 +58,7 @@ func (h *host) Leaderless(int) bool { return !h.led }
 func (h *host) Voters(int) []Voter  { return h.voters }
 func (h *host) Handicap(int) int    { return h.handicap }
 func (h *host) Campaign(group int)  { h.started = append(h.started, group) }
+func (h *host) Delay() core.Time    { return h.delay }
 func (h *host) Random() uint64      { return uint64(7 * core.Millisecond) }
 
 func TestCampaignTimes(t *testing.T) {

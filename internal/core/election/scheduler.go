@@ -31,6 +31,8 @@ type Host[G any] interface {
 	Handicap(G) int
 	// Campaign starts a campaign.
 	Campaign(G)
+	// Delay returns how long a message may wait on an overloaded node, or 0 if no node is overloaded.
+	Delay() core.Time
 	// Random returns a pseudo-random number.
 	Random() uint64
 }
@@ -142,14 +144,14 @@ func (s *Scheduler[G]) campaign(a *attempt[G], host Host[G], running int) core.T
 	rank += host.Handicap(a.group)
 	if rank > 0 && !a.deferred { // Each earlier voter may have as many groups to work through.
 		a.deferred = true
-		return core.Time(rank) * (rankDelay + core.Time(len(s.queue))*campaignCost)
+		return core.Time(rank) * (rankDelay + core.Time(len(s.queue))*campaignCost + overloadWait(a, host))
 	}
 	doublings := a.campaigns
 	if a.urgent || len(s.queue) < fewGroups {
 		// Retry quickly at first, but back off in the end, so that votes from slow disks arrive in time.
 		doublings = max(0, doublings-doublingsMax)
 	}
-	wait := retryDelay << min(doublings, doublingsMax)
+	wait := max(retryDelay<<min(doublings, doublingsMax), overloadWait(a, host))
 	if rank > 0 { // Two voters that campaign in step would split the vote every time.
 		wait += rankDelay + core.Time(host.Random()%uint64(rankDelay))
 	}

@@ -27,6 +27,7 @@ type Detector struct {
 	unfit     bool      // something is wrong with this node now
 	newCut    bool      // core.Health.Unreachable lists a peer for the first time since the last contact with it
 	probation probation
+	load      load
 }
 
 // New returns the detector of a node that uses the given failure timeout.
@@ -108,12 +109,17 @@ func (d *Detector) Heartbeat(now core.Time, p *Peer, report *core.Health) {
 
 // CheckSilence decides whether a peer is silent, and reports whether that has changed.
 func (d *Detector) CheckSilence(now core.Time, p *Peer) (changed bool) {
-	silent := now-p.heard > d.timeout || now-p.beatAt > heartbeatTimeouts*d.timeout ||
-		p.oneWayAt != 0 && now-p.oneWayAt > d.timeout
+	limit := d.silenceLimit(now, p)
+	silent := now-p.heard > limit || now-p.beatAt > heartbeatTimeouts*limit || p.oneWayAt != 0 && now-p.oneWayAt > limit
 	if p.run == 0 || silent == p.silent {
 		return false
 	}
 	p.silent = silent
+	if silent {
+		p.backoff.pending = p.overloaded()
+	} else {
+		p.backoff.resumed(now)
+	}
 	return true
 }
 
@@ -149,6 +155,7 @@ func (d *Detector) doubtAfter() core.Time {
 func (d *Detector) Evaluate(now core.Now, c Cluster) {
 	d.judgeConnections(now.Mono, c)
 	d.judgeTransport(now.Mono)
+	d.judgeLoad(now.Mono)
 	d.countOutages(now.Mono, c)
 	d.judgeDisk(now, c)
 	d.judgePenalty(now, c)

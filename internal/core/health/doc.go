@@ -32,6 +32,11 @@
 // links before leaderships move there. After four probes, a busy link is probed only once per
 // minute, so that probes do not add to congestion.
 //
+// Overload has no penalty, because moving leaderships would add to it. A node reports how long its
+// events wait, and all nodes then start less periodic work and wait longer for Raft groups. Each
+// time an overloaded peer falls silent and returns, its timeout doubles while it remains overloaded
+// (overload.go).
+//
 // The detector only proposes. Safety comes from epochs, logs and the lease, so a wrong verdict
 // costs a leadership transfer and never a message. The package is pure: the caller passes the time.
 package health

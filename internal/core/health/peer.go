@@ -34,6 +34,7 @@ type Peer struct {
 	report    core.Health
 	flushes   history
 	outages   outages
+	backoff   backoff
 	transport transport
 	stalls    stallHistory
 	suspicion map[core.NodeID]core.Incarnation // the run that each other node suspects
@@ -88,6 +89,10 @@ func (p *Peer) Connected(now core.Time, run core.Incarnation) (withdrawn bool) {
 
 // Expect starts the failure timeout for a run of the peer, which need not be connected.
 func (p *Peer) Expect(now core.Time, run core.Incarnation) {
+	if run != p.run {
+		p.backoff = backoff{}
+	}
+	p.backoff.resumed(now)
 	p.run, p.heard, p.beatAt, p.oneWayAt = run, now, now, 0
 	p.introduced = false
 	p.silent, p.gone, p.report, p.flushes = false, false, core.Health{}, history{}

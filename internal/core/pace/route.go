@@ -10,7 +10,7 @@ const BulkMax = 8
 const LargeBytes = 2 << 20
 
 // Route calls send with the connection on which m must travel: 0 is the control connection, and 1 to bulk are the
-// bulk connections. lane is LaneOf(m).
+// bulk connections. lane is usually LaneOf(m).
 //
 // The core relies on the order of the bulk messages about one stream, so they all use the same connection. A message
 // about several streams is split, with one call of send for each part. The order across streams is not kept, not even

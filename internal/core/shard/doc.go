@@ -122,7 +122,8 @@
 //
 // A [Router] assigns each event to a data shard, to [Control] or to [Barrier]. The events of one stream keep their
 // order, but those of different streams can overtake each other. A barrier is ordered with all other events, and every
-// event that the router does not list is one.
+// event that the router does not list is one. A caller with too many events for one step divides them with a
+// [Backlog], in which heartbeats and the metadata overtake even barriers.
 //
 // # Locks
 //

@@ -116,7 +116,7 @@ func (s *Shard) beat() {
 	s.peers.UpdateDoubts(s.lease.Expired(now))
 	s.peers.PublishMeasurements()
 	s.elections.Tick()
-	limit := quiesce.TicksMax / max(1, len(s.shards)-1)
+	limit := s.peers.Detector.Throttle(quiesce.TicksMax / max(1, len(s.shards)-1))
 	s.scheduler.Tick(limit, &s.agreed.quiesce, s.tickCopy, s.finish)
 	for _, d := range s.shards[1:] {
 		d.scheduler.Tick(limit, nil, d.tickCopy, s.finish)
@@ -226,6 +226,9 @@ func (s *Shard) judge(p *peers.Peer) {
 
 // evaluateHealth renews this node's report before it is sent.
 func (s *Shard) evaluateHealth() {
+	if slices.ContainsFunc(s.shards, func(d *Shard) bool { return d.scheduler.Behind() }) {
+		s.peers.Detector.FellBehind()
+	}
 	settled := s.peers.Evaluate()
 	for _, d := range s.shards {
 		d.reader.RedirectLoads()

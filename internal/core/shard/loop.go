@@ -113,7 +113,7 @@ func (s *Shard) event(e *Event) {
 	switch e.Kind {
 	case Tick: // the timers run in any case
 	case Message:
-		s.message(e.Peer, e.Msg)
+		s.message(e.Peer, e.Msg, e.Delay)
 	case LinkUp:
 		s.linkUp(e.Peer)
 	case LinkDown:
@@ -134,6 +134,7 @@ func (s *Shard) event(e *Event) {
 		s.disk.SetCongested(e.Gone)
 	case Measured:
 		s.peers.Measured(e.Disk, e.Network)
+		s.peers.Detector.MeasuredDelay(e.Delay)
 	case ProbeFailed:
 		s.peers.Add(e.Peer.Node).ProbeFailed(s.loop.Now.Mono)
 	case Began:
@@ -167,12 +168,12 @@ func (s *Shard) finish() {
 	s.delivery.Flush()
 }
 
-func (s *Shard) message(from core.Peer, m core.Message) {
+func (s *Shard) message(from core.Peer, m core.Message, delay core.Time) {
 	p := s.peers.Get(from.Node)
 	if p == nil || !p.Up || p.ID != from {
 		return // of an earlier run or connection
 	}
-	s.heard(p)
+	s.heard(p, s.loop.Now.Mono-delay) // a backlog of its messages must not hide that a peer hangs
 	switch m := m.(type) {
 	case *core.Beat:
 		s.beaten(p, m)

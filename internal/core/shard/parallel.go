@@ -70,15 +70,15 @@ func (s *Shard) dispatch(e *Event) {
 	s.router.Route(*e, func(shard int, e Event) { s.shards[max(shard, Control)].event(&e) })
 }
 
-// heard records that a message from a peer has arrived.
-func (s *Shard) heard(p *peers.Peer) {
-	h, now := &s.handoff, s.loop.Now.Mono
+// heard records that a message from a peer arrived at a time.
+func (s *Shard) heard(p *peers.Peer, at core.Time) {
+	h := &s.handoff
 	if s.loop.Exclusive {
-		p.Heard(now)
+		p.Heard(at)
 	} else if i := slices.IndexFunc(h.heard, func(from heardFrom) bool { return from.peer == p }); i >= 0 {
-		h.heard[i].at = now
+		h.heard[i].at = max(h.heard[i].at, at)
 	} else {
-		h.heard = append(h.heard, heardFrom{p, now})
+		h.heard = append(h.heard, heardFrom{p, at})
 	}
 }
 

@@ -3,6 +3,7 @@ package shard
 import (
 	"trine/internal/core"
 	"trine/internal/core/clustertime"
+	"trine/internal/core/replica"
 	"trine/internal/core/shard/placement"
 	"trine/internal/core/shard/readmem"
 	"trine/internal/core/shard/step"
@@ -11,6 +12,7 @@ import (
 // The input and the output of a step are defined in package step, because the components use them too.
 type (
 	Event       = step.Event
+	Backlog     = step.Backlog
 	Kind        = step.Kind
 	Ask         = step.Ask
 	ForwardDone = step.ForwardDone
@@ -61,6 +63,9 @@ type Config struct {
 
 	// ReadMemory limits the memory of reads and deliveries. If it is nil, they are unlimited.
 	ReadMemory readmem.Account
+
+	// WrapLog, if it is set, replaces the log of each stream's replica. The simulator measures the work of a step with it.
+	WrapLog func(replica.Copy) replica.Copy
 }
 
 // Options are the shard's times and bounds; zero fields take the defaults.

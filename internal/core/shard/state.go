@@ -248,6 +248,7 @@ func (s *Shard) wireShard() {
 	s.loop.SetBudget(n.opt.StepBudget, s.finish)
 	s.rpc = rpc.New(s.loop, n.meta, n.peers)
 	s.group = local.NewGroup(s.loop, &control.group)
+	s.group.WrapLogs(n.cfg.WrapLog)
 	s.scheduler = quiesce.Scheduler{Loop: s.loop, Control: control.loop}
 	s.writer = storage.NewWriter(e, &n.disk)
 	s.outbox = outbox.New(e, &control.outbox, func(id core.StreamID) bool { return s.of(id) == s }, &s.appender, s.consumers.ForRoute)
@@ -263,7 +264,7 @@ func (s *Shard) wireShard() {
 	s.syncer = proposer.NewSyncer(e, &n.proposer)
 	s.logConfig = replica.Config{Self: n.cfg.Self.Disk, LagMax: n.opt.LagMax, Failed: n.peers.DiskFailed,
 		SpareTailBytes: s.writer.SpareTailBytes,
-		FailureTimeout: func() core.Time { return n.lease.FailureTimeout(s.loop.Now.Mono) },
+		FailureTimeout: func() core.Time { return n.peers.Detector.GroupTimeout(n.lease.FailureTimeout(s.loop.Now.Mono)) },
 		Exclusion: func(id core.StreamID, d core.DiskID) replica.Exclusion {
 			if !n.peers.Penalized {
 				return replica.Included

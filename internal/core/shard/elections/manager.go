@@ -198,6 +198,7 @@ func (m *Manager) Retired(r *Replica) bool {
 type host struct{ *Manager }
 
 func (h host) Leaderless(r *Replica) bool { return !h.witness && !r.Dropped && r.leaderless() }
+func (h host) Delay() core.Time           { return h.Peers.Detector.Delay() }
 func (h host) Random() uint64             { return h.Loop.Random() }
 
 func (h host) Voters(r *Replica) (voters []election.Voter) {

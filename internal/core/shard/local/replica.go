@@ -58,10 +58,14 @@ type Group struct {
 	loop                       *step.Loop
 	control                    *Group // its list of marked replicas is used in control steps
 	marked, spare, awaitsLease []*Replica
+	wrapLog                    func(replica.Copy) replica.Copy
 }
 
 // NewGroup returns the group of a shard. control is that of the control shard.
 func NewGroup(l *step.Loop, control *Group) Group { return Group{loop: l, control: control} }
+
+// WrapLogs sets shard.Config.WrapLog.
+func (g *Group) WrapLogs(wrap func(replica.Copy) replica.Copy) { g.wrapLog = wrap }
 
 // Open returns a replica without a log. def is nil for the metadata, and witness describes the node.
 func (g *Group) Open(id core.StreamID, def *core.Stream, witness bool) Replica {
@@ -138,15 +142,22 @@ func (r *Replica) Fail(op string, kind core.Kind, detail string) *core.Error {
 // OpenLog creates the state machine that replicates the log. rec is what the disk contains, or nil.
 func (r *Replica) OpenLog(cfg replica.Config, rec *core.Recovered) error {
 	if !r.Raft {
-		r.Log = replica.NewFollowing(cfg, rec)
+		r.setLog(replica.NewFollowing(cfg, rec))
 		r.Log.Hurt(r.Now(), r.Corrupt)
 		return nil
 	}
 	log, err := replica.NewRaft(cfg, rec)
 	if err == nil {
-		r.Log = log
+		r.setLog(log)
 	}
 	return err
+}
+
+func (r *Replica) setLog(log replica.Copy) {
+	if r.group.wrapLog != nil && r.Def != nil {
+		log = r.group.wrapLog(log)
+	}
+	r.Log = log
 }
 
 // Redefine adopts a new version of the stream's metadata.

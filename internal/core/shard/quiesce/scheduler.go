@@ -102,6 +102,9 @@ func (s *Scheduler) advance(priority *Replica, tick func(*local.Replica) (awake 
 	}
 }
 
+// Behind reports whether some replicas have not had their tick since the last call of Tick.
+func (s *Scheduler) Behind() bool { return s.round.left > 0 }
+
 // Active records that a replica's log has had work, and which index it has committed.
 func (s *Scheduler) Active(r *Replica, committed core.Index) {
 	if r.ActiveAt = r.Now(); !r.Leads || committed <= r.committed {

@@ -27,10 +27,13 @@ const (
 
 // Event is one thing that happened. It is a value: logged, counted, replayed.
 type Event struct {
-	Kind  Kind
-	Peer  core.Peer
-	ID    uint64
-	Gone  bool
+	Kind Kind
+	Peer core.Peer
+	ID   uint64
+	Gone bool
+
+	Metadata bool // it is the result of a write of the cluster metadata
+
 	Msg   core.Message
 	Ask   *Ask
 	Found []core.Entry
@@ -39,6 +42,7 @@ type Event struct {
 	Disk  *core.DiskStats
 
 	Network *core.NetworkStats // valid only during the step
+	Delay   core.Time          // how long it has waited in a Backlog; for Measured, see Backlog.TakeDelay
 
 	call func() // of Posted
 }
