@@ -16,6 +16,10 @@ const (
 	loadWait  = core.Second     // how long requests wait for the loading before they are refused
 	writeWait = 5 * core.Second // for a majority; then the outcome of a write is unknown
 
+	// timerMax limits the delay of a timer. Timers cannot be canceled, so superseded ones would otherwise accumulate
+	// for days.
+	timerMax = core.Minute
+
 	// panicPause delays the loading after a panic, which a timer of the machine may cause again at once.
 	panicPause = 100 * core.Millisecond
 )

@@ -184,6 +184,7 @@ func (c *Leader) finish() {
 		c.over = true
 		c.coder.Close()
 		c.runner.Machine().Resign()
+		c.runner = nil // timers and callers may still refer to c
 	}
 	c.refuseAll(ErrElsewhere)
 }
@@ -269,7 +270,7 @@ func (c *Leader) carryOut(now core.Now) {
 	for _, q := range t.Asks {
 		c.ask(q)
 	}
-	c.tickAt(t.WakeAt)
+	c.tickAt(min(t.WakeAt, now.Mono+timerMax))
 }
 
 func (c *Leader) answer(t *statemachine.Turn) {

@@ -177,6 +177,21 @@ func TestTimerOfTheMachineIsScheduledOnce(t *testing.T) {
 		pass 1s`)
 }
 
+func TestDistantTimersDoNotAccumulate(t *testing.T) {
+	play(t, loaded+`
+		tell wake 168h
+		tell wake 1s
+		pass 1s => timer
+		tell wake 168h
+		pass 1m
+		timers => 1 timers
+		pass 168h => timer
+		tell wake 168h
+		replace => resign
+		pass 1m
+		timers => 0 timers`)
+}
+
 func TestAReplacedLeaderAnswersNothingFromMemory(t *testing.T) {
 	play(t, loaded+`
 		ask set a => append a @1
