@@ -175,6 +175,9 @@ func (b *Book) Use(now core.Time, kind Kind, user, client string, amount float64
 // metersMax bounds the accounts that are kept apart; above it, all others share one.
 const metersMax = 100_000
 
+// meterLifetime is how long an unused meter is kept, as in Kafka.
+const meterLifetime = 60 * core.Minute
+
 // meter gives an account's meter. Lock held.
 func (b *Book) meter(now core.Time, to account) *meter {
 	if m := b.meters[to]; m != nil {
@@ -183,6 +186,9 @@ func (b *Book) meter(now core.Time, to account) *meter {
 	if len(b.meters) > metersMax/2 && now-b.swept > core.Second {
 		b.swept = now
 		maps.DeleteFunc(b.meters, func(_ account, m *meter) bool { return m.idle(now) })
+	} else if now-b.swept > core.Minute {
+		b.swept = now
+		maps.DeleteFunc(b.meters, func(_ account, m *meter) bool { return now-core.Time(m.second)*core.Second > meterLifetime })
 	}
 	if len(b.meters) >= metersMax {
 		to = account{kind: to.kind}

@@ -121,3 +121,14 @@ func TestConnectionsComeAtTheRateOfTheirAddress(t *testing.T) {
 		t.Errorf("%d connections in 100 s, and 2 a second are allowed", welcome)
 	}
 }
+
+func TestUnusedMetersExpireAfterAnHour(t *testing.T) {
+	var b Book
+	for i, want := range []int{1, 2, 3, 3, 3} {
+		now := core.Time(i) * 25 * core.Minute
+		b.meter(now, account{client: "abcde"[:i]}).use(now, 1, 100)
+		if len(b.meters) != want {
+			t.Errorf("after client %d: got %d meters, want %d", i, len(b.meters), want)
+		}
+	}
+}
