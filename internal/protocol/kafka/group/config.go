@@ -22,6 +22,8 @@ type Config struct {
 	MetadataMax  int   // 4096 characters beside an offset
 	RetentionMs  int64 // 7 days: of offsets that nobody uses
 
+	RetentionCheckMs int32 // 10 min: the time between two checks for expired offsets
+
 	Migration Migration                            // which live groups may change their protocol
 	Consumers consumer.Settings                    // of groups whose partitions the server assigns: 45 s, 5 s, no limit
 	Assignors []string                             // of these groups: uniform, range
@@ -77,6 +79,7 @@ func (c *Config) setDefaults() {
 	c.Consumers.SessionMs = cmp.Or(c.Consumers.SessionMs, 45000)
 	c.Consumers.HeartbeatMs = cmp.Or(c.Consumers.HeartbeatMs, 5000)
 	c.RetentionMs = cmp.Or(c.RetentionMs, 7*24*3600*1000)
+	c.RetentionCheckMs = cmp.Or(c.RetentionCheckMs, 600_000)
 }
 
 // setting is a numeric setting: its range, and how it is stored in a Config.
@@ -113,7 +116,8 @@ var settings = map[string]setting{
 	"group.initial.rebalance.delay.ms": {0, 1<<31 - 1,
 		func(c *Config, v int64) { c.InitialDelay = core.Time(v) * core.Millisecond },
 		func(c *Config) int64 { return int64(c.InitialDelay / core.Millisecond) }},
-	"offset.metadata.max.bytes": integer(1, 1<<31-1, func(c *Config) *int { return &c.MetadataMax }),
+	"offset.metadata.max.bytes":           integer(1, 1<<31-1, func(c *Config) *int { return &c.MetadataMax }),
+	"offsets.retention.check.interval.ms": integer(1, 1<<31-1, func(c *Config) *int32 { return &c.RetentionCheckMs }),
 	"offsets.retention.minutes": {1, 1<<31 - 1,
 		func(c *Config, v int64) { c.RetentionMs = v * 60_000 },
 		func(c *Config) int64 { return c.RetentionMs / 60_000 }},

@@ -17,6 +17,7 @@ func TestSettingsHaveKafkaDefaultsAndRanges(t *testing.T) {
 		"group.max.size":                           {unlimited, 1, unlimited},
 		"group.initial.rebalance.delay.ms":         {0, 0, unlimited},
 		"offset.metadata.max.bytes":                {4096, 1, unlimited},
+		"offsets.retention.check.interval.ms":      {600_000, 1, unlimited},
 		"offsets.retention.minutes":                {10_080, 1, unlimited},
 		"group.consumer.session.timeout.ms":        {45_000, 1, unlimited},
 		"group.consumer.min.session.timeout.ms":    {45_000, 1, unlimited},

@@ -13,7 +13,6 @@ import (
 
 const (
 	newMemberMs      = 5 * 60 * 1000 // how long one may take to join for the first time
-	expireEvery      = 600 * core.Second
 	protocolConsumer = "consumer"
 )
 
@@ -53,6 +52,8 @@ type Coordinator struct {
 	recorded map[string][]byte  // until Lead: the last record of each classic group
 	spans    map[int64]*unended // of producers' transactions, by producer
 	rewindAt core.Time          // when rewindOffsets is due
+
+	lastTopic string // of the last applied offset; consecutive offsets share it
 
 	now core.Now // of the present Step
 	out *statemachine.Effects
@@ -164,7 +165,7 @@ func (c *Coordinator) timer(key string) {
 	}
 	if key == expireKey {
 		c.expireOffsets()
-		c.out.Wake(expireKey, c.now.Mono+expireEvery)
+		c.out.Wake(expireKey, c.now.After(int64(c.cfg.RetentionCheckMs)))
 	}
 	if g := c.groups[key]; g != nil {
 		g.due = 0

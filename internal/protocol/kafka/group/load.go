@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -35,21 +36,7 @@ func (c *Coordinator) Apply(b *record.Header, at core.Offset, r *core.Record) {
 	}
 	switch binary.BigEndian.Uint16(r.Key) {
 	case 0, offsetKeyVersion:
-		var k kmsg.OffsetCommitKey
-		if k.ReadFrom(r.Key) != nil {
-			return
-		}
-		o, ok := readOffset(at, r.Value)
-		if o != nil {
-			o.history = position.HistoryOf(r)
-		}
-		switch {
-		case !ok:
-		case b.Transactional():
-			c.pend(b.Producer, k.Group, place{k.Topic, k.Partition}, o)
-		default:
-			c.setOffset(k.Group, place{k.Topic, k.Partition}, o)
-		}
+		c.applyOffset(b, at, r)
 	case groupKeyVersion:
 		switch {
 		case c.leads: // the members know
@@ -61,17 +48,49 @@ func (c *Coordinator) Apply(b *record.Header, at core.Offset, r *core.Record) {
 	}
 }
 
-// readOffset reads the value of an offset's record; nil: it was deleted.
-func readOffset(at core.Offset, value []byte) (o *offset, ok bool) {
-	if value == nil {
-		return nil, true
+// applyOffset applies the record of a committed offset. Most records that a new leader loads only replace an offset,
+// so that case allocates nothing.
+func (c *Coordinator) applyOffset(b *record.Header, at core.Offset, r *core.Record) {
+	var k kmsg.OffsetCommitKey
+	if k.UnsafeReadFrom(r.Key) != nil { // its strings refer to r.Key, and must not be kept
+		return
 	}
+	if k.Topic != c.lastTopic {
+		c.lastTopic = strings.Clone(k.Topic)
+	}
+	var o *offset
+	if r.Value != nil {
+		value, ok := readOffset(at, r)
+		if !ok {
+			return
+		}
+		o = &value
+	}
+	switch p, g := (place{c.lastTopic, k.Partition}), c.get(k.Group); {
+	case b.Transactional():
+		c.pend(b.Producer, strings.Clone(k.Group), p, o)
+	case o != nil:
+		if g == nil {
+			g = c.make(strings.Clone(k.Group))
+			g.since = -1
+		}
+		g.offsets[p] = *o
+	case g != nil:
+		delete(g.offsets, p)
+		if !g.stable(p) {
+			c.unpend(g.name, p)
+		}
+	}
+}
+
+// readOffset decodes the value of an offset's record.
+func readOffset(at core.Offset, r *core.Record) (o offset, ok bool) {
 	var v kmsg.OffsetCommitValue
-	if v.ReadFrom(value) != nil {
-		return nil, false
+	if v.ReadFrom(r.Value) != nil {
+		return o, false
 	}
-	o = &offset{at: v.Offset, epoch: v.LeaderEpoch, metadata: v.Metadata, stamp: core.Stamp(v.CommitTimestamp),
-		expires: -1, record: at}
+	o = offset{at: v.Offset, epoch: v.LeaderEpoch, metadata: v.Metadata, stamp: core.Stamp(v.CommitTimestamp),
+		expires: -1, record: at, history: position.HistoryOf(r)}
 	if v.Version < offsetValueVersion {
 		o.epoch = -1
 	}
@@ -79,24 +98,6 @@ func readOffset(at core.Offset, value []byte) (o *offset, ok bool) {
 		o.expires = core.Stamp(v.ExpireTimestamp)
 	}
 	return o, true
-}
-
-// setOffset takes in what a group committed for a place; nil: nothing any more.
-func (c *Coordinator) setOffset(name string, p place, o *offset) {
-	g := c.get(name)
-	switch {
-	case o != nil && g == nil:
-		g = c.make(name)
-		g.since = -1
-		fallthrough
-	case o != nil:
-		g.offsets[p] = *o
-	case g != nil:
-		delete(g.offsets, p)
-		if !g.stable(p) {
-			c.unpend(name, p)
-		}
-	}
 }
 
 func (c *Coordinator) loadGroup(k *kmsg.GroupMetadataKey, value []byte) {
@@ -154,7 +155,7 @@ func (c *Coordinator) Lead(now core.Now, out *statemachine.Effects) {
 		}
 		c.forgetIfUnused(g)
 	}
-	out.Wake(expireKey, now.Mono+expireEvery)
+	out.Wake(expireKey, now.After(int64(c.cfg.RetentionCheckMs)))
 	if c.cfg.History != nil {
 		c.scheduleRewind()
 	}

@@ -113,6 +113,7 @@ var Brokers = func() []BrokerSetting {
 		{"max.request.partition.size.limit", Fixed, "2000", someInt},
 		{"node.id", Fixed, "", anyInt},
 		{"offset.metadata.max.bytes", Fixed, "4096", anyInt},
+		{"offsets.retention.check.interval.ms", Fixed, "600000", someLong},
 		{"offsets.retention.minutes", Fixed, "10080", anyInt},
 		{"offsets.topic.num.partitions", Fixed, "50", someInt},
 		{"offsets.topic.replication.factor", Fixed, "3", rule{kind: Short}},

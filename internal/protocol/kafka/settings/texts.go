@@ -146,6 +146,7 @@ var texts = map[string]string{
 	"max.request.partition.size.limit":          "Maximum number of partitions in one DescribeTopicPartitions response.",
 	"node.id":                                   "ID of this node in the cluster.",
 	"offset.metadata.max.bytes":                 "Maximum size of the metadata committed with an offset, in bytes.",
+	"offsets.retention.check.interval.ms":       "Interval between checks for expired offsets, in milliseconds.",
 	"offsets.retention.minutes":                 "How long the offsets of an empty group are retained, in minutes.",
 	"offsets.topic.num.partitions":              "Number of partitions of the consumer offsets topic.",
 	"offsets.topic.replication.factor":          "Replication factor of the consumer offsets topic, limited to the number of nodes.",
