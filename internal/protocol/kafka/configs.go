@@ -103,7 +103,6 @@ func (f *Front) brokersTold(ds []core.Document) {
 	if f.brokers.Take(ds) {
 		f.topics.reread()
 	}
-	f.scheduleProducerExpiry()
 	if now := f.brokers.Now(); f.cfg.Copying != nil {
 		f.cfg.Copying(core.Copying{TakeBytesMax: int(now.Int(settings.FollowerRate)),
 			GiveBytesMax: int(now.Int(settings.LeaderRate))})

@@ -56,6 +56,7 @@ func (f *Front) topicsChanged(ds []core.Document) {
 
 func (f *Front) brokerSettingsChanged(ds []core.Document) {
 	f.brokersTold(ds)
+	f.scheduleProducerExpiry()
 	f.compareDefaults()
 	f.reconciler.ReviewAll()
 }
