@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"fmt"
+	"math"
 
 	"trine/internal/core"
 )
@@ -9,15 +10,8 @@ import (
 // Apply carries out one command, of the catalog's entry at index, and gives its
 // result: an encoded Result. Bytes that are no command change nothing.
 func (c *Catalog) Apply(index core.Index, command []byte) []byte {
-	core.Assert(index > c.applied, "metadata entry %d applied after entry %d", index, c.applied)
-	c.applied, c.minted = index, 0
-	earlier := len(c.changed.losses)
-	res := c.apply(newReader(command))
-	c.recordLosses(c.changed.losses[earlier:])
-	if res.Revision == 0 {
-		res.Revision = c.revision()
-	}
-	return res.Encode()
+	c.Begin(index, command)
+	return c.Continue(math.MaxInt)
 }
 
 // revision is that of the present command.
@@ -28,7 +22,9 @@ func (c *Catalog) apply(r *reader) Result {
 	if v := r.Byte(); !r.Failed() && v != version {
 		r.Fail(fmt.Sprintf("unsupported version %d", v))
 	}
-	switch k := kind(r.Byte()); k {
+	k := kind(r.Byte())
+	c.running.divisible = k == kindRegister || k == kindRegisterRun || k == kindFence || k == kindSuspend || k == kindHandOver
+	switch k {
 	case kindPut:
 		return c.applyPut(r)
 	case kindRegister:

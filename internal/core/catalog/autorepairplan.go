@@ -75,23 +75,19 @@ func (p *planner) repairNode(id core.NodeID, started bool) core.Repair {
 		return r
 	}
 	wait, wider := delay-p.DownFor(id), p.widerOutage(id)
-	if wait <= 0 && wider == "" {
+	replaceable, moving, replicas := 0, 0, []core.StreamID(nil)
+	if x := p.Census; x != nil && x.repair.Node == id && x.repair.Failure == r.Failure && len(p.moves) == 0 {
+		r.Replicas, r.Obstacles, moving = x.repair.Replicas, x.repair.Obstacles, x.moving
+	} else {
+		replicas = p.copiesOn(id)
+	}
+	if wait <= 0 && wider == "" && len(replicas) > 0 {
 		p.reserveInProgress()
 	}
-	replaceable, moving := 0, 0
-	for _, s := range p.copiesOn(id) {
+	for _, s := range replicas {
 		st := p.streams[s]
-		r.Replicas++
-		if p.planned(s) || st.to != nil && !slices.Contains(st.to, id) {
-			moving++
-			continue
-		}
-		to, reason, short := []core.NodeID(nil), wider, shortage{}
-		if reason == "" {
-			to, reason = p.replacement(st, id, &short)
-		}
-		if reason != "" {
-			addObstacle(&r, reason, st.Name, short)
+		to := p.examine(st, &r, wider, &moving)
+		if to == nil {
 			continue
 		}
 		if replaceable++; wait <= 0 && !p.exhausted() {
@@ -114,6 +110,23 @@ func (p *planner) repairNode(id core.NodeID, started bool) core.Repair {
 		r.State = core.RepairCompleted
 	}
 	return r
+}
+
+// examine counts a replica of the node that r repairs. It returns the stream's new nodes if it can be replaced.
+func (p *planner) examine(st *stream, r *core.Repair, wider core.RepairReason, moving *int) []core.NodeID {
+	r.Replicas++
+	if p.planned(st.ID) || st.to != nil && !slices.Contains(st.to, r.Node) {
+		*moving++
+		return nil
+	}
+	to, reason, short := []core.NodeID(nil), wider, shortage{}
+	if reason == "" {
+		to, reason = p.replacement(st, r.Node, &short)
+	}
+	if reason != "" {
+		addObstacle(r, reason, st.Name, short)
+	}
+	return to
 }
 
 func addObstacle(r *core.Repair, reason core.RepairReason, stream string, short shortage) {

@@ -39,6 +39,7 @@ type Catalog struct {
 	owned     map[run]*belongings
 
 	changed changed
+	running execution
 }
 
 // node is one node, alive while run is registered and not fenced.
@@ -80,7 +81,8 @@ type stream struct {
 
 	protection protection
 
-	dirty bool // in changed.streams
+	dirty  bool // in changed.streams
+	shared bool // Changes has reported this snapshot before the end of its command
 }
 
 // told is what one copy reported.

@@ -39,13 +39,15 @@ type changed struct {
 	announced []core.LossIncident
 }
 
+func (c *changed) streamCount() int { return len(c.streams) + len(c.gone) }
+
 // Changes gives in out, which is reused, what changed since the last call.
 func (c *Catalog) Changes(out *Changes) {
 	*out = Changes{Streams: out.Streams[:0], Gone: out.Gone[:0], Documents: out.Documents[:0],
 		Losses: out.Losses[:0], Announced: c.changed.announced}
 	for _, id := range c.changed.streams {
 		if st := c.streams[id]; st != nil {
-			st.dirty = false
+			st.dirty, st.shared = false, c.Applying()
 			out.Streams = append(out.Streams, id)
 		}
 	}
@@ -57,10 +59,12 @@ func (c *Catalog) Changes(out *Changes) {
 	slices.SortFunc(out.Documents, func(a, b core.Document) int {
 		return strings.Compare(a.Key, b.Key)
 	})
-	out.Nodes = c.changed.nodes
-	out.Losses = append(out.Losses, c.changed.losses...)
+	out.Nodes = c.changed.nodes && !c.running.holdsNodes
+	if !c.Applying() {
+		out.Losses, c.changed.losses = append(out.Losses, c.changed.losses...), nil
+	}
 	clear(c.changed.gone)
 	clear(c.changed.documents)
 	c.changed = changed{streams: c.changed.streams[:0], gone: c.changed.gone[:0],
-		documents: c.changed.documents, losses: c.changed.losses[:0]}
+		documents: c.changed.documents, nodes: c.changed.nodes && !out.Nodes, losses: c.changed.losses}
 }

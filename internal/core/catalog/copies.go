@@ -10,11 +10,11 @@ import (
 
 // edit gives the stream's snapshot to write to: a new one, made once a command.
 func (c *Catalog) edit(st *stream) *core.Stream {
-	if st.Revision != c.revision() {
+	if st.Revision != c.revision() || st.shared {
 		next := *st.Stream
 		next.Members = slices.Clone(next.Members)
 		next.Revision = c.revision()
-		st.Stream = &next
+		st.Stream, st.shared = &next, false
 	}
 	c.touch(st)
 	return st.Stream
@@ -160,7 +160,7 @@ func (c *Catalog) publishComparison(st *stream) {
 	if st.ComparingLogs == comparing && st.BestLog == best {
 		return
 	}
-	if st.Revision != c.revision() { // the snapshot may have been published
+	if st.Revision != c.revision() || st.shared { // the snapshot may have been published
 		st.Stream = new(*st.Stream)
 	}
 	st.ComparingLogs, st.BestLog = comparing, best

@@ -35,9 +35,8 @@ func (c *Catalog) begins(p core.Peer, reg *Registration) Result {
 	if !reg.Runs.Know(c.lastRun(p.Disk)) && c.disks[p.Disk] == p.Node {
 		return refused(core.Conflict, "", "disk %x was restored from an older copy", uint64(p.Disk))
 	}
-	earlier := len(c.changed.losses)
 	res := c.register(p, reg)
-	markDamaged(c.changed.losses[earlier:], reg.Damaged)
+	c.inOrder(func() { markDamaged(c.changed.losses, reg.Damaged) })
 	if now := reg.Runs.Now(); res.Kind == core.OK && now != 0 {
 		c.diskRuns[p.Disk] = now
 	}
@@ -60,6 +59,9 @@ func (c *Catalog) register(p core.Peer, reg *Registration) Result {
 	case n.alive && n.Disk != p.Disk: // until that run is fenced
 		return refused(core.Unavailable, "", "node %d is already running with disk %x", p.Node, uint64(n.Disk))
 	}
+	// A process may act as a member only once its streams have their new epochs. A new disk changes each stream twice,
+	// and the state in between must not be published.
+	c.running.holdsNodes, c.running.divisible = true, c.running.divisible && n.Disk == p.Disk
 	same := n.Peer == p
 	again := n.alive && same
 	if same {
@@ -100,13 +102,12 @@ func (c *Catalog) register(p core.Peer, reg *Registration) Result {
 		damaged = slices.Concat(reg.Damaged, reg.Unflushed)
 	}
 	slices.Sort(damaged)
-	for _, id := range c.on[p.Disk].list() {
-		st := c.streams[id]
-		_, hurt := slices.BinarySearch(damaged, id)
+	c.eachStream(c.on[p.Disk].list(), func(st *stream) {
+		_, hurt := slices.BinarySearch(damaged, st.ID)
 		c.copyBack(st, p.Disk, hurt || lossy && st.Policy.Flush == core.FlushLazy)
-	}
-	c.growVoters()
-	c.growStreams()
+	})
+	c.inOrder(c.growVoters)
+	c.inOrder(c.growStreams)
 	return Result{}
 }
 
@@ -193,11 +194,11 @@ func (c *Catalog) fence(p core.Peer, suspend bool) Result {
 	n.alive, n.leaving, n.revision = false, false, c.revision()
 	c.alive--
 	c.changedNodes()
-	for _, id := range c.on[n.Disk].list() {
-		if st := c.streams[id]; !st.Policy.Raft() {
+	c.eachStream(c.on[n.Disk].list(), func(st *stream) {
+		if !st.Policy.Raft() {
 			c.copyAway(st, n.Disk)
 		}
-	}
+	})
 	return Result{}
 }
 
@@ -231,16 +232,15 @@ func (c *Catalog) handOver(p core.Peer) Result {
 	}
 	n.leaving = true
 	c.changedNodes()
-	for _, id := range n.leads.list() {
-		st := c.streams[id]
+	c.eachStream(n.leads.list(), func(st *stream) {
 		if st.Leader != p.Node || st.Policy.Election == core.ElectNone {
-			continue
+			return
 		}
 		if d := c.candidate(st); d != st.lead {
 			st.loss.asyncLeader = 0 // the leader has waited for its followers
 			c.enthrone(st, d)
 		}
-	}
+	})
 	return Result{}
 }
 

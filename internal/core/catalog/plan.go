@@ -22,6 +22,8 @@ import (
 
 // Planning is what the planner has to know beside the catalog.
 type Planning struct {
+	Census *Census // complete, or nil
+
 	Living func(core.NodeID) bool // a node answers
 	Stores func(core.NodeID) bool // it answers, and its disk takes writes
 	Roomy  func(core.NodeID) bool // its disk has room

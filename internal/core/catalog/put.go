@@ -144,9 +144,7 @@ func (c *Catalog) end(r run) {
 	if b == nil {
 		return
 	}
-	for _, id := range b.streams.list() {
-		c.removeStream(c.streams[id])
-	}
+	c.eachStream(b.streams.list(), c.removeStream)
 	keys := make([]string, 0, len(b.documents))
 	for key := range b.documents {
 		keys = append(keys, key)

@@ -110,7 +110,7 @@ func (w *world) step(t fataler, command []byte) {
 		before[id] = *st.alone()
 	}
 	index := w.a.Applied() + 1
-	ra, rb := w.a.Apply(index, command), w.b.Apply(index, command)
+	ra, rb := w.a.Apply(index, command), applyInSlices(t, w.b, index, command)
 	if string(ra) != string(rb) {
 		t.Fatalf("two results of one command: %x, %x", ra, rb)
 	}

@@ -159,9 +159,16 @@ func (c *Catalog) NeedsUsage(with Planning) bool {
 
 // hasTarget reports whether a running node lacks a replica of any stream on a disk.
 func (c *Catalog) hasTarget(d core.DiskID) bool {
-	for _, s := range c.on[d].list() {
-		for id, n := range c.nodes {
-			if s != core.CatalogStream && n.alive && c.streams[s].memberOn(id) < 0 {
+	for id, n := range c.nodes {
+		if !n.alive {
+			continue
+		}
+		theirs := c.on[n.Disk].list()
+		for _, s := range c.on[d].list() { // merging the lists is much faster than looking up each stream
+			for len(theirs) > 0 && theirs[0] < s {
+				theirs = theirs[1:]
+			}
+			if (len(theirs) == 0 || theirs[0] != s) && s != core.CatalogStream && c.streams[s].memberOn(id) < 0 {
 				return true
 			}
 		}

@@ -72,7 +72,5 @@ func (c *Catalog) endSuspension(n *node) {
 	}
 	c.end(run{n.Node, n.Incarnation})
 	c.changedNodes()
-	for _, id := range n.leads.list() {
-		c.touch(c.streams[id])
-	}
+	c.eachStream(n.leads.list(), c.touch)
 }

@@ -84,7 +84,7 @@ func TestCampaignTimes(t *testing.T) {
 		if !slices.Equal(got, tt.want) {
 			t.Errorf("%s: campaigns at %v ms, want %v", tt.name, got, tt.want)
 		}
-		tt.host.led = true
+		s.Remove(1, core.Second)
 		if _, pending := s.Run(core.Second, &tt.host); pending {
 			t.Errorf("%s: still pending although the group has a leader", tt.name)
 		}

@@ -94,23 +94,40 @@ func TestChecksPerGroupDoNotGrowWithTheQueue(t *testing.T) {
 	}
 }
 
-func TestLongQueueIsCheckedForElectedGroupsAtIntervals(t *testing.T) {
+func TestWaitingGroupStartsWhenACampaignEndsOrAllHaveStalled(t *testing.T) {
 	var s Scheduler[int]
 	for group := range campaignsMax + 10 {
-		s.Add(group, core.Minute, false)
+		s.Add(group, 0, false)
 	}
-	h := &votingHost{elected: map[int]bool{}}
+	h := &host{voters: []Voter{self, peer, peer}}
 	s.Run(0, h)
-	now, checked := core.Time(0), s.Len()
-	for group := range 3 {
-		h.elected[group] = true // on another node
-		queued := s.Len()
-		now, checked = now+core.Time(checked)*sweepCost, queued
-		for i, at := range []core.Time{now - 1, now} {
-			if s.Run(at, h); s.Len() != queued-i {
-				t.Fatalf("%d groups are queued at %v, want %d", s.Len(), at, queued-i)
-			}
+	for i := range 3 { // far beyond the time for a retry
+		now := core.Time(i+1) * core.Second
+		s.Remove(i, now)
+		s.Run(now, h)
+		if want := campaignsMax + i + 1; len(h.started) != want {
+			t.Fatalf("%d campaigns have started at %v, want %d", len(h.started), now, want)
 		}
+	}
+	s.Run(4*core.Second, h)
+	if want := 2*campaignsMax + 3; len(h.started) != want {
+		t.Errorf("%d campaigns have started after a stall, want %d", len(h.started), want)
+	}
+}
+
+func TestLaterRankWaitsWhileTheEarlierOneWinsElections(t *testing.T) {
+	var s Scheduler[int]
+	for group := range 100 {
+		s.Add(group, 0, false)
+	}
+	h := &host{voters: []Voter{peer, self, peer}}
+	s.Run(0, h)
+	s.Remove(0, core.Second)
+	s.Run(core.Second, h)
+	early := len(h.started)
+	s.Run(core.Second+OpenWait, h)
+	if early != 0 || len(h.started) != 99 {
+		t.Errorf("%d campaigns started during the progress and %d after it, want 0 and 99", early, len(h.started))
 	}
 }
 
@@ -127,5 +144,23 @@ func TestElectedGroupIsForgottenAndCanBeScheduledAgain(t *testing.T) {
 	}
 	if _, pending := s.Run(core.Second, h); pending || s.queue != nil || s.byGroup != nil {
 		t.Errorf("all groups have a leader, but the scheduler keeps %+v", s)
+	}
+}
+
+func TestLimitDividesCampaignsAmongRuns(t *testing.T) {
+	s := Scheduler[int]{Limit: 10}
+	for group := range 1000 {
+		s.Add(group, 0, false)
+	}
+	h := &votingHost{host: host{voters: []Voter{self, peer, peer}}, elected: map[int]bool{}}
+	now, pending := s.Run(0, h)
+	if len(h.elected) != s.Limit || h.checks > s.Limit*checksPerCampaign {
+		t.Errorf("one run had %d campaigns and %d checks with a limit of %d", len(h.elected), h.checks, s.Limit)
+	}
+	for pending {
+		now, pending = s.Run(now, h)
+	}
+	if len(h.elected) != 1000 {
+		t.Errorf("elected %d groups, want 1000", len(h.elected))
 	}
 }

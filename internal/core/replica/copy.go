@@ -48,6 +48,9 @@ type Copy interface {
 	// Remind has a leader that rests say that it leads: somebody asks for votes, who has not
 	// heard it.
 	Remind(now core.Time)
+	// RepeatQuiet makes the leader of a quiesced Raft group tell a member so again. If that member is dormant after a
+	// restart, it then need not wake the group to find the leader.
+	RepeatQuiet(to core.DiskID)
 	// Campaign asks the copy to stand for election now, Forget to no longer believe
 	// in a leader whose node is suspected. Leader-follower copies ignore both.
 	Campaign(now core.Time)

@@ -1,11 +1,18 @@
 package replica
 
-import "trine/internal/core"
+import (
+	"slices"
+
+	"trine/internal/core"
+)
 
 // A group without work stops its beats: the leader tells all members that they
 // have everything, and they wait for no beat from then on; that its node lives the
 // nodes' own beats say. Quiet for longer, a copy gives raft's state back. Woken it
 // is a follower that knows no leader, and the last leader stands for election.
+//
+// A group also quiesces without a minority that has been declared failed. Otherwise, each group that has failed over
+// would send heartbeats until the node returns. Its leader keeps the Raft state, and wakes the group at that time.
 
 // maybeQuiet stops the leader's beats when all have everything for long enough.
 func (c *group) maybeQuiet() {
@@ -15,19 +22,65 @@ func (c *group) maybeQuiet() {
 	last := c.tail.Last()
 	all := c.committed == last && c.applied == last && c.disk.persisted == last &&
 		len(c.disk.flying) == 0 && c.node.BasicStatus().LeadTransferee == 0 && !c.node.HasReady()
-	c.eachPeer(func(p peerView) {
-		all = all && (p.disk == c.cfg.Self || p.match == last && p.active)
-	})
 	if !all {
 		return
 	}
-	c.quiet, c.quiescedAt = true, last
+	var absent []core.DiskID
 	c.eachPeer(func(p peerView) {
-		if p.disk != c.cfg.Self {
-			c.post(&core.Replicate{Type: core.RepQuiet, From: c.cfg.Self, To: p.disk,
-				Epoch: c.epoch(), Index: last, LogEpoch: c.tail.LastEpoch(), Commit: last}, 0)
+		switch {
+		case p.disk == c.cfg.Self || p.match == last && p.active:
+		case c.mayQuiesceWithout(p.disk):
+			absent = append(absent, p.disk)
+		default:
+			all = false
 		}
 	})
+	if !all || len(absent) > 0 && (2*len(absent) >= len(c.members.Voters) || c.voters > len(c.members.Voters)-len(absent)) {
+		return // the last condition waits until Status no longer counts them
+	}
+	c.quiet, c.absent = true, absent
+	if len(absent) == 0 {
+		c.quiescedAt = last
+	}
+	c.eachPeer(func(p peerView) {
+		if p.disk != c.cfg.Self && !slices.Contains(absent, p.disk) {
+			c.post(c.quietMessage(p.disk), 0)
+		}
+	})
+}
+
+func (c *group) mayQuiesceWithout(d core.DiskID) bool {
+	return c.cfg.Stream != core.CatalogStream && len(c.asg.Witnesses) == 0 && c.cfg.Failed != nil && c.cfg.Failed(d)
+}
+
+func (c *group) absentReturned() bool {
+	return slices.ContainsFunc(c.absent, func(d core.DiskID) bool { return !c.cfg.Failed(d) })
+}
+
+// quietMessage returns a RepQuiet. Its Hint is the number of members that may lack entries.
+func (c *group) quietMessage(to core.DiskID) *core.Replicate {
+	return &core.Replicate{Type: core.RepQuiet, From: c.cfg.Self, To: to, Epoch: c.epoch(), Index: c.tail.Last(),
+		LogEpoch: c.tail.LastEpoch(), Commit: c.committed, Hint: core.Index(len(c.absent))}
+}
+
+// RepeatQuiet implements Copy.
+func (c *group) RepeatQuiet(to core.DiskID) {
+	if c.leads && c.quiet && len(c.absent) == 0 && isMember(c.members, uint64(to)) {
+		c.post(c.quietMessage(to), 0)
+	}
+}
+
+// RepeatQuiet implements Copy.
+func (c *following) RepeatQuiet(core.DiskID) {}
+
+// resumeQuiet returns a dormant replica to the state in which it slept before a restart, if it has the leader's whole log.
+func (c *group) resumeQuiet(m *core.Replicate) {
+	if c.doubtful || c.cfg.Witness || m.Epoch != c.epoch() || m.Index != c.tail.Last() || m.LogEpoch != c.tail.LastEpoch() ||
+		m.Commit != m.Index {
+		return
+	}
+	c.lead, c.quiet, c.changed = m.From, true, true
+	c.committed, c.state.Commit = m.Commit, uint64(m.Commit)
 }
 
 // hush takes RepQuiet: this copy goes quiet too if it has everything, and else
@@ -39,6 +92,9 @@ func (c *group) hush(m *core.Replicate) {
 		}
 		return
 	}
+	if c.node == nil && !c.quiet {
+		c.resumeQuiet(m)
+	}
 	if c.node == nil || c.leads || m.Epoch != c.epoch() {
 		return
 	}
@@ -49,7 +105,10 @@ func (c *group) hush(m *core.Replicate) {
 	if c.committed < m.Commit {
 		_ = c.node.Step(beatMessage(m.From, m.Epoch, m.Commit))
 	}
-	c.quiet, c.busyAt, c.quiescedAt = true, c.now-c.cfg.QuietAfter, m.Index
+	c.quiet, c.busyAt = true, c.now-c.cfg.QuietAfter
+	if m.Hint == 0 {
+		c.quiescedAt = m.Index
+	}
 }
 
 func (c *group) Remind(now core.Time) {
@@ -80,13 +139,14 @@ func (c *group) wake() {
 			c.tickRaft()
 		}
 	}
+	c.absent = nil
 }
 
 // excuse has a leader take all members as heard of: nobody was asked, so nobody's silence
 // counts.
 func (c *group) excuse() {
 	c.eachPeer(func(p peerView) {
-		if p.disk != c.cfg.Self {
+		if p.disk != c.cfg.Self && !slices.Contains(c.absent, p.disk) {
 			_ = c.node.Step(aliveMessage(p.disk, c.epoch()))
 		}
 	})

@@ -75,9 +75,10 @@ type group struct {
 	silent    int           // ticks without a message from the leader; on the leader, from a majority
 	confirmed uint64        // leads: the number under which a majority was heard last
 
-	quiescedAt core.Index // every member had the log up to here when the group was last quiesced
-	commits    stallTimer // leads
-	catchUps   catchUps   // leads
+	absent     []core.DiskID // leads: the failed members without which it has quiesced
+	quiescedAt core.Index    // every member had the log up to here when the group was last quiesced
+	commits    stallTimer    // leads
+	catchUps   catchUps      // leads
 }
 
 // wait is what raft wants told once a write is complete.
@@ -327,6 +328,10 @@ func (c *group) Checkpoint(cp *core.Checkpoint) {
 	cp.Members = encodeMembers(c.members)
 }
 
+// largeMetadataBytes is the size from which the metadata keeps its tail for nodes that are down. They apply entries in
+// slices, whereas a checkpoint replaces all streams in one step.
+const largeMetadataBytes = 1 << 20
+
 func (c *group) Compact(cp *core.Checkpoint, drop core.Index) {
 	c.cp = cp
 	keep, most := cp.Index, min(cp.Index, c.disk.persisted)
@@ -336,6 +341,9 @@ func (c *group) Compact(cp *core.Checkpoint, drop core.Index) {
 				keep = min(keep, p.match)
 			}
 		})
+	}
+	if c.cfg.Stream == core.CatalogStream && len(cp.Machine) > largeMetadataBytes {
+		keep = 0
 	}
 	most = c.catchUps.droppable(c, &c.cfg, c.now, most, drop)
 	compact(&c.tail, max(keep, drop), most, c.cfg.TailBytesMax)
@@ -359,6 +367,9 @@ func (c *group) Reconnected(now core.Time, disk core.DiskID) {
 	c.ballotEnds = 0 // A request for a vote, or its answer, may have been lost.
 	if c.node == nil || !c.leads {
 		return
+	}
+	if len(c.absent) > 0 {
+		c.wake()
 	}
 	*c.lastSendTo(disk) = lastSend{disk: disk} // What was in flight is lost.
 	if isMember(c.members, uint64(disk)) {

@@ -8,6 +8,9 @@ import (
 
 func (c *group) Ready(rd *Ready) bool {
 	rd.Reset()
+	if c.absentReturned() {
+		c.wake()
+	}
 	if c.leads && c.epoch() < c.asg.EpochMin {
 		c.raiseEpoch()
 	}
@@ -169,7 +172,7 @@ func (c *group) Status() Status {
 	s := Status{Leads: c.leads, Leader: c.lead, Epoch: c.epoch(), Last: c.tail.Last(),
 		Persisted: c.disk.persisted, Committed: c.committed, LogEnd: c.tail.Next(),
 		Quiet: c.removed || c.quiet, Removed: c.removed || c.left, Released: c.removed, Level: !c.doubtful}
-	if c.quiet && !c.removed && c.node != nil && c.cfg.SleepAfter >= 0 {
+	if c.quiet && !c.removed && c.node != nil && c.cfg.SleepAfter >= 0 && len(c.absent) == 0 {
 		s.TickAt = c.busyAt + c.cfg.QuietAfter + c.cfg.SleepAfter
 	}
 	if c.leads {

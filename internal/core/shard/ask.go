@@ -115,7 +115,7 @@ func (s *Shard) askedAboutNode(a *Ask) {
 		s.surveyLed(a)
 	case a.Tiered != nil:
 		s.disk.SetUploadsStalled(a.Tiered.Stalled)
-		later(l, a.TieredDone)(s.retention.ListTiered(a.Tiered))
+		s.listTiered(a)
 	case a.Progress != nil:
 		s.disk.RetainAcknowledged(l.Now.Mono, a.Progress.Retain)
 		s.progress.Report(a.Progress.Since, a.ProgressDone)

@@ -16,6 +16,8 @@ type testCluster struct {
 	now   core.Time
 	nodes []*testNode // by ID - 1
 	drop  func(from core.NodeID, s Send) bool
+
+	stepped func(n *testNode, events int, turn *Turn) // may be nil
 }
 
 type testNode struct {
@@ -155,6 +157,9 @@ func (c *testCluster) stepShard(n *testNode, index int, events ...Event) *Turn {
 	turn := &Turn{}
 	n.loop.End()
 	n.Data(index).Step(core.Now{Mono: c.now, Wall: core.Stamp(c.now / core.Millisecond)}, events, turn)
+	if c.stepped != nil {
+		c.stepped(n, len(events), turn)
+	}
 	return turn
 }
 

@@ -30,6 +30,7 @@ func (s *Shard) work(r *local.Replica) {
 		return
 	}
 	s.led(c)
+	s.elections.Observe(&c.elections)
 	s.rebuild.Advance(&c.rebuild)
 	s.apply(c)
 	c.storage.FollowManifest()
@@ -116,8 +117,13 @@ func (s *Shard) apply(c *copyOf) {
 		}
 		es, from := c.Log.Tail().Slice(c.Applied+1, st.Committed, 1<<20), c.Applied
 		for i := 0; i < len(es) && (c != s.agreed || s.mayApplyCommand()); i++ {
-			if s.writer.Apply(&c.storage, &es[i]); es[i].Kind == core.EntryCatalog && c == s.agreed {
+			if es[i].Kind == core.EntryCatalog && c == s.agreed {
 				s.applyCommand(&es[i])
+			} else {
+				s.writer.Apply(&c.storage, &es[i])
+			}
+			if c.Applied < es[i].Index {
+				break
 			}
 		}
 		if c.Applied == from {
@@ -127,40 +133,6 @@ func (s *Shard) apply(c *copyOf) {
 			s.meta.NotifyApplied()
 		}
 		c.Mark()
-	}
-}
-
-// commandCost is the cost of a metadata command, in units of the step's budget.
-const commandCost = 8
-
-// mayApplyCommand reports whether the next entry of the metadata may be applied in this step. If not, the replica is marked
-// when it may. A node that is starting has no clients to delay, so it ignores the budget.
-func (s *Shard) mayApplyCommand() bool {
-	switch {
-	case s.agreed.storage.Encoding():
-	case s.loop.Budget() > 0 || !s.meta.Member:
-		return true
-	case !s.applyPostponed:
-		s.applyPostponed = true
-		s.loop.Continue(func() {
-			s.applyPostponed = false
-			s.agreed.Mark()
-		})
-	}
-	return false
-}
-
-// applyCommand applies a committed metadata command.
-func (s *Shard) applyCommand(e *core.Entry) {
-	if s.meta.Member {
-		s.loop.Spend(commandCost)
-	}
-	switch session, result := s.meta.Apply(e, s.catalogChanged); {
-	case result == nil:
-	case session == s.meta.Session:
-		s.proposer.Complete(result.Seq, result.Data, nil)
-	default:
-		s.lease.ReportTo(session)
 	}
 }
 

@@ -105,6 +105,8 @@
 // Work that grows with the number of streams or messages is charged to the step's budget, and continues in later steps
 // (step/budget.go). This applies to a request with appends to thousands of streams, the ticks of a heartbeat, figures,
 // surveys, metadata commands, the encoding of the metadata, and a queue's decisions about many messages, such as their expiry.
+// An event that concerns all replicas, such as a peer's failure, reaches them in slices (table.go). A command that
+// changes all streams, such as a fence, is applied and published in slices too (metadata.go).
 //
 // # Control shard and data shards
 //
@@ -155,6 +157,7 @@
 //     and a sequence number, so that they take effect at most once (packages outbox and proposer).
 //   - A request does not overtake the appends that wait in an outbox's backlog, if it can depend on them
 //     (startEarlierAppends).
+//   - A replica receives the pending notices before any other input, so look it up with nodeState.get.
 //   - An idle stream causes no periodic work. A heartbeat visits only the replicas that are awake (package quiesce).
 //
 // docs/internals/INVARIANTS.md lists the guarantees that follow from these rules, and the tests for each.

@@ -20,6 +20,7 @@ func (s *Shard) eachLed(cost int, visit func([]*copyOf), done func()) {
 		led = led[:0]
 		for _, c := range rest[:min(len(rest), ledBatch)] {
 			if next = c.ID + 1; c.Leads && c.Def != nil && !c.delivery.Deleting {
+				s.deliverNotices(c)
 				led = append(led, c)
 			}
 		}
@@ -51,6 +52,18 @@ func (s *Shard) figures(a *Ask) {
 	})
 }
 
+// listTiered reports the state of the tiered streams that this node leads.
+func (s *Shard) listTiered(a *Ask) {
+	var all []*core.TierFigures
+	s.eachLed(0, func(led []*copyOf) {
+		for _, c := range led {
+			if c.retention.Polled(a.Tiered) {
+				all = append(all, c.retention.TierFigures())
+			}
+		}
+	}, func() { later(s.loop, a.TieredDone)(all) })
+}
+
 // surveyLed reports the progress of the replicas of all streams that this node leads.
 func (s *Shard) surveyLed(a *Ask) {
 	type progress struct { // much smaller than a core.Survey
@@ -80,7 +93,7 @@ func (c *copyOf) figures() core.Figures {
 	st := c.Log.Status()
 	f := core.Figures{Stream: c.ID, Start: c.FirstOffset(), Committed: c.Readable(), Epoch: st.Epoch, Held: st.Committed,
 		Last: st.Last, Before: c.storage.Checkpointed()}
-	if !st.Quiet {
+	if !st.Quiet || c.Raft && st.InSync < len(c.Def.Members) {
 		for _, p := range c.Log.Progress(c.Now()) {
 			f.Lag = max(f.Lag, p.Lag)
 		}
@@ -98,7 +111,7 @@ func (c *copyOf) figures() core.Figures {
 
 // survey says how this node's copy is; of the catalog, how its leader's is.
 func (s *Shard) survey(a *core.SurveyAsk, done func(core.Survey, error)) {
-	c, now := s.copies[a.Stream], s.loop.Now.Mono
+	c, now := s.get(a.Stream), s.loop.Now.Mono
 	if a.Stream == core.CatalogStream {
 		c = s.agreed
 		if to := s.proposer.Leader(); !a.Here && !c.Leads && to != 0 {
@@ -159,7 +172,7 @@ type Digest struct {
 	Stream core.StreamID
 	Name   string
 	Leads  bool
-	Bare   bool       // it is a witness's, which has nothing to compare
+	Bare   bool       // it has nothing to compare: it is a witness's, or between two entries
 	Lone   bool       // it leads, and no other copy could take its place
 	Last   core.Index // of its log
 	Done   core.Index
@@ -176,7 +189,8 @@ type Digest struct {
 func (s *Shard) Digests() (ds []Digest) {
 	for _, c := range s.list {
 		st := c.Log.Status()
-		d := Digest{Stream: c.ID, Name: c.Name(), Bare: c.Witness, Last: st.Last, Done: c.Applied, Tail: c.Log.Tail().Bytes()}
+		d := Digest{Stream: c.ID, Name: c.Name(), Bare: c.Witness || c.storage.PartlyApplied(),
+			Last: st.Last, Done: c.Applied, Tail: c.Log.Tail().Bytes()}
 		if h := fnv.New64a(); !d.Bare {
 			h.Write(slices.Concat(c.storage.Encode()))
 			d.Leads, d.Lone, d.Next, d.Sum, d.Epoch, d.DiskStart, d.Manifest = c.Leads, st.Lone, c.Next, h.Sum64(), st.Epoch, c.Start, c.Memory.Manifest()

@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/queue"
+	"trine/internal/core/shard/local"
 	"trine/internal/core/shard/outbox"
 	"trine/internal/core/shard/peers"
 	"trine/internal/core/shard/quiesce"
@@ -67,26 +68,15 @@ func (s *Shard) dropRequests(p *peers.Peer, all bool) {
 func (s *Shard) reattach(leader core.NodeID) {
 	var all []*outbox.Route
 	for _, d := range s.shards {
-		all = slices.AppendSeq(all, d.outbox.Routes())
+		for r := range d.outbox.Routes() {
+			if (leader == 0 || r.Leader == leader) && !r.Idle() {
+				all = append(all, r)
+			}
+		}
 	}
 	slices.SortFunc(all, func(a, b *outbox.Route) int { return cmp.Compare(a.Stream, b.Stream) })
 	for _, r := range all {
-		if leader == 0 || r.Leader == leader {
-			r.Retry(true)
-		}
-	}
-}
-
-// announceTo tells one node, newly linked, what this one leads.
-func (s *Shard) announceTo(p *peers.Peer) {
-	var ls []core.Lead
-	for _, c := range s.list {
-		if st := c.Log.Status(); c.Raft && st.Leads && c != s.agreed {
-			ls = append(ls, core.Lead{Stream: c.ID, Gen: c.Gen, Epoch: st.Epoch, Leader: s.cfg.Self.Node})
-		}
-	}
-	if len(ls) > 0 {
-		s.rpc.Send(p.Node, &core.Leading{Leads: ls})
+		r.Retry(true)
 	}
 }
 
@@ -98,6 +88,7 @@ func (s *Shard) beat() {
 		s.peers.Detector.Paused(now, late)
 	}
 	s.beatAt = now + s.opt.Beat
+	s.earliesDue = true
 	s.meet()
 	s.updateClock()
 	for _, p := range s.peers.All {
@@ -146,11 +137,11 @@ func (s *Shard) updateClock() {
 	if !changed {
 		return
 	}
-	for _, c := range s.list {
+	s.walk(local.Task{Name: "clock"}, func(c *copyOf) {
 		if c.Leads && c.HasLiveMessages() {
 			c.Mark()
 		}
-	}
+	}, nil)
 }
 
 // meet monitors the runs that the catalog shows alive and that this node has never been linked to.
@@ -205,12 +196,12 @@ func (s *Shard) judge(p *peers.Peer) {
 		return
 	}
 	s.peers.UpdateDoubts(s.lease.Expired(s.loop.Now.Mono))
-	if len(s.meta.Catalog.Witnesses()) > 0 {
-		for _, c := range s.list {
-			if c.Raft && c.Leads { // it may now need a witness's vote, or no longer
+	if len(s.meta.Catalog.Witnesses()) > 0 || !p.Failed() {
+		s.walk(local.Task{Name: "verdict"}, func(c *copyOf) {
+			if c.Raft && c.Leads { // its need for a witness may have changed, or it has quiesced without that peer
 				c.Mark()
 			}
-		}
+		}, nil)
 	}
 	if !p.Failed() {
 		s.loop.Info("node is reachable again", "node", p.Node)
@@ -219,9 +210,7 @@ func (s *Shard) judge(p *peers.Peer) {
 	s.loop.Warn("node declared failed", "node", p.Node, "gone", p.Gone(), "silent", p.Silent())
 	s.elections.LeaderFailed(p.ID.Disk)
 	s.membership.Fence(p)
-	for _, c := range s.list {
-		c.delivery.Reregistered(p.Node)
-	}
+	s.notify(func(c *copyOf) { c.delivery.Reregistered(p.Node) })
 }
 
 // evaluateHealth renews this node's report before it is sent.
@@ -277,11 +266,11 @@ func (s *Shard) verdictsChanged() {
 // leaseAcquired verifies this node's leaderships for a new lease. Quiesced groups without consumers and messages
 // are verified when they are used next.
 func (s *Shard) leaseAcquired() {
-	for _, c := range s.list {
+	s.walk(local.Task{Name: "lease"}, func(c *copyOf) {
 		if c.Raft && c.Leads && (c == s.agreed || c.delivery.InUse() || !c.Log.Status().Quiet) {
 			s.lease.Confirm(&c.Replica)
 		}
-	}
+	}, nil)
 	s.lease.SyncOnce(s.proposer.Sync, s.releaseHeld)
 	s.peers.UpdateDoubts(s.lease.Expired(s.loop.Now.Mono))
 	s.releaseHeld()

@@ -16,7 +16,7 @@ func (s *Shard) Step(machine core.Now, in []Event, out *Turn) {
 	}
 	s.loop.Begin(s.peers.Clock().At(machine), out)
 	if s.loop.Exclusive {
-		s.machine = machine
+		s.machine, s.changesApplied = machine, 0
 		s.controlStep(in)
 		out.States = s.stateBytes
 	} else {
@@ -156,9 +156,10 @@ func (s *Shard) finish() {
 			if s.meta.TakeRestored() {
 				s.catalogChanged()
 			}
-			for _, d := range s.shards {
-				d.lateDelivery()
+			for i := 0; s.earliesDue && i < len(s.shards); i++ {
+				s.shards[i].lateDelivery()
 			}
+			s.earliesDue = false
 		}
 		if s.outbox.Flush(); !s.group.Marked() {
 			break
@@ -190,9 +191,7 @@ func (s *Shard) message(from core.Peer, m core.Message, delay core.Time) {
 	case *core.Replicate:
 		s.replicate(p, m)
 	case *core.Leading:
-		for _, l := range m.Leads {
-			s.meta.Learn(l)
-		}
+		s.learnLeaders(m.Leads)
 		s.proposer.RelayLeaders(p.Node, m.Leads)
 	case *core.Fill, *core.Filled, *core.FillAck:
 		s.rebuild.Receive(p.Node, m)

@@ -7,7 +7,7 @@ import (
 
 // replicate takes what another copy of a stream says.
 func (s *Shard) replicate(p *peers.Peer, m *core.Replicate) {
-	c := s.copies[m.Stream]
+	c := s.get(m.Stream)
 	if m.Stream == core.CatalogStream {
 		if m.From != p.ID.Disk && s.peers.DiskFailed(m.From) {
 			return // it was relayed for a leader that has failed since, and would end the search for the next one
@@ -19,7 +19,10 @@ func (s *Shard) replicate(p *peers.Peer, m *core.Replicate) {
 		s.of(m.Stream).early(p, m)
 		return
 	}
-	if c.elections.Activate(); c.modechange.Forced || c.storage.AwaitsRegistration() || s.elections.Ignores(&c.elections, p, m, c.storage.Empty) {
+	if m.Type != core.RepQuiet || m.Reject {
+		c.elections.Activate()
+	}
+	if c.modechange.Forced || c.storage.AwaitsRegistration() || s.elections.Ignores(&c.elections, p, m, c.storage.Empty) {
 		return
 	}
 	if !s.lease.Allows(&c.Replica, m) && !c.elections.FromRetiring(m) {
@@ -37,6 +40,9 @@ func (s *Shard) replicate(p *peers.Peer, m *core.Replicate) {
 		}
 	}
 	c.Log.Step(c.Now(), m)
+	if c.elections.Dormant && c.Log.Status().Quiet {
+		c.elections.Activate()
+	}
 	if c.Mark(); m.Type == core.RepPreVote && c.Raft {
 		s.elections.PreVoted(&c.elections, m)
 	}

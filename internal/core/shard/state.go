@@ -2,7 +2,6 @@ package shard
 
 import (
 	"cmp"
-	"iter"
 	"slices"
 
 	"trine/internal/core"
@@ -76,6 +75,8 @@ type nodeState struct {
 	machine core.Now // the reading of the machine's clocks for the last control step
 
 	applyPostponed bool // the metadata has committed commands that wait for a later step
+	changesApplied int  // commands and streams of the metadata in this step
+	earliesDue     bool // lateDelivery may have work
 	figuresCount   int  // in the last result of figures
 
 	meta       *metadata.Store
@@ -103,7 +104,11 @@ type nodeState struct {
 	anews     []core.Write                     // remove the data of replicas that are recreated
 	changes   catalog.Changes                  // reused
 
-	stateBytes int // as of the last call of reviewStates
+	stateBytes int       // as of the last call of reviewStates
+	unplaced   []*copyOf // removed by the metadata, but kept until this process is a member
+	walks      map[local.Task]*walk
+	notices    notices
+	leaders    leaderNews
 }
 
 // copyOf is one replica on this disk, with each component's state for it.
@@ -123,41 +128,9 @@ type copyOf struct {
 	question       question.Replica
 	progress       progress.Replica
 	losses         losses.Replica
-	progressed     bool // in handoff.progressed
-	applyPostponed bool // see mayApplyMore
-}
-
-// lookup returns the copyOf that contains a replica, which must not be dropped.
-func (n *nodeState) lookup(r *local.Replica) *copyOf {
-	if r.Def == nil {
-		return n.agreed
-	}
-	return n.copies[r.ID]
-}
-
-// table implements local.Table for one component.
-type table[R any] struct {
-	n    *nodeState
-	part func(*copyOf) *R
-}
-
-func tableOf[R any](n *nodeState, part func(*copyOf) *R) local.Table[R] { return &table[R]{n, part} }
-
-func (t *table[R]) Get(id core.StreamID) *R {
-	if c := t.n.copies[id]; c != nil {
-		return t.part(c)
-	}
-	return nil
-}
-
-func (t *table[R]) All() iter.Seq[*R] {
-	return func(yield func(*R) bool) {
-		for _, c := range t.n.list {
-			if !yield(t.part(c)) {
-				return
-			}
-		}
-	}
+	progressed     bool   // in handoff.progressed
+	applyPostponed bool   // see mayApplyMore
+	noticed        uint32 // how many notices it has received
 }
 
 // TailsBytes is what all tails have together unless Options say otherwise.
@@ -186,6 +159,7 @@ func New(cfg Config) (*Shard, error) {
 	}
 	cfg.Knows = cmp.Or(cfg.Knows, core.ClusterVersion)
 	n := &nodeState{cfg: cfg, opt: cfg.Options.withDefaults(cfg.Witness), router: Router{uint64(cfg.Shards)}, agreed: &copyOf{},
+		walks:  map[local.Task]*walk{},
 		copies: map[core.StreamID]*copyOf{}, recovered: map[core.StreamID]*core.Recovered{}, votes: map[core.StreamID]core.HardState{}}
 	for _, l := range step.NewLoops(cfg.Shards, cfg.Seed) {
 		n.shards = append(n.shards, &Shard{nodeState: n, loop: l})
@@ -280,7 +254,7 @@ func (s *Shard) wireShard() {
 // wireCopy initializes a replica of this shard and its components' state. rec is what the disk has of it, or nil.
 func (s *Shard) wireCopy(c *copyOf, id core.StreamID, def *core.Stream, rec *core.Recovered) (err error) {
 	base, stored := &c.Replica, &c.storage
-	*c = copyOf{Replica: s.group.Open(id, def, s.cfg.Witness),
+	*c = copyOf{Replica: s.group.Open(id, def, s.cfg.Witness), noticed: s.notices.issued,
 		rebuild: rebuild.Replica{Replica: stored}, quiesce: quiesce.Replica{Replica: base, ActiveAt: s.loop.Now.Mono},
 		elections: elections.Replica{Replica: base}, transfer: transfer.Replica{Replica: stored},
 		insync: insync.Replica{Replica: base}, modechange: modechange.Replica{Replica: stored},

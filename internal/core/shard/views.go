@@ -3,11 +3,11 @@ package shard
 import (
 	"errors"
 	"slices"
-	"sort"
 
 	"trine/internal/core"
 	"trine/internal/core/queue"
 	"trine/internal/core/replica"
+	"trine/internal/core/shard/local"
 )
 
 // openCatalog opens this disk's copy of the catalog's stream, with the machine over
@@ -46,11 +46,6 @@ func (s *Shard) openCopy(c *copyOf, id core.StreamID, def *core.Stream, rec *cor
 	return err
 }
 
-// position returns the place of a stream in the list of all copies.
-func (s *Shard) position(id core.StreamID) int {
-	return sort.Search(len(s.list), func(i int) bool { return s.list[i].ID >= id })
-}
-
 func (s *Shard) configOf(c *copyOf) replica.Config {
 	cfg := s.of(c.ID).logConfig
 	if cfg.Stream, cfg.Gen, cfg.Policy, cfg.Members = c.ID, c.Gen, core.Majority(3), s.cfg.Voters; c.Def != nil {
@@ -66,9 +61,17 @@ func (s *Shard) catalogChanged() {
 	machine.Changes(ch)
 	s.meta.PublishVersion(s.cfg.Knows)
 	s.lease.FollowTimeout()
+	s.earliesDue = true
+	var removed []*copyOf
 	for _, st := range ch.Gone {
 		if c := s.copies[st.ID]; c != nil {
-			s.dropCopy(c)
+			removed = append(removed, c)
+		}
+	}
+	s.unlist(removed)
+	for _, st := range ch.Gone {
+		if c := s.copies[st.ID]; c != nil {
+			s.closeCopy(c)
 		}
 		s.meta.Remove(st)
 		s.progress.Forget(st.ID)
@@ -87,6 +90,9 @@ func (s *Shard) catalogChanged() {
 		s.agreed.Assign(s.meta.Assignment(machine.Stream(core.CatalogStream)))
 	}
 	s.losses.MetadataChanged(ch)
+	if s.meta.Applying() {
+		return
+	}
 	s.planner.Grow()
 	s.resume(false)
 	s.planner.ReportLogEnds()
@@ -131,16 +137,25 @@ func (s *Shard) memberNow() {
 	s.lease.Joined()
 	s.votes, s.beatAt = nil, s.loop.Now.Mono // at once: the beat's answers are this node's lease
 	s.loop.Info("joined the cluster", "node", s.cfg.Self.Node)
-	for _, c := range slices.Clone(s.list) {
-		if st := s.meta.Catalog.Stream(c.ID); c.Def != nil && !s.meta.PlacedHere(st) && !s.elections.Retire(&c.elections, st) {
+	for _, c := range s.unplaced {
+		if st := s.meta.Catalog.Stream(c.ID); !c.Dropped && !s.meta.PlacedHere(st) && !s.elections.Retire(&c.elections, st) {
 			s.dropCopy(c)
-		} else if !c.Raft {
+		}
+	}
+	s.unplaced = nil
+	s.walk(local.Task{Name: "join"}, func(c *copyOf) {
+		if !s.meta.Member { // the next registration repeats the walk
+			return
+		}
+		if !c.Raft {
 			c.Assign(s.meta.Assignment(c.Def))
 			c.storage.FlushBelowMinimum()
+		} else if c.elections.Retiring {
+			c.Mark()
 		}
 		c.storage.WritePendingRules()
 		c.storage.FlushEarlierWrites()
-	}
+	}, nil)
 	s.resume(false)
 	s.planner.ReportLogEnds()
 	s.reattach(0) // others have dropped what was attached
@@ -152,16 +167,17 @@ func (s *Shard) resume(force bool) {
 	if !s.meta.Resume(force) {
 		return
 	}
-	for _, c := range s.list {
-		if c.storage.WritePendingRules(); c.Leads {
+	s.walk(local.Task{Name: "resume"}, func(c *copyOf) {
+		c.storage.WritePendingRules()
+		if c.Leads {
 			c.Mark()
 		}
-	}
+	}, nil)
 }
 
 // follow takes a stream that is new or changed.
 func (s *Shard) follow(st *core.Stream) {
-	c, mine := s.copies[st.ID], s.meta.PlacedHere(st)
+	c, mine := s.get(st.ID), s.meta.PlacedHere(st)
 	if mine && c == nil {
 		c = s.newCopy(st)
 	}
@@ -169,6 +185,8 @@ func (s *Shard) follow(st *core.Stream) {
 		// What was agreed before this run is heard again: the copy may have come back since.
 		if s.meta.Member || c.Log.Tail().Last() == 0 {
 			s.dropCopy(c)
+		} else {
+			s.unplaced = append(s.unplaced, c)
 		}
 		c = nil
 	}
@@ -242,8 +260,13 @@ func (s *Shard) regenerate(c *copyOf, st *core.Stream) {
 
 // dropCopy ends a copy whose stream is gone, or lives elsewhere now.
 func (s *Shard) dropCopy(c *copyOf) {
+	s.unlist([]*copyOf{c})
+	s.closeCopy(c)
+}
+
+// closeCopy is dropCopy for a replica that is no longer in the list.
+func (s *Shard) closeCopy(c *copyOf) {
 	delete(s.copies, c.ID)
-	s.list = slices.Delete(s.list, s.position(c.ID), s.position(c.ID)+1)
 	c.Drop()
 	if s.rebuild.Cancel(&c.rebuild); c.Leads {
 		s.unlead(c)

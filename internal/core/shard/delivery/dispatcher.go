@@ -311,13 +311,13 @@ func (d *Dispatcher) deleteUnused(r *Replica) {
 
 // Release calls a method such as Queue.DetachNode on all queues that this node leads. It needs a control step.
 func (d *Dispatcher) Release(process core.Incarnation, release func(*queue.Queue, core.Incarnation)) {
-	for r := range d.cfg.Replicas.All() {
+	d.cfg.Replicas.Notify(func(r *Replica) {
 		if r.Queue != nil && r.Ready {
 			release(r.Queue, process)
 			r.term.abandonWindows()
 			r.Mark()
 		}
-	}
+	})
 }
 
 // gracePeriod is how long consumers keep their messages after their node was found unreachable.

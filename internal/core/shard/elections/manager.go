@@ -16,6 +16,9 @@ const (
 	startsMax   = 512  // dormant groups that start to look for a leader in one heartbeat
 	startsMin   = 32   // the same while searchesMax is reached, because those groups may have no majority
 
+	campaignCost   = 4    // in units of the step's budget
+	activationsMax = 8192 // dormant replicas that one heartbeat visits, including those that have found their leader
+
 	removalInterval = core.Second // between two questions of a replica that awaits its removal
 )
 
@@ -24,6 +27,8 @@ type Replica struct {
 	*local.Replica
 	Dormant  bool // it gets no ticks
 	Retiring bool // it is dropped once its group has removed it
+
+	scheduled bool // the scheduler may have it
 }
 
 // Activate ends a replica's dormancy.
@@ -48,7 +53,22 @@ func New(e env.Env, replicas local.Table[Replica], witness bool) Manager {
 
 // Schedule starts an election after a delay, unless the group has a leader by then.
 func (m *Manager) Schedule(r *Replica, delay core.Time) {
+	r.scheduled = true
 	m.wakeAt(m.scheduler.Add(r, r.Now()+delay, r.Def == nil))
+}
+
+// Observe ends a replica's search if it has found its leader. It may be called in a data step.
+func (m *Manager) Observe(r *Replica) {
+	if !r.scheduled || r.leaderless() {
+		return
+	}
+	r.scheduled = false
+	r.Loop.Exclusively(func() {
+		r.scheduled = r.leaderless()
+		if !r.scheduled {
+			m.scheduler.Remove(r, r.Now())
+		}
+	})
 }
 
 func (m *Manager) wakeAt(t core.Time) {
@@ -57,6 +77,7 @@ func (m *Manager) wakeAt(t core.Time) {
 }
 
 func (m *Manager) run() {
+	m.scheduler.Limit = max(m.Loop.FullBudget()/campaignCost, 1)
 	if next, pending := m.scheduler.Run(m.Loop.Now.Mono, host{m}); pending {
 		m.wakeAt(next)
 	}
@@ -64,28 +85,36 @@ func (m *Manager) run() {
 
 // LeaderFailed starts an election in every group that a disk led.
 func (m *Manager) LeaderFailed(d core.DiskID) {
-	found := false
-	for r := range m.replicas.All() {
+	before := m.scheduler.Len()
+	m.replicas.Notify(func(r *Replica) {
 		if r.Raft && r.Log.Status().Leader == d {
 			r.Log.Forget(r.Now(), d)
 			r.Mark()
-			m.scheduler.Add(r, r.Now(), r.Def == nil)
-			found = true
+			r.Loop.Exclusively(func() { m.Schedule(r, 0) })
 		}
-	}
-	if found {
+	})
+	if m.scheduler.Len() > before {
+		m.runAt = 0 // cancels the timer
 		m.run()
 	}
 }
 
 // Reconnected tells all replicas about a new connection, over which those without a leader may find one.
 func (m *Manager) Reconnected(d core.DiskID) {
-	for r := range m.replicas.All() {
+	m.replicas.Notify(func(r *Replica) {
 		r.Log.Reconnected(r.Now(), d)
-		if r.Mark(); !r.Dormant && r.leaderless() {
-			m.Schedule(r, election.OpenWait)
+		if st := r.Log.Status(); st.Leads || r.Corrupt || !st.Quiet && !r.Dormant { // an idle follower has nothing to send
+			r.Mark()
 		}
-	}
+		if !r.Dormant && r.leaderless() {
+			r.Loop.Exclusively(func() { m.Schedule(r, election.OpenWait) })
+		}
+	})
+}
+
+// PeerMayBeDormant reports whether a peer that has restarted can have dormant replicas that accept Log.RepeatQuiet.
+func (m *Manager) PeerMayBeDormant() bool {
+	return m.Meta.StreamCount() > searchesMax && m.Meta.Version >= core.CompactStateVersion
 }
 
 // PreVoted lets this node campaign sooner if a candidate lacks entries that it has.
@@ -144,9 +173,11 @@ func (m *Manager) Tick() {
 	if m.Meta.Member {
 		allowed = max(allowed, startsMin)
 	}
-	for allowed > 0 && len(m.dormant) > 0 {
+	for n := 0; n < activationsMax && allowed > 0 && len(m.dormant) > 0; n++ {
 		r := m.dormant[0]
-		if m.dormant[0], m.dormant, r.Dormant = nil, m.dormant[1:], false; r.Dropped {
+		found := !r.Dormant && !r.leaderless()
+		m.dormant[0], m.dormant, r.Dormant = nil, m.dormant[1:], false
+		if r.Dropped || found {
 			continue
 		}
 		if r.Mark(); r.leaderless() {

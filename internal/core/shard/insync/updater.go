@@ -77,12 +77,12 @@ func (u *Updater) ReportVoters(r *Replica) (incomplete bool) {
 // Reconsider makes the leaders on this node contact their out-of-sync followers on a disk that has become usable.
 func (u *Updater) Reconsider(d core.DiskID) {
 	removed := func(m core.Member) bool { return m.Disk == d && !m.InSync }
-	for r := range u.replicas.All() {
+	u.replicas.Notify(func(r *local.Replica) {
 		if !r.Raft && r.Leads && slices.ContainsFunc(r.Def.Members, removed) {
 			r.Log.Reconnected(r.Now(), d)
 			r.Mark()
 		}
-	}
+	})
 }
 
 // Flush proposes the batch. It refuses at once what the metadata would refuse.

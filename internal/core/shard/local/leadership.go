@@ -161,7 +161,7 @@ const confirmsPerHeartbeat = 500
 // Confirm asks the voters whether this replica is still their leader.
 func (r *Replica) Confirm(lease uint64, heartbeat core.Time) {
 	if r.confirmAt = r.Now() + heartbeat; r.Def != nil {
-		r.confirmAt += heartbeat * core.Time(len(r.group.awaitsLease)/confirmsPerHeartbeat)
+		r.confirmAt += heartbeat * core.Time(r.group.leaseWaiters/confirmsPerHeartbeat)
 	}
 	r.Log.Confirm(r.Now(), lease)
 	r.Mark()

@@ -49,8 +49,21 @@ type Replica struct {
 type Table[R any] interface {
 	// Get returns the replica of a stream other than the metadata, or nil.
 	Get(core.StreamID) *R
-	// All returns the replicas in the order of their IDs, beginning with that of the metadata.
+	// All returns the replicas in the order of their IDs, beginning with that of the metadata. Prefer Walk, because
+	// a node can have a hundred thousand.
 	All() iter.Seq[*R]
+	// Walk visits the metadata's replica at once, and the others in as many control steps as the budget requires. It then
+	// calls done, which may be nil. If the task is in progress, it adopts the new functions and makes one more pass.
+	Walk(task Task, visit func(*R), done func())
+	// Notify is like Walk for an event that must keep its order. Each replica that exists now receives it exactly once,
+	// at the latest before its next message, request or processing. That can be in a data step.
+	Notify(notice func(*R))
+}
+
+// Task identifies a walk, so that repeated requests for it do not accumulate.
+type Task struct {
+	Name string
+	Disk core.DiskID // that it concerns, or 0
 }
 
 // Group keeps the lists of those replicas of one shard that need attention.
@@ -59,6 +72,7 @@ type Group struct {
 	control                    *Group // its list of marked replicas is used in control steps
 	marked, spare, awaitsLease []*Replica
 	wrapLog                    func(replica.Copy) replica.Copy
+	leaseWaiters               int // includes those that LeaseRenewed has taken but not marked yet
 }
 
 // NewGroup returns the group of a shard. control is that of the control shard.
@@ -95,12 +109,23 @@ func (g *Group) Process(work func(*Replica)) {
 
 // LeaseRenewed marks the replicas that have called AwaitLease.
 func (g *Group) LeaseRenewed() {
-	for _, r := range g.awaitsLease {
-		r.awaitsLease = false
-		r.Mark()
+	if len(g.awaitsLease) == 0 {
+		return
 	}
+	waiting := g.awaitsLease
 	g.awaitsLease = nil
+	g.loop.InSlices(func() bool {
+		waiting[0].awaitsLease = false
+		waiting[0].Mark()
+		waiting = waiting[1:]
+		g.leaseWaiters--
+		g.loop.Spend(1)
+		return len(waiting) == 0
+	})
 }
+
+// Marked reports whether the replica waits to be processed in this step.
+func (r *Replica) Marked() bool { return r.marked }
 
 // Mark schedules the replica for processing before the step ends.
 func (r *Replica) Mark() {
@@ -117,6 +142,7 @@ func (r *Replica) Mark() {
 func (r *Replica) AwaitLease() {
 	if !r.awaitsLease {
 		r.awaitsLease, r.group.awaitsLease = true, append(r.group.awaitsLease, r)
+		r.group.leaseWaiters++
 	}
 }
 

@@ -2,7 +2,6 @@ package metadata
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"trine/internal/core"
@@ -69,20 +68,32 @@ func (s *Store) TakeRestored() (restored bool) {
 }
 
 // Apply applies a command and calls changed, unless the command is a duplicate. It returns the proposer's session and the
-// result, or nil if the entry is invalid.
-func (s *Store) Apply(e *core.Entry, changed func()) (core.Session, *stream.Result) {
+// result, or nil if the entry is invalid. A command about a process changes only about limit streams. While Applying
+// reports true, there is no result yet, and the caller must repeat the call for the same entry.
+func (s *Store) Apply(e *core.Entry, limit int, changed func()) (core.Session, *stream.Result) {
 	session, seq, command, ok := stream.Open(e.Data)
 	if !ok {
 		s.loop.Error("skipping metadata command with an unrecognized format", "index", e.Index)
 		return session, nil
 	}
 	result := s.results.Find(session, seq)
-	if result == nil {
-		result = s.results.Add(session, stream.Result{Seq: seq, Index: e.Index, Data: s.Catalog.Apply(e.Index, command)})
-		changed()
+	if result != nil {
+		return session, result
 	}
+	if !s.Applying() {
+		s.Catalog.Begin(e.Index, command)
+	}
+	data := s.Catalog.Continue(limit)
+	if data != nil {
+		result = s.results.Add(session, stream.Result{Seq: seq, Index: e.Index, Data: data})
+	}
+	changed()
 	return session, result
 }
+
+// Applying reports whether a command is partly applied. It does not count in Replica.Applied yet, and no checkpoint of
+// the metadata may begin.
+func (s *Store) Applying() bool { return s.Catalog.Applying() }
 
 // WhenApplied calls do once the metadata is applied up to an index.
 func (s *Store) WhenApplied(index core.Index, do func()) {
@@ -349,7 +360,7 @@ func (s *Store) PruneView() {
 // Learn records the leader of a Raft group, unless a newer one is known. Leader 0 means that it has stepped down.
 func (s *Store) Learn(l core.Lead) {
 	known := s.leaders[l.Stream]
-	if order := cmp.Or(cmp.Compare(l.Gen, known.Gen), cmp.Compare(l.Epoch, known.Epoch)); order < 0 ||
+	if order := cmp.Or(cmp.Compare(l.Gen, known.Gen), cmp.Compare(l.Epoch, known.Epoch)); order < 0 || l == known ||
 		order == 0 && known.Leader == 0 && known.Epoch != 0 {
 		return
 	}
@@ -379,10 +390,11 @@ func (s *Store) TakeAnnouncements() (leads []core.Lead) {
 
 // LedBy returns the known leaderships of some nodes, in the order of their streams.
 func (s *Store) LedBy(nodes []core.NodeID) (leads []core.Lead) {
-	for _, id := range slices.Sorted(maps.Keys(s.leaders)) {
-		if l := s.leaders[id]; slices.Contains(nodes, l.Leader) {
+	for _, l := range s.leaders {
+		if slices.Contains(nodes, l.Leader) {
 			leads = append(leads, l)
 		}
 	}
+	slices.SortFunc(leads, func(a, b core.Lead) int { return cmp.Compare(a.Stream, b.Stream) })
 	return leads
 }

@@ -23,11 +23,11 @@ func TestCommandTakesEffectOnceEvenAfterARestore(t *testing.T) {
 	n, changes := shardtest.NewNode(t, 1), 0
 	s, command := n.Meta, stream.Enclose(core.SessionOf(5), 1, catalog.Put(n.Self, []core.Change{{Key: "k", Value: []byte{1}}}))
 	for i := range core.Index(2) {
-		session, result := s.Apply(&core.Entry{Index: 10 + i, Data: command}, func() { changes++ })
+		session, result := s.Apply(&core.Entry{Index: 10 + i, Data: command}, 1, func() { changes++ })
 		equal(t, "session, index and changes", fmt.Sprint(session, result.Index, changes), fmt.Sprint(core.SessionOf(5), 10, 1))
 		equal(t, "restored", fmt.Sprint(s.TakeRestored(), s.TakeRestored(), s.Restore(s.Encode())), "true false <nil>")
 	}
-	_, result := s.Apply(&core.Entry{Index: 12}, nil)
+	_, result := s.Apply(&core.Entry{Index: 12}, 1, nil)
 	equal(t, "invalid command and checkpoint", fmt.Sprint(result, s.Restore([]byte{0xff}) != nil), "<nil> true")
 	equal(t, "log", n.Logged(), "[skipping metadata command with an unrecognized format]")
 	encoded := s.Encode()

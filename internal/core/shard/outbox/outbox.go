@@ -238,6 +238,12 @@ func (r *Route) Watch() {
 	}
 }
 
+// Idle reports whether the route has neither consumers nor anything to send again.
+func (r *Route) Idle() bool {
+	requests, consumers := r.Consumers.Busy()
+	return !r.watched && !r.Stale && !requests && !consumers
+}
+
 // Touched reports whether Flush has any work.
 func (o *Outbox) Touched() bool { return len(o.touched) > 0 }
 

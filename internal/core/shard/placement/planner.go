@@ -16,6 +16,7 @@ const MoveLogMessage = "reassigning replicas"
 
 const (
 	movesMax      = 8                      // streams whose replicas move at a time
+	censusBatch   = 128                    // replicas that are examined between two checks of the budget
 	busyInterval  = 200 * core.Millisecond // between plans while there is work
 	idleInterval  = 2 * core.Second
 	absentAfter   = 15 * core.Second // until the vote of a failed node moves to another one
@@ -53,6 +54,7 @@ type Planner struct {
 // term is the state that is reset whenever this node may not plan.
 type term struct {
 	planning                           bool
+	census                             *catalog.Census // in progress, or nil
 	planAt, nodesChangedAt, reviewedAt core.Time
 	absent                             map[core.NodeID]core.Time
 	moving                             map[core.StreamID]core.Time // when each move was first seen
@@ -97,7 +99,7 @@ func (p *Planner) Tick() {
 	}
 	if p.measuredAt = now; !p.mayPlan() {
 		p.term = term{planAt: now + idleInterval, nodesChangedAt: now}
-	} else if !p.planning && now >= p.planAt {
+	} else if !p.planning && now >= p.planAt && !p.Meta.Applying() {
 		p.planning = true
 		p.withUsage(p.plan)
 	}
@@ -116,6 +118,32 @@ func (p *Planner) plan(usage clusterUsage) {
 	input.RecentlyReviewed = p.nodesChangedAt < p.reviewedAt && now < p.reviewedAt+core.Time(p.Meta.StreamCount())*reviewPause
 	if !input.RecentlyReviewed {
 		p.reviewedAt = now
+	}
+	input.Census = p.Meta.Catalog.NewCensus(input)
+	if input.Census == nil {
+		p.propose(input)
+		return
+	}
+	p.planning, p.census = true, input.Census
+	p.Loop.InSlices(func() bool {
+		if p.census != input.Census { // the term has ended
+			return true
+		}
+		done := p.Meta.Catalog.Count(p.census, input, censusBatch)
+		p.Loop.Spend(censusBatch / 2)
+		if done {
+			input.Now, p.census = p.Loop.Now.Wall, nil
+			p.propose(input)
+		}
+		return done
+	})
+}
+
+// propose makes a plan, and proposes it unless it is empty.
+func (p *Planner) propose(input catalog.Planning) {
+	if !p.mayPlan() || p.Meta.Applying() {
+		p.planning = false
+		return
 	}
 	plan, ok := p.Meta.Catalog.Plan(input)
 	if p.planning = ok; !ok {

@@ -455,11 +455,11 @@ func (d *Reader) Dropped(r *Replica) {
 
 // Release answers the waiting reads of all shards that should go to another node now. It needs a control step.
 func (d *Reader) Release() {
-	for r := range d.replicas.All() {
+	d.replicas.Walk(local.Task{Name: "release reads"}, func(r *Replica) {
 		for _, q := range slices.Clone(r.waiting) {
 			if !q.answered && q.waiting && !q.partial && d.avoidsHere(&q.Read) {
 				d.owner(r.ID).try(q)
 			}
 		}
-	}
+	}, nil)
 }

@@ -114,7 +114,7 @@ func (m *Manager) repairSources(r *Replica) (sources []core.NodeID) {
 // mayReplace reports whether nothing else is changing the replica's stored log or its leader.
 func (m *Manager) mayReplace(r *Replica) bool {
 	return m.Meta.Member && !r.CatchingUp() && !r.Checkpointing && !r.Blocked() && r.Transfer == nil && !r.Sealing && !r.Sealed &&
-		(r.Def == nil || !r.Def.Changing) && !r.Installing()
+		(r.Def == nil || !r.Def.Changing) && !r.Installing() && !r.PartlyApplied()
 }
 
 // mayFinish reports whether the tail is complete, and no leader relies on the data that a repair replaces.

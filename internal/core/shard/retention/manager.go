@@ -166,14 +166,9 @@ func (r *Replica) TierFigures() *core.TierFigures {
 	return &core.TierFigures{Stream: r.Def, Manifest: r.Memory.Manifest(), LocalStart: r.LocalStart(), Stable: r.Stable(), Committed: r.Readable()}
 }
 
-// ListTiered returns the state of the tiered streams that this node leads. It needs a control step.
-func (m *Manager) ListTiered(poll *core.TierPoll) (all []*core.TierFigures) {
-	for r := range m.Replicas.All() {
-		if r.Leads && r.Def != nil && r.Queue == nil && (r.Tiered() || poll.Also != nil && poll.Also(r.Def)) {
-			all = append(all, r.TierFigures())
-		}
-	}
-	return all
+// Polled reports whether the result of a poll includes this replica.
+func (r *Replica) Polled(poll *core.TierPoll) bool {
+	return r.Leads && r.Def != nil && r.Queue == nil && (r.Tiered() || poll.Also != nil && poll.Also(r.Def))
 }
 
 // UpdateManifest executes a request for a stream that this node leads. It discards the objects only if all replicas have

@@ -130,10 +130,10 @@ func TestManifestUpdateMustFitTheLog(t *testing.T) {
 	} {
 		f := newFixture(t, core.Keep{})
 		f.Meta.Version = core.TierVersion
-		equal(t, "tiered before", len(f.m.ListTiered(&core.TierPoll{})), 0)
+		equal(t, "tiered before", f.r.Polled(&core.TierPoll{}), false)
 		f.update(&core.ManifestUpdate{Op: core.ManifestOpen, Directory: "d"}, 0)
 		f.commit()
-		equal(t, "tiered", len(f.m.ListTiered(&core.TierPoll{})), 1)
+		equal(t, "tiered", f.r.Polled(&core.TierPoll{}), true)
 		u := &core.ManifestUpdate{Op: core.ManifestAdd, Directory: "d", LastIndex: 2, LastEpoch: 1,
 			Object: &core.TierObject{ID: 1, Next: 4, Bytes: 9, Created: f.Loop.Now.Wall}}
 		tt.change(f, u)
@@ -258,7 +258,7 @@ func TestTrimGoesToTheLeaderOnAnotherNode(t *testing.T) {
 	shardtest.Only[core.Trim](f.Node).Reply(&core.Trimmed{Start: 3})
 	equal(t, "start", start, 3)
 	f.r.StepDown()
-	equal(t, "listed by a follower", len(f.m.ListTiered(&core.TierPoll{Also: func(*core.Stream) bool { return true }})), 0)
+	equal(t, "listed by a follower", f.r.Polled(&core.TierPoll{Also: func(*core.Stream) bool { return true }}), false)
 }
 
 func TestDiscardNamesTheReplicaForWhichItWaitsAndCanBeUndone(t *testing.T) {

@@ -201,3 +201,18 @@ func (t *Table[R]) Get(id core.StreamID) *R {
 
 // All implements local.Table.
 func (t *Table[R]) All() iter.Seq[*R] { return slices.Values(t.list) }
+
+// Walk implements local.Table, without a budget.
+func (t *Table[R]) Walk(_ local.Task, visit func(*R), done func()) {
+	t.Notify(visit)
+	if done != nil {
+		done()
+	}
+}
+
+// Notify implements local.Table, without a budget.
+func (t *Table[R]) Notify(notice func(*R)) {
+	for _, r := range t.list {
+		notice(r)
+	}
+}

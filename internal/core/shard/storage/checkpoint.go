@@ -186,6 +186,9 @@ func (r *Replica) reapplying() bool {
 }
 
 func (r *Replica) startCheckpoint() {
+	if r.PartlyApplied() {
+		return
+	}
 	w, now := r.writer, r.Loop.Now
 	_, urgent := r.crowded(4)
 	dropAll := r.mustDropTail()
@@ -255,6 +258,9 @@ func (w *Writer) checkpointMetadata(r *Replica) {
 	postponed = true
 }
 
+// PartlyApplied reports whether the state is between two entries, so that no checkpoint can begin.
+func (r *Replica) PartlyApplied() bool { return r.Def == nil && r.writer.Meta.Applying() }
+
 // Encoding reports whether a checkpoint of the metadata is being encoded. No entry may be applied meanwhile. The replica is
 // marked when that has ended.
 func (r *Replica) Encoding() bool { return r.encoder != nil }
@@ -272,6 +278,7 @@ func (r *Replica) BeginCheckpoint() *core.Checkpoint {
 
 // newCheckpoint is BeginCheckpoint without the encoded state.
 func (r *Replica) newCheckpoint() *core.Checkpoint {
+	core.Assert(!r.PartlyApplied(), "checkpoint of a partly applied metadata command")
 	r.SetStart(r.LocalStart()) // the disk deletes released records once it has the checkpoint
 	r.Checkpointing, r.appliedBytes = true, 0
 	cp := &core.Checkpoint{Start: r.Start}

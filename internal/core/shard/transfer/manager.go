@@ -6,7 +6,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/catalog"
-	"trine/internal/core/replica"
 	"trine/internal/core/shard/env"
 	"trine/internal/core/shard/local"
 	"trine/internal/core/shard/peers"
@@ -23,6 +22,8 @@ const (
 	checksMax = 64  // leaders that check their successor
 	wakesMax  = 128 // quiesced groups that a penalized node transfers; busy ones come first
 	drainsMax = 4   // leaderships that a draining node gives up
+
+	waitingPerUnit = 16 // transfers that are not due, for one unit of the step's budget
 )
 
 // Replica is a replica with the state of this package.
@@ -31,6 +32,7 @@ type Replica struct {
 	dueAt    core.Time // of the next attempt; 0: there is no successor
 	cutEpoch uint32    // the peers.Set.CutEpoch in which it last gave way to an unreachable follower
 	listed   bool      // in Manager.pending
+	tracked  bool      // in a list of Manager.shutdown
 }
 
 // Manager transfers the leaderships of one node. Only Exclusion may be called in a data step.
@@ -40,7 +42,11 @@ type Manager struct {
 	returnAfter func(stream string) core.Time
 	pending     []*Replica // leaders that have a successor
 	batch       []proposal
-	woken       int // quiesced groups that were due since the last heartbeat
+	woken       int        // quiesced groups that were due since the last heartbeat
+	checksLeft  int        // until the next heartbeat
+	ticking     bool       // Tick continues in a later step
+	draining    bool       // Drain does
+	drainable   []*Replica // the leaders that Drain has yet to schedule
 	shutdown    *shutdown
 }
 
@@ -57,6 +63,9 @@ func New(e env.Env, replicas local.Table[Replica], returnAfter func(string) core
 
 // Review schedules a transfer if a leader has a successor. If soon is set, even a preferred replica does not wait.
 func (m *Manager) Review(r *Replica, soon bool) {
+	if m.shutdown != nil {
+		m.track(r)
+	}
 	if !r.Leads || r.Def == nil {
 		return
 	}
@@ -83,14 +92,16 @@ func (m *Manager) Review(r *Replica, soon bool) {
 
 // ReviewAll makes every leader on this node check its successor and its in-sync set, after a change of health.
 func (m *Manager) ReviewAll() {
-	for r := range m.replicas.All() {
+	m.replicas.Walk(local.Task{Name: "review"}, func(r *Replica) {
 		if !r.Leads || r.Def == nil || len(r.Def.Members) < 2 {
-			continue
+			return
 		}
-		if m.Review(r, false); !r.Raft {
+		m.Review(r, false)
+		m.Loop.Spend(1)
+		if !r.Raft {
 			r.Mark()
 		}
-	}
+	}, nil)
 }
 
 // PeerReturned restarts the delay after which Raft groups return to their preferred leader on a peer. A quiesced group
@@ -99,12 +110,13 @@ func (m *Manager) PeerReturned(p *peers.Peer) {
 	if !p.Reachable() || !m.Meta.DiskAlive(p.ID.Disk) {
 		return
 	}
-	for r := range m.replicas.All() {
+	m.replicas.Walk(local.Task{Name: "return", Disk: p.ID.Disk}, func(r *Replica) {
 		if r.Raft && r.Leads && r.Def != nil && len(r.Def.Members) > 0 && r.Def.Members[0].Disk == p.ID.Disk {
 			r.dueAt = 0
 			m.Review(r, false)
+			m.Loop.Spend(1)
 		}
-	}
+	}, nil)
 }
 
 // Redefined must be called after a stream's metadata has changed from old.
@@ -142,44 +154,77 @@ func (m *Manager) Tick(meta *Replica) {
 			meta.yield(to)
 		}
 	}
-	all, checks, penalized := m.pending, 0, m.Peers.Verdict.Penalty > 0
-	m.pending, m.woken = all[:0], 0
-	for i, r := range all {
-		if checks > checksMax && !penalized {
-			m.pending = append(m.pending, all[i:]...)
-			break
-		}
-		due := r.Transfer != nil || r.dueAt <= r.Now()
-		if r.listed = r.Leads; r.listed && due && r.Transfer == nil {
-			to, _ := m.Successor(r)
-			r.listed, checks = to != 0, checks+1
-		}
-		if !r.listed {
-			r.dueAt = 0
-		} else if m.pending = append(m.pending, r); due && (checks <= checksMax || penalized) {
-			m.Advance(r)
-		}
+	m.woken, m.checksLeft = 0, checksMax
+	if m.ticking || len(m.pending) == 0 {
+		return
 	}
-	clear(all[len(m.pending):])
+	m.ticking = true
+	kept, next, end := 0, 0, len(m.pending)
+	m.Loop.InSlices(func() bool {
+		if next == end || m.checksLeft <= 0 && m.Peers.Verdict.Penalty == 0 {
+			m.pending, m.ticking = slices.Delete(m.pending, kept, next), false
+			return true
+		}
+		r := m.pending[next]
+		m.check(r)
+		if r.listed {
+			m.pending[kept], kept = r, kept+1
+		}
+		next++
+		if next%waitingPerUnit == 0 {
+			m.Loop.Spend(1)
+		}
+		return false
+	})
+}
+
+// check continues a scheduled transfer if it is due, and clears r.listed if it is no longer needed.
+func (m *Manager) check(r *Replica) {
+	due := r.Transfer != nil || r.dueAt <= m.Loop.Now.Mono
+	r.listed = r.Leads
+	if r.listed && due && r.Transfer == nil {
+		to, _ := m.Successor(r)
+		r.listed = to != 0
+		m.checksLeft--
+		m.Loop.Spend(1)
+	}
+	if !r.listed {
+		r.dueAt = 0
+	} else if due {
+		m.Advance(r)
+	}
 }
 
 // Drain schedules a few transfers if this node is draining. It must be called for each heartbeat.
 func (m *Manager) Drain() {
 	if !m.Meta.Member || !m.Meta.Node(m.Self.Node).Draining {
+		m.drainable = nil
 		return
 	}
-	left := drainsMax
-	for r := range m.replicas.All() {
-		if !r.Leads || r.Def == nil || r.listed && r.dueAt <= r.Now()+retryInterval {
-			continue
-		}
-		if to, _ := m.Successor(r); to != 0 {
-			m.Review(r, true)
-			if left--; left == 0 {
-				return
+	if len(m.drainable) == 0 && !m.draining {
+		m.draining = true
+		m.replicas.Walk(local.Task{Name: "drain"}, func(r *Replica) {
+			if m.awaitsDrain(r) {
+				m.drainable = append(m.drainable, r)
 			}
-		}
+		}, func() { m.draining = false })
 	}
+	for left, n := drainsMax, 0; left > 0 && n < checksMax && len(m.drainable) > 0; n++ {
+		if r := m.drainable[0]; m.awaitsDrain(r) {
+			m.Review(r, true)
+			left--
+		}
+		m.drainable = m.drainable[1:]
+	}
+}
+
+// awaitsDrain reports whether a leader has a successor, but no transfer that is due soon.
+func (m *Manager) awaitsDrain(r *Replica) bool {
+	if !r.Leads || r.Def == nil || r.listed && r.dueAt <= r.Now()+retryInterval {
+		return false
+	}
+	to, _ := m.Successor(r)
+	return to != 0
 }
 
 // Advance begins a transfer that is due, or continues one.
@@ -303,107 +348,4 @@ func (m *Manager) Flush() {
 			}
 		}
 	})
-}
-
-const (
-	shutdownTimeout = 3 * core.Second
-	drainTimeout    = core.Second // for followers to receive what only their leader has acknowledged
-)
-
-type shutdown struct {
-	done                func() // nil once it has been called
-	startedAt           core.Time
-	proposed, committed bool // the command that transfers all leader-follower streams
-}
-
-// Stopping reports whether Shutdown was called, and whether it is still in progress.
-func (m *Manager) Stopping() (called, inProgress bool) {
-	return m.shutdown != nil, m.shutdown != nil && m.shutdown.done != nil
-}
-
-func (r *Replica) movesByCommand() bool {
-	return r.Leads && !r.Raft && r.Def.Policy.Election != core.ElectNone
-}
-
-func (m *Manager) alone() bool { return !slices.ContainsFunc(m.Peers.All, (*peers.Peer).Reachable) }
-
-// Shutdown transfers everything that this node leads. CheckShutdown calls done when that has ended or timed out.
-func (m *Manager) Shutdown(done func()) {
-	m.Loop.Info("transferring leadership before shutdown")
-	if m.shutdown = (&shutdown{done, m.Loop.Now.Mono, m.alone(), m.alone()}); m.alone() {
-		return
-	}
-	for r := range m.replicas.All() {
-		if r.movesByCommand() {
-			r.yield(0)
-		}
-	}
-	m.Loop.After(drainTimeout, func() {})
-	m.Loop.After(shutdownTimeout, func() {})
-}
-
-// CheckShutdown must be called at the end of each control step.
-func (m *Manager) CheckShutdown() {
-	s := m.shutdown
-	if s == nil || s.done == nil {
-		return
-	}
-	elapsed := m.Loop.Now.Mono - s.startedAt
-	if !s.proposed && (elapsed >= drainTimeout || m.replicated()) {
-		s.proposed = true
-		m.Proposer.Propose(catalog.HandOver(m.Self), func([]byte, error) {
-			s.committed = true
-			for r := range m.replicas.All() {
-				if r.Raft && r.Leads {
-					r.yield(0)
-				}
-			}
-			m.Loop.After(m.Heartbeat, m.retryShutdown)
-		})
-	}
-	switch remaining := m.remainingGroups(); {
-	case elapsed < shutdownTimeout && (!s.committed || len(remaining) > 0):
-		return
-	case !s.committed:
-		m.Loop.Warn("timed out transferring leadership; the cluster metadata could not be updated")
-	case len(remaining) > 0:
-		m.Loop.Warn("timed out transferring leadership", "streams", len(remaining), "first", remaining[0].Name())
-	}
-	s.done()
-	s.done = nil
-}
-
-// replicated reports whether the reachable in-sync followers have all entries of this node's leader-follower streams.
-func (m *Manager) replicated() bool {
-	for r := range m.replicas.All() {
-		if r.movesByCommand() && slices.ContainsFunc(r.Log.Progress(r.Now()), func(p replica.Progress) bool {
-			return p.InSync && p.Match < r.Log.Status().Last && m.Peers.DiskReachable(p.Disk)
-		}) {
-			return false
-		}
-	}
-	return true
-}
-
-// retryShutdown is needed because a quiesced group first elects its leader again, and ignores the request that woke it.
-func (m *Manager) retryShutdown() {
-	if m.shutdown.done == nil {
-		return
-	}
-	for _, r := range m.remainingGroups() {
-		if !r.Log.Yields() {
-			r.yield(0)
-		}
-	}
-	m.Loop.After(m.Heartbeat, m.retryShutdown)
-}
-
-// remainingGroups returns the Raft groups that this node leads and that another node could lead.
-func (m *Manager) remainingGroups() (groups []*Replica) {
-	for r := range m.replicas.All() {
-		if r.Raft && r.Leads && len(m.members(r)) > 1 && !m.alone() {
-			groups = append(groups, r)
-		}
-	}
-	return groups
 }
