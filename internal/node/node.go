@@ -345,7 +345,8 @@ func (n *Node) run(f found, s shards) {
 	n.diskWait.Go(n.probeDisk)
 	n.diskWait.Go(n.saveClock)
 	n.loopDone = make(chan struct{})
-	go n.loops.run() // Close waits for loopDone
+	go n.loops.run()       // Close waits for loopDone
+	n.awaitLoop(func() {}) // the first step opens all replicas, and a connected peer would miss the heartbeats
 	n.bornVersion.Store(int64(f.born))
 	n.cluster.Store(f.cluster)
 	for id, address := range n.cfg.Peers {

@@ -76,7 +76,7 @@ func (s Streams) List(prefix string) []*core.Stream { return s.n.view.list(prefi
 
 // Watch tells every stream below prefix and each change, on the control loop.
 func (s Streams) Watch(prefix string, changed func(s *core.Stream, gone bool)) {
-	s.n.onLoop(func() { s.n.view.watchStreams(streamWatcher{prefix, changed}) })
+	s.n.watchStreams(streamWatcher{prefix, changed})
 }
 
 // ReportUndecodable logs a batch that a reader could not decode, and marks this node's replica as damaged.

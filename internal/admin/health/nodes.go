@@ -108,16 +108,23 @@ var stateLabels = map[string]string{"dead": "down", "silent": "unreachable", "al
 
 // countReplicas sets how many streams each node leads, and how many replicas it has.
 func (c *Checker) countReplicas(all []Node) {
-	led, copies := map[core.NodeID]int{}, map[core.NodeID]int{}
+	led, copies := make([]int, len(all)), make([]int, len(all))
+	count := func(counts []int, n core.NodeID) { // a search among a few nodes is much faster than a map
+		for i := range all {
+			if all[i].Node == n {
+				counts[i]++
+				return
+			}
+		}
+	}
 	for _, st := range c.core.Streams().List("") {
-		led[st.Leader]++
+		count(led, st.Leader)
 		for _, m := range st.Members {
-			copies[m.Node]++
+			count(copies, m.Node)
 		}
 	}
 	for i := range all {
-		l, c := led[all[i].Node], copies[all[i].Node]
-		all[i].Streams, all[i].Copies = &l, &c
+		all[i].Streams, all[i].Copies = &led[i], &copies[i]
 	}
 }
 
