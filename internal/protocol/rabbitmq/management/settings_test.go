@@ -81,7 +81,7 @@ func behavior(t *testing.T, kind string, args, policy, operator object) string {
 	}
 	home := s.api.f.View().Locate("/", "q", topology.Label{Kind: kind, Arguments: q.Arguments, Node: 1},
 		[]core.NodeID{1, 2}, func(int) int { return 1 })
-	b, err := json.Marshal([]any{q.Stream.Queue, q.Stream.Policy, q.Stream.Keep, q.Rules, home})
+	b, err := json.Marshal([]any{q.Stream.Queue, q.Stream.Policy, q.Stream.Keep, q.Rules(), home})
 	s.must(err)
 	return string(b)
 }

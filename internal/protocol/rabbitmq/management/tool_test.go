@@ -137,7 +137,7 @@ func TestAnOperatorsPolicyCaps(t *testing.T) {
 	}
 	q := s.api.f.View().Queue("/", "q")
 	if r := q.Stream.Queue; r.LengthMax != 10 || r.TTLMs != 5 || r.DropHead || q.Dates() {
-		t.Errorf("the queue follows %+v, %+v", r, q.Rules)
+		t.Errorf("the queue follows %+v, %+v", r, q.Rules())
 	}
 	_, err = c.PutOperatorPolicy("/", "bad", rabbithole.OperatorPolicy{Pattern: "^q", ApplyTo: "queues",
 		Definition: map[string]any{"dead-letter-exchange": "x"}})

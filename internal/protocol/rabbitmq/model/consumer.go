@@ -83,6 +83,7 @@ func (ch *Channel) newConsumer(q *Queue, o ConsumerOptions) *Consumer {
 	cs := &Consumer{ID: b.nextConsumerID(), Queue: q, Timeout: b.consumerTimeout(q), opts: o, channel: ch}
 	ch.consumers = append(ch.consumers, cs)
 	c.consumers[cs.ID] = cs
+	c.broker.registry.watch(q.Stream.ID, c)
 	return cs
 }
 
@@ -298,8 +299,8 @@ func (cs *Consumer) remove() {
 	ch.consumers = slices.DeleteFunc(ch.consumers, isThis)
 	if cs.subscribed {
 		c.readers = slices.DeleteFunc(slices.Clone(c.readers), isThis) // notifyReaders may be iterating
-		c.broker.registry.unwatch(cs.Queue.Stream.ID, c)
 	}
+	c.broker.registry.unwatch(cs.Queue.Stream.ID, c)
 }
 
 // cancel detaches a consumer on the broker's initiative.
@@ -334,8 +335,8 @@ func lostReadAccess(cs *Consumer) error {
 
 // consumerTimeout returns the limit from a queue's policy and arguments, or else the node's. It is 0 for none.
 func (b *Broker) consumerTimeout(q *Queue) core.Time {
-	if q.Rules.AckMs > 0 {
-		return core.Time(q.Rules.AckMs) * core.Millisecond
+	if q.Rules().AckMs > 0 {
+		return core.Time(q.Rules().AckMs) * core.Millisecond
 	}
 	return max(b.opts.AckTimeout, 0)
 }

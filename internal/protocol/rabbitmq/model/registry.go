@@ -14,7 +14,7 @@ type registry struct {
 	clients  map[*Client]struct{}
 	counting map[*Client]struct{} // the clients that have opened a channel, and so have counters
 	byID     map[uint64]*Client
-	watchers map[core.StreamID]map[*Client]int // publishers and stream consumers that end with a queue
+	watchers map[core.StreamID]map[*Client]int // the consumers of a queue, and the publishers that end with it
 }
 
 func (r *registry) add(c *Client) {

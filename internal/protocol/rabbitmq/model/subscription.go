@@ -91,7 +91,6 @@ func (ch *Channel) Subscribe(q *Queue, o ConsumerOptions) *Consumer {
 	cs.attached, cs.subscribed = true, true
 	cs.publishConsumer("consumer.created")
 	c.readers = append(c.readers, cs)
-	c.broker.registry.watch(q.Stream.ID, c)
 	return cs
 }
 

@@ -148,13 +148,16 @@ func (b *Broker) cancelAfterFailure(q *Queue, s *core.Stream) {
 	if !down && (s.Leader == 0 || !b.failoverUsed.Load()) {
 		return
 	}
-	b.cancelConsumers(func(cs *Consumer) error {
+	reason := func(cs *Consumer) error {
 		failedOver := cs.leader != 0 && s.Leader != 0 && cs.leader != s.Leader
 		if cs.Queue.Stream.ID == s.ID && (down || failedOver) {
 			return nodeDownError(cs.Queue)
 		}
 		return nil
-	})
+	}
+	for _, c := range b.registry.watching(s.ID) {
+		c.locked(func() { c.cancelConsumers(reason) })()
+	}
 }
 
 // sharingChanged handles a topic that another protocol starts or stops to share.

@@ -3,6 +3,7 @@ package topology
 import (
 	"encoding/json"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -79,33 +80,44 @@ func (v *View) HostContents(name string, n int) []core.Change {
 		return nil
 	}
 	var changes []core.Change
-	for _, q := range sortedKeys(h.queues) {
-		if len(changes) >= n {
-			return changes
-		}
-		if s := h.queues[q].Stream; h.queues[q].Shared == nil {
-			changes = append(changes, core.Change{Stream: s.Name, IfID: s.ID})
-		}
+	for _, q := range someKeys(h.queues, n, func(q *Queue) bool { return q.Shared == nil }) {
+		s := h.queues[q].Stream
+		changes = append(changes, core.Change{Stream: s.Name, IfID: s.ID})
 	}
-	for _, name := range sortedKeys(h.stores) {
-		if len(changes) >= n {
-			return changes
-		}
+	for _, name := range someKeys(h.stores, n-len(changes), nil) {
 		s := h.stores[name].Stream
 		changes = append(changes, core.Change{Stream: s.Name, IfID: s.ID})
 	}
-	for _, key := range sortedKeys(h.bindings) {
-		if len(changes) >= n {
-			return changes
-		}
+	for _, key := range someKeys(h.bindings, n-len(changes), nil) {
 		changes = append(changes, core.Change{Key: key})
 	}
-	for _, x := range sortedKeys(h.exchanges) {
-		if len(changes) < n && h.exchanges[x].Revision != 0 {
-			changes = append(changes, core.Change{Key: ExchangeKey(name, x)})
-		}
+	for _, x := range someKeys(h.exchanges, n-len(changes), func(x *Exchange) bool { return x.Revision != 0 }) {
+		changes = append(changes, core.Change{Key: ExchangeKey(name, x)})
 	}
 	return changes
+}
+
+// someKeys returns up to n keys of matching values, in order. It does not sort the whole map. match may be nil.
+func someKeys[V any](m map[string]V, n int, match func(V) bool) (keys []string) {
+	for key, value := range m {
+		if len(keys) >= n {
+			break
+		}
+		if match == nil || match(value) {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	return keys
+}
+
+// pruneHost forgets a deleted virtual host once nothing is left in it. The caller holds the write lock.
+func (v *View) pruneHost(name string) {
+	h := v.vhosts[name]
+	if h != nil && !h.declared && h.limitRevision == 0 && len(h.exchanges) == len(predeclared) &&
+		len(h.queues)+len(h.stores)+len(h.bindings) == 0 {
+		delete(v.vhosts, name)
+	}
 }
 
 // LimitHost gives the change that sets one limit of a virtual host, or without a value
@@ -183,13 +195,14 @@ func (v *View) QueueCount(host string) int {
 	if h == nil {
 		return 0
 	}
-	n := 0
-	for _, q := range h.queues {
-		if !q.Reply {
-			n++
-		}
+	return len(h.queues) - h.replies
+}
+
+// countReply adds delta to the number of reply queues if q, which may be nil, is one.
+func (h *vhost) countReply(q *Queue, delta int) {
+	if q != nil && q.Reply {
+		h.replies += delta
 	}
-	return n
 }
 
 // QueueType gives the kind of a virtual host's queues where a declaration names none,

@@ -29,6 +29,7 @@ func (o owned) remove(q *Queue) {
 func (h *vhost) dropQueue(name string) {
 	h.unlinkAll(h.byQueue[name].Items)
 	h.owned.remove(h.queues[name])
+	h.countReply(h.queues[name], -1)
 	delete(h.queues, name)
 }
 

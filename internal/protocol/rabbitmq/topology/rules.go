@@ -1,6 +1,11 @@
 package topology
 
-import "trine/internal/core"
+import (
+	"slices"
+	"sync/atomic"
+
+	"trine/internal/core"
+)
 
 // Rules are what the policies in force say of a queue beside the settings of its stream.
 type Rules struct {
@@ -27,7 +32,7 @@ func shorter(a, b int64) bool { return a >= 0 && (b < 0 || a < b) }
 // that may live longer.
 func (q *Queue) Dates() bool {
 	set := q.Stream.Queue
-	return set != nil && q.Store == 0 && q.Shared == nil && shorter(q.Rules.TTLMs, set.TTLMs)
+	return set != nil && q.Store == 0 && q.Shared == nil && shorter(q.Rules().TTLMs, set.TTLMs)
 }
 
 // Dated gives a record that is appended to the queue now, with the time at which it expires by a
@@ -36,30 +41,42 @@ func (q *Queue) Dated(r core.Record, now core.Stamp) core.Record {
 	if !q.Dates() {
 		return r
 	}
-	if at := core.ExpiresIn(now, q.Rules.TTLMs); r.Expires == 0 || at < r.Expires {
+	if at := core.ExpiresIn(now, q.Rules().TTLMs); r.Expires == 0 || at < r.Expires {
 		r.Expires = at
 	}
 	return r
 }
 
-// ApplyRules makes the rules of all queues what the policies say, and says whether clients have
-// another time to acknowledge.
-func (v *View) ApplyRules() (acks bool) {
+// ruleCache holds a queue's rules. They are derived when they are needed, so that a new policy need not visit all queues.
+type ruleCache struct {
+	inForce *atomic.Pointer[policies]
+	derived atomic.Pointer[derivedRules]
+}
+
+type derivedRules struct {
+	Rules
+	from *policies
+}
+
+// Rules returns the queue's rules under the policies that are in force now.
+func (q *Queue) Rules() Rules {
+	if q.rules == nil {
+		return Rules{}
+	}
+	p, d := q.rules.inForce.Load(), q.rules.derived.Load()
+	if d == nil || d.from != p {
+		d = &derivedRules{p.effective(q.VHost, q.Name, q.Label).rules(q.Label), p}
+		q.rules.derived.Store(d)
+	}
+	return d.Rules
+}
+
+// ApplyRules puts the current policies in force for Queue.Rules. It reports whether a consumer timeout may have changed.
+func (v *View) ApplyRules() (timeouts bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	for _, h := range v.vhosts {
-		for name, q := range h.queues {
-			if q.Shared != nil {
-				continue
-			}
-			if r := v.policies.effective(h.name, name, q.Label).rules(q.Label); r != q.Rules {
-				acks = acks || r.AckMs != q.Rules.AckMs
-				next := *q
-				next.Rules = r
-				h.putQueue(&next)
-			}
-		}
-	}
+	old := v.inForce.Swap(new(v.policies))
 	v.advance()
-	return acks
+	return slices.ContainsFunc(slices.Concat(old.list, old.operators, v.policies.list, v.policies.operators),
+		func(p *Policy) bool { return p.Definition.AckTimeout != nil })
 }

@@ -188,5 +188,6 @@ func (v *View) storeChanged(s *core.Stream, gone bool) {
 	case gone && old != nil && old.Stream.ID == s.ID:
 		delete(h.stores, s.Name)
 	}
+	v.pruneHost(vhost)
 	v.advance()
 }

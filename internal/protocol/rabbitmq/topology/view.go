@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"bytes"
 	"encoding/json"
 	"log/slog"
 	"strings"
@@ -21,6 +22,7 @@ type View struct {
 	Log     *slog.Logger
 
 	revision atomic.Uint64
+	inForce  atomic.Pointer[policies] // see ApplyRules
 
 	mu       sync.RWMutex // guards all below
 	vhosts   map[string]*vhost
@@ -43,6 +45,7 @@ type vhost struct {
 	byTarget  route.Lists[*Binding] // the same, of exchanges
 	stores    map[string]*Queue     // by the stream's name
 	owned     owned
+	replies   int // queues with Label.Reply
 
 	byFingerprint route.Lists[*Binding] // those with several arguments; see BindingDoc.fingerprint
 
@@ -86,8 +89,8 @@ type Queue struct {
 	Store  StoreKind     // not 0: it is no queue, but what an exchange of that name keeps
 	Tally  *Tally        // what this node's connections do with it
 	Shared *sharing.View // nil: it is AMQP's own
-	Rules  Rules
 
+	rules      *ruleCache  // nil if policies do not apply
 	deadLetter *DeadLetter // the decoded Stream.Queue.ForwardTo, or nil
 }
 
@@ -148,6 +151,7 @@ type BindingDoc struct {
 func NewView() *View {
 	v := &View{Log: slog.Default(), vhosts: map[string]*vhost{}, sweeps: map[string][]func(error){},
 		mqttExchange: "amq.topic"}
+	v.inForce.Store(&policies{})
 	h := v.host(FirstHost)
 	h.declared, h.doc = true, HostDoc{Description: "Default virtual host"}
 	return v
@@ -317,7 +321,7 @@ func (h *vhost) unlinkAll(bs []*Binding) {
 	}
 }
 
-func (h *vhost) setQueue(name string, s *core.Stream, p *policies) {
+func (h *vhost) setQueue(name string, s *core.Stream, p *atomic.Pointer[policies]) {
 	old := h.queues[name]
 	if old != nil && old.Stream.ID == s.ID && old.Stream.Revision > s.Revision {
 		return
@@ -326,12 +330,18 @@ func (h *vhost) setQueue(name string, s *core.Stream, p *policies) {
 }
 
 // queueOf gives the queue that a stream is.
-func (h *vhost) queueOf(name string, s *core.Stream, p *policies) *Queue {
+func (h *vhost) queueOf(name string, s *core.Stream, p *atomic.Pointer[policies]) *Queue {
+	if old := h.queues[name]; old != nil && old.Shared == nil && old.Stream.ID == s.ID && old.Stream.Queue == s.Queue &&
+		bytes.Equal(old.Stream.Labels, s.Labels) { // as in a failover, which changes many queues
+		q := *old
+		q.Stream = s
+		return &q
+	}
 	q := &Queue{VHost: h.name, Name: name, Stream: s, Tally: &Tally{}}
 	if json.Unmarshal(s.Labels, &q.Label) != nil {
 		q.Label = Label{Durable: true, Kind: "classic"}
 	}
-	q.Rules = p.effective(h.name, name, q.Label).rules(q.Label)
+	q.rules = &ruleCache{inForce: p}
 	if s.Queue != nil && len(s.Queue.ForwardTo) > 0 {
 		if d, ok := DeadLetterOf(s); ok {
 			q.deadLetter = &d
@@ -349,6 +359,8 @@ func (h *vhost) putQueue(q *Queue) {
 	}
 	h.owned.remove(h.queues[q.Name])
 	h.owned.add(q)
+	h.countReply(h.queues[q.Name], -1)
+	h.countReply(q, 1)
 	h.queues[q.Name] = q
 	for _, b := range h.byQueue[q.Name].Items {
 		if b.linked && b.Stream == q.Stream.ID {
@@ -371,8 +383,10 @@ func (v *View) Documents(ds []core.Document) (policies bool, gone []string) {
 	for _, d := range ds {
 		if vhost, name, ok := CutName(d.Key, exchangePrefix); ok {
 			v.host(vhost).setExchange(name, d, v.Here)
+			v.pruneHost(vhost)
 		} else if vhost, _, ok := CutName(d.Key, bindingPrefix); ok {
 			v.host(vhost).setBinding(d)
+			v.pruneHost(vhost)
 		} else if vhost, name, ok := CutName(d.Key, policyPrefix); ok {
 			v.policies.list = setIn(v.policies.list, vhost, name, d)
 			policies = true
@@ -385,8 +399,10 @@ func (v *View) Documents(ds []core.Document) (policies bool, gone []string) {
 			v.settings.setGlobal(name, d)
 		} else if name, limits, ok := hostOf(d); ok && limits {
 			v.setLimits(name, d)
+			v.pruneHost(name)
 		} else if ok && v.setHost(name, d) {
 			gone = append(gone, name)
+			v.pruneHost(name)
 		}
 	}
 	v.advance()
@@ -411,10 +427,11 @@ func (v *View) StreamChanged(s *core.Stream, gone bool) (known bool) {
 	known = old != nil && old.Stream.ID == s.ID
 	switch {
 	case !gone:
-		h.setQueue(name, s, &v.policies)
+		h.setQueue(name, s, &v.inForce)
 	case known:
 		h.dropQueue(name)
 	}
+	v.pruneHost(host)
 	v.advance()
 	return known
 }
@@ -426,8 +443,9 @@ func (v *View) Saw(s *core.Stream) *Queue {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	h := v.host(host)
+	v.pruneHost(host)
 	if q := h.queues[name]; q != nil && q.Stream.ID >= s.ID {
 		return q
 	}
-	return h.queueOf(name, s, &v.policies)
+	return h.queueOf(name, s, &v.inForce)
 }
