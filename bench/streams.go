@@ -24,6 +24,7 @@ type scale struct {
 	rest    time.Duration // until streams that were made are at rest
 	span    time.Duration // in which the CPU is counted
 	spread  bool
+	steps   bool          // trace the nodes to find their longest step
 	timeout time.Duration // the cluster's failure timeout; 0 leaves the default
 	keep    string        // directory that keeps the data for the next run
 }
@@ -49,12 +50,13 @@ func streamsMain(ctx context.Context, o *options, args []string) error {
 	f.DurationVar(&s.rest, "rest", 40*time.Second, "time after which new streams are considered idle")
 	f.DurationVar(&s.span, "span", 20*time.Second, "duration of the CPU measurement")
 	f.BoolVar(&s.spread, "spread", false, "spread leaders across all nodes instead of placing them on the node that is killed")
+	f.BoolVar(&s.steps, "steps", false, "report the longest step of an event loop, which slows the nodes down")
 	f.StringVar(&s.keep, "keep", "", "directory that keeps the data, so that a later run with the same -n skips the creation")
 	f.DurationVar(&s.timeout, "failure-timeout", 0, "failure timeout of a new cluster, for a machine that three busy nodes overload")
 	f.Usage = func() {
 		fmt.Fprintln(os.Stderr, "usage: bench/run streams [OPTION]...\n"+
 			"Creates many streams on three nodes and measures their idle cost and the time of status, metrics and console\n"+
-			"requests. Then kills a leader node, and times the failover and the node's restart.")
+			"requests. Then kills a leader node, and times the failover and the node's restart, and sets a policy for all queues.")
 		f.PrintDefaults()
 	}
 	if err := f.Parse(args); err != nil {
@@ -79,7 +81,7 @@ func streamsMain(ctx context.Context, o *options, args []string) error {
 }
 
 func (s *scale) measure(ctx context.Context, kind string) error {
-	c := &cluster{o: s.o, row: &row{name: "streams-" + kind, nodes: 3}, trine: true, log: "warn"}
+	c := &cluster{o: s.o, row: &row{name: "streams-" + kind, nodes: 3}, trine: true, log: "warn", pprof: s.steps}
 	defer c.kill()
 	c.dir = filepath.Join(cmp.Or(s.keep, s.o.work), fmt.Sprintf("%s-%d", c.row.name, s.streams))
 	c.addresses()
@@ -101,13 +103,70 @@ func (s *scale) measure(ctx context.Context, kind string) error {
 	if kind == "classic" {
 		return nil // its one copy waits for its node
 	}
-	moved, err := s.kill(ctx, c)
+	err = s.observe(c, "failover", func() error {
+		moved, err := s.kill(ctx, c)
+		if err == nil {
+			fmt.Printf("%d leaders failed over after SIGKILL: first after %.0f ms, half after %.0f ms, all after %.0f ms\n",
+				moved.streams, ms(moved.first), ms(moved.half), ms(moved.all))
+		}
+		return err
+	})
 	if err != nil {
 		return err
 	}
-	fmt.Printf("%d leaders failed over after SIGKILL: first after %.0f ms, half after %.0f ms, all after %.0f ms\n",
-		moved.streams, ms(moved.first), ms(moved.half), ms(moved.all))
-	return c.timeRestart(ctx)
+	err = s.observe(c, "restart", func() error { return c.timeRestart(ctx) })
+	if err != nil || kind != "quorum" && kind != "mixed" {
+		return err
+	}
+	return s.observe(c, "policy", func() error { // the limit differs from that of an earlier run with -keep
+		return c.policy(ctx, fmt.Sprintf(`{"pattern":"^many","definition":{"max-length":%d},"apply-to":"queues"}`, time.Now().Unix()))
+	})
+}
+
+// observe runs a phase, and prints its effects until the end of the following span. It does not trace the first node.
+func (s *scale) observe(c *cluster, phase string, run func() error) error {
+	var traces []*recording
+	for i := 1; s.steps && i < len(c.nodes); i++ {
+		r, err := startRecording(trineHost(i), "trace", filepath.Join(c.dir, fmt.Sprintf("node%d.trace", i+1)))
+		if err != nil {
+			return err
+		}
+		defer r.conn.Close()
+		traces = append(traces, r)
+	}
+	before, err := c.failureVerdicts()
+	if err != nil {
+		return err
+	}
+	if err := run(); err != nil {
+		return err
+	}
+	stopProfile, used := c.profilePhase("after-"+phase), cpu(c.pids())
+	time.Sleep(s.span)
+	used = cpu(c.pids()) - used
+	stopProfile()
+	after, err := c.failureVerdicts()
+	if err != nil {
+		return err
+	}
+	fmt.Printf("%s: %d failure verdicts; %.1f s of CPU time in the next %v\n", phase, after-before, used.Seconds(), s.span)
+	for i, r := range traces {
+		if err := r.stop(); err != nil {
+			return err
+		}
+		longest, err := longestStep(r.path)
+		if err != nil {
+			return err
+		}
+		fmt.Printf("%s: the longest step of node %d took %.0f ms\n", phase, i+2, ms(longest))
+	}
+	return nil
+}
+
+// failureVerdicts returns how often the last node has logged the failure of any node. A kill causes one verdict.
+func (c *cluster) failureVerdicts() (int, error) {
+	log, err := os.ReadFile(c.nodes[len(c.nodes)-1].Log)
+	return strings.Count(string(log), "declared failed"), err
 }
 
 // completeFile marks a data directory in which all streams have been created.
