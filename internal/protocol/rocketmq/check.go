@@ -32,15 +32,81 @@ type pendingCheck struct {
 	orphan bool  // the transaction is abandoned if this check reaches no producer
 }
 
+// checkRound is a round of checks that waits until the op topic has been read. Until then, a transaction that looks
+// open may have been committed, and a producer's answer would store its message again.
+type checkRound struct {
+	began core.Now
+	opEnd core.Offset // after the round began
+}
+
+// checkRoundMax is the age at which a round starts over, because too many transactions may have ended meanwhile.
+const checkRoundMax = 3 * core.Second
+
+// checkIfDue continues the current round of checks, or starts one if a transaction is due.
+func (t *transactions) checkIfDue(h *halves, now core.Now) {
+	t.continueRound(h)
+	settings := t.f.view.Group(h.half.Group).Settings
+	t.mu.Lock()
+	latest := t.f.core.Cluster().Now() // a transaction may have begun since the tick
+	due := false
+	for _, o := range h.open {
+		o.stamp, o.checked = latest.Clamp(o.stamp), latest.Clamp(o.checked)
+		due = due || !o.busy && o.due(settings) <= now.Wall
+	}
+	if !due || latest.Mono < h.checkAt {
+		t.mu.Unlock()
+		return
+	}
+	h.checkAt = latest.Mono + checkRoundMax
+	t.mu.Unlock()
+	t.findOpEnd(h, func(end core.Offset) {
+		t.mu.Lock()
+		h.round = &checkRound{latest, end}
+		t.mu.Unlock()
+		t.f.after(0, func(core.Now) { t.continueRound(h) }) // not on an event loop, because it visits all transactions
+	})
+}
+
+// findOpEnd calls found with the end of the op topic, which is 0 if it does not exist. It does not after an error.
+func (t *transactions) findOpEnd(h *halves, found func(core.Offset)) {
+	op := t.f.queueAt(topology.OpTopic, h.half.Group, 0)
+	if op == nil {
+		t.f.core.Cluster().SyncFor(0, func(err error) {
+			if err == nil && t.f.queueAt(topology.OpTopic, h.half.Group, 0) == nil {
+				found(0)
+			}
+		})
+	} else if stream := op.Stream.Load(); stream != nil {
+		t.f.core.Log().Find(core.Find{Stream: stream.ID, Kind: core.FindEnd}, func(end core.Found, err error) {
+			if err == nil {
+				found(end.Offset)
+			}
+		})
+	}
+}
+
+// continueRound runs the checks of the current round if its ops have been read.
+func (t *transactions) continueRound(h *halves) {
+	now := t.f.core.Cluster().Now()
+	t.mu.Lock()
+	round := h.round
+	ready := round != nil && h.nextOp >= round.opEnd && now.Mono-round.began.Mono < checkRoundMax && t.at[h.half.Group] == h
+	if ready {
+		h.round, h.checkAt = nil, 0
+	}
+	t.mu.Unlock()
+	if ready {
+		t.check(h, round.began)
+	}
+}
+
 // check starts the checks that are due, and abandons the transactions that have had their last.
 func (t *transactions) check(h *halves, now core.Now) {
 	settings := t.f.view.Group(h.half.Group).Settings
 	due := map[string][]pendingCheck{}
 	var exhausted []core.Offset
 	t.mu.Lock()
-	latest := t.f.core.Cluster().Now() // a transaction may have begun since the tick
 	for at, o := range h.open {
-		o.stamp, o.checked = latest.Clamp(o.stamp), latest.Clamp(o.checked)
 		if o.busy || o.due(settings) > now.Wall {
 			continue
 		}

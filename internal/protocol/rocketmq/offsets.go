@@ -39,6 +39,7 @@ type offsets struct {
 	waits []offsetsWait
 
 	histories map[string]core.Revision // by key, except for offsets in the original history
+	snapshots map[string][]byte        // each half topic's encoded openSnapshot, by the rest of the key
 	noticed   map[core.StreamID]core.Truncation
 	rewindDue bool
 }
@@ -60,7 +61,7 @@ func (o *offsets) reset() {
 	o.mu.Lock()
 	waits := o.waits
 	o.next, o.at, o.waits = 0, map[string]map[string]int64{}, nil
-	o.histories = map[string]core.Revision{}
+	o.histories, o.snapshots = map[string]core.Revision{}, map[string][]byte{}
 	o.stream.Store(stream)
 	o.mu.Unlock()
 	for _, w := range waits {
@@ -181,6 +182,9 @@ func (o *offsets) set(r *core.Record) {
 	} else {
 		delete(o.histories, string(r.Key))
 	}
+	if string(group) == halfGroup {
+		o.setSnapshot(string(rest), r)
+	}
 	m := o.at[string(group)]
 	if len(r.Value) != 8 {
 		delete(m, string(rest))
@@ -259,9 +263,13 @@ func (o *offsets) topicsOf(group string) []string {
 func (o *offsets) forget(group, place string, done func(error)) {
 	var rs []core.Record
 	o.mu.Lock()
-	for g, at := range o.at {
+	groups := o.at
+	if group != "" {
+		groups = map[string]map[string]int64{group: o.at[group]}
+	}
+	for g, at := range groups {
 		for k := range at {
-			if (group == "" || g == group) && strings.HasPrefix(k, place) {
+			if strings.HasPrefix(k, place) {
 				key := append(append([]byte(g), offsetSeparator), k...)
 				rs = append(rs, core.Record{Stamp: -1, Key: key})
 			}

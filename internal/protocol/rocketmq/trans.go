@@ -39,20 +39,29 @@ type halves struct {
 	history          core.Truncation // of half, in epoch
 	opHistory        core.Truncation // of op, when following it began
 	nextHalf, nextOp core.Offset
-	savedHalf        core.Offset
 	open             map[core.Offset]*openHalf
 	done             map[core.Offset]bool // ops seen before their halves
+	doneFrom         core.Offset          // no op in done precedes it
+
+	resumed openSnapshot // from which following began; zero if there was none
+	firstOp core.Offset  // the stored position in op, which covers the transactions in resumed
+	unsaved int          // records that were read since the last save
+	saveAt  core.Time    // the earliest time for the next one
+
+	checkAt core.Time   // the earliest time for another round of checks
+	round   *checkRound // that waits for ops; nil if there is none
 }
 
 type openHalf struct {
-	stamp     core.Stamp // when it was stored
-	immunity  core.Stamp // the message's own time until the first check; 0: the broker's
-	producers string     // producer group and topic, which determine who can be asked
-	id        string     // the message ID, for operators; "": it has none, or it is too long
-	queue     int        // that the message is for
-	checked   core.Stamp // when the last check began; 0: none has
-	checks    int64      // that reached a producer
-	busy      bool       // a check or the abandonment is in progress
+	opsFrom   core.Offset // no earlier op refers to this half message or a later one
+	stamp     core.Stamp  // when it was stored
+	immunity  core.Stamp  // the message's own time until the first check; 0: the broker's
+	producers string      // producer group and topic, which determine who can be asked
+	id        string      // the message ID, for operators; "": it has none, or it is too long
+	queue     int         // that the message is for
+	checked   core.Stamp  // when the last check began; 0: none has
+	checks    int64       // that reached a producer
+	busy      bool        // a check or the abandonment is in progress
 }
 
 func (t *transactions) init(f *Front) { t.f, t.at = f, map[string]*halves{} }
@@ -168,7 +177,8 @@ func (t *transactions) tick(now core.Now) {
 		t.followOps(h)
 	}
 	for _, h := range check {
-		t.check(h, now)
+		t.save(h, now)
+		t.checkIfDue(h, now)
 	}
 }
 
@@ -188,17 +198,16 @@ func (t *transactions) begin(h *halves) {
 			t.beginLater(h)
 			return
 		}
-		load(h.half, func(at core.Offset) {
-			op := t.f.queueAt(topology.OpTopic, h.half.Group, 0)
-			if op == nil {
-				t.start(h, at, nil, 0)
-				return
-			}
-			t.mu.Lock()
-			h.opHistory = op.Stream.Load().History()
-			t.mu.Unlock()
-			load(op, func(opAt core.Offset) { t.start(h, at, op, opAt) })
-		})
+		op := t.f.queueAt(topology.OpTopic, h.half.Group, 0)
+		loadHalf := func(opAt core.Offset) { load(h.half, func(at core.Offset) { t.start(h, at, op, opAt) }) }
+		if op == nil {
+			loadHalf(0)
+			return
+		}
+		t.mu.Lock()
+		h.opHistory = op.Stream.Load().History()
+		t.mu.Unlock()
+		load(op, loadHalf) // in this order, a concurrent save cannot make it skip ops
 	})
 }
 
@@ -216,8 +225,12 @@ func (t *transactions) beginLater(h *halves) {
 
 // start follows the half topic, and the op topic if there is one, from the given offsets.
 func (t *transactions) start(h *halves, at core.Offset, op *topology.Queue, opAt core.Offset) {
+	snapshot := t.loadSnapshot(h)
 	t.mu.Lock()
-	h.nextHalf, h.savedHalf, h.nextOp, h.op = at, at, opAt, op
+	h.nextHalf, h.nextOp, h.firstOp, h.op = at, opAt, opAt, op
+	if len(snapshot.open) > 0 && snapshot.logs == h.logs() {
+		h.resumed, h.nextOp = snapshot, snapshot.nextOp
+	}
 	t.mu.Unlock()
 	t.follow(h, h.half, &h.nextHalf, h.takeHalf)
 	if op != nil {
@@ -232,14 +245,18 @@ func (t *transactions) follow(h *halves, q *topology.Queue, next *core.Offset,
 	take func(at core.Offset, r *core.Record)) {
 	st := q.Stream.Load()
 	t.mu.Lock()
+	size := scheduleBytes
+	if q == h.half && h.nextHalf < h.resumed.nextHalf {
+		h.nextHalf, size = h.resumed.skipEnded(h.nextHalf), snapshotReadBytes
+	}
 	current, from := t.at[h.half.Group] == h, *next
 	t.mu.Unlock()
 	if st == nil || !current {
 		return
 	}
 	again := func() { t.follow(h, q, next, take) }
-	r := core.Read{Parts: []core.ReadPart{{Stream: st.ID, From: from, BytesMax: scheduleBytes}},
-		BytesMin: 1, BytesMax: scheduleBytes, Wait: 20 * core.Second}
+	r := core.Read{Parts: []core.ReadPart{{Stream: st.ID, From: from, BytesMax: size}},
+		BytesMin: 1, BytesMax: size, Wait: 20 * core.Second}
 	t.f.core.Log().Read(r, func(as []core.ReadAnswer) {
 		a := &as[0]
 		if a.Err != nil && !(core.KindOf(a.Err) == core.OutOfRange && from < a.Start) {
@@ -248,25 +265,28 @@ func (t *transactions) follow(h *halves, q *topology.Queue, next *core.Offset,
 		}
 		t.mu.Lock()
 		*next = max(from, a.Start)
+		if q == h.half && from < a.Start {
+			h.dropOpsBelow(a.Start)
+		}
 		for _, b := range a.Batches {
 			if err := record.Each(b, record.UnpackedMax, func(at core.Offset, r *core.Record) bool {
 				if at >= *next {
 					take(at, r)
 					*next = at + 1
+					h.unsaved++
 				}
 				return true
 			}); err != nil {
 				t.f.o.Log.Error("failed to read transactions", "stream", q.Name, "err", err)
 			}
 		}
-		t.save(h)
 		t.mu.Unlock()
 		again()
 	})
 }
 
 func (h *halves) takeHalf(at core.Offset, r *core.Record) {
-	if h.done[at] {
+	if h.done[at] || h.resumed.skipEnded(at) != at {
 		delete(h.done, at)
 		return
 	}
@@ -281,31 +301,26 @@ func (h *halves) takeHalf(at core.Offset, r *core.Record) {
 	}
 	queue, _ := wire.ParseInt(m.prop(wire.PropRealQueue))
 	o.queue = int(queue)
+	o.opsFrom = h.unmatchedOp()
+	if at < h.resumed.nextHalf {
+		o.opsFrom = h.firstOp
+	}
 	h.open[at] = o
 }
 
-func (h *halves) takeOp(_ core.Offset, r *core.Record) {
+func (h *halves) takeOp(op core.Offset, r *core.Record) {
 	v, ok := wire.ParseInt(r.Value)
 	at := core.Offset(v)
 	switch {
-	case !ok:
+	case !ok, h.resumed.skipEnded(at) != at:
 	case at >= h.nextHalf:
+		if len(h.done) == 0 {
+			h.doneFrom = op
+		}
 		h.done[at] = true
 	default:
 		delete(h.open, at)
 	}
-}
-
-// save notes the positions while nothing is open, so that a later leader need not
-// read all again. The caller holds t.mu.
-func (t *transactions) save(h *halves) {
-	if len(h.open) > 0 || len(h.done) > 0 || h.nextHalf == h.savedHalf || h.op == nil {
-		return
-	}
-	h.savedHalf = h.nextHalf
-	rs := []core.Record{offsetRecordIn(h.opHistory, []byte(halfGroup), h.op, h.nextOp),
-		offsetRecordIn(h.history, []byte(halfGroup), h.half, h.nextHalf)}
-	t.f.after(0, func(core.Now) { t.f.offsets.append(core.Append{Records: rs}) })
 }
 
 // resumeCheck takes code 323: producers are asked again about a transaction that was given up.

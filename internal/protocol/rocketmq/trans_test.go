@@ -102,22 +102,22 @@ func TestFirstCheckFollowsTheMessagesOwnImmunityTime(t *testing.T) {
 	}
 }
 
-func TestSuccessorResumesFromWhenNoTransactionWasOpen(t *testing.T) {
+func TestSuccessorResumesFromTheOldestOpenTransaction(t *testing.T) {
 	s, r := transactional(t)
-	saved := func(want string) {
+	saved := func(wantHalf, wantOp int64) {
 		t.Helper()
-		s.sleep(2 * simulatedTick)
+		s.sleep(time.Duration(saveInterval) + 2*simulatedTick)
 		half, _ := s.offsets.get(halfGroup, s.brokerQueue(topology.HalfTopic))
 		op, _ := s.offsets.get(halfGroup, s.brokerQueue(topology.OpTopic))
-		equal(t, "saved offsets of halves and ops, and records", fmt.Sprint(half, op, s.offsets.next), want)
+		equal(t, "saved offsets of halves and ops", []int64{half, op}, []int64{wantHalf, wantOp})
 	}
 	first, second := r.prepare("a", ""), r.prepare("b", "")
 	r.decide(second, rollback, wire.Success)
-	saved("0 0 0")
+	saved(0, 0)
 	r.decide(first, rollback, wire.Success)
-	saved("2 2 2")
+	saved(2, 2)
 	r.decide(first, rollback, wire.Success)
-	saved("2 2 2")
+	saved(2, 3)
 
 	s.failOn("read", topology.HalfTopic+"/") // the op is read before its half message
 	r.prepare("c", "")
@@ -129,7 +129,7 @@ func TestSuccessorResumesFromWhenNoTransactionWasOpen(t *testing.T) {
 	s.broker.Fail(nil)
 	s.sleep(200 * time.Millisecond)
 	s.wantOpen(t, "d")
-	saved("2 2 2")
+	saved(3, 5)
 	equal(t, "ops without a half message", len(s.trans.at[topology.HomeGroup(1)].done), 0)
 
 	s.sim.fronts = nil
@@ -142,7 +142,7 @@ func TestSuccessorResumesFromWhenNoTransactionWasOpen(t *testing.T) {
 			s.sleep(200 * time.Millisecond)
 		}
 		next.wantOpen(t, "d")
-		equal(t, "first half message that was read", int(next.trans.at[topology.HomeGroup(1)].savedHalf), 2)
+		equal(t, "first op that was read", int(next.trans.at[topology.HomeGroup(1)].firstOp), 5)
 	}
 }
 
