@@ -280,6 +280,7 @@ func (c *conn) Tick(now core.Now) core.Time {
 	next := model.Earlier(c.Client.Tick(now), c.commitIfDue(now.Mono))
 	next = model.Earlier(next, model.Earlier(c.commitProgressIfDue(now.Mono), c.expireDelivered(now)))
 	c.process()
+	next = model.Earlier(next, c.expireAwaitedID(now.Mono))
 	c.Flush()
 	if c.stage == closing {
 		return model.Earlier(next, c.refuseIfDue(now.Mono))

@@ -42,6 +42,7 @@ type outbound struct {
 	leaving  []*model.Consumer   // see detachLeft
 	paused   bool                // while the subscriptions change
 	resumed  bool
+	awaited  awaitedID
 
 	// sentBefore has the QoS of deliveries that an earlier connection has started, by their offsets. They are completed
 	// even if their subscription has changed. It is complete if knowsSent is set.
@@ -165,7 +166,7 @@ func (c *conn) deliver(d *delivery) bool {
 	case !to.found, p.QoS == 2 && o.delivered.contains(m.ID), !wasSent && o.replay.outdated(&m):
 	case m.Expired(now) && !(p.Dup && p.QoS == 2):
 		outcome = core.Reject
-	case p.QoS > 0 && !c.mayUse(p.PacketID), p.QoS == 2 && !listed && !c.reserve(l.Offset):
+	case p.QoS > 0 && !c.assignPacketID(&p, p.QoS == 2 && c.persistent()), p.QoS == 2 && !listed && !c.reserve(l.Offset):
 		return false
 	case !c.sendPublish(&p, &m, &to, now):
 		outcome = core.Reject
@@ -191,13 +192,6 @@ func (c *conn) deliver(d *delivery) bool {
 		c.rememberDelivered(m.ID, l.Record.Stamp)
 	}
 	return true
-}
-
-// mayUse reports whether the client can take another message with QoS 1 or 2 and the given packet ID.
-func (c *conn) mayUse(packetID uint16) bool {
-	o := &c.outbound
-	_, inUse := o.inFlight[packetID]
-	return !inUse && len(o.inFlight)+len(o.released) < int(c.window) && !slices.Contains(o.released, packetID)
 }
 
 func (o *outbound) addInFlight(packetID uint16, f inFlight) {

@@ -280,7 +280,7 @@ func (c *conn) deliverPaged(m *pagedMessage) bool {
 		p.Properties.SubscriptionIDs = []uint32{sub.id}
 	}
 	switch {
-	case p.QoS > 0 && !c.mayUse(p.PacketID):
+	case p.QoS > 0 && !c.assignPacketID(&p, true):
 		return false
 	case !c.writePublish(&p):
 		c.abandonPaged(m.index, m.dup)

@@ -208,6 +208,9 @@ func (s *Server) checkEmpty(ctx context.Context, key session.Key) error {
 
 // vhostDeleted ends the sessions of a virtual host, so that a later one with the same name does not inherit them.
 func (s *Server) vhostDeleted(vhost string) {
+	s.mu.Lock()
+	delete(s.agents, vhost) // its publications and its consumer end with their queues
+	s.mu.Unlock()
 	for _, leader := range s.registry.All() {
 		leader.Tell(statemachine.Event{What: session.Revoke{VHost: vhost}})
 	}

@@ -49,6 +49,7 @@ type relay struct {
 
 // relayKey is a binding key of the relay queue.
 type relayKey struct {
+	relay    *relay
 	key      string
 	users    int
 	unusedAt core.Time
@@ -91,12 +92,14 @@ func (r *relay) keyFor(filter string) *relayKey {
 		r.keys = map[string]*relayKey{}
 	}
 	if r.keys[key] == nil {
-		r.keys[key] = &relayKey{key: key}
+		r.keys[key] = &relayKey{relay: r, key: key}
 	}
 	return r.keys[key]
 }
 
-func (r *relay) remove(sub *relayed, filter string) {
+// remove takes a subscription out of its relay, which the server has dropped if its virtual host was deleted.
+func (sub *relayed) remove(filter string) {
+	r := sub.key.relay
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	list, _ := r.filters.Get(filter)

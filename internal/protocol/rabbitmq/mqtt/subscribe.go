@@ -272,7 +272,7 @@ func (c *conn) replace(sub subscription) {
 	if old := c.subs.get(sub.Filter); old != nil {
 		c.outbound.resubscribed = c.outbound.resubscribed || old.QoS != sub.QoS
 		if old.relayed != nil {
-			c.server.agent(c.VHost()).relay.remove(old.relayed, old.Filter)
+			old.relayed.remove(old.Filter)
 		}
 	}
 	c.subs.put(sub)
@@ -375,7 +375,7 @@ func (c *conn) subscribeRelayed(ctx context.Context, subs []subscription) error 
 func (c *conn) dropUnused(subs []subscription) {
 	for _, sub := range subs {
 		if !sub.relayed.active {
-			c.server.agent(c.VHost()).relay.remove(sub.relayed, sub.Filter)
+			sub.relayed.remove(sub.Filter)
 		}
 	}
 }
@@ -384,7 +384,7 @@ func (c *conn) dropUnused(subs []subscription) {
 func (c *conn) dropSubscriptions() {
 	for _, sub := range c.subs.list {
 		if sub.relayed != nil {
-			c.server.agent(c.VHost()).relay.remove(sub.relayed, sub.Filter)
+			sub.relayed.remove(sub.Filter)
 		}
 	}
 	c.subs, c.outbound.pending, c.outbound.head = subscriptions{}, nil, 0

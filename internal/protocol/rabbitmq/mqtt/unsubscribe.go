@@ -43,7 +43,7 @@ func (c *conn) unsubscribe(ctx context.Context, p *wire.Unsubscribe) (err error)
 			for _, sub := range subs {
 				switch c.subs.remove(sub); {
 				case sub.relayed != nil:
-					c.server.agent(c.VHost()).relay.remove(sub.relayed, filter)
+					sub.relayed.remove(filter)
 				case isShared(filter):
 					shared = append(shared, filter)
 					c.leaveGroup(sub.consumer)
