@@ -65,6 +65,7 @@ func (h adminHost) Seek(group string, at []admin.Place, done func(err error)) {
 
 // Forget takes away where a group stands.
 func (h adminHost) Forget(group string, done func(err error)) {
+	h.f.figures.Forget(group)
 	h.f.offsets.forget(group, "", func(err error) {
 		if err != nil {
 			done(err)

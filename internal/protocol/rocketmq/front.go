@@ -90,6 +90,7 @@ type Front struct {
 	searches   atomic.Int64               // for messages by key, at present
 	advertised atomic.Pointer[advertised] // nil: no host name was looked up
 
+	lockExpiry        lockExpiry
 	locksDoubtedUntil atomic.Int64 // a core.Stamp: until then, clients may rely on locks that others have claimed
 
 	undecodable sync.Map // from undecodableLocks to the core.Stamp at which they were first seen
@@ -134,6 +135,7 @@ func New(c front.Core, o Options) *Front {
 	f.offsets.init(f)
 	f.back.init(f)
 	f.trans.init(f)
+	f.lockExpiry.documents = map[string]*idleDocument{}
 	f.pops = pop.New(c, f.view, popHost{f}, pop.Options{Bytes: o.PullBytes, Account: o.Account, Log: o.Log})
 	f.admin = admin.New(c, f.view, f.groups, f.figures, adminHost{popHost{f}}, admin.Options{Cluster: o.Cluster,
 		NoAuto: o.NoAuto, Disk: o.Disk, Unflushed: o.Unflushed})
@@ -198,6 +200,9 @@ func (f *Front) documentsChanged(ds []core.Document) {
 	for i := range ds {
 		d := &ds[i]
 		f.groups.Changed(d)
+		if strings.HasPrefix(d.Key, lockPrefix) {
+			f.lockExpiry.changed(d)
+		}
 		if strings.HasPrefix(d.Key, memberPrefix) {
 			if g := f.memberChanged(d); g != "" && !slices.Contains(changed, g) {
 				changed = append(changed, g)

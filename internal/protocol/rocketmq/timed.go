@@ -190,6 +190,30 @@ func (f *Front) recalled(id, topic string) bool {
 	return true
 }
 
+// recallSample is how many stored keys each recall inspects. It adds two, so few expired ones remain.
+const recallSample = 16
+
+// expiredRecalls returns tombstones for a random sample of the recalls whose messages were due an hour ago.
+func (f *Front) expiredRecalls(now core.Now) (tombstones []core.Record) {
+	f.offsets.mu.Lock()
+	defer f.offsets.mu.Unlock()
+	all, cutoff, left := f.offsets.at[recallGroup], int64(now.Cutoff(3600_000)), recallSample
+	for key, due := range all {
+		if due < cutoff {
+			// The key without a topic must not remain alone, because it would then apply to all topics.
+			if id, _, hasTopic := strings.Cut(key, string(rune(offsetSeparator))); hasTopic && all[id] < cutoff {
+				tombstones = append(tombstones, core.Record{Stamp: -1, Key: recallKey(id)})
+			}
+			tombstones = append(tombstones, core.Record{Stamp: -1, Key: recallKey(key)})
+		}
+		left--
+		if left == 0 {
+			break
+		}
+	}
+	return tombstones
+}
+
 // recall takes code 370: a message that waits for its time is not to be delivered.
 func (c *Conn) recall(now core.Now) {
 	topic := c.Cmd.Str("topic")
@@ -216,17 +240,10 @@ func (c *Conn) recall(now core.Now) {
 		c.Fail(wire.IllegalOperation, "recall failed, timestamp invalid")
 		return
 	}
-	var rs []core.Record
+	rs := c.f.expiredRecalls(now)
 	for _, id := range []string{recallOf(h[4], topic), h[4]} {
 		rs = append(rs, core.Record{Stamp: -1, Key: recallKey(id), Value: binary.BigEndian.AppendUint64(nil, uint64(at))})
 	}
-	c.f.offsets.mu.Lock()
-	for id, was := range c.f.offsets.at[recallGroup] { // of messages that never were
-		if core.Stamp(was) < now.Cutoff(3600_000) {
-			rs = append(rs, core.Record{Stamp: -1, Key: recallKey(id)})
-		}
-	}
-	c.f.offsets.mu.Unlock()
 	a := c.Ask()
 	c.f.offsets.append(core.Append{Records: rs, To: told{func(err error) {
 		c.Locked(func(core.Now) {

@@ -81,6 +81,7 @@ func (f *Front) Tick(now core.Now) {
 	}
 	f.back.tick(now)
 	f.trans.tick(now)
+	f.lockExpiry.tick(now.Mono, f.core.Cluster(), self.Leads)
 	f.followSuspensions(nodes)
 	f.pops.Tick(now)
 	f.figures.Tick(now, func(queue uint32) bool { return f.view.Queue(queue) != nil })

@@ -123,6 +123,9 @@ func (g *Gate) changed(ds []core.Document) {
 		if err := g.book.read(d); err != nil {
 			g.log.Error("failed to read a user or access rule from the cluster metadata", "key", d.Key, "err", err)
 		}
+		if user, isUser := strings.CutPrefix(d.Key, userPrefix); isUser && d.Value == nil {
+			delete(g.seen, user)
+		}
 	}
 	g.book.revocations = g.book.revocations.with(ds, g.Now())
 	s := g.book.snapshot()

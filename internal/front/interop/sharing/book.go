@@ -160,7 +160,10 @@ func (b *Book) mend(key string) {
 	if _, standby := b.core.Cluster().Get(core.ReadOnlyKey); standby { // the link copies the document
 		return
 	}
-	cs := v.put(b.core)
+	cs, err := v.put(b.core)
+	if err != nil {
+		b.log.Error("failed to share new partitions", "topic", v.Of, "err", err)
+	}
 	if len(cs) == 0 {
 		return
 	}

@@ -118,7 +118,11 @@ func (b *Book) plan(owner Protocol, name string, w Wish) ([]core.Change, error) 
 		return nil, taken("its own topic, exchange or queue")
 	}
 	v.One = n == 1
-	return append(v.put(b.core), core.Change{Key: object, Expect: core.NoRevision}), nil
+	changes, err := v.put(b.core)
+	if err != nil {
+		return nil, err
+	}
+	return append(changes, core.Change{Key: object, Expect: core.NoRevision}), nil
 }
 
 // Unshare takes what the owner calls name away from others: from all where nobody is named.

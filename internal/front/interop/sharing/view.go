@@ -113,14 +113,14 @@ func read(c front.Core, d core.Document) (*View, error) {
 // put gives the changes that make a view's document what its owner's logs are by now; none
 // where it is. With its last log the document goes: what is made anew under the owner's name
 // was shared with nobody.
-func (v *View) put(c front.Core) []core.Change {
+func (v *View) put(c front.Core) ([]core.Change, error) {
 	old := v.Revision > 0
 	left := func(l Log) bool { // by now: others may have their names already
 		s := c.Streams().Lookup(l.Name)
 		return s != nil && s.ID == l.ID
 	}
 	if old && !slices.ContainsFunc(v.Logs, left) {
-		return []core.Change{{Key: v.key(), Expect: v.Revision}}
+		return []core.Change{{Key: v.key(), Expect: v.Revision}}, nil
 	}
 	next := *v
 	next.Logs = slices.Clone(v.Logs)
@@ -134,15 +134,27 @@ func (v *View) put(c front.Core) []core.Change {
 		}
 	}
 	if old && len(next.Logs) == len(v.Logs) {
-		return nil
+		return nil, nil
 	}
 	var cs []core.Change
 	if i := interop.Find(v.With); i != nil && i.Numbers != "" {
 		cs = next.number(c, i.Numbers)
 	}
+	if slices.ContainsFunc(next.Logs, func(l Log) bool { return l.Number > NumberMax }) {
+		return nil, NumbersExhausted("share topic", v.Of)
+	}
 	b, err := json.Marshal(&next)
 	core.Assert(err == nil, "failed to encode shared topic metadata: %v", err)
-	return append(cs, core.Change{Key: v.key(), Value: b, Expect: v.Revision})
+	return append(cs, core.Change{Key: v.key(), Value: b, Expect: v.Revision}), nil
+}
+
+// NumberMax is the highest Log.Number that fits into a message ID.
+const NumberMax = 1<<24 - 1
+
+// NumbersExhausted returns the error for a topic whose queues would need numbers above NumberMax.
+func NumbersExhausted(op, topic string) error {
+	return &core.Error{Op: op, Name: topic, Kind: core.Full, Detail: fmt.Sprintf("the cluster has used all %d queue numbers, "+
+		"which are part of message IDs and are never reused; use an existing topic or a new cluster", NumberMax)}
 }
 
 // number gives the logs numbers that have none, and the change by which no others get them. key is where the next

@@ -80,6 +80,7 @@ type Service struct {
 // counter is where a group takes from a queue on this node: one at a time.
 type counter struct {
 	ledger.Key
+	log      string                         // the name of its stream
 	q        atomic.Pointer[topology.Queue] // its latest requests'
 	busy     bool
 	more     bool        // there may be something for who stands in line
@@ -100,6 +101,9 @@ type counter struct {
 	unresponsive bool // a read was overdue, and none has succeeded since
 }
 
+// idle reports whether no request uses the counter or waits for it. The caller holds Service.mu.
+func (d *counter) idle() bool { return len(d.line) == 0 && !d.busy }
+
 // New begins to follow the ledger.
 func New(c front.Core, view *topology.View, host Host, o Options) *Service {
 	s := &Service{core: c, view: view, host: host, o: o, counters: map[ledger.Key]*counter{},
@@ -111,12 +115,13 @@ func New(c front.Core, view *topology.View, host Host, o Options) *Service {
 
 // counter gives a group's at a queue whose stream is known.
 func (s *Service) counter(group string, q *topology.Queue) *counter {
-	k := ledger.Key{Group: group, Stream: q.Stream.Load().ID}
+	stream := q.Stream.Load()
+	k := ledger.Key{Group: group, Stream: stream.ID}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	d := s.counters[k]
 	if d == nil {
-		d = &counter{Key: k, begin: -1, placed: -1}
+		d = &counter{Key: k, log: stream.Name, begin: -1, placed: -1}
 		s.counters[k] = d
 	}
 	d.q.Store(q)
@@ -187,7 +192,7 @@ func (s *Service) Tick(now core.Now) {
 		case d.due != 0 && d.due <= now.Wall:
 			due = append(due, d)
 		}
-		if len(d.line) > 0 || d.busy || d.used == 0 {
+		if !d.idle() || d.used == 0 {
 			d.used = now.Mono
 		}
 		if saves {
@@ -221,6 +226,37 @@ func (s *Service) Tick(now core.Now) {
 	for _, d := range inspect {
 		s.restartFuture(d)
 	}
+	s.forgetDeleted(inspect)
+}
+
+// deleted reports whether a counter's queue no longer exists.
+func (s *Service) deleted(d *counter) bool {
+	stream := s.core.Streams().Lookup(d.log)
+	return stream == nil || stream.ID != d.Stream
+}
+
+// forgetDeleted removes the counters of deleted queues, and their deliveries from the ledger. The ledger's next
+// snapshot removes any that this misses.
+func (s *Service) forgetDeleted(counters []*counter) {
+	var entries [][]byte
+	for _, d := range counters {
+		if !s.deleted(d) {
+			continue
+		}
+		s.mu.Lock()
+		if d.idle() {
+			delete(s.counters, d.Key)
+		}
+		s.mu.Unlock()
+		s.clerk.With(func(l *ledger.Ledger) {
+			if l.Next(d.Key) >= 0 {
+				entries = append(entries, ledger.Forget(d.Key))
+			}
+		})
+	}
+	if len(entries) > 0 {
+		s.clerk.Write(entries, nil)
+	}
 }
 
 // restartFuture limits how long messages stay invisible after a clock was set back.
@@ -241,7 +277,7 @@ func (s *Service) restartFuture(d *counter) {
 func (s *Service) save(d *counter) {
 	low, epoch := core.Offset(-1), core.Epoch(0)
 	s.clerk.With(func(l *ledger.Ledger) { low, epoch = l.Low(d.Key), l.Epoch(d.Key) })
-	if low < 0 || d.q.Load().Stream.Load().TruncatedSince(epoch) {
+	if low < 0 || s.deleted(d) || d.q.Load().Stream.Load().TruncatedSince(epoch) {
 		return
 	}
 	s.mu.Lock()
@@ -279,6 +315,9 @@ func (s *Service) Closed(c *remoting.Conn) {
 
 // Forget ends all that a group has taken.
 func (s *Service) Forget(group string, done func(err error)) {
+	s.mu.Lock()
+	maps.DeleteFunc(s.counters, func(k ledger.Key, d *counter) bool { return k.Group == group && d.idle() })
+	s.mu.Unlock()
 	s.clerk.Write([][]byte{ledger.Forget(ledger.Key{Group: group})}, done)
 }
 

@@ -1,6 +1,7 @@
 package stats
 
 import (
+	"maps"
 	"sync"
 	"sync/atomic"
 
@@ -140,6 +141,14 @@ func (f *Figures) Tick(now core.Now, there func(queue uint32) bool) {
 			c.past[i] = past[max(len(past)-s.keeps, 0):]
 		}
 	}
+}
+
+// Forget removes the counts of a consumer group.
+func (f *Figures) Forget(group string) {
+	back := BackFrom(group)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	maps.DeleteFunc(f.counts, func(k key, _ *count) bool { return k.group == group || k.group == back })
 }
 
 // Within is what was counted within a span, and how long that was so far.

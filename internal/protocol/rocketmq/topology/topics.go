@@ -250,8 +250,7 @@ func (v *View) apply(d *TopicDoc, c *Change, w Wish, next *uint32) ([]core.Chang
 	var puts []core.Change
 	for id := len(p.Numbers); id < max(w.Read, w.Write); id++ {
 		if *next > wire.QueueNumberMax {
-			return nil, &core.Error{Op: "create topic", Name: c.Topic, Kind: core.Full,
-				Detail: "the cluster has run out of queue IDs"}
+			return nil, sharing.NumbersExhausted("create topic", c.Topic)
 		}
 		p.Numbers = append(p.Numbers, *next)
 		*next++

@@ -151,11 +151,17 @@ func (l *Ledger) drop(k Key) {
 }
 
 func (l *Ledger) forget(k Key) {
-	for _, have := range slices.Clone(l.keys) {
-		if (k.Group == "" || k.Group == have.Group) && (k.Stream == 0 || k.Stream == have.Stream) {
-			l.drop(have)
-		}
+	if k.Group != "" && k.Stream != 0 {
+		l.drop(k)
+		return
 	}
+	l.keys = slices.DeleteFunc(l.keys, func(have Key) bool {
+		matches := (k.Group == "" || k.Group == have.Group) && (k.Stream == 0 || k.Stream == have.Stream)
+		if matches {
+			delete(l.queues, have)
+		}
+		return matches
+	})
 }
 
 // take is true where all is as the taker saw it.
