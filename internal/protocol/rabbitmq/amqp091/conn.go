@@ -116,7 +116,11 @@ func (c *conn) Feed(now core.Now, b []byte) error {
 
 // endTurn submits the collected publishes and settlements, and reports the memory of incomplete messages.
 func (c *conn) endTurn() {
-	c.w.Gathered(c.partial, min(c.partial+c.coming, partialBytesMax))
+	expected := c.partial
+	if !c.AwaitsTransactionMemory() {
+		expected += c.coming
+	}
+	c.w.Gathered(c.partial, min(expected, partialBytesMax))
 	c.Flush()
 }
 

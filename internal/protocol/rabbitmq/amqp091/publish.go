@@ -117,6 +117,9 @@ func (ch *channel) header(payload []byte) error {
 	t.body = nil
 	t.expects = wire.FrameBody
 	c.coming += t.size
+	if ch.mode == model.Transactional {
+		return withID(ch.tx.reserve(c, t.size), wire.IDBasicPublish)
+	}
 	return nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"trine/internal/front/fronttest"
@@ -154,20 +155,32 @@ func (c *client) sendsMiB(n int) (response string) {
 	return response
 }
 
-func TestLargeTransactionsShareTheNodesLimit(t *testing.T) {
-	first := newTransaction(t)
-	second := first.another().beginsTransaction()
-	first.wants(first.sendsMiB(70), "")
-	second.wants(second.sendsMiB(1), "")
-	if got := second.sendsMiB(8); !strings.HasPrefix(got, "ConnectionClose RESOURCE_ERROR - open transactions exceed") {
-		t.Errorf("got %q, want an error about the limit of transactions", got)
-	}
-	first.wants(first.sendsMiB(1), "")
-	first.wants(first.says(&wire.TxCommit{}), "TxCommitOk")
-	first.has("q", 71)
-	if used := first.conn.(*conn).f.Budget().Account().Used(memory.Transactions); used != 0 {
-		t.Errorf("%d bytes are still reserved", used)
-	}
+func TestLargeTransactionWaitsForTheCommitOfAnother(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		first := newTransaction(t)
+		second, small := first.another().beginsTransaction(), first.another().beginsTransaction()
+		first.wants(first.sendsMiB(70), "")
+		second.wants(second.sendsMiB(1), "")
+		frames := message091(nil, 1, "", "q", strings.Repeat("x", 8<<20), false)
+		second.feed(frames[:1000])
+		small.publishes("q", "")
+		first.wants(first.sendsMiB(1), "")
+		if first.held || !second.held || small.held {
+			t.Fatalf("paused: first %v, second %v, small %v; want only the second", first.held, second.held, small.held)
+		}
+		small.wants(small.says(&wire.TxCommit{}), "TxCommitOk")
+		first.wants(first.says(&wire.TxCommit{}), "TxCommitOk")
+		synctest.Wait()
+		if second.held {
+			t.Fatal("the second connection is still paused")
+		}
+		second.feed(frames[1000:])
+		second.wants(second.says(&wire.TxCommit{}), "TxCommitOk")
+		first.has("q", 74)
+		if used := first.conn.(*conn).f.Budget().Account().Used(memory.Transactions); used != 0 {
+			t.Errorf("%d bytes are still reserved", used)
+		}
+	})
 }
 
 func TestLargeCommitIsCompletedAfterItsClientIsGone(t *testing.T) {

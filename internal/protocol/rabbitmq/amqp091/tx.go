@@ -70,16 +70,20 @@ func (ch *channel) addToTransaction(t *content, now core.Now) error {
 	return ch.chargeMessage(kept)
 }
 
-// chargeMessage counts a routed message toward the memory limit of open transactions.
+// chargeMessage counts a routed message toward the memory limit of open transactions. Its body was counted when
+// the content header announced it.
 func (ch *channel) chargeMessage(m *txMessage) error {
 	if ch.closing {
 		return nil
 	}
-	size := len(m.exchange) + len(m.key) + len(m.props) + len(m.body) + m.route.Size() + txMessageOverhead
-	err := ch.c.ReserveTransaction(size)
+	m.bytes = len(m.exchange) + len(m.key) + len(m.props) + len(m.body) + m.route.Size() + txMessageOverhead
+	return ch.tx.reserve(ch.c, m.bytes-len(m.body))
+}
+
+func (t *tx) reserve(c *conn, size int) error {
+	err := c.ReserveTransaction(size)
 	if err == nil {
-		m.bytes = size
-		ch.tx.bytes += size
+		t.bytes += size
 	}
 	return err
 }

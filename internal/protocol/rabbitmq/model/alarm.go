@@ -133,7 +133,7 @@ func (c *Client) releaseParked() {
 		c.appendRecord(p.queue, p.record, urgent)
 	}
 	a.parked, a.held = nil, false
-	c.wire.Hold(false)
+	c.wire.Hold(c.Parked())
 }
 
 func (c *Client) reportAlarm() {
@@ -180,6 +180,9 @@ func (c *Client) checkAlarms(now core.Time) core.Time {
 // SetPace implements socket.Paced. A protocol with heartbeats wraps it to restart its idle timer.
 func (c *Client) SetPace(now core.Now, p socket.Pace) {
 	a := &c.alarm
+	if p == socket.Paused && c.AwaitsTransactionMemory() {
+		p = socket.Short
+	}
 	a.pace, a.lowMemoryAt, a.lowMemory = p, 0, a.lowMemory && p == socket.Short
 	if p == socket.Short && !a.lowMemory {
 		a.lowMemoryAt = now.Mono + lowMemoryDelay
@@ -193,4 +196,6 @@ func (c *Client) SetPace(now core.Now, p socket.Pace) {
 func (c *Client) Throttled() bool { return c.alarm.pace != socket.Flowing }
 
 // Parked reports whether the connection waits for disk space or memory. The socket must not be read meanwhile.
-func (c *Client) Parked() bool { return len(c.alarm.parked) > 0 || c.alarm.held }
+func (c *Client) Parked() bool {
+	return len(c.alarm.parked) > 0 || c.alarm.held || c.AwaitsTransactionMemory()
+}

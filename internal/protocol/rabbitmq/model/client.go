@@ -17,7 +17,6 @@ import (
 	"trine/internal/protocol/rabbitmq/wire"
 	"trine/internal/service/auth"
 	"trine/internal/service/auth/oauth"
-	"trine/internal/util/memory"
 )
 
 // ClientHandler is the protocol's side of a Client. Its methods are called with the lock held.
@@ -78,7 +77,7 @@ type Client struct {
 	rereadAt  core.Time   // when failed reads are repeated, or 0
 	keptBytes int         // of the entries that readers have not delivered
 
-	transactionMemory memory.Reservation
+	transactionMemory transactionMemory
 	refunds           refunds
 	batch             batch
 	pipeline          pipeline
@@ -158,6 +157,7 @@ func (c *Client) Tick(now core.Now) core.Time {
 		c.notifyReaders()
 	}
 	next := Earlier(c.closeIfExpired(now.Mono), c.checkAlarms(now.Mono))
+	next = Earlier(next, c.checkTransactionWait(now.Mono))
 	c.checkStalls(now.Mono)
 	c.Flush()
 	next = Earlier(next, c.stallCheckAt)
@@ -247,7 +247,7 @@ func (c *Client) Closed(_ core.Now, err error) {
 	}
 	c.Close(nil)
 	c.orphanAppends()
-	c.transactionMemory.Release()
+	c.ReleaseTransaction(c.transactionMemory.needed)
 	c.publishConnection("connection.closed")
 	c.broker.registry.remove(c)
 }

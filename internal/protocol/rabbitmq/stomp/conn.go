@@ -65,9 +65,10 @@ type conn struct {
 	deadlineErr error
 	heartbeats  heartbeats
 
-	publisher    *model.Publisher // nil until the first SEND
-	declared     map[string]bool  // the /queue destinations that it has declared
-	transactions map[string]*transaction
+	publisher     *model.Publisher // nil until the first SEND
+	declared      map[string]bool  // the /queue destinations that it has declared
+	transactions  map[string]*transaction
+	reservedInput int // see reserveInput
 
 	subscriptions map[string]*subscription // by tag
 	prefetch      int                      // of later subscriptions; 0 for no limit
@@ -105,15 +106,18 @@ func (c *conn) process() {
 	} else if len(c.in) < before/2 { // a short remainder must not keep a large buffer
 		c.in = bytes.Clone(c.in)
 	}
+	c.fail(c.reserveInput())
 	c.awaitSettlements()
 	c.Flush()
 	// Not reading bounds the buffer. It also hides the end of the input until the frames before it were handled.
 	c.w.Hold(c.stage < closed && c.busy())
-	expected := 0
-	if len(c.in) > 0 && !c.busy() {
+	kept, expected := len(c.in), 0
+	if c.AwaitsTransactionMemory() {
+		kept -= c.reservedInput
+	} else if kept > 0 && !c.busy() {
 		expected = c.decoder.Expected()
 	}
-	c.w.Gathered(len(c.in), expected)
+	c.w.Gathered(kept, expected)
 }
 
 // nextFrame starts to handle the next frame, and reports whether the input had one, or a heartbeat.

@@ -95,7 +95,6 @@ func TestOpenTransactionsAreLimited(t *testing.T) {
 	for range 16 {
 		p.send(large).want("")
 	}
-	p.connect().send("BEGIN|transaction:t", large).want("ERROR resource_error, EOF").wantDetail("for all connections")
 	p.send(large).want("ERROR resource_error, EOF").wantDetail("limit of 71303168 bytes")
 }
 

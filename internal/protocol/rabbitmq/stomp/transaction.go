@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/protocol/rabbitmq/model"
 	amqp "trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/util/memory"
 )
 
 const (
@@ -31,9 +32,29 @@ func (c *conn) transactionOf(r *request) (tx *transaction) {
 
 // charge counts memory toward the limit of the connection's transactions.
 func (c *conn) charge(tx *transaction, size int) error {
-	err := c.ReserveTransaction(size)
+	covered := min(size, c.reservedInput)
+	err := c.ReserveTransaction(size - covered)
 	if err == nil {
 		tx.bytes += size
+		c.reservedInput -= covered
+	}
+	return err
+}
+
+// reserveInput counts a large frame as part of the open transactions while it arrives. Otherwise, each connection that
+// waits for their memory would keep a whole frame.
+func (c *conn) reserveInput() (err error) {
+	size := 0
+	if len(c.transactions) > 0 && len(c.in) > memory.Small {
+		size = len(c.in)
+	}
+	if size > c.reservedInput {
+		err = c.ReserveTransaction(size - c.reservedInput)
+	} else if size < c.reservedInput {
+		c.ReleaseTransaction(c.reservedInput - size)
+	}
+	if err == nil {
+		c.reservedInput = size
 	}
 	return err
 }
