@@ -118,6 +118,15 @@ func (s *Server) reserveOutbox(ctx context.Context, messages []session.Message) 
 	return s.broker.Budget().Account().Reserve(ctx, memory.Forwarding, size, size)
 }
 
+// outboxMemory implements session.Memory.
+type outboxMemory struct{ account *memory.Account }
+
+func (m outboxMemory) Add(n int) { m.account.Add(memory.Outboxes, n) }
+
+func (m outboxMemory) Usage() (used, limit int) {
+	return int(m.account.Used(memory.Outboxes)), m.account.Limit(memory.Outboxes)
+}
+
 // limitOutboxes waits until another outbox may be routed. Call release afterwards.
 func (s *Server) limitOutboxes() (release func(), err error) {
 	select {
@@ -213,7 +222,7 @@ func (a *agent) start(stored []session.Message, messages []*mapping.Message, sta
 	})
 }
 
-// noteRefusal implements model.PublisherOptions.OnQueueFull.
+// noteRefusal implements model.PublisherOptions.OnRefusal.
 func (a *agent) noteRefusal(id uint64, q *model.Queue) {
 	p := a.publications[id]
 	p.refused, p.refusing = true, append(p.refusing, q.Stream.Name)

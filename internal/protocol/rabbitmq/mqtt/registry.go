@@ -53,7 +53,11 @@ func askLeader(leader *host.Leader, e statemachine.Event, done func([]byte, erro
 }
 
 func (s *Server) newRegistry() *host.Hosts {
-	config := s.hostConfig("MQTT sessions", func(int32) statemachine.Machine { return session.New() })
+	config := s.hostConfig("MQTT sessions", func(int32) statemachine.Machine {
+		m := session.New()
+		m.Memory = outboxMemory{s.broker.Budget().Account()}
+		return m
+	})
 	config.Ask = s.serveRegistry
 	return host.New(config)
 }

@@ -11,10 +11,14 @@ import (
 // Machine implements statemachine.Machine for one partition. An event's What is a *Request, and its key is the
 // session's Key, or empty for List and Count. The reply is an *Answer or an error.
 type Machine struct {
+	// Memory may be set before the first use.
+	Memory Memory
+
 	sessions         map[Key]*session
 	total, connected int
 	willBytes        int
 	outboxBytes      int
+	leading          bool // outboxBytes are counted in Memory
 
 	// nodes has an entry for each node whose failure is awaited or known. It is true if the node has failed.
 	nodes map[Node]bool
@@ -31,10 +35,11 @@ func New() *Machine {
 func (*Machine) End(statemachine.Ending) {}
 
 // Resign implements statemachine.Machine.
-func (*Machine) Resign() {}
+func (m *Machine) Resign() { m.setLeading(false) }
 
 // Lead implements statemachine.Machine.
 func (m *Machine) Lead(now core.Now, out *effects) {
+	m.setLeading(true)
 	for key := range m.sessions {
 		m.advance(now, key, out)
 	}
@@ -106,7 +111,7 @@ func (m *Machine) take(now core.Now, id uint64, r *Request, out *effects) {
 		out.Reply(id, &Answer{})
 		m.advance(now, r.Key, out)
 	case s.header == nil && m.total >= SessionsMax, r.Will.size() > s.will.size() && m.willBytes >= WillBytesMax,
-		r.Will != nil && len(s.outbox) > 0 && m.outboxBytes >= OutboxBytesMax: // each connection could add a will
+		r.Will != nil && len(s.outbox) > 0 && m.outboxesFull(r.Will.size()): // each connection could add a will
 		out.Reply(id, &Answer{Code: Full})
 		m.advance(now, r.Key, out)
 	default:
@@ -164,7 +169,7 @@ func (m *Machine) update(now core.Now, id uint64, r *Request, out *effects) {
 		out.Reply(id, &Answer{Code: Fenced})
 		return
 	}
-	overflows := m.outboxBytes >= OutboxBytesMax && slices.ContainsFunc(r.Outbox, func(msg Message) bool { return s.find(msg.ID) < 0 })
+	overflows := m.outboxesFull(outboxSize(r.Outbox)) && slices.ContainsFunc(r.Outbox, func(msg Message) bool { return s.find(msg.ID) < 0 })
 	h, will := *s.header, s.will
 	if s.updateOutbox(r, !overflows, c); overflows && r.Op == Update {
 		if len(r.Published) > 0 { // a refused message must leave the outbox and Received together
@@ -201,7 +206,7 @@ func (m *Machine) update(now core.Now, id uint64, r *Request, out *effects) {
 }
 
 var errOutboxFull = core.Fail("store QoS 2 message", core.Unavailable,
-	"the messages that wait for unavailable queues have reached their limit of %d MiB", OutboxBytesMax>>20)
+	"the messages that wait for unavailable queues have reached their limit of %d MiB per partition, or their share of --memory-max", OutboxBytesMax>>20)
 
 // updateOutbox adds the records for a connection's changes to its outbox. It omits new messages unless grow is set.
 func (s *session) updateOutbox(r *Request, grow bool, c *change) {

@@ -150,9 +150,10 @@ func (s *session) find(id uint64) int {
 func (m *Machine) applyOutbox(s *session, id uint64, msg *Message) {
 	switch i := s.find(id); {
 	case msg != nil && i < 0:
-		s.outbox, m.outboxBytes = append(s.outbox, *msg), m.outboxBytes+msg.outboxSize()
+		s.outbox = append(s.outbox, *msg)
+		m.countOutbox(msg.outboxSize())
 	case msg == nil && i >= 0:
-		m.outboxBytes -= s.outbox[i].outboxSize()
+		m.countOutbox(-s.outbox[i].outboxSize())
 		s.outbox = without(s.outbox, i)
 	}
 }
@@ -164,11 +165,11 @@ func (m *Machine) applyProgress(s *session, p *Progress, restored bool) {
 	}
 	if i := s.find(p.ID); i >= 0 {
 		msg := &s.outbox[i]
-		m.outboxBytes -= msg.outboxSize()
+		m.countOutbox(-msg.outboxSize())
 		if msg.Before, msg.Queues, msg.Released = p.Before, p.Queues, p.Released; restored { // the retained messages have new versions
 			msg.Before = 0
 		}
-		m.outboxBytes += msg.outboxSize()
+		m.countOutbox(msg.outboxSize())
 	}
 }
 
