@@ -27,7 +27,7 @@ func TestUnavailableQueueBlocksNoOutbox(t *testing.T) {
 	// A device drops twice, and is online in the end. Each QoS 1 message waits for the archive, and none is acknowledged.
 	var seen []string
 	for attempt := 1; attempt <= 3; attempt++ {
-		pump := &mqttclient.Session{ID: "pump", Will: &mqttclient.Message{Topic: "status/pump", Payload: []byte(offline(attempt)), QoS: 1, Retain: true}}
+		pump := &mqttclient.Session{ID: "pump", V311: true, Will: &mqttclient.Message{Topic: "status/pump", Payload: []byte(offline(attempt)), QoS: 1, Retain: true}}
 		conn := nodes.Must(pump.Connect(c.timeout(), c.address(1)))(t)
 		t.Cleanup(conn.Close)
 		pump.Publish(mqttclient.Message{Topic: "status/pump", Payload: []byte(online), QoS: 1, Retain: true}, func(error) {})
@@ -40,7 +40,7 @@ func TestUnavailableQueueBlocksNoOutbox(t *testing.T) {
 	}
 
 	// A publisher reconnects between two QoS 2 messages.
-	till, acknowledged := &mqttclient.Session{ID: "till", Expiry: time.Hour}, make(chan error, 2)
+	till, acknowledged := &mqttclient.Session{ID: "till", V311: true, Expiry: time.Hour}, make(chan error, 2)
 	order := func(payload string) {
 		till.Publish(mqttclient.Message{Topic: "orders", Payload: []byte(payload), QoS: 2}, func(err error) { acknowledged <- err })
 	}

@@ -38,7 +38,7 @@ type confirmTracker struct {
 	outcomes []Outcome // not reported yet
 	retrier  *retrier  // nil unless Publisher.RetryRefused was called
 
-	onQueueFull func(tag uint64, q *Queue) // or nil
+	onRefusal func(tag uint64, q *Queue) // or nil
 
 	// The highest values of pending in the current and the previous period of windowPeriod messages.
 	peak, previousPeak int
@@ -113,8 +113,8 @@ func (t *confirmTracker) record(seq uint64, q *Queue, err error) {
 			e.status = QueueFull
 		}
 	}
-	if err != nil && t.onQueueFull != nil && atLengthLimit(err) {
-		t.onQueueFull(e.tag, q)
+	if err != nil && t.onRefusal != nil && (atLengthLimit(err) || err == errNoReplica) {
+		t.onRefusal(e.tag, q)
 	}
 	if e.left--; e.left == 0 {
 		t.finish(seq, e)

@@ -79,9 +79,9 @@ type PublisherOptions struct {
 	// OnError receives an error that prevented routing, such as a missing permission or exchange. The message with
 	// this tag has no Outcome.
 	OnError func(tag uint64, err error)
-	// OnQueueFull is called for each queue that rejects a message at its length limit, before the message's Outcome. It
-	// is optional.
-	OnQueueFull func(tag uint64, q *Queue)
+	// OnRefusal is called for each queue that rejects a message at its length limit or because its only node is down,
+	// before the message's Outcome. It is optional.
+	OnRefusal func(tag uint64, q *Queue)
 	// OnReturn receives an unroutable mandatory message before its Outcome. It is optional.
 	OnReturn func(*Message)
 
@@ -111,7 +111,7 @@ type Publisher struct {
 
 // NewPublisher adds a publisher to the channel.
 func (ch *Channel) NewPublisher(o PublisherOptions) *Publisher {
-	p := &Publisher{opts: o, channel: ch, confirms: confirmTracker{onQueueFull: o.OnQueueFull}}
+	p := &Publisher{opts: o, channel: ch, confirms: confirmTracker{onRefusal: o.OnRefusal}}
 	ch.publishers = append(ch.publishers, p)
 	if o.Queue != nil {
 		ch.client.broker.registry.watch(o.Queue.Stream.ID, ch.client)

@@ -139,7 +139,7 @@ func TestOutcomeTellsWhichQueueHasRefused(t *testing.T) {
 			"x-dead-letter-routing-key=dead; queue full x-max-length=1 x-overflow=reject-publish-dlx x-dead-letter-exchange= " +
 			"x-dead-letter-routing-key=dead; bind amq.fanout full -")
 		o := c.publisherOptions()
-		o.OnQueueFull = func(_ uint64, q *Queue) { c.note(q.Name, "is full") }
+		o.OnRefusal = func(_ uint64, q *Queue) { c.note(q.Name, "is full") }
 		first, second := c.p, c.ch.NewPublisher(o)
 		c.p = second
 		c.do("publish amq.fanout - a; publish amq.fanout - b", "a accepted", "full is full", "b full full")

@@ -19,11 +19,13 @@ const (
 // retrier repeats a message for each queue that refused it. A publisher that repeated the whole message would give
 // the other queues a duplicate with each attempt.
 type retrier struct {
-	publisher *Publisher
-	refusing  *atomic.Int64 // counts the entries of backlogs
-	forClient bool          // see RetryUnavailable
-	sent      map[retryKey]sentRecord
-	backlogs  map[core.StreamID]*retryBacklog
+	publisher   *Publisher
+	refusing    *atomic.Int64 // counts the entries of backlogs
+	forClient   bool          // see RetryUnavailable
+	reportsDown bool          // see ReportDownQueues
+	watching    bool          // a timer will call refuseDownQueues
+	sent        map[retryKey]sentRecord
+	backlogs    map[core.StreamID]*retryBacklog
 }
 
 type retryKey struct {
@@ -106,6 +108,7 @@ func (t *retrier) hold(q *Queue, r core.Record, seq uint64) bool {
 		return true
 	}
 	t.sent[retryKey{seq, q.Stream.ID}] = sentRecord{q, r}
+	t.watch(q)
 	return false
 }
 
@@ -118,7 +121,8 @@ func (t *retrier) answered(seq uint64, q *Queue, err error) bool {
 	}
 	delete(t.sent, key)
 	b, refused := t.backlogs[key.stream], err != nil && core.KindOf(err) != core.NotExist
-	if refused = refused && !(t.forClient && atLengthLimit(err)); b == nil && !refused {
+	refused = refused && !t.isFinal(err)
+	if b == nil && !refused {
 		return false
 	}
 	if b == nil {
@@ -144,6 +148,11 @@ func (t *retrier) answered(seq uint64, q *Queue, err error) bool {
 		t.schedule(b)
 	}
 	return refused
+}
+
+// isFinal reports whether a refusal is passed on to the client instead of retried.
+func (t *retrier) isFinal(err error) bool {
+	return t.forClient && atLengthLimit(err) || t.reportsDown && err == errNoReplica
 }
 
 // schedule plans the next attempt for a queue that has answered all records.
@@ -182,6 +191,7 @@ func (t *retrier) retry(b *retryBacklog) {
 		}
 	}
 	clear(batch)
+	t.watch(b.queue)
 	for _, g := range c.batch.open {
 		if g.queue == b.queue { // with reject-publish-dlx, every attempt would produce a dead letter
 			g.overflow = nil

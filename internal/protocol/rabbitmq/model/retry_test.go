@@ -92,7 +92,7 @@ func TestOnlyALengthLimitIsReportedAsAFullQueue(t *testing.T) {
 		&core.Error{Kind: core.Unavailable, Detail: core.LimitReached}: Unavailable,
 	} {
 		q, reported := &Queue{}, false
-		tracker := confirmTracker{onQueueFull: func(tag uint64, full *Queue) { reported = tag == 7 && full == q }}
+		tracker := confirmTracker{onRefusal: func(tag uint64, full *Queue) { reported = tag == 7 && full == q }}
 		tracker.answer(tracker.add(&Message{Tag: 7}, &topology.Resolved{Queues: []*Queue{q}}, false), q, err)
 		equal(t, fmt.Sprint("status and report for ", err), []any{tracker.outcomes[0].Status, reported}, []any{want, want == QueueFull})
 	}

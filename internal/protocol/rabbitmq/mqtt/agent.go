@@ -42,7 +42,7 @@ func (s *Server) agent(vhost string) *agent {
 	a.channel, _ = a.client.OpenChannel(1, channelHandler{}) // a local client has no limit
 	// A takeover waits for the previous will, so the will must not wait for a suspended node.
 	a.publisher = a.channel.NewPublisher(model.PublisherOptions{SkipSuspended: true, OnError: a.finish,
-		OnQueueFull: a.noteRefusal,
+		OnRefusal: a.noteRefusal,
 		OnOutcomes: func(outcomes []model.Outcome) {
 			for _, o := range outcomes {
 				a.finish(o.Tag, nil)

@@ -35,7 +35,7 @@ type inbound struct {
 	unrouted int // the staged messages, including those that the worker has taken
 
 	repeated []uint64            // the tags of QoS 2 packets whose messages an earlier connection has left in the outbox
-	refusing map[uint64][]string // by tag, the streams of the full queues that have rejected a message in the outbox
+	refusing map[uint64][]string // by tag, the streams of the queues that have rejected a message in the outbox
 
 	// At progressAt, the progress of the messages before progressTag is committed; see commitProgressIfDue.
 	progressAt  core.Time
@@ -100,9 +100,12 @@ func (in *inbound) ack(tag uint64) *pendingAck { return &in.acks[in.head+int(tag
 
 func (c *conn) openInbound() *inbound {
 	if c.inbound == nil {
-		p := c.openChannel().NewPublisher(model.PublisherOptions{OnOutcomes: c.handleOutcomes, OnQueueFull: c.noteRefusal,
+		p := c.openChannel().NewPublisher(model.PublisherOptions{OnOutcomes: c.handleOutcomes, OnRefusal: c.noteRefusal,
 			OnError: func(_ uint64, err error) { c.fail(err) }})
-		p.RetryUnavailable() // the failure of one subscriber's node must not disconnect the publisher
+		p.RetryUnavailable()      // the failure of one subscriber's node must not disconnect the publisher
+		if c.version == wire.V5 { // earlier versions have no negative acknowledgment
+			p.ReportDownQueues()
+		}
 		c.inbound = &inbound{publisher: p}
 	}
 	return c.inbound
@@ -288,7 +291,11 @@ func (c *conn) handleOutcomes(outcomes []model.Outcome) {
 		case model.QueueFull:
 			c.acknowledge(o.Tag, wire.QuotaExceeded)
 		default:
-			c.close(wire.ServerBusy, "a queue is unavailable")
+			if c.version == wire.V5 && o.Queue != nil {
+				c.acknowledge(o.Tag, wire.ImplementationSpecificError) // as in RabbitMQ
+			} else {
+				c.close(wire.ServerBusy, "a queue is unavailable")
+			}
 		}
 	}
 	if wasFull && !c.inbound.full() { // not now, because the model is in the middle of its batch

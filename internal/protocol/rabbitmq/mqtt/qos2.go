@@ -143,7 +143,7 @@ func (c *conn) mergeRejections(rejected []session.Rejection) {
 	st.inherited = nil
 }
 
-// noteRefusal implements model.PublisherOptions.OnQueueFull.
+// noteRefusal implements model.PublisherOptions.OnRefusal.
 func (c *conn) noteRefusal(tag uint64, q *model.Queue) {
 	if in := c.inbound; in.ack(tag).outboxID != 0 && c.server.tracksProgress() {
 		if in.refusing == nil {
