@@ -132,6 +132,15 @@ const (
 	retryEvery = 20 * core.Millisecond
 )
 
+// queryTimeout returns the error for a request that has run out of time. cause is nil if the last attempt has only
+// created the topic's index.
+func queryTimeout(topic string, cause error) error {
+	if cause == nil {
+		return core.Fail("query lite topics", core.Unavailable, "the index of topic %q is not ready yet; retry", topic)
+	}
+	return core.Fail("query lite topics", core.Unavailable, "%v", cause)
+}
+
 // ask puts a request to a topic's machine, wherever it runs. Every request can be repeated without harm. done is called
 // once, with no connection locked.
 func (s *Service) ask(topic string, q dispatch.Request, done func(*dispatch.Answer, error)) {
@@ -139,7 +148,7 @@ func (s *Service) ask(topic string, q dispatch.Request, done func(*dispatch.Answ
 	var try func()
 	retry := func(err error) {
 		if s.now().Mono > until {
-			done(nil, core.Fail("query lite topics", core.Unavailable, "%v", err))
+			done(nil, queryTimeout(topic, err))
 			return
 		}
 		q.Repeat, q.Wait = true, 0
