@@ -213,14 +213,19 @@ func (a *Admin) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		a.work.AwaitMetadata(ctx.Done())
 		cancel()
 	}
-	if a.side.Load() != nil && r.ContentLength != 0 {
-		var release func()
-		r, release = httpjson.WithAccount(r, a.bulk.Account)
-		defer release()
-	}
+	w, r, release := a.withAccount(w, r)
+	defer release()
 	r, finish := a.requests.Track(w, r)
 	defer finish()
 	a.guarded.ServeHTTP(w, auth.Remembered(r, a.events))
+}
+
+// withAccount calls httpjson.WithAccount. A node has no account until it has started.
+func (a *Admin) withAccount(w http.ResponseWriter, r *http.Request) (_ http.ResponseWriter, _ *http.Request, release func()) {
+	if a.side.Load() == nil {
+		return httpjson.WithAccount(w, r, nil)
+	}
+	return httpjson.WithAccount(w, r, a.bulk.Account)
 }
 
 // SetWork makes requests to the API wait until the node has every confirmed change. Call it before Begin.

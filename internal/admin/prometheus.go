@@ -60,6 +60,8 @@ func (a *Admin) Metrics(first string) http.Handler {
 		a.pages.mu.RUnlock()
 		switch _, err := a.seam(); {
 		case len(of) > 0 && (r.Method == http.MethodGet || r.Method == http.MethodHead):
+			w, r, release := a.withAccount(w, r)
+			defer release()
 			prom.Handler(a.log, of...).ServeHTTP(w, r)
 		case err != nil && strings.HasPrefix(r.URL.Path, MetricsPath):
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)

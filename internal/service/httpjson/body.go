@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/util/memory"
+	"trine/internal/util/uptime"
 )
 
 const (
@@ -20,18 +21,34 @@ const (
 
 var errBodyMemory = core.Fail("read request", core.Unavailable, "the node is low on memory (--memory-max); retry later")
 
-// bodyMemory is the reservation of one request.
+// bodyMemory has the reservations of one request.
 type bodyMemory struct {
 	account  *memory.Account
 	reserved memory.Reservation
+	response memory.Reservation // see KeepUntilSent
+	control  *http.ResponseController
 }
 
 type bodyMemoryKey struct{}
 
-// WithAccount returns a request for which LimitBody reserves memory. Call release after the handler has returned.
-func WithAccount(r *http.Request, account *memory.Account) (_ *http.Request, release func()) {
-	m := &bodyMemory{account: account}
-	return r.WithContext(context.WithValue(r.Context(), bodyMemoryKey{}, m)), m.reserved.Release
+// WithAccount returns a writer that counts large responses, and a request for which LimitBody reserves memory. Both fail
+// if the client stalls while memory is low. Call release after the handler has returned.
+func WithAccount(w http.ResponseWriter, r *http.Request, account *memory.Account) (_ http.ResponseWriter, _ *http.Request, release func()) {
+	if account == nil || r.Context().Value(bodyMemoryKey{}) != nil {
+		return w, r, func() {}
+	}
+	m := &bodyMemory{account: account, control: http.NewResponseController(w)}
+	return &countingWriter{w, m}, r.WithContext(context.WithValue(r.Context(), bodyMemoryKey{}, m)), func() {
+		m.reserved.Release()
+		m.response.Release()
+	}
+}
+
+// KeepUntilSent takes over the reservation for a response, if the request is from WithAccount. Call it at most once.
+func KeepUntilSent(r *http.Request, reserved *memory.Reservation) {
+	if m, ok := r.Context().Value(bodyMemoryKey{}).(*bodyMemory); ok {
+		m.response, *reserved = *reserved, memory.Reservation{}
+	}
 }
 
 // LimitBody is like http.MaxBytesReader for a body that the handler keeps in memory. Reading a large body waits until
@@ -54,6 +71,7 @@ type reservingBody struct {
 	*bodyMemory
 	ctx          context.Context
 	needed, read int
+	waited       time.Duration // for the client, since read last passed a multiple of progressBytes
 }
 
 func (b *reservingBody) Read(p []byte) (int, error) {
@@ -66,7 +84,16 @@ func (b *reservingBody) Read(p []byte) (int, error) {
 		}
 		b.reserved = reserved
 	}
+	if b.reserved.Bytes() > 0 {
+		stop := b.watch(memory.StallTimeout-b.waited, b.control.SetReadDeadline)
+		defer stop()
+	}
+	began := uptime.Now()
 	n, err := b.ReadCloser.Read(p)
+	b.waited += uptime.Since(began)
+	if b.read%progressBytes+n >= progressBytes {
+		b.waited = 0
+	}
 	b.read += n
 	return n, err
 }

@@ -15,7 +15,7 @@ func TestOnlyLargeBodiesWaitForMemory(t *testing.T) {
 		account := memory.NewAccount(1 << 20)
 		decode := func(size int) (func(), error) {
 			body := strings.NewReader(`{"Text": "` + strings.Repeat("x", size) + `"}`)
-			r, release := WithAccount(httptest.NewRequest("POST", "/", body), account)
+			_, r, release := WithAccount(httptest.NewRecorder(), httptest.NewRequest("POST", "/", body), account)
 			r.ContentLength = -1
 			return release, Decode(LimitBody(httptest.NewRecorder(), r, bodyLimit), new(struct{ Text string }))
 		}

@@ -13,6 +13,7 @@ import (
 	kinds "trine/internal/protocol/rabbitmq/route"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/httpjson"
 	"trine/internal/util/memory"
 )
 
@@ -242,6 +243,8 @@ func (s *server) get(c *call) (any, error) {
 			}
 		}
 	}
+	reserved.Resize(size)
+	httpjson.KeepUntilSent(c.Request, &reserved)
 	return all, nil
 }
 

@@ -209,6 +209,8 @@ func (c *client) deliver(stream receiving, ask *v2.ReceiveMessageRequest, group,
 	if ask.AutoRenew {
 		c.kept.add(group, topic, receipts)
 	}
+	watched := &watchedStream{receiving: stream, server: c.s, large: len(r.frame) > memory.Small}
+	stream = watched
 	var unpacked memory.Reservation // gRPC has sent a large message only when the next Send returns
 	defer unpacked.Release()
 	if err = sendStatus(stream, ok()); err == nil {
@@ -229,7 +231,11 @@ func (c *client) deliver(stream receiving, ask *v2.ReceiveMessageRequest, group,
 		c.release(group, topic, receipts)
 		return err
 	}
-	return sendTime(stream)
+	err = sendTime(stream)
+	if watched.stalled { // the client has not received the last message
+		c.release(group, topic, receipts)
+	}
+	return err
 }
 
 // showReserved is like shown, but first waits for memory to decompress the body, which replaces the reservation.

@@ -40,7 +40,8 @@ type Options struct {
 	RequireTLS bool // reject plaintext connections
 	DisableTLS bool // accept only plaintext connections
 
-	pollLeast time.Duration // lets tests shorten the minimum polling time
+	pollLeast    time.Duration // lets tests shorten the minimum polling time
+	stallTimeout time.Duration // lets tests shorten memory.StallTimeout
 }
 
 // Server serves one listener.
