@@ -260,9 +260,12 @@ func (l *leader) pick(q *Queue) *consumer {
 
 // rotate moves the consumer that pick has returned to the end of its group.
 func (l *leader) rotate(q *Queue, c *consumer) {
-	l.groups[len(l.groups)-1].ring.pop()
-	c.queued = false
-	l.enqueue(q, c)
+	ring := &l.groups[len(l.groups)-1].ring
+	ring.pop()
+	c.queued = l.served(q, c)
+	if c.queued {
+		ring.push(c)
+	}
 }
 
 // best gives who should be the active one: of the highest priority, the first that came.

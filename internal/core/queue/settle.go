@@ -51,14 +51,18 @@ func (q *Queue) Settle(
 
 // verdict settles what a consumer holds between two offsets.
 func (l *leader) verdict(q *Queue, c *consumer, v core.Verdict) {
+	if v.Outcome == core.Accept {
+		c.held.each(v.From, v.To, func(from, to core.Offset) bool {
+			l.says().settle(Accepted, from, to)
+			return true
+		})
+		l.lent -= c.held.remove(v.From, v.To)
+		return
+	}
 	c.held.eachOffset(v.From, v.To, func(o core.Offset) {
-		switch {
-		case v.Outcome == core.Accept:
-			l.lent--
-			l.says().settle(Accepted, o, o)
-		case v.Outcome.Final():
+		if v.Outcome.Final() {
 			l.reject(q, o, v)
-		default:
+		} else {
 			l.giveBack(q, o, v.Outcome, v.Modify, q.set.ReturnToBack)
 		}
 	})
