@@ -83,7 +83,8 @@ func TestFewOldMessagesDoNotKeepTheirBlocks(t *testing.T) {
 		d.apply(entryOf(&f))
 	}
 	settle(10, blockSize-1)
-	equal(t, "blocks that one entry has shrunk", q.state.table.repacks, repacksMax)
+	shrunk := slices.DeleteFunc(slices.Clone(q.state.table.blocks), func(b block) bool { return b.packed == nil || b.sparse() })
+	equal(t, "blocks that one entry has shrunk", len(shrunk), repacksMax)
 	settle(0, 0)
 	d.Rest()
 	audit(t, q)
@@ -135,7 +136,7 @@ func (d *longQueue) drain() (delivered, deadLettered []core.Offset) {
 		d.LimitWork(50)
 		quota := int(d.lead.quota)
 		out := d.turn()
-		if out.Work > quota+2*blockWords+2 {
+		if out.Work > quota+2*blockSize/rowsPerWork {
 			d.t.Fatalf("a turn has done %d units of work, with a limit of %d", out.Work, quota)
 		}
 		for _, l := range out.Lends {

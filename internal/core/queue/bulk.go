@@ -9,7 +9,7 @@ import "trine/internal/core"
 const (
 	returnsAtOnceMax = 4096 // messages that a departing consumer returns without waiting for a Turn
 	purgeSegmentsMax = 32   // of a set that is purged without waiting for a Turn
-	rowsPerWork      = 64   // that can be read from the table in the time that one message takes
+	rowsPerWork      = 32   // that can be read from the table in the time that one message takes
 )
 
 // bulk is the part of a leader that limits the work of a Turn.

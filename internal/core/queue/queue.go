@@ -228,7 +228,6 @@ func (q *Queue) facts(data []byte) error {
 		return err
 	}
 	own := q.lead == nil || q.lead.landed(data)
-	s.table.repacks = 0
 	for _, x := range f.extended {
 		if x.To-x.From > messagesMax {
 			return fmt.Errorf("read queue entry: too many messages from offset %d to %d", x.From, x.To)
@@ -270,6 +269,7 @@ func (q *Queue) facts(data []byte) error {
 			q.settle(Fate(fate), r.From, r.To)
 		}
 	}
+	s.table.shrink(&s.live, f.settled[:])
 	q.enroll(f)
 	if !own {
 		q.lead.adoptedTTLRules(q, f)
@@ -315,7 +315,6 @@ func (q *Queue) settle(fate Fate, from, to core.Offset) {
 		return
 	}
 	s.gone[fate] += n
-	s.table.shrink(&s.live, from, to)
 	if s.bytes.estimated == nil {
 		s.estimates = nil
 	}

@@ -1,6 +1,10 @@
 package queue
 
-import "trine/internal/core"
+import (
+	"math/bits"
+
+	"trine/internal/core"
+)
 
 // The lanes contain only the beginning of a long backlog with several priorities. The other ready messages are in
 // leader.unsorted, from which a lane takes its own, one block at a time, when it runs out of them.
@@ -133,23 +137,22 @@ func (l *leader) refill(q *Queue, lane int) {
 	_, ln.partial = l.unsorted.next(ln.sortedTo)
 }
 
-// sortBlock moves a block's unsorted messages of one lane there, and records which other lanes it has messages for.
+// sortBlock moves a block's unsorted messages of one lane there, and records which lanes it has messages for.
 func (l *leader) sortBlock(q *Queue, b *block, lane int) {
-	var others laneMask
+	var found laneMask
+	var priorities [wordSize]int64
 	t, rows := &q.state.table, int32(0)
 	for w := wordOf(b.base); w <= wordOf(b.last()); w++ {
-		own := uint64(0)
-		for rest := l.unsorted.word(w); rest != 0; rows++ {
-			i, run := t.rowOf(b, lowest(w, rest)), rest
-			if end := t.rowEnd(b, i); wordOf(end) == w {
-				run &= bitsThrough(end)
+		own, rest := uint64(0), l.unsorted.word(w)
+		t.readWord(b, priorityField, w, rest, &priorities)
+		for ; rest != 0; rest &= rest - 1 {
+			bit := bits.TrailingZeros64(rest)
+			n := q.lane(priority(priorities[bit]))
+			found.add(n)
+			if n == lane {
+				own |= 1 << bit
 			}
-			if n := q.lane(priority(t.cell(b, priorityField, i))); n == lane {
-				own |= run
-			} else {
-				others.add(n)
-			}
-			rest &^= run
+			rows++
 		}
 		if own != 0 {
 			l.unsorted.setBits(w, own, 0)
@@ -158,6 +161,6 @@ func (l *leader) sortBlock(q *Queue, b *block, lane int) {
 	}
 	l.work += rows / rowsPerWork
 	if b.last() < q.state.next { // no more messages can arrive in it
-		b.index.lanes = new(others)
+		b.index.lanes = new(found)
 	}
 }

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"math/bits"
 	"slices"
 	"sort"
 
@@ -11,7 +12,7 @@ const (
 	blockSize  = 4096 // offsets
 	blockWords = blockSize / wordSize
 
-	repacksMax     = 16  // blocks that one entry may shrink; the others wait for their next settled message
+	repacksMax     = 8   // blocks that one entry may shrink; the others wait for their next settled message
 	repackBytesMin = 128 // below which a block is not worth shrinking
 )
 
@@ -22,7 +23,6 @@ type table struct {
 	open        []row   // of the last block, unless that is packed
 	packedBytes int     // memory of all packed rows
 	hint        int32   // the row that was found last
-	repacks     int32   // for the current entry
 }
 
 // block describes the messages of blockSize offsets.
@@ -111,6 +111,23 @@ func (t *table) cell(b *block, f field, i int) int64 {
 
 // value returns an attribute of a message in a block.
 func (t *table) value(b *block, f field, o core.Offset) int64 { return t.cell(b, f, t.rowOf(b, o)) }
+
+// readWord stores an attribute of the messages in a mask, which refers to word w, at the indexes of their bits.
+func (t *table) readWord(b *block, f field, w int64, mask uint64, values *[wordSize]int64) {
+	if p := b.packed; p != nil && p.columns[startField].width == 0 {
+		first := int(wordStart(w)-b.base) - int(p.columns[startField].base)
+		for ; mask != 0; mask &= mask - 1 {
+			bit := bits.TrailingZeros64(mask)
+			values[bit] = p.get(f, min(max(first+bit, 0), int(p.rows)-1))
+		}
+	}
+	for mask != 0 {
+		i := t.rowOf(b, lowest(w, mask))
+		for value, end := t.cell(b, f, i), t.rowEnd(b, i); mask != 0 && lowest(w, mask) <= end; mask &= mask - 1 {
+			values[bits.TrailingZeros64(mask)] = value
+		}
+	}
+}
 
 // get returns an attribute of a message.
 func (t *table) get(f field, o core.Offset) int64 {
@@ -272,19 +289,32 @@ func (t *table) remove(from, to core.Offset) (sum int64) {
 	return sum
 }
 
-// shrink frees the rows of settled messages in the blocks of a range, so that a few old messages do not keep whole
-// blocks in memory. It skips the first block, which consumers are about to finish.
-func (t *table) shrink(live *ranges, from, to core.Offset) {
-	for i := max(t.search(from), 1); i < len(t.blocks) && t.blocks[i].base <= to && t.repacks < repacksMax; i++ {
-		t.repackIfSparse(&t.blocks[i], live)
+// shrink frees the rows of settled ranges, so that a few old messages do not keep whole blocks in memory. It skips the
+// first block, which consumers are about to finish.
+func (t *table) shrink(live *ranges, settled [][]core.OffsetRange) {
+	if len(t.blocks) < 2 {
+		return
+	}
+	repacks := 0
+	for _, list := range settled {
+		for _, r := range list {
+			for i := max(t.search(r.From), 1); i < len(t.blocks) && t.blocks[i].base <= r.To && repacks < repacksMax; i++ {
+				if b := &t.blocks[i]; b.sparse() {
+					t.repack(b, live)
+					repacks++
+				}
+			}
+		}
 	}
 }
 
-func (t *table) repackIfSparse(b *block, live *ranges) {
-	if p := b.packed; p != nil && 3*b.live <= p.messages && len(p.data) >= repackBytesMin {
-		t.setPacked(b, pack(b.liveRows(p.unpack(), live), b.live))
-		t.repacks++
-	}
+// sparse reports whether packing a block again would free much memory.
+func (b *block) sparse() bool {
+	return b.packed != nil && 3*b.live <= b.packed.messages && len(b.packed.data) >= repackBytesMin
+}
+
+func (t *table) repack(b *block, live *ranges) {
+	t.setPacked(b, pack(b.liveRows(b.packed.unpack(), live), b.live))
 }
 
 // setNotBefore replaces the delay of a range of messages.
@@ -309,8 +339,8 @@ func (t *table) setNotBefore(live *ranges, from, to core.Offset, until core.Stam
 func (t *table) rest(live *ranges) {
 	t.seal(live)
 	t.open, t.blocks = nil, append([]block(nil), t.blocks...)
-	if len(t.blocks) > 0 {
-		t.repackIfSparse(&t.blocks[0], live)
+	if len(t.blocks) > 0 && t.blocks[0].sparse() {
+		t.repack(&t.blocks[0], live)
 	}
 }
 

@@ -120,7 +120,6 @@ func (l *leader) runTimers(q *Queue, f field, now core.Now) {
 			for w := range t.words {
 				_, t.words[w] = l.scanWord(&q.state, f, b, w, 0)
 			}
-			l.work += b.live / rowsPerWork
 		}
 		through, earliest := at, noDeadline
 		if f == notBeforeField {
@@ -148,13 +147,15 @@ func (l *leader) fireWord(q *Queue, f field, b *block, w int, through core.Stamp
 	if mask == 0 {
 		l.work++
 	}
-	for ; mask != 0 && l.proceed(); mask &= mask - 1 {
+	for more := mask != 0; more; more = mask != 0 && l.hasQuota() { // the scan may have used up the quota
+		l.work++
 		if o := lowest(wordOf(b.base)+int64(w), mask); f == expiresField {
 			l.expireOne(q, o)
 		} else {
 			l.deadlines.delayed.remove(o, o)
 			l.restore(q, o)
 		}
+		mask &= mask - 1
 	}
 	if mask == 0 {
 		b.index.timers[f].words[w] = next
@@ -171,15 +172,20 @@ func (l *leader) scanWord(s *state, f field, b *block, w int, through core.Stamp
 			pending &^= s.given[i].word(word)
 		}
 	}
+	if pending == 0 {
+		return 0, next
+	}
+	var stored [wordSize]int64
+	s.table.readWord(b, f, word, pending, &stored)
+	l.work += int32(bits.OnesCount64(pending)) / rowsPerWork
 	shifted := l.corrections != nil || len(l.clocks) > 1
 	for ; pending != 0; pending &= pending - 1 {
-		o := lowest(word, pending)
-		at := core.Stamp(s.table.value(b, f, o))
+		at := core.Stamp(stored[bits.TrailingZeros64(pending)])
 		if at == 0 {
 			continue
 		}
 		if shifted {
-			at = l.deadline(f, o, at)
+			at = l.deadline(f, lowest(word, pending), at)
 		}
 		if at <= through {
 			mask |= 1 << bits.TrailingZeros64(pending)
