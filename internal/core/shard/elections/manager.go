@@ -169,9 +169,9 @@ func (m *Manager) Reopened(r *Replica) {
 
 // Tick activates some dormant replicas. It must be called for each heartbeat.
 func (m *Manager) Tick() {
-	allowed := min(searchesMax-m.scheduler.Len(), startsMax)
+	allowed := min(searchesMax-m.scheduler.Len(), m.Peers.Detector.Throttle(startsMax))
 	if m.Meta.Member {
-		allowed = max(allowed, startsMin)
+		allowed = max(allowed, m.Peers.Detector.Throttle(startsMin))
 	}
 	for n := 0; n < activationsMax && allowed > 0 && len(m.dormant) > 0; n++ {
 		r := m.dormant[0]

@@ -154,7 +154,7 @@ func (m *Manager) Tick(meta *Replica) {
 			meta.yield(to)
 		}
 	}
-	m.woken, m.checksLeft = 0, checksMax
+	m.woken, m.checksLeft = 0, m.Peers.Detector.Throttle(checksMax)
 	if m.ticking || len(m.pending) == 0 {
 		return
 	}
