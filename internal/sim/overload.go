@@ -10,13 +10,13 @@ import (
 // The overload check is a scale model. It has a fraction of the streams of a large cluster, and its steps are smaller
 // and its cores slower by a similar factor.
 const (
-	overloadStreams  = 800 // up to half as many again
-	overloadSlowdown = 60  // up to twice as much
+	overloadStreams  = 500 // up to half as many again
+	overloadSlowdown = 100 // up to twice as much
 	overloadBudget   = 32
 	overloadEvents   = 16
 
 	// stepWorkMax is the work that one step may do, whatever the number of streams.
-	stepWorkMax = 1000 * core.Microsecond
+	stepWorkMax = 500 * core.Microsecond
 
 	detectWithin = core.FailureTimeoutMin + 600*core.Millisecond
 	calmWithin   = 90 * core.Second
