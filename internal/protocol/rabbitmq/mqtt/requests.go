@@ -130,23 +130,6 @@ func (r *rounds) run(parent context.Context, work func(context.Context) error) {
 	}
 }
 
-// piece is a part of a request to a state machine. A request with a message can be larger than core.QuestionMax.
-type piece struct {
-	request uint64 // identifies a request that has several pieces
-	offset  int
-	more    bool
-	data    []byte
-}
-
-const pieceBytesMax = core.QuestionMax - 64
-
-func (p *piece) fields(c *codec.Coder) {
-	codec.Name(c, 1, &p.request)
-	codec.Int(c, 2, &p.offset)
-	c.Flag(3, &p.more)
-	c.Bytes(4, &p.data)
-}
-
 // ask sends a request to the state machine on a stream, and repeats it until there is an answer. The error is
 // core.NotExist if this node knows no such stream.
 func (s *Server) ask(ctx context.Context, stream string, request, answer func(*codec.Coder)) error {
@@ -161,7 +144,7 @@ func (s *Server) ask(ctx context.Context, stream string, request, answer func(*c
 		}
 		var p piece
 		if len(body) > pieceBytesMax {
-			p.request = randomID()
+			p.request, p.total = randomID(), len(body)
 		}
 		for ; ; p.offset += len(p.data) {
 			p.data = body[p.offset:min(p.offset+pieceBytesMax, len(body))]
@@ -176,54 +159,4 @@ func (s *Server) ask(ctx context.Context, stream string, request, answer func(*c
 			}
 		}
 	})
-}
-
-// pieces holds the requests that have not arrived completely.
-type pieces struct {
-	mu       sync.Mutex
-	requests map[uint64][]byte
-}
-
-type answerFunc = func(s *core.Stream, body []byte, done func([]byte, error))
-
-// assemble returns a handler for Core.OnAsk that passes whole requests to answer.
-func (s *Server) assemble(answer answerFunc) answerFunc {
-	return func(stream *core.Stream, body []byte, done func([]byte, error)) {
-		var p piece
-		err := codec.Decode(body, p.fields)
-		if err == nil && p.request != 0 {
-			p.data, err = s.addPiece(&p)
-		}
-		if err != nil || p.more {
-			done(nil, err)
-		} else {
-			answer(stream, p.data, done)
-		}
-	}
-}
-
-// addPiece returns what has arrived of a request.
-func (s *Server) addPiece(p *piece) ([]byte, error) {
-	all, id := &s.pieces, p.request
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	data := all.requests[id]
-	delete(all.requests, id)
-	if len(data) != p.offset { // another node has led the stream
-		return nil, errUnavailable
-	}
-	if data = append(data, p.data...); !p.more {
-		return data, nil
-	}
-	if all.requests == nil {
-		all.requests = map[uint64][]byte{}
-	}
-	if all.requests[id] = data; p.offset == 0 {
-		s.later(s.clock().Mono+core.Time(requestTimeout), func() {
-			all.mu.Lock()
-			defer all.mu.Unlock()
-			delete(all.requests, id)
-		})
-	}
-	return data, nil
 }

@@ -171,7 +171,13 @@ func (c *conn) work(ctx context.Context) (bool, error) {
 	if err := c.awaitDiskSpace(ctx); err != nil {
 		return false, err
 	}
+	reserved, err := c.reserveStaged(ctx)
+	if err != nil {
+		return false, err
+	}
+	defer reserved.Release()
 	c.locked(func() {
+		reserved.Resize(senderCopies * c.inbound.stagedRequestBytes()) // more may have been staged meanwhile
 		staged, sender = c.inbound.takeStaged(st.earlier), c.owner.Node
 		if ch := st.changes; ch != nil && len(ch.waiting)+len(ch.outbox) > 0 {
 			changes, request = ch, c.stateRequest(session.Update)
@@ -180,7 +186,7 @@ func (c *conn) work(ctx context.Context) (bool, error) {
 			st.worker = nil
 		}
 	})
-	err := c.commitChanges(ctx, request, changes)
+	err = c.commitChanges(ctx, request, changes)
 	if err == nil && len(staged) > 0 && !c.server.core.Cluster().Current() {
 		err = c.server.sync(ctx) // this node may have missed a subscription
 	}
