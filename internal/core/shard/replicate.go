@@ -35,8 +35,10 @@ func (s *Shard) replicate(p *peers.Peer, m *core.Replicate) {
 		return
 	}
 	if m.Type == core.RepAppend {
-		if c.delivery.Following(p.Node); s.disk.Congested && c.Raft && c != s.agreed {
-			return // each group would add its window to what waits; Raft sends the entries again
+		c.delivery.Following(p.Node)
+		admitted := c.storage.AdmitAppend(m)
+		if !admitted {
+			return
 		}
 	}
 	c.Log.Step(c.Now(), m)

@@ -26,6 +26,7 @@ func TestFollowerProcessesOnlyAdmissibleMessages(t *testing.T) {
 		{"append to a congested disk", raft, 1, message{Type: core.RepAppend}, &n.disk.Congested, false},
 		{"heartbeat to a congested disk", raft, 1, message{Type: core.RepHeartbeat}, &n.disk.Congested, true},
 		{"mirror on a congested disk", mirror, 1, message{Type: core.RepAppend}, &n.disk.Congested, true},
+		{"entries of a mirror on a congested disk", mirror, 1, message{Type: core.RepAppend, Entries: make([]core.Entry, 1)}, &n.disk.Congested, false},
 		{"metadata on a congested disk", n.agreed, 1, message{Type: core.RepAppend}, &n.disk.Congested, true},
 		{"replica has left its group", raft, 1, message{Type: core.RepAppend}, &raft.modechange.Forced, false},
 		{"later generation", raft, 1, message{Type: core.RepAppend, Gen: raft.Gen + 1}, nil, false},
@@ -46,6 +47,20 @@ func TestFollowerProcessesOnlyAdmissibleMessages(t *testing.T) {
 		if *tt.flag = false; (group.steps == 1) != tt.want {
 			t.Errorf("%s: processed %d times, want processed = %v", tt.name, group.steps, tt.want)
 		}
+	}
+}
+
+func TestFollowerReceivesTheEntriesThatItIgnoredWhileCongested(t *testing.T) {
+	for _, duration := range []core.Time{core.Second, core.Minute} {
+		c := newTestCluster(t, 3)
+		follower, id := c.nodes[1], c.define("mirror", core.Mirror(3, core.FlushEach), 1, 2, 3)
+		c.notify(follower, Event{Kind: Congested, Gone: true})
+		c.produce(c.nodes[0], id, 1)
+		c.run(duration)
+		c.check("end of the congested follower's log", follower.copies[id].Log.Tail().Next(), 1)
+		c.notify(follower, Event{Kind: Congested})
+		c.run(5 * core.Second)
+		c.checkReplicas(id, 2, 1, 2, 3)
 	}
 }
 

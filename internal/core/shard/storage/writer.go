@@ -69,6 +69,7 @@ type Replica struct {
 	attempt  uint64 // see core.Write.Attempt
 	inflight int
 	rejected []Write
+	resendAt core.Time // see AdmitAppend
 
 	checkpointAt  core.Time        // when the last checkpoint was started
 	tailSince     core.Time        // when the first entry after it was applied, or 0
