@@ -57,7 +57,7 @@ type arriving struct {
 	stranger bool          // it has yet to prove who it is
 	place    *list.Element // in one of the lists; nil: none
 	in       *list.List
-	came     time.Time // when it began to wait; it keeps that until it is admitted, whatever it hears meanwhile
+	came     time.Time // when it began to wait; only the end of an admitted request resets it
 	since    time.Time // when it was looked at last whether something comes
 	had      uint64    // what had come by then
 }
@@ -72,9 +72,13 @@ func (g *gathering) set(c *socket, n, size int) {
 		return
 	}
 	if n < a.has { // something arrived whole: what is left is another request
+		admitted := a.admitted != nil
 		g.move(c, nil)
+		if admitted {
+			a.came = time.Time{}
+		}
 	} else if a.admitted != nil && size > max(2*a.let, modestMax) { // some protocols do not announce the size
-		g.move(c, nil)
+		g.move(c, nil) // it keeps its position, or else all waiting requests would grow in turn
 	}
 	if a.has, a.size = n, max(n, size); n > 0 && a.in == nil {
 		a.since, a.had = uptime.Now(), c.received
@@ -184,7 +188,7 @@ func (g *gathering) stops(c *socket) bool {
 	g.put(c, &g.read)
 	q.open++
 	g.window.used += int64(a.size)
-	a.admitted, a.let, a.came = q, a.size, time.Time{}
+	a.admitted, a.let = q, a.size
 	a.since, a.had = uptime.Now(), c.received
 	g.count(c)
 	return false

@@ -142,3 +142,28 @@ func TestRequestThatOutgrowsItsAdmissionWaitsAgain(t *testing.T) {
 		t.Errorf("%d small and %d large requests were admitted, want 3 and 1", small, large)
 	}
 }
+
+func TestRequestThatOutgrowsItsAdmissionKeepsItsPosition(t *testing.T) {
+	b := NewBudget(32 << 20)
+	b.Account().Add(memory.Requests, 32<<20) // requests are admitted one at a time
+	g, first, second := &b.gather, &socket{}, &socket{}
+	for _, step := range []struct {
+		name      string
+		client    *socket
+		has, size int
+		wantStop  bool
+	}{
+		{"first request", first, 2 * gatherFree, 0, false},
+		{"second request", second, 2 * gatherFree, 0, true},
+		{"first request has grown", first, modestMax, 16 << 20, false},
+		{"next request of the first client", first, 2 * gatherFree, 0, true},
+		{"second request again", second, 2 * gatherFree, 0, false},
+	} {
+		time.Sleep(time.Millisecond) // positions are times
+		g.set(step.client, step.has, step.size)
+		stopped := g.stops(step.client)
+		if stopped != step.wantStop {
+			t.Fatalf("%s: stopped = %t, want %t", step.name, stopped, step.wantStop)
+		}
+	}
+}
