@@ -16,8 +16,9 @@ const (
 	stallDelay       = 200 * core.Millisecond
 	stallDelayPerMiB = 20 * core.Millisecond
 
-	// stalledDestinationsMax limits the memory if everything stalls. Further destinations keep their room in the window.
-	stalledDestinationsMax = 8
+	// stalledWindows limits the copies of stalled streams, because all streams seem stalled on a slow node. Further streams
+	// keep their room in the window.
+	stalledWindows = 24
 
 	defaultTimeout = 30 * core.Second // see core.Append.WaitMax
 	attemptMin     = core.Second      // the timeout of an append that starts just before its deadline
@@ -28,14 +29,10 @@ func (w *Window) blocked(d *destination) bool {
 	return d.stalled.streams > 1 && d.stalled.bytes >= w.cfg.Bytes
 }
 
-func (w *Window) mayStall(d *destination) bool {
-	others := 0
-	for _, other := range w.destinations {
-		if other != d && other.stalled.streams > 0 {
-			others++
-		}
-	}
-	return others < stalledDestinationsMax
+// mayStall reports whether a stream may leave its room to others. The first one may, however large its copy is.
+func (w *Window) mayStall(s *stream) bool {
+	stalled := int(w.copied.Load()) - w.activeBytes
+	return stalled == 0 || stalled+s.bytes <= stalledWindows*w.cfg.Bytes
 }
 
 func (a *waitingAppend) timeout() core.Time { return cmp.Or(a.WaitMax, defaultTimeout) }
@@ -78,7 +75,7 @@ func (w *Window) tick() {
 			s.set(d, s.bytes, s.stalled)
 		}
 		overdue := s.bytes > 0 && now-s.since >= stallDelay+core.Time(s.bytes>>20)*stallDelayPerMiB
-		if overdue && !s.stalled && w.mayStall(s.destination) {
+		if overdue && !s.stalled && w.mayStall(s) {
 			s.set(s.destination, s.bytes, true)
 		}
 		expired = s.expire(now, expired)

@@ -16,7 +16,7 @@ const (
 	never    = time.Hour
 )
 
-var body = make([]byte, 4*mebibyte)
+var body = make([]byte, 16*mebibyte)
 
 // cluster answers each append after the delay of its stream, or with a timeout. Streams 100 to 199 are led by node 1, and
 // so on.
@@ -156,6 +156,32 @@ func TestUnavailableStreamsCostOnlyTheirOwnCopies(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestLargestCopiesAreLimitedIfAllDestinationsAreSlow(t *testing.T) {
+	run(t, always(2*time.Second), func(t *testing.T, c *cluster) {
+		r := c.publish(len(body), 100, 300)
+		c.results.Wait()
+		if r.failed != 0 || c.peak > 3*len(body) {
+			t.Errorf("got %+v with up to %d bytes in flight", r, c.peak)
+		}
+	})
+}
+
+func TestLargestCopiesPassAnUnavailableDestination(t *testing.T) {
+	delay := func(id core.StreamID) time.Duration {
+		if id < 200 {
+			return never
+		}
+		return 10 * time.Millisecond
+	}
+	run(t, delay, func(t *testing.T, c *cluster) {
+		r := c.publish(len(body), 100, 300)
+		c.results.Wait()
+		if r.stored != 200 || r.storedAfter > 3*time.Second || r.failedAfter > 32*time.Second {
+			t.Errorf("got %+v", r)
+		}
+	})
 }
 
 func TestSlowDestinationDoesNotSetThePaceOfOthers(t *testing.T) {
