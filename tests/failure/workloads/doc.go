@@ -4,7 +4,7 @@
 // (flow_test.go) is a set of publishers and consumers, for which a driver speaks the protocol. A run (run_test.go)
 // publishes all messages, optionally kills and restarts all nodes, and consumes the backlog. It checks that:
 //
-//   - no node exceeds the limit of its control group, or exits for another reason, even after a restart;
+//   - no node exceeds --memory-max by more than the manual allows, or exits, even after a restart;
 //   - a small client beside the flows keeps working (probe_test.go);
 //   - every message is eventually acknowledged, and reaches every consumer intact;
 //   - memory and disk space return afterward (node_test.go).

@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -37,6 +38,7 @@ type flow struct {
 	filler []byte // what follows the ID in each body
 
 	firstCommit sync.Once
+	attempts    atomic.Int64 // messages that were passed to a sender, including repeated ones
 
 	mu       sync.Mutex
 	sent     int
@@ -126,6 +128,9 @@ func (f *flow) consumed() bool {
 	return true
 }
 
+// attemptedBytes returns the most disk space that one log needs for the messages and their duplicates.
+func (f *flow) attemptedBytes() int { return int(f.attempts.Load()) * (f.size + kib) }
+
 func (f *flow) summary() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -178,6 +183,7 @@ func (f *flow) publish(ctx context.Context, publisher int) {
 		}
 		for len(ids) > 0 {
 			count := min(f.batch, len(ids))
+			f.attempts.Add(int64(count))
 			if err := send(ids[:count]); err != nil {
 				return err
 			}

@@ -24,6 +24,13 @@ import (
 	"trine/tests/support/nodes"
 )
 
+// What a node may use under load.
+const (
+	memoryMaxPercent = 60 // the default of --memory-max
+	spareMessages    = 2  // of the largest size
+	publisherSlack   = 256 * kib
+)
+
 // What a node may keep after all messages are gone.
 const (
 	residentSlack = 48 * mib // above its memory before the load
@@ -136,7 +143,23 @@ var (
 	reservedByUse = regexp.MustCompile(`trine_memory_reserved_bytes\S*use="(\w+)"\S* (\S+)`)
 )
 
-func (n *node) checkMemoryReturned(workload) error {
+// checkPeak compares the highest sample with --memory-max, plus the excess that LIMITS.md allows.
+func (n *node) checkPeak(flows []*flow) error {
+	largest, publishers := 0, 0
+	for _, f := range flows {
+		largest, publishers = max(largest, f.size), publishers+f.publishers
+	}
+	memoryMax, excess := n.limit*memoryMaxPercent/100, spareMessages*largest+publishers*publisherSlack
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.peak > memoryMax+excess {
+		return fmt.Errorf("%s used %d MiB, want at most its --memory-max of %d MiB plus %d MiB",
+			n.Name, n.peak/mib, memoryMax/mib, excess/mib)
+	}
+	return nil
+}
+
+func (n *node) checkMemoryReturned([]*flow) error {
 	if resident := n.resident(); resident > n.idle+residentSlack {
 		return fmt.Errorf("%s still uses %d MiB of memory, and used %d MiB before the load", n.Name, resident/mib, n.idle/mib)
 	}
@@ -172,19 +195,19 @@ func (n *node) checkReservationsReleased(metrics string) error {
 }
 
 // checkDiskReturned allows for deleted retained messages, which stay until a compaction.
-func (n *node) checkDiskReturned(w workload) error {
+func (n *node) checkDiskReturned(flows []*flow) error {
 	retainedBytes := 0
-	for _, f := range w.flows {
+	for _, f := range flows {
 		if f.feature == retained {
-			retainedBytes += f.messages * (f.size + kib)
+			retainedBytes += f.attemptedBytes()
 		}
 	}
-	return n.checkDisk(w, retainedBytes)
+	return n.checkDisk(flows, retainedBytes)
 }
 
-func (n *node) checkCompacted(w workload) error { return n.checkDisk(w, 0) }
+func (n *node) checkCompacted(flows []*flow) error { return n.checkDisk(flows, 0) }
 
-func (n *node) checkDisk(w workload, extraBytes int) error {
+func (n *node) checkDisk(flows []*flow, extraBytes int) error {
 	var segments, others int
 	err := filepath.WalkDir(n.data, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
@@ -203,13 +226,13 @@ func (n *node) checkDisk(w workload, extraBytes int) error {
 	})
 	otherFilesMax := n.limit * 3 / 4 // mostly the write-ahead log, whose size depends on the memory limit
 	segmentsMax := segmentSlack + extraBytes
-	for _, f := range w.flows {
+	for _, f := range flows {
 		if f.kind == queues || f.kind == mqttTopics {
 			segmentsMax += f.consumers * queueSlack
 		}
-		// A delay level keeps its messages for at least three days.
+		// A delay level is a log with a retention period, because the IDs that producers have received refer to it.
 		if f.kind == rocketTopic && f.feature == delayed {
-			segmentsMax += f.messages * (f.size + kib)
+			segmentsMax += f.attemptedBytes()
 		}
 	}
 	if segments > segmentsMax || others > otherFilesMax {

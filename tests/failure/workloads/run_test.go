@@ -94,6 +94,7 @@ func testWorkload(t *testing.T, w workload, hosts []string) {
 	consumers.stop()
 	r.awaitNodes("free memory", stallMax, (*node).checkMemoryReturned)
 	r.restartNodes()
+	r.awaitNodes("check peak memory", 0, (*node).checkPeak)
 }
 
 func (r *run) prepareNodes(hosts []string) {
@@ -243,13 +244,13 @@ func (r *run) perform(step string, f *flow, operation func(context.Context) erro
 }
 
 // awaitNodes waits until a check passes on every node.
-func (r *run) awaitNodes(step string, timeout time.Duration, check func(*node, workload) error) {
+func (r *run) awaitNodes(step string, timeout time.Duration, check func(*node, []*flow) error) {
 	const interval = 5 * tick
 	r.beginStep(step)
 	for _, n := range r.members {
-		err := check(n, r.workload)
+		err := check(n, r.active)
 		for ; err != nil && timeout > 0 && sleep(r.ctx, interval); timeout -= interval {
-			err = check(n, r.workload)
+			err = check(n, r.active)
 		}
 		r.check(err)
 	}
