@@ -10,7 +10,7 @@ import (
 // begin, so it is compacted early: in small segments, and with markers and deletions that last no longer than a
 // load.
 var ownSettings = map[string]string{"cleanup.policy": "compact", "trine.mode": "majority",
-	"segment.bytes": "16777216", "delete.retention.ms": "3600000"}
+	"segment.bytes": "4194304", "delete.retention.ms": "3600000"}
 
 // makeOwnTopic makes such a topic.
 func (f *Front) makeOwnTopic(name string, done func(error)) {
@@ -31,7 +31,7 @@ func (f *Front) makeOwnTopic(name string, done func(error)) {
 // commit in transactions write far more to it.
 func (f *Front) renewOffsetsTopic() {
 	t := f.topics.get(offsetsTopic)
-	if t == nil || t.settings.Written["segment.bytes"] == ownSettings["segment.bytes"] {
+	if t == nil || t.settings.Keep.SegmentBytes <= 16<<20 {
 		return
 	}
 	s, err := f.brokers.Now().Topic(ownSettings)

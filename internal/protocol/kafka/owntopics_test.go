@@ -25,7 +25,7 @@ func TestCommittedOffsetsOfEarlierReleasesAreCompactedEarlier(t *testing.T) {
 	p.b.Idle()
 	for i := range int32(2) {
 		s := p.f.topics.get(offsetsTopic).part(i).stream.Load()
-		if k := s.Keep; k.SegmentBytes != 16<<20 || k.TombstoneMs != 3_600_000 || !k.Compact {
+		if k := s.Keep; k.SegmentBytes != 4<<20 || k.TombstoneMs != 3_600_000 || !k.Compact {
 			t.Errorf("partition %d: %+v", i, k)
 		}
 	}
