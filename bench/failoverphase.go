@@ -83,9 +83,13 @@ func (p *failoverPhase) note(format string, args ...any) {
 
 // trace starts execution traces of Trine's nodes.
 func (p *failoverPhase) trace(nodes ...int) error {
+	dir := cmp.Or(p.run.o.profile, p.run.dir)
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
 	for _, i := range nodes {
 		name := fmt.Sprintf("%s-%s-node%d.trace", p.run.row.name, p.name, i+1)
-		recording, err := startRecording(trineHost(i), "trace", filepath.Join(cmp.Or(p.run.o.profile, p.run.dir), name))
+		recording, err := startRecording(trineHost(i), "trace", filepath.Join(dir, name))
 		if err != nil {
 			return err
 		}

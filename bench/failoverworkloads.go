@@ -67,7 +67,11 @@ func (r *failoverRun) declareQuorum(name string) error {
 func (r *failoverRun) messageFiller(ctx context.Context, exchange, key string, shape func(*amqp.Publishing)) filler {
 	body := make([]byte, 20)
 	return func(from, to int) error {
-		return r.fillThrough(ctx, exchange, key, to-from, func(int) amqp.Publishing {
+		conn, err := amqp.DialConfig("amqp://guest:guest@"+r.amqp[0]+"/", amqp.Config{Dial: dialBatched})
+		if err != nil {
+			return err
+		}
+		return fillThrough(ctx, conn, exchange, key, to-from, func(int) amqp.Publishing {
 			p := amqp.Publishing{DeliveryMode: amqp.Persistent, Body: body}
 			shape(&p)
 			return p

@@ -119,16 +119,20 @@ func (c *cluster) dial(n int) (*amqp.Connection, *amqp.Channel, error) {
 // fill publishes n messages, each as shape gives it for its number, and returns when all are
 // confirmed.
 func (c *cluster) fill(ctx context.Context, queue string, n int, shape func(i int) amqp.Publishing) error {
-	return c.fillThrough(ctx, "", queue, n, shape)
-}
-
-// fillThrough is like fill for an exchange to which the queue is bound by its name.
-func (c *cluster) fillThrough(ctx context.Context, exchange, queue string, n int, shape func(i int) amqp.Publishing) error {
-	conn, ch, err := c.dial(0)
+	conn, err := c.amqpConnection(0)
 	if err != nil {
 		return err
 	}
+	return fillThrough(ctx, conn, "", queue, n, shape)
+}
+
+// fillThrough is like fill for an exchange to which the queue is bound by its name. It closes conn.
+func fillThrough(ctx context.Context, conn *amqp.Connection, exchange, queue string, n int, shape func(i int) amqp.Publishing) error {
 	defer conn.Close()
+	ch, err := conn.Channel()
+	if err != nil {
+		return err
+	}
 	if err := ch.Confirm(false); err != nil {
 		return err
 	}
