@@ -91,6 +91,9 @@ func (s *clusterStatus) causes(w io.Writer) {
 // conditions returns what is wrong with a running node, to follow its state: ", disk stalled".
 func conditions(n *health.Node) string {
 	var all []string
+	if n.MemoryShort {
+		all = append(all, ", low on memory")
+	}
 	for _, c := range n.Causes {
 		text := strings.ReplaceAll(c.Kind, "_", " ")
 		if c.Kind == "unreachable" {
