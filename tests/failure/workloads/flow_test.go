@@ -38,7 +38,8 @@ type flow struct {
 	filler []byte // what follows the ID in each body
 
 	firstCommit sync.Once
-	attempts    atomic.Int64 // messages that were passed to a sender, including repeated ones
+	attempts    atomic.Int64 // messages that were sent, including repeated ones
+	stored      sync.Map     // the IDs that RocketMQ has acknowledged
 
 	mu       sync.Mutex
 	sent     int
@@ -69,7 +70,9 @@ func newFlow(r *run, name string, spec flowSpec) *flow {
 	return f
 }
 
+// body returns the content of a message, and counts an attempt to send it.
 func (f *flow) body(id int) []byte {
+	f.attempts.Add(1)
 	return append(binary.BigEndian.AppendUint32(nil, uint32(id)), f.filler...)
 }
 
@@ -183,7 +186,6 @@ func (f *flow) publish(ctx context.Context, publisher int) {
 		}
 		for len(ids) > 0 {
 			count := min(f.batch, len(ids))
-			f.attempts.Add(int64(count))
 			if err := send(ids[:count]); err != nil {
 				return err
 			}

@@ -24,11 +24,17 @@ func (d rocketDriver) connect(ctx context.Context, _ int) (sender, error) {
 	conn, err := rocketclient.Dial(ctx, d.broker(), min(d.batch, concurrentSendsMax))
 	return func(ids []int) error {
 		return sendConcurrently(ids, func(thread, id int) error {
+			if _, stored := d.stored.Load(id); stored { // a real producer repeats only the messages that have failed
+				return nil
+			}
 			fields := rocketclient.SendFields(d.name, d.name, 0)
 			if d.feature == delayed {
 				fields["properties"] += "DELAY\x011\x02"
 			}
 			_, err := conn.Callers[thread].Call(rocketclient.SendMessage, fields, d.body(id))
+			if err == nil {
+				d.stored.Store(id, true)
+			}
 			return err
 		})
 	}, err
