@@ -50,11 +50,10 @@ type host struct {
 	delay    core.Time
 	voters   []Voter
 	handicap int
-	led      bool
 	started  []int
 }
 
-func (h *host) Leaderless(int) bool { return !h.led }
+func (h *host) Leaderless(int) bool { return true }
 func (h *host) Voters(int) []Voter  { return h.voters }
 func (h *host) Handicap(int) int    { return h.handicap }
 func (h *host) Campaign(group int)  { h.started = append(h.started, group) }
