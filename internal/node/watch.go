@@ -1,13 +1,12 @@
 package node
 
-import (
-	"slices"
+import "trine/internal/core"
 
-	"trine/internal/core"
+// A new watcher receives the existing streams in batches. A turn of the control loop begins no batch after replayTime.
+const (
+	replayBatch = 1024
+	replayTime  = 5 * core.Millisecond
 )
-
-// replayBatch is how many existing streams a new watcher receives in one turn of the control loop.
-const replayBatch = 1024
 
 // watchStreams registers a watcher. If more than replayBatch streams match, it waits until the watcher has received
 // them, so that later requests of the caller still follow them. The caller must then not be on an event loop.
@@ -17,20 +16,18 @@ func (n *Node) watchStreams(w streamWatcher) {
 		n.onLoop(func() { v.watchStreams(w) })
 		return
 	}
-	listed := make(chan []*core.Stream, 1)
-	running := n.awaitLoop(func() {
-		v.streamWatchers = append(v.streamWatchers, w)
-		listed <- v.list(w.prefix)
-	})
-	if !running {
-		return
-	}
-	for batch := range slices.Chunk(<-listed, replayBatch) {
-		n.awaitLoop(func() {
-			for _, s := range batch {
-				if v.byID[s.ID] == s { // otherwise, the watcher has received a newer state
-					w.changed(s, false)
+	var left []*core.Stream
+	running := n.awaitLoop(func() { v.streamWatchers, left = append(v.streamWatchers, w), v.list(w.prefix) })
+	for running && len(left) > 0 {
+		running = n.awaitLoop(func() {
+			for end := n.mono() + replayTime; len(left) > 0 && n.mono() < end; {
+				batch := left[:min(len(left), replayBatch)]
+				for _, s := range batch {
+					if v.byID[s.ID] == s { // otherwise, the watcher has received a newer state
+						w.changed(s, false)
+					}
 				}
+				left = left[len(batch):]
 			}
 		})
 	}

@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
@@ -22,6 +23,7 @@ func TestWatcherReceivesManyStreamsInSlices(t *testing.T) {
 		}
 		exists[s] = !gone
 		if s == all[0] {
+			time.Sleep(time.Duration(2 * replayTime))
 			m.onLoop(func() { m.view.publish(&shard.View{Gone: []*core.Stream{last}}) })
 		}
 	})

@@ -340,6 +340,9 @@ func (c *following) tickPeer(p *peer) {
 	p.stall.observe(c.now, p.match, c.tail.Last())
 	c.endJoin(p)
 	c.wish(p)
+	if p.waiting && !p.counts() && c.cfg.Failed != nil && c.cfg.Failed(p.disk) {
+		p.down = true // retries would keep every stream that has failed over awake
+	}
 	if p.down {
 		return
 	}

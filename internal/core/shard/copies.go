@@ -141,6 +141,7 @@ func (s *Shard) led(c *copyOf) {
 	st := c.Log.Status()
 	if c.Leads && (!st.Leads || st.Epoch != c.Epoch) {
 		s.unlead(c)
+		s.elections.SteppedDown(&c.elections)
 	}
 	if st.Leads && !c.Leads {
 		if c.Lead(&st, s.lease.Number()); c == s.agreed {

@@ -49,6 +49,8 @@ func TestFailoverAndRestartAreDividedIntoSteps(t *testing.T) {
 		c.kill(failed)
 		c.run(8 * core.Second)
 		c.check("streams with a running leader", survivor.countStreams(func(s *core.Stream) bool { return s.Leader == 1 || s.Leader == 2 }), 2*streams)
+		awake := survivor.countStreams(func(s *core.Stream) bool { return !s.Policy.Raft() && !survivor.copies[s.ID].Log.Status().Quiet })
+		c.check("leader-follower streams that still need ticks", awake, 0)
 		c.restart(failed, nil)
 		c.run(60 * core.Second)
 		c.check("streams in sync", failed.countStreams(func(s *core.Stream) bool { return s.Leader != 0 && s.InSyncCount() == 3 }), 2*streams)

@@ -57,6 +57,14 @@ func (m *Manager) Schedule(r *Replica, delay core.Time) {
 	m.wakeAt(m.scheduler.Add(r, r.Now()+delay, r.Def == nil))
 }
 
+// SteppedDown schedules an election in case no other replica takes over. Raft's own timeout suffices unless there are so
+// many groups that they take turns to be ticked.
+func (m *Manager) SteppedDown(r *Replica) {
+	if m.Meta.StreamCount() > searchesMax && r.Def != nil && r.leaderless() {
+		m.Schedule(r, m.Lease.FailureTimeout(r.Now())+core.Second)
+	}
+}
+
 // Observe ends a replica's search if it has found its leader. It may be called in a data step.
 func (m *Manager) Observe(r *Replica) {
 	if !r.scheduled || r.leaderless() {
