@@ -136,7 +136,7 @@ func (d *longQueue) drain() (delivered, deadLettered []core.Offset) {
 		d.LimitWork(50)
 		quota := int(d.lead.quota)
 		out := d.turn()
-		if out.Work > quota+2*blockSize/rowsPerWork {
+		if out.Work > quota+3*blockSize/rowsPerWork {
 			d.t.Fatalf("a turn has done %d units of work, with a limit of %d", out.Work, quota)
 		}
 		for _, l := range out.Lends {
@@ -283,6 +283,24 @@ func TestNewLeaderResumesReturnedMessagesInSeveralTurns(t *testing.T) {
 	d.pass(100)
 	delivered, _ = d.drain()
 	equal(t, "retries", delivered, retried)
+}
+
+// The summaries include the past deadlines of settled messages, so each block is due without an expired message.
+func TestReadingSparseBlocksCountsAsWork(t *testing.T) {
+	d := newDriver(t, plain, 0)
+	for b := range core.Offset(10) {
+		d.state.next = b * blockSize
+		d.publish(core.Record{Expires: 1001}, core.Record{Expires: 9000})
+	}
+	for b := range core.Offset(10) {
+		d.Missing(b * blockSize)
+	}
+	d.advance(0)
+	d.pass(1)
+	d.LimitWork(5)
+	equal(t, "unfinished", d.turn().Unfinished, true)
+	d.has(0, "ready 10, missing 10")
+	d.wakesIn(7999)
 }
 
 func TestOrderOfDeadLettersNeedsBoundedMemory(t *testing.T) {

@@ -172,14 +172,14 @@ func (l *leader) scanWord(s *state, f field, b *block, w int, through core.Stamp
 			pending &^= s.given[i].word(word)
 		}
 	}
+	if b.packed != nil { // the rows of the only open block are cheap to read
+		l.work += 1 + int32(bits.OnesCount64(pending))/rowsPerWork
+	}
 	if pending == 0 {
 		return 0, next
 	}
 	var stored [wordSize]int64
 	s.table.readWord(b, f, word, pending, &stored)
-	if b.packed != nil { // the rows of the only open block are cheap to read
-		l.work += int32(bits.OnesCount64(pending)) / rowsPerWork
-	}
 	shifted := l.corrections != nil || len(l.clocks) > 1
 	for ; pending != 0; pending &= pending - 1 {
 		at := core.Stamp(stored[bits.TrailingZeros64(pending)])
