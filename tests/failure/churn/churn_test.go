@@ -44,6 +44,7 @@ var payload = []byte(strings.Repeat("x", 8<<10))
 
 const (
 	windows          = 10 // of N cycles each
+	compared         = 2  // windows at each end whose work is measured
 	concurrentCycles = 8
 	requestTimeout   = 2 * time.Minute
 )
@@ -75,7 +76,12 @@ func TestChurnLeavesNothingBehind(t *testing.T) {
 			t.Run(k.name, func(t *testing.T) {
 				r := &run{t: t, kind: k, n: n}
 				withTurn(func() { r.start(nodes.Hosts(i*size, size)) })
-				r.check()
+				time.Sleep(idleTime)
+				if profileDir == "" {
+					r.check()
+				} else {
+					r.profile()
+				}
 			})
 		})
 	}
@@ -129,13 +135,12 @@ func (r *run) runWindow() {
 // A node releases the caches of an idle log after idleTime. Everything else must expire within releaseTimeout.
 const (
 	idleTime       = 7 * time.Second
-	releaseTimeout = 45 * time.Second
+	releaseTimeout = 35 * time.Second
 )
 
 // check runs 10 N cycles. Buffers and bounded caches may still grow during those, so it repeats them before it fails.
 func (r *run) check() {
 	const attempts = 3
-	time.Sleep(idleTime)
 	var err error
 	for range attempts {
 		if err = r.checkGrowth(); err == nil {
@@ -147,13 +152,15 @@ func (r *run) check() {
 }
 
 func (r *run) checkGrowth() error {
-	r.saveProfile("before")
-	defer r.saveProfile("after")
 	before := r.usage()
 	var work []counts
 	withTurn(func() {
-		for range windows {
-			work = append(work, r.measure(r.runWindow))
+		for i := range windows {
+			if i < compared || i >= windows-compared {
+				work = append(work, r.measure(r.runWindow))
+			} else {
+				r.runWindow()
+			}
 		}
 	})
 	for deadline := time.Now().Add(releaseTimeout); ; {
@@ -187,9 +194,9 @@ func (r *run) allowedGrowth() counts {
 
 // checkWork compares the last windows with the first ones. Background work only adds to a count, so it uses the lowest.
 func checkWork(work []counts) error {
-	limits := lowest(work[:3])
+	limits := lowest(work[:compared])
 	for name, first := range limits {
 		limits[name] = 2*first + 4<<10
 	}
-	return lowest(work[len(work)-3:]).within(limits)
+	return lowest(work[compared:]).within(limits)
 }

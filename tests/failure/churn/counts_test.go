@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"trine/internal/journal/vfs"
 	"trine/tests/support/nodes"
@@ -134,17 +135,30 @@ func (r *run) measure(do func()) counts {
 	return after.minus(before)
 }
 
+var profileDir = os.Getenv("CHURN_PROFILE")
+
 // profileSetting turns the heap profile off unless it is wanted, because printing it would dominate the counts.
 func profileSetting() string {
-	if os.Getenv("CHURN_PROFILE") == "" {
+	if profileDir == "" {
 		return "GODEBUG=memprofilerate=0"
 	}
 	return "GODEBUG=memprofilerate=4096"
 }
 
+// profile replaces check. It saves heap profiles before and after 10 N cycles.
+func (r *run) profile() {
+	r.saveProfile("before")
+	withTurn(func() {
+		for range windows {
+			r.runWindow()
+		}
+	})
+	time.Sleep(releaseTimeout)
+	r.saveProfile("after")
+}
+
 func (r *run) saveProfile(when string) {
-	if dir := os.Getenv("CHURN_PROFILE"); dir != "" {
-		profile := r.get(r.servers.Hosts[0] + pprofPort + "/debug/pprof/heap?gc=1")
-		nodes.Check(r.t, os.WriteFile(filepath.Join(dir, r.name+"-"+when+".pprof"), []byte(profile), 0o644))
-	}
+	page := r.servers.Hosts[0] + pprofPort + "/debug/pprof/heap?gc=1"
+	r.get(page) // to empty the pools
+	nodes.Check(r.t, os.WriteFile(filepath.Join(profileDir, r.name+"-"+when+".pprof"), []byte(r.get(page)), 0o644))
 }

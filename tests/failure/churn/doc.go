@@ -6,5 +6,5 @@
 //
 //	CHURN_N        N; the default is 40
 //	CHURN_NODES    the size of each cluster; the default is 1
-//	CHURN_PROFILE  a directory for heap profiles of node 1, before and after the second run
+//	CHURN_PROFILE  a directory for heap profiles of node 1, before and after the second run; they replace the checks
 package churn

@@ -31,17 +31,16 @@ func init() {
 
 type fields = rocketclient.Fields
 
-// overOneConnection returns a cycle whose requests use a connection that outlives it.
-func overOneConnection(t *testing.T, c *nodes.Cluster, do func(caller *rocketclient.Caller, name string) error) cycle {
-	conn := nodes.Must(rocketclient.Dial(t.Context(), c.Address(1, "broker"), concurrentCycles))(t)
-	callers := make(chan *rocketclient.Caller, concurrentCycles)
-	for _, caller := range conn.Callers {
-		callers <- caller
-	}
+// rocketCycle returns a cycle that has its own connection, and drops it.
+func rocketCycle(t *testing.T, c *nodes.Cluster, do func(caller *rocketclient.Caller, name string) error) cycle {
 	return func(i int) error {
-		caller := <-callers
-		defer func() { callers <- caller }()
-		return do(caller, nameOf(i))
+		ctx, cancel := context.WithTimeout(t.Context(), requestTimeout)
+		defer cancel()
+		conn, err := rocketclient.Dial(ctx, c.Address(1, "broker"), 1)
+		if err != nil {
+			return err
+		}
+		return do(conn.Callers[0], nameOf(i))
 	}
 }
 
@@ -62,22 +61,16 @@ func consume(caller *rocketclient.Caller, group, topic string) error {
 // rocketClients drops the connections of clients that have joined a consumer group and their own producer group.
 func rocketClients(t *testing.T, c *nodes.Cluster) cycle {
 	sharedTopic(t, c)
-	return func(i int) error {
-		conn, err := rocketclient.Dial(t.Context(), c.Address(1, "broker"), 1)
-		if err != nil {
-			return err
-		}
-		defer conn.Close()
-		caller, name := conn.Callers[0], nameOf(i)
+	return rocketCycle(t, c, func(caller *rocketclient.Caller, name string) error {
 		return errors.Join(errorOf(caller.Call(wire.HeartBeat, nil, fmt.Appendf(nil, `{"clientID":%q,"producerDataSet":[{"groupName":%[1]q}]}`, name))),
 			errorOf(caller.Call(wire.HeartBeat, nil, rocketclient.ConsumerHeartbeat(name, "group", "shared"))),
 			errorOf(caller.Call(wire.PullMessage, rocketclient.PullFields("group", "shared", 0, 0, 0), nil)))
-	}
+	})
 }
 
 func rocketGroups(t *testing.T, c *nodes.Cluster) cycle {
 	sharedTopic(t, c)
-	return overOneConnection(t, c, func(caller *rocketclient.Caller, group string) error {
+	return rocketCycle(t, c, func(caller *rocketclient.Caller, group string) error {
 		return errors.Join(errorOf(caller.Call(wire.UpdateGroup, nil, fmt.Appendf(nil, `{"groupName":%q}`, group))),
 			consume(caller, group, "shared"),
 			errorOf(caller.Call(wire.DeleteGroup, fields{"groupName": group, "cleanOffset": "true"}, nil)))
@@ -85,7 +78,7 @@ func rocketGroups(t *testing.T, c *nodes.Cluster) cycle {
 }
 
 func rocketTopics(t *testing.T, c *nodes.Cluster) cycle {
-	return overOneConnection(t, c, func(caller *rocketclient.Caller, topic string) error {
+	return rocketCycle(t, c, func(caller *rocketclient.Caller, topic string) error {
 		return errors.Join(errorOf(caller.Call(wire.CreateTopic, rocketclient.TopicFields(topic, 1), nil)),
 			errorOf(caller.Call(wire.SendMessage, rocketclient.SendFields("p", topic, 0), payload)),
 			consume(caller, "group", topic), errorOf(caller.Call(wire.DeleteTopic, fields{"topic": topic}, nil)))
@@ -102,7 +95,7 @@ func rocketTransactions(t *testing.T, c *nodes.Cluster) cycle {
 	}
 	sharedTopic(t, c)
 	nodes.Must(rocketclient.Call(t.Context(), c.Address(1, "broker"), wire.SendMessage, half("orphan"), "open"))(t)
-	return overOneConnection(t, c, func(caller *rocketclient.Caller, group string) error {
+	return rocketCycle(t, c, func(caller *rocketclient.Caller, group string) error {
 		sent, err := caller.Call(wire.SendMessage, half(group), []byte("ended"))
 		if err != nil {
 			return err
