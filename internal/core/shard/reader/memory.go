@@ -111,6 +111,7 @@ func (d *Reader) answer(q *request) {
 	q.done(results)
 	if !q.partial { // otherwise, its coordinator does that
 		q.memory.ReleaseAfterAnswers(d.Loop)
+		q.done = nil // an idle replica keeps the request in its list, and this would keep the client's connection
 	}
 }
 
