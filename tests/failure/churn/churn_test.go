@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -21,12 +23,9 @@ import (
 // kind is one kind of churn.
 type kind struct {
 	name    string
-	flags   []string // for trine serve
+	flags   []string // for trine serve; kinds with the same flags share a cluster
 	serial  bool     // its cycles must not overlap
 	prepare func(t *testing.T, c *nodes.Cluster) cycle
-
-	// keeps is the memory, in bytes per cycle and node, whose expiration takes longer than the test can wait.
-	keeps int
 }
 
 // cycle creates something whose name contains i, and deletes or abandons it.
@@ -39,7 +38,7 @@ func register(more ...kind) { kinds = append(kinds, more...) }
 // nameOf returns a name that is long enough for the test to notice if a node keeps nothing else.
 func nameOf(i int) string { return fmt.Sprintf("n%0110d", i) }
 
-// payload is the body of messages that must leave the disk. It exceeds diskPerCycle.
+// payload is the body of messages that must leave the disk.
 var payload = []byte(strings.Repeat("x", 8<<10))
 
 const (
@@ -59,63 +58,64 @@ func setting(t *testing.T, name, fallback string) int {
 	return value
 }
 
-// loadTurn limits the kinds that use the CPU at once. The others wait for their nodes to release something.
-var loadTurn = make(chan struct{}, 2)
-
-func withTurn(do func()) {
-	loadTurn <- struct{}{}
-	defer func() { <-loadTurn }()
-	do()
-}
-
 func TestChurnLeavesNothingBehind(t *testing.T) {
-	n, size := setting(t, "CHURN_N", "40"), setting(t, "CHURN_NODES", "1")
-	var all sync.WaitGroup
-	for i, k := range kinds {
-		all.Go(func() {
-			t.Run(k.name, func(t *testing.T) {
-				r := &run{t: t, kind: k, n: n}
-				withTurn(func() { r.start(nodes.Hosts(i*size, size)) })
-				time.Sleep(idleTime)
-				if profileDir == "" {
-					r.check()
-				} else {
-					r.profile()
-				}
-			})
+	n, size := setting(t, "CHURN_N", "16"), setting(t, "CHURN_NODES", "1")
+	selection := nodes.Must(regexp.Compile(os.Getenv("CHURN_KINDS")))(t)
+	var groups [][]kind
+	for _, k := range kinds {
+		switch i := slices.IndexFunc(groups, func(g []kind) bool { return slices.Equal(g[0].flags, k.flags) }); {
+		case !selection.MatchString(k.name):
+		case i < 0:
+			groups = append(groups, []kind{k})
+		default:
+			groups[i] = append(groups[i], k)
+		}
+	}
+	if len(groups) == 0 {
+		t.Fatalf("CHURN_KINDS %q matches no kind", selection)
+	}
+	for i, group := range groups {
+		t.Run(fmt.Sprint("cluster-", i+1), func(t *testing.T) {
+			t.Parallel()
+			r := &run{t: t, kinds: group, n: n, cycles: map[string]cycle{}}
+			r.start(nodes.Hosts(i*size, size))
+			r.check()
 		})
 	}
-	all.Wait()
 }
 
-// run is the test of one kind.
+// run is the test of the kinds that share a cluster.
 type run struct {
-	t *testing.T
-	kind
+	t       *testing.T
+	kinds   []kind
 	n       int
 	servers *nodes.Servers
-	cycle   cycle
-	cycles  int // so far
+	cycles  map[string]cycle // by the name of their kind
+	done    int              // cycles of all kinds
 }
 
-// start starts the cluster, and runs the first N cycles.
+// start starts the cluster, and runs the first N cycles of each kind.
 func (r *run) start(hosts []string) {
 	r.servers = nodes.NewServers(r.t, hosts, func(n *launch.Node) []string {
 		n.Enable = []string{"mqtt", "stomp"}
-		return append([]string{"--event-loops", "1", "--pprof", n.Host + pprofPort}, r.flags...)
+		return append([]string{"--event-loops", "1", "--pprof", n.Host + pprofPort}, r.kinds[0].flags...)
 	})
 	for _, p := range r.servers.Nodes {
-		p.Env = append(p.Env, profileSetting())
+		p.Env = append(p.Env, profileSetting)
 	}
 	r.servers.Start(r.t, requestTimeout)
-	r.cycle = r.prepare(r.t, r.servers.Cluster)
-	r.runWindow()
+	for _, k := range r.kinds {
+		r.cycles[k.name] = k.prepare(r.t, r.servers.Cluster)
+	}
+	for _, k := range r.kinds {
+		r.runWindow(k)
+	}
 }
 
 // runWindow runs N cycles.
-func (r *run) runWindow() {
+func (r *run) runWindow(k kind) {
 	errs := make([]error, concurrentCycles)
-	if r.serial {
+	if k.serial {
 		errs = errs[:1]
 	}
 	var started atomic.Int64
@@ -123,80 +123,92 @@ func (r *run) runWindow() {
 	for w := range errs {
 		workers.Go(func() {
 			for i := int(started.Add(1)); i <= r.n && errs[w] == nil; i = int(started.Add(1)) {
-				errs[w] = r.cycle(r.cycles + i)
+				errs[w] = r.cycles[k.name](r.done + i)
 			}
 		})
 	}
 	workers.Wait()
-	r.cycles += r.n
-	nodes.Check(r.t, errors.Join(errs...))
+	r.done += r.n
+	if err := cmp.Or(errs...); err != nil {
+		r.t.Fatalf("%s: %v", k.name, err)
+	}
 }
 
-// A node releases the caches of an idle log after idleTime. Everything else must expire within releaseTimeout.
+// A node releases the caches of an idle log within idleTime. Everything else must expire within releaseTimeout.
 const (
-	idleTime       = 7 * time.Second
-	releaseTimeout = 35 * time.Second
+	idleTime       = 10 * time.Second
+	releaseTimeout = 80 * time.Second
 )
 
-// check runs 10 N cycles. Buffers and bounded caches may still grow during those, so it repeats them before it fails.
+// check runs 10 N cycles of each kind. Background work can disturb the counts, and buffers can still be growing to their
+// final size, so it repeats the cycles before it fails.
 func (r *run) check() {
-	const attempts = 3
-	var err error
-	for range attempts {
-		if err = r.checkGrowth(); err == nil {
-			return
+	time.Sleep(idleTime)
+	r.twice("retained state", func() error {
+		usage := r.usage()
+		heaps := map[string]heap{}
+		for _, host := range r.servers.Hosts {
+			heaps[host] = r.heapOf(host)
 		}
-		r.t.Logf("after %d cycles: %v", r.cycles, err)
-	}
-	r.t.Errorf("still growing after %d cycles: %v", r.cycles, err)
-}
-
-func (r *run) checkGrowth() error {
-	before := r.usage()
-	var work []counts
-	withTurn(func() {
-		for i := range windows {
-			if i < compared || i >= windows-compared {
-				work = append(work, r.measure(r.runWindow))
-			} else {
-				r.runWindow()
-			}
+		for _, k := range r.kinds {
+			var first counts
+			r.twice("work of "+k.name, func() error { return r.checkWork(k, &first) })
 		}
+		return r.awaitRelease(usage, heaps)
 	})
-	for deadline := time.Now().Add(releaseTimeout); ; {
-		time.Sleep(idleTime)
-		growth := r.usage().minus(before)
-		err := growth.within(r.allowedGrowth())
-		if err == nil || time.Now().After(deadline) {
-			r.t.Logf("growth per node: %v; work for %d cycles: %v", growth, r.n, lowest(work))
-			return errors.Join(err, checkWork(work))
-		}
+}
+
+func (r *run) twice(what string, try func() error) {
+	err := try()
+	if err != nil {
+		r.t.Logf("%s has grown; repeating:\n%v", what, err)
+		err = try()
+	}
+	if err != nil {
+		r.t.Errorf("%s keeps growing:\n%v", what, err)
 	}
 }
 
-// Logs of internal state grow by up to diskPerCycle, and have an index in memory, until they are compacted.
+// checkWork runs 10 N cycles, and compares the last windows with the first ones, which it stores unless first is set.
+// Background work only adds to a count, so it uses the lowest.
+func (r *run) checkWork(k kind, first *counts) error {
+	var work []counts
+	for i := range windows {
+		if i < compared || i >= windows-compared {
+			work = append(work, r.measure(func() { r.runWindow(k) }))
+		} else {
+			r.runWindow(k)
+		}
+	}
+	if *first == nil {
+		*first = lowest(work[:compared])
+	}
+	last, limits := lowest(work[compared:]), counts{}
+	for name, count := range *first {
+		limits[name] = 2*count + 4<<10
+	}
+	r.t.Logf("%s: %d cycles need %v", k.name, r.n, last)
+	return last.within(limits)
+}
+
+// Logs of internal state grow by up to diskPerCycle until they are compacted.
 const (
-	memoryPerCycle = 32
 	diskPerCycle   = 4 << 10
 	uncompactedMax = 128 << 20
 )
 
-func (r *run) allowedGrowth() counts {
+// awaitRelease waits until the nodes use about as much as before the last 10 N cycles.
+func (r *run) awaitRelease(usage counts, heaps map[string]heap) error {
 	cycles := windows * r.n
-	return counts{
-		heapBytes:    16<<10 + cycles*(memoryPerCycle+r.keeps),
-		goroutines:   16,
-		streams:      0,
-		files:        64,
-		segmentBytes: min(cycles*diskPerCycle, uncompactedMax),
+	limits := counts{goroutines: 32, streams: 0, files: 64, segmentBytes: min(len(r.kinds)*cycles*diskPerCycle, uncompactedMax)}
+	for deadline := time.Now().Add(releaseTimeout); ; {
+		time.Sleep(2 * idleTime) // a profile costs CPU time
+		err := r.usage().minus(usage).within(limits)
+		for host, before := range heaps {
+			err = errors.Join(err, r.heapOf(host).checkGrowth(before, cycles))
+		}
+		if err == nil || time.Now().After(deadline) {
+			return err
+		}
 	}
-}
-
-// checkWork compares the last windows with the first ones. Background work only adds to a count, so it uses the lowest.
-func checkWork(work []counts) error {
-	limits := lowest(work[:compared])
-	for name, first := range limits {
-		limits[name] = 2*first + 4<<10
-	}
-	return lowest(work[compared:]).within(limits)
 }

@@ -9,11 +9,9 @@ import (
 	"io/fs"
 	"maps"
 	"net/http"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"trine/internal/journal/vfs"
 	"trine/tests/support/nodes"
@@ -25,7 +23,6 @@ const pprofPort = ":6060"
 type counts map[string]int
 
 const (
-	heapBytes    = "heap bytes"
 	goroutines   = "goroutines"
 	streams      = "streams"
 	files        = "files"
@@ -92,8 +89,8 @@ func (r *run) read(c counts, page string, prefixes map[string]string) {
 }
 
 const (
-	heapPage    = pprofPort + "/debug/pprof/heap?debug=1"
-	metricsPage = ":15672/metrics"
+	allocatedPage = pprofPort + "/debug/allocated"
+	metricsPage   = ":15672/metrics"
 )
 
 // usage returns what the nodes have in use.
@@ -116,49 +113,18 @@ func (r *run) usage() counts {
 	c[segmentBytes] /= len(r.servers.Hosts)
 	r.read(c, metricsPage, map[string]string{streams: "\ntrine_streams "})
 	r.read(c, pprofPort+"/debug/pprof/goroutine?debug=1", map[string]string{goroutines: "total "})
-	for range 2 { // the second collection empties the pools
-		r.read(c, heapPage+"&gc=1", map[string]string{heapBytes: "# HeapAlloc = "})
-	}
 	return c
 }
 
 // measure returns the work of the nodes during do.
 func (r *run) measure(do func()) counts {
-	allocated := map[string]string{allocations: "# Mallocs = ", allocatedBytes: "# TotalAlloc = "}
+	allocated := map[string]string{allocations: "objects ", allocatedBytes: "bytes "}
 	written := map[string]string{writtenBytes: "\ntrine_disk_log_bytes_total "}
 	before, after := counts{}, counts{}
 	r.read(before, metricsPage, written)
-	r.read(before, heapPage, allocated)
+	r.read(before, allocatedPage, allocated)
 	do()
-	r.read(after, heapPage, allocated)
+	r.read(after, allocatedPage, allocated)
 	r.read(after, metricsPage, written)
 	return after.minus(before)
-}
-
-var profileDir = os.Getenv("CHURN_PROFILE")
-
-// profileSetting turns the heap profile off unless it is wanted, because printing it would dominate the counts.
-func profileSetting() string {
-	if profileDir == "" {
-		return "GODEBUG=memprofilerate=0"
-	}
-	return "GODEBUG=memprofilerate=4096"
-}
-
-// profile replaces check. It saves heap profiles before and after 10 N cycles.
-func (r *run) profile() {
-	r.saveProfile("before")
-	withTurn(func() {
-		for range windows {
-			r.runWindow()
-		}
-	})
-	time.Sleep(releaseTimeout)
-	r.saveProfile("after")
-}
-
-func (r *run) saveProfile(when string) {
-	page := r.servers.Hosts[0] + pprofPort + "/debug/pprof/heap?gc=1"
-	r.get(page) // to empty the pools
-	nodes.Check(r.t, os.WriteFile(filepath.Join(profileDir, r.name+"-"+when+".pprof"), []byte(r.get(page)), 0o644))
 }

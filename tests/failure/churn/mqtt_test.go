@@ -33,17 +33,19 @@ func mqttSessions(_ *testing.T, c *nodes.Cluster) cycle {
 	}
 }
 
-// mqttWillsAndRetainedMessages deletes one retained message, and leaves a will that is retained until it expires.
+// mqttWillsAndRetainedMessages deletes one retained message, lets another one expire, and leaves a will.
 func mqttWillsAndRetainedMessages(_ *testing.T, c *nodes.Cluster) cycle {
 	return func(i int) error {
 		name := nameOf(i)
 		login := mqttLogin("guest", name, 0)
-		login.WillFlag, login.WillRetain, login.WillTopic, login.WillMessage = true, true, name+"/status", []byte("offline")
-		login.WillProperties = &packets.Properties{MessageExpiry: new(uint32(1))}
+		login.WillFlag, login.WillTopic, login.WillMessage = true, name+"/status", []byte("offline")
+		login.WillProperties = &packets.Properties{WillDelayInterval: new(uint32(1))}
 		client := dialMQTT(c, login)
 		client.subscribe(0, "commands")
 		client.publish(name+"/value", []byte("1"), true)
 		client.publish(name+"/value", nil, true)
+		client.call(&packets.Publish{PacketID: 1, QoS: 1, Topic: name, Payload: []byte("1"), Retain: true,
+			Properties: &packets.Properties{MessageExpiry: new(uint32(1))}})
 		return client.close()
 	}
 }

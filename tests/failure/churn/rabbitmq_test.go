@@ -47,9 +47,9 @@ func declareQueue(ch *amqp.Channel, name, queueType string) error {
 	return errorOf(ch.QueueDeclare(name, true, false, false, false, amqp.Table{"x-queue-type": queueType}))
 }
 
-// sharedQueue declares the queue "shared", which outlives the cycles.
+// sharedQueue declares a queue that is named after its type, and outlives the cycles.
 func sharedQueue(t *testing.T, c *nodes.Cluster, queueType string) {
-	nodes.Check(t, declareQueue(nodes.Must(dialAMQP(t, c).Channel())(t), "shared", queueType))
+	nodes.Check(t, declareQueue(nodes.Must(dialAMQP(t, c).Channel())(t), queueType, queueType))
 }
 
 func publishConfirmed(ch *amqp.Channel, exchange, key string, body []byte) error {
@@ -92,9 +92,9 @@ func amqpChannels(t *testing.T, c *nodes.Cluster) cycle {
 		if err != nil {
 			return err
 		}
-		return errors.Join(errorOf(ch.Consume("shared", nameOf(i), false, false, false, false, nil)),
+		return errors.Join(errorOf(ch.Consume("quorum", nameOf(i), false, false, false, false, nil)),
 			errorOf(ch.Consume("amq.rabbitmq.reply-to", "", true, false, false, false, nil)),
-			ch.Tx(), ch.Publish("", "shared", false, false, amqp.Publishing{Body: payload}), ch.Close())
+			ch.Tx(), ch.Publish("", "quorum", false, false, amqp.Publishing{Body: payload}), ch.Close())
 	}
 }
 
@@ -104,8 +104,8 @@ func amqpConsumersAndBindings(t *testing.T, c *nodes.Cluster) cycle {
 	return func(i int) error {
 		name, exchange := nameOf(i), []string{"amq.direct", "amq.topic", "amq.headers"}[i%3]
 		key, arguments := name+".*."+name, amqp.Table{name: name}
-		return errors.Join(errorOf(ch.Consume("shared", name, false, false, false, false, nil)), ch.Cancel(name, false),
-			ch.QueueBind("shared", key, exchange, false, arguments), ch.QueueUnbind("shared", key, exchange, arguments))
+		return errors.Join(errorOf(ch.Consume("classic", name, false, false, false, false, nil)), ch.Cancel(name, false),
+			ch.QueueBind("classic", key, exchange, false, arguments), ch.QueueUnbind("classic", key, exchange, arguments))
 	}
 }
 
@@ -139,12 +139,12 @@ func amqp10SessionsAndLinks(t *testing.T, c *nodes.Cluster) cycle {
 		ctx, cancel := context.WithTimeout(t.Context(), requestTimeout)
 		defer cancel()
 		session, sessionErr := conn.NewSession(ctx, nil)
-		sender, senderErr := lasting.NewSender(ctx, "/queues/shared", &amqp10.SenderOptions{Name: nameOf(i)})
-		receiver, receiverErr := lasting.NewReceiver(ctx, "/queues/shared", &amqp10.ReceiverOptions{Name: nameOf(-i)})
+		sender, senderErr := lasting.NewSender(ctx, "/queues/quorum", &amqp10.SenderOptions{Name: nameOf(i)})
+		receiver, receiverErr := lasting.NewReceiver(ctx, "/queues/quorum", &amqp10.ReceiverOptions{Name: nameOf(-i)})
 		if err := errors.Join(sessionErr, senderErr, receiverErr); err != nil {
 			return err
 		}
-		return errors.Join(errorOf(session.NewReceiver(ctx, "/queues/shared", nil)), session.Close(ctx), sender.Close(ctx), receiver.Close(ctx))
+		return errors.Join(errorOf(session.NewReceiver(ctx, "/queues/quorum", nil)), session.Close(ctx), sender.Close(ctx), receiver.Close(ctx))
 	}
 }
 
@@ -187,7 +187,7 @@ func streamClients(t *testing.T, c *nodes.Cluster) cycle {
 			return err
 		}
 		defer conn.Close()
-		return errors.Join(conn.DeclarePublisher("shared", nameOf(i)), conn.Subscribe("shared", 0))
+		return errors.Join(conn.DeclarePublisher("stream", nameOf(i)), conn.Subscribe("stream", 0))
 	}
 }
 

@@ -87,7 +87,7 @@ func rocketTopics(t *testing.T, c *nodes.Cluster) cycle {
 
 // rocketTransactions ends transactions while an older one stays open.
 func rocketTransactions(t *testing.T, c *nodes.Cluster) cycle {
-	const halfQueue = 2 // queues are numbered in the order of their creation
+	const halfQueue = 2 // queues are numbered in the order of their creation, and no cycle has run yet
 	half := func(group string) fields {
 		request := rocketclient.SendFields(group, "shared", 0)
 		request["properties"] += "TRAN_MSG\x01true\x02PGROUP\x01" + group + "\x02"
