@@ -83,6 +83,7 @@ type limits struct {
 	budget  int64 // for what is under way: socket.Budget
 	surplus int64 // see memory.Account.SetSurplus
 	tails   int   // shard.Options.TailsBytes
+	states  int   // shard.Options.StatesBytes
 	request int   // the longest request of a Kafka client
 }
 
@@ -107,6 +108,7 @@ func (l *live) limitMemory() limits {
 		shares.budget = min(shares.budget, most/4) // a message on its way to disk is there up to three times
 		shares.surplus = most/4 - shares.budget
 		shares.tails = min(shares.tails, int(most/16))
+		shares.states = int(most / 8) // a checkpoint briefly needs three more copies
 		shares.request = min(shares.request, int(most/4))
 	}
 	inFlight := fmt.Sprintf("%d MiB", shares.budget>>20)

@@ -214,10 +214,8 @@ func (s *server) start(ctx context.Context, l *live, tierOptions tier.Options) e
 	s.budget = socket.NewBudget(memory.budget)
 	memory.applyTo(s.budget)
 	cfg := s.nodeConfig(guard)
-	cfg.Journal.MemoryBytes = memory.process
-	cfg.Account = s.budget.Account()
-	cfg.FS, cfg.Peers, cfg.Journal.FilesMax, cfg.Options.TailsBytes = disk, peers, files.idle, memory.tails
-	cfg.Options.StatesBytes = int(memory.process / 8) // a checkpoint briefly needs three more copies
+	cfg.Journal.MemoryBytes, cfg.Options.TailsBytes, cfg.Options.StatesBytes = memory.process, memory.tails, memory.states
+	cfg.FS, cfg.Peers, cfg.Journal.FilesMax, cfg.Account = disk, peers, files.idle, s.budget.Account()
 	if err = s.startNode(ctx, cfg); err == nil {
 		err = guard.keep(c.Data)
 	}

@@ -30,7 +30,7 @@ func (s *Shard) mayApplyMore(c *copyOf, applied core.Offset) bool {
 func (s *Shard) reviewStates() {
 	all := make([]*storage.States, len(s.shards))
 	for i, d := range s.shards {
-		all[i] = &d.writer.States
+		all[i] = d.writer.States
 	}
 	s.stateBytes = s.writer.ReviewStates(all)
 }

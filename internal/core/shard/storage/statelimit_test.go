@@ -10,7 +10,7 @@ import (
 )
 
 func reviewStates(n *shardtest.Node) int {
-	return n.Writer.ReviewStates([]*storage.States{&n.Writer.States})
+	return n.Writer.ReviewStates([]*storage.States{n.Writer.States})
 }
 
 func TestOnlyLargeStatesAreBlockedAndThenRejected(t *testing.T) {

@@ -110,7 +110,7 @@ func (w Write) installs() bool { return w.Install != nil }
 type Writer struct {
 	env.Env
 	Tails    replica.Tails // the memory of this shard's tails
-	States   States        // and that of its applied states
+	States   *States       // and that of its applied states
 	ClientAt core.Time     // when entries other than fetched ones were last written
 
 	disk       *Disk
@@ -122,7 +122,7 @@ type Writer struct {
 
 // NewWriter returns the writer of a shard.
 func NewWriter(e env.Env, d *Disk) Writer {
-	return Writer{Env: e, disk: d, writes: map[uint64]Write{}, States: States{limited: map[*Replica]struct{}{}}}
+	return Writer{Env: e, disk: d, writes: map[uint64]Write{}, States: &States{limited: map[*Replica]struct{}{}}}
 }
 
 // SetNodeTails records the memory of the tails of all shards.
