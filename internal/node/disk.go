@@ -360,7 +360,7 @@ func (l *loads) run() {
 			return
 		}
 		q := l.queue[0]
-		l.queue = l.queue[1:]
+		l.queue[0], l.queue = core.Load{}, l.queue[1:] // Compute can refer to a large result
 		l.mu.Unlock()
 		l.carry(q)
 		l.n.help(helper{writes: true, reads: true})
