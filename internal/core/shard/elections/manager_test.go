@@ -220,3 +220,16 @@ func TestReleasedReplicaIsRetiredOnlyOnAMember(t *testing.T) {
 		equal(t, "retired", f.m.Retired(r), member)
 	}
 }
+
+func TestLeaderThatStepsDownCampaignsOnlyAmongManyGroups(t *testing.T) {
+	for groups, want := range map[int]bool{1: false, 2100: true} {
+		f := newFixture(t, false)
+		for range groups {
+			f.add(1, 2, 3)
+		}
+		r, log := f.add(1, 2, 3)
+		log.State.Leader = 0
+		f.m.SteppedDown(r)
+		equal(t, "campaigns", f.campaignsAfter(log) > 0, want)
+	}
+}
