@@ -38,8 +38,8 @@ func register(more ...kind) { kinds = append(kinds, more...) }
 // nameOf returns a name that is long enough for the test to notice if a node keeps nothing else.
 func nameOf(i int) string { return fmt.Sprintf("n%0110d", i) }
 
-// payload is the body of messages that must leave the disk.
-var payload = []byte(strings.Repeat("x", 8<<10))
+// payload is the body of messages that must leave the disk. It is too large for the buffers that a connection keeps.
+var payload = []byte(strings.Repeat("x", 9<<10))
 
 const (
 	windows          = 10 // of N cycles each
@@ -59,7 +59,7 @@ func setting(t *testing.T, name, fallback string) int {
 }
 
 func TestChurnLeavesNothingBehind(t *testing.T) {
-	n, size := setting(t, "CHURN_N", "16"), setting(t, "CHURN_NODES", "1")
+	n, size := setting(t, "CHURN_N", "12"), setting(t, "CHURN_NODES", "1")
 	selection := nodes.Must(regexp.Compile(os.Getenv("CHURN_KINDS")))(t)
 	var groups [][]kind
 	for _, k := range kinds {

@@ -5,7 +5,7 @@
 // its last cycles allocate or write much more than its first ones. Memory is compared for each allocation site, so a
 // failure names the code that leaks. Start with churn_test.go.
 //
-//	CHURN_N      N; the default of 16 finds leaked objects, and a larger one also finds growing maps, slices and logs
+//	CHURN_N      N; the default of 12 finds a site that leaks 150 bytes per cycle; smaller leaks and growing logs need more
 //	CHURN_NODES  the size of a cluster; the default is 1
 //	CHURN_KINDS  a regular expression that selects kinds by name
 package churn

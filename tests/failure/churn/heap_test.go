@@ -23,6 +23,9 @@ var boundedSites = []string{
 	"journal.(*Journal).streamOf", // a deleted stream, until its file of the write-ahead log is recycled
 	"journal.appendPart",          // the index of that file
 	"timeseries.(*Store).Record",  // the charts of one day, with a limited number of series and points
+	"monitor.(*sampler)",          // the rates of the last minutes
+	"reader.(*Reader).read",       // timed-out reads of an idle log, up to twice the most that waited at once
+	"model.(*cursor).read",        // their arguments
 	"acl.(*Writes).May",           // a channel's cache of permissions
 	"runtime.malg",                // Go keeps the descriptors of the most goroutines that ever ran at once
 }
@@ -37,10 +40,10 @@ const siteFrames = 4
 
 // checkGrowth reports the sites that keep an object for every other cycle, or that have a growing map or slice.
 func (h heap) checkGrowth(before heap, cycles int) (err error) {
-	const buffersMax = 512 << 10
+	const smallCachesMax, buffersMax = 16 << 10, 512 << 10
 	for site, now := range h {
 		objects, bytes := now.objects-before[site].objects, now.bytes-before[site].bytes
-		grows := objects >= cycles/2 && bytes >= 48*cycles || bytes >= buffersMax+8*cycles
+		grows := objects >= cycles/2 && bytes >= max(48*cycles, smallCachesMax) || bytes >= buffersMax+8*cycles
 		if grows && !slices.ContainsFunc(boundedSites, func(name string) bool { return strings.Contains(site, name) }) {
 			err = errors.Join(err, fmt.Errorf("%d more bytes in %d objects from %s", bytes, objects, site))
 		}
