@@ -39,9 +39,6 @@ type Log interface {
 	Ask(q core.Question, done func(answer []byte, err error))
 	// Trim gives the stream's new first offset.
 	Trim(t core.Trim, done func(core.Offset, error))
-	// ExpireProducers removes idle producers from all replicas of a stream, if this node leads it and it accepts writes.
-	// A producer's idle time starts at the first call after its last write, so call it regularly.
-	ExpireProducers(x core.ProducerExpiry, done func())
 	// Survey says how this node's copy is; of core.CatalogStream, how its leader's is.
 	Survey(a core.SurveyAsk, done func(core.Survey, error))
 	// Figures tells of all streams that this node leads, in order of their ids. It costs about as much
@@ -127,6 +124,9 @@ type LocalStore interface {
 	// SetLocalRules replaces the rules for this node's replica of a stream; the zero value removes
 	// them. The node need not have a replica yet.
 	SetLocalRules(core.StreamID, core.LocalRules)
+	// ExpireProducers removes idle producers from all replicas of a stream, if this node leads it and it accepts writes.
+	// A producer's idle time starts at the first call after its last write, so call it regularly.
+	ExpireProducers(x core.ProducerExpiry, done func())
 }
 
 // Broker is the whole broker API. Most callers need only its Core.

@@ -105,8 +105,8 @@ func (l Log) Trim(t core.Trim, done func(core.Offset, error)) {
 }
 
 // ExpireProducers removes idle producers from a stream that this node leads.
-func (l Log) ExpireProducers(x core.ProducerExpiry, done func()) {
-	l.n.ask(&shard.Ask{Expire: &x, Done: func(error) { done() }})
+func (n *Node) ExpireProducers(x core.ProducerExpiry, done func()) {
+	n.ask(&shard.Ask{Expire: &x, Done: func(error) { done() }})
 }
 
 // Survey says how this node's copy of a stream is; of the catalog, how its leader's is.

@@ -326,7 +326,7 @@ func TestEachCallOfTheBrokerAPIBecomesOneRequest(t *testing.T) {
 		"Find":             func() { l.Find(core.Find{}, nil) },
 		"Trim":             func() { l.Trim(core.Trim{}, nil) },
 		"Question":         func() { l.Ask(core.Question{}, nil) },
-		"Done Expire":      func() { l.ExpireProducers(core.ProducerExpiry{}, nil) },
+		"Done Expire":      func() { m.ExpireProducers(core.ProducerExpiry{}, nil) },
 		"Done SurveyLed":   func() { m.SurveyLed(func(*core.Stream, *core.Survey) {}, done) },
 		"Attach":           func() { q.Attach(core.Attach{}, nil, nil) },
 		"Credit":           func() { q.Credit(core.Credit{}) },

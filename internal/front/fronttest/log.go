@@ -364,8 +364,8 @@ func (l logs) Trim(t core.Trim, done func(core.Offset, error)) {
 	})
 }
 
-func (l logs) ExpireProducers(x core.ProducerExpiry, done func()) {
-	b := l.b
+// ExpireProducers implements front.LocalStore.
+func (b *Broker) ExpireProducers(x core.ProducerExpiry, done func()) {
 	b.post(func() {
 		if l := b.byID[x.Stream]; l != nil && l.stream.Leader == b.self.Node {
 			l.takeAll(l.memory.ExpiryEntries(b.now, x.IdleMs))

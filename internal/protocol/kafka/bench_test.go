@@ -29,7 +29,6 @@ func (i *instant) Append(as []core.Append) {
 func (i *instant) Read(_ core.Read, done func([]core.ReadAnswer))  { i.done = done }
 func (i *instant) Ask(core.Question, func([]byte, error))          {}
 func (i *instant) Find(core.Find, func(core.Found, error))         {}
-func (i *instant) ExpireProducers(core.ProducerExpiry, func())     {}
 func (i *instant) Trim(core.Trim, func(core.Offset, error))        {}
 func (i *instant) Survey(core.SurveyAsk, func(core.Survey, error)) {}
 func (i *instant) Figures(func([]core.Figures))                    {}

@@ -55,7 +55,7 @@ func (f *Front) expireProducers(streams []*core.Stream) {
 	for i, s := range streams {
 		if s.Leader == f.self() {
 			request := core.ProducerExpiry{Stream: s.ID, IdleMs: f.brokers.Now().Int(settings.ProducerExpiration)}
-			f.core.Log().ExpireProducers(request, func() {
+			f.core.ExpireProducers(request, func() {
 				f.cfg.Later(0, func() { f.expireProducers(streams[i+1:]) })
 			})
 			return
