@@ -22,7 +22,7 @@ type consumer struct {
 	after  core.Offset // with drain: what lies below it comes first; -1: all that is coming
 	rank   int64       // see Queue.Rank
 
-	queued    bool // it stands in its group
+	queued    bool // it is in the ring of its group
 	drain     bool
 	stopped   bool
 	counted   bool // the rules for consumers see it

@@ -74,7 +74,7 @@ func (l *leader) discardHead(q *Queue, why core.ForwardReason, most int64) {
 	l.discardRange(q, lane, r, why)
 }
 
-// discard gives up the messages of a readySet between two offsets, within the limit of the Turn.
+// discard drops or dead-letters the messages of a readySet between two offsets, within the limit of the Turn.
 func (l *leader) discard(q *Queue, lane int, from, to core.Offset, why core.ForwardReason) {
 	for {
 		r, ok := l.readySet(lane).firstRange(from, to)
