@@ -62,7 +62,8 @@ func (r *Replica) Rewind(cut core.Index) {
 	r.cancelEncoding()
 	r.Reset()
 	if r.reclaims = nil; r.Checkpoint != nil {
-		r.Loop.Out.Stop = cmp.Or(r.Restore(r.Checkpoint), r.Loop.Out.Stop)
+		cp := *r.Checkpoint // Restore may remove the encoded state, which the disk still needs if it flushes lazily
+		r.Loop.Out.Stop = cmp.Or(r.Restore(&cp), r.Loop.Out.Stop)
 	}
 }
 

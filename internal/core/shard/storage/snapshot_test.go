@@ -124,3 +124,14 @@ func TestOutdatedSnapshotIsNotWritten(t *testing.T) {
 		equal(t, name+": blocks the next checkpoint", r.Checkpointing && !r.Dropped, false)
 	}
 }
+
+func TestRewindKeepsTheBytesOfAWrittenCheckpoint(t *testing.T) {
+	n := shardtest.NewNode(t, 1)
+	r := n.Leader(sole, 1)
+	r.Add("a")
+	written := idleCheckpoint(n, r)
+	want := written.Machine
+	n.Disk.LargeState = 1
+	r.Rewind(r.Applied)
+	equal(t, "state in the disk's checkpoint", written.Machine, want)
+}
