@@ -222,7 +222,8 @@ func (s *Shard) tickCopy(r *local.Replica) bool {
 		s.scheduler.WakeAt(&c.quiesce, checkpointAt) || s.scheduler.WakeAt(&c.quiesce, st.TickAt) {
 		return true
 	}
-	if c.Applied == c.storage.Checkpointed() {
+	keepsTail := c.Queue != nil && c.Applied == st.Last && checkpointAt == 0 && !c.storage.Checkpointing
+	if keepsTail || c.Applied == c.storage.Checkpointed() {
 		c.Shrink()
 		c.appender.Shrink()
 		c.delivery.Shrink()
