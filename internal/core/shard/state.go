@@ -237,8 +237,9 @@ func (s *Shard) wireShard() {
 	s.questions = question.Router{Env: e, Replicas: tableOf(n, func(c *copyOf) *question.Replica { return &c.question })}
 	s.syncer = proposer.NewSyncer(e, &n.proposer)
 	s.logConfig = replica.Config{Self: n.cfg.Self.Disk, LagMax: n.opt.LagMax, Failed: n.peers.DiskFailed,
-		SpareTailBytes: s.writer.SpareTailBytes,
-		FailureTimeout: func() core.Time { return n.peers.Detector.GroupTimeout(n.lease.FailureTimeout(s.loop.Now.Mono)) },
+		SpareTailBytes:       s.writer.SpareTailBytes,
+		QuiesceWithoutFailed: func() bool { return e.Meta.Version >= core.CompactStateVersion },
+		FailureTimeout:       func() core.Time { return n.peers.Detector.GroupTimeout(n.lease.FailureTimeout(s.loop.Now.Mono)) },
 		Exclusion: func(id core.StreamID, d core.DiskID) replica.Exclusion {
 			if !n.peers.Penalized {
 				return replica.Included
