@@ -112,7 +112,7 @@ func (c *conn) process(b []byte) {
 		c.input = append(c.input[:0], rest...)
 	}
 	if c.state < opened && c.Waiting() && len(c.input) > c.frameMax {
-		c.wire.Hold(true) // until resumeHandshake
+		c.HoldInput(true) // until resumeHandshake
 	}
 }
 

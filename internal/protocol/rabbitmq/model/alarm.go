@@ -18,16 +18,13 @@ type alarm struct {
 	backlogs  []core.StreamID // queues that it has published to, and that are low on memory
 	held      bool            // the socket is not read because of those
 	lowMemory bool
-	parked    []parkedRecord
+	parked    map[core.StreamID]*parkedQueue
+	uncharged int // parked records that are not charged to the memory account
 	pace      socket.Pace
 
 	lowMemoryAt core.Time // when lowMemory becomes true, or 0
+	fullAt      core.Time // when one of the backlogs was last seen without any memory left
 	recheckAt   core.Time // when the disks are checked again, or 0
-}
-
-type parkedRecord struct {
-	queue  *Queue
-	record core.Record
 }
 
 const (
@@ -109,31 +106,11 @@ func (c *Client) checkClusterDisks(now core.Time) {
 }
 
 func (c *Client) raiseAlarm(now core.Time) {
-	c.alarm.recheckAt = now + diskCheckInterval
-	c.wire.TickAt(c.alarm.recheckAt)
+	if c.alarm.recheckAt == 0 { // further messages must not postpone the check
+		c.alarm.recheckAt = now + diskCheckInterval
+		c.wire.TickAt(c.alarm.recheckAt)
+	}
 	c.reportAlarm()
-}
-
-func (c *Client) park(q *Queue, r core.Record) {
-	c.alarm.parked = append(c.alarm.parked, parkedRecord{q, r})
-	c.wire.Hold(true)
-}
-
-// releaseParked stores the parked records once the disks have space. It drops those whose queues were deleted.
-func (c *Client) releaseParked() {
-	a := &c.alarm
-	a.parked = slices.DeleteFunc(a.parked, func(p parkedRecord) bool {
-		s := c.broker.core.Streams().Lookup(p.queue.Stream.Name)
-		return s == nil || s.ID != p.queue.Stream.ID
-	})
-	if len(a.disks) > 0 && len(a.parked) > 0 || len(a.backlogs) > 0 {
-		return
-	}
-	for _, p := range a.parked {
-		c.appendRecord(p.queue, p.record, urgent)
-	}
-	a.parked, a.held = nil, false
-	c.wire.Hold(c.Parked())
 }
 
 func (c *Client) reportAlarm() {
@@ -162,13 +139,9 @@ func (c *Client) checkAlarms(now core.Time) core.Time {
 		full := c.broker.fullDisksAt(now)
 		a.recheckAt, a.allFull = 0, a.allFull && full.all
 		a.disks = slices.DeleteFunc(a.disks, func(n core.NodeID) bool { return !slices.Contains(full.nodes, n) })
-		a.backlogs = slices.DeleteFunc(a.backlogs, func(id core.StreamID) bool {
-			low, _ := full.backlogState(id)
-			return !low
-		})
-		if c.Parked() {
-			c.releaseParked()
-		}
+		c.recheckBacklogs(now, full)
+		c.releaseParked()
+		c.updateHold()
 		if len(a.disks) > 0 || a.allFull || len(a.backlogs) > 0 {
 			a.recheckAt = now + diskCheckInterval
 		}
@@ -194,8 +167,3 @@ func (c *Client) SetPace(now core.Now, p socket.Pace) {
 
 // Throttled reports whether the node has stopped reading the socket. Missing heartbeats are then not the peer's fault.
 func (c *Client) Throttled() bool { return c.alarm.pace != socket.Flowing }
-
-// Parked reports whether the connection waits for disk space or memory. The socket must not be read meanwhile.
-func (c *Client) Parked() bool {
-	return len(c.alarm.parked) > 0 || c.alarm.held || c.AwaitsTransactionMemory()
-}

@@ -6,6 +6,9 @@ import (
 	"trine/internal/core"
 )
 
+// backlogResumeDelay lets a queue's leader learn that a replica has memory again. It would reject the parked records before.
+const backlogResumeDelay = 500 * core.Millisecond
+
 var errBacklogFull = core.Fail("publish", core.Full, "a replica of the queue has no memory for a larger backlog")
 
 // backlogState reports whether a node is low on memory for a queue's backlog, and whether one has none left.
@@ -30,20 +33,42 @@ func (c *Client) checkQueue(now core.Time, q *Queue) error {
 	}
 	low, full := c.broker.fullDisksAt(now).backlogState(q.Stream.ID)
 	consumes := len(c.consumers) > 0
-	if !low || q.Stream.Queue == nil || consumes && !full {
-		return nil
+	if low && q.Stream.Queue != nil && (full || !consumes) {
+		c.raiseBacklogAlarm(now, q)
+		if full {
+			c.alarm.fullAt = now
+			return errBacklogFull
+		}
 	}
+	if len(c.alarm.parked) > 0 {
+		if p := c.alarm.parked[q.Stream.ID]; p != nil { // the message must not overtake those
+			return p.cause
+		}
+	}
+	return nil
+}
+
+func (c *Client) raiseBacklogAlarm(now core.Time, q *Queue) {
 	a := &c.alarm
 	if !slices.Contains(a.backlogs, q.Stream.ID) {
 		a.backlogs = append(a.backlogs, q.Stream.ID)
 	}
-	if !consumes {
+	if len(c.consumers) == 0 {
 		a.held = true
-		c.wire.Hold(true)
+		c.updateHold()
 	}
 	c.raiseAlarm(now)
-	if full {
-		return errBacklogFull
-	}
-	return nil
+}
+
+// recheckBacklogs ends the alarms that checkQueue would no longer raise.
+func (c *Client) recheckBacklogs(now core.Time, d *fullDisks) {
+	a, consumes := &c.alarm, len(c.consumers) > 0
+	a.backlogs = slices.DeleteFunc(a.backlogs, func(id core.StreamID) bool {
+		low, full := d.backlogState(id)
+		if full {
+			a.fullAt = now
+		}
+		return !low || consumes && now-a.fullAt >= backlogResumeDelay
+	})
+	a.held = a.held && len(a.backlogs) > 0 && !consumes
 }

@@ -66,6 +66,7 @@ type Client struct {
 	rights       acl.Rights
 	counted      bool   // in the broker's usageTracker
 	waiting      bool   // for the result of a login step
+	inputHeld    bool   // see HoldInput
 	resume       func() // continues that step in the next Tick
 	since        core.Stamp
 	openedAt     core.Time
@@ -247,6 +248,7 @@ func (c *Client) Closed(_ core.Now, err error) {
 	}
 	c.Close(nil)
 	c.orphanAppends()
+	c.orphanParked()
 	c.ReleaseTransaction(c.transactionMemory.needed)
 	c.publishConnection("connection.closed")
 	c.broker.registry.remove(c)

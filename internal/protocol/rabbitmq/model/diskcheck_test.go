@@ -60,7 +60,7 @@ func TestDiskAlarmIsRecheckedAfterOneInterval(t *testing.T) {
 		f.advance(50)
 		c.event(func() { f.equal("next check after an unrelated tick", c.checkAlarms(c.Now().Mono), due) })
 
-		c.event(func() { c.Hold(true) }) // as a protocol does for its own reasons
+		c.event(func() { c.HoldInput(true) }) // as a protocol does for its own reasons
 		f.fillDisks()
 		c.expect("blocked:")
 		f.equal("reading is still paused, because the alarm has not paused it", c.held, true)

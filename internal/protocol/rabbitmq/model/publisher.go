@@ -352,7 +352,7 @@ func (p *Publisher) appendNow(q *Queue, m *Message, r core.Record, seq uint64) {
 	err := c.checkQueue(m.Now.Mono, q)
 	if err != nil {
 		if m.Mode == Unconfirmed {
-			c.park(q, r)
+			c.park(q, r, err)
 		} else {
 			p.confirms.answer(seq, q, err)
 		}

@@ -87,7 +87,7 @@ func (c *Client) beginTransactionWait(missing int) {
 		})()
 	})
 	t.waiter, t.deadline = waiter, c.wire.Now().Mono+transactionWaitMax
-	c.wire.Hold(true)
+	c.updateHold()
 	c.wire.TickAt(t.deadline)
 }
 
@@ -98,7 +98,7 @@ func (c *Client) endTransactionWait() {
 	}
 	t.waiter.Cancel()
 	t.waiter, t.deadline = nil, 0
-	c.wire.Hold(c.Parked())
+	c.updateHold()
 	c.wire.TickAt(c.wire.Now().Mono) // the protocol continues with its buffered input
 }
 

@@ -85,19 +85,24 @@ func (c *conn) Feed(now core.Now, b []byte) error {
 	return nil
 }
 
+// suspended reports whether the current frame waits for an operation. An alarm does not interrupt a frame, because a
+// COMMIT could then store only a part of its transaction.
+func (c *conn) suspended() bool { return c.Waiting() || c.channel != nil && c.channel.Busy() }
+
 // busy reports whether the next frame must wait.
-func (c *conn) busy() bool { return c.Waiting() || c.Parked() || c.channel != nil && c.channel.Busy() }
+func (c *conn) busy() bool { return c.suspended() || c.Parked() }
 
 // process handles the frames in c.in until one has to wait or is incomplete.
 func (c *conn) process() {
 	before := len(c.in)
-	for c.stage < leaving && !c.busy() {
+	for c.stage < leaving && !c.suspended() {
 		if then := c.then; then != nil {
 			c.then = nil
 			then()
 			continue
 		}
-		if c.completeFrame(); !c.nextFrame() {
+		c.completeFrame()
+		if c.Parked() || !c.nextFrame() {
 			break
 		}
 	}
@@ -110,7 +115,7 @@ func (c *conn) process() {
 	c.awaitSettlements()
 	c.Flush()
 	// Not reading bounds the buffer. It also hides the end of the input until the frames before it were handled.
-	c.w.Hold(c.stage < closed && c.busy())
+	c.HoldInput(c.stage < closed && c.busy())
 	kept, expected := len(c.in), 0
 	if c.AwaitsTransactionMemory() {
 		kept -= c.reservedInput

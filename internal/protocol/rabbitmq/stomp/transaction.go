@@ -108,7 +108,7 @@ func (c *conn) commit(tx *transaction) {
 		if c.publish(m, true); c.stage != connected {
 			return
 		}
-		if c.busy() {
+		if c.suspended() {
 			c.then = func() { c.commit(tx) }
 			return
 		}
