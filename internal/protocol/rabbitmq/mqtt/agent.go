@@ -21,6 +21,7 @@ type agent struct {
 	channel   *model.Channel
 	publisher *model.Publisher
 	router    router
+	tickAt    core.Time // of the next Tick, or 0
 
 	publications map[uint64]*publication // by the ID of their message, which is also its tag
 	surveyedAt   core.Time
@@ -63,12 +64,17 @@ func (silent) Describe(*model.ConnectionInfo) {}
 // Wake implements socket.Wire. The model calls it after each batch of deliveries.
 func (a *agent) Wake() { a.relay.flush() }
 
-// TickAt implements socket.Wire.
+// TickAt implements socket.Wire. Only the earliest request counts, because each Tick returns the time of the next.
 func (a *agent) TickAt(t core.Time) {
+	if t == 0 || a.tickAt != 0 && a.tickAt <= t {
+		return
+	}
+	a.tickAt = t
 	a.server.later(t, func() {
 		a.locked(func() {
-			if next := a.client.Tick(a.Now()); next > t {
-				a.TickAt(next)
+			if a.tickAt == t {
+				a.tickAt = 0
+				a.TickAt(a.client.Tick(a.Now()))
 			}
 		})
 	})

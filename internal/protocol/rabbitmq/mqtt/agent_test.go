@@ -208,3 +208,24 @@ func TestOutboxesInProgressAreLimited(t *testing.T) {
 		n.expect("after Close", err, context.Canceled)
 	})
 }
+
+func TestAgentTicksOnlyForItsEarliestRequest(t *testing.T) {
+	simulate(t, func(t *testing.T, n *laggingNode) {
+		a := n.server.agent("/")
+		start := a.Now().Mono
+		lastTick := func() (at core.Time) {
+			a.locked(func() { at = a.client.EventTime() })
+			return at
+		}
+		a.locked(func() {
+			for _, seconds := range []core.Time{10, 2, 20} {
+				a.TickAt(start + seconds*core.Second)
+			}
+		})
+		pass(5 * time.Second)
+		first := lastTick()
+		n.expect("it has ticked", first > start, true)
+		pass(20 * time.Second)
+		n.expect("time of the last tick", lastTick(), first)
+	})
+}

@@ -151,7 +151,7 @@ func (c *conn) reportBacklog(now core.Time) {
 	c.wire.Gathered(len(c.input), expected)
 	if hold := blocked && len(c.input) >= backlogMax; hold != c.held {
 		c.held = hold
-		c.wire.Hold(hold)
+		c.HoldInput(hold)
 	}
 	if blocked && c.stalledAt == 0 {
 		c.stalledAt = now
@@ -285,11 +285,11 @@ func (c *conn) Tick(now core.Now) core.Time {
 	if c.stage == closing {
 		return model.Earlier(next, c.refuseIfDue(now.Mono))
 	}
-	if c.stalledAt != 0 {
-		if now.Mono >= c.stalledAt+stallMax {
+	if since := c.waitingSince(); since != 0 {
+		if now.Mono >= since+stallMax {
 			c.close(wire.ServerBusy, "a queue or the cluster has been unavailable for too long")
 		}
-		next = model.Earlier(next, c.stalledAt+stallMax)
+		next = model.Earlier(next, since+stallMax)
 	}
 	if c.keepAlive == 0 {
 		return next
@@ -307,10 +307,26 @@ func (c *conn) Tick(now core.Now) core.Time {
 	return model.Earlier(next, max(deadline, now.Mono+1))
 }
 
+// waitingSince returns since when input has waited in the buffer, or in the socket behind unstored publishes, or 0.
+func (c *conn) waitingSince() core.Time {
+	if c.inbound.empty() {
+		return c.stalledAt
+	}
+	return model.Earlier(c.stalledAt, c.inbound.pausedAt)
+}
+
 // SetPace implements socket.Paced.
 func (c *conn) SetPace(now core.Now, p socket.Pace) {
 	c.heardAt = now.Mono
 	c.Client.SetPace(now, p)
+	switch in := c.inbound; {
+	case in == nil:
+	case p == socket.Flowing:
+		in.pausedAt = 0
+	case in.pausedAt == 0:
+		in.pausedAt = now.Mono
+		c.wire.TickAt(now.Mono + stallMax)
+	}
 }
 
 // Blocked implements model.ClientHandler. MQTT cannot tell a client about alarms.

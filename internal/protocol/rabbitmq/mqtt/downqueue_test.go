@@ -2,8 +2,10 @@ package mqtt
 
 import (
 	"testing"
+	"time"
 
 	"trine/internal/core"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/mqtt/session"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
 )
@@ -41,5 +43,26 @@ func TestQueueThatIsDownRefusesMessagesOnlyWithMQTT5(t *testing.T) {
 		till.publish("orders", false, "d")
 		healthy.receive("d")
 		n.open("archive").receive("c", "d")
+	})
+}
+
+func TestPublisherThatIsPausedForAQueueThatIsDownIsDisconnected(t *testing.T) {
+	simulate(t, func(t *testing.T, n *laggingNode) {
+		n.open("archive").subscribe("orders", 1).drop()
+		healthy := n.open("healthy").subscribe("orders", 1)
+		n.stopQueue("archive")
+		old := n.open("old", v311)
+		for i, payload := range []string{"a", "b", "c"} {
+			old.write(&wire.Publish{Topic: "orders", Payload: []byte(payload), QoS: 1, PacketID: uint16(i + 1)})
+			healthy.receive(payload)
+		}
+		s := old.server()
+		setPace := func(p socket.Pace) { s.locked(func() { s.SetPace(s.wire.Now(), p) }) }
+		setPace(socket.Paused)
+		setPace(socket.Flowing)
+		pass(time.Minute)
+		setPace(socket.Paused) // as the socket does at its limit of unstored bytes
+		pass(time.Duration(stallMax) - 2*time.Second)
+		old.ping().want("EOF")
 	})
 }

@@ -118,13 +118,16 @@ func (s *Server) reserveOutbox(ctx context.Context, messages []session.Message) 
 	return s.broker.Budget().Account().Reserve(ctx, memory.Forwarding, size, size)
 }
 
-// outboxMemory implements session.Memory.
-type outboxMemory struct{ account *memory.Account }
+// registryMemory implements session.Memory.
+type registryMemory struct {
+	account *memory.Account
+	use     memory.Use
+}
 
-func (m outboxMemory) Add(n int) { m.account.Add(memory.Outboxes, n) }
+func (m registryMemory) Add(n int) { m.account.Add(m.use, n) }
 
-func (m outboxMemory) Usage() (used, limit int) {
-	return int(m.account.Used(memory.Outboxes)), m.account.Limit(memory.Outboxes)
+func (m registryMemory) Usage() (used, limit int) {
+	return int(m.account.Used(m.use)), m.account.Limit(m.use)
 }
 
 // limitOutboxes waits until another outbox may be routed. Call release afterwards.

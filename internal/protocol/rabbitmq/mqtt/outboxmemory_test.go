@@ -35,3 +35,24 @@ func TestOutboxesOfAllPartitionsShareTheNodesLimit(t *testing.T) {
 		n.expect("bytes in the end", account.Used(memory.Outboxes), 0)
 	})
 }
+
+func TestWillsOfAllPartitionsShareTheNodesLimit(t *testing.T) {
+	simulate(t, func(t *testing.T, n *laggingNode) {
+		account := n.server.broker.Budget().Account()
+		account.SetBudget(100 << 10)
+		size := account.Limit(memory.Connections)
+		large := retainedWill("status", strings.Repeat("x", size))
+		first := n.open("first", large)
+		n.sendConnect("second", large).want("CONNACK 0x97")
+		n.open("small", retainedWill("status", "offline")).drop()
+
+		partition := session.KeyOf("/", "first").Partition()
+		n.server.registry.Led(partition, nil)
+		n.server.registry.Led(partition, n.Streams().Lookup(registryStreams[partition]))
+		pass(time.Second)
+		n.expect("wills after a change of leadership", int(account.Used(memory.Connections))/size, 1)
+		first.drop()
+		pass(time.Second)
+		n.expect("bytes in the end", account.Used(memory.Connections), 0)
+	})
+}

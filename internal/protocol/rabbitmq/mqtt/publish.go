@@ -27,7 +27,8 @@ type inbound struct {
 	publisher *model.Publisher
 	router    router
 	aliases   map[uint16]string
-	undecided int // publishes that wait for a backend's decision
+	undecided int       // publishes that wait for a backend's decision
+	pausedAt  core.Time // since when the socket is not read, or 0
 
 	// A message is staged if the worker must commit something or update the metadata before it is routed, or if it
 	// follows such a message.

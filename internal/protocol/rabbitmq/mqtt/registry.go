@@ -14,6 +14,7 @@ import (
 	"trine/internal/front/statemachine/host"
 	"trine/internal/protocol/rabbitmq/mqtt/session"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/util/memory"
 )
 
 const registryPrefix = "amqp/mqtt/sessions/"
@@ -55,7 +56,9 @@ func askLeader(leader *host.Leader, e statemachine.Event, done func([]byte, erro
 func (s *Server) newRegistry() *host.Hosts {
 	config := s.hostConfig("MQTT sessions", func(int32) statemachine.Machine {
 		m := session.New()
-		m.Memory = outboxMemory{s.broker.Budget().Account()}
+		account := s.broker.Budget().Account()
+		m.OutboxMemory = registryMemory{account, memory.Outboxes}
+		m.WillMemory = registryMemory{account, memory.Connections} // throttling publishers would not free them
 		return m
 	})
 	config.Ask = s.serveRegistry

@@ -11,14 +11,14 @@ import (
 // Machine implements statemachine.Machine for one partition. An event's What is a *Request, and its key is the
 // session's Key, or empty for List and Count. The reply is an *Answer or an error.
 type Machine struct {
-	// Memory may be set before the first use.
-	Memory Memory
+	// OutboxMemory and WillMemory may be set, together, before the first use.
+	OutboxMemory, WillMemory Memory
 
 	sessions         map[Key]*session
 	total, connected int
 	willBytes        int
 	outboxBytes      int
-	leading          bool // outboxBytes are counted in Memory
+	leading          bool // outboxBytes and willBytes are counted in their Memory
 
 	// nodes has an entry for each node whose failure is awaited or known. It is true if the node has failed.
 	nodes map[Node]bool
@@ -110,7 +110,7 @@ func (m *Machine) take(now core.Now, id uint64, r *Request, out *effects) {
 	case r.Op == Delete:
 		out.Reply(id, &Answer{})
 		m.advance(now, r.Key, out)
-	case s.header == nil && m.total >= SessionsMax, r.Will.size() > s.will.size() && m.willBytes >= WillBytesMax,
+	case s.header == nil && m.total >= SessionsMax, m.willsFull(r.Will.size() - s.will.size()),
 		r.Will != nil && len(s.outbox) > 0 && m.outboxesFull(r.Will.size()): // each connection could add a will
 		out.Reply(id, &Answer{Code: Full})
 		m.advance(now, r.Key, out)

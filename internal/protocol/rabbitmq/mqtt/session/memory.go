@@ -1,6 +1,7 @@
 package session
 
-// Memory counts the outboxes of all partitions that one node leads. It affects only which requests a leader accepts.
+// Memory counts the outboxes or the wills of all partitions that one node leads. It affects only which
+// requests a leader accepts.
 type Memory interface {
 	// Add counts n more bytes, or fewer if n is negative.
 	Add(n int)
@@ -8,17 +9,24 @@ type Memory interface {
 	Usage() (used, limit int)
 }
 
-// outboxesFull reports whether new messages of the given size must wait. At the node's limit, a partition can still use
-// an equal share of it, so that a few blocked publishers do not stop all others.
-func (m *Machine) outboxesFull(size int) bool {
-	if m.outboxBytes >= OutboxBytesMax {
-		return true
-	}
-	if m.Memory == nil || size == 0 {
+// exceeds reports whether a partition that has some bytes lacks the memory for more. At the node's limit, it can still
+// use an equal share of it, so that a few clients do not stop all others.
+func exceeds(memory Memory, has, more int) bool {
+	if memory == nil || more == 0 {
 		return false
 	}
-	used, limit := m.Memory.Usage()
-	return used >= limit && m.outboxBytes+size > limit/Partitions
+	used, limit := memory.Usage()
+	return used >= limit && has+more > limit/Partitions
+}
+
+// outboxesFull reports whether new messages of the given size must wait.
+func (m *Machine) outboxesFull(size int) bool {
+	return m.outboxBytes >= OutboxBytesMax || exceeds(m.OutboxMemory, m.outboxBytes, size)
+}
+
+// willsFull reports whether the wills cannot grow by the given size, which may be negative.
+func (m *Machine) willsFull(growth int) bool {
+	return growth > 0 && (m.willBytes >= WillBytesMax || exceeds(m.WillMemory, m.willBytes, growth))
 }
 
 func outboxSize(messages []Message) (size int) {
@@ -31,19 +39,28 @@ func outboxSize(messages []Message) (size int) {
 func (m *Machine) countOutbox(n int) {
 	m.outboxBytes += n
 	if m.leading {
-		m.Memory.Add(n)
+		m.OutboxMemory.Add(n)
+	}
+}
+
+func (m *Machine) countWill(n int) {
+	m.willBytes += n
+	if m.leading {
+		m.WillMemory.Add(n)
 	}
 }
 
 // setLeading starts or stops counting in Memory. A machine that never leads may be discarded without notice.
 func (m *Machine) setLeading(leading bool) {
-	if m.Memory == nil || leading == m.leading {
+	if m.OutboxMemory == nil || leading == m.leading {
 		return
 	}
 	m.leading = leading
 	if leading {
-		m.Memory.Add(m.outboxBytes)
+		m.OutboxMemory.Add(m.outboxBytes)
+		m.WillMemory.Add(m.willBytes)
 	} else {
-		m.Memory.Add(-m.outboxBytes)
+		m.OutboxMemory.Add(-m.outboxBytes)
+		m.WillMemory.Add(-m.willBytes)
 	}
 }

@@ -85,9 +85,9 @@ func (m *Machine) Apply(b *record.Header, _ core.Offset, r *core.Record) {
 	case headerRecord:
 		m.applyHeader(s, decode(r.Value, (*header).fields), restored)
 	case willRecord:
-		m.willBytes -= s.will.size()
+		m.countWill(-s.will.size())
 		s.will = decodeMessage(r.Value, restored)
-		m.willBytes += s.will.size()
+		m.countWill(s.will.size())
 	case outboxRecord:
 		m.applyOutbox(s, id, decodeMessage(r.Value, restored))
 	case progressRecord:
