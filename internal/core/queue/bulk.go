@@ -10,6 +10,9 @@ const (
 	returnsAtOnceMax = 4096 // messages that a departing consumer returns without waiting for a Turn
 	purgeSegmentsMax = 32   // of a set that is purged without waiting for a Turn
 	rowsPerWork      = 32   // that can be read from the table in the time that one message takes
+
+	// workPerArrival exceeds the cost of an expiry, which is 1 for the message and up to 3 for the scan of its word.
+	workPerArrival = 5
 )
 
 // bulk is the part of a leader that limits the work of a Turn.
@@ -20,6 +23,7 @@ type bulk struct {
 	limited        bool
 	unfinished     bool // this Turn has left work that is due
 	dropping       bool // the queue is still above its limit, so the next Turn must drop messages before it delivers any
+	resuming       bool // see Queue.Resuming
 }
 
 // postponed contains the messages that wait for a later Turn.
@@ -51,9 +55,12 @@ type returning struct {
 // Turn raise the limit, so that publishers cannot outrun their expiry. Effects.Unfinished reports whether work is left.
 func (q *Queue) LimitWork(messages int) {
 	if l := q.lead; l != nil {
-		l.limited, l.quota = true, int32(min(messages, arrivedMax))+2*l.arrived
+		l.limited, l.quota = true, int32(min(messages, arrivedMax))+workPerArrival*l.arrived
 	}
 }
+
+// Resuming reports whether a new leader needs more turns to find all messages that were ready under its predecessor.
+func (q *Queue) Resuming() bool { return q.lead != nil && q.lead.resuming }
 
 // proceed must be called before each piece of work that is due. It reports false if that must wait for a later Turn.
 func (b *bulk) proceed() bool {
@@ -83,7 +90,7 @@ func (b *bulk) endTurn(out *Effects) {
 	if p := b.postponed; p != nil && len(p.returning)+len(p.purging) == 0 {
 		b.postponed = nil
 	}
-	*b = bulk{postponed: b.postponed, dropping: b.dropping}
+	*b = bulk{postponed: b.postponed, dropping: b.dropping, resuming: b.resuming}
 }
 
 // returnHeld takes back all messages of a consumer that has left.

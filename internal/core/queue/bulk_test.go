@@ -269,8 +269,8 @@ func TestWorkOfATurnIsCountedAndLimited(t *testing.T) {
 	turn(4, 4, true)
 	d.add(2)
 	d.add(1)
-	turn(4, 10, true) // each new message adds two
-	turn(never, 16, false)
+	turn(4, 19, true) // each new message adds five
+	turn(never, 7, false)
 
 	d.change(func(s *core.QueueSettings) { s.TTLMs, s.Priorities = 10, 1 })
 	d.publish(core.Record{}, core.Record{Priority: 1}, core.Record{}, core.Record{}, core.Record{Priority: 1}, core.Record{})
@@ -325,4 +325,60 @@ func TestOnlyFragmentedLanesArePurgedLater(t *testing.T) {
 	_, entries := d.Suspend()
 	d.apply(&entries[0])
 	d.has(0, "purged 1025")
+}
+
+func TestPublishersCannotOutrunTheExpiryOfDistinctDeadlines(t *testing.T) {
+	const messages = 2 * blockSize
+	q := newBulkQueue(t, core.QueueSettings{TTLMs: -1}, func(int, *core.Record) {})
+	q.now.Wall = 50 + messages
+	q.publish(messages, func(i int, r *core.Record) { r.Expires = core.Stamp(50 + i) })
+	q.turn()
+	q.expect("expired in one turn", q.Gone(Expired), messages)
+}
+
+func TestNewLeaderResumesUntilElapsedDelaysAreHandled(t *testing.T) {
+	q := newBulkQueue(t, core.QueueSettings{TTLMs: -1}, func(_ int, r *core.Record) { r.NotBefore = 50 })
+	q.failOver()
+	equal(t, "resuming before the delays end", q.Resuming(), false)
+	q.now.Wall = 50
+	q.finish()
+	q.failOver()
+	for turns := 0; q.Resuming() && turns < bulkMessages; turns++ {
+		q.turn()
+	}
+	equal(t, "still resuming", q.Resuming(), false)
+	q.expect("purged", q.Purge(), bulkMessages)
+}
+
+func TestUnfinishedExpiryDoesNotTrimABurstBeforeItsDelivery(t *testing.T) {
+	d := newDriver(t, plain, 0)
+	d.consume(1, 0)
+	d.publish(slices.Repeat([]core.Record{{Expires: 1010}}, 12)...)
+	d.advance(0)
+	d.change(func(s *core.QueueSettings) { s.DropHead, s.LengthMax = true, 10 })
+	d.LimitWork(0)
+	d.turn()
+	d.pass(10)
+	d.LimitWork(5) // brings the queue within its limit
+	d.turn()
+	d.add(20)
+	d.credit(1, core.Credit{Messages: 20})
+	d.has(0, "unacked 20, expired 12")
+}
+
+func TestMessagesThatExpireImmediatelyDisplaceNoOthers(t *testing.T) {
+	for _, limit := range []int64{10, 40} {
+		d := newDriver(t, withDefaults(core.QueueSettings{DropHead: true, LengthMax: limit}), 5)
+		d.consume(1, 0)
+		d.publish(slices.Repeat([]core.Record{{Expires: core.ExpiresAtOnce}}, 30)...)
+		d.Hold(true) // this turn forfeits the quota of the arrivals
+		d.advance(0)
+		d.Hold(false)
+		d.LimitWork(2)
+		equal(t, "unfinished", d.turn().Unfinished, true)
+		d.add(20)
+		d.credit(1, core.Credit{Messages: 100})
+		d.advance(0)
+		equal(t, "dropped messages", d.Gone(OverLength), 0)
+	}
 }

@@ -20,10 +20,12 @@ func (in *input) fail() { in.Fail("invalid value") }
 // more reports whether a section that is read to its end has more data.
 func (in *input) more() bool { return in.Len() > 0 }
 
+const nonNegativeMax = math.MaxInt64 >> 1
+
 // nonNegative reads an unsigned varint of at most 62 bits.
 func (in *input) nonNegative() int64 {
 	v := in.Uint()
-	if v > math.MaxInt64>>1 {
+	if v > nonNegativeMax {
 		in.fail()
 		return 0
 	}

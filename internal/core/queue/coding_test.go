@@ -291,3 +291,14 @@ func TestValuesInCheckpointsAreCheckedAtTheirLimits(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckpointWithTheLatestDeadlineCanBeRead(t *testing.T) {
+	d := newDriver(t, plain, 0)
+	d.publish(core.Record{Expires: 1 << 62}, core.Record{NotBefore: 1 << 62})
+	for _, version := range []int{core.CompactStateVersion, core.CompactStateVersion - 1} {
+		q, err := Decode(d.Snapshot().Encode(version), plain)
+		equal(t, "error", err, nil)
+		q.Lead(d.now)
+		equal(t, "ready messages", q.Inspect().Ready, 1)
+	}
+}

@@ -38,6 +38,7 @@ const (
 
 // forwarding is the part of a leader that forwards messages.
 type forwarding struct {
+	inherited []ranges                 // from earlier leaders, by reason; they precede forwards, in the order of their offsets; or nil
 	forwards  deque[forward]           // before their first attempt
 	unordered []ranges                 // by reason; they follow forwards, in the order of their offsets; or nil
 	routing   map[core.Offset]*backlog // attempts in progress; nil for a first attempt
@@ -106,12 +107,7 @@ func (l *leader) nextForward() *forward {
 	if l.forwards.len() > 0 {
 		return l.forwards.front()
 	}
-	var first forward
-	for why := range l.unordered {
-		if r, ok := l.unordered[why].firstRange(0, offsetMax); ok && (first.why == 0 || r.From < first.From) {
-			first = forward{r, core.ForwardReason(why)}
-		}
-	}
+	first := lowestForward(l.unordered)
 	if first.why == 0 {
 		l.unordered = nil
 		return nil
@@ -121,10 +117,33 @@ func (l *leader) nextForward() *forward {
 	return l.forwards.front()
 }
 
+// lowestForward returns the lowest range in sets that are indexed by reason. Its reason is 0 if all are empty.
+func lowestForward(sets []ranges) forward {
+	var first forward
+	for why := range sets {
+		if r, ok := sets[why].firstRange(0, offsetMax); ok && (first.why == 0 || r.From < first.From) {
+			first = forward{r, core.ForwardReason(why)}
+		}
+	}
+	return first
+}
+
 // forward starts the attempts that are due.
 func (l *leader) forward(q *Queue, now core.Now, out *Effects) {
 	if len(l.backlogs) > 0 && !l.retryBacklogs(q, now, out) {
 		return
+	}
+	for l.inherited != nil {
+		f := lowestForward(l.inherited)
+		if f.why == 0 {
+			l.inherited = nil
+			break
+		}
+		started := l.attempts().first < routingMax && l.firstAttempt(q, f.From, f.why, out)
+		if !started {
+			return
+		}
+		l.inherited[f.why].remove(f.From, f.From)
 	}
 	for f := l.nextForward(); f != nil && l.attempts().first < routingMax; f = l.nextForward() {
 		o, ok := q.state.live.next(f.From)
@@ -132,14 +151,22 @@ func (l *leader) forward(q *Queue, now core.Now, out *Effects) {
 			l.forwards.pop()
 			continue
 		}
-		reserved := l.reserveAttempt(q, o)
-		if !reserved {
+		started := l.firstAttempt(q, o, f.why, out)
+		if !started {
 			return
 		}
 		f.From = o + 1
-		l.attempts().first++
-		l.attempt(q, o, f.why, nil, out)
 	}
+}
+
+// firstAttempt starts the first attempt for a message. It reports false if LimitForwards does not allow that.
+func (l *leader) firstAttempt(q *Queue, o core.Offset, why core.ForwardReason, out *Effects) bool {
+	reserved := l.reserveAttempt(q, o)
+	if reserved {
+		l.attempts().first++
+		l.attempt(q, o, why, nil, out)
+	}
+	return reserved
 }
 
 // retryBacklogs starts the retries that are due, and reports whether first attempts may start too.
@@ -357,10 +384,10 @@ func (l *leader) purgeForwards(q *Queue) int64 {
 		b.offsets = ranges{}
 	}
 	if q.set.ForwardRetry {
-		for i := range l.unordered {
-			all.addAll(&l.unordered[i])
+		for _, set := range slices.Concat(l.inherited, l.unordered) {
+			all.addAll(&set)
 		}
-		l.unordered = nil
+		l.inherited, l.unordered = nil, nil
 	}
 	l.purgeSet(all)
 	return all.n

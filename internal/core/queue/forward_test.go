@@ -225,3 +225,24 @@ func TestProgressMapMatchesAPlainMap(t *testing.T) {
 		}
 	})
 }
+
+func TestNewDeadLettersFollowInheritedOnesInOrder(t *testing.T) {
+	const inherited = routingMax + 10
+	r := newRouter(t, true, 0, func(core.Offset) string { return "a" })
+	r.change(func(s *core.QueueSettings) { s.TTLMs = -1 })
+	r.publish(core.Record{Expires: 1030}, core.Record{Expires: 1020})
+	r.publish(slices.Repeat([]core.Record{{Expires: 1010}}, inherited)...)
+	r.advance(10)
+	r.failOver(nil)
+	r.run(50)
+	equal(t, "forwarded messages", joined(r.stored['a']), []core.OffsetRange{between(2, inherited+1), between(1, 1), between(0, 0)})
+}
+
+func TestPurgeDropsInheritedDeadLetters(t *testing.T) {
+	r := newRouter(t, true, 5, func(core.Offset) string { return "a" })
+	r.advance(0)
+	r.failOver(nil)
+	equal(t, "purged messages", r.Purge(), 5)
+	r.run(50)
+	equal(t, "attempts", r.attempts, 0)
+}

@@ -11,17 +11,28 @@ func (l *leader) limit(q *Queue) {
 	if l.dropping = false; !q.set.DropHead {
 		return
 	}
-	if most, limited := limitOf(q.set.LengthMax); limited {
-		for most = max(most-l.retrying.n, 0); l.ready > most && l.sortHead(q) && l.proceed(); {
-			l.discardHead(q, core.ForwardOverLength, l.ready-most)
-		}
+	for l.excessLength(q) > 0 && l.sortHead(q) && l.proceed() {
+		l.discardHead(q, core.ForwardOverLength, l.excessLength(q))
 	}
-	if most, limited := limitOf(q.set.BytesMax); limited {
-		for l.ready > 0 && l.certainBytes() > most && l.sortHead(q) && l.proceed() {
-			l.discardHead(q, core.ForwardOverLength, 1)
-		}
+	for l.exceedsBytes(q) && l.sortHead(q) && l.proceed() {
+		l.discardHead(q, core.ForwardOverLength, 1)
 	}
-	l.dropping = l.unfinished
+	l.dropping = l.unfinished && (l.excessLength(q) > 0 || l.exceedsBytes(q))
+}
+
+// excessLength returns the number of ready messages above the length limit.
+func (l *leader) excessLength(q *Queue) int64 {
+	most, limited := limitOf(q.set.LengthMax)
+	if !limited {
+		return 0
+	}
+	return max(l.ready-max(most-l.retrying.n, 0), 0)
+}
+
+// exceedsBytes reports whether the queue is above its byte limit and has a ready message to drop.
+func (l *leader) exceedsBytes(q *Queue) bool {
+	most, limited := limitOf(q.set.BytesMax)
+	return limited && l.ready > 0 && l.certainBytes() > most
 }
 
 // certainBytes returns the size of the messages that count toward the limit, without what is only estimated.
@@ -92,7 +103,8 @@ func (l *leader) discardRange(q *Queue, lane int, r core.OffsetRange, why core.F
 }
 
 // Purge drops the ready messages and those that wait for a retry or to be forwarded, and returns their number. During
-// a Hold, it keeps those that a consumer may have. Purged reports when the change is committed.
+// a Hold, it keeps those that a consumer may have. Purged reports when the change is committed. The caller must wait
+// while the queue is Resuming.
 func (q *Queue) Purge() int64 {
 	l := q.lead
 	if l == nil {

@@ -101,7 +101,7 @@ func (q *Queue) Lead(now core.Now) {
 	l.reviewStamps(q, now, s.next)
 	l.unsorted, l.bytes = s.live.clone(), s.bytes.clone()
 	if segmentsOf(s.given) > 0 {
-		l.unordered = cloneSets(s.given)
+		l.inherited = cloneSets(s.given)
 	}
 	for i := range s.given {
 		l.unsorted.removeAll(&s.given[i])
@@ -119,7 +119,7 @@ func (q *Queue) Lead(now core.Now) {
 	q.LimitWork(sortAtOnceMax)
 	l.reviewTracked(q, now)
 	l.runTimers(q, notBeforeField, now)
-	l.bulk = bulk{}
+	l.bulk = bulk{resuming: l.unfinished}
 }
 
 // says gives what is to be proposed next, to be added to.

@@ -123,7 +123,7 @@ func (s *state) encodeLists() []byte {
 		var w listWriter
 		s.eachNonzero(f, func(from, to core.Offset, at int64) {
 			for o := from; o <= to; o++ {
-				w.addValue(o, at)
+				w.addValue(o, min(at, nonNegativeMax)) // a record can have a deadline of 1<<62
 			}
 		})
 		b = w.appendTo(b)

@@ -301,6 +301,9 @@ func (q *Queue) settle(fate Fate, from, to core.Offset) {
 		if q.lead != nil {
 			q.lead.progress.set(from, to, "")
 			q.lead.waiting.remove(from, to)
+			for i := range q.lead.inherited {
+				q.lead.inherited[i].remove(from, to)
+			}
 			for i := range q.lead.unordered {
 				q.lead.unordered[i].remove(from, to)
 			}

@@ -24,6 +24,7 @@ func (q *Queue) Turn(now core.Now, out *Effects) {
 	l.scheduleRetries(now)
 	l.redo(now)
 	l.runTimers(q, notBeforeField, now)
+	l.resuming = l.resuming && l.unfinished
 	l.retryDue(q, now)
 	l.reportActivity(q, out)
 	out.DroppedAnnotations, l.dropped = l.dropped, 0
@@ -37,7 +38,9 @@ func (q *Queue) Turn(now core.Now, out *Effects) {
 	}
 	if !l.hold && !l.blocked { // what waits only for the ceiling can be lent
 		l.expireUnlent(q)
-		l.limit(q)
+		if !l.unfinished { // messages that are about to expire must not displace others
+			l.limit(q)
+		}
 	}
 	l.forward(q, now, out)
 	l.drained(q, out)

@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/queue"
+	"trine/internal/core/record"
 	"trine/internal/core/shard/delivery"
 	"trine/internal/core/shard/outbox"
 	"trine/internal/core/shard/peers"
@@ -399,4 +400,27 @@ func TestFollowingQueueAdoptsStateAndDeliversAfterTheTakeover(t *testing.T) {
 	f.Advance(core.Second)
 	f.attach(1, core.AttachAsk{})
 	f.expect("after the takeover", "1:c again")
+}
+
+func TestPurgeWaitsUntilANewLeaderHasHandledElapsedDelays(t *testing.T) {
+	const messages = 300
+	f := newFixture(t, mirror, core.QueueSettings{})
+	var b record.Builder
+	b.Reset(core.SessionOf(99), 0, f.Loop.Now.Wall)
+	for range messages {
+		b.Add(&core.Record{Stamp: -1, NotBefore: f.Loop.Now.Wall + 1})
+	}
+	err := f.base.Propose(core.Entry{Kind: core.EntryBatch, Count: messages, Data: b.Finish()})
+	equal(t, "error", err, nil)
+	f.base.Commit()
+	f.Advance(core.Second)
+	f.r.StepDown()
+	f.d.Start(f.r)
+	f.r.Reregistered(2)
+	f.r.Reregistered(3)
+	f.d.Purge(&core.PurgeAsk{Stream: f.r.ID}, func(n int64, err error) { f.event(n, core.KindOf(err)) })
+	f.d.PurgeLocal(&core.PurgeAsk{Stream: f.r.ID}, func(_ core.Purged, err error) { f.event(core.KindOf(err)) })
+	f.expect("while the leader resumes", core.Unavailable.String())
+	f.Advance(rpc.RetryDelay)
+	f.expect("after the retry", fmt.Sprint(messages, core.OK))
 }

@@ -185,7 +185,7 @@ func (d *Dispatcher) Purge(m *core.PurgeAsk, done func(int64, error)) {
 		if r, err := d.active("purge", m.Stream); err != nil && err.Kind == core.NotWritable {
 			done(0, err)
 			return true
-		} else if err != nil || r.term.awaited != nil {
+		} else if err != nil || !r.canPurge() {
 			return false
 		}
 		open := true
@@ -204,12 +204,15 @@ func (d *Dispatcher) Purge(m *core.PurgeAsk, done func(int64, error)) {
 	d.RPC.CallLeader(call)
 }
 
-// PurgeLocal purges a queue that this node leads. A new leader must first know which messages its consumers have.
+// canPurge reports whether a new leader knows which messages are ready, and which ones its consumers have.
+func (r *Replica) canPurge() bool { return r.term.awaited == nil && !r.Queue.Resuming() }
+
+// PurgeLocal purges a queue that this node leads.
 func (d *Dispatcher) PurgeLocal(m *core.PurgeAsk, done func(core.Purged, error)) {
 	switch r, err := d.active("purge", m.Stream); {
 	case err != nil:
 		done(core.Purged{}, err)
-	case r.term.awaited != nil:
+	case !r.canPurge():
 		done(core.Purged{}, r.Fail("purge", core.Unavailable, "the new leader is not ready yet"))
 	default:
 		r.term.purges = append(r.term.purges, purgeWait{messages: r.Queue.Purge(), done: done})
