@@ -8,7 +8,9 @@ func timeKnown(now core.Now) bool { return now.Wall >= 0 && now.Doubt() != core.
 // expire gives up ready messages whose time is over: by their own stamp wherever
 // they stand, by the queue's from the oldest on.
 func (l *leader) expire(q *Queue, now core.Now) {
-	l.runTimers(q, expiresField, now)
+	if l.deadlines != nil {
+		l.runTimers(q, expiresField, now)
+	}
 	for i := range l.lives {
 		if ttl := core.Stamp(l.lives[i].value); ttl > 0 && timeKnown(now) {
 			for lane := range len(l.lanes) + 1 {

@@ -107,6 +107,9 @@ func (l *leader) nextForward() *forward {
 	if l.forwards.len() > 0 {
 		return l.forwards.front()
 	}
+	if l.unordered == nil {
+		return nil
+	}
 	first := lowestForward(l.unordered)
 	if first.why == 0 {
 		l.unordered = nil

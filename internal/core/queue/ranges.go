@@ -150,6 +150,16 @@ func (s *ranges) fillAll(other *ranges, value uint64) {
 
 // setBits sets the bits of word w that are in mask to those of value.
 func (s *ranges) setBits(w int64, mask, value uint64) {
+	// A short queue changes only the first word of its sets.
+	if len(s.chunks) > 0 {
+		k := &s.chunks[0]
+		g := &k.list[0]
+		if word := g.bits&^mask | value&mask; g.first == w && !k.shared && word != 0 && word != fullWord && g.bits != fullWord {
+			s.n += int64(bits.OnesCount64(word) - bits.OnesCount64(g.bits))
+			g.bits = word
+			return
+		}
+	}
 	g, c, i := s.search(w)
 	old := uint64(0)
 	if g != nil && g.first <= w {
@@ -226,6 +236,11 @@ func (s *ranges) clearWords(first, last int64) (*segment, int, int) {
 func (s *ranges) insert(c, i int, g segment) {
 	if len(s.chunks) == 0 {
 		s.chunks = slices.Grow(s.chunks, 1)[:1] // see drop
+		k := &s.chunks[0]
+		if !k.shared && len(k.list) == 0 {
+			k.list = append(k.list, g)
+			return
+		}
 	}
 	s.chunks = insertElement(s.chunks, c, i, g)
 }

@@ -32,9 +32,6 @@ type trackedReview struct {
 
 // reviewTracked moves returned messages to their lane, or to those that wait for their retry.
 func (l *leader) reviewTracked(q *Queue, now core.Now) {
-	if l.review == nil {
-		return
-	}
 	s := &q.state
 	for o, t := range l.tracked.from(l.review.next) {
 		if !l.proceed() {

@@ -280,6 +280,9 @@ func (t *table) remove(from, to core.Offset) (sum int64) {
 	}
 	switch {
 	case emptied == 0:
+	case len(t.blocks) == 1:
+		t.blocks[0].index = blockIndex{}
+		t.blocks = t.blocks[:0]
 	case emptied == emptyEnd && len(t.blocks)-emptied > 4: // a short list keeps its capacity instead
 		clear(t.blocks[:emptied])
 		t.blocks = t.blocks[emptied:]

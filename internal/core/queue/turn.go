@@ -19,13 +19,7 @@ func (q *Queue) Turn(now core.Now, out *Effects) {
 	}
 	l.followClock(q, now)
 	disconnectAt := l.expireDisconnected(q, now)
-	l.reviewTracked(q, now)
-	l.continueReturns(q)
-	l.scheduleRetries(now)
-	l.redo(now)
-	l.runTimers(q, notBeforeField, now)
-	l.resuming = l.resuming && l.unfinished
-	l.retryDue(q, now)
+	l.restoreDue(q, now)
 	l.reportActivity(q, out)
 	out.DroppedAnnotations, l.dropped = l.dropped, 0
 	if !l.hold { // what may be in hands is not given up
@@ -82,6 +76,21 @@ func (q *Queue) Turn(now core.Now, out *Effects) {
 	if len(l.lost) > 0 && (out.WakeAt == 0 || out.WakeAt > l.redoAt) {
 		out.WakeAt = l.redoAt
 	}
+}
+
+// restoreDue handles the returns, delays and lost proposals that are due. It must precede the deliveries of a Turn.
+func (l *leader) restoreDue(q *Queue, now core.Now) {
+	if l.review != nil {
+		l.reviewTracked(q, now)
+	}
+	l.continueReturns(q)
+	l.scheduleRetries(now)
+	l.redo(now)
+	if l.deadlines != nil {
+		l.runTimers(q, notBeforeField, now)
+	}
+	l.resuming = l.resuming && l.unfinished
+	l.retryDue(q, now)
 }
 
 // idleAt gives when the queue has been unused for long enough to go; 0: not at all.
@@ -202,6 +211,11 @@ func (l *leader) take(s *state, lane int, o core.Offset, back bool) int64 {
 	// A release adds the same entry again, so firstReturned would never find this one to be stale.
 	if order := l.returnOrder.list; len(order) > 0 && order[0].offset == o {
 		l.returnOrder.pop()
+	}
+	if t := &s.table; len(t.blocks) == 1 && len(t.open) == 1 && s.estimates == nil { // all messages have one size
+		size := int64(t.open[0].size)
+		l.bytes.total -= size
+		return size
 	}
 	before := l.bytes.total
 	l.bytes.remove(s, o, o)
