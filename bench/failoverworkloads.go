@@ -150,13 +150,13 @@ func (r *failoverRun) probeChannel(ctx context.Context, name string, setUp, oper
 }
 
 // concurrentFiller creates many objects at a time. It retries for a minute, because coordinators start on first use.
-func concurrentFiller(ctx context.Context, create func(worker, i int) error) filler {
+func concurrentFiller(ctx context.Context, workers int, create func(worker, i int) error) filler {
 	return func(from, to int) error {
 		var all sync.WaitGroup
-		errs := make([]error, declarers)
-		for w := range declarers {
+		errs := make([]error, workers)
+		for w := range workers {
 			all.Go(func() {
-				for i := from + w; i < to && errs[w] == nil; i += declarers {
+				for i := from + w; i < to && errs[w] == nil; i += workers {
 					_ = waitFor(ctx, time.Minute, pollPauseMax, func(context.Context) (bool, error) {
 						errs[w] = create(w, i)
 						return errs[w] == nil, nil
@@ -195,7 +195,7 @@ func prepareGroups(ctx context.Context, r *failoverRun) (filler, error) {
 		clients[i] = r.groupClient()
 	}
 	_, err := clients[0].CreateTopic(ctx, offsetsPerGroup, 3, nil, groupsTopic)
-	return concurrentFiller(ctx, func(worker, i int) error { return commitGroup(ctx, clients[worker], i) }), err
+	return concurrentFiller(ctx, declarers, func(worker, i int) error { return commitGroup(ctx, clients[worker], i) }), err
 }
 
 func probeGroups(ctx context.Context, r *failoverRun) {
@@ -220,7 +220,8 @@ func (r *failoverRun) openSession(ctx context.Context, node, i int) (*mqttClient
 }
 
 func prepareSessions(ctx context.Context, r *failoverRun) (filler, error) {
-	fill := concurrentFiller(ctx, func(_, i int) error {
+	const clients = 512 // each waits for several commits in turn, so only many clients fill a batch
+	fill := concurrentFiller(ctx, clients, func(_, i int) error {
 		client, err := r.openSession(ctx, i, i)
 		if err != nil {
 			return err
@@ -233,9 +234,9 @@ func prepareSessions(ctx context.Context, r *failoverRun) (filler, error) {
 
 // probeSessions connects some sessions to all nodes. After an error, a client resumes its session on the next node.
 func probeSessions(ctx context.Context, r *failoverRun) {
-	for i := range sampledClients {
+	for node := range sampledClients {
 		var client *mqttClient
-		node := i
+		i := max(r.size, sampledClients) - 1 - node // the newest sessions, whose queues are the last to elect a leader
 		r.startProbe(ctx, "messages", sampleInterval, func() (err error) {
 			if client == nil {
 				client, err = r.openSession(ctx, node, i)
