@@ -10,7 +10,8 @@
 //	                 ▲                                  │ no leader in time
 //	                 └────────── back off ◀─────────────┘
 //
-// Voters are ranked by their health, and then by their position in the member list.
+// Voters are ranked by their health, and then by their position in the member list. Groups for which
+// clients wait go ahead of idle ones ([Scheduler.Expedite]).
 //
 // The package only chooses the time. Raft decides who wins, and package lease when a vote may be cast.
 // It is pure: the caller passes the time and random numbers.

@@ -44,12 +44,13 @@ type Host[G any] interface {
 // Scheduler starts campaigns for the leaderless groups of one node. The zero value is ready to use.
 type Scheduler[G comparable] struct {
 	// Limit is the number of campaigns that one call of Run may start, or 0 for any number. It also limits the cheaper
-	// calls of the Host. Urgent groups are exempt.
+	// calls of the Host. Urgent and expedited groups are exempt.
 	Limit int
 
-	urgent, queue queue[G]
-	byGroup       map[G]*attempt[G]
-	added         uint64
+	urgent, expedited, queue queue[G]
+
+	byGroup map[G]*attempt[G]
+	added   uint64
 
 	// A campaign counts as running until it ends or is repeated, so that slow nodes get no more than they can answer.
 	running     map[*attempt[G]]bool
@@ -65,6 +66,7 @@ type attempt[G any] struct {
 	due       core.Time // of the next campaign
 	campaigns int
 	urgent    bool
+	expedited bool
 	deferred  bool // the voters of lower rank were given their time
 	advanced  bool // one of them has turned out to have a shorter log
 }
@@ -111,6 +113,9 @@ func (s *Scheduler[G]) queueOf(a *attempt[G]) *queue[G] {
 	if a.urgent {
 		return &s.urgent
 	}
+	if a.expedited {
+		return &s.expedited
+	}
 	return &s.queue
 }
 
@@ -151,6 +156,9 @@ func (s *Scheduler[G]) Run(now core.Time, host Host[G]) (next core.Time, pending
 	for len(s.urgent) > 0 && s.urgent[0].due <= now {
 		s.try(s.urgent[0], now, host)
 	}
+	for len(s.expedited) > 0 && s.expedited[0].due <= now {
+		s.try(s.expedited[0], now, host)
+	}
 	work := cmp.Or(s.Limit*checksPerCampaign, math.MaxInt)
 	for work > 0 && len(s.queue) > 0 && s.queue[0].due <= now && s.admit(s.queue[0], now, host) {
 		work -= s.try(s.queue[0], now, host)
@@ -159,7 +167,7 @@ func (s *Scheduler[G]) Run(now core.Time, host Host[G]) (next core.Time, pending
 		return 0, false
 	}
 	next = math.MaxInt64
-	for _, q := range []queue[G]{s.urgent, s.queue} {
+	for _, q := range []queue[G]{s.urgent, s.expedited, s.queue} {
 		if len(q) > 0 {
 			next = min(next, q[0].due)
 		}
@@ -186,7 +194,7 @@ func (s *Scheduler[G]) try(a *attempt[G], now core.Time, host Host[G]) (cost int
 		s.Remove(a.group, now)
 		return 1
 	}
-	if a.deferred && a.campaigns == 0 && !a.advanced && !a.urgent && s.Len() >= fewGroups &&
+	if a.deferred && a.campaigns == 0 && !a.advanced && !a.urgent && !a.expedited && s.Len() >= fewGroups &&
 		s.othersWonAt != 0 && now < s.othersWonAt+OpenWait+overloadWait(a, host) {
 		// An earlier voter is still working through its groups, and a second candidate would split the vote.
 		s.setDue(a, now+rankDelay+core.Time(s.Len())*sweepCost)
@@ -216,6 +224,9 @@ func (s *Scheduler[G]) campaign(a *attempt[G], host Host[G], running int) core.T
 	rank += host.Handicap(a.group)
 	if rank > 0 && !a.deferred { // Each earlier voter may have as many groups to work through.
 		a.deferred = true
+		if a.expedited { // If clients wait there too, its requests for votes arrive first.
+			return core.Time(rank) * (rankDelay + host.Delay())
+		}
 		return core.Time(rank) * (rankDelay + core.Time(s.Len())*campaignCost + overloadWait(a, host))
 	}
 	doublings := a.campaigns

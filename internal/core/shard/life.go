@@ -125,6 +125,7 @@ func (s *Shard) beat() {
 	s.proposer.Resend(false)
 	for _, d := range s.shards {
 		d.outbox.Tick()
+		s.elections.Expedite(d.outbox.AwaitingLeader)
 	}
 	s.releaseHeld()
 	s.lease.SyncOnce(s.proposer.Sync, s.releaseHeld)

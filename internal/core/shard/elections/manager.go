@@ -2,6 +2,7 @@ package elections
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 
 	"trine/internal/core"
@@ -130,6 +131,22 @@ func (m *Manager) PreVoted(r *Replica, preVote *core.Replicate) {
 	if log := r.Log.Tail(); cmp.Or(cmp.Compare(preVote.LogEpoch, log.LastEpoch()), cmp.Compare(preVote.Index, log.Last())) < 0 {
 		if due, advanced := m.scheduler.Advance(r, r.Now(), host{m}); advanced {
 			m.wakeAt(due)
+		}
+	}
+}
+
+// Expedite moves the elections of streams for which clients wait ahead of the others, as far as there is room.
+func (m *Manager) Expedite(streams iter.Seq[core.StreamID]) {
+	if !m.scheduler.CanExpedite() {
+		return
+	}
+	for id := range streams {
+		due, changed := m.scheduler.Expedite(m.replicas.Get(id), m.Loop.Now.Mono)
+		if changed {
+			m.wakeAt(due)
+		}
+		if !m.scheduler.CanExpedite() {
+			return
 		}
 	}
 }

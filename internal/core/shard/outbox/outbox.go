@@ -97,6 +97,18 @@ func (o *Outbox) Lookup(id core.StreamID) *Route { return o.routes[id] }
 // Routes returns all routes in no particular order.
 func (o *Outbox) Routes() iter.Seq[*Route] { return maps.Values(o.routes) }
 
+// AwaitingLeader yields the streams whose routes are in use and have no leader. Those with batches come first, because
+// a consumer may have nothing to receive.
+func (o *Outbox) AwaitingLeader(yield func(core.StreamID) bool) {
+	for _, withBatches := range []bool{true, false} {
+		for _, r := range o.watched {
+			if r.Stale && (len(r.inflight) > 0) == withBatches && !yield(r.Stream) {
+				return
+			}
+		}
+	}
+}
+
 // Route returns the route of a stream, and creates it if necessary.
 func (o *Outbox) Route(id core.StreamID) *Route {
 	r := o.routes[id]
