@@ -99,6 +99,9 @@ func (c *group) hints(m *core.Replicate) {
 // state at the start, so it starts again, which ends a candidacy: one that is refused
 // a vote has lost little.
 func (c *group) learn(m *core.Replicate) {
+	if c.state.Vote == uint64(c.cfg.Self) && c.ballotOpen(ballotWait) {
+		return // Its voters would wait for an election that it has abandoned.
+	}
 	epoch, ok := c.tail.EpochAt(m.Commit)
 	if !ok || m.Commit <= c.committed || core.DiskID(epoch) != m.Vote || c.leads || c.lead != 0 ||
 		c.node.HasReady() || c.disk.persisted < m.Commit {

@@ -222,3 +222,14 @@ func TestRetryAsksWhereTheLogsAgreeOnceTheTailLacksTheNextEntry(t *testing.T) {
 		t.Errorf("sent %+v, want a probe at the end of the log", l.sent)
 	}
 }
+
+func TestCandidateKeepsItsElectionWhenARivalReportsAHigherCommitIndex(t *testing.T) {
+	r := raftFollower(t, Config{})
+	r.Forget(core.Hour, 1)
+	r.Campaign(core.Hour)
+	flush(r)
+	raftExchange(r, core.Replicate{Type: core.RepPreVoteAnswer, From: 3, Epoch: 3})
+	raftExchange(r, core.Replicate{Type: core.RepPreVote, From: 3, Epoch: 3, Index: 1, LogEpoch: 2, Commit: 1, Vote: 2})
+	raftExchange(r, core.Replicate{Type: core.RepVoteAnswer, From: 3, Epoch: 3})
+	raftEqual(t, "leads", r.Status().Leads, true)
+}
