@@ -31,6 +31,11 @@ type countingWriter struct {
 // Unwrap supports http.ResponseController.
 func (w *countingWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
+// Flush implements http.Flusher, because the compression handler does not use Unwrap.
+func (w *countingWriter) Flush() {
+	_ = w.control.Flush() // the next write returns the same error
+}
+
 func (w *countingWriter) Write(p []byte) (written int, err error) {
 	if len(p) <= progressBytes && w.reserved.Bytes()+w.response.Bytes() == 0 {
 		return w.ResponseWriter.Write(p)
