@@ -171,6 +171,9 @@ func (d *Dispatcher) InspectLocal(m *core.InspectAsk) (core.QueueInfo, *core.Err
 	}
 	info, unsent := r.Queue.Inspect(), map[core.Consumer]int64{}
 	r.EachUnsent(func(who core.Consumer) { unsent[who], info.Ready, info.Lent = unsent[who]+1, info.Ready+1, info.Lent-1 })
+	if info.Ready == 0 && r.Queue.Resuming() { // the caller may delete a queue that appears empty
+		return core.QueueInfo{}, r.Fail("inspect", core.Unavailable, "the new leader is not ready yet")
+	}
 	for i := range info.Consumers {
 		info.Consumers[i].Lent -= unsent[info.Consumers[i].Consumer]
 	}
