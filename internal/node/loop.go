@@ -117,15 +117,19 @@ func (l *loop) setHeld(bytes int) {
 // runQueued passes the inbox to the shard. It reports false if the caller is a helper and there is too much for one step.
 // The caller holds the loop.
 func (l *loop) runQueued(r *runner) bool {
-	defer trace.StartRegion(context.Background(), l.region).End()
+	region := l.startRegion()
 	if !l.beginBatch(r) {
+		region.End()
 		return false
 	}
 	b := &l.batch
 	if len(b.events) > turnEventsMax {
+		l.backlog.add(l.n.mono(), b)
+		region.End()
 		l.runBacklog(r)
 		return true
 	}
+	defer region.End()
 	if len(b.links) > 0 {
 		l.loops.follow(b.events, b.links)
 	}
@@ -138,6 +142,9 @@ func (l *loop) runQueued(r *runner) bool {
 	b.reset()
 	return true
 }
+
+// startRegion marks the start of a step in execution traces. Benchmarks report the longest region as the longest step.
+func (l *loop) startRegion() *trace.Region { return trace.StartRegion(context.Background(), l.region) }
 
 // beginBatch is like take, and also does the part of the batch's work that does not concern the shard.
 func (l *loop) beginBatch(r *runner) bool {

@@ -50,14 +50,14 @@ func (b *backlog) pay(events int) {
 	}
 }
 
-// runBacklog processes l.batch, and what arrives meanwhile, in as many steps as necessary. The caller holds the loop.
+// runBacklog processes l.backlog, and what arrives meanwhile, in as many steps as necessary. The caller holds the loop.
 //
 // A data loop lets the control loop run between its steps. The control loop keeps the gate, because its backlog may
 // have events of the data shards, which later ones must not overtake.
 func (l *loop) runBacklog(r *runner) {
 	b, s, refilledAt := &l.backlog, l.loops, l.n.mono()
-	b.add(refilledAt, &l.batch)
 	for b.Len() > 0 && !l.n.stopped() {
+		region := l.startRegion()
 		now := l.n.mono()
 		if now-refilledAt >= refillInterval {
 			refilledAt = now
@@ -69,6 +69,7 @@ func (l *loop) runBacklog(r *runner) {
 		l.step(r, events)
 		b.pay(len(events))
 		s.wake(l)
+		region.End()
 		if l != s.control {
 			s.gate.RUnlock()
 			s.gate.RLock()

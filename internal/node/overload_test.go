@@ -1,9 +1,14 @@
 package node
 
 import (
+	"bytes"
+	"io"
+	"runtime/trace"
 	"slices"
 	"testing"
 	"time"
+
+	tracefile "golang.org/x/exp/trace"
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
@@ -35,6 +40,34 @@ func TestHeartbeatOvertakesABacklog(t *testing.T) {
 		check(t, "unpaid bytes", k.lanes[1].owed.Load(), 0)
 		check(t, "delay", m.loops.takeDelay(), 3*refillInterval)
 	})
+}
+
+func TestEachStepOfABacklogHasItsOwnTraceRegion(t *testing.T) {
+	m := idle(t, setup{})
+	m.loops.control.region = t.Name()
+	m.script.turn = func(core.Now, []shard.Event, *turn) { trace.Log(t.Context(), "", "step") }
+	for range 3 * turnEventsMax {
+		m.loops.queue(shard.Event{})
+	}
+	var out bytes.Buffer
+	must(t, trace.Start(&out))
+	m.loops.control.runQueued(&runner{})
+	trace.Stop()
+
+	r, err := tracefile.NewReader(&out)
+	must(t, err)
+	var stepsByRegion []int
+	steps := 0
+	for e, err := r.ReadEvent(); err != io.EOF; e, err = r.ReadEvent() {
+		must(t, err)
+		switch {
+		case e.Kind() == tracefile.EventLog:
+			steps++
+		case e.Kind() == tracefile.EventRegionEnd && e.Region().Type == t.Name() && steps > 0:
+			stepsByRegion, steps = append(stepsByRegion, steps), 0
+		}
+	}
+	check(t, "steps in each region", stepsByRegion, []int{1, 1, 1})
 }
 
 func TestReaderOfHeartbeatsStopsHelpingAfterASlowStep(t *testing.T) {
