@@ -148,7 +148,7 @@ type Journal struct {
 	recovering bool
 	report     core.DiskReport
 	stats      Stats
-	round      []core.StreamID          // that the cleaner has yet to look at
+	round      []core.StreamID          // that the cleaner has yet to look at; only it uses this field
 	roundAt    core.Stamp               // when it began to look at all
 	opened     map[core.StreamID]opened // of the cleaner alone
 	soundRound uint32                   // what was found sound in an earlier one is checked again

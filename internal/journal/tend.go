@@ -13,28 +13,12 @@ const (
 
 // tend looks at the next streams in turn, until one needed something.
 func (j *Journal) tend(now core.Stamp) (did bool, err error) {
-	j.mu.Lock()
 	if len(j.round) == 0 {
-		if since := now - j.roundAt; since >= 0 && since < roundMs {
-			j.mu.Unlock()
-			return false, nil
-		}
-		for id, s := range j.streams {
-			if s.known && !s.removed && len(s.parts) > 0 {
-				j.round = append(j.round, id)
-			}
-		}
-		slices.Sort(j.round)
-		j.roundAt = now
-		if since := now - j.soundAt; since < 0 || since >= soundMs {
-			j.soundRound, j.soundAt, j.tables = j.soundRound+1, now, frameTables{}
-		}
+		j.beginRound(now)
 	}
-	n := min(len(j.round), streamsAStep)
-	ids := j.round[:n:n]
-	j.round = j.round[n:]
-	j.mu.Unlock()
-	for i, id := range ids {
+	round, n := j.round, min(len(j.round), streamsAStep)
+	j.round = round[n:]
+	for i, id := range round[:n] {
 		for _, f := range []func(*stream) (bool, error){
 			func(s *stream) (bool, error) { return j.rollAged(s, now) },
 			func(s *stream) (bool, error) { return j.retain(s, now) },
@@ -56,13 +40,33 @@ func (j *Journal) tend(now core.Stamp) (did bool, err error) {
 			did = did || d
 		}
 		if did {
-			j.mu.Lock()
-			j.round = append(slices.Clone(ids[i+1:]), j.round...)
-			j.mu.Unlock()
+			j.round = round[i+1:]
 			return true, nil
 		}
 	}
 	return n > 0, nil
+}
+
+// beginRound lists the streams for tend, if a round is due. Only the cleaner uses the list, so it needs no lock.
+func (j *Journal) beginRound(now core.Stamp) {
+	j.mu.Lock()
+	if since := now - j.roundAt; since >= 0 && since < roundMs {
+		j.mu.Unlock()
+		return
+	}
+	j.roundAt = now
+	if since := now - j.soundAt; since < 0 || since >= soundMs {
+		j.soundRound, j.soundAt, j.tables = j.soundRound+1, now, frameTables{}
+	}
+	count := len(j.streams)
+	j.mu.Unlock()
+	j.round = make([]core.StreamID, 0, count)
+	j.scanStreams(func(s *stream) {
+		if s.known && !s.removed && len(s.parts) > 0 {
+			j.round = append(j.round, s.id)
+		}
+	})
+	slices.Sort(j.round)
 }
 
 // schedule passes a stream to the stages that delete and rewrite segments.
