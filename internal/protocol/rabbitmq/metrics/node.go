@@ -61,11 +61,11 @@ func (m *Metrics) leads() (n int) {
 	for _, i := range m.f.Core().Cluster().Nodes() {
 		catalog = catalog || i.Self && i.Leads
 	}
-	m.f.View().Each(func(q *topology.Queue) {
+	for _, q := range m.f.View().Snapshot() {
 		if !q.Reply && (q.Stream.Leader == self || q.Stream.Leader == 0 && catalog) {
 			n++
 		}
-	})
+	}
 	return n
 }
 

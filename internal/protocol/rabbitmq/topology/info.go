@@ -1,6 +1,8 @@
 package topology
 
 import (
+	"slices"
+
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/wire"
 	"trine/internal/util/background"
@@ -43,23 +45,29 @@ type BindingInfo struct {
 
 // Queues gives the queues of a virtual host, or of all where it is "".
 func (v *View) Queues(host string) []QueueInfo {
+	var hosts []*vhost
 	v.mu.RLock()
-	defer v.mu.RUnlock()
+	v.each(host, func(h *vhost) { hosts = append(hosts, h) })
+	v.mu.RUnlock()
 	var all []QueueInfo
-	v.each(host, func(h *vhost) {
-		for _, name := range sortedKeys(h.queues) {
-			q := h.queues[name]
+	for _, h := range hosts {
+		queues := v.appendQueues(nil, h)
+		slices.SortFunc(queues, compareNames)
+		all = slices.Grow(all, len(queues))
+		for _, q := range queues {
 			if q.Reply {
 				continue
 			}
-			e := v.policies.effective(h.name, name, q.Label)
-			all = append(all, QueueInfo{VHost: h.name, Name: name, Durable: q.Durable,
+			v.mu.RLock()
+			e := v.policies.effective(h.name, q.Name, q.Label)
+			all = append(all, QueueInfo{VHost: h.name, Name: q.Name, Durable: q.Durable,
 				Exclusive: q.Exclusive, AutoDelete: q.AutoDelete, Arguments: q.Arguments.Any(),
 				Declared: q.Kind, Kind: kindOfStream(q.Label, q.Stream), Policy: e.user.named(),
 				Operator: e.operator.named(), Definition: e.Definition(), Stream: q.Stream, Tally: q.Tally,
 				Shared: q.Shared != nil})
+			v.mu.RUnlock()
 		}
-	})
+	}
 	return all
 }
 
@@ -158,25 +166,6 @@ func (p *Policy) named() string {
 		return ""
 	}
 	return p.Name
-}
-
-// Each calls fn for every queue, in no order, with the view locked.
-func (v *View) Each(fn func(q *Queue)) {
-	v.mu.RLock()
-	defer v.mu.RUnlock()
-	for _, h := range v.vhosts {
-		for _, q := range h.queues {
-			fn(q)
-		}
-	}
-}
-
-// Snapshot returns all queues in no order. Use it instead of Each for slow work, because an event loop waits for the lock.
-func (v *View) Snapshot() []*Queue {
-	queues, _ := v.Sizes()
-	all := make([]*Queue, 0, queues)
-	v.Each(func(q *Queue) { all = append(all, q) })
-	return all
 }
 
 // EachQueue calls fn for every queue. It may sleep, so it must not be called on an event loop.

@@ -31,6 +31,7 @@ func (h *vhost) dropQueue(name string) {
 	h.owned.remove(h.queues[name])
 	h.countReply(h.queues[name], -1)
 	delete(h.queues, name)
+	h.deletions++
 }
 
 // Owned gives the exclusive queues of a virtual host that an owner has, in order.

@@ -46,6 +46,7 @@ type vhost struct {
 	stores    map[string]*Queue     // by the stream's name
 	owned     owned
 	replies   int // queues with Label.Reply
+	deletions int // of queues; see appendQueues
 
 	byFingerprint route.Lists[*Binding] // those with several arguments; see BindingDoc.fingerprint
 
