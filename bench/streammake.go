@@ -165,7 +165,7 @@ const (
 )
 
 // awaitLed waits until the nodes from one index on lead that many streams together, and each of them knows it. It passes
-// each intermediate count to seen. It does not read the metrics, whose CPU time would delay the result.
+// each intermediate count to seen. It avoids the metrics and the details of nodes, whose surveys would delay the result.
 func (c *cluster) awaitLed(ctx context.Context, streams, from int, seen func(led int)) error {
 	ctx, cancel := context.WithTimeout(ctx, ledMax)
 	defer cancel()
@@ -182,7 +182,7 @@ func (c *cluster) awaitLed(ctx context.Context, streams, from int, seen func(led
 			i++
 			continue
 		}
-		time.Sleep(min(5*time.Millisecond+4*time.Since(began), pollPauseMax))
+		time.Sleep(min(5*time.Millisecond+10*time.Since(began), pollPauseMax))
 	}
 	return nil
 }
@@ -190,7 +190,7 @@ func (c *cluster) awaitLed(ctx context.Context, streams, from int, seen func(led
 // leadersKnown returns how many streams the nodes from one index on lead, according to the node on host.
 func leadersKnown(ctx context.Context, host string, from int) (led int, err error) {
 	var body bytes.Buffer
-	if err := fetchInto(ctx, "http://"+host+":15672/api/trine/v1/nodes", &body); err != nil {
+	if err := fetchInto(ctx, "http://"+host+":15672/api/trine/v1/nodes?brief", &body); err != nil {
 		return 0, err
 	}
 	var nodes []struct {

@@ -125,9 +125,14 @@ func (s *scale) measure(ctx context.Context, kind string) error {
 
 // observe runs a phase, and prints its effects until the end of the following span. It does not trace the first node.
 func (s *scale) observe(c *cluster, phase string, run func() error) error {
+	dir := cmp.Or(s.o.profile, c.dir)
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
 	var traces []*recording
 	for i := 1; s.steps && i < len(c.nodes); i++ {
-		r, err := startRecording(trineHost(i), "trace", filepath.Join(c.dir, fmt.Sprintf("node%d.trace", i+1)))
+		path := filepath.Join(dir, fmt.Sprintf("%s-%s-node%d.trace", c.row.name, phase, i+1))
+		r, err := startRecording(trineHost(i), "trace", path)
 		if err != nil {
 			return err
 		}
@@ -150,10 +155,12 @@ func (s *scale) observe(c *cluster, phase string, run func() error) error {
 		return err
 	}
 	fmt.Printf("%s: %d failure verdicts; %.1f s of CPU time in the next %v\n", phase, after-before, used.Seconds(), s.span)
-	for i, r := range traces {
+	for _, r := range traces { // reading one trace would disturb the others
 		if err := r.stop(); err != nil {
 			return err
 		}
+	}
+	for i, r := range traces {
 		longest, err := longestStep(r.path)
 		if err != nil {
 			return err

@@ -41,6 +41,10 @@ func TestOnlyCopiesOnLivingNodesCount(t *testing.T) {
 		strings.Count(text, `"alive": true`) != 1 {
 		t.Errorf("%s", text)
 	}
+	_, brief := ask(t, at, "GET", "/api/trine/v1/nodes?brief", "")
+	if !strings.Contains(brief, `"streams_led": 1`) || strings.Contains(brief, "copies_behind") {
+		t.Errorf("want the counts of leaders without the details, got %s", brief)
+	}
 	_, text = ask(t, at, "GET", "/metrics", "")
 	for _, m := range []string{"trine_node_serving 0", "trine_nodes_alive 1", "trine_streams_down 1"} {
 		if !strings.Contains(text, m+"\n") {

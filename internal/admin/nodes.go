@@ -15,11 +15,14 @@ func (a *Admin) SetEventLoops(n int) { a.loops = n }
 // SetTier sets the source of this node's status of tiered storage. Call it before Begin.
 func (a *Admin) SetTier(status func() tier.Status) { a.tier = status }
 
-// nodes answers GET /nodes. With ?all=1, it includes the nodes that were removed.
+// nodes answers GET /nodes. With ?all=1, it includes the nodes that were removed. With ?brief, it asks no other node.
 func (a *Admin) nodes(c *side, r *http.Request) (any, error) {
 	list := c.Cluster().Nodes
 	if r.URL.Query().Get("all") != "" {
 		list = c.Members().All
+	}
+	if r.URL.Query().Has("brief") {
+		return c.health.DescribeNodesLocally(list()), nil
 	}
 	return c.health.DescribeNodes(r.Context(), list), nil
 }

@@ -50,6 +50,9 @@ const lateMax = 20
 
 func (c *CatchingUp) add(o *CatchingUp) {
 	c.Copies, c.Records, c.Ms = c.Copies+o.Copies, c.Records+o.Records, max(c.Ms, o.Ms)
+	if len(c.Worst) == lateMax && len(o.Worst) == 1 && o.Worst[0].Records <= c.Worst[lateMax-1].Records {
+		return // during an outage, this is called for every stream
+	}
 	c.Worst = slices.Concat(c.Worst, o.Worst)
 	slices.SortStableFunc(c.Worst, func(a, b LateCopy) int { return cmp.Compare(b.Records, a.Records) })
 	c.Worst = c.Worst[:min(len(c.Worst), lateMax)]

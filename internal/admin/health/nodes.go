@@ -43,9 +43,15 @@ type Node struct {
 func (c *Checker) DescribeNodes(ctx context.Context, list func() []core.NodeInfo) []Node {
 	details := startParts(ctx, &c.parts)
 	front.Refresh(ctx, c.core.Cluster()) // without a quorum, the last known metadata is used
-	all := describeNodes(list(), front.Time(c.core.Cluster()))
-	c.countReplicas(all)
+	all := c.DescribeNodesLocally(list())
 	detail(all, details())
+	return all
+}
+
+// DescribeNodesLocally describes nodes from this node's metadata. It omits NodeDetails, and waits for no event loop.
+func (c *Checker) DescribeNodesLocally(nodes []core.NodeInfo) []Node {
+	all := describeNodes(nodes, front.Time(c.core.Cluster()))
+	c.countReplicas(all)
 	return all
 }
 
