@@ -12,7 +12,7 @@ import (
 // direction. The zero value is empty.
 type Backlog struct {
 	urgent       []urgentEvent
-	ordinary     []ordinaryEvent
+	ordinary     [][]ordinaryEvent      // in chunks that are not empty, so that growth copies no events
 	added, taken uint64                 // ordinary events
 	lastFrom     map[core.NodeID]uint64 // the value of added after each peer's last ordinary message
 	out          []Event
@@ -21,6 +21,9 @@ type Backlog struct {
 	longest, longestEnded core.Time // of the steps for which the oldest event has waited
 	delay                 core.Time
 }
+
+// backlogChunk is the number of ordinary events that are allocated together.
+const backlogChunk = 64
 
 type urgentEvent struct {
 	Event
@@ -58,7 +61,7 @@ func concernsMetadata(b core.Body) bool {
 }
 
 // Len returns the number of events that are waiting.
-func (b *Backlog) Len() int { return len(b.urgent) + len(b.ordinary) }
+func (b *Backlog) Len() int { return len(b.urgent) + int(b.added-b.taken) }
 
 // Add appends copies of the events.
 func (b *Backlog) Add(now core.Time, events []Event) {
@@ -71,8 +74,7 @@ func (b *Backlog) Add(now core.Time, events []Event) {
 	for i := range events {
 		switch e := &events[i]; {
 		case !e.urgent():
-			b.ordinary = append(b.ordinary, ordinaryEvent{*e, now})
-			b.added++
+			b.addOrdinary(now, e)
 			if e.Kind == Message {
 				b.lastFrom[e.Peer.Node] = b.added
 			}
@@ -82,6 +84,16 @@ func (b *Backlog) Add(now core.Time, events []Event) {
 			b.urgent = append(b.urgent, urgentEvent{*e, b.added, 0})
 		}
 	}
+}
+
+func (b *Backlog) addOrdinary(now core.Time, e *Event) {
+	last := len(b.ordinary) - 1
+	if last < 0 || len(b.ordinary[last]) == cap(b.ordinary[last]) {
+		b.ordinary = append(b.ordinary, make([]ordinaryEvent, 0, backlogChunk))
+		last++
+	}
+	b.ordinary[last] = append(b.ordinary[last], ordinaryEvent{*e, now})
+	b.added++
 }
 
 // Next removes and returns the events for one step: up to limit urgent ones, and then up to limit others, so that
@@ -103,10 +115,13 @@ func (b *Backlog) Next(now core.Time, limit int) []Event {
 		return false
 	})
 	for ; b.taken < end; b.taken++ {
-		e := &b.ordinary[0]
+		e := &b.ordinary[0][0]
 		e.Delay += now - e.addedAt
 		out = append(out, e.Event)
-		b.ordinary[0], b.ordinary = ordinaryEvent{}, b.ordinary[1:]
+		*e, b.ordinary[0] = ordinaryEvent{}, b.ordinary[0][1:]
+		if len(b.ordinary[0]) == 0 {
+			b.ordinary[0], b.ordinary = nil, b.ordinary[1:]
+		}
 	}
 	b.out = out
 	if b.Len() == 0 {
@@ -131,7 +146,7 @@ func (b *Backlog) measure(now core.Time) {
 	if len(b.ordinary) == 0 {
 		return
 	}
-	since := b.ordinary[0].addedAt
+	since := b.ordinary[0][0].addedAt
 	if took > b.longest || b.longestEnded <= since {
 		b.longest, b.longestEnded = took, now
 	}

@@ -96,3 +96,28 @@ func TestDelayOmitsTheLongestStep(t *testing.T) {
 		t.Errorf("got the delays %v, want %v", got, want)
 	}
 }
+
+func TestGrowingBacklogKeepsItsEventsInPlaceAndInOrder(t *testing.T) {
+	const count = 5*backlogChunk + 3
+	var b Backlog
+	b.Add(0, []Event{{ID: 0}})
+	first := &b.ordinary[0][0]
+	for id := uint64(1); id < count; id++ {
+		b.Add(0, []Event{{ID: id}})
+	}
+	if first != &b.ordinary[0][0] {
+		t.Error("the first event was copied")
+	}
+	for want := range uint64(2 * count) {
+		got := b.Next(0, 1)[0].ID
+		if got != want {
+			t.Fatalf("got event %d, want %d", got, want)
+		}
+		if want < count {
+			b.Add(0, []Event{{ID: count + want}})
+		}
+	}
+	if b.Len() != 0 {
+		t.Errorf("%d events are left, want none", b.Len())
+	}
+}
