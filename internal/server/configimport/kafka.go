@@ -50,7 +50,7 @@ var kafkaRules = []rule{
 	{`.*\.min\.isr`, "1", Skipped, "a minimum of 1 in-sync replica imposes no restriction"},
 	{`.*\.min\.isr`, "", Warning, "Trine has no separate min.insync.replicas for internal topics; check kafka.min-in-sync"},
 	{`num\..*threads.*|num\.replica\.fetchers|background\.threads`, "", Skipped, "Trine uses all CPUs automatically"},
-	{`log\.retention\.check\.interval\.ms|offsets\.retention\.check\.interval\.ms|log\.(segment\.delete\.delay|flush\.(offset|start|scheduler))\..*|` +
+	{`(log\.retention|offsets\.retention|producer\.id\.expiration)\.check\.interval\.ms|log\.(segment\.delete\.delay|flush\.(offset|start|scheduler))\..*|` +
 		`log\.cleaner\.(threads|backoff\.ms|dedupe\..*|io\..*)|delete\.records\.purgatory\..*|.*cleanup\.interval\.ms|` +
 		`connection\.failed\.authentication\.delay\.ms|ssl\.secure\.random\.implementation|sasl\.server\.max\.receive\.size`, "", Skipped,
 		"applies only to Kafka's internals"},
