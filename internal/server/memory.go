@@ -57,7 +57,11 @@ func (c *config) memoryMaxOf(machine int64) (int64, error) {
 	}
 	size, err := parseSize(s)
 	if err != nil {
-		return 0, fmt.Errorf("invalid --memory-max %q (use a size such as 2GB, or a percentage such as 60%%)", c.MemoryMax)
+		return 0, fmt.Errorf("invalid --memory-max %q (use a size in B, kB, MB, GB, TB, KiB, MiB, GiB or TiB, "+
+			"or a percentage such as 60%%)", c.MemoryMax)
+	}
+	if unit == "" && n > 0 && n <= 1 { // the form of RabbitMQ's vm_memory_high_watermark.relative
+		return 0, fmt.Errorf("invalid --memory-max %q: for a fraction of the memory, use %.6g%%", c.MemoryMax, n*100)
 	}
 	if size < memoryLeast {
 		return 0, fmt.Errorf("invalid --memory-max %q: the minimum is %d MiB", c.MemoryMax,

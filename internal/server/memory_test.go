@@ -37,6 +37,18 @@ func TestMemoryMaxTakesSizesAndShares(t *testing.T) {
 	}
 }
 
+func TestMemoryMaxErrorsSuggestValidForms(t *testing.T) {
+	for text, want := range map[string]string{
+		"0.4": "use 40%", "0.55": "use 55%", "512Mi": "KiB, MiB, GiB", "0.4MB": "the minimum", "0": "the minimum",
+	} {
+		c := config{MemoryMax: text}
+		_, err := c.memoryMax()
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want an error with %q", text, err, want)
+		}
+	}
+}
+
 // TestTheContainersMemoryCounts as both versions of control groups tell it, also where a group
 // above the process's own has less.
 func TestTheContainersMemoryCounts(t *testing.T) {
