@@ -2,8 +2,8 @@ package group
 
 import "encoding/hex"
 
-// Partition gives the partition of the offsets topic on which a group's name falls: as in
-// Kafka, by Java's hash of it.
+// Partition returns a group's partition of the offsets topic, from Java's hash of its name. It clears the sign bit
+// of a negative hash, whereas Kafka takes the absolute value. Stored data depends on this mapping, so it must not change.
 func Partition(name string, partitions int) int32 {
 	var h int32
 	for _, r := range name {

@@ -2,7 +2,7 @@ package group
 
 import "testing"
 
-func TestGroupsFallOnKafkasPartitions(t *testing.T) {
+func TestPartitionClearsSignBitOfJavaHash(t *testing.T) {
 	for name, want := range map[string]int32{ // as Java says: (name.hashCode() & 0x7fffffff) % 50
 		"g": 3, "orders-service": 17, "größe": 7, "queue-🐇": 2, "polygenelubricants": 0,
 	} {
