@@ -93,6 +93,29 @@ func TestFewOldMessagesDoNotKeepTheirBlocks(t *testing.T) {
 	}
 }
 
+func TestStateShrinksWhileMessagesLeaveOutOfOrder(t *testing.T) {
+	const messages, passes = 32*blockSize - 1, 10
+	q, _ := backlogOf(messages, func(r *rand.Rand, now core.Stamp) row {
+		return row{size: r.Uint32N(100), priority: explicit | priority(r.IntN(10)), expires: now + dayMs + core.Stamp(r.IntN(dayMs))}
+	})
+	d := &driver{Queue: q, t: t}
+	d.Follow()
+	d.Rest()
+	full := q.Bytes()
+	for pass, percentMax := range []int{110, 110, 110, 90, 90, 90, 70} {
+		for base := 0; base < messages; base += blockSize {
+			var f facts
+			for o := base + pass; o < min(base+blockSize, messages); o += passes {
+				f.settle(Accepted, core.Offset(o), core.Offset(o))
+			}
+			d.apply(entryOf(&f))
+		}
+		if percent := 100 * q.Bytes() / full; percent > percentMax {
+			t.Errorf("after pass %d, the state has %d%% of its size, want at most %d%%", pass+1, percent, percentMax)
+		}
+	}
+}
+
 func TestPackedRowsKeepTheirValues(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	for width := range 63 {

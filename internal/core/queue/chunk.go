@@ -33,16 +33,19 @@ func shareChunks[T any](chunks []chunk[T]) []chunk[T] {
 
 // insertElement inserts x at index i of chunk c, which it splits if it is full. It returns the updated list.
 func insertElement[T any](chunks []chunk[T], c, i int, x T) []chunk[T] {
-	const half = chunkMax / 2
 	switch list := chunks[c].list; {
 	case i == chunkMax:
 		c, i = c+1, 0
 		chunks = slices.Insert(chunks, c, chunk[T]{})
 	case len(list) == chunkMax:
-		chunks[c] = chunk[T]{list: slices.Clone(list[:half])}
-		chunks = slices.Insert(chunks, c+1, chunk[T]{list: slices.Clone(list[half:])})
-		if i > half {
-			c, i = c+1, i-half
+		split := chunkMax / 2
+		if c == len(chunks)-1 && i >= chunkMax-4 { // a set that fragments in ascending order would leave all chunks half empty
+			split = i
+		}
+		chunks[c] = chunk[T]{list: slices.Clone(list[:split])}
+		chunks = slices.Insert(chunks, c+1, chunk[T]{list: slices.Clone(list[split:])})
+		if i > split {
+			c, i = c+1, i-split
 		}
 	}
 	list := append(chunks[c].own(), x)

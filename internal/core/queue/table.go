@@ -313,7 +313,7 @@ func (t *table) shrink(live *ranges, settled [][]core.OffsetRange) {
 
 // sparse reports whether packing a block again would free much memory.
 func (b *block) sparse() bool {
-	return b.packed != nil && 3*b.live <= b.packed.messages && len(b.packed.data) >= repackBytesMin
+	return b.packed != nil && 3*b.live <= 2*b.packed.messages && len(b.packed.data) >= repackBytesMin
 }
 
 func (t *table) repack(b *block, live *ranges) {
