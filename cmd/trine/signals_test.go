@@ -88,6 +88,7 @@ func TestHangupReloadsCertificatesLogLevelAndLimits(t *testing.T) {
 		t.Error("a client is let in, above the new connection_max")
 	}
 	p.awaitLog(t, `msg="changed settings require a restart" settings=rack`, 1)
+	p.awaitLog(t, "some memory limits change only after a restart", 1)
 	shown(7)
 
 	configure("log-level = 'loud'")

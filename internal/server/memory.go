@@ -15,6 +15,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/shard"
 	"trine/internal/front/socket"
+	"trine/internal/util/memory"
 )
 
 const (
@@ -87,13 +88,21 @@ type limits struct {
 	budget  int64 // for what is under way: socket.Budget
 	surplus int64 // see memory.Account.SetSurplus
 	tails   int   // shard.Options.TailsBytes
-	states  int   // shard.Options.StatesBytes
 	request int   // the longest request of a Kafka client
 }
 
 func (l limits) applyTo(b *socket.Budget) {
 	b.Resize(l.budget)
 	b.Account().SetSurplus(l.surplus)
+}
+
+// stateLimit returns shard.Options.StatesBytes, which follows applyTo. It is an eighth of the process's memory, because a
+// checkpoint briefly needs three more copies.
+func (l limits) stateLimit(b *socket.Budget) func() int {
+	if l.process == 0 {
+		return nil
+	}
+	return func() int { return b.Account().Limit(memory.State) }
 }
 
 // limitMemory tells Go's collector how much memory there is, unless GOMEMLIMIT did, and shares it out.
@@ -112,7 +121,6 @@ func (l *live) limitMemory() limits {
 		shares.budget = min(shares.budget, most/4) // a message on its way to disk is there up to three times
 		shares.surplus = most/4 - shares.budget
 		shares.tails = min(shares.tails, int(most/16))
-		shares.states = int(most / 8) // a checkpoint briefly needs three more copies
 		shares.request = min(shares.request, int(most/4))
 	}
 	inFlight := fmt.Sprintf("%d MiB", shares.budget>>20)
@@ -125,7 +133,17 @@ func (l *live) limitMemory() limits {
 func (l *live) followMemory() {
 	most, _ := l.config.memoryMaxOf(l.machineMemory()) // checked when the node started
 	if most != l.memoryMax {
-		l.limitMemory().applyTo(l.budget)
+		l.resizeMemory()
+	}
+}
+
+// resizeMemory applies --memory-max to a running node.
+func (l *live) resizeMemory() {
+	before := l.memoryMax
+	l.limitMemory().applyTo(l.budget)
+	if l.memoryMax != before {
+		l.log.Info("some memory limits change only after a restart",
+			"limits", "replication, storage, tiered storage, Kafka request size, RocketMQ gRPC clients and lite topics")
 	}
 }
 

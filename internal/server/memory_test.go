@@ -96,7 +96,9 @@ func TestMemoryLimitFollowsAResize(t *testing.T) {
 		l := liveWithoutSignals(config{MemoryMax: "50%"})
 		l.machineMemory = machine.Load
 		l.config.TLS.loaded = &[]reloader{}
-		budget := socket.NewBudget(l.limitMemory().budget)
+		initial := l.limitMemory()
+		budget := socket.NewBudget(initial.budget)
+		stateLimit := initial.stateLimit(budget)
 		l.limits(budget)
 		go l.await(t.Context(), nil, nil)
 		for _, size := range []int64{1 << 30, 2 << 30} {
@@ -106,6 +108,9 @@ func TestMemoryLimitFollowsAResize(t *testing.T) {
 			goLimit := debug.SetMemoryLimit(-1)
 			if budget.Max() != size/8 || goLimit != size/2-memoryOutsideGo {
 				t.Errorf("with %d bytes, the budget is %d and Go's limit is %d", size, budget.Max(), goLimit)
+			}
+			if got := int64(stateLimit()); got != size/16 {
+				t.Errorf("with %d bytes, the state limit is %d, want %d", size, got, size/16)
 			}
 		}
 	})

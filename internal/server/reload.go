@@ -53,7 +53,7 @@ func (l *live) limits(b *socket.Budget) {
 	l.budget = b
 	l.takers["memory-max"] = func(next *config) {
 		l.config.MemoryMax = next.MemoryMax
-		l.limitMemory().applyTo(b)
+		l.resizeMemory()
 	}
 }
 

@@ -214,7 +214,7 @@ func (s *server) start(ctx context.Context, l *live, tierOptions tier.Options) e
 	s.budget = socket.NewBudget(memory.budget)
 	memory.applyTo(s.budget)
 	cfg := s.nodeConfig(guard)
-	cfg.Journal.MemoryBytes, cfg.Options.TailsBytes, cfg.Options.StatesBytes = memory.process, memory.tails, memory.states
+	cfg.Journal.MemoryBytes, cfg.Options.TailsBytes, cfg.Options.StatesBytes = memory.process, memory.tails, memory.stateLimit(s.budget)
 	cfg.FS, cfg.Peers, cfg.Journal.FilesMax, cfg.Account = disk, peers, files.idle, s.budget.Account()
 	if err = s.startNode(ctx, cfg); err == nil {
 		err = guard.keep(c.Data)

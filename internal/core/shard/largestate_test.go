@@ -26,9 +26,10 @@ func TestLongTailOfAQueueIsAppliedInSeveralSteps(t *testing.T) {
 }
 
 func TestStateLimitOfAFollowerStopsTheQueueAtItsLeader(t *testing.T) {
+	limit := 20_000
 	c := newConfiguredCluster(t, 3, func(cfg *Config) {
 		if cfg.Self.Node == 3 {
-			cfg.Options.StatesBytes = 20_000
+			cfg.Options.StatesBytes = func() int { return limit }
 		}
 	})
 	id, leader := c.defineQueue("q", core.Majority(3), 1, 2, 3), c.nodes[0]
@@ -42,4 +43,10 @@ func TestStateLimitOfAFollowerStopsTheQueueAtItsLeader(t *testing.T) {
 	c.run(core.Second)
 	c.check("error", core.KindOf(refused.err), core.Full)
 	c.check("counted", c.step(c.nodes[2]).States > 20_000, true)
+
+	limit *= 100
+	c.run(core.Second)
+	accepted := c.produce(leader, id)
+	c.run(core.Second)
+	c.check("rejected with a higher limit", accepted.err != nil, false)
 }

@@ -78,8 +78,8 @@ type Options struct {
 	Copying    core.Copying // until another is asked for
 	EvenAfter  core.Time    // 10 s: without nodes that come or leave, until copies are balanced
 
-	// StatesBytes limits the memory for the backlogs and producers of all replicas. 0 means no limit.
-	StatesBytes int
+	// StatesBytes returns the current memory limit for the backlogs and producers of all replicas. nil means no limit.
+	StatesBytes func() int
 	// LargeState is the size above which a queue's state is encoded outside the loop. The default is 128 KiB.
 	LargeState int
 

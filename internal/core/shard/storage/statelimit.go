@@ -71,26 +71,30 @@ func (w *Writer) ReviewStates(shards []*States) (bytes int) {
 	for _, s := range shards {
 		bytes, limited, count = bytes+s.bytes, limited+s.limitedBytes, count+len(s.limited)
 	}
-	d := w.disk
+	d, limit := w.disk, 0
+	if d.StatesBytes != nil {
+		limit = d.StatesBytes()
+	}
 	exceeds := func(percent int, active bool) bool {
 		if active {
 			percent -= hysteresisPercent
 		}
-		return d.StatesBytes > 0 && limited > d.StatesBytes/100*percent
+		return limit > 0 && limited > limit/100*percent
 	}
 	d.statesLow = exceeds(blockPercent, d.statesLow)
 	threshold := replicaStateMax / 100 * blockPercent
 	if d.statesLow { // the states below this share use at most half of the limit
-		threshold = min(threshold, d.StatesBytes/2/count)
+		threshold = min(threshold, limit/2/count)
 	}
 	var large []core.StreamID
+	var largest *Replica
 	if limited > threshold {
-		large = statesAbove(shards, threshold)
+		large, largest = statesAbove(shards, threshold)
 	}
 	switch was := w.Peers.Own().LargeStates; {
 	case len(was) == 0 && len(large) > 0:
 		w.Loop.Warn("memory for backlogs and producers is low; blocking the publishers of the largest queues and topics",
-			"bytes", limited, "limit", d.StatesBytes, "streams", len(large))
+			"bytes", limited, "limit", limit, "streams", len(large), "largest", largest.Name())
 	case len(was) > 0 && len(large) == 0:
 		w.Loop.Info("memory for backlogs and producers is no longer low", "bytes", limited)
 	}
@@ -99,8 +103,8 @@ func (w *Writer) ReviewStates(shards []*States) (bytes int) {
 	return bytes
 }
 
-// statesAbove returns the sorted IDs of the streams whose state exceeds a size.
-func statesAbove(shards []*States, threshold int) (ids []core.StreamID) {
+// statesAbove returns the sorted IDs of the streams whose state exceeds a size, and the largest of them.
+func statesAbove(shards []*States, threshold int) (ids []core.StreamID, largest *Replica) {
 	var found []*Replica
 	for _, s := range shards {
 		for r := range s.limited {
@@ -109,15 +113,19 @@ func statesAbove(shards []*States, threshold int) (ids []core.StreamID) {
 			}
 		}
 	}
+	if len(found) == 0 {
+		return nil, nil
+	}
+	largestFirst := func(a, b *Replica) int { return cmp.Or(b.stateBytes-a.stateBytes, cmp.Compare(a.ID, b.ID)) }
 	if len(found) > largeStatesMax {
-		slices.SortFunc(found, func(a, b *Replica) int { return cmp.Or(b.stateBytes-a.stateBytes, cmp.Compare(a.ID, b.ID)) })
+		slices.SortFunc(found, largestFirst)
 		found = found[:largeStatesMax]
 	}
 	for _, r := range found {
 		ids = append(ids, r.ID)
 	}
 	slices.Sort(ids)
-	return ids
+	return ids, slices.MinFunc(found, largestFirst)
 }
 
 // mayBlock reports whether stopping the replica's publishers can help. The state of a short queue is mostly that of its

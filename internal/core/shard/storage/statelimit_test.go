@@ -25,7 +25,7 @@ func TestOnlyLargeStatesAreBlockedAndThenRejected(t *testing.T) {
 		percent          int
 		listed, rejected bool
 	}{{78, false, false}, {82, true, false}, {98, true, false}, {102, true, true}, {98, true, true}, {78, true, false}, {73, false, false}} {
-		n.Disk.StatesBytes = large.StateBytes() * 100 / tt.percent
+		n.Disk.StatesBytes = func() int { return large.StateBytes() * 100 / tt.percent }
 		reviewStates(n)
 		n.Advance(core.Second)
 		var listed []core.StreamID

@@ -23,10 +23,11 @@ const (
 
 // Config is the fixed part of a Disk.
 type Config struct {
-	TailBytes, TailsBytes   int                      // see shard.Options
-	StatesBytes, LargeState int                      // likewise
-	ConsumerState           func(stream string) bool // likewise; may be nil
-	Supported               int                      // the newest cluster version of this release
+	TailBytes, TailsBytes int                      // see shard.Options
+	StatesBytes           func() int               // likewise
+	LargeState            int                      // likewise
+	ConsumerState         func(stream string) bool // likewise; may be nil
+	Supported             int                      // the newest cluster version of this release
 }
 
 // Disk is the state that all shards of a node share. Only control steps change it.
