@@ -167,7 +167,8 @@ func (a *Appender) allowedPosition(r *Replica) float64 {
 		return 0
 	}
 	// The end of the leadership would turn a delayed acknowledgment into an error.
-	if t.advance(r.Now()); t.delayMax == 0 || r.Transfer != nil || r.Sealing {
+	t.advance(r.Now())
+	if t.delayMax == 0 || r.Transfer != nil || r.Sealing {
 		t.allowed = max(t.allowed, t.written)
 	}
 	for i := range r.acks {
@@ -175,7 +176,8 @@ func (a *Appender) allowedPosition(r *Replica) float64 {
 			t.allowed = max(t.allowed, x.position)
 		}
 	}
-	if t.delayed = t.delayed || t.allowed < t.written; t.allowed < t.written && !t.ticking {
+	t.delayed = t.delayed || t.allowed < t.written
+	if t.allowed < t.written && !t.ticking {
 		t.ticking = true
 		a.Loop.After(throttleTick, func() {
 			t.ticking = false

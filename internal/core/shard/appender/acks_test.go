@@ -65,7 +65,8 @@ func TestThrottleEarnsItsRateOnlyWhileABatchWaits(t *testing.T) {
 	f.a.Limit(&core.WriteLimit{Stream: f.r.ID, Burst: -size, DelayMax: core.Minute})
 	f.expect("earned under the previous limit", 0)
 	_, pending := f.Loop.Timers.Next()
-	equal(t, "timer and delay afterward", []bool{pending, f.a.Limit(&core.WriteLimit{Stream: f.r.ID})}, "[false false]")
+	equal(t, "timer pending afterward", pending, false)
+	equal(t, "delayed afterward", f.a.Limit(&core.WriteLimit{Stream: f.r.ID}), false)
 }
 
 func TestEarlyAcknowledgmentsWaitForTheCommitWhileTailsAreFull(t *testing.T) {

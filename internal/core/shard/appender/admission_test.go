@@ -1,7 +1,6 @@
 package appender_test
 
 import (
-	"fmt"
 	"testing"
 
 	"trine/internal/core"
@@ -22,7 +21,8 @@ func transactional(producer int64, sequence int32) []byte {
 func (f *fixture) refusal(batch []byte, txn *core.TxnAppend) (kind core.Kind, detail string) {
 	f.a.Submit(&core.Append{Stream: f.r.ID, To: f, Ack: core.AckNone, Batch: batch, Txn: txn})
 	answer := f.Take().Answers[0]
-	if f.last = answer.Appended; answer.Err == nil {
+	f.last = answer.Appended
+	if answer.Err == nil {
 		return core.OK, ""
 	}
 	return core.KindOf(answer.Err), core.AsError("", answer.Err).Detail
@@ -31,10 +31,13 @@ func (f *fixture) refusal(batch []byte, txn *core.TxnAppend) (kind core.Kind, de
 func TestTransactionMustBeginAndEndBeforeOtherBatches(t *testing.T) {
 	f := newFixture(t, mirror)
 	kind, _ := f.refusal(transactional(7, 0), &core.TxnAppend{})
-	equal(t, "before it has begun, with the leader's epoch", []any{kind, f.last.Epoch}, []any{core.NotBegun, 1})
+	equal(t, "before it has begun", kind, core.NotBegun)
+	equal(t, "epoch in the refusal", f.last.Epoch, 1)
 	kind, _ = f.refusal(transactional(7, 0), &core.TxnAppend{Begin: true, Marker: f.last.Base})
 	equal(t, "first batch", kind, core.OK)
-	equal(t, "outside the transaction", fmt.Sprint(f.refusal(shardtest.Batch(7, 1, 1, "m"), nil)), fmt.Sprint(core.Conflict, "the producer has an open transaction"))
+	kind, detail := f.refusal(shardtest.Batch(7, 1, 1, "m"), nil)
+	equal(t, "outside the transaction", kind, core.Conflict)
+	equal(t, "reason", detail, "the producer has an open transaction")
 	f.LowOnSpace(2)
 	f.Peers.SetLowOnSpace(true)
 	kind, _ = f.refusal(shardtest.Batch(-1, 0, 1, "m"), nil)
@@ -94,7 +97,8 @@ func TestOnlyAnOutboxBatchOfAQueueGetsTheLeadersTime(t *testing.T) {
 	compressed := shardtest.Batch(session, 0, 1, "m")
 	compressed[22] |= 1
 	f.a.AppendLocal(&core.Enter{Stream: f.r.ID, Ack: core.AckNone, After: -1, Batch: compressed}, f, 1, false)
-	equal(t, "unreadable", []any{f.last.Stamp, f.Logged()}, "[1 [failed to adjust batch timestamps]]")
+	equal(t, "timestamp of an unreadable batch", f.last.Stamp, 1)
+	equal(t, "log", f.Logged(), []string{"failed to adjust batch timestamps"})
 }
 
 func TestCopiedBatchLosesItsSessionAndWaitsForItsCommit(t *testing.T) {
@@ -105,7 +109,8 @@ func TestCopiedBatchLosesItsSessionAndWaitsForItsCommit(t *testing.T) {
 	f.base.Commit()
 	f.expect("committed", 0)
 	h, _ := record.Parse(f.r.Log.Tail().Entry(f.r.Applied).Data)
-	equal(t, "entries, with one for the source's epoch, and is a session", []any{f.r.Applied, h.Producer < -1}, "[2 false]")
+	equal(t, "entries, with one for the source's epoch", f.r.Applied, 2)
+	equal(t, "producer is a session", h.Producer < -1, false)
 }
 
 func TestOutboxDoesNotWaitBehindParkedBatches(t *testing.T) {

@@ -189,7 +189,8 @@ func (a *Appender) admit(r *Replica, m *core.Enter, h *record.Header) *core.Erro
 		return &core.Error{Op: "append", Name: r.Name(), Kind: core.Fenced, Epoch: r.Epoch}
 	}
 	var err error
-	if *h, err = record.Parse(m.Batch); err != nil || h.Size() != len(m.Batch) {
+	*h, err = record.Parse(m.Batch)
+	if err != nil || h.Size() != len(m.Batch) {
 		return &core.Error{Op: "append", Name: r.Name(), Kind: core.Invalid, Err: err}
 	}
 	if r.Queue != nil && h.Transactional() { // a delivery cannot be rolled back
@@ -204,7 +205,8 @@ func fromOutbox(h *record.Header) bool { return h.Producer < -1 }
 // appendOwn appends a batch that was produced in this cluster. failure is an error of the log.
 func (a *Appender) appendOwn(r *Replica, m *core.Enter, h *record.Header, x *ack) (refusal *core.Error, failure error) {
 	verdict, base := a.checkSequence(r, m, h)
-	switch x.result.Base = base; {
+	x.result.Base = base
+	switch {
 	case verdict == stream.Repeated || verdict == stream.RepeatedLost:
 		if verdict == stream.RepeatedLost {
 			x.result.Base = -1
@@ -250,14 +252,16 @@ func (a *Appender) appendOwn(r *Replica, m *core.Enter, h *record.Header, x *ack
 // appendCopied appends a batch that a link has read from another cluster, at its own offsets.
 func (a *Appender) appendCopied(r *Replica, m *core.Enter, h *record.Header, x *ack) (refusal *core.Error, failure error) {
 	end := r.Log.Status().LogEnd
-	switch x.result.Base, refusal = h.Base, r.CheckRole("append", core.RoleFollowing, m.Copied.RoleRevision); {
+	x.result.Base, refusal = h.Base, r.CheckRole("append", core.RoleFollowing, m.Copied.RoleRevision)
+	switch {
 	case refusal != nil:
 	case h.Base < 0 || h.LastDelta == math.MaxInt32 || h.Next() < 0:
 		refusal = r.Fail("append", core.Invalid, fmt.Sprintf("invalid offsets %d to %d", h.Base, h.Last()))
 	case h.Next() <= end:
 		return nil, nil
 	default: // another refusal comes first, since it may also have caused the gap
-		if refusal = a.checkCapacity(r, m, h); refusal == nil && h.Base != end {
+		refusal = a.checkCapacity(r, m, h)
+		if refusal == nil && h.Base != end {
 			refusal = r.Fail("append", core.OutOfOrder, fmt.Sprintf("the batch begins at offset %d, but the log ends at %d", h.Base, end))
 		}
 	}
@@ -464,7 +468,8 @@ func (a *Appender) proposeTracking(r *Replica, req *core.TrackRequest) *core.Err
 	}
 	entries := r.Appended().TrackingEntries(&req.Update)
 	if err := a.checkCapacity(r, &core.Enter{Ack: core.AckLeader}, &record.Header{}); err != nil && len(entries) > 0 {
-		if err.Op = trackOp; err.Kind == core.Full { // until the rejected write is stored, or another replica leads
+		err.Op = trackOp
+		if err.Kind == core.Full { // until the rejected write is stored, or another replica leads
 			err.Kind = core.Unavailable
 		}
 		return err

@@ -37,7 +37,8 @@ type fixture struct {
 }
 
 func (f *fixture) Appended(_ uint64, a core.Appended, err error) {
-	if f.last = a; err != nil {
+	f.last = a
+	if err != nil {
 		f.results = append(f.results, core.KindOf(err).String())
 	} else {
 		f.results = append(f.results, fmt.Sprint(a.Base))
@@ -170,7 +171,8 @@ func TestQueueUsesTheLeadersClock(t *testing.T) {
 	for skew, want := range map[core.Stamp]core.Stamp{10: 10, -10: -10, 11: 0, -11: 0} {
 		f := newFixture(t, limited)
 		f.a.AppendLocal(&core.Enter{Stream: f.r.ID, Ack: core.AckNone, After: -1, Batch: shardtest.Batch(session, 0, f.Loop.Now.Wall+skew, "abc")}, f, 1, false)
-		equal(t, "remaining skew, and bytes", fmt.Sprint(f.last.Stamp-f.Loop.Now.Wall, f.bytes), fmt.Sprint(want, 3))
+		equal(t, "remaining skew", f.last.Stamp-f.Loop.Now.Wall, want)
+		equal(t, "bytes", f.bytes, 3)
 	}
 }
 
@@ -223,7 +225,8 @@ func TestClientsBatchesWaitForAQuiescedGroupsElection(t *testing.T) {
 		f.submit(-1, 0, core.Append{Ack: core.AckNone})
 		f.Advance(core.Second - 1)
 		f.a.Unpark(f.r)
-		if f.expect("during the election", core.NoLeader); !elected {
+		f.expect("during the election", core.NoLeader)
+		if !elected {
 			f.Advance(1)
 			f.expect("timeout", core.NotLeader, core.NotLeader)
 			continue
@@ -273,7 +276,8 @@ func TestThrottleDelaysAcknowledgmentsToItsRate(t *testing.T) {
 	f.expect("before the rate allows it")
 	f.Advance(2)
 	f.expect("one second", 2)
-	equal(t, "delayed", []bool{limit(0, 5*core.Second), limit(0, 5*core.Second)}, "[true false]")
+	equal(t, "delay is reported", limit(0, 5*core.Second), true)
+	equal(t, "delay is reported again", limit(0, 5*core.Second), false)
 	f.expect("new burst", 4)
 	f.gathered(6, core.AckNone)
 	f.gathered(8, core.AckNone)

@@ -131,7 +131,8 @@ func (d *Dispatcher) start(r *Replica, from core.Offset, leaderDied bool) {
 			t.awaited[n.Node] = true
 		}
 	}
-	if d.cfg.Consumers.LeaderReady(r.ID); len(t.awaited) == 0 {
+	d.cfg.Consumers.LeaderReady(r.ID)
+	if len(t.awaited) == 0 {
 		t.awaited = nil
 		r.Queue.Hold(false)
 		return
@@ -162,7 +163,8 @@ func (d *Dispatcher) SendClaims() {
 // Reregistered ends a new leader's wait for the consumers of one node.
 func (r *Replica) Reregistered(n core.NodeID) {
 	if r.term != nil {
-		if delete(r.term.awaited, n); len(r.term.awaited) == 0 {
+		delete(r.term.awaited, n)
+		if len(r.term.awaited) == 0 {
 			r.stopWaiting()
 		}
 	}
@@ -179,7 +181,8 @@ func (r *Replica) stopWaiting() {
 // StepDown ends a leadership, and fails the requests that are not committed.
 func (r *Replica) StepDown() {
 	t := r.term
-	if r.term, r.repeated = nil, nil; t != nil {
+	r.term, r.repeated = nil, nil
+	if t != nil {
 		r.Queue.Follow()
 		t.failSettles(r.Fail("settle", core.Unknown, "leadership was lost"))
 		t.close(r.Fail("purge", core.Unknown, "leadership was lost"))
@@ -226,10 +229,12 @@ func (d *Dispatcher) Suspend(r *Replica) {
 // resume answers the acknowledgments of a suspended queue. It restarts the queue, and reports true, once the stream is
 // writable and all entries of its previous role are committed.
 func (d *Dispatcher) resume(r *Replica) bool {
-	if r.answerSettles(); r.RolePending || r.Committed() < r.RoleIndex {
+	r.answerSettles()
+	if r.RolePending || r.Committed() < r.RoleIndex {
 		return false
 	}
-	if r.term.failSettles(r.Fail("settle", core.NotWritable, "a link has stopped writes to it")); r.Writable() {
+	r.term.failSettles(r.Fail("settle", core.NotWritable, "a link has stopped writes to it"))
+	if r.Writable() {
 		d.start(r, r.Next, false)
 	}
 	return r.Writable()
@@ -248,7 +253,8 @@ func (r *Replica) BatchAppended(m *core.Enter, e *core.Entry, bytes int64) {
 	if t == nil {
 		return
 	}
-	if t.metadata = max(t.metadata, m.Agreed); len(r.Def.Members) > 1 {
+	t.metadata = max(t.metadata, m.Agreed)
+	if len(r.Def.Members) > 1 {
 		t.batching.messagesAt = r.Now()
 	}
 	if bytes > 0 {
@@ -283,7 +289,8 @@ func (r *Replica) HasRemoteConsumers() bool { return r.term != nil && r.term.def
 func (r *Replica) Shrink() {
 	if t := r.term; t != nil && len(t.pending) == 0 {
 		t.source.Shrink()
-		if t.pending, t.settles = nil, slices.Concat(t.settles); len(t.attempts) == 0 {
+		t.pending, t.settles = nil, slices.Concat(t.settles)
+		if len(t.attempts) == 0 {
 			t.attempts, t.windows = nil, nil
 		}
 	}
@@ -298,9 +305,11 @@ func (d *Dispatcher) deleteUnused(r *Replica) {
 	epoch, t := r.Epoch, r.term
 	d.Loop.Exclusively(func() {
 		d.cfg.Put([]core.Change{{Stream: r.Def.Name, IfID: r.ID}}, func(_ core.Revision, err error) {
-			if r.Deleting = err != nil && r.Leads && r.Epoch == epoch; r.Deleting {
+			r.Deleting = err != nil && r.Leads && r.Epoch == epoch
+			if r.Deleting {
 				d.Loop.After(core.Second, func() {
-					if r.Deleting = false; r.term == t && r.Writable() {
+					r.Deleting = false
+					if r.term == t && r.Writable() {
 						d.deleteUnused(r)
 					}
 				})

@@ -110,9 +110,14 @@ func (f *fixture) expect(when string, want ...string) {
 	f.dispatch(when, want...)
 }
 
-func (f *fixture) counts() string {
-	var counts string
-	f.d.Inspect(&core.InspectAsk{Stream: f.r.ID}, func(i core.QueueInfo, _ error) { counts = fmt.Sprint(i.Ready, i.Lent, i.Consumers[0].Lent) })
+// messageCounts are the messages of a queue, and the unacknowledged ones of its first consumer.
+type messageCounts struct{ ready, unacknowledged, firstConsumer int64 }
+
+func (f *fixture) counts() messageCounts {
+	var counts messageCounts
+	f.d.Inspect(&core.InspectAsk{Stream: f.r.ID}, func(i core.QueueInfo, _ error) {
+		counts = messageCounts{i.Ready, i.Lent, i.Consumers[0].Lent}
+	})
 	return counts
 }
 
@@ -131,7 +136,8 @@ func TestNewLeaderWaitsForTheConsumersOfItsPredecessor(t *testing.T) {
 		equal(t, "claims", len(shardtest.Sent[*core.Holds](f.Take())), 1)
 		equal(t, "new and existing consumer", []core.Kind{f.attach(1, core.AttachAsk{New: true}), f.attach(1, core.AttachAsk{})}, []core.Kind{core.Unavailable, core.OK})
 		f.Advance(core.Second - 1)
-		if f.expect("while waiting"); timeout {
+		f.expect("while waiting")
+		if timeout {
 			f.Advance(1)
 			f.expect("after the timeout", "1:a again", "1:b again")
 			continue
@@ -174,7 +180,9 @@ func TestOnlyLocalConsumersGetUnflushedMessages(t *testing.T) {
 	_ = f.r.Propose(core.Entry{Kind: core.EntryBatch, Count: 2, Data: shardtest.Batch(session, 0, 1, "m", "m")})
 	f.base.ApplyAll()
 	f.dispatch("unflushed", "1:m")
-	equal(t, "ready, delivered, and remote consumers", fmt.Sprint(f.counts()[:3], f.r.HasRemoteConsumers()), "1 2true")
+	equal(t, "ready", f.counts().ready, 1)
+	equal(t, "unacknowledged", f.counts().unacknowledged, 2)
+	equal(t, "has remote consumers", f.r.HasRemoteConsumers(), true)
 	f.expect("flushed", "2:m")
 }
 
@@ -197,7 +205,8 @@ func TestDeliveriesWaitInOrderForTheDisk(t *testing.T) {
 		f.d.Credit(&core.CreditAsk{Credit: core.Credit{Stream: f.r.ID, Consumer: 1, Drain: true}, Incarnation: 2})
 		f.expect("still loading")
 		f.r.Shrink()
-		if equal(t, "counts", f.counts(), "2 0 0"); tt.change == nil {
+		equal(t, "counts", f.counts(), messageCounts{ready: 2})
+		if tt.change == nil {
 			found = nil
 		} else {
 			tt.change(f)
@@ -313,7 +322,10 @@ func TestLimitCountsUnappliedBatchesAndResentOnesAreFlagged(t *testing.T) {
 	_ = f.r.Propose(e...)
 	f.r.BatchAppended(&core.Enter{Tried: 1}, &e[0], 4)
 	for range 2 {
-		equal(t, "fits", []bool{f.r.CheckLimit(2, 1) == nil, f.r.CheckLimit(3, 1) == nil, f.r.CheckLimit(1, 6) == nil, f.r.CheckLimit(1, 7) == nil}, "[true false true false]")
+		equal(t, "2 messages fit", f.r.CheckLimit(2, 1) == nil, true)
+		equal(t, "3 messages fit", f.r.CheckLimit(3, 1) == nil, false)
+		equal(t, "6 bytes fit", f.r.CheckLimit(1, 6) == nil, true)
+		equal(t, "7 bytes fit", f.r.CheckLimit(1, 7) == nil, false)
 		f.base.Commit()
 	}
 	f.r.BatchAppended(&core.Enter{Tried: 2}, new(f.base.Add("e")), 0)
@@ -351,7 +363,8 @@ func TestUnusedQueueIsDeleted(t *testing.T) {
 	f.d.Detach(&core.DetachAsk{Stream: f.r.ID, Consumer: core.Consumer{Incarnation: 2, ID: 1}})
 	f.expect("unused")
 	f.deleted[0](0, &core.Error{Kind: core.Unknown})
-	equal(t, "new consumer, and attempts", fmt.Sprint(f.attach(1, core.AttachAsk{}), len(f.deleted)), fmt.Sprint(core.Unavailable, 1))
+	equal(t, "new consumer", f.attach(1, core.AttachAsk{}), core.Unavailable)
+	equal(t, "attempts", len(f.deleted), 1)
 	f.Advance(core.Second)
 	f.deleted[1](0, nil)
 	equal(t, "deleting", f.r.Deleting, false)
@@ -367,7 +380,9 @@ func TestExpiredMessageIsForwarded(t *testing.T) {
 	equal(t, "marked by a timer", f.Marked(), true)
 	f.expect("expired")
 	forwards := f.Take().Forwards
-	equal(t, "dead letters", fmt.Sprint(len(forwards), string(forwards[0].Record.Value), forwards[0].Sure), "1atrue")
+	equal(t, "dead letters", len(forwards), 1)
+	equal(t, "body", string(forwards[0].Record.Value), "a")
+	equal(t, "routed with current metadata", forwards[0].Sure, true)
 	f.d.Forwarded(&step.ForwardDone{Stream: f.r.ID})
 	f.expect("stored")
 	equal(t, "dead letters after the first was stored", len(f.Take().Forwards), 0)

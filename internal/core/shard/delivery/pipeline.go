@@ -36,14 +36,26 @@ func endOf(e queue.Ended) item {
 
 // Dispatch lets the queue of a ready leader assign its messages, and sends them.
 func (d *Dispatcher) Dispatch(r *Replica) {
-	if r.Sealing || r.term.suspended && !d.resume(r) {
+	if r.Sealing {
 		return
+	}
+	if r.term.suspended {
+		resumed := d.resume(r)
+		if !resumed {
+			return
+		}
 	}
 	if !d.Lease.Authoritative(r.Replica) {
 		r.AwaitLease()
-	} else if r.Log.Yields() || d.decide(r) { // during a transfer, no decision could be replicated
-		d.pump(r)
+		return
 	}
+	if !r.Log.Yields() { // during a transfer, no decision could be replicated
+		leads := d.decide(r)
+		if !leads {
+			return
+		}
+	}
+	d.pump(r)
 }
 
 // decide collects the queue's decisions. It reports false if replicating them has ended the leadership.
@@ -53,11 +65,17 @@ func (d *Dispatcher) decide(r *Replica) bool {
 	t, effects, now := r.term, &d.effects, r.Now()
 	r.Queue.Coming(r.Log.Tail().Next() - r.Next)
 	r.Queue.DeferAcks(t.batching.deadline(now))
-	if d.turn(r); effects.Unused && r.Def.Queue.AutoDelete || effects.Idle {
+	d.turn(r)
+	if effects.Unused && r.Def.Queue.AutoDelete || effects.Idle {
 		d.deleteUnused(r)
 	}
-	if effects.Propose != nil && r.Propose(core.Entry{Kind: core.EntryQueue, Data: effects.Propose}) != nil {
-		if r.Queue.Lost(); !r.Log.Status().Leads {
+	var err error
+	if effects.Propose != nil {
+		err = r.Propose(core.Entry{Kind: core.EntryQueue, Data: effects.Propose})
+	}
+	if err != nil {
+		r.Queue.Lost()
+		if !r.Log.Status().Leads {
 			return false // a quiesced group elects its leader again
 		}
 	}
@@ -112,7 +130,8 @@ func (d *Dispatcher) turn(r *Replica) {
 	t.limitForwards()
 	r.Queue.Turn(d.Loop.Now, &d.effects)
 	t.countForwards()
-	if d.Loop.Spend(d.effects.Work / messagesPerUnit); d.effects.Unfinished && !t.postponed {
+	d.Loop.Spend(d.effects.Work / messagesPerUnit)
+	if d.effects.Unfinished && !t.postponed {
 		t.postponed = true
 		d.Loop.Continue(func() {
 			t.postponed = false
@@ -198,8 +217,11 @@ func (d *Dispatcher) send(r *Replica, x *item) bool {
 	switch {
 	case x.kind == deliverItem && x.attempt != t.attempts[x.Consumer], x.kind == forwardItem && !r.Queue.Attempting(x.Offset):
 		return true // the queue has taken the message back
-	case x.kind == forwardItem && !t.source.Take(x.Offset, &rec):
-		return false
+	case x.kind == forwardItem:
+		found := t.source.Take(x.Offset, &rec)
+		if !found {
+			return false
+		}
 	case x.kind == deliverItem:
 		result := t.take(x, &rec)
 		if result != taken {

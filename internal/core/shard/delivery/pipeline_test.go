@@ -80,7 +80,8 @@ func TestResultOfADeadLetterMarksOnlyAReadyLeader(t *testing.T) {
 	f.Advance(2 * core.Second)
 	f.expect("expired")
 	turn := f.Take()
-	equal(t, "routed with metadata that the node lacks, and warnings", fmt.Sprint(turn.Forwards[0].Sure, len(turn.Log)), "false 0")
+	equal(t, "routed with metadata that the node lacks", turn.Forwards[0].Sure, false)
+	equal(t, "warnings", len(turn.Log), 0)
 	f.Marked()
 	f.d.Forwarded(&step.ForwardDone{Stream: 99})
 	f.d.Forwarded(&step.ForwardDone{Stream: f.r.ID})
@@ -190,7 +191,8 @@ func TestFailedDeletionIsNotRetriedOnceTheQueueIsFenced(t *testing.T) {
 	f.deleted[0](0, &core.Error{Kind: core.Unknown})
 	f.r.Role = core.RoleFenced
 	f.Advance(core.Second)
-	equal(t, "attempts, and deleting", fmt.Sprint(len(f.deleted), f.r.Deleting), "1 false")
+	equal(t, "attempts", len(f.deleted), 1)
+	equal(t, "deleting", f.r.Deleting, false)
 }
 
 func TestDiscardedAnnotationsAreLoggedOncePerMinute(t *testing.T) {

@@ -31,7 +31,8 @@ func (d *Dispatcher) leader(op string, id core.StreamID) (*Replica, *core.Error)
 func (d *Dispatcher) active(op string, id core.StreamID) (*Replica, *core.Error) {
 	r, err := d.leader(op, id)
 	if err == nil {
-		if err = r.CheckRole(op, core.RoleOwn, 0); err == nil && r.term.suspended {
+		err = r.CheckRole(op, core.RoleOwn, 0)
+		if err == nil && r.term.suspended {
 			err = r.RoleChanging(op)
 		}
 	}

@@ -60,7 +60,8 @@ func TestEndOfALeadershipOrOfWritesFailsPurgesAndIgnoresLoads(t *testing.T) {
 		equal(t, "events", slices.DeleteFunc(f.events, func(e string) bool { return e == "1:ended" }), []core.Kind{core.Unknown, want})
 		f.Marked()
 		f.Loop.Loaded(f.Take().Loads[0].ID, []core.Entry{stored}, nil)
-		equal(t, "marked by the load, and consumers", []any{f.Marked(), len(f.r.Queue.Inspect().Consumers)}, "[false 0]")
+		equal(t, "marked by the load", f.Marked(), false)
+		equal(t, "consumers", len(f.r.Queue.Inspect().Consumers), 0)
 	}
 }
 
@@ -116,7 +117,7 @@ func TestSessionContinuesAfterTheAcknowledgmentsThatItKnowsAsCommitted(t *testin
 	f.d.Settle(&core.SettleAsk{Stream: f.r.ID, Epoch: f.r.Epoch, Session: session, Known: 7, Seq: 8,
 		Settles: []core.Settle{{Consumer: 1, Verdicts: []core.Verdict{{Outcome: core.Accept}}}}}, 2, func(err *core.Error) { f.event(err == nil) })
 	f.expect("answered", "true")
-	equal(t, "counts", f.counts(), "0 1 1")
+	equal(t, "counts", f.counts(), messageCounts{unacknowledged: 1, firstConsumer: 1})
 }
 
 func TestDrainWaitsForTheMessagesThatAreNotAppliedYet(t *testing.T) {
@@ -149,7 +150,8 @@ func TestQueueHasOneTimerForItsNextExpiry(t *testing.T) {
 		f.Advance(core.Millisecond)
 		f.expect("expired")
 		_, pending := f.Loop.Timers.Next()
-		equal(t, "ready messages, and timers", []any{f.r.Queue.Inspect().Ready, pending}, "[0 false]")
+		equal(t, "ready messages", f.r.Queue.Inspect().Ready, 0)
+		equal(t, "timer pending", pending, false)
 	}
 }
 
@@ -193,7 +195,8 @@ func TestDeadLetterThatTheDiskHasLostIsDiscarded(t *testing.T) {
 	f.Loop.Loaded(f.Take().Loads[0].ID, nil, nil)
 	f.expect("loaded")
 	turn := f.Take()
-	equal(t, "dead letters and loads", []int{len(turn.Forwards), len(turn.Loads)}, "[1 0]")
+	equal(t, "dead letters", len(turn.Forwards), 1)
+	equal(t, "loads", len(turn.Loads), 0)
 }
 
 func TestInvalidAdoptedStateNamesItsQueue(t *testing.T) {

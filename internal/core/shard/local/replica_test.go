@@ -98,7 +98,9 @@ func TestWriteIsDelayedOnlyIfNoClientWaitsForIt(t *testing.T) {
 	r, w := n.Leader(sole, 1), &core.Write{}
 	r.ExpectAck(3, core.AckLeader, false)
 	r.ExpectAck(4, core.AckCommit, true)
-	equal(t, "after an impatient producer", fmt.Sprint(r.MayDelay(w, false), r.MayDelay(w, false), r.AckedEarly), "false true 3")
+	equal(t, "may delay the write of an impatient producer", r.MayDelay(w, false), false)
+	equal(t, "may delay the next write", r.MayDelay(w, false), true)
+	equal(t, "index acknowledged early", r.AckedEarly, 3)
 	_ = r.ProposeUrgent(nil)
 	equal(t, "after no urgent entry", r.MayDelay(w, false), true)
 	_ = r.ProposeUrgent([]core.Entry{trim(0)})

@@ -58,11 +58,13 @@ func (o *Outbox) advanceBacklog() {
 		id := b.order[0]
 		b.order = b.order[1:]
 		o.Loop.Spend(streamCost + len(b.appends[id])/4)
-		if o.StartBacklog(id); o.routes[id] != nil {
+		o.StartBacklog(id)
+		if o.routes[id] != nil {
 			b.window = append(b.window, windowSlot{o.routes[id], now + windowWait})
 		}
 	}
-	if b.scheduled = len(b.appends) > 0; b.scheduled {
+	b.scheduled = len(b.appends) > 0
+	if b.scheduled {
 		o.Loop.Continue(o.advanceBacklog)
 	} else {
 		*b = backlog{}

@@ -31,9 +31,12 @@ func TestLargeRequestStartsAsManyStreamsAsTheBudgetAllows(t *testing.T) {
 		f.box.Append(f.fanout(tt.streams, tt.each))
 		first := f.started()
 		h, _ := record.Parse(first[0].Body.Batch)
-		equal(t, fmt.Sprint(tt, ": streams, records and backlog"), []any{len(first), h.Count, f.box.HasBacklog()}, []any{tt.want, tt.each, tt.want < tt.streams})
+		equal(t, fmt.Sprint(tt, ": streams"), len(first), tt.want)
+		equal(t, fmt.Sprint(tt, ": records"), h.Count, tt.each)
+		equal(t, fmt.Sprint(tt, ": has a backlog"), f.box.HasBacklog(), tt.want < tt.streams)
 		f.Advance(core.Second)
-		equal(t, fmt.Sprint(tt, ": later"), []any{len(f.started()), f.box.HasBacklog()}, []any{tt.streams - tt.want, false})
+		equal(t, fmt.Sprint(tt, ": streams started later"), len(f.started()), tt.streams-tt.want)
+		equal(t, fmt.Sprint(tt, ": has a backlog later"), f.box.HasBacklog(), false)
 	}
 }
 

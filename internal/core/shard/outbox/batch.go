@@ -67,7 +67,8 @@ func (b *batch) Appended(_ uint64, result core.Appended, failure error) {
 		result.Base, err = -1, nil
 	}
 	r.inflight = slices.Delete(r.inflight, i, i+1)
-	if b.complete(result, err); err == nil {
+	b.complete(result, err)
+	if err == nil {
 		r.acked = b.last
 	} else if !appender.RefusesEachBatch(kind) {
 		for _, later := range r.inflight[i:] { // they now follow another batch
@@ -80,7 +81,8 @@ func (b *batch) Appended(_ uint64, result core.Appended, failure error) {
 // complete answers the batch's clients.
 func (b *batch) complete(result core.Appended, err *core.Error) {
 	for i := range b.parts {
-		if b.route.box.answer(b.parts[i], result, err); result.Base >= 0 {
+		b.route.box.answer(b.parts[i], result, err)
+		if result.Base >= 0 {
 			result.Base += core.Offset(b.parts[i].count)
 		}
 	}

@@ -27,7 +27,8 @@ func TestEncodedRecordsAreSentWithoutACopyAndInOrder(t *testing.T) {
 		f, requests := newFixture(t, c.def, 2, 3), []core.Append{{Records: make([]core.Record, 2)}, large}
 		outbox.EncodeLarge(requests, func() core.Stamp { return f.Loop.Now.Wall })
 		equal(t, "small request is encoded", requests[0].Batch != nil, false)
-		if f.add(requests[0]); !c.shared {
+		f.add(requests[0])
+		if !c.shared {
 			f.box.Flush()
 		}
 		f.add(requests[1])

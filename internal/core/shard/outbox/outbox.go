@@ -149,7 +149,8 @@ func (o *Outbox) start(a *core.Append) {
 
 func (o *Outbox) check(a *core.Append, def *core.Stream) (err *core.Error) {
 	if size := len(a.Batch) + recordBytes(a); size > batchBytesMax {
-		if err = core.CheckEntrySize("append", size, o.Meta.Version); err == nil && a.Batch == nil && size > core.UnpackedBytesMax {
+		err = core.CheckEntrySize("append", size, o.Meta.Version)
+		if err == nil && a.Batch == nil && size > core.UnpackedBytesMax {
 			err = core.Fail("append", core.TooLarge, "%d bytes of records exceed the limit of %d", size, core.UnpackedBytesMax)
 		}
 		if r := o.routes[a.Stream]; err == nil && a.Batch == nil && r != nil && size > core.PeerPayloadBytesMax {
@@ -198,7 +199,8 @@ func (r *Route) add(a *core.Append, def *core.Stream, encoded []byte) {
 	}
 	b.level, b.patient, r.mayLinger = min(b.level, a.Ack), b.patient && a.Patient, r.mayLinger && a.Linger
 	b.parts = append(b.parts, part{a.To, a.Token, int32(len(a.Records))})
-	if r.Touch(); encoded != nil {
+	r.Touch()
+	if encoded != nil {
 		record.SetSequence(encoded, int64(o.Meta.Session), r.sequence)
 		r.queueBatch(encoded, len(a.Records))
 		return
@@ -292,7 +294,8 @@ func (r *Route) send(i int) {
 	if b.attempts == 0 {
 		r.renumber(b)
 	}
-	if b.sent, b.attempts, b.after = true, b.attempts+1, r.acked; i > 0 {
+	b.sent, b.attempts, b.after = true, b.attempts+1, r.acked
+	if i > 0 {
 		b.after = r.inflight[i-1].last
 	}
 	b.noteMode(o.Meta.Stream(r.Stream))
@@ -362,14 +365,16 @@ func (r *Route) Resolve() {
 	if r.box.routes[r.Stream] != r {
 		return
 	}
-	if r.invalidate(); r.box.Peers.Reachable(leader) {
+	r.invalidate()
+	if r.box.Peers.Reachable(leader) {
 		r.Redirect(leader, epoch)
 	}
 }
 
 // Redirect points the route at a leader.
 func (r *Route) Redirect(leader core.NodeID, epoch core.Epoch) {
-	if r.Watch(); r.Leader != leader || r.Epoch != epoch {
+	r.Watch()
+	if r.Leader != leader || r.Epoch != epoch {
 		r.reset(true)
 	}
 	r.Leader, r.Epoch, r.Stale = leader, epoch, false
@@ -428,7 +433,8 @@ func (o *Outbox) Tick() {
 func (r *Route) tick() (watch bool) {
 	r.dropExpired()
 	requests, consumers := r.Consumers.Busy()
-	if requests = requests || len(r.inflight) > 0; r.Stale && (requests || consumers) {
+	requests = requests || len(r.inflight) > 0
+	if r.Stale && (requests || consumers) {
 		r.Resolve()
 		_, consumers = r.Consumers.Busy()
 	}

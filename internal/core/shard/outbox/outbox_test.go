@@ -58,7 +58,8 @@ func newFixture(t *testing.T, def core.Definition, at ...core.NodeID) *fixture {
 
 // add appends one request, by default with two records.
 func (f *fixture) add(a core.Append) {
-	if a.Stream, a.To = cmp.Or(a.Stream, f.def.ID), f; a.Records == nil && a.Batch == nil {
+	a.Stream, a.To = cmp.Or(a.Stream, f.def.ID), f
+	if a.Records == nil && a.Batch == nil {
 		a.Records = make([]core.Record, 2)
 	}
 	f.box.Append([]core.Append{a})
@@ -222,7 +223,8 @@ func TestLocalLeaderGetsACopyOfABatchThatItHasSeen(t *testing.T) {
 	f.Advance(rpc.RetryDelay)
 	f.box.Flush()
 	f.expect("results", 0, 0)
-	equal(t, "attempts, and shared data", fmt.Sprint(len(f.local), &f.local[0].Batch[0] == &f.local[1].Batch[0]), "3 false")
+	equal(t, "attempts", len(f.local), 3)
+	equal(t, "attempts share their data", &f.local[0].Batch[0] == &f.local[1].Batch[0], false)
 }
 
 func TestSmallBatchesOfABusyQueueLinger(t *testing.T) {
@@ -283,7 +285,8 @@ func TestDeletionFailsAllBatches(t *testing.T) {
 	f.Advance(core.Second)
 	f.box.Tick()
 	f.expect("results", core.NotExist, core.NotExist, core.NotExist, core.NotExist)
-	equal(t, "calls and routes", fmt.Sprint(f.calls, slices.Collect(f.box.Routes())), "[close] []")
+	equal(t, "calls", f.calls, []string{"close"})
+	equal(t, "routes", slices.Collect(f.box.Routes()), []*outbox.Route{})
 }
 
 func TestBatchRemembersTheFirstEpochThatMayHaveDeliveredIt(t *testing.T) {
@@ -464,5 +467,6 @@ func TestOversizedRequestNamesItsStream(t *testing.T) {
 	f.Meta.Version = 1
 	f.add(core.Append{Records: slices.Repeat([]core.Record{{Value: make([]byte, 1<<20)}}, core.EntryLimit(1)>>20+1)})
 	err := core.AsError("", f.Take().Answers[0].Err)
-	equal(t, "error", []any{err.Kind, err.Name}, []any{core.TooLarge, f.def.Name})
+	equal(t, "kind of the error", err.Kind, core.TooLarge)
+	equal(t, "name in the error", err.Name, f.def.Name)
 }

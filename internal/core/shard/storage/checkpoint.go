@@ -50,7 +50,8 @@ func (r *Replica) Restore(cp *core.Checkpoint) error {
 	r.cancelEncoding()
 	err := r.restoreState(cp)
 	r.storedBacklog, r.storedState = r.backlogBytes(), r.StateBytes()
-	if r.Checkpoint, r.appliedBytes, r.reclaims = cp, 0, nil; err == nil && r.Def == nil {
+	r.Checkpoint, r.appliedBytes, r.reclaims = cp, 0, nil
+	if err == nil && r.Def == nil {
 		return r.writer.Meta.Restore(cp.Machine)
 	}
 	return err
@@ -61,7 +62,8 @@ func (r *Replica) Rewind(cut core.Index) {
 	r.Loop.Error("truncating applied entries to match the leader's shorter log", "stream", r.Name(), "from", cut)
 	r.cancelEncoding()
 	r.Reset()
-	if r.reclaims = nil; r.Checkpoint != nil {
+	r.reclaims = nil
+	if r.Checkpoint != nil {
 		cp := *r.Checkpoint // Restore may remove the encoded state, which the disk still needs if it flushes lazily
 		r.Loop.Out.Stop = cmp.Or(r.Restore(&cp), r.Loop.Out.Stop)
 	}
@@ -69,7 +71,8 @@ func (r *Replica) Rewind(cut core.Index) {
 
 // Apply applies the next entry of a replica, and deletes the records that it trims.
 func (w *Writer) Apply(r *Replica, e *core.Entry) {
-	if r.appliedBytes += e.Size(); e.Kind == core.EntryTier && !r.Witness {
+	r.appliedBytes += e.Size()
+	if e.Kind == core.EntryTier && !r.Witness {
 		r.appliedBytes += w.disk.TailBytes // only a checkpoint frees the disk, and lets a new replica skip uploaded entries
 	}
 	if r.Apply(e) {
@@ -200,7 +203,8 @@ func (r *Replica) startCheckpoint() {
 		return
 	}
 	unflushed := r.Committed() < r.Applied // the entries must reach the disk before their checkpoint
-	if r.WaitForFlush(unflushed); unflushed {
+	r.WaitForFlush(unflushed)
+	if unflushed {
 		return
 	}
 	switch {
@@ -217,7 +221,8 @@ func (r *Replica) startCheckpoint() {
 				slices.ContainsFunc(w.Meta.Catalog.Nodes(), func(n core.NodeInfo) bool { return core.SessionOf(n.Incarnation) == s })
 		})
 	}
-	if r.tailSince, r.checkpointAt = 0, now.Mono; r.Def == nil {
+	r.tailSince, r.checkpointAt = 0, now.Mono
+	if r.Def == nil {
 		w.checkpointMetadata(r)
 		return
 	}
@@ -247,11 +252,13 @@ func (w *Writer) checkpointMetadata(r *Replica) {
 			return true
 		}
 		work, encoded := encoder.Next()
-		if w.Loop.Spend(work); encoded == nil {
+		w.Loop.Spend(work)
+		if encoded == nil {
 			return false
 		}
 		cp.Machine, r.encoder = encoded, nil
-		if w.startAtOnce(r, Write{Write: core.Write{Checkpoint: cp}, Snapshot: cp}); postponed {
+		w.startAtOnce(r, Write{Write: core.Write{Checkpoint: cp}, Snapshot: cp})
+		if postponed {
 			r.Mark()
 		}
 		return true
@@ -301,7 +308,8 @@ func (r *Replica) cancelEncoding() {
 // Encode returns the state of the stream, and that of the queue or the cluster metadata. Replicas that have applied
 // the same entries return the same bytes.
 func (r *Replica) Encode() (memory, machine []byte) {
-	if memory = r.Memory.Encode(); r.Def == nil {
+	memory = r.Memory.Encode()
+	if r.Def == nil {
 		machine = r.writer.Meta.Encode()
 	} else if r.Queue != nil {
 		machine = r.Queue.Encode()

@@ -80,13 +80,14 @@ func TestCrowdedTailsCauseOneCheckpointPerSecond(t *testing.T) {
 	n := shardtest.NewNode(t, 3)
 	r := n.Follower(mirror, 2, 1, 3)
 	crowd(n, 3, 40_000)
-	var got []bool
-	for _, pause := range []core.Time{0, core.Second - 1, 1} {
+	checkpointsAfter := func(pause core.Time) bool {
 		n.Advance(pause)
 		grow(r, 30_000)
-		got = append(got, checkpoint(n, r) != nil)
+		return checkpoint(n, r) != nil
 	}
-	equal(t, "checkpoints", got, "[true false true]")
+	equal(t, "first checkpoint", checkpointsAfter(0), true)
+	equal(t, "checkpoint within a second", checkpointsAfter(core.Second-1), false)
+	equal(t, "checkpoint after a second", checkpointsAfter(1), true)
 }
 
 func TestCheckpointForgetsOnlyOldSessionsOfEndedProcesses(t *testing.T) {
@@ -114,7 +115,8 @@ func TestCheckpointOfTheMetadataRestoresItsStreams(t *testing.T) {
 	after := n.Define(mirror, 1, 2, 3)
 	n.Metadata.Install(&w, 0)
 	equal(t, "error", n.Take().Stop, nil)
-	equal(t, "streams", []bool{n.Meta.Catalog.Stream(before.ID) != nil, n.Meta.Catalog.Stream(after.ID) != nil}, "[true false]")
+	equal(t, "has the earlier stream", n.Meta.Catalog.Stream(before.ID) != nil, true)
+	equal(t, "has the later stream", n.Meta.Catalog.Stream(after.ID) != nil, false)
 	w.Install.Machine = []byte{0xff}
 	n.Metadata.Install(&w, 0)
 	equal(t, "an invalid checkpoint stops the node", n.Take().Stop != nil, true)
@@ -130,10 +132,13 @@ func TestCheckpointIsWrittenAndChargedByItsSize(t *testing.T) {
 	_ = r.Propose(core.Entry{Kind: core.EntryBatch, Count: 2000, Data: values.Finish()})
 	r.Commit()
 	r.WaitForFlush(true)
-	equal(t, "below the limit, and applies early again", []any{checkpoint(n, r), r.AppliesEarly()}, "[<nil> true]")
+	equal(t, "checkpoint below the limit", checkpoint(n, r), nil)
+	equal(t, "applies early again", r.AppliesEarly(), true)
 	n.Disk.TailBytes = 1
 	cp := checkpoint(n, r).Checkpoint
-	equal(t, "large, cost, and tail", []any{len(cp.Machine) > 2<<10, n.Loop.FullBudget() - n.Loop.Budget(), r.Log.Tail().Bytes()}, []any{true, 8 + len(cp.Machine)>>10, 0})
+	equal(t, "large", len(cp.Machine) > 2<<10, true)
+	equal(t, "cost", n.Loop.FullBudget()-n.Loop.Budget(), 8+len(cp.Machine)>>10)
+	equal(t, "bytes in the tail", r.Log.Tail().Bytes(), 0)
 	r.BeginCheckpoint()
 	r.CancelCheckpoint()
 	r.Add("m")
@@ -145,13 +150,16 @@ func TestMetadataIsMarkedOnceItsPostponedCheckpointIsEncoded(t *testing.T) {
 		n := shardtest.NewNode(t, 1)
 		n.Disk.TailBytes = 1
 		n.Metadata.Add("m")
-		if n.Marked(); postponed {
+		n.Marked()
+		if postponed {
 			n.Loop.Spend(n.Loop.FullBudget())
 		}
 		n.Metadata.CheckpointIfDue()
 		equal(t, "encoding", n.Metadata.Encoding(), postponed)
 		n.Advance(core.Second)
-		equal(t, "encoding, marked and written afterward", []any{n.Metadata.Encoding(), n.Marked(), len(n.Take().Writes)}, []any{false, postponed, 1})
+		equal(t, "encoding afterward", n.Metadata.Encoding(), false)
+		equal(t, "marked afterward", n.Marked(), postponed)
+		equal(t, "writes afterward", len(n.Take().Writes), 1)
 	}
 }
 
@@ -167,7 +175,8 @@ func TestTrimAndManifestReachTheDisk(t *testing.T) {
 	opened, _ := n.Writer.Open(new(n.Group.Open(r.ID, r.Def, false)), r, &core.Recovered{Checkpoint: cp})
 	installed, w := n.Follower(mirror, 2, 1, 3), storage.Write{Write: core.Write{Install: cp}}
 	installed.Install(&w, 0)
-	equal(t, "has objects after a restart and after a catch-up", []bool{opened.HasObjects, installed.HasObjects}, "[true true]")
+	equal(t, "has objects after a restart", opened.HasObjects, true)
+	equal(t, "has objects after a catch-up", installed.HasObjects, true)
 }
 
 func TestCheckpointOfTheMetadataWithAnInvalidStreamStateIsRefused(t *testing.T) {
@@ -175,7 +184,8 @@ func TestCheckpointOfTheMetadataWithAnInvalidStreamStateIsRefused(t *testing.T) 
 	w := storage.Write{Write: core.Write{Install: n.Metadata.BeginCheckpoint()}}
 	w.Install.Memory = []byte{0xff}
 	n.Metadata.Install(&w, 0)
-	equal(t, "stopped, and log", fmt.Sprint(n.Loop.Out.Stop != nil, n.Logged()), "true [failed to read checkpoint]")
+	equal(t, "stopped", n.Loop.Out.Stop != nil, true)
+	equal(t, "log", n.Logged(), []string{"failed to read checkpoint"})
 }
 
 func TestLargeTailIsDroppedAtOnceFarAboveTheLimit(t *testing.T) {

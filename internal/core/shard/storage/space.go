@@ -104,7 +104,8 @@ func deletes(k *core.Keep) bool { return k.MsMax > 0 || k.BytesMax > 0 || k.Comp
 // Rules that delete records wait until the node is a member and not paused, because its metadata may be outdated.
 func (r *Replica) WriteRules(cut core.Index) {
 	keep, meta := r.rules(r.Def), r.writer.Meta
-	if r.Empty, r.rulesPending = false, (!meta.Member || meta.Paused(r.Replica)) && deletes(keep); r.rulesPending {
+	r.Empty, r.rulesPending = false, (!meta.Member || meta.Paused(r.Replica)) && deletes(keep)
+	if r.rulesPending {
 		keep = nil
 	}
 	if keep != nil || cut != 0 {
@@ -123,7 +124,8 @@ func (r *Replica) WritePendingRules() {
 func (r *Replica) Update(def *core.Stream) {
 	changed := *r.rules(r.Def) != *r.rules(def)
 	r.Redefine(def)
-	if r.classify(); changed && !r.Empty {
+	r.classify()
+	if changed && !r.Empty {
 		r.WriteRules(0)
 	}
 	r.FlushEarlierWrites()
@@ -169,7 +171,8 @@ func (w *Writer) ReclaimAfterRestart(r *Replica, stored int64) {
 
 // deferReclaim keeps the oldest and the newest reclaim, so space is freed after at most twice the retention.
 func (w *Writer) deferReclaim(r *Replica, needed *core.Reclaim, due core.Time) {
-	if r.reclaims = append(r.reclaims[:min(len(r.reclaims), 1)], reclaim{*needed, r.Now()}); len(r.reclaims) == 1 {
+	r.reclaims = append(r.reclaims[:min(len(r.reclaims), 1)], reclaim{*needed, r.Now()})
+	if len(r.reclaims) == 1 {
 		w.scheduleReclaim(r, due)
 	}
 }

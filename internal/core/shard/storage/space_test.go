@@ -15,7 +15,8 @@ func TestFullReplicaGetsTheReserveOrRejoinsOnlyIfTheStreamNeedsIt(t *testing.T) 
 	r, offsets := n.Leader(mirror, 1, 2, 3), n.Leader(core.Definition{Name: "offsets", Policy: mirror.Policy}, 1, 2, 3)
 	raft := n.Leader(core.Definition{Policy: core.Majority(3), Keep: core.Keep{Tier: core.Tiering{Upload: true}}}, 1, 2, 3)
 	n.LowOnSpace(2)
-	equal(t, "one full follower", []bool{offsets.MayRejoin(2), raft.CheckAppend(true) == nil}, "[false true]")
+	equal(t, "a full follower may rejoin", offsets.MayRejoin(2), false)
+	equal(t, "accepts messages with one full follower", raft.CheckAppend(true) == nil, true)
 	n.LowOnSpace(3)
 	equal(t, "two full followers", raft.CheckAppend(true).Detail, "too few replicas have free disk space")
 	r.Def.Members[1].InSync = false
@@ -47,7 +48,8 @@ func reclaimedAfter(n *shardtest.Node, each func(second int)) int {
 	for second := range 120 {
 		each(second)
 		for _, w := range n.Take().Writes {
-			if n.Writer.Flushed(w.ID); w.Reclaim != nil {
+			n.Writer.Flushed(w.ID)
+			if w.Reclaim != nil {
 				return second
 			}
 		}
@@ -108,7 +110,8 @@ func TestRestartedQueueFreesItsSpaceIfMuchOfItIsUnused(t *testing.T) {
 	}{"much": {true, 1<<20 + 1, 60}, "little": {true, 1 << 20, -1}, "no checkpoint": {false, 2 << 20, -1}} {
 		n := shardtest.NewNode(t, 1)
 		r := n.Leader(sole, 1)
-		if r.Add("m"); tt.checkpoint {
+		r.Add("m")
+		if tt.checkpoint {
 			r.DropTail()
 		}
 		_, live := r.Queue.Live()
@@ -139,7 +142,8 @@ func TestFetchedEntriesAreRetriedOnlyWhileTheirTransferCanComplete(t *testing.T)
 		n := shardtest.NewNode(t, 3)
 		r, fetched, last := n.Follower(mirror, 2, 1, 3), entries(1), storage.Write{}
 		r.IsCatchingUp, r.IsInterrupted, r.IsReplacing = state == "catching up", state == "interrupted", state == "replacing"
-		if fetched.Fill = true; state == "installing" {
+		fetched.Fill = true
+		if state == "installing" {
 			last.Install = &core.Checkpoint{}
 		}
 		discard := storage.Write{Write: core.Write{Fill: true, Anew: true}}
@@ -151,23 +155,25 @@ func TestEntriesBelowAnUploadedCheckpointMayUseMoreOfTheReserve(t *testing.T) {
 	for name, tt := range map[string]struct {
 		earlierCheckpoint, checkpointFirst bool
 		released, base                     core.Offset
-		want                               string // for the entries 3 and 4
+		want                               bool // for the entry below the checkpoint
 	}{
-		"uploaded":                      {true, false, 3, 2, "[true false]"},
-		"first checkpoint":              {false, false, 3, 2, "[true false]"},
-		"checkpoint was rejected first": {true, true, 3, 2, "[true false]"},
-		"not released":                  {true, false, 2, 2, "[false false]"},
-		"the disk ends at a checkpoint": {true, false, 3, 1, "[false false]"},
+		"uploaded":                      {true, false, 3, 2, true},
+		"first checkpoint":              {false, false, 3, 2, true},
+		"checkpoint was rejected first": {true, true, 3, 2, true},
+		"not released":                  {true, false, 2, 2, false},
+		"the disk ends at a checkpoint": {true, false, 3, 1, false},
 	} {
 		n := shardtest.NewNode(t, 3)
 		r := n.Follower(mirror, 2, 1, 3)
-		if r.Add("a"); tt.earlierCheckpoint {
+		r.Add("a")
+		if tt.earlierCheckpoint {
 			r.DropTail()
 		}
 		r.Add("b", "c")
 		r.Upload(3, tt.released)
 		writes := []storage.Write{entries(3), {Snapshot: &core.Checkpoint{Index: 3, Next: 3}}, entries(4)}
-		if writes[0].Entries[0].Base = tt.base; tt.checkpointFirst {
+		writes[0].Entries[0].Base = tt.base
+		if tt.checkpointFirst {
 			writes[0], writes[1] = writes[1], writes[0]
 		}
 		var got []bool
@@ -176,23 +182,32 @@ func TestEntriesBelowAnUploadedCheckpointMayUseMoreOfTheReserve(t *testing.T) {
 				got = append(got, w.Reserve == core.ReserveThreeQuarters)
 			}
 		}
-		equal(t, name, got, tt.want)
+		equal(t, name+": retried entries", len(got), 2)
+		equal(t, name+": below the checkpoint", got[0], tt.want)
+		equal(t, name+": above the checkpoint", got[1], false)
 	}
 }
 
 func TestFullDiskIsLoggedOncePerMinuteUnlessTheReplicaWasDropped(t *testing.T) {
 	n := shardtest.NewNode(t, 3)
-	reject := func(after core.Time, dropped bool) string {
+	type result struct {
+		blocked bool
+		logged  int
+	}
+	reject := func(after core.Time, dropped bool) result {
 		n.Advance(after)
 		r := n.Follower(mirror, 2, 1, 3)
-		if r.Submit(entries(1)); dropped {
+		r.Submit(entries(1))
+		if dropped {
 			r.Drop()
 		}
 		blocked, _ := n.Writer.Failed(n.Take().Writes[0].ID, full)
-		return fmt.Sprint(blocked != nil, len(n.Logged()))
+		return result{blocked != nil, len(n.Logged())}
 	}
-	equal(t, "blocked, and log entries", []string{reject(0, true), reject(0, false), reject(core.Minute-1, false), reject(1, false)},
-		"[false 0 true 1 true 0 true 1]")
+	equal(t, "dropped replica", reject(0, true), result{})
+	equal(t, "first rejection", reject(0, false), result{blocked: true, logged: 1})
+	equal(t, "within a minute", reject(core.Minute-1, false), result{blocked: true})
+	equal(t, "after a minute", reject(1, false), result{blocked: true, logged: 1})
 }
 
 func TestChangedRulesAreWrittenWithoutTheTieringSettings(t *testing.T) {

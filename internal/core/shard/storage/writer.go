@@ -137,8 +137,10 @@ func (w *Writer) SpareTailBytes() int {
 // Open restores a replica of this shard from what the disk contains. rec is nil if that is nothing.
 func (w *Writer) Open(base *local.Replica, rebuild Rebuild, rec *core.Recovered) (r Replica, err error) {
 	r = Replica{Replica: base, Rebuild: rebuild, writer: w, Empty: rec == nil && base.Def != nil}
-	if r.classify(); rec != nil {
-		if r.SetStart(rec.Start); rec.Checkpoint != nil {
+	r.classify()
+	if rec != nil {
+		r.SetStart(rec.Start)
+		if rec.Checkpoint != nil {
 			err = r.Restore(rec.Checkpoint)
 		}
 		r.SetCorrupt(rec.Damage != "")
@@ -165,7 +167,8 @@ func (w *Writer) Salvage(def *core.Stream, rec *core.Recovered) *core.Recovered 
 		return left
 	}
 	left, cp := *rec, *rec.Checkpoint
-	if left.Checkpoint, cp.Memory = &cp, stream.NewMemory().Encode(); def.Policy.Raft() {
+	left.Checkpoint, cp.Memory = &cp, stream.NewMemory().Encode()
+	if def.Policy.Raft() {
 		cp.Members = replica.Alone(w.Self.Disk)
 	}
 	if def.Queue != nil {
@@ -184,7 +187,8 @@ func (r *Replica) Prepare(request *core.Write, remoteConsumers bool) Write {
 		}
 	}
 	w := Write{Write: *request, logID: request.ID}
-	if w.Patient = r.MayDelay(request, remoteConsumers); r.Empty {
+	w.Patient = r.MayDelay(request, remoteConsumers)
+	if r.Empty {
 		w.Keep, r.Empty = r.rules(r.Def), false
 	}
 	return w
@@ -211,7 +215,8 @@ func (r *Replica) Install(w *Write, kept core.Index) {
 // Submit passes a write to the disk, or queues it behind the rejected ones.
 func (r *Replica) Submit(w Write) {
 	w.Replica, w.Stream = r, r.ID
-	if w.ID, w.Reserve = r.Loop.NextID(), r.reserve(&w.Write); r.Blocked() {
+	w.ID, w.Reserve = r.Loop.NextID(), r.reserve(&w.Write)
+	if r.Blocked() {
 		r.rejected = append(r.rejected, w)
 		return
 	}
@@ -238,10 +243,12 @@ func (w *Writer) startAtOnce(r *Replica, write Write) {
 }
 
 func (w *Writer) end(id uint64) (write Write, ok bool) {
-	if write, ok = w.writes[id]; ok && write.Attempt != 0 {
+	write, ok = w.writes[id]
+	if ok && write.Attempt != 0 {
 		write.Replica.inflight--
 	}
-	if delete(w.writes, id); len(w.writes) == 0 && w.started > core.KeptMost {
+	delete(w.writes, id)
+	if len(w.writes) == 0 && w.started > core.KeptMost {
 		w.writes, w.started = map[uint64]Write{}, 0 // a map never shrinks
 	}
 	return write, ok
@@ -287,7 +294,8 @@ func (w *Writer) Failed(id uint64, err error) (blocked *Replica, first bool) {
 	case r.Dropped:
 		return nil, false
 	}
-	if first = !r.Blocked(); first {
+	first = !r.Blocked()
+	if first {
 		if now := w.Loop.Now.Mono; now >= w.fullLogAt {
 			w.fullLogAt = now + fullLogInterval
 			w.Loop.Error("disk is full; retrying rejected writes", "stream", r.Name(), "err", err)
@@ -307,7 +315,8 @@ func (r *Replica) retry() {
 		return
 	}
 	writes := r.rejected
-	if r.rejected, r.attempt = nil, 0; r.Dropped {
+	r.rejected, r.attempt = nil, 0
+	if r.Dropped {
 		return
 	}
 	r.FreeUploaded(r.Loop, r.Memory)
@@ -361,7 +370,8 @@ func (r *Replica) Installing() bool {
 // Remove deletes the data of a dropped replica.
 func (w *Writer) Remove(r *Replica) {
 	r.writer.States.weigh(r, 0)
-	if r.writer.Tails.Weigh(&r.tailBytes, 0); !r.Empty {
+	r.writer.Tails.Weigh(&r.tailBytes, 0)
+	if !r.Empty {
 		w.startAtOnce(r, Write{Write: core.Write{Remove: true}})
 	}
 }

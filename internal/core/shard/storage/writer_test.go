@@ -40,7 +40,10 @@ func TestFlushedWriteIsReportedToTheLog(t *testing.T) {
 		attention = append(attention, ok)
 		n.Advance(1)
 	}
-	equal(t, "results", fmt.Sprint(attention, done, r.Log.Calls(), n.Writer.ClientAt-start), "[true false true false false] 1 [Persisted 7] 0")
+	equal(t, "writes that need attention", attention, []bool{true, false, true, false, false})
+	equal(t, "calls of Done", done, 1)
+	equal(t, "calls of the log", r.Log.Calls(), []string{"Persisted 7"})
+	equal(t, "time of the last client write", n.Writer.ClientAt-start, 0)
 }
 
 func TestEachWriteOfABurstIsCompleted(t *testing.T) {
@@ -66,15 +69,20 @@ func TestRejectedWritesAreRetriedInOrder(t *testing.T) {
 		r.Submit(entries(i + 1))
 	}
 	writes := n.Take().Writes
-	fail := func(i int, err error) string {
+	type result struct{ blocked, first bool }
+	fail := func(i int, err error) result {
 		blocked, first := n.Writer.Failed(writes[i].ID, err)
-		return fmt.Sprint(blocked == r.Replica, first)
+		return result{blocked == r.Replica, first}
 	}
-	equal(t, "results", []string{fail(1, full), fail(0, &core.Error{Kind: core.Invalid}), fail(0, full)}, "[true true true false false false]")
+	equal(t, "first rejection", fail(1, full), result{blocked: true, first: true})
+	equal(t, "second rejection", fail(0, &core.Error{Kind: core.Invalid}), result{blocked: true})
+	equal(t, "write that has already failed", fail(0, full), result{})
 	r.Submit(entries(4))
 	r.Submit(storage.Write{Write: core.Write{Fill: true, Entries: make([]core.Entry, 1)}}) // of an abandoned transfer
 	n.Advance(core.Second)
-	equal(t, "while a write is in flight", fmt.Sprint(len(n.Loop.Out.Writes), r.Blocked(), len(n.Logged())), "0 true 1")
+	equal(t, "retries while a write is in flight", len(n.Loop.Out.Writes), 0)
+	equal(t, "blocked", r.Blocked(), true)
+	equal(t, "log entries", len(n.Logged()), 1)
 	fail(2, full)
 	n.Advance(n.Heartbeat)
 	var order []core.Index
@@ -82,12 +90,14 @@ func TestRejectedWritesAreRetriedInOrder(t *testing.T) {
 		order = append(order, w.Entries[0].Index)
 		equal(t, "attempt", w.Attempt, n.Loop.Out.Writes[0].ID)
 	}
-	equal(t, "retried", fmt.Sprint(order, r.Blocked()), "[1 2 3 4] false")
+	equal(t, "order of the retries", order, []core.Index{1, 2, 3, 4})
+	equal(t, "blocked after the retry", r.Blocked(), false)
 	writes = n.Take().Writes
 	fail(0, full)
 	equal(t, "logged again", n.Logged(), "[]")
 	fail(1, &core.Error{Kind: core.Unknown})
-	equal(t, "another error stops the node, and is logged", fmt.Sprint(n.Loop.Out.Stop != nil, len(n.Logged())), "true 1")
+	equal(t, "another error stops the node", n.Loop.Out.Stop != nil, true)
+	equal(t, "log entries for that error", len(n.Logged()), 1)
 }
 
 func TestRemovalIsRetriedUnlessTheReplicaHasReturned(t *testing.T) {
@@ -106,46 +116,52 @@ func TestRemovalIsRetriedUnlessTheReplicaHasReturned(t *testing.T) {
 func TestRulesThatDeleteRecordsWaitForTheRegistration(t *testing.T) {
 	n := shardtest.NewNode(t, 3)
 	r := n.Follower(core.Definition{Policy: mirror.Policy, Keep: core.Keep{MsMax: 5000}}, 2, 1, 3)
-	written := func() (list []string) {
+	type write struct {
+		deletes bool
+		cut     core.Index
+	}
+	written := func() (list []write) {
 		for _, w := range n.Take().Writes {
-			list = append(list, fmt.Sprint(w.Keep != nil && w.Keep.MsMax > 0, w.Cut))
+			list = append(list, write{w.Keep != nil && w.Keep.MsMax > 0, w.Cut})
 		}
 		return list
 	}
 	n.Meta.SetMember(false)
 	r.WriteRules(0)
 	r.WriteRules(4)
-	equal(t, "before", written(), "[false 4]")
+	equal(t, "before", written(), []write{{cut: 4}})
 	n.Meta.SetMember(true)
 	r.WritePendingRules()
 	r.WritePendingRules()
 	r.Update(new(*r.Def))
-	equal(t, "after", written(), "[true 0]")
+	equal(t, "after", written(), []write{{deletes: true}})
 	r.Add("m")
 	r.Upload(1, 0)
 	r.FollowManifest()
 	r.FollowManifest()
-	equal(t, "with objects", written(), "[false 0]")
+	equal(t, "with objects", written(), []write{{deletes: false}})
 }
 
 func TestFirstWriteCarriesTheRules(t *testing.T) {
 	tiered := func(local int64) core.Tiering { return core.Tiering{Upload: true, LocalBytes: local} }
 	for name, tt := range map[string]struct {
-		def  core.Definition
-		want string // maximum bytes, and the size of a segment
+		def                    core.Definition
+		bytesMax, segmentBytes int64
 	}{
-		"plain":                 {core.Definition{Keep: core.Keep{BytesMax: 9, SegmentBytes: 5}}, "9 5"},
-		"fenced":                {core.Definition{Keep: core.Keep{BytesMax: 9, SegmentBytes: 5}, Role: core.RoleFenced}, "0 5"},
-		"tiered":                {core.Definition{Keep: core.Keep{BytesMax: 9, Tier: tiered(0)}}, fmt.Sprint(9, 64<<20)},
-		"small local retention": {core.Definition{Keep: core.Keep{Tier: tiered(8 << 20)}}, fmt.Sprint(0, 2<<20)},
-		"tiny local retention":  {core.Definition{Keep: core.Keep{Tier: tiered(8)}}, fmt.Sprint(0, 1<<20)},
+		"plain":                 {core.Definition{Keep: core.Keep{BytesMax: 9, SegmentBytes: 5}}, 9, 5},
+		"fenced":                {core.Definition{Keep: core.Keep{BytesMax: 9, SegmentBytes: 5}, Role: core.RoleFenced}, 0, 5},
+		"tiered":                {core.Definition{Keep: core.Keep{BytesMax: 9, Tier: tiered(0)}}, 9, 64 << 20},
+		"small local retention": {core.Definition{Keep: core.Keep{Tier: tiered(8 << 20)}}, 0, 2 << 20},
+		"tiny local retention":  {core.Definition{Keep: core.Keep{Tier: tiered(8)}}, 0, 1 << 20},
 	} {
 		n := shardtest.NewNode(t, 1)
 		r, _ := n.Writer.Open(new(n.Group.Open(5, &core.Stream{Definition: tt.def}, false)), nil, nil)
 		n.Writer.Remove(&r)
 		equal(t, "removals of an empty replica", len(n.Take().Writes), 0)
 		first, second := r.Prepare(&core.Write{}, false), r.Prepare(&core.Write{}, false)
-		equal(t, name, fmt.Sprint(first.Keep.BytesMax, first.Keep.SegmentBytes, second.Keep), tt.want+" <nil>")
+		equal(t, name+": maximum bytes", first.Keep.BytesMax, tt.bytesMax)
+		equal(t, name+": segment size", first.Keep.SegmentBytes, tt.segmentBytes)
+		equal(t, name+": rules in the second write", second.Keep, nil)
 	}
 }
 
@@ -186,8 +202,11 @@ func TestFullDisksRejectMessagesButKeepTheReserveForConsumers(t *testing.T) {
 		r.Submit(storage.Write{})
 		r.Submit(storage.Write{Write: core.Write{Fill: true}})
 		w := n.Take().Writes
-		equal(t, name, fmt.Sprint(r.CheckAppend(true) == nil, r.CheckAppend(false) == nil, w[0].Reserve, w[1].Reserve, r.MayRejoin(2)),
-			fmt.Sprint(tt.accept, true, tt.write, tt.fetched, tt.rejoins))
+		equal(t, name+": accepts messages", r.CheckAppend(true) == nil, tt.accept)
+		equal(t, name+": accepts other entries", r.CheckAppend(false) == nil, true)
+		equal(t, name+": reserve", w[0].Reserve, tt.write)
+		equal(t, name+": reserve for fetched entries", w[1].Reserve, tt.fetched)
+		equal(t, name+": may rejoin", r.MayRejoin(2), tt.rejoins)
 		r.FillDisk()
 		equal(t, name+", blocked", r.CheckAppend(false).Kind, core.Full)
 		n.Disk.SetCongested(true)
@@ -214,7 +233,8 @@ func TestCheckpointIntervalOfAQueueGrowsWithItsState(t *testing.T) {
 		for r.Checkpoint = (&core.Checkpoint{Machine: make([]byte, state)}); checkpoint(n, r) == nil; published += 500_000 {
 			r.Add(string(make([]byte, 500_000)))
 		}
-		equal(t, fmt.Sprint("with a state of ", state), fmt.Sprint(published, r.Checkpointed()), fmt.Sprint(want, r.Applied))
+		equal(t, fmt.Sprint("published bytes with a state of ", state), published, want)
+		equal(t, fmt.Sprint("checkpoint index with a state of ", state), r.Checkpointed(), r.Applied)
 	}
 }
 
@@ -259,7 +279,8 @@ func TestCheckpointIsDueIfAllTailsAreTooLarge(t *testing.T) {
 		others.Weigh(new(0), tt.others)
 		n.Writer.SetNodeTails(others)
 		r := n.Follower(mirror, 1, 2, 3)
-		if r.Add(string(make([]byte, tt.size))); tt.leader {
+		r.Add(string(make([]byte, tt.size)))
+		if tt.leader {
 			r.Elect()
 		}
 		equal(t, name, checkpoint(n, r) != nil, tt.want)
@@ -279,10 +300,13 @@ func TestIdleReplicaWritesACheckpointOfWhatIsFlushed(t *testing.T) {
 		r.Add("m")
 		change(r)
 		n.Advance(5 * core.Second)
-		equal(t, "due", fmt.Sprint(r.CheckpointIfIdle(2, now), r.CheckpointIfIdle(1, now)-now, r.Checkpointing), fmt.Sprint(0, 5*core.Second, false))
+		equal(t, "due with an unapplied entry", r.CheckpointIfIdle(2, now), 0)
+		equal(t, "delay", r.CheckpointIfIdle(1, now)-now, 5*core.Second)
+		equal(t, "checkpointing before it is due", r.Checkpointing, false)
 		n.Advance(1)
 		r.CheckpointIfIdle(1, now)
-		equal(t, name, []bool{r.Checkpointing, r.AppliesEarly()}, []bool{name == "", name != "unflushed"})
+		equal(t, name+": checkpointing", r.Checkpointing, name == "")
+		equal(t, name+": applies early", r.AppliesEarly(), name != "unflushed")
 	}
 }
 
@@ -327,7 +351,12 @@ func TestInstalledCheckpointReplacesTheState(t *testing.T) {
 		w := r.Prepare(&core.Write{Install: source.BeginCheckpoint()}, false)
 		r.Install(&w, core.Index(kept))
 		r.Submit(w)
-		equal(t, "installed", fmt.Sprint(r.Applied, r.Start, w.Replaces, w.Keep != nil, r.Installing(), source.Installing()), fmt.Sprint(4, start, kept == 0, true, true, false))
+		equal(t, "applied index", r.Applied, 4)
+		equal(t, "start", r.Start, start)
+		equal(t, "replaces the log", w.Replaces, kept == 0)
+		equal(t, "has rules", w.Keep != nil, true)
+		equal(t, "installing", r.Installing(), true)
+		equal(t, "the source is installing", source.Installing(), false)
 		r.Applied++
 		r.Rewind(5)
 		equal(t, "rewound", r.Applied, 4)
@@ -345,17 +374,24 @@ func TestFullDiskDeletesUploadedRecords(t *testing.T) {
 	r.Upload(2, 2)
 	r.FillDisk()
 	n.Advance(core.Second)
-	equal(t, "trim and start", []core.Offset{n.Take().Writes[0].Trim, r.Start}, "[1 1]")
+	equal(t, "trim", n.Take().Writes[0].Trim, 1)
+	equal(t, "start", r.Start, 1)
 }
 
 func TestReplicaWithoutItsCheckpointKeepsItsVoteOrItsRecords(t *testing.T) {
 	n := shardtest.NewNode(t, 3)
 	rec := &core.Recovered{Damage: "lost", State: core.HardState{Epoch: 3, Vote: 20, Commit: 5}, Checkpoint: &core.Checkpoint{Index: 5, Next: 9}}
 	left := n.Writer.Salvage(n.Define(mirror, 1, 2, 3), rec)
-	equal(t, "one of three", fmt.Sprint(left.State, left.Checkpoint, n.Take().Writes[0].Remove), fmt.Sprint(core.HardState{Epoch: 3, Vote: 20}, nil, true))
+	equal(t, "one of three: state", left.State, core.HardState{Epoch: 3, Vote: 20})
+	equal(t, "one of three: checkpoint", left.Checkpoint, nil)
+	equal(t, "one of three: data is removed", n.Take().Writes[0].Remove, true)
 	def := n.Define(sole, 1)
 	r, err := n.Writer.Open(new(n.Group.Open(def.ID, def, false)), nil, n.Writer.Salvage(def, rec))
-	equal(t, "the only one", fmt.Sprint(err, r.Corrupt, r.Applied, r.Queue.Next(), len(n.Take().Writes)), "<nil> true 5 9 0")
+	equal(t, "the only one: error", err, nil)
+	equal(t, "the only one: corrupt", r.Corrupt, true)
+	equal(t, "the only one: applied index", r.Applied, 5)
+	equal(t, "the only one: next offset", r.Queue.Next(), 9)
+	equal(t, "the only one: writes", len(n.Take().Writes), 0)
 	left = n.Writer.Salvage(n.Define(core.Definition{Policy: core.Majority(1)}, 1), rec)
 	equal(t, "the only voter", n.Logged(), "[the only replica lost its checkpoint; messages may be redelivered]")
 	equal(t, "its group", left.Checkpoint.Members, replica.Alone(n.Self.Disk))
@@ -375,7 +411,8 @@ func TestDiskRecordsTheVersionAndTheCommitIndex(t *testing.T) {
 	n.Writer.SaveCommit(n.Metadata.Replica)
 	n.Writer.SaveCommit(r.Replica)
 	writes := n.Take().Writes
-	equal(t, "commit index", fmt.Sprint(len(writes), *writes[0].State), fmt.Sprint(1, core.HardState{Epoch: 1, Vote: 10, Commit: 1}))
+	equal(t, "writes", len(writes), 1)
+	equal(t, "stored state", *writes[0].State, core.HardState{Epoch: 1, Vote: 10, Commit: 1})
 }
 
 func TestModeChangeCutsTheLogAndIgnoresEarlierWrites(t *testing.T) {
@@ -387,7 +424,9 @@ func TestModeChangeCutsTheLogAndIgnoresEarlierWrites(t *testing.T) {
 	n.Writer.ChangeMode(r.Replica, r.Def, &core.HardState{}, 0)
 	writes := n.Take().Writes
 	_, known := n.Writer.Flushed(writes[0].ID)
-	equal(t, "cuts, and the earlier write", fmt.Sprint(writes[1].Cut, writes[2].Cut, known), "0 1 false")
+	equal(t, "cut at the end of the log", writes[1].Cut, 0)
+	equal(t, "cut before the end", writes[2].Cut, 1)
+	equal(t, "the earlier write is known", known, false)
 }
 
 func TestRejectedWriteIsRetriedAfterAModeChangeWithAWriteInFlight(t *testing.T) {
@@ -399,5 +438,6 @@ func TestRejectedWriteIsRetriedAfterAModeChangeWithAWriteInFlight(t *testing.T) 
 	r.Submit(entries(1))
 	n.Writer.Failed(n.Take().Writes[0].ID, full)
 	n.Advance(core.Second)
-	equal(t, "retried writes, and blocked", fmt.Sprint(len(n.Take().Writes), r.Blocked()), "1 false")
+	equal(t, "retried writes", len(n.Take().Writes), 1)
+	equal(t, "blocked", r.Blocked(), false)
 }
