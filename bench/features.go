@@ -96,6 +96,13 @@ type featureRun struct {
 // cleanup registers a function that runs after the measurement, before those that were registered earlier.
 func (f *featureRun) cleanup(do func()) { f.cleanups = append(f.cleanups, do) }
 
+// close runs the registered cleanups.
+func (f *featureRun) close() {
+	for _, do := range slices.Backward(f.cleanups) {
+		do()
+	}
+}
+
 // share makes a topic of Trine, such as kafka/orders, available to the clients of another protocol.
 func (f *featureRun) share(ctx context.Context, name, with string) error {
 	out, err := exec.CommandContext(ctx, f.o.trine, "stream", "share", name, "--with", with, "--http", trineHost(0)).CombinedOutput()
@@ -108,11 +115,7 @@ func (f *featureRun) share(ctx context.Context, name, with string) error {
 func (f feature) sampler(size int) sampler {
 	return func(ctx context.Context, c *cluster, warm time.Duration) (m measured, err error) {
 		run := &featureRun{cluster: c, size: size}
-		defer func() {
-			for _, do := range slices.Backward(run.cleanups) {
-				do()
-			}
-		}()
+		defer run.close()
 		next, err := f.setup(ctx, run)
 		if err != nil {
 			return m, fmt.Errorf("set up: %w", err)

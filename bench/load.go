@@ -19,7 +19,7 @@ type load struct {
 	mu     sync.Mutex
 	failed error
 	close  func()
-	// once is optional. It does a fixed amount of work, which is measured from start to end, without a warm-up.
+	// once is optional. Its work is measured from start to end, without a warm-up.
 	once func(context.Context) error
 }
 
@@ -119,7 +119,8 @@ func sampleLoad(ctx context.Context, c *cluster, warm time.Duration) (m measured
 	}
 	n = l.done.Load() - n
 	dirtied := dirtyKiB() - dirty
-	if used.until(&m, n); n < 10 {
+	used.until(&m, n)
+	if n < 10 && l.once == nil { // once leaves no message in flight, so even a small count is exact
 		err = fmt.Errorf("only %d messages were acknowledged in %v", n, time.Since(used.began))
 	}
 	if err := errors.Join(l.err(), err); err != nil {

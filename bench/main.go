@@ -49,7 +49,8 @@ type row struct {
 var defaultVersions = map[string]string{"kafka": "4.1.0", "rabbitmq": "4.2"}
 
 func rows() []*row {
-	all := slices.Concat(kafkaAndAMQPRows(), confirmRows("amqp", "rabbitmq"), rabbitMQ4Rows(), mqttRows(), lavinMQRows(), rocketRows())
+	all := slices.Concat(kafkaAndAMQPRows(), confirmRows("amqp", "rabbitmq"), largeMessageRows(), rabbitMQ4Rows(),
+		mqttRows(), lavinMQRows(), rocketRows())
 	for _, r := range all {
 		r.version = cmp.Or(r.version, defaultVersions[r.peer])
 	}
