@@ -73,9 +73,14 @@ func attachLinks(ctx context.Context, c *cluster, l *load, address string) (*amq
 	return sender, receiver, errors.Join(sendErr, receiveErr)
 }
 
-func sendAMQP10(ctx context.Context, sender *amqp10.Sender, receipts chan<- amqp10.SendReceipt) error {
-	m := amqp10.NewMessage(make([]byte, amqpBytes))
+func durableAMQP10Message(body []byte) *amqp10.Message {
+	m := amqp10.NewMessage(body)
 	m.Header = &amqp10.MessageHeader{Durable: true, Priority: 4}
+	return m
+}
+
+func sendAMQP10(ctx context.Context, sender *amqp10.Sender, receipts chan<- amqp10.SendReceipt) error {
+	m := durableAMQP10Message(make([]byte, amqpBytes))
 	for {
 		receipt, err := sender.SendWithReceipt(ctx, m, nil)
 		if err != nil {
@@ -93,17 +98,24 @@ func awaitReceipts(ctx context.Context, receipts <-chan amqp10.SendReceipt) erro
 	for {
 		select {
 		case receipt := <-receipts:
-			state, err := receipt.Wait(ctx)
-			if err != nil {
+			if err := awaitReceipt(ctx, receipt); err != nil {
 				return err
-			}
-			if _, accepted := state.(*amqp10.StateAccepted); !accepted {
-				return fmt.Errorf("message was not accepted: %v", state)
 			}
 		case <-ctx.Done():
 			return nil
 		}
 	}
+}
+
+func awaitReceipt(ctx context.Context, receipt amqp10.SendReceipt) error {
+	state, err := receipt.Wait(ctx)
+	if err != nil {
+		return err
+	}
+	if _, accepted := state.(*amqp10.StateAccepted); !accepted {
+		return fmt.Errorf("message was not accepted: %v", state)
+	}
+	return nil
 }
 
 func receiveAMQP10(ctx context.Context, l *load, receiver *amqp10.Receiver) error {

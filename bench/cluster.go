@@ -143,6 +143,9 @@ func (c *cluster) startTrine(ctx context.Context) error {
 		if c.row.mqtt {
 			node.Enable = []string{"mqtt"}
 		}
+		if strings.Contains(c.row.plugins, "stomp") {
+			node.Enable = append(node.Enable, "stomp")
+		}
 		p := node.Process(c.o.trine, append(flags, c.settings...)...)
 		if c.bucket != nil {
 			p.Args, p.Env = append(p.Args, c.bucket.Flags()...), append(p.Env, c.bucket.Env()...)

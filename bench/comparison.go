@@ -78,6 +78,7 @@ type comparison struct {
 	rows     []*row
 	outcomes []outcome
 	record   func(outcome)
+	trine    *cluster // nil unless it is running
 }
 
 func newComparison(o *options, rs []*row, record func(outcome)) *comparison {
@@ -97,6 +98,7 @@ func (p *comparison) run(ctx context.Context) {
 	for i := range p.rows {
 		p.measureTrine(ctx, i)
 	}
+	p.stopTrine()
 	if p.o.only != "trine" && ctx.Err() == nil {
 		p.measurePeer(ctx)
 	}
@@ -105,19 +107,32 @@ func (p *comparison) run(ctx context.Context) {
 		p.outcomes[i].Done = true
 		p.record(p.outcomes[i])
 	}
+	p.stopTrine()
 }
 
 func (p *comparison) measureTrine(ctx context.Context, i int) {
 	if p.o.only == "peer" || ctx.Err() != nil {
 		return
 	}
-	c, err := start(ctx, p.o, p.rows[i], true)
-	if err != nil {
-		p.outcomes[i].fail(fmt.Errorf("start trine: %w", err))
-		return
+	if p.trine == nil {
+		c, err := start(ctx, p.o, p.rows[i], true)
+		if err != nil {
+			p.outcomes[i].fail(fmt.Errorf("start trine: %w", err))
+			return
+		}
+		p.trine = c
 	}
-	defer c.stop()
-	p.measureRow(ctx, c, i)
+	p.measureRow(ctx, p.trine, i)
+	if !p.rows[i].keepTrine || p.outcomes[i].Error != "" {
+		p.stopTrine()
+	}
+}
+
+func (p *comparison) stopTrine() {
+	if p.trine != nil {
+		p.trine.stop()
+		p.trine = nil
+	}
 }
 
 func (p *comparison) measurePeer(ctx context.Context) {

@@ -21,6 +21,11 @@
 // The features command compares the CPU time of one feature at a time, at its usual size and at ten times that size.
 // features.go lists the workloads. Each consists of rounds that fail unless the feature took effect.
 //
+// # Message sizes
+//
+// The sweep command compares the CPU time of each protocol from 100 bytes to the default maximum size (sweep.go). Like
+// the table's rows for large messages, it uses publishers that wait for their consumers (roundtrip.go).
+//
 // # Neighbors
 //
 // The neighbors command measures how much one heavy job delays other clients, on three nodes with the default failure

@@ -180,9 +180,7 @@ func featuresMain(ctx context.Context, o *options, args []string) error {
 		return err
 	}
 	if flags.NArg() > 0 {
-		rep.Rows = slices.DeleteFunc(rep.Rows, func(out outcome) bool {
-			return slices.ContainsFunc(rs, func(r *row) bool { return r.name == out.Row })
-		})
+		rep.forget(rowNames(rs))
 	}
 	rep.resume(ctx, o, rs)
 	rep.printFeatures(os.Stdout)

@@ -34,6 +34,7 @@ type row struct {
 	layout           *layout // of a RocketMQ broker group
 	tls              bool    // the Kafka or AMQP 0-9-1 clients use TLS; only on one node
 	mqtt             bool    // the brokers listen for MQTT
+	keepTrine        bool    // the next row of the group uses the same Trine processes
 
 	load   func(ctx context.Context, c *cluster) (*load, error)           // measures CPU time and rate
 	sample sampler                                                        // measures latency
@@ -43,6 +44,13 @@ type row struct {
 	cpu     bool          // sample also measures CPU time
 	warm    time.Duration // for a peer that has just started; 0 selects the default of its kind
 	spans   int           // length of a measurement as a multiple of -span, if more than one
+}
+
+func rowNames(rs []*row) (names []string) {
+	for _, r := range rs {
+		names = append(names, r.name)
+	}
+	return names
 }
 
 // defaultVersions are the versions of the peers in rows that specify none.
@@ -192,7 +200,7 @@ func main() {
 		"streams": streamsMain, "calm": calmMain, "declare": declareMain, "queues": queuesMain, "features": featuresMain,
 		"backlog": backlogMain, "mirror": mirrorMain, "move": moveMain, "kafka-link": kafkaLinkMain, "standby": standbyMain,
 		"catchup": catchUpMain, "ceiling": ceilingMain, "tier": tierMain, "neighbors": neighborsMain, generatorCommand: generatorMain,
-		"failover": failoverMain, "table": tableMain, "nodes": nodesMain, "bytes": bytesMain}[flag.Arg(0)]; other != nil {
+		"failover": failoverMain, "table": tableMain, "sweep": sweepMain, "nodes": nodesMain, "bytes": bytesMain}[flag.Arg(0)]; other != nil {
 		if err := other(ctx, &o, flag.Args()[1:]); err != nil {
 			exit(ctx, err)
 		}
@@ -246,6 +254,7 @@ func usage() {
 	fmt.Fprintln(os.Stderr, "usage: bench [OPTION]... [ROW]...   (default: all rows)\n"+
 		"       bench table [ROW]...          the comparison table of docs/reference/BENCHMARKS.md, in Markdown\n"+
 		"       bench features [FEATURE]...   CPU time of each feature, at its usual size and at ten times that\n"+
+		"       bench sweep [PROTOCOL]...     CPU time of each protocol, with messages from 100 bytes to the default maximum\n"+
 		"       bench neighbors [JOB]...      latency of a queue and a topic beside one heavy job at a time\n"+
 		"       bench nodes [OPTION]...       idle cost of a node in clusters of different sizes\n"+
 		"       bench bytes [OPTION]...       disk and network bytes per message\n"+

@@ -151,24 +151,13 @@ func (p *mqttPair) readAck(ctx context.Context) error {
 
 // consume fails if a message is lost, repeated or downgraded.
 func (p *mqttPair) consume(l *load) error {
-	var packet []byte
 	for n := uint64(0); ; n++ {
-		var m wire.Publish
-		flags, body, err := p.subscriber.receive(wire.TypePublish)
-		if err == nil {
-			err = m.DecodeFromServer(wire.V311, flags, body)
-		}
+		m, err := p.subscriber.receiveMessage()
 		if err != nil {
 			return err
 		}
 		if len(m.Payload) != mqttBytes || binary.BigEndian.Uint64(m.Payload) != n || m.QoS != p.qos {
 			return fmt.Errorf("topic %s: expected message %d with QoS %d, received %.8x with QoS %d", p.topic, n, p.qos, m.Payload, m.QoS)
-		}
-		if p.qos > 0 {
-			packet = (&wire.Ack{Type: wire.TypePuback, PacketID: m.PacketID}).Append(wire.V311, packet[:0])
-			if _, err := p.subscriber.Write(packet); err != nil {
-				return err
-			}
 		}
 		<-p.undelivered
 		l.done.Add(1)

@@ -20,7 +20,8 @@ const (
 // writes each packet separately.
 type mqttClient struct {
 	*net.TCPConn
-	in *bufio.Reader
+	in  *bufio.Reader
+	ack []byte // reused for each PUBACK
 }
 
 func dialMQTT(ctx context.Context, address, id string, clean bool) (*mqttClient, error) {
@@ -28,7 +29,7 @@ func dialMQTT(ctx context.Context, address, id string, clean bool) (*mqttClient,
 	if err != nil {
 		return nil, err
 	}
-	c := &mqttClient{conn.(*net.TCPConn), bufio.NewReader(conn)}
+	c := &mqttClient{TCPConn: conn.(*net.TCPConn), in: bufio.NewReader(conn)}
 	_ = c.SetLinger(0) // otherwise, closed connections use up the local ports
 	connect := wire.Connect{Version: wire.V311, CleanStart: clean, KeepAlive: uint16(mqttKeepAlive.Seconds()), ClientID: id,
 		Username: wire.Some("guest"), Password: wire.Some([]byte("guest"))}
@@ -72,6 +73,19 @@ func (c *mqttClient) request(packet []byte, response wire.Type) ([]byte, error) 
 	}
 	_, body, err := c.receive(response)
 	return body, err
+}
+
+// receiveMessage reads and acknowledges the next message. Its payload is valid until the next call.
+func (c *mqttClient) receiveMessage() (m wire.Publish, err error) {
+	flags, body, err := c.receive(wire.TypePublish)
+	if err == nil {
+		err = m.DecodeFromServer(wire.V311, flags, body)
+	}
+	if err == nil && m.QoS > 0 {
+		c.ack = (&wire.Ack{Type: wire.TypePuback, PacketID: m.PacketID}).Append(wire.V311, c.ack[:0])
+		_, err = c.Write(c.ack)
+	}
+	return m, err
 }
 
 // receive reads the next packet, which must fit into the buffer. The body is valid until the next call.

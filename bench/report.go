@@ -63,6 +63,11 @@ func (r *report) put(out outcome, path string) {
 	}
 }
 
+// forget deletes the results of the named rows.
+func (r *report) forget(names []string) {
+	r.Rows = slices.DeleteFunc(r.Rows, func(out outcome) bool { return slices.Contains(names, out.Row) })
+}
+
 // err returns the errors of all rows.
 func (r *report) err() (all error) {
 	for _, out := range r.Rows {

@@ -91,7 +91,10 @@ func rocketRows() (rs []*row) {
 }
 
 // topic is a topic with all its queues at one broker.
-type topic struct{ name, broker, at string }
+type topic struct {
+	name, broker, at string
+	group            string // of its consumers
+}
 
 var (
 	brokerName   = regexp.MustCompile(`"brokerName":"([^"]+)"`)
@@ -108,7 +111,7 @@ func rocketRoute(ctx context.Context, c *cluster, name string) (t topic, err err
 	if broker == nil || master == nil {
 		return t, fmt.Errorf("the route of %s has no master: %s", name, resp.Body)
 	}
-	return topic{name, string(broker[1]), string(master[1])}, nil
+	return topic{name: name, broker: string(broker[1]), at: string(master[1]), group: "bench"}, nil
 }
 
 // updateBrokerConfig changes the settings of the broker group on one of Trine's nodes, as mqadmin does.
@@ -235,21 +238,21 @@ func rocketSends(connections, threads, bytes int) func(context.Context, *cluster
 	}
 }
 
-const pullFields = `"bname":"%s","commitOffset":"%d","consumerGroup":"bench","expressionType":"TAG","maxMsgNums":"32",` +
+const pullFields = `"bname":"%s","commitOffset":"%d","consumerGroup":"%s","expressionType":"TAG","maxMsgNums":"32",` +
 	`"queueId":"%d","queueOffset":"%d","subVersion":"0","suspendTimeoutMillis":"15000","sysFlag":"3","topic":"%s"`
 
 // subscribe makes a connection one of a push consumer that wants all of a topic.
 func (t *topic) subscribe(by *rocketclient.Caller) error {
 	return retryBusy(by, rocketclient.Heartbeat, fmt.Appendf(nil, `{"clientID":"%s","consumerDataSet":[`+
 		`{"consumeFromWhere":"CONSUME_FROM_FIRST_OFFSET",`+
-		`"consumeType":"CONSUME_PASSIVELY","groupName":"bench","messageModel":"CLUSTERING","subscriptionDataSet":[`+
+		`"consumeType":"CONSUME_PASSIVELY","groupName":"%s","messageModel":"CLUSTERING","subscriptionDataSet":[`+
 		`{"classFilterMode":false,"codeSet":[],"expressionType":"TAG","subString":"*","subVersion":0,"tagsSet":[],`+
-		`"topic":"%s"}],"unitMode":false}],"producerDataSet":[]}`, fresh("client"), t.name), "")
+		`"topic":"%s"}],"unitMode":false}],"producerDataSet":[]}`, fresh("client"), t.group, t.name), "")
 }
 
 // pull waits for messages of a queue from an offset on. It returns them and the offset of the next pull.
 func (t *topic) pull(by *rocketclient.Caller, queue int, from int64) (messages []byte, next int64, err error) {
-	resp, err := by.Callf(rocketclient.PullMessage, nil, pullFields, t.broker, from, queue, from, t.name)
+	resp, err := by.Callf(rocketclient.PullMessage, nil, pullFields, t.broker, from, t.group, queue, from, t.name)
 	switch resp.Code {
 	case rocketclient.PullNotFound, rocketclient.PullRetryImmediately, rocketclient.PullOffsetMoved:
 		resp.Body, err = nil, nil

@@ -92,6 +92,16 @@ func (r results) put(err error) {
 	}
 }
 
+var errRejected = errors.New("message was rejected")
+
+func (r results) confirm(accepted bool) {
+	if accepted {
+		r.put(nil)
+	} else {
+		r.put(errRejected)
+	}
+}
+
 // await waits for n results, or for the first error.
 func (r results) await(ctx context.Context, n int) error {
 	for left := n; left > 0; left-- {
@@ -159,16 +169,10 @@ func consumeAMQP(ch *amqp.Channel, queue string, body []byte, done results) erro
 	return nil
 }
 
-var errRejected = errors.New("message was rejected")
-
 // forwardConfirms runs until the publisher's channel closes.
 func forwardConfirms(confirms <-chan amqp.Confirmation, done results) {
 	for confirm := range confirms {
-		if confirm.Ack {
-			done.put(nil)
-		} else {
-			done.put(errRejected)
-		}
+		done.confirm(confirm.Ack)
 	}
 	done.put(amqp.ErrClosed)
 }

@@ -89,9 +89,9 @@ func (s *streamClient) publish(ctx context.Context, confirmed *atomic.Int64, lim
 }
 
 // consume calls received for each message, starting with the first one in the stream.
-func (s *streamClient) consume(received func()) (*stream.Consumer, error) {
+func (s *streamClient) consume(received func(*streamamqp.Message)) (*stream.Consumer, error) {
 	options := stream.NewConsumerOptions().SetOffset(stream.OffsetSpecification{}.First())
-	return s.env.NewConsumer(s.name, func(stream.ConsumerContext, *streamamqp.Message) { received() }, options)
+	return s.env.NewConsumer(s.name, func(_ stream.ConsumerContext, m *streamamqp.Message) { received(m) }, options)
 }
 
 // streamLoad returns a load with one publisher. With a consumer, a message counts when it is received. Otherwise it
@@ -103,7 +103,7 @@ func streamLoad(withConsumer bool) func(context.Context, *cluster) (*load, error
 		confirmed := &l.done
 		if err == nil && withConsumer {
 			confirmed = new(atomic.Int64)
-			_, err = s.consume(func() { l.done.Add(1) })
+			_, err = s.consume(func(*streamamqp.Message) { l.done.Add(1) })
 		}
 		if err != nil {
 			l.end()
@@ -135,7 +135,7 @@ func fillStream(ctx context.Context, c *cluster, l *load, messages int64) (*stre
 // readAll consumes a stream that has that many messages from start to end, and counts them in l.
 func (s *streamClient) readAll(ctx context.Context, l *load, messages int64) error {
 	finished := make(chan struct{})
-	consumer, err := s.consume(func() {
+	consumer, err := s.consume(func(*streamamqp.Message) {
 		if l.done.Add(1)%messages == 0 {
 			close(finished)
 		}

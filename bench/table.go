@@ -87,7 +87,7 @@ func tableMain(ctx context.Context, o *options, names []string) error {
 			return fmt.Errorf("the table has no row %q; see docs/reference/BENCHMARKS.md for the names", name)
 		}
 	}
-	rep.Rows = slices.DeleteFunc(rep.Rows, func(out outcome) bool { return slices.Contains(names, out.Row) })
+	rep.forget(names)
 	var selected []*row
 	for _, t := range tableRows {
 		if len(names) == 0 || slices.Contains(names, t.name) {
