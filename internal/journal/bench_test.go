@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/format"
+	"trine/internal/journal/journaltest"
 	"trine/internal/journal/vfs"
 )
 
@@ -62,7 +64,7 @@ func BenchmarkWriteEach(b *testing.B) {
 			if err != nil {
 				b.Fatal(err)
 			}
-			data := batchOf(0, 1, 1, 1000-BatchHeader, 1000)
+			data := journaltest.BatchOf(0, 1, 1, 1000-format.BatchHeaderBytes, 1000)
 			ws := make([]core.Write, n)
 			b.ReportAllocs()
 			b.SetBytes(int64(n * len(data)))
@@ -99,7 +101,7 @@ func BenchmarkLoad(b *testing.B) {
 		b.Fatal(err)
 	}
 	const batches, each = 4000, 16
-	data := batchOf(0, each, 1, 16<<10, 1000)
+	data := journaltest.BatchOf(0, each, 1, 16<<10, 1000)
 	for i := range batches {
 		if r, err := j.WriteLazy([]core.Write{{Stream: 2, Road: core.FlushLazy, Entries: []core.Entry{
 			{Index: core.Index(i + 1), Epoch: 1, Gen: 1, Kind: core.EntryBatch, Base: core.Offset(i * each),

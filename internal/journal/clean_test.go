@@ -3,29 +3,14 @@ package journal
 import (
 	"fmt"
 	"testing"
-	"unsafe"
 
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/journal/cleaner"
+	"trine/internal/journal/cleaner/recycle"
+	"trine/internal/journal/journaltest"
 	"trine/internal/journal/vfs"
 )
-
-// recordsEntry makes a finished batch of keyed records; a nil value is a tombstone.
-func recordsEntry(i core.Index, base core.Offset, stamp core.Stamp, kvs ...[2]string) core.Entry {
-	var b record.Builder
-	b.Reset(0, 0, stamp)
-	for _, kv := range kvs {
-		r := core.Record{Stamp: stamp, Key: []byte(kv[0])}
-		if kv[1] != "" {
-			r.Value = []byte(kv[1])
-		}
-		b.Add(&r)
-	}
-	data := b.Finish()
-	record.SetBase(data, base, 1)
-	return core.Entry{Index: i, Epoch: 1, Gen: 1, Kind: core.EntryBatch, Base: base,
-		Count: int32(len(kvs)), Data: data}
-}
 
 // keysOf gives what a reader finds, as offset key=value.
 func keysOf(t *testing.T, j *Journal, s core.StreamID) []string {
@@ -56,7 +41,7 @@ func TestCompactionGoesOnBehindACut(t *testing.T) {
 		must(t, r, err)
 	}
 	for i := core.Index(1); i <= 60; i++ {
-		w := core.Write{Entries: []core.Entry{recordsEntry(i, core.Offset(i-1), 1000, [2]string{"k", fmt.Sprint(i)})}}
+		w := core.Write{Entries: []core.Entry{journaltest.RecordsEntry(i, core.Offset(i-1), 1000, [2]string{"k", fmt.Sprint(i)})}}
 		if i == 10 {
 			write(w)
 			w.Cut = i
@@ -64,7 +49,7 @@ func TestCompactionGoesOnBehindACut(t *testing.T) {
 		write(w)
 	}
 	write(core.Write{Checkpoint: &core.Checkpoint{Index: 60, Next: 60}})
-	for now := core.Stamp(1e6); now < 1e6+10*roundMs; now += roundMs {
+	for now := core.Stamp(1e6); now < 1e6+10*cleaner.RoundMs; now += cleaner.RoundMs {
 		if err := j.Clean(now, 0); err != nil {
 			t.Fatal(err)
 		}
@@ -80,7 +65,7 @@ func TestCompactionKeepsTheLastRecordOfEachKey(t *testing.T) {
 	const s core.StreamID = 3
 	next := core.Offset(0)
 	add := func(i core.Index, kvs ...[2]string) {
-		e := recordsEntry(i, next, core.Stamp(1000*i), kvs...)
+		e := journaltest.RecordsEntry(i, next, core.Stamp(1000*i), kvs...)
 		next = e.Next()
 		refused, err := j.WriteLazy([]core.Write{{Stream: s, Entries: []core.Entry{e},
 			Keep: &core.Keep{Compact: true, SegmentBytes: 700, TombstoneMs: 5000}}})
@@ -100,7 +85,7 @@ func TestCompactionKeepsTheLastRecordOfEachKey(t *testing.T) {
 			if err := j.Clean(now, 0); err != nil {
 				t.Fatal(err)
 			}
-			now += roundMs
+			now += cleaner.RoundMs
 		}
 	}
 	clean(42_000) // the tombstone is young
@@ -219,7 +204,7 @@ func TestWhatAQueueSettledLeavesMemory(t *testing.T) {
 	j, _ := open(t, fs, opt)
 	look := func(when string) {
 		t.Helper()
-		if n := len(j.streams[9].parts); n > 20 {
+		if n := len(j.index.Get(9).Parts); n > 20 {
 			t.Errorf("%s: %d places are remembered", when, n)
 		}
 		es, err := j.Load(core.Load{Stream: 9, From: 3, BytesMax: 1})
@@ -260,7 +245,7 @@ func TestAReclaimThinsSegmentsOnce(t *testing.T) {
 		Reclaim: &core.Reclaim{Below: 58, Keep: []core.OffsetRange{{From: 3, To: 3}, {From: 30, To: 31}}}}})
 	must(t, r, err)
 	var copied []int64
-	for now := core.Stamp(roundMs); now < 10*roundMs; now += roundMs {
+	for now := core.Stamp(cleaner.RoundMs); now < 10*cleaner.RoundMs; now += cleaner.RoundMs {
 		if err := j.Clean(now, 0); err != nil {
 			t.Fatal(err)
 		}
@@ -280,12 +265,6 @@ func TestAReclaimThinsSegmentsOnce(t *testing.T) {
 	}
 }
 
-func TestAnIdleStreamIsSmall(t *testing.T) {
-	if n := unsafe.Sizeof(stream{}) + 2*unsafe.Sizeof(part{}) + 64; n > 1024 {
-		t.Errorf("a stream with two parts takes %d bytes", n)
-	}
-}
-
 func TestARemovedStreamStaysAway(t *testing.T) {
 	fs := vfs.NewMemFS()
 	j, _ := open(t, fs, tiny())
@@ -294,7 +273,7 @@ func TestARemovedStreamStaysAway(t *testing.T) {
 	busy := func(files int64) { // until so many files of the log were recycled
 		for until := j.Stats().Recycled + files; j.Stats().Recycled < until; next++ {
 			r, err := j.WriteEach([]core.Write{{Stream: 1, Road: core.FlushEach,
-				Entries:    []core.Entry{ledgerEntry(next, 0, 1, 500)},
+				Entries:    []core.Entry{journaltest.LedgerEntry(next, 0, 1, 500)},
 				Checkpoint: &core.Checkpoint{Index: next}}})
 			must(t, r, err)
 			if now++; j.Clean(now, 0) != nil {
@@ -316,12 +295,12 @@ func TestARemovedStreamStaysAway(t *testing.T) {
 			ids = append(ids, s.Stream)
 		}
 		if fmt.Sprint(ids) != "[1 11 13]" {
-			t.Fatalf("round %d, %d packs: streams %v", round, len(j.packs), ids)
+			t.Fatalf("round %d, %d packs: streams %v", round, len(j.cleaner.Recycler.Packs()), ids)
 		}
 		busy(10)
 	}
-	if len(j.packs) > packsMax || len(j.streams) != 3 {
-		t.Errorf("%d packs, %d streams are remembered", len(j.packs), len(j.streams))
+	if len(j.cleaner.Recycler.Packs()) > recycle.PacksMax || j.index.Len() != 3 {
+		t.Errorf("%d packs, %d streams are remembered", len(j.cleaner.Recycler.Packs()), j.index.Len())
 	}
 }
 
@@ -331,7 +310,7 @@ func TestAPurgedStreamGivesItsOpenSegmentBack(t *testing.T) {
 	fs := vfs.NewMemFS()
 	j, _ := open(t, fs, tiny())
 	segments := func() int {
-		names, err := fs.List("d/" + segmentDir)
+		names, err := fs.List("d/" + vfs.SegmentDir)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -340,7 +319,7 @@ func TestAPurgedStreamGivesItsOpenSegmentBack(t *testing.T) {
 	now := core.Stamp(10_000)
 	clean := func() {
 		for range 10 {
-			now += roundMs
+			now += cleaner.RoundMs
 			if err := j.Clean(now, 0); err != nil {
 				t.Fatal(err)
 			}
@@ -395,7 +374,7 @@ func TestALoadGoesOnBehindWhatWasGivenUp(t *testing.T) {
 	j, _ := open(t, vfs.NewMemFS(), tiny())
 	index, last := core.Index(0), core.Offset(119)
 	for o := core.Offset(0); o <= last; o++ {
-		es := []core.Entry{batchEntry(index+1, o, 1, 1, 200), ledgerEntry(index+2, o+1, 1, 100)}
+		es := []core.Entry{batchEntry(index+1, o, 1, 1, 200), journaltest.LedgerEntry(index+2, o+1, 1, 100)}
 		index += 2
 		r, err := j.WriteLazy(lazily(4, es...))
 		must(t, r, err)
@@ -403,7 +382,7 @@ func TestALoadGoesOnBehindWhatWasGivenUp(t *testing.T) {
 	r, err := j.WriteLazy([]core.Write{{Stream: 4, Checkpoint: &core.Checkpoint{Index: index - 2, Next: last},
 		Reclaim: &core.Reclaim{Below: last, Keep: []core.OffsetRange{{From: 3, To: 3}}}}})
 	must(t, r, err)
-	for now := core.Stamp(roundMs); now < 10*roundMs; now += roundMs {
+	for now := core.Stamp(cleaner.RoundMs); now < 10*cleaner.RoundMs; now += cleaner.RoundMs {
 		if err := j.Clean(now, 0); err != nil {
 			t.Fatal(err)
 		}

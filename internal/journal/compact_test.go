@@ -9,6 +9,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/journal/cleaner"
+	"trine/internal/journal/cleaner/compaction"
+	"trine/internal/journal/journaltest"
 	"trine/internal/journal/vfs"
 )
 
@@ -65,7 +68,7 @@ func (w *compacted) append() {
 		kvs = append(kvs, [2]string{k.key, k.value})
 	}
 	base := w.all[len(w.all)-len(kvs)].offset
-	w.write(core.Write{Entries: []core.Entry{recordsEntry(w.last, base, stamp, kvs...)}})
+	w.write(core.Write{Entries: []core.Entry{journaltest.RecordsEntry(w.last, base, stamp, kvs...)}})
 }
 
 // read gives what stands in the stream from an offset on, at most so many batches.
@@ -164,7 +167,7 @@ func TestACompactedStreamKeepsItsPromises(t *testing.T) {
 	cleaned := 0
 	rapid.Check(t, func(rt *rapid.T) {
 		opt := tiny()
-		opt.MemoryBytes = memoryForKeys(rapid.SampledFrom([]int{1, 2, keysMax}).Draw(rt, "keys in the table"))
+		opt.MemoryBytes = memoryForKeys(rapid.SampledFrom([]int{1, 2, compaction.KeysMax}).Draw(rt, "keys in the table"))
 		j, _ := open(t, vfs.NewMemFS(), opt)
 		w := &compacted{t: rt, j: j, now: 10_000_000, known: map[string]string{}, began: 10_000_000,
 			each: rapid.Bool().Draw(rt, "each write flushed"),
@@ -216,12 +219,12 @@ func TestAQuietStreamIsCompactedOnEitherRoad(t *testing.T) {
 		}
 		for i := core.Index(1); i <= 60; i++ {
 			r, err := write([]core.Write{{Stream: 3, Keep: &core.Keep{Compact: true, SegmentBytes: 1200},
-				Entries: []core.Entry{recordsEntry(i, core.Offset(i-1), 1000, [2]string{"k", fmt.Sprint(i)})}}})
+				Entries: []core.Entry{journaltest.RecordsEntry(i, core.Offset(i-1), 1000, [2]string{"k", fmt.Sprint(i)})}}})
 			must(t, r, err)
 		}
 		r, err := write([]core.Write{{Stream: 3, Checkpoint: &core.Checkpoint{Index: 60, Next: 60}}})
 		must(t, r, err)
-		for now := core.Stamp(1e6); now < 1e6+4*roundMs; now += roundMs {
+		for now := core.Stamp(1e6); now < 1e6+4*cleaner.RoundMs; now += cleaner.RoundMs {
 			if err := j.Clean(now, 0); err != nil {
 				t.Fatal(err)
 			}
@@ -246,7 +249,7 @@ func TestTheLogGoesEarlyOnceAMinute(t *testing.T) {
 		var w core.Write
 		for range 40 {
 			index++
-			w.Entries = append(w.Entries, recordsEntry(index, core.Offset(index-1), now, [2]string{"k", "v"}))
+			w.Entries = append(w.Entries, journaltest.RecordsEntry(index, core.Offset(index-1), now, [2]string{"k", "v"}))
 		}
 		w.Stream, w.Keep = 3, &core.Keep{Compact: true, SegmentBytes: 1200}
 		w.Checkpoint = &core.Checkpoint{Index: index, Next: core.Offset(index)}
@@ -255,7 +258,7 @@ func TestTheLogGoesEarlyOnceAMinute(t *testing.T) {
 		if err := j.Clean(now, 0); err != nil {
 			t.Fatal(err)
 		}
-		now += roundMs
+		now += cleaner.RoundMs
 	}
 	if n := j.Stats().Recycled; n < 2 || n > 3 {
 		t.Errorf("%d files of the log went", n)

@@ -8,6 +8,10 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/journal/cleaner"
+	"trine/internal/journal/cleaner/recycle"
+	"trine/internal/journal/format"
+	"trine/internal/journal/journaltest"
 )
 
 // compactedLog has one closed segment for each record, such as "k=v". "k=" is a tombstone. The records are 20 s apart.
@@ -24,7 +28,7 @@ func (f *fixture) addRecords(records string) {
 		key, value, _ := strings.Cut(text, "=")
 		m := f.model(1)
 		f.now += 20_000
-		f.write(core.Write{Stream: 1, Entries: []core.Entry{recordsEntry(m.last+1, m.next, f.now, [2]string{key, value})}})
+		f.write(core.Write{Stream: 1, Entries: []core.Entry{journaltest.RecordsEntry(m.last+1, m.next, f.now, [2]string{key, value})}})
 		f.checkpoint(1, m.last)
 	}
 }
@@ -32,7 +36,7 @@ func (f *fixture) addRecords(records string) {
 // compact returns the records that are left, or "idle" if no compaction is due.
 func (f *fixture) compact() string {
 	f.Helper()
-	did := f.did(f.j.compact(f.j.streams[1], f.now))
+	did := f.did(f.j.cleaner.Compact(f.j.index.Get(1), f.now))
 	if f.checkInvariants(); !did {
 		return "idle"
 	}
@@ -43,10 +47,10 @@ func TestCompactionRunsOnlyWhenItIsDue(t *testing.T) {
 	f := compactedLog(t, core.Keep{DirtyRatio: 0.5, CompactLagMs: 1000}, "a=1 a=2 b=1")
 	f.now += 999
 	expect(t, "last record is young", f.compact(), "1 a=2, 2 b=1")
-	expect(t, "compacted offsets", fmt.Sprint(f.j.cleanedTo(1), f.j.cleanedTo(9)), "2 0")
+	expect(t, "compacted offsets", fmt.Sprint(f.j.index.CompactedOffset(1), f.j.index.CompactedOffset(9)), "2 0")
 	f.now++
 	expect(t, "half is new", f.compact(), "1 a=2, 2 b=1")
-	expect(t, "compacted offsets", f.j.cleanedTo(1), 3)
+	expect(t, "compacted offsets", f.j.index.CompactedOffset(1), 3)
 	expect(t, "nothing is new", f.compact(), "idle")
 	f.addRecords("a=3")
 	f.now += 1999
@@ -54,7 +58,7 @@ func TestCompactionRunsOnlyWhenItIsDue(t *testing.T) {
 	f.j.SetLocalRules(1, core.LocalRules{MaxCompactionLagMs: 2000})
 	expect(t, "before the maximum lag", f.compact(), "idle")
 	f.now++
-	f.j.streams[1].damage = "text"
+	f.j.index.Get(1).Corruption = "text"
 	expect(t, "damaged", f.compact(), "idle")
 	f.restart(closed)
 	f.j.SetLocalRules(1, core.LocalRules{MaxCompactionLagMs: 2000})
@@ -66,16 +70,16 @@ func TestCompactionRunsOnlyWhenItIsDue(t *testing.T) {
 
 	f = compactedLog(t, core.Keep{}, "a=1")
 	f.now -= 100 // the record's timestamp is in the future
-	f.put(1, unsynced, "a", "2")
-	f.put(1, unsynced, "a", "3")
+	f.put(1, journaltest.Unsynced, "a", "2")
+	f.put(1, journaltest.Unsynced, "a", "3")
 	expect(t, "entries above the checkpoint", f.compact(), "0 a=1, 1 a=2, 2 a=3")
-	f.write(core.Write{Stream: 1, Checkpoint: checkpointAt(3)})
-	f.did(f.j.flushWaiting(0, false))
+	f.write(core.Write{Stream: 1, Checkpoint: journaltest.CheckpointAt(3)})
+	f.did(f.j.flusher.FlushDue(0, false))
 	expect(t, "open segment", f.compact(), "1 a=2, 2 a=3")
 }
 
 func TestCompactionMergesSegmentsThatFitAndExpireTogether(t *testing.T) {
-	frame := int64(HeadBytes + len(recordsEntry(1, 0, 0, [2]string{"a", "1"}).Data))
+	frame := int64(format.HeaderBytes + len(journaltest.RecordsEntry(1, 0, 0, [2]string{"a", "1"}).Data))
 	for keep, want := range map[core.Keep]string{
 		{SegmentBytes: 3 * frame}:                  "segment 1-3, segment 4-4",
 		{SegmentBytes: 3*frame - 1}:                "segment 1-2, segment 3-4",
@@ -108,11 +112,11 @@ func TestCompactionKeepsRecordsWithoutKeysAndDropsOtherEntries(t *testing.T) {
 	}
 	f := compactedLog(t, core.Keep{}, "")
 	opaque := core.Entry{Index: 2, Kind: core.EntryBatch, Base: 5, Count: 1, Data: []byte("not a batch")}
-	last := recordsEntry(3, 6, 1, [2]string{"", "5"})
+	last := journaltest.RecordsEntry(3, 6, 1, [2]string{"", "5"})
 	last.Kind, last.Count = core.EntryQueue, 0
 	f.write(core.Write{Stream: 1, Entries: []core.Entry{{Index: 1, Kind: core.EntryBatch, Count: 5, Data: b.Finish()}, opaque, last}})
-	f.write(core.Write{Stream: 1, Road: synced, Checkpoint: &core.Checkpoint{Index: 3, Next: 6}})
-	f.did(f.j.compact(f.j.streams[1], f.now))
+	f.write(core.Write{Stream: 1, Road: journaltest.Synced, Checkpoint: &core.Checkpoint{Index: 3, Next: 6}})
+	f.did(f.j.cleaner.Compact(f.j.index.Get(1), f.now))
 	es, err := loadAll(f.j, 1)
 	f.ok(err)
 	var offsets []core.Offset
@@ -122,18 +126,18 @@ func TestCompactionKeepsRecordsWithoutKeysAndDropsOtherEntries(t *testing.T) {
 
 func TestCompactionOfCorruptDataChangesNothing(t *testing.T) {
 	for name, harm := range map[string]func(*fixture){
-		"segment":    func(f *fixture) { f.corrupt(firstSegment, segmentHead+100) },
-		"checkpoint": func(f *fixture) { f.corrupt(firstLog, f.j.streams[1].cpAt.pos+HeadBytes) },
+		"segment":    func(f *fixture) { f.corrupt(firstSegment, format.FileHeaderBytes+100) },
+		"checkpoint": func(f *fixture) { f.corrupt(firstLog, f.j.index.Get(1).CheckpointAt.Pos+format.HeaderBytes) },
 	} {
 		f := compactedLog(t, core.Keep{}, "a=1 a=2")
 		harm(f)
 		f.clean(0)
-		expect(t, name, fmt.Sprint(f.damaged, f.j.cleanedTo(1), len(f.files(".seg"))), "[1] 0 2")
+		expect(t, name, fmt.Sprint(f.damaged, f.j.index.CompactedOffset(1), len(f.files(".seg"))), "[1] 0 2")
 	}
 
 	f := compactedLog(t, core.Keep{}, "a=1 a=2")
-	f.write(core.Write{Stream: 1, Road: synced, Checkpoint: &core.Checkpoint{Index: 2, Next: 2, Memory: []byte{0xff}}})
-	if _, err := f.j.compact(f.j.streams[1], f.now); err == nil || len(f.files(".seg")) != 2 {
+	f.write(core.Write{Stream: 1, Road: journaltest.Synced, Checkpoint: &core.Checkpoint{Index: 2, Next: 2, Memory: []byte{0xff}}})
+	if _, err := f.j.cleaner.Compact(f.j.index.Get(1), f.now); err == nil || len(f.files(".seg")) != 2 {
 		t.Errorf("undecodable checkpoint: %v; segments %v", err, f.files(".seg"))
 	}
 	f.verify()
@@ -143,64 +147,43 @@ func TestCompactionOfCorruptDataChangesNothing(t *testing.T) {
 func TestUndecodableBatchSuspendsOnlyTheCompactionOfItsStream(t *testing.T) {
 	for _, cleaned := range []core.Index{0, 2} {
 		f := compactedLog(t, core.Keep{}, "")
-		f.write(core.Write{Stream: 1, Entries: append(entriesAt(1), recordsEntry(2, 1, f.now, [2]string{"b", "1"}))})
+		f.write(core.Write{Stream: 1, Entries: append(journaltest.EntriesAt(1), journaltest.RecordsEntry(2, 1, f.now, [2]string{"b", "1"}))})
 		f.addRecords("a=1 a=2")
-		f.j.streams[1].cleaned = cleaned
+		f.j.index.Get(1).Compacted = cleaned
 		var logged []string
-		f.j.opt.Undecodable = func(id core.StreamID, at core.Offset, _ error) { logged = append(logged, fmt.Sprint(id, "@", at)) }
+		f.configureCleaner(func(o *Options) {
+			o.Undecodable = func(id core.StreamID, at core.Offset, _ error) { logged = append(logged, fmt.Sprint(id, "@", at)) }
+		})
 		f.clean(0)
 		expect(t, "entries and failures", fmt.Sprint(f.indexes(1), f.failures, len(f.files(".seg"))), "[1 2 3 4] [] 3")
 		expect(t, "reported", strings.HasPrefix(f.j.Damage(1), "the record batch at offset 0 cannot be decoded"), true)
 		expect(t, "next attempt", f.compact(), "idle")
 		expect(t, "logged", fmt.Sprint(logged), "[1@0]")
-		f.write(core.Write{Stream: 1, Road: synced, Trim: 1})
-		f.clean(roundMs)
+		f.write(core.Write{Stream: 1, Road: journaltest.Synced, Trim: 1})
+		f.clean(cleaner.RoundMs)
 		expect(t, "after its deletion", fmt.Sprint(f.indexes(1), f.j.Damage(1)), "[1 2 4]")
 	}
 }
 
 func TestLogIsRecycledEarlyForAStreamThatAwaitsCompaction(t *testing.T) {
-	young, old := partOf(inLog, 1, 3, 4).between(9001, 9001), partOf(inPack, 1, 3, 3).between(9000, 9000)
-	for name, c := range map[string]struct {
-		change func(*stream)
-		want   bool
-	}{
-		"old record":        {func(*stream) {}, true},
-		"not compacted":     {func(s *stream) { s.keep.Compact = false }, false},
-		"unconfirmed":       {func(s *stream) { s.unconfirmed = true }, false},
-		"damaged":           {func(s *stream) { s.damage = "text" }, false},
-		"undecodable":       {func(s *stream) { s.undecodable.text = "text" }, false},
-		"in the tail":       {func(s *stream) { s.cp.Index = 2 }, false},
-		"at the checkpoint": {func(s *stream) { s.cp.Index = 3 }, true},
-		"not dirty":         {func(s *stream) { s.cleaned = 5 }, false},
-		"no records":        {func(s *stream) { s.parts[1].next = s.parts[1].base }, false},
-		"young":             {func(s *stream) { s.parts = []part{s.parts[0], young} }, false},
-		"young and many":    {func(s *stream) { s.parts, s.keep.SegmentBytes = []part{young}, 200 }, true},
-	} {
-		s := &stream{keep: &core.Keep{Compact: true, SegmentMs: 1000, SegmentBytes: 201}, cp: point{Index: 5},
-			parts: []part{partOf(inSegment, 1, 1, 2), old, partOf(inLog, 1, 4, 4).between(9001, 9001)}}
-		c.change(s)
-		expect(t, name, (&Journal{}).awaitsCompaction(s, 10_000), c.want)
-	}
-
 	f := newFixture(t)
-	f.put(1, synced, "key", "old")
-	f.put(1, synced, "key", "new")
+	f.put(1, journaltest.Synced, "key", "old")
+	f.put(1, journaltest.Synced, "key", "new")
 	f.checkpoint(1, 2)
 	f.recycleLog()
 	f.keep(1, core.Keep{Compact: true, SegmentBytes: 1})
 	for i, c := range []struct {
 		now  core.Stamp
 		want bool
-	}{{5, true}, {5, false}, {4 + earlyMs, false}, {5 + earlyMs, true}, {4 + earlyMs, true}} {
-		expect(t, fmt.Sprint("step ", i), f.did(f.j.takeEarly(f.j.streams[1], c.now)), c.want)
+	}{{5, true}, {5, false}, {4 + recycle.EarlyMs, false}, {5 + recycle.EarlyMs, true}, {4 + recycle.EarlyMs, true}} {
+		expect(t, fmt.Sprint("step ", i), f.did(f.j.cleaner.Recycler.ScheduleForCompaction(f.j.index.Get(1), c.now)), c.want)
 	}
 	f.clean(0)
 	expect(t, "records and log files", fmt.Sprint(keysOf(t, f.j, 1), f.j.Stats().LogFiles), "[1 key=new] 1")
 
 	f = newFixture(t)
 	f.keep(1, core.Keep{Compact: true, SegmentMs: 1000})
-	f.put(1, synced, "key", "value")
+	f.put(1, journaltest.Synced, "key", "value")
 	f.checkpoint(1, 1)
 	f.recycleLog()
 	f.clean(1000)
@@ -216,7 +199,7 @@ func TestCompactionWaitsForOpenTransactionsAndKeepsTheirMarkers(t *testing.T) {
 		w.lazy = false
 		w.checkpoint()
 		w.lazy, w.now = true, w.now+elapsed
-		_, err := w.j.compact(w.j.streams[3], w.now)
+		_, err := w.j.cleaner.Compact(w.j.index.Get(3), w.now)
 		expectError(t, "compaction", err, "")
 		es, _ := loadAll(w.j, 3)
 		return indexesOf(slices.DeleteFunc(es, func(e core.Entry) bool { return e.Kind != core.EntryBatch }))
@@ -228,7 +211,7 @@ func TestCompactionWaitsForOpenTransactionsAndKeepsTheirMarkers(t *testing.T) {
 	put(-1, "a")
 	expect(t, "open transaction", compact(0), "[2 3 4]")
 	compact(0)
-	expect(t, "reads while it stays open", fs.trace(func() { w.j.compact(w.j.streams[3], w.now) }), "[]")
+	expect(t, "reads while it stays open", fs.trace(func() { w.j.cleaner.Compact(w.j.index.Get(3), w.now) }), "[]")
 	w.end(7, true)
 	put(8, "a")
 	w.end(8, false)
@@ -250,11 +233,4 @@ func TestCompactionWaitsForOpenTransactionsAndKeepsTheirMarkers(t *testing.T) {
 	put(-1, "z")
 	expect(t, "marker after a transaction that stays", compact(1000), "[4 7 8 9 12 13 16 17]")
 
-	for id := range core.StreamID(openedMost) {
-		w.j.opened[100+id] = opened{}
-	}
-	delete(w.j.opened, 3)
-	put(9, "c")
-	compact(0)
-	expect(t, "remembered streams", len(w.j.opened), 1)
 }

@@ -9,7 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	memory "trine/internal/core/stream"
+	"trine/internal/core/stream"
 	"trine/internal/journal/vfs"
 	"trine/tests/support/testtier"
 )
@@ -20,7 +20,7 @@ type coordinated struct {
 	id       core.StreamID
 	j        *Journal
 	keep     core.Keep
-	mem      *memory.Memory
+	mem      *stream.Memory
 	last     core.Index
 	next     core.Offset
 	tail     int // bytes since the last checkpoint, which is made when there are tailMost
@@ -90,8 +90,8 @@ func TestCoordinatorsStartQuicklyHoweverLongTheyRan(t *testing.T) {
 		opt.LogBytes, seconds = 6<<20, 86_400
 	}
 	j, _ := open(t, vfs.NewMemFS(), opt)
-	offsets := &coordinated{t: t, id: 3, j: j, keep: keep, mem: memory.NewMemory(), tailMost: tail}
-	states := &coordinated{t: t, id: 4, j: j, keep: keep, mem: memory.NewMemory(), tailMost: tail}
+	offsets := &coordinated{t: t, id: 3, j: j, keep: keep, mem: stream.NewMemory(), tailMost: tail}
+	states := &coordinated{t: t, id: 4, j: j, keep: keep, mem: stream.NewMemory(), tailMost: tail}
 	now := core.Stamp(1_700_000_000_000)
 	state := func(s string) []byte {
 		return keyed(-1, now, "\x00\x00\x00\x10application-0001", s+string(binary.BigEndian.AppendUint64(make([]byte, 80), uint64(now))))

@@ -1,42 +1,75 @@
-// Package journal is the storage engine. A [Journal] stores all streams on one node's data disk. Package node and
-// the simulator use it. Start with [Open], write.go and read.go; docs/internals/FORMAT.md specifies the files.
+// Package journal is the storage engine. A [Journal] stores all streams of one node's data directory. Package node and
+// the simulator use it, and docs/internals/FORMAT.md specifies the files.
 //
-// There are two write paths, which the code calls roads:
+// Each subject has a component in a subpackage. A Journal creates the components (journal.go), and forwards calls to
+// them. Read the packages index, commit and writer first.
 //
-//	          WriteEach                         WriteLazy
-//	              |                                 |
-//	one write-ahead log for all streams;    one segment per stream;
-//	group commit, one flush per call        written to the page cache
-//	              |                                 |
-//	      wal/NNNNNNNN.wal                  seg/NNNNNNNNNNNNNNNN.seg
-//	              |                                 ^
-//	            Clean -- 64 KiB or more of a stream +
-//	              |
-//	              +---- less, and checkpoints --> pack/NNNNNNNNNNNNNNNN.pack
-//	              |
-//	      the file is reused
+// # Terms
 //
-// Each stream uses one path for its entries. Votes, truncations, retention rules and other state that must be
-// durable always go through the write-ahead log. A large entry of the synced path bypasses the log (large.go).
+//	frame             the unit of storage: an entry or a note, with a checksum
+//	note              a frame that changes a stream's local state, such as its vote or its start offset
+//	part              a byte range of one file with consecutive entries of one stream
+//	segment           a file with entries of one stream; it is open while the unsynced path appends to it
+//	pack              a file with the live data of many streams, copied from the write-ahead log
+//	catch-up entries  entries that a replica has fetched; they stay separate until it installs a checkpoint
+//	reclaim           a queue's list of the offsets that it still needs
 //
-// The unsynced path may have several writers ([Journal.NewLazyWriter]), each with its own streams. They wait for
-// each other only in the write-ahead log.
+// # Write paths
 //
-// Flushed data that cannot be read back is corrupt. The journal reports the file and offset, and leaves the affected
-// streams to be repaired from other replicas; it never truncates them silently. Invalid data that was never flushed
-// is a torn write, and is truncated. To tell the two apart, every write to the log records the highest sequence
-// number that is known to be flushed (the "witness"). A failed flush is never retried, and the journal accepts no
-// writes after it. The next process does not trust what that flush left in the page cache (recovery.go).
+//	    synced (WriteEach)                   unsynced (WriteLazy)
+//	            │                                     │
+//	one log for all streams,               one open segment per stream,
+//	one flush per call                     written to the page cache
+//	            ▼                                     ▼
+//	        wal/*.wal ── Clean: 64 KiB or more ──▶ seg/*.seg
+//	            └─────── less, and checkpoints ──▶ pack/*.pack
 //
-// The cleaner (clean.go) frees disk space. memory.go limits the memory that it and recovery use.
+// Each stream uses one path for its entries. Notes always go through the log.
 //
-// A read copies and verifies its entries. If a client reads them again soon, they can be sent from a mapped segment
-// instead (mapped.go).
+// # Components
 //
-// All disk access uses [vfs.FS], so that tests and the simulator can replace the disk. The codecs (frame.go, log.go
-// and core/varint) are independent of files and streams. They trust data only after verifying its CRC, and check
-// every length against the available bytes.
+// A component imports only those that are listed before it, and never this package. Package lint checks this.
 //
-// An idle stream costs a few hundred bytes of memory, and no goroutine, open file or buffer. The package reads no
-// clock, and starts goroutines only to flush many files in parallel.
+//	vfs        the file system interface; package overlay wraps it for inspections
+//	format     frames, parts, notes and file headers
+//	datadir    paths, free space, and the stop after a disk error
+//	identity   the disk ID, the format version and the run history
+//	wal        the write-ahead log
+//	filecache  open files, pins and deferred removal
+//	index      the state of each stream, and the locations of its entries
+//	commit     appends to the log, flushes, and updates the index in order
+//	segment    builds and scans segments
+//	pack       writes and reads packs
+//	flusher    flushes and closes open segments
+//	reader     loads entries; has the read caches
+//	writer     validates and performs writes
+//	cleaner    schedules its subpackages: rewrite, compaction, reclaim, retention and recycle
+//	recovery   restores the other components at startup
+//
+// To test a component, create what it needs with package journaltest/rig. The tests in this package cover the whole
+// journal, with crashes and disk errors.
+//
+// # Locks
+//
+// Locks are taken in this order. The first three are held during disk I/O, and the last two never are.
+//
+//  1. A stream's segment lock (flusher.SegmentLocks).
+//  2. The shared batch (commit.Pipeline.Acquire).
+//  3. The log's flush lock, and then its write lock.
+//  4. The index lock.
+//  5. The lock of the reader's frame tables, or that of the file cache and then that of wal.FileSet.
+//
+// The other locks are private to one component, which does not take the first four while it holds them. The exception
+// is a disk error, which takes the index lock to wake waiting commits.
+//
+// # Invariants
+//
+//   - The index shows only flushed writes, in the order of the log. Only the entries of open segments are ahead of the
+//     disk.
+//   - Flushed data that cannot be read is reported as corrupt, and never truncated silently. Invalid data that was
+//     never flushed is a torn write, and is truncated.
+//   - A failed flush is never retried, and nothing is written after it.
+//   - All disk access uses [vfs.FS]. No decision depends on the system clock, and goroutines are started only to flush
+//     files in parallel, so the simulator is deterministic.
+//   - An idle stream costs a few hundred bytes of memory, and no goroutine, open file or buffer.
 package journal

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/identity"
+	"trine/internal/journal/journaltest"
 	"trine/internal/journal/vfs"
 )
 
@@ -46,7 +48,7 @@ func TestAFailedFlushEndsTheJournalForGood(t *testing.T) {
 			}
 			_, err = j.WriteEach(each(1, batchEntry(2, 1, 1, 1, 50)))
 			_, err2 := j.WriteLazy(lazily(2, batchEntry(2, 1, 1, 1, 50)))
-			if h := j.writable(); err == nil || err2 == nil || h == nil {
+			if h := j.dir.Writable(); err == nil || err2 == nil || h == nil {
 				t.Fatalf("afterwards: %v, %v, health %v", err, err2, h)
 			}
 			if j.Close() == nil {
@@ -94,7 +96,7 @@ func TestAFullDiskRefusesBatchesAndKeepsSettling(t *testing.T) {
 				t.Fatalf("after %d entries: %v", n, full)
 			}
 			for i := range core.Index(5) { // the reserve
-				if err := write(core.Write{Entries: []core.Entry{ledgerEntry(n+i, core.Offset(n-1), 1, 50)},
+				if err := write(core.Write{Entries: []core.Entry{journaltest.LedgerEntry(n+i, core.Offset(n-1), 1, 50)},
 					State: &core.HardState{Epoch: core.Epoch(i)}}); err != nil {
 					t.Fatalf("a settlement is refused: %v", err)
 				}
@@ -106,13 +108,13 @@ func TestAFullDiskRefusesBatchesAndKeepsSettling(t *testing.T) {
 			}
 			// until nothing at all fits
 			for full = nil; full == nil; n++ {
-				full = write(core.Write{Entries: []core.Entry{ledgerEntry(n, core.Offset(n-1), 1, 900)}})
+				full = write(core.Write{Entries: []core.Entry{journaltest.LedgerEntry(n, core.Offset(n-1), 1, 900)}})
 			}
 			n--
 			if core.KindOf(full) != core.Full {
 				t.Fatalf("with nothing left: %v", full)
 			}
-			if err := j.writable(); err != nil {
+			if err := j.dir.Writable(); err != nil {
 				t.Fatalf("a full disk ends the journal: %v", err)
 			}
 			mem.SetQuota(200 << 10)
@@ -182,9 +184,9 @@ func TestAnotherVersionAndAnotherDiskAreRefused(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			b = b[:cardBytes]
+			b = b[:identity.RecordBytes]
 			b[at] = to
-			if err := vfs.WriteFile(fs, "d", file, card(b)); err != nil {
+			if err := vfs.WriteFile(fs, "d", file, identity.SealRecord(b)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -251,8 +253,8 @@ func TestRealFilesKeepWhatTheyWereGiven(t *testing.T) {
 			t.Fatalf("stream %d: %d entries, tail %d, %v", s.Stream, len(all), len(s.Tail), err)
 		}
 		for i := range all {
-			if want := batchEntry(core.Index(i+1), core.Offset(i), 1, 1, 700); !sameEntry(&all[i], &want) {
-				t.Fatalf("stream %d: %s", s.Stream, entryText(&all[i]))
+			if want := batchEntry(core.Index(i+1), core.Offset(i), 1, 1, 700); !journaltest.SameEntry(&all[i], &want) {
+				t.Fatalf("stream %d: %s", s.Stream, journaltest.EntryText(&all[i]))
 			}
 		}
 	}

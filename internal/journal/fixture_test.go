@@ -10,12 +10,15 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/datadir"
+	"trine/internal/journal/format"
+	"trine/internal/journal/journaltest"
 	"trine/internal/journal/vfs"
+	"trine/internal/journal/wal"
+	"trine/internal/journal/writer"
 )
 
-const synced, unsynced = core.FlushEach, core.FlushLazy
-
-var writePaths = []core.Flush{synced, unsynced}
+var writePaths = []core.Flush{journaltest.Synced, journaltest.Unsynced}
 
 // fixture is a small journal on a traced disk in memory, with a model of each stream that it has written.
 type fixture struct {
@@ -52,22 +55,6 @@ func newFixture(t *testing.T, configure ...func(*Options)) *fixture {
 
 // largeFiles keeps everything that a test writes in one file of the log, and in one segment for each stream.
 func largeFiles(o *Options) { o.LogBytes, o.SegmentBytes = 1<<30, 1<<30 }
-
-// expect compares two values by their default format, so want may be the text of got.
-func expect(t testing.TB, what string, got, want any) {
-	t.Helper()
-	if fmt.Sprint(got) != fmt.Sprint(want) {
-		t.Errorf("%s: got %v, want %v", what, got, want)
-	}
-}
-
-// expectError requires an error that contains a text, or none if the text is empty.
-func expectError(t testing.TB, what string, err error, text string) {
-	t.Helper()
-	if (err == nil) != (text == "") || err != nil && !strings.Contains(err.Error(), text) {
-		t.Errorf("%s: got the error %v, want %q", what, err, text)
-	}
-}
 
 func (f *fixture) ok(err error) {
 	if err != nil {
@@ -143,14 +130,14 @@ func (f *fixture) model(id core.StreamID) *modelStream {
 }
 
 // submit passes writes to the method for the path of the first one. Their IDs are their positions.
-func (f *fixture) submit(ws ...core.Write) ([]Refusal, error) {
+func (f *fixture) submit(ws ...core.Write) ([]writer.Rejection, error) {
 	for i := range ws {
 		ws[i].ID = uint64(i)
 	}
 	call := f.j.WriteLazy
 	if ws[0].Aside {
 		call = f.j.WriteFill
-	} else if ws[0].Road == synced {
+	} else if ws[0].Road == journaltest.Synced {
 		call = f.j.WriteEach
 	}
 	refused, err := call(ws)
@@ -159,7 +146,7 @@ func (f *fixture) submit(ws ...core.Write) ([]Refusal, error) {
 		return refused, err
 	}
 	for i := range ws {
-		if !slices.ContainsFunc(refused, func(r Refusal) bool { return r.ID == ws[i].ID }) {
+		if !slices.ContainsFunc(refused, func(r writer.Rejection) bool { return r.ID == ws[i].ID }) {
 			f.model(ws[i].Stream).apply(&ws[i])
 		}
 	}
@@ -182,29 +169,11 @@ func (f *fixture) write(ws ...core.Write) {
 	}
 }
 
-// sizedEntry returns a batch with one offset, whose frame has the given size. Its record cannot be decoded.
-func sizedEntry(i core.Index, frameSize int, stamp core.Stamp) core.Entry {
-	e := core.Entry{Index: i, Epoch: 1, Gen: 1, Kind: core.EntryBatch, Base: core.Offset(i - 1), Count: 1}
-	e.Data = batchOf(e.Base, 1, 1, frameSize-HeadBytes-BatchHeader, stamp)
-	return e
-}
-
-func entriesAt(indexes ...core.Index) (es []core.Entry) {
-	for _, i := range indexes {
-		es = append(es, sizedEntry(i, 200, 1))
-	}
-	return es
-}
-
-func checkpointAt(i core.Index) *core.Checkpoint {
-	return &core.Checkpoint{Index: i, Epoch: 1, Gen: 1, Next: core.Offset(i)}
-}
-
 // appending returns a write of a stream's next entries, with frames of the given sizes.
 func (f *fixture) appending(id core.StreamID, road core.Flush, sizes ...int) core.Write {
 	w := core.Write{Stream: id, Road: road}
 	for i, size := range sizes {
-		w.Entries = append(w.Entries, sizedEntry(f.model(id).last+core.Index(i+1), size, f.now))
+		w.Entries = append(w.Entries, journaltest.SizedEntry(f.model(id).last+core.Index(i+1), size, f.now))
 	}
 	return w
 }
@@ -222,24 +191,24 @@ func (f *fixture) put(id core.StreamID, road core.Flush, key, value string) {
 	f.Helper()
 	m := f.model(id)
 	m.entries = slices.DeleteFunc(slices.Clone(m.entries), func(e core.Entry) bool {
-		superseded := strings.Contains(string(e.Data[BatchHeader:]), key)
+		superseded := strings.Contains(string(e.Data[format.BatchHeaderBytes:]), key)
 		if superseded {
 			m.spare = append(m.spare, e)
 		}
 		return superseded
 	})
-	f.write(core.Write{Stream: id, Road: road, Entries: []core.Entry{recordsEntry(m.last+1, m.next, f.now, [2]string{key, value})}})
+	f.write(core.Write{Stream: id, Road: road, Entries: []core.Entry{journaltest.RecordsEntry(m.last+1, m.next, f.now, [2]string{key, value})}})
 }
 
 // checkpoint stores a checkpoint at once. This closes the stream's open segment.
 func (f *fixture) checkpoint(id core.StreamID, at core.Index) {
 	f.Helper()
-	f.write(core.Write{Stream: id, Road: synced, Checkpoint: checkpointAt(at)})
+	f.write(core.Write{Stream: id, Road: journaltest.Synced, Checkpoint: journaltest.CheckpointAt(at)})
 }
 
 func (f *fixture) keep(id core.StreamID, rules core.Keep) {
 	f.Helper()
-	f.write(core.Write{Stream: id, Road: synced, Keep: &rules})
+	f.write(core.Write{Stream: id, Road: journaltest.Synced, Keep: &rules})
 }
 
 func (f *fixture) clean(elapsed core.Stamp) {
@@ -251,17 +220,17 @@ func (f *fixture) clean(elapsed core.Stamp) {
 // endLog begins a new file of the log, and makes the earlier ones due for recycling.
 func (f *fixture) endLog() {
 	f.Helper()
-	f.ok(f.j.beginLog())
-	f.j.early = f.j.begun - 1
+	f.ok(f.j.pipeline.RotateLog())
+	f.j.cleaner.Recycler.ScheduleLogs(f.j.log.Files.Current() - 1)
 }
 
 // recycleLog moves everything in the log to packs and segments.
 func (f *fixture) recycleLog() {
 	f.Helper()
 	f.endLog()
-	for f.did(f.j.recycle()) {
+	for f.did(f.j.cleaner.Recycler.Recycle()) {
 	}
-	f.j.bury()
+	f.j.files.RemoveObsolete()
 }
 
 func (f *fixture) did(did bool, err error) bool {
@@ -274,13 +243,13 @@ func (f *fixture) did(did bool, err error) bool {
 func (f *fixture) logged(fn func()) (writes [][]uint8) {
 	for _, c := range f.fs.trace(fn, "write wal") {
 		b := f.read(c.name)
-		w, ok := ParseWriteHead(b, c.pos, 0)
+		w, ok := wal.ParseWriteHeader(b, c.pos, 0)
 		if !ok {
 			continue
 		}
 		var kinds []uint8
-		for b = b[c.pos+WriteHeadBytes:][:w.Payload]; len(b) > 0; {
-			h, _, err := ParseFrame(b)
+		for b = b[c.pos+wal.WriteHeaderBytes:][:w.Payload]; len(b) > 0; {
+			h, _, err := format.ParseFrame(b)
 			f.ok(err)
 			kinds, b = append(kinds, h.Kind), b[h.Size():]
 		}
@@ -335,18 +304,8 @@ func (f *fixture) indexes(id core.StreamID) []core.Index {
 }
 
 // layout describes where a stream's entries are, as in "segment 1-8, log 9-9".
-func (f *fixture) layout(id core.StreamID) string { return partsText(f.j.streams[id].parts) }
-
-func partsText(ps []part) string {
-	var texts []string
-	for _, p := range ps {
-		text := fmt.Sprintf("%v %d-%d", p.kind, p.first, p.last)
-		if p.flags&partOpen != 0 {
-			text += " open"
-		}
-		texts = append(texts, text)
-	}
-	return strings.Join(texts, ", ")
+func (f *fixture) layout(id core.StreamID) string {
+	return journaltest.PartsText(f.j.index.Get(id).Parts)
 }
 
 // verify checks the invariants, and compares the journal and its recovery with the models.
@@ -364,14 +323,14 @@ func (f *fixture) checkContents() {
 	for id, m := range f.models {
 		if !m.there {
 			_, err := f.j.Load(core.Load{Stream: id})
-			if s := f.j.streams[id]; s != nil && !s.known { // a refused write has mentioned it
+			if s := f.j.index.Get(id); s != nil && !s.Stored { // a refused write has mentioned it
 				continue
 			}
 			expectError(f, "load of a removed stream", err, "not found")
 			continue
 		}
 		present++
-		if err := m.checkEntries(f.j, nil, m.cpIndex(), m.last); err != nil || f.j.streams[id].last != m.last {
+		if err := m.checkEntries(f.j, nil, m.cpIndex(), m.last); err != nil || f.j.index.Get(id).Last != m.last {
 			f.Fatalf("stream %d, with the last index %d: %v%s", id, m.last, err, dump(f.j))
 		}
 	}
@@ -389,13 +348,13 @@ func (f *fixture) checkRecovery(disk *vfs.MemFS, power bool) {
 		}
 		err := m.check(j, r, power)
 		if err == nil && m.there && len(f.uncertain) == 0 {
-			if kept := f.j.streams[id]; r.Road != kept.road || !reflect.DeepEqual(j.streams[id].keep, kept.keep) {
-				err = fmt.Errorf("write path %d and rules %v were recovered", r.Road, j.streams[id].keep)
+			if kept := f.j.index.Get(id); r.Road != kept.Path || !reflect.DeepEqual(j.index.Get(id).Retention, kept.Retention) {
+				err = fmt.Errorf("write path %d and rules %v were recovered", r.Road, j.index.Get(id).Retention)
 			}
 		}
 		for _, w := range f.uncertain {
 			if err != nil && w.Stream == id {
-				if w.Road == unsynced && m.between(j, r, power, &w) {
+				if w.Road == journaltest.Unsynced && m.between(j, r, power, &w) {
 					err = nil
 					break
 				}
@@ -409,5 +368,38 @@ func (f *fixture) checkRecovery(disk *vfs.MemFS, power bool) {
 	}
 	if !power && len(f.failures) == 0 && len(report.Damage) > len(f.report.Damage) {
 		f.Fatalf("recovery reports %q", report.Damage)
+	}
+}
+
+// configureCleaner replaces the cleaner with one that has other options.
+func (f *fixture) configureCleaner(change func(*Options)) {
+	opt, old := f.opt, f.j.cleaner.Recycler
+	opt.setDefaults()
+	change(&opt)
+	f.j.cleaner = f.j.newCleaner(&opt)
+	f.j.cleaner.Recycler.Resume(old.Packs(), old.Covered())
+}
+
+// suspendFlushes lets other flushes overtake those that a hook is delaying. No other call may be active.
+func suspendFlushes(j *Journal) (resume func()) {
+	var all []func()
+	for file := range j.files.Snapshot().Open {
+		all = append(all, datadir.SuspendFlushes(file))
+	}
+	return func() {
+		for _, resume := range all {
+			resume()
+		}
+	}
+}
+
+// reopenSegments makes the next use of each open segment open its file again.
+func reopenSegments(j *Journal) {
+	j.index.Lock()
+	defer j.index.Unlock()
+	for s := range j.index.All() {
+		if p := s.OpenSegment(false); p != nil {
+			j.files.Invalidate(format.FileID{Kind: format.InSegment, Number: p.File})
+		}
 	}
 }

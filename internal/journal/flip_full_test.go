@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/format"
+	"trine/internal/journal/reader"
 	"trine/internal/journal/vfs"
 )
 
@@ -74,8 +76,8 @@ func testFlippedByteOfMappedBatch(t *testing.T) {
 	}
 	defer file.Close()
 	want := f.batches[1].Data
-	start := int64(segmentHead + HeadBytes + len(f.batches[0].Data))
-	for at := int64(0); at < HeadBytes+int64(len(want)); at += max(1, at/128*97) {
+	start := int64(format.FileHeaderBytes + format.HeaderBytes + len(f.batches[0].Data))
+	for at := int64(0); at < format.HeaderBytes+int64(len(want)); at += max(1, at/128*97) {
 		flip := func() {
 			var b [1]byte
 			_, err := file.ReadAt(b[:], start+at)
@@ -92,12 +94,12 @@ func testFlippedByteOfMappedBatch(t *testing.T) {
 		if err != nil || l.Mapped == nil {
 			t.Fatalf("byte %d: the load is not mapped (error %v)", at, err)
 		}
-		sent := slices.Concat(l.MappedHeader(es[1].Data), es[1].Data[BatchHeader:])
-		intact := crc32.Checksum(sent[batchPrefix:], Castagnoli) == crc32.Checksum(want[batchPrefix:], Castagnoli)
-		if !bytes.Equal(sent[:BatchHeader], want[:BatchHeader]) || intact != (at < HeadBytes+BatchHeader) {
+		sent := slices.Concat(l.MappedHeader(es[1].Data), es[1].Data[format.BatchHeaderBytes:])
+		intact := crc32.Checksum(sent[format.BatchPrefix:], format.Castagnoli) == crc32.Checksum(want[format.BatchPrefix:], format.Castagnoli)
+		if !bytes.Equal(sent[:format.BatchHeaderBytes], want[:format.BatchHeaderBytes]) || intact != (at < format.HeaderBytes+format.BatchHeaderBytes) {
 			t.Errorf("byte %d: a client cannot detect the change", at)
 		}
-		f.clean(soundMs)
+		f.clean(reader.VerifiedMs)
 		for range 2 {
 			if es, _, _ = f.load(0, 1<<20); slices.ContainsFunc(es, func(e core.Entry) bool { return e.Index > 1 }) {
 				t.Errorf("byte %d: a first read does not find the change", at)

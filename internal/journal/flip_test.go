@@ -7,7 +7,12 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/format"
+	"trine/internal/journal/identity"
+	"trine/internal/journal/journaltest"
+	"trine/internal/journal/pack"
 	"trine/internal/journal/vfs"
+	"trine/internal/journal/wal"
 )
 
 // restedDisk is a small directory in which there is something of everything, and that
@@ -24,7 +29,7 @@ func restedDisk(t *testing.T) *vfs.MemFS {
 	for i := core.Index(1); i <= 22; i++ {
 		each := func(ws ...core.Write) { r, err := j.WriteEach(ws); must(t, r, err) }
 		lazy := func(ws ...core.Write) { r, err := j.WriteLazy(ws); must(t, r, err) }
-		w := core.Write{Stream: 1, Road: core.FlushEach, Entries: []core.Entry{ledgerEntry(i, 0, 1, 60)},
+		w := core.Write{Stream: 1, Road: core.FlushEach, Entries: []core.Entry{journaltest.LedgerEntry(i, 0, 1, 60)},
 			State: &core.HardState{Epoch: 1, Vote: 7, Commit: i - 1}}
 		if i%8 == 0 {
 			w.Checkpoint = &core.Checkpoint{Index: i, Epoch: 1, Machine: []byte("facts of the machine")}
@@ -92,26 +97,26 @@ func look(fs *vfs.MemFS) (v view, found []string) {
 func needed(j *Journal, name string, at int64) bool {
 	switch {
 	case strings.HasSuffix(name, ".wal"):
-		for _, f := range j.logs {
-			if f.name == name {
-				return at >= LogDataStart && at < f.end
+		for _, f := range j.log.Files.All() {
+			if f.Name == name {
+				return at >= wal.DataStart && at < f.End
 			}
 		}
 		return false
 	case strings.HasSuffix(name, ".pack"):
-		for _, s := range j.streams {
-			for _, p := range append(s.parts, s.fill...) {
-				if p.kind == inPack && j.fileName(fileKey{inPack, p.file}) == name && at >= p.pos && at < p.end {
+		for s := range j.index.All() {
+			for _, p := range append(s.Parts, s.CatchUp...) {
+				if p.Kind == format.InPack && j.dir.FileName(format.FileID{Kind: format.InPack, Number: p.File}) == name && at >= p.Pos && at < p.End {
 					return true
 				}
 			}
 		}
-		b, _ := vfs.ReadFile(j.fs, name, 1<<20)
-		return at < segmentHead || at >= int64(binary.BigEndian.Uint64(b[len(b)-footBytes+8:]))
+		b, _ := vfs.ReadFile(j.dir, name, 1<<20)
+		return at < format.FileHeaderBytes || at >= int64(binary.BigEndian.Uint64(b[len(b)-pack.FooterBytes+8:]))
 	case strings.HasSuffix(name, ".seg"):
 		return true
 	}
-	return at < cardBytes || at >= cardAgain
+	return at < identity.RecordBytes || at >= identity.SecondCopyPos
 }
 
 // flip says whether the flip at a place is found. One that is not must change nothing.

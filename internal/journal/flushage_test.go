@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/flusher"
+	"trine/internal/journal/journaltest"
 )
 
 const tickMs = 100
@@ -15,11 +17,11 @@ func (f *fixture) tick() int {
 }
 
 func TestSteadyProducerLosesOnlyItsLastSeconds(t *testing.T) {
-	const ticks = flushAgeMs / tickMs
+	const ticks = flusher.FlushAgeMs / tickMs
 	f := newFixture(t, largeFiles)
 	flushes := f.tick()
 	for written := core.Index(1); written <= 3*ticks+1; written++ {
-		f.append(1, unsynced, 200)
+		f.append(1, journaltest.Unsynced, 200)
 		if written == ticks+10 {
 			f.now -= 3_600_000 // a clock step costs one tick
 		}
@@ -33,15 +35,15 @@ func TestSteadyProducerLosesOnlyItsLastSeconds(t *testing.T) {
 
 func TestStreamThatIsFlushedAnywayIsNotFlushedByAge(t *testing.T) {
 	for name, write := range map[string]func(*fixture){
-		"full segments": func(f *fixture) { f.append(1, unsynced, 500) },
+		"full segments": func(f *fixture) { f.append(1, journaltest.Unsynced, 500) },
 		"cleaner": func(f *fixture) {
-			f.ok(f.j.settle())
+			f.ok(f.j.flusher.FlushAll())
 			f.keep(1, core.Keep{SegmentBytes: 1 << 20})
-			f.append(1, unsynced, 200)
+			f.append(1, journaltest.Unsynced, 200)
 		},
 	} {
 		f := newFixture(t)
-		for range 2 * flushAgeMs / tickMs {
+		for range 2 * flusher.FlushAgeMs / tickMs {
 			write(f)
 			expect(t, "flushes with "+name, f.tick(), 0)
 		}
@@ -49,13 +51,13 @@ func TestStreamThatIsFlushedAnywayIsNotFlushedByAge(t *testing.T) {
 }
 
 func TestFlushesByAgeAreSpreadOutAndContinueAfterAKill(t *testing.T) {
-	const perTick = tickMs / agedFlushEveryMs
+	const perTick = tickMs / flusher.AgedFlushEveryMs
 	f := newFixture(t)
 	for id := range core.StreamID(2*perTick + 1) {
-		f.append(id+1, unsynced, 200)
+		f.append(id+1, journaltest.Unsynced, 200)
 	}
 	f.restart(killed)
-	for range flushAgeMs / tickMs {
+	for range flusher.FlushAgeMs / tickMs {
 		expect(t, "early flushes", f.tick(), 0)
 	}
 	for _, want := range []int{perTick, perTick, 1, 0} {

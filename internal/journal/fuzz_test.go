@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/journaltest"
 	"trine/internal/journal/vfs"
 )
 
@@ -55,7 +56,7 @@ func smallDisk(t testing.TB) *vfs.MemFS {
 	j, _ := open(t, fs, opt)
 	for i := core.Index(1); i <= 12; i++ {
 		r, err := j.WriteEach([]core.Write{
-			{Stream: 1, Road: core.FlushEach, Entries: []core.Entry{ledgerEntry(i, 0, 1, 20)},
+			{Stream: 1, Road: core.FlushEach, Entries: []core.Entry{journaltest.LedgerEntry(i, 0, 1, 20)},
 				State: &core.HardState{Epoch: 1, Commit: i}, Checkpoint: &core.Checkpoint{Index: i}},
 			{Stream: 2, Road: core.FlushEach, Entries: []core.Entry{batchEntry(i, core.Offset(i-1), 1, 1, 200)}},
 			{Stream: core.StreamID(20 + i), Road: core.FlushEach, Entries: []core.Entry{

@@ -8,14 +8,16 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/cleaner"
 	"trine/internal/journal/vfs"
+	"trine/internal/journal/writer"
 	"trine/tests/support/testtier"
 )
 
 // busy writes to one stream of either write path, cleans and closes, until the journal takes
 // nothing more. It gives how many entries of each were acknowledged.
 func busy(j *Journal) (synced, unsynced core.Index) {
-	write := func(call func([]core.Write) ([]Refusal, error), road core.Flush, s core.StreamID, n *core.Index) {
+	write := func(call func([]core.Write) ([]writer.Rejection, error), road core.Flush, s core.StreamID, n *core.Index) {
 		w := core.Write{ID: 1, Stream: s, Road: road,
 			Entries: []core.Entry{batchEntry(*n+1, core.Offset(*n), 1, 1, 300)}}
 		if c := *n; c%16 == 15 { // what is below goes, and its files with it
@@ -30,7 +32,7 @@ func busy(j *Journal) (synced, unsynced core.Index) {
 		write(j.WriteEach, core.FlushEach, 1, &synced)
 		write(j.WriteLazy, core.FlushLazy, 2, &unsynced)
 		if i%8 == 7 {
-			j.Clean(core.Stamp(i)*roundMs, 0)
+			j.Clean(core.Stamp(i)*cleaner.RoundMs, 0)
 			j.Rest()
 		}
 	}

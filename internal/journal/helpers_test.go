@@ -1,17 +1,14 @@
 package journal
 
 import (
-	"bytes"
-	"encoding/binary"
 	"fmt"
-	"hash/crc32"
-	"maps"
-	"slices"
 	"strings"
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/journaltest"
 	"trine/internal/journal/vfs"
+	"trine/internal/journal/writer"
 )
 
 // tiny makes everything that grows end soon, so that small tests reach all of it.
@@ -20,43 +17,9 @@ func tiny() Options {
 		SegmentBytes: 4 << 10, SmallBytes: 1 << 10, ReserveBytes: 1, FilesMax: 2, PurgeMs: 90_000}
 }
 
-// batchOf makes a batch of n records whose values fill size bytes together.
-func batchOf(base core.Offset, epoch core.Epoch, n int32, size int, stamp core.Stamp) []byte {
-	b := make([]byte, BatchHeader+size)
-	be := binary.BigEndian
-	be.PutUint64(b, uint64(base))
-	be.PutUint32(b[8:], uint32(len(b)-12))
-	be.PutUint32(b[12:], uint32(epoch))
-	b[16] = 2
-	be.PutUint32(b[23:], uint32(n-1))
-	be.PutUint64(b[27:], uint64(stamp))
-	be.PutUint64(b[35:], uint64(stamp))
-	be.PutUint32(b[57:], uint32(n))
-	for i := BatchHeader; i < len(b); i++ {
-		b[i] = byte(int(base)*7 + int(epoch) + i)
-	}
-	be.PutUint32(b[17:], crc32.Checksum(b[21:], Castagnoli))
-	return b
-}
-
 func batchEntry(i core.Index, base core.Offset, epoch core.Epoch, n int32, size int) core.Entry {
 	return core.Entry{Index: i, Epoch: epoch, Gen: 1, Kind: core.EntryBatch, Base: base, Count: n,
-		Data: batchOf(base, epoch, n, size, core.Stamp(1000+i))}
-}
-
-func ledgerEntry(i core.Index, base core.Offset, epoch core.Epoch, size int) core.Entry {
-	return core.Entry{Index: i, Epoch: epoch, Gen: 1, Kind: core.EntryQueue, Base: base,
-		Data: bytes.Repeat([]byte{byte(i)}, size)}
-}
-
-func entryText(e *core.Entry) string {
-	return fmt.Sprintf("{%d epoch %d kind %d base %d+%d, %d bytes, crc %08x}", e.Index, e.Epoch, e.Kind,
-		e.Base, e.Count, len(e.Data), crc32.ChecksumIEEE(e.Data))
-}
-
-func sameEntry(a, b *core.Entry) bool {
-	return a.Index == b.Index && a.Epoch == b.Epoch && a.Gen == b.Gen && a.Kind == b.Kind &&
-		a.Base == b.Base && a.Count == b.Count && bytes.Equal(a.Data, b.Data)
+		Data: journaltest.BatchOf(base, epoch, n, size, core.Stamp(1000+i))}
 }
 
 func open(t testing.TB, fs vfs.FS, opt Options) (*Journal, *core.DiskReport) {
@@ -68,7 +31,7 @@ func open(t testing.TB, fs vfs.FS, opt Options) (*Journal, *core.DiskReport) {
 	return j, r
 }
 
-func must(t testing.TB, refused []Refusal, err error) {
+func must(t testing.TB, refused []writer.Rejection, err error) {
 	t.Helper()
 	if err != nil || len(refused) > 0 {
 		t.Fatalf("write: %v, refused %v", err, refused)
@@ -77,8 +40,7 @@ func must(t testing.TB, refused []Refusal, err error) {
 
 // cleanStep runs each stage of the cleaner once.
 func cleanStep(j *Journal, now core.Stamp, budget int64) (bool, error) {
-	p := newCleanerPass(j, now, budget)
-	return p.step(p.stages()...)
+	return j.cleaner.Step(now, budget)
 }
 
 // loadAll reads a stream by index, in small pieces.
@@ -136,17 +98,19 @@ func writesText(ws []core.Write) string {
 // dump draws what a journal remembers, for messages.
 func dump(j *Journal) string {
 	var b strings.Builder
-	for _, id := range slices.Sorted(maps.Keys(j.streams)) {
-		s := j.streams[id]
+	for _, id := range j.index.IDs() {
+		s := j.index.Get(id)
 		fmt.Fprintf(&b, "\nstream %d road %d known %v removed %v start %d last %d checkpoint %d at %+v "+
-			"home %d skip %d damage %q", id, s.road, s.known, s.removed, s.start, s.last, s.cp.Index, s.cpAt,
-			s.home, s.skip, s.damage)
-		for _, p := range s.parts {
+			"home %d skip %d damage %q", id, s.Path, s.Stored, s.Removed, s.Start, s.Last, s.Checkpoint.Index, s.CheckpointAt,
+			s.LastPack, s.PackedSeq, s.Corruption)
+		for _, p := range s.Parts {
 			fmt.Fprintf(&b, "\n  %+v", p)
 		}
-		for _, p := range s.fill {
+		for _, p := range s.CatchUp {
 			fmt.Fprintf(&b, "\n  fill %+v", p)
 		}
 	}
 	return b.String()
 }
+
+var expect, expectError = journaltest.Expect, journaltest.ExpectError

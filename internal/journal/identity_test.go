@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/identity"
+	"trine/internal/journal/journaltest"
 	"trine/internal/journal/vfs"
 )
 
@@ -33,7 +35,7 @@ func TestIdentityChangesAreDurableOrHaveNoEffect(t *testing.T) {
 	expect(t, "new disk", identityText(f.report), "disk 7, node 0 of 0, version 1, runs 0+1")
 	beginRun := func() error {
 		runs, err := f.j.BeginRun()
-		expect(t, "runs", runs, f.j.report.Runs)
+		expect(t, "runs", runs, f.j.identity.Report().Runs)
 		return err
 	}
 	for i, c := range []struct {
@@ -177,9 +179,9 @@ func TestOneIntactCopyOfEachIdentityRecordSuffices(t *testing.T) {
 	truncateTo(t, f.mem, "d/disk", 575)
 	f.start()
 	expect(t, "notes", f.report.Damage, []string{damageText("d/disk", 512, "file is truncated")})
-	for want, record := range map[string][]byte{both: sealed(64, "TRRN", int32(1)), "format version 0": sealed(64, "TRDK")} {
+	for want, record := range map[string][]byte{both: journaltest.Sealed(64, "TRRN", int32(1)), "format version 0": journaltest.Sealed(64, "TRDK")} {
 		f.mem = intact.Clone()
-		f.overwrite("d/disk", 0, card(record))
+		f.overwrite("d/disk", 0, identity.SealRecord(record))
 		_, _, err := Open(f.mem, "d", tiny())
 		expectError(t, "invalid record", err, want)
 	}
@@ -207,7 +209,7 @@ func TestNewDirectoryIsFlushedInItsParentIfThatIsPermitted(t *testing.T) {
 
 func TestOptionsHaveTheDocumentedDefaults(t *testing.T) {
 	var o Options
-	o.fill()
+	o.setDefaults()
 	expect(t, "defaults", []int64{o.LogBytes, int64(o.LogFiles), o.SegmentBytes, o.SmallBytes, o.LargeBytes, o.ReserveBytes,
 		int64(o.FilesMax), o.PurgeMs}, []int64{64 << 20, 2, 64 << 20, 64 << 10, 4 << 20, 64 << 20, 512, 600_000})
 }

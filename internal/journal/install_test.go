@@ -9,7 +9,10 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/format"
+	"trine/internal/journal/journaltest"
 	"trine/internal/journal/vfs"
+	"trine/internal/journal/wal"
 )
 
 // A copy that was away has what it missed put on top of what it has, or in the place of its
@@ -47,7 +50,7 @@ func TestWhatStandsBelowAnInstallStays(t *testing.T) {
 				has := func(want []core.Entry) {
 					t.Helper()
 					got, err := loadAll(j, 1)
-					if err != nil || !slices.EqualFunc(got, want, func(a, b core.Entry) bool { return sameEntry(&a, &b) }) {
+					if err != nil || !slices.EqualFunc(got, want, func(a, b core.Entry) bool { return journaltest.SameEntry(&a, &b) }) {
 						t.Fatalf("%v: %d entries, not %d%s", err, len(got), len(want), dump(j))
 					}
 				}
@@ -75,7 +78,7 @@ func TestWhatStandsBelowAnInstallStays(t *testing.T) {
 
 // TestALogOfTheVersionBeforeIsRead: and one of the next is not.
 func TestALogOfTheVersionBeforeIsRead(t *testing.T) {
-	for version, want := range map[byte]string{1: "", LogVersion: "", LogVersion + 1: "unsupported format version"} {
+	for version, want := range map[byte]string{1: "", wal.Version: "", wal.Version + 1: "unsupported format version"} {
 		fs := vfs.NewMemFS()
 		j, _ := open(t, fs, tiny())
 		r, err := j.WriteEach(each(1, batchEntry(1, 0, 1, 1, 50)))
@@ -89,13 +92,13 @@ func TestALogOfTheVersionBeforeIsRead(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for _, at := range []int64{0, LogHeadAgain} {
-				b := make([]byte, LogHeadBytes)
+			for _, at := range []int64{0, wal.SecondHeaderPos} {
+				b := make([]byte, wal.FileHeaderBytes)
 				if err := vfs.ReadFull(f, b, at); err != nil {
 					t.Fatal(err)
 				}
 				b[4] = version
-				binary.BigEndian.PutUint32(b[52:], crc32.Checksum(b[:52], Castagnoli))
+				binary.BigEndian.PutUint32(b[52:], crc32.Checksum(b[:52], format.Castagnoli))
 				if _, err := f.WriteAt(b, at); err != nil {
 					t.Fatal(err)
 				}

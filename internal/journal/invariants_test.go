@@ -3,6 +3,10 @@ package journal
 import (
 	"maps"
 	"slices"
+
+	"trine/internal/journal/format"
+	"trine/internal/journal/index"
+	"trine/internal/journal/reader"
 )
 
 // checkInvariants checks what must hold whenever no call of a working journal is running.
@@ -11,21 +15,22 @@ func (f *fixture) checkInvariants() {
 	f.checkReleased()
 	f.checkFiles()
 	j, waiting := f.j, 0
-	for _, s := range j.streams {
-		p := s.open(false)
-		unflushed := p != nil && p.end > p.pos && (s.durable == nil || s.durable.end < p.end)
-		if s.waiting != slices.Contains(j.waiting, s) || !s.waiting && (unflushed || s.pend != nil || s.pendRec != nil) {
-			f.Fatalf("stream %d is not scheduled for a flush%s", s.id, dump(j))
+	for s := range j.index.All() {
+		p := s.OpenSegment(false)
+		unflushed := p != nil && p.End > p.Pos && (s.Durable == nil || s.Durable.End < p.End)
+		if s.Queued != slices.Contains(j.flusher.Queued(), s) || !s.Queued && (unflushed || s.PendingCheckpoint != nil || s.PendingReclaim != nil) {
+			f.Fatalf("stream %d is not scheduled for a flush%s", s.ID, dump(j))
 		}
-		if s.waiting {
+		if s.Queued {
 			waiting++
 		}
-		f.checkParts(s, s.parts)
-		f.checkParts(s, s.fill)
+		f.checkParts(s, s.Parts)
+		f.checkParts(s, s.CatchUp)
 	}
-	expect(f, "streams that wait for a flush", len(j.waiting), waiting)
-	for _, l := range j.logs {
-		expect(f, "writes that were not applied", l.inflight, 0)
+	expect(f, "streams that wait for a flush", len(j.flusher.Queued()), waiting)
+	for _, l := range j.log.Files.All() {
+		_, unapplied := j.log.Files.Users(l)
+		expect(f, "writes that were not applied", unapplied, 0)
 	}
 }
 
@@ -34,41 +39,39 @@ func (f *fixture) checkInvariants() {
 func (f *fixture) checkReleased() {
 	f.Helper()
 	j, known := f.j, []string{"d/lock"}
-	for _, l := range j.logs {
-		expect(f, "pins of a log file", l.pins, 0)
-		known = append(known, l.name)
+	for _, l := range j.log.Files.All() {
+		pins, _ := j.log.Files.Users(l)
+		expect(f, "pins of a log file", pins, 0)
+		known = append(known, l.Name)
 	}
-	if l := j.wal.cur; l != nil && j.logs[l.gen] == nil {
-		known = append(known, l.name)
+	if l := j.log.Active(); l != nil && !slices.Contains(j.log.Files.All(), l) {
+		known = append(known, l.Name)
 	}
-	idle := 0
-	for _, h := range j.files.open {
-		windows := len(slices.DeleteFunc(slices.Clone(j.windows.open), func(w *window) bool { return w.segment != h }))
-		if h.refs != windows || (h.refs == 0) != (h.elem != nil) {
-			f.Fatalf("%s has %d references and %d windows; idle: %t", h.name, h.refs, windows, h.elem != nil)
+	idle, cache := 0, j.files.Snapshot()
+	for name, pins := range cache.Pins {
+		windows := len(slices.DeleteFunc(j.reader.Windows(), func(w reader.WindowUse) bool { return w.File != name }))
+		if pins != windows || (pins == 0) != slices.Contains(cache.Idle, name) {
+			f.Fatalf("%s has %d references and %d windows; idle: %v", name, pins, windows, cache.Idle)
 		}
-		if h.refs == 0 {
+		if pins == 0 {
 			idle++
 		}
 	}
-	for _, h := range append(slices.Collect(maps.Values(j.files.open)), j.graves...) {
-		if h.f != nil {
-			known = append(known, h.name)
-		}
-	}
+	known = slices.AppendSeq(known, maps.Values(cache.Open))
 	slices.Sort(known)
 	if open := slices.Sorted(maps.Values(f.fs.open)); !slices.Equal(open, known) {
 		f.Fatalf("open files: got %v, want %v", open, known)
 	}
-	if idle != j.files.idle.Len() || idle > j.opt.FilesMax || f.fs.mappings != len(j.windows.open) {
-		f.Fatalf("%d idle files, %d listed; %d mappings", idle, j.files.idle.Len(), f.fs.mappings)
+	if idle != len(cache.Idle) || idle > f.opt.FilesMax || f.fs.mappings != len(j.reader.Windows()) {
+		f.Fatalf("%d idle files, %d listed; %d mappings", idle, len(cache.Idle), f.fs.mappings)
 	}
-	if len(j.shape.locked) > 0 || j.appending.Load() != 0 {
-		f.Fatalf("locked streams: %v; bytes being appended: %d", j.shape.locked, j.appending.Load())
+	_, appending := j.writers.SegmentBytes()
+	if len(j.flusher.Locks.Held()) > 0 || appending != 0 {
+		f.Fatalf("locked streams: %v; bytes being appended: %d", j.flusher.Locks.Held(), appending)
 	}
-	for _, s := range j.streams {
-		if s.writing && len(f.failures) == 0 {
-			f.Fatalf("stream %d is still being written", s.id)
+	for s := range j.index.All() {
+		if s.Writing && len(f.failures) == 0 {
+			f.Fatalf("stream %d is still being written", s.ID)
 		}
 	}
 }
@@ -77,20 +80,20 @@ func (f *fixture) checkReleased() {
 func (f *fixture) checkFiles() {
 	f.Helper()
 	j := f.j
-	want := append([]string{"d/disk", "d/run"}, j.wal.free...)
-	for _, l := range j.logs {
-		want = append(want, l.name)
+	want := append([]string{"d/disk", "d/run"}, j.log.State().Spares...)
+	for _, l := range j.log.Files.All() {
+		want = append(want, l.Name)
 	}
-	if j.wal.cur != nil {
-		want = append(want, j.wal.cur.name)
+	if j.log.Active() != nil {
+		want = append(want, j.log.Active().Name)
 	}
-	for _, p := range j.packs {
-		name := j.fileName(fileKey{inPack, p.number})
-		want = append(want, name, directoryCopy(name))
+	for _, p := range j.cleaner.Recycler.Packs() {
+		name := j.dir.FileName(format.FileID{Kind: format.InPack, Number: p.Number})
+		want = append(want, name, format.DirectoryCopyName(name))
 	}
-	for _, s := range j.streams {
-		for _, p := range slices.Concat(s.parts, s.fill) {
-			want = append(want, j.partName(&p))
+	for s := range j.index.All() {
+		for _, p := range slices.Concat(s.Parts, s.CatchUp) {
+			want = append(want, j.files.PartName(&p))
 		}
 	}
 	slices.Sort(want)
@@ -100,29 +103,29 @@ func (f *fixture) checkFiles() {
 }
 
 // checkParts recomputes the description of each part from its frames.
-func (f *fixture) checkParts(s *stream, ps []part) {
+func (f *fixture) checkParts(s *index.Stream, ps []format.Part) {
 	for i, p := range ps {
-		if i > 0 && (p.first <= ps[i-1].last || p.base < ps[i-1].next || ps[i-1].flags&partOpen != 0) {
-			f.Fatalf("stream %d: part %d cannot follow its predecessor%s", s.id, i, dump(f.j))
+		if i > 0 && (p.First <= ps[i-1].Last || p.Base < ps[i-1].Next || ps[i-1].Flags&format.PartOpen != 0) {
+			f.Fatalf("stream %d: part %d cannot follow its predecessor%s", s.ID, i, dump(f.j))
 		}
-		want := part{kind: p.kind, flags: p.flags, file: p.file, pos: p.pos, end: p.end, held: p.held,
-			first: p.first, last: p.first - 1, base: p.base, next: p.base, stamp: -1, oldest: -1}
-		f.ok(f.j.entriesOf(s, &p, func(h *Head, data []byte) bool {
-			if want.last < want.first {
-				want.first, want.base = h.Index, h.Base
+		want := format.Part{Kind: p.Kind, Flags: p.Flags, File: p.File, Pos: p.Pos, End: p.End, LiveOffsets: p.LiveOffsets,
+			First: p.First, Last: p.First - 1, Base: p.Base, Next: p.Base, MaxTime: -1, FirstTime: -1}
+		f.ok(f.j.reader.ScanPart(s, &p, func(h *format.Header, data []byte) bool {
+			if want.Last < want.First {
+				want.First, want.Base = h.Index, h.Base
 			}
-			if want.oldest < 0 {
-				want.oldest = StampOf(h, data)
+			if want.FirstTime < 0 {
+				want.FirstTime = format.MaxTimestamp(h, data)
 			}
-			want.last, want.next, want.stamp = h.Index, h.Next(), max(want.stamp, StampOf(h, data))
+			want.Last, want.Next, want.MaxTime = h.Index, h.Next(), max(want.MaxTime, format.MaxTimestamp(h, data))
 			return true
 		}))
-		if p.flags&partCut != 0 { // it still counts the timestamps of removed entries, and may end in a gap
-			want.stamp, want.oldest = max(want.stamp, p.stamp), p.oldest
-			want.last, want.next = max(want.last, p.last), max(want.next, p.next)
+		if p.Flags&format.PartTruncated != 0 { // it still counts the timestamps of removed entries, and may end in a gap
+			want.MaxTime, want.FirstTime = max(want.MaxTime, p.MaxTime), p.FirstTime
+			want.Last, want.Next = max(want.Last, p.Last), max(want.Next, p.Next)
 		}
 		if p != want {
-			f.Fatalf("stream %d has the part %+v, but its frames give %+v", s.id, p, want)
+			f.Fatalf("stream %d has the part %+v, but its frames give %+v", s.ID, p, want)
 		}
 	}
 }

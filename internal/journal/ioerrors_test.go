@@ -12,7 +12,12 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/cleaner"
+	"trine/internal/journal/datadir"
+	"trine/internal/journal/format"
+	"trine/internal/journal/journaltest"
 	"trine/internal/journal/vfs"
+	"trine/internal/journal/wal"
 )
 
 // diskOperation prepares a journal, and returns the operation whose calls of the disk will fail. It can be repeated.
@@ -30,43 +35,45 @@ func writeOperation(before core.Flush, w core.Write) diskOperation {
 func afterFill(op diskOperation) diskOperation {
 	return func(f *fixture) func() error {
 		act := op(f)
-		f.write(core.Write{Stream: 1, Road: f.j.streams[1].road, Aside: true, Fill: true, Entries: entriesAt(3, 5)})
+		f.write(core.Write{Stream: 1, Road: f.j.index.Get(1).Path, Aside: true, Fill: true, Entries: journaltest.EntriesAt(3, 5)})
 		return act
 	}
 }
 
 func largeEntries(first core.Index) []core.Entry {
-	return []core.Entry{sizedEntry(first, 200, 1), sizedEntry(first+1, 5000, 1), sizedEntry(first+2, 200, 1)}
+	return []core.Entry{journaltest.SizedEntry(first, 200, 1), journaltest.SizedEntry(first+1, 5000, 1), journaltest.SizedEntry(first+2, 200, 1)}
 }
 
 var writeOperations = map[string]diskOperation{
 	"first write": func(f *fixture) func() error {
 		f.model(1)
-		return func() error { return f.try(core.Write{Stream: 1, Road: synced, Entries: entriesAt(1)}) }
+		return func() error {
+			return f.try(core.Write{Stream: 1, Road: journaltest.Synced, Entries: journaltest.EntriesAt(1)})
+		}
 	},
-	"synced append":   writeOperation(synced, core.Write{Road: synced, Entries: entriesAt(4, 5)}),
-	"large append":    writeOperation(synced, core.Write{Road: synced, Entries: largeEntries(4)}),
-	"unsynced append": writeOperation(unsynced, core.Write{Entries: entriesAt(4, 5)}),
-	"to unsynced":     writeOperation(synced, core.Write{Entries: entriesAt(4, 5)}),
-	"to synced":       writeOperation(unsynced, core.Write{Road: synced, Entries: entriesAt(4)}),
-	"checkpoint":      writeOperation(unsynced, core.Write{Road: synced, Checkpoint: checkpointAt(3)}),
-	"synced cut":      writeOperation(unsynced, core.Write{Road: synced, Cut: 3}),
-	"unsynced cut":    writeOperation(unsynced, core.Write{Cut: 3}),
-	"trim":            writeOperation(unsynced, core.Write{Trim: 2}),
-	"remove":          writeOperation(unsynced, core.Write{Remove: true}),
-	"fill":            writeOperation(unsynced, core.Write{Aside: true, Fill: true, Entries: entriesAt(3, 5)}),
-	"synced fill":     afterFill(writeOperation(synced, core.Write{Road: synced, Fill: true, Entries: entriesAt(7)})),
-	"repeated fill":   afterFill(writeOperation(unsynced, core.Write{Aside: true, Fill: true, Entries: entriesAt(5)})),
-	"install":         afterFill(writeOperation(unsynced, core.Write{Install: checkpointAt(6), Above: 2})),
+	"synced append":   writeOperation(journaltest.Synced, core.Write{Road: journaltest.Synced, Entries: journaltest.EntriesAt(4, 5)}),
+	"large append":    writeOperation(journaltest.Synced, core.Write{Road: journaltest.Synced, Entries: largeEntries(4)}),
+	"unsynced append": writeOperation(journaltest.Unsynced, core.Write{Entries: journaltest.EntriesAt(4, 5)}),
+	"to unsynced":     writeOperation(journaltest.Synced, core.Write{Entries: journaltest.EntriesAt(4, 5)}),
+	"to synced":       writeOperation(journaltest.Unsynced, core.Write{Road: journaltest.Synced, Entries: journaltest.EntriesAt(4)}),
+	"checkpoint":      writeOperation(journaltest.Unsynced, core.Write{Road: journaltest.Synced, Checkpoint: journaltest.CheckpointAt(3)}),
+	"synced cut":      writeOperation(journaltest.Unsynced, core.Write{Road: journaltest.Synced, Cut: 3}),
+	"unsynced cut":    writeOperation(journaltest.Unsynced, core.Write{Cut: 3}),
+	"trim":            writeOperation(journaltest.Unsynced, core.Write{Trim: 2}),
+	"remove":          writeOperation(journaltest.Unsynced, core.Write{Remove: true}),
+	"fill":            writeOperation(journaltest.Unsynced, core.Write{Aside: true, Fill: true, Entries: journaltest.EntriesAt(3, 5)}),
+	"synced fill":     afterFill(writeOperation(journaltest.Synced, core.Write{Road: journaltest.Synced, Fill: true, Entries: journaltest.EntriesAt(7)})),
+	"repeated fill":   afterFill(writeOperation(journaltest.Unsynced, core.Write{Aside: true, Fill: true, Entries: journaltest.EntriesAt(5)})),
+	"install":         afterFill(writeOperation(journaltest.Unsynced, core.Write{Install: journaltest.CheckpointAt(6), Above: 2})),
 	"next segment": func(f *fixture) func() error {
-		f.append(1, unsynced, 1500, 1500, 1500)
-		return func() error { return f.try(core.Write{Stream: 1, Entries: entriesAt(4)}) }
+		f.append(1, journaltest.Unsynced, 1500, 1500, 1500)
+		return func() error { return f.try(core.Write{Stream: 1, Entries: journaltest.EntriesAt(4)}) }
 	},
 	"reused log file": func(f *fixture) func() error {
-		f.append(1, synced, 200)
+		f.append(1, journaltest.Synced, 200)
 		f.recycleLog()
-		f.append(1, synced, slices.Repeat([]int{1900}, 6)...)
-		w := f.appending(1, synced, 1900)
+		f.append(1, journaltest.Synced, slices.Repeat([]int{1900}, 6)...)
+		w := f.appending(1, journaltest.Synced, 1900)
 		return func() error { return f.try(w) }
 	},
 }
@@ -74,59 +81,59 @@ var writeOperations = map[string]diskOperation{
 func cleaning(prepare func(f *fixture)) diskOperation {
 	return func(f *fixture) func() error {
 		prepare(f)
-		return func() error { f.now += roundMs; return f.j.Clean(f.now, 0) }
+		return func() error { f.now += cleaner.RoundMs; return f.j.Clean(f.now, 0) }
 	}
 }
 
 var cleanerOperations = map[string]diskOperation{
 	"flush": cleaning(func(f *fixture) {
-		f.append(1, unsynced, 200)
-		f.write(core.Write{Stream: 1, Checkpoint: checkpointAt(1)})
+		f.append(1, journaltest.Unsynced, 200)
+		f.write(core.Write{Stream: 1, Checkpoint: journaltest.CheckpointAt(1)})
 	}),
 	"recycle": cleaning(func(f *fixture) {
-		f.append(1, synced, 200)
+		f.append(1, journaltest.Synced, 200)
 		f.checkpoint(1, 1)
-		f.append(2, synced, 1500)
+		f.append(2, journaltest.Synced, 1500)
 		f.recycleLog()
-		f.append(2, synced, 1500)
-		f.append(3, synced, 1500)
+		f.append(2, journaltest.Synced, 1500)
+		f.append(3, journaltest.Synced, 1500)
 		f.endLog()
-		f.j.purge.pack = f.j.number
+		f.j.cleaner.Recycler.SchedulePacks(f.j.files.Snapshot().LastNumber)
 	}),
 	"roll": cleaning(func(f *fixture) {
 		f.keep(1, core.Keep{SegmentMs: 1})
-		f.append(1, unsynced, 200)
-		f.did(f.j.rollAged(f.j.streams[1], f.now))
+		f.append(1, journaltest.Unsynced, 200)
+		f.did(f.j.flusher.RollAged(f.j.index.Get(1), f.now))
 	}),
 	"retention": cleaning(func(f *fixture) {
 		f.keep(1, core.Keep{BytesMax: 1, SegmentBytes: 1})
-		f.append(1, unsynced, 200, 200)
+		f.append(1, journaltest.Unsynced, 200, 200)
 		f.checkpoint(1, 2)
 		f.model(1).cps = []*core.Checkpoint{f.model(1).cp} // lets the model accept either start
 		f.model(1).start = 1
 	}),
 	"vacate": cleaning(func(f *fixture) {
-		f.append(1, unsynced, 1500)
-		f.write(core.Write{Stream: 1, Checkpoint: checkpointAt(1), Trim: 1})
-		f.did(f.j.flushWaiting(f.now, false))
+		f.append(1, journaltest.Unsynced, 1500)
+		f.write(core.Write{Stream: 1, Checkpoint: journaltest.CheckpointAt(1), Trim: 1})
+		f.did(f.j.flusher.FlushDue(f.now, false))
 	}),
 	"reclaim": cleaning(func(f *fixture) {
-		f.append(1, unsynced, 200, 200, 200)
-		f.write(core.Write{Stream: 1, Road: synced, Checkpoint: checkpointAt(3),
+		f.append(1, journaltest.Unsynced, 200, 200, 200)
+		f.write(core.Write{Stream: 1, Road: journaltest.Synced, Checkpoint: journaltest.CheckpointAt(3),
 			Reclaim: &core.Reclaim{Below: 3, Keep: []core.OffsetRange{{From: 1, To: 1}}}})
 	}),
 	"compaction": cleaning(func(f *fixture) {
 		f.keep(1, core.Keep{Compact: true, SegmentBytes: 1})
-		f.put(1, synced, "key", "old")
-		f.put(1, synced, "key", "new")
+		f.put(1, journaltest.Synced, "key", "old")
+		f.put(1, journaltest.Synced, "key", "new")
 		f.checkpoint(1, 2)
 	}),
 	"purge": cleaning(func(f *fixture) {
-		f.append(1, synced, 200)
-		f.append(2, synced, 200)
+		f.append(1, journaltest.Synced, 200)
+		f.append(2, journaltest.Synced, 200)
 		f.recycleLog()
-		f.write(core.Write{Stream: 2, Road: synced, Remove: true})
-		f.j.purge.at = f.now - core.Stamp(f.opt.PurgeMs)
+		f.write(core.Write{Stream: 2, Road: journaltest.Synced, Remove: true})
+		f.did(f.j.cleaner.Recycler.BeginPurge(f.now - core.Stamp(f.opt.PurgeMs))) // starts the interval
 	}),
 }
 
@@ -136,7 +143,7 @@ func forEachDiskCall(t *testing.T, operations map[string]diskOperation, cause er
 	prepare := func(t *testing.T, name string) (*fixture, func() error) {
 		f := newFixture(t, func(o *Options) { o.LargeBytes, o.FilesMax = 2000, 1 })
 		act := operations[name](f)
-		f.append(9, unsynced, 200) // closes the other idle files
+		f.append(9, journaltest.Unsynced, 200) // closes the other idle files
 		return f, act
 	}
 	for _, name := range slices.Sorted(maps.Keys(operations)) {
@@ -187,7 +194,8 @@ func testFailedChanges(t *testing.T, operations map[string]diskOperation) {
 	})
 }
 
-func TestIOErrorInAWriteStopsTheJournal(t *testing.T)     { testFailedChanges(t, writeOperations) }
+func TestIOErrorInAWriteStopsTheJournal(t *testing.T) { testFailedChanges(t, writeOperations) }
+
 func TestIOErrorInTheCleanerStopsTheJournal(t *testing.T) { testFailedChanges(t, cleanerOperations) }
 
 func needsSpace(c diskCall) bool { return c.op == "create" || c.op == "write" || c.op == "rename" }
@@ -216,8 +224,8 @@ func TestCleanerWithoutSpaceCatchesUpLater(t *testing.T) {
 		f.verify()
 		f.ok(repeat())
 		f.verify()
-		if s := f.j.streams[1]; s.pend != nil || len(f.j.logs) > 1 {
-			f.Fatalf("work is left; %d log files%s", len(f.j.logs), dump(f.j))
+		if s := f.j.index.Get(1); s.PendingCheckpoint != nil || len(f.j.log.Files.All()) > 1 {
+			f.Fatalf("work is left; %d log files%s", len(f.j.log.Files.All()), dump(f.j))
 		}
 	})
 }
@@ -286,12 +294,12 @@ func TestFailedCleanupAfterAFullDiskStopsTheJournal(t *testing.T) {
 
 // On some file systems, even a truncation needs space.
 func TestRemainsOfARefusedWriteAreRemovedBeforeTheNextOne(t *testing.T) {
-	for road, file := range map[core.Flush]string{synced: "wal", unsynced: "seg"} {
+	for road, file := range map[core.Flush]string{journaltest.Synced: "wal", journaltest.Unsynced: "seg"} {
 		f := newFixture(t)
 		f.append(1, road, 200)
 		f.fs.fail(syscall.ENOSPC, "write "+file, "truncate "+file)
 		expect(t, "write", core.KindOf(f.try(f.appending(1, road, 300, 300, 300))), core.Full)
-		if f.fs.fail(syscall.ENOSPC, "truncate seg"); road == unsynced {
+		if f.fs.fail(syscall.ENOSPC, "truncate seg"); road == journaltest.Unsynced {
 			expect(t, "write after the remains", core.KindOf(f.try(f.appending(1, road, 200))), core.Full)
 		}
 		f.fs.heal()
@@ -310,9 +318,9 @@ func TestRemainsOfARefusedWriteAreRemovedBeforeTheNextOne(t *testing.T) {
 
 func TestStoppedJournalRejectsEveryChangeOfTheDisk(t *testing.T) {
 	f := newFixture(t)
-	file, err := f.j.fs.Create("d/file")
+	file, err := f.j.dir.Create("d/file")
 	f.ok(err)
-	if err := f.j.fs.Remove("d/missing"); err == nil || len(f.failures) > 0 {
+	if err := f.j.dir.Remove("d/missing"); err == nil || len(f.failures) > 0 {
 		t.Fatalf("removing a missing file returns %v; failures: %v", err, f.failures)
 	}
 	f.fs.fail(syscall.ENOSPC, "sync file")
@@ -320,10 +328,10 @@ func TestStoppedJournalRejectsEveryChangeOfTheDisk(t *testing.T) {
 		t.Fatalf("a flush without space returns %v", err)
 	}
 	calls := f.fs.trace(func() {
-		_, err1 := f.j.fs.Create("d/other")
+		_, err1 := f.j.dir.Create("d/other")
 		_, err2 := file.WriteAt([]byte("x"), 0)
-		for i, err := range []error{err1, err2, file.Truncate(0), file.Sync(), f.j.fs.Rename("d/file", "d/other"),
-			f.j.fs.Remove("d/file"), f.j.fs.SyncDir("d")} {
+		for i, err := range []error{err1, err2, file.Truncate(0), file.Sync(), f.j.dir.Rename("d/file", "d/other"),
+			f.j.dir.Remove("d/file"), f.j.dir.SyncDir("d")} {
 			expectError(t, fmt.Sprint("change ", i), err, "writes are disabled")
 		}
 	})
@@ -333,8 +341,8 @@ func TestStoppedJournalRejectsEveryChangeOfTheDisk(t *testing.T) {
 func TestFailedCloseIsReportedAndLosesNothing(t *testing.T) {
 	prepare := func() *fixture {
 		f := newFixture(t)
-		f.append(1, synced, 200)
-		f.append(2, unsynced, 200)
+		f.append(1, journaltest.Synced, 200)
+		f.append(2, journaltest.Unsynced, 200)
 		return f
 	}
 	f := prepare()
@@ -349,12 +357,12 @@ func TestFailedCloseIsReportedAndLosesNothing(t *testing.T) {
 		f.checkRecovery(f.mem.Clone(), false)
 	}
 	expect(t, "calls of a second Close", f.fs.trace(func() { f.ok(f.j.Close()) }), "[]")
-	expect(t, "write after Close", f.try(f.appending(1, synced, 200)), ErrClosed)
+	expect(t, "write after Close", f.try(f.appending(1, journaltest.Synced, 200)), datadir.ErrClosed)
 }
 
 func TestCloseFlushesSegmentsAlthoughTheLogIsFull(t *testing.T) {
 	f := newFixture(t)
-	f.append(1, unsynced, 200, 200)
+	f.append(1, journaltest.Unsynced, 200, 200)
 	f.ok(f.j.Rest())
 	f.fs.fail(syscall.ENOSPC, "write wal")
 	expect(t, "Close", core.KindOf(f.j.Close()), core.Full)
@@ -364,19 +372,17 @@ func TestCloseFlushesSegmentsAlthoughTheLogIsFull(t *testing.T) {
 
 // A start that cannot use a file must fail or report that, and must leave everything for the next start.
 func TestIOErrorInOpenIsReportedAndLosesNothing(t *testing.T) {
-	used := newFixture(t)
-	used.append(1, synced, 200)
+	used := newFixture(t, func(o *Options) { o.DrawRun = func() uint64 { return 1 } })
+	used.append(1, journaltest.Synced, 200)
 	used.checkpoint(1, 1)
-	used.append(2, synced, 1500)
+	used.append(2, journaltest.Synced, 1500)
 	used.recycleLog()
-	used.append(3, synced, 200)
+	used.append(3, journaltest.Synced, 200)
 	used.checkpoint(3, 1)
-	used.append(2, unsynced, 200, 200)
-	used.overwrite(used.j.partName(used.j.streams[2].open(false)), segmentHead+400, []byte("torn"))
-	used.write(core.Write{Stream: 3, Road: synced, Fill: true, Entries: entriesAt(5)})
+	used.append(2, journaltest.Unsynced, 200, 200)
+	used.overwrite(used.j.files.PartName(used.j.index.Get(2).OpenSegment(false)), format.FileHeaderBytes+400, []byte("torn"))
+	used.write(core.Write{Stream: 3, Road: journaltest.Synced, Fill: true, Entries: journaltest.EntriesAt(5)})
 	used.damaged = []core.StreamID{1, 2, 3} // the models accept a reported read error
-	used.opt.DrawRun = func() uint64 { return 1 }
-	used.j.opt.DrawRun = used.opt.DrawRun
 	_, err := used.j.BeginRun()
 	used.ok(err)
 
@@ -392,7 +398,7 @@ func TestIOErrorInOpenIsReportedAndLosesNothing(t *testing.T) {
 			switch {
 			case err != nil:
 				expectError(t, call.String(), err, "input/output error")
-				maps.DeleteFunc(fs.open, func(_ io.Closer, name string) bool { return IsLogFile(name) })
+				maps.DeleteFunc(fs.open, func(_ io.Closer, name string) bool { return wal.IsLogFile(name) })
 				expect(t, "files left open after "+call.String(), fs.open, "map[]")
 				f.checkRecovery(mem.Kill(), false)
 			case call.modifies() || slices.Contains([]string{"mkdir", "lock", "get"}, call.op):

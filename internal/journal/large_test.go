@@ -53,7 +53,7 @@ func TestRefusedLargeWriteLeavesNoSegment(t *testing.T) {
 		if refused, err = w.Write(syncedWrite(1, es[1])); err != nil || len(refused) != 1 || core.KindOf(refused[0].Err) != core.Full {
 			t.Fatalf("no space for %s: %v, refused %v", full, err, refused)
 		}
-		if names, _ := mem.List("d/" + segmentDir); len(names) > 0 {
+		if names, _ := mem.List("d/" + vfs.SegmentDir); len(names) > 0 {
 			t.Errorf("no space for %s: segments %v remain", full, names)
 		}
 		refused, err = w.Write(syncedWrite(1, es[1]))

@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/journal/vfs"
+	"trine/internal/journal/wal"
 )
 
 func TestACutLogKeepsWhatStandsBeforeTheCutAndIsSaid(t *testing.T) {
@@ -14,13 +15,13 @@ func TestACutLogKeepsWhatStandsBeforeTheCutAndIsSaid(t *testing.T) {
 	for i := core.Index(1); i <= 20; i++ {
 		r, err := j.WriteEach(each(1, batchEntry(i, core.Offset(i-1), 1, 1, 300)))
 		must(t, r, err)
-		ends = append(ends, j.wal.cur.end)
+		ends = append(ends, j.log.Active().End)
 	}
 	if err := j.Close(); err != nil {
 		t.Fatal(err)
 	}
 	whole = whole.Kill()
-	for cut := int64(LogDataStart); cut < ends[19]; cut += 61 {
+	for cut := int64(wal.DataStart); cut < ends[19]; cut += 61 {
 		fs := whole.Clone()
 		f, err := fs.Open("d/wal/00000000.wal")
 		if err != nil {

@@ -1,12 +1,15 @@
 package journal
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/format"
+	"trine/internal/journal/journaltest"
+	"trine/internal/journal/recovery"
+	"trine/internal/journal/wal"
 )
 
 const firstLog = "d/wal/00000000.wal"
@@ -41,10 +44,10 @@ func threeLogWrites(t *testing.T) (f *fixture, second, third, end int64) {
 	for n := core.StreamID(3); n > 0; n-- {
 		var ws []core.Write
 		for id := range n {
-			ws = append(ws, f.appending(id+1, synced, 149))
+			ws = append(ws, f.appending(id+1, journaltest.Synced, 149))
 		}
 		f.write(ws...)
-		ends = append(ends, f.j.wal.cur.end)
+		ends = append(ends, f.j.log.Active().End)
 	}
 	return f, ends[0], ends[1], ends[2]
 }
@@ -53,7 +56,7 @@ func TestCorruptLogWriteDamagesOnlyTheStreamsThatMayLackSomething(t *testing.T) 
 	f, second, third, _ := threeLogWrites(t)
 	f.stop(closed)
 	intact := f.mem
-	frame1 := second + WriteHeadBytes
+	frame1 := second + wal.WriteHeaderBytes
 	frame2, trailer := frame1+149, frame1+304
 	at := func(pos int64, cause string) string { return damageText(firstLog, pos, cause) }
 	badBody, badHead := at(second, "write checksum mismatch"), at(second, "flushed data is unreadable")
@@ -89,7 +92,7 @@ func TestCorruptLogWriteDamagesOnlyTheStreamsThatMayLackSomething(t *testing.T) 
 			expect(t, "damaged streams", f.j.Stats().Damaged, len(c.damage))
 
 			// The damage outlives the file, and the next entry replaces whatever followed it.
-			f.append(1, synced, 200)
+			f.append(1, journaltest.Synced, 200)
 			f.recycleLog()
 			f.restart(powerCut)
 			if r := f.report.Streams[0]; lastIndex(&r) != c.last[0]+1 || (r.Damage == "") != (c.damage[1] == "") {
@@ -103,10 +106,10 @@ func TestLastLogWriteIsTornUnlessItIsKnownToBeFlushed(t *testing.T) {
 	_, _, third, end := threeLogWrites(t)
 	const incomplete, missing = "incomplete and was never confirmed as flushed", " despite a clean shutdown; all later data is missing"
 	torn := fmt.Sprintf("read %q: the last write, at byte offset %d, is ", firstLog, third)
-	expect(t, "torn after an unclean shutdown", IsTornWrite(torn+incomplete), true)
-	expect(t, "torn after a clean shutdown", IsTornWrite(torn+"truncated"+missing), false)
+	expect(t, "torn after an unclean shutdown", recovery.IsTornWrite(torn+incomplete), true)
+	expect(t, "torn after a clean shutdown", recovery.IsTornWrite(torn+"truncated"+missing), false)
 	data, unreadable := damageText(firstLog, third+64, "batch checksum mismatch"), damageText(firstLog, third, "flushed data is unreadable")
-	nextFile := func(f *fixture) { f.ok(f.j.beginLog()); f.stop(killed) }
+	nextFile := func(f *fixture) { f.ok(f.j.pipeline.RotateLog()); f.stop(killed) }
 	kill, closeJournal := func(f *fixture) { f.stop(killed) }, func(f *fixture) { f.stop(closed) }
 	for name, c := range map[string]struct {
 		stop    func(*fixture)
@@ -144,7 +147,7 @@ func TestLastLogWriteIsTornUnlessItIsKnownToBeFlushed(t *testing.T) {
 // If recovery trusted them, it would report a torn write as lost data.
 func TestOnlyALaterWriteOfTheSameFileConfirmsAFlush(t *testing.T) {
 	f, _, third, end := threeLogWrites(t)
-	gen, seq := f.j.wal.gen, f.j.wal.seq
+	gen, seq := f.j.log.State().Gen, f.j.log.State().Seq
 	f.stop(killed)
 	f.corrupt(firstLog, third+200)
 	corrupted := f.mem
@@ -163,14 +166,14 @@ func TestOnlyALaterWriteOfTheSameFileConfirmsAFlush(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
 			f.mem = corrupted.Clone()
-			var w Write
+			var w wal.Buffer
 			w.Reset()
 			f.overwrite(firstLog, end, w.Seal(c.gen, c.seq, c.flushed, c.pos))
 			f.start()
 			var damage map[core.StreamID]string
 			note := fmt.Sprintf("read %q: the last write, at byte offset %d, is incomplete and was never confirmed as flushed", firstLog, third)
 			if c.confirms {
-				damage = blamed(damageText(firstLog, third+WriteHeadBytes, "batch checksum mismatch"), 1)
+				damage = blamed(damageText(firstLog, third+wal.WriteHeaderBytes, "batch checksum mismatch"), 1)
 				note = damageText(firstLog, third, "write checksum mismatch")
 			}
 			f.expectRecovered([]core.Index{2, 2, 1}, damage, note)
@@ -179,25 +182,25 @@ func TestOnlyALaterWriteOfTheSameFileConfirmsAFlush(t *testing.T) {
 }
 
 // unflushedWrite passes an entry to the log without flushing it.
-func (f *fixture) unflushedWrite(id core.StreamID, i core.Index) *logWrite {
-	w := &logWrite{}
+func (f *fixture) unflushedWrite(id core.StreamID, i core.Index) *wal.Batch {
+	w := &wal.Batch{}
 	w.Reset()
-	w.AddEntry(id, &entriesAt(i)[0], 0)
-	f.ok(f.j.wal.write(w, f.j.took))
+	w.AddEntry(id, &journaltest.EntriesAt(i)[0], 0)
+	f.ok(f.j.log.Append(w))
 	return w
 }
 
 func TestWritesOfOneFlushDoNotConfirmEachOther(t *testing.T) {
 	for _, confirmed := range []bool{false, true} {
 		f := newFixture(t)
-		f.append(1, synced, 200)
+		f.append(1, journaltest.Synced, 200)
 		first, second := f.unflushedWrite(1, 2), f.unflushedWrite(1, 3)
 		if confirmed {
-			f.ok(f.j.wal.flush(second.seq))
-			expect(t, "calls for a write that is flushed", f.fs.trace(func() { f.ok(f.j.wal.flush(second.seq)) }), "[]")
+			f.ok(f.j.log.Sync(second.Seq))
+			expect(t, "calls for a write that is flushed", f.fs.trace(func() { f.ok(f.j.log.Sync(second.Seq)) }), "[]")
 			f.unflushedWrite(1, 4)
 		}
-		f.corrupt(firstLog, first.pos)
+		f.corrupt(firstLog, first.Pos)
 		f.restart(killed)
 		expect(t, "entries", len(f.indexes(1)), map[bool]int{false: 1, true: 4}[confirmed])
 		expect(t, "damage", f.j.Damage(1), "")
@@ -214,18 +217,20 @@ func TestStartFlushesWhatAKilledProcessWroteToTheLog(t *testing.T) {
 func TestLogFileWithCorruptHeadersIsRead(t *testing.T) {
 	note := func(cause string) []string { return []string{damageText(firstLog, 0, cause)} }
 	one, all := note("one of the two headers is corrupt"), []core.Index{3, 2, 1}
-	header := func(version string, gen int) []byte { return sealed(56, "TRWF", version, [3]byte{}, 7, gen, 1) }
+	header := func(version string, gen int) []byte {
+		return journaltest.Sealed(56, "TRWF", version, [3]byte{}, 7, gen, 1)
+	}
 	for name, c := range map[string]struct {
 		change func(*fixture)
 		last   []core.Index
 		notes  []string
 	}{
 		"first":           {func(f *fixture) { f.corrupt(firstLog, 20) }, all, one},
-		"second":          {func(f *fixture) { f.corrupt(firstLog, LogHeadAgain+20) }, all, one},
+		"second":          {func(f *fixture) { f.corrupt(firstLog, wal.SecondHeaderPos+20) }, all, one},
 		"first is stale":  {func(f *fixture) { f.overwrite(firstLog, 0, header("\x02", 0)) }, all, one},
-		"second is stale": {func(f *fixture) { f.overwrite(firstLog, LogHeadAgain, header("\x02", 0)) }, all, one},
-		"both":            {func(f *fixture) { f.corrupt(firstLog, 20, LogHeadAgain) }, all, note("both headers are corrupt")},
-		"and the data":    {func(f *fixture) { f.corrupt(firstLog, 20, LogHeadAgain, LogDataStart) }, nil, note("no valid header or data found")},
+		"second is stale": {func(f *fixture) { f.overwrite(firstLog, wal.SecondHeaderPos, header("\x02", 0)) }, all, one},
+		"both":            {func(f *fixture) { f.corrupt(firstLog, 20, wal.SecondHeaderPos) }, all, note("both headers are corrupt")},
+		"and the data":    {func(f *fixture) { f.corrupt(firstLog, 20, wal.SecondHeaderPos, wal.DataStart) }, nil, note("no valid header or data found")},
 		"never flushed":   {func(f *fixture) { f.corrupt(firstLog, 20); truncateTo(t, f.mem, firstLog, 2048+55) }, nil, nil},
 		"only headers":    {func(f *fixture) { f.corrupt(firstLog, 20); truncateTo(t, f.mem, firstLog, 2048+56) }, nil, one},
 	} {
@@ -249,7 +254,7 @@ func TestLogFileWithCorruptHeadersIsRead(t *testing.T) {
 func TestMissingLogFilesDamageAllStreams(t *testing.T) {
 	f := newFixture(t)
 	for id := range core.StreamID(5) {
-		f.append(id+1, synced, 200)
+		f.append(id+1, journaltest.Synced, 200)
 		f.restart(closed)
 	}
 	f.stop(closed)
@@ -261,36 +266,16 @@ func TestMissingLogFilesDamageAllStreams(t *testing.T) {
 	f.expectRecovered([]core.Index{1, 1, 1}, blamed(first, 1, 3, 5), first, damageText("d/wal", 0, "generations 4 to 4 are missing"))
 }
 
-// A pack describes its streams as of some write. Before that, only the bytes that a stream still uses matter.
-func TestCorruptWriteThatAPackCoversDamagesOnlyItsUsers(t *testing.T) {
-	here, elsewhere := []part{{kind: inLog, file: 2}}, []part{{kind: inLog, file: 3}, {kind: inPack, file: 2}}
-	for i, c := range []struct {
-		s    stream
-		want bool
-	}{
-		{stream{skip: 4}, true},
-		{stream{skip: 5}, false},
-		{stream{skip: 5, parts: here}, true},
-		{stream{skip: 5, fill: here}, true},
-		{stream{skip: 5, cpAt: place{inLog, 2, 0}}, true},
-		{stream{skip: 5, parts: elsewhere, fill: elsewhere, cpAt: place{inLog, 3, 0}}, false},
-		{stream{skip: 5, cpAt: place{inPack, 2, 0}}, false},
-	} {
-		scan := logScan{rc: &recovery{Journal: &Journal{streams: map[core.StreamID]*stream{1: &c.s}}}, f: &logFile{gen: 2}}
-		scan.blame(&Damage{Err: errors.New("corrupt")}, 5, 1)
-		expect(t, fmt.Sprint("stream ", i), fmt.Sprint(c.s.damage != "", c.s.known, len(scan.rc.report.Damage) == 0), fmt.Sprint(c.want, c.want, c.want))
-	}
-}
-
 func TestInvalidNotesAreReported(t *testing.T) {
-	for _, kind := range []uint8{NoteInstall, NoteState, NoteCheckpoint, NoteReclaim, NoteKeep, NoteSegment, NoteFlushed, NoteParts, 200} {
+	for _, kind := range []uint8{format.NoteInstall, format.NoteState, format.NoteCheckpoint, format.NoteReclaim, format.NoteRetention, format.NoteSegment, format.NoteFlushed, format.NoteParts, 200} {
 		f := newFixture(t)
-		f.j.own.Reset()
-		f.j.own.Add(Head{Stream: 1, Kind: NoteTrim}, nil)
-		f.j.own.Add(Head{Stream: 1, Kind: kind}, []byte{1})
-		f.ok(f.j.commit(&f.j.own))
+		batch := &wal.Batch{}
+		batch.Reset()
+		batch.Add(format.Header{Stream: 1, Kind: format.NoteTrim}, nil)
+		batch.Add(format.Header{Stream: 1, Kind: kind}, []byte{1})
+		f.ok(f.j.pipeline.Commit(batch))
 		f.restart(killed)
-		want := fmt.Sprintf("read %q at byte offset %d: ", firstLog, LogDataStart+WriteHeadBytes+HeadBytes)
+		want := fmt.Sprintf("read %q at byte offset %d: ", firstLog, wal.DataStart+wal.WriteHeaderBytes+format.HeaderBytes)
 		if len(f.report.Damage) == 0 || !strings.HasPrefix(f.report.Damage[0], want) {
 			t.Errorf("note %d: got %q, want %q", kind, f.report.Damage, want)
 		}

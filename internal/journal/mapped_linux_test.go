@@ -10,6 +10,9 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/format"
+	"trine/internal/journal/journaltest"
+	"trine/internal/journal/reader"
 	"trine/internal/journal/vfs"
 )
 
@@ -37,13 +40,13 @@ func newMappedFixture(t *testing.T, fs vfs.FS, batches, size int) *mappedFixture
 	for i := range batches {
 		base := core.Offset(2 * i)
 		if i%7 == 6 {
-			es = append(es, ledgerEntry(core.Index(len(es)+1), base, 1, 20))
+			es = append(es, journaltest.LedgerEntry(core.Index(len(es)+1), base, 1, 20))
 		}
 		es = append(es, batchEntry(core.Index(len(es)+1), base, 1, 2, size+i))
 		f.batches = append(f.batches, es[len(es)-1])
 	}
 	f.write(core.Write{Entries: es})
-	f.segment = j.fileName(fileKey{inSegment, j.streams[mappedStream].parts[0].file})
+	f.segment = j.dir.FileName(format.FileID{Kind: format.InSegment, Number: j.index.Get(mappedStream).Parts[0].File})
 	f.clean(0)
 	return f
 }
@@ -121,9 +124,9 @@ func TestOnlyVerifiedBatchesAreMapped(t *testing.T) {
 		size := 0
 		for i := range es {
 			want := &f.batches[first+i]
-			if header := l.MappedHeader(es[i].Data); !sameEntry(&es[i], want) ||
-				wantMapped && !bytes.Equal(header, want.Data[:BatchHeader]) {
-				t.Fatalf("load of batch %d: got %s at position %d", first, entryText(&es[i]), i)
+			if header := l.MappedHeader(es[i].Data); !journaltest.SameEntry(&es[i], want) ||
+				wantMapped && !bytes.Equal(header, want.Data[:format.BatchHeaderBytes]) {
+				t.Fatalf("load of batch %d: got %s at position %d", first, journaltest.EntryText(&es[i]), i)
 			}
 			size += len(want.Data)
 		}
@@ -137,7 +140,7 @@ func TestOnlyVerifiedBatchesAreMapped(t *testing.T) {
 	if got := check(0, 1<<20, true); got < n || got > n+1 {
 		t.Errorf("%d batches are mapped after %d were read", got, n)
 	}
-	check(0, mappedBytesMin/2, false)
+	check(0, reader.MappedBytesMin/2, false)
 	check(20, 100<<10, false)
 	check(n, 1<<20, false)
 	if got := check(3, 1<<20, true); got != 57 {
@@ -161,7 +164,7 @@ func TestOnlyVerifiedBatchesAreMapped(t *testing.T) {
 	check(0, 1<<20, true)
 	check(30, 1<<20, false)
 
-	f.clean(soundMs)
+	f.clean(reader.VerifiedMs)
 	check(0, 1<<20, false)
 }
 
@@ -184,7 +187,7 @@ func TestTruncatedSegmentFailsMappedBatches(t *testing.T) {
 		for _, inFlight := range []bool{true, false} {
 			f := newMappedFixture(t, vfs.OSFS(), 20, 8<<10)
 			batches, l := f.loadTwice()
-			if err := os.Truncate(f.segment, f.j.streams[mappedStream].parts[0].end-lost); err != nil {
+			if err := os.Truncate(f.segment, f.j.index.Get(mappedStream).Parts[0].End-lost); err != nil {
 				t.Fatal(err)
 			}
 			if !inFlight {
@@ -209,11 +212,11 @@ func TestTruncatedSegmentFailsMappedBatches(t *testing.T) {
 func TestMappedBatchesOutliveTheirWindowAndTheirName(t *testing.T) {
 	f := newMappedFixture(t, vfs.OSFS(), 20, 8<<10)
 	batches, l := f.loadTwice()
-	for range windowSweeps {
+	for range reader.WindowSweeps {
 		if n := f.mappings(); n != 1 {
 			t.Fatalf("%d mappings before the last sweep, want 1", n)
 		}
-		f.clean(windowSweepMs)
+		f.clean(reader.WindowSweepMs)
 	}
 	if _, err := readBySystemCall(t, batches[0]); !errors.Is(err, syscall.EFAULT) || f.mappings() != 0 {
 		t.Fatalf("reading a closed window: %v; %d mappings are left", err, f.mappings())
@@ -238,13 +241,13 @@ func TestUnsentBatchesDoNotKeepADeletedSegment(t *testing.T) {
 		f := newMappedFixture(t, vfs.OSFS(), 20, 8<<10)
 		batches, l := f.loadTwice()
 		f.write(core.Write{Remove: true})
-		f.clean(windowSweepMs)
+		f.clean(reader.WindowSweepMs)
 		if got, err := readBySystemCall(t, batches[0]); !bytes.Equal(got, f.batches[0].Data) || l.Mapped.Detach(nil) != nil {
 			t.Errorf("a response that is being sent fails: %v", err)
 		}
 		if !closed {
-			for range windowSweeps - 1 {
-				f.clean(windowSweepMs)
+			for range reader.WindowSweeps - 1 {
+				f.clean(reader.WindowSweepMs)
 			}
 		} else if err := f.j.Close(); err != nil {
 			t.Fatal(err)
@@ -255,40 +258,5 @@ func TestUnsentBatchesDoNotKeepADeletedSegment(t *testing.T) {
 		if l.Mapped.Detach(batches) == nil {
 			t.Error("Detach succeeds without the segment")
 		}
-	}
-}
-
-func TestWindowsAreBounded(t *testing.T) {
-	f := newMappedFixture(t, vfs.OSFS(), 10, 8<<10)
-	h, _, err := f.j.use(inSegment, f.j.streams[mappedStream].parts[0].file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	use := func(i int64) *window { return f.j.useWindow(h, i*windowBytes, i*windowBytes+1) }
-	var open []*window
-	for i := range int64(windowsMax) {
-		open = append(open, use(i))
-	}
-	if use(windowsMax) != nil || use(5) != open[5] {
-		t.Error("a window was replaced while all were in use")
-	}
-	open[7].loads.Add(-1)
-	if use(windowsMax) == nil || use(6) != open[6] || len(f.j.windows.open) != windowsMax || h.refs != 1+windowsMax {
-		t.Errorf("%d windows and %d references after replacing the unused one", len(f.j.windows.open), h.refs)
-	}
-}
-
-func TestFrameTablesAreBounded(t *testing.T) {
-	var tables frameTables
-	frames := make([]verifiedFrame, tableFramesMax/4)
-	for i := range frames {
-		frames[i].pos = int64(i) * HeadBytes
-	}
-	for segment := range uint64(6) {
-		tables.add(segment, frames)
-		tables.add(segment, frames[10:20])
-	}
-	if tables.frames != tableFramesMax || len(tables.bySegment) != 4 || len(tables.bySegment[5]) != len(frames) {
-		t.Errorf("%d frames in %d tables", tables.frames, len(tables.bySegment))
 	}
 }

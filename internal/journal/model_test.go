@@ -7,6 +7,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/journal/index"
+	"trine/internal/journal/journaltest"
 )
 
 // modelStream is what a stream must be, kept as plainly as can be.
@@ -83,7 +85,7 @@ func (m *modelStream) apply(w *core.Write) {
 		for _, e := range old {
 			switch {
 			case e.Index > w.Above:
-			case e.Kind == core.EntryBatch && e.Next() > m.start && wanted(m.reclaim, e.Base, e.Next()):
+			case e.Kind == core.EntryBatch && e.Next() > m.start && index.AnyLive(m.reclaim, e.Base, e.Next()):
 				m.entries = append(m.entries, e)
 			default:
 				m.spare = append(m.spare, e)
@@ -180,8 +182,8 @@ func (m *modelStream) checkEntries(j *Journal, tail []core.Entry, cp, last core.
 	}
 	for i := range tail {
 		e := byIndex[cp+core.Index(i)+1]
-		if e == nil || !sameEntry(e, &tail[i]) {
-			return fmt.Errorf("tail has %s", entryText(&tail[i]))
+		if e == nil || !journaltest.SameEntry(e, &tail[i]) {
+			return fmt.Errorf("tail has %s", journaltest.EntryText(&tail[i]))
 		}
 	}
 	all, err := loadAll(j, m.id)
@@ -191,17 +193,17 @@ func (m *modelStream) checkEntries(j *Journal, tail []core.Entry, cp, last core.
 	got := map[core.Index]bool{}
 	for i := range all {
 		e := byIndex[all[i].Index]
-		if e == nil || !sameEntry(e, &all[i]) && (e.Index > cp || !m.lacksOnlyReclaimed(*e, &all[i])) {
-			return fmt.Errorf("load gives %s", entryText(&all[i]))
+		if e == nil || !journaltest.SameEntry(e, &all[i]) && (e.Index > cp || !m.lacksOnlyReclaimed(*e, &all[i])) {
+			return fmt.Errorf("load gives %s", journaltest.EntryText(&all[i]))
 		}
 		got[e.Index] = true
 	}
 	for i := range m.entries {
 		e := &m.entries[i]
 		need := e.Index > cp || e.Kind == core.EntryBatch && e.Next() > m.start &&
-			wanted(m.reclaim, e.Base, e.Next())
+			index.AnyLive(m.reclaim, e.Base, e.Next())
 		if need && e.Index <= last && !got[e.Index] {
-			return fmt.Errorf("load gives no %s", entryText(e))
+			return fmt.Errorf("load gives no %s", journaltest.EntryText(e))
 		}
 	}
 	return nil
@@ -213,7 +215,7 @@ func (m *modelStream) lacksOnlyReclaimed(written core.Entry, got *core.Entry) bo
 	var err error
 	written.Data, err = coder.Filter(written.Data, record.UnpackedMax, func(o core.Offset, _ *core.Record) bool {
 		_, missing := record.One(got.Data, o)
-		return missing == nil || !slices.ContainsFunc(m.reclaims, func(r *core.Reclaim) bool { return !wanted(r, o, o+1) })
+		return missing == nil || !slices.ContainsFunc(m.reclaims, func(r *core.Reclaim) bool { return !index.AnyLive(r, o, o+1) })
 	})
-	return err == nil && sameEntry(&written, got)
+	return err == nil && journaltest.SameEntry(&written, got)
 }

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/format"
+	"trine/internal/journal/pack"
 	"trine/internal/journal/vfs"
 )
 
@@ -27,7 +29,7 @@ func packed(t *testing.T) (fs *vfs.MemFS, last string) {
 func TestAPackThatLacksItsLastBytesIsRead(t *testing.T) {
 	whole, last := packed(t)
 	want, _ := look(whole.Clone())
-	for cut := int64(1); cut <= footBytes; cut++ {
+	for cut := int64(1); cut <= pack.FooterBytes; cut++ {
 		fs := whole.Clone()
 		f, err := fs.Open(last)
 		if err != nil {
@@ -47,24 +49,24 @@ func TestAPackThatLacksItsLastBytesIsRead(t *testing.T) {
 // behead turns over a bit in checkpoints of a stream that packs hold.
 func behead(t *testing.T, fs *vfs.MemFS, id core.StreamID, copies int) {
 	j, _ := open(t, fs.Clone(), tiny())
-	at := j.streams[id].cpAt
-	if at.kind != inPack {
-		t.Fatalf("the checkpoint is in a %v", at.kind)
+	at := j.index.Get(id).CheckpointAt
+	if at.Kind != format.InPack {
+		t.Fatalf("the checkpoint is in a %v", at.Kind)
 	}
-	name := j.fileName(fileKey{inPack, at.file})
+	name := j.dir.FileName(format.FileID{Kind: format.InPack, Number: at.File})
 	b, err := vfs.ReadFile(fs, name, 1<<20)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for range copies {
-		h, _, err := ParseFrame(b[at.pos:])
-		if err != nil || h.Kind != NoteCheckpoint || h.Stream != id {
-			t.Fatalf("no checkpoint at %d: %v", at.pos, err)
+		h, _, err := format.ParseFrame(b[at.Pos:])
+		if err != nil || h.Kind != format.NoteCheckpoint || h.Stream != id {
+			t.Fatalf("no checkpoint at %d: %v", at.Pos, err)
 		}
-		if err := vfs.NewFaultFS(fs).FlipAtRest(name, at.pos+HeadBytes+5, 1); err != nil {
+		if err := vfs.NewFaultFS(fs).FlipAtRest(name, at.Pos+format.HeaderBytes+5, 1); err != nil {
 			t.Fatal(err)
 		}
-		at.pos += h.Size()
+		at.Pos += h.Size()
 	}
 }
 
@@ -127,7 +129,7 @@ func TestACutPackKeepsWhatStandsBeforeTheCutAndIsSaid(t *testing.T) {
 	for _, copied := range []bool{true, false} {
 		whole, last := packed(t)
 		for _, n := range whole.Names() {
-			if !copied && strings.HasSuffix(n, copyExt) {
+			if !copied && strings.HasSuffix(n, format.DirectoryCopySuffix) {
 				whole.Remove(n)
 			}
 		}
@@ -137,16 +139,16 @@ func TestACutPackKeepsWhatStandsBeforeTheCutAndIsSaid(t *testing.T) {
 		}
 		j, rep := open(t, whole.Clone(), tiny())
 		want := reads(j, rep)
-		for size := int64(len(b)) - footBytes - 1; size >= 0; size -= 97 {
+		for size := int64(len(b)) - pack.FooterBytes - 1; size >= 0; size -= 97 {
 			fs := whole.Clone()
 			truncateTo(t, fs, last, size)
 			behind := map[core.StreamID]core.Index{} // the first entry that the cut took
-			for at := int64(segmentHead); ; {
-				h, _, err := ParseFrame(b[at:])
+			for at := int64(format.FileHeaderBytes); ; {
+				h, _, err := format.ParseFrame(b[at:])
 				if err != nil {
 					break
 				}
-				if at += h.Size(); at > size && h.Entry() && behind[h.Stream] == 0 {
+				if at += h.Size(); at > size && h.IsEntry() && behind[h.Stream] == 0 {
 					behind[h.Stream] = h.Index
 				}
 			}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/reader"
 	"trine/internal/journal/vfs"
 	"trine/tests/support/testtier"
 )
@@ -72,7 +73,7 @@ func TestTheCleanerFlushesAPieceAtATime(t *testing.T) {
 	if n := j.Stats().CopiedBytes; n < 8<<20 {
 		t.Fatalf("the cleaner copied %d bytes: too few to show anything", n)
 	}
-	if disk.most > readBytesMax+(101<<10) {
+	if disk.most > reader.ReadBytesMax+(101<<10) {
 		t.Errorf("%d bytes were written to a file before it was flushed", disk.most)
 	}
 }

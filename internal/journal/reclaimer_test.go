@@ -8,6 +8,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/journal/cleaner"
+	"trine/internal/journal/cleaner/reclaim"
+	"trine/internal/journal/journaltest"
 )
 
 // publish appends a batch with values of the given sizes.
@@ -17,7 +20,7 @@ func (f *fixture) publish(id core.StreamID, road core.Flush, sizes ...int) {
 		records = append(records, [2]string{"k", strings.Repeat("v", size)})
 	}
 	m := f.model(id)
-	f.write(core.Write{Stream: id, Road: road, Entries: []core.Entry{recordsEntry(m.last+1, m.next, f.now, records...)}})
+	f.write(core.Write{Stream: id, Road: road, Entries: []core.Entry{journaltest.RecordsEntry(m.last+1, m.next, f.now, records...)}})
 }
 
 // consumeExcept writes the checkpoint of a queue in which only the given messages are left.
@@ -46,9 +49,9 @@ func TestConsumedSegmentsAreDeletedAtOnceWithoutBeingRead(t *testing.T) {
 	f := newFixture(t, largeFiles, func(o *Options) { o.LargeBytes = 500 })
 	f.clean(0) // the next round is not due
 	for id := core.StreamID(1); id <= 10; id++ {
-		f.append(id, synced, 600, 600, 600, 600)
-		f.consumeExcept(id, synced, 1)
-		f.append(id, synced, 600)
+		f.append(id, journaltest.Synced, 600, 600, 600, 600)
+		f.consumeExcept(id, journaltest.Synced, 1)
+		f.append(id, journaltest.Synced, 600)
 	}
 	calls := f.fs.trace(func() { f.ok(f.j.Clean(f.now, 1)) }, "read seg", "sync wal")
 	expect(t, "reads and flushes", calls, "[sync wal]")
@@ -75,13 +78,13 @@ func TestWaitingMessagesDoNotKeepTheirBatches(t *testing.T) {
 
 func TestManySmallMessagesDoNotKeepFewLargeOnes(t *testing.T) {
 	f := newFixture(t, largeFiles)
-	f.publish(1, unsynced, 10, 10, 10, 10, 10, 50_000)
-	f.consumeExcept(1, unsynced, 1, 2, 3, 4, 5)
-	rounds := func() { f.clean(roundMs); f.clean(roundMs) }
+	f.publish(1, journaltest.Unsynced, 10, 10, 10, 10, 10, 50_000)
+	f.consumeExcept(1, journaltest.Unsynced, 1, 2, 3, 4, 5)
+	rounds := func() { f.clean(cleaner.RoundMs); f.clean(cleaner.RoundMs) }
 	rounds()
 	expect(t, "records while most bytes are wanted", f.offsets(1), "[0 1 2 3 4 5]")
 	expect(t, "reads of an unchanged segment", f.fs.trace(rounds, "read seg"), "[]")
-	f.consumeExcept(1, unsynced, 1, 2, 3, 4)
+	f.consumeExcept(1, journaltest.Unsynced, 1, 2, 3, 4)
 	rounds()
 	expect(t, "records", f.offsets(1), "[1 2 3 4]")
 	f.verify()
@@ -93,14 +96,14 @@ func TestOpenSegmentOfABusyQueueIsClosedWhenItIsOldOrSpaceIsLow(t *testing.T) {
 		free    int64
 		want    string
 	}{
-		"young":     {reclaimRollMs - 1, 1 << 30, "segment 1-2 open"},
-		"old":       {reclaimRollMs, 1 << 30, "segment 1-2"},
-		"low space": {roundMs, 20_000, "segment 1-2"},
+		"young":     {reclaim.ReclaimRollMs - 1, 1 << 30, "segment 1-2 open"},
+		"old":       {reclaim.ReclaimRollMs, 1 << 30, "segment 1-2"},
+		"low space": {cleaner.RoundMs, 20_000, "segment 1-2"},
 	} {
 		f := newFixture(t, largeFiles)
-		f.publish(1, unsynced, 5000)
-		f.consumeExcept(1, unsynced)
-		f.publish(1, unsynced, 10)
+		f.publish(1, journaltest.Unsynced, 5000)
+		f.consumeExcept(1, journaltest.Unsynced)
+		f.publish(1, journaltest.Unsynced, 10)
 		f.clean(0)
 		f.fs.free = c.free
 		f.clean(c.elapsed)
@@ -111,12 +114,12 @@ func TestOpenSegmentOfABusyQueueIsClosedWhenItIsOldOrSpaceIsLow(t *testing.T) {
 
 func TestFastWriterDoesNotStarveTheCleaner(t *testing.T) {
 	f := newFixture(t, largeFiles, func(o *Options) { o.LargeBytes = 500 })
-	f.append(2, synced, 600)
-	f.consumeExcept(2, synced)
+	f.append(2, journaltest.Synced, 600)
+	f.consumeExcept(2, journaltest.Synced)
 	const writesMax = 50
 	write := func() {
-		f.publish(1, unsynced, 10)
-		f.consumeExcept(1, unsynced)
+		f.publish(1, journaltest.Unsynced, 10)
+		f.consumeExcept(1, journaltest.Unsynced)
 	}
 	write()
 	f.fs.hook = func(c diskCall) error {
@@ -129,28 +132,7 @@ func TestFastWriterDoesNotStarveTheCleaner(t *testing.T) {
 	f.fs.heal()
 	last := f.model(1).last
 	expect(t, "Clean returned before the writer stopped", last < writesMax, true)
-	expect(t, "stored checkpoint", f.j.streams[1].cp.Index, last-1)
+	expect(t, "stored checkpoint", f.j.index.Get(1).Checkpoint.Index, last-1)
 	expect(t, "parts of the other queue", f.layout(2), "")
 	f.verify()
-}
-
-func TestIndivisibleAndUncheckpointedBatchesStayWhole(t *testing.T) {
-	plain := recordsEntry(1, 0, 1, [2]string{"a", "1"}, [2]string{"b", "2"})
-	var b record.Builder
-	b.Reset(0, 0, 1)
-	b.AddAll(make([]core.Record, 2), &core.NamedBatch{Producer: "p", Last: 1})
-	for name, c := range map[string]struct {
-		data       []byte
-		checkpoint core.Index
-		whole      bool
-	}{
-		"plain":       {plain.Data, 1, false},
-		"in the tail": {plain.Data, 0, true},
-		"named":       {b.Finish(), 1, true},
-		"undecodable": {batchOf(0, 1, 2, 100, 1), 1, true},
-	} {
-		k := keeper{above: c.checkpoint, reclaim: &core.Reclaim{Below: 1}}
-		left := k.shrink(new(entryHead(1, &plain, 0)), c.data)
-		expect(t, name, slices.Equal(left, c.data), c.whole)
-	}
 }

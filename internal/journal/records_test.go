@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/format"
 	"trine/internal/journal/vfs"
 )
 
@@ -29,10 +30,10 @@ func TestRecordsAreLoadedAloneUntilTheyMove(t *testing.T) {
 		}
 		for i, e := range es {
 			for k := range 2 {
-				o, start := e.Base+core.Offset(k), BatchHeader+k*length
+				o, start := e.Base+core.Offset(k), format.BatchHeaderBytes+k*length
 				contents[o] = e.Data[start : start+length]
 				records = append(records, core.StoredRecord{Offset: o, Position: positions[i] + int64(start), Length: length,
-					Checksum: crc32.Checksum(contents[o], Castagnoli)})
+					Checksum: crc32.Checksum(contents[o], format.Castagnoli)})
 			}
 		}
 		return records

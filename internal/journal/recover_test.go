@@ -9,34 +9,41 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/varint"
+	"trine/internal/journal/format"
+	"trine/internal/journal/index"
+	"trine/internal/journal/journaltest"
+	"trine/internal/journal/pack"
 	"trine/internal/journal/vfs"
+	"trine/internal/journal/wal"
 )
 
 const firstSegment = "d/seg/0000000000000001.seg"
 
-var corruptHeader = slices.Repeat([]byte{0xff}, HeadBytes)
+var corruptHeader = slices.Repeat([]byte{0xff}, format.HeaderBytes)
 
 func TestInvalidEndOfASegmentIsJudgedByHowTheRunEnded(t *testing.T) {
-	const end = segmentHead + 2*200
-	frame := func(id core.StreamID, i core.Index) []byte { return AppendEntry(nil, id, &entriesAt(i)[0], 0) }
+	const end = format.FileHeaderBytes + 2*200
+	frame := func(id core.StreamID, i core.Index) []byte {
+		return format.AppendEntry(nil, id, &journaltest.EntriesAt(i)[0], 0)
+	}
 	for name, c := range map[string]struct {
 		tail    []byte
 		corrupt bool // a lost write cannot look like this
 		cause   string
 	}{
-		"part of a header": {frame(1, 3)[:HeadBytes-1], false, "truncated frame"},
+		"part of a header": {frame(1, 3)[:format.HeaderBytes-1], false, "truncated frame"},
 		"part of a frame":  {frame(1, 3)[:199], false, "truncated frame"},
 		"invalid header":   {corruptHeader, true, "invalid frame header"},
-		"hole":             {make([]byte, HeadBytes), false, "invalid frame header"},
+		"hole":             {make([]byte, format.HeaderBytes), false, "invalid frame header"},
 		"corrupt frame":    {append(frame(1, 3)[:199], 0), true, "batch checksum mismatch"},
 		"another stream":   {frame(2, 3), true, "unexpected frame"},
 		"gap":              {frame(1, 4), true, "unexpected frame"},
-		"note":             {AppendFrame(nil, Head{Stream: 1, Index: 3, Kind: NoteRemove}, nil), true, "unexpected frame"},
+		"note":             {format.AppendFrame(nil, format.Header{Stream: 1, Index: 3, Kind: format.NoteRemove}, nil), true, "unexpected frame"},
 	} {
 		for _, how := range []shutdown{closed, killed, powerCut} {
 			t.Run(fmt.Sprint(name, ", ", how), func(t *testing.T) {
 				f := newFixture(t)
-				f.append(1, unsynced, 200, 200)
+				f.append(1, journaltest.Unsynced, 200, 200)
 				f.overwrite(firstSegment, end, c.tail)
 				f.restart(how)
 				size := end
@@ -61,12 +68,12 @@ func TestInvalidEndOfASegmentIsJudgedByHowTheRunEnded(t *testing.T) {
 }
 
 func TestMissingSegmentIsDamageIfItMayHaveHadDurableEntries(t *testing.T) {
-	flush := func(f *fixture) { f.did(f.j.flushWaiting(0, true)) }
+	flush := func(f *fixture) { f.did(f.j.flusher.FlushDue(0, true)) }
 	closeSegment := func(f *fixture) { f.checkpoint(1, 2) }
 	remove := func(f *fixture) { f.ok(f.mem.Remove(firstSegment)) }
-	shorten := func(f *fixture) { truncateTo(t, f.mem, firstSegment, segmentHead+397) }
+	shorten := func(f *fixture) { truncateTo(t, f.mem, firstSegment, format.FileHeaderBytes+397) }
 	notFound := fmt.Sprintf("open %s: file does not exist", firstSegment)
-	missing, short := damageText(firstSegment, 0, notFound), damageText(firstSegment, segmentHead+397, "the last 3 bytes are missing")
+	missing, short := damageText(firstSegment, 0, notFound), damageText(firstSegment, format.FileHeaderBytes+397, "the last 3 bytes are missing")
 	for name, c := range map[string]struct {
 		before, after func(*fixture)
 		how           shutdown
@@ -82,7 +89,7 @@ func TestMissingSegmentIsDamageIfItMayHaveHadDurableEntries(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
-			if f.append(1, unsynced, 200, 200); c.before != nil {
+			if f.append(1, journaltest.Unsynced, 200, 200); c.before != nil {
 				c.before(f)
 			}
 			f.stop(c.how)
@@ -94,10 +101,10 @@ func TestMissingSegmentIsDamageIfItMayHaveHadDurableEntries(t *testing.T) {
 
 			f.restart(closed)
 			f.expectRecovered([]core.Index{c.last}, blamed(strings.Split(c.damage, ";")[0], 1))
-			f.append(1, unsynced, 300)
+			f.append(1, journaltest.Unsynced, 300)
 			f.restart(closed)
 			f.expectRecovered([]core.Index{c.last + 1}, blamed(strings.Split(c.damage, ";")[0], 1))
-			if len(f.files(".seg")) == 0 || f.j.number < 2 {
+			if len(f.files(".seg")) == 0 || f.j.files.Snapshot().LastNumber < 2 {
 				t.Errorf("the segment's number was used again: %v", f.files(".seg"))
 			}
 		})
@@ -113,28 +120,28 @@ func TestEntriesAfterDamageAreDiscardedByTheNextChangeOfTheLog(t *testing.T) {
 			last core.Index
 		}{
 			"vote":    {core.Write{State: &core.HardState{Epoch: 2}}, false, 2},
-			"fill":    {core.Write{Fill: true, Entries: entriesAt(1)}, false, 2},
-			"entries": {core.Write{Entries: entriesAt(3)}, true, 3},
+			"fill":    {core.Write{Fill: true, Entries: journaltest.EntriesAt(1)}, false, 2},
+			"entries": {core.Write{Entries: journaltest.EntriesAt(3)}, true, 3},
 			"cut":     {core.Write{Cut: 9}, true, 2},
-			"install": {core.Write{Install: checkpointAt(2), Above: 2}, true, 2},
+			"install": {core.Write{Install: journaltest.CheckpointAt(2), Above: 2}, true, 2},
 		} {
 			f := newFixture(t, func(o *Options) { o.SegmentBytes = 800 })
-			f.append(1, unsynced, 200, 200, 200, 200, 200)
-			f.write(core.Write{Stream: 1, Checkpoint: checkpointAt(1), State: &core.HardState{Epoch: 1, Commit: 5}})
+			f.append(1, journaltest.Unsynced, 200, 200, 200, 200, 200)
+			f.write(core.Write{Stream: 1, Checkpoint: journaltest.CheckpointAt(1), State: &core.HardState{Epoch: 1, Commit: 5}})
 			f.stop(closed)
-			f.corrupt(firstSegment, segmentHead+2*200+150)
+			f.corrupt(firstSegment, format.FileHeaderBytes+2*200+150)
 			f.start()
 			r := f.report.Streams[0]
-			expect(t, "damage", r.Damage, damageText(firstSegment, segmentHead+400, "batch checksum mismatch; entries 3 to 5 are lost (offsets 2 to 4)"))
-			expect(t, "commit index and offsets", fmt.Sprint(r.State.Commit, f.j.streams[1].parts[0].next), "2 2")
+			expect(t, "damage", r.Damage, damageText(firstSegment, format.FileHeaderBytes+400, "batch checksum mismatch; entries 3 to 5 are lost (offsets 2 to 4)"))
+			expect(t, "commit index and offsets", fmt.Sprint(r.State.Commit, f.j.index.Get(1).Parts[0].Next), "2 2")
 			expect(t, "segments", len(f.files(".seg")), 2)
 
 			c.w.Stream, c.w.Road = 1, road
 			writes := f.logged(func() { f.write(c.w) })
-			expect(t, name+" logs a truncation", slices.Contains(writes[0], NoteCut), c.cut)
+			expect(t, name+" logs a truncation", slices.Contains(writes[0], format.NoteTruncate), c.cut)
 			if c.cut {
 				writes = f.logged(func() { f.append(1, road, 200) })
-				expect(t, "the next write logs a truncation", slices.Contains(slices.Concat(writes...), NoteCut), false)
+				expect(t, "the next write logs a truncation", slices.Contains(slices.Concat(writes...), format.NoteTruncate), false)
 				c.last++
 			}
 			f.restart(closed)
@@ -151,14 +158,15 @@ func TestGapAboveTheCheckpointIsDamage(t *testing.T) {
 		fmt.Sprintf(`%q: corrupt data at byte offset 5608: entries 3 to 4 are missing`, firstLog):          1000,
 	} {
 		f := newFixture(t)
-		f.j.own.Reset()
-		for i, e := range entriesAt(1, 2, 5) {
+		batch := &wal.Batch{}
+		batch.Reset()
+		for i, e := range journaltest.EntriesAt(1, 2, 5) {
 			if i == 2 && spacing > 0 {
-				f.j.own.Add(Head{Stream: 2, Kind: NoteTrim}, make([]byte, spacing))
+				batch.Add(format.Header{Stream: 2, Kind: format.NoteTrim}, make([]byte, spacing))
 			}
-			f.j.own.AddEntry(1, &e, 0)
+			batch.AddEntry(1, &e, 0)
 		}
-		f.ok(f.j.commit(&f.j.own))
+		f.ok(f.j.pipeline.Commit(batch))
 		f.restart(killed)
 		expect(t, "damage", f.report.Streams[0].Damage, "read "+want)
 		expect(t, "entries", f.indexes(1), "[1 2]")
@@ -167,45 +175,45 @@ func TestGapAboveTheCheckpointIsDamage(t *testing.T) {
 
 func TestLostCheckpointIsReplacedByTheEntriesIfAllAreThere(t *testing.T) {
 	for name, c := range map[string]struct {
-		parts []part
+		parts []format.Part
 		want  bool
 	}{
 		"none":          {nil, false},
-		"all":           {[]part{{first: 1, last: 2}, {first: 3, last: 4}}, true},
-		"not the last":  {[]part{{first: 1, last: 3}}, false},
-		"not the first": {[]part{{first: 2, last: 4}}, false},
-		"gap between":   {[]part{{first: 1, last: 1}, {first: 3, last: 4}}, false},
-		"gap inside":    {[]part{{first: 1, last: 4, flags: partGaps}}, false},
+		"all":           {[]format.Part{{First: 1, Last: 2}, {First: 3, Last: 4}}, true},
+		"not the last":  {[]format.Part{{First: 1, Last: 3}}, false},
+		"not the first": {[]format.Part{{First: 2, Last: 4}}, false},
+		"gap between":   {[]format.Part{{First: 1, Last: 1}, {First: 3, Last: 4}}, false},
+		"gap inside":    {[]format.Part{{First: 1, Last: 4, Flags: format.PartGaps}}, false},
 	} {
-		expect(t, name, (&stream{parts: c.parts, cp: point{Index: 4}}).whole(), c.want)
+		expect(t, name, (&index.Stream{Parts: c.parts, Checkpoint: index.CheckpointInfo{Index: 4}}).HasFullHistory(), c.want)
 	}
 
 	frame := func(id core.StreamID, kind uint8, data []byte) []byte {
-		return AppendFrame(nil, Head{Stream: id, Kind: kind}, data)
+		return format.AppendFrame(nil, format.Header{Stream: id, Kind: kind}, data)
 	}
-	valid := varint.EncodeCheckpoint(checkpointAt(2))
-	corrupt, long := frame(1, NoteCheckpoint, valid), frame(1, NoteCheckpoint, make([]byte, 9000))[:HeadBytes]
-	corrupt[HeadBytes]++
+	valid := varint.EncodeCheckpoint(journaltest.CheckpointAt(2))
+	corrupt, long := frame(1, format.NoteCheckpoint, valid), frame(1, format.NoteCheckpoint, make([]byte, 9000))[:format.HeaderBytes]
+	corrupt[format.HeaderBytes]++
 	for cause, replacement := range map[string][]byte{
-		"invalid frame header": make([]byte, HeadBytes),
+		"invalid frame header": make([]byte, format.HeaderBytes),
 		"truncated frame":      long,
 		"frame checksum":       corrupt,
-		"unexpected frame":     frame(2, NoteCheckpoint, valid),
-		"unexpected":           frame(1, NoteKeep, valid),
-		"":                     frame(1, NoteCheckpoint, append([]byte{0xff}, valid[1:]...)),
+		"unexpected frame":     frame(2, format.NoteCheckpoint, valid),
+		"unexpected":           frame(1, format.NoteRetention, valid),
+		"":                     frame(1, format.NoteCheckpoint, append([]byte{0xff}, valid[1:]...)),
 	} {
 		f := newFixture(t)
-		f.append(1, synced, 200, 200, 200)
+		f.append(1, journaltest.Synced, 200, 200, 200)
 		f.checkpoint(1, 2)
-		f.append(2, synced, 200)
+		f.append(2, journaltest.Synced, 200)
 		f.checkpoint(2, 1)
 		f.recycleLog()
-		at := f.j.streams[1].cpAt
-		name := f.j.fileName(fileKey{inPack, at.file})
-		f.overwrite(name, at.pos, replacement)
-		f.overwrite(name, at.pos+int64(len(corrupt)), corrupt)
+		at := f.j.index.Get(1).CheckpointAt
+		name := f.j.dir.FileName(format.FileID{Kind: format.InPack, Number: at.File})
+		f.overwrite(name, at.Pos, replacement)
+		f.overwrite(name, at.Pos+int64(len(corrupt)), corrupt)
 		f.restart(closed)
-		f.expectRecovered([]core.Index{3, 1}, blamed(damageText(name, at.pos, cause), 1))
+		f.expectRecovered([]core.Index{3, 1}, blamed(damageText(name, at.Pos, cause), 1))
 		if r := f.report.Streams[0]; r.Checkpoint != nil || r.Headless || r.Bytes != 600 {
 			t.Errorf("%s: recovered %+v", cause, r)
 		}
@@ -214,17 +222,17 @@ func TestLostCheckpointIsReplacedByTheEntriesIfAllAreThere(t *testing.T) {
 
 func TestStreamWithoutItsCheckpointReportsWhatItStillWanted(t *testing.T) {
 	f := newFixture(t)
-	f.append(1, synced, 200, 200, 200)
+	f.append(1, journaltest.Synced, 200, 200, 200)
 	reclaim := &core.Reclaim{Below: 2, Keep: []core.OffsetRange{{From: 1, To: 1}}}
-	f.write(core.Write{Stream: 1, Road: synced, Checkpoint: checkpointAt(2), Reclaim: reclaim})
+	f.write(core.Write{Stream: 1, Road: journaltest.Synced, Checkpoint: journaltest.CheckpointAt(2), Reclaim: reclaim})
 	f.recycleLog()
 	f.stop(closed)
 	behead(t, f.mem, 1, 2)
 	f.start()
 	r := f.report.Streams[0]
-	expect(t, "recovered", fmt.Sprint(r.Headless, r.Checkpoint, r.Wanted, indexesOf(r.Tail)), fmt.Sprint(true, checkpointAt(2), reclaim, []int{3}))
+	expect(t, "recovered", fmt.Sprint(r.Headless, r.Checkpoint, r.Wanted, indexesOf(r.Tail)), fmt.Sprint(true, journaltest.CheckpointAt(2), reclaim, []int{3}))
 
-	f.j.purge.pack = f.j.number
+	f.j.cleaner.Recycler.SchedulePacks(f.j.files.Snapshot().LastNumber)
 	f.recycleLog()
 	expect(t, "entries after recycling the pack", f.indexes(1), "[2 3]")
 }
@@ -241,7 +249,7 @@ func TestStartRemovesLeftoversUnlessThereIsDamage(t *testing.T) {
 		"lost log":       {func(f *fixture) { f.ok(f.mem.Remove(firstLog)) }, leftovers[2:]},
 	} {
 		f := newFixture(t)
-		f.append(1, unsynced, 200)
+		f.append(1, journaltest.Unsynced, 200)
 		f.endLog()
 		f.stop(closed)
 		c.harm(f)
@@ -252,15 +260,15 @@ func TestStartRemovesLeftoversUnlessThereIsDamage(t *testing.T) {
 		for _, file := range slices.Concat(leftovers, foreign) {
 			expect(t, name+": "+file, slices.Contains(f.mem.Names(), file), slices.Contains(slices.Concat(c.kept, foreign), file))
 		}
-		f.append(2, unsynced, 200)
-		expect(t, "next segment", f.j.streams[2].parts[0].file, 0x21)
+		f.append(2, journaltest.Unsynced, 200)
+		expect(t, "next segment", f.j.index.Get(2).Parts[0].File, 0x21)
 		expect(t, "notes about foreign files", strings.Contains(fmt.Sprint(f.report.Damage), "wal/"), false)
 	}
 }
 
 func TestStartOnAFullDiskStillReportsDamage(t *testing.T) {
 	f := newFixture(t)
-	f.append(1, unsynced, 200)
+	f.append(1, journaltest.Unsynced, 200)
 	f.stop(closed)
 	f.ok(f.mem.Remove(firstSegment))
 	fs := newTracedFS(f.mem)
@@ -272,31 +280,31 @@ func TestStartOnAFullDiskStillReportsDamage(t *testing.T) {
 // packedStreams has two packs. The second one has the directory of streams 2 and 3, an entry of each, and a checkpoint.
 func packedStreams(t *testing.T) (f *fixture, name string, directory, size int64) {
 	f = newFixture(t)
-	f.append(1, synced, 200)
-	f.append(2, synced, 200)
+	f.append(1, journaltest.Synced, 200)
+	f.append(2, journaltest.Synced, 200)
 	f.recycleLog()
-	f.append(2, synced, 200)
+	f.append(2, journaltest.Synced, 200)
 	f.checkpoint(2, 1)
-	f.append(3, synced, 200)
+	f.append(3, journaltest.Synced, 200)
 	f.recycleLog()
-	f.append(3, synced, 200)
+	f.append(3, journaltest.Synced, 200)
 	f.stop(closed)
 	name = f.files(".pack")[1]
 	size = int64(len(f.read(name)))
-	return f, name, size - 2*int64(len(f.read(directoryCopy(name)))), size
+	return f, name, size - 2*int64(len(f.read(format.DirectoryCopyName(name)))), size
 }
 
 func TestPackIsReadFromAnyIntactCopyOfItsDirectory(t *testing.T) {
 	f, name, directory, size := packedStreams(t)
-	intact, spare := f.mem, directoryCopy(name)
-	footer1, footer2 := size-2*footBytes, size-footBytes
+	intact, spare := f.mem, format.DirectoryCopyName(name)
+	footer1, footer2 := size-2*pack.FooterBytes, size-pack.FooterBytes
 	length := (footer1 - directory) / 2
 	at := func(pos int64, cause string) string { return damageText(name, pos, cause) }
 	const badFooter, badDirectory = "footer checksum mismatch", "pack directory checksum mismatch"
 	corrupt := func(positions ...int64) func(*fixture) { return func(f *fixture) { f.corrupt(name, positions...) } }
 	footers := func(pos, length int64, sum uint32) func(*fixture) {
-		footer := sealed(64, "TRPE\x01\x00\x00\x00", pos, length, [28]byte{}, sum)
-		return func(f *fixture) { f.overwrite(name, footer1, fields(footer, footer)) }
+		footer := journaltest.Sealed(64, "TRPE\x01\x00\x00\x00", pos, length, [28]byte{}, sum)
+		return func(f *fixture) { f.overwrite(name, footer1, journaltest.Fields(footer, footer)) }
 	}
 	withoutSpare := func(size int64) func(*fixture) {
 		return func(f *fixture) { f.ok(f.mem.Remove(spare)); truncateTo(t, f.mem, name, size) }
@@ -314,7 +322,7 @@ func TestPackIsReadFromAnyIntactCopyOfItsDirectory(t *testing.T) {
 		"second directory": {corrupt(directory + length), []string{at(directory+length, badDirectory)}},
 		"both directories": {corrupt(directory, directory+length), []string{at(directory+length, badDirectory), at(directory, badDirectory),
 			at(directory, "both copies of the pack directory are corrupt")}},
-		"inside the header":  {footers(segmentHead-1, length, 0), outOfBounds},
+		"inside the header":  {footers(format.FileHeaderBytes-1, length, 0), outOfBounds},
 		"negative length":    {footers(directory, -1, 0), outOfBounds},
 		"beyond the end":     {footers(size-2*length+1, length, 0), outOfBounds},
 		"overflowing start":  {footers(1<<63-1, length, 0), outOfBounds},
@@ -335,13 +343,13 @@ func TestPackIsReadFromAnyIntactCopyOfItsDirectory(t *testing.T) {
 			f.expectRecovered([]core.Index{1, 2, 2}, nil, c.notes...)
 			expect(t, "entries", fmt.Sprint(f.indexes(1), f.indexes(2), f.indexes(3)), "[1] [1 2] [1 2]")
 			f.checkReleased()
-			f.append(1, synced, 200)
+			f.append(1, journaltest.Synced, 200)
 			f.restart(killed)
 			f.expectRecovered([]core.Index{2, 2, 2}, nil, c.notes...)
 		})
 	}
 
-	for size, cause := range map[int64]string{segmentHead + 2*footBytes - 1: "file is truncated", segmentHead + 2*footBytes: noFooters} {
+	for size, cause := range map[int64]string{format.FileHeaderBytes + 2*pack.FooterBytes - 1: "file is truncated", format.FileHeaderBytes + 2*pack.FooterBytes: noFooters} {
 		f := newFixture(t)
 		f.mem = intact.Clone()
 		truncateTo(t, f.mem, name, size)
@@ -349,8 +357,8 @@ func TestPackIsReadFromAnyIntactCopyOfItsDirectory(t *testing.T) {
 		expect(t, "notes about a short pack", f.report.Damage, []string{at(size, cause)})
 	}
 
-	footer := sealed(64, "TRPE\x02")
-	f.overwrite(name, footer1, fields(footer, footer))
+	footer := journaltest.Sealed(64, "TRPE\x02")
+	f.overwrite(name, footer1, journaltest.Fields(footer, footer))
 	_, _, err := Open(f.mem, "d", tiny())
 	expectError(t, "newer pack", err, "unsupported format version 2")
 }
@@ -358,9 +366,9 @@ func TestPackIsReadFromAnyIntactCopyOfItsDirectory(t *testing.T) {
 func TestPackWithoutADirectoryIsRebuiltFromItsFrames(t *testing.T) {
 	for _, left := range []int64{0, 3} {
 		f, name, directory, _ := packedStreams(t)
-		f.ok(f.mem.Remove(directoryCopy(name)))
+		f.ok(f.mem.Remove(format.DirectoryCopyName(name)))
 		for _, log := range f.files(".wal") { // only the last file of the log is left
-			if h, _, _ := ParseLogHead(f.read(log)); h.Gen < 3 {
+			if h, _, _ := wal.ParseFileHeader(f.read(log)); h.Gen < 3 {
 				f.ok(f.mem.Remove(log))
 			}
 		}
@@ -368,7 +376,7 @@ func TestPackWithoutADirectoryIsRebuiltFromItsFrames(t *testing.T) {
 		f.start()
 		why := damageText(name, directory+left, "both footers are corrupt")
 		f.expectRecovered([]core.Index{1, 2, 2}, blamed(why, 1, 2, 3), why)
-		expect(t, "checkpoint", f.report.Streams[1].Checkpoint, checkpointAt(1))
+		expect(t, "checkpoint", f.report.Streams[1].Checkpoint, journaltest.CheckpointAt(1))
 		expect(t, "entries", fmt.Sprint(f.indexes(1), f.indexes(2), f.indexes(3)), "[1] [1 2] [1 2]")
 		f.checkReleased()
 	}
@@ -388,50 +396,21 @@ func TestTruncatedPackDamagesTheStreamsBeyondItsEnd(t *testing.T) {
 	}
 }
 
-func TestSalvageKeepsOnlyWhatFitsTogether(t *testing.T) {
-	for _, c := range []struct {
-		gens []uint64
-		want string
-	}{{[]uint64{4}, "1 0"}, {[]uint64{3, 4, 5}, "3 0"}, {[]uint64{1, 2, 4, 5}, "2 2"}, {[]uint64{1, 3}, "1 1"}} {
-		var files []found
-		for _, gen := range c.gens {
-			files = append(files, found{h: LogHead{Gen: gen}})
-		}
-		left, free := newest(files)
-		expect(t, fmt.Sprint("generations ", c.gens), fmt.Sprint(len(left), len(free)), c.want)
-	}
-
-	s := stream{parts: []part{partOf(inLog, 1, 1, 3), partOf(inLog, 2, 4, 4), partOf(inLog, 3, 5, 6)}, last: 6}
-	s.splice(partOf(inPack, 1, 3, 4))
-	s.splice(partOf(inPack, 1, 7, 8))
-	expect(t, "spliced", fmt.Sprint(partsText(s.parts), "; ", s.last), "log 1-2, pack 3-4, log 5-6, pack 7-8; 8")
-
-	directory := varint.Of(func(e *varint.Encoder) { e.Uint(1); putMention(e, &s, place{}, s.parts, nil) })
-	for i, c := range []struct{ b, want []byte }{
-		{fields(directory, directory, "footer"), directory},
-		{fields(directory, "other"), nil},
-		{directory[:len(directory)-1], nil},
-		{[]byte{1, 0, 1, 0}, nil},
-	} {
-		expectBytes(t, fmt.Sprint("directory ", i), wholeDirectory(c.b), c.want)
-	}
-}
-
 func TestStaleLogFilesAreNotReplayedAfterAPackWasSalvaged(t *testing.T) {
 	f := newFixture(t, func(o *Options) { o.LogFiles = 5 })
-	f.append(1, synced, 200)
+	f.append(1, journaltest.Synced, 200)
 	f.endLog()
-	f.append(1, synced, 200)
+	f.append(1, journaltest.Synced, 200)
 	f.recycleLog()
 	f.endLog() // reuses the file of generation 2
-	f.append(1, synced, 200)
+	f.append(1, journaltest.Synced, 200)
 	f.stop(closed)
 	for _, name := range f.files(".pack") {
-		f.ok(f.mem.Remove(directoryCopy(name)))
-		f.corrupt(name, int64(len(f.read(name)))-1, int64(len(f.read(name)))-1-footBytes)
+		f.ok(f.mem.Remove(format.DirectoryCopyName(name)))
+		f.corrupt(name, int64(len(f.read(name)))-1, int64(len(f.read(name)))-1-pack.FooterBytes)
 	}
 	f.start()
 	expect(t, "entries and damage", fmt.Sprint(f.indexes(1), f.j.Damage(1)), "[1 2 3]")
-	expect(t, "log files", fmt.Sprint(len(f.j.logs), f.j.wal.free, f.j.covered), fmt.Sprint(2, []string{firstLog}, 2))
+	expect(t, "log files", fmt.Sprint(len(f.j.log.Files.All()), f.j.log.State().Spares, f.j.cleaner.Recycler.Covered()), fmt.Sprint(2, []string{firstLog}, 2))
 	f.checkReleased()
 }

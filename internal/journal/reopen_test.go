@@ -8,6 +8,10 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/format"
+	"trine/internal/journal/journaltest"
+	"trine/internal/journal/pack"
+	"trine/internal/journal/wal"
 )
 
 // The log knows nothing of the two entries before the damage, because their segment was never flushed.
@@ -15,15 +19,15 @@ func TestEntriesBeforeACorruptEndOfASegmentSurviveLaterRestarts(t *testing.T) {
 	for _, road := range writePaths {
 		for _, how := range []shutdown{closed, killed, powerCut} {
 			f := newFixture(t)
-			f.append(1, unsynced, 200, 200, 200)
+			f.append(1, journaltest.Unsynced, 200, 200, 200)
 			f.stop(killed)
 			file, err := f.mem.Open(firstSegment)
 			f.ok(err)
-			_, err = file.WriteAt(corruptHeader, segmentHead+400) // not flushed
+			_, err = file.WriteAt(corruptHeader, format.FileHeaderBytes+400) // not flushed
 			f.ok(err)
 			f.start()
 			f.append(1, road, 200)
-			f.did(f.j.flushWaiting(0, true))
+			f.did(f.j.flusher.FlushDue(0, true))
 			f.restart(how)
 			expect(t, fmt.Sprint("entries with path ", road, ", ", how), f.indexes(1), "[1 2 3]")
 		}
@@ -33,24 +37,24 @@ func TestEntriesBeforeACorruptEndOfASegmentSurviveLaterRestarts(t *testing.T) {
 func TestRecordedEndOfASegmentDoesNotRestoreLostEntries(t *testing.T) {
 	for name, harm := range map[string]func(*fixture){
 		"missing file":        func(f *fixture) { f.ok(f.mem.Remove(firstSegment)) },
-		"short file":          func(f *fixture) { truncateTo(t, f.mem, firstSegment, segmentHead+300) },
-		"two corrupt entries": func(f *fixture) { f.corrupt(firstSegment, segmentHead+350, segmentHead+750) },
+		"short file":          func(f *fixture) { truncateTo(t, f.mem, firstSegment, format.FileHeaderBytes+300) },
+		"two corrupt entries": func(f *fixture) { f.corrupt(firstSegment, format.FileHeaderBytes+350, format.FileHeaderBytes+750) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
-			f.append(1, unsynced, 200, 200, 200)
-			f.write(core.Write{Stream: 1, Checkpoint: checkpointAt(1)})
-			f.did(f.j.flushWaiting(0, true))
-			f.append(1, unsynced, 200)
+			f.append(1, journaltest.Unsynced, 200, 200, 200)
+			f.write(core.Write{Stream: 1, Checkpoint: journaltest.CheckpointAt(1)})
+			f.did(f.j.flusher.FlushDue(0, true))
+			f.append(1, journaltest.Unsynced, 200)
 			f.stop(killed)
 			harm(f)
 			for range 2 {
 				f.start()
-				expect(t, "end", fmt.Sprint(lastIndex(&f.report.Streams[0]), f.j.streams[1].last, " ", f.layout(1)), "1 1 segment 1-1")
+				expect(t, "end", fmt.Sprint(lastIndex(&f.report.Streams[0]), f.j.index.Get(1).Last, " ", f.layout(1)), "1 1 segment 1-1")
 				f.stop(killed)
 			}
 			f.start()
-			f.append(1, synced, 200)
+			f.append(1, journaltest.Synced, 200)
 			f.restart(killed)
 			expect(t, "after an append", fmt.Sprint(lastIndex(&f.report.Streams[0]), " ", f.layout(1)), "2 segment 1-1, log 2-2")
 		})
@@ -62,15 +66,17 @@ func TestIOErrorDuringRecoveryFromDamageIsReportedAndLosesNothing(t *testing.T) 
 	for name, harm := range map[string]func(f *fixture, pack string, size int64){
 		"log headers": func(f *fixture, _ string, _ int64) {
 			for _, name := range f.files(".wal") {
-				f.corrupt(name, 10, LogHeadAgain+10)
+				f.corrupt(name, 10, wal.SecondHeaderPos+10)
 			}
 		},
-		"pack footers": func(f *fixture, pack string, size int64) { f.corrupt(pack, size-footBytes, size-2*footBytes) },
+		"pack footers": func(f *fixture, file string, size int64) {
+			f.corrupt(file, size-pack.FooterBytes, size-2*pack.FooterBytes)
+		},
 		"segment end": func(f *fixture, _ string, _ int64) {
 			f.start()
-			f.append(4, unsynced, 200)
+			f.append(4, journaltest.Unsynced, 200)
 			f.stop(killed)
-			f.overwrite(f.files(".seg")[0], segmentHead+200, corruptHeader)
+			f.overwrite(f.files(".seg")[0], format.FileHeaderBytes+200, corruptHeader)
 		},
 	} {
 		f, pack, _, size := packedStreams(t)

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/format"
+	"trine/internal/journal/journaltest"
 	"trine/internal/journal/vfs"
 )
 
@@ -19,7 +21,8 @@ type readCountingFile struct {
 }
 
 func (fs *readCountingFS) Create(name string) (vfs.File, error) { return fs.wrap(fs.FS.Create(name)) }
-func (fs *readCountingFS) Open(name string) (vfs.File, error)   { return fs.wrap(fs.FS.Open(name)) }
+
+func (fs *readCountingFS) Open(name string) (vfs.File, error) { return fs.wrap(fs.FS.Open(name)) }
 
 func (fs *readCountingFS) wrap(f vfs.File, err error) (vfs.File, error) {
 	if err != nil {
@@ -42,7 +45,7 @@ func TestSequentialLoadsReadASegmentOnce(t *testing.T) {
 	size := 0
 	for i := range 1000 {
 		written = append(written, batchEntry(core.Index(i+1), core.Offset(i*records), 1, records, 2000+i))
-		size += len(written[i].Data) + HeadBytes
+		size += len(written[i].Data) + format.HeaderBytes
 	}
 	refused, err := j.WriteLazy([]core.Write{{Stream: 3, Entries: written}})
 	must(t, refused, err)
@@ -56,8 +59,8 @@ func TestSequentialLoadsReadASegmentOnce(t *testing.T) {
 			t.Fatalf("load of entry %d: %d entries, error %v", first+1, len(es), err)
 		}
 		for i := range es {
-			if !sameEntry(&es[i], &written[first+i]) {
-				t.Fatalf("load of entry %d: got %s at position %d", first+1, entryText(&es[i]), i)
+			if !journaltest.SameEntry(&es[i], &written[first+i]) {
+				t.Fatalf("load of entry %d: got %s at position %d", first+1, journaltest.EntryText(&es[i]), i)
 			}
 		}
 		return len(es)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/journaltest"
 	"trine/internal/journal/vfs"
 )
 
@@ -48,7 +49,7 @@ func (w *slowWriter) write(x core.Write) {
 
 func (w *slowWriter) put(key, value string) {
 	w.last++
-	w.write(core.Write{Entries: []core.Entry{recordsEntry(w.last, core.Offset(w.last-1), w.now, [2]string{key, value})}})
+	w.write(core.Write{Entries: []core.Entry{journaltest.RecordsEntry(w.last, core.Offset(w.last-1), w.now, [2]string{key, value})}})
 }
 
 // run advances the clock. Every five seconds it writes a record if filler is not empty, makes a
@@ -75,7 +76,7 @@ func (w *slowWriter) wantReadable(text string, want bool) {
 func (w *slowWriter) wantOnDisk(text string, want bool) {
 	w.t.Helper()
 	var files []string
-	for _, dir := range []string{logDir, packDir, segmentDir} {
+	for _, dir := range []string{vfs.LogDir, vfs.PackDir, vfs.SegmentDir} {
 		names, err := w.fs.List(path.Join("d", dir))
 		if err != nil {
 			w.t.Fatal(err)
@@ -103,7 +104,7 @@ func TestRetentionRemovesRecordsOfSlowStreamsFromDisk(t *testing.T) {
 		// The longer retention moves the record to a pack or a segment before it expires.
 		for _, seconds := range []int{60, 1200} {
 			onBothWritePaths(t, fmt.Sprint(name, seconds), core.Keep{MsMax: int64(seconds) * 1000}, func(w *slowWriter) {
-				w.j.purge.wanted = true // as if another stream had been deleted
+				w.j.index.SetNeedsPurge(true) // as if another stream had been deleted
 				w.put("k", "secret"+filler)
 				w.run(seconds-5, filler)
 				w.wantReadable("secret", true)
@@ -157,18 +158,6 @@ func TestCompactionKeepsTheLastBatch(t *testing.T) {
 		w.put("k", "old")
 		w.put("k", "")
 		w.run(90, "")
-		c := w.j.newCompaction(w.j.streams[3], w.now)
-		err := w.j.entriesOf(c.s, &c.s.parts[0], func(h *Head, data []byte) bool {
-			c.through = h.Index
-			dropped, _ := c.filter(h, data)
-			if kept, err := c.filterKeepingLast(h, data); dropped != nil || kept == nil || err != nil {
-				w.t.Errorf("expired tombstone at the end: filter kept %d bytes, filterKeepingLast %d: %v", len(dropped), len(kept), err)
-			}
-			return true
-		})
-		if err != nil {
-			w.t.Fatal(err)
-		}
 		w.wantReadable("k=old", false)
 		w.wantReadable("1 k=", true)
 	})

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 
+	"trine/internal/journal/datadir"
+	"trine/internal/journal/format"
 	"trine/internal/journal/vfs"
 )
 
@@ -22,13 +24,13 @@ type diskCall struct {
 
 // String returns the operation and the type of its file, such as "sync wal", "write run" or "syncdir seg".
 func (c diskCall) String() string {
-	name := strings.TrimSuffix(c.name, unfinished)
+	name := strings.TrimSuffix(c.name, format.TempSuffix)
 	return c.op + " " + cmp.Or(strings.TrimPrefix(path.Ext(name), "."), path.Base(name))
 }
 
 // modifies reports whether the call changes data. The marker of a failed flush has none.
 func (c diskCall) modifies() bool {
-	return c.String() != "create "+flushFailedName &&
+	return c.String() != "create "+datadir.FlushFailedName &&
 		slices.Contains([]string{"create", "write", "truncate", "sync", "syncdir", "rename", "remove"}, c.op)
 }
 
@@ -122,8 +124,10 @@ func tracedResult[T any](t *tracedFS, op, name string, call func(string) (T, err
 }
 
 func (t *tracedFS) MkdirAll(dir string) error { return t.do("mkdir", dir, t.FS.MkdirAll) }
-func (t *tracedFS) Remove(name string) error  { return t.do("remove", name, t.FS.Remove) }
-func (t *tracedFS) SyncDir(dir string) error  { return t.do("syncdir", dir, t.FS.SyncDir) }
+
+func (t *tracedFS) Remove(name string) error { return t.do("remove", name, t.FS.Remove) }
+
+func (t *tracedFS) SyncDir(dir string) error { return t.do("syncdir", dir, t.FS.SyncDir) }
 
 func (t *tracedFS) Rename(from, to string) error {
 	return t.do("rename", from, func(string) error { return t.FS.Rename(from, to) })
@@ -141,7 +145,8 @@ func (t *tracedFS) FreeBytes(dir string) (int64, error) {
 }
 
 func (t *tracedFS) Create(name string) (vfs.File, error) { return t.file("create", name, t.FS.Create) }
-func (t *tracedFS) Open(name string) (vfs.File, error)   { return t.file("open", name, t.FS.Open) }
+
+func (t *tracedFS) Open(name string) (vfs.File, error) { return t.file("open", name, t.FS.Open) }
 
 func (t *tracedFS) Lock(name string) (io.Closer, error) {
 	return t.file("lock", name, func(name string) (vfs.File, error) {
@@ -233,6 +238,7 @@ func (f *tracedFile) Size() (int64, error) {
 }
 
 func (f *tracedFile) Check() error { return cmp.Or(f.enter("check", 0, 0), f.base.Check()) }
+
 func (f *tracedFile) Close() error { return cmp.Or(f.enter("close", 0, 0), f.base.Close()) }
 
 // Map returns a copy of the range as it is now.
@@ -254,8 +260,10 @@ type copiedMapping struct {
 }
 
 func (m *copiedMapping) Slice(from, to int64) []byte { return m.memory[from-m.pos : to-m.pos] }
-func (m *copiedMapping) Cached(_, _ int64) bool      { return !m.fs.uncached }
-func (m *copiedMapping) Close()                      { m.fs.mappings-- }
+
+func (m *copiedMapping) Cached(_, _ int64) bool { return !m.fs.uncached }
+
+func (m *copiedMapping) Close() { m.fs.mappings-- }
 
 func (m *copiedMapping) Position(b []byte) (int64, bool) {
 	offset := len(m.memory) - cap(b)

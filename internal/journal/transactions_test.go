@@ -11,7 +11,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	memory "trine/internal/core/stream"
+	"trine/internal/core/stream"
+	"trine/internal/journal/journaltest"
 	"trine/internal/journal/vfs"
 	"trine/tests/support/testtier"
 )
@@ -36,7 +37,7 @@ type transacted struct {
 	keep core.Keep
 	lazy bool // it takes the road without flushes, straight into segments
 	now  core.Stamp
-	mem  *memory.Memory
+	mem  *stream.Memory
 	all  map[core.Offset]written
 	last core.Index
 	next core.Offset
@@ -46,7 +47,7 @@ type transacted struct {
 }
 
 func newTransacted(t testing.TB, keep core.Keep) *transacted {
-	w := &transacted{tb: t, t: t, fs: vfs.NewMemFS(), keep: keep, now: 10_000_000, mem: memory.NewMemory(),
+	w := &transacted{tb: t, t: t, fs: vfs.NewMemFS(), keep: keep, now: 10_000_000, mem: stream.NewMemory(),
 		all: map[core.Offset]written{}, open: map[int64]*transaction{}}
 	w.restart()
 	return w
@@ -86,7 +87,7 @@ func (w *transacted) append(producer int64, kvs ...[2]string) {
 		t = &transaction{first: w.next}
 		w.open[producer] = t
 	}
-	e := recordsEntry(0, 0, w.now, kvs...)
+	e := journaltest.RecordsEntry(0, 0, w.now, kvs...)
 	for i, kv := range kvs {
 		o := w.next + core.Offset(i)
 		w.all[o] = written{kept{offset: o, index: w.last + 1, key: kv[0], value: kv[1], stamp: w.now}, t}
@@ -311,8 +312,8 @@ func TestAbortedTransactionsLeaveNothing(t *testing.T) {
 	testtier.Slow(t)
 	w := newTransacted(t, core.Keep{Compact: true, SegmentBytes: 4000, TombstoneMs: 60_000})
 	bytes := func() (n int64) {
-		for i := range w.j.streams[3].parts {
-			n += w.j.streams[3].parts[i].bytes()
+		for i := range w.j.index.Get(3).Parts {
+			n += w.j.index.Get(3).Parts[i].Bytes()
 		}
 		return n
 	}

@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/journal/vfs"
+	"trine/internal/journal/writer"
 )
 
 // growingLog is a journal whose log grows in steps of 64 KiB.
@@ -29,7 +30,7 @@ func newGrowingLog(t *testing.T) *growingLog {
 	return l
 }
 
-func (l *growingLog) append(size int) ([]Refusal, error) {
+func (l *growingLog) append(size int) ([]writer.Rejection, error) {
 	l.last++
 	return l.j.WriteEach([]core.Write{{Stream: 1, Road: core.FlushEach,
 		Entries: []core.Entry{batchEntry(l.last, core.Offset(l.last-1), 1, 1, size)}}})
@@ -40,7 +41,7 @@ func (l *growingLog) write(size int) int64 {
 	l.t.Helper()
 	refused, err := l.append(size)
 	must(l.t, refused, err)
-	n, err := l.j.wal.cur.f.Size()
+	n, err := l.j.log.Active().Data.Size()
 	if err != nil {
 		l.t.Fatal(err)
 	}
@@ -59,12 +60,12 @@ func (l *growingLog) checkAfterPowerCut() {
 func TestOnlySmallWritesExtendTheLogWithZeros(t *testing.T) {
 	l := newGrowingLog(t)
 	for range 100 {
-		if size := l.write(1000); size%growStep != 0 || size-l.j.wal.cur.end >= growStep {
-			t.Fatalf("the file has %d bytes after writes up to %d", size, l.j.wal.cur.end)
+		if size := l.write(1000); size%growStep != 0 || size-l.j.log.Active().End >= growStep {
+			t.Fatalf("the file has %d bytes after writes up to %d", size, l.j.log.Active().End)
 		}
 	}
-	if size := l.write(growStep); size != l.j.wal.cur.end {
-		t.Errorf("the file has %d bytes after a large write up to %d", size, l.j.wal.cur.end)
+	if size := l.write(growStep); size != l.j.log.Active().End {
+		t.Errorf("the file has %d bytes after a large write up to %d", size, l.j.log.Active().End)
 	}
 	l.write(10)
 	l.checkAfterPowerCut()
@@ -74,8 +75,8 @@ func TestWriteSucceedsWithoutRoomForTheZeros(t *testing.T) {
 	l := newGrowingLog(t)
 	l.write(growStep)
 	l.fs.Inject(vfs.Fault{Op: vfs.OpWrite, Name: ".wal", After: 1, Times: 1, Torn: 100, Err: syscall.ENOSPC})
-	if size := l.write(10); size != l.j.wal.cur.end+100 {
-		t.Fatalf("the file has %d bytes after writes up to %d, want 100 more", size, l.j.wal.cur.end)
+	if size := l.write(10); size != l.j.log.Active().End+100 {
+		t.Fatalf("the file has %d bytes after writes up to %d, want 100 more", size, l.j.log.Active().End)
 	}
 	l.write(1000)
 	l.checkAfterPowerCut()

@@ -9,6 +9,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/journal/index"
+	"trine/internal/journal/journaltest"
+	"trine/internal/journal/vfs"
 )
 
 // workload makes random writes that combine all fields of core.Write.
@@ -24,7 +27,7 @@ type workload struct {
 func runWorkloads(t *testing.T, concurrent bool) {
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			w := &workload{rng: rand.New(rand.NewPCG(seed, 1)), roads: [4]core.Flush{1: synced, 2: synced, 3: unsynced}}
+			w := &workload{rng: rand.New(rand.NewPCG(seed, 1)), roads: [4]core.Flush{1: journaltest.Synced, 2: journaltest.Synced, 3: journaltest.Unsynced}}
 			w.fixture = newFixture(t, func(o *Options) {
 				o.LogBytes, o.SegmentBytes, o.SmallBytes, o.LargeBytes = 7<<10, 2<<10, 700, 460
 			})
@@ -49,14 +52,15 @@ func runWorkloads(t *testing.T, concurrent bool) {
 	}
 }
 
-func TestRandomWritesAgreeWithTheModel(t *testing.T)         { runWorkloads(t, false) }
+func TestRandomWritesAgreeWithTheModel(t *testing.T) { runWorkloads(t, false) }
+
 func TestWritesDuringCleaningAgreeWithTheModel(t *testing.T) { runWorkloads(t, true) }
 
 func (w *workload) runCleaner(concurrent bool) {
 	var interrupt func(diskCall) error
 	interrupt = func(c diskCall) error {
 		// The journal holds no lock during these calls.
-		unlocked := c.op == "read" && c.pos > 0 || c.modifies() && c.op != "remove" && !strings.Contains(c.name, logDir)
+		unlocked := c.op == "read" && c.pos > 0 || c.modifies() && c.op != "remove" && !strings.Contains(c.name, vfs.LogDir)
 		if unlocked && w.oneIn(10) {
 			w.Log("during", c)
 			defer suspendFlushes(w.j)()
@@ -89,10 +93,10 @@ func baseOf(i core.Index) core.Offset { return 2 * core.Offset(i-1-(i-1)/4) }
 
 func (w *workload) entry(i core.Index) core.Entry {
 	if i%4 == 0 {
-		return ledgerEntry(i, baseOf(i), w.epoch, 1+w.rng.IntN(100))
+		return journaltest.LedgerEntry(i, baseOf(i), w.epoch, 1+w.rng.IntN(100))
 	}
 	value := strings.Repeat("v", 1+w.rng.IntN(400))
-	e := recordsEntry(i, baseOf(i), w.now-core.Stamp(w.rng.IntN(30_000)), [2]string{"a", value}, [2]string{"b", "v"})
+	e := journaltest.RecordsEntry(i, baseOf(i), w.now-core.Stamp(w.rng.IntN(30_000)), [2]string{"a", value}, [2]string{"b", "v"})
 	e.Epoch = w.epoch
 	return e
 }
@@ -105,7 +109,7 @@ func (w *workload) checkpointFor(i core.Index, start core.Offset) *core.Checkpoi
 func (w *workload) writeSome() {
 	first := core.StreamID(1 + w.rng.IntN(3))
 	if w.oneIn(25) {
-		w.roads[first] = synced + unsynced - w.roads[first]
+		w.roads[first] = journaltest.Synced + journaltest.Unsynced - w.roads[first]
 	}
 	var ws []core.Write
 	planned := map[core.StreamID]*modelStream{}
@@ -120,7 +124,7 @@ func (w *workload) writeSome() {
 		planned[id].apply(&x)
 		ws = append(ws, x)
 	}
-	if x := &ws[0]; len(ws) == 1 && x.Fill && x.Install == nil && w.model(first).lazy == (x.Road == unsynced) {
+	if x := &ws[0]; len(ws) == 1 && x.Fill && x.Install == nil && w.model(first).lazy == (x.Road == journaltest.Unsynced) {
 		x.Aside = w.oneIn(2)
 	}
 	w.Log(writesText(ws), ws[0].Aside)
@@ -163,7 +167,7 @@ func (w *workload) draw(m *modelStream) core.Write {
 		if x.Install == nil && w.oneIn(3) {
 			x.Reclaim = &core.Reclaim{Below: x.Checkpoint.Next}
 			for o := range x.Reclaim.Below {
-				if wanted(m.reclaim, o, o+1) && w.oneIn(3) {
+				if index.AnyLive(m.reclaim, o, o+1) && w.oneIn(3) {
 					x.Reclaim.Keep = append(x.Reclaim.Keep, core.OffsetRange{From: o, To: o})
 				}
 			}
@@ -208,14 +212,14 @@ func (w *workload) checkLoads() {
 	}
 	all, err := loadAll(w.j, id)
 	w.ok(err)
-	start, from, limit := w.j.streams[id].start, core.Offset(w.rng.Int64N(int64(w.model(id).next)+1)), w.rng.IntN(1500)
+	start, from, limit := w.j.index.Get(id).Start, core.Offset(w.rng.Int64N(int64(w.model(id).next)+1)), w.rng.IntN(1500)
 	all = slices.DeleteFunc(all, func(e core.Entry) bool { return e.Kind != core.EntryBatch || e.Next() <= start })
 	want := slices.DeleteFunc(slices.Clone(all), func(e core.Entry) bool { return e.Next() <= from })
 	got, err := w.j.Load(core.Load{Stream: id, From: from, BytesMax: limit})
 	w.ok(err)
 	size := 0
 	for i := range got {
-		if size += len(got[i].Data) + core.EntryOverhead; i >= len(want) || !sameEntry(&got[i], &want[i]) || i > 0 && size > limit {
+		if size += len(got[i].Data) + core.EntryOverhead; i >= len(want) || !journaltest.SameEntry(&got[i], &want[i]) || i > 0 && size > limit {
 			w.Fatalf("%d bytes of stream %d from offset %d: got %v, want a prefix of %v", limit, id, from, indexesOf(got), indexesOf(want))
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"pgregory.net/rapid"
 
 	"trine/internal/core"
+	"trine/internal/journal/index"
+	"trine/internal/journal/journaltest"
 	"trine/internal/journal/vfs"
 	"trine/tests/support/testtier"
 )
@@ -197,7 +199,7 @@ func (w *world) draw(m *modelStream, road core.Flush) core.Write {
 	}
 	for n := rapid.IntRange(0, 4).Draw(t, "entries"); n > 0; n-- {
 		last++
-		e := ledgerEntry(last, next, epoch, rapid.IntRange(1, 200).Draw(t, "size"))
+		e := journaltest.LedgerEntry(last, next, epoch, rapid.IntRange(1, 200).Draw(t, "size"))
 		if rapid.IntRange(0, 2).Draw(t, "kind") > 0 {
 			e = batchEntry(last, next, epoch, int32(rapid.IntRange(1, 5).Draw(t, "count")),
 				rapid.IntRange(1, 700).Draw(t, "size"))
@@ -227,7 +229,7 @@ func (w *world) checkpoint(m *modelStream, wr *core.Write) {
 	}
 	r := &core.Reclaim{Below: c.Next}
 	for o := core.Offset(0); o < c.Next; o++ {
-		if !wanted(m.reclaim, o, o+1) || rapid.IntRange(0, 2).Draw(t, "settled") == 0 {
+		if !index.AnyLive(m.reclaim, o, o+1) || rapid.IntRange(0, 2).Draw(t, "settled") == 0 {
 			continue
 		}
 		if n := len(r.Keep); n > 0 && r.Keep[n-1].To == o-1 {

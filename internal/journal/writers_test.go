@@ -2,24 +2,28 @@ package journal
 
 import (
 	"fmt"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/format"
+	"trine/internal/journal/journaltest"
 	"trine/internal/journal/vfs"
+	"trine/internal/journal/writer"
 )
 
 // numbered returns the entry with the given index that the tests of this file write.
 func numbered(i core.Index, size int) core.Entry { return batchEntry(i, core.Offset(i-1), 1, 1, size) }
 
-type writer interface {
-	Write([]core.Write) ([]Refusal, error)
+type writeFunc interface {
+	Write([]core.Write) ([]writer.Rejection, error)
 }
 
 // blockedWrite starts a write and returns once it is blocked in its first call of op on a segment. The returned
 // function lets it finish.
-func blockedWrite(t *testing.T, fs *vfs.FaultFS, op vfs.Op, w writer, ws []core.Write) (finish func()) {
+func blockedWrite(t *testing.T, fs *vfs.FaultFS, op vfs.Op, w writeFunc, ws []core.Write) (finish func()) {
 	blocked, resume := make(chan struct{}), make(chan struct{})
 	fs.Inject(vfs.Fault{Op: op, Name: ".seg", Times: 1, Delay: func() { close(blocked); <-resume }})
 	var writer sync.WaitGroup
@@ -51,12 +55,14 @@ func TestSlowSegmentRollDelaysNoOtherStream(t *testing.T) {
 		must(t, refused, err)
 	}
 	checkpoint := func(id core.StreamID) core.Index {
-		j.mu.Lock()
-		defer j.mu.Unlock()
-		for j.streams[id].cp.Index == 0 {
-			j.turn.Wait()
+		j.index.Lock()
+		defer j.index.Unlock()
+		for j.index.Get(id).Checkpoint.Index == 0 {
+			j.index.Unlock()
+			runtime.Gosched()
+			j.index.Lock()
 		}
-		return j.streams[id].cp.Index
+		return j.index.Get(id).Checkpoint.Index
 	}
 	cleaned := make(chan error)
 	go func() { cleaned <- j.Clean(1, 0) }()
@@ -91,15 +97,15 @@ func TestConcurrentWritersRespectTheReserve(t *testing.T) {
 }
 
 func TestLargeWriteToFullDiskLeavesNothing(t *testing.T) {
-	sizes := []int{100, largeData + 1, largeData / 2, 3 * largeData, 100}
-	for range 2 * gatherBytes / largeData {
-		sizes = append(sizes, largeData-BatchHeader)
+	sizes := []int{100, format.LargeDataBytes + 1, format.LargeDataBytes / 2, 3 * format.LargeDataBytes, 100}
+	for range 2 * writer.GatherBytes / format.LargeDataBytes {
+		sizes = append(sizes, format.LargeDataBytes-format.BatchHeaderBytes)
 	}
 	var es []core.Entry
 	for i, size := range sizes {
 		es = append(es, numbered(core.Index(i+1), size))
 	}
-	for _, room := range []int64{2 * largeData, 4 * largeData, 11 * largeData} {
+	for _, room := range []int64{2 * format.LargeDataBytes, 4 * format.LargeDataBytes, 11 * format.LargeDataBytes} {
 		mem := vfs.NewMemFS()
 		fs := vfs.NewFaultFS(mem)
 		j, _ := open(t, fs, tiny())
@@ -112,7 +118,7 @@ func TestLargeWriteToFullDiskLeavesNothing(t *testing.T) {
 		refused, err := j.WriteLazy(lazily(1, es...))
 		must(t, refused, err)
 		checkRecovered(t, mem.Clone(), es)
-		if kept := cap(j.lazy.round.buf); kept > 2*gatherBytes {
+		if kept := j.unsynced.SegmentBuffer(); kept > 2*writer.GatherBytes {
 			t.Errorf("the writer keeps %d bytes", kept)
 		}
 	}
@@ -126,8 +132,8 @@ func checkRecovered(t *testing.T, fs vfs.FS, want []core.Entry) {
 		t.Fatalf("recovered %d entries, want %d: %v", len(got), len(want), err)
 	}
 	for i := range got {
-		if !sameEntry(&got[i], &want[i]) {
-			t.Fatalf("recovered %s, want %s", entryText(&got[i]), entryText(&want[i]))
+		if !journaltest.SameEntry(&got[i], &want[i]) {
+			t.Fatalf("recovered %s, want %s", journaltest.EntryText(&got[i]), journaltest.EntryText(&want[i]))
 		}
 	}
 }
@@ -159,7 +165,7 @@ func TestRecoveryWithConcurrentWriters(t *testing.T) {
 		crashes = append(crashes, killed, cut)
 		return j.Clean(core.Stamp(seed), 0)
 	}
-	write := func(w *LazyWriter, s int, i core.Index) error {
+	write := func(w *writer.Unsynced, s int, i core.Index) error {
 		ws, call := lazily(core.StreamID(s+1), numbered(i, size)), w.Write
 		if i%40 == 0 {
 			mu.Lock()
@@ -195,7 +201,7 @@ func TestRecoveryWithConcurrentWriters(t *testing.T) {
 		j, _ := open(t, c.fs, tiny())
 		for s, least := range c.least {
 			id := core.StreamID(s + 1)
-			if least == 0 && j.streams[id] == nil {
+			if least == 0 && j.index.Get(id) == nil {
 				continue
 			}
 			got, err := loadAll(j, id)
@@ -203,8 +209,8 @@ func TestRecoveryWithConcurrentWriters(t *testing.T) {
 				t.Fatalf("crash %d, stream %d: %d entries, want %d or more: %v %s", n, id, len(got), least, err, j.Damage(id))
 			}
 			for i := range got {
-				if want := numbered(core.Index(i+1), size); !sameEntry(&got[i], &want) {
-					t.Fatalf("crash %d, stream %d: got %s, want %s", n, id, entryText(&got[i]), entryText(&want))
+				if want := numbered(core.Index(i+1), size); !journaltest.SameEntry(&got[i], &want) {
+					t.Fatalf("crash %d, stream %d: got %s, want %s", n, id, journaltest.EntryText(&got[i]), journaltest.EntryText(&want))
 				}
 			}
 		}

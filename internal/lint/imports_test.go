@@ -35,6 +35,11 @@ var importRules = []struct{ folders, may string }{
 	{"core launch lint rocketclient", ""},
 }
 
+// journalLayers lists the packages below journal. Each may import only earlier ones, and none may import journal.
+var journalLayers = strings.Fields(`vfs overlay format datadir identity wal filecache index commit segment pack flusher
+	reader writer cleaner/rewrite cleaner/compaction cleaner/reclaim cleaner/retention cleaner/recycle cleaner recovery
+	journaltest journaltest/rig`)
+
 // matches reports whether pkg matches one of the space-separated patterns. A pattern that ends in "/..." also
 // matches the packages below it, and "*" matches one path element.
 func matches(pkg, patterns string) bool {
@@ -59,6 +64,13 @@ func folderOf(pkg, pattern string) string {
 
 // allowedImports returns the patterns of what pkg may import, or "" if no rule covers pkg.
 func allowedImports(pkg string) string {
+	if component, ok := strings.CutPrefix(pkg, "journal/"); ok {
+		layer := slices.Index(journalLayers, component)
+		if layer < 0 {
+			return ""
+		}
+		return strings.Join(append([]string{"core/..."}, journalLayers[:layer]...), " journal/")
+	}
 	for _, r := range importRules {
 		for _, folder := range strings.Fields(r.folders) {
 			switch own := folderOf(pkg, folder); own {

@@ -39,6 +39,8 @@ var plants = []planted{
 	{"imports", "internal/core/stream/a.go", `import "trine/internal/core/record"`, ""},
 	{"imports", "internal/core/catalog/a.go", `import "trine/internal/peerwire"`, "may not import peerwire"},
 	{"imports", "internal/peerwire/a.go", `import "trine/internal/journal"`, "may not import journal"},
+	{"imports", "internal/journal/wal/a.go", `import "trine/internal/journal/index"`, "may not import journal/index"},
+	{"imports", "internal/journal/index/a.go", `import "trine/internal/journal/wal"`, ""},
 	{"imports", "internal/journal/a.go", `import "trine/internal/peerwire"`, "may not import peerwire"},
 	{"imports", "internal/node/a.go", `import "trine/internal/core/shard"`, ""},
 	{"imports", "internal/node/a.go", `import "trine/internal/journal"`, ""},

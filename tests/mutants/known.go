@@ -18,7 +18,7 @@ type knownBug struct {
 var knownBugs = []knownBug{
 	{
 		"recovery trusts the page cache after a failed flush",
-		"internal/journal/stored.go", "inheritedRange.verify",
+		"internal/journal/datadir/inherited.go", "InheritedRange.Verify",
 		"err != nil", "false",
 	},
 	{
@@ -88,8 +88,8 @@ var knownBugs = []knownBug{
 	},
 	{
 		"an unchanged boot ID proves that no write was lost",
-		"internal/journal/identity.go", "Journal.readRun",
-		"!j.report.Clean", "!j.report.Clean && !j.report.SameBoot",
+		"internal/journal/identity/run.go", "Store.readRun",
+		"!s.report.Clean", "!s.report.Clean && !s.report.SameBoot",
 	},
 	{
 		"the last in-sync replica does not wait for an eligible one",

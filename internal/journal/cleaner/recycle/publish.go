@@ -1,0 +1,173 @@
+package recycle
+
+import (
+	"slices"
+
+	"trine/internal/core/varint"
+	"trine/internal/journal/filecache"
+	"trine/internal/journal/format"
+	"trine/internal/journal/index"
+	"trine/internal/journal/pack"
+)
+
+// publish completes the pack with the current state of the streams, and then switches the index to the new locations.
+func (j *job) publish() error {
+	rec := j.rec
+	e := varint.Encode()
+	rec.index.Lock()
+	seq := rec.index.Applied()
+	var listed []*move
+	for _, m := range j.moves {
+		m.listed = !m.s.Removed || rec.needsTombstone(m.s)
+		if m.listed {
+			listed = append(listed, m)
+		}
+	}
+	e.Uint(uint64(len(listed)))
+	for _, m := range listed {
+		m.tombstoned = m.s.Removed
+		s, cpAt := m.s, m.s.CheckpointAt
+		if m.cp && cpAt == m.cpAt {
+			cpAt = m.cpNew
+		}
+		pack.EncodeDescriptor(e, s, cpAt, flushedParts(m.apply(s.Parts), s.Durable), flushedParts(m.apply(s.CatchUp), nil))
+	}
+	rec.index.Unlock()
+	p, err := j.pack.Finish(e.Data(), j.covered, seq)
+	if err != nil {
+		return err
+	}
+	rec.index.Lock()
+	defer rec.index.Unlock()
+	rec.packs, rec.covered = append(rec.packs, p), j.covered
+	for _, m := range j.moves {
+		s := m.s
+		if m.cp && s.CheckpointAt == m.cpAt {
+			s.CheckpointAt = m.cpNew
+		}
+		s.Parts, s.CatchUp = m.apply(s.Parts), m.apply(s.CatchUp)
+		s.Version++
+		if m.listed {
+			if m.tombstoned && !s.Tombstoned {
+				s.LastLivePack = s.LastPack
+			}
+			s.LastPack, s.Tombstoned = p.Number, m.tombstoned
+		} else if s.Removed && s.LastLog <= j.covered {
+			rec.index.Delete(s.ID)
+		}
+		m.retainSegments(rec.files)
+	}
+	for _, n := range j.created {
+		if !j.usesSegment(n) {
+			rec.files.MarkObsolete(format.FileID{Kind: format.InSegment, Number: n})
+		}
+	}
+	if j.log != nil {
+		rec.log.Files.Retire(j.log)
+		rec.index.ForgetLog(j.log.Gen)
+	}
+	for _, p := range j.old {
+		rec.packs = slices.DeleteFunc(rec.packs, func(q *pack.Pack) bool { return p == q })
+		rec.files.MarkObsolete(format.FileID{Kind: format.InPack, Number: p.Number})
+	}
+	rec.copied.Add(j.copied)
+	return nil
+}
+
+// needsTombstone reports whether a pack may still describe a removed stream as present. Packs are deleted oldest first,
+// and an earlier job's deletions are durable once this one has flushed the directory.
+func (rec *Recycler) needsTombstone(s *index.Stream) bool {
+	if !s.Tombstoned {
+		return s.LastPack != 0
+	}
+	return slices.ContainsFunc(rec.packs, func(p *pack.Pack) bool { return p.Number == s.LastLivePack })
+}
+
+// usesSegment reports whether any stream refers to a new segment.
+func (j *job) usesSegment(n uint64) bool {
+	for _, m := range j.moves {
+		if m.s.RefersTo(format.InSegment, n) {
+			return true
+		}
+	}
+	return false
+}
+
+// retainSegments keeps the segments that the job has appended to, even if their earlier entries were deleted meanwhile.
+func (m *move) retainSegments(files *filecache.Cache) {
+	for i := range m.runs {
+		if u := &m.runs[i]; u.file != nil && m.s.RefersTo(format.InSegment, u.into.File) {
+			files.Retain(u.file)
+			delete(m.s.Uses, u.into.File) // it has grown since it was measured
+		}
+	}
+}
+
+// flushedParts returns the parts for a descriptor, in which an open segment ends at its recorded flush.
+func flushedParts(ps []format.Part, durable *format.Part) []format.Part {
+	out := slices.Clone(ps)
+	for i := range out {
+		p := &out[i]
+		if p.Flags&format.PartOpen == 0 {
+			continue
+		}
+		if durable != nil && durable.File == p.File {
+			*p = *durable
+			continue
+		}
+		*p = format.Part{Kind: format.InSegment, Flags: p.Flags, File: p.File, Pos: p.Pos, End: p.Pos,
+			First: p.First, Last: p.First - 1, Base: p.Base, Next: p.Base, MaxTime: -1, FirstTime: -1}
+	}
+	return out
+}
+
+// apply returns ps with the moved parts replaced by their copies. It preserves concurrent truncations and deletions.
+func (m *move) apply(ps []format.Part) []format.Part {
+	out := make([]format.Part, 0, len(ps))
+	for i := 0; i < len(ps); {
+		u, n := m.runAt(ps[i:])
+		if u == nil {
+			out = append(out, ps[i])
+			i++
+			continue
+		}
+		i += n
+		if u.result.Kind == 0 {
+			continue
+		}
+		p := u.result
+		if last := ps[i-1].Last; last < u.old[len(u.old)-1].Last {
+			if p.First > last && (u.into == nil || u.into.First > last) {
+				continue
+			}
+			if p.Last > last {
+				p.Last, p.Flags = last, p.Flags|format.PartTruncated
+				p.Next = min(p.Next, ps[i-1].Next)
+			}
+		}
+		if u.into != nil && len(out) > 0 && sameStart(&out[len(out)-1], u.into) {
+			out[len(out)-1] = p
+			continue
+		}
+		out = append(out, p)
+	}
+	return slices.Clone(out) // releases the capacity of the merged parts
+}
+
+func sameStart(a, b *format.Part) bool { return a.Kind == b.Kind && a.File == b.File && a.Pos == b.Pos }
+
+// runAt returns the run with whose parts ps begins, and how many of them have not been deleted meanwhile.
+func (m *move) runAt(ps []format.Part) (*run, int) {
+	for i := range m.runs {
+		u, n := &m.runs[i], 0
+		for k := 0; u.moved && k < len(u.old); k++ {
+			if n < len(ps) && sameStart(&ps[n], &u.old[k]) {
+				n++
+			}
+		}
+		if n > 0 {
+			return u, n
+		}
+	}
+	return nil, 0
+}

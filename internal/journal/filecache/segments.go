@@ -1,0 +1,99 @@
+package filecache
+
+import (
+	"fmt"
+
+	"trine/internal/core"
+	"trine/internal/journal/datadir"
+	"trine/internal/journal/format"
+	"trine/internal/journal/vfs"
+)
+
+// NextNumber returns an unused number for a segment or pack.
+func (c *Cache) NextNumber() uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.lastNumber++
+	return c.lastNumber
+}
+
+// ReserveNumber makes NextNumber return only numbers above n.
+func (c *Cache) ReserveNumber(n uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.lastNumber = max(c.lastNumber, n)
+}
+
+// CreateSegment creates an empty segment, and returns its number. The caller must flush the directory.
+func (c *Cache) CreateSegment(id core.StreamID) (uint64, error) {
+	n := c.NextNumber()
+	name := c.dir.FileName(format.FileID{Kind: format.InSegment, Number: n})
+	f, err := c.dir.Create(name)
+	if err == nil {
+		_, err = f.WriteAt(format.FileHeader(format.SegmentMagic, c.dir.ID, n, id), 0)
+		if e := f.Close(); err == nil {
+			err = e
+		}
+	}
+	if err != nil {
+		err = fmt.Errorf("create segment %q: %w", name, err)
+		if vfs.Full(err) {
+			c.dir.Remove(name)
+			return 0, &core.Error{Op: "write journal", Name: format.StreamName(id), Kind: core.Full, Err: err}
+		}
+	}
+	return n, err
+}
+
+// SyncSegment flushes a segment.
+func (c *Cache) SyncSegment(number uint64) error {
+	h := c.Pin(format.InSegment, number)
+	return c.SyncAndRelease(h)
+}
+
+// SyncAndRelease flushes a pinned file, and releases it.
+func (c *Cache) SyncAndRelease(h *Handle) error {
+	f, err := c.Open(h)
+	if err == nil {
+		err = f.Sync()
+	}
+	if err == nil {
+		err = c.verifyInherited(h, f)
+	}
+	c.Release(h)
+	return err
+}
+
+// SyncAll flushes and releases pinned files. If parallel is set, it runs up to Config.FlushesAtOnce flushes at a time.
+func (c *Cache) SyncAll(hs []*Handle, parallel bool) error {
+	workers := 1
+	if parallel {
+		workers = c.cfg.FlushesAtOnce
+	}
+	return datadir.ForEach(len(hs), workers, func(i int) error { return c.SyncAndRelease(hs[i]) })
+}
+
+// VerifyOnSync makes the next flush of a segment verify that a range is on the disk.
+func (c *Cache) VerifyOnSync(k format.FileID, r datadir.InheritedRange) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.unverified[k] = r
+}
+
+// verifyInherited completes the first flush of a segment that recovery has left unverified. A difference counts as a
+// failed flush, so the next start repairs the segment.
+func (c *Cache) verifyInherited(h *Handle, f vfs.File) error {
+	c.mu.Lock()
+	r, pending := c.unverified[h.ID]
+	c.mu.Unlock()
+	if !pending {
+		return nil
+	}
+	if err := r.Verify(f); err != nil {
+		return c.dir.Fail(&vfs.FlushError{Name: h.Name, Err: err})
+	}
+	c.mu.Lock()
+	delete(c.unverified, h.ID)
+	c.mu.Unlock()
+	return nil
+}

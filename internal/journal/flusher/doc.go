@@ -1,0 +1,13 @@
+// Package flusher decides when the open segments of the unsynced path are flushed and closed.
+//
+//	idle, or checkpoint pending ──▶ FlushDue ──────▶ flush, then log the flush and the checkpoint
+//	oldest write is too old ──────▶ FlushOverdue ──▶ flush only
+//	segment is too old ───────────▶ RollAged ──────▶ flush, then log that it is closed
+//
+// # Invariants
+//
+//   - A checkpoint is logged only after the entries that it covers are flushed.
+//   - A note never claims more of a segment than was written before the flush began.
+//   - Notes about an open segment are written under the stream's lock in [SegmentLocks].
+//   - A segment stays open while a writer is appending to it.
+package flusher

@@ -1,0 +1,116 @@
+package index
+
+import (
+	"fmt"
+
+	"trine/internal/core"
+	"trine/internal/journal/format"
+	"trine/internal/journal/wal"
+)
+
+// Apply applies the next write of the log, which must be flushed. The caller holds the lock.
+func (idx *Index) Apply(batch *wal.Batch) {
+	idx.ApplyFrames(batch.File, batch.Pos+wal.WriteHeaderBytes, batch.Frames(), batch.Seq)
+	idx.applied = batch.Seq
+}
+
+// Applied returns the sequence number of the last applied write. The caller holds the lock.
+func (idx *Index) Applied() uint64 { return idx.applied }
+
+// EndRecovery records the last replayed write. From now on, segments that no stream needs are marked as obsolete.
+func (idx *Index) EndRecovery(seq uint64) { idx.applied, idx.recovering = seq, false }
+
+// ApplyFrames applies verified frames at a position of a log file, for Apply and for recovery. The caller holds the index
+// lock.
+func (idx *Index) ApplyFrames(f *wal.File, pos int64, frames []byte, seq uint64) {
+	for len(frames) > 0 {
+		h, err := format.ParseHeader(frames)
+		core.Assert(err == nil, "validated write contains an invalid frame: %v", err)
+		if err := idx.applyFrame(f, &h, frames[format.HeaderBytes:h.Size()], pos, seq); err != nil {
+			idx.cfg.Warn(fmt.Sprintf("read %q at byte offset %d: %v",
+				f.Name, pos, err))
+		}
+		frames, pos = frames[h.Size():], pos+h.Size()
+	}
+}
+
+func (idx *Index) applyFrame(f *wal.File, h *format.Header, data []byte, pos int64, seq uint64) error {
+	s := idx.GetOrCreate(h.Stream)
+	if s.LastLog != f.Gen {
+		s.LastLog = f.Gen
+		idx.byLog[f.Gen] = append(idx.byLog[f.Gen], s)
+	}
+	if seq <= s.PackedSeq {
+		return nil
+	}
+	s.Stored = true
+	at := format.Location{Kind: format.InLog, File: f.Gen, Pos: pos}
+	if s.Removed {
+		switch h.Kind {
+		case format.NoteRemove, format.NoteTrim, format.NoteFlushed, format.NoteParts, format.NoteCheckpoint,
+			format.NoteCompacted, format.NoteDropCatchUp, format.NoteCorruption:
+			return nil // the cleaner wrote it before it saw the removal
+		}
+		s.Removed = false
+	}
+	if h.IsEntry() {
+		idx.Discard(s.AddEntry(h, data, at))
+		return nil
+	}
+	err := s.ApplyNote(h, data, at, idx.Discard)
+	idx.deleted = idx.deleted || h.Kind == format.NoteRemove // a queue may have forgotten its parts
+	if h.Kind == format.NoteReclaim && !idx.recovering {
+		idx.QueueReclaimed(s)
+	}
+	if idx.recovering && (h.Kind == format.NoteSegment || h.Kind == format.NoteParts) {
+		idx.ReserveNumbers(s)
+	}
+	return err
+}
+
+// ReserveNumbers prevents the reuse of a recovered stream's segment numbers.
+func (idx *Index) ReserveNumbers(s *Stream) {
+	for _, ps := range [][]format.Part{s.Parts, s.CatchUp} {
+		for i := range ps {
+			if ps[i].Kind == format.InSegment {
+				idx.files.ReserveNumber(ps[i].File)
+			}
+		}
+	}
+}
+
+// Discard marks the segments among removed parts as obsolete. Recovery removes unused files at its end instead. The caller
+// holds the index lock.
+func (idx *Index) Discard(ps []format.Part) {
+	if idx.recovering {
+		return
+	}
+	idx.deleted = idx.deleted || len(ps) > 0
+	for _, n := range format.SegmentNumbers(ps) {
+		idx.files.MarkObsolete(format.FileID{Kind: format.InSegment, Number: n})
+	}
+}
+
+// InLog returns the streams that have frames in a generation of the log. The caller holds the lock.
+func (idx *Index) InLog(gen uint64) []*Stream { return idx.byLog[gen] }
+
+// ForgetLog drops the result of InLog for a recycled generation. The caller holds the lock.
+func (idx *Index) ForgetLog(gen uint64) { delete(idx.byLog, gen) }
+
+// NeedsPurge reports whether records were deleted since the last purge began. The caller holds the lock.
+func (idx *Index) NeedsPurge() bool { return idx.deleted }
+
+// SetNeedsPurge sets the result of NeedsPurge. The caller holds the lock.
+func (idx *Index) SetNeedsPurge(needed bool) { idx.deleted = needed }
+
+// QueueReclaimed records that a stream may have segments without live records. The caller holds the lock.
+func (idx *Index) QueueReclaimed(s *Stream) { idx.reclaimed.Push(s) }
+
+// TakeReclaimed returns the streams that were queued since the last call.
+func (idx *Index) TakeReclaimed() []*Stream {
+	idx.Lock()
+	defer idx.Unlock()
+	streams := idx.reclaimed.order
+	idx.reclaimed = Queue{}
+	return streams
+}

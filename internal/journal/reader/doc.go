@@ -1,0 +1,15 @@
+// Package reader loads entries and checkpoints from the log, packs and segments.
+//
+//	Load ──▶ copy the parts and pin their files ──▶ find the position ──▶ read and verify
+//	  │             (index lock)                    resume points,        pooled buffers,
+//	  │                                             sparse index          verified ranges
+//	  └────▶ recently verified frames (frame tables) ──▶ slices of a mapped window
+//
+// # Invariants
+//
+//   - No file is read under the index lock. A read that fails is repeated if the parts have changed meanwhile.
+//   - Every returned batch was verified: by this read, or for clients by an earlier one in the same period (decision
+//     022).
+//   - The caches are bounded, and dropping them only costs time.
+//   - Corrupt data is skipped only on request, and an I/O error never is.
+package reader
