@@ -170,7 +170,7 @@ func (c *coder) bodyFields(b core.Body) {
 		sig(c, &b.IfEpoch)
 		sig(c, &b.After)
 		sig(c, &b.Agreed)
-		if len(b.Batch) >= pace.LargeBytes {
+		if len(b.Batch) >= pace.SharedBatchBytes {
 			c.immutable(&b.Batch)
 		} else {
 			c.kept(&b.Batch) // if the sender becomes the leader, it writes offsets into it

@@ -4,10 +4,9 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
-	"strings"
-	"unsafe"
 
 	"trine/internal/core"
+	"trine/internal/core/record"
 )
 
 // trustFactor limits the memory for a large message to this multiple of the bytes that have arrived. The buffer grows
@@ -15,23 +14,18 @@ import (
 const trustFactor = 64
 
 // fragments joins the fragments of a large message as they arrive. Copying or clearing the whole message in one step
-// would delay the messages that pass it, and a strings.Builder is the only buffer whose memory is not cleared first.
+// would delay the messages that pass it.
 type fragments struct {
 	size   int // as announced
-	joined *strings.Builder
+	joined []byte
 }
 
 // Unfinished returns how many bytes have arrived of a large message that is not complete.
-func (a *Assembler) Unfinished() int {
-	if a.large.joined == nil {
-		return 0
-	}
-	return a.large.joined.Len()
-}
+func (a *Assembler) Unfinished() int { return len(a.large.joined) }
 
 // announce begins a large message.
 func (a *Assembler) announce(payload []byte) error {
-	if a.large.joined != nil {
+	if a.large.size > 0 {
 		return fmt.Errorf("read message: a large message was announced after %d of the previous one's %d bytes",
 			a.Unfinished(), a.large.size)
 	}
@@ -42,7 +36,7 @@ func (a *Assembler) announce(payload []byte) error {
 	if size == 0 || size > int64(limit) {
 		return fmt.Errorf("read message: invalid announced size %d (expected 1 to %d)", size, limit)
 	}
-	a.large = fragments{int(size), new(strings.Builder)}
+	a.large = fragments{size: int(size)}
 	return nil
 }
 
@@ -52,19 +46,18 @@ func (a *Assembler) addFragment(payload []byte) (core.Message, error) {
 	if missing := l.size - a.Unfinished(); len(payload) == 0 || len(payload) > missing {
 		return nil, fmt.Errorf("read message: unexpected fragment of %d bytes (%d are missing)", len(payload), missing)
 	}
-	if arrived := l.joined.Len() + len(payload); arrived > l.joined.Cap() {
-		capacity, earlier := l.size, l.joined.String()
+	if arrived := len(l.joined) + len(payload); arrived > cap(l.joined) {
+		capacity := l.size
 		for capacity/trustFactor >= arrived {
 			capacity /= trustFactor
 		}
-		l.joined = new(strings.Builder)
-		l.joined.Grow(capacity)
-		l.joined.WriteString(earlier)
+		l.joined = append(record.UnclearedBuffer(capacity), l.joined...)
 	}
-	if l.joined.Write(payload); l.joined.Len() < l.size {
+	l.joined = append(l.joined, payload...)
+	if len(l.joined) < l.size {
 		return nil, nil
 	}
-	message := unsafe.Slice(unsafe.StringData(l.joined.String()), l.size) // the string is not used again
+	message := l.joined
 	*l = fragments{}
 	return Decode(message, a.Version)
 }

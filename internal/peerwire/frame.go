@@ -149,7 +149,7 @@ func (a *Assembler) Add(f Frame) (core.Message, error) {
 		if a.parts = append(a.parts, f.payload); f.kind == framePart {
 			return nil, nil
 		}
-		b := make([]byte, 0, a.size)
+		b := record.UnclearedBuffer(a.size)
 		for _, part := range a.parts {
 			b = record.AppendBytes(b, part)
 		}

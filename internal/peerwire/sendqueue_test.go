@@ -193,11 +193,11 @@ func TestAnnouncedSizeIsAllocatedOnlyAsFragmentsArrive(t *testing.T) {
 		if _, err := a.Add(Frame{frameFragment, piece}); err != nil {
 			t.Fatal(err)
 		}
-		if got := a.large.joined.Cap(); got > 2*trustFactor*a.Unfinished() { // the allocator rounds up
+		if got := cap(a.large.joined); got > 2*trustFactor*a.Unfinished() {
 			t.Fatalf("%d bytes are allocated after %d have arrived", got, a.Unfinished())
 		}
 	}
-	if !bytes.Equal([]byte(a.large.joined.String()), data) {
+	if !bytes.Equal(a.large.joined, data) {
 		t.Error("the fragments changed when their buffer grew")
 	}
 }

@@ -9,6 +9,10 @@ const BulkMax = 8
 // connection does not copy a core.Enter's batch of this size, so its sender must not modify it afterward.
 const LargeBytes = 2 << 20
 
+// SharedBatchBytes is the size from which a connection refers to the batch of a core.Enter instead of copying it. The
+// sender must not modify such a batch afterward.
+const SharedBatchBytes = 16 << 10
+
 // Route calls send with the connection on which m must travel: 0 is the control connection, and 1 to bulk are the
 // bulk connections. lane is usually LaneOf(m).
 //

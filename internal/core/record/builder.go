@@ -120,7 +120,7 @@ func grow(b []byte, n int) []byte {
 	default:
 		n = max(n, len(b)/4)
 	}
-	return AppendBytes(make([]byte, 0, len(b)+n), b)
+	return AppendBytes(UnclearedBuffer(len(b)+n), b)
 }
 
 // putBytes copies v to b[i:], and returns the index after it.
@@ -153,6 +153,29 @@ func (b *Builder) Finish() []byte {
 			copy(out, buf)
 		}
 	}
+	return b.seal(out)
+}
+
+// Encode returns the batch that a Builder without a session makes of records, but copies them only once.
+func Encode(records []core.Record, named *core.NamedBatch, now core.Stamp) []byte {
+	size := HeaderSize
+	if named != nil {
+		size += len(namedHeader) + len(named.Producer) + 8*binary.MaxVarintLen64
+	}
+	for i := range records {
+		size += records[i].SizeBound()
+	}
+	b := Builder{buf: UnclearedBuffer(size)}
+	b.Reset(0, 0, now)
+	b.AddAll(records, named)
+	if cap(b.buf)-len(b.buf) > len(b.buf)/8 { // the bound is loose for small records
+		return b.Finish()
+	}
+	return b.seal(b.buf)
+}
+
+// seal writes the header and the checksum into out, which contains the Builder's records.
+func (b *Builder) seal(out []byte) []byte {
 	producer, pepoch, sequence := int64(-1), int16(-1), int32(-1)
 	if b.session != 0 {
 		producer, pepoch, sequence = int64(b.session), 0, b.sequence

@@ -3,11 +3,22 @@ package record
 import (
 	"encoding/binary"
 	"hash/crc32"
+	"strings"
+	"unsafe"
 )
 
 // The Go runtime cannot interrupt a copy or a checksum, and a garbage collection stops all other goroutines until it
 // has ended. For the largest messages, that takes more than 100 ms, so they are processed in pieces of this size.
 const pieceBytes = 256 << 10
+
+// UnclearedBuffer returns an empty slice with capacity n, without the cost of zeroing it. Its spare capacity may hold
+// other clients' data, so the caller must overwrite every byte that it adds to the length.
+func UnclearedBuffer(n int) []byte {
+	var b strings.Builder // Grow is the standard library's only way to get memory that is neither zeroed nor filled.
+	b.Grow(n)
+	b.WriteByte(0) // The data pointer of an empty string is unspecified.
+	return unsafe.Slice(unsafe.StringData(b.String()), n)[:0]
+}
 
 // AppendBytes is append(dst, src...) for slices that may be as large as a message. Other goroutines keep running
 // while it copies.
@@ -20,7 +31,7 @@ func AppendBytes(dst, src []byte) []byte {
 
 func appendPieces(dst, src []byte) []byte {
 	if size := len(dst) + len(src); size > cap(dst) {
-		dst = appendPieces(make([]byte, 0, max(size, len(dst)+len(dst)/4)), dst)
+		dst = appendPieces(UnclearedBuffer(max(size, len(dst)+len(dst)/4)), dst)
 	}
 	for len(src) > 0 {
 		dst, src = appendPiece(dst, src)

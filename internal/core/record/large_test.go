@@ -64,3 +64,21 @@ func TestShiftDoesNotReadLargeValues(t *testing.T) {
 		t.Errorf("the header is %x, want %x; error: %v", got[:HeaderSize], batchAt(now + by)[:HeaderSize], err)
 	}
 }
+
+func TestEncodeMatchesBuilderAndKeepsLittleSpareMemory(t *testing.T) {
+	for _, named := range []*core.NamedBatch{nil, {Producer: "orders", Last: 1 << 60}} {
+		for _, size := range sizesAroundPieces {
+			records := []core.Record{{Stamp: -1, Value: randomBytes(size), Priority: 3}, {Stamp: 9, Key: randomBytes(size)}}
+			var b Builder
+			b.Reset(0, 0, 7)
+			b.AddAll(records, named)
+			want, got := b.Finish(), Encode(records, named, 7)
+			if !bytes.Equal(got, want) {
+				t.Errorf("batch with records of %d bytes differs from the Builder's", size)
+			}
+			if cap(got) > len(got)+len(got)/8 {
+				t.Errorf("batch of %d bytes has a capacity of %d", len(got), cap(got))
+			}
+		}
+	}
+}

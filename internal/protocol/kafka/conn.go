@@ -158,7 +158,7 @@ func (c *Conn) cut(now core.Time, b []byte) error {
 			continue
 		}
 		if c.frame == nil {
-			c.frame = socket.UnclearedBuffer(min(c.size, max(frameFirst, 2*len(b))))
+			c.frame = record.UnclearedBuffer(min(c.size, max(frameFirst, 2*len(b))))
 		}
 		n := min(len(b), c.size-len(c.frame))
 		if free := cap(c.frame) - len(c.frame); free < n {
@@ -183,7 +183,7 @@ func (c *Conn) cut(now core.Time, b []byte) error {
 
 // growFrame makes room for at least n more bytes of the frame.
 func (c *Conn) growFrame(n int) {
-	c.frame = record.AppendBytes(socket.UnclearedBuffer(min(c.size, max(frameStep, 2*cap(c.frame)+n))), c.frame)
+	c.frame = record.AppendBytes(record.UnclearedBuffer(min(c.size, max(frameStep, 2*cap(c.frame)+n))), c.frame)
 }
 
 // ReceiveBuffer implements socket.Receiver. A frame with more memory than frameFirst is counted in the node's budget,

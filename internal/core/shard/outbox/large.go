@@ -11,19 +11,22 @@ import (
 // about a millisecond.
 const encodeBytesMin = 1 << 20
 
+// encodeRecordBytesMin is the mean record size from which a smaller request is also encoded in advance. That saves a
+// copy, which costs more than a separate batch does.
+const encodeRecordBytesMin = 16 << 10
+
 // EncodeLarge encodes the records of each large request, and stores the result in its Batch. A request that has both
 // records and a batch is handled like one with only records, but the event loop need not copy them. Any goroutine may
 // call EncodeLarge.
 func EncodeLarge(requests []core.Append, now func() core.Stamp) {
 	for i := range requests {
 		a := &requests[i]
-		if size := recordBytes(a); size < encodeBytesMin || size > core.UnpackedBytesMax || a.Batch != nil || a.Copied != nil {
+		size := recordBytes(a)
+		large := size >= encodeBytesMin || size > len(a.Records)*encodeRecordBytesMin
+		if !large || size > core.UnpackedBytesMax || a.Batch != nil || a.Copied != nil {
 			continue
 		}
-		var b record.Builder
-		b.Reset(0, 0, now())
-		b.AddAll(a.Records, a.Named)
-		a.Batch = b.Finish()
+		a.Batch = record.Encode(a.Records, a.Named, now())
 	}
 }
 

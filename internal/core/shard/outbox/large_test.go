@@ -2,6 +2,7 @@ package outbox_test
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 
 	"trine/internal/core"
@@ -41,7 +42,7 @@ func TestEncodedRecordsAreSentWithoutACopyAndInOrder(t *testing.T) {
 
 func TestLocalLeaderGetsACopyOfALargeBatchThatAConnectionMayReferTo(t *testing.T) {
 	f := newFixture(t, log, 2, 1)
-	f.add(core.Append{Records: []core.Record{{Stamp: -1, Value: make([]byte, pace.LargeBytes)}}})
+	f.add(core.Append{Records: []core.Record{{Stamp: -1, Value: make([]byte, pace.SharedBatchBytes)}}})
 	sent := f.sent("remote leader", "[2:-1<0]")[0].Body.Batch
 	f.def.Leader, f.def.Epoch = 1, f.def.Epoch+1
 	f.box.LeaderChanged(f.def)
@@ -70,4 +71,17 @@ func TestEncodedRecordsForALogOrADeletedStream(t *testing.T) {
 	f.add(requests[0])
 	f.sent("batches", "[2:-1<0]")
 	f.expect("errors", core.NotExist)
+}
+
+func TestLargeRecordsAndLargeRequestsAreEncodedInAdvance(t *testing.T) {
+	for _, c := range []struct {
+		records, bytes int
+		encoded        bool
+	}{{0, 0, false}, {1, 8 << 10, false}, {64, 8 << 10, false}, {128, 8 << 10, true}, {1, 16 << 10, true}} {
+		requests := []core.Append{{Records: slices.Repeat([]core.Record{{Value: make([]byte, c.bytes)}}, c.records)}}
+		outbox.EncodeLarge(requests, func() core.Stamp { return 1 })
+		if encoded := requests[0].Batch != nil; encoded != c.encoded {
+			t.Errorf("%d records of %d bytes: encoded = %v, want %v", c.records, c.bytes, encoded, c.encoded)
+		}
+	}
 }

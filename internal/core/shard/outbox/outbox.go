@@ -315,7 +315,7 @@ func (r *Route) send(i int) {
 		return
 	}
 	attempt := b.attempts
-	b.referenced = len(b.data) >= pace.LargeBytes
+	b.referenced = len(b.data) >= pace.SharedBatchBytes
 	if o.RPC.Pending(b.call) {
 		b.earlierCalls = append(b.earlierCalls, b.call)
 	}

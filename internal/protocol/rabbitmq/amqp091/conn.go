@@ -59,6 +59,7 @@ type conn struct {
 
 	stage     stage
 	in        []byte // the beginning of a frame whose end has not arrived
+	splitLeft int    // payload bytes that precede the frame in in; see input.go
 	reads     uint64 // number of calls of Feed
 	frameMax  int
 	chanMax   int
@@ -104,12 +105,7 @@ func (c *conn) Feed(now core.Now, b []byte) error {
 	c.heard = now.Mono
 	c.reads++
 	c.SetEventTime(now.Mono)
-	if len(c.in) > 0 {
-		c.in = append(c.in, b...)
-		b = c.in
-	}
-	rest, err := c.frames(now, b)
-	c.keep(rest)
+	err := c.input(now, b)
 	c.endTurn()
 	return err
 }
@@ -122,18 +118,6 @@ func (c *conn) endTurn() {
 	}
 	c.w.Gathered(c.partial, min(expected, partialBytesMax))
 	c.Flush()
-}
-
-// keep holds on to what did not make a frame.
-func (c *conn) keep(rest []byte) {
-	if len(rest) == 0 {
-		if cap(c.in) > frameMaxFirst {
-			c.in = nil
-		}
-		c.in = c.in[:0]
-		return
-	}
-	c.in = append(c.in[:0], rest...)
 }
 
 var errProtocol = errors.New("client sent an unsupported protocol header")

@@ -126,11 +126,11 @@ func (ch *channel) header(payload []byte) error {
 // body adds a frame's part. A large body's memory grows as its bytes arrive.
 func (ch *channel) body(part []byte) error {
 	t, c := &ch.content, ch.c
-	if t.body == nil {
-		t.body = c.Slab.Take(min(t.size, max(len(part), 64<<10)))[:0]
+	if t.body == nil && t.size <= message.SlabbedMax {
+		t.body = c.Slab.Take(t.size)[:0]
 	}
 	if n := len(t.body) + len(part); n > cap(t.body) {
-		t.body = record.AppendBytes(make([]byte, 0, min(t.size, 4*n)), t.body)
+		t.body = record.AppendBytes(record.UnclearedBuffer(bodyCapacity(n, t.size)), t.body)
 	}
 	t.body = append(t.body, part...)
 	c.coming -= len(part)
@@ -138,6 +138,25 @@ func (ch *channel) body(part []byte) error {
 		return wire.Errorf(wire.ResourceError, "partially received messages exceed the connection's limit of %d bytes", partialBytesMax)
 	}
 	return nil
+}
+
+// bodyCapacity returns the memory for a body of size bytes, of which some have arrived. It stays small while the
+// socket may still have to wait for the node's memory budget, which then counts the whole size.
+func bodyCapacity(arrived, size int) int {
+	const (
+		uncounted = 64 << 10  // a socket never waits for a body of this size
+		firstRead = 4 << 10   // it waits after this much if memory is low
+		admitted  = 128 << 10 // and otherwise before it exceeds this
+	)
+	switch {
+	case size <= uncounted:
+		return size
+	case arrived <= firstRead:
+		return firstRead
+	case arrived <= admitted:
+		return min(size, admitted)
+	}
+	return min(size, max(4*arrived, 1<<20))
 }
 
 // arrived takes a whole message.

@@ -17,9 +17,12 @@ type Slab struct {
 
 const slabBytes = 32 << 10
 
+// SlabbedMax is the size of the largest slice that shares the memory of a Slab.
+const SlabbedMax = slabBytes / 4
+
 // Take gives n bytes.
 func (s *Slab) Take(n int) []byte {
-	if n > slabBytes/4 {
+	if n > SlabbedMax {
 		return make([]byte, n)
 	}
 	if n > len(s.bytes) {
@@ -33,7 +36,7 @@ func (s *Slab) Take(n int) []byte {
 // Detach returns a copy of a record that refers to no Slab, so that keeping it does not keep other messages in memory.
 // A large body is not copied.
 func Detach(r core.Record) core.Record {
-	if len(r.Value) <= slabBytes/4 {
+	if len(r.Value) <= SlabbedMax {
 		r.Value = bytes.Clone(r.Value)
 	}
 	r.Key, r.Headers = bytes.Clone(r.Key), slices.Clone(r.Headers)

@@ -18,6 +18,9 @@ const (
 // FrameOverhead is what a frame costs beside its payload.
 const FrameOverhead = 8
 
+// FrameHeadSize is the number of bytes before a frame's payload.
+const FrameHeadSize = 7
+
 // FrameMin is the smallest frame size that may be agreed on, and the limit before
 // anything was agreed.
 const FrameMin = 4096
@@ -33,7 +36,7 @@ type Frame struct {
 // hold it whole. A payload may have payloadMax bytes: the size agreed on, so 8 more than
 // it should, for many clients count wrongly.
 func Cut(b []byte, payloadMax int) (f Frame, n int, err error) {
-	if len(b) < 7 {
+	if len(b) < FrameHeadSize {
 		return f, 0, nil
 	}
 	f.Type, f.Channel = b[0], binary.BigEndian.Uint16(b[1:])
@@ -45,11 +48,16 @@ func Cut(b []byte, payloadMax int) (f Frame, n int, err error) {
 	if len(b) < n {
 		return f, 0, nil
 	}
-	f.Payload = b[7 : n-1 : n-1]
+	f.Payload = b[FrameHeadSize : n-1 : n-1]
 	if b[n-1] != FrameEnd {
 		return f, 0, f.wrong(fmt.Sprintf("{invalid_frame_end_marker,%d}", b[n-1]))
 	}
 	return f, n, nil
+}
+
+// PeekFrame returns the type, the channel and the payload size of an incomplete frame whose header Cut has accepted.
+func PeekFrame(b []byte) (f Frame, size int) {
+	return Frame{Type: b[0], Channel: binary.BigEndian.Uint16(b[1:])}, int(binary.BigEndian.Uint32(b[3:]))
 }
 
 // Check says whether a frame is of a known type and has what that must have.
