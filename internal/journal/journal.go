@@ -108,7 +108,8 @@ func (j *Journal) newCleaner(opt *Options) *cleaner.Cleaner {
 func (j *Journal) recover(opt *Options) (*core.DiskReport, error) {
 	target := recovery.Target{Dir: j.dir, Identity: j.identity, Log: j.log, Files: j.files, Index: j.index,
 		Pipeline: j.pipeline, Flusher: j.flusher, Reader: j.reader}
-	result, err := recovery.Run(target, recovery.Config{FlushesAtOnce: opt.FlushesAtOnce, MemoryBytes: opt.MemoryBytes, Spill: opt.Spill})
+	result, err := recovery.Run(target,
+		recovery.Config{FlushesAtOnce: opt.FlushesAtOnce, MemoryBytes: opt.MemoryBytes, Spill: opt.Spill})
 	if err != nil {
 		return nil, err
 	}

@@ -43,7 +43,8 @@ func New(base vfs.FS, path string, reserve int64, onFailure func(error)) *Dir {
 
 // Acquire creates the directory and its subdirectories if necessary, and locks it against other processes.
 func (d *Dir) Acquire() (io.Closer, error) {
-	for _, name := range []string{d.Path, path.Join(d.Path, vfs.LogDir), path.Join(d.Path, vfs.PackDir), path.Join(d.Path, vfs.SegmentDir)} {
+	for _, name := range []string{d.Path, path.Join(d.Path, vfs.LogDir),
+		path.Join(d.Path, vfs.PackDir), path.Join(d.Path, vfs.SegmentDir)} {
 		if err := d.MkdirAll(name); err != nil {
 			return nil, err
 		}

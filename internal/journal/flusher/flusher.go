@@ -141,7 +141,8 @@ func (fl *Flusher) takeDue(now core.Stamp, closing bool) (ss []*index.Stream) {
 			end = p.End
 		}
 		switch {
-		case s.PendingCheckpoint != nil || s.PendingReclaim != nil || s.FlushSoon || closing || end == s.IdleEnd && now-s.IdleSince >= IdleMs:
+		case s.PendingCheckpoint != nil || s.PendingReclaim != nil || s.FlushSoon || closing ||
+			end == s.IdleEnd && now-s.IdleSince >= IdleMs:
 			s.Queued = false
 			ss = append(ss, s)
 		default:
@@ -163,7 +164,9 @@ func (fl *Flusher) CheckFiles() error {
 	hs := fl.files.PinLogs()
 	for _, s := range fl.queue {
 		if p := s.OpenSegment(false); p != nil {
-			if h := fl.files.PinCached(format.FileID{Kind: format.InSegment, Number: p.File}); h != nil { // others are opened by name when next used
+			// A segment that is not cached is opened by name when it is next used.
+			h := fl.files.PinCached(format.FileID{Kind: format.InSegment, Number: p.File})
+			if h != nil {
 				hs = append(hs, h)
 			}
 		}

@@ -120,7 +120,7 @@ func (s *Store) Rebind(from, to uint64) error {
 	return err
 }
 
-// ReplaceDiskID gives the directory a new ID, and keeps its data. A directory that was restored from an older copy needs
+// ReplaceDiskID changes the ID of the directory, and keeps its data. A directory that was restored from an older copy needs
 // one, because it lacks writes that were acknowledged under the old ID.
 func (s *Store) ReplaceDiskID(as core.DiskID) error {
 	s.mu.Lock()

@@ -227,7 +227,8 @@ func (s *Stream) replaceSegments(old []uint64, ps []format.Part) (removed []form
 		return append(removed, ps...)
 	}
 	var cut []format.Part
-	if end := removed[len(removed)-1]; end.Flags&format.PartTruncated != 0 || end.File != old[len(old)-1] { // by an install during the rewrite
+	end := removed[len(removed)-1]
+	if end.Flags&format.PartTruncated != 0 || end.File != old[len(old)-1] { // by an install during the rewrite
 		ps, cut = format.TruncateParts(ps, end.Last+1)
 		format.LimitTruncatedPart(ps, end.Next)
 	}

@@ -129,7 +129,8 @@ func isFooter(b []byte) bool {
 
 // ReadDirectoryCopy reads a pack's directory from its separate file.
 func (s *Store) ReadDirectoryCopy(p *Pack) (*Directory, error) {
-	b, err := vfs.ReadFile(s.dir, format.DirectoryCopyName(s.dir.FileName(format.FileID{Kind: format.InPack, Number: p.Number})), 1<<40)
+	name := s.dir.FileName(format.FileID{Kind: format.InPack, Number: p.Number})
+	b, err := vfs.ReadFile(s.dir, format.DirectoryCopyName(name), 1<<40)
 	if err != nil {
 		return nil, err
 	}

@@ -58,7 +58,9 @@ func (rc *recovery) persist() error {
 	}
 	// This process or the previous one may have renamed a file without flushing its directory.
 	dirs := []string{vfs.LogDir, vfs.PackDir, vfs.SegmentDir}
-	err = datadir.ForEach(len(dirs), rc.cfg.FlushesAtOnce, func(i int) error { return rc.Dir.SyncDir(path.Join(rc.Dir.Path, dirs[i])) })
+	err = datadir.ForEach(len(dirs), rc.cfg.FlushesAtOnce, func(i int) error {
+		return rc.Dir.SyncDir(path.Join(rc.Dir.Path, dirs[i]))
+	})
 	if err == nil && flushFailed {
 		err = rc.Dir.Remove(path.Join(rc.Dir.Path, datadir.FlushFailedName))
 	}

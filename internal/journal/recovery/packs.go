@@ -89,7 +89,8 @@ func (rc *recovery) applyDirectory(p *pack.Pack, dir []byte, seq uint64) error {
 // findUnusedCopies lists the copies that belong to no pack.
 func (rc *recovery) findUnusedCopies(names []string) {
 	for _, n := range names {
-		if strings.HasSuffix(n, format.DirectoryCopySuffix) && !slices.Contains(names, strings.TrimSuffix(n, format.DirectoryCopySuffix)+".pack") {
+		base, isCopy := strings.CutSuffix(n, format.DirectoryCopySuffix)
+		if isCopy && !slices.Contains(names, base+".pack") {
 			rc.leftovers = append(rc.leftovers, path.Join(rc.Dir.Path, vfs.PackDir, n))
 		}
 	}
@@ -98,7 +99,8 @@ func (rc *recovery) findUnusedCopies(names []string) {
 // checkCopy reports a bad copy before it is needed. Packs of earlier releases have none.
 func (rc *recovery) checkCopy(p *pack.Pack) {
 	if _, err := rc.store.ReadDirectoryCopy(p); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		rc.Dir.WarnCorrupt(format.Corrupt(format.DirectoryCopyName(rc.Dir.FileName(format.FileID{Kind: format.InPack, Number: p.Number})), 0, err))
+		name := rc.Dir.FileName(format.FileID{Kind: format.InPack, Number: p.Number})
+		rc.Dir.WarnCorrupt(format.Corrupt(format.DirectoryCopyName(name), 0, err))
 	}
 }
 

@@ -153,7 +153,8 @@ func (rc *recovery) invalidHeader(s *index.Stream, p *format.Part, d *format.Cor
 // invalidFrame handles the frame b that ends a tail, which is nil if it is incomplete. Missing bytes and holes are
 // normal after an unclean stop. Anything else is corruption.
 func (rc *recovery) invalidFrame(t *fileTail, b []byte, d *format.CorruptionError) {
-	unwritten := b == nil || format.HasHole(b[:format.HeaderBytes], d.Offset) || format.HasHole(b[format.HeaderBytes:], d.Offset+format.HeaderBytes)
+	unwritten := b == nil || format.HasHole(b[:format.HeaderBytes], d.Offset) ||
+		format.HasHole(b[format.HeaderBytes:], d.Offset+format.HeaderBytes)
 	if rc.report.Clean || rc.report.SameBoot && !unwritten {
 		rc.markCorrupt(d, t.stream.ID)
 		rc.endSegment(t.stream)

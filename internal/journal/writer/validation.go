@@ -33,7 +33,8 @@ func (g *group) validate(w *core.Write) error {
 		tip = w.Install.Index
 	}
 	if w.Cut != 0 && w.Install == nil && !w.Remove && w.Cut <= s.PlannedCheckpoint {
-		return reject(core.Invalid, "cannot truncate at index %d: entries up to index %d are already checkpointed", w.Cut, s.PlannedCheckpoint)
+		return reject(core.Invalid, "cannot truncate at index %d: entries up to index %d are already checkpointed",
+			w.Cut, s.PlannedCheckpoint)
 	}
 	if w.Cut != 0 {
 		tip = min(tip, w.Cut-1)

@@ -87,7 +87,8 @@ func (rw *Rewriter) Scan(s *index.Stream, p *format.Part, fn func(*format.Header
 
 // Rewrite replaces consecutive segments with one that has the result of fn for each entry, unless that is nil. Indexes,
 // offsets and counts stay the same. liveOffsets is stored in the new part.
-func (rw *Rewriter) Rewrite(s *index.Stream, old []format.Part, liveOffsets core.Offset, fn func(*format.Header, []byte) ([]byte, error)) (err error) {
+func (rw *Rewriter) Rewrite(s *index.Stream, old []format.Part, liveOffsets core.Offset,
+	fn func(*format.Header, []byte) ([]byte, error)) (err error) {
 	out := segment.NewBuilder(rw.files, s.ID, rw.cfg.LargeBytes)
 	var written format.Part
 	var copied int64
