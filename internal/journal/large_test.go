@@ -77,3 +77,25 @@ func TestLargeWriteSurvivesTheCleanupOfItsRemovedStream(t *testing.T) {
 		t.Fatalf("loaded %d entries, want 1: %v", len(es), err)
 	}
 }
+
+func TestLogWriteIsRefusedIfAnyOfItsPiecesFillsTheDisk(t *testing.T) {
+	es := []core.Entry{numbered(1, 10), numbered(2, 70_001), numbered(3, 10), numbered(4, 70_002)}
+	for piece := range 5 {
+		mem, opt := vfs.NewMemFS(), tiny()
+		opt.LogBytes, opt.LargeBytes = 1<<20, 1<<20
+		fs := vfs.NewFaultFS(mem)
+		j, _ := open(t, fs, opt)
+		refused, err := j.WriteEach(syncedWrite(1, es[0]))
+		must(t, refused, err)
+
+		fs.Inject(vfs.Fault{Op: vfs.OpWrite, Name: ".wal", After: piece, Times: 1, Err: syscall.ENOSPC})
+		refused, err = j.WriteEach(syncedWrite(1, es[1:]...))
+		if err != nil || len(refused) != 1 {
+			t.Fatalf("piece %d: refused %v, error %v; want one refusal", piece, refused, err)
+		}
+		checkRecovered(t, mem.Crashed(1, 0), es[:1])
+		refused, err = j.WriteEach(syncedWrite(1, es[1:]...))
+		must(t, refused, err)
+		checkRecovered(t, mem.Crashed(1, 0), es)
+	}
+}

@@ -2,6 +2,7 @@ package journal
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -168,7 +169,8 @@ func TestOnlyALaterWriteOfTheSameFileConfirmsAFlush(t *testing.T) {
 			f.mem = corrupted.Clone()
 			var w wal.Buffer
 			w.Reset()
-			f.overwrite(firstLog, end, w.Seal(c.gen, c.seq, c.flushed, c.pos))
+			w.Seal(c.gen, c.seq, c.flushed, c.pos)
+			f.overwrite(firstLog, end, slices.Concat(slices.Collect(w.Pieces(0))...))
 			f.start()
 			var damage map[core.StreamID]string
 			note := fmt.Sprintf("read %q: the last write, at byte offset %d, is incomplete and was never confirmed as flushed", firstLog, third)

@@ -275,9 +275,9 @@ func TestLargeGroupIsSplitAndFlushedOnce(t *testing.T) {
 	f := newFixture(t, largeFiles)
 	f.append(9, journaltest.Synced, 200)
 	calls := f.fs.trace(func() { f.write(big(1, fills), big(2, 10), big(3, 10)) })
-	expect(t, "calls", calls, "[get space write wal write wal sync wal]")
+	expect(t, "calls", calls, "[get space write wal write wal write wal write wal sync wal]") // the first batch has three pieces
 
-	f.fs.failCall(2, syscall.ENOSPC)
+	f.fs.failCall(4, syscall.ENOSPC)
 	refused, err := f.submit(big(4, fills), big(5, 10), big(6, 10))
 	if err != nil || len(refused) != 2 || refused[0].ID != 1 || refused[1].ID != 2 {
 		t.Fatalf("refused %v: %v", refused, err)

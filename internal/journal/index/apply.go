@@ -10,7 +10,11 @@ import (
 
 // Apply applies the next write of the log, which must be flushed. The caller holds the lock.
 func (idx *Index) Apply(batch *wal.Batch) {
-	idx.ApplyFrames(batch.File, batch.Pos+wal.WriteHeaderBytes, batch.Frames(), batch.Seq)
+	pos := batch.Pos + wal.WriteHeaderBytes
+	for h, data := range batch.Frames {
+		idx.applyOrWarn(batch.File, &h, data, pos, batch.Seq)
+		pos += h.Size()
+	}
 	idx.applied = batch.Seq
 }
 
@@ -20,17 +24,19 @@ func (idx *Index) Applied() uint64 { return idx.applied }
 // EndRecovery records the last replayed write. From now on, segments that no stream needs are marked as obsolete.
 func (idx *Index) EndRecovery(seq uint64) { idx.applied, idx.recovering = seq, false }
 
-// ApplyFrames applies verified frames at a position of a log file, for Apply and for recovery. The caller holds the index
-// lock.
+// ApplyFrames applies verified frames at a position of a log file, during recovery. The caller holds the lock.
 func (idx *Index) ApplyFrames(f *wal.File, pos int64, frames []byte, seq uint64) {
 	for len(frames) > 0 {
 		h, err := format.ParseHeader(frames)
 		core.Assert(err == nil, "validated write contains an invalid frame: %v", err)
-		if err := idx.applyFrame(f, &h, frames[format.HeaderBytes:h.Size()], pos, seq); err != nil {
-			idx.cfg.Warn(fmt.Sprintf("read %q at byte offset %d: %v",
-				f.Name, pos, err))
-		}
+		idx.applyOrWarn(f, &h, frames[format.HeaderBytes:h.Size()], pos, seq)
 		frames, pos = frames[h.Size():], pos+h.Size()
+	}
+}
+
+func (idx *Index) applyOrWarn(f *wal.File, h *format.Header, data []byte, pos int64, seq uint64) {
+	if err := idx.applyFrame(f, h, data, pos, seq); err != nil {
+		idx.cfg.Warn(fmt.Sprintf("read %q at byte offset %d: %v", f.Name, pos, err))
 	}
 }
 

@@ -3,6 +3,8 @@ package wal
 import (
 	"encoding/binary"
 	"hash/crc32"
+	"io"
+	"iter"
 
 	"trine/internal/core"
 	"trine/internal/journal/format"
@@ -25,9 +27,21 @@ type Buffer struct {
 	buf       []byte
 	frames    uint32
 	streams   []core.StreamID
-	payload   int // bytes of frames
+	payload   int // bytes of frames in buf
 	smallUses uint8
+
+	references []reference
+	referenced int // their total size
 }
+
+// reference is the data of a large entry, which belongs before buf[at].
+type reference struct {
+	at   int
+	data []byte
+}
+
+// Copies reports whether AddEntry copies an entry's data. For a large entry, two more system calls cost less.
+func Copies(e *core.Entry) bool { return len(e.Data) <= format.LargeDataBytes }
 
 // Reset empties the buffer, and keeps its memory.
 func (b *Buffer) Reset() {
@@ -44,11 +58,17 @@ func (b *Buffer) Add(h format.Header, data []byte) {
 	b.addStream(h.Stream)
 }
 
-// AddEntry appends an entry's frame.
+// AddEntry appends an entry's frame. The data must not change until Reset or Shrink.
 func (b *Buffer) AddEntry(s core.StreamID, e *core.Entry, flags uint8) {
 	b.frames++
-	b.buf = format.AppendEntry(b.buf, s, e, flags)
 	b.addStream(s)
+	if Copies(e) {
+		b.buf = format.AppendEntry(b.buf, s, e, flags)
+		return
+	}
+	b.buf = format.AppendHeader(b.buf, format.EntryHeader(s, e, flags), e.Data)
+	b.references = append(b.references, reference{len(b.buf), e.Data})
+	b.referenced += len(e.Data)
 }
 
 // addStream lists a stream in the trailer. A stream's frames are usually adjacent, and duplicates are harmless.
@@ -59,7 +79,7 @@ func (b *Buffer) addStream(s core.StreamID) {
 }
 
 // Size returns the number of encoded bytes.
-func (b *Buffer) Size() int64 { return int64(len(b.buf)) }
+func (b *Buffer) Size() int64 { return int64(len(b.buf) + b.referenced) }
 
 // Cap returns the capacity of the buffer.
 func (b *Buffer) Cap() int { return cap(b.buf) }
@@ -67,25 +87,71 @@ func (b *Buffer) Cap() int { return cap(b.buf) }
 // Reserve makes room for n bytes of frames at once.
 func (b *Buffer) Reserve(n int) { b.buf = format.Reserve(b.buf, n) }
 
-// Shrink releases a large buffer. If first is set, the caller uses it for every call, and it is kept while large writes
-// continue.
+// Shrink releases the entries' data, and a large buffer. If first is set, the caller uses the buffer for every call, and
+// it is kept while large writes continue.
 func (b *Buffer) Shrink(first bool) {
+	b.references = nil
 	if cap(b.buf) > SplitBytes && !first || !worthKeeping(b.buf, len(b.buf), &b.smallUses) {
 		b.buf = nil
 	}
 }
 
-// Frames returns the frames of a sealed write.
-func (b *Buffer) Frames() []byte { return b.buf[WriteHeaderBytes : WriteHeaderBytes+b.payload] }
+// Frames yields the header and the data of each frame of a sealed write.
+func (b *Buffer) Frames(yield func(format.Header, []byte) bool) {
+	references := b.references
+	for at := WriteHeaderBytes; at < WriteHeaderBytes+b.payload; {
+		h, err := format.ParseHeader(b.buf[at:])
+		core.Assert(err == nil, "validated write contains an invalid frame: %v", err)
+		at += format.HeaderBytes
+		var data []byte
+		if len(references) > 0 && references[0].at == at {
+			data, references = references[0].data, references[1:]
+		} else {
+			data = b.buf[at : at+int(h.Length)]
+			at += len(data)
+		}
+		if !yield(h, data) {
+			return
+		}
+	}
+}
 
-// Seal adds the padding, the trailer and the header, and returns the bytes to write at pos.
-func (b *Buffer) Seal(gen, seq, flushed uint64, pos int64) []byte {
+// Pieces yields the encoded bytes in order. It omits the first skip bytes of the header.
+func (b *Buffer) Pieces(skip int) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		from := skip
+		for _, r := range b.references {
+			if !yield(b.buf[from:r.at]) || !yield(r.data) {
+				return
+			}
+			from = r.at
+		}
+		yield(b.buf[from:])
+	}
+}
+
+// writeAt writes a sealed buffer.
+func (b *Buffer) writeAt(f io.WriterAt, pos int64) error {
+	for piece := range b.Pieces(0) {
+		if _, err := f.WriteAt(piece, pos); err != nil {
+			return err
+		}
+		pos += int64(len(piece))
+	}
+	return nil
+}
+
+// Seal adds the padding, the trailer and the header for a write at pos.
+func (b *Buffer) Seal(gen, seq, flushed uint64, pos int64) {
 	be := binary.BigEndian
 	b.payload = len(b.buf) - WriteHeaderBytes
-	for len(b.buf)%8 != 0 {
+	for b.Size()%8 != 0 {
 		b.buf = append(b.buf, 0)
 	}
-	body := crc32.Checksum(b.buf[WriteHeaderBytes:], format.Castagnoli)
+	var body uint32
+	for piece := range b.Pieces(WriteHeaderBytes) {
+		body = crc32.Update(body, format.Castagnoli, piece)
+	}
 	at := len(b.buf)
 	b.buf = be.AppendUint32(b.buf, TrailerMagic)
 	b.buf = be.AppendUint32(b.buf, uint32(len(b.streams)))
@@ -103,12 +169,11 @@ func (b *Buffer) Seal(gen, seq, flushed uint64, pos int64) []byte {
 	be.PutUint64(h[16:], seq)
 	be.PutUint64(h[24:], flushed)
 	be.PutUint64(h[32:], uint64(pos))
-	be.PutUint32(h[40:], uint32(b.payload))
+	be.PutUint32(h[40:], uint32(b.payload+b.referenced))
 	be.PutUint32(h[44:], b.frames)
 	be.PutUint32(h[48:], uint32(len(b.streams)))
 	be.PutUint32(h[52:], body)
 	be.PutUint32(h[60:], crc32.Checksum(h[:60], format.Castagnoli))
-	return b.buf
 }
 
 // Unseal undoes Seal, so that the write can be retried.
@@ -116,7 +181,7 @@ func (b *Buffer) Unseal() { b.buf = b.buf[:WriteHeaderBytes+b.payload] }
 
 // A large buffer is kept while large writes continue, because allocating it costs as much as filling it.
 const (
-	keptBytesMax = 17 << 20 // holds one large entry: clients send up to 16 MiB at a time
+	keptBytesMax = 17 << 20 // a node writes up to 16 MiB at a time
 	SmallUsesMax = 64       // consecutive small writes after which a large buffer is released
 )
 

@@ -10,6 +10,37 @@ import (
 	"trine/internal/journal/journaltest"
 )
 
+func joinPieces(b *Buffer) []byte { return slices.Concat(slices.Collect(b.Pieces(0))...) }
+
+func joinFrames(b *Buffer) (frames []byte) {
+	for h, data := range b.Frames {
+		frames = format.AppendFrame(frames, h, data)
+	}
+	return frames
+}
+
+func TestLargeEntriesAreEncodedAlikeWithoutACopy(t *testing.T) {
+	const large = format.LargeDataBytes + 1
+	var copied, referring Buffer
+	copied.Reset()
+	referring.Reset()
+	for i, size := range []int{large, large + 2, 0, 5, large + 1} {
+		e := core.Entry{Index: core.Index(i + 1), Kind: core.EntryQueue, Data: slices.Repeat([]byte{byte(i + 1)}, size)}
+		copied.Add(format.EntryHeader(7, &e, 0), e.Data)
+		referring.AddEntry(7, &e, 0)
+	}
+	referring.Seal(1, 2, 3, 4)
+	referring.Unseal()
+	referring.Seal(11, 12, 13, DataStart)
+	copied.Seal(11, 12, 13, DataStart)
+	journaltest.Expect(t, "same write", slices.Equal(joinPieces(&referring), joinPieces(&copied)), true)
+	journaltest.Expect(t, "same frames", slices.Equal(joinFrames(&referring), joinFrames(&copied)), true)
+	journaltest.Expect(t, "size", referring.Size(), copied.Size())
+	journaltest.Expect(t, "buffer is small", referring.Cap() < large, true)
+	referring.Shrink(true)
+	journaltest.Expect(t, "references after Shrink", len(referring.references), 0)
+}
+
 func TestLogWritesHaveTheSpecifiedFormat(t *testing.T) {
 	var w Buffer
 	var frames []byte
@@ -30,8 +61,9 @@ func TestLogWritesHaveTheSpecifiedFormat(t *testing.T) {
 		body, journaltest.Sealed(48, "TRWE", int32(3), 12, 8, 9, 8, int32(3)))
 	w.Seal(1, 2, 3, 4)
 	w.Unseal()
-	journaltest.ExpectBytes(t, "write", w.Seal(11, 12, 13, DataStart), want)
-	journaltest.ExpectBytes(t, "frames", w.Frames(), frames)
+	w.Seal(11, 12, 13, DataStart)
+	journaltest.ExpectBytes(t, "write", joinPieces(&w), want)
+	journaltest.ExpectBytes(t, "frames", joinFrames(&w), frames)
 
 	file := append(make([]byte, DataStart), want...)
 	h, ok := ParseWriteHeader(file[:DataStart+WriteHeaderBytes], DataStart, 11)

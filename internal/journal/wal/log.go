@@ -91,7 +91,8 @@ func (l *Log) Append(b *Batch) error {
 	}
 	f := l.active
 	b.Seq, b.Pos = l.seq+1, f.End
-	if _, err := f.Data.WriteAt(b.Seal(f.Gen, b.Seq, l.flushed, b.Pos), b.Pos); err != nil {
+	b.Seal(f.Gen, b.Seq, l.flushed, b.Pos)
+	if err := b.writeAt(f.Data, b.Pos); err != nil {
 		b.Unseal()
 		if vfs.Full(err) { // free the space of a partial write
 			if e := f.Data.Truncate(f.End); e != nil && !vfs.Full(e) {

@@ -65,7 +65,7 @@ func (g *group) installAndTruncate(s *index.Stream, batch *wal.Batch, w *core.Wr
 }
 
 func (g *group) addEntries(s *index.Stream, batch *wal.Batch, w *core.Write, flags uint8) {
-	batch.Reserve(frameBytes(w))
+	batch.Reserve(bufferBytes(w))
 	for i := range w.Entries {
 		batch.AddEntry(w.Stream, &w.Entries[i], flags)
 	}

@@ -10,6 +10,7 @@ import (
 	"trine/internal/journal/flusher"
 	"trine/internal/journal/format"
 	"trine/internal/journal/index"
+	"trine/internal/journal/wal"
 )
 
 // Rejection is a write that had no effect. Err has the kind core.Full if the disk has no space, or core.Invalid if the
@@ -63,11 +64,14 @@ func (set *Set) SegmentBytes() (appended, pending int64) {
 	return set.appended.Load(), set.appending.Load()
 }
 
-// frameBytes returns the size of the frames for a write's entries, with room for a few notes.
-func frameBytes(w *core.Write) int {
+// bufferBytes returns the memory that a wal.Buffer needs for a write's entries, with room for a few notes.
+func bufferBytes(w *core.Write) int {
 	n := format.LargeSlackBytes
 	for i := range w.Entries {
-		n += format.HeaderBytes + len(w.Entries[i].Data)
+		n += format.HeaderBytes
+		if e := &w.Entries[i]; wal.Copies(e) {
+			n += len(e.Data)
+		}
 	}
 	return n
 }
@@ -75,7 +79,9 @@ func frameBytes(w *core.Write) int {
 // entryBytes returns the size of the frames for the entries of writes.
 func entryBytes(ws []core.Write) (n int64) {
 	for i := range ws {
-		n += int64(frameBytes(&ws[i]) - format.LargeSlackBytes)
+		for k := range ws[i].Entries {
+			n += int64(format.HeaderBytes + len(ws[i].Entries[k].Data))
+		}
 	}
 	return n
 }
