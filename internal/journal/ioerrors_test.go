@@ -3,7 +3,6 @@ package journal
 import (
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"reflect"
 	"slices"
@@ -17,7 +16,6 @@ import (
 	"trine/internal/journal/format"
 	"trine/internal/journal/journaltest"
 	"trine/internal/journal/vfs"
-	"trine/internal/journal/wal"
 )
 
 // diskOperation prepares a journal, and returns the operation whose calls of the disk will fail. It can be repeated.
@@ -398,7 +396,6 @@ func TestIOErrorInOpenIsReportedAndLosesNothing(t *testing.T) {
 			switch {
 			case err != nil:
 				expectError(t, call.String(), err, "input/output error")
-				maps.DeleteFunc(fs.open, func(_ io.Closer, name string) bool { return wal.IsLogFile(name) })
 				expect(t, "files left open after "+call.String(), fs.open, "map[]")
 				f.checkRecovery(mem.Kill(), false)
 			case call.modifies() || slices.Contains([]string{"mkdir", "lock", "get"}, call.op):

@@ -97,8 +97,8 @@ func (pl *Pipeline) Apply(batch *wal.Batch) error {
 	if err := pl.dir.Failure(); err != nil {
 		return err
 	}
-	pl.log.Files.Applied(batch.File)
 	pl.index.Apply(batch)
+	pl.log.Files.Applied(batch.File)
 	pl.progress.Broadcast()
 	return nil
 }

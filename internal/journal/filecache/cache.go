@@ -3,7 +3,10 @@ package filecache
 import (
 	"container/list"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
+	"sync/atomic"
 
 	"trine/internal/journal/datadir"
 	"trine/internal/journal/format"
@@ -21,6 +24,8 @@ type Cache struct {
 	dir  *datadir.Dir
 	logs *wal.FileSet
 	cfg  Config
+
+	closed atomic.Bool
 
 	mu         sync.Mutex
 	handles    map[format.FileID]*Handle
@@ -142,9 +147,7 @@ func (c *Cache) RemoveObsolete(closing ...*Handle) {
 	c.obsolete = nil
 	c.mu.Unlock()
 	for _, h := range closing {
-		if h.f != nil {
-			h.f.Close()
-		}
+		h.close()
 		if h.obsolete {
 			c.dir.Remove(h.Name) // if this fails, the next start finds the file
 			if h.ID.Kind == format.InPack {
@@ -167,16 +170,19 @@ func (c *Cache) pinLocked(k format.FileID) *Handle {
 	return h
 }
 
-// Close closes all files, including those of the log. No other call may be running.
+// Close closes all files, including those of the log. Open fails afterward, because the result of a mapped load
+// can outlive the journal.
 func (c *Cache) Close() {
+	c.closed.Store(true)
 	for _, f := range c.logs.All() {
 		if f.Data != nil {
 			f.Data.Close()
 		}
 	}
-	for _, h := range c.handles {
-		if h.f != nil {
-			h.f.Close()
-		}
+	c.mu.Lock()
+	handles := slices.AppendSeq(slices.Clone(c.obsolete), maps.Values(c.handles))
+	c.mu.Unlock()
+	for _, h := range handles {
+		h.close()
 	}
 }

@@ -37,3 +37,12 @@ func TestLeastRecentlyUsedFileIsClosed(t *testing.T) {
 	r.Files.Release(b, a, c)
 	journaltest.Expect(t, "idle files", r.Files.Snapshot().Idle, []string{c.Name, a.Name})
 }
+
+func TestClosedCacheOpensNoFile(t *testing.T) {
+	r := rig.New(t)
+	h := pinNewSegment(r)
+	r.Files.Close()
+	_, err := r.Files.Open(h)
+	journaltest.ExpectError(t, "Open", err, "journal is closed")
+	journaltest.Expect(t, "open files", len(r.Files.Snapshot().Open), 0)
+}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 
+	"trine/internal/journal/datadir"
 	"trine/internal/journal/format"
 	"trine/internal/journal/vfs"
 	"trine/internal/journal/wal"
@@ -37,6 +38,15 @@ func (h *Handle) Attachment(create func() any) any {
 	return h.attachment
 }
 
+func (h *Handle) close() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.f != nil {
+		h.f.Close()
+		h.f = nil
+	}
+}
+
 // Check returns an error if the file is open, and has been removed, moved or replaced.
 func (h *Handle) Check() error {
 	h.mu.Lock()
@@ -55,10 +65,14 @@ func (c *Cache) Acquire(kind format.FileKind, number uint64) (*Handle, vfs.File,
 	return h, f, err
 }
 
-// Open returns a pinned file. The first call opens it and verifies its header. Errors are of type *format.CorruptionError.
+// Open returns a pinned file. The first call opens it and verifies its header. Before Close, errors are of
+// type *format.CorruptionError.
 func (c *Cache) Open(h *Handle) (vfs.File, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if c.closed.Load() {
+		return nil, datadir.ErrClosed
+	}
 	if h.f != nil {
 		return h.f, nil
 	}
@@ -88,9 +102,8 @@ func (c *Cache) Open(h *Handle) (vfs.File, error) {
 
 // Invalidate closes a file that was replaced, so that its next use opens it again. No other call may be running.
 func (c *Cache) Invalidate(k format.FileID) {
-	if h := c.handles[k]; h != nil && h.f != nil {
-		h.f.Close()
-		h.f = nil
+	if h := c.handles[k]; h != nil {
+		h.close()
 	}
 }
 

@@ -49,3 +49,10 @@ func TestEntryJoinsThePreviousPartIfItIsClose(t *testing.T) {
 		journaltest.Expect(t, name, ps[0].Flags, c.flags)
 	}
 }
+
+func TestPartWithoutRecordsHasNoAge(t *testing.T) {
+	p := format.Part{Base: 5, Next: 6}
+	journaltest.Expect(t, "old with a record", p.OlderThan(10, 10), true)
+	p.Next = p.Base
+	journaltest.Expect(t, "old without records", p.OlderThan(10, 10), false)
+}

@@ -131,9 +131,12 @@ func (s *Store) ReplaceDiskID(as core.DiskID) error {
 	}
 	old := s.replacementID
 	s.replacementID = as
-	err := s.writeDisk(max(int(s.version.Load()), 2))
+	version := max(s.version.Load(), 2) // the first with a replacement ID
+	err := s.writeDisk(int(version))
 	if err != nil {
 		s.replacementID = old
+		return err
 	}
-	return err
+	s.version.Store(version)
+	return nil
 }

@@ -29,3 +29,10 @@ func TestUncleanShutdownIsReportedUntilItIsRegistered(t *testing.T) {
 	r.Must(r.Identity.SaveRun(true))
 	journaltest.Expect(t, "unclean after the registration", r.AfterPowerFailure().Identity.Report().Owes, false)
 }
+
+func TestReplacementIDKeepsItsFormatVersion(t *testing.T) {
+	r := rig.New(t)
+	r.Must(r.Identity.ReplaceDiskID(8))
+	r.Must(r.Identity.Bind(11, 2))
+	journaltest.Expect(t, "version", r.AfterPowerFailure().Identity.Report().Version, 2)
+}

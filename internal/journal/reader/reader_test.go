@@ -20,3 +20,14 @@ func TestCorruptEntryIsSkippedOnlyOnRequest(t *testing.T) {
 	r.Must(err)
 	journaltest.Expect(t, "entries after the corruption", entries, journaltest.EntriesAt(2))
 }
+
+func TestRecordsOfAMissingSegmentAreOmitted(t *testing.T) {
+	r := rig.New(t)
+	r.AddSegment(1, journaltest.EntriesAt(1)...)
+	r = r.AfterPowerFailure() // closes the segment's file
+	part := &r.Index.Get(1).Parts[0]
+	r.Must(r.Disk.Remove(r.Files.PartName(part)))
+	entries, err := r.Reader.Load(core.Load{Stream: 1, Records: []core.StoredRecord{{Position: part.Pos, Length: 10}}})
+	r.Must(err)
+	journaltest.Expect(t, "records", len(entries), 0)
+}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"path"
+	"slices"
 	"sort"
 	"strconv"
 	"strings"
@@ -29,6 +30,7 @@ func (rc *recovery) readLogs(covered uint64) error {
 		return fmt.Errorf("open journal %q: %w", rc.Dir.Path, err)
 	}
 	var live []foundLog
+	defer func() { rc.closeUnreplayed(live) }()
 	for _, n := range names {
 		if strings.HasSuffix(n, format.TempSuffix) {
 			rc.leftovers = append(rc.leftovers, path.Join(rc.logPath, n))
@@ -42,6 +44,7 @@ func (rc *recovery) readLogs(covered uint64) error {
 		header := make([]byte, wal.SecondHeaderPos+wal.FileHeaderBytes)
 		h, err := rc.readLogHeader(f, header)
 		if err != nil {
+			live = append(live, foundLog{f: f})
 			return err
 		}
 		if h.Gen <= covered {
@@ -67,6 +70,16 @@ func (rc *recovery) readLogs(covered uint64) error {
 	}
 	rc.logState.Gen = covered
 	return rc.replayLogs(live)
+}
+
+// closeUnreplayed closes the files that the log has not taken over because of an error.
+func (rc *recovery) closeUnreplayed(logs []foundLog) {
+	replayed := rc.Log.Files.All()
+	for _, l := range logs {
+		if l.f.Data != nil && !slices.Contains(replayed, l.f) {
+			l.f.Data.Close()
+		}
+	}
 }
 
 // newestContiguous splits sorted files into the newest ones with consecutive generations, and the rest. It is used if the
