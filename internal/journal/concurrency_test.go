@@ -112,7 +112,7 @@ func TestWritersReadersAndTheCleanerMayRunAtOnce(t *testing.T) {
 	}
 	now := core.Stamp(0)
 	go c.again(func() error { now += 6000; return j.Clean(now, 0) })
-	go c.again(func() error { j.Stats(); j.Bytes(1); return j.Rest() })
+	go c.again(func() error { j.Stats(); j.Bytes(1); return j.RecordFlush() })
 	c.writers.Wait()
 	c.stop.Store(true)
 	c.others.Wait()

@@ -236,7 +236,7 @@ func TestRealFilesKeepWhatTheyWereGiven(t *testing.T) {
 			}
 		}
 	}
-	if err := j.Rest(); err != nil {
+	if err := j.RecordFlush(); err != nil {
 		t.Fatal(err)
 	}
 	if err := j.Close(); err != nil {

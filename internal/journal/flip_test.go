@@ -50,7 +50,7 @@ func restedDisk(t *testing.T) *vfs.MemFS {
 		now += 100
 	}
 	for range 3 {
-		if now += 1100; j.Clean(now, 0) != nil || j.Rest() != nil {
+		if now += 1100; j.Clean(now, 0) != nil || j.RecordFlush() != nil {
 			t.Fatal("rest")
 		}
 	}

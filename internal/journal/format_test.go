@@ -15,7 +15,7 @@ func TestFilesHaveTheSpecifiedFormat(t *testing.T) {
 	f.append(4, journaltest.Synced, 200)
 	f.recycleLog()
 	f.ok(f.j.Bind(11, 12))
-	f.ok(f.j.Told())
+	f.ok(f.j.MarkRegistered())
 	_, err := f.j.BeginRun()
 	f.ok(err)
 	f.stop(closed)

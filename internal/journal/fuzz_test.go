@@ -68,7 +68,7 @@ func smallDisk(t testing.TB) *vfs.MemFS {
 			t.Fatal(err)
 		}
 	}
-	if err := j.Rest(); err != nil {
+	if err := j.RecordFlush(); err != nil {
 		t.Fatal(err)
 	}
 	return fs.Kill()

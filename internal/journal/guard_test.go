@@ -33,7 +33,7 @@ func busy(j *Journal) (synced, unsynced core.Index) {
 		write(j.WriteLazy, core.FlushLazy, 2, &unsynced)
 		if i%8 == 7 {
 			j.Clean(core.Stamp(i)*cleaner.RoundMs, 0)
-			j.Rest()
+			j.RecordFlush()
 		}
 	}
 	j.Close()

@@ -11,11 +11,11 @@ func (j *Journal) Bind(cluster uint64, node core.NodeID) error { return j.identi
 // Rebind changes the directory's cluster ID, after a recovery from a loss of quorum.
 func (j *Journal) Rebind(from, to uint64) error { return j.identity.Rebind(from, to) }
 
-// Told records that the cluster has registered this run, and any unclean shutdown before it.
-func (j *Journal) Told() error { return j.identity.MarkRegistered() }
+// MarkRegistered records that the cluster has registered this run, and any unclean shutdown before it.
+func (j *Journal) MarkRegistered() error { return j.identity.MarkRegistered() }
 
 // BeginRun begins a new run within this process, and returns the run history.
 func (j *Journal) BeginRun() (core.DiskRuns, error) { return j.identity.BeginRun() }
 
-// Forget returns a new disk ID to a directory that was restored from an older copy.
-func (j *Journal) Forget(as core.DiskID) error { return j.identity.ReplaceDiskID(as) }
+// ReplaceDiskID returns a new disk ID to a directory that was restored from an older copy.
+func (j *Journal) ReplaceDiskID(as core.DiskID) error { return j.identity.ReplaceDiskID(as) }

@@ -52,7 +52,7 @@ func TestIdentityChangesAreDurableOrHaveNoEffect(t *testing.T) {
 		{func() error { return f.j.Rebind(5, 6) }, "disk", core.OK, "disk 7, node 2 of 6, version 1, runs 0+1"},
 		{func() error { return f.j.Rebind(5, 6) }, "", core.OK, ""},
 		{beginRun, "run", core.OK, "disk 7, node 2 of 6, version 1, runs 0+1+2"},
-		{func() error { return f.j.Forget(8) }, "run", core.OK, "disk 8, node 2 of 6, version 2, runs 0, anew"},
+		{func() error { return f.j.ReplaceDiskID(8) }, "run", core.OK, "disk 8, node 2 of 6, version 2, runs 0, anew"},
 		{func() error { return f.j.Mark(core.ClusterVersion) }, "disk", core.OK,
 			fmt.Sprintf("disk 8, node 2 of 6, version %d, runs 0, anew", core.ClusterVersion)},
 		{func() error { return f.j.Mark(core.ClusterVersion) }, "", core.OK, ""},
@@ -73,7 +73,7 @@ func TestIdentityChangesAreDurableOrHaveNoEffect(t *testing.T) {
 		expect(t, what, stored(), c.want)
 	}
 	f.restart(killed)
-	f.ok(f.j.Told())
+	f.ok(f.j.MarkRegistered())
 	f.restart(killed)
 	expect(t, "after the registration", identityText(f.report), fmt.Sprintf("disk 8, node 2 of 6, version %d, runs 1+2", core.ClusterVersion))
 }
@@ -82,7 +82,7 @@ func TestFailedIdentityChangeIsNotStoredByTheNextOne(t *testing.T) {
 	f := newFixture(t)
 	f.ok(f.j.Bind(5, 2))
 	f.fs.fail(syscall.ENOSPC, "write disk")
-	expectError(t, "Forget", f.j.Forget(8), "no space")
+	expectError(t, "ReplaceDiskID", f.j.ReplaceDiskID(8), "no space")
 	expectError(t, "Rebind", f.j.Rebind(5, 6), "no space")
 	f.fs.heal()
 	f.ok(f.j.Mark(2))
@@ -101,10 +101,10 @@ func TestRunsAreRememberedUntilTheClusterKnowsOne(t *testing.T) {
 	if runs, err := f.j.BeginRun(); err != nil || runs.Now() != 5<<40 {
 		t.Errorf("a journal that is only inspected begins the run %v: %v", runs, err)
 	}
-	f.ok(f.j.Told())
+	f.ok(f.j.MarkRegistered())
 	f.restart(powerCut)
-	f.ok(f.j.Told())
-	expect(t, "calls without news", f.fs.trace(func() { f.ok(f.j.Told()) }), "[]")
+	f.ok(f.j.MarkRegistered())
+	expect(t, "calls without news", f.fs.trace(func() { f.ok(f.j.MarkRegistered()) }), "[]")
 	f.restart(closed)
 	expect(t, "runs", identityText(f.report), "disk 7, node 0 of 0, version 1, runs 5")
 }
@@ -126,7 +126,7 @@ func TestUncleanShutdownIsReportedUntilTheClusterIsTold(t *testing.T) {
 		{told: true, how: closed, clean: true, sameBoot: true},
 	} {
 		if c.told {
-			f.ok(f.j.Told())
+			f.ok(f.j.MarkRegistered())
 		}
 		if f.stop(c.how); c.reboot {
 			f.mem = f.mem.Crash(1, 0)
@@ -139,7 +139,7 @@ func TestUncleanShutdownIsReportedUntilTheClusterIsTold(t *testing.T) {
 func TestOneIntactCopyOfEachIdentityRecordSuffices(t *testing.T) {
 	const mismatch, both = "checksum mismatch", "both copies of the record are corrupt"
 	f := newFixture(t, withRuns)
-	f.ok(f.j.Told())
+	f.ok(f.j.MarkRegistered())
 	f.stop(closed)
 	intact := f.mem
 	for _, c := range []struct {

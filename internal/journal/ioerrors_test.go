@@ -361,7 +361,7 @@ func TestFailedCloseIsReportedAndLosesNothing(t *testing.T) {
 func TestCloseFlushesSegmentsAlthoughTheLogIsFull(t *testing.T) {
 	f := newFixture(t)
 	f.append(1, journaltest.Unsynced, 200, 200)
-	f.ok(f.j.Rest())
+	f.ok(f.j.RecordFlush())
 	f.fs.fail(syscall.ENOSPC, "write wal")
 	expect(t, "Close", core.KindOf(f.j.Close()), core.Full)
 	f.restart(powerCut)

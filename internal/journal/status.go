@@ -32,14 +32,14 @@ func (j *Journal) Stats() Stats {
 	return s
 }
 
-// Usage returns the size of one stream, or of all if id is 0, and the free space at which Cramped begins to report
+// Usage returns the size of one stream, or of all if id is 0, and the free space at which NearlyFull begins to report
 // true. It does not access the disk.
 func (j *Journal) Usage(id core.StreamID) core.DiskUsage {
 	return core.DiskUsage{Reserved: j.dir.LowSpaceBytes(), Streams: j.index.Usage(id)}
 }
 
-// Cramped reports whether little more than the reserve is free. Callers should then avoid optional writes.
-func (j *Journal) Cramped() bool { return j.dir.NearlyFull() }
+// NearlyFull reports whether little more than the reserve is free. Callers should then avoid optional writes.
+func (j *Journal) NearlyFull() bool { return j.dir.NearlyFull() }
 
 // Bytes returns the size of a stream on the disk.
 func (j *Journal) Bytes(id core.StreamID) int64 { return j.index.Bytes(id) }

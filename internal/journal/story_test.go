@@ -46,7 +46,7 @@ func (s *story) play(t *testing.T, d *datadriven.TestData) string {
 	case "each", "lazy":
 		return s.write(t, d)
 	case "rest":
-		return text(s.j.Rest())
+		return text(s.j.RecordFlush())
 	case "clean":
 		ms := 0
 		d.MaybeScanArgs(t, "ms", &ms)

@@ -29,8 +29,8 @@ func (j *Journal) NewLargeWriter() *writer.Large { return j.writers.NewLarge() }
 // IsLarge reports whether w should be passed to a large writer, so that other writes need not wait for it.
 func (j *Journal) IsLarge(w *core.Write) bool { return j.writers.IsLarge(w) }
 
-// Rest records the last flush in the log, if no write has done so. The node calls it after 10 ms without a write.
-func (j *Journal) Rest() error { return j.pipeline.RecordFlush() }
+// RecordFlush records the last flush in the log, if no write has done so. The node calls it after 10 ms without a write.
+func (j *Journal) RecordFlush() error { return j.pipeline.RecordFlush() }
 
 // Load returns entries of a stream in order. See [reader.Reader.Load].
 func (j *Journal) Load(l core.Load) ([]core.Entry, error) { return j.reader.Load(l) }

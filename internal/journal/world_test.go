@@ -348,7 +348,7 @@ func (w *world) step() {
 	switch rapid.IntRange(0, 9).Draw(t, "step") {
 	case 0:
 		w.do("rest", nil, func() {
-			if err := w.j.Rest(); err != nil {
+			if err := w.j.RecordFlush(); err != nil {
 				t.Fatal(err)
 			}
 		})

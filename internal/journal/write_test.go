@@ -107,16 +107,16 @@ func TestOnlyBatchesAndFillsRespectTheReserve(t *testing.T) {
 	f.fs.during("write seg", func() {
 		f.fs.free = 1500
 		expect(t, "write beside another one", core.KindOf(f.try(f.appending(2, journaltest.Synced, 200))), core.Full)
-		expect(t, "cramped", f.j.Cramped(), true)
+		expect(t, "cramped", f.j.NearlyFull(), true)
 		f.fs.free++
 		f.append(2, journaltest.Synced, 200)
-		expect(t, "cramped", f.j.Cramped(), false)
+		expect(t, "cramped", f.j.NearlyFull(), false)
 	})
 	f.write(f.appending(1, journaltest.Unsynced, 200, 300))
 	f.fs.free = 1
 	f.fs.fail(syscall.EIO, "get space")
 	f.append(2, journaltest.Synced, 200)
-	expect(t, "cramped with unknown space", f.j.Cramped(), false)
+	expect(t, "cramped with unknown space", f.j.NearlyFull(), false)
 }
 
 func TestWritesLogOnlyWhatChanges(t *testing.T) {
@@ -189,8 +189,8 @@ func TestCountersMatchTheCallsOfTheDisk(t *testing.T) {
 		writes := f.fs.trace(func() {
 			f.write(f.appending(1, journaltest.Synced, 200), f.appending(2, journaltest.Synced, 200))
 			f.append(3, journaltest.Unsynced, 200, 300)
-			f.ok(f.j.Rest())
-			f.ok(f.j.Rest())
+			f.ok(f.j.RecordFlush())
+			f.ok(f.j.RecordFlush())
 		}, "write wal")
 		f.fs.heal()
 		want := Stats{Streams: 3, LogFiles: 1, LogBytes: int64(writes[1].size + writes[2].size + writes[3].size), LogWrites: 3, Flushes: 3,
@@ -210,7 +210,7 @@ func TestCountersMatchTheCallsOfTheDisk(t *testing.T) {
 			want string
 		}{{killed, "[[]]"}, {killed, "[]"}, {closed, "[]"}} {
 			f.restart(c.how)
-			expect(t, "writes of Rest after a start", f.logged(func() { f.ok(f.j.Rest()) }), c.want)
+			expect(t, "writes of RecordFlush after a start", f.logged(func() { f.ok(f.j.RecordFlush()) }), c.want)
 		}
 	})
 }

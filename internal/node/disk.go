@@ -22,12 +22,12 @@ type store interface {
 	WriteFill(ws []core.Write) ([]journal.Refusal, error) // flushed when it returns
 	Load(l core.Load) ([]core.Entry, error)
 	Bytes(s core.StreamID) int64 // at once
-	Rest() error                 // the last write gets its witness
+	RecordFlush() error          // records the last flush in the log
 
 	MarkUndecodable(s core.StreamID, at core.Offset, cause error) (known bool)
 }
 
-// restAfter is how long nothing is written before the last write gets its witness.
+// restAfter is how long nothing is written before records the last flush in the log.
 const restAfter = 10 * time.Millisecond
 
 // aside is the road of what is copied from other nodes, beside the two of core.Flush:
@@ -60,9 +60,9 @@ func newDisks(n *Node, s store) *disks {
 		d.unsynced = append(d.unsynced, newRoad(n, fmt.Sprintf("unsynced writer#%d", i+1), write, nil))
 	}
 	d.roads = append(slices.Clone(d.unsynced),
-		newRoad(n, "synced writer#0", s.WriteEach, s.Rest), newRoad(n, "catch-up writer#0", s.WriteFill, nil))
+		newRoad(n, "synced writer#0", s.WriteEach, s.RecordFlush), newRoad(n, "catch-up writer#0", s.WriteFill, nil))
 	if j, ok := s.(*journal.Journal); ok {
-		d.roads, d.isLarge = append(d.roads, newRoad(n, "large writer#0", j.NewLargeWriter().Write, s.Rest)), j.IsLarge
+		d.roads, d.isLarge = append(d.roads, newRoad(n, "large writer#0", j.NewLargeWriter().Write, s.RecordFlush)), j.IsLarge
 	}
 	return d
 }

@@ -92,7 +92,7 @@ func (n *Node) tendRuns() {
 		return
 	}
 	if now := n.runs.Load().Now(); i.DiskRun == 0 || i.DiskRun == now {
-		if err := n.disk.Told(); err != nil {
+		if err := n.disk.MarkRegistered(); err != nil {
 			n.log.Error("failed to write to the data directory", "err", err)
 		}
 	}
@@ -104,7 +104,7 @@ func (n *Node) forget() {
 		as := core.DiskID(drawID())
 		n.log.Warn("the data directory was restored from an older copy and is missing acknowledged writes; "+
 			"this node will not vote or count as in sync until it has caught up", "dir", n.cfg.Dir)
-		err := n.disk.Forget(as)
+		err := n.disk.ReplaceDiskID(as)
 		n.fail(&core.Error{Op: "join cluster", Name: n.cfg.Dir, Kind: core.Conflict,
 			Detail: "restart the node to let it catch up from its peers", Err: errors.Join(ErrForgot, err)})
 	})

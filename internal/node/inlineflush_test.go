@@ -28,7 +28,7 @@ func TestFlushThatDelaysOtherWorkEndsTheStreak(t *testing.T) {
 		m := mustStart(t, setup{id: 1})
 		pass(0)
 		streakAfter := func(meanwhile func(*road)) flushStreak {
-			r := newRoad(m.Node, "", nil, m.disk.Rest)
+			r := newRoad(m.Node, "", nil, m.disk.RecordFlush)
 			r.write, r.streak = (&fakeDisk{gate: func(core.Flush, []core.Write) error { meanwhile(r); return nil }}).WriteEach, 1
 			r.start([]core.Write{{}}, false)
 			m.loops.close() // the shard did not request this write
@@ -109,7 +109,7 @@ func TestOnlyReplaceableReaderOfUrgentWriteFlushesInline(t *testing.T) {
 
 func TestDiskRestsOnlyAfterTheLastInlineFlush(t *testing.T) {
 	m := mustStart(t, setup{id: 1})
-	r := newRoad(m.Node, "", nil, m.disk.Rest)
+	r := newRoad(m.Node, "", nil, m.disk.RecordFlush)
 	r.streak, r.spacing.flushed = observedFlushes, m.now().Mono+core.Minute
 	if wait := r.untilRest(); wait <= 0 || !r.streak.allowsInline() {
 		t.Errorf("after a recent flush, the wait is %d and the streak is %d", wait, r.streak)

@@ -74,11 +74,11 @@ type disk interface {
 	store
 	Bind(cluster uint64, node core.NodeID) error
 	Clean(now core.Stamp, budget int64) error
-	Told() error // the cluster knows how its runs ended
+	MarkRegistered() error // the cluster knows how its runs ended
 	BeginRun() (core.DiskRuns, error)
-	Forget(as core.DiskID) error
+	ReplaceDiskID(as core.DiskID) error
 	Mark(version int) error // what a version of the cluster brought may be stored from then on
-	Cramped() bool          // it has hardly room for more
+	NearlyFull() bool       // little more than the reserve is free
 	Stats() journal.Stats
 	Damage(s core.StreamID) string
 	DamagedStreams() []core.StreamID

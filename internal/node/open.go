@@ -76,7 +76,7 @@ func (n *Node) clean() {
 	n.diskWait.Go(n.flushOverdue)
 	run, cleanAt := uptime.Now(), uptime.Now().Add(cleanEvery)
 	for cramped := false; ; {
-		if c := n.disk.Cramped(); c != cramped {
+		if c := n.disk.NearlyFull(); c != cramped {
 			cramped = c
 			event := "disk space is no longer low"
 			if c {

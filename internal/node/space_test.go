@@ -107,7 +107,7 @@ func TestOnlyPatientWritesOnTheSyncedRoadLeaveTimeToHelp(t *testing.T) {
 	for _, c := range []struct{ synced, patient, want bool }{{true, true, true}, {true, false, false}, {false, true, false}} {
 		r := newRoad(m.Node, "", nil, nil)
 		if c.synced {
-			r.rest = m.disk.Rest
+			r.rest = m.disk.RecordFlush
 		}
 		r.spacing.flushed = never - flushGap // the gap cannot end during the test
 		if r.start([]core.Write{{Patient: c.patient}}, true); r.inGap() != c.want {

@@ -176,7 +176,7 @@ func (d *fakeDisk) BytesFrom(s core.StreamID, from core.Offset) (int64, int64) {
 func (d *fakeDisk) WriteFill(ws []core.Write) ([]journal.Refusal, error) {
 	return nil, d.write(aside, ws)
 }
-func (d *fakeDisk) Rest() error {
+func (d *fakeDisk) RecordFlush() error {
 	d.rests.Add(1)
 	return nil
 }
@@ -204,13 +204,13 @@ func (d *fakeDisk) Mark(version int) error {
 func (d *fakeDisk) MarkUndecodable(s core.StreamID, at core.Offset, _ error) bool {
 	return d.record("undecodable", s, at) != nil
 }
-func (d *fakeDisk) Clean(core.Stamp, int64) error { return d.record("clean") }
-func (d *fakeDisk) Told() error                   { return d.record("told") }
-func (d *fakeDisk) Forget(core.DiskID) error      { return d.record("forget") }
-func (*fakeDisk) Stats() journal.Stats            { return journal.Stats{} }
-func (d *fakeDisk) Cramped() bool                 { return d.low.Load() }
-func (*fakeDisk) DamagedStreams() []core.StreamID { return nil }
-func (*fakeDisk) Damage(core.StreamID) string     { return "" }
+func (d *fakeDisk) Clean(core.Stamp, int64) error   { return d.record("clean") }
+func (d *fakeDisk) MarkRegistered() error           { return d.record("told") }
+func (d *fakeDisk) ReplaceDiskID(core.DiskID) error { return d.record("forget") }
+func (*fakeDisk) Stats() journal.Stats              { return journal.Stats{} }
+func (d *fakeDisk) NearlyFull() bool                { return d.low.Load() }
+func (*fakeDisk) DamagedStreams() []core.StreamID   { return nil }
+func (*fakeDisk) Damage(core.StreamID) string       { return "" }
 
 func (*fakeDisk) Usage(core.StreamID) core.DiskUsage { return core.DiskUsage{} }
 

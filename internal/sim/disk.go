@@ -130,7 +130,7 @@ func (n *Node) measure(in []shard.Event) []shard.Event {
 	if err != nil {
 		free = -1
 	}
-	if cramped := (n.diskFaults.filled || n.limited) && n.j.Cramped(); cramped != m.cramped {
+	if cramped := (n.diskFaults.filled || n.limited) && n.j.NearlyFull(); cramped != m.cramped {
 		m.cramped = cramped
 		in = append(in, shard.Event{Kind: shard.Room, Gone: cramped})
 	}

@@ -180,7 +180,7 @@ func (r *runner) whole(n *Node) bool {
 		return false
 	}
 	// A full replica is about to leave the in-sync set. Other kinds of runs omit this, so that their seeds keep their traces.
-	if r.w.tiering != nil && slices.ContainsFunc(r.w.Nodes, func(x *Node) bool { return x.j.Cramped() }) {
+	if r.w.tiering != nil && slices.ContainsFunc(r.w.Nodes, func(x *Node) bool { return x.j.NearlyFull() }) {
 		return false
 	}
 	for _, s := range r.subjects {

@@ -87,7 +87,7 @@ func (m *moveRun) watch() {
 		return
 	}
 	for _, n := range m.w.Nodes {
-		if m.observeNode(n); n.up && n.j.Cramped() && m.w.now > m.fullUntil {
+		if m.observeNode(n); n.up && n.j.NearlyFull() && m.w.now > m.fullUntil {
 			m.fail(Crowded, "the disk of node %d is full: %+v", n.ID, n.j.Usage(0))
 		}
 	}

@@ -12,7 +12,7 @@ import (
 // forget makes a disk that was put back from an older copy another one, as a node does.
 func (n *Node) forget() {
 	disk := core.DiskID(1000 + 100*(n.used+1) + int(n.ID))
-	err := n.j.Forget(disk)
+	err := n.j.ReplaceDiskID(disk)
 	if vfs.Full(err) || errors.Is(err, syscall.EIO) { // the process ends, and its next run tries again
 		return
 	}

@@ -64,7 +64,7 @@ func (n *Node) show(v *shard.View) {
 		n.w.After(restAfter, func() {
 			if n.run == run && n.up {
 				if i := n.info(n.ID); i.DiskRun == 0 || i.DiskRun == n.runsKnown.Now() {
-					n.j.Told()
+					n.j.MarkRegistered()
 				}
 			}
 		})

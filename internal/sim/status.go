@@ -58,7 +58,7 @@ func (w *World) faults(kinds ...string) *healthtest.Faults {
 		if n.skew != 0 {
 			f.Kinds = append(f.Kinds, "clock_")
 		}
-		if n.up && n.j.Cramped() {
+		if n.up && n.j.NearlyFull() {
 			f.FullDisks = append(f.FullDisks, n.ID)
 		}
 		for _, o := range w.Nodes[:i] {

@@ -45,7 +45,7 @@ func (n *Node) rest() {
 	}
 	n.w.After(restAfter, func() {
 		if n.run == run && n.w.now >= n.restAt && !n.lanes[core.FlushEach].busy {
-			n.tended(n.j.Rest())
+			n.tended(n.j.RecordFlush())
 		}
 	})
 }

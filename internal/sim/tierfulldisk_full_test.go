@@ -12,7 +12,7 @@ func TestFollowerThatABurstHasFilledRecovers(t *testing.T) {
 	eachModeOnSmallDisks(t, func(s smallDisks) {
 		s.bucket.latency, s.capacity = 3*core.Second, 16<<20
 		s.alter(core.Keep{Tier: core.Tiering{Upload: true, LocalBytes: 2 * s.capacity}}) // a lower limit would throttle the burst
-		if err := s.fill(1050, 5*core.Millisecond); err != nil || !s.smallest.j.Cramped() {
+		if err := s.fill(1050, 5*core.Millisecond); err != nil || !s.smallest.j.NearlyFull() {
 			s.Fatalf("the follower is not full after %d writes: %v", s.next, err)
 		}
 		s.bucket.latency = core.Millisecond

@@ -68,7 +68,7 @@ func (s smallDisks) awaitRecovery() {
 	s.bucket.hangsTill, s.bucket.latency = 0, core.Millisecond
 	s.await("a write", func() bool { s.clean(); return s.tryWrite(stampAt(s.w.now)) == nil })
 	for _, n := range s.w.Nodes {
-		s.await("every replica", func() bool { s.clean(); return s.digest(n).Next == s.next && !n.j.Cramped() })
+		s.await("every replica", func() bool { s.clean(); return s.digest(n).Next == s.next && !n.j.NearlyFull() })
 	}
 }
 
