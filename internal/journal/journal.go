@@ -148,5 +148,6 @@ func (j *Journal) Close() error {
 
 func (j *Journal) closeFiles() {
 	j.reader.Close()
+	j.log.Close()
 	j.files.Close()
 }

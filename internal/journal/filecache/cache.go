@@ -170,15 +170,10 @@ func (c *Cache) pinLocked(k format.FileID) *Handle {
 	return h
 }
 
-// Close closes all files, including those of the log. Open fails afterward, because the result of a mapped load
+// Close closes all segments and packs. Open fails afterward, because the result of a mapped load
 // can outlive the journal.
 func (c *Cache) Close() {
 	c.closed.Store(true)
-	for _, f := range c.logs.All() {
-		if f.Data != nil {
-			f.Data.Close()
-		}
-	}
 	c.mu.Lock()
 	handles := slices.AppendSeq(slices.Clone(c.obsolete), maps.Values(c.handles))
 	c.mu.Unlock()

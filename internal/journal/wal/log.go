@@ -72,6 +72,19 @@ func (l *Log) State() State {
 	return State{l.gen, l.seq, l.nextName, slices.Clone(l.spares)}
 }
 
+// Close closes the log's files without flushing them. No other call may be running.
+func (l *Log) Close() {
+	files := l.Files.All()
+	if l.active != nil && !slices.Contains(files, l.active) { // its first write has failed
+		files = append(files, l.active)
+	}
+	for _, f := range files {
+		if f.Data != nil {
+			f.Data.Close()
+		}
+	}
+}
+
 // Active returns the file that the log appends to, or nil if this process has not begun one.
 func (l *Log) Active() *File {
 	l.mu.Lock()
