@@ -204,7 +204,7 @@ func TestWhatAQueueSettledLeavesMemory(t *testing.T) {
 	j, _ := open(t, fs, opt)
 	look := func(when string) {
 		t.Helper()
-		if n := len(j.index.Get(9).Parts); n > 20 {
+		if n := len(j.index.GetLocked(9).Parts); n > 20 {
 			t.Errorf("%s: %d places are remembered", when, n)
 		}
 		es, err := j.Load(core.Load{Stream: 9, From: 3, BytesMax: 1})
@@ -299,8 +299,8 @@ func TestARemovedStreamStaysAway(t *testing.T) {
 		}
 		busy(10)
 	}
-	if len(j.cleaner.Recycler.Packs()) > recycle.PacksMax || j.index.Len() != 3 {
-		t.Errorf("%d packs, %d streams are remembered", len(j.cleaner.Recycler.Packs()), j.index.Len())
+	if len(j.cleaner.Recycler.Packs()) > recycle.PacksMax || j.index.LenLocked() != 3 {
+		t.Errorf("%d packs, %d streams are remembered", len(j.cleaner.Recycler.Packs()), j.index.LenLocked())
 	}
 }
 

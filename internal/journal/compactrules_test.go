@@ -36,7 +36,7 @@ func (f *fixture) addRecords(records string) {
 // compact returns the records that are left, or "idle" if no compaction is due.
 func (f *fixture) compact() string {
 	f.Helper()
-	did := f.did(f.j.cleaner.Compact(f.j.index.Get(1), f.now))
+	did := f.did(f.j.cleaner.Compact(f.j.index.GetLocked(1), f.now))
 	if f.checkInvariants(); !did {
 		return "idle"
 	}
@@ -58,7 +58,7 @@ func TestCompactionRunsOnlyWhenItIsDue(t *testing.T) {
 	f.j.SetLocalRules(1, core.LocalRules{MaxCompactionLagMs: 2000})
 	expect(t, "before the maximum lag", f.compact(), "idle")
 	f.now++
-	f.j.index.Get(1).Corruption = "text"
+	f.j.index.GetLocked(1).Corruption = "text"
 	expect(t, "damaged", f.compact(), "idle")
 	f.restart(closed)
 	f.j.SetLocalRules(1, core.LocalRules{MaxCompactionLagMs: 2000})
@@ -116,7 +116,7 @@ func TestCompactionKeepsRecordsWithoutKeysAndDropsOtherEntries(t *testing.T) {
 	last.Kind, last.Count = core.EntryQueue, 0
 	f.write(core.Write{Stream: 1, Entries: []core.Entry{{Index: 1, Kind: core.EntryBatch, Count: 5, Data: b.Finish()}, opaque, last}})
 	f.write(core.Write{Stream: 1, Road: journaltest.Synced, Checkpoint: &core.Checkpoint{Index: 3, Next: 6}})
-	f.did(f.j.cleaner.Compact(f.j.index.Get(1), f.now))
+	f.did(f.j.cleaner.Compact(f.j.index.GetLocked(1), f.now))
 	es, err := loadAll(f.j, 1)
 	f.ok(err)
 	var offsets []core.Offset
@@ -127,7 +127,7 @@ func TestCompactionKeepsRecordsWithoutKeysAndDropsOtherEntries(t *testing.T) {
 func TestCompactionOfCorruptDataChangesNothing(t *testing.T) {
 	for name, harm := range map[string]func(*fixture){
 		"segment":    func(f *fixture) { f.corrupt(firstSegment, format.FileHeaderBytes+100) },
-		"checkpoint": func(f *fixture) { f.corrupt(firstLog, f.j.index.Get(1).CheckpointAt.Pos+format.HeaderBytes) },
+		"checkpoint": func(f *fixture) { f.corrupt(firstLog, f.j.index.GetLocked(1).CheckpointAt.Pos+format.HeaderBytes) },
 	} {
 		f := compactedLog(t, core.Keep{}, "a=1 a=2")
 		harm(f)
@@ -137,7 +137,7 @@ func TestCompactionOfCorruptDataChangesNothing(t *testing.T) {
 
 	f := compactedLog(t, core.Keep{}, "a=1 a=2")
 	f.write(core.Write{Stream: 1, Road: journaltest.Synced, Checkpoint: &core.Checkpoint{Index: 2, Next: 2, Memory: []byte{0xff}}})
-	if _, err := f.j.cleaner.Compact(f.j.index.Get(1), f.now); err == nil || len(f.files(".seg")) != 2 {
+	if _, err := f.j.cleaner.Compact(f.j.index.GetLocked(1), f.now); err == nil || len(f.files(".seg")) != 2 {
 		t.Errorf("undecodable checkpoint: %v; segments %v", err, f.files(".seg"))
 	}
 	f.verify()
@@ -149,7 +149,7 @@ func TestUndecodableBatchSuspendsOnlyTheCompactionOfItsStream(t *testing.T) {
 		f := compactedLog(t, core.Keep{}, "")
 		f.write(core.Write{Stream: 1, Entries: append(journaltest.EntriesAt(1), journaltest.RecordsEntry(2, 1, f.now, [2]string{"b", "1"}))})
 		f.addRecords("a=1 a=2")
-		f.j.index.Get(1).Compacted = cleaned
+		f.j.index.GetLocked(1).Compacted = cleaned
 		var logged []string
 		f.configureCleaner(func(o *Options) {
 			o.Undecodable = func(id core.StreamID, at core.Offset, _ error) { logged = append(logged, fmt.Sprint(id, "@", at)) }
@@ -176,7 +176,7 @@ func TestLogIsRecycledEarlyForAStreamThatAwaitsCompaction(t *testing.T) {
 		now  core.Stamp
 		want bool
 	}{{5, true}, {5, false}, {4 + recycle.EarlyMs, false}, {5 + recycle.EarlyMs, true}, {4 + recycle.EarlyMs, true}} {
-		expect(t, fmt.Sprint("step ", i), f.did(f.j.cleaner.Recycler.ScheduleForCompaction(f.j.index.Get(1), c.now)), c.want)
+		expect(t, fmt.Sprint("step ", i), f.did(f.j.cleaner.Recycler.ScheduleForCompaction(f.j.index.GetLocked(1), c.now)), c.want)
 	}
 	f.clean(0)
 	expect(t, "records and log files", fmt.Sprint(keysOf(t, f.j, 1), f.j.Stats().LogFiles), "[1 key=new] 1")
@@ -199,7 +199,7 @@ func TestCompactionWaitsForOpenTransactionsAndKeepsTheirMarkers(t *testing.T) {
 		w.lazy = false
 		w.checkpoint()
 		w.lazy, w.now = true, w.now+elapsed
-		_, err := w.j.cleaner.Compact(w.j.index.Get(3), w.now)
+		_, err := w.j.cleaner.Compact(w.j.index.GetLocked(3), w.now)
 		expectError(t, "compaction", err, "")
 		es, _ := loadAll(w.j, 3)
 		return indexesOf(slices.DeleteFunc(es, func(e core.Entry) bool { return e.Kind != core.EntryBatch }))
@@ -211,7 +211,7 @@ func TestCompactionWaitsForOpenTransactionsAndKeepsTheirMarkers(t *testing.T) {
 	put(-1, "a")
 	expect(t, "open transaction", compact(0), "[2 3 4]")
 	compact(0)
-	expect(t, "reads while it stays open", fs.trace(func() { w.j.cleaner.Compact(w.j.index.Get(3), w.now) }), "[]")
+	expect(t, "reads while it stays open", fs.trace(func() { w.j.cleaner.Compact(w.j.index.GetLocked(3), w.now) }), "[]")
 	w.end(7, true)
 	put(8, "a")
 	w.end(8, false)

@@ -145,9 +145,9 @@ func TestPurgeKeepsTheEntriesAfterACorruptOne(t *testing.T) {
 			w.last++
 			w.write(core.Write{Entries: []core.Entry{note(w.last)}})
 		}
-		w.j.index.SetNeedsPurge(true)
+		w.j.index.SetNeedsPurgeLocked(true)
 		w.run(620, "")
-		p := w.j.index.Get(3).Parts[0]
+		p := w.j.index.GetLocked(3).Parts[0]
 		if p.Kind != format.InPack || p.Last != 10 {
 			t.Fatalf("the entries are not in one pack%s", dump(w.j))
 		}
@@ -162,7 +162,7 @@ func TestPurgeKeepsTheEntriesAfterACorruptOne(t *testing.T) {
 				t.Fatalf("byte %d, %d s after a start: entries %v, %v; want all but 3", pos, seconds, got, err)
 			}
 		}
-		if w.j.index.Get(3).Parts[0].File == p.File || w.j.Damage(3) == "" {
+		if w.j.index.GetLocked(3).Parts[0].File == p.File || w.j.Damage(3) == "" {
 			t.Errorf("byte %d: want a new pack and a damaged stream%s", pos, dump(w.j))
 		}
 	}
@@ -177,7 +177,7 @@ func TestRecyclingKeepsEntriesThatAreTemporarilyUnreadable(t *testing.T) {
 			w.last++
 			w.write(core.Write{Entries: []core.Entry{note(w.last)}})
 		}
-		w.j.index.SetNeedsPurge(true)
+		w.j.index.SetNeedsPurgeLocked(true)
 		disk.Inject(fault)
 		w.run(620, "")
 		disk.Heal()
@@ -185,7 +185,7 @@ func TestRecyclingKeepsEntriesThatAreTemporarilyUnreadable(t *testing.T) {
 		if got, err := loadPast(w.j, 3); err != nil || len(got) != 10 {
 			t.Errorf("after read %d failed: entries %v, %v; want all 10", fault.After+1, got, err)
 		}
-		if parts := w.j.index.Get(3).Parts; len(parts) == 0 || parts[0].Kind != format.InPack {
+		if parts := w.j.index.GetLocked(3).Parts; len(parts) == 0 || parts[0].Kind != format.InPack {
 			t.Errorf("the log was not recycled afterwards%s", dump(w.j))
 		}
 	}

@@ -171,7 +171,7 @@ func TestSegmentThatLostItsHeaderStaysOpenUnlessTheDiskIsFull(t *testing.T) {
 			}
 			return nil
 		}))
-		expect(t, "segment is open", f.j.index.Get(1).OpenSegment(false) != nil, !full)
+		expect(t, "segment is open", f.j.index.GetLocked(1).OpenSegment(false) != nil, !full)
 		f.fs.heal()
 		f.expectDurable(journaltest.Unsynced, 0)
 	}

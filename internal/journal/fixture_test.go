@@ -305,7 +305,7 @@ func (f *fixture) indexes(id core.StreamID) []core.Index {
 
 // layout describes where a stream's entries are, as in "segment 1-8, log 9-9".
 func (f *fixture) layout(id core.StreamID) string {
-	return journaltest.PartsText(f.j.index.Get(id).Parts)
+	return journaltest.PartsText(f.j.index.GetLocked(id).Parts)
 }
 
 // verify checks the invariants, and compares the journal and its recovery with the models.
@@ -323,14 +323,14 @@ func (f *fixture) checkContents() {
 	for id, m := range f.models {
 		if !m.there {
 			_, err := f.j.Load(core.Load{Stream: id})
-			if s := f.j.index.Get(id); s != nil && !s.Stored { // a refused write has mentioned it
+			if s := f.j.index.GetLocked(id); s != nil && !s.Stored { // a refused write has mentioned it
 				continue
 			}
 			expectError(f, "load of a removed stream", err, "not found")
 			continue
 		}
 		present++
-		if err := m.checkEntries(f.j, nil, m.cpIndex(), m.last); err != nil || f.j.index.Get(id).Last != m.last {
+		if err := m.checkEntries(f.j, nil, m.cpIndex(), m.last); err != nil || f.j.index.GetLocked(id).Last != m.last {
 			f.Fatalf("stream %d, with the last index %d: %v%s", id, m.last, err, dump(f.j))
 		}
 	}
@@ -348,8 +348,8 @@ func (f *fixture) checkRecovery(disk *vfs.MemFS, power bool) {
 		}
 		err := m.check(j, r, power)
 		if err == nil && m.there && len(f.uncertain) == 0 {
-			if kept := f.j.index.Get(id); r.Road != kept.Path || !reflect.DeepEqual(j.index.Get(id).Retention, kept.Retention) {
-				err = fmt.Errorf("write path %d and rules %v were recovered", r.Road, j.index.Get(id).Retention)
+			if kept := f.j.index.GetLocked(id); r.Road != kept.Path || !reflect.DeepEqual(j.index.GetLocked(id).Retention, kept.Retention) {
+				err = fmt.Errorf("write path %d and rules %v were recovered", r.Road, j.index.GetLocked(id).Retention)
 			}
 		}
 		for _, w := range f.uncertain {
@@ -397,7 +397,7 @@ func suspendFlushes(j *Journal) (resume func()) {
 func reopenSegments(j *Journal) {
 	j.index.Lock()
 	defer j.index.Unlock()
-	for s := range j.index.All() {
+	for s := range j.index.AllLocked() {
 		if p := s.OpenSegment(false); p != nil {
 			j.files.Invalidate(format.FileID{Kind: format.InSegment, Number: p.File})
 		}

@@ -104,7 +104,7 @@ func needed(j *Journal, name string, at int64) bool {
 		}
 		return false
 	case strings.HasSuffix(name, ".pack"):
-		for s := range j.index.All() {
+		for s := range j.index.AllLocked() {
 			for _, p := range append(s.Parts, s.CatchUp...) {
 				if p.Kind == format.InPack && j.dir.FileName(format.FileID{Kind: format.InPack, Number: p.File}) == name && at >= p.Pos && at < p.End {
 					return true

@@ -19,7 +19,7 @@ func TestCheckpointWaitsForASegmentThatBeganDuringTheFlush(t *testing.T) {
 	w.write(core.Write{Keep: &core.Keep{SegmentMs: 1000}})
 	w.put("k", "first")
 	w.run(10, "")
-	if w.j.index.Get(3).OpenSegment(false) != nil {
+	if w.j.index.GetLocked(3).OpenSegment(false) != nil {
 		t.Fatalf("the segment is still open%s", dump(w.j))
 	}
 	checkpoint()
@@ -36,7 +36,7 @@ func TestCheckpointWaitsForASegmentThatBeganDuringTheFlush(t *testing.T) {
 			t.Fatal(err)
 		}
 		j, _ := open(t, mem.Crashed(1, 0), Options{ReserveBytes: 1})
-		if cp, records := j.index.Get(3).Checkpoint.Index, len(keysOf(t, j, 3)); int(cp) != want || records != want {
+		if cp, records := j.index.GetLocked(3).Checkpoint.Index, len(keysOf(t, j, 3)); int(cp) != want || records != want {
 			t.Fatalf("power cut after step %d: checkpoint at %d and %d records, want %d of both", step, cp, records, want)
 		}
 	}

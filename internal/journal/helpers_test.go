@@ -98,8 +98,8 @@ func writesText(ws []core.Write) string {
 // dump draws what a journal remembers, for messages.
 func dump(j *Journal) string {
 	var b strings.Builder
-	for _, id := range j.index.IDs() {
-		s := j.index.Get(id)
+	for _, id := range j.index.IDsLocked() {
+		s := j.index.GetLocked(id)
 		fmt.Fprintf(&b, "\nstream %d road %d known %v removed %v start %d last %d checkpoint %d at %+v "+
 			"home %d skip %d damage %q", id, s.Path, s.Stored, s.Removed, s.Start, s.Last, s.Checkpoint.Index, s.CheckpointAt,
 			s.LastPack, s.PackedSeq, s.Corruption)

@@ -15,10 +15,10 @@ func (f *fixture) checkInvariants() {
 	f.checkReleased()
 	f.checkFiles()
 	j, waiting := f.j, 0
-	for s := range j.index.All() {
+	for s := range j.index.AllLocked() {
 		p := s.OpenSegment(false)
 		unflushed := p != nil && p.End > p.Pos && (s.Durable == nil || s.Durable.End < p.End)
-		if s.Queued != slices.Contains(j.flusher.Queued(), s) || !s.Queued && (unflushed || s.PendingCheckpoint != nil || s.PendingReclaim != nil) {
+		if s.Queued != slices.Contains(j.flusher.QueuedLocked(), s) || !s.Queued && (unflushed || s.PendingCheckpoint != nil || s.PendingReclaim != nil) {
 			f.Fatalf("stream %d is not scheduled for a flush%s", s.ID, dump(j))
 		}
 		if s.Queued {
@@ -27,7 +27,7 @@ func (f *fixture) checkInvariants() {
 		f.checkParts(s, s.Parts)
 		f.checkParts(s, s.CatchUp)
 	}
-	expect(f, "streams that wait for a flush", len(j.flusher.Queued()), waiting)
+	expect(f, "streams that wait for a flush", len(j.flusher.QueuedLocked()), waiting)
 	for _, l := range j.log.Files.All() {
 		_, unapplied := j.log.Files.Users(l)
 		expect(f, "writes that were not applied", unapplied, 0)
@@ -69,7 +69,7 @@ func (f *fixture) checkReleased() {
 	if len(j.flusher.Locks.Held()) > 0 || appending != 0 {
 		f.Fatalf("locked streams: %v; bytes being appended: %d", j.flusher.Locks.Held(), appending)
 	}
-	for s := range j.index.All() {
+	for s := range j.index.AllLocked() {
 		if s.Writing && len(f.failures) == 0 {
 			f.Fatalf("stream %d is still being written", s.ID)
 		}
@@ -91,7 +91,7 @@ func (f *fixture) checkFiles() {
 		name := j.dir.FileName(format.FileID{Kind: format.InPack, Number: p.Number})
 		want = append(want, name, format.DirectoryCopyName(name))
 	}
-	for s := range j.index.All() {
+	for s := range j.index.AllLocked() {
 		for _, p := range slices.Concat(s.Parts, s.CatchUp) {
 			want = append(want, j.files.PartName(&p))
 		}

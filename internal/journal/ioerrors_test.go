@@ -33,7 +33,7 @@ func writeOperation(before core.Flush, w core.Write) diskOperation {
 func afterFill(op diskOperation) diskOperation {
 	return func(f *fixture) func() error {
 		act := op(f)
-		f.write(core.Write{Stream: 1, Road: f.j.index.Get(1).Path, Aside: true, Fill: true, Entries: journaltest.EntriesAt(3, 5)})
+		f.write(core.Write{Stream: 1, Road: f.j.index.GetLocked(1).Path, Aside: true, Fill: true, Entries: journaltest.EntriesAt(3, 5)})
 		return act
 	}
 }
@@ -101,7 +101,7 @@ var cleanerOperations = map[string]diskOperation{
 	"roll": cleaning(func(f *fixture) {
 		f.keep(1, core.Keep{SegmentMs: 1})
 		f.append(1, journaltest.Unsynced, 200)
-		f.did(f.j.flusher.RollAged(f.j.index.Get(1), f.now))
+		f.did(f.j.flusher.RollAged(f.j.index.GetLocked(1), f.now))
 	}),
 	"retention": cleaning(func(f *fixture) {
 		f.keep(1, core.Keep{BytesMax: 1, SegmentBytes: 1})
@@ -222,7 +222,7 @@ func TestCleanerWithoutSpaceCatchesUpLater(t *testing.T) {
 		f.verify()
 		f.ok(repeat())
 		f.verify()
-		if s := f.j.index.Get(1); s.PendingCheckpoint != nil || len(f.j.log.Files.All()) > 1 {
+		if s := f.j.index.GetLocked(1); s.PendingCheckpoint != nil || len(f.j.log.Files.All()) > 1 {
 			f.Fatalf("work is left; %d log files%s", len(f.j.log.Files.All()), dump(f.j))
 		}
 	})
@@ -378,7 +378,7 @@ func TestIOErrorInOpenIsReportedAndLosesNothing(t *testing.T) {
 	used.append(3, journaltest.Synced, 200)
 	used.checkpoint(3, 1)
 	used.append(2, journaltest.Unsynced, 200, 200)
-	used.overwrite(used.j.files.PartName(used.j.index.Get(2).OpenSegment(false)), format.FileHeaderBytes+400, []byte("torn"))
+	used.overwrite(used.j.files.PartName(used.j.index.GetLocked(2).OpenSegment(false)), format.FileHeaderBytes+400, []byte("torn"))
 	used.write(core.Write{Stream: 3, Road: journaltest.Synced, Fill: true, Entries: journaltest.EntriesAt(5)})
 	used.damaged = []core.StreamID{1, 2, 3} // the models accept a reported read error
 	_, err := used.j.BeginRun()

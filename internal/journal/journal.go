@@ -117,10 +117,10 @@ func (j *Journal) recover(opt *Options) (*core.DiskReport, error) {
 		return nil, err
 	}
 	j.cleaner.Recycler.Resume(result.Packs, result.Covered)
-	for s := range j.index.All() {
+	for s := range j.index.AllLocked() {
 		s.Unconfirmed = opt.ConfirmRules
 	}
-	j.index.SetNeedsPurge(j.index.Len() > 0) // the previous process may have stopped before its purge
+	j.index.SetNeedsPurgeLocked(j.index.LenLocked() > 0) // the previous process may have stopped before its purge
 	report := j.identity.Report()
 	report.Streams, report.Damage = result.Streams, j.dir.TakeWarnings()
 	return &report, nil

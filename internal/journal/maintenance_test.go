@@ -30,7 +30,7 @@ func TestUnsyncedStreamIsFlushedAfterASecondWithoutWrites(t *testing.T) {
 		f.clean(c.elapsed)
 		expect(t, fmt.Sprint("durable entries after step ", i), lastIndex(f.afterPowerCut(1)), c.durable)
 	}
-	expect(t, "streams that wait", len(f.j.flusher.Queued()), 0)
+	expect(t, "streams that wait", len(f.j.flusher.QueuedLocked()), 0)
 
 	for _, c := range []struct {
 		w    core.Write
@@ -74,10 +74,10 @@ func TestFlushRecordsOnlyWhatIsStillTrue(t *testing.T) {
 	f := segmentOf(t, 200, 200)
 	f.write(core.Write{Stream: 1, Checkpoint: journaltest.CheckpointAt(1), Reclaim: &core.Reclaim{}})
 	f.fs.during("sync wal", func() {
-		f.j.flusher.DeferCheckpoint(f.j.index.Get(1), &core.Write{Checkpoint: journaltest.CheckpointAt(2), Reclaim: &core.Reclaim{Below: 2}})
+		f.j.flusher.DeferCheckpoint(f.j.index.GetLocked(1), &core.Write{Checkpoint: journaltest.CheckpointAt(2), Reclaim: &core.Reclaim{Below: 2}})
 	})
 	f.clean(0)
-	expect(t, "what arrived while the log was flushed", fmt.Sprint(f.j.index.Get(1).Checkpoint.Index, f.j.index.Get(1).Reclaim.Below), "2 2")
+	expect(t, "what arrived while the log was flushed", fmt.Sprint(f.j.index.GetLocked(1).Checkpoint.Index, f.j.index.GetLocked(1).Reclaim.Below), "2 2")
 }
 
 func TestLargeCheckpointsAreLoggedInSeveralWrites(t *testing.T) {
@@ -88,7 +88,7 @@ func TestLargeCheckpointsAreLoggedInSeveralWrites(t *testing.T) {
 		f.write(w)
 	}
 	writes := f.fs.trace(func() { f.did(f.j.flusher.FlushDue(0, false)) }, "write wal")
-	if len(writes) != 2 || writes[1].size > 1000 || len(f.j.flusher.Queued()) > 0 || f.j.index.Get(3).Checkpoint.Index != 1 {
+	if len(writes) != 2 || writes[1].size > 1000 || len(f.j.flusher.QueuedLocked()) > 0 || f.j.index.GetLocked(3).Checkpoint.Index != 1 {
 		t.Errorf("writes of %v bytes%s", sizesOf(writes), dump(f.j))
 	}
 	f.checkInvariants()
@@ -150,7 +150,7 @@ func TestFlushLimitsCountFromTheFirstUnflushedWrite(t *testing.T) {
 	expect(t, "at the same time", overdue(1000), "[]")
 	expect(t, "before the limit", overdue(1099), "[]")
 	f.append(1, journaltest.Unsynced, 200)
-	expect(t, "streams with a backlog", f.j.flusher.Backlogs(), 2)
+	expect(t, "streams with a backlog", f.j.flusher.BacklogsLocked(), 2)
 	expect(t, "at the limit", overdue(1100), "[1]")
 	expect(t, "without new writes", overdue(1300), "[]")
 	f.append(1, journaltest.Unsynced, 200)
@@ -162,7 +162,7 @@ func TestFlushLimitsCountFromTheFirstUnflushedWrite(t *testing.T) {
 	}), "[2]")
 	expect(t, "after that", flushed(func() { f.append(2, journaltest.Unsynced, 200, 200) }), "[]")
 	f.j.SetLocalRules(2, core.LocalRules{})
-	expect(t, "rules and backlogs", fmt.Sprint(f.j.index.RuleCount(), f.j.flusher.Backlogs()), "2 0")
+	expect(t, "rules and backlogs", fmt.Sprint(f.j.index.RuleCountLocked(), f.j.flusher.BacklogsLocked()), "2 0")
 
 	f.append(1, journaltest.Unsynced, 200)
 	f.write(core.Write{Stream: 1, Remove: true})
@@ -194,7 +194,7 @@ func TestOpenSegmentIsClosedWhenItIsOld(t *testing.T) {
 		f := newFixture(t)
 		f.j.SetLocalRules(1, core.LocalRules{MaxCompactionLagMs: c.lag})
 		f.write(core.Write{Stream: 1, Keep: c.keep, Entries: []core.Entry{journaltest.SizedEntry(1, 200, f.now-c.recordAge), journaltest.SizedEntry(2, 200, f.now)}, Trim: c.trim})
-		s := f.j.index.Get(1)
+		s := f.j.index.GetLocked(1)
 		for _, elapsed := range []core.Stamp{1, 0, max(c.after-1, 0)} { // the clock goes back at first
 			expect(t, fmt.Sprint(name, " after ", elapsed), f.did(f.j.flusher.RollAged(s, f.now+elapsed)), false)
 		}
@@ -213,7 +213,7 @@ func TestOpenSegmentIsClosedWhenItIsOld(t *testing.T) {
 }
 
 func TestOldSegmentThatIsBeingWrittenIsClosedByItsWriter(t *testing.T) {
-	roll := func(f *fixture) { f.did(f.j.flusher.RollAged(f.j.index.Get(1), f.now+1)) }
+	roll := func(f *fixture) { f.did(f.j.flusher.RollAged(f.j.index.GetLocked(1), f.now+1)) }
 	write := func(f *fixture) { f.append(1, journaltest.Unsynced, 200) }
 	for name, c := range map[string]struct {
 		call        string
@@ -233,7 +233,7 @@ func TestOldSegmentThatIsBeingWrittenIsClosedByItsWriter(t *testing.T) {
 		f := newFixture(t)
 		f.keep(1, core.Keep{SegmentMs: 1})
 		write(f)
-		f.did(f.j.flusher.RollAged(f.j.index.Get(1), f.now))
+		f.did(f.j.flusher.RollAged(f.j.index.GetLocked(1), f.now))
 		f.fs.during(c.call, func() {
 			defer suspendFlushes(f.j)()
 			c.next(f)
@@ -272,7 +272,7 @@ func TestUnwantedOpenSegmentIsRemovedIfItIsLargeEnough(t *testing.T) {
 		f.append(1, journaltest.Unsynced, 200, c.size)
 		f.write(core.Write{Stream: 1, Checkpoint: journaltest.CheckpointAt(c.checkpoint), Trim: c.trim})
 		f.did(f.j.flusher.FlushDue(0, false))
-		s := f.j.index.Get(1)
+		s := f.j.index.GetLocked(1)
 		if f.fs.fail(syscall.ENOSPC, "write wal"); c.want == "" {
 			_, err := f.j.flusher.DropTrimmed(s)
 			expect(t, "without space", fmt.Sprint(core.KindOf(err) == core.Full, ", ", f.layout(1)), "true, segment 1-2 open")
@@ -308,7 +308,7 @@ func TestCleanerVisitsEachStreamOncePerRound(t *testing.T) {
 		return fmt.Sprint(f.did(f.j.cleaner.VisitStreams(f.now)), f.began)
 	}
 	expect(t, "first step", step(0), "true [1@1]")
-	f.j.index.Delete(2)
+	f.j.index.DeleteLocked(2)
 	expect(t, "second step", step(0), "true [3@1]")
 	expect(t, "third step", step(0), "true [4@1]")
 	expect(t, "after the round", step(0), "false []")
@@ -319,17 +319,17 @@ func TestCleanerVisitsEachStreamOncePerRound(t *testing.T) {
 	step(-cleaner.RoundMs)
 	expect(t, "rounds of verification after the clock went back", f.j.reader.Period(), 2)
 
-	for _, id := range f.j.index.IDs() {
-		f.j.index.Delete(id)
+	for _, id := range f.j.index.IDsLocked() {
+		f.j.index.DeleteLocked(id)
 	}
 	for id := range core.StreamID(cleaner.StreamsPerStep + 3) {
-		f.j.index.Put(&index.Stream{ID: id, Stored: id != 0, Removed: id == 1, Parts: make([]format.Part, 1)})
+		f.j.index.PutLocked(&index.Stream{ID: id, Stored: id != 0, Removed: id == 1, Parts: make([]format.Part, 1)})
 	}
-	f.j.index.Get(2).Parts = nil
+	f.j.index.GetLocked(2).Parts = nil
 	expect(t, "step over many streams", step(cleaner.RoundMs), "true []")
 	expect(t, "no streams are left", step(0), "false []")
-	for _, id := range f.j.index.IDs() {
-		f.j.index.Delete(id)
+	for _, id := range f.j.index.IDsLocked() {
+		f.j.index.DeleteLocked(id)
 	}
 	expect(t, "round without streams", step(cleaner.RoundMs), "false []")
 }
@@ -368,16 +368,16 @@ func TestReclaimRewritesClosedSegmentsWithinTheBudget(t *testing.T) {
 		rewritten  int64
 	}{{12, 599, 1}, {12, 600, 2}, {12, 1199, 2}, {12, 9000, 3}, {9, 9000, 3}, {8, 9000, 2}} {
 		f := reclaimed(t, c.checkpoint)
-		expect(t, "work", f.did(f.j.cleaner.Reclaimer.Shrink(f.j.index.Get(1), f.now, c.budget)), true)
+		expect(t, "work", f.did(f.j.cleaner.Reclaimer.Shrink(f.j.index.GetLocked(1), f.now, c.budget)), true)
 		expect(t, fmt.Sprintf("bytes copied with %+v", c), f.j.Stats().CopiedBytes, 200*c.rewritten)
-		expect(t, "records held by the first segment", f.j.index.Get(1).Parts[0].LiveOffsets, 1)
+		expect(t, "records held by the first segment", f.j.index.GetLocked(1).Parts[0].LiveOffsets, 1)
 		f.verify()
 	}
 
 	f := reclaimed(t, 3)
 	f.corrupt(firstSegment, format.FileHeaderBytes+550)
 	f.clean(0)
-	expect(t, "corrupt segment", fmt.Sprint(f.damaged, f.j.index.Get(1).Parts[0].File), "[1] 1")
+	expect(t, "corrupt segment", fmt.Sprint(f.damaged, f.j.index.GetLocked(1).Parts[0].File), "[1] 1")
 	f.checkFiles()
 }
 
@@ -385,6 +385,6 @@ func TestRewriteDoesNotRestoreEntriesThatAnInstallHasRemoved(t *testing.T) {
 	f := reclaimed(t, 3)
 	f.write(core.Write{Stream: 1, Fill: true, Entries: journaltest.EntriesAt(2, 3)})
 	f.fs.during("syncdir seg", func() { f.write(core.Write{Stream: 1, Install: journaltest.CheckpointAt(3), Above: 1}) })
-	f.did(f.j.cleaner.Reclaimer.Shrink(f.j.index.Get(1), f.now, 1))
+	f.did(f.j.cleaner.Reclaimer.Shrink(f.j.index.GetLocked(1), f.now, 1))
 	f.verify()
 }

@@ -46,7 +46,7 @@ func newMappedFixture(t *testing.T, fs vfs.FS, batches, size int) *mappedFixture
 		f.batches = append(f.batches, es[len(es)-1])
 	}
 	f.write(core.Write{Entries: es})
-	f.segment = j.dir.FileName(format.FileID{Kind: format.InSegment, Number: j.index.Get(mappedStream).Parts[0].File})
+	f.segment = j.dir.FileName(format.FileID{Kind: format.InSegment, Number: j.index.GetLocked(mappedStream).Parts[0].File})
 	f.clean(0)
 	return f
 }
@@ -187,7 +187,7 @@ func TestTruncatedSegmentFailsMappedBatches(t *testing.T) {
 		for _, inFlight := range []bool{true, false} {
 			f := newMappedFixture(t, vfs.OSFS(), 20, 8<<10)
 			batches, l := f.loadTwice()
-			if err := os.Truncate(f.segment, f.j.index.Get(mappedStream).Parts[0].End-lost); err != nil {
+			if err := os.Truncate(f.segment, f.j.index.GetLocked(mappedStream).Parts[0].End-lost); err != nil {
 				t.Fatal(err)
 			}
 			if !inFlight {

@@ -49,7 +49,7 @@ func TestAPackThatLacksItsLastBytesIsRead(t *testing.T) {
 // behead turns over a bit in checkpoints of a stream that packs hold.
 func behead(t *testing.T, fs *vfs.MemFS, id core.StreamID, copies int) {
 	j, _ := open(t, fs.Clone(), tiny())
-	at := j.index.Get(id).CheckpointAt
+	at := j.index.GetLocked(id).CheckpointAt
 	if at.Kind != format.InPack {
 		t.Fatalf("the checkpoint is in a %v", at.Kind)
 	}

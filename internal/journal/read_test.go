@@ -71,7 +71,7 @@ func TestFramesAreFoundAcrossTheEndOfARead(t *testing.T) {
 	for _, rest := range []int{0, 1, format.HeaderBytes - 1, format.HeaderBytes, format.HeaderBytes + 1, 199, 200} {
 		f := segmentOf(t, reader.ReadBytesMin-rest, 200, 200)
 		var got []core.Index
-		f.ok(f.j.reader.ScanPart(f.j.index.Get(1), &f.j.index.Get(1).Parts[0], func(h *format.Header, _ []byte) bool { got = append(got, h.Index); return true }))
+		f.ok(f.j.reader.ScanPart(f.j.index.GetLocked(1), &f.j.index.GetLocked(1).Parts[0], func(h *format.Header, _ []byte) bool { got = append(got, h.Index); return true }))
 		expect(t, fmt.Sprint("with ", rest, " bytes of the second frame"), got, "[1 2 3]")
 	}
 }
@@ -221,7 +221,7 @@ func TestCorruptFrameInTheLogHarmsOnlyItsOwnStream(t *testing.T) {
 		f.write(f.appending(1, journaltest.Synced, 200), f.appending(2, journaltest.Synced, 200))
 		f.append(3, journaltest.Synced, 1000)
 		f.write(f.appending(1, journaltest.Synced, 1000), f.appending(2, journaltest.Synced, 200), core.Write{Stream: 1, Road: journaltest.Synced, Entries: journaltest.EntriesAt(3)})
-		start := f.j.index.Get(1).Parts[1].Pos + 1000
+		start := f.j.index.GetLocked(1).Parts[1].Pos + 1000
 		f.corrupt(firstLog, start+c.pos)
 		if c.want != "" {
 			c.want = damageText(firstLog, start+200, c.want)

@@ -18,7 +18,7 @@ func TestClientsVerifyEachBatchOfASegmentOncePerRound(t *testing.T) {
 		return len(got) > 0
 	}
 	corruptAll := func(f *fixture) {
-		for _, p := range f.j.index.Get(1).Parts {
+		for _, p := range f.j.index.GetLocked(1).Parts {
 			for pos := p.Pos + 150; pos < p.End; pos += 200 {
 				f.corrupt(f.j.files.PartName(&p), pos)
 			}

@@ -132,7 +132,7 @@ func TestFastWriterDoesNotStarveTheCleaner(t *testing.T) {
 	f.fs.heal()
 	last := f.model(1).last
 	expect(t, "Clean returned before the writer stopped", last < writesMax, true)
-	expect(t, "stored checkpoint", f.j.index.Get(1).Checkpoint.Index, last-1)
+	expect(t, "stored checkpoint", f.j.index.GetLocked(1).Checkpoint.Index, last-1)
 	expect(t, "parts of the other queue", f.layout(2), "")
 	f.verify()
 }

@@ -133,7 +133,7 @@ func TestEntriesAfterDamageAreDiscardedByTheNextChangeOfTheLog(t *testing.T) {
 			f.start()
 			r := f.report.Streams[0]
 			expect(t, "damage", r.Damage, damageText(firstSegment, format.FileHeaderBytes+400, "batch checksum mismatch; entries 3 to 5 are lost (offsets 2 to 4)"))
-			expect(t, "commit index and offsets", fmt.Sprint(r.State.Commit, f.j.index.Get(1).Parts[0].Next), "2 2")
+			expect(t, "commit index and offsets", fmt.Sprint(r.State.Commit, f.j.index.GetLocked(1).Parts[0].Next), "2 2")
 			expect(t, "segments", len(f.files(".seg")), 2)
 
 			c.w.Stream, c.w.Road = 1, road
@@ -208,7 +208,7 @@ func TestLostCheckpointIsReplacedByTheEntriesIfAllAreThere(t *testing.T) {
 		f.append(2, journaltest.Synced, 200)
 		f.checkpoint(2, 1)
 		f.recycleLog()
-		at := f.j.index.Get(1).CheckpointAt
+		at := f.j.index.GetLocked(1).CheckpointAt
 		name := f.j.dir.FileName(format.FileID{Kind: format.InPack, Number: at.File})
 		f.overwrite(name, at.Pos, replacement)
 		f.overwrite(name, at.Pos+int64(len(corrupt)), corrupt)
@@ -261,7 +261,7 @@ func TestStartRemovesLeftoversUnlessThereIsDamage(t *testing.T) {
 			expect(t, name+": "+file, slices.Contains(f.mem.Names(), file), slices.Contains(slices.Concat(c.kept, foreign), file))
 		}
 		f.append(2, journaltest.Unsynced, 200)
-		expect(t, "next segment", f.j.index.Get(2).Parts[0].File, 0x21)
+		expect(t, "next segment", f.j.index.GetLocked(2).Parts[0].File, 0x21)
 		expect(t, "notes about foreign files", strings.Contains(fmt.Sprint(f.report.Damage), "wal/"), false)
 	}
 }

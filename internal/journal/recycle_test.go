@@ -85,7 +85,7 @@ func TestChangesDuringRecyclingApplyToTheCopy(t *testing.T) {
 				c.w.Stream, c.w.Road = 1, journaltest.Synced
 				f.fs.during(call, func() { f.write(c.w) })
 				f.did(cleanStep(f.j, f.now, 0))
-				if s := f.j.index.Get(1); s != nil {
+				if s := f.j.index.GetLocked(1); s != nil {
 					expect(t, "parts", f.layout(1), c.want)
 				}
 				f.verify()
@@ -160,7 +160,7 @@ func TestRemovedStreamIsForgottenOnceNoPackCanReviveIt(t *testing.T) {
 				f.j.cleaner.Recycler.SchedulePacks(f.j.cleaner.Recycler.Packs()[rewrite-1].Number)
 			}
 			f.recycleLog()
-			expect(t, what, f.j.index.Get(1) != nil, want)
+			expect(t, what, f.j.index.GetLocked(1) != nil, want)
 			f.verify()
 		}
 		f.append(1, journaltest.Synced, 200)

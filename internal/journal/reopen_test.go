@@ -50,7 +50,7 @@ func TestRecordedEndOfASegmentDoesNotRestoreLostEntries(t *testing.T) {
 			harm(f)
 			for range 2 {
 				f.start()
-				expect(t, "end", fmt.Sprint(lastIndex(&f.report.Streams[0]), f.j.index.Get(1).Last, " ", f.layout(1)), "1 1 segment 1-1")
+				expect(t, "end", fmt.Sprint(lastIndex(&f.report.Streams[0]), f.j.index.GetLocked(1).Last, " ", f.layout(1)), "1 1 segment 1-1")
 				f.stop(killed)
 			}
 			f.start()

@@ -104,7 +104,7 @@ func TestRetentionRemovesRecordsOfSlowStreamsFromDisk(t *testing.T) {
 		// The longer retention moves the record to a pack or a segment before it expires.
 		for _, seconds := range []int{60, 1200} {
 			onBothWritePaths(t, fmt.Sprint(name, seconds), core.Keep{MsMax: int64(seconds) * 1000}, func(w *slowWriter) {
-				w.j.index.SetNeedsPurge(true) // as if another stream had been deleted
+				w.j.index.SetNeedsPurgeLocked(true) // as if another stream had been deleted
 				w.put("k", "secret"+filler)
 				w.run(seconds-5, filler)
 				w.wantReadable("secret", true)

@@ -312,8 +312,8 @@ func TestAbortedTransactionsLeaveNothing(t *testing.T) {
 	testtier.Slow(t)
 	w := newTransacted(t, core.Keep{Compact: true, SegmentBytes: 4000, TombstoneMs: 60_000})
 	bytes := func() (n int64) {
-		for i := range w.j.index.Get(3).Parts {
-			n += w.j.index.Get(3).Parts[i].Bytes()
+		for i := range w.j.index.GetLocked(3).Parts {
+			n += w.j.index.GetLocked(3).Parts[i].Bytes()
 		}
 		return n
 	}

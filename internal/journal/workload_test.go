@@ -212,7 +212,7 @@ func (w *workload) checkLoads() {
 	}
 	all, err := loadAll(w.j, id)
 	w.ok(err)
-	start, from, limit := w.j.index.Get(id).Start, core.Offset(w.rng.Int64N(int64(w.model(id).next)+1)), w.rng.IntN(1500)
+	start, from, limit := w.j.index.GetLocked(id).Start, core.Offset(w.rng.Int64N(int64(w.model(id).next)+1)), w.rng.IntN(1500)
 	all = slices.DeleteFunc(all, func(e core.Entry) bool { return e.Kind != core.EntryBatch || e.Next() <= start })
 	want := slices.DeleteFunc(slices.Clone(all), func(e core.Entry) bool { return e.Next() <= from })
 	got, err := w.j.Load(core.Load{Stream: id, From: from, BytesMax: limit})

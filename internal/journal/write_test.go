@@ -70,7 +70,7 @@ func TestWritesThatDoNotFitTheLogAreRefused(t *testing.T) {
 			f.checkInvariants()
 			f.restart(killed)
 			f.expectRecovered([]core.Index{c.last}, nil)
-			expect(t, what+": recovered path", f.j.index.Get(format.StreamMax).Path, road)
+			expect(t, what+": recovered path", f.j.index.GetLocked(format.StreamMax).Path, road)
 		}
 	}
 	for _, id := range []core.StreamID{0, format.StreamMax + 1} {

@@ -57,12 +57,12 @@ func TestSlowSegmentRollDelaysNoOtherStream(t *testing.T) {
 	checkpoint := func(id core.StreamID) core.Index {
 		j.index.Lock()
 		defer j.index.Unlock()
-		for j.index.Get(id).Checkpoint.Index == 0 {
+		for j.index.GetLocked(id).Checkpoint.Index == 0 {
 			j.index.Unlock()
 			runtime.Gosched()
 			j.index.Lock()
 		}
-		return j.index.Get(id).Checkpoint.Index
+		return j.index.GetLocked(id).Checkpoint.Index
 	}
 	cleaned := make(chan error)
 	go func() { cleaned <- j.Clean(1, 0) }()
@@ -201,7 +201,7 @@ func TestRecoveryWithConcurrentWriters(t *testing.T) {
 		j, _ := open(t, c.fs, tiny())
 		for s, least := range c.least {
 			id := core.StreamID(s + 1)
-			if least == 0 && j.index.Get(id) == nil {
+			if least == 0 && j.index.GetLocked(id) == nil {
 				continue
 			}
 			got, err := loadAll(j, id)

@@ -33,7 +33,7 @@ func newPass(cl *Cleaner, now core.Stamp, budget int64) *pass {
 func (p *pass) renewSteps() {
 	p.cl.index.Lock()
 	defer p.cl.index.Unlock()
-	p.flushSteps, p.recycleSteps = len(p.cl.Flusher.Queued())/flusher.FlushesPerStep+extraSteps, len(p.cl.logs.All())+extraSteps
+	p.flushSteps, p.recycleSteps = len(p.cl.Flusher.QueuedLocked())/flusher.FlushesPerStep+extraSteps, len(p.cl.logs.All())+extraSteps
 }
 
 func (p *pass) stages() []stage {

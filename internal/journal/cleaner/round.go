@@ -31,7 +31,7 @@ func (cl *Cleaner) VisitStreams(now core.Stamp) (did bool, err error) {
 			func(s *index.Stream) (bool, error) { cl.schedule(s); return false, nil },
 		} {
 			cl.index.Lock()
-			s := cl.index.Get(id)
+			s := cl.index.GetLocked(id)
 			cl.index.Unlock()
 			if s == nil {
 				continue
@@ -59,7 +59,7 @@ func (cl *Cleaner) beginRound(now core.Stamp) {
 	cl.Recycler.SetTime(now)
 	cl.Reader.ExpireVerified(now)
 	cl.index.Lock()
-	count := cl.index.Len()
+	count := cl.index.LenLocked()
 	cl.index.Unlock()
 	cl.round = make([]core.StreamID, 0, count)
 	cl.index.Scan(func(s *index.Stream) {
@@ -78,7 +78,7 @@ func (cl *Cleaner) schedule(s *index.Stream) {
 		return
 	}
 	if s.Reclaim != nil {
-		cl.index.QueueReclaimed(s)
+		cl.index.QueueReclaimedLocked(s)
 	}
 	if s.Reclaim != nil || s.Retention != nil && s.Retention.Compact {
 		cl.rewrites.Push(s)

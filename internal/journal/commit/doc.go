@@ -1,6 +1,6 @@
 // Package commit makes batches durable and then visible. Every write to the log passes through a [Pipeline].
 //
-//	batch ──▶ wal.Log.Append ──▶ wal.Log.Sync ──▶ index.Index.Apply ──▶ remove obsolete files
+//	batch ──▶ wal.Log.Append ──▶ wal.Log.Sync ──▶ update the index ───▶ remove obsolete files
 //	          one at a time      shared           in sequence order
 //
 // # Invariants

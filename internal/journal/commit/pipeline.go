@@ -91,13 +91,13 @@ func (pl *Pipeline) CommitAll(batches []wal.Batch, reject func(rest []wal.Batch,
 func (pl *Pipeline) Apply(batch *wal.Batch) error {
 	pl.index.Lock()
 	defer pl.index.Unlock()
-	for pl.index.Applied() != batch.Seq-1 && pl.dir.Writable() == nil {
+	for pl.index.AppliedLocked() != batch.Seq-1 && pl.dir.Writable() == nil {
 		pl.progress.Wait()
 	}
 	if err := pl.dir.Failure(); err != nil {
 		return err
 	}
-	pl.index.Apply(batch)
+	pl.index.ApplyLocked(batch)
 	pl.log.Files.Applied(batch.File)
 	pl.progress.Broadcast()
 	return nil

@@ -142,7 +142,7 @@ func (fl *Flusher) clearRecorded(all []segmentFlush) {
 			o.s.PendingReclaim = nil
 		}
 		if o.s.PendingCheckpoint != nil || o.s.PendingReclaim != nil {
-			fl.Enqueue(o.s)
+			fl.EnqueueLocked(o.s)
 		}
 	}
 }

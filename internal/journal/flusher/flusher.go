@@ -41,8 +41,8 @@ func New(dir *datadir.Dir, files *filecache.Cache, idx *index.Index, pipeline *c
 		Locks: newSegmentLocks(), unflushed: map[core.StreamID]backlog{}}
 }
 
-// Enqueue schedules a stream's open segment for a flush. The caller holds the index lock.
-func (fl *Flusher) Enqueue(s *index.Stream) {
+// EnqueueLocked schedules a stream's open segment for a flush. The caller holds the index lock.
+func (fl *Flusher) EnqueueLocked(s *index.Stream) {
 	if !s.Queued {
 		s.Queued = true
 		fl.queue = append(fl.queue, s)
@@ -63,11 +63,11 @@ func (fl *Flusher) DeferCheckpoint(s *index.Stream, w *core.Write) {
 		s.PendingReclaim = w.Reclaim
 	}
 	s.FlushSoon = s.FlushSoon || w.FlushSoon
-	fl.Enqueue(s)
+	fl.EnqueueLocked(s)
 }
 
-// Queued returns the streams that wait for a flush. The caller holds the index lock, and must not change the result.
-func (fl *Flusher) Queued() []*index.Stream { return fl.queue }
+// QueuedLocked returns the streams that wait for a flush. The caller holds the index lock, and must not change the result.
+func (fl *Flusher) QueuedLocked() []*index.Stream { return fl.queue }
 
 // UnflushedBytes returns the bytes in open segments whose flush is not recorded.
 func (fl *Flusher) UnflushedBytes() (n int64) {
@@ -115,7 +115,7 @@ func (fl *Flusher) FlushDue(now core.Stamp, closing bool) (did bool, err error) 
 	if core.KindOf(err) == core.Full && !closing {
 		fl.index.Lock()
 		for _, s := range ss {
-			fl.Enqueue(s)
+			fl.EnqueueLocked(s)
 		}
 		fl.index.Unlock()
 	}

@@ -12,7 +12,7 @@ import (
 func TestWaitingStreamsAreVisitedInTurnAndInBoundedSteps(t *testing.T) {
 	fl := &Flusher{index: &index.Index{}}
 	for id := range core.StreamID(ChecksPerStep + 20) {
-		fl.Enqueue(&index.Stream{ID: id})
+		fl.EnqueueLocked(&index.Stream{ID: id})
 		if id >= ChecksPerStep {
 			fl.queue[id].PendingCheckpoint = journaltest.CheckpointAt(1)
 		}

@@ -15,7 +15,7 @@ import (
 func (fl *Flusher) SetLocalRules(id core.StreamID, rules core.LocalRules) {
 	fl.index.Lock()
 	defer fl.index.Unlock()
-	fl.index.SetRules(id, rules)
+	fl.index.SetRulesLocked(id, rules)
 	if rules == (core.LocalRules{}) {
 		delete(fl.unflushed, id)
 	}
@@ -27,13 +27,13 @@ type backlog struct {
 	since   core.Stamp // no record was written earlier
 }
 
-// Backlogs returns how many streams with a flush limit have unflushed writes. The caller holds the index lock.
-func (fl *Flusher) Backlogs() int { return len(fl.unflushed) }
+// BacklogsLocked returns how many streams with a flush limit have unflushed writes. The caller holds the index lock.
+func (fl *Flusher) BacklogsLocked() int { return len(fl.unflushed) }
 
-// CountUnflushed counts entries that were appended to the stream's open segment, and reports whether the segment must be
+// CountUnflushedLocked counts entries that were appended to the stream's open segment, and reports whether the segment must be
 // flushed before the write completes. The caller holds the index lock.
-func (fl *Flusher) CountUnflushed(id core.StreamID, entries []core.Entry) bool {
-	rules := fl.index.Rules(id)
+func (fl *Flusher) CountUnflushedLocked(id core.StreamID, entries []core.Entry) bool {
+	rules := fl.index.RulesLocked(id)
 	if rules.FlushMs == 0 && rules.FlushRecords == 0 {
 		return false
 	}
@@ -48,8 +48,8 @@ func (fl *Flusher) CountUnflushed(id core.StreamID, entries []core.Entry) bool {
 	return rules.FlushRecords > 0 && b.records >= rules.FlushRecords
 }
 
-// MarkDirty records a write to a stream's open segment. The caller holds the index lock.
-func (fl *Flusher) MarkDirty(s *index.Stream) { fl.deadlines.written(s) }
+// MarkDirtyLocked records a write to a stream's open segment. The caller holds the index lock.
+func (fl *Flusher) MarkDirtyLocked(s *index.Stream) { fl.deadlines.written(s) }
 
 // FlushOverdue flushes the streams whose oldest unflushed write has reached LocalRules.FlushMs or FlushAgeMs. The caller's
 // interval determines how late that may happen. It runs beside the cleaner, which can be busy with one compaction for a
@@ -62,7 +62,7 @@ func (fl *Flusher) FlushOverdue(now core.Stamp) error {
 	due := fl.deadlines.advance(fl.flushClock, now)
 	fl.flushClock = now
 	for id, b := range fl.unflushed {
-		if limit := fl.index.Rules(id).FlushMs; limit > 0 && (int64(now-b.since) >= limit || now < b.since) {
+		if limit := fl.index.RulesLocked(id).FlushMs; limit > 0 && (int64(now-b.since) >= limit || now < b.since) {
 			due = append(due, id)
 		}
 	}
@@ -81,7 +81,7 @@ func (fl *Flusher) SyncStreams(ids []core.StreamID) error {
 	fl.index.Lock()
 	for _, id := range ids {
 		delete(fl.unflushed, id)
-		if s := fl.index.Get(id); s != nil && s.OpenSegment(false) != nil {
+		if s := fl.index.GetLocked(id); s != nil && s.OpenSegment(false) != nil {
 			s.Dirty = false
 			files = append(files, fl.files.Pin(format.InSegment, s.OpenSegment(false).File))
 		}

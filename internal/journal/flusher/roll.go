@@ -71,7 +71,7 @@ func (fl *Flusher) rollDue(s *index.Stream, now core.Stamp) bool {
 	if s.SeenFile != p.File || now < s.SeenAt {
 		s.SeenFile, s.SeenAt = p.File, now
 	}
-	age, watched := fl.index.SegmentAge(s), int64(now-s.SeenAt)
+	age, watched := fl.index.SegmentAgeLocked(s), int64(now-s.SeenAt)
 	// The timestamps matter after a restart, which forgets when the segment was first seen.
 	return watched >= age || watched >= RollGraceMs && (p.OlderThan(age, now) || p.Base < s.Start)
 }
@@ -111,7 +111,7 @@ func (fl *Flusher) trimmedSegment(s *index.Stream, end bool) *format.Part {
 	defer fl.index.Unlock()
 	p := s.OpenSegment(false)
 	if p == nil || s.Writing || p.Last > s.Checkpoint.Index || p.Next > s.Start ||
-		p.Bytes() < min(dropBytesMin, fl.index.SegmentBytes(s)/4) {
+		p.Bytes() < min(dropBytesMin, fl.index.SegmentBytesLocked(s)/4) {
 		return nil
 	}
 	if end {

@@ -8,8 +8,8 @@ import (
 	"trine/internal/journal/wal"
 )
 
-// Apply applies the next write of the log, which must be flushed. The caller holds the lock.
-func (idx *Index) Apply(batch *wal.Batch) {
+// ApplyLocked applies the next write of the log, which must be flushed.
+func (idx *Index) ApplyLocked(batch *wal.Batch) {
 	pos := batch.Pos + wal.WriteHeaderBytes
 	for h, data := range batch.Frames {
 		idx.applyOrWarn(batch.File, &h, data, pos, batch.Seq)
@@ -18,14 +18,14 @@ func (idx *Index) Apply(batch *wal.Batch) {
 	idx.applied = batch.Seq
 }
 
-// Applied returns the sequence number of the last applied write. The caller holds the lock.
-func (idx *Index) Applied() uint64 { return idx.applied }
+// AppliedLocked returns the sequence number of the last applied write.
+func (idx *Index) AppliedLocked() uint64 { return idx.applied }
 
 // EndRecovery records the last replayed write. From now on, segments that no stream needs are marked as obsolete.
 func (idx *Index) EndRecovery(seq uint64) { idx.applied, idx.recovering = seq, false }
 
-// ApplyFrames applies verified frames at a position of a log file, during recovery. The caller holds the lock.
-func (idx *Index) ApplyFrames(f *wal.File, pos int64, frames []byte, seq uint64) {
+// ApplyFramesLocked applies verified frames at a position of a log file, during recovery.
+func (idx *Index) ApplyFramesLocked(f *wal.File, pos int64, frames []byte, seq uint64) {
 	for len(frames) > 0 {
 		h, err := format.ParseHeader(frames)
 		core.Assert(err == nil, "validated write contains an invalid frame: %v", err)
@@ -41,7 +41,7 @@ func (idx *Index) applyOrWarn(f *wal.File, h *format.Header, data []byte, pos in
 }
 
 func (idx *Index) applyFrame(f *wal.File, h *format.Header, data []byte, pos int64, seq uint64) error {
-	s := idx.GetOrCreate(h.Stream)
+	s := idx.GetOrCreateLocked(h.Stream)
 	if s.LastLog != f.Gen {
 		s.LastLog = f.Gen
 		idx.byLog[f.Gen] = append(idx.byLog[f.Gen], s)
@@ -60,22 +60,22 @@ func (idx *Index) applyFrame(f *wal.File, h *format.Header, data []byte, pos int
 		s.Removed = false
 	}
 	if h.IsEntry() {
-		idx.Discard(s.AddEntry(h, data, at))
+		idx.DiscardLocked(s.AddEntry(h, data, at))
 		return nil
 	}
-	err := s.ApplyNote(h, data, at, idx.Discard)
+	err := s.ApplyNote(h, data, at, idx.DiscardLocked)
 	idx.deleted = idx.deleted || h.Kind == format.NoteRemove // a queue may have forgotten its parts
 	if h.Kind == format.NoteReclaim && !idx.recovering {
-		idx.QueueReclaimed(s)
+		idx.QueueReclaimedLocked(s)
 	}
 	if idx.recovering && (h.Kind == format.NoteSegment || h.Kind == format.NoteParts) {
-		idx.ReserveNumbers(s)
+		idx.ReserveNumbersLocked(s)
 	}
 	return err
 }
 
-// ReserveNumbers prevents the reuse of a recovered stream's segment numbers.
-func (idx *Index) ReserveNumbers(s *Stream) {
+// ReserveNumbersLocked prevents the reuse of a recovered stream's segment numbers.
+func (idx *Index) ReserveNumbersLocked(s *Stream) {
 	for _, ps := range [][]format.Part{s.Parts, s.CatchUp} {
 		for i := range ps {
 			if ps[i].Kind == format.InSegment {
@@ -85,9 +85,9 @@ func (idx *Index) ReserveNumbers(s *Stream) {
 	}
 }
 
-// Discard marks the segments among removed parts as obsolete. Recovery removes unused files at its end instead. The caller
+// DiscardLocked marks the segments among removed parts as obsolete. Recovery removes unused files at its end instead. The caller
 // holds the index lock.
-func (idx *Index) Discard(ps []format.Part) {
+func (idx *Index) DiscardLocked(ps []format.Part) {
 	if idx.recovering {
 		return
 	}
@@ -97,20 +97,20 @@ func (idx *Index) Discard(ps []format.Part) {
 	}
 }
 
-// InLog returns the streams that have frames in a generation of the log. The caller holds the lock.
-func (idx *Index) InLog(gen uint64) []*Stream { return idx.byLog[gen] }
+// InLogLocked returns the streams that have frames in a generation of the log.
+func (idx *Index) InLogLocked(gen uint64) []*Stream { return idx.byLog[gen] }
 
-// ForgetLog drops the result of InLog for a recycled generation. The caller holds the lock.
-func (idx *Index) ForgetLog(gen uint64) { delete(idx.byLog, gen) }
+// ForgetLogLocked drops the result of InLogLocked for a recycled generation.
+func (idx *Index) ForgetLogLocked(gen uint64) { delete(idx.byLog, gen) }
 
-// NeedsPurge reports whether records were deleted since the last purge began. The caller holds the lock.
-func (idx *Index) NeedsPurge() bool { return idx.deleted }
+// NeedsPurgeLocked reports whether records were deleted since the last purge began.
+func (idx *Index) NeedsPurgeLocked() bool { return idx.deleted }
 
-// SetNeedsPurge sets the result of NeedsPurge. The caller holds the lock.
-func (idx *Index) SetNeedsPurge(needed bool) { idx.deleted = needed }
+// SetNeedsPurgeLocked sets the result of NeedsPurgeLocked.
+func (idx *Index) SetNeedsPurgeLocked(needed bool) { idx.deleted = needed }
 
-// QueueReclaimed records that a stream may have segments without live records. The caller holds the lock.
-func (idx *Index) QueueReclaimed(s *Stream) { idx.reclaimed.Push(s) }
+// QueueReclaimedLocked records that a stream may have segments without live records.
+func (idx *Index) QueueReclaimedLocked(s *Stream) { idx.reclaimed.Push(s) }
 
 // TakeReclaimed returns the streams that were queued since the last call.
 func (idx *Index) TakeReclaimed() []*Stream {

@@ -20,7 +20,7 @@ type Config struct {
 	OnCorruption func(core.StreamID, error) // if not nil, is called without the lock for a stream's first corruption
 }
 
-// Index maps stream IDs to their state. Its methods take the lock, unless their comment says that the caller holds it.
+// Index maps stream IDs to their state. Its methods take the lock, unless their name ends in Locked.
 type Index struct {
 	files *filecache.Cache
 	cfg   Config
@@ -31,7 +31,7 @@ type Index struct {
 	byLog      map[uint64][]*Stream // the streams with frames in each generation of the log
 	applied    uint64               // sequence number of the last applied write
 	recovering bool
-	deleted    bool // see NeedsPurge
+	deleted    bool // see NeedsPurgeLocked
 	reclaimed  Queue
 }
 
@@ -42,11 +42,11 @@ func New(files *filecache.Cache, cfg Config) *Index {
 		byLog: map[uint64][]*Stream{}, recovering: true}
 }
 
-// Get returns a stream, or nil. The caller holds the lock.
-func (idx *Index) Get(id core.StreamID) *Stream { return idx.streams[id] }
+// GetLocked returns a stream, or nil.
+func (idx *Index) GetLocked(id core.StreamID) *Stream { return idx.streams[id] }
 
-// GetOrCreate returns a stream, and adds it if it is new. The caller holds the index lock.
-func (idx *Index) GetOrCreate(id core.StreamID) *Stream {
+// GetOrCreateLocked returns a stream, and adds it if it is new.
+func (idx *Index) GetOrCreateLocked(id core.StreamID) *Stream {
 	s := idx.streams[id]
 	if s == nil {
 		s = &Stream{ID: id}
@@ -55,20 +55,20 @@ func (idx *Index) GetOrCreate(id core.StreamID) *Stream {
 	return s
 }
 
-// Put adds or replaces a stream. The caller holds the lock.
-func (idx *Index) Put(s *Stream) { idx.streams[s.ID] = s }
+// PutLocked adds or replaces a stream.
+func (idx *Index) PutLocked(s *Stream) { idx.streams[s.ID] = s }
 
-// Delete forgets a stream that no file refers to. The caller holds the lock.
-func (idx *Index) Delete(id core.StreamID) { delete(idx.streams, id) }
+// DeleteLocked forgets a stream that no file refers to.
+func (idx *Index) DeleteLocked(id core.StreamID) { delete(idx.streams, id) }
 
-// Len returns the number of streams, including removed ones. The caller holds the lock.
-func (idx *Index) Len() int { return len(idx.streams) }
+// LenLocked returns the number of streams, including removed ones.
+func (idx *Index) LenLocked() int { return len(idx.streams) }
 
-// All returns the streams in no particular order. The caller holds the lock.
-func (idx *Index) All() iter.Seq[*Stream] { return maps.Values(idx.streams) }
+// AllLocked returns the streams in no particular order.
+func (idx *Index) AllLocked() iter.Seq[*Stream] { return maps.Values(idx.streams) }
 
-// IDs returns the IDs of all streams in ascending order. The caller holds the lock.
-func (idx *Index) IDs() []core.StreamID { return slices.Sorted(maps.Keys(idx.streams)) }
+// IDsLocked returns the IDs of all streams in ascending order.
+func (idx *Index) IDsLocked() []core.StreamID { return slices.Sorted(maps.Keys(idx.streams)) }
 
 // Scan calls visit for each stream, with the index lock held. It releases the lock regularly, because the event loops and
 // the writers need it. A stream that is added or removed meanwhile may be omitted.
@@ -87,11 +87,11 @@ func (idx *Index) Scan(visit func(*Stream)) {
 	}
 }
 
-// Rules returns a stream's local rules. The caller holds the lock.
-func (idx *Index) Rules(id core.StreamID) core.LocalRules { return idx.rules[id] }
+// RulesLocked returns a stream's local rules.
+func (idx *Index) RulesLocked(id core.StreamID) core.LocalRules { return idx.rules[id] }
 
-// SetRules replaces a stream's local rules. The caller holds the lock.
-func (idx *Index) SetRules(id core.StreamID, rules core.LocalRules) {
+// SetRulesLocked replaces a stream's local rules.
+func (idx *Index) SetRulesLocked(id core.StreamID, rules core.LocalRules) {
 	if rules == (core.LocalRules{}) {
 		delete(idx.rules, id)
 	} else {
@@ -99,19 +99,19 @@ func (idx *Index) SetRules(id core.StreamID, rules core.LocalRules) {
 	}
 }
 
-// RuleCount returns the number of streams with local rules. The caller holds the lock.
-func (idx *Index) RuleCount() int { return len(idx.rules) }
+// RuleCountLocked returns the number of streams with local rules.
+func (idx *Index) RuleCountLocked() int { return len(idx.rules) }
 
-// SegmentBytes returns the size at which a stream's segments are closed. The caller holds the index lock.
-func (idx *Index) SegmentBytes(s *Stream) int64 {
+// SegmentBytesLocked returns the size at which a stream's segments are closed.
+func (idx *Index) SegmentBytesLocked(s *Stream) int64 {
 	if s.Retention != nil && s.Retention.SegmentBytes > 0 {
 		return s.Retention.SegmentBytes
 	}
 	return idx.cfg.SegmentBytes
 }
 
-// SegmentAge returns the age in milliseconds at which the stream's segments are closed. The caller holds the index lock.
-func (idx *Index) SegmentAge(s *Stream) int64 {
+// SegmentAgeLocked returns the age in milliseconds at which the stream's segments are closed.
+func (idx *Index) SegmentAgeLocked(s *Stream) int64 {
 	if s.Retention == nil {
 		return math.MaxInt64
 	}
@@ -130,10 +130,10 @@ func (idx *Index) OpenSegment(s *Stream, catchUp bool) (p format.Part, roll bool
 	return idx.OpenSegmentLocked(s, catchUp)
 }
 
-// OpenSegmentLocked is like OpenSegment. The caller holds the index lock.
+// OpenSegmentLocked is like OpenSegment.
 func (idx *Index) OpenSegmentLocked(s *Stream, catchUp bool) (p format.Part, roll bool) {
 	if o := s.OpenSegment(catchUp); o != nil {
 		p = *o
 	}
-	return p, s.MustRoll || p.Bytes() >= idx.SegmentBytes(s)
+	return p, s.MustRoll || p.Bytes() >= idx.SegmentBytesLocked(s)
 }

@@ -79,7 +79,7 @@ func (rd *Reader) findVerified(l *core.Load) (frames []verifiedFrame, h *filecac
 	const spanMax = windowBytes - windowAlignment
 	rd.index.Lock()
 	defer rd.index.Unlock()
-	s := rd.index.Get(l.Stream)
+	s := rd.index.GetLocked(l.Stream)
 	if s == nil || s.Removed || l.From < s.Start {
 		return nil, nil
 	}

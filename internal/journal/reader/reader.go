@@ -120,7 +120,7 @@ func (rd *Reader) retryIfChanged(op string, id core.StreamID, read func() (chang
 // parts were changed during the read.
 func (rd *Reader) LoadOnce(l *core.Load) (es []core.Entry, changed bool, err error) {
 	rd.index.Lock()
-	s := rd.index.Get(l.Stream)
+	s := rd.index.GetLocked(l.Stream)
 	if s == nil || s.Removed {
 		rd.index.Unlock()
 		return nil, false, &core.Error{Op: "load", Name: format.StreamName(l.Stream), Kind: core.NotExist}

@@ -60,7 +60,7 @@ func (rd *Reader) loadRecords(id core.StreamID, wanted []core.StoredRecord) []co
 func (rd *Reader) pinRecords(id core.StreamID, wanted []core.StoredRecord) (*filecache.Handle, int) {
 	rd.index.Lock()
 	defer rd.index.Unlock()
-	s := rd.index.Get(id)
+	s := rd.index.GetLocked(id)
 	if s == nil || s.Removed {
 		return nil, 1
 	}

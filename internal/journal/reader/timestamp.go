@@ -29,7 +29,7 @@ func (rd *Reader) findStamp(c *cursor, stamp core.Stamp) (o core.Offset, at core
 	changed bool, err error) {
 	id := c.stream
 	rd.index.Lock()
-	s := rd.index.Get(id)
+	s := rd.index.GetLocked(id)
 	if s == nil || s.Removed {
 		rd.index.Unlock()
 		return -1, -1, false, &core.Error{Op: "find offset by timestamp", Name: format.StreamName(id), Kind: core.NotExist}

@@ -51,7 +51,7 @@ func (c *logScan) run() {
 		w, header := wal.ParseWriteHeader(c.b, pos, c.f.Gen)
 		header = header && w.Seq == c.next
 		if header && pos+w.Size() <= int64(len(c.b)) && c.intact(&w) {
-			c.rc.Index.ApplyFrames(c.f, pos+wal.WriteHeaderBytes, c.frames(&w), w.Seq)
+			c.rc.Index.ApplyFramesLocked(c.f, pos+wal.WriteHeaderBytes, c.frames(&w), w.Seq)
 			c.confirm(&w)
 			c.next++
 			pos += w.Size()
@@ -172,7 +172,7 @@ func (c *logScan) salvageBody(w *wal.WriteHeader) {
 	for len(b) > 0 {
 		h, _, err := format.ParseFrame(b)
 		if err == nil {
-			c.rc.Index.ApplyFrames(c.f, at, b[:h.Size()], w.Seq)
+			c.rc.Index.ApplyFramesLocked(c.f, at, b[:h.Size()], w.Seq)
 			at, b = at+h.Size(), b[h.Size():]
 			continue
 		}
@@ -199,7 +199,7 @@ func (c *logScan) markCorrupt(d *format.CorruptionError, seq uint64, ids ...core
 	here := func(p format.Part) bool { return p.Kind == format.InLog && p.File == c.f.Gen }
 	marked := false
 	for _, id := range ids {
-		s := c.rc.Index.GetOrCreate(id)
+		s := c.rc.Index.GetOrCreateLocked(id)
 		if seq > s.PackedSeq || s.CheckpointAt.Kind == format.InLog && s.CheckpointAt.File == c.f.Gen ||
 			slices.ContainsFunc(s.Parts, here) || slices.ContainsFunc(s.CatchUp, here) {
 			c.rc.markCorrupt(d, id)
@@ -245,7 +245,7 @@ func (c *logScan) salvageHeaderless(pos, trailer int64) bool {
 		if err != nil {
 			return false
 		}
-		c.rc.Index.ApplyFrames(c.f, at, c.b[at:at+h.Size()], c.next)
+		c.rc.Index.ApplyFramesLocked(c.f, at, c.b[at:at+h.Size()], c.next)
 		at += h.Size()
 	}
 	return (at+7)&^7 == trailer

@@ -29,7 +29,7 @@ func TestCorruptWriteThatAPackCoversDamagesOnlyItsUsers(t *testing.T) {
 	} {
 		dir, idx := datadir.New(nil, "d", 0, nil), index.New(nil, index.Config{})
 		c.s.ID = 1
-		idx.Put(&c.s)
+		idx.PutLocked(&c.s)
 		scan := logScan{rc: &recovery{Target: Target{Dir: dir, Index: idx}}, f: &wal.File{Gen: 2}}
 		scan.markCorrupt(&format.CorruptionError{Err: errors.New("corrupt")}, 5, 1)
 		journaltest.Expect(t, fmt.Sprint("stream ", i), fmt.Sprint(c.s.Corruption != "", c.s.Stored, len(dir.TakeWarnings()) == 0), fmt.Sprint(c.want, c.want, c.want))

@@ -73,15 +73,15 @@ func (rc *recovery) applyDirectory(p *pack.Pack, dir []byte, seq uint64) error {
 		if d.Failed() {
 			break
 		}
-		if previous := rc.Index.Get(s.ID); previous != nil && s.Removed {
+		if previous := rc.Index.GetLocked(s.ID); previous != nil && s.Removed {
 			s.LastLivePack = previous.LastLivePack
 			if !previous.Tombstoned {
 				s.LastLivePack = previous.LastPack
 			}
 		}
 		s.LastPack, s.Tombstoned, s.PackedSeq = p.Number, s.Removed, seq
-		rc.Index.Put(s)
-		rc.Index.ReserveNumbers(s)
+		rc.Index.PutLocked(s)
+		rc.Index.ReserveNumbersLocked(s)
 	}
 	return d.End()
 }
@@ -138,18 +138,18 @@ func (rc *recovery) salvagePack(p *pack.Pack, cause *format.CorruptionError) (co
 	left := map[core.StreamID][]format.Part{}
 	for _, pos := range frames {
 		h, data, _ := format.ParseFrame(b[pos:])
-		s, at := rc.Index.GetOrCreate(h.Stream), format.Location{Kind: format.InPack, File: p.Number, Pos: pos}
+		s, at := rc.Index.GetOrCreateLocked(h.Stream), format.Location{Kind: format.InPack, File: p.Number, Pos: pos}
 		s.Stored, s.PackedSeq = true, 0 // replay everything that the log still has
 		if h.IsEntry() {
 			ps := left[h.Stream]
 			format.AddEntry(&ps, &h, data, at, nil)
 			left[h.Stream] = ps
-		} else if err := s.ApplyNote(&h, data, at, rc.Index.Discard); err != nil {
+		} else if err := s.ApplyNote(&h, data, at, rc.Index.DiscardLocked); err != nil {
 			rc.Dir.WarnCorrupt(format.Corrupt(name, pos, err))
 		}
 	}
 	for id, ps := range left {
-		s := rc.Index.GetOrCreate(id)
+		s := rc.Index.GetOrCreateLocked(id)
 		for _, p := range ps {
 			s.Splice(p)
 		}

@@ -104,8 +104,8 @@ func (rc *recovery) scan() error {
 	if err := rc.readLogs(covered); err != nil {
 		return err
 	}
-	for _, id := range rc.Index.IDs() {
-		s := rc.Index.Get(id)
+	for _, id := range rc.Index.IDsLocked() {
+		s := rc.Index.GetLocked(id)
 		if !s.Stored || s.Removed {
 			continue
 		}
@@ -148,7 +148,7 @@ func (rc *recovery) open() error {
 func (rc *recovery) removeOrphans() error {
 	keepAll := rc.unattributed != nil
 	used := map[uint64]bool{}
-	for s := range rc.Index.All() {
+	for s := range rc.Index.AllLocked() {
 		for _, ps := range [][]format.Part{s.Parts, s.CatchUp} {
 			for _, n := range format.SegmentNumbers(ps) {
 				used[n] = true
@@ -191,7 +191,7 @@ func (rc *recovery) recordFindings() error {
 		e := &rc.ends[i]
 		batch.Add(format.Header{Stream: e.stream, Kind: format.NoteFlushed}, format.FlushedNote(&e.p, false))
 		// The note describes the whole segment. Applying it must not restore what DropAfterCorruption has removed.
-		s := rc.Index.Get(e.stream)
+		s := rc.Index.GetLocked(e.stream)
 		defer func(parts []format.Part, last core.Index) { s.Parts, s.Last = parts, last }(slices.Clone(s.Parts), s.Last)
 	}
 	for _, id := range rc.interrupted {
@@ -211,7 +211,7 @@ func (rc *recovery) recordFindings() error {
 // markCorrupt records that streams have lost flushed bytes.
 func (rc *recovery) markCorrupt(d *format.CorruptionError, ids ...core.StreamID) {
 	for _, id := range ids {
-		s := rc.Index.GetOrCreate(id)
+		s := rc.Index.GetOrCreateLocked(id)
 		s.Stored = true
 		if s.Corruption == "" {
 			s.Corruption = d.Error()

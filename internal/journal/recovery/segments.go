@@ -25,7 +25,7 @@ func (rc *recovery) openSegments(s *index.Stream) error {
 	if p := s.OpenSegment(false); p != nil {
 		d := *p
 		s.Durable = &d
-		rc.Flusher.Enqueue(s)
+		rc.Flusher.EnqueueLocked(s)
 		if err := rc.extend(s, p); err != nil {
 			return err
 		}
@@ -34,7 +34,7 @@ func (rc *recovery) openSegments(s *index.Stream) error {
 		s.CatchUp = nil
 		rc.interrupted = append(rc.interrupted, s.ID)
 	}
-	s.Trim(rc.Index.Discard)
+	s.Trim(rc.Index.DiscardLocked)
 	if n := len(s.Parts); n > 0 {
 		s.Last = max(s.Last, s.Parts[n-1].Last)
 	}
@@ -98,7 +98,7 @@ func (rc *recovery) extend(s *index.Stream, p *format.Part) error {
 	t.To = rc.frames.Pos
 	if t.To > t.From || t.truncate {
 		rc.tails = append(rc.tails, t)
-		rc.Flusher.MarkDirty(s)
+		rc.Flusher.MarkDirtyLocked(s)
 	}
 	return nil
 }

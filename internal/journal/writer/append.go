@@ -43,7 +43,7 @@ func (u *Unsynced) appended(s *index.Stream, w *core.Write, at format.Location) 
 	start := at.Pos
 	if !w.Fill {
 		s.Dirty = s.Dirty && at.Pos > format.FileHeaderBytes // the previous segment was flushed when it ended
-		u.set.flusher.MarkDirty(s)
+		u.set.flusher.MarkDirtyLocked(s)
 	}
 	for i := range w.Entries {
 		e := &w.Entries[i]
@@ -54,9 +54,9 @@ func (u *Unsynced) appended(s *index.Stream, w *core.Write, at format.Location) 
 	u.set.appended.Add(at.Pos - start)
 	s.Stored = true
 	if !u.catchUp {
-		u.set.flusher.Enqueue(s) // to be flushed when it is idle
+		u.set.flusher.EnqueueLocked(s) // to be flushed when it is idle
 	}
-	if u.set.index.RuleCount() > 0 && !w.Fill && u.set.flusher.CountUnflushed(s.ID, w.Entries) && !slices.Contains(u.toFlush, s.ID) {
+	if u.set.index.RuleCountLocked() > 0 && !w.Fill && u.set.flusher.CountUnflushedLocked(s.ID, w.Entries) && !slices.Contains(u.toFlush, s.ID) {
 		u.toFlush = append(u.toFlush, s.ID)
 	}
 }

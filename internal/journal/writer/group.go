@@ -45,7 +45,7 @@ func (g *group) end() {
 func (g *group) stream(id core.StreamID) *index.Stream {
 	g.set.index.Lock()
 	defer g.set.index.Unlock()
-	s := g.set.index.GetOrCreate(id)
+	s := g.set.index.GetOrCreateLocked(id)
 	if s.Call != g.call {
 		s.Call, s.PlannedLast, s.PlannedPath, s.PlannedCheckpoint, s.PlannedStored = g.call, s.Last, s.Path, s.Checkpoint.Index, s.Stored
 		s.PlannedCatchUp = 0

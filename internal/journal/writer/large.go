@@ -90,7 +90,7 @@ func (g *group) removeUnusedSegments() {
 	}
 	g.set.index.Lock()
 	for _, own := range g.segments {
-		if s := g.set.index.Get(own.stream); s == nil || !s.RefersTo(format.InSegment, own.number) {
+		if s := g.set.index.GetLocked(own.stream); s == nil || !s.RefersTo(format.InSegment, own.number) {
 			g.set.files.MarkObsolete(format.FileID{Kind: format.InSegment, Number: own.number})
 		}
 	}

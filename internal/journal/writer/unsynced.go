@@ -262,7 +262,7 @@ func (u *Unsynced) resetPlan() {
 	defer u.set.index.Unlock()
 	for l := range u.appendsTo {
 		if !l.catchUp {
-			u.set.index.GetOrCreate(l.stream).Writing = false
+			u.set.index.GetOrCreateLocked(l.stream).Writing = false
 		}
 	}
 	clear(u.appendsTo)

@@ -71,20 +71,20 @@ func (comp *Compactor) Compact(s *index.Stream, now core.Stamp, yield func() err
 	return true, j.suspendIfUndecodable(err)
 }
 
-// Awaits reports whether the log and the packs hold records of the stream that would be compacted if they were in a closed
+// AwaitsLocked reports whether the log and the packs hold records of the stream that would be compacted if they were in a closed
 // segment: they are as many or as old as a segment may be, and a compaction is due. The caller holds the index lock.
-func (comp *Compactor) Awaits(s *index.Stream, now core.Stamp) bool {
+func (comp *Compactor) AwaitsLocked(s *index.Stream, now core.Stamp) bool {
 	if s.Retention == nil || !s.Retention.Compact || s.Unconfirmed || s.Problem() != "" {
 		return false
 	}
 	n, shared, aged := 0, int64(0), false
-	for age := comp.index.SegmentAge(s); n < len(s.Parts) && s.Parts[n].First <= s.Checkpoint.Index; n++ {
+	for age := comp.index.SegmentAgeLocked(s); n < len(s.Parts) && s.Parts[n].First <= s.Checkpoint.Index; n++ {
 		if p := &s.Parts[n]; p.Kind != format.InSegment {
 			shared += p.Bytes()
 			aged = aged || p.OlderThan(age, now)
 		}
 	}
-	if !aged && shared < comp.index.SegmentBytes(s) {
+	if !aged && shared < comp.index.SegmentBytesLocked(s) {
 		return false
 	}
 	j := comp.newJob(s, now)
@@ -98,7 +98,7 @@ func (comp *Compactor) Paused() *index.Stream { return comp.paused }
 
 // newJob returns a compaction without parts. The caller holds the index lock.
 func (comp *Compactor) newJob(s *index.Stream, now core.Stamp) job {
-	return job{comp: comp, s: s, now: comp.cfg.Clock(now), rules: *s.Retention, maxLag: comp.index.Rules(s.ID).MaxCompactionLagMs,
+	return job{comp: comp, s: s, now: comp.cfg.Clock(now), rules: *s.Retention, maxLag: comp.index.RulesLocked(s.ID).MaxCompactionLagMs,
 		compacted: s.Compacted, end: s.Checkpoint.Next, start: s.Start, resumed: s.Partial,
 		keys: keyTable{limit: max(1, int(min(comp.cfg.TableBytes, KeysMax*BytesPerKey)/BytesPerKey))}}
 }

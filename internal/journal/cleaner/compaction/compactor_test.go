@@ -31,7 +31,7 @@ func TestStreamAwaitsCompactionIfItsSharedPartsAreOldOrLarge(t *testing.T) {
 		s := &index.Stream{Retention: &core.Keep{Compact: true, SegmentMs: 1000, SegmentBytes: 201}, Checkpoint: index.CheckpointInfo{Index: 5},
 			Parts: []format.Part{journaltest.PartOf(format.InSegment, 1, 1, 2), old, journaltest.WithTimes(journaltest.PartOf(format.InLog, 1, 4, 4), 9001, 9001)}}
 		c.change(s)
-		journaltest.Expect(t, name, New(index.New(nil, index.Config{}), nil, nil, nil, Config{Clock: clock}).Awaits(s, 10_000), c.want)
+		journaltest.Expect(t, name, New(index.New(nil, index.Config{}), nil, nil, nil, Config{Clock: clock}).AwaitsLocked(s, 10_000), c.want)
 	}
 }
 

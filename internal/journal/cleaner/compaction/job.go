@@ -114,7 +114,7 @@ func (j *job) suspendIfUndecodable(err error) error {
 func (j *job) segmentBytes() int64 {
 	j.comp.index.Lock()
 	defer j.comp.index.Unlock()
-	return j.comp.index.SegmentBytes(j.s)
+	return j.comp.index.SegmentBytesLocked(j.s)
 }
 
 // expireTogether reports whether two segments may be merged without delaying the retention of the

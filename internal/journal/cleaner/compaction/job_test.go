@@ -16,7 +16,7 @@ func TestCompactionKeepsTheLastRecordOfEachKeyAndPauses(t *testing.T) {
 		r.AddSegment(1, journaltest.RecordsEntry(core.Index(i+1), core.Offset(i), 1, [2]string{key, "value"}))
 	}
 	c := compaction.New(r.Index, r.Pipeline, r.Reader, r.Rewriter, compaction.Config{TableBytes: 1 << 10, Clock: rig.Clock})
-	s, paused := r.Index.Get(1), false
+	s, paused := r.Index.GetLocked(1), false
 	r.Did(c.Compact(s, 1, func() error {
 		paused = c.Paused() == s
 		return nil

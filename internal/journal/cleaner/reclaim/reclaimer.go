@@ -99,7 +99,7 @@ func (r *Reclaimer) Roll(s *index.Stream, now core.Stamp) (bool, error) {
 	return r.flusher.RollIf(s, func() bool {
 		p := s.OpenSegment(false)
 		return worthwhile() && (p.Last <= s.Checkpoint.Index || s.SeenFile == p.File && now-s.SeenAt >= ReclaimRollMs ||
-			p.Bytes()*int64(len(r.flusher.Queued())+1) > room/openSegmentsShare)
+			p.Bytes()*int64(len(r.flusher.QueuedLocked())+1) > room/openSegmentsShare)
 	})
 }
 

@@ -18,6 +18,6 @@ func TestDeadSegmentsAreDroppedAndSparseOnesShrunk(t *testing.T) {
 	r.Must(reclaimer.DropSegments())
 	journaltest.Expect(t, "parts after the drop", r.Layout(1), "segment 3-5")
 	journaltest.Expect(t, "bytes read", r.Rewriter.BytesRead(), 0)
-	r.Did(reclaimer.Shrink(r.Index.Get(1), 1, 1000))
+	r.Did(reclaimer.Shrink(r.Index.GetLocked(1), 1, 1000))
 	journaltest.Expect(t, "parts after shrinking", r.Layout(1), "segment 4-4")
 }

@@ -68,19 +68,19 @@ func (rec *Recycler) plan() *job {
 	}
 	seen := map[*index.Stream]bool{}
 	if j.log != nil {
-		for _, s := range rec.index.InLog(j.log.Gen) {
+		for _, s := range rec.index.InLogLocked(j.log.Gen) {
 			seen[s] = true
 		}
 	}
 	if j.log != nil && j.log.Gen <= rec.dueGen {
-		for s := range rec.index.All() {
-			if rec.compactor.Awaits(s, rec.now) { // its records may all be in packs
+		for s := range rec.index.AllLocked() {
+			if rec.compactor.AwaitsLocked(s, rec.now) { // its records may all be in packs
 				seen[s] = true
 			}
 		}
 	}
 	for _, p := range j.old {
-		for s := range rec.index.All() {
+		for s := range rec.index.AllLocked() {
 			if s.LastPack == p.Number || s.RefersTo(format.InPack, p.Number) {
 				seen[s] = true
 			}
@@ -111,7 +111,7 @@ func (rec *Recycler) duePacks(withLog bool) []*pack.Pack {
 	for _, p := range rec.packs {
 		size += p.Size
 	}
-	for s := range rec.index.All() {
+	for s := range rec.index.AllLocked() {
 		for i := range s.Parts {
 			if s.Parts[i].Kind == format.InPack {
 				live += s.Parts[i].Bytes()
@@ -136,7 +136,7 @@ func (j *job) planStream(s *index.Stream) *move {
 	if s.HasCheckpoint && j.recycles(s.CheckpointAt.Kind, s.CheckpointAt.File) {
 		m.cp, m.cpAt = true, s.CheckpointAt
 	}
-	j.planParts(m, s.Parts, j.rec.compactor.Awaits(s, j.rec.now))
+	j.planParts(m, s.Parts, j.rec.compactor.AwaitsLocked(s, j.rec.now))
 	regular := len(m.runs)
 	j.planParts(m, s.CatchUp, false)
 	for i := regular; i < len(m.runs); i++ {
@@ -148,7 +148,7 @@ func (j *job) planStream(s *index.Stream) *move {
 // planParts groups the parts that move into runs. If separate is set, all parts in packs move too, and every run goes to a
 // segment, however small it is. The caller holds the index lock.
 func (j *job) planParts(m *move, ps []format.Part, separate bool) {
-	age := j.rec.index.SegmentAge(m.s)
+	age := j.rec.index.SegmentAgeLocked(m.s)
 	for i := 0; i < len(ps); {
 		from := i
 		bytes, moves, first, last := int64(0), separate, core.Stamp(-1), core.Stamp(-1)
@@ -173,7 +173,7 @@ func (j *job) planParts(m *move, ps []format.Part, separate bool) {
 			u := run{old: slices.Clone(ps[from:i]), toSegment: true}
 			if from > 0 && m.s != j.rec.compactor.Paused() {
 				if p := ps[from-1]; p.Kind == format.InSegment && p.Flags == 0 && !format.ExceedsSpan(p.FirstTime, last, age) &&
-					p.Bytes()+bytes <= j.rec.index.SegmentBytes(m.s) {
+					p.Bytes()+bytes <= j.rec.index.SegmentBytesLocked(m.s) {
 					u.into, u.file = &p, j.rec.files.Pin(p.Kind, p.File)
 					j.pins = append(j.pins, u.file)
 				}

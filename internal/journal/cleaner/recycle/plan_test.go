@@ -27,7 +27,7 @@ func TestOldPacksAreRewrittenIfTheyAreManyOrMostlyGarbage(t *testing.T) {
 		{2, 0, 1, true, 1}, {2, 0, 1, false, 0}, {1, 0, 1, true, 0},
 	} {
 		rec := &Recycler{purge: purge{pack: c.purge}, index: index.New(nil, index.Config{})}
-		rec.index.Put(&index.Stream{ID: 1, Parts: []format.Part{journaltest.PartOf(format.InPack, 1, 1, 3), journaltest.PartOf(format.InLog, 1, 4, 4)}})
+		rec.index.PutLocked(&index.Stream{ID: 1, Parts: []format.Part{journaltest.PartOf(format.InPack, 1, 1, 3), journaltest.PartOf(format.InLog, 1, 4, 4)}})
 		for n := range uint64(c.packs) {
 			rec.packs = append(rec.packs, &pack.Pack{Number: n + 1})
 		}

@@ -15,7 +15,7 @@ func (j *job) publish() error {
 	rec := j.rec
 	e := varint.Encode()
 	rec.index.Lock()
-	seq := rec.index.Applied()
+	seq := rec.index.AppliedLocked()
 	var listed []*move
 	for _, m := range j.moves {
 		m.listed = !m.s.Removed || rec.needsTombstone(m.s)
@@ -53,7 +53,7 @@ func (j *job) publish() error {
 			}
 			s.LastPack, s.Tombstoned = p.Number, m.tombstoned
 		} else if s.Removed && s.LastLog <= j.covered {
-			rec.index.Delete(s.ID)
+			rec.index.DeleteLocked(s.ID)
 		}
 		m.retainSegments(rec.files)
 	}
@@ -64,7 +64,7 @@ func (j *job) publish() error {
 	}
 	if j.log != nil {
 		rec.log.Files.Retire(j.log)
-		rec.index.ForgetLog(j.log.Gen)
+		rec.index.ForgetLogLocked(j.log.Gen)
 	}
 	for _, p := range j.old {
 		rec.packs = slices.DeleteFunc(rec.packs, func(q *pack.Pack) bool { return p == q })

@@ -21,7 +21,7 @@ func TestLiveDataMovesToAPackOrASegmentBySize(t *testing.T) {
 	journaltest.Expect(t, "recycled before it is due", r.Did(recycler.Recycle()), false)
 	recycler.ScheduleLogs(1)
 	r.Did(recycler.Recycle())
-	journaltest.Expect(t, "streams listed for the recycled file", len(r.Index.InLog(1)), 0)
+	journaltest.Expect(t, "streams listed for the recycled file", len(r.Index.InLogLocked(1)), 0)
 	r = r.AfterPowerFailure()
 	journaltest.Expect(t, "covered generation", r.Recovered.Covered, 1)
 	journaltest.Expect(t, "small stream", r.Layout(1), "pack 1-1")

@@ -21,7 +21,7 @@ const EarlyMs = 60_000
 func (rec *Recycler) ScheduleForCompaction(s *index.Stream, now core.Stamp) (bool, error) {
 	rec.index.Lock()
 	since := now - rec.earlyAt
-	due := (rec.earlyAt == 0 || since < 0 || since >= EarlyMs) && rec.compactor.Awaits(s, now)
+	due := (rec.earlyAt == 0 || since < 0 || since >= EarlyMs) && rec.compactor.AwaitsLocked(s, now)
 	rec.index.Unlock()
 	if !due {
 		return false, nil
@@ -50,7 +50,7 @@ func (rec *Recycler) BeginPurge(now core.Stamp) (bool, error) {
 	if rec.purge.at == 0 || now < rec.purge.at {
 		rec.purge.at = now
 	}
-	due := rec.index.NeedsPurge() && int64(now-rec.purge.at) >= rec.cfg.PurgeMs
+	due := rec.index.NeedsPurgeLocked() && int64(now-rec.purge.at) >= rec.cfg.PurgeMs
 	rec.index.Unlock()
 	if !due || rec.dir.NearlyFull() {
 		return false, nil
@@ -65,7 +65,7 @@ func (rec *Recycler) BeginPurge(now core.Stamp) (bool, error) {
 	}
 	rec.index.Lock()
 	defer rec.index.Unlock()
-	rec.index.SetNeedsPurge(false)
+	rec.index.SetNeedsPurgeLocked(false)
 	rec.purge = purge{at: now, log: rec.log.Files.Current() - 1}
 	rec.SchedulePacks(rec.lastStalePack())
 	rec.ScheduleLogs(rec.purge.log)
@@ -76,7 +76,7 @@ func (rec *Recycler) BeginPurge(now core.Stamp) (bool, error) {
 // index lock.
 func (rec *Recycler) lastStalePack() (number uint64) {
 	live := map[uint64]int64{}
-	for s := range rec.index.All() {
+	for s := range rec.index.AllLocked() {
 		for i := range s.Parts {
 			if p := &s.Parts[i]; p.Kind == format.InPack {
 				live[p.File] += p.Bytes()

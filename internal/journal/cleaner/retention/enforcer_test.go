@@ -21,7 +21,7 @@ func TestSizeIsEnforcedAndExpiryIsReported(t *testing.T) {
 		OnTrim:   func(_ core.StreamID, start core.Offset) { trimmed = start },
 		OnExpiry: func(_ core.StreamID, start core.Offset) { expired = start },
 	})
-	r.Did(enforcer.Enforce(r.Index.Get(1), 1000))
+	r.Did(enforcer.Enforce(r.Index.GetLocked(1), 1000))
 	journaltest.Expect(t, "start by size", trimmed, 1)
 	journaltest.Expect(t, "start by age", expired, 3)
 	journaltest.Expect(t, "durable entries", r.AfterPowerFailure().Indexes(1), []int{2, 3})

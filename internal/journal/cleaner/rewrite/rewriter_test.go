@@ -14,7 +14,7 @@ func TestRewriteReplacesAllSegmentsOrNone(t *testing.T) {
 	r := rig.New(t)
 	r.AddSegment(1, journaltest.EntriesAt(1, 2)...)
 	r.AddSegment(1, journaltest.EntriesAt(3)...)
-	s, failure := r.Index.Get(1), errors.New("filter failed")
+	s, failure := r.Index.GetLocked(1), errors.New("filter failed")
 	dropSecond := func(h *format.Header, data []byte) ([]byte, error) {
 		if h.Index == 2 {
 			return nil, failure

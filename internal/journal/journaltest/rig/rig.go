@@ -98,7 +98,9 @@ func (r *Rig) AddSegment(id core.StreamID, entries ...core.Entry) {
 }
 
 // Layout describes the parts of a stream, as in "segment 1-8, log 9-9".
-func (r *Rig) Layout(id core.StreamID) string { return journaltest.PartsText(r.Index.Get(id).Parts) }
+func (r *Rig) Layout(id core.StreamID) string {
+	return journaltest.PartsText(r.Index.GetLocked(id).Parts)
+}
 
 // Indexes returns the indexes of the entries that a load of a whole stream returns.
 func (r *Rig) Indexes(id core.StreamID) (indexes []core.Index) {
