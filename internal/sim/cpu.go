@@ -84,6 +84,11 @@ func (n *Node) runCPU() {
 	n.turn.Reset()
 	c.busy, c.work = true, stepCost+core.Time(len(in))*actionCost
 	n.sh.Data(index).Step(n.machineNow(), in, &n.turn)
+	if index == shard.Control {
+		work := c.work
+		n.checkInvariants()
+		c.work = work // the check calls metered logs, but must take no time
+	}
 	c.work += costOf(&n.turn)
 	if n.Member {
 		c.longestStep = max(c.longestStep, c.work)

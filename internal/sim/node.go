@@ -54,6 +54,8 @@ type Node struct {
 	controlSteps int
 	cpu          *cpu // nil: steps take no time
 
+	uncheckedSteps int // see checkInvariants
+
 	in     []shard.Event // for the control shard
 	turn   shard.Turn
 	due    bool    // a step is scheduled

@@ -123,6 +123,7 @@ func (n *Node) step() {
 	in := n.measure(n.takeControlEvents())
 	n.turn.Reset()
 	n.sh.Step(n.machineNow(), in, &n.turn)
+	n.checkInvariants()
 	for _, l := range n.loops {
 		n.wakeLoop(l)
 	}

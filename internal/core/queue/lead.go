@@ -183,6 +183,9 @@ func (q *Queue) Hold(on bool) {
 	}
 }
 
+// OnHold reports whether Hold is in effect.
+func (q *Queue) OnHold() bool { return q.lead != nil && q.lead.hold }
+
 // Set changes the rules.
 func (q *Queue) Set(s core.QueueSettings) {
 	old := q.set

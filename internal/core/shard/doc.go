@@ -160,5 +160,8 @@
 //   - A replica receives the pending notices before any other input, so look it up with nodeState.get.
 //   - An idle stream causes no periodic work. A heartbeat visits only the replicas that are awake (package quiesce).
 //
+// [Shard.Check] verifies the invariants of outbox, appender, delivery and storage. The simulator calls it after a sample
+// of the control steps, and after each one with SIM_SHARDS=audit.
+//
 // docs/internals/INVARIANTS.md lists the guarantees that follow from these rules, and the tests for each.
 package shard
