@@ -46,7 +46,7 @@ func askAs(t *testing.T, user, at, method, path, body string) (int, string) {
 
 // begun gives the handler of a node that serves, and its address.
 func begun(t *testing.T, b *fronttest.Broker) string {
-	g, err := auth.New(b.Cluster(), auth.Options{})
+	g, err := auth.New(b.Cluster(), auth.Options{HashCost: auth.MinHashCost})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,7 +77,7 @@ func TestANodeIsAliveBeforeItIsReadyAndReadyNoLongerWhenItEnds(t *testing.T) {
 		}
 	}
 	want("before", 200, 503, "trine_node_serving 0")
-	g, err := auth.New(b.Cluster(), auth.Options{})
+	g, err := auth.New(b.Cluster(), auth.Options{HashCost: auth.MinHashCost})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -134,7 +134,7 @@ func TestWhoReadsMonitorsAndWhoAltersAdministers(t *testing.T) {
 	var users []core.Change
 	for name, tags := range map[string][]string{"boss": {auth.AdministratorTag}, "eye": {auth.MonitoringTag},
 		"clerk": {"management"}, "app": nil} {
-		c, err := auth.PutUser(auth.Account{Name: name, Tags: tags}, name, rand.Reader)
+		c, err := auth.PutUser(auth.Account{Name: name, Tags: tags}, name, auth.MinHashCost, rand.Reader)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -212,7 +212,7 @@ func TestThePortOfNodesAnswersNodesAlone(t *testing.T) {
 	if _, err := nodes.Ask(t.Context(), core.NodeInfo{}, "GET", path); err == nil {
 		t.Error("a node answers before it serves")
 	}
-	g, err := auth.New(b.Cluster(), auth.Options{})
+	g, err := auth.New(b.Cluster(), auth.Options{HashCost: auth.MinHashCost})
 	if err != nil {
 		t.Fatal(err)
 	}

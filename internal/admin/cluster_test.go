@@ -14,7 +14,7 @@ func TestOnlyAdministratorsSetAValidFailureTimeout(t *testing.T) {
 	defer b.Close()
 	at := begun(t, b) + "/api/trine/v1/cluster/failure-timeout"
 	for name, tag := range map[string]string{"ops": auth.AdministratorTag, "watcher": "monitoring"} {
-		c, err := auth.PutUser(auth.Account{Name: name, Tags: []string{tag}}, "secret", zeros{})
+		c, err := auth.PutUser(auth.Account{Name: name, Tags: []string{tag}}, "secret", auth.MinHashCost, zeros{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -43,7 +43,7 @@ func TestOnlyAdministratorsSetAValidRepairDelay(t *testing.T) {
 	defer b.Close()
 	at := begun(t, b) + "/api/trine/v1/cluster/repair-after"
 	for name, tag := range map[string]string{"ops": auth.AdministratorTag, "watcher": "monitoring"} {
-		c, err := auth.PutUser(auth.Account{Name: name, Tags: []string{tag}}, "secret", zeros{})
+		c, err := auth.PutUser(auth.Account{Name: name, Tags: []string{tag}}, "secret", auth.MinHashCost, zeros{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -66,7 +66,7 @@ func TestStatusAnswersWhileOtherNodesHang(t *testing.T) {
 		nodes[i].Release, nodes[i].Health = "1", core.Health{Reported: true}
 	}
 	b.SetNodes(nodes)
-	g, err := auth.New(b.Cluster(), auth.Options{})
+	g, err := auth.New(b.Cluster(), auth.Options{HashCost: auth.MinHashCost})
 	if err != nil {
 		t.Fatal(err)
 	}

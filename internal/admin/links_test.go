@@ -42,7 +42,7 @@ func (fencedLink) Stop()                                               {}
 func TestLinkRoutesCheckPermissionsAndHideCredentials(t *testing.T) {
 	b, log := fronttest.New(), slog.New(slog.DiscardHandler)
 	defer b.Close()
-	gate, err := auth.New(b.Cluster(), auth.Options{})
+	gate, err := auth.New(b.Cluster(), auth.Options{HashCost: auth.MinHashCost})
 	if err != nil {
 		t.Fatal(err)
 	}

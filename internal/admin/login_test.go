@@ -57,7 +57,7 @@ func TestASessionCountsOnEveryNodeUntilThePasswordChanges(t *testing.T) {
 	here, there := begun(t, b), begun(t, b)
 	put := func(password string) {
 		t.Helper()
-		c, err := auth.PutUser(auth.Account{Name: "ops", Tags: []string{auth.AdministratorTag}}, password, zeros{})
+		c, err := auth.PutUser(auth.Account{Name: "ops", Tags: []string{auth.AdministratorTag}}, password, auth.MinHashCost, zeros{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -106,7 +106,7 @@ func (zeros) Read(b []byte) (int, error) { clear(b); return len(b), nil }
 func TestARefusedLoginSaysWhyAndOpensNoDialogOfTheBrowser(t *testing.T) {
 	b := fronttest.New()
 	defer b.Close()
-	c, err := auth.PutUser(auth.Account{Name: "app"}, "app", zeros{})
+	c, err := auth.PutUser(auth.Account{Name: "app"}, "app", auth.MinHashCost, zeros{})
 	if err != nil {
 		t.Fatal(err)
 	}

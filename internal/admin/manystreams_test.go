@@ -103,7 +103,7 @@ func TestHealthOfManyStreamsCollectsOffsetsOnlyIfItUsesThem(t *testing.T) {
 			go peer.Serve(listener)
 			defer peer.Close()
 			defer close(listener)
-			gate, err := auth.New(b.Cluster(), auth.Options{})
+			gate, err := auth.New(b.Cluster(), auth.Options{HashCost: auth.MinHashCost})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -25,7 +25,7 @@ func (minorityCluster) Sync(func(error)) {}
 func TestReadsAreAnsweredAtOnceWithoutAMajority(t *testing.T) {
 	b := fronttest.New(fronttest.Nodes(3))
 	t.Cleanup(b.Close)
-	g, err := auth.New(b.Cluster(), auth.Options{})
+	g, err := auth.New(b.Cluster(), auth.Options{HashCost: auth.MinHashCost})
 	if err != nil {
 		t.Fatal(err)
 	}

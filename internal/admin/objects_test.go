@@ -19,7 +19,7 @@ func users(t *testing.T, b *fronttest.Broker, tags map[string]string) {
 	t.Helper()
 	var all []core.Change
 	for name, tag := range tags {
-		c, err := auth.PutUser(auth.Account{Name: name, Tags: []string{tag}}, name, rand.Reader)
+		c, err := auth.PutUser(auth.Account{Name: name, Tags: []string{tag}}, name, auth.MinHashCost, rand.Reader)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -224,7 +224,7 @@ func TestSharedTopicIsFoundUnderEachOfItsNames(t *testing.T) {
 func TestOverviewCountsClientsAndTheirConnections(t *testing.T) {
 	b := fronttest.New()
 	defer b.Close()
-	gate, err := auth.New(b.Cluster(), auth.Options{})
+	gate, err := auth.New(b.Cluster(), auth.Options{HashCost: auth.MinHashCost})
 	if err != nil {
 		t.Fatal(err)
 	}

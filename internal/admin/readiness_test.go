@@ -24,7 +24,7 @@ func withProbe(t *testing.T, connected func(core.NodeID) bool, test func(*testin
 		defer b.Close()
 		a := New(slog.New(slog.DiscardHandler))
 		a.SetConnected(connected)
-		a.Begin(b, authtest.Must(auth.New(b.Cluster(), auth.Options{})), nil)
+		a.Begin(b, authtest.Must(auth.New(b.Cluster(), auth.Options{HashCost: auth.MinHashCost})), nil)
 		defer a.End()
 		test(t, a, b, func(query string) (int, string) {
 			w := httptest.NewRecorder()

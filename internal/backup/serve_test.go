@@ -66,7 +66,7 @@ func TestRoutesAreOnlyForAdministratorsOrNodes(t *testing.T) {
 
 		metadata := authtest.NewMetadata(t)
 		metadata.SyncErr = errRefused
-		c.s.o.Gate = authtest.Must(auth.New(metadata, auth.Options{NoGuest: true}))
+		c.s.o.Gate = authtest.Must(auth.New(metadata, auth.Options{HashCost: auth.MinHashCost, NoGuest: true}))
 		defer c.s.o.Gate.Close()
 		expectResponse(t, "users are not loaded", c.request("root", "GET ", nil), http.StatusServiceUnavailable, "")
 	})

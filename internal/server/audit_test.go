@@ -24,6 +24,7 @@ import (
 	"trine/internal/admin"
 	"trine/internal/admin/httpaudit"
 	"trine/internal/front/audit"
+	"trine/internal/service/auth"
 )
 
 const auditWait = 60 * time.Second
@@ -55,7 +56,8 @@ func startAuditedCluster(t *testing.T) (first, second *auditedNode) {
 			t.Fatal(err)
 		}
 		c.TLS.loaded = &[]reloader{}
-		n.server = &server{config: c, release: "0.0.0", log: slog.New(slog.DiscardHandler), fail: func(err error) { t.Error(err) }}
+		n.server = &server{config: c, release: "0.0.0", log: slog.New(slog.DiscardHandler), hashCost: auth.MinHashCost,
+			fail: func(err error) { t.Error(err) }}
 		n.stopOnce = sync.OnceFunc(func() { n.stop(false) })
 		starting.Go(func() {
 			if err := n.start(t.Context(), liveWithoutSignals(c), tierOptions); err != nil {

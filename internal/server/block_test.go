@@ -26,6 +26,7 @@ import (
 
 	"trine/internal/admin"
 	"trine/internal/front/socket"
+	"trine/internal/service/auth"
 	"trine/internal/service/auth/oauth/oauthtest"
 	"trine/internal/service/links"
 	"trine/tests/support/testtier"
@@ -113,7 +114,8 @@ func (c *blockCluster) start(i int) {
 	tierOptions, errTier := cfg.tierOptions()
 	if err = cmp.Or(err, errTier, cfg.check()); err == nil {
 		cfg.TLS.loaded = &[]reloader{}
-		c.nodes[i] = &server{config: cfg, release: "0.0.0", log: slog.New(slog.DiscardHandler), fail: func(err error) { c.t.Error(err) }}
+		c.nodes[i] = &server{config: cfg, release: "0.0.0", log: slog.New(slog.DiscardHandler), hashCost: auth.MinHashCost,
+			fail: func(err error) { c.t.Error(err) }}
 		err = c.nodes[i].start(c.t.Context(), liveWithoutSignals(cfg), tierOptions)
 	}
 	if err != nil {

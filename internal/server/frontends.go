@@ -55,7 +55,7 @@ func (s *server) serveProtocols(l *live, memory *limits, forClients *tls.Config)
 	if err != nil {
 		return err
 	}
-	users, err := c.openGate(seam, verifier, s.log)
+	users, err := c.openGate(seam, verifier, s.hashCost, s.log)
 	if err != nil {
 		stopOAuth()
 		return err
@@ -94,7 +94,7 @@ func (s *server) serveProtocols(l *live, memory *limits, forClients *tls.Config)
 }
 
 // openGate lets the node know its users.
-func (c *config) openGate(seam front.Core, verifier *oauth.Verifier, log *slog.Logger) (*auth.Gate, error) {
+func (c *config) openGate(seam front.Core, verifier *oauth.Verifier, cost auth.HashCost, log *slog.Logger) (*auth.Gate, error) {
 	near := []string{}
 	for _, p := range c.protocols {
 		if u, is := p.(protocol.LoopbackUsers); is {
@@ -122,7 +122,7 @@ func (c *config) openGate(seam front.Core, verifier *oauth.Verifier, log *slog.L
 		}
 	}
 	users, err := auth.New(seam.Cluster(), auth.Options{LoopbackUsers: near, Anonymous: from, OAuth: verifier, Chain: chain, Log: log,
-		Clock: seam.Cluster().Now})
+		Clock: seam.Cluster().Now, HashCost: cost})
 	if err != nil {
 		return nil, err
 	}

@@ -149,6 +149,8 @@ type server struct {
 	seam        seam // the broker API of the front ends
 	tier        *tier.Service
 	tierRuntime *tier.SystemRuntime // nil: not started yet
+
+	hashCost auth.HashCost // only tests set it
 }
 
 // startNode starts the node and waits until the cluster has taken it up. Where its data directory was

@@ -30,6 +30,7 @@ import (
 func guardedServer(t *testing.T, cfg Config, o auth.Options) *server {
 	t.Helper()
 	return serveOver(t, cfg, func(b *fronttest.Broker, cfg *Config) {
+		o.HashCost = auth.MinHashCost
 		g, err := auth.New(b.Cluster(), o)
 		if err != nil {
 			t.Fatal(err)
@@ -47,7 +48,7 @@ var asGuest = kgo.SASL(plain.Auth{User: "guest", Pass: "guest"}.AsMechanism())
 // user makes a user with a password, as RabbitMQ's tools do.
 func (s *server) user(t *testing.T, name, password string, tags ...string) {
 	t.Helper()
-	c, err := auth.PutUser(auth.Account{Name: name, Tags: tags}, password, rand.Reader)
+	c, err := auth.PutUser(auth.Account{Name: name, Tags: tags}, password, auth.MinHashCost, rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -73,11 +73,11 @@ func signed(user, password string, fs fields, body string) fields {
 func guarded(t *testing.T, anonymous []netip.Prefix) *served {
 	t.Helper()
 	b := fronttest.New(fronttest.RealTime())
-	g, err := auth.New(b.Cluster(), auth.Options{Anonymous: anonymous, NoGuest: true})
+	g, err := auth.New(b.Cluster(), auth.Options{HashCost: auth.MinHashCost, Anonymous: anonymous, NoGuest: true})
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := auth.PutUser(auth.Account{Name: "rocketmq", Tags: []string{auth.AdministratorTag}}, "12345678", rand.Reader)
+	c, err := auth.PutUser(auth.Account{Name: "rocketmq", Tags: []string{auth.AdministratorTag}}, "12345678", auth.MinHashCost, rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}

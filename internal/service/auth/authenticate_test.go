@@ -60,7 +60,7 @@ func withDirectory(t *testing.T, settings string) (*auth.Gate, *testDirectory) {
 	d := &testDirectory{release: make(chan struct{})}
 	chain.Backends = map[string]auth.BackendOptions{"ldap": {Backend: d}}
 	g, b := opened(t, auth.Options{Chain: chain})
-	user, err1 := auth.PutUser(auth.Account{Name: "ops", Tags: []string{"administrator"}, Limits: map[string]int{auth.ChannelsMax: 1}}, "local", rand.Reader)
+	user, err1 := auth.PutUser(auth.Account{Name: "ops", Tags: []string{"administrator"}, Limits: map[string]int{auth.ChannelsMax: 1}}, "local", auth.MinHashCost, rand.Reader)
 	permission, err2 := auth.Permit("ops", "/", auth.Permission{Configure: ".*", Write: ".*", Read: ".*"})
 	rule, err3 := auth.PutRules("ops", []auth.Rule{{Effect: auth.Allow, Principals: []string{"ops"}, Pattern: auth.Pattern{Kind: auth.Any}}})
 	if err := errors.Join(err1, err2, err3); err != nil {

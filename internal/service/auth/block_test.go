@@ -73,7 +73,7 @@ func (c sessionCluster) node() *auth.Gate {
 	chain, err := auth.ParseChain(settingsOf("backends.1=internal backends.2=cache cache.cached_backend=ldap cache.cache_ttl=60000"))
 	c.check(err)
 	chain.Backends = map[string]auth.BackendOptions{"ldap": {Backend: c.groupDirectory}}
-	g, err := auth.New(c.broker.Cluster(), auth.Options{Chain: chain})
+	g, err := auth.New(c.broker.Cluster(), auth.Options{HashCost: auth.MinHashCost, Chain: chain})
 	c.check(err)
 	c.Cleanup(g.Close)
 	c.broker.Idle()

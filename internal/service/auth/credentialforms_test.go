@@ -47,7 +47,7 @@ func withRecordingBackends(t *testing.T, settings string) (g *auth.Gate, directo
 		"http": {Backend: service, UsesClientID: true, RelaysCredentials: true}}
 	g, b := opened(t, auth.Options{Chain: chain})
 	for _, name := range []string{"ops", "off"} {
-		user, err := auth.PutUser(auth.Account{Name: name, Tags: []string{"management"}, Disabled: name == "off"}, "local", rand.Reader)
+		user, err := auth.PutUser(auth.Account{Name: name, Tags: []string{"management"}, Disabled: name == "off"}, "local", auth.MinHashCost, rand.Reader)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -21,7 +21,8 @@ type Snapshot struct {
 
 	revocations
 
-	clock func() core.Now
+	clock    func() core.Now
+	hashCost HashCost
 }
 
 // Reason says why something is allowed or denied.

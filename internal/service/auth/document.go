@@ -121,7 +121,8 @@ type book struct {
 	asInstalled    *Grant   // what it may do
 	installedRules []*compiled
 
-	clock func() core.Now
+	clock    func() core.Now
+	hashCost HashCost
 }
 
 func newBook() *book {
@@ -176,7 +177,7 @@ func (b *book) read(d core.Document) error {
 
 // snapshot gives what decisions rest on from here on.
 func (b *book) snapshot() *Snapshot {
-	s := &Snapshot{clock: b.clock, users: make(map[string]*account, len(b.users)+1), by: map[string][]*compiled{},
+	s := &Snapshot{clock: b.clock, hashCost: b.hashCost, users: make(map[string]*account, len(b.users)+1), by: map[string][]*compiled{},
 		near: b.near, anonymous: b.from, unread: slices.Sorted(maps.Keys(b.unread)), revocations: b.revocations}
 	if b.guest != nil {
 		s.users[guestName] = b.guest

@@ -22,7 +22,7 @@ func (s *Snapshot) FirstUser(name, password, tenant string, random io.Reader) ([
 	if !s.onlyDefaultUser() || name == guestName && password == guestName && tenant == installedTenant {
 		return nil, nil
 	}
-	user, err := PutUser(Account{Name: name, Tags: []string{AdministratorTag}}, password, random)
+	user, err := PutUser(Account{Name: name, Tags: []string{AdministratorTag}}, password, s.hashCost, random)
 	if err != nil {
 		return nil, err
 	}

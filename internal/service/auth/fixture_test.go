@@ -17,6 +17,9 @@ import (
 	"trine/internal/service/auth/authtest"
 )
 
+// cheapHashCost suits the tests that use no real SCRAM client.
+const cheapHashCost auth.HashCost = 2
+
 // fixture is a gate with synchronous metadata. Its chain can use the backends ldap and http.
 type fixture struct {
 	*auth.Gate
@@ -29,7 +32,7 @@ type fixture struct {
 
 // newFixture returns a fixture whose chain has the given settings, in the syntax of settingsOf.
 func newFixture(t *testing.T, chain string, o auth.Options) *fixture {
-	auth.HashCheaply(t)
+	o.HashCost = cheapHashCost
 	f := &fixture{t: t, log: &authtest.Log{}, ldap: &authtest.Directory{}, http: &httpService{}}
 	o.Log, o.Chain = slog.New(f.log), authtest.Must(auth.ParseChain(settingsOf(chain)))
 	f.http.decisions = auth.NewDecisionCache(f.http, time.Minute)
@@ -92,7 +95,7 @@ func hashedUser(name string, tags ...string) core.Change {
 
 // fullUser returns the change that stores a user with all forms of a password.
 func fullUser(name, password string) core.Change {
-	return authtest.Must(auth.PutUser(auth.Account{Name: name}, password, rand.Reader))
+	return authtest.Must(auth.PutUser(auth.Account{Name: name}, password, cheapHashCost, rand.Reader))
 }
 
 func document(key, value string) core.Change { return core.Change{Key: key, Value: []byte(value)} }

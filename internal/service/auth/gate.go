@@ -34,6 +34,7 @@ type Options struct {
 	OAuth         *oauth.Verifier // nil: OAuth tokens are refused
 	Chain         Chain
 	Clock         func() core.Now // nil: the system clock
+	HashCost      HashCost
 }
 
 // Loopback is this machine's own addresses.
@@ -90,11 +91,13 @@ func New(c front.Cluster, o Options) (*Gate, error) {
 	if err != nil {
 		return nil, err
 	}
-	if g.nobody, err = newAccount(Account{}, string(g.secret[:]), o.Rand); err != nil {
+	g.book.hashCost = o.HashCost
+	g.nobody, err = newDecoyAccount(string(g.secret[:]), o.HashCost, o.Rand)
+	if err != nil {
 		return nil, err
 	}
 	if !o.NoGuest {
-		guest, err := newAccount(Account{Tags: []string{AdministratorTag}}, guestName, o.Rand)
+		guest, err := newAccount(Account{Tags: []string{AdministratorTag}}, guestName, o.HashCost, o.Rand)
 		if err != nil {
 			return nil, err
 		}
@@ -287,7 +290,7 @@ func (g *Gate) right(user, password string, a *account) bool {
 		return true
 	}
 	ok := k.is(hash, password)
-	if left := iterations - k.Iterations; left > 0 { // whoever asks shall not learn which user it was
+	if left := g.nobody.SHA256.Iterations - k.Iterations; left > 0 { // whoever asks shall not learn which user it was
 		_, _ = derive(hash, password, k.Salt, left)
 	}
 	<-g.derives

@@ -35,6 +35,7 @@ var (
 func opened(t *testing.T, o auth.Options) (*auth.Gate, *fronttest.Broker) {
 	b := fronttest.New()
 	t.Cleanup(b.Close)
+	o.HashCost = auth.MinHashCost
 	g, err := auth.New(b.Cluster(), o)
 	if err != nil {
 		t.Fatal(err)
@@ -55,7 +56,7 @@ func put(t *testing.T, b *fronttest.Broker, cs ...core.Change) {
 
 func user(t *testing.T, name, password string) core.Change {
 	t.Helper()
-	c, err := auth.PutUser(auth.Account{Name: name, Tags: []string{"monitoring"}}, password, rand.Reader)
+	c, err := auth.PutUser(auth.Account{Name: name, Tags: []string{"monitoring"}}, password, auth.MinHashCost, rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -142,7 +143,7 @@ func TestUsersComeAndGoWithTheirDocuments(t *testing.T) {
 	if err := g.Login("guest", "guest", near); core.KindOf(err) != core.Denied {
 		t.Errorf("guest was removed: %v", err)
 	}
-	if _, err := auth.PutUser(auth.Account{Name: "x"}, "", rand.Reader); core.KindOf(err) != core.Invalid {
+	if _, err := auth.PutUser(auth.Account{Name: "x"}, "", auth.MinHashCost, rand.Reader); core.KindOf(err) != core.Invalid {
 		t.Errorf("an empty password: %v", err)
 	}
 }
@@ -289,7 +290,7 @@ func (m *mute) answer(err error) {
 
 func TestNobodyEntersBeforeTheUsersAreKnown(t *testing.T) {
 	m := &mute{}
-	g, err := auth.New(m, auth.Options{})
+	g, err := auth.New(m, auth.Options{HashCost: auth.MinHashCost})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -328,7 +329,7 @@ func TestNobodyEntersBeforeTheUsersAreKnown(t *testing.T) {
 	}
 
 	m = &mute{}
-	if g, err = auth.New(m, auth.Options{}); err != nil {
+	if g, err = auth.New(m, auth.Options{HashCost: auth.MinHashCost}); err != nil {
 		t.Fatal(err)
 	}
 	m.watch([]core.Document{{Key: "gate/installed", Value: []byte(`{"v":1}`)}})

@@ -97,7 +97,7 @@ func TestCallerIsIdentifiedByTokenPasswordOrSession(t *testing.T) {
 
 	const disabled = "passwords are disabled"
 	issuer.Settings.DisableBasicAuth = true
-	f.Gate = authtest.Must(auth.New(f.meta, auth.Options{OAuth: issuer.Verifier()}))
+	f.Gate = authtest.Must(auth.New(f.meta, auth.Options{HashCost: cheapHashCost, OAuth: issuer.Verifier()}))
 	f.expectCallers([]callerCase{
 		{"GET", header, basicAuth("ann", "secret"), "", disabled, "ann:"},
 		{"GET", header, basicAuth("odd", jwtLike), "", "token is malformed", "odd:"},

@@ -23,7 +23,7 @@ func TestAClientLogsInThroughTheGate(t *testing.T) {
 	testtier.Slow(t)
 	b := fronttest.New(fronttest.RealTime())
 	defer b.Close()
-	g, err := auth.New(b.Cluster(), auth.Options{})
+	g, err := auth.New(b.Cluster(), auth.Options{HashCost: auth.MinHashCost})
 	if err != nil {
 		t.Fatal(err)
 	}

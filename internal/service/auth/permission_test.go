@@ -175,7 +175,7 @@ func TestLimitsOfAUser(t *testing.T) {
 
 func TestWhoAdministratesRulesWhereThereAreNoTenants(t *testing.T) {
 	g, b := opened(t, auth.Options{})
-	ch, err := auth.PutUser(auth.Account{Name: "adm", Tags: []string{auth.AdministratorTag}}, "x", rand.Reader)
+	ch, err := auth.PutUser(auth.Account{Name: "adm", Tags: []string{auth.AdministratorTag}}, "x", auth.MinHashCost, rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -76,11 +76,10 @@ func TestSCRAMAcceptsOnlyWellFormedMessages(t *testing.T) {
 }
 
 func TestSCRAMChallengesOfUnknownUsersHaveBothUsualIterationCounts(t *testing.T) {
-	auth.HashCheaply(t)
-	g, _ := authtest.Open(t, auth.Options{Rand: strings.NewReader(strings.Repeat("fixed", 100))})
+	g, _ := authtest.Open(t, auth.Options{HashCost: cheapHashCost, Rand: strings.NewReader(strings.Repeat("fixed", 100))})
 	counts := map[string]bool{}
 	for i := range 20 {
-		challenge := authtest.Must(authtest.Must(g.Conversation(auth.Mechanisms[0], far)).Step(fmt.Sprintf("n,,n=user%d,r=abc", i)))
+		challenge := authtest.Must(authtest.Must(g.Conversation(auth.Mechanisms[i%2], far)).Step(fmt.Sprintf("n,,n=user%d,r=abc", i)))
 		_, count, _ := strings.Cut(challenge, ",i=")
 		counts[count] = true
 	}

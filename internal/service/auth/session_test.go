@@ -41,6 +41,7 @@ func TestSessionOfTheDefaultUserIsValidOnEveryNode(t *testing.T) {
 	f := newFixture(t, "", auth.Options{LoopbackUsers: []string{}})
 	session := authtest.Must(f.NewSession(t.Context(), "guest", time.Now()))
 	for want, o := range map[string]auth.Options{"": {LoopbackUsers: []string{}}, "localhost only": {}} {
+		o.HashCost = cheapHashCost
 		f.Gate = authtest.Must(auth.New(f.meta, o))
 		authtest.Error(t, "another node", authtest.ErrorOf(f.resume(session)), want)
 	}
@@ -118,7 +119,7 @@ func TestSessionHasThePrincipalOfItsLoginUntilItEnds(t *testing.T) {
 				case "other chain":
 					chain := authtest.Must(auth.ParseChain(settingsOf(splitChain("http", "internal"))))
 					chain.Backends = map[string]auth.BackendOptions{"http": {Backend: f.http}}
-					f.Gate = authtest.Must(auth.New(f.meta, auth.Options{Chain: chain}))
+					f.Gate = authtest.Must(auth.New(f.meta, auth.Options{HashCost: cheapHashCost, Chain: chain}))
 				}
 				authtest.Equal(t, c.chain+" ends after "+event, core.KindOf(authtest.ErrorOf(f.resume(session))) == core.Denied, ends)
 			})
@@ -206,7 +207,7 @@ func (f *fixture) cookiesOf(parts ...string) string {
 func TestSealedValueOpensOnlyForItsPurposeAndProvider(t *testing.T) {
 	f, issuer := withSingleSignOn(t, nil)
 	issuer.Settings.Issuer = "other"
-	other := authtest.Must(auth.New(f.meta, auth.Options{OAuth: issuer.Verifier()}))
+	other := authtest.Must(auth.New(f.meta, auth.Options{HashCost: cheapHashCost, OAuth: issuer.Verifier()}))
 	for _, value := range []string{"a", "ab", "abc"} { // each remainder in Base64
 		sealed, got := authtest.Must(f.Seal(t.Context(), "test", value)), ""
 		authtest.Error(t, "unseal", f.Unseal(t.Context(), "test", sealed, &got), "")
@@ -300,7 +301,7 @@ func TestTokenSessionEndsWithItsTokenOrItsUser(t *testing.T) {
 		expect("without single sign-on", seal(tokenSession(time.Hour)), sessionEnded, sessionEnded)
 		f.meta.Store(core.Change{Key: nodeSecretKey})
 		f.meta.SyncErr = errNoLeader
-		f.Gate = authtest.Must(auth.New(f.meta, auth.Options{OAuth: issuer.Verifier()}))
+		f.Gate = authtest.Must(auth.New(f.meta, auth.Options{HashCost: cheapHashCost, OAuth: issuer.Verifier()}))
 		expect("without current metadata", short, "no leader", "no leader")
 	})
 }

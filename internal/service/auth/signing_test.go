@@ -22,7 +22,7 @@ func signed(password, text string) []byte {
 func TestWhoSignsWithThePasswordComesIn(t *testing.T) {
 	g, b := opened(t, auth.Options{})
 	for _, password := range []string{"x", strings.Repeat("p", 64), strings.Repeat("q", 65), "pässwörd"} {
-		c, err := auth.PutUser(auth.Account{Name: "ann"}, password, rand.Reader)
+		c, err := auth.PutUser(auth.Account{Name: "ann"}, password, auth.MinHashCost, rand.Reader)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -32,7 +32,7 @@ func TestTokenGetsNothingFromLocalUserWithSameName(t *testing.T) {
 	rule := func(effect auth.Effect, tenant, name string) auth.Rule {
 		return auth.Rule{Effect: effect, Principals: []string{"ops"}, Tenant: tenant, Pattern: auth.Pattern{Kind: auth.Literal, Text: name}}
 	}
-	put(t, b, change(auth.PutUser(ops, "secret", rand.Reader)),
+	put(t, b, change(auth.PutUser(ops, "secret", auth.MinHashCost, rand.Reader)),
 		change(auth.Permit("ops", "/", auth.Permission{Configure: ".*", Write: ".*", Read: ".*"})),
 		change(auth.PermitTopic(auth.Topic{User: "ops", Tenant: "/", Exchange: "x", Write: ".*", Read: ".*"})),
 		change(auth.PutRules("ops", []auth.Rule{rule(auth.Allow, "", "granted"), rule(auth.Allow, "v", "granted"), rule(auth.Deny, "v", "denied")})))

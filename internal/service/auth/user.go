@@ -1,11 +1,11 @@
 package auth
 
 import (
+	"cmp"
 	"crypto/subtle"
 	"io"
 	"maps"
 	"slices"
-	"testing"
 
 	"github.com/xdg-go/scram"
 
@@ -17,14 +17,21 @@ const guestName = "guest"
 
 const saltBytes = 16
 
-// iterations is the PBKDF2 iteration count for new passwords. SCRAM clients accept 4,096 to 16,384. Binaries built by
-// go test use the minimum, because hashing would otherwise take most of their time.
-var iterations = func() int {
-	if testing.Testing() {
-		return iterationsMin
-	}
-	return 16384
-}()
+// HashCost is the PBKDF2 iteration count for new passwords. Zero selects the default, which is the most that SCRAM
+// clients accept. Only tests use another value; no setting changes it.
+type HashCost int
+
+const (
+	// MinHashCost is the least that SCRAM clients accept.
+	MinHashCost HashCost = iterationsMin
+
+	defaultHashCost HashCost = 16384
+)
+
+func (c HashCost) iterations() int { return int(cmp.Or(c, defaultHashCost)) }
+
+// HashCost returns the cost with which new passwords must be hashed.
+func (s *Snapshot) HashCost() HashCost { return s.hashCost }
 
 // AdministratorTag is the tag of those who operate the broker. They may do everything
 // where there are no tenants; in a tenant they may do what they are permitted.
@@ -68,12 +75,12 @@ func (s *Snapshot) Keeps(who Principal, user string) bool {
 
 // PutUser gives the change that makes or replaces a user. random is where salts come
 // from: crypto/rand's Reader but in tests.
-func PutUser(a Account, password string, random io.Reader) (core.Change, error) {
+func PutUser(a Account, password string, cost HashCost, random io.Reader) (core.Change, error) {
 	if a.Name == "" || password == "" {
 		return core.Change{}, failure("save user", a.Name, core.Invalid,
 			"username and password are required")
 	}
-	acc, err := newAccount(a, password, random)
+	acc, err := newAccount(a, password, cost, random)
 	if err != nil {
 		return core.Change{}, err
 	}
@@ -195,7 +202,7 @@ func (a *Account) account() *account {
 	return &account{V: userVersion, Super: a.Super, Tags: a.Tags, Limits: a.Limits, Disabled: a.Disabled}
 }
 
-func newAccount(a Account, password string, random io.Reader) (*account, error) {
+func newAccount(a Account, password string, cost HashCost, random io.Reader) (*account, error) {
 	acc := a.account()
 	h, err := HashOf(password, random)
 	if err != nil {
@@ -210,12 +217,23 @@ func newAccount(a Account, password string, random io.Reader) (*account, error) 
 		if _, err := io.ReadFull(random, salt); err != nil {
 			return nil, &core.Error{Op: "generate salt", Kind: core.Unavailable, Err: err}
 		}
-		derived, err := derive(k.hash, password, salt, iterations)
+		derived, err := derive(k.hash, password, salt, cost.iterations())
 		if err != nil {
 			return nil, err
 		}
 		*k.to = derived
 	}
+	return acc, nil
+}
+
+// newDecoyAccount returns the account against which unknown users are checked. Checking a password takes the full cost,
+// but creating the account does not, because no password has to match its keys.
+func newDecoyAccount(secret string, cost HashCost, random io.Reader) (*account, error) {
+	acc, err := newAccount(Account{}, secret, 1, random)
+	if err != nil {
+		return nil, err
+	}
+	acc.SHA256.Iterations, acc.SHA512.Iterations = cost.iterations(), cost.iterations()
 	return acc, nil
 }
 

@@ -28,9 +28,11 @@ func TestEveryFailureOfTheRandomSourceIsReported(t *testing.T) {
 	s := newFixture(t, "", auth.Options{}).Snapshot()
 	for name, call := range map[string]func(io.Reader) error{
 		"New": func(r io.Reader) error {
-			return authtest.ErrorOf(auth.New(authtest.NewMetadata(t), auth.Options{Rand: r}))
+			return authtest.ErrorOf(auth.New(authtest.NewMetadata(t), auth.Options{HashCost: cheapHashCost, Rand: r}))
 		},
-		"PutUser":   func(r io.Reader) error { return authtest.ErrorOf(auth.PutUser(auth.Account{Name: "ann"}, "x", r)) },
+		"PutUser": func(r io.Reader) error {
+			return authtest.ErrorOf(auth.PutUser(auth.Account{Name: "ann"}, "x", cheapHashCost, r))
+		},
 		"FirstUser": func(r io.Reader) error { return authtest.ErrorOf(s.FirstUser("ann", "x", "/", r)) },
 	} {
 		for n := 0; ; n++ {
@@ -69,7 +71,7 @@ func TestFirstUserReplacesAnUnchangedGuest(t *testing.T) {
 }
 
 func TestUserNeedsAName(t *testing.T) {
-	authtest.Error(t, "with a password", authtest.ErrorOf(auth.PutUser(auth.Account{}, "x", rand.Reader)), "username and password are required")
+	authtest.Error(t, "with a password", authtest.ErrorOf(auth.PutUser(auth.Account{}, "x", cheapHashCost, rand.Reader)), "username and password are required")
 	authtest.Error(t, "with a hash", authtest.ErrorOf(auth.PutHashed(auth.Account{})), "username is required")
 	authtest.Error(t, "with a credential", authtest.ErrorOf(new(auth.Snapshot).Credit("", auth.Credential{Mechanism: auth.Mechanisms[0]})), "are required")
 	authtest.Error(t, "unknown mechanism", authtest.ErrorOf(new(auth.Snapshot).Credit("ann", auth.Credential{Mechanism: "PLAIN"})), "are required")
@@ -240,15 +242,14 @@ func TestLastUsableAdministratorIsKept(t *testing.T) {
 	} {
 		authtest.Error(t, fmt.Sprint("case ", i), f.KeepAdministratorPassword(c.changes), c.want)
 	}
-	g := authtest.Must(auth.New(&mute{}, auth.Options{NoGuest: true}))
+	g := authtest.Must(auth.New(&mute{}, auth.Options{HashCost: cheapHashCost, NoGuest: true}))
 	authtest.Equal(t, "lacks an administrator before the users are loaded", g.LacksAdministrator(), false)
 }
 
 func TestGateLoadsTheUsersOnceAndAnnouncesChanges(t *testing.T) {
-	auth.HashCheaply(t)
 	for _, hasDocuments := range []bool{false, true} {
 		m, changes := &mute{}, 0
-		g := authtest.Must(auth.New(m, auth.Options{}))
+		g := authtest.Must(auth.New(m, auth.Options{HashCost: cheapHashCost}))
 		g.OnChange(func() { changes++ })
 		authtest.Equal(t, "requests at the start", len(m.syncs), 1)
 		authtest.Error(t, "login", g.Login("guest", "guest", near), "unavailable")
@@ -264,6 +265,21 @@ func TestGateLoadsTheUsersOnceAndAnnouncesChanges(t *testing.T) {
 		authtest.Equal(t, "marks the cluster as new", len(m.puts) == 1, !hasDocuments)
 	}
 	_, meta := authtest.Open(t, auth.Options{})
-	authtest.Must(auth.New(meta, auth.Options{}))
+	authtest.Must(auth.New(meta, auth.Options{HashCost: cheapHashCost}))
 	authtest.Equal(t, "requests of a node that has the documents", meta.Syncs, 0)
+}
+
+func TestHashCostAppliesToNewPasswords(t *testing.T) {
+	for cost, want := range map[auth.HashCost]int{0: 16384, 7: 7} {
+		meta := authtest.NewMetadata(t)
+		g := authtest.Must(auth.New(meta, auth.Options{HashCost: cost}))
+		t.Cleanup(g.Close)
+		initial := g.Snapshot()
+		authtest.Equal(t, "cost", initial.HashCost(), cost)
+		meta.Store(authtest.Must(initial.FirstUser("ann", "secret", "/", rand.Reader))...)
+		for _, mechanism := range auth.Mechanisms {
+			authtest.Equal(t, "iterations of guest", initial.Iterations("guest", mechanism), want)
+			authtest.Equal(t, "iterations of the first user", g.Snapshot().Iterations("ann", mechanism), want)
+		}
+	}
 }

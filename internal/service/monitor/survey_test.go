@@ -47,7 +47,7 @@ func newCrowd(t testing.TB, n int) (*crowd, *Viewer) {
 				Queue: &core.QueueSettings{}}})
 		c.figures = append(c.figures, core.Figures{Stream: id, Queue: true, Ready: int64(i % 97), Committed: core.Offset(i)})
 	}
-	g, err := auth.New(b.Cluster(), auth.Options{})
+	g, err := auth.New(b.Cluster(), auth.Options{HashCost: auth.MinHashCost})
 	if err != nil {
 		t.Fatal(err)
 	}

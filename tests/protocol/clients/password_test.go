@@ -9,7 +9,7 @@ import (
 	"trine/tests/support/nodes"
 )
 
-// Test binaries hash passwords with fewer iterations, so only a real broker shows the real count.
+// Most other tests hash passwords with fewer iterations, so this one checks a real broker.
 func TestPasswordsAreHashedWithTheMostIterationsThatClientsAccept(t *testing.T) {
 	client := nodes.Must(kgo.NewClient(kgo.SeedBrokers(hosts[0] + ":9092")))(t)
 	defer client.Close()

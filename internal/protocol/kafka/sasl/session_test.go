@@ -143,7 +143,7 @@ func TestPlainAdmitsOnlyTheRightPassword(t *testing.T) {
 
 func TestSCRAMAdmitsOnlyTheRightPassword(t *testing.T) {
 	g, meta := openGate(t, auth.Options{Chain: new(authtest.Directory).Chain()})
-	meta.Store(authtest.Must(auth.PutUser(auth.Account{Name: "ann"}, "secret", rand.Reader)))
+	meta.Store(authtest.Must(auth.PutUser(auth.Account{Name: "ann"}, "secret", auth.MinHashCost, rand.Reader)))
 	for _, c := range []struct{ password, actsFor, why string }{{"secret", "", ""}, {"wrong", "", "invalid username or password"},
 		{"secret", "bob", "does not match the username"}} {
 		client, conversation := connect(t, g, 5*core.Second), authtest.Must(scram.SHA256.NewClient("ann", c.password, c.actsFor)).NewConversation()

@@ -85,7 +85,7 @@ func TestRefusedConnectionsAreToldWhy(t *testing.T) {
 
 func TestTokens(t *testing.T) {
 	issuer, b := oauthtest.New(t), fronttest.New(fronttest.RealTime())
-	gate, err := auth.New(b.Cluster(), auth.Options{OAuth: issuer.Verifier()})
+	gate, err := auth.New(b.Cluster(), auth.Options{HashCost: auth.MinHashCost, OAuth: issuer.Verifier()})
 	must(t, err)
 	must(t, gate.Await(t.Context()))
 	s := serve(t, b, model.Options{Gate: gate}, socket.Options{})
@@ -116,7 +116,7 @@ func TestTokens(t *testing.T) {
 		t.Errorf("received %+v", frame)
 	}
 
-	account, err := auth.PutUser(auth.Account{Name: "local"}, "secret", rand.Reader)
+	account, err := auth.PutUser(auth.Account{Name: "local"}, "secret", auth.MinHashCost, rand.Reader)
 	must(t, err)
 	_, err = front.Await(t.Context(), func(done func(core.Revision, error)) { b.Cluster().Put([]core.Change{account}, done) })
 	must(t, err)

@@ -19,12 +19,12 @@ import (
 
 func TestAUserMayDoWhatPermissionsSayAndNothingElse(t *testing.T) {
 	b := fronttest.New(fronttest.RealTime())
-	g, err := auth.New(b.Cluster(), auth.Options{})
+	g, err := auth.New(b.Cluster(), auth.Options{HashCost: auth.MinHashCost})
 	ok(t, err)
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
 	ok(t, g.Await(ctx))
-	user, err := auth.PutUser(auth.Account{Name: "ann"}, "secret", rand.Reader)
+	user, err := auth.PutUser(auth.Account{Name: "ann"}, "secret", auth.MinHashCost, rand.Reader)
 	ok(t, err)
 	permit, err := auth.Permit("ann", "/", auth.Permission{Configure: "^ann", Write: "^(ann|open)",
 		Read: "^ann"})
@@ -84,7 +84,7 @@ func TestAUserMayDoWhatPermissionsSayAndNothingElse(t *testing.T) {
 // disabled.
 func TestConsumersEndWithTheRightToRead(t *testing.T) {
 	b := fronttest.New(fronttest.RealTime())
-	g, err := auth.New(b.Cluster(), auth.Options{})
+	g, err := auth.New(b.Cluster(), auth.Options{HashCost: auth.MinHashCost})
 	ok(t, err)
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
@@ -96,7 +96,7 @@ func TestConsumersEndWithTheRightToRead(t *testing.T) {
 		b.Cluster().Put([]core.Change{c}, func(_ core.Revision, err error) { done <- err })
 		ok(t, <-done)
 	}
-	put(auth.PutUser(auth.Account{Name: "ann"}, "secret", rand.Reader))
+	put(auth.PutUser(auth.Account{Name: "ann"}, "secret", auth.MinHashCost, rand.Reader))
 	put(auth.Permit("ann", "/", auth.Permission{Read: "^(one|two)$"}))
 	h := houseOver(t, b, amqp.Options{Gate: g})
 	guest := h.channel()
@@ -146,7 +146,7 @@ func TestConsumersEndWithTheRightToRead(t *testing.T) {
 // what another exchange gives on come to a topic exchange with allowed keys only.
 func TestTopicPermissionsHoldForWhatIsNotPublished(t *testing.T) {
 	b := fronttest.New(fronttest.RealTime())
-	g, err := auth.New(b.Cluster(), auth.Options{})
+	g, err := auth.New(b.Cluster(), auth.Options{HashCost: auth.MinHashCost})
 	ok(t, err)
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
@@ -158,7 +158,7 @@ func TestTopicPermissionsHoldForWhatIsNotPublished(t *testing.T) {
 		b.Cluster().Put([]core.Change{c}, func(_ core.Revision, err error) { done <- err })
 		ok(t, <-done)
 	}
-	put(auth.PutUser(auth.Account{Name: "ann"}, "secret", rand.Reader))
+	put(auth.PutUser(auth.Account{Name: "ann"}, "secret", auth.MinHashCost, rand.Reader))
 	put(auth.Permit("ann", "/", auth.Permission{Configure: ".*", Write: ".*", Read: ".*"}))
 	h := houseOver(t, b, amqp.Options{Gate: g})
 	guest := h.channel()

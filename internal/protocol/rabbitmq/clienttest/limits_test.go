@@ -30,7 +30,7 @@ func (s seat) Self() core.Peer { return s.self }
 func TestLimitsCountOverAllNodes(t *testing.T) {
 	b := fronttest.New(fronttest.RealTime(), fronttest.Nodes(2))
 	defer b.Close()
-	g, err := auth.New(b.Cluster(), auth.Options{})
+	g, err := auth.New(b.Cluster(), auth.Options{HashCost: auth.MinHashCost})
 	ok(t, err)
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()

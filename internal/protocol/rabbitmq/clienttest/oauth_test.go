@@ -18,7 +18,7 @@ import (
 func TestTokenLogins(t *testing.T) {
 	issuer := oauthtest.New(t)
 	b := fronttest.New(fronttest.RealTime())
-	g, err := auth.New(b.Cluster(), auth.Options{OAuth: issuer.Verifier()})
+	g, err := auth.New(b.Cluster(), auth.Options{HashCost: auth.MinHashCost, OAuth: issuer.Verifier()})
 	ok(t, err)
 	ok(t, g.Await(t.Context()))
 	put := func(changes ...core.Change) {
@@ -28,7 +28,7 @@ func TestTokenLogins(t *testing.T) {
 	}
 	const password = "eyJ9.looks-like.a-token"
 	ops, err := auth.PutUser(auth.Account{Name: "ops", Tags: []string{"impersonator"},
-		Limits: map[string]int{auth.ConnectionsMax: 1, auth.ChannelsMax: 1}}, password, rand.Reader)
+		Limits: map[string]int{auth.ConnectionsMax: 1, auth.ChannelsMax: 1}}, password, auth.MinHashCost, rand.Reader)
 	ok(t, err)
 	permit, err := auth.Permit("ops", "/", auth.Permission{Configure: ".*", Write: ".*", Read: ".*"})
 	ok(t, err)

@@ -113,7 +113,7 @@ func (s *story) empty() {
 func gatedHouse(t *testing.T, with ...fronttest.Option) *house {
 	t.Helper()
 	b := fronttest.New(append(with, fronttest.RealTime())...)
-	g, err := auth.New(b.Cluster(), auth.Options{})
+	g, err := auth.New(b.Cluster(), auth.Options{HashCost: auth.MinHashCost})
 	ok(t, err)
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()

@@ -34,7 +34,7 @@ func must(t *testing.T, err error) {
 
 func newEventStage(t *testing.T) *eventStage {
 	b, log := fronttest.New(fronttest.RealTime()), &audit.Log{}
-	g, err := auth.New(b.Cluster(), auth.Options{Log: slog.New(slog.DiscardHandler)})
+	g, err := auth.New(b.Cluster(), auth.Options{HashCost: auth.MinHashCost, Log: slog.New(slog.DiscardHandler)})
 	must(t, err)
 	must(t, g.Await(t.Context()))
 	s := &eventStage{stage: stageOn(t, b, amqp.Options{Gate: g, Audit: log, Events: model.EventOptions{Enabled: true}}), audit: log}

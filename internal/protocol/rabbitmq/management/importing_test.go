@@ -53,7 +53,7 @@ func TestAnImportDeclaresManyQueuesAtOnce(t *testing.T) {
 	b := &together{Broker: fronttest.New(fronttest.RealTime()), of: atOnce}
 	t.Cleanup(b.Close)
 	quiet := slog.New(slog.DiscardHandler)
-	g, err := auth.New(b.Cluster(), auth.Options{Log: quiet})
+	g, err := auth.New(b.Cluster(), auth.Options{HashCost: auth.MinHashCost, Log: quiet})
 	if err == nil {
 		err = g.Await(t.Context())
 	}

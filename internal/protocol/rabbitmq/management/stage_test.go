@@ -41,7 +41,7 @@ func newStage(t *testing.T, with ...fronttest.Option) *stage {
 func newStageWithUsers(t *testing.T, with ...fronttest.Option) *stage {
 	t.Helper()
 	b := fronttest.New(append(with, fronttest.RealTime())...)
-	g, err := auth.New(b.Cluster(), auth.Options{Log: slog.New(slog.DiscardHandler)})
+	g, err := auth.New(b.Cluster(), auth.Options{HashCost: auth.MinHashCost, Log: slog.New(slog.DiscardHandler)})
 	if err == nil {
 		err = g.Await(t.Context())
 	}

@@ -64,7 +64,7 @@ func User(known *auth.Snapshot, name string, o object, imported bool) (core.Chan
 		return core.Change{}, bad("password must be a string")
 	}
 	if word != "" {
-		return invalid(auth.PutUser(a, word, rand.Reader))
+		return invalid(auth.PutUser(a, word, known.HashCost(), rand.Reader))
 	}
 	if hashed {
 		text, isText := hash.(string)

@@ -39,7 +39,7 @@ type testGate struct {
 
 // withUsers adds the local user ann, who has all permissions in the default virtual host.
 func withUsers(f *fixture, o *Options) {
-	f.gate = &testGate{Gate: authtest.Must(auth.New(f.node.Cluster(), auth.Options{NoGuest: true})), principals: map[string]auth.Principal{},
+	f.gate = &testGate{Gate: authtest.Must(auth.New(f.node.Cluster(), auth.Options{HashCost: auth.MinHashCost, NoGuest: true})), principals: map[string]auth.Principal{},
 		turn: make(chan struct{})}
 	f.t.Cleanup(f.gate.Close)
 	f.t.Cleanup(func() { close(f.gate.turn) })

@@ -239,7 +239,7 @@ func TestUnacknowledgedDeliveryTimesOut(t *testing.T) {
 
 func TestExpiredTokenClosesTheConnection(t *testing.T) {
 	issuer, b := oauthtest.New(t), fronttest.New()
-	gate, err := auth.New(b.Cluster(), auth.Options{OAuth: issuer.Verifier()})
+	gate, err := auth.New(b.Cluster(), auth.Options{HashCost: auth.MinHashCost, OAuth: issuer.Verifier()})
 	if err != nil || gate.Await(t.Context()) != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,7 @@ import (
 
 func TestChangedTopicPermissionCancelsSubscription(t *testing.T) {
 	b := fronttest.New()
-	gate, err := auth.New(b.Cluster(), auth.Options{})
+	gate, err := auth.New(b.Cluster(), auth.Options{HashCost: auth.MinHashCost})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -227,7 +227,7 @@ func (s *Server) updateAccess(c *remoting.Conn) {
 		var cs []core.Change
 		if !there || !known.Knows(user, secret) {
 			i.into(&a)
-			put, err := auth.PutUser(a, secret, rand.Reader)
+			put, err := auth.PutUser(a, secret, known.HashCost(), rand.Reader)
 			if err != nil {
 				return nil, err
 			}

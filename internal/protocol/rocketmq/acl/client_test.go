@@ -28,7 +28,7 @@ const password = "first-password"
 
 // userWithPassword is computed once, because hashing a password is slow.
 var userWithPassword = sync.OnceValues(func() (core.Change, error) {
-	return auth.PutUser(auth.Account{Name: "template"}, password, rand.Reader)
+	return auth.PutUser(auth.Account{Name: "template"}, password, auth.MinHashCost, rand.Reader)
 })
 
 // node is a Server with its users and rules. Deferred work runs only when the test calls settle.

@@ -196,7 +196,7 @@ func (s *Server) createUser(c *remoting.Conn) {
 			}
 			return nil, no("The user is existed")
 		}
-		put, err := auth.PutUser(next, i.Password, rand.Reader)
+		put, err := auth.PutUser(next, i.Password, known.HashCost(), rand.Reader)
 		return []core.Change{put}, err
 	})
 }
@@ -221,7 +221,7 @@ func (s *Server) updateUser(c *remoting.Conn) {
 			return []core.Change{put}, err
 		}
 		i.into(&old)
-		put, err := auth.PutUser(old, i.Password, rand.Reader)
+		put, err := auth.PutUser(old, i.Password, known.HashCost(), rand.Reader)
 		return []core.Change{put}, err
 	})
 }

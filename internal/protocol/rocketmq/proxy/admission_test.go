@@ -35,7 +35,7 @@ func (s *served) connect() *grpc.ClientConn {
 
 func serveWithLogin(t *testing.T) *served {
 	b := fronttest.New(fronttest.RealTime())
-	g, err := auth.New(b.Cluster(), auth.Options{Anonymous: []netip.Prefix{}})
+	g, err := auth.New(b.Cluster(), auth.Options{HashCost: auth.MinHashCost, Anonymous: []netip.Prefix{}})
 	if err != nil {
 		t.Fatal(err)
 	}

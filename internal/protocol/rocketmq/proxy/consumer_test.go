@@ -82,7 +82,7 @@ func TestPollWithoutTimeoutEndsHalfARequestTimeoutEarly(t *testing.T) {
 // TestEveryCallIsForbiddenToAUserWithoutRules also fails if a call is added to the service but not to this test.
 func TestEveryCallIsForbiddenToAUserWithoutRules(t *testing.T) {
 	b := fronttest.New(fronttest.RealTime())
-	g, err := auth.New(b.Cluster(), auth.Options{Anonymous: []netip.Prefix{}})
+	g, err := auth.New(b.Cluster(), auth.Options{HashCost: auth.MinHashCost, Anonymous: []netip.Prefix{}})
 	if err != nil {
 		t.Fatal(err)
 	}

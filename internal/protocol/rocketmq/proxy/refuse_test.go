@@ -102,7 +102,7 @@ func TestCallsAreRefusedThatLackWhatTheyNeed(t *testing.T) {
 
 func TestAUserByGRPCDoesWhatHisRulesSay(t *testing.T) {
 	b := fronttest.New(fronttest.RealTime())
-	g, err := auth.New(b.Cluster(), auth.Options{Anonymous: []netip.Prefix{}})
+	g, err := auth.New(b.Cluster(), auth.Options{HashCost: auth.MinHashCost, Anonymous: []netip.Prefix{}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,7 @@
 package authtest
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"net"
@@ -16,8 +17,9 @@ import (
 	"trine/internal/service/auth"
 )
 
-// Open returns the gate of a new cluster, which is ready for logins.
+// Open returns the gate of a new cluster, which is ready for logins. Its default hash cost is the minimum.
 func Open(t testing.TB, o auth.Options) (*auth.Gate, *Metadata) {
+	o.HashCost = cmp.Or(o.HashCost, auth.MinHashCost)
 	m := NewMetadata(t)
 	g := Must(auth.New(m, o))
 	t.Cleanup(g.Close)
@@ -31,7 +33,7 @@ type Cluster struct {
 	Gate *auth.Gate
 }
 
-// NewCluster returns a cluster without users and rules. It hashes a password, so use Reset between the cases of a table.
+// NewCluster returns a cluster without users and rules. Use Reset between the cases of a table.
 func NewCluster(t testing.TB, o auth.Options) *Cluster {
 	o.NoGuest = true
 	g, m := Open(t, o)
