@@ -438,7 +438,7 @@ func (r *Route) tick() (watch bool) {
 		r.Resolve()
 		_, consumers = r.Consumers.Busy()
 	}
-	return requests || r.awaitsLease || r.Stale && consumers
+	return requests || r.builder != nil || r.awaitsLease || r.Stale && consumers
 }
 
 // Remove fails everything that is in flight to a deleted stream.

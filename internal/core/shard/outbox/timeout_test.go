@@ -66,3 +66,13 @@ func TestSequenceNumbersOfUnsentBatchesAreReused(t *testing.T) {
 	f.add(core.Append{})
 	f.sent("next batch", "[2:3<4]")
 }
+
+func TestBatchThatWasOpenDuringAHeartbeatTimesOut(t *testing.T) {
+	f := newFixture(t, log, 2, 3)
+	f.add(core.Append{WaitMax: core.Second})
+	f.box.Tick()
+	f.box.Flush()
+	f.Advance(core.Second)
+	f.box.Tick()
+	f.expect("after the timeout", core.Unknown)
+}
