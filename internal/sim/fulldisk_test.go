@@ -62,3 +62,42 @@ func TestZonesAreRepairedWhileANodeIsLowOnSpace(t *testing.T) {
 		return false
 	})
 }
+
+func TestReplicaWithRejectedWritesSurvivesAModeChange(t *testing.T) {
+	t.Parallel()
+	raft, inSync := core.Majority(3), core.InSync(3, 2, core.FlushEach)
+	for name, tt := range map[string]struct{ from, to core.Policy }{
+		"to Raft":          {inSync, raft},
+		"from Raft":        {raft, inSync},
+		"unsynced to Raft": {core.InSync(3, 2, core.FlushLazy), raft},
+		"Raft to unsynced": {raft, core.InSync(3, 2, core.FlushLazy)},
+	} {
+		for _, free := range []int64{OnlyReserve, NoSpace} {
+			w := start(t, 1, 3)
+			st := define(t, w, w.Nodes[0], core.Definition{Name: "s", Policy: tt.from, At: []core.NodeID{1, 2, 3}})
+			ledEverywhere(w, "s")
+			write := func() {
+				for range 5 {
+					w.Nodes[0].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &outcome{}, Records: []core.Record{{Stamp: -1}}}}})
+					w.Run(10 * core.Millisecond)
+				}
+			}
+			write()
+			full := w.Nodes[2]
+			full.FillDisk(free)
+			write()
+			w.Nodes[0].Ask(&shard.Ask{Name: "s", Alter: &core.Alteration{Policy: &tt.to}, StreamDone: func(*core.Stream, error) {}})
+			w.Run(2 * core.Second)
+			write()
+			full.RepairDisk()
+			w.Run(3 * core.Second)
+			write()
+			w.Run(core.Second)
+			if full.stopped != nil {
+				t.Errorf("%s, %d bytes free: the node stopped: %v", name, free, full.stopped)
+			} else if got := full.Streams["s"]; got.Policy != tt.to || got.Changing {
+				t.Errorf("%s, %d bytes free: the mode has not changed: %+v", name, free, got)
+			}
+		}
+	}
+}

@@ -245,9 +245,8 @@ func (s *Shard) regenerate(c *copyOf, st *core.Stream) {
 	if c.Leads {
 		s.unlead(c)
 	}
-	s.writer.ChangeMode(&c.storage, st, &rec.State, last)
 	s.rebuild.Cancel(&c.rebuild)
-	c.Redefine(st)
+	s.writer.ChangeMode(&c.storage, st, &rec.State, last)
 	if err := c.OpenLog(s.configOf(c), rec); err != nil {
 		s.loop.Error("failed to reopen replica in its new replication mode", "stream", c.Name(), "err", err)
 		s.loop.Out.Stop = err

@@ -2,7 +2,6 @@ package storage
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"sort"
 
@@ -106,6 +105,11 @@ type Write struct {
 }
 
 func (w Write) installs() bool { return w.Install != nil }
+
+func (w Write) isCheckpoint() bool { return w.Checkpoint != nil }
+
+// detached returns the write without its effects on the replica's log and checkpoint.
+func (w Write) detached() Write { return Write{Write: w.Write, Replica: w.Replica, Done: w.Done} }
 
 // Writer performs the writes of one shard.
 type Writer struct {
@@ -385,17 +389,32 @@ func (w *Writer) RetryRemove(r *Replica, replaced func() bool) {
 	})
 }
 
-// ChangeMode starts a replica's next generation on the disk. It deletes the entries after last, and ignores the results
-// of earlier writes.
+// ChangeMode adopts a replica's next generation, and starts it on the disk. It deletes the entries after last.
+//
+// The new log continues the earlier writes, so they keep their order and are retried if the disk is full. Their results
+// no longer affect the replica. An unfinished checkpoint is abandoned.
 func (w *Writer) ChangeMode(r *Replica, def *core.Stream, state *core.HardState, last core.Index) {
-	write := core.Write{Stream: r.ID, Road: def.Policy.Flush, State: state, Keep: r.rules(def)}
+	for id, write := range r.writer.writes {
+		switch {
+		case write.Replica != r:
+		case write.isCheckpoint():
+			r.writer.end(id)
+		default:
+			r.writer.writes[id] = write.detached()
+		}
+	}
+	for i := range r.rejected {
+		r.rejected[i] = r.rejected[i].detached()
+	}
+	r.CancelCheckpoint()
+	r.Redefine(def)
+	r.Empty = false
+	write := core.Write{State: state, Keep: r.rules(def)}
 	if r.Log.Tail().Last() > last {
 		write.Cut = last + 1
 	}
-	w.Loop.Write(write)
-	maps.DeleteFunc(r.writer.writes, func(_ uint64, w Write) bool { return w.Replica == r })
-	r.CancelCheckpoint()
-	r.Empty, r.inflight = false, 0
+	r.Submit(Write{Write: write})
+	r.rejected = slices.DeleteFunc(r.rejected, Write.isCheckpoint) // after Submit, because a retry is already scheduled
 }
 
 // SaveCommit stores the commit index of a leader-follower replica at shutdown, which otherwise only checkpoints record.

@@ -419,14 +419,15 @@ func TestModeChangeCutsTheLogAndIgnoresEarlierWrites(t *testing.T) {
 	n := shardtest.NewNode(t, 3)
 	r := n.Follower(mirror, 2, 1, 3)
 	r.Add("m")
-	r.Submit(storage.Write{})
+	r.Submit(r.Prepare(&core.Write{ID: 7}, false))
+	r.Log.Calls()
 	n.Writer.ChangeMode(r.Replica, r.Def, &core.HardState{}, 1)
 	n.Writer.ChangeMode(r.Replica, r.Def, &core.HardState{}, 0)
 	writes := n.Take().Writes
-	_, known := n.Writer.Flushed(writes[0].ID)
+	n.Writer.Flushed(writes[0].ID)
 	equal(t, "cut at the end of the log", writes[1].Cut, 0)
 	equal(t, "cut before the end", writes[2].Cut, 1)
-	equal(t, "the earlier write is known", known, false)
+	equal(t, "calls of the log for the earlier write", len(r.Log.Calls()), 0)
 }
 
 func TestRejectedWriteIsRetriedAfterAModeChangeWithAWriteInFlight(t *testing.T) {
@@ -434,10 +435,44 @@ func TestRejectedWriteIsRetriedAfterAModeChangeWithAWriteInFlight(t *testing.T) 
 	r := n.Follower(mirror, 2, 1, 3)
 	r.Submit(entries(1))
 	n.Writer.ChangeMode(r.Replica, r.Def, &core.HardState{}, 0)
-	n.Writer.Flushed(n.Take().Writes[0].ID)
+	for _, w := range n.Take().Writes {
+		n.Writer.Flushed(w.ID)
+	}
 	r.Submit(entries(1))
 	n.Writer.Failed(n.Take().Writes[0].ID, full)
 	n.Advance(core.Second)
 	equal(t, "retried writes", len(n.Take().Writes), 1)
 	equal(t, "blocked", r.Blocked(), false)
+}
+
+func TestModeChangeFollowsRejectedEntriesAndAbandonsTheCheckpoint(t *testing.T) {
+	for _, rejectedBefore := range []bool{true, false} {
+		n := shardtest.NewNode(t, 3)
+		n.Disk.TailBytes = 1
+		r := n.Follower(mirror, 2, 1, 3)
+		r.Add("m")
+		r.Submit(r.Prepare(&core.Write{ID: 7, Entries: make([]core.Entry, 1)}, false))
+		r.CheckpointIfDue()
+		equal(t, "checkpointing", r.Checkpointing, true)
+		rejectAll := func() {
+			for _, w := range n.Take().Writes {
+				n.Writer.Failed(w.ID, full)
+			}
+		}
+		if rejectedBefore {
+			rejectAll()
+		}
+		n.Writer.ChangeMode(r.Replica, r.Def, &core.HardState{}, 0)
+		rejectAll()
+		n.Advance(core.Second)
+		writes := n.Take().Writes
+		if len(writes) != 2 {
+			t.Fatalf("retried %+v, want the entry and the mode change", writes)
+		}
+		equal(t, "entries in the first write", len(writes[0].Entries), 1)
+		equal(t, "cut in the second write", writes[1].Cut, 1)
+		r.Log.Calls()
+		n.Writer.Flushed(writes[0].ID)
+		equal(t, "calls of the new log", len(r.Log.Calls()), 0)
+	}
 }
