@@ -45,14 +45,11 @@ const (
 // rows returns one row for each size. All rows of a peer have the same configuration, so that they share the brokers.
 func (p sweepProtocol) rows() (rs []*row) {
 	sizes := slices.DeleteFunc(slices.Clone(sweepSizes), func(size int) bool { return size >= p.limit })
-	for i, size := range append(sizes, p.limit) {
+	for _, size := range append(sizes, p.limit) {
 		t := roundTrip{publishers: sweepPublishers, burst: min(max(sweepBurstBytes/size, 1), sweepBurst),
 			bytes: min(size, p.limit-headerRoom), connect: p.connect}
 		r := &row{name: p.name + "-" + strings.ReplaceAll(formatSize(size), " ", ""), what: formatSize(size),
 			peer: p.peer, version: defaultVersions[p.peer], nodes: 1, keepTrine: true, load: t.load}
-		if i > 0 {
-			r.warm = noWarmUp // the first size runs the same code
-		}
 		switch p.peer {
 		case "rabbitmq":
 			r.plugins, r.mqtt = "stream,stomp,mqtt", true
