@@ -325,8 +325,8 @@ func (p *pull) answered(now core.Now) {
 	withBodies(func(b *bodies) {
 		next, found = p.collect(b)
 		if found > 0 {
-			p.found(next, b.out)
 			size = len(b.out)
+			p.found(next, b)
 		}
 	})
 	if found > 0 {
@@ -405,11 +405,16 @@ func (p *pull) header(code int, next core.Offset, remark string) *wire.Writer {
 	return w
 }
 
-func (p *pull) found(next core.Offset, messages []byte) {
+func (p *pull) found(next core.Offset, b *bodies) {
 	reserved := p.reserved
 	p.reserved = memory.Reservation{}
 	p.header(wire.Success, next, "")
-	p.c.EndReserved(messages, &reserved)
+	if len(b.out) <= bodiesKeepMax {
+		p.c.EndReserved(b.out, &reserved)
+		return
+	}
+	p.c.EndShared(b.out, &reserved)
+	b.out = nil
 }
 
 func (p *pull) empty(code int, next core.Offset, remark string) {

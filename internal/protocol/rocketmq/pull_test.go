@@ -53,6 +53,20 @@ func TestABacklogIsPulledOnceAndInOrderByEachConsumer(t *testing.T) {
 	}
 }
 
+func TestLargeMessagesArePulledIntact(t *testing.T) {
+	s := serve(t, Options{})
+	s.makeTopic(t, "topic", 1)
+	r := s.raw(t)
+	for offset, size := range []int{200_000, 2 * bodiesKeepMax, 10} {
+		body := strings.Repeat(fmt.Sprint("message ", offset, ","), size/10)
+		wantCode(t, r.put("topic", 0, "", body), wire.Success)
+		_, ms := r.get("topic", 0, offset, nil)
+		if len(ms) != 1 || string(ms[0].Body) != body {
+			t.Fatalf("offset %d: pulled %d messages, want one with the %d bytes that were sent", offset, len(ms), len(body))
+		}
+	}
+}
+
 // countingWork is a front.Work that counts the calls that are left to it.
 type countingWork struct{ calls atomic.Int32 }
 

@@ -135,7 +135,7 @@ func (l *incomingLink) appendPartial(payload []byte, more bool) {
 		if more {
 			size = min(2*size, c.Limits.MessageMax)
 		}
-		l.partial = record.AppendBytes(make([]byte, 0, size), l.partial)
+		l.partial = record.AppendBytes(record.UnclearedBuffer(size), l.partial)
 	}
 	l.partial = append(l.partial, payload...)
 	c.partialBytes += len(payload)

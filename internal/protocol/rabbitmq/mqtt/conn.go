@@ -58,7 +58,7 @@ type conn struct {
 	inputEnded  bool // the client has closed its side, but input may still wait
 	discardWill bool
 	reason      wire.Reason // for the next ForceClose, or 0
-	input       []byte      // received and not processed
+	input       []byte      // received and not processed; never overwritten, because records may refer to it
 	heardAt     core.Time
 	stalledAt   core.Time // since when input waits, or 0
 	graceUntil  core.Time // see lateTickGrace
@@ -112,10 +112,27 @@ func (c *conn) appendInput(b []byte) {
 		h, err := wire.ParseHeader(c.version, c.input)
 		if err == nil && h.PacketSize() > size && c.stage == connected {
 			capacity := min(2*size, h.PacketSize()+backlogMax) // the last read can include the start of the next packet
-			c.input = record.AppendBytes(make([]byte, 0, capacity), c.input)
+			c.input = record.AppendBytes(record.UnclearedBuffer(capacity), c.input)
 		}
 	}
-	c.input = record.AppendBytes(c.input, b)
+	c.input = socket.AppendInput(c.input, b)
+}
+
+// ReceiveBuffer implements socket.Receiver.
+func (c *conn) ReceiveBuffer() (spare []byte) {
+	if len(c.input) > 0 && c.stage == connected {
+		c.input, spare = socket.GrowInput(c.wire, c.input, c.expectedInput())
+	}
+	return spare
+}
+
+// expectedInput returns the size that c.input must reach before it can be processed.
+func (c *conn) expectedInput() int {
+	h, err := wire.ParseHeader(c.version, c.input)
+	if err != nil || c.blocked() {
+		return len(c.input)
+	}
+	return max(h.PacketSize(), len(c.input))
 }
 
 // process handles the input that has waited.
@@ -144,11 +161,8 @@ func (c *conn) blocked() bool {
 
 // reportBacklog tells the socket how much input is kept.
 func (c *conn) reportBacklog(now core.Time) {
-	blocked, expected := len(c.input) > 0 && c.blocked(), len(c.input)
-	if h, err := wire.ParseHeader(c.version, c.input); err == nil && !blocked {
-		expected = max(h.PacketSize(), expected)
-	}
-	c.wire.Gathered(len(c.input), expected)
+	blocked, expected := len(c.input) > 0 && c.blocked(), c.expectedInput()
+	c.wire.Gathered(socket.InputMemory(c.input, expected), expected)
 	if hold := blocked && len(c.input) >= backlogMax; hold != c.held {
 		c.held = hold
 		c.HoldInput(hold)

@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"bytes"
 	"runtime"
 	"testing"
 	"weak"
@@ -21,4 +22,18 @@ func TestStartOfTheNextPacketDoesNotKeepALargeBuffer(t *testing.T) {
 		n.expect("the buffer was freed", buffer.Value() == nil, true)
 		n.expect("remaining input", c.peer.input, packet[:1])
 	})
+}
+
+func TestPipelinedLargeMessagesArriveIntact(t *testing.T) {
+	n := startLaggingNode(t)
+	subscriber, publisher := n.connect("subscriber"), n.connect("publisher")
+	subscriber.send(0x82, "\x00\x01"+prefixed("t")+"\x00")
+	subscriber.expect("\x90\x03\x00\x01\x00")
+	var packets []byte
+	for i, size := range []int{200_000, 10, 70_000, 20_000, 1_200_000, 10} {
+		packets = (&wire.Publish{Topic: "t", Payload: bytes.Repeat([]byte{byte('a' + i)}, size)}).Append(wire.V311, packets)
+	}
+	_, err := publisher.Write(packets)
+	n.must(err)
+	subscriber.expect(string(packets))
 }

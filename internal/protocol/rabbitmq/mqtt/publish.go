@@ -173,6 +173,7 @@ func (c *conn) handlePublish(now core.Now, flags byte, body []byte) error {
 	} else if !known {
 		return declare.NoExchange(c.server.settings.Exchange, c.VHost())
 	}
+	m.OwnsPayload = len(c.input) > 0 && len(m.Payload) > backlogMax // it is not in the socket's buffer
 	if c.subs.noLocal > 0 {
 		m.Publisher = c.clientID
 	}

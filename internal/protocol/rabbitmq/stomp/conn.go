@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/core/record"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/stomp/wire"
@@ -80,9 +79,23 @@ type conn struct {
 // Feed implements socket.Conn.
 func (c *conn) Feed(now core.Now, b []byte) error {
 	c.heartbeats.receivedAt = now.Mono
-	c.in = record.AppendBytes(c.in, b)
+	c.in = socket.AppendInput(c.in, b)
 	c.process()
 	return nil
+}
+
+// ReceiveBuffer implements socket.Receiver.
+func (c *conn) ReceiveBuffer() (spare []byte) {
+	if c.receivesDirectly() {
+		c.in, spare = socket.GrowInput(c.w, c.in, c.decoder.Expected())
+	}
+	return spare
+}
+
+// receivesDirectly reports whether c.in is the start of a frame of known size, whose memory may be allocated in
+// advance. A transaction reserves memory only for the bytes that have arrived.
+func (c *conn) receivesDirectly() bool {
+	return c.stage != connecting && !c.busy() && len(c.transactions) == 0 && c.decoder.Expected() < c.decoder.FrameMax
 }
 
 // suspended reports whether the current frame waits for an operation. An alarm does not interrupt a frame, because a
@@ -121,6 +134,9 @@ func (c *conn) process() {
 		kept -= c.reservedInput
 	} else if kept > 0 && !c.busy() {
 		expected = c.decoder.Expected()
+	}
+	if c.receivesDirectly() {
+		kept = socket.InputMemory(c.in, expected)
 	}
 	c.w.Gathered(kept, expected)
 }

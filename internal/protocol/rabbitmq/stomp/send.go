@@ -19,8 +19,18 @@ type outgoing struct {
 	receipt receipt
 }
 
+// keepBody returns a frame's body for use in a record. The input buffer is never overwritten, so a large body at the
+// end of that buffer needs no copy.
+func keepBody(body []byte) []byte {
+	const keptMin = 64 << 10
+	if len(body) > keptMin && cap(body)-len(body) < len(body)/8 {
+		return body
+	}
+	return bytes.Clone(body)
+}
+
 func (c *conn) send(r *request) error {
-	m := &outgoing{fields: r.properties(), body: bytes.Clone(r.Body)}
+	m := &outgoing{fields: r.properties(), body: keepBody(r.Body)}
 	d, tx := r.destination(c.settings), c.transactionOf(r)
 	var tempQueue string
 	if replyTo := r.Get("reply-to"); strings.HasPrefix(replyTo, tempQueuePrefix) {

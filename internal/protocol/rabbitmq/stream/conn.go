@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"trine/internal/core"
-	"trine/internal/core/record"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/stream/wire"
@@ -83,7 +82,7 @@ func (c *conn) Feed(now core.Now, b []byte) error {
 	c.heardAt = now.Mono
 	c.SetEventTime(now.Mono)
 	if len(c.in) > 0 {
-		c.in = record.AppendBytes(c.in, b)
+		c.in = socket.AppendInput(c.in, b)
 		b = c.in
 	}
 	c.process(b)
@@ -91,6 +90,15 @@ func (c *conn) Feed(now core.Now, b []byte) error {
 		c.fail("connection", wire.Errorf(wire.FrameTooLarge, "too many requests before the connection is open"))
 	}
 	return nil
+}
+
+// ReceiveBuffer implements socket.Receiver.
+func (c *conn) ReceiveBuffer() (spare []byte) {
+	if c.stage == running && c.held == 0 {
+		size, _ := wire.Size(c.in, c.frameMax)
+		c.in, spare = socket.GrowInput(c.w, c.in, size)
+	}
+	return spare
 }
 
 // process handles the frames in b until one has to wait, and keeps the rest in c.in.
@@ -110,6 +118,7 @@ func (c *conn) process(b []byte) {
 			break
 		}
 		b = rest
+		c.ingest.ownsFrame = len(c.in) > inputKeepMax && len(c.in) == wire.SizeBytes+len(frame) // keep drops that buffer
 		if command, err := wire.Decode(frame); err != nil {
 			c.fail(command.Key.String(), err)
 		} else if err := c.dispatch(&command); err != nil {
@@ -147,7 +156,7 @@ func (c *conn) keep(rest []byte) {
 		c.held = held
 	}
 	size, _ := wire.Size(c.in[:partial], c.frameMax)
-	c.w.Gathered(partial, size)
+	c.w.Gathered(socket.InputMemory(c.in[:partial], size), size)
 }
 
 // resume makes the next Tick continue with the input that has waited, which keeps that work off the event loop.

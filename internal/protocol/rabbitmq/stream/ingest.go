@@ -12,12 +12,16 @@ import (
 // unconfirmedBytesMax is how much a connection may have published without confirmation before it has to wait.
 const unconfirmedBytesMax = 4 << 20
 
+// sharedMessageMin is the size from which a record may refer to its frame, which keeps the whole frame in memory.
+const sharedMessageMin = 16 << 10
+
 // ingest is the publishing state of a connection. A Publish frame can pause between two entries, because its messages
 // may need far more memory than the frame.
 type ingest struct {
 	publisher *publisher   // of the unfinished frame; nil: none
 	entries   wire.Entries // the rest of that frame
 	copied    bool         // entries no longer refers to the input buffer
+	ownsFrame bool         // the memory of the frame is never overwritten
 
 	dirty       []*publisher // that may have a batch to submit
 	unconfirmed int          // bytes of all publishers
@@ -87,8 +91,11 @@ func (c *conn) continuePublish() {
 		case len(e.Data) > c.Limits.MessageMax:
 			p.refuse(e.ID, "message has %d bytes, but max_message_size is %d", len(e.Data), c.Limits.MessageMax)
 		default:
-			b := p.openBatch()
-			p.add(b, b.copyOf(e.Data, len(in.entries.Rest())), e.Filter)
+			b, data := p.openBatch(), e.Data
+			if !in.ownsFrame || len(data) < sharedMessageMin {
+				data = b.copyOf(data, len(in.entries.Rest()))
+			}
+			p.add(b, data, e.Filter)
 			p.endEntry(b, e.ID)
 		}
 	}

@@ -92,6 +92,16 @@ func (c *Conn) EndReserved(body []byte, reserved *memory.Reservation) {
 	c.W.Out().Attach(reserved)
 }
 
+// EndShared is like EndReserved, but does not copy the body. The caller must not modify it afterward.
+func (c *Conn) EndShared(body []byte, reserved *memory.Reservation) {
+	out := c.W.Out()
+	c.out.EndHeader(len(body))
+	out.B, c.out.B = c.out.B, nil
+	out.Share(body)
+	reserved.Resize(len(body))
+	out.Attach(reserved)
+}
+
 // Reply answers the present request with a body of JSON.
 func (c *Conn) Reply(body any) { c.ReplyTo(c.Ask(), wire.Encode(body)) }
 

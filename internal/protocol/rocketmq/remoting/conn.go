@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"trine/internal/core"
+	"trine/internal/core/record"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/wire"
 )
@@ -112,9 +113,9 @@ func (c *Conn) cut(b []byte) (frame, rest []byte, err error) {
 	for size := wire.FrameBytesMin; ; {
 		n := min(max(size-len(c.in), 0), len(b))
 		if has := len(c.in) + n; has > cap(c.in) {
-			c.in = append(make([]byte, 0, min(size, 4*has)), c.in...)
+			c.in = append(record.UnclearedBuffer(min(size, 4*has)), c.in...)
 		}
-		c.in, b = append(c.in, b[:n]...), b[n:]
+		c.in, b = socket.AppendInput(c.in, b[:n]), b[n:]
 		if len(c.in) < size {
 			return nil, nil, c.partly(size)
 		}
@@ -131,6 +132,14 @@ func (c *Conn) cut(b []byte) (frame, rest []byte, err error) {
 		c.in = nil
 	}
 	return frame, b, nil
+}
+
+// ReceiveBuffer implements socket.Receiver.
+func (c *Conn) ReceiveBuffer() (spare []byte) {
+	if !c.Stranger {
+		c.in, spare = socket.GrowInput(c.W, c.in, c.part.size)
+	}
+	return spare
 }
 
 func (c *Conn) dispatch(now core.Now, frame []byte) error {

@@ -117,6 +117,12 @@ func (w *Writer) Body() {
 // BodySize gives the bytes of the body so far.
 func (w *Writer) BodySize() int { return len(w.B) - w.body }
 
+// EndHeader closes a frame whose body of size bytes the caller sends after B.
+func (w *Writer) EndHeader(size int) {
+	w.Body()
+	binary.BigEndian.PutUint32(w.B[w.start:], uint32(len(w.B)-w.start-4+size))
+}
+
 // End closes the frame.
 func (w *Writer) End() {
 	if w.body == 0 {

@@ -53,10 +53,13 @@ type Message struct {
 	Before int64
 	// Only names the streams of the queues that still lack a message that was already retained and routed, or is empty.
 	Only []string
+
+	// OwnsPayload means that the payload is never overwritten.
+	OwnsPayload bool
 }
 
 // Record returns the record for a message that is published now. key is the result of topickey.Routing. It copies
-// the payload.
+// the payload, unless OwnsPayload is set.
 func (m *Message) Record(slab *message.Slab, now core.Stamp, exchange, key []byte) core.Record {
 	f := amqp.Fields{Flags: amqp.HasDeliveryMode, DeliveryMode: transient}
 	if m.QoS > 0 {
@@ -83,8 +86,11 @@ func (m *Message) Record(slab *message.Slab, now core.Stamp, exchange, key []byt
 	if len(f.Headers) > 0 {
 		f.Flags |= amqp.HasHeaders
 	}
-	body := slab.Take(len(m.Payload))
-	copy(body, m.Payload)
+	body := m.Payload
+	if !m.OwnsPayload {
+		body = slab.Take(len(m.Payload))
+		copy(body, m.Payload)
+	}
 	var buffer [64]byte
 	return slab.Record(now, exchange, key, f.Append(buffer[:0]), &f, body)
 }
