@@ -360,6 +360,7 @@ func (ch *channel) discard() {
 	c.w.Owe(-len(ch.backlog))
 	ch.backlog = nil
 	c.coming -= ch.content.lacks()
+	c.spare -= ch.content.spare()
 	c.partial -= ch.content.drop()
 	ch.unacked = Deliveries[consumer]{}
 	ch.tx.clear(c)

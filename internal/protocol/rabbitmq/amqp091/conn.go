@@ -88,6 +88,7 @@ type conn struct {
 	due      []*channel          // answers came: their backlog is to be worked off
 	partial  int                 // bytes of unfinished messages
 	coming   int                 // that they lack
+	spare    int                 // the sum of content.spare
 	ackAt    core.Time           // 0, or when a message may be with the client for too long
 }
 
@@ -112,11 +113,12 @@ func (c *conn) Feed(now core.Now, b []byte) error {
 
 // endTurn submits the collected publishes and settlements, and reports the memory of incomplete messages.
 func (c *conn) endTurn() {
-	expected := c.partial
+	allocated := min(c.partial+c.spare, partialBytesMax)
+	expected := allocated
 	if !c.AwaitsTransactionMemory() {
-		expected += c.coming
+		expected = c.partial + c.coming
 	}
-	c.w.Gathered(c.partial, min(expected, partialBytesMax))
+	c.w.Gathered(allocated, min(expected, partialBytesMax))
 	c.Flush()
 }
 

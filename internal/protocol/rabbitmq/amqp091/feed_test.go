@@ -21,6 +21,8 @@ import (
 
 // hand is a Wire without a socket: a test feeds its conn by hand.
 type hand struct {
+	gathered int
+
 	sync.Mutex
 	b     *fronttest.Broker
 	id    uint64 // 0: 1
@@ -37,7 +39,7 @@ func (h *hand) Out() *socket.Output { return &h.out }
 func (h *hand) Wake()               {}
 func (h *hand) TickAt(t core.Time)  { h.tick = model.Earlier(h.tick, t) }
 func (h *hand) Owe(n int)           { h.owed += n }
-func (h *hand) Gathered(int, int)   {}
+func (h *hand) Gathered(n, _ int)   { h.gathered = n }
 func (h *hand) Hold(on bool)        { h.held = on }
 func (h *hand) Ready()              {}
 func (h *hand) End(err error)       { h.ended, h.err = true, err }

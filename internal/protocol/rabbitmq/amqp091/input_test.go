@@ -81,3 +81,16 @@ func TestAnnouncedSizeAloneAllocatesLittle(t *testing.T) {
 		}
 	}
 }
+
+func TestMemoryForTheRestOfABodyIsCounted(t *testing.T) {
+	const size, arrived = 1 << 20, 200 << 10
+	h := newHand(t)
+	h.feed(hello())
+	_, frames := publishUnroutable(size, 128<<10)
+	h.feed(frames[:arrived])
+	during := h.gathered
+	h.feed(frames[arrived:])
+	if during != size || h.gathered != 0 {
+		t.Errorf("counted %d bytes during the message and %d after it, want %d and 0", during, h.gathered, size)
+	}
+}

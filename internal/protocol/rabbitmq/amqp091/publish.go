@@ -39,6 +39,14 @@ func (t *content) lacks() int {
 	return t.size - len(t.body)
 }
 
+// spare returns the memory that a large body has allocated for bytes that have not arrived.
+func (t *content) spare() int {
+	if len(t.body) <= admittedBytes {
+		return 0
+	}
+	return min(t.lacks(), cap(t.body)-len(t.body))
+}
+
 // drop forgets what has arrived and says how many bytes that was.
 func (t *content) drop() int {
 	n := len(t.body)
@@ -126,6 +134,7 @@ func (ch *channel) header(payload []byte) error {
 // body adds a frame's part. A large body's memory grows as its bytes arrive.
 func (ch *channel) body(part []byte) error {
 	t, c := &ch.content, ch.c
+	c.spare -= t.spare()
 	if t.body == nil && t.size <= message.SlabbedMax {
 		t.body = c.Slab.Take(t.size)[:0]
 	}
@@ -134,27 +143,30 @@ func (ch *channel) body(part []byte) error {
 	}
 	t.body = append(t.body, part...)
 	c.coming -= len(part)
+	c.spare += t.spare()
 	if c.partial += len(part); c.partial > partialBytesMax {
 		return wire.Errorf(wire.ResourceError, "partially received messages exceed the connection's limit of %d bytes", partialBytesMax)
 	}
 	return nil
 }
 
+// admittedBytes is the most of a body that arrives before its socket has consulted the node's memory budget.
+const admittedBytes = 128 << 10
+
 // bodyCapacity returns the memory for a body of size bytes, of which some have arrived. It stays small while the
-// socket may still have to wait for the node's memory budget, which then counts the whole size.
+// socket may still have to wait for the node's memory budget.
 func bodyCapacity(arrived, size int) int {
 	const (
-		uncounted = 64 << 10  // a socket never waits for a body of this size
-		firstRead = 4 << 10   // it waits after this much if memory is low
-		admitted  = 128 << 10 // and otherwise before it exceeds this
+		uncounted = 64 << 10 // a socket never waits for a body of this size
+		firstRead = 4 << 10  // it waits after this much if memory is low
 	)
 	switch {
 	case size <= uncounted:
 		return size
 	case arrived <= firstRead:
 		return firstRead
-	case arrived <= admitted:
-		return min(size, admitted)
+	case arrived <= admittedBytes:
+		return min(size, admittedBytes)
 	}
 	return min(size, max(4*arrived, 1<<20))
 }
