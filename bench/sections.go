@@ -20,6 +20,7 @@ const (
 
 	nodePackage    = "trine/internal/node."
 	journalPackage = "trine/internal/journal."
+	writerPackage  = "trine/internal/journal/writer."
 	helperFunc     = nodePackage + "(*Node).help" // runs a loop or a writer on another goroutine
 	stepFunc       = "trine/internal/core/shard.(*Shard).Step"
 )
@@ -44,8 +45,8 @@ var sectionFuncs = []stackRule{
 	{loopSection, []string{stepFunc}},
 	{"synced writer", []string{journalPackage + "(*Journal).WriteEach"}},
 	{"catch-up writer", []string{journalPackage + "(*Journal).WriteFill"}},
-	{"large writer", []string{journalPackage + "(*LargeWriter).Write"}},
-	{"unsynced writer", []string{journalPackage + "(*LazyWriter).Write"}},
+	{"large writer", []string{writerPackage + "(*Large).Write"}},
+	{"unsynced writer", []string{writerPackage + "(*Unsynced).Write"}},
 }
 
 // sectionParts divide the time of a section. The first matching rule applies.

@@ -19,7 +19,7 @@ const (
 	loopRun    = nodePackage + "(*loop).run"
 	roadRun    = nodePackage + "(*road).run"
 	peerRun    = nodePackage + "(*laneReader).run"
-	writeLazy  = journalPackage + "(*LazyWriter).Write"
+	writeLazy  = writerPackage + "(*Unsynced).Write"
 	readClient = "trine/internal/front.read"
 )
 
