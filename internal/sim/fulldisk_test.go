@@ -97,6 +97,8 @@ func TestReplicaWithRejectedWritesSurvivesAModeChange(t *testing.T) {
 				t.Errorf("%s, %d bytes free: the node stopped: %v", name, free, full.stopped)
 			} else if got := full.Streams["s"]; got.Policy != tt.to || got.Changing {
 				t.Errorf("%s, %d bytes free: the mode has not changed: %+v", name, free, got)
+			} else if got.InSyncCount() != 3 {
+				t.Errorf("%s, %d bytes free: the replica has not caught up: %+v", name, free, got)
 			}
 		}
 	}

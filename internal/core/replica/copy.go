@@ -23,6 +23,10 @@ type Copy interface {
 	// Persisted says that the write of that ID is complete, as its road promises.
 	// A write counts as complete once all before it are.
 	Persisted(write uint64)
+	// InheritWrites takes over the unfinished writes of the previous generation's log, whose completions must then be
+	// passed to this one. Call it before any other method.
+	InheritWrites(previous Copy)
+	writes() *disk
 	// Ready gives all that is to be done since the last call; rd is reused. It says
 	// false where there is nothing.
 	Ready(rd *Ready) bool

@@ -29,6 +29,27 @@ type flying struct {
 	done    bool
 }
 
+func (c *following) writes() *disk { return &c.disk }
+func (c *group) writes() *disk     { return &c.disk }
+
+func (c *following) InheritWrites(previous Copy) { c.disk.inherit(previous.writes(), c.tail.Last()) }
+func (c *group) InheritWrites(previous Copy)     { c.disk.inherit(previous.writes(), c.tail.Last()) }
+
+// inherit continues the unfinished writes of an earlier log, of which this one keeps the entries up to last.
+func (d *disk) inherit(previous *disk, last core.Index) {
+	if len(previous.flying) == 0 {
+		return
+	}
+	d.id, d.flying, d.persisted = previous.id, slices.Clone(previous.flying), previous.persisted
+	d.takeBack(last)
+	d.flying[len(d.flying)-1].through = last // a truncation that was never submitted may have lowered it
+	for _, f := range d.flying {
+		if f.barrier {
+			d.barriers++
+		}
+	}
+}
+
 // installing says that the log is to be replaced by what a checkpoint stands for.
 func (d *disk) installing(cp *core.Checkpoint) {
 	d.barrier()

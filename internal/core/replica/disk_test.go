@@ -105,3 +105,26 @@ func TestWriteOfTruncatedEntriesDoesNotCountForTheirReplacements(t *testing.T) {
 		t.Errorf("%d entries are stored, want 4", d.persisted)
 	}
 }
+
+func TestInheritedEntriesArePersistedOnceTheirWritesComplete(t *testing.T) {
+	previous := newDiskAndTail()
+	previous.truncate(4)
+	var writes []core.Write
+	for range 3 {
+		previous.add()
+		writes, _ = previous.write(writes, 1, &previous.tail)
+	}
+	d := &diskAndTail{disk{persisted: 5, from: 6}, recoverTail(storedLog(0, 1, 1, 1, 1, 1))}
+	d.inherit(&previous.disk, 5)
+	if d.persisted != 3 || d.barriers != 1 {
+		t.Fatalf("persisted %d with %d barriers, want 3 with 1", d.persisted, d.barriers)
+	}
+	d.add() // replaces entry 6 of the previous log
+	writes, _ = d.write(writes, 1, &d.tail)
+	for i, want := range []core.Index{4, 5, 5, 6} {
+		d.done(writes[i].ID)
+		if d.persisted != want || d.barriers != 0 {
+			t.Errorf("write %d: persisted %d with %d barriers, want %d with none", i, d.persisted, d.barriers, want)
+		}
+	}
+}

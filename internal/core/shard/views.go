@@ -247,10 +247,12 @@ func (s *Shard) regenerate(c *copyOf, st *core.Stream) {
 	}
 	s.rebuild.Cancel(&c.rebuild)
 	s.writer.ChangeMode(&c.storage, st, &rec.State, last)
+	previous := c.Log
 	if err := c.OpenLog(s.configOf(c), rec); err != nil {
 		s.loop.Error("failed to reopen replica in its new replication mode", "stream", c.Name(), "err", err)
 		s.loop.Out.Stop = err
 	} else {
+		c.Log.InheritWrites(previous)
 		s.elections.Reopened(&c.elections)
 	}
 	c.Log.Applied(c.Applied) // what was applied under the old kind stays applied

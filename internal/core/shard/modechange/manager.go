@@ -62,10 +62,10 @@ func (m *Manager) Advance(r *Replica) {
 		r.Loop.After(sealWait, r.Mark)
 	}
 	members, sealed, waiting := slices.Clone(r.Def.Members), 0, false
-	for _, p := range r.Log.Progress(now) {
+	for _, p := range r.Log.Progress(now) { // Raft can commit the seal before the leader itself has stored it
 		if i := slices.IndexFunc(members, func(o core.Member) bool { return o.Disk == p.Disk }); i < 0 {
 			continue
-		} else if members[i].InSync = p.Match >= s.index || p.Disk == m.Self.Disk; members[i].InSync {
+		} else if members[i].InSync = p.Match >= s.index; members[i].InSync {
 			sealed++
 		} else {
 			waiting = waiting || m.Peers.Reachable(members[i].Node)

@@ -43,6 +43,7 @@ func sealed(t *testing.T) *fixture {
 	f.m.Advance(f.r)
 	equal(t, "sealing, entries and commands", fmt.Sprint(f.r.Sealing, f.r.Log.Tail().Last(), len(f.Commands)), "true 1 0")
 	f.base.Commit()
+	f.base.Log.Followers[0].Match = 1
 	return f
 }
 

@@ -108,8 +108,10 @@ func (w Write) installs() bool { return w.Install != nil }
 
 func (w Write) isCheckpoint() bool { return w.Checkpoint != nil }
 
-// detached returns the write without its effects on the replica's log and checkpoint.
-func (w Write) detached() Write { return Write{Write: w.Write, Replica: w.Replica, Done: w.Done} }
+// detached returns the write without its effects on the replica's checkpoint and rebuild.
+func (w Write) detached() Write {
+	return Write{Write: w.Write, Replica: w.Replica, Done: w.Done, logID: w.logID}
+}
 
 // Writer performs the writes of one shard.
 type Writer struct {
@@ -391,8 +393,8 @@ func (w *Writer) RetryRemove(r *Replica, replaced func() bool) {
 
 // ChangeMode adopts a replica's next generation, and starts it on the disk. It deletes the entries after last.
 //
-// The new log continues the earlier writes, so they keep their order and are retried if the disk is full. Their results
-// no longer affect the replica. An unfinished checkpoint is abandoned.
+// The new log continues the earlier writes, so they keep their order and are retried if the disk is full. It receives their
+// completions: see replica.Copy.InheritWrites. An unfinished checkpoint is abandoned.
 func (w *Writer) ChangeMode(r *Replica, def *core.Stream, state *core.HardState, last core.Index) {
 	for id, write := range r.writer.writes {
 		switch {

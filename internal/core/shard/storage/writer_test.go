@@ -415,7 +415,7 @@ func TestDiskRecordsTheVersionAndTheCommitIndex(t *testing.T) {
 	equal(t, "stored state", *writes[0].State, core.HardState{Epoch: 1, Vote: 10, Commit: 1})
 }
 
-func TestModeChangeCutsTheLogAndIgnoresEarlierWrites(t *testing.T) {
+func TestModeChangeCutsTheLogAndReportsEarlierWrites(t *testing.T) {
 	n := shardtest.NewNode(t, 3)
 	r := n.Follower(mirror, 2, 1, 3)
 	r.Add("m")
@@ -427,7 +427,7 @@ func TestModeChangeCutsTheLogAndIgnoresEarlierWrites(t *testing.T) {
 	n.Writer.Flushed(writes[0].ID)
 	equal(t, "cut at the end of the log", writes[1].Cut, 0)
 	equal(t, "cut before the end", writes[2].Cut, 1)
-	equal(t, "calls of the log for the earlier write", len(r.Log.Calls()), 0)
+	equal(t, "calls of the log for the earlier write", r.Log.Calls(), []string{"Persisted 7"})
 }
 
 func TestRejectedWriteIsRetriedAfterAModeChangeWithAWriteInFlight(t *testing.T) {
@@ -473,6 +473,6 @@ func TestModeChangeFollowsRejectedEntriesAndAbandonsTheCheckpoint(t *testing.T) 
 		equal(t, "cut in the second write", writes[1].Cut, 1)
 		r.Log.Calls()
 		n.Writer.Flushed(writes[0].ID)
-		equal(t, "calls of the new log", len(r.Log.Calls()), 0)
+		equal(t, "calls of the new log", r.Log.Calls(), []string{"Persisted 7"})
 	}
 }

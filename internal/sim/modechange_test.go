@@ -1,0 +1,76 @@
+package sim
+
+import (
+	"fmt"
+	"testing"
+
+	"trine/internal/core"
+	"trine/internal/core/shard"
+)
+
+// Raft commits entries without the disk of one replica, which can even be the leader. That replica must not count as in
+// sync in the next mode before it has stored them.
+func TestModeChangeDoesNotRelyOnUnwrittenEntries(t *testing.T) {
+	t.Parallel()
+	modes := map[string]core.Policy{
+		"in-sync": core.InSync(3, 2, core.FlushEach),
+		"mirror":  core.Mirror(3, core.FlushEach),
+		"single":  core.Single(core.FlushEach),
+	}
+	faults := map[string]func(*Node){"stalled": (*Node).StallDisk, "full": func(n *Node) { n.FillDisk(NoSpace) }}
+	for role, id := range map[string]core.NodeID{"leader": 4, "follower": 5} {
+		for mode, policy := range modes {
+			for disk, fault := range faults {
+				t.Run(fmt.Sprintf("%s with a %s %s", mode, disk, role), func(t *testing.T) {
+					changeModeWithDiskFault(t, policy, id, fault)
+				})
+			}
+		}
+	}
+}
+
+func changeModeWithDiskFault(t *testing.T, to core.Policy, id core.NodeID, fault func(*Node)) {
+	w := start(t, 1, 5)
+	client, faulty, replicas := w.Nodes[0], w.Nodes[id-1], w.Nodes[2:]
+	st := define(t, w, client, core.Definition{Name: "s", Policy: core.Majority(3), At: []core.NodeID{4, 5, 3}})
+	ledEverywhere(w, "s")
+	w.Run(core.Second)
+	fault(faulty)
+	const acknowledged = 3
+	for range acknowledged {
+		err := serves(w, client, st, core.Second)
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	client.Ask(&shard.Ask{Name: "s", Alter: &core.Alteration{Policy: &to}, StreamDone: func(*core.Stream, error) {}})
+	w.Run(200 * core.Millisecond)
+	def := client.Streams["s"]
+	if def.Policy != to {
+		t.Fatalf("the mode has not changed: %+v", def)
+	}
+	for _, m := range def.Members {
+		if m.Node == id && m.InSync {
+			t.Errorf("node %d is in sync, although its disk lacks acknowledged records", id)
+		}
+	}
+
+	for _, n := range replicas {
+		n.PowerCut()
+	}
+	faulty.RepairDisk()
+	for _, n := range append([]*Node{faulty}, replicas...) { // the faulty one has the first chance to lead
+		if n.up {
+			continue
+		}
+		err := n.Start()
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.Run(3 * core.Second)
+	}
+	got := records(t, w, client, st.ID)
+	if got != acknowledged {
+		t.Errorf("%d records remain, want %d", got, acknowledged)
+	}
+}
