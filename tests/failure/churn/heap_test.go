@@ -20,14 +20,14 @@ const profileSetting = "GODEBUG=memprofilerate=1024"
 
 // boundedSites are functions whose allocations have a limit that the test does not reach, or expire after it has ended.
 var boundedSites = []string{
-	"journal.(*Journal).streamOf", // a deleted stream, until its file of the write-ahead log is recycled
-	"journal.appendPart",          // the index of that file
-	"timeseries.(*Store).Record",  // the charts of one day, with a limited number of series and points
-	"monitor.(*sampler)",          // the rates of the last minutes
-	"reader.(*Reader).read",       // timed-out reads of an idle log, up to twice the most that waited at once
-	"model.(*cursor).read",        // their arguments
-	"acl.(*Writes).May",           // a channel's cache of permissions
-	"runtime.malg",                // Go keeps the descriptors of the most goroutines that ever ran at once
+	"index.(*Index).GetOrCreateLocked", // a deleted stream, until its file of the write-ahead log is recycled
+	"format.AddEntry",                  // the index of that file
+	"timeseries.(*Store).Record",       // the charts of one day, with a limited number of series and points
+	"monitor.(*sampler)",               // the rates of the last minutes
+	"reader.(*Reader).read",            // timed-out reads of an idle log, up to twice the most that waited at once
+	"model.(*cursor).read",             // their arguments
+	"acl.(*Writes).May",                // a channel's cache of permissions
+	"runtime.malg",                     // Go keeps the descriptors of the most goroutines that ever ran at once
 }
 
 // live is the memory that one site has allocated and that is still in use.
