@@ -290,7 +290,7 @@ func (g *Gate) right(user, password string, a *account) bool {
 		return true
 	}
 	ok := k.is(hash, password)
-	if left := g.nobody.SHA256.Iterations - k.Iterations; left > 0 { // whoever asks shall not learn which user it was
+	if left := g.nobody.SHA256.Iterations - k.Iterations; left > 0 { // the response time must not reveal whether the user exists
 		_, _ = derive(hash, password, k.Salt, left)
 	}
 	<-g.derives

@@ -135,7 +135,7 @@ func (m *Manager) PreVoted(r *Replica, preVote *core.Replicate) {
 	}
 }
 
-// Expedite moves the elections of streams for which clients wait ahead of the others, as far as there is room.
+// Expedite moves the elections of streams for which clients wait ahead of the others, up to a limit.
 func (m *Manager) Expedite(streams iter.Seq[core.StreamID]) {
 	if !m.scheduler.CanExpedite() {
 		return
