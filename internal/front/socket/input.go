@@ -37,3 +37,12 @@ func InputMemory(in []byte, size int) int {
 	}
 	return max(len(in), min(size, cap(in)))
 }
+
+// TrimInput releases the memory that GrowInput has allocated in advance. A Conn calls it when it stops reading in the
+// middle of a request, because only the bytes that have arrived are counted while it waits.
+func TrimInput(in []byte) []byte {
+	if len(in) <= gatherFree || cap(in) <= 2*len(in) {
+		return in
+	}
+	return record.AppendBytes(nil, in)
+}

@@ -45,3 +45,15 @@ func TestInputGrowsWithItsRequestAndIsCounted(t *testing.T) {
 		}
 	}
 }
+
+func TestTrimmedInputKeepsLittleSpareMemory(t *testing.T) {
+	arrived := bytes.Repeat([]byte{1, 2, 3}, gatherFree/2)
+	grown, _ := GrowInput(&gatheredWire{}, arrived, 1<<20)
+	trimmed := TrimInput(grown)
+	if !bytes.Equal(trimmed, arrived) || cap(trimmed) > 2*len(arrived) {
+		t.Errorf("kept %d bytes in a buffer of %d, want the %d that have arrived", len(trimmed), cap(trimmed), len(arrived))
+	}
+	if again := TrimInput(trimmed); &again[0] != &trimmed[0] {
+		t.Error("trimmed input was copied again")
+	}
+}

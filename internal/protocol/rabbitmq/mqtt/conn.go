@@ -162,6 +162,9 @@ func (c *conn) blocked() bool {
 // reportBacklog tells the socket how much input is kept.
 func (c *conn) reportBacklog(now core.Time) {
 	blocked, expected := len(c.input) > 0 && c.blocked(), c.expectedInput()
+	if blocked {
+		c.input = socket.TrimInput(c.input)
+	}
 	c.wire.Gathered(socket.InputMemory(c.input, expected), expected)
 	if hold := blocked && len(c.input) >= backlogMax; hold != c.held {
 		c.held = hold

@@ -137,6 +137,8 @@ func (c *conn) process() {
 	}
 	if c.receivesDirectly() {
 		kept = socket.InputMemory(c.in, expected)
+	} else if c.busy() {
+		c.in = socket.TrimInput(c.in)
 	}
 	c.w.Gathered(kept, expected)
 }

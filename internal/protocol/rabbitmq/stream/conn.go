@@ -149,6 +149,7 @@ func (c *conn) keep(rest []byte) {
 	}
 	held, partial := 0, len(c.in)
 	if c.waiting() {
+		c.in = socket.TrimInput(c.in)
 		held, partial = len(c.in)+len(c.ingest.entries.Rest()), 0
 	}
 	if held != c.held {
