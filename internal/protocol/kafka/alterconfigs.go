@@ -89,8 +89,10 @@ func (f *Front) planTopicAlteration(a *alteration, unsure error) ([]core.Change,
 		return nil, unsure
 	case t == nil:
 		return nil, faultf(errcode.UnknownTopicOrPartition, "The topic '%s' does not exist.", a.name)
-	case t.unchangeable() != nil:
+	case t.unchangeable() != nil && !settings.EqualExceptThrottles(written, t.settings.Written):
 		return nil, t.unchangeable()
+	case t.shared != nil || t.readOnly():
+		return nil, nil // another protocol or cluster owns the settings, and the lists of throttled replicas have no effect
 	}
 	if err := f.checkSettings(&s, &t.settings); err != nil {
 		return nil, err

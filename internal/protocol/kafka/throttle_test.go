@@ -34,3 +34,32 @@ func TestReplicationIsThrottledAsBrokersAreTold(t *testing.T) {
 		}
 	}
 }
+
+func TestProtectedTopicsAcceptOnlyThrottles(t *testing.T) {
+	const leaders = "leader.replication.throttled.replicas"
+	const throttles = leaders + "=0:1;follower.replication.throttled.replicas=0:2"
+	p := newPeer(t, Config{})
+	p.share("shared")
+	for topic, stored := range map[string]string{offsetsTopic: "0:1", transactionsTopic: "0:1", sharesTopic: "0:1", "shared": ""} {
+		if ownTopic(topic) {
+			created := make(chan error, 1)
+			p.f.makeOwnTopic(topic, func(err error) { created <- err })
+			if err := <-created; err != nil {
+				t.Fatal(err)
+			}
+		}
+		refusal := p.setConfigs(topic, throttles)
+		if got := p.f.topics.get(topic).settings.Written[leaders]; refusal != "" || got != stored {
+			t.Errorf("%s: got refusal %q and value %q, want no refusal and %q", topic, refusal, got, stored)
+		}
+		for _, invalid := range []string{throttles + ";retention.ms=1", leaders + "=all"} {
+			refusal = p.setConfigs(topic, invalid)
+			if refusal == "" {
+				t.Errorf("%s: %s was accepted", topic, invalid)
+			}
+		}
+	}
+	if _, exists := p.b.Cluster().Get(topicKey("shared")); exists {
+		t.Error("the shared topic has become a Kafka topic")
+	}
+}

@@ -1,9 +1,28 @@
 package settings
 
 import (
+	"maps"
 	"slices"
 	"strings"
 )
+
+// The topic settings that list throttled replicas.
+const (
+	followerReplicas = "follower.replication.throttled.replicas"
+	leaderReplicas   = "leader.replication.throttled.replicas"
+)
+
+// EqualExceptThrottles reports whether two sets of topic settings differ at most in their lists of throttled replicas.
+// Every topic must accept such a change, because kafka-reassign-partitions makes it for all topics that are moving, even
+// if they are not in its plan.
+func EqualExceptThrottles(a, b map[string]string) bool {
+	a, b = maps.Clone(a), maps.Clone(b)
+	for _, name := range []string{followerReplicas, leaderReplicas} {
+		delete(a, name)
+		delete(b, name)
+	}
+	return maps.Equal(a, b)
+}
 
 // ReplicationRates are the throttled replication rates that a node was started with, by their names in Kafka. Rates that
 // an admin client sets take precedence.
