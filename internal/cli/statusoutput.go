@@ -207,6 +207,11 @@ func (s *clusterStatus) headline(w io.Writer) {
 		add(c.Unknown, "is in an unknown state", "are in an unknown state")
 		fmt.Fprintf(w, ". Of %s, %s.", english.Count(c.All, "queue or topic", "queues and topics"), strings.Join(parts, ", "))
 	}
+	for _, r := range s.Reasons {
+		if r.Kind == "at_risk" && c.AtRisk == 0 { // the counts omit internal topics
+			fmt.Fprintf(w, " %s at risk.", english.Count(r.Count, "internal topic is", "internal topics are"))
+		}
+	}
 	fmt.Fprintf(w, "  (node %d, %s)\n", s.Asked, time.UnixMilli(int64(s.At)).Format(time.TimeOnly))
 }
 

@@ -61,3 +61,13 @@ and 2 more (see trine status --at-risk)
 		t.Errorf("got:\n%s\nwant:%s", got, want)
 	}
 }
+
+func TestHeadlineCountsInternalTopicsAtRisk(t *testing.T) {
+	var s clusterStatus
+	s.Counts, s.Reasons = health.Counts{All: 2, Survive: 2}, []health.Reason{{Kind: "at_risk", Count: 1}}
+	var b bytes.Buffer
+	s.headline(&b)
+	if want := "1 internal topic is at risk."; !strings.Contains(b.String(), want) {
+		t.Errorf("got %q, want it to contain %q", b.String(), want)
+	}
+}

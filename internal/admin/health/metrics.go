@@ -93,12 +93,15 @@ func countPromises(h *metrics.Health, nodes []core.NodeInfo, streams []*core.Str
 		states[p.Protocol] = new([len(stateNames)]int)
 	}
 	var all [len(stateNames)]int
-	outlookFor := outlooks(nodes, said)
+	outlookFor, tolerant := outlooks(nodes, said), toleratesFailure(nodes)
 	for _, s := range background.All(streams) {
 		p := outlookFor(s).Promise(s, said.leader(s))
 		h.CopiesMissing += p.Short
 		h.InOneZone += one(p.OneZone && p.Now != forecast.Stopped)
 		state := standing(&p)
+		if state == fine && p.Survives == 0 && tolerant && replicationReduced(s) {
+			state = atRisk
+		}
 		all[state]++
 		if of := states[sharing.ObjectOf(s).Protocol]; of != nil {
 			of[state]++
@@ -116,7 +119,7 @@ func countZones(h *metrics.Health, o *forecast.Outlook, streams []*core.Stream, 
 	for _, z := range failureZones(o) {
 		n := 0
 		for _, s := range background.All(streams) {
-			if failsOver(s) {
+			if failsOver(s) || alwaysReplicated(s) {
 				f := o.Forecast(s, said.leader(s), z.Nodes)
 				n += one(f.Service < forecast.Serving || f.Loses >= forecast.LosesLatest)
 			}

@@ -45,7 +45,9 @@ type looks struct {
 	list     []*object
 	broken   bool // something is down that is to survive a failure
 	counts   Counts
-	internal Counts // of the broker's own queues and topics
+	internal Counts   // of the broker's own queues and topics
+	tolerant bool     // see toleratesFailure
+	reduced  []string // internal streams that are at risk because of replicationReduced
 
 	unable   map[core.NodeID]string // running nodes that cannot store messages, and why
 	links    []Cause                // broken ones
@@ -65,7 +67,7 @@ type object struct {
 func newLooks(o *forecast.Outlook, nodes []core.NodeInfo, now time.Time) *looks {
 	l := &looks{o: o, objects: map[sharing.Object]*object{}, unable: map[core.NodeID]string{},
 		links: joinZoneCuts(brokenLinks(nodes), nodes), awaited: map[core.NodeID]bool{}, replaced: map[core.NodeID]bool{},
-		cutOff: map[core.NodeID]bool{}, paused: map[core.NodeID]bool{}}
+		cutOff: map[core.NodeID]bool{}, paused: map[core.NodeID]bool{}, tolerant: toleratesFailure(nodes)}
 	for _, link := range append(lossyLinks(nodes), brokenLinks(nodes)...) {
 		l.cutOff[link.Node], l.cutOff[link.Peer] = true, true
 	}
@@ -95,6 +97,8 @@ func (l *looks) add(st *core.Stream, is *Stream) {
 		state, why = stateUnreachable, is.distant
 	case is.damage() != "" && p.Now == forecast.Serving:
 		state, why = stateDamaged, is.damage()
+	case state == stateAtRisk && p.Full == 0 && l.tolerant && replicationReduced(st):
+		why, l.reduced = "its replication was reduced", append(l.reduced, st.Name)
 	case state == stateAtRisk && p.Short == 0 && p.Full == 0:
 		state, why = stateSingle, "configured without failover"
 		if p.MinZones {
@@ -119,6 +123,9 @@ func (l *looks) add(st *core.Stream, is *Stream) {
 	}
 	l.broken = l.broken || state == stateDown && (p.Full > 0 || p.MinZones)
 	key := sharing.ObjectOf(st)
+	if state == stateSingle && key.Internal && (!l.tolerant || st.Owner.Node != 0) { // no setting could replicate it
+		state = stateOK
+	}
 	if key.Kind == "queue" && state == stateOK { // it has no other streams, and gets no line
 		l.countsOf(key).take(state)
 		return
@@ -315,7 +322,7 @@ func (l *looks) lines(names int) []Look {
 	slices.SortStableFunc(l.list, func(a, b *object) int { return one(a.Internal) - one(b.Internal) })
 	for _, o := range background.All(l.list) {
 		l.countsOf(o.Object).take(o.state)
-		if o.state == stateOK || o.state == stateSingle && o.Internal {
+		if o.state == stateOK {
 			continue
 		}
 		key := alike{o.state, string(o.Protocol) + o.Kind, o.VHost, o.why, o.then}

@@ -66,7 +66,7 @@ func (h *Report) reasons(l *looks) {
 	}
 	h.addReason(Degraded, "one_copy", h.lone, "new messages are stored on only one replica %s", until)
 	h.addReason(Degraded, "one_zone", h.oneZone, "their in-sync replicas are all in one zone")
-	h.addReason(Degraded, "at_risk", h.Counts.AtRisk, "another node failure would make them unavailable")
+	h.addReason(Degraded, "at_risk", cmp.Or(h.Counts.AtRisk, l.internal.AtRisk), "another node failure would make them unavailable")
 	h.addReason(Degraded, "unknown", h.unknown, "their leaders or other nodes did not report their status")
 	h.addReason(Degraded, "no_vote", len(h.pendingVoters)+h.pendingVotes, "a new node or witness is not a voter yet")
 	behind, short := 0, 0

@@ -135,6 +135,7 @@ func sum(clock core.Now, self core.NodeID, nodes []core.NodeInfo, found []*core.
 	h.stalls.addMetadata(o.Metadata())
 	h.reasons(l)
 	h.addStrandedStep()
+	h.addReplicationStep(l.reduced)
 	h.steps(nodes)
 	h.addOutages(said)
 	return h

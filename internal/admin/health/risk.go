@@ -99,9 +99,11 @@ func named(nodes []core.NodeInfo, text string) (ns []core.NodeID, err error) {
 func riskOf(o *forecast.Outlook, failed []core.NodeID, found []*core.Stream, said *told,
 	sees func(sharing.Protocol, string, string) bool) *Risk {
 	stops, loses, unknown := map[sharing.Object]*AtRisk{}, map[sharing.Object]*AtRisk{}, map[sharing.Object]*AtRisk{}
+	metadataStops := !o.MetadataCommits(failed)
 	for _, s := range background.All(found) {
 		is := sharing.ObjectOf(s)
-		if is.Internal || is.Kind == "exchange" || !sees(is.Protocol, is.VHost, is.Name) {
+		implied := is.Internal && (metadataStops || !alwaysReplicated(s)) // by the metadata, or by the topics that it serves
+		if implied || is.Kind == "exchange" || !sees(is.Protocol, is.VHost, is.Name) {
 			continue
 		}
 		is.Part = ""
@@ -125,7 +127,7 @@ func riskOf(o *forecast.Outlook, failed []core.NodeID, found []*core.Stream, sai
 		}
 	}
 	return &Risk{Stops: listedAtRisk(stops), StopsCount: len(stops), Loses: listedAtRisk(loses), LosesCount: len(loses),
-		Unknown: listedAtRisk(unknown), UnknownCount: len(unknown), MetadataStops: !o.MetadataCommits(failed)}
+		Unknown: listedAtRisk(unknown), UnknownCount: len(unknown), MetadataStops: metadataStops}
 }
 
 // worst gives the line of an object, counts one more part of it, and empties it where this part is worse.

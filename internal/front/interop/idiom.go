@@ -37,6 +37,10 @@ type Idiom struct {
 	// use the reserve of a full disk. An entry is a whole name, or a prefix if it ends with a slash.
 	ConsumerState []string
 
+	// AlwaysReplicated lists the internal streams that are created to survive a node failure, regardless of any setting.
+	// Status reports them as at risk if they are reconfigured not to. Entries have the same form as in ConsumerState.
+	AlwaysReplicated []string
+
 	// Transactions: its clients write in transactions, which end by the topic's name.
 	Transactions bool
 

@@ -32,6 +32,8 @@ var Kafka = interop.Idiom{
 	Standby:       standby,
 	ConsumerState: []string{consumerOffsets, shareStates},
 
+	AlwaysReplicated: []string{consumerOffsets, shareStates, "kafka/__transaction_state/"},
+
 	Transactions: true,
 	ResetsIdle:   true,
 	Modes: []interop.Mode{

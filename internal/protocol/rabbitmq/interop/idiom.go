@@ -34,6 +34,8 @@ var AMQP = interop.Idiom{
 
 	ConsumerState: []string{mqttSessionPrefix},
 
+	AlwaysReplicated: []string{mqttSessionPrefix, mqttRetainedPrefix},
+
 	VHosts:       true,
 	Asynchronous: true,
 	Modes: []interop.Mode{

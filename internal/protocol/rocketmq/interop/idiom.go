@@ -34,7 +34,8 @@ var RocketMQ = interop.Idiom{
 	Object:   object,
 	Mixed:    mixed,
 
-	ConsumerState: []string{offsetsStream, "rocket/pop", LiteState},
+	ConsumerState:    []string{offsetsStream, "rocket/pop", LiteState},
+	AlwaysReplicated: []string{offsetsStream, "rocket/pop", LiteState, "rocket/" + TimerTopic + "/"},
 
 	Backup: interop.Backup{
 		Local:        []string{"rocket/pop", "rocket/lock/", "rocket/member/"}, // who takes what at present

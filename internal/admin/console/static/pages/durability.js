@@ -67,7 +67,7 @@ function whatIf(nodes, risk, page) {
   const zones = [...new Set(nodes.map(n => n.rack).filter(Boolean))];
   const inZone = zone => nodes.filter(n => n.rack === zone && n.alive);
   const tickZone = zone => e => { for (const n of inZone(zone)) ticked[n.node] = e.target.checked; page.refresh(); };
-  const names = list => list.slice(0, shown).map((s, i) => html`${i ? ', ' : ''}<a href=${toObject(s)}>${s.name}</a>`);
+  const names = list => list.slice(0, shown).map((s, i) => html`${i ? ', ' : ''}${s.kind ? html`<a href=${toObject(s)}>${s.name}</a>` : s.name}`);
   const more = n => (n > shown ? ` and ${count(n - shown)} more` : '');
   return section('Failure impact', html`<div class="inside what-if">
     <div class="buttons">${nodes.map(n => html`<label class="check"><input type="checkbox" .checked=${!!ticked[n.node]} ?disabled=${!n.alive} @change=${tick(n)}>

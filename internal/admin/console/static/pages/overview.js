@@ -76,7 +76,7 @@ function incomplete(o) {
 function next(o, page) {
   const unknown = r => (r.unknown_count ? state('warn', `unknown for ${count(r.unknown_count)}`) : nothing);
   const which = (r, n, all) => (n === undefined ? none : n ? html`<b>${count(n)}</b> <small class="wide">${all.map((one, i) =>
-    html`${i ? ', ' : ''}<a href=${toObject(one)}>${one.name}</a>`)}${n > all.length ? ' …' : ''}</small> ${unknown(r)}`
+    html`${i ? ', ' : ''}${one.kind ? html`<a href=${toObject(one)}>${one.name}</a>` : one.name}`)}${n > all.length ? ' …' : ''}</small> ${unknown(r)}`
     : r.unknown_count ? unknown(r) : state('ok', 'none'));
   const stops = r => (!r.metadata_stops ? which(r, r.stops_count, r.stops)
     : html`${state('bad', 'metadata')} ${r.stops_count ? html`and ${which(r, r.stops_count, r.stops)}` : nothing}`);
