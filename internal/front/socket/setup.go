@@ -16,7 +16,14 @@ const (
 
 	// longWait is the time in the queue after which a client's time to log in starts again.
 	longWait = 100 * time.Millisecond
+
+	// firstRequestWait replaces Options.Handshake for a client that needs no login.
+	firstRequestWait = 10 * time.Minute
 )
+
+// OptionalLogin is a Conn whose clients may connect long before their first request if they need no login. Until
+// Wire.Ready, a new connection can still replace such a client at the connection limit.
+type OptionalLogin interface{ NeedsLogin() bool }
 
 // admitRead waits for a turn if the connection is in its setup. The reader calls it without the lock, after it has
 // received bytes and before it processes them.
@@ -57,7 +64,11 @@ func (c *socket) countSetupRead() bool {
 }
 
 func (c *socket) loginDeadline() time.Time {
-	return time.Now().Add(c.s.o.Handshake - uptime.Since(c.began))
+	limit := c.s.o.Handshake
+	if conn, ok := c.conn.(OptionalLogin); ok && !conn.NeedsLogin() {
+		limit = firstRequestWait
+	}
+	return time.Now().Add(limit - uptime.Since(c.began))
 }
 
 // AdmitTeardown waits until it is the turn of a closed connection to release what it has used. The socket does that by

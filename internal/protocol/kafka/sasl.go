@@ -13,6 +13,9 @@ import (
 // token: how long the judging took tells nothing then, and guessing takes time.
 const failureAfter = 100 * core.Millisecond
 
+// NeedsLogin implements socket.OptionalLogin.
+func (c *Conn) NeedsLogin() bool { return c.session.NeedsLogin() }
+
 func (c *Conn) saslHandshake(r *request, q *kmsg.SASLHandshakeRequest) {
 	now := c.w.Now().Mono
 	a, err := c.session.Handshake(now, q)

@@ -47,13 +47,18 @@ func (s *Session) Enter(who auth.Principal) { s.Who, s.known = who, true }
 // Admitted says whether the client may send other requests than those of a login.
 func (s *Session) Admitted() bool {
 	if !s.known && !s.free {
-		s.free = s.gate == nil
-		if !s.free {
-			_, err := s.gate.Anonymous(s.info)
-			s.free = err == nil
-		}
+		s.free = !s.NeedsLogin()
 	}
 	return s.known || s.free
+}
+
+// NeedsLogin reports whether the current rules require the client to log in. Unlike Admitted, it grants nothing.
+func (s *Session) NeedsLogin() bool {
+	if s.known || s.gate == nil {
+		return false
+	}
+	_, err := s.gate.Anonymous(s.info)
+	return err != nil
 }
 
 // Tried gives the name that the client tried to log in with, and why it was refused if the
