@@ -42,7 +42,7 @@ func (f *Front) groupRules() group.Config {
 	rules.History = func(topic string, partition int32) core.Revision {
 		return f.topics.get(topic).stream(partition).History().Revision
 	}
-	rules.HistoryAt = f.historyAt
+	rules.HistoryAt, rules.ClusterVersion = f.historyAt, f.core.Cluster().Version
 	return rules
 }
 

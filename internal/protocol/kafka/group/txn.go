@@ -83,7 +83,16 @@ func (c *Coordinator) txnCommitter(q *kmsg.TxnOffsetCommitRequest) (*group, int1
 	case q.Generation < 0 && (g.vacant() || q.MemberID == "" && q.InstanceID == nil):
 		return g, errcode.None
 	case g.consumers() != nil:
-		if code := g.modern.CanCommit(q.MemberID, q.InstanceID, q.Generation, q.Version, true); code != errcode.None {
+		epoch := g.modern.CommitEpoch(q.MemberID, q.Generation, c.cfg.Topics, func() map[string][]int32 {
+			partitions := map[string][]int32{}
+			for _, t := range q.Topics {
+				for _, p := range t.Partitions {
+					partitions[t.Topic] = append(partitions[t.Topic], p.Partition)
+				}
+			}
+			return partitions
+		})
+		if code := g.modern.CanCommit(q.MemberID, q.InstanceID, epoch, q.Version, true); code != errcode.None {
 			return nil, code
 		}
 		return g, errcode.None

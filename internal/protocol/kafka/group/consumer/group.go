@@ -40,6 +40,8 @@ type Member struct {
 	Assigned assign.Set
 	Revoking assign.Set // that it must give up, and may still use
 
+	assignedIn, revokingIn assignmentEpochs // of Assigned and Revoking
+
 	described, placed bool // by a record each
 }
 
@@ -175,6 +177,7 @@ func (g *Group) applyMember(k Key, value []byte) {
 // place takes over where another stands.
 func (m *Member) place(o *Member) {
 	m.Epoch, m.Last, m.State, m.Assigned, m.Revoking, m.placed = o.Epoch, o.Last, o.State, o.Assigned, o.Revoking, o.placed
+	m.assignedIn, m.revokingIn = o.assignedIn, o.revokingIn
 }
 
 // Member returns a member, or nil.

@@ -102,7 +102,7 @@ func (c *Change) leave(q *kmsg.ConsumerGroupHeartbeatRequest, r *kmsg.ConsumerGr
 		c.Remove(m.ID)
 		return nil
 	}
-	gone := *m
+	gone := m.withoutEpochs()
 	gone.Epoch, gone.Last, gone.Revoking = Away, Away, nil
 	c.put(aboutState, m.ID, stateValue(c.g.kind, &gone))
 	return nil
@@ -223,7 +223,7 @@ func (c *Change) admit(id string, instance *string, classic bool) *Fault {
 		return fault(errcode.UnreleasedInstanceID, "Static member ", id, " with instance id ", *instance,
 			" cannot join the group because the instance id is owned by ", old.ID, " member.")
 	}
-	m, target := *old, c.g.targets[old.ID]
+	m, target := old.withoutEpochs(), c.g.targets[old.ID]
 	m.ID, m.Epoch, m.Last = id, joining, joining
 	c.forget(old.ID)
 	c.put(aboutMember, id, memberValue(c.g.kind, &m))

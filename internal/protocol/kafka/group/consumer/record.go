@@ -86,7 +86,7 @@ func (k *Key) bytes() []byte {
 	return out
 }
 
-const hashTag, classicTag = 0, 0
+const hashTag, classicTag, epochsTag = 0, 0, 0
 
 // value begins a record's value: version 0, and the fields in their flexible form.
 func value() []byte { return []byte{0, 0} }
@@ -133,37 +133,60 @@ func readTargetEpoch(value []byte) (epoch int32, ok bool) {
 	return epoch, r.Complete() == nil
 }
 
-func appendSet(out []byte, s assign.Set) []byte {
+func appendSet(out []byte, s assign.Set, epochs assignmentEpochs) []byte {
 	out = kbin.AppendCompactArrayLen(out, len(s))
 	for i := range s {
 		out = kbin.AppendUuid(out, s[i].Topic)
-		out = kbin.AppendCompactArrayLen(out, len(s[i].Partitions))
-		for _, p := range s[i].Partitions {
-			out = kbin.AppendInt32(out, p)
+		out = appendInt32s(out, s[i].Partitions)
+		if epochs[s[i].Topic] == nil {
+			out = append(out, 0)
+			continue
 		}
-		out = append(out, 0)
+		field := appendInt32s(nil, epochs[s[i].Topic])
+		out = kbin.AppendUvarint(append(out, 1, epochsTag), uint32(len(field)))
+		out = append(out, field...)
 	}
 	return out
 }
 
-func readSet(r *wire.Reader) assign.Set {
+func readSet(r *wire.Reader) (s assign.Set, epochs assignmentEpochs) {
 	var parts []assign.TopicPartitions
 	for n := r.Count(); n > 0 && r.Ok(); n-- {
-		t := assign.TopicPartitions{Topic: r.Uuid()}
-		for n := r.Count(); n > 0 && r.Ok(); n-- {
-			t.Partitions = append(t.Partitions, r.Int32())
-		}
-		r.Tags(nil)
+		t := assign.TopicPartitions{Topic: r.Uuid(), Partitions: readInt32s(r)}
+		r.Tags(func(tag uint32, field []byte) {
+			if tag != epochsTag {
+				return
+			}
+			if epochs == nil {
+				epochs = assignmentEpochs{}
+			}
+			epochs[t.Topic] = readInt32s(&wire.Reader{Reader: kbin.Reader{Src: field}, Flexible: true})
+		})
 		parts = append(parts, t)
 	}
-	return assign.SetOf(parts)
+	return assign.SetOf(parts), epochs
 }
 
-func targetValue(s assign.Set) []byte { return append(appendSet(value(), s), 0) }
+func appendInt32s(out []byte, values []int32) []byte {
+	out = kbin.AppendCompactArrayLen(out, len(values))
+	for _, v := range values {
+		out = kbin.AppendInt32(out, v)
+	}
+	return out
+}
+
+func readInt32s(r *wire.Reader) (values []int32) {
+	for n := r.Count(); n > 0 && r.Ok(); n-- {
+		values = append(values, r.Int32())
+	}
+	return values
+}
+
+func targetValue(s assign.Set) []byte { return append(appendSet(value(), s, nil), 0) }
 
 func readTarget(value []byte) (s assign.Set, ok bool) {
 	r := read(value)
-	s = readSet(&r)
+	s, _ = readSet(&r)
 	r.Tags(nil)
 	return s, r.Complete() == nil
 }
@@ -267,8 +290,9 @@ func stateValue(k Kind, m *Member) []byte {
 	out := kbin.AppendInt32(value(), m.Epoch)
 	out = kbin.AppendInt32(out, m.Last)
 	out = kbin.AppendInt8(out, int8(m.State))
-	if out = appendSet(out, m.Assigned); k == Consumer {
-		out = appendSet(out, m.Revoking)
+	out = appendSet(out, m.Assigned, m.assignedIn)
+	if k == Consumer {
+		out = appendSet(out, m.Revoking, m.revokingIn)
 	}
 	return append(out, 0)
 }
@@ -276,8 +300,9 @@ func stateValue(k Kind, m *Member) []byte {
 func readState(k Kind, value []byte) (m Member, ok bool) {
 	r := read(value)
 	m.Epoch, m.Last, m.State = r.Int32(), r.Int32(), MemberState(r.Int8())
-	if m.Assigned = readSet(&r); k == Consumer {
-		m.Revoking = readSet(&r)
+	m.Assigned, m.assignedIn = readSet(&r)
+	if k == Consumer {
+		m.Revoking, m.revokingIn = readSet(&r)
 	}
 	r.Tags(nil)
 	return m, r.Complete() == nil
