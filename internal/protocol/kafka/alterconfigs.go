@@ -64,7 +64,7 @@ func (f *Front) planAlteration(a *alteration, unsure error) ([]core.Change, erro
 		if unsure != nil {
 			return nil, unsure
 		}
-		return f.groupBook.Plan(a.name, a.edit, f.cfg.Groups.Shown())
+		return f.groupBook.Plan(a.name, a.edit, f.cfg.Groups.Shown(), f.core.Cluster().Version())
 	case kmsg.ConfigResourceTypeBrokerLogger, kmsg.ConfigResourceTypeClientMetrics:
 		return nil, faultf(errcode.InvalidRequest, "Configuration of resource type %v is not supported.", a.kind)
 	}

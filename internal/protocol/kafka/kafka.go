@@ -170,7 +170,7 @@ func New(c front.Broker, cfg Config) *Front {
 	c.OnAsk(streamPrefix, f.transactions.Answer)
 	c.OnAsk("", f.transactions.AnswerShared)
 	c.Cluster().Watch(quota.Prefix, func(ds []core.Document) { f.complain(f.quotas.Documents(ds)) })
-	c.Cluster().Watch(settings.GroupPrefix, func(ds []core.Document) { f.complain(f.groupBook.Take(ds)) })
+	c.Cluster().Watch(settings.GroupPrefix, f.groupSettingsChanged)
 	f.transactions.Watch()
 	f.scheduleRetention()
 	f.scheduleProducerExpiry()

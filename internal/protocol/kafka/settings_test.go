@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -72,6 +73,8 @@ func TestSettingsAreAsInKafka(t *testing.T) {
 		}
 	}
 }
+
+var unknownToKafka41 = regexp.MustCompile(`^trine\.|remote\.copy\.lag\.|^group\.share\.(min|max)\.(delivery|partition)\.`)
 
 type settingsAsker struct {
 	t     *testing.T
@@ -176,8 +179,7 @@ func (q *settingsAsker) show(who string) (out []string) {
 		return []string{answered(a.ErrorCode, a.ErrorMessage)}
 	}
 	for _, c := range a.Configs {
-		unknownToKafka41 := strings.HasPrefix(c.Name, "trine.") || strings.Contains(c.Name, "remote.copy.lag.")
-		if who != "topic" && settings.FindBroker(c.Name) == nil || unknownToKafka41 {
+		if who != "topic" && settings.FindBroker(c.Name) == nil || unknownToKafka41.MatchString(c.Name) {
 			continue
 		}
 		line := fmt.Sprintf("%s=%s %v %v", c.Name, orNull(c.Value), c.Source, c.ConfigType)

@@ -1,6 +1,9 @@
 package kafka
 
 import (
+	"cmp"
+	"strings"
+
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/statemachine"
@@ -29,15 +32,23 @@ func newShares(f *Front) *sharegroup.Shares {
 	rules := f.cfg.Groups.Shares.WithDefaults()
 	return sharegroup.New(sharegroup.Config{Self: f.self, Log: func() sharegroup.Log { return f.core.Log() },
 		Store: f.askStore, Group: f.shareGroup, SessionsMax: rules.Sessions,
-		Limits: inflight.Limits{Deliveries: rules.Deliveries, InFlight: rules.InFlight},
-		Now:    f.cfg.Now, Later: f.cfg.Later, Logger: f.log})
+		Now: f.cfg.Now, Later: f.cfg.Later, Logger: f.log})
 }
 
 // shareGroup returns what a share group was told.
 func (f *Front) shareGroup(name string) sharegroup.Group {
-	s := settings.ShareGroup(f.groupBook.Told(name), f.cfg.Groups.Shares.WithDefaults().LockMs)
-	return sharegroup.Group{Lock: core.Time(s.LockMs) * core.Millisecond, Stable: s.Committed,
-		Reset: sharegroup.Reset{Earliest: s.Earliest, Ago: core.Stamp(s.AgoMs)}}
+	s, broker := settings.ShareGroup(f.groupBook.Told(name)), f.cfg.Groups.Shares.WithDefaults()
+	return sharegroup.Group{Lock: core.Time(cmp.Or(s.LockMs, broker.LockMs)) * core.Millisecond, Stable: s.Committed, NoRenewal: s.NoRenewal,
+		Limits: inflight.Limits{Deliveries: cmp.Or(s.Deliveries, broker.Deliveries), InFlight: cmp.Or(s.InFlight, broker.InFlight)},
+		Reset:  sharegroup.Reset{Earliest: s.Earliest, Ago: core.Stamp(s.AgoMs)}}
+}
+
+// groupSettingsChanged applies changed documents with the settings of groups.
+func (f *Front) groupSettingsChanged(documents []core.Document) {
+	f.complain(f.groupBook.Take(documents))
+	for _, d := range documents {
+		f.shares.Reconfigure(strings.TrimPrefix(d.Key, settings.GroupPrefix))
+	}
 }
 
 // askStore asks whoever keeps what a share group has settled.

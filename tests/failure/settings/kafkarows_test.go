@@ -81,6 +81,12 @@ var kafkaGroupRows = []row{
 		probe: not(sharesAbortedRecords)},
 	{setting: "share.record.lock.duration.ms", value: 60_000, base: values{"share.auto.offset.reset": "earliest"},
 		probe: locksRecordsForAMinute},
+	{setting: "share.delivery.count.limit", value: 2, base: values{"share.auto.offset.reset": "earliest"},
+		probe: not(deliversThreeTimes)},
+	{setting: "share.partition.max.record.locks", value: 100, base: values{"share.auto.offset.reset": "earliest"},
+		probe: not(locksManyRecords)},
+	{setting: "share.renew.acknowledge.enable", value: false, base: values{"share.auto.offset.reset": "earliest"},
+		probe: not(renewsLocks)},
 }
 
 var ignoredKafkaSettings = []exemption{

@@ -24,6 +24,8 @@ var bounds = []bound{
 	{"group.share.", "heartbeat.interval.ms", 5000, 15000, anyBound},
 	{"group.share.", "session.timeout.ms", 45000, 60000, anyBound},
 	{"group.share.", "record.lock.duration.ms", 15000, 60000, [2][2]int64{{1000, 30000}, {30000, 3600000}}},
+	{"group.share.", "delivery.count.limit", 2, 10, [2][2]int64{{2, 5}, {5, 25}}},
+	{"group.share.", "partition.max.record.locks", 100, 4000, [2][2]int64{{100, 2000}, {2000, 10000}}},
 }
 
 var anyBound = [2][2]int64{{1, 1<<31 - 1}, {1, 1<<31 - 1}}

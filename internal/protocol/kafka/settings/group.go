@@ -22,10 +22,13 @@ var groups = []groupSetting{
 	{"consumer.heartbeat.interval.ms", "5000", someInt, 5000, 15000},
 	{"consumer.session.timeout.ms", "45000", someInt, 45000, 60000},
 	{resetSetting, "latest", rule{kind: String}, 0, 0},
+	{deliveryLimit, "5", rule{kind: Int, low: 2, high: maxInt}, 2, 10},
 	{"share.heartbeat.interval.ms", "5000", someInt, 5000, 15000},
 	{"share.isolation.level", "read_uncommitted",
 		rule{kind: String, oneOf: []string{"read_committed", "read_uncommitted"}}, 0, 0},
+	{recordLocks, "2000", rule{kind: Int, low: 100, high: maxInt}, 100, 4000},
 	{"share.record.lock.duration.ms", "30000", rule{kind: Int, low: 1000, high: maxInt}, 15000, 60000},
+	{renewEnable, "true", anyBool, 0, 0},
 	{"share.session.timeout.ms", "45000", someInt, 45000, 60000},
 	{"streams.heartbeat.interval.ms", "5000", someInt, 5000, 15000},
 	{"streams.num.standby.replicas", "0", anyInt, 0, 2},
@@ -33,6 +36,15 @@ var groups = []groupSetting{
 }
 
 const resetSetting = "share.auto.offset.reset"
+
+// The settings of KIP-1240, and the cluster version from which every node applies them.
+const (
+	deliveryLimit = "share.delivery.count.limit"
+	recordLocks   = "share.partition.max.record.locks"
+	renewEnable   = "share.renew.acknowledge.enable"
+
+	shareLimitsVersion = 16
+)
 
 func resets(value string) bool {
 	_, ok := parseReset(value)
@@ -130,19 +142,33 @@ func ShowGroup(told, started map[string]string, a Asked) []Config {
 	return out
 }
 
-// Share is what the settings of a share group mean.
+// Share contains the settings of one share group. A number is 0 if the broker's setting applies.
 type Share struct {
-	LockMs    int64 // how long a member has a record
-	Committed bool  // it reads records of committed transactions only
+	LockMs     int  // how long a member has a record
+	Deliveries int  // attempts for each record
+	InFlight   int  // records of each partition
+	NoRenewal  bool // members must not renew their locks
+	Committed  bool // it reads records of committed transactions only
 	Reset
 }
 
-// ShareGroup returns them. lockMs is that of groups which were told none.
-func ShareGroup(told map[string]string, lockMs int) Share {
-	s := Share{LockMs: int64(lockMs), Committed: told["share.isolation.level"] == "read_committed"}
-	if n, err := strconv.ParseInt(told["share.record.lock.duration.ms"], 10, 64); err == nil {
-		s.LockMs = n
+// ShareGroup parses settings that CheckGroup has accepted.
+func ShareGroup(values map[string]string) (s Share) {
+	for name, value := range values {
+		value = strings.TrimSpace(value)
+		switch name {
+		case "share.record.lock.duration.ms":
+			s.LockMs, _ = strconv.Atoi(value)
+		case deliveryLimit:
+			s.Deliveries, _ = strconv.Atoi(value)
+		case recordLocks:
+			s.InFlight, _ = strconv.Atoi(value)
+		case renewEnable:
+			s.NoRenewal = !isTrue(value)
+		case "share.isolation.level":
+			s.Committed = value == "read_committed"
+		}
 	}
-	s.Reset, _ = parseReset(told[resetSetting])
+	s.Reset, _ = parseReset(values[resetSetting])
 	return s
 }

@@ -19,17 +19,6 @@ const (
 	copyLagVersion = 14
 )
 
-// CheckVersion returns an error if the settings of a topic or of all brokers include one that a node in a cluster of the
-// given version may not know.
-func CheckVersion(written map[string]string, version int) error {
-	for _, name := range []string{copyLagBytes, copyLagMs, "log." + copyLagBytes, "log." + copyLagMs} {
-		if _, set := written[name]; set && version < copyLagVersion {
-			return refuse("%s %s", name, core.NeedsVersion("", copyLagVersion).Detail)
-		}
-	}
-	return nil
-}
-
 // tiering holds the settings that matter to a topic with tiered storage.
 type tiering struct {
 	copyDisabled, deleteOnDisable bool

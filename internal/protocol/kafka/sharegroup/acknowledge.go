@@ -1,6 +1,8 @@
 package sharegroup
 
 import (
+	"slices"
+
 	"trine/internal/core"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/sharegroup/inflight"
@@ -20,6 +22,8 @@ func (s *Shares) Acknowledge(group, id string, at Place, as []inflight.Acknowled
 	case len(as) == 0:
 	case p == nil || p.records == nil:
 		code = errcode.UnknownTopicOrPartition
+	case renews && s.cfg.Group(group).NoRenewal && slices.ContainsFunc(as, hasRenewal):
+		code = errcode.InvalidRecordState
 	default:
 		s.tick(p)
 		var f inflight.Fault
@@ -36,6 +40,8 @@ func (s *Shares) Acknowledge(group, id string, at Place, as []inflight.Acknowled
 		s.moved(p)
 	}
 }
+
+func hasRenewal(a inflight.Acknowledgement) bool { return slices.Contains(a.Types, inflight.Renew) }
 
 func codeOfFault(f inflight.Fault) Code {
 	switch f {

@@ -123,7 +123,7 @@ func TestReadSizeFollowsTheRecordSize(t *testing.T) {
 
 func TestFullWindowIsNotReadUntilRecordsAreSettled(t *testing.T) {
 	n := newNode(t)
-	n.cfg.Limits.InFlight = 5
+	n.group.Limits.InFlight = 5
 	n.produce(0, 5, 5)
 	n.fetch("a")
 	n.expect(0, "a: 0-4x1")
@@ -133,6 +133,19 @@ func TestFullWindowIsNotReadUntilRecordsAreSettled(t *testing.T) {
 	n.expectCalls("")
 	n.acknowledge("a", 0, 4, inflight.Reject)
 	n.expect(0, "a: code 0; b: 5-9x1")
+}
+
+func TestRaisedLimitWakesAWaitingFetch(t *testing.T) {
+	n := newNode(t)
+	n.group.Limits.InFlight = 5
+	n.produce(0, 5, 5)
+	n.fetch("a")
+	n.expect(0, "a: 0-4x1")
+	n.fetch("b")
+	n.expect(10, "")
+	n.group.Limits.InFlight = 10
+	n.Reconfigure("g")
+	n.expect(0, "b: 5-9x1")
 }
 
 func TestReadErrorsAreRetriedOrReported(t *testing.T) {

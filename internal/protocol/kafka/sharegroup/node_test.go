@@ -43,7 +43,7 @@ type scriptedLog struct {
 
 // newNode returns a node on which the group "g" reads from the start, with locks of 30 s.
 func newNode(t *testing.T) *node {
-	n := &node{t: t, w: newWorld(1, ""), group: Group{Lock: lockTime, Reset: Reset{Earliest: true}}, fault: map[store.Op]store.Fault{}}
+	n := &node{t: t, w: newWorld(1, ""), group: defaultGroup, fault: map[store.Op]store.Fault{}}
 	n.Shares = n.w.nodes[0]
 	n.cfg.Log, n.cfg.Group = func() Log { return n }, func(string) Group { return n.group }
 	n.cfg.Store, n.cfg.Later = n.store, n.later

@@ -177,7 +177,7 @@ func (s *Shares) findStart(p *part, find core.Find) {
 // begin where the log ends then.
 func (s *Shares) opened(p *part, start core.Offset, known []inflight.Range) {
 	p.wait = 0
-	p.records = inflight.New(s.cfg.Limits, start, known)
+	p.records = inflight.New(s.cfg.Group(p.key.Group).Limits, start, known)
 	if p.stored.Start == store.NoStart {
 		p.records.Touch()
 		s.save(p)

@@ -34,9 +34,11 @@ type Reset struct {
 
 // Group is what a group was told.
 type Group struct {
-	Lock   core.Time // how long a member has a record
-	Reset  Reset
-	Stable bool // only records of committed transactions
+	Lock      core.Time // how long a member has a record
+	Reset     Reset
+	Stable    bool            // only records of committed transactions
+	Limits    inflight.Limits // call Shares.Reconfigure after a change
+	NoRenewal bool            // members must not renew their locks
 }
 
 // Config says what Shares works with.
@@ -46,7 +48,6 @@ type Config struct {
 	// Store asks whoever keeps the key of the question. done is called once, never from within Store.
 	Store       func(q *store.Question, done func(store.Answer))
 	Group       func(name string) Group
-	Limits      inflight.Limits
 	SessionsMax int
 	Now         func() core.Now
 	Later       func(at core.Time, do func()) // calls do at that time, or soon; never at once
@@ -98,6 +99,19 @@ func (s *Shares) unlockLater() {
 				do()
 			}
 		})
+	}
+}
+
+// Reconfigure applies a group's current limits to its open partitions. The caller must hold no connection's lock.
+func (s *Shares) Reconfigure(group string) {
+	s.mu.Lock()
+	defer s.unlock()
+	limits := s.cfg.Group(group).Limits
+	for _, p := range s.byGroup[group] {
+		if p.records != nil {
+			p.records.SetLimits(limits)
+			s.wake(p)
+		}
 	}
 }
 

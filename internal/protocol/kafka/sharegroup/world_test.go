@@ -97,12 +97,14 @@ func newWorld(seed uint64, planted string) *world {
 	return w
 }
 
+var defaultGroup = Group{Lock: lockTime, Reset: Reset{Earliest: true}, Limits: inflight.Limits{Deliveries: 5, InFlight: 200}}
+
 var key = store.Key{Group: "g"}
 
 func (w *world) node(i int) *Shares {
 	return New(Config{Self: func() core.NodeID { return core.NodeID(i + 1) }, Log: func() Log { return &logOf{w, i} },
-		Store: w.ask, SessionsMax: 100, Limits: inflight.Limits{Deliveries: 5, InFlight: 200},
-		Group:  func(string) Group { return Group{Lock: lockTime, Reset: Reset{Earliest: true}} },
+		Store: w.ask, SessionsMax: 100,
+		Group:  func(string) Group { return defaultGroup },
 		Now:    func() core.Now { return core.Now{Mono: w.now, Wall: core.Stamp(w.now / core.Millisecond)} },
 		Later:  w.at,
 		Logger: slog.New(slog.DiscardHandler)})

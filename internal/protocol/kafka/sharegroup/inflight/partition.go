@@ -20,7 +20,7 @@ const (
 
 func (s State) done() bool { return s == Accepted || s == Archived }
 
-// Limits are what a broker allows.
+// Limits are those of a share group.
 type Limits struct {
 	Deliveries int // after so many, a record that comes back is archived
 	InFlight   int // records from the start to the end, from which on only returned ones are acquired
@@ -77,6 +77,10 @@ func New(l Limits, start core.Offset, stored []Range) *Partition {
 	p.advance()
 	return p
 }
+
+// SetLimits changes the limits. Acquired records stay acquired, and an available record that has reached a lowered
+// delivery limit is delivered once more.
+func (p *Partition) SetLimits(l Limits) { p.limits = l }
 
 // skip extends the partition up to an offset with records that were not acquired.
 func (p *Partition) skip(to core.Offset, as State) {
