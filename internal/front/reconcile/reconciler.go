@@ -29,6 +29,9 @@ const (
 type Options struct {
 	// Target returns the target of a stream, or the zero value if the configuration does not apply to it.
 	Target func(*core.Stream) Target
+	// ExtraCost, if set, estimates the cost of a stream's target as a number of additional ordinary comparisons. A step
+	// compares fewer streams if they are expensive.
+	ExtraCost func(*core.Stream) int
 	// Sources returns the keys of the documents that a stream's target is derived from. A correction is refused if one
 	// of them has changed before it is committed.
 	Sources func(*core.Stream) []string
@@ -60,6 +63,7 @@ type Reconciler struct {
 	failed                 []*entry // become retrying after retryTicks
 	retryTicks, retryDelay int
 	batchSize              int
+	extraCost              int  // of the comparisons since the last step began
 	busy                   bool // a Sync or Put is in progress, and a step will follow
 	ticking, warned        bool
 }
@@ -120,7 +124,12 @@ func (r *Reconciler) Review(s *core.Stream) {
 	if s == nil || r.rescan && r.unscanned == 0 { // a scan is about to begin
 		return
 	}
-	if e := r.byID[s.ID]; e != nil && !e.pending && r.compare(e) != nil {
+	e := r.byID[s.ID]
+	if e == nil || e.pending {
+		return
+	}
+	needsStep := r.extraCost >= comparisonsPerStep || r.compare(e) != nil
+	if needsStep {
 		r.enqueue(e)
 		r.wake()
 	}
@@ -138,6 +147,9 @@ func (r *Reconciler) ReviewAll() {
 func (r *Reconciler) compare(e *entry) *core.Alteration {
 	if e.stream == nil || e.stream.Role != core.RoleOwn { // a link maintains the settings of its copies
 		return nil
+	}
+	if r.opts.ExtraCost != nil {
+		r.extraCost += r.opts.ExtraCost(e.stream)
 	}
 	target := r.opts.Target(e.stream)
 	if e.modeRefused {
@@ -219,7 +231,8 @@ func (r *Reconciler) step() {
 	var batch []*entry
 	var changes []core.Change
 	responsible := r.responsible()
-	for n := 0; n < comparisonsPerStep && len(batch) < r.batchSize; n++ {
+	r.extraCost = 0
+	for n := 0; n+r.extraCost < comparisonsPerStep && len(batch) < r.batchSize; n++ {
 		e := r.next(responsible)
 		if e == nil {
 			break

@@ -24,6 +24,7 @@ type fixture struct {
 	intercept   func([]core.Change) error // runs before each Put of the reconciler, and can make it fail
 	syncErr     error
 	syncs, puts int
+	extraCost   int
 
 	comparisons, mostComparisons int // since the last Sync
 }
@@ -88,9 +89,10 @@ func (f *fixture) start() {
 			p := mirror(cmp.Or(values["replicas"], 2))
 			return Target{Mode: ModeOf(p), Policy: p, Keep: &core.Keep{MsMax: int64(values["retention"])}}
 		},
-		Sources: func(*core.Stream) []string { return []string{"retention"} },
-		Serves:  func(n *core.NodeInfo) bool { return n.Rack == "" },
-		Log:     slog.New(slog.DiscardHandler),
+		ExtraCost: func(*core.Stream) int { return f.extraCost },
+		Sources:   func(*core.Stream) []string { return []string{"retention"} },
+		Serves:    func(n *core.NodeInfo) bool { return n.Rack == "" },
+		Log:       slog.New(slog.DiscardHandler),
 	})
 	f.node.Cluster().Watch("", func(docs []core.Document) {
 		for _, d := range docs {
@@ -157,6 +159,22 @@ func TestStartCorrectsAllStreamsInBoundedSteps(t *testing.T) {
 		f.expect(streams-1, 5, 2)
 		if f.mostComparisons > comparisonsPerStep+changesPerStep || f.puts > 2*streams/changesPerStep {
 			t.Errorf("up to %d comparisons in a step, and %d puts", f.mostComparisons, f.puts)
+		}
+		f.expectIdle()
+	})
+}
+
+func TestExpensiveTargetsShortenTheSteps(t *testing.T) {
+	const streams, perStep = 50, 4
+	run(t, streams, func(f *fixture) {
+		f.extraCost = comparisonsPerStep / perStep
+		f.put(setting("retention", 5))
+		f.start()
+		f.expect(streams, 5, 2)
+		f.put(setting("retention", 6))
+		f.expect(streams, 6, 2)
+		if f.mostComparisons != perStep {
+			t.Errorf("up to %d comparisons in a step, want %d", f.mostComparisons, perStep)
 		}
 		f.expectIdle()
 	})
