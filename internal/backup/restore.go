@@ -194,9 +194,13 @@ func (r *restoring) take(ctx context.Context, k archive.Kind, data []byte) error
 			return err
 		}
 		for _, one := range d.All {
-			if r.wish.takesDocument(one.Key) {
-				r.docs = append(r.docs, one)
+			if !r.wish.takesDocument(one.Key) {
+				continue
 			}
+			if err := r.checkPatterns(one); err != nil {
+				return err
+			}
+			r.docs = append(r.docs, one)
 		}
 	}
 	return nil

@@ -68,12 +68,15 @@ var parts = []part{
 	{"suites-pipelines", 10, `public connect spark flink`},
 	{"suites-versions", 6, `public matrix`},
 
+	{"peers-rabbitmq310", 2, `
+		bench/peers/rabbitmq/rabbitmq install 3.10
+		gotest full,rabbitmq -run RabbitMQ310 ./tests/migration/fromrabbitmq`},
 	{"peers-rabbitmq42", 7, `
 		tests/install
 		export RABBITMQ_CONDA_PREFIX=${RABBITMQ_CONDA_PREFIX:-${PEERS_DIR:-/tmp/trine-peers}/rabbitmq/conda-4.2}
 		bench/peers/rabbitmq/rabbitmq install 4.2
 		PEERS_DIR=$(mktemp -d) gotest full,rabbitmq -run 'WithRabbitMQ|FromRabbitMQ' \
-			./tests/migration/{shovels,federation,fromrabbitmq} ./tests/protocol/mqttclients
+			./tests/migration/{shovels,federation,fromrabbitmq} ./tests/protocol/mqttclients ./internal/util/pcre
 		recording=tests/security/ldap/testdata/rabbitmq.txt before=$(mktemp)
 		cp "$recording" "$before"
 		trap 'cp "$before" "$recording"; rm "$before"' EXIT

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"net/url"
-	"regexp"
 	"slices"
 
 	"trine/internal/core"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/service/monitor"
 	"trine/internal/util/background"
+	"trine/internal/util/pcre"
 	"trine/internal/util/prom"
 )
 
@@ -65,7 +65,7 @@ var ofStreams = []struct {
 // wanted says which queues, topics and groups a page is about.
 type wanted struct {
 	protocol, host string
-	name           *regexp.Regexp // nil: all
+	name           *pcre.Regexp // nil: all
 }
 
 func (w *wanted) has(p sharing.Protocol, host, name string) bool {
@@ -78,7 +78,7 @@ func (m *Metrics) Streams(ctx context.Context, q url.Values, p *prom.Page) error
 	w := wanted{protocol: q.Get("protocol"), host: q.Get("vhost")}
 	if name := q.Get("name"); name != "" {
 		var err error
-		if w.name, err = regexp.Compile(name); err != nil {
+		if w.name, err = pcre.Compile(name); err != nil {
 			return &core.Error{Op: "parse parameter", Name: "name", Kind: core.Invalid, Err: err}
 		}
 	}

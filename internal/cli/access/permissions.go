@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -16,6 +15,7 @@ import (
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/service/auth"
+	"trine/internal/util/pcre"
 )
 
 func (c *commands) setPermission(user, vhost string, p permission) error {
@@ -163,7 +163,7 @@ func selectUser(cmd *cobra.Command, rules *acls.Selector, user string) error {
 // check returns an error that names the flag of an invalid expression.
 func (p *permission) check() error {
 	for _, f := range [][2]string{{"configure", p.Configure}, {"write", p.Write}, {"read", p.Read}} {
-		if _, err := regexp.Compile(f[1]); err != nil {
+		if _, err := pcre.Compile(f[1]); err != nil {
 			return fmt.Errorf("invalid --%s %q: %w; expected a regular expression, such as '^orders' or '.*'", f[0], f[1], err)
 		}
 	}

@@ -1,6 +1,9 @@
 package auth
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestTopicPermissionExpandsTheClientID(t *testing.T) {
 	topic := &Topic{User: "ann", Write: `^{username}\.{client_id}$`, Read: `^commands\.{client_id}\.`}
@@ -26,5 +29,20 @@ func TestTopicPermissionExpandsTheClientID(t *testing.T) {
 	}
 	if own := topic.ForClient("d1"); !own.MayWrite([]byte("ann.d1")) || own.MayWrite([]byte("ann.d2")) {
 		t.Error("the write permission is not limited to the client's topic")
+	}
+}
+
+func TestLookaheadDeniesIfTheClientIDCannotBeInserted(t *testing.T) {
+	const pattern = `^{username}\.(?!{client_id}$)`
+	topic := &Topic{User: "ann", Write: pattern, Read: pattern}
+	err := topic.compile("")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for id, want := range map[string]bool{"d1": false, "d2": true, "d#": false, strings.Repeat("d", 3000): false} {
+		own := topic.ForClient(id)
+		if read, write := own.MayRead("ann.d1"), own.MayWrite([]byte("ann.d1")); read != want || write != want {
+			t.Errorf("client %.10q: read %v and write %v, want %v", id, read, write, want)
+		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/util/pcre"
 )
 
 // installedTenant is where the user that is there as installed may do everything: the
@@ -50,7 +51,7 @@ func Permit(user, tenant string, p Permission) (core.Change, error) {
 	if _, err := rulesOf(key, Grant{user, tenant, p}); err != nil {
 		return core.Change{}, err
 	}
-	return core.Change{Key: key, Value: encode(permission{V: documentVersion, Permission: p})}, nil
+	return permissionChange(key, permission{V: documentVersion, Permission: p})
 }
 
 // Forbid gives the change that takes Permit back.
@@ -148,7 +149,7 @@ func PermitTopic(t Topic) (core.Change, error) {
 	if err := t.compile(key); err != nil {
 		return core.Change{}, err
 	}
-	return core.Change{Key: key, Value: encode(topic{documentVersion, t.Write, t.Read})}, nil
+	return permissionChange(key, topic{documentVersion, t.Write, t.Read})
 }
 
 // ForbidTopic gives the change that takes PermitTopic back: from there on Permissions
@@ -158,8 +159,7 @@ func ForbidTopic(user, tenant, exchange string) core.Change {
 }
 
 func (t *Topic) compile(key string) error {
-	names := strings.NewReplacer("{username}", regexp.QuoteMeta(t.User), "{vhost}",
-		regexp.QuoteMeta(t.Tenant))
+	names := topicVariables(t.User, t.Tenant)
 	for _, e := range []struct {
 		text string
 		re   *keyMatcher
@@ -167,7 +167,7 @@ func (t *Topic) compile(key string) error {
 		if len(e.text) > patternBytesMax {
 			return failure("read topic permission", key, core.Invalid, "pattern is too long")
 		}
-		re, err := regexp.Compile(names.Replace(orNothing(e.text)))
+		re, err := pcre.CompileStored(names.Replace(orNothing(e.text)))
 		if err != nil {
 			return &core.Error{Op: "read topic permission", Name: key, Kind: core.Invalid, Err: err}
 		}
@@ -180,15 +180,17 @@ func (t *Topic) compile(key string) error {
 // ForClient returns the permission with {client_id} replaced by an MQTT client's ID. t may be nil, and id empty. An ID
 // that contains a wildcard replaces nothing, because it would stand for the topics of other clients.
 func (t *Topic) ForClient(id string) *Topic {
-	const variable = "{client_id}"
-	if t == nil || id == "" || strings.ContainsAny(id, "*+#") || !strings.Contains(t.Write+t.Read, variable) {
+	if t == nil || id == "" || !strings.Contains(t.Write+t.Read, clientIDVariable) {
 		return t
+	}
+	if strings.ContainsAny(id, "*+#") {
+		return t.withoutClientID()
 	}
 	literal := regexp.QuoteMeta(strings.ReplaceAll(id, "/", ".")) // as in a routing key
 	c := &Topic{User: t.User, Tenant: t.Tenant, Exchange: t.Exchange,
-		Write: strings.ReplaceAll(t.Write, variable, literal), Read: strings.ReplaceAll(t.Read, variable, literal)}
+		Write: strings.ReplaceAll(t.Write, clientIDVariable, literal), Read: strings.ReplaceAll(t.Read, clientIDVariable, literal)}
 	if c.compile("") != nil {
-		return t
+		return t.withoutClientID()
 	}
 	return c
 }

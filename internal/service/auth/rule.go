@@ -3,12 +3,12 @@ package auth
 import (
 	"fmt"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 
 	"trine/internal/core"
 	"trine/internal/service/auth/oauth"
+	"trine/internal/util/pcre"
 )
 
 // Op is what somebody wants to do with a resource.
@@ -101,7 +101,7 @@ const (
 	Any     PatternKind = "any"
 	Literal PatternKind = "literal"
 	Prefix  PatternKind = "prefix"
-	Regexp  PatternKind = "regexp" // RE2, found anywhere in the name
+	Regexp  PatternKind = "regexp" // of permissions, which only allow; see package pcre
 )
 
 // Pattern is which names a rule is about.
@@ -128,7 +128,7 @@ type Rule struct {
 type compiled struct {
 	Rule
 	of string // the document that it stands in
-	re *regexp.Regexp
+	re *pcre.Regexp
 
 	localOnly bool // part of a local user's permissions, which a token with the same name does not get
 
@@ -166,7 +166,7 @@ func compile(of string, r Rule) (*compiled, error) {
 	switch r.Pattern.Kind {
 	case Any, Literal, Prefix:
 	case Regexp:
-		re, err := regexp.Compile(r.Pattern.Text)
+		re, err := pcre.CompileStored(r.Pattern.Text)
 		if err != nil {
 			return nil, &core.Error{Op: "parse access rule", Name: of, Kind: core.Invalid, Err: err}
 		}

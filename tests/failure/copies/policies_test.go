@@ -30,7 +30,7 @@ func (c *cell) setPolicy(queue string, definition map[string]any) {
 	c.Helper()
 	c.declare(c.channel(), c.name+"-dead", nil)
 	definition["dead-letter-exchange"], definition["dead-letter-routing-key"] = "", c.name+"-dead"
-	c.api("PUT", "policies/%2F/"+c.name, map[string]any{"pattern": "^" + queue + "$", "apply-to": "queues", "definition": definition})
+	c.api("PUT", "policies/%2F/"+c.name, map[string]any{"pattern": `^(?!amq\.)` + queue + "$", "apply-to": "queues", "definition": definition})
 }
 
 func mqttSubscriber(c *cell, definition map[string]any) *durableSubscriber {

@@ -11,17 +11,20 @@ import (
 	"testing"
 )
 
-func TestMigrationFromRabbitMQ(t *testing.T) {
-	const source = "127.0.0.1"
+// shell runs a command line in which $0 is the script that manages RabbitMQ.
+func shell(t *testing.T, line string) {
+	t.Helper()
 	script, err := filepath.Abs("../../../bench/peers/rabbitmq/rabbitmq")
 	check(t, err)
-	t.Setenv("PEERS_DIR", t.TempDir())
-	shell := func(t *testing.T, line string) { // $0 is the script that manages RabbitMQ
-		t.Helper()
-		if out, err := exec.Command("sh", "-c", line, script).CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v: %s", line, err, out)
-		}
+	out, err := exec.Command("sh", "-c", line, script).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v: %s", line, err, out)
 	}
+}
+
+func TestMigrationFromRabbitMQ(t *testing.T) {
+	const source = "127.0.0.1"
+	t.Setenv("PEERS_DIR", t.TempDir())
 	cert, key := certificate(t, source)
 	settings := filepath.Join(t.TempDir(), "tls.conf")
 	check(t, os.WriteFile(settings, fmt.Appendf(nil, `listeners.ssl.v4 = %[1]s:5671
@@ -41,10 +44,10 @@ management.ssl.keyfile = %[3]s
 	testFeatures(t, source, 1000)
 	t.Run("unsupported definitions", func(t *testing.T) {
 		from, to := newSites(t, source, "127.0.82.1", "unsupported")
-		from.put("policies/VHOST/lookahead", object{"pattern": "^(?!amq)", "definition": object{"max-length": 1}})
+		from.put("policies/VHOST/backreference", object{"pattern": `^(.)\1`, "definition": object{"max-length": 1}})
 		from.declare("orders", nil)
 		to.link(from)
-		t.Log(to.await(`policy "lookahead" was not imported`, "Name:queue orders State:idle").Warnings)
+		t.Log(to.await(`policy "backreference" was not imported`, "Name:queue orders State:idle").Warnings)
 	})
 	t.Run("procedure under load", func(t *testing.T) {
 		testProcedure(t, source, 3000, func(commands []string, dir string) {

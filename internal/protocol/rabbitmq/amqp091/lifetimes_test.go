@@ -3,6 +3,7 @@ package amqp091
 import (
 	"encoding/json"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"trine/internal/protocol/rabbitmq/model"
@@ -226,20 +227,23 @@ func TestDeclaringAQueueRenewsItsLease(t *testing.T) {
 }
 
 func TestTheTimeToAcknowledgeIsThatOfPolicyAndQueue(t *testing.T) {
-	c := newClient(t)
-	c.says(&wire.QueueDeclare{Queue: "q"}, &wire.BasicConsume{Queue: "q", Tag: "t"},
-		&wire.QueueDeclare{Queue: "long", Arguments: wire.Table(nil).PutInt("x-consumer-timeout", 7_200_000)},
-		&wire.BasicConsume{Queue: "long", Tag: "l"})
-	c.publishes("long", "")
-	c.wants(c.passes(time.Hour), "")
-	c.wants(c.says(&wire.BasicAck{DeliveryTag: 1}), "")
-	c.publishes("q", "")
-	c.passes(time.Minute)
-	c.policy(`{"consumer-timeout": 90000}`) // it holds for consumers that are there
-	c.wants(c.passes(20*time.Second), "")
-	c.wants(c.passes(20*time.Second), "ChannelClose PRECONDITION_FAILED - delivery acknowledgement on channel 1 "+
-		"timed out. Timeout value used: 90000 ms. This timeout value can be configured, see consumers doc guide "+
-		"to learn more")
+	synctest.Test(t, func(t *testing.T) {
+		c := newClient(t)
+		c.says(&wire.QueueDeclare{Queue: "q"}, &wire.BasicConsume{Queue: "q", Tag: "t"},
+			&wire.QueueDeclare{Queue: "long", Arguments: wire.Table(nil).PutInt("x-consumer-timeout", 7_200_000)},
+			&wire.BasicConsume{Queue: "long", Tag: "l"})
+		c.publishes("long", "")
+		c.wants(c.passes(time.Hour), "")
+		c.wants(c.says(&wire.BasicAck{DeliveryTag: 1}), "")
+		c.publishes("q", "")
+		c.passes(time.Minute)
+		c.policy(`{"consumer-timeout": 90000}`) // it holds for consumers that are there
+		synctest.Wait()
+		c.wants(c.passes(20*time.Second), "")
+		c.wants(c.passes(20*time.Second), "ChannelClose PRECONDITION_FAILED - delivery acknowledgement on channel 1 "+
+			"timed out. Timeout value used: 90000 ms. This timeout value can be configured, see consumers doc guide "+
+			"to learn more")
+	})
 }
 
 // reads takes what was written, as a socket does.

@@ -2,10 +2,10 @@ package federation
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/util/pcre"
 )
 
 // allUpstreams is the predefined set that contains every upstream of a virtual host.
@@ -26,7 +26,7 @@ func selectUpstreams(view *topology.View, vhost, key, value string) []member {
 	}
 	selected := func(name string) bool { return key == topology.UpstreamSetKey || name == value }
 	if key == topology.UpstreamPatternKey {
-		pattern, err := regexp.Compile(value)
+		pattern, err := pcre.CompileStored(value)
 		if err != nil {
 			return nil // the management API refuses such a policy
 		}

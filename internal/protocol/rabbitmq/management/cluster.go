@@ -6,6 +6,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/service/auth"
+	"trine/internal/util/pcre"
 )
 
 // operation starts a request to the cluster, and passes its result to done.
@@ -51,6 +53,12 @@ func (c *call) update(op operation) error {
 // put returns the operation that applies changes to the cluster metadata.
 func (s *server) put(c *call, changes ...core.Change) operation {
 	return func(done func(error)) {
+		for _, change := range changes {
+			if err := pcre.CheckVersion(s.f.Core().Cluster().Version(), auth.Patterns(change.Key, change.Value)...); err != nil {
+				done(err)
+				return
+			}
+		}
 		audited := s.beginAudit(c, changes)
 		s.f.Put(c.User, changes, func(_ core.Revision, err error) {
 			audited(err)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,6 +17,7 @@ import (
 	"trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/util/pcre"
 )
 
 // healthRoutes are the paths of this file. Those that RabbitMQ has since 4.1 are
@@ -279,7 +279,7 @@ func (s *server) leaderless(c *call) (any, error) {
 			pattern = c.arg(i + 1)
 		}
 	}
-	re, err := regexp.Compile(pattern)
+	re, err := pcre.Compile(pattern)
 	if err != nil {
 		return nil, bad("Invalid pattern: " + pattern)
 	}

@@ -37,8 +37,9 @@ func (s *server) take(c *call, o object, host string) error {
 		func() error { return s.takeUsers(c, lists["users"], hashedBy(o)) },
 		func() error { return s.takeHosts(c, lists["vhosts"]) },
 		func() error { return s.fits(lists["queues"], host) },
-		func() error { return s.takePermissions(c, lists["permissions"], Permission) },
+		// Topic permissions restrict the permissions, so a rejected one must stop the import before those are granted.
 		func() error { return s.takePermissions(c, lists["topic_permissions"], Topic) },
+		func() error { return s.takePermissions(c, lists["permissions"], Permission) },
 		func() error { return s.each(c, "exchange", lists["exchanges"], host, s.takeExchange) },
 		func() error { return s.takeGlobals(c, lists["global_parameters"]) },
 		func() error { return s.takeParameters(c, lists["parameters"], host) },

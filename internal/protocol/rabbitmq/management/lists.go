@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/util/pcre"
 )
 
 // list is what a request wants of a list: RabbitMQ's parameters sort, sort_reverse,
@@ -26,7 +26,7 @@ type list struct {
 	page    int // 0: all
 	size    int
 	name    string
-	regex   *regexp.Regexp
+	regex   *pcre.Regexp
 }
 
 // The bounds of pages.
@@ -64,8 +64,9 @@ func (c *call) paged() (*list, error) {
 			return nil, called(http.StatusBadRequest, "invalid_pagination_parameters",
 				"name filter regex is too long")
 		}
-		if l.regex, err1 = regexp.Compile("(?i)" + l.name); err1 != nil {
-			l.regex = regexp.MustCompile(`$^x`) // matches nothing, as in RabbitMQ
+		l.regex, err1 = pcre.Compile("(?i)" + l.name)
+		if err1 != nil { // RabbitMQ returns an empty list, which an autoscaler takes for an empty backlog
+			return nil, bad(fmt.Sprintf("invalid name filter: %s", strings.Replace(err1.Error(), "`(?i)", "`", 1)))
 		}
 	}
 	return l, nil

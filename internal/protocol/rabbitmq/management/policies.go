@@ -11,6 +11,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/util/pcre"
 )
 
 // policyRoutes are the paths of this file.
@@ -96,12 +97,6 @@ type setting struct {
 
 func isText(v any) bool { _, ok := v.(string); return ok }
 
-func isPattern(v any) bool {
-	pattern, ok := v.(string)
-	_, err := regexp.Compile(pattern)
-	return ok && err == nil
-}
-
 func atLeast(min int64) func(any) bool {
 	return func(v any) bool {
 		n, ok := v.(json.Number)
@@ -150,7 +145,7 @@ var settings = map[string]setting{
 	"stream-filter-size-bytes":      {"filter size. Valid range is 16-255", false, atLeast(16)},
 	"federation-upstream":           {"federation upstream name", false, isText},
 	"federation-upstream-set":       {"federation upstream set name", false, isText},
-	"federation-upstream-pattern":   {"federation upstream pattern", false, isPattern},
+	"federation-upstream-pattern":   {"federation upstream pattern", false, isText},
 	"ha-mode":                       {"ha-mode value", false, among("all", "exactly", "nodes")},
 	"ha-params": {"ha-params value", false, func(v any) bool {
 		_, list := v.([]any)
@@ -186,7 +181,7 @@ func checkPolicy(b object, operator bool) string {
 	if !ok {
 		return "pattern should be a binary but was " + erlang(b["pattern"])
 	}
-	if _, err := regexp.Compile(pattern); err != nil {
+	if _, err := pcre.Compile(pattern); err != nil {
 		return fmt.Sprintf("pattern should be regular expression but is invalid: {%q,%d}",
 			strings.TrimPrefix(err.Error(), "error parsing regexp: "), len(pattern))
 	}
@@ -238,6 +233,9 @@ func checkSettings(d object) string {
 		if s := settings[k]; !s.ok(v) {
 			why = append(why, erlang(v)+" is not a valid "+s.called)
 		}
+	}
+	if _, err := pcre.Compile(text(d, topology.UpstreamPatternKey)); err != nil {
+		why = append(why, fmt.Sprintf("%s is not a valid federation upstream pattern: %v", erlang(d[topology.UpstreamPatternKey]), err))
 	}
 	unset := func(key string) bool { return d[key] == nil }
 	if len(slices.DeleteFunc(slices.Clone(topology.FederationKeys), unset)) > 1 {

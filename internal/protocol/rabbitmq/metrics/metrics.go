@@ -3,7 +3,6 @@ package metrics
 import (
 	"context"
 	"net/url"
-	"regexp"
 	"slices"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 	"trine/internal/protocol/rabbitmq/transfer"
 	"trine/internal/service/counters"
 	"trine/internal/service/monitor"
+	"trine/internal/util/pcre"
 	"trine/internal/util/prom"
 	"trine/internal/util/uptime"
 )
@@ -82,7 +82,7 @@ func (m *Metrics) Detailed(ctx context.Context, q url.Values, p *prom.Page) erro
 	}
 	if name := q.Get("queue"); name != "" {
 		var err error
-		if of.queue, err = regexp.Compile(name); err != nil {
+		if of.queue, err = pcre.Compile(name); err != nil {
 			return &core.Error{Op: "parse query parameter", Name: "queue", Kind: core.Invalid, Err: err}
 		}
 	}
@@ -118,7 +118,7 @@ func (m *Metrics) Detailed(ctx context.Context, q url.Values, p *prom.Page) erro
 // all says of which virtual hosts and queues something is told.
 type all struct {
 	hosts []string // nil: all
-	queue *regexp.Regexp
+	queue *pcre.Regexp
 }
 
 func (a *all) host(name string) bool { return a.hosts == nil || slices.Contains(a.hosts, name) }

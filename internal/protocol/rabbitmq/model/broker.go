@@ -49,6 +49,7 @@ type Broker struct {
 	returning socket.Returning // clients that were redirected to other nodes
 
 	onVHostDeleted atomic.Pointer[func(vhost string)]
+	timeoutUpdates atomic.Int64 // unfinished calls of scheduleConsumerTimeouts
 	limits         atomic.Pointer[Limits]
 	fullDisks      atomic.Pointer[fullDisks]
 	lastConsumerID atomic.Uint64

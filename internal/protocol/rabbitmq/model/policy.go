@@ -8,9 +8,10 @@ import (
 // newReconciler returns the reconciler that applies the policies to existing queues.
 func (b *Broker) newReconciler() *reconcile.Reconciler {
 	return reconcile.New(b.core, reconcile.Options{
-		Target:  b.view.Target,
-		Sources: b.view.PolicyKeys,
-		Serves:  func(*core.NodeInfo) bool { return true }, // the model also runs without a listener
+		Target:    b.view.Target,
+		ExtraCost: b.view.MatchingCost,
+		Sources:   b.view.PolicyKeys,
+		Serves:    func(*core.NodeInfo) bool { return true }, // the model also runs without a listener
 		Visit: func(s *core.Stream) {
 			if q := b.view.Governed(s); q != nil && q.Dates() {
 				b.applyTTLIfEmpty(q)

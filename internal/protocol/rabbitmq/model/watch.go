@@ -21,7 +21,7 @@ func (b *Broker) documentsChanged(docs []core.Document) {
 	}
 	if policiesChanged {
 		if b.view.ApplyRules() {
-			b.updateConsumerTimeouts()
+			b.scheduleConsumerTimeouts()
 		}
 		b.reconciler.ReviewAll()
 	}
@@ -48,6 +48,24 @@ func (b *Broker) updateConsumerTimeouts() {
 			}
 		}
 	})
+}
+
+// scheduleConsumerTimeouts runs updateConsumerTimeouts outside the event loop, because it matches many queues against
+// all policies. Calls during one run cause a single further run.
+func (b *Broker) scheduleConsumerTimeouts() {
+	requests := b.timeoutUpdates.Add(1)
+	if requests > 1 {
+		return
+	}
+	go func() {
+		for requests > 0 {
+			for _, q := range b.view.Snapshot() {
+				q.Rules() // fills the cache while no connection is locked
+			}
+			b.updateConsumerTimeouts()
+			requests = b.timeoutUpdates.Add(-requests)
+		}
+	}()
 }
 
 // OnVHostDeleted sets the function that the event loop calls after a virtual host was deleted.

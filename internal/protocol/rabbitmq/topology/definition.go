@@ -4,11 +4,12 @@ import (
 	"cmp"
 	"encoding/json"
 	"maps"
-	"regexp"
 	"slices"
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/protocol/rabbitmq/interop"
+	"trine/internal/util/pcre"
 )
 
 // PolicyDefinition is what a policy says; nil fields say nothing.
@@ -138,7 +139,8 @@ func setIn(list []*Policy, vhost, name string, d core.Document) []*Policy {
 		return list
 	}
 	var err error
-	if n.pattern, err = regexp.Compile(n.Pattern); err != nil {
+	n.pattern, err = pcre.CompileStored(n.Pattern)
+	if err != nil {
 		return list // refused by SetPolicy
 	}
 	list = append(list, n)
@@ -176,7 +178,7 @@ func (p *Policy) matches(vhost, name, kind string) bool {
 
 // SetPolicy puts a policy, for the queues that are there and those to come.
 func SetPolicy(c front.Core, p Policy, done func(error)) {
-	if _, err := regexp.Compile(p.Pattern); err != nil {
+	if _, err := pcre.Compile(p.Pattern); err != nil {
 		done(&core.Error{Op: "set policy", Name: p.Name, Kind: core.Invalid,
 			Detail: "the pattern is not a valid regular expression", Err: err})
 		return
@@ -201,6 +203,10 @@ func putPolicy(c front.Core, op, key string, p Policy, done func(error)) {
 	value, err := json.Marshal(p)
 	if err != nil {
 		done(&core.Error{Op: op, Name: p.Name, Kind: core.Invalid, Err: err})
+		return
+	}
+	if err := pcre.CheckVersion(c.Cluster().Version(), interop.PolicyPatterns(key, value)...); err != nil {
+		done(err)
 		return
 	}
 	c.Cluster().Put([]core.Change{{Key: key, Value: value}}, func(_ core.Revision, err error) { done(err) })

@@ -68,29 +68,43 @@ func (p *Policy) federation() (key, value string) {
 }
 
 // Federated returns the federated exchanges and queues of a virtual host, in no particular order.
-func (v *View) Federated(vhost string) []Federated {
+func (v *View) Federated(vhost string) (all []Federated) {
+	list := v.currentPolicies().list
+	federates := func(p *Policy) bool { key, _ := p.federation(); return p.VHost == vhost && key != "" }
+	if !slices.ContainsFunc(list, federates) {
+		return nil
+	}
+	for _, f := range v.federationCandidates(vhost) {
+		kind := exchanges
+		if f.Queue != nil {
+			kind = f.Queue.Kind
+		}
+		f.Key, f.Value = strongest(list, vhost, f.Name, kind).federation()
+		if f.Key != "" {
+			all = append(all, f)
+		}
+	}
+	return all
+}
+
+// federationCandidates returns the exchanges and queues that a policy can federate.
+func (v *View) federationCandidates(vhost string) (all []Federated) {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
 	h := v.vhosts[vhost]
-	federates := func(p *Policy) bool { key, _ := p.federation(); return p.VHost == vhost && key != "" }
-	if h == nil || !h.declared || !slices.ContainsFunc(v.policies.list, federates) {
+	if h == nil || !h.declared {
 		return nil
 	}
-	var all []Federated
-	add := func(name, kind string, q *Queue) {
-		if key, value := strongest(v.policies.list, vhost, name, kind).federation(); key != "" {
-			all = append(all, Federated{Name: name, Queue: q, Key: key, Value: value})
-		}
-	}
+	all = make([]Federated, 0, len(h.exchanges)+len(h.queues))
 	for name, x := range h.exchanges {
 		if name != "" && !x.Internal && x.Shared == nil && x.Kind != route.FederationUpstream {
-			add(name, exchanges, nil)
+			all = append(all, Federated{Name: name})
 		}
 	}
 	for name, q := range h.queues {
 		_, internal := q.Arguments.Get(PurposeArgument)
 		if !internal && !q.Reply && q.Shared == nil && q.Kind != Stream {
-			add(name, q.Kind, q)
+			all = append(all, Federated{Name: name, Queue: q})
 		}
 	}
 	return all

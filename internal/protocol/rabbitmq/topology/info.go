@@ -58,8 +58,8 @@ func (v *View) Queues(host string) []QueueInfo {
 			if q.Reply {
 				continue
 			}
+			e := v.Effective(h.name, q.Name, q.Label)
 			v.mu.RLock()
-			e := v.policies.effective(h.name, q.Name, q.Label)
 			all = append(all, QueueInfo{VHost: h.name, Name: q.Name, Durable: q.Durable,
 				Exclusive: q.Exclusive, AutoDelete: q.AutoDelete, Arguments: q.Arguments.Any(),
 				Declared: q.Kind, Kind: kindOfStream(q.Label, q.Stream), Policy: e.user.named(),
@@ -87,17 +87,20 @@ func kindOfStream(l Label, s *core.Stream) string {
 // Exchanges gives the exchanges of a virtual host, or of all where it is "".
 func (v *View) Exchanges(host string) []ExchangeInfo {
 	v.mu.RLock()
-	defer v.mu.RUnlock()
 	var all []ExchangeInfo
 	v.each(host, func(h *vhost) {
 		for _, name := range sortedKeys(h.exchanges) {
 			x := h.exchanges[name]
 			all = append(all, ExchangeInfo{VHost: h.name, Name: name, Type: x.Type, Durable: x.Durable,
 				AutoDelete: x.AutoDelete, Internal: x.Internal, Arguments: x.Arguments.Any(),
-				Policy: strongest(v.policies.list, h.name, name, exchanges).named(), Predeclared: x.Revision == 0,
-				Tally: x.Tally})
+				Predeclared: x.Revision == 0, Tally: x.Tally})
 		}
 	})
+	v.mu.RUnlock()
+	list := v.currentPolicies().list
+	for i, x := range all {
+		all[i].Policy = strongest(list, x.VHost, x.Name, exchanges).named()
+	}
 	return all
 }
 

@@ -19,9 +19,10 @@ func (v *View) Locate(vhost, name string, l Label, living []core.NodeID, random 
 	if l.Exclusive || len(living) == 0 {
 		return l.Node
 	}
+	locator := cmp.Or(v.Effective(vhost, name, l).locator(l), v.Locator)
 	v.mu.RLock()
 	defer v.mu.RUnlock()
-	switch cmp.Or(v.policies.effective(vhost, name, l).locator(l), v.Locator) {
+	switch locator {
 	case "random":
 		return living[random(len(living))]
 	case "balanced", "least-leaders", "min-masters":

@@ -1,19 +1,23 @@
 package topology
 
 import (
-	"regexp"
 	"testing"
 
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/util/pcre"
 )
 
 func TestOnlyAUserPolicyRaisesOnlyTheBuiltInMQTTLimit(t *testing.T) {
 	const session, shared, builtIn = MQTTSessionPrefix + "aqos1", MQTTSharedPrefix + "g/t", MQTTQueueLength
+	pattern, err := pcre.Compile(".")
+	if err != nil {
+		t.Fatal(err)
+	}
 	limit := func(n int64) []*Policy {
 		if n == 0 {
 			return nil
 		}
-		return []*Policy{{VHost: "/", pattern: regexp.MustCompile("."), ApplyTo: "queues", Definition: PolicyDefinition{MaxLength: &n}}}
+		return []*Policy{{VHost: "/", pattern: pattern, ApplyTo: "queues", Definition: PolicyDefinition{MaxLength: &n}}}
 	}
 	for _, c := range []struct {
 		queue                          string

@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"encoding/json"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/util/pcre"
 )
 
 // Policy is a rule for all queues of a virtual host whose names match a pattern.
@@ -22,7 +22,7 @@ type Policy struct {
 	Priority   int              `json:"priority"`
 	Definition PolicyDefinition `json:"definition"`
 
-	pattern *regexp.Regexp
+	pattern *pcre.Regexp
 }
 
 // The kinds of queue, as x-queue-type names them.
@@ -254,9 +254,36 @@ func (e *Effective) Settings(l Label) core.QueueSettings {
 
 // Effective gives what is in force for a queue.
 func (v *View) Effective(vhost, queue string, l Label) *Effective {
+	p := v.currentPolicies()
+	return p.effective(vhost, queue, l)
+}
+
+// currentPolicies returns an immutable snapshot, so that the caller can match names without the lock, for which an
+// event loop may be waiting.
+func (v *View) currentPolicies() policies {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
-	return v.policies.effective(vhost, queue, l)
+	return v.policies
+}
+
+// stepsPerComparison converts the cost of patterns to that of the reconciler's comparisons.
+const stepsPerComparison = 4000
+
+// MatchingCost implements reconcile.Options.ExtraCost.
+func (v *View) MatchingCost(s *core.Stream) int {
+	vhost, name, ok := CutName(s.Name, StreamPrefix)
+	if !ok {
+		return 0
+	}
+	current, steps := v.currentPolicies(), 0
+	for _, list := range [][]*Policy{current.list, current.operators} {
+		for _, p := range list {
+			if p.VHost == vhost {
+				steps += p.pattern.Cost(name)
+			}
+		}
+	}
+	return steps / stepsPerComparison
 }
 
 func sameSettings(a, b core.QueueSettings) bool {

@@ -46,3 +46,18 @@ func TestPolicyAppliesWithoutVisitingTheQueues(t *testing.T) {
 		t.Errorf("the TTL changed from %d to %d with %.0f allocations, want -1, 5 and at most 100", before.TTLMs, after.TTLMs, allocations)
 	}
 }
+
+func TestMatchingCostCountsThePoliciesOfTheVirtualHost(t *testing.T) {
+	v := NewView()
+	v.Documents([]core.Document{
+		{Key: PolicyKey("usual", "p"), Value: []byte(`{"pattern":"^(?!amq).*"}`)},
+		{Key: PolicyKey("extended", "p"), Value: []byte(`{"pattern":"(?=q)(.*){1000}"}`)},
+		{Key: OperatorKey("re2", "p"), Value: []byte(`{"pattern":"(.*){1000}"}`)},
+	})
+	for vhost, expensive := range map[string]bool{"usual": false, "extended": true, "re2": true} {
+		queue := addQueues(v, vhost, 1)[0]
+		if cost := v.MatchingCost(queue); (cost > 0) != expensive {
+			t.Errorf("%s: got cost %d, want expensive = %v", vhost, cost, expensive)
+		}
+	}
+}

@@ -69,7 +69,11 @@ export async function edit(policy) {
         fits.said = !list ? nothing : html`<p class="quiet">${!list.filtered_count ? 'No queues match this pattern.'
           : `Matches ${several(list.filtered_count, 'queue')}: ${list.items.map(q => q.name).join(', ')}${list.filtered_count > 4 ? ' …' : ''}`}</p>`;
         draw();
-      }, () => {});
+      }, error => {
+        if (fits.asked !== asked) return;
+        fits.said = html`<p class="quiet">${error.message}</p>`;
+        draw();
+      });
     }
     return fits.said;
   };
