@@ -54,7 +54,7 @@ func answerTo[R kmsg.Response](q kmsg.Request) R {
 	return q.ResponseKind().(R)
 }
 
-// newAPIs returns the keys that are served. Ranges are those of Kafka 4.1, or of 4.2 where they are higher.
+// newAPIs returns the keys that are served. testdata/inventory/requests.txt compares their ranges with Kafka's.
 func newAPIs() []api {
 	all := make([]api, kmsg.MaxKey+1)
 	add := func(key kmsg.Key, low, high int16, run func(*Conn, *request) error) {

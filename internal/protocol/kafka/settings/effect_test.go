@@ -51,6 +51,9 @@ func TestEveryAcceptedSettingIsImplementedOrListedInTheManual(t *testing.T) {
 		if implemented == listed[name] {
 			t.Errorf("%s: implemented = %v, listed without effect in docs/kafka/COMPATIBILITY.md = %v", name, implemented, listed[name])
 		}
+		if implemented == strings.Contains(Text(name), "has no effect") {
+			t.Errorf("%s: implemented = %v, but its description is %q", name, implemented, Text(name))
+		}
 	}
 	plain, err := NewBroker(nil, nil, nil)
 	if err != nil {

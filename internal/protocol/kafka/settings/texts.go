@@ -31,10 +31,10 @@ var texts = map[string]string{
 		"is flushed before it is acknowledged.",
 	"flush.ms": "Time after which a flush to disk is forced, in milliseconds. The flush may start up to 100 ms late.",
 	"follower.replication.throttled.replicas": "Replicas to throttle on the follower side, as PARTITION:BROKER or *. " +
-		"Trine applies the broker's throttle rate to all out-of-sync replicas.",
+		"Trine applies the broker's throttle rate to all out-of-sync replicas." + shownOnly,
 	"index.interval.bytes": "Number of bytes between offset index entries." + shownOnly,
 	"leader.replication.throttled.replicas": "Replicas to throttle on the leader side, as PARTITION:BROKER or *. " +
-		"Trine applies the broker's throttle rate to all out-of-sync replicas.",
+		"Trine applies the broker's throttle rate to all out-of-sync replicas." + shownOnly,
 	"local.retention.bytes": "Size of a partition above which uploaded records are removed from the disks, in bytes. " +
 		"-2 means the same as retention.bytes, and -1 means no limit.",
 	"local.retention.ms": "Age at which uploaded records are removed from the disks, in milliseconds. " +
@@ -60,7 +60,7 @@ var texts = map[string]string{
 		"-1 means no limit.",
 	copyLagBytes: "Size of the newer records after which a record is uploaded to tiered storage, unless remote.copy.lag.ms " +
 		"is reached first. It has no effect, because that setting is always 0.",
-	copyLagMs:      "Time by which uploads to tiered storage are delayed, in milliseconds. Trine supports only 0.",
+	copyLagMs:      "Time by which uploads to tiered storage are delayed, in milliseconds. Trine supports only 0." + shownOnly,
 	"retention.ms": "Maximum age of records before they are deleted, in milliseconds; -1 means no limit.",
 	"segment.bytes": "Size at which a new segment is started, in bytes. Retention and compaction apply only to " +
 		"closed segments.",
@@ -177,7 +177,7 @@ var texts = map[string]string{
 	"share.isolation.level":          "Whether this share group reads uncommitted transactional records.",
 	"share.record.lock.duration.ms":  "How long a member of this share group holds the lock on an acquired record, in milliseconds.",
 	"share.session.timeout.ms":       "Session timeout for members of this share group, in milliseconds.",
-	"streams.heartbeat.interval.ms":  "Heartbeat interval for members of this streams group, in milliseconds.",
-	"streams.num.standby.replicas":   "Number of standby replicas for each task of this streams group.",
-	"streams.session.timeout.ms":     "Session timeout for members of this streams group, in milliseconds.",
+	"streams.heartbeat.interval.ms":  "Heartbeat interval for members of this streams group, in milliseconds." + shownOnly,
+	"streams.num.standby.replicas":   "Number of standby replicas for each task of this streams group." + shownOnly,
+	"streams.session.timeout.ms":     "Session timeout for members of this streams group, in milliseconds." + shownOnly,
 }
