@@ -1,6 +1,7 @@
 package group
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -43,16 +44,22 @@ func TestCommitWithAnEarlierEpochRequiresContinuousOwnership(t *testing.T) {
 			FAILOVER
 			COMMIT m generation=1 => UNKNOWN_MEMBER_ID
 			COMMIT o generation=2 => ok`,
+		"a classic member": mixedGroup + `
+			heartbeat n topics=u => epoch 3 u01
+			join a version=3 topics=t instance=i => generation 3, range, leader none
+			FAILOVER
+			COMMIT a generation=2 partition=2 => ok
+			COMMIT a generation=2 partition=0 => ILLEGAL_GENERATION`,
 		"an older cluster version": `
 			config cluster-version=15` + twoConsumers + `
 			COMMIT m generation=1 => FENCED`,
 	}
-	variants := map[string]string{}
+	variants, commits := map[string]string{}, regexp.MustCompile(`COMMIT \w`)
 	for name, script := range scripts {
 		for failover, command := range map[string]string{"": "pass ms=1", " after a failover": "take-over"} {
-			plain := strings.NewReplacer("FAILOVER", command, "COMMIT", "commit", "generation", "version=9 generation", "FENCED", "STALE_MEMBER_EPOCH")
+			plain := strings.NewReplacer("FAILOVER", command, "COMMIT", "commit", "FENCED", "STALE_MEMBER_EPOCH")
 			transactional := strings.NewReplacer("FAILOVER", command, "COMMIT", "send-offset", "FENCED", "ILLEGAL_GENERATION")
-			variants[name+failover] = plain.Replace(script)
+			variants[name+failover] = plain.Replace(commits.ReplaceAllString(script, "$0 version=9"))
 			variants[name+" in a transaction"+failover] = transactional.Replace(script)
 		}
 	}

@@ -64,7 +64,7 @@ func collectEpochs(s assign.Set, current int32, previous func([16]byte, int32) (
 // partitions is called only for an earlier epoch.
 func (g *Group) CommitEpoch(id string, epoch int32, topics Topics, partitions func() map[string][]int32) int32 {
 	m := g.Member(id)
-	if m == nil || m.Classic != nil || epoch < joining || epoch >= m.Epoch {
+	if m == nil || epoch < joining || epoch >= m.Epoch {
 		return epoch
 	}
 	for name, indexes := range partitions() {
