@@ -76,6 +76,27 @@ func TestCatchUpKeepsTheRateLimits(t *testing.T) {
 	}
 }
 
+// Entries that a leader still has in memory are sent as appends, which a commit may be waiting for.
+func TestRateLimitsExemptOnlyEntriesInMemory(t *testing.T) {
+	t.Parallel()
+	for idle, wantMoved := range map[core.Time]bool{0: true, 8 * core.Second: false} {
+		w := NewWorld(1, 3)
+		w.opt.TailBytes, w.opt.TailsBytes = 4<<20, shard.TailsBytes
+		w.opt.Copying = core.Copying{TakeBytesMax: 10_000, GiveBytesMax: 10_000}
+		startAll(t, w)
+		w.even, w.light, w.Trace = true, true, nil
+		st := define(t, w, w.Nodes[0], core.Definition{Name: "s", Policy: core.Mirror(2, core.FlushEach), At: []core.NodeID{1, 2}})
+		writeRecords(t, w, []*core.Stream{st}, 3_000_000, 100_000)
+		w.Run(idle)
+		w.Nodes[0].Ask(&shard.Ask{Name: "s", Move: []core.NodeID{1, 3}, Done: func(error) {}})
+		w.Run(5 * core.Second)
+		members := w.Nodes[0].Streams["s"].Members
+		if moved := len(members) == 2 && members[1].Node == 3; moved != wantMoved {
+			t.Errorf("idle for %v: moved = %v, want %v", idle, moved, wantMoved)
+		}
+	}
+}
+
 // writeRecords writes a number of bytes in records of one size, and returns the exact amount.
 func writeRecords(t *testing.T, w *World, streams []*core.Stream, bytes, record int) int {
 	l := startPacedLoad(t, w, streams, record, core.Time(record)*5) // 200 MB/s
