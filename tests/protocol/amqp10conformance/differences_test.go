@@ -25,7 +25,6 @@ var differences = map[string]string{
 	"ignored-arguments": "Earlier releases of Trine accepted the arguments for delayed retry on any queue.",
 	"implicit-queues":   "The type overrides the virtual host's default. A dynamic queue never outlives its link.",
 	"late-credit":       "RabbitMQ's own Go client can send a management request before the credit for its response.",
-	"refused-open":      "RabbitMQ closes the socket without saying why.",
 	"reply-queues":      "Replies go through a temporary queue, which keeps those that RabbitMQ drops for lack of credit.",
 	"retry-arguments":   "RabbitMQ accepts invalid arguments for delayed retry, and ignores them.",
 	"single-capability": "The standard allows one symbol instead of an array.",

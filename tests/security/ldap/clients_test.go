@@ -27,7 +27,7 @@ var protocols = map[string]struct {
 	refused, unavailable string
 }{
 	"AMQP 0-9-1": {amqpLogin, "(403)", "(320)"},
-	"AMQP 1.0":   {amqp10Login, "code 0x1", "code 0x4"},
+	"AMQP 1.0":   {amqp10Login, "code 0x1", "EOF"},
 	"stream":     {streamLogin, "code 8", "code 9"},
 	"MQTT":       {mqttLogin, "code 4", "code 3"},
 	"STOMP":      {stompLogin, "Access refused", "retry later"},

@@ -312,7 +312,7 @@ func (c *conn) close(err *wire.Error) {
 	switch {
 	case c.state >= closing:
 	case c.state < opened:
-		c.refuse(err)
+		c.refuse(err, 0)
 	case c.state == finishing:
 		c.send(0, &wire.Close{Error: err})
 		c.release(nil)

@@ -85,32 +85,26 @@ func (c *conn) onSASLInit(fields encoding.Value) *wire.Error {
 			c.sendSASL(&wire.SASLOutcome{Code: wire.SASLOK})
 			c.state = awaitingAMQPHeader
 		case model.IsRetriableLogin(model.AsReply(err)):
-			c.sendSASL(&wire.SASLOutcome{Code: wire.SASLSysTemp})
-			c.state = ended
-			c.refuse(convertError(err))
+			c.refuse(convertError(err), model.LoginDelay)
 		case model.AsReply(err).Code == amqpwire.AccessRefused: // Login has recorded the reason
-			c.refuse(convertError(err))
+			c.sendSASL(&wire.SASLOutcome{Code: wire.SASLAuth})
+			c.refuse(convertError(err), model.LoginDelay)
 		default:
+			c.sendSASL(&wire.SASLOutcome{Code: wire.SASLAuth})
 			c.fail(convertError(err))
 		}
 	})
 	return nil
 }
 
-// refuse ends a connection that is not open yet. The delay slows down password guessing.
-func (c *conn) refuse(err *wire.Error) {
-	switch c.state {
-	case awaitingSASLInit:
-		c.sendSASL(&wire.SASLOutcome{Code: wire.SASLAuth})
-	case awaitingOpen: // close must follow an open, whose property tells the client to wait for it
-		open := c.serverOpen()
-		open.Properties = wire.Fields("amqp:connection-establishment-failed", true)
-		c.send(0, open)
-		c.send(0, &wire.Close{Error: err})
-	}
+// refuse disconnects a client whose connection is not open yet. A delay slows down password guessing.
+//
+// Like RabbitMQ, it sends no frame, so that the client retries. A close would have to follow an open, which go-amqp and
+// RabbitMQ's Java client treat as success. The Java client also gives up after any failed SASL outcome, even sys-temp.
+func (c *conn) refuse(err *wire.Error, delay core.Time) {
 	c.state = ended
 	c.Close(nil)
-	c.disconnectAfter(model.LoginDelay, err)
+	c.disconnectAfter(delay, err)
 }
 
 func (c *conn) onOpen(fields encoding.Value) *wire.Error {

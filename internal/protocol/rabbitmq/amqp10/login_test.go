@@ -59,14 +59,14 @@ func TestMechanisms(t *testing.T) {
 	}
 }
 
-func TestRefusedConnectionsAreToldWhy(t *testing.T) {
+func TestRefusedConnectionGetsNoOpenAndItsReasonIsRecorded(t *testing.T) {
 	guest := plain("guest", "guest")
 	for _, c := range []struct {
 		input   []byte
 		version int
 		want    string
 	}{
-		{[]byte(wire.AMQPHeader), 0, wire.SASLHeader},
+		{[]byte(wire.AMQPHeader), 0, "requires SASL"},
 		{handshake(guest, wire.Open{Hostname: "vhost:missing"}), 0, "vhost missing not found"},
 		{handshake(guest, wire.Open{MaxFrameSize: 511}), 0, "minimum maximum frame size"},
 		{handshake(guest, wire.Open{IdleTimeout: 999}), 0, "minimum idle-time-out"},
@@ -76,10 +76,22 @@ func TestRefusedConnectionsAreToldWhy(t *testing.T) {
 		d := newDriver(t, model.Options{})
 		d.core.SetVersion(c.version)
 		d.feed(c.input)
-		d.advance(model.LoginDelay)
-		if out := d.output(); !d.ended || !strings.Contains(out, c.want) {
-			t.Errorf("ended: %v; output %q, want %q", d.ended, out, c.want)
+		out := d.output()
+		endsWithHeader := out == wire.SASLHeader || strings.HasSuffix(out, wire.AMQPHeader)
+		if !d.ended || !endsWithHeader || !strings.Contains(d.refusal.Text, c.want) {
+			t.Errorf("%s: ended %v, output %q, recorded reason %q", c.want, d.ended, out, d.refusal.Text)
 		}
+	}
+}
+
+func TestForcedCloseDuringTheLoginIsNotReportedAsInvalidCredentials(t *testing.T) {
+	d := newDriver(t, model.Options{})
+	d.feed([]byte(wire.SASLHeader))
+	d.output()
+	d.do(func(core.Now) { d.conn.ForceClose(amqpwire.Errorf(amqpwire.ConnectionForced, "closed by an operator")) })
+	out := d.output()
+	if !d.ended || out != "" {
+		t.Errorf("ended %v with output %q, want a disconnect without output", d.ended, out)
 	}
 }
 
@@ -101,6 +113,14 @@ func TestTokens(t *testing.T) {
 	p.sendRequest("PUT", "/auth/tokens", []byte(issuer.Token("app", time.Hour, "write:*/*")))
 	p.checkError(expect[*wire.End](p).Error, wire.UnauthorizedAccess, "read access to queue 'q'")
 
+	for address, exchange := range map[string]string{"/queues/q": "amq.default", "/exchanges/amq.direct/key": "amq.direct"} {
+		p = connect("write:*/*")
+		p.attach(senderTo(0, address))
+		p.request("PUT", "/auth/tokens", []byte(issuer.Token("app", time.Hour, "write:*/"+exchange)))
+		p.sendRequest("PUT", "/auth/tokens", []byte(issuer.Token("app", time.Hour, "write:*/q")))
+		p.checkError(expect[*wire.End](p).Error, wire.UnauthorizedAccess, "write access to exchange '"+exchange+"'")
+	}
+
 	p = connect("read:*/q")
 	p.send(senderTo(0, "/queues/q"))
 	p.checkError(expect[*wire.End](p).Error, wire.UnauthorizedAccess, "write access to exchange 'amq.default'")
@@ -120,8 +140,11 @@ func TestTokens(t *testing.T) {
 	must(t, err)
 	_, err = front.Await(t.Context(), func(done func(core.Revision, error)) { b.Cluster().Put([]core.Change{account}, done) })
 	must(t, err)
-	p = s.dial().open("local", "secret", wire.Open{})
-	p.checkError(expect[*wire.Close](p).Error, wire.UnauthorizedAccess, "access to vhost '/' refused")
+	d := newDriver(t, model.Options{Gate: gate})
+	d.feed(handshake(plain("local", "secret"), wire.Open{}))
+	if !d.ended || !strings.Contains(d.refusal.Text, "access to vhost '/' refused") {
+		t.Errorf("user without permissions: ended %v, recorded reason %q", d.ended, d.refusal.Text)
+	}
 }
 
 func TestSessionsAreListedAndShutdownIsAnnounced(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/amqp10/encoding"
 	"trine/internal/protocol/rabbitmq/amqp10/filter"
 	"trine/internal/protocol/rabbitmq/amqp10/wire"
@@ -11,6 +12,7 @@ import (
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/topology"
 	amqpwire "trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
 )
 
 // publisherCredit is the number of messages that a publisher may send ahead, as in RabbitMQ.
@@ -56,12 +58,20 @@ func (l *incomingLink) attachPublisher() {
 func (l *incomingLink) startPublisher(a address, q *model.Queue) {
 	p := &publisher{link: l, address: a}
 	p.model = l.session.ch.NewPublisher(model.PublisherOptions{Queue: q, OnOutcomes: p.onOutcomes, OnError: p.onError,
-		OnCancel: func(err error) { l.fail(cancelError(err)) }})
+		Authorize: p.authorize, OnCancel: func(err error) { l.fail(cancelError(err)) }})
 	reply := l.reply()
 	if q != nil && q.Kind == topology.Stream {
 		reply.OfferedCapabilities = filter.Capabilities()
 	}
 	l.accept(reply, p, publisherCredit)
+}
+
+// authorize repeats the permission check of the attachment.
+func (p *publisher) authorize() error {
+	if p.address.kind == anonymousRelay {
+		return nil
+	}
+	return p.link.session.conn.Rights().May(acl.Write, auth.Exchange, string(p.address.exchange))
 }
 
 func (p *publisher) pending() int { return p.model.Unconfirmed() }

@@ -3,16 +3,13 @@ package model
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
-	"trine/internal/service/auth"
 	"trine/internal/service/counters"
 	"trine/internal/util/memory"
 )
@@ -316,21 +313,6 @@ func (c *Client) cancelConsumers(reason func(*Consumer) error) {
 			cs.cancel(err)
 		}
 	}
-}
-
-// lostReadAccess returns an error if the user may no longer read the consumer's queue.
-func lostReadAccess(cs *Consumer) error {
-	if cs.Queue.Reply || cs.opts.Attach.Aside { // basic.get checks the permission each time
-		return nil
-	}
-	err := cs.channel.client.rights.May(acl.Read, auth.Queue, cs.Queue.Name)
-	if err == nil && cs.opts.Authorize != nil {
-		err = cs.opts.Authorize()
-	}
-	if e := (*wire.Error)(nil); errors.As(err, &e) && e.Code == wire.AccessRefused {
-		return err
-	}
-	return nil
 }
 
 // consumerTimeout returns the limit from a queue's policy and arguments, or else the node's. It is 0 for none.

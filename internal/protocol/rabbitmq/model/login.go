@@ -310,7 +310,7 @@ func (c *Client) replaceSecret(p auth.Principal, err error) error {
 			p.authorized = false
 		}
 	}
-	c.cancelConsumers(lostReadAccess)
+	c.cancelUnauthorized()
 	return nil
 }
 

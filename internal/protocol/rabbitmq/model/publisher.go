@@ -89,6 +89,9 @@ type PublisherOptions struct {
 	// OnCancel is called.
 	Queue    *Queue
 	OnCancel func(err error)
+	// Authorize is called when permissions change. If it refuses access, the publisher is closed and OnCancel is called.
+	// It is optional, and does not replace the check of each message.
+	Authorize func() error
 
 	// Describe sets the fields that only the protocol knows. It is optional.
 	Describe func(*PublisherInfo)

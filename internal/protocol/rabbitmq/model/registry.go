@@ -137,10 +137,3 @@ func (b *Broker) closeClients(reason, text string, match func(*Client) bool) (fo
 func (b *Broker) CloseConnection(name, reason string) bool {
 	return b.closeClients("closed by an operator", reason, func(c *Client) bool { return c.Name() == name })
 }
-
-// cancelConsumers cancels each consumer on this node for which reason returns an error.
-func (b *Broker) cancelConsumers(reason func(*Consumer) error) {
-	for _, c := range b.registry.all() {
-		c.locked(func() { c.cancelConsumers(reason) })()
-	}
-}

@@ -102,7 +102,7 @@ func (b *Broker) userChanged(name string, exists bool) {
 	}
 }
 
-// rightsChanged cancels the consumers that have lost access. There may be many, so a goroutine checks them.
+// rightsChanged cancels the consumers and publishers that have lost access. There may be many, so a goroutine checks them.
 func (b *Broker) rightsChanged() {
 	if b.rightsChanges.Add(1) > 1 {
 		return // the running goroutine starts again
@@ -110,7 +110,9 @@ func (b *Broker) rightsChanged() {
 	go func() {
 		for seen := int64(-1); !b.rightsChanges.CompareAndSwap(seen, 0); {
 			seen = b.rightsChanges.Load()
-			b.cancelConsumers(lostReadAccess)
+			for _, c := range b.registry.all() {
+				c.locked(c.cancelUnauthorized)()
+			}
 		}
 	}()
 }
@@ -144,17 +146,23 @@ func (b *Broker) queueDeleted(id core.StreamID) {
 				return nil
 			})
 			for _, ch := range c.sortedChannels() {
-				ch.cancelPublishers(id)
+				ch.cancelPublishers(func(p *Publisher) error {
+					if q := p.opts.Queue; q != nil && q.Stream.ID == id {
+						return declare.NoQueue(q.Name, q.VHost)
+					}
+					return nil
+				})
 			}
 		})()
 	}
 }
 
-func (ch *Channel) cancelPublishers(id core.StreamID) {
+// cancelPublishers cancels each publisher for which reason returns an error.
+func (ch *Channel) cancelPublishers(reason func(*Publisher) error) {
 	for _, p := range slices.Clone(ch.publishers) {
-		if q := p.opts.Queue; q != nil && q.Stream.ID == id && !p.closed {
+		if err := reason(p); err != nil && !p.closed {
 			p.Close()
-			p.opts.OnCancel(declare.NoQueue(q.Name, q.VHost))
+			p.opts.OnCancel(err)
 		}
 	}
 }

@@ -259,9 +259,9 @@ func TestRevokedPermissionEndsPublishersAndSubscriptions(t *testing.T) {
 	named.call(wire.OK, declarePublisher(0, "named", "s"))
 	n.gate.deny(auth.Write)
 	for _, c := range []*client{plain, named} {
-		c.send(publish(0, 1, "refused"))
-		c.expectError(1, wire.AccessRefused)
 		c.expectUnavailable("s")
+		c.send(publish(0, 1, "refused"))
+		c.expectError(1, wire.PublisherDoesNotExist)
 	}
 	equal(t, "stored messages", consumer.resolve("s", next), 0)
 	n.gate.deny(auth.Read)

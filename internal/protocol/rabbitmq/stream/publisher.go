@@ -9,6 +9,7 @@ import (
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/stream/dedup"
 	"trine/internal/protocol/rabbitmq/stream/wire"
+	"trine/internal/service/auth"
 )
 
 // A batch is submitted at the end of a read, or when it reaches one of these limits.
@@ -78,7 +79,8 @@ func (r *request) declarePublisher() {
 		}
 		p := &publisher{conn: c, id: r.ID, reference: r.Reference, queue: q}
 		p.target = c.channel.NewPublisher(model.PublisherOptions{Queue: q, OnCancel: func(error) { c.endStream(q.Name) },
-			Describe: func(info *model.PublisherInfo) { info.PublisherID, info.Reference = int(p.id), p.reference }})
+			Authorize: func() error { return c.channel.Client().Rights().May(acl.Write, auth.Queue, q.Name) },
+			Describe:  func(info *model.PublisherInfo) { info.PublisherID, info.Reference = int(p.id), p.reference }})
 		if p.reference != "" {
 			p.named = dedup.NewPublisher(dedup.Config{Core: c.server.broker.Core(), Stream: q.Stream.ID,
 				Reference: p.reference, Locked: c.locked, Append: p.appendNamed, Done: p.finishNamed})

@@ -55,6 +55,7 @@ final class AmqpScenarios extends Scenarios {
                 entry("affinity", AmqpScenarios::affinity),
                 entry("deleted-queue", AmqpScenarios::deletedQueue),
                 entry("recovery", AmqpScenarios::recovery),
+                entry("refusal", AmqpScenarios::refusal),
                 entry("tls", AmqpScenarios::tls),
                 entry("token-renewal", AmqpScenarios::tokenRenewal)));
     }
@@ -346,6 +347,11 @@ final class AmqpScenarios extends Scenarios {
         eventually(2L, () -> states.stream().filter(Resource.State.OPEN::equals).count());
         publishAll(publisher, List.of("after"));
         equal("after", take(bodies));
+    }
+
+    /** The client's recovery continues only after this type of exception. */
+    private static void refusal(String name) throws Exception {
+        fails(AmqpException.AmqpConnectionException.class, () -> builder(0).virtualHost("missing").build());
     }
 
     private static void tls(String name) throws Exception {

@@ -48,7 +48,6 @@ const (
 	SASLOK   SASLCode = 0
 	SASLAuth SASLCode = 1 // the credentials were refused
 
-	SASLSysTemp SASLCode = 4 // a temporary failure of the server
 )
 
 // SASLOutcome ends the SASL exchange.
