@@ -80,6 +80,15 @@ func (s status) end(prefix string) string {
 	return "-"
 }
 
+// statuses returns the shovels at path with their exact states. Releases before 0.11.0 do not send trine_state.
+func (c *commands) statuses(path string) ([]status, error) {
+	shovels, err := remote.List[status](&c.Client, path)
+	for _, s := range shovels {
+		s["state"] = cmp.Or(s.text("trine_state"), s.text("state"))
+	}
+	return shovels, err
+}
+
 func (c *commands) list() *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
@@ -95,7 +104,7 @@ func (c *commands) list() *cobra.Command {
 		if all {
 			path = remote.Rabbit("shovels")
 		}
-		return remote.List[status](&c.Client, path)
+		return c.statuses(path)
 	}
 	return term.Show(cmd, fetch, printList)
 }
@@ -139,8 +148,8 @@ func (c *commands) fetch(name string) (status, error) {
 	if err := c.Call(http.MethodGet, remote.Rabbit("shovels", "vhost", c.vhost, name), nil, nil, &parameter); err != nil {
 		return nil, err
 	}
-	var shovels []status
-	if err := c.Call(http.MethodGet, remote.Rabbit("shovels", c.vhost), nil, nil, &shovels); err != nil {
+	shovels, err := c.statuses(remote.Rabbit("shovels", c.vhost))
+	if err != nil {
 		return nil, err
 	}
 	i := slices.IndexFunc(shovels, func(s status) bool { return s.text("name") == name })

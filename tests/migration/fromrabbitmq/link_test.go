@@ -115,7 +115,7 @@ func testDefinitions(t *testing.T, from, to site) {
 		"permissions/VHOST/app":       {"read:^orders$"},
 		"permissions/VHOST/operator":  {"404"},
 		"topic-permissions/VHOST/app": {"write:^allowed$"},
-		"shovels/VHOST":               {"state:stopped"},
+		"shovels/VHOST":               {"trine_state:stopped"},
 	} {
 		check(t, contains(to.show(path), want...))
 	}

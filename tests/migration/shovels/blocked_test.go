@@ -43,7 +43,7 @@ func TestBlockedDestinationLosesNothing(t *testing.T) {
 		remote.fill(t, "large", object{"x-queue-type": "quorum", "x-delivery-limit": 0, "x-consumer-timeout": 1000}, count, large)
 		lift := local.limit(t, "large")
 		local.shovel(t, guest, "large", object{"src-uri": remote.uri(), "src-queue": "large", "dest-queue": "large"})
-		local.await(t, "large", "state:blocked", fmt.Sprint("pending:", count-1))
+		local.await(t, "large", "trine_state:blocked", fmt.Sprint("pending:", count-1))
 		metrics, err := nodes.Shell("curl -su " + guest + " http://" + local.host + ":15672/metrics")
 		check(t, err)
 		check(t, contains(metrics, fmt.Sprint(`trine_transfer_messages_pending{kind="shovel"} `, count-1)))
@@ -94,9 +94,9 @@ func TestBlockedDestinationLosesNothing(t *testing.T) {
 			}
 			check(t, ch.Publish("amq.topic", key, false, false, amqp.Publishing{Body: fmt.Append(nil, i)}))
 		}
-		local.await(t, "mixed", "state:blocked", "pending:4", fmt.Sprint("forwarded:", count-4))
+		local.await(t, "mixed", "trine_state:blocked", "pending:4", fmt.Sprint("forwarded:", count-4))
 		lift()
-		local.await(t, "mixed", "state:running", "pending:0")
+		local.await(t, "mixed", "trine_state:running", "pending:0")
 		local.expectExactly(t, "flowing", count)
 		local.expectExactly(t, "stuck", 5)
 	})
@@ -104,7 +104,7 @@ func TestBlockedDestinationLosesNothing(t *testing.T) {
 		local.fill(t, "cut", fragile, 10, 1)
 		lift := remote.limit(t, "cut")
 		local.shovel(t, guest, "cut", object{"src-queue": "cut", "dest-uri": remote.uri(), "dest-queue": "cut"})
-		local.await(t, "cut", "state:blocked", "pending:9")
+		local.await(t, "cut", "trine_state:blocked", "pending:9")
 		var connections []object
 		check(t, remote.api(guest, "GET", "connections", nil, &connections))
 		for _, c := range connections {
@@ -121,9 +121,9 @@ func TestBlockedDestinationLosesNothing(t *testing.T) {
 		local.fill(t, "wide", fragile, 3, 1)
 		check(t, local.channel(t).Publish("", "wide", false, false, amqp.Publishing{Headers: amqp.Table{"h": strings.Repeat("x", 10_000)}}))
 		local.shovel(t, guest, "wide", object{"src-queue": "wide", "dest-uri": remote.uri() + "?frame_max=8192", "dest-queue": "wide"})
-		local.await(t, "wide", "state:terminated", "frame_max is 8192", "pending:1")
+		local.await(t, "wide", "trine_state:terminated", "frame_max is 8192", "pending:1")
 		remote.drain(t, "wide", 3)
 		time.Sleep(time.Second) // five attempts
-		local.await(t, "wide", "state:terminated", "pending:1")
+		local.await(t, "wide", "trine_state:terminated", "pending:1")
 	})
 }

@@ -44,7 +44,7 @@ func TestShovelsWithRabbitMQ(t *testing.T) {
 	t.Run("a round trip changes nothing", func(t *testing.T) {
 		trine.shovel(t, guest, "push", object{"src-queue": "a", "dest-uri": rabbit.uri(), "dest-queue": "b"})
 		trine.shovel(t, guest, "pull", object{"src-uri": rabbit.uri(), "src-queue": "b", "dest-queue": "c"})
-		trine.await(t, "push", "state:running")
+		trine.await(t, "push", "trine_state:running")
 		check(t, trine.channel(t).Publish("", "a", false, false, sample))
 		if got := publishing(trine.get(t, "c")); !reflect.DeepEqual(got, sample) {
 			got.Body = nil
@@ -59,7 +59,7 @@ func TestShovelsWithRabbitMQ(t *testing.T) {
 			hop := b.get(t, "e").Headers["x-shovelled"].([]any)[0]
 			reflect.ValueOf(hop).SetMapIndex(reflect.ValueOf("shovelled-by"), reflect.ValueOf("cluster"))
 			headers = append(headers, fmt.Sprint(hop))
-			t.Log(b.await(t, "same", "state:running", "blocked_status:running", "src_protocol:amqp091", "dest_queue:e", "src_uri:amqp:// "))
+			t.Log(b.await(t, "same", "trine_state:running", "blocked_status:running", "src_protocol:amqp091", "dest_queue:e", "src_uri:amqp:// "))
 		}
 		if headers[0] != headers[1] {
 			t.Errorf("RabbitMQ: %s, Trine: %s", headers[0], headers[1])
@@ -86,7 +86,7 @@ func TestShovelsWithRabbitMQ(t *testing.T) {
 		rabbit.fill(t, "j", fragile, messages, 256<<10)
 		lift := trine.limit(t, "k")
 		trine.shovel(t, guest, "blocked", object{"src-uri": rabbit.uri(), "src-queue": "j", "dest-queue": "k"})
-		trine.await(t, "blocked", "state:blocked")
+		trine.await(t, "blocked", "trine_state:blocked")
 		time.Sleep(45 * time.Second)
 		lift()
 		trine.expectExactly(t, "k", messages)

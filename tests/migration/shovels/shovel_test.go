@@ -35,7 +35,7 @@ func TestShovelsBetweenTwoBrokers(t *testing.T) {
 			if n := local.drain(t, mode, 3000); n > 0 {
 				t.Errorf("%d duplicates", n)
 			}
-			local.await(t, mode, "state:running", "forwarded:3000", "src_uri:amqps://127.0.63.1 ", "src_queue:"+mode)
+			local.await(t, mode, "trine_state:running", "forwarded:3000", "src_uri:amqps://127.0.63.1 ", "src_queue:"+mode)
 			check(t, local.api(guest, "DELETE", "shovels/vhost/%2F/"+mode, nil, nil))
 			local.await(t, mode, "absent")
 			remote.awaitReady(t, mode, 0, 0)
@@ -47,13 +47,13 @@ func TestShovelsBetweenTwoBrokers(t *testing.T) {
 		check(t, os.Rename(key, filepath.Join(filepath.Dir(ca.File), "client.key")))
 		local.shovel(t, guest, "certificate", object{"src-queue": "certificate", "src-uri": "amqps://wrong:wrong@127.0.63.1" +
 			"?auth_mechanism=external&certfile=client.crt&keyfile=client.key&cacertfile=" + ca.File})
-		local.await(t, "certificate", "state:running")
+		local.await(t, "certificate", "trine_state:running")
 	})
 	t.Run("an exchange is copied with its keys and properties", func(t *testing.T) {
 		check(t, remote.api(guest, "PUT", "queues/%2F/copied", object{"durable": true}, nil))
 		check(t, remote.api(guest, "POST", "bindings/%2F/e/amq.topic/q/copied", object{"routing_key": "a.b"}, nil))
 		local.shovel(t, guest, "copy", object{"src-exchange": "amq.topic", "src-exchange-key": "a.#", "dest-uri": remote.uri()})
-		local.await(t, "copy", "state:running")
+		local.await(t, "copy", "trine_state:running")
 		check(t, local.channel(t).Publish("amq.topic", "a.b", false, false, sample))
 		if got := publishing(remote.get(t, "copied")); !reflect.DeepEqual(got, sample) {
 			got.Body = nil
@@ -96,7 +96,7 @@ func TestShovelsBetweenTwoBrokers(t *testing.T) {
 		local.fill(t, "limited", object{"x-queue-type": "quorum", "x-delivery-limit": 1}, 30, 1)
 		local.shovel(t, guest, "full", object{"src-queue": "limited", "dest-queue": "full", "dest-uri": remote.uri(),
 			"dest-queue-args": object{"x-max-length": 10, "x-overflow": "reject-publish"}})
-		local.await(t, "full", "state:blocked", "forwarded:10", "pending:20")
+		local.await(t, "full", "trine_state:blocked", "forwarded:10", "pending:20")
 		ch, seen := remote.channel(t), map[string]bool{}
 		eventually(t, func() error {
 			for d, ok, _ := ch.Get("full", true); ok; d, ok, _ = ch.Get("full", true) {
@@ -104,12 +104,12 @@ func TestShovelsBetweenTwoBrokers(t *testing.T) {
 			}
 			return expect(len(seen) == 30, "all messages")
 		})
-		local.await(t, "full", "state:running", "forwarded:30")
+		local.await(t, "full", "trine_state:running", "forwarded:30")
 	})
 	t.Run("refused messages outlast the source's delivery limit", func(t *testing.T) {
 		local.fill(t, "refused", object{"x-queue-type": "quorum", "x-delivery-limit": 1}, 30, 1)
 		local.shovel(t, guest, "refused", object{"src-queue": "refused", "dest-exchange": "late", "dest-uri": remote.uri()})
-		local.await(t, "refused", "state:terminated", "no exchange 'late'")
+		local.await(t, "refused", "trine_state:terminated", "no exchange 'late'")
 		eventually(t, func() error {
 			return expect(strings.Count(remote.Output(), "no exchange 'late'") > 3, "several attempts")
 		})
@@ -118,16 +118,34 @@ func TestShovelsBetweenTwoBrokers(t *testing.T) {
 		check(t, remote.api(guest, "POST", "bindings/%2F/e/amq.fanout/q/late", object{}, nil))
 		check(t, remote.api(guest, "PUT", "exchanges/%2F/late", object{"type": "direct", "arguments": object{"alternate-exchange": "amq.fanout"}}, nil))
 		remote.drain(t, "late", 30)
-		local.await(t, "refused", "state:running", "forwarded:30")
+		local.await(t, "refused", "trine_state:running", "forwarded:30")
 	})
 	t.Run("deleted queues are declared again", func(t *testing.T) {
 		local.shovel(t, guest, "redeclare", object{"src-queue": "from", "dest-queue": "to", "dest-uri": remote.uri()})
-		local.await(t, "redeclare", "state:running")
+		local.await(t, "redeclare", "trine_state:running")
 		check(t, remote.api(guest, "DELETE", "queues/%2F/to", nil, nil))
 		local.fill(t, "from", nil, 5, 1)
 		remote.drain(t, "to", 5)
 		check(t, local.api(guest, "DELETE", "queues/%2F/from", nil, nil))
 		local.awaitReady(t, "from", 0, 0)
+	})
+	t.Run("a local shovel has a consumer name", func(t *testing.T) {
+		local.fill(t, "parked", nil, 5, 1)
+		local.shovel(t, guest, "local", object{"src-protocol": "local", "src-queue": "parked", "src-consumer-name": "replayer",
+			"dest-protocol": "local", "dest-uri": remote.uri(), "dest-queue": "replayed"})
+		local.drain(t, "replayed", 5)
+		local.await(t, "local", "src_protocol:local", "dest_uri:amqp:// ")
+		eventually(t, func() error {
+			var consumers []object
+			check(t, local.api(guest, "GET", "consumers", nil, &consumers))
+			return contains(fmt.Sprint(consumers), "consumer_tag:replayer")
+		})
+	})
+	t.Run("an expired shovel is deleted and returns its pending messages", func(t *testing.T) {
+		local.fill(t, "pending", nil, 5, 1)
+		local.shovel(t, guest, "expiring", object{"src-queue": "pending", "src-delete-after-duration": 1, "dest-exchange": "missing"})
+		local.await(t, "expiring", "absent")
+		local.awaitReady(t, "pending", 5, 5)
 	})
 	t.Run("mistakes are explained and logged once", func(t *testing.T) {
 		mistakes := [][2]string{
@@ -145,7 +163,7 @@ func TestShovelsBetweenTwoBrokers(t *testing.T) {
 			local.shovel(t, guest, fmt.Sprint("wrong", i), object{"src-uri": m[0], "src-queue": "absent", "src-predeclared": true})
 		}
 		for i, m := range mistakes {
-			local.await(t, fmt.Sprint("wrong", i), "state:terminated", m[1])
+			local.await(t, fmt.Sprint("wrong", i), "trine_state:terminated", m[1])
 		}
 		eventually(t, func() error {
 			return expect(strings.Count(remote.Output(), "login refused") >= 3, "several attempts")
@@ -179,7 +197,7 @@ func TestShovelsBetweenTwoBrokers(t *testing.T) {
 		check(t, contains(local.trine("shovel", "create", "new", "--src-queue", "a", "--set", "src-protocol=amqp10"), "AMQP 1.0 is not supported"))
 		check(t, contains(local.trine("shovel", "restart", "clj"), "not found"))
 		check(t, contains(local.trine("shovel", "restart", "cli"), "Restarted"))
-		local.await(t, "cli", "state:running", "forwarded:0")
+		local.await(t, "cli", "trine_state:running", "forwarded:0")
 		check(t, contains(local.trine("shovel", "delete", "cli", "--yes"), "Deleted"))
 		eventually(t, func() error { return expect(!strings.Contains(local.trine("status"), "WARNING"), "no warnings") })
 	})
@@ -194,12 +212,14 @@ func testAccess(t *testing.T, b broker) {
 	const author = "author:author"
 	b.fill(t, "secret", nil, 1, 1)
 	b.shovel(t, author, "steal", object{"src-queue": "secret", "dest-queue": "own"})
-	b.await(t, "steal", "state:terminated", "refused for user 'author'")
+	b.await(t, "steal", "trine_state:terminated", "refused for user 'author'")
+	b.shovel(t, author, "local", object{"src-protocol": "local", "src-uri": "amqp://localhost", "src-queue": "secret", "dest-queue": "own"})
+	b.await(t, "local", "trine_state:terminated", "refused for user 'author'")
 	b.shovel(t, author, "allowed", object{"src-queue": "own", "dest-queue": "own2"})
-	b.await(t, "allowed", "state:running", "started_by:author")
+	b.await(t, "allowed", "trine_state:running", "started_by:author")
 	for name, uri := range map[string]string{"named": "amqp://guest:guest@127.0.63.1", "default": "amqp://127.0.63.1"} {
 		b.shovel(t, author, name, object{"src-queue": "own", "dest-uri": uri, "dest-queue": "own3"})
-		b.await(t, name, "state:terminated", `may not log in over loopback as "guest"`)
+		b.await(t, name, "trine_state:terminated", `may not log in over loopback as "guest"`)
 	}
 	b.shovel(t, guest, "login", object{"src-uri": "amqp://viewer:viewer@", "src-queue": "secret"})
 	b.await(t, "login", "refused for user 'viewer'")
@@ -207,7 +227,7 @@ func testAccess(t *testing.T, b broker) {
 	b.await(t, "password", "login failed")
 	check(t, b.api(guest, "PUT", "parameters/shovel/private/hidden",
 		object{"value": object{"src-uri": "amqp://", "dest-uri": "amqp://", "src-protocol": "amqp10"}}, nil))
-	b.await(t, "hidden", "state:stopped", "AMQP 1.0 is not supported")
+	b.await(t, "hidden", "trine_state:stopped", "AMQP 1.0 is not supported")
 
 	var listed []object
 	check(t, b.api(author, "GET", "shovels", nil, &listed))
@@ -217,6 +237,8 @@ func testAccess(t *testing.T, b broker) {
 	check(t, b.api(author, "GET", "federation-links/%2F", nil, nil))
 
 	elsewhere := object{"value": object{"src-uri": "amqp:///private", "src-queue": "a", "dest-uri": "amqp://"}}
+	check(t, contains(fmt.Sprint(b.api(author, "PUT", "parameters/shovel/%2F/x", elsewhere, nil)), "may not connect to vhost"))
+	elsewhere = object{"value": object{"src-protocol": "local", "src-uri": "amqp://localhost/private", "src-queue": "a", "dest-uri": "amqp://"}}
 	check(t, contains(fmt.Sprint(b.api(author, "PUT", "parameters/shovel/%2F/x", elsewhere, nil)), "may not connect to vhost"))
 	for _, refused := range []string{
 		"plain GET shovels", "plain GET shovels/%2F", "plain GET shovels/vhost/%2F/allowed",
@@ -238,9 +260,9 @@ func testAccess(t *testing.T, b broker) {
 	}
 	check(t, b.api(guest, "DELETE", "vhosts/private", nil, nil))
 	check(t, b.api(guest, "DELETE", "users/author", nil, nil))
-	b.await(t, "allowed", "state:terminated", "was deleted or disabled")
+	b.await(t, "allowed", "trine_state:terminated", "was deleted or disabled")
 	check(t, contains(b.trine("shovel", "start", "allowed"), "Started"))
-	b.await(t, "allowed", "state:running", "started_by:guest")
+	b.await(t, "allowed", "trine_state:running", "started_by:guest")
 	b.awaitReady(t, "secret", 1, 1)
 }
 
@@ -253,12 +275,13 @@ func TestStoredShovelNeedsConsent(t *testing.T) {
 	define("out")
 	b := startCluster(t, []string{"127.0.0.1"}, "--definitions", file)[0]
 	b.fill(t, "in", nil, 3, 1)
-	b.await(t, "it's", "state:stopped", `trine shovel start 'it'\''s' --vhost /`)
+	b.await(t, "it's", "trine_state:stopped", `trine shovel start 'it'\''s' --vhost /`)
 	eventually(t, func() error { return contains(b.trine("status"), "is stopped") })
+	check(t, contains(b.trine("shovel", "describe", "it's"), "State:        stopped"))
 	var exported any
 	check(t, b.api(guest, "GET", "definitions", nil, &exported))
 	check(t, b.api(guest, "POST", "definitions", exported, nil))
-	b.await(t, "it's", "state:stopped")
+	b.await(t, "it's", "trine_state:stopped")
 	b.awaitReady(t, "in", 3, 3)
 
 	check(t, contains(b.trine("shovel", "start", "it's"), "Started"))
@@ -270,21 +293,21 @@ func TestStoredShovelNeedsConsent(t *testing.T) {
 		eventually(t, func() error { return contains(b.Output(), "imported definitions") })
 		b.await(t, "it's", want...)
 	}
-	restart("state:running")
+	restart("trine_state:running")
 	b.trine("backup", "create", backup)
 	define("other")
-	restart("state:stopped", "dest_queue:other")
+	restart("trine_state:stopped", "dest_queue:other")
 	b.Args = append(b.Args, "--definitions-autostart")
-	restart("state:running")
+	restart("trine_state:running")
 	check(t, b.channel(t).Publish("", "in", false, false, amqp.Publishing{UserId: "guest"}))
 	b.awaitReady(t, "other", 1, 1)
 
 	restored := startCluster(t, []string{"127.0.1.1"})[0]
 	t.Log(restored.trine("backup", "restore", backup))
-	restored.await(t, "it's", "state:stopped")
+	restored.await(t, "it's", "trine_state:stopped")
 	check(t, restored.api(guest, "DELETE", "parameters/shovel/%2F/it's", nil, nil))
 	check(t, restored.api(guest, "POST", "definitions", exported, nil))
-	restored.await(t, "it's", "state:running")
+	restored.await(t, "it's", "trine_state:running")
 }
 
 func TestNoMessageIsLostWhenNodesFail(t *testing.T) {
@@ -302,7 +325,7 @@ func TestNoMessageIsLostWhenNodesFail(t *testing.T) {
 	owner := func(name string, ask, not broker) (on, other broker) {
 		t.Helper()
 		eventually(t, func() error {
-			status := ask.await(t, name, "state:flow")
+			status := ask.await(t, name, "trine_state:flow")
 			node := status["node"].(string)
 			i := int(node[len(node)-1] - '1')
 			on, other = cluster[i], cluster[(i+1)%3]
@@ -317,7 +340,7 @@ func TestNoMessageIsLostWhenNodesFail(t *testing.T) {
 		on.start(t)
 	}
 	remote.stop(t, syscall.SIGKILL)
-	cluster[0].await(t, "push", "state:terminated")
+	cluster[0].await(t, "push", "trine_state:terminated")
 	remote.start(t)
 	on, other := owner("push", cluster[0], broker{})
 	on.stop(t, syscall.SIGTERM)

@@ -95,7 +95,7 @@ await run(page, {
     // Only an upgrade or a restore stops a shovel, so the list is altered to show one.
     await page.route('**/api/shovels', async route => {
       const shovels = await (await route.fetch()).json();
-      await route.fulfill({ json: shovels.map(s => ({ ...s, state: 'stopped' })) });
+      await route.fulfill({ json: shovels.map(s => ({ ...s, state: 'terminated', trine_state: 'stopped' })) });
     });
     await reaches('orders-to-archive', 'running');
     await press('Start orders-to-archive');

@@ -54,6 +54,13 @@ func LocalURI(vhost string) URI {
 // Local reports whether u refers to the local cluster.
 func (u URI) Local() bool { return u.host == "" }
 
+// AsLocal returns a URI of the local cluster with the credentials and the virtual host of u.
+func (u URI) AsLocal() URI {
+	local := LocalURI(u.VHost)
+	local.HasVHost, local.path, local.login = u.HasVHost, u.path, u.login
+	return local
+}
+
 // HasLogin reports whether u contains a username.
 func (u URI) HasLogin() bool { return u.login != nil }
 

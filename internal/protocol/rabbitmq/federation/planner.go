@@ -127,7 +127,7 @@ func (p *planner) spec(vhost string, object topology.Federated, from source, all
 	spec.Kind, spec.VHost, spec.Stopped = Kind, vhost, from.stopped
 	spec.Author, spec.ReconnectDelay = from.uriAuthor, from.reconnectDelay
 	spec.Version += from.version
-	spec.Info["upstream"] = from.upstreamName
+	spec.Info["upstream"], spec.Info["uri"] = from.upstreamName, "" // rabbitmqadmin requires a uri, even if the upstream is invalid
 	if len(from.uris) > 0 {
 		spec.Info["uri"] = from.uris[0].String()
 	}

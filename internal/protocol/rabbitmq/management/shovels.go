@@ -29,6 +29,8 @@ func (s *server) shovels(c *call) (any, error) {
 	return all, nil
 }
 
+// shovelObject returns a shovel's status. rabbitmqadmin cannot decode a list with a state other than starting, running
+// or terminated, so the exact state is in trine_state.
 func shovelObject(t transfer.Status) object {
 	o := object{"name": t.Name, "vhost": t.VHost, "type": "dynamic", "node": topology.NodeName(t.Node),
 		"timestamp": t.Since.UTC().Format(time.DateTime), "state": string(t.State), "forwarded": t.Forwarded, "pending": t.Pending}
@@ -41,8 +43,12 @@ func shovelObject(t transfer.Status) object {
 	case t.State == transfer.Running && t.Throttled:
 		o["state"] = "flow"
 	}
-	if t.State == transfer.Running {
-		o["blocked_status"] = o["state"]
+	o["trine_state"] = o["state"]
+	switch t.State {
+	case transfer.Running:
+		o["blocked_status"], o["state"] = o["state"], "running"
+	case transfer.Stopped:
+		o["state"] = "terminated"
 	}
 	if t.Reason != "" {
 		o["reason"] = t.Reason
@@ -68,6 +74,9 @@ func (s *server) checkShovel(c *call, name string, value any) error {
 	d, err := shovel.Parse(name, value)
 	if errors.Is(err, shovel.ErrAMQP10) && c.Method == http.MethodPut {
 		return nil // earlier releases stored it too, and tools depend on that; it is listed as stopped
+	}
+	if err == nil {
+		err = d.CheckVersion(s.f.Core().Cluster().Version())
 	}
 	if err != nil {
 		return err

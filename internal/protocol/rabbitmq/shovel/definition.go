@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/client"
 	"trine/internal/protocol/rabbitmq/transfer"
 	"trine/internal/protocol/rabbitmq/wire"
@@ -22,13 +23,18 @@ const (
 	reconnectDelayMin     = 100 * time.Millisecond
 )
 
+// localShovelVersion is the cluster version from which all nodes know the protocol local, src-consumer-name and
+// src-delete-after-duration.
+const localShovelVersion = 16
+
 // ErrAMQP10 is returned for a shovel with an AMQP 1.0 source or destination.
-var ErrAMQP10 = errors.New("AMQP 1.0 is not supported: src-protocol and dest-protocol must be amqp091")
+var ErrAMQP10 = errors.New("AMQP 1.0 is not supported: src-protocol and dest-protocol must be amqp091 or local")
 
 // End is the source or the destination of a shovel. A nil field was not specified.
 type End struct {
 	URIs []client.URI
 
+	protocol             string
 	queue, exchange, key *string
 	queueArgs            wire.Table
 	predeclared          bool
@@ -42,7 +48,9 @@ type Definition struct {
 	reconnectDelay  time.Duration
 	prefetch        int
 	consumerArgs    wire.Table
+	consumerName    *string
 	deleteAfter     int64
+	lifetime        time.Duration        // src-delete-after-duration, or 0
 	properties      []func(*wire.Fields) // each overwrites one property
 	forwardHeaders  bool
 	timestampHeader bool
@@ -51,18 +59,17 @@ type Definition struct {
 // Parse validates a parameter's value, which must have been decoded with json.Number. Its errors have RabbitMQ's texts.
 func Parse(name string, value any) (*Definition, error) {
 	r := newReader(name, value)
-	for _, key := range []string{"src-protocol", "dest-protocol"} {
-		if r.enum(key, "amqp091", "amqp10", "amqp091") == "amqp10" {
-			return nil, ErrAMQP10
-		}
-	}
 	d := &Definition{Source: readEnd(r, "src-"), Dest: readEnd(r, "dest-")}
+	if d.Source.protocol == "amqp10" || d.Dest.protocol == "amqp10" {
+		return nil, ErrAMQP10
+	}
 	d.ackMode = transfer.AckMode(r.enum("ack-mode", "on-confirm", "no-ack", "on-publish", "on-confirm"))
 	d.reconnectDelay = r.seconds("reconnect-delay", defaultReconnectDelay)
 	if d.reconnectDelay != 0 {
 		d.reconnectDelay = max(d.reconnectDelay, reconnectDelayMin)
 	}
-	d.consumerArgs = r.table("src-consumer-args")
+	d.consumerArgs, d.consumerName = r.table("src-consumer-args"), r.text("src-consumer-name")
+	d.lifetime = readLifetime(r)
 
 	// The value of an old name is the default for the current name.
 	d.prefetch = int(r.integer("src-prefetch-count", r.integer("prefetch-count", defaultPrefetch, math.MaxUint16), math.MaxUint16))
@@ -90,8 +97,23 @@ func Parse(name string, value any) (*Definition, error) {
 	return d, nil
 }
 
+// CheckVersion returns an error if some nodes of a cluster with this version might be unable to run the shovel.
+func (d *Definition) CheckVersion(version int) error {
+	switch {
+	case version >= localShovelVersion:
+	case d.Source.protocol == "local" || d.Dest.protocol == "local":
+		return core.NeedsVersion("use the protocol local", localShovelVersion)
+	case d.consumerName != nil:
+		return core.NeedsVersion("set src-consumer-name", localShovelVersion)
+	case d.lifetime != 0:
+		return core.NeedsVersion("set src-delete-after-duration", localShovelVersion)
+	}
+	return nil
+}
+
 func readEnd(r *reader, prefix string) End {
-	e := End{queue: r.text(prefix + "queue"), exchange: r.text(prefix + "exchange"), key: r.text(prefix + "exchange-key"),
+	e := End{protocol: r.enum(prefix+"protocol", "amqp091", "amqp10", "amqp091", "local"),
+		queue: r.text(prefix + "queue"), exchange: r.text(prefix + "exchange"), key: r.text(prefix + "exchange-key"),
 		queueArgs: r.table(prefix + "queue-args"), predeclared: r.boolean(prefix+"predeclared", false)}
 	if e.queue != nil && *e.queue == "" {
 		r.fail("%squeue must not be empty", prefix)
@@ -105,7 +127,21 @@ func readEnd(r *reader, prefix string) End {
 	if e.URIs, err = client.ParseURIs(value); err != nil {
 		r.fail("%suri: %v", prefix, err)
 	}
+	if e.protocol == "local" { // RabbitMQ also ignores the host
+		for i, u := range e.URIs {
+			e.URIs[i] = u.AsLocal()
+		}
+	}
 	return e
+}
+
+func readLifetime(r *reader) time.Duration {
+	const key = "src-delete-after-duration"
+	seconds := r.integer(key, -1, math.MaxInt32)
+	if seconds == 0 {
+		r.fail("%s should be a positive integer (seconds), actually was 0", key)
+	}
+	return time.Duration(max(seconds, 0)) * time.Second
 }
 
 func readDeleteAfter(r *reader, key string, otherwise int64) int64 {

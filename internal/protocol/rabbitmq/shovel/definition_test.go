@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"trine/internal/protocol/rabbitmq/transfer"
+	"trine/tests/support/inventory"
 )
 
 func parse(t *testing.T, keys string) (*Definition, error) {
@@ -48,6 +49,7 @@ func TestInvalidDefinitionsAreExplained(t *testing.T) {
 		q + `"dest-predeclared": "yes"`:                 `should be boolean, actually was <<"yes">>`,
 		q + `"dest-queue-args": 1`:                      "dest-queue-args not a list 1",
 		q + `"dest-publish-properties": {"headers": 1}`: "terms [headers] in dest-publish-properties",
+		q + `"src-delete-after-duration": 0`:            "should be a positive integer",
 		q + `"dest-uri": []`:                            "dest-uri: the list of URIs is empty",
 		q + `"dest-protocol": "amqp10"`:                 "AMQP 1.0 is not supported",
 	} {
@@ -55,4 +57,41 @@ func TestInvalidDefinitionsAreExplained(t *testing.T) {
 			t.Errorf("%s: got %v, want %s", keys, err, want)
 		}
 	}
+}
+
+func TestLocalEndUsesOnlyTheCredentialsAndVirtualHostOfItsURI(t *testing.T) {
+	d, err := parse(t, `"src-queue": "q", "src-protocol": "local", "src-uri": "amqps://ann:secret@mq:5671/shop", "dest-uri": "amqp://mq"`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	source, dest := d.Source.URIs[0], d.Dest.URIs[0]
+	if source.String() != "amqp:///shop" || source.Username() != "ann" || dest.Local() {
+		t.Errorf("source %s as %q, destination %s", source, source.Username(), dest)
+	}
+}
+
+func TestNewKeysRequireTheirClusterVersion(t *testing.T) {
+	for key, isNew := range map[string]bool{`"src-protocol": "amqp091"`: false, `"src-protocol": "local"`: true,
+		`"dest-protocol": "local"`: true, `"src-consumer-name": ""`: true, `"src-delete-after-duration": 1`: true} {
+		d, err := parse(t, `"src-queue": "q", `+key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		before, after := d.CheckVersion(localShovelVersion-1), d.CheckVersion(localShovelVersion)
+		if (before != nil) != isNew || after != nil {
+			t.Errorf("%s: got %v before the version is raised, and %v afterward", key, before, after)
+		}
+	}
+}
+
+func TestEveryKeyOfRabbitMQIsReadOrListedAsUnsupported(t *testing.T) {
+	inventory.Check(t, "testdata/keys.txt", func(entry string) bool {
+		key, isProperty := strings.CutPrefix(entry, "property ")
+		member := fmt.Sprintf(`%q: null`, key)
+		if isProperty {
+			member = `"dest-publish-properties": {` + member + `}`
+		}
+		_, err := parse(t, member)
+		return !strings.Contains(fmt.Sprint(err), "terms ["+key+"]")
+	})
 }

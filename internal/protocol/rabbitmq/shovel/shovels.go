@@ -2,7 +2,9 @@ package shovel
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -51,13 +53,16 @@ func (s Shovels) spec(p topology.Parameter) transfer.Spec {
 			spec.Stopped += "; to start it: " + command
 		}
 	}
+	if err := d.CheckVersion(s.Front.Core().Cluster().Version()); err != nil {
+		spec.Stopped = err.Error()
+	}
 	spec.Run = (&shovel{Definition: d, front: s.Front, parameter: p}).run
 	return spec
 }
 
 // describe adds the status fields of an end to info.
 func (e *End) describe(prefix string, info map[string]any) {
-	info[prefix+"protocol"], info[prefix+"uri"] = "amqp091", e.URIs[0].String()
+	info[prefix+"protocol"], info[prefix+"uri"] = e.protocol, e.URIs[0].String()
 	for name, value := range map[string]*string{"queue": e.queue, "exchange": e.exchange, "exchange_key": e.key} {
 		if value != nil {
 			info[prefix+name] = *value
@@ -88,9 +93,12 @@ func (s *shovel) run(ctx context.Context, r *transfer.Run) error {
 	}
 	m := &transfer.Mover{Source: source, Dest: dest, AckMode: s.ackMode, Prefetch: s.prefetch, RetryRefused: true,
 		Mandatory: s.Dest.queue != nil, Transform: s.transform(source.Conn.URI, dest.Conn.URI)}
-	m.Redial = func(ctx context.Context) (_ *client.Channel, err error) {
-		dest, _, err = s.open(ctx, r, &s.Dest)
-		return dest, err
+	m.Redial = func(ctx context.Context) (*client.Channel, error) {
+		ch, _, err := s.open(ctx, r, &s.Dest)
+		if err == nil {
+			dest = ch
+		}
+		return ch, err
 	}
 	if s.deleteAfter != never {
 		if m.Limit = s.deleteAfter - r.Forwarded(); s.deleteAfter == queueLength {
@@ -102,20 +110,36 @@ func (s *shovel) run(ctx context.Context, r *transfer.Run) error {
 		if m.Prefetch == 0 || int64(m.Prefetch) > m.Limit {
 			m.Prefetch = int(m.Limit)
 		}
-		if m.AckMode == transfer.NoAck { // it would discard the messages that arrive after the last one
-			m.AckMode = transfer.OnPublish
-		}
 	}
-	if err := r.Consume(ctx, m, queue.Queue, "", s.consumerArgs); err != nil {
+	if m.AckMode == transfer.NoAck && (m.Limit > 0 || s.lifetime > 0) { // it would discard the messages that arrive after the last one
+		m.AckMode = transfer.OnPublish
+	}
+	err = r.Consume(ctx, m, queue.Queue, *cmp.Or(s.consumerName, new("")), s.consumerArgs)
+	if err != nil {
 		return fmt.Errorf("source: %w", err)
 	}
 	r.Running(map[string]any{"src_uri": source.Conn.URI.String(), "dest_uri": dest.Conn.URI.String()})
-	if err := r.Move(ctx, m); err != nil {
+	err = s.move(ctx, r, m)
+	if err != nil {
 		return err
 	}
 	dest.Conn.Close()
 	source.Conn.Close()
 	return s.deleteParameter(ctx)
+}
+
+// move forwards messages, and returns nil when the shovel is due for deletion.
+func (s *shovel) move(ctx context.Context, r *transfer.Run, m *transfer.Mover) error {
+	if s.lifetime == 0 {
+		return r.Move(ctx, m)
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.lifetime)
+	defer cancel()
+	err := r.Move(ctx, m)
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return nil
+	}
+	return err
 }
 
 // open connects to an end. If the end is a queue, it also makes sure that the queue exists, and returns it.

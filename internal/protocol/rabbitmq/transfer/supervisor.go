@@ -80,6 +80,7 @@ type Supervisor struct {
 
 	// Only the loop uses these.
 	revision  uint64 // of the view from which specs were derived
+	version   int    // of the cluster at that time
 	unclaimed jobs.Unclaimed
 
 	// The node's event loop takes documentsMu, so nothing else may be called while it is held.
@@ -204,8 +205,8 @@ func (s *Supervisor) reconcile(ctx context.Context) bool {
 	s.documentsMu.Unlock()
 	revision := s.o.View.Revision() // before the view is read, so that no change is missed
 	defined := slices.ContainsFunc(Components, func(c string) bool { return len(s.o.View.Parameters("", c)) > 0 })
-	if stale || revision != s.revision {
-		s.revision = revision
+	if version := s.cluster.Version(); stale || revision != s.revision || version != s.version {
+		s.revision, s.version = revision, version
 		s.deriveSpecs(defined)
 	}
 	s.removeStaleConsents(documents)

@@ -9,7 +9,7 @@ import { hostNames } from './exchanges.js';
 
 export const title = 'Shovels';
 
-export const load = get => get('shovels');
+export const load = async get => (await get('shovels')).map(s => ({ ...s, state: s.trine_state ?? s.state }));
 
 /** @typedef {Record<string, any>} Shovel an entry of GET /api/shovels */
 
