@@ -110,7 +110,7 @@ func (a *API) authorizeGroup(r *http.Request, v *monitor.Viewer, t *bulk.Target,
 	}
 	p, err := a.protocol(t)
 	if checker, ok := p.(bulk.GroupChecker); ok {
-		return checker.CheckGroup(group)
+		return checker.CheckGroup(group, t.Name)
 	}
 	return err
 }

@@ -26,7 +26,8 @@ var unauditedRequests = []int{wire.TopicRoute, wire.BrokerCluster, wire.AllTopic
 	wire.AllGroups, wire.GroupConfig, wire.ConsumerConns, wire.ProducerConns, wire.ConsumerStatus, wire.TopicConsumeByWho,
 	wire.TopicsByConsumer, wire.ConsumeTimeSpan, wire.TopicStats, wire.ConsumeStats, wire.BrokerConsumeStats, wire.QueryCQ,
 	wire.AllProducers, wire.ConsumerRunningInfo, wire.ConsumeDirectly, wire.CleanExpiredQueues, wire.CleanExpiredLog,
-	wire.CleanUnusedTopics, wire.GetUser, wire.ListUsers, wire.GetACL, wire.ListACLs, wire.GetAccess, wire.AccessVersion}
+	wire.CleanUnusedTopics, wire.GetUser, wire.ListUsers, wire.GetACL, wire.ListACLs, wire.GetAccess, wire.AccessVersion,
+	wire.QuerySubscription}
 
 const (
 	auditSecret = "top-secret-value"
@@ -45,6 +46,7 @@ var auditSamples = []struct {
 	{wire.UpdateGroup, nil, `{"groupName":"g"}`, "group.alter g>group.create g", "success"},
 	{wire.UpdateGroups, nil, `{"groupConfigList":[{"groupName":"h"}]}`, "group.alter h>group.create h", "success"},
 	{wire.SetRequestMode, nil, `{"topic":"t","consumerGroup":"g","mode":"POP"}`, "group.alter g", "success"},
+	{wire.GroupForbidden, fields{"topic": "t", "group": "g", "readable": false}, "", "group.alter g", "success"},
 	{wire.ResetOffsets, fields{"topic": "absent", "group": "g"}, "", "group.reset-offsets g", "failure"},
 	{wire.CloneOffsets, fields{"topic": "t", "srcGroup": "g", "destGroup": "h"}, "", "group.reset-offsets h", "success"},
 	{wire.DeleteGroup, fields{"groupName": "g"}, "", "group.delete g", "success"},
@@ -93,6 +95,8 @@ func TestEveryChangingRequestHasOneAuditRecord(t *testing.T) {
 			log.Expect(t, "repeated registration")
 		}
 	}
+	admin.admin(wire.GroupForbidden, fields{"topic": "t", "group": "g"}, "")
+	log.Expect(t, "query of a forbidden topic")
 	for code := range handlers {
 		if sampled[code] == slices.Contains(unauditedRequests, code) || sampled[code] != remoting.IsChange(code) {
 			t.Errorf("request %d must be in either auditSamples or unauditedRequests", code)

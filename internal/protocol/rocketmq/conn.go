@@ -58,14 +58,15 @@ type Conn struct {
 	stalled      map[*topology.Queue]*stalledQueue
 	checksStalls bool // checkStalls is scheduled
 
-	client    string
-	locksAs   string // the client ID of its last request for locks
-	lang      string // of its client
-	reads     map[readKey]*reading
-	reg       map[string]*consumer // by consumer group
-	producers map[string]bool
-	beat      uint64       // hash of the last heartbeat
-	beatAt    atomic.Int64 // when it came, as a core.Stamp
+	client      string
+	locksAs     string // the client ID of its last request for locks
+	lang        string // of its client
+	reads       map[readKey]*reading
+	reg         map[string]*consumer // by consumer group
+	producers   map[string]bool
+	beat        uint64       // hash of the last heartbeat
+	fingerprint int64        // of the last heartbeat with subscriptions
+	beatAt      atomic.Int64 // when it came, as a core.Stamp
 }
 
 // Open makes connections that came by the port of a group; "" is this node's own.

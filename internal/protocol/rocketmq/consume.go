@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
+	"strings"
 
 	"trine/internal/core"
 	"trine/internal/protocol/rocketmq/filter"
@@ -144,6 +145,10 @@ func (c *Conn) searchOffset(core.Now) {
 		return
 	}
 	stamp := core.Stamp(c.Cmd.Int("timestamp", 0))
+	if strings.EqualFold(c.Cmd.Str("boundaryType"), "upper") {
+		c.searchUpperBoundary(q, stamp)
+		return
+	}
 	if stamp < 0 { // "latest"
 		c.replyBoundary(c.Ask(), q, core.FindEnd)
 		return
@@ -154,6 +159,23 @@ func (c *Conn) searchOffset(core.Now) {
 			return
 		}
 		c.replyBoundary(a, q, core.FindEnd)
+	})
+}
+
+// searchUpperBoundary responds with the last message at or before a time, or with the queue's start if there is none.
+func (c *Conn) searchUpperBoundary(q *topology.Queue, stamp core.Stamp) {
+	replyPrevious := func(a remoting.Ask, next core.Found) {
+		c.findFor(a, q, core.Find{Kind: core.FindStart}, func(a remoting.Ask, start core.Found) {
+			c.replyOffset(a, int64(max(next.Offset-1, start.Offset)))
+		})
+	}
+	later := min(max(stamp, 0), math.MaxInt64-1) + 1
+	c.find(q, core.Find{Kind: core.FindStamp, Stamp: later}, func(a remoting.Ask, next core.Found) {
+		if next.Offset < 0 {
+			c.findFor(a, q, core.Find{Kind: core.FindEnd}, replyPrevious)
+			return
+		}
+		replyPrevious(a, next)
 	})
 }
 

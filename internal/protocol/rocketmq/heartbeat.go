@@ -30,14 +30,16 @@ type heartbeatData struct {
 			Kind    string     `json:"expressionType"`
 		} `json:"subscriptionDataSet"`
 	} `json:"consumerDataSet"`
-	Fingerprint int64 `json:"heartbeatFingerprint"`
-	WithoutSub  bool  `json:"isWithoutSub"`
+	Fingerprint  int64 `json:"heartbeatFingerprint"`
+	WithoutSub   bool  `json:"withoutSub"`   // the subscriptions are omitted, and are those of the last heartbeat with this fingerprint
+	IsWithoutSub bool  `json:"isWithoutSub"` // an alias
 }
 
 func (h *heartbeatData) parse(body []byte) error {
 	if err := json.Unmarshal(body, h); err != nil {
 		return err
 	}
+	h.WithoutSub = h.WithoutSub || h.IsWithoutSub
 	if h.ClientID == "" {
 		return errors.New("clientID is required")
 	}

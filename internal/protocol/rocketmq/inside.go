@@ -80,6 +80,9 @@ func (f *Front) Route(topic, local string) wire.Route {
 // ConsumerGroup returns the settings of a consumer group. They must not be changed.
 func (f *Front) ConsumerGroup(name string) *admin.Group { return f.groups.Of(name) }
 
+// ReadRefusal returns why a consumer group may not read a topic, or "" if it may.
+func (f *Front) ReadRefusal(group, topic string) string { return f.groups.ReadRefusal(group, topic) }
+
 // BrokerOf returns the name of the broker that a message's physical offset is of; "": it is gone.
 func (f *Front) BrokerOf(physical int64) string {
 	number, _ := wire.PhysicalParts(physical)

@@ -268,7 +268,7 @@ func (c *Conn) heartbeat(now core.Now) {
 	if c.client != "" && c.client != h.ClientID {
 		c.f.closed(c)
 	}
-	c.beat = sum
+	changed := c.noteHeartbeat(&h, sum)
 	c.client, c.Language = h.ClientID, c.Cmd.Language
 	c.f.announced(c)
 	if c.reg == nil {
@@ -289,7 +289,7 @@ func (c *Conn) heartbeat(now core.Now) {
 			c.beat = 0 // the next heartbeat tries again
 		}
 		if wait--; wait == 0 {
-			c.beatAnswer(a, true)
+			c.beatAnswer(a, changed)
 		}
 	}
 	for _, g := range h.Consumers {
@@ -307,6 +307,8 @@ func (c *Conn) heartbeat(now core.Now) {
 				continue
 			}
 			m = c.reg[g.Group]
+		} else if h.WithoutSub {
+			m.Subs = c.f.subscriptionsOf(g.Group, c.client)
 		}
 		c.reg[g.Group] = m
 		wait += c.register(g.Group, m, g.Unit, done)
@@ -314,9 +316,35 @@ func (c *Conn) heartbeat(now core.Now) {
 	done(nil)
 }
 
+// noteHeartbeat remembers a heartbeat with the hash sum, and reports whether the client must send its subscriptions in
+// the next one.
+func (c *Conn) noteHeartbeat(h *heartbeatData, sum uint64) bool {
+	if h.WithoutSub && h.Fingerprint != c.fingerprint {
+		c.beat = 0
+		return true
+	}
+	c.beat, c.fingerprint = sum, h.Fingerprint
+	return !h.WithoutSub
+}
+
+// subscriptionsOf returns what a member has subscribed to through its other connections, on any node.
+func (f *Front) subscriptionsOf(group, client string) []admin.Subscription {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	if g := f.members.groups[group]; g != nil {
+		for _, m := range g.clients[client] {
+			if len(m.Subs) > 0 {
+				return m.Subs
+			}
+		}
+	}
+	return nil
+}
+
 // register makes a group's member and retry topic; it gives how many answers come.
 func (c *Conn) register(group string, m *consumer, unit bool, done func(error)) int {
 	locked := func(err error) { c.Locked(func(core.Now) { done(err) }) }
+	c.f.admin.RecordGroup(group)
 	c.f.join(c, group, m, locked)
 	if m.Model == "BROADCASTING" || topology.CheckName(topology.RetryPrefix+group) != nil {
 		return 1

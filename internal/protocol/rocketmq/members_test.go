@@ -79,7 +79,7 @@ func TestHeartbeatIsProcessedAgainOnlyIfSomethingHasChanged(t *testing.T) {
 	r.beat(full, false)
 
 	before, _ := s.broker.Cluster().Get(memberKey("cg", "a", 1))
-	r.beat(`{"clientID":"a","isWithoutSub":true,"consumerDataSet":[{"groupName":"cg"},{"groupName":"new"}]}`, true)
+	r.beat(`{"clientID":"a","withoutSub":true,"heartbeatFingerprint":7,"consumerDataSet":[{"groupName":"cg"},{"groupName":"new"}]}`, true)
 	after, _ := s.broker.Cluster().Get(memberKey("cg", "a", 1))
 	equal(t, "member and producers after a short heartbeat", []any{after, s.clients("new"), len(s.producersOf("pg"))}, []any{before, []string{"a"}, 1})
 	r.beat(heartbeat("a", "cg", "other"), true)
@@ -101,6 +101,21 @@ func TestHeartbeatIsProcessedAgainOnlyIfSomethingHasChanged(t *testing.T) {
 	s.failOn("put", memberPrefix)
 	wantCode(t, r.ask(wire.UnregisterClient, fields{"consumerGroup": "other"}, ""), wire.Success)
 	equal(t, "a write was attempted for an unknown group", s.members.retrying, false)
+}
+
+func TestShortHeartbeatKeepsSubscriptionsAndRequestsThemOnANewConnection(t *testing.T) {
+	const short = `{"clientID":"a","heartbeatFingerprint":7,"withoutSub":true,"consumerDataSet":[{"groupName":"cg","subscriptionDataSet":[]}]}`
+	s := simulate(t, Options{})
+	first, second := s.raw(t), s.raw(t)
+	first.beat(`{"heartbeatFingerprint":7,`+heartbeat("a", "cg", "t")[1:], true)
+	first.beat(short, false)
+	second.beat(short, true)
+	second.beat(short, true)
+	for topic, want := range map[string]bool{"t": true, "other": false} {
+		response := first.ask(wire.QuerySubscription, fields{"group": "cg", "topic": topic}, "")
+		wantCode(t, response, wire.Success)
+		equal(t, "subscribed to "+topic, strings.Contains(string(response.Body), `"subString"`), want)
+	}
 }
 
 func TestGroupIsNotifiedWhenAMemberBecomesReachableOrUnreachable(t *testing.T) {

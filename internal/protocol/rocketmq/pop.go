@@ -16,11 +16,11 @@ type popHost struct{ f *Front }
 
 var _ pop.Host = popHost{}
 
-// Group gives what a consumer group's settings say.
-func (h popHost) Group(name string) (consumes bool, retries int) {
-	s := h.f.groups.Of(name)
-	return s.Consume, s.RetryMax
-}
+// ReadRefusal calls admin.Groups.ReadRefusal.
+func (h popHost) ReadRefusal(group, topic string) string { return h.f.groups.ReadRefusal(group, topic) }
+
+// RetryMax returns a consumer group's retryMaxTimes.
+func (h popHost) RetryMax(group string) int { return h.f.groups.Of(group).RetryMax }
 
 // PriorityFactor reads the attribute of that name.
 func (h popHost) PriorityFactor(group string) int { return h.f.groups.Of(group).PriorityFactor() }

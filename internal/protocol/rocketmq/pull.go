@@ -78,8 +78,9 @@ func (c *Conn) pull(now core.Now) {
 		c.Fail(wire.GroupNotExist, fmt.Sprintf("subscription group [%.255s] does not exist", groupName))
 		return
 	}
-	if !c.f.groups.MayConsume(groupName) {
-		c.Fail(wire.NoPermission, fmt.Sprintf("subscription group no permission, %s", groupName))
+	group := string(groupName)
+	if reason := c.f.groups.ReadRefusal(group, t.Name); reason != "" {
+		c.Fail(wire.NoPermission, reason)
 		return
 	}
 	from, ok := wire.ParseInt(cmd.Get("queueOffset"))
@@ -93,7 +94,7 @@ func (c *Conn) pull(now core.Now) {
 	if cmd.IsOneway() {
 		return
 	}
-	pl := &pull{c: c, group: string(groupName), queue: p.Queues[id], from: core.Offset(from),
+	pl := &pull{c: c, group: group, queue: p.Queues[id], from: core.Offset(from),
 		max: int(min(max(cmd.Int("maxMsgNums", 32), 1), pullMessagesMax)), bytes: c.f.o.PullBytes}
 	if n := cmd.Int("maxMsgBytes", 0); n > 0 {
 		pl.bytes = int(min(n, wire.FrameBytesMax/2))
@@ -137,6 +138,7 @@ func (c *Conn) reading(key readKey, now core.Time) *reading {
 	r := c.reads[key]
 	if r == nil {
 		r = &reading{}
+		c.f.admin.RecordGroup(key.group)
 		if c.reads == nil {
 			c.reads = map[readKey]*reading{}
 		}
@@ -284,6 +286,10 @@ func (p *pull) answered(now core.Now) {
 	if p.told {
 		return
 	}
+	if reason := p.c.f.groups.ReadRefusal(p.group, p.queue.Topic); reason != "" { // it can change while the pull waits
+		p.fail(wire.NoPermission, reason)
+		return
+	}
 	a, s := &p.answer, p.queue.Stream.Load()
 	if s != nil && (s.TruncatedSince(p.epoch) || position.Outdated(s, a)) {
 		p.unavailable(now, "the queue has a new leader; retry the request")
@@ -307,8 +313,7 @@ func (p *pull) answered(now core.Now) {
 		p.moved()
 		return
 	case core.NotExist:
-		p.over()
-		p.c.FailTo(p.Ask, wire.TopicNotExist, a.Err.Error())
+		p.fail(wire.TopicNotExist, a.Err.Error())
 		return
 	default:
 		p.unavailable(now, a.Err.Error())
@@ -340,6 +345,12 @@ func (p *pull) answered(now core.Now) {
 		return
 	}
 	p.skipTo(now, next, end)
+}
+
+func (p *pull) fail(code int, reason string) {
+	p.discard()
+	p.over()
+	p.c.FailTo(p.Ask, code, reason)
 }
 
 // skipTo continues or ends a pull that has found no message before next.

@@ -36,8 +36,8 @@ type Rescheduler interface {
 
 // GroupChecker is a Protocol that restricts consumer groups beyond the access rules.
 type GroupChecker interface {
-	// CheckGroup returns an error if the protocol's clients could not consume as the group.
-	CheckGroup(name string) error
+	// CheckGroup returns an error if the protocol's clients could not consume the topic as the group.
+	CheckGroup(name, topic string) error
 }
 
 // Subscriber is a Protocol that has queues.

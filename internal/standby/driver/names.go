@@ -67,6 +67,7 @@ var documentKinds = []struct {
 	{"kafka/group-settings/", 1, "settings of kafka group %s"},
 	{"rocket/topic/", 1, "settings of rocketmq topic %s"},
 	{"rocket/sub/", 1, "settings of rocketmq group %s"},
+	{"rocket/forbidden/", 2, "read restriction of rocketmq group %s for topic %s"},
 	{"rocket/settings/", 1, "settings of rocketmq broker %s"},
 	{"share/", 1, "shared topic %s"},
 }

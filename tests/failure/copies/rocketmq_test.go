@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -40,6 +41,14 @@ func rocketOffsets(c *cell) {
 	c.sendRocket("written after")
 	inbox, _ = c.consumeRocket(nil)
 	c.Await("messages", func() any { return slices.Sorted(slices.Values(inbox.Texts())) }, "unread, written after")
+}
+
+func forbiddenTopic(c *cell) {
+	c.createRocketTopic("")
+	c.request(wire.GroupForbidden, rocketclient.Fields{"group": c.name, "readable": "false"})
+	c.copy()
+	response := c.request(wire.GroupForbidden, rocketclient.Fields{"group": c.name})
+	c.Expect("forbidden", strings.Contains(string(response.Body), `"readable":false`), "true")
 }
 
 // rocketRetries has a message that its consumer has sent back, and that waits for its first retry.

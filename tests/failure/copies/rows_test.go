@@ -71,6 +71,7 @@ var quickRows = []row{
 	{"stream-tiered", rabbitMQ, tieredStream},
 
 	{"rocketmq-offsets", rocketMQ, rocketOffsets},
+	{"rocketmq-forbidden-topic", rocketMQ, forbiddenTopic},
 	{"rocketmq-retries", rocketMQ, rocketRetries},
 	{"rocketmq-delays", rocketMQ, rocketDelays},
 	{"rocketmq-half-messages", rocketMQ, halfMessages},

@@ -70,8 +70,10 @@ var needsOf = map[int][]need{
 	wire.ConsumeStats:        both("topic", "consumerGroup", auth.Describe),
 	wire.ConsumeTimeSpan:     both("topic", "group", auth.Describe),
 	wire.ConsumerStatus:      both("topic", "group", auth.Describe),
+	wire.QuerySubscription:   both("topic", "group", auth.Describe),
 	wire.QueryCQ:             both("topic", "consumerGroup", auth.Describe),
 	wire.ResetOffsets:        both("topic", "group", auth.Alter),
+	wire.GroupForbidden:      both("topic", "group", auth.Alter),
 	wire.CloneOffsets:        both("topic", "destGroup", auth.Alter),
 
 	wire.ProducerConns:      cluster(auth.Describe),

@@ -84,7 +84,7 @@ var needsCases = []struct {
 	{progressCodes, "topic=%RETRY%h consumerGroup=g", "", "describe group h, describe group g"},
 	{progressCodes, "consumerGroup=g", "", "describe group g"},
 	{progressCodes, "", "", "describe cluster main"},
-	{[]int{wire.ConsumeTimeSpan, wire.ConsumerStatus}, "topic=t group=g", "", "describe topic t, describe group g"},
+	{[]int{wire.ConsumeTimeSpan, wire.ConsumerStatus, wire.QuerySubscription}, "topic=t group=g", "", "describe topic t, describe group g"},
 	{[]int{wire.QueryMessage, wire.SearchOffset, wire.MaxOffset, wire.MinOffset, wire.EarliestStamp, wire.TopicConfig, wire.TopicStats,
 		wire.TopicConsumeByWho, wire.ParentTopicInfo}, "topic=t", "", "describe topic t"},
 	{[]int{wire.ConsumerList, wire.ConsumerConns, wire.ConsumerRunningInfo}, "consumerGroup=g", "", "describe group g"},
@@ -96,7 +96,7 @@ var needsCases = []struct {
 	{[]int{wire.CreateTopic}, "topic=t", "", "create topic t"},
 	{[]int{wire.DeleteTopic, wire.DeleteTopicNameSrv}, "topic=t", "", "delete topic t"},
 	{[]int{wire.DeleteGroup}, "groupName=g", "", "delete group g"},
-	{[]int{wire.ResetOffsets}, "topic=t group=g", "", "alter topic t, alter group g"},
+	{[]int{wire.ResetOffsets, wire.GroupForbidden}, "topic=t group=g", "", "alter topic t, alter group g"},
 	{[]int{wire.CloneOffsets}, "topic=t srcGroup=h destGroup=g", "", "alter topic t, alter group g"},
 	{[]int{wire.UpdateBrokerConfig}, "=t", "", "alter cluster main"}, // a field without a name selects nothing
 	{[]int{wire.ProducerConns, wire.AllTopicConfig, wire.AllGroups, wire.GetBrokerConfig, wire.BrokerRuntimeInfo, wire.HAStatus,

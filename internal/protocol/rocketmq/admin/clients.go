@@ -103,35 +103,59 @@ type conn struct {
 	Version  int    `json:"version"`
 }
 
+// subscriptionData is a subscription in a response.
+type subscriptionData struct {
+	ClassFilter bool     `json:"classFilterMode"`
+	Codes       []int32  `json:"codeSet"`
+	Kind        string   `json:"expressionType"`
+	Sub         string   `json:"subString"`
+	Version     int64    `json:"subVersion"`
+	Tags        []string `json:"tagsSet"`
+	Topic       string   `json:"topic"`
+}
+
+func (s Subscription) data() subscriptionData {
+	d := subscriptionData{Sub: s.Expression, Kind: s.Kind, Version: s.Version, Topic: s.Topic,
+		Tags: append([]string{}, s.Tags...), Codes: []int32{}} // tools cannot read null
+	for _, tag := range s.Tags {
+		d.Codes = append(d.Codes, wire.TagHash([]byte(tag)))
+	}
+	return d
+}
+
+// querySubscription handles code 345. It returns a group's newest subscription to a topic, or null.
+func (s *Service) querySubscription(c *remoting.Conn, _ string, _ core.Now) {
+	group, topic := c.Cmd.Str("group"), c.Cmd.Str("topic")
+	var newest *subscriptionData
+	for _, m := range s.host.Members(group) {
+		for _, sub := range m.Subs {
+			if sub.Topic == topic && (newest == nil || sub.Version > newest.Version) {
+				newest = new(sub.data())
+			}
+		}
+	}
+	if newest == nil && !c.Again {
+		c.AfterSync()
+		return
+	}
+	c.Reply(map[string]any{"group": group, "topic": topic, "subscriptionData": newest})
+}
+
 // consumerConns takes code 203: a group's members in the whole cluster.
 func (s *Service) consumerConns(c *remoting.Conn, _ string, _ core.Now) {
-	type data struct {
-		ClassFilter bool     `json:"classFilterMode"`
-		Codes       []int32  `json:"codeSet"`
-		Kind        string   `json:"expressionType"`
-		Sub         string   `json:"subString"`
-		Version     int64    `json:"subVersion"`
-		Tags        []string `json:"tagsSet"`
-		Topic       string   `json:"topic"`
-	}
 	group := c.Cmd.Str("consumerGroup")
 	body := struct {
-		Conns []conn          `json:"connectionSet"`
-		From  string          `json:"consumeFromWhere"`
-		Type  string          `json:"consumeType"`
-		Model string          `json:"messageModel"`
-		Subs  map[string]data `json:"subscriptionTable"`
-	}{Subs: map[string]data{}}
+		Conns []conn                      `json:"connectionSet"`
+		From  string                      `json:"consumeFromWhere"`
+		Type  string                      `json:"consumeType"`
+		Model string                      `json:"messageModel"`
+		Subs  map[string]subscriptionData `json:"subscriptionTable"`
+	}{Subs: map[string]subscriptionData{}}
 	for _, m := range s.host.Members(group) {
 		body.Conns = append(body.Conns, conn{m.Client, m.Addr, m.Language, m.Version})
 		body.From, body.Type, body.Model = m.From, m.Type, m.Model
 		for _, s := range m.Subs {
-			d := data{Sub: s.Expression, Kind: s.Kind, Version: s.Version, Topic: s.Topic,
-				Tags: append([]string{}, s.Tags...), Codes: []int32{}} // tools cannot read null
-			for _, tag := range s.Tags {
-				d.Codes = append(d.Codes, wire.TagHash([]byte(tag)))
-			}
-			body.Subs[s.Topic] = d
+			body.Subs[s.Topic] = s.data()
 		}
 	}
 	if len(body.Conns) == 0 {

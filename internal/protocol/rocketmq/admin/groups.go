@@ -51,10 +51,15 @@ func newGroup(name string) *Group {
 type Groups struct {
 	mu sync.RWMutex
 	at map[string]*Group // those that were told any; what stands here is never changed
+
+	forbidden map[string]map[string]bool // by group and topic
+	recorded  map[string]bool            // see RecordGroup; false while the document is being written
 }
 
 // NewGroups makes Groups with the defaults. Changed must be told of documents.
-func NewGroups() *Groups { return &Groups{at: map[string]*Group{}} }
+func NewGroups() *Groups {
+	return &Groups{at: map[string]*Group{}, forbidden: map[string]map[string]bool{}, recorded: map[string]bool{}}
+}
 
 // Of gives a group's settings.
 func (gs *Groups) Of(name string) *Group {
@@ -79,16 +84,10 @@ func (gs *Groups) MayBroadcast(name string) bool {
 	return g == nil || g.Broadcast
 }
 
-// MayConsume says whether a group's settings let it.
-func (gs *Groups) MayConsume(name []byte) bool {
-	gs.mu.RLock()
-	defer gs.mu.RUnlock()
-	g := gs.at[string(name)]
-	return g == nil || g.Consume
-}
-
 // Changed takes a document of the catalog.
 func (gs *Groups) Changed(d *core.Document) {
+	gs.forbiddenChanged(d)
+	gs.recordedChanged(d)
 	key, ours := strings.CutPrefix(d.Key, groupPrefix)
 	name, err := url.PathUnescape(key)
 	g := newGroup(name)
@@ -152,17 +151,18 @@ func (s *Service) putGroups(c *remoting.Conn, puts ...core.Change) {
 	s.core.Cluster().Put(puts, func(_ core.Revision, err error) { done(err) })
 }
 
-// allGroups takes code 201: those with settings, and those that consume.
+// allGroups takes code 201: those with settings, and those that consume or have consumed.
 func (s *Service) allGroups(c *remoting.Conn, _ string, now core.Now) {
 	s.groups.mu.RLock()
 	table := maps.Clone(s.groups.at)
+	recorded := slices.Collect(maps.Keys(s.groups.recorded))
 	s.groups.mu.RUnlock()
-	for _, name := range s.host.Groups("") {
+	for _, name := range append(recorded, s.host.Groups("")...) {
 		if table[name] == nil {
 			table[name] = newGroup(name)
 		}
 	}
-	c.Reply(map[string]any{"subscriptionGroupTable": table,
+	c.Reply(map[string]any{"subscriptionGroupTable": table, "forbiddenTable": s.groups.forbiddenTable(),
 		"dataVersion": route.Version{Stamp: int64(now.Wall)}})
 }
 
@@ -178,9 +178,9 @@ func (s *Service) deleteGroup(c *remoting.Conn, _ string, _ core.Now) {
 		c.Fail(wire.InvalidParameter, "invalid group name")
 		return
 	}
-	gone := core.Change{Key: groupPrefix + url.PathEscape(name)}
 	if !c.Cmd.Bool("cleanOffset") && !c.Cmd.Bool("removeOffset") && s.groups.Of(name).LiteParent() == "" {
-		s.put(c, gone)
+		a := c.Ask()
+		s.removeGroup(name, func(err error) { c.Finish(a, err) })
 		return
 	}
 	if !c.Again {
@@ -193,13 +193,25 @@ func (s *Service) deleteGroup(c *remoting.Conn, _ string, _ core.Now) {
 			c.Finish(a, err)
 			return
 		}
-		s.core.Cluster().Put([]core.Change{gone}, func(_ core.Revision, err error) { c.Finish(a, err) })
+		s.removeGroup(name, func(err error) { c.Finish(a, err) })
 	})
 }
 
-func (s *Service) put(c *remoting.Conn, changes ...core.Change) {
-	a := c.Ask()
-	s.core.Cluster().Put(changes, func(_ core.Revision, err error) { c.Finish(a, err) })
+// removeGroup deletes a group's documents, including those that were just written through another node.
+func (s *Service) removeGroup(name string, done func(error)) {
+	s.core.Cluster().Sync(func(err error) {
+		if err != nil {
+			done(err)
+			return
+		}
+		changes := []core.Change{{Key: groupPrefix + url.PathEscape(name)}, {Key: recordedPrefix + url.PathEscape(name)}}
+		s.groups.mu.RLock()
+		for topic := range s.groups.forbidden[name] {
+			changes = append(changes, core.Change{Key: forbiddenKey(name, topic)})
+		}
+		s.groups.mu.RUnlock()
+		s.core.Cluster().Put(changes, func(_ core.Revision, err error) { done(err) })
+	})
 }
 
 // exists says whether a group was told settings, consumes, or ever did. Ask after Host.Current.

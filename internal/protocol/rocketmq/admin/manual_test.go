@@ -10,6 +10,7 @@ import (
 
 	"trine/internal/protocol/rocketmq/nameserver/route"
 	"trine/internal/protocol/rocketmq/topology"
+	"trine/tests/support/inventory"
 )
 
 // implemented lists the accepted settings that have an effect. Add a name only together with its implementation.
@@ -54,4 +55,13 @@ func TestEverySettingIsImplementedOrDocumentedAsWithoutEffect(t *testing.T) {
 			t.Errorf("the constant figure %s is not documented", name)
 		}
 	}
+}
+
+func TestEverySettingOfRocketMQIsImplementedOrListedAsUnsupported(t *testing.T) {
+	_, topic, group := SettingNames() // tests/failure/settings checks the effect of each
+	accepted := map[string][]string{"topic": append(topic, "topicName", "attributes"), "group": append(group, "groupName", "attributes")}
+	inventory.Check(t, "testdata/settings.txt", func(entry string) bool {
+		kind, name, _ := strings.Cut(entry, " ")
+		return slices.Contains(accepted[kind], name) && slices.Contains(implemented, name)
+	})
 }

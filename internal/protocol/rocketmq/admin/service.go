@@ -132,6 +132,8 @@ var Handlers = map[int]Handler{
 	wire.UpdateGroups:        (*Service).updateGroups,
 	wire.AllGroups:           (*Service).allGroups,
 	wire.GroupConfig:         (*Service).groupConfig,
+	wire.GroupForbidden:      (*Service).groupForbidden,
+	wire.QuerySubscription:   (*Service).querySubscription,
 	wire.DeleteGroup:         (*Service).deleteGroup,
 	wire.ConsumerConns:       (*Service).consumerConns,
 	wire.ProducerConns:       (*Service).producerConns,

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"net/url"
 	"slices"
 
 	"trine/internal/core"
@@ -159,5 +158,5 @@ func (s Survey) DeleteGroup(ctx context.Context, name string) error {
 	if err := front.AwaitDone(ctx, func(done func(error)) { s.host.Forget(name, done) }); err != nil {
 		return err
 	}
-	return s.putAndWait(ctx, core.Change{Key: groupPrefix + url.PathEscape(name)})
+	return front.AwaitDone(ctx, func(done func(error)) { s.removeGroup(name, done) })
 }

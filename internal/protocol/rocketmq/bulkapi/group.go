@@ -9,7 +9,7 @@ import (
 )
 
 // CheckGroup implements bulk.GroupChecker.
-func (p *Protocol) CheckGroup(name string) error {
+func (p *Protocol) CheckGroup(name, topic string) error {
 	if topology.WrongName(topology.RetryPrefix+name) != "" {
 		return &core.Error{Op: "consume as group", Name: name, Kind: core.Invalid,
 			Detail: fmt.Sprintf("a group name must consist of at most %d letters, digits and the characters %%|_-", wire.TopicBytesMax)}
@@ -17,6 +17,9 @@ func (p *Protocol) CheckGroup(name string) error {
 	if !p.Front.ConsumerGroup(name).Consume {
 		return &core.Error{Op: "consume as group", Name: name, Kind: core.Conflict,
 			Detail: "the group's setting consumeEnable is false; change it with trine group alter"}
+	}
+	if reason := p.Front.ReadRefusal(name, topic); reason != "" {
+		return &core.Error{Op: "consume as group", Name: name, Kind: core.Conflict, Detail: reason}
 	}
 	return nil
 }

@@ -24,15 +24,17 @@ var standby = interop.Standby{
 		"rocket/pop":              interop.Local, // it refers to streams by ID, so links copy its state as positions
 	},
 	Documents: interop.Treatments{
-		topicPrefix:        interop.Data,
-		brokerPrefix:       interop.Data,
-		"rocket/numbers":   interop.Data,
-		"rocket/settings/": interop.Data,
-		"rocket/sub/":      interop.Data, // consumer groups
-		"rocket/mode/":     interop.Data, // whether they pull or pop
-		"rocket/kv/":       interop.Data,
-		"rocket/lock/":     interop.Local,
-		"rocket/member/":   interop.Local,
+		topicPrefix:         interop.Data,
+		brokerPrefix:        interop.Data,
+		"rocket/numbers":    interop.Data,
+		"rocket/settings/":  interop.Data,
+		"rocket/sub/":       interop.Data, // consumer groups
+		"rocket/mode/":      interop.Data, // whether they pull or pop
+		"rocket/forbidden/": interop.Data, // topics that they may not read
+		"rocket/kv/":        interop.Data,
+		"rocket/recorded/":  interop.Local, // groups that have consumed in this cluster
+		"rocket/lock/":      interop.Local,
+		"rocket/member/":    interop.Local,
 	},
 	Place:   placeQueue,
 	Convert: convert,

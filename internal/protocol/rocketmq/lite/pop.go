@@ -52,7 +52,11 @@ type poll struct {
 // lite topic in positions.
 func (s *Service) pop(c *remoting.Conn, _ string) {
 	t, q := s.consumer(c)
-	if t == nil || c.Cmd.IsOneway() || !s.mayConsume(c, q.Group) {
+	if t == nil || c.Cmd.IsOneway() {
+		return
+	}
+	if reason := s.o.Groups.ReadRefusal(q.Group, t.Name); reason != "" {
+		c.Fail(wire.NoPermission, reason)
 		return
 	}
 	if !slices.ContainsFunc(t.Parts, func(p *topology.Part) bool { return p.Perm&wire.PermRead != 0 }) {
@@ -119,6 +123,12 @@ func (p *poll) next() {
 			p.taken = now.Wall
 			notify(p.c, p.take.Client, a.Evicted)
 		})
+		if reason := p.s.o.Groups.ReadRefusal(p.take.Group, p.topic); reason != "" { // it can change while the poll waits
+			p.tell(dispatch.Return, a.Round, 0, a.Messages...)
+			p.c.Locked(func(core.Now) { p.c.FailTo(p.ask, wire.NoPermission, reason) })
+			p.end()
+			return
+		}
 		p.take.Repeat, p.round, p.left, p.stalled = false, a.Round, a.Messages, false
 		p.read()
 	})

@@ -342,7 +342,14 @@ type host struct {
 	c *cluster
 }
 
-func (h host) Group(name string) (bool, int)             { return name != "disabled", h.c.retries }
+func (h host) ReadRefusal(group, _ string) string {
+	if group == "disabled" {
+		return "the group is disabled"
+	}
+	return ""
+}
+
+func (h host) RetryMax(string) int                       { return h.c.retries }
 func (h host) PriorityFactor(string) int                 { return h.c.priorityFactor }
 func (h host) Readable(_ *topology.Topic, b string) bool { return !strings.Contains(h.c.unreadable, b) }
 func (h host) Members(string) []string                   { return h.c.members }

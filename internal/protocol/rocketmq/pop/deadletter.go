@@ -15,7 +15,7 @@ func (p *pop) exhausted(due []ledger.Hold, sameAttempt bool) (dead []ledger.Hold
 	if p.purpose != taking || sameAttempt || len(due) == 0 {
 		return nil
 	}
-	_, retries := p.s.host.Group(p.group)
+	retries := p.s.host.RetryMax(p.group)
 	for _, h := range due {
 		if int(h.Count) >= retries && h.Until != ledger.Behind {
 			dead = append(dead, h)

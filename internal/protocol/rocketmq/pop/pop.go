@@ -102,7 +102,7 @@ func (s *Service) request(c *remoting.Conn, home string, kind purpose) *pop {
 		c.FailAfterSync(wire.TopicNotExist, fmt.Sprintf("topic %s has no queues on broker %s", p.topic, home))
 		return nil
 	}
-	consumes, _ := s.host.Group(p.group)
+	refusal := s.host.ReadRefusal(p.group, p.topic)
 	p.ranked = !p.order && t.MessageType() == "PRIORITY" && int(c.W.Now().Wall%100) < s.host.PriorityFactor(p.group)
 	switch {
 	case kind == taking && p.most > mostMax:
@@ -116,8 +116,8 @@ func (s *Service) request(c *remoting.Conn, home string, kind purpose) *pop {
 			c.W.Info().Remote))
 	case !topology.NamesGroup([]byte(p.group)):
 		c.Fail(wire.GroupNotExist, fmt.Sprintf("subscription group [%.255s] does not exist", p.group))
-	case !consumes:
-		c.Fail(wire.NoPermission, "subscription group no permission, "+p.group)
+	case refusal != "":
+		c.Fail(wire.NoPermission, refusal)
 	case kind == taking && t.RefuseReadOnly("pop") != nil:
 		c.Outcome(p.Ask, t.RefuseReadOnly("pop from topic"))
 	case everywhere:

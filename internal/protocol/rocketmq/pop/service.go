@@ -20,8 +20,10 @@ import (
 
 // Host is the broker around it.
 type Host interface {
-	// Group says whether a consumer group may consume, and how often it gets a message anew.
-	Group(name string) (consumes bool, retries int)
+	// ReadRefusal returns why a consumer group may not read a topic, or "" if it may.
+	ReadRefusal(group, topic string) string
+	// RetryMax returns how often a message is redelivered to a consumer group.
+	RetryMax(group string) int
 	// PriorityFactor returns which percentage of a consumer group's requests goes by priority.
 	PriorityFactor(group string) int
 	// Readable reports whether this node can read the queues that a broker has of a topic.

@@ -141,12 +141,27 @@ func (p *pop) reserve() bool {
 
 // search looks for messages at the counters that a request has reserved.
 func (s *Service) search(p *pop) {
+	if reason := s.host.ReadRefusal(p.group, p.topic); reason != "" {
+		s.host.After(0, func(core.Now) { s.refuse(p, reason) }) // a connection may be locked
+		return
+	}
 	p.at = p.c.W.Now().Wall
 	if !s.clerk.With(func(l *ledger.Ledger) { p.look(l) }) {
 		s.host.After(retryEvery, func(core.Now) { s.finish(p) })
 		return
 	}
 	p.read()
+}
+
+// refuse fails a request whose group has lost access while it waited, and frees the counters that it has reserved.
+func (s *Service) refuse(p *pop, reason string) {
+	unanswered := s.leave(p, false)
+	for _, t := range p.parts {
+		s.freeAfter(0, t.d)
+	}
+	if unanswered {
+		p.c.Locked(func(core.Now) { p.c.FailTo(p.Ask, wire.NoPermission, reason) })
+	}
 }
 
 // look decides what is to be read at each counter.

@@ -26,6 +26,7 @@ var changingRequests = map[int]changingRequest{
 	wire.DeleteTopic:        {"topic.delete", "topic", nil, nil},
 	wire.UpdateGroup:        {"group.alter", "", nil, namedGroup},
 	wire.UpdateGroups:       {"group.alter", "", nil, listedGroups},
+	wire.GroupForbidden:     {"group.alter", "group", []string{"topic", "readable"}, nil},
 	wire.DeleteGroup:        {"group.delete", "groupName", []string{"cleanOffset", "removeOffset"}, nil},
 	wire.ResetOffsets:       {"group.reset-offsets", "group", []string{"topic"}, nil},
 	wire.CloneOffsets:       {"group.reset-offsets", "destGroup", []string{"srcGroup", "topic"}, nil},
@@ -69,6 +70,10 @@ func changesIn(c *wire.Command) []audit.Record {
 		setDetail(&r, "settings", SettingList(strings.Split(c.Str("attributes"), ",")))
 	case wire.ResetOffsets:
 		describeReset(&r, c)
+	case wire.GroupForbidden:
+		if c.Str("readable") == "" { // only a query
+			return nil
+		}
 	case wire.DeleteACL:
 		r.Object.Name = userOf(r.Object.Name)
 	}

@@ -85,6 +85,8 @@ const (
 	HAStatus           = 907
 	TopicConfig        = 351
 	GroupConfig        = 352
+	GroupForbidden     = 353
+	QuerySubscription  = 345
 
 	UpdateAccess     = 50 // users and rules, in the words of releases before 5
 	DeleteAccess     = 51

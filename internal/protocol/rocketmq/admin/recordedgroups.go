@@ -1,0 +1,52 @@
+package admin
+
+import (
+	"net/url"
+	"strings"
+
+	"trine/internal/core"
+)
+
+// A document "rocket/recorded/GROUP" records that a consumer has used a group.
+const recordedPrefix = "rocket/recorded/"
+
+// recordedMax limits these documents, because some applications use a new group name at every start.
+const recordedMax = 10_000
+
+// RecordGroup keeps a group in the list of all groups until it is deleted, like a group that RocketMQ has created
+// automatically. It does not wait for the result. After a failure, the next call tries again.
+func (s *Service) RecordGroup(name string) {
+	gs, cluster := s.groups, s.core.Cluster()
+	if cluster.Version() < groupDocumentsVersion {
+		return
+	}
+	gs.mu.Lock()
+	if _, known := gs.recorded[name]; known || gs.at[name] != nil || len(gs.recorded) >= recordedMax {
+		gs.mu.Unlock()
+		return
+	}
+	gs.recorded[name] = false
+	gs.mu.Unlock()
+	cluster.Put([]core.Change{{Key: recordedPrefix + url.PathEscape(name), Value: []byte("{}")}}, func(core.Revision, error) {
+		gs.mu.Lock()
+		defer gs.mu.Unlock()
+		if !gs.recorded[name] {
+			delete(gs.recorded, name)
+		}
+	})
+}
+
+func (gs *Groups) recordedChanged(d *core.Document) {
+	key, ok := strings.CutPrefix(d.Key, recordedPrefix)
+	if !ok {
+		return
+	}
+	name, _ := url.PathUnescape(key) // RecordGroup has escaped it
+	gs.mu.Lock()
+	defer gs.mu.Unlock()
+	if d.Value == nil {
+		delete(gs.recorded, name)
+	} else {
+		gs.recorded[name] = true
+	}
+}
