@@ -267,7 +267,7 @@ func (v *View) currentPolicies() policies {
 }
 
 // stepsPerComparison converts the cost of patterns to that of the reconciler's comparisons.
-const stepsPerComparison = 4000
+const stepsPerComparison = 1000
 
 // MatchingCost implements reconcile.Options.ExtraCost.
 func (v *View) MatchingCost(s *core.Stream) int {
