@@ -122,7 +122,7 @@ func (a *acquiring) again(i, n int) bool {
 		if !r.free() {
 			continue
 		}
-		alone := limit > 2 && int(r.deliveries) == limit-1
+		alone := limit > 2 && int(r.deliveries) >= limit-1
 		if alone && taken > 0 {
 			break
 		}

@@ -19,6 +19,7 @@ func TestRedeliveriesAreThrottled(t *testing.T) {
 		{2, []Range{{0, 15, Available, 1}}, "0-15x2 16-19x1"},
 		{3, []Range{{0, 15, Available, 1}}, "0-15x2 16-19x1"},
 		{3, []Range{{0, 15, Available, 2}}, "0x3, 1x3, 2x3"},
+		{3, []Range{{0, 15, Available, 3}}, "0x4, 1x4, 2x4"}, // the limit was lowered
 		{9, []Range{{0, 15, Available, 4}}, "0-15x5 16-19x1"},
 		{9, []Range{{0, 15, Available, 5}}, "0-7x6, 8-15x6, 16-19x1"},
 		{9, []Range{{0, 15, Available, 6}}, "0-3x7, 4-7x7, 8-11x7"},
