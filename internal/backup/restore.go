@@ -197,7 +197,7 @@ func (r *restoring) take(ctx context.Context, k archive.Kind, data []byte) error
 			if !r.wish.takesDocument(one.Key) {
 				continue
 			}
-			if err := r.checkPatterns(one); err != nil {
+			if err := r.checkVersion(one); err != nil {
 				return err
 			}
 			r.docs = append(r.docs, one)

@@ -25,3 +25,16 @@ func TestLookaheadsRequireTheirClusterVersion(t *testing.T) {
 		}
 	})
 }
+
+func TestReadRestrictionsRequireTheirClusterVersion(t *testing.T) {
+	inVirtualTime(t, map[string]string{"group and topic": "rocket/forbidden/billing/orders"}, func(t *testing.T, key string) {
+		source, c := newCluster(t), newCluster(t)
+		source.put(doc(key, "{}"))
+		f := source.backup(Choice{})
+		c.broker.SetVersion(readRestrictionVersion - 1)
+		authtest.Error(t, "old cluster", authtest.ErrorOf(c.tryRestore(f, Wish{})), "requires cluster version 16")
+		c.broker.SetVersion(readRestrictionVersion)
+		c.restore(f, Wish{})
+		expect(t, "restored document", c.value(key), "{}")
+	})
+}
