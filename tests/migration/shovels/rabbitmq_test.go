@@ -59,7 +59,7 @@ func TestShovelsWithRabbitMQ(t *testing.T) {
 			hop := b.get(t, "e").Headers["x-shovelled"].([]any)[0]
 			reflect.ValueOf(hop).SetMapIndex(reflect.ValueOf("shovelled-by"), reflect.ValueOf("cluster"))
 			headers = append(headers, fmt.Sprint(hop))
-			t.Log(b.await(t, "same", "trine_state:running", "blocked_status:running", "src_protocol:amqp091", "dest_queue:e", "src_uri:amqp:// "))
+			t.Log(b.await(t, "same", " state:running", "blocked_status:running", "src_protocol:amqp091", "dest_queue:e", "src_uri:amqp:// "))
 		}
 		if headers[0] != headers[1] {
 			t.Errorf("RabbitMQ: %s, Trine: %s", headers[0], headers[1])
