@@ -184,6 +184,9 @@ var notInTopicName = regexp.MustCompile(`[^\w.%|$-]`)
 // nameWarning returns a warning if a name looks like a list or an unsupported pattern, or cannot match any topic.
 func (s *Selector) nameWarning(r resource) string {
 	name := r.pattern.Text
+	if r.pattern.Kind == auth.Any {
+		return ""
+	}
 	effect := fmt.Sprintf("the %s name %q is matched literally", r.kind.ACLName(), name)
 	illegal := notInTopicName.FindString(name)
 	if r.kind == auth.Queue && illegal != "" {

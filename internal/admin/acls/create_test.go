@@ -113,6 +113,7 @@ func TestIneffectiveRulesCauseWarnings(t *testing.T) {
 	for query, want := range map[string][]string{
 		ann + "topic=orders.v1-%25|$_* group=a/b":          nil,
 		ann + "group=g user=* user=http:bob":               nil,
+		ann + "topic=* group=*":                            nil,
 		ann + "group=g user=bob":                           {`user "bob" does not exist`},
 		ann + "group=g user=ANONYMOUS":                     {`"ANONYMOUS" has a special meaning`},
 		ann + "group=g user=root user=http:root":           {`user "root" is an administrator`, `user "http:root" is an administrator`},
