@@ -199,11 +199,23 @@ func TestAReplacedLeaderAnswersNothingFromMemory(t *testing.T) {
 		ask get => find
 		ask get; ask get; ask peek => peek: a
 		ok => find, get: a
-		fail NoLeader => get: elsewhere, get: elsewhere
+		fail NotLeader => get: elsewhere, get: elsewhere
 		epoch 2; ask get => find
 		ok => get: a
 		epoch 3; ask get => find
 		ok => get: elsewhere`)
+}
+
+func TestRepliesWaitBrieflyWhileAStreamWakes(t *testing.T) {
+	play(t, loaded+`
+		ask set a => append a @1
+		ok => apply a, set a: done
+		suspend; ask get => find
+		fail NoLeader; lead 2; pass 20ms => find
+		ok => get: a
+		suspend; ask get => find
+		fail NoLeader; pass 500ms => find
+		fail NoLeader => get: elsewhere`)
 }
 
 func TestOnlyACommittedWriteProvesTheLeadership(t *testing.T) {

@@ -5,6 +5,10 @@ import (
 	"trine/internal/front/statemachine"
 )
 
+// wakeWait is how long replies wait while the stream has no leader. A quiet stream that wakes has none for a moment,
+// and a refusal would make clients look for another coordinator.
+const wakeWait = 500 * core.Millisecond
+
 // proof keeps a leader that was replaced, and does not know it, from answering out of its memory. A reply leaves
 // only if this node still led after the question came. A write that was sent later and is committed proves that;
 // without one, the core is asked.
@@ -41,8 +45,18 @@ func (c *Leader) prove() {
 	}
 	replies := c.proof.waiting
 	c.proof.asking, c.proof.waiting = true, nil
+	c.findEpoch(replies, c.cfg.Now().Mono+wakeWait)
+}
+
+// findEpoch asks the core in which epoch this node leads, and releases the replies. It retries until the deadline
+// while the stream has no leader.
+func (c *Leader) findEpoch(replies []unproved, deadline core.Time) {
 	find := core.Find{Stream: c.stream, Kind: core.FindEnd, Here: true}
 	c.cfg.Log().Find(find, func(found core.Found, err error) {
+		if now := c.cfg.Now().Mono; core.KindOf(err) == core.NoLeader && now < deadline {
+			c.cfg.Later(now+retry, func() { c.findEpoch(replies, deadline) })
+			return
+		}
 		c.cfg.Later(0, func() { c.release(replies, found.Epoch, err) })
 	})
 }
