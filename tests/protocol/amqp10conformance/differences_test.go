@@ -20,7 +20,6 @@ var differences = map[string]string{
 	"delivery-mode":     "Delivery mode 1 means the same as none, and Trine converts streams as it converts queues.",
 	"empty-queue-name":  "An address without a name is malformed, as it is for a sender.",
 	"exact-length":      "A quorum queue in RabbitMQ accepts messages beyond its length limit.",
-	"filters-on-queues": "RabbitMQ confirms filters that only streams apply, so the client cannot notice.",
 	"hidden-queues":     "A user without permission must not find out whether a queue exists.",
 	"ignored-arguments": "Earlier releases of Trine accepted the arguments for delayed retry on any queue.",
 	"implicit-queues":   "The type overrides the virtual host's default. A dynamic queue never outlives its link.",

@@ -132,6 +132,17 @@ func testKeptEntries(t *testing.T, links uint32, budget *socket.Budget, limit in
 	}
 }
 
+func TestUnavailableStreamIsRefusedWithTheTextThatClientsRetry(t *testing.T) {
+	s := newServer(t, model.Options{})
+	s.declare("log", "stream")
+	p := s.connect()
+	s.core.Fail(func(verb, name string) error { return &core.Error{Op: verb, Name: name, Kind: core.NoLeader} })
+	p.send(receiverFrom(0, "/queues/log"))
+	expect[*wire.Attach](p)
+	p.checkError(expect[*wire.Detach](p).Error, wire.InternalError,
+		"stream queue 'log' in vhost '/' does not have a running replica on the local node")
+}
+
 func TestSessionWithAClosedWindowEndsOnlyWhileMemoryIsLow(t *testing.T) {
 	for name, frameMax := range map[string]int{"unfinished delivery": 512, "held message": 1 << 20} {
 		d, _ := pairedDriver(t)

@@ -3,6 +3,7 @@ package amqp10
 import (
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/amqp10/encoding"
+	"trine/internal/protocol/rabbitmq/amqp10/filter"
 	"trine/internal/protocol/rabbitmq/amqp10/wire"
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/model"
@@ -46,6 +47,9 @@ func (l *outgoingLink) attachConsumer() {
 		ms, _ := v.Int()
 		q.timeout = core.Time(ms) * core.Millisecond
 	}
+	// Only streams apply filters, but RabbitMQ confirms them for queues too, and its Java client fails otherwise.
+	filters := filter.Parse(encoding.AppendValue(nil, l.request.Source.Filter))
+	l.filter, _, _ = encoding.Cut(filters.Effective)
 	c := l.session.conn
 	l.source = q
 	options := model.ConsumerOptions{

@@ -1,6 +1,8 @@
 package amqp10
 
 import (
+	"errors"
+
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/amqp10/encoding"
 	"trine/internal/protocol/rabbitmq/amqp10/filter"
@@ -35,6 +37,11 @@ func (l *outgoingLink) attachStream() {
 	options := model.ReadOptions{Start: model.StartOf(filters.Arguments, c.wire.Now().Wall),
 		Filter: entryFilter(&filters, q.Name, c.Broker().Clock())}
 	src.consumer.Seek(options, func(err error) {
+		if errors.Is(err, model.ErrQueueUnavailable) {
+			// With any other text, RabbitMQ's Java client permanently closes a consumer that it is recovering.
+			err = wire.Errorf(wire.InternalError, "stream queue '%s' in vhost '%s' does not have a running replica on "+
+				"the local node (its leader is unavailable)", q.Name, q.VHost)
+		}
 		if !l.failed(err) {
 			l.accept("copy", filter.Capabilities())
 		}
