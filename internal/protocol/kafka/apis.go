@@ -35,6 +35,9 @@ func on[R kmsg.Request](handle func(c *Conn, r *request, q R)) func(*Conn, *requ
 			return err
 		}
 		r.body = nil
+		if m, ok := q.(*kmsg.MetadataRequest); ok {
+			preferTopicIDs(m)
+		}
 		r.beginAudit(q)
 		asker := c.asker()
 		asker.Denied = &r.denied

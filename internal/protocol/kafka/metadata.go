@@ -70,6 +70,16 @@ func controller(ns []node) int32 {
 	return self
 }
 
+// preferTopicIDs removes the name of each topic that is requested by its ID, because the Java client sends an empty name
+// instead of none. Call it before the permission check. Responses before version 12 cannot omit a name.
+func preferTopicIDs(q *kmsg.MetadataRequest) {
+	for i := range q.Topics {
+		if t := &q.Topics[i]; q.Version >= 12 && t.TopicID != [16]byte{} {
+			t.Topic = nil
+		}
+	}
+}
+
 func asksForAll(q *kmsg.MetadataRequest) bool {
 	return q.Topics == nil || q.Version == 0 && len(q.Topics) == 0
 }

@@ -120,6 +120,12 @@ func TestClusterRequestsFollowTheRulesOfEveryVersion(t *testing.T) {
 			a := ask[*kmsg.MetadataResponse](p, q, v)
 			return results{*a.Topics[0].Topic, a.Topics[1].ErrorCode, a.Topics[1].Topic == nil}
 		}},
+		{kmsg.Metadata, "topic IDs with empty names", since{12: results{"t", errcode.UnknownTopicID}}, func(p *peer, v int16) any {
+			q := metadataOf("", "")
+			q.Topics[0].TopicID, q.Topics[1].TopicID = p.idOf("t"), [16]byte{1}
+			a := ask[*kmsg.MetadataResponse](p, q, v)
+			return results{*a.Topics[0].Topic, a.Topics[1].ErrorCode}
+		}},
 		{kmsg.DescribeCluster, "controller endpoint", since{0: errcode.None, 1: errcode.MismatchedEndpointType}, func(p *peer, v int16) any {
 			return ask[*kmsg.DescribeClusterResponse](p, &kmsg.DescribeClusterRequest{EndpointType: 2}, v).ErrorCode
 		}},
