@@ -168,7 +168,7 @@ func (b *Budget) look() {
 		waits = append(waits, c)
 	}
 	now := uptime.Now()
-	late := len(waits) > 0 && now.Sub(b.since) >= b.gather.patience
+	late := len(waits) > 0 && now.Sub(b.since) >= b.gather.patience/checksPerPatience
 	if late {
 		b.since = now
 	}

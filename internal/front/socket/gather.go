@@ -23,6 +23,8 @@ const (
 	// what has to arrive within that time.
 	gatherPatience = 10 * time.Second
 	gatherLeast    = 64 << 10
+	// checksPerPatience is how often the progress of a request is checked within gatherPatience.
+	checksPerPatience = 10
 )
 
 // gathering admits what a node's connections keep of requests that have not arrived whole. A large one
@@ -211,12 +213,13 @@ func (g *gathering) endSleepers(now time.Time) {
 func (c *socket) endIfAsleep(now time.Time, patience time.Duration) {
 	c.Lock()
 	defer c.Unlock()
-	if c.has == 0 || c.ending || c.pace != Flowing || now.Sub(c.since) < patience {
+	if c.has == 0 || c.ending {
 		return
 	}
-	came := c.received - c.had
-	c.since, c.had = now, c.received
-	if came >= gatherLeast {
+	if c.pace != Flowing || c.received-c.had >= gatherLeast {
+		c.since, c.had = now, c.received
+	}
+	if now.Sub(c.since) < patience {
 		return
 	}
 	err := &core.Error{Op: "read request", Name: c.info.Remote.String(), Kind: core.Unavailable,

@@ -1,6 +1,7 @@
 package socket
 
 import (
+	"container/list"
 	"context"
 	"io"
 	"net"
@@ -11,6 +12,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/fronttest/leaks"
+	"trine/internal/util/uptime"
 	"trine/tests/support/testtier"
 )
 
@@ -147,6 +149,37 @@ func TestWhoSleepsOverHalfARequestDoesNotHoldUpOthers(t *testing.T) {
 		c.Close()
 	}
 	until(t, "nothing is kept", func() bool { kept, line, waits := g.now(); return kept+int64(line+waits) == 0 })
+}
+
+func TestPausedSenderIsDisconnectedOnePeriodAfterItsLastProgress(t *testing.T) {
+	h, g := hoarders(t, time.Hour)
+	if _, err := h.dial(t).Write(make([]byte, hoardBytes/2)); err != nil {
+		t.Fatal(err)
+	}
+	until(t, "the request is counted", func() bool { _, line, _ := g.now(); return line == 1 })
+	g.mu.Lock()
+	var sender *socket
+	for _, l := range []*list.List{&g.read, &g.known.line, &g.strangers.line} {
+		if l.Len() > 0 {
+			sender = l.Front().Value.(*socket)
+		}
+	}
+	g.mu.Unlock()
+	until(t, "the bytes have arrived", func() bool {
+		sender.Lock()
+		defer sender.Unlock()
+		return sender.has == hoardBytes/2
+	})
+	start := uptime.Now()
+	for _, pause := range []time.Duration{0, 59 * time.Minute, time.Hour} {
+		g.endSleepers(start.Add(pause))
+		sender.Lock()
+		ended := sender.ending
+		sender.Unlock()
+		if want := pause == time.Hour; ended != want {
+			t.Errorf("after %v: disconnected is %t, want %t", pause, ended, want)
+		}
+	}
 }
 
 // patient never knows its client, and notes until when the client may speak.
