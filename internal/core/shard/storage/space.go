@@ -169,6 +169,25 @@ func (w *Writer) ReclaimAfterRestart(r *Replica, stored int64) {
 	}
 }
 
+// reclaimAfterInstall frees the messages that were acknowledged while the replica lagged. An idle queue would keep them,
+// because it writes no further checkpoint. As after a restart, backups and links have a minute to claim them.
+func (r *Replica) reclaimAfterInstall() {
+	installed, snapshot, next, backlog := r.Checkpoint, r.Queue.Snapshot(), r.Next, r.backlogBytes()
+	var needed *core.Reclaim
+	list := func() { needed = coarsen(snapshot.Reclaim(next), backlog) }
+	schedule := func() {
+		if r.Checkpoint == installed {
+			r.writer.deferReclaim(r, needed, r.Now()+core.Minute)
+		}
+	}
+	if r.hasLargeQueue() {
+		r.Loop.Compute(list, schedule)
+		return
+	}
+	list()
+	schedule()
+}
+
 // deferReclaim keeps the oldest and the newest reclaim, so space is freed after at most twice the retention.
 func (w *Writer) deferReclaim(r *Replica, needed *core.Reclaim, due core.Time) {
 	r.reclaims = append(r.reclaims[:min(len(r.reclaims), 1)], reclaim{*needed, r.Now()})

@@ -120,6 +120,19 @@ func TestRestartedQueueFreesItsSpaceIfMuchOfItIsUnused(t *testing.T) {
 	}
 }
 
+func TestQueueThatHasCaughtUpFreesTheSpaceOfItsEarlierMessages(t *testing.T) {
+	for name, largeState := range map[string]int{"small queue": 1 << 20, "large queue": 0} {
+		n := shardtest.NewNode(t, 1)
+		n.Disk.LargeState = largeState
+		leader := n.Leader(sole, 1)
+		leader.Add("m")
+		install := storage.Write{Write: core.Write{Install: leader.BeginCheckpoint()}}
+		n.Follower(sole, 1).Install(&install, 1)
+		n.Compute()
+		equal(t, name, reclaimedAfter(n, func(int) {}), 60)
+	}
+}
+
 // retried lets the disk reject some writes, and returns them as they are retried.
 func retried(n *shardtest.Node, r *shardtest.Replica, writes ...storage.Write) (again []core.Write) {
 	for _, w := range writes {

@@ -208,6 +208,8 @@ func (r *Replica) Install(w *Write, kept core.Index) {
 	if err := r.Restore(cp); err != nil {
 		r.Loop.Error("failed to read checkpoint", "stream", r.ID, "err", err)
 		r.Loop.Out.Stop = err
+	} else if r.Queue != nil && kept > 0 {
+		r.reclaimAfterInstall()
 	}
 	if w.Replaces && (r.HasObjects || r.Memory.Manifest() != nil) {
 		r.SetStart(w.Install.Start) // an unclean election can undo the release of uploaded records
