@@ -102,7 +102,7 @@ func (c *Conn) metadata(r *request, q *kmsg.MetadataRequest) {
 			for i := range q.Topics {
 				t := &q.Topics[i]
 				if t.Topic != nil && t.TopicID == [16]byte{} && c.f.topics.get(*t.Topic) == nil &&
-					settings.WrongName(*t.Topic) == "" {
+					settings.WrongName(*t.Topic) == "" && !ownTopic(*t.Topic) {
 					missing = append(missing, *t.Topic)
 				}
 			}

@@ -3,6 +3,10 @@ package kafka
 import (
 	"maps"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"trine/internal/protocol/kafka/errcode"
 )
 
 // TestCommittedOffsetsOfEarlierReleasesAreCompactedEarlier: once there are transactions.
@@ -31,5 +35,18 @@ func TestCommittedOffsetsOfEarlierReleasesAreCompactedEarlier(t *testing.T) {
 	}
 	if got := p.f.topics.get(offsetsTopic).settings.Written; !maps.Equal(got, ownSettings) {
 		t.Errorf("its settings are %v", got)
+	}
+}
+
+func TestMissingInternalTopicIsARetriableError(t *testing.T) {
+	request := kmsg.NewPtrMetadataRequest()
+	request.Topics = []kmsg.MetadataRequestTopic{{Topic: new(offsetsTopic)}}
+	request.AllowAutoTopicCreation = true
+	response, err := request.RequestWith(within(t), serve(t, Config{AutoCreate: true}).client(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if code := response.Topics[0].ErrorCode; code != errcode.UnknownTopicOrPartition {
+		t.Errorf("got error code %d, want %d", code, errcode.UnknownTopicOrPartition)
 	}
 }
