@@ -60,7 +60,7 @@ type arriving struct {
 	place    *list.Element // in one of the lists; nil: none
 	in       *list.List
 	came     time.Time // when it began to wait; only the end of an admitted request resets it
-	since    time.Time // when it was looked at last whether something comes
+	since    time.Time // when it last made progress, or was paused by the node
 	had      uint64    // what had come by then
 }
 

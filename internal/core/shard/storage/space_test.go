@@ -129,7 +129,13 @@ func TestQueueThatHasCaughtUpFreesTheSpaceOfItsEarlierMessages(t *testing.T) {
 		install := storage.Write{Write: core.Write{Install: leader.BeginCheckpoint()}}
 		n.Follower(sole, 1).Install(&install, 1)
 		n.Compute()
-		equal(t, name, reclaimedAfter(n, func(int) {}), 60)
+		n.Take()
+		n.Advance(core.Minute)
+		writes := n.Take().Writes
+		if len(writes) != 1 || writes[0].Reclaim == nil {
+			t.Fatalf("%s: got writes %+v, want one reclaim", name, writes)
+		}
+		equal(t, name, *writes[0].Reclaim, core.Reclaim{Below: 1, Keep: []core.OffsetRange{{From: 0, To: 0}}})
 	}
 }
 
