@@ -149,6 +149,7 @@ func TestAuditLog(t *testing.T) {
 		{"failed logins of each protocol have one record", testFailedLoginsAreAudited},
 		{"records describe the change and contain no secrets", testAuditRecordsDescribeChanges},
 		{"a change has the same records through every interface", testChangesHaveEqualRecords},
+		{"a password in a path is not recorded", testPasswordInPathIsRedacted},
 		{"an import names what it has changed", testImportIsAudited},
 		{"downloads and console logins are recorded", testDownloadsAndLoginsAreAudited},
 		{"subscriptions are kept apart from changes", testSubscriptionsAreRoutine},

@@ -27,7 +27,7 @@ func Handler(log *audit.Log, next http.Handler) http.Handler {
 		r, notes := auth.WithNotes(r)
 		q := &request{Request: r}
 		if r.Method != http.MethodHead && r.Method != http.MethodOptions {
-			q.route, q.values = findRoute(r.Method, r.URL.EscapedPath())
+			q.route, q.values = findRoute(r.Method, auth.RedactPath(r.URL.EscapedPath()))
 		}
 		finish := sync.OnceFunc(func() {
 			for _, record := range q.records(notes()) {
@@ -99,7 +99,7 @@ func (q *request) record(notes auth.Notes) (audit.Record, bool) {
 	}
 	if notes.Caller == nil && notes.Refused {
 		r := audit.FailedLogin(notes.User, notes.Reason, notes.Err)
-		r.Details = map[string]string{"request": q.Method + " " + q.URL.EscapedPath()}
+		r.Details = map[string]string{"request": q.Method + " " + auth.RedactPath(q.URL.EscapedPath())}
 		return r, true
 	}
 	succeeded := status >= 200 && status < 300

@@ -45,7 +45,8 @@ func Remembered(r *http.Request, e *events.Events) *http.Request {
 func Refused(r *http.Request, user, why string) {
 	noteRefusal(r.Context(), user, why)
 	if e, ok := r.Context().Value(eventsKey{}).(*events.Events); ok {
-		e.Refuse(events.Event{Protocol: HTTPName, Client: r.RemoteAddr, User: user, Asked: r.Method + " " + r.URL.EscapedPath(), Text: why})
+		e.Refuse(events.Event{Protocol: HTTPName, Client: r.RemoteAddr, User: user,
+			Asked: r.Method + " " + RedactPath(r.URL.EscapedPath()), Text: why})
 	}
 }
 

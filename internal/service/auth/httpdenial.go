@@ -42,7 +42,7 @@ func (d *Denial) ForHTTP() *Denial {
 func RecordDenial(r *http.Request, err error) {
 	if d := DenialIn(err); d != nil && !d.recorded {
 		d.recorded = true
-		RecordRefusal(r.Context(), r.RemoteAddr, d.ForHTTP().Refusal(r.Method+" "+r.URL.EscapedPath()))
+		RecordRefusal(r.Context(), r.RemoteAddr, d.ForHTTP().Refusal(r.Method+" "+RedactPath(r.URL.EscapedPath())))
 	}
 }
 

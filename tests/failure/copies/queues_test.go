@@ -54,6 +54,18 @@ func routedMessage(c *cell) {
 	}), "before "+c.name+" order.new"+properties+", after "+c.name+" order.paid"+properties)
 }
 
+func queueCreator(c *cell) {
+	c.declare(c.channel(), c.name, nil)
+	c.copy()
+	c.Await("queues of the user", func() any {
+		var page struct{ Items []struct{ Name string } }
+		if err := c.run.cluster().API("GET", "guest:guest", "users/guest/queues?page=1&name="+c.name, "", &page); err != nil {
+			return err
+		}
+		return len(page.Items)
+	}, "1")
+}
+
 func priorities(c *cell) {
 	ch, arguments := c.channel(), amqp.Table{}
 	if strings.Contains(c.name, "classic") {

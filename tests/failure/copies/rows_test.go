@@ -48,6 +48,7 @@ var quickRows = []row{
 	{"acknowledgments-quorum", rabbitMQ, acknowledgments},
 	{"acknowledgments-classic", rabbitMQ, acknowledgments},
 	{"routed-message", rabbitMQ, routedMessage},
+	{"queue-creator", several, queueCreator}, // a migration declares the queue anew
 	{"priorities-quorum", rabbitMQ, priorities},
 	{"priorities-classic", rabbitMQ, priorities},
 	{"ttl-quorum", rabbitMQ, messageTTL},

@@ -7,10 +7,12 @@ import (
 	"log/slog"
 	"net/http"
 	"runtime/debug"
+	"sync"
 	"time"
 
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/amqp091"
+	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/transfer"
 	"trine/internal/service/auth"
 	"trine/internal/service/httpjson"
@@ -21,7 +23,7 @@ import (
 // answerMax is how long a request waits for the cluster.
 const answerMax = 10 * time.Second
 
-// inspectMax is how long a list waits for one queue's counts.
+// inspectMax is how long a list waits for a queue that may never respond.
 const inspectMax = time.Second
 
 // bodyMax bounds what a request may send.
@@ -65,6 +67,9 @@ type server struct {
 	others  *auth.Nodes
 	since   time.Time
 	build   string
+
+	httpLogins     model.LoginCounter
+	replicaChanges sync.Mutex // keeps concurrent requests from undoing each other's changes
 }
 
 // emptyResponse is a handler's result for a response without a body. The result nil means 204 No Content.

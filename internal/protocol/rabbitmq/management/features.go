@@ -38,6 +38,7 @@ var flags = []featureFlag{
 
 // rabbitMQ4Flags are the further flags from model.RabbitMQ4Version on.
 var rabbitMQ4Flags = []featureFlag{
+	{"khepri_db", "Cluster metadata is replicated with Raft"},
 	{"message_containers", "Messages are stored in the format of their protocol"},
 	{"rabbitmq_4.0.0", "Features of RabbitMQ 4.0"},
 	{"rabbitmq_4.1.0", "Features of RabbitMQ 4.1"},

@@ -1,16 +1,22 @@
 package management
 
 import (
-	"context"
+	"slices"
+	"time"
 
 	"trine/internal/core"
+	"trine/internal/core/forecast"
 )
 
 // beyond is above every offset: a read from there says where a stream begins and ends.
 const beyond = core.Offset(1) << 60
 
-// inspectAll asks queues for their counts, all at once; those that do not answer soon are left out. Of a stream
-// all that it stores is ready, as in RabbitMQ.
+// slowQueueWait is how long a list waits for a healthy queue. Autoscalers read a missing count as an empty queue, so
+// a late response is better than an incomplete one.
+const slowQueueWait = 8 * time.Second
+
+// inspectAll requests the counts of queues concurrently, and omits those that fail or do not respond. All messages of
+// a stream count as ready, as in RabbitMQ.
 func (s *server) inspectAll(c *call, queues []*core.Stream) map[core.StreamID]core.QueueInfo {
 	type outcome struct {
 		id core.StreamID
@@ -18,7 +24,9 @@ func (s *server) inspectAll(c *call, queues []*core.Stream) map[core.StreamID]co
 		err error
 	}
 	told := make(chan outcome, len(queues))
+	pending := make(map[core.StreamID]*core.Stream, len(queues))
 	for _, q := range queues {
+		pending[q.ID] = q
 		if q.Queue != nil {
 			s.f.Core().Queue().Inspect(q.ID, func(i core.QueueInfo, err error) { told <- outcome{q.ID, i, err} })
 			continue
@@ -32,20 +40,38 @@ func (s *server) inspectAll(c *call, queues []*core.Stream) map[core.StreamID]co
 			told <- o
 		})
 	}
-	ctx, cancel := context.WithTimeout(c.Context(), inspectMax)
-	defer cancel()
+	ticker := time.NewTicker(inspectMax) // unlike a deadline, it counts a stall of this process only once
+	defer ticker.Stop()
 	infos := map[core.StreamID]core.QueueInfo{}
-	for range queues {
+	for waited := time.Duration(0); len(pending) > 0; {
 		select {
 		case o := <-told:
+			delete(pending, o.id)
 			if o.err == nil {
 				infos[o.id] = o.QueueInfo
 			}
-		case <-ctx.Done():
+		case <-ticker.C:
+			waited += inspectMax
+			if len(told) == 0 && (waited >= slowQueueWait || !s.anyHealthy(pending)) {
+				return infos
+			}
+		case <-c.Context().Done():
 			return infos
 		}
 	}
 	return infos
+}
+
+// anyHealthy reports whether one of the queues is available, and has no leader on an unreachable node.
+func (s *server) anyHealthy(queues map[core.StreamID]*core.Stream) bool {
+	outlook := s.outlook()
+	for _, q := range queues {
+		leaderLost := slices.ContainsFunc(q.Members, func(m core.Member) bool { return m.Node == q.Leader && !outlook.Alive(m.Disk) })
+		if !leaderLost && outlook.Service(q) != forecast.Stopped {
+			return true
+		}
+	}
+	return false
 }
 
 // countReaders adds the consumers of streams to what they said: each is known to its own node alone.

@@ -18,6 +18,7 @@ import (
 // overviewRoutes are the paths of this file.
 var overviewRoutes = []route{
 	{"GET", "overview", managers, false, (*server).overview},
+	{"GET", "version", anybody, false, (*server).version},
 	{"GET", "cluster-name", managers, false, (*server).clusterName},
 	{"PUT", "cluster-name", administrators, false, (*server).putClusterName},
 	{"GET", "extensions", managers, false, (*server).extensions},
@@ -52,6 +53,8 @@ func (s *server) overview(c *call) (any, error) {
 	o["listeners"], o["contexts"] = s.listeners(), contexts(s.allListeners())
 	return o, nil
 }
+
+func (s *server) version(*call) (any, error) { return s.f.Version(), nil }
 
 // identity says who answers.
 func (s *server) identity(o object) {

@@ -37,6 +37,9 @@ const (
 // wantSessions, followed by a connection's name, asks for the sessions of that connection.
 const wantSessions = "sessions:"
 
+// wantReplica, followed by a stream ID, asks for the state of the node's replica.
+const wantReplica = "replica:"
+
 // part is what one node knows by itself. Only what was wanted is there.
 type part struct {
 	Node        core.NodeID     `json:"node"`
@@ -57,6 +60,9 @@ type part struct {
 
 	StreamClients []object `json:"stream_clients,omitempty"` // publishers or consumers
 	Sessions      []any    `json:"sessions,omitempty"`       // of one AMQP 1.0 connection
+
+	Logins  []loginCounts `json:"logins,omitempty"`
+	Replica *replicaState `json:"replica,omitempty"`
 }
 
 // gather asks every living node for its part. This node's comes first.
@@ -167,7 +173,12 @@ func (s *server) part(want []string, samples bool) part {
 			p.StreamClients = s.ownStreamPublishers()
 		case "stream-consumers":
 			p.StreamClients = s.ownStreamConsumers()
+		case "logins":
+			p.Logins = s.ownLogins()
 		default:
+			if id, ok := strings.CutPrefix(w, wantReplica); ok {
+				p.Replica = s.ownReplica(id)
+			}
 			if connection, ok := strings.CutPrefix(w, wantSessions); ok {
 				p.Sessions = s.ownSessions(connection)
 			}

@@ -22,6 +22,7 @@ var queueRoutes = []route{
 	{"DELETE", "queues/*/*", managers, true, (*server).removeQueue},
 	{"DELETE", "queues/*/*/contents", managers, true, (*server).purgeQueue},
 	{"POST", "queues/*/*/actions", administrators, true, (*server).queueAction},
+	{"GET", "users/*/queues", managers, false, (*server).queuesOfUser},
 }
 
 // early are the keys of a queue that cost nothing to know.
@@ -40,8 +41,9 @@ func (s *server) basic(q *topology.QueueInfo, seen *forecast.Outlook) object {
 		"node": topology.NodeName(q.Stream.Leader), "state": stateOf(q.Stream, seen),
 		"effective_policy_definition": q.Definition,
 		"trine_kind":                  q.Kind, "trine_stream": q.Stream.Name}
-	if q.Stream.Leader == 0 {
-		o["node"] = nil
+	leader := o["node"]
+	if q.Stream.Leader == 0 { // rabbitmqadmin rejects the whole list if a node is null
+		leader, o["leader"], o["node"] = nil, nil, topology.NodeName(homeNode(q.Stream))
 	}
 	if q.Policy != "" {
 		o["policy"] = q.Policy
@@ -49,7 +51,7 @@ func (s *server) basic(q *topology.QueueInfo, seen *forecast.Outlook) object {
 	if q.Operator != "" {
 		o["operator_policy"] = q.Operator
 	}
-	leader, members, online, slaves, synced := o["node"], []string{}, []string{}, []string{}, []string{}
+	members, online, slaves, synced := []string{}, []string{}, []string{}, []string{}
 	for _, m := range q.Stream.Members {
 		name := topology.NodeName(m.Node)
 		members = append(members, name)
@@ -71,6 +73,14 @@ func (s *server) basic(q *topology.QueueInfo, seen *forecast.Outlook) object {
 		o["slave_nodes"], o["synchronised_slave_nodes"] = slaves, synced
 	}
 	return o
+}
+
+// homeNode returns the node that a queue without a leader waits for, or else its preferred leader.
+func homeNode(s *core.Stream) core.NodeID {
+	if s.Home == 0 && len(s.Members) > 0 {
+		return s.Members[0].Node
+	}
+	return s.Home
 }
 
 // stateOf says how a queue is, in RabbitMQ's words.
@@ -111,15 +121,24 @@ func keyOf(o object) string {
 }
 
 func (s *server) queues(c *call) (any, error) {
-	l, err := c.paged()
-	if err != nil {
-		return nil, err
-	}
 	host := c.arg(1)
 	if host == "detailed" && len(c.path) == 2 && !s.f.View().HasHost(host) {
 		host = ""
 	}
-	k, all, err := s.listed(c, host)
+	return s.listQueues(c, host, func(*topology.QueueInfo) bool { return true })
+}
+
+// queuesOfUser lists the queues that a user has created.
+func (s *server) queuesOfUser(c *call) (any, error) {
+	return s.listQueues(c, "", func(q *topology.QueueInfo) bool { return q.Creator == c.arg(1) })
+}
+
+func (s *server) listQueues(c *call, host string, include func(*topology.QueueInfo) bool) (any, error) {
+	l, err := c.paged()
+	if err != nil {
+		return nil, err
+	}
+	k, all, err := s.listed(c, host, include)
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +148,7 @@ func (s *server) queues(c *call) (any, error) {
 	return l.reply(all, early, k.fill)
 }
 
-func (s *server) listed(c *call, host string) (*known, []object, error) {
+func (s *server) listed(c *call, host string, include func(*topology.QueueInfo) bool) (*known, []object, error) {
 	k := &known{s: s, c: c, streams: map[string]*core.Stream{}, single: map[core.StreamID]bool{}}
 	var err error
 	if k.rates, err = c.span("msg_rates"); err != nil {
@@ -140,7 +159,7 @@ func (s *server) listed(c *call, host string) (*known, []object, error) {
 	}
 	all, seen := []object{}, s.outlook()
 	for _, q := range s.f.View().Queues(host) {
-		if host == "" && !s.sees(c, q.VHost) {
+		if !include(&q) || host == "" && !s.sees(c, q.VHost) {
 			continue
 		}
 		o := s.basic(&q, seen)
@@ -250,11 +269,10 @@ func deliveryLimit(n int32) any {
 }
 
 func (s *server) queue(c *call) (any, error) {
-	k, all, err := s.listed(c, c.arg(1))
+	k, all, err := s.listed(c, c.arg(1), func(q *topology.QueueInfo) bool { return q.Name == c.arg(2) })
 	if err != nil {
 		return nil, err
 	}
-	all = with(all, "name", c.arg(2))
 	if len(all) == 0 {
 		return nil, errNone
 	}

@@ -40,7 +40,8 @@ type route struct {
 // routes are all tables.
 var routes = slices.Concat(overviewRoutes, nodeRoutes, connectionRoutes, exchangeRoutes, queueRoutes,
 	bindingRoutes, policyRoutes, parameterRoutes, healthRoutes, featureRoutes, userRoutes,
-	permissionRoutes, hostRoutes, limitRoutes, definitionRoutes, shovelRoutes, federationRoutes, streamRoutes)
+	permissionRoutes, hostRoutes, limitRoutes, definitionRoutes, shovelRoutes, federationRoutes, streamRoutes,
+	replicaRoutes, authRoutes)
 
 // Routes implements httpjson.Router.
 func (s *server) Routes() (patterns []string) {
@@ -137,6 +138,7 @@ func (s *server) login(c *call) error {
 	if err == auth.ErrNoLogin {
 		return &trouble{Status: http.StatusUnauthorized}
 	}
+	s.httpLogins.Count(err)
 	if err != nil {
 		return s.loginFailure(c, err)
 	}

@@ -20,6 +20,8 @@ var hostRoutes = []route{
 	{"PUT", "vhosts/*", administrators, false, (*server).putVHost},
 	{"DELETE", "vhosts/*", administrators, true, (*server).removeVHost},
 	{"POST", "vhosts/*/start/*", administrators, true, (*server).startVHost},
+	{"POST", "vhosts/*/deletion/protection", administrators, true, (*server).setProtection},
+	{"DELETE", "vhosts/*/deletion/protection", administrators, true, (*server).setProtection},
 }
 
 // queueType returns the type of a virtual host's queues that are declared without one.
@@ -48,7 +50,7 @@ func (s *server) hostObject(h topology.Host) object {
 	}
 	return object{"name": h.Name, "tracing": h.Tracing, "description": h.Description,
 		"tags": List(h.Tags), "default_queue_type": s.queueType(h.HostDoc),
-		"metadata": s.hostMetadata(h.HostDoc), "cluster_state": state}
+		"metadata": s.hostMetadata(h.HostDoc), "cluster_state": state, protectedKey: h.Protected}
 }
 
 func (s *server) vhosts(c *call) (any, error) {
@@ -66,7 +68,7 @@ func (s *server) vhosts(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	declared := []string{"name", "tracing", "description", "tags", "default_queue_type", "metadata", "cluster_state"}
+	declared := []string{"name", "tracing", "description", "tags", "default_queue_type", "metadata", "cluster_state", protectedKey}
 	return l.reply(all, declared, func(all []object) { s.hostFigures(c, all, rates) })
 }
 
@@ -166,6 +168,15 @@ func (s *server) removeVHost(c *call) (any, error) {
 	return nil, c.update(s.withEvents(c, append(s.f.View().RemoveHost(c.arg(1)), permissions...), func(told func(error)) {
 		s.f.View().EndHost(s.f.Core(), c.arg(1), permissions, told)
 	}))
+}
+
+// setProtection enables (POST) or disables (DELETE) a virtual host's protection from deletion.
+func (s *server) setProtection(c *call) (any, error) {
+	change, ok := s.f.View().ProtectHost(s.f.Core().Cluster().Get, c.arg(1), c.Method == http.MethodPost)
+	if !ok {
+		return nil, errNone
+	}
+	return nil, c.update(s.put(c, change))
 }
 
 // startVHost has nothing to do: a virtual host runs wherever its node does.

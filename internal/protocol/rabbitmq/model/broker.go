@@ -44,6 +44,7 @@ type Broker struct {
 	stalls    stalls
 	events    eventPublisher
 	counters  [len(Protocols)]protocolCounters
+	logins    [len(Protocols)]LoginCounter
 	churn     topology.Churn
 	usage     *usageTracker
 	returning socket.Returning // clients that were redirected to other nodes

@@ -36,7 +36,11 @@ func (c *Client) Login(mechanism string, response []byte, done func(error)) {
 }
 
 // LoginWithClientID is like Login for an MQTT client. An external backend may also consider its ID and virtual host.
-func (c *Client) LoginWithClientID(mechanism string, response []byte, vhost, clientID string, done func(error)) {
+func (c *Client) LoginWithClientID(mechanism string, response []byte, vhost, clientID string, finished func(error)) {
+	done := func(err error) {
+		c.broker.Logins(c.protocol).Count(err)
+		finished(err)
+	}
 	c.mechanism, response = mechanism, slices.Clone(response)
 	token, isToken := acl.Token(mechanism, response)
 	if gate := c.broker.opts.Gate; gate.HasBackends() && (!isToken || gate.OAuth() == nil) {

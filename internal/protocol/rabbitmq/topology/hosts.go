@@ -45,6 +45,24 @@ func PutHost(name string, d HostDoc) core.Change {
 	return core.Change{Key: hostKey(name), Value: jsonOf(d)}
 }
 
+// ProtectHost returns the change that sets a virtual host's protection from deletion, or false if it does not exist.
+// The change fails if the virtual host is modified or deleted in the meantime.
+func (v *View) ProtectHost(get func(key string) (core.Document, bool), name string, protected bool) (core.Change, bool) {
+	stored, isStored := get(hostKey(name))
+	var d HostDoc
+	if !isStored { // FirstHost exists without a document
+		h, exists := v.Host(name)
+		d, stored.Revision = h.HostDoc, core.NoRevision
+		d.Removed = !exists || name != FirstHost
+	} else if err := json.Unmarshal(stored.Value, &d); err != nil {
+		return core.Change{}, false
+	}
+	d.Protected = protected
+	change := PutHost(name, d)
+	change.Expect = stored.Revision
+	return change, !d.Removed
+}
+
 func jsonOf(v any) []byte {
 	b, err := json.Marshal(v)
 	core.Assert(err == nil, "failed to encode virtual host: %v", err)

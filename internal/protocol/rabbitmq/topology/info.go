@@ -20,6 +20,7 @@ type QueueInfo struct {
 	Policy      string         // the policy in force, or ""
 	Operator    string         // the operator's, or ""
 	Definition  map[string]any // what both say together
+	Creator     string         // see Label.Creator
 	Stream      *core.Stream
 	Tally       *Tally
 	Shared      bool // another protocol's
@@ -64,7 +65,7 @@ func (v *View) Queues(host string) []QueueInfo {
 				Exclusive: q.Exclusive, AutoDelete: q.AutoDelete, Arguments: q.Arguments.Any(),
 				Declared: q.Kind, Kind: kindOfStream(q.Label, q.Stream), Policy: e.user.named(),
 				Operator: e.operator.named(), Definition: e.Definition(), Stream: q.Stream, Tally: q.Tally,
-				Shared: q.Shared != nil})
+				Shared: q.Shared != nil, Creator: q.Creator})
 			v.mu.RUnlock()
 		}
 	}

@@ -116,7 +116,8 @@ type Label struct {
 	Arguments  wire.Table  `json:"arguments,omitempty"`
 	Kind       string      `json:"kind"` // classic, quorum, stream: as first declared
 	Reply      bool        `json:"reply,omitempty"`
-	Node       core.NodeID `json:"node,omitempty"` // where it was declared
+	Node       core.NodeID `json:"node,omitempty"`    // where it was declared
+	Creator    string      `json:"creator,omitempty"` // the user who declared it
 
 	// Relay marks the queue that feeds a node's MQTT subscribers with QoS 0. Publishers do not wait for it. It also has
 	// Reply set, which hides it and exempts it from policies.

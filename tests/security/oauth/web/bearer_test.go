@@ -121,7 +121,7 @@ func sweep(t *testing.T, p *provider.Provider, node string) {
 	}
 	t.Logf("%d combinations of a method and a path", len(routes))
 	// These need no permission. The request for topics contains no change.
-	public := []string{"GET /api/auth", "GET /api/login", "DELETE /api/login", "PATCH /api/trine/v1/topics"}
+	public := []string{"GET /api/auth", "GET /api/version", "GET /api/login", "DELETE /api/login", "PATCH /api/trine/v1/topics"}
 	for _, scopes := range [][]string{nil, {"tag:management", "read:%2F/public"}, {"tag:monitoring"}} {
 		namesake, stranger := bearer(t, node, token(p, "ops", scopes...)), bearer(t, node, token(p, "stranger", scopes...))
 		for _, route := range routes {
