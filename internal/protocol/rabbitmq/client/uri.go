@@ -20,6 +20,9 @@ type URI struct {
 	VHost    string // "/" if the URI has none
 	HasVHost bool
 
+	// UnusedTLS reports that an amqp:// URI has TLS parameters. As in RabbitMQ, they have no effect.
+	UnusedTLS bool
+
 	secure         bool
 	host           string
 	port           uint16
@@ -209,8 +212,9 @@ func (u *URI) setParameter(key, value string) (err error) {
 		}
 		u.mechanisms = append(u.mechanisms, mechanism)
 	case "cacertfile", "certfile", "keyfile", "verify", "server_name_indication", "fail_if_no_peer_cert":
-		if !u.secure {
-			return errors.New("it requires amqps://")
+		if !u.secure { // rabbitmqadmin adds them to the URIs of all shovels and upstreams at once
+			u.UnusedTLS = true
+			return nil
 		}
 		return u.setTLSParameter(key, value)
 	case "password":
