@@ -69,6 +69,13 @@ func (t *Target) replication(s *core.Stream) (*core.Policy, []core.NodeID) {
 	return new(t.Policy), at
 }
 
+// Retention returns the retention that the reconciler would give s. Use it to apply a change without waiting for that.
+func (t *Target) Retention(s *core.Stream) core.Keep {
+	_, origin := recordOf(s)
+	keep, _ := t.retention(s, origin)
+	return keep
+}
+
 // retention returns the retention for s, and the value of keptField.
 func (t *Target) retention(s *core.Stream, origin origin) (keep core.Keep, kept string) {
 	if t.Keep == nil {

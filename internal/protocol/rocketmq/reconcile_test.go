@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/fronttest"
+	"trine/internal/front/reconcile"
 	"trine/internal/protocol/rocketmq/topology"
 )
 
@@ -18,7 +19,8 @@ func TestInterruptedChangeReachesExistingQueues(t *testing.T) {
 		defer node.Close()
 		f := New(node, Options{Log: slog.New(slog.DiscardHandler)})
 		defer f.Close()
-		node.Streams().Define(core.Definition{Name: name, Policy: core.Single(core.FlushLazy)}, func(*core.Stream, error) {})
+		node.Streams().Define(core.Definition{Name: name, Policy: core.Single(core.FlushLazy), Keep: core.Keep{MsMax: hour}},
+			func(*core.Stream, error) {})
 		for _, step := range []struct {
 			key, value string
 			flush      core.Flush
@@ -37,4 +39,44 @@ func TestInterruptedChangeReachesExistingQueues(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestQueueKeepsALongerRetentionUntilItIsLowered(t *testing.T) {
+	const hour, name, parts = 3_600_000, "rocket/orders/broker-1/0", `"parts":[{"group":"broker-1","numbers":[1]}]`
+	for origin, labels := range map[string][]byte{"upgraded": nil, "restored": reconcile.Restored(nil)} {
+		for _, lowered := range []string{topology.SettingKeep, topology.AttributeReserve} {
+			synctest.Test(t, func(t *testing.T) {
+				node := fronttest.New(fronttest.Nodes(3))
+				defer node.Close()
+				f := New(node, Options{Log: slog.New(slog.DiscardHandler)})
+				defer f.Close()
+				putTopic := func(value string) {
+					node.Cluster().Put([]core.Change{{Key: topology.Prefix + "topic/orders", Value: []byte(value)}}, func(core.Revision, error) {})
+				}
+				setBroker := func(hours string) {
+					f.view.Set("broker-1", map[string]string{topology.SettingKeep: hours}, 1, func(error) {})
+				}
+				expectHours := func(when string, want int64) {
+					synctest.Wait()
+					if got := node.Streams().Lookup(name).Keep.MsMax / hour; got != want {
+						t.Errorf("%s queue %s: retention of %d hours, want %d", origin, when, got, want)
+					}
+				}
+				node.Streams().Define(core.Definition{Name: name, Policy: core.Single(core.FlushLazy), Labels: labels,
+					Keep: core.Keep{MsMax: 720 * hour}}, func(*core.Stream, error) {})
+				putTopic(`{` + parts + `}`)
+				expectHours("at first", 720)
+				f.view.RetainTopic("orders", func(error) {})
+				expectHours("after an unrelated change of the topic", 720)
+				setBroker("100")
+				expectHours("after the broker's retention was raised", 720)
+				if lowered == topology.SettingKeep {
+					setBroker("90")
+				} else {
+					putTopic(`{` + parts + `,"attributes":{"` + lowered + `":"90"}}`)
+				}
+				expectHours("after setting "+lowered, 90)
+			})
+		}
+	}
 }

@@ -214,10 +214,19 @@ func (s *Settings) keep(topic string, d *TopicDoc) core.Keep {
 	if d.Compacted() {
 		return core.Keep{Compact: true, TombstoneMs: 24 * hourMs, DirtyRatio: 0.5, SegmentMs: 24 * hourMs, Tier: d.tiering()}
 	}
-	if hours, err := strconv.ParseInt(d.Attributes[AttributeReserve], 10, 64); err == nil && hours > 0 {
-		return core.Keep{MsMax: min(hours, math.MaxInt32) * hourMs, Tier: d.tiering()}
+	if hours := d.reservedHours(); hours > 0 {
+		return core.Keep{MsMax: hours * hourMs, Tier: d.tiering()}
 	}
 	return core.Keep{MsMax: s.KeepHours * hourMs, Tier: d.tiering()}
+}
+
+// reservedHours returns the topic's own retention, or 0 if it has that of its broker.
+func (d *TopicDoc) reservedHours() int64 {
+	hours, err := strconv.ParseInt(d.Attributes[AttributeReserve], 10, 64)
+	if err != nil || hours < 0 {
+		return 0
+	}
+	return min(hours, math.MaxInt32)
 }
 
 // settingsOf gives the settings that a document has, or the defaults.
@@ -332,9 +341,13 @@ func (v *View) appendRetention(puts []core.Change, t *Topic, p *Part) []core.Cha
 	if t.Shared != nil {
 		return puts
 	}
-	keep := v.Group(p.Group).Settings.keep(t.Name, &t.Doc)
+	target := v.Group(p.Group).retentionTarget(t)
 	for _, q := range p.Queues {
-		if st := q.Stream.Load(); st != nil && st.Queue == nil && st.Role == core.RoleOwn && st.Keep != keep {
+		st := q.Stream.Load()
+		if st == nil || st.Queue != nil || st.Role != core.RoleOwn {
+			continue
+		}
+		if keep := target.Retention(st); st.Keep != keep {
 			puts = append(puts, core.Change{Stream: q.Name, IfID: st.ID, Alter: &core.Alteration{Keep: &keep}})
 		}
 	}

@@ -29,8 +29,15 @@ func (v *View) Target(s *core.Stream) reconcile.Target {
 	if t.Name == TimerTopic {
 		return reconcile.Target{Mode: g.mode(t.Name), Policy: g.timerPolicy()}
 	}
-	return reconcile.Target{Mode: g.mode(t.Name), Policy: g.Policy(), Keep: new(g.Settings.keep(t.Name, &t.Doc)),
-		Nodes: func() []core.NodeID { return g.Places(v.core.Cluster().Nodes(), s.At...) }}
+	target := g.retentionTarget(t)
+	target.Mode, target.Policy = g.mode(t.Name), g.Policy()
+	target.Nodes = func() []core.NodeID { return g.Places(v.core.Cluster().Nodes(), s.At...) }
+	return target
+}
+
+// retentionTarget returns the part of Target that specifies the retention of the group's queues of a topic.
+func (g *Group) retentionTarget(t *Topic) reconcile.Target {
+	return reconcile.Target{Keep: new(g.Settings.keep(t.Name, &t.Doc)), Inherited: !t.Doc.Compacted() && t.Doc.reservedHours() == 0}
 }
 
 // mode identifies the replication of the group's queues of a topic. It leaves out the group's nodes, which only
