@@ -25,6 +25,9 @@ var errOtherRecords = errors.New("this replica no longer has the same records")
 // releasedMax limits the objects that one task verifies.
 const releasedMax = 16
 
+// futureMs is how far a timestamp must be in the future to count as wrong. The journal uses the same limit for segments.
+const futureMs = 24 * 3_600_000
+
 func (k *keeper) planRetention(st *stream) task {
 	if m := st.Manifest; m == nil || m.Discarded {
 		return nil
@@ -114,8 +117,10 @@ func (k *keeper) planExpiry(st *stream) task {
 	if keep.MsMax == 0 && keep.BytesMax == 0 {
 		return nil
 	}
-	l := limit{ms: keep.MsMax, bytes: keep.BytesMax, now: k.runtime.Now(), stampOf: func(o *core.TierObject) core.Stamp {
-		if o.MaxStamp < 0 {
+	now := k.runtime.Now()
+	l := limit{ms: keep.MsMax, bytes: keep.BytesMax, now: now, stampOf: func(o *core.TierObject) core.Stamp {
+		// An index with a wrong timestamp may also list objects with valid ones, so its objects expire one by one.
+		if o.MaxStamp < 0 || o.Listed == 0 && o.MaxStamp > now.Wall+futureMs {
 			return o.Created
 		}
 		return o.MaxStamp

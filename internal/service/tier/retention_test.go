@@ -28,6 +28,7 @@ func firstKept(objects []core.TierObject, ageMax, bytesMax, pending int64, age f
 
 func TestRetentionAgreesWithAModel(t *testing.T) {
 	const now = startStamp + 1000 // at the next poll
+	const day = 24 * 3_600_000
 	for seed := range uint64(400) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		w := start(t, Options{})
@@ -37,6 +38,8 @@ func TestRetentionAgreesWithAModel(t *testing.T) {
 			stamp := now - core.Stamp(8-i-r.IntN(4))
 			if !timestamps {
 				stamp = -1
+			} else if r.IntN(8) == 0 {
+				stamp = now + day + core.Stamp(r.IntN(2))
 			}
 			l.store(now-core.Stamp(9-i-r.IntN(2)), [][]byte{newBatch(stamp), newBatch(stamp)}[:1+r.IntN(2)]...)
 		}
@@ -48,7 +51,7 @@ func TestRetentionAgreesWithAModel(t *testing.T) {
 		ageMax, bytesMax := int64(r.IntN(2)*r.IntN(9)), int64(r.IntN(2)*r.IntN(12))*batchBytes
 		local := seed%2 == 0
 		age := func(o core.TierObject) int64 {
-			if o.MaxStamp < 0 || local && o.Created < o.MaxStamp {
+			if o.MaxStamp < 0 || o.MaxStamp > now+day || local && o.Created < o.MaxStamp {
 				return int64(now - o.Created)
 			}
 			return int64(now - o.MaxStamp)
