@@ -14,6 +14,7 @@ import (
 	"trine/internal/backup/archive"
 	"trine/internal/core"
 	"trine/internal/core/wire"
+	"trine/internal/front/reconcile"
 	"trine/internal/util/memory"
 )
 
@@ -201,6 +202,9 @@ func (b *writing) look(ctx context.Context) ([]core.Document, error) {
 			continue
 		}
 		d := archive.Stream{Number: t.Number, ID: s.ID, Definition: s.Definition}
+		if len(d.Labels) > 0 { // a release before 0.10.0 would restore them as if its own cluster had configured the stream
+			d.Labels = reconcile.Restored(d.Labels)
+		}
 		if err := b.put(archive.KindStream, d.Fields); err != nil {
 			return nil, err
 		}

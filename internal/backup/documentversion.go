@@ -16,17 +16,19 @@ const (
 	readRestrictionVersion = 16
 )
 
-// checkVersion rejects a policy, permission or read restriction that older nodes of this cluster would ignore.
+// checkVersion rejects a document that older nodes of this cluster would ignore.
 func (r *restoring) checkVersion(d archive.Document) error {
 	version := r.s.c.Cluster().Version()
 	if strings.HasPrefix(d.Key, readRestrictionPrefix) && version < readRestrictionVersion {
 		return core.NeedsVersion("restore the read restrictions of RocketMQ groups", readRestrictionVersion)
 	}
-	patterns := auth.Patterns(d.Key, d.Value)
 	for _, idiom := range interop.All() {
-		if idiom.Backup.Patterns != nil {
-			patterns = append(patterns, idiom.Backup.Patterns(d.Key, d.Value)...)
+		if idiom.Backup.CheckVersion == nil {
+			continue
+		}
+		if err := idiom.Backup.CheckVersion(version, d.Key, d.Value); err != nil {
+			return err
 		}
 	}
-	return pcre.CheckVersion(version, patterns...)
+	return pcre.CheckVersion(version, auth.Patterns(d.Key, d.Value)...)
 }

@@ -1,8 +1,10 @@
 package backup
 
 import (
+	"bytes"
 	"testing"
 
+	"trine/internal/backup/archive"
 	"trine/internal/core"
 	"trine/internal/service/auth/authtest"
 	"trine/internal/util/pcre"
@@ -36,5 +38,41 @@ func TestReadRestrictionsRequireTheirClusterVersion(t *testing.T) {
 		c.broker.SetVersion(readRestrictionVersion)
 		c.restore(f, Wish{})
 		expect(t, "restored document", c.value(key), "{}")
+	})
+}
+
+func TestKafkaSettingsRequireTheirClusterVersion(t *testing.T) {
+	type row struct {
+		key, setting string
+		version      int
+	}
+	inVirtualTime(t, map[string]row{
+		"group":  {"kafka/group-settings/billing", "share.delivery.count.limit", 16},
+		"topic":  {"kafka/topic/orders", "remote.copy.lag.bytes", 14},
+		"broker": {"kafka/broker/all", "log.remote.copy.lag.bytes", 14},
+	}, func(t *testing.T, r row) {
+		source, c := newCluster(t), newCluster(t)
+		source.put(doc(r.key, `{"version":1,"settings":{%q:"9"}}`, r.setting))
+		f := source.backup(Choice{})
+		c.broker.SetVersion(r.version - 1)
+		authtest.Error(t, "old cluster", authtest.ErrorOf(c.tryRestore(f, Wish{})), r.setting+" requires cluster version")
+		c.broker.SetVersion(r.version)
+		c.restore(f, Wish{})
+	})
+}
+
+// Releases before 0.10.0 restore the labels as they are in the archive.
+func TestArchiveMarksStreamsAsRestored(t *testing.T) {
+	inVirtualTime(t, map[string]string{"configured": `{"configured":"721100"}`}, func(t *testing.T, labels string) {
+		c := newCluster(t)
+		c.define(core.Definition{Name: jobs, Policy: core.Single(core.FlushEach), Labels: []byte(labels)})
+		var stored archive.Stream
+		authtest.Must(archive.Verify(bytes.NewReader(c.backup(Choice{}).data), func(_ *archive.Reader, k archive.Kind, data []byte) error {
+			if k != archive.KindStream {
+				return nil
+			}
+			return archive.Decode(bytes.Clone(data), stored.Fields)
+		}))
+		expect(t, "labels", string(stored.Labels), `{"configured":"restored"}`)
 	})
 }

@@ -28,6 +28,7 @@ var Kafka = interop.Idiom{
 		Settled:      []string{consumerOffsets, shareStates},
 		DecodeOffset: decodeOffset,
 		RenewOffsets: renewOffsets,
+		CheckVersion: checkSettingsVersion,
 	},
 	Standby:       standby,
 	ConsumerState: []string{consumerOffsets, shareStates},

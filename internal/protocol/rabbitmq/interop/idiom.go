@@ -27,7 +27,7 @@ var AMQP = interop.Idiom{
 	Object:   object,
 	Place:    place,
 	Backup: interop.Backup{Local: []string{"amqp/n/"}, Settled: []string{mqttSessionPrefix},
-		Content: []string{mqttRetainedPrefix}, Describes: bound, Rebind: rebind, Patterns: PolicyPatterns},
+		Content: []string{mqttRetainedPrefix}, Describes: bound, Rebind: rebind, CheckVersion: CheckPolicyVersion},
 	Standby: standby,
 	Header:  LetterHeader,
 	Plain:   plain,

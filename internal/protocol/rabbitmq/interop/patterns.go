@@ -3,10 +3,13 @@ package interop
 import (
 	"encoding/json"
 	"strings"
+
+	"trine/internal/util/pcre"
 )
 
-// PolicyPatterns returns the regular expressions in a policy or an operator policy, and nil for other documents.
-func PolicyPatterns(key string, value []byte) []string {
+// CheckPolicyVersion returns an error if a document is a policy or an operator policy whose regular expressions require a
+// higher cluster version.
+func CheckPolicyVersion(version int, key string, value []byte) error {
 	if !strings.HasPrefix(key, "amqp/p/") && !strings.HasPrefix(key, "amqp/o/") {
 		return nil
 	}
@@ -17,5 +20,5 @@ func PolicyPatterns(key string, value []byte) []string {
 		} `json:"definition"`
 	}
 	_ = json.Unmarshal(value, &policy) // an invalid field has no effect, and stays empty
-	return []string{policy.Pattern, policy.Definition.Upstreams}
+	return pcre.CheckVersion(version, policy.Pattern, policy.Definition.Upstreams)
 }

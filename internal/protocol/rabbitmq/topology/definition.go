@@ -205,7 +205,7 @@ func putPolicy(c front.Core, op, key string, p Policy, done func(error)) {
 		done(&core.Error{Op: op, Name: p.Name, Kind: core.Invalid, Err: err})
 		return
 	}
-	if err := pcre.CheckVersion(c.Cluster().Version(), interop.PolicyPatterns(key, value)...); err != nil {
+	if err := interop.CheckPolicyVersion(c.Cluster().Version(), key, value); err != nil {
 		done(err)
 		return
 	}
