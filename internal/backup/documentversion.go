@@ -10,17 +10,22 @@ import (
 	"trine/internal/util/pcre"
 )
 
-// RocketMQ's read restrictions are enforced by all nodes from this cluster version.
-const (
-	readRestrictionPrefix  = "rocket/forbidden/"
-	readRestrictionVersion = 16
-)
+// restrictions are the documents that deny access, with the cluster version from which all nodes enforce them.
+var restrictions = []struct {
+	prefix, description string
+	version             int
+}{
+	{"gate/blocked/", "blocked users", 14},
+	{"rocket/forbidden/", "the read restrictions of RocketMQ groups", 16},
+}
 
 // checkVersion rejects a document that older nodes of this cluster would ignore.
 func (r *restoring) checkVersion(d archive.Document) error {
 	version := r.s.c.Cluster().Version()
-	if strings.HasPrefix(d.Key, readRestrictionPrefix) && version < readRestrictionVersion {
-		return core.NeedsVersion("restore the read restrictions of RocketMQ groups", readRestrictionVersion)
+	for _, restriction := range restrictions {
+		if strings.HasPrefix(d.Key, restriction.prefix) && version < restriction.version {
+			return core.NeedsVersion("restore "+restriction.description, restriction.version)
+		}
 	}
 	for _, idiom := range interop.All() {
 		if idiom.Backup.CheckVersion == nil {

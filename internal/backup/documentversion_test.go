@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"fmt"
 	"testing"
 
 	"trine/internal/backup/archive"
@@ -28,14 +29,16 @@ func TestLookaheadsRequireTheirClusterVersion(t *testing.T) {
 	})
 }
 
-func TestReadRestrictionsRequireTheirClusterVersion(t *testing.T) {
-	inVirtualTime(t, map[string]string{"group and topic": "rocket/forbidden/billing/orders"}, func(t *testing.T, key string) {
+func TestRestrictionsRequireTheirClusterVersion(t *testing.T) {
+	keys := map[int]string{14: "gate/blocked/ann", 16: "rocket/forbidden/billing/orders"}
+	inVirtualTime(t, map[string]int{"blocked user": 14, "group and topic": 16}, func(t *testing.T, version int) {
+		key := keys[version]
 		source, c := newCluster(t), newCluster(t)
 		source.put(doc(key, "{}"))
 		f := source.backup(Choice{})
-		c.broker.SetVersion(readRestrictionVersion - 1)
-		authtest.Error(t, "old cluster", authtest.ErrorOf(c.tryRestore(f, Wish{})), "requires cluster version 16")
-		c.broker.SetVersion(readRestrictionVersion)
+		c.broker.SetVersion(version - 1)
+		authtest.Error(t, "old cluster", authtest.ErrorOf(c.tryRestore(f, Wish{})), fmt.Sprint("requires cluster version ", version))
+		c.broker.SetVersion(version)
 		c.restore(f, Wish{})
 		expect(t, "restored document", c.value(key), "{}")
 	})
