@@ -1,7 +1,7 @@
 package drill
 
 import (
-	_ "embed" // the page's first part
+	_ "embed" // for modesPage
 	"fmt"
 	"io"
 	"slices"
@@ -13,9 +13,7 @@ import (
 //go:embed modes.md
 var modesPage string
 
-const measuredHead = `
-## Measurements
-
+const measuredNotes = `
 The interruption is the longest time without an acknowledgment. It is measured from the fault until one second
 after all nodes and replicas are healthy again, so it includes the time when the node rejoins. The table shows
 the median and the worst run. "After repair" is the longest interruption that began after the node was restored.
@@ -31,10 +29,33 @@ Test conditions:
 
 `
 
-// Markdown writes a page: what each mode promises, and what was measured.
+// Markdown writes a page: what was measured, and then what each mode promises.
 func Markdown(w io.Writer, rows []Row) error {
 	var b strings.Builder
-	b.WriteString(modesPage + "## Guarantees that the drill checks\n\n" +
+	b.WriteString("# Drill results\n")
+	measured(&b, rows, func(r *Row) bool { return r.Broker == "" })
+	b.WriteString(measuredNotes)
+	for _, l := range layouts(rows) {
+		fmt.Fprintf(&b, "- %s\n", l)
+	}
+	peers := map[string]bool{} // what was measured of others, and of Trine beside it
+	for _, r := range rows {
+		peers[r.Mode+r.Fault] = peers[r.Mode+r.Fault] || r.Broker != ""
+	}
+	if slices.ContainsFunc(rows, func(r Row) bool { return r.Broker != "" }) {
+		b.WriteString(peersHead)
+		measured(&b, rows, func(r *Row) bool { return peers[r.Mode+r.Fault] })
+	}
+	impactMarkdown(&b, rows)
+	readers(&b, rows)
+	writeDefinitions(&b)
+	_, err := io.WriteString(w, b.String())
+	return err
+}
+
+// writeDefinitions writes the tables of modes, guarantees and faults.
+func writeDefinitions(b *strings.Builder) {
+	b.WriteString("\n" + modesPage + "## Guarantees that the drill checks\n\n" +
 		"`trine drill run --all --markdown` generates this page from internal/drill/modes.go. The drill fails\n" +
 		"if a mode violates its guarantee.\n\n" +
 		"| mode | description | faults that may lose acknowledged messages | duplicates | reordering |\n" +
@@ -49,30 +70,13 @@ func Markdown(w io.Writer, rows []Row) error {
 		if m.Dead && m.Queue {
 			late = "unconfirmed messages, and messages that are redelivered because their consumer's node failed"
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", m.Name, m.Says, lose, yes[m.MayRepeat], late)
+		fmt.Fprintf(b, "| %s | %s | %s | %s | %s |\n", m.Name, m.Says, lose, yes[m.MayRepeat], late)
 	}
 	b.WriteString("\nNo mode may redeliver a message after a consumer has acknowledged it, or store a message that it rejected.\n\n## Faults\n\n" +
 		"| fault | description |\n|---|---|\n")
 	for _, f := range Faults {
-		fmt.Fprintf(&b, "| %s | %s |\n", f.Name, f.Says)
+		fmt.Fprintf(b, "| %s | %s |\n", f.Name, f.Says)
 	}
-	b.WriteString(measuredHead)
-	for _, l := range layouts(rows) {
-		fmt.Fprintf(&b, "- %s\n", l)
-	}
-	measured(&b, rows, func(r *Row) bool { return r.Broker == "" })
-	peers := map[string]bool{} // what was measured of others, and of Trine beside it
-	for _, r := range rows {
-		peers[r.Mode+r.Fault] = peers[r.Mode+r.Fault] || r.Broker != ""
-	}
-	if slices.ContainsFunc(rows, func(r Row) bool { return r.Broker != "" }) {
-		b.WriteString(peersHead)
-		measured(&b, rows, func(r *Row) bool { return peers[r.Mode+r.Fault] })
-	}
-	impactMarkdown(&b, rows)
-	readers(&b, rows)
-	_, err := io.WriteString(w, b.String())
-	return err
 }
 
 const peersHead = `

@@ -42,6 +42,10 @@ func TestAReportHoldsEachModeToItsPromise(t *testing.T) {
 		if err := Markdown(&md, rows); err != nil || !strings.Contains(md.String(), c.says) {
 			t.Errorf("%s: %v:\n%s", c.what, err, md.String())
 		}
+		_, tables, _ := strings.Cut(md.String(), "\n|")
+		if !strings.HasPrefix(tables, " mode | fault | runs |") {
+			t.Errorf("%s: the first table is not the result: %.80s", c.what, tables)
+		}
 	}
 }
 
