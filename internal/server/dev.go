@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -275,54 +276,54 @@ func (d *devCluster) process(program string, i int) *launch.Process {
 
 func (d *devCluster) greet(took time.Duration) {
 	term.Printf("Started %s in %.1f s. Clients can connect to any node:\n\n", term.Count(d.n, "node"), took.Seconds())
-	term.Println(d.table(func(c *config) []protocol.Listener {
-		return slices.DeleteFunc(c.places(), func(l protocol.Listener) bool { return l.OnRequest != 0 })
-	}))
-	term.Println(d.table((*config).onRequest))
+	for nodes := range slices.Chunk(d.configs, nodesPerTable) {
+		term.Println(d.table(nodes))
+	}
+	watched := d.configs[0].HTTP.Listen
+	if d.n > 1 { // The status must remain available when the user kills node 1.
+		watched += "," + d.configs[1].HTTP.Listen
+	}
 	data := ""
 	if rel := d.data; !strings.HasSuffix(rel, devData) {
 		data = " --data " + rel
 	}
 	term.Printf("Data and logs:    %s\n"+
 		"Console:          http://%s\n"+
-		"Watch the status: trine status --watch --http %[2]s\n"+
+		"Watch the status: trine status --watch --http %s\n"+
 		"Inject a fault:   trine dev kill|pause|resume|stop|start N%s\n\n"+
-		"Press Ctrl-C to stop the cluster.\n", d.data, d.configs[0].HTTP.Listen, data)
+		"Press Ctrl-C to stop the cluster.\n", d.data, d.configs[0].HTTP.Listen, watched, data)
 	if saved, err := remote.LoadContexts(); err == nil && saved.Active() != remote.LocalContext {
 		term.Warn("the current context is %q, so commands without --http do not use this cluster; "+
 			"to change that, run: trine context use %s", saved.Active(), remote.LocalContext)
 	}
 }
 
-// table lists where clients find each node.
-func (d *devCluster) table(columns func(*config) []protocol.Listener) string {
-	var b strings.Builder
-	row := func(node string, cells []string) {
-		line := fmt.Sprintf("  %-5s", node)
-		for _, cell := range cells {
-			line += fmt.Sprintf(" %-22s", cell)
-		}
-		fmt.Fprintln(&b, strings.TrimRight(line, " "))
-	}
-	var titles []string
-	for _, l := range columns(&d.configs[0]) {
-		titles = append(titles, l.Title)
-	}
-	row("node", titles)
-	for i := range d.configs {
-		var cells []string
-		for _, l := range columns(&d.configs[i]) {
-			switch at := *l.At; {
-			case slices.Contains(d.taken, at):
-				cells = append(cells, off)
-			case l.Flag == "http":
-				cells = append(cells, "http://"+at)
-			default:
-				cells = append(cells, at)
+// nodesPerTable keeps a table of loopback addresses within 80 columns.
+const nodesPerTable = 3
+
+// table lists the client addresses of some nodes, with a row for each listener.
+func (d *devCluster) table(nodes []config) string {
+	header, rows := "  ", []string(nil)
+	for i := range nodes {
+		c := &nodes[i]
+		header += fmt.Sprintf("\tnode %d", c.Node)
+		usual := slices.DeleteFunc(c.places(), func(l protocol.Listener) bool { return l.OnRequest != 0 })
+		for k, l := range append(usual, c.onRequest()...) {
+			if i == 0 {
+				title, _, _ := strings.Cut(l.Title, " (")
+				rows = append(rows, "  "+title)
 			}
+			at := *l.At
+			if slices.Contains(d.taken, at) {
+				at = off
+			}
+			rows[k] += "\t" + at
 		}
-		row(strconv.Itoa(d.configs[i].Node), cells)
 	}
+	var b strings.Builder
+	t := tabwriter.NewWriter(&b, 0, 4, 2, ' ', 0)
+	fmt.Fprintf(t, "%s\n%s\n", header, strings.Join(rows, "\n"))
+	t.Flush()
 	return b.String()
 }
 
