@@ -82,8 +82,8 @@ func TestOperatorsManageMQTTSessionsAndRetainedMessages(t *testing.T) {
 	clean := paho.NewClient(paho.NewClientOptions().AddBroker("tcp://" + host + ":1883").SetKeepAlive(0).SetConnectTimeout(scriptMax))
 	n.await(clean.Connect())
 	n.await(clean.Subscribe("relayed/#", 0, nil))
-	n.expect("status", `^OK +1 node, 1 queue or topic\.`, `^amqp/q/%2F/mqtt-subscription-away`, `!amqp/mqtt/`, `!relay`)
-	n.expect("status --all", `^amqp/mqtt/sessions/0 `, `amq\.mqtt\.relay`)
+	n.expect("status", `^OK +1 node, 1 queue or topic\.`, `^queue +mqtt-subscription-away`, `!amqp/mqtt/`, `!relay`)
+	n.expect("status --all", `^internal +amqp/mqtt/sessions/0 `, `amq\.mqtt\.relay`)
 	n.expectAt("/api/bindings", `"commands\.\*\.x"`, `!relay`)
 	clean.Disconnect(uint(scriptMax.Milliseconds()))
 	for _, m := range [][2]string{{"public/a", "on\x1b[2J"}, {"public/long", "a" + strings.Repeat("é", 200)}, {"private/b", "\xff\x00"}} {

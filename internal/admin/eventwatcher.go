@@ -12,6 +12,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/events"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/util/english"
 )
 
 // watchEach is how often it is seen what has become of the nodes.
@@ -38,8 +39,9 @@ type watcher struct {
 
 // takeover is of which streams this node has become the leader in place of another.
 type takeover struct {
-	count int
-	names []string // of the first ones
+	count    int
+	internal int      // how many of them are internal
+	names    []string // of the first other ones
 }
 
 func watch(c front.Core, e *events.Events) *watcher {
@@ -89,14 +91,27 @@ func (w *watcher) stream(s *core.Stream, gone bool) {
 		t = &takeover{}
 		w.taken[before] = t
 	}
-	if t.count++; len(t.names) < 5 {
-		o := sharing.ObjectOf(s)
-		name := o.Name
-		if o.Part != "" {
-			name += "/" + o.Part
-		}
-		t.names = append(t.names, name)
+	t.count++
+	if o := sharing.ObjectOf(s); o.Internal {
+		t.internal++
+	} else if len(t.names) < 5 {
+		t.names = append(t.names, health.ShortName(o))
 	}
+}
+
+// subjects names the first queues and partitions, and counts the rest.
+func (t *takeover) subjects() string {
+	text := strings.Join(t.names, ", ")
+	if more := t.count - t.internal - len(t.names); more > 0 {
+		text += fmt.Sprintf(" and %d more", more)
+	}
+	if t.internal == 0 {
+		return text
+	}
+	if text != "" {
+		text += ", plus "
+	}
+	return text + english.Count(t.internal, "internal stream")
 }
 
 // look compares the cluster with what it was.
@@ -190,10 +205,7 @@ func (w *watcher) tellTaken() {
 	w.mu.Unlock()
 	self := w.core.Self().Node
 	for from, t := range all {
-		text := fmt.Sprintf("node %d took over leadership from node %d: %s", self, from, strings.Join(t.names, ", "))
-		if more := t.count - len(t.names); more > 0 {
-			text += fmt.Sprintf(" and %d more", more)
-		}
+		text := fmt.Sprintf("node %d took over leadership from node %d: %s", self, from, t.subjects())
 		w.events.Add(events.Event{Node: self, Kind: events.EventElection, Text: text, Times: t.count})
 	}
 }

@@ -26,12 +26,14 @@ func TestNodesThatDieReturnAndAreDrainedAreRemembered(t *testing.T) {
 		w.look([]core.NodeInfo{two}, 1)
 	}
 	w.look(nil, 2)
-	s := &core.Stream{ID: 1, Definition: core.Definition{Name: "kafka/clicks/0"}, Leader: 9}
-	w.stream(s, false)
-	s.Leader = 0
-	w.stream(s, false)
-	s.Leader = b.Self().Node
-	w.stream(s, false)
+	for i, name := range []string{"amqp/mqtt/sessions/2", "kafka/clicks/0", "amqp/q/shop/carts"} {
+		s := &core.Stream{ID: core.StreamID(i + 1), Definition: core.Definition{Name: name}, Leader: 9}
+		w.stream(s, false)
+		s.Leader = 0
+		w.stream(s, false)
+		s.Leader = b.Self().Node
+		w.stream(s, false)
+	}
 	w.look(nil, 2)
 	var got []string
 	for _, v := range e.Since(0, "") {
@@ -41,7 +43,8 @@ func TestNodesThatDieReturnAndAreDrainedAreRemembered(t *testing.T) {
 	want := []string{"node: node 1 cannot reach node 2", "node: node 2 is down", "node: node 2 is back up",
 		"node: node 2 restarted", "node: node 2 is draining", "node: node 2 is low on disk space and is rejecting new messages",
 		"node: node 2 has enough disk space again", "election: node 2 became the metadata leader", "node: node 2 was removed",
-		"version: cluster version changed from 1 to 2", "election: node 1 took over leadership from node 9: clicks/0"}
+		"version: cluster version changed from 1 to 2",
+		"election: node 1 took over leadership from node 9: clicks/0, carts (vhost shop), plus 1 internal stream"}
 	slices.Sort(got) // those of one moment have no order
 	slices.Sort(want)
 	if !slices.Equal(got, want) {

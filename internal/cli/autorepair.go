@@ -89,11 +89,11 @@ func shortDuration(d core.Time) string {
 
 // repairs prints the state of automatic repair for each node that is down.
 func (s *clusterStatus) repairs(w io.Writer) {
-	for i, r := range s.Repairs {
-		if i == 0 {
-			fmt.Fprintln(w)
+	for _, r := range s.Repairs {
+		if r.Minor {
+			continue
 		}
-		fmt.Fprintf(w, "REPAIR: %s.\n", term.Text(r.Text))
+		fmt.Fprintf(w, "\nREPAIR: %s.\n", term.Text(r.Text))
 		for _, o := range r.Obstacles {
 			fmt.Fprintf(w, "  - %s\n", term.Text(o.Text))
 		}

@@ -10,7 +10,6 @@ import (
 	"os"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,7 +19,6 @@ import (
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/core"
-	"trine/internal/protocol/rabbitmq/interop"
 	"trine/internal/service/monitor"
 	"trine/internal/util/ctxtime"
 )
@@ -76,13 +74,14 @@ func StatusCommand() *cobra.Command {
 			"  LEADERS         number of queues and partitions that the node leads\n" +
 			"  REPLICAS        number of replicas on the node\n" +
 			"  CATCHING UP     replicas that have not caught up or lag by at least 2 s, and their lag\n" +
-			"  BACKLOG         queues and consumer groups whose consumers are not keeping up\n\n" +
+			"  BACKLOG         queues and consumer groups whose consumers are not keeping up\n" +
+			"  internal        state such as consumer offsets and MQTT sessions; --at-risk lists its streams\n\n" +
 			"Individual queues and partitions are listed if you specify --all or --prefix, or if the cluster has\n" +
 			"at most 20 of them. The list includes these columns:\n\n" +
 			"  EPOCH           increases with every leader change\n" +
 			"  REPLICAS (LAG)  the node of each replica, preferred leader first, with the replica's lag in\n" +
 			"                  committed records (? if the node did not respond)\n\n" +
-			"Queues and partitions are named as follows:\n\n" +
+			"--all and --prefix add internal streams, and the internal names that --prefix and trine stream accept:\n\n" +
 			"  kafka/TOPIC/N          Kafka partition\n" +
 			"  amqp/q/VHOST/NAME      AMQP queue (the default virtual host, /, is written as %2F)\n" +
 			"  rocket/TOPIC/BROKER/N  RocketMQ queue\n\n" +
@@ -198,13 +197,8 @@ func (s *clusterStatus) lacksReport() bool {
 	})
 }
 
-// mqttStreamsMax is the number of MQTT's internal streams that a small cluster can have.
-const mqttStreamsMax = 64
-
-// isMQTTInternal reports whether MQTT uses a stream for its own state. Such streams are listed only on request.
-func isMQTTInternal(s health.Stream) bool {
-	return strings.HasPrefix(s.Name, "amqp/mqtt/") || strings.HasPrefix(s.Name, "amqp/") && strings.Contains(s.Name, "/"+interop.MQTTRelayPrefix)
-}
+// internalStreamsMax is the number of internal streams that a small cluster can have. They are listed only on request.
+const internalStreamsMax = 128
 
 // status asks one node, and through it every living one for what its copies hold.
 func (c *client) status(o *statusOptions) (*clusterStatus, error) {
@@ -213,7 +207,7 @@ func (c *client) status(o *statusOptions) (*clusterStatus, error) {
 		q.Set("streams", o.prefix)
 	}
 	if o.fits > 0 {
-		q.Set("streams_up_to", strconv.Itoa(o.fits+mqttStreamsMax))
+		q.Set("streams_up_to", strconv.Itoa(o.fits+internalStreamsMax))
 	}
 	if o.atRisk {
 		q.Set("names", strconv.Itoa(1_000_000))
@@ -232,7 +226,7 @@ func (c *client) status(o *statusOptions) (*clusterStatus, error) {
 		return nil, err
 	}
 	if !o.asJSON && !o.all && o.prefix == "" && !older {
-		s.Report.Streams = slices.DeleteFunc(s.Report.Streams, isMQTTInternal)
+		s.Report.Streams = slices.DeleteFunc(s.Report.Streams, isInternal)
 		if len(s.Report.Streams) > o.fits {
 			s.Report.Streams = nil
 		}

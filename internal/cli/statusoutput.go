@@ -53,7 +53,7 @@ func (s *clusterStatus) screen(o *statusOptions) []byte {
 		fmt.Fprintf(&b, "\nNext: %s.\n", term.Text(strings.Join(s.Next, "; ")))
 	}
 	if o.all || o.prefix != "" || len(s.Streams) > 0 {
-		s.streams(&b)
+		s.streams(&b, o.all || o.prefix != "")
 	}
 	return b.Bytes()
 }
@@ -114,7 +114,7 @@ func (s *clusterStatus) zones(b *bytes.Buffer) {
 		}
 		var all []string
 		for i := range list {
-			all = append(all, list[i].Name)
+			all = append(all, health.WithVHost(list[i].Name, list[i].VHost))
 		}
 		if n > len(all) {
 			return fmt.Sprintf("%s and %d more", term.List(all), n-len(all))
@@ -158,7 +158,7 @@ func (s *clusterStatus) bucket(b *bytes.Buffer) {
 	}
 	t := term.NewTable(b, "\nIF THE BUCKET FAILS", "UNREADABLE OFFSETS", "SIZE")
 	for _, h := range r.Unreadable {
-		t.Row(h.Stream, fmt.Sprintf("%d to %d", h.First, h.Last), term.Size(&h.Bytes))
+		t.Row(health.ShortName(objectOf(h.Stream, false)), fmt.Sprintf("%d to %d", h.First, h.Last), term.Size(&h.Bytes))
 	}
 	_ = t.End("") // writing to a buffer cannot fail
 	if more := r.UnreadableCount - len(r.Unreadable); more > 0 {
@@ -254,8 +254,7 @@ var headings = map[string]string{"down": "DOWN", "read_only": "READ ONLY", "elec
 // looks prints the queues and topics that need a look.
 func (s *clusterStatus) looks(b *bytes.Buffer, o *statusOptions) {
 	t, under := tabwriter.NewWriter(b, 0, 4, 2, ' ', 0), ""
-	for i := range s.Look {
-		l := &s.Look[i]
+	for _, l := range separateInternal(s.Look, o.atRisk) {
 		if l.State == "single" && !o.atRisk {
 			continue
 		}
@@ -268,10 +267,7 @@ func (s *clusterStatus) looks(b *bytes.Buffer, o *statusOptions) {
 			}
 			fmt.Fprintln(t)
 		}
-		what, names := cmp.Or(l.Kind, "internal"), wrapNames(l.Names, l.Count)
-		if l.VHost != "" {
-			what += " " + term.Text(l.VHost)
-		}
+		what, names := term.Text(health.WithVHost(cmp.Or(l.Kind, "internal"), l.VHost)), wrapNames(l.Names, l.Count)
 		fmt.Fprintf(t, "%s\t%s\t%s", what, names[0], term.Text(l.Why))
 		blanks := "\t" // empty cells keep the columns of the following rows aligned
 		if l.Then != "" {
@@ -326,14 +322,11 @@ func (s *clusterStatus) growing(b *bytes.Buffer) {
 			if l.Kind == "group" {
 				what = string(l.Protocol) + " " + what
 			}
-			if l.VHost != "" {
-				what += " " + l.VHost
-			}
 			var grows any
 			if l.Change != nil {
 				grows = fmt.Sprintf("%v/s", term.Known(l.Change))
 			}
-			t.Row(what, l.Name, term.Known(l.Waiting), grows, l.Why)
+			t.Row(health.WithVHost(what, l.VHost), l.Name, term.Known(l.Waiting), grows, l.Why)
 		}
 		_ = t.End("") // a buffer takes all
 		for _, l := range s.Growing {
@@ -349,27 +342,36 @@ func (s *clusterStatus) growing(b *bytes.Buffer) {
 }
 
 // streams prints a line for each.
-func (s *clusterStatus) streams(b *bytes.Buffer) {
+func (s *clusterStatus) streams(b *bytes.Buffer, fullNames bool) {
 	if len(s.Streams) == 0 {
 		b.WriteString("\nNo matching queues or partitions.\n")
 		return
 	}
 	t := tabwriter.NewWriter(b, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(t, "\nNAME\tMODE\tLEADER\tEPOCH\tIN SYNC\tREPLICAS (LAG)")
-	for i := range s.Streams {
-		s.Streams[i].print(t)
+	header := "\nKIND\tNAME\tMODE\tLEADER\tEPOCH\tIN SYNC\tREPLICAS (LAG)"
+	if fullNames {
+		header += "\tINTERNAL NAME"
+	}
+	fmt.Fprintln(t, header)
+	for _, internal := range []bool{false, true} {
+		for i := range s.Streams {
+			if isInternal(s.Streams[i].Stream) == internal {
+				s.Streams[i].print(t, fullNames)
+			}
+		}
 	}
 	t.Flush()
 	for i := range s.Streams {
 		for _, m := range s.Streams[i].Members {
 			if m.Damage != "" {
-				fmt.Fprintf(b, "\nDAMAGED: %s on node %d: %s\n", term.Text(s.Streams[i].Name), m.Node, term.Text(m.Damage))
+				name := health.ShortName(objectOf(s.Streams[i].Name, s.Streams[i].Queue))
+				fmt.Fprintf(b, "\nDAMAGED: %s on node %d: %s\n", term.Text(name), m.Node, term.Text(m.Damage))
 			}
 		}
 	}
 }
 
-func (s *streamStatus) print(w io.Writer) {
+func (s *streamStatus) print(w io.Writer, fullName bool) {
 	var copies []string
 	for _, m := range s.Members {
 		text := fmt.Sprint(m.Node)
@@ -397,6 +399,14 @@ func (s *streamStatus) print(w io.Writer) {
 	if s.Changing {
 		mode += " (changing)"
 	}
-	fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d of %d\t%s\n", term.Text(s.Name), mode, leader, s.Epoch, s.InSync,
+	o := objectOf(s.Name, s.Queue)
+	if o.Internal {
+		o.Kind = "internal"
+	}
+	fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%d of %d\t%s", o.Kind, term.Text(health.ShortName(o)), mode, leader, s.Epoch, s.InSync,
 		len(s.Members), strings.Join(copies, ", "))
+	if fullName {
+		fmt.Fprintf(w, "\t%s", term.Text(s.Name))
+	}
+	fmt.Fprintln(w)
 }

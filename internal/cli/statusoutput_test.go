@@ -25,7 +25,7 @@ AT RISK                                      REASON          IF ANOTHER NODE FAI
 topic    orders (3 partitions), payments,    node 3 is down  becomes unavailable
          __consumer_offsets (16 partitions)
          and 6 more
-queue /  jobs                                lagging         becomes unavailable
+queue    jobs                                lagging         becomes unavailable
 `
 	if got := regexp.MustCompile(` +\n`).ReplaceAllString(b.String(), "\n"); got != want {
 		t.Errorf("got:%s\nwant:%s", got, want)
@@ -36,7 +36,8 @@ func TestKafkaPartitionIsNotShownAsAMirror(t *testing.T) {
 	for name, want := range map[string]string{"kafka/clicks/0": "\tinsync (min 1)\t", "amqp/q/%2F/jobs": "\tmirror\t"} {
 		var line strings.Builder
 		s := streamStatus{Stream: health.Stream{Name: name, Mode: "mirror"}}
-		if s.print(&line); !strings.Contains(line.String(), want) {
+		s.print(&line, false)
+		if !strings.Contains(line.String(), want) {
 			t.Errorf("got %q, want %q", line.String(), want)
 		}
 	}
@@ -54,7 +55,7 @@ Two.
 The sizes and offsets of 1 partition have not been reported.
 
 IF THE BUCKET FAILS  UNREADABLE OFFSETS  SIZE
-kafka/clicks/0       10 to 1999          2.0 GB
+clicks/0             10 to 1999          2.0 GB
 and 2 more (see trine status --at-risk)
 `
 	if got := string(s.screen(&statusOptions{})); !strings.HasSuffix(got, want) {
@@ -69,5 +70,44 @@ func TestHeadlineCountsInternalTopicsAtRisk(t *testing.T) {
 	s.headline(&b)
 	if want := "1 internal topic is at risk."; !strings.Contains(b.String(), want) {
 		t.Errorf("got %q, want it to contain %q", b.String(), want)
+	}
+}
+
+func TestStatusSummarizesInternalStateAfterTheUsersObjects(t *testing.T) {
+	var s clusterStatus
+	s.Look = []health.Look{
+		{State: "down", Protocol: "rocketmq", Kind: "topic", Count: 1, Internal: 1, Names: []string{"%RETRY%a"}, Why: "outage"},
+		{State: "at_risk", Protocol: "amqp", Count: 17, Names: []string{"amqp/mqtt/sessions/0"}, Why: "outage", Then: "stops"},
+		{State: "at_risk", Protocol: "kafka", Kind: "topic", Count: 2, Internal: 1, Names: []string{"orders", "__consumer_offsets"},
+			Why: "outage", Then: "stops"},
+		{State: "at_risk", Protocol: "rocketmq", Count: 1, Names: []string{"offsets"}, Why: "outage", Then: "loses"},
+		{State: "at_risk", Protocol: "amqp", Kind: "queue", VHost: "shop", Count: 1, Names: []string{"carts"}, Why: "outage", Then: "stops"},
+	}
+	s.Repairs = []health.Repair{{Text: "blocked", Minor: true}}
+	s.Streams = []streamStatus{{Stream: health.Stream{Name: "amqp/q/shop/carts", Queue: true, Mode: "single"}}}
+	screen := func(o statusOptions) string {
+		return regexp.MustCompile(`  +`).ReplaceAllString(string(s.screen(&o)), "|")
+	}
+	const want = `
+DOWN|REASON
+internal|RocketMQ state|outage
+
+AT RISK|REASON|IF ANOTHER NODE FAILS
+topic|orders|outage|stops
+queue (vhost shop)|carts|outage|stops
+internal|Kafka and MQTT state|outage|stops
+internal|RocketMQ state|outage|loses
+
+KIND|NAME|MODE|LEADER|EPOCH|IN SYNC|REPLICAS (LAG)
+queue|carts (vhost shop)|single|none|0|0 of 0|
+`
+	if got := screen(statusOptions{}); !strings.HasSuffix(got, want) {
+		t.Errorf("got:\n%s\nwant:%s", got, want)
+	}
+	detailed := screen(statusOptions{atRisk: true, all: true})
+	for _, want := range []string{"internal|__consumer_offsets|", "amqp/mqtt/sessions/0 and 16 more", "|amqp/q/shop/carts\n"} {
+		if !strings.Contains(detailed, want) {
+			t.Errorf("%q is missing from:\n%s", want, detailed)
+		}
 	}
 }

@@ -54,7 +54,7 @@ func TestReplacedDiskProcedureEndsWithAHealthyCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	start(3)
-	if out := run("status"); !strings.Contains(out, "classic and 1 more were on replaced disks") {
+	if out := run("status"); !strings.Contains(out, `queue "classic" and 1 more were on replaced disks`) {
 		t.Fatalf("status does not name the lost queues:\n%s", out)
 	}
 	run("stream", "elect", "--replaced-disks", "--yes")

@@ -27,7 +27,15 @@ type Repair struct {
 	Replicas  int              `json:"replicas"`            // that remain on the node
 	Obstacles []RepairObstacle `json:"obstacles,omitempty"`
 	Text      string           `json:"text"`
+
+	// Minor is set early in an outage if there is nothing to repair, as with three replicas on three nodes.
+	// Status and the console then omit the repair.
+	Minor bool `json:"minor,omitempty"`
 }
+
+// minorRepairLimit is the longest time for which a repair is minor. The alert TrineRepairBlocked fires then, and
+// refers to the status.
+const minorRepairLimit = 30 * time.Minute
 
 // RepairObstacle counts the replicas that are not replaced for one reason.
 type RepairObstacle struct {
@@ -47,7 +55,7 @@ var repairReasons = map[core.RepairReason]string{
 	core.RepairPinned:      "the placement is manual or fixed; use trine stream move or trine node remove {node}",
 	core.RepairModeChange:  "a replication mode change is in progress",
 	core.RepairNoLeader:    "no replica can lead, and node {node} may have the only copy of acknowledged messages",
-	core.RepairNoTarget:    "no other node can take a replica; restart node {node}, add a node, or free up disk space",
+	core.RepairNoTarget:    "every other node already has a replica or cannot take one; restart node {node} or add a node",
 	core.RepairZoneSpread:  "the replicas would be spread less evenly over zones; add a node in the zone of node {node}, or free up disk space there",
 }
 
@@ -64,39 +72,60 @@ func repairsOf(c front.Cluster, nodes []core.NodeInfo, streams []*core.Stream, n
 	if !slices.ContainsFunc(nodes, func(n core.NodeInfo) bool { return !n.Alive }) || !forecast.NewOutlook(nodes).Majority() {
 		return nil
 	}
-	enabled := RepairAfterOf(c).Enabled
+	after, minorFor := RepairAfterOf(c), minorRepairLimit
+	if after.Enabled {
+		minorFor = min(minorFor, time.Duration(after.AfterMs)*time.Millisecond)
+	}
 	for i := range nodes {
 		n := &nodes[i]
 		if n.Alive || n.Removed || n.Draining {
 			continue
 		}
 		d, _ := c.Get(core.RepairKey(n.Node))
-		switch r := core.DecodeRepair(d.Value); {
-		case !enabled:
-			if count := replicatedOn(n.Node, streams); count > 0 {
-				all = append(all, describeRepair(&core.Repair{Node: n.Node, State: core.RepairOff, Replicas: count}, now))
+		r := core.DecodeRepair(d.Value)
+		if !after.Enabled {
+			r = core.Repair{Node: n.Node, State: core.RepairOff, Replicas: replicatedOn(n.Node, streams)}
+			if r.Replicas == 0 {
+				continue
 			}
-		case r.Node == n.Node && r.Failure == n.Revision && r.State != core.RepairOff:
-			all = append(all, describeRepair(&r, now))
+		} else if r.Node != n.Node || r.Failure != n.Revision || r.State == core.RepairOff {
+			continue
 		}
+		repair := describeRepair(&r, streams, now)
+		repair.Minor = (r.State == core.RepairBlocked || r.State == core.RepairOff) &&
+			now.Sub(time.UnixMilli(int64(n.Since))) < minorFor && !hasSpareNode(n.Node, nodes, streams)
+		all = append(all, repair)
 	}
 	return all
+}
+
+// hasSpareNode reports whether a replicated stream on a node has fewer replicas than the cluster has data nodes.
+func hasSpareNode(id core.NodeID, nodes []core.NodeInfo, streams []*core.Stream) bool {
+	dataNodes := 0
+	for i := range nodes {
+		dataNodes += one(!nodes[i].Removed && !nodes[i].Witness)
+	}
+	return slices.ContainsFunc(streams, func(s *core.Stream) bool { return len(s.Members) < dataNodes && isReplicatedOn(id, s) })
+}
+
+func isReplicatedOn(id core.NodeID, s *core.Stream) bool {
+	return len(s.Members) > 1 && slices.ContainsFunc(s.Members, func(m core.Member) bool { return m.Node == id })
 }
 
 // replicatedOn counts the streams that have a replica on a node and at least one elsewhere.
 func replicatedOn(id core.NodeID, streams []*core.Stream) (n int) {
 	for _, s := range streams {
-		n += one(len(s.Members) > 1 && slices.ContainsFunc(s.Members, func(m core.Member) bool { return m.Node == id }))
+		n += one(isReplicatedOn(id, s))
 	}
 	return n
 }
 
-func describeRepair(r *core.Repair, now time.Time) Repair {
+func describeRepair(r *core.Repair, streams []*core.Stream, now time.Time) Repair {
 	out := Repair{Node: r.Node, State: r.State, BeginsAt: r.BeginsAt, Replicas: r.Replicas}
 	replaceable := r.Replicas
 	for _, o := range r.Obstacles {
 		replaceable -= o.Replicas
-		which := o.Example
+		which := findLabel(streams, o.Example)
 		if o.Replicas > 1 {
 			which += fmt.Sprintf(" and %d more", o.Replicas-1)
 		}

@@ -33,7 +33,7 @@ func TestStatusDescribesTheRepairOfTheCurrentOutage(t *testing.T) {
 	}
 	streams := []*core.Stream{{Members: []core.Member{{Node: 1}, {Node: 3}}}, {Members: []core.Member{{Node: 3}}}}
 	pinned := []core.RepairObstacle{{Reason: core.RepairPinned, Replicas: 2, Example: "kafka/a/0"}}
-	const pinnedText = "cannot repair kafka/a/0 and 1 more: the placement is manual or fixed; use trine stream move or trine node remove 3"
+	const pinnedText = "cannot repair topic \"a\" partition 0 and 1 more: the placement is manual or fixed; use trine stream move or trine node remove 3"
 	for _, c := range []struct {
 		delay    core.Time
 		record   core.Repair
@@ -48,7 +48,7 @@ func TestStatusDescribesTheRepairOfTheCurrentOutage(t *testing.T) {
 			[]string{"automatic repair of 2 replicas on node 3 is blocked", pinnedText}, "[0 0 2 0]"},
 		{core.Hour, core.Repair{Failure: 7, State: core.RepairBlocked, Replicas: 1,
 			Obstacles: []core.RepairObstacle{{Reason: core.RepairNoSpace, Replicas: 1, Example: "kafka/a/0", Target: 2, Bytes: 300 << 20}}},
-			[]string{"automatic repair of 1 replica on node 3 is blocked", "cannot repair kafka/a/0: not enough disk space; " +
+			[]string{"automatic repair of 1 replica on node 3 is blocked", "cannot repair topic \"a\" partition 0: not enough disk space; " +
 				"restart node 3, add a node, or free up 315 MB, starting with node 2"}, "[0 0 1 0]"},
 		{core.Hour, core.Repair{Failure: 4, State: core.RepairCompleted}, nil, "[0 0 0 0]"},
 		{0, core.Repair{Failure: 7, State: core.RepairRunning, Replicas: 2},
@@ -72,6 +72,32 @@ func TestStatusDescribesTheRepairOfTheCurrentOutage(t *testing.T) {
 		}
 		if !slices.Equal(got, c.want) || fmt.Sprint(replicas) != c.replicas {
 			t.Errorf("%+v: %q and the metrics %v, want %q and %s", c.record, got, replicas, c.want, c.replicas)
+		}
+	}
+}
+
+func TestRepairIsMinorOnlyWithoutASpareNodeAndEarlyInTheOutage(t *testing.T) {
+	for name, c := range map[string]struct {
+		replicas []core.NodeID
+		delay    core.Time
+		downFor  time.Duration
+		want     bool
+	}{
+		"replicas on all nodes": {[]core.NodeID{1, 2, 3}, core.Hour, time.Minute, true},
+		"only replica":          {[]core.NodeID{3}, core.Hour, time.Minute, true},
+		"repair is off":         {[]core.NodeID{1, 2, 3}, 0, time.Minute, true},
+		"spare node":            {[]core.NodeID{1, 3}, core.Hour, time.Minute, false},
+		"delay has passed":      {[]core.NodeID{1, 2, 3}, core.Minute, time.Minute, false},
+		"alert has fired":       {[]core.NodeID{1, 2, 3}, core.Hour, 30 * time.Minute, false},
+	} {
+		now, nodes := time.Now(), three("alive", "alive", "dead")
+		nodes[2].Since = core.Stamp(now.Add(-c.downFor).UnixMilli())
+		record := core.Repair{Node: 3, Failure: nodes[2].Revision, State: core.RepairBlocked, Replicas: 1}
+		cluster := storedEntries{values: map[string][]byte{core.RepairDelayKey: core.EncodeRepairDelay(c.delay),
+			core.RepairKey(3): wire.Append(nil, record.Fields)}}
+		streams := []*core.Stream{on("kafka/a/0", core.Majority(3), false, c.replicas...)}
+		if got := repairsOf(cluster, nodes, streams, now); len(got) != 1 || got[0].Minor != c.want {
+			t.Errorf("%s: got %+v, want one repair with Minor=%t", name, got, c.want)
 		}
 	}
 }

@@ -55,8 +55,7 @@ func describeLoss(streams front.Streams, incident *core.LossIncident) string {
 	var objects []sharing.Object
 	counts := map[sharing.Object]int{}
 	for _, e := range incident.Examples {
-		deleted := &core.Stream{Definition: core.Definition{Name: e.Stream, Queue: &core.QueueSettings{}}}
-		o := sharing.ObjectOf(cmp.Or(streams.Lookup(e.Stream), deleted))
+		o := sharing.ObjectOf(cmp.Or(streams.Lookup(e.Stream), placeholder(e.Stream)))
 		o.Part = ""
 		if counts[o] == 0 {
 			objects = append(objects, o)
@@ -67,11 +66,7 @@ func describeLoss(streams front.Streams, incident *core.LossIncident) string {
 	var names []string
 	unnamed := incident.Streams
 	for _, o := range objects[:min(len(objects), lossNamesShown)] {
-		name := fmt.Sprintf("%s %q", cmp.Or(o.Kind, "internal stream"), o.Name)
-		if o.VHost != "" && o.VHost != "/" {
-			name += fmt.Sprintf(" in vhost %q", o.VHost)
-		}
-		names = append(names, name)
+		names = append(names, objectLabel(o))
 		unnamed -= counts[o]
 	}
 	subject, verb := strings.Join(names, ", "), "may have lost"

@@ -22,7 +22,8 @@ type Look struct {
 	Kind     string   `json:"kind"`
 	VHost    string   `json:"vhost,omitempty"`
 	Count    int      `json:"count"`
-	Names    []string `json:"names"` // the first of them; of a topic with how many of its parts
+	Internal int      `json:"internal,omitempty"` // how many of Count are internal; they are named last
+	Names    []string `json:"names"`              // the first of them; of a topic with how many of its parts
 	Why      string   `json:"why"`
 	Then     string   `json:"then,omitempty"` // what the failure of another node means, where that hurts most
 }
@@ -333,7 +334,9 @@ func (l *looks) lines(names int) []Look {
 			all = append(all, Look{State: o.state, Protocol: string(o.Protocol), Kind: o.Kind, VHost: o.VHost,
 				Names: []string{}, Why: o.why, Then: o.then})
 		}
-		if all[i].Count++; len(all[i].Names) < names {
+		all[i].Count++
+		all[i].Internal += one(o.Internal)
+		if len(all[i].Names) < names {
 			all[i].Names = append(all[i].Names, o.named())
 		}
 	}

@@ -65,5 +65,5 @@ func rebalancingWarnings(c front.Cluster) []Warning {
 		return nil
 	}
 	return []Warning{{Kind: "rebalancing", Text: fmt.Sprintf("rebalancing is blocked: node %d needs %s more free disk space for a replica of %s",
-		o.Target, english.Bytes(o.Bytes), o.Example)}}
+		o.Target, english.Bytes(o.Bytes), streamLabel(placeholder(o.Example)))}}
 }

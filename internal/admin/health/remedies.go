@@ -48,9 +48,9 @@ func stranded(st *core.Stream, is *Stream, nodes []core.NodeInfo) (Stranded, boo
 }
 
 // addStrandedStep names the command that brings the stranded streams back.
-func (h *Report) addStrandedStep() {
+func (h *Report) addStrandedStep(streams []*core.Stream) {
 	if n := len(h.Stranded); n > 0 {
-		what := h.Stranded[0].Stream
+		what := findLabel(streams, h.Stranded[0].Stream)
 		if n > 1 {
 			what += fmt.Sprintf(" and %d more", n-1)
 		}

@@ -134,7 +134,7 @@ func sum(clock core.Now, self core.NodeID, nodes []core.NodeInfo, found []*core.
 	h.pendingVoters = pendingVoters(nodes)
 	h.stalls.addMetadata(o.Metadata())
 	h.reasons(l)
-	h.addStrandedStep()
+	h.addStrandedStep(found)
 	h.addReplicationStep(l.reduced)
 	h.steps(nodes)
 	h.addOutages(said)

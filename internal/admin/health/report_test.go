@@ -140,7 +140,10 @@ func TestHealthNamesInternalTopicsLast(t *testing.T) {
 	nodes := three("alive", "alive", "dead")
 	got := looked(nodes, streams, answering(nodes)).Look
 	if want := []string{"orders", "payments", "__consumer_offsets"}; len(got) != 1 || !slices.Equal(got[0].Names, want) {
-		t.Errorf("got %+v, want one line with the names %q", got, want)
+		t.Fatalf("got %+v, want one line with the names %q", got, want)
+	}
+	if got[0].Internal != 2 {
+		t.Errorf("got %d internal topics, want 2", got[0].Internal)
 	}
 }
 

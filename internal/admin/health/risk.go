@@ -3,6 +3,7 @@ package health
 import (
 	"cmp"
 	"context"
+	"maps"
 	"net/url"
 	"slices"
 	"strconv"
@@ -146,14 +147,16 @@ func worst(all map[sharing.Object]*AtRisk, is sharing.Object, worse bool) *AtRis
 	return one
 }
 
+// listedAtRisk sorts the entries by severity, and then puts internal ones last, because only the first few are shown.
 func listedAtRisk(all map[sharing.Object]*AtRisk) []AtRisk {
-	list := make([]AtRisk, 0, len(all))
-	for _, one := range all {
-		list = append(list, *one)
-	}
-	slices.SortFunc(list, func(a, b AtRisk) int {
-		return cmp.Or(cmp.Compare(a.State, b.State), cmp.Compare(a.What, b.What), cmp.Compare(a.Protocol, b.Protocol),
-			cmp.Compare(a.VHost, b.VHost), cmp.Compare(a.Name, b.Name))
+	keys := slices.SortedFunc(maps.Keys(all), func(a, b sharing.Object) int {
+		return cmp.Or(one(a.Internal)-one(b.Internal), cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.VHost, b.VHost),
+			cmp.Compare(a.Name, b.Name))
 	})
+	list := make([]AtRisk, 0, len(all))
+	for _, key := range keys {
+		list = append(list, *all[key])
+	}
+	slices.SortStableFunc(list, func(a, b AtRisk) int { return cmp.Or(cmp.Compare(a.State, b.State), cmp.Compare(a.What, b.What)) })
 	return list
 }

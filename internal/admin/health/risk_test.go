@@ -21,8 +21,8 @@ func TestFurtherFailuresNameWhatStopsAndWhatIsLost(t *testing.T) {
 	}{
 		{[]string{"alive", "alive", "alive"}, []core.NodeID{2}, "stops [{amqp queue / mails down [2]  0}] loses [{amqp queue / mails  [] all 0}]"},
 		{[]string{"alive", "alive", "alive"}, []core.NodeID{3},
-			"stops [{kafka topic  __consumer_offsets down [3]  1} {kafka topic  clicks down [3]  1}] " +
-				"loses [{kafka topic  __consumer_offsets  [] all 1} {kafka topic  clicks  [] all 1}]"},
+			"stops [{kafka topic  clicks down [3]  1} {kafka topic  __consumer_offsets down [3]  1}] " +
+				"loses [{kafka topic  clicks  [] all 1} {kafka topic  __consumer_offsets  [] all 1}]"},
 		{[]string{"alive", "dead", "alive"}, []core.NodeID{3},
 			"stops [{amqp queue / orders down [2 3]  0} {kafka topic  clicks down [2 3]  2}] loses [{kafka topic  clicks  [] all 1}]"},
 	} {

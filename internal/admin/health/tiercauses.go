@@ -102,10 +102,11 @@ func (h *Report) addTierProblems(n core.NodeID, problems []tier.Problem, f *tier
 		byKind[kind] = append(byKind[kind], p)
 	}
 	subject := func(all []tier.Problem) string {
+		first := findLabel(f.streams, all[0].Name)
 		if len(all) == 1 {
-			return all[0].Name
+			return first
 		}
-		return fmt.Sprintf("%s and %d more", all[0].Name, len(all)-1)
+		return fmt.Sprintf("%s and %d more", first, len(all)-1)
 	}
 	if all := byKind[causeTierFailing]; all != nil {
 		h.addTierCause(n, causeTierFailing, fmt.Sprintf("see the log of node %d, and check the bucket's permissions with trine doctor", n),
@@ -149,7 +150,7 @@ func (h *Report) addUnreadableObjects(f *tierFacts) {
 			}
 			if seen[d.Key] = true; node == 0 {
 				node, text = n.Node.Node, fmt.Sprintf("offsets %d to %d of %s cannot be read from the object %s/%s (%s)",
-					d.First, d.Last, f.streams[i].Name, n.Tier.URL, d.Key, withoutKey(d))
+					d.First, d.Last, streamLabel(f.streams[i]), n.Tier.URL, d.Key, withoutKey(d))
 			}
 		}
 	}
@@ -184,7 +185,7 @@ func (h *Report) addDamagedObjects(f *tierFacts, most int) {
 			if seen[d.Key] = true; len(seen) > most {
 				continue
 			}
-			name, object := f.streams[i].Name, n.Tier.URL+"/"+d.Key
+			name, object := streamLabel(f.streams[i]), n.Tier.URL+"/"+d.Key
 			remedy := "restore " + object + ", or "
 			if t := f.tiers[d.Stream]; t == nil || d.First >= t.Released { // below that, no replica reads its disk
 				remedy += "make a replica that still has the records the leader with trine stream move, or "

@@ -15,6 +15,7 @@ import (
 // acknowledged messages that this replica lacks.
 type Waiting struct {
 	Stream   string        `json:"stream"`
+	Label    string        `json:"label,omitempty"` // what clients call it
 	WaitsFor []core.NodeID `json:"waits_for"`
 	Node     core.NodeID   `json:"node"`              // has the best running replica; 0 until the replicas have reported
 	Command  string        `json:"command,omitempty"` // elects it; empty without Node, or if the name cannot be displayed
@@ -34,7 +35,7 @@ func (h *Report) addWaiting(o *forecast.Outlook, st *core.Stream, is *Stream, li
 	}
 	h.WaitingCount++
 	if len(h.Waiting) < limit {
-		w := Waiting{Stream: st.Name, WaitsFor: awaited}
+		w := Waiting{Stream: st.Name, Label: streamLabel(st), WaitsFor: awaited}
 		w.chooseReplica(st, is)
 		h.Waiting = append(h.Waiting, w)
 	}

@@ -43,8 +43,8 @@ export function charts(page, of, { protocol, vhost, name, kind, node } = {}) {
 
 /** @param {number[]} nodes */
 function missingNote(nodes) {
-  const subject = nodes.length > 1 ? `Nodes ${nodes.join(', ')} are` : `Node ${nodes[0]} is`;
-  return `${subject} unreachable or running an older release, so the charts may be incomplete.`;
+  const subject = nodes.length > 1 ? `Nodes ${nodes.join(', ')}` : `Node ${nodes[0]}`;
+  return `${subject} did not report any history, so the charts may be incomplete.`;
 }
 
 /**

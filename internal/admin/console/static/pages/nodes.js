@@ -48,7 +48,7 @@ export function causes(nodes) {
 }
 
 /** The automatic repair of nodes that are down: when it begins, that it is running, or why it cannot. */
-export const repairs = o => (o?.repairs ?? []).map(r => notice(r.state === 'completed' ? 'ok' : 'warn', html`<p><b>${sentence(r.text)}</b></p>
+export const repairs = o => (o?.repairs ?? []).filter(r => !r.minor).map(r => notice(r.state === 'completed' ? 'ok' : 'warn', html`<p><b>${sentence(r.text)}</b></p>
   ${(r.obstacles ?? []).map(obstacle => html`<p>${sentence(obstacle.text)}</p>`)}`));
 
 export const diskFree = n => {

@@ -57,7 +57,7 @@ function waiting(o) {
   const first = o.waiting?.[0];
   if (!first) return nothing;
   return notice('warn', html`<div class="remedy">
-    <p>${first.stream} is waiting for ${first.waits_for.map(n => `node ${n}`).join(' and ')}, which may have acknowledged messages.
+    <p>The ${first.label} is waiting for ${first.waits_for.map(n => `node ${n}`).join(' and ')}, which may have acknowledged messages.
       ${first.node ? `If a restart is not possible, elect the replica on node ${first.node} to continue without those messages.`
         : 'The running replicas have not all reported their logs yet.'}</p>
     ${commandLine(first.command)}
@@ -129,6 +129,9 @@ function reason(r) {
   return sentence(r.because);
 }
 
+/** Formats a number of clients. The overview omits it both if it is zero and if it was not reported in time. */
+const clientCount = (o, n) => (o.missing?.includes('clients') ? none : count(n ?? 0));
+
 function figures(o) {
   const last = o.history?.at(-1) ?? {};
   const sum = key => {
@@ -139,7 +142,7 @@ function figures(o) {
   const growth = before && last.waiting !== undefined ? (last.waiting - before.waiting) / ((last.at - before.at) / 1000) : undefined;
   return facts(['In', rate(sum('in'))], ['Out', rate(sum('out'))],
     ['Ready messages', count(sum('waiting')), growth === undefined ? nothing : change(growth)],
-    ['Queues and topics', count(sum('objects'))], ['Clients', count(sum('distinct_clients')),
+    ['Queues and topics', count(sum('objects'))], ['Clients', clientCount(o, sum('distinct_clients')),
       o.refused_10m ? html`<a href="#/events">${count(o.refused_10m)} rejected in the last 10 min</a>` : nothing]);
 }
 
@@ -163,14 +166,13 @@ function looks(o, page) {
 }
 
 function byProtocol(o, page) {
-  const counted = Object.values(o.totals).some(t => t.clients !== undefined); // what has none is left out
   return section('By protocol', table(page, { caption: 'By protocol', rows: Object.entries(o.totals), key: ([id]) => id, columns: [
   { name: 'Protocol', short: true, cell: ([id]) => html`<a href=${to('queues', { protocol: id })}>${protocols[id] ?? id}</a>` },
   { name: 'Queues and topics', number: true, cell: ([, t]) => count(t.objects) },
   { name: 'Ready', number: true, cell: ([, t]) => count(t.waiting) },
   { name: 'In', number: true, cell: ([, t]) => rate(t.in) },
   { name: 'Out', number: true, cell: ([, t]) => rate(t.out) },
-  { name: 'Clients', number: true, wide: true, cell: ([, t]) => count(t.distinct_clients ?? (counted ? 0 : undefined)) },
+  { name: 'Clients', number: true, wide: true, cell: ([, t]) => clientCount(o, t.distinct_clients) },
 ] }));
 }
 

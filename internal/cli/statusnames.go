@@ -1,0 +1,69 @@
+package cli
+
+import (
+	"cmp"
+	"slices"
+
+	"trine/internal/admin/health"
+	"trine/internal/core"
+	"trine/internal/front/interop"
+	"trine/internal/front/interop/sharing"
+)
+
+// objectOf returns what clients call the stream with a full name.
+func objectOf(name string, isQueue bool) sharing.Object {
+	st := core.Stream{Definition: core.Definition{Name: name}}
+	if isQueue {
+		st.Queue = &core.QueueSettings{}
+	}
+	return sharing.ObjectOf(&st)
+}
+
+func isInternal(s health.Stream) bool { return objectOf(s.Name, s.Queue).Internal }
+
+// stateOwners names the users of each protocol's internal streams. Among RabbitMQ's protocols, only MQTT has any.
+var stateOwners = map[string]string{"amqp": "MQTT", "kafka": "Kafka", "rocketmq": "RocketMQ", "": "Trine"}
+
+// separateInternal moves the internal streams of each state to rows without a kind, after the user's queues and topics.
+// They share a row only if the reason and the forecast are equal. They are named on request, or if they have lost data.
+func separateInternal(looks []health.Look, withNames bool) (rows []health.Look) {
+	var internal []health.Look
+	for i, l := range looks {
+		if l.Kind == "" {
+			l.Internal = l.Count // Releases before 0.11.0 do not count them.
+		}
+		own := l
+		own.Count -= l.Internal
+		own.Names = l.Names[:min(len(l.Names), own.Count)]
+		if own.Count > 0 {
+			rows = append(rows, own)
+		}
+		if l.Internal > 0 {
+			l.Kind, l.VHost, l.Count, l.Names = "", "", l.Internal, l.Names[len(own.Names):]
+			internal = append(internal, l)
+		}
+		if i+1 == len(looks) || looks[i+1].State != l.State {
+			if !withNames && l.State != "damaged" {
+				internal = summarizeInternal(internal)
+			}
+			rows, internal = append(rows, internal...), nil
+		}
+	}
+	return rows
+}
+
+// summarizeInternal returns one row, such as "Kafka and MQTT state", for each reason and forecast.
+func summarizeInternal(looks []health.Look) (rows []health.Look) {
+	for _, l := range looks {
+		i := slices.IndexFunc(rows, func(row health.Look) bool { return row.Why == l.Why && row.Then == l.Then })
+		if i < 0 {
+			i, rows = len(rows), append(rows, health.Look{State: l.State, Why: l.Why, Then: l.Then, Count: 1})
+		}
+		rows[i].Names = append(rows[i].Names, cmp.Or(stateOwners[l.Protocol], l.Protocol))
+	}
+	for i := range rows {
+		slices.Sort(rows[i].Names)
+		rows[i].Names = []string{interop.Words(slices.Compact(rows[i].Names), "and") + " state"}
+	}
+	return rows
+}
