@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -196,12 +197,17 @@ func (c *commands) extendPermission(user string, more permission, given func(fla
 			return cmp.Or(existing, matchNothing)
 		case existing == "" || existing == matchNothing:
 			return added
+		case inlineFlags.MatchString(existing): // they would also apply to the added pattern
+			return "(?:" + existing + ")|" + added
 		}
 		return existing + "|" + added
 	}
 	return permission{Configure: extend("configure", old.Configure, more.Configure),
 		Write: extend("write", old.Write, more.Write), Read: extend("read", old.Read, more.Read)}, nil
 }
+
+// inlineFlags matches flags such as (?i), which last until the end of their group.
+var inlineFlags = regexp.MustCompile(`\(\?[imsU-]+\)`)
 
 // matchNothing is the permission that allows no name.
 const matchNothing = "^$"
