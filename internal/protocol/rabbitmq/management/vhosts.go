@@ -162,7 +162,7 @@ func (s *server) hostChanges(name string, o object, by auth.Principal) ([]core.C
 func (s *server) removeVHost(c *call) (any, error) {
 	if h, _ := s.f.View().Host(c.arg(1)); h.Protected {
 		return nil, called(http.StatusPreconditionFailed, "precondition_failed", "virtual host '"+h.Name+
-			"' is protected from deletion; set "+protectedKey+" to false first")
+			"' is protected from deletion; to allow it, send DELETE /api/vhosts/NAME/deletion/protection")
 	}
 	permissions := s.known().RemoveTenant(c.arg(1))
 	return nil, c.update(s.withEvents(c, append(s.f.View().RemoveHost(c.arg(1)), permissions...), func(told func(error)) {
