@@ -94,6 +94,9 @@ func (c *copier) located(s *stream, p core.Progress) {
 	}
 	delete(c.unlocated, s.ID)
 	s.located, s.end, s.sourceEpoch, s.trimmed = true, p.Committed, p.SourceEpoch, p.Start
+	if s.full != nil && s.end != s.full.end {
+		c.leaveFull(s)
+	}
 	if s.retryAt == 0 && s.known { // after a failed append, the problem lasts until an append succeeds
 		c.f.setProblem(s, "")
 	}
@@ -284,6 +287,9 @@ func (c *copier) storePart(p *fetchedPart, r *fetchResult, seeded bool, done fun
 func (c *copier) append(s *stream, appends []core.Append, end core.Offset, done func()) {
 	epoch := appends[len(appends)-1].Copied.SourceEpoch
 	c.f.w.env.Append(appends, func(err error) {
+		if core.KindOf(err) == core.Full && s.located {
+			s.full = &fullCopy{end: s.end, verified: s.verified}
+		}
 		if err != nil {
 			c.postpone(s, err.Error())
 			c.relocate(s)
@@ -297,6 +303,7 @@ func (c *copier) append(s *stream, appends []core.Append, end core.Offset, done 
 }
 
 func (c *copier) succeed(s *stream) {
+	c.leaveFull(s)
 	if s.retryAt = 0; s.known {
 		c.f.setProblem(s, "")
 	}
@@ -375,7 +382,7 @@ func (p *fetchedPart) emptyUntil(r *fetchResult) core.Offset {
 
 // acceptGap handles records that the source no longer has, and reports whether the copy can continue.
 func (c *copier) acceptGap(s *stream, trimmed bool) bool {
-	if s.Queue != nil || trimmed {
+	if s.full == nil && (s.Queue != nil || trimmed) { // see leaveFull
 		c.f.rounds.foundGap()
 	}
 	w := c.f.w

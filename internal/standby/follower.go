@@ -77,6 +77,8 @@ type stream struct {
 	since     core.Time // when the problem began
 	diverged  bool
 	lostFrom  core.Offset // if diverged: where the source's records may differ
+
+	full *fullCopy // set while this cluster has no disk space or memory for the next records
 }
 
 const (

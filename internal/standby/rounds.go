@@ -335,6 +335,10 @@ func (r *rounds) settleAll(class Class) {
 		case s == nil || s.class != class:
 		case c.leftOut[id] || !s.reached(p.Committed):
 			r.postpone(p)
+			if c.leftOut[id] && s.mayFreeSpace() {
+				pending++
+				r.settle(s, deletionsBelow(p, s.full.end), applied)
+			}
 		default:
 			pending++
 			r.settle(s, p, applied)
