@@ -53,6 +53,9 @@ func (d *documents) convert() (cs []core.Change) {
 		case "rocket/topic":
 			ch.Value = interop.Edit(doc.Value, d.numbers.give)
 			ch = d.named(ch)
+		case "rocket/settings":
+			target := &interop.Target{Whole: true, Document: d.s.c.Cluster().Get}
+			ch.Value, _ = interop.Find(rocketMQ).Standby.Convert(doc.Key, doc.Value, target) // it refers to nothing
 		case "kafka/producers": // below this all were given out
 			n, _ := strconv.ParseUint(string(doc.Value), 10, 64)
 			if m, _ := strconv.ParseUint(string(old.Value), 10, 64); n <= m {

@@ -1,6 +1,7 @@
 package interop
 
 import (
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,8 +12,9 @@ import (
 )
 
 const (
-	topicPrefix  = "rocket/topic/"
-	brokerPrefix = "rocket/group/"
+	topicPrefix    = "rocket/topic/"
+	brokerPrefix   = "rocket/group/"
+	settingsPrefix = "rocket/settings/"
 )
 
 var standby = interop.Standby{
@@ -27,7 +29,7 @@ var standby = interop.Standby{
 		topicPrefix:         interop.Data,
 		brokerPrefix:        interop.Data,
 		"rocket/numbers":    interop.Data,
-		"rocket/settings/":  interop.Data,
+		settingsPrefix:      interop.Data,
 		"rocket/sub/":       interop.Data, // consumer groups
 		"rocket/mode/":      interop.Data, // whether they pull or pop
 		"rocket/forbidden/": interop.Data, // topics that they may not read
@@ -117,6 +119,9 @@ func placeQueue(d *core.Definition, t *interop.Target) ([]core.NodeID, bool) {
 }
 
 func convert(key string, source []byte, t *interop.Target) (value []byte, resolved bool) {
+	if strings.HasPrefix(key, settingsPrefix) {
+		return preserveRetention(source), true
+	}
 	local, _ := t.Document(key)
 	if name, ok := strings.CutPrefix(key, brokerPrefix); ok {
 		return convertBroker(name, source, interop.ParseFields(local.Value), t), true
@@ -127,6 +132,22 @@ func convert(key string, source []byte, t *interop.Target) (value []byte, resolv
 		return value, resolved
 	}
 	return source, true
+}
+
+// preserveRetention turns the retention that another cluster's node was started with into an administrator's setting.
+// A node of this cluster that starts without one would otherwise reset it to the default, which deletes messages.
+func preserveRetention(settings []byte) []byte {
+	const retention = "fileReservedTime"
+	started, set := map[string]string{}, map[string]string{}
+	fields := interop.ParseFields(settings)
+	fields.Get("start", &started)
+	fields.Get("set", &set)
+	if started[retention] == "" || set[retention] != "" {
+		return settings
+	}
+	preserved := map[string]string{retention: started[retention]}
+	maps.Copy(preserved, set)
+	return interop.Edit(settings, func(f interop.Fields) { f.Set("set", preserved) })
 }
 
 // convertBroker copies a broker's mode. Once a cluster has placed a broker on its nodes, that placement stays.
