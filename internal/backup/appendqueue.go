@@ -14,6 +14,8 @@ const (
 	queuedBytesMax = 16 << 20
 	// runBytesMin is the least that a run counts for, which limits the number of streams that are written at once.
 	runBytesMin = 16 << 10
+	// batchBytesMin is the least that a batch counts for, because its append needs memory too.
+	batchBytesMin = 512
 )
 
 // run is consecutive batches of one stream and producer.
@@ -50,7 +52,7 @@ func (q *appendQueue) add(ctx context.Context, st *staged, next run) error {
 		return nil
 	}
 	for _, a := range next.appends {
-		next.bytes += len(a.Batch)
+		next.bytes += max(len(a.Batch), batchBytesMin)
 	}
 	next.bytes = max(next.bytes, runBytesMin)
 	q.mu.Lock()

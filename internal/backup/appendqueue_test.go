@@ -75,3 +75,16 @@ func TestAppendQueueKeepsItsFirstFailure(t *testing.T) {
 		expect(t, "error", q.flush(), errRefused)
 	})
 }
+
+func TestSmallBatchesFillTheAppendQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newAppendQueue(1<<20, func(context.Context, string, []core.Append) error {
+			time.Sleep(time.Second)
+			return nil
+		})
+		began := time.Now()
+		expect(t, "error", q.add(t.Context(), &staged{begun: map[int64]bool{}}, run{appends: make([]core.Append, 10_000)}), nil)
+		expect(t, "waited for the appends", time.Since(began) > 0, true)
+		expect(t, "error", q.flush(), nil)
+	})
+}

@@ -16,6 +16,10 @@ const (
 	farBehind     = 4096
 	appendWait    = 5 * core.Second
 	padMax        = 1 << 40 // offsets that one fetch may fill with blank batches
+
+	// appendsMax is about how many batches of one fetch are appended at a time. An append needs many times the memory
+	// of a small batch.
+	appendsMax = 2048
 )
 
 // copier fetches batches and appends them at their offsets. The end of the local log is its only cursor.
@@ -241,13 +245,37 @@ func (c *copier) store(parts []fetchedPart, results []fetchResult, seeded bool, 
 		c.fetches--
 		c.schedule()
 	})
+	batches := 0
+	for i := range results {
+		batches += len(results[i].Batches)
+	}
+	steps := batches/appendsMax + 1
 	for i := range parts {
 		p := &parts[i]
-		c.storePart(p, &results[i], seeded, func() {
+		c.storeInSteps(p, results[i], len(results[i].Batches)/steps+1, seeded, func() {
 			p.busy = false
 			stored()
 		})
 	}
+}
+
+// storeInSteps stores up to size batches at a time. It stops after an incomplete step, because the next one would
+// mistake the missing batches for a gap.
+func (c *copier) storeInSteps(p *fetchedPart, r fetchResult, size int, seeded bool, done func()) {
+	if len(r.Batches) <= size {
+		c.storePart(p, &r, seeded, done)
+		return
+	}
+	rest := r
+	r.Batches, rest.Batches = r.Batches[:size], r.Batches[size:]
+	last, err := record.Check(r.Batches[size-1])
+	c.storePart(p, &r, seeded, func() {
+		if err != nil || p.diverged || p.end != last.Next() {
+			done()
+			return
+		}
+		c.storeInSteps(p, rest, size, seeded, done)
+	})
 }
 
 func (c *copier) storePart(p *fetchedPart, r *fetchResult, seeded bool, done func()) {

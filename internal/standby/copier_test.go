@@ -424,3 +424,27 @@ func TestStreamThatThePrimaryCannotReadHasItsOwnFetches(t *testing.T) {
 		expectList(t, "streams in each fetch", parts, want...)
 	}
 }
+
+func TestManySmallBatchesAreAppendedInSteps(t *testing.T) {
+	const total = 2*appendsMax + 1
+	for _, tt := range []struct {
+		valid core.Offset // the next batch is corrupt
+		steps int
+	}{{total, 3}, {5, 1}} {
+		c := newStandby(t)
+		s := c.track("a", 0, total, nil)
+		result := fetchResult{Status: fetchOK, End: total}
+		for offset := range core.Offset(total) {
+			batch := batchAt(offset, 1, 0)
+			if offset == tt.valid {
+				batch[len(batch)-2]++
+			}
+			result.Batches = append(result.Batches, batch)
+		}
+		f := c.worker.follower
+		f.copier.store([]fetchedPart{{s, s.local, s.progress, noLimit}}, []fetchResult{result}, false, func() { f.stopped = true })
+		c.run(0)
+		expectEqual(t, "steps", len(c.operations), tt.steps)
+		expectEqual(t, "end of the copy", s.end, tt.valid)
+	}
+}
