@@ -90,6 +90,10 @@ func (c *Catalog) applyDrain(r *reader) Result {
 	case !slices.ContainsFunc(c.nodeIDs, func(id core.NodeID) bool { return id != d.Node && c.takes(id) }):
 		return refused(core.Unavailable, "", "no other node is available to take over from node %d", d.Node)
 	}
+	if needing := c.streamsThatNeedWitness(n); len(needing) > 0 {
+		return refused(core.Unavailable, "", "witness %d is required for the majority of %s; "+
+			"first restart or remove the nodes that are down", d.Node, c.namesOf(needing))
+	}
 	n.draining, n.fewer = true, d.Fewer
 	c.changedNodes()
 	c.growVotes(growMax) // a witness's go to another, if there is one

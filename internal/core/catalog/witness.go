@@ -90,6 +90,30 @@ func (c *Catalog) witness(st *stream) bool {
 	return true
 }
 
+// neededWitnessStaysFrom is the cluster version from which a witness cannot be drained while streams depend on its vote.
+const neededWitnessStaysFrom = 16
+
+// streamsThatNeedWitness returns the streams that would lose their majority if n were drained, because half of their
+// replicas are down and no other witness can take over.
+func (c *Catalog) streamsThatNeedWitness(n *node) (ids []core.StreamID) {
+	replaces := func(id core.NodeID) bool { return id != n.Node && c.mayVote(id) && c.IsWitness(c.nodes[id].Disk) }
+	if c.version < neededWitnessStaysFrom || !n.alive || !c.IsWitness(n.Disk) || slices.ContainsFunc(c.nodeIDs, replaces) {
+		return nil
+	}
+	for _, id := range c.ids.list() {
+		st, running := c.streams[id], 0
+		for _, m := range st.Members {
+			if c.standing(m.Disk) {
+				running++
+			}
+		}
+		if st.Witness.Disk == n.Disk && 2*running == len(st.Members) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
 // pickWitness gives the witness that votes now, if its node still has that disk, else the first living one.
 func (c *Catalog) pickWitness(now core.Member) core.Member {
 	if c.IsWitness(now.Disk) && c.bound(now.Disk) && !c.nodes[now.Node].draining {

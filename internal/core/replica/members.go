@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -177,10 +178,8 @@ func (c *group) wanted() (change, core.DiskID) {
 			return addLearner, d
 		}
 	}
-	for _, m := range c.asg.Members {
-		if slices.Contains(c.members.Learners, uint64(m.Disk)) {
-			return promote, m.Disk
-		}
+	if d := c.nextLearnerToPromote(); d != 0 {
+		return promote, d
 	}
 	for _, id := range c.members.Learners {
 		if d := core.DiskID(id); !c.wished(d) && !slices.Contains(c.asg.Learners, d) {
@@ -196,6 +195,36 @@ func (c *group) wanted() (change, core.DiskID) {
 	return 0, 0
 }
 
+func (c *group) hasFailed(d core.DiskID) bool {
+	return d != c.cfg.Self && c.cfg.Failed != nil && c.cfg.Failed(d)
+}
+
+// nextLearnerToPromote returns the first learner that is to vote, or 0. A sole voter does not wait for a failed learner if
+// another one can store a second copy of its commits.
+func (c *group) nextLearnerToPromote() (first core.DiskID) {
+	for _, m := range c.asg.Members {
+		if !slices.Contains(c.members.Learners, uint64(m.Disk)) {
+			continue
+		}
+		if len(c.members.Voters) > 1 || !c.hasFailed(m.Disk) && !c.isWitness(m.Disk) {
+			return m.Disk
+		}
+		first = cmp.Or(first, m.Disk)
+	}
+	return first
+}
+
+// neededForMajority reports whether d is a running voter without which half or more of the voters would be failed ones.
+func (c *group) neededForMajority(d core.DiskID) bool {
+	failed := 0
+	for _, id := range c.members.Voters {
+		if c.hasFailed(core.DiskID(id)) {
+			failed++
+		}
+	}
+	return c.Votes(d) && !c.hasFailed(d) && 2*failed >= len(c.members.Voters)-1
+}
+
 // nextVoterToRemove returns the unwanted voter that is furthest behind, or 0 if there is none besides the leader.
 // Removing a healthy voter before one that is down could leave the group without a majority.
 func (c *group) nextVoterToRemove() core.DiskID {
@@ -208,8 +237,11 @@ func (c *group) nextVoterToRemove() core.DiskID {
 	return next
 }
 
-// lagsBehind reports whether a has less of the log than b, or as much and has been silent for longer.
+// lagsBehind reports whether only a has failed, or else has less of the log than b, or as much and has been silent for longer.
 func (c *group) lagsBehind(a, b core.DiskID) bool {
+	if c.hasFailed(a) != c.hasFailed(b) { // an idle group cannot tell that from their progress
+		return c.hasFailed(a)
+	}
 	if c.node == nil {
 		return false
 	}
@@ -242,7 +274,7 @@ func (c *group) reconfigure() {
 	case ch == remove && d == c.cfg.Self:
 		c.Yield(c.now, 0)
 		return
-	case ch == promote && !c.ripe(d):
+	case ch == promote && !c.ripe(d), ch == remove && c.neededForMajority(d):
 		return
 	}
 	es := []core.Entry{{Kind: core.EntryMembers, Data: encodeChange(ch, d)}}

@@ -14,6 +14,7 @@ import (
 
 const (
 	sealWait     = 40 * core.Millisecond // for all reachable replicas to have a committed seal
+	halfWait     = core.Second           // the same if only half of the replicas have it
 	forcedEpochs = 1 << 10               // a forced election skips these, because clients may know epochs that its replica does not
 )
 
@@ -27,9 +28,10 @@ type Replica struct {
 
 // seal is the last entry of a generation, as appended by the current leader.
 type seal struct {
-	index       core.Index
-	committedAt core.Time
-	proposed    bool
+	index             core.Index
+	committedAt       core.Time
+	proposed          bool
+	flushing, flushed bool
 }
 
 // StepDown forgets the seal. The next leader appends its own, which keeps any entries that follow this one.
@@ -60,6 +62,7 @@ func (m *Manager) Advance(r *Replica) {
 	if s.committedAt == 0 {
 		s.committedAt = now
 		r.Loop.After(sealWait, r.Mark)
+		r.Loop.After(halfWait, r.Mark)
 	}
 	members, sealed, waiting := slices.Clone(r.Def.Members), 0, false
 	for _, p := range r.Log.Progress(now) { // Raft can commit the seal before the leader itself has stored it
@@ -71,7 +74,12 @@ func (m *Manager) Advance(r *Replica) {
 			waiting = waiting || m.Peers.Reachable(members[i].Node)
 		}
 	}
-	if waiting && now-s.committedAt < sealWait || sealed <= len(members)/2 {
+	half, waited := 2*sealed == len(members), now-s.committedAt
+	if 2*sealed < len(members) || waiting && (waited < sealWait || half && waited < halfWait) {
+		return
+	}
+	if half && r.Flush == core.FlushLazy && !s.flushed {
+		r.flushSeal()
 		return
 	}
 	s.proposed = true
@@ -82,6 +90,20 @@ func (m *Manager) Advance(r *Replica) {
 			s.proposed = false
 		}
 	}))
+}
+
+// flushSeal flushes the leader's log. It may become the only voter, so a power failure must not take entries from it that
+// another replica has committed.
+func (r *Replica) flushSeal() {
+	s := r.seal
+	if s.flushing || r.Log.Status().Persisted < s.index {
+		return
+	}
+	s.flushing = true
+	r.Submit(storage.Write{Write: core.Write{Sync: true}, Done: func() {
+		s.flushed = true
+		r.Mark()
+	}})
 }
 
 func (r *Replica) appendSeal() bool {

@@ -235,6 +235,9 @@ func (r *Replica) Submit(w Write) {
 func (r *Replica) start(w Write, id uint64, reserve core.Reserve) {
 	r.attempt, r.inflight = cmp.Or(r.attempt, id), r.inflight+1
 	w.Attempt, w.Road = r.attempt, r.Flush
+	if w.Sync {
+		w.Road = core.FlushEach
+	}
 	r.unsynced = r.unsynced || r.Flush == core.FlushLazy
 	r.writer.track(id, &w)
 	w.ID, w.Reserve = id, reserve
