@@ -7,6 +7,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"trine/internal/front/fronttest"
+	"trine/internal/protocol/rabbitmq/topology"
 )
 
 func TestDeletionProtectionKeepsTheOtherFieldsOfAVirtualHost(t *testing.T) {
@@ -24,6 +25,16 @@ func TestDeletionProtectionKeepsTheOtherFieldsOfAVirtualHost(t *testing.T) {
 		s.want(204, "DELETE", path+"/deletion/protection", nil)
 		s.want(204, "DELETE", path, nil)
 		s.want(404, "POST", path+"/deletion/protection", nil)
+	}
+}
+
+func TestRemovalOfTheProtectionIsAudited(t *testing.T) {
+	effect := &topology.Effect{Kind: topology.VHostObject, Name: "shop", Existed: true}
+	for old, want := range map[string]string{`{}`: "", `{"protected_from_deletion":true}`: "false"} {
+		got := definitionRecords(effect, []byte(old))[0].Details[protectedKey]
+		if got != want {
+			t.Errorf("after %s, the record has the value %q, want %q", old, got, want)
+		}
 	}
 }
 

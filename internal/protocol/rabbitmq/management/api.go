@@ -23,7 +23,7 @@ import (
 // answerMax is how long a request waits for the cluster.
 const answerMax = 10 * time.Second
 
-// inspectMax is how long a list waits for a queue that may never respond.
+// inspectMax is how long a request waits for a queue's counts, unless slowQueueWait applies.
 const inspectMax = time.Second
 
 // bodyMax bounds what a request may send.

@@ -41,8 +41,12 @@ func definitionRecords(e *topology.Effect, old []byte) []audit.Record {
 	var r audit.Record
 	switch {
 	case e.Kind == topology.VHostObject:
+		protected := audit.Flag(e.Host.Protected)
+		if !e.Host.Protected && flag(decodeDocument(old), protectedKey) {
+			protected = "false"
+		}
 		r = audit.Change("vhost"+verb, e.Name, "created", audit.Flag(!e.Existed), "tags", audit.List(e.Host.Tags),
-			"default_queue_type", e.Host.QueueType, "tracing", audit.Flag(e.Host.Tracing), protectedKey, audit.Flag(e.Host.Protected))
+			"default_queue_type", e.Host.QueueType, "tracing", audit.Flag(e.Host.Tracing), protectedKey, protected)
 	case e.Kind == topology.VHostLimitsObject:
 		return hostLimitRecords(e.VHost, decodeDocument(old), decodeDocument(e.Value))
 	case e.Kind == topology.PolicyObject:

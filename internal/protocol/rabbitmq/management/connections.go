@@ -372,7 +372,7 @@ func (s *server) isActive(c *call, consumer object, node core.NodeID, known map[
 	}
 	attached, ok := known[q.Stream.ID]
 	if !ok {
-		attached = s.inspectAll(c, []*core.Stream{q.Stream})[q.Stream.ID].Consumers
+		attached = s.inspectAll(c, []*core.Stream{q.Stream}, inspectMax)[q.Stream.ID].Consumers
 		known[q.Stream.ID] = attached
 	}
 	id, _ := numeric(consumer["id"])

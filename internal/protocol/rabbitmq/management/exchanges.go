@@ -89,7 +89,7 @@ func (s *server) exchange(c *call) (any, error) {
 	}
 	all[0]["incoming"], all[0]["outgoing"] = []object{}, []object{}
 	if store := s.f.View().Store(topology.Delays, c.arg(1), exchangeName(c.arg(2))); store != nil {
-		if i, ok := s.inspectAll(c, []*core.Stream{store.Stream})[store.Stream.ID]; ok {
+		if i, ok := s.inspectAll(c, []*core.Stream{store.Stream}, inspectMax)[store.Stream.ID]; ok {
 			all[0]["messages_delayed"], all[0]["messages_overdue"] = i.Messages(), i.Forwarding
 		}
 	}

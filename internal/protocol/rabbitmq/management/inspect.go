@@ -11,13 +11,13 @@ import (
 // beyond is above every offset: a read from there says where a stream begins and ends.
 const beyond = core.Offset(1) << 60
 
-// slowQueueWait is how long a list waits for a healthy queue. Autoscalers read a missing count as an empty queue, so
+// slowQueueWait is how long a list of queues waits for a healthy one. Autoscalers read a missing count as an empty queue, so
 // a late response is better than an incomplete one.
 const slowQueueWait = 8 * time.Second
 
-// inspectAll requests the counts of queues concurrently, and omits those that fail or do not respond. All messages of
-// a stream count as ready, as in RabbitMQ.
-func (s *server) inspectAll(c *call, queues []*core.Stream) map[core.StreamID]core.QueueInfo {
+// inspectAll requests the counts of queues concurrently, and omits those that fail or do not respond. It waits up to
+// maxWait for healthy queues. All messages of a stream count as ready, as in RabbitMQ.
+func (s *server) inspectAll(c *call, queues []*core.Stream, maxWait time.Duration) map[core.StreamID]core.QueueInfo {
 	type outcome struct {
 		id core.StreamID
 		core.QueueInfo
@@ -52,7 +52,7 @@ func (s *server) inspectAll(c *call, queues []*core.Stream) map[core.StreamID]co
 			}
 		case <-ticker.C:
 			waited += inspectMax
-			if len(told) == 0 && (waited >= slowQueueWait || !s.anyHealthy(pending)) {
+			if len(told) == 0 && (waited >= maxWait || !s.anyHealthy(pending)) {
 				return infos
 			}
 		case <-c.Context().Done():

@@ -56,7 +56,7 @@ func TestListWaitsForASlowStreamOnlyWhileItIsHealthy(t *testing.T) {
 			b.SetNodes(nodes)
 			s := &server{f: amqp091.New(slowCore{b, c.delay}, amqp091.Options{Log: slog.New(slog.DiscardHandler)})}
 			start := time.Now()
-			messages := s.inspectAll(internalCall(t.Context()), []*core.Stream{stream})[stream.ID].Ready
+			messages := s.inspectAll(internalCall(t.Context()), []*core.Stream{stream}, slowQueueWait)[stream.ID].Ready
 			waited := time.Since(start)
 			if messages != c.wantMessages || waited != c.wantWait {
 				t.Errorf("%s: got %d messages after %v, want %d after %v", c.name, messages, waited, c.wantMessages, c.wantWait)

@@ -100,7 +100,7 @@ func (s *server) totals(c *call, host *string) object {
 		}
 		l.before, l.older = l.totals, l.asked
 		l.totals, l.asked = map[string]length{}, now
-		for id, i := range s.inspectAll(c, all) {
+		for id, i := range s.inspectAll(c, all, inspectMax) {
 			t := l.totals[of[id]]
 			l.totals[of[id]] = length{t[0] + i.Ready, t[1] + i.Lent, t[2] + i.Delayed + i.Forwarding}
 		}

@@ -197,7 +197,7 @@ func (k *known) inspect(all []object) {
 			ask = append(ask, k.streams[keyOf(o)])
 		}
 	}
-	k.infos = k.s.inspectAll(k.c, ask)
+	k.infos = k.s.inspectAll(k.c, ask, slowQueueWait)
 }
 
 // fill adds what queues know and what passed through them.
