@@ -231,6 +231,13 @@ func TestOutOfSyncFollowerKeepsCommittedRecordsThatTheLeaderLacks(t *testing.T) 
 		l.start(0)
 		l.start(1)
 		l.w.Run(5 * core.Second)
+		var refusal error
+		l.observer.Ask(&shard.Ask{Name: "s", Alter: &core.Alteration{Policy: new(core.Majority(2))},
+			StreamDone: func(_ *core.Stream, err error) { refusal = err }})
+		l.w.Run(3 * core.Second)
+		if core.KindOf(refusal) != core.Invalid {
+			t.Errorf("%+v: a mode change returned %v, want a refusal", c, refusal)
+		}
 		if s, got := l.stream(), l.end(1); got != kept || s.InSyncCount() != 1 || s.Losses.Possible != 1 {
 			t.Errorf("%+v: the follower has %d of %d records, with the members %v and the losses %+v", c, got, kept, s.Members, s.Losses)
 		}

@@ -124,6 +124,18 @@ func TestOnlyVoterAfterAModeChangeSurvivesAPowerFailure(t *testing.T) {
 	d.verify()
 }
 
+func TestModeChangeDoesNotBypassTheMinimumOfInSyncReplicas(t *testing.T) {
+	t.Parallel()
+	d := newDegradedStream(t, 0, 2, core.InSync(2, 2, core.FlushLazy))
+	change := &core.Alteration{Policy: new(core.Majority(2))}
+	d.client.Ask(&shard.Ask{Name: "s", Alter: change, StreamDone: func(*core.Stream, error) {}})
+	d.w.Run(3 * core.Second)
+	err := serves(d.w, d.client, d.st, core.Second)
+	if err == nil {
+		t.Errorf("one replica acknowledged a write: %+v", d.client.Streams["s"])
+	}
+}
+
 // The metadata accepts the drain, because it does not know of the failure yet.
 func TestDrainedWitnessVotesUntilTheFailedNodeReturns(t *testing.T) {
 	t.Parallel()

@@ -139,6 +139,9 @@ func (d *draft) stands(ch *core.Change) Result {
 		switch {
 		case s.changing && p.Raft() == s.policy.Raft():
 			return refused(core.Conflict, ch.Stream, "a replication mode change is in progress")
+		case p.Raft() != s.policy.Raft() && d.c.conflictPreventsModeChange(s.id):
+			return refused(core.Invalid, ch.Stream, "a replica has acknowledged messages that the leader lacks; "+
+				"choose one with `trine stream elect` before you change the mode")
 		case p.Raft() != s.policy.Raft():
 			s.changing = true
 		default:

@@ -20,6 +20,15 @@ func (c *Catalog) ProtectedFrom(id core.StreamID) core.Epoch {
 	return max(1, st.protection.from)
 }
 
+// conflictKeepsModeFrom is the cluster version from which conflictPreventsModeChange applies.
+const conflictKeepsModeFrom = 16
+
+// conflictPreventsModeChange reports whether a new generation would discard the entries that a follower keeps.
+func (c *Catalog) conflictPreventsModeChange(id core.StreamID) bool {
+	st := c.streams[id]
+	return c.version >= conflictKeepsModeFrom && st != nil && st.protection.conflict
+}
+
 // allowTruncation lets followers discard committed entries of the epochs before the given one.
 func (c *Catalog) allowTruncation(st *stream, before core.Epoch) {
 	if c.version >= core.EligibleVersion {

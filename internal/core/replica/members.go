@@ -199,14 +199,14 @@ func (c *group) hasFailed(d core.DiskID) bool {
 	return d != c.cfg.Self && c.cfg.Failed != nil && c.cfg.Failed(d)
 }
 
-// nextLearnerToPromote returns the first learner that is to vote, or 0. A sole voter does not wait for a failed learner if
-// another one can store a second copy of its commits.
+// nextLearnerToPromote returns the first learner that is to vote, or 0. It prefers a running learner, and for a sole voter
+// one that can store a second copy of its commits.
 func (c *group) nextLearnerToPromote() (first core.DiskID) {
 	for _, m := range c.asg.Members {
 		if !slices.Contains(c.members.Learners, uint64(m.Disk)) {
 			continue
 		}
-		if len(c.members.Voters) > 1 || !c.hasFailed(m.Disk) && !c.isWitness(m.Disk) {
+		if !c.hasFailed(m.Disk) && (len(c.members.Voters) > 1 || !c.isWitness(m.Disk)) {
 			return m.Disk
 		}
 		first = cmp.Or(first, m.Disk)
