@@ -95,7 +95,7 @@ func New(log *slog.Logger) *Admin {
 	a.events.Log = log
 	protection := http.NewCrossOriginProtection()
 	protection.AddInsecureBypassPattern(login.PortalRoute) // its handler checks the origin
-	a.guarded = httpaudit.Handler(a.events.Audit(), protection.Handler(forBrowsers(a.mux)))
+	a.guarded = nameDefaultExchange(httpaudit.Handler(a.events.Audit(), protection.Handler(forBrowsers(a.mux))))
 	a.mux.HandleFunc("GET /livez", a.liveness.serve)
 	a.mux.HandleFunc("GET /readyz", a.ready)
 	a.Expose(MetricsPath, metrics.Runtime())

@@ -61,7 +61,8 @@ func (s *server) implicit(host string) []topology.BindingInfo {
 	return all
 }
 
-// bound gives the bindings that a path is about.
+// bound returns the bindings that a path selects. As in RabbitMQ, a missing queue or exchange has none, but that is
+// certain only with current metadata.
 func (s *server) bound(c *call) ([]topology.BindingInfo, error) {
 	all := append(s.implicit(c.arg(1)), slices.DeleteFunc(s.f.View().Bindings(c.arg(1)), toMQTTRelay)...)
 	keep := func(topology.BindingInfo) bool { return true }
@@ -72,13 +73,13 @@ func (s *server) bound(c *call) ([]topology.BindingInfo, error) {
 			keep = func(b topology.BindingInfo) bool { return s.sees(c, b.VHost) }
 		}
 	case c.path[0] == "queues":
-		if s.f.View().Queue(c.arg(1), c.arg(2)) == nil {
+		if s.f.View().Queue(c.arg(1), c.arg(2)) == nil && !c.synced {
 			return nil, errNone
 		}
 		keep = func(b topology.BindingInfo) bool { return b.ToQueue && b.Destination == c.arg(2) }
 	case c.path[0] == "exchanges":
 		x := exchangeName(c.arg(2))
-		if s.f.View().Exchange(c.arg(1), x) == nil {
+		if s.f.View().Exchange(c.arg(1), x) == nil && !c.synced {
 			return nil, errNone
 		}
 		keep = func(b topology.BindingInfo) bool { return b.Source == x }

@@ -59,6 +59,7 @@ type call struct {
 	path    []string
 
 	atStartup bool          // the node itself imports --definitions
+	synced    bool          // a GET is being repeated with current metadata, after errNone
 	silent    []core.NodeID // running nodes whose part the last gather lacks
 }
 
@@ -210,6 +211,7 @@ func (s *server) serve(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, unsure(err)
 	}
+	c.synced = true
 	return s.answer(c, found, others)
 }
 
