@@ -63,6 +63,7 @@ var parts = []part{
 		tests/install --long
 		TRINE_TEST_TIERED=1 gotest full,long ./tests/protocol/clients ./tests/protocol/rabbitmqclients`},
 	{"suites-amqp", 17, `public amqp091-go amqplib kombu py-amqp aio-pika js-tutorials rabbit-hole go-amqp stream-go celery`},
+	{"suites-rabbitmqadmin", 7, `public rabbitmqadmin`},
 	{"suites-checkouts", 4, `public pika tutorials`}, // fails unless PIKA and TUTORIALS are set
 	{"suites-kafka", 13, `public franz-go kcat kafka kafka-faults kafka-reassign`},
 	{"suites-pipelines", 10, `public connect spark flink`},
