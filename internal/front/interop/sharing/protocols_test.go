@@ -1,3 +1,3 @@
-package sharing
+package sharing_test
 
 import _ "trine/tests/support/protocols"
