@@ -124,7 +124,8 @@ func (l *looks) add(st *core.Stream, is *Stream) {
 	}
 	l.broken = l.broken || state == stateDown && (p.Full > 0 || p.MinZones)
 	key := sharing.ObjectOf(st)
-	if state == stateSingle && key.Internal && (!l.tolerant || st.Owner.Node != 0) { // no setting could replicate it
+	// No setting could replicate these. Streams that a standby link has set aside have no protocol.
+	if state == stateSingle && key.Internal && (!l.tolerant || st.Owner.Node != 0 || key.Protocol == "") {
 		state = stateOK
 	}
 	if key.Kind == "queue" && state == stateOK { // it has no other streams, and gets no line
