@@ -21,7 +21,7 @@ func objectOf(name string, isQueue bool) sharing.Object {
 
 func isInternal(s health.Stream) bool { return objectOf(s.Name, s.Queue).Internal }
 
-// stateOwners names the users of each protocol's internal streams. Among RabbitMQ's protocols, only MQTT has any.
+// stateOwners maps each protocol to the label of its internal streams. Among RabbitMQ's protocols, only MQTT has any.
 var stateOwners = map[string]string{"amqp": "MQTT", "kafka": "Kafka", "rocketmq": "RocketMQ", "": "Trine"}
 
 // separateInternal moves the internal streams of each state to rows without a kind, after the user's queues and topics.
