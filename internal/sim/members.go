@@ -39,6 +39,8 @@ func nodesFor(plant string) int {
 func (r *runner) operate(about *Node, o core.Operation, done func(error)) bool {
 	for _, n := range r.w.Nodes {
 		if n != about && n.runs() && n.Member {
+			run := n.run
+			r.answerLost = func() bool { return n.run != run }
 			n.Ask(&shard.Ask{Operate: &o, Done: done})
 			return true
 		}

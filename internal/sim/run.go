@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"io"
 
 	"trine/internal/core"
@@ -105,7 +106,8 @@ type runner struct {
 	badClock *Node // the one node whose wall clock steps
 	drained  *Node // the one that an operator has everything leave
 
-	failedFlush []*Node // nodes on which a flush has failed
+	failedFlush []*Node     // nodes on which a flush has failed
+	answerLost  func() bool // reports whether the node that received the operator's last request has stopped since
 }
 
 func (r *runner) fail(c Class, format string, args ...any) {
@@ -216,8 +218,15 @@ func (r *runner) end() {
 	for _, n := range w.Nodes {
 		w.check(n)
 	}
+	if r.drained != nil && r.answerLost != nil && r.answerLost() {
+		r.undrain(r.drained)
+	}
 	if !w.Until(20*core.Second, r.voting) {
-		r.fail(Stuck, "three nodes do not vote again: %+v", w.Nodes[0].Infos)
+		var states []string
+		for _, i := range w.Nodes[0].Infos {
+			states = append(states, fmt.Sprintf("%v: voter %t, alive %t, draining %t", i, i.Voter, i.Alive, i.Draining))
+		}
+		r.fail(Stuck, "the metadata has too few voters: %q", states)
 	}
 	r.checkChurn()
 	r.checkStored()
