@@ -69,7 +69,8 @@ export async function run(page, stories) {
       result.log = await test();
       fail(page.wrong.splice(0));
     } catch (e) {
-      result.error = [e.stack, ...page.wrong.splice(0)].join('\n');
+      const shown = await page.evaluate(() => document.querySelector('main')?.innerText.replace(/\s+/g, ' ').slice(0, 800)).catch(String);
+      result.error = [e.stack, ...page.wrong.splice(0), `The page shows: ${shown}`].join('\n');
       await screenshot(page, `failed ${story}`).catch(() => {});
       await page.keyboard.press('Escape'); // an open dialog would also fail the next story
     }

@@ -41,7 +41,7 @@ await run(page, {
     await page.route('**/history?*', route => route.fulfill({ json: { from: 0, to: 5000, step_ms: 5000, points: [], missing: [3] } }));
     await go(page, '#/topics/clicks');
     await page.getByText('No data for this period.').first().waitFor();
-    await page.getByText('Node 3 is unreachable').waitFor();
+    await page.getByText('Node 3 did not report any history').waitFor();
     await checkView(page, 'empty charts');
     await page.unroute('**/history?*');
   },
