@@ -105,7 +105,9 @@ func hasSpareNode(id core.NodeID, nodes []core.NodeInfo, streams []*core.Stream)
 	for i := range nodes {
 		dataNodes += one(!nodes[i].Removed && !nodes[i].Witness)
 	}
-	return slices.ContainsFunc(streams, func(s *core.Stream) bool { return len(s.Members) < dataNodes && isReplicatedOn(id, s) })
+	return slices.ContainsFunc(streams, func(s *core.Stream) bool {
+		return min(len(s.Members), s.Policy.Copies) < dataNodes && isReplicatedOn(id, s) // a move adds members
+	})
 }
 
 func isReplicatedOn(id core.NodeID, s *core.Stream) bool {

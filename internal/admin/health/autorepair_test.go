@@ -100,4 +100,8 @@ func TestRepairIsMinorOnlyWithoutASpareNodeAndEarlyInTheOutage(t *testing.T) {
 			t.Errorf("%s: got %+v, want one repair with Minor=%t", name, got, c.want)
 		}
 	}
+	moving := on("kafka/a/0", core.Majority(2), false, 1, 2, 3)
+	if !hasSpareNode(3, three("alive", "alive", "dead"), []*core.Stream{moving}) {
+		t.Error("the target of a move does not count as a spare node")
+	}
 }
