@@ -150,3 +150,23 @@ func TestDrainedWitnessVotesUntilTheFailedNodeReturns(t *testing.T) {
 	d.write("during the drain")
 	d.verify()
 }
+
+func TestChangeToMajorityWaitsForHalfOfTheReplicas(t *testing.T) {
+	t.Parallel()
+	w := NewWorld(1, 5)
+	startAll(t, w)
+	d := &degradedStream{T: t, w: w, client: w.Nodes[0]}
+	d.st = define(t, w, d.client, core.Definition{Name: "s", Policy: core.InSync(3, 1, core.FlushLazy), At: []core.NodeID{1, 4, 5}})
+	ledEverywhere(w, "s")
+	w.Nodes[3].Kill("test")
+	w.Nodes[4].Kill("test")
+	d.write("with one replica")
+	d.client.Ask(&shard.Ask{Name: "s", Alter: &core.Alteration{Policy: new(core.Majority(3))}, StreamDone: func(*core.Stream, error) {}})
+	w.Run(2 * core.Second)
+	err := serves(w, d.client, d.st, core.Second)
+	if err == nil {
+		t.Errorf("one of three replicas acknowledged a write: %+v", d.client.Streams["s"])
+	}
+	d.restart(w.Nodes[3])
+	d.write("with two replicas")
+}

@@ -180,6 +180,8 @@ func (c scenario) ledBy(s *replicaSet, leader *replicaView, metadataCommits bool
 		return Stopped
 	case refuses || !enough || s.Policy.MinZones > 1 && s.zones(follows) < s.Policy.MinZones:
 		return ReadOnly
+	case s.Changing && !s.Policy.Raft() && 2*s.count(follows) < len(s.Members):
+		return ReadOnly // the log stays sealed until half of the replicas have the seal
 	case s.Policy.Commit == core.CommitInSync && !metadataCommits && s.count(func(r *replicaView) bool { return r.inSync && !follows(r) }) > 0:
 		return ReadOnly
 	}

@@ -82,6 +82,8 @@ func TestForecast(t *testing.T) {
 		unknown bool
 	}{
 		{"healthy", 3, quorum, nil, quiesced, ids{1}, Serving, LosesNothing, false},
+		{"mode change without most replicas", 5, mirror, changes{allVote, func(w *world) { w.s.Changing = true }}, quiesced, ids{2, 3},
+			ReadOnly, LosesUnknown, true},
 		{"distant voter", 3, quorum, nil, progress(voter(1), voter(2), inFlight(3)), ids{1}, Serving, LosesNothing, false},
 		{"lagging voter", 3, quorum, nil, progress(voter(1), voter(2), lagging(3)), ids{1}, Stopped, LosesNothing, false},
 		{"restarted voter", 3, quorum, nil, progress(voter(1), voter(2), core.CopyState{Disk: 3, Last: 10, InSync: true, CatchingUp: true}),
