@@ -121,6 +121,12 @@ func tokenLifetime(t *oauth.Token, now time.Time) (announced, enforced core.Time
 	return announced, enforced
 }
 
+// tokenExpired reports whether the client has logged in with a token that has expired. After a forward step of the
+// clock, that happens before the end of the session's lifetime.
+func (s *Session) tokenExpired() bool {
+	return s.by == oauthBearer && s.Who.Token.Expired(s.gate.TokenTime().Add(requestGrace))
+}
+
 var nameUnescaper = strings.NewReplacer("=2C", ",", "=3D", "=")
 
 // parseBearerMessage parses "n,[a=NAME],^Aauth=Bearer TOKEN^A[KEY=VALUE^A...]^A", and ignores the extensions.

@@ -100,7 +100,7 @@ func (s *Session) Untimely(key kmsg.Key, now core.Time) string {
 		return ""
 	case !s.Admitted():
 		return "authentication required: the client address is not in --anonymous-from"
-	case s.enforced > 0 && now-s.began >= s.enforced:
+	case s.enforced > 0 && now-s.began >= s.enforced, s.tokenExpired():
 		return "SASL session expired; the client must reauthenticate"
 	}
 	return ""

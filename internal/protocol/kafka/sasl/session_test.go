@@ -234,6 +234,18 @@ func TestSessionEndsWithItsTokenOrItsLimit(t *testing.T) {
 	})
 }
 
+func TestSessionEndsWhenTheClockStepsPastItsToken(t *testing.T) {
+	issuer, now := oauthtest.New(t), time.Now()
+	g, _ := openGate(t, auth.Options{OAuth: issuer.Verifier(), Clock: func() core.Now { return core.Now{Wall: core.Stamp(now.UnixMilli())} }})
+	c := connect(t, g, 0)
+	authtest.Must(c.logIn(oauthBearer, bearerMessage("n,,", issuer.Token("app", time.Hour))))
+	now = c.Who.Token.Expires.Add(-requestGrace - time.Second)
+	authtest.Equal(t, "before the expiry", c.Untimely(kmsg.Produce, c.now), "")
+	now = now.Add(time.Second)
+	authtest.Equal(t, "after the expiry", c.Untimely(kmsg.Produce, c.now), expired)
+	authtest.Equal(t, "reauthentication", c.Untimely(kmsg.SASLHandshake, c.now), "")
+}
+
 func TestReauthenticationKeepsTheUserAndTheMechanism(t *testing.T) {
 	issuer := oauthtest.New(t)
 	g, _ := openGate(t, auth.Options{OAuth: issuer.Verifier()})
