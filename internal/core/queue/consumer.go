@@ -138,7 +138,7 @@ func (l *leader) count(c *consumer) {
 	delete(l.absent, c.id)
 	c.counted = true
 	l.counting++
-	l.used, l.unused, l.removeAt = true, false, 0
+	l.used, l.unused, l.removeAt, l.deletionEnd = true, false, 0, 0
 	if c.Exclusive {
 		l.exclusive = c
 	}

@@ -58,7 +58,8 @@ type leader struct {
 	lost   [][]byte      // proposed and not appended
 	redoAt core.Time     // when to propose them again; 0: to be timed
 
-	deferUntil core.Time // see DeferAcks
+	deferUntil  core.Time   // see DeferAcks
+	deletionEnd core.Offset // the next offset when the deletion of the queue became due, or 0
 
 	drains  []*consumer
 	coming  core.Offset // see Coming
@@ -69,7 +70,7 @@ type leader struct {
 	hold    bool // what may be in others' hands is not lent: see Hold
 	blocked bool // somebody waits for the ceiling, or for those who were asked
 
-	unusedSeen      bool // an earlier Turn has seen unused, but consumers were absent
+	unusedSeen      bool // an earlier Turn has seen unused, but the queue had to be kept
 	activityChanged bool // since the last reportActivity
 	clockOwed       bool // the last of clocks is not noted
 	came            bool // messages came under this leader

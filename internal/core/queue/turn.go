@@ -51,11 +51,13 @@ func (q *Queue) Turn(now core.Now, out *Effects) {
 	if l.used || l.unused && !l.unusedSeen || l.counting > 0 {
 		l.usedAt = now.Mono
 	}
-	out.Used, out.Unused = l.used, l.unused && absentUntil == 0
-	l.used, l.unused = false, l.unused && absentUntil != 0
-	l.unusedSeen = l.unused
 	idleAt := l.idleAt(q)
-	out.Idle = idleAt != 0 && idleAt <= now.Mono && absentUntil == 0
+	idle := idleAt != 0 && idleAt <= now.Mono
+	due := absentUntil == 0 && (idle || l.unused && q.set.AutoDelete)
+	kept := l.postponeDeletion(q, now, due, out.Unfinished) || absentUntil != 0
+	out.Used, out.Unused, out.Idle = l.used, l.unused && !kept, idle && !kept
+	l.used, l.unused = false, l.unused && kept
+	l.unusedSeen = l.unused
 	more, proposeAt := false, core.Time(0)
 	switch {
 	case l.next.empty() || len(l.lost) > 0:

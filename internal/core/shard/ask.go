@@ -142,7 +142,7 @@ func (s *Shard) askedAboutNode(a *Ask) {
 	case a.Remove:
 		s.commands.Put([]core.Change{{Stream: a.Name, IfID: a.IfID}}, func(_ core.Revision, err error) { done(err) })
 	case a.Put != nil:
-		s.commands.Put(a.Put, laterOr(l, a.PutDone))
+		s.put(a.Put, laterOr(l, a.PutDone))
 	case a.Confirm:
 		s.lease.QueryPeers()
 		s.lease.WhenPropagated(done)
