@@ -7,8 +7,8 @@ import (
 )
 
 // A dead letter is stored only in its source queue until its targets have it, so an unused queue must outlive its dead
-// letters. It does not wait for messages that arrive after its deletion became due. Otherwise, a queue that is bound to
-// a busy exchange would never be deleted.
+// letters. It does not wait for messages that arrive after its deletion became due. Otherwise, a queue that keeps
+// receiving messages would never be deleted.
 
 // postponeDeletion reports whether a deletion that is due must wait for dead letters. Call it in every Turn.
 func (l *leader) postponeDeletion(q *Queue, now core.Now, due, unfinished bool) bool {

@@ -16,7 +16,7 @@ const (
 // exclusive queue of a closed connection, the queue first forwards the messages that it has just dead-lettered.
 func (s *Shard) put(changes []core.Change, done func(core.Revision, error)) {
 	c := s.queueDeletedBy(changes)
-	// A conditional change, such as the deletion of an exchange that has no other binding, could become wrong by waiting.
+	// A conditional change, such as the deletion of an object that only this queue uses, could become wrong by waiting.
 	conditional := func(ch core.Change) bool { return ch.Expect != core.AnyRevision }
 	if c == nil || slices.ContainsFunc(changes, conditional) {
 		s.commands.Put(changes, done)
