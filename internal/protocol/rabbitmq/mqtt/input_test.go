@@ -6,6 +6,7 @@ import (
 	"testing"
 	"weak"
 
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
 )
 
@@ -36,4 +37,14 @@ func TestPipelinedLargeMessagesArriveIntact(t *testing.T) {
 	_, err := publisher.Write(packets)
 	n.must(err)
 	subscriber.expect(string(packets))
+}
+
+func TestBlockedConnectionReleasesPreallocatedInput(t *testing.T) {
+	const arrived = 300_000
+	c := &conn{wire: socket.NewSocketless(socket.Info{}, nil), stage: loggingIn, held: true, stalledAt: 1,
+		input: make([]byte, arrived, 1<<20)}
+	c.reportBacklog(1)
+	if len(c.input) != arrived || cap(c.input) > 2*arrived {
+		t.Errorf("kept %d bytes in a buffer of %d, want only the %d that have arrived", len(c.input), cap(c.input), arrived)
+	}
 }

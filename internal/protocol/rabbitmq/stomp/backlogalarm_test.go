@@ -23,3 +23,17 @@ func TestBacklogAlarmDoesNotInterruptACommit(t *testing.T) {
 		t.Error("the socket is still read")
 	}
 }
+
+func TestBusyConnectionReleasesPreallocatedInput(t *testing.T) {
+	const arrived = 300_000
+	p := defaultNode(t).connect()
+	p.locked(func() {
+		c, subscribe := p.conn, encode("SUBSCRIBE|destination:q|id:1") // waits for the declaration of its queue
+		c.in = make([]byte, len(subscribe)+arrived, 1<<20)
+		copy(c.in, subscribe)
+		c.process()
+		if len(c.in) != arrived || cap(c.in) > 2*arrived {
+			t.Errorf("kept %d bytes in a buffer of %d, want only the %d that have arrived", len(c.in), cap(c.in), arrived)
+		}
+	})
+}

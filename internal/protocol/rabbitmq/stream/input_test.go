@@ -41,3 +41,12 @@ func TestPipelinedLargeMessagesArriveIntact(t *testing.T) {
 		t.Errorf("received %.10q, which differ from the published messages", received)
 	}
 }
+
+func TestWaitingConnectionReleasesPreallocatedInput(t *testing.T) {
+	const arrived = 300_000
+	c := &conn{server: newNode(t).server, w: socket.NewSocketless(socket.Info{}, nil), blocking: 1, in: make([]byte, arrived, 1<<20)}
+	c.keep(c.in)
+	if len(c.in) != arrived || cap(c.in) > 2*arrived {
+		t.Errorf("kept %d bytes in a buffer of %d, want only the %d that have arrived", len(c.in), cap(c.in), arrived)
+	}
+}
