@@ -65,10 +65,17 @@ func (c *commands) createHost() *cobra.Command {
 			if description != "" {
 				body["description"] = description
 			}
-			if err := c.Call(http.MethodPut, remote.Rabbit("vhosts", args[0]), nil, body, nil); err != nil {
+			status, err := c.CallStatus(http.MethodPut, remote.Rabbit("vhosts", args[0]), nil, body, nil)
+			switch {
+			case err != nil:
 				return err
+			case status == http.StatusCreated:
+				fmt.Fprintf(cmd.OutOrStdout(), "Created virtual host %q.\n", args[0])
+			case len(body) > 0:
+				fmt.Fprintf(cmd.OutOrStdout(), "Updated existing virtual host %q.\n", args[0])
+			default:
+				fmt.Fprintf(cmd.OutOrStdout(), "Virtual host %q already exists.\n", args[0])
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Created virtual host %q.\n", args[0])
 			return nil
 		},
 	}

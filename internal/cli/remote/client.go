@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"runtime"
 	"strings"
 	"syscall"
 	"time"
@@ -44,27 +45,33 @@ func (c *Client) As(name, password string) *Client {
 
 // Call asks the node; body and answer are JSON, or nil. See Send for the path.
 func (c *Client) Call(method, path string, q url.Values, body, answer any) error {
+	_, err := c.CallStatus(method, path, q, body, answer)
+	return err
+}
+
+// CallStatus is like Call, but also returns the HTTP status of a successful request.
+func (c *Client) CallStatus(method, path string, q url.Values, body, answer any) (int, error) {
 	var b io.Reader
 	if body != nil {
 		j, err := json.Marshal(body)
 		if err != nil {
-			return err
+			return 0, err
 		}
 		b = bytes.NewReader(j)
 	}
 	if err := c.resolve(); err != nil {
-		return err
+		return 0, err
 	}
 	defer term.Waiting("waiting for the node at " + c.At)()
 	resp, err := c.Send(context.Background(), &c.HTTP, method, path, q, b)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer resp.Body.Close()
 	if answer == nil || resp.StatusCode == http.StatusNoContent {
-		return nil
+		return resp.StatusCode, nil
 	}
-	return json.NewDecoder(resp.Body).Decode(answer)
+	return resp.StatusCode, json.NewDecoder(resp.Body).Decode(answer)
 }
 
 // Rabbit returns the path of a resource in RabbitMQ's API, whose parts may have any character.
@@ -123,9 +130,13 @@ func (c *Client) Send(ctx context.Context, h *http.Client, method, path string, 
 			return nil, fmt.Errorf("cannot connect to %s of context %q: %w; to list the contexts, "+
 				"run trine context list", c.At, c.context, syscall.ECONNREFUSED)
 		}
+		if errors.Is(err, syscall.ECONNREFUSED) && c.At == defaultAddress {
+			return nil, fmt.Errorf("cannot connect to %s: %w; if this node is down, ask another one, such as --http %s "+
+				"for node 2 of trine dev; otherwise, start a node with trine serve or trine dev", c.At, syscall.ECONNREFUSED, secondDevNode())
+		}
 		if errors.Is(err, syscall.ECONNREFUSED) {
 			return nil, fmt.Errorf("cannot connect to %s: %w; start a node with trine serve or trine dev, "+
-				"or specify another address with --http", c.At, syscall.ECONNREFUSED)
+				"or ask another node with --http", c.At, syscall.ECONNREFUSED)
 		}
 		if strings.Contains(err.Error(), "malformed HTTP") { // net/http has no type for this error
 			return nil, fmt.Errorf("%s is not Trine's HTTP port (default %s); specify that port with --http", c.At, defaultPort)
@@ -137,6 +148,14 @@ func (c *Client) Send(ctx context.Context, h *http.Client, method, path string, 
 		return nil, c.refusal(&u, resp)
 	}
 	return resp, nil
+}
+
+// secondDevNode returns the default HTTP address of node 2 in a development cluster.
+func secondDevNode() string {
+	if runtime.GOOS == "darwin" { // it has only one loopback address
+		return "127.0.0.1:15772"
+	}
+	return "127.0.0.2:" + defaultPort
 }
 
 // The ports for an address that has neither a port nor a scheme.

@@ -258,7 +258,8 @@ func TestConnectionErrorsNameTheirCause(t *testing.T) {
 		}
 	}
 	for address, want := range map[string]string{"https://node": "port 443, so specify https://node:15671",
-		"http://node": "port 80, so specify http://node:15672", "https://node:443": "start a node"} {
+		"http://node": "port 80, so specify http://node:15672", "https://node:443": "start a node",
+		defaultAddress: "ask another one, such as --http 127.0.0."} {
 		c := newClient(t, "--http "+address)
 		c.HTTP.Transport = &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) {
 			return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
