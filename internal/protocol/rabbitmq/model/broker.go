@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 
 	"trine/internal/core"
@@ -60,6 +61,10 @@ type Broker struct {
 	decodePending  atomic.Bool   // see Client.decodeLater
 
 	reconciler *reconcile.Reconciler
+
+	updatesMu sync.Mutex     // orders the start of an update with Close
+	updates   sync.WaitGroup // see startUpdate
+	closed    atomic.Bool
 }
 
 // NewBroker returns a Broker that follows the cluster metadata. The node must be a member of its cluster.
@@ -86,6 +91,23 @@ func NewBroker(c front.Core, o Options) *Broker {
 	c.OnAsk(topology.StreamPrefix, b.answerSnapshot)
 	c.OnForward(topology.DocumentPrefix, b.forwarder.forward)
 	return b
+}
+
+// Close stops applying changed policies and permissions to clients, and waits for the updates in progress.
+func (b *Broker) Close() {
+	b.updatesMu.Lock()
+	b.closed.Store(true)
+	b.updatesMu.Unlock()
+	b.updates.Wait()
+}
+
+// startUpdate calls update on a goroutine that Close waits for. It does nothing after Close.
+func (b *Broker) startUpdate(update func()) {
+	b.updatesMu.Lock()
+	defer b.updatesMu.Unlock()
+	if !b.closed.Load() {
+		b.updates.Go(update)
+	}
 }
 
 func (o *Options) setDefaults() {

@@ -57,15 +57,18 @@ func (b *Broker) scheduleConsumerTimeouts() {
 	if requests > 1 {
 		return
 	}
-	go func() {
+	b.startUpdate(func() {
 		for requests > 0 {
 			for _, q := range b.view.Snapshot() {
+				if b.closed.Load() {
+					return
+				}
 				q.Rules() // fills the cache while no connection is locked
 			}
 			b.updateConsumerTimeouts()
 			requests = b.timeoutUpdates.Add(-requests)
 		}
-	}()
+	})
 }
 
 // OnVHostDeleted sets the function that the event loop calls after a virtual host was deleted.
@@ -107,14 +110,14 @@ func (b *Broker) rightsChanged() {
 	if b.rightsChanges.Add(1) > 1 {
 		return // the running goroutine starts again
 	}
-	go func() {
+	b.startUpdate(func() {
 		for seen := int64(-1); !b.rightsChanges.CompareAndSwap(seen, 0); {
 			seen = b.rightsChanges.Load()
 			for _, c := range b.registry.all() {
 				c.locked(c.cancelUnauthorized)()
 			}
 		}
-	}()
+	})
 }
 
 func (b *Broker) streamChanged(s *core.Stream, deleted bool) {
