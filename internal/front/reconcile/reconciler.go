@@ -155,7 +155,7 @@ func (r *Reconciler) compare(e *entry) *core.Alteration {
 	if e.modeRefused {
 		target.Mode, e.modeRefused = "", false
 	}
-	return target.alteration(e.stream)
+	return target.alteration(r.core.Cluster(), e.stream)
 }
 
 func (r *Reconciler) enqueue(e *entry) {
@@ -355,7 +355,7 @@ func (r *Reconciler) handleFailure(batch []*entry, first *core.Change, err error
 
 // logUpgrade reports what the first correction of a stream from an earlier release has changed, or has left different.
 func (r *Reconciler) logUpgrade(s *core.Stream, a *core.Alteration) {
-	if _, origin := recordOf(s); origin != earlierRelease {
+	if recordOf(r.core.Cluster(), s).origin != earlierRelease {
 		return
 	}
 	if a.Policy != nil || a.Queue != nil || a.Keep != nil {

@@ -73,7 +73,7 @@ func run(t *testing.T, streams int, body func(*fixture)) {
 }
 
 func definition(i int) core.Change {
-	return core.Change{Define: &core.Definition{Name: fmt.Sprint("s", i), Policy: mirror(2), Labels: ModeOf(mirror(2)).Labels(nil)}}
+	return core.Change{Define: &core.Definition{Name: fmt.Sprint("s", i), Policy: mirror(2), Labels: ModeOf(mirror(2)).Labels(raised, nil)}}
 }
 
 func setting(key string, value int) core.Change {

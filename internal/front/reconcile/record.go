@@ -13,6 +13,7 @@ import (
 const (
 	configuredField = "configured" // the Mode that was last applied, followed by roleSuffix
 	keptField       = "kept"       // keptAll, or the shorter retention that was not applied
+	verifiedField   = "verified"   // see verification.go
 )
 
 // restored is the value of configuredField until a restored stream is first compared.
@@ -37,36 +38,59 @@ func ModeOf(p core.Policy, nodes ...core.NodeID) Mode {
 }
 
 // Labels returns the labels for a new stream with this mode. own is nil, or a JSON object with at least one field.
-func (m Mode) Labels(own []byte) []byte {
-	if len(own) == 0 {
-		return []byte("{" + member(configuredField, string(m)) + "}")
+func (m Mode) Labels(c Cluster, own []byte) []byte {
+	fields := member(configuredField, string(m))
+	if c.Version() >= permanentVersion {
+		fields += "," + member(verifiedField, permanent)
 	}
-	return fmt.Appendf(nil, "%s,%s}", own[:len(own)-1], member(configuredField, string(m)))
+	if len(own) == 0 {
+		return []byte("{" + fields + "}")
+	}
+	return fmt.Appendf(nil, "%s,%s}", own[:len(own)-1], fields)
 }
 
 // Applied returns the labels for an alteration that gives s this mode. Without them, an alteration counts as an override.
 // It returns nil if s was never compared in this cluster, because that comparison must still protect its retention.
 func (m Mode) Applied(s *core.Stream) []byte {
-	if _, origin := recordOf(s); origin != configuredHere {
+	if _, origin := appliedMode(s); origin != configuredHere {
 		return nil
 	}
 	return withField(s.Labels, configuredField, string(m)+roleSuffix(s))
 }
 
 // Restored returns the labels for a stream from a backup, which keeps its replication until the configuration changes.
-func Restored(labels []byte) []byte { return withField(labels, configuredField, restored) }
+func Restored(labels []byte) []byte {
+	return withField(withField(labels, verifiedField, ""), configuredField, restored)
+}
 
 // origin says where a stream got its settings.
 type origin int
 
 const (
 	configuredHere origin = iota
-	earlierRelease        // it has no record, so an override looks like a change that was lost
+	earlierRelease        // it has no verified record, so an override looks like a change that was lost
 	otherCluster          // it was restored or taken over
 )
 
-// recordOf returns the mode that was last applied to s.
-func recordOf(s *core.Stream) (Mode, origin) {
+// record is what a stream's labels say about its history.
+type record struct {
+	applied Mode // the mode that was last configured, if known
+	origin  origin
+	altered bool // the replication was changed, possibly after the configuration
+}
+
+// recordOf returns the verified record of s.
+func recordOf(c Cluster, s *core.Stream) record {
+	applied, origin := appliedMode(s)
+	own, altered := verify(c, s)
+	if origin == configuredHere && !own {
+		origin = earlierRelease
+	}
+	return record{applied, origin, altered}
+}
+
+// appliedMode decodes configuredField.
+func appliedMode(s *core.Stream) (Mode, origin) {
 	value := field(s.Labels, configuredField)
 	end := bytes.IndexByte(value, '@')
 	if end < 0 {

@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -28,20 +29,23 @@ type Target struct {
 }
 
 // alteration returns what has to change for s to match the target, or nil.
-func (t *Target) alteration(s *core.Stream) *core.Alteration {
-	applied, origin := recordOf(s)
+func (t *Target) alteration(c Cluster, s *core.Stream) *core.Alteration {
+	r := recordOf(c, s)
 	a, labels := core.Alteration{Queue: t.Queue}, s.Labels
-	if t.Mode != "" && t.Mode != applied && !s.Changing {
+	if t.Mode != "" && !s.Changing {
 		labels = withField(labels, configuredField, string(t.Mode)+roleSuffix(s))
-		if origin == configuredHere || origin == earlierRelease && safer(t.Policy, s) {
+		if t.replacesMode(s, r) {
 			a.Policy, a.At = t.replication(s)
 		}
+		if needsVerification(s) {
+			labels = withField(labels, verifiedField, verification(c, s, *cmp.Or(a.Policy, &s.Policy)))
+		}
 	}
-	keep, kept := t.retention(s, origin)
+	keep, kept := t.retention(s, r.origin)
 	if keep != s.Keep {
 		a.Keep = new(keep)
 	}
-	imported := origin == otherCluster || string(field(s.Labels, keptField)) == keptAll
+	imported := r.origin == otherCluster || string(field(s.Labels, keptField)) == keptAll
 	if t.Unconfigured && imported && (a.Queue != nil || a.Keep != nil) {
 		a.Queue, a.Keep, kept = nil, nil, keptAll
 	}
@@ -57,6 +61,29 @@ func (t *Target) alteration(s *core.Stream) *core.Alteration {
 	return new(a)
 }
 
+// replacesMode reports whether s must get the target's replication.
+func (t *Target) replacesMode(s *core.Stream, r record) bool {
+	switch {
+	case t.Mode == r.applied || r.origin == otherCluster:
+		return false
+	case r.origin == configuredHere && !r.altered:
+		return true
+	}
+	return safer(t.Policy, s) && t.mayHaveMissed(s, r.applied)
+}
+
+// mayHaveMissed reports whether the change from the previous mode may not have reached s, because a setting that it
+// concerns still has its previous value. Otherwise, any difference from the target is an override.
+func (t *Target) mayHaveMissed(s *core.Stream, previous Mode) bool {
+	actual := ModeOf(s.Policy)
+	for i := range min(len(actual), len(previous)) {
+		if previous[i] != t.Mode[i] && previous[i] == actual[i] {
+			return true
+		}
+	}
+	return previous == ""
+}
+
 // replication returns the policy and the placement for s, or nil if it has them.
 func (t *Target) replication(s *core.Stream) (*core.Policy, []core.NodeID) {
 	var at []core.NodeID
@@ -70,9 +97,8 @@ func (t *Target) replication(s *core.Stream) (*core.Policy, []core.NodeID) {
 }
 
 // Retention returns the retention that the reconciler would give s. Use it to apply a change without waiting for that.
-func (t *Target) Retention(s *core.Stream) core.Keep {
-	_, origin := recordOf(s)
-	keep, _ := t.retention(s, origin)
+func (t *Target) Retention(c Cluster, s *core.Stream) core.Keep {
+	keep, _ := t.retention(s, recordOf(c, s).origin)
 	return keep
 }
 

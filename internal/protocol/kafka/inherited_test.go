@@ -36,7 +36,7 @@ func withDifferentDefaults(t *testing.T, body func(*defaultsFixture)) {
 		nodes[1].Addresses = map[string]string{NameTLS: ":9093"}
 		f.node.SetNodes(nodes)
 		f.restartOther(100, 2)
-		labels := reconcile.ModeOf(core.InSync(7, 2, core.FlushLazy)).Labels(nil)
+		labels := reconcile.ModeOf(core.InSync(7, 2, core.FlushLazy)).Labels(f.node.Cluster(), nil)
 		f.create("inherits", nil, labels)
 		f.create("own", map[string]string{"retention.ms": "3600000"}, labels)
 		f.front = New(f.node, Config{Now: f.node.Now, Log: slog.New(&f.log), MinInSync: 1,
@@ -117,8 +117,10 @@ func TestRestoreAndUpgradeDoNotShortenRetention(t *testing.T) {
 		f.restartOther(2, 1)
 		f.create("restored", nil, reconcile.Restored(nil))
 		f.create("upgraded", nil, nil)
-		f.create("concurrent", nil, reconcile.ModeOf(core.InSync(7, 2, core.FlushLazy)).Labels(nil))
+		f.create("concurrent", nil, reconcile.ModeOf(core.InSync(7, 2, core.FlushLazy)).Labels(f.node.Cluster(), nil))
 		f.expect("restored", 100, 2)
+		f.create("old-restore", nil, []byte(`{"configured":"721100"}`))
+		f.expect("old-restore", 100, 2)
 		f.expect("upgraded", 100, 2)
 		f.expect("concurrent", 2, 1)
 	})

@@ -235,7 +235,7 @@ func nodeIDs(ids []int32) []core.NodeID {
 func (f *Front) define(topic string, i int32, s *settings.Topic, copies int,
 	at []int32) *core.Definition {
 	return &core.Definition{Name: streamName(topic, i), Policy: s.Policy(copies),
-		Keep: s.Keep, At: nodeIDs(at), Labels: modeOf(s).Labels(nil)}
+		Keep: s.Keep, At: nodeIDs(at), Labels: modeOf(s).Labels(f.core.Cluster(), nil)}
 }
 
 // putTopic makes a topic whole, or not at all. done is called by the node's loop.

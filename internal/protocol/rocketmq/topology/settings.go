@@ -347,7 +347,7 @@ func (v *View) appendRetention(puts []core.Change, t *Topic, p *Part) []core.Cha
 		if st == nil || st.Queue != nil || st.Role != core.RoleOwn {
 			continue
 		}
-		if keep := target.Retention(st); st.Keep != keep {
+		if keep := target.Retention(v.core.Cluster(), st); st.Keep != keep {
 			puts = append(puts, core.Change{Stream: q.Name, IfID: st.ID, Alter: &core.Alteration{Keep: &keep}})
 		}
 	}

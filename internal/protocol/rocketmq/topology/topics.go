@@ -264,12 +264,13 @@ func (v *View) apply(d *TopicDoc, c *Change, w Wish, next *uint32) ([]core.Chang
 func (v *View) queueDefinition(topic string, d *TopicDoc, groupName string, id int) core.Definition {
 	g := v.Group(groupName)
 	if topic == TimerTopic { // a queue in which messages expire
-		return core.Definition{Name: streamName(topic, groupName, id), Policy: g.timerPolicy(), Labels: g.mode(topic).Labels(nil),
+		return core.Definition{Name: streamName(topic, groupName, id), Policy: g.timerPolicy(),
+			Labels: g.mode(topic).Labels(v.core.Cluster(), nil),
 			Queue: &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1, ForwardTo: []byte("{}"),
 				ForwardRetry: true}}
 	}
 	return core.Definition{Name: streamName(topic, groupName, id), Policy: g.Policy(), Keep: g.Settings.keep(topic, d),
-		At: g.Places(v.core.Cluster().Nodes()), Labels: g.mode(topic).Labels(nil)}
+		At: g.Places(v.core.Cluster().Nodes()), Labels: g.mode(topic).Labels(v.core.Cluster(), nil)}
 }
 
 // Everywhere wishes the same of every group that takes writes at present: one whose
