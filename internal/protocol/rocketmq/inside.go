@@ -94,3 +94,6 @@ func (f *Front) BrokerOf(physical int64) string {
 
 // BrokerGroup returns a broker group and its settings.
 func (f *Front) BrokerGroup(name string) *topology.Group { return f.view.Group(name) }
+
+// CancelPop ends the polling time of a pop request. The caller holds the connection's lock.
+func (c *Conn) CancelPop(opaque int32) { c.f.pops.Cancel(&c.Conn, opaque) }

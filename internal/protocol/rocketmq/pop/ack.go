@@ -55,7 +55,7 @@ func (s *Service) within(c *remoting.Conn, k ledger.Key, offset core.Offset, do 
 	a := c.Ask()
 	next := core.Offset(-1)
 	s.clerk.With(func(l *ledger.Ledger) { next = l.Next(k) })
-	if offset < next {
+	if 0 <= offset && offset < next {
 		do(a)
 		return
 	}
@@ -167,6 +167,10 @@ func (s *Service) ackBatch(c *remoting.Conn, home string, _ core.Now) {
 	s.clerk.Write(entries, func(err error) { c.Finish(a, err) })
 }
 
+// Renewal is a field of a request to change the invisible time. Such a request fails with wire.NoMessage if the
+// delivery has ended. Only the node that made the delivery can tell, because the others may not know of it yet.
+const Renewal = "renewal"
+
 // change takes code 200053: a message comes back at another time.
 func (s *Service) change(c *remoting.Conn, home string, now core.Now) {
 	q, r := s.settling(c, home)
@@ -177,6 +181,14 @@ func (s *Service) change(c *remoting.Conn, home string, now core.Now) {
 	invisible := core.Stamp(max(c.Cmd.Int("invisibleTime", 0), 0))
 	e := ledger.Extend{Key: k, Held: ledger.Held{Offset: offset, At: core.Stamp(r.PopMs)}, Now: now.Wall,
 		Until: now.Wall + invisible, Uncounted: c.Cmd.Bool("suspend")}
+	ended := false
+	if c.Cmd.Bool(Renewal) {
+		s.clerk.With(func(l *ledger.Ledger) { ended = l.Ended(k, e.Held) })
+	}
+	if ended {
+		c.Fail(wire.NoMessage, "the message was acknowledged or delivered again")
+		return
+	}
 	if e.Now <= e.At || r.Revive == wire.PopOrderQueue {
 		e.Now = e.At // in order, those taken together keep one name
 	}

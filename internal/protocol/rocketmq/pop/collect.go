@@ -51,6 +51,9 @@ func (p *pop) collect(ts []*part, as []core.ReadAnswer) bool {
 		}
 	}
 	p.s.amend(ts)
+	if p.purpose == taking {
+		p.s.recordStarts(ts)
+	}
 	if !found || p.purpose != taking {
 		return false
 	}

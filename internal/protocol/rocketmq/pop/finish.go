@@ -56,6 +56,7 @@ func (s *Service) finish(p *pop) {
 		}
 	}
 	parts, incomplete := p.parts, p.repeatsForDropped()
+	expired := now.Mono >= p.until || p.canceled
 	p.working = found // another try would change the time that the answer reports
 	s.mu.Unlock()
 	defer s.trySkipped(parts)
@@ -73,7 +74,7 @@ func (s *Service) finish(p *pop) {
 	case incomplete:
 		s.try(p)
 		return
-	case now.Mono >= p.until:
+	case expired:
 		if s.leave(p, true) { // if another goroutine has begun a new try, that one responds
 			p.c.Locked(func(core.Now) { p.none(false) })
 		}
@@ -198,7 +199,8 @@ func (s *Service) watch(d *counter) {
 // answer gives the messages out.
 func (s *Service) answer(p *pop, parts []*part) {
 	if !s.leave(p, false) {
-		return // its client is gone: they come back in their time
+		s.releaseUndelivered(p, parts)
+		return
 	}
 	var starts, offsets, counts, out []byte
 	rest := int64(0)
@@ -230,7 +232,9 @@ func (s *Service) answer(p *pop, parts []*part) {
 		}
 		t.out = nil // timers refer to the request until its polling time is over
 	}
+	connected := false
 	p.c.Locked(func(core.Now) {
+		connected = true
 		if p.Oneway {
 			return
 		}
@@ -251,4 +255,7 @@ func (s *Service) answer(p *pop, parts []*part) {
 		}
 		p.c.EndBody(out)
 	})
+	if !connected {
+		s.releaseUndelivered(p, parts)
+	}
 }

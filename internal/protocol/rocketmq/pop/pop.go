@@ -44,12 +44,13 @@ type pop struct {
 	fromStart bool // where the group is new
 
 	// Guarded by Service.mu.
-	working bool
-	repeats int  // see repeatsForDropped
-	again   bool // something changed meanwhile
-	told    bool
-	skipped bool // it does not wait for messages, and its last try found all its counters busy
-	away    bool // its connection's goroutine is to go on with it
+	working  bool
+	repeats  int  // see repeatsForDropped
+	again    bool // something changed meanwhile
+	told     bool
+	canceled bool
+	skipped  bool // it does not wait for messages, and its last try found all its counters busy
+	away     bool // its connection's goroutine is to go on with it
 
 	parts    []*part // of the present try
 	at       core.Stamp

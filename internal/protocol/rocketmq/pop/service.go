@@ -100,6 +100,7 @@ type counter struct {
 	placed   core.Offset
 	used     core.Time
 
+	recording    bool // begin is being written to the ledger
 	unresponsive bool // a read was overdue, and none has succeeded since
 }
 
@@ -137,6 +138,7 @@ func (s *Service) changed(ks []ledger.Key) {
 	for _, k := range ks {
 		if d := s.counters[k]; d != nil {
 			d.dirty = true
+			d.forgetStart()
 			if len(d.line) > 0 {
 				d.stale = true
 				if slices.ContainsFunc(d.line, func(p *pop) bool { return p.order }) {

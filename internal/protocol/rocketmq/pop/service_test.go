@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,7 +20,8 @@ func TestPositionIsCommittedEveryFiveSecondsIfItHasChanged(t *testing.T) {
 	c.pass(3999) // the clock starts at one second
 	c.called("commit", "")
 	c.pass(1)
-	c.called("commit", "a0")
+	slices.Sort(c.calls) // queues are committed in any order
+	c.called("commit", "a0, b0")
 	r.ack(0)
 	c.pass(4999)
 	c.called("commit", "")

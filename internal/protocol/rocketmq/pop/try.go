@@ -191,6 +191,8 @@ func (p *pop) look(l *ledger.Ledger) {
 		p.s.mu.Lock()
 		if d.follow(t.stream); t.from < 0 {
 			t.from = d.begin
+		} else {
+			d.forgetStart()
 		}
 		if d.passer == p.passer && d.passedAt == t.next && d.passed > t.from {
 			t.from = d.passed

@@ -132,6 +132,7 @@ func (s *Server) serve(m *method, stream grpc.ServerStream, handle func(*serverC
 	c := &serverCall{ServerStream: stream, ctx: context.WithValue(ctx, loginKey{}, authentication{client: who}), method: m,
 		link: linkOf(ctx)}
 	c.ctx = context.WithValue(c.ctx, callKey{}, c)
+	who.noteCall(c.link.activity)
 	defer c.close()
 	err := handle(c)
 	if err == errOverloaded {

@@ -37,7 +37,8 @@ type client struct {
 	session   *session // nil: none yet
 	settings  *v2.Settings
 	streams   map[*telemetry]struct{}
-	left      core.Time // when the last of them ended; 0: there is one, or was none
+	left      core.Time // when the last of them ended; 0: there is one, there was none, or a call came later
+	lastConn  *activity // of the latest call
 	heard     core.Time
 	kept      kept
 	questions questions
@@ -255,7 +256,7 @@ func (c *client) look(now core.Now) {
 	c.mu.Lock()
 	connected := len(c.streams) > 0
 	silent := now.Mono-c.heard > goneAfter
-	gone := !connected && c.left != 0 && now.Mono-c.left > goneLeast
+	gone := c.gone(now.Mono)
 	c.mu.Unlock()
 	c.kept.look(now, gone)
 	if silent && !connected {

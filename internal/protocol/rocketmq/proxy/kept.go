@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/protocol/rocketmq/pop"
 	"trine/internal/protocol/rocketmq/wire"
 )
 
@@ -33,20 +34,23 @@ type delivery struct {
 type keeping struct {
 	first  int64 // when the message was taken
 	newest receipt
+	conn   *activity // on which it was sent
+	sentAt core.Time
 }
 
 func deliveryOf(group, topic string, r *receipt) delivery {
 	return delivery{group, topic, r.Broker, r.Lite, r.Queue, r.Offset}
 }
 
-func (k *kept) add(group, topic string, rs []receipt) {
+func (k *kept) add(group, topic string, rs []receipt, conn *activity) {
+	now := k.c.s.o.Clock().Mono
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.at == nil {
 		k.at = map[delivery]*keeping{}
 	}
 	for i := range rs {
-		k.at[deliveryOf(group, topic, &rs[i])] = &keeping{rs[i].PopMs, rs[i]}
+		k.at[deliveryOf(group, topic, &rs[i])] = &keeping{rs[i].PopMs, rs[i], conn, now}
 	}
 }
 
@@ -85,6 +89,7 @@ func (k *kept) look(now core.Now, gone bool) {
 		case gone:
 			delete(k.at, d)
 			all = append(all, due{d, one.newest})
+		case one.conn.mayHaveLost(one.sentAt): // a client that has received it can acknowledge it until it expires
 		case left < renewAhead.Milliseconds():
 			all = append(all, due{d, one.newest})
 		}
@@ -103,6 +108,7 @@ func (k *kept) look(now core.Now, gone bool) {
 	rs := make([]*request, len(all))
 	for i := range all {
 		rs[i] = s.change(all[i].group, all[i].topic, &all[i].was, in)
+		rs[i].w.Bool(pop.Renewal, !gone)
 	}
 	if s.ask(ctx, rs...) != nil {
 		return // they are due again, or come again in their time
@@ -110,8 +116,12 @@ func (k *kept) look(now core.Now, gone bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for i, r := range rs {
-		if one := k.at[all[i].delivery]; one != nil && one.newest == all[i].was && r.answer.Code == wire.Success {
+		switch one := k.at[all[i].delivery]; {
+		case one == nil || one.newest != all[i].was:
+		case r.answer.Code == wire.Success:
 			one.newest = r.changed(all[i].was)
+		case r.answer.Code == wire.NoMessage: // for example, it was acknowledged through another node
+			delete(k.at, all[i].delivery)
 		}
 		r.free()
 	}

@@ -24,8 +24,9 @@ import (
 
 // link is one connection of a client: the front's side of its socket, which gRPC speaks with.
 type link struct {
-	s    *Server
-	wire socket.Wire
+	s        *Server
+	wire     socket.Wire
+	activity *activity
 
 	authenticated atomic.Bool  // a call was; see screen
 	refusedCalls  int          // before that; only the connection's reader uses it
@@ -50,7 +51,7 @@ type link struct {
 }
 
 func (s *Server) open(w socket.Wire) socket.Conn {
-	return &link{s: s, wire: w, transit: newQuota(connWindow)}
+	return &link{s: s, wire: w, activity: &activity{}, transit: newQuota(connWindow)}
 }
 
 // Converse hands the socket to gRPC.
@@ -122,7 +123,9 @@ func (l *link) owe(n int) {
 
 func (l *link) Feed(core.Now, []byte) error { return nil }
 func (l *link) Drained(core.Now)            {}
-func (l *link) Closed(core.Now, error)      {}
+
+// Closed records the end of the connection.
+func (l *link) Closed(now core.Now, _ error) { l.activity.closedAt.Store(int64(now.Mono)) }
 
 // Tell tells operators of the client.
 func (l *link) Tell(one *socket.Client) {

@@ -207,7 +207,7 @@ func (c *client) deliver(stream receiving, ask *v2.ReceiveMessageRequest, group,
 		return nothing(stream, status(v2.Code_MESSAGE_NOT_FOUND, "no new message"))
 	}
 	if ask.AutoRenew {
-		c.kept.add(group, topic, receipts)
+		c.kept.add(group, topic, receipts, linkOf(stream.Context()).activity)
 	}
 	watched := &watchedStream{receiving: stream, server: c.s, large: len(r.frame) > memory.Small}
 	stream = watched

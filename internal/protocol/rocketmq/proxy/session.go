@@ -13,6 +13,7 @@ import (
 	"trine/internal/front/audit"
 	"trine/internal/front/events"
 	"trine/internal/front/socket"
+	"trine/internal/protocol/rocketmq"
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/service/auth"
 	"trine/internal/util/panics"
@@ -184,8 +185,14 @@ func (s *session) leave(rs []*request) {
 		}
 		if s.calls[r.opaque] == r {
 			s.calls[r.opaque] = &request{late: r.late}
+			if conn, ok := s.conn.(*rocketmq.Conn); ok && r.late != nil && !s.over {
+				s.turning = true
+				conn.CancelPop(r.opaque) // it would take messages before the requests of live consumers
+				s.turning = false
+			}
 		}
 	}
+	s.deliver()
 }
 
 // deliver hands over what the broker has said: whole frames. Lock held.

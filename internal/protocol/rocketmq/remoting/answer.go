@@ -20,6 +20,9 @@ type Ask struct {
 	audit  *pendingAudit
 }
 
+// Opaque returns the number that the client gave the request.
+func (a *Ask) Opaque() int32 { return a.opaque }
+
 // Ask gives the present request's.
 func (c *Conn) Ask() Ask {
 	return Ask{c.Cmd.Form, c.Cmd.IsOneway(), c.Cmd.Opaque, c.Cmd.Code, c.owed, c.heard, c.user, c.audits.current}

@@ -281,6 +281,12 @@ func (l *Ledger) Low(k Key) core.Offset {
 	return l.Next(k)
 }
 
+// Ended reports whether a delivery was settled, or replaced by a later one.
+func (l *Ledger) Ended(k Key, delivery Held) bool {
+	h := l.queues[k].find([]Held{delivery})
+	return h == nil || h.Until == Behind
+}
+
 // Live counts what is held.
 func (l *Ledger) Live(k Key) int {
 	if q := l.queues[k]; q != nil {
