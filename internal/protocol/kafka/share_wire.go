@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/socket"
+	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/wire"
 )
 
@@ -90,8 +91,9 @@ func (a *shareAnswer) appendPart(w *wire.Writer, p *sharedPart, put func([]byte)
 		w.Int16(p.ack)
 		w.Null()
 	}
-	w.Int32(int32(p.leader))
-	w.Int32(int32(p.epoch))
+	leader, epoch := p.leaderHint()
+	w.Int32(leader)
+	w.Int32(epoch)
 	w.Tags()
 	if a.fetches {
 		size := 0
@@ -111,6 +113,18 @@ func (a *shareAnswer) appendPart(w *wire.Writer, p *sharedPart, put func([]byte)
 		}
 	}
 	w.Tags()
+}
+
+// leaderHint returns the field CurrentLeader. Like Kafka, it leaves zeros where the field does not apply, but not after
+// a temporary failure: franz-go would move the partition to a node 0, and stop consuming it.
+func (p *sharedPart) leaderHint() (leader, epoch int32) {
+	switch p.Code {
+	case errcode.NotLeaderForPartition, errcode.CoordinatorNotAvailable, errcode.KafkaStorageError, errcode.UnknownServerError:
+		if p.leader == 0 {
+			return -1, -1
+		}
+	}
+	return int32(p.leader), int32(p.epoch)
 }
 
 // recordBytes counts the records of an answer.

@@ -24,6 +24,7 @@ func init() {
 	register(
 		kind{name: "kafka-producers", flags: flags, prepare: withKafka(kafkaProducers)},
 		kind{name: "kafka-groups", flags: flags, prepare: withKafka(kafkaGroups)},
+		kind{name: "kafka-share-sessions", flags: flags, prepare: withKafka(kafkaShareSessions)},
 		kind{name: "kafka-topics-and-offsets", flags: flags, prepare: withKafka(kafkaTopicsAndOffsets)},
 	)
 }
@@ -112,6 +113,30 @@ func kafkaGroups(k kafkaCycle) error {
 	if errors.Is(deleteErr, kerr.GroupIDNotFound) { // an empty group without offsets has expired
 		return err
 	}
+	return cmp.Or(err, deleteErr)
+}
+
+// kafkaShareSessions drops the connection of a share session while the partition's leader loads the group's state, and
+// deletes the group.
+func kafkaShareSessions(k kafkaCycle) error {
+	err := k.withClient(func(client *kgo.Client) error {
+		reset := kmsg.AlterShareGroupOffsetsRequest{GroupID: k.name, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{
+			{Topic: kafkaTopic, Partitions: make([]kmsg.AlterShareGroupOffsetsRequestTopicPartition, 1)}}}
+		_, resetErr := reset.RequestWith(k.ctx, client)
+		topics, err := k.admin.ListTopics(k.ctx, kafkaTopic)
+		if err != nil || resetErr != nil {
+			return cmp.Or(err, resetErr)
+		}
+		topic := topics[kafkaTopic]
+		fetch := kmsg.ShareFetchRequest{GroupID: &k.name, MemberID: new("member"), Topics: []kmsg.ShareFetchRequestTopic{
+			{TopicID: topic.ID, Partitions: make([]kmsg.ShareFetchRequestTopicPartition, 1)}}}
+		response, err := fetch.RequestWith(k.ctx, client.Broker(int(topic.Partitions[0].Leader)))
+		if err != nil {
+			return err
+		}
+		return kerr.ErrorForCode(response.ErrorCode)
+	})
+	_, deleteErr := k.admin.DeleteGroup(k.ctx, k.name)
 	return cmp.Or(err, deleteErr)
 }
 

@@ -40,6 +40,7 @@ type group struct {
 	offsets      map[place]offset
 	modern       *consumer.Group // whose partitions the server assigns; then there are no members here
 	asking       bool            // for states of a share group
+	statesLost   bool            // a deletion may have removed states of partitions that the share group reads
 	open         map[place]int   // that open transactions may change: by how many
 
 	joinDeadline core.Time

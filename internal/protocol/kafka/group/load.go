@@ -150,6 +150,7 @@ func (c *Coordinator) Lead(now core.Now, out *statemachine.Effects) {
 		for _, m := range g.members {
 			c.heard(g, m)
 		}
+		g.statesLost = g.shares() != nil // the previous coordinator may have failed during a deletion
 		if g.modern != nil {
 			g.reschedule(c)
 		}

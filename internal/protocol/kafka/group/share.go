@@ -81,6 +81,7 @@ func (c *Coordinator) readMore(g *group) {
 	}
 	missing := s.Unread(c.shareWorld(g.name))
 	if len(missing) == 0 {
+		c.restoreStates(g)
 		return
 	}
 	g.asking = true
@@ -90,6 +91,22 @@ func (c *Coordinator) readMore(g *group) {
 			ch.Read(g.modern.Reads().Or(done))
 			c.finish(g, ch.Records, 0, nil, nil)
 		}
+	})
+}
+
+// restoreStates creates the states that an incomplete deletion has removed, because no member could fetch from their
+// partitions. Existing states do not change.
+func (c *Coordinator) restoreStates(g *group) {
+	if !g.statesLost || g.vacant() {
+		return
+	}
+	g.asking, g.statesLost = true, false
+	existing := g.modern.Reads().Filter(func(topic [16]byte, _ int32) bool {
+		_, exists := c.cfg.Topics.Name(topic)
+		return exists
+	})
+	c.states(g, existing, false, func(_ assign.Set, code int16) {
+		g.asking, g.statesLost = false, g.statesLost || code != errcode.None
 	})
 }
 
@@ -111,6 +128,9 @@ func (c *Coordinator) states(g *group, parts assign.Set, remove bool, then func(
 			} else if code == errcode.None {
 				code = codes[i]
 			}
+		}
+		if remove && code != errcode.None { // only the response may have been lost
+			g.statesLost = true
 		}
 		then(assign.SetOf(done), code)
 	})

@@ -156,6 +156,19 @@ func TestOffsetsOfAnEmptyShareGroupCanBeChanged(t *testing.T) {
 			share n topics=u => epoch 4 u01
 			answer => NON_EMPTY_GROUP
 			share n epoch=4 => epoch 4 every 200ms; initialize u0 u1 in epoch 4`,
+		"states are restored after a deletion with an unknown outcome": emptyShareGroup + `
+			delete => delete u0 u1 in epoch 3
+			answer lost => COORDINATOR_NOT_AVAILABLE
+			share n topics=u => epoch 4 u01; initialize u0 u1 in epoch 4
+			answer codes=0,15
+			share n epoch=4 => epoch 4; initialize u0 u1 in epoch 4
+			answer
+			share n epoch=4 => epoch 4`,
+		"a new coordinator restores states": emptyShareGroup + `
+			take-over
+			share n topics=u => epoch 4 u01; initialize u0 u1 in epoch 4
+			answer
+			share n epoch=4 => epoch 4`,
 		"a partial deletion is recorded": emptyShareGroup + `
 			delete => delete u0 u1 in epoch 3
 			answer codes=0,15 => COORDINATOR_NOT_AVAILABLE

@@ -69,9 +69,11 @@ type fetch struct {
 func (s *Shares) Fetch(q *Fetch, done func([]Got)) {
 	s.mu.Lock()
 	defer s.unlockLater()
-	f := &fetch{Fetch: q, until: s.cfg.Now().Mono + q.Wait, done: done}
+	now := s.cfg.Now().Mono
+	f := &fetch{Fetch: q, until: now + q.Wait, done: done}
 	for _, t := range q.From {
 		p := s.part(store.Key{Group: q.Group, Topic: t.Topic, Partition: t.Index}, t.Stream)
+		s.verify(p, now)
 		f.parts = append(f.parts, p)
 		p.waiting = append(p.waiting, f)
 	}

@@ -27,6 +27,9 @@ type part struct {
 	saving  bool
 	acks    []acknowledged
 
+	trustedUntil core.Time // see verify
+	verifying    bool
+
 	waiting  []*fetch    // for something to acquire
 	reading  bool        // a fetch reads what may be acquired next
 	watching bool        // a read waits for new records
@@ -184,9 +187,12 @@ func (s *Shares) opened(p *part, start core.Offset, known []inflight.Range) {
 		return
 	}
 	s.wake(p)
+	s.forget(p) // the last session may have ended meanwhile
 }
 
-func (p *part) ready() bool { return !p.over && p.records != nil && p.stored.Start != store.NoStart }
+func (p *part) ready() bool {
+	return !p.over && !p.verifying && p.records != nil && p.stored.Start != store.NoStart
+}
 
 // save has the state stored, one version after the other.
 func (s *Shares) save(p *part) {

@@ -2,7 +2,6 @@ package sharegroup
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"trine/internal/core"
@@ -82,6 +81,9 @@ func (s *Shares) Next(group, id string, epoch int32, add, forget []Place) ([]Pla
 			had[p], x.tell[p] = true, true
 			x.parts = append(x.parts, p)
 		}
+	}
+	if len(forget) > 0 {
+		s.memberLeft(group)
 	}
 	for _, p := range forget {
 		if had[p] {
@@ -165,10 +167,15 @@ func (s *Shares) End(group, id string) Code {
 func (s *Shares) Closed(owner any) {
 	s.mu.Lock()
 	defer s.unlockLater()
-	for _, x := range slices.SortedFunc(maps.Values(s.sessions), byMember) {
+	var owned []*session
+	for _, x := range s.sessions {
 		if x.owner == owner {
-			s.end(x)
+			owned = append(owned, x)
 		}
+	}
+	slices.SortFunc(owned, byMember)
+	for _, x := range owned {
+		s.end(x)
 	}
 }
 
@@ -179,6 +186,7 @@ func byMember(x, y *session) int {
 func (s *Shares) end(x *session) {
 	delete(s.sessions, x.member)
 	s.places -= len(x.parts)
+	s.memberLeft(x.group)
 	if s.groups[x.group]--; s.groups[x.group] == 0 {
 		delete(s.groups, x.group)
 	}
