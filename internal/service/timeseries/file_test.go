@@ -112,6 +112,17 @@ func TestDamageLosesOnlyTheBlocksFromThereOn(t *testing.T) {
 	}
 }
 
+// After a power failure, a file can have its new size without the appended data.
+func TestZerosAtTheEndLoseNoEarlierBlock(t *testing.T) {
+	s, loaded := New(), New()
+	record(s, 0, 4, wave)
+	var err error
+	loaded.series, err = decodeFile(append(s.appendBlock([]byte(fileHeader), true), make([]byte, 512)...))
+	if got := len(query(loaded, queue, 0)); got != 4 || err == nil {
+		t.Errorf("got %d intervals and the error %v, want 4 and an error", got, err)
+	}
+}
+
 func TestCorruptFileIsReportedAndReplaced(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "history")
 	if err := os.WriteFile(path, []byte(fileHeader+"not a block"), 0o600); err != nil {

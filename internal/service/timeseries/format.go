@@ -81,7 +81,7 @@ func decodeFile(file []byte) (map[Key]*series, error) {
 		position, r := len(file)-len(rest), wire.NewReader(rest)
 		size, checksum := r.BigEndian(4), r.BigEndian(4)
 		payload := r.Take(size)
-		if r.Failed() {
+		if r.Failed() || size == 0 { // zeros, as after a power failure, would pass the checksum
 			return all, fmt.Errorf("truncated block at byte %d", position)
 		}
 		if uint64(crc32.Checksum(payload, castagnoli)) != checksum {
