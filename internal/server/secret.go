@@ -209,6 +209,9 @@ func writeSecret(dir, text string) error {
 	if err = errors.Join(err, f.Close()); err == nil {
 		err = os.Rename(f.Name(), filepath.Join(dir, secretName))
 	}
+	if err == nil {
+		err = vfs.OSFS().SyncDir(dir)
+	}
 	if err != nil {
 		return fmt.Errorf("write secret: %w", err)
 	}
