@@ -26,6 +26,7 @@ func (f *fixture) loseWriteback(name string) {
 }
 
 // killedInFailedFlush returns a stopped journal. Stream 1 has some flushed entries, and one that is only in the cache.
+// In an empty log, the failed flush is that of the file header, so no entry is written.
 func killedInFailedFlush(t *testing.T, road core.Flush, flushed int) *fixture {
 	f := newFixture(t, largeFiles)
 	f.append(1, road, slices.Repeat([]int{700}, flushed)...)
@@ -105,7 +106,11 @@ func TestRecoveryStoresWhatAFailedFlushLeftInTheCache(t *testing.T) {
 			expect(t, "possibly truncated", f.report.Owes, true)
 			expect(t, "repair reported", strings.Contains(fmt.Sprint(f.report.Damage), datadir.ErrNotStored.Error()), true)
 		}
-		f.expectDurable(road, flushed+1)
+		written := flushed + 1
+		if road == journaltest.Synced && flushed == 0 {
+			written = 0
+		}
+		f.expectDurable(road, written)
 	})
 }
 

@@ -234,7 +234,7 @@ func TestLogFileWithCorruptHeadersIsRead(t *testing.T) {
 		"both":            {func(f *fixture) { f.corrupt(firstLog, 20, wal.SecondHeaderPos) }, all, note("both headers are corrupt")},
 		"and the data":    {func(f *fixture) { f.corrupt(firstLog, 20, wal.SecondHeaderPos, wal.DataStart) }, nil, note("no valid header or data found")},
 		"never flushed":   {func(f *fixture) { f.corrupt(firstLog, 20); truncateTo(t, f.mem, firstLog, 2048+55) }, nil, nil},
-		"only headers":    {func(f *fixture) { f.corrupt(firstLog, 20); truncateTo(t, f.mem, firstLog, 2048+56) }, nil, one},
+		"only headers":    {func(f *fixture) { f.corrupt(firstLog, 20); truncateTo(t, f.mem, firstLog, 2048+56) }, nil, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f, _, _, _ := threeLogWrites(t)

@@ -57,6 +57,8 @@ func TestFlushRecordsOnlyWhatIsStillTrue(t *testing.T) {
 		"next segment": {core.Write{Cut: 2, Entries: journaltest.EntriesAt(2)}, [][]uint8{{format.NoteCheckpoint}}},
 		"checkpoint":   {core.Write{Entries: journaltest.EntriesAt(3), Checkpoint: journaltest.CheckpointAt(3)}, [][]uint8{{format.NoteFlushed, format.NoteCheckpoint}}},
 		"install":      {core.Write{Install: journaltest.CheckpointAt(1)}, nil},
+		"reclaim of unflushed entries": {core.Write{Cut: 2, Entries: journaltest.EntriesAt(2, 3), Checkpoint: journaltest.CheckpointAt(3),
+			Reclaim: &core.Reclaim{Below: 3}}, nil},
 	} {
 		f := segmentOf(t, 200, 200)
 		f.write(core.Write{Stream: 1, Checkpoint: journaltest.CheckpointAt(1)})

@@ -57,8 +57,15 @@ func (w *world) snap(what string) {
 		return
 	}
 	w.seed++
-	w.snaps = append(w.snaps, snap{w.mem.Crashed(w.seed, int(w.seed*37%101)), true, what},
-		snap{w.mem.Clone(), false, what})
+	w.snaps = append(w.snaps, snap{w.powerFailure(), true, what}, snap{w.mem.Clone(), false, what})
+}
+
+// powerFailure returns the disk after one of the kinds of power failure.
+func (w *world) powerFailure() *vfs.MemFS {
+	if w.seed%4 == 0 {
+		return w.mem.Crashed(w.seed, int(w.seed*37%101))
+	}
+	return w.mem.Torn(drawTear(w.seed))
 }
 
 // do runs an operation and then looks at the disk as it was at every step of it: it
@@ -372,7 +379,7 @@ func (w *world) step() {
 // the latter the model takes over what is left of lazy streams.
 func (w *world) restart() {
 	t := w.t
-	end := rapid.IntRange(0, 2).Draw(t, "end")
+	end := rapid.IntRange(0, 3).Draw(t, "end")
 	t.Log("end", end)
 	switch end {
 	case 0:
@@ -394,6 +401,8 @@ func (w *world) restart() {
 		if w.report.SameBoot {
 			t.Fatal("a power cut looks like something else")
 		}
+	case 3:
+		w.start(w.mem.Torn(drawTear(w.seed)))
 	}
 	for _, m := range w.streams {
 		m.fill = nil // it begins again

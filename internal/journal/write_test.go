@@ -178,7 +178,7 @@ func TestTruncationOfAnUnappliedWriteKeepsTheOffsetsInOrder(t *testing.T) {
 func TestCountersMatchTheCallsOfTheDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
-		delays := []time.Duration{500 * time.Microsecond, 501 * time.Microsecond, 11 * time.Second}
+		delays := []time.Duration{0, 500 * time.Microsecond, 501 * time.Microsecond, 11 * time.Second}
 		f.fs.hook = func(c diskCall) error {
 			if c.String() == "sync wal" {
 				time.Sleep(delays[0])
@@ -193,10 +193,10 @@ func TestCountersMatchTheCallsOfTheDisk(t *testing.T) {
 			f.ok(f.j.RecordFlush())
 		}, "write wal")
 		f.fs.heal()
-		want := Stats{Streams: 3, LogFiles: 1, LogBytes: int64(writes[1].size + writes[2].size + writes[3].size), LogWrites: 3, Flushes: 3,
+		want := Stats{Streams: 3, LogFiles: 1, LogBytes: int64(writes[1].size + writes[2].size + writes[3].size), LogWrites: 3, Flushes: 4,
 			SegmentBytes: 500, Unflushed: 500, FilesOpen: 1}
 		got := f.j.Stats()
-		expect(t, "flush times", fmt.Sprintf("%v %.6f", got.FlushTimes.Counts, got.FlushTimes.Seconds), "[1 1 0 0 0 0 0 0 0 0 0 0 0 1] 11.001001")
+		expect(t, "flush times", fmt.Sprintf("%v %.6f", got.FlushTimes.Counts, got.FlushTimes.Seconds), "[2 1 0 0 0 0 0 0 0 0 0 0 0 1] 11.001001")
 		got.FlushTimes = wal.FlushTimes{}
 		expect(t, "counters", got, want)
 
@@ -227,7 +227,7 @@ func TestLogFileEndsBeforeAWriteThatExceedsIt(t *testing.T) {
 	f.ok(f.j.log.Rotate())
 	f.append(1, journaltest.Synced, 200)
 	calls := f.fs.trace(func() { f.ok(f.j.log.Rotate()); f.ok(f.j.log.Rotate()); f.append(1, journaltest.Synced, 20_000) })
-	expect(t, "calls", calls, "[create wal syncdir wal write wal get space write wal sync wal]")
+	expect(t, "calls", calls, "[create wal syncdir wal write wal sync wal get space write wal sync wal]")
 
 	for _, cause := range []error{nil, syscall.EIO} {
 		f := newFixture(t)
@@ -238,7 +238,8 @@ func TestLogFileEndsBeforeAWriteThatExceedsIt(t *testing.T) {
 			continue
 		}
 		expect(t, "calls for a flushed write", f.fs.trace(func() { f.ok(f.j.log.Sync(w.Seq)) }), "[]")
-		expect(t, "entries and flushes", fmt.Sprint(lastIndex(f.afterPowerCut(1)), f.j.Stats().Flushes), "1 1")
+		expect(t, "entries", lastIndex(f.afterPowerCut(1)), 1)
+		expect(t, "flushes, including two of file headers", f.j.Stats().Flushes, 3)
 	}
 }
 
@@ -297,7 +298,7 @@ func TestUnsyncedWritesAreGatheredUpToALimit(t *testing.T) {
 		"small":           {[]int{200, 300}, []int{500}},
 		"largest to copy": {[]int{200, frame, 300}, []int{frame + 500}},
 		"not copied":      {[]int{200, frame + 1, 300}, []int{200 + format.HeaderBytes, format.LargeDataBytes + 1, 300}},
-		"in pieces":       {[]int{format.HeaderBytes + 100_001}, []int{format.HeaderBytes, 100_000, 1}},
+		"in pieces":       {[]int{format.HeaderBytes + 100_041}, []int{format.HeaderBytes, 100_040, 1}}, // up to a sector boundary
 		"limit":           {[]int{format.LargeDataBytes, format.LargeDataBytes, format.LargeDataBytes, format.LargeDataBytes, 200}, []int{writer.GatherBytes, 200}},
 	} {
 		f := newFixture(t, largeFiles, func(o *Options) { o.LargeBytes = 100_000 })

@@ -108,6 +108,9 @@ func (fl *Flusher) addNotes(batch *wal.Batch, o *segmentFlush) {
 	if !o.covers() && o.ver == s.Version { // a fast writer replaces its checkpoint during every flush
 		o.cp, o.rec = o.earlierCP, o.earlierRec
 	}
+	if !o.covers() { // the stored checkpoint may still need what the pending one gives up
+		o.rec = nil
+	}
 	fl.index.Unlock()
 	if removed {
 		return

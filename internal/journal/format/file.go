@@ -93,6 +93,9 @@ func CheckFileHeader(f vfs.File, magic uint32, disk core.DiskID, number uint64) 
 // sectorBytes is the smallest unit that a disk writes.
 const sectorBytes = 512
 
+// AlignToSector rounds a position up to the start of a sector.
+func AlignToSector(pos int64) int64 { return (pos + sectorBytes - 1) / sectorBytes * sectorBytes }
+
 // HasHole reports whether b, which was appended to a file at pos, has only zeros in one of its sectors. That is how
 // a write looks that did not reach the disk.
 func HasHole(b []byte, pos int64) bool {

@@ -16,6 +16,9 @@ import (
 	"trine/internal/journal/wal"
 )
 
+// headersEnd is the position after both headers of a log file.
+const headersEnd = wal.SecondHeaderPos + wal.FileHeaderBytes
+
 // foundLog is a file of the log.
 type foundLog struct {
 	f      *wal.File
@@ -41,7 +44,7 @@ func (rc *recovery) readLogs(covered uint64) error {
 		}
 		rc.logState.NextName = max(rc.logState.NextName, slot+1)
 		f := &wal.File{Name: path.Join(rc.logPath, n)}
-		header := make([]byte, wal.SecondHeaderPos+wal.FileHeaderBytes)
+		header := make([]byte, wal.DataStart+wal.WriteHeaderBytes)
 		h, err := rc.readLogHeader(f, header)
 		if err != nil {
 			live = append(live, foundLog{f: f})
@@ -55,7 +58,7 @@ func (rc *recovery) readLogs(covered uint64) error {
 			continue
 		}
 		f.Gen = h.Gen
-		live = append(live, foundLog{f, h, header})
+		live = append(live, foundLog{f, h, header[:headersEnd]})
 	}
 	sort.Slice(live, func(a, b int) bool { return live[a].h.Gen < live[b].h.Gen })
 	if rc.coverageUnknown && len(live) > 0 {
@@ -118,37 +121,47 @@ func (rc *recovery) replayLogs(live []foundLog) (err error) {
 		}
 		c = logScan{rc: rc, f: l.f, b: buf, next: l.h.FirstSeq, lastEmpty: c.lastEmpty}
 		if i+1 < len(live) && live[i+1].h.PrevGen == l.h.Gen {
-			c.end = live[i+1].h.PrevSeq
+			c.end, c.continued = live[i+1].h.PrevSeq, true
 		}
 		rc.Log.Files.Add(l.f)
 		c.run()
 		rc.logState.Gen, rc.logState.Seq = l.h.Gen, max(rc.logState.Seq, c.next-1)
 		rc.tails = append(rc.tails, fileTail{InheritedRange: c.inherited(), name: l.f.Name, log: l.f})
 	}
-	if len(live) > 0 && !c.lastEmpty {
+	if len(live) > 0 && (!c.lastEmpty || c.tornReported) {
 		rc.endsUnconfirmed(&c)
 	}
 	return nil
 }
 
-// readLogHeader reads a file's two headers into b. If both are corrupt, it takes the generation from the file's writes.
+// readLogHeader reads a file's two headers and that of its first write into b. If both are corrupt, it takes the
+// generation from that write. The headers are flushed before the first write, so they may be torn if there is none.
 func (rc *recovery) readLogHeader(f *wal.File, b []byte) (wal.FileHeader, error) {
 	var err error
 	f.Data, err = rc.Dir.Open(f.Name)
 	if err != nil {
 		return wal.FileHeader{}, fmt.Errorf("read log %q: %w", f.Name, err)
 	}
-	if n, err := f.Data.ReadAt(b, 0); err != nil && !errors.Is(err, io.EOF) {
+	n, err := f.Data.ReadAt(b, 0)
+	if err != nil && !errors.Is(err, io.EOF) {
 		return wal.FileHeader{}, fmt.Errorf("read log %q: %w", f.Name, err)
-	} else if n < len(b) {
+	}
+	if n < headersEnd {
 		return wal.FileHeader{}, nil // it was never flushed
 	}
 	h, v, ok := wal.ParseFileHeader(b)
 	h2, v2, ok2 := wal.ParseFileHeader(b[wal.SecondHeaderPos:])
+	if n <= wal.DataStart { // a new block can still have the contents of a deleted file
+		ok, ok2 = ok && h.Disk == rc.Dir.ID, ok2 && h2.Disk == rc.Dir.ID
+		if !ok && !ok2 {
+			return wal.FileHeader{}, nil
+		}
+	}
 	if ok2 && (!ok || h2.Gen > h.Gen) {
 		h, h2, v, ok, ok2 = h2, h, v2, true, ok
 	}
-	if ok && (!ok2 || h2.Gen != h.Gen) {
+	_, written := wal.ParseWriteHeader(b, wal.DataStart, h.Gen)
+	if ok && written && (!ok2 || h2.Gen != h.Gen) {
 		rc.Dir.WarnCorrupt(format.Corrupt(f.Name, 0, errors.New("one of the two headers is corrupt")))
 	}
 	if ok {
@@ -162,20 +175,16 @@ func (rc *recovery) readLogHeader(f *wal.File, b []byte) (wal.FileHeader, error)
 		}
 		return h, nil
 	}
-	return rc.inferLogHeader(f)
+	return rc.inferLogHeader(f, b), nil
 }
 
-// inferLogHeader takes the generation from the first write that names one.
-func (rc *recovery) inferLogHeader(f *wal.File) (wal.FileHeader, error) {
-	b, err := format.ReadAll(f.Data, nil)
-	if err != nil {
-		return wal.FileHeader{}, fmt.Errorf("read log %q: %w", f.Name, err)
-	}
+// inferLogHeader takes the generation from the first write. b is the start of the file.
+func (rc *recovery) inferLogHeader(f *wal.File, b []byte) wal.FileHeader {
 	w, ok := wal.ParseWriteHeader(b, wal.DataStart, 0)
 	if !ok {
 		rc.Dir.WarnCorrupt(format.Corrupt(f.Name, 0, errors.New("no valid header or data found")))
-		return wal.FileHeader{}, nil
+		return wal.FileHeader{}
 	}
 	rc.Dir.WarnCorrupt(format.Corrupt(f.Name, 0, errors.New("both headers are corrupt")))
-	return wal.FileHeader{Disk: rc.Dir.ID, Gen: w.Gen, FirstSeq: w.Seq}, nil
+	return wal.FileHeader{Disk: rc.Dir.ID, Gen: w.Gen, FirstSeq: w.Seq}
 }

@@ -21,6 +21,7 @@ type logScan struct {
 	b            []byte
 	next         uint64 // the expected sequence number
 	end          uint64 // the last sequence number according to the next file, or 0
+	continued    bool   // a later file exists
 	lastEmpty    bool   // the last write has no frames, and only records a flush
 	tornReported bool   // its end was reported as torn
 
@@ -51,6 +52,7 @@ func (c *logScan) run() {
 		w, header := wal.ParseWriteHeader(c.b, pos, c.f.Gen)
 		header = header && w.Seq == c.next
 		if header && pos+w.Size() <= int64(len(c.b)) && c.intact(&w) {
+			c.repairTrailer(&w)
 			c.rc.Index.ApplyFramesLocked(c.f, pos+wal.WriteHeaderBytes, c.frames(&w), w.Seq)
 			c.confirm(&w)
 			c.next++
@@ -59,9 +61,6 @@ func (c *logScan) run() {
 			continue
 		}
 		at, later, confirmed := c.findLater(pos)
-		if c.end >= c.next {
-			confirmed = true
-		}
 		if !confirmed {
 			c.reportTorn(pos)
 			break
@@ -86,22 +85,34 @@ func (c *logScan) frames(w *wal.WriteHeader) []byte {
 	return c.b[w.Pos+wal.WriteHeaderBytes : w.Pos+wal.WriteHeaderBytes+int64(w.Payload)]
 }
 
-// intact reports whether the frames of a write are intact. A corrupt trailer only causes a warning.
+// intact reports whether the frames of a write are intact.
 func (c *logScan) intact(w *wal.WriteHeader) bool {
 	padded := (int64(w.Payload) + 7) &^ 7
-	body := c.b[w.Pos+wal.WriteHeaderBytes:][:padded]
-	if crc32.Checksum(body, format.Castagnoli) != w.Body {
-		return false
-	}
-	if _, ok := wal.ParseTrailer(c.b[w.Pos+wal.WriteHeaderBytes+padded : w.Pos+w.Size()]); !ok {
-		c.rc.Dir.WarnCorrupt(format.Corrupt(c.f.Name,
-			w.Pos+wal.WriteHeaderBytes+padded, errors.New("trailer checksum mismatch")))
-	}
-	return true
+	return crc32.Checksum(c.b[w.Pos+wal.WriteHeaderBytes:][:padded], format.Castagnoli) == w.Body
 }
 
-// findLater returns the next valid write after an invalid one. confirmed reports whether any later write records its
-// flush.
+// repairTrailer rewrites the trailer of an intact write if it is invalid, because readers need it to find the next
+// write. It warns unless the write was torn and is now complete. persist flushes the file.
+func (c *logScan) repairTrailer(w *wal.WriteHeader) {
+	pos := w.Pos + wal.WriteHeaderBytes + (int64(w.Payload)+7)&^7
+	stored := c.b[pos : w.Pos+w.Size()]
+	if _, ok := wal.ParseTrailer(stored); ok {
+		return
+	}
+	trailer, repaired := wal.Trailer(w.Seq, c.frames(w)), false
+	if len(trailer) == len(stored) {
+		n, err := c.f.Data.WriteAt(trailer, pos) // any error but a full disk stops the journal
+		copy(stored, trailer[:n])
+		repaired = err == nil
+	}
+	_, _, confirmed := c.findLater(w.Pos)
+	if confirmed || c.rc.report.Clean || !repaired {
+		c.rc.Dir.WarnCorrupt(format.Corrupt(c.f.Name, pos, errors.New("trailer checksum mismatch")))
+	}
+}
+
+// findLater returns the next valid write after an invalid one. confirmed reports whether a later write or the next
+// file records its flush.
 func (c *logScan) findLater(pos int64) (at int64, seq uint64, confirmed bool) {
 	for q := pos + 8; q+wal.WriteHeaderBytes <= int64(len(c.b)); q += 8 {
 		w, ok := wal.ParseWriteHeader(c.b, q, c.f.Gen)
@@ -115,7 +126,7 @@ func (c *logScan) findLater(pos int64) (at int64, seq uint64, confirmed bool) {
 			return at, seq, true
 		}
 	}
-	return at, seq, false
+	return at, seq, c.end >= c.next
 }
 
 const tornWrite = "incomplete and was never confirmed as flushed"
@@ -123,9 +134,10 @@ const tornWrite = "incomplete and was never confirmed as flushed"
 // IsTornWrite reports whether an element of core.DiskReport.Damage describes a write that an unclean shutdown can explain.
 func IsTornWrite(damage string) bool { return strings.HasSuffix(damage, tornWrite) }
 
-// reportTorn reports a last write that was never known to be flushed.
+// reportTorn reports a last write that was never known to be flushed. If the log continues in another file, an earlier
+// start has reported it.
 func (c *logScan) reportTorn(pos int64) {
-	if int64(len(c.b))-pos < 24 {
+	if c.continued || int64(len(c.b))-pos < 24 {
 		return
 	}
 	be := binary.BigEndian
@@ -155,7 +167,7 @@ func (rc *recovery) cleanShutdownSuffix() string {
 	return ""
 }
 
-// endsUnconfirmed handles a log whose last flush is not recorded. That cannot happen after a clean shutdown.
+// endsUnconfirmed handles a log that ends with a torn write or an unrecorded flush. That cannot happen after a clean shutdown.
 func (rc *recovery) endsUnconfirmed(c *logScan) {
 	rc.unconfirmed = true
 	if rc.report.Clean && !c.tornReported {

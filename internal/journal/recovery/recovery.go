@@ -64,7 +64,7 @@ type recovery struct {
 
 	coverageUnknown bool                    // a corrupt pack does not say which files of the log it covers
 	unattributed    *format.CorruptionError // flushed bytes are missing, and may belong to any stream
-	unconfirmed     bool                    // no write records the flush of the last one
+	unconfirmed     bool                    // no write records where the log ends
 
 	tails       []fileTail      // of the logs, and then of the open segments
 	leftovers   []string        // files that were never finished

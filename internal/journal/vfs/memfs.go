@@ -111,6 +111,11 @@ func (m *MemFS) Evict() {
 
 // Crashed gives what Crash would give, and leaves the disk and its process alone.
 func (m *MemFS) Crashed(seed uint64, keptPercent int) *MemFS {
+	return m.crashed(seed, keptPercent, (*memNode).crashed)
+}
+
+// crashed returns the disk after a power failure. tear returns what is left of one file.
+func (m *MemFS) crashed(seed uint64, keptPercent int, tear func(file *memNode, kept func() bool) *memNode) *MemFS {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	rng := rand.New(rand.NewPCG(seed, 0x74726e65))
@@ -139,7 +144,7 @@ func (m *MemFS) Crashed(seed uint64, keptPercent int) *MemFS {
 		for _, k := range slices.Sorted(maps.Keys(entries)) {
 			old := entries[k]
 			if nodes[old] == nil {
-				nodes[old] = old.crashed(kept)
+				nodes[old] = tear(old, kept)
 				n.used += int64(len(nodes[old].data))
 			}
 			nd.names[k], nd.stable[k] = nodes[old], nodes[old]

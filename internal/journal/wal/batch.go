@@ -152,15 +152,7 @@ func (b *Buffer) Seal(gen, seq, flushed uint64, pos int64) {
 	for piece := range b.Pieces(WriteHeaderBytes) {
 		body = crc32.Update(body, format.Castagnoli, piece)
 	}
-	at := len(b.buf)
-	b.buf = be.AppendUint32(b.buf, TrailerMagic)
-	b.buf = be.AppendUint32(b.buf, uint32(len(b.streams)))
-	b.buf = be.AppendUint64(b.buf, seq)
-	for _, s := range b.streams {
-		b.buf = be.AppendUint64(b.buf, uint64(s))
-	}
-	b.buf = be.AppendUint32(b.buf, uint32(len(b.streams)))
-	b.buf = be.AppendUint32(b.buf, crc32.Checksum(b.buf[at:], format.Castagnoli))
+	b.appendTrailer(seq)
 
 	h := b.buf[:WriteHeaderBytes]
 	be.PutUint32(h, WriteMagic)
@@ -174,6 +166,32 @@ func (b *Buffer) Seal(gen, seq, flushed uint64, pos int64) {
 	be.PutUint32(h[48:], uint32(len(b.streams)))
 	be.PutUint32(h[52:], body)
 	be.PutUint32(h[60:], crc32.Checksum(h[:60], format.Castagnoli))
+}
+
+func (b *Buffer) appendTrailer(seq uint64) {
+	be := binary.BigEndian
+	at := len(b.buf)
+	b.buf = be.AppendUint32(b.buf, TrailerMagic)
+	b.buf = be.AppendUint32(b.buf, uint32(len(b.streams)))
+	b.buf = be.AppendUint64(b.buf, seq)
+	for _, s := range b.streams {
+		b.buf = be.AppendUint64(b.buf, uint64(s))
+	}
+	b.buf = be.AppendUint32(b.buf, uint32(len(b.streams)))
+	b.buf = be.AppendUint32(b.buf, crc32.Checksum(b.buf[at:], format.Castagnoli))
+}
+
+// Trailer returns the trailer of the write seq, given its verified frames.
+func Trailer(seq uint64, frames []byte) []byte {
+	var b Buffer
+	for len(frames) > 0 {
+		h, err := format.ParseHeader(frames)
+		core.Assert(err == nil, "validated write contains an invalid frame: %v", err)
+		b.addStream(h.Stream)
+		frames = frames[h.Size():]
+	}
+	b.appendTrailer(seq)
+	return b.buf
 }
 
 // Unseal undoes Seal, so that the write can be retried.

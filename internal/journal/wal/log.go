@@ -31,6 +31,7 @@ type Log struct {
 	seq          uint64   // of the last write
 	lastNonEmpty uint64   // of the last write that was not empty
 	recorded     uint64   // the highest sequence number that a write records as flushed
+	unconfirmed  bool     // no write records where the recovered log ends
 	spares       []string // files to overwrite
 	nextName     int      // the next file's number
 
@@ -56,13 +57,11 @@ type State struct {
 	Spares   []string
 }
 
-// Resume continues a recovered log, whose writes must be durable. unconfirmed means that no write records the last flush.
+// Resume continues a recovered log, whose writes must be durable. unconfirmed means that no write records where it ends.
 func (l *Log) Resume(s State, unconfirmed bool) {
 	l.gen, l.nextName, l.spares = s.Gen, s.NextName, s.Spares
 	l.seq, l.flushed, l.recorded, l.lastNonEmpty = s.Seq, s.Seq, s.Seq, s.Seq
-	if unconfirmed {
-		l.recorded--
-	}
+	l.unconfirmed = unconfirmed
 }
 
 // State returns the log's current state.
@@ -119,7 +118,7 @@ func (l *Log) Append(b *Batch) error {
 	l.Files.beginWrite(f)
 	f.End += b.Size()
 	l.seq++
-	l.recorded = l.flushed
+	l.recorded, l.unconfirmed = l.flushed, false
 	if !b.Empty() {
 		l.lastNonEmpty = l.seq
 	}
@@ -159,11 +158,9 @@ func (l *Log) Rotate() error {
 // rotateLocked begins the next generation. It flushes the active file first, because the new header records that flush.
 func (l *Log) rotateLocked() error {
 	if l.active != nil && l.flushed < l.seq {
-		began := time.Now()
-		if err := l.active.Data.Sync(); err != nil {
+		if err := l.syncLocked(l.active); err != nil {
 			return err
 		}
-		l.countFlush(time.Since(began))
 		l.flushed = l.seq
 	}
 	f, err := l.openNext(l.gen, l.seq)
@@ -171,6 +168,16 @@ func (l *Log) rotateLocked() error {
 		return err
 	}
 	l.active, l.gen = f, f.Gen
+	return nil
+}
+
+// syncLocked flushes a file while writes wait.
+func (l *Log) syncLocked(f *File) error {
+	began := time.Now()
+	if err := f.Data.Sync(); err != nil {
+		return err
+	}
+	l.countFlush(time.Since(began))
 	return nil
 }
 
@@ -197,6 +204,11 @@ func (l *Log) openNext(before, last uint64) (*File, error) {
 	}
 	if err == nil {
 		_, err = f.Data.WriteAt(header, 0)
+	}
+	if err == nil {
+		// If a power failure kept writes but lost the header, the next process would use the same generation in this
+		// file, and those writes could become valid.
+		err = l.syncLocked(f)
 	}
 	if err != nil {
 		if f.Data != nil {
@@ -239,7 +251,7 @@ func (l *Log) Sync(seq uint64) error {
 func (l *Log) FlushRecorded() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.recorded >= l.lastNonEmpty
+	return l.recorded >= l.lastNonEmpty && !l.unconfirmed
 }
 
 // FreeRetired closes the retired files that are not pinned. It keeps a file for reuse unless there are more than spares

@@ -21,7 +21,7 @@ func TestOneFlushCoversAllEarlierWrites(t *testing.T) {
 	first, second := appendEntry(r), appendEntry(r)
 	r.Must(r.Log.Sync(first.Seq))
 	r.Must(r.Log.Sync(second.Seq))
-	journaltest.Expect(t, "flushes", r.Log.Stats().Flushes, 1)
+	journaltest.Expect(t, "flushes, including that of the file header", r.Log.Stats().Flushes, 2)
 	journaltest.Expect(t, "flush is recorded", r.Log.FlushRecorded(), false)
 }
 

@@ -103,8 +103,12 @@ func (u *Unsynced) writeFrames(f vfs.File, w *core.Write, pos int64) (err error)
 		b = format.AppendHeader(b, format.EntryHeader(w.Stream, e, frameFlags(w)), e.Data)
 		if len(e.Data) > format.LargeDataBytes {
 			write(b)
-			for piece := range slices.Chunk(e.Data, int(u.set.cfg.LargeBytes)) { // the disk can begin with the first
-				write(piece)
+			// The disk can begin with the first piece. Pieces share no sector, because format.HasHole would not
+			// recognize one that was stored with only the earlier piece.
+			for rest := e.Data; len(rest) > 0; {
+				n := min(len(rest), int(format.AlignToSector(pos+u.set.cfg.LargeBytes)-pos))
+				write(rest[:n])
+				rest = rest[n:]
 			}
 			b = b[:0]
 			continue
