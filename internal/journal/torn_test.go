@@ -105,11 +105,12 @@ func TestTornTrailerDoesNotHideTheNextWrite(t *testing.T) {
 	f.ok(f.j.log.Append(first))
 	second := f.unflushedWrite(1, 2)
 	f.overwrite(firstLog, second.Pos&^511-512, make([]byte, 512))
-	for range 2 {
+	for _, warnings := range []int{1, 0} {
 		f.restart(powerCut)
 		expect(t, "damage", f.j.Damage(1), "")
 		expect(t, "entries", f.indexes(1), []core.Index{1, 2})
-		expect(t, "warnings", f.report.Damage, []string{})
+		expect(t, "warnings", len(f.report.Damage), warnings)
+		expect(t, "warnings about corruption", corruptionWarnings(f.report), []string{})
 	}
 }
 

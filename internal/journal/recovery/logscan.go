@@ -92,7 +92,7 @@ func (c *logScan) intact(w *wal.WriteHeader) bool {
 }
 
 // repairTrailer rewrites the trailer of an intact write if it is invalid, because readers need it to find the next
-// write. It warns unless the write was torn and is now complete. persist flushes the file.
+// write. persist flushes the file.
 func (c *logScan) repairTrailer(w *wal.WriteHeader) {
 	pos := w.Pos + wal.WriteHeaderBytes + (int64(w.Payload)+7)&^7
 	stored := c.b[pos : w.Pos+w.Size()]
@@ -108,7 +108,9 @@ func (c *logScan) repairTrailer(w *wal.WriteHeader) {
 	_, _, confirmed := c.findLater(w.Pos)
 	if confirmed || c.rc.report.Clean || !repaired {
 		c.rc.Dir.WarnCorrupt(format.Corrupt(c.f.Name, pos, errors.New("trailer checksum mismatch")))
+		return
 	}
+	c.rc.Dir.Warn(fmt.Sprintf("repaired %q: the trailer at byte offset %d was %s", c.f.Name, pos, tornWrite))
 }
 
 // findLater returns the next valid write after an invalid one. confirmed reports whether a later write or the next
