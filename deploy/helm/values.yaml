@@ -169,9 +169,10 @@ readinessProbe:
   periodSeconds: 5
   timeoutSeconds: 5
   failureThreshold: 3
-# How long a restarted pod must be ready before the next one restarts. Clients reconnect to it during this time.
+# How long a restarted pod must be ready before the next one restarts. Its old address must have left DNS caches by then.
+# Keep it above config.kafka.settings.leader.imbalance.check.interval.seconds, which the chart sets to 35.
 # Kubernetes before 1.34 ignores this setting, so there the chart makes the readiness probe wait for as long.
-minReadySeconds: 10
+minReadySeconds: 40
 terminationGracePeriodSeconds: 60
 
 pdb:

@@ -59,6 +59,7 @@ spec:
   replicas: 3
   ordinals: {start: 1} # node IDs start at 1
   podManagementPolicy: Parallel # the nodes of a new cluster wait for each other
+  minReadySeconds: 40 # a restarted pod leads its partitions again before the next one restarts
   selector:
     matchLabels: {app.kubernetes.io/name: trine}
   template:
@@ -107,6 +108,8 @@ spec:
               valueFrom: {secretKeyRef: {name: trine, key: admin-password, optional: true}}
             - {name: TRINE_KAFKA_COPIES, value: "3"}
             - {name: TRINE_KAFKA_MIN_IN_SYNC, value: "2"}
+            # A restarted pod leads partitions again only after its old address has left the clients' DNS caches.
+            - {name: TRINE_KAFKA_SETTINGS, value: "leader.imbalance.check.interval.seconds=35"}
             - {name: TRINE_HTTP_METRICS, value: "0.0.0.0:15692"}
           ports:
             - {name: amqp, containerPort: 5672}

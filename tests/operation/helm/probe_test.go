@@ -24,7 +24,7 @@ func TestReadinessProbeWaitsForReplicas(t *testing.T) {
 
 func TestReadinessProbeReplacesMinReadySecondsWhereItIsIgnored(t *testing.T) {
 	for args, want := range map[string]string{
-		"--kube-version 1.33.9":                          "3",
+		"--kube-version 1.33.9":                          "9",
 		"--kube-version 1.28.0 --set minReadySeconds=11": "4",
 		"--kube-version 1.33.9 --set minReadySeconds=0":  "",
 		"--kube-version 1.34.0":                          "",

@@ -131,6 +131,9 @@ func TestConfigBecomesTrinesSettings(t *testing.T) {
 			"--set-string", "config.kafka.settings.min.insync.replicas=2,config.kafka.settings.auto.create.topics.enable=false"},
 			[]string{"replicas = 2", "partitions = 7", "login-max-ms = 3600000", "min-in-sync = 2", "auto-create = false"}},
 		{[]string{"--set", "config.kafka.copies=2"}, []string{"replicas = 2", `anonymous-from = \[.none.\]`}},
+		{nil, []string{`leader.imbalance.check.interval.seconds\W+35\b`}},
+		{[]string{"--set", "config.kafka.settings.leader.imbalance.check.interval.seconds=5"},
+			[]string{`leader.imbalance.check.interval.seconds\W+5\b`}},
 	} {
 		files := renderObject(t, "configmap.yaml", c.args...)["data"].(map[string]any)
 		file := filepath.Join(t.TempDir(), "trine.toml")
