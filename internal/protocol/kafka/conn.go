@@ -66,6 +66,7 @@ type Conn struct {
 
 	needsQuorum bool // the client has used a replicated partition or a coordinator: see redirect.go
 	syncing     int  // calls of certain that wait
+	failover    failoverState
 
 	client   string // its id, as it said last
 	software string
@@ -399,6 +400,7 @@ func (c *Conn) endIfIdle() {
 // Closed is the last call.
 func (c *Conn) Closed(_ core.Now, err error) {
 	c.closed = true
+	c.f.failovers.unregister(c)
 	c.response.Release()
 	c.finishAudit(nil)
 	if c.shares {

@@ -72,7 +72,9 @@ func newPeer(t testing.TB, cfg Config) *peer {
 	b := fronttest.New(fronttest.RealTime())
 	b.SetNodes([]core.NodeInfo{{Peer: b.Self(), Alive: true, Self: true, Leads: true,
 		Addresses: map[string]string{Name: "node:9092"}}})
-	cfg.Now = b.Now
+	if cfg.Now == nil {
+		cfg.Now = b.Now
+	}
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}

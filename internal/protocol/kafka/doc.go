@@ -35,4 +35,5 @@
 // copied or parsed twice.
 //
 // fetch.go only sets the limits of a fetch. The wait for fetch.min.bytes is in core/shard/reader/reader.go.
+// failover.go makes clients refresh their metadata after another node has failed.
 package kafka

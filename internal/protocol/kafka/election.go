@@ -15,11 +15,34 @@ import (
 const (
 	electionWait = 500 * core.Millisecond
 	electionPoll = 10 * core.Millisecond
+	// detectionWait is how much later than a client this node may notice that another node's process has ended.
+	detectionWait = 30 * core.Millisecond
 )
 
 // awaitLeaders calls answer, with the lock held, once the leaders of the requested topics are known, or when it is
 // not worth waiting for them.
 func (c *Conn) awaitLeaders(q *kmsg.MetadataRequest, all bool, answer func()) {
+	now := c.w.Now().Mono
+	if !c.mayPrecedeDetection(q, now) {
+		c.awaitElections(q, all, answer)
+		return
+	}
+	c.f.cfg.Later(now+detectionWait, func() {
+		c.later(func() { c.awaitElections(q, all, answer) })
+	})
+}
+
+// mayPrecedeDetection reports whether a request may be franz-go's reaction to a crash that this node has not noticed
+// yet. That client asks as soon as a connection breaks, and would keep the failed leader for 5 s.
+func (c *Conn) mayPrecedeDetection(q *kmsg.MetadataRequest, now core.Time) bool {
+	if c.library() != franzGo || c.f.failovers.recent(now) {
+		return false
+	}
+	self := c.f.self()
+	return c.anyReplicated(q, false, func(s *core.Stream) bool { return s.Leader != self })
+}
+
+func (c *Conn) awaitElections(q *kmsg.MetadataRequest, all bool, answer func()) {
 	nodes := c.f.core.Cluster().Nodes()
 	now, wait := c.w.Now().Mono, electionWait
 	if !c.leadersInDoubt(q, all, nodes) {
@@ -60,19 +83,27 @@ func (c *Conn) leadersInDoubt(q *kmsg.MetadataRequest, all bool, nodes []core.No
 			suspects = append(suspects, n.Node)
 		}
 	}
+	if c.f.failovers.recent(c.w.Now().Mono) && !front.LacksMajority(self) {
+		suspects = append(suspects, 0) // a Raft group has no leader during its election
+	}
 	if !cutOff && len(suspects) == 0 {
 		return false
 	}
-	inDoubt := func(t *topic) bool {
+	return c.anyReplicated(q, all, func(s *core.Stream) bool { return cutOff || slices.Contains(suspects, s.Leader) })
+}
+
+// anyReplicated reports whether a requested partition that can fail over matches. It ignores internal topics.
+func (c *Conn) anyReplicated(q *kmsg.MetadataRequest, all bool, matches func(*core.Stream) bool) bool {
+	inTopic := func(t *topic) bool {
 		return t != nil && !t.internal() && slices.ContainsFunc(t.parts, func(p *partition) bool {
 			s := p.stream.Load()
-			return s != nil && s.NeedsLease() && (cutOff || slices.Contains(suspects, s.Leader))
+			return s != nil && s.NeedsLease() && matches(s)
 		})
 	}
 	if all {
-		return slices.ContainsFunc(c.f.topics.all(), inDoubt)
+		return slices.ContainsFunc(c.f.topics.all(), inTopic)
 	}
-	return slices.ContainsFunc(q.Topics, func(t kmsg.MetadataRequestTopic) bool { return inDoubt(c.f.topics.asked(&t)) })
+	return slices.ContainsFunc(q.Topics, func(t kmsg.MetadataRequestTopic) bool { return inTopic(c.f.topics.asked(&t)) })
 }
 
 // awaitSuccessor delays the response to a Produce request that failed because this node is giving up a partition,

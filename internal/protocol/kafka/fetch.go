@@ -162,22 +162,26 @@ func (f *fetching) begin(unsure error) {
 		f.finish()
 		return
 	}
-	f.read(read)
+	f.startRead(read)
 }
 
 // read reads the partitions, converts their batches if necessary, and ends the request.
 func (f *fetching) read(read core.Read) {
 	c := f.r.c
 	c.f.core.Log().Read(read, func(as []core.ReadAnswer) {
-		switch {
-		case f.r.version >= batchesFrom && !recordbatch.Foreign(as):
-			c.later(func() { f.end(as) })
-		case slices.ContainsFunc(as, func(a core.ReadAnswer) bool { return a.Lent != nil && a.Lent.Mapped != nil }):
-			for i := range as {
-				as[i].Lent.Free()
-			}
+		converts := f.r.version < batchesFrom || recordbatch.Foreign(as)
+		if converts && slices.ContainsFunc(as, func(a core.ReadAnswer) bool { return a.Lent != nil && a.Lent.Mapped != nil }) {
+			freeBatches(as)
 			read.Map = false // conversion needs the batches in ordinary memory
 			f.read(read)
+			return
+		}
+		interrupted := !f.claim()
+		switch {
+		case interrupted:
+			freeBatches(as)
+		case !converts:
+			c.later(func() { f.end(as) })
 		default:
 			convert := c.prepareConversion(&read, as, f.convert)
 			c.f.cfg.Later(0, func() { // it may take long, and the node's loop waits for nobody
@@ -187,6 +191,12 @@ func (f *fetching) read(read core.Read) {
 			})
 		}
 	})
+}
+
+func freeBatches(as []core.ReadAnswer) {
+	for i := range as {
+		as[i].Lent.Free()
+	}
 }
 
 // lastEpoch returns the epoch against which the log is checked for truncation, or 0. A consumer of a copied partition
@@ -260,6 +270,7 @@ const aheadWaitMax = 250 * core.Millisecond
 
 // finish tells the session what became of its partitions, and answers.
 func (f *fetching) finish() {
+	f.r.c.failover.fetch = nil
 	f.r.failed = f.code != errcode.None
 	for i := range f.parts {
 		f.r.failed = f.r.failed || f.parts[i].code != errcode.None

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"encoding/binary"
+	"sync/atomic"
 
 	"trine/internal/core"
 	"trine/internal/front/socket"
@@ -16,6 +17,8 @@ type fetching struct {
 	ask   wire.Fetch
 	parts []fetched
 	code  int16
+
+	claimed atomic.Bool // by the result of the read, or by Conn.interruptFetch
 
 	throttled
 }

@@ -127,6 +127,7 @@ type Front struct {
 	later     front.Timers
 
 	sessions  sessions
+	failovers failovers
 	returning socket.Returning // clients that got no answer to Metadata: see awaitLeaders
 
 	conflict atomic.Pointer[defaultsConflict] // nil while all nodes have the same topic defaults
@@ -145,6 +146,7 @@ func New(c front.Broker, cfg Config) *Front {
 	f.cfg.setDefaults()
 	f.log = f.cfg.Log.With("front", Name)
 	f.apis = newAPIs()
+	f.failovers.conns, f.failovers.watched = map[*Conn]struct{}{}, map[core.NodeID]core.Time{}
 	f.topics, f.reconciler = newTopics(f), f.newReconciler()
 	f.brokers = settings.NewBrokerStore(f.self(), f.started(), f.log)
 	f.groups, f.stores, f.shares = newGroups(f), newStores(f), newShares(f)

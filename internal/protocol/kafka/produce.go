@@ -26,6 +26,7 @@ func produce(c *Conn, r *request) error {
 		return err
 	}
 	r.body = nil
+	c.trackProduce(p.acks)
 	if p.resolve() {
 		p.begin(nil)
 		return nil

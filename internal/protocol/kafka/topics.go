@@ -296,6 +296,9 @@ func (ts *topics) stream(s *core.Stream, gone bool) {
 		ts.f.transactions.Led(index, now)
 	}
 	ts.f.shares.Led(s, gone)
+	if !gone && known != nil && known.Leader != 0 && known.Leader != s.Leader {
+		ts.f.leaderChanged(known.Leader)
+	}
 	if !gone && known.History() != s.History() {
 		ts.f.groupsRewind()
 	}
