@@ -16,6 +16,11 @@
 // LavinMQ is an optional peer, whose binary the environment variable LAVINMQ specifies (lavinmq.go).
 // The MQTT rows are in mqtt.go and mqttidle.go.
 //
+// # Availability
+//
+// The availability command runs package drill against Trine and the scripts in internal/drill/peers (availability.go).
+// Its clusters mostly wait for timeouts, so several run at once, each in its own process and network namespace.
+//
 // # Features
 //
 // The features command compares the CPU time of one feature at a time, at its usual size and at ten times that size.

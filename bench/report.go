@@ -14,6 +14,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"trine/internal/drill"
 )
 
 // report holds the results of the comparisons.
@@ -23,6 +25,8 @@ type report struct {
 	LavinMQ string    `json:"lavinmq_version,omitempty"`
 	Began   string    `json:"began"`
 	Rows    []outcome `json:"rows"`
+
+	Drills []drill.Result `json:"drills,omitempty"` // of the availability command
 }
 
 func newReport(o *options) *report {
@@ -48,6 +52,11 @@ func (r *report) put(out outcome, path string) {
 	} else {
 		r.Rows = append(r.Rows, out)
 	}
+	r.save(path)
+}
+
+// save writes the report to path unless that is empty.
+func (r *report) save(path string) {
 	if path == "" {
 		return
 	}

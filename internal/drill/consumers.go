@@ -1,6 +1,7 @@
 package drill
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -14,13 +15,12 @@ import (
 const fetchMaxWait = 500 * time.Millisecond
 
 // startConsumer starts a consumer group that reads during the load, and waits until it has joined.
-// If possible, its coordinator is the node that will be broken.
 func (k *kafkaLoad) startConsumer(ctx context.Context) error {
-	group, err := k.at(ctx, k.topic, 0, k.p.target)
+	group, err := k.at(ctx, k.topic, 0, cmp.Or(k.p.coordinator, k.p.target))
 	if err != nil {
 		return err
 	}
-	opts := append(k.options(), kgo.ConsumerGroup(group), kgo.ConsumeTopics(k.topic),
+	opts := append(k.options(), kgo.ConsumerGroup(group), kgo.ConsumeTopics(append(k.sideTopics, k.topic)...),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if !k.defaults { // with the drill's short backoff, the default of 20 retries would last only 400 ms
 		opts = append(opts, kgo.FetchMaxWait(fetchMaxWait), kgo.RequestRetries(int(answerMax/backOffMax)))

@@ -50,7 +50,8 @@
 // The same drills run against other brokers, called "peers" (peer.go, rabbitpeer.go, rocketpeer.go): three processes
 // of a program that the user specifies, with the same proxies and clients. RocketMQ's Java client runs in its own
 // process, which receives commands as lines of text (rocketjava.go). Its consumers read during the load, so the
-// delivery latency of acknowledged messages is measured too (readers.go).
+// delivery latency of acknowledged messages is measured too (readers.go). `bench/run availability` compares the
+// brokers with default clients (availability.go).
 //
 // To add a fault, list it in Faults (modes.go) and implement it in inject.go or partial.go.
 package drill

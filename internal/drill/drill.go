@@ -32,6 +32,10 @@ type Options struct {
 	Topology       Topology      // for partial faults
 	MetadataLeader bool          // partial faults break the node that leads the metadata
 
+	// Availability selects the conditions for a comparison between brokers: Kafka and AMQP 0-9-1 clients have their
+	// default settings, a killed node also stays down for Silence, and each injection has an Impact.
+	Availability bool
+
 	broker string        // the peer's name
 	rocket rocketLibrary // set by tests
 }
@@ -160,7 +164,8 @@ func (d *driller) series(ctx context.Context, f fleet, fault string) []Result {
 	d.count++
 	d.used = kind.Partial && d.o.Peer == ""
 	began := time.Now()
-	d.o.Said(fmt.Sprintf("%s (runs: %d): %s; %s", fault, f.runs, kind.Says, f.layout(d.o, fault)))
+	says := strings.Replace(kind.Says, "for 5 s", fmt.Sprintf("for %g s", d.o.Silence.Seconds()), 1)
+	d.o.Said(fmt.Sprintf("%s (runs: %d): %s; %s", fault, f.runs, says, f.layout(d.o, fault)))
 	if err := d.ready(ctx, f, need); err != nil {
 		d.o.Said("  invalid run: " + err.Error())
 		var all []Result

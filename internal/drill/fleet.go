@@ -68,6 +68,9 @@ func (o *Options) fleets() (fs []fleet) {
 next:
 	for _, name := range o.Modes {
 		m := modeNamed(name)
+		if o.Availability {
+			m = m.withDefaultClients()
+		}
 		for i := range fs {
 			if fs[i].takes(m) && (o.Peer == "" || m.groups == noGroups) { // a real RocketMQ has one layout
 				fs[i].modes = append(fs[i].modes, m)

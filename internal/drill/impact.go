@@ -16,6 +16,9 @@ type Impact struct {
 	Interruptions int           `json:"interruptions"`    // gaps over interruptionThreshold, of publishers or consumers
 	Publishing    bool          `json:"publishing"`       // messages were acknowledged in the last third
 	Consuming     bool          `json:"consuming"`        // and delivered
+
+	PublisherGapOpen bool `json:"publisher_gap_open,omitempty"` // PublisherGap lasted until the repair
+	ConsumerGapOpen  bool `json:"consumer_gap_open,omitempty"`  // ConsumerGap lasted until the repair
 }
 
 const (
@@ -64,6 +67,8 @@ func measureImpact(sends []Send, deliveries []time.Duration, w Window) *Impact {
 	var publishers, consumers []interval
 	im.PublisherGap, publishers = silences(acks, w)
 	im.ConsumerGap, consumers = silences(deliveries, w)
+	im.PublisherGapOpen = slices.Contains(publishers, interval{w.Heal - im.PublisherGap, w.Heal})
+	im.ConsumerGapOpen = slices.Contains(consumers, interval{w.Heal - im.ConsumerGap, w.Heal})
 	im.Interruptions = len(merge(append(publishers, consumers...)))
 	return im
 }

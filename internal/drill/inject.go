@@ -262,6 +262,8 @@ func (s *series) damage() (heal func() error) {
 		state := Silent
 		if s.fault == "reset" {
 			state = Reset
+		} else if s.o.Availability {
+			state = Suspended // the resets that end Silent would split a RabbitMQ 3 cluster that had survived the partition
 		}
 		err := c.Link(target, state)
 		return func() error { return errors.Join(err, c.Link(target, Open)) }
@@ -313,6 +315,10 @@ func (s *series) stay(ctx context.Context, fault time.Duration) {
 		if sleep(ctx, s.o.duration()); faultNamed(s.fault).Bucket {
 			s.checkBucketFault(ctx)
 		}
+		return
+	}
+	if s.o.Availability {
+		sleep(ctx, s.o.Silence)
 		return
 	}
 	switch s.fault {

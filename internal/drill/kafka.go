@@ -23,13 +23,15 @@ type kafkaLoad struct {
 	unclean    bool // a copy that is not in sync may lead
 	once       bool // without retries
 	defaults   bool // the client's own
+	spread     bool // the clients also use sideTopics
 
 	p     *plan
 	topic string
 	route func(seq int64) (topic string, partition int32) // nil: all records go to topic
 	c     *kgo.Client
 
-	history *historyReader // with a fault of the bucket
+	sideTopics []string
+	history    *historyReader // with a fault of the bucket
 	closers
 }
 
@@ -47,11 +49,10 @@ func (k *kafkaLoad) options() []kgo.Opt {
 }
 
 func (k *kafkaLoad) producer() []kgo.Opt {
-	opts := append(k.options(), kgo.DefaultProduceTopic(k.topic), kgo.ProducerLinger(0),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MaxBufferedRecords(8*k.p.rate))
+	opts := append(k.options(), kgo.DefaultProduceTopic(k.topic), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if !k.defaults {
 		opts = append(opts, kgo.ProduceRequestTimeout(requestMax/2), kgo.RequestTimeoutOverhead(requestMax/2),
-			kgo.UnknownTopicRetries(-1))
+			kgo.UnknownTopicRetries(-1), kgo.ProducerLinger(0), kgo.MaxBufferedRecords(8*k.p.rate))
 	}
 	switch k.acks {
 	case "0":
@@ -88,6 +89,11 @@ func (k *kafkaLoad) prepare(ctx context.Context, p *plan) error {
 	}
 	if err := p.cluster.Healthy(ctx, k.wants()); err != nil {
 		return err
+	}
+	if k.spread {
+		if err := k.startSideTopics(ctx); err != nil {
+			return err
+		}
 	}
 	if err := k.c.ProduceSync(ctx, &kgo.Record{Value: []byte("warm up")}).FirstErr(); err != nil || !p.consumers {
 		return err

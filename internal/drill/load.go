@@ -23,6 +23,7 @@ type plan struct {
 
 	flush        bool          // Kafka topics flush each batch
 	tiered       bool          // Kafka topics use tiered storage
+	coordinator  int           // preferred coordinator of the Kafka consumer group; 0: target
 	groupTimeout time.Duration // session and rebalance timeout of Kafka groups; 0: the workload's default
 	dialTimeout  time.Duration // of Kafka clients; 0: requestMax
 	copyInterval time.Duration // pause between the transactions of a group member

@@ -14,9 +14,10 @@ type State uint8
 
 // The states of a Proxy.
 const (
-	Open   State = iota
-	Silent       // takes connections and bytes, and passes nothing on
-	Reset        // resets what is there and refuses what comes
+	Open      State = iota
+	Silent          // takes connections and bytes, and passes nothing on
+	Reset           // resets what is there and refuses what comes
+	Suspended       // like Silent, but delivers the bytes when it opens again, as TCP does after a partition
 )
 
 // direction is one of the two ways in which bytes cross a Proxy.
@@ -226,7 +227,7 @@ const refusedPoll = 5 * time.Millisecond
 func (p *Proxy) awaitSpeech(d direction) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for (p.state == Silent || p.blocked[d]) && !p.closed {
+	for (p.state == Silent || p.state == Suspended || p.blocked[d]) && !p.closed {
 		p.changed.Wait()
 	}
 }
@@ -276,10 +277,13 @@ func (p *Proxy) pass(to, from net.Conn, dir direction) {
 	<-done
 }
 
-// open says whether bytes pass; while the proxy is silent they are swallowed.
+// open says whether bytes pass; while the proxy is silent they are swallowed. It waits while the proxy is suspended.
 func (p *Proxy) open(d direction) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	for p.state == Suspended && !p.closed {
+		p.changed.Wait()
+	}
 	return p.state == Open && !p.blocked[d]
 }
 

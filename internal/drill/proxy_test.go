@@ -98,6 +98,24 @@ func TestASilentProxySwallowsAndEndsNothing(t *testing.T) {
 	}
 }
 
+func TestSuspendedProxyDeliversBytesWhenItOpens(t *testing.T) {
+	p := proxied(t, echo(t).Addr().String())
+	c := call(t, p)
+	if err := errors.Join(say(c, 30*time.Second), p.Set(Suspended)); err != nil {
+		t.Fatal(err)
+	}
+	if err := say(c, 100*time.Millisecond); !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Fatalf("a suspended connection returned %v, want a timeout", err)
+	}
+	if err := p.Set(Open); err != nil {
+		t.Fatal(err)
+	}
+	c.SetDeadline(time.Now().Add(30 * time.Second))
+	if _, err := io.ReadFull(c, make([]byte, 1)); err != nil {
+		t.Fatalf("the byte that was sent during the suspension did not arrive: %v", err)
+	}
+}
+
 func TestAResetProxyRefusesUntilItIsOpen(t *testing.T) {
 	p := proxied(t, echo(t).Addr().String())
 	c := call(t, p)

@@ -77,7 +77,7 @@ func (j *javaLoad) start() error {
 	if err := os.WriteFile(source, rocketLoader, 0o600); err != nil {
 		return err
 	}
-	j.cmd = exec.Command("java", "-Xmx512m", "-Xss256k", "-XX:+UseSerialGC", "-Duser.home="+j.dir,
+	j.cmd = exec.Command("java", "-Xmx512m", "-Xss256k", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Duser.home="+j.dir,
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel=off", "-Drocketmq.client.logUseSlf4j=true",
 		"-cp", filepath.Join(lib, "*"), source, strings.Join(j.servers(), ";"), j.topic, j.p.id)
 	j.cmd.Stderr = os.Stderr

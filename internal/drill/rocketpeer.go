@@ -190,7 +190,7 @@ func (c *rocketPeer) Healthy(ctx context.Context, wants []Want) error {
 	if len(wants) == 0 {
 		wants = []Want{{Part: everywhere, Copies: copies}}
 	}
-	return retry(ctx, 100*time.Millisecond, func() error { return c.healthy(ctx, groups, wants) })
+	return retry(ctx, 500*time.Millisecond, func() error { return c.healthy(ctx, groups, wants) })
 }
 
 func (c *rocketPeer) healthy(ctx context.Context, groups int, wants []Want) error {

@@ -41,7 +41,7 @@ type Injection struct {
 	Gaps
 	Waited map[string]time.Duration `json:"waited_ns,omitempty"` // by consumers that read during the load
 
-	Impact      *Impact      `json:"impact,omitempty"`      // of a partial fault
+	Impact      *Impact      `json:"impact,omitempty"`      // of a partial fault, or with Options.Availability
 	Observation *Observation `json:"observation,omitempty"` // of a partial fault in Trine
 }
 
@@ -125,6 +125,10 @@ func (s *series) prepare(ctx context.Context, id string) error {
 			at: s.seats.at(m.Dead), groups: s.f.groups(m, s.seats, s.o.Topology), rate: rate, cluster: s.c, rocket: s.o.rocket,
 			topology: s.o.Topology, replicas: s.o.Topology.replicas(), consumers: faultNamed(s.fault).Partial,
 			tiered: faultNamed(s.fault).Bucket}
+		if s.o.Availability {
+			// A Kafka broker that has failed once coordinates no groups for minutes, so all brokers get a healthy coordinator.
+			t.p.consumers, t.p.coordinator = true, s.seats.client
+		}
 		t.p.ledger = NewLedger(t.p.id)
 		if t.p.consumers {
 			t.p.ledger.Readers(liveConsumer)
@@ -165,8 +169,10 @@ func (s *series) load(ctx context.Context, inject func(context.Context) error) e
 		t.res.Began = s.start
 		wait.Go(func() { t.w.load(loading, within) }) // ends after stop, with give at the latest
 	}
-	sleep(ctx, s.o.patience(warmUp))
-	err := inject(ctx)
+	err := s.warmUp(ctx)
+	if err == nil {
+		err = inject(ctx)
+	}
 	stop()
 	late := time.AfterFunc(outcomeMax, give)
 	wait.Wait()

@@ -24,6 +24,11 @@ public class RocketLoader {
     static final List<DefaultMQPushConsumer> consumers = new ArrayList<>();
 
     public static void main(String[] args) throws Exception {
+        // The client's threads would otherwise keep the process alive after a failure.
+        Thread.currentThread().setUncaughtExceptionHandler((thread, e) -> {
+            e.printStackTrace();
+            System.exit(1);
+        });
         servers = args[0];
         topic = args[1];
         id = args[2];

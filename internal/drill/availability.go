@@ -1,0 +1,79 @@
+package drill
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// availabilityWarmUp is the same for all brokers, so that the fault occurs at the same point of the clients' timers.
+// It exceeds the 5 s for which a new franz-go client does not refresh its metadata.
+const availabilityWarmUp = 6 * time.Second
+
+// withDefaultClients returns a copy of the mode for Options.Availability.
+func (m Mode) withDefaultClients() *Mode {
+	open := m.open
+	m.open = func() workload {
+		w := open()
+		switch w := w.(type) {
+		case *kafkaLoad:
+			w.defaults, w.spread = true, true
+		case *amqpLoad:
+			w.defaults = true
+		}
+		return w
+	}
+	m.Patient = true
+	if m.groups == clientGroup {
+		m.groups = victimGroup // RocketMQ's clients have to connect to the DLedger leader, so Trine's do too
+	}
+	return &m
+}
+
+// warmUp lets the load run before the first fault. With Options.Availability, it also waits until the consumers
+// have caught up, so that a slow start does not count as an interruption.
+func (s *series) warmUp(ctx context.Context) error {
+	if !s.o.Availability {
+		sleep(ctx, s.o.patience(warmUp))
+		return nil
+	}
+	sleep(ctx, availabilityWarmUp)
+	ctx, cancel := context.WithTimeout(ctx, answerMax)
+	defer cancel()
+	return retry(ctx, backOffMax, func() error {
+		for _, t := range s.track {
+			if t.p.ledger.LastAck() < 0 || t.p.ledger.Behind(interruptionThreshold) {
+				return fmt.Errorf("the clients of %s did not keep up with the load before the fault", t.m.Name)
+			}
+		}
+		return nil
+	})
+}
+
+// sideRate is the number of records per second for each side topic.
+const sideRate = 4
+
+// startSideTopics makes the producer also write to a topic on each healthy node, as it would with a topic of several
+// partitions. These records are not measured, because they would hide the interruption.
+func (k *kafkaLoad) startSideTopics(ctx context.Context) error {
+	for _, node := range k.p.at {
+		topic := fmt.Sprintf("side-%s-%d", k.p.id, node)
+		if err := k.create(ctx, topic, node); err != nil {
+			return err
+		}
+		if err := k.p.cluster.Healthy(ctx, []Want{{Part: topic, Copies: k.p.replicas}}); err != nil {
+			return err
+		}
+		k.sideTopics = append(k.sideTopics, topic)
+	}
+	k.onClose(background(func(ctx context.Context) {
+		paced(ctx, sideRate, func() {
+			for _, topic := range k.sideTopics {
+				k.c.Produce(ctx, &kgo.Record{Topic: topic}, nil)
+			}
+		})
+	}))
+	return nil
+}
