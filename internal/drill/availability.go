@@ -25,7 +25,7 @@ func (m Mode) withDefaultClients() *Mode {
 		}
 		return w
 	}
-	m.Patient = true
+	m.Patient, m.stopsAtRepair = true, true
 	if m.groups == clientGroup {
 		m.groups = victimGroup // RocketMQ's clients have to connect to the DLedger leader, so Trine's do too
 	}
@@ -50,6 +50,17 @@ func (s *series) warmUp(ctx context.Context) error {
 		}
 		return nil
 	})
+}
+
+// staleViewMax is how long a repaired node may still report the cluster's state from before the fault.
+const staleViewMax = 3 * time.Second
+
+// recoverWithoutLoad ends the load, and waits until the cluster is healthy. Only the time until the repair is
+// compared, and RocketMQ's replicas can take minutes to catch up under load.
+func (s *series) recoverWithoutLoad(ctx context.Context) error {
+	s.stopLoad()
+	sleep(ctx, staleViewMax)
+	return s.whole(ctx)
 }
 
 // sideRate is the number of records per second for each side topic.

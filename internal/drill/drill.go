@@ -33,7 +33,8 @@ type Options struct {
 	MetadataLeader bool          // partial faults break the node that leads the metadata
 
 	// Availability selects the conditions for a comparison between brokers: Kafka and AMQP 0-9-1 clients have their
-	// default settings, a killed node also stays down for Silence, and each injection has an Impact.
+	// default settings, a killed node also stays down for Silence, each injection has an Impact, and the load ends
+	// with the fault.
 	Availability bool
 
 	broker string        // the peer's name

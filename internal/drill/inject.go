@@ -348,6 +348,9 @@ func (s *series) stay(ctx context.Context, fault time.Duration) {
 // recovered waits until all nodes and copies are as they were and every mode's
 // clients have been answered since.
 func (s *series) recovered(ctx context.Context, heal time.Duration) error {
+	if s.o.Availability {
+		return s.recoverWithoutLoad(ctx)
+	}
 	if err := s.whole(ctx); err != nil {
 		return err
 	}
@@ -403,7 +406,7 @@ func (t *track) noted(in Injection) {
 	case in.Before < enough:
 		in.Valid, in.Why = false, fmt.Sprintf("only %d messages were acknowledged in the %.1f s before the fault (minimum %d)",
 			in.Before, quiet, enough)
-	case t.p.ledger.LastAck() < in.Heal:
+	case t.p.ledger.LastAck() < in.Heal && !t.m.stopsAtRepair:
 		in.Valid, in.Why = false, fmt.Sprintf("no message was acknowledged within %v after the fault ended", answerMax)
 	}
 	t.res.Runs = append(t.res.Runs, in)

@@ -86,6 +86,8 @@ type Mode struct {
 	Changes []Change
 	groups  seatOf // RocketMQ: of whose broker groups it takes possession
 	open    func() workload
+
+	stopsAtRepair bool // the load ends with the fault
 }
 
 // seatOf says which nodes' broker groups a RocketMQ mode uses: a group has one mode.

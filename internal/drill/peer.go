@@ -97,7 +97,7 @@ func (o *Options) parts(f fleet, fault string) []fleet {
 	}
 	m := f.modes[0]
 	leaderStays := o.Peer != "" && (m.Queue || m.groups != noGroups && m.Copies == nodes)
-	if !faultNamed(fault).Partial && !leaderStays {
+	if !faultNamed(fault).Partial && !leaderStays && !o.Availability {
 		return []fleet{f}
 	}
 	n := f.runs

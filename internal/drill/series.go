@@ -55,6 +55,8 @@ type series struct {
 	start time.Time
 	track []*track
 	asked sync.WaitGroup // changes of modes, under way
+
+	stopLoad context.CancelFunc
 }
 
 // track is one mode of a series.
@@ -161,6 +163,7 @@ func (s *series) load(ctx context.Context, inject func(context.Context) error) e
 	s.start = time.Now()
 	loading, stop := context.WithCancel(ctx)
 	defer stop()
+	s.stopLoad = stop
 	within, give := context.WithCancel(ctx)
 	defer give()
 	var wait sync.WaitGroup
