@@ -18,7 +18,8 @@ const failedSendsMarked = availabilityRate * int(availabilityFault/time.Second) 
 const availabilityLegend = `
 Each cell is the longest interruption of producers / consumers during the fault, in seconds.
 It shows the worst run, or a range if the runs differ by more than a second.
-">" means that the clients were still waiting when the fault ended. "†" means that more than 10% of the sends failed.
+">" means that the clients were still waiting when the fault ended.
+"†" means that more than 10% of the sends failed, or returned a status other than SEND_OK.
 `
 
 // validDrills returns the runs that count for one cell of the table.
@@ -76,7 +77,7 @@ func availabilityCell(runs []drill.Result) string {
 		im := d.Runs[0].Impact
 		producers = append(producers, interruption{im.PublisherGap, im.PublisherGapOpen})
 		consumers = append(consumers, interruption{im.ConsumerGap, im.ConsumerGapOpen})
-		lost, failed = max(lost, d.Lost), max(failed, d.Unknown+d.Refused)
+		lost, failed = max(lost, d.Lost), max(failed, d.Unknown+d.Refused+d.Soft)
 	}
 	cell := interruptionRange(producers)
 	if runs[0].Mode == "kafka-acks0" {

@@ -187,7 +187,9 @@ func (d *driller) series(ctx context.Context, f fleet, fault string) []Result {
 		if !r.Valid || len(r.Broken) > 0 {
 			r.Kept, d.keep = d.at, d.keep || len(r.Broken) > 0
 		}
-		d.o.Said("  " + r.line())
+		if !d.o.Availability { // otherwise, the line's interruption would include the time without load
+			d.o.Said("  " + r.line())
+		}
 	}
 	if bad {
 		d.drop()
