@@ -59,9 +59,9 @@ func (rec *Recycler) Resume(packs []*pack.Pack, covered uint64) {
 
 // Recycle frees the oldest log file and the oldest packs if they are due, and reports whether it did any work.
 func (rec *Recycler) Recycle() (did bool, err error) {
+	defer rec.freeRetired()
 	j := rec.plan()
 	if j == nil {
-		rec.log.FreeRetired(rec.cfg.LogFiles, rec.purge.log)
 		return false, nil
 	}
 	defer rec.files.Release(j.pins...)
@@ -84,8 +84,22 @@ func (rec *Recycler) Recycle() (did bool, err error) {
 		}
 		return true, err
 	}
-	rec.log.FreeRetired(rec.cfg.LogFiles, rec.purge.log)
 	return true, nil
+}
+
+// freeRetired keeps recycled log files for reuse, unless the disk is nearly full. The copy of a file's entries may have
+// taken most of the reserve, and a log that rejects writes would never reach its next file.
+func (rec *Recycler) freeRetired() {
+	rec.log.FreeRetired(rec.cfg.LogFiles, rec.purge.log)
+	if rec.dir.NearlyFull() {
+		rec.removeSpares()
+	}
+}
+
+func (rec *Recycler) removeSpares() {
+	for _, name := range rec.log.TakeSpares() {
+		rec.dir.Remove(name) // a file that stays is found by the next Open
+	}
 }
 
 // CopiedBytes returns the size of the entries that were moved. Any goroutine may call it.

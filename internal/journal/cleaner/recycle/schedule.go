@@ -57,9 +57,7 @@ func (rec *Recycler) BeginPurge(now core.Stamp) (bool, error) {
 	}
 	// Remove the spare files first: the log must continue in a new file, because a reused one
 	// keeps old records after the write position.
-	for _, name := range rec.log.TakeSpares() {
-		rec.dir.Remove(name) // a file that stays is found by the next Open
-	}
+	rec.removeSpares()
 	if err := rec.pipeline.RotateLog(); err != nil {
 		return true, err
 	}
