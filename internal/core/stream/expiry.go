@@ -15,17 +15,22 @@ import (
 // All replicas therefore remove the same producers at the same index, and never too early.
 
 // expiry is the content of a core.EntryExpiry.
-type expiry struct{ now, cutoff core.Stamp }
+type expiry struct {
+	now, cutoff core.Stamp
+	byTimestamp bool // see CopiedExpiryEntries
+}
 
 func (x *expiry) fields(c *wire.Coder) {
 	wire.Int(c, 1, &x.now)
 	wire.Int(c, 2, &x.cutoff)
+	c.Flag(3, &x.byTimestamp)
 }
 
 // idleSummary lets a leader decide without a scan whether a core.EntryExpiry may change anything.
 type idleSummary struct {
 	pending        bool       // a producer's idle time has yet to start
 	oldest, newest core.Stamp // bounds of producer.idleSince; 0 if no producer has one
+	oldestStamp    core.Stamp // the lowest producer.stamp of those that have one
 }
 
 // mayExpire reports whether p is a client's producer without an open transaction.
@@ -34,8 +39,22 @@ func (p *producer) mayExpire() bool { return !isSession(p.id) && p.open == close
 // ExpiryEntries returns the entry that expires producers after idleMs, or none if it would change nothing. Nothing
 // expires while the cluster time is in doubt.
 func (m *Memory) ExpiryEntries(now core.Now, idleMs int64) []core.Entry {
-	x := expiry{now.Wall, now.Cutoff(idleMs)}
-	due := m.idle.pending || m.idle.oldest != 0 && m.idle.oldest <= x.cutoff || m.idle.newest > x.now+core.ClockTolerance
+	return m.expiryEntries(now, expiry{now: now.Wall, cutoff: now.Cutoff(idleMs)})
+}
+
+// CopiedExpiryEntries is like ExpiryEntries, but also expires the idle producers whose batches have timestamps older
+// than idleMs. Copying another cluster's log recreates all its producers, and only the timestamps indicate which of
+// them have expired there. They can be wrong, so use it only if memory is short.
+func (m *Memory) CopiedExpiryEntries(now core.Now, idleMs int64) []core.Entry {
+	return m.expiryEntries(now, expiry{now: now.Wall, cutoff: now.Cutoff(idleMs), byTimestamp: true})
+}
+
+func (x *expiry) removes(idleSince, stamp core.Stamp) bool {
+	return idleSince != 0 && (idleSince <= x.cutoff || x.byTimestamp && stamp <= x.cutoff)
+}
+
+func (m *Memory) expiryEntries(now core.Now, x expiry) []core.Entry {
+	due := m.idle.pending || x.removes(m.idle.oldest, m.idle.oldestStamp) || m.idle.newest > x.now+core.ClockTolerance
 	if !due || now.InDoubt() {
 		return nil
 	}
@@ -48,7 +67,7 @@ func (m *Memory) expire(data []byte) {
 	if wire.Decode(data, x.fields) != nil {
 		return // not written by this package; every replica ignores it
 	}
-	m.producers.deleteFunc(func(p *producer) bool { return p.idleSince != 0 && p.idleSince <= x.cutoff })
+	m.producers.deleteFunc(func(p *producer) bool { return x.removes(p.idleSince, p.stamp) })
 	// An idle time begins in the future if the cluster time has stepped back.
 	m.producers.editFunc(func(p *producer) bool { return p.mayExpire() && (p.idleSince == 0 || p.idleSince > x.now) },
 		func(p *producer) { p.idleSince = x.now })
@@ -60,6 +79,9 @@ func (m *Memory) summarizeIdle() {
 	var s idleSummary
 	for p := range m.producers.all() {
 		if p.idleSince != 0 {
+			if s.oldest == 0 || p.stamp < s.oldestStamp {
+				s.oldestStamp = p.stamp
+			}
 			s.oldest, s.newest = min(cmp.Or(s.oldest, p.idleSince), p.idleSince), max(s.newest, p.idleSince)
 		} else if p.mayExpire() {
 			s.pending = true

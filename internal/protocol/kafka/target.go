@@ -40,6 +40,7 @@ func (f *Front) targetSources(s *core.Stream) []string {
 
 func (f *Front) streamChanged(s *core.Stream, deleted bool) {
 	f.topics.stream(s, deleted)
+	f.trackCopy(s, deleted)
 	f.reconciler.StreamChanged(s, deleted)
 }
 

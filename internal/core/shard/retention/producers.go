@@ -30,6 +30,9 @@ func (m *Manager) expireProducers(r *Replica, idleMs int64, until core.Time, don
 		state = r.Appended()
 	}
 	entries := state.ExpiryEntries(m.Loop.Now, idleMs)
+	if r.Role == core.RoleFollowing && r.ShortOfMemory() {
+		entries = state.CopiedExpiryEntries(m.Loop.Now, idleMs)
+	}
 	if len(entries) == 0 || r.Dropped || r.Now() > until || r.Sealing || r.Role == core.RoleFenced || r.RolePending ||
 		m.Meta.Paused(r.Base()) || r.CheckAppend(false) != nil || !r.Raft && !r.Log.Status().MinOK {
 		done()

@@ -47,3 +47,39 @@ func TestExpiryIsAppendedOnceAndOnlyToAWritableLog(t *testing.T) {
 		equal(t, name+": answers", answers, 2)
 	}
 }
+
+func TestCopyExpiresProducersByTimestampOnlyIfMemoryIsShort(t *testing.T) {
+	const old, recent, inTransaction, idleMs = 11, 12, 13, 60_000
+	for name, tt := range map[string]struct {
+		role           core.Role
+		short, expires bool
+	}{
+		"copy without memory": {core.RoleFollowing, true, true},
+		"copy with memory":    {core.RoleFollowing, false, false},
+		"not a copy":          {core.RoleOwn, true, false},
+	} {
+		f := newFixture(t, core.Keep{})
+		f.Loop.Now.Wall += 2 * idleMs
+		for id, age := range map[int64]core.Stamp{old: idleMs, recent: idleMs - 1, inTransaction: idleMs} {
+			var b record.Builder
+			b.Reset(-1, 0, f.Loop.Now.Wall-age)
+			b.Add(&core.Record{Stamp: f.Loop.Now.Wall - age})
+			batch := b.Finish()
+			record.SetProducer(batch, id, 0, 0, id == inTransaction)
+			_ = f.r.Propose(core.Entry{Kind: core.EntryBatch, Count: 1, Data: batch})
+		}
+		f.commit()
+		f.r.Role = tt.role
+		if tt.short {
+			f.Peers.SetLargeStates([]core.StreamID{f.r.ID}, false)
+		}
+		for range 2 { // the first check finds that the producers are idle
+			equal(t, name+": old producer before a check", f.r.Memory.HasProducer(old), true)
+			f.m.ExpireProducers(&core.ProducerExpiry{Stream: f.r.ID, IdleMs: idleMs}, func() {})
+			f.commit()
+		}
+		equal(t, name+": old producer", f.r.Memory.HasProducer(old), !tt.expires)
+		equal(t, name+": recent producer", f.r.Memory.HasProducer(recent), true)
+		equal(t, name+": producer in a transaction", f.r.Memory.HasProducer(inTransaction), true)
+	}
+}

@@ -162,6 +162,17 @@ func (w *Writer) scheduleRejections() {
 	}
 }
 
+// ShortOfMemory reports whether a reachable node is low on memory, and lists the stream among its largest states.
+func (r *Replica) ShortOfMemory() bool {
+	set := r.writer.Peers
+	for _, p := range set.All {
+		if p.Reachable() && slices.Contains(p.Report().LargeStates, r.ID) {
+			return true
+		}
+	}
+	return slices.Contains(set.Own().LargeStates, r.ID)
+}
+
 // CheckState returns an error if a leader must reject a producer's messages, because a replica lacks the memory for them.
 func (r *Replica) CheckState(producer int64) *core.Error {
 	from, listed := r.writer.disk.rejectFrom[r.ID]
