@@ -330,9 +330,12 @@ func (r *rounds) settleAll(class Class) {
 			r.advance()
 		}
 	}
+	targetsCopied := r.targetsCopied()
 	for _, id := range sortedKeys(c.state.progress) {
 		switch s, p := f.streams[id], c.state.progress[id]; {
 		case s == nil || s.class != class:
+		case s.forwards() && !targetsCopied:
+			r.postpone(p)
 		case c.leftOut[id] || !s.reached(p.Committed):
 			r.postpone(p)
 			if c.leftOut[id] && s.mayFreeSpace() {
@@ -375,7 +378,7 @@ func (r *rounds) settle(s *stream, p core.Progress, done func()) {
 	}
 	switch {
 	case s.local != nil && p.Queue != nil:
-		env.Adopt(core.Adoption{Stream: s.local.ID, RoleRevision: s.local.RoleRevision, State: *p.Queue}, finished)
+		r.adopt(s.local, splitState(*p.Queue, core.QueueStateRangesMax), finished)
 	case s.local != nil && p.Start > s.trimmed:
 		env.Trim(core.Trim{Stream: s.local.ID, Before: p.Start, Copied: true}, finished)
 	default:

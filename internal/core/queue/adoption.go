@@ -8,9 +8,16 @@ import (
 )
 
 // State returns the facts that another cluster's queue needs in order to follow this one.
-func (q *Queue) State() *core.QueueState {
+func (q *Queue) State() *core.QueueState { return q.stateWithin(core.QueueStateRangesMax) }
+
+// State is like Queue.State, with another limit for the unsettled, returned and given-up ranges.
+func (s *Snapshot) State(limit int) *core.QueueState {
+	return (&Queue{state: s.state}).stateWithin(limit)
+}
+
+func (q *Queue) stateWithin(limit int) *core.QueueState {
 	s, out := &q.state, &core.QueueState{}
-	out.Unsettled, out.Known = q.Unsettled(0, core.QueueStateRangesMax)
+	out.Unsettled, out.Known = q.Unsettled(0, limit)
 	for o, count := range s.returns.all() {
 		if n := len(out.Returned); n > 0 && out.Returned[n-1].To+1 == o && out.Returned[n-1].Count == count {
 			out.Returned[n-1].To = o
@@ -20,8 +27,8 @@ func (q *Queue) State() *core.QueueState {
 	}
 	out.GivenUp = s.givenUp(0, offsetMax)
 	for _, list := range [][]core.CountedRange{out.Returned, out.GivenUp} {
-		if len(list) > core.QueueStateRangesMax {
-			out.Known = min(out.Known, list[core.QueueStateRangesMax].From)
+		if len(list) > limit {
+			out.Known = min(out.Known, list[limit].From)
 		}
 	}
 	counted := func(r *core.CountedRange) *core.OffsetRange { return &r.OffsetRange }

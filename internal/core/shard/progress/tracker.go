@@ -45,6 +45,7 @@ type report struct {
 	done        func(core.ProgressReport)
 	until       core.Time
 	uncommitted []uncommitted
+	computing   bool // see completeFencedQueues
 }
 
 type uncommitted struct {
@@ -136,6 +137,7 @@ func (t *Tracker) Report(since uint64, done func(core.ProgressReport)) {
 		}
 		x.Streams = append(x.Streams, p)
 	}
+	t.completeFencedQueues(x)
 	t.waiting = append(t.waiting, x)
 }
 
@@ -164,9 +166,10 @@ func (t *Tracker) Flush() {
 			t.Touch(u.r)
 			return true
 		})
-		if len(x.uncommitted) == 0 {
+		ready := len(x.uncommitted) == 0 && !x.computing
+		if ready {
 			t.Loop.Answer(func() { x.done(x.ProgressReport) })
 		}
-		return len(x.uncommitted) == 0
+		return ready
 	})
 }
