@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"trine/internal/core"
 	"trine/internal/core/record"
@@ -255,7 +256,10 @@ func (x *sites) converge() bool {
 		x.repairLink()
 		difference = ""
 		for _, s := range x.both {
-			if status := s.status(); status.Backlog != 0 || len(status.Behind) > 0 || status.Error != nil || !status.Connected {
+			status := s.status()
+			// A site's cluster time can remain wrong after its clocks were corrected.
+			wrongClock := x.skewed && strings.Contains(fmt.Sprint(status.Error), "synchronize the clocks")
+			if status.Backlog != 0 || len(status.Behind) > 0 || status.Error != nil && !wrongClock || !status.Connected {
 				return false
 			}
 		}

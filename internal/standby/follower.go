@@ -35,7 +35,7 @@ type follower struct {
 	copier      copier
 	rounds      rounds
 
-	fetchError, positionsError, trackingError, historyError error
+	fetchError, positionsError, trackingError, historyError, clockError error
 }
 
 // pollTime identifies a poll.
@@ -140,7 +140,7 @@ func (f *follower) poll() {
 		}
 		f.checkHistory(r, func(ok bool) {
 			if ok {
-				at.source = r.At
+				at.source, f.clockError = r.At, compareClocks(at.sent.Wall, r.At, f.w.env.Now().Wall)
 				f.receive(r, at)
 			}
 			switch {

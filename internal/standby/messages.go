@@ -29,12 +29,15 @@ type controlResponse struct {
 	State State
 	Poll  *pollResponse // nil if the sender is not the primary of the requester's term
 	Heard int64         // as in controlRequest
+
+	Version int // the sender's cluster version; releases before 0.11.0 send none
 }
 
 func (r *controlResponse) fields(c *wire.Coder) {
 	stateField(c, 1, &r.State)
 	wire.Value(c, 2, &r.Poll, (*pollResponse).fields)
 	wire.Int(c, 3, &r.Heard)
+	wire.Int(c, 4, &r.Version)
 }
 
 func stateField(c *wire.Coder, n wire.Number, s *State) {

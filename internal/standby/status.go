@@ -17,6 +17,10 @@ type Status struct {
 	Error     error      // why the link makes no progress
 	Forked    bool       // the primary has lost changes that the standby has copied, so copying has stopped
 
+	// OlderPrimary reports that this standby has a higher cluster version than its primary, which could therefore not
+	// follow it after a switch.
+	OlderPrimary bool
+
 	// CopiedAt is the time before which everything that the primary committed is on the standby, or 0.
 	CopiedAt core.Stamp
 	// Backlog counts the offsets of data streams that the standby is known to lack, or is -1 if that is unknown.
@@ -55,6 +59,7 @@ func (w *Worker) Status(done func(Status)) {
 		s := Status{State: w.state, Peer: w.peerState, ContactAt: w.checkpoint.ContactAt, CopiedAt: w.checkpoint.CopiedAt,
 			Connected: w.contact != 0 && w.env.Now().Mono-w.contact < contactLost, Backlog: -1,
 			Error: cmp.Or(w.stepError, w.copyError())}
+		s.OlderPrimary = w.state.Phase.follows() && w.peerVersion != 0 && w.peerVersion < w.env.Version()
 		if !s.Connected || !w.state.Phase.leads() {
 			s.Error = cmp.Or(w.peerError, s.Error)
 		} else if s.Error == nil && w.peerProblem != "" {

@@ -90,3 +90,15 @@ func TestPromotionListsTheDataStreamsFromBeforeIt(t *testing.T) {
 	c.create("created later", core.RoleOwn)
 	expectList(t, "after the takeover", promotion().Streams, want...)
 }
+
+func TestStandbyReportsAPrimaryThatCouldNotFollowIt(t *testing.T) {
+	response, _ := newScriptedCluster(t, State{Phase: Primary}).serve(controlRequest{State: State{Phase: Standby, Term: 1, Sequence: 1}})
+	expectEqual(t, "version in a response", response.Version, core.ClusterVersion)
+	for version, want := range map[int]bool{0: true, core.ClusterVersion - 1: true, core.ClusterVersion: false} {
+		c := newScriptedCluster(t, State{Phase: Standby})
+		expectEqual(t, "older before any contact", c.status().OlderPrimary, false)
+		response.Version = version
+		c.respond(response)
+		expectEqual(t, "older", c.status().OlderPrimary, want)
+	}
+}

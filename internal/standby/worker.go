@@ -14,6 +14,8 @@ const (
 	contactLost   = 3 * core.Second // after which the link counts as disconnected
 
 	sequenceMax = 1 << 60 // keeps a malformed message from overflowing State.Sequence
+
+	unreportedVersionMax = 15 // the highest cluster version of the releases without controlResponse.Version
 )
 
 // Config configures a Worker.
@@ -70,6 +72,8 @@ type Worker struct {
 	contact   core.Time // when it was heard; 0 if never
 	heard     int64     // the highest Sequence of this cluster that the other one has heard
 	forked    bool      // the primary lacks the standby's last mark; see history.go
+
+	peerVersion int // at least the other cluster's version in its last response; 0 without one
 
 	peerError, stepError error
 	peerProblem          string    // from the last request
@@ -166,10 +170,10 @@ func (w *Worker) stopFollower() {
 	}
 }
 
-// copyError returns why the follower makes no progress, although it may be able to poll.
+// copyError returns why the follower makes no progress or its copy is at risk, although it may be able to poll.
 func (w *Worker) copyError() error {
 	if f := w.follower; f != nil {
-		return cmp.Or(f.historyError, f.fetchError, f.positionsError, f.trackingError)
+		return cmp.Or(f.historyError, f.fetchError, f.positionsError, f.trackingError, f.clockError)
 	}
 	return nil
 }
@@ -315,6 +319,7 @@ func (w *Worker) call(poll *pollRequest, done func(*pollResponse, State)) {
 			done(nil, State{})
 			return
 		}
+		w.peerVersion = cmp.Or(r.Version, unreportedVersionMax)
 		w.hear(r.State, r.Heard, func() {
 			if poll != nil && (r.Poll == nil || r.State.Term < w.state.Term) {
 				r.Poll, w.peerError = nil, fmt.Errorf("the other cluster is not the primary: it is in phase %q of term %d, "+
@@ -341,7 +346,8 @@ func (w *Worker) Serve(request []byte, done func([]byte, error)) {
 			done(nil, err)
 			return
 		}
-		done(wire.Append(nil, (&controlResponse{State: w.state, Poll: poll, Heard: w.peerSequence()}).fields), nil)
+		response := controlResponse{State: w.state, Poll: poll, Heard: w.peerSequence(), Version: w.env.Version()}
+		done(wire.Append(nil, response.fields), nil)
 	}
 	w.peerProblem = standbyProblem(r.Problem)
 	w.hear(r.State, r.Heard, func() {

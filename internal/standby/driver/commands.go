@@ -160,7 +160,14 @@ func (r *runner) switchOver(ctx context.Context, a SwitchArgs, result *Result) e
 	if err := r.requireStandby(op); err != nil {
 		return err
 	}
-	err := r.begin(ctx, func(w *standby.Worker, done func(error)) {
+	before, err := r.engineStatus(ctx)
+	if err != nil {
+		return err
+	}
+	if before.OlderPrimary {
+		result.Warnings = append(result.Warnings, olderPeer)
+	}
+	err = r.begin(ctx, func(w *standby.Worker, done func(error)) {
 		if phase := w.State().Phase; phase == standby.Switching || phase == standby.TakingOver || phase == standby.Primary {
 			done(nil) // another request has started it
 			return

@@ -13,6 +13,9 @@ import (
 const usersReplaced = "The primary's users, permissions and definitions replace those of this cluster. " +
 	"From now on, log in here as a user of the primary."
 
+const olderPeer = "The other cluster has a lower cluster version. After a switch, it copies nothing and you cannot switch " +
+	"back, until you upgrade it and run trine cluster raise there."
+
 // Status implements links.Runner.
 func (r *runner) Status(ctx context.Context) (links.Status, error) {
 	s, err := r.engineStatus(ctx)
@@ -40,6 +43,9 @@ func (r *runner) Status(ctx context.Context) (links.Status, error) {
 	}
 	if r.config.whole() && !s.State.Ready && s.State.Term == 1 && (s.State.Phase == standby.Joining || s.State.Phase == standby.Standby) {
 		status.Warnings = append(status.Warnings, usersReplaced)
+	}
+	if s.OlderPrimary {
+		status.Warnings = append(status.Warnings, olderPeer)
 	}
 	if s.State.SwitchError != "" {
 		status.Warnings = append(status.Warnings, "The last switch was canceled because "+s.State.SwitchError+".")
