@@ -91,7 +91,9 @@ func (f *Front) trackCopy(s *core.Stream, deleted bool) {
 	x.copies[s.ID] = s
 }
 
-func (f *Front) scheduleCopyCheck() { f.cfg.Later(f.cfg.Now().Mono+producerCheckMin, f.checkCopiedProducers) }
+func (f *Front) scheduleCopyCheck() {
+	f.cfg.Later(f.cfg.Now().Mono+producerCheckMin, f.checkCopiedProducers)
+}
 
 // checkCopiedProducers expires the producers of the copied partitions that are short of memory. A link can copy the producers of
 // many days within seconds, and would then have to wait for the next regular check.
