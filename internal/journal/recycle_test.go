@@ -57,13 +57,13 @@ func TestOldestLogFilesAreRecycledAndReused(t *testing.T) {
 	expect(t, "after it is applied", f.did(f.j.cleaner.Recycler.Recycle()), true)
 }
 
-func TestNearlyFullDiskKeepsNoSpareLogFiles(t *testing.T) {
+func TestSpareLogFilesDoNotOccupyTheReserve(t *testing.T) {
 	for name, recycledEarlier := range map[string]bool{"new spares": false, "earlier spares": true} {
 		f := logFiles(t, 4)
 		if recycledEarlier {
 			f.ok(f.j.Clean(f.now, 0))
 		}
-		f.fs.free = f.j.dir.LowSpaceBytes()
+		f.j.dir.Reserve, f.fs.free = 1000, 999
 		f.ok(f.j.Clean(f.now, 0))
 		expect(t, name+": recycled files", f.j.Stats().Recycled, 2)
 		expect(t, name, len(f.j.log.State().Spares), 0)

@@ -87,11 +87,11 @@ func (rec *Recycler) Recycle() (did bool, err error) {
 	return true, nil
 }
 
-// freeRetired keeps recycled log files for reuse, unless the disk is nearly full. The copy of a file's entries may have
+// freeRetired keeps recycled log files for reuse, unless they occupy the reserve. The copy of a file's entries may have
 // taken most of the reserve, and a log that rejects writes would never reach its next file.
 func (rec *Recycler) freeRetired() {
 	rec.log.FreeRetired(rec.cfg.LogFiles, rec.purge.log)
-	if rec.dir.NearlyFull() {
+	if rec.dir.FreeAfter(0) < rec.dir.Reserve {
 		rec.removeSpares()
 	}
 }
