@@ -24,7 +24,7 @@ func hasQueueFields(b core.Body) bool {
 	case *core.DetachAsk:
 		return b.Graceful
 	case *core.QueueInfo:
-		return b.Delayed != 0 || b.Forwarding != 0 || b.ForwardingBytes != 0
+		return b.Delayed != 0 || b.Forwarding != 0 || b.ForwardingBytes != 0 || b.DeadLettering
 	case *core.SettleAsk:
 		return len(modificationsOf(b)) > 0
 	}
@@ -50,6 +50,7 @@ func queueFields(b core.Body, c *wire.Coder) {
 		wire.Int(c, 1, &b.Delayed)
 		wire.Int(c, 2, &b.Forwarding)
 		wire.Int(c, 3, &b.ForwardingBytes)
+		c.Flag(4, &b.DeadLettering)
 	case *core.SettleAsk:
 		settleFields(b, c)
 	}

@@ -44,7 +44,7 @@ func (l *leader) hasDeadLetters(s *state, end core.Offset) bool {
 // DeadLettering reports whether the leader is forwarding messages before end, and none of their targets has failed.
 func (q *Queue) DeadLettering(end core.Offset) bool {
 	l := q.lead
-	return l != nil && len(l.backlogs) == 0 && l.hasDeadLetters(&q.state, end)
+	return l != nil && len(q.set.ForwardTo) > 0 && len(l.backlogs) == 0 && l.hasDeadLetters(&q.state, end)
 }
 
 // AutoDeleting reports whether an auto-delete queue has lost its last consumer, and is forwarding its last dead letters.

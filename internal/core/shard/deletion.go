@@ -9,39 +9,44 @@ import (
 // The deletion of a queue waits for the dead letters in progress. It checks them at this interval, and up to this limit.
 const (
 	deadLetterPoll    = 5 * core.Millisecond
-	deadLetterWaitMax = 10 * core.Second
+	deadLetterWaitMax = 5 * core.Second // less than the timeout of management requests
 )
 
-// put changes the metadata for a front end. If the first change deletes a queue that this node leads, such as the
-// exclusive queue of a closed connection, the queue first forwards the messages that it has just dead-lettered.
+// put changes the metadata for a front end. If the first change deletes a queue, the queue first forwards the messages
+// that it has just dead-lettered.
 func (s *Shard) put(changes []core.Change, done func(core.Revision, error)) {
-	c := s.queueDeletedBy(changes)
 	// A conditional change, such as the deletion of an object that only this queue uses, could become wrong by waiting.
 	conditional := func(ch core.Change) bool { return ch.Expect != core.AnyRevision }
-	if c == nil || slices.ContainsFunc(changes, conditional) {
+	if !s.deletesDeadLetterSource(changes) || slices.ContainsFunc(changes, conditional) {
 		s.commands.Put(changes, done)
 		return
 	}
-	end, deadline := c.Next, s.loop.Now.Mono+deadLetterWaitMax
-	var try func()
-	try = func() {
-		if s.queueDeletedBy(changes) == c && c.Queue.DeadLettering(end) && s.loop.Now.Mono < deadline {
-			s.loop.After(deadLetterPoll, try)
-			return
+	waiting := true
+	proceed := func() {
+		if waiting {
+			waiting = false
+			s.commands.Put(changes, done)
 		}
-		s.commands.Put(changes, done)
 	}
-	s.loop.After(deadLetterPoll, try) // rejections of this step have not reached the queue yet
+	var poll func()
+	poll = func() {
+		s.delivery.Inspect(&core.InspectAsk{Stream: changes[0].IfID}, func(info core.QueueInfo, _ error) {
+			if waiting && info.DeadLettering {
+				s.loop.After(deadLetterPoll, poll)
+			} else {
+				proceed()
+			}
+		})
+	}
+	s.loop.After(deadLetterPoll, poll) // rejections of this step have not reached the queue yet
+	s.loop.After(deadLetterWaitMax, proceed)
 }
 
-// queueDeletedBy returns the queue that the first change deletes, if this node leads it and it has a dead-letter target.
-func (s *Shard) queueDeletedBy(changes []core.Change) *copyOf {
+// deletesDeadLetterSource reports whether the first change deletes a queue that has a dead-letter target and a leader.
+func (s *Shard) deletesDeadLetterSource(changes []core.Change) bool {
 	if len(changes) == 0 || changes[0].IfID == 0 || changes[0].Alter != nil || changes[0].To != "" {
-		return nil
+		return false
 	}
-	c := s.get(changes[0].IfID)
-	if c == nil || c.Queue == nil || !c.Leads || len(c.Def.Queue.ForwardTo) == 0 {
-		return nil
-	}
-	return c
+	def := s.meta.Stream(changes[0].IfID)
+	return def != nil && def.Queue != nil && len(def.Queue.ForwardTo) > 0 && def.Role == core.RoleOwn && s.peers.Reachable(def.Leader)
 }

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"slices"
 	"testing"
 
 	"trine/internal/core"
@@ -17,9 +18,9 @@ func (c *testCluster) queueWithDeadLetter(autoDelete bool) core.StreamID {
 func TestDeletionWaitsForDeadLettersInProgress(t *testing.T) {
 	forEachLayout(t, func(c *testCluster) {
 		n := c.nodes[0]
-		for _, outcome := range []string{"stored", "target is down", "no response"} {
+		for i, outcome := range slices.Repeat([]string{"stored", "target is down", "no response"}, 2) {
 			id := c.queueWithDeadLetter(false)
-			deletion := c.call(n, Ask{Put: []core.Change{{Stream: "q", IfID: id}}})
+			deletion := c.call(c.nodes[i/3], Ask{Put: []core.Change{{Stream: "q", IfID: id}}})
 			c.run(core.Second / 5)
 			c.check("exists during the attempt", n.meta.Stream(id) != nil, true)
 			switch outcome {

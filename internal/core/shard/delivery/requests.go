@@ -174,6 +174,7 @@ func (d *Dispatcher) InspectLocal(m *core.InspectAsk) (core.QueueInfo, *core.Err
 		return core.QueueInfo{}, r.Fail("inspect", core.Unavailable, "the queue is being deleted")
 	}
 	info, unsent := r.Queue.Inspect(), map[core.Consumer]int64{}
+	info.DeadLettering = r.Queue.DeadLettering(r.Next)
 	r.EachUnsent(func(who core.Consumer) { unsent[who], info.Ready, info.Lent = unsent[who]+1, info.Ready+1, info.Lent-1 })
 	if info.Ready == 0 && r.Queue.Resuming() { // the caller may delete a queue that appears empty
 		return core.QueueInfo{}, r.Fail("inspect", core.Unavailable, "the new leader is not ready yet")
