@@ -45,22 +45,15 @@ func (h adminHost) Consumed() map[string][]string {
 	return groups
 }
 
-// Commit notes where a group stands.
-func (h adminHost) Commit(group string, at []admin.Place, done func(err error)) {
+// Seek commits a group's offsets, and moves its pop consumers there.
+func (h adminHost) Seek(group string, at []admin.Place, done func(err error)) {
 	var u updates
 	for _, p := range at {
+		h.f.pops.Seek(group, p.Queue, p.At)
 		u.add(offsetRecord([]byte(group), p.Queue, p.At), nil)
 	}
 	u.wait = append(u.wait, done)
 	u.flush(h.f)
-}
-
-// Seek does so for those too who take messages one by one.
-func (h adminHost) Seek(group string, at []admin.Place, done func(err error)) {
-	for _, p := range at {
-		h.f.pops.Seek(group, p.Queue, p.At)
-	}
-	h.Commit(group, at, done)
 }
 
 // Forget takes away where a group stands.

@@ -288,6 +288,6 @@ func (s *Service) cloneOffsets(c *remoting.Conn, broker string, _ core.Now) {
 			c.Finish(a, err)
 			return
 		}
-		s.host.Commit(to, ps, func(err error) { c.Finish(a, err) })
+		s.host.Seek(to, ps, func(err error) { c.Finish(a, err) })
 	})
 }

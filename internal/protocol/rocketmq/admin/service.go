@@ -21,9 +21,7 @@ type Host interface {
 	Current(do func(err error))
 	// Consumed gives each group that has consumed, with its topics in order.
 	Consumed() map[string][]string
-	// Commit notes where a group stands. Seek does so too, and has those who take
-	// messages one by one go on from there.
-	Commit(group string, at []Place, done func(err error))
+	// Seek commits a group's offsets, and moves its pop consumers there.
 	Seek(group string, at []Place, done func(err error))
 	Forget(group string, done func(err error))
 	// Left takes away where all groups stand in a topic at a broker that has it no longer.
