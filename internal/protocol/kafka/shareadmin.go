@@ -221,7 +221,7 @@ func (f *Front) shareStates(q group.States, done func([]int16)) {
 	var mu sync.Mutex
 	codes, open := make([]int16, len(q.Parts)), len(q.Parts)
 	for i, p := range q.Parts {
-		if p.Start == store.NoStart && f.addedPartition(p, q.Reads) {
+		if p.Start == store.NoStart && addedPartition(p.Partition, q.Reads.Of(p.Topic), f.topics.getID(p.Topic).stream) {
 			p.Start = 0
 		}
 		f.shareState(&q, p, func(fault store.Fault) {
@@ -245,12 +245,11 @@ func (f *Front) shareStates(q group.States, done func([]int16)) {
 
 // addedPartition reports whether a partition was added to its topic after those that a share group reads. The group
 // reads it from its beginning: with "latest", it would skip what is written before its first fetch (KAFKA-20742).
-func (f *Front) addedPartition(p group.StatePart, reads assign.Set) bool {
-	read, t := reads.Of(p.Topic), f.topics.getID(p.Topic)
-	if len(read) == 0 {
+func addedPartition(partition int32, read []int32, stream func(int32) *core.Stream) bool {
+	if len(read) == 0 || slices.Contains(read, partition) {
 		return false
 	}
-	added, last := t.stream(p.Partition), t.stream(read[len(read)-1])
+	added, last := stream(partition), stream(read[len(read)-1])
 	return added != nil && last != nil && added.Created > last.Created
 }
 

@@ -74,6 +74,9 @@ func (s *Shares) Fetch(q *Fetch, done func([]Got)) {
 	for _, t := range q.From {
 		p := s.part(store.Key{Group: q.Group, Topic: t.Topic, Partition: t.Index}, t.Stream)
 		s.verify(p, now)
+		if p.verifying { // otherwise, rare fetches that do not wait would never get records
+			f.until = max(f.until, now+verifyWait)
+		}
 		f.parts = append(f.parts, p)
 		p.waiting = append(p.waiting, f)
 	}

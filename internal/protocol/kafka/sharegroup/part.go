@@ -29,6 +29,7 @@ type part struct {
 
 	trustedUntil core.Time // see verify
 	verifying    bool
+	storeAbsent  bool // the last verification got no response
 
 	waiting  []*fetch    // for something to acquire
 	reading  bool        // a fetch reads what may be acquired next

@@ -14,6 +14,9 @@ import (
 // verifyAfter is that time. It is well below a member's session timeout.
 const verifyAfter = 5 * core.Second
 
+// verifyWait is the shortest time for which a fetch waits during a verification.
+const verifyWait = 100 * core.Millisecond
+
 // memberLeft makes the next fetch from each of a group's partitions verify its state.
 func (s *Shares) memberLeft(group string) {
 	for _, p := range s.byGroup[group] {
@@ -29,13 +32,13 @@ func (s *Shares) verify(p *part, now core.Time) {
 	if trusted || !p.ready() {
 		return
 	}
-	p.verifying = true
+	p.verifying = !p.storeAbsent
 	s.cfg.Store(&store.Question{Op: store.Read, Key: p.key}, func(a store.Answer) {
 		s.mu.Lock()
 		defer s.unlock()
-		p.verifying = false
+		p.verifying, p.storeAbsent = false, a.Fault == store.Elsewhere
 		switch {
-		case a.Fault == store.Elsewhere: // deliveries continue during a failover of the store
+		case p.storeAbsent: // deliveries continue during a failover of the store
 			p.trustedUntil = 0
 		case a.Fault != store.OK || a.Epoch != p.stored.Epoch || a.Created != p.stored.Created:
 			s.fail(p, errcode.NotLeaderForPartition) // clients retry, which opens the partition again

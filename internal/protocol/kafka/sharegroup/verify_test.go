@@ -46,12 +46,16 @@ func TestVerificationIsRepeatedUntilTheStoreResponds(t *testing.T) {
 		fault  store.Fault
 		ms     core.Time
 		output string
-	}{{store.Elsewhere, 10, "b: 5-5x1"}, {store.OK, 10, "b: 6-6x1"}, {store.OK, 0, "b: 7-7x1"}} {
+	}{{store.Elsewhere, 10, "b: 5-5x1"}, {store.Elsewhere, 0, "b: 6-6x1"}} {
 		n.fault[store.Read] = step.fault
 		n.produce(0, 1)
-		n.fetch("b")
+		n.fetch("b", func(q *Fetch) { q.Wait = 0 })
 		n.expect(step.ms, step.output)
 	}
+	n.expect(10, "")
+	n.fault[store.Read] = store.Missing
+	n.fetch("b")
+	n.expect(10, "b: error 6")
 }
 
 func TestPartitionThatOpensAfterTheLastSessionIsDropped(t *testing.T) {
