@@ -3,6 +3,7 @@ package drill
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -40,9 +41,9 @@ func (s *series) warmUp(ctx context.Context) error {
 		return nil
 	}
 	sleep(ctx, availabilityWarmUp)
-	ctx, cancel := context.WithTimeout(ctx, answerMax)
+	limited, cancel := context.WithTimeout(ctx, answerMax)
 	defer cancel()
-	return retry(ctx, backOffMax, func() error {
+	err := retry(limited, backOffMax, func() error {
 		for _, t := range s.track {
 			if t.p.ledger.LastAck() < 0 || t.p.ledger.Behind(interruptionThreshold) {
 				return fmt.Errorf("the clients of %s did not keep up with the load before the fault", t.m.Name)
@@ -50,7 +51,17 @@ func (s *series) warmUp(ctx context.Context) error {
 		}
 		return nil
 	})
+	// DLedger's clients resume at their next route refresh, so a late fault would shorten their interruption.
+	late := s.now() - availabilityWarmUp
+	dledger := slices.ContainsFunc(s.f.modes, func(m *Mode) bool { return m.groups == victimGroup })
+	if err == nil && dledger && late > time.Second {
+		sleep(ctx, javaRouteInterval-late%javaRouteInterval)
+	}
+	return err
 }
+
+// javaRouteInterval is the default pollNameServerInterval of RocketMQ's Java client.
+const javaRouteInterval = 30 * time.Second
 
 // staleViewMax is how long a repaired node may still report the cluster's state from before the fault.
 const staleViewMax = 3 * time.Second
