@@ -8,11 +8,15 @@ import (
 
 // A dead letter is stored only in its source queue until its targets have it, so an unused queue must outlive its dead
 // letters. It does not wait for messages that arrive after its deletion became due. Otherwise, a queue that keeps
-// receiving messages would never be deleted.
+// receiving messages would never be deleted. An auto-delete queue also does not wait for a target that has failed,
+// because clients cannot declare it again until it is gone.
+
+// abandoned reports whether an auto-delete queue has lost its last consumer.
+func (l *leader) abandoned(q *Queue) bool { return l.unused && q.set.AutoDelete }
 
 // postponeDeletion reports whether a deletion that is due must wait for dead letters. Call it in every Turn.
 func (l *leader) postponeDeletion(q *Queue, now core.Now, due, unfinished bool) bool {
-	if !due || len(q.set.ForwardTo) == 0 || q.state.live.empty() {
+	if !due || len(q.set.ForwardTo) == 0 || q.state.live.empty() || l.abandoned(q) && len(l.backlogs) > 0 {
 		l.deletionEnd = 0
 		return false
 	}
@@ -50,5 +54,5 @@ func (q *Queue) DeadLettering(end core.Offset) bool {
 // AutoDeleting reports whether an auto-delete queue has lost its last consumer, and is forwarding its last dead letters.
 func (q *Queue) AutoDeleting() bool {
 	l := q.lead
-	return l != nil && l.unused && q.set.AutoDelete && q.DeadLettering(l.deletionEnd)
+	return l != nil && l.abandoned(q) && l.deletionEnd != 0
 }

@@ -52,7 +52,7 @@ func TestExpiringQueueWaitsOnlyForMessagesFromBeforeItsExpiry(t *testing.T) {
 }
 
 func TestAutoDeleteQueueOutlivesItsDeadLetters(t *testing.T) {
-	for _, consumerReturns := range []bool{false, true} {
+	for _, outcome := range []string{"stored", "target is down", "consumer returns"} {
 		d := newDriver(t, withDefaults(core.QueueSettings{AutoDelete: true, ForwardTo: []byte("x")}), 2)
 		d.consume(1, 1)
 		d.delivers(0, "0")
@@ -61,14 +61,15 @@ func TestAutoDeleteQueueOutlivesItsDeadLetters(t *testing.T) {
 		d.forwards(0, "0")
 		equal(t, "unused during the first attempt", d.seen.Unused, false)
 		equal(t, "deleting during the first attempt", d.AutoDeleting(), true)
-		d.result("0", blockedBy(7))
-		d.forwardsAfter(100, "0")
-		equal(t, "deleting while the target is down", d.AutoDeleting(), false)
-		if consumerReturns {
+		var err error
+		switch outcome {
+		case "target is down":
+			err = blockedBy(7)
+		case "consumer returns":
 			d.consume(2, 0)
 		}
-		d.result("0", nil)
+		d.result("0", err)
 		d.advance(0)
-		equal(t, "unused at the end", d.seen.Unused, !consumerReturns)
+		equal(t, "unused after: "+outcome, d.seen.Unused, outcome != "consumer returns")
 	}
 }

@@ -53,8 +53,7 @@ func (q *Queue) Turn(now core.Now, out *Effects) {
 	}
 	idleAt := l.idleAt(q)
 	idle := idleAt != 0 && idleAt <= now.Mono
-	due := absentUntil == 0 && (idle || l.unused && q.set.AutoDelete)
-	kept := l.postponeDeletion(q, now, due, out.Unfinished) || absentUntil != 0
+	kept := l.postponeDeletion(q, now, absentUntil == 0 && (idle || l.abandoned(q)), out.Unfinished) || absentUntil != 0
 	out.Used, out.Unused, out.Idle = l.used, l.unused && !kept, idle && !kept
 	l.used, l.unused = false, l.unused && kept
 	l.unusedSeen = l.unused

@@ -267,7 +267,11 @@ func (c *Client) checkDeletion(q *Queue, d QueueDeletion) error {
 // removeQueue removes a queue, its bindings, and the auto-delete exchanges that have no other bindings.
 func (op operation) removeQueue(q *Queue, d QueueDeletion, messages int64, ok func(int64) error) error {
 	b := op.client.broker
-	return op.put(b.view.RemoveQueue(q), func(err error) error {
+	changes := b.view.RemoveQueue(q)
+	if d.IfEmpty || d.IfUnused { // a conditional change does not wait for dead letters, which would outdate these checks
+		changes[0].Expect = q.Stream.Created
+	}
+	return op.put(changes, func(err error) error {
 		switch core.KindOf(err) {
 		case core.OK, core.NotExist:
 			b.churn.QueuesDeleted.Add(1)
