@@ -170,7 +170,7 @@ readinessProbe:
   timeoutSeconds: 5
   failureThreshold: 3
 # How long a restarted pod must be ready before the next one restarts. Its old address must have left DNS caches by then.
-# Keep it above config.kafka.settings.leader.imbalance.check.interval.seconds, which the chart sets to 35.
+# The chart sets config.kafka.settings.leader.imbalance.check.interval.seconds to 5 less, and to at least 10.
 # Kubernetes before 1.34 ignores this setting, so there the chart makes the readiness probe wait for as long.
 minReadySeconds: 40
 terminationGracePeriodSeconds: 60

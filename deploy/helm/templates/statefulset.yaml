@@ -75,7 +75,7 @@ spec:
           readinessProbe:
             httpGet: {path: "/readyz?replicas=in-sync", port: {{ $http }}, scheme: {{ upper $http }}}
             {{- toYaml .Values.readinessProbe | nindent 12 }}
-            {{- if and .Values.minReadySeconds (semverCompare "<1.34.0-0" .Capabilities.KubeVersion.Version) }}
+            {{- if and .Values.minReadySeconds (gt (int .Values.replicaCount) 1) (semverCompare "<1.34.0-0" .Capabilities.KubeVersion.Version) }}
             # This version of Kubernetes ignores minReadySeconds when it updates pods with the policy Parallel.
             successThreshold: {{ divf .Values.minReadySeconds .Values.readinessProbe.periodSeconds | ceil | add1 }}
             {{- end }}

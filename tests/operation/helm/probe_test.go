@@ -27,6 +27,7 @@ func TestReadinessProbeReplacesMinReadySecondsWhereItIsIgnored(t *testing.T) {
 		"--kube-version 1.33.9":                          "9",
 		"--kube-version 1.28.0 --set minReadySeconds=11": "4",
 		"--kube-version 1.33.9 --set minReadySeconds=0":  "",
+		"--kube-version 1.33.9 --set replicaCount=1":     "",
 		"--kube-version 1.34.0":                          "",
 	} {
 		out, err := render("", strings.Fields(args)...)
