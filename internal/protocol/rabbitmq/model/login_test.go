@@ -200,6 +200,8 @@ func TestLimitsCountConnectionsAndChannelsOfAllNodes(t *testing.T) {
 		_, err := c.OpenChannel(2, nil)
 		f.equal("fourth channel", err, "NOT_ALLOWED - * user limit of (3)")
 		second.disconnect()
+		time.Sleep(usageDelay) // the channel can be released after the connection's count was written
+		f.settle()
 		published(`{"users":{"ann":1},"channels":{"ann":1}}`)
 		for range 2 {
 			c.openChannel(2)
