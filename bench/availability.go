@@ -92,7 +92,7 @@ func availabilityMain(ctx context.Context, o *options, args []string) error {
 	return errors.Join(err, rep.violations())
 }
 
-// availabilityClusters returns the clusters whose names have one of the prefixes, or all if there are no prefixes.
+// availabilityClusters returns the clusters whose names have one of the prefixes, or all if the list is empty.
 func availabilityClusters(prefixes []string) (names []string) {
 	for _, m := range availabilityModes {
 		matches := slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(m.cluster, p) })

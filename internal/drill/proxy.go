@@ -277,7 +277,7 @@ func (p *Proxy) pass(to, from net.Conn, dir direction) {
 	<-done
 }
 
-// open says whether bytes pass; while the proxy is silent they are swallowed. It waits while the proxy is suspended.
+// open reports whether bytes pass; a silent proxy discards them. It waits while the proxy is suspended.
 func (p *Proxy) open(d direction) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

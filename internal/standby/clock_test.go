@@ -15,7 +15,7 @@ func TestStandbyReportsAClockThatDiffersFromThePrimarys(t *testing.T) {
 			c.poll(pollResponse{At: c.Now().Wall - ahead})
 		}
 		expectEqual(t, "status has "+want, strings.Contains(fmt.Sprint(c.status().Error), want), true)
-		expectEqual(t, "primary is told "+want, strings.Contains(c.lastRequest().Problem, want), true)
+		expectEqual(t, "problem sent to the primary: "+want, strings.Contains(c.lastRequest().Problem, want), true)
 		c.poll(pollResponse{At: c.Now().Wall - clockSkewMaxMs})
 		expectEqual(t, "error within the tolerance", c.status().Error, nil)
 	}

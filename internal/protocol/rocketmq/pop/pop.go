@@ -50,7 +50,7 @@ type pop struct {
 	told     bool
 	canceled bool
 	skipped  bool // it does not wait for messages, and its last try found all its counters busy
-	away     bool // its connection's goroutine is to go on with it
+	away     bool // its connection's goroutine must continue it
 
 	parts    []*part // of the present try
 	at       core.Stamp
