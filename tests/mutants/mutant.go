@@ -21,10 +21,11 @@ type mutant struct {
 	call  call
 	index int // its number in the test binaries
 
-	equivalent bool   // listed in equivalent.txt
-	caughtBy   string // the test that failed, if any
-	failure    string // the beginning of that test's output
-	reached    bool   // it made a difference in some test
+	expectedTest string // for a known bug
+	equivalent   bool   // listed in equivalent.txt
+	caughtBy     string // the test that failed, if any
+	failure      string // the beginning of that test's output
+	reached      bool   // it made a difference in some test
 
 	passedInGroup []*test // the tests that have passed with it, but only together with other mutants
 }

@@ -35,6 +35,7 @@ type search struct {
 type stage struct {
 	pkg, tags string
 	seeds     bool // whether these are the simulator's random seeds, or all other tests
+	expected  bool // whether to try only the known bugs, each with its expected test
 }
 
 // run tries the tests of the mutated packages, those that the areas list, and the simulator's seeds in both tiers.
@@ -52,7 +53,13 @@ func (s *search) run() error {
 			stages = append(stages, stage{pkg: pkg})
 		}
 	}
-	for _, st := range append(stages, stage{simulator, "", false}, stage{simulator, "", true}, stage{simulator, "full", true}) {
+	stages = append(stages, stage{pkg: simulator})
+	for _, expected := range []bool{true, false} {
+		for _, tags := range []string{"", "full"} {
+			stages = append(stages, stage{pkg: simulator, tags: tags, seeds: true, expected: expected})
+		}
+	}
+	for _, st := range stages {
 		if err := s.runStage(st); err != nil {
 			return err
 		}
@@ -69,6 +76,7 @@ func (s *search) candidates(st stage) (known, generated []*mutant) {
 			if st.seeds {
 				known = append(known, m)
 			}
+		case st.expected:
 		case st.tags != "" && (m.equivalent || !s.full):
 		case st.pkg == m.pkg() || slices.Contains(m.area.testPackages(), st.pkg):
 			generated = append(generated, m)
@@ -102,15 +110,16 @@ func (s *search) runStage(st stage) error {
 		slices.SortStableFunc(tests, byCost)
 	}
 	for _, t := range tests {
-		if remaining() == 0 {
-			break
+		known, generated := s.candidates(st)
+		known = slices.DeleteFunc(known, func(m *mutant) bool { return st.expected != (m.expectedTest == t.name) })
+		if len(known)+len(generated) == 0 {
+			continue
 		}
 		if st.seeds {
 			if err := t.measure(); err != nil {
 				return err
 			}
 		}
-		known, generated := s.candidates(st)
 		groups := append(slices.Collect(slices.Chunk(known, 1)), generated)
 		if err := each(groups, func(group []*mutant) error { return s.try(t, group) }); err != nil {
 			return err

@@ -59,6 +59,8 @@ func Untested(name string, n int) (string, bool) { return name + "!", n == limit
 func Safe(lagging bool) bool { return !lagging }
 
 func Live(stalled bool) bool { return !stalled }
+
+func Fair(starved bool) bool { return !starved }
 `
 	exampleTests = `package sim
 
@@ -78,7 +80,9 @@ func TestOffset(t *testing.T) { check(t, Offset(5, 1) == 5) }
 func TestSteps(t *testing.T)  { check(t, Steps(3) == 3) }
 func TestAwait(t *testing.T)  { check(t, Await(io.EOF) == io.EOF) }
 func TestSafe(t *testing.T)   { check(t, !Safe(true)) }
-func TestSeeds(t *testing.T)  { check(t, !Live(true)) }
+func TestSeeds(t *testing.T)  { check(t, !Live(true) && !Fair(true)) }
+
+func TestSeedsAreFair(t *testing.T) { check(t, !Fair(true)) }
 `
 )
 
@@ -100,7 +104,11 @@ func TestSearchNamesTheTestThatCatchesEachMutant(t *testing.T) {
 	info, err := source.typeCheck([]string{path})
 	must(err)
 	mutants := mutantsOf(source.files[path], info, &area{name: "example"})
-	for _, bug := range []knownBug{{"unsafe", path, "Safe", "!lagging", "true"}, {"stalled", path, "Live", "!stalled", "true"}} {
+	for _, bug := range []knownBug{
+		{"unsafe", "TestSafe", path, "Safe", "!lagging", "true"},
+		{"stalled", "TestSeedsAreFair", path, "Live", "!stalled", "true"},
+		{"unfair", "TestSeedsAreFair", path, "Fair", "!starved", "true"},
+	} {
 		m, err := bug.locate(source)
 		must(err)
 		mutants = append(mutants, m)
@@ -127,8 +135,9 @@ func TestSearchNamesTheTestThatCatchesEachMutant(t *testing.T) {
 		"Await: err {!= to ==} nil":                 "sim TestAwait",
 		"Await: {ignore error} err != nil":          "sim TestAwait",
 		"Untested: n {== to !=} limit*2":            "",
-		"known: unsafe":                             "", // only seeds count for a known bug
-		"known: stalled":                            "sim TestSeeds",
+		"known: unsafe":                             "",              // only seeds count for a known bug
+		"known: stalled":                            "sim TestSeeds", // the expected test misses it
+		"known: unfair":                             "sim TestSeedsAreFair",
 	}
 	for _, m := range mutants {
 		name := strings.TrimPrefix(m.name, "sim/sim.go ")
