@@ -31,7 +31,9 @@ func (t Target) contains(index core.Index, epoch core.Epoch) bool {
 // outdated reports whether entries that arrived since a time can have keys whose tombstones the leader has removed.
 // A replica that kept such entries would keep the deleted keys forever.
 func (t Target) outdated(now, since core.Time) bool {
-	return t.Keep.Compact && (since == 0 || now-since > core.Time(t.Keep.TombstoneMs)*core.Millisecond/2)
+	const longestMs = 1 << 40 // about 35 years; the maximum of the setting would overflow a core.Time
+	retention := core.Time(min(t.Keep.TombstoneMs, longestMs)) * core.Millisecond
+	return t.Keep.Compact && (since == 0 || now-since > retention/2)
 }
 
 // Transfer is a replica's progress in fetching the entries below a checkpoint. It can be stopped, and started again

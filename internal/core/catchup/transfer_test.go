@@ -1,6 +1,7 @@
 package catchup
 
 import (
+	"math"
 	"testing"
 
 	"trine/internal/core"
@@ -24,6 +25,7 @@ func TestPlanKeepsOnlyEntriesThatTheLeaderShares(t *testing.T) {
 		"compacted, recent":       {Log{Last: 50, Epoch: 2, Since: t0 - limit}, compacted, 50},
 		"compacted, old":          {Log{Last: 50, Epoch: 2, Since: t0 - limit - 1}, compacted, 0},
 		"compacted, unknown age":  {Log{Last: 50, Epoch: 2}, &core.Keep{Compact: true, TombstoneMs: 1e9}, 0},
+		"permanent tombstones":    {Log{Last: 50, Epoch: 2, Since: 1}, &core.Keep{Compact: true, TombstoneMs: math.MaxInt64}, 50},
 		"not compacted, very old": {Log{Last: 50, Epoch: 2, Since: 1}, plain, 50},
 	} {
 		got := Plan(t0, 7, nil, c.log, targetAt(100, c.keep))
