@@ -53,6 +53,10 @@ type PolicyDefinition struct {
 
 type plainDefinition PolicyDefinition
 
+// policyNumberMax is the largest number that is stored in a policy. As a float64, math.MaxInt64 is rounded up, which
+// would make the stored policy unreadable. The margin allows nodes of any release to add a TTL to a date.
+const policyNumberMax = 9e18
+
 // MarshalJSON gives what was said.
 func (d PolicyDefinition) MarshalJSON() ([]byte, error) {
 	if d.Given != nil {
@@ -66,7 +70,15 @@ func (d *PolicyDefinition) UnmarshalJSON(b []byte) error {
 	if err := json.Unmarshal(b, (*plainDefinition)(d)); err != nil {
 		return err
 	}
-	return json.Unmarshal(b, &d.Given)
+	if err := json.Unmarshal(b, &d.Given); err != nil {
+		return err
+	}
+	for key, value := range d.Given {
+		if n, ok := value.(float64); ok {
+			d.Given[key] = min(n, policyNumberMax)
+		}
+	}
+	return nil
 }
 
 // caps says how what an operator allows bounds what a policy says.

@@ -13,12 +13,16 @@ type Rules struct {
 	AckMs int64 // how long a client may take to acknowledge; 0: nobody says
 }
 
+// ackMsMax limits a consumer timeout to about 35 years, so that its deadline fits into a core.Time.
+const ackMsMax = 1 << 40
+
 // rules gives what the policies and arguments say together.
 func (e *Effective) rules(l Label) Rules {
 	if l.Reply {
 		return Rules{TTLMs: -1}
 	}
-	r := Rules{TTLMs: -1, AckMs: max(least(l.Arguments.Int("x-consumer-timeout", -1), e.AckTimeout), 0)}
+	ackMs := least(l.Arguments.Int("x-consumer-timeout", -1), e.AckTimeout)
+	r := Rules{TTLMs: -1, AckMs: min(max(ackMs, 0), ackMsMax)}
 	if e.MessageTTL != nil {
 		r.TTLMs = *e.MessageTTL
 	}
