@@ -61,6 +61,7 @@ type Broker struct {
 	decodePending  atomic.Bool   // see Client.decodeLater
 
 	reconciler *reconcile.Reconciler
+	clockWatch clockWatch
 
 	updatesMu sync.Mutex     // orders the start of an update with Close
 	updates   sync.WaitGroup // see startUpdate

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"trine/internal/core"
 	"trine/internal/front/events"
@@ -316,26 +315,6 @@ func (c *Client) replaceSecret(p auth.Principal, err error) error {
 	}
 	c.cancelUnauthorized()
 	return nil
-}
-
-// CredentialExpired is the text with which a connection is closed when its token expires.
-const CredentialExpired = "credential expired"
-
-// expiryCheckMax limits the time between checks of a token's expiry, because the wall clock may be stepped.
-const expiryCheckMax = time.Minute
-
-// closeIfExpired closes a connection whose token has expired. It returns when to call it again, or 0 for never.
-func (c *Client) closeIfExpired(now core.Time) core.Time {
-	if c.token == nil || c.state != open {
-		return 0
-	}
-	if left := c.token.Expires.Sub(auth.TokenTime(c.broker.opts.Clock())); left > 0 {
-		return now + core.Time(min(left, expiryCheckMax))
-	}
-	socket.Refuse(c.wire, events.Refusal{User: c.user, Asked: "connection",
-		Text: "OAuth token has expired; send a new one with " + protocolTraits[c.protocol].renewal + " before that"})
-	c.forceClose("OAuth token expired", CredentialExpired)
-	return 0
 }
 
 // CheckUserID returns an error unless the client may publish a message with this user-id property.

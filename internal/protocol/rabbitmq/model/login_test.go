@@ -162,6 +162,26 @@ func TestNewSecretReplacesTheRightsOfAConnection(t *testing.T) {
 	}, withUsers)
 }
 
+func TestClockStepExpiresTokensOfOpenConnections(t *testing.T) {
+	for _, protocol := range Protocols {
+		run(t, func(f *fixture, withPassword *conn) {
+			for _, secondsLeft := range []int{0, 10} {
+				c := f.dial(protocol)
+				c.must("login - " + f.addToken("tim", "/") + "; open /")
+				f.advance(300_000)
+				f.node.StepClock(55*time.Minute - time.Duration(secondsLeft)*time.Second)
+				for range max(secondsLeft, 1) {
+					c.expect()
+					f.advance(1000)
+				}
+				c.expect("CONNECTION_FORCED - " + CredentialExpired)
+				f.advance(300_000) // without token connections, the clock is no longer watched
+			}
+			withPassword.expect()
+		}, withUsers)
+	}
+}
+
 func TestProtocolRequiresItsClusterVersion(t *testing.T) {
 	run(t, func(f *fixture, _ *conn) {
 		for p, version := range map[Protocol]int{AMQP10: RabbitMQ4Version, Stream: RabbitMQ4Version, MQTT310: MQTTVersion, MQTT50: MQTTVersion} {
