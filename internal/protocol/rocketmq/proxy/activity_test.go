@@ -28,6 +28,8 @@ func TestDeliveryIsRenewedOnlyWhileItsConsumerHasIt(t *testing.T) {
 	for _, test := range []struct {
 		name                                              string
 		streamEnds, acknowledged, old, closes, callsAgain bool
+		pollsAgain                                        string // the topic of the next poll on the first connection
+		timedOut, pollsAfterClose                         bool
 		want                                              string
 	}{
 		{name: "telemetry ends", streamEnds: true, want: "dropped"},
@@ -35,11 +37,16 @@ func TestDeliveryIsRenewedOnlyWhileItsConsumerHasIt(t *testing.T) {
 		{name: "killed without telemetry", closes: true, want: "dropped"},
 		{name: "reconnects just after the delivery", closes: true, callsAgain: true, want: "left to expire"},
 		{name: "reconnects long after the delivery", old: true, closes: true, callsAgain: true, want: "renewed"},
+		{name: "reconnects after its next poll", pollsAgain: "topic", closes: true, callsAgain: true, want: "renewed"},
+		{name: "polls another topic", pollsAgain: "other", closes: true, callsAgain: true, want: "left to expire"},
+		{name: "polls after a timeout", timedOut: true, pollsAgain: "topic", closes: true, callsAgain: true, want: "left to expire"},
+		{name: "polls after reconnecting", closes: true, pollsAfterClose: true, want: "left to expire"},
 		{name: "acknowledged elsewhere", acknowledged: true, want: "dropped"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			s := serve(t, Options{})
 			s.makeTopic("topic", "NORMAL", 1)
+			s.makeTopic("other", "NORMAL", 1)
 			conn, err := grpc.NewClient(s.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 			if err != nil {
 				t.Fatal(err)
@@ -74,9 +81,22 @@ func TestDeliveryIsRenewedOnlyWhileItsConsumerHasIt(t *testing.T) {
 			if test.old {
 				used.calledAt.Add(int64(2 * transitMax))
 			}
+			if test.timedOut {
+				who.kept.mu.Lock()
+				for _, sent := range who.kept.unconfirmed {
+					sent.confirmBy = sent.at
+				}
+				who.kept.mu.Unlock()
+			}
+			if test.pollsAgain != "" {
+				c.pushed("group", test.pollsAgain)
+			}
 			if test.closes {
 				conn.Close()
 				awaitCondition(t, "the end of the connection", func() bool { return used.closedAt.Load() != 0 })
+			}
+			if test.pollsAfterClose {
+				s.dial("client").pushed("group", "topic")
 			}
 			if test.callsAgain {
 				s.dial("client").send(message("topic", "id", "body"))

@@ -2,11 +2,13 @@ package proxy
 
 import (
 	"context"
+	"maps"
 	"sync"
 	"time"
 
 	"trine/internal/core"
 	"trine/internal/protocol/rocketmq/pop"
+	"trine/internal/protocol/rocketmq/proxy/v2"
 	"trine/internal/protocol/rocketmq/wire"
 )
 
@@ -23,6 +25,26 @@ type kept struct {
 	c  *client
 	mu sync.Mutex
 	at map[delivery]*keeping
+
+	unconfirmed map[pollSource]*sentResponse // see confirm
+}
+
+// pollSource is a queue that a push consumer polls, with one call at a time.
+type pollSource struct {
+	group, topic, broker string
+	queue                int32
+}
+
+func sourceOf(group, topic string, q *v2.MessageQueue) pollSource {
+	return pollSource{group, topic, q.GetBroker().GetName(), q.GetId()}
+}
+
+// sentResponse is the response to one poll.
+type sentResponse struct {
+	conn      *activity
+	at        core.Time
+	confirmBy core.Time // a later poll may be the retry after a timeout
+	confirmed bool      // the client has received it
 }
 
 // delivery names one, whichever of its receipts is shown.
@@ -34,23 +56,40 @@ type delivery struct {
 type keeping struct {
 	first  int64 // when the message was taken
 	newest receipt
-	conn   *activity // on which it was sent
-	sentAt core.Time
+	sent   *sentResponse
 }
 
 func deliveryOf(group, topic string, r *receipt) delivery {
 	return delivery{group, topic, r.Broker, r.Lite, r.Queue, r.Offset}
 }
 
-func (k *kept) add(group, topic string, rs []receipt, conn *activity) {
+// add starts to renew the deliveries in the response to a call.
+func (k *kept) add(call context.Context, from pollSource, rs []receipt) {
 	now := k.c.s.o.Clock().Mono
+	sent := &sentResponse{conn: linkOf(call).activity, at: now, confirmBy: now + transitMax}
+	if deadline, ok := call.Deadline(); ok {
+		sent.confirmBy = now + min(transitMax, core.Time(time.Until(deadline)-answerIn))
+	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.at == nil {
-		k.at = map[delivery]*keeping{}
+		k.at, k.unconfirmed = map[delivery]*keeping{}, map[pollSource]*sentResponse{}
 	}
+	k.unconfirmed[from] = sent
 	for i := range rs {
-		k.at[deliveryOf(group, topic, &rs[i])] = &keeping{rs[i].PopMs, rs[i], conn, now}
+		k.at[deliveryOf(from.group, from.topic, &rs[i])] = &keeping{rs[i].PopMs, rs[i], sent}
+	}
+}
+
+// confirm must be called for each poll of a push consumer. The client's previous poll of that queue has then ended.
+// Unless its connection broke or its deadline passed, the client has therefore received the response.
+func (k *kept) confirm(call context.Context, from pollSource) {
+	now := k.c.s.o.Clock().Mono
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if sent := k.unconfirmed[from]; sent != nil {
+		sent.confirmed = sent.conn == linkOf(call).activity && now < sent.confirmBy
+		delete(k.unconfirmed, from)
 	}
 }
 
@@ -81,6 +120,7 @@ func (k *kept) look(now core.Now, gone bool) {
 	}
 	var all []due
 	k.mu.Lock()
+	maps.DeleteFunc(k.unconfirmed, func(_ pollSource, sent *sentResponse) bool { return now.Mono >= sent.confirmBy })
 	for d, one := range k.at {
 		left := one.newest.PopMs + one.newest.Invisible - int64(now.Wall)
 		switch {
@@ -89,7 +129,8 @@ func (k *kept) look(now core.Now, gone bool) {
 		case gone:
 			delete(k.at, d)
 			all = append(all, due{d, one.newest})
-		case one.conn.mayHaveLost(one.sentAt): // a client that has received it can acknowledge it until it expires
+		case !one.sent.confirmed && one.sent.conn.mayHaveLost(one.sent.at):
+			// A client that has received it can acknowledge it until it expires.
 		case left < renewAhead.Milliseconds():
 			all = append(all, due{d, one.newest})
 		}

@@ -48,6 +48,9 @@ func (s *Server) ReceiveMessage(ask *v2.ReceiveMessageRequest, stream receiving)
 		return nothing(stream, status(v2.Code_ILLEGAL_POLLING_TIME, "the deadline time remaining is not enough for polling"))
 	}
 	group, topic := s.names(ask.Group, ask.GetMessageQueue().GetTopic())
+	if ask.AutoRenew {
+		c.kept.confirm(ctx, sourceOf(group, topic, ask.MessageQueue))
+	}
 	known, wrong := s.consumed(ctx, group, topic)
 	if wrong != nil {
 		return nothing(stream, cmp.Or(c.authorizeConsumer(ctx, group, ask.GetMessageQueue().GetTopic()), wrong))
@@ -207,7 +210,7 @@ func (c *client) deliver(stream receiving, ask *v2.ReceiveMessageRequest, group,
 		return nothing(stream, status(v2.Code_MESSAGE_NOT_FOUND, "no new message"))
 	}
 	if ask.AutoRenew {
-		c.kept.add(group, topic, receipts, linkOf(stream.Context()).activity)
+		c.kept.add(stream.Context(), sourceOf(group, topic, ask.MessageQueue), receipts)
 	}
 	watched := &watchedStream{receiving: stream, server: c.s, large: len(r.frame) > memory.Small}
 	stream = watched
