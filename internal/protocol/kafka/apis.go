@@ -147,7 +147,7 @@ func (c *Conn) apiVersions(r *request, q *kmsg.ApiVersionsRequest) {
 	if q.Version >= 3 {
 		c.software = q.ClientSoftwareName + " " + q.ClientSoftwareVersion
 	}
-	r.reply(apiVersions(c.f, q.Version, errcode.None))
+	r.reply(apiVersions(c.f, q.Version, c.handshakeCode(r.began)))
 }
 
 // softwareName says whether a client's name or version has the form Kafka wants.

@@ -65,6 +65,7 @@ type Conn struct {
 	response memory.Reservation // see fetch_memory.go
 
 	needsQuorum bool // the client has used a replicated partition or a coordinator: see redirect.go
+	redirected  bool // Redirect has closed the connection
 	syncing     int  // calls of certain that wait
 	failover    failoverState
 
@@ -404,6 +405,9 @@ func (c *Conn) Closed(_ core.Now, err error) {
 	c.response.Release()
 	c.finishAudit(nil)
 	if c.shares {
+		if c.shut || c.redirected {
+			c.f.shares.Exempt(c)
+		}
 		c.f.shares.Closed(c)
 	}
 	c.waiting, c.pending, c.frame, c.scratch = nil, nil, nil, nil

@@ -126,9 +126,10 @@ type Front struct {
 	abreast   sync.Map // by partition of the groups' topic: the last *host.Leader that Conn.abreast knows to be
 	later     front.Timers
 
-	sessions  sessions
-	failovers failovers
-	returning socket.Returning // clients that got no answer to Metadata: see awaitLeaders
+	sessions           sessions
+	failovers          failovers
+	returning          socket.Returning // clients that got no answer to Metadata: see awaitLeaders
+	returningProducers socket.Returning // see handshakeCode
 
 	conflict atomic.Pointer[defaultsConflict] // nil while all nodes have the same topic defaults
 

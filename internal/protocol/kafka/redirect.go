@@ -6,6 +6,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/socket"
+	"trine/internal/protocol/kafka/errcode"
 )
 
 var _ socket.Redirectable = (*Conn)(nil)
@@ -30,7 +31,24 @@ func (c *Conn) Redirect(now core.Now, r *front.Reach) {
 	if len(c.pending) > 0 && c.pending[0].key == kmsg.Metadata {
 		c.f.returning.Expect(now.Mono, c.clientKey(), r.Reason())
 	}
+	if c.failover.usesAcksZero && c.library() == franzGo {
+		c.f.returningProducers.Expect(now.Mono, c.clientKey(), r.Reason())
+	}
+	c.redirected = true
 	c.w.End(nil)
+}
+
+// handshakeCode returns the error code for ApiVersions. With acks=0, franz-go reconnects after Redirect without
+// requesting metadata, and would keep sending to this node. One failed handshake makes it look for the new leaders.
+func (c *Conn) handshakeCode(now core.Time) int16 {
+	if c.served || c.library() != franzGo {
+		return errcode.None
+	}
+	_, returned := c.f.returningProducers.Take(now, c.clientKey(), c.f.core.Cluster())
+	if returned {
+		return errcode.BrokerNotAvailable
+	}
+	return errcode.None
 }
 
 // returned reports whether this is a new connection of a client whose Metadata request Redirect left unanswered.

@@ -211,3 +211,38 @@ func TestProduceDuringALeadershipTransferNamesTheSuccessor(t *testing.T) {
 		t.Errorf("got code %d and leader %d, want NOT_LEADER_OR_FOLLOWER and 2", got.ErrorCode, got.CurrentLeader.LeaderID)
 	}
 }
+
+func TestRedirectedProducerWithoutAcksFailsOneHandshake(t *testing.T) {
+	for _, c := range []struct {
+		library  string
+		acks     int16
+		isolated bool // still, when the producer reconnects
+		want     int16
+	}{
+		{franzGo, 0, true, errcode.BrokerNotAvailable},
+		{franzGo, 0, false, errcode.None},
+		{franzGo, 1, true, errcode.None},
+		{"librdkafka", 0, true, errcode.None},
+	} {
+		p := newPeer(t, Config{})
+		id := p.make("t", 1, map[string]string{"trine.mode": "majority"})
+		connect := func() int16 {
+			p.w = &testWire{b: p.b}
+			p.c = p.f.Open(p.w).(*Conn)
+			q := &kmsg.ApiVersionsRequest{ClientSoftwareName: c.library, ClientSoftwareVersion: "1"}
+			return ask[*kmsg.ApiVersionsResponse](p, q, 3).ErrorCode
+		}
+		connect()
+		if err := p.feed(frame(produceTo("t", id, c.acks, map[int32][]byte{0: testBatch(1, "v")}), 9, 1)); err != nil {
+			t.Fatal(err)
+		}
+		p.w.Lock()
+		p.c.Redirect(p.b.Now(), &front.Reach{Isolated: true})
+		p.w.Unlock()
+		p.b.SetNodes([]core.NodeInfo{{Peer: p.b.Self(), Alive: true, Self: true, Doubted: c.isolated}})
+		first, second := connect(), connect()
+		if first != c.want || second != errcode.None {
+			t.Errorf("%+v: the handshakes returned the codes %d and %d", c, first, second)
+		}
+	}
+}

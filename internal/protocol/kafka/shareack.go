@@ -51,6 +51,9 @@ func (c *Conn) shareAcknowledged(group, id string, acks []shareAcks, renews bool
 	parts := newCountdown(func() { then(codes) })
 	for _, x := range acks {
 		_, _, code := c.sharePart(x.Place)
+		if code == errcode.NotLeaderForPartition { // this node may be elected again, and then keeps its locks
+			c.f.shares.ExemptPartition(group, x.Place)
+		}
 		if code != errcode.None {
 			codes[x.Place] = code
 			continue

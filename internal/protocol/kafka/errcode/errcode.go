@@ -10,6 +10,7 @@ const (
 	LeaderNotAvailable                 int16 = 5
 	NotLeaderForPartition              int16 = 6
 	RequestTimedOut                    int16 = 7
+	BrokerNotAvailable                 int16 = 8
 	ReplicaNotAvailable                int16 = 9
 	MessageTooLarge                    int16 = 10
 	OffsetMetadataTooLarge             int16 = 12

@@ -99,11 +99,13 @@ func TestLocksExpireUnlessRenewed(t *testing.T) {
 
 func TestExpiredLockCountsBeforeItsTimerFires(t *testing.T) {
 	n := nodeWithRecords(t)
-	n.w.now, n.w.events = n.w.now+lockTime, nil
+	n.w.run(n.w.now + lockTime - 1)
+	n.w.now, n.w.events = n.w.now+1, nil
 	n.acknowledge("a", 0, 4, inflight.Accept)
 	n.expect(0, "a: code 121")
 	n = nodeWithRecords(t)
-	n.w.now, n.w.events = n.w.now+lockTime, nil
+	n.w.run(n.w.now + lockTime - 1)
+	n.w.now, n.w.events = n.w.now+1, nil
 	n.fetch("b")
 	n.expect(0, "b: 0-4x2")
 }

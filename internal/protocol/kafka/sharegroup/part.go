@@ -284,8 +284,10 @@ func (s *Shares) tick(p *part) {
 		return
 	}
 	now := s.cfg.Now().Mono
-	at := p.records.Expire(now)
-	if at == math.MaxInt64 || p.tickAt != 0 && p.tickAt <= at {
+	p.exemptIfStalled(now)
+	expiry := p.records.Expire(now)
+	at := min(expiry, now+stallMin)
+	if expiry == math.MaxInt64 || p.tickAt != 0 && p.tickAt <= at {
 		return
 	}
 	p.tickAt = at
@@ -295,6 +297,7 @@ func (s *Shares) tick(p *part) {
 		if p.tickAt != at || p.over {
 			return
 		}
+		p.exemptIfStalled(s.cfg.Now().Mono)
 		p.tickAt = 0
 		s.tick(p)
 		s.moved(p)

@@ -197,6 +197,7 @@ func (s *Shares) end(x *session) {
 			}
 		}
 		if p.records != nil {
+			p.exemptIfStalled(s.cfg.Now().Mono)
 			p.records.Release(x.id)
 			s.moved(p)
 		}

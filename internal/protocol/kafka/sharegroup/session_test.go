@@ -129,3 +129,33 @@ func TestRecordsAreNotAcquiredForAFetchThatHasEnded(t *testing.T) {
 	n.End("g", "b")
 	n.expect(0, "b: nothing; c: 5-5x1")
 }
+
+func TestFailuresOfTheNodeDoNotCountAsDeliveries(t *testing.T) {
+	freeze := func(n *node, d core.Time) {
+		n.w.now += d
+		for i := range n.w.events {
+			n.w.events[i].at = max(n.w.events[i].at, n.w.now)
+		}
+	}
+	for name, fail := range map[string]func(*node){
+		"kill":                         func(n *node) { n.w.events, n.Shares = nil, New(n.cfg) },
+		"lock expires during a freeze": func(n *node) { freeze(n, 2*lockTime) },
+		"client times out during a freeze": func(n *node) {
+			freeze(n, 10*core.Second)
+			n.Closed("a")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := nodeWithRecords(t)
+			for range n.group.Limits.Deliveries + 1 {
+				fail(n)
+				n.expect(0, "")
+				n.fetch("a")
+				n.expect(0, "a: 0-4x1")
+			}
+			n.expect(lockTime/core.Millisecond, "")
+			n.fetch("a")
+			n.expect(0, "a: 0-4x2")
+		})
+	}
+}

@@ -135,6 +135,16 @@ func (p *Partition) Release(member string) {
 	p.giveBack(func(r *run) bool { return r.member == member })
 }
 
+// Exempt marks the current deliveries to a member, or to all members for "". They do not count if Release or Expire
+// ends them.
+func (p *Partition) Exempt(member string) {
+	for i := range p.runs {
+		if r := &p.runs[i]; r.state == Acquired && (member == "" || r.member == member) {
+			r.exempt = true
+		}
+	}
+}
+
 // Expire releases records whose locks have expired, and returns when to look again.
 func (p *Partition) Expire(now core.Time) core.Time {
 	if now >= p.expiry {

@@ -51,6 +51,7 @@ type run struct {
 	next        State  // with change: what the member made of it
 	change      uint64 // not 0: it is next once this change is stored
 	deliveries  int16
+	exempt      bool // see Partition.Exempt
 	member      string
 	until       core.Time
 	batch       core.Offset // the first offset that was acquired with it; -1: none was
@@ -157,10 +158,12 @@ func (p *Partition) span(first, last core.Offset) (from, to int) {
 
 // put changes a run's state at once.
 func (p *Partition) put(r *run, s State) {
-	if s == Available && int(r.deliveries) >= p.limits.Deliveries {
+	if s == Available && r.exempt {
+		r.deliveries--
+	} else if s == Available && int(r.deliveries) >= p.limits.Deliveries {
 		s = Archived
 	}
-	r.state, r.change, r.member, r.until = s, 0, "", 0
+	r.state, r.change, r.member, r.until, r.exempt = s, 0, "", 0, false
 }
 
 // changed notes that there is something to be stored.
@@ -194,7 +197,7 @@ func (r *run) joins(s *run) bool {
 		return r.state == s.state && r.deliveries == s.deliveries
 	}
 	return r.state == s.state && r.next == s.next && r.change == s.change && r.deliveries == s.deliveries &&
-		r.member == s.member && r.until == s.until && r.batch == s.batch
+		r.member == s.member && r.until == s.until && r.batch == s.batch && r.exempt == s.exempt
 }
 
 // Unsaved reports whether State has changed since it was stored.
@@ -238,7 +241,7 @@ func (p *Partition) Saved(change uint64) {
 	p.saved = max(p.saved, change)
 	for i := range p.runs {
 		if r := &p.runs[i]; r.change != 0 && r.change <= change {
-			r.state, r.change, r.member, r.until = r.next, 0, "", 0
+			r.state, r.change, r.member, r.until, r.exempt = r.next, 0, "", 0, false
 		}
 	}
 	p.advance()

@@ -1,0 +1,66 @@
+package kafka
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"trine/internal/front"
+	"trine/internal/protocol/kafka/sharegroup/inflight"
+)
+
+func TestOnlyFailuresOfAShareConsumerCountAsDeliveries(t *testing.T) {
+	locked := func(do func(*Conn)) func(*peer) {
+		return func(p *peer) { p.c.later(func() { do(p.c) }) }
+	}
+	acknowledgeWithoutLeader := func(p *peer) {
+		topic := p.f.topics.get("t")
+		led := topic.part(0).stream.Load()
+		leaderless := *led
+		leaderless.Leader = 0
+		topic.part(0).stream.Store(&leaderless)
+		ask[*kmsg.ShareFetchResponse](p, shareFetchFrom(topic.id, 1, ackOf(0, 0, inflight.Accept)), 1)
+		topic.part(0).stream.Store(led)
+	}
+	uncounted := []int16{1, 1, 1, 1, 1, 1}
+	for _, c := range []struct {
+		name string
+		fail func(*peer)
+		want []int16
+	}{
+		{"consumer crashes", func(*peer) {}, []int16{1, 2, 3, 4, 5}},
+		{"node stops", locked(func(c *Conn) { c.Shut(c.w.Now()) }), uncounted},
+		{"node is isolated", locked(func(c *Conn) { c.Redirect(c.w.Now(), &front.Reach{Isolated: true}) }), uncounted},
+		{"partition has no leader", acknowledgeWithoutLeader, uncounted},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := serve(t, Config{})
+			s.topic(t, "t", 1, nil)
+			s.tellGroup(t, "g", "share.auto.offset.reset", "earliest")
+			s.produce(t, "t", "job")
+			id := s.reads(t, "g", "t", 0)
+			var counts []int16
+			for range c.want {
+				p := &peer{t: t, b: s.core, f: s.front, w: &testWire{b: s.core}}
+				p.c = p.f.Open(p.w).(*Conn)
+				got := ask[*kmsg.ShareFetchResponse](p, shareFetchFrom(id, 0, nil), 1).Topics[0].Partitions[0]
+				for _, r := range got.AcquiredRecords {
+					counts = append(counts, r.DeliveryCount)
+				}
+				if !slices.Equal(counts, c.want[:max(len(counts), 1)]) || len(got.AcquiredRecords) == 0 {
+					t.Fatalf("got the delivery counts %v and code %d, want %v", counts, got.ErrorCode, c.want)
+				}
+				c.fail(p)
+				p.c.later(func() { p.c.Closed(p.b.Now(), nil) })
+			}
+		})
+	}
+}
+
+// shareFetchFrom returns a request of the group "g" for one record of partition 0.
+func shareFetchFrom(topic [16]byte, epoch int32, as acks) *kmsg.ShareFetchRequest {
+	return &kmsg.ShareFetchRequest{GroupID: new("g"), MemberID: new("a"), ShareSessionEpoch: epoch, MaxWaitMillis: 30_000,
+		MinBytes: 1, MaxBytes: 1 << 20, MaxRecords: 1, BatchSize: 1, Topics: []kmsg.ShareFetchRequestTopic{{TopicID: topic,
+			Partitions: []kmsg.ShareFetchRequestTopicPartition{{AcknowledgementBatches: as}}}}}
+}
