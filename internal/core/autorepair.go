@@ -144,3 +144,30 @@ func DecodeRepair(value []byte) Repair {
 	}
 	return r
 }
+
+// HasSpareNode reports whether a replicated stream on a node has fewer replicas than the cluster has data nodes.
+// Otherwise there is nothing to repair if that node fails.
+func HasSpareNode(id NodeID, nodes []NodeInfo, streams []*Stream) bool {
+	dataNodes := 0
+	for i := range nodes {
+		if !nodes[i].Removed && !nodes[i].Witness {
+			dataNodes++
+		}
+	}
+	for _, s := range streams {
+		if min(len(s.Members), s.Policy.Copies) < dataNodes && s.IsReplicatedOn(id) { // a move adds members
+			return true
+		}
+	}
+	return false
+}
+
+// IsReplicatedOn reports whether the stream has a replica on a node, and at least one elsewhere.
+func (s *Stream) IsReplicatedOn(id NodeID) bool {
+	for _, m := range s.Members {
+		if m.Node == id {
+			return len(s.Members) > 1
+		}
+	}
+	return false
+}

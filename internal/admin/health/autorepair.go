@@ -93,31 +93,16 @@ func repairsOf(c front.Cluster, nodes []core.NodeInfo, streams []*core.Stream, n
 		}
 		repair := describeRepair(&r, streams, now)
 		repair.Minor = (r.State == core.RepairBlocked || r.State == core.RepairOff) &&
-			now.Sub(time.UnixMilli(int64(n.Since))) < minorFor && !hasSpareNode(n.Node, nodes, streams)
+			now.Sub(time.UnixMilli(int64(n.Since))) < minorFor && !core.HasSpareNode(n.Node, nodes, streams)
 		all = append(all, repair)
 	}
 	return all
 }
 
-// hasSpareNode reports whether a replicated stream on a node has fewer replicas than the cluster has data nodes.
-func hasSpareNode(id core.NodeID, nodes []core.NodeInfo, streams []*core.Stream) bool {
-	dataNodes := 0
-	for i := range nodes {
-		dataNodes += one(!nodes[i].Removed && !nodes[i].Witness)
-	}
-	return slices.ContainsFunc(streams, func(s *core.Stream) bool {
-		return min(len(s.Members), s.Policy.Copies) < dataNodes && isReplicatedOn(id, s) // a move adds members
-	})
-}
-
-func isReplicatedOn(id core.NodeID, s *core.Stream) bool {
-	return len(s.Members) > 1 && slices.ContainsFunc(s.Members, func(m core.Member) bool { return m.Node == id })
-}
-
 // replicatedOn counts the streams that have a replica on a node and at least one elsewhere.
 func replicatedOn(id core.NodeID, streams []*core.Stream) (n int) {
 	for _, s := range streams {
-		n += one(isReplicatedOn(id, s))
+		n += one(s.IsReplicatedOn(id))
 	}
 	return n
 }

@@ -101,7 +101,7 @@ func TestRepairIsMinorOnlyWithoutASpareNodeAndEarlyInTheOutage(t *testing.T) {
 		}
 	}
 	moving := on("kafka/a/0", core.Majority(2), false, 1, 2, 3)
-	if !hasSpareNode(3, three("alive", "alive", "dead"), []*core.Stream{moving}) {
+	if !core.HasSpareNode(3, three("alive", "alive", "dead"), []*core.Stream{moving}) {
 		t.Error("the target of a move does not count as a spare node")
 	}
 }

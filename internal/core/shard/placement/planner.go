@@ -198,9 +198,10 @@ func (p *Planner) downFor(id core.NodeID) core.Time {
 	return 0
 }
 
-// logRepair logs a planned change of a repair, unless only its counts differ.
+// logRepair logs a planned change of a repair, unless only its counts differ or there is nothing to repair.
 func (p *Planner) logRepair(r *core.Repair) {
 	old := p.Meta.Catalog.Repair(r.Node)
+	nothingToRepair := func() bool { return !core.HasSpareNode(r.Node, p.Meta.Catalog.Nodes(), p.Meta.Catalog.List("")) }
 	sameReason := func(a, b core.RepairObstacle) bool { return a.Reason == b.Reason }
 	switch {
 	case r.State == old.State && r.Failure == old.Failure && r.BeginsAt == old.BeginsAt &&
@@ -209,12 +210,14 @@ func (p *Planner) logRepair(r *core.Repair) {
 		p.Loop.Info("automatic repair scheduled", "node", r.Node, "replicas", r.Replicas, "begins_in_s", (r.BeginsAt-p.Loop.Now.Wall+500)/1000)
 	case r.State == core.RepairRunning:
 		p.Loop.Warn("automatic repair started", "node", r.Node, "replicas", r.Replicas)
+	case r.State == core.RepairBlocked && nothingToRepair():
 	case r.State == core.RepairBlocked:
 		for _, o := range r.Obstacles {
 			p.Loop.Warn("automatic repair is blocked", "node", r.Node, "reason", o.Reason, "replicas", o.Replicas, "example", o.Example)
 		}
 	case r.State == core.RepairCompleted:
 		p.Loop.Info("automatic repair completed", "node", r.Node)
+	case old.State == core.RepairBlocked && nothingToRepair():
 	case old.State != core.RepairCompleted && old.State != core.RepairOff:
 		p.Loop.Info("automatic repair canceled", "node", r.Node)
 	}

@@ -227,6 +227,18 @@ func TestEachStageOfARepairIsLoggedOnce(t *testing.T) {
 	equal(t, "returned", f.logs(5*core.Second), "[automatic repair canceled[node 3]]")
 }
 
+func TestRepairIsNotLoggedWithoutASpareNode(t *testing.T) {
+	f := newFixture(t, 3)
+	f.Define(core.Definition{Policy: core.InSync(3, 2, core.FlushEach)}, 1, 2, 3)
+	f.Define(core.Definition{Policy: core.Single(core.FlushEach)}, 3)
+	f.Apply(catalog.SetRepairDelay(60_000))
+	f.crash(3)
+	equal(t, "down", f.logs(14*core.Second), "[]")
+	equal(t, "state", f.Meta.Catalog.Repair(3).State, core.RepairBlocked)
+	f.Apply(catalog.RegisterRun(core.Peer{Node: 3, Disk: 30, Incarnation: 9}, catalog.Registration{Newest: core.ClusterVersion}))
+	equal(t, "returned", f.logs(5*core.Second), "[]")
+}
+
 // repairing returns a cluster that has just begun to replace the replica of a stream on node 3.
 func repairing(t *testing.T) (*fixture, *core.Stream) {
 	f := newFixture(t, 4)
