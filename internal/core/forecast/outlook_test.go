@@ -155,6 +155,8 @@ func TestLossDependsOnTheRemainingReplicas(t *testing.T) {
 	unclean := func(w *world) { w.s.Policy.Election = core.ElectAny }
 	manual := func(w *world) { w.s.Policy.Election = core.ElectNone }
 	secondLags := progress(voter(1), lagging(2), voter(3))
+	blocking := core.CopyState{Disk: 2, Last: 100, InSync: true, Lag: core.LagLimit} // commits wait for an in-sync follower
+	secondBlocks := progress(voter(1), blocking, voter(3))
 	for _, tt := range []struct {
 		name   string
 		world  world
@@ -170,15 +172,15 @@ func TestLossDependsOnTheRemainingReplicas(t *testing.T) {
 		{"a promoted slave is back, but not elected", newWorld(3, core.Pair(2, 1, core.FlushLazy), outOfSync(1), comparingLogs, homeOn(2)), nil, []core.NodeID{1}, LosesUnknown},
 		{"a slave waits for its master", newWorld(5, core.Pair(2, 2, core.FlushLazy), allVote, elsewhere, dead(3), leaderOn(0)), nil, []core.NodeID{3}, LosesNothing},
 		{"both lost power, and the master failed again", newWorld(5, core.Pair(2, 2, core.FlushLazy), allVote, elsewhere, dead(3), comparingLogs), nil, []core.NodeID{3}, LosesUnknown},
-		{"the failing replicas commit alone", newWorld(5, core.InSync(3, 2, core.FlushEach)), secondLags, []core.NodeID{1, 3}, LosesLatest},
-		{"they need the lagging replica", newWorld(5, core.InSync(3, 3, core.FlushEach)), secondLags, []core.NodeID{1, 3}, LosesNothing},
-		{"they need its zone", newWorld(5, core.InSync(3, 2, core.FlushEach), racks("abacc"), minZones(2)), secondLags, []core.NodeID{1, 3}, LosesNothing},
-		{"they span two zones", newWorld(5, core.InSync(3, 2, core.FlushEach), racks("abccc"), minZones(2)), secondLags, []core.NodeID{1, 3}, LosesLatest},
-		{"the leader commits alone without failover", newWorld(3, core.Mirror(2, core.FlushEach), manual), progress(voter(1), lagging(2)), []core.NodeID{1}, LosesLatest},
-		{"a stale replica cannot be elected", newWorld(5, core.InSync(3, 2, core.FlushEach), outOfSync(3)), secondLags, []core.NodeID{1}, LosesNothing},
-		{"a stale replica can be elected", newWorld(5, core.InSync(3, 2, core.FlushEach), outOfSync(3), unclean), secondLags, []core.NodeID{1}, LosesLatest},
-		{"no replica is stale", newWorld(5, core.InSync(2, 2, core.FlushEach), unclean), progress(voter(1), lagging(2)), []core.NodeID{1}, LosesNothing},
-		{"a stale replica does not commit", newWorld(5, core.InSync(3, 2, core.FlushEach), outOfSync(3)), secondLags, []core.NodeID{1, 3}, LosesNothing},
+		{"the failing replicas commit alone", newWorld(5, core.InSync(3, 2, core.FlushEach)), secondBlocks, []core.NodeID{1, 3}, LosesLatest},
+		{"they need the lagging replica", newWorld(5, core.InSync(3, 3, core.FlushEach)), secondBlocks, []core.NodeID{1, 3}, LosesNothing},
+		{"they need its zone", newWorld(5, core.InSync(3, 2, core.FlushEach), racks("abacc"), minZones(2)), secondBlocks, []core.NodeID{1, 3}, LosesNothing},
+		{"they span two zones", newWorld(5, core.InSync(3, 2, core.FlushEach), racks("abccc"), minZones(2)), secondBlocks, []core.NodeID{1, 3}, LosesLatest},
+		{"the leader commits alone without failover", newWorld(3, core.Mirror(2, core.FlushEach), manual), progress(voter(1), blocking), []core.NodeID{1}, LosesLatest},
+		{"a stale replica cannot be elected", newWorld(5, core.InSync(3, 2, core.FlushEach), outOfSync(3)), secondBlocks, []core.NodeID{1}, LosesNothing},
+		{"a stale replica can be elected", newWorld(5, core.InSync(3, 2, core.FlushEach), outOfSync(3), unclean), secondBlocks, []core.NodeID{1}, LosesLatest},
+		{"no replica is stale", newWorld(5, core.InSync(2, 2, core.FlushEach), unclean), progress(voter(1), blocking), []core.NodeID{1}, LosesNothing},
+		{"a stale replica does not commit", newWorld(5, core.InSync(3, 2, core.FlushEach), outOfSync(3)), secondBlocks, []core.NodeID{1, 3}, LosesNothing},
 		{"a lagging voter does not commit", newWorld(5, core.Majority(3)), secondLags, []core.NodeID{1, 2}, LosesNothing},
 		{"the last voter is down", newWorld(5, core.Majority(3), allVote, dead(2), dead(3)), quiesced, []core.NodeID{1, 2}, LosesLatest},
 		{"the same without a survey", newWorld(5, core.Majority(3), allVote, dead(2), dead(3)), nil, []core.NodeID{1, 2}, LosesLatest},
@@ -186,7 +188,7 @@ func TestLossDependsOnTheRemainingReplicas(t *testing.T) {
 		{"an asynchronous follower is stale", newWorld(3, core.Primary(3, core.FlushEach), outOfSync(3)), quiesced, []core.NodeID{2}, LosesNothing},
 		{"a node without a replica fails", newWorld(5, core.Primary(2, core.FlushLazy), allVote, dead(1)), quiesced, []core.NodeID{5}, LosesNothing},
 		{"every quorum includes another replica", newWorld(5, core.Majority(4), witnessed),
-			progress(voter(1), inFlight(2), inFlight(3), inFlight(4), voter(5)), []core.NodeID{1}, LosesNothing},
+			progress(voter(1), core.CopyState{Disk: 2, InSync: true}, inFlight(3), inFlight(4), voter(5)), []core.NodeID{1}, LosesNothing},
 		{"that needs no survey", newWorld(5, core.Majority(4), witnessed), nil, []core.NodeID{1}, LosesNothing},
 		{"only the witness remains", newWorld(3, core.Majority(2), witnessed), quiesced, []core.NodeID{1, 2}, LosesAll},
 		{"the other disk is gone", newWorld(3, core.Mirror(2, core.FlushEach), diskReplaced(2)), quiesced, []core.NodeID{1}, LosesAll},

@@ -18,6 +18,8 @@ type replicaView struct {
 	damaged  bool
 	complete bool // it is known to have every committed entry
 	unplaced bool // the leader has not learned its position yet
+
+	incomplete bool // it is known to lack committed entries
 }
 
 // current reports whether a replica is up to date and can store new messages.
@@ -105,6 +107,7 @@ func (o *Outlook) withProgress(s *core.Stream, leader *core.Survey, replicas []r
 		r := &replicas[i]
 		r.inSync = c.InSync && (r.inSync || s.Policy.Raft())
 		r.lagging, r.complete, r.unplaced = c.Lagging(), c.Last >= leader.Held, c.Last == 0
+		r.incomplete = !r.complete && !r.unplaced
 		r.distant, r.inactive = c.Lag >= core.LagLimit, c.Stalled >= core.StallLimit
 	}
 	return replicas

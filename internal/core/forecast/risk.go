@@ -226,6 +226,8 @@ func (c scenario) loses(s *replicaSet) Loss {
 	case s.count(func(r *replicaView) bool { return c.fails(r.nodeView) && !r.witness }) == 0:
 	case s.count(c.keeps) == 0:
 		return LosesAll
+	case s.count(func(r *replicaView) bool { return c.keeps(r) && !r.incomplete }) == 0:
+		return LosesLatest // they may count already, but lack what was committed by an earlier mode or by fewer voters
 	case s.Policy.Raft():
 		loss = c.raftLoss(s)
 	case s.ComparingLogs: // any replica may be the only one with an acknowledged message

@@ -157,6 +157,7 @@ func shapes(all []*core.Stream) []shape {
 			o.Stream = o.streams[0].Name
 		} else {
 			slices.SortFunc(o.streams, byNumber)
+			o.Promise.Text = wording(o.streams...)
 		}
 	}
 	slices.SortFunc(found, func(a, b shape) int { return byName(&a.Object, &b.Object) })
@@ -341,13 +342,24 @@ func (p *Promise) rank() int {
 	return rank
 }
 
-// wording says what a stream's policy promises.
-func wording(s *core.Stream) string {
+// lacksVoters reports whether a Raft group may commit without a majority of its replicas, because some do not vote yet.
+func lacksVoters(s *core.Stream) bool {
+	return s.Policy.Raft() && s.InSyncCount()/2 < min(len(s.Members), s.Policy.Copies)/2
+}
+
+// wording describes when the streams of a queue or topic acknowledge a write. One that has not reached the safety of a
+// majority mode takes precedence.
+func wording(streams ...*core.Stream) string {
+	weaker := func(s *core.Stream) bool { return lacksVoters(s) || !s.Policy.Raft() }
+	s := streams[max(0, slices.IndexFunc(streams, weaker))]
 	p := s.Policy
 	if s.Witness.Disk != 0 && len(s.Members) > p.Copies { // see core.Layout.Replicas
 		p.Copies++
 	}
 	text := modeWording(p)
+	if lacksVoters(s) {
+		text = fmt.Sprintf("%d replicas, only %d voting until the others catch up", p.Copies, s.InSyncCount())
+	}
 	if n := len(s.Members); n > 0 && n < p.Copies {
 		text = fmt.Sprintf("%d of %s", n, text)
 	}

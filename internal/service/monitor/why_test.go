@@ -113,3 +113,21 @@ func TestPartlyUnavailableTopicKeepsItsFigures(t *testing.T) {
 		t.Errorf("with all queues down: got %+v", o)
 	}
 }
+
+func TestMajorityIsPromisedOnlyOnceEveryPartitionHasEnoughVoters(t *testing.T) {
+	partition := func(voters int) *core.Stream {
+		st := &core.Stream{Definition: core.Definition{Policy: core.Majority(3)}, Members: make([]core.Member, 3)}
+		for i := range voters {
+			st.Members[i].InSync = true
+		}
+		return st
+	}
+	for voters, want := range map[int]string{
+		1: "3 replicas, only 1 voting until the others catch up",
+		2: "3 replicas, flushed by a majority",
+	} {
+		if got := wording(partition(3), partition(voters)); got != want {
+			t.Errorf("%d voters: got %q, want %q", voters, got, want)
+		}
+	}
+}
