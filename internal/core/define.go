@@ -119,6 +119,9 @@ type Stream struct {
 	To       []NodeID // and where they shall be
 	Manual   bool     // an operator's move set At, so a front end must not replace it on its own
 
+	// WasReplicated reports that a Raft group began with several replicas, voting or not. It is derived, not stored.
+	WasReplicated bool
+
 	RoleRevision Revision  // at which the stream got its role
 	InitialRole  Role      // the role with which it was created
 	Takeover     *Takeover // the last one, or nil

@@ -76,6 +76,16 @@ func Pair(n, min int, f Flush) Policy { return Policy{n, min, CommitInSync, Elec
 // Raft says whether the stream is replicated by majority.
 func (p Policy) Raft() bool { return p.Commit == CommitMajority }
 
+// VotersToBegin returns how many replicas must vote from the start if a stream changes from p to next. With fewer, their
+// majority would be smaller than both the minimum of p and the majority of next. It is 0 if any number will do.
+func (p Policy) VotersToBegin(next Policy) int {
+	if p.Commit != CommitInSync || !next.Raft() {
+		return 0
+	}
+	quorum := min(p.MinInSync, p.Copies, next.Copies/2+1)
+	return 2 * max(0, quorum-1)
+}
+
 // Mode names the point that p is: single, mirror, majority, insync, primary or
 // pair, or "" where p is no accepted point.
 func (p Policy) Mode() string {

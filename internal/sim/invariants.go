@@ -17,3 +17,19 @@ func (n *Node) checkInvariants() {
 		core.Assert(false, "seed %d, node %d: %v", n.w.Seed, n.ID, err)
 	}
 }
+
+// checkModeChange asserts that a new Raft group needs as many replicas for a commit as the previous mode did, or as it will
+// need when it is complete. old is the node's previous view of the stream, or nil.
+func (n *Node) checkModeChange(old, s *core.Stream) {
+	if old == nil || old.ID != s.ID || old.Gen+1 != s.Gen || !s.Policy.Raft() || s.Role != core.RoleOwn {
+		return
+	}
+	for _, m := range old.Members {
+		if n.w.Nodes[m.Node-1].self.Disk != m.Disk { // it still votes, but the metadata may no longer list it
+			return
+		}
+	}
+	quorum, want := s.InSyncCount()/2+1, min(old.Policy.MinInSync, old.Policy.Copies, s.Policy.Copies/2+1)
+	core.Assert(quorum >= want, "seed %d, node %d: %s commits with %d replicas after its mode change, want %d",
+		n.w.Seed, n.ID, s.Name, quorum, want)
+}

@@ -74,3 +74,56 @@ func changeModeWithDiskFault(t *testing.T, to core.Policy, id core.NodeID, fault
 		t.Errorf("%d records remain, want %d", got, acknowledged)
 	}
 }
+
+// Only the minimum of replicas runs during the change. After one more has failed, no write may be acknowledged.
+func TestChangeToMajorityKeepsTheMinimumOfInSyncReplicas(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		replicas, minimum int
+		witness           core.NodeID
+		detection         core.Time // between the failures and the request
+		refused           bool
+	}{
+		"two of three":              {3, 2, 0, 2 * core.Second, false},
+		"two of four and a witness": {4, 2, 3, 2 * core.Second, false},
+		"three of five":             {5, 3, 0, 2 * core.Second, true},
+		"three of five, undetected": {5, 3, 0, 0, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := NewWorld(1, 7)
+			w.witness = tt.witness
+			startAll(t, w)
+			at, to := []core.NodeID{1, 4, 5, 6, 7}[:tt.replicas], core.Majority(tt.replicas)
+			d := &degradedStream{T: t, w: w, client: w.Nodes[0]}
+			d.st = define(t, w, d.client, core.Definition{Name: "s", Policy: core.InSync(tt.replicas, tt.minimum, core.FlushEach), At: at})
+			ledEverywhere(w, "s")
+			d.write("before the change")
+			for _, id := range at[tt.minimum:] {
+				w.Nodes[id-1].Pause()
+			}
+			w.Run(tt.detection)
+			var refusal error
+			d.client.Ask(&shard.Ask{Name: "s", Alter: &core.Alteration{Policy: &to}, StreamDone: func(_ *core.Stream, err error) { refusal = err }})
+			w.Run(3 * core.Second)
+			if refused := refusal != nil; refused != tt.refused {
+				t.Errorf("the change returned %v, want a refusal: %t", refusal, tt.refused)
+			}
+			if tt.detection > 0 {
+				d.write("with the minimum")
+			}
+			w.Nodes[at[1]-1].Kill("test")
+			err := serves(w, d.client, d.st, 2*core.Second)
+			if err == nil {
+				t.Errorf("%d replicas acknowledged a write: %+v", tt.minimum-1, d.client.Streams["s"])
+			}
+			for _, id := range at[tt.minimum:] {
+				w.Nodes[id-1].Resume()
+			}
+			d.restart(w.Nodes[at[1]-1])
+			d.write("with all replicas")
+			if def := d.client.Streams["s"]; !tt.refused && (def.Policy != to || !def.WasReplicated) {
+				t.Errorf("the change is incomplete: %+v", def)
+			}
+		})
+	}
+}

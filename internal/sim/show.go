@@ -27,6 +27,7 @@ func (n *Node) show(v *shard.View) {
 	}
 	for _, s := range v.Streams {
 		n.w.leads(n, s)
+		n.checkModeChange(n.Streams[s.Name], s)
 		n.Streams[s.Name] = s
 		if n.w.light && n.w.Trace != nil {
 			n.w.trace("node %d shows %s: epoch %d, leader %d, replicas %v", n.ID, s.Name, s.Epoch, s.Leader, placement(s))

@@ -85,6 +85,24 @@ func (c *Catalog) sweep(st *stream) {
 	}
 }
 
+// modeChangeKeepsMinimumFrom is the cluster version from which checkInitialVoters applies.
+const modeChangeKeepsMinimumFrom = 16
+
+// checkInitialVoters refuses a change to Raft that would weaken acknowledgments until more replicas have caught up.
+// Two voters need no check, because the previous mode needs as many to commit the seal.
+func (c *Catalog) checkInitialVoters(id core.StreamID, next core.Policy) Result {
+	st := c.streams[id]
+	if c.version < modeChangeKeepsMinimumFrom || st == nil {
+		return Result{}
+	}
+	if needed := st.Policy.VotersToBegin(next); needed > max(2, st.InSyncCount()) {
+		return refused(core.Invalid, st.Name, "changing to a majority of %d replicas requires %d in-sync replicas (found %d), "+
+			"or writes would be acknowledged by fewer than the current minimum of %d; add or restart replicas, or lower the minimum first",
+			next.Copies, needed, st.InSyncCount(), st.Policy.MinInSync)
+	}
+	return Result{}
+}
+
 func (c *Catalog) applyChanged(r *reader) Result {
 	k := KindChange{Stream: core.StreamID(r.Uint()), Gen: core.Generation(r.uint32()),
 		Seal: core.Index(r.Int()), Floor: core.Epoch(r.int32()), Members: r.members()}
@@ -141,9 +159,9 @@ func (c *Catalog) changeKind(st *stream, k *KindChange) {
 	c.allowTruncation(st, s.Epoch) // replicas may have committed entries after the seal
 	c.leads(st, 0)
 	c.place(st, slices.Clone(k.Members))
-	st.first = nil
+	st.setFirst(nil)
 	if s.Policy.Raft() {
-		st.first = slices.Clone(k.Members)
+		st.setFirst(slices.Clone(k.Members))
 	} else {
 		d := c.firstStanding(st, true)
 		s.Leader = c.disks[d]

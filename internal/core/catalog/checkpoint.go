@@ -185,6 +185,7 @@ func (c *Catalog) readStream(r *reader, version byte) {
 	s.Leader, s.Members = core.NodeID(r.int32()), r.members()
 	st := &stream{Stream: s, lead: core.DiskID(r.Uint()), first: r.members(), to: r.nodes()}
 	s.Home = c.disks[st.lead]
+	st.setFirst(st.first)
 	switch {
 	case version > 1:
 		s.From = r.nodes()

@@ -24,3 +24,8 @@ func (c *Catalog) Saw(p core.Peer, st *core.Stream) bool {
 	n := c.nodes[p.Node]
 	return n != nil && n.alive && n.Peer == p && n.revision < st.Created
 }
+
+// setFirst records the members with which a Raft group begins. The stream must be new or being edited.
+func (st *stream) setFirst(ms []core.Member) {
+	st.first, st.WasReplicated = ms, len(ms) > 1
+}

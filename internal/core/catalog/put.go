@@ -105,7 +105,7 @@ func (c *Catalog) define(d *core.Definition, topics spreads) core.StreamID {
 	st := &stream{Stream: s}
 	if c.witness(st); d.Policy.Raft() {
 		s.Witness.InSync = c.standing(s.Witness.Disk)
-		st.first = st.voters()
+		st.setFirst(st.voters())
 	} else {
 		st.lead = c.candidate(st)
 		s.Leader, s.Home, s.Epoch = c.disks[st.lead], c.disks[st.lead], 1

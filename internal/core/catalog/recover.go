@@ -97,7 +97,8 @@ func (c *Catalog) survives(m core.Member) {
 func (c *Catalog) votesAlone(d core.DiskID) {
 	st := c.streams[core.CatalogStream]
 	s := c.edit(st)
-	s.Policy, s.At, st.first, st.seen = core.Majority(votersMax), nil, nil, 0
+	s.Policy, s.At, st.seen = core.Majority(votersMax), nil, 0
+	st.setFirst(nil)
 	c.heads(st, nil)
 	c.place(st, []core.Member{{Node: c.disks[d], Disk: d, InSync: true}})
 }
@@ -128,7 +129,8 @@ func (c *Catalog) goesOn(st *stream, r *Recovery, lost func(core.NodeID) bool) {
 	for i := range ms {
 		ms[i].InSync = ms[i].Disk == left.Disk
 	}
-	st.doubt, st.told, st.first = nil, nil, nil
+	st.doubt, st.told = nil, nil
+	st.setFirst(nil)
 	c.clearEligible(st)
 	c.noteFailover(st, left.Disk)
 	c.leads(st, 0)
@@ -137,7 +139,8 @@ func (c *Catalog) goesOn(st *stream, r *Recovery, lost func(core.NodeID) bool) {
 	c.recordTruncation(st, s.Epoch)
 	if s.Policy.Raft() { // its group begins anew, with one voter that has all of the log
 		s.Gen++
-		st.seal, st.seen, st.first = left.Index, 0, slices.Clone(ms)
+		st.seal, st.seen = left.Index, 0
+		st.setFirst(slices.Clone(ms))
 		return
 	}
 	c.leads(st, left.Disk)

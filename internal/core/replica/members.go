@@ -199,14 +199,15 @@ func (c *group) hasFailed(d core.DiskID) bool {
 	return d != c.cfg.Self && c.cfg.Failed != nil && c.cfg.Failed(d)
 }
 
-// nextLearnerToPromote returns the first learner that is to vote, or 0. It prefers a running learner, and for a sole voter
-// one that can store a second copy of its commits.
+// nextLearnerToPromote returns the first learner that is to vote, or 0. It prefers a running learner. A witness waits
+// until its vote no longer lets fewer replicas commit than in the complete group.
 func (c *group) nextLearnerToPromote() (first core.DiskID) {
+	witnessMayVote := len(c.members.Voters) >= max(2, len(c.asg.Members)-2)
 	for _, m := range c.asg.Members {
 		if !slices.Contains(c.members.Learners, uint64(m.Disk)) {
 			continue
 		}
-		if !c.hasFailed(m.Disk) && (len(c.members.Voters) > 1 || !c.isWitness(m.Disk)) {
+		if !c.hasFailed(m.Disk) && (witnessMayVote || !c.isWitness(m.Disk)) {
 			return m.Disk
 		}
 		first = cmp.Or(first, m.Disk)

@@ -119,11 +119,31 @@ func TestDoubtIsToldByRocketMQsSoftAnswers(t *testing.T) {
 	for mode, alone := range map[topology.Mode]int{topology.ModeSync: wire.SlaveNotAvailable,
 		topology.ModeStrict: wire.Success, topology.ModeAsync: wire.Success, topology.ModeDLedger: wire.Success} {
 		conf := topology.GroupConf{Mode: mode}
-		if got := conf.Stored(&core.Appended{InSync: 1}); got != alone {
+		if got := conf.Stored(&core.Appended{InSync: 1}, nil); got != alone {
 			t.Errorf("%s without its slave: %d, not %d", mode, got, alone)
 		}
-		if got := conf.Stored(&core.Appended{InSync: 2}); got != wire.Success {
+		if got := conf.Stored(&core.Appended{InSync: 2}, nil); got != wire.Success {
 			t.Errorf("%s: %d", mode, got)
+		}
+	}
+}
+
+func TestChangeToDLedgerKeepsReportingAMissingSlave(t *testing.T) {
+	for name, tt := range map[string]struct {
+		policy                     core.Policy
+		wasReplicated, secondVotes bool
+		want                       int
+	}{
+		"before the queue has changed": {core.Pair(2, 1, core.FlushLazy), false, false, wire.SlaveNotAvailable},
+		"only the master votes":        {core.Majority(3), true, false, wire.SlaveNotAvailable},
+		"two replicas vote":            {core.Majority(3), true, true, wire.Success},
+		"it had no slave":              {core.Majority(3), false, false, wire.Success},
+	} {
+		conf := topology.GroupConf{Mode: topology.ModeDLedger}
+		st := &core.Stream{Definition: core.Definition{Policy: tt.policy}, WasReplicated: tt.wasReplicated,
+			Members: []core.Member{{InSync: true}, {InSync: tt.secondVotes}}}
+		if got := conf.Stored(&core.Appended{InSync: 1}, st); got != tt.want {
+			t.Errorf("%s: code %d, want %d", name, got, tt.want)
 		}
 	}
 }

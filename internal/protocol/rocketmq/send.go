@@ -391,7 +391,7 @@ func (c *Conn) sent(s *send, a *core.Appended) {
 	if s.Oneway {
 		return
 	}
-	code, remark := s.group.Stored(a), ""
+	code, remark := s.group.Stored(a, s.queue.Stream.Load()), ""
 	if code != wire.Success {
 		remark = "the message was stored only on the master"
 	}

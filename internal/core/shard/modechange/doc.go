@@ -12,6 +12,9 @@
 // After a seal, the leader accepts no writes, and new messages wait on the nodes that received them. Once the seal is
 // committed, the leader waits up to 40 ms for all live replicas, including itself, to store it. At least half of the
 // replicas must have it, so one of two suffices. With exactly half, the leader waits up to a second, and flushes its log.
+// Only these replicas vote at first, so the leader also waits until their majority preserves the previous minimum of in-sync
+// replicas (core.Policy.VotersToBegin).
+//
 // A new leader appends a second seal, so that entries after the first one are not dropped. The next generation also begins
 // a new epoch, and a replica delays or rejects replication messages from another generation.
 package modechange

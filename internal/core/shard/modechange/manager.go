@@ -74,6 +74,10 @@ func (m *Manager) Advance(r *Replica) {
 			waiting = waiting || m.Peers.Reachable(members[i].Node)
 		}
 	}
+	next, _ := m.Meta.Catalog.Target(r.ID)
+	if sealed < min(r.Def.Policy.VotersToBegin(next), len(members)) {
+		return
+	}
 	half, waited := 2*sealed == len(members), now-s.committedAt
 	if 2*sealed < len(members) || waiting && (waited < sealWait || half && waited < halfWait) {
 		return

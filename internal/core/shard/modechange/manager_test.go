@@ -80,6 +80,19 @@ func TestNextGenerationBeginsWithTheReplicasThatHaveTheSeal(t *testing.T) {
 	}
 }
 
+// A reconnection makes the leader forget that a follower has the seal.
+func TestLeaderDoesNotBecomeTheOnlyVoterIfTwoReplicasWereRequired(t *testing.T) {
+	f := sealed(t)
+	f.r.Def.Policy, f.r.Def.Members = core.InSync(2, 2, core.FlushEach), f.r.Def.Members[:2]
+	f.base.Log.Followers[1].Match = 0
+	f.Disconnect(2)
+	f.m.Advance(f.r)
+	equal(t, "commands without the follower", len(f.Commands), 0)
+	f.base.Log.Followers[1].Match = 1
+	f.m.Advance(f.r)
+	equal(t, "commands with the follower", len(f.Commands), 1)
+}
+
 func TestReplicaKeepsItsLogUpToTheSealOnlyIfItCounts(t *testing.T) {
 	for _, counts := range []bool{true, false} {
 		f := sealed(t)

@@ -93,13 +93,19 @@ func (g *GroupConf) Check() error {
 // Elects says whether another node takes over without its operator.
 func (g *GroupConf) Elects() bool { return g.Policy().Election != core.ElectNone }
 
-// Stored gives the code of an append that holds: a master of mode sync that was
-// alone says so, as a soft acknowledgement.
-func (g *GroupConf) Stored(a *core.Appended) int {
-	if g.Mode == ModeSync && a.InSync < 2 {
+// Stored returns the response code for an append that s, which may be nil, has committed. A master of mode sync reports
+// that it was alone, and keeps doing so after a change to a stricter mode until that requires a second replica.
+func (g *GroupConf) Stored(a *core.Appended, s *core.Stream) int {
+	stricter := g.Mode == ModeStrict || g.Mode == ModeDLedger
+	if a.InSync < 2 && (g.Mode == ModeSync || stricter && s != nil && commitsWithoutSlaves(s)) {
 		return wire.SlaveNotAvailable
 	}
 	return wire.Success
+}
+
+// commitsWithoutSlaves reports whether the master can commit alone, although the queue had slaves before its mode changed.
+func commitsWithoutSlaves(s *core.Stream) bool {
+	return (s.WasReplicated || s.Policy.Commit == core.CommitInSync) && len(s.Members) > 1 && s.CommitQuorum() < 2
 }
 
 // Refused gives the code of an append whose outcome is an error. What may be tried
