@@ -242,7 +242,7 @@ func (t *transactions) abandon(h *halves, at core.Offset, reason string, then fu
 			o.busy = false
 		}
 	}
-	t.fetchHalf(h, at, func(m *content, _ core.Stamp, err error) {
+	t.fetchHalf(h, at, func(m *content, stored core.Stamp, err error) {
 		if err != nil {
 			done(err)
 			return
@@ -252,7 +252,7 @@ func (t *transactions) abandon(h *halves, at core.Offset, reason string, then fu
 				done(err)
 				return
 			}
-			t.f.deliver(topology.OpTopic, h.half.Group, 0, opFor(int64(at), t.f.clock().Wall, wire.Host{}), done)
+			t.f.deliver(topology.OpTopic, h.half.Group, 0, opFor(int64(at), stored, t.f.clock().Wall, wire.Host{}), done)
 		})
 	})
 }

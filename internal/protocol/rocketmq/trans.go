@@ -8,6 +8,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/protocol/rocketmq/acl"
+	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/service/auth"
@@ -40,8 +41,8 @@ type halves struct {
 	opHistory        core.Truncation // of op, when following it began
 	nextHalf, nextOp core.Offset
 	open             map[core.Offset]*openHalf
-	done             map[core.Offset]bool // ops seen before their halves
-	doneFrom         core.Offset          // no op in done precedes it
+	done             map[core.Offset]interop.Op // ops seen before their halves
+	doneFrom         core.Offset                // no op in done precedes it
 
 	resumed openSnapshot // from which following began; zero if there was none
 	firstOp core.Offset  // the stored position in op, which covers the transactions in resumed
@@ -54,7 +55,8 @@ type halves struct {
 
 type openHalf struct {
 	opsFrom   core.Offset // no earlier op refers to this half message or a later one
-	stamp     core.Stamp  // when it was stored
+	stored    core.Stamp  // the timestamp of its record
+	stamp     core.Stamp  // the same, unless that is in the future
 	immunity  core.Stamp  // the message's own time until the first check; 0: the broker's
 	producers string      // producer group and topic, which determine who can be asked
 	id        string      // the message ID, for operators; "": it has none, or it is too long
@@ -80,15 +82,16 @@ func (c *Conn) endTransaction(core.Now) {
 		c.FailAfterSync(wire.SystemError, "find prepared transaction message failed")
 		return
 	}
-	group := c.Cmd.Str("producerGroup")
+	group, transactionID, messageID := c.Cmd.Str("producerGroup"), c.Cmd.Str("transactionId"), c.Cmd.Str("msgId")
 	state, judge, peer := c.Cmd.Int("tranStateTableOffset", offset), c.f.acl.Later(&c.guard), c.Peer
 	fail := func(remark string) { c.Locked(func(core.Now) { c.FailTo(a, wire.SystemError, remark) }) }
 	// Producers do not wait for the response and may disconnect immediately, so only the response needs the connection.
-	c.f.fetch(q.Stream.Load(), core.Offset(offset), func(m *content, _ core.Stamp, err error) {
+	c.f.fetch(q.Stream.Load(), core.Offset(offset), func(m *content, stored core.Stamp, err error) {
 		if err != nil {
 			fail("find prepared transaction message failed: " + err.Error())
 			return
 		}
+		key := string(m.prop(wire.PropUniqueKey))
 		switch denial := judge(string(m.prop(wire.PropRealTopic)), auth.Write); {
 		case denial != nil:
 			c.Locked(func(core.Now) { acl.Deny(&c.Conn, a, denial) })
@@ -96,6 +99,8 @@ func (c *Conn) endTransaction(core.Now) {
 			fail("the producer group wrong")
 		case state != offset:
 			fail("the transaction state table offset wrong")
+		case key != "" && transactionID != "" && key != transactionID && key != messageID: // a lost message's offset is reused
+			fail("find prepared transaction message failed: the offset belongs to another transaction")
 		default:
 			now := c.W.Now()
 			end := func(err error) {
@@ -104,7 +109,7 @@ func (c *Conn) endTransaction(core.Now) {
 					answer(err)
 					return
 				}
-				c.f.deliver(topology.OpTopic, q.Group, 0, opFor(offset, now.Wall, peer), answer)
+				c.f.deliver(topology.OpTopic, q.Group, 0, opFor(offset, stored, now.Wall, peer), answer)
 			}
 			if verdict == wire.SysCommit {
 				c.f.commitHalf(q, offset, m, now, end)
@@ -116,8 +121,9 @@ func (c *Conn) endTransaction(core.Now) {
 }
 
 // opFor returns the message that marks the transaction at an offset of the half topic as ended.
-func opFor(offset int64, now core.Stamp, born wire.Host) *content {
-	return &content{body: strconv.AppendInt(nil, offset, 10), props: []byte("TAGS\x01d\x02"), bornMs: int64(now), born: born}
+func opFor(offset int64, stored, now core.Stamp, born wire.Host) *content {
+	props := wire.AppendProp([]byte("TAGS\x01d\x02"), interop.PropHalfStored, strconv.FormatInt(int64(stored), 10))
+	return &content{body: strconv.AppendInt(nil, offset, 10), props: props, bornMs: int64(now), born: born}
 }
 
 // commitHalf stores a half message in its topic, or in the timer queue if it has a delay, which begins now.
@@ -156,7 +162,7 @@ func (t *transactions) tick(now core.Now) {
 		h := t.at[p.Group]
 		if h == nil || h.epoch != st.Epoch || h.half != q || h.op != nil && h.op.Stream.Load().History() != h.opHistory {
 			h = &halves{half: q, epoch: st.Epoch, history: st.History(), nextHalf: -1, open: map[core.Offset]*openHalf{},
-				done: map[core.Offset]bool{}}
+				done: map[core.Offset]interop.Op{}}
 			t.at[p.Group] = h
 			begin = append(begin, h)
 			continue
@@ -286,13 +292,15 @@ func (t *transactions) follow(h *halves, q *topology.Queue, next *core.Offset,
 }
 
 func (h *halves) takeHalf(at core.Offset, r *core.Record) {
-	if h.done[at] || h.resumed.skipEnded(at) != at {
-		delete(h.done, at)
+	op, found := h.done[at]
+	delete(h.done, at)
+	if found && op.Ends(r.Stamp) || h.resumed.skipEnded(at) != at {
 		return
 	}
 	m := content{}
 	m.read(nil, r, nil)
-	o := &openHalf{stamp: r.Stamp, producers: string(m.prop(wire.PropProducerGroup)) + "\x00" + string(m.prop(wire.PropRealTopic))}
+	o := &openHalf{stored: r.Stamp, stamp: r.Stamp,
+		producers: string(m.prop(wire.PropProducerGroup)) + "\x00" + string(m.prop(wire.PropRealTopic))}
 	if s, ok := wire.ParseInt(m.prop(wire.PropCheckImmunity)); ok && s > 0 {
 		o.immunity = core.Stamp(min(s, math.MaxInt32) * 1000)
 	}
@@ -308,17 +316,17 @@ func (h *halves) takeHalf(at core.Offset, r *core.Record) {
 	h.open[at] = o
 }
 
-func (h *halves) takeOp(op core.Offset, r *core.Record) {
-	v, ok := wire.ParseInt(r.Value)
-	at := core.Offset(v)
+func (h *halves) takeOp(opAt core.Offset, r *core.Record) {
+	op, ok := interop.ParseOp(r)
+	at := op.Half
 	switch {
 	case !ok, h.resumed.skipEnded(at) != at:
 	case at >= h.nextHalf:
 		if len(h.done) == 0 {
-			h.doneFrom = op
+			h.doneFrom = opAt
 		}
-		h.done[at] = true
-	default:
+		h.done[at] = op
+	case h.open[at] != nil && op.Ends(h.open[at].stored):
 		delete(h.open, at)
 	}
 }

@@ -122,7 +122,7 @@ func TestSuccessorResumesFromTheOldestOpenTransaction(t *testing.T) {
 	s.failOn("read", topology.HalfTopic+"/") // the op is read before its half message
 	r.prepare("c", "")
 	r.prepare("d", "")
-	for _, op := range []*content{opFor(2, 0, wire.Host{}), {body: []byte("invalid")}} {
+	for _, op := range []*content{opFor(2, 0, 0, wire.Host{}), {body: []byte("invalid")}} {
 		s.deliver(topology.OpTopic, topology.HomeGroup(1), 0, op, func(error) {})
 	}
 	s.wantOpen(t, "")
@@ -179,6 +179,26 @@ func TestOpenTransactionsAreReloadedWhenTheirLogsChange(t *testing.T) {
 	if before.nextHalf > 4 {
 		t.Errorf("the replaced state was followed up to offset %d", before.nextHalf)
 	}
+}
+
+func TestLostTransactionDoesNotEndTheOneThatReusesItsOffset(t *testing.T) {
+	s, r := transactional(t)
+	r.prepare("open", "") // keeps the position in the op topic
+	lost := r.prepare("lost", "")
+	r.decide(lost, rollback, wire.Success)
+	s.wantOpen(t, "open")
+	half := s.brokerQueue(topology.HalfTopic)
+	s.broker.Truncate(half.Name, 1)
+	s.wantOpen(t, "open")
+	reused := r.prepare("new", "")
+	s.wantOpen(t, "open new")
+
+	s.broker.Truncate(half.Name, 2) // this time, the half message is read before the op
+	s.wantOpen(t, "open new")
+	r.decide(lost, fields{"transactionId": "lost", "msgId": "lost"}, wire.SystemError)
+	s.wantOpen(t, "open new")
+	r.decide(reused, fields{"transactionId": "new"}, wire.Success)
+	s.wantOpen(t, "open")
 }
 
 func TestOnlyAbandonedTransactionsCanBeResumed(t *testing.T) {

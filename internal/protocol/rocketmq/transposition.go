@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/core"
 	codec "trine/internal/core/wire"
+	"trine/internal/protocol/rocketmq/interop"
 )
 
 // The node that takes over a broker's transactions resumes from two offsets of halfGroup: the oldest open half message,
@@ -127,5 +128,5 @@ func (t *transactions) save(h *halves, now core.Now) {
 
 // dropOpsBelow forgets the ops whose half messages retention has deleted before they were read.
 func (h *halves) dropOpsBelow(start core.Offset) {
-	maps.DeleteFunc(h.done, func(at core.Offset, _ bool) bool { return at < start })
+	maps.DeleteFunc(h.done, func(at core.Offset, _ interop.Op) bool { return at < start })
 }

@@ -83,7 +83,7 @@ func TestSuccessorsFindExactlyTheOpenTransactions(t *testing.T) {
 				s.failOn("read", topology.HalfTopic+"/")
 				for range 2 {
 					half := r.prepare("early op", neverChecked)
-					op := opFor(half["tranStateTableOffset"].(int64), 0, wire.Host{})
+					op := opFor(half["tranStateTableOffset"].(int64), 0, 0, wire.Host{})
 					s.deliver(topology.OpTopic, topology.HomeGroup(1), 0, op, func(error) {})
 				}
 				s.sim.advance(time.Second)

@@ -68,15 +68,16 @@ func inspectDelayLevel(queue string, repeated func(topic string) bool) interop.I
 
 // inspectHalves omits the messages that were rolled back, or committed and thus stored in their topics.
 func inspectHalves(queue string) interop.Inspection {
-	ended := map[core.Offset]bool{}
+	ops := map[core.Offset]Op{}
 	return interop.Inspection{Ledger: "rocket/" + OpTopic + "/" + queue, Undecided: true,
 		Note: func(r *core.Record) {
-			if offset, ok := wire.ParseInt(r.Value); ok {
-				ended[core.Offset(offset)] = true
+			if op, ok := ParseOp(r); ok {
+				ops[op.Half] = op
 			}
 		},
 		Destination: func(offset core.Offset, r *core.Record) (string, bool) {
-			return property(r, wire.PropRealTopic), !ended[offset]
+			op, found := ops[offset]
+			return property(r, wire.PropRealTopic), !found || !op.Ends(r.Stamp)
 		}}
 }
 
