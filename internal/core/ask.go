@@ -59,6 +59,7 @@ type Append struct {
 	WaitMax Time        // Unknown after so long without an answer; 0: 30 s
 	Patient bool        // more will come before its outcome is needed: it may be flushed with others
 	Linger  bool        // the publisher keeps sending meanwhile, so Records may wait briefly for a larger batch
+	Flush   bool        // the leader flushes it before the acknowledgment under any policy, because its source is then discarded
 	To      Appender    // told the outcome; nil: nobody
 	Token   uint64      // the caller's own
 }

@@ -22,7 +22,7 @@ func appendAdded(dst []byte, m core.Message) []byte {
 	}
 	switch b := bodyOf(m).(type) {
 	case *core.Enter:
-		if b.Tried == 0 && b.Copied == nil {
+		if b.Tried == 0 && b.Copied == nil && !b.Flush {
 			return dst
 		}
 	case *core.Trim:
@@ -73,6 +73,7 @@ func added(m core.Message) func(*wire.Coder) {
 		case *core.Enter:
 			wire.Int(c, 1, &b.Tried)
 			wire.Value(c, 2, &b.Copied, copiedFields)
+			c.Flag(3, &b.Flush)
 		case *core.Trim:
 			c.Flag(1, &b.Copied)
 		case *core.Adoption:

@@ -218,7 +218,7 @@ func (b *Broker) Now() core.Now {
 }
 
 // Fail sets a judge who is asked before every verb on a stream or document: its
-// error, where it gives one, is the answer. The verbs are append, read, find, trim,
+// error, where it gives one, is the answer. The verbs are append, flush, read, find, trim,
 // ask, attach, settle, define, alter, remove and put.
 func (b *Broker) Fail(judge func(verb, name string) error) {
 	b.mu.Lock()

@@ -55,6 +55,9 @@ func (l logs) Append(as []core.Append) {
 
 func (b *Broker) append(a *core.Append) {
 	out, err := b.appended(a)
+	if err == nil && a.Flush {
+		err = b.judge("flush", b.byID[a.Stream].stream.Name)
+	}
 	if a.To != nil {
 		b.callFor(a.Stream, func() { a.To.Appended(a.Token, out, err) })
 	}

@@ -24,7 +24,7 @@ type Unsynced struct {
 	appendsTo  map[segmentKey]bool    // with entries in appends
 	deferred   map[core.StreamID]bool // with anything in appends that follows the notes
 	incomplete map[core.StreamID]bool // lack entries that were planned in this call
-	toFlush    []core.StreamID        // that have reached LocalRules.FlushRecords
+	toFlush    []core.StreamID        // that have reached LocalRules.FlushRecords, or have a write with Sync
 	newFile    bool
 	catchUp    bool // the call is WriteCatchUp
 	buf        []byte
@@ -270,10 +270,13 @@ func (u *Unsynced) resetPlan() {
 	u.appends, u.toFlush = core.Emptied(u.appends), nil
 }
 
-// syncCatchUp flushes each segment that has received catch-up entries.
+// syncCatchUp flushes each segment that has received catch-up entries, and the open segment for a write with Sync.
 func (u *Unsynced) syncCatchUp() error {
 	done := map[uint64]bool{}
 	for _, a := range u.appends {
+		if a.w.Sync {
+			u.toFlush = append(u.toFlush, a.s.ID)
+		}
 		p, _ := u.set.index.OpenSegment(a.s, true)
 		if p.Kind == 0 || done[p.File] {
 			continue
@@ -283,7 +286,7 @@ func (u *Unsynced) syncCatchUp() error {
 			return u.set.dir.Fail(err)
 		}
 	}
-	return nil
+	return u.set.flusher.SyncStreams(u.toFlush)
 }
 
 // SegmentBuffer returns the capacity of the buffer that the writer keeps for small entries.

@@ -2,6 +2,7 @@ package rocketmq
 
 import (
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -58,6 +59,38 @@ func TestFailingTopicDoesNotHoldUpDelayedMessagesOfOthers(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestOnlyMovedMessagesAreFlushed(t *testing.T) {
+	s, r := transactional(t)
+	var flushes atomic.Int32
+	s.broker.Fail(func(verb, _ string) error {
+		if verb == "flush" {
+			flushes.Add(1)
+		}
+		return nil
+	})
+	wantFlushes := func(cause string, want int32) {
+		t.Helper()
+		s.sleep(2 * time.Second)
+		equal(t, "flushes for "+cause, flushes.Swap(0), want)
+	}
+	r.put("t", 0, "", "m")
+	r.decide(r.prepare("a", ""), rollback, wire.Success)
+	wantFlushes("a send and a rollback", 0)
+	r.decide(r.prepare("b", ""), nil, wire.Success)
+	wantFlushes("a commit", 1)
+	r.put("t", 0, wire.PropDelay+"\x011\x02", "m")
+	wantFlushes("a delay level", 1)
+	r.put("t", 0, wire.PropDelayMs+"\x01500\x02", "m")
+	wantFlushes("a scheduled message", 1)
+	first := wire.PhysicalOf(s.brokerQueue("t").Number, 0)
+	r.ask(wire.SendMessageBack, fields{"group": "g", "offset": first, "delayLevel": -1}, "")
+	wantFlushes("a dead letter", 1)
+	r.ask(wire.SendMessageBack, fields{"group": "g", "offset": first, "delayLevel": 1}, "")
+	wantFlushes("a retry, which passes through a delay level", 2)
+	r.put(topology.RetryPrefix+"g", 0, wire.PropDelay+"\x011\x02", "m")
+	wantFlushes("a retry that the consumer sends itself", 2)
 }
 
 func TestTimerPropertiesAreOmittedIfTheyDoNotFit(t *testing.T) {

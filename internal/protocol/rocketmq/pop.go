@@ -125,6 +125,8 @@ func (f *Front) deliver(topic, group string, id int, m *content, then func(err e
 		if q.Shared {
 			records[0] = convert.Keyed(records[0])
 		}
-		f.core.Log().Append([]core.Append{f.moving(s.ID, records, done)})
+		a := f.moving(s.ID, records, done)
+		a.Flush = topic != topology.OpTopic // a lost op only causes another check
+		f.core.Log().Append([]core.Append{a})
 	})
 }

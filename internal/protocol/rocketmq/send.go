@@ -20,6 +20,7 @@ type send struct {
 	shown  int // the queue's id towards the client
 	count  int // messages
 	bytes  int
+	flush  bool // a consumer returns the message, and then commits its offset
 	began  core.Time
 	recall string                                         // by which it can be called back
 	tx     []byte                                         // the id of the transaction that it begins
@@ -292,7 +293,7 @@ func (c *Conn) enter(s send, records []core.Record) {
 		}
 	}
 	a := core.Append{Stream: stream.ID, Ack: core.AckCommit, Records: records,
-		WaitMax: c.f.o.SendWaitMax}
+		WaitMax: c.f.o.SendWaitMax, Flush: s.flush}
 	if s.began == 0 {
 		s.began = c.W.Now().Mono
 	}

@@ -118,8 +118,9 @@ func (f *Forwarder) Send(fw *core.Forward, targets []Target, done func(error)) {
 	for i := range a.writes {
 		if w := &a.writes[i]; f.admit(w, &fw.ForwardState) {
 			f.active[w] = struct{}{}
+			flush := w.target.Queue == nil // a queue flushes each write, unless it is transient
 			appends = append(appends, core.Append{Stream: w.target.ID, Ack: core.AckCommit, Records: w.record[:],
-				WaitMax: writeTimeout, Patient: patient, To: w})
+				WaitMax: writeTimeout, Patient: patient, Flush: flush, To: w})
 		}
 	}
 	a.left = len(appends)

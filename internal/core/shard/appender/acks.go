@@ -51,6 +51,10 @@ func (a *Appender) Acknowledge(r *Replica) {
 	last, n := max(committed, min(st.Persisted, r.AckedEarly)), 0
 	for ; n < len(r.acks) && r.acks[n].index <= last; n++ {
 		x := &r.acks[n]
+		if x.awaitsFlush && r.NeedsFlush(x.index) {
+			r.StartFlush(x.index)
+			break // an outbox expects its acknowledgments in order
+		}
 		durable := x.index <= committed && (policy.MinZones == 0 || x.level != core.AckCommit || x.index <= st.Zoned)
 		if x.level == core.AckLeader && !r.Raft {
 			durable = x.index <= st.Persisted && (durable || !x.awaitsCommit)

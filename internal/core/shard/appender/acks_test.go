@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard/shardtest"
+	"trine/internal/core/shard/storage"
 )
 
 func TestWaitingBatchIsExaminedAgainWithANewLease(t *testing.T) {
@@ -87,4 +88,37 @@ func TestEarlyAcknowledgmentsWaitForTheCommitWhileTailsAreFull(t *testing.T) {
 	f.expect("too few replicas for a commit", core.Refused)
 	f.base.Commit()
 	f.expect("committed", 2, 4)
+}
+
+func TestRequestedFlushIsSharedAndKeepsTheOrder(t *testing.T) {
+	f := newFixture(t, core.Definition{Policy: core.Single(core.FlushLazy)})
+	add := func(flush bool) {
+		f.submit(-1, 0, core.Append{Flush: flush})
+		f.base.Commit()
+		f.base.Log.State.Persisted = f.r.Log.Tail().Last()
+	}
+	start := func(want int) []core.Write {
+		t.Helper()
+		f.a.Acknowledge(f.r)
+		writes := f.Answer().Writes
+		if len(writes) != want {
+			t.Fatalf("%d flushes were started, want %d", len(writes), want)
+		}
+		return writes
+	}
+	f.Take()
+	for _, flush := range []bool{false, true, false, true} {
+		add(flush)
+	}
+	first := start(1)[0].ID
+	add(true)
+	start(0)
+	f.expect("during the first flush", 0)
+	f.Writer.Flushed(first)
+	second := start(1)[0].ID
+	f.expect("after the first flush", 2, 4, 6)
+	f.Writer.Flushed(second)
+	f.expect("after the second flush", 8)
+	f.r.Submit(storage.Write{Write: core.Write{Cut: 2}})
+	equal(t, "a replaced entry needs a flush", f.r.NeedsFlush(2), true)
 }

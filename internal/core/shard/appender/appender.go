@@ -61,6 +61,7 @@ type ack struct {
 	result core.Appended
 
 	awaitsCommit bool // regardless of its level; see storage.Replica.TailIsFull
+	awaitsFlush  bool // regardless of the policy; see core.Append.Flush
 
 	position float64   // in the throttle, or 0
 	delayEnd core.Time // from which the throttle no longer delays it
@@ -96,7 +97,8 @@ func (a *Appender) Serve(from step.Caller, m *core.Enter) { a.append(m, Timeout,
 // Submit appends a client's or a link's own batch, or forwards it to the leader. It is sent only once.
 func (a *Appender) Submit(req *core.Append) {
 	o, wait := origin{to: req.To, token: req.Token}, cmp.Or(req.WaitMax, Timeout)
-	m := &core.Enter{Stream: req.Stream, Ack: req.Ack, IfEpoch: req.IfEpoch, Batch: req.Batch, After: -1, Txn: req.Txn, Copied: req.Copied}
+	m := &core.Enter{Stream: req.Stream, Ack: req.Ack, Flush: req.Flush, IfEpoch: req.IfEpoch, Batch: req.Batch, After: -1,
+		Txn: req.Txn, Copied: req.Copied}
 	if m.Copied != nil && a.Meta.Version < core.LinksVersion {
 		a.refuse(o, core.NeedsVersion("append", core.LinksVersion))
 		return
@@ -138,7 +140,7 @@ func (a *Appender) append(m *core.Enter, wait core.Time, o origin) {
 		a.refuse(o, err)
 		return
 	}
-	x := ack{origin: o, index: r.Log.Status().Last, level: m.Ack, until: r.Now() + wait,
+	x := ack{origin: o, index: r.Log.Status().Last, level: m.Ack, awaitsFlush: m.Flush, until: r.Now() + wait,
 		result: core.Appended{Start: r.FirstOffset(), Stamp: h.Max, Epoch: r.Epoch}}
 	var refusal *core.Error
 	var failure error

@@ -3,6 +3,7 @@ package appender
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"trine/internal/core"
 )
@@ -45,6 +46,7 @@ func (r *Replica) check() error {
 func (r *Replica) checkAck(x *ack, previous core.Index) error {
 	policy, t := &r.Def.Policy, r.throttle
 	needsOnlyCommit := x.level != core.AckLeader && policy.Commit != core.CommitLeader && policy.MinZones == 0
+	unflushed := func(y ack) bool { return y.index <= x.index && y.awaitsFlush && r.NeedsFlush(y.index) }
 	switch {
 	case x.index < previous:
 		return fmt.Errorf("it follows the batch at index %d", previous)
@@ -58,7 +60,7 @@ func (r *Replica) checkAck(x *ack, previous core.Index) error {
 	case t != nil && t.ticking: // a higher allowance takes effect at the next tick
 	case t != nil && x.position > t.allowed:
 		return errors.New("it is throttled without a timer")
-	case needsOnlyCommit && x.index <= r.Committed():
+	case needsOnlyCommit && x.index <= r.Committed() && !slices.ContainsFunc(r.acks, unflushed):
 		return errors.New("it is already committed")
 	}
 	return nil

@@ -6,7 +6,8 @@
 // A batch that the log already has is never reported as refused. core.AckCommit is answered after the commit.
 // core.AckLeader is answered once the leader has persisted the batch, and requires the node's lease; in a Raft group, it
 // also waits for the commit. When the leadership ends, unacknowledged batches fail with core.Unknown.
-// If uncommitted entries have filled the memory for tails, every level waits for the commit.
+// If uncommitted entries have filled the memory for tails, every level waits for the commit. A batch with core.Append.Flush
+// also waits for a flush on the leader, and so do the batches after it.
 //
 // A quiesced Raft group has no leader at the moment that a batch wakes it. A client's own batch then waits for the
 // election, because some clients take seconds to look for a new leader. The producers of a tiered stream are slowed by

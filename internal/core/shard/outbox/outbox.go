@@ -195,9 +195,11 @@ func (r *Route) add(a *core.Append, def *core.Stream, encoded []byte) {
 			r.builder = new(record.Builder)
 		}
 		r.builder.Reset(o.Meta.Session, r.sequence, o.Loop.Now.Wall)
+		b.flush = false
 		b.level, b.deadline, b.patient, r.mayLinger = core.AckNone, wait, true, def.Queue != nil && len(def.Members) > 1 && !limited
 	}
 	b.level, b.patient, r.mayLinger = min(b.level, a.Ack), b.patient && a.Patient, r.mayLinger && a.Linger
+	b.flush = b.flush || a.Flush
 	b.parts = append(b.parts, part{a.To, a.Token, int32(len(a.Records))})
 	r.Touch()
 	if encoded != nil {
@@ -299,7 +301,7 @@ func (r *Route) send(i int) {
 		b.after = r.inflight[i-1].last
 	}
 	b.noteMode(o.Meta.Stream(r.Stream))
-	m := &core.Enter{Stream: r.Stream, Ack: b.level, Agreed: o.Meta.Replica.Applied, Batch: b.data, After: b.after}
+	m := &core.Enter{Stream: r.Stream, Ack: b.level, Flush: b.flush, Agreed: o.Meta.Replica.Applied, Batch: b.data, After: b.after}
 	if b.mayBeLost {
 		m.Tried = b.firstEpoch
 	}

@@ -22,3 +22,24 @@ func (r *Replica) FlushEarlierWrites() {
 		}
 	})
 }
+
+// requestedFlush is the state of StartFlush.
+type requestedFlush struct {
+	running           bool
+	target, completed core.Index // the last entry that the running and the previous flush cover
+}
+
+// NeedsFlush reports whether an entry may be only in the page cache after its write has completed.
+func (r *Replica) NeedsFlush(index core.Index) bool {
+	return r.Flush == core.FlushLazy && index > r.flush.completed
+}
+
+// StartFlush flushes all written entries, without blocking the writes of other streams. It does nothing while the given
+// entry is being written or another flush is running. Call it again when that write has completed.
+func (r *Replica) StartFlush(index core.Index) {
+	written := r.Log.Status().Persisted
+	if index <= written && !r.flush.running {
+		r.flush.running, r.flush.target = true, written
+		r.Submit(Write{Write: core.Write{Aside: true, Sync: true}})
+	}
+}

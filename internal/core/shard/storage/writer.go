@@ -70,6 +70,7 @@ type Replica struct {
 	inflight int
 	rejected []Write
 	resendAt core.Time // see AdmitAppend
+	flush    requestedFlush
 
 	checkpointAt  core.Time        // when the last checkpoint was started
 	tailSince     core.Time        // when the first entry after it was applied, or 0
@@ -222,6 +223,9 @@ func (r *Replica) Install(w *Write, kept core.Index) {
 
 // Submit passes a write to the disk, or queues it behind the rejected ones.
 func (r *Replica) Submit(w Write) {
+	if w.Cut != 0 || w.Install != nil || w.Remove { // other entries will have the same indexes
+		r.flush.target, r.flush.completed = 0, 0
+	}
 	w.Replica, w.Stream = r, r.ID
 	w.ID, w.Reserve = r.Loop.NextID(), r.reserve(&w.Write)
 	if r.Blocked() {
@@ -274,6 +278,9 @@ func (w *Writer) Flushed(id uint64) (Write, bool) {
 	r := write.Replica
 	if !ok || write.Done != nil || r.Dropped {
 		return write, false
+	}
+	if write.Aside && write.Sync {
+		r.flush = requestedFlush{completed: r.flush.target}
 	}
 	if write.logID != 0 {
 		r.Log.Persisted(write.logID)
