@@ -72,7 +72,7 @@ func (r *restoring) changes(revision core.Revision) (cs []core.Change, notes []s
 		d.ids[st.ID] = st.id
 	}
 	docs := d.convert() // first: the others use what it finds
-	cs = slices.Concat(r.adopt(), docs, d.bindings(), d.pendingOffsets())
+	cs = slices.Concat(r.adopt(), docs, d.missingHosts(), d.bindings(), d.pendingOffsets())
 	return cs, append(d.notes, r.shareNotes(cs)...), d.exact
 }
 
