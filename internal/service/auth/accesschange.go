@@ -2,7 +2,6 @@ package auth
 
 import (
 	"encoding/json"
-	"reflect"
 	"strings"
 
 	"trine/internal/core"
@@ -42,7 +41,7 @@ func (s *Snapshot) DescribeChange(c core.Change) (e AccessChange) {
 			Super: a.Super, Disabled: a.Disabled,
 			HasPassword: a.SHA256 != nil || a.SHA512 != nil || a.Hash != nil && len(a.Hash.Salted) > 0}
 		if old := s.users[name]; old != nil {
-			e.PasswordChanged = !reflect.DeepEqual([]any{old.SHA256, old.SHA512, old.Hash}, []any{a.SHA256, a.SHA512, a.Hash})
+			e.PasswordChanged = !a.sameCredentials(old)
 		}
 		return e
 	}

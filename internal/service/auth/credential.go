@@ -73,7 +73,7 @@ func (s *Snapshot) Credit(user string, cs ...Credential) ([]core.Change, error) 
 		gone.Expect = expect
 		return []core.Change{gone}, nil
 	}
-	return []core.Change{{Key: userPrefix + user, Value: encode(next), Expect: expect}}, nil
+	return append(s.RemoveOrphans(user), core.Change{Key: userPrefix + user, Value: encode(next), Expect: expect}), nil
 }
 
 func (a *account) credit(c Credential) {

@@ -17,6 +17,7 @@ type Snapshot struct {
 	near      []string       // users who may come from this machine only
 	anonymous []netip.Prefix // from where those may come who give no name
 	grants    []Grant        // permissions, by tenant and user
+	orphans   []Grant        // of users who do not exist
 	topics    map[string]*Topic
 
 	revocations

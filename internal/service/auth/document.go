@@ -46,6 +46,7 @@ type account struct {
 	Limits map[string]int `json:"limits,omitempty"`
 
 	revision core.Revision
+	id       core.Revision // see Snapshot.AccountID
 }
 
 // keys are what is kept of a password.
@@ -123,6 +124,7 @@ type book struct {
 
 	clock    func() core.Now
 	hashCost HashCost
+	revision core.Revision // of the latest document
 }
 
 func newBook() *book {
@@ -139,7 +141,7 @@ func (b *book) read(d core.Document) error {
 		if d.Value == nil {
 			return nil
 		}
-		a := &account{revision: d.Revision}
+		a := &account{revision: d.Revision, id: d.Revision}
 		if err := decodeUpTo(userVersion, d, &a.V, a); err != nil {
 			b.users[name] = &account{Removed: true} // this user alone is gone
 			return err
@@ -195,6 +197,8 @@ func (b *book) snapshot() *Snapshot {
 	for _, g := range b.grants {
 		if g != nil && s.users[g.User] != nil {
 			s.grants = append(s.grants, *g)
+		} else if g != nil {
+			s.orphans = append(s.orphans, *g)
 		}
 	}
 	if g := b.asInstalled; g != nil && s.users[g.User] != nil {

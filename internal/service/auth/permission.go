@@ -114,7 +114,7 @@ func (b *book) readPermission(d core.Document, rest string) error {
 
 // install gives the user that is there as installed what it may do.
 func (b *book) install(a *account) {
-	b.guest = a
+	b.guest, a.id = a, core.NoRevision
 	all := Permission{".*", ".*", ".*"}
 	b.asInstalled = &Grant{guestName, installedTenant, all}
 	rules, err := rulesOf(permissionKey(guestName, installedTenant), *b.asInstalled)
@@ -270,7 +270,7 @@ func (s *Snapshot) RemoveTenant(tenant string) []core.Change {
 // says so.
 func (s *Snapshot) forbidden(pick func(user, tenant string) bool) []core.Change {
 	var cs []core.Change
-	for _, g := range s.grants {
+	for _, g := range slices.Concat(s.grants, s.orphans) {
 		if pick(g.User, g.Tenant) {
 			cs = append(cs, Forbid(g.User, g.Tenant))
 		}

@@ -121,7 +121,7 @@ func TestUserOutlivesItsLastCredentialIfItHasAnythingElse(t *testing.T) {
 		"rule":       aclFor("ann", "allow all cluster"),
 	} {
 		f, mechanism := newFixture(t, "", auth.Options{}), auth.Mechanisms[1]
-		f.meta.Store(change)
+		f.meta.Store(account(auth.Account{}), change)
 		f.meta.Store(authtest.Must(f.Snapshot().Credit("ann", salted(t, mechanism, "x", 3)))...)
 		authtest.Equal(t, "iterations", f.Snapshot().Iterations("ann", mechanism), 3)
 		f.meta.Store(authtest.Must(f.Snapshot().Credit("ann", auth.Credential{Mechanism: mechanism}))...)

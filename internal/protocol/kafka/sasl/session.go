@@ -20,13 +20,14 @@ type Session struct {
 
 	gate     *auth.Gate // nil: everybody may do everything
 	info     socket.Info
-	max      core.Time // how long a login is good; 0: for ever
-	by       string    // the mechanism that the client logged in with
-	known    bool      // by a login or a certificate
-	free     bool      // no name is needed from there
-	exchange *Exchange // a login that is under way
-	headless bool      // its tokens come without a request around them
-	began    core.Time // when the client logged in last
+	max      core.Time     // how long a login is good; 0: for ever
+	by       string        // the mechanism that the client logged in with
+	known    bool          // by a login or a certificate
+	free     bool          // no name is needed from there
+	exchange *Exchange     // a login that is under way
+	headless bool          // its tokens come without a request around them
+	began    core.Time     // when the client logged in last
+	account  core.Revision // see auth.Snapshot.AccountID
 
 	announced core.Time // the lifetime of the last login, as sent to the client; 0: no limit
 	enforced  core.Time // the lifetime after which requests close the connection; 0: no limit
@@ -96,6 +97,8 @@ func (s *Session) Untimely(key kmsg.Key, now core.Time) string {
 		return "request is not allowed during SASL authentication"
 	case s.gate != nil && s.gate.Blocked(s.Who.AuditBackend(), s.Who.User): // a certificate needs no login
 		return string(auth.IsBlocked)
+	case s.userReplaced():
+		return "the user was deleted and created again; the client must reconnect"
 	case key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate || key == kmsg.ApiVersions:
 		return ""
 	case !s.Admitted():
@@ -104,6 +107,15 @@ func (s *Session) Untimely(key kmsg.Key, now core.Time) string {
 		return "SASL session expired; the client must reauthenticate"
 	}
 	return ""
+}
+
+// userReplaced reports whether a new user has the name with which the client has logged in.
+func (s *Session) userReplaced() bool {
+	if s.by == "" || !s.Who.Local() {
+		return false
+	}
+	current := s.gate.Snapshot().AccountID(s.Who.User)
+	return current != 0 && current != s.account
 }
 
 // Handshake begins a login. An error ends the connection, after the answer.
@@ -173,6 +185,7 @@ func (s *Session) Token(now core.Time, token []byte) ([]byte, error) {
 			s.Who.User + ": User." + who.User)
 	}
 	s.Who, s.known, s.by, s.exchange, s.began = who, true, x.Mechanism, nil, now
+	s.account = s.gate.Snapshot().AccountID(who.User)
 	s.announced, s.enforced = s.max, s.max
 	if t := x.verified.principal.Token; t != nil {
 		s.announced, s.enforced = tokenLifetime(t, s.gate.TokenTime())

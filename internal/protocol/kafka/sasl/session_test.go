@@ -341,3 +341,14 @@ func TestOnlyAVerifiedCertificateWithASubjectLogsIn(t *testing.T) {
 		authtest.Equal(t, "admitted", s.Admitted(), c.user != "" || c.gate == nil)
 	}
 }
+
+func TestSessionDoesNotPassToANewUserWithTheSameName(t *testing.T) {
+	g, meta := openGate(t, auth.Options{})
+	c := connect(t, g, 0)
+	authtest.Must(c.logIn(plain, annPlain))
+	meta.Store(authtest.User(auth.Account{Name: "ann"}))
+	authtest.Equal(t, "after a password change", c.Untimely(kmsg.Produce, c.now), "")
+	meta.Store(auth.RemoveUser("ann"))
+	meta.Store(authtest.User(auth.Account{Name: "ann"}))
+	authtest.Equal(t, "refused after a deletion", c.Untimely(kmsg.Produce, c.now) != "", true)
+}

@@ -197,7 +197,7 @@ func (s *Server) createUser(c *remoting.Conn) {
 			return nil, no("The user is existed")
 		}
 		put, err := auth.PutUser(next, i.Password, known.HashCost(), rand.Reader)
-		return []core.Change{put}, err
+		return append(known.RemoveOrphans(i.Name), put), err
 	})
 }
 
