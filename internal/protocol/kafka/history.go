@@ -11,15 +11,24 @@ import (
 )
 
 // withResolvedOffsets returns a function that passes the response to an OffsetFetch on to answer, after it has moved the
-// outdated offsets back to where their partitions were truncated. Both functions run under the connection's lock.
+// outdated offsets back to where their partitions were truncated, and withheld those of replaced topics. Both functions
+// run under the connection's lock.
 func (c *Conn) withResolvedOffsets(q *kmsg.OffsetFetchRequest, outdated *[]group.Outdated,
 	answer func(kmsg.Response)) func(kmsg.Response) {
 	return func(response kmsg.Response) {
 		// An earlier coordinator may have known a history that this node does not know yet.
-		c.certain(len(*outdated) == 0, func(error) {
+		c.certain(len(*outdated) == 0, func(unsure error) {
 			lookups := newCountdown(func() { answer(response) })
 			for _, o := range *outdated {
-				s := c.f.topics.get(o.Topic).stream(o.Partition)
+				t := c.f.topics.get(o.Topic)
+				if t != nil && o.TopicID.Differs(t.id) {
+					*o.Offset = -1
+					if unsure != nil {
+						response = refusal(q, errcode.CoordinatorLoadInProgress)
+					}
+					continue
+				}
+				s := t.stream(o.Partition)
 				epoch := s.EpochOfHistory(o.History)
 				if !s.TruncatedSince(epoch) || o.HasEpoch && s.Leader == 0 {
 					continue
@@ -60,7 +69,12 @@ func (f *Front) historyAt(topic string, partition int32, epoch core.Epoch) (hist
 func (f *Front) rewind(q group.Rewind, i int, unsure error, done func(any)) {
 	for ; i < len(q) && unsure == nil; i++ {
 		o := &q[i]
-		s := f.topics.get(o.Topic).stream(o.Partition)
+		t := f.topics.get(o.Topic)
+		if t != nil && o.TopicID.Differs(t.id) {
+			o.TopicID = t.id
+			continue
+		}
+		s := t.stream(o.Partition)
 		if epoch := s.EpochOfHistory(o.History); s.TruncatedSince(epoch) && s.Leader != 0 {
 			position.Resolve(f.core.Log(), s, core.Offset(*o.Offset), epoch, func(at core.Offset, err error) {
 				if err == nil {
@@ -74,7 +88,7 @@ func (f *Front) rewind(q group.Rewind, i int, unsure error, done func(any)) {
 	done(q)
 }
 
-// groupsRewind tells all groups that a partition has begun a new history.
+// groupsRewind tells all groups that a partition has begun a new history, or that a topic was created.
 func (f *Front) groupsRewind() {
 	for _, c := range f.groups.All() {
 		c.Tell(statemachine.Event{What: group.Truncated{}})

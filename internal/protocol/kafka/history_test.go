@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"trine/internal/core"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group"
 	"trine/tests/support/testtier"
@@ -83,4 +84,35 @@ func TestShareGroupResumesWhereItsPartitionWasTruncated(t *testing.T) {
 	s.core.Truncate(s.front.topics.get("jobs").stream(0).Name, 1)
 	s.produce(t, "jobs", "1", "2", "3", "4")
 	expect(nil, "1-4x1")
+}
+
+func TestOffsetDoesNotApplyToARecreatedTopicIfItsDeletionWasMissed(t *testing.T) {
+	testtier.Slow(t)
+	s := serve(t, Config{})
+	s.topic(t, "t", 1, nil)
+	c, ctx := s.client(t), within(t)
+	commit := kmsg.NewPtrOffsetCommitRequest()
+	commit.Group, commit.Topics = "g", []kmsg.OffsetCommitRequestTopic{{Topic: "t",
+		Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 5}}}}
+	if a, err := commit.RequestWith(ctx, c); err != nil || a.Topics[0].Partitions[0].ErrorCode != errcode.None {
+		t.Fatal(a, err)
+	}
+	topics := s.front.topics
+	topics.mu.Lock()
+	delete(topics.byName, "t") // the coordinator is not notified
+	topics.mu.Unlock()
+	topics.documents([]core.Document{{Key: topicKey("t"), Value: encodeTopic([16]byte{0xff, 1}, 1, nil)}})
+
+	q := &kmsg.OffsetFetchRequest{Group: "g", Topics: []kmsg.OffsetFetchRequestTopic{{Topic: "t", Partitions: []int32{0}}}}
+	if a, err := q.RequestWith(ctx, c); err != nil || a.Topics[0].Partitions[0].Offset != -1 {
+		t.Fatalf("got %+v (%v), want no offset", a, err)
+	}
+	co, _ := s.front.coordinator("g")
+	for stored := true; stored; time.Sleep(20 * time.Millisecond) {
+		a, err := askWait[*kmsg.OffsetFetchResponse](ctx, co, "g", group.Request{Request: &kmsg.OffsetFetchRequest{Group: "g"}})
+		if err != nil || ctx.Err() != nil {
+			t.Fatalf("the offset is still stored: %v", err)
+		}
+		stored = len(a.Topics) > 0
+	}
 }

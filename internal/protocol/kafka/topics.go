@@ -199,8 +199,13 @@ func (ts *topics) reread() {
 
 // documents takes in changes of topics' documents.
 func (ts *topics) documents(ds []core.Document) {
+	created := false
 	for _, d := range ds {
+		created = created || ts.get(strings.TrimPrefix(d.Key, topicPrefix)) == nil
 		ts.document(d)
+	}
+	if created { // groups may still have offsets in an earlier topic with that name
+		ts.f.groupsRewind()
 	}
 }
 

@@ -90,7 +90,7 @@ func readOffset(at core.Offset, r *core.Record) (o offset, ok bool) {
 		return o, false
 	}
 	o = offset{at: v.Offset, epoch: v.LeaderEpoch, metadata: v.Metadata, stamp: core.Stamp(v.CommitTimestamp),
-		expires: -1, record: at, history: position.HistoryOf(r)}
+		expires: -1, record: at, history: position.HistoryOf(r), topicID: readTopicID(r, core.Stamp(v.CommitTimestamp))}
 	if v.Version < offsetValueVersion {
 		o.epoch = -1
 	}
@@ -205,7 +205,7 @@ func offsetRecord(group string, p place, o *offset, now core.Stamp) core.Record 
 		if o.expires >= 0 {
 			v.Version, v.ExpireTimestamp = expiringValueVersion, int64(o.expires)
 		}
-		r.Value, r.Headers = v.AppendTo(nil), position.Headers(o.history)
+		r.Value, r.Headers = v.AppendTo(nil), appendTopicID(position.Headers(o.history), o)
 	}
 	return r
 }

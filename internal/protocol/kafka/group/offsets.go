@@ -28,15 +28,17 @@ type offset struct {
 	expires  core.Stamp    // when the client said so; -1: as the rules go
 	record   core.Offset   // which said so: an earlier one that counts later does not replace it
 	history  core.Revision // of the partition's log, in which the offset is valid
+	topicID  TopicID
 }
 
-// Outdated is a committed offset from before its partition may have been truncated.
+// Outdated is a committed offset from before its partition may have been truncated, or its topic replaced.
 type Outdated struct {
 	Topic     string
 	Partition int32
 	History   core.Revision
 	Offset    *int64 // in the response
 	HasEpoch  bool   // the response has a leader epoch, with which clients can detect the truncation themselves
+	TopicID   TopicID
 }
 
 // history returns the current history of a partition's log.
@@ -52,8 +54,8 @@ func (c *Coordinator) checkHistory(e *Request, name string, p place, at *int64) 
 	if e.Outdated == nil || *at < 0 {
 		return
 	}
-	if o := c.get(name).offsets[p]; o.history != c.history(p.topic, p.partition) {
-		*e.Outdated = append(*e.Outdated, Outdated{p.topic, p.partition, o.history, at, o.epoch > 0})
+	if o := c.get(name).offsets[p]; o.history != c.history(p.topic, p.partition) || o.topicID.Differs(c.topicID(p.topic)) {
+		*e.Outdated = append(*e.Outdated, Outdated{p.topic, p.partition, o.history, at, o.epoch > 0, o.topicID})
 	}
 }
 
@@ -83,7 +85,7 @@ func (c *Coordinator) commit(e *Request, q *kmsg.OffsetCommitRequest) {
 			in := &q.Topics[i].Partitions[j]
 			p := kmsg.NewOffsetCommitResponseTopicPartition()
 			p.Partition, p.ErrorCode = in.Partition, code
-			o := offset{at: in.Offset, epoch: in.LeaderEpoch, stamp: c.now.Wall, expires: -1,
+			o := offset{at: in.Offset, epoch: in.LeaderEpoch, stamp: c.now.Wall, expires: -1, topicID: c.topicID(t.Topic),
 				history: c.historyOfCommit(e, place{t.Topic, in.Partition}, in.LeaderEpoch)}
 			if q.Version <= 4 && q.RetentionTimeMillis >= 0 {
 				o.expires = c.now.Wall + core.Stamp(q.RetentionTimeMillis)

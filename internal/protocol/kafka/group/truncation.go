@@ -5,11 +5,11 @@ import (
 	"trine/internal/front/statemachine"
 )
 
-// Truncated tells that a partition has begun a new history. It is a machine.Event's What.
+// Truncated tells that a partition has begun a new history, or that a topic was created. It is a machine.Event's What.
 type Truncated struct{}
 
 // Rewind asks for outdated offsets to be moved into the current histories of their partitions. The answer is the same
-// list, with the new Offset and History of each one that could be looked up.
+// list, with the new Offset and History of each one that could be looked up, or with the TopicID that has replaced its topic.
 type Rewind []Outdated
 
 const (
@@ -42,14 +42,18 @@ func (c *Coordinator) historyOfCommit(e *Request, p place, epoch int32) core.Rev
 
 // rewindOffsets corrects the outdated offsets of all groups.
 func (c *Coordinator) rewindOffsets() {
+	if c.replacedInTransaction() {
+		c.scheduleRewind()
+	}
 	for _, name := range c.names() {
 		g := c.groups[name]
 		var question Rewind
 		var before []offset
 		for _, p := range g.places() {
 			o := g.offsets[p]
-			if history := c.history(p.topic, p.partition); history != 0 && history != o.history && o.at >= 0 {
-				question, before = append(question, Outdated{p.topic, p.partition, o.history, new(o.at), false}), append(before, o)
+			history := c.history(p.topic, p.partition)
+			if history != 0 && history != o.history && o.at >= 0 || o.topicID.Differs(c.topicID(p.topic)) {
+				question, before = append(question, Outdated{p.topic, p.partition, o.history, new(o.at), false, o.topicID}), append(before, o)
 			}
 		}
 		if len(question) == 0 || g.rewinding {
@@ -72,7 +76,11 @@ func (c *Coordinator) storeRewound(g *group, before []offset, after Rewind) {
 	var rs []core.Record
 	for i, to := range after {
 		p, o := place{to.Topic, to.Partition}, before[i]
-		if to.History != o.history && g.offsets[p] == o && g.stable(p) {
+		switch {
+		case g.offsets[p] != o || !g.stable(p):
+		case to.TopicID != o.topicID:
+			rs = append(rs, offsetRecord(g.name, p, nil, c.now.Wall))
+		case to.History != o.history:
 			if *to.Offset < o.at { // the epoch is that of a lost record, and some clients would repeat it in every commit
 				o.epoch = -1
 			}

@@ -35,7 +35,7 @@ func (c *Coordinator) txnCommit(e *Request, q *kmsg.TxnOffsetCommitRequest) {
 		for j := range q.Topics[i].Partitions {
 			in := &q.Topics[i].Partitions[j]
 			p := kmsg.TxnOffsetCommitResponseTopicPartition{Partition: in.Partition, ErrorCode: code}
-			o := offset{at: in.Offset, epoch: in.LeaderEpoch, stamp: c.now.Wall, expires: -1,
+			o := offset{at: in.Offset, epoch: in.LeaderEpoch, stamp: c.now.Wall, expires: -1, topicID: c.topicID(t.Topic),
 				history: c.historyOfCommit(e, place{t.Topic, in.Partition}, in.LeaderEpoch)}
 			if in.Metadata != nil {
 				o.metadata = *in.Metadata

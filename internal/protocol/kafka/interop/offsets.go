@@ -58,7 +58,8 @@ func decodeShareStart(key, value []byte) (o interop.GroupOffset, ok bool) {
 }
 
 // renewOffsets implements Backup.RenewOffsets. It drops the members of groups, which are not connected to this
-// cluster, and the leader epochs, which start again. Each offset expires as if it were committed now.
+// cluster, and the leader epochs, which start again. Each offset expires as if it were committed now. The new commit
+// time also invalidates the topic ID in the record's header.
 func renewOffsets(c *record.Coder, batch []byte, now core.Stamp) ([]byte, error) {
 	batch, err := c.Filter(batch, record.UnpackedMax, func(_ core.Offset, r *core.Record) bool { return isOffsetKey(r.Key) })
 	if err != nil {
