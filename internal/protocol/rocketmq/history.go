@@ -16,11 +16,10 @@ import (
 
 // stored returns a group's offset, and the first epoch of its history in s.
 func (o *offsets) stored(group string, q *topology.Queue, s *core.Stream) (at core.Offset, epoch core.Epoch, known bool) {
-	key := offsetKey(nil, []byte(group), q)
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	v, known := o.at[group][string(key[len(group)+1:])]
-	return core.Offset(v), s.EpochOfHistory(o.histories[string(key)]), known
+	v, history, known := o.lookup(group, q)
+	return core.Offset(v), s.EpochOfHistory(history), known
 }
 
 // resolve returns the offset at which a group continues in the current history of a queue. Call it from current. It
@@ -69,7 +68,7 @@ func (o *offsets) recordInStoredHistory(group string, q *topology.Queue, at core
 	r := offsetRecord([]byte(group), q, at)
 	if _, known := o.get(group, q); known {
 		o.mu.Lock()
-		r.Headers = position.Headers(o.histories[string(r.Key)])
+		r.Headers = offsetHeaders(o.histories[string(r.Key)], q)
 		o.mu.Unlock()
 	}
 	return r

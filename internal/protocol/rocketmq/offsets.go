@@ -21,7 +21,7 @@ import (
 // offsets is this node's copy of what consumer groups have consumed: the stream
 // rocket/offsets, followed. Key "group \x00 topic \x00 broker \x00 queue", value
 // the next offset to consume as int64, or nothing where it was taken away. A header names
-// the offset's history (history.go).
+// the offset's history (history.go), and another one its queue (queueHeader).
 //
 //	update ──▶ append ──▶ (every node) read ──▶ at
 //	query  ──▶ where is the end? ──▶ wait until at has that ──▶ answer
@@ -39,6 +39,7 @@ type offsets struct {
 	waits []offsetsWait
 
 	histories map[string]core.Revision // by key, except for offsets in the original history
+	numbers   map[string]uint32        // by key: the value of queueHeader
 	snapshots map[string][]byte        // each half topic's encoded openSnapshot, by the rest of the key
 	noticed   map[core.StreamID]core.Truncation
 	rewindDue bool
@@ -61,7 +62,7 @@ func (o *offsets) reset() {
 	o.mu.Lock()
 	waits := o.waits
 	o.next, o.at, o.waits = 0, map[string]map[string]int64{}, nil
-	o.histories, o.snapshots = map[string]core.Revision{}, map[string][]byte{}
+	o.histories, o.numbers, o.snapshots = map[string]core.Revision{}, map[string]uint32{}, map[string][]byte{}
 	o.stream.Store(stream)
 	o.mu.Unlock()
 	for _, w := range waits {
@@ -93,7 +94,25 @@ func offsetRecord(group []byte, q *topology.Queue, at core.Offset) core.Record {
 // offsetRecordIn is like offsetRecord, for an offset in the given history.
 func offsetRecordIn(history core.Truncation, group []byte, q *topology.Queue, at core.Offset) core.Record {
 	return core.Record{Stamp: -1, Key: offsetKey(nil, group, q), Value: binary.BigEndian.AppendUint64(nil, uint64(at)),
-		Headers: position.Headers(history.Revision)}
+		Headers: offsetHeaders(history.Revision, q)}
+}
+
+// queueHeader has the number of the queue in which an offset was committed. A commit can outlive the deletion of its
+// topic, and must not apply to a later topic with the same name.
+const queueHeader = "trine.queue"
+
+func offsetHeaders(history core.Revision, q *topology.Queue) []core.Header {
+	return append(position.Headers(history), core.Header{Key: queueHeader, Value: binary.BigEndian.AppendUint32(nil, q.Number)})
+}
+
+// lookup returns a group's offset in a queue, and its history. The caller holds o.mu.
+func (o *offsets) lookup(group string, q *topology.Queue) (at int64, history core.Revision, known bool) {
+	key := offsetKey(nil, []byte(group), q)
+	if number, recorded := o.numbers[string(key)]; recorded && number != q.Number {
+		return 0, 0, false
+	}
+	at, known = o.at[group][string(key[len(group)+1:])]
+	return at, o.histories[string(key)], known
 }
 
 // appendPlace appends what a queue is known by. One of a shared topic has its number for its id: the
@@ -182,6 +201,12 @@ func (o *offsets) set(r *core.Record) {
 	} else {
 		delete(o.histories, string(r.Key))
 	}
+	delete(o.numbers, string(r.Key))
+	for _, h := range r.Headers {
+		if h.Key == queueHeader && len(h.Value) == 4 {
+			o.numbers[string(r.Key)] = binary.BigEndian.Uint32(h.Value)
+		}
+	}
 	if string(group) == halfGroup {
 		o.setSnapshot(string(rest), r)
 	}
@@ -235,7 +260,7 @@ func (o *offsets) current(do func(err error)) {
 func (o *offsets) get(group string, q *topology.Queue) (int64, bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	v, ok := o.at[group][string(appendPlace(nil, q))]
+	v, _, ok := o.lookup(group, q)
 	return v, ok
 }
 

@@ -193,3 +193,18 @@ func TestOffsetsOfPullsAreCommittedTogetherAfter100Milliseconds(t *testing.T) {
 	})
 	stored(0, 6, 5)
 }
+
+func TestLateCommitDoesNotApplyToARecreatedTopic(t *testing.T) {
+	s, r, _ := withOffset(t)
+	r.fill("topic", 1, 9)
+	r.get("topic", 0, 5, fields{"consumerGroup": "cg", "sysFlag": wire.PullSubscription | wire.PullCommit, "commitOffset": 5})
+	wantCode(t, s.raw(t).ask(wire.DeleteTopic, fields{"topic": "topic"}, ""), wire.Success)
+	s.sim.advance(time.Second)
+	s.makeTopic(t, "topic", 1)
+	q := s.queueAt("topic", topology.HomeGroup(1), 0)
+	_, inherited := s.offsets.get("cg", q)
+	equal(t, "inherited an offset", inherited, false)
+	r.commitOffset(2)
+	at, _ := s.offsets.get("cg", q)
+	equal(t, "new offset", at, int64(2))
+}

@@ -69,8 +69,12 @@ func (r surveyed) committed(ctx context.Context, queues map[core.StreamID]*topol
 	r.f.offsets.mu.Lock()
 	defer r.f.offsets.mu.Unlock()
 	for group, offsets := range r.f.offsets.at {
-		for place, offset := range offsets {
-			if id, selected := places[place]; selected {
+		for place := range offsets {
+			id, selected := places[place]
+			if !selected {
+				continue
+			}
+			if offset, _, known := r.f.offsets.lookup(group, queues[id]); known {
 				all[ledger.Key{Group: group, Stream: id}] = core.Offset(offset)
 			}
 		}
