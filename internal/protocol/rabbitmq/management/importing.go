@@ -62,7 +62,7 @@ func (s *server) takeUsers(c *call, list []object, algorithm string) error {
 		if err != nil {
 			return entryFailed("user", u, "", err)
 		}
-		cs = append(cs, ch)
+		cs = append(append(cs, known.RemoveOrphans(text(u, "name"))...), ch)
 	}
 	return s.change(c, cs)
 }
@@ -95,6 +95,9 @@ func (s *server) takeHosts(c *call, list []object) error {
 		change, err := s.hostChanges(text(h, "name"), h, c.Principal)
 		if err != nil {
 			return entryFailed("virtual host", h, "", err)
+		}
+		if err := s.sweepHost(c, text(h, "name")); err != nil {
+			return err
 		}
 		cs = append(cs, change...)
 	}

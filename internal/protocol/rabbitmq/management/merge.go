@@ -24,11 +24,14 @@ type Merged struct {
 }
 
 // CreateHostChanges returns the changes that create a virtual host from its definition, or none if it exists.
-func (s *Server) CreateHostChanges(name string, definition object, by auth.Principal) ([]core.Change, error) {
+func (s *Server) CreateHostChanges(ctx context.Context, name string, definition object, by auth.Principal) ([]core.Change, error) {
 	if s.f.View().HasHost(name) {
 		return nil, nil
 	}
 	changes, err := s.hostChanges(name, definition, by)
+	if err == nil {
+		err = s.sweepHost(internalCall(ctx), name)
+	}
 	if err != nil {
 		return nil, errors.New(reason(err))
 	}

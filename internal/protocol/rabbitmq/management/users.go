@@ -105,7 +105,7 @@ func (s *server) putUser(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return putResult(there, s.changeUsers(c, ch))
+	return putResult(there, s.changeUsers(c, append(known.RemoveOrphans(c.arg(1)), ch)...))
 }
 
 func (s *server) removeUser(c *call) (any, error) {

@@ -113,12 +113,18 @@ func (s *server) putVHost(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !there { // what was left of one of that name is not the new one's
-		if err := c.update(func(told func(error)) { s.f.View().SweepHost(s.f.Core(), name, told) }); err != nil {
-			return nil, err
-		}
+	if err := s.sweepHost(c, name); err != nil {
+		return nil, err
 	}
 	return putResult(there, c.update(s.put(c, cs...)))
+}
+
+// sweepHost removes the remaining contents of a deleted virtual host. Call it before creating one with that name.
+func (s *server) sweepHost(c *call, name string) error {
+	if s.f.View().HasHost(name) {
+		return nil
+	}
+	return c.update(func(done func(error)) { s.f.View().SweepHost(s.f.Core(), name, done) })
 }
 
 // hostChanges returns the changes that create or update a virtual host. A local user who creates one gets all
@@ -149,7 +155,11 @@ func (s *server) hostChanges(name string, o object, by auth.Principal) ([]core.C
 	}
 	d.QueueType = cmp.Or(kind, before.QueueType)
 	cs := []core.Change{topology.PutHost(name, d)}
-	if _, isLocal := s.known().Account(by.User); isLocal && by.Local() && !there {
+	known := s.known() // it must not be newer than the result of HostAbsent
+	if _, absent := topology.HostAbsent(s.f.Core().Cluster().Get, name); absent {
+		cs = append(cs, known.RemoveTenant(name)...) // granted while an earlier one was being deleted
+	}
+	if _, isLocal := known.Account(by.User); isLocal && by.Local() && !there {
 		ch, err := auth.Permit(by.User, name, auth.Permission{Configure: ".*", Write: ".*", Read: ".*"})
 		if err != nil {
 			return nil, err

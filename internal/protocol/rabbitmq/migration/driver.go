@@ -71,7 +71,7 @@ func (d *Driver) Create(ctx context.Context, name string, spec links.Spec, by au
 	if err != nil {
 		return nil, nil, err
 	}
-	changes, err := d.Management.CreateHostChanges(c.VHost, host, by)
+	changes, err := d.Management.CreateHostChanges(ctx, c.VHost, host, by)
 	if err != nil {
 		return nil, nil, links.Errorf(core.Invalid, "failed to import virtual host %q: %v", c.VHost, err)
 	}

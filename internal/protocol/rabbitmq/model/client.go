@@ -55,6 +55,7 @@ type Client struct {
 	protocol Protocol
 	handler  ClientHandler
 	state    clientState
+	orphaned bool        // see Orphaned
 	departed atomic.Bool // Close was called; readable without the lock
 
 	user, vhost  string

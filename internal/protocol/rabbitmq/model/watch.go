@@ -77,7 +77,7 @@ func (b *Broker) OnVHostDeleted(fn func(vhost string)) { b.onVHostDeleted.Store(
 // vhostDeleted closes the connections to a virtual host. The node that deleted it also removes its contents; the
 // caretaker repeats that in case it was interrupted.
 func (b *Broker) vhostDeleted(name string) {
-	b.closeClients("virtual host was deleted", fmt.Sprintf("vhost '%s' is down", name),
+	b.closeOrphans("virtual host was deleted", fmt.Sprintf("vhost '%s' is down", name),
 		func(c *Client) bool { return c.vhost == name })
 	if fn := b.onVHostDeleted.Load(); fn != nil {
 		(*fn)(name)
@@ -101,9 +101,20 @@ func (b *Broker) userChanged(name string, exists bool) {
 	if exists {
 		b.publishUsage() // a limit may be new
 	} else {
-		b.closeClients("user was deleted", fmt.Sprintf("user '%s' is deleted", name), ofUser)
+		b.closeOrphans("user was deleted", fmt.Sprintf("user '%s' is deleted", name), ofUser)
 	}
 }
+
+// closeOrphans is like closeClients, for the connections of a deleted user or virtual host.
+func (b *Broker) closeOrphans(reason, text string, match func(*Client) bool) {
+	b.closeClients(reason, text, func(c *Client) bool {
+		c.orphaned = c.orphaned || match(c)
+		return c.orphaned
+	})
+}
+
+// Orphaned reports whether the connection was closed because its user or virtual host was deleted.
+func (c *Client) Orphaned() bool { return c.orphaned }
 
 // rightsChanged cancels the consumers and publishers that have lost access. There may be many, so a goroutine checks them.
 func (b *Broker) rightsChanged() {

@@ -44,13 +44,13 @@ func TestWillOfAUserWhoMayNotLogInIsDropped(t *testing.T) {
 	simulate(t, func(t *testing.T, n *laggingNode) {
 		subscriber := n.open("subscriber").subscribe("orders", 1)
 		var messages []session.Message
-		for i, user := range []string{"guest", "deleted", "disabled", "blocked", "", "", "", ""} {
+		for i, user := range []string{"guest", "deleted", "disabled", "blocked", "", "", "", "", "recreated"} {
 			messages = append(messages, orphan(uint64(i+1), 0, false))
 			messages[i].User = user
 		}
 		messages[4].BackendUser, messages[5].Packet, messages[6].Packet = "blocked", nil, []byte{0xff}
-		n.publishOrphans(append(messages, orphan(9, 7, false)), 0, "[]")
-		subscriber.receive("1", "8", "9").ping()
+		n.publishOrphans(append(messages, orphan(10, 7, false)), 0, "[]")
+		subscriber.receive("1", "8", "10").ping()
 		n.expect("wills and publications", []any{n.server.wills.Load(), n.publications()}, "[2 0]")
 	})
 }
@@ -227,5 +227,15 @@ func TestAgentTicksOnlyForItsEarliestRequest(t *testing.T) {
 		n.expect("it has ticked", first > start, true)
 		pass(20 * time.Second)
 		n.expect("time of the last tick", lastTick(), first)
+	})
+}
+
+func TestConnectionToADeletedVirtualHostDiscardsItsWill(t *testing.T) {
+	simulate(t, func(t *testing.T, n *laggingNode) {
+		n.open("till")
+		c := n.server.connections()[0]
+		n.Cluster().Put(n.server.view.RemoveHost("/"), func(core.Revision, error) {})
+		pass(time.Second)
+		c.locked(func() { n.expect("will discarded", c.stateRequest(session.Disconnect).DiscardWill, true) })
 	})
 }

@@ -3,6 +3,7 @@ package mqtt
 import (
 	"cmp"
 	"context"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"trine/internal/protocol/rabbitmq/mqtt/session"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/service/auth"
 	"trine/internal/util/ctxtime"
 	"trine/internal/util/memory"
 )
@@ -88,7 +90,7 @@ func (s *Server) publishOutbox(q session.Publish) (session.Unfinished, error) {
 	defer reserved.Release()
 	messages := make([]*mapping.Message, len(q.Messages)) // nil for those that need not be routed
 	for i := range q.Messages {
-		if started[i] == nil {
+		if started[i] == nil && !s.lostAccess(&q.Messages[i], vhost) {
 			messages[i] = s.unpackOutbox(&q.Messages[i], clientID)
 		}
 	}
@@ -143,6 +145,13 @@ func (s *Server) limitOutboxes() (release func(), err error) {
 			<-s.outboxes
 		}
 	}, nil
+}
+
+// lostAccess reports whether a message is the will of a local user who has no permissions in a virtual host. That is
+// also the case after either of them was deleted and created again.
+func (s *Server) lostAccess(msg *session.Message, vhost string) bool {
+	// The client's address was checked when it connected.
+	return msg.User != "" && !s.broker.Gate().MayEnter(auth.Principal{User: msg.User, Addr: netip.IPv6Loopback()}, vhost)
 }
 
 // unpackOutbox decodes a message. It returns nil for a will that was canceled, or whose user was deleted, disabled

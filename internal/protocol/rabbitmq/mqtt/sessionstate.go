@@ -121,7 +121,7 @@ func (c *conn) commitIfDue(now core.Time) core.Time {
 func (c *conn) stateRequest(op session.Op) *session.Request {
 	st, out := &c.state, &c.outbound
 	r := &session.Request{Op: op, Key: c.key(), Owner: c.owner, State: st.State, KeepState: !st.loaded,
-		DiscardWill: op == session.Disconnect && c.discardWill, Merged: st.loaded && st.earlier == session.OutboxDone}
+		DiscardWill: op == session.Disconnect && (c.discardWill || c.Orphaned()), Merged: st.loaded && st.earlier == session.OutboxDone}
 	if c.persistent() || st.earlier != session.OutboxDone { // the registry reports only the rejections of received packets
 		r.State.Received = st.received.Encode()
 	}

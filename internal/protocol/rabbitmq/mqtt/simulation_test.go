@@ -72,8 +72,10 @@ func timed(do func()) time.Duration {
 // accounts admits guest, and knows the users "disabled" and "blocked".
 type accounts struct{ acl.Guest }
 
+func (accounts) MayEnter(p auth.Principal, _ string) bool { return p.User != "recreated" }
+
 func (a accounts) Account(name string) (auth.Account, bool) {
-	if name == "disabled" || name == "blocked" {
+	if name == "disabled" || name == "blocked" || name == "recreated" {
 		return auth.Account{Disabled: name == "disabled"}, true
 	}
 	return a.Guest.Account(name)

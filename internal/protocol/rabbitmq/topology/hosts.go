@@ -63,6 +63,17 @@ func (v *View) ProtectHost(get func(key string) (core.Document, bool), name stri
 	return change, !d.Removed
 }
 
+// HostAbsent reports whether a virtual host does not exist, and returns the condition that this has not changed.
+func HostAbsent(get func(key string) (core.Document, bool), name string) (condition core.Change, absent bool) {
+	stored, found := get(hostKey(name))
+	if !found {
+		return core.Change{Key: hostKey(name), Check: true, Expect: core.NoRevision}, name != FirstHost
+	}
+	var d HostDoc
+	err := json.Unmarshal(stored.Value, &d)
+	return core.Change{Key: stored.Key, Check: true, Expect: stored.Revision}, err == nil && d.Removed
+}
+
 func jsonOf(v any) []byte {
 	b, err := json.Marshal(v)
 	core.Assert(err == nil, "failed to encode virtual host: %v", err)
@@ -321,9 +332,13 @@ func (v *View) SweepHost(c front.Core, name string, done func(error)) {
 
 func (v *View) sweepHost(c front.Core, name string, tries int, done func(error)) {
 	changes := v.HostContents(name, sweepChanges)
-	if len(changes) == 0 || v.HasHost(name) {
+	condition, absent := HostAbsent(c.Cluster().Get, name)
+	if len(changes) == 0 || !absent {
 		done(nil)
 		return
+	}
+	if c.Cluster().Version() >= core.LinksVersion { // a delayed sweep must not reach a new virtual host with this name
+		changes = append(changes, condition)
 	}
 	c.Cluster().Put(changes, func(_ core.Revision, err error) {
 		switch k := core.KindOf(err); {
