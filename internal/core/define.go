@@ -207,6 +207,8 @@ type Change struct {
 	// NoWait, in the first change of a Put, reports the result as soon as this node has applied it. It is for changes
 	// that are not confirmed to a client.
 	NoWait bool
+	// KeepDeadLetters, in the removal of a queue by IfID, leaves a Remnant if the queue may have dead letters.
+	KeepDeadLetters bool
 }
 
 // NeedsLease reports whether the stream stops on a node that has no contact with a majority, because another node

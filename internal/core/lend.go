@@ -160,7 +160,7 @@ type QueueInfo struct {
 	// Forwarding counts the messages that wait to be forwarded, such as dead letters whose target is full. They are
 	// not included in Ready, and ForwardingBytes is not included in Bytes.
 	Forwarding, ForwardingBytes int64
-	// DeadLettering reports that messages are being forwarded, and that none of their targets has failed.
+	// DeadLettering reports that messages are being forwarded, even if Forwarding does not count them yet.
 	DeadLettering bool
 }
 

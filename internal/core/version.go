@@ -21,7 +21,7 @@ package core
 //	13 what a process's connections own outlives its short silence
 //	14 partial replicas of tiered streams, and canceled moves
 //	15 eligible leader replicas, recorded losses, and the cluster time
-//	16 compact state of queued messages, and the expiration of producers
+//	16 compact state of queued messages, the expiration of producers, and remnants of deleted queues
 const ClusterVersion = 16
 
 // CompactStateVersion is the cluster version from which checkpoints use their compact encodings.

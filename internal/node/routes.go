@@ -73,7 +73,7 @@ func (n *Node) forward(f core.Forward) {
 		n.ask(&shard.Ask{ForwardDone: &shard.ForwardDone{Stream: f.Stream.ID, Epoch: f.Stream.Epoch,
 			Offset: f.Offset, Err: err}})
 	}
-	if to, ok := n.forwards.of(f.Stream.Name); ok {
+	if to, ok := n.forwards.of(core.OriginalName(f.Stream.Name)); ok {
 		to(f, done)
 		return
 	}

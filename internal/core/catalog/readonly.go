@@ -49,3 +49,9 @@ func Exempts(readOnly []byte, name string) bool {
 	}
 	return strings.HasPrefix(name, supportPrefix)
 }
+
+// ReadOnly reports whether a link restricts changes to the metadata. See core.ReadOnlyKey.
+func (c *Catalog) ReadOnly() bool {
+	_, found := c.documents.Get(core.ReadOnlyKey)
+	return found
+}

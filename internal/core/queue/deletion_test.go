@@ -73,3 +73,15 @@ func TestAutoDeleteQueueOutlivesItsDeadLetters(t *testing.T) {
 		equal(t, "unused after: "+outcome, d.seen.Unused, outcome != "consumer returns")
 	}
 }
+
+func TestDeletedQueueForwardsOnlyWhatExpiredBeforeItsDeletion(t *testing.T) {
+	d := expiringWithDeadLetters(t, 2)
+	d.pass(150)
+	d.add(1)
+	d.MarkDeleted(d.now.Wall)
+	d.forwards(200, "0-1")
+	equal(t, "idle with dead letters", d.seen.Idle, false)
+	d.result("0-1", nil)
+	d.advance(0)
+	equal(t, "idle at the end", d.seen.Idle, true)
+}

@@ -110,6 +110,12 @@ func (q *Queue) Purge() int64 {
 	if l == nil {
 		return 0
 	}
+	ready := l.purgeReady(q)
+	return ready + l.purgeForwards(q)
+}
+
+// purgeReady is Purge without the messages that wait to be forwarded.
+func (l *leader) purgeReady(q *Queue) int64 {
 	l.continueReturns(q)
 	n, from := l.ready+l.retrying.n, core.Offset(0)
 	if l.hold {
@@ -137,7 +143,7 @@ func (q *Queue) Purge() int64 {
 	}
 	purgeFrom(&l.retrying)
 	l.bytes, l.retryBytes = q.state.measure(kept...), q.state.measure(l.retrying)
-	return n - l.ready - l.retrying.n + l.purgeForwards(q)
+	return n - l.ready - l.retrying.n
 }
 
 func (l *leader) purge(from, to core.Offset) {

@@ -60,6 +60,7 @@ type leader struct {
 
 	deferUntil  core.Time   // see DeferAcks
 	deletionEnd core.Offset // the next offset when the deletion of the queue became due, or 0
+	deletedAt   core.Stamp  // see MarkDeleted; otherwise 0
 
 	drains  []*consumer
 	coming  core.Offset // see Coming

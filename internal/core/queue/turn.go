@@ -23,6 +23,7 @@ func (q *Queue) Turn(now core.Now, out *Effects) {
 	l.reportActivity(q, out)
 	out.DroppedAnnotations, l.dropped = l.dropped, 0
 	if !l.hold { // what may be in hands is not given up
+		l.discardDeleted(q, now)
 		if l.expire(q, now); l.dropping {
 			l.limit(q)
 		}

@@ -6,47 +6,59 @@ import (
 	"trine/internal/core"
 )
 
-// The deletion of a queue waits for the dead letters in progress. It checks them at this interval, and up to this limit.
+// After deleting a queue, a client may read its dead letters or remove their route. The response therefore waits for
+// the queue's remnant, which is checked at this interval and up to this limit.
 const (
-	deadLetterPoll    = 5 * core.Millisecond
-	deadLetterWaitMax = 5 * core.Second // less than the timeout of management requests
+	remnantPoll    = 5 * core.Millisecond
+	remnantWaitMax = 2 * core.Second
 )
 
-// put changes the metadata for a front end. If the first change deletes a queue, the queue first forwards the messages
-// that it has just dead-lettered.
+// put changes the metadata for a front end, and implements core.Change.KeepDeadLetters.
 func (s *Shard) put(changes []core.Change, done func(core.Revision, error)) {
-	// A conditional change, such as the deletion of an object that only this queue uses, could become wrong by waiting.
-	conditional := func(ch core.Change) bool { return ch.Expect != core.AnyRevision }
-	if !s.deletesDeadLetterSource(changes) || slices.ContainsFunc(changes, conditional) {
+	if !slices.ContainsFunc(changes, s.needsRemnant) {
 		s.commands.Put(changes, done)
 		return
 	}
-	waiting := true
-	proceed := func() {
-		if waiting {
-			waiting = false
-			s.commands.Put(changes, done)
+	var remnants []core.StreamID
+	converted := slices.Clone(changes)
+	for i, ch := range changes {
+		if s.needsRemnant(ch) {
+			converted[i] = s.meta.Stream(ch.IfID).ToRemnant(s.loop.Now.Wall)
+			remnants = append(remnants, ch.IfID)
 		}
 	}
-	var poll func()
-	poll = func() {
-		s.delivery.Inspect(&core.InspectAsk{Stream: changes[0].IfID}, func(info core.QueueInfo, _ error) {
-			if waiting && info.DeadLettering {
-				s.loop.After(deadLetterPoll, poll)
-			} else {
-				proceed()
-			}
-		})
-	}
-	s.loop.After(deadLetterPoll, poll) // rejections of this step have not reached the queue yet
-	s.loop.After(deadLetterWaitMax, proceed)
+	s.commands.Put(converted, func(revision core.Revision, err error) {
+		if err != nil {
+			done(revision, err)
+			return
+		}
+		s.awaitRemnants(remnants, s.loop.Now.Mono+remnantWaitMax, func() { done(revision, nil) })
+	})
 }
 
-// deletesDeadLetterSource reports whether the first change deletes a queue that has a dead-letter target and a leader.
-func (s *Shard) deletesDeadLetterSource(changes []core.Change) bool {
-	if len(changes) == 0 || changes[0].IfID == 0 || changes[0].Alter != nil || changes[0].To != "" {
+// needsRemnant reports whether a change deletes a queue that may have dead letters to forward. A queue that is down is
+// deleted completely, because it may never return.
+func (s *Shard) needsRemnant(ch core.Change) bool {
+	if !ch.KeepDeadLetters {
 		return false
 	}
-	def := s.meta.Stream(changes[0].IfID)
-	return def != nil && def.Queue != nil && len(def.Queue.ForwardTo) > 0 && def.Role == core.RoleOwn && s.peers.Reachable(def.Leader)
+	def := s.meta.Stream(ch.IfID)
+	if def == nil || !s.delivery.MayLeaveRemnant(def) || !s.peers.Reachable(def.Leader) {
+		return false
+	}
+	if c := s.copies[def.ID]; c != nil && c.Ready {
+		messages, _ := c.Queue.Live()
+		return messages > 0
+	}
+	return true
+}
+
+// awaitRemnants calls done when the streams are gone, or at the deadline.
+func (s *Shard) awaitRemnants(ids []core.StreamID, deadline core.Time, done func()) {
+	exists := func(id core.StreamID) bool { return s.meta.Stream(id) != nil }
+	if s.loop.Now.Mono >= deadline || !slices.ContainsFunc(ids, exists) {
+		done()
+		return
+	}
+	s.loop.After(remnantPoll, func() { s.awaitRemnants(ids, deadline, done) })
 }

@@ -1,7 +1,6 @@
 package shard
 
 import (
-	"slices"
 	"testing"
 
 	"trine/internal/core"
@@ -15,27 +14,61 @@ func (c *testCluster) queueWithDeadLetter(autoDelete bool) core.StreamID {
 	return id
 }
 
-func TestDeletionWaitsForDeadLettersInProgress(t *testing.T) {
+var errTargetDown = &core.ForwardError{Blocked: []core.StreamID{7}}
+
+// checkRemnant checks that "q" is deleted for clients, and that its stream remains until its dead letter is stored.
+func (c *testCluster) checkRemnant(id core.StreamID) {
+	c.t.Helper()
+	leader := c.nodes[0]
+	c.run(remnantWaitMax + core.Second)
+	c.check("name is free", leader.meta.Catalog.ByName("q") == nil, true)
+	c.check("stream exists", leader.meta.Stream(id) != nil, true)
+	for _, n := range c.nodes[:2] {
+		c.check("inspection", c.inspect(n, id), core.NotExist)
+		c.check("purge", c.call(n, Ask{Purge: &core.PurgeAsk{Stream: id}}), core.NotExist)
+		c.check("publication", c.produce(n, id), core.NotExist)
+		c.check("subscription", c.call(n, Ask{Holder: &testConsumer{}, Attach: &core.Attach{Stream: id, Consumer: 1}}), core.NotExist)
+	}
+	c.call(leader, Ask{ForwardDone: &ForwardDone{Stream: id}})
+	c.run(core.Second / 5)
+	c.check("stream exists after the dead letter was stored", leader.meta.Stream(id) != nil, false)
+}
+
+func TestDeletedQueueForwardsItsDeadLetters(t *testing.T) {
 	forEachLayout(t, func(c *testCluster) {
-		n := c.nodes[0]
-		for i, outcome := range slices.Repeat([]string{"stored", "target is down", "no response"}, 2) {
-			id := c.queueWithDeadLetter(false)
-			deletion := c.call(c.nodes[i/3], Ask{Put: []core.Change{{Stream: "q", IfID: id}}})
-			c.run(core.Second / 5)
-			c.check("exists during the attempt", n.meta.Stream(id) != nil, true)
-			switch outcome {
-			case "stored":
-				c.call(n, Ask{ForwardDone: &ForwardDone{Stream: id}})
-			case "target is down":
-				c.call(n, Ask{ForwardDone: &ForwardDone{Stream: id, Err: &core.ForwardError{Blocked: []core.StreamID{7}}}})
-			default:
-				c.run(deadLetterWaitMax)
+		for _, n := range c.nodes[:2] {
+			for _, targetDown := range []bool{false, true} {
+				id := c.queueWithDeadLetter(false)
+				consumer := c.subscribe(n, id, 0)
+				if targetDown {
+					c.call(c.nodes[0], Ask{ForwardDone: &ForwardDone{Stream: id, Err: errTargetDown}})
+				}
+				deletion := c.call(n, Ask{Put: []core.Change{{Stream: "q", IfID: id, KeepDeadLetters: true}, {Key: "k", Expect: core.NoRevision}}})
+				c.check("deletion at first", deletion, "waiting")
+				c.run(remnantWaitMax + core.Second/5)
+				c.check("deletion", deletion, "ok")
+				c.check("consumer", core.KindOf(consumer.err), core.NotExist)
+				c.checkRemnant(id)
 			}
-			c.run(core.Second / 5)
-			c.check(outcome, deletion, "ok")
 		}
-		conditional := []core.Change{{Stream: "q", IfID: c.queueWithDeadLetter(false)}, {Key: "k", Value: []byte{1}, Expect: core.NoRevision}}
-		c.check("with a conditional change", c.call(n, Ask{Put: conditional}), "ok")
+	})
+}
+
+func TestAutoDeleteQueueForwardsItsDeadLettersToATargetThatWasDown(t *testing.T) {
+	forEachLayout(t, func(c *testCluster) {
+		n, id := c.nodes[0], c.queueWithDeadLetter(true)
+		c.subscribe(n, id, 0)
+		c.call(n, Ask{ForwardDone: &ForwardDone{Stream: id, Err: errTargetDown}})
+		c.call(n, Ask{Detach: &core.DetachAsk{Stream: id, Consumer: core.Consumer{ID: core.ConsumerID(id)}}})
+		c.checkRemnant(id)
+	})
+}
+
+func TestDeletionLeavesNoRemnantUnlessRequested(t *testing.T) {
+	forEachLayout(t, func(c *testCluster) {
+		n, id := c.nodes[0], c.queueWithDeadLetter(false)
+		c.check("deletion", c.call(n, Ask{Put: []core.Change{{Stream: "q", IfID: id}}}), "ok")
+		c.check("stream exists", n.meta.Stream(id) != nil, false)
 	})
 }
 

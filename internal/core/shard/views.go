@@ -204,6 +204,9 @@ func (s *Shard) follow(st *core.Stream) {
 		c.Assign(s.meta.Assignment(st))
 		s.transfers.Redefined(&c.transfer, old)
 	}
+	if old := s.meta.Stream(st.ID); st.IsRemnant() && old != nil && !old.IsRemnant() {
+		s.of(st.ID).outbox.Remove(old)
+	}
 	s.meta.Publish(st)
 }
 

@@ -68,7 +68,7 @@ func (m *Manager) notify(l step.Lent) { m.Loop.Out.Lends = append(m.Loop.Out.Len
 
 // Attach adds a consumer, and calls done when the queue's leader has accepted or refused it.
 func (m *Manager) Attach(a *core.Attach, holder core.Holder, done func(error)) {
-	if def := m.Meta.Stream(a.Stream); def == nil || def.Queue == nil {
+	if def := m.Meta.Stream(a.Stream); def == nil || def.Queue == nil || def.IsRemnant() {
 		m.answer(done, &core.Error{Op: "consume", Kind: core.NotExist, Detail: "no such queue"})
 		return
 	}

@@ -296,28 +296,6 @@ func (r *Replica) Shrink() {
 	}
 }
 
-// deleteUnused deletes a queue whose last consumer has left. Meanwhile, the queue accepts no requests.
-func (d *Dispatcher) deleteUnused(r *Replica) {
-	if r.Deleting {
-		return
-	}
-	r.Deleting = true
-	epoch, t := r.Epoch, r.term
-	d.Loop.Exclusively(func() {
-		d.cfg.Put([]core.Change{{Stream: r.Def.Name, IfID: r.ID}}, func(_ core.Revision, err error) {
-			r.Deleting = err != nil && r.Leads && r.Epoch == epoch
-			if r.Deleting {
-				d.Loop.After(core.Second, func() {
-					r.Deleting = false
-					if r.term == t && r.Writable() {
-						d.deleteUnused(r)
-					}
-				})
-			}
-		})
-	})
-}
-
 // Release calls a method such as Queue.DetachNode on all queues that this node leads. It needs a control step.
 func (d *Dispatcher) Release(process core.Incarnation, release func(*queue.Queue, core.Incarnation)) {
 	d.cfg.Replicas.Notify(func(r *Replica) {

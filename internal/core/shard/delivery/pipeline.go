@@ -65,6 +65,9 @@ func (d *Dispatcher) decide(r *Replica) bool {
 	t, effects, now := r.term, &d.effects, r.Now()
 	r.Queue.Coming(r.Log.Tail().Next() - r.Next)
 	r.Queue.DeferAcks(t.batching.deadline(now))
+	if remnant, ok := core.ParseRemnant(r.Def.Name); ok {
+		r.closeRemnant(remnant.DeletedAt)
+	}
 	d.turn(r)
 	if effects.Unused && r.Def.Queue.AutoDelete || effects.Idle {
 		d.deleteUnused(r)

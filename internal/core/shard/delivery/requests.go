@@ -19,6 +19,8 @@ func (d *Dispatcher) leader(op string, id core.StreamID) (*Replica, *core.Error)
 		return nil, d.Meta.NotLeader(op, id)
 	case r.Queue == nil:
 		return nil, r.Fail(op, core.Invalid, "not a queue")
+	case r.Def.IsRemnant() && op != adoptOp:
+		return nil, r.Fail(op, core.NotExist, "the queue was deleted")
 	case !r.Ready:
 		return nil, r.Fail(op, core.Unavailable, "the new leader is not ready yet")
 	case r.Deleting:
@@ -157,10 +159,11 @@ func (d *Dispatcher) Inspect(m *core.InspectAsk, done func(core.QueueInfo, error
 	d.RPC.CallLeader(&rpc.LeaderCall{Op: "inspect", Stream: m.Stream, Body: m, Done: rpc.Decode(done, core.QueueInfo{}),
 		Local: func() bool {
 			info, err := d.InspectLocal(m)
-			if err == nil {
-				done(info, nil)
+			answered := err == nil || err.Kind == core.NotExist
+			if answered {
+				done(info, err.OrNil())
 			}
-			return err == nil
+			return answered
 		}})
 }
 
@@ -190,7 +193,7 @@ func (d *Dispatcher) Purge(m *core.PurgeAsk, done func(int64, error)) {
 	call := &rpc.LeaderCall{Op: "purge", Stream: m.Stream, Body: m, Until: d.Loop.Now.Mono + rpc.Timeout,
 		Done: rpc.Decode(func(p core.Purged, err error) { done(p.Messages, err) }, core.Purged{})}
 	call.Local = func() bool {
-		if r, err := d.active("purge", m.Stream); err != nil && err.Kind == core.NotWritable {
+		if r, err := d.active("purge", m.Stream); err != nil && (err.Kind == core.NotWritable || err.Kind == core.NotExist) {
 			done(0, err)
 			return true
 		} else if err != nil || !r.canPurge() {

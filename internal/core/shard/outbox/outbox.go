@@ -163,6 +163,8 @@ func (o *Outbox) check(a *core.Append, def *core.Stream) (err *core.Error) {
 	case err != nil || a.Copied != nil || a.Batch != nil:
 	case def == nil:
 		err = o.Meta.NotLeader("append", a.Stream)
+	case def.IsRemnant():
+		err = &core.Error{Op: "append", Name: def.Name, Kind: core.NotExist, Detail: "the stream was deleted"}
 	case a.Named == nil:
 	case o.Meta.Version < core.TrackingVersion:
 		err = core.NeedsVersion("append", core.TrackingVersion)

@@ -302,6 +302,8 @@ type testAPI struct {
 	editFound  func(core.Find, *core.Found)
 	editAnswer func(*core.ReadAnswer)
 
+	keptDeadLetters bool // by any Put; guarded by mu
+
 	mu    sync.Mutex
 	hooks map[string][]hook
 	calls [][2]string
@@ -355,6 +357,11 @@ func (a *testAPI) Log() front.Log         { return testLog{a.Core.Log(), a} }
 func (a *testAPI) Queue() front.Queue     { return testQueues{a.Core.Queue(), a} }
 
 func (c testCluster) Put(changes []core.Change, done func(core.Revision, error)) {
+	if changes[0].KeepDeadLetters {
+		c.api.mu.Lock()
+		c.api.keptDeadLetters = true
+		c.api.mu.Unlock()
+	}
 	c.api.call("put", fmt.Sprint("no-wait:", changes[0].NoWait), func() { c.Cluster.Put(changes, done) }, failWith(done))
 }
 

@@ -76,7 +76,7 @@ func (f *forwarder) deadLetter(fw *core.Forward, done func(error)) {
 
 // routeDeadLetter returns the targets of a dead letter, and whether this node knows all of them.
 func (f *forwarder) routeDeadLetter(fw *core.Forward, draw uint64) (targets []forward.Target, complete bool) {
-	vhost, name, _ := topology.CutName(fw.Stream.Name, topology.StreamPrefix)
+	vhost, name, _ := topology.CutName(core.OriginalName(fw.Stream.Name), topology.StreamPrefix)
 	target, ok := f.view.DeadLetter(fw.Stream)
 	if !ok {
 		return nil, true

@@ -80,3 +80,38 @@ func TestRandomRoutingDependsOnTheSeed(t *testing.T) {
 	equal(t, "numbers for the same seed", draws(1), draws(1))
 	equal(t, "different seeds give the same numbers", draws(1) == draws(2), false)
 }
+
+func TestDeletionKeepsDeadLettersUnlessItMustFreeSpace(t *testing.T) {
+	for _, row := range []struct {
+		command    string
+		full, kept bool
+	}{
+		{"delete q", false, true},
+		{"delete q if-unused", false, true},
+		{"delete q if-unused", true, true},
+		{"delete q", true, false},
+		{"purge q; delete q", false, false},
+	} {
+		run(t, func(f *fixture, c *conn) {
+			f.put(policyChange(`"overflow":"reject-publish","dead-letter-exchange":"none","dead-letter-strategy":"at-least-once"`))
+			c.must("queue q durable; publish - q a; consume q credit=1; reject 0; detach")
+			if row.full {
+				f.fillDisks(1)
+			}
+			c.must(row.command)
+			f.equal(fmt.Sprintf("%+v", row), f.api.keptDeadLetters, row.kept)
+		})
+	}
+}
+
+func TestRemnantRoutesDeadLettersLikeItsQueue(t *testing.T) {
+	run(t, func(f *fixture, c *conn) {
+		c.must("queue dead; exchange dlx fanout; bind dlx dead -; queue q x-dead-letter-exchange=dlx")
+		remnant := *f.queue("q").Stream
+		remnant.Name = remnant.ToRemnant(1).To
+		fw := core.Forward{Stream: &remnant, Why: core.ForwardRejected, Record: c.message(parseCommand("publish - q a")).Record}
+		c.must("delete q")
+		f.onLoop(func() { f.b.forwarder.forward(fw, func(error) {}) })
+		f.stored("dead", "a")
+	})
+}

@@ -229,7 +229,7 @@ func (op operation) deleteQueue(d QueueDeletion, ok func(int64) error) error {
 		return err
 	}
 	if b.Down(q) || q.Kind == topology.Stream { // streams ignore both conditions
-		return op.removeQueue(q, d, 0, ok)
+		return op.removeQueue(q, d, core.QueueInfo{}, ok)
 	}
 	return op.readCounts(q, func() error { return ok(0) }, func(info core.QueueInfo) error {
 		switch {
@@ -238,7 +238,7 @@ func (op operation) deleteQueue(d QueueDeletion, ok func(int64) error) error {
 		case d.IfEmpty && info.Ready+info.Delayed+info.Forwarding > 0:
 			return wire.Errorf(wire.PreconditionFailed, "queue '%s' in vhost '%s' not empty", q.Name, q.VHost)
 		}
-		return op.removeQueue(q, d, info.Ready, ok)
+		return op.removeQueue(q, d, info, ok)
 	})
 }
 
@@ -265,17 +265,17 @@ func (c *Client) checkDeletion(q *Queue, d QueueDeletion) error {
 }
 
 // removeQueue removes a queue, its bindings, and the auto-delete exchanges that have no other bindings.
-func (op operation) removeQueue(q *Queue, d QueueDeletion, messages int64, ok func(int64) error) error {
+func (op operation) removeQueue(q *Queue, d QueueDeletion, info core.QueueInfo, ok func(int64) error) error {
 	b := op.client.broker
 	changes := b.view.RemoveQueue(q)
-	if d.IfEmpty || d.IfUnused { // a conditional change does not wait for dead letters, which would outdate these checks
-		changes[0].Expect = q.Stream.Created
-	}
+	// Deleting a queue must free a full disk, which its dead letters may be waiting for.
+	needsSpace := !d.IfUnused && info.Forwarding > 0 && b.OutOfSpace(q)
+	changes[0].KeepDeadLetters = (info.DeadLettering || info.Messages() > 0) && !needsSpace
 	return op.put(changes, func(err error) error {
 		switch core.KindOf(err) {
 		case core.OK, core.NotExist:
 			b.churn.QueuesDeleted.Add(1)
-			return ok(messages)
+			return ok(info.Ready)
 		case core.Conflict: // the queue or one of the exchanges was recreated
 			return op.afterSync(func() error { return op.deleteQueue(d, ok) })
 		}

@@ -85,7 +85,7 @@ func (h *vhost) toStream(name string, id core.StreamID) []*Binding {
 // RemoveQueue gives what to change for a queue to go with its bindings, and the
 // auto-delete exchanges that had no others.
 func (v *View) RemoveQueue(q *Queue) []core.Change {
-	changes := []core.Change{{Stream: q.Stream.Name, IfID: q.Stream.ID}}
+	changes := []core.Change{{Stream: q.Stream.Name, IfID: q.Stream.ID, KeepDeadLetters: true}}
 	return v.withoutBindings(q.VHost, changes, func(h *vhost) []*Binding {
 		return h.toStream(q.Name, q.Stream.ID)
 	})
