@@ -48,6 +48,9 @@ func (c *copier) schedule() {
 
 // relocate forgets the end of a local log, and asks its leader for it.
 func (c *copier) relocate(s *stream) {
+	if c.f.streams[s.ID] != s { // it was removed, or has another name now
+		return
+	}
 	s.located, s.verified = false, 0
 	c.unlocated[s.ID], c.f.behind[s.ID] = s, s
 	c.scheduleLocate(0)

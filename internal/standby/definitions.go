@@ -177,6 +177,7 @@ func (d *definitions) streamEdits() (edits []edit) {
 		case local.Role != core.RoleFollowing:
 			d.fail(name, "the standby has a stream of its own with this name", again)
 		case s != nil && s.blocked:
+		case s == nil && d.f.rounds.removedStreams[name] != 0 && forwards(local.Queue): // a round releases it
 		case s == nil || d.f.w.originOf(local) != s.Origin:
 			edits = append(edits, edit{core.Change{Stream: name, IfID: local.ID}, again})
 			if s != nil {

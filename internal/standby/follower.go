@@ -59,6 +59,8 @@ type stream struct {
 	verified    core.Epoch  // the source's epoch in which the copy was found to be a prefix of the source
 	limit       core.Offset // how far a StateStream may be copied
 	trimmed     core.Offset
+	firstPoll   int64 // the poll that reported it under its name
+	settled     bool  // a round has applied the state of the queue as of firstPoll or later
 	seed        *Loss // a local stream with the same first records
 
 	// A stream that was deleted and created again replaces its predecessor's copy only when a round allows it,
@@ -244,7 +246,7 @@ func (f *follower) define(source sourceStream) {
 		return // the primary runs another release, or is not to be trusted
 	}
 	if s == nil {
-		s = &stream{class: class}
+		s = &stream{class: class, firstPoll: f.polls}
 		f.streams[source.ID], f.byName[source.Name], f.behind[source.ID] = s, s, s
 		f.setProblem(s, "not yet created on the standby")
 		if local := f.w.env.Lookup(source.Name); local != nil && local.Role == core.RoleFollowing {

@@ -1,7 +1,15 @@
 package standby
 
-// forwards reports whether the broker moves messages from s to other streams, as dead letters or after a delay.
-func (s *stream) forwards() bool { return s.Queue != nil && len(s.Queue.ForwardTo) > 0 }
+import "trine/internal/core"
+
+// forwards reports whether the broker moves messages from a queue to other streams, as dead letters or after a delay.
+func forwards(q *core.QueueSettings) bool { return q != nil && len(q.ForwardTo) > 0 }
+
+// copyForwards is like forwards for the local stream with a name.
+func (r *rounds) copyForwards(name string) bool {
+	local := r.f.w.env.Lookup(name)
+	return local != nil && forwards(local.Queue)
+}
 
 // targetsCopied reports whether the streams that the current round has left out lack no forwarded message. Otherwise,
 // a queue that forwards must keep its messages, because its state does not tell which ones were forwarded, or where to.
@@ -28,4 +36,60 @@ func (r *rounds) lacksOnlyDeleted(s *stream) bool {
 	}
 	unsettled := p.Queue.Unsettled
 	return p.Queue.Known >= s.progress.Committed && (len(unsettled) == 0 || unsettled[len(unsettled)-1].To < s.full.end)
+}
+
+// deadLetterSources returns a function that reports whether the copy of a deleted queue must remain, because it may be
+// the only place in this cluster that has a dead letter.
+func (r *rounds) deadLetterSources() func(name string) bool {
+	copied := len(r.current.ends) == 0 && r.targetsCopied()
+	unsettled := map[string]bool{} // without its state, a remnant cannot tell its dead letters from its other messages
+	if copied && len(r.removedStreams) > 0 {
+		for _, s := range r.f.streams {
+			if remnant, ok := core.ParseRemnant(s.Name); ok && !s.settled {
+				unsettled[remnant.Queue] = true
+			}
+		}
+	}
+	return func(name string) bool {
+		return r.f.byName[name] == nil && r.copyForwards(name) && (!copied || unsettled[name])
+	}
+}
+
+// releaseReplacements lets recreated streams replace the copies of their predecessors, and reports whether the round has
+// changed. Queues that forward go last, because the others may be their targets. They are left out while a possible
+// target is full. They wait for no other failure, because a promotion would then lose all their new messages.
+func (r *rounds) releaseReplacements() (changed bool) {
+	f, c := r.f, r.current
+	var sources, others []*stream
+	for _, id := range sortedKeys(c.ends) {
+		switch s := f.streams[id]; {
+		case s == nil || !s.blocked:
+		case r.copyForwards(s.Name):
+			sources = append(sources, s)
+		default:
+			others = append(others, s)
+		}
+	}
+	next, wait := others, false
+	if len(others) == 0 {
+		next, wait = sources, r.targetIsFull()
+	}
+	for _, s := range next {
+		if wait {
+			r.leaveOut(s)
+		} else {
+			s.blocked, s.since, f.definitions.streams[s.Name] = false, f.w.env.Now().Mono, true
+		}
+	}
+	return len(next) > 0
+}
+
+// targetIsFull reports whether the current round has left out messages for lack of space.
+func (r *rounds) targetIsFull() bool {
+	for id := range r.current.leftOut {
+		if s := r.f.streams[id]; s != nil && s.class == DataStream && s.full != nil && !r.lacksOnlyDeleted(s) {
+			return true
+		}
+	}
+	return false
 }

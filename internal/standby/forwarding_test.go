@@ -64,3 +64,71 @@ func TestDeadLetterStaysInItsQueueIfOnlyTheNextPollShowsItInTheTarget(t *testing
 	c.idle(2)
 	expectEqual(t, "settled", slices.Contains(c.operations, "adopt q"), false)
 }
+
+// newStandbyWithSource is newForwardingStandby with a function that reports whether the first copy of "q" exists.
+func newStandbyWithSource(t *testing.T) (*scriptedCluster, func() bool) {
+	c := newForwardingStandby(t)
+	first := c.streams["q"]
+	first.Queue = c.worker.follower.byName["q"].Queue
+	return c, func() bool { return c.streams["q"] != nil && c.streams["q"].ID == first.ID }
+}
+
+// recreate adds the deletion and a new declaration of a stream to a poll.
+func recreate(r *pollResponse, name string, end core.Offset) {
+	s, p := sourceNamed(name), endAt(name, end)
+	s.ID, s.Origin = s.ID+1000, s.Origin+1000
+	p.Stream = s.ID
+	r.Removed, r.Streams, r.Progress = append(r.Removed, sourceID(name)), append(r.Streams, s), append(r.Progress, p)
+}
+
+func TestDeletedQueueStaysUntilTheTargetHasItsDeadLetters(t *testing.T) {
+	for name, tt := range map[string]struct {
+		failure                    error
+		newSource, newTarget, kept bool
+	}{
+		"target works":                      {},
+		"target is full":                    {failure: errDiskFull, kept: true},
+		"target fails":                      {failure: errTransient, kept: true},
+		"recreated target fails":            {failure: errTransient, newTarget: true, kept: true},
+		"recreated source, target is full":  {failure: errDiskFull, newSource: true, kept: true},
+		"both recreated, target is full":    {failure: errDiskFull, newSource: true, newTarget: true, kept: true},
+		"recreated source, another failure": {failure: errTransient, newSource: true},
+	} {
+		c, exists := newStandbyWithSource(t)
+		c.failures["append a"] = tt.failure
+		var r pollResponse
+		if tt.newSource {
+			recreate(&r, "q", 0)
+		} else {
+			r.Removed = append(r.Removed, sourceID("q"))
+		}
+		if tt.newTarget {
+			recreate(&r, "a", 1)
+		} else {
+			r.Progress = append(r.Progress, endAt("a", 3))
+		}
+		c.poll(r)
+		c.reportRemoval("b")
+		c.idle(int(3 * leaveOutAfter / pollInterval))
+		expectEqual(t, name+": source exists", exists(), tt.kept)
+		expectEqual(t, name+": another deleted stream exists", c.streams["b"] != nil, false)
+
+		clear(c.failures)
+		c.idle(int(leaveOutAfter / pollInterval))
+		expectEqual(t, name+": source exists after catching up", exists(), false)
+		expectEqual(t, name+": successor exists", c.streams["q"] != nil, tt.newSource)
+	}
+}
+
+func TestDeletedQueueStaysUntilItsRemnantHasItsState(t *testing.T) {
+	const remnant = "deleted/1-1/q"
+	c, exists := newStandbyWithSource(t)
+	c.failures["adopt "+remnant] = errTransient
+	c.poll(pollResponse{Removed: []core.StreamID{sourceID("q")}, Streams: []sourceStream{sourceNamed(remnant)},
+		Progress: []core.Progress{queueAt(remnant, 2, core.OffsetRange{To: 1})}})
+	c.idle(4)
+	expectEqual(t, "exists before the state is applied", exists(), true)
+	clear(c.failures)
+	c.idle(4)
+	expectEqual(t, "exists afterward", exists(), false)
+}

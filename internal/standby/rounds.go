@@ -240,11 +240,16 @@ func (r *rounds) reachedEnds() bool {
 			delete(c.ends, id)
 			s.leftOutAt = 0
 		case s.diverged || s.problem != "" && r.f.lastPoll.sent.Mono-s.since > leaveOutAfter:
-			delete(c.ends, id)
-			c.leftOut[id], s.leftOutAt = true, cmp.Or(s.leftOutAt, r.f.w.checkpoint.RoundAt)
+			r.leaveOut(s)
 		}
 	}
 	return len(c.ends) == blocked
+}
+
+// leaveOut lets the current round continue without a stream.
+func (r *rounds) leaveOut(s *stream) {
+	delete(r.current.ends, s.ID)
+	r.current.leftOut[s.ID], s.leftOutAt = true, cmp.Or(s.leftOutAt, r.f.w.checkpoint.RoundAt)
 }
 
 // recordLeftOut calls next when the checkpoint names every stream that the round has left out.
@@ -283,6 +288,7 @@ func (r *rounds) dataCopied() {
 	if len(c.ends)+len(c.deleting) > 0 {
 		return
 	}
+	c.failed = c.failed || len(r.removedStreams) > 0 // a switch must not bring back a deleted queue
 	c.step = copyingState
 	for id, p := range c.state.progress {
 		if s := f.streams[id]; s != nil && s.class == StateStream && !s.blocked {
@@ -295,15 +301,12 @@ func (r *rounds) dataCopied() {
 
 // releaseDeletions schedules the deletions that the current round's ends cover, and reports whether there are any.
 func (r *rounds) releaseDeletions() (released bool) {
-	f, c, d := r.f, r.current, &r.f.definitions
-	for id := range c.ends {
-		if s := f.streams[id]; s != nil && s.blocked {
-			s.blocked, s.since, d.streams[s.Name], released = false, f.w.env.Now().Mono, true, true
-		}
-	}
+	c, d := r.current, &r.f.definitions
+	released = r.releaseReplacements()
+	keeps := r.deadLetterSources()
 	for name, poll := range r.removedStreams {
 		// A stream that was created and removed again in the meantime has kept the round from deleting the first copy.
-		if poll < c.poll.number || c.final != 0 || slices.Contains(c.deleting, name) {
+		if (poll < c.poll.number || c.final != 0) && !keeps(name) || slices.Contains(c.deleting, name) {
 			delete(r.removedStreams, name)
 			d.streams[name], c.deleting, released = true, append(c.deleting, name), true
 		}
@@ -334,7 +337,7 @@ func (r *rounds) settleAll(class Class) {
 	for _, id := range sortedKeys(c.state.progress) {
 		switch s, p := f.streams[id], c.state.progress[id]; {
 		case s == nil || s.class != class:
-		case s.forwards() && !targetsCopied:
+		case forwards(s.Queue) && !targetsCopied:
 			r.postpone(p)
 		case c.leftOut[id] || !s.reached(p.Committed):
 			r.postpone(p)
@@ -373,6 +376,8 @@ func (r *rounds) settle(s *stream, p core.Progress, done func()) {
 			r.postpone(p)
 		} else if p.Queue == nil {
 			s.trimmed = max(s.trimmed, p.Start)
+		} else if s.full == nil && r.current.state.poll.number >= s.firstPoll {
+			s.settled = true
 		}
 		done()
 	}

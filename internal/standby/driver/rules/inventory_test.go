@@ -104,6 +104,7 @@ func TestStreamsAndDocumentsAreClassified(t *testing.T) {
 		"rocket/offsets": {state, none}, "rocket/lite.state/orders": {state, state},
 		"rocket/RMQ_SYS_TRANS_OP_HALF_TOPIC/broker-1/0": {state, none}, "rocket/SCHEDULE_TOPIC_XXXX/broker-1/2": {data, none},
 		"amqp/q/%2F/orders": {data, data}, "amqp/q/%2F/mail": {data, none}, "amqp/d/%2F/orders": {data, none}, "drill/1": {none, none},
+		"deleted/7-1/amqp/q/%2F/orders": {data, data}, "deleted/7-1/amqp/q/%2F/mail": {data, none},
 	} {
 		if got := [2]standby.Class{whole.Class(name), selection.Class(name)}; got != want {
 			t.Errorf("stream %s: got the classes %v, want %v", name, got, want)

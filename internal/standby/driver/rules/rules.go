@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"trine/internal/backup"
+	"trine/internal/core"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/service/monitor"
@@ -110,6 +111,7 @@ func (r *Rules) Whole() (whole bool, local []string) {
 
 // Class implements standby.Rules.
 func (r *Rules) Class(stream string) standby.Class {
+	stream = core.OriginalName(stream)
 	switch t, _ := streamTreatment(stream); {
 	case t == interop.Local || !r.o.Choice.SelectsStream(stream):
 		return standby.NotCopied
