@@ -235,7 +235,7 @@ func (op operation) deleteQueue(d QueueDeletion, ok func(int64) error) error {
 		switch {
 		case d.IfUnused && len(info.Consumers) > 0:
 			return wire.Errorf(wire.PreconditionFailed, "queue '%s' in vhost '%s' in use", q.Name, q.VHost)
-		case d.IfEmpty && info.Messages() > 0:
+		case d.IfEmpty && info.Ready+info.Delayed+info.Forwarding > 0:
 			return wire.Errorf(wire.PreconditionFailed, "queue '%s' in vhost '%s' not empty", q.Name, q.VHost)
 		}
 		return op.removeQueue(q, d, info, ok)

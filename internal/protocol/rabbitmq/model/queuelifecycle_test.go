@@ -67,13 +67,6 @@ func TestDeleteIfEmptyKeepsAnyMixOfReadyAndDelayedMessages(t *testing.T) {
 	})
 }
 
-func TestDeleteIfEmptyKeepsUnacknowledgedMessages(t *testing.T) {
-	run(t, func(f *fixture, c *conn) {
-		c.must("queue q; publish - q a; consume q credit=1")
-		c.script("inspect q", "q: 0 ready*", "delete q if-empty", "PRECONDITION_FAILED - * not empty")
-	})
-}
-
 func TestQueueHasItsSettingsWithoutALaterAlteration(t *testing.T) {
 	run(t, func(f *fixture, c *conn) {
 		c.must("queue s x-queue-type=stream x-max-age=2s x-max-length-bytes=5000; queue q x-queue-type=quorum")
