@@ -51,7 +51,7 @@ func (c *config) memoryMaxOf(machine int64) (int64, error) {
 	n, err := strconv.ParseFloat(digits, 64)
 	unit := strings.ToLower(strings.TrimSpace(s[len(digits):]))
 	if unit == "%" {
-		if err != nil || n <= 0 || n > 100 {
+		if err != nil || math.IsNaN(n) || n <= 0 || n > 100 {
 			return 0, fmt.Errorf("invalid --memory-max %q: a percentage must be above 0%% and at most 100%%", c.MemoryMax)
 		}
 		return int64(float64(machine) * n / 100), nil

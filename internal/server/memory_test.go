@@ -29,7 +29,7 @@ func TestMemoryMaxTakesSizesAndShares(t *testing.T) {
 			t.Errorf("%q is %d, %v, not %d", text, got, err, want)
 		}
 	}
-	for _, text := range []string{"", "much", "0%", "101%", "-1GB", "2XB", "1MB", "NaN", "1e300", "GB", "5 % 5"} {
+	for _, text := range []string{"", "much", "0%", "101%", "-1GB", "2XB", "1MB", "NaN", "NaN%", "1e300", "GB", "5 % 5"} {
 		c := config{MemoryMax: text}
 		if got, err := c.memoryMax(); err == nil || !strings.Contains(err.Error(), "--memory-max") {
 			t.Errorf("%q is taken for %d bytes, %v", text, got, err)
