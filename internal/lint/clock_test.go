@@ -22,7 +22,7 @@ var systemClockUsers = map[string]string{
 	"protocol/rabbitmq/shovel.transform":        "an informational header, as a client would set it",
 	"protocol/rocketmq/interop.write":           "the born timestamp, as a client would set it",
 	"protocol/rocketmq/nameserver.NewHerald":    "identifies the process",
-	"protocol/rocketmq/proxy.pollingTime":       "the deadline of a context",
+	"protocol/rocketmq/proxy.timeLeft":          "the deadline of a context",
 }
 
 var deadlineSetter = regexp.MustCompile(`^Set(Read|Write)?Deadline$`)

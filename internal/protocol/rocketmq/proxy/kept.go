@@ -67,8 +67,8 @@ func deliveryOf(group, topic string, r *receipt) delivery {
 func (k *kept) add(call context.Context, from pollSource, rs []receipt) {
 	now := k.c.s.o.Clock().Mono
 	sent := &sentResponse{conn: linkOf(call).activity, at: now, confirmBy: now + transitMax}
-	if deadline, ok := call.Deadline(); ok {
-		sent.confirmBy = now + min(transitMax, core.Time(time.Until(deadline)-answerIn))
+	if left, ok := timeLeft(call); ok {
+		sent.confirmBy = now + min(transitMax, core.Time(left-answerIn))
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -88,18 +88,24 @@ const defaultRequestTimeout = 3 * time.Second
 // pollingTime returns how long a call may wait for messages. Older clients send no long_polling_timeout; their
 // deadline is the sum of that and their request timeout.
 func (c *client) pollingTime(ctx context.Context, ask *v2.ReceiveMessageRequest, minimum time.Duration) time.Duration {
-	deadline, hasDeadline := ctx.Deadline()
+	left, hasDeadline := timeLeft(ctx)
 	wait := pollMax
 	if ask.LongPollingTimeout != nil {
 		wait = ask.LongPollingTimeout.AsDuration()
 	} else if hasDeadline {
-		wait = time.Until(deadline) - cmp.Or(c.currentSettings().GetRequestTimeout().AsDuration(), defaultRequestTimeout)/2
+		wait = left - cmp.Or(c.currentSettings().GetRequestTimeout().AsDuration(), defaultRequestTimeout)/2
 	}
 	wait = min(max(wait, minimum), pollMax)
 	if hasDeadline {
-		wait = min(wait, time.Until(deadline)-answerIn)
+		wait = min(wait, left-answerIn)
 	}
 	return wait
+}
+
+// timeLeft returns the time until the deadline of a call, and whether it has one.
+func timeLeft(call context.Context) (time.Duration, bool) {
+	deadline, ok := call.Deadline()
+	return time.Until(deadline), ok
 }
 
 // taking is what a consumer wants to take.
