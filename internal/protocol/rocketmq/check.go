@@ -138,8 +138,36 @@ func (t *transactions) check(h *halves, now core.Now) {
 	}
 }
 
+// remoteCheckEvery is how often a transaction's check prefers other nodes, which may have the only working producers.
+const remoteCheckEvery = 3
+
+// rotateForCheck returns the recipients in the order in which the check with the given number tries them. Each check
+// starts at the next one, so that a producer that hangs cannot use up all checks.
+func rotateForCheck[T any](recipients []T, number int64) []T {
+	if len(recipients) == 0 || number < 1 {
+		return recipients
+	}
+	first := (number - 1) % int64(len(recipients))
+	return slices.Concat(recipients[first:], recipients[:first])
+}
+
 // deliverCheck sends a check to a producer on this node or another. readable reports whether the message was found.
 func (t *transactions) deliverCheck(h *halves, c pendingCheck, done func(reached, readable bool)) {
+	if c.number%remoteCheckEvery != 0 || t.f.o.Nodes == nil {
+		t.deliverCheckLocalFirst(h, c, done)
+		return
+	}
+	go func() { // it ends within checkMax
+		if t.f.checkElsewhere(h.half, c.at, c.number) {
+			done(true, true)
+			return
+		}
+		t.deliverCheckLocalFirst(h, c, done)
+	}()
+}
+
+// deliverCheckLocalFirst is like deliverCheck, but uses other nodes only if this one has no producer.
+func (t *transactions) deliverCheckLocalFirst(h *halves, c pendingCheck, done func(reached, readable bool)) {
 	t.fetchHalf(h, c.at, func(m *content, stamp core.Stamp, err error) {
 		switch {
 		case err != nil:
@@ -202,7 +230,7 @@ func (t *transactions) ask(q *topology.Queue, at core.Offset, number int64, stam
 	if numbered := wire.AppendProp(props, wire.PropCheckTimes, strconv.FormatInt(number, 10)); number > 0 && len(numbered) <= wire.PropsBytesMax {
 		props = numbered
 	}
-	for _, c := range t.f.producersOf(group) {
+	for _, c := range rotateForCheck(t.f.producersOf(group), number) {
 		sent := false
 		c.Locked(func(core.Now) {
 			if !c.producers[group] || t.f.acl.Later(&c.guard)(topic, auth.Write) != nil {

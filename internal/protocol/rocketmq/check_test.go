@@ -1,13 +1,19 @@
 package rocketmq
 
 import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"net/netip"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front/fronttest"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/auth"
 )
 
 const (
@@ -41,6 +47,45 @@ func TestOnlyChecksThatReachAProducerAreCounted(t *testing.T) {
 	}
 	wantCode(t, r.ask(wire.UpdateBrokerConfig, nil, "rejectTransactionMessage=true"), wire.Success)
 	wantCode(t, r.put("t", 0, halfProps, "half"), wire.NoPermission)
+}
+
+func TestUnansweredChecksReachTheOtherProducers(t *testing.T) {
+	for _, c := range []struct{ local, remote int }{{3, 0}, {0, 2}, {1, 1}, {2, 2}} {
+		t.Run(fmt.Sprintf("%d local and %d remote", c.local, c.remote), func(t *testing.T) {
+			b := fronttest.New(fronttest.RealTime())
+			s := serveOn(t, b, Options{Nodes: auth.NewNodes(b.Cluster(), nil)})
+			r := s.raw(t)
+			wantCode(t, r.ask(wire.UpdateBrokerConfig, nil, "transactionTimeOut=0\ntransactionCheckInterval=10\ntransactionCheckMax=6"), wire.Success)
+			s.makeTopic(t, "t", 1)
+			nodes, checks := b.Cluster().Nodes(), make([]atomic.Int64, c.remote+c.local)
+			for i := range c.remote {
+				peer := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { checks[i].Add(1) }))
+				t.Cleanup(peer.Close)
+				nodes = append(nodes, core.NodeInfo{Peer: core.Peer{Node: core.NodeID(i + 2)}, Alive: true,
+					Addresses: map[string]string{topology.AddressName: s.addr, auth.HTTPName: peer.Listener.Addr().String()}})
+			}
+			b.SetNodes(nodes)
+			producers := make([]*raw, c.local)
+			for i := range producers {
+				producers[i] = s.raw(t)
+				wantCode(t, producers[i].ask(wire.HeartBeat, nil, producerBeat), wire.Success)
+			}
+			wantCode(t, r.put("t", 0, halfProps, "half"), wire.Success)
+			s.awaitAbandoned(t)
+			for i, p := range producers {
+				p.ask(wire.GetBrokerConfig, nil, "") // collects the checks
+				checks[c.remote+i].Store(int64(len(p.pushed)))
+			}
+			total := 0
+			for i := range checks {
+				total += int(checks[i].Load())
+				if checks[i].Load() == 0 {
+					t.Errorf("producer %d got no check before the transaction was abandoned", i)
+				}
+			}
+			equal(t, "checks", total, 6)
+		})
+	}
 }
 
 func TestOrphanIsAbandonedWithoutBeingShownToOtherUsers(t *testing.T) {

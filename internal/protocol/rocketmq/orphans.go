@@ -27,10 +27,13 @@ func (f *Front) checkElsewhere(q *topology.Queue, at core.Offset, number int64) 
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), checkMax)
 	defer cancel()
+	var others []core.NodeInfo
 	for _, n := range f.core.Cluster().Nodes() {
-		if _, serves := n.Addresses[topology.AddressName]; n.Self || !n.Reachable() || !serves {
-			continue
+		if _, serves := n.Addresses[topology.AddressName]; serves && !n.Self && n.Reachable() {
+			others = append(others, n)
 		}
+	}
+	for _, n := range rotateForCheck(others, number) {
 		_, err := f.o.Nodes.Ask(ctx, n, http.MethodPost, fmt.Sprintf("%s?queue=%d&offset=%d&check=%d", CheckPath, q.Number, at, number))
 		if err == nil {
 			return true
