@@ -127,7 +127,7 @@ func (a *Admin) remove(c *side, r *http.Request, m Remove) (any, error) {
 	if l.State != "removed" {
 		err = await.Operate(r.Context(), c.Members(), core.Operation{Remove: &core.Removal{Node: m.Node, Force: m.Force}})
 	}
-	if err != nil {
+	if err != nil && core.KindOf(err) != core.NotExist { // a concurrent request may have removed it
 		return nil, err
 	}
 	return c.leaving(r.Context(), m.Node, false)

@@ -187,6 +187,9 @@ func (l *leave) drain() error {
 	defer stop()
 	moved, answered := time.Now(), time.Now()
 	for {
+		if left.State == "alive" {
+			return fmt.Errorf("node %d: %w", l.node, errDrainCanceled)
+		}
 		l.say(&left)
 		switch {
 		case left.Empty:
@@ -217,6 +220,11 @@ func (l *leave) drain() error {
 		left = next
 	}
 }
+
+var errDrainCanceled = errors.New("the drain was canceled with trine node undrain")
+
+// drainBlockedError is returned if none of the remaining replicas can be moved.
+type drainBlockedError struct{ error }
 
 // drainInterruptedError is returned if the user stops waiting for a drain.
 type drainInterruptedError struct{ node core.NodeID }
@@ -298,7 +306,7 @@ func (l *leave) stuck(left *admin.Leaving) error {
 			left.Node)
 	}
 	fmt.Fprintf(&b, "\n  - cancel with trine node undrain %d", left.Node)
-	return errors.New(b.String())
+	return drainBlockedError{errors.New(b.String())}
 }
 
 // remove drains the node and ends its membership.
@@ -307,13 +315,19 @@ func (l *leave) remove() error {
 	if err != nil {
 		return err
 	}
+	hasData := false
 	for _, n := range all {
+		hasData = hasData || n.Node == l.node && n.State != "dead" && !n.Witness
 		if n.Node == l.node && n.State == "removed" {
 			term.Printf("Node %d has already been removed.\n", l.node)
 			return nil
 		}
 	}
-	if err := l.drain(); err != nil && (!l.force || errors.As(err, new(drainInterruptedError))) {
+	switch err := l.drain(); {
+	case err == nil:
+	case !l.force || errors.As(err, new(drainInterruptedError)) || errors.Is(err, errDrainCanceled):
+		return err
+	case hasData && !errors.As(err, new(drainBlockedError)): // after a timeout, for example, the data can still be moved
 		return err
 	}
 	var left admin.Leaving

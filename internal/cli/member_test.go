@@ -42,14 +42,18 @@ func TestBlockedDrainSuggestsTheRemedyForEitherWording(t *testing.T) {
 }
 
 // forceRemoval runs trine node remove 3 --force against a server whose drain never gets past left. The server calls
-// polled when the command asks for its progress.
+// polled when the command asks for its progress. Without left.Node, the request to drain times out.
 func forceRemoval(left admin.Leaving, polled func()) (removed bool, err error) {
 	var requested atomic.Bool
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var response any = left
 		switch strings.TrimPrefix(r.URL.Path, "/api/trine/v1/") {
 		case "nodes":
-			response = []any{}
+			response = []any{map[string]any{"node": 3, "state": left.State}}
+		case "nodes/drain":
+			if left.Node == 0 {
+				w.WriteHeader(http.StatusGatewayTimeout)
+			}
 		case "nodes/leaving":
 			polled()
 		case "nodes/remove":
@@ -85,6 +89,21 @@ func TestForcedRemovalStopsWaitingIfNoDataCanBeMoved(t *testing.T) {
 	for _, left := range []admin.Leaving{{Node: 3, State: "dead", Copies: 1, Moving: 1}, {Node: 3, State: "draining", Votes: 1}} {
 		if removed, err := forceRemoval(left, func() {}); !removed || err != nil {
 			t.Errorf("%+v: removed = %v, error = %v; want a removal", left, removed, err)
+		}
+	}
+}
+
+func TestFailedOrCanceledDrainKeepsARunningNode(t *testing.T) {
+	for name, c := range map[string]struct {
+		left    admin.Leaving
+		removed bool
+	}{
+		"canceled":                   {admin.Leaving{Node: 3, State: "alive", Empty: true}, false},
+		"timeout":                    {admin.Leaving{State: "alive"}, false},
+		"timeout with a failed node": {admin.Leaving{State: "dead"}, true},
+	} {
+		if removed, err := forceRemoval(c.left, func() {}); removed != c.removed || (err == nil) != c.removed {
+			t.Errorf("%s: removed = %v, error = %v", name, removed, err)
 		}
 	}
 }
