@@ -148,6 +148,8 @@ type backupFile struct {
 	*os.File
 	path string // "-": the standard output
 	size int64
+
+	started time.Time // zero if the user has specified the file name
 }
 
 func openBackup(to string, now time.Time) (*backupFile, error) {
@@ -158,22 +160,28 @@ func openBackup(to string, now time.Time) (*backupFile, error) {
 		}
 		return &backupFile{File: out, path: to}, nil
 	}
+	var started time.Time
 	if i, err := os.Stat(to); err == nil && i.IsDir() || strings.HasSuffix(to, "/") {
 		if err := os.MkdirAll(to, 0o700); err != nil {
 			return nil, err
 		}
-		dir := to
-		for taken := true; taken; now = now.Add(time.Second) {
-			to = filepath.Join(dir, backup.FileName(now))
-			_, err := os.Lstat(to)
-			taken = err == nil
-		}
+		to, started = unusedBackupPath(to, now), now
 	}
 	if _, err := os.Lstat(to); !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s already exists; specify another file or a directory", to)
 	}
 	f, err := os.CreateTemp(filepath.Dir(to), "."+filepath.Base(to)+".*.part") // readable by its owner alone
-	return &backupFile{File: f, path: to}, err
+	return &backupFile{File: f, path: to, started: started}, err
+}
+
+// unusedBackupPath returns the path for a backup in a directory, with the first unused timestamp from t on.
+func unusedBackupPath(dir string, t time.Time) string {
+	for ; ; t = t.Add(time.Second) {
+		path := filepath.Join(dir, backup.FileName(t))
+		if _, err := os.Lstat(path); err != nil {
+			return path
+		}
+	}
 }
 
 func (f *backupFile) Write(b []byte) (int, error) {
@@ -190,7 +198,13 @@ func (f *backupFile) keep() error {
 	if err := errors.Join(f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	if err := os.Link(f.Name(), f.path); err != nil && !errors.Is(err, errors.ErrUnsupported) && !errors.Is(err, syscall.EPERM) {
+	err := os.Link(f.Name(), f.path)
+	for errors.Is(err, fs.ErrExist) && !f.started.IsZero() { // another backup started in the same second
+		f.started = f.started.Add(time.Second)
+		f.path = unusedBackupPath(filepath.Dir(f.path), f.started)
+		err = os.Link(f.Name(), f.path)
+	}
+	if err != nil && !errors.Is(err, errors.ErrUnsupported) && !errors.Is(err, syscall.EPERM) {
 		return fmt.Errorf("failed to rename the backup file: %w", err)
 	} else if err != nil { // of file systems without links
 		if err := os.Rename(f.Name(), f.path); err != nil {
