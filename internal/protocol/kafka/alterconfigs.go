@@ -45,7 +45,8 @@ func (c *Conn) alter(as []alteration, validateOnly bool, ended func(i int, err e
 				end(i, err)
 				continue
 			}
-			c.f.core.Cluster().Put(cs, func(_ core.Revision, err error) { c.later(func() { end(i, err) }) })
+			replan := func() ([]core.Change, error) { return c.f.planAlteration(&as[i], nil) }
+			c.putRetrying(cs, replan, conflictRetries, func(err error) { end(i, err) })
 		}
 		parts.done()
 	})

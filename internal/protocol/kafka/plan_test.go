@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -47,5 +48,31 @@ func TestNewPartitionsCanHaveReplicasOnNodesThatAreDown(t *testing.T) {
 		if r, err := request.RequestWith(ctx, client); err != nil || r.Topics[0].ErrorCode != c.want {
 			t.Errorf("add a partition on %v: got %+v, %v; want error code %d", c.nodes, r, err, c.want)
 		}
+	}
+}
+
+func TestTopicChangesAreRetriedAfterAConflict(t *testing.T) {
+	p := newPeer(t, Config{})
+	p.make("t", 1, nil)
+	var puts atomic.Int32
+	p.b.Fail(func(verb, key string) error {
+		if verb == "put" && key == topicKey("t") && puts.Add(1)%2 == 1 {
+			return &core.Error{Op: verb, Name: key, Kind: core.Conflict}
+		}
+		return nil
+	})
+	if message := p.setConfigs("t", "retention.ms=1000"); message != "" {
+		t.Errorf("alter: %s", message)
+	}
+	grow := &kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: 2}}}
+	if code := ask[*kmsg.CreatePartitionsResponse](p, grow, 1).Topics[0].ErrorCode; code != errcode.None {
+		t.Errorf("add partitions: error code %d", code)
+	}
+	if _, err := p.f.replanRemoval(&topic{name: "t"}); err == nil {
+		t.Error("a retry would delete a topic with another ID")
+	}
+	remove := &kmsg.DeleteTopicsRequest{TopicNames: []string{"t"}}
+	if code := ask[*kmsg.DeleteTopicsResponse](p, remove, 1).Topics[0].ErrorCode; code != errcode.None {
+		t.Errorf("delete: error code %d", code)
 	}
 }

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -117,21 +118,61 @@ func (c *Conn) deleteTopics(r *request, q *kmsg.DeleteTopicsRequest) {
 				end(i, err)
 				continue
 			}
-			c.f.removeTopic(found, func(err error) { c.later(func() { end(i, err) }) })
+			replan := func() ([]core.Change, error) { return c.f.replanRemoval(found) }
+			c.putRetrying(found.removal(), replan, conflictRetries, func(err error) { end(i, err) })
 		}
 		parts.done()
 	})
 }
 
-// removeTopic removes a topic. done is called by the node's loop.
-func (f *Front) removeTopic(t *topic, done func(error)) {
+// removal returns the changes that delete a topic.
+func (t *topic) removal() []core.Change {
 	cs := []core.Change{{Key: topicKey(t.name), Expect: t.revision}}
 	for _, p := range t.parts {
 		if s := p.stream.Load(); s != nil {
 			cs = append(cs, core.Change{Stream: s.Name, IfID: s.ID})
 		}
 	}
-	f.core.Cluster().Put(cs, func(_ core.Revision, err error) { done(err) })
+	return cs
+}
+
+// replanRemoval returns the changes that delete a topic that has changed, but never a new topic with its name.
+func (f *Front) replanRemoval(old *topic) ([]core.Change, error) {
+	t := f.topics.get(old.name)
+	if t == nil || t.id != old.id {
+		return nil, faultf(errcode.UnknownTopicOrPartition, "This server does not host this topic-partition.")
+	}
+	return t.removal(), t.unchangeable()
+}
+
+// conflictRetries is how often an administrative change is retried after concurrent ones.
+const conflictRetries = 100
+
+// putRetrying applies changes, and calls done under the lock. After a conflict, it gets new changes from replan. Clients
+// do not expect conflicts, because Kafka's controller applies one change at a time.
+func (c *Conn) putRetrying(changes []core.Change, replan func() ([]core.Change, error), retries int, done func(error)) {
+	retry := func(err error) {
+		var next []core.Change
+		if err == nil {
+			next, err = replan()
+		}
+		if err != nil || len(next) == 0 {
+			done(err)
+			return
+		}
+		c.putRetrying(next, replan, retries-1, done)
+	}
+	c.f.core.Cluster().Put(changes, func(_ core.Revision, err error) {
+		c.later(func() {
+			failed, _ := errors.AsType[*core.Error](err)
+			// The first change is that of the settings. A conflict of a partition, such as a mode change, can last.
+			if failed != nil && failed.Kind == core.Conflict && failed.Name == changes[0].Key && retries > 0 {
+				c.certain(false, retry)
+				return
+			}
+			done(err)
+		})
+	})
 }
 
 // createPartitions adds partitions to topics.
@@ -161,7 +202,8 @@ func (c *Conn) createPartitions(r *request, q *kmsg.CreatePartitionsRequest) {
 				end(i, err)
 				continue
 			}
-			c.f.core.Cluster().Put(cs, func(_ core.Revision, err error) { c.later(func() { end(i, err) }) })
+			replan := func() ([]core.Change, error) { return c.f.planPartitions(t) }
+			c.putRetrying(cs, replan, conflictRetries, func(err error) { end(i, err) })
 		}
 		parts.done()
 	})

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"slices"
 
 	"trine/internal/core"
 	"trine/internal/front"
@@ -21,17 +22,40 @@ func (s *Service) View() *topology.View { return s.view }
 func (s *Service) ClusterName() string { return s.o.Cluster }
 
 // PutTopic creates or changes a topic at the brokers of wishes. An attribute whose name starts with "-" is removed.
-func (s *Service) PutTopic(ctx context.Context, name string, wishes []topology.Wish, attributes map[string]string) error {
+// Only the differences between base and wishes are applied, which preserves concurrent changes.
+func (s *Service) PutTopic(ctx context.Context, base *topology.Topic, wishes []topology.Wish, attributes map[string]string) error {
+	name := base.Name
 	t := settings{Name: name, Attributes: attributes}
 	if _, why := t.validate(); why != "" {
 		return &core.Error{Op: "configure topic", Name: name, Kind: core.Invalid, Detail: why}
 	}
-	change := &topology.Change{Topic: name, Wishes: wishes, Alter: func(d *topology.TopicDoc) {
+	rebased := slices.Clone(wishes)
+	change := &topology.Change{Topic: name, Wishes: rebased, Alter: func(d *topology.TopicDoc) {
+		for i, w := range wishes {
+			rebased[i] = rebase(w, base.Doc.Part(w.Group), d.Part(w.Group))
+		}
 		d.Attributes = alterAttributes(d.Attributes, attributes)
 	}}
 	return front.AwaitDone(ctx, func(done func(error)) {
 		s.putTopic(change, audited(audit.EffectsOf(ctx), done, s.topicRecord(name, wishes, attributes)))
 	})
+}
+
+// rebase returns w with the current values in the fields in which it equals base.
+func rebase(w topology.Wish, base, current *topology.PartDoc) topology.Wish {
+	if base == nil || current == nil {
+		return w
+	}
+	if w.Read == base.Read {
+		w.Read = current.Read
+	}
+	if w.Write == base.Write {
+		w.Write = current.Write
+	}
+	if w.Perm == base.Perm {
+		w.Perm = current.Perm
+	}
+	return w
 }
 
 // RemoveTopic deletes a topic's queues at one broker, and the offsets of all groups in them.

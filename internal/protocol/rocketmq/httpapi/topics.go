@@ -186,7 +186,7 @@ func (s *server) putTopic(r *httpjson.Request, t *topology.Topic, ask *Topic) er
 		}
 		wishes = append(wishes, wish)
 	}
-	return s.admin.PutTopic(r.Context(), t.Name, wishes, attributes)
+	return s.admin.PutTopic(r.Context(), t, wishes, attributes)
 }
 
 // checkNewBroker returns an error if a broker cannot be given queues.
