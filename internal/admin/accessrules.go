@@ -26,7 +26,7 @@ func (a *Admin) routeAccessRules() {
 		}
 		return result, err
 	})))
-	a.mux.HandleFunc("POST "+path+"/check-login", a.serve(auth.Admin, withBody(checkLogin)))
+	a.mux.HandleFunc("POST "+path+"/check-login", a.serve(auth.Admin, checkLogin))
 	a.mux.HandleFunc("POST "+path, a.serve(auth.Alter, withBody(createRules)))
 	a.mux.HandleFunc("DELETE "+path, a.serve(auth.Alter, deleteRules))
 }
@@ -43,7 +43,11 @@ func readRules(read func(*auth.Gate, *acls.Selector) (any, error)) func(*side, *
 	}
 }
 
-func checkLogin(c *side, r *http.Request, body acls.LoginCheck) (any, error) {
+func checkLogin(c *side, r *http.Request) (any, error) {
+	var body acls.LoginCheck
+	if err := decode(r, &body); err != nil {
+		return nil, err
+	}
 	return readRules(func(g *auth.Gate, s *acls.Selector) (any, error) {
 		return acls.CheckLogin(r.Context(), g, s, body.Password)
 	})(c, r)

@@ -7,6 +7,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/service/auth"
+	"trine/internal/service/httpjson"
 	"trine/internal/service/monitor"
 )
 
@@ -44,7 +45,7 @@ func (a *Admin) group(c *side, v *monitor.Viewer, r *http.Request) (any, error) 
 // resetGroup has a group go on from elsewhere. That needs what a client needs to commit.
 func (a *Admin) resetGroup(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
 	var ask monitor.Reset
-	if err := decode(r, &ask); err != nil {
+	if err := c.decodeChange(r, &ask); err != nil {
 		return nil, err
 	}
 	needs := []auth.Need{{Resource: auth.Resource{Type: auth.Group, Name: ask.Name}, Op: auth.Read}}
@@ -62,6 +63,9 @@ func (a *Admin) resetGroup(c *side, v *monitor.Viewer, r *http.Request) (any, er
 }
 
 func (a *Admin) deleteGroup(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
+	if err := httpjson.BeginChange(r, c.Cluster()); err != nil {
+		return nil, err
+	}
 	q := r.URL.Query()
 	name, p := q.Get("name"), sharing.Protocol(q.Get("protocol"))
 	if err := c.allows(r, v, auth.Need{Resource: auth.Resource{Type: auth.Group, Name: name}, Op: auth.Delete}); err != nil {

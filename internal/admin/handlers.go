@@ -96,11 +96,11 @@ func prepareError(w http.ResponseWriter, err error) (status int) {
 	return httpjson.Status(err)
 }
 
-// withBody returns a handler that decodes the request's JSON body, and passes it to fn.
+// withBody returns a handler that decodes the JSON body of a change, and passes it to fn.
 func withBody[T any](fn func(*side, *http.Request, T) (any, error)) func(*side, *http.Request) (any, error) {
 	return func(c *side, r *http.Request) (any, error) {
 		var body T
-		if err := decode(r, &body); err != nil {
+		if err := c.decodeChange(r, &body); err != nil {
 			return nil, err
 		}
 		return fn(c, r, body)
@@ -108,6 +108,14 @@ func withBody[T any](fn func(*side, *http.Request, T) (any, error)) func(*side, 
 }
 
 func decode(r *http.Request, v any) error { return httpjson.Decode(r.Body, v) }
+
+// decodeChange is like decode for an administrative change. See httpjson.BeginChange.
+func (s *side) decodeChange(r *http.Request, v any) error {
+	if err := decode(r, v); err != nil {
+		return err
+	}
+	return httpjson.BeginChange(r, s.Cluster())
+}
 
 // number reads a parameter that is one.
 func number(q url.Values, name string, none int64) (int64, error) {

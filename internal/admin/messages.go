@@ -100,7 +100,7 @@ type Purged struct {
 
 func (a *Admin) purge(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
 	var ask Named
-	if err := decode(r, &ask); err != nil {
+	if err := c.decodeChange(r, &ask); err != nil {
 		return nil, err
 	}
 	o, err := c.named(r, v, ask.query())
@@ -148,7 +148,7 @@ const movesFor = 7 * time.Second
 
 func (a *Admin) moveMessages(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
 	var ask MoveMessages
-	if err := decode(r, &ask); err != nil {
+	if err := c.decodeChange(r, &ask); err != nil {
 		return nil, err
 	}
 	var of [2]*monitor.Object

@@ -77,9 +77,16 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	status := http.StatusNoContent
 	var t Topic
 	var err error
+	r.Body = io.NopCloser(io.LimitReader(r.Body, bodyMax))
 	if r.Method == http.MethodPost || r.Method == http.MethodPatch {
-		if err := httpjson.Decode(io.LimitReader(r.Body, bodyMax), &t); err != nil {
+		if err := httpjson.Decode(r.Body, &t); err != nil {
 			problem(w, http.StatusBadRequest, err)
+			return
+		}
+	}
+	if r.Method != http.MethodGet {
+		if err := httpjson.BeginChange(r, s.Cluster); err != nil {
+			problem(w, httpjson.Status(err), err)
 			return
 		}
 	}

@@ -53,7 +53,7 @@ func (s *server) authorize(r *httpjson.Request, of auth.Type, name string, op au
 // sync waits for changes that were made through other nodes. Without a majority, reads use the last known state.
 func (s *server) sync(r *httpjson.Request) error {
 	if r.Method != http.MethodGet {
-		return front.Agreed(r.Context(), s.cluster)
+		return httpjson.BeginChange(r.Request, s.cluster)
 	}
 	_ = front.Refresh(r.Context(), s.cluster)
 	return nil

@@ -1,0 +1,29 @@
+package httpjson
+
+import (
+	"context"
+	"io"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"trine/internal/front/fronttest"
+)
+
+func TestChangeBeginsOnlyWhileTheClientWaits(t *testing.T) {
+	b := fronttest.New()
+	defer b.Close()
+	ctx, leave := context.WithCancel(t.Context())
+	sent := strings.NewReader("{}")
+	r := httptest.NewRequestWithContext(ctx, "POST", "/", sent)
+	if err := BeginChange(r, b.Cluster()); err != nil || sent.Len() != 0 {
+		t.Errorf("got %v with %d unread bytes, want neither", err, sent.Len())
+	}
+	if body, _ := io.ReadAll(r.Body); string(body) != "{}" {
+		t.Errorf("the handler gets the body %q", body)
+	}
+	leave()
+	if BeginChange(r, b.Cluster()) == nil {
+		t.Error("the change began after the client had left")
+	}
+}
