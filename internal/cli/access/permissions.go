@@ -115,11 +115,11 @@ func (c *commands) grant() *cobra.Command {
 				return err
 			}
 			if add {
-				if p, err = c.extendPermission(args[0], p, changed); err != nil {
-					return err
-				}
+				p, err = c.addPermission(args[0], p, changed)
+			} else {
+				err = c.setPermission(args[0], c.vhost, p)
 			}
-			if err := c.setPermission(args[0], c.vhost, p); err != nil {
+			if err != nil {
 				return err
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "Set permissions for user %q in virtual host %q: configure %s, write %s, read %s\n",
@@ -185,6 +185,20 @@ func warnAboutDefaults(user string, given func(flag string) bool) {
 	}
 }
 
+// addPermission stores the result of extendPermission. It starts again if the permission changes in the meantime.
+func (c *commands) addPermission(user string, more permission, given func(flag string) bool) (p permission, err error) {
+	const attempts = 50
+	for range attempts {
+		if p, err = c.extendPermission(user, more, given); err == nil {
+			err = c.setPermission(user, c.vhost, p)
+		}
+		if remote.Status(err) != http.StatusPreconditionFailed {
+			break
+		}
+	}
+	return p, err
+}
+
 // extendPermission returns a user's permission in the virtual host, extended by the expressions whose flags are given.
 func (c *commands) extendPermission(user string, more permission, given func(flag string) bool) (permission, error) {
 	var old permission
@@ -203,7 +217,7 @@ func (c *commands) extendPermission(user string, more permission, given func(fla
 		return existing + "|" + added
 	}
 	return permission{Configure: extend("configure", old.Configure, more.Configure),
-		Write: extend("write", old.Write, more.Write), Read: extend("read", old.Read, more.Read)}, nil
+		Write: extend("write", old.Write, more.Write), Read: extend("read", old.Read, more.Read), Previous: &old}, nil
 }
 
 // inlineFlags matches flags such as (?i), which last until the end of their group.

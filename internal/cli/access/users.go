@@ -70,6 +70,8 @@ type permission struct {
 	Configure string `json:"configure"`
 	Write     string `json:"write"`
 	Read      string `json:"read"`
+
+	Previous *permission `json:"trine_previous,omitempty"` // a request fails unless this is the current permission
 }
 
 func (c *commands) listUsers() *cobra.Command {
@@ -161,7 +163,7 @@ func (c *commands) createUser() *cobra.Command {
 			} else {
 				return err
 			}
-			if err := c.Call(http.MethodPut, path, nil, body, nil); err != nil {
+			if err := c.Call(http.MethodPut, path, url.Values{"only": {"create"}}, body, nil); err != nil {
 				return err
 			}
 			warnAboutTags(tags)
@@ -233,8 +235,8 @@ func (c *commands) setPassword() *cobra.Command {
 				return err
 			}
 			body := map[string]string{"password": word, "tags": strings.Join(u.Tags, ",")}
-			if err := c.Call(http.MethodPut, remote.Rabbit("users", args[0]), nil, body, nil); err != nil {
-				return err
+			if err := c.Call(http.MethodPut, remote.Rabbit("users", args[0]), url.Values{"only": {"password"}}, body, nil); err != nil {
+				return c.missing(err, "user", args[0], remote.Rabbit("users"))
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "Changed the password of user %q.\n", args[0])
 			return nil
@@ -261,8 +263,8 @@ func (c *commands) setTags() *cobra.Command {
 			}
 			delete(u, "name")
 			u["tags"] = strings.Join(args[1:], ",")
-			if err := c.Call(http.MethodPut, path, url.Values{"keep_password": {"true"}}, u, nil); err != nil {
-				return err
+			if err := c.Call(http.MethodPut, path, url.Values{"only": {"tags"}, "keep_password": {"true"}}, u, nil); err != nil {
+				return c.missing(err, "user", args[0], remote.Rabbit("users"))
 			}
 			warnAboutTags(args[1:])
 			fmt.Fprintf(cmd.OutOrStdout(), "Set tags for user %q: %s\n", args[0],

@@ -187,6 +187,7 @@ func (b *book) snapshot() *Snapshot {
 	for name, a := range b.users {
 		if a.Removed {
 			delete(s.users, name)
+			s.tombstones = append(s.tombstones, name)
 		} else {
 			s.users[name] = a
 		}

@@ -3,6 +3,7 @@ package auth
 import (
 	"cmp"
 	"crypto/subtle"
+	"encoding/json"
 	"io"
 	"maps"
 	"slices"
@@ -85,6 +86,17 @@ func PutUser(a Account, password string, cost HashCost, random io.Reader) (core.
 		return core.Change{}, err
 	}
 	return core.Change{Key: userPrefix + a.Name, Value: encode(acc)}, nil
+}
+
+// RetryPutUser is like PutUser, but takes the credentials from an earlier result instead of hashing the password again.
+func RetryPutUser(a Account, earlier core.Change) (core.Change, error) {
+	var old account
+	if err := json.Unmarshal(earlier.Value, &old); err != nil {
+		return core.Change{}, err
+	}
+	next := a.account()
+	next.SHA256, next.SHA512, next.Hash, next.Signing = old.SHA256, old.SHA512, old.Hash, old.Signing
+	return core.Change{Key: userPrefix + a.Name, Value: encode(next)}, nil
 }
 
 // PutHashed gives the change that makes or replaces a user of whose password the Hash

@@ -157,7 +157,8 @@ func (o *order) proceed() {
 		if w.code != 0 {
 			continue
 		}
-		changes, err := o.gate.Snapshot().Credit(w.user, w.cs...)
+		known := o.gate.Snapshot()
+		changes, err := known.Credit(w.user, w.cs...)
 		if err != nil {
 			w.refuse(errcode.ResourceNotFound, "Attempt to delete a user credential that does not exist")
 			continue
@@ -166,7 +167,7 @@ func (o *order) proceed() {
 			w.refuse(errcode.PolicyViolation, err.Error())
 			continue
 		}
-		o.cluster.Put(changes, func(_ core.Revision, err error) {
+		o.cluster.Put(o.gate.WithConditions(known, changes), func(_ core.Revision, err error) {
 			if o.attempts++; core.KindOf(err) == core.Conflict && o.attempts < attemptsMax {
 				o.cluster.Sync(func(error) { o.proceed() })
 				return

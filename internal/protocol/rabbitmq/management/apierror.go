@@ -81,11 +81,13 @@ func fromChannel(err error) error {
 	return fromBroker(err)
 }
 
+var errBodyLimit = bad("Exceeded HTTP request body size limit")
+
 // Read reads what a request sends: a JSON object, or nothing. All keys must be there.
 func Read(r io.Reader, keys ...string) (object, error) {
 	b, err := io.ReadAll(r)
 	if err != nil {
-		return nil, bad("Exceeded HTTP request body size limit")
+		return nil, errBodyLimit
 	}
 	o := object{}
 	if text := strings.TrimSpace(string(b)); text != "" && text != "null" && text != "undefined" {

@@ -1,6 +1,7 @@
 package management
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 
@@ -14,6 +15,11 @@ import (
 type operation func(done func(error))
 
 var errTimeout = unavailable("timed out waiting for the cluster")
+
+var errConflict error = called(http.StatusConflict, "conflict", "concurrent modification; retry")
+
+// conflictAttempts is how many concurrent changes of one object all succeed.
+const conflictAttempts = 100
 
 // await returns the result of op, or errTimeout.
 func (c *call) await(op operation) error {
@@ -30,8 +36,9 @@ func (c *call) await(op operation) error {
 }
 
 // do runs op, and converts its error with unsure.
-func (c *call) do(op operation) error {
-	err := c.await(op)
+func (c *call) do(op operation) error { return clusterError(c.await(op)) }
+
+func clusterError(err error) error {
 	if err == nil || err == errTimeout {
 		return err
 	}
@@ -45,9 +52,29 @@ func (c *call) update(op operation) error {
 	case core.NotExist, core.Invalid:
 		return unsure(err)
 	case core.Conflict:
-		return called(http.StatusConflict, "conflict", "concurrent modification; retry")
+		return errConflict
 	}
 	return err
+}
+
+// retryConflicts calls attempt with current metadata, and again while it returns errConflict.
+func (s *server) retryConflicts(c *call, attempt func() error) error {
+	for range conflictAttempts {
+		if err := s.sync(c); err != nil {
+			return err
+		}
+		if err := attempt(); err != errConflict {
+			return err
+		}
+	}
+	return errConflict
+}
+
+// revision returns the revision of a document, for Change.Expect. Users and topology that are read afterward are at
+// least as new.
+func (s *server) revision(c *call, key string) (core.Revision, error) {
+	d, _ := s.f.Core().Cluster().Get(key)
+	return cmp.Or(d.Revision, core.NoRevision), s.sync(c)
 }
 
 // put returns the operation that applies changes to the cluster metadata.
@@ -79,8 +106,15 @@ func (s *server) withEvents(c *call, changes []core.Change, op operation) operat
 	}
 }
 
-// sync waits until this node's metadata includes every earlier change.
-func (s *server) sync(c *call) error { return c.do(s.f.Core().Cluster().Sync) }
+// sync waits until this node's metadata includes every earlier change. It fails if the client has left by then: a
+// request that waited at a frozen node must not undo what the client has since done through another node.
+func (s *server) sync(c *call) error {
+	err := c.do(s.f.Core().Cluster().Sync)
+	if c.Context().Err() != nil {
+		return errTimeout
+	}
+	return err
+}
 
 // change applies changes, and waits until this node sees them.
 func (s *server) change(c *call, changes []core.Change) error {

@@ -183,7 +183,7 @@ func (c *call) brought() (o object, back string, err error) {
 	var tooLong *http.MaxBytesError
 	switch {
 	case errors.As(err, &tooLong):
-		return nil, "", bad("Exceeded HTTP request body size limit")
+		return nil, "", errBodyLimit
 	case err != nil:
 		return nil, "", bad("failed_to_parse_json")
 	case len(bytes.TrimSpace(b)) == 0:

@@ -34,6 +34,7 @@ func (s *server) take(c *call, o object, host string) error {
 		return err
 	}
 	for _, step := range []func() error{
+		func() error { return s.sync(c) }, // fails if the client has left
 		func() error { return s.takeUsers(c, lists["users"], hashedBy(o)) },
 		func() error { return s.takeHosts(c, lists["vhosts"]) },
 		func() error { return s.fits(lists["queues"], host) },

@@ -62,11 +62,18 @@ func (s *server) setHostLimits(c *call, host string, limits object, replace bool
 		} else if !replace {
 			continue
 		}
-		if err := s.change(c, []core.Change{s.f.View().LimitHost(host, name, value)}); err != nil {
+		err := s.retryConflicts(c, func() error {
+			err := c.await(s.put(c, s.f.View().LimitHost(host, name, value)))
+			if core.KindOf(err) == core.Conflict {
+				return errConflict
+			}
+			return clusterError(err)
+		})
+		if err != nil {
 			return err
 		}
 	}
-	return nil
+	return s.sync(c)
 }
 
 func (s *server) hostLimitsAll(c *call) (any, error) {

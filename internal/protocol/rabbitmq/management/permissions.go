@@ -1,6 +1,7 @@
 package management
 
 import (
+	"net/http"
 	"slices"
 
 	"trine/internal/core"
@@ -89,7 +90,29 @@ func (s *server) putPermission(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if previous, ok := o["trine_previous"].(object); ok {
+		if ch.Expect, err = s.expectPermission(c, ch.Key, previous); err != nil {
+			return nil, err
+		}
+	}
 	return putResult(there, c.update(s.put(c, ch)))
+}
+
+// expectPermission returns the revision of the permission in the path, or the status 412 if it is no longer the one
+// that trine user grant --add has extended. A missing permission has empty patterns.
+func (s *server) expectPermission(c *call, key string, previous object) (core.Revision, error) {
+	revision, err := s.revision(c, key)
+	if err != nil {
+		return 0, err
+	}
+	g, _, err := s.granted(c)
+	if err != nil {
+		return 0, errNoGrantee
+	}
+	if g.Configure != text(previous, "configure") || g.Write != text(previous, "write") || g.Read != text(previous, "read") {
+		return 0, called(http.StatusPreconditionFailed, "precondition_failed", "the permissions were changed concurrently; retry")
+	}
+	return revision, nil
 }
 
 func (s *server) removePermission(c *call) (any, error) {

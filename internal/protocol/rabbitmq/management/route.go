@@ -1,8 +1,10 @@
 package management
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -61,6 +63,7 @@ type call struct {
 	atStartup bool          // the node itself imports --definitions
 	synced    bool          // a GET is being repeated with current metadata, after errNone
 	silent    []core.NodeID // running nodes whose part the last gather lacks
+	lastUser  core.Change   // what the previous attempt of putUser tried to store
 }
 
 // internalCall returns a call that the node makes itself. It has no user, path or body.
@@ -193,10 +196,7 @@ func (s *server) serve(r *http.Request) (any, error) {
 		}
 	}
 	if c.Method != http.MethodGet && c.Method != http.MethodHead {
-		if err := s.sync(c); err != nil {
-			return nil, err
-		}
-		return s.answer(c, found, others)
+		return s.answerChange(c, found, others)
 	}
 	v, err := s.answer(c, found, others)
 	if err != error(errNone) || found == nil {
@@ -213,6 +213,27 @@ func (s *server) serve(r *http.Request) (any, error) {
 	}
 	c.synced = true
 	return s.answer(c, found, others)
+}
+
+// answerChange is like answer for a request that changes something. It reads the body first, because net/http
+// notices only then that a client has left.
+func (s *server) answerChange(c *call, found *route, others bool) (v any, err error) {
+	if found == nil || !c.is(found.who) || c.arg(0) == "definitions" { // an import reads its large body itself
+		if err := s.sync(c); err != nil {
+			return nil, err
+		}
+		return s.answer(c, found, others)
+	}
+	body, err := io.ReadAll(c.Body)
+	if err != nil {
+		return nil, errBodyLimit
+	}
+	err = s.retryConflicts(c, func() error {
+		c.Body = io.NopCloser(bytes.NewReader(body))
+		v, err = s.answer(c, found, others)
+		return err
+	})
+	return v, err
 }
 
 // answer asks the route that was found.

@@ -37,6 +37,11 @@ func OfUser(a auth.Account) object {
 // disabled stays so. A user without a hash is exported with an empty one: where it comes from an
 // import, that changes nothing.
 func User(known *auth.Snapshot, name string, o object, imported bool) (core.Change, error) {
+	return userChange(known, name, o, imported, core.Change{})
+}
+
+// userChange implements User. earlier is empty, or its previous result for the same request.
+func userChange(known *auth.Snapshot, name string, o object, imported bool, earlier core.Change) (core.Change, error) {
 	before, _ := known.Account(name)
 	a := auth.Account{Name: name, Limits: before.Limits, Disabled: before.Disabled}
 	var err error
@@ -62,6 +67,9 @@ func User(known *auth.Snapshot, name string, o object, imported bool) (core.Chan
 	word, isText := password.(string)
 	if named && !isText {
 		return core.Change{}, bad("password must be a string")
+	}
+	if word != "" && earlier.Value != nil {
+		return auth.RetryPutUser(a, earlier)
 	}
 	if word != "" {
 		return invalid(auth.PutUser(a, word, known.HashCost(), rand.Reader))
@@ -102,6 +110,8 @@ func Tags(v any) ([]string, error) {
 				tags = append(tags, t)
 			}
 		}
+	case []string:
+		tags = append(tags, v...)
 	case []any:
 		for _, e := range v {
 			t, ok := e.(string)

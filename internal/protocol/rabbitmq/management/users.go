@@ -1,6 +1,7 @@
 package management
 
 import (
+	"net/http"
 	"slices"
 
 	"trine/internal/core"
@@ -35,15 +36,15 @@ func (s *server) known() *auth.Snapshot {
 	return &auth.Snapshot{}
 }
 
-// changeUsers applies changes, unless they remove the last administrator.
-func (s *server) changeUsers(c *call, cs ...core.Change) error {
+// changeUsers applies changes that were derived from known, unless they remove the last administrator.
+func (s *server) changeUsers(c *call, known *auth.Snapshot, cs ...core.Change) error {
 	if s.keeper() == nil {
 		return unavailable("user management is not available on this node")
 	}
 	if err := s.keeper().KeepAdministrator(cs); err != nil {
 		return bad(err.Error())
 	}
-	return c.update(s.put(c, cs...))
+	return c.update(s.put(c, s.keeper().WithConditions(known, cs)...))
 }
 
 func (s *server) whoami(c *call) (any, error) {
@@ -93,26 +94,44 @@ func (s *server) user(c *call) (any, error) {
 	return OfUser(a), nil
 }
 
+// putUser stores a user. Trine's commands and console restrict it with the parameter "only", so that they do not write
+// back outdated fields. They still send all fields, because earlier releases ignore the parameter.
 func (s *server) putUser(c *call) (any, error) {
 	o, err := c.body()
 	if err != nil {
 		return nil, err
 	}
 	known := s.known()
-	_, there := known.Account(c.arg(1))
+	current, there := known.Account(c.arg(1))
+	only := c.URL.Query().Get("only")
+	switch {
+	case only == "create" && there:
+		return nil, called(http.StatusConflict, "conflict", "user '"+current.Name+"' already exists")
+	case (only == "password" || only == "tags") && !there:
+		return nil, errNone
+	case only == "password":
+		o["tags"] = current.Tags
+	case only == "tags":
+		tags := o["tags"]
+		o = OfUser(current)
+		o["tags"], o["limits"] = tags, nil
+	}
 	// A user who was created through Kafka has credentials but no hash, so an empty hash is ambiguous.
-	ch, err := User(known, c.arg(1), o, c.URL.Query().Get("keep_password") == "true")
+	keepPassword := only == "tags" || c.URL.Query().Get("keep_password") == "true"
+	ch, err := userChange(known, c.arg(1), o, keepPassword, c.lastUser)
 	if err != nil {
 		return nil, err
 	}
-	return putResult(there, s.changeUsers(c, append(known.RemoveOrphans(c.arg(1)), ch)...))
+	c.lastUser = ch
+	return putResult(there, s.changeUsers(c, known, append(known.RemoveOrphans(c.arg(1)), ch)...))
 }
 
 func (s *server) removeUser(c *call) (any, error) {
 	if err := s.checkUser(c.arg(1)); err != nil {
 		return nil, err
 	}
-	return nil, s.changeUsers(c, s.known().RemoveUsers(c.arg(1))...)
+	known := s.known()
+	return nil, s.changeUsers(c, known, known.RemoveUsers(c.arg(1))...)
 }
 
 func (s *server) removeUsers(c *call) (any, error) {
@@ -135,5 +154,5 @@ func (s *server) removeUsers(c *call) (any, error) {
 	if len(gone) == 0 {
 		return nil, nil
 	}
-	return nil, s.changeUsers(c, known.RemoveUsers(gone...)...)
+	return nil, s.changeUsers(c, known, known.RemoveUsers(gone...)...)
 }

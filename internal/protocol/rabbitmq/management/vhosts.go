@@ -108,6 +108,10 @@ func (s *server) putVHost(c *call) (any, error) {
 		return nil, err
 	}
 	name := c.arg(1)
+	revision, err := s.revision(c, topology.PutHost(name, topology.HostDoc{}).Key)
+	if err != nil {
+		return nil, err
+	}
 	_, there := s.f.View().Host(name)
 	cs, err := s.hostChanges(name, o, c.Principal)
 	if err != nil {
@@ -116,6 +120,7 @@ func (s *server) putVHost(c *call) (any, error) {
 	if err := s.sweepHost(c, name); err != nil {
 		return nil, err
 	}
+	cs[0].Expect = revision // it repeats the settings that the request omits
 	return putResult(there, c.update(s.put(c, cs...)))
 }
 

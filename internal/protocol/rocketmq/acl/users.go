@@ -79,7 +79,8 @@ func (s *Server) change(c *remoting.Conn, make func(*auth.Snapshot) ([]core.Chan
 	}
 	var try func(core.Now)
 	try = func(core.Now) {
-		cs, err := make(s.o.Gate.Snapshot())
+		known := s.o.Gate.Snapshot()
+		cs, err := make(known)
 		if err != nil || len(cs) == 0 {
 			answer(err)
 			return
@@ -88,7 +89,7 @@ func (s *Server) change(c *remoting.Conn, make func(*auth.Snapshot) ([]core.Chan
 			answer(no(err.Error()))
 			return
 		}
-		cluster.Put(cs, func(_ core.Revision, err error) {
+		cluster.Put(s.o.Gate.WithConditions(known, cs), func(_ core.Revision, err error) {
 			if tries++; core.KindOf(err) != core.Conflict || tries == triesMax {
 				answer(err)
 				return

@@ -67,6 +67,9 @@ func (m *Metadata) Apply(changes ...core.Change) error {
 	m.revision++
 	var changed []core.Document
 	for _, c := range changes {
+		if c.Check {
+			continue
+		}
 		d := core.Document{Key: c.Key, Value: c.Value, Revision: m.revision}
 		if m.documents[c.Key] = d; c.Value == nil {
 			delete(m.documents, c.Key)

@@ -25,10 +25,11 @@ export function view({ user: u, may, topics, rules, path }, page) {
   const password = () => done(ask({ title: `Change password for ${u.name}`, action: 'Change password',
     text: 'Existing client connections stay open. The user will be logged out of the console.',
     fields: [{ name: 'password', label: 'Password', type: 'password', required: true, autocomplete: 'new-password' }],
-    run: v => put(path, { password: v.password, tags: u.tags.join(',') }) }));
+    run: v => put(`${path}?only=password`, { password: v.password, tags: u.tags.join(',') }) }));
   const role = () => done(ask({ title: `Edit tags for ${u.name}`, action: 'Save',
     fields: [{ name: 'tag', label: 'Console access', options: roles, value: roles.findLast(([tag]) => u.tags.includes(tag))?.[0] ?? '' }],
-    run: v => put(`${path}?keep_password=true`, { password_hash: u.password_hash, hashing_algorithm: u.hashing_algorithm, tags: v.tag }) }));
+    run: v => put(`${path}?only=tags&keep_password=true`,
+      { password_hash: u.password_hash, hashing_algorithm: u.hashing_algorithm, tags: v.tag }) }));
   const drop = () => ask({ title: `Delete user ${u.name}`, action: 'Delete user', danger: true,
     text: 'Clients will not be able to log in as this user with any protocol.', run: () => remove(path),
   }).then(answer => { if (answer !== undefined) location.hash = to('users'); });

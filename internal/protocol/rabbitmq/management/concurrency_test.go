@@ -1,0 +1,94 @@
+package management
+
+import (
+	"context"
+	"io"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+
+	"trine/internal/core"
+	"trine/internal/service/auth"
+)
+
+func TestConcurrentChangesOfOneObjectAreAllApplied(t *testing.T) {
+	s := newStageWithUsers(t)
+	for _, name := range []string{"a", "b", "c", "d", "e"} {
+		s.addUser(name, "")
+		s.want(201, "PUT", "vhosts/"+name, nil)
+		var requests sync.WaitGroup
+		for path, body := range map[string]object{
+			"users/NAME?only=password":          {"password": "new", "tags": "management"},
+			"users/NAME?only=tags":              {"password_hash": "", "tags": ""},
+			"user-limits/NAME/max-channels":     {"value": 1},
+			"user-limits/NAME/max-connections":  {"value": 1},
+			"vhost-limits/NAME/max-queues":      {"value": 1},
+			"vhost-limits/NAME/max-connections": {"value": 1},
+			"vhosts/NAME":                       {"description": "new"},
+		} {
+			requests.Go(func() { s.want(204, "PUT", strings.Replace(path, "NAME", name, 1), body) })
+		}
+		s.want(204, "POST", "vhosts/"+name+"/deletion/protection", nil)
+		requests.Wait()
+		s.core.Idle()
+		if a, _ := s.api.known().Account(name); len(a.Tags) != 0 || len(a.Limits) != 2 || !s.api.known().Knows(name, "new") {
+			t.Errorf("got %+v, want no tags, two limits and the new password", a)
+		}
+		if h, _ := s.api.f.View().Host(name); !h.Protected || h.Description != "new" || len(h.Limits) != 2 {
+			t.Errorf("got %+v, want protection, the new description and two limits", h)
+		}
+	}
+}
+
+func TestOutdatedCommandDoesNotRestoreAccess(t *testing.T) {
+	s := newStageWithUsers(t)
+	s.addUser("ann", "a")
+	s.want(409, "PUT", "users/ann?only=create", object{"password": "new", "tags": ""})
+
+	extend := object{"configure": "a", "write": "a", "read": "a|b", "trine_previous": object{"configure": "a", "write": "a", "read": "a"}}
+	s.want(204, "PUT", "permissions/%2F/ann", extend)
+	s.want(412, "PUT", "permissions/%2F/ann", extend)
+	s.want(204, "DELETE", "permissions/%2F/ann", nil)
+	s.want(412, "PUT", "permissions/%2F/ann", extend)
+
+	s.want(204, "DELETE", "users/ann", nil)
+	s.want(404, "PUT", "users/ann?only=password", object{"password": "new", "tags": "administrator"})
+	s.want(404, "PUT", "users/ann?only=tags", object{"password_hash": "", "tags": "administrator"})
+}
+
+func TestConcurrentDeletionsKeepOneAdministrator(t *testing.T) {
+	s := newStageWithUsers(t)
+	s.want(201, "PUT", "users/ann", object{"password": "ann", "tags": auth.AdministratorTag})
+	c, known := internalCall(t.Context()), s.api.known()
+	second := s.api.keeper().WithConditions(known, known.RemoveUsers("ann"))
+	s.want(204, "DELETE", "users/guest", nil)
+	if err := c.await(s.api.put(c, second...)); core.KindOf(err) != core.Conflict {
+		t.Errorf("the second deletion returned %v, want a conflict", err)
+	}
+	s.wantAs("ann", 201, "PUT", "users/guest", object{"password": "guest", "tags": ""})
+}
+
+// disconnect ends a request body and cancels the request, as net/http does if the client has left.
+type disconnect func()
+
+func (cancel disconnect) Read([]byte) (int, error) {
+	cancel()
+	return 0, io.EOF
+}
+
+func TestAbandonedRequestIsNotApplied(t *testing.T) {
+	s := newStageWithUsers(t)
+	for _, request := range [][3]string{{"PUT", "users/u", `{"tags":""}`}, {"POST", "definitions", `{"users":[{"name":"u"}]}`}} {
+		ctx, cancel := context.WithCancel(t.Context())
+		body := io.MultiReader(strings.NewReader(request[2]), disconnect(cancel))
+		r := httptest.NewRequestWithContext(ctx, request[0], "/api/"+request[1], body)
+		r.RemoteAddr = "127.0.0.1:9"
+		r.SetBasicAuth("guest", "guest")
+		s.api.ServeHTTP(httptest.NewRecorder(), r)
+		if ctx.Err() == nil {
+			t.Errorf("%s: the body was not read", request[1])
+		}
+		s.want(404, "GET", "users/u", nil)
+	}
+}
