@@ -20,10 +20,13 @@ func (s *Snapshot) AccountID(user string) core.Revision {
 // RemoveOrphans returns the changes that must accompany the creation of a user, or none if it exists. They remove the
 // permissions that were granted while an earlier user with that name was being deleted.
 func (s *Snapshot) RemoveOrphans(name string) []core.Change {
-	if s.users[name] != nil {
-		return nil
+	var changes []core.Change
+	for _, g := range s.orphans {
+		if g.User == name {
+			changes = append(changes, Forbid(g.User, g.Tenant))
+		}
 	}
-	return s.forbidden(func(user, _ string) bool { return user == name })
+	return changes
 }
 
 // skipsChanges reports whether documents come from a checkpoint, which also repeats the unchanged ones. A user who

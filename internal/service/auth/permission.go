@@ -242,9 +242,14 @@ func (s *Snapshot) Grants() []Grant { return slices.Clone(s.grants) }
 // Topics are all topic permissions of users that there are, by tenant, user and
 // exchange.
 func (s *Snapshot) Topics() []Topic {
+	return s.selectTopics(func(user, _ string) bool { return s.users[user] != nil })
+}
+
+// selectTopics returns the topic permissions that pick accepts, in the order of Topics.
+func (s *Snapshot) selectTopics(pick func(user, tenant string) bool) []Topic {
 	var all []Topic
 	for _, t := range s.topics {
-		if s.users[t.User] != nil {
+		if pick(t.User, t.Tenant) {
 			all = append(all, *t)
 		}
 	}
@@ -270,15 +275,15 @@ func (s *Snapshot) RemoveTenant(tenant string) []core.Change {
 // says so.
 func (s *Snapshot) forbidden(pick func(user, tenant string) bool) []core.Change {
 	var cs []core.Change
-	for _, g := range slices.Concat(s.grants, s.orphans) {
-		if pick(g.User, g.Tenant) {
-			cs = append(cs, Forbid(g.User, g.Tenant))
+	for _, grants := range [][]Grant{s.grants, s.orphans} {
+		for i := range grants {
+			if g := &grants[i]; pick(g.User, g.Tenant) {
+				cs = append(cs, Forbid(g.User, g.Tenant))
+			}
 		}
 	}
-	for _, t := range s.Topics() {
-		if pick(t.User, t.Tenant) {
-			cs = append(cs, ForbidTopic(t.User, t.Tenant, t.Exchange))
-		}
+	for _, t := range s.selectTopics(pick) {
+		cs = append(cs, ForbidTopic(t.User, t.Tenant, t.Exchange))
 	}
 	return cs
 }
