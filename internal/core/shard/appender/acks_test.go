@@ -115,6 +115,7 @@ func TestRequestedFlushIsSharedAndKeepsTheOrder(t *testing.T) {
 	start(0)
 	f.expect("during the first flush", 0)
 	f.Writer.Flushed(first)
+	f.r.Flush = core.FlushEach // which does not cover earlier writes yet
 	second := start(1)[0].ID
 	f.expect("after the first flush", 2, 4, 6)
 	f.Writer.Flushed(second)

@@ -140,8 +140,9 @@ func (a *Appender) append(m *core.Enter, wait core.Time, o origin) {
 		a.refuse(o, err)
 		return
 	}
-	x := ack{origin: o, index: r.Log.Status().Last, level: m.Ack, awaitsFlush: m.Flush, until: r.Now() + wait,
-		result: core.Appended{Start: r.FirstOffset(), Stamp: h.Max, Epoch: r.Epoch}}
+	x := ack{origin: o, index: r.Log.Status().Last, level: m.Ack, until: r.Now() + wait,
+		awaitsFlush: m.Flush && r.Flush == core.FlushLazy,
+		result:      core.Appended{Start: r.FirstOffset(), Stamp: h.Max, Epoch: r.Epoch}}
 	var refusal *core.Error
 	var failure error
 	if m.Copied != nil {

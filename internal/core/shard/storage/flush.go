@@ -29,10 +29,8 @@ type requestedFlush struct {
 	target, completed core.Index // the last entry that the running and the previous flush cover
 }
 
-// NeedsFlush reports whether an entry may be only in the page cache after its write has completed.
-func (r *Replica) NeedsFlush(index core.Index) bool {
-	return r.Flush == core.FlushLazy && index > r.flush.completed
-}
+// NeedsFlush reports whether an entry that was written with core.FlushLazy may still be only in the page cache.
+func (r *Replica) NeedsFlush(index core.Index) bool { return index > r.flush.completed }
 
 // StartFlush flushes all written entries, without blocking the writes of other streams. It does nothing while the given
 // entry is being written or another flush is running. Call it again when that write has completed.
