@@ -75,7 +75,7 @@ func (m *Manager) Advance(r *Replica) {
 		}
 	}
 	next, _ := m.Meta.Catalog.Target(r.ID)
-	if sealed < min(r.Def.Policy.VotersToBegin(next), len(members)) {
+	if r.Def.Role == core.RoleOwn && sealed < min(r.Def.Policy.VotersToBegin(next), len(members)) {
 		return
 	}
 	half, waited := 2*sealed == len(members), now-s.committedAt
