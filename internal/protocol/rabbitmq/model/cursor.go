@@ -158,7 +158,7 @@ func (cur *cursor) decode(a core.ReadAnswer) (r readResult) {
 			continue
 		}
 		if r.rewind {
-			r.position = position{next: h.Base}
+			r.position = position{next: max(h.Base, a.Start)}
 		}
 		if r.err = cur.decodeBatch(&r, h, data, a.Stable); r.err != nil {
 			r.next, r.corrupt = max(r.next, h.Next()), true

@@ -88,6 +88,13 @@ func TestSearchForTheLastMessageStopsAtTheStartOfTheStream(t *testing.T) {
 	equal(t, "position", r.position, position{next: 4})
 }
 
+func TestLastBatchIsDeliveredWithoutItsDeletedRecords(t *testing.T) {
+	cur := &cursor{position: position{next: 2, rewind: true}}
+	batch := batchAt(0, core.Record{}, core.Record{}, core.Record{})
+	cur.apply(cur.decode(core.ReadAnswer{Batches: [][]byte{batch}, Start: 1, Stable: 3}))
+	equal(t, "first offset", cur.entries[0].Offset, core.Offset(1))
+}
+
 func TestOverlappingReadsDoNotDuplicateMessages(t *testing.T) {
 	run(t, func(f *fixture, c *conn) {
 		f.fillStream()
