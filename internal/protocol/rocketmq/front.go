@@ -116,6 +116,7 @@ func New(c front.Core, o Options) *Front {
 	f := &Front{core: c, o: o, view: topology.NewView(c, o.Default, o.MessageMax),
 		groups: admin.NewGroups(), members: newMembers(), figures: stats.New()}
 	f.view.HasBucket, f.ahead.account = o.HasBucket, o.Account
+	f.view.Shares = sharing.Open(c, o.Log)
 	f.own = nameserver.NewGroups(c, f.view, nameserver.Options{Cluster: o.Cluster, PortStep: o.PortStep,
 		NoAuto: o.NoAuto})
 	f.names = nameserver.New(f.own, o.Names)

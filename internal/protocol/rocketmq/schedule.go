@@ -276,17 +276,14 @@ func (s *schedule) message(l *level, at core.Offset, r *core.Record) (m *moved, 
 	return m, string(m.content.prop(wire.PropRealTopic))
 }
 
-// target returns the stream of the queue that a message was sent to, or else of its topic's first queue on the same
-// broker. It returns nil if there is neither.
+// target returns the stream that stores a message on its own broker, or nil if the topic has none there.
 func (m *moved) target() *core.Stream {
-	topic, group := string(m.content.prop(wire.PropRealTopic)), m.l.q.Group
-	id, _ := wire.ParseInt(m.content.prop(wire.PropRealQueue))
-	for _, id := range []int{int(id), 0} {
-		if q := m.s.f.queueAt(topic, group, id); q != nil {
-			return q.Stream.Load()
-		}
+	t := m.s.f.view.Topic(m.content.prop(wire.PropRealTopic))
+	if t == nil || t.Part(m.l.q.Group) == nil {
+		return nil
 	}
-	return nil
+	id, _ := wire.ParseInt(m.content.prop(wire.PropRealQueue))
+	return t.Part(m.l.q.Group).DeliveryQueue(int(id)).Stream.Load()
 }
 
 // deliver stores a message in its target, or else in the timer queue.

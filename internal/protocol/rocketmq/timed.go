@@ -145,20 +145,21 @@ func (f *Front) deliverDue(fw *core.Forward, m *content, done func(error)) {
 	f.forwarder.Send(fw, []forward.Target{{Stream: target, Record: m.record(&slab{})[0]}}, done)
 }
 
-// reachable gives the queue of a topic that a message was sent to; while its group is
-// away, another's, as its producer would have turned to.
+// reachable returns the queue for a message that was sent to queue id of a broker. If that broker is down or no longer
+// has the topic, it returns a queue of another one, preferably one that clients can use. It returns nil if all are down.
 func (f *Front) reachable(t *topology.Topic, group string, id int) *topology.Queue {
 	var other *topology.Queue
 	for _, p := range t.Parts {
-		for _, q := range p.Queues {
-			s := q.Stream.Load()
-			switch {
-			case s == nil || f.away(s):
-			case p.Group == group && q.ID == id:
-				return q
-			case other == nil || p.Group == group && other.Group != group:
-				other = q
-			}
+		q := p.Queues[0]
+		if p.Group == group {
+			q = p.DeliveryQueue(id)
+		}
+		switch s := q.Stream.Load(); {
+		case s == nil || f.away(s):
+		case p.Group == group:
+			return q
+		case other == nil || p.ReadWrite() && !t.Part(other.Group).ReadWrite():
+			other = q
 		}
 	}
 	return other

@@ -135,9 +135,18 @@ func (f *Front) commitHalf(half *topology.Queue, offset int64, m *content, now c
 	m.prepared = wire.PhysicalOf(half.Number, offset)
 	if at, ok := deliverAt(m, now, math.MaxInt32*1000); ok && at > 0 {
 		m.waitUntil(at, topic, int(id))
-		topic, id = topology.TimerTopic, 0
+		f.deliver(topology.TimerTopic, half.Group, 0, m, done)
+		return
 	}
-	f.deliver(topic, half.Group, int(id), m, done)
+	group := half.Group
+	if t := f.view.Topic([]byte(topic)); t != nil {
+		if p := t.Part(group); p != nil {
+			id = int64(p.DeliveryQueue(int(id)).ID)
+		} else if q := f.reachable(t, group, int(id)); q != nil {
+			group, id = q.Group, int64(q.ID)
+		}
+	}
+	f.deliver(topic, group, int(id), m, done)
 }
 
 // tick follows the half topics of groups whose clients come here, and asks about what is due.

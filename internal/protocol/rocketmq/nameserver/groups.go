@@ -309,7 +309,7 @@ func (gs *Groups) queues(t *topology.Topic, p *place) (wire.RouteQueues, bool) {
 		if part == nil {
 			return q, false
 		}
-		q.Read, q.Write, q.Perm, q.SysFlag = part.Read, part.Write, part.Perm, t.Doc.SysFlag
+		q.Read, q.Write, q.Perm, q.SysFlag = gs.view.ReadQueues(t, part), part.Write, part.Perm, t.Doc.SysFlag
 	}
 	if g.Wiped || !p.master {
 		q.Perm &^= wire.PermWrite

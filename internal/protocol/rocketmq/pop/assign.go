@@ -93,7 +93,7 @@ func (s *Service) assignment(c *remoting.Conn, _ string, _ core.Now) {
 		Assigned []assigned `json:"messageQueueAssignments"`
 	}
 	if t != nil {
-		all := placesOf(t)
+		all := s.placesOf(t)
 		mine, ok := all, true
 		if ask.Model != "BROADCASTING" {
 			mine, ok = share(all, members, ask.Client, ask.Strategy, &m)
@@ -109,12 +109,12 @@ func (s *Service) assignment(c *remoting.Conn, _ string, _ core.Now) {
 }
 
 // placesOf gives a topic's queues as clients order them.
-func placesOf(t *topology.Topic) (ps []place) {
+func (s *Service) placesOf(t *topology.Topic) (ps []place) {
 	for _, part := range t.Parts {
 		if part.Perm&wire.PermRead == 0 {
 			continue
 		}
-		for id := range part.Read {
+		for id := range s.view.ReadQueues(t, part) {
 			ps = append(ps, place{part.Group, id, t.Name})
 		}
 	}

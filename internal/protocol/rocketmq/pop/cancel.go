@@ -29,6 +29,32 @@ func (s *Service) Cancel(c *remoting.Conn, opaque int32) {
 	}
 }
 
+// endOutdated ends the polling time of requests whose topic now has other queues or permissions. Their clients then
+// send new requests.
+func (s *Service) endOutdated() {
+	changes := s.view.QueueChanges()
+	previous := s.queueChanges.Swap(changes)
+	if previous == changes {
+		return
+	}
+	var outdated []*pop
+	s.mu.Lock()
+	for _, a := range s.pops {
+		for p := range a.pops {
+			if t := s.view.Topic([]byte(p.topic)); p.waits && t != nil && !t.SameQueues(p.known) {
+				outdated, p.canceled = append(outdated, p), true
+			}
+		}
+	}
+	s.mu.Unlock()
+	for _, p := range outdated {
+		idle := s.leave(p, true)
+		if idle {
+			p.c.Locked(func(core.Now) { p.none(false) })
+		}
+	}
+}
+
 // releaseUndelivered makes the messages visible that were taken for a connection that has closed meanwhile. This does
 // not count as a delivery.
 func (s *Service) releaseUndelivered(p *pop, parts []*part) {

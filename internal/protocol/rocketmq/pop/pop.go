@@ -29,8 +29,9 @@ type pop struct {
 	purpose   purpose
 	group     string
 	topic     string
-	queue     int64      // as it was asked for, -1: any
-	counters  []*counter // of the queues
+	known     *topology.Topic // when the request arrived
+	queue     int64           // as it was asked for, -1: any
+	counters  []*counter      // of the queues
 	filter    *filter.Filter
 	passer    string // names the filter
 	most      int    // messages
@@ -103,6 +104,7 @@ func (s *Service) request(c *remoting.Conn, home string, kind purpose) *pop {
 		c.FailAfterSync(wire.TopicNotExist, fmt.Sprintf("topic %s has no queues on broker %s", p.topic, home))
 		return nil
 	}
+	p.known = t
 	refusal := s.host.ReadRefusal(p.group, p.topic)
 	p.ranked = !p.order && t.MessageType() == "PRIORITY" && int(c.W.Now().Wall%100) < s.host.PriorityFactor(p.group)
 	switch {
@@ -164,8 +166,11 @@ func (s *Service) counted(p *pop, parts ...*topology.Part) *pop {
 		if p.queue >= 0 {
 			qs = qs[p.queue : p.queue+1]
 		}
+		readQueues := s.view.ReadQueues(p.known, part)
 		for _, q := range qs {
-			if q.Stream.Load() != nil && part.Perm&wire.PermRead != 0 {
+			// To keep the order, operators add write queues first, and read queues once the older messages are consumed.
+			withheld := p.order && q.ID >= readQueues && q.ID < part.Write
+			if q.Stream.Load() != nil && part.Perm&wire.PermRead != 0 && !withheld {
 				p.counters = append(p.counters, s.counter(p.group, q))
 			}
 		}

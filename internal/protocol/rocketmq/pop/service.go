@@ -77,6 +77,8 @@ type Service struct {
 	reads    map[*pendingRead]bool
 	waiting  int       // pops
 	saved    core.Time // when positions were last committed
+
+	queueChanges atomic.Uint64 // of the view, when endOutdated last ran
 }
 
 // counter is where a group takes from a queue on this node: one at a time.
@@ -181,6 +183,7 @@ const (
 // every 100 ms.
 func (s *Service) Tick(now core.Now) {
 	s.endOverdueReads(now.Mono)
+	s.endOutdated()
 	var due, stale, save, inspect []*counter
 	s.mu.Lock()
 	saves := now.Mono-s.saved >= saveEvery

@@ -131,7 +131,8 @@ func HomeGroup(n core.NodeID) string { return "broker-" + strconv.Itoa(int(n)) }
 // View is what is declared, as this node knows it: topics with their queues, and
 // broker groups. Safe for any goroutine; it calls nobody under its lock.
 type View struct {
-	HasBucket bool // topics may enable tiered storage; set it before the first change
+	HasBucket bool          // topics may enable tiered storage; set it before the first change
+	Shares    *sharing.Book // all shared topics; set it before the first change
 
 	core     front.Core
 	defaults GroupConf
@@ -147,6 +148,8 @@ type View struct {
 	groupDocs map[string]*GroupDoc
 	settings  map[string]*Settings // by group
 	changes   []*Change            // of topics: the first is on its way
+
+	queueChanges uint64
 
 	groups atomic.Pointer[map[string]*Group] // as Group gave them, since one changed last; never written
 }
@@ -243,7 +246,11 @@ func (v *View) topicChanged(name string, d *core.Document) {
 
 // putTopicLocked puts a topic in place of what has its name; nil: there is none.
 func (v *View) putTopicLocked(name string, t *Topic) {
-	v.countParts(v.topics[name], -1)
+	old := v.topics[name]
+	if old != nil && t != nil && !t.SameQueues(old) {
+		v.queueChanges++
+	}
+	v.countParts(old, -1)
 	v.countParts(t, 1)
 	delete(v.topics, name)
 	delete(v.toShared, name)
