@@ -214,7 +214,7 @@ func (s *Server) writable(ctx context.Context, name, group string) (*topology.To
 	s.routes.mu.Lock()
 	r := s.routes.at[name]
 	s.routes.mu.Unlock()
-	if r == nil || r.until < now {
+	if r == nil || r.until < now || r.topic != s.front.KnownTopic(name) {
 		t, wrong := s.topic(ctx, name)
 		if wrong != nil {
 			return nil, place{}, wrong
