@@ -185,19 +185,22 @@ func (b *writing) look(ctx context.Context) ([]core.Document, error) {
 			break
 		}
 	}
-	there := map[core.StreamID]bool{}
+	there := map[*taken]bool{}
 	for _, s := range all {
 		if s.Owner != (core.Owner{}) || !b.choice.takesStream(s.Name) {
 			continue
 		}
-		there[s.ID] = true
 		t := b.streams[s.ID]
+		if t != nil && t.Stream.Name != s.Name { // a stream keeps its first name in an archive, so a core.Remnant starts anew
+			t = nil
+		}
 		changed := t == nil || t.Revision != s.Revision
 		if t == nil {
 			t = &taken{Held: archive.Held{Number: uint32(len(b.order) + 1), Name: s.Name, Queue: s.Queue != nil}}
 			b.streams[s.ID] = t
 			b.order = append(b.order, t)
 		}
+		there[t] = true
 		if t.Stream = s; !changed {
 			continue
 		}
@@ -210,7 +213,7 @@ func (b *writing) look(ctx context.Context) ([]core.Document, error) {
 		}
 	}
 	for _, t := range b.order {
-		t.Gone = !there[t.ID]
+		t.Gone = !there[t]
 	}
 	return ds, nil
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"trine/internal/backup/archive"
+	"trine/internal/core"
 )
 
 // Report describes a backup to its users.
@@ -81,7 +82,8 @@ func Lacks(c *archive.Contents) (lines []string) {
 		} else if !t.internal() {
 			what = t.String() + ", " + strings.TrimPrefix(h.Name, t.prefix())
 		}
-		switch {
+		switch _, remnant := core.ParseRemnant(h.Name); {
+		case h.Gone && remnant: // its targets have its dead letters, and were read afterward
 		case h.Gone:
 			lines = append(lines, what+": deleted during the backup")
 		case h.Lacks != "":
