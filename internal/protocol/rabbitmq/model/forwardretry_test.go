@@ -115,3 +115,17 @@ func TestRemnantRoutesDeadLettersLikeItsQueue(t *testing.T) {
 		f.stored("dead", "a")
 	})
 }
+
+func TestRemnantIsDeletedWithItsVirtualHost(t *testing.T) {
+	for vhost, kept := range map[string]bool{"/": false, "other": true} {
+		run(t, func(f *fixture, c *conn) {
+			c.must("queue q durable")
+			c.disconnect()
+			deletion := f.queue("q").Stream.ToRemnant(1)
+			deletion.Alter.Queue.IdleMs = 0 // as if it waited for a target
+			f.put(deletion, topology.PutHost("other", topology.HostDoc{}))
+			f.put(f.b.view.RemoveHost(vhost)...)
+			f.equal("remnant exists after deleting "+vhost, f.node.Streams().Lookup(deletion.To) != nil, kept)
+		})
+	}
+}

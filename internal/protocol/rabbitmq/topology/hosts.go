@@ -330,8 +330,23 @@ func (v *View) SweepHost(c front.Core, name string, done func(error)) {
 	})
 }
 
+// removeRemnants returns changes that delete some remnants of a virtual host's queues. They would otherwise forward their
+// dead letters into a new virtual host with the same name.
+func removeRemnants(streams front.Streams, vhost string) (changes []core.Change) {
+	for _, s := range streams.List(remnantPrefix) {
+		host, _, isQueue := CutName(core.OriginalName(s.Name), StreamPrefix)
+		if isQueue && host == vhost && len(changes) < sweepChanges {
+			changes = append(changes, core.Change{Stream: s.Name, IfID: s.ID})
+		}
+	}
+	return changes
+}
+
 func (v *View) sweepHost(c front.Core, name string, tries int, done func(error)) {
 	changes := v.HostContents(name, sweepChanges)
+	if len(changes) == 0 {
+		changes = removeRemnants(c.Streams(), name)
+	}
 	condition, absent := HostAbsent(c.Cluster().Get, name)
 	if len(changes) == 0 || !absent {
 		done(nil)

@@ -24,6 +24,7 @@ const (
 	globalPrefix   = "amqp/g/" // the cluster's
 	CountPrefix    = "amqp/n/"
 	StreamPrefix   = "amqp/q/"
+	remnantPrefix  = "deleted/" // see core.Remnant
 )
 
 // ParameterPrefix is the prefix of every ParameterKey.
