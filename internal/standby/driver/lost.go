@@ -107,7 +107,7 @@ func (d *Driver) lostParts(l *standby.Loss) (parts []lostPart) {
 	if part.stored != nil {
 		part.former = *part.stored
 	}
-	part.former.Name = l.Name
+	part.former.Name = core.OriginalName(l.Name)
 	own := sharing.ObjectOf(&part.former)
 	destinations := l.Destinations
 	if destinations == nil {
