@@ -22,5 +22,9 @@ func BeginChange(r *http.Request, c front.Cluster) error {
 		return &core.Error{Op: "parse request", Kind: core.Invalid, Err: err}
 	}
 	r.Body = io.NopCloser(bytes.NewReader(body))
-	return cmp.Or(front.Agreed(r.Context(), c), context.Cause(r.Context()))
+	err = front.Agreed(r.Context(), c)
+	if front.IsAlone(err) { // some changes need no majority, such as the purge of a local queue
+		err = nil
+	}
+	return cmp.Or(err, context.Cause(r.Context()))
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/fronttest"
 )
 
@@ -25,5 +27,18 @@ func TestChangeBeginsOnlyWhileTheClientWaits(t *testing.T) {
 	leave()
 	if BeginChange(r, b.Cluster()) == nil {
 		t.Error("the change began after the client had left")
+	}
+}
+
+// minority is the view of a node that has long had no majority.
+type minority struct{ front.Cluster }
+
+func (minority) Nodes() []core.NodeInfo { return []core.NodeInfo{{Self: true, Doubted: true}} }
+
+func TestChangeBeginsWithoutAMajority(t *testing.T) {
+	b := fronttest.New()
+	defer b.Close()
+	if err := BeginChange(httptest.NewRequest("POST", "/", nil), minority{b.Cluster()}); err != nil {
+		t.Error(err)
 	}
 }
