@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/protocol/rocketmq/topology"
@@ -91,5 +92,19 @@ func TestWaitingPopEndsWhenItsQueuesChange(t *testing.T) {
 			s.sleep(time.Second)
 			equal(t, "the request has ended", consumer.pipe().readable(), c.ends)
 		})
+	}
+}
+
+func TestDueMessageAvoidsAQueueWithoutAMaster(t *testing.T) {
+	s := threeNodes(t, topology.ModeSingle)
+	s.makeTopic(t, "t", 2)
+	s.raw(t).setQueues("broker-2", 1, 1, readWrite)
+	topic := s.view.Topic([]byte("t"))
+	own, other := topic.Part("broker-1").Queues, topic.Part("broker-2").Queues
+	for _, want := range []*topology.Queue{own[1], own[0], other[0]} {
+		if got := s.reachable(topic, "broker-1", 1); got != want {
+			t.Fatalf("got %+v, want queue %d of %s", got, want.ID, want.Group)
+		}
+		want.Stream.Store(&core.Stream{Definition: want.Stream.Load().Definition})
 	}
 }

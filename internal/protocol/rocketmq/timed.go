@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -148,18 +149,21 @@ func (f *Front) deliverDue(fw *core.Forward, m *content, done func(error)) {
 // reachable returns the queue for a message that was sent to queue id of a broker. If that broker is down or no longer
 // has the topic, it returns a queue of another one, preferably one that clients can use. It returns nil if all are down.
 func (f *Front) reachable(t *topology.Topic, group string, id int) *topology.Queue {
+	available := func(q *topology.Queue) bool {
+		s := q.Stream.Load()
+		return s != nil && !f.away(s) && (s.Leader != 0 || s.Policy.Election != core.ElectNone)
+	}
 	var other *topology.Queue
 	for _, p := range t.Parts {
-		q := p.Queues[0]
-		if p.Group == group {
-			q = p.DeliveryQueue(id)
-		}
-		switch s := q.Stream.Load(); {
-		case s == nil || f.away(s):
-		case p.Group == group:
+		if q := p.DeliveryQueue(id); p.Group == group && available(q) {
 			return q
+		}
+		switch i := slices.IndexFunc(p.Queues[:max(min(p.Read, p.Write), 1)], available); {
+		case i < 0:
+		case p.Group == group: // the queues of a shared topic are on different nodes
+			return p.Queues[i]
 		case other == nil || p.ReadWrite() && !t.Part(other.Group).ReadWrite():
-			other = q
+			other = p.Queues[i]
 		}
 	}
 	return other
