@@ -279,9 +279,9 @@ func (d *devCluster) greet(took time.Duration) {
 	for nodes := range slices.Chunk(d.configs, nodesPerTable) {
 		term.Println(d.table(nodes))
 	}
-	watched := d.configs[0].HTTP.Listen
-	if d.n > 1 { // The status must remain available when the user kills node 1.
-		watched += "," + d.configs[1].HTTP.Listen
+	var watched []string // The status must remain available while any node runs.
+	for i := range d.configs {
+		watched = append(watched, d.configs[i].HTTP.Listen)
 	}
 	data := ""
 	if rel := d.data; !strings.HasSuffix(rel, devData) {
@@ -291,7 +291,7 @@ func (d *devCluster) greet(took time.Duration) {
 		"Console:          http://%s\n"+
 		"Watch the status: trine status --watch --http %s\n"+
 		"Inject a fault:   trine dev kill|pause|resume|stop|start N%s\n\n"+
-		"Press Ctrl-C to stop the cluster.\n", d.data, d.configs[0].HTTP.Listen, watched, data)
+		"Press Ctrl-C to stop the cluster.\n", d.data, d.configs[0].HTTP.Listen, strings.Join(watched, ","), data)
 	if saved, err := remote.LoadContexts(); err == nil && saved.Active() != remote.LocalContext {
 		term.Warn("the current context is %q, so commands without --http do not use this cluster; "+
 			"to change that, run: trine context use %s", saved.Active(), remote.LocalContext)

@@ -52,7 +52,7 @@ func (c *commands) send(p *publishing, message []byte) error {
 	if err := c.Call(http.MethodPost, remote.Rabbit("exchanges", c.vhost, p.exchange, "publish"), nil, body,
 		&answer); err != nil {
 		if strings.Contains(err.Error(), "Check queue limits") { // RabbitMQ's text for any rejection
-			return fmt.Errorf("%w A node may also be low on memory or disk space; run trine status", err)
+			return fmt.Errorf("%w A node may also be down, or low on memory or disk space; run trine status", err)
 		}
 		return c.named(err, "exchange", p.exchange)
 	}

@@ -162,10 +162,14 @@ func printQueues(w io.Writer, all []queue, more int) error {
 // one accepts exactly one name.
 func one(example string) cobra.PositionalArgs { return term.OneArg("a name", example) }
 
-// named says of something that is not there what is like it.
+// named explains the status 404, which RabbitMQ's API also uses for a queue that is down. For a missing object, it
+// suggests a similar name.
 func (c *commands) named(err error, kind, name string) error {
 	if !remote.NotFound(err) {
 		return err
+	}
+	if strings.HasSuffix(err.Error(), "is down or inaccessible") {
+		return fmt.Errorf("%w; run trine status", err)
 	}
 	return term.MissingName(fmt.Sprintf("%s %q in virtual host %q", kind, name, c.vhost), name,
 		c.Names(remote.Rabbit(kind+"s", c.vhost), ""))
