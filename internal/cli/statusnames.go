@@ -8,6 +8,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/util/english"
 )
 
 // objectOf returns what clients call the stream with a full name.
@@ -52,9 +53,16 @@ func separateInternal(looks []health.Look, withNames bool) (rows []health.Look) 
 	return rows
 }
 
-// summarizeInternal returns one row, such as "Kafka and MQTT state", for each reason and forecast.
+// summarizeInternal returns one row, such as "Kafka and MQTT state", for each reason and forecast. Deleted queues
+// keep their own rows, because they contain the user's messages.
 func summarizeInternal(looks []health.Look) (rows []health.Look) {
+	var remnants []health.Look
 	for _, l := range looks {
+		if l.Protocol == "" && slices.ContainsFunc(l.Names, isRemnant) {
+			l.Names, l.Count = []string{"dead letters of " + english.Count(l.Count, "deleted queue")}, 1
+			remnants = append(remnants, l)
+			continue
+		}
 		i := slices.IndexFunc(rows, func(row health.Look) bool { return row.Why == l.Why && row.Then == l.Then })
 		if i < 0 {
 			i, rows = len(rows), append(rows, health.Look{State: l.State, Why: l.Why, Then: l.Then, Count: 1})
@@ -65,5 +73,10 @@ func summarizeInternal(looks []health.Look) (rows []health.Look) {
 		slices.Sort(rows[i].Names)
 		rows[i].Names = []string{interop.Words(slices.Compact(rows[i].Names), "and") + " state"}
 	}
-	return rows
+	return append(remnants, rows...)
+}
+
+func isRemnant(name string) bool {
+	_, ok := core.ParseRemnant(name)
+	return ok
 }

@@ -108,6 +108,7 @@ func conditions(n *health.Node) string {
 
 // zones prints what the failure of each zone would do, and the warnings about the layout.
 func (s *clusterStatus) zones(b *bytes.Buffer) {
+	truncated := false
 	names := func(n int, list []health.AtRisk) string {
 		if n == 0 {
 			return "nothing"
@@ -117,6 +118,7 @@ func (s *clusterStatus) zones(b *bytes.Buffer) {
 			all = append(all, health.WithVHost(list[i].Name, list[i].VHost))
 		}
 		if n > len(all) {
+			truncated = true
 			return fmt.Sprintf("%s and %d more", term.List(all), n-len(all))
 		}
 		return term.List(all)
@@ -138,6 +140,9 @@ func (s *clusterStatus) zones(b *bytes.Buffer) {
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", term.Text(cmp.Or(z.Zone, "(no rack)")), term.NodeIDs(z.Nodes), stops, loses)
 	}
 	t.Flush()
+	if truncated {
+		b.WriteString("To list all names, run trine status --at-risk.\n")
+	}
 	for i, w := range s.Warnings {
 		if i == 0 {
 			b.WriteByte('\n')
@@ -203,7 +208,7 @@ func (s *clusterStatus) headline(w io.Writer) {
 		add(c.ReadOnly, "is read-only", "are read-only")
 		add(c.Unreachable, "is not available through this node", "are not available through this node")
 		add(c.Damaged, "has lost data", "have lost data")
-		add(c.AtRisk, "would not survive another node failure", "would not survive another node failure")
+		add(c.AtRisk, "is at risk", "are at risk")
 		add(c.Unknown, "is in an unknown state", "are in an unknown state")
 		fmt.Fprintf(w, ". Of %s, %s.", english.Count(c.All, "queue or topic", "queues and topics"), strings.Join(parts, ", "))
 	}
@@ -306,7 +311,7 @@ func wrapNames(names []string, total int) []string {
 		}
 	}
 	if total > len(names) {
-		add(fmt.Sprintf("and %d more", total-len(names)))
+		add(fmt.Sprintf("and %d more (see trine status --at-risk)", total-len(names)))
 	}
 	return lines
 }

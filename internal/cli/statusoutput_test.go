@@ -21,11 +21,11 @@ func TestStatusWrapsLongListsOfNames(t *testing.T) {
 	var b bytes.Buffer
 	s.looks(&b, &statusOptions{})
 	const want = `
-AT RISK                                      REASON          IF ANOTHER NODE FAILS
-topic    orders (3 partitions), payments,    node 3 is down  becomes unavailable
+AT RISK                                           REASON          IF ANOTHER NODE FAILS
+topic    orders (3 partitions), payments,         node 3 is down  becomes unavailable
          __consumer_offsets (16 partitions)
-         and 6 more
-queue    jobs                                lagging         becomes unavailable
+         and 6 more (see trine status --at-risk)
+queue    jobs                                     lagging         becomes unavailable
 `
 	if got := regexp.MustCompile(` +\n`).ReplaceAllString(b.String(), "\n"); got != want {
 		t.Errorf("got:%s\nwant:%s", got, want)
@@ -77,6 +77,7 @@ func TestStatusSummarizesInternalStateAfterTheUsersObjects(t *testing.T) {
 	var s clusterStatus
 	s.Look = []health.Look{
 		{State: "down", Protocol: "rocketmq", Kind: "topic", Count: 1, Internal: 1, Names: []string{"%RETRY%a"}, Why: "outage"},
+		{State: "down", Count: 2, Names: []string{"deleted/7-1/amqp/q/%2F/jobs"}, Why: "outage"},
 		{State: "at_risk", Protocol: "amqp", Count: 17, Names: []string{"amqp/mqtt/sessions/0"}, Why: "outage", Then: "stops"},
 		{State: "at_risk", Protocol: "kafka", Kind: "topic", Count: 2, Internal: 1, Names: []string{"orders", "__consumer_offsets"},
 			Why: "outage", Then: "stops"},
@@ -90,6 +91,7 @@ func TestStatusSummarizesInternalStateAfterTheUsersObjects(t *testing.T) {
 	}
 	const want = `
 DOWN|REASON
+internal|dead letters of 2 deleted queues|outage
 internal|RocketMQ state|outage
 
 AT RISK|REASON|IF ANOTHER NODE FAILS
@@ -105,9 +107,22 @@ queue|carts (vhost shop)|single|none|0|0 of 0|
 		t.Errorf("got:\n%s\nwant:%s", got, want)
 	}
 	detailed := screen(statusOptions{atRisk: true, all: true})
-	for _, want := range []string{"internal|__consumer_offsets|", "amqp/mqtt/sessions/0 and 16 more", "|amqp/q/shop/carts\n"} {
+	for _, want := range []string{"internal|__consumer_offsets|", "|amqp/mqtt/sessions/0|", "|and 16 more", "|amqp/q/shop/carts\n"} {
 		if !strings.Contains(detailed, want) {
 			t.Errorf("%q is missing from:\n%s", want, detailed)
+		}
+	}
+}
+
+func TestStatusPointsToTheQueuesAtRisk(t *testing.T) {
+	var s clusterStatus
+	s.Counts = health.Counts{All: 3, AtRisk: 2}
+	s.Zones = make([]health.ZoneRisk, 1)
+	s.Zones[0].StopsCount, s.Zones[0].Stops = 2, []health.AtRisk{{Name: "jobs"}}
+	got := string(s.screen(&statusOptions{}))
+	for _, want := range []string{"2 are at risk.", "jobs and 1 more", "run trine status --at-risk"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("%q is missing from:\n%s", want, got)
 		}
 	}
 }

@@ -318,7 +318,10 @@ func after(p *forecast.Promise) string {
 
 // lines gives one for all that are alike, with so many names at the most.
 func (l *looks) lines(names int) []Look {
-	type alike struct{ state, kind, host, why, then string }
+	type alike struct {
+		state, kind, host, why, then string
+		remnant                      bool
+	}
 	all, at := []Look{}, map[alike]int{}
 	// Only the first names are shown, and users care about their own topics more than about internal ones.
 	slices.SortStableFunc(l.list, func(a, b *object) int { return one(a.Internal) - one(b.Internal) })
@@ -327,7 +330,8 @@ func (l *looks) lines(names int) []Look {
 		if o.state == stateOK {
 			continue
 		}
-		key := alike{o.state, string(o.Protocol) + o.Kind, o.VHost, o.why, o.then}
+		_, remnant := core.ParseRemnant(o.Name)
+		key := alike{o.state, string(o.Protocol) + o.Kind, o.VHost, o.why, o.then, remnant && o.Internal}
 		i, known := at[key]
 		if !known {
 			i = len(all)
