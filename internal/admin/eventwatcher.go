@@ -29,6 +29,7 @@ type watcher struct {
 	nodes  map[core.NodeID]core.NodeInfo // as they were
 	first  bool                          // nothing was seen before
 	is     int                           // the cluster's version
+	alone  bool                          // the loss of the majority was logged
 	stop   chan struct{}
 	ended  sync.WaitGroup
 
@@ -157,6 +158,9 @@ func (w *watcher) compare(was, is *core.NodeInfo) {
 	case was.Incarnation != is.Incarnation:
 		w.add(id, events.EventNode, "node %d restarted", id)
 	}
+	if is.Self && was.Doubted != is.Doubted {
+		w.logMajority(is.Doubted)
+	}
 	w.compareHealth(id, &was.Health, &is.Health)
 	if was.Cramped != is.Cramped {
 		text := "node %d has enough disk space again"
@@ -171,6 +175,16 @@ func (w *watcher) compare(was, is *core.NodeInfo) {
 	if is.Leads && !was.Leads {
 		w.add(id, events.EventElection, "node %d became the metadata leader", id)
 	}
+}
+
+// logMajority logs that this node has lost or regained the majority. Its first contact after startup is not logged.
+func (w *watcher) logMajority(lost bool) {
+	if lost {
+		w.events.Log.Warn("lost contact with the majority of the nodes")
+	} else if w.alone {
+		w.events.Log.Info("regained contact with the majority of the nodes")
+	}
+	w.alone = lost
 }
 
 // compareHealth records changes in what a node reports about itself.

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -79,5 +80,20 @@ func TestEventFromNodesOfDifferentReleasesIsListedOnce(t *testing.T) {
 		if got := merged([]events.Event{first, repeated, other}); !slices.Equal(got, []events.Event{other, first}) {
 			t.Errorf("%q and %q: got %+v", older, current, got)
 		}
+	}
+}
+
+func TestLossAndReturnOfTheMajorityAreLoggedOnce(t *testing.T) {
+	b := fronttest.New()
+	defer b.Close()
+	var log strings.Builder
+	w := &watcher{core: b, events: events.NewEvents(nil), first: true}
+	w.events.Log = slog.New(slog.NewTextHandler(&log, nil))
+	for _, doubted := range []bool{true, false, true, true, false, false} {
+		w.look([]core.NodeInfo{{Peer: core.Peer{Node: 1}, Self: true, Alive: true, Doubted: doubted}}, 1)
+	}
+	lines := strings.Split(strings.TrimSpace(log.String()), "\n")
+	if len(lines) != 2 || !strings.Contains(lines[0], "lost contact") || !strings.Contains(lines[1], "regained contact") {
+		t.Errorf("got %q, want one loss and one return", lines)
 	}
 }

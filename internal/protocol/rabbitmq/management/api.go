@@ -121,7 +121,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r.Body = httpjson.LimitBody(w, r, bodyMaxOf(r))
 	v, err := s.serve(r)
 	if err != nil {
-		writeError(w, err)
+		writeError(w, s.explainTimeout(err))
 		return
 	}
 	switch v := v.(type) {

@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/service/auth"
 	"trine/internal/util/pcre"
@@ -33,6 +34,14 @@ func (c *call) await(op operation) error {
 	case <-ctx.Done():
 		return errTimeout
 	}
+}
+
+// explainTimeout adds the cause to errTimeout if this node has lost the majority. It returns other errors unchanged.
+func (s *server) explainTimeout(err error) error {
+	if err == errTimeout && front.LacksMajority(front.SelfIn(s.f.Core().Cluster().Nodes())) {
+		return unavailable("timed out waiting for the cluster: this node cannot reach a majority of the nodes; run trine status")
+	}
+	return err
 }
 
 // do runs op, and converts its error with unsure.

@@ -92,3 +92,19 @@ func TestAbandonedRequestIsNotApplied(t *testing.T) {
 		s.want(404, "GET", "users/u", nil)
 	}
 }
+
+func TestTimeoutNamesALostMajority(t *testing.T) {
+	s := newStageWithUsers(t)
+	for _, lost := range []bool{false, true} {
+		s.changeNodes(func(n []core.NodeInfo) { n[0].Doubted = lost })
+		ctx, cancel := context.WithCancel(t.Context())
+		body := io.MultiReader(strings.NewReader(`{"tags":""}`), disconnect(cancel))
+		r, w := httptest.NewRequestWithContext(ctx, "PUT", "/api/users/u", body), httptest.NewRecorder()
+		r.RemoteAddr = "127.0.0.1:9"
+		r.SetBasicAuth("guest", "guest")
+		s.api.ServeHTTP(w, r)
+		if w.Code != 503 || strings.Contains(w.Body.String(), "cannot reach a majority") != lost {
+			t.Errorf("majority lost: %t; got %d %s", lost, w.Code, w.Body)
+		}
+	}
+}
