@@ -38,7 +38,7 @@ func spreadOf(runs []Injection, value func(*Injection) time.Duration) (s Spread)
 }
 
 func (s Spread) String() string {
-	return fmt.Sprintf("%d / %d ms", s.Median.Milliseconds(), s.Max.Milliseconds())
+	return fmt.Sprintf("%d / %d ms", ceilMs(s.Median), ceilMs(s.Max))
 }
 
 // summarizeImpact returns nil unless the runs are of a partial fault.

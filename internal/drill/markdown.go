@@ -18,6 +18,7 @@ The interruption is the longest time without an acknowledgment. It is measured f
 after all nodes and replicas are healthy again, so it includes the time when the node rejoins. The table shows
 the median and the worst run. "After repair" is the longest interruption that began after the node was restored.
 "Baseline" is the longest interruption in the second before the fault (median of all runs).
+"Unknown" counts messages that were neither acknowledged nor rejected, so the broker may have stored them.
 
 The failover time targets apply to the median interruption. They assume that clients back off for at most 20 ms
 and time out after at most 1 s. Kafka clients connect to the leader; AMQP and RocketMQ clients connect to a

@@ -180,7 +180,10 @@ func (r *Row) errors() string {
 	return strings.Join(all[:min(len(all), 3)], "; ")
 }
 
-func ms(d time.Duration) string { return fmt.Sprintf("%d ms", d.Milliseconds()) }
+// ceilMs rounds up, so that a time that exceeds its target is never shown as equal to it.
+func ceilMs(d time.Duration) int64 { return (d + time.Millisecond - 1).Milliseconds() }
+
+func ms(d time.Duration) string { return fmt.Sprintf("%d ms", ceilMs(d)) }
 
 // Print writes the table for people.
 func Print(w io.Writer, rows []Row) error {

@@ -108,3 +108,10 @@ func TestModesShareAClusterUnlessTheirGroupsClash(t *testing.T) {
 		}
 	}
 }
+
+func TestTimeAboveATargetIsNotShownAsEqualToIt(t *testing.T) {
+	const target = 250 * time.Millisecond
+	if at, above := ms(target), ms(target+time.Microsecond); at != "250 ms" || above != "251 ms" {
+		t.Errorf("got %s and %s, want 250 ms and 251 ms", at, above)
+	}
+}
