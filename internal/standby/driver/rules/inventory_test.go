@@ -25,7 +25,7 @@ var (
 )
 
 // notInTheCatalog are such constants that name something else, or only the beginning of several kinds of names.
-var notInTheCatalog = []string{"acl/", "hanging/", "amqp/", "kafka/", "rocket/"}
+var notInTheCatalog = []string{"acl/", "hanging/", "amqp/", "kafka/", "rocket/", "deleted/"}
 
 // constants returns the values of the string constants in a file, by name.
 func constants(t *testing.T, path string) map[string]string {
