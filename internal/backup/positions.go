@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"maps"
@@ -52,7 +51,7 @@ func (c *Choice) takesPosition(stream string, key []byte) bool {
 
 // gathered are the positions that are restored one by one.
 type gathered struct {
-	rocket   map[string][]byte              // the last value of each key
+	rocket   map[string]rocketCommit        // the last value of each key
 	kafka    map[groupPartition]groupOffset // of consumer groups and share groups
 	restored map[thing]bool                 // the topics; true if one replaces an existing topic
 	obsolete []string                       // the keys that rocketOffsets now has in replaced topics
@@ -84,7 +83,7 @@ func (r *restoring) position(stream string, rec *core.Record) {
 	if stream == rocketOffsets {
 		key := interop.Find(rocketMQ).Backup.RekeyOffset(string(rec.Key), r.wish.As, nil) // logs are numbered in the commit
 		if delete(r.at.rocket, key); len(rec.Value) > 0 {
-			r.at.rocket[key] = bytes.Clone(rec.Value)
+			r.at.rocket[key] = parseRocketCommit(rec)
 		}
 		return
 	}
@@ -228,10 +227,14 @@ func (d *documents) pendingRocketOffsets() []core.Change {
 		p.Records = append(p.Records, offsetRecord{Key: []byte(key)})
 	}
 	for _, key := range slices.Sorted(maps.Keys(d.at.rocket)) {
+		commit := d.at.rocket[key]
+		if commit.queue != 0 && !d.numbers.restored[commit.queue] {
+			continue // it has outlived its queue, and would skip messages in a new one with the same name
+		}
 		topic, _ := topicOf(rocketOffsets, []byte(key))
 		if _, restored := d.at.restored[topic]; restored || !d.gathers() {
 			renumbered := interop.Find(rocketMQ).Backup.RekeyOffset(key, "", d.numbers.shared)
-			p.Records = append(p.Records, offsetRecord{[]byte(renumbered), d.at.rocket[key]})
+			p.Records = append(p.Records, offsetRecord{[]byte(renumbered), commit.value})
 		}
 	}
 	if len(p.Records) == 0 {

@@ -254,3 +254,19 @@ func TestPendingOffsetsAreRetriedWithBackoff(t *testing.T) {
 		expect(t, "log", c.log.Messages(), row.log)
 	})
 }
+
+func TestOffsetsOfAnEarlierTopicWithTheSameNameAreNotRestored(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		c.topic(trades)
+		c.put(doc("rocket/topic/trades", `{"parts":[{"numbers":[7]}]}`),
+			doc("share/rocketmq/view", `{"logs":[{"id":%d,"number":8}]}`, c.topic(jobs)))
+		commits := core.Append{Stream: c.topic(rocketOffsets)}
+		for key, queue := range map[string]byte{"stale trades b 0": 6, "current trades b 0": 7, "current view shared 8": 8} {
+			commits.Records = append(commits.Records, core.Record{Stamp: -1, Key: []byte(rocketOffset(key)), Value: []byte("1"),
+				Headers: []core.Header{{Key: queueHeader, Value: []byte{0, 0, 0, queue}}}})
+		}
+		authtest.Must(0, c.append(commits)[0])
+		expect(t, "offsets", restored(t, c.backup(Choice{})).groups(), "[current trades b 0=1 current view shared 8=1]")
+	})
+}

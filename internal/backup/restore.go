@@ -82,7 +82,7 @@ func (s *Server) Restore(ctx context.Context, wish Wish, in io.Reader) (*Restore
 	}
 	r := &restoring{s: s, wish: wish, run: fmt.Sprintf("%s%016x/", staging, rand.Uint64()),
 		producer: rand.Int64N(convert.RestoredPlain), streams: map[uint32]*staged{}, checked: map[thing]bool{},
-		at:   gathered{rocket: map[string][]byte{}, kafka: map[groupPartition]groupOffset{}},
+		at:   gathered{rocket: map[string]rocketCommit{}, kafka: map[groupPartition]groupOffset{}},
 		back: map[string]core.NodeID{}, bare: len(s.things()) == 0}
 	for _, n := range s.c.Cluster().Nodes() {
 		if n.Alive && !n.Witness && !n.Draining {

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"encoding/binary"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -17,6 +18,7 @@ import (
 const (
 	numbersKey  = "rocket/numbers"
 	groupPrefix = "rocket/group/"
+	queueHeader = "trine.queue" // of an offset: the number of its queue
 )
 
 // numbers gives queues theirs: those that they had, unless others may have them here.
@@ -25,10 +27,11 @@ type numbers struct {
 	first, next uint64
 	expect      core.Revision
 	shared      map[string]string // new numbers of the queues of shared topics, by their old ones
+	restored    map[uint32]bool   // the old numbers of all restored queues
 }
 
 func (r *restoring) numbers() *numbers {
-	n := &numbers{keep: r.bare, first: 1, expect: core.NoRevision, shared: map[string]string{}}
+	n := &numbers{keep: r.bare, first: 1, expect: core.NoRevision, shared: map[string]string{}, restored: map[uint32]bool{}}
 	if doc, there := r.s.c.Cluster().Get(numbersKey); there {
 		n.first, _ = strconv.ParseUint(string(doc.Value), 10, 32)
 		n.expect = doc.Revision
@@ -42,41 +45,66 @@ func (r *restoring) numbers() *numbers {
 	return n
 }
 
-func (n *numbers) take() uint32 {
+// renumber returns the number of a restored queue in this cluster.
+func (n *numbers) renumber(old uint32) uint32 {
+	n.restored[old] = true
+	if n.keep {
+		return old
+	}
 	n.next++
 	return uint32(n.next - 1)
+}
+
+// rocketCommit is a group's offset in a queue.
+type rocketCommit struct {
+	value []byte
+	queue uint32 // its old number, or 0 if that was not recorded
+}
+
+func parseRocketCommit(r *core.Record) rocketCommit {
+	c := rocketCommit{value: slices.Clone(r.Value)}
+	for _, h := range r.Headers {
+		if h.Key == queueHeader && len(h.Value) == 4 {
+			c.queue = binary.BigEndian.Uint32(h.Value)
+		}
+	}
+	return c
 }
 
 // give numbers a topic's queues.
 func (n *numbers) give(topic interop.Fields) {
 	var parts []interop.Fields
-	if n.keep || json.Unmarshal(topic["parts"], &parts) != nil {
+	if json.Unmarshal(topic["parts"], &parts) != nil {
 		return
 	}
 	for _, p := range parts {
 		var of []uint32
 		_ = json.Unmarshal(p["numbers"], &of)
 		for i := range of {
-			of[i] = n.take()
+			of[i] = n.renumber(of[i])
 		}
 		p.Set("numbers", of)
 	}
-	topic.Set("parts", parts)
+	if !n.keep {
+		topic.Set("parts", parts)
+	}
 }
 
 // giveLogs numbers what others share with RocketMQ.
 func (n *numbers) giveLogs(view interop.Fields) {
 	var logs []interop.Fields
-	if n.keep || json.Unmarshal(view["logs"], &logs) != nil {
+	if json.Unmarshal(view["logs"], &logs) != nil {
 		return
 	}
 	for _, l := range logs {
 		if old := l.Number("number"); old != 0 {
-			l.Set("number", n.take())
+			l.Set("number", n.renumber(uint32(old)))
 			n.shared[strconv.FormatInt(old, 10)] = string(l["number"])
 		}
 	}
-	view.Set("logs", logs)
+	if !n.keep {
+		view.Set("logs", logs)
+	}
 }
 
 // change notes which numbers were given out.
