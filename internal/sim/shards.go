@@ -128,6 +128,13 @@ func (n *Node) step() {
 		n.wakeLoop(l)
 	}
 	n.carryOut(len(in), n.turn.WakeAt)
+	n.in = reuseInbox(in, n.in)
+}
+
+// reuseInbox moves the queued events into the memory of the processed ones, which saves an allocation in most steps.
+func reuseInbox(processed, queued []shard.Event) []shard.Event {
+	clear(processed)
+	return append(processed[:0], queued...)
 }
 
 func (n *Node) stepLoop(l *dataLoop) {
@@ -148,6 +155,7 @@ func (n *Node) stepLoop(l *dataLoop) {
 	}
 	n.wakeLoop(l)
 	n.carryOut(len(in), 0)
+	l.in = reuseInbox(in, l.in)
 }
 
 // wakeLoop schedules a step for a data shard's next timer.
