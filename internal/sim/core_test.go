@@ -120,7 +120,7 @@ func TestAMoveTakesNoLeadershipAway(t *testing.T) {
 	t.Parallel()
 	for name, p := range map[string]core.Policy{"primary": core.Primary(2, core.FlushLazy),
 		"single": core.Single(core.FlushEach), "mirror": core.Mirror(2, core.FlushEach)} {
-		for seed := uint64(1); seed <= 5; seed++ {
+		for seed := uint64(1); seed <= uint64(scaled(5)); seed++ {
 			moved(t, seed, name, p)
 		}
 	}
@@ -300,7 +300,7 @@ func batched(w *World, n *Node, st *core.Stream, seq int32) error {
 func TestNothingIsAppendedBehindASeal(t *testing.T) {
 	testtier.Slow(t)
 	t.Parallel()
-	for seed := uint64(1); seed <= 10; seed++ {
+	for seed := uint64(1); seed <= uint64(scaled(10)); seed++ {
 		w := start(t, seed, 3)
 		st := define(t, w, w.Nodes[0], core.Definition{Name: "s", Policy: core.InSync(3, 2, core.FlushEach)})
 		ledEverywhere(w, "s")

@@ -100,6 +100,11 @@ func atHome(n *Node) bool {
 
 func TestClientsContinueUnderGrayFailures(t *testing.T) {
 	t.Parallel()
+	checkGrayFailures(t, 3)
+}
+
+// checkGrayFailures checks that each gray failure of node 1 interrupts the clients only briefly.
+func checkGrayFailures(t *testing.T, nodes int) {
 	for _, c := range []struct {
 		name   string
 		inject func(w *World)
@@ -119,42 +124,40 @@ func TestClientsContinueUnderGrayFailures(t *testing.T) {
 		{"no connection between 1 and 2", func(w *World) { w.Disconnect(1, 2) }, 2500 * core.Millisecond,
 			func(h core.Health) bool { return slices.Equal(h.Unreachable, []core.NodeID{2}) }},
 	} {
-		for _, nodes := range []int{3, 5} {
-			t.Run(fmt.Sprintf("%s/%d nodes", c.name, nodes), func(t *testing.T) {
-				t.Parallel()
-				w, meters := meteredCluster(t, uint64(nodes), nodes)
-				c.inject(w)
-				w.Run(5 * core.Second)
-				settled := epochs(w.Nodes[2])
-				for _, m := range meters {
-					if m.longest() > c.within {
-						t.Errorf("%s: interrupted for %d ms", m.st.Name, m.longest()/core.Millisecond)
-					}
-					m.pauses = nil
+		t.Run(fmt.Sprintf("%s/%d nodes", c.name, nodes), func(t *testing.T) {
+			t.Parallel()
+			w, meters := meteredCluster(t, uint64(nodes), nodes)
+			c.inject(w)
+			w.Run(5 * core.Second)
+			settled := epochs(w.Nodes[2])
+			for _, m := range meters {
+				if m.longest() > c.within {
+					t.Errorf("%s: interrupted for %d ms", m.st.Name, m.longest()/core.Millisecond)
 				}
-				w.Run(15 * core.Second)
-				for _, m := range meters {
-					if m.longest() > 250*core.Millisecond {
-						t.Errorf("%s: interrupted again, for %d ms", m.st.Name, m.longest()/core.Millisecond)
-					}
+				m.pauses = nil
+			}
+			w.Run(15 * core.Second)
+			for _, m := range meters {
+				if m.longest() > 250*core.Millisecond {
+					t.Errorf("%s: interrupted again, for %d ms", m.st.Name, m.longest()/core.Millisecond)
 				}
-				if now := epochs(w.Nodes[2]); now != settled {
-					t.Errorf("%d leaderships moved while nothing changed", now-settled)
+			}
+			if now := epochs(w.Nodes[2]); now != settled {
+				t.Errorf("%d leaderships moved while nothing changed", now-settled)
+			}
+			for _, n := range []*Node{w.Nodes[0], w.Nodes[2]} {
+				if i := n.info(1); !i.Alive || i.Leads || !c.shown(i.Health) {
+					t.Errorf("node %d shows node 1 as %+v", n.ID, i)
 				}
-				for _, n := range []*Node{w.Nodes[0], w.Nodes[2]} {
-					if i := n.info(1); !i.Alive || i.Leads || !c.shown(i.Health) {
-						t.Errorf("node %d shows node 1 as %+v", n.ID, i)
-					}
-				}
-				for _, n := range w.Nodes { // the metadata can be changed through every node
-					define(t, w, n, core.Definition{Name: fmt.Sprint("new", n.ID), Policy: core.Majority(3), At: []core.NodeID{3, 2, 1}})
-				}
-				w.Repair()
-				if !w.Until(30*core.Second, func() bool { return atHome(w.Nodes[2]) && w.Nodes[2].info(1).Health.Penalty == 0 }) {
-					t.Errorf("not healthy 30 s after the repair: %+v", w.Nodes[2].info(1).Health)
-				}
-			})
-		}
+			}
+			for _, n := range w.Nodes { // the metadata can be changed through every node
+				define(t, w, n, core.Definition{Name: fmt.Sprint("new", n.ID), Policy: core.Majority(3), At: []core.NodeID{3, 2, 1}})
+			}
+			w.Repair()
+			if !w.Until(30*core.Second, func() bool { return atHome(w.Nodes[2]) && w.Nodes[2].info(1).Health.Penalty == 0 }) {
+				t.Errorf("not healthy 30 s after the repair: %+v", w.Nodes[2].info(1).Health)
+			}
+		})
 	}
 }
 

@@ -10,9 +10,6 @@ import (
 	"trine/tests/support/testtier"
 )
 
-// quickDivisor sets the cost of the simulator in the quick tier, which runs this fraction of each test's seeds.
-const quickDivisor = 10
-
 // seeds returns how many seeds a test runs, given its number for the full tier. SIM_SEEDS overrides it.
 func seeds(t *testing.T, full int) int {
 	if s := os.Getenv("SIM_SEEDS"); s != "" {
@@ -25,9 +22,10 @@ func seeds(t *testing.T, full int) int {
 	return scaled(full)
 }
 
-// scaled returns full in the full tier, and a fraction of it otherwise.
+// scaled returns full in the full tier, which repeats the seeds of the quick tier. The quick tier gets a tenth, but
+// little more than two: the second seed is the first one with data shards.
 func scaled(full int) int {
-	return testtier.Pick((full+quickDivisor-1)/quickDivisor, full)
+	return testtier.Pick(min((full+9)/10, 2+full/50), full)
 }
 
 // safetySeed returns the seed for the nth safety run. Three of eleven are network seeds.

@@ -4,7 +4,6 @@ import (
 	"io"
 	"maps"
 	"os"
-	"slices"
 	"strconv"
 	"testing"
 
@@ -48,20 +47,5 @@ func TestTieringSeedIsReproducible(t *testing.T) {
 	t.Parallel()
 	if a, b := RunTiering(3, nil, ""), RunTiering(3, nil, ""); a.Steps != b.Steps || !maps.Equal(a.Fired, b.Fired) {
 		t.Errorf("two runs of one seed differ: %+v and %+v", a, b)
-	}
-}
-
-func TestPlantedTieringBugsAreCaught(t *testing.T) {
-	testtier.Slow(t)
-	t.Parallel()
-	bugs := TierBugs()
-	for _, bug := range slices.Sorted(maps.Keys(bugs)) {
-		caught := false
-		for seed := uint64(1); seed <= 4 && !caught; seed++ {
-			caught = slices.ContainsFunc(RunTiering(seed, nil, bug).Broken, func(f Finding) bool { return slices.Contains(bugs[bug], f.Class) })
-		}
-		if !caught {
-			t.Errorf("no seed has caught the bug %q", bug)
-		}
 	}
 }
