@@ -55,6 +55,7 @@ func TestOutdatedCommandDoesNotRestoreAccess(t *testing.T) {
 	s.want(204, "DELETE", "users/ann", nil)
 	s.want(404, "PUT", "users/ann?only=password", object{"password": "new", "tags": "administrator"})
 	s.want(404, "PUT", "users/ann?only=tags", object{"password_hash": "", "tags": "administrator"})
+	s.want(400, "PUT", "users/ann?only=pasword", object{"password": "new", "tags": "administrator"})
 }
 
 func TestConcurrentDeletionsKeepOneAdministrator(t *testing.T) {

@@ -115,6 +115,8 @@ func (s *server) putUser(c *call) (any, error) {
 		tags := o["tags"]
 		o = OfUser(current)
 		o["tags"], o["limits"] = tags, nil
+	case only != "" && only != "create":
+		return nil, bad("invalid value of the parameter only (use create, password or tags)")
 	}
 	// A user who was created through Kafka has credentials but no hash, so an empty hash is ambiguous.
 	keepPassword := only == "tags" || c.URL.Query().Get("keep_password") == "true"
