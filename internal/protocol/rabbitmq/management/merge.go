@@ -57,7 +57,7 @@ func (s *Server) Merge(ctx context.Context, vhost string, lists map[string][]obj
 		section string
 		merge   func(object)
 	}{
-		{"users", m.user},
+		{"users", func(o object) { m.user(o, lists["topic_permissions"]) }},
 		{"topic_permissions", m.topicPermission}, // they restrict the permissions, so they must exist first
 		{"permissions", m.permission},
 		{"parameters", m.parameter},
@@ -117,7 +117,27 @@ func (m *merger) create(change core.Change, err error) error {
 	return m.change(m.call, []core.Change{change})
 }
 
-func (m *merger) user(o object) {
+// createUser stores a new user without the permissions that remain from a deleted one with the same name. A remaining
+// topic permission would prevent the import of the source's, which may be stricter.
+func (m *merger) createUser(o object, topicPermissions []object) error {
+	name, known := text(o, "name"), m.server.known()
+	user, err := importedUser(known, o, auth.Algorithms[0])
+	if err != nil {
+		return err
+	}
+	user.Expect = core.NoRevision
+	changes := known.RemoveOrphans(name)
+	for _, p := range topicPermissions {
+		if text(p, "user") == name && known.Topic(name, m.vhost, text(p, "exchange")) != nil {
+			changes = append(changes, auth.ForbidTopic(name, m.vhost, text(p, "exchange")))
+		}
+	}
+	err = m.change(m.call, append(changes, user))
+	m.known = m.server.known()
+	return err
+}
+
+func (m *merger) user(o object, topicPermissions []object) {
 	name := text(o, "name")
 	if name == "guest" { // its password is well known, so it must not return where the operator has deleted it
 		return
@@ -133,7 +153,7 @@ func (m *merger) user(o object) {
 		}
 		return
 	}
-	done := m.once(subject, exists, func() error { return m.create(importedUser(m.known, o, auth.Algorithms[0])) })
+	done := m.once(subject, exists, func() error { return m.createUser(o, topicPermissions) })
 	m.trusted[name] = done && (exists || !wasImported)
 }
 

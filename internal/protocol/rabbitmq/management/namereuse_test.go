@@ -38,3 +38,31 @@ func TestNewUserOrVirtualHostInheritsNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestMigratedUserHasOnlyThePermissionsFromTheSource(t *testing.T) {
+	s := newStageWithUsers(t)
+	s.want(201, "PUT", "vhosts/migrated", nil)
+	c := internalCall(t.Context())
+	everything := object{"exchange": "x", "configure": ".*", "write": ".*", "read": ".*"}
+	for _, vhost := range []string{"/", "migrated"} {
+		grant, err := Permission("ann", vhost, everything)
+		s.must(err)
+		topic, err := Topic("ann", vhost, everything)
+		s.must(err)
+		s.must(s.api.change(c, []core.Change{grant, topic}))
+	}
+
+	limited := []object{{"user": "ann", "exchange": "x", "configure": "a", "write": "a", "read": "a"}}
+	merged, err := s.api.Merge(t.Context(), "migrated",
+		map[string][]object{"users": {{"name": "ann"}}, "permissions": limited, "topic_permissions": limited}, nil)
+	if err != nil || len(merged.Warnings) > 0 {
+		t.Errorf("got error %v and warnings %q, want none", err, merged.Warnings)
+	}
+	s.want(404, "GET", "permissions/%2F/ann", nil)
+	if got := s.get("permissions/migrated/ann").(object); got["read"] != "a" {
+		t.Errorf("got permission %v, want the source's", got)
+	}
+	if got := s.api.known().Topic("ann", "migrated", "x"); got == nil || got.Read != "a" {
+		t.Errorf("got topic permission %v, want the source's", got)
+	}
+}
