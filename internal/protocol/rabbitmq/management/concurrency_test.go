@@ -41,6 +41,28 @@ func TestConcurrentChangesOfOneObjectAreAllApplied(t *testing.T) {
 	}
 }
 
+func TestConcurrentImportsKeepEachOthersSettings(t *testing.T) {
+	s := newStageWithUsers(t)
+	for name := range strings.SplitSeq("abcdefghijklmnopqrst", "") {
+		var requests sync.WaitGroup
+		for _, definitions := range []map[string][]object{
+			{"users": {{"name": name, "limits": object{"max-channels": 1}}}},
+			{"users": {{"name": name}, {"name": name, "password": "new"}}},
+			{"vhosts": {{"name": name, protectedKey: true}}},
+			{"vhosts": {{"name": name}, {"name": name, "default_queue_type": "quorum"}}},
+		} {
+			requests.Go(func() { s.want(204, "POST", "definitions", definitions) })
+		}
+		requests.Wait()
+		if a, _ := s.api.known().Account(name); len(a.Limits) != 1 {
+			t.Errorf("user %s has limits %v, want one", name, a.Limits)
+		}
+		if h, _ := s.api.f.View().Host(name); !h.Protected || h.QueueType != "quorum" {
+			t.Errorf("got %+v, want protection and the queue type quorum", h)
+		}
+	}
+}
+
 func TestOutdatedCommandDoesNotRestoreAccess(t *testing.T) {
 	s := newStageWithUsers(t)
 	s.addUser("ann", "a")

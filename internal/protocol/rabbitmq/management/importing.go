@@ -34,9 +34,10 @@ func (s *server) take(c *call, o object, host string) error {
 		return err
 	}
 	for _, step := range []func() error{
-		func() error { return s.sync(c) }, // fails if the client has left
-		func() error { return s.takeUsers(c, lists["users"], hashedBy(o)) },
-		func() error { return s.takeHosts(c, lists["vhosts"]) },
+		func() error {
+			return s.retryConflicts(c, func() error { return s.takeUsers(c, lists["users"], hashedBy(o)) })
+		},
+		func() error { return s.retryConflicts(c, func() error { return s.takeHosts(c, lists["vhosts"]) }) },
 		func() error { return s.fits(lists["queues"], host) },
 		// Topic permissions restrict the permissions, so a rejected one must stop the import before those are granted.
 		func() error { return s.takePermissions(c, lists["topic_permissions"], Topic) },
@@ -65,7 +66,33 @@ func (s *server) takeUsers(c *call, list []object, algorithm string) error {
 		}
 		cs = append(append(cs, known.RemoveOrphans(text(u, "name"))...), ch)
 	}
-	return s.change(c, cs)
+	if s.keeper() != nil {
+		cs = s.keeper().WithConditions(known, cs)
+	}
+	return s.changeIfCurrent(c, cs)
+}
+
+// changeIfCurrent is like change, but returns errConflict if a condition fails. Users and virtual hosts need
+// conditions, because their documents repeat the settings that an import omits.
+func (s *server) changeIfCurrent(c *call, changes []core.Change) error {
+	if len(changes) == 0 {
+		return nil
+	}
+	seen := map[string]bool{}
+	for i, change := range changes {
+		if seen[change.Key] { // a repeated entry would conflict with the first one
+			changes[i].Expect = core.AnyRevision
+		}
+		seen[change.Key] = true
+	}
+	err := c.await(s.put(c, changes...))
+	if core.KindOf(err) == core.Conflict {
+		return errConflict
+	}
+	if err != nil {
+		return clusterError(err)
+	}
+	return s.sync(c)
 }
 
 // importedUser returns the change that stores a user of a definitions file. algorithm is the default for its hash.
@@ -90,8 +117,16 @@ func flattenMetadata(h object) {
 }
 
 func (s *server) takeHosts(c *call, list []object) error {
+	revisions := make([]core.Revision, len(list))
+	for i, h := range list {
+		d, _ := s.f.Core().Cluster().Get(topology.PutHost(text(h, "name"), topology.HostDoc{}).Key)
+		revisions[i] = cmp.Or(d.Revision, core.NoRevision)
+	}
+	if err := s.sync(c); err != nil { // the view is then at least as new as the revisions
+		return err
+	}
 	var cs []core.Change
-	for _, h := range list {
+	for i, h := range list {
 		flattenMetadata(h)
 		change, err := s.hostChanges(text(h, "name"), h, c.Principal)
 		if err != nil {
@@ -100,9 +135,10 @@ func (s *server) takeHosts(c *call, list []object) error {
 		if err := s.sweepHost(c, text(h, "name")); err != nil {
 			return err
 		}
+		change[0].Expect = revisions[i]
 		cs = append(cs, change...)
 	}
-	return s.change(c, cs)
+	return s.changeIfCurrent(c, cs)
 }
 
 // missingHost is the answer where definitions need a virtual host that is not there.
