@@ -86,14 +86,16 @@ func (s *server) createGroup(r *httpjson.Request) (any, error) {
 	if topology.WrongName(topology.RetryPrefix+ask.Name) != "" {
 		return nil, invalid("group name %q must consist of at most %d letters, digits and the characters %%|_-", ask.Name, wire.TopicBytesMax)
 	}
-	g, configured := s.admin.Group(ask.Name)
-	if configured {
-		return nil, &core.Error{Op: "create group", Name: ask.Name, Kind: core.Exist}
-	}
-	if err := s.putGroup(r, g, ask.Settings); err != nil {
+	err := s.admin.ChangeGroup(r.Context(), ask.Name, func(g *admin.Group, configured bool) error {
+		if configured {
+			return &core.Error{Op: "create group", Name: ask.Name, Kind: core.Exist}
+		}
+		return applyGroupSettings(g, ask.Settings)
+	})
+	if err != nil {
 		return nil, err
 	}
-	g, _ = s.admin.Group(ask.Name)
+	g, _ := s.admin.Group(ask.Name)
 	return groupDescription(&g), nil
 }
 
@@ -109,7 +111,9 @@ func (s *server) alterGroup(r *httpjson.Request) (any, error) {
 	if ask.Name != "" && ask.Name != g.Name {
 		return nil, invalid("a group cannot be renamed")
 	}
-	return nil, s.putGroup(r, g, ask.Settings)
+	return nil, s.admin.ChangeGroup(r.Context(), g.Name, func(current *admin.Group, _ bool) error {
+		return applyGroupSettings(current, ask.Settings)
+	})
 }
 
 // findGroup returns the settings of the group in the request's query, if the caller may perform op on it.
@@ -126,10 +130,9 @@ func (s *server) findGroup(r *httpjson.Request, op auth.Op) (admin.Group, error)
 	return g, err
 }
 
-// putGroup changes the given settings of g, and stores it.
-func (s *server) putGroup(r *httpjson.Request, g admin.Group, settings map[string]*string) error {
+// applyGroupSettings changes the given settings of g.
+func applyGroupSettings(g *admin.Group, settings map[string]*string) error {
 	defaults := admin.DefaultGroup()
-	g.Attributes = map[string]string{}
 	for name, value := range settings {
 		i := slices.IndexFunc(groupFields, func(f groupField) bool { return f.name == name })
 		switch {
@@ -138,7 +141,7 @@ func (s *server) putGroup(r *httpjson.Request, g admin.Group, settings map[strin
 			if value != nil {
 				text = *value
 			}
-			if err := parseField(groupFields[i].field(&g), text); err != nil {
+			if err := parseField(groupFields[i].field(g), text); err != nil {
 				return invalid("%s=%s: %v", name, text, err)
 			}
 		case slices.Contains(namesOf(groupAttributes), name):
@@ -147,7 +150,7 @@ func (s *server) putGroup(r *httpjson.Request, g admin.Group, settings map[strin
 			return unknownSetting(name, namesOf(groupDescription(&defaults).Settings))
 		}
 	}
-	return s.admin.PutGroup(r.Context(), &g)
+	return nil
 }
 
 func groupDescription(g *admin.Group) *GroupDescription {
