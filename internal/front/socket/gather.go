@@ -29,7 +29,7 @@ const (
 
 // gathering admits what a node's connections keep of requests that have not arrived whole. A large one
 // is admitted with all its bytes, so that it completes: in order, and one at a time near the budget's
-// end. Who is not admitted keeps little more than gatherFree.
+// end. Who is not admitted keeps little more than gatherFree. mayOvertake defines the exception to the order.
 //
 //	counted ──▶ waits in line ──▶ admitted ──▶ whole, or ended where nothing comes and others wait
 type gathering struct {
@@ -40,6 +40,7 @@ type gathering struct {
 	window           window
 	known, strangers queue
 	read             list.List // of *socket that are counted and not in a line
+	stalled          int64     // total size of the stalled requests
 }
 
 // queue is those who wait, of one sort.
@@ -62,6 +63,11 @@ type arriving struct {
 	came     time.Time // when it began to wait; only the end of an admitted request resets it
 	since    time.Time // when it last made progress, or was paused by the node
 	had      uint64    // what had come by then
+
+	// gathering.mu guards these.
+	wanted   int  // size, while it waits in a line
+	overtook bool // it was admitted out of order
+	stalled  bool // it was admitted in order, and made no progress between two checks
 }
 
 // set takes that c keeps n bytes now of requests that will have size bytes. c's lock is held.
@@ -135,6 +141,7 @@ func (g *gathering) put(c *socket, to *list.List) {
 		a.in.Remove(a.place)
 	}
 	if a.admitted != nil && to == nil {
+		g.setStalled(a, false)
 		a.admitted.open--
 		g.window.used -= int64(a.let)
 		a.admitted = nil
@@ -177,11 +184,17 @@ func (g *gathering) stops(c *socket) bool {
 		}
 		g.put(c, &q.line)
 	}
-	if q.line.Front() != a.place || a.stranger && q.open > 0 {
+	a.wanted = a.size
+	overtakes := q.line.Front() != a.place
+	if overtakes && !g.mayOvertake(a) || a.stranger && q.open > 0 {
 		return true
 	}
 	used, behind := g.b.level() // others were admitted while this one waited for the lock
-	room := !behind && used+int64(a.size-a.has) <= g.b.share(3) && g.window.fits(a.size)
+	unused := 0                 // the part of the window that it can borrow from stalled requests
+	if overtakes {
+		unused = int(min(g.stalled, windowMin))
+	}
+	room := !behind && used+int64(a.size-a.has) <= g.b.share(3) && g.window.fits(a.size-unused)
 	// A client that has logged in does not wait for an unauthenticated request, which may never be completed.
 	alone := g.known.open == 0 && g.b.large.Load() <= min(storingMax, g.b.share(4)/8) && g.b.medium.Load() <= g.b.share(4)
 	if !room && !alone {
@@ -190,10 +203,31 @@ func (g *gathering) stops(c *socket) bool {
 	g.put(c, &g.read)
 	q.open++
 	g.window.used += int64(a.size)
-	a.admitted, a.let = q, a.size
+	a.admitted, a.let, a.overtook = q, a.size, overtakes
 	a.since, a.had = uptime.Now(), c.received
 	g.count(c)
 	return false
+}
+
+// mayOvertake reports whether a request may pass the first in line, which must be at least twice as large and blocked by
+// stalled requests alone. That one cannot starve, because no request that passes it counts as stalled. mu is held.
+func (g *gathering) mayOvertake(a *arriving) bool {
+	if g.stalled == 0 || a.stranger || a.in != &g.known.line {
+		return false
+	}
+	first := g.known.line.Front().Value.(*socket).arriving.wanted
+	return a.size <= first/2 && g.stalled+int64(first) > min(g.window.bytes, g.b.share(3))
+}
+
+// setStalled records whether a request is making no progress. mu and its socket's lock are held.
+func (g *gathering) setStalled(a *arriving, stalled bool) {
+	if a.stalled {
+		g.stalled -= int64(a.let)
+	}
+	a.stalled = stalled && a.admitted == &g.known && !a.overtook
+	if a.stalled {
+		g.stalled += int64(a.let)
+	}
 }
 
 // endSleepers ends connections that keep memory though nothing comes.
@@ -219,6 +253,10 @@ func (c *socket) endIfAsleep(now time.Time, patience time.Duration) {
 	if c.pace != Flowing || c.received-c.had >= gatherLeast {
 		c.since, c.had = now, c.received
 	}
+	g := &c.s.o.Budget.gather
+	g.mu.Lock()
+	g.setStalled(&c.arriving, now.Sub(c.since) >= patience/checksPerPatience)
+	g.mu.Unlock()
 	if now.Sub(c.since) < patience {
 		return
 	}

@@ -182,6 +182,49 @@ func TestPausedSenderIsDisconnectedOnePeriodAfterItsLastProgress(t *testing.T) {
 	}
 }
 
+func TestSmallerRequestsOvertakeOnlyWhileOthersAreStalled(t *testing.T) {
+	const large, small = 16 << 20, 2 << 20
+	for budget, want := range map[int64]int{NodeBytesMax: windowMin / small, 32 << 20: 2} {
+		b := NewBudget(budget)
+		g, server := &b.gather, &Server{o: Options{Budget: b}}
+		g.patience = time.Hour
+		var all []*socket
+		begin := func(n, size int) (admitted int) {
+			for range n {
+				c := &socket{s: server}
+				all = append(all, c)
+				g.set(c, gatherFree+1, size)
+				if !g.stops(c) {
+					admitted++
+				}
+			}
+			return admitted
+		}
+		check := func() { g.endSleepers(uptime.Now().Add(g.patience / 2)) }
+		hanging := begin(40, large)
+		check()
+		all[0].received += gatherLeast
+		check()
+		if begin(1, small) != 0 {
+			t.Errorf("budget %d: a request overtook although another one made progress", budget)
+		}
+		g.endSleepers(uptime.Now().Add(g.patience * 3 / 4))
+		if begin(1, large) != 0 {
+			t.Errorf("budget %d: a request overtook one of the same size", budget)
+		}
+		if got := begin(20, small); got != want {
+			t.Errorf("budget %d: %d small requests overtook, want %d", budget, got, want)
+		}
+		for _, c := range all[:hanging] {
+			g.set(c, 0, 0)
+		}
+		check()
+		if g.stalled != 0 || begin(1, small) != 0 {
+			t.Errorf("budget %d: overtaking continues after the stalled requests have ended", budget)
+		}
+	}
+}
+
 // patient never knows its client, and notes until when the client may speak.
 type patient struct{ echo }
 
