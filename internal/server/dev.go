@@ -289,9 +289,9 @@ func (d *devCluster) greet(took time.Duration) {
 	}
 	term.Printf("Data and logs:    %s\n"+
 		"Console:          http://%s\n"+
-		"Watch the status: trine status --watch --http %s\n"+
-		"Inject a fault:   trine dev kill|pause|resume|stop|start N%s\n\n"+
-		"Press Ctrl-C to stop the cluster.\n", d.data, d.configs[0].HTTP.Listen, strings.Join(watched, ","), data)
+		"Inject a fault:   trine dev kill|pause|resume|stop|start N%s\n"+
+		"Watch the status:\n  trine status --watch --http %s\n\n"+
+		"Press Ctrl-C to stop the cluster.\n", d.data, d.configs[0].HTTP.Listen, data, strings.Join(watched, ","))
 	if saved, err := remote.LoadContexts(); err == nil && saved.Active() != remote.LocalContext {
 		term.Warn("the current context is %q, so commands without --http do not use this cluster; "+
 			"to change that, run: trine context use %s", saved.Active(), remote.LocalContext)
