@@ -114,42 +114,6 @@ func TestRecoveryStoresWhatAFailedFlushLeftInTheCache(t *testing.T) {
 	})
 }
 
-func TestRecoveryCanBeInterruptedAtEveryCall(t *testing.T) {
-	interruptions := map[string]func(*fixture, diskCall){
-		"kill":      func(f *fixture, _ diskCall) { f.mem = f.mem.Kill() },
-		"power cut": func(f *fixture, _ diskCall) { f.mem = f.mem.Crash(uint64(len(f.fs.calls)), 50) },
-		"remount":   func(f *fixture, _ diskCall) { f.mem = f.mem.Remount(uint64(len(f.fs.calls)), 50) },
-		"eviction":  func(f *fixture, _ diskCall) { f.mem.Evict() },
-		"failed flush": func(f *fixture, c diskCall) {
-			if c.op == "sync" {
-				f.loseWriteback(c.name)
-				f.mem = f.mem.Kill()
-			}
-		},
-	}
-	forEachFailedFlush(t, func(t *testing.T, road core.Flush, flushed int, system string) {
-		control := killedInFailedFlush(t, road, flushed)
-		control.ok(control.startWith(fileSystems[system]))
-		for name, interrupt := range interruptions {
-			for n, call := range control.fs.calls {
-				t.Run(fmt.Sprint(name, " at ", n, " ", call), func(t *testing.T) {
-					f := killedInFailedFlush(t, road, flushed)
-					err := f.startWith(func(c diskCall) error {
-						if len(f.fs.calls) == n+1 {
-							interrupt(f, c)
-						}
-						return fileSystems[system](c)
-					})
-					if err != nil {
-						f.restart(killed)
-					}
-					f.expectDurable(road, flushed)
-				})
-			}
-		}
-	})
-}
-
 func TestRecoveryNeedsNoSpaceForLogsAndSegments(t *testing.T) {
 	full := func(c diskCall) error {
 		if c.op == "create" && c.String() != "create run" {

@@ -36,12 +36,12 @@ func TestCatchUpFillsTheLinkWithoutDelayingLiveWrites(t *testing.T) {
 	raft, inSync := core.Majority(3), core.InSync(3, 2, core.FlushLazy)
 	scenarios := []busyLink{
 		{name: "Partition1ms", roundTrip: ms, policy: inSync, streams: 1, backlog: 30e6, record: 20_000},
-		{name: "Raft60ms", roundTrip: 60 * ms, policy: raft, streams: 1, backlog: 100e6, record: 100_000},
 		{name: "OnlyTails10ms", roundTrip: 10 * ms, policy: inSync, streams: 30, backlog: 30e6, record: 20_000},
 	}
 	for _, s := range testtier.Pick(scenarios, append(scenarios,
 		busyLink{name: "Raft1ms", roundTrip: ms, policy: raft, streams: 1, backlog: 30e6, record: 20_000},
 		busyLink{name: "Raft10ms", roundTrip: 10 * ms, policy: raft, streams: 1, backlog: 30e6, record: 20_000},
+		busyLink{name: "Raft60ms", roundTrip: 60 * ms, policy: raft, streams: 1, backlog: 100e6, record: 100_000},
 		busyLink{name: "Partition10ms", roundTrip: 10 * ms, policy: inSync, streams: 1, backlog: 30e6, record: 20_000},
 		busyLink{name: "Partition60ms", roundTrip: 60 * ms, policy: inSync, streams: 1, backlog: 100e6, record: 100_000},
 		busyLink{name: "LargeEntries1ms", roundTrip: ms, policy: inSync, streams: 1, backlog: 40e6, record: 5e6},

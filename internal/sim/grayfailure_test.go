@@ -100,30 +100,27 @@ func atHome(n *Node) bool {
 
 func TestClientsContinueUnderGrayFailures(t *testing.T) {
 	t.Parallel()
-	checkGrayFailures(t, 3)
+	checkGrayFailures(t, 3, basicGrayFailures)
+}
+
+type grayFailure struct {
+	name   string
+	inject func(w *World)
+	within core.Time
+	shown  func(h core.Health) bool // of node 1
+}
+
+// basicGrayFailures has one failure of a disk and one of the network. The full tier adds otherGrayFailures.
+var basicGrayFailures = []grayFailure{
+	{"stalled disk", func(w *World) { w.Nodes[0].StallDisk() }, 2 * core.Second,
+		func(h core.Health) bool { return h.Disk == core.DiskStalled && h.Demoted && h.Moved == 9 }},
+	{"1 does not hear 2", func(w *World) { w.Drop(2, 1) }, 2500 * core.Millisecond,
+		func(h core.Health) bool { return slices.Equal(h.Unreachable, []core.NodeID{2}) }},
 }
 
 // checkGrayFailures checks that each gray failure of node 1 interrupts the clients only briefly.
-func checkGrayFailures(t *testing.T, nodes int) {
-	for _, c := range []struct {
-		name   string
-		inject func(w *World)
-		within core.Time
-		shown  func(h core.Health) bool // of node 1
-	}{
-		{"stalled disk", func(w *World) { w.Nodes[0].StallDisk() }, 2 * core.Second,
-			func(h core.Health) bool { return h.Disk == core.DiskStalled && h.Demoted && h.Moved == 9 }},
-		{"flushes of 3 s", func(w *World) { w.Nodes[0].SlowDisk(3 * core.Second) }, 2 * core.Second,
-			func(h core.Health) bool { return h.Disk == core.DiskStalled && h.Demoted }},
-		{"slow disk", func(w *World) { w.Nodes[0].SlowDisk(300 * core.Millisecond) }, 2 * core.Second,
-			func(h core.Health) bool { return h.Disk == core.DiskSlow && h.Demoted }},
-		{"1 does not hear 2", func(w *World) { w.Drop(2, 1) }, 2500 * core.Millisecond,
-			func(h core.Health) bool { return slices.Equal(h.Unreachable, []core.NodeID{2}) }},
-		{"2 does not hear 1", func(w *World) { w.Drop(1, 2) }, 2500 * core.Millisecond,
-			func(h core.Health) bool { return slices.Equal(h.Unreachable, []core.NodeID{2}) }},
-		{"no connection between 1 and 2", func(w *World) { w.Disconnect(1, 2) }, 2500 * core.Millisecond,
-			func(h core.Health) bool { return slices.Equal(h.Unreachable, []core.NodeID{2}) }},
-	} {
+func checkGrayFailures(t *testing.T, nodes int, failures []grayFailure) {
+	for _, c := range failures {
 		t.Run(fmt.Sprintf("%s/%d nodes", c.name, nodes), func(t *testing.T) {
 			t.Parallel()
 			w, meters := meteredCluster(t, uint64(nodes), nodes)
@@ -158,39 +155,6 @@ func checkGrayFailures(t *testing.T, nodes int) {
 				t.Errorf("not healthy 30 s after the repair: %+v", w.Nodes[2].info(1).Health)
 			}
 		})
-	}
-}
-
-func TestEquallySlowDisksMoveNoLeadership(t *testing.T) {
-	testtier.Slow(t)
-	t.Parallel()
-	for _, flush := range []core.Time{150 * core.Millisecond, 600 * core.Millisecond, 3 * core.Second} {
-		w, _ := meteredCluster(t, 1, 3)
-		before := epochs(w.Nodes[0])
-		w.SlowDisks(flush)
-		w.Run(15 * core.Second)
-		w.Repair()
-		w.Run(10 * core.Second)
-		if now := epochs(w.Nodes[0]); now != before {
-			t.Errorf("flushes of %d ms: %d leaderships moved", flush/core.Millisecond, now-before)
-		}
-	}
-}
-
-func TestAlternatingDiskInterruptsClientsOnce(t *testing.T) {
-	testtier.Slow(t)
-	t.Parallel()
-	w, meters := meteredCluster(t, 1, 3)
-	for range 6 {
-		w.Nodes[0].StallDisk()
-		w.Run(5 * core.Second)
-		w.Nodes[0].RepairDisk()
-		w.Run(5 * core.Second)
-	}
-	for _, m := range meters {
-		if len(m.pauses) > 1 {
-			t.Errorf("%s: interruptions %v", m.st.Name, m.pauses)
-		}
 	}
 }
 

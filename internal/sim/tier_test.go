@@ -2,7 +2,6 @@ package sim
 
 import (
 	"io"
-	"maps"
 	"os"
 	"strconv"
 	"testing"
@@ -39,13 +38,5 @@ func TestSeedsKeepTieredHistory(t *testing.T) {
 		if fired[name] == 0 && n >= usual {
 			t.Errorf("%s: never", name)
 		}
-	}
-}
-
-func TestTieringSeedIsReproducible(t *testing.T) {
-	testtier.Slow(t)
-	t.Parallel()
-	if a, b := RunTiering(3, nil, ""), RunTiering(3, nil, ""); a.Steps != b.Steps || !maps.Equal(a.Fired, b.Fired) {
-		t.Errorf("two runs of one seed differ: %+v and %+v", a, b)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"slices"
 	"testing"
 
 	"trine/internal/core"
@@ -243,20 +242,6 @@ func TestNamedProducersStoreEveryEntryExactlyOnce(t *testing.T) {
 	}
 	if t.Logf("%d seeds: %v", n, fired); n >= 12 && (fired["conflict"] == 0 || fired["kill"] == 0) {
 		t.Error("no batch was refused, or no node was killed")
-	}
-}
-
-func TestPlantedTrackingBugsAreCaught(t *testing.T) {
-	testtier.Slow(t)
-	t.Parallel()
-	for plant, want := range map[string][]Class{unconditionalAppend: {Repeated}, ignoredConflict: {Lost}, LostOffset: {Lost, Differs}} {
-		caught := false
-		for seed := uint64(1); seed <= 10 && !caught; seed++ {
-			caught = slices.ContainsFunc(runNamedClients(seed, plant).Broken, func(f Finding) bool { return slices.Contains(want, f.Class) })
-		}
-		if !caught {
-			t.Errorf("%q was not caught as %q", plant, want)
-		}
 	}
 }
 

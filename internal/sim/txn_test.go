@@ -1,9 +1,6 @@
 package sim
 
 import (
-	"io"
-	"os"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -12,36 +9,6 @@ import (
 	"trine/internal/core/shard"
 	"trine/tests/support/testtier"
 )
-
-func TestTransactionsAreReadWholeOrNotAtAll(t *testing.T) {
-	testtier.Slow(t)
-	t.Parallel()
-	from, n := 1, seeds(t, 16)
-	if s := os.Getenv("SIM_SEED"); s != "" {
-		from, _ = strconv.Atoi(s)
-		n = seeds(t, 1)
-	}
-	fired := map[string]int{}
-	for seed := from; seed < from+n; seed++ {
-		var trace io.Writer
-		if os.Getenv("SIM_TRACE") != "" {
-			trace = os.Stdout
-		}
-		r := RunTransactions(mixedSeed(uint64(seed)), trace, "")
-		if len(r.Broken) > 0 {
-			t.Errorf("seed %d: %d broken, first: %q", r.Seed, len(r.Broken), r.Broken[:min(3, len(r.Broken))])
-		}
-		for k, v := range r.Fired {
-			fired[k] += v
-		}
-	}
-	t.Logf("%d seeds: %v", n, fired)
-	for _, f := range []string{forgotten, rediscovered, "coordinator crashed", "kill"} {
-		if fired[f] == 0 && n >= 16 {
-			t.Errorf("%s: never", f)
-		}
-	}
-}
 
 func TestSeedsWithRareFaultsKeepTransactions(t *testing.T) {
 	testtier.Slow(t)

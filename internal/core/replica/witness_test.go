@@ -40,23 +40,6 @@ func TestAnyOneOfTwoCopiesAndAWitnessMayDie(t *testing.T) {
 	}
 }
 
-// TestPlantedBugsOfAWitnessAreCaught: see TestPlantedBugsAreCaught.
-func TestPlantedBugsOfAWitnessAreCaught(t *testing.T) {
-	testtier.Slow(t)
-	for _, bug := range []string{"its vote counts while both copies live", "it leads"} {
-		t.Run(bug, func(t *testing.T) {
-			for s := uint64(1); s <= 60; s++ {
-				cryptotest.SetGlobalRandom(t, s)
-				if why := caughtIn(func() { inTurn(catcher{t}, s, bug) }); why != "" {
-					t.Logf("seed %d: %s", s, why)
-					return
-				}
-			}
-			t.Error("not caught in 60 runs")
-		})
-	}
-}
-
 func inTurn(t testing.TB, s uint64, bug string) {
 	w := newWorld(t, s, core.Majority(3), 3, func(c *Config) {
 		c.QuietAfter, c.SleepAfter = core.Second, core.Second

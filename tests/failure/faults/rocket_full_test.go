@@ -11,7 +11,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/apache/rocketmq-client-go/v2/consumer"
+	"github.com/apache/rocketmq-client-go/v2/primitive"
+	"github.com/apache/rocketmq-client-go/v2/producer"
+
 	"trine/tests/support/nodes"
+	"trine/tests/support/testtier"
 )
 
 // TestRocketmqsJavaClientGoesOnThroughAMastersDeath by its own retries and routes that it asks for every second: the other
@@ -69,6 +74,29 @@ func TestRocketmqsJavaClientGoesOnThroughAMastersDeath(t *testing.T) {
 		name, rest, _ := strings.Cut(broker, ": ")
 		if _, err := fmt.Sscanf(rest, "%d sent, slowest %d ms", &n, &slowest); err != nil || n < 30 || slowest > 20_000 {
 			t.Errorf("%s: %d sent, slowest %d ms, %v", name, n, slowest, err)
+		}
+	}
+}
+
+// TestConsumersGoOnAtEveryNodeOfFive, of which three keep how far they are.
+func TestConsumersGoOnAtEveryNodeOfFive(t *testing.T) {
+	testtier.Slow(t)
+	const topic = "five"
+	c := dev(t, 5)
+	c.RocketTopic(t, topic, 1, 1, 2, 3, 4, 5)
+	p := c.RocketProducer(t, "writers", producer.WithQueueSelector(producer.NewManualQueueSelector()))
+	for round := range 2 {
+		var texts []string
+		for node := 1; node <= 5; node++ {
+			texts = append(texts, fmt.Sprintf("%d at broker-%d", round, node))
+			mustStore(t, p, topic, node, texts[node-1], primitive.SendOK)
+		}
+		inbox := &nodes.Inbox{}
+		readers := c.RocketConsumer(t, "readers", topic, consumer.MessageSelector{}, inbox, nil)
+		inbox.Await(t, texts...)
+		nodes.RocketEnd(t, readers, topic)
+		if got := inbox.Texts(); len(got) != 5 {
+			t.Errorf("consumed %q", got)
 		}
 	}
 }

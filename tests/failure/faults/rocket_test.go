@@ -162,26 +162,3 @@ func TestASlaveServesWhatItsDeadMasterHad(t *testing.T) {
 		consumer.WithConsumeFromWhere(consumer.ConsumeFromLastOffset))
 	await(t, "what the slave has", func() error { return has(inbox, "one", "two", "last") })
 }
-
-// TestConsumersGoOnAtEveryNodeOfFive, of which three keep how far they are.
-func TestConsumersGoOnAtEveryNodeOfFive(t *testing.T) {
-	testtier.Slow(t)
-	const topic = "five"
-	c := dev(t, 5)
-	c.RocketTopic(t, topic, 1, 1, 2, 3, 4, 5)
-	p := c.RocketProducer(t, "writers", producer.WithQueueSelector(producer.NewManualQueueSelector()))
-	for round := range 2 {
-		var texts []string
-		for node := 1; node <= 5; node++ {
-			texts = append(texts, fmt.Sprintf("%d at broker-%d", round, node))
-			mustStore(t, p, topic, node, texts[node-1], primitive.SendOK)
-		}
-		inbox := &nodes.Inbox{}
-		readers := c.RocketConsumer(t, "readers", topic, consumer.MessageSelector{}, inbox, nil)
-		inbox.Await(t, texts...)
-		nodes.RocketEnd(t, readers, topic)
-		if got := inbox.Texts(); len(got) != 5 {
-			t.Errorf("consumed %q", got)
-		}
-	}
-}
