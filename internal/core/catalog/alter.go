@@ -85,14 +85,14 @@ func (c *Catalog) sweep(st *stream) {
 	}
 }
 
-// modeChangeKeepsMinimumFrom is the cluster version from which checkInitialVoters applies.
+// modeChangeKeepsMinimumFrom is the cluster version from which applying a command includes checkInitialVoters.
 const modeChangeKeepsMinimumFrom = 16
 
 // checkInitialVoters refuses a change to Raft that would weaken acknowledgments until more replicas have caught up.
 // Two voters need no check, because the previous mode needs as many to commit the seal.
 func (c *Catalog) checkInitialVoters(id core.StreamID, next core.Policy) Result {
 	st := c.streams[id]
-	if c.version < modeChangeKeepsMinimumFrom || st == nil {
+	if st == nil {
 		return Result{}
 	}
 	if needed := st.Policy.VotersToBegin(next); needed > max(2, st.InSyncCount()) {
@@ -101,6 +101,24 @@ func (c *Catalog) checkInitialVoters(id core.StreamID, next core.Policy) Result 
 			next.Copies, needed, st.InSyncCount(), st.Policy.MinInSync)
 	}
 	return Result{}
+}
+
+// CheckInitialVoters returns an error if changes must not be proposed because they would weaken acknowledgments. It covers
+// the cluster versions in which applying them cannot fail for that reason, because older nodes would accept them.
+func (c *Catalog) CheckInitialVoters(changes []core.Change) error {
+	if c.version >= modeChangeKeepsMinimumFrom {
+		return nil
+	}
+	for _, ch := range changes {
+		s := c.ByName(ch.Stream)
+		if s == nil || ch.Copied || ch.Alter == nil || ch.Alter.Policy == nil {
+			continue
+		}
+		if res := c.checkInitialVoters(s.ID, *ch.Alter.Policy); res.Kind != core.OK {
+			return res.Err("change replication mode")
+		}
+	}
+	return nil
 }
 
 func (c *Catalog) applyChanged(r *reader) Result {

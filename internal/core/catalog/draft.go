@@ -143,7 +143,8 @@ func (d *draft) stands(ch *core.Change) Result {
 			return refused(core.Invalid, ch.Stream, "a replica has acknowledged messages that the leader lacks; "+
 				"choose one with `trine stream elect` before you change the mode")
 		case p.Raft() != s.policy.Raft():
-			if res := d.c.checkInitialVoters(s.id, *p); res.Kind != core.OK && !ch.Copied { // a link must be able to follow
+			enforced := d.c.version >= modeChangeKeepsMinimumFrom && !ch.Copied // a link must be able to follow
+			if res := d.c.checkInitialVoters(s.id, *p); res.Kind != core.OK && enforced {
 				return res
 			}
 			s.changing = true

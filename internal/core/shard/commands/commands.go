@@ -33,6 +33,9 @@ func (x *Executor) check(changes []core.Change) error {
 	if err := x.checkModeChanges(changes); err != nil {
 		return err
 	}
+	if err := x.Meta.Catalog.CheckInitialVoters(changes); err != nil {
+		return err
+	}
 	return x.Meta.Catalog.Strands(changes, x.Peers.Usable)
 }
 

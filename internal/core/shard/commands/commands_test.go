@@ -101,6 +101,35 @@ func TestCommandsThatOlderNodesCannotApplyAreRefused(t *testing.T) {
 	}
 }
 
+func TestChangeToMajorityCannotWeakenTheMinimumInAnyVersion(t *testing.T) {
+	for _, version := range []int{15, core.ClusterVersion} {
+		for _, tt := range []struct {
+			minimum, replicas int
+			copied            bool
+			want              core.Kind
+		}{
+			{3, 5, false, core.Invalid},
+			{3, 4, false, core.Invalid},
+			{3, 3, false, core.OK},
+			{2, 5, false, core.OK},
+			{3, 5, true, core.OK},
+		} {
+			f := newFixture(t)
+			f.Meta.Catalog = catalog.New(1, f.Meta.Catalog.Voters())
+			f.Meta.Catalog.Knows(core.ClusterVersion)
+			f.Apply(catalog.Raise(core.Raise{To: version}))
+			for n := range core.NodeID(3) {
+				f.Apply(catalog.RegisterRun(shardtest.Process(n+1), catalog.Registration{Newest: core.ClusterVersion}))
+			}
+			f.Define(core.Definition{Name: "s", Policy: core.InSync(3, tt.minimum, core.FlushEach)}, 1, 2, 3)
+			alteration := &core.Alteration{Policy: new(core.Majority(tt.replicas))}
+			f.x.PutLocal([]core.Change{{Stream: "s", Alter: alteration, Copied: tt.copied}}, f.put)
+			f.Commit(nil)
+			f.expect(fmt.Sprintf("%+v in version %d", tt, version), tt.want)
+		}
+	}
+}
+
 func TestMoveIsRefusedIfItWouldStrandTheStream(t *testing.T) {
 	f := newFixture(t)
 	name := f.Define(core.Definition{Policy: core.Single(core.FlushEach)}, 2).Name
