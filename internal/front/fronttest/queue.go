@@ -257,6 +257,7 @@ func (q queues) Inspect(s core.StreamID, done func(core.QueueInfo, error)) {
 		var info core.QueueInfo
 		if err == nil {
 			info = l.queue.Inspect()
+			info.DeadLettering = l.queue.DeadLettering(l.next)
 		}
 		b.callFor(s, func() { done(info, err) })
 	})

@@ -328,7 +328,7 @@ func (c *conn) exec(cmd command) {
 	case "purge":
 		ch.PurgeQueue(name, result[int64](c))
 	case "delete":
-		ch.DeleteQueue(QueueDeletion{name, cmd.has("if-unused"), cmd.has("if-empty")}, result[int64](c))
+		ch.DeleteQueue(QueueDeletion{Name: name, IfUnused: cmd.has("if-unused"), IfEmpty: cmd.has("if-empty")}, result[int64](c))
 	case "exchange": // NAME TYPE
 		ch.DeclareExchange(&wire.ExchangeDeclare{Exchange: name, Type: cmd.word(2), Passive: cmd.has("passive"),
 			AutoDelete: cmd.has("auto-delete"), Internal: cmd.has("internal"), Arguments: cmd.args}, c.done)

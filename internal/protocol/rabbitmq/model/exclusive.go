@@ -87,11 +87,18 @@ func (ch *Channel) DeleteTemporaryQueue(q *Queue, done func()) {
 // deleteOwned deletes an exclusive queue of the connection.
 func (c *Client) deleteOwned(q *Queue, done func()) {
 	b, untrack := c.broker, socket.TrackOperation(c.wire)
-	b.Put("", b.view.RemoveQueue(q), func(_ core.Revision, err error) {
-		untrack()
-		b.retryDeletion(q.Stream, err)
-		c.locked(done)()
-	})
+	remove := func() {
+		b.Put("", b.view.RemoveQueue(q), func(_ core.Revision, err error) {
+			untrack()
+			b.retryDeletion(q.Stream, err)
+			c.locked(done)()
+		})
+	}
+	if b.deletionDiscardsDeadLetters(q) {
+		b.awaitDeadLetters(q, remove)
+		return
+	}
+	remove()
 }
 
 // departed reports whether an exclusive queue belongs to a closed connection of this process.

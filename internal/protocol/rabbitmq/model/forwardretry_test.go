@@ -81,7 +81,7 @@ func TestRandomRoutingDependsOnTheSeed(t *testing.T) {
 	equal(t, "different seeds give the same numbers", draws(1) == draws(2), false)
 }
 
-func TestDeletionKeepsDeadLettersUnlessItMustFreeSpace(t *testing.T) {
+func TestDeletionKeepsDeadLettersEvenOnAFullDisk(t *testing.T) {
 	for _, row := range []struct {
 		command    string
 		full, kept bool
@@ -89,10 +89,11 @@ func TestDeletionKeepsDeadLettersUnlessItMustFreeSpace(t *testing.T) {
 		{"delete q", false, true},
 		{"delete q if-unused", false, true},
 		{"delete q if-unused", true, true},
-		{"delete q", true, false},
+		{"delete q", true, true},
 		{"purge q; delete q", false, false},
 	} {
 		run(t, func(f *fixture, c *conn) {
+			f.onLoop(func() { f.node.SetVersion(core.RemnantVersion) })
 			f.put(policyChange(`"overflow":"reject-publish","dead-letter-exchange":"none","dead-letter-strategy":"at-least-once"`))
 			c.must("queue q durable; publish - q a; consume q credit=1; reject 0; detach")
 			if row.full {

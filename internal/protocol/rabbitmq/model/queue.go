@@ -202,6 +202,8 @@ func (ch *Channel) PurgeQueue(name string, done func(int64, error)) {
 type QueueDeletion struct {
 	Name              string
 	IfUnused, IfEmpty bool
+
+	awaitedDeadLetters bool
 }
 
 // DeleteQueue deletes a queue with its bindings, and returns the number of its ready messages. It succeeds if the
@@ -237,6 +239,13 @@ func (op operation) deleteQueue(d QueueDeletion, ok func(int64) error) error {
 			return wire.Errorf(wire.PreconditionFailed, "queue '%s' in vhost '%s' in use", q.Name, q.VHost)
 		case d.IfEmpty && info.Ready+info.Delayed+info.Forwarding > 0:
 			return wire.Errorf(wire.PreconditionFailed, "queue '%s' in vhost '%s' not empty", q.Name, q.VHost)
+		case hasDeadLetters(info) && !d.awaitedDeadLetters && b.deletionDiscardsDeadLetters(q):
+			d.awaitedDeadLetters = true
+			resume := op.await()
+			b.awaitDeadLetters(q, func() {
+				resume(func() error { return op.deleteQueue(d, ok) }) // the conditions may no longer hold
+			})
+			return nil
 		}
 		return op.removeQueue(q, d, info, ok)
 	})
@@ -268,9 +277,7 @@ func (c *Client) checkDeletion(q *Queue, d QueueDeletion) error {
 func (op operation) removeQueue(q *Queue, d QueueDeletion, info core.QueueInfo, ok func(int64) error) error {
 	b := op.client.broker
 	changes := b.view.RemoveQueue(q)
-	// Deleting a queue must free a full disk, which its dead letters may be waiting for.
-	needsSpace := !d.IfUnused && info.Forwarding > 0 && b.OutOfSpace(q)
-	changes[0].KeepDeadLetters = (info.DeadLettering || info.Messages() > 0) && !needsSpace
+	changes[0].KeepDeadLetters = info.DeadLettering || info.Messages() > 0
 	return op.put(changes, func(err error) error {
 		switch core.KindOf(err) {
 		case core.OK, core.NotExist:
