@@ -43,3 +43,45 @@ func checkWaitingDeadLetter(c *cluster) error {
 func (c *cluster) awaitQueue(name, text string) error {
 	return within(30*time.Second, func() error { return c.shows("queues/%2F/"+name, text) })
 }
+
+// deletedQueue is a deleted queue with a dead letter, whose target requires more replicas than the cluster has nodes.
+var deletedQueue = feature{"deleted-queue", forVersions(16, 0, fillDeletedQueue), checkDeletedQueue}
+
+func fillDeletedQueue(c *cluster) error {
+	return c.with(func(ch *amqp.Channel) error {
+		err := errors.Join(
+			queue(ch, "removed.target", nil),
+			c.requireTargetReplicas(c.n+1),
+			queue(ch, "removed", amqp.Table{"x-queue-type": "quorum", "x-dead-letter-exchange": "",
+				"x-dead-letter-routing-key": "removed.target"}),
+			publish(ch, "", "removed", texts([]string{"dead", "ready"})...))
+		if err != nil {
+			return err
+		}
+		delivery, _, err := ch.Get("removed", false)
+		if err != nil {
+			return err
+		}
+		return steps(
+			func() error { return delivery.Reject(false) },
+			func() error { _, err := ch.QueueDelete("removed", false, false, false); return err },
+			c.showsDeletedQueue)
+	})
+}
+
+func checkDeletedQueue(c *cluster) error {
+	return steps(
+		c.showsDeletedQueue,
+		func() error { return c.requireTargetReplicas(c.n) },
+		func() error { return c.awaitQueue("removed.target", `"messages":1,`) },
+		func() error { return holds("removed.target", []string{"dead"})(c) })
+}
+
+func (c *cluster) showsDeletedQueue() error {
+	return c.shows("trine/v1/streams?prefix=deleted/", `/amqp/q/%2F/removed"`)
+}
+
+func (c *cluster) requireTargetReplicas(n int) error {
+	_, err := c.api("PATCH", "trine/v1/streams?name=amqp/q/%252F/removed.target", object{"mode": "insync", "copies": n, "min_in_sync": n})
+	return err
+}

@@ -36,7 +36,7 @@ func features() (all []feature) {
 	all = append(all, rocketFeatures...)
 	all = append(all, liteTopics, storedSettings, minZones, failureTimeout, takenOver, lostTransactions, rejoined)
 	all = append(all, waitingDeadLetter, repairAfter, tieredTopic, mqttState, recordedLoss)
-	all = append(all, packedBacklog)
+	all = append(all, packedBacklog, deletedQueue)
 	all = append(all, rabbitMQ4Features...)
 	return append(all, packed) // the last: it moves what the others wrote
 }
