@@ -46,3 +46,11 @@ func TestExpeditedGroupWaitsOnlyForItsRank(t *testing.T) {
 		t.Errorf("the groups %v campaigned, want only %d", h.started, group)
 	}
 }
+
+func TestGroupsAreExpeditedOnlyInALongQueue(t *testing.T) {
+	for groups, want := range map[int]bool{overloadedMax: false, overloadedMax + 1: true} {
+		if got := schedulerWith(groups).CanExpedite(); got != want {
+			t.Errorf("with %d groups, CanExpedite returned %v, want %v", groups, got, want)
+		}
+	}
+}

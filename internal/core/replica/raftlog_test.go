@@ -298,3 +298,24 @@ func TestRaftAndLeaderFollowerCountZonesOfTheirReplicas(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyLargeMetadataKeepsItsTailAfterACheckpoint(t *testing.T) {
+	state := make([]byte, largeMetadataBytes+1)
+	for name, tt := range map[string]struct {
+		stream      core.StreamID
+		state       []byte
+		drop, first core.Index
+	}{
+		"large metadata":   {core.CatalogStream, state, 0, 1},
+		"required removal": {core.CatalogStream, state, 2, 3},
+		"small metadata":   {core.CatalogStream, state[1:], 0, 5},
+		"large queue":      {5, state, 0, 5},
+	} {
+		c := raftStart(t, 3, Config{Stream: tt.stream})
+		c.write(3)
+		cp := &core.Checkpoint{Machine: tt.state}
+		c.leader.Checkpoint(cp)
+		c.leader.Compact(cp, tt.drop)
+		raftEqual(t, name+": first index", c.leader.Tail().First(), tt.first)
+	}
+}

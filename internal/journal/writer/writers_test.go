@@ -33,3 +33,16 @@ func TestRejectedWriteBlocksOnlyItsStream(t *testing.T) {
 	journaltest.ExpectError(t, "second write", rejected[1].Err, "an earlier write")
 	journaltest.Expect(t, "other stream", r.Indexes(2), []int{1})
 }
+
+func TestSyncOnTheCatchUpPathFlushesOnlyItsStream(t *testing.T) {
+	r := rig.New(t)
+	r.Write(core.Write{Stream: 1, Road: core.FlushLazy, Entries: journaltest.EntriesAt(1)})
+	r.Write(core.Write{Stream: 2, Road: core.FlushLazy, Entries: journaltest.EntriesAt(1)})
+	rejected, err := r.Writers.NewUnsynced().WriteCatchUp([]core.Write{{Stream: 1, Aside: true, Sync: true}, {Stream: 2, Aside: true}})
+	r.Must(err)
+	journaltest.Expect(t, "rejected writes", len(rejected), 0)
+	journaltest.Expect(t, "parts", r.Layout(1), "segment 1-1 open")
+	recovered := r.AfterPowerFailure()
+	journaltest.Expect(t, "durable entries with Sync", recovered.Indexes(1), []int{1})
+	journaltest.Expect(t, "durable entries without Sync", recovered.Indexes(2), []int{})
+}

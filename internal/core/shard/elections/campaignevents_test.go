@@ -3,6 +3,7 @@ package elections_test
 import (
 	"testing"
 
+	"trine/internal/core/election"
 	"trine/internal/core/shard/elections"
 )
 
@@ -32,4 +33,21 @@ func TestDormantReplicaCampaignsOnceItIsActivated(t *testing.T) {
 	equal(t, "dormant", []bool{first.Dormant, second.Dormant}, "[false true]")
 	f.m.Tick()
 	equal(t, "campaigns after", f.campaignsAfter(log) >= 0, true)
+}
+
+func TestSearchContinuesIfTheLeaderIsLostBeforeTheControlStep(t *testing.T) {
+	for _, lost := range []bool{false, true} {
+		f := newFixture(t, false)
+		r, log := f.add(1, 2, 3)
+		f.m.Schedule(r, election.OpenWait)
+		log.State.Leader, r.Loop.Exclusive = 20, false
+		f.m.Observe(r)
+		if lost {
+			log.State.Leader = 0
+		}
+		r.Loop.Exclusive = true
+		r.Loop.RunDeferred()
+		log.State.Leader = 0 // a replica that is still scheduled now campaigns
+		equal(t, "campaigned", f.campaignsAfter(log) >= 0, lost)
+	}
 }

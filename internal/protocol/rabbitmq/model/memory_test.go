@@ -75,3 +75,24 @@ func TestEntriesCountTheWholeDecompressedBatch(t *testing.T) {
 		}
 	}
 }
+
+func TestAbandonedTransactionStopsWaitingForMemory(t *testing.T) {
+	const size = 1 << 20
+	for name, abandon := range map[string]func(*conn){
+		"rollback":      func(c *conn) { c.event(func() { c.ReleaseTransaction(size) }) },
+		"disconnection": func(c *conn) { c.disconnect() },
+	} {
+		run(t, func(f *fixture, c *conn) {
+			account := f.b.Budget().Account()
+			regular, _ := account.TryReserve(memory.Transactions, account.Limit(memory.Transactions)-size/2)
+			defer regular.Release()
+			overdraft, _ := account.TryReserve(memory.Transactions, size)
+			defer overdraft.Release()
+			c.event(func() { f.equal("error", c.ReserveTransaction(size), nil) })
+			f.equal("waiting reservations before the "+name, account.Waiting(memory.Transactions), 1)
+			abandon(c)
+			f.equal("waiting reservations after the "+name, account.Waiting(memory.Transactions), 0)
+			f.equal("parked after the "+name, c.Parked(), false)
+		})
+	}
+}

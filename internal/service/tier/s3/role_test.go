@@ -98,3 +98,16 @@ func TestRefusedRoleKeysAreReplaced(t *testing.T) {
 		})
 	}
 }
+
+func TestRoleKeysAreRefreshedOnlyAfterTheMinimumInterval(t *testing.T) {
+	for wait, want := range map[time.Duration]int64{refreshIntervalMin - 1: 1, refreshIntervalMin: 2} {
+		withRole(t, nil, func(t *testing.T, store *Store, _ *script, role *fakeRole) {
+			time.Sleep(wait)
+			store.role.mu.Lock()
+			store.role.startRefresh()
+			store.role.mu.Unlock()
+			synctest.Wait()
+			equal(t, "calls", role.calls.Load(), want)
+		})
+	}
+}
