@@ -28,7 +28,7 @@ type ConsumerOptions struct {
 	CancelOnLoss     bool       // call OnCancel, instead of closing the client, if the queue was lost while the node was unreachable
 
 	// OnMessage receives a message from a queue, possibly before Consume calls done. Copy *l to keep it. Call
-	// Delivered when the message is written to the output.
+	// Delivered when the message is written to the output. Otherwise, call Skipped, or stop or detach the consumer.
 	OnMessage func(l *core.Lend)
 	// Unacknowledged returns the messages that the client was sent and has not acknowledged. If it is set, Detach counts
 	// a failed delivery only for these, and not for those that were read ahead or were still in transit.
@@ -70,6 +70,7 @@ type Consumer struct {
 	verdicts  []core.Verdict // not flushed yet
 	mergeable bool           // the last verdict has nothing but an outcome
 	refund    refundState
+	buffered  int // messages of OnMessage that await Delivered or Skipped
 	counter   topology.Counter
 	traffic   counters.Sum // not collected yet
 }
@@ -342,6 +343,9 @@ func (h *holder) Lent(lends []core.Lend) {
 		case cs.stopped:
 			cs.Settle(l.Offset, core.Release)
 		default:
+			if !cs.opts.Attach.Aside { // which requests each delivery
+				cs.buffered++
+			}
 			cs.opts.OnMessage(l)
 		}
 	}

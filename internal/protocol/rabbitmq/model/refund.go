@@ -31,6 +31,7 @@ type refundState struct {
 }
 
 func (c *Client) scheduleRefund(cs *Consumer, size int) {
+	cs.buffered = max(cs.buffered-1, 0)
 	if cs.refund.bytes += int64(size); cs.refund.listed {
 		return
 	}
@@ -70,7 +71,13 @@ func (c *Client) refund(checkIdle bool) {
 		case cs.detached || cs.stopped:
 			r.listed = false
 		case checkIdle && r.bytes == r.lastBytes:
-			cs.credit(core.Credit{Bytes: r.bytes + WindowBytes})
+			// Buffered messages still occupy the window and its memory. The last of them schedules another refund.
+			if cs.buffered == 0 {
+				r.bytes += WindowBytes
+			}
+			if r.bytes > 0 {
+				cs.credit(core.Credit{Bytes: r.bytes})
+			}
 			*r = refundState{}
 		default:
 			if r.bytes >= refundBytesMin {

@@ -35,3 +35,21 @@ func TestCreditForALargeMessageReturnsOnlyAfterItIsSent(t *testing.T) {
 		})
 	}
 }
+
+func TestIdleConsumerGetsNoCreditForBufferedMessages(t *testing.T) {
+	for _, finish := range []func(*Consumer, *core.Lend){(*Consumer).Delivered, (*Consumer).Skipped} {
+		run(t, func(f *fixture, c *conn) {
+			const size = 100
+			c.must("queue q; consume q")
+			c.cs.opts.OnMessage = func(*core.Lend) {}
+			l := core.Lend{Consumer: c.cs.ID, Record: core.Record{Value: make([]byte, size)}}
+			(*holder)(c.cs.channel.client).Lent([]core.Lend{l, l, l})
+			f.calls("")
+			for _, want := range []int{size, size, size + WindowBytes} {
+				c.call(func() { finish(c.cs, &l) })
+				f.advance(100)
+				f.called("credit", fmt.Sprint("Bytes:", want))
+			}
+		})
+	}
+}
