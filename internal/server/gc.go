@@ -32,6 +32,9 @@ const (
 	restBurst = 8 << 20         // less than this allocated since: nothing to give back
 	// A collection takes time in proportion to the live heap, so the garbage must also be this fraction of it.
 	restBurstDivisor = 2
+	// Tails, pooled buffers and pending timeouts keep memory alive for a while after a burst. Their release allocates
+	// nothing, so a heap that has grown is collected again after this many looks.
+	repeatLooks = 16
 
 	startLooks = 4  // while a node starts, each look finds code that is not used again
 	codeLooks  = 30 // from one time to the next that a resting node's code is taken out of its memory
@@ -85,7 +88,7 @@ func giveBack(done <-chan struct{}) {
 		if burst {
 			debug.FreeOSMemory()
 			metrics.Read(sample)
-			r.gave(sample[0].Value.Uint64())
+			r.gave(sample[0].Value.Uint64(), sample[1].Value.Uint64())
 		}
 		if burst || r.releasesCode(looks) {
 			leaveCode()
@@ -94,7 +97,13 @@ func giveBack(done <-chan struct{}) {
 }
 
 // rest is what was allocated, ever, at the last looks.
-type rest struct{ last, given, calm uint64 }
+type rest struct {
+	last, given, calm uint64
+
+	live     uint64 // after the last forced collection
+	repeat   bool   // another collection is due when repeatIn is 0
+	repeatIn int
+}
 
 // look says whether the node rests after a burst.
 func (r *rest) look(allocated, live uint64) bool {
@@ -102,7 +111,9 @@ func (r *rest) look(allocated, live uint64) bool {
 		r.calm = 0
 	}
 	r.last = allocated
-	return r.calm >= 2 && allocated-r.given > max(restBurst, live/restBurstDivisor)
+	r.repeatIn = max(r.repeatIn-1, 0)
+	repeatDue := r.repeat && r.repeatIn == 0
+	return r.calm >= 2 && (repeatDue || allocated-r.given > max(restBurst, live/restBurstDivisor))
 }
 
 // releasesCode reports whether to call leaveCode at the nth look. Under load, the page faults that follow would delay
@@ -111,7 +122,14 @@ func (r *rest) releasesCode(n int) bool {
 	return n == 1 || n <= startLooks && r.calm > 0 || n%codeLooks == 0 && r.calm >= 2
 }
 
-func (r *rest) gave(allocated uint64) { r.last, r.given = allocated, allocated }
+// gave records a forced collection, and the live heap after it.
+func (r *rest) gave(allocated, live uint64) {
+	if live > r.live+restBurst {
+		r.repeatIn = repeatLooks
+	}
+	r.repeat = r.repeatIn > 0
+	r.last, r.given, r.live = allocated, allocated, live
+}
 
 // watch leaves something behind that the next run finds unused.
 func (p *pacer) watch() {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"slices"
 	"testing"
 	"time"
 )
@@ -50,7 +51,7 @@ func TestMemoryIsGivenBackOnceAfterABurst(t *testing.T) {
 	if !look(1 << 20) {
 		t.Fatal("not after two calm looks")
 	}
-	r.gave(at)
+	r.gave(at, 4<<20)
 	for range 7 {
 		if look(1 << 20) {
 			t.Fatal("again, with nothing to give")
@@ -58,6 +59,31 @@ func TestMemoryIsGivenBackOnceAfterABurst(t *testing.T) {
 	}
 	if look(1 << 20); !look(1 << 20) {
 		t.Fatal("not after what a light load has left behind")
+	}
+}
+
+func TestHeapThatABurstHasGrownIsCollectedOnceMore(t *testing.T) {
+	var r rest
+	allocated := uint64(0)
+	for i, burst := range []struct {
+		live uint64
+		want []int
+	}{
+		{4 << 20, []int{2}},
+		{80 << 20, []int{2, 2 + repeatLooks}},
+		{80 << 20, []int{2}},
+	} {
+		allocated += 200 << 20
+		var got []int
+		for look := range 4 * repeatLooks {
+			if r.look(allocated, burst.live) {
+				got = append(got, look)
+				r.gave(allocated, burst.live)
+			}
+		}
+		if !slices.Equal(got, burst.want) {
+			t.Errorf("burst %d: collected at looks %v, want %v", i, got, burst.want)
+		}
 	}
 }
 
@@ -70,7 +96,7 @@ func TestPeriodicSamplesDoNotForceCollectionsOfALargeHeap(t *testing.T) {
 		for range 3 {
 			if r.look(allocated, live) {
 				collections++
-				r.gave(allocated)
+				r.gave(allocated, live)
 			}
 		}
 	}
