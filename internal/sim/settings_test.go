@@ -17,10 +17,13 @@ const (
 	tunedRetained = "tuned-retention"
 )
 
+// settingsFaults are the faults that occur while the settings change.
+var settingsFaults = []string{"kill", "kill of all", "power cut", "pause", "cut off", "reset", "full disk", "slow flush"}
+
 func TestSeedsPutChangedSettingsIntoEffect(t *testing.T) {
 	testtier.Slow(t)
 	t.Parallel()
-	fired, played := eachSeed(t, 16, runSettings)
+	fired, played := eachSeedWith(t, 16, settingsFaults, runSettings)
 	if changes := fired["settings changed"]; changes < 3*played {
 		t.Errorf("%d seeds changed settings only %d times", played, changes)
 	}
@@ -30,7 +33,7 @@ func TestSeedsPutChangedSettingsIntoEffect(t *testing.T) {
 func runSettings(seed uint64, v Variant) *Report {
 	return run(seed, v.Trace, "", func(r *runner) {
 		w := r.w
-		r.only = []string{"kill", "kill of all", "power cut", "pause", "cut off", "reset", "full disk", "slow flush"}
+		r.only = settingsFaults
 		if !r.begin() {
 			return
 		}
