@@ -9,6 +9,7 @@ import (
 )
 
 // eachSeed calls play for the seeds 1 to count, and returns how often each fault occurred.
+// With ciSeeds or more, all lastingKinds must occur.
 // SIM_SEEDS sets another count, SIM_SEED the first seed, and SIM_TRACE prints what happens.
 func eachSeed(t *testing.T, count int, play func(uint64, Variant) *Report) (fired map[string]int, played int) {
 	return eachSeedWith(t, count, lastingKinds, play)
@@ -74,8 +75,9 @@ func TestRareCombinationsOfFaultsStayAvailable(t *testing.T) {
 	testtier.Slow(t)
 	t.Parallel()
 	for seed, what := range map[uint64]string{
-		1187: "a witness that hears the leader, but is not heard",
-		1704: "two nodes that notice the same flapping link one after the other",
+		1187:     "a witness that hears the leader, but is not heard",
+		1704:     "two nodes that notice the same flapping link one after the other",
+		70131781: "retransmissions that delay data and heartbeats at once, until TCP times out",
 	} {
 		if rep := RunLiveness(seed, Variant{}); len(rep.Broken) > 0 {
 			t.Errorf("%s (seed %d): %s", what, seed, rep.Broken[0])

@@ -97,7 +97,7 @@ func (w *World) StallConnection(from, to core.NodeID, connection int) {
 }
 
 // LosePackets drops perMille in a thousand packets that one node sends to another, until Reconnect. They arrive
-// after a retransmission.
+// after a retransmission, unless that takes so long that the sender ends the link.
 func (w *World) LosePackets(from, to core.NodeID, perMille int) { w.path(from, to).loss = perMille }
 
 // path returns one direction of a wire, and makes that wire physical.

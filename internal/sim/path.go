@@ -131,7 +131,12 @@ func (l *wire) transmitPacket(h *netPath, index int) bool {
 	}
 	h.carried += size
 	if p.unsent -= size; p.unsent == 0 {
-		departs := h.idleAt + l.retransmissions(h, p)
+		delay := l.retransmissions(h, p)
+		if delay > 0 && delay > p.from.writeTimeout() {
+			l.w.trace("link %d-%d: connection %d of node %d retransmits for %s", l.a.ID, l.b.ID, index, p.from.ID, seconds(delay))
+			l.timeOutWrite(p.from, func() bool { return true })
+		}
+		departs := h.idleAt + delay
 		if index > 0 {
 			h.resentAt = max(h.resentAt, departs)
 		}
@@ -142,19 +147,28 @@ func (l *wire) transmitPacket(h *netPath, index int) bool {
 	return true
 }
 
-// block stops a connection. The sender ends the whole link if that lasts, as TCP_USER_TIMEOUT makes a real node do.
+// block stops a connection. The sender ends the whole link if that lasts.
 func (l *wire) block(c *connection, sender *Node) {
-	gen, since := l.gen, l.w.now
+	since := l.w.now
 	c.blocked, c.blockedAt = true, since
 	l.w.trace("link %d-%d: a connection of node %d is blocked", l.a.ID, l.b.ID, sender.ID)
-	l.w.After(sender.failureTimeout().Wait+writeGrace, func() {
-		if l.gen == gen && c.blocked && c.blockedAt == since {
+	l.timeOutWrite(sender, func() bool { return c.blocked && c.blockedAt == since })
+}
+
+// timeOutWrite ends the link if a packet that is sent now is still unacknowledged after the sender's write timeout,
+// as TCP_USER_TIMEOUT does on a real node.
+func (l *wire) timeOutWrite(sender *Node, unacknowledged func() bool) {
+	gen := l.gen
+	l.w.After(sender.writeTimeout(), func() {
+		if l.gen == gen && unacknowledged() {
 			l.w.Fired[writeTimedOut]++
 			l.needsProbe = true
 			l.end(writeTimedOut)
 		}
 	})
 }
+
+func (n *Node) writeTimeout() core.Time { return n.failureTimeout().Wait + writeGrace }
 
 func (n *Node) failureTimeout() core.FailureTimeout {
 	return core.DecodeFailureTimeout(n.Docs[core.FailureTimeoutKey].Value)

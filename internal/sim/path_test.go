@@ -120,6 +120,20 @@ func TestLossAndShortCutsKeepTheOrderOfAConnection(t *testing.T) {
 	}
 }
 
+func TestFailedRetransmissionsEndTheLink(t *testing.T) {
+	l := newBareLink(1)
+	l.w.LosePackets(1, 2, 1000)
+	l.post(1, 10)
+	l.run(2900 * core.Millisecond)
+	if !l.up {
+		t.Fatal("the link ended before the write timeout")
+	}
+	l.run(200 * core.Millisecond)
+	if l.up {
+		t.Error("the write did not time out")
+	}
+}
+
 func TestLatencyDelaysHandshakes(t *testing.T) {
 	w := start(t, 1, 3)
 	w.SetLatency(1, 2, 100*core.Millisecond)
