@@ -27,7 +27,7 @@ public() {
 	GOFLAGS= TRINE=$PWD/bin/trine LAYOUTS=${LAYOUTS:-three} tests/suites/run "$@"
 }
 seeds='Seeds|TransactionsAreRead' slow='WithAutomaticRepair|AfterOverload|WhenAllWorkIsSplit|TransactionsAreRead'
-features='SeedsKeepTiered|SeedsKeepAStandby'
+safety='SeedsLoseNothing|SeedsSurvive' status='Seeds.*Status' features='SeedsKeepTiered|SeedsKeepAStandby'
 set -x
 `
 
@@ -41,11 +41,12 @@ var parts = []part{
 	{"full-others", 11, `stage others`},
 
 	{"sim-scripts", 6, `simulate -skip "$seeds"`},
-	{"sim-seeds", 8, `
-		SIM_SEEDS=200 simulate -run "$seeds" -skip "$slow|$features"
-		SIM_SEEDS=30 simulate -run "$slow"`},
+	{"sim-safety", 10, `SIM_SEEDS=200 simulate -run "$safety" -skip "$slow"`},
+	{"sim-status", 10, `SIM_SEEDS=200 simulate -run "$status"`},
+	{"sim-seeds", 8, `SIM_SEEDS=200 simulate -run "$seeds" -skip "$safety|$status|$slow|$features"`},
+	{"sim-slow", 3, `SIM_SEEDS=30 simulate -run "$slow"`},
 	{"sim-features", 6, `SIM_SEEDS=1000 simulate -run "$features"`},
-	{"sim-audit", 4, `SIM_SHARDS=audit SIM_SEEDS=3 simulate -run "$seeds" -skip WithRareFaults`},
+	{"sim-audit", 10, `SIM_SHARDS=audit SIM_SEEDS=3 simulate -run "$seeds" -skip WithRareFaults`},
 
 	{"suites-copies", 6, `gotest full,long -run AllCopies ./tests/failure/copies`},
 	{"suites-connected", 10, `gotest full,long -run AllDisturbances ./tests/failure/connected`},
