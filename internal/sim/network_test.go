@@ -66,6 +66,7 @@ func TestSaturationSeedsThatFoundBugs(t *testing.T) {
 		6375684:  "the pauses between checkpoints use up the free bandwidth",
 		70131637: "Raft sends the entries of a divided probe twice",
 		70131655: "a distant node's outdated report makes a crash look like a broken link",
+		70131690: "the window mistakes the transmission of large appends for a queue",
 	} {
 		if rep := RunSaturated(seed, Variant{}); len(rep.Broken) > 0 {
 			t.Errorf("SIM_SEED=%d (%s): %s", seed, bug, rep.Broken[0])

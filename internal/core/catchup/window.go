@@ -84,6 +84,15 @@ func (w *window) target(live bool) core.Time {
 	return max(least, w.base/4, w.jitter+w.swing+pieces)
 }
 
+// transmissionTime estimates how long a large append occupies a long link, and returns 0 for other pieces and links.
+// The base delay may have been measured with small pieces, so this part of the append's delay is no sign of a queue.
+func (w *window) transmissionTime(bytes int) core.Time {
+	if w.base <= periodMin || bytes <= 2*w.pieceSize() {
+		return 0
+	}
+	return w.base * core.Time(bytes) / core.Time(w.size)
+}
+
 func (w *window) probing(now core.Time) bool { return w.count > 0 && now >= w.probeAt }
 
 // pieceSize returns how much to send in one message. A live message can have to wait for a whole piece.
@@ -122,6 +131,9 @@ func (w *window) update(now core.Time, s sample, live bool, sizeMax int) {
 	}
 	target := w.target(live)
 	queued := w.queued(lowest, target)
+	if queued > target {
+		queued = max(queued-w.transmissionTime(s.bytes), target)
+	}
 	if w.calm += s.bytes; queued > target/4 {
 		w.calm = 0
 	}

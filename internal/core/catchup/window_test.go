@@ -43,6 +43,23 @@ func TestWindowFollowsTheQueuingDelay(t *testing.T) {
 	}
 }
 
+func TestTransmissionOfALargeAppendIsNotAQueue(t *testing.T) {
+	for name, c := range map[string]struct {
+		base, rtt     core.Time
+		bytes, change int
+	}{
+		"transmission only": {40 * ms, 60 * ms, 500_000, 0},
+		"also a queue":      {40 * ms, 120 * ms, 500_000, -250_000},
+		"below the target":  {40 * ms, 45 * ms, 500_000, 50_000},
+		"small append":      {40 * ms, 100 * ms, 125_000, -62_500},
+		"short link":        {20 * ms, 50 * ms, 500_000, -250_000},
+	} {
+		w := settled(c.base, c.rtt)
+		w.update(t0, sample{t0 - c.rtt, c.rtt, c.bytes, true}, true, 8*mib)
+		expect(t, name, w.size-1e6, c.change)
+	}
+}
+
 func TestWindowStaysWithinItsBounds(t *testing.T) {
 	w := settled(40*ms, 40*ms)
 	w.update(t0, sample{t0, 40 * ms, 30_000, true}, true, 500_000)
