@@ -14,6 +14,7 @@ const (
 	resumeSlowWithin = 5 * core.Second // after its disk became slow, or its links began to drop some packets
 	answerWithin     = core.Second     // any request, once service has resumed
 	redeliverWithin  = 4 * core.Second // in addition, a message that was sent to an unreachable consumer
+	witnessWait      = core.Second     // in addition, a new leader that waits for a replica instead of a witness
 	observeAtLeast   = 5 * core.Second // after service has resumed
 
 	// Long links add one-way trips: to a request that meets a failover or a leadership transfer, and to any other.

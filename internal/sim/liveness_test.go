@@ -75,6 +75,7 @@ func TestRareCombinationsOfFaultsStayAvailable(t *testing.T) {
 	testtier.Slow(t)
 	t.Parallel()
 	for seed, what := range map[uint64]string{
+		143:      "a new leader that waits for a replica without space before it uses the witness",
 		1187:     "a witness that hears the leader, but is not heard",
 		1704:     "two nodes that notice the same flapping link one after the other",
 		70131781: "retransmissions that delay data and heartbeats at once, until TCP times out",

@@ -169,10 +169,29 @@ func (l *liveness) withTransfers(s *subject, limit core.Time) func(begun, ended 
 	return func(begun, ended core.Time) core.Time {
 		allowed := limit + l.repeatedStalls(begun, ended)
 		if slices.ContainsFunc(l.leaders[s.name].moves, func(m leaderMove) bool { return begun-margin <= m.at && m.at <= ended+margin }) {
-			return allowed + (failoverTrips-answerTrips)*latency
+			return allowed + (failoverTrips-answerTrips)*latency + l.witnessDelay(s)
 		}
 		return allowed
 	}
+}
+
+// witnessDelay returns how long a stream's new leader may wait before it commits with the witness's vote. A replica
+// that has only its disk reserve left still stores acknowledgments, so each leader waits for it once.
+func (l *liveness) witnessDelay(s *subject) core.Time {
+	v := newestView(l.healthy, s)
+	healthy, onlyReserve := 0, false
+	for _, m := range v.Members {
+		if l.isHealthy(m.Node) {
+			healthy++
+		}
+		onlyReserve = onlyReserve || slices.ContainsFunc(l.faults, func(f *lastingFault) bool {
+			return f.node.ID == m.Node && f.kind == faultFull && f.free == OnlyReserve
+		})
+	}
+	if needsWitness := v.Witness.Disk != 0 && 2*healthy <= len(v.Members)+1; needsWitness && onlyReserve {
+		return witnessWait
+	}
+	return 0
 }
 
 // splitVotes returns the time that failed elections have added to a stream's failover.
