@@ -71,13 +71,13 @@ func (c *Client) refund(checkIdle bool) {
 		case cs.detached || cs.stopped:
 			r.listed = false
 		case checkIdle && r.bytes == r.lastBytes:
-			// Buffered messages still occupy the window and its memory. The last of them schedules another refund.
-			if cs.buffered == 0 {
-				r.bytes += WindowBytes
+			// Buffered messages still occupy the window, so the queue must not get another one. It must release their
+			// reservation nevertheless, or clients that do not acknowledge would block large messages for all others.
+			// Negative credit reduces only the window. The last buffered message schedules another refund.
+			if cs.buffered > 0 {
+				cs.credit(core.Credit{Bytes: -WindowBytes})
 			}
-			if r.bytes > 0 {
-				cs.credit(core.Credit{Bytes: r.bytes})
-			}
+			cs.credit(core.Credit{Bytes: r.bytes + WindowBytes})
 			*r = refundState{}
 		default:
 			if r.bytes >= refundBytesMin {

@@ -36,7 +36,7 @@ func TestCreditForALargeMessageReturnsOnlyAfterItIsSent(t *testing.T) {
 	}
 }
 
-func TestIdleConsumerGetsNoCreditForBufferedMessages(t *testing.T) {
+func TestBufferedMessagesOfAnIdleConsumerKeepTheWindowButNotTheReservation(t *testing.T) {
 	for _, finish := range []func(*Consumer, *core.Lend){(*Consumer).Delivered, (*Consumer).Skipped} {
 		run(t, func(f *fixture, c *conn) {
 			const size = 100
@@ -45,10 +45,11 @@ func TestIdleConsumerGetsNoCreditForBufferedMessages(t *testing.T) {
 			l := core.Lend{Consumer: c.cs.ID, Record: core.Record{Value: make([]byte, size)}}
 			(*holder)(c.cs.channel.client).Lent([]core.Lend{l, l, l})
 			f.calls("")
-			for _, want := range []int{size, size, size + WindowBytes} {
+			withdrawal, refund := fmt.Sprint("Bytes:", -WindowBytes), fmt.Sprint("Bytes:", size+WindowBytes)
+			for _, want := range [][]string{{withdrawal, refund}, {withdrawal, refund}, {refund}} {
 				c.call(func() { finish(c.cs, &l) })
 				f.advance(100)
-				f.called("credit", fmt.Sprint("Bytes:", want))
+				f.called("credit", want...)
 			}
 		})
 	}
