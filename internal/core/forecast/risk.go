@@ -191,10 +191,12 @@ func (c scenario) ledBy(s *replicaSet, leader *replicaView, metadataCommits bool
 // serviceWithoutElections is service for a stream that waits for its leader's node. Meanwhile its other
 // replicas can be read, but a queue delivers nothing.
 func (c scenario) serviceWithoutElections(s *replicaSet, leader *replicaView) Service {
-	readable := func(r *replicaView) bool { return c.runs(r.nodeView) && !r.stalled }
+	// An isolated leader needs no lease, but loses its leadership if the other nodes can declare it failed.
+	fenced := func(r *replicaView) bool { return has(c.isolated, r.id) && c.metadataCommits() }
+	readable := func(r *replicaView) bool { return c.runs(r.nodeView) && !r.stalled && !fenced(r) }
 	home := func(r *replicaView) bool { return r.id == homeOf(s.Stream) && readable(r) }
 	switch {
-	case leader != nil:
+	case leader != nil && !fenced(leader):
 		return c.ledBy(s, leader, s.Policy.Commit != core.CommitInSync || c.metadataCommits())
 	case s.count(readable) == 0:
 		return Stopped
