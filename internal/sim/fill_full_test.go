@@ -11,7 +11,7 @@ import (
 )
 
 // TestAFillHardlyDelaysWhoAppends: a mirrored stream of 64 MB gains a copy while 2,000
-// messages a second come. All nodes share one disk, which is worse than any cluster.
+// messages per second come. All nodes share one disk, which is worse than any cluster.
 func TestAFillHardlyDelaysWhoAppends(t *testing.T) {
 	testtier.Slow(t)
 	t.Parallel()
