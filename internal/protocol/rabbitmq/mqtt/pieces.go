@@ -52,9 +52,11 @@ func (in *inbound) stagedRequestBytes() (size int) {
 
 // reserveStaged waits for the memory to send the staged messages. After an error, the worker must stop.
 func (c *conn) reserveStaged(ctx context.Context) (memory.Reservation, error) {
-	c.wire.Lock()
-	size := c.inbound.stagedRequestBytes()
-	c.wire.Unlock()
+	size := func() int {
+		c.wire.Lock()
+		defer c.wire.Unlock() // a panic must not leave the connection locked
+		return c.inbound.stagedRequestBytes()
+	}()
 	if size <= sharedPayloadMin {
 		return memory.Reservation{}, nil
 	}

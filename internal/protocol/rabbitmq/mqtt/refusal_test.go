@@ -86,7 +86,7 @@ func (n *laggingNode) leaveInOutbox(clientID string, p wire.Publish) {
 	p.QoS, p.PacketID = 2, 7
 	c.write(&p).ping()
 	n.must(s.commit(n.t.Context()))
-	s.locked(func() { s.inbound.head = len(s.inbound.acks) }) // it closes without waiting
+	s.locked(func() { s.inbound.staged, s.inbound.head = nil, len(s.inbound.acks) }) // it closes without waiting
 	c.drop()
 	n.awaitOutbox(clientID, session.OutboxDone)
 }
