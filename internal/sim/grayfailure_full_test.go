@@ -3,6 +3,7 @@
 package sim
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -31,6 +32,24 @@ func TestClientsOfFiveNodesContinueUnderGrayFailures(t *testing.T) {
 	testtier.Slow(t)
 	t.Parallel()
 	checkGrayFailures(t, 5, slices.Concat(basicGrayFailures, otherGrayFailures))
+}
+
+func TestClientsContinueWhenAStalledNodeIsPartiallyConnected(t *testing.T) {
+	testtier.Slow(t)
+	t.Parallel()
+	for _, c := range []struct{ stalled, peer core.NodeID }{{1, 2}, {2, 1}, {2, 3}} { // node 1 leads the metadata
+		t.Run(fmt.Sprintf("%d cut from %d", c.stalled, c.peer), func(t *testing.T) {
+			w, meters := meteredCluster(t, 1, 3)
+			w.Disconnect(c.stalled, c.peer)
+			w.Nodes[c.stalled-1].StallDisk()
+			w.Run(6 * core.Second)
+			for _, m := range meters {
+				if m.longest() > 2500*core.Millisecond {
+					t.Errorf("%s: interrupted for %d ms", m.st.Name, m.longest()/core.Millisecond)
+				}
+			}
+		})
+	}
 }
 
 func TestAlternatingDiskInterruptsClientsOnce(t *testing.T) {

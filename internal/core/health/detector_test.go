@@ -133,6 +133,33 @@ func TestDiskVerdicts(t *testing.T) {
 	}
 }
 
+func TestStalledNodeWithACutLinkComparesItselfWithTheOtherPeers(t *testing.T) {
+	for _, tc := range []struct {
+		name    string
+		third   core.Time // the duration of node 3's flushes
+		demoted bool
+	}{
+		{"healthy peer", ms, true},
+		{"stalled peer", core.Hour, false},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			c := newTestCluster(3)
+			c.drop(1, 2)
+			c.drop(2, 1)
+			c.setFlushes(core.Hour, ms, tc.third)
+			c.run(2 * core.Second)
+			if got := c.nodes[0].report.Demoted; got != tc.demoted {
+				t.Errorf("demoted is %v, want %v", got, tc.demoted)
+			}
+			c.nodes[1].down = true
+			c.run(core.Second)
+			if c.nodes[0].report.Demoted {
+				t.Error("node 1 is demoted although node 2 has failed")
+			}
+		})
+	}
+}
+
 func TestFullDiskLowersTheRankWithoutDemotion(t *testing.T) {
 	c := newTestCluster(3)
 	c.nodes[0].full = true

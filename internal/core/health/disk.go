@@ -86,11 +86,12 @@ func (d *Detector) stalledUnlikeMost(now core.Time, c Cluster) bool {
 }
 
 // mostPeers reports whether the peers that are in contact, have a healthy disk and satisfy a
-// condition are a majority of both the voters and the running nodes.
+// condition are a majority of both the voters and the running nodes. Peers that are presumed
+// healthy count too.
 func (d *Detector) mostPeers(now core.Time, c Cluster, ok func(*Peer) bool) bool {
 	counts := func(n core.NodeID) bool {
 		p := d.lookup(n)
-		return d.inContact(now, p) && p.report.Disk == core.DiskHealthy && ok(p)
+		return d.presumedHealthy(n) || d.inContact(now, p) && p.report.Disk == core.DiskHealthy && ok(p)
 	}
 	running, n := 0, 0
 	for i := range c.Nodes {
@@ -103,6 +104,14 @@ func (d *Detector) mostPeers(now core.Time, c Cluster, ok func(*Peer) bool) bool
 		}
 	}
 	return n > running/2 && majority(c.Voters, counts)
+}
+
+// presumedHealthy reports whether a peer counts as healthy without a report: this node's disk is
+// stalled, and only other nodes reach the peer. Otherwise one cut link would keep a stalled replica
+// in sync, where it blocks all writes. Such peers are never a majority of the voters, so a demotion
+// still needs a peer that is measurably faster.
+func (d *Detector) presumedHealthy(n core.NodeID) bool {
+	return d.report.Disk == core.DiskStalled && slices.Contains(d.report.Unreachable, n)
 }
 
 // WantsProbe reports whether this node should flush now although it has nothing to write. While

@@ -22,7 +22,8 @@
 // A node is demoted only while a majority of the nodes is measurably faster: three times as fast
 // as a stalled disk, or four times as fast as a slow one. Disks that are all equally slow thus move
 // no leadership. While any disk appears slow, idle nodes flush a probe file, so that their latency
-// is available for this comparison. The probation doubles with each relapse.
+// is available for this comparison. A stalled node presumes that a peer behind a cut link is faster.
+// The probation doubles with each relapse.
 //
 // A link whose heartbeats pass but whose data does not is closed (stall.go), and then counts like
 // any other broken link. A connection is stalled while bytes are due, the receiver is waiting for

@@ -92,6 +92,6 @@ func (d *Detector) currentPenalty(dispensable bool) int {
 func (d *Detector) dispensable(c Cluster) bool {
 	return majority(c.Voters, func(n core.NodeID) bool {
 		p := d.lookup(n)
-		return p != nil && p.Reachable() && p.report.Disk == core.DiskHealthy
+		return d.presumedHealthy(n) || p != nil && p.Reachable() && p.report.Disk == core.DiskHealthy
 	})
 }
