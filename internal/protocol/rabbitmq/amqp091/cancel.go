@@ -1,7 +1,6 @@
 package amqp091
 
 import (
-	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/wire"
 )
 
@@ -48,7 +47,7 @@ func (cs *consumer) stop() {
 // releaseWaiting requeues the messages that were not delivered.
 func (cs *consumer) releaseWaiting() {
 	for i := range cs.waiting {
-		cs.Settle(cs.waiting[i].Offset, core.Release)
+		cs.Requeue(&cs.waiting[i])
 		cs.held--
 	}
 	cs.waiting = nil

@@ -122,6 +122,9 @@ func (ch *channel) attach(m *wire.BasicConsume, q *model.Queue) *consumer {
 	options.Attach = core.Attach{Messages: cs.window, Renew: true, Settled: !cs.holds(), Exclusive: m.Exclusive,
 		Priority: int32(m.Arguments.Int("x-priority", 0)), Tag: cs.tag}
 	options.Arguments, options.CancelOnFailover = m.Arguments, m.Arguments.Bool("x-cancel-on-ha-failover")
+	if cs.holds() {
+		options.RequeueBuffered = cs.releaseWaiting
+	}
 	cs.Consumer = ch.Consume(q, options, func(err error) {
 		if err != nil {
 			ch.drop(cs)
@@ -177,6 +180,7 @@ func (ch *channel) full() bool { return ch.shared > 0 && ch.outstanding >= ch.sh
 
 // deliverWaiting delivers what was kept back, as far as the shared limit lets it.
 func (ch *channel) deliverWaiting() {
+	ch.ResumeConsumers()
 	if !ch.keeps { // there may be thousands of consumers, and this is asked with each settlement
 		return
 	}

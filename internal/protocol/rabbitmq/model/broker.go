@@ -55,6 +55,7 @@ type Broker struct {
 	limits         atomic.Pointer[Limits]
 	fullDisks      atomic.Pointer[fullDisks]
 	lastConsumerID atomic.Uint64
+	bufferedBytes  atomic.Int64  // in the large buffers of consumers, as of their last checks
 	failoverUsed   atomic.Bool   // a consumer has set CancelOnFailover
 	rightsChanges  atomic.Int64  // permission changes that were not applied to consumers yet
 	decodeSlots    chan struct{} // limits concurrent decompression, which can need much memory

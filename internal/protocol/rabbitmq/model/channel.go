@@ -37,6 +37,8 @@ type Channel struct {
 	closed   bool
 	released bool
 
+	hasClosedBuffers bool // a consumer waits for ResumeConsumers
+
 	pending        int       // steps in progress
 	remoteCalls    int       // those that wait for the broker API
 	lastCallAt     core.Time // when the last call began

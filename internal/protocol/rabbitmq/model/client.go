@@ -81,6 +81,7 @@ type Client struct {
 
 	transactionMemory transactionMemory
 	refunds           refunds
+	bufferCheckAt     core.Time // or 0
 	batch             batch
 	pipeline          pipeline
 	alarm             alarm
@@ -160,6 +161,7 @@ func (c *Client) Tick(now core.Now) core.Time {
 	}
 	next := Earlier(c.closeIfExpired(now.Mono), c.checkAlarms(now.Mono))
 	next = Earlier(next, c.checkTransactionWait(now.Mono))
+	next = Earlier(next, c.checkBuffers(now.Mono))
 	c.checkStalls(now.Mono)
 	c.Flush()
 	next = Earlier(next, c.stallCheckAt)

@@ -30,6 +30,9 @@ type ConsumerOptions struct {
 	// OnMessage receives a message from a queue, possibly before Consume calls done. Copy *l to keep it. Call
 	// Delivered when the message is written to the output. Otherwise, call Skipped, or stop or detach the consumer.
 	OnMessage func(l *core.Lend)
+	// RequeueBuffered must call Requeue for each message of OnMessage that waits for the client. No more arrive until
+	// Channel.ResumeConsumers. It is optional. It requires Attach.Renew with limited credit, and excludes OnDrained.
+	RequeueBuffered func()
 	// Unacknowledged returns the messages that the client was sent and has not acknowledged. If it is set, Detach counts
 	// a failed delivery only for these, and not for those that were read ahead or were still in transit.
 	Unacknowledged func() []core.Offset
@@ -70,7 +73,8 @@ type Consumer struct {
 	verdicts  []core.Verdict // not flushed yet
 	mergeable bool           // the last verdict has nothing but an outcome
 	refund    refundState
-	buffered  int // messages of OnMessage that await Delivered or Skipped
+	buffer    buffer
+	window    int32 // with Attach.Renew, the limit of unsettled messages
 	counter   topology.Counter
 	traffic   counters.Sum // not collected yet
 }
@@ -90,6 +94,7 @@ func (ch *Channel) newConsumer(q *Queue, o ConsumerOptions) *Consumer {
 func (ch *Channel) Consume(q *Queue, o ConsumerOptions, done func(error)) *Consumer {
 	c, b := ch.client, ch.client.broker
 	cs := ch.newConsumer(q, o)
+	cs.window = o.Attach.Messages
 	if o.CancelOnFailover {
 		cs.leader = q.Stream.Leader
 		b.failoverUsed.Store(true)
@@ -123,7 +128,10 @@ func (cs *Consumer) Detached() bool { return cs.detached }
 // AddCredit changes the number of messages that the queue may send; n may be negative. With drain, the queue sends
 // what it has, discards the remaining credit, and calls OnDrained.
 func (cs *Consumer) AddCredit(n int32, drain bool) {
-	cs.credit(core.Credit{Messages: n, Drain: drain})
+	cs.window += n
+	if cs.buffer.phase == bufferOpen { // otherwise, reopenBuffer grants it
+		cs.credit(core.Credit{Messages: n, Drain: drain})
+	}
 }
 
 const unlimitedBytes = 1 << 40
@@ -292,6 +300,7 @@ func (cs *Consumer) remove() {
 	cs.detached, cs.cursor = true, nil
 	cs.publishConsumer("consumer.deleted")
 	cs.setKeptBytes(0)
+	cs.countBuffer(0)
 	cs.collectCounters()
 	delete(c.consumers, cs.ID)
 	ch.consumers = slices.DeleteFunc(ch.consumers, isThis)
@@ -343,10 +352,7 @@ func (h *holder) Lent(lends []core.Lend) {
 		case cs.stopped:
 			cs.Settle(l.Offset, core.Release)
 		default:
-			if !cs.opts.Attach.Aside { // which requests each delivery
-				cs.buffered++
-			}
-			cs.opts.OnMessage(l)
+			cs.receive(l)
 		}
 	}
 	c.Flush()
@@ -354,7 +360,13 @@ func (h *holder) Lent(lends []core.Lend) {
 }
 
 func (h *holder) Drained(id core.ConsumerID, ready int64) {
-	h.withConsumer(id, func(cs *Consumer) { cs.opts.OnDrained(ready) })
+	h.withConsumer(id, func(cs *Consumer) {
+		if cs.opts.RequeueBuffered == nil {
+			cs.opts.OnDrained(ready)
+		} else if cs.buffer.phase == bufferDraining {
+			cs.bufferDrained()
+		}
+	})
 }
 
 func (h *holder) Activated(id core.ConsumerID, active bool) {

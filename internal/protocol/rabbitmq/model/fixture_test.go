@@ -67,6 +67,7 @@ func run(t *testing.T, body func(*fixture, *conn), options ...func(*fixture, *Op
 		r, u := &f.b.registry, f.b.usage.local
 		f.equal("registered clients", len(r.clients)+len(r.counting)+len(r.byID)+len(r.watchers), 0)
 		f.equal("counted connections and channels", len(u.Hosts)+len(u.Users)+len(u.Channels), 0)
+		f.equal("buffered bytes", f.b.bufferedBytes.Load(), 0)
 		f.equal("reserved memory", f.b.Budget().Used(), 0)
 		f.equal("closed connections", f.b.churn.ConnectionsClosed.Load(), f.b.churn.ConnectionsOpened.Load())
 		f.equal("closed channels", f.b.churn.ChannelsClosed.Load(), f.b.churn.ChannelsOpened.Load())

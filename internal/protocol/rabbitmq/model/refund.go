@@ -31,7 +31,7 @@ type refundState struct {
 }
 
 func (c *Client) scheduleRefund(cs *Consumer, size int) {
-	cs.buffered = max(cs.buffered-1, 0)
+	cs.buffer.remove(size)
 	if cs.refund.bytes += int64(size); cs.refund.listed {
 		return
 	}
@@ -72,9 +72,9 @@ func (c *Client) refund(checkIdle bool) {
 			r.listed = false
 		case checkIdle && r.bytes == r.lastBytes:
 			// Buffered messages still occupy the window, so the queue must not get another one. It must release their
-			// reservation nevertheless, or clients that do not acknowledge would block large messages for all others.
+			// reservation nevertheless, or clients that acknowledge slowly would delay large messages for all others.
 			// Negative credit reduces only the window. The last buffered message schedules another refund.
-			if cs.buffered > 0 {
+			if cs.buffer.messages > 0 {
 				cs.credit(core.Credit{Bytes: -WindowBytes})
 			}
 			cs.credit(core.Credit{Bytes: r.bytes + WindowBytes})

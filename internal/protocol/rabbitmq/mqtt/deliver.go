@@ -41,6 +41,7 @@ type outbound struct {
 	released []uint16            // see session.State.Released; in the order of their PUBREC packets
 	leaving  []*model.Consumer   // see detachLeft
 	paused   bool                // while the subscriptions change
+	requeued bool                // the session's queue has taken back pending messages, and has sent none since
 	resumed  bool
 	awaited  awaitedID
 
@@ -121,12 +122,30 @@ func (c *conn) enqueue(d delivery) {
 	o.pending = append(o.pending, d)
 }
 
+// requeuePending returns a consumer's unsent messages to its queue.
+func (o *outbound) requeuePending(consumer *model.Consumer) {
+	remaining := o.pending[:o.head]
+	for _, d := range o.pending[o.head:] {
+		if d.consumer == consumer {
+			consumer.Requeue(&d.lend)
+			o.requeued = o.requeued || d.shared == ""
+		} else {
+			remaining = append(remaining, d)
+		}
+	}
+	clear(o.pending[len(remaining):])
+	o.pending = remaining
+}
+
 func (c *conn) maySend() bool {
 	return c.stage == connected && !c.outbound.paused && !c.inputEnded && c.stillAuthorized()
 }
 
 // pump sends the waiting deliveries, as far as the client can take them.
 func (c *conn) pump() {
+	if c.channel != nil {
+		c.channel.ResumeConsumers()
+	}
 	o := &c.outbound
 	for o.head < len(o.pending) && c.maySend() && c.deliver(&o.pending[o.head]) {
 		o.pending[o.head] = delivery{}
@@ -148,6 +167,7 @@ func (c *conn) deliver(d *delivery) bool {
 		return true
 	}
 	if d.shared == "" {
+		o.requeued = false
 		if o.delivered.queueStamp = l.Record.Stamp; len(o.sentBefore) > 0 {
 			c.releaseLost(l.Offset)
 		}

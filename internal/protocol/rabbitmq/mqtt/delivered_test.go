@@ -42,13 +42,14 @@ func TestDeliveredIDsAreKeptWhileARepetitionMayBeInTheQueue(t *testing.T) {
 		change func(*conn)
 		kept   bool
 	}{
-		"idle":            {func(*conn) {}, false},
-		"new ID":          {func(c *conn) { c.rememberDelivered(2, start) }, true},
-		"old message":     {func(c *conn) { c.outbound.delivered.queueStamp = horizon }, true},
-		"newer message":   {func(c *conn) { c.outbound.delivered.queueStamp = horizon + 1 }, false},
-		"pending message": {func(c *conn) { c.outbound.pending = make([]delivery, 1) }, true},
-		"unacknowledged":  {func(c *conn) { c.outbound.addInFlight(1, inFlight{}) }, true},
-		"unsent output":   {func(c *conn) { c.wire.Out().B = []byte{0} }, true},
+		"idle":             {func(*conn) {}, false},
+		"new ID":           {func(c *conn) { c.rememberDelivered(2, start) }, true},
+		"old message":      {func(c *conn) { c.outbound.delivered.queueStamp = horizon }, true},
+		"newer message":    {func(c *conn) { c.outbound.delivered.queueStamp = horizon + 1 }, false},
+		"requeued message": {func(c *conn) { c.outbound.requeued = true }, true},
+		"pending message":  {func(c *conn) { c.outbound.pending = make([]delivery, 1) }, true},
+		"unacknowledged":   {func(c *conn) { c.outbound.addInFlight(1, inFlight{}) }, true},
+		"unsent output":    {func(c *conn) { c.wire.Out().B = []byte{0} }, true},
 	} {
 		now := core.Now{Mono: 1, Wall: start}
 		s := &conn{wire: socket.NewSocketless(socket.Info{}, func() core.Now { return now })}

@@ -189,6 +189,7 @@ func (c *conn) consume(ctx context.Context, q *model.Queue, filter string) (*mod
 					}
 				}
 				o.OnMessage = func(l *core.Lend) { c.enqueue(delivery{consumer: consumer, shared: filter, lend: *l}) }
+				o.RequeueBuffered = func() { c.outbound.requeuePending(consumer) }
 				o.Unacknowledged = func() []core.Offset { return c.outbound.unacknowledged(consumer) }
 				consumer = c.openChannel().Consume(q, o, done)
 			})

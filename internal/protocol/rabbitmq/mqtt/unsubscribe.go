@@ -3,7 +3,6 @@ package mqtt
 import (
 	"context"
 
-	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
 )
@@ -76,15 +75,7 @@ func (c *conn) unsubscribe(ctx context.Context, p *wire.Unsubscribe) (err error)
 // leaveGroup stops the deliveries of a shared subscription. The client can still acknowledge those that it has.
 func (c *conn) leaveGroup(consumer *model.Consumer) {
 	o := &c.outbound
-	remaining := o.pending[:o.head]
-	for _, d := range o.pending[o.head:] {
-		if d.consumer == consumer {
-			consumer.Settle(d.lend.Offset, core.Release)
-		} else {
-			remaining = append(remaining, d)
-		}
-	}
-	o.pending = remaining
+	o.requeuePending(consumer)
 	consumer.Stop(int32(c.window))
 	o.leaving = append(o.leaving, consumer)
 	c.detachLeft()

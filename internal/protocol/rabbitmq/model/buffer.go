@@ -1,0 +1,143 @@
+package model
+
+import (
+	"trine/internal/core"
+	"trine/internal/util/memory"
+)
+
+// bufferCheckInterval is the time between checks for consumers that cannot deliver their buffered messages.
+const bufferCheckInterval = 500 * core.Millisecond
+
+// buffer tracks the messages of OnMessage that await Delivered or Skipped.
+//
+// A client that does not acknowledge can keep them there indefinitely, although other consumers need their memory.
+// While such buffers are large in total, their messages are requeued. To preserve the order, the queue then has no
+// credit until all of them are back, including those that were in transit.
+type buffer struct {
+	messages, bytes int
+	counted         int  // its share of Broker.bufferedBytes
+	stalled         bool // no message has left since the last check
+	phase           bufferPhase
+	wanted          bool // ResumeConsumers was called after the messages were requeued
+}
+
+type bufferPhase uint8
+
+const (
+	bufferOpen     bufferPhase = iota // the queue has the consumer's credit
+	bufferDraining                    // messages may be in transit
+	bufferSettling                    // the queue has not confirmed that it has them back
+	bufferClosed                      // waiting for ResumeConsumers
+)
+
+func (b *buffer) remove(size int) {
+	b.messages, b.bytes, b.stalled = max(b.messages-1, 0), max(b.bytes-size, 0), false
+}
+
+// receive passes a message from the queue to the protocol.
+func (cs *Consumer) receive(l *core.Lend) {
+	c, b := cs.channel.client, &cs.buffer
+	if b.phase == bufferDraining {
+		cs.Requeue(l)
+		return
+	}
+	if !cs.opts.Attach.Aside { // which requests each delivery
+		b.messages++
+		b.bytes += len(l.Record.Value)
+	}
+	cs.opts.OnMessage(l)
+	if cs.hasLargeBuffer() && c.bufferCheckAt == 0 {
+		c.bufferCheckAt = c.eventTime + bufferCheckInterval
+		c.wire.TickAt(c.bufferCheckAt)
+	}
+}
+
+// Requeue replaces Delivered for a message of OnMessage that returns to its queue. It is not a failed delivery.
+func (cs *Consumer) Requeue(l *core.Lend) {
+	cs.Skipped(l)
+	cs.Settle(l.Offset, core.Release)
+}
+
+// hasLargeBuffer reports whether the buffered messages need a reservation and can be requeued.
+func (cs *Consumer) hasLargeBuffer() bool {
+	return cs.buffer.bytes > memory.Small && cs.opts.RequeueBuffered != nil && !cs.stopped && cs.channel.Active()
+}
+
+func (cs *Consumer) countBuffer(size int) {
+	cs.channel.client.broker.bufferedBytes.Add(int64(size - cs.buffer.counted))
+	cs.buffer.counted = size
+}
+
+// buffersExceedLimit reports whether buffers may use half of what one leader can reserve for this node's consumers.
+func (b *Broker) buffersExceedLimit() bool {
+	share := b.Budget().Account().Limit(memory.Responses) / max(len(b.core.Cluster().Nodes())-1, 1)
+	return b.bufferedBytes.Load() >= int64(share/2)
+}
+
+// checkBuffers requeues the messages of stalled consumers if memory is low. It returns when to call it again, or 0.
+func (c *Client) checkBuffers(now core.Time) core.Time {
+	if c.bufferCheckAt == 0 || now < c.bufferCheckAt {
+		return c.bufferCheckAt
+	}
+	c.bufferCheckAt = 0
+	for _, cs := range c.sortedConsumers() {
+		if !cs.hasLargeBuffer() {
+			cs.countBuffer(0)
+			continue
+		}
+		// A requeued buffer counts until the next check, so that the other connections also see the shortage.
+		cs.countBuffer(cs.buffer.bytes)
+		c.bufferCheckAt = now + bufferCheckInterval
+		if cs.buffer.stalled && c.broker.buffersExceedLimit() {
+			cs.closeBuffer()
+		} else {
+			cs.buffer.stalled = true
+		}
+	}
+	return c.bufferCheckAt
+}
+
+// closeBuffer withdraws the consumer's credit and requeues its buffered messages. bufferDrained follows.
+func (cs *Consumer) closeBuffer() {
+	cs.buffer.phase, cs.buffer.wanted, cs.channel.hasClosedBuffers = bufferDraining, false, true
+	cs.credit(core.Credit{Messages: -cs.window, Drain: true})
+	cs.opts.RequeueBuffered()
+}
+
+// bufferDrained waits until the queue has the messages back, because credit can overtake settlements.
+func (cs *Consumer) bufferDrained() {
+	c := cs.channel.client
+	cs.buffer.phase = bufferSettling
+	settled := func() {
+		cs.buffer.phase = bufferClosed
+		cs.reopenBuffer()
+	}
+	c.Flush()
+	pending := c.batch.addBarrier(func(g *group) bool { return g.consumer == cs })
+	if pending == nil {
+		settled()
+		return
+	}
+	pending.then = settled
+}
+
+// reopenBuffer restores the credit once both the queue and the protocol are ready.
+func (cs *Consumer) reopenBuffer() {
+	if b := &cs.buffer; b.phase == bufferClosed && b.wanted && !cs.stopped && !cs.detached {
+		b.phase = bufferOpen
+		cs.credit(core.Credit{Messages: cs.window})
+	}
+}
+
+// ResumeConsumers restarts the deliveries after ConsumerOptions.RequeueBuffered. Call it whenever the client may have
+// become able to receive buffered messages.
+func (ch *Channel) ResumeConsumers() {
+	if !ch.hasClosedBuffers {
+		return
+	}
+	ch.hasClosedBuffers = false
+	for _, cs := range ch.consumers {
+		cs.buffer.wanted = true
+		cs.reopenBuffer()
+	}
+}

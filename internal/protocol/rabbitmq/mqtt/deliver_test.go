@@ -1,0 +1,38 @@
+package mqtt
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/util/memory"
+)
+
+func TestStalledSubscriberRequeuesItsBufferAndContinuesInOrder(t *testing.T) {
+	for _, qos := range []uint8{1, 2} {
+		simulate(t, func(t *testing.T, n *laggingNode) {
+			n.setPolicy("device", `{"delivery-limit": 0}`)
+			device, publisher := n.open("device", receiveMaximum(1)).subscribe("orders", qos), n.open("publisher")
+			payload := func(i uint16) string { return strings.Repeat(fmt.Sprint(i), 2*memory.Small) }
+			for i := range uint16(4) {
+				publisher.publish2(i+1, payload(i), false).complete(i + 1)
+			}
+			n.server.broker.Budget().Account().SetBudget(4 * memory.Small)
+			for i := range uint16(4) {
+				device.want(fmt.Sprintf("PUBLISH %s QoS %d", payload(i), qos))
+				pass(3 * time.Second)
+				c, buffered := device.server(), 0
+				c.locked(func() { buffered = len(c.outbound.pending) - c.outbound.head })
+				n.expect("buffered messages", buffered, 0)
+				if qos == 1 {
+					device.ack(wire.TypePuback, device.last)
+				} else {
+					device.release()
+				}
+			}
+			device.ping()
+		})
+	}
+}
