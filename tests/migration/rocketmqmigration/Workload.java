@@ -1,4 +1,6 @@
 import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Scanner;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -39,8 +41,10 @@ public class Workload {
         producer.start();
         Thread.sleep(CONSUMER_START_MS);
         DefaultMQPushConsumer consumer = consume(args[0], "broadcast", "plain");
-        for (int i = 1; i < args.length; i++) consume(args[0], args[i], args[i]);
+        List<DefaultMQPushConsumer> groups = new ArrayList<>();
+        for (int i = 1; i < args.length; i++) groups.add(consume(args[0], args[i], args[i]));
         awaitQueues(consumer, "plain");
+        for (DefaultMQPushConsumer group : groups) awaitQueues(group, group.getConsumerGroup());
         for (int i = 1; i < args.length; i++) {
             String topic = args[i];
             new Thread(() -> produce(topic)).start();
@@ -60,7 +64,7 @@ public class Workload {
         Runtime.getRuntime().halt(0);
     }
 
-    /** Waits until a broadcasting consumer has its queues, because it skips the messages that were sent earlier. */
+    /** Waits until a new consumer has its queues, because it may skip the messages that were sent earlier. */
     @SuppressWarnings("deprecation") // the client has no other way to list a push consumer's queues
     static void awaitQueues(DefaultMQPushConsumer consumer, String topic) throws Exception {
         Set<MessageQueue> queues = Set.copyOf(consumer.fetchSubscribeMessageQueues(topic));
