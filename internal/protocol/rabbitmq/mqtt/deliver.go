@@ -88,6 +88,11 @@ type inFlight struct {
 	qos      uint8
 }
 
+// idle reports whether no message is pending, requeued or in flight.
+func (o *outbound) idle() bool {
+	return o.head == len(o.pending) && !o.requeued && len(o.inFlight) == 0
+}
+
 // sent returns session.State.Sent.
 func (o *outbound) sent(final bool) (entries []uint64) {
 	for offset, qos := range o.sentBefore {

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"trine/internal/core"
+	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
 	"trine/internal/util/memory"
 )
@@ -35,4 +37,30 @@ func TestStalledSubscriberRequeuesItsBufferAndContinuesInOrder(t *testing.T) {
 			device.ping()
 		})
 	}
+}
+
+func TestCleanSessionReceivesRequeuedMessagesBeforeLeavingAFullDisk(t *testing.T) {
+	simulate(t, func(t *testing.T, n *laggingNode) {
+		device := n.open("device", cleanSession, receiveMaximum(1)).subscribe("orders", 1)
+		large := strings.Repeat("x", 2*memory.Small)
+		n.open("publisher").publish("orders", false, "first", large)
+		n.server.broker.Budget().Account().SetBudget(4 * memory.Small)
+		device.want("PUBLISH first QoS 1")
+		pass(3 * time.Second)
+
+		c := device.server()
+		var consumer *model.Consumer
+		c.locked(func() {
+			consumer = c.outbound.inFlight[device.last].consumer
+			consumer.SetPaused(true) // simulates a queue that is slow to send the message again
+		})
+		nodes := n.Cluster().Nodes()
+		nodes[0].Cramped = true
+		n.SetNodes(append(nodes, core.NodeInfo{Peer: core.Peer{Node: 2, Disk: 2, Incarnation: 2}, Alive: true}))
+		device.ack(wire.TypePuback, device.last)
+		pass(2 * time.Second)
+		device.ping()
+		c.locked(func() { consumer.SetPaused(false) })
+		device.receive(large).want("DISCONNECT 0x9c")
+	})
 }

@@ -62,7 +62,7 @@ func (c *conn) expireDelivered(now core.Now) core.Time {
 	if d.checkAt == 0 || now.Mono < d.checkAt {
 		return d.checkAt
 	}
-	idle := d.queueStamp == 0 && !o.requeued && o.head == len(o.pending) && len(o.inFlight) == 0 && c.wire.Out().Len() == 0
+	idle := d.queueStamp == 0 && o.idle() && c.wire.Out().Len() == 0
 	if d.added {
 		d.addedAt = now.Wall
 	} else if idle || d.queueStamp > d.addedAt+session.DeliveredAge {

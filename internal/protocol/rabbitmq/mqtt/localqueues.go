@@ -70,7 +70,7 @@ func (l *localQueues) check(s *Server) {
 	l.mu.Unlock()
 	for _, c := range affected {
 		c.locked(func() {
-			if o := &c.outbound; overdue || o.head == len(o.pending) && len(o.inFlight)+len(o.released) == 0 {
+			if o := &c.outbound; overdue || o.idle() && len(o.released) == 0 {
 				c.fail(errLocalDiskFull)
 			}
 		})
