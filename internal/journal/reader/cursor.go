@@ -122,7 +122,7 @@ func (c *cursor) readPart(h *filecache.Handle, p *format.Part, pos int64, fn fun
 				bad = format.Corrupt(h.Name, pos+at, err) // belongs to another stream, unless entries are missing
 			}
 			if own {
-				if hd.Index > p.Last || seen > 0 && full.Index != seen+1 && p.Flags&format.PartGaps == 0 {
+				if hd.Index > p.Last || skipsEntries(p, seen, full.Index, bad != nil) {
 					return missingEntries(h, p, seen, bad)
 				}
 				seen = full.Index
@@ -142,6 +142,15 @@ func (c *cursor) readPart(h *filecache.Handle, p *format.Part, pos int64, fn fun
 		chunk = max(c.chunk(), need)
 	}
 	return missingEntries(h, p, seen, bad)
+}
+
+// skipsEntries reports whether entries of a part are missing between seen, which is 0 at the start of a read, and next.
+// afterCorrupt means that the read has passed a corrupt frame, whose stream ID cannot be trusted.
+func skipsEntries(p *format.Part, seen, next core.Index, afterCorrupt bool) bool {
+	if afterCorrupt && next > max(seen+1, p.First) {
+		return true
+	}
+	return seen > 0 && next != seen+1 && p.Flags&format.PartGaps == 0
 }
 
 // missingEntries returns the error for a part that ends before its last entry. bad is a corrupt frame that may have been

@@ -49,7 +49,8 @@ func (rd *Reader) Close() {
 
 // Load returns whole entries in order. A load by index returns all kinds of entries, and one by offset or time only
 // batches. Trimmed and reclaimed entries may be included. An empty result means that no later entry exists. The error for
-// corrupt data wraps a *format.CorruptionError.
+// corrupt data wraps a *format.CorruptionError. In a corrupt stream, a load by offset or time also fails at a gap, unless
+// it sets Past.
 func (rd *Reader) Load(l core.Load) (es []core.Entry, err error) {
 	if l.Compute != nil {
 		l.Compute()
@@ -125,7 +126,7 @@ func (rd *Reader) LoadOnce(l *core.Load) (es []core.Entry, changed bool, err err
 		rd.index.Unlock()
 		return nil, false, &core.Error{Op: "load", Name: format.StreamName(l.Stream), Kind: core.NotExist}
 	}
-	ver, from := s.Version, l.From
+	ver, from, gaps := s.Version, l.From, newGapCheck(s, l.Past)
 	if !l.ByIndex {
 		from = max(from, s.Start)
 	}
@@ -173,6 +174,9 @@ func (rd *Reader) LoadOnce(l *core.Load) (es []core.Entry, changed bool, err err
 	}
 	if err != nil && len(c.entries) > 0 {
 		err = nil // the entries are intact, and the next load reports the error
+	}
+	if err == nil && !l.ByIndex {
+		c.entries, err = gaps.contiguous(c.entries, from)
 	}
 	rd.index.Lock()
 	changed = s.Version != ver

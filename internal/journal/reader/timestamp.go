@@ -35,6 +35,8 @@ func (rd *Reader) findStamp(c *cursor, stamp core.Stamp) (o core.Offset, at core
 		return -1, -1, false, &core.Error{Op: "find offset by timestamp", Name: format.StreamName(id), Kind: core.NotExist}
 	}
 	ver, start := s.Version, s.Start
+	gaps := newGapCheck(s, c.skipCorrupt)
+	gap, hasGap := gaps.firstGap(s)
 	var ps []format.Part
 	var hs []*filecache.Handle
 	for i := range s.Parts {
@@ -52,6 +54,9 @@ func (rd *Reader) findStamp(c *cursor, stamp core.Stamp) (o core.Offset, at core
 		}
 	}
 	rd.files.Release(hs...)
+	if err == nil && hasGap && (o < 0 || o > gap) {
+		o, at, err = -1, -1, gaps.errorAt(gap)
+	}
 	rd.index.Lock()
 	defer rd.index.Unlock()
 	return o, at, s.Version != ver, err
