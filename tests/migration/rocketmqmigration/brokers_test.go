@@ -57,7 +57,13 @@ func peer(t *testing.T, args ...string) string {
 // mqadmin runs a command against the old NameServer. The tool exits with code 0 even if the command fails.
 func mqadmin(t *testing.T, args ...string) string {
 	t.Helper()
-	out := peer(t, append([]string{"admin"}, args...)...)
+	var out string
+	for range 3 { // on a busy machine, loading the tool's classes can use up its request timeout
+		out = peer(t, append([]string{"admin"}, args...)...)
+		if !strings.Contains(out, "wait response on the channel </"+oldAddress+"> timeout") {
+			break
+		}
+	}
 	if strings.Contains(out, "Exception") {
 		t.Fatalf("mqadmin %v: %s", args, out)
 	}
