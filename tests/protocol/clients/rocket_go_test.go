@@ -229,7 +229,8 @@ func goBroadcast(t *testing.T, topic string) {
 func goRequest(t *testing.T, topic string) {
 	replies, asks := goProducer(t, topic+"-replies"), goProducer(t, topic)
 	nodes.RocketSend(t, asks, nodes.RocketMessages(topic, "first")...)
-	goConsumer(t, topic, "*", &nodes.Inbox{}, func(_ context.Context, m *primitive.MessageExt) consumer.ConsumeResult {
+	handled := &nodes.Inbox{}
+	goConsumer(t, topic, "*", handled, func(_ context.Context, m *primitive.MessageExt) consumer.ConsumeResult {
 		if consumer.GetReplyToClient(m) == "" {
 			return consumer.ConsumeSuccess
 		}
@@ -247,6 +248,8 @@ func goRequest(t *testing.T, topic string) {
 	if err != nil || string(m.Body) != "re: question" {
 		t.Fatalf("the answer is %v, %v", m, err)
 	}
+	// The reply arrives before the broker acknowledges it to its sender. Returning now would cancel that send.
+	handled.Await(t, "first", "question")
 }
 
 func goRetry(t *testing.T, topic string) {
