@@ -148,7 +148,7 @@ func (r *release) forPlatform(p platform) ([]string, error) {
 
 // documents writes man pages and shells' completions into share/ of dir.
 func (r *release) documents(dir string) error {
-	cmd := exec.Command("go", "run", "-tags", "documents", "-ldflags", r.flags(), "./cmd/trine", "documents", dir)
+	cmd := r.goCommand("run", "-tags", "documents", "./cmd/trine", "documents", dir)
 	cmd.Dir = r.source
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	return cmd.Run()
@@ -160,12 +160,17 @@ func (r *release) flags() string {
 		r.date.UTC().Format(time.RFC3339))
 }
 
+// goCommand returns a go command with the compiler flags of `make build`, so that both share the build cache.
+func (r *release) goCommand(verb string, args ...string) *exec.Cmd {
+	return exec.Command("go", append([]string{verb, "-trimpath", "-gcflags=all=-dwarf=false", "-ldflags", r.flags()}, args...)...)
+}
+
 func (r *release) compile(p platform, to, tags string) error {
 	to, err := filepath.Abs(to)
 	if err != nil {
 		return err
 	}
-	cmd := exec.Command("go", "build", "-trimpath", "-tags", tags, "-ldflags", r.flags(), "-o", to, "./cmd/trine")
+	cmd := r.goCommand("build", "-tags", tags, "-o", to, "./cmd/trine")
 	cmd.Dir = r.source
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+p.os, "GOARCH="+p.arch)
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
