@@ -147,8 +147,11 @@ export async function go(page, fragment) {
 /** What a screen reader, the keyboard or the eye would miss. */
 export async function faults(page, rules) {
   if (!await page.evaluate(() => !!window.axe)) await page.evaluate(axe);
-  const found = await page.evaluate(only => window.axe.run(document, only ? { runOnly: only } : {}), rules);
-  return found.violations.flatMap(v => v.nodes.map(n => `${v.id}: ${n.target} ${n.failureSummary}`));
+  // The details of passed checks are large, so axe omits them, and only the messages leave the page.
+  return page.evaluate(async only => {
+    const { violations } = await window.axe.run(document, { resultTypes: ['violations'], ...only && { runOnly: only } });
+    return violations.flatMap(v => v.nodes.map(n => `${v.id}: ${n.target} ${n.failureSummary}`));
+  }, rules);
 }
 
 /** The buttons, links and fields that Tab does not reach. It starts again if a refresh added some meanwhile. */

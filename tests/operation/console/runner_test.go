@@ -76,7 +76,11 @@ func sharedCluster(t *testing.T) *nodes.Cluster {
 // The NAME=VALUE pairs in env are added to its environment; CONSOLE_AT overrides the console's URL.
 func runStories(t *testing.T, c *nodes.Cluster, file string, env ...string) {
 	t.Helper()
-	browser, err := exec.LookPath("chromium")
+	// The headless shell has the same engine, and spends no CPU time on the browser's own interface.
+	browser, err := exec.LookPath("chromium-headless-shell")
+	if err != nil {
+		browser, err = exec.LookPath("chromium")
+	}
 	if err != nil {
 		t.Fatalf("%v: tests/install installs it", err)
 	}
