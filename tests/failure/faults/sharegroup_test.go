@@ -45,6 +45,10 @@ func (w *wires) die() {
 	}
 }
 
+// OnFetchRecordBuffered notes a record when it arrives from the broker. A poll would be too late: after a client has
+// lost its connection, it still returns buffered records, which another member may have accepted in the meantime.
+func (j *jobs) OnFetchRecordBuffered(r *kgo.Record) { j.take([]*kgo.Record{r}, false) }
+
 // share runs a member of a share group until ctx ends, or it dies. A record is settled once the server has said so.
 func (j *jobs) share(ctx context.Context, t *testing.T, seeds string, w *wires) {
 	type place struct {
@@ -53,7 +57,7 @@ func (j *jobs) share(ctx context.Context, t *testing.T, seeds string, w *wires) 
 	}
 	var mu sync.Mutex
 	failed := map[place]bool{}
-	cl := kafka(t, seeds, kgo.ShareGroup(workGroup), kgo.ConsumeTopics(workTopic), kgo.Dialer(w.dial),
+	cl := kafka(t, seeds, kgo.ShareGroup(workGroup), kgo.ConsumeTopics(workTopic), kgo.Dialer(w.dial), kgo.WithHooks(j),
 		kgo.FetchMaxWait(500*time.Millisecond), kgo.ShareAckCallback(func(_ *kgo.Client, rs kgo.ShareAckResults) {
 			mu.Lock()
 			defer mu.Unlock()
@@ -66,7 +70,6 @@ func (j *jobs) share(ctx context.Context, t *testing.T, seeds string, w *wires) 
 		if len(rs) == 0 {
 			continue
 		}
-		j.take(rs, false)
 		for _, r := range rs {
 			r.Ack(kgo.AckAccept)
 		}
