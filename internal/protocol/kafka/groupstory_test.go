@@ -379,6 +379,10 @@ func (s *clients) show(v reflect.Value) string {
 			if x = s.show(v.Field(i)); strings.HasSuffix(name, "ErrorCode") && x != "" {
 				x = kerr.TypedErrorForCode(int16(v.Field(i).Int())).Message
 			}
+			// After an error, Kafka leaves zeros in a share response's hint. See leaderHint for why Trine differs.
+			if name == "CurrentLeader" && strings.HasPrefix(v.Type().Name(), "Share") && !v.FieldByName("ErrorCode").IsZero() {
+				x = strings.Replace(x, `LeaderID:"-1" LeaderEpoch:"-1"`, "", 1)
+			}
 			if name == "Records" && x != "" {
 				x = batchesOf(v.Field(i).Bytes())
 			}

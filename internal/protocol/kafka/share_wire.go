@@ -116,13 +116,10 @@ func (a *shareAnswer) appendPart(w *wire.Writer, p *sharedPart, put func([]byte)
 }
 
 // leaderHint returns the field CurrentLeader. Like Kafka, it leaves zeros where the field does not apply, but not after
-// a temporary failure: franz-go would move the partition to a node 0, and stop consuming it.
+// an error: franz-go would move the partition to a node 0, and stop consuming it.
 func (p *sharedPart) leaderHint() (leader, epoch int32) {
-	switch p.Code {
-	case errcode.NotLeaderForPartition, errcode.CoordinatorNotAvailable, errcode.KafkaStorageError, errcode.UnknownServerError:
-		if p.leader == 0 {
-			return -1, -1
-		}
+	if p.Code != errcode.None && p.leader == 0 {
+		return -1, -1
 	}
 	return int32(p.leader), int32(p.epoch)
 }

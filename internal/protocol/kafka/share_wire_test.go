@@ -7,8 +7,9 @@ import (
 	"trine/internal/protocol/kafka/sharegroup"
 )
 
-func TestTemporaryShareErrorWithoutALeaderNamesNoNode(t *testing.T) {
-	for _, code := range []int16{errcode.NotLeaderForPartition, errcode.CoordinatorNotAvailable, errcode.KafkaStorageError} {
+func TestShareErrorWithoutALeaderNamesNoNode(t *testing.T) {
+	for _, code := range []int16{errcode.NotLeaderForPartition, errcode.CoordinatorNotAvailable, errcode.KafkaStorageError,
+		errcode.InvalidRecordState, errcode.UnknownTopicOrPartition} {
 		part := sharedPart{Got: sharegroup.Got{Code: code}}
 		if leader, epoch := part.leaderHint(); leader != -1 || epoch != -1 {
 			t.Errorf("code %d: got leader %d in epoch %d, want -1 for both", code, leader, epoch)

@@ -1,13 +1,20 @@
 package kafka
 
 import (
+	"errors"
 	"slices"
+	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/front"
+	"trine/internal/protocol/kafka/group"
 	"trine/internal/protocol/kafka/sharegroup/inflight"
+	"trine/tests/support/testtier"
 )
 
 func TestOnlyFailuresOfAShareConsumerCountAsDeliveries(t *testing.T) {
@@ -55,6 +62,44 @@ func TestOnlyFailuresOfAShareConsumerCountAsDeliveries(t *testing.T) {
 				p.c.later(func() { p.c.Closed(p.b.Now(), nil) })
 			}
 		})
+	}
+}
+
+func TestShareConsumerContinuesAfterALateAcknowledgment(t *testing.T) {
+	testtier.Slow(t)
+	const lockMs = 200
+	s := serve(t, Config{Groups: group.Config{Shares: group.ShareConfig{LockMs: lockMs}}})
+	s.topic(t, "jobs", 1, nil)
+	s.tellGroup(t, "g", "share.auto.offset.reset", "earliest")
+	var refused atomic.Bool
+	c := s.client(t, kgo.ShareGroup("g"), kgo.ConsumeTopics("jobs"), kgo.FetchMaxWait(20*time.Millisecond),
+		kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
+			if errors.Is(results.Error(), kerr.InvalidRecordState) {
+				refused.Store(true)
+			}
+		}))
+	ctx := within(t)
+	receive := func() {
+		t.Helper()
+		s.produce(t, "jobs", "job")
+		if fetches := c.PollFetches(ctx); fetches.NumRecords() == 0 {
+			t.Fatalf("received no record (acknowledgment refused: %v): %v", refused.Load(), fetches.Err())
+		}
+	}
+	// On a busy machine, the client can acquire the record again before it is paused.
+	for !refused.Load() {
+		receive()
+		c.PauseFetchTopics("jobs")
+		time.Sleep(3 * lockMs * time.Millisecond)
+		c.MarkAcks(kgo.AckAccept)
+		if err := c.FlushAcks(ctx); err != nil {
+			t.Fatal(err)
+		}
+		c.ResumeFetchTopics("jobs")
+	}
+	// The client follows a leader hint in the background, so the first fetch can precede it.
+	for range 3 {
+		receive()
 	}
 }
 
