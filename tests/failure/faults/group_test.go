@@ -203,11 +203,15 @@ func groupGoesOn(t *testing.T, then ...kgo.Opt) {
 	b.do("start", int(coordinator.NodeID))
 	time.Sleep(2 * time.Second)
 	j.begin(3)
-	topics, err := adm.ListTopics(t.Context(), workTopic)
-	if err != nil {
-		t.Fatal(err)
-	}
-	leader := topics[workTopic].Partitions[0].Leader
+	var leader int32
+	await(t, "a leader", func() error {
+		topics, err := adm.ListTopics(t.Context(), workTopic)
+		leader = topics[workTopic].Partitions[0].Leader
+		if err == nil && leader <= 0 {
+			return fmt.Errorf("the leader is %d", leader)
+		}
+		return err
+	})
 	b.do("kill", int(leader))
 	caughtUp()
 	b.do("start", int(leader))

@@ -45,9 +45,20 @@ func (w *wires) die() {
 	}
 }
 
-// OnFetchRecordBuffered notes a record when it arrives from the broker. A poll would be too late: after a client has
+// arrivals is a hook that notes records when a live member receives them. A poll would be too late: after a client has
 // lost its connection, it still returns buffered records, which another member may have accepted in the meantime.
-func (j *jobs) OnFetchRecordBuffered(r *kgo.Record) { j.take([]*kgo.Record{r}, false) }
+type arrivals struct {
+	jobs  *jobs
+	wires *wires
+}
+
+func (a arrivals) OnFetchRecordBuffered(r *kgo.Record) {
+	a.wires.mu.Lock()
+	defer a.wires.mu.Unlock()
+	if !a.wires.dead {
+		a.jobs.take([]*kgo.Record{r}, false)
+	}
+}
 
 // share runs a member of a share group until ctx ends, or it dies. A record is settled once the server has said so.
 func (j *jobs) share(ctx context.Context, t *testing.T, seeds string, w *wires) {
@@ -57,7 +68,7 @@ func (j *jobs) share(ctx context.Context, t *testing.T, seeds string, w *wires) 
 	}
 	var mu sync.Mutex
 	failed := map[place]bool{}
-	cl := kafka(t, seeds, kgo.ShareGroup(workGroup), kgo.ConsumeTopics(workTopic), kgo.Dialer(w.dial), kgo.WithHooks(j),
+	cl := kafka(t, seeds, kgo.ShareGroup(workGroup), kgo.ConsumeTopics(workTopic), kgo.Dialer(w.dial), kgo.WithHooks(arrivals{j, w}),
 		kgo.FetchMaxWait(500*time.Millisecond), kgo.ShareAckCallback(func(_ *kgo.Client, rs kgo.ShareAckResults) {
 			mu.Lock()
 			defer mu.Unlock()

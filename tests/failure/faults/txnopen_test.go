@@ -55,10 +55,11 @@ func TestAnOpenTransactionOutlivesItsCoordinator(t *testing.T) {
 	cl := producer()
 	for _, commits := range []bool{true, false} {
 		commit(cl, begin(cl, fmt.Sprint("first ", commits)))
-		coordinator := admin.FindTxnCoordinators(ctx, "x")["x"]
-		if coordinator.Err != nil {
-			t.Fatal(coordinator.Err)
-		}
+		var coordinator kadm.FindCoordinatorResponse
+		await(t, "a coordinator", func() error {
+			coordinator = admin.FindTxnCoordinators(ctx, "x")["x"]
+			return coordinator.Err
+		})
 		commit(cl, begin(cl, fmt.Sprint("second ", commits)))
 		open := begin(cl, fmt.Sprint("open ", commits))
 		if b.do("kill", int(coordinator.NodeID)); commits {
