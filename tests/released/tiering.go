@@ -77,16 +77,13 @@ func (c *cluster) hasIndexObject() error {
 }
 
 // tieredOffset sends a ListOffsets request for the tiered topic.
-func (c *cluster) tieredOffset(timestamp int64) (int64, error) {
-	cl, err := c.kafka()
-	if err != nil {
-		return 0, err
-	}
-	defer cl.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
-	defer cancel()
-	offsets, err := kadm.NewClient(cl).ListOffsetsAfterMilli(ctx, timestamp, "tiered")
-	return offsets["tiered"][0].Offset, errors.Join(err, offsets.Error())
+func (c *cluster) tieredOffset(timestamp int64) (offset int64, err error) {
+	err = c.admin(func(ctx context.Context, a *kadm.Client) error {
+		offsets, err := a.ListOffsetsAfterMilli(ctx, timestamp, "tiered")
+		offset = offsets["tiered"][0].Offset
+		return errors.Join(err, offsets.Error())
+	})
+	return offset, err
 }
 
 // awaitReleased waits until the tiered topic's offsets below end are only in the bucket.
