@@ -103,7 +103,7 @@ func (s *clusterStatus) line() string {
 			transfers += w.Count
 		case "draining":
 			why = append(slices.Clip(why), w.Text)
-		case "topic_defaults", "clock_in_doubt", "rebalancing":
+		case "topic_defaults", "clock_in_doubt", "rebalancing", "default_password":
 			others++
 		default:
 			zones++

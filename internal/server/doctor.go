@@ -15,6 +15,8 @@ import (
 
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
+	"trine/internal/node"
+	amqp "trine/internal/protocol/rabbitmq/setup"
 	"trine/internal/server/doctor"
 	"trine/internal/service/auth"
 	"trine/internal/service/auth/oauth"
@@ -98,7 +100,14 @@ func (c *config) examine(asking *remote.Client) (found []doctor.Finding) {
 	node := c.patient(asking)
 	node.Bucket = bucket
 	node.Directory, node.LocalUsers = directoryOf(&chain), chain.AcceptsLocalUsers()
+	node.CreatesRemoteGuest = node.LocalUsers && c.createsRemoteGuest()
 	return append(found, doctor.Examine(ctx, node)...)
+}
+
+// createsRemoteGuest reports whether the node is new, and configured to accept guest:guest from the network.
+func (c *config) createsRemoteGuest() bool {
+	s := of[*amqp.Settings](c)
+	return !c.alone() && !node.Formed(c.Data) && c.acceptsRemoteClients() && !slices.Contains(s.LoopbackUsers(), "guest") && s.KeepsDefaultUser()
 }
 
 // patient says of a node what the doctor has to know.

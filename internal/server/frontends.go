@@ -6,6 +6,8 @@ import (
 	"crypto/tls"
 	"log/slog"
 	"net"
+	"slices"
+	"strings"
 	"time"
 
 	"trine/internal/admin"
@@ -90,7 +92,20 @@ func (s *server) serveProtocols(l *live, memory *limits, forClients *tls.Config)
 			return err
 		}
 	}
+	ctx, cancel := context.WithCancel(context.Background())
+	h.Closing(cancel)
+	go users.WarnOfDefaultPassword(ctx) // only now does the gate know whether guest will be replaced
 	return nil
+}
+
+// acceptsRemoteClients reports whether other machines can reach a listener that accepts logins, directly or through a
+// configured proxy.
+func (c *config) acceptsRemoteClients() bool {
+	proxies, _ := parseNetworks("proxy-protocol-from", c.ProxyProtocolFrom) // checked before
+	return len(proxies) > 0 || slices.ContainsFunc(c.listeners(), func(l protocol.Listener) bool {
+		hasLogins := l.Flag != "listen" && !strings.HasPrefix(l.Flag, "metrics")
+		return hasLogins && *l.At != off && *l.At != "" && !loopback(byNumber(*l.At))
+	})
 }
 
 // openGate lets the node know its users.
@@ -122,7 +137,7 @@ func (c *config) openGate(seam front.Core, verifier *oauth.Verifier, cost auth.H
 		}
 	}
 	users, err := auth.New(seam.Cluster(), auth.Options{LoopbackUsers: near, Anonymous: from, OAuth: verifier, Chain: chain, Log: log,
-		Clock: seam.Cluster().Now, HashCost: cost})
+		Clock: seam.Cluster().Now, HashCost: cost, RemoteClients: c.acceptsRemoteClients()})
 	if err != nil {
 		return nil, err
 	}

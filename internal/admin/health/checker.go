@@ -30,6 +30,8 @@ type Options struct {
 
 	Backends func() []auth.BackendStatus
 	Scanner  Scanner // if nil, Core is asked about each stream, which is much slower
+
+	DefaultPassword func() bool // see auth.Gate.ExposesDefaultPassword; nil if unknown
 }
 
 // Scanner reports on all replicas of this node at once.
@@ -53,6 +55,8 @@ type Checker struct {
 	backends   func() []auth.BackendStatus
 	scanner    Scanner
 
+	defaultPassword func() bool
+
 	// Concurrent requests share these results.
 	progress monitor.Kept[*told]   // of all replicas, without offsets
 	summary  monitor.Kept[*Report] // with one name in each list
@@ -66,7 +70,7 @@ type Checker struct {
 // NewChecker returns the Checker of a node that has just started to serve.
 func NewChecker(o Options) *Checker {
 	c := &Checker{core: o.Core, nodes: o.Nodes, links: o.Links, diskSpace: o.DiskSpace, eventLoops: o.EventLoops,
-		survey: o.Survey, tier: o.Tier, backends: o.Backends, scanner: o.Scanner,
+		survey: o.Survey, tier: o.Tier, backends: o.Backends, scanner: o.Scanner, defaultPassword: o.DefaultPassword,
 		initialSync: initialSync{graceStart: uptime.Now(), synced: map[core.StreamID]bool{}}}
 	c.transfers.watch(c.core.Cluster())
 	c.parts.Ask, c.disks.Ask = c.askParts(url.Values{}), c.askParts(url.Values{"replicas": {"0"}})
@@ -85,6 +89,7 @@ func NewChecker(o Options) *Checker {
 		}
 		c.addTier(ctx, h, said, tiers(), 1)
 		h.addLinks(statuses())
+		c.addDefaultPassword(h, nil)
 		return h, ctx.Err()
 	}
 	return c
@@ -118,6 +123,7 @@ func (c *Checker) Check(ctx context.Context, names, listUpTo int) (*Report, []St
 	c.addTier(ctx, h, said, facts, names)
 	h.addLinks(statuses())
 	parts := details()
+	c.addDefaultPassword(h, parts)
 	for i := range h.Nodes {
 		h.Nodes[i].takeRoom(parts)
 	}
@@ -155,6 +161,7 @@ func (c *Checker) StartSummary() func(ctx context.Context, hasQuorum bool) *Repo
 		h, _ := c.assess(said, 1, 0)
 		c.addTier(ctx, h, said, &tierFacts{streams: c.core.Streams().List("")}, 1)
 		h.addLinks(c.storedLinks())
+		c.addDefaultPassword(h, nil)
 		return h
 	}
 }

@@ -64,6 +64,8 @@ type NodePart struct {
 	DiskTotal  int64                 `json:"disk_total"`
 	EventLoops int                   `json:"event_loops,omitempty"`
 	Behind     map[string]CatchingUp `json:"behind"` // by the disk that they are on
+
+	DefaultPassword bool `json:"default_password,omitempty"` // it is accepted from the network
 }
 
 // NodePartPath is where nodes ask each other for a NodePart.
@@ -75,7 +77,7 @@ const detailsWait = 500 * time.Millisecond
 // LocalPart returns this node's response to a request for NodePartPath. The parameter replicas=0 omits Behind, which
 // requires a survey of every stream that the node leads.
 func (c *Checker) LocalPart(ctx context.Context, q url.Values) NodePart {
-	p := NodePart{EventLoops: c.eventLoops}
+	p := NodePart{EventLoops: c.eventLoops, DefaultPassword: c.exposesDefaultPassword()}
 	if q.Get("replicas") != "0" {
 		p.Behind = c.lagging(ctx)
 	}

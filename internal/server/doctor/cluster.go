@@ -51,6 +51,7 @@ func (e *examination) cluster() {
 	e.peerAddresses(peers, h.Nodes)
 	e.clocks(h.Nodes)
 	e.roles(h.Nodes)
+	e.defaultPassword(h.Warnings)
 }
 
 // objectStates has the state of the queues and topics that a kind of reason counts. The texts of these reasons

@@ -26,7 +26,7 @@ const (
 // Finding is one thing that was looked at.
 type Finding struct {
 	Level Level  `json:"level"`
-	About string `json:"about"` // configuration, addresses, network, certificates, oauth, ldap, clocks, disk, limits, roles, bucket
+	About string `json:"about"` // configuration, addresses, network, certificates, oauth, ldap, users, clocks, disk, limits, roles, bucket
 	What  string `json:"what"`
 	Do    string `json:"do,omitempty"` // what to do about it
 }
@@ -58,6 +58,8 @@ type Node struct {
 	Directory  *ldap.Backend // nil without LDAP
 	LocalUsers bool          // auth_backends includes internal
 
+	CreatesRemoteGuest bool // the node is new, and nothing replaces or restricts guest
+
 	Bucket *s3.Store // nil without tiered storage
 
 	HTTP *remote.Client // asks the node; nil: it has no HTTP
@@ -77,7 +79,7 @@ type examination struct {
 func Examine(ctx context.Context, n *Node) []Finding {
 	e := &examination{Node: n, ctx: ctx}
 	for _, step := range []func(){e.addresses, e.optionalAddresses, e.certificates, e.cluster, e.oauthKeys, e.directory,
-		e.disk, e.limits, e.bucket} {
+		e.initialUser, e.disk, e.limits, e.bucket} {
 		step()
 	}
 	return e.found

@@ -53,5 +53,7 @@
 // networks in [Options]. They may do everything except act as a cluster member and change users and rules. Only
 // administrators may create, change or delete administrators (Keeps).
 //
+// Configured users replace guest; see [Snapshot.FirstUser] and [Snapshot.ReplaceDefaultUser].
+//
 // Whether a client is local depends on its source address, never on the address that it connected to.
 package auth

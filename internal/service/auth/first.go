@@ -2,13 +2,17 @@ package auth
 
 import (
 	"io"
+	"slices"
 
 	"trine/internal/core"
 )
 
-// SetFirstUserPending makes the gate admit no client while the default user, guest, waits to be replaced by a
-// configured first user. It has no effect in a cluster that has other users.
-func (g *Gate) SetFirstUserPending(pending bool) { g.pending.Store(pending) }
+// SetFirstUserPending makes the gate admit no client while the default user, guest, waits to be replaced by the
+// configured users. It has no effect in a cluster that has other users.
+func (g *Gate) SetFirstUserPending(pending bool) {
+	g.pending.Store(pending)
+	g.defaultPassword.recheck()
+}
 
 // onlyDefaultUser reports whether guest is the only user and was never changed.
 func (s *Snapshot) onlyDefaultUser() bool {
@@ -37,4 +41,23 @@ func (s *Snapshot) FirstUser(name, password, tenant string, random io.Reader) ([
 	gone := RemoveUser(guestName)
 	gone.Expect = core.NoRevision // likewise
 	return []core.Change{gone, Forbid(guestName, installedTenant), user, may}, nil
+}
+
+// ReplaceDefaultUser returns the changes that replace guest and its permissions with the users that create returns,
+// which may include another guest. It returns none if guest was changed or is not the only user.
+func (s *Snapshot) ReplaceDefaultUser(create func() ([]core.Change, error)) ([]core.Change, error) {
+	if !s.onlyDefaultUser() {
+		return nil, nil
+	}
+	changes, err := create()
+	if err != nil {
+		return nil, err
+	}
+	guest := slices.IndexFunc(changes, func(c core.Change) bool { return c.Key == userPrefix+guestName })
+	if guest < 0 {
+		guest = len(changes)
+		changes = append(changes, RemoveUser(guestName))
+	}
+	changes[guest].Expect = core.NoRevision // another node may do the same
+	return append(changes, Forbid(guestName, installedTenant)), nil
 }

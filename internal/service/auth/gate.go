@@ -35,6 +35,7 @@ type Options struct {
 	Chain         Chain
 	Clock         func() core.Now // nil: the system clock
 	HashCost      HashCost
+	RemoteClients bool // other machines can reach a listener that accepts logins
 }
 
 // Loopback is this machine's own addresses.
@@ -61,6 +62,8 @@ type Gate struct {
 	asking   atomic.Bool
 	pending  atomic.Bool // the first user is being created
 
+	defaultPassword defaultPassword
+
 	mu   sync.Mutex // guards seen, and book where the loop of the node writes it
 	book *book
 	seen map[string][sha256.Size]byte    // of users: the password that was right last, keyed
@@ -82,8 +85,9 @@ func New(c front.Cluster, o Options) (*Gate, error) {
 		o.Clock = front.SystemClock()
 	}
 	g := &Gate{cluster: c, clock: o.Clock, log: o.Log, verifier: o.OAuth, book: newBook(), known: make(chan struct{}),
-		seen:    map[string][sha256.Size]byte{},
-		derives: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}
+		seen:            map[string][sha256.Size]byte{},
+		defaultPassword: defaultPassword{remote: o.RemoteClients, changed: make(chan struct{}, 1)},
+		derives:         make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}
 	if _, err := io.ReadFull(o.Rand, g.secret[:]); err != nil {
 		return nil, &core.Error{Op: "generate secret", Kind: core.Unavailable, Err: err}
 	}
@@ -139,6 +143,7 @@ func (g *Gate) changed(ds []core.Document) {
 	g.revision.Add(1)
 	g.learn()
 	g.enforce(ds)
+	g.defaultPassword.recheck()
 	for _, d := range ds {
 		if user, is := strings.CutPrefix(d.Key, userPrefix); is {
 			was, now := before.AccountID(user), s.AccountID(user)

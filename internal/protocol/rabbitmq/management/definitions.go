@@ -262,6 +262,11 @@ func CheckDefinitions(file []byte) error {
 // Import imports the definitions that a node is started with. An error of kind core.Invalid means that
 // retrying will not help.
 func (s *Server) Import(ctx context.Context, file []byte) error {
+	return s.importAtStartup(ctx, file, func(c *call, o object) error { return s.take(c, o, "") })
+}
+
+// importAtStartup parses a definitions file, calls apply with current metadata, and classifies its error.
+func (s *Server) importAtStartup(ctx context.Context, file []byte, apply func(*call, object) error) error {
 	o, err := Definitions(file)
 	if err != nil {
 		return &core.Error{Op: "import definitions", Kind: core.Invalid, Err: err}
@@ -269,7 +274,7 @@ func (s *Server) Import(ctx context.Context, file []byte) error {
 	c := internalCall(ctx)
 	c.atStartup = true
 	if err = s.sync(c); err == nil { // stale metadata would make valid definitions fail
-		err = s.take(c, o, "")
+		err = apply(c, o)
 	}
 	var t *trouble
 	if errors.As(err, &t) && t.Status == http.StatusBadRequest && !errors.As(err, new(transient)) {

@@ -56,15 +56,24 @@ func (s *server) take(c *call, o object, host string) error {
 	return nil
 }
 
-func (s *server) takeUsers(c *call, list []object, algorithm string) error {
-	known := s.known()
+// importedUsers returns the changes that store the users of a definitions file.
+func importedUsers(known *auth.Snapshot, list []object, algorithm string) ([]core.Change, error) {
 	var cs []core.Change
 	for _, u := range list {
 		ch, err := importedUser(known, u, algorithm)
 		if err != nil {
-			return entryFailed("user", u, "", err)
+			return nil, entryFailed("user", u, "", err)
 		}
 		cs = append(append(cs, known.RemoveOrphans(text(u, "name"))...), ch)
+	}
+	return cs, nil
+}
+
+func (s *server) takeUsers(c *call, list []object, algorithm string) error {
+	known := s.known()
+	cs, err := importedUsers(known, list, algorithm)
+	if err != nil {
+		return err
 	}
 	if s.keeper() != nil {
 		cs = s.keeper().WithConditions(known, cs)

@@ -1,7 +1,6 @@
 package setup
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -17,28 +16,24 @@ import (
 // firstMax is how long clients wait for the first user of a cluster that has no majority.
 const firstMax = 3 * time.Second
 
-// begin makes what a new cluster is to have: its first user, then definitions. What the cluster does not take
+// begin makes what a new cluster is to have: its first users, then definitions. What the cluster does not take
 // yet is tried again until it does. What it can never take stops the node.
 func (c *Settings) begin(h *protocol.Host, tools *management.Server, first model.FirstUser) error {
 	log := h.Log
-	definitions, err := c.definitions()
+	definitions, err := readDefinitions(c.Definitions)
 	if err != nil {
 		return err
 	}
-	if definitions == nil && h.Gate.LacksAdministrator() {
-		log.Warn("cluster has no administrator; to create one, restart a node with a --definitions file that contains it")
+	if definitions == nil {
+		warnWithoutAdministrator(h)
 	}
 	var steps []func(context.Context) error
-	if user := c.UserWithoutPassword(); user != "" {
-		log.Warn("default_user was not created because no password is set; existing users, including guest, are unchanged", "user", user)
-	} else if first != (model.FirstUser{}) {
-		first.Name, first.Password = cmp.Or(first.Name, "guest"), cmp.Or(first.Password, "guest")
-		first.VHost = cmp.Or(first.VHost, "/")
+	if createUsers := c.initialUsers(tools, first, definitions, log); createUsers != nil {
 		h.Gate.SetFirstUserPending(true)
 		create := func(ctx context.Context) error {
 			var err error
 			if !readOnly(h) { // a standby has the primary's users
-				err = makeFirst(ctx, tools, first, log)
+				err = createUsers(ctx)
 			}
 			h.Gate.SetFirstUserPending(err != nil)
 			return err
@@ -59,6 +54,7 @@ func (c *Settings) begin(h *protocol.Host, tools *management.Server, first model
 				return fmt.Errorf("--definitions %q: %w", c.Definitions, err)
 			}
 			log.Info("imported definitions", "front", "amqp")
+			warnWithoutAdministrator(h)
 			return nil
 		})
 	}
@@ -102,18 +98,4 @@ func persist(ctx context.Context, do func(context.Context) error, log *slog.Logg
 			return nil
 		}
 	}
-}
-
-// makeFirst makes the first user of a new cluster, and says so. An older one keeps its users.
-func makeFirst(ctx context.Context, tools *management.Server, u model.FirstUser, log *slog.Logger) error {
-	made, err := tools.First(ctx, u)
-	switch {
-	case err != nil:
-		return err
-	case made:
-		log.Info("created default user, replacing guest", "user", u.Name, "vhost", u.VHost)
-	default:
-		log.Info("default_user ignored because the cluster already has users", "user", u.Name)
-	}
-	return nil
 }

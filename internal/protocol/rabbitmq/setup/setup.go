@@ -73,6 +73,8 @@ type Settings struct {
 	Definitions string            `toml:"definitions"` // RabbitMQ's definitions.json, imported at every start
 	Autostart   bool              `toml:"definitions-autostart"`
 	Settings    protocol.Borrowed `toml:"settings"` // of RabbitMQ, by their names in rabbitmq.conf
+
+	witnessDefinitions string // the value of Definitions before Off
 }
 
 // Flags lets f change c.
@@ -135,7 +137,7 @@ func (c *Settings) Check(*protocol.Node) error {
 
 // CheckFiles validates the definitions file and its entries, as far as that is possible without a cluster.
 func (c *Settings) CheckFiles() error {
-	file, err := c.definitions()
+	file, err := readDefinitions(c.Definitions)
 	if err != nil || file == nil {
 		return err
 	}
@@ -145,17 +147,17 @@ func (c *Settings) CheckFiles() error {
 	return nil
 }
 
-// definitions reads and validates the definitions file. It returns nil if none is configured.
-func (c *Settings) definitions() ([]byte, error) {
-	if c.Definitions == "" {
+// readDefinitions reads and validates a definitions file. It returns nil if path is empty.
+func readDefinitions(path string) ([]byte, error) {
+	if path == "" {
 		return nil, nil
 	}
-	file, err := textfile.Read(c.Definitions, textfile.LargeMax)
+	file, err := textfile.Read(path, textfile.LargeMax)
 	if err == nil {
 		err = management.CheckDefinitions(file)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("--definitions %q: %w", c.Definitions, err)
+		return nil, fmt.Errorf("--definitions %q: %w", path, err)
 	}
 	return file, nil
 }
@@ -167,8 +169,10 @@ func (c *Settings) Listeners(n *protocol.Node) []protocol.Listener {
 		c.streamListeners(n), c.pluginListeners(n))
 }
 
-// Off turns all listeners off, and imports no definitions.
+// Off turns all listeners off, and imports no definitions. Their users still replace guest in a new cluster, because a
+// witness accepts logins over HTTP.
 func (c *Settings) Off() {
+	c.witnessDefinitions = cmp.Or(c.Definitions, c.witnessDefinitions)
 	c.Listen, c.ListenTLS, c.Stream, c.StreamTLS, c.Definitions = protocol.Off, protocol.Off, protocol.Off, protocol.Off, ""
 	for _, p := range c.pluginTable() {
 		*p.at = protocol.Off
