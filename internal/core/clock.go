@@ -9,7 +9,7 @@ const noCutoff Stamp = -1 << 61
 // Now is one reading of the time. It is read once per step and passed down.
 //
 // Wall is the cluster time, except in the reading of the machine that a node passes to its shard. Use it for timestamps
-// and delays. To delete something by age, use Remaining, Cutoff or RetentionCutoff instead.
+// and delays. Use Remaining for TTLs and timeouts, and Cutoff or RetentionCutoff to delete history.
 type Now struct {
 	Mono  Time
 	Wall  Stamp
@@ -22,7 +22,10 @@ type Clock struct {
 	Doubt    ClockDoubt
 	AcceptAt Time       // when ClockJumped or ClockDowntime ends by itself; otherwise 0
 	Skipped  []Interval // periods that do not count as age, in ascending order and without overlap
-	Changes  int        // increases when the time steps or becomes known, and when Skipped changes
+	Changes  int        // increases when the time steps or becomes known, and when Skipped or KeepHistory changes
+
+	// KeepHistory is set for as long as ClockDowntime applies, even if Doubt has another value.
+	KeepHistory bool
 }
 
 // Interval is a period of cluster time.
@@ -36,8 +39,8 @@ const (
 	ClockTrusted  ClockDoubt = iota
 	ClockUnknown             // the node has not heard enough other nodes since it started
 	ClockDisputed            // the nodes disagree, and no time has a majority
-	ClockJumped              // most system clocks differ from the cluster time
-	ClockDowntime            // all machines have rebooted, and their clocks show a long downtime
+	ClockJumped              // the system clocks have jumped, but they disagree or show an implausible date
+	ClockDowntime            // the time has followed the clocks across a gap: a downtime, a sleep or a jump
 )
 
 // String returns the name that logs and the API use.
@@ -53,7 +56,7 @@ type ClockReport struct {
 	Offset      Stamp      // how far the sender's system clock is ahead of Beat.Wall
 	Floor       Stamp      // unless Established: a cluster time that is known to have passed, or 0
 	Downtime    Interval   // see ClockDowntime
-	Skipped     []Interval // by forward steps
+	Skipped     []Interval // see Clock.Skipped
 }
 
 // At converts a reading of the machine's clocks to cluster time.
@@ -112,10 +115,10 @@ func (n Now) Clamp(since Stamp) Stamp {
 	return min(since, n.Wall)
 }
 
-// Cutoff returns the latest of the broker's own timestamps that is at least ageMs old. While the time is unknown, the
-// result precedes every timestamp.
+// Cutoff returns the latest of the broker's own timestamps that is at least ageMs old. While the time is unknown, or
+// an operator can still correct a jump, the result precedes every timestamp.
 func (n Now) Cutoff(ageMs int64) Stamp {
-	if n.Doubt() == ClockUnknown {
+	if n.Doubt() == ClockUnknown || n.Clock != nil && n.Clock.KeepHistory {
 		return noCutoff
 	}
 	cutoff := n.Wall - min(Stamp(ageMs), -noCutoff)
@@ -143,7 +146,7 @@ func (n Now) After(ms int64) Time {
 	return n.Mono + Time(min(max(ms, 0), centuryMs))*Millisecond
 }
 
-// Stepped returns the reading after the cluster time has stepped by a number of milliseconds.
+// Stepped returns the reading after a correction of the cluster time, in milliseconds, that does not count as age.
 func (n Now) Stepped(by Stamp) Now {
 	next := Now{Mono: n.Mono, Wall: n.Wall + by, Clock: &Clock{}}
 	c := next.Clock

@@ -39,6 +39,13 @@ func TestDoubtPostponesDeletion(t *testing.T) {
 	}
 }
 
+func TestGapExpiresMessagesButKeepsHistory(t *testing.T) {
+	now := Now{Wall: 1000, Clock: &Clock{Doubt: ClockDowntime, KeepHistory: true}}
+	if left, cutoff := now.Remaining(0, 10), now.Cutoff(10); left != 0 || cutoff >= 0 {
+		t.Errorf("%d ms of a TTL remain, and history is deleted up to %d", left, cutoff)
+	}
+}
+
 func TestExtremeTimesAreBounded(t *testing.T) {
 	now := Now{Mono: Hour, Wall: 1000}.Stepped(1 << 50)
 	if left := now.Remaining(1<<60, 500); left != 500 {

@@ -11,6 +11,9 @@ const (
 	yearMs = 365 * 24 * hourMs
 )
 
+// earliestStamp is the first date that the nodes consider possible.
+var earliestStamp = stampAt(0) - 4*yearMs
+
 // nodeClock is what a node knows of the cluster time.
 type nodeClock struct {
 	cluster *core.Clock // nil before the first step of a process
@@ -41,7 +44,7 @@ func (n *Node) now() core.Now {
 func (n *Node) startClock() clustertime.Config {
 	n.clock.cluster = nil
 	boot, _ := n.fs.BootID() // cannot fail
-	cfg := clustertime.Config{Boot: boot, Origin: n.w.now + n.clock.skipped - n.machineNow().Mono, Earliest: stampAt(0) - 4*yearMs}
+	cfg := clustertime.Config{Boot: boot, Origin: n.w.now + n.clock.skipped - n.machineNow().Mono, Earliest: earliestStamp}
 	if n.clock.savedOn == n.disk {
 		cfg.Saved = n.clock.saved
 	}

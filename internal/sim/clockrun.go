@@ -10,12 +10,16 @@ const (
 	lifetimeMs = 6000
 	// youngFor is how long nothing may happen to a message, in true time.
 	youngFor = (lifetimeMs - core.Time(core.ClockTolerance)) * core.Millisecond
+	// followWithin is how soon all nodes follow a step of all clocks, even if they fail meanwhile.
+	followWithin = 8 * core.Second
 )
 
 // clockRun steps wall clocks while nodes fail, and compares all expiries and delays with the true time.
 type clockRun struct {
 	*runner
 	allClocks  bool      // the clocks of all nodes step together
+	jumpedAt   core.Time // when they last did
+	farAhead   bool      // they are either right or hours ahead, which must delete no history
 	corrected  bool      // a provisional time has stepped forward, which ends delays early
 	staleUntil core.Time // until then, a replaced leader may report an outdated number of messages
 	streams    []*timedStream
@@ -54,6 +58,7 @@ func RunClocks(seed uint64, v Variant) *Report {
 	return runWith(size, seed, v.Trace, "", func(r *runner) {
 		w := r.w
 		c := &clockRun{runner: r, allClocks: size == 1 || w.chance(20)}
+		c.farAhead = c.allClocks && seed%2 == 0
 		w.tiny, w.drifts = true, w.chance(50)
 		w.onView = func(_ *Node, v *shard.View) {
 			c.corrected = c.corrected || !c.allClocks && v.Clock != nil && len(v.Clock.Skipped) > 0
@@ -107,6 +112,9 @@ func (c *clockRun) play() {
 		c.observe(250 * core.Millisecond)
 	}
 	c.observe(lifetimeMs*core.Millisecond + 8*core.Second) // the clocks stay wrong
+	if c.allClocks {
+		c.checkTimeFollowed()
+	}
 	for _, s := range c.streams {
 		if len(s.acked) == 0 {
 			c.fail(Stuck, "%s has accepted no message", s.Name)
@@ -128,6 +136,10 @@ func (c *clockRun) disturb() {
 	case kind < 4 && c.allClocks:
 		w.fired("all clocks step")
 		skew := w.drawSkew()
+		if c.farAhead && skew != 0 {
+			skew = max(skew, -skew) + 2*hourMs
+		}
+		c.jumpedAt = w.now
 		for _, n := range w.Nodes {
 			n.skew = skew
 		}
@@ -178,7 +190,7 @@ func (c *clockRun) observe(d core.Time) {
 		for _, s := range c.streams {
 			if s.Queue != nil {
 				c.checkQueue(s)
-			} else {
+			} else if !c.allClocks || c.farAhead {
 				c.checkLog(s)
 			}
 		}
@@ -209,6 +221,9 @@ func (c *clockRun) checkQueue(s *timedStream) {
 	}
 	acked := s.acked
 	s.countReady(func(ready int) {
+		if c.jumpedAt != 0 && c.w.now < c.jumpedAt+followWithin+youngFor {
+			return // TTLs and delays follow clocks that agree
+		}
 		young := len(c.young(acked))
 		if s.Name == delayed && !c.corrected && ready > len(s.sentAt)-young || s.Name != delayed && ready < young {
 			c.fail(Premature, "%s has %d ready messages, but %d of its %d are young", s.Name, ready, young, len(s.sentAt))
@@ -239,6 +254,16 @@ func (c *clockRun) checkLog(s *timedStream) {
 	}
 }
 
+// checkTimeFollowed requires that every node uses the time of the system clocks, unless their date is impossible.
+func (c *clockRun) checkTimeFollowed() {
+	for _, n := range c.w.Nodes {
+		system := n.machineNow().Wall
+		if off := n.now().Wall - system; system > earliestStamp+hourMs && max(off, -off) > 2*core.ClockTolerance {
+			c.fail(Overdue, "the time of node %d is %d ms ahead of all clocks, and %s", n.ID, off, n.now().Doubt())
+		}
+	}
+}
+
 func (c *clockRun) checkTimersRan(s *timedStream) {
 	ready := -1
 	s.countReady(func(count int) { ready = count })
@@ -261,8 +286,8 @@ func (c *clockRun) checkRetentionRan(s *timedStream) {
 		for end := w.now + 2*core.Minute; s.firstOnDisk(n) <= last && len(c.broken) == 0; {
 			s.publish(n)
 			c.observe(250 * core.Millisecond)
-			if c.corrected && n.now().Doubt() == core.ClockDowntime {
-				return // a node has rebooted with a saved time that was far behind, so retention waits for an hour
+			if (c.corrected || c.allClocks && !c.farAhead) && n.now().Doubt() == core.ClockDowntime {
+				return // the time was far behind, so retention waits for an hour
 			}
 			if w.now > end {
 				c.fail(Overdue, "node %d still has offset %d; its time is %s", n.ID, last, n.now().Doubt())

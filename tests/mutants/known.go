@@ -63,13 +63,13 @@ var knownBugs = []knownBug{
 		"-rounding <= d && d <= rounding", "true",
 	},
 	{
-		"a jump of all clocks is accepted at once", "TestSeedsKeepTimeWithWrongClocks",
-		"internal/core/clustertime/keeper.go", "Keeper.awaitJump",
-		"k.machine.Mono < k.jump.acceptAt", "false",
+		"a jump of all clocks deletes history at once", "TestSeedsKeepTimeWithWrongClocks",
+		"internal/core/clustertime/steps.go", "Keeper.follow",
+		"k.now()-before > jumpMin", "false",
 	},
 	{
 		"the correction of a slow clock counts as age", "TestSeedsKeepTimeWithWrongClocks",
-		"internal/core/clustertime/keeper.go", "Keeper.skip",
+		"internal/core/clustertime/steps.go", "Keeper.skip",
 		"period.From < period.To", "false",
 	},
 	{

@@ -75,7 +75,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Retention by age is postponed because the cluster time is in doubt"
-          description: "Check the clocks of all nodes. Run 'trine status' to see the reason, and when their time will be accepted."
+          description: "Check the clocks of all nodes. Run 'trine status' to see the reason, and when retention resumes."
       - alert: TrineNodesPartitioned
         expr: max by (job, namespace, node_id, peer_id) (trine_node_unreachable) > 0
         for: 1m

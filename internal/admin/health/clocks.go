@@ -56,7 +56,7 @@ func clockWarnings(now core.Now) []Warning {
 			text += fmt.Sprintf(", or wait %s until their time is accepted", left())
 		}
 	case core.ClockDowntime:
-		text = fmt.Sprintf("the clocks show a long downtime; if they are wrong, correct them within %s", left())
+		text = fmt.Sprintf("the clocks show a downtime, a sleep or a jump; it resumes in %s, so act only if they are wrong", left())
 	}
 	return []Warning{{Kind: "clock_in_doubt", Text: "retention by age is postponed because " + text}}
 }

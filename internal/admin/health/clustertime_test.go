@@ -37,7 +37,7 @@ func TestStatusSaysWhyRetentionIsPostponed(t *testing.T) {
 		"start the nodes that are down":               {Doubt: core.ClockDisputed},
 		"or wait 20 min until their time is accepted": {Doubt: core.ClockJumped, AcceptAt: 21 * core.Minute},
 		"; correct the clocks":                        {Doubt: core.ClockJumped},
-		"correct them within 20 min":                  {Doubt: core.ClockDowntime, AcceptAt: 21 * core.Minute},
+		"in 20 min, so act only if they are wrong":    {Doubt: core.ClockDowntime, AcceptAt: 21 * core.Minute},
 	} {
 		nodes := three("alive", "alive", "alive")
 		h := sum(core.Now{Mono: core.Minute, Clock: clock}, 1, nodes, nil, answering(nodes), 3)

@@ -118,6 +118,14 @@ func (c *cluster) setClocks(skew core.Stamp) {
 	}
 }
 
+// sleep pauses all machines, which then correct their system clocks. Their times since boot omit the pause.
+func (c *cluster) sleep(d core.Stamp) {
+	c.now += d
+	for _, m := range c.nodes {
+		m.bootedAt, m.startedAt = m.bootedAt+d, m.startedAt+d
+	}
+}
+
 // startAll restarts or reboots all nodes after a downtime.
 func (c *cluster) startAll(downtime core.Stamp, start func(*machine)) {
 	c.now += downtime
@@ -150,6 +158,15 @@ func (c *cluster) expectAge(stamp, least, most core.Stamp) {
 		if age := long - core.Stamp(m.now().Remaining(stamp, int64(long))); age < least || age > most {
 			c.t.Fatalf("age is %d ms, want %d to %d", age, least, most)
 		}
+	}
+}
+
+// expectHistoryKept checks whether the nodes postpone the deletion of history.
+func (c *cluster) expectHistoryKept(want bool) {
+	c.t.Helper()
+	for _, m := range c.running() {
+		equal(c.t, "offsets are kept", m.now().Cutoff(1) < epoch, want)
+		equal(c.t, "records are kept", m.now().RetentionCutoff(1) < epoch, want)
 	}
 }
 

@@ -49,11 +49,11 @@ func TestEstablishedTimeFollowsOnlyAPeerWithAMajority(t *testing.T) {
 	}
 }
 
-func TestAnotherJumpRestartsTheWait(t *testing.T) {
+func TestSoleVoterWithoutItsPeersWaitsAfterEachJump(t *testing.T) {
 	n := establishedNode()
 	acceptAt := func(skew core.Stamp) core.Time {
 		n.skew = skew
-		n.after(core.Minute, alone)
+		n.after(core.Minute, quorum())
 		return n.Clock().AcceptAt
 	}
 	equal(t, "first jump", acceptAt(hour), started+core.Minute+Hold)
@@ -67,27 +67,29 @@ func TestBackwardStepShortensTheSkippedPeriods(t *testing.T) {
 	for _, skew := range []core.Stamp{year, hour} {
 		before := n.Clock()
 		n.skew = skew
-		n.after(0, quorum(runningPeer(skew, skew)))
+		p := runningPeer(skew, skew)
+		p.report.Skipped = periods{span(epoch, epoch+year)}
+		n.after(0, quorum(p))
 		equalPeriods(t, "skipped", n.Clock().Skipped, span(epoch, epoch+skew))
 		equal(t, "change counted", n.Clock().Changes > before.Changes, true)
 	}
 }
 
-func TestOnlyACorrectionIntoTheDowntimeIsAcceptedAtOnce(t *testing.T) {
+func TestAnotherJumpChangesTheDowntime(t *testing.T) {
 	for name, tt := range map[string]struct {
-		skew, wantAhead core.Stamp
-		wantDowntime    core.Interval
+		skew         core.Stamp
+		wantDowntime core.Interval
 	}{
-		"before it":    {-year - 1, 0, span(epoch-year, epoch)},
-		"at its start": {-year, -year, core.Interval{}},
-		"within it":    {-hour, -hour, span(epoch-year, epoch-hour)},
-		"after it":     {hour, 0, span(epoch-year, epoch)},
+		"before it":    {-year - 1, core.Interval{}},
+		"at its start": {-year, core.Interval{}},
+		"within it":    {-hour, span(epoch-year, epoch-hour)},
+		"after it":     {hour, span(epoch-year, epoch+hour)},
 	} {
 		n := startNode(Config{Saved: Saved{Time: epoch - year}}, 0)
 		n.after(0, alone)
 		n.skew = tt.skew
 		n.after(0, alone)
-		equal(t, name+": time", n.ahead(), tt.wantAhead)
+		equal(t, name+": time", n.ahead(), tt.skew)
 		equal(t, name+": downtime", n.Report().Downtime, tt.wantDowntime)
 	}
 }

@@ -7,10 +7,13 @@ import (
 )
 
 const (
-	// Hold is how long an operator has to correct the clocks before the cluster accepts a large jump.
+	// Hold is how long an operator has to correct the clocks before a jump deletes history.
 	Hold   = core.Hour
 	holdMs = core.Stamp(Hold / core.Millisecond)
 
+	// jumpMin is the largest forward jump that does not postpone retention, in milliseconds. Some virtual machines step
+	// their clocks by seconds so often that it would otherwise never run.
+	jumpMin = 60_000
 	// slewRatio is the time that the correction of a difference takes, as a multiple of that difference.
 	slewRatio = 100
 	// delayMax is the difference from the majority that network delay may explain, in milliseconds.
@@ -40,8 +43,9 @@ type Keeper struct {
 	established bool
 	knownAt     core.Time
 	slewedAt    core.Time
-	floor       core.Stamp // a cluster time that is known to have passed before the start, or 0
-	downtime    core.Interval
+	floor       core.Stamp      // a cluster time that is known to have passed before the start, or 0
+	peak        core.Stamp      // the latest confirmed time from which the clocks have jumped back, or 0
+	downtime    core.Interval   // a recent gap in the time, which only the system clocks show
 	skipped     []core.Interval // shared with snapshots and heartbeats, so it is replaced instead of changed
 	jump        jump
 	changes     int
@@ -52,16 +56,11 @@ type Keeper struct {
 	clocks  []core.Stamp // reused
 }
 
-// jump is another time that the majority of the system clocks shows.
-type jump struct {
-	base     core.Stamp
-	acceptAt core.Time
-}
-
 // New returns a keeper, given the first reading of the machine's clocks.
 func New(cfg Config, machine core.Now) *Keeper {
 	s := &cfg.Saved
-	k := &Keeper{cfg: cfg, machine: machine, startedAt: machine.Mono, slewedAt: machine.Mono, floor: s.Time, skipped: s.Skipped}
+	k := &Keeper{cfg: cfg, machine: machine, startedAt: machine.Mono, slewedAt: machine.Mono, floor: s.Time,
+		peak: s.Peak, skipped: s.Skipped}
 	if s.Downtime != (core.Interval{}) {
 		k.floor = s.Downtime.From
 	}
@@ -156,10 +155,10 @@ func (k *Keeper) establish(v *vote) core.ClockDoubt {
 	case !k.known || !plausible(k.base):
 		k.assume(k.lowestBase())
 	}
-	if !v.decided {
+	k.established = v.decided && k.awaitJump(v)
+	if !v.decided || len(v.clocks) == 1 && !v.Single {
 		return core.ClockDisputed
 	}
-	k.established = k.awaitJump(v.majority)
 	return core.ClockJumped
 }
 
@@ -167,9 +166,10 @@ func (k *Keeper) establish(v *vote) core.ClockDoubt {
 func (k *Keeper) assume(base core.Stamp) {
 	first := !k.known
 	if first || !agree(base, k.base) {
-		k.step(base)
+		k.replace(base)
 	}
-	if first && k.floor != 0 {
+	// An ordinary reboot postpones nothing.
+	if first && k.floor != 0 && (k.now()-k.floor > holdMs || k.cfg.Saved.Downtime != (core.Interval{})) {
 		k.setDowntime(core.Interval{From: k.floor, To: k.now()})
 	}
 	if first && k.cfg.Saved.Doubted { // its timestamps may have been far too early
@@ -180,7 +180,7 @@ func (k *Keeper) assume(base core.Stamp) {
 // adopt takes over the established time of a peer.
 func (k *Keeper) adopt(p *Peer) {
 	if !k.known || !agree(p.base, k.base) {
-		k.step(p.base)
+		k.replace(p.base)
 	}
 	k.setDowntime(p.report.Downtime)
 	k.established = true
@@ -204,31 +204,11 @@ func (k *Keeper) maintain(v *vote) core.ClockDoubt {
 		k.slew(v.clocks[i])
 	case agree(v.majority, k.base):
 		k.slew(v.majority)
-	case k.downtime != (core.Interval{}) && v.majority < k.base && k.timeOf(v.majority) >= k.downtime.From:
-		k.step(v.majority) // the clocks were wrong at boot, and have been corrected in time
-	case !k.awaitJump(v.majority):
+	case !k.awaitJump(v):
 		return core.ClockJumped
 	}
 	k.jump = jump{}
 	return core.ClockTrusted
-}
-
-// awaitJump steps to the majority's time once that has been stable for long enough, and reports whether it has done so.
-func (k *Keeper) awaitJump(base core.Stamp) bool {
-	if k.timeOf(base) < k.cfg.Earliest {
-		k.jump = jump{}
-		return false
-	}
-	if k.jump.acceptAt == 0 || !agree(base, k.jump.base) {
-		waitMs := min(distance(base, k.base), holdMs/slewRatio) * slewRatio
-		k.jump.acceptAt = k.machine.After(int64(waitMs))
-	}
-	k.jump.base = base
-	if k.machine.Mono < k.jump.acceptAt {
-		return false
-	}
-	k.step(base)
-	return true
 }
 
 // slew moves the time gradually toward a clock that agrees with it.
@@ -244,44 +224,10 @@ func (k *Keeper) slew(base core.Stamp) {
 	}
 }
 
-// step changes the time at once.
-func (k *Keeper) step(base core.Stamp) {
-	before := k.now()
-	k.base, k.jump = k.preferSystem(base, core.ClockTolerance), jump{}
-	k.changes++
-	k.skipped = truncate(k.skipped, k.now())
-	k.setDowntime(core.Interval{From: k.downtime.From, To: min(k.downtime.To, k.now())})
-	if k.known {
-		k.skip(core.Interval{From: before, To: k.now()})
-	}
-	k.markKnown()
-}
-
 func (k *Keeper) markKnown() {
 	if !k.known {
 		k.known, k.knownAt = true, k.machine.Mono
 		k.changes++
-	}
-}
-
-// setDowntime keeps a period from counting as age for Hold, unless it is short enough for an ordinary reboot.
-func (k *Keeper) setDowntime(period core.Interval) {
-	if period.To-period.From <= holdMs {
-		period = core.Interval{}
-	}
-	if period != k.downtime {
-		k.downtime = period
-		k.changes++
-	}
-}
-
-// skip keeps past periods from counting as age.
-func (k *Keeper) skip(periods ...core.Interval) {
-	for _, period := range periods {
-		if period.From < period.To && period.To <= k.now()+core.ClockTolerance && !covers(k.skipped, period) {
-			k.skipped = include(k.skipped, period)
-			k.changes++
-		}
 	}
 }
 
@@ -296,10 +242,8 @@ func (k *Keeper) publish(doubt core.ClockDoubt) {
 	if c := k.clock; c != nil && c.Base == k.base && c.Doubt == doubt && c.AcceptAt == acceptAt && c.Changes == k.changes {
 		return
 	}
-	k.clock = &core.Clock{Base: k.base, Doubt: doubt, AcceptAt: acceptAt, Skipped: k.skipped, Changes: k.changes}
-	if k.downtime != (core.Interval{}) {
-		k.clock.Skipped = include(k.skipped, k.downtime)
-	}
+	k.clock = &core.Clock{Base: k.base, Doubt: doubt, AcceptAt: acceptAt, Skipped: k.skipped, Changes: k.changes,
+		KeepHistory: k.downtime != core.Interval{}}
 }
 
 // Report returns the description of the time for a heartbeat. Call Update first.
@@ -327,10 +271,11 @@ func (k *Keeper) Offset(p *Peer) core.Stamp {
 }
 
 // Ahead returns what to add to a peer's timestamps to convert them to this node's time. The peer's time may have stepped
-// since it created them, so the result never makes them older by more than core.ClockTolerance.
+// since it created them, so the result never makes them older by more than core.ClockTolerance. A peer that has not
+// followed a jump yet needs no conversion either, because its timestamps were right when it created them.
 func (k *Keeper) Ahead(p *Peer) core.Stamp {
 	ahead := k.base - p.base
-	if p.heardAt == 0 || p.report.Reported && !p.report.Established || ahead < -core.ClockTolerance {
+	if p.heardAt == 0 || p.report.Reported && (!p.report.Established || ahead > core.ClockTolerance) || ahead < -core.ClockTolerance {
 		return 0
 	}
 	return ahead

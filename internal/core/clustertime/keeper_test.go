@@ -79,47 +79,83 @@ func TestSoleVoterWaitsBrieflyForOtherNodes(t *testing.T) {
 	equal(t, "doubt afterward", k.Clock().Doubt, core.ClockTrusted)
 }
 
-func TestTemporaryJumpOfAllClocksHasNoEffect(t *testing.T) {
+func TestTemporaryJumpOfAllClocksDeletesNoHistory(t *testing.T) {
 	for size := 1; size <= 3; size++ {
-		for _, skew := range []core.Stamp{-epoch, -minute, 500 * year} {
+		for _, skew := range []core.Stamp{10 * minute, 500 * year} {
 			c := newCluster(t, make([]core.Stamp, size)...)
-			for range 2 {
+			for _, start := range []func(*machine){(*machine).restart, (*machine).reboot} {
 				c.setClocks(skew)
-				c.run(59 * minute)
-				c.expect(0, core.ClockJumped)
+				c.run(50 * minute)
+				c.startAll(0, start)
+				c.expect(skew, core.ClockDowntime)
+				c.expectHistoryKept(true)
 				c.setClocks(0)
-				c.run(2 * second)
+				c.run(hour + minute)
 				c.expect(0, core.ClockTrusted)
+				c.expectAge(epoch, c.now-epoch, c.now-epoch)
 			}
-			c.setClocks(skew)
-			c.startAll(minute, (*machine).restart)
-			c.expect(0, core.ClockJumped)
 		}
 	}
 }
 
-func TestLastingCorrectionIsAcceptedAndAgesNothing(t *testing.T) {
-	for _, initial := range [][]core.Stamp{{-year}, {year}, {-year, -year, -year}, {year, year, year}} {
-		c := newCluster(t, initial...)
-		c.setClocks(0)
+func TestTimeFollowsTheClocksAfterASleep(t *testing.T) {
+	for _, skews := range [][]core.Stamp{{0}, {0, 0}, {0, 0, 0}, {year, 0, 0}, {0, 0, -year}} {
+		c := newCluster(t, skews...)
+		c.sleep(14 * hour)
+		c.run(3 * second)
+		c.expect(0, core.ClockDowntime)
+		c.expectAge(epoch, c.now-epoch, c.now-epoch)
 		c.run(59 * minute)
-		c.expect(initial[0], core.ClockJumped)
-		stamp := c.nodes[0].now().Wall
-		c.run(2 * minute)
+		c.expectHistoryKept(true)
+		c.run(minute)
 		c.expect(0, core.ClockTrusted)
-		c.expectAge(stamp, 0, 2*minute)
-		for _, m := range c.nodes[1:] {
-			m.disk = nil
-		}
-		c.startAll(10*minute, (*machine).reboot)
-		c.expect(0, core.ClockTrusted)
-		if initial[0] < 0 {
-			c.expectAge(stamp, 12*minute, 12*minute+3*second)
-		}
+		c.expectHistoryKept(false)
 	}
 }
 
-func TestSmallCorrectionsAreAcceptedSooner(t *testing.T) {
+func TestSleepDoesNotShiftTheTimestampsOfAFailedPeer(t *testing.T) {
+	c := newCluster(t, 0, 0, 0)
+	m, failed := c.nodes[0], c.nodes[2]
+	failed.isolated = true
+	c.sleep(hour)
+	c.run(minute)
+	m.expect(0, core.ClockDowntime)
+	equal(t, "correction of its timestamps", m.keeper.Ahead(m.peers[failed.keeper]), 0)
+}
+
+func TestUndoingABackwardJumpExpiresNothing(t *testing.T) {
+	for _, c := range []*cluster{newCluster(t, 0), newCluster(t, 0, 0, 0)} {
+		c.setClocks(-year)
+		c.run(2 * second)
+		c.expect(-year, core.ClockTrusted)
+		stamp := c.nodes[0].now().Wall
+		c.startAll(0, (*machine).restart)
+		c.setClocks(0)
+		c.run(2 * second)
+		c.expect(0, core.ClockTrusted)
+		c.expectAge(stamp, 5*second, 12*second)
+	}
+}
+
+func TestMedianOfClocksThatDisagreeIsAcceptedLateAndAgesNothing(t *testing.T) {
+	c := newCluster(t, 0, 0, 2*year)
+	c.run(minute)
+	c.nodes[1].skew = year
+	c.run(59 * minute)
+	c.expect(0, core.ClockJumped)
+	stamp := c.now
+	c.run(2 * minute)
+	c.expect(year, core.ClockTrusted)
+	c.expectAge(stamp, minute, 2*minute)
+	for _, m := range c.nodes[1:] {
+		m.disk = nil
+	}
+	c.setClocks(year)
+	c.startAll(10*minute, (*machine).reboot)
+	c.expectAge(stamp, 11*minute, 12*minute+3*second)
+}
+
+func TestSmallCorrectionsPostponeNothing(t *testing.T) {
 	c := newCluster(t, 0)
 	c.setClocks(-500)
 	c.run(10 * second)
@@ -127,21 +163,18 @@ func TestSmallCorrectionsAreAcceptedSooner(t *testing.T) {
 	c.run(minute)
 	c.expect(-500, core.ClockTrusted)
 	c.setClocks(1500)
-	c.run(200 * second)
-	c.expect(-500, core.ClockJumped)
 	c.run(second)
 	c.expect(1500, core.ClockTrusted)
 }
 
-func TestRebootDuringAJumpAgesNothing(t *testing.T) {
-	c := newCluster(t, -year)
+func TestRebootDuringADisputeAgesNothing(t *testing.T) {
+	c := newCluster(t, -year, 0)
 	c.setClocks(0)
-	c.run(minute)
 	stamp := c.nodes[0].now().Wall
 	c.startAll(0, (*machine).reboot)
 	c.run(2 * hour)
 	c.expect(0, core.ClockTrusted)
-	c.expectAge(stamp, 2*hour, 2*hour+3*second)
+	c.expectAge(stamp, 2*hour-3*second, 2*hour+3*second)
 }
 
 func TestDowntimeCountsAsAge(t *testing.T) {
@@ -157,7 +190,8 @@ func TestDowntimeCountsAsAge(t *testing.T) {
 		c.startAll(0, (*machine).restart)
 		c.run(59 * minute)
 		c.expect(0, core.ClockDowntime)
-		c.expectAge(stamp, 59*minute, hour)
+		c.expectAge(stamp, c.now-stamp, c.now-stamp)
+		c.expectHistoryKept(true)
 		c.run(minute)
 		c.expect(0, core.ClockTrusted)
 		c.expectAge(stamp, c.now-stamp, c.now-stamp)
@@ -168,14 +202,12 @@ func TestClockThatIsWrongAtBootCanBeCorrectedAtOnce(t *testing.T) {
 	for skew, doubt := range map[core.Stamp]core.ClockDoubt{year: core.ClockDowntime, -year: core.ClockJumped, -epoch: core.ClockJumped} {
 		for _, c := range []*cluster{newCluster(t, 0), newCluster(t, 0, 0, 0)} {
 			c.setClocks(skew)
-			c.startAll(minute, (*machine).reboot)
-			c.run(10 * minute)
+			c.startAll(10*second, (*machine).reboot)
 			equal(t, "doubt", c.nodes[0].now().Doubt(), doubt)
-			c.expectAge(epoch, 10*minute, c.now-epoch)
 			c.setClocks(0)
 			c.run(3 * second)
 			c.expect(0, core.ClockTrusted)
-			c.expectAge(epoch, 10*minute, c.now-epoch)
+			c.expectAge(epoch, c.now-epoch, c.now-epoch)
 		}
 	}
 }
@@ -184,7 +216,7 @@ func TestSavedTimeFromAFastClockIsGivenUp(t *testing.T) {
 	c := newCluster(t, year)
 	c.setClocks(0)
 	c.startAll(0, (*machine).reboot)
-	c.run(hour)
+	c.run(10 * second)
 	c.expect(0, core.ClockTrusted)
 }
 
@@ -205,6 +237,7 @@ func TestNodeCatchesUpAfterAHypervisorStoppedItsClocks(t *testing.T) {
 	}
 	m.isolated = false
 	c.run(2 * second)
+	c.expectAge(epoch, c.now-epoch, c.now-epoch)
 	c.expect(0, core.ClockTrusted)
 }
 

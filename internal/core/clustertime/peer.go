@@ -88,6 +88,7 @@ type vote struct {
 	clocks   []core.Stamp // in ascending order
 	majority core.Stamp
 	decided  bool // majority is valid
+	agreed   bool // most clocks show majority, including this node's, and one wrong clock cannot explain that
 }
 
 // count compares the system clocks. Among three or more, one wrong clock cannot be the median. Two must agree.
@@ -105,6 +106,14 @@ func (k *Keeper) count(c Cluster) vote {
 		v.Quorum = false // a sole voter gives the other nodes time to start
 	}
 	v.decided = v.Quorum && (n != 2 || agree(low, high))
+	agreeing := 0
+	for _, base := range v.clocks {
+		if agree(base, v.majority) {
+			agreeing++
+		}
+	}
+	// Delayed heartbeats can make the clocks of all peers look wrong, but not this node's.
+	v.agreed = v.decided && agree(k.system(), v.majority) && 2*agreeing > n && (n > 1 || c.Single)
 	return v
 }
 

@@ -65,7 +65,8 @@ func TestOffsetIsShownOnlyForAClockThatIsKnownToBeWrong(t *testing.T) {
 
 func TestConversionAgesTimestampsByAtMostTheTolerance(t *testing.T) {
 	n := establishedNode()
-	equal(t, "peer is behind", n.Ahead(runningPeer(-hour, 0)), hour)
+	equal(t, "peer is slightly behind", n.Ahead(runningPeer(-tolerance, 0)), tolerance)
+	equal(t, "peer has missed a jump", n.Ahead(runningPeer(-hour, 0)), 0)
 	equal(t, "peer is slightly ahead", n.Ahead(runningPeer(tolerance, 0)), -tolerance)
 	equal(t, "peer is further ahead", n.Ahead(runningPeer(tolerance+1, 0)), 0)
 	equal(t, "starting peer", n.Ahead(startingPeer(-hour)), 0)

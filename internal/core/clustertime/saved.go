@@ -13,17 +13,18 @@ const saveInterval = 5 * core.Minute
 // Saved is the state that a node stores for its next process.
 type Saved struct {
 	Time     core.Stamp // the cluster time when it was saved
-	Doubted  bool       // that time may have been far behind
+	Doubted  bool       // that time may have come from one slow clock
 	Boot     string     // the machine's boot ID if the time was established, and otherwise ""
 	BootTime core.Stamp // the cluster time at which the machine booted
 	Downtime core.Interval
 	Skipped  []core.Interval
+	Peak     core.Stamp // the latest confirmed time from which the clocks have jumped back, or 0
 }
 
 // Save returns the state if it should be stored now, and otherwise nil.
 func (k *Keeper) Save() *Saved {
-	s := Saved{Time: k.now(), Doubted: k.clock.Doubt == core.ClockJumped || k.clock.Doubt == core.ClockDisputed,
-		BootTime: baseOf(k.base, k.cfg.Origin), Downtime: k.downtime, Skipped: k.skipped}
+	s := Saved{Time: k.now(), Doubted: !k.established && k.clock.Doubt == core.ClockDisputed,
+		BootTime: baseOf(k.base, k.cfg.Origin), Downtime: k.downtime, Skipped: k.skipped, Peak: k.peak}
 	if k.established {
 		s.Boot = k.cfg.Boot
 	}
@@ -48,6 +49,7 @@ func (s *Saved) fields(c *wire.Coder) {
 		wire.Int(c, 1, &i.From)
 		wire.Int(c, 2, &i.To)
 	})
+	wire.Int(c, 8, &s.Peak)
 }
 
 // Encode returns the stored form of the state.

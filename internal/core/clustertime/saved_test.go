@@ -8,7 +8,7 @@ import (
 )
 
 func TestSavedStateIsDecodedCompletelyOrNotAtAll(t *testing.T) {
-	want := Saved{Time: 1, Doubted: true, Boot: "a", BootTime: 2, Downtime: span(3, 4), Skipped: periods{span(5, 6), span(7, 8)}}
+	want := Saved{Time: 1, Peak: 9, Doubted: true, Boot: "a", BootTime: 2, Downtime: span(3, 4), Skipped: periods{span(5, 6), span(7, 8)}}
 	encoded := want.Encode()
 	if got, err := Decode(encoded); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v and the error %v, want %+v", got, err, want)
@@ -46,7 +46,6 @@ func TestStateIsSavedPeriodicallyAndAfterChanges(t *testing.T) {
 		"after the interval":  {func(n *node) { n.after(saveInterval, alone) }, true},
 		"small correction":    {func(n *node) { slew(n, delayMax/2-1) }, false},
 		"larger correction":   {func(n *node) { slew(n, delayMax/2) }, true},
-		"doubt":               {func(n *node) { n.after(0, quorum(runningPeer(year, year))) }, true},
 		"downtime":            {func(n *node) { n.setDowntime(span(year, epoch)) }, true},
 		"skipped period":      {func(n *node) { n.skip(span(year, epoch)) }, true},
 	} {

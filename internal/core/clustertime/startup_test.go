@@ -111,19 +111,18 @@ func TestClocksBeforeAPeersSavedTimeAreNotTrusted(t *testing.T) {
 func TestOnlyALongDowntimePostponesRetention(t *testing.T) {
 	for name, tt := range map[string]struct {
 		saved Saved
-		want  periods
+		want  core.Interval
 	}{
-		"short downtime": {Saved{Time: epoch - holdMs}, nil},
-		"long downtime":  {Saved{Time: epoch - holdMs - 1}, periods{span(epoch-holdMs-1, epoch)}},
-		"second reboot":  {Saved{Time: epoch - minute, Downtime: span(epoch-year, epoch-minute)}, periods{span(epoch-year, epoch)}},
+		"short downtime": {Saved{Time: epoch - holdMs}, core.Interval{}},
+		"long downtime":  {Saved{Time: epoch - holdMs - 1}, span(epoch-holdMs-1, epoch)},
+		"second reboot":  {Saved{Time: epoch - minute, Downtime: span(epoch-year, epoch-minute)}, span(epoch-year, epoch)},
 	} {
 		n := startNode(Config{Saved: tt.saved}, 0)
 		n.after(0, alone)
 		n.after(Hold-1, alone)
-		before := n.Clock()
-		equalPeriods(t, name+": skipped during the wait", before.Skipped, tt.want...)
+		equal(t, name+": downtime", n.Report().Downtime, tt.want)
+		equal(t, name+": history is kept during the wait", n.Clock().KeepHistory, tt.want != core.Interval{})
 		n.after(1, alone)
-		equalPeriods(t, name+": skipped afterward", n.Clock().Skipped)
-		equal(t, name+": change counted", n.Clock().Changes > before.Changes, tt.want != nil)
+		equal(t, name+": history is kept afterward", n.Clock().KeepHistory, false)
 	}
 }

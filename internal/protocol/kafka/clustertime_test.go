@@ -30,17 +30,3 @@ func TestRetentionKeeperWaitsWhileTheTimeIsInDoubt(t *testing.T) {
 		}
 	}
 }
-
-func TestTimestampIsNotRefusedWhileTheTimeIsInDoubt(t *testing.T) {
-	p := newPeer(t, Config{})
-	id := p.make("t", 1, nil)
-	p.b.SetClockDoubt(core.ClockJumped)
-	tomorrow := p.w.Now().Wall + 86_400_000
-	var b record.Builder
-	b.Reset(0, 0, tomorrow)
-	b.Add(&core.Record{Stamp: tomorrow})
-	got := ask[*kmsg.ProduceResponse](p, produceTo("t", id, -1, map[int32][]byte{0: b.Finish()}), 13).Topics[0].Partitions[0]
-	if got.ErrorCode != errcode.None {
-		t.Errorf("got error code %d", got.ErrorCode)
-	}
-}

@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"fmt"
-	"math"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -195,12 +194,7 @@ func (p *producing) judge(part *produced, coder *record.Coder, now core.Now,
 	p.r.c.uses(part.stream)
 	b := recordbatch.Validate{Bytes: part.batch, Version: p.r.version, Txn: p.txn != nil && p.r.c.mayTransact(*p.txn),
 		To: part.stream.Name[len(streamPrefix):], UnpackedMax: p.unpackedMax}
-	rules := &part.topic.settings
-	if now.InDoubt() { // the producer's clock may be the correct one
-		rules = new(*rules)
-		rules.BeforeMsMax, rules.AfterMsMax = math.MaxInt64, math.MaxInt64
-	}
-	part.stamp, part.code, part.why = b.Judge(coder, rules, now.Wall)
+	part.stamp, part.code, part.why = b.Judge(coder, &part.topic.settings, now.Wall)
 	if b.NeedsMemory {
 		p.underestimated = true
 	} else {

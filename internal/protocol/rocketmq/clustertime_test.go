@@ -62,12 +62,3 @@ func TestTransactionIsCheckedAndKeptAfterTheTimeStepped(t *testing.T) {
 		})
 	}
 }
-
-func TestDeliveryTimeIsRelativeToTheProducerWhileTheTimeIsInDoubt(t *testing.T) {
-	m := &content{bornMs: 500_000, props: wire.AppendProp(nil, wire.PropDeliverMs, "503000")}
-	for _, wall := range []core.Stamp{1000, 900_000} {
-		at, ok := deliverAt(m, core.Now{Wall: wall, Clock: &core.Clock{Doubt: core.ClockJumped}}, 10_000)
-		equal(t, "accepted", ok, true)
-		equal(t, "delay", at-wall, core.Stamp(3000))
-	}
-}

@@ -28,18 +28,14 @@ import (
 const recallGroup = interop.RecallGroup
 
 // deliverAt gives when a message wants to be delivered, 0: at once. It may not be more than most ms ahead.
-func deliverAt(m *content, clock core.Now, most int64) (at core.Stamp, ok bool) {
+func deliverAt(m *content, now core.Stamp, most int64) (at core.Stamp, ok bool) {
 	if m.prop(wire.PropTimerOut) != nil {
 		return 0, true // it has waited already
-	}
-	now, ahead := clock.Wall, core.Stamp(0)
-	if clock.InDoubt() && m.bornMs > 0 { // the producer's clock may be the correct one, so keep the delay that it intended
-		ahead = now - core.Stamp(m.bornMs)
 	}
 	for _, p := range []struct {
 		name        string
 		scale, from core.Stamp
-	}{{wire.PropDelaySeconds, 1000, now}, {wire.PropDelayMs, 1, now}, {wire.PropDeliverMs, 1, ahead}} {
+	}{{wire.PropDelaySeconds, 1000, now}, {wire.PropDelayMs, 1, now}, {wire.PropDeliverMs, 1, 0}} {
 		v := m.prop(p.name)
 		if v == nil {
 			continue
@@ -59,7 +55,7 @@ func deliverAt(m *content, clock core.Now, most int64) (at core.Stamp, ok bool) 
 // timed puts a message aside until its time; false where it has none.
 func (c *Conn) timed(now core.Now, s send, q *topology.Queue, m *content) bool {
 	most := c.f.view.Group(q.Group).Settings.TimerMaxMs
-	at, ok := deliverAt(m, now, most)
+	at, ok := deliverAt(m, now.Wall, most)
 	switch {
 	case !ok:
 		c.Fail(wire.MessageIllegal, fmt.Sprintf("timer message illegal, the delay time should not be bigger "+

@@ -133,7 +133,7 @@ func (f *Front) commitHalf(half *topology.Queue, offset int64, m *content, now c
 	m.props = wire.WithoutProps(nil, m.props, wire.PropRealTopic, wire.PropRealQueue, wire.PropCheckTimes)
 	m.sysFlag = m.sysFlag&^wire.SysRollback | wire.SysCommit
 	m.prepared = wire.PhysicalOf(half.Number, offset)
-	if at, ok := deliverAt(m, now, math.MaxInt32*1000); ok && at > 0 {
+	if at, ok := deliverAt(m, now.Wall, math.MaxInt32*1000); ok && at > 0 {
 		m.waitUntil(at, topic, int(id))
 		f.deliver(topology.TimerTopic, half.Group, 0, m, done)
 		return

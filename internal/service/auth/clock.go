@@ -6,11 +6,11 @@ import (
 	"trine/internal/core"
 )
 
-// TokenTime returns the time against which OAuth tokens are checked. That is the cluster time. While it is in doubt, a
-// later system clock takes precedence, so that an expired token is refused whichever of them is correct.
+// TokenTime returns the time against which OAuth tokens are checked. That is the cluster time. While no agreeing clocks
+// confirm it, a later system clock takes precedence, so that an expired token is refused in either case.
 func TokenTime(now core.Now) time.Time {
 	ms := int64(now.Wall)
-	if now.InDoubt() {
+	if now.InDoubt() && now.Doubt() != core.ClockDowntime {
 		ms = max(ms, time.Now().UnixMilli())
 	}
 	return time.UnixMilli(ms)

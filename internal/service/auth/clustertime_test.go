@@ -18,6 +18,8 @@ func TestSessionsAndTokensExpireByClusterTime(t *testing.T) {
 	}
 	p := tokenPrincipal("app", -time.Hour, "read:*/*")
 	authtest.Equal(t, "access while only the system clock is past the expiry", f.MayEnter(p, "/"), true)
+	now.Clock = &core.Clock{Doubt: core.ClockDowntime}
+	authtest.Equal(t, "access after a downtime", f.MayEnter(p, "/"), true)
 	now.Clock = &core.Clock{Doubt: core.ClockJumped}
 	authtest.Equal(t, "access while the cluster time is in doubt", f.MayEnter(p, "/"), false)
 }

@@ -100,7 +100,7 @@ func (s *Set) updateOffset(n core.NodeID, published *core.Stamp, offset core.Sta
 func (s *Set) logClock(before, after *core.Clock) {
 	started := before.Doubt == core.ClockUnknown
 	if step := after.Base - before.Base; !started && max(step, -step) > core.ClockTolerance {
-		s.loop.Warn("cluster time stepped", "step_ms", step)
+		s.loop.Info("cluster time stepped", "step_ms", step)
 	}
 	const doubted = "cluster time is in doubt; retention by age is postponed"
 	switch {

@@ -37,8 +37,11 @@ func TestEachChangeOfTheClusterTimeIsLoggedOnce(t *testing.T) {
 	equal(t, "same dispute", update(2000), []step.Note{})
 	equal(t, "agreement", update(0), []step.Note{trusted, agrees(2)})
 	machine.Wall += 2000
-	equal(t, "jump", update(0), []step.Note{note(warning, doubted, "reason", "jumped", "accepted_in_s", 200), differs(1), differs(2)})
-	machine.Mono += 200 * core.Second
+	equal(t, "small jump", update(0), []step.Note{note(info, "cluster time stepped", "step_ms", 2000)})
 	machine.Wall += 200_000
-	equal(t, "step", update(0), []step.Note{note(warning, "cluster time stepped", "step_ms", 2000), trusted, agrees(1), agrees(2)})
+	equal(t, "large jump", update(0), []step.Note{note(info, "cluster time stepped", "step_ms", 200_000),
+		note(warning, doubted, "reason", "downtime", "accepted_in_s", 3600)})
+	machine.Mono += core.Hour
+	machine.Wall += 3_600_000
+	equal(t, "an hour later", update(0), []step.Note{trusted})
 }

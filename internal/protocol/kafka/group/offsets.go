@@ -315,7 +315,7 @@ func (c *Coordinator) expireOffsets() {
 
 func (c *Coordinator) expired(g *group, o *offset) bool {
 	if o.expires >= 0 {
-		return c.now.Remaining(o.stamp, int64(o.expires-o.stamp)) == 0
+		return o.stamp <= c.now.Cutoff(int64(o.expires-o.stamp))
 	}
 	since := o.stamp
 	if (g.protocolType != "" || g.modern != nil) && g.vacant() { // the retention begins when the last member goes

@@ -155,7 +155,7 @@ func checkTime(m *v2.Message, now core.Now, mostMs int64) *v2.Status {
 	if sys.DeliveryTimestamp != nil && !sys.DeliveryTimestamp.IsValid() {
 		return status(v2.Code_ILLEGAL_DELIVERY_TIME, "invalid delivery timestamp")
 	}
-	if sys.DeliveryTimestamp != nil && !now.InDoubt() && sys.DeliveryTimestamp.AsTime().UnixMilli()-int64(now.Wall) > mostMs {
+	if sys.DeliveryTimestamp != nil && sys.DeliveryTimestamp.AsTime().UnixMilli()-int64(now.Wall) > mostMs {
 		return status(v2.Code_ILLEGAL_DELIVERY_TIME, fmt.Sprintf("the max delay time of message is too large, max is %d", mostMs))
 	}
 	return nil

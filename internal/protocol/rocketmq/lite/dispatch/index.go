@@ -148,7 +148,7 @@ func (m *Machine) expire(ttl core.Stamp) {
 		t := m.sweep[0]
 		m.sweep[0], m.sweep = nil, m.sweep[1:]
 		keep, _ := m.next(t, t.first)
-		if ttl > 0 && t.newest < m.now.Cutoff(int64(ttl)) {
+		if ttl > 0 && m.now.Remaining(t.newest+1, int64(ttl)) == 0 {
 			keep = t.end
 		}
 		for len(t.pages) > 0 && min(t.first+pageSize, t.end) <= keep && !m.full() {
