@@ -46,6 +46,25 @@ func TestMessagesExpireByTheClockOfTheirQueuesLeader(t *testing.T) {
 	}
 }
 
+func TestIdleQueuesFollowAJumpOfAllClocks(t *testing.T) {
+	t.Parallel()
+	for _, policy := range []core.Policy{core.Majority(3), core.Single(core.FlushEach)} {
+		w := start(t, 1, 3)
+		s := &timedStream{w: w}
+		s.Stream = define(t, w, w.Nodes[0], core.Definition{Name: "q", Policy: policy, Queue: &core.QueueSettings{TTLMs: hourMs, DeliveryLimit: -1}})
+		ledEverywhere(w, "q")
+		s.publish(w.Nodes[0])
+		w.Run(20 * core.Second)
+		for _, n := range w.Nodes {
+			n.skew = 14 * hourMs
+		}
+		w.Run(core.Second)
+		if left := ready(w, w.Nodes[0], s.ID); len(s.acked) != 1 || left != 0 {
+			t.Errorf("%s: %d of %d messages are left after their TTL", policy.Mode(), left, len(s.acked))
+		}
+	}
+}
+
 func TestSeedsKeepTimeWithWrongClocks(t *testing.T) {
 	testtier.Slow(t)
 	t.Parallel()

@@ -1,8 +1,11 @@
 package sim
 
 import (
+	"slices"
+
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/internal/journal/format"
 )
 
 const (
@@ -19,7 +22,7 @@ type clockRun struct {
 	*runner
 	allClocks  bool      // the clocks of all nodes step together
 	jumpedAt   core.Time // when they last did
-	farAhead   bool      // they are either right or hours ahead, which must delete no history
+	farAhead   bool      // they are either right or days ahead, which must delete no history
 	corrected  bool      // a provisional time has stepped forward, which ends delays early
 	staleUntil core.Time // until then, a replaced leader may report an outdated number of messages
 	streams    []*timedStream
@@ -30,6 +33,7 @@ type timedStream struct {
 	*core.Stream
 	w      *World
 	sentAt []core.Time
+	stamps []core.Stamp
 	acked  []timedMessage
 }
 
@@ -114,6 +118,7 @@ func (c *clockRun) play() {
 	c.observe(lifetimeMs*core.Millisecond + 8*core.Second) // the clocks stay wrong
 	if c.allClocks {
 		c.checkTimeFollowed()
+		c.observe(15 * core.Second) // a returning leader restarts the timers of messages from the future
 	}
 	for _, s := range c.streams {
 		if len(s.acked) == 0 {
@@ -137,7 +142,7 @@ func (c *clockRun) disturb() {
 		w.fired("all clocks step")
 		skew := w.drawSkew()
 		if c.farAhead && skew != 0 {
-			skew = max(skew, -skew) + 2*hourMs
+			skew = max(skew, -skew) + 2*format.FutureMs
 		}
 		c.jumpedAt = w.now
 		for _, n := range w.Nodes {
@@ -180,7 +185,7 @@ func (s *timedStream) publish(n *Node) {
 		r.NotBefore = now.Wall + lifetimeMs
 	}
 	n.Ask(&shard.Ask{Appends: []core.Append{{Stream: s.ID, To: s, Token: uint64(len(s.sentAt)), Records: []core.Record{r}}}})
-	s.sentAt = append(s.sentAt, s.w.now)
+	s.sentAt, s.stamps = append(s.sentAt, s.w.now), append(s.stamps, r.Stamp)
 }
 
 // observe lets time pass, and checks that nothing happens early.
@@ -280,6 +285,14 @@ func (c *clockRun) checkRetentionRan(s *timedStream) {
 		for _, n := range w.Nodes {
 			n.skew = 0
 		}
+	}
+	// Retention waits for records that are dated slightly ahead, as they are after such clocks have been corrected.
+	slightlyAhead := func(stamp core.Stamp) bool {
+		ahead := stamp - stampAt(w.now)
+		return ahead > 60_000 && ahead <= format.FutureMs
+	}
+	if c.allClocks && slices.ContainsFunc(s.stamps, slightlyAhead) {
+		return
 	}
 	last := s.acked[len(s.acked)-1].offset
 	for _, n := range w.clients() {

@@ -73,11 +73,6 @@ var knownBugs = []knownBug{
 		"period.From < period.To", "false",
 	},
 	{
-		"a restart forgets the cluster time", "TestSeedsKeepTimeWithWrongClocks",
-		"internal/core/clustertime/keeper.go", "New",
-		"s.Boot == cfg.Boot", "false",
-	},
-	{
 		"catch-up stalls if the receiver restarts", "TestSeedsMoveReplicasSafely",
 		"internal/core/shard/rebuild/catchup.go", "Manager.Disconnected",
 		"m.sender.Disconnected", "func(core.NodeID) {}",

@@ -139,7 +139,10 @@ func (s *Shard) updateClock() {
 		return
 	}
 	s.walk(local.Task{Name: "clock"}, func(c *copyOf) {
-		if c.Leads && c.HasLiveMessages() {
+		if !c.Leads || c.Queue == nil {
+			return
+		}
+		if messages, _ := c.Queue.Live(); messages > 0 {
 			c.Mark()
 		}
 	}, nil)
