@@ -23,23 +23,32 @@ func TestRecoveryCanBeInterruptedAtEveryCall(t *testing.T) {
 		},
 	}
 	forEachFailedFlush(t, func(t *testing.T, road core.Flush, flushed int, system string) {
-		control := killedInFailedFlush(t, road, flushed)
-		control.ok(control.startWith(fileSystems[system]))
-		for name, interrupt := range interruptions {
-			for n, call := range control.fs.calls {
-				t.Run(fmt.Sprint(name, " at ", n, " ", call), func(t *testing.T) {
-					f := killedInFailedFlush(t, road, flushed)
-					err := f.startWith(func(c diskCall) error {
-						if len(f.fs.calls) == n+1 {
-							interrupt(f, c)
+		for _, recorded := range []bool{false, true} {
+			prepare := func(t *testing.T) *fixture {
+				f := killedInFailedFlush(t, road, flushed)
+				if recorded {
+					f.recordFailedFlush(road)
+				}
+				return f
+			}
+			control := prepare(t)
+			control.ok(control.startWith(fileSystems[system]))
+			for name, interrupt := range interruptions {
+				for n, call := range control.fs.calls {
+					t.Run(fmt.Sprint(name, " at ", n, " ", call, ", recorded: ", recorded), func(t *testing.T) {
+						f := prepare(t)
+						err := f.startWith(func(c diskCall) error {
+							if len(f.fs.calls) == n+1 {
+								interrupt(f, c)
+							}
+							return fileSystems[system](c)
+						})
+						if err != nil {
+							f.restart(killed)
 						}
-						return fileSystems[system](c)
+						f.expectDurable(road, flushed)
 					})
-					if err != nil {
-						f.restart(killed)
-					}
-					f.expectDurable(road, flushed)
-				})
+				}
 			}
 		}
 	})

@@ -170,7 +170,7 @@ func TestSegmentThatAStartOmitsIsVerifiedByItsFirstFlush(t *testing.T) {
 
 	f.restart(killed)
 	expect(t, "stored entries", lastIndex(f.afterPowerCut(last)), 1)
-	expect(t, "markers", len(f.files(datadir.FlushFailedName)), 0)
+	expect(t, "markers", len(f.markers()), 0)
 }
 
 func TestOneRepairMakesAStartVerifyAllSegments(t *testing.T) {

@@ -30,7 +30,7 @@ func (c diskCall) String() string {
 
 // modifies reports whether the call changes data. The marker of a failed flush has none.
 func (c diskCall) modifies() bool {
-	return c.String() != "create "+datadir.FlushFailedName &&
+	return !(c.op == "create" && strings.Contains(c.name, datadir.FlushFailedName)) &&
 		slices.Contains([]string{"create", "write", "truncate", "sync", "syncdir", "rename", "remove"}, c.op)
 }
 

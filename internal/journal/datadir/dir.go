@@ -30,6 +30,7 @@ type Dir struct {
 	onStop    func()
 	failed    atomic.Pointer[core.Error]
 	closed    atomic.Bool
+	markers   sync.Map // the names that markFailedFlush has tried to create
 
 	mu       sync.Mutex
 	warnings []string

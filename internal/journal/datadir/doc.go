@@ -13,5 +13,6 @@
 //   - No data is changed after that. A second flush could succeed although the first one's data is lost, and a file
 //     that is about to be removed may be the only copy.
 //   - Overlapping flushes of a file succeed only together.
-//   - Bytes that an earlier process wrote count as durable only after [InheritedRange.Verify].
+//   - Bytes that an earlier process wrote count as durable only after [InheritedRange.Verify]. If that process has
+//     recorded a failed flush of their file ([FailedFlushes]), they must also be written again.
 package datadir

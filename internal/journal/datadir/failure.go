@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"io/fs"
-	"path"
 	"sync"
 
 	"trine/internal/core"
@@ -15,17 +14,17 @@ import (
 func (d *Dir) Fail(err error) error {
 	e := &core.Error{Op: "write journal", Name: d.Path, Kind: core.Unknown,
 		Detail: "writes are disabled until the node restarts", Err: err}
-	if !d.failed.CompareAndSwap(nil, e) {
-		return d.failed.Load()
+	first := d.failed.CompareAndSwap(nil, e)
+	if first {
+		d.onStop()
 	}
-	d.onStop()
 	if flush := (*vfs.FlushError)(nil); errors.As(err, &flush) {
-		d.markFailedFlush()
+		d.markFailedFlush(flush.Name) // several flushes can fail at once
 	}
-	if d.onFailure != nil {
+	if first && d.onFailure != nil {
 		d.onFailure(e)
 	}
-	return e
+	return d.failed.Load()
 }
 
 // Failure returns the result of Fail, or nil if that was not called.
@@ -51,18 +50,6 @@ func (d *Dir) OnStop(fn func()) { d.onStop = fn }
 func (d *Dir) MarkClosed() {
 	d.closed.Store(true)
 	d.onStop()
-}
-
-// FlushFailedName is an empty file that makes the next start verify all segments.
-const FlushFailedName = "flush-failed"
-
-// markFailedFlush creates that file if the disk allows it. It needs no flush, because it matters only as long as the
-// page cache lasts.
-func (d *Dir) markFailedFlush() {
-	f, err := d.FS.Create(path.Join(d.Path, FlushFailedName))
-	if err == nil {
-		f.Close()
-	}
 }
 
 // checkChange returns err, and fails the directory unless the cause is a full disk or a missing file.

@@ -44,16 +44,29 @@ func (r InheritedRange) match(read func(b []byte, pos int64) error) error {
 }
 
 // Verify returns ErrNotStored unless the range of a flushed file is on the disk. Without direct I/O it cannot tell, and
-// rewrites the range instead.
+// rewrites the range instead. Some file systems serve direct reads from a cache, so use Replace for a file whose flush is
+// known to have failed.
 func (r InheritedRange) Verify(f vfs.File) error {
 	err := r.match(f.ReadDirect)
 	if errors.Is(err, errors.ErrUnsupported) {
-		return r.Rewrite(f)
+		return r.rewriteIfSpaceAllows(f)
 	}
 	if err != nil {
 		return fmt.Errorf("%w (byte offsets %d to %d): %w", ErrNotStored, r.From, r.To, err)
 	}
 	return nil
+}
+
+// rewriteIfSpaceAllows is like Rewrite, but relies on the flush alone if the disk is full. A copy-on-write file system
+// needs new blocks to overwrite a range, and only a running node can free any.
+func (r InheritedRange) rewriteIfSpaceAllows(f vfs.File) error {
+	if err := r.Rewrite(f); !vfs.Full(err) {
+		return err
+	}
+	if err := f.Sync(); err != nil {
+		return err
+	}
+	return r.match(func(b []byte, pos int64) error { return vfs.ReadFull(f, b, pos) })
 }
 
 // Rewrite overwrites the range with its cached bytes, and flushes them. A torn write cannot harm those that were stored.

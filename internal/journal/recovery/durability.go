@@ -20,6 +20,8 @@ const (
 	persistBytesMax    = 1 << 20
 )
 
+var errFlushFailed = errors.New("a flush failed before the restart")
+
 // fileTail is what follows the recorded flush of a log or an open segment.
 type fileTail struct {
 	datadir.InheritedRange // the valid bytes
@@ -29,6 +31,7 @@ type fileTail struct {
 	segment                format.FileID
 	truncate               bool // invalid bytes follow the range
 	headerLost             bool
+	flushFailed            bool // an earlier process has recorded that
 
 	notStored error // why the range had to be repaired
 	replaced  bool  // by a copy
@@ -36,17 +39,20 @@ type fileTail struct {
 
 // persist stores everything that the journal will treat as flushed.
 func (rc *recovery) persist() error {
-	names, err := rc.Dir.List(rc.Dir.Path)
+	failed, err := rc.Dir.ReadFailedFlushes()
 	if err != nil {
 		return fmt.Errorf("open journal %q: %w", rc.Dir.Path, err)
 	}
-	flushFailed := slices.Contains(names, datadir.FlushFailedName)
+	for i := range rc.tails {
+		t := &rc.tails[i]
+		t.flushFailed = t.To > t.From && failed.Includes(t.name)
+	}
 	for _, name := range rc.leftovers {
 		rc.Dir.Remove(name) // an I/O error stops the journal
 	}
 	urgent, rest := rc.splitTails()
 	err = rc.persistAll(urgent)
-	if err == nil && (flushFailed || slices.ContainsFunc(urgent, func(t *fileTail) bool { return t.notStored != nil })) {
+	if err == nil && (len(failed) > 0 || slices.ContainsFunc(urgent, func(t *fileTail) bool { return t.notStored != nil })) {
 		err = rc.persistAll(rest)
 		rest = nil
 	}
@@ -61,10 +67,10 @@ func (rc *recovery) persist() error {
 	err = datadir.ForEach(len(dirs), rc.cfg.FlushesAtOnce, func(i int) error {
 		return rc.Dir.SyncDir(path.Join(rc.Dir.Path, dirs[i]))
 	})
-	if err == nil && flushFailed {
-		err = rc.Dir.Remove(path.Join(rc.Dir.Path, datadir.FlushFailedName))
+	if err != nil {
+		return err
 	}
-	return err
+	return rc.Dir.ClearFailedFlushes(failed)
 }
 
 // splitTails separates the tails that every start persists from those that can wait.
@@ -135,6 +141,10 @@ func (t *fileTail) persist(dir *datadir.Dir) error {
 		t.headerLost = false
 		return err
 	}
+	if t.flushFailed {
+		t.notStored = errFlushFailed
+		return t.repairFailedFlush(dir, f)
+	}
 	err = t.Verify(f)
 	if !errors.Is(err, datadir.ErrNotStored) {
 		return err
@@ -143,7 +153,26 @@ func (t *fileTail) persist(dir *datadir.Dir) error {
 	return t.repair(dir, f)
 }
 
-// repair stores the cached bytes: in place, which needs no space, or else in a copy of the file.
+// repairFailedFlush replaces the file with a copy, because a direct read may come from a cache and so cannot prove that
+// the file is intact. If the copy fails, for example on a full disk, it overwrites the range in place.
+func (t *fileTail) repairFailedFlush(fs vfs.FS, f vfs.File) error {
+	copyErr := t.Replace(fs, t.name, f)
+	if copyErr == nil {
+		t.replaced = true
+		return nil
+	}
+	err := t.Rewrite(f)
+	if err == nil {
+		err = t.Verify(f)
+	}
+	if err != nil {
+		return fmt.Errorf("%w, and the file can be neither copied (%w) nor overwritten (%w); check the disk and its free space",
+			errFlushFailed, copyErr, err)
+	}
+	return nil
+}
+
+// repair stores the cached bytes: in place, which usually needs no space, or else in a copy of the file.
 func (t *fileTail) repair(fs vfs.FS, f vfs.File) error {
 	err := t.Rewrite(f)
 	if err == nil {
