@@ -10,6 +10,7 @@
 //	note              a frame that changes a stream's local state, such as its vote or its start offset
 //	part              a byte range of one file with consecutive entries of one stream
 //	segment           a file with entries of one stream; it is open while the unsynced path appends to it
+//	idle mark         a note that all entries of an unsynced stream are flushed; a writer removes it before it appends
 //	pack              a file with the live data of many streams, copied from the write-ahead log
 //	catch-up entries  entries that a replica has fetched; they stay separate until it installs a checkpoint
 //	reclaim           a queue's list of the offsets that it still needs
@@ -40,7 +41,7 @@
 //	commit     appends to the log, flushes, and updates the index in order
 //	segment    builds and scans segments
 //	pack       writes and reads packs
-//	flusher    flushes and closes open segments
+//	flusher    flushes and closes open segments, and marks idle streams
 //	reader     loads entries; has the read caches
 //	writer     validates and performs writes
 //	cleaner    schedules its subpackages: rewrite, compaction, reclaim, retention and recycle

@@ -101,7 +101,8 @@ func (j *Journal) newCleaner(opt *Options) *cleaner.Cleaner {
 	s.Recycler = recycle.New(j.dir, j.log, j.files, j.index, j.pipeline, j.reader, s.Compactor,
 		recycle.Config{LogFiles: opt.LogFiles, SmallBytes: opt.SmallBytes, LargeBytes: opt.LargeBytes, PurgeMs: opt.PurgeMs})
 	return cleaner.New(j.dir, &j.log.Files, j.files, j.index, s,
-		cleaner.Config{LogBytes: opt.LogBytes, TakeWritten: j.writers.TakeWritten})
+		cleaner.Config{LogBytes: opt.LogBytes, TakeWritten: j.writers.TakeWritten,
+			Unclean: func() bool { return j.identity.Report().Owes }})
 }
 
 // recover restores the state of the components, and records the start of this run.

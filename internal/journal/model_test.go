@@ -162,6 +162,9 @@ func (m *modelStream) check(j *Journal, r *core.Recovered, power bool) error {
 	if last != m.last && (!m.lazy || !power || last > m.last || last < m.floor) {
 		return fmt.Errorf("ends at %d, not %d (floor %d)", last, m.last, m.floor)
 	}
+	if last < m.last && !r.Unflushed {
+		return fmt.Errorf("is reported as complete, but ends at %d instead of %d", last, m.last)
+	}
 	want := m.state
 	want.Commit = min(want.Commit, last)
 	if r.State != want {

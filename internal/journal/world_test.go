@@ -7,6 +7,8 @@ import (
 	"pgregory.net/rapid"
 
 	"trine/internal/core"
+	"trine/internal/journal/cleaner"
+	"trine/internal/journal/flusher"
 	"trine/internal/journal/index"
 	"trine/internal/journal/journaltest"
 	"trine/internal/journal/vfs"
@@ -352,7 +354,7 @@ func TestWhatWasAcknowledgedComesBack(t *testing.T) {
 
 func (w *world) step() {
 	t := w.t
-	switch rapid.IntRange(0, 9).Draw(t, "step") {
+	switch rapid.IntRange(0, 10).Draw(t, "step") {
 	case 0:
 		w.do("rest", nil, func() {
 			if err := w.j.RecordFlush(); err != nil {
@@ -370,9 +372,26 @@ func (w *world) step() {
 		w.restart()
 	case 4:
 		w.filling()
+	case 5:
+		w.idle()
 	default:
 		w.write()
 	}
+}
+
+// idle registers the process, and runs the cleaner until it has marked the idle streams.
+func (w *world) idle() {
+	if err := w.j.MarkRegistered(); err != nil {
+		w.t.Fatal(err)
+	}
+	w.do("idle", nil, func() {
+		for range flusher.IdleRoundsMin {
+			w.now += cleaner.RoundMs
+			if err := w.j.Clean(w.now, 0); err != nil {
+				w.t.Fatal(err)
+			}
+		}
+	})
 }
 
 // restart goes on with the disk after a stop in order, a kill or a power cut. After

@@ -28,6 +28,7 @@ const (
 type Config struct {
 	LogBytes    int64        // size of a log file
 	TakeWritten func() int64 // returns the bytes that were written since its last call
+	Unclean     func() bool  // reports whether the cluster has yet to learn of an unclean shutdown
 }
 
 // Stages are the components whose work a cleaner schedules.

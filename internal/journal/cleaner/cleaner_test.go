@@ -23,7 +23,8 @@ func TestOnePassStoresACheckpointAndFreesWhatItCovers(t *testing.T) {
 	}
 	stages.Recycler = recycle.New(r.Dir, r.Log, r.Files, r.Index, r.Pipeline, r.Reader, stages.Compactor,
 		recycle.Config{PurgeMs: 1000})
-	c := cleaner.New(r.Dir, &r.Log.Files, r.Files, r.Index, stages, cleaner.Config{TakeWritten: r.Writers.TakeWritten})
+	c := cleaner.New(r.Dir, &r.Log.Files, r.Files, r.Index, stages, cleaner.Config{TakeWritten: r.Writers.TakeWritten,
+		Unclean: func() bool { return false }})
 	r.Write(core.Write{Stream: 1, Entries: journaltest.EntriesAt(1, 2), Checkpoint: journaltest.CheckpointAt(2),
 		Reclaim: &core.Reclaim{Below: 2}})
 	r.Must(c.Clean(cleaner.RoundMs, 0))

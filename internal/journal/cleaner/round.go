@@ -17,7 +17,10 @@ const (
 // again.
 func (cl *Cleaner) VisitStreams(now core.Stamp) (did bool, err error) {
 	if len(cl.round) == 0 {
-		cl.beginRound(now)
+		err := cl.beginRound(now)
+		if err != nil && core.KindOf(err) != core.Full { // the round may free space
+			return false, err
+		}
 	}
 	round, n := cl.round, min(len(cl.round), StreamsPerStep)
 	cl.round = round[n:]
@@ -50,10 +53,10 @@ func (cl *Cleaner) VisitStreams(now core.Stamp) (did bool, err error) {
 	return n > 0, nil
 }
 
-// beginRound lists the streams to visit, if a round is due.
-func (cl *Cleaner) beginRound(now core.Stamp) {
+// beginRound lists the streams to visit and marks the idle ones, if a round is due.
+func (cl *Cleaner) beginRound(now core.Stamp) error {
 	if since := now - cl.roundAt; since >= 0 && since < RoundMs {
-		return
+		return nil
 	}
 	cl.roundAt = now
 	cl.Recycler.SetTime(now)
@@ -62,12 +65,22 @@ func (cl *Cleaner) beginRound(now core.Stamp) {
 	count := cl.index.LenLocked()
 	cl.index.Unlock()
 	cl.round = make([]core.StreamID, 0, count)
+	var idle []core.StreamID
 	cl.index.Scan(func(s *index.Stream) {
 		if s.Stored && !s.Removed && len(s.Parts) > 0 {
 			cl.round = append(cl.round, s.ID)
 		}
+		due := cl.Flusher.CountRoundLocked(s)
+		if due {
+			idle = append(idle, s.ID)
+		}
 	})
 	slices.Sort(cl.round)
+	if len(idle) == 0 || cl.cfg.Unclean() {
+		return nil
+	}
+	slices.Sort(idle)
+	return cl.Flusher.MarkIdle(idle)
 }
 
 // schedule passes a stream to the stages that delete and rewrite segments.

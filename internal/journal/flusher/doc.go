@@ -3,6 +3,7 @@
 //	idle, or checkpoint pending ──▶ FlushDue ──────▶ flush, then log the flush and the checkpoint
 //	oldest write is too old ──────▶ FlushOverdue ──▶ flush only
 //	segment is too old ───────────▶ RollAged ──────▶ flush, then log that it is closed
+//	flushed, and still idle ──────▶ MarkIdle ─────▶ log that nothing is unflushed
 //
 // # Invariants
 //
@@ -10,4 +11,5 @@
 //   - A note never claims more of a segment than was written before the flush began.
 //   - Notes about an open segment are written under the stream's lock in [SegmentLocks].
 //   - A segment stays open while a writer is appending to it.
+//   - A stream has an idle mark on the disk only while all its entries are flushed.
 package flusher

@@ -75,11 +75,7 @@ func (fl *Flusher) UnflushedBytes() (n int64) {
 	defer fl.index.Unlock()
 	for _, s := range fl.queue {
 		if p := s.OpenSegment(false); p != nil {
-			flushed := p.Pos
-			if s.Durable != nil && s.Durable.File == p.File {
-				flushed = s.Durable.End
-			}
-			n += p.End - flushed
+			n += p.End - s.FlushedEnd(p)
 		}
 	}
 	return n

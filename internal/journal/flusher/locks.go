@@ -12,6 +12,8 @@ import (
 // begins, was flushed or ends, from inspecting the segment until the record is applied. That includes flushes, so a single
 // lock would make every writer wait for the others' segments. A writer collects several locks, but no two writers have a
 // stream in common. The cleaner never waits while it holds one. Together these rules prevent deadlock.
+//
+// The lock also orders an idle mark with the notes that remove the mark or the stream.
 type SegmentLocks struct {
 	mu       sync.Mutex
 	released sync.Cond

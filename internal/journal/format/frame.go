@@ -33,7 +33,7 @@ const (
 	NoteTrim                     // base: the new start offset
 	NoteReclaim                  // data: the offsets that are still live
 	NoteRetention                // data: the retention settings
-	NoteWritePath                // count: the write path of later entries
+	NoteWritePath                // count: the write path of later entries, or PathIdle
 	NoteSegment                  // data: see SegmentNote
 	NoteFlushed                  // data: see FlushedNote
 	NoteParts                    // data: see PartsNote

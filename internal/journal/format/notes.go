@@ -5,6 +5,10 @@ import (
 	"trine/internal/core/varint"
 )
 
+// PathIdle is the stored write path of an unsynced stream with an idle mark. Earlier releases take it for a third path,
+// so they too log a change of the path, which removes the mark, before they append.
+const PathIdle = 2
+
 // partBytesMin is the smallest size of an encoded part: one byte for each field.
 const partBytesMin = 12
 

@@ -52,7 +52,7 @@ func (s *Stream) ApplyNote(h *format.Header, data []byte, at format.Location, di
 		s.Retention, s.Unconfirmed = &k, false
 		return d.End()
 	case format.NoteWritePath:
-		s.Path = core.Flush(h.Count)
+		s.SetStoredPath(uint64(h.Count))
 	case format.NoteSegment, format.NoteFlushed, format.NoteParts:
 		return s.applySegmentNote(h, data, discard)
 	case format.NoteCompacted:

@@ -9,6 +9,7 @@ import (
 type Stream struct {
 	ID            core.StreamID
 	Path          core.Flush
+	MarkedIdle    bool // the log records that all entries of the unsynced path are flushed
 	Stored        bool // the disk has a record of the stream
 	Removed       bool // that record is its removal
 	NeedsTruncate bool // recovery has dropped the entries after a corruption, and the log does not record that yet
@@ -76,6 +77,10 @@ type FlushState struct {
 	FlushAt   int64        // when the oldest unflushed write is due
 	Durable   *format.Part // the segment at its last recorded flush
 
+	MarkingIdle bool   // an idle mark is being logged
+	Resumptions uint8  // how often a write has recently removed that mark
+	QuietRounds uint16 // rounds of the cleaner since the last write
+
 	PendingCheckpoint *core.Checkpoint // is stored once the entries that it covers are flushed
 	PendingReclaim    *core.Reclaim
 
@@ -127,6 +132,30 @@ func (s *Stream) OpenSegment(catchUp bool) *format.Part {
 		return &ps[n-1]
 	}
 	return nil
+}
+
+// FlushedEnd returns the position up to which the log records a flush of the open segment p.
+func (s *Stream) FlushedEnd(p *format.Part) int64 {
+	if s.Durable != nil && s.Durable.File == p.File {
+		return s.Durable.End
+	}
+	return p.Pos
+}
+
+// StoredPath returns the value that represents Path and MarkedIdle on the disk.
+func (s *Stream) StoredPath() uint64 {
+	if s.MarkedIdle {
+		return format.PathIdle
+	}
+	return uint64(s.Path)
+}
+
+// SetStoredPath is the inverse of StoredPath.
+func (s *Stream) SetStoredPath(path uint64) {
+	s.Path, s.MarkedIdle = core.Flush(path), path == format.PathIdle
+	if s.MarkedIdle {
+		s.Path = core.FlushLazy
+	}
 }
 
 // RefersTo reports whether a file contains a part or the checkpoint of the stream.

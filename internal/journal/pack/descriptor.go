@@ -11,7 +11,7 @@ import (
 func EncodeDescriptor(e *varint.Encoder, s *index.Stream, cpAt format.Location, parts, catchUp []format.Part) {
 	e.Uint(uint64(s.ID))
 	e.Bool(s.Removed)
-	e.Uint(uint64(s.Path))
+	e.Uint(s.StoredPath())
 	e.Int(int64(s.State.Epoch))
 	e.Uint(uint64(s.State.Vote))
 	e.Int(int64(s.State.Commit))
@@ -43,10 +43,10 @@ func EncodeDescriptor(e *varint.Encoder, s *index.Stream, cpAt format.Location, 
 
 // DecodeDescriptor decodes a stream's entry in a directory. The caller checks d for errors.
 func DecodeDescriptor(d *varint.Decoder) *index.Stream {
-	s := &index.Stream{ID: core.StreamID(d.Uint()), Stored: true, Removed: d.Bool(),
-		Path: core.Flush(d.Uint()), State: core.HardState{Epoch: core.Epoch(d.Int()),
-			Vote: core.DiskID(d.Uint()), Commit: core.Index(d.Int())},
-		Start: core.Offset(d.Int()), Compacted: core.Index(d.Int()), Corruption: string(d.Bytes())}
+	s := &index.Stream{ID: core.StreamID(d.Uint()), Stored: true, Removed: d.Bool()}
+	s.SetStoredPath(d.Uint())
+	s.State = core.HardState{Epoch: core.Epoch(d.Int()), Vote: core.DiskID(d.Uint()), Commit: core.Index(d.Int())}
+	s.Start, s.Compacted, s.Corruption = core.Offset(d.Int()), core.Index(d.Int()), string(d.Bytes())
 	if d.Bool() {
 		k := d.Keep()
 		s.Retention = &k

@@ -29,6 +29,9 @@ func (rc *recovery) openSegments(s *index.Stream) error {
 		if err := rc.extend(s, p); err != nil {
 			return err
 		}
+		if p.End > d.End { // these entries disprove an idle mark, whose removal the log may have lost to corruption
+			s.MayBeTruncated = rc.report.Owes
+		}
 	}
 	if len(s.CatchUp) > 0 { // its progress is unknown, so the catch-up restarts
 		s.CatchUp = nil
@@ -168,6 +171,10 @@ func (rc *recovery) invalidFrame(t *fileTail, b []byte, d *format.CorruptionErro
 
 // mayBeTruncated reports whether a stream may have lost completed writes. Recovery must call it before it closes a segment.
 // Only an open segment can have unflushed entries, but an earlier process that never registered may have closed it.
+// Such a process logs no idle marks.
 func (rc *recovery) mayBeTruncated(s *index.Stream) bool {
-	return rc.report.Owes && (s.OpenSegment(false) != nil || rc.Identity.EarlierUnclean() && s.Path == core.FlushLazy)
+	if !rc.report.Owes || s.MarkedIdle {
+		return false
+	}
+	return s.OpenSegment(false) != nil || rc.Identity.EarlierUnclean() && s.Path == core.FlushLazy
 }

@@ -10,5 +10,6 @@
 //   - After a write was rejected for lack of space, no later write of the same call or attempt changes that stream's
 //     log.
 //   - A segment's name is durable before a note refers to it, and its data is flushed before a note closes it.
+//   - The removal of an idle mark is durable before an entry is appended to the open segment.
 //   - Record batches are rejected when only the reserve is free, so that acknowledgments and checkpoints still succeed.
 package writer

@@ -29,6 +29,7 @@ func (g *group) dropCatchUp(s *index.Stream, batch *wal.Batch) {
 }
 
 func (g *group) remove(s *index.Stream, batch *wal.Batch) {
+	g.lockSegment(s) // an idle mark after the removal would create the stream again
 	batch.Add(format.Header{Stream: s.ID, Kind: format.NoteRemove}, nil)
 	s.PlannedLast, s.PlannedCheckpoint, s.PlannedStored, s.PlannedPath = 0, 0, false, core.FlushLazy // as NoteRemove leaves the stream
 	g.markClosed(segmentKey{s.ID, false})

@@ -171,14 +171,19 @@ func (u *Unsynced) plan(w *core.Write) error {
 	return nil
 }
 
-// ensureSegment begins a segment unless the stream has an open one that can take the write.
+// ensureSegment removes a stream's idle mark, and begins a segment unless it has an open one that can take the write.
 func (u *Unsynced) ensureSegment(s *index.Stream, batch *wal.Batch, w *core.Write) error {
 	u.set.index.Lock()
+	markedIdle := false
 	if !w.Fill {
-		s.Writing = true // keeps the segment open until the plan is executed
+		markedIdle = u.set.flusher.BeginAppendLocked(s)
 	}
 	old, roll := u.set.index.OpenSegmentLocked(s, w.Fill)
 	u.set.index.Unlock()
+	if markedIdle {
+		u.lockSegment(s) // waits for a mark that is being logged
+		batch.Add(format.Header{Stream: s.ID, Kind: format.NoteWritePath, Count: int32(core.FlushLazy)}, nil)
+	}
 	if old.Kind != 0 && !u.closed[segmentKey{s.ID, w.Fill}] {
 		if !roll && old.Last < w.Entries[0].Index {
 			return nil
