@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"testing"
 
+	"trine/internal/core"
 	testnodes "trine/tests/support/nodes"
 )
 
@@ -17,7 +18,7 @@ var releases = []struct {
 	commit string
 	knows  int
 }{{"b448887", 1}, {"8f2c15e", 2}, {"731bc86", 3}, {"eff709f", 4}, {"3d30062", 6}, {"66fddf6e", 8}, {"43b2a89c", 12},
-	{"b782794f", 14}}
+	{"b782794f", 14}, {"f54d9318", 16}}
 
 func init() { download = downloadReleaseModules }
 
@@ -67,7 +68,9 @@ func upgraded(t *testing.T, commit string, knows int) {
 		}
 		fmt.Printf("%s, %s: the longest time without an acknowledgement was %v\n", r.Fault, r.Mode, r.GapMax)
 	}
-	t.Run("then the release before is refused", func(t *testing.T) { refusedOnceRaised(t, older, program, knows) })
+	if knows < core.ClusterVersion {
+		t.Run("then the release before is refused", func(t *testing.T) { refusedOnceRaised(t, older, program, knows) })
+	}
 	if knows >= 12 {
 		t.Run("large messages survive a rollback", func(t *testing.T) { largeMessagesSurviveARollback(t, older, program) })
 	}

@@ -267,8 +267,8 @@ func renumber(r *run) {
 	r.hosts[r.disturbed-1] = address
 }
 
-// previousRelease is the commit of release 0.9.0.
-const previousRelease = "b782794f"
+// previousRelease is the commit of release 0.11.0.
+const previousRelease = "f54d9318"
 
 func usePreviousRelease(r *run) {
 	r.disturbed = 1
