@@ -300,6 +300,10 @@ type Lends struct {
 	Drained []DrainedCredit
 	Ended   []EndedAttachment
 	Active  []Activation // applies before Lends
+
+	// Starved reports that the queue waits for memory that the receiver's consumers occupy. Releases before 0.12.0
+	// neither send nor read it.
+	Starved bool
 }
 
 // Activation tells a consumer with Attach.WatchActive whether it is active.

@@ -14,12 +14,13 @@ type readMemory struct {
 	account *mem.Account
 	loops   *loops // its links change only while no shard is running
 
-	mu   sync.Mutex
-	used map[readmem.Pool]int
+	mu       sync.Mutex
+	used     map[readmem.Pool]int
+	assigned map[core.NodeID]int
 }
 
 func newReadMemory(account *mem.Account, l *loops) *readMemory {
-	return &readMemory{account: account, loops: l, used: map[readmem.Pool]int{}}
+	return &readMemory{account: account, loops: l, used: map[readmem.Pool]int{}, assigned: map[core.NodeID]int{}}
 }
 
 func (m *readMemory) ReadBytesMax() int { return m.account.Limit(mem.Reads) / 2 }
@@ -39,6 +40,19 @@ func (m *readMemory) Release(p readmem.Pool, n int) {
 	defer m.mu.Unlock()
 	m.add(p, -n)
 }
+
+func (m *readMemory) Assign(peer core.NodeID, n int) (used, limit int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	used = m.assigned[peer] + n
+	m.assigned[peer] = used
+	if peer != 0 {
+		return used, m.limit(readmem.Pool{Kind: readmem.Deliveries, Peer: peer})
+	}
+	return max(used, int(m.account.Used(mem.Responses))), m.account.Limit(mem.Responses)
+}
+
+func (m *readMemory) ReportStarved() { m.account.ReportStarved() }
 
 func (m *readMemory) add(p readmem.Pool, n int) {
 	m.used[p] += n

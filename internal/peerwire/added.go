@@ -13,7 +13,7 @@ func appendAdded(dst []byte, m core.Message) []byte {
 	if a, ok := m.(*core.BeatAnswer); ok && (a.Duration != 0 || a.Applied != 0) {
 		return wire.Append(dst, added(m))
 	}
-	if l, ok := m.(*core.Lends); ok && (len(l.Active) > 0 || len(l.Drained) > 0 || len(trackedLendsOf(l)) > 0) {
+	if l, ok := m.(*core.Lends); ok && (l.Starved || len(l.Active) > 0 || len(l.Drained) > 0 || len(trackedLendsOf(l)) > 0) {
 		return wire.Append(dst, added(m))
 	}
 	switch m.(type) {

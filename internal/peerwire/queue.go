@@ -137,7 +137,9 @@ func lendsFields(m *core.Lends, c *wire.Coder) {
 		wire.Uint(c, 2, &a.Try)
 		c.Flag(3, &a.Active)
 	})
-	if drainedFields(m.Drained, c, 3); !c.Reading() {
+	drainedFields(m.Drained, c, 3)
+	c.Flag(4, &m.Starved)
+	if !c.Reading() {
 		return
 	}
 	for _, l := range all {

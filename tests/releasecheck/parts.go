@@ -51,7 +51,7 @@ var parts = []part{
 	{"suites-copies", 6, `gotest full,long -run AllCopies ./tests/failure/copies`},
 	{"suites-connected", 10, `gotest full,long -run AllDisturbances ./tests/failure/connected`},
 	{"suites-settings", 10, `gotest full,long -run InAllColumns ./tests/failure/settings`},
-	{"suites-workloads", 25, `WORKLOAD_SEEDS=1-200 gotest full ./tests/failure/workloads`},
+	{"suites-workloads", 40, `STALLED=all WORKLOAD_SEEDS=1-200 gotest full ./tests/failure/workloads`},
 	{"suites-churn", 10, `CHURN_N=200 CHURN_NODES=3 gotest full ./tests/failure/churn`},
 	{"suites-archives", 5, `ARCHIVES=all gotest full -run StoredDataOfEarlierReleases ./tests/released`},
 	{"suites-sizes", 4, `gotest full,long -run LargestMessageSurvives ./tests/protocol/sizes`},

@@ -18,6 +18,7 @@ type consumer struct {
 	node   core.NodeID
 	credit int64 // messages; noLimit: any number
 	bytes  int64
+	pacer  Pacer // or nil
 	held   ranges
 	after  core.Offset // with drain: what lies below it comes first; -1: all that is coming
 	rank   int64       // see Queue.Rank
@@ -38,8 +39,19 @@ const noLimit = math.MaxInt64
 
 // hungry says whether it may be lent a message.
 func (c *consumer) hungry() bool {
-	return c.credit > 0 && c.bytes > 0 && !c.stopped && !c.Paused && !c.disconnected
+	return c.credit > 0 && c.bytes > 0 && !c.stopped && !c.Paused && !c.disconnected && (c.pacer == nil || !c.pacer.Full())
 }
+
+// Pacer limits the messages that are assigned to a consumer, in addition to its credit.
+type Pacer interface {
+	// Assign records a message of the given size.
+	Assign(bytes int)
+	// Full reports whether the consumer must be skipped. Call Queue.Credit when that is no longer so.
+	Full() bool
+}
+
+// SetPacer sets the Pacer of a consumer that has just attached. The Pacer must not be full.
+func (q *Queue) SetPacer(id core.Consumer, p Pacer) { q.lead.byName[id].pacer = p }
 
 // group is the consumers of one priority that may be lent something, in turns.
 type group struct {
@@ -84,7 +96,7 @@ func (q *Queue) Attach(
 	if c.counted {
 		l.discount(c)
 	}
-	c.Attach, c.node = *a, node
+	c.Attach, c.node, c.pacer = *a, node, nil
 	c.stopped, c.drain, c.reported = false, false, false
 	l.reconnect(c)
 	l.activityChanged = l.activityChanged || a.WatchActive

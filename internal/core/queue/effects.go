@@ -37,6 +37,7 @@ type Lending struct {
 	Offset   core.Offset
 	Returned int32 // how often it was returned
 	Again    bool  // it may have been lent before
+	Paced    int   // the bytes that were passed to the consumer's Pacer
 
 	Requeued    int32 // as in core.Lend
 	Annotations []byte

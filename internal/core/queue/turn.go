@@ -173,6 +173,10 @@ func (l *leader) lendAll(q *Queue, now core.Now, out *Effects) {
 			t := l.tracked.get(o)
 			lend.Requeued, lend.Annotations = t.Requeued, t.Annotations
 		}
+		if c.pacer != nil {
+			lend.Paced = int(size)
+			c.pacer.Assign(lend.Paced)
+		}
 		out.Lends = append(out.Lends, lend)
 		c.bytes -= size
 		if c.credit != noLimit {

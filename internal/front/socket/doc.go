@@ -8,5 +8,6 @@
 // connectionlimits.go enforces the node's connection limit, which server/descriptors.go derives from the open file
 // limit. admission.go paces the work of opening and closing connections, and setup.go defines which work that is.
 // idle.go, timers.go and traffic.go keep the cost of an idle connection small. proxyheader.go and proxyhttp.go
-// implement the PROXY protocol.
+// implement the PROXY protocol. allowance.go limits what is read for a slow client, and stall.go disconnects one as a
+// last resort.
 package socket

@@ -115,14 +115,14 @@ func TestOnlyDistantTimersAreRounded(t *testing.T) {
 }
 
 func TestIdleConnectionSendsWithoutAWriterAfterItsLastOneHasExited(t *testing.T) {
-	const takeMax = 300 * time.Millisecond
-	h := serve(t, Options{TakeMax: takeMax})
+	const interval = 50 * time.Millisecond
+	h := serve(t, Options{stallInterval: interval})
 	c := h.dial(t)
 	say(t, c, ".") // the tick's output starts a writer
 	hear(t, c, "tick")
 	s := (<-h.conns).w.(*socket)
 	awaitIdle(t, s)
-	time.Sleep(takeMax / looks)
+	time.Sleep(interval)
 	if n := s.now.TryWrite([]byte("x")); n != 1 {
 		t.Error("the writer's deadline is still in effect")
 	}

@@ -26,7 +26,7 @@ type Options struct {
 	Handshake time.Duration           // 10 s: until Wire.Ready
 	BytesMax  int                     // 1 MiB: owed by one connection before reading stops
 	OutMax    int                     // 4 MiB: unsent by one connection before reading stops
-	TakeMax   time.Duration           // after which a client ends that takes nothing of what it is sent; 0: never
+	TakeMax   time.Duration           // how long a client may leave OutMax unread, so that its heartbeats are not read; 0: no limit
 	Budget    *Budget                 // the node's; nil: one of its own
 	Work      front.Work              // the node's; nil: readers take no part in it
 	Clock     func() core.Now         // nil: the system's

@@ -12,6 +12,7 @@ type Output struct {
 	lent  []*core.Lent // where they lie; given back once all is sent
 	going []*core.Lent // the same of what was taken
 
+	taken  uint64        // bytes that Take has returned
 	mapped *mappedOutput // nil unless parts lie in mapped files
 	held   *outputMemory
 
@@ -43,7 +44,7 @@ func (o *Output) Sent(parts [][]byte) {
 	if m := o.tracked(); m != nil {
 		m.taken = m.release(m.taken)
 		m.releaseCommon(m.commonTaken)
-		m.progress, m.stalls = 0, 0
+		m.stall = stall{}
 	}
 	for _, l := range o.going {
 		l.Free()
@@ -63,6 +64,9 @@ func (o *Output) cut() {
 // Len gives the bytes that wait to be sent.
 func (o *Output) Len() int { return o.size + len(o.B) - o.from }
 
+// Position returns the number of bytes that were ever added. See Written.
+func (o *Output) Position() uint64 { return o.taken + uint64(o.Len()) }
+
 // outputKeepBytesMax is the largest buffer that an idle connection keeps.
 const outputKeepBytesMax = 64 << 10
 
@@ -71,6 +75,7 @@ const outputKeepBytesMax = 64 << 10
 func (o *Output) Take(into [][]byte, spare []byte) (parts [][]byte, memory []byte) {
 	o.EndMessage()
 	o.cut()
+	o.taken += uint64(o.size)
 	parts, memory = append(into, o.parts...), o.B
 	clear(o.parts)
 	if m := o.tracked(); m != nil {

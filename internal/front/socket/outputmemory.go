@@ -3,20 +3,12 @@ package socket
 import (
 	"time"
 
-	"trine/internal/core"
 	"trine/internal/util/memory"
 )
 
-const (
-	// countStep is the granularity with which a connection counts its buffers, so that small responses do not touch
-	// the shared account.
-	countStep = 8 << 10
-
-	// While memory for responses is low, a client is disconnected after stallChecks consecutive intervals in
-	// which it has read less than gatherLeast in total.
-	stallChecks   = 5
-	stallInterval = memory.StallTimeout / stallChecks
-)
+// countStep is the granularity with which a connection counts its buffers, so that small responses do not touch the
+// shared account.
+const countStep = 8 << 10
 
 // outputMemory is what an Output holds of the account. Most idle connections have none.
 type outputMemory struct {
@@ -26,11 +18,10 @@ type outputMemory struct {
 	commonTaken   int                  // how many of them precede the last Take
 
 	// Only a socket uses the other fields.
-	unsent   int // counted as memory.Responses in addition to the reservations
-	buffers  int // counted as memory.Connections
-	timer    *time.Timer
-	progress int // bytes sent since stalls was reset
-	stalls   int
+	unsent  int // counted as memory.Responses in addition to the reservations
+	buffers int // counted as memory.Connections
+	timer   *time.Timer
+	stall
 }
 
 // closedOutput marks an Output that sends nothing anymore. It is never modified.
@@ -46,21 +37,6 @@ func Account(w Wire) *memory.Account {
 
 // Account returns the node's memory account.
 func (c *socket) Account() *memory.Account { return c.s.o.Budget.account }
-
-// Backlogged reports whether w has unsent output while memory for responses is nearly exhausted. The connection should
-// then get no further messages until Conn.Drained, so that slow clients leave the rest to others. Call it with the lock
-// held.
-func Backlogged(w Wire) bool {
-	unsent := w.Out().Len()
-	if c, ok := w.(*socket); ok {
-		unsent += c.writing
-	}
-	return unsent > 0 && responsesExhausted(Account(w))
-}
-
-func responsesExhausted(a *memory.Account) bool {
-	return a.Available(memory.Responses) < a.Limit(memory.Responses)/8
-}
 
 // Attach takes over a reservation, and releases it when the bytes that are now in the Output are sent or discarded.
 func (o *Output) Attach(r *memory.Reservation) {
@@ -112,7 +88,7 @@ func (m *outputMemory) releaseAll() {
 	m.releaseCommon(len(m.common))
 }
 
-// The following methods must be called with the socket's lock held, except for checkStall.
+// The following methods must be called with the socket's lock held.
 
 // countOutput counts the unsent bytes that no reservation covers, and watches a client that holds any memory.
 func (c *socket) countOutput() {
@@ -162,42 +138,4 @@ func (c *socket) closeOutput() {
 	if c.writing == 0 {
 		c.parts, c.memory = nil, nil
 	}
-}
-
-// noteProgress records that the client has accepted n bytes of a write that is not complete yet.
-func (c *socket) noteProgress(n int) {
-	if m := c.out.tracked(); m != nil {
-		m.progress += n
-		if m.progress >= gatherLeast {
-			m.progress, m.stalls = 0, 0
-		}
-	}
-}
-
-// checkStall disconnects a client that does not read its responses while others need their memory.
-func (c *socket) checkStall() {
-	c.Lock()
-	defer c.Unlock()
-	m := c.out.tracked()
-	if m == nil {
-		return
-	}
-	held := m.unsent + m.attached
-	if held == 0 {
-		m.timer = nil
-		if m.buffers == 0 {
-			c.out.held = nil
-		}
-		return
-	}
-	m.stalls++
-	if m.stalls <= stallChecks || !c.Account().ResponsesScarce() {
-		m.timer.Reset(c.s.o.stallInterval)
-		return
-	}
-	err := &core.Error{Op: "send response", Name: c.info.Remote.String(), Kind: core.Unavailable,
-		Detail: "client stopped reading while memory for responses was low"}
-	c.s.o.Log.Warn("closed connection with unread responses", "front", c.s.o.Name, "bytes", held, "err", err)
-	c.end(err)
-	reset(c.nc)
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front/events"
 	"trine/internal/util/memory"
 )
 
@@ -37,7 +38,7 @@ func respond(c *socket, size, reserved int) {
 }
 
 func TestUnsentOutputCountsOnceUntilItIsSentOrDropped(t *testing.T) {
-	h := serve(t, Options{stallInterval: time.Millisecond})
+	h := serve(t, Options{stallInterval: time.Millisecond, Budget: NewBudget(4 * largeResponse)})
 	account := h.o.Budget.Account()
 	client, c := h.connect(t)
 	respond(c, largeResponse, largeResponse/2)
@@ -45,7 +46,7 @@ func TestUnsentOutputCountsOnceUntilItIsSentOrDropped(t *testing.T) {
 	if used := account.Used(memory.Responses); used != 2*largeResponse {
 		t.Errorf("%d bytes are counted, want %d", used, 2*largeResponse)
 	}
-	until(t, "the client has stalled while memory is plentiful", func() bool {
+	until(t, "the client has stalled while no other work waits for its memory", func() bool {
 		c.Lock()
 		defer c.Unlock()
 		return c.out.held.stalls > 2*stallChecks
@@ -66,7 +67,8 @@ func TestStalledClientIsDisconnectedWhenMemoryIsExhausted(t *testing.T) {
 	for name, config := range map[string]*tls.Config{"plain": nil, "TLS": selfSigned(t)} {
 		t.Run(name, func(t *testing.T) {
 			budget := NewBudget(largeResponse)
-			h := serve(t, Options{TLS: config, Budget: budget, stallInterval: 5 * time.Millisecond, Log: slog.New(slog.DiscardHandler)})
+			h := serve(t, Options{TLS: config, Budget: budget, stallInterval: 5 * time.Millisecond, Log: slog.New(slog.DiscardHandler),
+				Events: events.NewEvents(func() core.Stamp { return 1 })})
 			small, _ := h.connect(t)
 			_, stalled := h.connect(t)
 			respond(stalled, largeResponse, largeResponse)
@@ -75,6 +77,12 @@ func TestStalledClientIsDisconnectedWhenMemoryIsExhausted(t *testing.T) {
 			err := <-h.closed
 			if core.KindOf(err) != core.Unavailable {
 				t.Errorf("the stalled client was closed with %v", err)
+			}
+			if all := h.o.Events.Since(0, events.EventRefused); len(all) != 1 || all[0].Client != stalled.info.Remote.String() {
+				t.Errorf("got the events %v, want one for %v", all, stalled.info.Remote)
+			}
+			if written := Written(stalled); written <= uint64(len("hi")) || written >= largeResponse {
+				t.Errorf("%d bytes count as written, want a part of the response", written)
 			}
 			say(t, small, "hi")
 			hear(t, small, "hi")

@@ -31,21 +31,16 @@ func (s *slow) SetWriteDeadline(time.Time) error { return nil }
 func TestAClientMayReadAsSlowlyAsItLikes(t *testing.T) {
 	parts := [][]byte{[]byte("one "), []byte("two "), []byte("three")}
 	client := &slow{each: 3}
-	c := &socket{s: &Server{o: Options{TakeMax: time.Minute}}, nc: client}
+	c := &socket{s: &Server{o: Options{}}, nc: client}
 	if err := c.send(parts); err != nil || client.got.String() != "one two three" {
 		t.Errorf("%q, %v", client.got.String(), err)
 	}
-	client.each, c.s.o.TakeMax = 0, 20*time.Millisecond
-	if err := c.send([][]byte{[]byte("more")}); !errors.Is(err, errUntaken) {
-		t.Errorf("who takes nothing: %v", err)
-	}
 }
 
-// TestAClientThatReadsNothingEnds though it goes on to speak.
-func TestAClientThatReadsNothingEnds(t *testing.T) {
+func TestStalledClientIsDisconnectedIfItsHeartbeatsCannotBeRead(t *testing.T) {
 	for name, o := range map[string]Options{"plain": {}, "TLS": {TLS: selfSigned(t)}} {
 		t.Run(name, func(t *testing.T) {
-			o.TakeMax, o.OutMax = 50*time.Millisecond, 64<<20
+			o.TakeMax, o.stallInterval = 50*time.Millisecond, 5*time.Millisecond
 			h := serve(t, o)
 			c := h.dial(t)
 			if o.TLS != nil {

@@ -3,7 +3,6 @@ package socket
 import (
 	"container/list"
 	"crypto/tls"
-	"errors"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -245,11 +244,11 @@ func (c *socket) write() (idle bool) {
 			err = c.send(c.parts)
 			c.Lock()
 		}
-		if errors.Is(err, errUntaken) {
-			c.end(err)
-			reset(c.nc)
-		}
 		if err != nil {
+			for _, rest := range c.parts {
+				c.writing -= len(rest)
+			}
+			c.sent += uint64(c.writing)
 			c.unsent, c.writing = err, 0 // a deadline bounds how long the reader goes on
 			break
 		}

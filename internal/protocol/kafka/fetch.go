@@ -111,7 +111,7 @@ func (f *fetching) begin(unsure error) {
 	c := f.r.c
 	read := core.Read{Parts: make([]core.ReadPart, 0, len(f.parts)), Stable: f.ask.Stable,
 		Here: true, Borrow: true, Polling: true, Copy: f.ask.Rack != "", // it may have been sent to this copy
-		BytesMin: int(max(f.ask.BytesMin, 0)), BytesMax: int(min(max(f.ask.BytesMax, 0), fetchBytesMax)),
+		BytesMin: int(max(f.ask.BytesMin, 0)), BytesMax: c.fetchLimit(f.ask.BytesMin, max(f.ask.BytesMax, 0)),
 		Wait: core.Time(max(f.ask.WaitMs, 0)) * core.Millisecond}
 	read.Map = f.r.version >= batchesFrom && socket.AcceptsMapped(c.w)
 	var nodes []core.NodeInfo

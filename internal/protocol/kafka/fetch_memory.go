@@ -66,3 +66,9 @@ func (c *Conn) keepResponse(size int) {
 	}
 	c.response.Resize(size)
 }
+
+// fetchLimit returns how much to read for a fetch with the given fetch.min.bytes and fetch.max.bytes.
+func (c *Conn) fetchLimit(minBytes, maxBytes int32) int {
+	// A response ends before the first batch that does not fit, so it needs room beyond minBytes to reach it.
+	return min(int(maxBytes), fetchBytesMax, max(socket.ResponseAllowance(c.w), 2*int(minBytes)))
+}

@@ -159,7 +159,7 @@ func (c *Conn) shareWork(a *shareAnswer, q *kmsg.ShareFetchRequest, places []sha
 		end()
 	})
 	f := &sharegroup.Fetch{Group: name, Member: id, Records: int(q.MaxRecords), Exact: q.ShareAcquireMode == 1,
-		Split: int(q.BatchSize), BytesMin: int(q.MinBytes), BytesMax: int(min(q.MaxBytes, fetchBytesMax)),
+		Split: int(q.BatchSize), BytesMin: int(q.MinBytes), BytesMax: c.fetchLimit(q.MinBytes, q.MaxBytes),
 		Wait: core.Time(max(q.MaxWaitMillis, 0)) * core.Millisecond, Convert: c.convertShared,
 		Discard: func() { c.later(c.response.Release) }}
 	for _, p := range places {

@@ -195,6 +195,7 @@ func (p *pull) read(now core.Now) {
 		p.c.At(now.Mono+pullRetry, p.read)
 		return
 	}
+	p.bytes = min(p.bytes, socket.ResponseAllowance(p.c.W))
 	a, ok := p.c.ahead.Take(now.Mono, s.ID, p.from)
 	if ok {
 		p.reserved, ok = p.c.f.o.Account.TryReserve(memory.Responses, convert.Cost(p.bytes, a))

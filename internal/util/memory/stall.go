@@ -3,6 +3,8 @@ package memory
 import (
 	"sync"
 	"time"
+
+	"trine/internal/util/uptime"
 )
 
 // StallTimeout is how long a client that makes no progress may keep memory that others need.
@@ -37,9 +39,24 @@ func WatchStall(timeout time.Duration, scarce func() bool, abort func()) (stop f
 	}
 }
 
-// ResponsesScarce reports whether clients that do not read their responses should be disconnected.
-func (a *Account) ResponsesScarce() bool {
-	// Deliveries from other nodes stop at their share of the limit, without waiting in the account.
-	limit := a.Limit(Responses)
-	return a.Available(Responses) < limit/8 || a.Used(Responses) >= int64(limit/2)
+// starvedFor is how long a call to ReportStarved has an effect.
+const starvedFor = 500 * time.Millisecond
+
+// ReportStarved records that work outside of the account's queues is waiting for the memory of Responses. Repeat the
+// call several times per second while it waits.
+func (a *Account) ReportStarved() {
+	if a != nil {
+		a.starvedAt.Store(new(uptime.Now()))
+	}
+}
+
+// ResponsesAwaited reports whether other work is waiting for the memory of unread responses. Only then may their
+// clients be disconnected.
+func (a *Account) ResponsesAwaited() bool {
+	if a == nil {
+		return false
+	}
+	at := a.starvedAt.Load()
+	// Small responses never wait. Beyond twice the limit, they take the memory of other uses, which then wait instead.
+	return a.Waiting(Responses) > 0 || at != nil && uptime.Since(*at) < starvedFor || a.Used(Responses) > 2*int64(a.Limit(Responses))
 }

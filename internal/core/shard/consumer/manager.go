@@ -206,6 +206,9 @@ func (m *Manager) Receive(from *peers.Peer, msg *core.Lends) {
 		r.AwaitLease()
 		return
 	}
+	if msg.Starved {
+		m.ReadMemory.ReportStarved()
+	}
 	for _, a := range msg.Active {
 		m.Activated(from.Node, msg.Epoch, a)
 	}

@@ -80,6 +80,9 @@ type term struct {
 	wakeAt, warnedAt core.Time
 	suspended        bool
 	postponed        bool // the queue's bulk work waits for a later step
+
+	watchingStarvation bool // the timer of watchStarvation is pending
+	progressed         bool // a message was sent since that timer was set
 }
 
 // unappliedBatch is a batch that the leader has appended, and that the queue has not applied yet.

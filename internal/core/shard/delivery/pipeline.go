@@ -204,7 +204,9 @@ func (d *Dispatcher) pump(r *Replica) {
 	} else {
 		t.pending = slices.Delete(t.pending, 0, n)
 	}
-	if !stopped {
+	if stopped {
+		d.watchStarvation(r)
+	} else {
 		t.releaseNext()
 	}
 	t.source.Trim()
@@ -316,7 +318,13 @@ func (t *term) Upcoming(missing core.Offset) []core.Offset {
 
 // Discard implements records.Deliveries.
 func (t *term) Discard(from, end core.Offset) {
-	lost := func(x item) bool { return x.kind <= forwardItem && from <= x.Offset && x.Offset < end }
+	lost := func(x item) bool {
+		if x.kind > forwardItem || x.Offset < from || x.Offset >= end {
+			return false
+		}
+		t.unassign(&x)
+		return true
+	}
 	t.pending, t.deferred.items = slices.DeleteFunc(t.pending, lost), slices.DeleteFunc(t.deferred.items, lost)
 }
 

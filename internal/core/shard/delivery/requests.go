@@ -70,10 +70,10 @@ func (d *Dispatcher) Attach(m *core.AttachAsk, node core.NodeID) (core.Attached,
 func (d *Dispatcher) Credit(m *core.CreditAsk) {
 	if r, err := d.active("consume", m.Stream); err == nil {
 		who := core.Consumer{Incarnation: m.Incarnation, ID: m.Consumer}
-		r.Queue.Credit(who, &m.Credit)
 		if w := r.term.windows[who]; w != nil {
 			w.credit(&m.Credit)
 		}
+		r.Queue.Credit(who, &m.Credit)
 		r.Mark()
 	}
 }

@@ -12,6 +12,8 @@ const exactCreditVersion = 15
 // and released when the consumer returns its byte credit. The leader thus also protects the consumer's node.
 // The first readmem.ShortBytes need no reservation.
 type window struct {
+	pacing
+	peer   core.NodeID // the consumer's node, or 0 for this one
 	memory readmem.Reservation
 	sent   int  // bytes whose credit has not returned
 	next   int  // of the message that waits for memory or for the disk
@@ -36,13 +38,19 @@ func (d *Dispatcher) openWindow(t *term, m *core.AttachAsk, node core.NodeID) {
 	if t.windows == nil {
 		t.windows = map[core.Consumer]*window{}
 	}
-	t.windows[who] = &window{memory: d.ReadMemory.Open(pool), aside: m.Aside,
+	w := &window{peer: pool.Peer, memory: d.ReadMemory.Open(pool), aside: m.Aside,
 		untracked: pool.Peer != 0 && m.Aside && d.Meta.Version < exactCreditVersion}
+	t.windows[who] = w
+	if !m.Aside {
+		w.dispatcher = d
+		t.replica.Queue.SetPacer(who, w)
+	}
 }
 
 func (t *term) closeWindow(who core.Consumer) {
 	if w := t.windows[who]; w != nil {
 		w.memory.Release()
+		w.stopPacing()
 		delete(t.windows, who)
 	}
 }
@@ -52,6 +60,7 @@ func (t *term) abandonWindows() {
 	for who, w := range t.windows {
 		if !t.replica.Queue.Has(who) {
 			w.memory.Release()
+			w.stopPacing()
 			w.sent, w.untracked, w.abandoned = 0, true, true
 		}
 	}
@@ -59,10 +68,13 @@ func (t *term) abandonWindows() {
 
 // credit releases the memory of the messages that have left the consumer's node.
 func (w *window) credit(c *core.Credit) {
-	w.sent = int(max(int64(w.sent)-max(c.Bytes, 0), 0))
+	refunded := int(min(max(c.Bytes, 0), int64(w.sent)))
+	w.sent -= refunded
+	w.pace(refunded)
 	// A consumer that takes a batch keeps all of it until its end, so it would wait for its own memory.
 	if c.Stop || w.aside && c.Messages > 1 {
 		w.sent, w.untracked = 0, true
+		w.stopPacing()
 	}
 	w.memory.Shrink(w.needed())
 }
@@ -99,7 +111,9 @@ func (t *term) take(x *item, rec *core.Record) takeResult {
 	} else if w.untracked {
 		t.releaseNext()
 	} else {
-		w.sent, w.next = w.sent+w.next, 0
+		w.sent, w.next, w.assigned = w.sent+w.next, 0, w.assigned-x.Paced
+		t.progressed = true
+		w.unshare(rec)
 	}
 	return result
 }

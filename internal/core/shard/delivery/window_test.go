@@ -90,6 +90,7 @@ func TestMemoryOfAConsumerIsReleasedHoweverItEnds(t *testing.T) {
 		end(f)
 		f.Advance(readmem.PollInterval)
 		equal(t, name, memory.Total(), 0)
+		equal(t, name+": assigned", memory.Assigned, 0)
 	}
 }
 

@@ -18,6 +18,8 @@ const (
 	ShortBytes = 64 << 10
 	// PollInterval is how often waiting reservations are retried. Sockets and other shards free memory without an event.
 	PollInterval = 2 * core.Millisecond
+	// StarvedAfter is how long a reservation waits until that is reported, and the interval between such reports.
+	StarvedAfter = 200 * core.Millisecond
 )
 
 // Kind is the purpose of a pool.
@@ -44,6 +46,11 @@ type Account interface {
 	Release(p Pool, n int)
 	// ReadBytesMax returns the limit for one read, apart from its first batch.
 	ReadBytesMax() int
+	// Assign counts n more bytes, or fewer if n is negative, that queues have assigned to the consumers of a peer, or
+	// of this node if peer is 0. It returns the arguments for core.Allowance.
+	Assign(peer core.NodeID, n int) (used, limit int)
+	// ReportStarved records that work is waiting for the memory that this node's clients occupy.
+	ReportStarved()
 }
 
 // Gate makes the reservations of one shard. A nil Gate grants all of them.
@@ -51,12 +58,15 @@ type Gate struct {
 	loop    *step.Loop
 	account Account
 	queues  []*waitQueue
-	polling bool
+
+	polling     bool
+	scheduledAt core.Time // of the pending poll
 }
 
 type waitQueue struct {
 	pool    Pool
 	waiters list.List // of *waiter, oldest first
+	waited  core.Time // since the last grant or report
 }
 
 type waiter struct {
@@ -81,6 +91,21 @@ func (g *Gate) ReadBytesMax() int {
 	return g.account.ReadBytesMax()
 }
 
+// Assign calls Account.Assign.
+func (g *Gate) Assign(peer core.NodeID, n int) (used, limit int) {
+	if g == nil {
+		return 0, math.MaxInt
+	}
+	return g.account.Assign(peer, n)
+}
+
+// ReportStarved calls Account.ReportStarved.
+func (g *Gate) ReportStarved() {
+	if g != nil {
+		g.account.ReportStarved()
+	}
+}
+
 // Open returns an empty reservation.
 func (g *Gate) Open(p Pool) Reservation { return Reservation{gate: g, pool: p} }
 
@@ -97,7 +122,7 @@ func (g *Gate) queue(p Pool) *waitQueue {
 
 func (g *Gate) schedule() {
 	if !g.polling {
-		g.polling = true
+		g.polling, g.scheduledAt = true, g.loop.Now.Mono
 		g.loop.After(PollInterval, g.poll)
 	}
 }
@@ -105,17 +130,28 @@ func (g *Gate) schedule() {
 // poll grants the waiting reservations that fit.
 func (g *Gate) poll() {
 	g.polling = false
+	elapsed := g.loop.Now.Mono - g.scheduledAt
 	for _, q := range slices.Clone(g.queues) {
 		for n := q.waiters.Len(); n > 0 && q.waiters.Len() > 0; n-- { // a callback can wait again
 			w := q.waiters.Front().Value.(*waiter)
 			reserved := w.reservation.Grow(w.bytes)
 			if !reserved {
-				g.schedule()
+				g.keepWaiting(q, elapsed)
 				break
 			}
+			q.waited = 0
 			w.granted()
 		}
 	}
+}
+
+func (g *Gate) keepWaiting(q *waitQueue, elapsed core.Time) {
+	q.waited += elapsed
+	if q.waited >= StarvedAfter && q.pool.Peer == 0 {
+		q.waited = 0
+		g.account.ReportStarved()
+	}
+	g.schedule()
 }
 
 // Reservation is a number of bytes in a pool. It must not be copied after its first use.

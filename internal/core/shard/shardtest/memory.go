@@ -9,11 +9,14 @@ import (
 type Memory struct {
 	Limit int
 	Used  map[readmem.Pool]int
+
+	Assigned, AssignLimit int // the results of Assign, for all peers
+	Starved               int // calls of ReportStarved
 }
 
 // LimitMemory returns an account, and a gate for it.
 func (n *Node) LimitMemory(limit int) (*Memory, *readmem.Gate) {
-	m := &Memory{Limit: limit, Used: map[readmem.Pool]int{}}
+	m := &Memory{Limit: limit, AssignLimit: 1 << 30, Used: map[readmem.Pool]int{}}
 	return m, readmem.NewGate(n.Loop, m)
 }
 
@@ -31,6 +34,15 @@ func (m *Memory) Release(p readmem.Pool, n int) { m.Used[p] -= n }
 
 // ReadBytesMax implements readmem.Account.
 func (m *Memory) ReadBytesMax() int { return 4 << 20 }
+
+// Assign implements readmem.Account.
+func (m *Memory) Assign(_ core.NodeID, n int) (used, limit int) {
+	m.Assigned += n
+	return m.Assigned, m.AssignLimit
+}
+
+// ReportStarved implements readmem.Account.
+func (m *Memory) ReportStarved() { m.Starved++ }
 
 // Total returns the bytes of all pools.
 func (m *Memory) Total() (bytes int) {

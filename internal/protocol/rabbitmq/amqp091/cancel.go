@@ -53,8 +53,7 @@ func (cs *consumer) releaseWaiting() {
 	cs.waiting = nil
 }
 
-// deliverRest detaches a consumer that acknowledges nothing. What its queue has lent it by then is
-// nobody else's, and is delivered before cancel-ok.
+// deliverRest detaches a consumer that acknowledges nothing. The messages that have reached this node precede cancel-ok.
 func (ch *channel) deliverRest(cs *consumer, done func()) {
 	cs.DetachAfterDelivery(func() {
 		for i := 0; i < len(cs.waiting) && ch.Active(); i++ {
@@ -62,6 +61,5 @@ func (ch *channel) deliverRest(cs *consumer, done func()) {
 		}
 		cs.waiting = nil
 		ch.drop(cs)
-		done()
-	})
+	}, done)
 }

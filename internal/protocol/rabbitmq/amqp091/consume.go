@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/declare"
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/model"
@@ -119,7 +120,7 @@ func (ch *channel) attach(m *wire.BasicConsume, q *model.Queue) *consumer {
 		cs.window = -1 // any number: no settlement gives credit back
 	}
 	options := cs.options()
-	options.Attach = core.Attach{Messages: cs.window, Renew: true, Settled: !cs.holds(), Exclusive: m.Exclusive,
+	options.Attach = core.Attach{Messages: cs.window, Renew: true, Exclusive: m.Exclusive,
 		Priority: int32(m.Arguments.Int("x-priority", 0)), Tag: cs.tag}
 	options.Arguments, options.CancelOnFailover = m.Arguments, m.Arguments.Bool("x-cancel-on-ha-failover")
 	if cs.holds() {
@@ -143,7 +144,7 @@ func (ch *channel) consumeOk(cs *consumer, noWait bool, err error) bool {
 	return cs.attached
 }
 
-// holds says whether what the queue lends to a consumer is its own until it is settled.
+// holds reports whether a prefetch count applies to the consumer.
 func (cs *consumer) holds() bool { return !cs.noAck || cs.rationed }
 
 // drop removes a consumer from the channel, which frees its tag.
@@ -212,13 +213,15 @@ func (ch *channel) deliver(cs *consumer, l *core.Lend) {
 		ch.handOut(delivery{Tag: ch.lastTag, By: cs, Offset: l.Offset, Counted: true})
 		ch.outstanding++
 	} else if cs.rationed {
-		cs.Settle(l.Offset, core.Accept)
 		cs.held--
 	}
 	o := c.w.Out()
 	o.B = wire.AppendDeliver(o.B, ch.id, cs.tag, ch.lastTag, l.Again, m.Exchange, m.Key)
 	c.content(ch.id, cs.WithCounters(m.Props, l), m.Body)
 	cs.Delivered(l)
+	if cs.noAck {
+		cs.AcceptWhenWritten(l.Offset)
+	}
 }
 
 // shareBytesMin is the size from which a body is sent without being copied.
@@ -235,7 +238,7 @@ func (c *conn) content(channel uint16, p wire.Properties, body []byte) {
 	for part := c.frameMax - wire.FrameOverhead; len(body) > 0; {
 		n := min(part, len(body))
 		o.B = wire.AppendBodyHead(o.B, channel, n)
-		o.Share(body[:n])
+		socket.ShareBody(c.w, body[:n])
 		o.B = append(o.B, wire.FrameEnd)
 		body = body[n:]
 	}

@@ -57,7 +57,7 @@ func (ch *channel) getFrom(q *model.Queue, noAck bool) {
 	}
 	cs := &consumer{ch: ch, noAck: noAck}
 	options := cs.options()
-	options.Attach = core.Attach{Settled: noAck, Aside: true}
+	options.Attach = core.Attach{Aside: true}
 	if ch.c.getBatch > 0 {
 		options.Attach.Bytes = bulk.LargeBatchBytes
 	}
@@ -139,4 +139,7 @@ func (ch *channel) sendGetOk(cs *consumer, l *core.Lend, ready int64) {
 		RoutingKey: m.Key, Messages: uint32(ready)})
 	c.content(ch.id, cs.WithCounters(m.Props, l), m.Body)
 	cs.Delivered(l)
+	if cs.noAck {
+		cs.AcceptWhenWritten(l.Offset)
+	}
 }

@@ -32,7 +32,21 @@ func (c *client) says(ms ...wire.Method) string {
 		b = wire.AppendMethod(b, 1, m)
 	}
 	c.feed(b)
-	return methods(c.t, c.said())
+	return c.readAll()
+}
+
+// readAll takes the output as a socket does, and returns the names of its methods.
+func (c *client) readAll() string {
+	c.t.Helper()
+	var all []byte
+	for b := c.said(); len(b) > 0; b = c.said() {
+		all = append(all, b...)
+		c.Lock()
+		c.conn.Drained(c.b.Now())
+		c.Unlock()
+		c.rest()
+	}
+	return methods(c.t, all)
 }
 
 // publishes sends a message to a queue, with an expiration unless that is "".
@@ -44,7 +58,7 @@ func (c *client) publishes(queue, expiration string) string {
 	}
 	b := wire.AppendMethod(nil, 1, &wire.BasicPublish{RoutingKey: []byte(queue)})
 	c.feed(wire.AppendContent(b, 1, f.Append(nil), []byte("body"), 131072))
-	return methods(c.t, c.said())
+	return c.readAll()
 }
 
 // passes lets time pass.

@@ -2,6 +2,7 @@ package amqp10
 
 import (
 	"trine/internal/core"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/amqp10/wire"
 	"trine/internal/util/memory"
 )
@@ -46,7 +47,8 @@ func (c *conn) checkClosedWindows(now core.Time) core.Time {
 		c.windowCheckAt = now + closedWindowTimeout
 		// The flow that opens the window may be unread while the connection is throttled.
 		stalled := s.peerWindow == 0 && now-s.transferredAt >= closedWindowTimeout && !c.Throttled()
-		if stalled && account.Used(memory.Responses) >= int64(account.Limit(memory.Responses)/2) {
+		if stalled && account.ResponsesAwaited() {
+			socket.ReportStalled(c.wire)
 			s.fail(wire.Errorf(wire.ResourceLimitExceeded, "incoming window stayed closed while memory for deliveries was low"))
 		}
 	}

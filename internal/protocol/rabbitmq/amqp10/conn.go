@@ -269,7 +269,6 @@ func (c *conn) SetPace(now core.Now, p socket.Pace) {
 // Drained implements socket.Conn.
 func (c *conn) Drained(now core.Now) {
 	c.lastSent = now.Mono
-	c.encoder.Release()
 	c.Client.Drained(now)
 	if len(c.scheduled) > 0 {
 		c.finishTurn()

@@ -143,7 +143,7 @@ func TestUnavailableStreamIsRefusedWithTheTextThatClientsRetry(t *testing.T) {
 		"stream queue 'log' in vhost '/' does not have a running replica on the local node")
 }
 
-func TestSessionWithAClosedWindowEndsOnlyWhileMemoryIsLow(t *testing.T) {
+func TestSessionWithAClosedWindowEndsOnlyWhileOthersWaitForMemory(t *testing.T) {
 	for name, frameMax := range map[string]int{"unfinished delivery": 512, "held message": 1 << 20} {
 		d, _ := pairedDriver(t)
 		account, message := d.broker.Budget().Account(), settledTransfer(0, data(strings.Repeat("x", 100<<10)))
@@ -151,13 +151,21 @@ func TestSessionWithAClosedWindowEndsOnlyWhileMemoryIsLow(t *testing.T) {
 		d.feed(frames(senderTo(0, "q")))
 		d.feed(bytes.Repeat(message, 2))
 		d.feed(frames(receiverFrom(1, "/queues/q"), &wire.Flow{IncomingWindow: 1, Handle: wire.Some(1), LinkCredit: wire.Some(2)}))
-		for _, others := range []int{0, account.Limit(memory.Responses)} {
+		others := account.Limit(memory.Responses) * 3 / 4
+		for _, waiting := range []bool{false, true} {
 			account.Add(memory.Responses, others)
+			if waiting {
+				overdraft, _ := account.TryReserve(memory.Responses, others)
+				waiter := account.Wait(memory.Responses, others, others, func(memory.Reservation) {})
+				d.advance(closedWindowTimeout)
+				waiter.Cancel()
+				overdraft.Release()
+			}
 			d.advance(closedWindowTimeout)
 			account.Add(memory.Responses, -others)
 			ended, kept := strings.Contains(d.output(), "window stayed closed"), account.Used(memory.Responses)
-			if ended != (others > 0) || ended != (kept == 0) {
-				t.Errorf("%s beside %d bytes: ended is %v, and %d bytes are kept", name, others, ended, kept)
+			if ended != waiting || ended != (kept == 0) {
+				t.Errorf("%s, others waiting %v: ended is %v, and %d bytes are kept", name, waiting, ended, kept)
 			}
 		}
 	}

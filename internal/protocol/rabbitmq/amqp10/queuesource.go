@@ -102,8 +102,12 @@ func (q *queueSource) deliver(m *core.Lend) {
 		return
 	}
 	q.consumer.Delivered(m)
-	if l.settled { // only now, so that a message that was never sent is not lost
-		q.consumer.Settle(m.Offset, core.Accept)
+	if l.settled {
+		if offset := m.Offset; l.sending() {
+			s.unfinished.finished = func() { q.consumer.AcceptWhenWritten(offset) }
+		} else {
+			q.consumer.AcceptWhenWritten(offset)
+		}
 		return
 	}
 	now := s.conn.EventTime()
@@ -192,7 +196,7 @@ func (q *queueSource) report() {
 // updateCredit starts a round or grants credit, if either is needed. The queue gets no more while the link is blocked.
 func (q *queueSource) updateCredit() {
 	l, want := q.link, q.wanted()
-	blocked := len(q.held) > 0 || !l.session.canSend()
+	blocked := len(q.held) > 0 || !l.session.canSend() || l.session.conn.OutputFull()
 	switch {
 	case want < q.granted || l.requested && (!blocked || want == 0):
 		q.startRound(want, !blocked)

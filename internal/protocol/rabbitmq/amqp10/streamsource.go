@@ -105,7 +105,7 @@ func (src *streamSource) serve() {
 		l.answer(int64(src.end-position), encoding.Value{})
 	}
 	switch {
-	case !s.canSend():
+	case !s.canSend() || s.conn.OutputFull():
 		l.schedule()
 	case l.credit > 0 && !(src.browsing && caughtUp):
 		src.consumer.Read()
@@ -115,7 +115,7 @@ func (src *streamSource) serve() {
 func (src *streamSource) deliver() (err *wire.Error) {
 	l, s := src.link, src.link.session
 	entries, n := src.consumer.Entries(), 0
-	for ; n < len(entries) && l.credit > 0 && s.canSend(); n++ {
+	for ; n < len(entries) && l.credit > 0 && s.canSend() && !s.conn.OutputFull(); n++ {
 		e := &entries[n]
 		s.conn.encoder.LoadFromBatch(e.Batch, &e.Record, l.queue.Name)
 		if err = l.sendLoaded(&message.Delivery{HasOffset: !src.browsing, Offset: e.Offset}); err != nil {

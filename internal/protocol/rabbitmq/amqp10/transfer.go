@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"encoding/binary"
 
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/amqp10/wire"
 	"trine/internal/protocol/rabbitmq/message"
+	"trine/internal/protocol/rabbitmq/model"
 )
 
 // shareBytesMin is the size from which a part of a message is sent without being copied.
@@ -22,18 +24,20 @@ type unfinishedDelivery struct {
 	id   uint32
 	rest payload
 
-	counted int // as memory.Responses
+	finished func() // called when the last frame is in the output; may be nil
+	counted  int    // as memory.Responses
 }
 
 // canSend reports whether the session can start another delivery. A client that has sent close would drop it.
 func (s *session) canSend() bool {
-	return s.peerWindow > 0 && s.unfinished.link == nil && s.conn.state == opened && !s.conn.OutputFull()
+	return s.peerWindow > 0 && s.unfinished.link == nil && s.conn.state == opened && s.conn.wire.Out().Len() < model.WindowBytes
 }
 
 // sendLoaded sends the message that the connection's encoder has loaded. See send.
 func (l *outgoingLink) sendLoaded(d *message.Delivery) *wire.Error {
 	c := l.session.conn
 	head, value, footer := c.encoder.Parts(c.scratch[:0], d)
+	c.encoder.Release()
 	if cap(head) <= retainedBytesMax {
 		c.scratch = head
 	}
@@ -76,7 +80,7 @@ func (s *session) continueDelivery() {
 		for i := range d.rest {
 			n := min(size, len(d.rest[i]))
 			if part := d.rest[i][:n]; i > 0 && n >= shareBytesMin {
-				out.Share(part)
+				socket.ShareBody(s.conn.wire, part)
 			} else {
 				out.B = append(out.B, part...)
 			}
@@ -86,6 +90,9 @@ func (s *session) continueDelivery() {
 		s.peerWindow--
 		s.transferredAt = s.conn.EventTime()
 		if !t.More {
+			if d.finished != nil {
+				d.finished()
+			}
 			s.dropUnfinished()
 		}
 	}

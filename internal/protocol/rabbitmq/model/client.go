@@ -81,6 +81,7 @@ type Client struct {
 
 	transactionMemory transactionMemory
 	refunds           refunds
+	unwritten         unwritten
 	bufferCheckAt     core.Time // or 0
 	batch             batch
 	pipeline          pipeline
@@ -179,7 +180,7 @@ func Earlier(a, b core.Time) core.Time {
 // Drained implements socket.Conn. It lets consumers continue after the output was written to the socket.
 func (c *Client) Drained(now core.Now) {
 	c.eventTime = now.Mono
-	c.refunds.unsent = c.wire.Out().Len()
+	c.completeWritten(false)
 	c.refund(false)
 	c.notifyReaders()
 	c.Flush()
@@ -249,6 +250,7 @@ func (c *Client) Closed(_ core.Now, err error) {
 	if c.vhost != "" && !c.local() {
 		c.broker.churn.ConnectionsClosed.Add(1)
 	}
+	c.OutputClosed()
 	c.Close(nil)
 	c.orphanAppends()
 	c.orphanParked()

@@ -70,6 +70,9 @@ type Consumer struct {
 	cursor     *cursor // of a stream, after Seek
 	keptBytes  int     // its share of Client.keptBytes
 
+	unwritten  int32 // its entries in Client.unwritten
+	unaccepted int32 // its pending calls of AcceptWhenWritten
+
 	verdicts  []core.Verdict // not flushed yet
 	mergeable bool           // the last verdict has nothing but an outcome
 	refund    refundState
@@ -179,16 +182,20 @@ func (cs *Consumer) Delivered(l *core.Lend) {
 	}
 	// Take returns the credit for small messages. The queue does not count batches, which have a limit in bytes.
 	if a := &cs.opts.Attach; !a.Aside || a.Bytes == 0 && len(l.Record.Value) > memory.Small {
-		c.scheduleRefund(cs, len(l.Record.Value))
+		cs.buffer.remove(len(l.Record.Value))
+		d := cs.trackDelivery()
+		d.refund, d.bytes = true, d.bytes+len(l.Record.Value)
 	}
 }
 
 // Skipped replaces Delivered for a message of OnMessage that is settled without being sent to the client.
-func (cs *Consumer) Skipped(l *core.Lend) { cs.channel.client.scheduleRefund(cs, len(l.Record.Value)) }
+func (cs *Consumer) Skipped(l *core.Lend) {
+	cs.buffer.remove(len(l.Record.Value))
+	cs.channel.client.scheduleRefund(cs, len(l.Record.Value))
+}
 
 // CountDelivered counts deliveries for which neither Delivered nor Advance is called.
 func (cs *Consumer) CountDelivered(messages, size int) {
-	cs.channel.client.refunds.unsent += size
 	cs.traffic.Messages += uint64(messages)
 	cs.traffic.Bytes += uint64(size)
 	count := topology.Delivered
@@ -250,6 +257,14 @@ func (cs *Consumer) detach(graceful bool, done func()) {
 		finish()
 		return
 	}
+	if cs.unaccepted > 0 && cs.opts.NoAck {
+		cs.detachWhenWritten()
+		finish()
+		return
+	}
+	// A consumer that also has unacknowledged messages cannot wait, or its successor would receive them out of order.
+	cs.acceptUnwritten()
+	graceful = graceful || cs.opts.NoAck
 	if !graceful && cs.opts.Unacknowledged != nil && cs.channel.client.broker.core.Cluster().Version() >= core.QueueTrackingVersion {
 		cs.returnUnacknowledged()
 		graceful = true
@@ -271,12 +286,20 @@ func (cs *Consumer) returnUnacknowledged() {
 	}
 }
 
-// DetachAfterDelivery is like Detach, but passes the messages in transit to OnMessage before it calls done. Use it
-// with Attach.Settled, because the queue has already removed those messages.
-func (cs *Consumer) DetachAfterDelivery(done func()) {
-	cs.detachFromQueue(false, func() {
-		done()
-		cs.remove()
+// DetachAfterDelivery is like Detach, but first passes the messages that have reached this node to OnMessage, so that
+// they are not marked as redelivered. It then calls last, which may be nil and can still deliver buffered messages.
+func (cs *Consumer) DetachAfterDelivery(last, done func()) {
+	c := cs.channel.client
+	c.Flush()
+	cs.credit(core.Credit{Bytes: -unlimitedBytes})
+	// No consumer has the ID 0, so this call only waits for the queue's event loop.
+	c.broker.core.Queue().Detach(cs.Queue.Stream.ID, 0, func(error) {
+		c.locked(func() {
+			if last != nil {
+				last()
+			}
+			cs.Detach(done)
+		})()
 	})
 }
 
@@ -345,10 +368,10 @@ func (h *holder) Lent(lends []core.Lend) {
 	for i := range lends {
 		l := &lends[i]
 		if cs == nil || cs.ID != l.Consumer {
-			cs = c.consumers[l.Consumer]
+			cs = cmp.Or(c.consumers[l.Consumer], c.unwritten.leaving[l.Consumer])
 		}
 		switch {
-		case cs == nil || cs.detached: // the queue requeues the message
+		case cs == nil || cs.detached && !cs.stopped: // the queue requeues the message
 		case cs.stopped:
 			cs.Settle(l.Offset, core.Release)
 		default:

@@ -18,6 +18,7 @@ func TestConsumerReceivesWhatItsCreditAllows(t *testing.T) {
 		c.call(func() { cs.SetPaused(true); cs.AddCredit(1, false) }, "active false")
 		c.call(func() { cs.SetPaused(false) }, "active true", "b")
 		c.call(func() { cs.AddCredit(1, true) }, "c", "drained 2")
+		c.event(func() { c.Drained(c.Now()) })
 		f.calls("")
 		c.call(func() { cs.Drain(0, false); cs.Drain(0, true) }, "drained 2", "drained 2")
 		f.called("credit", "Drain:true", fmt.Sprintf("Bytes:%d Drain:true", WindowBytes+3))
@@ -121,7 +122,7 @@ func TestOnlyDeliveredMessagesCountAsFailedAfterDetach(t *testing.T) {
 func TestMessagesInTransitAreDeliveredBeforeDetach(t *testing.T) {
 	run(t, func(f *fixture, c *conn) {
 		c.must("queue q; consume q")
-		c.call(func() { c.start("publish - q a unconfirmed"); c.cs.DetachAfterDelivery(c.finished) }, "a", "finished")
+		c.call(func() { c.start("publish - q a unconfirmed"); c.cs.DetachAfterDelivery(nil, c.finished) }, "a", "finished")
 		f.equal("detached", c.cs.Detached(), true)
 		c.must("purge q; consume q")
 		release := f.delayNext("detach")
@@ -137,9 +138,8 @@ func TestByteCreditIsRefundedWhileTheSocketKeepsUp(t *testing.T) {
 		c.must("queue q; consume q")
 		body := make([]byte, WindowBytes)
 		deliver := func(size int) { c.call(func() { c.cs.Skipped(&core.Lend{Record: core.Record{Value: body[:size]}}) }) }
-		drained := func(pending int, credits ...string) {
+		drained := func(credits ...string) {
 			t.Helper()
-			c.out.B = body[:pending]
 			c.event(func() { c.Drained(c.Now()) })
 			f.settle()
 			f.called("credit", credits...)
@@ -150,16 +150,15 @@ func TestByteCreditIsRefundedWhileTheSocketKeepsUp(t *testing.T) {
 			f.called("credit", credits...)
 		}
 		deliver(refundBytesMin - 1)
-		drained(0)
+		drained()
 		deliver(1)
-		drained(WindowBytes/2 + 1)
-		drained(WindowBytes/2, fmt.Sprint("Bytes:", refundBytesMin))
-		drained(0)
+		drained(fmt.Sprint("Bytes:", refundBytesMin))
+		drained()
 		for range 3 { // a busy consumer gets no full window
 			deliver(1)
 			after(20)
 		}
-		drained(0)
+		drained()
 		after(19)
 		c.event(func() { c.Tick(c.Now()) })
 		after(0)

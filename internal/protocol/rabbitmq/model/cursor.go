@@ -100,11 +100,10 @@ func (cur *cursor) findTime(log front.Log, done func(readResult)) {
 // behind reports whether the last read has returned records, and the next one is known to have more.
 func (cur *cursor) behind() bool { return cur.end > cur.position.next }
 
-// read fetches the next batches, from this node's replica if local is set. It reads extra bytes more than usual.
-// Pass the answer to decode and apply.
-func (cur *cursor) read(log front.Log, local bool, extra int, done func(core.ReadAnswer)) {
+// read fetches about size bytes of batches, from this node's replica if local is set. Pass
+// the answer to decode and apply.
+func (cur *cursor) read(log front.Log, local bool, size int, done func(core.ReadAnswer)) {
 	cur.busy = true
-	size := cur.usualBytes() + extra
 	r := core.Read{Parts: []core.ReadPart{{Stream: cur.stream, From: cur.position.next, BytesMax: size}},
 		BytesMin: 1, BytesMax: size, Wait: readWait, Copy: local, Stable: true, Borrow: cur.OnBatch != nil}
 	if cur.behind() { // other consumers may be waiting for their turn, so this read must not wait long for the bucket

@@ -60,7 +60,7 @@ func TestEventsDescribeWhatClientsDo(t *testing.T) {
 			events(row[0], row[1:]...)
 		}
 		c.must("consume events credit=0")
-		c.call(func() { c.cs.DetachAfterDelivery(c.finished); c.cs.DetachAfterDelivery(c.finished) }, "finished", "finished")
+		c.call(func() { c.cs.DetachAfterDelivery(nil, c.finished); c.cs.DetachAfterDelivery(nil, c.finished) }, "finished", "finished")
 		events("repeated detach", "consumer.created *", "consumer.deleted *")
 		f.failNext("define", failure(core.Unavailable))
 		f.failNext("put", failure(core.Unavailable))

@@ -13,8 +13,9 @@ import (
 	"trine/internal/service/counters"
 )
 
-// SendTimeout is how long a client may leave its socket unread, as in RabbitMQ. Use it for socket.Options.TakeMax.
-const SendTimeout = 30 * time.Second
+// SendTimeout replaces the heartbeat timeout for a client with so much unread output that the node has stopped reading
+// from it. It is how long the default heartbeats take to detect a frozen client. Use it for socket.Options.TakeMax.
+const SendTimeout = 2 * time.Minute
 
 const defaultAckTimeout = 30 * 60 * core.Second
 

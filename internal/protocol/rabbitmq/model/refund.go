@@ -1,17 +1,14 @@
 package model
 
-import (
-	"trine/internal/core"
-	"trine/internal/front/socket"
-	"trine/internal/util/memory"
-)
+import "trine/internal/core"
 
 // WindowBytes limits the bytes that are on their way from a queue to a consumer's socket.
 const WindowBytes = 1 << 20
 
 const (
-	// refundBytesMin is how much a busy consumer receives before its byte credit is refunded.
-	refundBytesMin = WindowBytes / 8
+	// These are the bounds of refundState.threshold.
+	refundBytesMin = core.AllowanceMin / 2
+	refundBytesMax = WindowBytes / 8
 	// refundDelay is how long a consumer is idle before it gets a full window, because the queue may have charged
 	// more bytes than were sent.
 	refundDelay = 20 * core.Millisecond
@@ -21,17 +18,22 @@ const (
 type refunds struct {
 	consumers []*Consumer
 	due       core.Time // of the next check for idle consumers, or 0
-	unsent    int       // bytes of deliveries that the socket may not have accepted yet
 }
 
 type refundState struct {
 	listed    bool
-	bytes     int64 // delivered but not refunded
+	bytes     int64 // written to the socket or skipped, but not refunded
 	lastBytes int64 // at the previous check, or -1
+	total     int64 // refunded since the consumer was last idle
+}
+
+// threshold returns how much a busy consumer receives before its byte credit is refunded. It stays below the
+// core.Allowance that the consumer has earned, because the queue sends no more than that.
+func (r *refundState) threshold() int64 {
+	return min(max((r.total-core.BufferedBytes)/32, refundBytesMin), refundBytesMax)
 }
 
 func (c *Client) scheduleRefund(cs *Consumer, size int) {
-	cs.buffer.remove(size)
 	if cs.refund.bytes += int64(size); cs.refund.listed {
 		return
 	}
@@ -53,36 +55,30 @@ func (c *Client) refundIdle(now core.Time) {
 	}
 }
 
-// backlogged reports whether the client must read its deliveries before it gets more, because memory is low.
-func (c *Client) backlogged() bool {
-	return c.refunds.unsent > memory.Small && socket.Backlogged(c.wire)
-}
-
-// refund returns byte credit to the queues while the socket keeps up, which also releases the memory that
-// they have reserved. checkIdle is set once per refundDelay.
+// refund returns byte credit to the queues, which also releases the memory that they have reserved. checkIdle is set
+// once per refundDelay.
 func (c *Client) refund(checkIdle bool) {
-	if c.wire.Out().Len() > WindowBytes/2 || c.refunds.unsent > WindowBytes/2 || c.backlogged() {
-		return
-	}
 	remaining := c.refunds.consumers[:0]
 	for _, cs := range c.refunds.consumers {
 		r := &cs.refund
 		switch {
 		case cs.detached || cs.stopped:
 			r.listed = false
+		case checkIdle && r.bytes == r.lastBytes && cs.unwritten > 0:
+			r.listed = false // until the socket accepts more
 		case checkIdle && r.bytes == r.lastBytes:
-			// Buffered messages still occupy the window, so the queue must not get another one. It must release their
-			// reservation nevertheless, or clients that acknowledge slowly would delay large messages for all others.
-			// Negative credit reduces only the window. The last buffered message schedules another refund.
-			if cs.buffer.messages > 0 {
-				cs.credit(core.Credit{Bytes: -WindowBytes})
+			// Buffered messages still occupy the window and its memory. The last of them schedules another refund.
+			if cs.buffer.messages == 0 {
+				r.bytes += WindowBytes
 			}
-			cs.credit(core.Credit{Bytes: r.bytes + WindowBytes})
+			if r.bytes > 0 {
+				cs.credit(core.Credit{Bytes: r.bytes})
+			}
 			*r = refundState{}
 		default:
-			if r.bytes >= refundBytesMin {
+			if r.bytes >= r.threshold() {
 				cs.credit(core.Credit{Bytes: r.bytes})
-				r.bytes, r.lastBytes = 0, -1
+				r.total, r.bytes, r.lastBytes = r.total+r.bytes, 0, -1
 			}
 			if remaining = append(remaining, cs); checkIdle {
 				r.lastBytes = r.bytes
@@ -91,4 +87,7 @@ func (c *Client) refund(checkIdle bool) {
 	}
 	clear(c.refunds.consumers[len(remaining):])
 	c.refunds.consumers = remaining
+	if len(remaining)+len(c.unwritten.deliveries) == 0 {
+		c.unwritten.deliveries = nil // an idle connection keeps no buffer
+	}
 }

@@ -36,7 +36,7 @@ func TestCreditForALargeMessageReturnsOnlyAfterItIsSent(t *testing.T) {
 	}
 }
 
-func TestBufferedMessagesOfAnIdleConsumerKeepTheWindowButNotTheReservation(t *testing.T) {
+func TestBufferedMessagesOfAnIdleConsumerStayCharged(t *testing.T) {
 	for _, finish := range []func(*Consumer, *core.Lend){(*Consumer).Delivered, (*Consumer).Skipped} {
 		run(t, func(f *fixture, c *conn) {
 			const size = 100
@@ -45,12 +45,24 @@ func TestBufferedMessagesOfAnIdleConsumerKeepTheWindowButNotTheReservation(t *te
 			l := core.Lend{Consumer: c.cs.ID, Record: core.Record{Value: make([]byte, size)}}
 			(*holder)(c.cs.channel.client).Lent([]core.Lend{l, l, l})
 			f.calls("")
-			withdrawal, refund := fmt.Sprint("Bytes:", -WindowBytes), fmt.Sprint("Bytes:", size+WindowBytes)
-			for _, want := range [][]string{{withdrawal, refund}, {withdrawal, refund}, {refund}} {
-				c.call(func() { finish(c.cs, &l) })
+			for _, want := range []int{size, size, size + WindowBytes} {
+				c.call(func() { finish(c.cs, &l); c.Drained(c.Now()) })
 				f.advance(100)
-				f.called("credit", want...)
+				f.called("credit", fmt.Sprint("Bytes:", want))
 			}
 		})
+	}
+}
+
+func TestRefundsBecomeLargerButStayWithinTheEarnedAllowance(t *testing.T) {
+	const limit = 8 << 20
+	var r refundState
+	for ; r.total < 64<<20; r.total += r.threshold() {
+		if allowance := core.Allowance(limit, limit, int(r.total)); r.threshold() > int64(allowance) {
+			t.Fatalf("after %d bytes, the threshold is %d, but the allowance only %d", r.total, r.threshold(), allowance)
+		}
+	}
+	if r.threshold() != refundBytesMax {
+		t.Errorf("the final threshold is %d, want %d", r.threshold(), refundBytesMax)
 	}
 }

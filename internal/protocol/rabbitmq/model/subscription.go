@@ -180,7 +180,9 @@ func (cs *Consumer) FindEnd(done func(core.Offset, error)) {
 }
 
 // OutputFull reports whether stream consumers should stop delivering. OnReadable is called once the output has drained.
-func (c *Client) OutputFull() bool { return c.wire.Out().Len() >= WindowBytes || c.backlogged() }
+func (c *Client) OutputFull() bool {
+	return c.wire.Out().Len() >= WindowBytes || socket.AllowanceUsed(c.wire)
+}
 
 // Read waits for more of the stream, and then calls OnReadable. It does nothing while Entries is not empty, a read is
 // in progress or the output is full.
@@ -202,11 +204,11 @@ func (cs *Consumer) Read() {
 		cs.rewindToTruncation(s)
 		return
 	}
-	local, extra := b.hasReplica(s), 0
+	local, size := b.hasReplica(s), cur.usualBytes()
 	if !local { // each read takes a round trip
-		extra = max(cur.backlogBytes-cur.usualBytes(), 0)
+		size = max(size, cur.backlogBytes)
 	}
-	cur.read(b.core.Log(), local, extra, func(a core.ReadAnswer) {
+	cur.read(b.core.Log(), local, min(size, socket.Allowance(c.wire)), func(a core.ReadAnswer) {
 		defer socket.CloseOnPanic(cs.channel.client.wire)
 		if s != nil && a.Epoch > s.Epoch && b.mayBeTruncated(s.Name, cur.epoch, &a) {
 			a.Lent.Free()

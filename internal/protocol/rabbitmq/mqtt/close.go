@@ -256,6 +256,7 @@ func (c *conn) Closed(_ core.Now, err error) {
 		c.server.log.Info("connection lost", "client", c.wire.Info().Remote, "client_id", c.clientID, "user", c.User(), "err", err)
 	}
 	c.inputEnded = true
+	c.OutputClosed()
 	if c.stage != connecting && c.stage != connected || c.stage == connected && len(c.input) == 0 && !c.inbound.awaitsDecision() {
 		c.end()
 		return

@@ -210,7 +210,7 @@ func (c *conn) deliver(d *delivery) bool {
 		return true
 	}
 	if consumer.Delivered(l); p.QoS == 0 {
-		consumer.Settle(l.Offset, core.Accept)
+		consumer.AcceptWhenWritten(l.Offset)
 		return true
 	}
 	if o.addInFlight(p.PacketID, inFlight{consumer, l.Offset, m.ID, l.Record.Stamp, p.QoS}); p.QoS == 2 {
@@ -308,6 +308,9 @@ func (c *conn) writePublish(p *wire.Publish) bool {
 	out := c.wire.Out()
 	if len(p.Payload) < sharedPayloadMin {
 		out.B = p.Append(c.version, out.B)
+	} else if p.QoS > 0 { // each session has its own copy
+		out.B = p.AppendHead(c.version, out.B)
+		socket.ShareBody(c.wire, p.Payload)
 	} else {
 		out.B = p.AppendHead(c.version, out.B)
 		socket.ShareCommon(c.wire, p.Payload)
@@ -340,7 +343,7 @@ func (c *conn) sendRelayed(messages []mapping.Stored, indexes []int32) {
 		if !to.found || to.queued || m.Replayed() {
 			continue
 		}
-		if max(behind, len(c.wire.Out().B)) >= backloggedOutputMax && socket.Backlogged(c.wire) {
+		if max(behind, len(c.wire.Out().B)) >= backloggedOutputMax && socket.ResponsesExhausted(c.wire) {
 			c.server.droppedQoS0.Add(1)
 			continue
 		}

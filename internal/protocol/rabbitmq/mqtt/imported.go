@@ -168,5 +168,5 @@ func (c *conn) deliverImported(consumer *model.Consumer, l *core.Lend) {
 		return
 	}
 	consumer.Delivered(l)
-	consumer.Settle(l.Offset, core.Accept)
+	consumer.AcceptWhenWritten(l.Offset)
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/stomp/wire"
@@ -46,6 +47,9 @@ func (s *subscription) receive(l *core.Lend) {
 	m.Props = s.WithCounters(message.WithModifiedAnnotations(m.Props, l.Annotations), l)
 	s.deliver(&m, l.Offset, l.Again)
 	s.Delivered(l)
+	if !s.acks {
+		s.AcceptWhenWritten(l.Offset)
+	}
 }
 
 // readStream delivers a stream's entries up to the prefetch count, and then reads more.
@@ -94,7 +98,7 @@ func (s *subscription) deliver(m *message.Message, offset core.Offset, redeliver
 	if out.B = wire.EndHeaders(appendProperties(b, v, m.Props), len(m.Body)); len(m.Body) < shareBytesMin {
 		out.B = append(out.B, m.Body...)
 	} else {
-		out.Share(m.Body)
+		socket.ShareBody(s.conn.w, m.Body)
 	}
 	out.B = append(out.B, wire.End...)
 	out.EndMessage()

@@ -160,7 +160,7 @@ func (s *subscription) start(queue string, done func(*subscription, error)) {
 func (s *subscription) options() model.ConsumerOptions {
 	o := model.ConsumerOptions{NoAck: !s.acks, Arguments: s.arguments, OnMessage: s.receive, OnCancel: s.canceled,
 		OnReadable: s.readStream, OnTimeoutChange: func() { s.conn.scheduleAckCheck(s.conn.w.Now().Mono) },
-		Attach: core.Attach{Tag: amqp.Short(s.tag), Messages: -1, Renew: true, Settled: !s.acks,
+		Attach: core.Attach{Tag: amqp.Short(s.tag), Messages: -1, Renew: true,
 			Priority: int32(s.arguments.Int("x-priority", 0))}}
 	if s.acks {
 		o.Unacknowledged = s.unacknowledged
@@ -221,10 +221,12 @@ func (c *conn) unsubscribe(r *request) error {
 		return nil
 	}
 	c.forgetDeliveries(s)
-	detach, resume := s.Detach, c.channel.Suspend()
-	if !s.acks { // the queue has already removed the messages in transit
-		detach = s.DetachAfterDelivery
+	resume := c.channel.Suspend()
+	done := func() { resume(func() {}) }
+	if s.acks {
+		s.Detach(done)
+	} else {
+		s.DetachAfterDelivery(nil, done)
 	}
-	detach(func() { resume(func() {}) })
 	return nil
 }

@@ -60,6 +60,7 @@ type chunker struct {
 	stream    string
 	filter    *message.Filter
 	frameMax  int
+	bytesMax  int // limits the result of the current read, except for its last chunk; 0: chunkerBytesMax
 	doublings int // of the limit on the messages in a chunk
 
 	out   *frames     // nil until there is a message
@@ -163,7 +164,7 @@ func (k *chunker) addRecords(s *record.Scanner, h *record.Header, from, to core.
 		}
 		if n == 0 || full || uint64(s.Offset) != k.open.First+uint64(n) ||
 			len(k.out.buf)-k.start+4+len(value) > k.frameMax {
-			if k.seal(); len(k.out.buf) >= chunkerBytesMax {
+			if k.seal(); len(k.out.buf) >= cmp.Or(k.bytesMax, chunkerBytesMax) {
 				return s.Offset
 			}
 			k.begin(h, s.Offset)

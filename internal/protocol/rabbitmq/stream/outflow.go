@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/front/socket"
 	"trine/internal/util/memory"
 )
 
@@ -23,6 +24,7 @@ const (
 	largeReadBytes = 1 << 20
 
 	// copyBytesMax is the size up to which frames are copied to the output, so that their buffer is free at once.
+	// Larger frames are also copied if their buffer far exceeds the connection's allowance.
 	copyBytesMax = 32 << 10
 )
 
@@ -88,6 +90,8 @@ func (s *subscription) read() {
 		s.catching = true
 		o.backlogReads++
 	}
+	allowance := socket.Allowance(s.conn.w)
+	s.chunker.frameMax, s.chunker.bytesMax = min(s.conn.frameMax, chunkBytesMax, allowance), min(chunkerBytesMax, allowance)
 	s.consumer.SetReadBytes(size)
 	s.consumer.Read()
 }
@@ -108,7 +112,7 @@ func (s *subscription) deliver() {
 	for ; s.next < len(f.chunks) && s.credit > 0 && out.Len() < outputBytesMax; s.next++ {
 		k := &f.chunks[s.next]
 		frame := f.buf[k.start:k.end]
-		if len(frame) <= copyBytesMax {
+		if len(frame) <= copyBytesMax || len(frame) <= chunkBytesMax && socket.Allowance(s.conn.w) < cap(f.buf)/2 {
 			out.B = append(out.B, frame...)
 		} else {
 			out.Share(frame)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/proxy/v2"
 	"trine/internal/util/memory"
 )
@@ -25,7 +26,7 @@ func (w *watchedStream) Send(response *v2.ReceiveMessageResponse) error {
 	if w.large || w.previous > memory.Small {
 		o := &w.server.o
 		timeout := cmp.Or(o.stallTimeout, memory.StallTimeout) * time.Duration(1+w.previous/bytesPerStallTimeout)
-		stop := memory.WatchStall(timeout, o.Budget.Account().ResponsesScarce, w.disconnect)
+		stop := memory.WatchStall(timeout, o.Budget.Account().ResponsesAwaited, w.disconnect)
 		defer stop()
 	}
 	w.previous = len(response.GetMessage().GetBody())
@@ -37,6 +38,6 @@ func (w *watchedStream) disconnect() {
 	l := linkOf(w.Context())
 	l.wire.Lock()
 	defer l.wire.Unlock()
-	w.server.o.Log.Warn("closed connection with unread responses", "front", Name, "client", l.wire.Info().Remote)
+	socket.ReportStalled(l.wire)
 	l.Shut(l.wire.Now())
 }

@@ -13,7 +13,7 @@ import (
 	"trine/internal/util/memory"
 )
 
-func TestStalledConsumerLosesItsMemoryWhenThatIsLow(t *testing.T) {
+func TestStalledConsumerLosesItsMemoryWhenOthersWaitForIt(t *testing.T) {
 	const size = 512 << 10
 	c := serve(t, Options{stallTimeout: time.Millisecond}).dial("client")
 	c.makeTopic("topic", "NORMAL", 1)
@@ -32,10 +32,11 @@ func TestStalledConsumerLosesItsMemoryWhenThatIsLow(t *testing.T) {
 	}
 	account := c.o.Budget.Account()
 	waitUntil(t, "the call holds the message", func() bool { return account.Used(memory.Responses) >= size })
-	others := account.Limit(memory.Responses) / 2
-	account.Add(memory.Responses, others)
-	waitUntil(t, "its memory is released", func() bool { return account.Used(memory.Responses) == int64(others) })
-	account.Add(memory.Responses, -others)
+	waitUntil(t, "its memory is released", func() bool {
+		account.ReportStarved()
+		return account.Used(memory.Responses) == 0
+	})
+	waitUntil(t, "the report has expired", func() bool { return !account.ResponsesAwaited() })
 	if got := len(c.await("group", "topic")[0].Body); got != size {
 		t.Errorf("the redelivered body has %d bytes, want %d", got, size)
 	}
