@@ -64,6 +64,7 @@ type config struct {
 	protocols []protocol.Settings // in the order of protocols; in the file each has a table of its own
 
 	adopted      []*configimport.Line // what became of the variables of other brokers' images
+	inImage      bool                 // the node runs in Trine's container image
 	unused       []string             // keys of settings without an effect in this role
 	oauthRemarks []*configimport.Line // OAuth settings of other brokers that have no effect, or a different one
 	emptyFile    bool                 // the configuration file contains no settings
@@ -194,10 +195,15 @@ func (c *config) load(name string, given *pflag.FlagSet) error {
 		return fmt.Errorf("read configuration: %w", err)
 	}
 	fresh := preset()
-	if err := fresh.decodeFile(name, b); err != nil {
+	readFile := func() error { return fresh.decodeFile(name, b) }
+	if err := readFile(); err != nil {
 		return err
 	}
-	if err := errors.Join(fresh.adoptImages(os.Environ(), os.DirFS("/")), fresh.environment(os.Environ())); err != nil {
+	container := configimport.Container{Environment: os.Environ(), Root: "/", Ignore: c.IgnoreVariables}
+	if len(container.Ignore) == 0 { // neither a flag nor a variable overrides the file
+		container.Ignore = fresh.IgnoreVariables
+	}
+	if err := errors.Join(fresh.adoptImages(container, readFile), fresh.environment(os.Environ())); err != nil {
 		return err
 	}
 	again := pflag.NewFlagSet("", pflag.ContinueOnError)

@@ -58,7 +58,8 @@ func importConfig(name string, o configimport.Options, stdout, stderr io.Writer)
 		if err := storePassword(o.PasswordFile, r.Password); err != nil {
 			return fmt.Errorf("--password-file: %w", err)
 		}
-		fmt.Fprintf(stderr, "The initial administrator's password is in %s. Make sure that the user who runs the node can read it.\n", o.PasswordFile)
+		fmt.Fprintf(stderr, "The initial administrator's password is in %s, and the username is %q. "+
+			"Make sure that the user who runs the node can read the file.\n", o.PasswordFile, r.Administrator)
 	}
 	text := r.TOML(name)
 	if _, err := stdout.Write(text); err != nil {

@@ -1,8 +1,8 @@
 package server
 
 import (
+	"cmp"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"slices"
 	"strings"
@@ -18,24 +18,35 @@ const (
 	configVariable = "TRINE_CONFIG"
 )
 
-// adoptImages applies the environment variables of the three brokers' images, in Trine's own image only. They override
-// the file, and Trine's variables override them. root is the container's file system.
-func (c *config) adoptImages(environment []string, root fs.FS) error {
+// adoptImages applies the variables and mounted files of the three brokers' images, in Trine's own image only. They
+// override the configuration file, which readFile applies, and Trine's variables override them.
+func (c *config) adoptImages(container configimport.Container, readFile func() error) error {
 	isSet := func(name string) bool {
-		return slices.ContainsFunc(environment, func(v string) bool { return strings.HasPrefix(v, name+"=") && v != name+"=" })
+		return slices.ContainsFunc(container.Environment, func(v string) bool { return strings.HasPrefix(v, name+"=") && v != name+"=" })
 	}
 	if !isSet(imageVariable) {
 		return nil
 	}
-	r := configimport.Variables(environment, root)
-	c.adopted = r.Lines
+	r := configimport.ReadContainer(container)
+	c.adopted, c.inImage = r.Lines, true
 	for _, l := range c.adopted {
 		if l.Status == configimport.Unresolved && l.Instead != "" && isSet(variable(l.Instead)) {
 			l.Status, l.Why = configimport.Skipped, "replaced by "+variable(l.Instead)
 		}
-		if err := c.decode(l.TOML()); err != nil {
-			return fmt.Errorf("environment variable %s: %w", l.Name, err)
+	}
+	apply := func(defaults bool) error {
+		for _, l := range c.adopted {
+			if l.Default != defaults {
+				continue
+			}
+			if err := c.decode(l.TOML()); err != nil {
+				return fmt.Errorf("%s %s: %w", cmp.Or(l.Place, "environment variable"), l.Name, err)
+			}
 		}
+		return nil
+	}
+	if err := cmp.Or(apply(true), readFile(), apply(false)); err != nil {
+		return err
 	}
 	// Close what the image's own file opens. A list of specific networks is the operator's decision.
 	if r.LoginRequired && slices.Contains(c.AnonymousFrom, "0.0.0.0/0") {
@@ -70,10 +81,16 @@ func (c *config) checkAdopted() error {
 		"Resolve or remove them, or accept the difference with %s=NAME,NAME", &list, variable("ignore-variables"))
 }
 
-// logAdopted logs the result for each variable of another image. It never logs values.
+// logAdopted logs the result for each variable and mounted setting of another image. It never logs values.
 func (c *config) logAdopted(log *slog.Logger) {
 	for _, l := range c.adopted {
+		if l.Instead == configimport.DefinitionsKey && of[*amqp.Settings](c).Definitions != "" {
+			continue
+		}
 		attrs := []any{"variable", l.Name}
+		if l.Place != "" && l.Place != l.Name {
+			attrs = append(attrs, "file", l.Place)
+		}
 		if l.Why != "" {
 			attrs = append(attrs, "why", l.Why)
 		}
@@ -82,11 +99,15 @@ func (c *config) logAdopted(log *slog.Logger) {
 		}
 		switch l.Status {
 		case configimport.Skipped:
-			log.Info("ignoring environment variable of a RabbitMQ, Kafka or RocketMQ image", attrs...)
+			log.Info("ignoring setting of a RabbitMQ, Kafka or RocketMQ image", attrs...)
 		case configimport.Imported:
-			log.Info("applied environment variable of a RabbitMQ, Kafka or RocketMQ image", attrs...)
+			log.Info("applied setting of a RabbitMQ, Kafka or RocketMQ image", attrs...)
 		default:
-			log.Warn("environment variable of a RabbitMQ, Kafka or RocketMQ image has a different effect in Trine", attrs...)
+			log.Warn("setting of a RabbitMQ, Kafka or RocketMQ image has a different effect in Trine", attrs...)
 		}
+	}
+	if c.inImage && !c.witness() && !c.acceptsRemoteClients() {
+		log.Warn("no client listener is reachable from outside the container", "remedy",
+			"TRINE_CONFIG replaces the image's defaults, so set each listener, as in TRINE_AMQP_LISTEN=0.0.0.0:5672")
 	}
 }

@@ -1,5 +1,7 @@
 package configimport
 
+import "slices"
+
 // defaultPasswordFile is named in the output when the operator chose no file. A node does not start while the
 // file is missing, so removing the unresolved entry alone cannot leave the default password in place.
 const defaultPasswordFile = "/etc/trine/default-pass"
@@ -7,7 +9,7 @@ const defaultPasswordFile = "/etc/trine/default-pass"
 // firstAdministrator replaces the user guest on a new cluster. An empty password means that the source has none.
 // The password itself never appears in the output.
 func (c *converter) firstAdministrator(l *Line, user, password string) {
-	c.result.NeedsPassword, c.result.Password = true, password
+	c.result.NeedsPassword, c.result.Administrator, c.result.Password = true, user, password
 	c.setString(l, `amqp.settings."default_user"`, user)
 	if c.options.PasswordFile != "" {
 		c.setString(l, "amqp.default-pass-file", c.options.PasswordFile)
@@ -27,8 +29,24 @@ func (c *converter) closeAccess() {
 		c.setList(l, "anonymous-from", "none")
 	}
 	if c.result.GuestClosed && !c.result.NeedsPassword {
-		c.firstAdministrator(c.implied("default_pass"), "admin", "")
+		c.replaceGuest()
 	}
+}
+
+// replaceGuest adds an administrator, unless the users of the definitions replace guest and no password was requested.
+// The definitions would overwrite the password of a user with the same name, so it avoids their names.
+func (c *converter) replaceGuest() {
+	if len(c.definedUsers) > 0 && c.options.PasswordFile == "" {
+		return
+	}
+	name := "admin"
+	if c.definitionsUnread {
+		name = "trine-admin"
+	}
+	for slices.Contains(c.definedUsers, name) {
+		name = "trine-" + name
+	}
+	c.firstAdministrator(c.implied("default_pass"), name, "")
 }
 
 // warnAnonymous explains that an import never opens anonymous access to other machines.

@@ -43,10 +43,12 @@ type Line struct {
 	Became []Setting
 	Why    string // the cause and the remedy, or a remark; never contains a secret
 
-	// Instead is the key of the Trine setting that replaces an unresolved setting, if there is one.
+	// Instead is the key of the Trine setting that replaces an unresolved or ignored setting, if there is one.
 	Instead string
 	// Membership reports that an unresolved setting only matters when the node first joins or forms a cluster.
 	Membership bool
+	// Default reports that the line is a default of the source, which Trine's configuration file overrides.
+	Default bool
 
 	key, value string // in the broker's terms
 	handled    bool
@@ -71,6 +73,7 @@ type Result struct {
 	// administrator's password from the source; if it is empty, the caller must choose one.
 	NeedsPassword bool
 	Password      string
+	Administrator string // the name of that user
 
 	// LoginRequired reports that the variables describe a broker that serves no anonymous clients.
 	// GuestClosed reports that this broker has no user guest with the default password.
@@ -82,17 +85,26 @@ func (r *Result) With(s Status) []*Line {
 	return slices.DeleteFunc(slices.Clone(r.Lines), func(l *Line) bool { return l.Status != s })
 }
 
-// ReadFile converts a configuration file, and the files that its broker would load with it.
-func ReadFile(name string, o Options) (*Result, error) {
+// readSettings returns the text of a configuration file, or an error if its format cannot be converted.
+func readSettings(name string) (string, error) {
 	b, err := textfile.Read(name, textfile.SmallMax)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	text := strings.ReplaceAll(string(b), "\u00a0", " ") // text pasted from a web page
 	for _, f := range otherFormats {
 		if f.content.MatchString(text) {
-			return nil, fmt.Errorf("cannot import %s: %s", name, f.why)
+			return "", fmt.Errorf("cannot import %s: %s", name, f.why)
 		}
+	}
+	return text, nil
+}
+
+// ReadFile converts a configuration file, and the files that its broker would load with it.
+func ReadFile(name string, o Options) (*Result, error) {
+	text, err := readSettings(name)
+	if err != nil {
+		return nil, err
 	}
 	broker := o.Broker
 	if broker == "" {

@@ -19,6 +19,12 @@ const (
 // importFiles writes pairs of a name and a text, and imports the first file.
 func importFiles(t *testing.T, o Options, files ...string) (*Result, error) {
 	t.Helper()
+	return ReadFile(filepath.Join(writeFiles(t, files...), files[0]), o)
+}
+
+// writeFiles creates a directory with the given pairs of names and contents.
+func writeFiles(t *testing.T, files ...string) string {
+	t.Helper()
 	dir := t.TempDir()
 	for pair := range slices.Chunk(files, 2) {
 		name := filepath.Join(dir, pair[0])
@@ -29,7 +35,7 @@ func importFiles(t *testing.T, o Options, files ...string) (*Result, error) {
 			t.Fatal(err)
 		}
 	}
-	return ReadFile(filepath.Join(dir, files[0]), o)
+	return dir
 }
 
 // expect checks the names of the unresolved settings, and the output's lines. A leading ! negates a line.
@@ -76,7 +82,7 @@ func TestSettingsAreConverted(t *testing.T) {
 		{rabbitFile, "prometheus.tcp.port = 15692", `http.metrics = "0.0.0.0:15692"`},
 		{rabbitFile, "loopback_users.guest = false", `amqp.loopback-users = []`},
 		{rabbitFile, "loopback_users.a\\.b = true\nloopback_users.c = false", `amqp.loopback-users = ["a.b", "guest"]`},
-		{rabbitFile, "loopback_users = none\nload_definitions = d.json", `amqp.loopback-users = ["guest"]`, admin},
+		{rabbitFile, "loopback_users = none\nload_definitions = d.json", `amqp.loopback-users = ["guest"]`, `amqp.settings."default_user" = "trine-admin"`},
 		{rabbitFile, "default_user = admin", admin, `amqp.default-pass-file = "password"`},
 		{rabbitFile, "default_user = guest\ndefault_pass = guest", "!amqp."},
 		{rabbitFile, "vm_memory_high_watermark.relative = 0.57", `memory-max = "57%"`},
@@ -199,6 +205,22 @@ func TestSecretsAreNotInTheOutput(t *testing.T) {
 		}
 		if file != kafkaFile && r.Password != "s3cret" {
 			t.Errorf("%s: password %q", file, r.Password)
+		}
+	}
+}
+
+func TestGeneratedAdministratorIsNotOverwrittenByDefinitions(t *testing.T) {
+	for _, c := range []struct{ defined, passwordFile, want string }{
+		{"ops", "password", "admin"}, {"admin", "password", "trine-admin"}, {"admin", "", ""},
+	} {
+		dir := writeFiles(t, "d.json", `{"users": [{"name": "`+c.defined+`"}]}`)
+		r, err := importFiles(t, Options{PasswordFile: c.passwordFile}, rabbitFile, "load_definitions = "+filepath.Join(dir, "d.json"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		expect(t, c.defined, r, "")
+		if r.Administrator != c.want {
+			t.Errorf("%+v: got the administrator %q", c, r.Administrator)
 		}
 	}
 }

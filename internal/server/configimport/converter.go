@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -15,13 +16,19 @@ import (
 // classify decides about the rest.
 type converter struct {
 	options Options
-	file    string // empty: the settings come from environment variables
+	file    string // empty: the settings are those of a container
 	result  Result
+
+	root    string // Container.Root
+	mounted bool   // the container has RabbitMQ's files
 
 	byKey    map[string]*Line  // the last line for each of the broker's keys
 	assigned map[string]string // the value of each of Trine's keys
 
 	enabledPlugins map[string]bool // see parseEnabledPlugins; nil if the file was not found
+
+	definedUsers      []string // in RabbitMQ's definitions file
+	definitionsUnread bool     // there is such a file, but it is invalid or on another machine
 }
 
 func newConverter(o Options) *converter {
@@ -29,6 +36,14 @@ func newConverter(o Options) *converter {
 }
 
 func (c *converter) inImage() bool { return c.file == "" }
+
+// path returns where to read a file that a setting refers to.
+func (c *converter) path(name string) string {
+	if filepath.IsAbs(name) {
+		return filepath.Join(c.root, name)
+	}
+	return name
+}
 
 // add records a setting. As in all three brokers, it overrides an earlier one with the same key.
 func (c *converter) add(l *Line) {
@@ -169,7 +184,7 @@ func (c *converter) convert(b Broker) {
 		c.convertRocketMQ()
 	}
 	if b == RabbitMQ && c.inImage() {
-		return // RabbitMQ takes the values of variables literally
+		return // RabbitMQ takes the values of variables literally, and mounts.expand has handled the files
 	}
 	for _, l := range c.byKey {
 		value := l.value

@@ -115,13 +115,17 @@ func (p *confParser) include(dir, pattern string) error {
 		if p.included++; p.included > includedFilesMax {
 			return fmt.Errorf("cannot include %s: more than %d included files; check for a file that includes itself", name, includedFilesMax)
 		}
-		b, err := textfile.Read(name, textfile.SmallMax)
-		if err == nil {
-			err = p.parse(name, string(b))
-		}
-		if err != nil {
+		if err := p.parseFile(name); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (p *confParser) parseFile(name string) error {
+	text, err := readSettings(name)
+	if err != nil {
+		return err
+	}
+	return p.parse(name, text)
 }

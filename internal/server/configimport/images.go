@@ -1,31 +1,39 @@
 package configimport
 
 import (
-	"io/fs"
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
-
-	"trine/internal/util/textfile"
 )
 
 // bitnamiPrefix starts the variables that Bitnami's Kafka image copies to server.properties.
 const bitnamiPrefix = "KAFKA_CFG_"
 
-// Variables converts the environment variables of the official, Confluent and Bitnami images. root is the
-// container's file system, which is searched for the configuration files that those images would load.
-func Variables(environment []string, root fs.FS) *Result {
+// Container is what a node in Trine's image finds at startup.
+type Container struct {
+	Environment []string // as NAME=VALUE
+	Root        string   // the root of its file system
+	Ignore      []string // patterns of unresolved settings and of files that the operator accepts to leave out
+}
+
+// ReadContainer converts the environment variables of the official, Confluent and Bitnami images, and the files that
+// are mounted for RabbitMQ's official image. Variables override files. Files for the other images are unresolved.
+func ReadContainer(container Container) *Result {
 	converters := map[Broker]*converter{}
 	for _, b := range Brokers {
 		converters[b] = newConverter(Options{})
 	}
-	other := newConverter(Options{})
-	for _, v := range slices.Sorted(slices.Values(environment)) {
+	kafka, rabbit, other := converters[Kafka], converters[RabbitMQ], newConverter(Options{})
+	files := &mounts{Container: container, rabbit: rabbit, other: other, usedVariables: map[string]bool{}}
+	files.read()
+	for _, v := range slices.Sorted(slices.Values(container.Environment)) {
 		name, value, _ := strings.Cut(v, "=")
 		broker, key := settingOf(name)
 		l := &Line{Name: name, key: key, value: value}
 		switch {
-		case value == "" || serviceLink.MatchString(v):
+		case value == "" || serviceLink.MatchString(v) || files.usedVariables[name]:
+		case files.definitionsArgument(l):
 		case other.imageVariable(l):
 		case broker == Kafka:
 			l.value = strings.TrimSpace(value)
@@ -34,8 +42,7 @@ func Variables(environment []string, root fs.FS) *Result {
 			converters[broker].add(l)
 		}
 	}
-	converters[RabbitMQ].completeRabbitVariables()
-	other.mountedFiles(root)
+	rabbit.completeRabbitVariables()
 	all := other.result
 	for _, b := range Brokers {
 		c := converters[b]
@@ -43,14 +50,18 @@ func Variables(environment []string, root fs.FS) *Result {
 		all.Lines = append(all.Lines, c.result.Lines...)
 		all.GuestClosed = all.GuestClosed || c.result.GuestClosed
 	}
-	kafka, rabbit := converters[Kafka], converters[RabbitMQ]
-	// A RabbitMQ password closes the other protocols too, unless Kafka's variables ask for an open listener.
+	// A RabbitMQ password or configuration file closes the other protocols too, unless Kafka's variables ask for an open listener.
 	kafkaIsOpen := kafka.byKey["listeners"] != nil || kafka.byKey["advertised.listeners"] != nil
-	all.LoginRequired = all.LoginRequired || kafka.result.LoginRequired || rabbit.result.LoginRequired && !kafkaIsOpen
-	if rabbit.result.LoginRequired && rabbit.value("default_user") == "guest" {
+	all.LoginRequired = all.LoginRequired || kafka.result.LoginRequired || (rabbit.result.LoginRequired || files.hasConf) && !kafkaIsOpen
+	if rabbit.result.LoginRequired && rabbit.value("default_user") == "guest" && (!files.hasConf || rabbit.hasOwnPassword()) {
 		all.GuestClosed = false // guest has its own password
 	}
 	return &all
+}
+
+// hasOwnPassword reports whether the first user's password is not the default.
+func (c *converter) hasOwnPassword() bool {
+	return cmp.Or(c.value("default_pass"), "guest") != "guest" || c.byKey["default_pass_file"] != nil
 }
 
 // serviceLink matches the variables that Kubernetes and Docker set for a service named kafka, rabbitmq or similar.
@@ -112,7 +123,9 @@ func (c *converter) completeRabbitVariables() {
 		l := c.byKey["listeners.tcp.default"]
 		l.value = c.use(ip.key) + ":" + l.value
 	}
-	setDefault(c.byKey["ssl_options.certfile"], "listeners.ssl.default", "5671")
+	if l := c.byKey["ssl_options.certfile"]; l != nil && l.Place == "" {
+		setDefault(l, "listeners.ssl.default", "5671")
+	}
 	const failIfNone = "ssl_options.fail_if_no_peer_cert"
 	if l := c.byKey[failIfNone]; l != nil {
 		l.value = strings.NewReplacer("yes", "true", "no", "false").Replace(strings.ToLower(l.value))
@@ -127,9 +140,6 @@ func (c *converter) completeRabbitVariables() {
 
 var affirmative = whole(`(?i)yes|true|1`)
 
-const importFile = "Trine does not read other brokers' configuration files; " +
-	"convert the file with trine config import, and set TRINE_CONFIG to the result"
-
 const enableEvents = "Trine has amq.rabbitmq.event only if you set event_exchange.enabled=true in TRINE_AMQP_SETTINGS"
 
 const enablePlugins = "Trine serves MQTT and STOMP only if their listeners are set, " +
@@ -137,13 +147,16 @@ const enablePlugins = "Trine serves MQTT and STOMP only if their listeners are s
 
 // imageRules classify the variables that configure an image or its runtime rather than the broker.
 var imageRules = []rule{
+	{erlangOptions, `.*load_definitions.*`, Unresolved, "Trine does not support all these Erlang options; " +
+		"set TRINE_AMQP_DEFINITIONS to the definitions file, and move the other options to rabbitmq.conf"},
 	{runtimeOptions, `.*(java\.security\.auth\.login|javax\.net\.ssl|-Dtls\.|-Drocketmq\.acl|aclEnable|` +
 		`-rabbit(mq_\w+)? +\w*(auth|ssl|user|pass|definitions|listener|cluster_nodes|_config)).*`, Unresolved,
 		"Trine ignores Java and Erlang options, and this variable configures authentication, TLS or clustering; " +
 			"use Trine's settings instead, and create users with trine user create"},
 	{runtimeOptions + `|KAFKA_(JMX|LOG4J|TOOLS_LOG4J)_\w+`, "", Skipped,
 		"Trine does not run on Java or Erlang; to limit its memory, set TRINE_MEMORY_MAX"},
-	{`RABBITMQ_((ADVANCED_)?CONFIG_FILES?|CONF_(ENV_)?FILE)|KAFKA_(CONF_FILE|MOUNTED_CONF_DIR)`, "", Unresolved, importFile},
+	{`RABBITMQ_(ADVANCED_CONFIG_FILES?|CONF_(ENV_)?FILE)`, "", Unresolved, mountConf},
+	{`KAFKA_(CONF_FILE|MOUNTED_CONF_DIR)`, "", Unresolved, importFile},
 	{`RABBITMQ_NODE_?NAME`, "", Skipped, "nodes are identified by TRINE_NODE, not by their host name"},
 	{`RABBITMQ_ERL(ANG)?_COOKIE(_FILE)?`, "", Skipped, "nodes authenticate each other with TRINE_SECRET; generate it with trine secret new"},
 	{`RABBITMQ_PLUGINS`, ".*((mqtt|stomp).*event_exchange|event_exchange.*(mqtt|stomp)).*", Warning, enablePlugins + "; " + enableEvents},
@@ -154,7 +167,9 @@ var imageRules = []rule{
 	{`(KAFKA|RABBITMQ)_(VERSION|HOME)`, "", Skipped, "applies only to the source broker's container image"},
 }
 
-const runtimeOptions = `JAVA_(OPT\w*|TOOL_OPTIONS)|JDK_JAVA_OPTIONS|EXTRA_ARGS|KAFKA_(\w+_)?OPTS|RABBITMQ_\w+_(ERL|START)_ARGS`
+const runtimeOptions = `JAVA_(OPT\w*|TOOL_OPTIONS)|JDK_JAVA_OPTIONS|EXTRA_ARGS|KAFKA_(\w+_)?OPTS|` + erlangOptions
+
+const erlangOptions = `RABBITMQ_\w+_(ERL|START)_ARGS`
 
 // imageVariable records a variable that imageRules classify, and reports whether it is one.
 func (c *converter) imageVariable(l *Line) bool {
@@ -166,37 +181,4 @@ func (c *converter) imageVariable(l *Line) bool {
 		c.requireLogin()
 	}
 	return true
-}
-
-// mountPoints are the places where the other images expect configuration files.
-var mountPoints = []string{
-	"etc/rabbitmq/rabbitmq.conf", "etc/rabbitmq/*.config", "etc/rabbitmq/conf.d/*.conf",
-	"bitnami/rabbitmq/conf/*.conf*", "opt/bitnami/rabbitmq/etc/rabbitmq/*.conf*",
-	"mnt/shared/config/server.properties", "etc/kafka/server.properties", "etc/kafka/docker/server.properties",
-	"opt/kafka/config/server.properties", "bitnami/kafka/config/server.properties", "bitnami/kafka/config/*jaas.conf",
-	"opt/bitnami/kafka/config/server.properties", "opt/bitnami/kafka/config/*jaas.conf",
-	"home/rocketmq/rocketmq-*/conf/broker.conf", "home/rocketmq/rocketmq-*/conf/plain_acl.yml",
-}
-
-// mountedFiles reports the configuration files that were mounted for another image.
-func (c *converter) mountedFiles(root fs.FS) {
-	const pluginsFile = "etc/rabbitmq/enabled_plugins"
-	if f, err := root.Open(pluginsFile); err == nil {
-		defer f.Close()
-		text, _ := textfile.ReadAll(f, pluginsFile, textfile.SmallMax) // it only causes a warning
-		enabled := parseEnabledPlugins(text)
-		if enabled["event_exchange"] {
-			c.implied("rabbitmq_event_exchange").warn(enableEvents)
-		}
-		if enabled["mqtt"] || enabled["stomp"] {
-			c.implied("/" + pluginsFile).warn(enablePlugins)
-		}
-	}
-	for _, pattern := range mountPoints {
-		names, _ := fs.Glob(root, pattern) // the patterns are valid
-		for _, name := range names {
-			c.implied("/" + name).fail(importFile)
-			c.requireLogin()
-		}
-	}
 }

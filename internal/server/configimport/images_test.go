@@ -3,7 +3,6 @@ package configimport
 import (
 	"strings"
 	"testing"
-	"testing/fstest"
 )
 
 func TestVariablesOfOtherImagesAreConvertedOrUnresolved(t *testing.T) {
@@ -33,16 +32,10 @@ func TestVariablesOfOtherImagesAreConvertedOrUnresolved(t *testing.T) {
 		{"KAFKA_ZOOKEEPER_CONNECT=zk:2181", "KAFKA_ZOOKEEPER_CONNECT", "!peers", false, false},
 		{"NAMESRV_ADDR=a:9876;b:9876", "", `rocketmq.nameservers = ["a:9876", "b:9876"]`, false, false},
 	} {
-		r := Variables(strings.Fields(c.variables), fstest.MapFS{})
+		r := ReadContainer(Container{Environment: strings.Fields(c.variables), Root: t.TempDir()})
 		expect(t, c.variables, r, c.unresolved, c.line)
 		if r.LoginRequired != c.login || r.GuestClosed != c.guestClosed {
 			t.Errorf("%s: login required %v, guest closed %v", c.variables, r.LoginRequired, r.GuestClosed)
 		}
 	}
-}
-
-func TestFilesMountedForOtherImagesAreUnresolved(t *testing.T) {
-	r := Variables(nil, fstest.MapFS{"etc/rabbitmq/conf.d/20.conf": {}, "etc/rabbitmq/enabled_plugins": {},
-		"home/rocketmq/rocketmq-5.3.3/conf/plain_acl.yml": {}})
-	expect(t, "mounts", r, "/etc/rabbitmq/conf.d/20.conf /home/rocketmq/rocketmq-5.3.3/conf/plain_acl.yml")
 }

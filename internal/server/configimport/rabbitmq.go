@@ -22,6 +22,7 @@ func (c *converter) convertRabbitMQ() {
 	c.rabbitProxyProtocol()
 	c.rabbitHTTP()
 	c.rabbitTLS()
+	c.rabbitDefinitions()
 	c.rabbitUsers()
 	c.rabbitOAuth()
 	c.rabbitAuthBackends()
@@ -134,8 +135,14 @@ func (c *converter) rabbitHTTP() {
 	c.pluginListener("management.tcp", "http.listen", "15672")
 	c.pluginListener("management.listener", legacy, "15672")
 	c.pluginListener("management.ssl", "http.listen-tls", "15671")
-	if c.assigned["http.listen-tls"] != "" && c.assigned["http.listen"] == "" && !c.inImage() {
+	plain := c.assigned["http.listen"]
+	switch onlyTLS := plain == "" && c.assigned["http.listen-tls"] != ""; {
+	case onlyTLS && !c.inImage():
 		c.setString(c.implied("the management API is served only over TLS"), "http.listen", "off")
+	case onlyTLS && c.mounted: // the image's health check needs this listener
+		c.setString(c.implied("other hosts can use the management API only over TLS"), "http.listen", "localhost:15672")
+	case c.mounted && plain != "" && !strings.HasSuffix(plain, `:15672"`):
+		c.implied("management.tcp.port").warn("the image's health check and trine commands use port 15672 unless you set TRINE_HTTP")
 	}
 	if c.value("prometheus.tcp.listener") == "none" {
 		c.setString(c.take("prometheus.tcp.listener"), "http.metrics", "off")
@@ -161,14 +168,25 @@ func (c *converter) pluginListener(prefix, key, defaultPort string) {
 	}
 }
 
+// DefinitionsKey is Trine's setting for RabbitMQ's definitions file.
+const DefinitionsKey = "amqp.definitions"
+
+// rabbitDefinitions converts the settings that load definitions at startup. RabbitMQ then creates no default user.
+func (c *converter) rabbitDefinitions() {
+	c.result.GuestClosed = c.byKey["definitions.https.url"] != nil
+	for _, l := range c.takeAll(`(management\.)?load_definitions|definitions\.local\.path`) {
+		c.setString(l, DefinitionsKey, l.value)
+		users, err := setup.DefinedUsers(c.path(l.value))
+		c.definedUsers, c.definitionsUnread = users, err != nil
+		// The setting of the management plugin does not prevent the default user.
+		hasGuest := slices.Contains(users, "guest") || err == nil && len(users) == 0 && l.key == "management.load_definitions"
+		officialImage := c.inImage() && l.Place != ""
+		c.result.GuestClosed = c.result.GuestClosed || !(officialImage && hasGuest)
+	}
+}
+
 // rabbitUsers converts the settings that decide which users exist at first, and where they may log in from.
 func (c *converter) rabbitUsers() {
-	definitions := c.takeAll(`(management\.)?load_definitions|definitions\.local\.path`)
-	for _, l := range definitions {
-		c.setString(l, "amqp.definitions", l.value)
-	}
-	// RabbitMQ creates no default user if it loads definitions at startup.
-	c.result.GuestClosed = len(definitions) > 0 || c.byKey["definitions.https.url"] != nil
 	for _, l := range c.result.Lines {
 		if l.key == "default_user_tags.administrator" && l.value == "true" && !l.handled {
 			c.skipAll(`default_user_tags\..*`, "the initial user is an administrator")
@@ -188,7 +206,7 @@ func (c *converter) rabbitUsers() {
 		c.copyString("default_pass", `amqp.settings."default_pass"`)
 		c.copyString("default_pass_file", "amqp.default-pass-file")
 		c.result.LoginRequired = c.result.LoginRequired || c.byKey["default_pass_file"] != nil
-	case len(definitions) > 0 || isDefault:
+	case c.assigned[DefinitionsKey] != "" || isDefault:
 		for _, l := range slices.DeleteFunc([]*Line{user, password}, func(l *Line) bool { return l == nil }) {
 			l.note(Skipped, "not needed, because this is the default guest account or the users come from a definitions file")
 		}
@@ -227,11 +245,13 @@ func (c *converter) rabbitLoopbackUsers() {
 	last := lines[len(lines)-1]
 	switch {
 	case guestIsRemote && c.result.GuestClosed:
-		last.warn("guest may log in only from localhost; to allow remote logins, remove guest from amqp.loopback-users")
+		if len(c.definedUsers) == 0 || slices.Contains(c.definedUsers, "guest") {
+			last.warn("guest may log in only from localhost; to allow remote logins, remove guest from amqp.loopback-users")
+		}
 		fallthrough
 	case !guestIsRemote:
 		users = append(users, "guest")
-	case c.value("default_user") == "" && c.value("default_pass") == "":
+	case c.value("default_user") == "" && c.value("default_pass") == "" && len(c.definedUsers) == 0:
 		last.warn("as in the source broker, guest may log in from other hosts with the password guest")
 	}
 	c.setList(last, "amqp.loopback-users", users...)

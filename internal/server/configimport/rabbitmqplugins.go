@@ -52,7 +52,13 @@ func (c *converter) rabbitPlugins() {
 			c.rabbitListeners(p.prefix+`.listeners.tcp`, p.key)
 			c.rabbitListeners(p.prefix+`.listeners.ssl`, p.key+"-tls")
 		}
-		if !c.inImage() && c.assigned[p.key] == "" {
+		switch {
+		case c.assigned[p.key] != "":
+		case c.mounted:
+			l := c.implied("rabbitmq_" + p.prefix)
+			l.Default = true
+			c.setAddress(l, p.key, "", p.port)
+		case !c.inImage():
 			l := c.implied("rabbitmq_" + p.prefix)
 			c.setAddress(l, p.key, "localhost", p.port)
 			l.warn("the plugin listens on all addresses by default, but Trine listens only on localhost until you change " + p.key)
@@ -69,7 +75,9 @@ func (c *converter) rabbitEventExchange() {
 		c.skipAll(`event_exchange\..*`, "enabled_plugins does not list rabbitmq_event_exchange")
 		return
 	}
-	c.setString(c.implied("rabbitmq_event_exchange"), `amqp.settings."event_exchange.enabled"`, "true")
+	enabled := c.implied("rabbitmq_event_exchange")
+	enabled.Default = true
+	c.setString(enabled, `amqp.settings."event_exchange.enabled"`, "true")
 	if l := c.byKey["event_exchange.protocol"]; l != nil && l.value != "amqp_0_9_1" {
 		c.take(l.key).fail("Trine publishes events only in the format amqp_0_9_1, with their properties in headers")
 	} else {
@@ -104,7 +112,7 @@ func (c *converter) listens(keys ...string) bool {
 	return slices.ContainsFunc(keys, func(key string) bool { return cmp.Or(c.assigned[key], `"off"`) != `"off"` })
 }
 
-// pluginUsers converts the users of clients that send no credentials. The output contains no password except guest's.
+// pluginUsers converts the users of clients that send no credentials. An output file contains no password except guest's.
 func (c *converter) pluginUsers() {
 	mqtt := c.listens("amqp.mqtt-listen", "amqp.mqtt-listen-tls", "amqp.web-mqtt-listen", "amqp.web-mqtt-listen-tls")
 	if mqtt && c.byKey["mqtt.allow_anonymous"] == nil {
@@ -123,7 +131,7 @@ func (c *converter) pluginUsers() {
 		switch {
 		case l.value == "guest" && !strings.HasPrefix(l.key, "stomp."):
 			l.note(Skipped, sameBehavior)
-		case l.value == "guest" || strings.HasSuffix(l.key, "_user"):
+		case c.inImage() || l.value == "guest" || strings.HasSuffix(l.key, "_user"):
 			c.setString(l, "amqp.settings."+quote(l.key), l.value)
 		default:
 			l.fail("the import does not copy passwords; replace this line with amqp.settings." + quote(l.key) +

@@ -2,7 +2,6 @@ package configimport
 
 import (
 	"testing"
-	"testing/fstest"
 )
 
 func TestPluginsAreConverted(t *testing.T) {
@@ -51,10 +50,9 @@ func TestPluginsAreConverted(t *testing.T) {
 	}
 }
 
-func TestImageWarnsAboutPluginsAndOpensNoPort(t *testing.T) {
-	r := Variables([]string{"RABBITMQ_PLUGINS=rabbitmq_management,rabbitmq_mqtt"},
-		fstest.MapFS{"etc/rabbitmq/enabled_plugins": {Data: []byte("[rabbitmq_web_stomp].")}})
-	if warnings := r.With(Warning); len(warnings) != 2 || len(r.Lines) != 2 || len(warnings[0].Became)+len(warnings[1].Became) > 0 {
+func TestPluginsVariableWarnsAndOpensNoPort(t *testing.T) {
+	r := ReadContainer(Container{Environment: []string{"RABBITMQ_PLUGINS=rabbitmq_management,rabbitmq_mqtt"}, Root: t.TempDir()})
+	if warnings := r.With(Warning); len(warnings) != 1 || len(r.Lines) != 1 || len(warnings[0].Became) > 0 {
 		t.Errorf("got %s", r.TOML("variables"))
 	}
 }
