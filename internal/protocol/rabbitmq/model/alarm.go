@@ -12,11 +12,12 @@ import (
 // is parked and the socket is not read, because its publisher would not notice a loss. A queue that lacks the
 // memory for its backlog is treated similarly: see checkQueue.
 type alarm struct {
-	blocked   bool            // as last reported to the handler
-	disks     []core.NodeID   // full disks that it has published to
-	allFull   bool            // it has published while every disk was full
-	backlogs  []core.StreamID // queues that it has published to, and that are low on memory
-	held      bool            // the socket is not read because of those
+	blocked   bool                             // as last reported to the handler
+	disks     []core.NodeID                    // full disks that it has published to
+	allFull   bool                             // it has published while every disk was full
+	backlogs  []core.StreamID                  // queues that it has published to, and that are low on memory
+	held      bool                             // the socket is not read because of those
+	growth    map[core.StreamID]*backlogGrowth // of queues that are low on memory, whether or not they block it
 	lowMemory bool
 	parked    map[core.StreamID]*parkedQueue
 	uncharged int // parked records that are not charged to the memory account
@@ -142,7 +143,7 @@ func (c *Client) checkAlarms(now core.Time) core.Time {
 		c.recheckBacklogs(now, full)
 		c.releaseParked()
 		c.updateHold()
-		if len(a.disks) > 0 || a.allFull || len(a.backlogs) > 0 {
+		if len(a.disks) > 0 || a.allFull || len(a.backlogs) > 0 || len(a.growth) > 0 {
 			a.recheckAt = now + diskCheckInterval
 		}
 	}

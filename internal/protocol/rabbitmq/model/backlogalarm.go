@@ -26,14 +26,18 @@ func (d *fullDisks) backlogState(id core.StreamID) (low, full bool) {
 // cannot be stored either.
 //
 // While memory is only low, the messages that were already read are stored. A connection with consumers is not blocked
-// at that stage, because its acknowledgments may be what frees the memory.
+// at that stage, because its acknowledgments may be what frees the memory. For other connections, see backlogGrowth.
 func (c *Client) checkQueue(now core.Time, q *Queue) error {
 	if c.checkQueueDisk(now, q) {
 		return errDiskFull
 	}
 	low, full := c.broker.fullDisksAt(now).backlogState(q.Stream.ID)
-	consumes := len(c.consumers) > 0
-	if low && q.Stream.Queue != nil && (full || !consumes) {
+	blocks := full && q.Stream.Queue != nil
+	if low && q.Stream.Queue != nil && len(c.consumers) == 0 {
+		allowed := c.countGrowth(now, q.Stream.ID)
+		blocks = full || !allowed
+	}
+	if blocks {
 		c.raiseBacklogAlarm(now, q)
 		if full {
 			c.alarm.fullAt = now
@@ -63,12 +67,19 @@ func (c *Client) raiseBacklogAlarm(now core.Time, q *Queue) {
 // recheckBacklogs ends the alarms that checkQueue would no longer raise.
 func (c *Client) recheckBacklogs(now core.Time, d *fullDisks) {
 	a, consumes := &c.alarm, len(c.consumers) > 0
+	for id, g := range a.growth {
+		if low, _ := d.backlogState(id); low {
+			c.measureBacklog(now, id, g)
+		} else {
+			delete(a.growth, id)
+		}
+	}
 	a.backlogs = slices.DeleteFunc(a.backlogs, func(id core.StreamID) bool {
 		low, full := d.backlogState(id)
 		if full {
 			a.fullAt = now
 		}
-		return !low || consumes && now-a.fullAt >= backlogResumeDelay
+		return !low || (consumes || a.growth[id].allowsPublishing()) && now-a.fullAt >= backlogResumeDelay
 	})
 	a.held = a.held && len(a.backlogs) > 0 && !consumes
 }
