@@ -71,6 +71,9 @@ type Error struct {
 // has room.
 const LimitReached = "queue length limit"
 
+// ProducersFull is the Detail of a Full that rejects only producers that the stream does not know yet.
+const ProducersFull = "a replica has no memory for another producer; reuse producers or raise --memory-max"
+
 // Error gives `operation "subject": kind: detail: cause`.
 func (e *Error) Error() string {
 	s := e.Op

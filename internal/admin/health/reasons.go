@@ -84,15 +84,6 @@ func (h *Report) reasons(l *looks) {
 	}
 }
 
-func (h *Report) lowOnMemory() (nodes []core.NodeID) {
-	for i := range h.Nodes {
-		if n := &h.Nodes[i]; n.MemoryShort {
-			nodes = append(nodes, n.Node.Node)
-		}
-	}
-	return nodes
-}
-
 // whyDown names what the queues and topics that are down wait for.
 func (h *Report) whyDown(l *looks) string {
 	var away, unreachable, sick, replaced []core.NodeID
@@ -142,7 +133,7 @@ func missingVoters(nodes []core.NodeInfo) int {
 }
 
 // steps lists what to do next. nodes are in the order of h.Nodes.
-func (h *Report) steps(nodes []core.NodeInfo) {
+func (h *Report) steps(nodes []core.NodeInfo, streams []*core.Stream) {
 	add := func(step string) {
 		if step != "" && !slices.Contains(h.Next, step) {
 			h.Next = append(h.Next, step)
@@ -191,9 +182,7 @@ func (h *Report) steps(nodes []core.NodeInfo) {
 			add((&Cause{Node: n.Node.Node, Kind: causeFull}).Remedy())
 		}
 	}
-	if low := h.lowOnMemory(); len(low) > 0 {
-		add("consume or purge the longest queues, reuse Kafka producers, or raise --memory-max on " + english.Nodes(low))
-	}
+	add(h.memoryRemedy(nodes, streams))
 	for i := range h.Nodes {
 		add(h.Nodes[i].rebuildRemedy())
 	}

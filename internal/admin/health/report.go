@@ -136,7 +136,7 @@ func sum(clock core.Now, self core.NodeID, nodes []core.NodeInfo, found []*core.
 	h.reasons(l)
 	h.addStrandedStep(found)
 	h.addReplicationStep(l.reduced)
-	h.steps(nodes)
+	h.steps(nodes, found)
 	h.addOutages(said)
 	return h
 }

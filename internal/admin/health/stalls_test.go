@@ -142,9 +142,11 @@ func TestReadinessWaitsForEntriesWithoutOffsets(t *testing.T) {
 
 func TestLowMemoryForBacklogsDegradesTheCluster(t *testing.T) {
 	nodes := three("alive", "alive", "alive")
-	nodes[0].Leads, nodes[1].Health.LargeStates = true, []core.StreamID{7}
-	h := looked(nodes, nil, answering(nodes))
-	want := []string{"consume or purge the longest queues, reuse Kafka producers, or raise --memory-max on node 2"}
+	queue, topic := on("jobs", core.Policy{}, true, 2), on("orders", core.Policy{}, false, 2)
+	nodes[0].Leads, nodes[1].Health.LargeStates = true, []core.StreamID{queue.ID, topic.ID}
+	h := looked(nodes, []*core.Stream{queue, topic, on("small", core.Policy{}, false, 2)}, answering(nodes))
+	want := []string{"consume or purge the longest queues (jobs), or reuse the Kafka producers of topic orders, " +
+		"lower producer.id.expiration.ms, or raise --memory-max on node 2"}
 	if h.Verdict != Degraded || !slices.Equal(h.Next, want) {
 		t.Errorf("got %s and %q, want %s and %q", h.Verdict, h.Next, Degraded, want)
 	}

@@ -133,12 +133,8 @@ func replicaWarnings(o *forecast.Outlook, zones []forecast.Zone, found []*core.S
 		}
 	}
 	warn := func(kind string, names []string, text string) {
-		list := strings.Join(names[:min(len(names), 3)], ", ")
-		if len(names) > 3 {
-			list += fmt.Sprintf(" and %d more", len(names)-3)
-		}
 		if len(names) > 0 {
-			all = append(all, Warning{kind, len(names), list + text})
+			all = append(all, Warning{kind, len(names), firstNames(names) + text})
 		}
 	}
 	remedy := "place the replicas so that a majority (in insync mode, at least min.insync.replicas) remains if any one zone fails"

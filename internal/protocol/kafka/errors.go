@@ -61,6 +61,10 @@ func produceCode(err error, fewer bool) int16 {
 		return errcode.NotLeaderForPartition
 	case core.NotWritable:
 		return errcode.NotEnoughReplicas // retriable, because a switch may be canceled
+	case core.Full:
+		if e, ok := errors.AsType[*core.Error](err); ok && e.Detail == core.ProducersFull {
+			return errcode.ThrottlingQuotaExceeded // retriable, because idle producers expire
+		}
 	case core.Unknown:
 		if fewer {
 			return errcode.NotEnoughReplicasAfterAppend

@@ -234,10 +234,14 @@ func (p *producing) Appended(token uint64, a core.Appended, err error) {
 			if core.KindOf(err) == core.NotWritable {
 				part.why = fmt.Sprintf(readOnlyReason, part.topic.name)
 			}
+			if part.code == errcode.ThrottlingQuotaExceeded {
+				part.why = fmt.Sprintf(tooManyProducersReason, part.topic.name)
+			}
 			if part.code == errcode.NotLeaderForPartition {
 				part.leader, part.epoch = p.r.c.f.leaderOf(err, s)
 			}
 		}
+		p.r.c.f.checkProducerMemory(p.r.began)
 		part.batch = nil
 		p.ended()
 	})

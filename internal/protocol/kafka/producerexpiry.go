@@ -1,8 +1,10 @@
 package kafka
 
 import (
+	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"trine/internal/core"
 	"trine/internal/protocol/kafka/settings"
@@ -15,11 +17,20 @@ const (
 	producerCheckMax = 10 * core.Minute
 )
 
+// earlyExpiryMs replaces the default of producer.id.expiration.ms in partitions that are short of memory. A producer is
+// needed only to detect its retries, which by default end after 2 minutes in the Java client and 5 in librdkafka.
+const earlyExpiryMs = 15 * 60 * 1000
+
+const tooManyProducersReason = "topic %q has no memory for another idempotent producer; " +
+	"reuse producers, lower " + settings.ProducerExpiration + " or raise --memory-max"
+
 // producerExpiry schedules the checks that apply producer.id.expiration.ms. A producer expires at most two checks late.
 type producerExpiry struct {
 	mu      sync.Mutex
 	due     core.Time // of the next check; 0 if none is scheduled
 	running bool
+
+	memoryCheckAt atomic.Int64 // the core.Time before which checkProducerMemory does nothing
 
 	copies map[core.StreamID]*core.Stream // the partitions that follow another cluster; nil unless checkCopiedProducers is active
 }
@@ -38,7 +49,7 @@ func (f *Front) scheduleProducerExpiry() {
 	f.cfg.Later(due, func() {
 		if x.start(due) {
 			// Producers also write to the topics of other protocols.
-			f.expireProducers(f.core.Streams().List(""), f.finishProducerCheck)
+			f.expireProducers(f.core.Streams().List(""), shortOfMemory(f.core.Cluster().Nodes()), f.finishProducerCheck)
 		}
 	})
 }
@@ -54,18 +65,65 @@ func (x *producerExpiry) start(due core.Time) bool {
 	return true
 }
 
-// expireProducers checks one stream after another, so that many streams cause no burst of writes.
-func (f *Front) expireProducers(streams []*core.Stream, done func()) {
+// expireProducers checks one stream after another, so that many streams cause no burst of writes. short is the
+// result of shortOfMemory.
+func (f *Front) expireProducers(streams []*core.Stream, short []core.StreamID, done func()) {
 	for i, s := range streams {
 		if s.Leader == f.self() {
-			request := core.ProducerExpiry{Stream: s.ID, IdleMs: f.brokers.Now().Int(settings.ProducerExpiration)}
+			request := core.ProducerExpiry{Stream: s.ID, IdleMs: producerIdleMs(f.brokers.Now(), s, short)}
 			f.core.ExpireProducers(request, func() {
-				f.cfg.Later(0, func() { f.expireProducers(streams[i+1:], done) })
+				f.cfg.Later(0, func() { f.expireProducers(streams[i+1:], short, done) })
 			})
 			return
 		}
 	}
 	done()
+}
+
+// producerIdleMs returns the time after which a stream's idle producers expire. It never shortens a configured time, or
+// that of a copy, whose producers expire by their timestamps.
+func producerIdleMs(b *settings.Broker, s *core.Stream, short []core.StreamID) int64 {
+	_, isShort := slices.BinarySearch(short, s.ID)
+	if isShort && s.Role == core.RoleOwn && b.IsDefault(settings.ProducerExpiration) {
+		return earlyExpiryMs
+	}
+	return b.Int(settings.ProducerExpiration)
+}
+
+// shortOfMemory returns the sorted IDs of the streams for which a reachable node is low on memory.
+func shortOfMemory(nodes []core.NodeInfo) (ids []core.StreamID) {
+	for _, n := range nodes {
+		if n.Reachable() {
+			ids = append(ids, n.Health.LargeStates...)
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// checkProducerMemory expires the producers of the partitions that are short of memory, because new producers could use up
+// the rest before the next regular check. It is called for every batch, and acts at most once per second.
+func (f *Front) checkProducerMemory(now core.Time) {
+	next := &f.producerExpiry.memoryCheckAt
+	due := next.Load()
+	if int64(now) < due || !next.CompareAndSwap(due, math.MaxInt64) {
+		return
+	}
+	done := func() { next.Store(int64(f.cfg.Now().Mono + producerCheckMin)) }
+	short := shortOfMemory(f.core.Cluster().Nodes())
+	if len(short) == 0 {
+		done()
+		return
+	}
+	f.cfg.Later(0, func() {
+		var partitions []*core.Stream
+		for _, s := range f.core.Streams().List("") {
+			if _, isShort := slices.BinarySearch(short, s.ID); isShort && s.Queue == nil {
+				partitions = append(partitions, s)
+			}
+		}
+		f.expireProducers(partitions, short, done)
+	})
 }
 
 func (f *Front) finishProducerCheck() {
@@ -100,7 +158,7 @@ func (f *Front) scheduleCopyCheck() {
 func (f *Front) checkCopiedProducers() {
 	short, remaining := f.producerExpiry.copiesShortOfMemory(f.core.Cluster().Nodes())
 	if remaining {
-		f.expireProducers(short, f.scheduleCopyCheck)
+		f.expireProducers(short, nil, f.scheduleCopyCheck)
 	}
 }
 
@@ -112,14 +170,7 @@ func (x *producerExpiry) copiesShortOfMemory(nodes []core.NodeInfo) (short []*co
 		x.copies = nil
 		return nil, false
 	}
-	var ids []core.StreamID
-	for _, n := range nodes {
-		if n.Reachable() {
-			ids = append(ids, n.Health.LargeStates...)
-		}
-	}
-	slices.Sort(ids)
-	for _, id := range slices.Compact(ids) {
+	for _, id := range shortOfMemory(nodes) {
 		if s := x.copies[id]; s != nil {
 			short = append(short, s)
 		}

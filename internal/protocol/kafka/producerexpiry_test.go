@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/fronttest"
+	"trine/internal/protocol/kafka/settings"
 )
 
 type expiryRecorder struct {
@@ -50,6 +51,50 @@ func TestCopiesThatAreShortOfMemoryAreCheckedEverySecond(t *testing.T) {
 		runTimer()
 		if want := []core.StreamID{largeCopy, largeCopy}; !slices.Equal(b.checked, want) || len(timers) > 0 {
 			t.Fatalf("checked the streams %v, and %d timers remain; want %v and none", b.checked, len(timers), want)
+		}
+	}
+}
+
+func TestProducersExpireEarlyOnlyByDefaultAndIfMemoryIsShort(t *testing.T) {
+	const day = 86_400_000
+	for name, c := range map[string]struct {
+		id      core.StreamID
+		role    core.Role
+		started map[string]string
+		want    int64
+	}{
+		"short of memory": {1, core.RoleOwn, nil, earlyExpiryMs},
+		"enough memory":   {2, core.RoleOwn, nil, day},
+		"copy":            {1, core.RoleFollowing, nil, day},
+		"configured":      {1, core.RoleOwn, map[string]string{settings.ProducerExpiration: "172800000"}, 2 * day},
+	} {
+		s := &core.Stream{ID: c.id, Definition: core.Definition{Role: c.role}}
+		if got := producerIdleMs(&settings.Broker{Started: c.started}, s, []core.StreamID{1}); got != c.want {
+			t.Errorf("%s: producers expire after %d ms, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestBatchesCauseOneCheckOfThePartitionsThatAreShortOfMemory(t *testing.T) {
+	b := &expiryRecorder{Broker: fronttest.New()}
+	for _, name := range []string{"large", "small"} {
+		b.Streams().Define(core.Definition{Name: name, Policy: core.Policy{Copies: 1, MinInSync: 1}}, func(_ *core.Stream, err error) {
+			if err != nil {
+				t.Fatal(err)
+			}
+		})
+	}
+	b.Idle()
+	want := []core.StreamID{b.Streams().Lookup("large").ID}
+	b.SetNodes([]core.NodeInfo{{Peer: b.Self(), Alive: true, Self: true, Health: core.Health{LargeStates: want}}})
+	f := New(b, Config{Now: b.Now, Later: func(core.Time, func()) {}})
+	f.cfg.Later = func(_ core.Time, do func()) { do() }
+	for _, elapsed := range []core.Time{0, producerCheckMin} {
+		b.checked = nil
+		f.checkProducerMemory(b.Now().Mono + elapsed)
+		f.checkProducerMemory(b.Now().Mono)
+		if !slices.Equal(b.checked, want) {
+			t.Errorf("after %v: checked the streams %v, want %v", elapsed, b.checked, want)
 		}
 	}
 }

@@ -76,6 +76,11 @@ func TestProduceFollowsTheRulesOfEveryVersion(t *testing.T) {
 			p.failData(core.Error{Kind: core.Full})
 			return p.produceIn(v, "t", good()).ErrorCode
 		}},
+		{kmsg.Produce, "too many producers", since{0: "[89 false]", 8: "[89 true]"}, func(p *peer, v int16) any {
+			p.failData(core.Error{Kind: core.Full, Detail: core.ProducersFull})
+			a := p.produceIn(v, "t", good())
+			return results{a.ErrorCode, a.ErrorMessage != nil}
+		}},
 		{kmsg.Produce, "new leader and its address", since{0: "[-1 0]", 10: "[2 1]"}, func(p *peer, v int16) any {
 			p.failData(core.Error{Kind: core.NotLeader, Leader: 2, Epoch: 9})
 			a := ask[*kmsg.ProduceResponse](p, produceTo("t", p.idOf("t"), -1, map[int32][]byte{0: good()}), v)

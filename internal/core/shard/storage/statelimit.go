@@ -183,7 +183,7 @@ func (r *Replica) CheckState(producer int64) *core.Error {
 	case r.Queue != nil:
 		return r.Fail("append", core.Full, "a replica has no memory for a larger backlog; consume messages or raise --memory-max")
 	case producer >= 0 && !r.Appended().HasProducer(producer):
-		return r.Fail("append", core.Full, "a replica has no memory for another producer; reuse producers or raise --memory-max")
+		return r.Fail("append", core.Full, core.ProducersFull)
 	}
 	return nil
 }

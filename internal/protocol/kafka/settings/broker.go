@@ -220,6 +220,11 @@ var defaults = func() map[string]string {
 // Unsaid says whether a node that is started so is started as if nothing were said.
 func Unsaid(name, value string) bool { return defaults[name] == value }
 
+// IsDefault reports whether a setting was configured neither at startup nor later. See also Unsaid.
+func (b *Broker) IsDefault(name string) bool {
+	return b.Own[name] == "" && b.All[name] == "" && b.Started[name] == ""
+}
+
 // find gives the value that holds, nil where there is none.
 func (b *Broker) find(name string) *Value {
 	if all := b.Synonyms(name); len(all) > 0 {
