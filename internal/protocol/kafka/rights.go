@@ -7,7 +7,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/socket"
 	"trine/internal/protocol/kafka/acl"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/quota"
@@ -156,14 +155,10 @@ func (c *Conn) admit() {
 
 // charge tells a client that has used more than it may for how long it will not be listened to.
 func (c *Conn) charge(r *request) {
-	if c.closed {
+	if c.closed || !c.f.quotas.Some() {
 		return
 	}
-	wait := c.pressure(r)
-	if c.f.quotas.Some() {
-		wait = max(wait, c.used(c.w.Now().Mono, r))
-	}
-	wait = wait / core.Millisecond * core.Millisecond
+	wait := c.used(c.w.Now().Mono, r) / core.Millisecond * core.Millisecond
 	if wait <= 0 {
 		return
 	}
@@ -182,26 +177,6 @@ func (c *Conn) charge(r *request) {
 			}
 		})
 	})
-}
-
-// While the node's memory is about to become short, who sends much in a request is not listened to
-// for a moment.
-const (
-	pressureWait  = 200 * core.Millisecond
-	pressureBytes = 64 << 10
-)
-
-func (c *Conn) pressure(r *request) core.Time {
-	if r.key == kmsg.Produce && r.size > pressureBytes && c.near() {
-		return pressureWait
-	}
-	return 0
-}
-
-// near says whether the node's memory is about to become short.
-func (c *Conn) near() bool {
-	t, ok := c.w.(socket.Thrifty)
-	return ok && t.Near()
 }
 
 // used adds a request and its answer to what the client has used, and gives how long it has to wait
