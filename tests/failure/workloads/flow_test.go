@@ -38,6 +38,7 @@ type flow struct {
 	filler []byte // what follows the ID in each body
 
 	firstCommit sync.Once
+	pauses      []sync.Once  // by consumer
 	attempts    atomic.Int64 // messages that were sent, including repeated ones
 	stored      sync.Map     // the IDs that RocketMQ has acknowledged
 
@@ -58,7 +59,7 @@ var randomBytes = sync.OnceValue(func() []byte {
 
 func newFlow(r *run, name string, spec flowSpec) *flow {
 	f := &flow{flowSpec: spec, run: r, name: name, filler: randomBytes()[:spec.size-idBytes],
-		received: make([]int, spec.consumers), failures: map[string]int{}}
+		pauses: make([]sync.Once, spec.consumers), received: make([]int, spec.consumers), failures: map[string]int{}}
 	if f.feature == compressed {
 		f.filler = make([]byte, len(f.filler))
 	}
@@ -66,7 +67,7 @@ func newFlow(r *run, name string, spec flowSpec) *flow {
 		f.seen = append(f.seen, make([]bool, f.messages))
 	}
 	f.driver = map[kind]driver{queues: rabbitDriver{f}, stream: rabbitDriver{f}, mqttTopics: mqttDriver{f},
-		kafkaTopic: kafkaDriver{f}, rocketTopic: rocketDriver{f}}[f.kind]
+		kafkaTopic: kafkaDriver{f}, rocketTopic: rocketDriver{f}, rocketGRPC: grpcDriver{rocketDriver{f}}}[f.kind]
 	return f
 }
 
@@ -76,7 +77,7 @@ func (f *flow) body(id int) []byte {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(id)), f.filler...)
 }
 
-// receive checks and records a delivery. Duplicates are allowed, because clients retry.
+// receive checks and records a delivery. Duplicates are allowed where clients retry.
 func (f *flow) receive(consumer int, body []byte) {
 	if len(body) != f.size || !bytes.Equal(body[idBytes:], f.filler) || int(binary.BigEndian.Uint32(body)) >= f.messages {
 		f.run.abort(fmt.Errorf("consumer %d of %s received a corrupt message of %d bytes: %.16x", consumer, f.name, len(body), body))
@@ -89,6 +90,8 @@ func (f *flow) receive(consumer int, body []byte) {
 		f.seen[consumer][id] = true
 		f.received[consumer]++
 		f.run.progress.Add(1)
+	} else if len(f.failures) == 0 {
+		f.disturbed("consumer %d received message %d twice", consumer, id)
 	}
 }
 
@@ -158,6 +161,9 @@ func (f *flow) retry(ctx context.Context, role string, attempt func(context.Cont
 			return
 		}
 		text := fmt.Sprintf("%s: %.200v", role, err)
+		if !f.isSendTimeout(err) {
+			f.disturbed("%s", text)
+		}
 		f.mu.Lock()
 		if len(f.failures) < 8 || f.failures[text] > 0 {
 			f.failures[text]++
@@ -194,6 +200,9 @@ func (f *flow) publish(ctx context.Context, publisher int) {
 			f.sent += count
 			f.mu.Unlock()
 			f.run.progress.Add(1)
+			if f.publisherPause > 0 {
+				sleep(ctx, f.publisherPause)
+			}
 		}
 		<-ctx.Done()
 		return nil
@@ -210,6 +219,12 @@ func (f *flow) delayCommit(ctx context.Context) {
 			sleep(ctx, 2*time.Second)
 		}
 	})
+}
+
+func (f *flow) startPublishers(clients *group) {
+	for publisher := range f.publishers {
+		clients.start(func(ctx context.Context) { f.publish(ctx, publisher) })
+	}
 }
 
 // startConsumers starts the consumers that have the given arrival.
@@ -240,6 +255,9 @@ func (f *flow) consumerAddress(consumer int, listener string) string {
 
 // throttle delays a consumer that has read some bytes. A slow consumer reads 256 KiB per second.
 func (f *flow) throttle(ctx context.Context, consumer, bytes int) {
+	if bytes > 0 {
+		f.pauses[consumer].Do(func() { sleep(ctx, f.consumerPause) })
+	}
 	if f.pace == fast || f.isWitness(consumer) {
 		return
 	}
@@ -278,6 +296,21 @@ func (c *pacedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	c.unpaced += n
 	return n, err
+}
+
+// interruptedConn calls pause before each write that follows the first 128 KiB.
+type interruptedConn struct {
+	net.Conn
+	pause   func()
+	written int
+}
+
+func (c *interruptedConn) Write(b []byte) (int, error) {
+	if c.written >= 128*kib {
+		c.pause()
+	}
+	c.written += len(b)
+	return c.Conn.Write(b)
 }
 
 // dial opens a connection that is closed when ctx ends.

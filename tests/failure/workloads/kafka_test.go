@@ -73,7 +73,8 @@ func (d kafkaDriver) create(ctx context.Context) error {
 
 func (d kafkaDriver) connect(ctx context.Context, publisher int) (sender, error) {
 	// A request may have a quarter of --memory-max, which is 15% of the container's memory.
-	options := []kgo.Opt{kgo.ProducerBatchMaxBytes(int32(d.batchBytes())), kgo.BrokerMaxWriteBytes(int32(min(d.run.memory/7, 100*mib)))}
+	options := []kgo.Opt{kgo.ProducerBatchMaxBytes(int32(d.batchBytes())), kgo.BrokerMaxWriteBytes(int32(min(d.run.memory/7, 100*mib))),
+		kgo.WithHooks(d)}
 	switch d.feature {
 	case compressed:
 		options = append(options, kgo.ProducerBatchCompression(kgo.SnappyCompression()))
@@ -102,6 +103,11 @@ func (d kafkaDriver) connect(ctx context.Context, publisher int) (sender, error)
 		d.delayCommit(ctx)
 		return client.EndTransaction(ctx, kgo.TryCommit)
 	}, err
+}
+
+// OnBrokerThrottle implements kgo.HookBrokerThrottle.
+func (d kafkaDriver) OnBrokerThrottle(_ kgo.BrokerMetadata, interval time.Duration, _ bool) {
+	d.disturbed("the producer was throttled for %v", interval)
 }
 
 func (d kafkaDriver) consume(ctx context.Context, consumer int) error {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 )
@@ -18,13 +19,17 @@ var errConsumerClosed = errors.New("the consumer was closed")
 // or one stream for all.
 type rabbitDriver struct{ *flow }
 
+func openConnection(socket net.Conn) (*amqp.Connection, error) {
+	return amqp.Open(socket, amqp.Config{Vhost: "/", Locale: "en_US",
+		SASL: []amqp.Authentication{&amqp.PlainAuth{Username: "guest", Password: "guest"}}})
+}
+
 // openChannel takes the results of a dial function, and opens an AMQP 0-9-1 channel.
 func openChannel(socket net.Conn, err error) (*amqp.Channel, error) {
 	if err != nil {
 		return nil, err
 	}
-	conn, err := amqp.Open(socket, amqp.Config{Vhost: "/", Locale: "en_US",
-		SASL: []amqp.Authentication{&amqp.PlainAuth{Username: "guest", Password: "guest"}}})
+	conn, err := openConnection(socket)
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +112,7 @@ func (d rabbitDriver) connect(ctx context.Context, _ int) (sender, error) {
 	case viaStream:
 		return d.connectStream(ctx)
 	}
-	ch, err := d.channel(ctx, 1)
+	ch, err := d.publisherChannel(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -117,6 +122,28 @@ func (d rabbitDriver) connect(ctx context.Context, _ int) (sender, error) {
 		err = ch.Confirm(false)
 	}
 	return func(ids []int) error { return d.sendAMQP091(ctx, ch, ids) }, err
+}
+
+// publisherChannel opens a channel, and reports if the node blocks its connection.
+func (d rabbitDriver) publisherChannel(ctx context.Context) (*amqp.Channel, error) {
+	socket, err := dial(ctx, d.run.servers.Address(1, "amqp"))
+	if err != nil {
+		return nil, err
+	}
+	if d.feature == interrupted {
+		socket = &interruptedConn{Conn: socket, pause: sync.OnceFunc(func() { sleep(ctx, breakpoint) })}
+	}
+	conn, err := openConnection(socket)
+	if err != nil {
+		return nil, err
+	}
+	notices := conn.NotifyBlocked(make(chan amqp.Blocking, 1))
+	go func() { // ends with the connection
+		for notice := range notices {
+			d.disturbed("the publisher was blocked: %s", notice.Reason)
+		}
+	}()
+	return conn.Channel()
 }
 
 func (d rabbitDriver) sendAMQP091(ctx context.Context, ch *amqp.Channel, ids []int) error {
@@ -173,14 +200,19 @@ func (d rabbitDriver) consume(ctx context.Context, consumer int) error {
 	if d.kind == stream {
 		arguments["x-stream-offset"] = "first"
 	}
-	deliveries, err := ch.Consume(d.queue(consumer), "", false, false, false, false, arguments)
+	deliveries, err := ch.Consume(d.queue(consumer), "", d.feature == autoAck, false, false, false, arguments)
 	for err == nil && d.wantsMore(consumer) {
 		delivery, open := <-deliveries
 		if !open {
 			return errConsumerClosed
 		}
 		d.receive(consumer, delivery.Body)
-		err = delivery.Ack(false)
+		if delivery.Redelivered {
+			d.disturbed("consumer %d received a message that is marked as redelivered", consumer)
+		}
+		if d.feature != autoAck && (d.feature != ackAtEnd || d.hasAll(consumer)) {
+			err = delivery.Ack(d.feature == ackAtEnd)
+		}
 	}
 	return err
 }

@@ -44,6 +44,8 @@ type run struct {
 	active  []*flow
 	probe   *probe
 
+	ordinary bool // the clients must notice no error, throttling or redelivery
+
 	progress    atomic.Int64 // increases with each acknowledgment and each new delivery
 	faultActive atomic.Bool
 	draining    chan struct{} // closed when all consumers become fast
@@ -52,10 +54,15 @@ type run struct {
 	timeline    []string
 }
 
-func testWorkload(t *testing.T, w workload, hosts []string) {
-	t.Log(w)
+func newRun(t *testing.T, w workload) *run {
 	r := &run{workload: w, t: t, draining: make(chan struct{}), began: time.Now()}
 	r.ctx, r.abort = context.WithCancelCause(t.Context())
+	return r
+}
+
+func testWorkload(t *testing.T, w workload, hosts []string) {
+	t.Log(w)
+	r := newRun(t, w)
 	r.prepareNodes(hosts)
 	defer r.report()
 	r.servers.Start(t, stepMax)
@@ -64,15 +71,9 @@ func testWorkload(t *testing.T, w workload, hosts []string) {
 	}
 	r.startProbe()
 	for i, spec := range w.flows {
-		f := newFlow(r, fmt.Sprint("flow", i), spec)
-		r.active = append(r.active, f)
-		r.perform("create", f, f.driver.create)
+		r.addFlow(fmt.Sprint("flow", i), spec)
 	}
-	monitors := r.newGroup()
-	for _, n := range r.members {
-		n.idle = n.resident()
-		monitors.start(n.monitor)
-	}
+	r.monitorNodes()
 
 	loadBegan := time.Now()
 	consumers := r.newGroup()
@@ -97,7 +98,7 @@ func testWorkload(t *testing.T, w workload, hosts []string) {
 	r.awaitNodes("check peak memory", 0, (*node).checkPeak)
 }
 
-func (r *run) prepareNodes(hosts []string) {
+func (r *run) prepareNodes(hosts []string, flags ...string) {
 	for range hosts {
 		r.members = append(r.members, newNode(r.t, r.memory))
 	}
@@ -105,11 +106,27 @@ func (r *run) prepareNodes(hosts []string) {
 		n.Enable = []string{"mqtt", "stomp"}
 		member := r.members[n.ID-1]
 		member.data, member.pprof = n.Data, n.Host+":6060"
-		return []string{"--event-loops", strconv.Itoa(r.loops), "--pprof", member.pprof}
+		return append([]string{"--event-loops", strconv.Itoa(r.loops), "--pprof", member.pprof}, flags...)
 	})
 	for i, n := range r.members {
 		n.attach(r.servers.Nodes[i], r.abort)
 	}
+}
+
+func (r *run) monitorNodes() {
+	monitors := r.newGroup()
+	for _, n := range r.members {
+		n.idle = n.resident()
+		monitors.start(n.monitor)
+	}
+}
+
+// addFlow creates the queues, topics or sessions of a flow.
+func (r *run) addFlow(name string, spec flowSpec) *flow {
+	f := newFlow(r, name, spec)
+	r.active = append(r.active, f)
+	r.perform("create", f, f.driver.create)
+	return f
 }
 
 func (r *run) startConsumers(consumers *group, arrivals ...arrival) {
@@ -132,9 +149,7 @@ func (r *run) publish() {
 	r.faultActive.Store(r.fault != noFault)
 	publishers := r.newGroup()
 	for _, f := range r.active {
-		for publisher := range f.publishers {
-			publishers.start(func(ctx context.Context) { f.publish(ctx, publisher) })
-		}
+		f.startPublishers(publishers)
 	}
 	if r.fault != noFault {
 		r.awaitProbe(12)
@@ -201,7 +216,7 @@ func (r *run) beginStep(name string) {
 // check stops the test if err is not nil or the run was aborted.
 func (r *run) check(err error) {
 	if err = errors.Join(context.Cause(r.ctx), err); err != nil {
-		r.t.Fatalf("seed %d failed in step %q: %v", r.seed, r.step, err)
+		r.t.Fatalf("%s failed in step %q: %v", r.t.Name(), r.step, err)
 	}
 }
 
@@ -259,7 +274,7 @@ func (r *run) awaitNodes(step string, timeout time.Duration, check func(*node, [
 // report logs the results. After a failure, it also moves the nodes' files to WORKLOAD_KEEP if that is set.
 func (r *run) report() {
 	r.beginStep("end")
-	lines := []string{fmt.Sprintf("steps of seed %d: %s", r.seed, strings.Join(r.timeline, ", "))}
+	lines := []string{fmt.Sprintf("steps of %s: %s", r.t.Name(), strings.Join(r.timeline, ", "))}
 	for _, f := range r.active {
 		lines = append(lines, f.summary())
 	}
@@ -270,10 +285,12 @@ func (r *run) report() {
 	if !r.t.Failed() {
 		return
 	}
-	r.t.Logf("to repeat: WORKLOAD_SEEDS=%d go test -tags full -count=1 ./tests/failure/workloads", r.seed)
+	if !r.ordinary {
+		r.t.Logf("to repeat: WORKLOAD_SEEDS=%d go test -tags full -count=1 -run Workloads ./tests/failure/workloads", r.seed)
+	}
 	if keep := os.Getenv("WORKLOAD_KEEP"); keep != "" {
 		r.servers.Nodes.Kill()
-		target := nodes.Must(os.MkdirTemp(keep, fmt.Sprintf("seed-%d-", r.seed)))(r.t)
+		target := nodes.Must(os.MkdirTemp(keep, filepath.Base(r.t.Name())+"-"))(r.t)
 		target = filepath.Join(target, "cluster")
 		nodes.Check(r.t, exec.Command("mv", r.servers.Data, target).Run()) // unlike os.Rename, mv crosses file systems
 		nodes.Check(r.t, os.Symlink(target, r.servers.Data))               // the cleanup prints the logs

@@ -5,6 +5,7 @@ package workloads
 import (
 	"fmt"
 	"math/rand/v2"
+	"time"
 )
 
 const (
@@ -50,6 +51,9 @@ type flowSpec struct {
 	prefetch       int // messages, or MiB for Kafka
 	arrival        arrival
 	pace           pace
+
+	consumerPause  time.Duration // for which each consumer stops reading once
+	publisherPause time.Duration // between two batches
 }
 
 type kind string
@@ -60,6 +64,7 @@ const (
 	mqttTopics  kind = "mqtt"
 	kafkaTopic  kind = "kafka"
 	rocketTopic kind = "rocketmq"
+	rocketGRPC  kind = "rocketmq-grpc"
 )
 
 type protocol string
@@ -85,6 +90,11 @@ const (
 	retained     feature = "retained"
 	compressed   feature = "compressed"
 	compacted    feature = "compacted"
+
+	// Only ordinary applications use these, with AMQP 0-9-1.
+	autoAck     feature = "auto-ack"
+	ackAtEnd    feature = "ack-at-end"  // one acknowledgment for all messages
+	interrupted feature = "interrupted" // the publisher stops at a breakpoint, in the middle of a message
 )
 
 // arrival is when the consumers connect.
