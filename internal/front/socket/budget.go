@@ -102,12 +102,6 @@ func (b *Budget) Used() int64 {
 // Max returns the size of the budget in bytes.
 func (b *Budget) Max() int64 { return b.account.Budget() }
 
-// Near says whether memory is about to become short: whoever has a choice takes less.
-func (b *Budget) Near() bool {
-	used, behind := b.level()
-	return behind || used >= b.share(3)
-}
-
 // Short reports whether memory is short: requests wait.
 func (b *Budget) Short() bool {
 	used, _ := b.level()
@@ -188,8 +182,5 @@ func (b *Budget) look() {
 	}
 }
 
-// Near and Stranger are socket.Thrifty.
-
-func (c *socket) Near() bool { return c.s.o.Budget.Near() }
-
+// Stranger implements Thrifty.
 func (c *socket) Stranger(on bool) { c.stranger = on }

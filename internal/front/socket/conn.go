@@ -59,8 +59,6 @@ type TeardownDeferrer interface {
 
 // Thrifty is a Wire that knows the node's memory.
 type Thrifty interface {
-	// Near says whether it is about to become short.
-	Near() bool
 	// Stranger says whether the client has yet to prove who it is. Of those who have, one at a time is
 	// read beyond 64 KiB of a request. Lock held.
 	Stranger(on bool)
