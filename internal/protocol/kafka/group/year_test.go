@@ -73,7 +73,9 @@ func newYear(t *testing.T, opt journal.Options, other int) *year {
 	}
 	y.write(t, core.Write{Stream: 3, Keep: &core.Keep{Compact: true, DirtyRatio: 0.5,
 		SegmentBytes: 100 << 20, TombstoneMs: 24 * 3600 * 1000}})
-	y.write(t, core.Write{Stream: 4, Keep: &core.Keep{BytesMax: 1 << 20, SegmentBytes: 1 << 20}})
+	if other > 0 {
+		y.write(t, core.Write{Stream: 4, Keep: &core.Keep{BytesMax: 1 << 20, SegmentBytes: 1 << 20}})
+	}
 	return y
 }
 
