@@ -77,7 +77,7 @@ func (c *config) checkAdopted() error {
 	if list.Len() == 0 {
 		return nil
 	}
-	return fmt.Errorf("these settings for another broker's container image have no equivalent in Trine:%s\n"+
+	return fmt.Errorf("cannot apply these settings or files for another broker's container image:%s\n"+
 		"Resolve or remove them, or accept the difference with %s=NAME,NAME", &list, variable("ignore-variables"))
 }
 
