@@ -14,14 +14,14 @@ type Consumer struct {
 type Attach struct {
 	Stream    StreamID
 	Consumer  ConsumerID
-	Messages  int32  // credit: how many may be lent; -1: any number
+	Tag       string // shown by Inspect
 	Bytes     int64  // credit in bytes; one message always fits; 0: 1 MiB
+	Messages  int32  // credit: how many may be lent; -1: any number
+	Priority  int32  // higher first, while it has credit
 	Renew     bool   // a settlement gives its message's credit back; bytes come back with Credit alone
 	Settled   bool   // its node accepts each message for it as soon as it gets there
 	Exclusive bool   // Locked where another consumer is attached, and for later ones
-	Priority  int32  // higher first, while it has credit
 	Aside     bool   // takes single messages with Credit: no rule and no count of consumers sees it
-	Tag       string // shown by Inspect
 
 	// WatchActive asks for calls to ActiveHolder.Activated. The consumer's Holder must implement that interface.
 	WatchActive bool
@@ -74,6 +74,10 @@ type Credit struct {
 	Bytes    int64 // added, up to what the attachment had or 1 MiB
 	Drain    bool  // lend what can be lent now, take back the rest of the credit, say Drained
 	Stop     bool  // it is a consumer no longer, but keeps what it holds until it settles or detaches
+
+	// Surplus is the part of Bytes that only refills the window, and does not stand for delivered messages. It frees no
+	// memory, because further messages may be in transit. Releases before 0.12.0 neither send nor read it.
+	Surplus int64
 
 	// Pause stops deliveries until Resume, for example after a consumer has timed out. The consumer keeps its credit
 	// and its messages, but another one replaces it as the single active consumer. Deliveries that are in flight

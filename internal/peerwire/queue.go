@@ -20,7 +20,7 @@ func hasQueueFields(b core.Body) bool {
 	case *core.Attached:
 		return b.Rank != 0
 	case *core.CreditAsk:
-		return b.Pause || b.Resume
+		return b.Pause || b.Resume || b.Surplus != 0
 	case *core.DetachAsk:
 		return b.Graceful
 	case *core.QueueInfo:
@@ -44,6 +44,7 @@ func queueFields(b core.Body, c *wire.Coder) {
 	case *core.CreditAsk:
 		c.Flag(1, &b.Pause)
 		c.Flag(2, &b.Resume)
+		wire.Int(c, 3, &b.Surplus)
 	case *core.DetachAsk:
 		c.Flag(1, &b.Graceful)
 	case *core.QueueInfo:

@@ -231,6 +231,7 @@ func (s *server) start(ctx context.Context, l *live, tierOptions tier.Options) e
 	}
 	s.budget.Count(s.node.Memory)
 	s.budget.Account().ObserveState(s.node.StateBytes)
+	observeOlderPeers(s.budget.Account(), s.node.Cluster().Nodes)
 	s.budget.Limit(files.clients)
 	l.limits(s.budget)
 	s.startTier(tierOptions)

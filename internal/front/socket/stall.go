@@ -68,7 +68,7 @@ func (c *socket) checkStall() {
 		ReportStalled(c)
 		c.end(&core.Error{Op: "send response", Name: c.info.Remote.String(), Kind: core.Unavailable, Detail: stalledReason})
 	case o.TakeMax > 0 && c.pace != Flowing && unsent(c) >= o.OutMax && time.Duration(m.stalls)*o.stallInterval > o.TakeMax:
-		c.reportDisconnection(fmt.Sprintf("it has not read its messages for %v; lower its prefetch count", o.TakeMax))
+		c.reportDisconnection(fmt.Sprintf("the client has not read for %v; use acknowledgments with a small prefetch count", o.TakeMax))
 		c.end(errUntaken)
 	default:
 		m.timer.Reset(o.stallInterval)
@@ -77,8 +77,8 @@ func (c *socket) checkStall() {
 	reset(c.nc)
 }
 
-const stalledReason = "it stopped reading its messages while other clients waited for that memory; " +
-	"lower its prefetch count or fetch size, or raise --memory-max"
+const stalledReason = "the client stopped reading while others waited for the memory of its messages; " +
+	"use acknowledgments with a small prefetch count, or raise --memory-max"
 
 // ReportStalled logs a warning and records an event for a client that is disconnected because of
 // memory.Account.ResponsesAwaited. Call it with the lock held.
@@ -89,11 +89,15 @@ func ReportStalled(w Wire) {
 }
 
 func (c *socket) reportDisconnection(reason string) {
-	client, subject := c.client(), "the client"
+	client, text, source := c.client(), "disconnected slow consumer", ""
 	if client.Name != "" {
-		subject = fmt.Sprintf("client %.64q", client.Name)
+		text += fmt.Sprintf(" %.50q", client.Name)
+	}
+	if len(client.Reads) > 0 {
+		source = client.Reads[0].Name
+		text += fmt.Sprintf(" of %.50q", source)
 	}
 	c.s.o.Log.Warn("closed connection with unread responses", "front", c.s.o.Name, "client", client.Address, "user", client.User,
-		"name", client.Name, "bytes", unsent(c), "err", reason)
-	c.refuse(events.Refusal{User: client.User, Asked: "connection", Text: "disconnected " + subject + " because " + reason})
+		"name", client.Name, "source", source, "bytes", unsent(c), "err", reason)
+	c.refuse(events.Refusal{User: client.User, Asked: "connection", Text: text + ": " + reason})
 }

@@ -234,7 +234,14 @@ func (m *Manager) current(id core.ConsumerID, from core.NodeID, epoch core.Epoch
 // Deliver passes a message to its consumer.
 func (m *Manager) Deliver(from core.NodeID, id core.StreamID, epoch core.Epoch, l core.Lend) {
 	c := m.current(l.Consumer, from, epoch, l.Try)
-	if c == nil || c.Stream != id || !c.Settled && !c.unacked.Add(l.Offset) {
+	if c == nil || c.Stream != id {
+		return
+	}
+	duplicate := !c.Settled && !c.unacked.Add(l.Offset)
+	if duplicate {
+		if size := int64(len(l.Record.Value)); size > 0 { // the leader counts it until its credit returns
+			m.sendCredit(from, core.Credit{Stream: id, Consumer: c.Consumer, Bytes: size})
+		}
 		return
 	}
 	if c.Settled { // only now, so that a message that is lost on its way is delivered again

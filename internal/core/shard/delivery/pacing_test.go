@@ -14,6 +14,8 @@ func TestMessagesBeyondTheAllowanceStayReady(t *testing.T) {
 	body := largeBody[:core.AllowanceMin]
 	f.base.Add(body, body, body)
 	equal(t, "sent", f.sent(), "[2:1+0]")
+	f.credit(core.Credit{Bytes: 1 << 20, Surplus: 1 << 20})
+	equal(t, "sent after a refill that has crossed the delivery", f.sent(), "[]")
 	f.attach(3, core.AttachAsk{})
 	equal(t, "sent to another consumer", f.sent(), "[3:1+0]")
 	f.credit(core.Credit{Bytes: core.AllowanceMin})

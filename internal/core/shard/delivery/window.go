@@ -68,7 +68,7 @@ func (t *term) abandonWindows() {
 
 // credit releases the memory of the messages that have left the consumer's node.
 func (w *window) credit(c *core.Credit) {
-	refunded := int(min(max(c.Bytes, 0), int64(w.sent)))
+	refunded := int(min(max(c.Bytes-c.Surplus, 0), int64(w.sent)))
 	w.sent -= refunded
 	w.pace(refunded)
 	// A consumer that takes a batch keeps all of it until its end, so it would wait for its own memory.

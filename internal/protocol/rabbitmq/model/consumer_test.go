@@ -162,11 +162,11 @@ func TestByteCreditIsRefundedWhileTheSocketKeepsUp(t *testing.T) {
 		after(19)
 		c.event(func() { c.Tick(c.Now()) })
 		after(0)
-		after(1, fmt.Sprint("Bytes:", WindowBytes+3))
+		after(1, idleRefund(3))
 		f.equal("next tick", c.tickAt, 0)
 		deliver(0)
 		after(39)
-		after(1, fmt.Sprint("Bytes:", WindowBytes))
+		after(1, idleRefund(0))
 		for _, end := range []func(){func() { c.cs.Stop(0) }, func() { c.cs.Detach(nil) }} {
 			c.must("consume q")
 			deliver(refundBytesMin)

@@ -69,9 +69,8 @@ func (c *Client) refund(checkIdle bool) {
 		case checkIdle && r.bytes == r.lastBytes:
 			// Buffered messages still occupy the window and its memory. The last of them schedules another refund.
 			if cs.buffer.messages == 0 {
-				r.bytes += WindowBytes
-			}
-			if r.bytes > 0 {
+				cs.credit(core.Credit{Bytes: r.bytes + WindowBytes, Surplus: WindowBytes})
+			} else if r.bytes > 0 {
 				cs.credit(core.Credit{Bytes: r.bytes})
 			}
 			*r = refundState{}

@@ -45,10 +45,10 @@ func TestBufferedMessagesOfAnIdleConsumerStayCharged(t *testing.T) {
 			l := core.Lend{Consumer: c.cs.ID, Record: core.Record{Value: make([]byte, size)}}
 			(*holder)(c.cs.channel.client).Lent([]core.Lend{l, l, l})
 			f.calls("")
-			for _, want := range []int{size, size, size + WindowBytes} {
+			for _, want := range []string{fmt.Sprint("Bytes:", size), fmt.Sprint("Bytes:", size), idleRefund(size)} {
 				c.call(func() { finish(c.cs, &l); c.Drained(c.Now()) })
 				f.advance(100)
-				f.called("credit", fmt.Sprint("Bytes:", want))
+				f.called("credit", want)
 			}
 		})
 	}
@@ -65,4 +65,8 @@ func TestRefundsBecomeLargerButStayWithinTheEarnedAllowance(t *testing.T) {
 	if r.threshold() != refundBytesMax {
 		t.Errorf("the final threshold is %d, want %d", r.threshold(), refundBytesMax)
 	}
+}
+
+func idleRefund(delivered int) string {
+	return fmt.Sprintf("Bytes:%d Surplus:%d", delivered+WindowBytes, WindowBytes)
 }
