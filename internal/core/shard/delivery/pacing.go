@@ -9,11 +9,14 @@ import (
 	"trine/internal/core/shard/readmem"
 )
 
+// itemBytes is about the memory of a message that is assigned but not sent. It far exceeds the size of a tiny message.
+const itemBytes = 256
+
 // pacing is the part of a window that enforces core.Allowance. It acts when the queue assigns messages, because an
 // assigned message that waits for memory would block the queue's other consumers.
 type pacing struct {
 	dispatcher *Dispatcher // nil if the consumer requests each delivery, or receives no more
-	assigned   int         // bytes that were not sent yet
+	assigned   int         // bytes that were not sent yet, including itemBytes for each message
 	counted    int         // bytes that were passed to Gate.Assign
 	allowance  int
 
@@ -23,7 +26,7 @@ type pacing struct {
 
 // Assign implements queue.Pacer.
 func (w *window) Assign(size int) {
-	w.assigned += size
+	w.assigned += size + itemBytes
 	w.pace(0)
 }
 
@@ -62,10 +65,21 @@ func (w *window) unshare(r *core.Record) {
 	}
 }
 
+// removeItem records that an assigned message has left the pipeline, and lets the queue continue if that makes room.
+func (t *term) removeItem(w *window, x *item) {
+	wasFull := w.Full()
+	w.assigned -= x.Paced + itemBytes
+	w.pace(0)
+	if wasFull && !w.Full() {
+		t.replica.Queue.Credit(x.Consumer, &core.Credit{})
+		t.replica.Loop.Continue(t.replica.Mark) // marking it now could extend this step without a bound
+	}
+}
+
 // unassign records that a message will never be sent, so that no credit returns for it.
 func (t *term) unassign(x *item) {
 	if w := t.windows[x.Consumer]; w != nil && x.attempt == t.attempts[x.Consumer] {
-		w.Assign(-x.Paced)
+		t.removeItem(w, x)
 		t.replica.Queue.Credit(x.Consumer, &core.Credit{Bytes: int64(x.Paced)})
 	}
 }

@@ -1,6 +1,7 @@
 package delivery_test
 
 import (
+	"slices"
 	"testing"
 
 	"trine/internal/core"
@@ -69,4 +70,16 @@ func TestOwnNodeIsToldOnlyOfALongWaitForMemory(t *testing.T) {
 	equal(t, "reports after a short wait", memory.Starved, 0)
 	f.Advance(readmem.StarvedAfter / 2)
 	equal(t, "reports after a long wait", memory.Starved, 1)
+}
+
+func TestTinyMessagesAreAssignedInPortions(t *testing.T) {
+	const messages = 100
+	f, memory := newLimited(t, 1<<30)
+	f.credit(core.Credit{Messages: messages})
+	f.sent()
+	memory.Assigned = memory.AssignLimit / 4 * 3
+	f.base.Add(slices.Repeat([]string{"x"}, messages)...)
+	f.d.Dispatch(f.r)
+	equal(t, "assigned at once", f.r.Queue.Inspect().Lent, 32)
+	equal(t, "sent without further credit", f.sent(), "[2:100+0]")
 }

@@ -111,7 +111,8 @@ func (t *term) take(x *item, rec *core.Record) takeResult {
 	} else if w.untracked {
 		t.releaseNext()
 	} else {
-		w.sent, w.next, w.assigned = w.sent+w.next, 0, w.assigned-x.Paced
+		w.sent, w.next = w.sent+w.next, 0
+		t.removeItem(w, x)
 		t.progressed = true
 		w.unshare(rec)
 	}
