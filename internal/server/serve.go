@@ -230,8 +230,7 @@ func (s *server) start(ctx context.Context, l *live, tierOptions tier.Options) e
 		return err
 	}
 	s.budget.Count(s.node.Memory)
-	s.budget.Account().ObserveState(s.node.StateBytes)
-	observeOlderPeers(s.budget.Account(), s.node.Cluster().Nodes)
+	s.connectAccount()
 	s.budget.Limit(files.clients)
 	l.limits(s.budget)
 	s.startTier(tierOptions)
@@ -353,4 +352,10 @@ func (c *config) linkAddress() string {
 		}
 	}
 	return net.JoinHostPort(host, port)
+}
+
+// connectAccount lets the memory account observe the node.
+func (s *server) connectAccount() {
+	s.budget.Account().ObserveState(s.node.StateBytes)
+	observeOlderPeers(s.budget.Account(), s.node.Cluster().Nodes)
 }
