@@ -4,6 +4,7 @@ package copies
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"trine/tests/support/matrix"
@@ -21,6 +22,21 @@ type cell struct {
 
 // copy waits until the column has copied the state.
 func (c *cell) copy() { c.Enter(verifying) }
+
+// administer runs an idempotent command on the source cluster. All rows change the metadata at the same time, so on a
+// busy machine a command can exceed the node's time limit. Its outcome is then unknown, and it is repeated.
+func (c *cell) administer(args ...string) {
+	c.Helper()
+	for deadline := time.Now().Add(c.Patience); ; {
+		_, err := c.run.source.Try("", args...)
+		if err == nil {
+			return
+		}
+		if !strings.Contains(err.Error(), "may still take effect") || time.Now().After(deadline) {
+			c.Fatal(err)
+		}
+	}
+}
 
 // timer is the period in which something that a row has delayed becomes due.
 type timer struct{ earliest, latest time.Time }

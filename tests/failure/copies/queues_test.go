@@ -101,7 +101,7 @@ func queueTTL(c *cell) {
 
 // removedTTL has a message that keeps the TTL of a policy that is deleted.
 func removedTTL(c *cell) {
-	c.run.source.Run(c.T, "policy", "set", c.name, "--pattern", c.name+"$", "--definition", fmt.Sprint("message-ttl=", delay.Milliseconds()))
+	c.administer("policy", "set", c.name, "--pattern", c.name+"$", "--definition", fmt.Sprint("message-ttl=", delay.Milliseconds()))
 	c.expectExpiry(time.Hour, func(ch *amqp.Channel) {
 		c.publish(ch, c.name, "short")
 		check(c, c.run.source.API("DELETE", "guest:guest", "policies/%2F/"+c.name, "", nil))
@@ -114,7 +114,7 @@ func backlogBeforeTTL(c *cell) {
 	ch := c.channel()
 	c.declare(ch, c.name, nil)
 	c.publish(ch, c.name, "kept")
-	c.run.source.Run(c.T, "policy", "set", c.name, "--pattern", c.name, "--definition", "message-ttl=500")
+	c.administer("policy", "set", c.name, "--pattern", c.name, "--definition", "message-ttl=500")
 	c.Await("message-ttl", func() any { return c.count(c.name, "effective_policy_definition") }, "map[message-ttl:500]")
 	time.Sleep(time.Second) // the queue applies a policy in the background
 	c.publish(ch, c.name, "expires")

@@ -50,7 +50,7 @@ func tieredTopic(c *cell) {
 }
 
 func tieredStream(c *cell) {
-	c.run.source.Run(c.T, "policy", "set", c.name, "--pattern", c.name, "--apply-to", "streams",
+	c.administer("policy", "set", c.name, "--pattern", c.name, "--apply-to", "streams",
 		"--definition", "remote-storage=true", "--definition", "local-max-age=1s")
 	log := "amqp/q/%2F/" + c.name
 	c.withStreams(func(env *stream.Environment) {

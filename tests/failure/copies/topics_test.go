@@ -175,7 +175,7 @@ func shareGroup(c *cell) {
 // sharedTopic writes and reads one topic with all three protocols.
 func sharedTopic(c *cell) {
 	c.createTopic()
-	c.run.source.Run(c.T, "stream", "share", "kafka/"+c.name, "--with", "amqp,rocketmq")
+	c.administer("stream", "share", "kafka/"+c.name, "--with", "amqp,rocketmq")
 	c.produce("kafka")
 	c.publish(c.channel(), c.name, "amqp")
 	c.sendRocket("rocketmq")
