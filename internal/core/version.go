@@ -22,7 +22,11 @@ package core
 //	14 partial replicas of tiered streams, and canceled moves
 //	15 eligible leader replicas, recorded losses, and the cluster time
 //	16 compact state of queued messages, the expiration of producers, and remnants of deleted queues
-const ClusterVersion = 16
+//	17 the cluster's default number of replicas
+const ClusterVersion = 17
+
+// DefaultReplicasVersion is the cluster version from which the cluster can have a default number of replicas.
+const DefaultReplicasVersion = 17
 
 // CompactStateVersion is the cluster version from which checkpoints use their compact encodings.
 const CompactStateVersion = 16
