@@ -65,6 +65,7 @@ type Admin struct {
 	scanner   health.Scanner         // see SetScanner
 	awaited   sync.Map               // see DelayReadiness; the keys are *error
 	started   atomic.Bool            // see checkStarted
+	synced    atomic.Bool            // see checkQuorum
 
 	liveness liveness
 	requests auth.OpenRequests

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"trine/internal/admin/health"
 	"trine/internal/admin/metrics"
@@ -32,7 +33,10 @@ func (a *Admin) ready(w http.ResponseWriter, r *http.Request) {
 	}
 	c, err := a.seam()
 	if err == nil {
-		err = front.Refresh(r.Context(), c.Cluster())
+		err = a.checkQuorum(r.Context(), c.Cluster())
+	}
+	if err == nil && query.Has("replicas") && !a.started.Load() {
+		err = front.Refresh(r.Context(), c.Cluster()) // outdated metadata may list a replica as in sync
 	}
 	if err == nil {
 		err = a.checkDelays()
@@ -50,6 +54,31 @@ func (a *Admin) ready(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Write([]byte("ready\n"))
+}
+
+// leaseGrace is how long a node stays ready without a lease. It outlasts the election of a metadata leader.
+const leaseGrace = 5 * time.Second
+
+// checkQuorum returns an error if the node is not in contact with a metadata quorum. It answers from local state,
+// because a load balancer would drop the healthy nodes if their probes waited for a failed metadata leader. Only a node
+// that has started or lost contact waits, once, until its metadata is current.
+func (a *Admin) checkQuorum(ctx context.Context, c front.Cluster) error {
+	self := front.SelfIn(c.Nodes())
+	if self.Health.Isolated {
+		a.synced.Store(false)
+		return fmt.Errorf("node %d cannot reach a majority of the cluster; see trine status", self.Node)
+	}
+	if !self.Alive || self.Doubted && int64(c.Now().Wall-self.Since) > leaseGrace.Milliseconds() {
+		a.synced.Store(false)
+	}
+	if a.synced.Load() {
+		return nil
+	}
+	err := front.Refresh(ctx, c)
+	if err == nil {
+		a.synced.Store(true)
+	}
+	return err
 }
 
 // DelayReadiness makes the readiness probe fail with the given reason until done is called.

@@ -7,8 +7,10 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/fronttest"
 	"trine/internal/service/auth"
 	"trine/internal/service/auth/authtest"
@@ -90,6 +92,53 @@ func TestNodeIsNotReadyWhileAProtocolDelaysIt(t *testing.T) {
 				t.Errorf("got %d %q, want %q", code, text, want)
 			}
 			done()
+		}
+	})
+}
+
+// leaderless is a cluster whose metadata leader does not respond while down is set.
+type leaderless struct {
+	front.Cluster
+	down bool
+}
+
+func (c *leaderless) Sync(done func(error)) {
+	if !c.down {
+		done(nil)
+	}
+}
+
+func TestReadinessDoesNotWaitForTheMetadataLeader(t *testing.T) {
+	withProbe(t, nil, func(t *testing.T, a *Admin, b *fronttest.Broker, _ probeFunc) {
+		cluster := &leaderless{Cluster: b.Cluster()}
+		for _, step := range []struct {
+			name                         string
+			leaderDown, isolated, failed bool
+			withoutLease                 time.Duration
+			ready                        bool
+		}{
+			{name: "starting without a leader", leaderDown: true},
+			{name: "started", ready: true},
+			{name: "leader has failed", leaderDown: true, ready: true},
+			{name: "lease expires during the election", leaderDown: true, withoutLease: 3 * time.Second, ready: true},
+			{name: "no leader is elected", leaderDown: true, withoutLease: 6 * time.Second},
+			{name: "leader is elected", ready: true},
+			{name: "isolated", isolated: true},
+			{name: "reconnected with outdated metadata", leaderDown: true},
+			{name: "caught up", ready: true},
+			{name: "declared failed", leaderDown: true, failed: true},
+		} {
+			nodes := b.Cluster().Nodes()
+			self := &nodes[0]
+			self.Alive, self.Health.Isolated, self.Doubted = !step.failed, step.isolated, step.withoutLease > 0
+			self.Since = cluster.Now().Wall - core.Stamp(step.withoutLease.Milliseconds())
+			b.SetNodes(nodes)
+			cluster.down = step.leaderDown
+			began := time.Now()
+			err := a.checkQuorum(t.Context(), cluster)
+			if waited := time.Since(began); (err == nil) != step.ready || step.ready && waited > 0 {
+				t.Errorf("%s: got error %v after %v, want ready = %v", step.name, err, waited, step.ready)
+			}
 		}
 	})
 }
