@@ -158,3 +158,6 @@ func SelfIn(nodes []core.NodeInfo) *core.NodeInfo {
 func Suspected(self, n *core.NodeInfo) bool {
 	return !n.Self && n.Doubted && !slices.Contains(self.Health.Unreachable, n.Node)
 }
+
+// LoadBalancerKey is the key in core.NodeInfo.Addresses of the node's --load-balancer, which is a host without a port.
+const LoadBalancerKey = "load-balancer"

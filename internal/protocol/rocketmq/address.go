@@ -46,6 +46,23 @@ func (f *Front) address(dialled wire.Host, c *remoting.Conn, group string) wire.
 	return remoting.HostOf(ip, number)
 }
 
+// portOverrides reports whether a send goes to the broker of its port although it specifies another one. The Java
+// client retries an asynchronous send on another broker with the original request, which has the failed broker's name.
+func (c *Conn) portOverrides(h *sendHeader) bool {
+	if c.port == noPort || len(h.broker) == 0 || string(h.broker) == c.group {
+		return false
+	}
+	if c.port == brokerPort && c.f.own.BrokerPortIsAmbiguous() {
+		return false
+	}
+	t := c.f.view.Topic(h.topic)
+	if t == nil {
+		return false
+	}
+	p := t.Part(c.group)
+	return p != nil && int(h.queue) < len(p.Queues)
+}
+
 // lookUp finds out the address of the advertised host name, if there is one, until stop is closed.
 // first is closed after the first try.
 func (s *Service) lookUp(first chan<- struct{}) {

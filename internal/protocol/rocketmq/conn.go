@@ -30,6 +30,7 @@ type Conn struct {
 	f     *Front
 	id    uint64 // its Wire's
 	group string // of the port by which it came
+	port  portKind
 	guard acl.Guard
 
 	pulls  []*pull // without an answer yet
@@ -69,13 +70,24 @@ type Conn struct {
 	beatAt      atomic.Int64 // when it came, as a core.Stamp
 }
 
-// Open makes connections that came by the port of a group; "" is this node's own.
-func (f *Front) Open(group string) func(w socket.Wire) socket.Conn {
+// portKind says what the port of a connection reveals about the broker that the client means.
+type portKind uint8
+
+const (
+	noPort     portKind = iota // a caller inside the node, or the NameServer's port
+	brokerPort                 // this node's own broker, unless the address is shared
+	fixedPort                  // the same broker on every node
+)
+
+// Open makes connections whose requests go to the given group unless they specify a broker name; "" is this node's own.
+func (f *Front) Open(group string) func(w socket.Wire) socket.Conn { return f.openAt(group, noPort) }
+
+func (f *Front) openAt(group string, port portKind) func(w socket.Wire) socket.Conn {
 	if group == "" {
 		group = topology.HomeGroup(f.core.Self().Node)
 	}
 	return func(w socket.Wire) socket.Conn {
-		c := &Conn{f: f, id: w.Info().ID, group: group, ahead: readAhead{Budget: &f.ahead}}
+		c := &Conn{f: f, id: w.Info().ID, group: group, port: port, ahead: readAhead{Budget: &f.ahead}}
 		c.Begin(w, c, f.core.Cluster().Sync)
 		c.Answered = f.answered
 		c.Local = f.address(c.Local, &c.Conn, group)

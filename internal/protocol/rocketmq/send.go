@@ -97,6 +97,9 @@ func (c *Conn) send(now core.Now) {
 		c.Fail(wire.SystemError, "request header is missing topic or queueId")
 		return
 	}
+	if c.portOverrides(&h) {
+		h.broker = nil
+	}
 	meant := c.f.view.Group(c.group)
 	if len(h.broker) > 0 {
 		meant = c.f.view.GroupOf(h.broker)

@@ -65,12 +65,11 @@ func (f *Front) Serve(l Listen) *Service {
 	s := &Service{Front: f, l: l, stop: make(chan struct{}), open: map[int]bool{},
 		failed: map[int]bool{}}
 	f.Tick(l.Clock())
-	for _, one := range []net.Listener{l.NameServer, l.Broker} {
-		if one != nil {
-			s.serve(one, "")
-		}
+	if l.NameServer != nil {
+		s.serve(l.NameServer, "", noPort)
 	}
 	if l.Broker != nil {
+		s.serve(l.Broker, "", brokerPort)
 		s.ports()
 		s.tells = nameserver.NewHerald(f.own, l.Elsewhere, l.ElsewhereTLS, l.Log)
 	}
@@ -84,8 +83,8 @@ func (f *Front) Serve(l Listen) *Service {
 	return s
 }
 
-func (s *Service) serve(l net.Listener, group string) {
-	server := socket.Serve(l, socket.Options{Name: "rocket", Protocol: string(interop.Name), Open: s.Open(group), TLS: s.l.TLS,
+func (s *Service) serve(l net.Listener, group string, port portKind) {
+	server := socket.Serve(l, socket.Options{Name: "rocket", Protocol: string(interop.Name), Open: s.openAt(group, port), TLS: s.l.TLS,
 		Either: !s.l.RequireTLS, Budget: s.l.Budget, Work: s.l.Work, Clock: s.l.Clock, Log: s.l.Log, Events: s.l.Events, Roster: s.l.Roster,
 		Proxies: s.l.Proxies})
 	s.mu.Lock()
@@ -94,7 +93,7 @@ func (s *Service) serve(l net.Listener, group string) {
 }
 
 // listen opens the port that lies so far above the broker's.
-func (s *Service) listen(offset int, group string) {
+func (s *Service) listen(offset int, group string, kind portKind) {
 	if s.open[offset] {
 		return
 	}
@@ -104,7 +103,7 @@ func (s *Service) listen(offset int, group string) {
 		var l net.Listener
 		if l, err = net.Listen("tcp", net.JoinHostPort(host, strconv.Itoa(base+offset))); err == nil {
 			s.open[offset] = true
-			s.serve(l, group)
+			s.serve(l, group, kind)
 			return
 		}
 	}
@@ -118,10 +117,10 @@ func (s *Service) listen(offset int, group string) {
 // ports opens the ports of groups for which this node has come to stand in, and all fast ports.
 // They stay open: connections by them are the group's as long as they last.
 func (s *Service) ports() {
-	s.listen(-fastPortGap, "")
+	s.listen(-fastPortGap, "", brokerPort)
 	for _, p := range s.own.Ports() {
-		s.listen(p.Offset, p.Group)
-		s.listen(p.Offset-fastPortGap, p.Group)
+		s.listen(p.Offset, p.Group, fixedPort)
+		s.listen(p.Offset-fastPortGap, p.Group, fixedPort)
 	}
 }
 

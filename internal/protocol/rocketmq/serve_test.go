@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"trine/internal/core"
 	"trine/internal/front/fronttest"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/topology"
@@ -17,20 +18,29 @@ import (
 // Its node, one of two, is known to clients by the advertised host.
 func serveAt(t *testing.T, host, advertise string) *served {
 	t.Helper()
+	return serveWithPeer(t, host, topology.ModeDLedger, func(nodes []core.NodeInfo) {
+		nodes[0].Addresses[topology.AddressName] = net.JoinHostPort(advertise, "10911")
+		nodes[1].Alive = false
+	})
+}
+
+// serveWithPeer starts a service for node 1 of two. The nodes advertise separate addresses unless adjust changes them.
+func serveWithPeer(t *testing.T, host string, mode topology.Mode, adjust func([]core.NodeInfo)) *served {
+	t.Helper()
 	b := fronttest.New(fronttest.RealTime(), fronttest.Nodes(2))
 	t.Cleanup(b.Close)
 	nodes := b.Cluster().Nodes()
-	for i := range nodes {
-		nodes[i].Addresses = map[string]string{topology.AddressName: net.JoinHostPort(advertise, "10911")}
+	for i, advertised := range []string{host, "127.77.0.200"} {
+		nodes[i].Addresses, nodes[i].Newest = map[string]string{topology.AddressName: advertised + ":10911"}, core.ClusterVersion
 	}
-	nodes[1].Alive = false
+	adjust(nodes)
 	b.SetNodes(nodes)
 	l, err := net.Listen("tcp", net.JoinHostPort(host, "10911"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	s := &served{broker: b, addr: l.Addr().String(), Front: New(b, Options{
-		Default: topology.GroupConf{Mode: topology.ModeDLedger}})}
+		Default: topology.GroupConf{Mode: mode}})}
 	service := s.Serve(Listen{Broker: l, Clock: b.Now})
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
@@ -94,5 +104,58 @@ func TestMessageIDsNameTheAdvertisedAddress(t *testing.T) {
 		if len(ms) != 1 || ms[0].Store != at {
 			t.Errorf("at %s: a message names another address than its id: %+v", host, ms)
 		}
+	}
+}
+
+func TestPortOfASendOverridesItsBrokerName(t *testing.T) {
+	for i, c := range []struct {
+		name, peer       string // peer is the host that node 2 advertises; "self" stands for that of node 1
+		port             string
+		topic            string
+		specified, wants string
+	}{
+		{"retry on another node", "127.77.0.200", "10911", "both", "broker-2", "broker-1"},
+		{"retry on the VIP channel", "127.77.0.200", "10909", "both", "broker-2", "broker-1"},
+		{"topic is not on the port's broker", "127.77.0.200", "10911", "second", "broker-2", "broker-2"},
+		{"broker port of a shared address", "self", "10911", "both", "broker-2", "broker-2"},
+		{"peer advertises no host", "", "10911", "both", "broker-2", "broker-2"},
+		{"fixed port of this node", "self", "10921", "both", "broker-2", "broker-1"},
+		{"fixed port of the peer", "self", "10931", "both", "broker-1", "broker-2"},
+		{"fixed port without a name", "self", "10929", "both", "", "broker-2"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			host := "127.77.1." + itoa(i+1)
+			s := serveWithPeer(t, host, topology.ModeSingle, func(nodes []core.NodeInfo) {
+				nodes[1].Addresses[topology.AddressName] = strings.Replace(c.peer, "self", host, 1) + ":10911"
+			})
+			wishes := s.view.Everywhere(1, 1, wire.PermRead|wire.PermWrite)
+			if c.topic == "second" {
+				wishes = wishes[1:]
+			}
+			created := make(chan error, 1)
+			s.view.Ensure(&topology.Change{Topic: c.topic, Wishes: wishes}, func(err error) { created <- err })
+			if err := <-created; err != nil {
+				t.Fatal(err)
+			}
+			s.addr = host + ":" + c.port
+			sent := s.raw(t).ask(wire.SendMessageV2, fields{"a": "producers", "b": c.topic, "e": "0", "n": c.specified}, "message")
+			wantCode(t, sent, wire.Success)
+			_, physical, err := wire.ParseMessageID([]byte(sent.Str("msgId")))
+			if got := s.BrokerOf(physical); err != nil || got != c.wants {
+				t.Errorf("the message was stored on %q (error %v), want %s", got, err, c.wants)
+			}
+		})
+	}
+}
+
+func TestNodeWithItsOwnAddressLeavesUnusedPortsFree(t *testing.T) {
+	const host = "127.77.0.5"
+	serveWithPeer(t, host, topology.ModeSingle, func([]core.NodeInfo) {})
+	for _, port := range []string{"10921", "10931"} { // other nodes on the machine may use them as broker ports
+		l, err := net.Listen("tcp", host+":"+port)
+		if err != nil {
+			t.Fatal(err)
+		}
+		l.Close()
 	}
 }

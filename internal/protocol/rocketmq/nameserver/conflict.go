@@ -8,7 +8,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/protocol/rocketmq/nameserver/route"
-	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
 )
 
@@ -41,11 +40,18 @@ func (p *post) checkName(own *Groups, r *route.Registration) error {
 	return nil
 }
 
-// isPeerAddress reports whether another node of this cluster would serve a broker name at addr. For a node that
+// isPeerAddress reports whether a node of this cluster may have registered a broker name with addr. For a node that
 // advertises no host, only the port is compared.
 func (gs *Groups) isPeerAddress(name, addr string) bool {
+	g := gs.view.Group(name)
 	return slices.ContainsFunc(gs.core.Cluster().Nodes(), func(n core.NodeInfo) bool {
-		its, ok := gs.address(gs.view.Group(name), n.Node, n.Addresses[topology.AddressName], addr)
-		return ok && !n.Self && its == addr
+		local := addr
+		if n.Self {
+			local = "" // without an advertised host, another broker with the same port would match
+		}
+		// A node's own group moves between the broker port and its fixed port when an address becomes shared.
+		fixed, _ := addressAt(&n, gs.fixedOffset(g), local)
+		base, ok := addressAt(&n, 0, local)
+		return ok && (addr == fixed || addr == base && g.Home == n.Node)
 	})
 }

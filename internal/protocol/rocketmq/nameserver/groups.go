@@ -2,9 +2,7 @@ package nameserver
 
 import (
 	"cmp"
-	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -32,6 +30,8 @@ type Options struct {
 //	port p            the node's own group, "broker-<node>"
 //	port p + 10n      "broker-n", n another node's number
 //	port p + 10k + 5  the group whose document has index k
+//
+// Behind a load balancer, port p may lead to any node. A node's own group then uses port p + 10n too: see ports.go.
 type Groups struct {
 	core front.Core
 	view *topology.View
@@ -113,7 +113,7 @@ func (gs *Groups) placeOf(g *topology.Group, nodes []core.NodeInfo, local string
 	if stalled { // a slave serves consumers from its own disk, and forwards the rest
 		n = cmp.Or(gs.firstServing(g, g.Places(nodes)[1:], nodes), n)
 	}
-	addr, ok := gs.address(g, n.Node, n.Addresses[topology.AddressName], local)
+	addr, ok := gs.address(g, n, nodes, local)
 	return place{group: g, node: n.Node, addr: addr, master: master, stalled: stalled}, ok
 }
 
@@ -183,66 +183,6 @@ func (gs *Groups) Speakers(local string) (all []Speaker) {
 		all = append(all, Speaker{p.group.Name, p.addr, p.node == self})
 	}
 	return all
-}
-
-// Address gives this node's address for a group. local is where the client dialled.
-func (gs *Groups) Address(g *topology.Group, local string) (string, bool) {
-	for _, n := range gs.core.Cluster().Nodes() {
-		if n.Self {
-			return gs.address(g, n.Node, n.Addresses[topology.AddressName], local)
-		}
-	}
-	return "", false
-}
-
-// address gives a node's address for a group: the port says which group is meant. A
-// node that named no host is taken to be where the client dialled.
-func (gs *Groups) address(g *topology.Group, n core.NodeID, addr, local string) (string, bool) {
-	host, port, err := net.SplitHostPort(addr)
-	base, err2 := strconv.Atoi(port)
-	if err != nil || err2 != nil {
-		return "", false
-	}
-	if host == "" {
-		if host, _, err = net.SplitHostPort(local); err != nil {
-			return "", false
-		}
-	}
-	return net.JoinHostPort(host, strconv.Itoa(base+gs.portOffset(g, n))), true
-}
-
-// portOffset gives by how much the port of a group lies above a node's first.
-func (gs *Groups) portOffset(g *topology.Group, n core.NodeID) int {
-	switch {
-	case g.Home == n:
-		return 0
-	case g.Home != 0:
-		return gs.o.PortStep * int(g.Home)
-	}
-	return gs.o.PortStep*g.Index + gs.o.PortStep/2
-}
-
-// Port is one more port that a node must listen on, above the first by Offset, for a
-// group.
-type Port struct {
-	Group  string
-	Offset int
-}
-
-// Ports gives the ports, beside the first, by which this node is to be had for
-// groups at present: those for which it stands in.
-func (gs *Groups) Ports() []Port {
-	self := gs.core.Self().Node
-	// That of shared topics is there before the first of them, whose clients come at once.
-	ps := []Port{{topology.SharedGroup, gs.o.PortStep / 2}}
-	for _, g := range gs.view.Groups() {
-		alone := g.Mode == topology.ModeSingle && !slices.Contains(g.Nodes, self) && !g.Left
-		if g.Name == topology.SharedGroup || g.Home == self || alone && g.Home != 0 {
-			continue
-		}
-		ps = append(ps, Port{g.Name, gs.portOffset(g, self)})
-	}
-	return ps
 }
 
 // broker names who stands for the group. Also a slave is told as id 0, since some clients ask

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/rocketmq/topology"
 )
 
@@ -74,11 +75,40 @@ func TestRoutesAvoidIsolatedAndStalledNodes(t *testing.T) {
 		var nodes []core.NodeInfo
 		for id := core.NodeID(1); id <= 3; id++ {
 			nodes = append(nodes, core.NodeInfo{Peer: core.Peer{Node: id}, Alive: true, Self: id == 1,
-				Addresses: map[string]string{topology.AddressName: "host:10911"}})
+				Addresses: map[string]string{topology.AddressName: "host" + strconv.Itoa(int(id)) + ":10911"}})
 		}
 		nodes[0].Health = c.health
 		if p, _ := gs.placeOf(g, nodes, ""); p.node != c.node || p.master != c.master {
 			t.Errorf("%+v: got node %d, master = %v", c, p.node, p.master)
+		}
+	}
+}
+
+func TestBrokerHasItsFixedPortOnlyAtASharedAddress(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		hosts    [2]string
+		balancer string // of node 1
+		newest   int    // of node 2
+		want     string
+	}{
+		{"separate addresses", [2]string{"a", "b"}, "", 17, "a:10911"},
+		{"shared address", [2]string{"lb", "lb"}, "", 17, "lb:10921"},
+		{"shared with an older release", [2]string{"lb", "lb"}, "", 16, "lb:10911"},
+		{"first node behind a load balancer", [2]string{"lb", "b"}, "lb", 16, "lb:10921"},
+		{"own address despite a load balancer", [2]string{"a", "b"}, "lb", 17, "a:10911"},
+		{"no advertised host", [2]string{"", ""}, "", 17, "dialed:10911"},
+	} {
+		nodes := make([]core.NodeInfo, 2)
+		for i, newest := range []int{17, c.newest} {
+			nodes[i] = core.NodeInfo{Peer: core.Peer{Node: core.NodeID(i + 1)}, Alive: true, Newest: newest,
+				Addresses: map[string]string{topology.AddressName: c.hosts[i] + ":10911"}}
+		}
+		nodes[0].Addresses[front.LoadBalancerKey] = c.balancer
+		g := &topology.Group{Name: "broker-1", Home: 1}
+		g.GroupConf = topology.GroupConf{Mode: topology.ModeSingle, Nodes: []core.NodeID{1}}
+		if p, _ := (&Groups{o: Options{PortStep: 10}}).placeOf(g, nodes, "dialed:9876"); p.addr != c.want {
+			t.Errorf("%s: got %q, want %q", c.name, p.addr, c.want)
 		}
 	}
 }
