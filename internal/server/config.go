@@ -29,6 +29,7 @@ type config struct {
 	Roles     []string `toml:"roles"` // node; or witness, or nameserver alone
 	Node      int      `toml:"node"`
 	Data      string   `toml:"data"`
+	Bind      string   `toml:"bind"`      // the host of listeners that have none
 	Listen    string   `toml:"listen"`    // for the other nodes
 	Advertise string   `toml:"advertise"` // the host that others are told
 	Peers     []string `toml:"peers"`     // "2=host:port", of the other nodes
@@ -64,6 +65,7 @@ type config struct {
 	protocols []protocol.Settings // in the order of protocols; in the file each has a table of its own
 
 	adopted      []*configimport.Line // what became of the variables of other brokers' images
+	bound        map[string]bool      // keys of the addresses whose host comes from Bind
 	inImage      bool                 // the node runs in Trine's container image
 	unused       []string             // keys of settings without an effect in this role
 	oauthRemarks []*configimport.Line // OAuth settings of other brokers that have no effect, or a different one
@@ -128,6 +130,8 @@ func (c *config) flags(f *pflag.FlagSet) {
 		"or nameserver (a standalone RocketMQ NameServer)")
 	f.IntVar(&c.Node, "node", c.Node, "node ID: a positive number that is unique in the cluster")
 	f.StringVar(&c.Data, "data", c.Data, "data directory")
+	f.StringVar(&c.Bind, "bind", c.Bind, "host of all enabled listeners that have no address, or only a port such as :5671, "+
+		"including --listen; it grants no access (default: localhost)")
 	f.StringVar(&c.Listen, "listen", c.Listen, "listen address (host:port) for connections from other nodes")
 	f.StringVar(&c.Advertise, "advertise", c.Advertise,
 		"host name or IP address advertised to clients and other nodes (default: the address connected to, or the listen address)")
@@ -164,16 +168,7 @@ func (c *config) flags(f *pflag.FlagSet) {
 		"listen address for kafka_exporter-compatible metrics without authentication (conventionally port 9308), or off")
 	f.StringVar(&c.HTTP.RocketMQ, "metrics-rocketmq", c.HTTP.RocketMQ,
 		"listen address for rocketmq-exporter-compatible metrics without authentication (conventionally port 5557), or off")
-	f.StringVar(&c.TLS.Cert, "tls-cert", c.TLS.Cert,
-		"certificate file (PEM) for --amqps, --kafka-tls, --https and the RocketMQ ports; with --tls-ca, also used between nodes")
-	f.StringVar(&c.TLS.Key, "tls-key", c.TLS.Key, "private key file (PEM) for --tls-cert")
-	f.StringVar(&c.TLS.CA, "tls-ca", c.TLS.CA,
-		"CA file (PEM) for verifying other nodes; without it, nodes use TLS based on the cluster secret, if they have one")
-	f.StringVar(&c.TLS.ClientsCA, "tls-clients-ca", c.TLS.ClientsCA,
-		"CA file (PEM) for verifying client certificates; enables authentication by certificate")
-	f.BoolVar(&c.TLS.RequireClientCert, "tls-require-client-cert", c.TLS.RequireClientCert,
-		"reject TLS clients without a certificate signed by --tls-clients-ca")
-	f.StringVar(&c.TLS.MinVersion, "tls-min-version", c.TLS.MinVersion, "minimum TLS version for clients: 1.2 or 1.3 (default: 1.2)")
+	c.tlsFlags(f)
 	c.OAuth.Flags(f)
 	c.Outbound.Flags(f)
 	c.Tier.flags(f)
@@ -188,38 +183,75 @@ func (c *config) flags(f *pflag.FlagSet) {
 	addAliasFlags(f)
 }
 
-// load reads a file into c; the flags that were given stand above it.
-func (c *config) load(name string, given *pflag.FlagSet) error {
-	b, err := textfile.Read(name, textfile.SmallMax)
-	if err != nil {
-		return fmt.Errorf("read configuration: %w", err)
+func (c *config) tlsFlags(f *pflag.FlagSet) {
+	f.StringVar(&c.TLS.Cert, "tls-cert", c.TLS.Cert,
+		"certificate file (PEM) for --amqps, --kafka-tls, --https and the RocketMQ ports; with --tls-ca, also used between nodes")
+	f.StringVar(&c.TLS.Key, "tls-key", c.TLS.Key, "private key file (PEM) for --tls-cert")
+	f.StringVar(&c.TLS.CA, "tls-ca", c.TLS.CA,
+		"CA file (PEM) for verifying other nodes; without it, nodes use TLS based on the cluster secret, if they have one")
+	f.StringVar(&c.TLS.ClientsCA, "tls-clients-ca", c.TLS.ClientsCA,
+		"CA file (PEM) for verifying client certificates; enables authentication by certificate")
+	f.BoolVar(&c.TLS.RequireClientCert, "tls-require-client-cert", c.TLS.RequireClientCert,
+		"reject TLS clients without a certificate signed by --tls-clients-ca")
+	f.StringVar(&c.TLS.MinVersion, "tls-min-version", c.TLS.MinVersion, "minimum TLS version for clients: 1.2 or 1.3 (default: 1.2)")
+}
+
+// load reads the file, the environment and the given flags into c, in that order. name is empty if there is no file.
+func (c *config) load(name string, given *pflag.FlagSet) (err error) {
+	var text []byte
+	if name != "" {
+		if text, err = textfile.Read(name, textfile.SmallMax); err != nil {
+			return fmt.Errorf("read configuration: %w", err)
+		}
 	}
-	fresh := preset()
-	readFile := func() error { return fresh.decodeFile(name, b) }
+	ignore := c.IgnoreVariables
+	read := func(fresh config) (config, error) {
+		var err error
+		if name != "" {
+			err = fresh.applyFile(name, text, ignore)
+		}
+		err = errors.Join(err, fresh.environment(os.Environ()), fresh.applyFlags(given))
+		return fresh, err
+	}
+	loaded, err := read(preset())
+	if err == nil {
+		err = loaded.applyBind(read)
+	}
+	if err == nil {
+		*c = loaded
+	}
+	return err
+}
+
+// applyFile applies a configuration file, and in the container image the settings for other brokers' images, except
+// for those in ignore.
+func (c *config) applyFile(name string, text []byte, ignore []string) error {
+	readFile := func() error { return c.decodeFile(name, text) }
 	if err := readFile(); err != nil {
 		return err
 	}
-	container := configimport.Container{Environment: os.Environ(), Root: "/", Ignore: c.IgnoreVariables}
+	container := configimport.Container{Environment: os.Environ(), Root: "/", Ignore: ignore}
 	if len(container.Ignore) == 0 { // neither a flag nor a variable overrides the file
-		container.Ignore = fresh.IgnoreVariables
+		container.Ignore = c.IgnoreVariables
 	}
-	if err := errors.Join(fresh.adoptImages(container, readFile), fresh.environment(os.Environ())); err != nil {
-		return err
-	}
+	return c.adoptImages(container, readFile)
+}
+
+// applyFlags applies the flags that were set on the command line.
+func (c *config) applyFlags(given *pflag.FlagSet) (err error) {
 	again := pflag.NewFlagSet("", pflag.ContinueOnError)
-	fresh.flags(again)
+	c.flags(again)
 	given.Visit(func(f *pflag.Flag) {
 		to := again.Lookup(f.Name)
 		if to == nil || err != nil {
 			return
 		}
 		if list, ok := f.Value.(pflag.SliceValue); ok {
-			err = to.Value.(pflag.SliceValue).Replace(list.GetSlice())
+			err = to.Value.(pflag.SliceValue).Replace(slices.Clone(list.GetSlice()))
 			return
 		}
 		err = to.Value.Set(f.Value.String())
 	})
-	*c = fresh
 	return err
 }
 

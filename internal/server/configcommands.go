@@ -123,10 +123,8 @@ func (c *config) checkFiles() error {
 // effective returns the configuration that a file, the environment and flags give together.
 func effective(file string, given *pflag.FlagSet) (config, error) {
 	c := preset()
-	if file != "" {
-		return c, c.load(file, given)
-	}
-	return c, c.environment(os.Environ())
+	err := c.load(file, given)
+	return c, err
 }
 
 func configShowCommand() *cobra.Command {
@@ -183,6 +181,8 @@ func (c *config) show(to io.Writer, all bool) error {
 		switch {
 		case name != "":
 			from = "  # from " + name
+		case c.bound[key]:
+			from = "  # host from bind"
 		case value == without && !all:
 			continue
 		case value == without:

@@ -135,7 +135,7 @@ func (c *config) patient(asking *remote.Client) *doctor.Node {
 		}
 	}
 	if c.HTTP.Listen != off {
-		host, port, _ := net.SplitHostPort(byNumber(c.HTTP.Listen))
+		host, port, _ := net.SplitHostPort(byNumber(cmp.Or(c.localConsole(), c.HTTP.Listen)))
 		if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
 			host = loopback4
 		}

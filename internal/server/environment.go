@@ -75,7 +75,7 @@ func (s *source) flags(cmd *cobra.Command) {
 func (s *source) read() (config, error) {
 	c := s.config
 	err := s.unread
-	if err == nil && s.file != "" {
+	if err == nil && (s.file != "" || c.Bind != "") {
 		err = c.load(s.file, s.given)
 	}
 	if err == nil {

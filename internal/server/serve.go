@@ -325,6 +325,9 @@ func serveHTTP(c *config, answers http.Handler, forClients *tls.Config, conns in
 		if err != nil {
 			return open, err
 		}
+		if one.flag == "http" {
+			l = c.addLocalConsole(l, log)
+		}
 		h := newHTTPServer(answers, APIHeaderBytes, places, log)
 		l = c.proxies().AcceptProxies(h, l, refusals, auth.HTTPName, "/livez", "/readyz")
 		h.TLSConfig = one.tls.Clone() // net/http modifies it, and the protocols use it too

@@ -7,7 +7,7 @@ import (
 )
 
 // nameServerSettings are the keys, or their prefixes, that a standalone NameServer uses.
-var nameServerSettings = []string{"roles", "data", "log-level", "pprof", "memory-max", "http.listen", "tls.cert", "tls.key",
+var nameServerSettings = []string{"roles", "data", "bind", "log-level", "pprof", "memory-max", "http.listen", "tls.cert", "tls.key",
 	"tls.clients-ca", "tls.require-client-cert", "tls.min-version", "rocketmq.nameserver", "rocketmq.settings", "proxy-protocol-from"}
 
 // unusedSettings returns the keys that differ from their defaults and have no effect in this process's role.
@@ -15,7 +15,7 @@ var nameServerSettings = []string{"roles", "data", "log-level", "pprof", "memory
 func (c *config) unusedSettings() (keys []string) {
 	defaults := anyConfig().values()
 	for key, value := range c.values() {
-		if value != defaults[key] && value != off && !c.uses(key) {
+		if value != defaults[key] && value != off && !c.bound[key] && !c.uses(key) {
 			keys = append(keys, key)
 		}
 	}

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"strconv"
@@ -13,11 +14,14 @@ import (
 	"trine/internal/protocol/rabbitmq/model"
 )
 
-// The defaults of a node that is started without any flags.
-var (
-	localAMQP = net.JoinHostPort("localhost", strconv.Itoa(port))
-	localMQTT = "localhost:1883"
-)
+// SetDefaultHost tells c that the AMQP listener has its default address, but on host instead of localhost. The default
+// MQTT listener moves with it.
+func (c *Settings) SetDefaultHost(host string) { c.defaultHost = host }
+
+// defaultAddress returns the address of a port on the host of listeners that are not configured.
+func (c *Settings) defaultAddress(port int) string {
+	return net.JoinHostPort(cmp.Or(c.defaultHost, "localhost"), strconv.Itoa(port))
+}
 
 // pluginListener is a listener of one of RabbitMQ's plugins for MQTT and STOMP.
 type pluginListener struct {
@@ -47,21 +51,21 @@ func (c *Settings) pluginFlags(f *pflag.FlagSet) {
 	for _, p := range c.pluginTable() {
 		usage := fmt.Sprintf("listen address (host:port) for %s (conventionally port %d), or off", p.title, p.port)
 		if p.at == &c.MQTT {
-			usage = fmt.Sprintf("listen address (host:port) for MQTT clients, or off (default: %s if --amqp has its "+
-				"default and the data directory was created by release 0.7.0 or later, otherwise off)", localMQTT)
+			usage = "listen address (host:port) for MQTT clients, or off (default: port 1883 on the --bind host if --amqp has its " +
+				"default and the data directory was created by release 0.7.0 or later, otherwise off)"
 		}
 		f.StringVar(p.at, p.flag, *p.at, usage)
 	}
 }
 
 // pluginListeners returns the listeners in the order of pluginTable. They are off unless they are configured, except
-// that a new node with the default AMQP listener serves local MQTT clients.
+// that a new node with the default AMQP listener serves MQTT clients on the same host.
 func (c *Settings) pluginListeners(n *protocol.Node) (all []protocol.Listener) {
 	for _, p := range c.pluginTable() {
 		l := protocol.Listener{Flag: p.flag, At: p.at, Title: p.title, Key: p.flag, Secured: p.secure, OnRequest: p.port}
 		if p.at == &c.MQTT && c.MQTT == "" {
-			if l.At = new(protocol.Off); c.Listen == localAMQP && n.NewDefaults {
-				l.At, l.Optional = new(localMQTT), true
+			if l.At = new(protocol.Off); c.Listen == c.defaultAddress(port) && n.NewDefaults {
+				l.At, l.Optional = new(c.defaultAddress(p.port)), true
 			}
 		}
 		all = append(all, l)

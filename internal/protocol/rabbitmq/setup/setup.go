@@ -75,6 +75,7 @@ type Settings struct {
 	Settings    protocol.Borrowed `toml:"settings"` // of RabbitMQ, by their names in rabbitmq.conf
 
 	witnessDefinitions string // the value of Definitions before Off
+	defaultHost        string // see SetDefaultHost
 }
 
 // Flags lets f change c.
