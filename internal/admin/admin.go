@@ -19,6 +19,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/events"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/front/replicas"
 	"trine/internal/front/socket"
 	"trine/internal/protocol"
 	"trine/internal/service/auditlog"
@@ -67,6 +68,8 @@ type Admin struct {
 	started   atomic.Bool            // see checkStarted
 	synced    atomic.Bool            // see checkQuorum
 
+	replicaSubjects replicas.Registry
+
 	liveness liveness
 	requests auth.OpenRequests
 	jobs     []func(user string) []protocol.Job // see ListJobs
@@ -112,6 +115,8 @@ func New(log *slog.Logger) *Admin {
 	a.mux.HandleFunc("POST /api/trine/v1/cluster/version", a.serve(auth.Alter, withBody(a.raise)))
 	a.mux.HandleFunc("PUT /api/trine/v1/cluster/failure-timeout", a.serve(auth.Alter, withBody(a.setFailureTimeout)))
 	a.mux.HandleFunc("PUT /api/trine/v1/cluster/repair-after", a.serve(auth.Alter, withBody(a.setRepairAfter)))
+	a.mux.HandleFunc("GET /api/trine/v1/cluster/replicas", a.serve(auth.Describe, a.defaultReplicas))
+	a.mux.HandleFunc("PUT /api/trine/v1/cluster/replicas", a.serve(auth.Alter, withBody(a.setDefaultReplicas)))
 	a.mux.HandleFunc("GET /api/trine/v1/health", a.serve(auth.Describe, a.health))
 	a.mux.HandleFunc("GET "+health.NodePartPath, a.servePeers(a.nodePart))
 	a.mux.HandleFunc("GET /api/trine/v1/nodes/leaving", a.serve(auth.Describe, a.leaving))
@@ -155,7 +160,8 @@ func (a *Admin) Begin(c front.Broker, g *auth.Gate, call auth.Call) {
 		append(a.sources, &monitor.Connected{Node: c.Self().Node, List: a.localClients}), a.traffic), drills: drills.New(c),
 		links: a.links, sessions: login.NewSessions(g, c.Cluster(), a.log)}
 	s.health = health.NewChecker(health.Options{Core: c, Nodes: nodes, Links: a.links, Survey: s.survey, DiskSpace: a.room,
-		EventLoops: a.loops, Tier: a.tier, Backends: g.BackendStatuses, Scanner: a.scanner, DefaultPassword: g.ExposesDefaultPassword})
+		EventLoops: a.loops, Tier: a.tier, Backends: g.BackendStatuses, Scanner: a.scanner, DefaultPassword: g.ExposesDefaultPassword,
+		Subjects: &a.replicaSubjects})
 	s.survey.Messages.Account = a.bulk.Account
 	a.recordHistory(s.survey)
 	s.survey.SetShares(s.shared)

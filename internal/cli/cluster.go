@@ -15,9 +15,9 @@ import (
 // ClusterCommand returns trine cluster and its subcommands.
 func ClusterCommand() *cobra.Command {
 	var c client
-	cmd := &cobra.Command{Use: "cluster", Short: "Manage the cluster version, the failure timeout and automatic repair"}
+	cmd := &cobra.Command{Use: "cluster", Short: "Manage the cluster version, default replicas, failure timeout and automatic repair"}
 	c.Flags(cmd)
-	cmd.AddCommand(c.versionCommand(), c.raiseCommand(), c.failureTimeoutCommand(), c.repairAfterCommand())
+	cmd.AddCommand(c.versionCommand(), c.raiseCommand(), c.replicasCommand(), c.failureTimeoutCommand(), c.repairAfterCommand())
 	return cmd
 }
 

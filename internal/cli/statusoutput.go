@@ -52,6 +52,9 @@ func (s *clusterStatus) screen(o *statusOptions) []byte {
 	if len(s.Next) > 0 {
 		fmt.Fprintf(&b, "\nNext: %s.\n", term.Text(strings.Join(s.Next, "; ")))
 	}
+	if s.Suggestion != "" {
+		fmt.Fprintf(&b, "\n%s\n", term.Text(s.Suggestion))
+	}
 	if o.all || o.prefix != "" || len(s.Streams) > 0 {
 		s.streams(&b, o.all || o.prefix != "")
 	}

@@ -13,6 +13,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/events"
 	"trine/internal/front/interop"
+	"trine/internal/front/replicas"
 	"trine/internal/front/socket"
 	"trine/internal/service/auth"
 	"trine/internal/service/bulk"
@@ -41,16 +42,17 @@ type Host struct {
 	Gate       *auth.Gate                          // the users of all protocols
 	Traffic    *counters.Meter
 	Budget     *socket.Budget
-	Outbound   *outbound.Policy // for connections to other brokers
-	Links      *links.Manager   // runs the links to other clusters
-	Tier       *tier.Service    // Core already reads through it
-	RequestMax int              // bytes that one request may have
-	MemoryMax  int64            // bytes that the process may use; 0: unknown
-	ClientTLS  *tls.Config      // for listeners with TLS; nil: no certificate is configured
-	Proxies    socket.Proxies   // for all client listeners; empty: the PROXY protocol is off
-	Secured    []Secured        // all listeners with TLS
-	ClusterID  func() string    // "" while the cluster has none
-	Led        *monitor.Led     // figures of what this node leads
+	Outbound   *outbound.Policy   // for connections to other brokers
+	Links      *links.Manager     // runs the links to other clusters
+	Tier       *tier.Service      // Core already reads through it
+	RequestMax int                // bytes that one request may have
+	MemoryMax  int64              // bytes that the process may use; 0: unknown
+	ClientTLS  *tls.Config        // for listeners with TLS; nil: no certificate is configured
+	Proxies    socket.Proxies     // for all client listeners; empty: the PROXY protocol is off
+	Secured    []Secured          // all listeners with TLS
+	ClusterID  func() string      // "" while the cluster has none
+	Led        *monitor.Led       // figures of what this node leads
+	Replicas   *replicas.Registry // what the default number of replicas applies to
 	HTTP       HTTP
 	Clock      func() core.Now
 	Log        *slog.Logger

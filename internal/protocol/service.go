@@ -106,6 +106,7 @@ type Listener struct {
 type Node struct {
 	Data      string // directory
 	Advertise string // the host that clients are told; "": as they called, or as listened on
+	Replicas  int    // --replicas, or 0; the cluster's stored setting may differ
 
 	// NewDefaults is false if a release before 0.7.0 created the data directory. Listeners that were added since then
 	// must stay off on such a node unless they are configured.

@@ -50,6 +50,7 @@ func DevCommand() *cobra.Command {
 	}
 	cmd.PersistentFlags().StringVar(&d.data, "data", devData, "directory for the nodes' data and logs")
 	cmd.Flags().IntVarP(&d.n, "nodes", "n", 3, "number of nodes, 1 to 9")
+	cmd.Flags().IntVar(&d.replicas, "replicas", 0, replicasFlagHelp)
 	cmd.Flags().StringVar(&d.base, "address", "127.0.0.1",
 		"IP address of node 1; the other nodes use consecutive addresses")
 	cmd.Flags().StringVar(&d.level, "log-level", "info", "log level of the nodes")
@@ -87,6 +88,8 @@ type devCluster struct {
 	level string
 	tier  tierConfig
 
+	replicas int
+
 	configs []config
 	told    []string // the flags of settings that suit the number of nodes
 	taken   []string // addresses that nodes do without: other programs listen there
@@ -98,7 +101,10 @@ func (d *devCluster) run() error {
 	if d.n < 1 || d.n > 9 {
 		return fmt.Errorf("invalid --nodes %d: must be between 1 and 9", d.n)
 	}
-	var err error
+	err := checkReplicas(d.replicas)
+	if err != nil {
+		return err
+	}
 	if d.data, err = filepath.Abs(d.data); err != nil {
 		return err
 	}
@@ -159,8 +165,11 @@ func (d *devCluster) plan() error {
 		c.Node, c.LogLevel, c.Tier = i+1, d.level, d.tier
 		c.Data = filepath.Join(d.data, fmt.Sprintf("node-%d", i+1))
 		d.told = d.told[:0]
+		if d.replicas != 0 {
+			c.Replicas, d.told = d.replicas, append(d.told, "replicas")
+		}
 		for _, p := range c.protocols {
-			if sized, is := p.(protocol.ForNodes); is {
+			if sized, is := p.(protocol.ForNodes); is && d.replicas == 0 {
 				d.told = append(d.told, sized.ForNodes(d.n)...)
 			}
 		}

@@ -67,7 +67,7 @@ func (s *server) serveProtocols(l *live, memory *limits, forClients *tls.Config)
 		Unflushed: func() int64 { return seam.Disk().Unflushed }, Gate: users, Budget: s.budget,
 		RequestMax: memory.request, MemoryMax: memory.process, Outbound: policy, Tier: s.tier,
 		ClientTLS: forClients, Proxies: c.proxies(), Secured: c.secured(), ClusterID: func() string { return clusterID(seam) },
-		Led: monitor.NewLed(seam.Log()), HTTP: s.admin, Clock: seam.Cluster().Now, Log: s.log, Fail: s.fail,
+		Replicas: s.admin.ReplicaSubjects(), Led: monitor.NewLed(seam.Log()), HTTP: s.admin, Clock: seam.Cluster().Now, Log: s.log, Fail: s.fail,
 		Listen: func(flag, at string) (net.Listener, error) { return listen(flag, at, s.log) }}
 	h.Links = links.NewManager(links.Options{Core: seam, Call: seam.Call, Policy: policy, Budget: s.budget,
 		Events: s.admin.Events(), Log: s.log})
@@ -75,6 +75,7 @@ func (s *server) serveProtocols(l *live, memory *limits, forClients *tls.Config)
 	s.admin.ServeLinks(h.Links)
 	h.Closing(stopOAuth)
 	h.Closing(users.Close)
+	h.Closing(s.applyReplicas())
 	traffic := counters.New()
 	h.Activity = traffic.Messages
 	s.admin.Count(traffic)

@@ -9,6 +9,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/forecast"
 	"trine/internal/front"
+	"trine/internal/front/replicas"
 	"trine/internal/service/auth"
 	"trine/internal/service/links"
 	"trine/internal/service/monitor"
@@ -32,6 +33,8 @@ type Options struct {
 	Scanner  Scanner // if nil, Core is asked about each stream, which is much slower
 
 	DefaultPassword func() bool // see auth.Gate.ExposesDefaultPassword; nil if unknown
+
+	Subjects *replicas.Registry // may be nil
 }
 
 // Scanner reports on all replicas of this node at once.
@@ -56,6 +59,7 @@ type Checker struct {
 	scanner    Scanner
 
 	defaultPassword func() bool
+	subjects        *replicas.Registry
 
 	// Concurrent requests share these results.
 	progress monitor.Kept[*told]   // of all replicas, without offsets
@@ -70,7 +74,7 @@ type Checker struct {
 // NewChecker returns the Checker of a node that has just started to serve.
 func NewChecker(o Options) *Checker {
 	c := &Checker{core: o.Core, nodes: o.Nodes, links: o.Links, diskSpace: o.DiskSpace, eventLoops: o.EventLoops,
-		survey: o.Survey, tier: o.Tier, backends: o.Backends, scanner: o.Scanner, defaultPassword: o.DefaultPassword,
+		survey: o.Survey, tier: o.Tier, backends: o.Backends, scanner: o.Scanner, defaultPassword: o.DefaultPassword, subjects: o.Subjects,
 		initialSync: initialSync{graceStart: uptime.Now(), synced: map[core.StreamID]bool{}}}
 	c.transfers.watch(c.core.Cluster())
 	c.parts.Ask, c.disks.Ask = c.askParts(url.Values{}), c.askParts(url.Values{"replicas": {"0"}})
@@ -182,6 +186,7 @@ func (c *Checker) assess(said *told, names, listUpTo int) (h *Report, all []Stre
 	for _, w := range c.survey.ProtocolWarnings() {
 		h.Warnings = append(h.Warnings, Warning{Kind: w.Kind, Text: w.Text})
 	}
+	h.Suggestion = c.suggestReplicas(nodes, found)
 	h.RecentLoss = recentLoss(c.core, h.At)
 	return h, all
 }

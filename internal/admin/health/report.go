@@ -27,6 +27,8 @@ type Report struct {
 	FailureTimeout FailureTimeout `json:"failure_timeout,omitzero"`
 	Repairs        []Repair       `json:"repairs,omitempty"` // of nodes that are down
 
+	Suggestion string `json:"suggestion,omitempty"` // if data depends on one node only because of the default number of replicas
+
 	Links []LinkStatus `json:"links,omitempty"`
 	Role  *SiteRole    `json:"role,omitempty"` // on a standby or a fenced cluster
 

@@ -114,6 +114,7 @@ var routes = []route{
 	{"POST" + trine + "cluster/version", "cluster.raise", "version without"},
 	{"PUT" + trine + "cluster/failure-timeout", "cluster.set-failure-timeout", "timeout_ms"},
 	{"PUT" + trine + "cluster/repair-after", "cluster.set-repair-after", "after_ms"},
+	{"PUT" + trine + "cluster/replicas", "cluster.set-replicas", "replicas"},
 	{"POST" + trine + "drills", "drill.start", "protocol vhost name fault"},
 	{"DELETE" + trine + "drills/{name}", "drill.stop", ""},
 	{"POST" + trine + "links", "link.create", "name kind from=uris"},

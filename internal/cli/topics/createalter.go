@@ -154,7 +154,7 @@ func (c *commands) create() *cobra.Command {
 		},
 	}
 	cmd.Flags().Int32Var(&f.kafka.Partitions, "partitions", 0, "Kafka: number of partitions (default: the node's --kafka-partitions)")
-	cmd.Flags().Int16Var(&f.kafka.Copies, "replicas", 0, "Kafka: replication factor (default: the node's --kafka-replicas)")
+	cmd.Flags().Int16Var(&f.kafka.Copies, "replicas", 0, "Kafka: replication factor (default: the node's --kafka-replicas, or the cluster's default)")
 	term.FlagAlias(cmd.Flags(), "replicas", "copies")
 	f.addRocketFlags(cmd, true)
 	cmd.Flags().StringArrayVar(&f.settings, "setting", nil, settingHelp)

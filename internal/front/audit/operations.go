@@ -12,7 +12,7 @@ var operations = []string{
 	"backup download restore",
 	"binding create delete",
 	"broker alter disable-writes enable-writes register unregister",
-	"cluster raise rebalance rename set-failure-timeout set-repair-after",
+	"cluster raise rebalance rename set-failure-timeout set-repair-after set-replicas",
 	"config alter",
 	"connection close",
 	"console login",

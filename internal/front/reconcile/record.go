@@ -58,6 +58,12 @@ func (m Mode) Applied(s *core.Stream) []byte {
 	return withField(s.Labels, configuredField, string(m)+roleSuffix(s))
 }
 
+// Pending reports whether the reconciler has yet to compare s with this mode.
+func (m Mode) Pending(s *core.Stream) bool {
+	applied, _ := appliedMode(s)
+	return m != "" && m != applied
+}
+
 // Restored returns the labels for a stream from a backup, which keeps its replication until the configuration changes.
 func Restored(labels []byte) []byte {
 	return withField(withField(labels, verifiedField, ""), configuredField, restored)

@@ -75,8 +75,8 @@ func (f *Front) started() map[string]string {
 	maps.Copy(m, f.cfg.Topics.Shown())
 	maps.Copy(m, f.cfg.Rates)
 	maps.Copy(m, f.cfg.Transactions.Shown())
-	for name, v := range map[string]int{settings.Partitions: f.cfg.Partitions, settings.Copies: f.cfg.DefaultCopies,
-		settings.MinInSync: f.cfg.MinInSync, "offsets.topic.num.partitions": f.cfg.OffsetsPartitions,
+	for name, v := range map[string]int{settings.Partitions: f.cfg.Partitions, settings.Copies: max(f.cfg.DefaultCopies, 1),
+		settings.MinInSync: max(f.cfg.MinInSync, 1), "offsets.topic.num.partitions": f.cfg.OffsetsPartitions,
 		"transaction.state.log.num.partitions": f.cfg.TxnPartitions,
 		"offsets.topic.replication.factor":     max(offsetsCopies, f.cfg.DefaultCopies),
 		"socket.request.max.bytes":             f.cfg.RequestBytesMax} {

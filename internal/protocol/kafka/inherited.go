@@ -68,7 +68,7 @@ func (f *Front) findConflict(own *settings.Broker) *defaultsConflict {
 	for _, n := range f.core.Cluster().Nodes() {
 		if n.Node == f.self() {
 			nodes, brokers = append(nodes, n.Node), append(brokers, own)
-		} else if b := f.recordedDefaults(&n, own.All); b != nil {
+		} else if b := f.recordedDefaults(&n, own); b != nil {
 			nodes, brokers = append(nodes, n.Node), append(brokers, b)
 		}
 	}
@@ -88,8 +88,8 @@ func (f *Front) findConflict(own *settings.Broker) *defaultsConflict {
 	return &defaultsConflict{brokers, strings.Join(differences, "; ")}
 }
 
-// recordedDefaults returns another node's settings with the given dynamic defaults, or nil if it has none.
-func (f *Front) recordedDefaults(n *core.NodeInfo, dynamic map[string]string) (b *settings.Broker) {
+// recordedDefaults returns another node's settings with the cluster-wide defaults of own, or nil if it has none.
+func (f *Front) recordedDefaults(n *core.NodeInfo, own *settings.Broker) (b *settings.Broker) {
 	record, ok := f.core.Cluster().Get(startedKey(n.Node))
 	if !ok || !servesKafka(n) {
 		return nil
@@ -97,7 +97,7 @@ func (f *Front) recordedDefaults(n *core.NodeInfo, dynamic map[string]string) (b
 	var started map[string]string
 	err := json.Unmarshal(record.Value, &started)
 	if err == nil {
-		b, err = settings.NewBroker(nil, dynamic, started)
+		b, err = own.With(nil, own.All, started)
 	}
 	if err != nil {
 		f.log.Error("failed to decode the topic defaults of a node", "node", n.Node, "err", err)

@@ -10,6 +10,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/reconcile"
+	"trine/internal/front/replicas"
 	"trine/internal/front/socket"
 	"trine/internal/service/auth"
 
@@ -39,8 +40,8 @@ const (
 type Config struct {
 	Roster *socket.Roster // of the node, for referrals to the primary; nil: there are none
 
-	DefaultCopies     int  // 1: copies of topics that do not say
-	MinInSync         int  // 1: min.insync.replicas of topics that do not say
+	DefaultCopies     int  // default replication factor; 0 follows the cluster's default number of replicas
+	MinInSync         int  // default of min.insync.replicas; 0 likewise
 	NearestCopy       bool // consumers that name a rack are sent to a copy there
 	HasBucket         bool // topics may enable tiered storage
 	AutoCreate        bool // topics are made when a client asks about them
@@ -78,8 +79,6 @@ type Config struct {
 }
 
 func (c *Config) setDefaults() {
-	c.DefaultCopies = cmp.Or(c.DefaultCopies, 1)
-	c.MinInSync = cmp.Or(c.MinInSync, 1)
 	c.Partitions = cmp.Or(c.Partitions, 1)
 	c.OffsetsPartitions = cmp.Or(c.OffsetsPartitions, 16)
 	c.TxnPartitions = cmp.Or(c.TxnPartitions, 16)
@@ -136,6 +135,7 @@ type Front struct {
 	// Only the event loop uses these.
 	reconciler       *reconcile.Reconciler
 	recheckScheduled bool
+	checksNodeCount  bool
 }
 
 // New makes the front end over a node, and begins to watch what it needs.
@@ -161,6 +161,7 @@ func New(c front.Broker, cfg Config) *Front {
 	if len(cfg.Rates) > 0 { // the watch reports nothing until an admin client sets something
 		f.brokersTold(nil)
 	}
+	replicas.Watch(c.Cluster(), func(int) { f.applyClusterDefaults() })
 	c.Cluster().Watch(settings.BrokerPrefix, f.brokerSettingsChanged)
 	c.Cluster().Watch(startedPrefix, func([]core.Document) { f.compareDefaults() })
 	c.Cluster().Watch(topicPrefix, f.topicsChanged)

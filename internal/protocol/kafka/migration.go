@@ -163,7 +163,7 @@ func (f *Front) PlanFollowingUpdate(name string, partitions int, values map[stri
 
 func (f *Front) defineFollowing(changes []core.Change, name string, from, to, replicas int, s *settings.Topic) []core.Change {
 	for i := from; i < to; i++ {
-		d := f.define(name, int32(i), s, replicas, nil)
+		d := f.define(name, int32(i), s, replicas, false, nil)
 		d.Role = core.RoleFollowing
 		changes = append(changes, core.Change{Define: d})
 	}

@@ -54,6 +54,7 @@ type newTopic struct {
 
 // topicPlan is a topic that can be made.
 type topicPlan struct {
+	explicit bool // the client has chosen the replication factor
 	newTopic
 	id       [16]byte
 	settings settings.Topic
@@ -94,7 +95,7 @@ func (f *Front) checkMinZones(s *settings.Topic, old map[string]string, copies i
 
 // planNewTopic checks a new topic's name and settings, and decides on its partitions and replicas.
 func (f *Front) planNewTopic(n newTopic) (*topicPlan, error) {
-	p := &topicPlan{newTopic: n}
+	p := &topicPlan{newTopic: n, explicit: n.copies != -1 || n.assignment != nil}
 	if why := settings.WrongName(n.name); why != "" {
 		return nil, faultf(errcode.InvalidTopicException, "Topic name is invalid: %s", why)
 	}
@@ -231,11 +232,15 @@ func nodeIDs(ids []int32) []core.NodeID {
 	return out
 }
 
-// define gives the stream of one partition.
-func (f *Front) define(topic string, i int32, s *settings.Topic, copies int,
-	at []int32) *core.Definition {
+// define returns the stream of one partition. explicit reports whether the client has chosen the replication factor.
+func (f *Front) define(topic string, i int32, s *settings.Topic, copies int, explicit bool, at []int32) *core.Definition {
+	var labels []byte
+	if explicit {
+		labels = []byte(explicitReplicas)
+	}
+	mode := f.partitionMode(s, explicit || ownTopic(topic))
 	return &core.Definition{Name: streamName(topic, i), Policy: s.Policy(copies),
-		Keep: s.Keep, At: nodeIDs(at), Labels: modeOf(s).Labels(f.core.Cluster(), nil)}
+		Keep: s.Keep, At: nodeIDs(at), Labels: mode.Labels(f.core.Cluster(), labels)}
 }
 
 // putTopic makes a topic whole, or not at all. done is called by the node's loop.
@@ -244,7 +249,7 @@ func (f *Front) putTopic(p *topicPlan, done func(error)) {
 	cs := []core.Change{{Key: topicKey(p.name), Value: encodeTopic(p.id, p.partitions, p.written),
 		Expect: core.NoRevision}, sharing.Untaken(interop.Name, p.name)}
 	for i := range int32(p.partitions) {
-		cs = append(cs, core.Change{Define: f.define(p.name, i, &p.settings, p.copies, p.assignment[i])})
+		cs = append(cs, core.Change{Define: f.define(p.name, i, &p.settings, p.copies, p.explicit, p.assignment[i])})
 	}
 	f.core.Cluster().Put(cs, func(_ core.Revision, err error) {
 		if k := core.KindOf(err); k == core.Conflict || k == core.Exist {

@@ -64,15 +64,15 @@ func Target(s *core.Stream, ns []core.NodeInfo, to []int32, resize bool) ([]core
 	if err := known(ns, s, to); err != nil {
 		return nil, 0, err
 	}
-	if now := replicas(s); !resize && now != len(to) {
+	if now := replicaCount(s); !resize && now != len(to) {
 		return nil, 0, faultf(errcode.InvalidReplicationFactor, "The replication factor is changed from %d to %d",
 			now, len(to))
 	}
 	return nodeIDs(to), copies(s, had, len(to)), nil
 }
 
-// replicas counts those of a partition before any reassignment.
-func replicas(s *core.Stream) int {
+// replicaCount counts the replicas of a partition before any reassignment.
+func replicaCount(s *core.Stream) int {
 	if s.From != nil {
 		return len(s.From)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/reconcile"
+	"trine/internal/front/replicas"
 	"trine/internal/protocol/kafka/settings"
 )
 
@@ -28,20 +29,23 @@ func (f *Front) target(s *core.Stream) reconcile.Target {
 	keep.Tier.Discard = !t.settings.Tiered && s.Keep.Tier.Discard // see topic.conform
 	target := reconcile.Target{Keep: &keep, Inherited: true, Disputed: keepDiffers}
 	if !modeDiffers {
-		target.Mode, target.Policy = modeOf(&t.settings), t.settings.Policy(s.Policy.Copies)
+		target.Mode, target.Policy = f.replication(t, s)
 	}
 	return target
 }
 
 func (f *Front) targetSources(s *core.Stream) []string {
 	name, _, _ := splitStream(s.Name)
-	return []string{topicKey(name), settings.ClusterDefaultsKey}
+	return []string{topicKey(name), settings.ClusterDefaultsKey, replicas.Key}
 }
 
 func (f *Front) streamChanged(s *core.Stream, deleted bool) {
 	f.topics.stream(s, deleted)
 	f.trackCopy(s, deleted)
 	f.reconciler.StreamChanged(s, deleted)
+	if !deleted && awaitsHigherMinimum(s) {
+		f.reconciler.Review(s)
+	}
 }
 
 func (f *Front) topicsChanged(ds []core.Document) {

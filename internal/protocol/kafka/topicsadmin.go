@@ -231,10 +231,10 @@ func (f *Front) planPartitions(q *kmsg.CreatePartitionsRequestTopic) ([]core.Cha
 			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.",
 			count-has, len(q.Assignment))
 	}
-	copies := f.copies()
+	copies, explicit := f.copies(), false
 	for _, p := range t.parts {
 		if s := p.stream.Load(); s != nil {
-			copies = s.Policy.Copies
+			copies, explicit = s.Policy.Copies, hasExplicitReplicas(s)
 			break
 		}
 	}
@@ -248,7 +248,7 @@ func (f *Front) planPartitions(q *kmsg.CreatePartitionsRequestTopic) ([]core.Cha
 				return nil, err
 			}
 		}
-		cs = append(cs, core.Change{Define: f.define(t.name, int32(i), &t.settings, copies, at)})
+		cs = append(cs, core.Change{Define: f.define(t.name, int32(i), &t.settings, copies, explicit, at)})
 	}
 	return cs, nil
 }

@@ -11,6 +11,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/reconcile"
+	"trine/internal/front/replicas"
 	"trine/internal/protocol/rocketmq/acl"
 	"trine/internal/protocol/rocketmq/admin"
 	"trine/internal/service/auth"
@@ -153,6 +154,11 @@ func New(c front.Core, o Options) *Front {
 // Close ends what the front end runs by itself.
 func (f *Front) Close() { f.lite.Close() }
 
+// InspectReplicas implements replicas.Subject.Inspect.
+func (f *Front) InspectReplicas(s *core.Stream) (replicas.Source, reconcile.Mode) {
+	return f.view.InspectReplicas(s)
+}
+
 // sign makes the properties by which clients see where a message was: they report (trace)
 // only what has a region, and find the way back of an answer by the cluster's name.
 func (f *Front) sign() {
@@ -164,6 +170,7 @@ func (f *Front) sign() {
 
 // watch begins to follow the catalog. Its callbacks come on the node's loop.
 func (f *Front) watch() {
+	f.core.Cluster().Watch(replicas.Key, f.documentsChanged)
 	f.core.Cluster().Watch(topology.Prefix, f.documentsChanged)
 	f.core.Streams().Watch(topology.Prefix, f.streamChanged)
 	sharing.Follow(f.core, interop.Name, f.o.Log, func(v *sharing.View, gone bool) {

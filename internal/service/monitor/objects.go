@@ -149,7 +149,7 @@ func shapes(all []*core.Stream) []shape {
 			topics[is] = len(found)
 		}
 		found = append(found, shape{Object{Protocol: is.Protocol, Kind: is.Kind, VHost: is.VHost, Name: is.Name,
-			Internal: is.Internal, Type: typeOf(is.Kind, st.Policy), Promise: Promise{Text: wording(st)}}, []*core.Stream{st}})
+			Internal: is.Internal, Type: typeOf(is.Kind, st), Promise: Promise{Text: wording(st)}}, []*core.Stream{st}})
 	}
 	for i := range found {
 		o := &found[i]
@@ -283,12 +283,14 @@ func plus[N int | int64 | float64](known **N, at *N, n N) {
 }
 
 // typeOf names a kind of queue as RabbitMQ's users do.
-func typeOf(kind string, p core.Policy) string {
-	switch mode := p.Mode(); {
+func typeOf(kind string, s *core.Stream) string {
+	switch mode := s.Policy.Mode(); {
 	case kind == "stream":
 		return "stream queue"
 	case kind != "queue":
 		return kind
+	case mode == "majority" && s.Queue != nil && !s.Queue.TrackReturns && s.Queue.DeliveryLimit < 0:
+		return "classic queue" // replicated, but without the behavior of a quorum queue
 	case mode == "majority":
 		return "quorum queue"
 	case mode != "single":

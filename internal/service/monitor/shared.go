@@ -32,7 +32,7 @@ func (s *Survey) sharedObject(ctx context.Context, id Object) (*Object, error) {
 	if id.Kind = "topic"; id.Protocol.HasVHosts() {
 		id.Kind = "stream"
 	}
-	id.Type, id.Promise.Text = typeOf(id.Kind, streams[0].Policy), wording(streams...)
+	id.Type, id.Promise.Text = typeOf(id.Kind, streams[0]), wording(streams...)
 	id.SharedFrom = string(view.Owner) + "/" + view.Of
 	if id.Partitions = len(streams); id.Partitions == 1 {
 		id.Stream = streams[0].Name

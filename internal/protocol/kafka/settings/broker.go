@@ -168,13 +168,19 @@ type Broker struct {
 	Own     map[string]string // this one alone
 	All     map[string]string // all brokers
 	Started map[string]string // how its node was started
+	Cluster map[string]string // from the cluster's default number of replicas; nil if that is 1
 
 	base Topic // of topics that were told nothing
 }
 
 // NewBroker checks what topics take from a broker.
 func NewBroker(own, all, started map[string]string) (*Broker, error) {
-	b := &Broker{Own: own, All: all, Started: started}
+	return new(Broker).With(own, all, started)
+}
+
+// With is like NewBroker, but keeps Cluster.
+func (b *Broker) With(own, all, started map[string]string) (*Broker, error) {
+	b = &Broker{Own: own, All: all, Started: started, Cluster: b.Cluster}
 	for i := range Topics {
 		s := &Topics[i]
 		v, from := s.Value(nil, b)
@@ -186,6 +192,7 @@ func NewBroker(own, all, started map[string]string) (*Broker, error) {
 		}
 	}
 	b.base.close()
+	b.base.MinInSyncFromCluster = b.Cluster[MinInSync] != "" && b.IsDefault(MinInSync)
 	return b, nil
 }
 
@@ -203,6 +210,7 @@ func (b *Broker) Synonyms(name string) []Value {
 	add(b.Own, OfBroker)
 	add(b.All, OfCluster)
 	add(b.Started, OfStart)
+	add(b.Cluster, OfStart)
 	add(defaults, OfDefault)
 	return out
 }

@@ -81,7 +81,7 @@ func (b *BrokerStore) Take(ds []core.Document) (topics bool) {
 		b.told[id] = told{doc.Settings, d.Revision}
 	}
 	before := b.now.Load()
-	now, err := NewBroker(b.told[strconv.Itoa(int(b.self))].settings, b.told[all].settings,
+	now, err := before.With(b.told[strconv.Itoa(int(b.self))].settings, b.told[all].settings,
 		before.Started)
 	if err != nil {
 		b.log.Error("invalid dynamic broker settings; keeping the previous ones", "err", err)
@@ -89,6 +89,16 @@ func (b *BrokerStore) Take(ds []core.Document) (topics bool) {
 	}
 	b.now.Store(now)
 	return !maps.Equal(before.All, now.All)
+}
+
+// SetCluster replaces Broker.Cluster.
+func (b *BrokerStore) SetCluster(defaults map[string]string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	before := b.now.Load()
+	now, err := (&Broker{Cluster: defaults}).With(before.Own, before.All, before.Started)
+	core.Assert(err == nil, "invalid cluster defaults: %v", err)
+	b.now.Store(now)
 }
 
 // Plan gives the change that tells a broker, or with "" all of them, other settings. with is
@@ -120,7 +130,7 @@ func (b *BrokerStore) Plan(id string, edit func(map[string]string) (map[string]s
 	}
 	if id == all {
 		now := b.now.Load()
-		with, err = NewBroker(now.Own, next, now.Started)
+		with, err = now.With(now.Own, next, now.Started)
 	}
 	return []core.Change{change}, with, err
 }

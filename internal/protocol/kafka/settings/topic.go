@@ -25,6 +25,9 @@ type Topic struct {
 	BeforeMsMax int64
 	AfterMsMax  int64
 
+	// MinInSyncFromCluster is set if min.insync.replicas comes from Broker.Cluster.
+	MinInSyncFromCluster bool
+
 	majority  bool
 	minInSync int
 	minZones  int
@@ -210,6 +213,9 @@ func (b *Broker) Topic(written map[string]string) (Topic, error) {
 		}
 	}
 	t.close()
+	if _, own := written[MinInSync]; own {
+		t.MinInSyncFromCluster = false
+	}
 	if t.flushMs == 0 {
 		t.Local.FlushRecords = 1
 	}
@@ -239,7 +245,11 @@ func (t *Topic) Policy(copies int) core.Policy {
 	if t.Local.FlushRecords == 1 {
 		flush = core.FlushEach
 	}
-	p := core.InSync(copies, min(t.minInSync, copies), flush).WithMinZones(t.minZones)
+	minimum := min(t.minInSync, copies)
+	if t.MinInSyncFromCluster { // a topic with two replicas must not stop when one fails
+		minimum = min(minimum, max(1, copies-1))
+	}
+	p := core.InSync(copies, minimum, flush).WithMinZones(t.minZones)
 	if t.unclean {
 		p.Election = core.ElectAny
 	}

@@ -1,11 +1,13 @@
 package setup
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front/replicas"
 	"trine/internal/front/socket"
 	"trine/internal/protocol"
 	"trine/internal/protocol/kafka"
@@ -31,11 +33,11 @@ func (d *kafkaDoor) secured() bool { return strings.HasSuffix(d.name, ssl) }
 
 // Check refuses what cannot work.
 func (c *Settings) Check(n *protocol.Node) error {
-	if c.Copies < 1 || c.Copies > 7 {
+	if c.Copies < 0 || c.Copies > 7 {
 		return fmt.Errorf("invalid --kafka-replicas %d: must be from 1 to 7", c.Copies)
 	}
-	if c.MinInSync < 1 || c.MinInSync > c.Copies {
-		return fmt.Errorf("invalid --kafka-min-in-sync %d: must be from 1 to the replication factor (--kafka-replicas is %d)", c.MinInSync, c.Copies)
+	if factor := cmp.Or(c.Copies, n.Replicas, 1); c.MinInSync < 0 || c.MinInSync > factor {
+		return fmt.Errorf("invalid --kafka-min-in-sync %d: must be from 1 to the replication factor (--kafka-replicas is %d)", c.MinInSync, factor)
 	}
 	if _, err := c.rules(); err != nil {
 		return err
@@ -157,6 +159,7 @@ func (c *Settings) Serve(h *protocol.Host) error {
 	h.Closing(k.Close)
 	h.Closing(migration.New(migration.Options{Core: h.Core, Front: k, Links: h.Links, ClusterID: h.ClusterID, Log: h.Log}).Close)
 	h.HTTP.Tell(k)
+	h.Replicas.Add(replicas.Subject{Name: "Kafka partitions", Inspect: k.InspectReplicas})
 	h.HTTP.ServeBulk(h.Protocol, kafka.Bulk{Front: k})
 	h.HTTP.Expose("/metrics/kafka", k.Exporter(h.HTTP.Survey))
 	h.HTTP.Handle(httpapi.Path, &httpapi.Server{Front: k, Gate: h.Gate, Cluster: h.Core.Cluster(), Streams: h.Core.Streams()})

@@ -20,7 +20,7 @@ const port = 9092
 
 // Protocol is Kafka's.
 var Protocol = protocol.Protocol{Idiom: &interop.Kafka, Settings: func(at func(port int) string) protocol.Settings {
-	return &Settings{Listen: at(port), ListenTLS: protocol.Off, Copies: 1, MinInSync: 1, Partitions: 1, AutoCreate: true}
+	return &Settings{Listen: at(port), ListenTLS: protocol.Off, Partitions: 1, AutoCreate: true}
 }, TopicForms: topicForms}
 
 // Settings are those of Kafka's front end.
@@ -109,9 +109,9 @@ func (c *Settings) Flags(f *pflag.FlagSet) {
 		"listen address (host:port) for Kafka over TLS (conventionally port 9093), or off")
 	f.IntVar(&c.LoginMaxMs, "kafka-login-max-ms", c.LoginMaxMs,
 		"time in milliseconds after which a Kafka client must reauthenticate (0 means never)")
-	f.IntVar(&c.Copies, "kafka-replicas", c.Copies, "default replication factor for new topics")
+	f.IntVar(&c.Copies, "kafka-replicas", c.Copies, "default replication factor for new topics; 0 follows --replicas, or is 1 without it")
 	f.IntVar(&c.MinInSync, "kafka-min-in-sync", c.MinInSync,
-		"default minimum number of in-sync replicas (min.insync.replicas) for topics")
+		"default minimum number of in-sync replicas (min.insync.replicas) for topics; 0 follows --replicas, or is 1 without it")
 	f.IntVar(&c.Partitions, "kafka-partitions", c.Partitions,
 		"default number of partitions for new topics")
 	f.BoolVar(&c.AutoCreate, "kafka-auto-create", c.AutoCreate, "create topics automatically on first use")

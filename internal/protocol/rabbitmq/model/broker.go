@@ -15,6 +15,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/reconcile"
+	"trine/internal/front/replicas"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/interop"
@@ -85,6 +86,7 @@ func NewBroker(c front.Core, o Options) *Broker {
 	o.Gate.OnUser(b.userChanged)
 	o.Gate.OnChange(b.rightsChanged)
 	b.view.SetClusterVersion(c.Cluster().Version())
+	replicas.Watch(c.Cluster(), b.defaultReplicasChanged)
 	c.Cluster().Watch(topology.DocumentPrefix, b.documentsChanged)
 	c.Streams().Watch(topology.DocumentPrefix, b.streamChanged)
 	c.OnVersion(b.versionChanged)

@@ -10,6 +10,7 @@ import (
 	"trine/internal/front/audit"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/acl"
+	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/service/counters"
 )
 
@@ -71,7 +72,7 @@ func (b *Broker) QuorumOptions(q *Queue) QuorumOptions {
 // was looked up before the cluster version was raised.
 func (b *Broker) TracksReturns(q *Queue) bool {
 	s := q.Stream
-	return s.Queue != nil && (s.Queue.TrackReturns || s.Policy.Raft() && b.RabbitMQ4())
+	return s.Queue != nil && (s.Queue.TrackReturns || s.Policy.Raft() && q.Kind != topology.Classic && b.RabbitMQ4())
 }
 
 // FirstUser is the administrator that a new cluster creates instead of guest.

@@ -10,7 +10,7 @@ func (b *Broker) newReconciler() *reconcile.Reconciler {
 	return reconcile.New(b.core, reconcile.Options{
 		Target:    b.view.Target,
 		ExtraCost: b.view.MatchingCost,
-		Sources:   b.view.PolicyKeys,
+		Sources:   b.view.Sources,
 		Serves:    func(*core.NodeInfo) bool { return true }, // the model also runs without a listener
 		Visit: func(s *core.Stream) {
 			if q := b.view.Governed(s); q != nil && q.Dates() {
@@ -25,6 +25,11 @@ func (b *Broker) newReconciler() *reconcile.Reconciler {
 // get more options with a later version.
 func (b *Broker) versionChanged(version int) {
 	b.view.SetClusterVersion(version)
+	b.reconciler.ReviewAll()
+}
+
+func (b *Broker) defaultReplicasChanged(n int) {
+	b.view.SetDefaultReplicas(n)
 	b.reconciler.ReviewAll()
 }
 

@@ -138,6 +138,7 @@ type policies struct {
 	list      []*Policy // of those who use the broker
 	operators []*Policy // of those who run it: they bound the others
 	version   int       // of the cluster
+	replicas  int       // the cluster's default
 }
 
 func setIn(list []*Policy, vhost, name string, d core.Document) []*Policy {

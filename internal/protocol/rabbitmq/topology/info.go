@@ -63,7 +63,7 @@ func (v *View) Queues(host string) []QueueInfo {
 			v.mu.RLock()
 			all = append(all, QueueInfo{VHost: h.name, Name: q.Name, Durable: q.Durable,
 				Exclusive: q.Exclusive, AutoDelete: q.AutoDelete, Arguments: q.Arguments.Any(),
-				Declared: q.Kind, Kind: kindOfStream(q.Label, q.Stream), Policy: e.user.named(),
+				Declared: q.Kind, Kind: e.kindOfStream(q.Label, q.Stream), Policy: e.user.named(),
 				Operator: e.operator.named(), Definition: e.Definition(), Stream: q.Stream, Tally: q.Tally,
 				Shared: q.Shared != nil, Creator: q.Creator})
 			v.mu.RUnlock()
@@ -72,9 +72,12 @@ func (v *View) Queues(host string) []QueueInfo {
 	return all
 }
 
-func kindOfStream(l Label, s *core.Stream) string {
+func (e *Effective) kindOfStream(l Label, s *core.Stream) string {
 	if l.Kind == Stream {
 		return Stream
+	}
+	if s.Policy.Raft() && e.classicReplicas(l) > 0 {
+		return Classic
 	}
 	switch s.Policy.Mode() {
 	case "majority":

@@ -48,12 +48,13 @@ type Effective struct {
 	PolicyDefinition
 	user, operator *Policy // nil: none matches
 	version        int     // of the cluster
+	replicas       int     // the cluster's default
 	mqtt           bool    // the queue belongs to MQTT subscriptions
 }
 
 func (p *policies) effective(vhost, queue string, l Label) *Effective {
 	e := &Effective{user: strongest(p.list, vhost, queue, l.Kind),
-		operator: strongest(p.operators, vhost, queue, l.Kind), version: p.version, mqtt: isMQTTQueue(queue)}
+		operator: strongest(p.operators, vhost, queue, l.Kind), version: p.version, replicas: p.replicas, mqtt: isMQTTQueue(queue)}
 	if e.user != nil {
 		e.PolicyDefinition = e.user.Definition
 	}
@@ -89,6 +90,9 @@ func (e *Effective) Copies(l Label) (core.Policy, []core.NodeID) {
 		if e.TrineCopies > 0 {
 			n = e.TrineCopies
 		}
+		return e.majority(n), home
+	}
+	if n := e.classicReplicas(l); n > 0 {
 		return e.majority(n), home
 	}
 	flush := core.FlushLazy

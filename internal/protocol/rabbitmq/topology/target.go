@@ -3,6 +3,7 @@ package topology
 import (
 	"trine/internal/core"
 	"trine/internal/front/reconcile"
+	"trine/internal/front/replicas"
 )
 
 // Governed returns the queue that a stream stores, or nil if there is none or policies do not apply to it.
@@ -40,13 +41,14 @@ func (v *View) Target(s *core.Stream) (t reconcile.Target) {
 	return t
 }
 
-// PolicyKeys returns the keys of the policy and the operator policy that apply to a stream.
-func (v *View) PolicyKeys(s *core.Stream) (keys []string) {
+// Sources returns the keys of the documents that Target depends on.
+func (v *View) Sources(s *core.Stream) []string {
 	q := v.Governed(s)
 	if q == nil {
 		return nil
 	}
 	e := v.Effective(q.VHost, q.Name, q.Label)
+	keys := []string{replicas.Key}
 	if e.user != nil {
 		keys = append(keys, PolicyKey(q.VHost, e.user.Name))
 	}

@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/replicas"
 )
 
 // majority returns the policy of a quorum queue or stream that asks for n replicas. It gets at least one
@@ -32,7 +33,8 @@ func (p *Policy) minZonesProblem(cluster front.Cluster) string {
 	case p.ApplyTo == "streams" || d.TrineKind == Quorum || p.ApplyTo == "quorum_queues" && d.TrineKind != Classic:
 		return ""
 	}
-	classic, at := (&Effective{PolicyDefinition: *d}).Copies(Label{Kind: Classic})
+	byDefault, _ := replicas.Get(cluster)
+	classic, at := (&Effective{PolicyDefinition: *d, replicas: byDefault}).Copies(Label{Kind: Classic, Durable: true})
 	if classic.Copies < want {
 		return fmt.Sprintf("%d zones require at least %[1]d replicas, but classic queues would have %d; "+
 			"set ha-mode, or apply the policy to quorum_queues or streams", want, classic.Copies)

@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/replicas"
 )
 
 // TopicsInOtherMode returns the sorted names of the topics whose queues on a broker are not replicated as the broker's
@@ -35,7 +36,8 @@ func (v *View) TopicsInOtherMode(g *Group) (converting, unconverted []string) {
 func BrokerMode(c front.Cluster, broker string) (string, core.Policy) {
 	var conf GroupConf
 	if d, ok := c.Get(groupPrefix + broker); !ok || json.Unmarshal(d.Value, &conf) != nil || conf.Mode == "" {
-		conf = GroupConf{Mode: ModeSingle}
+		n, _ := replicas.Get(c)
+		conf = GroupConf{Mode: defaultMode(n, ModeSingle)}
 	}
 	return string(conf.Mode), conf.Policy()
 }

@@ -13,6 +13,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/front/replicas"
 	"trine/internal/protocol/rocketmq/wire"
 )
 
@@ -26,7 +27,7 @@ const (
 
 // Declares says whether a document of this name declares a topic or a group.
 func Declares(key string) bool {
-	return strings.HasPrefix(key, topicPrefix) || strings.HasPrefix(key, groupPrefix)
+	return strings.HasPrefix(key, topicPrefix) || strings.HasPrefix(key, groupPrefix) || key == replicas.Key
 }
 
 // AddressName is under what a node registers this front end's address:
@@ -123,6 +124,8 @@ type Group struct {
 	Home     core.NodeID // of a node's own group; 0: of none
 	Left     bool        // that node was removed: others have its queues, which take nothing new
 	Settings *Settings
+
+	HasDefaultMode bool // its mode follows the cluster's default number of replicas
 }
 
 // HomeGroup gives the name of a node's own group.
@@ -149,7 +152,8 @@ type View struct {
 	settings  map[string]*Settings // by group
 	changes   []*Change            // of topics: the first is on its way
 
-	queueChanges uint64
+	queueChanges    uint64
+	defaultReplicas int
 
 	groups atomic.Pointer[map[string]*Group] // as Group gave them, since one changed last; never written
 }
@@ -194,6 +198,9 @@ func (v *View) DocumentsChanged(ds []core.Document) {
 			v.groupChanged(name, d)
 		} else if name, ok := strings.CutPrefix(d.Key, settingsPrefix); ok {
 			v.settingsChanged(name, d)
+		} else if d.Key == replicas.Key {
+			v.defaultReplicas = replicas.Decode(*d)
+			v.groups.Store(nil)
 		}
 	}
 }
@@ -405,6 +412,10 @@ func (v *View) groupLocked(name string) *Group {
 		g.Mode = ModeDLedger
 	} else {
 		g.GroupConf = v.defaults
+		g.Mode = ""
+	}
+	if g.Mode == "" {
+		g.Mode, g.HasDefaultMode = defaultMode(v.defaultReplicas, v.defaults.Mode), true
 	}
 	return g
 }

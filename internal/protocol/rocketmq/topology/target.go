@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/reconcile"
+	"trine/internal/front/replicas"
 )
 
 // ownQueue returns the queue that a stream stores, and its topic. Both are nil unless the topic is RocketMQ's own.
@@ -55,13 +56,13 @@ func (v *View) Sources(s *core.Stream) []string {
 	if q == nil {
 		return nil
 	}
-	return []string{topicPrefix + q.Topic, groupPrefix + q.Group, settingsPrefix + q.Group}
+	return []string{topicPrefix + q.Topic, groupPrefix + q.Group, settingsPrefix + q.Group, replicas.Key}
 }
 
 // Review lets r compare the streams that changed documents apply to. Call it after DocumentsChanged.
 func (v *View) Review(r *reconcile.Reconciler, changed []core.Document) {
 	if slices.ContainsFunc(changed, func(d core.Document) bool {
-		return strings.HasPrefix(d.Key, groupPrefix) || strings.HasPrefix(d.Key, settingsPrefix)
+		return strings.HasPrefix(d.Key, groupPrefix) || strings.HasPrefix(d.Key, settingsPrefix) || d.Key == replicas.Key
 	}) {
 		r.ReviewAll()
 		return

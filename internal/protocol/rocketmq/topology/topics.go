@@ -317,9 +317,15 @@ func (v *View) SetGroup(name string, conf GroupConf, done func(error)) {
 	v.putAlters(append([]core.Change{change}, v.queueAlters(g)...), done)
 }
 
-// AlterGroup changes a group's document, which may not be there yet.
+// AlterGroup changes a group's document, which may not be there yet. To change the mode, use SetGroup.
 func (v *View) AlterGroup(name string, alter func(d *GroupDoc), done func(error)) {
-	change, _ := v.groupChange(name, alter)
+	keepsDefault := v.Group(name).HasDefaultMode && v.core.Cluster().Version() >= core.DefaultReplicasVersion
+	change, _ := v.groupChange(name, func(d *GroupDoc) {
+		alter(d)
+		if keepsDefault {
+			d.Mode = ""
+		}
+	})
 	v.putAlters([]core.Change{change}, done)
 }
 

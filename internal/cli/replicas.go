@@ -1,0 +1,174 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"trine/internal/admin"
+	"trine/internal/cli/remote"
+	"trine/internal/cli/term"
+	"trine/internal/front/replicas"
+	"trine/internal/util/ctxtime"
+	"trine/internal/util/english"
+)
+
+const (
+	replicasPath = "cluster/replicas"
+
+	replicasPoll     = 500 * time.Millisecond
+	replicasReport   = 2 * time.Second // between two lines of progress
+	replicasPatience = time.Minute     // with a node that does not respond
+)
+
+func (c *client) replicasCommand() *cobra.Command {
+	var yes, asJSON bool
+	cmd := &cobra.Command{
+		Use:   "replicas [1|3]",
+		Short: "Show or set the default number of replicas",
+		Long: "Show or set how many replicas durable queues, Kafka topics and RocketMQ brokers have by default.\n\n" +
+			"With 3, they survive the failure of any one node. An explicit argument, policy, replication factor or broker\n" +
+			"mode takes precedence. Exclusive and transient queues stay on one node.\n\n" +
+			"A change also applies to existing queues and topics, while clients are connected. The command first shows what\n" +
+			"it will copy, and then waits until that is done. If you interrupt it, the cluster continues.",
+		Example: "  trine cluster replicas\n  trine cluster replicas 3",
+		Args:    cobra.MaximumNArgs(1),
+		RunE: func(_ *cobra.Command, args []string) error {
+			want, err := parseReplicas(args)
+			if err != nil {
+				return err
+			}
+			v, err := c.defaultReplicas()
+			if err == nil && want != 0 {
+				v, err = c.changeReplicas(v, want, yes)
+			}
+			if err != nil {
+				return err
+			}
+			if asJSON {
+				return term.PrintJSON(v)
+			}
+			return printReplicas(v)
+		},
+	}
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
+	return cmd
+}
+
+// parseReplicas returns the requested setting, or 0 if there is none.
+func parseReplicas(args []string) (int, error) {
+	if len(args) == 0 {
+		return 0, nil
+	}
+	n, _ := strconv.Atoi(args[0])
+	if err := replicas.Check(n); err != nil {
+		return 0, fmt.Errorf("invalid number of replicas %q: %w", args[0], err)
+	}
+	return n, nil
+}
+
+func (c *client) defaultReplicas() (*admin.Replicas, error) {
+	v := new(admin.Replicas)
+	err := c.Call("GET", replicasPath, nil, nil, v)
+	if remote.NotFound(err) {
+		return nil, errors.New("the node runs an older release without this setting; upgrade all nodes first")
+	}
+	return v, err
+}
+
+// changeReplicas describes the change, makes it, and waits until all streams follow it. Only its result goes to the
+// standard output.
+func (c *client) changeReplicas(before *admin.Replicas, want int, yes bool) (*admin.Replicas, error) {
+	if want != before.Replicas {
+		fmt.Fprintln(term.Stderr, describeReplicaChange(before, want))
+		if err := term.Confirm(yes, fmt.Sprintf("The default changes from %d to %d.", before.Replicas, want)); err != nil {
+			return nil, err
+		}
+	}
+	v := new(admin.Replicas)
+	if err := c.Call("PUT", replicasPath, nil, admin.SetReplicas{Replicas: want}, v); err != nil {
+		return nil, err
+	}
+	return c.awaitReplicas(v)
+}
+
+func (c *client) awaitReplicas(v *admin.Replicas) (*admin.Replicas, error) {
+	ctx, cancel := term.UntilInterrupted()
+	defer cancel()
+	var last string
+	var printed time.Time
+	for answered := time.Now(); ; {
+		remaining, _ := listSubjects(v, func(s *replicas.Counts) int { return s.Changing })
+		if remaining == "" {
+			return v, nil
+		}
+		if remaining != last && time.Since(printed) >= replicasReport {
+			fmt.Fprintf(term.Stderr, "Remaining: %s.\n", remaining)
+			last, printed = remaining, time.Now()
+		}
+		if ctxtime.Sleep(ctx, replicasPoll) != nil {
+			return nil, errors.New("interrupted; the change continues, and trine cluster replicas shows its progress")
+		}
+		next, err := c.defaultReplicas()
+		switch {
+		case err == nil:
+			v, answered = next, time.Now()
+		case time.Since(answered) > replicasPatience || remote.PasswordRefused(err):
+			return nil, fmt.Errorf("the change continues, but its progress is unknown: %w", err)
+		}
+	}
+}
+
+// listSubjects returns a text such as "2 classic queues, 1 Kafka partition", and the size of the listed subjects.
+func listSubjects(v *admin.Replicas, count func(*replicas.Counts) int) (text string, bytes int64) {
+	var parts []string
+	for i := range v.Subjects {
+		s := &v.Subjects[i]
+		if n := count(s); n > 0 {
+			parts = append(parts, english.Count(n, strings.TrimSuffix(s.Subject, "s")))
+			bytes += s.Bytes
+		}
+	}
+	return strings.Join(parts, ", "), bytes
+}
+
+func describeReplicaChange(v *admin.Replicas, want int) string {
+	if want == 1 {
+		return "Classic queues and RocketMQ brokers without a mode of their own will keep only one replica, and will be unavailable\n" +
+			"while its node is down. Kafka partitions keep their replicas, but the default of min.insync.replicas returns to 1."
+	}
+	what, bytes := listSubjects(v, func(s *replicas.Counts) int { return s.Single })
+	switch added := min(want, v.Nodes) - 1; {
+	case what == "":
+		return "No existing queue or topic needs to be copied."
+	case added == 0:
+		return fmt.Sprintf("This will replicate %s (%v) when you add nodes.", what, term.Size(&bytes))
+	default:
+		return fmt.Sprintf("This will copy %s (%v) to %s each.", what, term.Size(&bytes), english.Count(added, "more node"))
+	}
+}
+
+func printReplicas(v *admin.Replicas) error {
+	term.Printf("The default number of replicas is %d.\n", v.Replicas)
+	if v.Replicas > 1 && v.Nodes == 1 {
+		term.Println("The cluster has one node that stores messages. Further replicas are created when you add nodes.")
+	} else if v.UsableNodes < min(v.Replicas, v.Nodes) {
+		term.Println("Some replicas may be missing until the nodes that are down or drained return.")
+	}
+	t := term.NewTable(term.Stdout, "\nKIND", "ONE REPLICA", "CHANGING", "REPLICATED", "TO COPY")
+	for _, s := range v.Subjects {
+		t.Row(s.Subject, s.Single, s.Changing, s.Replicated, term.Size(&s.Bytes))
+	}
+	if err := t.End(""); err != nil {
+		return err
+	}
+	if explicit, _ := listSubjects(v, func(s *replicas.Counts) int { return s.Explicit }); explicit != "" {
+		term.Printf("\nExplicitly configured with one replica: %s (see trine status --at-risk).\n", explicit)
+	}
+	return nil
+}

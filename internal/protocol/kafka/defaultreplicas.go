@@ -1,0 +1,124 @@
+package kafka
+
+import (
+	"bytes"
+	"maps"
+	"strconv"
+
+	"trine/internal/core"
+	"trine/internal/front/reconcile"
+	"trine/internal/front/replicas"
+	"trine/internal/protocol/kafka/settings"
+)
+
+// The cluster's default number of replicas supplies default.replication.factor and min.insync.replicas, unless those
+// are configured. It also adds replicas to existing partitions that have one, but never removes any.
+
+// nodeCountCheck is how often the minimum of in-sync replicas is compared with the number of nodes.
+const nodeCountCheck = 2 * core.Second
+
+// explicitReplicas are the labels of a partition whose replication factor was specified when its topic was created.
+const explicitReplicas = `{"explicit_replicas":true}`
+
+func hasExplicitReplicas(s *core.Stream) bool {
+	return bytes.Contains(s.Labels, []byte(`"explicit_replicas"`))
+}
+
+// clusterDefaults returns the broker settings that follow from the cluster's default number of replicas. The minimum of
+// in-sync replicas always lets one node fail, so it is 1 in a cluster with fewer than three nodes that store messages.
+func (f *Front) clusterDefaults() map[string]string {
+	n, _ := replicas.Get(f.core.Cluster())
+	if n == 1 {
+		return nil
+	}
+	defaults := map[string]string{}
+	if f.cfg.DefaultCopies == 0 {
+		defaults[settings.Copies] = strconv.Itoa(n)
+	}
+	if f.cfg.MinInSync == 0 {
+		nodes, _ := replicas.StorageNodes(f.core.Cluster().Nodes())
+		defaults[settings.MinInSync] = strconv.Itoa(max(1, min(n, nodes)-1))
+	}
+	return defaults
+}
+
+// applyClusterDefaults runs on the event loop when the default number of replicas or the number of nodes has changed.
+func (f *Front) applyClusterDefaults() {
+	f.brokers.SetCluster(f.clusterDefaults())
+	f.topics.reread()
+	f.compareDefaults()
+	f.reconciler.ReviewAll()
+	if f.brokers.Now().Cluster != nil && !f.checksNodeCount {
+		f.checksNodeCount = true
+		f.scheduleNodeCountCheck()
+	}
+}
+
+func (f *Front) scheduleNodeCountCheck() {
+	f.cfg.Later(f.cfg.Now().Mono+nodeCountCheck, func() {
+		if maps.Equal(f.clusterDefaults(), f.brokers.Now().Cluster) {
+			f.scheduleNodeCountCheck()
+			return
+		}
+		f.core.Cluster().Sync(func(err error) { // leads to the event loop
+			if core.KindOf(err) != core.Shut {
+				f.applyClusterDefaults()
+				f.scheduleNodeCountCheck()
+			}
+		})
+	})
+}
+
+// replicasByDefault returns the replication factor that the cluster's setting gives partitions without an explicit one.
+// It returns 1 if the setting is off, or if default.replication.factor overrides it with 1.
+func (f *Front) replicasByDefault() int {
+	if f.brokers.Now().Cluster == nil {
+		return 1
+	}
+	return f.copies()
+}
+
+// partitionMode is like modeOf, but also changes with replicasByDefault if that applies to the partition.
+func (f *Front) partitionMode(t *settings.Topic, explicit bool) reconcile.Mode {
+	if n := f.replicasByDefault(); n > 1 && !explicit {
+		return reconcile.ModeOf(t.Policy(n))
+	}
+	return modeOf(t)
+}
+
+// replication returns the mode and the policy that a partition should have next.
+func (f *Front) replication(t *topic, s *core.Stream) (reconcile.Mode, core.Policy) {
+	explicit, copies := t.internal() || hasExplicitReplicas(s), s.Policy.Copies
+	if copies == 1 && !explicit {
+		copies = f.replicasByDefault()
+	}
+	mode, policy := f.partitionMode(&t.settings, explicit), t.settings.Policy(copies)
+	// A higher minimum would block producers until the new replicas have caught up, so it is a second step.
+	automatic := t.settings.MinInSyncFromCluster || copies != s.Policy.Copies || !explicit && f.replicasByDefault() > 1
+	if automatic && policy.MinInSync > max(s.Policy.MinInSync, s.InSyncCount()) && mode.Pending(s) {
+		policy.MinInSync = max(s.Policy.MinInSync, 1)
+		mode = reconcile.ModeOf(policy) + catchingUp
+	}
+	return mode, policy
+}
+
+// catchingUp ends the mode of a partition that waits for the second step.
+const catchingUp = ",0"
+
+// awaitsHigherMinimum reports whether a partition must be reviewed when its in-sync replicas change.
+func awaitsHigherMinimum(s *core.Stream) bool {
+	return bytes.Contains(s.Labels, []byte(catchingUp+`"`)) || bytes.Contains(s.Labels, []byte(catchingUp+"@"))
+}
+
+// InspectReplicas implements replicas.Subject.Inspect.
+func (f *Front) InspectReplicas(s *core.Stream) (replicas.Source, reconcile.Mode) {
+	name, index, ok := splitStream(s.Name)
+	t := f.topics.get(name)
+	switch {
+	case !ok || t.part(index) == nil || t.shared != nil || t.internal():
+		return replicas.Unrelated, ""
+	case hasExplicitReplicas(s) || f.copies() == 1 && (f.cfg.DefaultCopies != 0 || !f.brokers.Now().IsDefault(settings.Copies)):
+		return replicas.Explicit, ""
+	}
+	return replicas.Default, f.target(s).Mode
+}

@@ -1,0 +1,217 @@
+//go:build full
+
+package faults
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"trine/internal/launch"
+	"trine/tests/support/nodes"
+)
+
+// The streams that follow the default number of replicas. Their only replica is on node 1 at first.
+const (
+	defaultQueue       = "amqp/q/%2F/orders"
+	defaultPartition   = "kafka/clicks/0"
+	defaultRocketQueue = "rocket/trades/broker-1/0"
+)
+
+type replication struct {
+	mode                string
+	replicas, minInSync int
+}
+
+var (
+	oneReplica          = replication{"single", 1, 1}
+	oneKafkaReplica     = replication{"insync", 1, 1}
+	threeUnderRaft      = replication{"majority", 3, 0}
+	threeKafkaReplicas  = replication{"insync", 3, 2}
+	replicasTestTimeout = nodes.Poller{Timeout: time.Minute, Interval: 200 * time.Millisecond}
+)
+
+type describedStream struct {
+	Name, Mode string
+	MinInSync  int `json:"min_in_sync"`
+	InSync     int `json:"in_sync"`
+	Changing   bool
+	Members    []struct{}
+}
+
+// awaitReplication waits until the streams have the expected replication, and all of their replicas are in sync.
+func awaitReplication(t *testing.T, host string, want map[string]replication) {
+	t.Helper()
+	replicasTestTimeout.Eventually(t, func() error {
+		var streams []describedStream
+		if err := nodes.API(host, "GET", "guest:guest", "trine/v1/streams", nil, &streams); err != nil {
+			return err
+		}
+		var problems []error
+		for name, expected := range want {
+			i := slices.IndexFunc(streams, func(s describedStream) bool { return s.Name == name })
+			if i < 0 {
+				return fmt.Errorf("%s does not exist", name)
+			}
+			s := &streams[i]
+			if got := (replication{s.Mode, len(s.Members), s.MinInSync}); got != expected || s.Changing || s.InSync != len(s.Members) {
+				problems = append(problems, fmt.Errorf("%s has %+v with %d in sync, want %+v", name, got, s.InSync, expected))
+			}
+		}
+		return errors.Join(problems...)
+	})
+}
+
+// defaultWriters write to the streams that follow the default number of replicas.
+type defaultWriters struct {
+	c            *nodes.Cluster
+	acknowledged map[string]*confirmed
+	stop         func()
+}
+
+func startDefaultWriters(t *testing.T, c *nodes.Cluster) *defaultWriters {
+	mustDeclare(t, channel(t, c.Hosts[0]), "orders", amqp.Table{"x-max-priority": 5})
+	nodes.Must(kadm.NewClient(kafka(t, c.Hosts[0]+":9092")).CreateTopic(t.Context(), 1, -1, nil, "clicks"))(t)
+	c.RocketTopic(t, "trades", 1, 1)
+
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	w := &defaultWriters{c: c, acknowledged: map[string]*confirmed{defaultQueue: {}, defaultPartition: {}}}
+	w.stop = func() {
+		cancel()
+		running.Wait()
+	}
+	t.Cleanup(w.stop)
+	running.Go(func() { amqpWriter(c, "orders")(ctx, w.acknowledged[defaultQueue]) })
+	running.Go(func() { kafkaWriter(c, "clicks", kgo.AllISRAcks())(ctx, w.acknowledged[defaultPartition]) })
+	w.awaitWrites(t)
+	return w
+}
+
+func (w *defaultWriters) awaitWrites(t *testing.T) {
+	t.Helper()
+	for name, to := range w.acknowledged {
+		want := to.count() + 5
+		replicasTestTimeout.Eventually(t, func() error {
+			if n := to.count(); n < want {
+				return fmt.Errorf("%s has acknowledged %d of %d messages", name, n, want)
+			}
+			return nil
+		})
+	}
+}
+
+func (w *defaultWriters) expectNoLoss(t *testing.T) {
+	w.stop()
+	read := readers(t, w.c)
+	for name, to := range w.acknowledged {
+		stored := map[string]bool{}
+		for _, text := range read(name) {
+			stored[text] = true
+		}
+		if lost := slices.DeleteFunc(to.texts, func(text string) bool { return stored[text] }); len(lost) > 0 {
+			t.Errorf("%s has lost %d acknowledged messages, such as %q", name, len(lost), lost[0])
+		}
+	}
+}
+
+func expectOutput(t *testing.T, host, want string, args ...string) {
+	t.Helper()
+	if out := nodes.Must(nodes.Trine(append(args, "--http", host+":15672")...))(t); !strings.Contains(out, want) {
+		t.Errorf("the output of trine %s lacks %q:\n%s", strings.Join(args, " "), want, out)
+	}
+}
+
+// createExplicitSubjects creates streams that the default number of replicas must leave alone.
+func createExplicitSubjects(t *testing.T, c *nodes.Cluster) map[string]replication {
+	nodes.Must(nodes.Trine("policy", "set", "local", "--pattern", "^pinned$", "--definition", "ha-mode=exactly",
+		"--definition", "ha-params=1", "--http", c.Hosts[1]+":15672"))(t)
+	ch := channel(t, c.Hosts[1])
+	mustDeclare(t, ch, "pinned", nil)
+	nodes.Must(ch.QueueDeclare("transient", false, false, false, false, nil))(t)
+	nodes.Must(ch.QueueDeclare("exclusive", true, false, true, false, nil))(t)
+	admin := kadm.NewClient(kafka(t, c.Hosts[1]+":9092"))
+	nodes.Must(admin.CreateTopic(t.Context(), 1, 1, nil, "one"))(t)
+	nodes.Must(admin.CreateTopic(t.Context(), 1, 2, nil, "two"))(t)
+	nodes.Must(nodes.Trine("broker", "alter", "broker-2", "--mode", "single", "--http", c.Hosts[1]+":15672"))(t)
+	c.RocketTopic(t, "trades", 1, 2)
+	return map[string]replication{"amqp/q/%2F/pinned": oneReplica, "amqp/q/%2F/transient": oneReplica, "amqp/q/%2F/exclusive": oneReplica,
+		"kafka/one/0": oneKafkaReplica, "kafka/two/0": {"insync", 2, 1}, "rocket/trades/broker-2/0": oneReplica}
+}
+
+func TestDefaultReplicasConvertARunningCluster(t *testing.T) {
+	s := nodes.NewServers(t, nodes.Hosts(0, 3), func(*launch.Node) []string { return nil })
+	s.Start(t, time.Minute)
+	w, asked := startDefaultWriters(t, s.Cluster), s.Hosts[1]
+	explicit := createExplicitSubjects(t, s.Cluster)
+	awaitReplication(t, asked, map[string]replication{defaultQueue: oneReplica, defaultPartition: oneKafkaReplica, defaultRocketQueue: oneReplica})
+	awaitStatusText(t, asked, "run trine cluster replicas 3")
+
+	expectOutput(t, asked, "This will copy 1 classic queue, 1 Kafka partition, 1 RocketMQ queue", "cluster", "replicas", "3")
+	expectOutput(t, asked, "one replica: 1 classic queue, 1 Kafka partition, 1 RocketMQ queue", "cluster", "replicas")
+	expectOutput(t, asked, "classic", "queue", "list")
+	replicated := map[string]replication{defaultQueue: threeUnderRaft, defaultPartition: threeKafkaReplicas, defaultRocketQueue: threeUnderRaft}
+	awaitReplication(t, asked, replicated)
+	awaitReplication(t, asked, explicit)
+	var queue struct{ Type string }
+	nodes.Check(t, nodes.API(asked, "GET", "guest:guest", "queues/%2F/orders", nil, &queue))
+	if queue.Type != "classic" {
+		t.Errorf("the queue has the type %q, want classic", queue.Type)
+	}
+
+	// Node 1 had the only replicas. After its restart, it applies the configuration again, and must not remove any.
+	s.Nodes[:1].Kill()
+	w.awaitWrites(t)
+	nodes.Check(t, s.Nodes[0].Start())
+	awaitReplication(t, asked, replicated)
+
+	expectOutput(t, asked, "will keep only one replica", "cluster", "replicas", "1")
+	awaitReplication(t, asked, map[string]replication{defaultQueue: oneReplica, defaultPartition: {"insync", 3, 1}, defaultRocketQueue: oneReplica})
+	w.awaitWrites(t)
+	w.expectNoLoss(t)
+}
+
+func TestDefaultReplicasGrowWithTheCluster(t *testing.T) {
+	const witness = 4
+	hosts := nodes.Hosts(0, 4)
+	s := nodes.NewServers(t, hosts, func(n *launch.Node) []string {
+		n.Peers = []string{"1=" + launch.Address(hosts[0], "listen")}
+		if n.ID == witness {
+			return []string{"--roles", "witness"}
+		}
+		return []string{"--replicas", "3"}
+	})
+	start := func(ids ...int) {
+		for _, id := range ids {
+			nodes.Check(t, s.Nodes[id-1].Start())
+			nodes.Check(t, s.Nodes[id-1:id].WaitReady(t.Context(), time.Minute))
+		}
+	}
+	start(1)
+	(&nodes.Cluster{Hosts: hosts[:1]}).SetFailureTimeout(t, nodes.LongFailureTimeout)
+	w := startDefaultWriters(t, &nodes.Cluster{Hosts: hosts[:2]})
+
+	start(2, witness)
+	two := map[string]replication{defaultQueue: {"majority", 2, 0}, defaultPartition: {"insync", 2, 1}, defaultRocketQueue: {"majority", 2, 0}}
+	awaitReplication(t, hosts[1], two)
+	awaitStatusText(t, hosts[1], "OK ", "3 can survive the failure of any node")
+	s.Nodes[:1].Kill()
+	w.awaitWrites(t)
+	start(1)
+	awaitReplication(t, hosts[1], two)
+
+	start(3)
+	awaitReplication(t, hosts[1], map[string]replication{defaultQueue: threeUnderRaft, defaultPartition: threeKafkaReplicas,
+		defaultRocketQueue: threeUnderRaft})
+	w.awaitWrites(t)
+	w.expectNoLoss(t)
+}
