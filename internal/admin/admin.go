@@ -68,7 +68,8 @@ type Admin struct {
 	started   atomic.Bool            // see checkStarted
 	synced    atomic.Bool            // see checkQuorum
 
-	replicaSubjects replicas.Registry
+	replicaSubjects  replicas.Registry
+	listenerSettings func() *ListenerSettings // see SetListeners
 
 	liveness liveness
 	requests auth.OpenRequests
@@ -95,7 +96,7 @@ type side struct {
 // New makes the handler.
 func New(log *slog.Logger) *Admin {
 	a := &Admin{log: log, mux: new(httpjson.Mux), events: events.NewEvents(nil),
-		roster: socket.NewRoster()}
+		roster: socket.NewRoster(), listenerSettings: func() *ListenerSettings { return nil }}
 	a.events.Log = log
 	protection := http.NewCrossOriginProtection()
 	protection.AddInsecureBypassPattern(login.PortalRoute) // its handler checks the origin
@@ -119,6 +120,8 @@ func New(log *slog.Logger) *Admin {
 	a.mux.HandleFunc("PUT /api/trine/v1/cluster/replicas", a.serve(auth.Alter, withBody(a.setDefaultReplicas)))
 	a.mux.HandleFunc("GET /api/trine/v1/health", a.serve(auth.Describe, a.health))
 	a.mux.HandleFunc("GET "+health.NodePartPath, a.servePeers(a.nodePart))
+	a.mux.HandleFunc("GET /api/trine/v1/listeners", a.serve(auth.Describe, a.listeners))
+	a.mux.HandleFunc("GET "+listenersPartPath, a.servePeers(a.listenersPart))
 	a.mux.HandleFunc("GET /api/trine/v1/nodes/leaving", a.serve(auth.Describe, a.leaving))
 	a.mux.HandleFunc("POST /api/trine/v1/nodes/drain", a.serve(auth.Alter, withBody(a.drain)))
 	a.mux.HandleFunc("POST /api/trine/v1/nodes/remove", a.serve(auth.Alter, withBody(a.remove)))

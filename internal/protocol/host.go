@@ -25,7 +25,7 @@ import (
 	"trine/internal/util/prom"
 )
 
-// Host is what a node offers to its protocols. All fields are set. Protocol, Traffic and Live are specific to the
+// Host is what a node offers to its protocols. All fields are set, except BrokerPorts. Protocol, Traffic and Live are specific to the
 // protocol whose Serve is running, so copy them if they are needed later.
 type Host struct {
 	Node
@@ -64,6 +64,9 @@ type Host struct {
 	// Live has a setting change while the node runs: take takes it over from next into now. key is the setting's in
 	// the protocol's part of the configuration file.
 	Live func(key string, take func(now, next Settings))
+
+	// BrokerPorts returns the ports beside RocketMQ's broker port. That protocol sets it; it is nil without one.
+	BrokerPorts func() []BrokerPort
 
 	clusterName atomic.Pointer[func() string]
 	servers     []Server

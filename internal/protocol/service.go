@@ -108,6 +108,9 @@ type Node struct {
 	Advertise string // the host that clients are told; "": as they called, or as listened on
 	Replicas  int    // --replicas, or 0; the cluster's stored setting may differ
 
+	ID           core.NodeID
+	LoadBalancer string // the host that all nodes share; "" if there is none
+
 	// NewDefaults is false if a release before 0.7.0 created the data directory. Listeners that were added since then
 	// must stay off on such a node unless they are configured.
 	NewDefaults bool

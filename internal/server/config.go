@@ -46,6 +46,7 @@ type config struct {
 
 	AnonymousFrom []string `toml:"anonymous-from"` // where clients of Kafka and RocketMQ need no name
 
+	LoadBalancer      string   `toml:"load-balancer"`       // the host that all nodes share
 	ProxyProtocolFrom []string `toml:"proxy-protocol-from"` // networks of trusted load balancers
 
 	SecretFile     string `toml:"secret-file"`     // by which the nodes know each other
@@ -155,6 +156,8 @@ func (c *config) flags(f *pflag.FlagSet) {
 			"turn it off only to diagnose latency")
 	f.StringSliceVar(&c.AnonymousFrom, "anonymous-from", c.AnonymousFrom,
 		"networks (CIDR) from which Kafka and RocketMQ clients may connect without authentication, or none")
+	f.StringVar(&c.LoadBalancer, "load-balancer", c.LoadBalancer,
+		"host name or IP address of a load balancer to advertise to Kafka, RocketMQ and stream clients (see trine config haproxy)")
 	f.StringSliceVar(&c.ProxyProtocolFrom, "proxy-protocol-from", c.ProxyProtocolFrom,
 		"networks (CIDR) of load balancers that must send a PROXY protocol header on all client listeners (default: none)")
 	f.StringSliceVar(&c.IgnoreVariables, "ignore-variables", c.IgnoreVariables,
@@ -347,7 +350,7 @@ func (c *config) check() error {
 	if _, err := c.anonymousFrom(); err != nil {
 		return err
 	}
-	if err := c.checkProxies(); err != nil {
+	if err := cmp.Or(c.checkProxies(), c.checkLoadBalancer()); err != nil {
 		return err
 	}
 	if err := c.OAuth.Check(); err != nil {

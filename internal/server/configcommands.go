@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"trine/internal/cli/haproxy"
 	"trine/internal/cli/term"
 	"trine/internal/protocol"
 	amqp "trine/internal/protocol/rabbitmq/setup"
@@ -23,7 +24,7 @@ import (
 // ConfigCommand returns trine config and its subcommands.
 func ConfigCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "config", Short: "Validate, show and import node configuration"}
-	cmd.AddCommand(configCheckCommand(), configShowCommand(), configImportCommand(), configReferenceCommand())
+	cmd.AddCommand(configCheckCommand(), configShowCommand(), configImportCommand(), configReferenceCommand(), haproxy.Command())
 	return cmd
 }
 

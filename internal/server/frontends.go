@@ -29,6 +29,9 @@ const memberMax = 5 * time.Second
 // addresses are what the other nodes are told of the listeners.
 func (c *config) addresses() map[string]string {
 	as := map[string]string{}
+	if c.LoadBalancer != "" {
+		as[front.LoadBalancerKey] = c.LoadBalancer
+	}
 	if c.HTTP.Listen != off {
 		as[admin.Name] = c.about().Told(c.HTTP.Listen)
 	}
@@ -67,8 +70,13 @@ func (s *server) serveProtocols(l *live, memory *limits, forClients *tls.Config)
 		Unflushed: func() int64 { return seam.Disk().Unflushed }, Gate: users, Budget: s.budget,
 		RequestMax: memory.request, MemoryMax: memory.process, Outbound: policy, Tier: s.tier,
 		ClientTLS: forClients, Proxies: c.proxies(), Secured: c.secured(), ClusterID: func() string { return clusterID(seam) },
-		Replicas: s.admin.ReplicaSubjects(), Led: monitor.NewLed(seam.Log()), HTTP: s.admin, Clock: seam.Cluster().Now, Log: s.log, Fail: s.fail,
-		Listen: func(flag, at string) (net.Listener, error) { return listen(flag, at, s.log) }}
+		Replicas: s.admin.ReplicaSubjects(), Led: monitor.NewLed(seam.Log()), HTTP: s.admin, Clock: seam.Cluster().Now, Log: s.log, Fail: s.fail}
+	opened := map[string]bool{}
+	h.Listen = func(flag, at string) (net.Listener, error) {
+		listener, err := listen(flag, at, s.log)
+		opened[flag] = err == nil
+		return listener, err
+	}
 	h.Links = links.NewManager(links.Options{Core: seam, Call: seam.Call, Policy: policy, Budget: s.budget,
 		Events: s.admin.Events(), Log: s.log})
 	s.host = h
@@ -93,6 +101,7 @@ func (s *server) serveProtocols(l *live, memory *limits, forClients *tls.Config)
 			return err
 		}
 	}
+	s.admin.SetListeners(c.listenerSettings(h, opened))
 	ctx, cancel := context.WithCancel(context.Background())
 	h.Closing(cancel)
 	go users.WarnOfDefaultPassword(ctx) // only now does the gate know whether guest will be replaced

@@ -31,7 +31,8 @@ func of[S protocol.Settings](c *config) (one S) {
 
 // about is what protocols are told of the node.
 func (c *config) about() *protocol.Node {
-	return &protocol.Node{Data: c.Data, Advertise: c.Advertise, Replicas: c.Replicas, NewDefaults: c.newDefaults()}
+	return &protocol.Node{Data: c.Data, Advertise: c.Advertise, ID: core.NodeID(c.Node), LoadBalancer: c.LoadBalancer,
+		Replicas: c.Replicas, NewDefaults: c.newDefaults()}
 }
 
 // off is the address of a listener that is not wanted.

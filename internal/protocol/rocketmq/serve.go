@@ -14,6 +14,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/events"
 	"trine/internal/front/socket"
+	"trine/internal/protocol"
 	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/nameserver"
 	"trine/internal/util/ticks"
@@ -122,6 +123,16 @@ func (s *Service) ports() {
 		s.listen(p.Offset, p.Group, fixedPort)
 		s.listen(p.Offset-fastPortGap, p.Group, fixedPort)
 	}
+}
+
+// BrokerPorts returns the ports beside the broker port that a load balancer must forward.
+func (f *Front) BrokerPorts() []protocol.BrokerPort {
+	all := []protocol.BrokerPort{{Offset: -fastPortGap}}
+	for _, p := range f.own.FixedPorts() {
+		all = append(all, protocol.BrokerPort{Broker: p.Group, Home: p.Home, Offset: p.Offset},
+			protocol.BrokerPort{Broker: p.Group, Home: p.Home, Offset: p.Offset - fastPortGap})
+	}
+	return all
 }
 
 func (s *Service) run() {

@@ -147,10 +147,14 @@ func kafkaLogin(_ context.Context, c net.Conn, user string) error {
 	return kerr.ErrorForCode(r.(*kmsg.SASLAuthenticateResponse).ErrorCode)
 }
 
+func remotingRequest(code int) string {
+	return long(long(fmt.Sprintf(`{"code":%d,"language":"GO","version":475,"opaque":1,"flag":0}`, code)))
+}
+
 // remotingCall sends an unsigned request, so only the client's address decides.
 func remotingCall(code int) login {
 	return func(_ context.Context, c net.Conn, _ string) error {
-		b, err := call(c, long(long(fmt.Sprintf(`{"code":%d,"language":"GO","version":475,"opaque":1,"flag":0}`, code))))
+		b, err := call(c, remotingRequest(code))
 		if err == nil && !strings.Contains(string(b), `"code":0,`) {
 			err = fmt.Errorf("response %q", b)
 		}

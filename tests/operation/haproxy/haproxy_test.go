@@ -74,17 +74,31 @@ type site struct {
 	clients atomic.Int32
 }
 
+// optionalListeners returns the flags that enable the listeners that are off by default.
+func optionalListeners(host string) (flags []string) {
+	for flag, port := range map[string]string{"amqps": "5671", "mqtt": "1883", "mqtts": "8883", "web-mqtt": "15675",
+		"web-mqtts": "15676", "stomp": "61613", "stomps": "61614", "web-stomp": "15674", "web-stomps": "15673",
+		"kafka-tls": "9093", "https": "15671"} {
+		flags = append(flags, "--"+flag, host+":"+port)
+	}
+	return flags
+}
+
+// runHAProxy runs HAProxy until the test ends. A warning about the configuration stops it.
+func runHAProxy(t *testing.T, config string) *nodes.Process {
+	libraries, _ := filepath.Glob(nodes.Installed("haproxy", "usr", "lib", "*-linux-*"))
+	t.Setenv("LD_LIBRARY_PATH", strings.Join(libraries, ":"))
+	p := nodes.Must(nodes.StartOther(config+".log", nodes.Installed("haproxy", "usr", "sbin", "haproxy"), "-db", "-dW", "-f", config))(t)
+	t.Cleanup(p.Stop)
+	return p
+}
+
 func start(t *testing.T) *site {
 	ca := certtest.NewAuthority(t, "servers")
 	cert, key := ca.Sign(2, pkix.Name{CommonName: "node"}, "localhost")
 	flags := []string{"--tls-cert", cert, "--tls-key", key, "--proxy-protocol-from", trusted, "--audit-stream",
 		"--anonymous-from", "127.0.0.0/8," + allowed + "0/24"}
-	for flag, port := range map[string]string{"amqps": "5671", "mqtt": "1883", "mqtts": "8883", "web-mqtt": "15675",
-		"web-mqtts": "15676", "stomp": "61613", "stomps": "61614", "web-stomp": "15674", "web-stomps": "15673",
-		"kafka-tls": "9093", "https": "15671"} {
-		flags = append(flags, "--"+flag, node+":"+port)
-	}
-	nodes.Serve(t, time.Minute, []string{node}, flags...)
+	nodes.Serve(t, time.Minute, []string{node}, append(flags, optionalListeners(node)...)...)
 	api(t, "PUT", "users/app", `{"password":"app","tags":"management"}`, nil)
 	api(t, "PUT", "permissions/%2F/app", `{"configure":".*","write":".*","read":".*"}`, nil)
 
@@ -106,11 +120,7 @@ func start(t *testing.T) *site {
 		" option log-health-checks\n server node %s:15672 send-proxy-v2 check source %s\n", frontV2, node, trusted)
 	dir := t.TempDir()
 	nodes.Check(t, os.WriteFile(filepath.Join(dir, "haproxy.cfg"), []byte("global\n maxconn 400\n"+config), 0o600))
-	libraries, _ := filepath.Glob(nodes.Installed("haproxy", "usr", "lib", "*-linux-*"))
-	t.Setenv("LD_LIBRARY_PATH", strings.Join(libraries, ":"))
-	p := nodes.Must(nodes.StartOther(filepath.Join(dir, "log"), nodes.Installed("haproxy", "usr", "sbin", "haproxy"),
-		"-db", "-f", filepath.Join(dir, "haproxy.cfg")))(t)
-	t.Cleanup(p.Stop)
+	p := runHAProxy(t, filepath.Join(dir, "haproxy.cfg"))
 	nodes.Check(t, p.Await("Layer7 check passed"))
 
 	s := &site{tls: &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "localhost"}}

@@ -3,7 +3,9 @@ package setup
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"net"
+	"strconv"
 	"strings"
 
 	"trine/internal/core"
@@ -99,10 +101,12 @@ func (c *Settings) doors(n *protocol.Node) (all []kafkaDoor, err error) {
 	for i := range all {
 		d := &all[i]
 		names[i] = d.name
-		if d.told = n.Told(d.at); told[d.name] != "" {
-			d.told = told[d.name]
-			delete(told, d.name)
+		if d.told = told[d.name]; d.told == "" {
+			if d.told, err = defaultAdvertised(n, d); err != nil {
+				return nil, err
+			}
 		}
+		delete(told, d.name)
 		for _, before := range names[:i] {
 			if before == d.name {
 				return nil, fmt.Errorf("--kafka-listeners: duplicate listener name %s", d.name)
@@ -113,6 +117,21 @@ func (c *Settings) doors(n *protocol.Node) (all []kafkaDoor, err error) {
 		return nil, fmt.Errorf("--kafka-advertised-listeners: unknown listener %s (configured listeners: %s)", name, strings.Join(names, ", "))
 	}
 	return all, nil
+}
+
+// defaultAdvertised returns the address of a listener that --kafka-advertised-listeners omits. A Kafka client must reach
+// a specific node, so each node has its own port on a load balancer.
+func defaultAdvertised(n *protocol.Node, d *kafkaDoor) (string, error) {
+	_, text, _ := net.SplitHostPort(d.at)
+	port, err := strconv.Atoi(text)
+	if err != nil || n.LoadBalancer == "" {
+		return n.Told(d.at), nil
+	}
+	if port = protocol.NodePort(port, n.ID); port > math.MaxUint16 {
+		return "", fmt.Errorf("--load-balancer would give Kafka listener %s of node %d the invalid port %d; "+
+			"choose a port with --kafka-advertised-listeners", d.name, n.ID, port)
+	}
+	return net.JoinHostPort(n.LoadBalancer, strconv.Itoa(port)), nil
 }
 
 // namedAddress reads NAME://host:port.
@@ -129,7 +148,7 @@ func namedAddress(flag, text string) (name, at string, err error) {
 func (c *Settings) names(n *protocol.Node) (listeners, advertised string) {
 	all, _ := c.doors(n) // checked when the node started
 	at, told := make([]string, len(all)), make([]string, len(all))
-	as := n.Advertise != "" || len(c.Told) > 0
+	as := n.Advertise != "" || n.LoadBalancer != "" || len(c.Told) > 0
 	for i, d := range all {
 		at[i], told[i] = d.name+"://"+d.at, d.name+"://"+d.told
 	}

@@ -14,3 +14,15 @@ func TestSettingsOfAKafkaBrokerReachWhatTheyAreAbout(t *testing.T) {
 		t.Errorf("%+v, %v", r, err)
 	}
 }
+
+func TestEachNodeHasItsOwnPortOnTheLoadBalancer(t *testing.T) {
+	c := &Settings{Listen: "10.0.0.2:9092", ListenTLS: "10.0.0.2:9093", More: []string{"INSIDE://10.0.0.2:29092"},
+		Told: []string{"INSIDE://node2:29092"}}
+	_, got := c.names(&protocol.Node{ID: 2, Advertise: "node2", LoadBalancer: "lb"})
+	if want := "PLAINTEXT://lb:9292,SSL://lb:9293,INSIDE://node2:29092"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if _, err := c.doors(&protocol.Node{ID: 1000, LoadBalancer: "lb"}); err == nil {
+		t.Error("node 1000 was given a port above 65535")
+	}
+}

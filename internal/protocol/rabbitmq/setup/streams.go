@@ -28,7 +28,7 @@ func (c *Settings) streamFlags(f *pflag.FlagSet) {
 	f.StringVar(&c.StreamTLS, "stream-tls", c.StreamTLS, "listen address (host:port) for RabbitMQ stream clients "+
 		"over TLS, or off (default: port 5551 on the --amqps host, if available)")
 	f.StringVar(&c.StreamHost, "stream-advertised-host", c.StreamHost,
-		"host name advertised to stream clients (default: --advertise)")
+		"host name advertised to stream clients (default: --load-balancer or --advertise)")
 	f.IntVar(&c.StreamPort, "stream-advertised-port", c.StreamPort,
 		"port advertised to stream clients (default: the port of --stream)")
 	f.StringVar(&c.StreamHostTLS, "stream-advertised-tls-host", c.StreamHostTLS,
@@ -83,7 +83,7 @@ func onHostOf(listener string, port int) string {
 
 // advertised returns the address that clients are given for a listener. host and port override it if they are set.
 func advertised(n *protocol.Node, listener, host string, port int) string {
-	defaultHost, portText, err := net.SplitHostPort(n.Told(listener))
+	defaultHost, portText, err := net.SplitHostPort(n.Balanced(listener))
 	if err != nil {
 		return ""
 	}

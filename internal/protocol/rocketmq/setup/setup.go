@@ -87,8 +87,8 @@ func (c *Settings) Check(*protocol.Node) error {
 }
 
 // Listeners are the NameServer's, the broker's and that for gRPC.
-func (c *Settings) Listeners(*protocol.Node) []protocol.Listener {
-	broker := protocol.Listener{Flag: "broker", At: &c.Broker, Title: "RocketMQ broker", Key: "rocket"}
+func (c *Settings) Listeners(n *protocol.Node) []protocol.Listener {
+	broker := protocol.Listener{Flag: "broker", At: &c.Broker, Title: "RocketMQ broker", Key: "rocket", Told: n.Balanced(c.Broker)}
 	if _, port, err := net.SplitHostPort(c.Broker); err == nil && c.Advertise != "" {
 		broker.Told = net.JoinHostPort(c.Advertise, port)
 	}
@@ -173,6 +173,7 @@ func (c *Settings) Serve(h *protocol.Host) error {
 	httpapi.Register(h.HTTP, f, httpjson.API{Gate: h.Gate, Cluster: h.Core.Cluster()})
 	h.HTTP.Expose("/metrics/rocketmq", f.Exporter(h.HTTP.Survey))
 	h.Serving(f.Serve(l))
+	h.BrokerPorts = f.BrokerPorts
 	return c.serveGRPC(f, h)
 }
 

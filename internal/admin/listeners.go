@@ -1,0 +1,78 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"net/netip"
+	"sync"
+	"time"
+
+	"trine/internal/core"
+	"trine/internal/front"
+	"trine/internal/protocol"
+)
+
+// listenersPartPath is where nodes ask each other for their ListenerSettings.
+const listenersPartPath = "/api/trine/v1/listeners/part"
+
+// listenersWait is how long a node waits for the ListenerSettings of the others.
+const listenersWait = 3 * time.Second
+
+// NodeListeners is an element of the response to GET /listeners.
+type NodeListeners struct {
+	Node      core.NodeID       `json:"node"`
+	Addresses map[string]string `json:"addresses"`          // the advertised ones; see core.NodeInfo
+	Settings  *ListenerSettings `json:"settings,omitempty"` // nil if the node is down or runs an older release
+}
+
+// ListenerSettings are the settings of a node on which the configuration of a load balancer depends.
+type ListenerSettings struct {
+	Listeners         []Listener            `json:"listeners"`
+	BrokerPorts       []protocol.BrokerPort `json:"broker_ports,omitempty"`
+	ProxyProtocolFrom []netip.Prefix        `json:"proxy_protocol_from,omitempty"`
+	AnonymousFrom     []netip.Prefix        `json:"anonymous_from,omitempty"`
+	RequireClientCert bool                  `json:"require_client_cert,omitempty"`
+}
+
+// Listener is an open listener for clients or for HTTP.
+type Listener struct {
+	Name    string `json:"name"`    // its key in NodeListeners.Addresses, if it is advertised; otherwise its flag
+	Flag    string `json:"flag"`    // the flag that sets its address
+	Address string `json:"address"` // the host and port that it listens on
+	Host    string `json:"host"`    // the node's own host name or address for it; "" if the node does not know one
+}
+
+// SetListeners sets the source of this node's ListenerSettings. Call it before Begin.
+func (a *Admin) SetListeners(settings func() *ListenerSettings) { a.listenerSettings = settings }
+
+// listenersPart describes this node's listeners to another node.
+func (a *Admin) listenersPart(*side, *http.Request) (any, error) { return a.listenerSettings(), nil }
+
+// listeners answers GET /listeners with all nodes except witnesses.
+func (a *Admin) listeners(c *side, r *http.Request) (any, error) {
+	front.Refresh(r.Context(), c.Cluster()) // without a quorum, the last known metadata is used
+	ctx, cancel := context.WithTimeout(r.Context(), listenersWait)
+	defer cancel()
+	all := []*NodeListeners{}
+	var asking sync.WaitGroup
+	for _, n := range c.Cluster().Nodes() {
+		if n.Witness {
+			continue
+		}
+		one := &NodeListeners{Node: n.Node, Addresses: n.Addresses}
+		all = append(all, one)
+		if n.Self {
+			one.Settings = a.listenerSettings()
+		} else if n.Reachable() {
+			asking.Go(func() {
+				body, err := c.nodes.Ask(ctx, n, "GET", listenersPartPath)
+				if err != nil || json.Unmarshal(body, &one.Settings) != nil {
+					one.Settings = nil
+				}
+			})
+		}
+	}
+	asking.Wait()
+	return all, nil
+}

@@ -1,0 +1,4 @@
+// Package haproxy provides `trine config haproxy` ([Command]), which prints a load balancer configuration for a running
+// cluster. plan.go derives the ports and their servers from the nodes' listeners, settings.go compares the nodes'
+// settings with that plan, and output.go writes it in HAProxy's syntax.
+package haproxy
