@@ -98,6 +98,9 @@ func (q *Queue) Lead(now core.Now) {
 	s := &q.state
 	l := &leader{under: min(s.ceiling, s.next), ceiling: s.ceiling, usedAt: now.Mono,
 		taken: maps.Clone(s.sessions)}
+	if by := q.succession; by != nil && by.From > 0 { // this leader's own messages may have been applied already
+		l.under = min(l.under, by.From)
+	}
 	q.lead, q.slept = l, 0
 	l.learn(q, now)
 	l.reviewStamps(q, now, s.next)

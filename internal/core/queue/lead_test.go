@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"fmt"
 	"reflect"
 	"testing"
 
@@ -277,4 +278,15 @@ func TestDetachCancelsOnlyItsOwnDrain(t *testing.T) {
 	d.Detach(consumerOn(1))
 	d.advance(0)
 	equal(t, "drained consumers", d.seen.Drained, []Drained{{consumerOn(2), 2, 0}})
+}
+
+func TestMessagesOfTheNewLeaderAreNotMarkedAsRedelivered(t *testing.T) {
+	d := newDriver(t, plain, 2)
+	d.apply(&d.Redeliver(lendAhead)[0])
+	d.add(1) // appended by the new leader, and applied before it is ready
+	d.failOver(&Succession{From: 2})
+	d.consume(1, 3)
+	for _, delivery := range d.delivers(0, "0-2") {
+		equal(t, fmt.Sprint("redelivered flag of message ", delivery.Offset), delivery.Again, delivery.Offset < 2)
+	}
 }
