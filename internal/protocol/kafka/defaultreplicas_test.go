@@ -1,0 +1,96 @@
+package kafka
+
+import (
+	"log/slog"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"trine/internal/core"
+	"trine/internal/front/fronttest"
+	"trine/internal/front/reconcile"
+	"trine/internal/front/replicas"
+	"trine/internal/protocol/kafka/settings"
+)
+
+// withDefaultReplicas starts a front end in a cluster of three nodes whose default is three replicas.
+func withDefaultReplicas(t *testing.T, cfg Config, body func(*defaultsFixture)) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &defaultsFixture{t: t, node: fronttest.New(fronttest.Nodes(3))}
+		defer f.node.Close()
+		f.put(core.Change{Key: replicas.Key, Value: []byte("3")})
+		cfg.Now, cfg.Log = f.node.Now, slog.New(&f.log)
+		f.front = New(f.node, cfg)
+		defer f.front.Close()
+		synctest.Wait()
+		body(f)
+	})
+}
+
+func TestConfiguredDefaultsOverrideTheClusterSetting(t *testing.T) {
+	for name, c := range map[string]struct {
+		cfg  Config
+		want core.Policy
+	}{
+		"nothing configured": {Config{}, core.InSync(3, 2, core.FlushLazy)},
+		"one replica":        {Config{DefaultCopies: 1}, core.InSync(1, 1, core.FlushLazy)},
+		"two replicas":       {Config{DefaultCopies: 2}, core.InSync(2, 1, core.FlushLazy)},
+		"minimum of one":     {Config{MinInSync: 1}, core.InSync(3, 1, core.FlushLazy)},
+		"minimum of three":   {Config{MinInSync: 3}, core.InSync(3, 3, core.FlushLazy)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withDefaultReplicas(t, c.cfg, func(f *defaultsFixture) {
+				if got := f.front.brokers.Now().Defaults().Policy(f.front.copies()); got != c.want {
+					f.t.Errorf("a new topic gets %+v, want %+v", got, c.want)
+				}
+			})
+		})
+	}
+}
+
+func TestMinimumRisesOnlyAfterNewReplicasHaveCaughtUp(t *testing.T) {
+	withDefaultReplicas(t, Config{}, func(f *defaultsFixture) {
+		topic := &topic{name: "clicks", settings: *f.front.brokers.Now().Defaults()}
+		s := &core.Stream{Members: []core.Member{{Node: 1, InSync: true}}}
+		s.Policy = core.InSync(1, 1, core.FlushLazy)
+		s.Labels = reconcile.ModeOf(core.InSync(7, 1, core.FlushLazy)).Labels(f.node.Cluster(), nil)
+		step := func(when string, minimum int, awaits bool) {
+			mode, policy := f.front.replication(topic, s)
+			s.Policy, s.Labels = policy, mode.Applied(s)
+			if want := core.InSync(3, minimum, core.FlushLazy); policy != want || awaitsHigherMinimum(s) != awaits {
+				f.t.Errorf("%s: got %+v with labels %s, want %+v", when, policy, s.Labels, want)
+			}
+		}
+		step("with one replica", 1, true)
+		s.Members = append(s.Members, core.Member{Node: 2}, core.Member{Node: 3})
+		step("while the others catch up", 1, true)
+		s.Members[1].InSync = true
+		step("with two in sync", 2, false)
+		s.Members[1].InSync = false
+		step("after a failure", 2, false)
+	})
+}
+
+func TestMinimumFollowsTheNumberOfNodes(t *testing.T) {
+	withDefaultReplicas(t, Config{}, func(f *defaultsFixture) {
+		nodes := f.node.Cluster().Nodes()
+		for _, c := range []struct {
+			witness, alive bool
+			want           int64
+		}{{true, true, 1}, {false, true, 2}, {false, false, 2}} {
+			nodes[2].Witness, nodes[2].Alive = c.witness, c.alive
+			f.node.SetNodes(slices.Clone(nodes))
+			f.pass(2 * nodeCountCheck)
+			if got := f.front.brokers.Now().Int(settings.MinInSync); got != c.want {
+				f.t.Errorf("with node 3 as %+v, min.insync.replicas is %d", c, got)
+			}
+		}
+	})
+}
+
+func (f *defaultsFixture) pass(d core.Time) {
+	f.node.Advance(time.Duration(d))
+	time.Sleep(time.Duration(d))
+	synctest.Wait()
+}
