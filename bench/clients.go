@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,7 +51,7 @@ func kafkaTopic(ctx context.Context, c *cluster, shape []kgo.Opt) (*kgo.Client, 
 	if err != nil {
 		return nil, "", err
 	}
-	_, err = kadm.NewClient(cl).CreateTopic(ctx, 1, int16(c.row.nodes), c.topicConfig, topic)
+	_, err = kadm.NewClient(cl).CreateTopic(ctx, 1, int16(cmp.Or(c.kafkaReplicas, c.row.nodes)), c.topicConfig, topic)
 	if err != nil {
 		cl.Close()
 		return nil, "", fmt.Errorf("create topic: %w", err)

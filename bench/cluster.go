@@ -35,8 +35,9 @@ type cluster struct {
 
 	settings []string // additional flags of Trine's nodes, or lines of Kafka's or RabbitMQ's configuration
 
-	bucket      *s3test.Server     // for tiered storage, or nil
-	topicConfig map[string]*string // of the topics that kafkaTopic creates
+	bucket        *s3test.Server     // for tiered storage, or nil
+	topicConfig   map[string]*string // of the topics that kafkaTopic creates
+	kafkaReplicas int                // of those topics; 0 is one on each node
 
 	tls *tls.Config // for clients; nil unless the cluster was started for a row with TLS
 

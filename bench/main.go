@@ -200,7 +200,7 @@ func main() {
 		"streams": streamsMain, "calm": calmMain, "declare": declareMain, "queues": queuesMain, "features": featuresMain,
 		"backlog": backlogMain, "mirror": mirrorMain, "move": moveMain, "kafka-link": kafkaLinkMain, "standby": standbyMain,
 		"catchup": catchUpMain, "ceiling": ceilingMain, "tier": tierMain, "neighbors": neighborsMain, generatorCommand: generatorMain,
-		"availability": availabilityMain, "stalled": stalledMain, drillCommand: drillMain,
+		"availability": availabilityMain, "stalled": stalledMain, "replicas": replicasMain, drillCommand: drillMain,
 		"failover": failoverMain, "table": tableMain, "sweep": sweepMain, "nodes": nodesMain, "bytes": bytesMain}[flag.Arg(0)]; other != nil {
 		if err := other(ctx, &o, flag.Args()[1:]); err != nil {
 			exit(ctx, err)
@@ -268,6 +268,7 @@ func usage() {
 		"       bench declare [OPTION]...     queues declared per second\n"+
 		"       bench queues [OPTION]...      many queues with one message per second each\n"+
 		"       bench backlog [OPTION]...     memory and disk usage of queue backlogs\n"+
+		"       bench replicas [OPTION]...    cost of --replicas 3, and of a load balancer\n"+
 		"       bench stalled [OPTION]...     rate of a consumer beside 1,000 consumers that read nothing\n"+
 		"       bench mirror [OPTION]...      adding a replica to a large mirrored queue under load\n"+
 		"       bench kafka-link [OPTION]...  CPU usage of a link from Kafka, compared with MirrorMaker 2\n"+
