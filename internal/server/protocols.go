@@ -69,7 +69,7 @@ func (c *config) checkProtocols() error {
 		if names.NameServer == off {
 			return errors.New("--nameserver cannot be off with --roles nameserver")
 		}
-		names.Broker = off
+		names.Off()
 		return names.Check(c.about())
 	}
 	for _, p := range c.protocols {

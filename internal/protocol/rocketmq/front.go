@@ -52,6 +52,7 @@ type Options struct {
 	Region      string                     // DefaultRegion
 	Names       route.Settings             // of the NameServer
 	Settings    map[string]string          // with which the node's broker starts, by RocketMQ's names
+	Configured  topology.Configured        // the mode and flush policy of the node's broker
 	Disk        func() (total, free int64) // bytes where the data is; nil: not told
 	Unflushed   func() int64               // bytes that are written and not yet flushed; nil: not told
 	Account     *memory.Account            // of the node; nil: memory is not limited
@@ -146,6 +147,7 @@ func New(c front.Core, o Options) *Front {
 	f.lite = lite.New(c, lite.Options{View: f.view, Groups: f.groups, Host: popHost{f}, Orphaned: f.orphaned,
 		Bytes: o.PullBytes, IndexBytes: o.LiteBytes, Account: o.Account, Log: o.Log})
 	f.after(0, f.startSettings)
+	f.after(0, func(core.Now) { f.startMode(false) })
 	f.restoreWritePermission(nil)
 	f.after(repairIdle, f.repairZones)
 	return f

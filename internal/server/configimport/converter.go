@@ -224,7 +224,7 @@ func (l *Line) reject(why string) {
 
 // failMembership records that a node would form a separate cluster instead of joining the others.
 func (l *Line) failMembership(why string) {
-	l.fail(why + "; give each node a unique ID in the node setting, and list all nodes in the peers setting").Instead = "peers"
+	l.fail(why + "; " + addNodes).Instead = "peers"
 	l.Membership = true
 }
 

@@ -24,6 +24,7 @@ func (c *converter) convertRocketMQ() {
 			l.note(Imported, "each node is also a NameServer; remove this setting once clients use the nodes directly")
 		}
 	}
+	c.rocketMode()
 	c.rocketAccess()
 	c.rocketTLS()
 	c.passThrough("rocketmq", func(b protocol.Borrowed) error {
@@ -41,16 +42,15 @@ func (c *converter) convertRocketMQ() {
 	c.warnAnonymous()
 }
 
-const setMode = "set each broker's replication and flush mode with trine broker alter (see docs/MODES.md)"
+const setMode = "choose the broker's mode with rocketmq.mode and rocketmq.promote (see docs/MODES.md)"
 
 // replicaGroup matches the settings that make a broker or controller one of several that replicate each other.
-var replicaGroup = whole(`(?i)brokerRole=SLAVE|brokerId=[1-9]\d*|` +
-	`(enableDLegerCommitLog|enableControllerMode|enableControllerInNamesrv|enableBrokerContainer)=true|` +
+var replicaGroup = whole(`(?i)brokerId=[1-9]\d*|` +
+	`(enableControllerMode|enableControllerInNamesrv|enableBrokerContainer)=true|` +
 	`(controllerDLegerPeers|jRaftInitConf|haMasterAddress|brokerConfigPaths)=.+`)
 
 var rocketRules = []rule{
-	{`brokerName`, "", Warning, "brokers are named after their node IDs; if you replace several brokers, " +
-		"give each node a unique ID in the node setting, and list all nodes in the peers setting"},
+	{`brokerName`, "", Warning, "brokers are named after their node IDs; if you replace several brokers, " + addNodes},
 	{`brokerClusterName`, "", Skipped, "Trine always uses the cluster name DefaultCluster"},
 	{`brokerId|dLeger.*|preferredLeaderId|controller(Addr|DLeger.*|StorePath|Type|Thread.*)|jRaft.*|ha[A-Z].*|` +
 		`sync(BrokerMetadata|ControllerMetadata)Period|checkSyncStateSetPeriod`, "", Skipped, "Trine has built-in leader election and needs no controller"},
@@ -62,10 +62,10 @@ var rocketRules = []rule{
 		`syncFlushTimeout|(user|acl|stateful\w+)Cache.*|authenticationStrategy|authorizationStrategy|autoDeleteUnusedStats|` +
 		`(channel|subscription)ExpiredTimeout`, "", Skipped, "applies only to RocketMQ's internals"},
 	{`innerClientAuthenticationCredentials`, "", Skipped, nodeLinks},
-	{`brokerRole|flushDiskType`, "ASYNC_MASTER|ASYNC_FLUSH", Skipped, "this is RocketMQ's default; to choose a mode, " + setMode},
 	{`totalReplicas|inSyncReplicas|minInSyncReplicas`, "1", Skipped, "this is RocketMQ's default"},
-	{`brokerRole|flushDiskType|totalReplicas|inSyncReplicas|minInSyncReplicas`, "", Unresolved,
-		"replication and flush modes are not set in Trine's configuration file; " + setMode},
+	{`totalReplicas|inSyncReplicas|minInSyncReplicas`, "", Unresolved,
+		"in Trine, the mode determines how many replicas must acknowledge a message; " + setMode +
+			", and the number of replicas with trine broker alter --replicas"},
 	{`enable(DLegerCommitLog|Controller.*|ElectUncleanMaster|AutoInSyncReplicas)|allAckInSyncStateSet|migrateAuthFromV1Enabled`,
 		"false", Skipped, sameBehavior},
 	{`auth(entication|orization)(Metadata)?Provider`, `org\.apache\.rocketmq\.auth\..*\.(Local|Default)\w+Provider`, Skipped, sameBehavior},

@@ -1,6 +1,8 @@
 package setup
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -50,6 +52,10 @@ type Settings struct {
 	GRPC       string `toml:"grpc"`      // "": on the broker's host, if the port is free
 	Advertise  string `toml:"advertise"` // the broker's host in routes; "": the node's
 
+	Mode    string `toml:"mode"` // of the node's own broker; "": unchanged
+	Promote bool   `toml:"promote"`
+	Flush   string `toml:"flush"` // "": unchanged
+
 	Elsewhere []string          `toml:"nameservers"` // of others, which are to know the broker
 	Settings  protocol.Borrowed `toml:"settings"`    // of NameServer and broker, by their names in RocketMQ
 }
@@ -64,6 +70,12 @@ func (c *Settings) Flags(f *pflag.FlagSet) {
 		"(default: port 8081 on the --broker host, if available)")
 	f.StringVar(&c.Advertise, "rocketmq-advertise", c.Advertise,
 		"host name or IP address of the broker that is advertised to RocketMQ clients; overrides --advertise")
+	f.StringVar(&c.Mode, "rocketmq-mode", c.Mode, "replication mode of this node's RocketMQ broker: single, async, sync, "+
+		"strict or dledger (default: the broker keeps its mode; see trine broker alter)")
+	f.BoolVar(&c.Promote, "rocketmq-promote", c.Promote,
+		"promote a slave when this node's RocketMQ broker fails; requires --rocketmq-mode sync or strict")
+	f.StringVar(&c.Flush, "rocketmq-flush", c.Flush, "flush policy of this node's RocketMQ broker: sync (before messages are "+
+		"acknowledged) or async (default: the broker keeps its policy, initially async)")
 	f.StringSliceVar(&c.Elsewhere, "rocketmq-nameservers", c.Elsewhere,
 		"external NameServers to register this cluster's brokers with (host:port,host:port)")
 	f.Var(&c.Settings, "rocketmq-settings",
@@ -83,7 +95,15 @@ func (c *Settings) Check(*protocol.Node) error {
 	if strings.ContainsAny(c.Advertise, ":/ ") && net.ParseIP(c.Advertise) == nil {
 		return fmt.Errorf("invalid --rocketmq-advertise %q: expected a host name or IP address without a port", c.Advertise)
 	}
-	return c.checkClientTLS()
+	if c.Broker == protocol.Off && c.configured() != (topology.Configured{}) {
+		return errors.New("--rocketmq-mode, --rocketmq-promote and --rocketmq-flush apply to this node's broker, but --broker is off")
+	}
+	return cmp.Or(c.configured().Check(), c.checkClientTLS())
+}
+
+// configured returns the mode and the flush policy of the node's broker.
+func (c *Settings) configured() topology.Configured {
+	return topology.Configured{Mode: topology.Mode(c.Mode), Promote: c.Promote, Flush: c.Flush}
 }
 
 // Listeners are the NameServer's, the broker's and that for gRPC.
@@ -105,8 +125,11 @@ func (c *Settings) Listeners(n *protocol.Node) []protocol.Listener {
 	return all
 }
 
-// Off turns all listeners off.
-func (c *Settings) Off() { c.NameServer, c.Broker, c.GRPC = protocol.Off, protocol.Off, protocol.Off }
+// Off turns all listeners off. The node then has no broker to which a mode could apply.
+func (c *Settings) Off() {
+	c.NameServer, c.Broker, c.GRPC = protocol.Off, protocol.Off, protocol.Off
+	c.Mode, c.Promote, c.Flush = "", false, ""
+}
 
 // Split gives the settings of the NameServer, and those with which the broker starts: RocketMQ's names tell
 // them apart.
@@ -165,7 +188,7 @@ func (c *Settings) Serve(h *protocol.Host) error {
 	h.Closing(nodes.Close)
 	f := rocketmq.New(h.Core, rocketmq.Options{Names: names, Settings: settings, Gate: h.Gate, Nodes: nodes, Log: h.Log,
 		Traffic: h.Traffic, Disk: h.Disk, Unflushed: h.Unflushed, Account: h.Budget.Account(), LiteBytes: h.MemoryMax / liteShare,
-		HasBucket: h.Tier.Configured()})
+		HasBucket: h.Tier.Configured(), Configured: c.configured()})
 	h.HTTP.Tell(f.Survey())
 	h.Replicas.Add(replicas.Subject{Name: "RocketMQ queues", Inspect: f.InspectReplicas})
 	h.HTTP.ServeBulk(h.Protocol, &bulkapi.Protocol{Front: f, Clock: h.Clock})

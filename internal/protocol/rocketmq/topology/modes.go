@@ -37,7 +37,7 @@ func BrokerMode(c front.Cluster, broker string) (string, core.Policy) {
 	var conf GroupConf
 	if d, ok := c.Get(groupPrefix + broker); !ok || json.Unmarshal(d.Value, &conf) != nil || conf.Mode == "" {
 		n, _ := replicas.Get(c)
-		conf = GroupConf{Mode: defaultMode(n, ModeSingle)}
+		conf = GroupConf{Mode: defaultMode(n, ModeSingle), Flush: conf.Flush}
 	}
 	return string(conf.Mode), conf.Policy()
 }

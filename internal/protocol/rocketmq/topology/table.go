@@ -70,6 +70,8 @@ type GroupDoc struct {
 	GroupConf
 	Index int  `json:"index"`           // of its port
 	Wiped bool `json:"wiped,omitempty"` // routes list it as read-only, until its master restarts
+
+	Configured Configured `json:"configured,omitzero"` // with which its node last started
 }
 
 // Topic, Part and Queue are the same at hand. They are immutable but for what

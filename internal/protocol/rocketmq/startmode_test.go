@@ -1,0 +1,90 @@
+package rocketmq
+
+import (
+	"testing"
+
+	"trine/internal/core"
+	"trine/internal/front"
+	"trine/internal/front/replicas"
+	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/wire"
+)
+
+// startWith starts a front end, and waits until the cluster has stored its configuration.
+func startWith(t *testing.T, c topology.Configured) *served {
+	t.Helper()
+	s := serve(t, Options{Configured: c})
+	await(t, "the stored configuration", func() bool { return s.view.Group("broker-1").Configured == c })
+	return s
+}
+
+// restartWith starts another front end for the same node, and waits until the cluster has stored its configuration.
+func restartWith(t *testing.T, s *served, c topology.Configured) *raw {
+	t.Helper()
+	again := s.beside(t, Options{Configured: c})
+	await(t, "the stored configuration", func() bool { return again.view.Group("broker-1").Configured == c })
+	return again.raw(t)
+}
+
+func (r *raw) wantLines(lines ...string) {
+	r.t.Helper()
+	for _, line := range lines {
+		if !r.has(line) {
+			r.t.Errorf("the broker's configuration does not contain %s", line)
+		}
+	}
+}
+
+func TestConfiguredModeConvertsExistingQueues(t *testing.T) {
+	s := startWith(t, topology.Configured{Flush: topology.FlushAsync})
+	s.makeTopic(t, "t", 1)
+	for _, c := range []struct {
+		configured topology.Configured
+		want       core.Policy
+	}{
+		{topology.Configured{Flush: topology.FlushSync}, core.Single(core.FlushEach)},
+		{topology.Configured{Mode: topology.ModeAsync, Flush: topology.FlushAsync}, core.Primary(2, core.FlushLazy)},
+		{topology.Configured{Mode: topology.ModeSync}, core.Pair(2, 1, core.FlushLazy)},
+		{topology.Configured{Mode: topology.ModeStrict, Promote: true}, core.InSync(2, 2, core.FlushLazy)},
+		{topology.Configured{Mode: topology.ModeDLedger}, core.Majority(3)},
+		{topology.Configured{Mode: topology.ModeSingle}, core.Single(core.FlushLazy)},
+	} {
+		restartWith(t, s, c.configured)
+		await(t, "the policy "+c.want.Mode(), func() bool {
+			return s.view.Topic([]byte("t")).Parts[0].Queues[0].Stream.Load().Policy == c.want
+		})
+	}
+}
+
+func TestLastChangeOfTheModeApplies(t *testing.T) {
+	s := startWith(t, topology.Configured{Mode: topology.ModeSync})
+	r := s.raw(t)
+	wantCode(t, r.ask(wire.UpdateBrokerConfig, nil, "trineMode=async"), wire.Success)
+
+	r = restartWith(t, s, topology.Configured{Mode: topology.ModeSync, Flush: topology.FlushSync})
+	r.wantLines("trineMode=async", "flushDiskType=SYNC_FLUSH")
+	wantCode(t, r.ask(wire.UpdateBrokerConfig, nil, "flushDiskType=ASYNC_FLUSH"), wire.Success)
+
+	r = restartWith(t, s, topology.Configured{Mode: topology.ModeSync, Promote: true, Flush: topology.FlushSync})
+	r.wantLines("trineMode=sync", "trinePromote=true", "flushDiskType=ASYNC_FLUSH")
+
+	r = restartWith(t, s, topology.Configured{}) // removing the keys drops no replica
+	r.wantLines("trineMode=sync", "trinePromote=true")
+}
+
+func TestOnlyAConfiguredModeOverridesTheClustersReplicas(t *testing.T) {
+	for configured, want := range map[topology.Configured]topology.Mode{
+		{Flush: topology.FlushSync}: topology.ModeDLedger,
+		{Mode: topology.ModeSingle}: topology.ModeSingle,
+	} {
+		s := startWith(t, configured)
+		err := front.AwaitDone(t.Context(), func(done func(error)) { replicas.Set(s.broker.Cluster(), 3, core.NoRevision, done) })
+		if err != nil {
+			t.Fatal(err)
+		}
+		await(t, "the cluster's setting", func() bool { return s.view.Group("broker-2").Mode == topology.ModeDLedger })
+		if got := s.view.Group("broker-1").Mode; got != want {
+			t.Errorf("%+v: got mode %s, want %s", configured, got, want)
+		}
+	}
+}
