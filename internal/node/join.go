@@ -103,6 +103,9 @@ func (n *Node) joinOnce(refusals *shut) (f found, waits, err error) {
 	if len(empty) == len(ids)+1 {
 		f = form(empty)
 		f.born = born
+		if n.cfg.NoCluster == nil && n.cfg.BeforeForming != nil {
+			return f, nil, n.cfg.BeforeForming()
+		}
 		return f, nil, n.cfg.NoCluster
 	}
 	if err := refusals.judge(calls); err != nil {

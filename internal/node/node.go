@@ -47,6 +47,10 @@ type Config struct {
 	PlainToo  bool                  // nodes that speak no TLS are taken and called, too
 	NoCluster error                 // why this node must not form a new cluster; nil: it may
 
+	// BeforeForming, if not nil, is called when the node is about to form a new cluster, which at least one of the first
+	// nodes does. The others join it. An error stops the node.
+	BeforeForming func() error
+
 	// Account is the memory account of the process. If it is nil, every reservation is granted.
 	Account *mem.Account
 

@@ -38,7 +38,8 @@ type config struct {
 	Pprof     string   `toml:"pprof"` // loopback address for profiles; none if empty
 	MemoryMax string   `toml:"memory-max"`
 
-	Replicas int `toml:"replicas"` // 0: not set
+	Replicas        int `toml:"replicas"`         // 0: not set
+	InitialReplicas int `toml:"initial-replicas"` // likewise
 
 	EventLoops int `toml:"event-loops"` // 0: by the number of cores
 
@@ -140,6 +141,7 @@ func (c *config) flags(f *pflag.FlagSet) {
 		"host name or IP address advertised to clients and other nodes (default: the address connected to, or the listen address)")
 	f.StringSliceVar(&c.Peers, "peers", c.Peers, "IDs and addresses of the other nodes, such as 2=host:port,3=host:port")
 	f.IntVar(&c.Replicas, "replicas", c.Replicas, replicasFlagHelp)
+	f.IntVar(&c.InitialReplicas, "initial-replicas", c.InitialReplicas, initialReplicasFlagHelp)
 	f.StringVar(&c.SecretFile, "secret-file", c.SecretFile,
 		"file with the cluster secret, which authenticates nodes to each other (see trine secret)")
 	f.StringVar(&c.PreviousSecretFile, "previous-secret-file", c.PreviousSecretFile,
@@ -320,7 +322,7 @@ func (c *config) check() error {
 	if err := setLevel(&slog.LevelVar{}, c.LogLevel); err != nil {
 		return err
 	}
-	if err := cmp.Or(c.checkEventLoops(), checkReplicas(c.Replicas)); err != nil {
+	if err := cmp.Or(c.checkEventLoops(), checkReplicas(c.Replicas), c.checkInitialReplicas()); err != nil {
 		return err
 	}
 	if _, err := c.memoryMax(); err != nil {

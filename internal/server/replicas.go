@@ -31,7 +31,7 @@ func checkReplicas(n int) error {
 func (s *server) applyReplicas() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
-	cluster, want := s.seam.Cluster(), s.config.Replicas
+	cluster, want := s.seam.Cluster(), s.config.wantedReplicas()
 	supported := cluster.Version() >= core.DefaultReplicasVersion
 	go func() {
 		defer close(ended)
@@ -40,6 +40,7 @@ func (s *server) applyReplicas() (stop func()) {
 				return
 			}
 		}
+		s.finishNewCluster()
 	}()
 	if want > 1 && !supported {
 		s.log.Warn("--replicas takes effect when the cluster version is raised; upgrade all nodes, and run trine cluster raise",
@@ -68,7 +69,7 @@ func (s *server) storeReplicas(ctx context.Context, want int) bool {
 			return false
 		}
 	}
-	if stored, _ := replicas.Get(cluster); stored != want {
+	if stored, _ := replicas.Get(cluster); stored != want && s.config.Replicas != 0 {
 		s.log.Warn("ignoring --replicas, because the cluster has another setting; to change that, run trine cluster replicas",
 			"configured", want, "cluster", stored)
 	}
