@@ -24,7 +24,8 @@ import (
 // ConfigCommand returns trine config and its subcommands.
 func ConfigCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "config", Short: "Validate, show and import node configuration"}
-	cmd.AddCommand(configCheckCommand(), configShowCommand(), configImportCommand(), configReferenceCommand(), haproxy.Command())
+	cmd.AddCommand(configCheckCommand(), configShowCommand(), configImportCommand(), configReferenceCommand(),
+		haproxy.Command(plannedListeners))
 	return cmd
 }
 

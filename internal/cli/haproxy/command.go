@@ -22,12 +22,13 @@ type options struct {
 	container bool
 }
 
-// Command returns trine config haproxy.
-func Command() *cobra.Command {
+// Command returns trine config haproxy. planned derives the nodes' listeners from the file of --from-config.
+func Command(planned func(file string) ([]admin.NodeListeners, error)) *cobra.Command {
 	var (
 		client remote.Client
 		o      options
 		output string
+		file   string
 		nodes  int
 		wait   time.Duration
 	)
@@ -45,7 +46,11 @@ func Command() *cobra.Command {
 			if err := o.check(); err != nil {
 				return err
 			}
-			cluster, err := awaitNodes(&client, nodes, wait)
+			listeners := func() ([]admin.NodeListeners, error) { return awaitNodes(&client, nodes, wait) }
+			if file != "" {
+				listeners = func() ([]admin.NodeListeners, error) { return planned(file) }
+			}
+			cluster, err := listeners()
 			if err != nil {
 				return err
 			}
@@ -71,6 +76,11 @@ func Command() *cobra.Command {
 	f.StringVar(&output, "output", "", "file to write instead of standard output")
 	f.IntVar(&nodes, "nodes", 1, "minimum number of nodes that must have joined the cluster, not counting witnesses")
 	f.DurationVar(&wait, "wait", 0, "time to wait for the cluster and for --nodes, such as 5m")
+	f.StringVar(&file, "from-config", "", "configuration file of one node to read instead of asking the cluster; all its peers "+
+		"are assumed to have the same settings")
+	for _, flag := range []string{"http", "nodes", "wait"} {
+		cmd.MarkFlagsMutuallyExclusive("from-config", flag)
+	}
 	return cmd
 }
 

@@ -107,7 +107,7 @@ type Front struct {
 func New(c front.Core, o Options) *Front {
 	o.Cluster = cmp.Or(o.Cluster, "DefaultCluster")
 	o.Default.Mode = cmp.Or(o.Default.Mode, topology.ModeSingle)
-	o.PortStep = cmp.Or(o.PortStep, 10)
+	o.PortStep = cmp.Or(o.PortStep, defaultPortStep)
 	o.PullBytes = cmp.Or(o.PullBytes, 256<<10)
 	o.HoldMax = cmp.Or(o.HoldMax, 3*core.Second)
 	o.SendWaitMax = cmp.Or(o.SendWaitMax, 2500*core.Millisecond)

@@ -55,6 +55,9 @@ type Service struct {
 
 const fastPortGap = 2
 
+// defaultPortStep is the distance between the fixed ports of consecutive nodes' brokers.
+const defaultPortStep = 10
+
 // Serve begins to answer on the listeners, which the Service owns from here on.
 func (f *Front) Serve(l Listen) *Service {
 	if l.Log == nil {
@@ -126,9 +129,16 @@ func (s *Service) ports() {
 }
 
 // BrokerPorts returns the ports beside the broker port that a load balancer must forward.
-func (f *Front) BrokerPorts() []protocol.BrokerPort {
+func (f *Front) BrokerPorts() []protocol.BrokerPort { return withFastPorts(f.own.FixedPorts()) }
+
+// PlannedBrokerPorts returns the BrokerPorts of a cluster that has only the brokers of the given nodes.
+func PlannedBrokerPorts(nodes []core.NodeID) []protocol.BrokerPort {
+	return withFastPorts(nameserver.PlannedPorts(nodes, defaultPortStep))
+}
+
+func withFastPorts(ports []nameserver.Port) []protocol.BrokerPort {
 	all := []protocol.BrokerPort{{Offset: -fastPortGap}}
-	for _, p := range f.own.FixedPorts() {
+	for _, p := range ports {
 		all = append(all, protocol.BrokerPort{Broker: p.Group, Home: p.Home, Offset: p.Offset},
 			protocol.BrokerPort{Broker: p.Group, Home: p.Home, Offset: p.Offset - fastPortGap})
 	}

@@ -89,6 +89,16 @@ type Port struct {
 // FixedPorts returns the fixed ports of all groups.
 func (gs *Groups) FixedPorts() []Port { return gs.ports(true) }
 
+// PlannedPorts returns the FixedPorts of a cluster that has only the groups of the given nodes.
+func PlannedPorts(nodes []core.NodeID, portStep int) []Port {
+	gs := &Groups{o: Options{PortStep: portStep}}
+	ps := []Port{{Group: topology.SharedGroup, Offset: gs.fixedOffset(&topology.Group{})}}
+	for _, id := range nodes {
+		ps = append(ps, Port{topology.HomeGroup(id), id, gs.fixedOffset(&topology.Group{Home: id})})
+	}
+	return ps
+}
+
 // Ports returns the ports that this node must listen on, in addition to the broker port. Unless an address is shared,
 // it omits those that no route uses, because another node on the same machine may have one as its broker port.
 func (gs *Groups) Ports() []Port {
