@@ -4,6 +4,8 @@
 #   docker load < trine-VERSION-image-amd64.tar
 #   export TRINE_SECRET=$(docker run --rm trine secret new)
 #   docker compose -f cluster.yaml up
+#
+# To reach all protocols from this machine through a load balancer, add haproxy.yaml.
 x-node: &node
   image: trine
   pull_policy: never # use the image from docker load
@@ -12,6 +14,8 @@ x-settings: &settings
   TRINE_SECRET: ${TRINE_SECRET:?generate a cluster secret with trine secret new}
   TRINE_LISTEN: 0.0.0.0:7400
   TRINE_PEERS: 1=trine-1:7400,2=trine-2:7400,3=trine-3:7400
+  # A new cluster replicates everything durable. For existing volumes, run: trine cluster replicas 3
+  TRINE_INITIAL_REPLICAS: 3
   TRINE_KAFKA_COPIES: 3
   TRINE_KAFKA_MIN_IN_SYNC: 2
 services:

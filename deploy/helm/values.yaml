@@ -13,16 +13,18 @@ scaleDown:
 #   config:
 #     log-level: debug
 #     audit: {stream: true}
+#     rocketmq: {mode: sync, promote: true, flush: sync}
 #     kafka:
 #       partitions: 6
 #       settings: {log.retention.hours: 48}
+# A new cluster keeps 3 replicas of everything durable. To install one that does not, set config.replicas to 1.
 config: {}
 
 # Protocols that are off unless you list them: mqtt, stomp, and web-mqtt and web-stomp for WebSocket.
 extraProtocols: []
 
 global:
-  # Overrides image.registry.
+  # Overrides image.registry and haproxy.image.registry.
   imageRegistry: ""
 
 # There is no public image. Build it with `make dist`, and push it to a registry that the cluster can pull from.
@@ -219,6 +221,30 @@ externalAccess:
     type: LoadBalancer
     annotations: {}
     loadBalancerSourceRanges: []
+
+# HAProxy offers all protocols at the Service NAME-haproxy, and closes the connections of a failed node.
+# Its pods share the nodes' security contexts, nodeSelector, tolerations, node affinity, anti-affinity preset and priority.
+haproxy:
+  enabled: false
+  # At least 2.
+  replicaCount: 2
+  # The name that the nodes advertise to clients. The default is the Service's name inside the Kubernetes cluster.
+  hostname: ""
+  image:
+    registry: ""
+    repository: haproxy
+    tag: "2.6"
+    pullPolicy: IfNotPresent
+  service:
+    # ClusterIP, or LoadBalancer for external clients. LoadBalancer requires hostname, and also publishes the console.
+    type: ClusterIP
+    # Allow the type LoadBalancer although clients can connect without TLS.
+    allowPlaintext: false
+    annotations: {}
+    loadBalancerSourceRanges: []
+  resources:
+    requests: {cpu: 250m, memory: 128Mi}
+    limits: {memory: 1Gi}
 
 # Take clients' addresses from the PROXY protocol (see docs/security/PROXY-PROTOCOL.md).
 proxyProtocol:

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -64,8 +65,12 @@ func TestFilesForContainersDescribeNodesThatStart(t *testing.T) {
 				t.Fatalf("%s: %v", file, err)
 			}
 			all := f.Spec.Template.Spec.Containers
-			for _, s := range f.Services {
-				all = append(all, s)
+			for name, s := range f.Services {
+				if filepath.Base(file) != "haproxy.yaml" {
+					all = append(all, s)
+				} else if !strings.HasPrefix(name, "haproxy") {
+					all = append(all, withOverride(t, name, s))
+				}
 			}
 			for _, c := range all {
 				nodes++
@@ -76,6 +81,17 @@ func TestFilesForContainersDescribeNodesThatStart(t *testing.T) {
 			t.Errorf("%s: no service is found", file)
 		}
 	}
+}
+
+// withOverride returns a service of the Compose cluster with the variables that another file adds to it.
+func withOverride(t *testing.T, name string, override container) container {
+	var cluster struct{ Services map[string]container }
+	text, err := os.ReadFile("../../deploy/compose/cluster.yaml")
+	if err = errors.Join(err, yaml.Unmarshal(text, &cluster)); err != nil || cluster.Services[name].Environment == nil {
+		t.Fatalf("failed to read service %s of cluster.yaml: %v", name, err)
+	}
+	maps.Copy(cluster.Services[name].Environment, override.Environment)
+	return cluster.Services[name]
 }
 
 // composeDefault matches a variable with a default value, which Docker Compose substitutes.
@@ -108,6 +124,9 @@ func starts(t *testing.T, c *container, settings string) {
 	}
 	if v := now.values(); len(c.Env) > 0 && (v["amqp.settings.default_pass"] == "" || v["anonymous-from"] != "[none]") {
 		t.Errorf("a new pod has no first administrator, or serves anonymous clients from %s", v["anonymous-from"])
+	}
+	if len(now.Peers) > 0 && (now.InitialReplicas != 3 || now.Replicas != 0) {
+		t.Errorf("initial-replicas is %d and replicas is %d, but only a new cluster must get 3 replicas", now.InitialReplicas, now.Replicas)
 	}
 	for _, l := range now.adopted {
 		if l.Status != configimport.Imported {

@@ -16,6 +16,8 @@
 {{- define "trine.managedKeys" -}}
 "node|peers|roles": use replicaCount
 "data": use persistence
+"bind": the pods listen on all addresses
+"initial-replicas": use config.replicas
 "rack": use zones
 "amqp\\.settings\\.auth_ldap\\.\\w+_bind\\.password": use authBackends.ldap.bindPasswordSecret
 "proxy-protocol-from": use proxyProtocol.trustedNetworks
@@ -110,6 +112,9 @@ http.metrics: ":15692"
 {{- if $value }}
 tier.{{ $key }}: {{ toJson $value }}
 {{- end }}
+{{- end }}
+{{- if ($values.haproxy).enabled }}
+load-balancer: {{ include "trine.haproxyHost" .root | quote }}
 {{- end }}
 {{- with ($values.proxyProtocol).trustedNetworks }}
 proxy-protocol-from: {{ toJson . }}

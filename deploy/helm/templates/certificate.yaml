@@ -19,6 +19,15 @@ spec:
     - {{ $name }}.{{ .Release.Namespace }}.svc
     - {{ include "trine.serviceHost" . }}
     - "*.{{ include "trine.podDomain" . }}"
+    {{- if (.Values.haproxy).enabled }}
+    - {{ $name }}-haproxy
+    - {{ $name }}-haproxy.{{ .Release.Namespace }}
+    - {{ $name }}-haproxy.{{ .Release.Namespace }}.svc
+    - {{ include "trine.haproxyServiceHost" . }}
+    {{- with .Values.haproxy.hostname }}
+    - {{ quote . }}
+    {{- end }}
+    {{- end }}
     {{- if .Values.externalAccess.enabled }}
     - {{ $name }}.{{ .Values.externalAccess.domain }}
     {{- range untilStep 1 (add1 .Values.replicaCount | int) 1 }}

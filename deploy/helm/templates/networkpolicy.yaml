@@ -4,6 +4,13 @@
 {{- toJson $ports }}
 {{- end }}
 
+{{- define "trine.dnsEgress" -}}
+- ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]
+# A rule applies to the port of the destination pod, not to that of its Service. OpenShift's DNS pods use port 5353.
+- ports: [{port: 5353, protocol: UDP}, {port: 5353, protocol: TCP}]
+  to: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: openshift-dns}}}]
+{{- end }}
+
 {{- with $policy := .Values.networkPolicy }}
 {{- if $policy.enabled }}
 {{- $nodes := dict "podSelector" (dict "matchLabels" (include "trine.selector" $ | fromYaml)) -}}
@@ -35,10 +42,7 @@ spec:
     {{- end }}
   egress:
     - to: [{{ toJson $nodes }}]
-    - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]
-    # A rule applies to the port of the destination pod, not to that of its Service. OpenShift's DNS pods use port 5353.
-    - ports: [{port: 5353, protocol: UDP}, {port: 5353, protocol: TCP}]
-      to: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: openshift-dns}}}]
+    {{- include "trine.dnsEgress" $ | nindent 4 }}
     {{- if $policy.allowHTTPSEgress }}
     - ports: [{port: 443, protocol: TCP}]
     - ports: [{port: 8443, protocol: TCP}]

@@ -69,6 +69,10 @@ func (c *cluster) install(t *testing.T) {
 	check(t, err)
 	c.password = string(admin["password"])
 	c.run("helm", "test", "trine")
+	if brokers := c.trine("broker", "list"); strings.Count(brokers, "dledger") != 3 {
+		t.Errorf("the brokers of a new installation are not replicated:\n%s", brokers)
+	}
+	c.expectSameHAProxyConfiguration(t)
 	await(t, "the disruption budget", func() error {
 		if got := c.run("kubectl", "get", "pdb/trine", "--output", "jsonpath={.status.expectedPods} {.status.disruptionsAllowed}"); got != "3 1" {
 			return fmt.Errorf("expected pods and allowed disruptions are %s", got)

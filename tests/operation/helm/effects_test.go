@@ -33,7 +33,7 @@ func deletePath(tree map[string]any, path string) bool {
 
 func TestEveryValueHasAnEffect(t *testing.T) {
 	untested := valuePaths(parseYAML(t, readFile(t, chart+"/values.yaml")), "")
-	for _, file := range []string{features, alternatives} {
+	for _, file := range []string{features, alternatives, balanced} {
 		text := readFile(t, file)
 		complete, err := renderTree(parseYAML(t, text))
 		check(t, err)

@@ -100,6 +100,15 @@ func TestInvalidValuesAreRefused(t *testing.T) {
 		"config: {kafka.replicas: 2, kafka: {replicas: 3}}":                     "set twice",
 		"podLabels: {app.kubernetes.io/name: a}":                                "selects pods",
 		"extraEnvVars: [{name: TRINE_ROCKETMQ_SETTINGS}]":                       "would replace settings",
+
+		"config: {initial-replicas: 1}":                                                                        "use config.replicas",
+		"haproxy: {enabled: true, replicaCount: 1}":                                                            "/haproxy/replicaCount",
+		"haproxy: {enabled: true, service: {type: LoadBalancer, allowPlaintext: true}}":                        "requires haproxy.hostname",
+		"haproxy: {enabled: true, hostname: a.invalid, service: {type: LoadBalancer}}":                         "haproxy.service.type would publish plaintext",
+		"{haproxy: {enabled: true}, proxyProtocol: {trustedNetworks: [192.0.2.1]}}":                            "no fixed addresses",
+		"{haproxy: {enabled: true}, externalAccess: {enabled: true, domain: a.invalid, allowPlaintext: true}}": "combined with externalAccess",
+		"{haproxy: {enabled: true, hostname: a.invalid, service: {type: LoadBalancer, allowPlaintext: true}}, " +
+			"config: {anonymous-from: [10.0.0.0/8]}}": "combined with config.anonymous-from",
 	} {
 		if _, err := render(values); err == nil || !strings.Contains(err.Error(), message) {
 			t.Errorf("%s: got %v, want an error with %q", values, err, message)
@@ -130,6 +139,7 @@ func TestConfigBecomesTrinesSettings(t *testing.T) {
 			"--set", "config.kafka.settings.connections.max.reauth.ms=3600000,resources.requests.memory=2048Mi",
 			"--set-string", "config.kafka.settings.min.insync.replicas=2,config.kafka.settings.auto.create.topics.enable=false"},
 			[]string{"replicas = 2", "partitions = 7", "login-max-ms = 3600000", "min-in-sync = 2", "auto-create = false"}},
+		{[]string{"--values", balanced}, []string{`rocketmq.mode = .strict.`, `rocketmq.promote = true`, `rocketmq.flush = .sync.`}},
 		{[]string{"--set", "config.kafka.copies=2"}, []string{"replicas = 2", `anonymous-from = \[.none.\]`}},
 		{nil, []string{`leader.imbalance.check.interval.seconds\W+35\b`}},
 		{[]string{"--set", "minReadySeconds=0"}, []string{`leader.imbalance.check.interval.seconds\W+10\b`}},
@@ -261,6 +271,7 @@ func testObjectsAreValid(t *testing.T, c *controlPlane) {
 		"defaults":     {nil, 3},
 		"features":     {[]string{"--values", features}, 5},
 		"alternatives": {[]string{"--values", alternatives}, 3},
+		"haproxy":      {[]string{"--values", balanced}, 3},
 	} {
 		r := c.newRelease(t, namespace)
 		r.run("helm", append([]string{"lint", "--strict", chart}, values.args...)...)

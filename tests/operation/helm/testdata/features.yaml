@@ -1,4 +1,4 @@
-# All features that can be enabled together. This file and alternatives.yaml change every value of the chart.
+# All features that can be enabled together. This file, alternatives.yaml and haproxy.yaml change every value of the chart.
 replicaCount: 5
 scaleDown: {removedNodes: [6]}
 config:
