@@ -75,6 +75,22 @@ func TestIsolatedNodeSendsClientsOfADLedgerGroupElsewhere(t *testing.T) {
 	}
 }
 
+func TestSendToAQueueThatWaitsForItsFailedMasterIsRejectedAtOnce(t *testing.T) {
+	s := threeNodes(t, topology.ModeSingle)
+	s.makeTopic(t, "t", 1)
+	nodes := s.broker.Cluster().Nodes()
+	nodes[1].Alive = false
+	s.broker.SetNodes(nodes)
+	s.await(t, "the failure of node 2", func() bool { return !s.alive(2) })
+	q := s.queueAt("t", "broker-1", 0)
+	for home, want := range map[core.NodeID]int{2: wire.ServiceNotAvailable, 3: wire.Success} {
+		leaderless := *q.Stream.Load()
+		leaderless.Leader, leaderless.Home = 0, home
+		q.Stream.Store(&leaderless)
+		wantCode(t, s.raw(t).put("t", 0, "", "message"), want) // the fake log accepts whatever reaches it
+	}
+}
+
 func TestIsolatedMasterKeepsServingItsOwnQueues(t *testing.T) {
 	s := threeNodes(t, topology.ModeSingle)
 	r := s.raw(t)

@@ -1,6 +1,7 @@
 package rocketmq
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -424,10 +425,8 @@ func (c *Conn) sent(s *send, a *core.Appended) {
 // away says whether a stream's node is away and nobody may take its place: a send
 // is refused at once then, so that the client turns to another group.
 func (f *Front) away(s *core.Stream) bool {
-	if s.Policy.Election != core.ElectNone || s.Leader == 0 {
-		return false
-	}
-	return !f.alive(s.Leader)
+	master := cmp.Or(s.Leader, s.Home) // the stream has no leader once its master has been declared failed
+	return s.Policy.Election == core.ElectNone && master != 0 && !f.alive(master)
 }
 
 // orphaned says whether only slaves can be asked about a stream.
