@@ -15,6 +15,13 @@ type Target struct {
 	Policy core.Policy
 	Nodes  func() []core.NodeID // returns the placement for a change of Mode; may be nil
 
+	// Unreplicated is set if the cluster's default number of replicas has changed Mode and Policy, and contains what they
+	// would be without it. That default does not replace an operator's override of these.
+	Unreplicated struct {
+		Mode   Mode
+		Policy core.Policy
+	}
+
 	Queue *core.QueueSettings // nil if the stream already has the right ones
 	Keep  *core.Keep          // nil: the retention stays as it is
 
@@ -65,6 +72,8 @@ func (t *Target) alteration(c Cluster, s *core.Stream) *core.Alteration {
 func (t *Target) replacesMode(s *core.Stream, r record) bool {
 	switch {
 	case t.Mode == r.applied || r.origin == otherCluster:
+		return false
+	case r.applied != "" && r.applied == t.Unreplicated.Mode && s.Policy != t.Unreplicated.Policy:
 		return false
 	case r.origin == configuredHere && !r.altered:
 		return true

@@ -31,6 +31,10 @@ func (f *Front) target(s *core.Stream) reconcile.Target {
 	if !modeDiffers {
 		target.Mode, target.Policy = f.replication(t, s)
 	}
+	if f.brokers.Now().Cluster != nil {
+		without := t.settings.WithoutClusterDefaults()
+		target.Unreplicated.Mode, target.Unreplicated.Policy = modeOf(&without), without.Policy(s.Policy.Copies)
+	}
 	return target
 }
 

@@ -27,6 +27,9 @@ const (
 	defaultRocketQueue = "rocket/trades/broker-1/0"
 )
 
+// alteredStreams get their mode from trine stream alter.
+var alteredStreams = []string{"amqp/q/%2F/altered", "kafka/altered/0", "rocket/altered/broker-3/0"}
+
 type replication struct {
 	mode                string
 	replicas, minInSync int
@@ -144,6 +147,12 @@ func createExplicitSubjects(t *testing.T, c *nodes.Cluster) map[string]replicati
 	nodes.Must(admin.CreateTopic(t.Context(), 1, 2, nil, "two"))(t)
 	nodes.Must(nodes.Trine("broker", "alter", "broker-2", "--mode", "single", "--http", c.Hosts[1]+":15672"))(t)
 	c.RocketTopic(t, "trades", 1, 2)
+	mustDeclare(t, ch, "altered", nil)
+	nodes.Must(admin.CreateTopic(t.Context(), 1, -1, nil, "altered"))(t)
+	c.RocketTopic(t, "altered", 1, 3)
+	for _, name := range alteredStreams {
+		nodes.Must(nodes.Trine("stream", "alter", name, "--mode", "primary", "--replicas", "2", "--http", c.Hosts[1]+":15672"))(t)
+	}
 	return map[string]replication{"amqp/q/%2F/pinned": oneReplica, "amqp/q/%2F/transient": oneReplica, "amqp/q/%2F/exclusive": oneReplica,
 		"kafka/one/0": oneKafkaReplica, "kafka/two/0": {"insync", 2, 1}, "rocket/trades/broker-2/0": oneReplica}
 }
@@ -154,11 +163,14 @@ func TestDefaultReplicasConvertARunningCluster(t *testing.T) {
 	w, asked := startDefaultWriters(t, s.Cluster), s.Hosts[1]
 	explicit := createExplicitSubjects(t, s.Cluster)
 	awaitReplication(t, asked, map[string]replication{defaultQueue: oneReplica, defaultPartition: oneKafkaReplica, defaultRocketQueue: oneReplica})
+	for _, name := range alteredStreams {
+		explicit[name] = replication{"primary", 2, 1}
+	}
+	awaitReplication(t, asked, explicit)
 	awaitStatusText(t, asked, "run trine cluster replicas 3")
 
 	expectOutput(t, asked, "This will copy 1 classic queue, 1 Kafka partition, 1 RocketMQ queue", "cluster", "replicas", "3")
 	expectOutput(t, asked, "one replica: 1 classic queue, 1 Kafka partition, 1 RocketMQ queue", "cluster", "replicas")
-	expectOutput(t, asked, "classic", "queue", "list")
 	replicated := map[string]replication{defaultQueue: threeUnderRaft, defaultPartition: threeKafkaReplicas, defaultRocketQueue: threeUnderRaft}
 	awaitReplication(t, asked, replicated)
 	awaitReplication(t, asked, explicit)

@@ -235,6 +235,15 @@ func (t *Topic) CheckChange(previous *Topic) error {
 // Defaults returns the settings of a topic that has none of its own.
 func (b *Broker) Defaults() *Topic { return new(b.base) }
 
+// WithoutClusterDefaults returns the settings that the topic would have without Broker.Cluster.
+func (t *Topic) WithoutClusterDefaults() Topic {
+	without := *t
+	if t.MinInSyncFromCluster {
+		without.minInSync, without.MinInSyncFromCluster = 1, false
+	}
+	return without
+}
+
 // Policy gives the policy of the topic's streams for so many copies. The minimum is
 // never above the copies, as in Kafka.
 func (t *Topic) Policy(copies int) core.Policy {

@@ -28,6 +28,10 @@ func (v *View) Target(s *core.Stream) (t reconcile.Target) {
 	e := v.Effective(q.VHost, q.Name, q.Label)
 	policy, at := e.Copies(q.Label)
 	t.Policy, t.Mode = policy, e.Mode(q.Label)
+	if e.classicReplicas(q.Label) > 0 {
+		t.Unreplicated.Policy = core.Single(core.FlushEach)
+		t.Unreplicated.Mode = reconcile.ModeOf(t.Unreplicated.Policy)
+	}
 	if e.listsNodes(q.Label) {
 		t.Nodes = func() []core.NodeID { return at }
 	}

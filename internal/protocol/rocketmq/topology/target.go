@@ -32,6 +32,10 @@ func (v *View) Target(s *core.Stream) reconcile.Target {
 	}
 	target := g.retentionTarget(t)
 	target.Mode, target.Policy = g.mode(t.Name), g.Policy()
+	if g.HasDefaultMode && g.Mode == ModeDLedger {
+		single := GroupConf{Mode: ModeSingle, Flush: g.Flush}
+		target.Unreplicated.Mode, target.Unreplicated.Policy = reconcile.ModeOf(single.Policy()), single.Policy()
+	}
 	target.Nodes = func() []core.NodeID { return g.Places(v.core.Cluster().Nodes(), s.At...) }
 	return target
 }
