@@ -38,7 +38,7 @@ func features() (all []feature) {
 	all = append(all, waitingDeadLetter, repairAfter, tieredTopic, mqttState, recordedLoss)
 	all = append(all, packedBacklog, deletedQueue)
 	all = append(all, rabbitMQ4Features...)
-	return append(all, packed) // the last: it moves what the others wrote
+	return append(all, defaultReplicas, packed) // the last: it moves what the others wrote
 }
 
 func main() {
@@ -177,6 +177,11 @@ func checkOne(program, name string) (failed []string, n int, err error) {
 		}
 		if err := checkRepair(); err != nil {
 			return fmt.Errorf("automatic repair after the upgrade: %w", err)
+		}
+		if !has[defaultReplicas.name] {
+			if err := c.shows(replicasPath, `"replicas":1`); err != nil {
+				return fmt.Errorf("default number of replicas after the upgrade: %w", err)
+			}
 		}
 		if n != len(has) {
 			return fmt.Errorf("%d features of the archive are not known here", len(has)-n)
