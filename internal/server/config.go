@@ -204,7 +204,7 @@ func (c *config) tlsFlags(f *pflag.FlagSet) {
 	f.StringVar(&c.TLS.MinVersion, "tls-min-version", c.TLS.MinVersion, "minimum TLS version for clients: 1.2 or 1.3 (default: 1.2)")
 }
 
-// load reads the file, the environment and the given flags into c, in that order. name is empty if there is no file.
+// load reads the file, the environment and the given flags into c, in that order. An empty name skips the file.
 func (c *config) load(name string, given *pflag.FlagSet) (err error) {
 	var text []byte
 	if name != "" {
