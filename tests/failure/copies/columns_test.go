@@ -59,6 +59,8 @@ var columns = []column{
 		copy: []step{promote, rejoin, switchToSource}},
 	{name: "migration-kafka", targetNodes: 3, only: kafka, newClients: true, copy: []step{migrate("kafka://")}},
 	{name: "migration-rabbitmq", targetNodes: 3, only: rabbitMQ, newClients: true, copy: []step{migrate("amqp://", "--vhost", "/")}},
+	{name: "failover-with-default-replicas", prepare: []step{stopMirroring}, afterBuild: []step{replicateByDefault, leadOnFirstNode},
+		copy: []step{leadOnFirstNode, stopFirstNode(syscall.SIGKILL)}},
 }
 
 func (col column) Name() string { return col.name }
@@ -169,6 +171,11 @@ func changeModes(r *run) {
 	})
 	r.awaitHealthy(r.source)
 }
+
+// stopMirroring leaves the classic queues of the rows with one replica.
+func stopMirroring(r *run) { r.source.Run(r.T, "policy", "delete", "mirrored") }
+
+func replicateByDefault(r *run) { r.source.Run(r.T, "cluster", "replicas", "3") }
 
 func backUpAndRestore(r *run) {
 	file := filepath.Join(r.TempDir(), "all.trinebackup")

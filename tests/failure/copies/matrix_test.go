@@ -18,7 +18,7 @@ const sampleSize = 3
 
 // TestSampleOfCopiesKeepsState runs all rows in the columns that a seed selects. COPIES_SEED selects others.
 func TestSampleOfCopiesKeepsState(t *testing.T) {
-	matrix.RunColumns(t, matrix.Sample(t, columns, sampleSize, "COPIES_SEED", 2960), sampleSize)
+	matrix.RunColumns(t, matrix.Sample(t, columns, sampleSize, "COPIES_SEED", 2249), sampleSize)
 }
 
 // TestFailoverAndSwitchKeepState runs the two columns that the full tier runs with the race detector.
