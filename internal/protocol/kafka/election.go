@@ -14,7 +14,10 @@ import (
 // for 5 s. So the response is delayed while a better one is about to become available.
 const (
 	electionWait = 500 * core.Millisecond
-	electionPoll = 10 * core.Millisecond
+	// franzGoElectionWait also covers the default failure timeout. Behind a load balancer, that client loses its
+	// connection, and asks, while the leader's node is only suspected.
+	franzGoElectionWait = electionWait + core.Second
+	electionPoll        = 10 * core.Millisecond
 	// detectionWait is how much later than a client this node may notice that another node's process has ended.
 	detectionWait = 30 * core.Millisecond
 )
@@ -58,6 +61,8 @@ func (c *Conn) awaitElections(q *kmsg.MetadataRequest, all bool, answer func()) 
 		}
 		c.needsQuorum = true
 		wait += front.FailureTimeout(c.f.core.Cluster()).Wait + core.Second
+	} else if c.library() == franzGo {
+		wait = franzGoElectionWait
 	}
 	deadline := now + wait
 	var poll func()

@@ -261,6 +261,29 @@ func TestMetadataForFranzGoWaitsForFailureDetection(t *testing.T) {
 	}
 }
 
+// A load balancer closes the connections to a silent node before the cluster declares that node failed.
+func TestMetadataForFranzGoWaitsUntilASuspectedLeaderIsReplaced(t *testing.T) {
+	for _, c := range []struct {
+		library    string
+		elapsed    core.Time
+		wantLeader int32
+	}{{franzGo, 600 * core.Millisecond, 3}, {franzGo, 2 * core.Second, -1}, {"librdkafka", 600 * core.Millisecond, -1}} {
+		ft := newFailoverTest(t, c.library)
+		ft.setNodes(func(n []core.NodeInfo) { n[1].Doubted = true })
+		q := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("remote")}}}
+		ft.start(q, 12)
+		ft.runTimers()
+		ft.w.Lock()
+		ft.w.late = c.elapsed
+		ft.w.Unlock()
+		ft.runTimers()
+		ft.failOver(nodeFrozen)
+		if leader := decode[*kmsg.MetadataResponse](t, q, 7, ft.next()).Topics[0].Partitions[0].Leader; leader != c.wantLeader {
+			t.Errorf("%+v: got leader %d", c, leader)
+		}
+	}
+}
+
 func TestMetadataWaitsForARaftElection(t *testing.T) {
 	ft := newFailoverTest(t, "librdkafka")
 	ft.setNodes(nodeKilled)
