@@ -8,7 +8,8 @@ type part struct {
 }
 
 // overrides are the environment variables that would test another binary, or less than a part says.
-var overrides = []string{"TRINE", "TRINE_TEST_BINARY", "SIM_SEED", "SIM_SEEDS", "SIM_SHARDS", "LAYOUTS", "CLIENTS", "SUITE_ARGS"}
+var overrides = []string{"TRINE", "TRINE_TEST_BINARY", "SIM_SEED", "SIM_SEEDS", "SIM_SHARDS", "LAYOUTS", "CLIENTS", "SUITE_ARGS",
+	"HA_CLIENTS", "HA_CPU_LOAD"}
 
 // prelude precedes each script.
 const prelude = `set -euo pipefail
@@ -60,6 +61,12 @@ var parts = []part{
 		tests/install --long
 		gotest full,long -run 'OtherClientsOnOneNode|ProtonClients|JavaClientsSurvive|ManyKilledLeaders|EveryValueHasAnEffect' \
 			./tests/protocol/rabbitmqclients ./tests/failure/tieredstorage ./tests/operation/helm`},
+	{"suites-ha", 10, `
+		tests/install --long
+		gotest full,long -skip FullCPULoad ./tests/failure/highavailability`},
+	{"suites-ha-load", 12, `
+		tests/install --long
+		gotest full,long -run FullCPULoad ./tests/failure/highavailability`},
 	{"suites-tiered", 10, `
 		tests/install --long
 		TRINE_TEST_TIERED=1 gotest full,long ./tests/protocol/clients ./tests/protocol/rabbitmqclients`},

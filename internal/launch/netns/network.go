@@ -163,6 +163,16 @@ func (n *Network) Renumber(host int) (string, error) {
 	return address, run(n.hosts[Caller], nil, "ip", "neigh flush dev "+n.device(Caller))
 }
 
+// Disconnect drops all packets from and to a host, including broadcasts and those of addresses that it has added.
+func (n *Network) Disconnect(host int) error {
+	return run(n.bridge, nil, "ip", "link set "+port(host)+" nomaster")
+}
+
+// Reconnect reverses Disconnect.
+func (n *Network) Reconnect(host int) error {
+	return run(n.bridge, nil, "ip", "link set "+port(host)+" master br0")
+}
+
 // Subnet returns the addresses of the network in CIDR notation.
 func (n *Network) Subnet() string { return fmt.Sprintf("10.77.%d.0/24", n.subnet) }
 

@@ -1,0 +1,232 @@
+//go:build full && long
+
+package highavailability
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"trine/internal/launch"
+	"trine/tests/support/nodes"
+	"trine/tests/support/outage"
+)
+
+func TestMain(m *testing.M) { os.Exit(nodes.Main(m.Run)) }
+
+// targets are the longest interruptions that producers and consumers may have.
+var targets = []struct {
+	client             *outage.Client
+	producer, consumer float64 // seconds
+}{
+	{outage.RocketMQJava5, 3, 3},
+	{outage.RocketMQJava4, 6, 6},
+	// This consumer waits 30 s for a pull on a closed connection, and has no setting to shorten that.
+	{outage.RocketMQGo, 6, 30 + 6},
+	{outage.RocketMQGRPC, 6, 6},
+	{outage.KafkaJava, 3, 3},
+	{outage.KafkaTransactions, 3, 3},
+	{outage.Librdkafka, 3, 3},
+	{outage.FranzGo, 3, 3},
+	{outage.Pika, 3, 3},
+	{outage.Paho, 3, 3},
+	// These libraries pause for 5 s before they reconnect. The stream client can pause twice.
+	{outage.RabbitMQJava, 5 + 3, 5 + 3},
+	{outage.StreamJava, 2*5 + 3, 2*5 + 3},
+}
+
+const (
+	// observation is the minimum time for which clients are watched after a fault.
+	observation     = 10 * time.Second
+	recoveryTimeout = 90 * time.Second
+)
+
+// cluster is a site that follows the guide, with running clients.
+type cluster struct {
+	*outage.Site
+	t    *testing.T
+	load *outage.Load
+}
+
+// start gives the floating address to the machine that leads the metadata.
+func start(t *testing.T) *cluster {
+	dir := nodes.Must(os.MkdirTemp(os.Getenv("HA_KEEP"), "ha"))(t) // t.TempDir is too long for Unix sockets
+	if os.Getenv("HA_KEEP") == "" {
+		t.Cleanup(func() { os.RemoveAll(dir) })
+	} else {
+		t.Log("the logs are in", dir)
+	}
+	repository, classes := nodes.Must(filepath.Abs("../../.."))(t), filepath.Join(dir, "classes")
+	nodes.Check(t, outage.CompileProbes(repository, classes))
+	site := nodes.Must(outage.StartTrine(outage.Config{Repository: repository, Trine: nodes.Must(nodes.Program())(t), Dir: dir}, true))(t)
+	t.Cleanup(site.Close)
+	nodes.Check(t, site.StartBalancer(t.Context(), nodes.Must(site.Leader(t.Context()))(t)))
+
+	selected := nodes.Must(regexp.Compile(os.Getenv("HA_CLIENTS")))(t)
+	var clients []*outage.Client
+	for _, target := range targets {
+		if selected.MatchString(target.client.Name) {
+			clients = append(clients, target.client)
+		}
+	}
+	if len(clients) == 0 {
+		t.Fatalf("HA_CLIENTS=%s matches no client", selected)
+	}
+	load := nodes.Must(site.StartLoad(t.Context(), classes, outage.Balanced, clients...))(t)
+	t.Cleanup(load.Close)
+	return &cluster{site, t, load}
+}
+
+func (c *cluster) addressOwner() int { return nodes.Must(c.AddressOwner(c.t.Context()))(c.t) }
+
+// describe returns a machine's number and its current roles.
+func (c *cluster) describe(machine int) string {
+	text := fmt.Sprint("machine ", machine)
+	if machine == c.addressOwner() {
+		text += ", owner of the address"
+	}
+	if machine == nodes.Must(c.Leader(c.t.Context()))(c.t) {
+		text += ", metadata leader"
+	}
+	return text
+}
+
+// checkTargets waits until the clients have recovered from an event that began at the given time.
+func (c *cluster) checkTargets(event string, began time.Time) {
+	c.t.Helper()
+	time.Sleep(time.Until(began.Add(observation)))
+	if err := c.load.AwaitFlowing(c.t.Context(), recoveryTimeout); err != nil {
+		c.t.Errorf("%s: %v", event, err)
+	}
+	results := nodes.Must(c.load.Interruptions(began, time.Now()))(c.t)
+	var table strings.Builder
+	for _, target := range targets {
+		r, running := results[target.client]
+		if !running {
+			continue
+		}
+		fmt.Fprintf(&table, "\n%-20s producers %4.1f s, consumers %4.1f s, %3d failed sends %.120s", target.client.Name,
+			r.Producer.Seconds(), r.Consumer.Seconds(), r.FailedSends, r.LastFailure)
+		if r.Producer.Seconds() > target.producer || r.Consumer.Seconds() > target.consumer {
+			c.t.Errorf("%s: producers / consumers of %s waited %.1f / %.1f s, but the targets are %v / %v s", event, target.client.Name,
+				r.Producer.Seconds(), r.Consumer.Seconds(), target.producer, target.consumer)
+		}
+	}
+	c.t.Logf("%s:%s", event, &table)
+}
+
+// checkDelivery ends the load, and accounts for every message.
+func (c *cluster) checkDelivery() {
+	c.t.Helper()
+	results := nodes.Must(c.load.Finish(c.t.Context(), recoveryTimeout))(c.t)
+	acked, duplicates := 0, 0
+	for _, flow := range slices.Sorted(maps.Keys(results)) {
+		d := results[flow]
+		if d.Acked == 0 || len(d.Lost)+len(d.Reordered)+len(d.Unexpected)+len(d.Unanswered) > 0 {
+			c.t.Errorf("flow %s: %+v", flow, d)
+		}
+		acked, duplicates = acked+d.Acked, duplicates+d.Duplicates
+	}
+	c.t.Logf("%d messages were acknowledged, and there were %d duplicates", acked, duplicates)
+}
+
+// killAndRepair turns a machine off until the clients have recovered. Its return must not interrupt them either.
+func (c *cluster) killAndRepair(machine int) {
+	name := c.describe(machine)
+	fault := nodes.Must(c.PowerOff(machine))(c.t)
+	c.checkTargets("death of "+name, fault)
+	began := time.Now()
+	nodes.Check(c.t, c.PowerOn(machine))
+	c.checkTargets(fmt.Sprint("return of machine ", machine), began)
+}
+
+func TestClientsSurviveTheDeathOfEachMachine(t *testing.T) {
+	c := start(t)
+	first := c.addressOwner()
+	if leader := nodes.Must(c.Leader(t.Context()))(t); leader != first {
+		t.Fatalf("before any fault, machine %d has the address and machine %d leads the metadata; expected the same", first, leader)
+	}
+	c.killAndRepair(first)
+	// The second victim does not have the address, so that HAProxy alone has to free the clients.
+	third := c.addressOwner()
+	if third == first {
+		t.Fatalf("the address moved back to machine %d", first)
+	}
+	c.killAndRepair(1 + 2 + 3 - first - third)
+	c.killAndRepair(third)
+	c.checkDelivery()
+}
+
+// An idle consumer sends nothing, so it cannot notice by itself that the other end of its connection is gone.
+func TestIdleConsumersResumeWhenTheAddressMoves(t *testing.T) {
+	c := start(t)
+	owner := c.addressOwner()
+	name := c.describe(owner)
+	nodes.Check(t, c.load.Pause())
+	time.Sleep(6 * time.Second) // the consumers acknowledge, and commit their offsets
+	fault := nodes.Must(c.PowerOff(owner))(t)
+	nodes.Check(t, c.load.Resume())
+	c.checkTargets("death of "+name, fault)
+	c.checkDelivery()
+}
+
+func TestRollingRestartOfNodesMeetsTheTargets(t *testing.T) {
+	c := start(t)
+	for machine := 1; machine <= outage.Machines; machine++ {
+		name, began := c.describe(machine), time.Now()
+		nodes.Check(t, c.RestartNode(machine))
+		c.checkTargets("restart of Trine on "+name, began)
+	}
+	c.checkDelivery()
+}
+
+func TestRollingRestartOfMachinesMeetsTheTargets(t *testing.T) {
+	c := start(t)
+	for machine := 1; machine <= outage.Machines; machine++ {
+		name, began := c.describe(machine), time.Now()
+		nodes.Check(t, c.Shutdown(machine))
+		time.Sleep(5 * time.Second) // the reboot
+		nodes.Check(t, c.PowerOn(machine))
+		c.checkTargets("reboot of "+name, began)
+	}
+	c.checkDelivery()
+}
+
+func TestFullCPULoadDropsNoNode(t *testing.T) {
+	duration := nodes.Must(time.ParseDuration(cmp.Or(os.Getenv("HA_CPU_LOAD"), "10m")))(t)
+	c := start(t)
+	const dropped, moved = " is DOWN", "Entering MASTER STATE"
+	before := map[string][]string{dropped: c.BalancerLog(dropped), moved: c.BalancerLog(moved)}
+	var spinners launch.Cluster
+	for i := range 2 * runtime.NumCPU() {
+		spinners = append(spinners, &launch.Process{Name: fmt.Sprint("spinner ", i), Program: "sh", Args: []string{"-c", "while :; do :; done"}, Log: os.DevNull})
+	}
+	t.Cleanup(spinners.Kill)
+	nodes.Check(t, spinners.Start())
+	time.Sleep(duration)
+	spinners.Kill()
+	for text, earlier := range before {
+		if lines := c.BalancerLog(text); len(lines) != len(earlier) {
+			t.Errorf("%q was logged %d times under load:\n%s", text, len(lines)-len(earlier), strings.Join(lines, ""))
+		}
+	}
+	c.checkDelivery()
+
+	// A real failure must appear in the same logs, or the check above proves nothing.
+	nodes.Must(c.PowerOff(c.addressOwner()))(t)
+	for text, earlier := range before {
+		for deadline := time.Now().Add(time.Minute); len(c.BalancerLog(text)) == len(earlier); time.Sleep(100 * time.Millisecond) {
+			if time.Now().After(deadline) {
+				t.Fatalf("%q was not logged after a machine died", text)
+			}
+		}
+	}
+}

@@ -1,0 +1,89 @@
+package outage
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// The ports that clients are configured with.
+const (
+	amqpPort       = 5672
+	streamPort     = 5552
+	mqttPort       = 1883
+	kafkaPort      = 9092
+	nameServerPort = 9876
+	grpcPort       = 8081
+)
+
+// partitions is the number of partitions in a Kafka topic, so that each machine leads one.
+const partitions = Machines
+
+// Client is a client library, and the flows that use it.
+type Client struct {
+	Name string
+
+	port    int
+	runtime string   // "go", "python", or the directory of a Java library in the cache
+	probe   string   // a Java class, a library of probe.py, or a key of goProbes
+	flows   []string // the probes interpret parts of these names
+}
+
+// three returns three flow names, so that queues, coordinators and connections are likely to be on every machine.
+func three(prefix string) []string { return []string{prefix + "-1", prefix + "-2", prefix + "-3"} }
+
+// The clients. Those of AMQP declare durable queues without arguments, unless their names say otherwise.
+var (
+	RabbitMQJava       = &Client{"RabbitMQ Java", amqpPort, "java/lib", "AmqpProbe", three("amqp-java")}
+	RabbitMQJavaQuorum = &Client{"RabbitMQ Java", amqpPort, "java/lib", "AmqpProbe", three("amqp-java-quorum")}
+	Pika               = &Client{"pika", amqpPort, "python", "pika", three("pika")}
+	PikaQuorum         = &Client{"pika", amqpPort, "python", "pika", three("pika-quorum")}
+	Paho               = &Client{"Paho", mqttPort, "python", "paho", three("paho")}
+	StreamJava         = &Client{"Stream Java", streamPort, "java/rabbitmq-4/lib", "StreamProbe", three("stream")}
+
+	KafkaJava         = &Client{"Kafka Java", kafkaPort, "java/lib", "KafkaProbe", three("kafka-java")}
+	KafkaTransactions = &Client{"Kafka transactions", kafkaPort, "java/lib", "KafkaProbe", []string{"kafka-transactions"}}
+	Librdkafka        = &Client{"librdkafka", kafkaPort, "python", "librdkafka", three("librdkafka")}
+	FranzGo           = &Client{"franz-go", kafkaPort, "go", "franz-go", three("franz-go")}
+
+	RocketMQJava5 = &Client{"RocketMQ Java 5.3.3", nameServerPort, "java/lib", "RocketProbe",
+		[]string{"rocket5-sync", "rocket5-async", "rocket5-ordered"}}
+	RocketMQJava4 = &Client{"RocketMQ Java 4.9.7", nameServerPort, "java/rocketmq-4/lib", "RocketProbe",
+		[]string{"rocket4-sync", "rocket4-async", "rocket4-ordered"}}
+	RocketMQGo   = &Client{"RocketMQ Go", nameServerPort, "go", "rocketmq", []string{"rocket-go-sync", "rocket-go-ordered"}}
+	RocketMQGRPC = &Client{"RocketMQ gRPC", grpcPort, "java/rocketmq-5/lib", "GrpcProbe", []string{"grpc"}}
+)
+
+// keepsOrder reports whether the flow's producer and consumer ask for ordered delivery.
+func keepsOrder(flow string) bool { return !strings.HasSuffix(flow, "sync") }
+
+// addresses returns a port's address on all machines, beginning with the given one.
+func (s *Site) addresses(first, port int) (all []string) {
+	for i := range Machines {
+		all = append(all, fmt.Sprintf("%s:%d", s.network.IP((first-1+i)%Machines+1), port))
+	}
+	return all
+}
+
+// createTopic creates a flow's Kafka or RocketMQ topic with the default replication. The other clients declare their
+// queues themselves.
+func (s *Site) createTopic(ctx context.Context, c *Client, name string) error {
+	switch c.port {
+	case nameServerPort, grpcPort:
+		return s.broker.createRocketTopic(ctx, name, c.port == grpcPort)
+	case kafkaPort:
+		client, err := kgo.NewClient(kgo.SeedBrokers(s.addresses(1, kafkaPort)...))
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		const defaultReplicas = -1
+		if _, err := kadm.NewClient(client).CreateTopic(ctx, partitions, defaultReplicas, nil, name); err != nil {
+			return fmt.Errorf("create topic %s: %w", name, err)
+		}
+	}
+	return nil
+}
