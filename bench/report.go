@@ -27,6 +27,8 @@ type report struct {
 	Rows    []outcome `json:"rows"`
 
 	Drills []drill.Result `json:"drills,omitempty"` // of the availability command
+
+	DeadMachine []deadMachineResult `json:"dead_machine,omitempty"`
 }
 
 func newReport(o *options) *report {
