@@ -92,13 +92,18 @@ func (p *plan) writeCheck(b *strings.Builder, c check) {
 var invalidInName = regexp.MustCompile(`[^A-Za-z0-9_.-]`)
 
 func (p *plan) writeFrontend(b *strings.Builder, f frontend) {
-	fmt.Fprintf(b, "\nlisten %s-%d\n    bind %s", invalidInName.ReplaceAllString(f.name, "-"), f.port, endpoint{p.bind, f.port})
+	section := fmt.Sprintf("%s-%d", invalidInName.ReplaceAllString(f.name, "-"), f.port)
+	fmt.Fprintf(b, "\nlisten %s\n    bind %s", section, endpoint{p.bind, f.port})
 	if !p.container {
 		// With transparent, HAProxy starts on a machine that does not hold the address. When the address moves, its new
 		// machine resets the nodes' old connections, because they come from it.
 		fmt.Fprintf(b, " transparent\n    source %s", endpoint{p.bind, 0})
 	}
 	b.WriteString("\n")
+	if isKafka(f.name) {
+		// After a reset, franz-go tries another broker. After an orderly close, it suspects TLS and waits for 5 s.
+		fmt.Fprintf(b, "    tcp-request connection reject if { nbsrv(%s) eq 0 }\n", section)
+	}
 	if f.sticky {
 		b.WriteString("    balance source\n    hash-type consistent\n")
 	}

@@ -126,3 +126,14 @@ func TestOnlyNodesThatExpectItGetTheProxyHeader(t *testing.T) {
 		}
 	}
 }
+
+func TestKafkaPortWithoutAServerResetsItsClients(t *testing.T) {
+	p, err := newPlan(cluster("trine-%d"), options{container: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	const want = "tcp-request connection reject if { nbsrv(kafka-node2-9292) eq 0 }"
+	if config := p.String(); !strings.Contains(config, want) {
+		t.Errorf("the configuration lacks %q:\n%s", want, config)
+	}
+}
