@@ -84,7 +84,8 @@ func (c *Conn) leadersInDoubt(q *kmsg.MetadataRequest, all bool, nodes []core.No
 	cutOff := front.LacksMajority(self) && !front.QuorumLost(nodes)
 	var suspects []core.NodeID
 	for i := range nodes {
-		if n := &nodes[i]; n.Alive && front.Suspected(self, n) {
+		// A load balancer disconnects the clients of a node that shuts down before it has transferred its partitions.
+		if n := &nodes[i]; n.Alive && (front.Suspected(self, n) || n.Leaving && c.library() == franzGo) {
 			suspects = append(suspects, n.Node)
 		}
 	}

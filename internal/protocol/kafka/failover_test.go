@@ -261,15 +261,22 @@ func TestMetadataForFranzGoWaitsForFailureDetection(t *testing.T) {
 	}
 }
 
-// A load balancer closes the connections to a silent node before the cluster declares that node failed.
+// A load balancer closes the connections to a silent or stopping node before its partitions have new leaders.
 func TestMetadataForFranzGoWaitsUntilASuspectedLeaderIsReplaced(t *testing.T) {
 	for _, c := range []struct {
 		library    string
 		elapsed    core.Time
+		leaving    bool
 		wantLeader int32
-	}{{franzGo, 600 * core.Millisecond, 3}, {franzGo, 2 * core.Second, -1}, {"librdkafka", 600 * core.Millisecond, -1}} {
+	}{
+		{franzGo, 600 * core.Millisecond, false, 3},
+		{franzGo, 2 * core.Second, false, -1},
+		{"librdkafka", 600 * core.Millisecond, false, -1},
+		{franzGo, 600 * core.Millisecond, true, 3},
+		{"librdkafka", 600 * core.Millisecond, true, 2},
+	} {
 		ft := newFailoverTest(t, c.library)
-		ft.setNodes(func(n []core.NodeInfo) { n[1].Doubted = true })
+		ft.setNodes(func(n []core.NodeInfo) { n[1].Doubted, n[1].Leaving = !c.leaving, c.leaving })
 		q := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("remote")}}}
 		ft.start(q, 12)
 		ft.runTimers()
