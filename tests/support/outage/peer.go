@@ -85,7 +85,8 @@ func (p peer) leader(ctx context.Context) (int, error) {
 
 func (p peer) rabbitMQEval(expression string) (string, error) {
 	m := p.machines[0]
-	return m.shell(fmt.Sprintf("HOME=%s ERL_INETRC=%[1]s/inetrc PATH=%[2]s/lib/erlang/bin:%[2]s/bin:$PATH "+
+	// With several schedulers that wait for each other, the command can take minutes on a busy machine.
+	return m.shell(fmt.Sprintf("ERL_FLAGS='+S 1 +sbwt none +sbwtdcpu none +sbwtdio none' HOME=%s ERL_INETRC=%[1]s/inetrc PATH=%[2]s/lib/erlang/bin:%[2]s/bin:$PATH "+
 		"%[2]s/lib/rabbitmq/sbin/rabbitmqctl -n rabbit1@node-1 eval '%[3]s'", m.path("/var/lib/broker"), rabbitMQPrefix(), expression))
 }
 
