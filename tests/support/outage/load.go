@@ -114,7 +114,23 @@ func (l *Load) start(ctx context.Context, s *Site, classes string, machine int) 
 			p.Args = append(p.Args, c.probe, l.prefix+flow, strings.Join(addresses, ","))
 		}
 	}
-	return l.processes.Start()
+	// Several JVMs that load their classes at the same time can exceed their clients' timeouts.
+	for _, p := range l.processes {
+		if err := p.Start(); err != nil {
+			return err
+		}
+		lastFlow := p.Args[len(p.Args)-2]
+		err := await(ctx, startTimeout, func() error {
+			if p.PID() != 0 && !strings.Contains(p.Output(), lastFlow+" sent ") { // AwaitFlowing reports an exit
+				return fmt.Errorf("%s has not connected; see %s", p.Name, p.Log)
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (l *Load) pauseFile() string { return filepath.Join(l.dir, "pause") }
