@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/reconcile"
 	"trine/internal/front/replicas"
 )
 
@@ -34,7 +35,7 @@ func (a *Admin) defaultReplicas(c *side, r *http.Request) (any, error) {
 	var v Replicas
 	nodes := c.Cluster().Nodes()
 	v.Replicas, _ = replicas.Get(c.Cluster())
-	v.Nodes, v.UsableNodes = replicas.StorageNodes(nodes)
+	v.Nodes, v.UsableNodes = reconcile.StorageNodes(nodes)
 	v.Subjects = a.replicaSubjects.Count(v.Replicas, c.Streams().List(""), nodes, size)
 	return v, nil
 }

@@ -86,6 +86,9 @@ func (c *client) defaultReplicas() (*admin.Replicas, error) {
 func (c *client) changeReplicas(before *admin.Replicas, want int, yes bool) (*admin.Replicas, error) {
 	if want != before.Replicas {
 		fmt.Fprintln(term.Stderr, describeReplicaChange(before, want))
+		if note := unusableNodes(before); note != "" {
+			fmt.Fprintln(term.Stderr, note)
+		}
 		if err := term.Confirm(yes, fmt.Sprintf("The default changes from %d to %d.", before.Replicas, want)); err != nil {
 			return nil, err
 		}
@@ -107,9 +110,10 @@ func (c *client) awaitReplicas(v *admin.Replicas) (*admin.Replicas, error) {
 		if remaining == "" {
 			return v, nil
 		}
-		if remaining != last && time.Since(printed) >= replicasReport {
-			fmt.Fprintf(term.Stderr, "Remaining: %s.\n", remaining)
-			last, printed = remaining, time.Now()
+		progress := strings.TrimSpace("Remaining: " + remaining + ". " + unusableNodes(v))
+		if progress != last && time.Since(printed) >= replicasReport {
+			fmt.Fprintln(term.Stderr, progress)
+			last, printed = progress, time.Now()
 		}
 		if ctxtime.Sleep(ctx, replicasPoll) != nil {
 			return nil, errors.New("interrupted; the change continues, and trine cluster replicas shows its progress")
@@ -122,6 +126,15 @@ func (c *client) awaitReplicas(v *admin.Replicas) (*admin.Replicas, error) {
 			return nil, fmt.Errorf("the change continues, but its progress is unknown: %w", err)
 		}
 	}
+}
+
+// unusableNodes returns a sentence about the nodes for which a change may have to wait, or "".
+func unusableNodes(v *admin.Replicas) string {
+	n := v.Nodes - v.UsableNodes
+	if n == 0 {
+		return ""
+	}
+	return english.Count(n, "node is", "nodes are") + " down or drained, so some replicas may have to wait (see trine status)."
 }
 
 // listSubjects returns a text such as "2 classic queues, 1 Kafka partition", and the size of the listed subjects.
@@ -157,10 +170,10 @@ func printReplicas(v *admin.Replicas) error {
 	term.Printf("The default number of replicas is %d.\n", v.Replicas)
 	if v.Replicas > 1 && v.Nodes == 1 {
 		term.Println("The cluster has one node that stores messages. Further replicas are created when you add nodes.")
-	} else if v.UsableNodes < min(v.Replicas, v.Nodes) {
-		term.Println("Some replicas may be missing until the nodes that are down or drained return.")
+	} else if note := unusableNodes(v); note != "" && v.Replicas > 1 {
+		term.Println(note)
 	}
-	t := term.NewTable(term.Stdout, "\nKIND", "ONE REPLICA", "CHANGING", "REPLICATED", "TO COPY")
+	t := term.NewTable(term.Stdout, "\nKIND", "ONE REPLICA", "CHANGING", "REPLICATED", "UNREPLICATED SIZE")
 	for _, s := range v.Subjects {
 		t.Row(s.Subject, s.Single, s.Changing, s.Replicated, term.Size(&s.Bytes))
 	}

@@ -108,7 +108,7 @@ func (r *Reconciler) StreamChanged(s *core.Stream, deleted bool) {
 	default:
 		old := e.stream
 		e.stream = s
-		if !sameSettings(old, s) || e.failed && s.Leader != 0 && s.Leader != old.Leader {
+		if !sameSettings(old, s) || e.failed && s.Leader != 0 && s.Leader != old.Leader || InInterimMode(s) {
 			r.Review(s)
 		}
 	}
@@ -155,6 +155,7 @@ func (r *Reconciler) compare(e *entry) *core.Alteration {
 	if e.modeRefused {
 		target.Mode, e.modeRefused = "", false
 	}
+	target.useInterimMode(r.core.Cluster(), e.stream, r.core.Cluster().Nodes)
 	return target.alteration(r.core.Cluster(), e.stream)
 }
 

@@ -15,6 +15,8 @@ type Target struct {
 	Policy core.Policy
 	Nodes  func() []core.NodeID // returns the placement for a change of Mode; may be nil
 
+	// Gradual is set if new replicas must catch up before the stream depends on them. See gradual.go.
+	Gradual bool
 	// Unreplicated is set if the cluster's default number of replicas has changed Mode and Policy, and contains what they
 	// would be without it. That default does not replace an operator's override of these.
 	Unreplicated struct {

@@ -43,7 +43,7 @@ type Counts struct {
 
 // Count classifies streams for the current setting. size returns the size of one replica.
 func (r *Registry) Count(setting int, streams []*core.Stream, nodes []core.NodeInfo, size func(*core.Stream) int64) []Counts {
-	_, usable := StorageNodes(nodes)
+	_, usable := reconcile.StorageNodes(nodes)
 	all := []Counts{}
 	for _, subject := range r.subjects {
 		c := Counts{Subject: subject.Name}

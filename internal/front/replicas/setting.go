@@ -58,18 +58,3 @@ func Set(c front.Cluster, n int, expect core.Revision, done func(error)) {
 	}
 	c.Put([]core.Change{{Key: Key, Value: []byte(strconv.Itoa(n)), Expect: expect}}, func(_ core.Revision, err error) { done(err) })
 }
-
-// StorageNodes returns how many of the nodes can store messages, and how many of those currently accept new replicas.
-func StorageNodes(nodes []core.NodeInfo) (all, usable int) {
-	for i := range nodes {
-		n := &nodes[i]
-		if n.Witness {
-			continue
-		}
-		all++
-		if n.Alive && !n.Draining {
-			usable++
-		}
-	}
-	return all, usable
-}

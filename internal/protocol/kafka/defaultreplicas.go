@@ -36,7 +36,7 @@ func (f *Front) clusterDefaults() map[string]string {
 		defaults[settings.Copies] = strconv.Itoa(n)
 	}
 	if f.cfg.MinInSync == 0 {
-		nodes, _ := replicas.StorageNodes(f.core.Cluster().Nodes())
+		nodes, _ := reconcile.StorageNodes(f.core.Cluster().Nodes())
 		defaults[settings.MinInSync] = strconv.Itoa(max(1, min(n, nodes)-1))
 	}
 	return defaults
@@ -86,28 +86,19 @@ func (f *Front) partitionMode(t *settings.Topic, explicit bool) reconcile.Mode {
 	return modeOf(t)
 }
 
-// replication returns the mode and the policy that a partition should have next.
-func (f *Front) replication(t *topic, s *core.Stream) (reconcile.Mode, core.Policy) {
+// setReplication fills in the replication of a partition's target.
+func (f *Front) setReplication(target *reconcile.Target, t *topic, s *core.Stream) {
 	explicit, copies := t.internal() || hasExplicitReplicas(s), s.Policy.Copies
 	if copies == 1 && !explicit {
 		copies = f.replicasByDefault()
 	}
-	mode, policy := f.partitionMode(&t.settings, explicit), t.settings.Policy(copies)
-	// A higher minimum would block producers until the new replicas have caught up, so it is a second step.
-	automatic := t.settings.MinInSyncFromCluster || copies != s.Policy.Copies || !explicit && f.replicasByDefault() > 1
-	if automatic && policy.MinInSync > max(s.Policy.MinInSync, s.InSyncCount()) && mode.Pending(s) {
-		policy.MinInSync = max(s.Policy.MinInSync, 1)
-		mode = reconcile.ModeOf(policy) + catchingUp
+	target.Mode, target.Policy = f.partitionMode(&t.settings, explicit), t.settings.Policy(copies)
+	if f.brokers.Now().Cluster == nil {
+		return
 	}
-	return mode, policy
-}
-
-// catchingUp ends the mode of a partition that waits for the second step.
-const catchingUp = ",0"
-
-// awaitsHigherMinimum reports whether a partition must be reviewed when its in-sync replicas change.
-func awaitsHigherMinimum(s *core.Stream) bool {
-	return bytes.Contains(s.Labels, []byte(catchingUp+`"`)) || bytes.Contains(s.Labels, []byte(catchingUp+"@"))
+	without := t.settings.WithoutClusterDefaults()
+	target.Unreplicated.Mode, target.Unreplicated.Policy = modeOf(&without), without.Policy(s.Policy.Copies)
+	target.Gradual = !target.Policy.Raft() && (t.settings.MinInSyncFromCluster || !explicit) || copies != s.Policy.Copies
 }
 
 // InspectReplicas implements replicas.Subject.Inspect.

@@ -49,26 +49,14 @@ func TestConfiguredDefaultsOverrideTheClusterSetting(t *testing.T) {
 	}
 }
 
-func TestMinimumRisesOnlyAfterNewReplicasHaveCaughtUp(t *testing.T) {
+func TestPartitionWithOneReplicaGrowsGradually(t *testing.T) {
 	withDefaultReplicas(t, Config{}, func(f *defaultsFixture) {
-		topic := &topic{name: "clicks", settings: *f.front.brokers.Now().Defaults()}
-		s := &core.Stream{Members: []core.Member{{Node: 1, InSync: true}}}
-		s.Policy = core.InSync(1, 1, core.FlushLazy)
-		s.Labels = reconcile.ModeOf(core.InSync(7, 1, core.FlushLazy)).Labels(f.node.Cluster(), nil)
-		step := func(when string, minimum int, awaits bool) {
-			mode, policy := f.front.replication(topic, s)
-			s.Policy, s.Labels = policy, mode.Applied(s)
-			if want := core.InSync(3, minimum, core.FlushLazy); policy != want || awaitsHigherMinimum(s) != awaits {
-				f.t.Errorf("%s: got %+v with labels %s, want %+v", when, policy, s.Labels, want)
-			}
+		s := &core.Stream{Definition: core.Definition{Policy: core.InSync(1, 1, core.FlushLazy)}}
+		var target reconcile.Target
+		f.front.setReplication(&target, &topic{name: "clicks", settings: *f.front.brokers.Now().Defaults()}, s)
+		if want := core.InSync(3, 2, core.FlushLazy); target.Policy != want || !target.Gradual {
+			f.t.Errorf("got %+v, want a gradual change to %+v", target, want)
 		}
-		step("with one replica", 1, true)
-		s.Members = append(s.Members, core.Member{Node: 2}, core.Member{Node: 3})
-		step("while the others catch up", 1, true)
-		s.Members[1].InSync = true
-		step("with two in sync", 2, false)
-		s.Members[1].InSync = false
-		step("after a failure", 2, false)
 	})
 }
 

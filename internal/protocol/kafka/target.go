@@ -29,11 +29,7 @@ func (f *Front) target(s *core.Stream) reconcile.Target {
 	keep.Tier.Discard = !t.settings.Tiered && s.Keep.Tier.Discard // see topic.conform
 	target := reconcile.Target{Keep: &keep, Inherited: true, Disputed: keepDiffers}
 	if !modeDiffers {
-		target.Mode, target.Policy = f.replication(t, s)
-	}
-	if f.brokers.Now().Cluster != nil {
-		without := t.settings.WithoutClusterDefaults()
-		target.Unreplicated.Mode, target.Unreplicated.Policy = modeOf(&without), without.Policy(s.Policy.Copies)
+		f.setReplication(&target, t, s)
 	}
 	return target
 }
@@ -47,9 +43,6 @@ func (f *Front) streamChanged(s *core.Stream, deleted bool) {
 	f.topics.stream(s, deleted)
 	f.trackCopy(s, deleted)
 	f.reconciler.StreamChanged(s, deleted)
-	if !deleted && awaitsHigherMinimum(s) {
-		f.reconciler.Review(s)
-	}
 }
 
 func (f *Front) topicsChanged(ds []core.Document) {

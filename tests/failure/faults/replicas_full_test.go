@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -216,6 +217,9 @@ func TestDefaultReplicasGrowWithTheCluster(t *testing.T) {
 	two := map[string]replication{defaultQueue: {"majority", 2, 0}, defaultPartition: {"insync", 2, 1}, defaultRocketQueue: {"majority", 2, 0}}
 	awaitReplication(t, hosts[1], two)
 	awaitStatusText(t, hosts[1], "OK ", "3 can survive the failure of any node")
+	if out := nodes.Must(nodes.Trine("broker", "list", "--http", hosts[1]+":15672"))(t); strings.Contains(out, "can be placed") {
+		t.Errorf("the brokers have a warning, although the witness votes:\n%s", out)
+	}
 	s.Nodes[:1].Kill()
 	w.awaitWrites(t)
 	start(1)
@@ -226,4 +230,45 @@ func TestDefaultReplicasGrowWithTheCluster(t *testing.T) {
 		defaultRocketQueue: threeUnderRaft})
 	w.awaitWrites(t)
 	w.expectNoLoss(t)
+}
+
+func TestQueueSurvivesTheFailureOfANewReplicaDuringItsConversion(t *testing.T) {
+	s := nodes.NewServers(t, nodes.Hosts(0, 3), func(*launch.Node) []string { return nil })
+	s.Start(t, time.Minute)
+	var leader int
+	s.Until(t, 1, func(status *nodes.Status) error {
+		for _, n := range status.Nodes {
+			if n.Leads {
+				leader = n.Node - 1
+				return s.Whole(status)
+			}
+		}
+		return errors.New("the metadata has no leader")
+	})
+	home, fast, slow := s.Hosts[leader], (leader+1)%3, s.Nodes[(leader+2)%3]
+	ch := channel(t, home)
+	mustDeclare(t, ch, "orders", nil)
+	nodes.Publish(t, ch, "orders", []string{"first"})
+
+	// One new replica catches up and fails, before the other one has received anything.
+	slow.Signal(syscall.SIGSTOP)
+	var changing sync.WaitGroup
+	defer changing.Wait()
+	changing.Go(func() { // the change takes effect, but its response waits for the paused node and may time out
+		_ = nodes.API(home, "PUT", "guest:guest", "trine/v1/cluster/replicas", `{"replicas":3}`, nil)
+	})
+	replicasTestTimeout.Eventually(t, func() error {
+		var streams []describedStream
+		err := nodes.API(home, "GET", "guest:guest", "trine/v1/streams?prefix=amqp/q/", nil, &streams)
+		if err == nil && streams[0].InSync < 2 {
+			err = fmt.Errorf("no new replica is in sync: %+v", streams[0])
+		}
+		return err
+	})
+	s.Nodes[fast : fast+1].Kill()
+	slow.Signal(syscall.SIGCONT)
+
+	nodes.Publish(t, ch, "orders", []string{"second"})
+	nodes.Check(t, s.Nodes[fast].Start())
+	awaitReplication(t, home, map[string]replication{defaultQueue: threeUnderRaft})
 }

@@ -29,7 +29,7 @@ func (v *View) Target(s *core.Stream) (t reconcile.Target) {
 	policy, at := e.Copies(q.Label)
 	t.Policy, t.Mode = policy, e.Mode(q.Label)
 	if e.classicReplicas(q.Label) > 0 {
-		t.Unreplicated.Policy = core.Single(core.FlushEach)
+		t.Gradual, t.Unreplicated.Policy = true, core.Single(core.FlushEach)
 		t.Unreplicated.Mode = reconcile.ModeOf(t.Unreplicated.Policy)
 	}
 	if e.listsNodes(q.Label) {

@@ -93,7 +93,9 @@ func (s *server) listBrokers(r *httpjson.Request) (any, error) {
 			Promote: g.Promote, Failover: g.Elects(), MinZones: max(1, g.MinZones),
 			Nodes:    append([]core.NodeID{}, g.Places(s.cluster.Nodes())...),
 			Writable: slices.ContainsFunc(writable, func(w topology.Wish) bool { return w.Group == g.Name })}
-		if n := len(b.Nodes); n > 0 && n < b.Replicas {
+		witnessVotes := policy.Raft() && b.Replicas == 3 && len(b.Nodes) == 2 &&
+			slices.ContainsFunc(s.cluster.Nodes(), func(n core.NodeInfo) bool { return n.Witness && n.Alive })
+		if n := len(b.Nodes); n > 0 && n < b.Replicas && !witnessVotes {
 			b.Warnings = append(b.Warnings, fmt.Sprintf("only %d of %d replicas can be placed on the available nodes", n, b.Replicas))
 			b.Failover = b.Failover && n > 1 && (!policy.Raft() || n > 2)
 		}

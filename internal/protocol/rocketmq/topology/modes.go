@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/reconcile"
 	"trine/internal/front/replicas"
 )
 
@@ -20,7 +21,8 @@ func (v *View) TopicsInOtherMode(g *Group) (converting, unconverted []string) {
 		var changing, differs bool
 		for _, q := range t.Part(g.Name).Queues {
 			if s := q.Stream.Load(); s != nil && s.Policy != policy {
-				changing, differs = changing || s.Changing, differs || !s.Changing
+				inProgress := s.Changing || reconcile.InInterimMode(s)
+				changing, differs = changing || inProgress, differs || !inProgress
 			}
 		}
 		if differs {

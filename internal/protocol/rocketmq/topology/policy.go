@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"trine/internal/core"
+	"trine/internal/front/reconcile"
 	"trine/internal/protocol/rocketmq/wire"
 )
 
@@ -105,7 +106,8 @@ func (g *GroupConf) Stored(a *core.Appended, s *core.Stream) int {
 
 // commitsWithoutSlaves reports whether the master can commit alone, although the queue had slaves before its mode changed.
 func commitsWithoutSlaves(s *core.Stream) bool {
-	return (s.WasReplicated || s.Policy.Commit == core.CommitInSync) && len(s.Members) > 1 && s.CommitQuorum() < 2
+	return (s.WasReplicated || s.Policy.Commit == core.CommitInSync) && len(s.Members) > 1 && s.CommitQuorum() < 2 &&
+		!reconcile.InInterimMode(s)
 }
 
 // Refused gives the code of an append whose outcome is an error. What may be tried

@@ -35,6 +35,7 @@ func (v *View) Target(s *core.Stream) reconcile.Target {
 	if g.HasDefaultMode && g.Mode == ModeDLedger {
 		single := GroupConf{Mode: ModeSingle, Flush: g.Flush}
 		target.Unreplicated.Mode, target.Unreplicated.Policy = reconcile.ModeOf(single.Policy()), single.Policy()
+		target.Gradual = true
 	}
 	target.Nodes = func() []core.NodeID { return g.Places(v.core.Cluster().Nodes(), s.At...) }
 	return target
