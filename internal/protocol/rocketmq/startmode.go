@@ -17,6 +17,7 @@ func (f *Front) startMode(warned bool) {
 		name := topology.HomeGroup(f.core.Self().Node)
 		f.view.ApplyConfigured(name, f.o.Configured, func(err error) {
 			if err == nil {
+				f.warnIfOverridden(f.view.Group(name))
 				return
 			}
 			if kind := core.KindOf(err); !warned && kind != core.Conflict && kind != core.Unknown {
@@ -26,4 +27,13 @@ func (f *Front) startMode(warned bool) {
 			retry()
 		})
 	})
+}
+
+// warnIfOverridden logs a warning if the configured mode or flush policy of this node's broker is not in effect.
+func (f *Front) warnIfOverridden(g *topology.Group) {
+	c, flushes := f.o.Configured, g.Policy().Flush == core.FlushEach
+	if c.Mode != "" && c.Mode != g.Mode || c.Flush != "" && flushes != (c.Flush == topology.FlushSync) {
+		f.o.Log.Warn("the configured RocketMQ mode or flush policy is overridden; see trine broker list",
+			"broker", g.Name, "mode", g.Mode, "flush", flushes)
+	}
 }

@@ -1,6 +1,8 @@
 package rocketmq
 
 import (
+	"log/slog"
+	"strings"
 	"testing"
 
 	"trine/internal/core"
@@ -8,6 +10,7 @@ import (
 	"trine/internal/front/replicas"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/auth/authtest"
 )
 
 // startWith starts a front end, and waits until the cluster has stored its configuration.
@@ -87,4 +90,13 @@ func TestOnlyAConfiguredModeOverridesTheClustersReplicas(t *testing.T) {
 			t.Errorf("%+v: got mode %s, want %s", configured, got, want)
 		}
 	}
+}
+
+func TestOverriddenModeIsLogged(t *testing.T) {
+	configured := topology.Configured{Mode: topology.ModeSync}
+	s := startWith(t, configured)
+	wantCode(t, s.raw(t).ask(wire.UpdateBrokerConfig, nil, "trineMode=async"), wire.Success)
+	var log authtest.Log
+	s.beside(t, Options{Configured: configured, Log: slog.New(&log)})
+	await(t, "the warning", func() bool { return strings.Contains(log.Messages(), "is overridden") })
 }

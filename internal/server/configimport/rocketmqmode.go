@@ -116,6 +116,7 @@ func (c *converter) rocketDLedger() {
 		peers.warn("mode dledger needs three nodes to tolerate a failure")
 	default:
 		peers.warn("each member becomes a node with a broker of its own; list the members in the same order on all nodes, " +
-			"and set secret-file to the same cluster secret (see trine secret new)")
+			"and set secret-file to the same cluster secret (see trine secret new); members on one machine " +
+			"also need different addresses for all listeners")
 	}
 }
