@@ -36,7 +36,7 @@ defaults
     clitcpka-intvl 10s
     srvtcpka-idle 60s
     srvtcpka-intvl 10s
-    # A failed machine does not accept a check within 400 ms. A busy one accepts it, and has this long to respond.
+    # A failed machine does not accept a check within 300 ms. A busy one accepts it, and has this long to respond.
     timeout check 2s
 `
 
@@ -79,7 +79,7 @@ func (p *plan) String() string {
 // machine that does not hold the shared address.
 func (p *plan) writeCheck(b *strings.Builder, c check) {
 	fmt.Fprintf(b, "\nbackend %s\n    log global\n    option httpchk GET %s\n", c.name, c.path)
-	b.WriteString("    default-server check inter 400ms fastinter 100ms fall 2 rise 5\n")
+	b.WriteString("    default-server check inter 300ms fastinter 100ms fall 2 rise 5\n")
 	for _, n := range p.nodes {
 		fmt.Fprintf(b, "    server %s %s%s", nodeName(n.Node), n.probe, p.resolution(n.probe))
 		if n.probeTLS {

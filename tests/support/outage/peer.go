@@ -163,7 +163,7 @@ func (p peer) writeHAProxyConfig(m *machine) error {
 	b.WriteString("global\n maxconn 1000\ndefaults\n mode tcp\n timeout connect 500ms\n timeout client 1h\n timeout server 1h\n" +
 		" retries 6\n option redispatch 1\nbackend ready\n")
 	for id := 1; id <= Machines; id++ {
-		fmt.Fprintf(&b, " server node%d %s:%d check inter 400ms fastinter 100ms fall 2 rise 5\n", id, p.network.IP(id), back)
+		fmt.Fprintf(&b, " server node%d %s:%d check inter 300ms fastinter 100ms fall 2 rise 5\n", id, p.network.IP(id), back)
 	}
 	listen := func(port int, ids ...int) {
 		fmt.Fprintf(&b, "listen port-%d\n bind %s:%[1]d transparent\n source %[2]s\n", port, p.floating())
