@@ -56,7 +56,7 @@ type cluster struct {
 	load *outage.Load
 }
 
-// start gives the floating address to the machine that leads the metadata.
+// start returns a cluster whose metadata leader also has the floating address.
 func start(t *testing.T) *cluster {
 	dir := nodes.Must(os.MkdirTemp(os.Getenv("HA_KEEP"), "ha"))(t) // t.TempDir is too long for Unix sockets
 	if os.Getenv("HA_KEEP") == "" {
