@@ -98,14 +98,13 @@ func deadMachineMain(ctx context.Context, o *options, args []string) error {
 // runDeadMachineBatch injects no fault until all clusters have started, and stops none until all have been measured.
 func runDeadMachineBatch(ctx context.Context, o *options, classes string, names []string, round int) ([]deadMachineResult, error) {
 	runs, failures := make([]deadMachineRun, len(names)), make([]error, len(names))
-	var running sync.WaitGroup
-	for i, name := range names {
+	for i, name := range names { // one at a time, because RabbitMQ needs minutes to start while the CPUs are busy
 		fmt.Fprintf(os.Stderr, "%s run %d: starting %s\n", time.Now().Format(time.TimeOnly), round, name)
 		runs[i] = deadMachineRun{name: name, loads: map[bool]*outage.Load{}}
 		defer runs[i].close()
-		running.Go(func() { failures[i] = runs[i].start(ctx, o, classes) })
+		failures[i] = runs[i].start(ctx, o, classes)
 	}
-	running.Wait()
+	var running sync.WaitGroup
 	results := make([][]deadMachineResult, len(names))
 	for i := range runs {
 		running.Go(func() {
