@@ -192,6 +192,9 @@ func TestRollingRestartOfMachinesMeetsTheTargets(t *testing.T) {
 	c := start(t)
 	for machine := 1; machine <= outage.Machines; machine++ {
 		name, began := c.describe(machine), time.Now()
+		nodes.Check(t, c.StopNode(machine))
+		c.checkTargets("stop of Trine on "+name, began)
+		began = time.Now()
 		nodes.Check(t, c.Shutdown(machine))
 		time.Sleep(5 * time.Second) // the reboot
 		nodes.Check(t, c.PowerOn(machine))

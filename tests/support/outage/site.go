@@ -152,11 +152,15 @@ func (s *Site) PowerOff(id int) (time.Time, error) {
 	return fault, err
 }
 
-// Shutdown stops the services of a machine in the order of the guide, and then turns it off.
+// StopNode stops only the broker of a machine, gracefully.
+func (s *Site) StopNode(id int) error {
+	return launch.Cluster{s.machines[id-1].broker}.Stop(syscall.SIGTERM, time.Minute)
+}
+
+// Shutdown stops keepalived gracefully, and then turns the machine off. Call [Site.StopNode] first.
 func (s *Site) Shutdown(id int) error {
 	m := s.machines[id-1]
 	err := launch.Cluster{m.keepalived}.Stop(syscall.SIGTERM, time.Minute)
-	err = errors.Join(err, launch.Cluster{m.broker}.Stop(syscall.SIGTERM, time.Minute))
 	m.kill()
 	return errors.Join(err, s.network.Disconnect(id))
 }

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"os"
 	"regexp"
-	"syscall"
-	"time"
 
 	"trine/internal/launch"
 	"trine/internal/rocketclient"
@@ -63,7 +61,7 @@ func (s *Site) PowerOn(id int) error {
 // RestartNode restarts only Trine on a machine, and waits until the cluster is healthy.
 func (s *Site) RestartNode(id int) error {
 	m := s.machines[id-1]
-	if err := errors.Join(launch.Cluster{m.broker}.Stop(syscall.SIGTERM, time.Minute), m.broker.Start()); err != nil {
+	if err := errors.Join(s.StopNode(id), m.broker.Start()); err != nil {
 		return err
 	}
 	return m.follow("trine status")
