@@ -19,6 +19,10 @@ const (
 	handOverMax = 3 * time.Second
 	drainMax    = 4 * time.Second
 
+	// balancerNotice is how long a load balancer gets to notice that a node is no longer ready. It runs beside the
+	// leadership transfer. A client that it still sent to a closed port could wait for seconds before trying again.
+	balancerNotice = time.Second
+
 	failedStopMax  = time.Second // where the node failed: nothing can be answered or stored any more
 	failedDrainMax = 200 * time.Millisecond
 )
@@ -92,10 +96,14 @@ func (s *server) stop(handOver bool) (clean bool) {
 	}
 	if s.node != nil && handOver {
 		ctx, cancel := context.WithTimeout(context.Background(), handOverMax)
+		noticed := time.After(balancerNotice)
 		if err := s.node.HandOver(ctx); err != nil {
 			s.log.Warn("leadership transfer incomplete at shutdown", "err", err)
 		}
 		cancel()
+		if s.config.LoadBalancer != "" {
+			<-noticed
+		}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), drainMax)
 	defer cancel()
