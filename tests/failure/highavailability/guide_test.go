@@ -4,6 +4,7 @@ package highavailability
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -175,6 +176,26 @@ func TestIdleConsumersResumeWhenTheAddressMoves(t *testing.T) {
 	fault := nodes.Must(c.PowerOff(owner))(t)
 	nodes.Check(t, c.load.Resume())
 	c.checkTargets("death of "+name, fault)
+	c.checkDelivery()
+}
+
+// A disconnected owner keeps the address. When its network returns, the machine that took over has to give it up.
+func TestIdleConsumersResumeWhenTwoOwnersOfTheAddressMeet(t *testing.T) {
+	c := start(t)
+	if c.addressOwner() != 1 { // machine 1 has the highest priority
+		c.killAndRepair(c.addressOwner())
+	}
+	if owner := c.addressOwner(); owner != 1 {
+		t.Fatalf("machine %d has the address, expected machine 1", owner)
+	}
+	began := time.Now()
+	reconnect := nodes.Must(c.Disconnect(1))(t)
+	c.checkTargets("disconnection of machine 1", began)
+	nodes.Check(t, c.load.Pause())
+	time.Sleep(6 * time.Second) // the consumers acknowledge, and commit their offsets
+	began = time.Now()
+	nodes.Check(t, errors.Join(reconnect(), c.load.Resume()))
+	c.checkTargets("reconnection of machine 1", began)
 	c.checkDelivery()
 }
 

@@ -152,6 +152,11 @@ func (s *Site) PowerOff(id int) (time.Time, error) {
 	return fault, err
 }
 
+// Disconnect drops all packets of a machine until reconnect is called. Its processes keep running.
+func (s *Site) Disconnect(id int) (reconnect func() error, err error) {
+	return func() error { return s.network.Reconnect(id) }, s.network.Disconnect(id)
+}
+
 // StopNode stops only the broker of a machine, gracefully.
 func (s *Site) StopNode(id int) error {
 	return launch.Cluster{s.machines[id-1].broker}.Stop(syscall.SIGTERM, time.Minute)
