@@ -169,7 +169,7 @@ func attacks() []attack {
 		{"http", "body of a terabyte", []byte("PUT /api/policies/%2F/p HTTP/1.1\r\nHost: x\r\n" +
 			"Authorization: Basic Z3Vlc3Q6Z3Vlc3Q=\r\nContent-Length: 1099511627776\r\n\r\n{"), "^HTTP/1.1 400", ""},
 		{"http", "no JSON", []byte("PUT /api/policies/%2F/p HTTP/1.1\r\nHost: x\r\n" +
-			"Authorization: Basic Z3Vlc3Q6Z3Vlc3Q=\r\nContent-Length: 4\r\n\r\n\x00\x01{["), "^HTTP/1.1 400", ""},
+			"Authorization: Basic Z3Vlc3Q6Z3Vlc3Q=\r\nConnection: close\r\nContent-Length: 4\r\n\r\n\x00\x01{["), "^HTTP/1.1 400", ""},
 	}
 	for _, flag := range []string{"nameserver", "broker"} {
 		all = append(all, []attack{
@@ -203,7 +203,10 @@ func throw(t *testing.T, at string, b []byte) []byte {
 	defer c.Close()
 	c.SetDeadline(time.Now().Add(scriptMax))
 	c.Write(b) // what it does not want to read it may reset
-	c.(*net.TCPConn).CloseWrite()
+	// An HTTP server cancels a complete request if its client closes the connection, so such a request lets the server close it.
+	if !bytes.Contains(b, []byte("\r\nConnection: close\r\n")) {
+		c.(*net.TCPConn).CloseWrite()
+	}
 	got, err := io.ReadAll(c)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("the connection stays open")
