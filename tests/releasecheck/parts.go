@@ -61,7 +61,7 @@ var parts = []part{
 		tests/install --long
 		gotest full,long -run 'OtherClientsOnOneNode|ProtonClients|JavaClientsSurvive|ManyKilledLeaders|EveryValueHasAnEffect' \
 			./tests/protocol/rabbitmqclients ./tests/failure/tieredstorage ./tests/operation/helm`},
-	{"suites-ha", 15, `
+	{"suites-ha-faults", 15, `
 		tests/install --long
 		gotest full,long -skip FullCPULoad ./tests/failure/highavailability`},
 	{"suites-ha-load", 12, `
