@@ -29,7 +29,8 @@ var targets = []struct {
 	producer, consumer float64 // seconds
 }{
 	{outage.RocketMQJava5, 3, 3},
-	{outage.RocketMQJava4, 6, 6},
+	// The options of the manual halve the 30 s for which this consumer waits for a pull on a closed connection.
+	{outage.RocketMQJava4, 6, 15},
 	// This consumer waits 30 s for a pull on a closed connection, and has no setting to shorten that.
 	{outage.RocketMQGo, 6, 30 + 6},
 	{outage.RocketMQGRPC, 6, 6},
@@ -55,6 +56,8 @@ type cluster struct {
 	*outage.Site
 	t    *testing.T
 	load *outage.Load
+
+	franzGoPause float64 // seconds that are added to the target of that client
 }
 
 // start returns a cluster whose metadata leader also has the floating address.
@@ -83,7 +86,7 @@ func start(t *testing.T) *cluster {
 	}
 	load := nodes.Must(site.StartLoad(t.Context(), classes, outage.Balanced, clients...))(t)
 	t.Cleanup(load.Close)
-	return &cluster{site, t, load}
+	return &cluster{Site: site, t: t, load: load}
 }
 
 func (c *cluster) addressOwner() int { return nodes.Must(c.AddressOwner(c.t.Context()))(c.t) }
@@ -113,6 +116,9 @@ func (c *cluster) checkTargets(event string, began time.Time) {
 		r, running := results[target.client]
 		if !running {
 			continue
+		}
+		if target.client == outage.FranzGo {
+			target.producer, target.consumer = target.producer+c.franzGoPause, target.consumer+c.franzGoPause
 		}
 		fmt.Fprintf(&table, "\n%-20s producers %4.1f s, consumers %4.1f s, %3d failed sends %.120s", target.client.Name,
 			r.Producer.Seconds(), r.Consumer.Seconds(), r.FailedSends, r.LastFailure)
@@ -193,7 +199,8 @@ func TestIdleConsumersResumeWhenTwoOwnersOfTheAddressMeet(t *testing.T) {
 	c.checkTargets("disconnection of machine 1", began)
 	nodes.Check(t, c.load.Pause())
 	time.Sleep(6 * time.Second) // the consumers acknowledge, and commit their offsets
-	began = time.Now()
+	// Machine 1 has the address before its HAProxy has found the nodes again. After such a refusal, franz-go waits for 5 s.
+	began, c.franzGoPause = time.Now(), 5
 	nodes.Check(t, errors.Join(reconnect(), c.load.Resume()))
 	c.checkTargets("reconnection of machine 1", began)
 	c.checkDelivery()
