@@ -64,6 +64,10 @@ func (m Mode) Pending(s *core.Stream) bool {
 	return m != "" && m != applied
 }
 
+// HasConfiguredPolicy reports whether s has the replication that was last configured, instead of an operator's override.
+// It is false if that configuration lists nodes, or has another number of replicas.
+func HasConfiguredPolicy(s *core.Stream) bool { return !ModeOf(s.Policy).Pending(s) }
+
 // Restored returns the labels for a stream from a backup, which keeps its replication until the configuration changes.
 func Restored(labels []byte) []byte {
 	return withField(withField(labels, verifiedField, ""), configuredField, restored)

@@ -13,6 +13,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/forecast"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/front/reconcile"
 	"trine/internal/service/bulk"
 	"trine/internal/util/background"
 	"trine/internal/util/uptime"
@@ -289,8 +290,8 @@ func typeOf(kind string, s *core.Stream) string {
 		return "stream queue"
 	case kind != "queue":
 		return kind
-	case mode == "majority" && s.Queue != nil && !s.Queue.TrackReturns && s.Queue.DeliveryLimit < 0:
-		return "classic queue" // replicated, but without the behavior of a quorum queue
+	case mode == "majority" && s.Queue != nil && !s.Queue.TrackReturns && s.Queue.DeliveryLimit < 0 && reconcile.HasConfiguredPolicy(s):
+		return "classic queue" // replicated by default; one that an operator has converted counts as a quorum queue
 	case mode == "majority":
 		return "quorum queue"
 	case mode != "single":

@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/audit"
+	"trine/internal/front/reconcile"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/topology"
@@ -72,7 +73,11 @@ func (b *Broker) QuorumOptions(q *Queue) QuorumOptions {
 // was looked up before the cluster version was raised.
 func (b *Broker) TracksReturns(q *Queue) bool {
 	s := q.Stream
-	return s.Queue != nil && (s.Queue.TrackReturns || s.Policy.Raft() && q.Kind != topology.Classic && b.RabbitMQ4())
+	if s.Queue == nil || s.Queue.TrackReturns {
+		return s.Queue != nil
+	}
+	// A classic queue that the cluster replicates by default has a Raft group too.
+	return s.Policy.Raft() && b.RabbitMQ4() && !(q.Kind == topology.Classic && reconcile.HasConfiguredPolicy(s))
 }
 
 // FirstUser is the administrator that a new cluster creates instead of guest.

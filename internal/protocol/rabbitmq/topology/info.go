@@ -76,7 +76,7 @@ func (e *Effective) kindOfStream(l Label, s *core.Stream) string {
 	if l.Kind == Stream {
 		return Stream
 	}
-	if s.Policy.Raft() && e.kind(l) == Classic && (s.Queue == nil || !s.Queue.TrackReturns) {
+	if s.Policy.Raft() && e.classicReplicas(l) > 0 {
 		return Classic
 	}
 	switch s.Policy.Mode() {
