@@ -70,6 +70,7 @@ var parts = []part{
 	{"suites-tiered", 10, `
 		tests/install --long
 		TRINE_TEST_TIERED=1 gotest full,long ./tests/protocol/clients ./tests/protocol/rabbitmqclients`},
+	{"suites-replicated", 15, `LAYOUTS=replicated public amqp091-go amqplib kombu py-amqp aio-pika rabbit-hole go-amqp`},
 	{"suites-amqp", 17, `public amqp091-go amqplib kombu py-amqp aio-pika js-tutorials rabbit-hole go-amqp stream-go celery`},
 	{"suites-rabbitmqadmin", 7, `public rabbitmqadmin`},
 	{"suites-checkouts", 4, `public pika tutorials`}, // fails unless PIKA and TUTORIALS are set
