@@ -56,8 +56,6 @@ type cluster struct {
 	*outage.Site
 	t    *testing.T
 	load *outage.Load
-
-	franzGoPause float64 // seconds that are added to the target of that client
 }
 
 // start returns a cluster whose metadata leader also has the floating address.
@@ -116,9 +114,6 @@ func (c *cluster) checkTargets(event string, began time.Time) {
 		r, running := results[target.client]
 		if !running {
 			continue
-		}
-		if target.client == outage.FranzGo {
-			target.producer, target.consumer = target.producer+c.franzGoPause, target.consumer+c.franzGoPause
 		}
 		fmt.Fprintf(&table, "\n%-20s producers %4.1f s, consumers %4.1f s, %3d failed sends %.120s", target.client.Name,
 			r.Producer.Seconds(), r.Consumer.Seconds(), r.FailedSends, r.LastFailure)
@@ -185,7 +180,7 @@ func TestIdleConsumersResumeWhenTheAddressMoves(t *testing.T) {
 	c.checkDelivery()
 }
 
-// A disconnected owner keeps the address. When its network returns, the machine that took over has to give it up.
+// A disconnected owner keeps the address. When its network returns, it has to give the address up.
 func TestIdleConsumersResumeWhenTwoOwnersOfTheAddressMeet(t *testing.T) {
 	c := start(t)
 	if c.addressOwner() != 1 { // machine 1 has the highest priority
@@ -199,10 +194,13 @@ func TestIdleConsumersResumeWhenTwoOwnersOfTheAddressMeet(t *testing.T) {
 	c.checkTargets("disconnection of machine 1", began)
 	nodes.Check(t, c.load.Pause())
 	time.Sleep(6 * time.Second) // the consumers acknowledge, and commit their offsets
-	// Machine 1 has the address before its HAProxy has found the nodes again. After such a refusal, franz-go waits for 5 s.
-	began, c.franzGoPause = time.Now(), 5
+	const successor = 2 // the machine with the next priority
+	began = time.Now()
 	nodes.Check(t, errors.Join(reconnect(), c.load.Resume()))
 	c.checkTargets("reconnection of machine 1", began)
+	if owner := c.addressOwner(); owner != successor {
+		t.Errorf("machine %d has the address, expected that machine %d keeps it", owner, successor)
+	}
 	c.checkDelivery()
 }
 
