@@ -98,8 +98,7 @@ func (c *conn) receivesDirectly() bool {
 	return c.stage != connecting && !c.busy() && len(c.transactions) == 0 && c.decoder.Expected() < c.decoder.FrameMax
 }
 
-// suspended reports whether the current frame waits for an operation. An alarm does not interrupt a frame, because a
-// COMMIT could then store only a part of its transaction.
+// suspended reports whether the current frame waits for an operation. An alarm does not interrupt a frame.
 func (c *conn) suspended() bool { return c.Waiting() || c.channel != nil && c.channel.Busy() }
 
 // busy reports whether the next frame must wait.

@@ -73,18 +73,25 @@ func (c *conn) accept(m *outgoing, tx *transaction) error {
 		return c.addMessage(tx, m)
 	}
 	m.receipt = c.takeReceipt()
-	c.publish(m, m.receipt.wanted)
+	c.prepare(m, m.receipt.wanted)
+	c.route(m)
 	return nil
 }
 
-// publish routes a message. With confirm, later replies wait until its queues have stored it.
-func (c *conn) publish(m *outgoing, confirm bool) {
+// prepare builds the record of a message. With confirm, later replies wait until its queues have stored it.
+func (c *conn) prepare(m *outgoing, confirm bool) {
 	if confirm {
 		m.Mode, m.Tag = model.Confirmed, c.queueReply(reply{receipt: m.receipt, pending: true})
 	}
-	m.Now, m.Synced = c.w.Now(), c.synced
+	m.Now = c.w.Now()
 	m.Record = c.Slab.Record(m.Now.Wall, m.Exchange, m.Key, message.WithoutBCC(m.Properties, m.Fields), m.Fields, m.body)
-	if c.publisher.Publish(&m.Message); c.channel.Synchronizing() {
+}
+
+// route publishes a message, or only finds its queues if m.SaveRoute is set.
+func (c *conn) route(m *outgoing) {
+	m.Synced = c.synced
+	c.publisher.Publish(&m.Message)
+	if c.channel.Synchronizing() {
 		c.synced, c.syncedBytes = true, len(c.in)
 	}
 }

@@ -16,6 +16,7 @@ const (
 // transaction holds messages and acknowledgments until COMMIT.
 type transaction struct {
 	messages    []*outgoing
+	routes      []model.SavedRoute // of the messages that the commit has routed so far
 	settlements []settlement
 	bytes       int
 }
@@ -78,8 +79,8 @@ func (c *conn) controlTransaction(r *request) error {
 	return r.err
 }
 
-// addMessage adds a message to a transaction. It checks the exchange and the permissions now, so that they cannot end
-// the commit halfway. The message's receipt is sent with the commit.
+// addMessage adds a message to a transaction. It checks the exchange and the permissions now, so that the error
+// refers to this frame. The message's receipt is sent with the commit.
 func (c *conn) addMessage(tx *transaction, m *outgoing) error {
 	known, err := c.publisher.Authorize(&m.Message)
 	if err != nil {
@@ -99,13 +100,18 @@ func (c *conn) addMessage(tx *transaction, m *outgoing) error {
 	return nil
 }
 
-// commit publishes the messages of a transaction, and applies its acknowledgments once all of them are stored. If
-// one is rejected, the connection closes, which requeues the deliveries.
+// commit routes all messages of a transaction before it stores the first one. Routing can wait or fail, and a connection
+// that closes in the meantime must not leave a part of the messages behind.
 func (c *conn) commit(tx *transaction) {
-	for len(tx.messages) > 0 {
-		m := tx.messages[0]
-		tx.messages = tx.messages[1:]
-		if c.publish(m, true); c.stage != connected {
+	if tx.routes == nil {
+		tx.routes = make([]model.SavedRoute, 0, len(tx.messages))
+	}
+	for i := len(tx.routes); i < len(tx.messages); i++ {
+		tx.routes = tx.routes[:i+1]
+		m := tx.messages[i]
+		m.Mode, m.Now, m.SaveRoute = model.Transactional, c.w.Now(), &tx.routes[i]
+		c.route(m)
+		if c.stage != connected {
 			return
 		}
 		if c.suspended() {
@@ -113,6 +119,20 @@ func (c *conn) commit(tx *transaction) {
 			return
 		}
 	}
+	c.storeTransaction(tx)
+}
+
+// storeTransaction publishes the routed messages of a transaction, and applies its acknowledgments once all of them are
+// stored. If one is rejected, the connection closes, which requeues the deliveries.
+func (c *conn) storeTransaction(tx *transaction) {
+	for i, m := range tx.messages {
+		c.prepare(m, true)
+		c.publisher.PublishSaved(&m.Message, &tx.routes[i])
+		if c.stage != connected {
+			return
+		}
+	}
+	tx.messages, tx.routes = nil, nil
 	if len(tx.settlements) == 0 {
 		return // the receipt follows the replies of the messages
 	}
