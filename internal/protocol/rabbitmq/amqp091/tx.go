@@ -18,11 +18,11 @@ const (
 
 // tx is what a transaction has gathered: nothing of it happens before its commit.
 type tx struct {
-	messages   []*txMessage
-	settles    []outcome
-	bytes      int  // of messages, as reserved
-	committing bool // messages has the rest of a commit
-	lost       bool // a queue refused a message of the commit under way
+	messages  []*txMessage
+	settles   []outcome
+	bytes     int      // of messages, as reserved
+	committer *channel // set while messages has the rest of a commit
+	lost      bool     // a queue refused a message of the commit under way
 }
 
 // txMessage is a message that has passed all checks, and waits for the commit.
@@ -113,8 +113,11 @@ func (t *tx) orphan(cs *consumer) int {
 	return n
 }
 
-// clear forgets it.
+// clear ends the transaction. If its channel closes during the commit, it first submits the remaining messages.
 func (t *tx) clear(c *conn) {
+	if t.committer != nil {
+		t.committer.finishCommit()
+	}
 	c.ReleaseTransaction(t.bytes)
 	*t = tx{}
 }
@@ -127,7 +130,7 @@ func (ch *channel) txCommit() error {
 		ch.commitSettlements()
 		return nil
 	}
-	ch.tx.committing = true
+	ch.tx.committer = ch
 	return ch.commitMessages()
 }
 
@@ -142,15 +145,15 @@ func (ch *channel) commitMessages() error {
 		}
 	}
 	if !ch.closing {
-		ch.tx.messages, ch.tx.committing = nil, false
+		ch.tx.messages, ch.tx.committer = nil, nil
 		ch.CommitBarrier(ch.commitSettlements)
 	}
 	return nil
 }
 
-// finishCommit submits the remaining messages of a commit whose client is gone, so that it does not store only a part.
+// finishCommit submits the remaining messages of an interrupted commit, so that it does not store only a part.
 func (ch *channel) finishCommit() {
-	if ch.tx.committing {
+	if ch.tx.committer != nil {
 		ch.submitMessages(ch.tx.bytes)
 	}
 }
@@ -172,8 +175,8 @@ func (ch *channel) submitMessages(size int) {
 func (ch *channel) commitMessage(m *txMessage) {
 	t := &ch.content // unused, because no other frame of the channel is handled during a commit
 	t.exchange, t.key = append(t.exchange[:0], m.exchange...), append(t.key[:0], m.key...)
-	t.props, t.body, t.mandatory = m.props, m.body, m.mandatory
-	_, _ = t.fields.Read(t.props) // they were valid when the message arrived
+	t.props, t.body, t.mandatory = m.props, m.body, m.mandatory && !ch.closing // no return may follow a close
+	_, _ = t.fields.Read(t.props)                                              // they were valid when the message arrived
 	ch.publisher.PublishSaved(ch.buildMessage(t, ch.c.w.Now()), &m.route)
 	ch.message.Record.Value = nil
 }
