@@ -39,6 +39,8 @@ type members struct {
 	producers connsIn[producerInfo] // by producer group
 	consumers connsIn[struct{}]     // by consumer group
 
+	interrupted map[string]*consumerGroup // groups that have just lost their last member
+
 	registered map[memberID]map[*Conn]*consumer // what this node's member documents should contain
 	suspended  []core.NodeID                    // other nodes, as of the last Tick
 	retrying   bool                             // restoreMembers is scheduled
@@ -88,6 +90,8 @@ type producerInfo struct {
 type consumerGroup struct {
 	clients map[string]map[core.NodeID]*consumer
 	filters map[string]*groupFilter // by topic
+
+	departed departures
 }
 
 // groupFilter is a group's newest subscription to a topic.
@@ -100,7 +104,7 @@ type groupFilter struct {
 func newMembers() members {
 	return members{groups: map[string]*consumerGroup{}, conns: map[*Conn]struct{}{},
 		byID: connsIn[struct{}]{}, producers: connsIn[producerInfo]{}, consumers: connsIn[struct{}]{},
-		registered: map[memberID]map[*Conn]*consumer{}}
+		registered: map[memberID]map[*Conn]*consumer{}, interrupted: map[string]*consumerGroup{}}
 }
 
 // memberKey escapes what clients may put into names.
@@ -139,10 +143,7 @@ func (f *Front) memberChanged(d *core.Document) string {
 		if len(g.clients[client]) > 0 {
 			return ""
 		}
-		delete(g.clients, client)
-		if len(g.clients) == 0 {
-			delete(f.members.groups, name)
-		}
+		f.memberLeft(name, g, client)
 		return name
 	}
 	m := &consumer{}
@@ -159,6 +160,7 @@ func (f *Front) memberJoined(name, client string, node core.NodeID, m *consumer)
 		g = &consumerGroup{clients: map[string]map[core.NodeID]*consumer{},
 			filters: map[string]*groupFilter{}}
 		f.members.groups[name] = g
+		delete(f.members.interrupted, name)
 	}
 	for _, s := range m.Subs {
 		if old := g.filters[s.Topic]; old == nil || old.version < s.Version {
@@ -397,6 +399,9 @@ func (c *Conn) consumerList(core.Now) {
 		return
 	}
 	ids := c.f.clients(group)
+	if len(ids) == 0 {
+		ids = c.formerClients(group)
+	}
 	if len(ids) == 0 {
 		c.FailAfterSync(wire.SystemError, "no consumer for this group, "+group)
 		return

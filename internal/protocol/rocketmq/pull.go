@@ -164,6 +164,9 @@ func (c *Conn) filtered(p *pull, topic string, own bool) bool {
 		return false
 	}
 	f, known, err := c.f.subscription(p.group, topic)
+	if g := c.interruptedGroup(p.group); !known && g != nil && g.filters[topic] != nil {
+		f, known, err = g.filters[topic].filter, true, g.filters[topic].err
+	}
 	p.filter = f
 	switch {
 	case err != nil:
