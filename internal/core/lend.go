@@ -92,7 +92,7 @@ type Outcome uint8
 const (
 	Accept  Outcome = 1 + iota // done with: it is gone
 	Return                     // give it to anyone again, in its old place; counted
-	Release                    // the same, not counted: it was never looked at
+	Release                    // the same, not counted
 	Reject                     // given up: forwarded where the queue forwards, else gone
 
 	// Requeue returns a message whose delivery did not fail. It increments Lend.Requeued, and does not count toward
@@ -101,6 +101,8 @@ const (
 	// RejectFailed is Reject for a delivery that failed, so it increments Forward.Count. Without
 	// QueueOptions.TrackReturns, it is the same as Reject.
 	RejectFailed
+	// Unsent is Release for a message that never reached the client, so it is not marked as redelivered.
+	Unsent
 )
 
 // Final reports whether a message with this outcome is never delivered again.

@@ -22,11 +22,15 @@ package core
 //	14 partial replicas of tiered streams, and canceled moves
 //	15 eligible leader replicas, recorded losses, and the cluster time
 //	16 compact state of queued messages, the expiration of producers, and remnants of deleted queues
-//	17 the cluster's default number of replicas
+//	17 the cluster's default number of replicas, and reservations of queued messages
 const ClusterVersion = 17
 
 // DefaultReplicasVersion is the cluster version from which the cluster can have a default number of replicas.
 const DefaultReplicasVersion = 17
+
+// ReservationsVersion is the cluster version from which a queue logs which messages it may deliver, instead of a ceiling,
+// and from which the outcome Unsent exists.
+const ReservationsVersion = 17
 
 // CompactStateVersion is the cluster version from which checkpoints use their compact encodings.
 const CompactStateVersion = 16

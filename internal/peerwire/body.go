@@ -349,7 +349,7 @@ func (c *coder) settle(s *core.Settle) {
 func (c *coder) verdict(v *core.Verdict) {
 	sig(c, &v.From)
 	sig(c, &v.To)
-	enum(c, &v.Outcome, core.Accept, core.RejectFailed)
+	enum(c, &v.Outcome, core.Accept, core.Unsent)
 }
 
 func (c *coder) survey(s *core.Survey) {

@@ -41,7 +41,7 @@ func (q *Queue) stateWithin(limit int) *core.QueueState {
 		}
 		out.Tracked = append(out.Tracked, t)
 	}
-	out.Delivered, out.Progress = min(s.ceiling, s.next), s.progressIn(0, out.Known-1)
+	out.Delivered, out.Progress = min(s.deliveredBelow(), s.next), s.progressIn(0, out.Known-1)
 	out.TTLRules = q.TTLRules()
 	return out
 }
@@ -216,6 +216,7 @@ func (q *Queue) Suspend() ([]Ended, []core.Entry) {
 		return nil, nil
 	}
 	l.finishBulk(q)
+	l.revokeAll(offsetMax)
 	l.mergeLost()
 	return l.ended, l.next.entries()
 }

@@ -9,6 +9,7 @@ import (
 // A checkpoint of version 4 has the sets and blocks as they are in memory:
 //
 //	byte version | uvarint next | uvarint ceiling
+//	set reserved                                      only in version 5, which is otherwise the same
 //	set live | set delayed | uvarint n { set given up } ...
 //	spans of arrival, with 0 bytes | spans with estimated sizes | uvarint guessed below
 //	{ uvarint live bytes | packed rows } ...          for each block with a live message
@@ -18,10 +19,13 @@ import (
 // A set is uvarint n and n times {uvarint words skipped | uvarint full words}. After 0 full words come the 8 bytes of one
 // word. FORMAT.md describes the packed rows.
 
-// encodeBlocks returns a checkpoint of version 4. All blocks must be packed.
+// encodeBlocks returns a checkpoint of version 4, or 5 if messages are reserved. All blocks must be packed.
 func (s *state) encodeBlocks() []byte {
-	b := s.appendHeader(make([]byte, 0, 64+s.table.packedBytes+12*(s.live.segments()+segmentsOf(s.given)+len(s.spans.list))),
-		stateVersionBlocks)
+	version := byte(stateVersionBlocks)
+	if !s.reserved.empty() {
+		version = stateVersionReserved
+	}
+	b := s.appendHeader(make([]byte, 0, 64+s.table.packedBytes+12*(s.live.segments()+segmentsOf(s.given)+len(s.spans.list))), version)
 	var delayed ranges
 	if s.delayed != nil {
 		delayed = s.delayed.ranges

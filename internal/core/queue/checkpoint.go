@@ -9,12 +9,13 @@ import (
 	"trine/internal/core"
 )
 
-// The first byte of a checkpoint. listformat.go describes versions 1 to 3, and blockformat.go version 4.
+// The first byte of a checkpoint. listformat.go describes versions 1 to 3, and blockformat.go versions 4 and 5.
 const (
 	stateVersion         = 1
 	stateVersionTracked  = 2 // from core.QueueTrackingVersion on
 	stateVersionProgress = 3 // from core.ForwardProgressVersion on
 	stateVersionBlocks   = 4 // from core.CompactStateVersion on
+	stateVersionReserved = 5 // from core.ReservationsVersion on
 )
 
 // messagesMax is the number of messages above which a range is considered corrupt, instead of allocating its blocks.
@@ -26,14 +27,17 @@ func (q *Queue) Encode() []byte { return q.state.encodeLists() }
 
 // Decode returns a follower with the facts of a checkpoint. It does not retain b.
 func Decode(b []byte, set core.QueueSettings) (*Queue, error) {
-	if len(b) == 0 || b[0] < stateVersion || b[0] > stateVersionBlocks {
+	if len(b) == 0 || b[0] < stateVersion || b[0] > stateVersionReserved {
 		return nil, fmt.Errorf("read queue checkpoint: data is truncated or has an unsupported version (length %d)", len(b))
 	}
 	q := New(set)
 	s, in := &q.state, newInput(b[1:])
 	s.next = core.Offset(in.nonNegative())
 	s.ceiling = core.Offset(in.nonNegative())
-	if b[0] == stateVersionBlocks {
+	if b[0] == stateVersionReserved {
+		in.words(&s.reserved)
+	}
+	if b[0] >= stateVersionBlocks {
 		in.blocks(s)
 	} else {
 		in.lists(s, b[0])
@@ -47,7 +51,11 @@ func Decode(b []byte, set core.QueueSettings) (*Queue, error) {
 }
 
 func (s *state) appendHeader(b []byte, version byte) []byte {
-	return binary.AppendUvarint(binary.AppendUvarint(append(b, version), uint64(s.next)), uint64(s.ceiling))
+	b = binary.AppendUvarint(append(b, version), uint64(s.next))
+	if version < stateVersionReserved {
+		return binary.AppendUvarint(b, uint64(s.deliveredBelow()))
+	}
+	return appendWords(binary.AppendUvarint(b, uint64(s.ceiling)), &s.reserved)
 }
 
 // appendTrailer writes the end of a checkpoint:

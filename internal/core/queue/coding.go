@@ -68,6 +68,14 @@ func appendRanges(b []byte, rs []core.OffsetRange) []byte {
 	return b
 }
 
+// appendRanges reads the rest of the input as ranges, and appends them to list.
+func (in *input) appendRanges(list []core.OffsetRange) []core.OffsetRange {
+	for last := core.Offset(0); in.more(); {
+		list = append(list, in.offsets(&last))
+	}
+	return list
+}
+
 // appendTracked writes each message's offset as the difference from the previous one.
 func appendTracked(b []byte, all []core.TrackedMessage) []byte {
 	last := core.Offset(0)

@@ -78,7 +78,7 @@ func (q *Queue) Attach(
 		return core.NotLeader
 	}
 	c := l.byName[id]
-	if l.locked(c, a, held) {
+	if l.locked(c, a) {
 		return core.Locked
 	}
 	if c == nil {
@@ -132,17 +132,16 @@ func (q *Queue) Has(id core.Consumer) bool {
 	return q.lead != nil && q.lead.byName[id] != nil && !q.lead.byName[id].disconnected
 }
 
-// locked says whether an attachment is refused because of others. Who stands aside
-// and holds something comes back to settle that.
-func (l *leader) locked(c *consumer, a *core.Attach, held []core.OffsetRange) bool {
-	if a.Aside && len(held) > 0 {
+// locked reports whether an attachment is refused because it or another consumer is exclusive.
+func (l *leader) locked(c *consumer, a *core.Attach) bool {
+	if a.Aside {
 		return false
 	}
 	others := l.counting
 	if c != nil && c.counted {
 		others--
 	}
-	return l.exclusive != nil && l.exclusive != c || a.Exclusive && !a.Aside && others > 0
+	return l.exclusive != nil && l.exclusive != c || a.Exclusive && others > 0
 }
 
 // count makes c a consumer in the eyes of the rules, discount one no longer.
@@ -425,6 +424,9 @@ func (q *Queue) End(why core.Kind) {
 // detach removes a consumer. Its messages go back with the given outcome.
 func (l *leader) detach(q *Queue, c *consumer, outcome core.Outcome) {
 	l.returnHeld(q, c, outcome)
+	if l.reserved != nil {
+		l.reserved.stale = true
+	}
 	l.reconnect(c)
 	l.unqueue(c)
 	delete(l.byName, c.id)

@@ -23,7 +23,7 @@ func TestExclusiveConsumersLockTheQueue(t *testing.T) {
 		"normal after exclusive":           {exclusive, normal, 2, "", core.Locked},
 		"normal with messages":             {exclusive, normal, 2, "0", core.Locked},
 		"exclusive after a get":            {aside, exclusive, 2, "", core.OK},
-		"get after exclusive":              {exclusive, aside, 2, "", core.Locked},
+		"get after exclusive":              {exclusive, aside, 2, "", core.OK},
 		"get that only settles":            {exclusive, aside, 2, "0", core.OK},
 		"a get is never exclusive":         {normal, core.Attach{Aside: true, Exclusive: true}, 2, "", core.OK},
 		"exclusive consumer attaches anew": {exclusive, exclusive, 1, "", core.OK},

@@ -227,7 +227,7 @@ func TestIdleQueueIsSmall(t *testing.T) {
 		name string
 		left bool
 		most int64
-	}{{"with a consumer", false, 2300}, {"without one", true, 700}} {
+	}{{"with a consumer", false, 2900}, {"without one", true, 880}} {
 		t.Run(c.name, func(t *testing.T) { idle(t, c.left, c.most) })
 	}
 }
@@ -242,6 +242,7 @@ func idle(t *testing.T, left bool, most int64) {
 	for i := range queues {
 		q := New(core.QueueSettings{TTLMs: -1, DeliveryLimit: -1})
 		q.Lead(core.Now{Mono: 1, Wall: 1})
+		q.SetLookahead(LookaheadAdaptive)
 		q.Attach(core.Consumer{Incarnation: 1, ID: 1}, 1, &core.Attach{Messages: -1}, nil)
 		play(t, q, &out)
 		if err := q.Apply(e); err != nil {

@@ -21,14 +21,13 @@
 //
 // Facts are the state that [Queue.Apply] changes. They are in the log and the checkpoint, and are equal on all
 // replicas: the live offsets with their priorities and timestamps, the requeue counts, the messages that were given
-// up with their reason and progress, the settlements processed for each session, and the ceiling.
+// up with their reason and progress, the settlements processed for each session, and the reservations.
 //
 // All other methods make decisions. These exist only in the leader's memory until the entry that Turn proposes is
 // committed. Followers never repeat a decision, so settings and clocks affect decisions only.
 //
-// Deliveries are not logged. Instead, the leader logs a ceiling 4,096 messages ahead, and delivers nothing at or
-// above it. After a leader change, every live message below the ceiling counts as delivered before, until Attach
-// reports which consumer has it.
+// Deliveries are not logged. Instead, the leader reserves messages before it delivers them (reservation.go). After a
+// leader change, every reserved message counts as delivered before, until Attach reports which consumer has it.
 //
 // A requeued message is ready immediately, while its new count is still being replicated. A message that was settled
 // or given up is neither ready nor delivered until that is committed. Dead-lettering begins only after the commit;

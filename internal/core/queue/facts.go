@@ -25,6 +25,8 @@ const (
 	tagTracked  = 9 // {offset, order, requeued, not before, annotations}: applied after tagReturned
 
 	tagProgress = 10 // see appendProgress: applied after tagGiven
+	tagRevoked  = 11 // no longer reserved; applied before tagReserved
+	tagReserved = 12 // may be delivered
 	tagSkip     = 128
 )
 
@@ -75,6 +77,8 @@ type contribution struct {
 type facts struct {
 	extended []extended
 	ceiling  core.Offset // 0: as it was
+	revoked  []core.OffsetRange
+	reserved []core.OffsetRange
 	returned []returned
 	tracked  []core.TrackedMessage // without annotations, a message keeps those that it has
 	delayed  []delayed
@@ -87,6 +91,7 @@ type facts struct {
 
 func (f *facts) reset() {
 	f.extended, f.ceiling = f.extended[:0], 0
+	f.revoked, f.reserved = f.revoked[:0], f.reserved[:0]
 	f.returned, f.delayed, f.given = f.returned[:0], f.delayed[:0], f.given[:0]
 	for i := range f.settled {
 		f.settled[i] = f.settled[i][:0]
@@ -105,7 +110,7 @@ func (f *facts) empty() bool {
 		}
 	}
 	return f.ceiling == 0 && len(f.extended) == 0 && len(f.returned) == 0 && len(f.delayed) == 0 && len(f.given) == 0 &&
-		len(f.tracked) == 0 && len(f.progress) == 0 && len(f.sessions) == 0 && len(f.over) == 0
+		len(f.tracked) == 0 && len(f.progress) == 0 && len(f.sessions) == 0 && len(f.over) == 0 && len(f.revoked) == 0 && len(f.reserved) == 0
 }
 
 // onlyAcks reports whether f contains acknowledged messages, and nothing else but the sequence numbers of sessions.
@@ -139,8 +144,8 @@ func weight(t *core.TrackedMessage) int { return 2 + len(t.Annotations)/8 }
 // cut takes the first n ranges out, in the order in which they are applied. What
 // sessions contributed stays with the last: it holds only with all that it settled.
 func (f *facts) cut(n int) *facts {
-	out := &facts{ceiling: f.ceiling}
-	f.ceiling = 0
+	out := &facts{ceiling: f.ceiling, revoked: f.revoked, reserved: f.reserved}
+	f.ceiling, f.revoked, f.reserved = 0, nil, nil
 	out.extended = cutFirst(&f.extended, &n)
 	out.returned = cutFirst(&f.returned, &n)
 	for n > 0 && len(f.tracked) > 0 {
@@ -210,6 +215,7 @@ func (f *facts) contribute(s core.Session, seq int64) {
 func (f *facts) then(n *facts) {
 	f.extended = append(f.extended, n.extended...)
 	f.ceiling = max(f.ceiling, n.ceiling)
+	f.revoked, f.reserved = append(f.revoked, n.revoked...), append(f.reserved, n.reserved...)
 	f.returned = append(f.returned, n.returned...)
 	f.tracked = append(f.tracked, n.tracked...)
 	f.delayed = append(f.delayed, n.delayed...)
@@ -260,6 +266,12 @@ func (f *facts) encode(b []byte) []byte {
 		b = section(b, tagCeiling, func(b []byte) []byte {
 			return binary.AppendUvarint(b, uint64(f.ceiling))
 		})
+	}
+	if len(f.revoked) > 0 {
+		b = section(b, tagRevoked, func(b []byte) []byte { return appendRanges(b, f.revoked) })
+	}
+	if len(f.reserved) > 0 {
+		b = section(b, tagReserved, func(b []byte) []byte { return appendRanges(b, f.reserved) })
 	}
 	if len(f.returned) > 0 {
 		b = section(b, tagReturned, f.encodeReturned)
@@ -392,6 +404,10 @@ func (f *facts) section(tag byte, in *input) error {
 		}
 	case tagCeiling:
 		f.ceiling = max(f.ceiling, core.Offset(in.nonNegative()))
+	case tagRevoked:
+		f.revoked = in.appendRanges(f.revoked)
+	case tagReserved:
+		f.reserved = in.appendRanges(f.reserved)
 	case tagReturned:
 		for in.more() {
 			f.returned = append(f.returned, returned{in.offsets(&last), in.int32()})
@@ -419,9 +435,7 @@ func (f *facts) section(tag byte, in *input) error {
 		if fate == 0 || fate >= fates {
 			return fmt.Errorf("read queue entry: unknown settlement outcome %d", fate)
 		}
-		for in.more() {
-			f.settled[fate] = append(f.settled[fate], in.offsets(&last))
-		}
+		f.settled[fate] = in.appendRanges(f.settled[fate])
 	case tagSessions:
 		for in.more() {
 			f.contribute(core.Session(in.Int()), in.nonNegative())

@@ -57,6 +57,18 @@ func (q *Queue) Full(messages, bytes int64) bool {
 	return limited && l.ready+l.retrying.n+messages > length || sized && l.certainBytes()+bytes > size
 }
 
+// Deliverable returns how many of the ready and the given unapplied messages the consumers have credit for, and about
+// how many bytes those have. They do not count toward a limit.
+func (q *Queue) Deliverable(unapplied, unappliedBytes int64) (messages, bytes int64) {
+	l := q.lead
+	if l == nil || l.ready+unapplied == 0 {
+		return 0, 0
+	}
+	_, credit := l.demand(q)
+	messages = min(credit, l.ready+unapplied)
+	return messages, int64(float64(l.bytes.certain()+unappliedBytes) * (float64(messages) / float64(l.ready+unapplied)))
+}
+
 // ValueBytes returns how many bytes the messages of a batch add to a queue.
 func ValueBytes(c *record.Coder, h *record.Header, batch []byte) int64 {
 	n := int64(0)
@@ -119,7 +131,7 @@ func (l *leader) purgeReady(q *Queue) int64 {
 	l.continueReturns(q)
 	n, from := l.ready+l.retrying.n, core.Offset(0)
 	if l.hold {
-		from = l.under
+		from = l.holdBelow
 	}
 	for i := range l.lanes {
 		for l.lanes[i].back.len() > 0 {

@@ -8,8 +8,8 @@ import (
 	"trine/internal/core"
 )
 
-// lendAhead is how far above what was lent the ceiling is raised: 4,096 messages.
-// It is raised again when half of that is lent.
+// lendAhead is the largest number of messages that a leader reserves at once. A ceiling is always raised by that many,
+// and again when half of them are delivered.
 const lendAhead = 4096
 
 // leader is what the leader decided and its copies do not know. Every live message
@@ -27,6 +27,10 @@ type leader struct {
 	again    ranges
 	counts   *offsetMap[int32] // returns that are not yet applied
 	purged   ranges            // purged, and not yet gone: that is on its way through the log
+
+	reserved    *reservations // or nil
+	holdBelow   core.Offset   // during a Hold, a consumer may have any message below it
+	uncommitted core.Index    // see SetCommitted; 0: all applied entries are durable
 
 	tracking
 	forwarding
@@ -96,11 +100,14 @@ type behind struct {
 // under the ceiling may be in a consumer's hands: it counts as lent before.
 func (q *Queue) Lead(now core.Now) {
 	s := &q.state
-	l := &leader{under: min(s.ceiling, s.next), ceiling: s.ceiling, usedAt: now.Mono,
+	l := &leader{ceiling: s.ceiling, usedAt: now.Mono,
 		taken: maps.Clone(s.sessions)}
+	own := s.next
 	if by := q.succession; by != nil && by.From > 0 { // this leader's own messages may have been applied already
-		l.under = min(l.under, by.From)
+		own = min(own, by.From)
 	}
+	l.under = min(s.ceiling, own)
+	l.inheritReservations(s, own)
 	q.lead, q.slept = l, 0
 	l.learn(q, now)
 	l.reviewStamps(q, now, s.next)
@@ -160,20 +167,23 @@ func (q *Queue) sleep() {
 	l, s := q.lead, &q.state
 	if s.live.empty() && len(l.consumers) == 0 && l.next.empty() && l.flight.len() == 0 && len(l.lost) == 0 &&
 		len(l.ended) == 0 && len(l.drains) == 0 && len(l.routing) == 0 && l.forwards.len() == 0 && len(l.backlogs) == 0 &&
-		!l.hold && !l.used && !l.unused && l.removeAt == 0 && q.set.IdleMs <= 0 && maps.Equal(l.taken, s.sessions) {
+		(l.reserved == nil || l.reserved.applied.len() == 0) && !l.hold && !l.used && !l.unused && l.removeAt == 0 && q.set.IdleMs <= 0 && maps.Equal(l.taken, s.sessions) {
 		q.lead, q.slept = nil, max(l.usedAt, 1)
 	}
 }
 
 // Again says of messages, which may not be applied yet, that an earlier leader may have lent them
-// before its log lost them. Later leaders find them below the ceiling.
+// before its log lost them. Later leaders find them reserved.
 func (q *Queue) Again(from, to core.Offset) {
 	l := q.leader()
 	if l == nil {
 		return
 	}
 	l.again.add(from, to)
-	if l.ceiling <= to {
+	if q.lookahead != LookaheadCeiling {
+		l.proposeReservation(core.OffsetRange{From: from, To: to})
+		l.reserved.usable.remove(from, to)
+	} else if l.ceiling <= to {
 		l.ceiling = to + 1
 		l.says().ceiling = l.ceiling
 	}

@@ -26,7 +26,7 @@ func (s *state) memory() int {
 	t := &s.table
 	n := t.packedBytes + len(t.blocks)*blockMemory + len(t.open)*rowMemory + len(s.spans.list)*spanMemory +
 		s.returns.len()*pairMemory + s.tracked.memory() + len(s.progress)*progressMemory
-	segments := s.live.segments() + segmentsOf(s.given)
+	segments := s.live.segments() + s.reserved.segments() + segmentsOf(s.given)
 	if s.delayed != nil {
 		segments += s.delayed.segments()
 	}

@@ -24,12 +24,14 @@ type Queue struct {
 	self         core.NodeID // whose clock stamps what comes while this copy leads; 0: nobody said it
 	clockChanges int32       // core.Clock.Changes when the leader last reviewed the timestamps
 	succession   *Succession // until the copy leads
+	lookahead    Lookahead
 }
 
 // state is what the entries alone made: equal on every copy, whatever its settings.
 type state struct {
 	next      core.Offset // that the next batch takes, or a later one
 	ceiling   core.Offset
+	reserved  ranges // live or future messages that may have been delivered, in addition to those below the ceiling
 	live      ranges // not settled
 	table     table
 	spans     spans
@@ -55,7 +57,7 @@ type sizedSet struct {
 // New gives the machine of an empty stream.
 func New(s core.QueueSettings) *Queue { return &Queue{set: s} }
 
-// Ceiling gives the offset above which no message was lent, as the applied entries say.
+// Ceiling returns the applied ceiling. A message at or above it is delivered only once its reservation is durable.
 func (q *Queue) Ceiling() core.Offset { return q.state.ceiling }
 
 // Apply takes a committed entry, in index order. It ignores kinds that are not a
@@ -67,7 +69,7 @@ func (q *Queue) Apply(e *core.Entry) error {
 	case core.EntryBatch:
 		return q.batch(e)
 	case core.EntryQueue:
-		return q.facts(e.Data)
+		return q.facts(e.Index, e.Data)
 	}
 	return nil
 }
@@ -218,7 +220,7 @@ func (s *state) gives(why core.ForwardReason) *ranges {
 }
 
 // facts applies an entry of the queue's own.
-func (q *Queue) facts(data []byte) error {
+func (q *Queue) facts(index core.Index, data []byte) error {
 	if q.in == nil {
 		q.in = new(facts)
 	}
@@ -235,6 +237,10 @@ func (q *Queue) facts(data []byte) error {
 		q.extend(x)
 	}
 	s.ceiling = max(s.ceiling, f.ceiling)
+	s.applyReservations(f)
+	if l := q.lead; l != nil && own && len(f.reserved) > 0 {
+		l.useReservations().applied.push(grant{index, slices.Clone(f.reserved)})
+	}
 	for _, r := range f.returned {
 		s.live.each(r.From, r.To, func(from, to core.Offset) bool {
 			for o := from; o <= to; o++ {
@@ -330,7 +336,15 @@ func (q *Queue) settle(fate Fate, from, to core.Offset) {
 	} else {
 		s.spans.trim(s.live.first())
 	}
+	if to = min(to, s.next-1); !s.reserved.empty() {
+		s.reserved.remove(from, to)
+		s.reserved.remove(0, q.Oldest()-1) // offsets that never had a message
+	}
 	if l := q.lead; l != nil {
+		if r := l.reserved; r != nil && fate != Accepted {
+			r.usable.remove(from, to)
+			r.pending.remove(from, to)
+		}
 		l.again.remove(from, to)
 		if d := l.deadlines; d != nil {
 			d.overdue.remove(from, to)
@@ -361,6 +375,7 @@ func (q *Queue) Rest() {
 	s := &q.state
 	s.spans.list = slices.Clone(s.spans.list)
 	s.live.rest()
+	s.reserved.rest()
 	s.table.rest(&s.live)
 	if !slices.ContainsFunc(s.given, func(r ranges) bool { return !r.empty() }) {
 		s.given = nil
@@ -398,6 +413,13 @@ func (q *Queue) Rest() {
 	}
 	l.unsorted.rest()
 	l.again.rest()
+	if r := l.reserved; r != nil {
+		r.pending.rest()
+		r.voided.rest()
+		if r.applied.len() == 0 {
+			r.applied = deque[grant]{}
+		}
+	}
 	l.retrying.rest()
 	l.waiting.rest()
 	q.sleep()

@@ -50,6 +50,16 @@ func (s *ranges) first() core.Offset {
 	return lowest(g.first, g.bits)
 }
 
+// end returns the offset after the highest one, or 0 if the set is empty.
+func (s *ranges) end() core.Offset {
+	if s.empty() {
+		return 0
+	}
+	list := s.chunks[len(s.chunks)-1].list
+	last := list[len(list)-1]
+	return wordStart(last.last) + core.Offset(bits.Len64(last.bits))
+}
+
 // search returns the first segment that ends at or after word w, and its place. If there is none, it returns nil and
 // the end of the last chunk.
 func (s *ranges) search(w int64) (g *segment, c, i int) {

@@ -91,10 +91,16 @@ func (l *leader) countFailure(s *state, o core.Offset) int32 {
 	return count
 }
 
-// giveBack takes back a delivered message, with the outcome Return, Requeue or Release. The message becomes ready,
+// giveBack takes back a delivered message, with an outcome that is not final. The message becomes ready,
 // waits for its retry, or is given up. With back, it goes behind the ready messages unless returns are tracked.
 func (l *leader) giveBack(q *Queue, o core.Offset, outcome core.Outcome, m *core.Modification, back bool) {
 	s, failed := &q.state, outcome == core.Return
+	if outcome == core.Unsent {
+		l.lent--
+		l.restoreReservation(s, o)
+		l.restore(q, o)
+		return
+	}
 	if outcome == core.Release || !failed && !q.set.TrackReturns {
 		l.release(q, o)
 		return

@@ -36,6 +36,7 @@ func (s *Snapshot) Reclaim(below core.Offset) core.Reclaim {
 func (s *state) clone() state {
 	c := *s
 	c.live, c.given, c.table = s.live.clone(), cloneSets(s.given), s.table.clone(&s.live)
+	c.reserved = s.reserved.clone()
 	c.bytes, c.givenBytes = s.bytes.clone(), s.givenBytes.clone()
 	if d := s.delayed; d != nil {
 		c.delayed = &sizedSet{d.clone(), d.bytes.clone()}

@@ -10,7 +10,7 @@ import (
 const lostRetry = 20 * core.Millisecond
 
 // Turn gives what follows from all that happened since the last one. It lends only
-// what is applied and lies under a ceiling that is in the log.
+// what is applied and reserved.
 func (q *Queue) Turn(now core.Now, out *Effects) {
 	out.reset()
 	l := q.lead
@@ -20,6 +20,7 @@ func (q *Queue) Turn(now core.Now, out *Effects) {
 	l.followClock(q, now)
 	disconnectAt := l.expireDisconnected(q, now)
 	l.restoreDue(q, now)
+	l.activateReservations()
 	l.reportActivity(q, out)
 	out.DroppedAnnotations, l.dropped = l.dropped, 0
 	if !l.hold { // what may be in hands is not given up
@@ -31,7 +32,7 @@ func (q *Queue) Turn(now core.Now, out *Effects) {
 	if l.blocked = l.unfinished; !l.blocked {
 		l.lendAll(q, now, out)
 	}
-	if !l.hold && !l.blocked { // what waits only for the ceiling can be lent
+	if !l.hold && !l.blocked { // what waits only for a reservation can be lent
 		l.expireUnlent(q)
 		if !l.unfinished { // messages that are about to expire must not displace others
 			l.limit(q)
@@ -58,16 +59,9 @@ func (q *Queue) Turn(now core.Now, out *Effects) {
 	out.Used, out.Unused, out.Idle = l.used, l.unused && !kept, idle && !kept
 	l.used, l.unused = false, l.unused && kept
 	l.unusedSeen = l.unused
-	more, proposeAt := false, core.Time(0)
-	switch {
-	case l.next.empty() || len(l.lost) > 0:
-	case now.Mono < l.deferUntil && l.next.onlyAcks():
-		proposeAt = l.deferUntil
-	default:
-		out.Propose, more = l.propose(out)
-	}
+	more, proposeAt := l.proposeDue(q, now, out)
 	out.WakeAt = l.wake(q, now)
-	for _, at := range []core.Time{idleAt, l.removeAt, disconnectAt, absentUntil, proposeAt} {
+	for _, at := range []core.Time{idleAt, l.removeAt, disconnectAt, absentUntil, proposeAt, l.reviewDue(&q.state)} {
 		if at > now.Mono && (out.WakeAt == 0 || at < out.WakeAt) {
 			out.WakeAt = at
 		}
@@ -78,6 +72,20 @@ func (q *Queue) Turn(now core.Now, out *Effects) {
 	if len(l.lost) > 0 && (out.WakeAt == 0 || out.WakeAt > l.redoAt) {
 		out.WakeAt = l.redoAt
 	}
+}
+
+// proposeDue sets out.Propose unless the decisions can wait. It reports whether some did not fit, or until when they wait.
+func (l *leader) proposeDue(q *Queue, now core.Now, out *Effects) (more bool, at core.Time) {
+	waits := func() bool { return l.next.empty() || now.Mono < l.deferUntil && l.next.onlyAcks() }
+	l.reserve(q, now.Mono, !waits())
+	switch {
+	case l.next.empty() || len(l.lost) > 0:
+	case waits():
+		at = l.deferUntil
+	default:
+		out.Propose, more = l.propose(out)
+	}
+	return more, at
 }
 
 // restoreDue handles the returns, delays and lost proposals that are due. It must precede the deliveries of a Turn.
@@ -158,7 +166,7 @@ func (l *leader) lendAll(q *Queue, now core.Now, out *Effects) {
 			return
 		}
 		ln, o, back := l.head(q)
-		if o >= s.ceiling || l.hold && o < l.under {
+		if l.hold && o < l.holdBelow || !l.useReservation(q, o) {
 			l.blocked = true
 			return
 		}
@@ -230,7 +238,7 @@ func (l *leader) take(s *state, lane int, o core.Offset, back bool) int64 {
 
 // raise asks for a higher ceiling in good time, where there is somebody to lend to.
 func (l *leader) raise(q *Queue) {
-	if len(l.consumers) == 0 || l.ready > 0 && !l.headSorted() {
+	if q.lookahead != LookaheadCeiling || len(l.consumers) == 0 || l.ready > 0 && !l.headSorted() {
 		return
 	}
 	base := q.state.next

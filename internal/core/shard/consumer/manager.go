@@ -145,6 +145,9 @@ func (m *Manager) Settle(settles []core.Settle) {
 		}
 		g, valid := m.group(s.Stream), core.Settle{Stream: s.Stream, Consumer: s.Consumer}
 		for _, v := range s.Verdicts {
+			if v.Outcome == core.Unsent && m.Meta.Version < core.ReservationsVersion {
+				v.Outcome = core.Release
+			}
 			if m.Meta.Version < core.QueueTrackingVersion {
 				v = untracked(v)
 			}

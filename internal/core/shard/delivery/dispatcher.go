@@ -123,6 +123,7 @@ func (d *Dispatcher) start(r *Replica, from core.Offset, leaderDied bool) {
 	r.term, t.source = t, d.cfg.Loader.Open(r.Replica, t, d.ReadMemory)
 	r.Queue.Succeeds(&queue.Succession{Self: d.Self.Node, From: from, Ahead: d.Peers.ClockAhead, LeaderDied: leaderDied})
 	r.Queue.Lead(d.Loop.Now)
+	r.Queue.SetLookahead(d.lookahead(r))
 	for _, x := range r.repeated {
 		r.Queue.Again(x.From, x.To)
 	}
@@ -265,7 +266,7 @@ func (r *Replica) BatchAppended(m *core.Enter, e *core.Entry, bytes int64) {
 	}
 }
 
-// CheckLimit implements appender.Queue. It counts the batches that are not applied yet.
+// CheckLimit implements appender.Queue. It counts the batches that are not applied yet, unless consumers can take them.
 func (r *Replica) CheckLimit(messages int32, bytes int64) *core.Error {
 	t := r.term
 	if t == nil || t.suspended && r.Writable() {
@@ -274,7 +275,12 @@ func (r *Replica) CheckLimit(messages int32, bytes int64) *core.Error {
 	for len(t.unapplied) > 0 && t.unapplied[0].index <= r.Applied {
 		t.unapplied, t.unappliedBytes = t.unapplied[1:], t.unappliedBytes-t.unapplied[0].bytes
 	}
-	if r.Queue.Full(int64(messages)+int64(r.Log.Status().LogEnd-r.Next), bytes+t.unappliedBytes) {
+	unapplied := int64(r.Log.Status().LogEnd - r.Next)
+	added, addedBytes := int64(messages)+unapplied, bytes+t.unappliedBytes
+	if !r.Queue.Full(added, addedBytes) {
+		return nil
+	}
+	if leaving, leavingBytes := r.Queue.Deliverable(unapplied, t.unappliedBytes); r.Queue.Full(added-leaving, addedBytes-leavingBytes) {
 		return r.Fail("append", core.Full, core.LimitReached)
 	}
 	return nil

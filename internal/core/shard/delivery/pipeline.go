@@ -64,6 +64,8 @@ func (d *Dispatcher) decide(r *Replica) bool {
 	r.answerPurges()
 	t, effects, now := r.term, &d.effects, r.Now()
 	r.Queue.Coming(r.Log.Tail().Next() - r.Next)
+	r.Queue.SetLookahead(d.lookahead(r))
+	r.Queue.SetCommitted(r.Committed())
 	r.Queue.DeferAcks(t.batching.deadline(now))
 	if remnant, ok := core.ParseRemnant(r.Def.Name); ok {
 		r.closeRemnant(remnant.DeletedAt)
@@ -118,6 +120,17 @@ func (d *Dispatcher) decide(r *Replica) bool {
 	return true
 }
 
+// lookahead returns how a queue must reserve its messages.
+func (d *Dispatcher) lookahead(r *Replica) queue.Lookahead {
+	switch to := r.Def.To; {
+	case d.Meta.Version < core.ReservationsVersion:
+		return queue.LookaheadCeiling
+	case r.Raft && len(to) > 0 && !slices.Contains(to, d.Self.Node): // the group replaces this leader by itself
+		return queue.LookaheadMinimal
+	}
+	return queue.LookaheadAdaptive
+}
+
 const (
 	messagesPerUnit = 4  // that a queue expires, purges or requeues for one unit of the step's budget
 	unitsMin        = 16 // that a queue may use regardless of other work, so that a few expired messages never block it
@@ -149,14 +162,15 @@ type deferred struct {
 	local  bool // some are for consumers on this node
 	remote bool // see HasRemoteConsumers
 
-	// The ceiling is an offset in the queue's stored state. After a crash, only messages below it are flagged as redelivered.
+	// The ceiling is an offset in the queue's stored state. After a crash, the messages below it are flagged as redelivered.
+	// The queue assigns other messages only when their reservation is on the disk.
 	ceiling, raised core.Offset // on the disk, and the newest one
 	raisedAt        core.Index
 }
 
 // early reports whether an item may be sent before the flush. Those for this node stay in order, and so do the others.
 func (f *deferred) early(x *item, self core.Incarnation) bool {
-	return x.Consumer.Incarnation == self && !f.local && (x.kind != deliverItem || x.Offset < f.ceiling)
+	return x.Consumer.Incarnation == self && !f.local && (x.kind != deliverItem || x.Offset < f.ceiling || x.Offset >= f.raised)
 }
 
 func (f *deferred) add(x *item, self core.Incarnation) {

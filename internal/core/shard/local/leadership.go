@@ -109,6 +109,18 @@ func (r *Replica) ProposeUrgent(entries []core.Entry) error {
 	return err
 }
 
+// PrepareHandover appends what the next leader of a queue needs to mark only delivered messages as redelivered. It must
+// precede a transfer or a seal. If final is set, the leader delivers no further new messages.
+func (r *Replica) PrepareHandover(final bool) {
+	if r.Queue == nil || !r.Ready || r.Sealing || r.Log.Yields() {
+		return
+	}
+	data := r.Queue.PrepareHandover(r.Log.Tail().Next(), final)
+	if data != nil && r.ProposeUrgent([]core.Entry{{Kind: core.EntryQueue, Data: data}}) != nil {
+		r.Queue.Lost()
+	}
+}
+
 // ExpectAck records that a producer waits for an entry. Unless it is patient, the next write is flushed without delay.
 func (r *Replica) ExpectAck(index core.Index, level core.Ack, patient bool) {
 	if r.urgent = r.urgent || !patient; level != core.AckCommit {

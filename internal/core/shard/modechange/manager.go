@@ -111,6 +111,7 @@ func (r *Replica) flushSeal() {
 }
 
 func (r *Replica) appendSeal() bool {
+	r.PrepareHandover(false)
 	e := []core.Entry{{Kind: core.EntrySeal}}
 	if r.refusedAt == r.Now() || r.Propose(e...) != nil {
 		r.refusedAt = r.Now() // the next tick tries again

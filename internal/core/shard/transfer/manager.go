@@ -142,6 +142,7 @@ func (m *Manager) transferToFirst(r *Replica, attempts int) {
 
 // yield asks the log to transfer the leadership: to any replica if to is 0, and to none if it is this one.
 func (r *Replica) yield(to core.DiskID) {
+	r.PrepareHandover(false)
 	r.Log.Yield(r.Now(), to)
 	r.Mark()
 }
@@ -270,6 +271,7 @@ func (m *Manager) begin(r *Replica) (waits bool) {
 	case r.Raft:
 		r.yield(to)
 	default:
+		r.PrepareHandover(false)
 		r.SetTransfer(&local.Transfer{To: to, Deadline: r.Now() + catchUpTimeout})
 		return true
 	}

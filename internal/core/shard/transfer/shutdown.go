@@ -40,13 +40,15 @@ func (m *Manager) alone() bool { return !slices.ContainsFunc(m.Peers.All, (*peer
 func (m *Manager) Shutdown(done func()) {
 	m.Loop.Info("transferring leadership before shutdown")
 	m.shutdown = &shutdown{done: done, startedAt: m.Loop.Now.Mono, proposed: m.alone(), committed: m.alone()}
-	if m.alone() {
-		return
-	}
+	alone := m.alone()
 	m.replicas.Walk(local.Task{Name: "shutdown"}, func(r *Replica) {
-		m.track(r)
-		if r.movesByCommand() {
+		if !alone {
+			m.track(r)
+		}
+		if !alone && r.movesByCommand() {
 			r.yield(0)
+		} else if !m.movesByRaft(r) {
+			r.PrepareHandover(true)
 		}
 	}, func() { m.shutdown.listed = true })
 	m.Loop.After(drainTimeout, func() {})
@@ -68,7 +70,7 @@ func (m *Manager) CheckShutdown() {
 		})
 	}
 	switch remaining := m.remainingGroups(); {
-	case elapsed < shutdownTimeout && (!s.committed || len(remaining) > 0):
+	case elapsed < shutdownTimeout && (!s.committed || !s.listed || len(remaining) > 0):
 		return
 	case !s.committed:
 		m.Loop.Warn("timed out transferring leadership; the cluster metadata could not be updated")

@@ -44,11 +44,12 @@ type channel struct {
 	notices     []string             // tags of those that ended, and whose client is to be told
 	order       []*consumer          // the same, as they came
 	getters     map[getterKey]*consumer
-	prefetch    int       // of consumers to come; 0: no limit
-	shared      int       // of all consumers together; 0: no limit
-	outstanding int       // delivered to consumers and not settled, where shared limits
-	keeps       bool      // a consumer has messages that were kept back
-	reply       *consumer // of direct reply-to
+	prefetch    int         // of consumers to come; 0: no limit
+	shared      int         // of all consumers together; 0: no limit
+	outstanding int         // delivered to consumers and not settled, where shared limits
+	keeps       bool        // a consumer has messages that were kept back
+	throttled   []*consumer // by the shared limit
+	reply       *consumer   // of direct reply-to
 }
 
 // channelFrame takes a frame of a channel other than 0.
@@ -362,7 +363,8 @@ func (ch *channel) discard() {
 	c.coming -= ch.content.lacks()
 	c.spare -= ch.content.spare()
 	c.partial -= ch.content.drop()
-	ch.unacked = Deliveries[consumer]{}
+	ch.saveDeliveryOrders()
+	ch.unacked, ch.throttled = Deliveries[consumer]{}, nil
 	ch.tx.clear(c)
 }
 

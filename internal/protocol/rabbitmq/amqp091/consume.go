@@ -23,11 +23,15 @@ type consumer struct {
 	tag               string
 	noAck, rationed   bool // rationed: the channel's shared limit decides when what is delivered is accepted
 	attached, stopped bool
+	throttled         bool              // the shared limit has reduced its window
+	reordered         bool              // it may hold messages that were not delivered in the order of their offsets
+	savedOrder        []core.Offset     // see saveDeliveryOrders
+	lastOffset        core.Offset       // of the last delivery
 	window            int32             // messages that it may hold
 	prefetch          int               // its own limit; 0: none
 	ownTimeout        core.Time         // from x-consumer-timeout; 0 if the queue's applies
 	held              int               // delivered or waiting, not settled
-	waiting           []core.Lend       // before consume-ok, or above the channel's shared limit
+	waiting           []core.Lend       // before consume-ok, or above the channel's shared limit if it cannot return them
 	getting           func(then func()) // resumes the channel during a basic.get
 }
 
@@ -54,9 +58,8 @@ func (ch *channel) qos(m *wire.BasicQos) error {
 	} else {
 		ch.shared = int(m.PrefetchCount)
 		for _, cs := range ch.order {
-			if w := windowOf(cs.prefetch, ch.shared); w != cs.window && cs.holds() && !cs.readsStream() {
-				cs.AddCredit(w-cs.window, false)
-				cs.window = w
+			if cs.holds() && !cs.readsStream() && !cs.throttled {
+				cs.setWindow(windowOf(cs.prefetch, ch.shared))
 			}
 		}
 		ch.deliverWaiting()
@@ -80,7 +83,10 @@ func (ch *channel) consume(m *wire.BasicConsume) error {
 			return ch.consumeStream(m, q)
 		}
 		if m.Exclusive && q.Arguments.Bool("x-single-active-consumer") {
-			return declare.InExclusiveUse(q)
+			if q.Kind != topology.Quorum {
+				return declare.InExclusiveUse(q)
+			}
+			m.Exclusive = false // as in RabbitMQ
 		}
 		if q.Kind == topology.Quorum && ch.shared > 0 {
 			return wire.Errorf(wire.NotImplemented, "queue '%s' in vhost '%s' does not support global qos",
@@ -126,6 +132,9 @@ func (ch *channel) attach(m *wire.BasicConsume, q *model.Queue) *consumer {
 	if cs.holds() {
 		options.RequeueBuffered = cs.releaseWaiting
 	}
+	if q.Kind == topology.Quorum {
+		options.DeliveryOrder = cs.deliveryOrder
+	}
 	cs.Consumer = ch.Consume(q, options, func(err error) {
 		if err != nil {
 			ch.drop(cs)
@@ -170,18 +179,15 @@ func (cs *consumer) receive(l *core.Lend) {
 	if !cs.attached || ch.full() || len(cs.waiting) > 0 {
 		cs.waiting = append(cs.waiting, *l)
 		ch.keeps = true
+		cs.throttle()
 		return
 	}
 	ch.deliver(cs, l)
 }
 
-// full says whether the client holds as many messages as the channel's shared limit allows. Then
-// none of its consumers gets another one, whether it acknowledges or not.
-func (ch *channel) full() bool { return ch.shared > 0 && ch.outstanding >= ch.shared }
-
 // deliverWaiting delivers what was kept back, as far as the shared limit lets it.
 func (ch *channel) deliverWaiting() {
-	ch.ResumeConsumers()
+	defer ch.resumeThrottled()
 	if !ch.keeps { // there may be thousands of consumers, and this is asked with each settlement
 		return
 	}
@@ -194,7 +200,8 @@ func (ch *channel) deliverWaiting() {
 			}
 			if ch.full() {
 				ch.keeps = true
-				return
+				cs.throttle()
+				break
 			}
 			l := cs.waiting[0]
 			cs.waiting[0] = core.Lend{}
@@ -212,6 +219,7 @@ func (ch *channel) deliver(cs *consumer, l *core.Lend) {
 	if !cs.noAck {
 		ch.handOut(delivery{Tag: ch.lastTag, By: cs, Offset: l.Offset, Counted: true})
 		ch.outstanding++
+		cs.reordered, cs.lastOffset = cs.held > 1 && (cs.reordered || l.Offset < cs.lastOffset), l.Offset
 	} else if cs.rationed {
 		cs.held--
 	}
@@ -221,6 +229,28 @@ func (ch *channel) deliver(cs *consumer, l *core.Lend) {
 	cs.Delivered(l)
 	if cs.noAck {
 		cs.AcceptWhenWritten(l.Offset)
+	}
+}
+
+// deliveryOrder implements model.ConsumerOptions.DeliveryOrder.
+func (cs *consumer) deliveryOrder() (offsets []core.Offset) {
+	if !cs.reordered || cs.savedOrder != nil {
+		return cs.savedOrder
+	}
+	for d := range cs.ch.unacked.Pending {
+		if d.By == cs {
+			offsets = append(offsets, d.Offset)
+		}
+	}
+	return offsets
+}
+
+// saveDeliveryOrders keeps the results of deliveryOrder for a channel that is about to forget its deliveries.
+func (ch *channel) saveDeliveryOrders() {
+	for d := range ch.unacked.Pending {
+		if cs := d.By; cs.reordered {
+			cs.savedOrder = append(cs.savedOrder, d.Offset)
+		}
 	}
 }
 

@@ -52,10 +52,10 @@ func (cs *Consumer) receive(l *core.Lend) {
 	}
 }
 
-// Requeue replaces Delivered for a message of OnMessage that returns to its queue. It is not a failed delivery.
+// Requeue replaces Delivered for a message of OnMessage that returns to its queue. It does not count as a delivery.
 func (cs *Consumer) Requeue(l *core.Lend) {
 	cs.Skipped(l)
-	cs.Settle(l.Offset, core.Release)
+	cs.Settle(l.Offset, core.Unsent)
 }
 
 // hasLargeBuffer reports whether the buffered messages need a reservation and can be requeued.
@@ -95,6 +95,14 @@ func (c *Client) checkBuffers(now core.Time) core.Time {
 		}
 	}
 	return c.bufferCheckAt
+}
+
+// ReturnBuffered requeues the buffered messages, so that other consumers can have them. No more arrive until
+// Channel.ResumeConsumers. It requires ConsumerOptions.RequeueBuffered.
+func (cs *Consumer) ReturnBuffered() {
+	if cs.buffer.phase == bufferOpen {
+		cs.closeBuffer()
+	}
 }
 
 // closeBuffer withdraws the consumer's credit and requeues its buffered messages. bufferDrained follows.

@@ -281,7 +281,7 @@ func (cmd command) word(i int) string {
 func (cmd command) has(flag string) bool { return slices.Contains(cmd.words[1:], flag) }
 
 var outcomeNames = []string{core.Accept: "ack", core.Return: "return", core.Release: "release", core.Reject: "reject",
-	core.Requeue: "requeue"}
+	core.Requeue: "requeue", core.Unsent: "unsent"}
 
 // exec starts a command. Its first word selects the operation, and flags can follow the operands.
 func (c *conn) exec(cmd command) {

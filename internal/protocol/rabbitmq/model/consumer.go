@@ -33,9 +33,12 @@ type ConsumerOptions struct {
 	// RequeueBuffered must call Requeue for each message of OnMessage that waits for the client. No more arrive until
 	// Channel.ResumeConsumers. It is optional. It requires Attach.Renew with limited credit, and excludes OnDrained.
 	RequeueBuffered func()
-	// Unacknowledged returns the messages that the client was sent and has not acknowledged. If it is set, Detach counts
-	// a failed delivery only for these, and not for those that were read ahead or were still in transit.
+	// Unacknowledged returns the messages that the client was sent and has not acknowledged, in that order. If it is set,
+	// Detach counts a failed delivery only for these, and not for those that were read ahead or were still in transit.
 	Unacknowledged func() []core.Offset
+	// DeliveryOrder returns the same in the order of delivery, or nil if that is the order of the offsets. A quorum queue
+	// delivers them in that order again after Detach. It is optional.
+	DeliveryOrder func() []core.Offset
 	// OnDrained follows the last message after AddCredit with drain. The remaining credit is then zero.
 	OnDrained func(ready int64)
 	// OnActive reports whether the consumer is the single active one. It is optional, and not used for streams.
@@ -265,22 +268,24 @@ func (cs *Consumer) detach(graceful bool, done func()) {
 	// A consumer that also has unacknowledged messages cannot wait, or its successor would receive them out of order.
 	cs.acceptUnwritten()
 	graceful = graceful || cs.opts.NoAck
-	if !graceful && cs.opts.Unacknowledged != nil && cs.channel.client.broker.core.Cluster().Version() >= core.QueueTrackingVersion {
-		cs.returnUnacknowledged()
+	switch {
+	case graceful || cs.channel.client.broker.core.Cluster().Version() < core.QueueTrackingVersion:
+	case cs.opts.Unacknowledged != nil:
+		cs.returnAll(cs.opts.Unacknowledged())
 		graceful = true
+	case cs.opts.DeliveryOrder != nil:
+		cs.returnAll(cs.opts.DeliveryOrder())
 	}
 	cs.detachFromQueue(graceful, finish)
 }
 
-// returnUnacknowledged requeues the messages that the client was sent, as failed deliveries.
-func (cs *Consumer) returnUnacknowledged() {
-	offsets := cs.opts.Unacknowledged()
+// returnAll requeues messages that the client was sent, as failed deliveries.
+func (cs *Consumer) returnAll(offsets []core.Offset) {
 	if len(offsets) == 0 {
 		return
 	}
 	// The queue must not send them to this consumer again. Stop would let the next consumer start before they are back.
 	cs.credit(core.Credit{Bytes: -unlimitedBytes})
-	slices.Sort(offsets)
 	for _, offset := range offsets {
 		cs.Settle(offset, core.Return)
 	}
@@ -373,7 +378,7 @@ func (h *holder) Lent(lends []core.Lend) {
 		switch {
 		case cs == nil || cs.detached && !cs.stopped: // the queue requeues the message
 		case cs.stopped:
-			cs.Settle(l.Offset, core.Release)
+			cs.Settle(l.Offset, core.Unsent)
 		default:
 			cs.receive(l)
 		}

@@ -23,7 +23,7 @@ func TestConsumerReceivesWhatItsCreditAllows(t *testing.T) {
 		c.call(func() { cs.Drain(0, false); cs.Drain(0, true) }, "drained 2", "drained 2")
 		f.called("credit", "Drain:true", fmt.Sprintf("Bytes:%d Drain:true", WindowBytes+3))
 		c.call(func() { cs.AddCredit(1, false); cs.Stop(1) })
-		f.called("settle", "release 3-3") // it was in transit
+		f.called("settle", "unsent 3-3") // it was in transit
 		c.script("inspect q", "q: 2 ready, 0 consumers", "ack 0; detach", "finished", "detach", "finished", "inspect q", "q: 4 ready*")
 		f.called("detach", "failed")
 		f.equal("detached", cs.Detached(), true)
@@ -97,7 +97,8 @@ func TestOnlyDeliveredMessagesCountAsFailedAfterDetach(t *testing.T) {
 		{core.ClusterVersion, nil, true, "[ok a b c]"},
 		{core.ClusterVersion, []core.Offset{}, false, "[ok a b c]"},
 		{core.ClusterVersion, []core.Offset{1, 0}, true, "[ok a b c]"},
-		{core.QueueTrackingVersion, []core.Offset{1, 0}, false, "[ok a+ b+ c]"},
+		{core.QueueTrackingVersion, []core.Offset{0, 1}, false, "[ok a+ b+ c]"},
+		{core.QueueTrackingVersion, []core.Offset{1, 0}, false, "[ok b+ a+ c]"},
 		{core.QueueTrackingVersion - 1, []core.Offset{1, 0}, false, "[ok a+ b+ c+]"},
 	} {
 		run(t, func(f *fixture, c *conn) {

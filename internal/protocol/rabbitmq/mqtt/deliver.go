@@ -113,6 +113,7 @@ func (o *outbound) unacknowledged(consumer *model.Consumer) (offsets []core.Offs
 			offsets = append(offsets, f.offset)
 		}
 	}
+	slices.Sort(offsets)
 	return offsets
 }
 

@@ -1,0 +1,71 @@
+package sim
+
+import (
+	"fmt"
+	"testing"
+
+	"trine/internal/core"
+	"trine/internal/core/shard"
+)
+
+func TestOnlyACrashMarksFirstDeliveriesAsRedelivered(t *testing.T) {
+	t.Parallel()
+	const backlog, prefetch = 200, 10
+	restart := func(orderly bool) func(*testing.T, *World) {
+		return func(t *testing.T, w *World) {
+			stopped := !orderly
+			if orderly {
+				w.Nodes[0].Ask(&shard.Ask{Stop: true, Done: func(error) { stopped = true }})
+			}
+			w.Until(5*core.Second, func() bool { return stopped })
+			w.Run(100 * core.Millisecond) // a stopping node flushes its disk
+			w.Nodes[0].Kill("test")
+			if err := w.Nodes[0].Start(); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	move := func(to ...core.NodeID) func(*testing.T, *World) {
+		return func(_ *testing.T, w *World) { w.Nodes[0].Ask(&shard.Ask{Name: "q", Move: to, Done: func(error) {}}) }
+	}
+	alter := func(_ *testing.T, w *World) {
+		other := core.Majority(3)
+		if w.Nodes[0].Streams["q"].Policy.Raft() {
+			other = core.InSync(3, 2, core.FlushEach)
+		}
+		w.Nodes[0].Ask(&shard.Ask{Name: "q", Alter: &core.Alteration{Policy: &other}, StreamDone: func(*core.Stream, error) {}})
+	}
+	for _, policy := range []core.Policy{core.Single(core.FlushEach), core.Majority(1), core.Majority(2), core.Majority(3), core.Mirror(3, core.FlushEach)} {
+		for name, event := range map[string]struct {
+			cause   func(*testing.T, *World)
+			allowed int
+		}{
+			"stop":  {restart(true), 0},
+			"move":  {move([]core.NodeID{2, 3, 1}[:policy.Copies]...), 0},
+			"mode":  {alter, 0},
+			"crash": {restart(false), prefetch},
+		} {
+			t.Run(fmt.Sprint(policy, name), func(t *testing.T) {
+				w, st := withQueue(t, policy, []core.NodeID{1, 2, 3}[:policy.Copies]...)
+				for i := range backlog {
+					publish(w.Nodes[0], st, fmt.Sprint(i))
+				}
+				w.Run(core.Second)
+				busy := attach(t, w, w.Nodes[2], st, 1, prefetch, false)
+				w.Run(200 * core.Millisecond)
+				epoch := w.Nodes[2].Streams["q"].Epoch
+				event.cause(t, w)
+				w.Run(10 * core.Second)
+				if w.Nodes[2].Streams["q"].Epoch == epoch {
+					t.Fatal("the queue has the same leadership as before")
+				}
+				other := attach(t, w, w.Nodes[2], st, 2, prefetch, true)
+				w.Until(10*core.Second, func() bool { return len(other.got) == backlog-prefetch })
+				if len(busy.got) != prefetch || len(other.got) != backlog-prefetch || other.again > event.allowed {
+					t.Errorf("the consumers received %d and %d messages, and %d were marked; expected %d, %d and at most %d",
+						len(busy.got), len(other.got), other.again, prefetch, backlog-prefetch, event.allowed)
+				}
+			})
+		}
+	}
+}
