@@ -20,7 +20,12 @@ const previousRelease = "f54d9318"
 // CompareWithPeer compares one node with the real broker on 127.0.0.1, which [StartPeer] starts.
 func (s *Subject) CompareWithPeer(t *testing.T, seeds int) {
 	reference := Broker{Hosts: []string{"127.0.0.1"}, Peer: true}
-	r := &runner{subject: s, kind: Peer, reference: reference, trine: s.startNode(t, trineHost, "")}
+	r := &runner{subject: s, kind: Peer, reference: reference}
+	if s.Clustered {
+		r.trine = Broker{Hosts: s.startCluster(t).Hosts}
+	} else {
+		r.trine = s.startNode(t, trineHost, "")
+	}
 	r.compare(t, seeds)
 }
 

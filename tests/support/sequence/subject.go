@@ -31,6 +31,7 @@ type Subject struct {
 	Flags     []string // additional flags of Trine's nodes
 	Listeners []string // listeners that are off by default, such as "mqtt"
 	Parallel  int      // the number of scripts that run at once; the default is 25
+	Clustered bool     // compare three nodes with the real broker, instead of one
 
 	// ChangeMode replaces the default fault "mode", which changes all logs whose names contain a session's prefix.
 	ChangeMode func(*testing.T, *nodes.Cluster)
