@@ -17,6 +17,9 @@ import (
 // previousRelease is the commit that CompareWithRelease builds.
 const previousRelease = "f54d9318"
 
+// transcriptsMax is the number of differences whose whole transcript is printed.
+const transcriptsMax = 10
+
 // CompareWithPeer compares one node with the real broker on 127.0.0.1, which [StartPeer] starts.
 func (s *Subject) CompareWithPeer(t *testing.T, seeds int) {
 	reference := Broker{Hosts: []string{"127.0.0.1"}, Peer: true}
@@ -112,6 +115,8 @@ func (r *runner) compare(t *testing.T, sample int) {
 		case o.verdict != differed:
 		case verdicts[differed] <= shrinks:
 			t.Errorf("the brokers differ:\n%s", r.shrink(o).describe(scripts[i].name))
+		case verdicts[differed] <= transcriptsMax:
+			t.Errorf("the brokers differ:\n%s", o.describe(scripts[i].name))
 		default:
 			t.Errorf("the brokers differ at step %d:\n%s", len(o.transcript), o.lastStep().describe(scripts[i].name))
 		}
