@@ -103,7 +103,7 @@ func (q *Queue) Lead(now core.Now) {
 	l := &leader{ceiling: s.ceiling, usedAt: now.Mono,
 		taken: maps.Clone(s.sessions)}
 	own := s.next
-	if by := q.succession; by != nil && by.From > 0 { // this leader's own messages may have been applied already
+	if by := q.succession; by != nil { // this leader's own messages may have been applied already
 		own = min(own, by.From)
 	}
 	l.under = min(s.ceiling, own)

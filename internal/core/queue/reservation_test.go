@@ -69,9 +69,14 @@ func TestEmptyQueueNeedsNoEntryForAHandover(t *testing.T) {
 	d := reservingDriver(t, 0, 10)
 	d.advance(0)
 	equal(t, "entry", d.PrepareHandover(d.Next(), false), []byte(nil))
-	d.failOver(&Succession{From: d.Next()})
-	d.add(3)
-	equal(t, "marked after the successor has crashed", d.markedAfterCrash(), "0-2")
+	d.Follow()
+	d.add(3) // the next leader has applied its own messages when it becomes ready
+	d.Succeeds(&Succession{From: 0})
+	d.Lead(d.now)
+	d.consume(2, 5)
+	if first := d.delivers(0, "0-2")[0]; first.Again {
+		t.Error("the first message of the queue is marked as redelivered")
+	}
 }
 
 func TestFastConsumerDoesNotWaitForEachReservation(t *testing.T) {
