@@ -48,6 +48,8 @@ var (
 type Target struct {
 	Stream *core.Stream
 	Record core.Record
+	// Rejected is called if the target refuses a message that is not retried. It is optional.
+	Rejected func(error)
 }
 
 // Forwarder writes messages to their targets. It is safe for concurrent use.
@@ -85,6 +87,7 @@ type attempt struct {
 
 // write is the part of an attempt for one target.
 type write struct {
+	onRejection   func(error) // or nil
 	attempt       *attempt
 	key           writeKey
 	target        *core.Stream
@@ -108,7 +111,7 @@ func (f *Forwarder) Send(fw *core.Forward, targets []Target, done func(error)) {
 	a := &attempt{f: f, source: fw.Stream, progress: fw.Progress, writes: make([]write, 0, len(targets)), done: done}
 	for _, t := range targets {
 		if fw.Progress == "" || !strings.Contains(fw.Progress, fingerprint(t.Stream)) {
-			a.writes = append(a.writes, write{attempt: a, target: t.Stream, record: [1]core.Record{t.Record},
+			a.writes = append(a.writes, write{attempt: a, target: t.Stream, onRejection: t.Rejected, record: [1]core.Record{t.Record},
 				key: writeKey{fw.Stream.ID, t.Stream.ID, fw.Offset, fw.Record.Stamp}})
 		}
 	}
@@ -247,7 +250,11 @@ func (a *attempt) finish() {
 			progress = append(progress, fingerprint(w.target)...)
 		case atMostOnce && rejected(w.err):
 			progress, rejection = append(progress, fingerprint(w.target)...), w.err
-			a.f.warn("target rejected a message that is forwarded at most once; dropping it", a.source, w.target.Name, w.err)
+			if w.onRejection != nil {
+				w.onRejection(w.err)
+			} else {
+				a.f.warn("target rejected a message that is forwarded at most once; dropping it", a.source, w.target.Name, w.err)
+			}
 		default:
 			result.Blocked, result.Err = append(result.Blocked, w.obstacle()), w.err
 			if w.err != errBacklog {

@@ -247,6 +247,7 @@ func (cs *consumer) deliveryOrder() (offsets []core.Offset) {
 
 // saveDeliveryOrders keeps the results of deliveryOrder for a channel that is about to forget its deliveries.
 func (ch *channel) saveDeliveryOrders() {
+	ch.unacked.Restore(ch.tx.deliveries())
 	for d := range ch.unacked.Pending {
 		if cs := d.By; cs.reordered {
 			cs.savedOrder = append(cs.savedOrder, d.Offset)

@@ -204,13 +204,18 @@ func (ch *channel) txRollback() error {
 	if ch.mode != model.Transactional {
 		return wire.Errorf(wire.PreconditionFailed, "channel is not transactional")
 	}
-	back := make([]delivery, len(ch.tx.settles))
-	for i, s := range ch.tx.settles {
-		back[i] = s.delivery
-	}
-	ch.unacked.Restore(back)
+	ch.unacked.Restore(ch.tx.deliveries())
 	ch.tx.clear(ch.c)
 	ch.c.lookAtAcks()
 	ch.c.send(ch.id, &wire.TxRollbackOk{})
 	return nil
+}
+
+// deliveries returns the deliveries that the transaction would settle.
+func (t *tx) deliveries() []delivery {
+	all := make([]delivery, len(t.settles))
+	for i, s := range t.settles {
+		all[i] = s.delivery
+	}
+	return all
 }

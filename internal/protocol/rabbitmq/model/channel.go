@@ -109,6 +109,9 @@ func (ch *Channel) Close(done func()) {
 		for _, p := range publishers {
 			p.Close()
 		}
+		for i := 1; i < len(consumers); i++ { // they must not receive what the earlier ones leave behind
+			consumers[i].withdrawCredit()
+		}
 		for _, cs := range consumers {
 			cs.Detach(pending.add())
 		}

@@ -163,6 +163,13 @@ func (cs *Consumer) credit(credit core.Credit) {
 	cs.channel.client.broker.core.Queue().Credit(credit)
 }
 
+// withdrawCredit ends the deliveries to a consumer that is about to detach.
+func (cs *Consumer) withdrawCredit() {
+	if !cs.subscribed {
+		cs.credit(core.Credit{Bytes: -unlimitedBytes})
+	}
+}
+
 // SetPaused stops or resumes deliveries. The consumer keeps its credit and its messages.
 func (cs *Consumer) SetPaused(paused bool) { cs.credit(core.Credit{Pause: paused, Resume: !paused}) }
 
@@ -285,7 +292,7 @@ func (cs *Consumer) returnAll(offsets []core.Offset) {
 		return
 	}
 	// The queue must not send them to this consumer again. Stop would let the next consumer start before they are back.
-	cs.credit(core.Credit{Bytes: -unlimitedBytes})
+	cs.withdrawCredit()
 	for _, offset := range offsets {
 		cs.Settle(offset, core.Return)
 	}
@@ -296,7 +303,7 @@ func (cs *Consumer) returnAll(offsets []core.Offset) {
 func (cs *Consumer) DetachAfterDelivery(last, done func()) {
 	c := cs.channel.client
 	c.Flush()
-	cs.credit(core.Credit{Bytes: -unlimitedBytes})
+	cs.withdrawCredit()
 	// No consumer has the ID 0, so this call only waits for the queue's event loop.
 	c.broker.core.Queue().Detach(cs.Queue.Stream.ID, 0, func(error) {
 		c.locked(func() {

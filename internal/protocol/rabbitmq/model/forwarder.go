@@ -91,7 +91,7 @@ func (f *forwarder) routeDeadLetter(fw *core.Forward, draw uint64) (targets []fo
 	r := d.Record(&fw.Record, target.Exchange)
 	for _, q := range to.Queues {
 		if !d.Cycles(q.Name) {
-			targets = append(targets, targetOf(q, r, now))
+			targets = append(targets, f.deadLetterTarget(q, r, now))
 		}
 	}
 	for _, q := range to.Stores {
@@ -101,6 +101,18 @@ func (f *forwarder) routeDeadLetter(fw *core.Forward, draw uint64) (targets []fo
 		targets = append(targets, targetOf(q, r, now))
 	}
 	return targets, !to.Missing
+}
+
+// deadLetterTarget is like targetOf, but lets a full queue with reject-publish-dlx pass the dead letter on.
+func (f *forwarder) deadLetterTarget(q *Queue, r core.Record, now core.Stamp) forward.Target {
+	t := targetOf(q, r, now)
+	if !q.Refuses() {
+		return t
+	}
+	if next, ok := f.view.DeadLetter(q.Stream); ok && next.Refused {
+		t.Rejected = func(err error) { f.deadLetterOverflow(q, r, err) }
+	}
+	return t
 }
 
 // deadLetterOverflow dead-letters a message that a queue with reject-publish-dlx has refused. The message was not
@@ -169,7 +181,7 @@ func (f *forwarder) publishOnce(targets []forward.Target, done func(error)) {
 		done(nil)
 		return
 	}
-	o := &fanout{forwarder: f, done: done, left: len(targets)}
+	o := &fanout{forwarder: f, targets: targets, done: done, left: len(targets)}
 	for i, t := range targets {
 		o.appends = append(o.appends, core.Append{Stream: t.Stream.ID, Ack: core.AckCommit, Records: []core.Record{t.Record},
 			To: o, Token: uint64(i)})
@@ -181,6 +193,7 @@ func (f *forwarder) publishOnce(targets []forward.Target, done func(error)) {
 type fanout struct {
 	forwarder *forwarder
 	done      func(error)
+	targets   []forward.Target
 	appends   []core.Append
 
 	mu   sync.Mutex // results may come from several event loops
@@ -192,6 +205,8 @@ type fanout struct {
 func (o *fanout) Appended(token uint64, _ core.Appended, err error) {
 	if a := &o.appends[token]; err == nil {
 		o.forwarder.countStored(a.Stream, a.Records)
+	} else if rejected := o.targets[token].Rejected; rejected != nil {
+		rejected(err)
 	}
 	o.mu.Lock()
 	if err != nil && core.KindOf(err) != core.NotExist && !atLengthLimit(err) {
