@@ -1,0 +1,127 @@
+//go:build full
+
+package amqp091
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"trine/tests/support/sequence"
+)
+
+const (
+	compatibility = "docs/rabbitmq/COMPATIBILITY.md"
+	always        = sequence.Peer | sequence.Faults | sequence.Release
+)
+
+var (
+	countOfDeadLetter = regexp.MustCompile(`( redelivered| count=\d+)+( death=)`)
+	consumerName      = regexp.MustCompile(`/[a-z]+\d+(-auto)? `)
+	redelivered       = regexp.MustCompile(` redelivered`)
+	deliveryCount     = regexp.MustCompile(` count=\d+`)
+	limitOrExpiry     = regexp.MustCompile(`:(maxlen|expired):`)
+)
+
+// rules lists the harmless differences first, so that a script continues if it can.
+var rules = []sequence.Rule{
+	{Name: "count-of-dead-letter", In: sequence.Peer, Harmless: true, Page: compatibility, Quote: "A dead letter starts without `x-delivery-count`",
+		Matches: func(t sequence.Transcript) bool {
+			return containsLine(t.Last().Want, " count=", " death=") && equalExcept(t.Last(), countOfDeadLetter, "$2")
+		}},
+	{Name: "reason-of-dead-letter", In: sequence.Peer, Harmless: true, Page: compatibility, Quote: "can have either reason in `x-death`",
+		Matches: func(t sequence.Transcript) bool {
+			return (containsLine(t.Commands(), "message-ttl=0") || containsLine(t.Commands(), "expiration=0")) && equalExcept(t.Last(), limitOrExpiry, "")
+		}},
+	{Name: "redelivered-after-a-crash", In: sequence.Faults, Harmless: true, Page: compatibility, Quote: "After a crash, `redelivered` can be set",
+		Matches: func(t sequence.Transcript) bool {
+			missing, _ := t.Last().Differences()
+			return t.Fault() == "kill" && !containsLine(missing, "redelivered") && equalExcept(t.Last(), redelivered, "")
+		}},
+	{Name: "converted-queue", In: sequence.Faults, Harmless: true, Page: compatibility, Quote: "convert a classic queue to a quorum queue while it is in use",
+		Matches: func(t sequence.Transcript) bool {
+			return t.Fault() == "mode" && t[0].Command == "mirror" && equalExcept(t.Last(), deliveryCount, "")
+		}},
+
+	{Name: "turns-of-consumers", In: always, Page: compatibility, Quote: "they may take turns in another order",
+		Matches: func(t sequence.Transcript) bool {
+			missing, _ := t.Last().Differences()
+			want, got := replace(t.Last().Want, consumerName, "/ "), replace(t.Last().Got, consumerName, "/ ")
+			return len(missing) > 0 && slices.Equal(slices.Sorted(slices.Values(want)), slices.Sorted(slices.Values(got)))
+		}},
+	{Name: "turns-of-queues", In: always, Page: compatibility, Quote: "So may the queues of a channel with a global prefetch.",
+		Matches: func(t sequence.Transcript) bool {
+			return slices.ContainsFunc([]string{"a", "b", "t"}, func(channel string) bool {
+				served := slices.Concat(queuesOf(t.Last().Want, "/"+channel), queuesOf(t.Last().Got, "/"+channel))
+				return containsLine(t.Commands(), "qos "+channel, "global=true") && len(slices.Compact(slices.Sorted(slices.Values(served)))) > 1
+			})
+		}},
+	{Name: "exclusive-quorum-consumer", In: sequence.Peer, Page: compatibility, Quote: "Quorum queues enforce exclusive consumers",
+		Matches: func(t sequence.Transcript) bool {
+			c := sequence.Parse(t.Last().Command)
+			_, extra := t.Last().Differences()
+			return c.Verb == "consume" && configured(t, c.Args[1], "type=quorum") && !configured(t, c.Args[1], "single-active-consumer") &&
+				containsLine(extra, "closed with 403")
+		}},
+	{Name: "limit-of-dead-letter", In: sequence.Peer, Page: compatibility, Quote: "A dead letter starts without `x-delivery-count`",
+		Matches: func(t sequence.Transcript) bool {
+			return requeues(t.Last()) && slices.ContainsFunc(t, func(s sequence.Step) bool {
+				return s.Rule == "count-of-dead-letter" && anyConfigured(t, queuesOf(s.Want, " death="), "delivery-limit")
+			})
+		}},
+	{Name: "strict-priorities", In: sequence.Peer, Page: compatibility, Quote: "Priorities are strict, as in RabbitMQ 4.3.",
+		Matches: func(t sequence.Transcript) bool {
+			queue, want, got := firstReordered(t.Last())
+			return queue != "" && configured(t, queue, "type=quorum") && containsLine(t.Commands(), "priority=9") && !strings.Contains(want+got, "redelivered")
+		}},
+	{Name: "order-of-closed-consumers", In: sequence.Peer, Page: compatibility, Quote: "their messages return consumer by consumer",
+		Matches: func(t sequence.Transcript) bool {
+			queue, want, got := firstReordered(t.Last())
+			if queue == "" || !configured(t, queue, "type=quorum") || !strings.Contains(want, "redelivered") || !strings.Contains(got, "redelivered") {
+				return false
+			}
+			first, second := lastConsumer(t, queue, want), lastConsumer(t, queue, got)
+			return first != second || first == queue+"/get" // RabbitMQ treats each basic.get as a consumer
+		}},
+	{Name: "requeue-into-full-queue", In: sequence.Peer, Page: compatibility, Quote: "requeued into a full queue reaches a waiting consumer",
+		Matches: func(t sequence.Transcript) bool {
+			return requeues(t.Last()) && anyConfigured(t, queuesOf(t.Last().Got, " redelivered"), "max-length")
+		}},
+	{Name: "burst-at-the-limit", In: sequence.Peer | sequence.Faults, Page: compatibility, Quote: "A burst can exceed it by that credit",
+		Matches: func(t sequence.Transcript) bool {
+			missing, extra := t.Last().Differences()
+			burst := strings.Contains(t.Last().Command, " count=")
+			return burst && (containsLine(missing, "refused ") && containsLine(t.Commands(), "global=true") ||
+				containsLine(extra, "refused ") && (containsLine(t.Commands(), "message-ttl=0") || strings.Contains(t.Last().Command, "expiration=0")))
+		}},
+	{Name: "policy-with-reject-publish", In: sequence.Peer, Page: compatibility, Quote: "A policy that sets `reject-publish` drops no messages.",
+		Matches: func(t sequence.Transcript) bool {
+			c := sequence.Parse(t.Last().Command)
+			return c.Verb == "policy" && c.Has("overflow") && slices.Contains(differingQueues(t.Last()), c.Args[0])
+		}},
+	{Name: "prefetch-of-automatic-consumer", In: sequence.Peer, Page: compatibility, Quote: "A prefetch does not apply to consumers with automatic",
+		Matches: func(t sequence.Transcript) bool {
+			_, extra := t.Last().Differences()
+			return strings.Contains(t.Last().Command, " count=") && anyConfigured(t, queuesOf(extra, "-auto "), "type=quorum")
+		}},
+	{Name: "priority-of-active-consumer", In: sequence.Peer, Page: compatibility, Quote: "one with a higher `x-priority` takes over",
+		Matches: func(t sequence.Transcript) bool { return differsWithConsumerPriorities(t, "type=classic") }},
+	{Name: "resumed-active-consumer", In: sequence.Peer, Page: compatibility, Quote: "The active consumer resumes at once",
+		Matches: func(t sequence.Transcript) bool {
+			missing, _ := t.Last().Differences()
+			return len(queuesOf(missing, "")) == 0 && differsWithConsumerPriorities(t, "type=quorum")
+		}},
+	{Name: "commit-to-deleted-queue", In: sequence.Peer, Page: compatibility, Quote: "`tx.commit` succeeds if a queue was deleted",
+		Matches: func(t sequence.Transcript) bool {
+			return t.Last().Command == "commit t" && containsLine(t.Last().Want, "t connection closed with 506")
+		}},
+	{Name: "expiry-behind-the-head", In: sequence.Peer, Page: compatibility, Quote: "A message expires wherever it is in its queue.",
+		Matches: func(t sequence.Transcript) bool {
+			for i := 1; i < len(t); i++ {
+				if expiresBehindOthers(t[i-1], t[i]) || requeues(t.Last()) && containsLine(t[i].Want, " expiration=0") {
+					return true
+				}
+			}
+			return false
+		}},
+}

@@ -1,0 +1,128 @@
+//go:build full
+
+package amqp091
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"trine/tests/support/sequence"
+)
+
+// The rules use these functions to examine a transcript.
+
+func replace(lines []string, pattern *regexp.Regexp, replacement string) (replaced []string) {
+	for _, line := range lines {
+		replaced = append(replaced, pattern.ReplaceAllString(line, replacement))
+	}
+	return replaced
+}
+
+// equalExcept reports whether the results of both brokers are equal once a pattern is replaced.
+func equalExcept(step sequence.Step, pattern *regexp.Regexp, replacement string) bool {
+	return slices.Equal(replace(step.Want, pattern, replacement), replace(step.Got, pattern, replacement))
+}
+
+// containsLine reports whether one of the lines contains all parts.
+func containsLine(lines []string, parts ...string) bool {
+	return slices.ContainsFunc(lines, func(line string) bool {
+		return !slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(line, part) })
+	})
+}
+
+// configured reports whether a declaration or a policy of a queue has had all these options.
+func configured(t sequence.Transcript, queue string, options ...string) bool {
+	return containsLine(t.Commands(), append(options, "declare "+queue)...) || containsLine(t.Commands(), append(options, "policy "+queue)...)
+}
+
+func anyConfigured(t sequence.Transcript, queues []string, options ...string) bool {
+	return slices.ContainsFunc(queues, func(queue string) bool { return configured(t, queue, options...) })
+}
+
+// queuesOf returns the queue of each delivery that contains a text.
+func queuesOf(results []string, text string) (queues []string) {
+	for _, line := range results {
+		if queue, _, ok := strings.Cut(line, "/"); ok && len(queue) == 2 && strings.Contains(line, text) {
+			queues = append(queues, queue)
+		}
+	}
+	return queues
+}
+
+// ready returns the numbers of ready messages in the last of a step's results.
+func ready(results []string) map[string]string {
+	counts := map[string]string{}
+	for queue, state := range sequence.Parse(results[len(results)-1]).Options {
+		counts[queue], _, _ = strings.Cut(state, "/")
+	}
+	return counts
+}
+
+// differingQueues returns the queues whose deliveries or lengths differ in a step.
+func differingQueues(step sequence.Step) []string {
+	missing, extra := step.Differences()
+	queues := queuesOf(append(missing, extra...), "")
+	for queue, count := range ready(step.Want) {
+		if ready(step.Got)[queue] != count {
+			queues = append(queues, queue)
+		}
+	}
+	return queues
+}
+
+// firstReordered returns the first results that differ, if they are deliveries of different messages from one queue.
+func firstReordered(step sequence.Step) (queue, want, got string) {
+	for i := range min(len(step.Want), len(step.Got)) {
+		want, got = step.Want[i], step.Got[i]
+		queues := queuesOf([]string{want, got}, "")
+		if len(queues) == 2 && queues[0] == queues[1] && messageOf(want) != messageOf(got) {
+			return queues[0], want, got
+		} else if want != got && len(queues) < 2 {
+			break
+		}
+	}
+	return "", "", ""
+}
+
+func messageOf(delivery string) string { return strings.Fields(delivery)[1] }
+
+// lastConsumer returns who received the message of a delivery before the last step.
+func lastConsumer(t sequence.Transcript, queue, delivery string) (consumer string) {
+	for _, step := range t[:len(t)-1] {
+		for _, line := range step.Want {
+			if strings.HasPrefix(line, queue+"/") && messageOf(line) == messageOf(delivery) {
+				consumer = strings.Fields(line)[0]
+			}
+		}
+	}
+	return consumer
+}
+
+// differsWithConsumerPriorities reports whether the last step differs for a queue of the given type that has a single
+// active consumer, and consumers with priorities.
+func differsWithConsumerPriorities(t sequence.Transcript, queueType string) bool {
+	return slices.ContainsFunc(differingQueues(t.Last()), func(queue string) bool {
+		return configured(t, queue, queueType, "single-active-consumer") && containsLine(t.Commands(), "consume ", " "+queue+" ", "priority=")
+	})
+}
+
+// requeues reports whether a step can return messages to their queues.
+func requeues(step sequence.Step) bool {
+	verb := sequence.Parse(step.Command).Verb
+	return slices.Contains([]string{"nack", "reject", "recover", "close", "commit"}, verb) || containsLine(step.Want, " closed with ")
+}
+
+// expiresBehindOthers reports whether a step lets messages expire at once, while RabbitMQ has others before them.
+func expiresBehindOthers(previous, step sequence.Step) bool {
+	c := sequence.Parse(step.Command)
+	if c.Options["expiration"] != "0" && (c.Verb != "policy" || c.Options["message-ttl"] != "0") {
+		return false
+	}
+	for queue, count := range ready(previous.Want) {
+		if count != "0" && (queue == c.Args[0] || isExchange(c.Args[0])) {
+			return true
+		}
+	}
+	return c.Has("channel") // the commit comes later
+}
