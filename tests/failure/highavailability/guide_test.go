@@ -29,8 +29,7 @@ var targets = []struct {
 	producer, consumer float64 // seconds
 }{
 	{outage.RocketMQJava5, 3, 3},
-	// The options of the manual halve the 30 s for which this consumer waits for a pull on a closed connection.
-	{outage.RocketMQJava4, 6, 15},
+	{outage.RocketMQJava4, 6, 6}, // with the options of the manual
 	// This consumer waits 30 s for a pull on a closed connection, and has no setting to shorten that.
 	{outage.RocketMQGo, 6, 30 + 6},
 	{outage.RocketMQGRPC, 6, 6},
@@ -194,7 +193,7 @@ func TestIdleConsumersResumeWhenTwoOwnersOfTheAddressMeet(t *testing.T) {
 	c.checkTargets("disconnection of machine 1", began)
 	nodes.Check(t, c.load.Pause())
 	time.Sleep(6 * time.Second) // the consumers acknowledge, and commit their offsets
-	const successor = 2 // the machine with the next priority
+	const successor = 2         // the machine with the next priority
 	began = time.Now()
 	nodes.Check(t, errors.Join(reconnect(), c.load.Resume()))
 	c.checkTargets("reconnection of machine 1", began)
