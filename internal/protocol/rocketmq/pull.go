@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/core/record"
 	"trine/internal/front/interop/convert"
 	"trine/internal/front/position"
 	"trine/internal/front/socket"
@@ -200,7 +201,7 @@ func (p *pull) read(now core.Now) {
 	}
 	p.bytes = min(p.bytes, socket.ResponseAllowance(p.c.W))
 	a, ok := p.c.ahead.Take(now.Mono, s.ID, p.from)
-	if ok {
+	if ok = ok && !p.mayReachEnd(&a); ok {
 		p.reserved, ok = p.c.f.o.Account.TryReserve(memory.Responses, convert.Cost(p.bytes, a))
 	}
 	if ok {
@@ -214,6 +215,17 @@ func (p *pull) read(now core.Now) {
 		r.BytesMin, r.Wait = 1, p.until-now.Mono
 	}
 	p.c.f.core.Log().Read(r, p.done)
+}
+
+// mayReachEnd reports whether the pull could get as far as the end of the queue that an earlier read has seen. Its
+// response would then hide the messages that were stored since, and a client that pulls until the end would stop early.
+func (p *pull) mayReachEnd(earlier *core.ReadAnswer) bool {
+	end := min(earlier.Committed, earlier.Stable)
+	if p.filter == nil {
+		return end-p.from <= core.Offset(p.max)
+	}
+	last, err := record.Parse(earlier.Batches[len(earlier.Batches)-1])
+	return err != nil || last.Next() >= end
 }
 
 // done is called on the node's loop.
