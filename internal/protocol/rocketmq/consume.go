@@ -230,7 +230,7 @@ func (c *Conn) queryOffset(core.Now) {
 			}
 		})
 	}
-	if c.updates.prompt { // a commit arrived together with this query
+	if len(c.updates.records) > 0 { // a commit arrived together with this query, or with a recent pull
 		c.commit()
 	}
 	c.f.offsets.afterPendingCommits(func() {
