@@ -94,8 +94,10 @@ func (c *conn) negotiate(p *wire.Connect) (*handshake, error) {
 		if err := c.checkLimits(&will); err != nil {
 			return nil, err
 		}
+		// The will is stored before the client subscribes, so it is marked if No Local could apply to it later.
+		noLocal := c.state.Durable && (c.version == wire.V5 || c.bridge)
 		h.request.Will = &session.Message{ID: randomID(), Packet: mapping.Pack(will), Will: true, Topic: w.Topic,
-			Delay: w.Properties.WillDelay.Or(0)}
+			Delay: w.Properties.WillDelay.Or(0), NoLocal: noLocal}
 	}
 	return h, nil
 }

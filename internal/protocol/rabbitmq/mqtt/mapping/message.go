@@ -46,7 +46,7 @@ type Message struct {
 	Version int64
 	// RetainedFor is the filter of the new subscription for which this retained message is sent, or empty.
 	RetainedFor string
-	// Publisher is the client ID of a publisher that has a subscription with No Local, or empty.
+	// Publisher is the client ID of a publisher that may have a subscription with No Local, or empty.
 	Publisher string
 
 	// Before, unless it is 0, keeps the message from replacing a retained one with this version or a higher one.

@@ -142,7 +142,7 @@ type Message struct {
 	User   string // the local user who has set a will; empty for a token
 	Topic  string // of a will, for operators
 
-	NoLocal bool // the session has a subscription that must not receive it
+	NoLocal bool // the session may have a subscription that must not receive it
 
 	Owner    Owner  // the connection that publishes a QoS 2 message; the registry sets it
 	PacketID uint16 // of a QoS 2 message; 0 before ProgressVersion
