@@ -36,6 +36,15 @@ type Response struct {
 // Int returns a field of the response, or -1 if the field is missing or not a non-negative integer.
 func (r Response) Int(field string) int64 { return headerInt(r.header, field) }
 
+// Field returns a field of the response as text, or an empty string if it is missing. It is much slower than Int.
+func (r Response) Field(name string) string {
+	var h struct{ ExtFields Fields }
+	if err := json.Unmarshal(r.header, &h); err != nil {
+		return ""
+	}
+	return h.ExtFields[name]
+}
+
 // headerInt finds a number without decoding the header, which would slow down the benchmarks. RocketMQ writes numbers
 // with and without quotes.
 func headerInt(header []byte, field string) int64 {
