@@ -18,6 +18,13 @@
 // Clients whose names start with the same letter have the same client ID. At the end of a scenario, no client may
 // have received anything unexpected.
 //
+// # Generated sequences
+//
+// The files sequence*_test.go use the same notation for the harness in tests/support/sequence. To compare Trine with
+// Debian's package mosquitto:
+//
+//	go test -tags full,mosquitto -run AgreeWithPeer ./tests/protocol/mqttconformance
+//
 // # Packets
 //
 // A packet is its type, its positional fields, and other fields of package wire as Name=value, or Name for true:

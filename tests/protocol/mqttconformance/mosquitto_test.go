@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"trine/tests/support/nodes"
+	"trine/tests/support/sequence"
 )
 
 // TestMosquittoPassesTheScenarios validates the scenarios with another server. It needs Debian's package mosquitto.
@@ -29,4 +30,9 @@ func TestMosquittoPassesTheScenarios(t *testing.T) {
 	defer process.Stop()
 	nodes.Check(t, process.Await("running"))
 	server{"mosquitto", []string{nodes.Host()}}.runAll(t)
+}
+
+func TestSequencesAgreeWithPeer(t *testing.T) {
+	sequence.StartPeer(t, "mosquitto")
+	subject.CompareWithPeer(t, 1000)
 }

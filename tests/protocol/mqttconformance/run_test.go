@@ -59,7 +59,7 @@ func (s server) runAll(t *testing.T) {
 
 // run is the state of a scenario with one version.
 type run struct {
-	t         *testing.T
+	t         testing.TB
 	server    server
 	version   wire.Version
 	prefix    string // replaces ~

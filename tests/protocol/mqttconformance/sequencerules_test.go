@@ -1,0 +1,192 @@
+//go:build full
+
+package mqttconformance
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"trine/tests/support/sequence"
+)
+
+const choicesPage = "docs/rabbitmq/MQTT-CONFORMANCE.md"
+
+// choice is a harmless difference from Mosquitto. Its function removes it from the last step's results.
+type choice struct {
+	name, quote string
+	remove      func(t sequence.Transcript, want, got []string) ([]string, []string)
+}
+
+var choices = []choice{
+	{"no-subscribers", "| Reason code 0x10 (no matching subscribers) |", func(_ sequence.Transcript, want, got []string) ([]string, []string) {
+		if slices.ContainsFunc(got, isPublish) {
+			return want, got
+		}
+		if !slices.ContainsFunc(got, func(line string) bool { return strings.HasSuffix(line, "PUBACK Reason=10") }) {
+			want = replace(want, `PUBACK Reason=10`, "PUBACK")
+		}
+		return want, replace(got, `PUBREC Reason=10`, "PUBREC")
+	}},
+	{"offline-qos-0", "| QoS 0 message for an offline session | stored | dropped |", func(t sequence.Transcript, want, got []string) ([]string, []string) {
+		words := strings.Fields(t.Last().Command)
+		stored := func(line string) bool {
+			return strings.HasPrefix(line, words[1]+" PUBLISH") && !strings.Contains(line, "QoS=")
+		}
+		if words[0] == "connect" && !slices.ContainsFunc(want, stored) {
+			got = slices.DeleteFunc(got, stored)
+		}
+		return want, got
+	}},
+	{"shared-redelivery", "| DUP flag when that member gets the message again | not set | set |", func(_ sequence.Transcript, want, got []string) ([]string, []string) {
+		return replace(want, `(PUBLISH s .*) Dup=true`, "$1"), got
+	}},
+	{"changed-subscription", "| Subscription that changes while a message waits or is unacknowledged |", func(t sequence.Transcript, want, got []string) ([]string, []string) {
+		if !resubscribed(t) {
+			return want, got
+		}
+		const options = `(Dup=true.*?)( Retain=true)?( SubscriptionIDs=\S+|( User=\S+)?$)`
+		return replace(want, options, "$1$4"), replace(got, options, "$1$4")
+	}},
+	{"overlapping-subscriptions", "| Overlapping subscriptions in 5.0 | one message | one for each subscription |", mergeOverlaps},
+}
+
+var rules = append(choiceRules(), []sequence.Rule{
+	{
+		Name: "delayed-will", In: sequence.Peer, Page: choicesPage,
+		Quote:   "A delayed will is published when its session ends, even if the Will Delay Interval has not passed.",
+		Matches: hasWillOfEndedSession,
+	},
+	{
+		Name: "receive-maximum", In: sequence.Peer, Page: choicesPage,
+		Quote: "A resumed session gets no more unacknowledged messages than its Receive Maximum.",
+		Matches: func(t sequence.Transcript) bool {
+			c := sequence.Parse(t.Last().Command)
+			unanswered := func(lines []string) int { return len(matching(lines, "^"+c.Args[0]+" PUB(LISH .*QoS=|REL)")) }
+			limit := c.Int("ReceiveMaximum", 0)
+			return c.Verb == "connect" && c.Bool("Manual") && limit > 0 && unanswered(t.Last().Want) > limit && unanswered(t.Last().Got) <= limit
+		},
+	},
+	{
+		Name: "changed-subscription-of-waiting-message", In: sequence.Peer, Page: choicesPage,
+		Quote: "| Subscription that changes while a message waits or is unacknowledged |",
+		Matches: func(t sequence.Transcript) bool {
+			c := sequence.Parse(t.Last().Command)
+			missing, extra := t.Last().Differences()
+			lines, pattern := slices.Concat(missing, extra), "^"+c.Args[0]+" PUBLISH s "
+			if len(matching(t.Commands(), "^connect "+c.Args[0]+" .*Manual.*ReceiveMaximum")) > 0 {
+				pattern = "^" + c.Args[0] + " PUB(LISH|REL)"
+			}
+			return (c.Verb == "connect" || c.Verb == "ack") && resubscribed(t) && len(missing) > 0 && len(matching(lines, pattern)) == len(lines)
+		},
+	},
+	{
+		Name: "own-will", In: sequence.Release, Page: "docs/rabbitmq/MQTT.md",
+		Quote: "the client's own will unless the subscription has No Local",
+		Matches: func(t sequence.Transcript) bool {
+			missing, extra := t.Last().Differences()
+			return len(extra) == 0 && slices.ContainsFunc(t, func(step sequence.Step) bool {
+				c := sequence.Parse(step.Command)
+				return c.Has("Will.Payload") && len(matching(t.Commands(), "^subscribe "+c.Args[0]+" .*NoLocal")) > 0 &&
+					len(matching(missing, "^"+c.Args[0]+` PUBLISH \S+ `+c.Options["Will.Payload"]+`\b`)) > 0
+			})
+		},
+	},
+}...)
+
+// hasWillOfEndedSession reports whether only Trine has delivered a delayed will whose session has ended.
+func hasWillOfEndedSession(t sequence.Transcript) bool {
+	_, extra := t.Last().Differences()
+	for i, step := range t {
+		c := sequence.Parse(step.Command)
+		if !c.Has("Will.WillDelay") || len(matching(extra, `PUBLISH \S+ `+c.Options["Will.Payload"]+`\b`)) == 0 {
+			continue
+		}
+		later := matching(t[i+1:].Commands(), "^(connect "+c.Args[0]+" |disconnect "+c.Args[0]+" .*SessionExpiry=0)")
+		return c.Int("SessionExpiry", 0) <= 1 || len(later) > 0 && !strings.Contains(later[0], "CleanStart=false")
+	}
+	return false
+}
+
+func matching(lines []string, pattern string) []string {
+	expression := regexp.MustCompile(pattern)
+	return slices.DeleteFunc(slices.Clone(lines), func(line string) bool { return !expression.MatchString(line) })
+}
+
+// choiceRules returns a rule for each choice. One step can show several, and the first is reported.
+func choiceRules() (rules []sequence.Rule) {
+	for _, c := range choices {
+		rules = append(rules, sequence.Rule{Name: c.name, In: sequence.Peer, Page: choicesPage, Quote: c.quote, Harmless: true,
+			Matches: func(t sequence.Transcript) bool { return agree(t, "") && !agree(t, c.name) }})
+	}
+	return rules
+}
+
+// agree reports whether the results of the last step are equal without the choices, except for the one with this name.
+func agree(t sequence.Transcript, except string) bool {
+	want, got := slices.Clone(t.Last().Want), slices.Clone(t.Last().Got)
+	for _, c := range choices {
+		if c.name != except {
+			want, got = c.remove(t, want, got)
+		}
+	}
+	return slices.Equal(want, got)
+}
+
+func isPublish(line string) bool { return strings.Contains(line, " PUBLISH ") }
+
+func replace(lines []string, pattern, replacement string) []string {
+	expression := regexp.MustCompile(pattern)
+	for i, line := range lines {
+		lines[i] = expression.ReplaceAllString(line, replacement)
+	}
+	return lines
+}
+
+// filtersOf returns the filters of a client's commands with a verb.
+func filtersOf(t sequence.Transcript, verb, client string) (filters []string) {
+	for _, step := range t {
+		if c := sequence.Parse(step.Command); c.Verb == verb && c.Args[0] == client {
+			filters = append(filters, c.Args[1])
+		}
+	}
+	return filters
+}
+
+// resubscribed reports whether the client of the last command has replaced or removed a subscription.
+func resubscribed(t sequence.Transcript) bool {
+	client := sequence.Parse(t.Last().Command).Args[0]
+	filters := slices.Concat(filtersOf(t, "subscribe", client), filtersOf(t, "unsubscribe", client))
+	return len(slices.Compact(slices.Sorted(slices.Values(filters)))) < len(filters)
+}
+
+// mergeOverlaps removes the deliveries to clients whose filters overlap, if Trine has sent each message once, and with
+// at least the QoS of Mosquitto's copies. Mosquitto may have dropped a message for an offline session as one with QoS 0.
+func mergeOverlaps(t sequence.Transcript, want, got []string) ([]string, []string) {
+	qos := func(line string) int { return sequence.Parse(line).Int("QoS", 0) }
+	for _, client := range clientNames {
+		if !overlap(filtersOf(t, "subscribe", client)) {
+			continue
+		}
+		merged := []string{client + " PUBREL"}
+		for _, line := range matching(got, "^"+client+" PUBLISH ") {
+			message := "^" + regexp.QuoteMeta(strings.Join(strings.Fields(line)[:4], " ")) + "( |$)"
+			copies, own := matching(want, message), matching(got, message)
+			expected := len(copies) > 0 || strings.HasPrefix(t.Last().Command, "connect "+client)
+			once := len(own) == 1 || strings.Contains(line, `""`) // empty messages cannot be told apart
+			if expected && once {
+				merged = append(append(merged, line), slices.DeleteFunc(copies, func(other string) bool { return qos(other) > qos(line) })...)
+			}
+		}
+		isMerged := func(line string) bool { return slices.Contains(merged, line) }
+		want, got = slices.DeleteFunc(want, isMerged), slices.DeleteFunc(got, isMerged)
+	}
+	return want, got
+}
+
+// overlap reports whether the filters are not all from one of the disjoint sets.
+func overlap(filters []string) bool {
+	return !slices.ContainsFunc(disjointFilters, func(set string) bool {
+		return !slices.ContainsFunc(filters, func(filter string) bool { return filter[0] != '$' && !slices.Contains(strings.Fields(set), filter) })
+	})
+}
