@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/journal/format"
+	"trine/internal/journal/journaltest"
 	"trine/internal/journal/vfs"
 )
 
@@ -45,6 +46,38 @@ func TestCorruptEntryInTheLogIsSkippedOnlyOnRequest(t *testing.T) {
 				})
 			}
 		}
+	}
+}
+
+func TestCorruptStreamIsReadAcrossCompactionGaps(t *testing.T) {
+	f := compactedLog(t, core.Keep{}, "a=1 b=1 a=2 b=2 c=1 c=2")
+	expect(t, "records", f.compact(), "2 a=2, 3 b=2, 5 c=2")
+	f.addRecords("d=1")
+	parts := f.j.index.GetLocked(1).Parts
+	last := &parts[len(parts)-1]
+	f.corrupt(f.j.files.PartName(last), last.End-1)
+	for range 2 {
+		if _, _, err := f.load(core.Load{From: 6}); err == nil || f.j.Damage(1) == "" {
+			t.Fatalf("load of the corrupt record: %v; want an error, and the stream marked as corrupt", err)
+		}
+		f.expectLoad(core.Load{From: 0}, "[3]", nil)
+		f.expectLoad(core.Load{From: 4}, "[6]", nil)
+		f.expectLoad(core.Load{ByStamp: true, Stamp: 1}, "[3]", nil)
+	}
+}
+
+func TestReadStopsAtACorruptEntryThatRecyclingHasDropped(t *testing.T) {
+	f := newFixture(t, largeFiles)
+	f.append(1, journaltest.Synced, 200, 200, 200)
+	f.checkpoint(1, 3)
+	var positions []int64
+	f.expectLoad(core.Load{From: 1, Positions: &positions}, "[2]", nil)
+	f.corrupt(firstLog, positions[0]+100)
+	for _, when := range []string{"before", "after"} {
+		if indexes, _, err := f.load(core.Load{From: 1}); err == nil {
+			t.Errorf("%s recycling, the load of the corrupt record returns the entries %v", when, indexes)
+		}
+		f.recycleLog()
 	}
 }
 

@@ -10,11 +10,23 @@ import (
 
 // MarkCorrupt records the first corruption that a read finds in a stream.
 func (idx *Index) MarkCorrupt(id core.StreamID, d *format.CorruptionError) {
+	idx.markCorrupt(id, d, false)
+}
+
+// MarkDropped is like MarkCorrupt, for a caller that is about to drop the corrupt entries from the stream.
+func (idx *Index) MarkDropped(id core.StreamID, d *format.CorruptionError) {
+	idx.markCorrupt(id, d, true)
+}
+
+func (idx *Index) markCorrupt(id core.StreamID, d *format.CorruptionError, dropped bool) {
 	idx.Lock()
 	s := idx.streams[id]
 	first := s != nil && s.Corruption == ""
 	if first {
-		s.Corruption = d.Error()
+		s.Corruption, s.CorruptInPlace = d.Error(), true
+	}
+	if s != nil && dropped {
+		s.CorruptInPlace = false
 	}
 	idx.Unlock()
 	if first && idx.cfg.OnCorruption != nil {

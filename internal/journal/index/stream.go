@@ -27,6 +27,7 @@ type Stream struct {
 	Compacted     core.Index // the last compacted entry
 	Corruption    string
 
+	CorruptInPlace bool // no corrupt entry has been dropped from Parts, so a read of one fails; kept in memory only
 	Undecodable    UndecodableBatch
 	Unconfirmed    bool // Retention was written by an earlier process, and may be outdated
 	MayBeTruncated bool // see core.Recovered.Unflushed

@@ -9,7 +9,7 @@ import (
 )
 
 // gapCheck keeps a read from skipping the records that a corrupt stream has lost. Recovery and the cleaner drop corrupt
-// entries, which leaves the same gaps as a compaction. Until the stream is repaired, every gap therefore counts as a loss.
+// entries, which leaves the same gaps as a compaction. From then until the repair, every gap therefore counts as a loss.
 // The zero value accepts all gaps.
 type gapCheck struct {
 	corruption string
@@ -18,7 +18,7 @@ type gapCheck struct {
 
 // newGapCheck returns the check for one read. The caller holds the index lock.
 func newGapCheck(s *index.Stream, skipCorrupt bool) gapCheck {
-	if skipCorrupt || s.Corruption == "" {
+	if skipCorrupt || s.Corruption == "" || s.CorruptInPlace {
 		return gapCheck{}
 	}
 	return gapCheck{corruption: s.Corruption, end: s.Checkpoint.Next}

@@ -80,7 +80,7 @@ func (rd *Reader) findVerified(l *core.Load) (frames []verifiedFrame, h *filecac
 	rd.index.Lock()
 	defer rd.index.Unlock()
 	s := rd.index.GetLocked(l.Stream)
-	if s == nil || s.Removed || l.From < s.Start || newGapCheck(s, l.Past).active() {
+	if s == nil || s.Removed || l.From < s.Start || s.Corruption != "" && !l.Past {
 		return nil, nil
 	}
 	i := sort.Search(len(s.Parts), func(i int) bool { return s.Parts[i].Next > l.From })

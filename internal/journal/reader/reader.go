@@ -49,8 +49,8 @@ func (rd *Reader) Close() {
 
 // Load returns whole entries in order. A load by index returns all kinds of entries, and one by offset or time only
 // batches. Trimmed and reclaimed entries may be included. An empty result means that no later entry exists. The error for
-// corrupt data wraps a *format.CorruptionError. In a corrupt stream, a load by offset or time also fails at a gap, unless
-// it sets Past.
+// corrupt data wraps a *format.CorruptionError. If corrupt entries may have been dropped, a load by offset or time also
+// fails at a gap, unless it sets Past.
 func (rd *Reader) Load(l core.Load) (es []core.Entry, err error) {
 	if l.Compute != nil {
 		l.Compute()
@@ -238,7 +238,7 @@ func (rd *Reader) SalvagePart(s *index.Stream, p *format.Part, fn func(*format.H
 	if !damaged {
 		return err
 	}
-	rd.index.MarkCorrupt(s.ID, d)
+	rd.index.MarkDropped(s.ID, d)
 	file := rd.files.Pin(p.Kind, p.File)
 	defer rd.files.Release(file)
 	c := cursor{rd: rd, stream: s.ID, skipCorrupt: true}

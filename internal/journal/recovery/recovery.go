@@ -122,6 +122,7 @@ func (rc *recovery) scan() error {
 		}
 		rc.report.Streams = append(rc.report.Streams, r)
 		if s.Corruption != "" {
+			s.CorruptInPlace = false // recovery drops corrupt entries
 			rc.corrupt = append(rc.corrupt, s)
 		}
 	}
