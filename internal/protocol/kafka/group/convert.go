@@ -121,6 +121,8 @@ func (g *group) leaveClassic(c *Coordinator) {
 	clear(g.static)
 	clear(g.pending)
 	g.joinDeadline, g.syncDeadline, g.initial = 0, 0, false
+	// If the group becomes a classic one again, its generations can repeat.
+	g.assigned, g.stored, g.loaded, g.departuresDue = 0, nil, false, 0
 	g.state = Empty
 }
 
