@@ -1,0 +1,7 @@
+//go:build full && long
+
+package kafka
+
+import "testing"
+
+func TestSequencesAgreeWithPreviousRelease(t *testing.T) { newSubject(true).CompareWithRelease(t, 200) }
