@@ -5,13 +5,17 @@ package faults
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
+	"strconv"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"trine/tests/support/nodes"
 )
 
 // wires are a client's connections, which can all end at once: as when its machine dies.
@@ -101,6 +105,33 @@ func (j *jobs) share(ctx context.Context, t *testing.T, seeds string, w *wires) 
 	cl.Close()
 }
 
+// dieWithRecords runs a member that dies before it acknowledges anything, and waits until live members have received
+// its records.
+func (j *jobs) dieWithRecords(t *testing.T, seeds string) {
+	w := &wires{}
+	cl := kafka(t, seeds, kgo.ShareGroup(workGroup), kgo.ConsumeTopics(workTopic), kgo.Dialer(w.dial), kgo.FetchMaxWait(500*time.Millisecond))
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	var held []*kgo.Record
+	for len(held) == 0 {
+		if ctx.Err() != nil {
+			t.Fatal("a new member received no records")
+		}
+		held = cl.PollRecords(ctx, 50).Records()
+	}
+	w.die()
+	nodes.Poller{Timeout: time.Minute, Interval: 50 * time.Millisecond}.Eventually(t, func() error {
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		for _, r := range held {
+			if n, _ := strconv.Atoi(string(r.Value)); j.all[n].handled.IsZero() {
+				return fmt.Errorf("offset %d of partition %d was not redelivered after its member died", r.Offset, r.Partition)
+			}
+		}
+		return nil
+	})
+}
+
 // sharedParts is less than there are members, so that no partition waits for a dead one's session to end.
 const sharedParts = 3
 
@@ -138,6 +169,7 @@ func TestAShareGroupSettlesEachRecordWhileItsMembersAndNodesDie(t *testing.T) {
 	}
 	caughtUp()
 	j.begin(1)
+	j.dieWithRecords(t, b.seeds) // before any node dies, because a new leader redelivers all acquired records
 	for i := range members[:3] {
 		members[i].die()
 		members[i] = join()
