@@ -163,7 +163,7 @@ func (s *session) afterGroupCommand(c sequence.Command) {
 	}
 	s.collect()
 	if c.Verb == "settle" || c.Bool("settle") {
-		s.settle()
+		s.settle(c.Bool("settle"))
 	}
 	s.observe = func() []string {
 		s.collect()
@@ -181,16 +181,19 @@ func (s *session) runningMembers() []*member {
 }
 
 // settle lets all members continue until a round changes nothing. It reports only where they end, because the way
-// there depends on which member leads.
-func (s *session) settle() {
+// there depends on which member leads. If no stopped member can hold up a rebalance, it waits for every response.
+func (s *session) settle(unobstructed bool) {
 	progress := func() (all []string) {
 		for _, m := range s.runningMembers() {
 			all = append(all, fmt.Sprint(m.generation, m.owned, m.mustJoin, m.mustSync, m.pending == nil, m.failure))
 		}
 		return all
 	}
-	for round, quiet := 0, 0; quiet < 2 && round < 50; round++ {
-		quiet++
+	waits := func(m *member) bool { return unobstructed && m.pending != nil }
+	for start, quiet := time.Now(), 0; quiet < 2 && time.Since(start) < timeout/2; {
+		if !slices.ContainsFunc(s.runningMembers(), waits) {
+			quiet++
+		}
 		for _, m := range s.runningMembers() {
 			before := progress()
 			s.step(m, false)

@@ -160,9 +160,13 @@ func (s *session) patience(held int) time.Duration {
 		held += len(m.received)
 	}
 	to := s.partition("t/0")
-	unstable := s.listOffset(to, latest, 0).Offset - s.listOffset(to, latest, s.shareIsolation).Offset
+	end, readable := s.listOffset(to, latest, 0).Offset, s.listOffset(to, latest, s.shareIsolation).Offset
 	promised := slices.ContainsFunc(s.describeShareOffsets().Topics, func(t kmsg.DescribeShareGroupOffsetsResponseGroupTopic) bool {
-		return t.Partitions[0].StartOffset < 0 || t.Partitions[0].Lag > int64(held)+unstable
+		p := t.Partitions[0]
+		if p.Lag < 0 { // unknown after a reset
+			p.Lag = end - p.StartOffset
+		}
+		return p.StartOffset < 0 || p.Lag > int64(held)+end-readable
 	})
 	switch {
 	case !promised:
