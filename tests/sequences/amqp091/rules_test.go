@@ -94,6 +94,16 @@ var rules = []sequence.Rule{
 			return burst && (containsLine(missing, "refused ") && containsLine(t.Commands(), "global=true") ||
 				containsLine(extra, "refused ") && (containsLine(t.Commands(), "message-ttl=0") || strings.Contains(t.Last().Command, "expiration=0")))
 		}},
+	{Name: "dead-letters-of-a-full-channel", In: always, Page: compatibility, Quote: "they are dead-lettered after later ones",
+		Matches: func(t sequence.Transcript) bool {
+			_, want, got := firstReordered(t.Last())
+			return containsLine(t.Commands(), "global=true") && strings.Contains(want, ":maxlen:") && strings.Contains(got, ":maxlen:")
+		}},
+	{Name: "successor-of-canceled-consumer", In: sequence.Peer, Page: compatibility, Quote: "RabbitMQ 3.10 can wait for another event.",
+		Matches: func(t sequence.Transcript) bool {
+			return t[0].Command == "mirror" && strings.HasPrefix(t.Last().Command, "cancel ") && len(queuesOf(t.Last().Want, "")) == 0 &&
+				anyConfigured(t, queuesOf(t.Last().Got, ""), "single-active-consumer")
+		}},
 	{Name: "policy-with-reject-publish", In: sequence.Peer, Page: compatibility, Quote: "A policy that sets `reject-publish` drops no messages.",
 		Matches: func(t sequence.Transcript) bool {
 			c := sequence.Parse(t.Last().Command)
