@@ -82,7 +82,7 @@ func (st *staged) numbered(b []byte, producer int64, span int32) core.Append {
 	record.SetProducer(b, producer, 0, st.seqs[producer], false)
 	st.seqs[producer] = int32((int64(st.seqs[producer]) + int64(span)) & math.MaxInt32)
 	st.next += core.Offset(span)
-	return core.Append{Stream: st.id, Ack: core.AckCommit, Batch: b, WaitMax: appendWait}
+	return core.Append{Stream: st.id, Origin: core.OriginCopied, Ack: core.AckCommit, Batch: b, WaitMax: appendWait}
 }
 
 // append appends batches of one stream, in order. They bear a producer's sequence, so that what is

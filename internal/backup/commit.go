@@ -56,6 +56,9 @@ func (s *Server) unlock() error {
 // Only that change decides: once it is made, commit returns nil.
 func (r *restoring) commit(ctx context.Context, done *Restored) error {
 	s := r.s
+	if err := r.flushStaged(ctx); err != nil {
+		return unchanged(err)
+	}
 	s.committing.Lock()
 	defer s.committing.Unlock()
 	defer func() { _ = s.unlock() }() // resume retries it
@@ -75,6 +78,11 @@ func (r *restoring) commit(ctx context.Context, done *Restored) error {
 	}
 	done.Notes = slices.Concat(done.Notes, notes, skipped)
 	return nil
+}
+
+// flushStaged makes the restored messages durable, because the commit deletes the logs that they replace.
+func (r *restoring) flushStaged(ctx context.Context) error {
+	return front.FlushCopies(ctx, r.s.c, r.s.c.Streams().List(r.run))
 }
 
 func unchanged(err error) error {

@@ -142,7 +142,7 @@ func (s *Server) appendRocketOffsets(ctx context.Context, records []offsetRecord
 	}
 	for some := range slices.Chunk(records, 1000) {
 		o := &outcomes{left: 1, errs: make([]error, 1), done: make(chan struct{})}
-		a := core.Append{Stream: st.ID, Ack: core.AckCommit, To: o}
+		a := core.Append{Stream: st.ID, Origin: core.OriginMoved, Ack: core.AckCommit, To: o}
 		for _, r := range some {
 			a.Records = append(a.Records, core.Record{Stamp: -1, Key: r.Key, Value: r.Value})
 		}

@@ -59,10 +59,24 @@ type Append struct {
 	WaitMax Time        // Unknown after so long without an answer; 0: 30 s
 	Patient bool        // more will come before its outcome is needed: it may be flushed with others
 	Linger  bool        // the publisher keeps sending meanwhile, so Records may wait briefly for a larger batch
-	Flush   bool        // the leader flushes it before the acknowledgment under any policy, because its source is then discarded
+	Origin  Origin      // decides whether it is flushed under a lazy policy
 	To      Appender    // told the outcome; nil: nobody
 	Token   uint64      // the caller's own
 }
+
+// Origin says where the records of an Append come from. A source is discarded only after its target has flushed, or a
+// power failure could lose what was already on a disk. The broker API treats the zero value as OriginMoved.
+type Origin uint8
+
+const (
+	// OriginClient is for new messages, and for state that is written for a client. The stream's policy applies.
+	OriginClient Origin = 1 + iota
+	// OriginMoved is for messages whose source is discarded after the acknowledgment. The leader flushes them first.
+	OriginMoved
+	// OriginCopied is for a copy whose source remains for now. The caller must flush the stream with
+	// TrackRequest.Flush before the copy replaces that source.
+	OriginCopied
+)
 
 // TxnAppend is what is known of the transaction that a finished batch belongs to, or that a marker ends.
 // It needs Here.

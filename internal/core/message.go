@@ -179,7 +179,7 @@ type Enter struct {
 	Stream  StreamID
 	After   int32
 	Ack     Ack
-	Flush   bool // see Append.Flush; releases before 0.11.0 ignore it
+	Flush   bool // see OriginMoved; releases before 0.11.0 ignore it
 	IfEpoch Epoch
 	Agreed  Index
 	Tried   Epoch

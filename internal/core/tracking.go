@@ -55,6 +55,10 @@ type TrackRequest struct {
 	Name string // return the values of this name
 	All  bool   // return the values of all names
 
+	// Flush makes the leader flush its log first, under any policy. Such a request has no other effect, and is also
+	// valid for a queue. Releases before 0.12.0 do not flush.
+	Flush bool
+
 	// Acknowledges is set if the caller acknowledges messages because a returned ID covers them. Like an append, the
 	// request then waits for Policy.MinZones, and fails with Refused while the stream has too few zones.
 	Acknowledges bool

@@ -32,6 +32,9 @@ const DefaultReplicasVersion = 17
 // and from which the outcome Unsent exists.
 const ReservationsVersion = 17
 
+// FlushRequestVersion is the cluster version from which every leader obeys TrackRequest.Flush.
+const FlushRequestVersion = 17
+
 // CompactStateVersion is the cluster version from which checkpoints use their compact encodings.
 const CompactStateVersion = 16
 

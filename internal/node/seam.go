@@ -87,7 +87,15 @@ func (s Streams) ReportUndecodable(id core.StreamID, at core.Offset, cause error
 }
 
 // Append hands over appends in order. The slice stays the caller's.
-func (l Log) Append(as []core.Append) { l.n.fanouts.Append(slices.Clone(as)) }
+func (l Log) Append(as []core.Append) {
+	as = slices.Clone(as)
+	for i := range as {
+		if as[i].Origin == 0 {
+			as[i].Origin = core.OriginMoved
+		}
+	}
+	l.n.fanouts.Append(as)
+}
 
 // Read asks for batches.
 func (l Log) Read(r core.Read, done func([]core.ReadAnswer)) {

@@ -171,6 +171,7 @@ func trackRequestFields(r *core.TrackRequest, c *wire.Coder) {
 	c.Text(12, &r.Name)
 	c.Flag(13, &r.All)
 	c.Flag(14, &r.Acknowledges)
+	c.Flag(15, &r.Flush)
 }
 
 // bodyOf returns what a message carries, nil where that is nothing.

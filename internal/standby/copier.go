@@ -355,7 +355,7 @@ func (c *copier) appends(p *fetchedPart, r *fetchResult, seeded bool) (appends [
 		}
 		copied := &core.Copied{RoleRevision: p.into.RoleRevision, SourceEpoch: epoch}
 		for _, b := range batches {
-			appends = append(appends, core.Append{Stream: p.into.ID, Batch: b, Copied: copied, WaitMax: appendWait})
+			appends = append(appends, core.Append{Stream: p.into.ID, Origin: core.OriginCopied, Batch: b, Copied: copied, WaitMax: appendWait})
 		}
 	}
 	end = s.end

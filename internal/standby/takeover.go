@@ -127,9 +127,10 @@ func (w *Worker) finishSwitch(f *follower, attempt int64) {
 		return
 	}
 	w.verifying = true
-	w.tracker.refresh(func() {
+	flushed := true
+	verify := func() {
 		w.verifying = false
-		complete := current() && f.definitions.idle() && len(f.definitions.failed) == 0
+		complete := flushed && current() && f.definitions.idle() && len(f.definitions.failed) == 0
 		for _, id := range sortedKeys(f.streams) {
 			s := f.streams[id]
 			if s.local == nil || !s.caughtUp() {
@@ -144,7 +145,30 @@ func (w *Worker) finishSwitch(f *follower, attempt int64) {
 			next.Switched = attempt
 			w.transition(next, func(error) {}) // the next round retries
 		}
+	}
+	w.flushCopies(f, func(ok bool) {
+		flushed = ok
+		w.tracker.refresh(verify)
 	})
+}
+
+// flushCopies makes the local logs durable, because the primary discards its own if they differ after the switch.
+func (w *Worker) flushCopies(f *follower, done func(ok bool)) {
+	var lazy []core.StreamID
+	for _, id := range sortedKeys(f.streams) {
+		if s := f.streams[id].local; s != nil && s.Policy.Flush == core.FlushLazy && w.env.Version() >= core.FlushRequestVersion {
+			lazy = append(lazy, s.ID)
+		}
+	}
+	ok := true
+	finished := join(len(lazy)+1, func() { done(ok) })
+	for _, id := range lazy {
+		w.env.Track(core.TrackRequest{Stream: id, Flush: true}, func(err error) {
+			ok = ok && err == nil
+			finished()
+		})
+	}
+	finished()
 }
 
 func (w *Worker) takingOver(term int64) State {

@@ -219,7 +219,7 @@ func (r *run) send(ctx context.Context, id core.StreamID) {
 		r.sent = append(r.sent, message{at: uptime.Now()})
 		r.open++
 		r.state.Unlock()
-		r.core.Log().Append([]core.Append{{Stream: id, Ack: core.AckCommit, To: r, Token: uint64(n),
+		r.core.Log().Append([]core.Append{{Stream: id, Origin: core.OriginClient, Ack: core.AckCommit, To: r, Token: uint64(n),
 			Records: []core.Record{{Stamp: -1, Value: fmt.Append(nil, n)}}}})
 	}
 }

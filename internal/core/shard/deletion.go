@@ -36,14 +36,14 @@ func (s *Shard) put(changes []core.Change, done func(core.Revision, error)) {
 	})
 }
 
-// needsRemnant reports whether a change deletes a queue that may have dead letters to forward. A queue that is down is
-// deleted completely, because it may never return.
+// needsRemnant reports whether a change deletes a queue that may have dead letters to forward. A queue that is down and
+// cannot elect a leader is deleted completely, because it may never return.
 func (s *Shard) needsRemnant(ch core.Change) bool {
 	if !ch.KeepDeadLetters {
 		return false
 	}
 	def := s.meta.Stream(ch.IfID)
-	if def == nil || !s.delivery.MayLeaveRemnant(def) || !s.peers.Reachable(def.Leader) {
+	if def == nil || !s.delivery.MayLeaveRemnant(def) || !s.mayHaveLeader(def) {
 		return false
 	}
 	if c := s.copies[def.ID]; c != nil && c.Ready {
@@ -51,6 +51,18 @@ func (s *Shard) needsRemnant(ch core.Change) bool {
 		return messages > 0
 	}
 	return true
+}
+
+// mayHaveLeader reports whether a stream has a reachable leader, or can be expected to elect one.
+func (s *Shard) mayHaveLeader(def *core.Stream) bool {
+	reachable := 0
+	for _, m := range def.Members {
+		if m.InSync && s.peers.Reachable(m.Node) {
+			reachable++
+		}
+	}
+	elects := def.Policy.Election != core.ElectNone && reachable > 0 && (!def.Policy.Raft() || 2*reachable > len(def.Members))
+	return elects || s.peers.Reachable(def.Leader)
 }
 
 // awaitRemnants calls done when the streams are gone, or at the deadline.

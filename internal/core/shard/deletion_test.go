@@ -85,3 +85,28 @@ func TestAutoDeleteQueueIsNotReportedWhileItForwardsItsLastDeadLetters(t *testin
 		c.check("inspection", inspection, core.NotExist)
 	})
 }
+
+func TestOnlyAQueueThatCannotElectALeaderIsDeletedWithItsDeadLetters(t *testing.T) {
+	c := newTestCluster(t, 3)
+	n := c.nodes[0]
+	c.kill(c.nodes[2])
+	members := func(nodes ...core.NodeID) (all []core.Member) {
+		for _, node := range nodes {
+			all = append(all, core.Member{Node: node, InSync: true})
+		}
+		return all
+	}
+	for name, test := range map[string]struct {
+		policy  core.Policy
+		members []core.Member
+		want    bool
+	}{
+		"only replica":     {core.Single(core.FlushEach), members(3), false},
+		"mirror":           {mirror2, members(3, 2), true},
+		"majority":         {raft3, members(3, 1, 2), true},
+		"without majority": {core.Majority(2), members(3, 2), false},
+	} {
+		def := &core.Stream{Definition: core.Definition{Policy: test.policy}, Members: test.members, Leader: 3}
+		c.check(name, n.mayHaveLeader(def), test.want)
+	}
+}

@@ -55,7 +55,7 @@ func (l logs) Append(as []core.Append) {
 
 func (b *Broker) append(a *core.Append) {
 	out, err := b.appended(a)
-	if err == nil && a.Flush {
+	if err == nil && (a.Origin == 0 || a.Origin == core.OriginMoved) {
 		err = b.judge("flush", b.byID[a.Stream].stream.Name)
 	}
 	if a.To != nil {

@@ -20,6 +20,8 @@ func (b *Broker) track(r *core.TrackRequest) (core.Tracking, error) {
 	l, err := b.present(op, r.Stream, 0, false)
 	switch err = cmp.Or(b.checkTrackingVersion(op), r.Validate().OrNil(), err); {
 	case err != nil:
+	case r.Flush:
+		err = b.judge("flush", l.stream.Name)
 	case l.queue != nil:
 		err = failed(op, l.stream.Name, core.Invalid, "the stream is a queue")
 	case r.Update.Empty():

@@ -151,7 +151,7 @@ func (u unanswered) Appended(size uint64, _ core.Appended, _ error) {
 func (p *producing) append(i int, ack core.Ack) core.Append {
 	part := &p.parts[i]
 	_, local := p.r.c.w.(localWire) // its caller cannot connect to the leader, so the batch is forwarded
-	a := core.Append{Stream: part.stream.ID, Ack: ack, Batch: part.batch, Here: !local,
+	a := core.Append{Stream: part.stream.ID, Origin: core.OriginClient, Ack: ack, Batch: part.batch, Here: !local,
 		WaitMax: core.Time(max(p.timeoutMs, 0)) * core.Millisecond, To: p, Token: uint64(i)}
 	if part.transacts.is {
 		a.Txn, a.Ack = &part.transacts.as, core.AckCommit // its end would not know of what is lost

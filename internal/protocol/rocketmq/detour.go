@@ -14,8 +14,10 @@ import (
 // for its time, for its transaction's end, or to the dead letters.
 func (c *Conn) detour(now core.Now, h *sendHeader, g *topology.Group, q *topology.Queue,
 	m *content) bool {
-	s := send{Ask: c.Ask(), group: g, shown: q.ID, count: 1, bytes: c.FrameBytes(),
-		flush: strings.HasPrefix(q.Topic, topology.RetryPrefix)}
+	s := send{Ask: c.Ask(), group: g, shown: q.ID, count: 1, bytes: c.FrameBytes()}
+	if strings.HasPrefix(q.Topic, topology.RetryPrefix) {
+		s.origin = core.OriginMoved
+	}
 	level, _ := wire.ParseInt(m.prop(wire.PropDelay))
 	if level <= 0 && c.timed(now, s, q, m) {
 		return true
@@ -174,7 +176,7 @@ func (c *Conn) sendBack(now core.Now) {
 				return
 			}
 			reserved := c.own(m.takeReservation())
-			s := send{Ask: a, group: g, count: 1, flush: true, then: func(_ core.Now, _ core.Appended, err error) {
+			s := send{Ask: a, group: g, count: 1, origin: core.OriginMoved, then: func(_ core.Now, _ core.Appended, err error) {
 				c.release(reserved)
 				if err == nil {
 					c.f.figures.SentBack(group, q)

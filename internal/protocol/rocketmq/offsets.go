@@ -311,7 +311,7 @@ func (o *offsets) forget(group, place string, done func(error)) {
 
 // append puts records into the stream, which is made by the first.
 func (o *offsets) append(a core.Append) {
-	a.Ack = core.AckCommit
+	a.Ack, a.Origin = core.AckCommit, core.OriginClient
 	if stream := o.stream.Load(); stream.ID() != 0 || !o.f.readOnly() {
 		stream.Append(a)
 	} else if a.To != nil { // not at once, because the caller may hold a lock

@@ -126,7 +126,9 @@ func (f *Front) deliver(topic, group string, id int, m *content, then func(err e
 			records[0] = convert.Keyed(records[0])
 		}
 		a := f.moving(s.ID, records, done)
-		a.Flush = topic != topology.OpTopic // a lost op only causes another check
+		if topic == topology.OpTopic { // a lost op only causes another check
+			a.Origin = core.OriginClient
+		}
 		f.core.Log().Append([]core.Append{a})
 	})
 }

@@ -21,7 +21,7 @@ type send struct {
 	shown  int // the queue's id towards the client
 	count  int // messages
 	bytes  int
-	flush  bool // a consumer returns the message, and then commits its offset
+	origin core.Origin // 0 for a producer; moved if a consumer returns the message, and then commits its offset
 	began  core.Time
 	recall string                                         // by which it can be called back
 	tx     []byte                                         // the id of the transaction that it begins
@@ -297,7 +297,7 @@ func (c *Conn) enter(s send, records []core.Record) {
 		}
 	}
 	a := core.Append{Stream: stream.ID, Ack: core.AckCommit, Records: records,
-		WaitMax: c.f.o.SendWaitMax, Flush: s.flush}
+		WaitMax: c.f.o.SendWaitMax, Origin: cmp.Or(s.origin, core.OriginClient)}
 	if s.began == 0 {
 		s.began = c.W.Now().Mono
 	}

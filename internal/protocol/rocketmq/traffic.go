@@ -36,7 +36,7 @@ func (f *Front) countOut(group string, q *topology.Queue, messages, bytes int) {
 
 // moving makes the append of messages that the broker itself puts into a queue, and counts them.
 func (f *Front) moving(id core.StreamID, rs []core.Record, done func(err error)) core.Append {
-	return core.Append{Stream: id, Ack: core.AckCommit, Records: rs, To: told{func(err error) {
+	return core.Append{Stream: id, Origin: core.OriginMoved, Ack: core.AckCommit, Records: rs, To: told{func(err error) {
 		if err == nil {
 			f.o.Traffic.InRecords(id, rs)
 		}

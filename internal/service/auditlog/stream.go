@@ -81,7 +81,7 @@ func (s *streamSink) write(ctx context.Context, entries []entry) error {
 		records[i] = core.Record{Stamp: core.Stamp(e.time.UnixMilli()), Value: e.json}
 	}
 	_, err = front.Await(ctx, func(done func(core.Appended, error)) {
-		s.core.Log().Append([]core.Append{{Stream: stream.ID, Records: records, To: appender(done)}})
+		s.core.Log().Append([]core.Append{{Stream: stream.ID, Origin: core.OriginClient, Records: records, To: appender(done)}})
 	})
 	return err
 }

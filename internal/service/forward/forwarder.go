@@ -50,6 +50,16 @@ type Target struct {
 	Record core.Record
 	// Rejected is called if the target refuses a message that is not retried. It is optional.
 	Rejected func(error)
+	// Transient is set for a queue that a power failure would delete anyway.
+	Transient bool
+}
+
+// Origin returns the origin of an append to the target.
+func (t *Target) Origin() core.Origin {
+	if t.Transient {
+		return core.OriginClient
+	}
+	return core.OriginMoved
 }
 
 // Forwarder writes messages to their targets. It is safe for concurrent use.
@@ -87,10 +97,11 @@ type attempt struct {
 
 // write is the part of an attempt for one target.
 type write struct {
-	onRejection   func(error) // or nil
 	attempt       *attempt
 	key           writeKey
 	target        *core.Stream
+	origin        core.Origin
+	onRejection   func(error) // or nil
 	record        [1]core.Record
 	checks        int
 	skippedChecks int
@@ -111,7 +122,7 @@ func (f *Forwarder) Send(fw *core.Forward, targets []Target, done func(error)) {
 	a := &attempt{f: f, source: fw.Stream, progress: fw.Progress, writes: make([]write, 0, len(targets)), done: done}
 	for _, t := range targets {
 		if fw.Progress == "" || !strings.Contains(fw.Progress, fingerprint(t.Stream)) {
-			a.writes = append(a.writes, write{attempt: a, target: t.Stream, onRejection: t.Rejected, record: [1]core.Record{t.Record},
+			a.writes = append(a.writes, write{attempt: a, target: t.Stream, origin: t.Origin(), onRejection: t.Rejected, record: [1]core.Record{t.Record},
 				key: writeKey{fw.Stream.ID, t.Stream.ID, fw.Offset, fw.Record.Stamp}})
 		}
 	}
@@ -121,9 +132,8 @@ func (f *Forwarder) Send(fw *core.Forward, targets []Target, done func(error)) {
 	for i := range a.writes {
 		if w := &a.writes[i]; f.admit(w, &fw.ForwardState) {
 			f.active[w] = struct{}{}
-			flush := w.target.Queue == nil // a queue flushes each write, unless it is transient
 			appends = append(appends, core.Append{Stream: w.target.ID, Ack: core.AckCommit, Records: w.record[:],
-				WaitMax: writeTimeout, Patient: patient, Flush: flush, To: w})
+				WaitMax: writeTimeout, Patient: patient, Origin: w.origin, To: w})
 		}
 	}
 	a.left = len(appends)

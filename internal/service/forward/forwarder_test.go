@@ -57,7 +57,7 @@ func (f fixture) send(fw *core.Forward, body string, streams []*core.Stream, blo
 	f.t.Helper()
 	var targets []Target
 	for _, s := range streams {
-		targets = append(targets, Target{s, core.Record{Value: []byte(body)}})
+		targets = append(targets, Target{Stream: s, Record: core.Record{Value: []byte(body)}})
 	}
 	result := make(chan error, 1)
 	f.Send(fw, targets, func(err error) { result <- err })

@@ -78,7 +78,7 @@ func (s *Survey) Publish(ctx context.Context, v *Viewer, o *Object, m *Publishin
 			Detail: "a message key is required because the topic is compacted"}
 	}
 	a, err := front.Await(ctx, func(done func(core.Appended, error)) {
-		s.core.Log().Append([]core.Append{{Stream: parts[at].ID, Records: []core.Record{m.record(o.Protocol)}, To: appender(done),
+		s.core.Log().Append([]core.Append{{Stream: parts[at].ID, Origin: core.OriginClient, Records: []core.Record{m.record(o.Protocol)}, To: appender(done),
 			WaitMax: appendMax}})
 	})
 	if err != nil {

@@ -93,7 +93,7 @@ func TestEarlyAcknowledgmentsWaitForTheCommitWhileTailsAreFull(t *testing.T) {
 func TestRequestedFlushIsSharedAndKeepsTheOrder(t *testing.T) {
 	f := newFixture(t, core.Definition{Policy: core.Single(core.FlushLazy)})
 	add := func(flush bool) {
-		f.submit(-1, 0, core.Append{Flush: flush})
+		f.submit(-1, 0, core.Append{Origin: map[bool]core.Origin{false: core.OriginClient, true: core.OriginMoved}[flush]})
 		f.base.Commit()
 		f.base.Log.State.Persisted = f.r.Log.Tail().Last()
 	}

@@ -61,7 +61,7 @@ type ack struct {
 	result core.Appended
 
 	awaitsCommit bool // regardless of its level; see storage.Replica.TailIsFull
-	awaitsFlush  bool // regardless of the policy; see core.Append.Flush
+	awaitsFlush  bool // regardless of the policy; see core.OriginMoved
 
 	position float64   // in the throttle, or 0
 	delayEnd core.Time // from which the throttle no longer delays it
@@ -97,8 +97,8 @@ func (a *Appender) Serve(from step.Caller, m *core.Enter) { a.append(m, Timeout,
 // Submit appends a client's or a link's own batch, or forwards it to the leader. It is sent only once.
 func (a *Appender) Submit(req *core.Append) {
 	o, wait := origin{to: req.To, token: req.Token}, cmp.Or(req.WaitMax, Timeout)
-	m := &core.Enter{Stream: req.Stream, Ack: req.Ack, Flush: req.Flush, IfEpoch: req.IfEpoch, Batch: req.Batch, After: -1,
-		Txn: req.Txn, Copied: req.Copied}
+	m := &core.Enter{Stream: req.Stream, Ack: req.Ack, Flush: req.Origin == core.OriginMoved, IfEpoch: req.IfEpoch, Batch: req.Batch,
+		After: -1, Txn: req.Txn, Copied: req.Copied}
 	if m.Copied != nil && a.Meta.Version < core.LinksVersion {
 		a.refuse(o, core.NeedsVersion("append", core.LinksVersion))
 		return
@@ -436,6 +436,10 @@ func (a *Appender) Track(req *core.TrackRequest, done func(core.Tracking, error)
 // were in flight when the request arrived.
 func (a *Appender) TrackLocal(req *core.TrackRequest, done func(core.Tracking, error)) {
 	r := a.replicas.Get(req.Stream)
+	if req.Flush && r != nil && r.Leads {
+		done(core.Tracking{}, r.flushLog().OrNil())
+		return
+	}
 	if err := a.proposeTracking(r, req); err != nil {
 		done(core.Tracking{}, err)
 		return
@@ -450,6 +454,16 @@ func (a *Appender) TrackLocal(req *core.TrackRequest, done func(core.Tracking, e
 		r.WhenCommitted(local.CommitWait{Op: trackOp, Index: r.Log.Tail().Last(), Zoned: zoned, Timeout: rpc.Timeout,
 			Done: func(err *core.Error) { done(result, err.OrNil()) }})
 	}
+}
+
+// flushLog returns nil if the whole log is flushed. Otherwise, it starts a flush, and the request must be repeated.
+func (r *Replica) flushLog() *core.Error {
+	last := r.Log.Status().Last
+	if r.Flush != core.FlushLazy || !r.NeedsFlush(last) {
+		return nil
+	}
+	r.StartFlush(last)
+	return r.Fail("flush", core.Unavailable, "the log is being flushed")
 }
 
 func (a *Appender) proposeTracking(r *Replica, req *core.TrackRequest) *core.Error {

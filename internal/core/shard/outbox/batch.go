@@ -26,7 +26,7 @@ type batch struct {
 	earlierCalls []uint64 // those that had no response when the next attempt began
 
 	sent, patient bool
-	flush         bool // see core.Append.Flush
+	flush         bool // see core.OriginMoved
 	shared        bool // with this node's leader, which modifies and keeps the data
 	referenced    bool // a connection may still refer to the data
 }

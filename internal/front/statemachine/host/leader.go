@@ -327,7 +327,7 @@ func (c *Leader) send() {
 	c.failed = false
 	for _, o := range c.unsent {
 		c.sent++
-		a := core.Append{Stream: c.stream, Ack: core.AckCommit, IfEpoch: c.epoch,
+		a := core.Append{Stream: c.stream, Origin: core.OriginClient, Ack: core.AckCommit, IfEpoch: c.epoch,
 			Batch: o.batch.Bytes(), Here: true, WaitMax: writeWait, To: o}
 		if s := o.batch.Span(); s != nil {
 			a.Txn = &s.Append

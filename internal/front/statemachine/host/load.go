@@ -19,7 +19,7 @@ func (c *Leader) load() {
 	var b record.Builder
 	b.Reset(0, 0, c.cfg.Now().Wall)
 	b.Add(&core.Record{Stamp: -1, Key: barrierKey})
-	c.cfg.Log().Append([]core.Append{{Stream: c.stream, Ack: core.AckCommit, IfEpoch: epoch,
+	c.cfg.Log().Append([]core.Append{{Stream: c.stream, Origin: core.OriginClient, Ack: core.AckCommit, IfEpoch: epoch,
 		Batch: b.Finish(), Here: true, WaitMax: writeWait, To: barrier{c, epoch}}})
 }
 

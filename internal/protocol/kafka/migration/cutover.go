@@ -162,10 +162,24 @@ func (r *runner) moveTopics(ctx context.Context, plan *cutoverPlan, force bool) 
 		ends, err = r.checkCopiedToEnd(ctx, plan.topics)
 		return err
 	})
+	if err == nil {
+		err = r.flushTopics(ctx, plan.topics)
+	}
 	if err != nil {
 		return err
 	}
 	return r.takeOver(ctx, plan, ends)
+}
+
+// flushTopics makes the copies durable before clients leave the source.
+func (r *runner) flushTopics(ctx context.Context, topics []topicState) error {
+	var streams []*core.Stream
+	for _, t := range topics {
+		if info, ok := r.Front.Topic(t.name); ok {
+			streams = append(streams, info.Streams...)
+		}
+	}
+	return front.FlushCopies(ctx, r.Core, streams)
 }
 
 // setPhase stores the topics with another phase.

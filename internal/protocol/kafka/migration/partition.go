@@ -171,7 +171,7 @@ const (
 func (w *write) add(batches [][]byte, epoch int32) {
 	for _, batch := range batches {
 		copied := &core.Copied{RoleRevision: w.p.roleRevision, SourceEpoch: storedEpoch(epoch)}
-		w.appends = append(w.appends, core.Append{Stream: w.p.stream, Ack: core.AckCommit, Batch: batch, Copied: copied,
+		w.appends = append(w.appends, core.Append{Stream: w.p.stream, Origin: core.OriginCopied, Ack: core.AckCommit, Batch: batch, Copied: copied,
 			WaitMax: appendTimeout})
 	}
 }

@@ -35,7 +35,7 @@ func (c *conn) startOk(m *wire.ConnectionStartOk) {
 	}
 	c.Properties = slices.Clone(m.ClientProperties)
 	a, inProcess := c.w.Info().Local.(*InProcessAddr)
-	c.envelopes = inProcess && a.Envelopes
+	c.MovesMessages, c.envelopes = inProcess, inProcess && a.Envelopes
 	if inProcess && a.LoggedIn {
 		c.migrating = a.Migrating
 		c.LoginTrusted(m.Mechanism, a.User)

@@ -182,6 +182,10 @@ func (c *Client) startAppend(q *Queue, a core.Append) *group {
 	if q.Relay {
 		a.WaitMax = relayWait
 	}
+	a.Origin = core.OriginClient
+	if c.MovesMessages && !q.Transient() {
+		a.Origin = core.OriginMoved
+	}
 	b := &c.batch
 	g := b.newGroup()
 	g.queue = q

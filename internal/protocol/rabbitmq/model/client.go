@@ -42,6 +42,9 @@ const (
 // Holder and Redirectable, and the methods Drained, Shut and Closed. Its own Feed must end with Flush, and its own
 // Tick must call the Client's.
 type Client struct {
+	// MovesMessages is set for a connection that the broker has opened for itself. See core.OriginMoved.
+	MovesMessages bool
+
 	// Properties and ContainerID describe the peer. The protocol sets them before it calls OpenVHost.
 	Properties  wire.Table
 	ContainerID string
@@ -108,6 +111,7 @@ const LocalSpace = 1 << 63
 func (b *Broker) ConnectLocal(w socket.Wire, h ClientHandler, p auth.Principal, vhost string) *Client {
 	c := b.newClient(w, AMQP091, h)
 	c.user, c.token, c.identity, c.authn = p.User, p.Token, p.ForClient("").Identity, p.Authn
+	c.MovesMessages = true
 	c.enter(vhost)
 	if p.User == "" {
 		c.rights.Gate = acl.Guest{}

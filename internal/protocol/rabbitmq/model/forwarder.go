@@ -166,7 +166,7 @@ func targetOf(q *Queue, r core.Record, now core.Stamp) forward.Target {
 	if q.Shared != nil {
 		r = convert.Keyed(r)
 	}
-	return forward.Target{Stream: q.Stream, Record: q.Dated(r, now)}
+	return forward.Target{Stream: q.Stream, Record: q.Dated(r, now), Transient: q.Transient()}
 }
 
 // countStored adds the only record of an append to the traffic counters.
@@ -184,7 +184,7 @@ func (f *forwarder) publishOnce(targets []forward.Target, done func(error)) {
 	o := &fanout{forwarder: f, targets: targets, done: done, left: len(targets)}
 	for i, t := range targets {
 		o.appends = append(o.appends, core.Append{Stream: t.Stream.ID, Ack: core.AckCommit, Records: []core.Record{t.Record},
-			To: o, Token: uint64(i)})
+			Origin: t.Origin(), To: o, Token: uint64(i)})
 	}
 	f.core.Log().Append(o.appends)
 }

@@ -102,6 +102,9 @@ func (q *Queue) Homeless() bool {
 	return s.Leader == 0 && s.Policy.Copies == 1 && s.Policy.Election == core.ElectNone
 }
 
+// Transient reports whether the queue ends when its node restarts.
+func (q *Queue) Transient() bool { return q.Stream.Queue != nil && !q.Durable }
+
 // Refuses says whether the queue refuses the newest at a limit.
 func (q *Queue) Refuses() bool {
 	s := q.Stream.Queue

@@ -189,7 +189,7 @@ func (k *ledgerCopy) Take(ts []*ledger.Take, done func(taken []bool, err error))
 func (k *ledgerCopy) Write(entries [][]byte, done func(err error)) { k.write(entries, true, done) }
 
 func (k *ledgerCopy) write(entries [][]byte, patient bool, done func(err error)) {
-	a := core.Append{Ack: core.AckCommit, Patient: patient, Records: make([]core.Record, len(entries))}
+	a := core.Append{Ack: core.AckCommit, Origin: core.OriginClient, Patient: patient, Records: make([]core.Record, len(entries))}
 	for i, e := range entries {
 		a.Records[i] = core.Record{Stamp: -1, Value: e}
 	}

@@ -196,7 +196,7 @@ func (d *Desk) write(m *Marker, ps []txn.Partition, after []core.Offset, told ma
 
 // marker is what the core is asked for.
 func (d *Desk) marker(s *core.Stream, m *Marker, told marking, i int) core.Append {
-	return core.Append{Stream: s.ID, Ack: core.AckCommit, Here: true, WaitMax: markWait,
+	return core.Append{Stream: s.ID, Origin: core.OriginClient, Ack: core.AckCommit, Here: true, WaitMax: markWait,
 		Batch: record.NewMarker(m.Kind(), m.Producer, m.Epoch, m.Coordinator, d.cfg.Now().Wall),
 		Txn:   &m.Append, To: told, Token: uint64(i)}
 }

@@ -211,7 +211,7 @@ func (d *Desk) deleteIDs(ctx context.Context, stored map[core.StreamID][]txn.Sto
 			}
 		}
 		for batch := range slices.Chunk(records, recordsMax) {
-			appends = append(appends, core.Append{Stream: stream, Ack: core.AckCommit, Records: batch})
+			appends = append(appends, core.Append{Stream: stream, Origin: core.OriginClient, Ack: core.AckCommit, Records: batch})
 		}
 	}
 	results, err := each(ctx, len(appends), func(i int, done func(txn.Marked)) {
