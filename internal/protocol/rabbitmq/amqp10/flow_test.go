@@ -259,7 +259,7 @@ func TestSingleActiveConsumerFollowsPriority(t *testing.T) {
 	publisher.publish(0, "a", "b")
 	high.expectBodies("a")
 	low.send(draining(low.credit(0, 0, 5))) // an inactive consumer is answered although messages are ready
-	low.expectFlow(5, 0, 1)
+	low.expectFlow(5, 0, 0)
 	high.send(&wire.Detach{Handle: 0})
 	low.expectActive(true)
 }

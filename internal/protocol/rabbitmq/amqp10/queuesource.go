@@ -1,6 +1,8 @@
 package amqp10
 
 import (
+	"slices"
+
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/amqp10/encoding"
 	"trine/internal/protocol/rabbitmq/amqp10/filter"
@@ -29,7 +31,10 @@ type queueSource struct {
 	ready    int64 // messages in the queue after the last round
 
 	active, activeChanged bool
+	reported              bool // a flow has reported whether the link is active
 	reportedInactive      bool // the client knows that it is not the single active consumer
+
+	abandoned []core.Offset // of a quorum queue's unsettled deliveries when the link stopped, in the order of delivery
 
 	timeout  core.Time // from the link's properties, or 0 for the queue's
 	timedOut int       // deliveries that were requeued after a timeout, and that the client has not settled
@@ -59,7 +64,7 @@ func (l *outgoingLink) attachConsumer() {
 		Describe:        func(info *model.ConsumerInfo) { info.TimeoutMs = int64(q.deliveryTimeout() / core.Millisecond) },
 	}
 	if l.queue.Kind == topology.Quorum {
-		options.OnActive = q.onActive
+		options.OnActive, options.DeliveryOrder = q.onActive, q.deliveryOrder
 	}
 	q.consumer = l.session.ch.Consume(l.queue, options, func(err error) {
 		if !l.failed(err) {
@@ -77,7 +82,7 @@ func (q *queueSource) onMessage(m *core.Lend) {
 	q.progress = true
 	switch {
 	case l.stopped:
-		q.consumer.Settle(m.Offset, core.Release)
+		q.consumer.Settle(m.Offset, core.Unsent)
 	case len(q.held) > 0 || !l.session.canSend():
 		q.held = append(q.held, *m)
 		l.session.conn.hold(m)
@@ -97,7 +102,7 @@ func (q *queueSource) deliver(m *core.Lend) {
 	}
 	s.conn.encoder.Load(&m.Record, l.queue.Name)
 	if err := l.sendLoaded(&d); err != nil {
-		q.consumer.Settle(m.Offset, core.Release)
+		q.consumer.Settle(m.Offset, core.Unsent)
 		s.fail(err)
 		return
 	}
@@ -140,11 +145,11 @@ func (q *queueSource) onActive(active bool) {
 	q.reportActive()
 }
 
-// reportActive sends a change of activity. As in RabbitMQ, it waits for the client's first flow, unless the link has
-// become the single active consumer.
+// reportActive sends a change of activity. As in RabbitMQ, it waits for the client's first flow, unless the link is
+// or was the single active consumer.
 func (q *queueSource) reportActive() {
 	l := q.link
-	if q.activeChanged && l.request == nil && (l.flowed || q.active && l.queue.Stream.Queue.SingleActive) {
+	if q.activeChanged && l.request == nil && (l.flowed || q.reported || q.active && l.queue.Stream.Queue.SingleActive) {
 		q.serve()
 	}
 }
@@ -188,9 +193,14 @@ func (q *queueSource) report() {
 	var properties encoding.Value
 	if q.activeChanged {
 		properties, q.reportedInactive = wire.Fields("rabbitmq:active", q.active), !q.active
+		q.reported = true
 	}
 	q.finished, q.activeChanged = false, false
-	l.answer(q.ready, properties)
+	available := q.ready
+	if l.queue.Kind == topology.Quorum && l.queue.Stream.Queue.SingleActive && !q.active {
+		available = 0
+	}
+	l.answer(available, properties)
 }
 
 // updateCredit starts a round or grants credit, if either is needed. The queue gets no more while the link is blocked.
@@ -222,7 +232,7 @@ func (q *queueSource) releaseHeld() {
 	for i := range q.held {
 		q.link.session.conn.unhold(&q.held[i])
 		q.consumer.Skipped(&q.held[i])
-		q.consumer.Settle(q.held[i].Offset, core.Release)
+		q.consumer.Settle(q.held[i].Offset, core.Unsent)
 	}
 	q.held = nil
 }
@@ -233,9 +243,23 @@ func (q *queueSource) stop() { q.releaseHeld() }
 func (q *queueSource) detach(done func()) {
 	if q.link.queue.Kind == topology.Classic {
 		q.consumer.Detach(done)
-	} else {
-		q.consumer.DetachGracefully(done)
+		return
 	}
+	if offsets := q.deliveryOrder(); offsets != nil && !q.consumer.Detached() {
+		q.consumer.AddCredit(-queueCreditMax, false) // the queue must not send them to this link again
+		for _, offset := range offsets {
+			q.consumer.Settle(offset, core.Requeue)
+		}
+	}
+	q.consumer.DetachGracefully(done)
+}
+
+// deliveryOrder implements model.ConsumerOptions.DeliveryOrder.
+func (q *queueSource) deliveryOrder() []core.Offset {
+	if slices.IsSorted(q.abandoned) {
+		return nil
+	}
+	return q.abandoned
 }
 
 const (

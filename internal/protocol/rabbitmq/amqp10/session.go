@@ -249,7 +249,7 @@ func (s *session) fail(err error) {
 // abandon stops all links. Closing the model's channel then requeues the unsettled messages as failed deliveries.
 func (s *session) abandon() {
 	s.ended = true
-	s.unsettled = unsettledList{}
+	s.unsettled.removeAll()
 	s.dropUnfinished()
 	for _, l := range s.sortedLinks() {
 		l.stop()

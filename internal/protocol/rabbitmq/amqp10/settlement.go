@@ -73,10 +73,28 @@ func (u *unsettledList) compact() {
 func (u *unsettledList) removeLink(l *outgoingLink) {
 	for i := range u.entries {
 		if d := &u.entries[i]; d.source != nil && d.source.link == l {
-			u.remove(d)
+			u.abandon(d)
 		}
 	}
 	u.compact()
+}
+
+// removeAll empties the list when its session ends.
+func (u *unsettledList) removeAll() {
+	for i := range u.entries {
+		if d := &u.entries[i]; d.source != nil {
+			u.abandon(d)
+		}
+	}
+	*u = unsettledList{}
+}
+
+// abandon removes an entry that the client will not settle, and leaves it to its source to requeue the message.
+func (u *unsettledList) abandon(d *unsettled) {
+	if q := d.source; !d.timedOut && q.link.queue.Kind == topology.Quorum {
+		q.abandoned = append(q.abandoned, d.offset)
+	}
+	u.remove(d)
 }
 
 func (s *session) onDisposition(d *wire.Disposition) {

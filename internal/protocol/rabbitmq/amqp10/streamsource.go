@@ -98,7 +98,9 @@ func (src *streamSource) serve() {
 	}
 	position := src.consumer.Position()
 	caughtUp := position < 0 || position >= src.end
-	if !l.requested && !src.finding && !l.sending() && (l.credit == 0 || caughtUp || !l.drain) {
+	blocked := !s.canSend() || s.conn.OutputFull()
+	// As with a queue, the reply to an echo follows the deliveries that are possible now.
+	if !l.requested && !src.finding && !l.sending() && (l.credit == 0 || caughtUp || blocked && !l.drain) {
 		if caughtUp {
 			position = src.end
 		}
