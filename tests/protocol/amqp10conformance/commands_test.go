@@ -158,9 +158,7 @@ func (r *run) send(c command) {
 	}
 	name := l.send(c.named, payload)
 	if !c.named["settled"].isTrue() && !c.named["more"].isTrue() && !c.named["aborted"].isTrue() {
-		r.await(func() bool {
-			return l.gone() || slices.ContainsFunc(r.output, func(s string) bool { return strings.HasPrefix(s, name+" ") })
-		})
+		r.await(func() bool { return l.gone() || r.printed(name) })
 	}
 }
 

@@ -21,6 +21,13 @@
 // verbose. "r #2" is the second delivery on link r, and "identical" means that its bare message and footer have the
 // bytes that were sent.
 //
+// # Generated sequences
+//
+// The tests whose names contain "Sequences" run generated scripts with [trine/tests/support/sequence]. The scripts use
+// the same commands, with the additions that sequencesession_test.go describes. To compare them with RabbitMQ, run:
+//
+//	go test -tags full,rabbitmq -run Peer ./tests/protocol/amqp10conformance
+//
 // # Values
 //
 // Commands and answers write AMQP values as null, true, 5 (a long, or the type of its field), uint(5), "string",

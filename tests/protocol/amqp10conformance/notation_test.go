@@ -107,7 +107,7 @@ var composites = map[string]composite{
 	"accepted":    define(0x24, ""),
 	"rejected":    define(0x25, "error"),
 	"released":    define(0x26, ""),
-	"modified":    define(0x27, "delivery-failed undeliverable-here message-annotations"),
+	"modified":    define(0x27, "delivery-failed=false undeliverable-here=false message-annotations"),
 	"source":      define(0x28, terminus+"distribution-mode filter default-outcome outcomes capabilities"),
 	"target":      define(0x29, terminus+"capabilities"),
 	"coordinator": define(0x30, "capabilities"),

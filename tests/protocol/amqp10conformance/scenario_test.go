@@ -113,10 +113,15 @@ type run struct {
 	requests    int
 }
 
+// newRunIn uses an existing virtual host.
+func newRunIn(t *testing.T, c cluster, vhost string) *run {
+	return &run{cluster: c, t: t, vhost: vhost, events: make(chan func(), 1000), published: map[string]bool{},
+		variables: map[string]string{"vhost": vhost}, connections: map[string]*connection{}, links: map[string]*link{}}
+}
+
 // newRun creates the scenario's virtual host.
 func newRun(t *testing.T, c cluster, vhost string) *run {
-	r := &run{cluster: c, t: t, vhost: vhost, events: make(chan func(), 1000), published: map[string]bool{},
-		variables: map[string]string{"vhost": vhost}, connections: map[string]*connection{}, links: map[string]*link{}}
+	r := newRunIn(t, c, vhost)
 	r.execute(`http PUT "vhosts/${vhost}"`)
 	r.execute("http PUT \"permissions/${vhost}/guest\" `" + `{"configure":".*","write":".*","read":".*"}` + "`")
 	return r
@@ -131,6 +136,11 @@ func (r *run) post(event func()) {
 
 func (r *run) print(values ...any) {
 	r.output = append(r.output, normalize(strings.TrimSpace(fmt.Sprintln(values...))))
+}
+
+// printed reports whether the output of this step has a line about a delivery.
+func (r *run) printed(delivery string) bool {
+	return slices.ContainsFunc(r.output, func(s string) bool { return strings.HasPrefix(s, delivery+" ") })
 }
 
 // handleEvent handles one event, and reports whether there was one in time.
@@ -157,14 +167,19 @@ var (
 	commandLine = regexp.MustCompile(`^(?:(\w+): )?(\w+)(.*)$`)
 )
 
-// execute runs a command. It returns the command's option lines=N, which tells the recorder to wait for late lines.
-func (r *run) execute(line string) (lines int) {
+func (r *run) parseCommand(line string) command {
 	line = variable.ReplaceAllStringFunc(line, func(s string) string { return r.variables[s[2:len(s)-1]] })
 	parts := commandLine.FindStringSubmatch(line)
 	c := command{parseArguments("%s", parts[3]), parts[1], parts[2]}
 	if c.connection == "" {
 		c.connection = "a"
 	}
+	return c
+}
+
+// execute runs a command. It returns the command's option lines=N, which tells the recorder to wait for late lines.
+func (r *run) execute(line string) (lines int) {
+	c := r.parseCommand(line)
 	lines = int(c.option("lines").uint())
 	commands[c.verb](r, c)
 	return lines

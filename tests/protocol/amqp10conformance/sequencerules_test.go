@@ -1,0 +1,201 @@
+//go:build full
+
+package amqp10conformance
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"trine/tests/support/sequence"
+)
+
+const compatibility, manual = "docs/rabbitmq/COMPATIBILITY.md", "docs/rabbitmq/AMQP10.md"
+
+// mask hides the part of a result that differs on purpose. A step can show several such differences.
+type mask struct {
+	name        string
+	in          sequence.Comparison
+	page, quote string
+	// apply returns the line without that part, or an empty string to hide all of it.
+	apply func(t sequence.Transcript, line string) string
+}
+
+var (
+	firstAcquirer      = regexp.MustCompile(` ?first-acquirer=true`)
+	burstOrBloomFilter = regexp.MustCompile(` count=|rabbitmq:stream-filter `)
+	departure          = regexp.MustCompile(`^detach |: (end|close|drop)$`)
+	availableField     = regexp.MustCompile(` available=\d+`)
+	deliveryCount      = regexp.MustCompile(` ?delivery-count=\d+\)`)
+	consumerCount      = regexp.MustCompile(`^(\w+) consumer_count=`)
+)
+
+var masks = []mask{
+	{"waiting-consumers", sequence.Peer, compatibility,
+		"A quorum queue's `consumer_count` includes the consumers that wait to become the single active one.",
+		func(t sequence.Transcript, line string) string {
+			if m := consumerCount.FindStringSubmatch(line); m != nil && declaredWith(t, m[1], "x-single-active-consumer") {
+				return ""
+			}
+			return line
+		}},
+	{"active-flow", sequence.Peer, compatibility,
+		"The flow that activates a single active consumer has no `available` field.",
+		func(t sequence.Transcript, line string) string {
+			if strings.Contains(line, "rabbitmq:active=true") && declaredWith(t, queueOf(line), "x-single-active-consumer") {
+				return availableField.ReplaceAllString(line, "")
+			}
+			return line
+		}},
+	{"earlier-drain", sequence.Peer, compatibility,
+		"A flow that reports a change of activity does not repeat the `drain` flag of a completed drain.",
+		func(t sequence.Transcript, line string) string {
+			if strings.Contains(line, "rabbitmq:active") && !strings.Contains(t.Last().Command, "drain=true") {
+				return strings.Replace(line, " drain=true", "", 1)
+			}
+			return line
+		}},
+	{"stream-available", sequence.Peer, compatibility,
+		"For a stream, `available` counts all messages after the receiver's position.",
+		func(t sequence.Transcript, line string) string {
+			if slices.ContainsFunc(t.Commands(), burstOrBloomFilter.MatchString) && declaredWith(t, queueOf(line), `"stream"`) {
+				return availableField.ReplaceAllString(line, "")
+			}
+			return line
+		}},
+	{"classic-dead-letter-count", sequence.Peer, compatibility,
+		"A message that a classic queue dead-letters after a rejection has the `delivery-count` of its earlier failures",
+		func(t sequence.Transcript, line string) string {
+			if strings.Contains(line, `x-last-death-reason="rejected"`) && declaredWith(t, "q", `"classic"`) {
+				return deliveryCount.ReplaceAllString(line, ")")
+			}
+			return line
+		}},
+	{"echo-after-deliveries", sequence.Release, manual,
+		"The reply to a flow with `echo` follows the deliveries that the link's credit allows.",
+		func(t sequence.Transcript, line string) string {
+			isEcho := strings.Contains(line, " flow(") && !strings.Contains(line, "drain=true")
+			if isEcho && declaredWith(t, queueOf(line), `"stream"`) {
+				return ""
+			}
+			return line
+		}},
+	{"inactive-available", sequence.Release, manual, "An inactive receiver has no `available` messages.",
+		func(t sequence.Transcript, line string) string {
+			if declaredWith(t, queueOf(line), "x-single-active-consumer") {
+				return availableField.ReplaceAllString(line, "")
+			}
+			return line
+		}},
+}
+
+func sequenceRules() []sequence.Rule {
+	rules := []sequence.Rule{
+		{Name: "idle-sender", In: sequence.Peer, Matches: idleSenderDetached, Page: compatibility,
+			Quote: "Deleting a queue detaches all its senders."},
+		{Name: "interrupted-takeover", In: sequence.Peer, Matches: interruptedTakeover, Page: compatibility,
+			Quote: "RabbitMQ can stop delivering after an interrupted takeover."},
+		{Name: "redelivered-after-crash", In: sequence.Faults, Harmless: true, Matches: redeliveredAfterCrash, Page: compatibility,
+			Quote: "After a crash, `redelivered` can be set for some messages that were not delivered before."},
+		{Name: "order-of-returns", In: sequence.Release, Matches: returnedInAnotherOrder, Page: manual,
+			Quote: "When a link or session ends, a quorum queue requeues its unsettled messages in the order of their delivery."},
+		{Name: "deactivation-without-credit", In: sequence.Release, Matches: deactivationReported, Page: manual,
+			Quote: "The active receiver is notified of its deactivation, even if it has granted no credit."},
+	}
+	for _, m := range masks {
+		rules = append(rules, sequence.Rule{Name: m.name, In: m.in, Page: m.page, Quote: m.quote, Harmless: true,
+			Matches: func(t sequence.Transcript) bool {
+				return agreeWithMasks(t, m.in, "") && !agreeWithMasks(t, m.in, m.name)
+			}})
+	}
+	return rules
+}
+
+// agreeWithMasks reports whether the last results agree if all masks of a comparison are applied, except one.
+func agreeWithMasks(t sequence.Transcript, in sequence.Comparison, except string) bool {
+	return slices.Equal(masked(t, t.Last().Want, in, except), masked(t, t.Last().Got, in, except))
+}
+
+// maskedStep returns the last results after all masks of a comparison.
+func maskedStep(t sequence.Transcript, in sequence.Comparison) sequence.Step {
+	return sequence.Step{Want: masked(t, t.Last().Want, in, ""), Got: masked(t, t.Last().Got, in, "")}
+}
+
+func masked(t sequence.Transcript, lines []string, in sequence.Comparison, except string) (result []string) {
+	for _, line := range lines {
+		for _, m := range masks {
+			if m.in&in != 0 && m.name != except && line != "" {
+				line = m.apply(t, line)
+			}
+		}
+		if line != "" {
+			result = append(result, line)
+		}
+	}
+	return result
+}
+
+// queueOf returns the queue that a result starts with, or that of its receiver.
+func queueOf(line string) string {
+	name, _, _ := strings.Cut(line, " ")
+	if i := slices.IndexFunc(receiverSpecs, func(r receiverSpec) bool { return r.name == name }); i >= 0 {
+		return receiverSpecs[i].queue
+	}
+	return strings.TrimPrefix(name, "rest-")
+}
+
+func declaredWith(t sequence.Transcript, queue, argument string) bool {
+	return slices.ContainsFunc(t, func(s sequence.Step) bool {
+		return strings.HasPrefix(s.Command, "queue ${"+queue+"}") && strings.Contains(s.Command, argument)
+	})
+}
+
+// idleSenderDetached matches if only Trine detaches the sender of a deleted queue.
+func idleSenderDetached(t sequence.Transcript) bool {
+	missing, extra := maskedStep(t, sequence.Peer).Differences()
+	return t.Last().Command == `DELETE "/queues/${p}"` && len(missing) == 0 &&
+		slices.Equal(extra, []string{"to-p detach(closed=true error=error(condition=:amqp:resource-deleted))"})
+}
+
+// interruptedTakeover matches if a receiver with a higher priority had to wait for the single active consumer, and a
+// link has left since. Only that queue may differ, and Trine must not lack a delivery.
+func interruptedTakeover(t sequence.Transcript) bool {
+	missing, extra := maskedStep(t, sequence.Peer).Differences()
+	differences := slices.Concat(missing, extra)
+	if len(differences) == 0 || slices.ContainsFunc(missing, func(line string) bool { return strings.Contains(line, " #") }) {
+		return false
+	}
+	queue := queueOf(differences[0])
+	if !declaredWith(t, queue, "x-single-active-consumer") ||
+		slices.ContainsFunc(differences, func(line string) bool { return queueOf(line) != queue }) {
+		return false
+	}
+	waiting := slices.IndexFunc(t, func(s sequence.Step) bool {
+		return strings.Contains(s.Command, "${"+queue+"}") && strings.Contains(s.Command, "rabbitmq:priority") &&
+			len(s.Want) == 0 && len(s.Got) > 0 // Trine counts the consumer, and neither broker activates it
+	})
+	return waiting >= 0 && slices.ContainsFunc(t[waiting:].Commands(), departure.MatchString)
+}
+
+// deactivationReported matches if only Trine tells a receiver without credit that it is no longer active.
+func deactivationReported(t sequence.Transcript) bool {
+	missing, extra := maskedStep(t, sequence.Release).Differences()
+	return len(missing) == 0 && len(extra) == 1 &&
+		strings.HasSuffix(extra[0], " flow(delivery-count=0 link-credit=0 properties={:rabbitmq:active=false})")
+}
+
+// redeliveredAfterCrash matches if deliveries after a kill only lack first-acquirer.
+func redeliveredAfterCrash(t sequence.Transcript) bool {
+	return t.Fault() == "kill" && slices.EqualFunc(t.Last().Want, t.Last().Got, func(want, got string) bool {
+		return got == want || got == firstAcquirer.ReplaceAllString(want, "")
+	})
+}
+
+// returnedInAnotherOrder matches if only redeliveries from quorum queues differ, in equal numbers, after a link has left.
+func returnedInAnotherOrder(t sequence.Transcript) bool {
+	missing, extra := maskedStep(t, sequence.Release).Differences()
+	return len(missing) > 0 && len(missing) == len(extra) && slices.ContainsFunc(t.Commands(), departure.MatchString) &&
+		!slices.ContainsFunc(slices.Concat(missing, extra), func(line string) bool {
+			return !strings.Contains(line, ":x-acquired-count=")
+		})
+}

@@ -1,0 +1,7 @@
+//go:build full && long
+
+package amqp10conformance
+
+import "testing"
+
+func TestSequencesAgreeWithPreviousRelease(t *testing.T) { newSubject(t).CompareWithRelease(t, 200) }
