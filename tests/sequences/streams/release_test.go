@@ -1,0 +1,7 @@
+//go:build full && long
+
+package streams
+
+import "testing"
+
+func TestSequencesAgreeWithPreviousRelease(t *testing.T) { subject.CompareWithRelease(t, 200) }

@@ -1,0 +1,19 @@
+//go:build full
+
+package streams
+
+import (
+	"os"
+	"testing"
+
+	"trine/tests/support/nodes"
+	"trine/tests/support/sequence"
+)
+
+func TestMain(m *testing.M) { os.Exit(nodes.Main(m.Run)) }
+
+var subject = &sequence.Subject{Generate: generate, Open: open, Rules: rules}
+
+func TestSequencesSurviveFaults(t *testing.T) { subject.CompareUnderFaults(t, 16) }
+
+func TestRecordedSequences(t *testing.T) { subject.Replay(t, "testdata/*.txt") }
