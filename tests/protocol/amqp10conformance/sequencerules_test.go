@@ -22,12 +22,12 @@ type mask struct {
 }
 
 var (
-	firstAcquirer      = regexp.MustCompile(` ?first-acquirer=true`)
-	burstOrBloomFilter = regexp.MustCompile(` count=|rabbitmq:stream-filter `)
-	departure          = regexp.MustCompile(`^detach |: (end|close|drop)$`)
-	availableField     = regexp.MustCompile(` available=\d+`)
-	deliveryCount      = regexp.MustCompile(` ?delivery-count=\d+\)`)
-	consumerCount      = regexp.MustCompile(`^(\w+) consumer_count=`)
+	firstAcquirer   = regexp.MustCompile(` ?first-acquirer=true`)
+	inexactEstimate = regexp.MustCompile(` count=|rabbitmq:stream-filter |stream-offset-spec ulong\([1-9]`)
+	departure       = regexp.MustCompile(`^detach |: (end|close|drop)$`)
+	availableField  = regexp.MustCompile(` available=\d+`)
+	deliveryCount   = regexp.MustCompile(` ?delivery-count=\d+\)`)
+	consumerCount   = regexp.MustCompile(`^(\w+) consumer_count=`)
 )
 
 var masks = []mask{
@@ -58,7 +58,7 @@ var masks = []mask{
 	{"stream-available", sequence.Peer, compatibility,
 		"For a stream, `available` counts all messages after the receiver's position.",
 		func(t sequence.Transcript, line string) string {
-			if slices.ContainsFunc(t.Commands(), burstOrBloomFilter.MatchString) && declaredWith(t, queueOf(line), `"stream"`) {
+			if slices.ContainsFunc(t.Commands(), inexactEstimate.MatchString) && declaredWith(t, queueOf(line), `"stream"`) {
 				return availableField.ReplaceAllString(line, "")
 			}
 			return line
@@ -95,6 +95,8 @@ func sequenceRules() []sequence.Rule {
 			Quote: "Deleting a queue detaches all its senders."},
 		{Name: "interrupted-takeover", In: sequence.Peer, Matches: interruptedTakeover, Page: compatibility,
 			Quote: "RabbitMQ can stop delivering after an interrupted takeover."},
+		{Name: "deactivation-after-outcome", In: sequence.Peer, Matches: deactivationAfterOutcome, Page: compatibility,
+			Quote: "RabbitMQ can omit that flow if the last outcome returns a message."},
 		{Name: "redelivered-after-crash", In: sequence.Faults, Harmless: true, Matches: redeliveredAfterCrash, Page: compatibility,
 			Quote: "After a crash, `redelivered` can be set for some messages that were not delivered before."},
 		{Name: "order-of-returns", In: sequence.Release, Matches: returnedInAnotherOrder, Page: manual,
@@ -175,6 +177,14 @@ func interruptedTakeover(t sequence.Transcript) bool {
 			len(s.Want) == 0 && len(s.Got) > 0 // Trine counts the consumer, and neither broker activates it
 	})
 	return waiting >= 0 && slices.ContainsFunc(t[waiting:].Commands(), departure.MatchString)
+}
+
+// deactivationAfterOutcome matches if only Trine reports a deactivation after an outcome other than accepted.
+func deactivationAfterOutcome(t sequence.Transcript) bool {
+	missing, extra := maskedStep(t, sequence.Peer).Differences()
+	command := t.Last().Command
+	return strings.HasPrefix(command, "resolve ") && !strings.Contains(command, "accepted()") && len(missing) == 0 &&
+		len(extra) == 1 && strings.Contains(extra[0], "rabbitmq:active=false")
 }
 
 // deactivationReported matches if only Trine tells a receiver without credit that it is no longer active.

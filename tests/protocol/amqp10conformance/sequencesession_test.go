@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"trine/tests/support/nodes"
 	"trine/tests/support/sequence"
@@ -27,6 +28,7 @@ type sequenceSession struct {
 	connection string                    // of the last command
 	settled    map[*link]map[uint32]bool // by delivery ID
 	barriers   map[*session]*link
+	keptAlive  map[*connection]bool
 
 	counted                []string
 	counts, previousCounts map[string]string
@@ -34,7 +36,7 @@ type sequenceSession struct {
 
 func openSequenceSession(t *testing.T, broker sequence.Broker, prefix string) *sequenceSession {
 	s := &sequenceSession{run: newRunIn(t, cluster{hosts: broker.Hosts}, "/"), settled: map[*link]map[uint32]bool{},
-		barriers: map[*session]*link{}, counts: map[string]string{}}
+		barriers: map[*session]*link{}, keptAlive: map[*connection]bool{}, counts: map[string]string{}}
 	for _, queue := range sequenceQueues {
 		s.variables[queue] = prefix + queue
 	}
@@ -129,6 +131,7 @@ func (s *sequenceSession) Results() ([]string, error) {
 		lines, counts := len(s.output), maps.Clone(s.counts)
 		s.countMessages()
 		for _, conn := range s.connections {
+			s.keepAlive(conn)
 			s.roundTrip(conn.sessions[linkChannel])
 		}
 		quiet = round > 0 && lines == len(s.output) && maps.Equal(counts, s.counts)
@@ -146,6 +149,21 @@ func (s *sequenceSession) Results() ([]string, error) {
 		}
 	}
 	return results, nil
+}
+
+// keepAlive sends empty frames until a connection is closed, because a script can wait for longer than the idle timeout.
+func (s *sequenceSession) keepAlive(conn *connection) {
+	if s.keptAlive[conn] {
+		return
+	}
+	s.keptAlive[conn] = true
+	go func() {
+		for range time.Tick(5 * time.Second) {
+			if _, err := conn.socket.Write([]byte{0, 0, 0, 8, 2, 0, 0, 0}); err != nil {
+				return
+			}
+		}
+	}()
 }
 
 // countMessages uses the connection of the last command, so that its requests follow that command.
