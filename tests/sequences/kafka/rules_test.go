@@ -19,7 +19,8 @@ var rules = []sequence.Rule{{
 	Quote: "If a classic group needs a new leader, the member that joined first takes over.",
 	Matches: func(t sequence.Transcript) bool {
 		missing, extra := t.Last().Differences()
-		return len(missing) == 2 && equalWithout(` leader members=\d skip=false`, missing, extra)
+		return len(missing) == 2 && equalWithout(` leader members=\d skip=false`, missing, extra) ||
+			len(missing) == 1 && contains(t, `settle`) && equalWithout(` leader members=[23] skip=true`, missing, extra)
 	},
 }, {
 	Name: "unused-group-is-forgotten", In: sequence.Peer | sequence.Faults, Page: manual, Harmless: true,
@@ -94,6 +95,7 @@ var rules = []sequence.Rule{{
 	Matches: func(t sequence.Transcript) bool {
 		c, classic := sequence.Parse(t.Last().Command), func(line string) bool { return strings.HasPrefix(line, "group classic") }
 		return c.Verb == "start" && c.Bool("static") && slices.ContainsFunc(t.Last().Want, classic) && slices.ContainsFunc(t.Last().Got, classic) &&
+			!strings.Contains(strings.Join(t.Last().Got, ";"), "no response") &&
 			strings.Contains(lastDescription(t[:len(t)-1]), "member "+c.Args[0]+" (static)")
 	},
 }, {
@@ -112,13 +114,35 @@ var rules = []sequence.Rule{{
 			return numbers(want[0])[1] < start && numbers(got[0])[1] == start
 		}
 		return differs(t, `list .* time=latest committed=true`, `offset=\d+ .*`, `offset=\d+ .*`) &&
-			numbers(want[0])[0] < logStart(t) && numbers(got[0])[0] == logStart(t)
+			numbers(want[0])[0] < logStart(t, firstArgument(t)) && numbers(got[0])[0] == logStart(t, firstArgument(t))
 	},
 }, {
 	Name: "search-returns-deleted-record", In: sequence.Peer, Page: manual, Harmless: true,
 	Quote: "A search by timestamp never returns a deleted record.",
 	Matches: func(t sequence.Transcript) bool {
-		return differs(t, `list .* time=max .*`, `offset=\d+ .*`, `offset=.*`) && numbers(t.Last().Want[0])[0] < logStart(t)
+		return differs(t, `list .* time=max .*`, `offset=\d+ .*`, `offset=.*`) && numbers(t.Last().Want[0])[0] < logStart(t, firstArgument(t))
+	},
+}, {
+	Name: "share-delivers-deleted-record", In: sequence.Peer, Page: manual,
+	Quote: "A share group never receives a record after DeleteRecords has deleted it.",
+	Matches: func(t sequence.Transcript) bool {
+		want, got, start := t.Last().Want, t.Last().Got, logStart(t, "t/0")
+		return differs(t, `share-(fetch|consume) .*`, `\d+ v.*`, `(\d+ v.*)?`) && numbers(want[0])[0] < start &&
+			(len(got) == 0 || numbers(got[0])[0] >= start)
+	},
+}, {
+	Name: "size-is-checked-first", In: sequence.Peer, Page: manual, Harmless: true,
+	Quote: "A batch that is too large gets `MESSAGE_TOO_LARGE`, even if its transaction is invalid too.",
+	Matches: func(t sequence.Transcript) bool {
+		return differs(t, `produce .* large=true by=.*`, `TRANSACTION_ABORTABLE|INVALID_PRODUCER_EPOCH|INVALID_TXN_STATE`, `MESSAGE_TOO_LARGE`)
+	},
+}, {
+	Name: "retry-from-earlier-transaction", In: sequence.Peer, Page: manual,
+	Quote: "A retried batch from an earlier transaction does not affect the producer's next batch.",
+	Matches: func(t sequence.Transcript) bool {
+		c := sequence.Parse(t.Last().Command)
+		return differs(t, `produce .* by=old.*`, `OUT_OF_ORDER_SEQUENCE_NUMBER;in transaction: true`, `offset=\d+`) &&
+			!c.Has("skip") && contains(t[:len(t)-1], `produce `+c.Args[0]+` .* by=old repeat=.*`)
 	},
 }, {
 	Name: "replica-not-compacted-yet", In: sequence.Faults, Page: "docs/kafka/RETENTION.md", Harmless: true,
@@ -153,9 +177,10 @@ func lostResponse(t sequence.Transcript, member string) bool {
 	return false
 }
 
-// logStart returns the first offset of the partition that the last command names.
-func logStart(t sequence.Transcript) int {
-	partition := sequence.Parse(t.Last().Command).Args[0]
+func firstArgument(t sequence.Transcript) string { return sequence.Parse(t.Last().Command).Args[0] }
+
+// logStart returns the first offset of a partition, according to the last successful trim.
+func logStart(t sequence.Transcript, partition string) int {
 	for _, step := range slices.Backward(t) {
 		if strings.HasPrefix(step.Command, "trim "+partition) && strings.HasPrefix(step.Got[0], "start=") {
 			return numbers(step.Got[0])[0]
