@@ -43,7 +43,7 @@ func generate(source *sequence.Source) []string {
 		{Weight: 2, Command: by(func(name string) string { return "unsubscribe " + name + " " + g.filter(name) })},
 		{Weight: 2, Command: by(func(name string) string { return "drop " + name })},
 		{Weight: 2, Command: by(g.disconnect)},
-		{Weight: 4, Feature: "Manual", Command: by(func(name string) string { return "ack " + name + " " + g.Pick("1 1 9") })},
+		{Weight: 4, Feature: "Manual", Command: by(g.ack)},
 	})...)
 	for _, name := range clientNames { // to read what the sessions still have
 		script = append(script, fmt.Sprintf("connect %s Version=%s CleanStart=false", name, g.versions[name]))
@@ -116,6 +116,14 @@ func (g *generator) connect(client string) string {
 		}
 	}
 	return command
+}
+
+// ack answers all packets if there can be retained messages, because their order is unspecified.
+func (g *generator) ack(client string) string {
+	if g.Feature("Retain") {
+		return "ack " + client + " 99"
+	}
+	return "ack " + client + " " + g.Pick("1 1 99")
 }
 
 func (g *generator) disconnect(client string) string {

@@ -10,7 +10,7 @@ import (
 	"trine/tests/support/sequence"
 )
 
-const choicesPage = "docs/rabbitmq/MQTT-CONFORMANCE.md"
+const mqttPage, choicesPage = "docs/rabbitmq/MQTT.md", "docs/rabbitmq/MQTT-CONFORMANCE.md"
 
 // choice is a harmless difference from Mosquitto. Its function removes it from the last step's results.
 type choice struct {
@@ -59,13 +59,8 @@ var rules = append(choiceRules(), []sequence.Rule{
 	},
 	{
 		Name: "receive-maximum", In: sequence.Peer, Page: choicesPage,
-		Quote: "A resumed session gets no more unacknowledged messages than its Receive Maximum.",
-		Matches: func(t sequence.Transcript) bool {
-			c := sequence.Parse(t.Last().Command)
-			unanswered := func(lines []string) int { return len(matching(lines, "^"+c.Args[0]+" PUB(LISH .*QoS=|REL)")) }
-			limit := c.Int("ReceiveMaximum", 0)
-			return c.Verb == "connect" && c.Bool("Manual") && limit > 0 && unanswered(t.Last().Want) > limit && unanswered(t.Last().Got) <= limit
-		},
+		Quote:   "A client gets no more unacknowledged messages than its Receive Maximum.",
+		Matches: exceedsReceiveMaximum,
 	},
 	{
 		Name: "changed-subscription-of-waiting-message", In: sequence.Peer, Page: choicesPage,
@@ -81,7 +76,36 @@ var rules = append(choiceRules(), []sequence.Rule{
 		},
 	},
 	{
-		Name: "own-will", In: sequence.Release, Page: "docs/rabbitmq/MQTT.md",
+		Name: "release-of-expired-message", In: sequence.Peer, Page: choicesPage,
+		Quote: "A resumed session gets an unanswered PUBREL again, even if its message has expired.",
+		Matches: func(t sequence.Transcript) bool {
+			missing, extra := t.Last().Differences()
+			expired := matching(t.Commands(), `^publish .*QoS=2.*MessageExpiry=1\b`)
+			return strings.HasPrefix(t.Last().Command, "connect ") && len(expired) > 0 && len(missing) == 0 &&
+				len(extra) > 0 && len(matching(extra, " PUBREL$")) == len(extra)
+		},
+	},
+	{
+		Name: "dup-after-crash", In: sequence.Faults, Page: mqttPage, Harmless: true,
+		Quote: "After a crash, messages that were not sent before can also have the DUP flag.",
+		Matches: func(t sequence.Transcript) bool {
+			got := replace(slices.Clone(t.Last().Got), ` \(not sent before with this ID\)(.*) Dup=true`, "$1")
+			return t.Fault() == "kill" && slices.Equal(t.Last().Want, got)
+		},
+	},
+	{
+		Name: "repeated-will", In: sequence.Faults, Page: mqttPage,
+		Quote: "Wills are published at least once.",
+		Matches: func(t sequence.Transcript) bool {
+			missing, extra := t.Last().Differences()
+			return t.Fault() != "" && len(missing) == 0 && len(extra) > 0 && !slices.ContainsFunc(extra, func(line string) bool {
+				repeated := isPublish(line) && !strings.Contains(line, "QoS=2") && slices.ContainsFunc(t, func(s sequence.Step) bool { return slices.Contains(s.Want, line) })
+				return !repeated || len(matching(t.Commands(), "Will.Payload="+strings.Fields(line)[3]+" ")) == 0
+			})
+		},
+	},
+	{
+		Name: "own-will", In: sequence.Release, Page: mqttPage,
 		Quote: "the client's own will unless the subscription has No Local",
 		Matches: func(t sequence.Transcript) bool {
 			missing, extra := t.Last().Differences()
@@ -113,24 +137,39 @@ func matching(lines []string, pattern string) []string {
 	return slices.DeleteFunc(slices.Clone(lines), func(line string) bool { return !expression.MatchString(line) })
 }
 
-// choiceRules returns a rule for each choice. One step can show several, and the first is reported.
+// choiceRules returns a rule for each choice. One step can show several, so a rule also removes the preceding ones.
 func choiceRules() (rules []sequence.Rule) {
-	for _, c := range choices {
-		rules = append(rules, sequence.Rule{Name: c.name, In: sequence.Peer, Page: choicesPage, Quote: c.quote, Harmless: true,
-			Matches: func(t sequence.Transcript) bool { return agree(t, "") && !agree(t, c.name) }})
+	for i, c := range choices {
+		matches := func(t sequence.Transcript) bool {
+			want, got := slices.Clone(t.Last().Want), slices.Clone(t.Last().Got)
+			for _, c := range choices[:i+1] {
+				want, got = c.remove(t, want, got)
+			}
+			return slices.Equal(want, got)
+		}
+		rules = append(rules, sequence.Rule{Name: c.name, In: sequence.Peer, Page: choicesPage, Quote: c.quote, Harmless: true, Matches: matches})
 	}
 	return rules
 }
 
-// agree reports whether the results of the last step are equal without the choices, except for the one with this name.
-func agree(t sequence.Transcript, except string) bool {
-	want, got := slices.Clone(t.Last().Want), slices.Clone(t.Last().Got)
-	for _, c := range choices {
-		if c.name != except {
-			want, got = c.remove(t, want, got)
-		}
+// exceedsReceiveMaximum reports whether only Mosquitto has sent a client more messages than it can take.
+func exceedsReceiveMaximum(t sequence.Transcript) bool {
+	c := sequence.Parse(t.Last().Command)
+	connects := matching(t.Commands(), "^connect "+c.Args[0]+" ")
+	if c.Verb != "connect" && c.Verb != "ack" || len(connects) == 0 {
+		return false
 	}
-	return slices.Equal(want, got)
+	connect := sequence.Parse(connects[len(connects)-1])
+	free, pattern := connect.Int("ReceiveMaximum", 0), " PUB(LISH .*QoS=|REL)"
+	if c.Verb == "ack" {
+		pattern = " PUBLISH .*QoS="
+		if c.Args[1] == "1" {
+			free = min(free, 1)
+		}
+		free -= len(matching(t.Last().Got, " PUBREL")) // these packet IDs are still in use
+	}
+	sent := func(lines []string) int { return len(matching(lines, "^"+c.Args[0]+pattern)) }
+	return connect.Bool("Manual") && connect.Has("ReceiveMaximum") && sent(t.Last().Want) > free && sent(t.Last().Got) <= free
 }
 
 func isPublish(line string) bool { return strings.Contains(line, " PUBLISH ") }
