@@ -14,7 +14,7 @@ const sequenceTopics = "~t/a ~t/a ~t/b ~t/a/b ~t ~t/ ~t/a.b"
 // disjointFilters has sets of filters in which no topic matches more than one.
 var disjointFilters = []string{"~t/a ~t/b ~t/a/b ~t/a.b", "~t ~t/+ ~t/+/+", "~t/#", "~t/a/# ~t/b ~t/", "~t/a ~t/+/b ~t/b/#"}
 
-// generator draws the commands of one script.
+// generator creates the commands of one script.
 type generator struct {
 	*sequence.Source
 	versions map[string]string // by client

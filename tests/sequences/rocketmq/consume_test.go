@@ -95,7 +95,7 @@ func (s *session) pull(c sequence.Command) {
 func (s *session) poll(c sequence.Command) {
 	topic, queue := c.Args[0], c.Args[1]
 	var config struct{ ReadQueueNums, WriteQueueNums, Perm int }
-	_ = json.Unmarshal(s.call(wire.TopicConfig, fields{"topic": s.name(topic)}, nil).Body, &config) // empty if there is no topic
+	_ = json.Unmarshal(s.call(wire.TopicConfig, fields{"topic": s.name(topic)}, nil).Body, &config) // empty if the topic does not exist
 	if number(queue) >= min(config.ReadQueueNums, config.WriteQueueNums) || config.Perm != wire.PermRead|wire.PermWrite {
 		return
 	}

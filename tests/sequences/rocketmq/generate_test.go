@@ -9,7 +9,7 @@ import (
 	"trine/tests/support/sequence"
 )
 
-// generator draws the commands of one script. It follows the changes of topics, so that most requests are valid.
+// generator creates the commands of one script. It follows the changes of topics, so that most requests are valid.
 type generator struct {
 	*sequence.Source
 	messages   int
