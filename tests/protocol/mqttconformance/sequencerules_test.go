@@ -68,6 +68,9 @@ var rules = append(choiceRules(), []sequence.Rule{
 		Matches: func(t sequence.Transcript) bool {
 			c := sequence.Parse(t.Last().Command)
 			missing, extra := t.Last().Differences()
+			extra = slices.DeleteFunc(extra, func(line string) bool { // the QoS 0 messages that an offline session has stored
+				return c.Verb == "connect" && strings.HasPrefix(line, c.Args[0]+" PUBLISH t") && !strings.Contains(line, "QoS=")
+			})
 			lines, pattern := slices.Concat(missing, extra), "^"+c.Args[0]+" PUBLISH s "
 			if len(matching(t.Commands(), "^connect "+c.Args[0]+" .*Manual.*ReceiveMaximum")) > 0 {
 				pattern = "^" + c.Args[0] + " PUB(LISH|REL)"
