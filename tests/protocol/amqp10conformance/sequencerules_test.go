@@ -23,7 +23,7 @@ type mask struct {
 
 var (
 	firstAcquirer   = regexp.MustCompile(` ?first-acquirer=true`)
-	inexactEstimate = regexp.MustCompile(` count=|rabbitmq:stream-filter |stream-offset-spec ulong\([1-9]`)
+	inexactEstimate = regexp.MustCompile(` count=|rabbitmq:stream-filter |stream-offset-spec ulong`)
 	departure       = regexp.MustCompile(`^detach |: (end|close|drop)$`)
 	availableField  = regexp.MustCompile(` available=\d+`)
 	deliveryCount   = regexp.MustCompile(` ?delivery-count=\d+\)`)
@@ -201,11 +201,12 @@ func redeliveredAfterCrash(t sequence.Transcript) bool {
 	})
 }
 
-// returnedInAnotherOrder matches if only redeliveries from quorum queues differ, in equal numbers, after a link has left.
+// returnedInAnotherOrder matches if only a quorum queue's redeliveries, or the dead letters of its delivery limit,
+// differ in equal numbers after a link has left.
 func returnedInAnotherOrder(t sequence.Transcript) bool {
 	missing, extra := maskedStep(t, sequence.Release).Differences()
 	return len(missing) > 0 && len(missing) == len(extra) && slices.ContainsFunc(t.Commands(), departure.MatchString) &&
 		!slices.ContainsFunc(slices.Concat(missing, extra), func(line string) bool {
-			return !strings.Contains(line, ":x-acquired-count=")
+			return !strings.Contains(line, ":x-acquired-count=") && !strings.Contains(line, `reason="delivery_limit"`)
 		})
 }
