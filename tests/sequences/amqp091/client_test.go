@@ -112,7 +112,9 @@ func (c *client) response() (wire.Method, *message, error) {
 		}
 		switch m := m.(type) {
 		case *wire.BasicDeliver, *wire.BasicReturn, *wire.BasicAck, *wire.BasicNack, *wire.BasicCancel:
-			c.notify(m, content)
+			if c.opened { // RabbitMQ can deliver a message after it has closed the channel
+				c.notify(m, content)
+			}
 		case *wire.ChannelClose:
 			c.reset()
 			c.send(&wire.ChannelCloseOk{}) // RabbitMQ requeues the channel's messages only then

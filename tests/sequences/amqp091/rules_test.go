@@ -49,6 +49,19 @@ var rules = []sequence.Rule{
 			want, got := replace(t.Last().Want, consumerName, "/ "), replace(t.Last().Got, consumerName, "/ ")
 			return len(missing) > 0 && slices.Equal(slices.Sorted(slices.Values(want)), slices.Sorted(slices.Values(got)))
 		}},
+	{Name: "turn-for-a-requeued-message", In: always, Page: compatibility, Quote: "they may take turns in another order",
+		Matches: func(t sequence.Transcript) bool {
+			missing, extra := t.Last().Differences()
+			return requeues(t.Last()) && slices.ContainsFunc(missing, func(want string) bool {
+				consumer, rest, _ := strings.Cut(want, " ")
+				return strings.Contains(rest, "redelivered") && containsLine(extra, consumer[:min(3, len(consumer))], " "+rest) // another one has it
+			})
+		}},
+	{Name: "dead-letter-in-a-commit", In: always, Page: compatibility, Quote: "A dead letter can arrive after messages",
+		Matches: func(t sequence.Transcript) bool {
+			_, want, got := firstReordered(t.Last())
+			return containsLine(t.Commands(), "commit t") && strings.Contains(want, " death=") != strings.Contains(got, " death=")
+		}},
 	{Name: "turns-of-queues", In: always, Page: compatibility, Quote: "So may the queues of a channel with a global prefetch.",
 		Matches: func(t sequence.Transcript) bool {
 			return slices.ContainsFunc([]string{"a", "b", "t"}, func(channel string) bool {
@@ -94,10 +107,36 @@ var rules = []sequence.Rule{
 			return burst && (containsLine(missing, "refused ") && containsLine(t.Commands(), "global=true") ||
 				containsLine(extra, "refused ") && (containsLine(t.Commands(), "message-ttl=0") || strings.Contains(t.Last().Command, "expiration=0")))
 		}},
-	{Name: "dead-letters-of-a-full-channel", In: always, Page: compatibility, Quote: "they are dead-lettered after later ones",
+	{Name: "overtaking-of-a-full-channel", In: always, Page: compatibility, Quote: "Later messages can overtake them",
 		Matches: func(t sequence.Transcript) bool {
-			_, want, got := firstReordered(t.Last())
-			return containsLine(t.Commands(), "global=true") && strings.Contains(want, ":maxlen:") && strings.Contains(got, ":maxlen:")
+			queue, _, _ := firstReordered(t.Last())
+			missing, extra := t.Last().Differences()
+			return queue != "" && len(missing)+len(extra) == 0 && containsLine(t.Commands(), "global=true")
+		}},
+	{Name: "automatic-consumer-of-a-full-channel", In: sequence.Peer, Page: compatibility, Quote: "that is older than that prefetch keeps them",
+		Matches: func(t sequence.Transcript) bool {
+			for i, step := range t {
+				c := sequence.Parse(step.Command)
+				if c.Verb == "consume" && c.Bool("no-ack") && slices.Contains(differingQueues(t.Last()), c.Args[1]) &&
+					containsLine(t[i:].Commands(), "qos "+c.Args[0], "global=true") {
+					return true
+				}
+			}
+			return false
+		}},
+	{Name: "dropped-messages-of-closed-consumers", In: sequence.Peer, Page: compatibility, Quote: "their messages return consumer by consumer",
+		Matches: func(t sequence.Transcript) bool { // the order decides what a limit drops, and the order of the dead letters
+			return slices.ContainsFunc([]string{"q1", "q2", "q3"}, func(queue string) bool {
+				drops := configured(t, queue, "max-length") || configured(t, queue, "message-ttl=0") || configured(t, queue, "delivery-limit")
+				return drops && configured(t, queue, "type=quorum") && closedWithSeveralConsumers(t, queue)
+			})
+		}},
+	{Name: "successor-of-active-consumer", In: sequence.Peer, Page: compatibility, Quote: "RabbitMQ prefers the one with the most credit.",
+		Matches: func(t sequence.Transcript) bool {
+			want, got := t.Last().Want[0], t.Last().Got[0]
+			queues := queuesOf([]string{want, got}, "")
+			return len(queues) == 2 && configured(t, queues[0], "type=quorum", "single-active-consumer") &&
+				messageOf(want) == messageOf(got) && strings.Fields(want)[0] != strings.Fields(got)[0]
 		}},
 	{Name: "successor-of-canceled-consumer", In: sequence.Peer, Page: compatibility, Quote: "RabbitMQ 3.10 can wait for another event.",
 		Matches: func(t sequence.Transcript) bool {
@@ -123,12 +162,14 @@ var rules = []sequence.Rule{
 		}},
 	{Name: "commit-to-deleted-queue", In: sequence.Peer, Page: compatibility, Quote: "`tx.commit` succeeds if a queue was deleted",
 		Matches: func(t sequence.Transcript) bool {
-			return t.Last().Command == "commit t" && containsLine(t.Last().Want, "t connection closed with 506")
+			return t.Last().Command == "commit t" && containsLine(t.Last().Want, "t ", " closed with ") &&
+				(containsLine(t.Commands(), "delete q") || containsLine(t.Commands(), "declare q", "auto-delete"))
 		}},
 	{Name: "expiry-behind-the-head", In: sequence.Peer, Page: compatibility, Quote: "A message expires wherever it is in its queue.",
 		Matches: func(t sequence.Transcript) bool {
 			for i := 1; i < len(t); i++ {
-				if expiresBehindOthers(t[i-1], t[i]) || requeues(t.Last()) && containsLine(t[i].Want, " expiration=0") {
+				if expiresBehindOthers(t[i-1], t[i]) ||
+					requeues(t.Last()) && (containsLine(t[i].Want, " expiration=0") || containsLine(t[i:i+1].Commands(), "policy ", "message-ttl=0")) {
 					return true
 				}
 			}

@@ -5,6 +5,7 @@ package amqp091
 import (
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"trine/tests/support/sequence"
@@ -97,6 +98,30 @@ func lastConsumer(t sequence.Transcript, queue, delivery string) (consumer strin
 		}
 	}
 	return consumer
+}
+
+// closedWithSeveralConsumers reports whether a channel has closed after it had received messages from a queue through
+// several consumers. Each basic.get counts as one.
+func closedWithSeveralConsumers(t sequence.Transcript, queue string) bool {
+	for _, channel := range []string{"a", "b", "t"} {
+		consumers := map[string]bool{}
+		for i, step := range t {
+			if step.Command == "close "+channel || containsLine(step.Want, channel+" channel closed") {
+				if len(consumers) > 1 {
+					return true
+				}
+				clear(consumers)
+			}
+			for _, line := range step.Want {
+				if name := strings.Fields(line)[0]; strings.HasPrefix(name, queue+"/"+channel) && !strings.HasSuffix(name, "-auto") {
+					consumers[name] = true
+				} else if name == queue+"/get" && step.Command == "get "+channel+" "+queue {
+					consumers[strconv.Itoa(i)] = true
+				}
+			}
+		}
+	}
+	return false
 }
 
 // differsWithConsumerPriorities reports whether the last step differs for a queue of the given type that has a single
