@@ -9,7 +9,7 @@ type part struct {
 
 // overrides are the environment variables that would test another binary, or less than a part says.
 var overrides = []string{"TRINE", "TRINE_TEST_BINARY", "SIM_SEED", "SIM_SEEDS", "SIM_SHARDS", "LAYOUTS", "CLIENTS", "SUITE_ARGS",
-	"HA_CLIENTS", "HA_CPU_LOAD"}
+	"HA_CLIENTS", "HA_CPU_LOAD", "SEQUENCE_SEEDS", "SEQUENCE_SCRIPT", "TRINE_PREVIOUS_BINARY"}
 
 // prelude precedes each script.
 const prelude = `set -euo pipefail
@@ -29,6 +29,7 @@ public() {
 }
 seeds='Seeds|TransactionsAreRead' slow='WithAutomaticRepair|AfterOverload|WhenAllWorkIsSplit|TransactionsAreRead'
 safety='SeedsLoseNothing|SeedsSurvive' status='Seeds.*Status' features='SeedsKeepTiered|SeedsKeepAStandby'
+subjects='./tests/sequences/... ./tests/protocol/amqp10conformance ./tests/protocol/mqttconformance'
 set -x
 `
 
@@ -77,6 +78,22 @@ var parts = []part{
 	{"suites-kafka", 13, `public franz-go kcat kafka kafka-faults kafka-reassign`},
 	{"suites-pipelines", 10, `public connect spark flink`},
 	{"suites-versions", 6, `public matrix`},
+
+	{"sequences-faults", 25, `SEQUENCE_SEEDS=1-300 gotest full -run SequencesSurviveFaults $subjects`},
+	{"sequences-release", 20, `gotest full,long -run SequencesAgreeWithPreviousRelease $subjects`},
+	{"sequences-rabbitmq", 20, `
+		for version in 3.10 4.2 4.3; do bench/peers/rabbitmq/rabbitmq install $version; done
+		gotest full,rabbitmq -run SequencesAgreeWithPeer ./tests/sequences/{amqp091,streams} ./tests/protocol/amqp10conformance`},
+	{"sequences-kafka", 10, `
+		export KAFKA_VERSION=4.2.0
+		bench/peers/kafka/kafka install
+		gotest full,kafka -run SequencesAgreeWithPeer ./tests/sequences/kafka`},
+	{"sequences-rocketmq", 8, `
+		bench/peers/rocketmq/rocketmq install 5.3.3
+		gotest full,rocketmq -run SequencesAgreeWithPeer ./tests/sequences/rocketmq`},
+	{"sequences-mosquitto", 6, `
+		PATH=$PATH:/usr/sbin command -v mosquitto || DEBIAN_FRONTEND=noninteractive apt-get install -y mosquitto
+		gotest full,mosquitto -run SequencesAgreeWithPeer ./tests/protocol/mqttconformance`},
 
 	{"peers-rabbitmq310", 2, `
 		bench/peers/rabbitmq/rabbitmq install 3.10

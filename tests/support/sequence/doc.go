@@ -30,4 +30,5 @@
 //	SEQUENCE_SEEDS=7,20-30   the seeds, instead of the sample that the test chooses
 //	SEQUENCE_SCRIPT=FILE     runs the scripts in this file instead of seeds, and prints their transcripts
 //	SEQUENCE_SHRINK=10       the number of differences that are reduced and printed (default 3)
+//	TRINE_PREVIOUS_BINARY    a binary of the previous release, instead of building one
 package sequence
