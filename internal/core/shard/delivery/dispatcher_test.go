@@ -129,7 +129,7 @@ func TestNewLeaderWaitsForTheConsumersOfItsPredecessor(t *testing.T) {
 		f.expect("first leader", "2:a", "2:b")
 		f.r.StepDown()
 		f.Fail(3)
-		f.r.Epoch++
+		f.r.Epoch, f.r.Inherited = f.r.Epoch+1, f.r.Log.Status().Last
 		f.d.Start(f.r)
 		f.d.SendClaims()
 		f.d.SendClaims()

@@ -75,7 +75,11 @@ func TestUnackedMessagesComeAgainInTheirOldPlace(t *testing.T) {
 			t.Errorf("x-delivery-count %v", n)
 		}
 		ok(t, one.Close())
-		for _, want := range []string{"0", "2", "3"} {
+		order := []string{"0", "2", "3"}
+		if kind == "quorum" { // RabbitMQ returns them in the order of their last delivery
+			order = []string{"2", "3", "0"}
+		}
+		for _, want := range order {
 			if d := mustGet(t, ch, "q"); string(d.Body) != want || !d.Redelivered {
 				t.Fatalf("%s: got %s, want %s, redelivered %v", kind, d.Body, want, d.Redelivered)
 			}
