@@ -4,6 +4,7 @@ package amqp091
 
 import (
 	"os"
+	"slices"
 	"testing"
 
 	"trine/tests/support/nodes"
@@ -12,7 +13,7 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(nodes.Main(m.Run)) }
 
-var subject = &sequence.Subject{Generate: generate, Open: open, Rules: rules}
+var subject = &sequence.Subject{Generate: generate, Open: open, Rules: slices.Concat(rules, fixes)}
 
 func TestSequencesSurviveFaults(t *testing.T) { subject.CompareUnderFaults(t, 40) }
 
