@@ -42,10 +42,11 @@ const (
 	keyStreamStats
 	keyCreateSuperStream
 	keyDeleteSuperStream
-
-	responseFlag uint16 = 0x8000
-	codeOK              = 1
 )
+
+const responseFlag uint16 = 0x8000
+
+const codeOK = 1
 
 const responseTimeout = time.Minute
 
