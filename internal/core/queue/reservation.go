@@ -259,7 +259,7 @@ func (l *leader) reviewReservations(q *Queue, now core.Time) {
 	}
 }
 
-// revoke gives up all usable reservations except the first ones.
+// revoke cancels all usable reservations except the first ones.
 func (l *leader) revoke(keep int64) {
 	r := l.reserved
 	r.target, r.remaining = keep, keep
@@ -278,7 +278,7 @@ func (l *leader) proposeRevocation(offsets core.OffsetRange) {
 	f.revoked = append(f.revoked, offsets)
 }
 
-// revokeAll gives up the reservations of all messages that were not delivered, unless none of them is below end.
+// revokeAll cancels the reservations of all messages that were not delivered, unless none of them is below end.
 func (l *leader) revokeAll(end core.Offset) {
 	r := l.reserved
 	if r == nil || !r.exposed(end) {

@@ -32,7 +32,7 @@ func (q *Queue) Turn(now core.Now, out *Effects) {
 	if l.blocked = l.unfinished; !l.blocked {
 		l.lendAll(q, now, out)
 	}
-	if !l.hold && !l.blocked { // what waits only for a reservation can be lent
+	if !l.hold && !l.blocked { // a message that waits only for a reservation can be delivered
 		l.expireUnlent(q)
 		if !l.unfinished { // messages that are about to expire must not displace others
 			l.limit(q)

@@ -23,7 +23,7 @@ type mask struct {
 
 var (
 	firstAcquirer   = regexp.MustCompile(` ?first-acquirer=true`)
-	inexactEstimate = regexp.MustCompile(` count=|rabbitmq:stream-filter |stream-offset-spec ulong`)
+	inexactEstimate = regexp.MustCompile(` count=|rabbitmq:stream-filter |properties-filter |stream-offset-spec ulong`)
 	departure       = regexp.MustCompile(`^detach |: (end|close|drop)$`)
 	availableField  = regexp.MustCompile(` available=\d+`)
 	deliveryCount   = regexp.MustCompile(` ?delivery-count=\d+\)`)

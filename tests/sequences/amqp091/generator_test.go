@@ -11,7 +11,7 @@ import (
 
 const queueNames = "q1 q1 q1 q2 q2 q3"
 
-// generator draws the commands of one script.
+// generator produces the commands of one script.
 type generator struct {
 	*sequence.Source
 	types  map[string]string // of the queues

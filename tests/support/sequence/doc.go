@@ -1,6 +1,6 @@
 // Package sequence runs generated sequences of operations on two brokers, and compares all their results.
 //
-// A [Subject] draws a script from a seed, and runs it through a [Session]. The harness sends each command to both
+// A [Subject] generates a script from a seed, and runs it through a [Session]. The harness sends each command to both
 // brokers, and continues when their results agree or a [Rule] accepts the difference. Any other difference must repeat
 // with longer waits. It is then reduced to the commands that cause it, and printed as a transcript.
 //
