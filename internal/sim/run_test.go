@@ -36,8 +36,8 @@ func safetySeed(n uint64) uint64 {
 	return mixedSeed(n)
 }
 
-// removalSeedsMax limits the search for a seed that removes a node.
-const removalSeedsMax = 1000
+// rareSeedsMax limits the search for seeds with the rare faults.
+const rareSeedsMax = 1000
 
 func TestSeedsLoseNothing(t *testing.T) {
 	testtier.Slow(t)
@@ -50,9 +50,12 @@ func TestSeedsLoseNothing(t *testing.T) {
 	}
 	fired := map[string]int{}
 	acked, lost, steps := 0, 0, 0
-	// Few drains end before the faults do, so a full run continues with four-node seeds until a node was removed.
-	needsRemoval := func(seed int) bool { return n >= 100 && fired["node removed"] == 0 && seed < from+n+removalSeedsMax }
-	for seed := from; seed < from+n || needsRemoval(seed); seed++ {
+	// Few drains end before the faults do, and a rename needs a stream that an earlier fault has created. A full run
+	// therefore continues with four-node seeds until both have occurred.
+	needsRareFault := func(seed int) bool {
+		return n >= 100 && (fired["node removed"] == 0 || fired["stream renamed"] == 0) && seed < from+n+rareSeedsMax
+	}
+	for seed := from; seed < from+n || needsRareFault(seed); seed++ {
 		if seed >= from+n && nodesOf(uint64(seed)) != roomy {
 			continue
 		}
