@@ -40,6 +40,35 @@ var journalLayers = strings.Fields(`vfs overlay format datadir identity wal file
 	reader writer cleaner/rewrite cleaner/compaction cleaner/reclaim cleaner/retention cleaner/recycle cleaner recovery
 	journaltest journaltest/rig`)
 
+// rabbitMQLayers lists the folders of protocol/rabbitmq from the bottom up. A folder may import its own packages, and
+// those of earlier layers.
+var rabbitMQLayers = []string{
+	"bytesize encoding mqtttopic wire",
+	"client interop route topickey",
+	"message topology",
+	"acl declare",
+	"model",
+	"amqp091 amqp10 mqtt stomp stream",
+	"mqttapi transfer",
+	"federation shovel",
+	"management metrics",
+	"migration",
+	"setup clienttest",
+}
+
+// rabbitMQImports is allowedImports for the packages in one folder of protocol/rabbitmq.
+func rabbitMQImports(folder string) string {
+	layer := slices.IndexFunc(rabbitMQLayers, func(folders string) bool { return matches(folder, folders) })
+	if layer < 0 {
+		return ""
+	}
+	allowed := "protocol " + aboveNode
+	for _, name := range strings.Fields(folder + " " + strings.Join(rabbitMQLayers[:layer], " ")) {
+		allowed += " protocol/rabbitmq/" + name + "/..."
+	}
+	return allowed
+}
+
 // matches reports whether pkg matches one of the space-separated patterns. A pattern that ends in "/..." also
 // matches the packages below it, and "*" matches one path element.
 func matches(pkg, patterns string) bool {
@@ -70,6 +99,9 @@ func allowedImports(pkg string) string {
 			return ""
 		}
 		return strings.Join(append([]string{"core/..."}, journalLayers[:layer]...), " journal/")
+	}
+	if folder := folderOf(pkg, "protocol/rabbitmq/*"); folder != "" {
+		return rabbitMQImports(path.Base(folder))
 	}
 	for _, r := range importRules {
 		for _, folder := range strings.Fields(r.folders) {

@@ -21,7 +21,7 @@ func within(pkg, top string) bool { return pkg == top || strings.HasPrefix(pkg, 
 
 // purePackages must give the same outputs for the same inputs.
 const purePackages = "core/... peerwire standby front/statemachine protocol/*/wire/... protocol/rabbitmq/route " +
-	"protocol/rabbitmq/*/wire/... protocol/rabbitmq/amqp10/encoding protocol/rabbitmq/amqp10/filter " +
+	"protocol/rabbitmq/*/wire/... protocol/rabbitmq/encoding protocol/rabbitmq/mqtttopic protocol/rabbitmq/amqp10/filter " +
 	"protocol/kafka/group/... protocol/kafka/sharegroup/* protocol/kafka/txn protocol/rocketmq/filter " +
 	"protocol/rabbitmq/mqtt/retained protocol/rabbitmq/mqtt/session protocol/rabbitmq/mqtt/topictree protocol/rabbitmq/topickey " +
 	"protocol/rocketmq/lite/dispatch protocol/rocketmq/nameserver/route protocol/rocketmq/pop/ledger"

@@ -3,7 +3,7 @@ package amqp091
 import (
 	"trine/internal/core"
 	"trine/internal/front/interop/convert"
-	"trine/internal/protocol/rabbitmq/amqp10/encoding"
+	"trine/internal/protocol/rabbitmq/encoding"
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/wire"

@@ -7,8 +7,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/socket"
-	"trine/internal/protocol/rabbitmq/amqp10/encoding"
 	"trine/internal/protocol/rabbitmq/amqp10/wire"
+	"trine/internal/protocol/rabbitmq/encoding"
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/model"
 	amqpwire "trine/internal/protocol/rabbitmq/wire"

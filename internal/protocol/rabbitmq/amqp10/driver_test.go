@@ -11,8 +11,8 @@ import (
 	"trine/internal/front/events"
 	"trine/internal/front/fronttest"
 	"trine/internal/front/socket"
-	"trine/internal/protocol/rabbitmq/amqp10/encoding"
 	"trine/internal/protocol/rabbitmq/amqp10/wire"
+	"trine/internal/protocol/rabbitmq/encoding"
 	"trine/internal/protocol/rabbitmq/model"
 )
 

@@ -16,9 +16,9 @@ import (
 	"trine/internal/front/fronttest"
 	"trine/internal/front/fronttest/leaks"
 	"trine/internal/front/socket"
-	"trine/internal/protocol/rabbitmq/amqp10/encoding"
 	"trine/internal/protocol/rabbitmq/amqp10/management"
 	"trine/internal/protocol/rabbitmq/amqp10/wire"
+	"trine/internal/protocol/rabbitmq/encoding"
 	"trine/internal/protocol/rabbitmq/model"
 )
 

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/protocol/rabbitmq/amqp10/encoding"
 	"trine/internal/protocol/rabbitmq/amqp10/wire"
+	"trine/internal/protocol/rabbitmq/encoding"
 	"trine/internal/protocol/rabbitmq/model"
 )
 

@@ -1,9 +1,9 @@
 package amqp10
 
 import (
-	"trine/internal/protocol/rabbitmq/amqp10/encoding"
 	"trine/internal/protocol/rabbitmq/amqp10/management"
 	"trine/internal/protocol/rabbitmq/amqp10/wire"
+	"trine/internal/protocol/rabbitmq/encoding"
 	amqpwire "trine/internal/protocol/rabbitmq/wire"
 )
 

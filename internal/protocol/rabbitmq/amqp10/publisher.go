@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"trine/internal/protocol/rabbitmq/acl"
-	"trine/internal/protocol/rabbitmq/amqp10/encoding"
 	"trine/internal/protocol/rabbitmq/amqp10/filter"
 	"trine/internal/protocol/rabbitmq/amqp10/wire"
+	"trine/internal/protocol/rabbitmq/encoding"
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/topology"

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/protocol/rabbitmq/amqp10/encoding"
 	"trine/internal/protocol/rabbitmq/amqp10/wire"
+	"trine/internal/protocol/rabbitmq/encoding"
 	"trine/internal/protocol/rabbitmq/model"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/acl"
-	"trine/internal/protocol/rabbitmq/amqp10/encoding"
 	"trine/internal/protocol/rabbitmq/amqp10/wire"
+	"trine/internal/protocol/rabbitmq/encoding"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/service/auth"
 )

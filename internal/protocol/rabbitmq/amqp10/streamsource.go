@@ -4,10 +4,10 @@ import (
 	"errors"
 
 	"trine/internal/core"
-	"trine/internal/protocol/rabbitmq/amqp10/encoding"
 	"trine/internal/protocol/rabbitmq/amqp10/filter"
 	"trine/internal/protocol/rabbitmq/amqp10/wire"
 	"trine/internal/protocol/rabbitmq/declare"
+	"trine/internal/protocol/rabbitmq/encoding"
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/model"
 	amqpwire "trine/internal/protocol/rabbitmq/wire"

@@ -3,7 +3,7 @@ package interop
 import (
 	"strconv"
 
-	"trine/internal/protocol/rabbitmq/amqp10/encoding"
+	"trine/internal/protocol/rabbitmq/encoding"
 	"trine/internal/protocol/rabbitmq/wire"
 )
 

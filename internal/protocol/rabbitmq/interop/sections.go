@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"trine/internal/protocol/rabbitmq/amqp10/encoding"
+	"trine/internal/protocol/rabbitmq/encoding"
 )
 
 // Versions of the record header that require cluster version 8. docs/internals/FORMAT.md describes their layout.

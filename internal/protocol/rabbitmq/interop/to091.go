@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 
 	"trine/internal/core"
-	"trine/internal/protocol/rabbitmq/amqp10/encoding"
+	"trine/internal/protocol/rabbitmq/encoding"
 	"trine/internal/protocol/rabbitmq/wire"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/interop/convert"
-	"trine/internal/protocol/rabbitmq/amqp10/encoding"
+	"trine/internal/protocol/rabbitmq/encoding"
 	"trine/internal/protocol/rabbitmq/wire"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/protocol/rabbitmq/amqp10/encoding"
+	"trine/internal/protocol/rabbitmq/encoding"
 	"trine/internal/protocol/rabbitmq/interop"
 	"trine/internal/protocol/rabbitmq/wire"
 )

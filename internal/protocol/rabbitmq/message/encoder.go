@@ -5,7 +5,7 @@ import (
 	"trine/internal/core/record"
 	frontinterop "trine/internal/front/interop"
 	"trine/internal/front/interop/convert"
-	"trine/internal/protocol/rabbitmq/amqp10/encoding"
+	"trine/internal/protocol/rabbitmq/encoding"
 	"trine/internal/protocol/rabbitmq/interop"
 	"trine/internal/protocol/rabbitmq/wire"
 )

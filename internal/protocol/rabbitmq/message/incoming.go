@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"trine/internal/core"
-	"trine/internal/protocol/rabbitmq/amqp10/encoding"
+	"trine/internal/protocol/rabbitmq/encoding"
 	"trine/internal/protocol/rabbitmq/interop"
 )
 

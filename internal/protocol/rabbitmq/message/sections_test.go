@@ -9,7 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/protocol/rabbitmq/amqp10/encoding"
+	"trine/internal/protocol/rabbitmq/encoding"
 	"trine/internal/protocol/rabbitmq/wire"
 )
 

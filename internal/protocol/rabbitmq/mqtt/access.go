@@ -5,13 +5,14 @@ import (
 
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/protocol/rabbitmq/mqtttopic"
 	"trine/internal/service/auth"
 )
 
 // checkReservedTopic refuses a topic below $SYS, because monitoring tools take those for the broker's own reports. The
 // exception is the topic on which a Mosquitto bridge reports its state.
 func checkReservedTopic(topic string) error {
-	if !strings.HasPrefix(topic, "$SYS/") || wire.Match("$SYS/broker/connection/+/state", topic) {
+	if !strings.HasPrefix(topic, "$SYS/") || mqtttopic.Match("$SYS/broker/connection/+/state", topic) {
 		return nil
 	}
 	return violation(wire.NotAuthorized, "clients may not publish to topic %.100q, because $SYS/ is reserved; use another topic", topic)

@@ -17,6 +17,7 @@ import (
 	"trine/internal/protocol/rabbitmq/mqtt/session"
 	"trine/internal/protocol/rabbitmq/mqtt/topictree"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/protocol/rabbitmq/mqtttopic"
 )
 
 // The methods in this file are for operators. They block, and check no permissions.
@@ -143,7 +144,7 @@ type RetainedMessage struct {
 // Retained returns up to limit retained messages that match a filter, oldest first, and the number of all matches. An
 // empty filter matches every topic. Payloads are cut at payloadMax bytes.
 func (s *Server) Retained(ctx context.Context, vhost, filter string, limit, payloadMax int) (messages []RetainedMessage, total int, err error) {
-	if filter != "" && (!wire.ValidFilter(filter) || topictree.TooDeep(filter)) {
+	if filter != "" && (!mqtttopic.ValidFilter(filter) || topictree.TooDeep(filter)) {
 		return nil, 0, core.Fail("list retained messages", core.Invalid, "invalid topic filter %q", filter)
 	}
 	if err := s.sync(ctx); err != nil {
@@ -162,7 +163,7 @@ func (s *Server) Retained(ctx context.Context, vhost, filter string, limit, payl
 
 // DeleteRetained deletes the retained message of a topic. Subscribers are not told.
 func (s *Server) DeleteRetained(ctx context.Context, vhost, topic string) error {
-	if !wire.ValidTopic(topic) {
+	if !mqtttopic.ValidTopic(topic) {
 		return core.Fail("delete retained message", core.Invalid, "invalid topic %q: it must not be empty or contain + or #", topic)
 	}
 	if _, total, err := s.Retained(ctx, vhost, topic, 0, 0); err != nil {

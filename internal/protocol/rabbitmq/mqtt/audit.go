@@ -6,7 +6,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/model"
-	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/protocol/rabbitmq/mqtttopic"
 	"trine/internal/protocol/rabbitmq/topickey"
 )
 
@@ -25,7 +25,7 @@ func prepareAudit(ctx context.Context, changes []core.Change) (user string, reco
 // auditDeniedSubscription records the binding that a subscription would have created, if err is a denial.
 func (c *conn) auditDeniedSubscription(filter string, relayed bool, err error) {
 	if acl.IsDenial(err) {
-		_, topics, _ := wire.SplitShared(filter)
+		_, topics, _ := mqtttopic.SplitShared(filter)
 		key, _ := topickey.Binding(topics)
 		c.AuditBinding("binding.create", model.Binding{Source: c.server.settings.Exchange,
 			Destination: c.queueFor(filter, relayed), ToQueue: true, Key: key}, err)

@@ -11,6 +11,7 @@ import (
 	"trine/internal/protocol/rabbitmq/mqtt/mapping"
 	"trine/internal/protocol/rabbitmq/mqtt/session"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/protocol/rabbitmq/mqtttopic"
 )
 
 // A redelivery must have its original packet ID, even from another node, so the ID is derived from the offset. The
@@ -254,7 +255,7 @@ func (c *conn) releasePacketID(packetID uint16) {
 func (c *conn) matchDelivery(d *delivery, m *mapping.Stored) (to match) {
 	switch {
 	case d.shared != "":
-		_, filter, _ := wire.SplitShared(d.shared)
+		_, filter, _ := mqtttopic.SplitShared(d.shared)
 		if sub := c.subs.get(d.shared); sub != nil {
 			to = matchShared(sub, filter, m)
 		}

@@ -12,6 +12,7 @@ import (
 	"trine/internal/protocol/rabbitmq/mqtt/mapping"
 	"trine/internal/protocol/rabbitmq/mqtt/session"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/protocol/rabbitmq/mqtttopic"
 	"trine/internal/protocol/rabbitmq/topickey"
 	"trine/internal/protocol/rabbitmq/topology"
 	amqp "trine/internal/protocol/rabbitmq/wire"
@@ -39,7 +40,7 @@ func (s *Server) importedQueue(vhost, clientID string) *model.Queue {
 // matchImported adds the imported subscriptions that match a topic only because they take its dots for slashes.
 func (all *subscriptions) matchImported(topic string, own bool, m *match) {
 	for _, sub := range all.list {
-		if sub.importedKey != "" && !(own && sub.NoLocal) && !wire.Match(sub.Filter, topic) &&
+		if sub.importedKey != "" && !(own && sub.NoLocal) && !mqtttopic.Match(sub.Filter, topic) &&
 			topickey.MatchImported(sub.importedKey, topic) {
 			m.add(sub)
 		}

@@ -14,6 +14,7 @@ import (
 	"trine/internal/protocol/rabbitmq/mqtt/mapping"
 	"trine/internal/protocol/rabbitmq/mqtt/topictree"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/protocol/rabbitmq/mqtttopic"
 	"trine/internal/protocol/rabbitmq/topickey"
 	"trine/internal/protocol/rabbitmq/topology"
 )
@@ -84,7 +85,7 @@ func (r *relay) keyFor(filter string) *relayKey {
 	key, _ := topickey.Binding(filter)
 	if first, _, _ := strings.Cut(filter, "/"); r.keys[key] == nil && len(r.keys) >= exactKeysMax {
 		key, _ = topickey.Binding(first + "/#")
-		if wire.HasWildcard(first) || r.keys[key] == nil && len(r.keys) >= 2*exactKeysMax {
+		if mqtttopic.HasWildcard(first) || r.keys[key] == nil && len(r.keys) >= 2*exactKeysMax {
 			key = "#"
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"trine/internal/protocol/rabbitmq/mqtt/session"
 	"trine/internal/protocol/rabbitmq/mqtt/topictree"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/protocol/rabbitmq/mqtttopic"
 	"trine/internal/protocol/rabbitmq/topickey"
 	"trine/internal/protocol/rabbitmq/topology"
 	amqp "trine/internal/protocol/rabbitmq/wire"
@@ -63,7 +64,7 @@ func (s *Server) subscriptionOf(b *topology.BindingDoc) (sub subscription, ok bo
 	if sub.Filter == "" {
 		sub.Filter, sub.importedKey = topickey.ImportedFilter(b.Key), b.Key
 	}
-	return sub, b.Source == s.settings.Exchange && wire.ValidFilter(sub.Filter) && !isShared(sub.Filter) && !topictree.TooDeep(sub.Filter)
+	return sub, b.Source == s.settings.Exchange && mqtttopic.ValidFilter(sub.Filter) && !isShared(sub.Filter) && !topictree.TooDeep(sub.Filter)
 }
 
 // storedSubscriptions returns the subscriptions in the bindings of a session's queue, which may be nil, followed by its

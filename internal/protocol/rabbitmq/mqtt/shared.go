@@ -14,7 +14,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/mqtt/mapping"
 	"trine/internal/protocol/rabbitmq/mqtt/session"
-	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/protocol/rabbitmq/mqtttopic"
 	"trine/internal/protocol/rabbitmq/topology"
 )
 
@@ -43,7 +43,7 @@ func (g groupName) memberKey(clientID string) string { return g.key() + "/" + ur
 // sharedQueueName returns the name of the queue for a filter that starts with $share/.
 func sharedQueueName(filter string) string {
 	const prefix = topology.MQTTSharedPrefix
-	rest := strings.TrimPrefix(filter, wire.SharedPrefix)
+	rest := strings.TrimPrefix(filter, mqtttopic.SharedPrefix)
 	if len(prefix)+len(rest) <= mapping.KeyMax && !strings.ContainsAny(rest, "\r\n") {
 		return prefix + rest
 	}

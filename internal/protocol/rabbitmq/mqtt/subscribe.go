@@ -11,6 +11,7 @@ import (
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/mqtt/topictree"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/protocol/rabbitmq/mqtttopic"
 	"trine/internal/protocol/rabbitmq/topickey"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/service/auth"
@@ -47,7 +48,7 @@ func (c *conn) authorize(rights *acl.Rights, filter, queue string, accesses ...a
 	if x == nil {
 		return nil
 	}
-	_, filter, _ = wire.SplitShared(filter)
+	_, filter, _ = mqtttopic.SplitShared(filter)
 	if key, widened := topickey.Binding(filter); widened { // an AMQP consumer of the queue would see all that it matches
 		if err := rights.MayBind(x, key); err != nil {
 			return err
@@ -344,7 +345,7 @@ func (c *conn) subscribeShared(ctx context.Context, sub subscription) error {
 	if err != nil {
 		return err
 	}
-	_, filter, _ := wire.SplitShared(sub.Filter)
+	_, filter, _ := mqtttopic.SplitShared(sub.Filter)
 	key, _ := topickey.Binding(filter)
 	err = c.server.bind(ctx, func() []core.Change {
 		if change := topology.AddBinding(x, q, key, nil); !c.server.view.Bound(q.VHost, change.Key) {

@@ -8,6 +8,7 @@ import (
 	"trine/internal/protocol/rabbitmq/mqtt/mapping"
 	"trine/internal/protocol/rabbitmq/mqtt/topictree"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/protocol/rabbitmq/mqtttopic"
 )
 
 // The limits of one session's subscriptions.
@@ -32,7 +33,7 @@ type subscription struct {
 	consumer *model.Consumer // of a group's queue
 }
 
-func isShared(filter string) bool { return strings.HasPrefix(filter, wire.SharedPrefix) }
+func isShared(filter string) bool { return strings.HasPrefix(filter, mqtttopic.SharedPrefix) }
 
 // subscriptions are those of one session. Most sessions have few, and need no index.
 type subscriptions struct {
@@ -126,7 +127,7 @@ func (all *subscriptions) each(topic string, fn func(*subscription)) {
 		return
 	}
 	for _, sub := range all.list {
-		if wire.Match(sub.Filter, topic) && !isShared(sub.Filter) {
+		if mqtttopic.Match(sub.Filter, topic) && !isShared(sub.Filter) {
 			fn(sub)
 		}
 	}
@@ -158,9 +159,9 @@ func (all *subscriptions) matchMessage(m *mapping.Stored, own bool) match {
 
 // matchShared is like matchMessage for one shared subscription. filter is its filter without the group.
 func matchShared(sub *subscription, filter string, m *mapping.Stored) (to match) {
-	if wire.Match(filter, m.Topic) {
+	if mqtttopic.Match(filter, m.Topic) {
 		to.add(sub)
-	} else if i := slices.IndexFunc(m.Others, func(topic string) bool { return wire.Match(filter, topic) }); i >= 0 {
+	} else if i := slices.IndexFunc(m.Others, func(topic string) bool { return mqtttopic.Match(filter, topic) }); i >= 0 {
 		to.add(sub)
 		to.topic = m.Others[i]
 	}

@@ -8,7 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/mqtt"
-	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/protocol/rabbitmq/mqtttopic"
 	"trine/internal/service/auth"
 	"trine/internal/service/httpjson"
 )
@@ -94,7 +94,7 @@ func (s *server) mayUse(r *httpjson.Request, vhost string, op auth.Op, topic str
 func (s *server) listRetained(r *httpjson.Request) (any, error) {
 	q := r.URL.Query()
 	filter := q.Get("filter")
-	if filter != "" && !wire.ValidFilter(filter) {
+	if filter != "" && !mqtttopic.ValidFilter(filter) {
 		return nil, httpjson.InvalidParameter("filter", filter, "is not a topic filter such as sensors/+/temperature or sensors/#")
 	}
 	limit, err := strconv.Atoi(cmp.Or(q.Get("limit"), strconv.Itoa(defaultLimit)))
@@ -124,7 +124,7 @@ func (s *server) topic(r *httpjson.Request, op auth.Op) (string, error) {
 	if err := s.requireTag(r, auth.ManagementTag); err != nil {
 		return "", err
 	}
-	if !wire.ValidTopic(topic) {
+	if !mqtttopic.ValidTopic(topic) {
 		return "", httpjson.InvalidParameter("topic", topic, "is not a topic name; it must not be empty or contain + or #")
 	}
 	return topic, s.authorize(r, op, topic)

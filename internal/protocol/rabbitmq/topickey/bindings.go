@@ -3,7 +3,7 @@ package topickey
 import (
 	"strings"
 
-	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/protocol/rabbitmq/mqtttopic"
 	amqp "trine/internal/protocol/rabbitmq/wire"
 )
 
@@ -28,7 +28,7 @@ func ImportedFilter(key string) string { return withNamespace(key, Filter(key)) 
 func MatchImported(key, topic string) bool {
 	filter := Filter(key)
 	matches := func(sparkplug bool) bool {
-		return wire.Match(filter, strings.ReplaceAll(Routing(topic, sparkplug), ".", "/"))
+		return mqtttopic.Match(filter, strings.ReplaceAll(Routing(topic, sparkplug), ".", "/"))
 	}
 	return matches(false) || matches(true)
 }

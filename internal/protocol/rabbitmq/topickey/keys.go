@@ -5,7 +5,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/protocol/rabbitmq/mqtttopic"
 	amqp "trine/internal/protocol/rabbitmq/wire"
 )
 
@@ -97,7 +97,7 @@ func sanitize(topic string) string {
 	switch {
 	case topic == "":
 		return "_"
-	case wire.ValidTopic(topic):
+	case mqtttopic.ValidTopic(topic):
 		return topic
 	}
 	return sanitized.Replace(strings.ToValidUTF8(topic, "_"))
@@ -114,7 +114,7 @@ func hasDotInLevel(key []byte) bool {
 func FromHeader(key []byte, headers amqp.Table) (topic, fullKey string, ok bool) {
 	v, _ := headers.Get(Header)
 	text, _ := v.Text()
-	if topic = string(text); !wire.ValidTopic(topic) {
+	if topic = string(text); !mqtttopic.ValidTopic(topic) {
 		return "", "", false
 	}
 	for _, sparkplug := range [...]bool{false, true} {

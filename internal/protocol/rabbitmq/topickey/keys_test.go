@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/protocol/rabbitmq/mqtttopic"
 	"trine/internal/protocol/rabbitmq/route"
 	amqp "trine/internal/protocol/rabbitmq/wire"
 )
@@ -43,7 +43,7 @@ func routes(binding string, key []byte, headers amqp.Table) bool {
 
 func TestForwardedMessageKeepsItsTopicAndReachesEveryMatchingFilter(t *testing.T) {
 	levels := []string{"a", "a.b", "*", "", "%2E", long, "spBv1.0", "spBv1/0", "spBv1___0", "a~dot~b"}
-	topics, filters := paths(levels...).Filter(wire.ValidTopic), paths(append(levels, "+", "+", "#", "#")...).Filter(wire.ValidFilter)
+	topics, filters := paths(levels...).Filter(mqtttopic.ValidTopic), paths(append(levels, "+", "+", "#", "#")...).Filter(mqtttopic.ValidFilter)
 	rapid.Check(t, func(t *rapid.T) {
 		filter := filters.Draw(t, "filter")
 		binding, _ := Binding(filter)
@@ -56,7 +56,7 @@ func TestForwardedMessageKeepsItsTopicAndReachesEveryMatchingFilter(t *testing.T
 			if got != topic {
 				t.Fatalf("topic %q became %q", topic, got)
 			}
-			if len(binding) > amqp.ShortMax || wire.Match(filter, topic) && !routes(binding, key, headers) {
+			if len(binding) > amqp.ShortMax || mqtttopic.Match(filter, topic) && !routes(binding, key, headers) {
 				t.Fatalf("the key %q of filter %q is too long, or does not match topic %q", binding, filter, topic)
 			}
 		}
@@ -132,8 +132,8 @@ func TestRoutedTopicMatchesTheFiltersWhoseBindingsMatchTheKey(t *testing.T) {
 	for _, key := range []string{"fw/v1.2/image", "fw.v1/2.image", "fw.v1.2.image", "fw/v1~dot~2/image"} {
 		for _, filter := range []string{"fw/v1/2/image", "fw/v1.2/image", "fw/#", "#", "+/+", "+/+/+/+"} {
 			binding, _ := Binding(filter)
-			if got, want := wire.Match(filter, Routed([]byte(key))), routes(binding, []byte(key), nil); got && !want ||
-				!got && want && wire.Match(filter, Topic([]byte(key))) {
+			if got, want := mqtttopic.Match(filter, Routed([]byte(key))), routes(binding, []byte(key), nil); got && !want ||
+				!got && want && mqtttopic.Match(filter, Topic([]byte(key))) {
 				t.Errorf("key %q: the filter %q matches: %t, but its binding: %t", key, filter, got, want)
 			}
 		}

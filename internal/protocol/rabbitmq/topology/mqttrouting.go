@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	mqtt "trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/protocol/rabbitmq/mqtttopic"
 	"trine/internal/protocol/rabbitmq/route"
 	"trine/internal/protocol/rabbitmq/topickey"
 	"trine/internal/protocol/rabbitmq/wire"
@@ -104,6 +104,6 @@ func (r *mqttRouting) refine(x *Exchange, scratch *route.Scratch, found []*Bindi
 		topics = topickey.AppendTopics(topics, key, nil)
 	}
 	return slices.DeleteFunc(found, func(b *Binding) bool {
-		return b.filter != "" && !slices.ContainsFunc(topics, func(topic string) bool { return mqtt.Match(b.filter, topic) })
+		return b.filter != "" && !slices.ContainsFunc(topics, func(topic string) bool { return mqtttopic.Match(b.filter, topic) })
 	})
 }

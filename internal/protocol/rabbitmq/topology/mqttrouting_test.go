@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	mqtt "trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/protocol/rabbitmq/mqtttopic"
 	"trine/internal/protocol/rabbitmq/route"
 	"trine/internal/protocol/rabbitmq/topickey"
 	"trine/internal/protocol/rabbitmq/wire"
@@ -46,7 +46,7 @@ func TestSubscriptionQueuesOnlyTheTopicsOfItsFilter(t *testing.T) {
 		} {
 			v := viewWithBinding(queue, key, args)
 			for _, topic := range topics {
-				if got, want := routesTopic(v, topic), mqtt.Match(filter, topic); got != want {
+				if got, want := routesTopic(v, topic), mqtttopic.Match(filter, topic); got != want {
 					t.Errorf("queue %.30q, filter %.30q, topic %.30q: routed is %v, want %v", queue, filter, topic, got, want)
 				}
 			}

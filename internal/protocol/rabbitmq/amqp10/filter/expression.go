@@ -1,6 +1,6 @@
 package filter
 
-import "trine/internal/protocol/rabbitmq/amqp10/encoding"
+import "trine/internal/protocol/rabbitmq/encoding"
 
 // Expression is a compiled SQL filter, or the property filters of a link. It is not safe for concurrent use.
 type Expression struct {

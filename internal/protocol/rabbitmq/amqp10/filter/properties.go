@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"trine/internal/protocol/rabbitmq/amqp10/encoding"
+	"trine/internal/protocol/rabbitmq/encoding"
 )
 
 // maxFilterEntries limits the entries of a property filter.

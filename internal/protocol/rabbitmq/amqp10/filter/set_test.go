@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"trine/internal/protocol/rabbitmq/amqp10/encoding"
+	"trine/internal/protocol/rabbitmq/encoding"
 	"trine/internal/protocol/rabbitmq/wire"
 )
 

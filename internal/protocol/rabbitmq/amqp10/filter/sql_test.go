@@ -7,7 +7,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"trine/internal/protocol/rabbitmq/amqp10/encoding"
+	"trine/internal/protocol/rabbitmq/encoding"
 )
 
 const testNow = 1_000_000

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"trine/internal/protocol/rabbitmq/amqp10/encoding"
+	"trine/internal/protocol/rabbitmq/encoding"
 	"trine/internal/protocol/rabbitmq/model"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"trine/internal/protocol/rabbitmq/amqp10/encoding"
+	"trine/internal/protocol/rabbitmq/encoding"
 	"trine/internal/protocol/rabbitmq/interop"
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/wire"

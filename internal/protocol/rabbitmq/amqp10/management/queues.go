@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"trine/internal/protocol/rabbitmq/amqp10/encoding"
 	"trine/internal/protocol/rabbitmq/declare"
+	"trine/internal/protocol/rabbitmq/encoding"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"

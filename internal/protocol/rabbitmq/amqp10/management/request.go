@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"trine/internal/protocol/rabbitmq/acl"
-	"trine/internal/protocol/rabbitmq/amqp10/encoding"
 	"trine/internal/protocol/rabbitmq/declare"
+	"trine/internal/protocol/rabbitmq/encoding"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/wire"
 )

@@ -8,7 +8,7 @@ import (
 
 	"trine/internal/front/fronttest"
 	"trine/internal/front/socket"
-	"trine/internal/protocol/rabbitmq/amqp10/encoding"
+	"trine/internal/protocol/rabbitmq/encoding"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/wire"
 	"trine/internal/service/auth"

@@ -3,7 +3,7 @@ package wire
 import (
 	"math"
 
-	"trine/internal/protocol/rabbitmq/amqp10/encoding"
+	"trine/internal/protocol/rabbitmq/encoding"
 )
 
 // Open negotiates the parameters of a connection.

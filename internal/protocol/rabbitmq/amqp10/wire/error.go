@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"trine/internal/protocol/rabbitmq/amqp10/encoding"
+	"trine/internal/protocol/rabbitmq/encoding"
 )
 
 // Condition is the symbol that classifies an error.

@@ -1,6 +1,6 @@
 package wire
 
-import "trine/internal/protocol/rabbitmq/amqp10/encoding"
+import "trine/internal/protocol/rabbitmq/encoding"
 
 // Optional is a uint field that has no default value.
 type Optional struct {

@@ -3,7 +3,7 @@ package wire
 import (
 	"encoding/binary"
 
-	"trine/internal/protocol/rabbitmq/amqp10/encoding"
+	"trine/internal/protocol/rabbitmq/encoding"
 )
 
 // The protocol headers. A client sends SASLHeader first, and AMQPHeader after it has logged in.

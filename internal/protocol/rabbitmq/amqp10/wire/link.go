@@ -1,6 +1,6 @@
 package wire
 
-import "trine/internal/protocol/rabbitmq/amqp10/encoding"
+import "trine/internal/protocol/rabbitmq/encoding"
 
 // Role is the end of a link that a peer has.
 type Role bool

@@ -1,6 +1,6 @@
 package wire
 
-import "trine/internal/protocol/rabbitmq/amqp10/encoding"
+import "trine/internal/protocol/rabbitmq/encoding"
 
 // SASLMechanisms lists the mechanisms that the server offers.
 type SASLMechanisms struct{ Mechanisms []string }

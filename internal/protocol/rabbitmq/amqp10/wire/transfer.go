@@ -1,6 +1,6 @@
 package wire
 
-import "trine/internal/protocol/rabbitmq/amqp10/encoding"
+import "trine/internal/protocol/rabbitmq/encoding"
 
 // TagMax is the maximum size of a delivery tag in bytes.
 const TagMax = 32

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"trine/internal/protocol/rabbitmq/amqp10/encoding"
+	"trine/internal/protocol/rabbitmq/encoding"
 )
 
 func empty(d encoding.Descriptor) Performative {

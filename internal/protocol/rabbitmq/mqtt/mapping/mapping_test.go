@@ -8,9 +8,10 @@ import (
 	"pgregory.net/rapid"
 
 	"trine/internal/core"
-	"trine/internal/protocol/rabbitmq/amqp10/encoding"
+	"trine/internal/protocol/rabbitmq/encoding"
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/protocol/rabbitmq/mqtttopic"
 	"trine/internal/protocol/rabbitmq/topickey"
 	amqp "trine/internal/protocol/rabbitmq/wire"
 )
@@ -25,7 +26,7 @@ func paths(levels ...string) *rapid.Generator[string] {
 	})
 }
 
-var topics = paths("a", "a.b", "*", "", "%2E", long, "spBv1.0", "spBv1/0", "spBv1___0", "a~dot~b").Filter(wire.ValidTopic)
+var topics = paths("a", "a.b", "*", "", "%2E", long, "spBv1.0", "spBv1/0", "spBv1___0", "a~dot~b").Filter(mqtttopic.ValidTopic)
 
 func optional[T any](t *rapid.T, values ...T) wire.Optional[T] {
 	if !rapid.Bool().Draw(t, "present") {

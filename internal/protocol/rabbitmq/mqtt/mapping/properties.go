@@ -10,6 +10,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/interop"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/protocol/rabbitmq/mqtttopic"
 	"trine/internal/protocol/rabbitmq/topickey"
 	amqp "trine/internal/protocol/rabbitmq/wire"
 )
@@ -52,7 +53,7 @@ func mapProperties(f *amqp.Fields, p *wire.Properties) (exact bool) {
 		// An earlier release takes every dot of a key for a slash.
 		exact = exact && !strings.Contains(t.Value, ".") && topickey.Topic([]byte(key)) == t.Value
 	}
-	if c := p.CorrelationData; c.Present && len(c.Value) <= shortStringMax && wire.ValidString(string(c.Value)) {
+	if c := p.CorrelationData; c.Present && len(c.Value) <= shortStringMax && mqtttopic.ValidString(string(c.Value)) {
 		f.Flags, f.CorrelationID = f.Flags|amqp.HasCorrelationID, c.Value
 	} else if c.Present {
 		f.Headers = f.Headers.PutString(correlationHeader, string(c.Value))
@@ -91,7 +92,7 @@ func (s *Stored) Properties(now core.Stamp, exchange string) (p wire.Properties)
 }
 
 func unmapProperties(p *wire.Properties, f *amqp.Fields, exchange string) {
-	if f.Flags&amqp.HasContentType != 0 && wire.ValidString(string(f.ContentType)) {
+	if f.Flags&amqp.HasContentType != 0 && mqtttopic.ValidString(string(f.ContentType)) {
 		p.ContentType = wire.Some(string(f.ContentType))
 	}
 	if string(f.Type) == interop.EncodedBodyType {
@@ -114,10 +115,10 @@ func unmapProperties(p *wire.Properties, f *amqp.Fields, exchange string) {
 			if data, ok := v.Text(); ok {
 				p.CorrelationData = wire.Some(data)
 			}
-		case !isText || !wire.ValidString(text):
+		case !isText || !mqtttopic.ValidString(text):
 		case name == responseTopicHeader && text != "":
 			p.ResponseTopic = wire.Some(topickey.Topic([]byte(text)))
-		case !reserved(name) && wire.ValidString(name):
+		case !reserved(name) && mqtttopic.ValidString(name):
 			p.User = append(p.User, wire.UserProperty{Name: name, Value: text})
 		}
 	}

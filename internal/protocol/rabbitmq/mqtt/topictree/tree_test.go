@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/protocol/rabbitmq/mqtttopic"
 )
 
 func keys(levels ...string) *rapid.Generator[string] {
@@ -17,8 +17,8 @@ func keys(levels ...string) *rapid.Generator[string] {
 }
 
 var (
-	topics  = keys("a", "b", "", "$s").Filter(wire.ValidTopic)
-	filters = keys("a", "b", "", "$s", "+", "#").Filter(wire.ValidFilter)
+	topics  = keys("a", "b", "", "$s").Filter(mqtttopic.ValidTopic)
+	filters = keys("a", "b", "", "$s", "+", "#").Filter(mqtttopic.ValidFilter)
 )
 
 // fill adds and deletes random keys, and returns those that remain.
@@ -51,7 +51,7 @@ func TestMatchTopicAgreesWithTheCodec(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var tree Tree[string]
 		all, topic := fill(t, &tree, filters), topics.Draw(t, "topic")
-		expect(t, tree.MatchTopic, topic, all, func(filter string) bool { return wire.Match(filter, topic) })
+		expect(t, tree.MatchTopic, topic, all, func(filter string) bool { return mqtttopic.Match(filter, topic) })
 	})
 }
 
@@ -59,7 +59,7 @@ func TestMatchFilterAgreesWithTheCodec(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var tree Tree[string]
 		all, filter := fill(t, &tree, topics), filters.Draw(t, "filter")
-		expect(t, tree.MatchFilter, filter, all, func(topic string) bool { return wire.Match(filter, topic) })
+		expect(t, tree.MatchFilter, filter, all, func(topic string) bool { return mqtttopic.Match(filter, topic) })
 	})
 }
 

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+
+	"trine/internal/protocol/rabbitmq/mqtttopic"
 )
 
 // parseVarint returns the integer at the start of b and its size. The size is 0 if b ends too early, and -1 if the
@@ -100,7 +102,7 @@ func (r *reader) binary() []byte { return r.take(int(r.uint16())) }
 // string reads a string. The name is used in errors.
 func (r *reader) string(name string) string {
 	s := string(r.binary())
-	if !ValidString(s) {
+	if !mqtttopic.ValidString(s) {
 		r.fail(MalformedPacket, "%s contains invalid UTF-8 or a NUL character", name)
 		return ""
 	}
@@ -214,4 +216,19 @@ func bit(set bool, mask byte) byte {
 		return mask
 	}
 	return 0
+}
+
+// checkTopic checks a string that has been read as a topic name.
+func (r *reader) checkTopic(topic string) {
+	if topic == "" || mqtttopic.HasWildcard(topic) {
+		r.fail(TopicNameInvalid, "the topic %.64q is empty or contains a wildcard", topic)
+	}
+}
+
+func (r *reader) filter() string {
+	filter := r.string("a topic filter")
+	if !mqtttopic.ValidFilter(filter) {
+		r.fail(TopicFilterInvalid, "the topic filter %.64q is empty, has a misplaced wildcard, or is not of the form $share/GROUP/FILTER", filter)
+	}
+	return filter
 }

@@ -1,6 +1,6 @@
-// Package wire encodes and decodes the packets of MQTT 3.1, 3.1.1 and 5.0 for the MQTT server, and matches topic
-// filters. It keeps no state between calls. Start with [ParseHeader], which splits the input into packets, and then
-// call the Decode method of the packet's type, such as [Publish.Decode].
+// Package wire encodes and decodes the packets of MQTT 3.1, 3.1.1 and 5.0 for the MQTT server. It keeps no state
+// between calls. Start with [ParseHeader], which splits the input into packets, and then call the Decode method of the
+// packet's type, such as [Publish.Decode].
 //
 //	packet      type (4 bits) | flags (4 bits) | body size varint | body
 //	varint      one to four bytes of seven bits each, lowest first; the high bit means that another byte follows
@@ -12,6 +12,6 @@
 // Decoded strings are copies, but byte slices alias the input.
 //
 // Encoding checks nothing, and omits the fields that the version does not have. The caller must check text from other
-// sources with [ValidString] or [ValidTopic]. A string or binary value is cut at [MaxStringSize], so that it cannot
-// break the framing.
+// sources with [mqtttopic.ValidString] or [mqtttopic.ValidTopic]. A string or binary value is cut at [MaxStringSize],
+// so that it cannot break the framing.
 package wire

@@ -3,6 +3,8 @@ package wire
 import (
 	"errors"
 	"fmt"
+
+	"trine/internal/protocol/rabbitmq/mqtttopic"
 )
 
 // Version is the protocol level of a CONNECT packet. The zero value means that it is not known.
@@ -87,7 +89,7 @@ func (s typeSet) has(t Type) bool { return s&(1<<t) != 0 }
 const (
 	MaxHeaderSize = 5
 	MaxBodySize   = 1<<28 - 1
-	MaxStringSize = 1<<16 - 1
+	MaxStringSize = mqtttopic.MaxStringSize
 )
 
 // MaxListLength limits the filters, user properties and subscription identifiers of one packet. A decoded element is

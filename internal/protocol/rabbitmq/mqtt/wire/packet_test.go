@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"trine/internal/protocol/rabbitmq/mqtttopic"
 )
 
 // decode decodes the first packet in b. It returns a pointer to the packet's struct, or the Type of a ping.
@@ -311,7 +313,7 @@ func TestPublishingAllocatesOnlyTheTopic(t *testing.T) {
 		allocations := testing.AllocsPerRun(10, func() {
 			var p Publish
 			var ack Ack
-			if p.Decode(v, 2, body) != nil || ack.Decode(v, TypePuback, ackBody) != nil || !Match("sensors/+", p.Topic) {
+			if p.Decode(v, 2, body) != nil || ack.Decode(v, TypePuback, ackBody) != nil || !mqtttopic.Match("sensors/+", p.Topic) {
 				t.Fatal("failed to decode")
 			}
 			out = ack.Append(v, p.Append(v, out[:0]))
@@ -341,7 +343,7 @@ func FuzzPacket(f *testing.F) {
 			reason := ReasonOf(err)
 			_, isConnect := packet.(*Connect)
 			sendable := isConnect && reason.ValidIn(TypeConnack) || !isConnect && reason.ValidIn(TypeDisconnect)
-			if err != ErrIncomplete && (!sendable || reason <= UnspecifiedError || !ValidString(err.Error()) || len(err.Error()) > 1000) {
+			if err != ErrIncomplete && (!sendable || reason <= UnspecifiedError || !mqtttopic.ValidString(err.Error()) || len(err.Error()) > 1000) {
 				t.Fatalf("unsuitable error: %v: %q", reason, err)
 			}
 			return

@@ -1,6 +1,10 @@
 package wire
 
-import "slices"
+import (
+	"slices"
+
+	"trine/internal/protocol/rabbitmq/mqtttopic"
+)
 
 // Optional is the value of a property that can be absent.
 type Optional[T any] struct {
@@ -261,7 +265,7 @@ func (r *reader) checkProperties(p *Properties) {
 		r.fail(ProtocolError, "Subscription Identifier is 0")
 	case p.MaximumQoS.Value > 1:
 		r.fail(ProtocolError, "Maximum QoS is %d instead of 0 or 1", p.MaximumQoS.Value)
-	case p.ResponseTopic.Present && !ValidTopic(p.ResponseTopic.Value):
+	case p.ResponseTopic.Present && !mqtttopic.ValidTopic(p.ResponseTopic.Value):
 		r.fail(ProtocolError, "Response Topic %.64q is empty or contains a wildcard", p.ResponseTopic.Value)
 	case p.AuthData.Present && !p.AuthMethod.Present:
 		r.fail(ProtocolError, "Authentication Data requires an Authentication Method")

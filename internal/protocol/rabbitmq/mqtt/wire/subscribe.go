@@ -1,5 +1,7 @@
 package wire
 
+import "trine/internal/protocol/rabbitmq/mqtttopic"
+
 // RetainHandling says when a subscription receives the retained messages that match it.
 type RetainHandling uint8
 
@@ -21,7 +23,7 @@ const (
 
 // Subscription is a topic filter with its options. Before 5.0, the only option is QoS.
 type Subscription struct {
-	Filter            string // including the prefix of a shared subscription; see [SplitShared]
+	Filter            string // including the prefix of a shared subscription; see [mqtttopic.SplitShared]
 	QoS               uint8
 	NoLocal           bool
 	RetainAsPublished bool
@@ -74,7 +76,7 @@ func (r *reader) requireMore(name string) {
 func (r *reader) subscription() Subscription {
 	filter, options := r.filter(), r.uint8()
 	s := NewSubscription(filter, options)
-	_, _, shared := SplitShared(filter)
+	_, _, shared := mqtttopic.SplitShared(filter)
 	switch {
 	case options&optionReserved != 0 || r.version != V5 && options&^optionQoS != 0:
 		r.fail(MalformedPacket, "reserved bits are set in the options of %.64q", filter)

@@ -1,9 +1,12 @@
-package wire
+package mqtttopic
 
 import (
 	"strings"
 	"unicode/utf8"
 )
+
+// MaxStringSize is the size of the longest string that a packet can contain.
+const MaxStringSize = 1<<16 - 1
 
 // SharedPrefix starts the filter of a shared subscription.
 const SharedPrefix = "$share/"
@@ -69,19 +72,4 @@ func Match(filter, topic string) bool {
 		}
 		filter, topic = filterRest, topicRest
 	}
-}
-
-// checkTopic checks a string that has been read as a topic name.
-func (r *reader) checkTopic(topic string) {
-	if topic == "" || HasWildcard(topic) {
-		r.fail(TopicNameInvalid, "the topic %.64q is empty or contains a wildcard", topic)
-	}
-}
-
-func (r *reader) filter() string {
-	filter := r.string("a topic filter")
-	if !ValidFilter(filter) {
-		r.fail(TopicFilterInvalid, "the topic filter %.64q is empty, has a misplaced wildcard, or is not of the form $share/GROUP/FILTER", filter)
-	}
-	return filter
 }
