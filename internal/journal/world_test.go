@@ -260,6 +260,9 @@ func (w *world) install(m *modelStream, wr *core.Write, epoch core.Epoch) {
 			wr.Install = &core.Checkpoint{Index: at + 3, Epoch: epoch, Gen: 1, Next: base + 2}
 			if stays := min(m.last, m.fill[0].Index-1); rapid.Bool().Draw(t, "above") {
 				wr.Above = core.Index(rapid.Int64Range(0, int64(stays)).Draw(t, "stays"))
+				for m.baseAfter(wr.Above) > m.fill[0].Base { // no leader sends offsets that overlap the entries that stay
+					wr.Above--
+				}
 			}
 			return
 		}
