@@ -34,6 +34,7 @@ type job struct {
 // move is the data of one stream in the recycled files.
 type move struct {
 	s          *index.Stream
+	log        uint64 // the generation of the recycled log file, or 0
 	runs       []run
 	cp         bool // they contain its checkpoint
 	cpAt       format.Location
@@ -133,6 +134,9 @@ func (j *job) recycles(k format.FileKind, file uint64) bool {
 // planStream lists a stream's data in the recycled files. The caller holds the index lock.
 func (j *job) planStream(s *index.Stream) *move {
 	m := &move{s: s, live: s.Liveness()}
+	if j.log != nil {
+		m.log = j.log.Gen
+	}
 	if s.HasCheckpoint && j.recycles(s.CheckpointAt.Kind, s.CheckpointAt.File) {
 		m.cp, m.cpAt = true, s.CheckpointAt
 	}

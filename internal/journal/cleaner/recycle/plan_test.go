@@ -75,6 +75,19 @@ func TestRecyclingGroupsPartsBySizeAndAge(t *testing.T) {
 	}
 }
 
+// With a scan of the moved parts for each newer one, this would take many minutes.
+func TestPublishingManyPartsTakesLinearTime(t *testing.T) {
+	const each = 400_000
+	parts := make([]format.Part, 2*each)
+	for i := range parts {
+		parts[i] = format.Part{Kind: format.InLog, File: uint64(1 + i/each), Pos: int64(i), First: core.Index(i + 1), Last: core.Index(i + 1)}
+	}
+	result := journaltest.PartOf(format.InSegment, 1, 1, each)
+	got := (&move{log: 1, runs: []run{{old: parts[:each], result: result, moved: true}}}).apply(parts)
+	journaltest.Expect(t, "number of parts", len(got), 1+each)
+	journaltest.Expect(t, "first parts", journaltest.PartsText(got[:2]), "segment 1-400000, log 400001-400001")
+}
+
 func TestTruncationAmongDroppedEntriesLeavesNoCopy(t *testing.T) {
 	old, segment := journaltest.PartOf(format.InLog, 1, 3, 8), journaltest.PartOf(format.InSegment, 1, 1, 2)
 	for name, c := range map[string]struct {
@@ -89,7 +102,7 @@ func TestTruncationAmongDroppedEntriesLeavesNoCopy(t *testing.T) {
 		"nothing is wanted": {run{}, 8, "segment 1-2"},
 	} {
 		c.u.old, c.u.moved = []format.Part{old}, true
-		got := (&move{runs: []run{c.u}}).apply([]format.Part{segment, journaltest.PartOf(format.InLog, 1, 3, c.last)})
+		got := (&move{log: 1, runs: []run{c.u}}).apply([]format.Part{segment, journaltest.PartOf(format.InLog, 1, 3, c.last)})
 		journaltest.Expect(t, name, journaltest.PartsText(got), c.want)
 		p := got[len(got)-1]
 		journaltest.Expect(t, name+": truncated, and end offset", fmt.Sprint(p.Flags == format.PartTruncated, p.Next), fmt.Sprint(p.Last < c.u.result.Last && p != segment, p.Last))

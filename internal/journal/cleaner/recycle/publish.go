@@ -124,14 +124,20 @@ func flushedParts(ps []format.Part, durable *format.Part) []format.Part {
 // apply returns ps with the moved parts replaced by their copies. It preserves concurrent truncations and deletions.
 func (m *move) apply(ps []format.Part) []format.Part {
 	out := make([]format.Part, 0, len(ps))
+	runs := m.runs // those that can still follow, because they have the order of the parts
 	for i := 0; i < len(ps); {
-		u, n := m.runAt(ps[i:])
-		if u == nil {
+		at, n := 0, 0
+		// The index is locked, and a stream can have a part for each write. Newer parts must not each scan all runs.
+		if p := &ps[i]; p.Kind == format.InPack || p.Kind == format.InLog && p.File == m.log {
+			at, n = findRun(runs, ps[i:])
+		}
+		if n == 0 {
 			out = append(out, ps[i])
 			i++
 			continue
 		}
-		i += n
+		u := &runs[at]
+		runs, i = runs[at:], i+n
 		if u.result.Kind == 0 {
 			continue
 		}
@@ -156,18 +162,18 @@ func (m *move) apply(ps []format.Part) []format.Part {
 
 func sameStart(a, b *format.Part) bool { return a.Kind == b.Kind && a.File == b.File && a.Pos == b.Pos }
 
-// runAt returns the run with whose parts ps begins, and how many of them have not been deleted meanwhile.
-func (m *move) runAt(ps []format.Part) (*run, int) {
-	for i := range m.runs {
-		u, n := &m.runs[i], 0
+// findRun returns the run with whose parts ps begins, and how many of them have not been deleted meanwhile, or 0.
+func findRun(runs []run, ps []format.Part) (at, n int) {
+	for at := range runs {
+		u := &runs[at]
 		for k := 0; u.moved && k < len(u.old); k++ {
 			if n < len(ps) && sameStart(&ps[n], &u.old[k]) {
 				n++
 			}
 		}
 		if n > 0 {
-			return u, n
+			return at, n
 		}
 	}
-	return nil, 0
+	return 0, 0
 }
