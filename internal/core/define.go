@@ -209,6 +209,9 @@ type Change struct {
 	NoWait bool
 	// KeepDeadLetters, in the removal of a queue by IfID, leaves a Remnant if the queue may have dead letters.
 	KeepDeadLetters bool
+	// IfUnused, in the removal of a queue by IfID, fails the Put with Locked if the queue has a consumer. The queue's
+	// leader decides that. It applies to one change of a Put, and is ignored before IfUnusedVersion.
+	IfUnused bool
 }
 
 // NeedsLease reports whether the stream stops on a node that has no contact with a majority, because another node

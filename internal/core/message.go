@@ -274,7 +274,12 @@ type PurgeAsk struct{ Stream StreamID }
 type Purged struct{ Messages int64 }
 
 // Propose asks the catalog's leader to append a command (core/catalog encodes it).
-type Propose struct{ Command []byte }
+type Propose struct {
+	Command []byte
+	// IfUnused addresses the leader of that queue instead. It submits the command as its own unless the queue has a
+	// consumer, and responds when it has applied the command.
+	IfUnused StreamID
+}
 
 // Proposed answers: where it was appended and what its application said.
 type Proposed struct {

@@ -35,6 +35,9 @@ const ReservationsVersion = 17
 // FlushRequestVersion is the cluster version from which every leader obeys TrackRequest.Flush.
 const FlushRequestVersion = 17
 
+// IfUnusedVersion is the cluster version from which the leader of a queue checks Change.IfUnused.
+const IfUnusedVersion = 17
+
 // CompactStateVersion is the cluster version from which checkpoints use their compact encodings.
 const CompactStateVersion = 16
 

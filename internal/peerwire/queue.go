@@ -23,6 +23,8 @@ func hasQueueFields(b core.Body) bool {
 		return b.Pause || b.Resume || b.Surplus != 0
 	case *core.DetachAsk:
 		return b.Graceful
+	case *core.Propose:
+		return b.IfUnused != 0
 	case *core.QueueInfo:
 		return b.Delayed != 0 || b.Forwarding != 0 || b.ForwardingBytes != 0 || b.DeadLettering
 	case *core.SettleAsk:
@@ -47,6 +49,8 @@ func queueFields(b core.Body, c *wire.Coder) {
 		wire.Int(c, 3, &b.Surplus)
 	case *core.DetachAsk:
 		c.Flag(1, &b.Graceful)
+	case *core.Propose:
+		wire.Uint(c, 1, &b.IfUnused)
 	case *core.QueueInfo:
 		wire.Int(c, 1, &b.Delayed)
 		wire.Int(c, 2, &b.Forwarding)

@@ -227,7 +227,11 @@ func (s *Shard) requested(from step.Caller, body core.Body) {
 	case *core.TrackRequest:
 		s.appender.TrackLocal(b, respond[core.Tracking](c, from))
 	case *core.Propose:
-		s.proposer.Serve(from, b)
+		if b.IfUnused != 0 {
+			s.delivery.ProposeIfUnusedLocal(b, respond[core.Proposed](c, from))
+		} else {
+			s.proposer.Serve(from, b)
+		}
 	case *core.ReadIndex:
 		s.syncer.Serve(from, b)
 	}

@@ -24,6 +24,7 @@ func (s *Shard) put(changes []core.Change, done func(core.Revision, error)) {
 	for i, ch := range changes {
 		if s.needsRemnant(ch) {
 			converted[i] = s.meta.Stream(ch.IfID).ToRemnant(s.loop.Now.Wall)
+			converted[i].IfUnused = ch.IfUnused
 			remnants = append(remnants, ch.IfID)
 		}
 	}

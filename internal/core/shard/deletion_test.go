@@ -110,3 +110,104 @@ func TestOnlyAQueueThatCannotElectALeaderIsDeletedWithItsDeadLetters(t *testing.
 		c.check(name, n.mayHaveLeader(def), test.want)
 	}
 }
+
+func deleteIfUnused(id core.StreamID, more ...core.Change) Ask {
+	return Ask{Put: append([]core.Change{{Stream: "q", IfID: id, KeepDeadLetters: true, IfUnused: true}}, more...)}
+}
+
+// blockMetadata keeps changes of the metadata from being committed. It replaces drop.
+func (c *testCluster) blockMetadata() { c.dropReplication(core.CatalogStream, 1, 2, 3) }
+
+func TestQueueWithAConsumerIsNotDeletedIfUnused(t *testing.T) {
+	forEachLayout(t, func(c *testCluster) {
+		for _, define := range []func() core.StreamID{
+			func() core.StreamID { return c.defineQueue("q", mirror2, 1, 2) },
+			func() core.StreamID { return c.queueWithDeadLetter(false) },
+		} {
+			for _, n := range c.nodes {
+				id := define()
+				c.subscribe(c.nodes[1], id, 0)
+				c.check("deletion with a consumer", c.call(n, deleteIfUnused(id)), core.Locked)
+				c.call(c.nodes[1], Ask{Detach: &core.DetachAsk{Stream: id, Consumer: core.Consumer{ID: core.ConsumerID(id)}}})
+				deletion := c.call(n, deleteIfUnused(id))
+				c.run(remnantWaitMax + core.Second/5)
+				c.check("deletion without a consumer", deletion, "ok")
+				c.check("name is free", n.meta.Catalog.ByName("q") == nil, true)
+				c.check("second deletion", c.call(n, deleteIfUnused(id)), core.NotExist)
+			}
+		}
+	})
+}
+
+func TestConsumerWaitsForTheResultOfADeletionIfUnused(t *testing.T) {
+	forEachLayout(t, func(c *testCluster) {
+		for _, n := range c.nodes {
+			id := c.defineQueue("q", mirror2, 1, 2)
+			race := func(more ...core.Change) (deletion, subscription *result) {
+				c.blockMetadata()
+				deletion = c.call(c.nodes[2], deleteIfUnused(id, more...))
+				subscription = c.call(n, Ask{Holder: &testConsumer{}, Attach: &core.Attach{Stream: id, Consumer: core.ConsumerID(id), Messages: 1}})
+				c.run(core.Second / 10)
+				c.check("subscription during the deletion", subscription, "waiting")
+				c.drop = nil
+				c.run(2 * core.Second)
+				return deletion, subscription
+			}
+			deletion, subscription := race(core.Change{Key: "missing", Expect: 1, Check: true})
+			c.check("deletion with a false condition", deletion, core.Conflict)
+			c.check("subscription after the failed deletion", subscription, "ok")
+			c.check("acknowledgment", c.acknowledge(n, id, 0), "ok")
+			c.check("ready, unacknowledged and consumers", c.inspect(n, id), "0 0 1")
+
+			c.call(n, Ask{Detach: &core.DetachAsk{Stream: id, Consumer: core.Consumer{ID: core.ConsumerID(id)}}})
+			deletion, subscription = race()
+			c.check("deletion", deletion, "ok")
+			c.check("subscription after the deletion", subscription, core.NotExist)
+		}
+	})
+}
+
+func TestSingleMessagesCanBeFetchedDuringADeletionIfUnused(t *testing.T) {
+	forEachLayout(t, func(c *testCluster) {
+		n, id := c.nodes[1], c.defineQueue("q", mirror2, 1, 2)
+		c.blockMetadata()
+		deletion := c.call(n, deleteIfUnused(id))
+		c.check("attached", c.call(n, Ask{Holder: &testConsumer{}, Attach: &core.Attach{Stream: id, Consumer: 1, Aside: true}}), "ok")
+		c.call(n, Ask{Credit: &core.Credit{Stream: id, Consumer: 1, Messages: 1}})
+		c.check("ready, unacknowledged and consumers", c.inspect(n, id), "0 1 0")
+		c.check("deletion", deletion, "waiting")
+	})
+}
+
+func TestNewLeaderLearnsItsConsumersBeforeADeletionIfUnused(t *testing.T) {
+	forEachLayout(t, func(c *testCluster) {
+		id := c.defineQueue("q", mirror2, 1, 2)
+		c.subscribe(c.nodes[2], id, 0)
+		c.drop = func(_ core.NodeID, s Send) bool {
+			_, claim := s.Msg.(*core.Holds)
+			_, answer := s.Msg.(*core.Held)
+			request, _ := s.Msg.(*core.Request)
+			if request != nil {
+				_, answer = request.Body.(*core.AttachAsk)
+			}
+			return claim || answer
+		}
+		c.call(c.nodes[0], Ask{Name: "q", Move: []core.NodeID{2, 1}})
+		c.run(core.Second / 2)
+		c.check("leader", c.nodes[1].meta.Stream(id).Leader, 2)
+		deletion := c.call(c.nodes[1], deleteIfUnused(id))
+		c.run(core.Second / 5)
+		c.check("deletion", deletion, "waiting")
+	})
+}
+
+func TestIfUnusedIsIgnoredWhileALeaderMayNotKnowIt(t *testing.T) {
+	c := newConfiguredCluster(t, 3, func(cfg *Config) { cfg.Knows, cfg.Born = core.IfUnusedVersion-1, core.IfUnusedVersion-1 })
+	id := c.defineQueue("q", mirror2, 1, 2)
+	sent := watchMessages(c, func(_, _ core.NodeID, m *core.Request) bool {
+		p, ok := m.Body.(*core.Propose)
+		return ok && p.IfUnused != 0
+	})
+	c.check("deletion", c.call(c.nodes[2], deleteIfUnused(id)), "ok")
+	c.check("requests to the queue's leader", *sent, 0)
+}

@@ -202,7 +202,7 @@ func (s *Shard) wireNode() {
 	n.proposer = proposer.New(e)
 	n.membership = membership.New(e, membership.Config{Registration: registration, DiskVersion: d.Version, Initial: cfg.Born,
 		RaiseAfter: n.opt.RaiseAfter}, n.proposer.Leader)
-	n.commands = commands.Executor{Env: e, Supported: cfg.Knows, Sync: n.proposer.Sync}
+	n.commands = commands.Executor{Env: e, Supported: cfg.Knows, Sync: n.proposer.Sync, ProposeIfUnused: s.delivery.ProposeIfUnused}
 	n.planner = placement.New(e, placement.Config{Replicas: replicas, Usage: n.rebuild.Usage, Survey: s.survey, BalanceAfter: n.opt.EvenAfter,
 		Replaceable: n.opt.Replaceable})
 	n.elections = elections.New(e, tableOf(n, func(c *copyOf) *elections.Replica { return &c.elections }), cfg.Witness)

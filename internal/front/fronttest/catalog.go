@@ -118,6 +118,9 @@ func (c cluster) Put(cs []core.Change, done func(core.Revision, error)) {
 			if err == nil {
 				err = b.judge("put", ch.Key)
 			}
+			if err == nil && ch.IfUnused {
+				err = b.checkUnused(ch.IfID)
+			}
 		}
 		if err == nil {
 			rev, err = b.put(cs)

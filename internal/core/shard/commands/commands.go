@@ -14,6 +14,9 @@ type Executor struct {
 	env.Env
 	Supported int                    // the newest cluster version of this release
 	Sync      func(done func(error)) // waits for the latest metadata
+
+	// ProposeIfUnused is like Proposer.Propose, but goes through the leader of a queue. See core.Change.IfUnused.
+	ProposeIfUnused func(m *core.Propose, done func([]byte, error))
 }
 
 func (x *Executor) check(changes []core.Change) error {
@@ -45,7 +48,7 @@ func (x *Executor) PutLocal(changes []core.Change, done func(core.Revision, erro
 		done(0, err)
 		return
 	}
-	x.Proposer.Propose(catalog.Put(x.Self, changes), func(b []byte, err error) {
+	x.proposeChanges(changes, func(b []byte, err error) {
 		var r catalog.Result
 		if err == nil {
 			r, err = catalog.DecodeResult(b)
@@ -55,6 +58,17 @@ func (x *Executor) PutLocal(changes []core.Change, done func(core.Revision, erro
 		}
 		done(r.Revision, err)
 	})
+}
+
+func (x *Executor) proposeChanges(changes []core.Change, done func([]byte, error)) {
+	command := catalog.Put(x.Self, changes)
+	for i := range changes {
+		if changes[i].IfUnused && x.Meta.Version >= core.IfUnusedVersion {
+			x.ProposeIfUnused(&core.Propose{Command: command, IfUnused: changes[i].IfID}, done)
+			return
+		}
+	}
+	x.Proposer.Propose(command, done)
 }
 
 // Put is like PutLocal, but also waits for the other nodes, unless the first change has NoWait.

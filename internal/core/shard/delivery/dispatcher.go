@@ -57,6 +57,8 @@ type Replica struct {
 	repeated   []core.OffsetRange // appended before it was ready, and perhaps delivered by an earlier leader
 	lastLeader core.NodeID        // the last node from which it received entries
 	Deleting   bool               // the queue is unused, and its deletion is in flight
+
+	conditionalDeletions int // commands of ProposeIfUnusedLocal in flight
 }
 
 // term is the state of a queue during one leadership.

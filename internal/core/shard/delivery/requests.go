@@ -51,6 +51,9 @@ func (d *Dispatcher) Attach(m *core.AttachAsk, node core.NodeID) (core.Attached,
 	if m.New && len(t.awaited) > 0 && r.Epoch > 1 && !r.Queue.Has(who) { // it could take the queue from an exclusive consumer
 		return core.Attached{}, r.Fail("consume", core.Unavailable, "the new leader is waiting for the existing consumers")
 	}
+	if r.conditionalDeletions > 0 && !m.Aside {
+		return core.Attached{}, r.Fail("consume", core.Unavailable, "the queue is being deleted")
+	}
 	if kind := r.Queue.Attach(who, node, &m.Attach, m.Held); kind != core.OK {
 		delete(t.attempts, who)
 		t.closeWindow(who)
