@@ -171,7 +171,9 @@ type Work interface {
 	// AwaitMetadata waits until this node has applied every change of the metadata that was confirmed before the call.
 	// It returns earlier if cancel is closed, or if the node cannot reach a majority: see Freshness.Current. Call it
 	// without a lock, after a request has arrived and before it is served.
-	AwaitMetadata(cancel <-chan struct{})
+	//
+	// It reports whether the request may be old, because this node was recently frozen or cut off from the others.
+	AwaitMetadata(cancel <-chan struct{}) (delayed bool)
 	// Begin says that End will follow soon: until then no verb of the seam wakes the node.
 	Begin()
 	// End works off what was asked. Outcomes arrive within: the caller holds no lock.

@@ -8,18 +8,26 @@ import (
 	"trine/internal/core/shard"
 )
 
+// backlogPeriod is how long a node that was not current may need to read the requests that have arrived meanwhile.
+const backlogPeriod = 5 * core.Second
+
 // freshness publishes shard.Freshness to all goroutines.
 type freshness struct {
 	passUntil atomic.Int64 // requests that arrive before this time need not wait
 	stale     atomic.Bool
 	confirmed atomic.Int64
 
+	delayedUntil atomic.Int64 // requests that are read before this time may have waited for long
+
 	mu       sync.Mutex
 	advanced chan struct{} // closed when passUntil grows; nil if no request waits
 }
 
 // publish must be called after the watchers have seen the metadata that f describes.
-func (fr *freshness) publish(f *shard.Freshness) {
+func (fr *freshness) publish(now core.Time, f *shard.Freshness) {
+	if int64(now) >= fr.passUntil.Load() || fr.stale.Load() {
+		fr.delayedUntil.Store(int64(now + backlogPeriod))
+	}
 	fr.stale.Store(f.Stale)
 	fr.confirmed.Store(int64(f.Confirmed))
 	until := never
@@ -69,6 +77,8 @@ func (c Cluster) Confirmed() core.Revision { return core.Revision(c.n.view.fresh
 func (c Cluster) Confirm(done func(error)) { c.n.ask(&shard.Ask{Confirm: true, Done: done}) }
 
 // AwaitMetadata waits until a request that has just arrived sees every confirmed change. See front.Work.
-func (w Work) AwaitMetadata(cancel <-chan struct{}) {
-	w.n.view.freshness.await(w.n.mono(), w.n.stop, cancel)
+func (w Work) AwaitMetadata(cancel <-chan struct{}) (delayed bool) {
+	fr, arrived := &w.n.view.freshness, w.n.mono()
+	fr.await(arrived, w.n.stop, cancel)
+	return int64(arrived) < fr.delayedUntil.Load()
 }

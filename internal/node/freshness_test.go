@@ -3,6 +3,7 @@ package node
 import (
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
@@ -10,8 +11,8 @@ import (
 
 func TestRequestWaitsUntilTheMetadataIsCurrentAsOfItsArrival(t *testing.T) {
 	for name, release := range map[string]func(*freshness, chan struct{}){
-		"caught up": func(fr *freshness, _ chan struct{}) { fr.publish(&shard.Freshness{CurrentUntil: 101, Waits: true}) },
-		"gave up":   func(fr *freshness, _ chan struct{}) { fr.publish(&shard.Freshness{Stale: true}) },
+		"caught up": func(fr *freshness, _ chan struct{}) { fr.publish(0, &shard.Freshness{CurrentUntil: 101, Waits: true}) },
+		"gave up":   func(fr *freshness, _ chan struct{}) { fr.publish(0, &shard.Freshness{Stale: true}) },
 		"canceled":  func(_ *freshness, cancel chan struct{}) { close(cancel) },
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -22,7 +23,7 @@ func TestRequestWaitsUntilTheMetadataIsCurrentAsOfItsArrival(t *testing.T) {
 				served <- struct{}{}
 			}()
 			synctest.Wait()
-			fr.publish(&shard.Freshness{CurrentUntil: 100, Waits: true})
+			fr.publish(0, &shard.Freshness{CurrentUntil: 100, Waits: true})
 			if synctest.Wait(); len(served) > 0 {
 				t.Errorf("%s: the request was served too early", name)
 			}
@@ -70,4 +71,30 @@ func TestRejoinReportsWhatWasRemovedWhileTheProcessWasFailed(t *testing.T) {
 	if len(reports) != 2 || reports[0] != "lost claimed job" || reports[1] != "lost" {
 		t.Errorf("got %q", reports)
 	}
+}
+
+func TestRequestsCountAsDelayedOnlyAfterTheNodeWasNotCurrent(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		m := idle(t, setup{})
+		publish := func(f shard.Freshness) { m.perform(turn{View: shard.View{Freshness: &f}}) }
+		heartbeats := func(d core.Time) {
+			for end := m.mono() + d; m.mono() <= end; pass(100 * time.Millisecond) {
+				publish(shard.Freshness{Waits: true, CurrentUntil: m.mono() + core.Second})
+			}
+		}
+		for name, disturb := range map[string]func(){
+			"freeze":    func() { pass(time.Minute) },
+			"partition": func() { publish(shard.Freshness{Stale: true}); pass(time.Minute) },
+		} {
+			heartbeats(2 * backlogPeriod)
+			if m.Work().AwaitMetadata(nil) {
+				t.Errorf("a request before the %s counts as delayed", name)
+			}
+			disturb()
+			heartbeats(backlogPeriod / 2)
+			if !m.Work().AwaitMetadata(nil) {
+				t.Errorf("a request after the %s does not count as delayed", name)
+			}
+		}
+	})
 }

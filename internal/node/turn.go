@@ -96,7 +96,7 @@ func (l *loop) publish(c *shard.View) {
 		v.rejoin.report()
 	}
 	if c.Freshness != nil {
-		v.freshness.publish(c.Freshness)
+		v.freshness.publish(l.n.mono(), c.Freshness)
 	}
 }
 

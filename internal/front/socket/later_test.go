@@ -98,5 +98,3 @@ func TestWriterFinishesALargeResponseThatTheReaderBegan(t *testing.T) {
 		t.Fatalf("the response differs from the output (error: %v)", err)
 	}
 }
-
-func (*helper) AwaitMetadata(<-chan struct{}) {}

@@ -437,4 +437,4 @@ func TestAHeldConnectionIsNotReadUntilItIsLetGo(t *testing.T) {
 	hear(t, c, "two")
 }
 
-func (idle) AwaitMetadata(<-chan struct{}) {}
+func (idle) AwaitMetadata(<-chan struct{}) bool { return false }

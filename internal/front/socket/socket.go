@@ -86,6 +86,7 @@ type socket struct {
 
 	queued     atomic.Bool // the reader waits for a turn; see setup.go
 	teardown   atomic.Bool // AdmitTeardown was called
+	delayed    atomic.Bool // the last input may be old; see Abandoned
 	setupReads uint8
 	sendBuffer sendBuffer
 	leaving    bool // guarded by the mutex of places

@@ -70,9 +70,9 @@ func TestLargeMessagesArePulledIntact(t *testing.T) {
 // countingWork is a front.Work that counts the calls that are left to it.
 type countingWork struct{ calls atomic.Int32 }
 
-func (*countingWork) AwaitMetadata(<-chan struct{}) {}
-func (*countingWork) Begin()                        {}
-func (*countingWork) End(func()) bool               { return false }
+func (*countingWork) AwaitMetadata(<-chan struct{}) bool { return false }
+func (*countingWork) Begin()                             {}
+func (*countingWork) End(func()) bool                    { return false }
 
 func (w *countingWork) Later(do func()) bool {
 	w.calls.Add(1)

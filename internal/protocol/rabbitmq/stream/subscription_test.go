@@ -285,4 +285,4 @@ func TestSingleSubscriptionReadsItsBacklogInLargeSteps(t *testing.T) {
 	equal(t, "reads", work.calls.Load(), 3)
 }
 
-func (*countingWork) AwaitMetadata(<-chan struct{}) {}
+func (*countingWork) AwaitMetadata(<-chan struct{}) bool { return false }

@@ -128,4 +128,4 @@ func TestPanicInAnEventLoopEndsTheProcess(t *testing.T) {
 	}
 }
 
-func (*countedWork) AwaitMetadata(<-chan struct{}) {}
+func (*countedWork) AwaitMetadata(<-chan struct{}) bool { return false }

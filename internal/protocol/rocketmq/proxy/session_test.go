@@ -40,10 +40,13 @@ func (c *scriptedConn) Tick(now core.Now) (next core.Time) {
 
 func (c *scriptedConn) Closed(core.Now, error) { c.calls = append(c.calls, "closed") }
 
-func (c *scriptedConn) AwaitMetadata(<-chan struct{}) { c.calls = append(c.calls, "metadata") }
-func (c *scriptedConn) Begin()                        {}
-func (c *scriptedConn) End(func()) bool               { return false }
-func (c *scriptedConn) Later(func()) bool             { return false }
+func (c *scriptedConn) AwaitMetadata(<-chan struct{}) bool {
+	c.calls = append(c.calls, "metadata")
+	return false
+}
+func (c *scriptedConn) Begin()            {}
+func (c *scriptedConn) End(func()) bool   { return false }
+func (c *scriptedConn) Later(func()) bool { return false }
 
 func (c *scriptedConn) equal(what string, got, want any) {
 	c.t.Helper()
