@@ -115,7 +115,7 @@ func (c *conn) Feed(now core.Now, b []byte) error {
 func (c *conn) endTurn() {
 	allocated := min(c.partial+c.spare, partialBytesMax)
 	expected := allocated
-	if !c.AwaitsTransactionMemory() {
+	if !c.Flow.AwaitsTransactionMemory() {
 		expected = c.partial + c.coming
 	}
 	c.w.Gathered(allocated, min(expected, partialBytesMax))
@@ -338,7 +338,7 @@ func (c *conn) Tick(now core.Now) core.Time {
 	}
 	next = model.Earlier(model.Earlier(next, c.deadline), c.overdue(now.Mono))
 	if c.heartbeat != 0 && c.stage >= running && c.stage < over {
-		if now.Mono-c.heard > 2*c.heartbeat && !c.Throttled() {
+		if now.Mono-c.heard > 2*c.heartbeat && !c.Flow.Throttled() {
 			c.end(wire.Errorf(wire.ConnectionForced, "missed heartbeats from client, timeout: %ds",
 				c.heartbeat/core.Second))
 			return 0
@@ -393,7 +393,7 @@ func (c *conn) Drained(now core.Now) {
 // SetPace implements socket.Paced. A client does not miss heartbeats while its socket is not read.
 func (c *conn) SetPace(now core.Now, p socket.Pace) {
 	c.heard = now.Mono
-	c.Client.SetPace(now, p)
+	c.Flow.SetPace(now, p)
 }
 
 // Blocked implements model.ClientHandler.

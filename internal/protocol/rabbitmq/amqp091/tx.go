@@ -81,7 +81,7 @@ func (ch *channel) chargeMessage(m *txMessage) error {
 }
 
 func (t *tx) reserve(c *conn, size int) error {
-	err := c.ReserveTransaction(size)
+	err := c.Flow.ReserveTransaction(size)
 	if err == nil {
 		t.bytes += size
 	}
@@ -118,7 +118,7 @@ func (t *tx) clear(c *conn) {
 	if t.committer != nil {
 		t.committer.finishCommit()
 	}
-	c.ReleaseTransaction(t.bytes)
+	c.Flow.ReleaseTransaction(t.bytes)
 	*t = tx{}
 }
 
@@ -165,7 +165,7 @@ func (ch *channel) submitMessages(size int) {
 		m := t.messages[0]
 		t.messages[0], t.messages = nil, t.messages[1:]
 		t.bytes -= m.bytes
-		ch.c.ReleaseTransaction(m.bytes)
+		ch.c.Flow.ReleaseTransaction(m.bytes)
 		size -= m.bytes
 		ch.commitMessage(m)
 	}

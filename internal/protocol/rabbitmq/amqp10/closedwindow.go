@@ -46,7 +46,7 @@ func (c *conn) checkClosedWindows(now core.Time) core.Time {
 		}
 		c.windowCheckAt = now + closedWindowTimeout
 		// The flow that opens the window may be unread while the connection is throttled.
-		stalled := s.peerWindow == 0 && now-s.transferredAt >= closedWindowTimeout && !c.Throttled()
+		stalled := s.peerWindow == 0 && now-s.transferredAt >= closedWindowTimeout && !c.Flow.Throttled()
 		if stalled && account.ResponsesAwaited() {
 			socket.ReportStalled(c.wire)
 			s.fail(wire.Errorf(wire.ResourceLimitExceeded, "incoming window stayed closed while memory for deliveries was low"))

@@ -112,7 +112,7 @@ func (c *conn) process(b []byte) {
 		c.input = append(c.input[:0], rest...)
 	}
 	if c.state < opened && c.Waiting() && len(c.input) > c.frameMax {
-		c.HoldInput(true) // until resumeHandshake
+		c.Flow.HoldInput(true) // until resumeHandshake
 	}
 }
 
@@ -238,7 +238,7 @@ func (c *conn) checkHeartbeats(now core.Time) (next core.Time) {
 		return 0
 	}
 	if c.idleTimeout != 0 {
-		if c.Throttled() {
+		if c.Flow.Throttled() {
 			c.lastReceived = now
 		}
 		if next = c.lastReceived + c.idleTimeout; now >= next {
@@ -263,7 +263,7 @@ func (c *conn) checkHeartbeats(now core.Time) (next core.Time) {
 // SetPace implements socket.Paced.
 func (c *conn) SetPace(now core.Now, p socket.Pace) {
 	c.lastReceived = now.Mono
-	c.Client.SetPace(now, p)
+	c.Flow.SetPace(now, p)
 }
 
 // Drained implements socket.Conn.

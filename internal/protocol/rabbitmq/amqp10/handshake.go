@@ -67,7 +67,7 @@ func (c *conn) handshakeStep(start func(done func(error)), then func(error)) {
 	start(func(err error) {
 		then(err)
 		if returned {
-			c.HoldInput(false)
+			c.Flow.HoldInput(false)
 			c.process(nil)
 		}
 	})

@@ -41,25 +41,25 @@ func TestFullDiskBlocksThePublishersOfItsQueues(t *testing.T) {
 		f.equal("out of space with one full and one unknown replica", f.b.OutOfSpace(f.queue("quorum")), false)
 		c.script("publish - remote a", "a accepted", "publish - quorum a", "a accepted")
 		c.do("publish - q b", "blocked:low on disk", "b unavailable q")
-		f.equal("next check", c.tickAt, c.Now().Mono+diskCheckInterval)
+		f.equal("next check", c.tickAt, c.Now().Mono+100*core.Millisecond)
 		c.do("publish - q c unconfirmed; publish - q d unconfirmed")
 		f.advance(1000)
-		f.equal("parked, held, state", []any{c.Parked(), c.held, f.b.Connections()[0].State, len(c.alarm.disks)}, "[true true blocked 1]")
+		f.equal("parked, held, state", []any{c.Flow.Parked(), c.held, f.b.Connections()[0].State}, "[true true blocked]")
 		f.stored("q", "")
 		f.fillDisks(3)
 		c.expect("blocked:")
-		f.equal("parked, held, next tick", []any{c.Parked(), c.held, c.tickAt}, "[false false 0]")
+		f.equal("parked, held, next tick", []any{c.Flow.Parked(), c.held, c.tickAt}, "[false false 0]")
 		f.stored("q", "c d")
 
 		f.fillDisks(1)
 		c.do("publish - q e unconfirmed", "blocked:low on disk")
 		f.admin.must("delete q; queue q")
 		f.advance(100)
-		f.equal("parked for a deleted queue, held", []bool{c.Parked(), c.held}, "[false false]")
+		f.equal("parked for a deleted queue, held", []bool{c.Flow.Parked(), c.held}, "[false false]")
 		c.do("publish - q f unconfirmed")
 		f.admin.must("delete q")
 		f.advance(100)
-		f.equal("parked for a deleted queue", c.Parked(), false)
+		f.equal("parked for a deleted queue", c.Flow.Parked(), false)
 	})
 }
 
@@ -92,10 +92,10 @@ func TestLastingMemoryShortageIsReported(t *testing.T) {
 	run(t, func(f *fixture, c *conn) {
 		pace := func(p socket.Pace, ms int, state string, want ...string) {
 			t.Helper()
-			c.event(func() { c.SetPace(c.Now(), p) })
+			c.event(func() { c.Flow.SetPace(c.Now(), p) })
 			f.advance(ms)
 			c.expect(want...)
-			f.equal("state and throttled", []any{f.b.Connections()[0].State, c.Throttled()}, []any{state, p != socket.Flowing})
+			f.equal("state and throttled", []any{f.b.Connections()[0].State, c.Flow.Throttled()}, []any{state, p != socket.Flowing})
 		}
 		pace(socket.Short, 999, "flow")
 		c.event(func() { f.equal("next tick", c.Tick(c.Now()), c.Now().Mono+core.Millisecond) })
@@ -163,5 +163,23 @@ func TestClientThatReturnsAfterARedirectIsRefusedOnce(t *testing.T) {
 		c.LoginTrusted("PLAIN", "ann")
 		c.do("open /", redirected)
 		f.connect(AMQP091, "ann")
+	})
+}
+
+func TestDiskAlarmIsRecheckedAfterOneInterval(t *testing.T) {
+	run(t, func(f *fixture, c *conn) {
+		c.must("queue q")
+		f.fillDisks(1)
+		due := c.Now().Mono + 100*core.Millisecond
+		c.send("publish - q a")
+		f.equal("requested tick", c.tickAt, due)
+		c.expect("blocked:low on disk", "a unavailable q")
+		f.advance(50)
+		c.event(func() { f.equal("next check after an unrelated tick", c.Tick(c.Now()), due) })
+
+		c.event(func() { c.Flow.HoldInput(true) }) // as a protocol does for its own reasons
+		f.fillDisks()
+		c.expect("blocked:")
+		f.equal("reading is still paused, because the alarm has not paused it", c.held, true)
 	})
 }

@@ -1,7 +1,6 @@
 package model
 
 import (
-	"fmt"
 	"testing"
 
 	"trine/internal/core"
@@ -62,28 +61,6 @@ func TestParkedMessagesOfAConsumerAreStoredInOrderOnceTheBacklogIsNotFull(t *tes
 	})
 }
 
-func TestConsumerIsNotReadBeyondTheLimitOfParkedMessages(t *testing.T) {
-	for name, row := range map[string]struct{ budget, size int }{
-		"of the queue": {memory.BudgetMax, parkedBytesMax / 2},
-		"of the node":  {8 << 20, 512 << 10},
-	} {
-		run(t, func(f *fixture, c *conn) {
-			f.b.Budget().Resize(int64(row.budget))
-			c.must("queue q; queue other; consume other")
-			f.reportBacklogs(true, "q")
-			publish := fmt.Sprint("publish - q a unconfirmed size=", row.size)
-			c.do(publish, "blocked:low on memory")
-			f.equal("held below the limit "+name, c.held, false)
-			c.do(publish)
-			f.equal("held at the limit "+name, c.held, true)
-			f.reportBacklogs(false, "q")
-			f.advance(500)
-			c.expect("blocked:")
-			f.equal("held afterward", c.held, false)
-		})
-	}
-}
-
 func TestParkedMessagesOfAConsumerOutliveItsConnection(t *testing.T) {
 	run(t, func(f *fixture, c *conn) {
 		c.must("queue q; queue other; consume other")
@@ -99,30 +76,38 @@ func TestParkedMessagesOfAConsumerOutliveItsConnection(t *testing.T) {
 	})
 }
 
-func TestFurtherMessagesDoNotPostponeTheCheckOfAnAlarm(t *testing.T) {
+func TestPublisherContinuesWhileALargeBacklogHasConsumersAndDoesNotGrow(t *testing.T) {
 	run(t, func(f *fixture, c *conn) {
-		c.must("queue q")
-		f.reportBacklogs(true, "q")
-		c.must("publish - q a")
-		due := c.alarm.recheckAt
-		f.advance(50)
-		c.must("publish - q b")
-		f.equal("next check", c.alarm.recheckAt, due)
-	})
-}
-
-func TestAlarmAndProtocolHoldTheSocketIndependently(t *testing.T) {
-	run(t, func(f *fixture, c *conn) {
+		measure := func() {
+			for range 6 {
+				f.advance(101)
+			}
+		}
+		publish := func(count int) {
+			for range count {
+				c.must("publish - q a")
+			}
+			measure()
+		}
 		c.must("queue q")
 		f.reportBacklogs(false, "q")
-		c.must("publish - q a")
-		c.event(func() { c.HoldInput(false) })
-		f.equal("held by the alarm", c.held, true)
-		c.event(func() { c.HoldInput(true) })
+		publish(1)
+		f.equal("held without consumers", c.held, true)
+
+		worker := f.connect(AMQP091, "guest")
+		worker.must("consume q credit=1")
+		f.advance(5000)
+		measure()
+		c.expect("blocked:")
+		for range 3 {
+			worker.must("purge q")
+			publish(500)
+			f.equal("held at a constant length", c.held, false)
+		}
+		publish(500)
+		f.equal("held after the queue has grown", c.held, true)
 		f.reportBacklogs(false)
 		c.expect("blocked:")
-		f.equal("held by the protocol", c.held, true)
-		c.event(func() { c.HoldInput(false) })
-		f.equal("held by neither", c.held, false)
+		f.equal("next check", c.Flow.NextTick(), 0)
 	})
 }

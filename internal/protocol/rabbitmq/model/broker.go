@@ -19,6 +19,7 @@ import (
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/interop"
+	"trine/internal/protocol/rabbitmq/model/flow"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/service/forward"
 )
@@ -43,7 +44,7 @@ type Broker struct {
 
 	registry  registry
 	forwarder forwarder
-	stalls    stalls
+	flow      *flow.Node
 	events    eventPublisher
 	counters  [len(Protocols)]protocolCounters
 	logins    [len(Protocols)]LoginCounter
@@ -54,7 +55,6 @@ type Broker struct {
 	onVHostDeleted atomic.Pointer[func(vhost string)]
 	timeoutUpdates atomic.Int64 // unfinished calls of scheduleConsumerTimeouts
 	limits         atomic.Pointer[Limits]
-	fullDisks      atomic.Pointer[fullDisks]
 	lastConsumerID atomic.Uint64
 	bufferedBytes  atomic.Int64  // in the large buffers of consumers, as of their last checks
 	failoverUsed   atomic.Bool   // a consumer has set CancelOnFailover
@@ -75,6 +75,7 @@ func NewBroker(c front.Core, o Options) *Broker {
 	o.setDefaults()
 	b := &Broker{core: c, opts: o, view: topology.NewView(), log: o.Log, decodeSlots: make(chan struct{}, 4),
 		usage: newUsageTracker(c)}
+	b.flow = flow.NewNode(c, b.view, o.Budget.Account(), o.Log)
 	b.reconciler = b.newReconciler()
 	b.SetLimits(o)
 	b.view.Here, b.view.Locator, b.view.Log = c.Self().Node, o.Locator, o.Log
@@ -146,6 +147,12 @@ func (b *Broker) Gate() acl.Gate { return b.opts.Gate }
 
 // Budget returns the node's memory budget.
 func (b *Broker) Budget() *socket.Budget { return b.opts.Budget }
+
+// DisksFull reports whether every live node is low on disk space.
+func (b *Broker) DisksFull() bool { return b.flow.DisksFull(b.opts.Clock().Mono) }
+
+// OutOfSpace reports whether a queue rejects messages because disks are full, or because its backlog fills the memory.
+func (b *Broker) OutOfSpace(q *Queue) bool { return b.flow.OutOfSpace(q, b.opts.Clock().Mono) }
 
 // Log returns the logger.
 func (b *Broker) Log() *slog.Logger { return b.log }

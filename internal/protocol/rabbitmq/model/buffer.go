@@ -2,6 +2,7 @@ package model
 
 import (
 	"trine/internal/core"
+	"trine/internal/protocol/rabbitmq/model/batch"
 	"trine/internal/util/memory"
 )
 
@@ -121,12 +122,12 @@ func (cs *Consumer) bufferDrained() {
 		cs.reopenBuffer()
 	}
 	c.Flush()
-	pending := c.batch.addBarrier(func(g *group) bool { return g.consumer == cs })
+	pending := c.batch.AddBarrier(func(g *batch.Group) bool { return g.Consumer == (*settler)(cs) })
 	if pending == nil {
 		settled()
 		return
 	}
-	pending.then = settled
+	pending.Then(settled)
 }
 
 // reopenBuffer restores the credit once both the queue and the protocol are ready.

@@ -14,6 +14,8 @@ import (
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/message"
+	"trine/internal/protocol/rabbitmq/model/batch"
+	"trine/internal/protocol/rabbitmq/model/flow"
 	"trine/internal/protocol/rabbitmq/wire"
 	"trine/internal/service/auth"
 	"trine/internal/service/auth/oauth"
@@ -38,9 +40,9 @@ const (
 	closed
 )
 
-// Client is one connection. A protocol's socket.Conn should embed it, which implements socket.Teller, Dismissed, Paced,
-// Holder and Redirectable, and the methods Drained, Shut and Closed. Its own Feed must end with Flush, and its own
-// Tick must call the Client's.
+// Client is one connection. A protocol's socket.Conn should embed it, which implements socket.Teller, Dismissed,
+// Holder and Redirectable, and the methods Drained, Shut and Closed. Its own Feed must end with Flush, its own Tick
+// must call the Client's, and its SetPace must call that of Flow.
 type Client struct {
 	// MovesMessages is set for a connection that the broker has opened for itself. See core.OriginMoved.
 	MovesMessages bool
@@ -52,6 +54,8 @@ type Client struct {
 	Limits *Limits
 	// Slab provides the memory of published records.
 	Slab message.Slab
+	// Flow decides when published messages wait, and when the socket is read.
+	Flow flow.Conn
 
 	broker   *Broker
 	wire     socket.Wire
@@ -70,7 +74,6 @@ type Client struct {
 	rights       acl.Rights
 	counted      bool   // in the broker's usageTracker
 	waiting      bool   // for the result of a login step
-	inputHeld    bool   // see HoldInput
 	resume       func() // continues that step in the next Tick
 	since        core.Stamp
 	openedAt     core.Time
@@ -82,18 +85,15 @@ type Client struct {
 	rereadAt  core.Time   // when failed reads are repeated, or 0
 	keptBytes int         // of the entries that readers have not delivered
 
-	transactionMemory transactionMemory
-	refunds           refunds
-	unwritten         unwritten
-	bufferCheckAt     core.Time // or 0
-	batch             batch
-	pipeline          pipeline
-	alarm             alarm
-	tracing           tracing
+	refunds       refunds
+	unwritten     unwritten
+	bufferCheckAt core.Time // or 0
+	batch         batch.Batch
+	pipeline      pipeline
+	tracing       tracing
 
 	lastRemote   *Queue // the last queue it published to that depends on other nodes
 	lastRemoteAt core.Time
-	stallCheckAt core.Time // see watchStalls; 0 if no check is due
 }
 
 // Connect registers a new connection. The Client stays registered until its Closed method is called.
@@ -120,7 +120,9 @@ func (b *Broker) ConnectLocal(w socket.Wire, h ClientHandler, p auth.Principal, 
 }
 
 func (b *Broker) newClient(w socket.Wire, p Protocol, h ClientHandler) *Client {
-	return &Client{broker: b, wire: w, protocol: p, handler: h, Limits: b.limits.Load()}
+	c := &Client{broker: b, wire: w, protocol: p, handler: h, Limits: b.limits.Load()}
+	c.Flow = b.flow.NewConn(w, &c.batch, (*flowClient)(c))
+	return c
 }
 
 func (c *Client) local() bool { return c.wire.Info().ID&LocalSpace != 0 }
@@ -164,12 +166,11 @@ func (c *Client) Tick(now core.Now) core.Time {
 		c.rereadAt = 0
 		c.notifyReaders()
 	}
-	next := Earlier(c.closeIfExpired(now.Mono), c.checkAlarms(now.Mono))
-	next = Earlier(next, c.checkTransactionWait(now.Mono))
+	next := c.closeIfExpired(now.Mono)
+	c.Flow.Tick(now.Mono)
 	next = Earlier(next, c.checkBuffers(now.Mono))
-	c.checkStalls(now.Mono)
 	c.Flush()
-	next = Earlier(next, c.stallCheckAt)
+	next = Earlier(next, c.Flow.NextTick())
 	return Earlier(next, Earlier(c.refunds.due, c.rereadAt))
 }
 
@@ -226,7 +227,9 @@ func (c *Client) Close(done func()) {
 	pending := newCountdown(done)
 	if !c.departed.Swap(true) && c.vhost != "" {
 		c.Flush()
-		c.leaveStalled(pending)
+		if stalled := c.Flow.Leave(); stalled != nil {
+			stalled.Then(pending.add())
+		}
 		c.releaseUsage()
 		for _, ch := range c.sortedChannels() {
 			ch.temporary = nil // they are deleted below
@@ -256,9 +259,7 @@ func (c *Client) Closed(_ core.Now, err error) {
 	}
 	c.OutputClosed()
 	c.Close(nil)
-	c.orphanAppends()
-	c.orphanParked()
-	c.ReleaseTransaction(c.transactionMemory.needed)
+	c.Flow.SocketClosed()
 	c.publishConnection("connection.closed")
 	c.broker.registry.remove(c)
 }
@@ -306,5 +307,27 @@ func (c *Client) locked(fn func()) func() {
 		fn()
 		c.Flush()
 		c.wire.Wake()
+	}
+}
+
+// flowClient implements flow.Client.
+type flowClient Client
+
+func (c *flowClient) HasConsumers() bool      { return len(c.consumers) > 0 }
+func (c *flowClient) IsClosed() bool          { return c.state == closed }
+func (c *flowClient) Locked(fn func()) func() { return (*Client)(c).locked(fn) }
+
+func (c *flowClient) ReportBlocked(reason string) bool {
+	if c.state != open {
+		return false
+	}
+	c.handler.Blocked(reason)
+	return true
+}
+
+func (c *flowClient) Abort(e *wire.Error) {
+	if client := (*Client)(c); client.active() {
+		client.RecordRefusal("", e)
+		c.handler.ForceClose(e)
 	}
 }

@@ -102,7 +102,7 @@ func (c *conn) disconnect() {
 		c.event(func() { c.Closed(c.Now(), nil) })
 		c.f.settle()
 		c.f.equal("owed bytes, operations, channels, consumers, readers and appends of a closed connection",
-			[]int{c.owed, int(c.operations.Load()), len(c.channels), len(c.consumers), len(c.readers), c.batch.inFlight}, "[0 0 0 0 0 0]")
+			[]int{c.owed, int(c.operations.Load()), len(c.channels), len(c.consumers), len(c.readers), c.batch.Len()}, "[0 0 0 0 0 0]")
 	}
 }
 
@@ -112,7 +112,7 @@ func (c *conn) Unlock() {
 	if panics.Contained() && recover() != nil {
 		c.ended = true
 	}
-	if c.unwoken || len(c.batch.appends)+len(c.batch.settling) > 0 {
+	if c.unwoken || len(c.batch.Open()) > 0 || c.batch.Settling() {
 		c.f.t.Errorf("the connection was not flushed and woken after %q", c.notes)
 	}
 	c.mu.Unlock()

@@ -243,8 +243,8 @@ func (cs *Consumer) Settle(offset core.Offset, outcome core.Outcome) {
 
 // SettleWith is like Settle, for a verdict with further details. It does not count an acknowledgment.
 func (cs *Consumer) SettleWith(v core.Verdict) {
-	if b := &cs.channel.client.batch; len(cs.verdicts) == 0 {
-		b.settling = append(b.settling, cs)
+	if len(cs.verdicts) == 0 {
+		cs.channel.client.batch.AddConsumer((*settler)(cs))
 	}
 	cs.verdicts, cs.mergeable = append(cs.verdicts, v), false
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/protocol/rabbitmq/model/batch"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
 )
@@ -130,7 +131,7 @@ func TestNewBindingReceivesTheRecentHistory(t *testing.T) {
 		f.node.Log().Trim(core.Trim{Stream: store.Stream.ID, Before: 2}, func(core.Offset, error) {})
 		bindNew("trimmed", "c")
 		c.call(func() {
-			c.appendRecord(store, c.Slab.Record(0, nil, nil, []byte{0xff, 0xfc, 9}, &wire.Fields{}, nil), urgent)
+			c.batch.Add(store, new(c.Slab.Record(0, nil, nil, []byte{0xff, 0xfc, 9}, &wire.Fields{}, nil)), batch.Urgent)
 		})
 		c.must("publish x d d")
 		bindNew("valid", "d") // without the message that has invalid properties

@@ -211,9 +211,9 @@ func (c *Client) info() *ConnectionInfo {
 	if c.protocol != Stream {
 		info.Channels = len(c.channels)
 	}
-	if c.alarm.blocked {
+	if c.Flow.Blocked() {
 		info.State = "blocked"
-	} else if c.Throttled() {
+	} else if c.Flow.Throttled() {
 		info.State = "flow"
 	}
 	c.handler.Describe(info)
@@ -259,7 +259,7 @@ func (c *Client) Tell(info *socket.Client) {
 	info.AuthBackend = c.Principal().Authority()
 	info.Name = cmp.Or(c.Properties.Text("connection_name"), c.ContainerID, c.mqttClientID())
 	info.Software = strings.TrimSpace(c.Properties.Text("product") + " " + c.Properties.Text("version"))
-	info.Paused = info.Paused || c.alarm.blocked
+	info.Paused = info.Paused || c.Flow.Blocked()
 	info.Variant = protocolTraits[c.protocol].variant
 	if c.protocol != Stream {
 		info.Unacked = c.unacked()

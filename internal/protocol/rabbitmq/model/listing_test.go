@@ -131,7 +131,8 @@ func TestListingsShowOpenConnectionsAndTheirParts(t *testing.T) {
 		}
 		f.equal("channels are sorted", slices.IsSortedFunc(f.b.Channels(), func(a, b ChannelInfo) int { return strings.Compare(a.Name(), b.Name()) }), true)
 		info := socket.Client{Reads: make([]socket.Reading, socket.ReadsMax-1)}
-		c.alarm.blocked = true
+		c.event(func() { c.Flow.SetPace(c.Now(), socket.Short) })
+		f.advance(1000)
 		c.Tell(&info)
 		f.equal("reads and paused", []any{len(info.Reads), info.Paused}, []any{socket.ReadsMax, true})
 	})

@@ -79,7 +79,7 @@ func TestEntriesCountTheWholeDecompressedBatch(t *testing.T) {
 func TestAbandonedTransactionStopsWaitingForMemory(t *testing.T) {
 	const size = 1 << 20
 	for name, abandon := range map[string]func(*conn){
-		"rollback":      func(c *conn) { c.event(func() { c.ReleaseTransaction(size) }) },
+		"rollback":      func(c *conn) { c.event(func() { c.Flow.ReleaseTransaction(size) }) },
 		"disconnection": func(c *conn) { c.disconnect() },
 	} {
 		run(t, func(f *fixture, c *conn) {
@@ -88,11 +88,11 @@ func TestAbandonedTransactionStopsWaitingForMemory(t *testing.T) {
 			defer regular.Release()
 			overdraft, _ := account.TryReserve(memory.Transactions, size)
 			defer overdraft.Release()
-			c.event(func() { f.equal("error", c.ReserveTransaction(size), nil) })
+			c.event(func() { f.equal("error", c.Flow.ReserveTransaction(size), nil) })
 			f.equal("waiting reservations before the "+name, account.Waiting(memory.Transactions), 1)
 			abandon(c)
 			f.equal("waiting reservations after the "+name, account.Waiting(memory.Transactions), 0)
-			f.equal("parked after the "+name, c.Parked(), false)
+			f.equal("parked after the "+name, c.Flow.Parked(), false)
 		})
 	}
 }

@@ -29,7 +29,7 @@ func (b *Broker) candidateNodes() (candidates []core.NodeID) {
 func (b *Broker) Down(q *Queue) bool {
 	s := q.Stream
 	if q.Homeless() {
-		return !b.isLocal(q) // this node is about to rejoin
+		return !b.flow.IsLocal(q) // this node is about to rejoin
 	}
 	if s.Policy.Copies != 1 || s.Policy.Election != core.ElectNone || s.Leader == b.core.Self().Node {
 		return false

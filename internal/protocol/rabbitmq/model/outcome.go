@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"trine/internal/core"
+	"trine/internal/protocol/rabbitmq/model/flow"
 	"trine/internal/protocol/rabbitmq/topology"
 )
 
@@ -113,7 +114,7 @@ func (t *confirmTracker) record(seq uint64, q *Queue, err error) {
 			e.status = QueueFull
 		}
 	}
-	if err != nil && t.onRefusal != nil && (atLengthLimit(err) || err == errNoReplica) {
+	if err != nil && t.onRefusal != nil && (atLengthLimit(err) || err == flow.ErrNoReplica) {
 		t.onRefusal(e.tag, q)
 	}
 	if e.left--; e.left == 0 {

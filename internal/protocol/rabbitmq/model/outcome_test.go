@@ -8,11 +8,12 @@ import (
 	"pgregory.net/rapid"
 
 	"trine/internal/core"
+	"trine/internal/protocol/rabbitmq/model/flow"
 	"trine/internal/protocol/rabbitmq/topology"
 )
 
 func TestEachMessageHasOneOutcomeAfterAllQueuesAnswered(t *testing.T) {
-	results := map[Status]error{Accepted: nil, Unavailable: errDiskFull,
+	results := map[Status]error{Accepted: nil, Unavailable: flow.ErrDiskFull,
 		QueueFull: &core.Error{Kind: core.Full, Detail: core.LimitReached}}
 	rapid.Check(t, func(t *rapid.T) {
 		var tracker confirmTracker

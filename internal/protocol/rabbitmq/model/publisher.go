@@ -9,6 +9,8 @@ import (
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/declare"
 	"trine/internal/protocol/rabbitmq/message"
+	"trine/internal/protocol/rabbitmq/model/batch"
+	"trine/internal/protocol/rabbitmq/model/flow"
 	"trine/internal/protocol/rabbitmq/route"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
@@ -303,7 +305,7 @@ func (p *Publisher) Enqueue(m *Message, q *Queue) {
 
 func (p *Publisher) enqueue(m *Message, to *topology.Resolved, unverified bool) {
 	c := p.channel.client
-	c.checkClusterDisks(m.Now.Mono)
+	c.Flow.Receive(m.Now.Mono, len(m.Record.Value))
 	var seq uint64
 	if m.Mode != Unconfirmed {
 		seq, p.transactional = p.confirms.add(m, to, unverified), m.Mode == Transactional
@@ -311,13 +313,13 @@ func (p *Publisher) enqueue(m *Message, to *topology.Resolved, unverified bool) 
 	if unverified {
 		p.verifyRoute(m.clone(), slices.Concat(to.Queues, to.Stores), seq)
 	}
-	c.batch.bodyBytes += len(m.Record.Value)
 	c.pipeline = pipeline{received: c.pipeline.received + 1, publisher: p}
 	for _, q := range to.Queues {
-		if q.Relay {
-			c.appendToRelay(q, m.Record)
-		} else {
+		switch {
+		case !q.Relay:
 			p.appendTo(q, m, m.Record, seq)
+		case !q.Homeless() || c.broker.flow.IsLocal(q): // no Outcome waits for a relay, and a suspended one misses the message
+			c.Flow.Admit(q, &m.Record, batch.Patient)
 		}
 	}
 	for _, q := range to.Stores {
@@ -331,7 +333,7 @@ func (p *Publisher) enqueue(m *Message, to *topology.Resolved, unverified bool) 
 // appendTo adds a message's record for one queue to the batch.
 func (p *Publisher) appendTo(q *Queue, m *Message, r core.Record, seq uint64) {
 	if p.opts.SkipSuspended && m.Mode == Confirmed && q.Exclusive && q.Homeless() {
-		g := p.channel.client.admitRecord(q, r, patient)
+		g := p.channel.client.Flow.Admit(q, &r, batch.Patient)
 		if g != nil {
 			p.confirms.record(seq, q, nil)
 			return
@@ -344,31 +346,21 @@ func (p *Publisher) appendTo(q *Queue, m *Message, r core.Record, seq uint64) {
 
 func (p *Publisher) appendNow(q *Queue, m *Message, r core.Record, seq uint64) {
 	c := p.channel.client
-	if m.Mode == Confirmed && c.broker.refusesMessages(q) { // fail now, so that the connection's other messages do not wait
-		p.confirms.answer(seq, q, errNoReplica)
+	if m.Mode == Confirmed && c.broker.flow.LacksReplica(q) { // fail now, so that the connection's other messages do not wait
+		p.confirms.answer(seq, q, flow.ErrNoReplica)
 		return
 	}
 	if q.Shared != nil {
 		r = convert.Keyed(r)
 	}
 	r = q.Dated(r, m.Now.Wall)
-	err := c.checkQueue(m.Now.Mono, q)
-	if err != nil {
-		if m.Mode == Unconfirmed {
-			c.park(q, r, err)
-		} else {
-			p.confirms.answer(seq, q, err)
-		}
-		return
-	}
-	g := c.admitRecord(q, r, p.urgency(m, seq))
+	g, err := c.Flow.Publish(m.Now.Mono, q, &r, p.urgency(m, seq), m.Mode == Unconfirmed)
 	switch {
-	case g == nil && m.Mode == Unconfirmed:
-		c.logDropped(q, 1, errQueueDown)
-	case g == nil:
-		p.confirms.answer(seq, q, errQueueDown)
-	case m.Mode != Unconfirmed:
-		g.waiters = append(g.waiters, waiter{p, seq})
+	case m.Mode == Unconfirmed:
+	case err != nil:
+		p.confirms.answer(seq, q, err)
+	default:
+		g.AddWaiter((*waiter)(p), seq)
 	}
 }
 
@@ -384,11 +376,6 @@ func (c *Client) storeRecord(m *Message, kind topology.StoreKind) core.Record {
 	}
 	return r
 }
-
-var (
-	errNoReplica = core.Fail("publish", core.Unavailable, "the queue's node is down")
-	errDiskFull  = core.Fail("publish", core.Full, "the queue's disk is full")
-)
 
 // Append stores a batch directly in the publisher's Queue, with one result for all its messages. The caller sets
 // a.Records or a.Batch and any producer fields, and passes their size and number. The error is a *wire.Error if the
@@ -411,9 +398,7 @@ func (p *Publisher) Append(a core.Append, messages, size int, done func(core.App
 	ch.counter.Add(topology.Published, messages)
 	ch.published.routed += uint64(messages)
 	ch.published.confirmable += uint64(messages)
-	g := c.startAppend(q, a)
-	g.add(messages, size)
-	g.done = func(result core.Appended, err error) {
+	c.batch.AddAppend(q, a, messages, size, func(result core.Appended, err error) {
 		if err == nil {
 			p.confirmed += uint64(messages)
 			ch.counter.Add(topology.Confirmed, messages)
@@ -423,7 +408,16 @@ func (p *Publisher) Append(a core.Append, messages, size int, done func(core.App
 		if !p.closed && c.active() {
 			done(result, err)
 		}
+	})
+}
+
+// CheckDown returns an error if the publisher's Queue is down. The caller has waited for it since the given time.
+func (p *Publisher) CheckDown(since, now core.Time) error {
+	b := p.channel.client.broker
+	if q := b.view.Current(p.opts.Queue); q != nil {
+		return b.flow.CheckDown(q, since, now)
 	}
+	return nil
 }
 
 // writableQueue returns the current version of the publisher's queue, if the client can write to it now.
@@ -439,29 +433,19 @@ func (p *Publisher) writableQueue() (*Queue, error) {
 	if current := c.broker.view.Queue(q.VHost, q.Name); current != nil && current.Stream.ID == q.Stream.ID {
 		q = current
 	}
-	now := c.wire.Now().Mono
-	c.checkClusterDisks(now)
-	switch {
-	case c.broker.refusesMessages(q):
-		return nil, errNoReplica
-	case c.broker.refusesAppends(q, now):
-		return nil, errQueueDown
-	case c.checkQueueDisk(now, q):
-		return nil, errDiskFull
-	}
-	return q, nil
+	return q, c.Flow.CheckAppend(c.wire.Now().Mono, q)
 }
 
 // urgency returns how long a message may wait for later ones. Only publisher confirms show whether the client keeps
 // sending: without them, it might be waiting for a consumer's reply.
-func (p *Publisher) urgency(m *Message, seq uint64) urgency {
+func (p *Publisher) urgency(m *Message, seq uint64) batch.Urgency {
 	switch {
 	case m.Mode == Unconfirmed:
-		return patient
+		return batch.Patient
 	case m.Mode != Confirmed || !p.confirms.pipelined(seq):
-		return urgent
+		return batch.Urgent
 	case p.confirms.windowOpen():
-		return lingering
+		return batch.Lingering
 	}
-	return patient
+	return batch.Patient
 }

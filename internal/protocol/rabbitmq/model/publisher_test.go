@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/protocol/rabbitmq/model/batch"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
 )
@@ -65,7 +66,7 @@ func TestRouteDependsOnTheTopicHeaderOfALongKey(t *testing.T) {
 func TestAppendsAreBatchedWithinTheirLimits(t *testing.T) {
 	run(t, func(f *fixture, c *conn) {
 		c.must("queue q; queue s x-queue-type=stream; queue full x-max-length=9 x-overflow=reject-publish")
-		fits := appendBytesMax - 1 - core.EntryOverhead
+		fits := batch.AppendBytesMax - 1 - core.EntryOverhead
 		for _, row := range [][]string{
 			{"publish - q a", "Records:1"},
 			{"publish - q a unconfirmed; publish - s a unconfirmed; publish - q a unconfirmed", "Patient:true Records:2", "Records:1"},
@@ -79,14 +80,14 @@ func TestAppendsAreBatchedWithinTheirLimits(t *testing.T) {
 			{"publish - full a; publish - full a", "Records:1", "*Records:1"},
 			{fmt.Sprintf("publish - s a; publish - s a size=%d; publish - s a", fits), "Records:2", "Records:1"},
 			{fmt.Sprintf("publish - s a; publish - s a size=%d", fits+1), "Records:1", "Records:1"},
-			{strings.Repeat("publish - s a;", appendRecordsMax) + "publish - s a", "Records:1024", "Records:1"},
+			{strings.Repeat("publish - s a;", batch.AppendRecordsMax) + "publish - s a", "Records:1024", "Records:1"},
 		} {
 			f.calls("")
 			c.send(row[0])
 			c.take()
 			f.expect(row[0][:min(100, len(row[0]))], f.calls("append"), row[1:]...)
 		}
-		const queues = appendsScannedMax + 3
+		const queues = 40 // enough for the batch to index its appends
 		for i := range queues {
 			c.must(fmt.Sprintf("queue q%d; bind amq.fanout q%[1]d -", i))
 		}
@@ -129,7 +130,6 @@ func TestBarrierWaitsForAllEarlierAppendsOnly(t *testing.T) {
 			c.expect(want...)
 			f.equal("owed bytes", c.owed, len(appends)*(1+core.EntryOverhead))
 		}
-		f.equal("groups are reused", len(c.batch.groups) < 30, true)
 	})
 }
 

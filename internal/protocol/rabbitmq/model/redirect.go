@@ -22,8 +22,8 @@ func (c *Client) Stranded(now core.Now, r *front.Reach) bool {
 	if unserved(c.lastRemote) && c.redirectsIdle(now.Mono, r) {
 		return true
 	}
-	for _, g := range c.batch.groups {
-		if g.inFlight && unserved(g.queue) {
+	for g := range c.batch.All {
+		if unserved(g.Queue) {
 			return true
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/protocol/rabbitmq/model/batch"
+	"trine/internal/protocol/rabbitmq/model/flow"
 	"trine/internal/protocol/rabbitmq/topology"
 )
 
@@ -152,7 +154,7 @@ func (t *retrier) answered(seq uint64, q *Queue, err error) bool {
 
 // isFinal reports whether a refusal is passed on to the client instead of retried.
 func (t *retrier) isFinal(err error) bool {
-	return t.forClient && atLengthLimit(err) || t.reportsDown && err == errNoReplica
+	return t.forClient && atLengthLimit(err) || t.reportsDown && err == flow.ErrNoReplica
 }
 
 // schedule plans the next attempt for a queue that has answered all records.
@@ -165,7 +167,7 @@ func (t *retrier) schedule(b *retryBacklog) {
 	if b.window == 0 {
 		b.pause = min(max(2*b.pause, retryPauseMin), retryPauseMax)
 	}
-	b.window = min(max(2*b.window, 1), appendRecordsMax)
+	b.window = min(max(2*b.window, 1), batch.AppendRecordsMax)
 	time.AfterFunc(b.pause, t.publisher.channel.client.locked(func() { t.retry(b) }))
 }
 
@@ -179,10 +181,10 @@ func (t *retrier) retry(b *retryBacklog) {
 		b.queue = current
 	}
 	deleted := q.Store == 0 && b.queue != current
-	batch := b.waiting[:min(b.window, len(b.waiting))]
-	b.waiting, b.inFlight = b.waiting[len(batch):], len(batch)
+	attempt := b.waiting[:min(b.window, len(b.waiting))]
+	b.waiting, b.inFlight = b.waiting[len(attempt):], len(attempt)
 	m := Message{Mode: Confirmed, Now: c.wire.Now()}
-	for _, w := range batch {
+	for _, w := range attempt {
 		t.owe(&w.record, -1)
 		if t.sent[retryKey{w.seq, q.Stream.ID}] = (sentRecord{b.queue, w.record}); deleted {
 			p.confirms.answer(w.seq, q, nil)
@@ -190,13 +192,9 @@ func (t *retrier) retry(b *retryBacklog) {
 			p.appendNow(b.queue, &m, w.record, w.seq)
 		}
 	}
-	clear(batch)
+	clear(attempt)
 	t.watch(b.queue)
-	for _, g := range c.batch.open {
-		if g.queue == b.queue { // with reject-publish-dlx, every attempt would produce a dead letter
-			g.overflow = nil
-		}
-	}
+	c.batch.DiscardOverflow(b.queue) // with reject-publish-dlx, every attempt would produce a dead letter
 	p.reportOutcomes()
 }
 
@@ -211,4 +209,37 @@ func (t *retrier) close() {
 	}
 	clear(t.backlogs)
 	clear(t.sent)
+}
+
+// ReportDownQueues makes an exception to RetryUnavailable, which must be called first: a message for a durable queue
+// whose only node is down gets the status Unavailable. That includes the messages in flight when the node fails, because
+// a client that needs its outcomes in order could not continue until they have timed out.
+func (p *Publisher) ReportDownQueues() { p.confirms.retrier.reportsDown = true }
+
+// watch schedules refuseDownQueues if a queue with a message in flight depends on one other node.
+func (t *retrier) watch(q *Queue) {
+	if !t.reportsDown || t.watching || q.Stream.Policy.Copies != 1 || q.Stream.Owner != (core.Owner{}) {
+		return
+	}
+	if c := t.publisher.channel.client; !c.broker.flow.IsLocal(q) {
+		t.watching = true
+		time.AfterFunc(time.Duration(flow.StallCheckInterval), c.locked(t.refuseDownQueues))
+	}
+}
+
+// refuseDownQueues fails the messages in flight to queues that have gone down. They may still be stored later.
+func (t *retrier) refuseDownQueues() {
+	c := t.publisher.channel.client
+	t.watching = false
+	for g := range c.batch.All {
+		if len(g.Waiters) == 0 || !c.active() {
+			continue
+		}
+		q := c.broker.view.Current(g.Queue)
+		if q == nil || !c.broker.flow.LacksReplica(q) {
+			t.watch(g.Queue)
+			continue
+		}
+		c.Flow.Abandon(g)
+	}
 }

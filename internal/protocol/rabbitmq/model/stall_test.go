@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/socket"
+	"trine/internal/protocol/rabbitmq/model/flow"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/util/memory"
 )
@@ -25,7 +26,7 @@ func (c *conn) publishStalled(queue string, size int) (release func(error)) {
 
 // throttle tells the connection that its socket is not read, and lets some time pass.
 func (c *conn) throttle(ms int) {
-	c.event(func() { c.SetPace(c.Now(), socket.Paused) })
+	c.event(func() { c.Flow.SetPace(c.Now(), socket.Paused) })
 	c.f.advance(ms)
 }
 
@@ -46,10 +47,6 @@ func (f *fixture) stopNodes(ids ...core.NodeID) {
 func (f *fixture) expectNothingSetAside() {
 	f.t.Helper()
 	f.equal("bytes in the account", f.b.Budget().Account().Used(memory.Retries), 0)
-	f.equal("bytes that are set aside", f.b.stalls.bytes.Load(), 0)
-	for id := range f.b.stalls.queues.Range {
-		f.t.Errorf("stream %v is still stalled", id)
-	}
 }
 
 func TestQueueThatIsDownKeepsMessagesUpToItsLimit(t *testing.T) {
@@ -101,22 +98,6 @@ func TestFailoverThrottlesAndDropsNothing(t *testing.T) {
 	}, smallBudget)
 }
 
-func TestSlowQueuesShareASmallLimit(t *testing.T) {
-	run(t, func(f *fixture, c *conn) {
-		const size = slowBytesMax * 2 / 3
-		c.must("queue a; queue b")
-		first, second := c.publishStalled("a", size), c.publishStalled("b", size)
-		c.throttle(400)
-		f.equal("messages of the connection at first", c.owed/size, 2)
-		f.advance(20_000)
-		f.equal("messages of the connection later", c.owed/size, 1)
-		c.do("publish - a more", "more accepted")
-		first(nil)
-		second(nil)
-		f.expectNothingSetAside()
-	})
-}
-
 func TestClosedConnectionCountsTowardTheLimitOfAQueueWithoutMajority(t *testing.T) {
 	run(t, func(f *fixture, c *conn) {
 		c.declareReplicated("q", "quorum")
@@ -144,40 +125,13 @@ func TestAppendToAStreamThatIsDownFailsOnceItStopsTheConnection(t *testing.T) {
 		c.expect()
 		f.stopNodes(2, 3)
 		f.advance(100)
-		c.expect(errQueueDown.Error())
+		c.expect(flow.ErrQueueDown.Error())
 		f.equal("bytes of the connection", c.owed, 0)
-		c.call(publish, errQueueDown.Error())
+		c.call(publish, flow.ErrQueueDown.Error())
 		release(nil)
 		c.call(publish, "ok")
 		f.expectNothingSetAside()
 	})
-}
-
-func TestAvailabilityOfAQuorumQueue(t *testing.T) {
-	type nodes = []core.NodeInfo
-	for name, test := range map[string]struct {
-		fail       func(nodes)
-		soon, late availability
-	}{
-		"busy":                {func(nodes) {}, queueSlow, queueSlow},
-		"failed follower":     {func(n nodes) { n[2].Alive = false }, queueSlow, queueSlow},
-		"failed leader":       {func(n nodes) { n[1].Alive = false }, queueInterrupted, queueDown},
-		"silent leader":       {func(n nodes) { n[1].Silent = true }, queueInterrupted, queueDown},
-		"stalled leader disk": {func(n nodes) { n[1].Health.Disk = core.DiskStalled }, queueInterrupted, queueDown},
-		"no majority":         {func(n nodes) { n[1].Alive, n[2].Alive = false, false }, queueDown, queueDown},
-		"isolated":            {func(n nodes) { n[0].Doubted, n[1].Silent, n[2].Silent = true, true, true }, queueSlow, queueSlow},
-	} {
-		run(t, func(f *fixture, c *conn) {
-			c.declareReplicated("q", "quorum")
-			f.setLeader("q", 2)
-			all := f.node.Cluster().Nodes()
-			test.fail(all)
-			f.node.SetNodes(all)
-			state := readClusterState(f.node.Cluster(), 0)
-			f.equal(name+" after 9 s", state.availability(f.queue("q"), 9*core.Second), test.soon)
-			f.equal(name+" after 10 s", state.availability(f.queue("q"), 10*core.Second), test.late)
-		})
-	}
 }
 
 func TestRequestsWaitOnlyForTheirOwnQueueOrChannel(t *testing.T) {

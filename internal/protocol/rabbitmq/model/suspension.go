@@ -18,15 +18,6 @@ func (b *Broker) mayReturn(q *Queue) bool {
 	})
 }
 
-// isLocal reports whether a queue's first replica is on this node.
-func (b *Broker) isLocal(q *Queue) bool { return q.Stream.Members[0].Disk == b.core.Self().Disk }
-
-// refusesMessages reports whether messages for a queue fail at once, because its only replica is down. Those for an
-// exclusive or transient queue wait instead: it soon returns, or is deleted.
-func (b *Broker) refusesMessages(q *Queue) bool {
-	return q.Homeless() && q.Stream.Owner == (core.Owner{}) && !b.isLocal(q)
-}
-
 // claim returns the changes that take the name of an exclusive or transient queue from a suspended node, or nil.
 func (b *Broker) claim(q *Queue) []core.Change {
 	condition, suspended := front.Claim(b.core.Cluster(), q.Stream.Owner)

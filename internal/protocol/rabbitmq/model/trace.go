@@ -2,6 +2,7 @@ package model
 
 import (
 	"trine/internal/protocol/rabbitmq/message"
+	"trine/internal/protocol/rabbitmq/model/batch"
 	"trine/internal/protocol/rabbitmq/route"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
@@ -61,6 +62,6 @@ func (ch *Channel) trace(m message.Message, key string, before, after wire.Table
 	fields := wire.Fields{Flags: wire.HasHeaders, Headers: append(headers, after...)}
 	r := c.Slab.Record(c.wire.Now().Wall, []byte(traceExchange), []byte(key), fields.Append(nil), &fields, m.Body)
 	for _, q := range to.Queues {
-		c.appendRecord(q, r, patient)
+		c.batch.Add(q, &r, batch.Patient)
 	}
 }

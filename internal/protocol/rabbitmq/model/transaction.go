@@ -23,24 +23,12 @@ func (p *Publisher) PublishSaved(m *Message, r *SavedRoute) {
 	}
 }
 
-// currentQueue returns the current version of a queue, or nil if it was deleted.
-func currentQueue(view *topology.View, saved *Queue) *Queue {
-	q := view.Queue(saved.VHost, saved.Name)
-	if saved.Store != 0 {
-		q = view.Store(saved.Store, saved.VHost, saved.Name)
-	}
-	if q == nil || q.Stream.ID != saved.Stream.ID {
-		return nil
-	}
-	return q
-}
-
 // currentQueues returns the current versions of the queues that still exist. It does not modify its argument, which
 // the route cache shares.
 func currentQueues(view *topology.View, queues []*Queue) []*Queue {
 	current, changed := queues, false
 	for i, saved := range queues {
-		q := currentQueue(view, saved)
+		q := view.Current(saved)
 		if q != saved && !changed {
 			current, changed = queues[:i:i], true
 		}

@@ -149,7 +149,7 @@ func (c *conn) end() {
 	started := c.stage == connecting || c.stage == connected
 	c.stage, c.refusal, c.input = closing, nil, nil
 	if c.held {
-		c.HoldInput(false)
+		c.Flow.HoldInput(false)
 	}
 	if !started {
 		c.End(nil)

@@ -168,7 +168,7 @@ func (c *conn) reportBacklog(now core.Time) {
 	c.wire.Gathered(socket.InputMemory(c.input, expected), expected)
 	if hold := blocked && len(c.input) >= backlogMax; hold != c.held {
 		c.held = hold
-		c.HoldInput(hold)
+		c.Flow.HoldInput(hold)
 	}
 	if blocked && c.stalledAt == 0 {
 		c.stalledAt = now
@@ -311,7 +311,7 @@ func (c *conn) Tick(now core.Now) core.Time {
 	if c.keepAlive == 0 {
 		return next
 	}
-	if c.stage != connected || c.stalledAt != 0 || c.Throttled() {
+	if c.stage != connected || c.stalledAt != 0 || c.Flow.Throttled() {
 		c.heardAt = now.Mono
 	}
 	deadline := c.heardAt + c.keepAlive*3/2
@@ -335,7 +335,7 @@ func (c *conn) waitingSince() core.Time {
 // SetPace implements socket.Paced.
 func (c *conn) SetPace(now core.Now, p socket.Pace) {
 	c.heardAt = now.Mono
-	c.Client.SetPace(now, p)
+	c.Flow.SetPace(now, p)
 	switch in := c.inbound; {
 	case in == nil:
 	case p == socket.Flowing:

@@ -180,7 +180,7 @@ func TestCleanSessionWithAQueueLeavesANodeWithAFullDisk(t *testing.T) {
 		publisher.write(&wire.Publish{Topic: "a"})
 		s, parked := publisher.server(), false
 		n.eventually("the publisher to be blocked", func() bool {
-			s.locked(func() { parked = s.Parked() })
+			s.locked(func() { parked = s.Flow.Parked() })
 			return parked
 		})
 		subscriber.ping().ack(wire.TypePuback, subscriber.last).want("DISCONNECT 0x9c")

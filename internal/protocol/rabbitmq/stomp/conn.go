@@ -102,7 +102,7 @@ func (c *conn) receivesDirectly() bool {
 func (c *conn) suspended() bool { return c.Waiting() || c.channel != nil && c.channel.Busy() }
 
 // busy reports whether the next frame must wait.
-func (c *conn) busy() bool { return c.suspended() || c.Parked() }
+func (c *conn) busy() bool { return c.suspended() || c.Flow.Parked() }
 
 // process handles the frames in c.in until one has to wait or is incomplete.
 func (c *conn) process() {
@@ -114,7 +114,7 @@ func (c *conn) process() {
 			continue
 		}
 		c.completeFrame()
-		if c.Parked() || !c.nextFrame() {
+		if c.Flow.Parked() || !c.nextFrame() {
 			break
 		}
 	}
@@ -127,9 +127,9 @@ func (c *conn) process() {
 	c.awaitSettlements()
 	c.Flush()
 	// Not reading bounds the buffer. It also hides the end of the input until the frames before it were handled.
-	c.HoldInput(c.stage < closed && c.busy())
+	c.Flow.HoldInput(c.stage < closed && c.busy())
 	kept, expected := len(c.in), 0
-	if c.AwaitsTransactionMemory() {
+	if c.Flow.AwaitsTransactionMemory() {
 		kept -= c.reservedInput
 	} else if kept > 0 && !c.busy() {
 		expected = c.decoder.Expected()

@@ -148,7 +148,7 @@ func (c *conn) checkHeartbeats(now core.Time) core.Time {
 	switch {
 	case h.receive == 0:
 		return h.sendAt
-	case c.Throttled():
+	case c.Flow.Throttled():
 		h.receivedAt = now
 	case now >= h.receivedAt+2*h.receive:
 		c.end(fmt.Errorf("missed heartbeats from client, timeout: %ds", h.receive/core.Second))
@@ -159,5 +159,5 @@ func (c *conn) checkHeartbeats(now core.Time) core.Time {
 // SetPace implements socket.Paced. A client does not miss heartbeats while its socket is not read.
 func (c *conn) SetPace(now core.Now, p socket.Pace) {
 	c.heartbeats.receivedAt = now.Mono
-	c.Client.SetPace(now, p)
+	c.Flow.SetPace(now, p)
 }

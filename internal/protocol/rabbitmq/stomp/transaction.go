@@ -34,7 +34,7 @@ func (c *conn) transactionOf(r *request) (tx *transaction) {
 // charge counts memory toward the limit of the connection's transactions.
 func (c *conn) charge(tx *transaction, size int) error {
 	covered := min(size, c.reservedInput)
-	err := c.ReserveTransaction(size - covered)
+	err := c.Flow.ReserveTransaction(size - covered)
 	if err == nil {
 		tx.bytes += size
 		c.reservedInput -= covered
@@ -50,9 +50,9 @@ func (c *conn) reserveInput() (err error) {
 		size = len(c.in)
 	}
 	if size > c.reservedInput {
-		err = c.ReserveTransaction(size - c.reservedInput)
+		err = c.Flow.ReserveTransaction(size - c.reservedInput)
 	} else if size < c.reservedInput {
-		c.ReleaseTransaction(c.reservedInput - size)
+		c.Flow.ReleaseTransaction(c.reservedInput - size)
 	}
 	if err == nil {
 		c.reservedInput = size
@@ -71,7 +71,7 @@ func (c *conn) controlTransaction(r *request) error {
 	}
 	if tx := c.transactionOf(r); tx != nil {
 		delete(c.transactions, id)
-		c.ReleaseTransaction(tx.bytes)
+		c.Flow.ReleaseTransaction(tx.bytes)
 		if r.Command == "COMMIT" {
 			c.commit(tx)
 		}

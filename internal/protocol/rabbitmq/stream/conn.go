@@ -253,7 +253,7 @@ func (c *conn) checkHeartbeats(now core.Time) core.Time {
 	if c.heartbeat == 0 || c.stage != running {
 		return 0
 	}
-	if c.Throttled() {
+	if c.Flow.Throttled() {
 		c.heardAt = now
 	}
 	if now-c.heardAt > 2*c.heartbeat {
@@ -269,7 +269,7 @@ func (c *conn) checkHeartbeats(now core.Time) core.Time {
 // SetPace implements socket.Paced.
 func (c *conn) SetPace(now core.Now, p socket.Pace) {
 	c.heardAt = now.Mono
-	c.Client.SetPace(now, p)
+	c.Flow.SetPace(now, p)
 }
 
 // Drained implements socket.Conn.

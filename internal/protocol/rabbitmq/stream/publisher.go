@@ -223,7 +223,7 @@ func (c *conn) checkQueries(now core.Time) (next core.Time) {
 		}
 		next = now + queryCheckInterval
 		err := p.target.CheckDown(p.queriedAt, now)
-		if err != nil && (c.Throttled() || c.ingest.unconfirmed >= unconfirmedBytesMax) {
+		if err != nil && (c.Flow.Throttled() || c.ingest.unconfirmed >= unconfirmedBytesMax) {
 			p.named.Fail(err)
 		}
 	}

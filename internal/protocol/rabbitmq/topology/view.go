@@ -211,6 +211,18 @@ func (v *View) Queue(vhost, name string) *Queue {
 	return nil
 }
 
+// Current returns the current version of a queue or store, or nil if it was deleted.
+func (v *View) Current(saved *Queue) *Queue {
+	q := v.Queue(saved.VHost, saved.Name)
+	if saved.Store != 0 {
+		q = v.Store(saved.Store, saved.VHost, saved.Name)
+	}
+	if q == nil || q.Stream.ID != saved.Stream.ID {
+		return nil
+	}
+	return q
+}
+
 // Exchange gives an exchange, or nil.
 func (v *View) Exchange(vhost, name string) *Exchange {
 	v.mu.RLock()

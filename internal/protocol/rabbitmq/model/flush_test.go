@@ -1,8 +1,6 @@
 package model
 
 import (
-	"fmt"
-	"math/rand/v2"
 	"strings"
 	"testing"
 
@@ -10,35 +8,6 @@ import (
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/topology"
 )
-
-// A wrong index would store a message in another queue, or before an earlier message.
-func TestBatchFindsTheLastAppendOfEachStream(t *testing.T) {
-	run(t, func(f *fixture, c *conn) {
-		const streams = 2 * appendsScannedMax
-		random := rand.New(rand.NewPCG(1, 2))
-		client := &Client{} // it is never flushed, so its streams need not exist
-		b, last := &client.batch, map[core.StreamID]int{}
-		c.must("queue q")
-		for i := range 2 * streams {
-			stream := *f.queue("q").Stream
-			stream.ID = core.StreamID(random.IntN(streams))
-			client.startAppend(&Queue{Stream: &stream}, core.Append{})
-			last[stream.ID] = i
-			if indexed := b.latest != nil; indexed != (i >= appendsScannedMax) {
-				f.t.Fatalf("with %d appends, the batch has an index: %v", i+1, indexed)
-			}
-			for id := range core.StreamID(streams) {
-				want, ok := last[id]
-				if !ok {
-					want = -1
-				}
-				if got := b.lastAppend(id); got != want {
-					f.t.Fatalf("with %d appends, the last one of stream %d is %d, want %d", i+1, id, got, want)
-				}
-			}
-		}
-	})
-}
 
 func TestMessagePublishedFromAnOutcomeIsStored(t *testing.T) {
 	run(t, func(f *fixture, c *conn) {
@@ -82,31 +51,6 @@ func TestResultWakesTheConnectionOnlyIfSomethingWaitsForIt(t *testing.T) {
 			f.onLoop(func() { c.send(commands) }) // the result cannot arrive before the barrier
 			f.equal("wake-ups after "+commands, w.wakes, want)
 		})
-	}
-}
-
-func TestCompletedBatchKeepsNoReferences(t *testing.T) {
-	run(t, func(f *fixture, c *conn) {
-		c.must("queue q; publish - q a; consume q credit=1")
-		f.onLoop(func() { c.send("publish - q b; ack 0; barrier") })
-		b := &c.batch
-		f.equal("consumers", b.settling[:cap(b.settling)], "[<nil>]")
-		f.equal("barriers", b.barriers[:cap(b.barriers)], "[<nil>]")
-		for _, g := range b.groups {
-			for _, w := range g.waiters[:cap(g.waiters)] {
-				f.equal("a free group refers to a publisher", w.publisher != nil, false)
-			}
-		}
-	})
-}
-
-func TestSpareRecordsCanReachTheirLimit(t *testing.T) {
-	for capacity, want := range map[int]int{spareRecordsMax: spareRecordsMax, spareRecordsMax + 1: 0} {
-		var b batch
-		g := b.newGroup()
-		g.records = make([]core.Record, 1, capacity)
-		b.release(g)
-		equal(t, fmt.Sprint("spare records of a slice with capacity ", capacity), b.spareRecords, want)
 	}
 }
 

@@ -1,4 +1,4 @@
-package model
+package flow
 
 import (
 	"sync/atomic"
@@ -60,7 +60,7 @@ func (g *backlogGrowth) apply(s *backlogSample) {
 }
 
 // measureBacklog applies the latest measurement of a queue, and requests another if that could change the decision.
-func (c *Client) measureBacklog(now core.Time, id core.StreamID, g *backlogGrowth) {
+func (c *Conn) measureBacklog(now core.Time, id core.StreamID, g *backlogGrowth) {
 	if s := g.result.Swap(nil); s != nil {
 		g.measuring = false
 		if s.err == nil {
@@ -75,13 +75,13 @@ func (c *Client) measureBacklog(now core.Time, id core.StreamID, g *backlogGrowt
 	}
 	g.measuring = true
 	published := g.published
-	c.broker.core.Queue().Inspect(id, func(info core.QueueInfo, err error) {
+	c.node.core.Queue().Inspect(id, func(info core.QueueInfo, err error) {
 		g.result.Store(&backlogSample{info, err, published})
 	})
 }
 
 // countGrowth records a message for a queue that is low on memory, and reports whether the connection may send more.
-func (c *Client) countGrowth(now core.Time, id core.StreamID) bool {
+func (c *Conn) countGrowth(now core.Time, id core.StreamID) bool {
 	a := &c.alarm
 	if a.growth == nil {
 		a.growth = map[core.StreamID]*backlogGrowth{}

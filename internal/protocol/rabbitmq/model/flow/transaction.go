@@ -1,4 +1,4 @@
-package model
+package flow
 
 import (
 	"trine/internal/core"
@@ -26,9 +26,9 @@ type transactionMemory struct {
 
 // ReserveTransaction reserves n more bytes for the connection's open transactions. If they do not fit, the connection is
 // Parked until they do, so call it before a large message has been read. An error must close the connection.
-func (c *Client) ReserveTransaction(n int) error {
+func (c *Conn) ReserveTransaction(n int) error {
 	t := &c.transactionMemory
-	if limit := transactionBytesMin + int(c.broker.Budget().Account().Budget()/2); t.needed+n > limit {
+	if limit := transactionBytesMin + int(c.node.account.Budget()/2); t.needed+n > limit {
 		return wire.Errorf(wire.ResourceError, "open transactions exceed the connection's limit of %d bytes; commit more often", limit)
 	}
 	t.needed += n
@@ -36,8 +36,8 @@ func (c *Client) ReserveTransaction(n int) error {
 	return nil
 }
 
-// ReleaseTransaction returns n bytes of ReserveTransaction. Closed returns all that remain.
-func (c *Client) ReleaseTransaction(n int) {
+// ReleaseTransaction returns n bytes of ReserveTransaction. SocketClosed returns all that remain.
+func (c *Conn) ReleaseTransaction(n int) {
 	t := &c.transactionMemory
 	t.needed = max(t.needed-n, 0)
 	c.adjustTransactionMemory()
@@ -45,10 +45,10 @@ func (c *Client) ReleaseTransaction(n int) {
 
 // AwaitsTransactionMemory reports whether ReserveTransaction has parked the connection. The protocol must then announce
 // no further input to Wire.Gathered, or it would keep the node from reading the large messages of other clients.
-func (c *Client) AwaitsTransactionMemory() bool { return c.transactionMemory.waiter != nil }
+func (c *Conn) AwaitsTransactionMemory() bool { return c.transactionMemory.waiter != nil }
 
 // adjustTransactionMemory resizes the reservation to what is needed, or starts to wait for that.
-func (c *Client) adjustTransactionMemory() {
+func (c *Conn) adjustTransactionMemory() {
 	t := &c.transactionMemory
 	missing, ok := t.needed-t.reserved.Bytes(), true
 	switch {
@@ -57,7 +57,7 @@ func (c *Client) adjustTransactionMemory() {
 		c.endTransactionWait()
 	case t.waiter != nil:
 	case t.reserved.Bytes() == 0:
-		t.reserved, ok = c.broker.Budget().Account().TryReserve(memory.Transactions, missing)
+		t.reserved, ok = c.node.account.TryReserve(memory.Transactions, missing)
 	default:
 		ok = t.reserved.TryGrow(missing)
 	}
@@ -66,15 +66,15 @@ func (c *Client) adjustTransactionMemory() {
 	}
 }
 
-func (c *Client) beginTransactionWait(missing int) {
+func (c *Conn) beginTransactionWait(missing int) {
 	t := &c.transactionMemory
 	// The grant will absorb the reservation, so it must cover a part in the headroom, and be small only if the sum is.
 	size := min(t.needed, missing+memory.Small)
 	target := t.needed
 	var waiter *memory.Waiter
-	waiter = c.broker.Budget().Account().Wait(memory.Transactions, size, size, func(granted memory.Reservation) {
+	waiter = c.node.account.Wait(memory.Transactions, size, size, func(granted memory.Reservation) {
 		defer socket.CloseOnPanic(c.wire)
-		c.locked(func() {
+		c.client.Locked(func() {
 			if t.waiter != waiter {
 				granted.Release()
 				return
@@ -91,7 +91,7 @@ func (c *Client) beginTransactionWait(missing int) {
 	c.wire.TickAt(t.deadline)
 }
 
-func (c *Client) endTransactionWait() {
+func (c *Conn) endTransactionWait() {
 	t := &c.transactionMemory
 	if t.waiter == nil {
 		return
@@ -102,17 +102,12 @@ func (c *Client) endTransactionWait() {
 	c.wire.TickAt(c.wire.Now().Mono) // the protocol continues with its buffered input
 }
 
-// checkTransactionWait closes a connection that has waited for too long. It returns when to call it again, or 0.
-func (c *Client) checkTransactionWait(now core.Time) core.Time {
+// checkTransactionWait closes a connection that has waited for too long.
+func (c *Conn) checkTransactionWait(now core.Time) {
 	if deadline := c.transactionMemory.deadline; deadline == 0 || now < deadline {
-		return deadline
+		return
 	}
 	c.ReleaseTransaction(c.transactionMemory.needed)
-	if c.active() {
-		err := wire.Errorf(wire.ResourceError, "timed out waiting for memory: open transactions exceed the limit of %d bytes "+
-			"for all connections of the node; commit more often or raise --memory-max", c.broker.Budget().Account().Limit(memory.Transactions))
-		c.RecordRefusal("", err)
-		c.handler.ForceClose(err)
-	}
-	return 0
+	c.client.Abort(wire.Errorf(wire.ResourceError, "timed out waiting for memory: open transactions exceed the limit of %d bytes "+
+		"for all connections of the node; commit more often or raise --memory-max", c.node.account.Limit(memory.Transactions)))
 }

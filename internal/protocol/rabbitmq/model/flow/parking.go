@@ -1,4 +1,4 @@
-package model
+package flow
 
 import (
 	"slices"
@@ -6,6 +6,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/message"
+	"trine/internal/protocol/rabbitmq/model/batch"
+	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/util/memory"
 )
 
@@ -21,7 +23,7 @@ const (
 // parkedQueue contains a connection's unconfirmed messages for a queue that lacks disk space or memory. The first ones
 // may be charged to memory.Retries. Any others stop the socket, so they are limited to the input that had already arrived.
 type parkedQueue struct {
-	queue   *Queue
+	queue   *topology.Queue
 	cause   error
 	records []core.Record
 	charged int // the number of records
@@ -30,8 +32,8 @@ type parkedQueue struct {
 
 // park keeps a record that checkQueue has refused. If the queue lacks memory, a connection with consumers is still read
 // for as long as possible, because its acknowledgments may free that memory.
-func (c *Client) park(q *Queue, r core.Record, cause error) {
-	a, account := &c.alarm, c.broker.Budget().Account()
+func (c *Conn) park(q *topology.Queue, r core.Record, cause error) {
+	a, account := &c.alarm, c.node.account
 	size := r.SizeBound() + parkedRecordOverhead
 	p := a.parked[q.Stream.ID]
 	if p == nil {
@@ -44,7 +46,7 @@ func (c *Client) park(q *Queue, r core.Record, cause error) {
 	}
 	// Parked records have no time limit, so they leave half of the memory to queues that are failing over.
 	fits := p.bytes+size <= parkedBytesMax && account.Available(memory.Retries)-size >= account.Limit(memory.Retries)/2
-	if fits && cause == errBacklogFull && !c.Parked() {
+	if fits && cause == ErrBacklogFull && !c.Parked() {
 		account.Add(memory.Retries, size)
 		r = message.Detach(r)
 		p.charged++
@@ -57,18 +59,18 @@ func (c *Client) park(q *Queue, r core.Record, cause error) {
 }
 
 // releaseParked stores the parked records whose alarms have ended. It drops those whose queues were deleted.
-func (c *Client) releaseParked() {
+func (c *Conn) releaseParked() {
 	a := &c.alarm
 	for id, p := range a.parked {
-		if s := c.broker.core.Streams().Lookup(p.queue.Stream.Name); s != nil && s.ID == id {
+		if s := c.node.core.Streams().Lookup(p.queue.Stream.Name); s != nil && s.ID == id {
 			if len(a.disks) > 0 || slices.Contains(a.backlogs, id) {
 				continue
 			}
-			for _, r := range p.records {
-				c.appendRecord(p.queue, r, urgent)
+			for i := range p.records {
+				c.batch.Add(p.queue, &p.records[i], batch.Urgent)
 			}
 		}
-		c.broker.Budget().Account().Add(memory.Retries, -p.bytes)
+		c.node.account.Add(memory.Retries, -p.bytes)
 		a.uncharged -= len(p.records) - p.charged
 		delete(a.parked, id)
 	}
@@ -76,7 +78,7 @@ func (c *Client) releaseParked() {
 
 // orphanParked keeps the charged records after their socket has closed, because the client may have closed it in the
 // belief that they were stored. It drops the others.
-func (c *Client) orphanParked() {
+func (c *Conn) orphanParked() {
 	a := &c.alarm
 	for id, p := range a.parked {
 		if dropped := len(p.records) - p.charged; dropped > 0 {
@@ -92,26 +94,12 @@ func (c *Client) orphanParked() {
 }
 
 // watchOrphans replaces the ticks of a closed socket while records are parked.
-func (c *Client) watchOrphans() {
+func (c *Conn) watchOrphans() {
 	if len(c.alarm.parked) == 0 {
 		return
 	}
-	time.AfterFunc(orphanCheckInterval, c.locked(func() {
+	time.AfterFunc(orphanCheckInterval, c.client.Locked(func() {
 		c.checkAlarms(c.wire.Now().Mono)
 		c.watchOrphans()
 	}))
 }
-
-// Parked reports whether the connection waits for disk space or memory. The socket is not read meanwhile.
-func (c *Client) Parked() bool {
-	return c.alarm.uncharged > 0 || c.alarm.held || c.AwaitsTransactionMemory()
-}
-
-// HoldInput sets whether the protocol has a reason of its own not to read the socket. Call it instead of Wire.Hold,
-// which would also resume a connection that is Parked.
-func (c *Client) HoldInput(on bool) {
-	c.inputHeld = on
-	c.updateHold()
-}
-
-func (c *Client) updateHold() { c.wire.Hold(c.inputHeld || c.state != closed && c.Parked()) }
