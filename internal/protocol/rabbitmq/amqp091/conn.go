@@ -218,7 +218,7 @@ func (c *conn) method(now core.Now, m wire.Method) error {
 	case *wire.ConnectionClose:
 		return c.clientLeaves()
 	case *wire.ConnectionStartOk:
-		if c.stage == awaitsStartOk && !c.Waiting() {
+		if c.stage == awaitsStartOk && !c.Auth.Waiting() {
 			c.startOk(m)
 			return nil
 		}
@@ -227,12 +227,12 @@ func (c *conn) method(now core.Now, m wire.Method) error {
 			return c.tuneOk(now, m)
 		}
 	case *wire.ConnectionOpen:
-		if c.stage == awaitsOpen && !c.Waiting() {
+		if c.stage == awaitsOpen && !c.Auth.Waiting() {
 			c.open(m)
 			return nil
 		}
 	case *wire.ConnectionUpdateSecret:
-		if c.stage == running && !c.Waiting() {
+		if c.stage == running && !c.Auth.Waiting() {
 			c.updateSecret(m)
 			return nil
 		}

@@ -39,7 +39,7 @@ func (ch *channel) publishEnvelope(now core.Now) error {
 		return wire.Errorf(wire.PreconditionFailed, "invalid AMQP 1.0 message: %v", err)
 	}
 	if user, ok := in.Sections.Property(encoding.UserID).Bytes(); ok {
-		if err := c.CheckUserID(user); err != nil {
+		if err := c.Auth.CheckUserID(user); err != nil {
 			return err
 		}
 	}

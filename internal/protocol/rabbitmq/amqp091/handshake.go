@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/model"
+	"trine/internal/protocol/rabbitmq/model/login"
 	"trine/internal/protocol/rabbitmq/wire"
 )
 
@@ -22,7 +23,7 @@ func (c *conn) start() {
 		props = props.PutString(p.Name, p.Value)
 	}
 	c.send(0, &wire.ConnectionStart{VersionMajor: 0, VersionMinor: 9, ServerProperties: props,
-		Mechanisms: []byte(c.Mechanisms()), Locales: []byte("en_US")})
+		Mechanisms: []byte(c.Auth.Mechanisms()), Locales: []byte("en_US")})
 }
 
 // startOk checks who the client is.
@@ -38,11 +39,11 @@ func (c *conn) startOk(m *wire.ConnectionStartOk) {
 	c.MovesMessages, c.envelopes = inProcess, inProcess && a.Envelopes
 	if inProcess && a.LoggedIn {
 		c.migrating = a.Migrating
-		c.LoginTrusted(m.Mechanism, a.User)
+		c.Auth.LoginTrusted(m.Mechanism, a.User)
 		c.loggedIn(nil)
 		return
 	}
-	c.Login(m.Mechanism, m.Response, c.loggedIn)
+	c.Auth.Login(m.Mechanism, m.Response, c.loggedIn)
 }
 
 // loggedIn continues the handshake with the result of the login.
@@ -60,12 +61,12 @@ func (c *conn) loggedIn(err error) {
 // told nothing, but that his login is refused, if he understands that; who is known, that
 // sizes cannot be agreed on; and then everything.
 func (c *conn) refuse(e *wire.Error) {
-	login := e.Code == wire.AccessRefused || model.IsRetriableLogin(e)
+	loginFailed := e.Code == wire.AccessRefused || login.IsRetriable(e)
 	told := c.stage == awaitsOpen || c.stage == awaitsTuneOk && e.Code == wire.NotAllowed ||
-		login && c.clientCloses || model.IsRetriableLogin(e)
+		loginFailed && c.clientCloses || login.IsRetriable(e)
 	c.stage = closing
 	c.Close(nil)
-	if !login {
+	if !loginFailed {
 		c.f.Log().Info("connection refused during handshake", "front", "amqp",
 			"client", c.w.Info().Remote, "reply", e.Code, "text", e.Text)
 		c.remember(e)
@@ -75,7 +76,7 @@ func (c *conn) refuse(e *wire.Error) {
 			Method: e.ID.Method()})
 	}
 	c.failure = e
-	c.cutAt(c.w.Now().Mono + model.LoginDelay)
+	c.cutAt(c.w.Now().Mono + login.Delay)
 }
 
 // tuneOk takes what the client agreed to.

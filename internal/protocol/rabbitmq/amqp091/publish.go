@@ -114,7 +114,7 @@ func (ch *channel) header(payload []byte) error {
 	if h.Weight != 0 {
 		return t.unexpected()
 	}
-	if err := c.CheckSize(h.BodySize); err != nil {
+	if err := c.Limits.CheckSize(h.BodySize); err != nil {
 		t.drop()
 		return withID(err, wire.IDBasicPublish)
 	}

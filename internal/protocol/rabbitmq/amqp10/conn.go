@@ -98,7 +98,7 @@ func (c *conn) process(b []byte) {
 		b = c.input
 	}
 	rest := b
-	for c.state != ended && (c.state >= opened || !c.Waiting()) {
+	for c.state != ended && (c.state >= opened || !c.Auth.Waiting()) {
 		n := c.next(rest)
 		if n == 0 {
 			break
@@ -111,7 +111,7 @@ func (c *conn) process(b []byte) {
 	case len(rest) < len(b) || len(c.input) == 0:
 		c.input = append(c.input[:0], rest...)
 	}
-	if c.state < opened && c.Waiting() && len(c.input) > c.frameMax {
+	if c.state < opened && c.Auth.Waiting() && len(c.input) > c.frameMax {
 		c.Flow.HoldInput(true) // until resumeHandshake
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"trine/internal/protocol/rabbitmq/amqp10/wire"
 	"trine/internal/protocol/rabbitmq/encoding"
 	"trine/internal/protocol/rabbitmq/model"
+	"trine/internal/protocol/rabbitmq/model/login"
 	"trine/internal/protocol/rabbitmq/topology"
 	amqpwire "trine/internal/protocol/rabbitmq/wire"
 	"trine/internal/service/auth/oauth"
@@ -41,7 +42,7 @@ func (c *conn) onHeader(header []byte) {
 		return
 	}
 	if c.state++; c.state == awaitingSASLInit {
-		c.sendSASL(&wire.SASLMechanisms{Mechanisms: strings.Fields(c.Mechanisms())})
+		c.sendSASL(&wire.SASLMechanisms{Mechanisms: strings.Fields(c.Auth.Mechanisms())})
 	}
 }
 
@@ -79,16 +80,16 @@ func (c *conn) onSASLInit(fields encoding.Value) *wire.Error {
 	if err := init.Parse(fields); err != nil {
 		return err
 	}
-	c.handshakeStep(func(done func(error)) { c.Login(init.Mechanism, init.Response, done) }, func(err error) {
+	c.handshakeStep(func(done func(error)) { c.Auth.Login(init.Mechanism, init.Response, done) }, func(err error) {
 		switch {
 		case err == nil:
 			c.sendSASL(&wire.SASLOutcome{Code: wire.SASLOK})
 			c.state = awaitingAMQPHeader
-		case model.IsRetriableLogin(model.AsReply(err)):
-			c.refuse(convertError(err), model.LoginDelay)
+		case login.IsRetriable(model.AsReply(err)):
+			c.refuse(convertError(err), login.Delay)
 		case model.AsReply(err).Code == amqpwire.AccessRefused: // Login has recorded the reason
 			c.sendSASL(&wire.SASLOutcome{Code: wire.SASLAuth})
-			c.refuse(convertError(err), model.LoginDelay)
+			c.refuse(convertError(err), login.Delay)
 		default:
 			c.sendSASL(&wire.SASLOutcome{Code: wire.SASLAuth})
 			c.fail(convertError(err))

@@ -18,6 +18,7 @@ import (
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/amqp10/wire"
 	"trine/internal/protocol/rabbitmq/model"
+	"trine/internal/protocol/rabbitmq/model/login"
 	amqpwire "trine/internal/protocol/rabbitmq/wire"
 	"trine/internal/service/auth"
 	"trine/internal/service/auth/oauth/oauthtest"
@@ -53,7 +54,7 @@ func TestMechanisms(t *testing.T) {
 		if !strings.Contains(d.output(), string(want.Append(nil))) || (d.conn.state == opened) != c.accepted {
 			t.Errorf("%s from %s: state %d, want outcome %d", c.init.Mechanism, c.from, d.conn.state, want.Code)
 		}
-		if d.advance(model.LoginDelay); d.ended == c.accepted {
+		if d.advance(login.Delay); d.ended == c.accepted {
 			t.Errorf("%s from %s: connection ended: %v", c.init.Mechanism, c.from, d.ended)
 		}
 	}

@@ -94,7 +94,7 @@ func (p *publisher) receive(d delivery, payload []byte) {
 		return
 	}
 	if user, set := in.Sections.Property(encoding.UserID).Bytes(); set {
-		if err := c.CheckUserID(user); err != nil {
+		if err := c.Auth.CheckUserID(user); err != nil {
 			p.link.fail(wire.Errorf(wire.UnauthorizedAccess, "%s", model.AsReply(err).Text))
 			return
 		}

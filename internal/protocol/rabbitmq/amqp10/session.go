@@ -67,7 +67,7 @@ func (s *session) send(p wire.Performative) { s.conn.send(s.channel, p) }
 
 // busy reports whether the session must wait before it handles another frame. The connection is Waiting while a
 // token is renewed.
-func (s *session) busy() bool { return s.ended || s.ch.Busy() || s.conn.Waiting() }
+func (s *session) busy() bool { return s.ended || s.ch.Busy() || s.conn.Auth.Waiting() }
 
 // postpone adds a frame to the backlog. Its bytes count toward the memory budget, which stops the reading of the socket
 // if there are too many.

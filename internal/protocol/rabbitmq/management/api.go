@@ -12,7 +12,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/amqp091"
-	"trine/internal/protocol/rabbitmq/model"
+	"trine/internal/protocol/rabbitmq/model/login"
 	"trine/internal/protocol/rabbitmq/transfer"
 	"trine/internal/service/auth"
 	"trine/internal/service/httpjson"
@@ -68,7 +68,7 @@ type server struct {
 	since   time.Time
 	build   string
 
-	httpLogins     model.LoginCounter
+	httpLogins     login.Counter
 	replicaChanges sync.Mutex // keeps concurrent requests from undoing each other's changes
 }
 

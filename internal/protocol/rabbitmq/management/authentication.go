@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"trine/internal/protocol/rabbitmq/model"
+	"trine/internal/protocol/rabbitmq/model/login"
 	"trine/internal/service/auth"
 )
 
@@ -23,7 +24,7 @@ type loginCounts struct {
 }
 
 func (s *server) ownLogins() (all []loginCounts) {
-	add := func(protocol string, counters ...*model.LoginCounter) {
+	add := func(protocol string, counters ...*login.Counter) {
 		sum := loginCounts{Protocol: protocol}
 		for _, c := range counters {
 			sum.Failed += c.Failed.Load()

@@ -256,7 +256,7 @@ func TestConnectionsEndWithTheirUserOrVirtualHost(t *testing.T) {
 		f.b.OnVHostDeleted(func(name string) { deleted = append(deleted, name) })
 		f.put(topology.PutHost("v", topology.HostDoc{}))
 		c = f.dial(AMQP091)
-		c.LoginTrusted("PLAIN", "")
+		c.Auth.LoginTrusted("PLAIN", "")
 		c.must("open v")
 		c.openChannel(1)
 		c.must("queue q durable")
@@ -272,11 +272,11 @@ func TestPropertiesOfAMessageAreChecked(t *testing.T) {
 		f.addUser(auth.Account{Name: "proxy", Tags: []string{"impersonator"}})
 		from := func(user string) *wire.Fields { return &wire.Fields{Flags: wire.HasUserID, UserID: []byte(user)} }
 		expiring := func(ms string) *wire.Fields { return &wire.Fields{Flags: wire.HasExpiration, Expiration: []byte(ms)} }
-		for i, err := range []error{c.CheckSize(10), c.CheckProperties(&wire.Fields{}), c.CheckProperties(from("ann")), c.CheckProperties(expiring("5")),
+		for i, err := range []error{c.Limits.CheckSize(10), c.CheckProperties(&wire.Fields{}), c.CheckProperties(from("ann")), c.CheckProperties(expiring("5")),
 			f.connect(AMQP091, "proxy").CheckProperties(from("bob")), f.connect(AMQP091, "").CheckProperties(from("bob"))} {
 			f.equal(fmt.Sprint("valid message ", i), err, nil)
 		}
-		f.equal("size", c.CheckSize(11), "PRECONDITION_FAILED - message size 11 is larger than configured max size 10")
+		f.equal("size", c.Limits.CheckSize(11), "PRECONDITION_FAILED - message size 11 is larger than configured max size 10")
 		f.equal("user", c.CheckProperties(from("bob")), "PRECONDITION_FAILED - user_id property set to 'bob'*")
 		f.equal("expiration", c.CheckProperties(expiring("soon")), "PRECONDITION_FAILED - invalid expiration*")
 	}, withUsers, func(_ *fixture, o *Options) { o.MessageMax = 10 })

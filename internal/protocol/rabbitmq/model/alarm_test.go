@@ -160,7 +160,7 @@ func TestClientThatReturnsAfterARedirectIsRefusedOnce(t *testing.T) {
 		c.call(func() { c.Redirect(c.Now(), reach) }, redirected)
 		f.connect(AMQP091, "bob")
 		c = f.dial(AMQP091)
-		c.LoginTrusted("PLAIN", "ann")
+		c.Auth.LoginTrusted("PLAIN", "ann")
 		c.do("open /", redirected)
 		f.connect(AMQP091, "ann")
 	})

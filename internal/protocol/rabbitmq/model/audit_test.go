@@ -29,7 +29,7 @@ func (f *fixture) auditRecords() func() []string {
 func TestAuditLogHasChangesAndFailuresOnly(t *testing.T) {
 	run(t, func(f *fixture, c *conn) {
 		c.must("queue early")
-		unaudited := c.PrepareAudit(f.b.view.RemoveQueue(f.queue("early")))
+		unaudited := c.Auditor().Prepare(f.b.view.RemoveQueue(f.queue("early")))
 		records := f.auditRecords()
 		unaudited(nil)
 		f.expect("change that began without an audit log", records())
@@ -54,10 +54,10 @@ func TestAuditLogHasChangesAndFailuresOnly(t *testing.T) {
 			f.equal(row[0]+": results", len(c.take()), 1)
 			f.expect(row[0], records(), row[1:]...)
 		}
-		c.Audit("queue.delete", "q", failure(core.Denied))
-		c.AuditBinding("binding.create", Binding{Source: "x"}, nil)
-		c.PrepareAudit(f.b.view.RemoveQueue(f.queue("q")))(nil)
-		c.PrepareAudit(append(f.b.view.RemoveBinding("/", topology.BindingKey("/", "x", true, "t", "", nil)), policyChange(""),
+		c.Auditor().Record("queue.delete", "q", failure(core.Denied))
+		c.Auditor().RecordBinding("binding.create", Binding{Source: "x"}, nil)
+		c.Auditor().Prepare(f.b.view.RemoveQueue(f.queue("q")))(nil)
+		c.Auditor().Prepare(append(f.b.view.RemoveBinding("/", topology.BindingKey("/", "x", true, "t", "", nil)), policyChange(""),
 			topology.AddBinding(f.b.view.Exchange("/", "x"), f.queue("q"), "new", nil)))(failure(core.Conflict))
 		f.expect("records of the protocol", records(), "ann queue.delete {queue q /} denied *", "ann binding.create {binding x /} success *",
 			"ann queue.delete {queue q /} success", "ann binding.delete {binding x /} failure *", "ann binding.create {binding x /} failure *routing_key=new")

@@ -20,6 +20,7 @@ import (
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/interop"
 	"trine/internal/protocol/rabbitmq/model/flow"
+	"trine/internal/protocol/rabbitmq/model/login"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/service/forward"
 )
@@ -47,7 +48,8 @@ type Broker struct {
 	flow      *flow.Node
 	events    eventPublisher
 	counters  [len(Protocols)]protocolCounters
-	logins    [len(Protocols)]LoginCounter
+	logins    [len(Protocols)]login.Counter
+	login     login.Service
 	churn     topology.Churn
 	usage     *usageTracker
 	returning socket.Returning // clients that were redirected to other nodes
@@ -60,7 +62,7 @@ type Broker struct {
 	failoverUsed   atomic.Bool   // a consumer has set CancelOnFailover
 	rightsChanges  atomic.Int64  // permission changes that were not applied to consumers yet
 	decodeSlots    chan struct{} // limits concurrent decompression, which can need much memory
-	decodePending  atomic.Bool   // see Client.decodeLater
+	decodePending  atomic.Bool   // see decodeLater
 
 	reconciler *reconcile.Reconciler
 	clockWatch clockWatch
@@ -76,6 +78,7 @@ func NewBroker(c front.Core, o Options) *Broker {
 	b := &Broker{core: c, opts: o, view: topology.NewView(), log: o.Log, decodeSlots: make(chan struct{}, 4),
 		usage: newUsageTracker(c)}
 	b.flow = flow.NewNode(c, b.view, o.Budget.Account(), o.Log)
+	b.login = login.Service{Gate: o.Gate, From: o.LoginFrom, Cluster: c.Cluster(), Log: o.Log}
 	b.reconciler = b.newReconciler()
 	b.SetLimits(o)
 	b.view.Here, b.view.Locator, b.view.Log = c.Self().Node, o.Locator, o.Log
@@ -153,6 +156,9 @@ func (b *Broker) DisksFull() bool { return b.flow.DisksFull(b.opts.Clock().Mono)
 
 // OutOfSpace reports whether a queue rejects messages because disks are full, or because its backlog fills the memory.
 func (b *Broker) OutOfSpace(q *Queue) bool { return b.flow.OutOfSpace(q, b.opts.Clock().Mono) }
+
+// Logins returns this node's counter for a protocol.
+func (b *Broker) Logins(p Protocol) *login.Counter { return &b.logins[p] }
 
 // Log returns the logger.
 func (b *Broker) Log() *slog.Logger { return b.log }

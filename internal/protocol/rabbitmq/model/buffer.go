@@ -81,7 +81,7 @@ func (c *Client) checkBuffers(now core.Time) core.Time {
 		return c.bufferCheckAt
 	}
 	c.bufferCheckAt = 0
-	for _, cs := range c.sortedConsumers() {
+	for _, cs := range c.consumers.sorted() {
 		if !cs.hasLargeBuffer() {
 			cs.countBuffer(0)
 			continue

@@ -1,10 +1,6 @@
 package model
 
 import (
-	"cmp"
-	"maps"
-	"slices"
-
 	"trine/internal/core"
 	"trine/internal/front/audit"
 	"trine/internal/protocol/rabbitmq/acl"
@@ -63,10 +59,10 @@ type Channel struct {
 // a stream or MQTT connection does not count toward that limit.
 func (c *Client) OpenChannel(number uint16, h ChannelHandler) (*Channel, error) {
 	if b := c.broker; c.countsChannels() {
-		limit := b.userLimit(c.localUser(), auth.ChannelsMax)
-		if !b.usage.addChannel(c.localUser(), limit) {
+		limit := b.userLimit(c.Auth.LocalUser(), auth.ChannelsMax)
+		if !b.usage.addChannel(c.Auth.LocalUser(), limit) {
 			return nil, notAllowed("number of channels opened for user '%s' has reached the maximum allowed user "+
-				"limit of (%d)", c.user, limit)
+				"limit of (%d)", c.User(), limit)
 		}
 		if limit >= 0 {
 			b.publishUsage()
@@ -75,7 +71,7 @@ func (c *Client) OpenChannel(number uint16, h ChannelHandler) (*Channel, error) 
 	}
 	ch := &Channel{client: c, handler: h, number: number}
 	if c.channels == nil {
-		c.channels, c.consumers = map[uint16]*Channel{}, map[core.ConsumerID]*Consumer{}
+		c.channels, c.consumers = map[uint16]*Channel{}, consumerSet{}
 		c.broker.registry.startCounting(c)
 	}
 	c.channels[number] = ch
@@ -133,8 +129,8 @@ func (ch *Channel) Release() {
 	ch.collectCounters()
 	if b := c.broker; c.countsChannels() {
 		b.churn.ChannelsClosed.Add(1)
-		b.usage.removeChannel(c.localUser())
-		if b.userLimit(c.localUser(), auth.ChannelsMax) >= 0 {
+		b.usage.removeChannel(c.Auth.LocalUser())
+		if b.userLimit(c.Auth.LocalUser(), auth.ChannelsMax) >= 0 {
 			b.publishUsageSoon()
 		}
 	}
@@ -230,8 +226,4 @@ func (op operation) afterSync(step func() error) error {
 func (op operation) afterBarrier(q *Queue, step func() error) error {
 	op.QueueBarrier(q, func() { op.check(step()) })
 	return nil
-}
-
-func (c *Client) sortedConsumers() []*Consumer {
-	return slices.SortedFunc(maps.Values(c.consumers), func(a, b *Consumer) int { return cmp.Compare(a.ID, b.ID) })
 }

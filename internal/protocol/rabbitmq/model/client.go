@@ -16,9 +16,9 @@ import (
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/model/batch"
 	"trine/internal/protocol/rabbitmq/model/flow"
+	"trine/internal/protocol/rabbitmq/model/login"
 	"trine/internal/protocol/rabbitmq/wire"
 	"trine/internal/service/auth"
-	"trine/internal/service/auth/oauth"
 )
 
 // ClientHandler is the protocol's side of a Client. Its methods are called with the lock held.
@@ -54,6 +54,8 @@ type Client struct {
 	Limits *Limits
 	// Slab provides the memory of published records.
 	Slab message.Slab
+	// Auth logs the client in, and knows who it is.
+	Auth login.Session
 	// Flow decides when published messages wait, and when the socket is read.
 	Flow flow.Conn
 
@@ -65,35 +67,22 @@ type Client struct {
 	orphaned bool        // see Orphaned
 	departed atomic.Bool // Close was called; readable without the lock
 
-	user, vhost  string
-	mechanism    string
-	token        *oauth.Token   // nil for a local user
-	identity     *auth.Identity // set if an external backend provides the rights
-	authn        *auth.Identity // see auth.Principal.Authn
-	unrestricted bool           // exempt from permission checks
-	rights       acl.Rights
-	counted      bool   // in the broker's usageTracker
-	waiting      bool   // for the result of a login step
-	resume       func() // continues that step in the next Tick
-	since        core.Stamp
-	openedAt     core.Time
-	eventTime    core.Time
+	vhost     string
+	rights    acl.Rights
+	counted   bool // in the broker's usageTracker
+	since     core.Stamp
+	openedAt  core.Time
+	eventTime core.Time
 
-	channels  map[uint16]*Channel
-	consumers map[core.ConsumerID]*Consumer
-	readers   []*Consumer // of streams
-	rereadAt  core.Time   // when failed reads are repeated, or 0
-	keptBytes int         // of the entries that readers have not delivered
-
-	refunds       refunds
-	unwritten     unwritten
+	channels      map[uint16]*Channel
+	consumers     consumerSet
+	readers       streamReaders
+	deliveries    deliveryTracker
 	bufferCheckAt core.Time // or 0
 	batch         batch.Batch
 	pipeline      pipeline
 	tracing       tracing
-
-	lastRemote   *Queue // the last queue it published to that depends on other nodes
-	lastRemoteAt core.Time
+	remote        remoteTarget
 }
 
 // Connect registers a new connection. The Client stays registered until its Closed method is called.
@@ -110,7 +99,7 @@ const LocalSpace = 1 << 63
 // listed nor counted. A principal without a name has every permission. The ID of w must contain LocalSpace.
 func (b *Broker) ConnectLocal(w socket.Wire, h ClientHandler, p auth.Principal, vhost string) *Client {
 	c := b.newClient(w, AMQP091, h)
-	c.user, c.token, c.identity, c.authn = p.User, p.Token, p.ForClient("").Identity, p.Authn
+	c.Auth.Adopt(p)
 	c.MovesMessages = true
 	c.enter(vhost)
 	if p.User == "" {
@@ -120,7 +109,8 @@ func (b *Broker) ConnectLocal(w socket.Wire, h ClientHandler, p auth.Principal, 
 }
 
 func (b *Broker) newClient(w socket.Wire, p Protocol, h ClientHandler) *Client {
-	c := &Client{broker: b, wire: w, protocol: p, handler: h, Limits: b.limits.Load()}
+	c := &Client{broker: b, wire: w, handler: h, Limits: b.limits.Load(), Auth: b.login.NewSession(w)}
+	c.SetProtocol(p)
 	c.Flow = b.flow.NewConn(w, &c.batch, (*flowClient)(c))
 	return c
 }
@@ -131,7 +121,7 @@ func (c *Client) local() bool { return c.wire.Info().ID&LocalSpace != 0 }
 func (c *Client) Broker() *Broker { return c.broker }
 
 // User returns the name of the user who is logged in.
-func (c *Client) User() string { return c.user }
+func (c *Client) User() string { return c.Auth.User() }
 
 // VHost returns the virtual host, or "" before OpenVHost.
 func (c *Client) VHost() string { return c.vhost }
@@ -157,21 +147,15 @@ func (c *Client) active() bool { return c.state == open || c.state == draining }
 // Tick does the work that is due, and returns when to call it again, or 0.
 func (c *Client) Tick(now core.Now) core.Time {
 	c.eventTime = now.Mono
-	if resume := c.resume; resume != nil {
-		c.resume = nil
-		resume()
-	}
-	c.refundIdle(now.Mono)
-	if c.rereadAt != 0 && now.Mono >= c.rereadAt {
-		c.rereadAt = 0
-		c.notifyReaders()
-	}
+	c.Auth.Tick()
+	c.deliveries.refundIdle(now.Mono)
+	c.readers.retryReads(now.Mono)
 	next := c.closeIfExpired(now.Mono)
 	c.Flow.Tick(now.Mono)
 	next = Earlier(next, c.checkBuffers(now.Mono))
 	c.Flush()
 	next = Earlier(next, c.Flow.NextTick())
-	return Earlier(next, Earlier(c.refunds.due, c.rereadAt))
+	return Earlier(next, Earlier(c.deliveries.idleCheckAt, c.readers.rereadAt))
 }
 
 // Earlier returns the earlier of two times, where 0 means never.
@@ -185,9 +169,9 @@ func Earlier(a, b core.Time) core.Time {
 // Drained implements socket.Conn. It lets consumers continue after the output was written to the socket.
 func (c *Client) Drained(now core.Now) {
 	c.eventTime = now.Mono
-	c.completeWritten(false)
-	c.refund(false)
-	c.notifyReaders()
+	c.deliveries.completeWritten(c.wire, false)
+	c.deliveries.refund(false)
+	c.readers.notify()
 	c.Flush()
 }
 
@@ -209,12 +193,15 @@ func (c *Client) forceClose(reason, text string) {
 		return
 	}
 	c.broker.log.Info("connection closed by broker", "front", "amqp", "reason", reason,
-		"client", c.wire.Info().Remote, "user", c.user, "text", text)
+		"client", c.wire.Info().Remote, "user", c.User(), "text", text)
 	c.handler.ForceClose(wire.Errorf(wire.ConnectionForced, "%s", text))
 }
 
 // BeginClose removes the connection from listings, but lets pending operations finish before Close.
 func (c *Client) BeginClose() {
+	if c.state == handshaking { // a renewal still finishes, because earlier frames may wait for it
+		c.Auth.Abandon()
+	}
 	if c.state != closed {
 		c.state = draining
 	}
@@ -224,6 +211,7 @@ func (c *Client) BeginClose() {
 // done, which may be nil. The socket stays open until End.
 func (c *Client) Close(done func()) {
 	c.state = closed
+	c.Auth.Abandon()
 	pending := newCountdown(done)
 	if !c.departed.Swap(true) && c.vhost != "" {
 		c.Flush()
@@ -246,13 +234,14 @@ func (c *Client) Close(done func()) {
 // End closes the socket after the pending output. No further results are delivered.
 func (c *Client) End(err error) {
 	c.state = closed
+	c.Auth.Abandon()
 	c.wire.End(err)
 }
 
 // Closed implements socket.Conn. It calls Close if necessary, and unregisters the connection.
 func (c *Client) Closed(_ core.Now, err error) {
 	if c.state == open && err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
-		c.broker.log.Info("connection lost", "front", "amqp", "client", c.wire.Info().Remote, "user", c.user, "err", err)
+		c.broker.log.Info("connection lost", "front", "amqp", "client", c.wire.Info().Remote, "user", c.User(), "err", err)
 	}
 	if c.vhost != "" && !c.local() {
 		c.broker.churn.ConnectionsClosed.Add(1)
@@ -266,7 +255,7 @@ func (c *Client) Closed(_ core.Now, err error) {
 
 // RecordRefusal adds a failed request to the node's list of refusals, with the remedy for a missing permission.
 func (c *Client) RecordRefusal(request string, err error) {
-	refusal := events.Refusal{User: c.user, Asked: cmp.Or(request, "connection"), Text: err.Error()}
+	refusal := events.Refusal{User: c.User(), Asked: cmp.Or(request, "connection"), Text: err.Error()}
 	if d := auth.DenialIn(err); d != nil {
 		if refusal.Remedy = d.Remedy(); refusal.Remedy.Command == "" {
 			refusal.Text += "; " + d.Reason() // it names the missing scope of a token

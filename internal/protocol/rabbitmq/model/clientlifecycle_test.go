@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"trine/internal/protocol/rabbitmq/model/login"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/service/auth"
 	"trine/internal/service/auth/oauth"
@@ -61,7 +62,7 @@ func TestInvalidSecretIsNotReportedAsAChangeOfUser(t *testing.T) {
 	run(t, func(f *fixture, _ *conn) {
 		c := f.dial(AMQP091)
 		c.must("login - " + f.addToken("tim", "/") + "; open /")
-		c.call(func() { c.UpdateSecret("eyJh.forged.x", c.hasCause(ErrUserChanged)) }, "false "+secretRefused)
+		c.call(func() { c.UpdateSecret("eyJh.forged.x", c.hasCause(login.ErrUserChanged)) }, "false "+secretRefused)
 		f.expect("refusals", c.refusals, "*")
 	}, withUsers)
 }
@@ -121,7 +122,7 @@ func TestAbandonedOperationIsAuditedOnce(t *testing.T) {
 	run(t, func(f *fixture, c *conn) {
 		records := f.auditRecords()
 		c.call(func() {
-			done := c.ch.audited(c.newRecord("queue.delete", "q"), true, func(error) {})
+			done := c.ch.audited(c.Auditor().newRecord("queue.delete", "q"), true, func(error) {})
 			c.ch.Close(nil)
 			done(nil)
 		})

@@ -61,7 +61,7 @@ func (f *fixture) dial(p Protocol) *conn {
 func (f *fixture) connect(p Protocol, user string) *conn {
 	f.t.Helper()
 	c := f.dial(p)
-	c.LoginTrusted("PLAIN", user)
+	c.Auth.LoginTrusted("PLAIN", user)
 	c.do("open /", "ok")
 	c.openChannel(1)
 	return c
@@ -102,7 +102,7 @@ func (c *conn) disconnect() {
 		c.event(func() { c.Closed(c.Now(), nil) })
 		c.f.settle()
 		c.f.equal("owed bytes, operations, channels, consumers, readers and appends of a closed connection",
-			[]int{c.owed, int(c.operations.Load()), len(c.channels), len(c.consumers), len(c.readers), c.batch.Len()}, "[0 0 0 0 0 0]")
+			[]int{c.owed, int(c.operations.Load()), len(c.channels), len(c.consumers), len(c.readers.all), c.batch.Len()}, "[0 0 0 0 0 0]")
 	}
 }
 
@@ -303,7 +303,7 @@ func (c *conn) exec(cmd command) {
 	}
 	switch cmd.word(0) {
 	case "login": // USER PASSWORD
-		c.Login("PLAIN", []byte("\x00"+name+"\x00"+cmd.word(2)), c.done)
+		c.Auth.Login("PLAIN", []byte("\x00"+name+"\x00"+cmd.word(2)), c.done)
 	case "open":
 		c.OpenVHost(name, c.done)
 	case "update-secret":

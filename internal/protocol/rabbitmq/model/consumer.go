@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"trine/internal/core"
@@ -71,9 +72,9 @@ type Consumer struct {
 
 	subscribed bool    // it reads with a cursor, and its queue does not know it
 	cursor     *cursor // of a stream, after Seek
-	keptBytes  int     // its share of Client.keptBytes
+	keptBytes  int     // its share of streamReaders.keptBytes
 
-	unwritten  int32 // its entries in Client.unwritten
+	unwritten  int32 // its entries in deliveryTracker.unwritten
 	unaccepted int32 // its pending calls of AcceptWhenWritten
 
 	verdicts  []core.Verdict // not flushed yet
@@ -201,7 +202,8 @@ func (cs *Consumer) Delivered(l *core.Lend) {
 // Skipped replaces Delivered for a message of OnMessage that is settled without being sent to the client.
 func (cs *Consumer) Skipped(l *core.Lend) {
 	cs.buffer.remove(len(l.Record.Value))
-	cs.channel.client.scheduleRefund(cs, len(l.Record.Value))
+	c := cs.channel.client
+	c.deliveries.scheduleRefund(c.wire, cs, len(l.Record.Value))
 }
 
 // CountDelivered counts deliveries for which neither Delivered nor Advance is called.
@@ -340,7 +342,7 @@ func (cs *Consumer) remove() {
 	delete(c.consumers, cs.ID)
 	ch.consumers = slices.DeleteFunc(ch.consumers, isThis)
 	if cs.subscribed {
-		c.readers = slices.DeleteFunc(slices.Clone(c.readers), isThis) // notifyReaders may be iterating
+		c.readers.all = slices.DeleteFunc(slices.Clone(c.readers.all), isThis) // notify may be iterating
 	}
 	c.broker.registry.unwatch(cs.Queue.Stream.ID, c)
 }
@@ -351,9 +353,16 @@ func (cs *Consumer) cancel(err error) {
 	cs.opts.OnCancel(err)
 }
 
-// cancelConsumers cancels each consumer for which reason returns an error.
-func (c *Client) cancelConsumers(reason func(*Consumer) error) {
-	for _, cs := range c.sortedConsumers() {
+// consumerSet contains a connection's consumers.
+type consumerSet map[core.ConsumerID]*Consumer
+
+func (s consumerSet) sorted() []*Consumer {
+	return slices.SortedFunc(maps.Values(s), func(a, b *Consumer) int { return cmp.Compare(a.ID, b.ID) })
+}
+
+// cancel cancels each consumer for which reason returns an error.
+func (s consumerSet) cancel(reason func(*Consumer) error) {
+	for _, cs := range s.sorted() {
 		if err := reason(cs); err != nil && !cs.detached {
 			cs.cancel(err)
 		}
@@ -380,7 +389,7 @@ func (h *holder) Lent(lends []core.Lend) {
 	for i := range lends {
 		l := &lends[i]
 		if cs == nil || cs.ID != l.Consumer {
-			cs = cmp.Or(c.consumers[l.Consumer], c.unwritten.leaving[l.Consumer])
+			cs = cmp.Or(c.consumers[l.Consumer], c.deliveries.leaving[l.Consumer])
 		}
 		switch {
 		case cs == nil || cs.detached && !cs.stopped: // the queue requeues the message

@@ -34,29 +34,6 @@ func (ch *Channel) RetryOrFail(err error, retry func(), fail func(error)) {
 	}()
 }
 
-// openVHostAfterDecision completes OpenVHost once a backend has decided. If the backend fails, the error has the code
-// wire.ConnectionForced, after which clients retry.
-func (c *Client) openVHostAfterDecision(vhost string, done func(error)) {
-	resume, p := c.suspend(), c.Principal().Blocking(context.Background())
-	go func() {
-		defer socket.CloseOnPanic(c.wire)
-		err := c.broker.opts.Gate.Check(p, auth.VHostAccess(vhost))
-		resume(func() {
-			switch {
-			case acl.IsUndecided(err):
-				e := wire.Errorf(wire.ConnectionForced, "access to vhost '%s' could not be checked for user '%s': %v",
-					vhost, c.user, auth.ErrUndecided)
-				e.Cause = err
-				done(e)
-			case c.broker.view.HasHost(vhost):
-				done(c.openVHost(vhost))
-			default:
-				c.afterSync(func() { done(c.openVHost(vhost)) })
-			}
-		})
-	}()
-}
-
 // Synchronizing reports whether the channel waits for the broker API. After Publish, it means that a synchronization
 // of the metadata has begun.
 func (ch *Channel) Synchronizing() bool { return ch.remoteCalls > 0 }

@@ -35,7 +35,7 @@ func (c *Client) transportHeaders() wire.Table {
 	info := c.wire.Info()
 	host, _ := hostPort(info.Local)
 	peerHost, peerPort := hostPort(info.Remote)
-	headers := wire.Table(nil).PutString("auth_mechanism", c.mechanism).PutString("protocol", protocolTerms[c.protocol]).
+	headers := wire.Table(nil).PutString("auth_mechanism", c.Auth.Mechanism()).PutString("protocol", protocolTerms[c.protocol]).
 		PutString("host", addressTerm(host)).PutString("peer_host", addressTerm(peerHost)).PutInt("peer_port", int64(peerPort)).
 		PutBool("ssl", info.TLS != nil)
 	details := TLSDetails(info.TLS)
@@ -47,7 +47,7 @@ func (c *Client) transportHeaders() wire.Table {
 
 func (c *Client) publishLogin() {
 	if c.publishesEvents() {
-		c.broker.publishActivity("user.authentication.success", c.transportHeaders().PutString("name", c.user).
+		c.broker.publishActivity("user.authentication.success", c.transportHeaders().PutString("name", c.User()).
 			PutString("connection_name", c.Name()).PutString("connection_type", "network"))
 	}
 }
@@ -72,7 +72,7 @@ func (c *Client) publishConnection(key string) {
 	info := c.info()
 	headers := c.transportHeaders().PutString("name", info.Name).PutString("pid", c.processID(-1)).PutString("type", "network").
 		PutString("node", topology.NodeName(c.broker.view.Here)).PutInt("port", int64(info.Port)).
-		PutString("user", c.user).PutString("vhost", c.vhost).PutString(actorHeader, c.user).
+		PutString("user", c.User()).PutString("vhost", c.vhost).PutString(actorHeader, c.User()).
 		PutInt("connected_at", int64(c.since)).PutInt("channel_max", int64(info.ChannelMax)).
 		PutInt("frame_max", int64(info.FrameMax)).PutInt("timeout", int64(info.HeartbeatS)).
 		PutArray("client_properties", c.propertyTerms())
@@ -94,7 +94,7 @@ func (ch *Channel) publishChannel(key string) {
 	if c := ch.client; c.protocol == AMQP091 && c.publishesEvents() {
 		c.broker.publishActivity(key, wire.Table(nil).PutString("name", fmt.Sprintf("%s (%d)", c.Name(), ch.number)).
 			PutString("pid", c.processID(int(ch.number))).PutString("connection", c.processID(-1)).PutInt("number", int64(ch.number)).
-			PutString("user", c.user).PutString("vhost", c.vhost).PutString(actorHeader, c.user))
+			PutString("user", c.User()).PutString("vhost", c.vhost).PutString(actorHeader, c.User()))
 	}
 }
 
@@ -104,7 +104,7 @@ func (cs *Consumer) publishConsumer(key string) {
 		c.broker.publishActivity(key, wire.Table(nil).PutString("consumer_tag", o.Attach.Tag).PutString("queue", cs.Queue.Name).
 			PutString("vhost", c.vhost).PutString("channel", c.processID(int(cs.channel.number))).
 			PutBool("exclusive", o.Attach.Exclusive).PutBool("ack_required", !o.NoAck).PutInt("prefetch_count", int64(o.Prefetch)).
-			PutArray("arguments", fieldTerms(o.Arguments)).PutString(actorHeader, c.user))
+			PutArray("arguments", fieldTerms(o.Arguments)).PutString(actorHeader, c.User()))
 	}
 }
 

@@ -158,7 +158,7 @@ func (c *Client) publishQueueCreation(name string, q *topology.Label, err error)
 	if q.Exclusive {
 		owner = c.processID(-1)
 	}
-	c.broker.publishChangeBy(c.user, event{"queue.created", objectHeaders(c.vhost, name).PutString("type", queueTypeHeader(q.Kind)).
+	c.broker.publishChangeBy(c.User(), event{"queue.created", objectHeaders(c.vhost, name).PutString("type", queueTypeHeader(q.Kind)).
 		PutBool("durable", q.Durable).PutBool("auto_delete", q.AutoDelete).PutBool("exclusive", q.Exclusive).
 		PutString("owner_pid", owner).PutArray("arguments", fieldTerms(q.Arguments))})
 }

@@ -16,7 +16,7 @@ func (c *Client) Flush() {
 		now := c.wire.Now().Mono
 		for _, g := range b.Open() {
 			g.Queue.Tally.Add(topology.Published, uint64(g.Messages))
-			c.noteTarget(g.Queue, now)
+			c.remote.note(g.Queue, c.broker.view.Here, now)
 		}
 		c.broker.core.Log().Append(b.TakeAppends(now, (*receiver)(c), c.MovesMessages))
 	}
@@ -81,10 +81,10 @@ func (w *waiter) Answer(seq uint64, q *Queue, err error, last bool) {
 // settler implements batch.Consumer.
 type settler Consumer
 
-func (s *settler) TakeSettlement() core.Settle {
-	settle := core.Settle{Stream: s.Queue.Stream.ID, Consumer: s.ID, Verdicts: s.verdicts}
+func (s *settler) TakeVerdicts() (core.StreamID, core.ConsumerID, []core.Verdict) {
+	verdicts := s.verdicts
 	s.verdicts = nil
-	return settle
+	return s.Queue.Stream.ID, s.ID, verdicts
 }
 
 // Barrier calls done once everything that the connection has published and settled has a result. Any queue that is

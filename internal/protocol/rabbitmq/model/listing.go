@@ -201,7 +201,7 @@ func (ch *Channel) listedConsumers() (n int) {
 func (c *Client) info() *ConnectionInfo {
 	socket := c.wire.Info()
 	info := &ConnectionInfo{Name: c.Name(), Protocol: c.protocol, ContainerID: c.ContainerID, ID: socket.ID,
-		Mechanism: c.mechanism, User: c.user, OAuth: c.token != nil, AuthBackend: c.Principal().Authority(),
+		Mechanism: c.Auth.Mechanism(), User: c.User(), OAuth: c.Auth.Token() != nil, AuthBackend: c.Auth.Principal().Authority(),
 		VHost: c.vhost, Client: socket.Remote.String(),
 		Properties: c.Properties.Any(), State: "running", TLS: socket.TLS, Since: c.since,
 		Pending: c.wire.Out().Len(), ClientID: c.mqttClientID(), WebSocket: socket.WebSocket}
@@ -255,8 +255,8 @@ func (cs *Consumer) info(channel *ChannelInfo) ConsumerInfo {
 
 // Tell implements socket.Teller.
 func (c *Client) Tell(info *socket.Client) {
-	info.User, info.OAuth, info.VHost, info.Since = c.user, c.token != nil, c.vhost, c.since
-	info.AuthBackend = c.Principal().Authority()
+	info.User, info.OAuth, info.VHost, info.Since = c.User(), c.Auth.Token() != nil, c.vhost, c.since
+	info.AuthBackend = c.Auth.Principal().Authority()
 	info.Name = cmp.Or(c.Properties.Text("connection_name"), c.ContainerID, c.mqttClientID())
 	info.Software = strings.TrimSpace(c.Properties.Text("product") + " " + c.Properties.Text("version"))
 	info.Paused = info.Paused || c.Flow.Blocked()

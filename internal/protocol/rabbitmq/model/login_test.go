@@ -9,6 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/socket"
+	"trine/internal/protocol/rabbitmq/model/login"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
 	"trine/internal/service/auth"
@@ -36,16 +37,16 @@ func TestLoginAcceptsOnlyValidCredentials(t *testing.T) {
 			{"ignored " + f.addToken("tim"), "ok", "tim"}, {"ann eyJh.forged.x", loginRefused, ""}} {
 			c := f.dial(AMQP091)
 			c.do("login "+row[0], row[1])
-			f.equal("user, waiting, refusals", []any{c.User(), c.Waiting(), len(c.refusals) > 0}, []any{row[2], false, row[2] == ""})
+			f.equal("user, waiting, refusals", []any{c.User(), c.Auth.Waiting(), len(c.refusals) > 0}, []any{row[2], false, row[2] == ""})
 		}
 		c := f.dial(AMQP091)
-		c.call(func() { c.Login("PLAIN", nil, c.done) }, "SYNTAX_ERROR - *")
+		c.call(func() { c.Auth.Login("PLAIN", nil, c.done) }, "SYNTAX_ERROR - *")
 		f.expect("audit log", records(), "ann login * denied *", " login * denied unknown secret*", " login * denied SYNTAX_ERROR*")
-		f.equal("mechanisms and certificate", c.Mechanisms()+c.CertificateUser(), "PLAIN AMQPLAIN ANONYMOUS")
+		f.equal("mechanisms and certificate", c.Auth.Mechanisms()+c.Auth.CertificateUser(), "PLAIN AMQPLAIN ANONYMOUS")
 
 		release, response := f.delayNext("sync"), []byte("\x00new\x00secret")
-		c.call(func() { c.Login("PLAIN", response, c.done); clear(response) })
-		f.equal("waiting", c.Waiting(), true)
+		c.call(func() { c.Auth.Login("PLAIN", response, c.done); clear(response) })
+		f.equal("waiting", c.Auth.Waiting(), true)
 		f.put(authtest.User(auth.Account{Name: "new"}))
 		release(nil)
 		c.expect("ok")
@@ -85,9 +86,9 @@ func TestBackendDecidesAboutLoginAndVirtualHost(t *testing.T) {
 		f.gate.principals["tagged"] = auth.Principal{User: "ann", Identity: &auth.Identity{Backend: "http", Tags: []string{"impersonator"},
 			Authorizer: f.gate.principals["remote"].Identity.Authorizer}}
 		c.do("reauthenticate tagged", "ok")
-		f.equal("new tags", []any{c.CheckUserID([]byte("bob")), c.Rights().Identity.Tags}, "[<nil> [impersonator]]")
+		f.equal("new tags", []any{c.Auth.CheckUserID([]byte("bob")), c.Rights().Identity.Tags}, "[<nil> [impersonator]]")
 		f.gate.principals["local"] = auth.Principal{User: "ann"}
-		c.call(func() { c.Reauthenticate("local", c.hasCause(ErrUserChanged)) }, "true "+secretRefused)
+		c.call(func() { c.Reauthenticate("local", c.hasCause(login.ErrUserChanged)) }, "true "+secretRefused)
 		f.gate.allowed = nil
 		c.do("reauthenticate remote", secretRefused)
 
@@ -96,20 +97,20 @@ func TestBackendDecidesAboutLoginAndVirtualHost(t *testing.T) {
 		c.call(func() { c.OpenVHost("/", c.hasCause(auth.ErrUndecided)) }, "true CONNECTION_FORCED - * could not be checked*")
 
 		c = f.dial(MQTT50)
-		login := func(password string) func() {
+		attempt := func(password string) func() {
 			return func() {
-				c.LoginWithClientID("PLAIN", []byte("\x00ann\x00"+password), "v", "sensor", func(err error) {
-					c.note(IsRetriableLogin(AsReply(err)), auth.DenialIn(err) == nil && errors.Unwrap(err) != nil, err)
+				c.Auth.LoginWithClientID("PLAIN", []byte("\x00ann\x00"+password), "v", "sensor", func(err error) {
+					c.note(login.IsRetriable(AsReply(err)), auth.DenialIn(err) == nil && errors.Unwrap(err) != nil, err)
 				})
 			}
 		}
-		c.call(login("eyJh.password.x"), "false true "+loginRefused) // OAuth is disabled
+		c.call(attempt("eyJh.password.x"), "false true "+loginRefused) // OAuth is disabled
 		f.equal("credentials", nonzero(f.gate.asked), "ClientID:sensor Password:eyJh.password.x User:ann VHost:v")
 		f.gate.loginError = auth.ErrBackendUnavailable
-		c.call(login("remote"), "true true CONNECTION_FORCED - *")
+		c.call(attempt("remote"), "true true CONNECTION_FORCED - *")
 		f.equal("refusals", len(c.refusals), 2)
-		f.equal("a redirect is a failed login", IsRetriableLogin(wire.Errorf(wire.ConnectionForced, "")), false)
-		c.call(func() { c.Login("OTHER", nil, c.done) }, "COMMAND_INVALID - *")
+		f.equal("a redirect is a failed login", login.IsRetriable(wire.Errorf(wire.ConnectionForced, "")), false)
+		c.call(func() { c.Auth.Login("OTHER", nil, c.done) }, "COMMAND_INVALID - *")
 	}, withUsers)
 }
 
@@ -135,7 +136,7 @@ func TestNewSecretReplacesTheRightsOfAConnection(t *testing.T) {
 		c.must("consume q credit=0; publish - q a")
 		c.call(write, "ok")
 		c.script("update-secret eyJh.forged.x", secretRefused, "update-secret "+f.addToken("tim", "other"), secretRefused)
-		c.call(func() { c.UpdateSecret(f.addToken("tom", "/"), c.hasCause(ErrUserChanged)) }, "true "+secretRefused)
+		c.call(func() { c.UpdateSecret(f.addToken("tom", "/"), c.hasCause(login.ErrUserChanged)) }, "true "+secretRefused)
 		f.advance(30_000)
 		c.do("reauthenticate "+f.addToken("tim", "/"), "canceled: ACCESS_REFUSED - *", "ok")
 		c.do("publish - q b", "ACCESS_REFUSED - *")
@@ -153,7 +154,7 @@ func TestNewSecretReplacesTheRightsOfAConnection(t *testing.T) {
 		f.gate.backends, f.gate.principals["old"], f.gate.principals["new"] = true, auth.Principal{User: "ann"}, auth.Principal{User: "ann", Authn: renewed}
 		c = f.dial(AMQP091)
 		c.must("login ann old; open /; reauthenticate new")
-		f.equal("has the new tags", []any{c.CheckUserID([]byte("bob")), c.Rights().Authn == renewed}, "[<nil> true]")
+		f.equal("has the new tags", []any{c.Auth.CheckUserID([]byte("bob")), c.Rights().Authn == renewed}, "[<nil> true]")
 
 		c = f.newConn(LocalSpace)
 		c.Client = f.b.ConnectLocal(c, c, auth.Principal{User: "tim", Token: &oauth.Token{Scopes: []string{"q"}, Expires: auth.TokenTime(f.node.Now()).Add(time.Hour)}}, "/")
@@ -206,7 +207,7 @@ func TestLimitsCountConnectionsAndChannelsOfAllNodes(t *testing.T) {
 		refused := func(user, want string) {
 			t.Helper()
 			c := f.dial(AMQP091)
-			c.LoginTrusted("PLAIN", user)
+			c.Auth.LoginTrusted("PLAIN", user)
 			c.call(func() { c.OpenVHost("/", c.hasCause(ErrConnectionLimit)) }, "true NOT_ALLOWED - "+want)
 			c.disconnect()
 		}

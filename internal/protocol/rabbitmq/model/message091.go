@@ -12,10 +12,10 @@ import (
 // This file has the rules that the protocols with the messages and consumers of AMQP 0-9-1 share: that one and STOMP.
 
 // CheckSize returns an error if a message's body is too large.
-func (c *Client) CheckSize(size uint64) error {
-	if size > uint64(c.Limits.MessageMax) {
+func (l *Limits) CheckSize(size uint64) error {
+	if size > uint64(l.MessageMax) {
 		return wire.Errorf(wire.PreconditionFailed, "message size %d is larger than configured max size %d",
-			size, c.Limits.MessageMax)
+			size, l.MessageMax)
 	}
 	return nil
 }
@@ -23,7 +23,7 @@ func (c *Client) CheckSize(size uint64) error {
 // CheckProperties returns an error if the client may not publish a message with this user-id or expiration.
 func (c *Client) CheckProperties(f *wire.Fields) error {
 	if f.Flags&wire.HasUserID != 0 {
-		if err := c.CheckUserID(f.UserID); err != nil {
+		if err := c.Auth.CheckUserID(f.UserID); err != nil {
 			return err
 		}
 	}

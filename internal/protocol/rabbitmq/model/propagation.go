@@ -44,7 +44,7 @@ func (op operation) put(changes []core.Change, step func(error) error) error {
 		changes[0].NoWait = op.noWait
 	}
 	resume, untrack := op.await(), socket.TrackOperation(op.client.wire)
-	op.client.broker.Put(op.client.user, changes, func(r core.Revision, err error) {
+	op.client.broker.Put(op.client.User(), changes, func(r core.Revision, err error) {
 		untrack()
 		resume(func() error {
 			if core.KindOf(err) == core.Fenced { // this node was paused; the synchronization waits until it has rejoined

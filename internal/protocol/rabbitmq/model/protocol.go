@@ -51,4 +51,7 @@ func (p Protocol) Label() string { return protocolTraits[p].label }
 func (p Protocol) IsMQTT() bool { return p >= MQTT310 && p <= MQTT50 }
 
 // SetProtocol sets the version that the handshake has negotiated. Call it before OpenVHost.
-func (c *Client) SetProtocol(p Protocol) { c.protocol = p }
+func (c *Client) SetProtocol(p Protocol) {
+	c.protocol = p
+	c.Auth.SetCounter(c.broker.Logins(p))
+}

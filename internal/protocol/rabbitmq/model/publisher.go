@@ -140,7 +140,7 @@ func (p *Publisher) Close() {
 }
 
 // Publish authorizes and routes a message. If the exchange is unknown or the message is unroutable, the channel is
-// Busy until the metadata is synchronized. The caller checks the user-id property with Client.CheckUserID.
+// Busy until the metadata is synchronized. The caller checks the user-id property with Auth.CheckUserID.
 func (p *Publisher) Publish(m *Message) {
 	switch known, err := p.Authorize(m); {
 	case err != nil:
@@ -317,13 +317,13 @@ func (p *Publisher) enqueue(m *Message, to *topology.Resolved, unverified bool) 
 	for _, q := range to.Queues {
 		switch {
 		case !q.Relay:
-			p.appendTo(q, m, m.Record, seq)
+			p.appendTo(q, m, &m.Record, seq)
 		case !q.Homeless() || c.broker.flow.IsLocal(q): // no Outcome waits for a relay, and a suspended one misses the message
 			c.Flow.Admit(q, &m.Record, batch.Patient)
 		}
 	}
 	for _, q := range to.Stores {
-		p.appendTo(q, m, c.storeRecord(m, q.Store), seq)
+		p.appendTo(q, m, new(c.storeRecord(m, q.Store)), seq)
 	}
 	if len(p.confirms.outcomes) > 0 {
 		p.reportOutcomes()
@@ -331,16 +331,16 @@ func (p *Publisher) enqueue(m *Message, to *topology.Resolved, unverified bool) 
 }
 
 // appendTo adds a message's record for one queue to the batch.
-func (p *Publisher) appendTo(q *Queue, m *Message, r core.Record, seq uint64) {
+func (p *Publisher) appendTo(q *Queue, m *Message, r *core.Record, seq uint64) {
 	if p.opts.SkipSuspended && m.Mode == Confirmed && q.Exclusive && q.Homeless() {
-		g := p.channel.client.Flow.Admit(q, &r, batch.Patient)
+		g := p.channel.client.Flow.Admit(q, r, batch.Patient)
 		if g != nil {
 			p.confirms.record(seq, q, nil)
 			return
 		}
 	}
-	if t := p.confirms.retrier; t == nil || m.Mode != Confirmed || len(m.Exchange) == 0 || !t.hold(q, r, seq) {
-		p.appendNow(q, m, r, seq)
+	if t := p.confirms.retrier; t == nil || m.Mode != Confirmed || len(m.Exchange) == 0 || !t.hold(q, *r, seq) {
+		p.appendNow(q, m, *r, seq)
 	}
 }
 

@@ -117,7 +117,7 @@ func (d *queueDeclaration) replace(removal []core.Change) error {
 func (d *queueDeclaration) create() error {
 	c, b, m := d.client, d.client.broker, d.request
 	label := topology.Label{Durable: m.Durable, Exclusive: m.Exclusive, AutoDelete: m.AutoDelete,
-		Arguments: m.Arguments, Kind: d.kind, Node: b.core.Self().Node, Creator: c.user}
+		Arguments: m.Arguments, Kind: d.kind, Node: b.core.Self().Node, Creator: c.User()}
 	label.Node = b.view.Locate(c.vhost, d.name, label, b.candidateNodes(), rand.IntN)
 	definition, err := b.streamDefinition(c.vhost, d.name, label)
 	if err != nil {

@@ -19,7 +19,7 @@ func (c *Client) Stranded(now core.Now, r *front.Reach) bool {
 		return false
 	}
 	unserved := func(q *Queue) bool { return q != nil && !r.Serves(c.broker.core.Streams().Lookup(q.Stream.Name)) }
-	if unserved(c.lastRemote) && c.redirectsIdle(now.Mono, r) {
+	if unserved(c.remote.queue) && c.redirectsIdle(now.Mono, r) {
 		return true
 	}
 	for g := range c.batch.All {
@@ -58,14 +58,19 @@ func (c *Client) refuseReturning(vhost string) error {
 
 // redirectKey identifies a client across its connections.
 func (c *Client) redirectKey(vhost string) string {
-	return fmt.Sprintf("%s %q %q %q %q", auth.Addr(c.wire.Info()), c.user, vhost, c.Properties.Text("product"),
+	return fmt.Sprintf("%s %q %q %q %q", auth.Addr(c.wire.Info()), c.User(), vhost, c.Properties.Text("product"),
 		c.Properties.Text("connection_name"))
 }
 
-// noteTarget records a queue that depends on other nodes: see redirectsIdle.
-func (c *Client) noteTarget(q *Queue, now core.Time) {
-	if q.Stream.NeedsLease() || q.Stream.Leader != c.broker.view.Here {
-		c.lastRemote, c.lastRemoteAt = q, now
+// remoteTarget is the last queue that a connection has published to and that depends on other nodes. See redirectsIdle.
+type remoteTarget struct {
+	queue       *Queue
+	publishedAt core.Time
+}
+
+func (t *remoteTarget) note(q *Queue, here core.NodeID, now core.Time) {
+	if q.Stream.NeedsLease() || q.Stream.Leader != here {
+		t.queue, t.publishedAt = q, now
 	}
 }
 
@@ -79,5 +84,5 @@ func (c *Client) redirectsIdle(now core.Time, r *front.Reach) bool {
 	if r.Isolated && !r.QuorumLost {
 		return true
 	}
-	return now-c.lastRemoteAt < recentPublisher && len(c.broker.view.Owned(c.vhost, c.owner())) == 0
+	return now-c.remote.publishedAt < recentPublisher && len(c.broker.view.Owned(c.vhost, c.owner())) == 0
 }

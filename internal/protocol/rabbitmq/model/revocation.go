@@ -10,7 +10,7 @@ import (
 
 // cancelUnauthorized cancels the consumers and publishers whose permission was revoked.
 func (c *Client) cancelUnauthorized() {
-	c.cancelConsumers(lostReadAccess)
+	c.consumers.cancel(lostReadAccess)
 	for _, ch := range c.sortedChannels() {
 		ch.cancelPublishers(lostWriteAccess)
 	}

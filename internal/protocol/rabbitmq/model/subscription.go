@@ -90,7 +90,7 @@ func (ch *Channel) Subscribe(q *Queue, o ConsumerOptions) *Consumer {
 	c, cs := ch.client, ch.newConsumer(q, o)
 	cs.attached, cs.subscribed = true, true
 	cs.publishConsumer("consumer.created")
-	c.readers = append(c.readers, cs)
+	c.readers.all = append(c.readers.all, cs)
 	return cs
 }
 
@@ -243,7 +243,7 @@ func (cs *Consumer) decodeAnswer(cur *cursor, a core.ReadAnswer) {
 		cs.finishRead(cur, cur.decode(a), size, nil)
 	}
 	// A borrowed buffer was just filled from the disk, usually by this goroutine.
-	scheduled := a.Lent != nil && c.decodeLater(finish)
+	scheduled := a.Lent != nil && c.broker.decodeLater(c.wire, finish)
 	if !scheduled {
 		go c.broker.withDecodeSlot(finish)
 	}
@@ -285,8 +285,8 @@ func (cs *Consumer) finishRead(cur *cursor, result readResult, weight int, reser
 		if result.corrupt {
 			c.broker.core.Streams().ReportUndecodable(cur.stream, result.next-1, result.err)
 		}
-		c.rereadAt = c.eventTime + rereadDelay
-		c.wire.TickAt(c.rereadAt)
+		c.readers.rereadAt = c.eventTime + rereadDelay
+		c.wire.TickAt(c.readers.rereadAt)
 	}
 	// After a corrupt batch, another read would fail before the entries are delivered.
 	if cs.cursor == cur && len(cur.entries) > 0 && result.err == nil {
@@ -312,33 +312,48 @@ func (cs *Consumer) keepEntries(size int) {
 // credit indefinitely, so half of the memory for reads stays free.
 func (c *Client) CanKeep(size int) bool {
 	account := c.broker.Budget().Account()
-	return c.keptBytes+size <= keptBytesMax && size <= account.Available(memory.Reads)-account.Limit(memory.Reads)/2
+	return c.readers.keptBytes+size <= keptBytesMax && size <= account.Available(memory.Reads)-account.Limit(memory.Reads)/2
 }
 
 func (cs *Consumer) setKeptBytes(n int) {
 	c, change := cs.channel.client, n-cs.keptBytes
 	cs.keptBytes = n
-	c.keptBytes += change
+	c.readers.keptBytes += change
 	c.broker.Budget().Account().Add(memory.Reads, change)
 }
 
-// notifyReaders lets the consumers of streams continue.
-func (c *Client) notifyReaders() {
-	for _, cs := range c.readers {
+// streamReaders contains a connection's consumers of streams.
+type streamReaders struct {
+	all       []*Consumer
+	rereadAt  core.Time // when failed reads are repeated, or 0
+	keptBytes int       // of the entries that they have not delivered
+}
+
+// notify lets the consumers continue.
+func (r *streamReaders) notify() {
+	for _, cs := range r.all {
 		if cs.cursor != nil && !cs.cursor.busy && cs.channel.Active() {
 			cs.opts.OnReadable()
 		}
 	}
 }
 
+// retryReads repeats the failed reads if that is due.
+func (r *streamReaders) retryReads(now core.Time) {
+	if r.rereadAt != 0 && now >= r.rereadAt {
+		r.rereadAt = 0
+		r.notify()
+	}
+}
+
 // decodeLater passes decode to socket.Later, and reports whether it will be called. The goroutine that calls it has
 // other duties, such as reading from another node, so a node has only one such call pending.
-func (c *Client) decodeLater(decode func()) bool {
-	pending := &c.broker.decodePending
+func (b *Broker) decodeLater(w socket.Wire, decode func()) bool {
+	pending := &b.decodePending
 	if !pending.CompareAndSwap(false, true) {
 		return false
 	}
-	scheduled := socket.Later(c.wire, func() {
+	scheduled := socket.Later(w, func() {
 		defer pending.Store(false)
 		decode()
 	})

@@ -210,7 +210,7 @@ func TestUndeliveredEntriesAreChargedToTheBudget(t *testing.T) {
 		f.admin.must(fmt.Sprint("queue s x-queue-type=stream; publish - s a size=", size))
 		kept := func(want int) {
 			t.Helper()
-			f.equal("kept reads", []int64{budget.Used() / size, int64(c.keptBytes / size)}, []int{want, want})
+			f.equal("kept reads", []int64{budget.Used() / size, int64(c.readers.keptBytes / size)}, []int{want, want})
 		}
 		var readers []*Consumer
 		for i := range 3 {
@@ -242,7 +242,7 @@ func TestUndeliveredEntriesAreChargedToTheBudget(t *testing.T) {
 		kept(1)
 		budget.Account().Add(memory.Reads, -size/2)
 		budget.Resize(1 << 40)
-		f.equal("connection's limit", []bool{c.CanKeep(keptBytesMax - c.keptBytes), c.CanKeep(keptBytesMax - c.keptBytes + 1)}, "[true false]")
+		f.equal("connection's limit", []bool{c.CanKeep(keptBytesMax - c.readers.keptBytes), c.CanKeep(keptBytesMax - c.readers.keptBytes + 1)}, "[true false]")
 		f.equal("decoding goroutines", len(f.b.decodeSlots), 0)
 	}, func(_ *fixture, o *Options) { o.Budget = budget })
 }
@@ -330,7 +330,7 @@ func TestBatchesAreDecodedEvenIfTheSocketCannotDoIt(t *testing.T) {
 		f.equal("decoded batches, pending", []any{ends, f.b.decodePending.Load()}, "[[1] false]")
 		f.called("read", "Borrow:true *", "Borrow:true *")
 		f.b.decodePending.Store(true)
-		f.equal("scheduled and pending during another call", []bool{c.decodeLater(nil), f.b.decodePending.Load()}, "[false true]")
+		f.equal("scheduled and pending during another call", []bool{f.b.decodeLater(c.wire, nil), f.b.decodePending.Load()}, "[false true]")
 	})
 }
 

@@ -18,14 +18,14 @@ const expiryCheckMax = time.Minute
 
 // closeIfExpired closes a connection whose token has expired. It returns when to call it again, or 0 for never.
 func (c *Client) closeIfExpired(now core.Time) core.Time {
-	if c.token == nil || c.state != open {
+	if c.Auth.Token() == nil || c.state != open {
 		return 0
 	}
-	left := c.token.Expires.Sub(c.broker.watchTokenTime())
+	left := c.Auth.Token().Expires.Sub(c.broker.watchTokenTime())
 	if left > 0 {
 		return now + core.Time(min(left, expiryCheckMax))
 	}
-	socket.Refuse(c.wire, events.Refusal{User: c.user, Asked: "connection",
+	socket.Refuse(c.wire, events.Refusal{User: c.User(), Asked: "connection",
 		Text: "OAuth token has expired; send a new one with " + protocolTraits[c.protocol].renewal + " before that"})
 	c.forceClose("OAuth token expired", CredentialExpired)
 	return 0
@@ -81,7 +81,7 @@ func (b *Broker) checkClock() {
 			return
 		}
 		b.eachOpenClient(func(c *Client) {
-			if c.token != nil {
+			if c.Auth.Token() != nil {
 				c.wire.TickAt(now.Mono)
 			}
 		})

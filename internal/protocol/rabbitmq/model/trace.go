@@ -58,7 +58,7 @@ func (ch *Channel) trace(m message.Message, key string, before, after wire.Table
 	}
 	headers := append(message.Describe(&m, topology.NodeName(view.Here)), before...)
 	headers = headers.PutString("vhost", c.vhost).PutString("connection", c.Name()).
-		PutInt32("channel", int32(ch.number)).PutString("user", c.user)
+		PutInt32("channel", int32(ch.number)).PutString("user", c.User())
 	fields := wire.Fields{Flags: wire.HasHeaders, Headers: append(headers, after...)}
 	r := c.Slab.Record(c.wire.Now().Wall, []byte(traceExchange), []byte(key), fields.Append(nil), &fields, m.Body)
 	for _, q := range to.Queues {

@@ -94,7 +94,7 @@ func (b *Broker) vhostDeleted(name string) {
 
 // userChanged closes the connections of a user who was deleted or disabled.
 func (b *Broker) userChanged(name string, exists bool) {
-	ofUser := func(c *Client) bool { return c.localUser() == name }
+	ofUser := func(c *Client) bool { return c.Auth.LocalUser() == name }
 	if a, _ := b.opts.Gate.Account(name); a.Disabled {
 		b.closeClients("user was disabled", fmt.Sprintf("user '%s' is disabled", name), ofUser)
 	}
@@ -153,7 +153,7 @@ func (b *Broker) streamChanged(s *core.Stream, deleted bool) {
 func (b *Broker) queueDeleted(id core.StreamID) {
 	for _, c := range b.registry.watching(id) {
 		c.locked(func() {
-			c.cancelConsumers(func(cs *Consumer) error {
+			c.consumers.cancel(func(cs *Consumer) error {
 				if q := cs.Queue; q.Stream.ID == id && cs.subscribed {
 					return declare.NoQueue(q.Name, q.VHost)
 				}
@@ -196,7 +196,7 @@ func (b *Broker) cancelAfterFailure(q *Queue, s *core.Stream) {
 		return nil
 	}
 	for _, c := range b.registry.watching(s.ID) {
-		c.locked(func() { c.cancelConsumers(reason) })()
+		c.locked(func() { c.consumers.cancel(reason) })()
 	}
 }
 

@@ -22,7 +22,7 @@ func checkReservedTopic(topic string) error {
 // another user's, it needs a permission for a queue of that ID, whether that exists or not. The user is empty if the
 // registry's leader runs an earlier release.
 func (c *conn) authorizeTakeover(rights *acl.Rights, user string) error {
-	if user == "" || user == c.Principal().QualifiedName() {
+	if user == "" || user == c.Auth.Principal().QualifiedName() {
 		return nil
 	}
 	err := rights.MayKnow(auth.Queue, queueName(c.clientID))

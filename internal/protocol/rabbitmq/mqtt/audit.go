@@ -17,7 +17,7 @@ type requesterKey struct{}
 // changes have no user and are not recorded.
 func prepareAudit(ctx context.Context, changes []core.Change) (user string, record func(error)) {
 	if c, ok := ctx.Value(requesterKey{}).(*model.Client); ok {
-		return c.User(), c.PrepareAudit(changes)
+		return c.User(), c.Auditor().Prepare(changes)
 	}
 	return "", func(error) {}
 }
@@ -27,7 +27,7 @@ func (c *conn) auditDeniedSubscription(filter string, relayed bool, err error) {
 	if acl.IsDenial(err) {
 		_, topics, _ := mqtttopic.SplitShared(filter)
 		key, _ := topickey.Binding(topics)
-		c.AuditBinding("binding.create", model.Binding{Source: c.server.settings.Exchange,
+		c.Auditor().RecordBinding("binding.create", model.Binding{Source: c.server.settings.Exchange,
 			Destination: c.queueFor(filter, relayed), ToQueue: true, Key: key}, err)
 	}
 }
@@ -41,5 +41,5 @@ func (c *conn) auditCleanStart(cleanStart bool, q *model.Queue, err error) {
 	if current := c.server.view.Queue(q.VHost, q.Name); current == nil || current.Stream.ID != q.Stream.ID {
 		err = nil
 	}
-	c.Audit("queue.delete", q.Name, err)
+	c.Auditor().Record("queue.delete", q.Name, err)
 }

@@ -13,6 +13,7 @@ import (
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/model"
+	"trine/internal/protocol/rabbitmq/model/login"
 	"trine/internal/protocol/rabbitmq/mqtt/session"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
 	amqp "trine/internal/protocol/rabbitmq/wire"
@@ -124,7 +125,7 @@ func (c *conn) sendRefusal(p *wire.Connack) {
 func (c *conn) closeAfterDelay(reason wire.Reason, text string) {
 	c.stage = closing
 	c.refusal = &delayedRefusal{wire.Connack{Reason: reason, Properties: wire.Properties{ReasonString: wire.Some(text)}},
-		c.wire.Now().Mono + model.LoginDelay}
+		c.wire.Now().Mono + login.Delay}
 	c.wire.TickAt(c.refusal.due)
 }
 

@@ -45,7 +45,7 @@ func (c *conn) handleConnect(body []byte) error {
 	c.Properties = amqp.Table(nil).PutString("client_id", c.clientID)
 	c.login(cr, func() {
 		c.Rights().ClientID = c.clientID
-		h.request.Key, h.request.User = c.key(), c.Principal().QualifiedName()
+		h.request.Key, h.request.User = c.key(), c.Auth.Principal().QualifiedName()
 		c.stage = connecting
 		c.start(&c.operation, func(ctx context.Context) error {
 			return c.server.withTimeout(ctx, func(ctx context.Context) error { return c.connect(ctx, h) })
@@ -111,7 +111,7 @@ func (c *conn) authorizeWill(rights *acl.Rights, w *session.Message) error {
 	if err := checkReservedTopic(w.Topic); err != nil {
 		return err
 	}
-	if p := c.Principal(); p.Local() {
+	if p := c.Auth.Principal(); p.Local() {
 		w.User = p.User
 	} else {
 		w.Backend, w.BackendUser = p.AuditBackend(), p.User

@@ -42,7 +42,7 @@ func (c *conn) credentials(p *wire.Connect) (credentials, error) {
 	switch {
 	case p.Username.Present || p.Password.Present:
 		cr.response = plain(user, p.Password.Value)
-	case config.CertLogin && strings.Contains(c.Mechanisms(), "EXTERNAL"):
+	case config.CertLogin && strings.Contains(c.Auth.Mechanisms(), "EXTERNAL"):
 		cr.mechanism = "EXTERNAL"
 	case config.AllowsAnonymous(info.Loopback()):
 		cr.response = plain(config.AnonymousUser, []byte(config.AnonymousPassword))
@@ -136,7 +136,7 @@ func (c *conn) checkCertificateID(subject string) error {
 // connection.
 func (c *conn) login(cr credentials, then func()) {
 	c.stage = loggingIn
-	c.LoginWithClientID(cr.mechanism, cr.response, cr.vhost, c.clientID, func(err error) {
+	c.Auth.LoginWithClientID(cr.mechanism, cr.response, cr.vhost, c.clientID, func(err error) {
 		if err != nil {
 			c.refuseLogin(err)
 			return

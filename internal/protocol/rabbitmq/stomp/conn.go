@@ -99,7 +99,7 @@ func (c *conn) receivesDirectly() bool {
 }
 
 // suspended reports whether the current frame waits for an operation. An alarm does not interrupt a frame.
-func (c *conn) suspended() bool { return c.Waiting() || c.channel != nil && c.channel.Busy() }
+func (c *conn) suspended() bool { return c.Auth.Waiting() || c.channel != nil && c.channel.Busy() }
 
 // busy reports whether the next frame must wait.
 func (c *conn) busy() bool { return c.suspended() || c.Flow.Parked() }

@@ -100,7 +100,7 @@ func TestOpenTransactionsAreLimited(t *testing.T) {
 
 func TestSizesAreLimited(t *testing.T) {
 	n := newNode(t, fronttest.New(), model.Options{MessageMax: 10}, "stomp.max_frame_size=2000", "stomp.max_frame_size_unauthenticated=100")
-	n.dial().send(login + "|x:" + strings.Repeat("x", 100)).want("ERROR Bad frame, EOF").wantDetail("limit of 100 bytes")
+	n.dial().send(guestLogin + "|x:" + strings.Repeat("x", 100)).want("ERROR Bad frame, EOF").wantDetail("limit of 100 bytes")
 	long := strings.Repeat("x", 256)
 	for frame, want := range map[string]string{
 		"SEND|destination:q|receipt:1|x:" + long + "||0123456789": "RECEIPT 1",
@@ -165,10 +165,10 @@ func TestLoginMustFinishInTime(t *testing.T) {
 }
 
 func TestRefusedClientGetsNoSecondAttempt(t *testing.T) {
-	p := defaultNode(t).dial().send("CONNECT|login:guest|passcode:wrong", login).want("ERROR Bad CONNECT")
-	p.send(login).want("").wait(time.Second).want("EOF")
-	p.connect().send(login).want("ERROR Bad CONNECT, EOF")
-	p.dial().send(login + "|heart-beat:soon").want("ERROR Bad CONNECT, EOF")
+	p := defaultNode(t).dial().send("CONNECT|login:guest|passcode:wrong", guestLogin).want("ERROR Bad CONNECT")
+	p.send(guestLogin).want("").wait(time.Second).want("EOF")
+	p.connect().send(guestLogin).want("ERROR Bad CONNECT, EOF")
+	p.dial().send(guestLogin + "|heart-beat:soon").want("ERROR Bad CONNECT, EOF")
 }
 
 func TestDefaultUserAndImplicitConnect(t *testing.T) {
@@ -186,7 +186,7 @@ func TestDefaultUserAndImplicitConnect(t *testing.T) {
 }
 
 func TestSettingsChangeTheDefaults(t *testing.T) {
-	defaultNode(t, "stomp.default_vhost=other").dial().send(login).want("ERROR Bad CONNECT, EOF").wantDetail("'other'")
+	defaultNode(t, "stomp.default_vhost=other").dial().send(guestLogin).want("ERROR Bad CONNECT, EOF").wantDetail("'other'")
 	p := defaultNode(t, "stomp.default_topic_exchange=amq.direct", "stomp.default_nack_requeue=false", "stomp.hide_server_info=true").connect()
 	if server, ok := p.last.Lookup("server"); ok {
 		t.Errorf("CONNECTED names the server %q", server)
@@ -221,7 +221,7 @@ func TestInvalidSettingsAreRefused(t *testing.T) {
 }
 
 func TestHeartbeats(t *testing.T) {
-	p := defaultNode(t).dial().send(login + "|heart-beat:3000,4000").want("CONNECTED")
+	p := defaultNode(t).dial().send(guestLogin + "|heart-beat:3000,4000").want("CONNECTED")
 	p.wait(time.Second).want("").wait(time.Second).want("heartbeat")
 	p.feed([]byte("\n")).wait(5 * time.Second).want("heartbeat")
 	p.locked(func() { p.conn.SetPace(p.Now(), socket.Paused) }).wait(time.Minute).want("heartbeat")
@@ -245,10 +245,10 @@ func TestExpiredTokenClosesTheConnection(t *testing.T) {
 	}
 	p := newNode(t, b, model.Options{Gate: gate}).dial().send("CONNECT|passcode:" + issuer.Token("app", time.Hour, "read:*/*"))
 	for waiting := true; waiting; time.Sleep(time.Millisecond) { // another goroutine verifies the token
-		p.run().locked(func() { waiting = p.conn.Waiting() })
+		p.run().locked(func() { waiting = p.conn.Auth.Waiting() })
 	}
 	p.want("CONNECTED").wait(time.Minute).want("")
-	p.conn.Principal().Token.Expires = auth.TokenTime(p.conn.w.Now())
+	p.conn.Auth.Principal().Token.Expires = auth.TokenTime(p.conn.w.Now())
 	p.wait(time.Minute).want("ERROR connection_forced, EOF").wantDetail("credential expired")
 }
 

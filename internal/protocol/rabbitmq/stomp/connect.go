@@ -10,6 +10,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/model"
+	"trine/internal/protocol/rabbitmq/model/login"
 	"trine/internal/protocol/rabbitmq/stomp/wire"
 	amqp "trine/internal/protocol/rabbitmq/wire"
 	"trine/internal/service/auth"
@@ -36,14 +37,14 @@ func (c *conn) connect(f *wire.Frame) error {
 		return errorf("Bad CONNECT", "Missing login or passcode header(s)")
 	}
 	vhost := strings.Clone(cmp.Or(f.Get("host"), c.settings.DefaultVHost))
-	c.Login(mechanism, []byte("\x00"+user+"\x00"+password), func(err error) {
+	c.Auth.Login(mechanism, []byte("\x00"+user+"\x00"+password), func(err error) {
 		if err != nil { // the model has logged and recorded the reason
 			refusal := errorf("Bad CONNECT", "Access refused for user '%s'", amqp.Short(user))
-			if e := model.AsReply(err); model.IsRetriableLogin(e) {
+			if e := model.AsReply(err); login.IsRetriable(e) {
 				refusal = errorf("Service unavailable", "%s", e.Text)
 			}
 			c.writeError(refusal, receipt{})
-			c.closeWithin(model.LoginDelay, err, nil)
+			c.closeWithin(login.Delay, err, nil)
 			return
 		}
 		c.OpenVHost(vhost, func(err error) {
@@ -93,7 +94,7 @@ func (c *conn) credentials(f *wire.Frame) (mechanism, user, password string) {
 	user, hasUser := f.Lookup("login")
 	password, hasPassword := f.Lookup("passcode")
 	if !hasUser {
-		if user = c.CertificateUser(); user != "" && c.settings.CertLogin {
+		if user = c.Auth.CertificateUser(); user != "" && c.settings.CertLogin {
 			return "EXTERNAL", user, ""
 		}
 		user = c.settings.DefaultUser

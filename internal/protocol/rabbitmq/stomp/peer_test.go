@@ -78,9 +78,9 @@ func (n *node) dial() *peer {
 	return p.run()
 }
 
-const login = "CONNECT|accept-version:1.2|login:guest|passcode:guest"
+const guestLogin = "CONNECT|accept-version:1.2|login:guest|passcode:guest"
 
-func (n *node) connect() *peer { return n.dial().send(login).want("CONNECTED") }
+func (n *node) connect() *peer { return n.dial().send(guestLogin).want("CONNECTED") }
 
 func (p *peer) locked(fn func()) *peer {
 	p.Lock()

@@ -36,7 +36,7 @@ func (c *conn) send(r *request) error {
 	if replyTo := r.Get("reply-to"); strings.HasPrefix(replyTo, tempQueuePrefix) {
 		tempQueue = tempQueuePrefix + r.parseDestination(replyTo).key
 	}
-	if err := cmp.Or(r.err, c.CheckSize(uint64(len(m.body))), c.CheckProperties(&m.fields)); err != nil {
+	if err := cmp.Or(r.err, c.Limits.CheckSize(uint64(len(m.body))), c.CheckProperties(&m.fields)); err != nil {
 		return err
 	}
 	if c.publisher == nil {

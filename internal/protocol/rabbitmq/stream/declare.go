@@ -82,7 +82,7 @@ func declareStream(ch *model.Channel, name string, arguments amqpwire.Table, don
 // auditRefusal returns the function that ends the request with an error, and records it as a refused operation.
 func (r *request) auditRefusal(operation string) func(error) {
 	return func(err error) {
-		r.conn.Audit(operation, r.Name, err)
+		r.conn.Auditor().Record(operation, r.Name, err)
 		r.reply(err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/model"
+	"trine/internal/protocol/rabbitmq/model/login"
 	"trine/internal/protocol/rabbitmq/stream/wire"
 	amqpwire "trine/internal/protocol/rabbitmq/wire"
 	"trine/internal/service/auth/oauth"
@@ -67,19 +68,19 @@ func tableOf(properties wire.Properties) (t amqpwire.Table) {
 }
 
 func (r *request) listMechanisms() {
-	r.conn.send(r.response(wire.OK).Texts(strings.Fields(r.conn.Mechanisms())))
+	r.conn.send(r.response(wire.OK).Texts(strings.Fields(r.conn.Auth.Mechanisms())))
 }
 
 func (r *request) authenticate() {
 	c := r.conn
-	if !slices.Contains(strings.Fields(c.Mechanisms()), r.Name) {
+	if !slices.Contains(strings.Fields(c.Auth.Mechanisms()), r.Name) {
 		err := wire.Errorf(wire.MechanismNotSupported, "unsupported authentication mechanism %q", r.Name)
-		c.AuditLogin(err)
+		c.Auth.AuditLogin(err)
 		r.reply(err)
 		c.end(err)
 		return
 	}
-	c.Login(r.Name, r.Data, func(err error) {
+	c.Auth.Login(r.Name, r.Data, func(err error) {
 		if err != nil {
 			code := wire.SaslError
 			if codeOf(err) == wire.AccessRefused {
@@ -98,7 +99,7 @@ func (r *request) authenticate() {
 func (r *request) refuseLogin(code wire.Code, err error) {
 	c := r.conn
 	c.release()
-	c.after(model.LoginDelay, func() {
+	c.after(login.Delay, func() {
 		r.refuse(code)
 		c.end(err)
 	})
@@ -110,7 +111,7 @@ func (r *request) reauthenticate() {
 	secret, isToken := acl.Token(r.Name, r.Data)
 	refuse := func(err *wire.Error) {
 		c.RecordRefusal("login", err)
-		c.AuditLogin(err)
+		c.Auth.AuditLogin(err)
 		r.refuseLogin(err.Code, err)
 	}
 	switch {
@@ -118,12 +119,12 @@ func (r *request) reauthenticate() {
 		refuse(wire.Errorf(wire.CannotChangeMechanism, "cannot change the authentication mechanism from %s to %q", c.mechanism, r.Name))
 	case r.Name != "PLAIN" && r.Name != "AMQPLAIN": // there is no secret to renew
 		r.reply(nil)
-	case !isToken && !c.Principal().Is(c.Principal().AuditBackend(), acl.Named(r.Name, r.Data)):
+	case !isToken && !c.Auth.Principal().Is(c.Auth.Principal().AuditBackend(), acl.Named(r.Name, r.Data)):
 		refuse(wire.Errorf(wire.CannotChangeUsername, "cannot change the user of a connection"))
 	default:
 		c.Reauthenticate(secret, func(err error) {
 			switch {
-			case errors.Is(err, model.ErrUserChanged):
+			case errors.Is(err, login.ErrUserChanged):
 				r.refuseLogin(wire.CannotChangeUsername, err)
 			case err != nil:
 				r.refuseLogin(wire.AuthenticationFailure, err)

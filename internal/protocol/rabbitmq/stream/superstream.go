@@ -75,7 +75,7 @@ func CreateSuperStream(ch *model.Channel, exchange string, streams, keys []strin
 		streams[i] = declare.Name(name)
 	}
 	arguments, err := queueArguments(properties)
-	refused := func(_ string, err error) { c.Audit("exchange.create", exchange, err) }
+	refused := func(_ string, err error) { c.Auditor().Record("exchange.create", exchange, err) }
 	if err := cmp.Or(err, checkSuperStream(exchange, streams, keys)); err != nil {
 		refused(exchange, err)
 		finish(err)
@@ -160,7 +160,7 @@ func (r *request) deleteSuperStream() {
 	}
 	r.withSuperStream(func(*model.Exchange) {
 		partitions := c.partitionsOf(r.Name)
-		refused := func(name string, err error) { c.Audit("queue.delete", name, err) }
+		refused := func(name string, err error) { c.Auditor().Record("queue.delete", name, err) }
 		steps := []step{checkStep(c.channel, refused, auth.Queue, acl.Configure, partitions...)}
 		for _, name := range partitions {
 			steps = append(steps, streamDeletion(c.channel, name))

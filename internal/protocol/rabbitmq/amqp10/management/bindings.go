@@ -83,7 +83,7 @@ func (r *request) deleteBinding() error {
 			r.channel.Unbind(found[i], r.finish)
 		} else {
 			if err != nil {
-				r.channel.Client().AuditBinding("binding.delete", b, err)
+				r.channel.Client().Auditor().RecordBinding("binding.delete", b, err)
 			}
 			r.finish(err)
 		}

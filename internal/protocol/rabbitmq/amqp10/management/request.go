@@ -204,7 +204,7 @@ func (r *request) putToken() error {
 		return errorf(statusNotFound, "unknown path %.100q", "/auth/"+r.segment)
 	case !ok:
 		return errorf(statusBadRequest, "the token must be a binary, not %s", r.body.Type())
-	case r.channel.Client().Waiting():
+	case r.channel.Client().Auth.Waiting():
 		return errorf(statusConflict, "another session of this connection is renewing the token")
 	}
 	resume := r.channel.Suspend()

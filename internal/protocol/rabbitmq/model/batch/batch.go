@@ -54,8 +54,8 @@ type Publisher interface {
 
 // Consumer collects verdicts on its messages.
 type Consumer interface {
-	// TakeSettlement returns the verdicts since its last call. The batch sets To and Token.
-	TakeSettlement() core.Settle
+	// TakeVerdicts returns the verdicts since its last call.
+	TakeVerdicts() (core.StreamID, core.ConsumerID, []core.Verdict)
 }
 
 // The limits of one append, which becomes one record batch.
@@ -233,9 +233,9 @@ func (b *Batch) Settling() bool { return len(b.settling) > 0 }
 func (b *Batch) TakeSettlements(to core.Settler) []core.Settle {
 	settles := make([]core.Settle, len(b.settling))
 	for i, cs := range b.settling {
-		g := b.newGroup()
-		g.Consumer, settles[i] = cs, cs.TakeSettlement()
-		settles[i].To, settles[i].Token = to, g.Token
+		g, s := b.newGroup(), &settles[i]
+		g.Consumer, s.To, s.Token = cs, to, g.Token
+		s.Stream, s.Consumer, s.Verdicts = cs.TakeVerdicts()
 	}
 	clear(b.settling)
 	b.settling = b.settling[:0]

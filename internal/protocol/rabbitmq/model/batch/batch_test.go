@@ -42,7 +42,7 @@ func (c *client) Answer(sequence uint64, _ *topology.Queue, err error, last bool
 	c.answers = append(c.answers, answer{sequence, err, last})
 }
 
-func (c *client) TakeSettlement() core.Settle { return core.Settle{Consumer: 7} }
+func (c *client) TakeVerdicts() (core.StreamID, core.ConsumerID, []core.Verdict) { return 1, 1, nil }
 
 // A wrong index would store a message in another queue, or before an earlier message.
 func TestRecordsForOneStreamShareAnAppendInOrder(t *testing.T) {
