@@ -340,21 +340,21 @@ func (p *Publisher) appendTo(q *Queue, m *Message, r *core.Record, seq uint64) {
 		}
 	}
 	if t := p.confirms.retrier; t == nil || m.Mode != Confirmed || len(m.Exchange) == 0 || !t.hold(q, *r, seq) {
-		p.appendNow(q, m, *r, seq)
+		p.appendNow(q, m, r, seq)
 	}
 }
 
-func (p *Publisher) appendNow(q *Queue, m *Message, r core.Record, seq uint64) {
+func (p *Publisher) appendNow(q *Queue, m *Message, r *core.Record, seq uint64) {
 	c := p.channel.client
 	if m.Mode == Confirmed && c.broker.flow.LacksReplica(q) { // fail now, so that the connection's other messages do not wait
 		p.confirms.answer(seq, q, flow.ErrNoReplica)
 		return
 	}
 	if q.Shared != nil {
-		r = convert.Keyed(r)
+		r = new(convert.Keyed(*r))
 	}
-	r = q.Dated(r, m.Now.Wall)
-	g, err := c.Flow.Publish(m.Now.Mono, q, &r, p.urgency(m, seq), m.Mode == Unconfirmed)
+	dated := q.Dated(*r, m.Now.Wall)
+	g, err := c.Flow.Publish(m.Now.Mono, q, &dated, p.urgency(m, seq), m.Mode == Unconfirmed)
 	switch {
 	case m.Mode == Unconfirmed:
 	case err != nil:

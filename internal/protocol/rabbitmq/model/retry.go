@@ -189,7 +189,7 @@ func (t *retrier) retry(b *retryBacklog) {
 		if t.sent[retryKey{w.seq, q.Stream.ID}] = (sentRecord{b.queue, w.record}); deleted {
 			p.confirms.answer(w.seq, q, nil)
 		} else {
-			p.appendNow(b.queue, &m, w.record, w.seq)
+			p.appendNow(b.queue, &m, &w.record, w.seq)
 		}
 	}
 	clear(attempt)

@@ -33,9 +33,8 @@ const (
 	lowMemoryDelay    = core.Second // shorter shortages are not reported
 )
 
-// checkQueueDisk reports whether a queue's only disk is full, and blocks the connection if so.
-func (c *Conn) checkQueueDisk(now core.Time, q *topology.Queue) bool {
-	full := c.node.fullDisksAt(now).nodes
+// checkQueueDisk reports whether a queue's only disk is among the full ones, and blocks the connection if so.
+func (c *Conn) checkQueueDisk(now core.Time, q *topology.Queue, full []core.NodeID) bool {
 	if len(full) == 0 || len(q.Stream.Members) != 1 || !slices.Contains(full, q.Stream.Members[0].Node) {
 		return false
 	}

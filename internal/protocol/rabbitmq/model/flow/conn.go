@@ -78,10 +78,11 @@ func (c *Conn) Publish(now core.Time, q *topology.Queue, r *core.Record, u batch
 // While memory is only low, the messages that were already read are stored. A connection with consumers is not blocked
 // at that stage, because its acknowledgments may be what frees the memory. For other connections, see backlogGrowth.
 func (c *Conn) checkQueue(now core.Time, q *topology.Queue) error {
-	if c.checkQueueDisk(now, q) {
+	shortages := c.node.fullDisksAt(now)
+	if c.checkQueueDisk(now, q, shortages.nodes) {
 		return ErrDiskFull
 	}
-	low, full := c.node.fullDisksAt(now).backlogState(q.Stream.ID)
+	low, full := shortages.backlogState(q.Stream.ID)
 	blocks := full && q.Stream.Queue != nil
 	if low && q.Stream.Queue != nil && !c.client.HasConsumers() {
 		allowed := c.countGrowth(now, q.Stream.ID)
@@ -128,7 +129,7 @@ func (c *Conn) CheckAppend(now core.Time, q *topology.Queue) error {
 		return ErrNoReplica
 	case c.node.isStalled(q) && c.node.CheckDown(q, now, now) != nil:
 		return ErrQueueDown
-	case c.checkQueueDisk(now, q):
+	case c.checkQueueDisk(now, q, c.node.fullDisksAt(now).nodes):
 		return ErrDiskFull
 	}
 	return nil

@@ -22,6 +22,9 @@
 //	(alarm.go, parking.go)         messages are refused. Others are        queue drops what was parked
 //	                               parked, and the socket is not read.
 //
+//	The only replica of a durable  Confirmed messages are refused at once. its node returns
+//	queue is down (node.go)        Others are set aside.
+//
 //	Every disk is full             The connection is blocked.              any disk has space
 //	(alarm.go)
 //
@@ -37,14 +40,15 @@
 //	memory (transaction.go)                                                minutes, the connection is closed
 //
 // Package model has two other waits. It delays routing while the metadata or a permission is uncertain, and repeats
-// refused messages for the publishers that request it (Publisher.RetryRefused).
+// refused messages for the publishers that request it (Publisher.RetryRefused). The flow control of consumers is in its
+// delivery.go and buffer.go.
 //
 // # Invariants
 //
-//   - A connection's messages for one queue keep their order. Messages that are set aside stay in the core, and no
-//     message overtakes a parked one.
-//   - An unconfirmed message is dropped only if its queue was deleted, is down and at its limit, or its connection has
-//     closed with more parked than its limit. The last two cases are logged.
+//   - A connection's messages for one queue keep their order. Messages that are set aside stay in the core, and
+//     [Conn.Publish] lets no message overtake a parked one.
+//   - Publish drops an unconfirmed message only if its queue is deleted or is down and at its limit, or if the socket
+//     closes while it is not read because of that parked message. The last two cases are logged.
 //   - A submitted append is charged to its connection or to its stalled queue until [Conn.Finish]. After the socket has
 //     closed, the connection's charges count toward the node's account.
 //   - Only this package calls Wire.Hold, so that one reason to read the socket again does not override another.
