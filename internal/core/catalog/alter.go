@@ -44,6 +44,9 @@ func (c *Catalog) alter(st *stream, a *core.Alteration) {
 	}
 }
 
+// growthDuringMoveFrom is the cluster version from which a higher replication factor extends a move in progress.
+const growthDuringMoveFrom = 17
+
 // policyChanged makes a stream what its new policy of the same kind says, on the
 // nodes at, if any are named. same: it has as many copies as before, and a move goes on.
 func (c *Catalog) policyChanged(st *stream, at []core.NodeID, same bool) {
@@ -51,6 +54,8 @@ func (c *Catalog) policyChanged(st *stream, at []core.NodeID, same bool) {
 	case at != nil:
 		c.moveTo(st, at, c.complete(st, at))
 	case st.to != nil && same:
+	case st.to != nil && want > len(st.to) && c.version >= growthDuringMoveFrom:
+		c.extendMove(st, want)
 	case len(st.Members) > want:
 		c.heads(st, nil)
 		c.shrink(st, want)
@@ -67,6 +72,16 @@ func (c *Catalog) policyChanged(st *stream, at []core.NodeID, same bool) {
 	} else if st.Leader == 0 {
 		c.elect(st)
 	}
+}
+
+// extendMove adds targets to a move until there are n. It keeps a replica that was about to leave only if no other node
+// can have one.
+func (c *Catalog) extendMove(st *stream, n int) {
+	to, taken := slices.Clone(st.to), slices.Clone(st.Members)
+	for next := c.pick(taken); next != nil && len(to) < n; next = c.pick(taken) {
+		to, taken = append(to, next.Node), append(taken, core.Member{Node: next.Node})
+	}
+	c.moveTo(st, st.At, c.complete(st, to))
 }
 
 // sweep takes copies that are away out of the in-sync set of a stream that elects:
