@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strings"
 
 	"trine/internal/core"
 	"trine/internal/front"
@@ -55,7 +56,17 @@ func lookup(ctx context.Context, c front.Core, name string) (*core.Stream, error
 	if s := c.Streams().Lookup(name); s != nil {
 		return s, nil
 	}
-	return nil, &core.Error{Op: "find queue or partition", Name: name, Kind: core.NotExist}
+	return nil, &core.Error{Op: "find queue or partition", Name: name, Kind: core.NotExist, Detail: suggestStream(c, name)}
+}
+
+// suggestStream returns a hint if name is a queue or partition as status shows it, or "".
+func suggestStream(c front.Core, name string) string {
+	for _, s := range c.Streams().List("") {
+		if strings.HasSuffix(s.Name, "/"+name) {
+			return fmt.Sprintf("did you mean %q?", s.Name)
+		}
+	}
+	return ""
 }
 
 // synced waits until this node knows all that was agreed. It fails at once on a node without a majority.
@@ -69,16 +80,19 @@ func (a *Admin) alter(c *side, r *http.Request, ch Change) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := ch.apply(s.Policy)
-	if err != nil {
-		return nil, err
-	}
-	s, err = front.Await(r.Context(), func(done func(*core.Stream, error)) {
-		c.Streams().Alter(s.Name, core.Alteration{Policy: &p}, done)
+	err = front.AwaitUpdate(r.Context(), c.Cluster(), func(tx *front.Tx) error {
+		current := tx.Stream(s.Name)
+		if current == nil || current.ID != s.ID {
+			return &core.Error{Op: "find queue or partition", Name: s.Name, Kind: core.NotExist}
+		}
+		p, err := ch.apply(current.Policy)
+		tx.Alter(current, core.Alteration{Policy: &p})
+		return err
 	})
 	if err != nil {
 		return nil, err
 	}
+	s = cmp.Or(c.Streams().Lookup(s.Name), s)
 	return c.health.DescribeStream(r.Context(), s), nil
 }
 

@@ -64,6 +64,16 @@ func (d *documents) convert() (cs []core.Change) {
 			ch.Expect = cmp.Or(old.Revision, core.NoRevision)
 		case "rocket/numbers", "rocket/group": // see rocketmq.go
 			continue
+		case "amqp/v":
+			if there { // another ID would mean that the virtual host was deleted
+				var id string
+				interop.Edit(old.Value, func(f interop.Fields) { id = f.Text("id") })
+				ch.Value = interop.Edit(doc.Value, func(f interop.Fields) {
+					if delete(f, "id"); id != "" {
+						f.Set("id", id)
+					}
+				})
+			}
 		case "amqp/b":
 			d.bound = append(d.bound, ch)
 			continue

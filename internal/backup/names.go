@@ -194,7 +194,7 @@ func settles(stream string) bool {
 }
 
 // ours are documents of the node itself that mean something only to the cluster that has them.
-var ours = []string{"nodes/", "cluster/", drills}
+var ours = []string{"nodes/", "cluster/", "gate/id/", drills}
 
 // takesDocument says whether a document is wanted.
 func (c *Choice) takesDocument(key string) bool {

@@ -201,6 +201,8 @@ type Change struct {
 
 	// Check makes the change a condition: the document Key must have the revision Expect, and stays as it is.
 	Check bool
+	// If replaces Expect in a change with Check. It requires ConditionsVersion.
+	If *Condition
 	// Copied marks a change by a link. Only such a change can remove or rename a stream that is not RoleOwn, or pass
 	// ReadOnlyKey.
 	Copied bool

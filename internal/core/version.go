@@ -22,7 +22,7 @@ package core
 //	14 partial replicas of tiered streams, and canceled moves
 //	15 eligible leader replicas, recorded losses, and the cluster time
 //	16 compact state of queued messages, the expiration of producers, and remnants of deleted queues
-//	17 the cluster's default number of replicas, and reservations of queued messages
+//	17 the cluster's default number of replicas, reservations of queued messages, and conditions on streams and prefixes
 const ClusterVersion = 17
 
 // DefaultReplicasVersion is the cluster version from which the cluster can have a default number of replicas.

@@ -6,6 +6,8 @@
 // works on every node. No call blocks, or invokes its callback before it returns. The argument types are in package
 // core, so package node provides the API without importing this package. Package fronttest provides it in memory.
 //
+// To change the cluster metadata, use [Update]. It turns everything that was read into a condition of the change.
+//
 // # Callbacks
 //
 // Callbacks run on an event loop of the node, and must not block it. A node may have several loops, so a front end

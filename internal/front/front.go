@@ -1,13 +1,16 @@
 package front
 
-import "trine/internal/core"
+import (
+	"iter"
+
+	"trine/internal/core"
+)
 
 // Streams is what exists.
 type Streams interface {
 	// Define makes a stream. Exist where the name is taken; the stream is then
 	// given too, so that the caller can compare.
 	Define(d core.Definition, done func(*core.Stream, error))
-	Alter(name string, a core.Alteration, done func(*core.Stream, error))
 	// Lookup asks this node's copy of the catalog, at once. That a stream is not
 	// there may be answered to a client only after Cluster.Sync or Cluster.SyncFor.
 	Lookup(name string) *core.Stream
@@ -67,11 +70,10 @@ type Queue interface {
 
 // Cluster is what the nodes agree on.
 type Cluster interface {
-	// Put takes several changes, all or nothing, and gives the revision they made. Like Define, Alter and Remove of
+	// Put takes several changes, all or nothing, and gives the revision they made. Like Define and Remove of
 	// Streams, it calls done only once the result holds on every node. A silent node delays that by the failure timeout.
+	// Use [Update] instead, which derives the conditions and retries after a conflict.
 	Put(cs []core.Change, done func(core.Revision, error))
-	// Get asks this node's copy, at once, as Streams.Lookup does.
-	Get(key string) (core.Document, bool)
 	// Watch tells every document below prefix that is there, then each change, a
 	// turn's changes together. A deleted document has a nil Value.
 	Watch(prefix string, changed func([]core.Document))
@@ -85,6 +87,20 @@ type Cluster interface {
 	// the same nodes in another order it only moves the leadership.
 	Move(name string, to []core.NodeID, done func(error))
 	Freshness
+	MetadataReader
+}
+
+// MetadataReader reads this node's copy of the metadata. A [Tx] is built on it.
+type MetadataReader interface {
+	// Get asks this node's copy, at once, as Streams.Lookup does.
+	Get(key string) (core.Document, bool)
+	// List is like Get for all documents with a prefix, in the order of their keys.
+	List(prefix string) []core.Document
+	// Lookup is Streams.Lookup.
+	Lookup(name string) *core.Stream
+	// Changes returns the names of the documents and streams that change from now on. They include a change that some
+	// watcher has not received yet. Each iteration starts at the time of the call.
+	Changes() iter.Seq[string]
 }
 
 // Freshness orders requests with the changes of the metadata on all nodes.

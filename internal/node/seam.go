@@ -1,6 +1,7 @@
 package node
 
 import (
+	"iter"
 	"slices"
 
 	"trine/internal/core"
@@ -56,11 +57,6 @@ func (s Streams) Define(d core.Definition, done func(*core.Stream, error)) {
 // Track updates and reads the IDs of a stream's named producers and its stored offsets.
 func (s Streams) Track(r core.TrackRequest, done func(core.Tracking, error)) {
 	s.n.ask(&shard.Ask{Track: &r, TrackDone: done})
-}
-
-// Alter changes a stream.
-func (s Streams) Alter(name string, a core.Alteration, done func(*core.Stream, error)) {
-	s.n.ask(&shard.Ask{Name: name, Alter: &a, StreamDone: done})
 }
 
 // Lookup gives a stream of this node's copy of the catalog, or nil.
@@ -196,6 +192,15 @@ func (c Cluster) Put(cs []core.Change, done func(core.Revision, error)) {
 
 // Get gives a document of this node's copy of the catalog.
 func (c Cluster) Get(key string) (core.Document, bool) { return c.n.view.document(key) }
+
+// List returns the documents with a prefix, in the order of their keys.
+func (c Cluster) List(prefix string) []core.Document { return c.n.view.documentsBelow(prefix) }
+
+// Lookup is Streams.Lookup.
+func (c Cluster) Lookup(name string) *core.Stream { return c.n.view.lookup(name) }
+
+// Changes returns the names of the documents and streams whose changes some watcher has not received yet, or that change later.
+func (c Cluster) Changes() iter.Seq[string] { return c.n.view.changes.Follow() }
 
 // Watch tells every document below prefix and each change, on the control loop.
 func (c Cluster) Watch(prefix string, changed func([]core.Document)) {

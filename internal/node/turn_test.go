@@ -320,7 +320,6 @@ func TestEachCallOfTheBrokerAPIBecomesOneRequest(t *testing.T) {
 	for want, call := range map[string]func(){
 		"Define":           func() { s.Define(core.Definition{}, nil) },
 		"Track":            func() { s.Track(core.TrackRequest{}, nil) },
-		"Alter Name":       func() { s.Alter("a", core.Alteration{}, nil) },
 		"IfID Name Remove": func() { s.Remove("a", 1, nil) },
 		"Read":             func() { l.Read(core.Read{}, nil) },
 		"Find":             func() { l.Find(core.Find{}, nil) },

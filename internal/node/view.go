@@ -9,6 +9,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/ordered"
 	"trine/internal/core/shard"
+	"trine/internal/util/changelog"
 )
 
 // view is this node's copy of the catalog, for every goroutine. Only the control loop
@@ -21,6 +22,7 @@ type view struct {
 	byID      map[core.StreamID]*core.Stream
 	documents *ordered.Map[core.Document]
 	nodes     []core.NodeInfo
+	changes   *changelog.Log
 
 	streamWatchers   []streamWatcher
 	documentWatchers []documentWatcher
@@ -41,7 +43,8 @@ type documentWatcher struct {
 }
 
 func newView() *view {
-	return &view{streams: ordered.NewMap[*core.Stream](), byID: map[core.StreamID]*core.Stream{}, documents: ordered.NewMap[core.Document]()}
+	return &view{streams: ordered.NewMap[*core.Stream](), byID: map[core.StreamID]*core.Stream{}, documents: ordered.NewMap[core.Document](),
+		changes: changelog.New()}
 }
 
 // publish takes over what changed and tells the watchers. Only turns of the control loop have changes.
@@ -55,6 +58,8 @@ func (v *view) publish(c *shard.View) {
 	if len(c.Streams)+len(c.Gone)+len(c.Documents) == 0 && c.Nodes == nil {
 		return
 	}
+	v.changes.Begin(changedNames(c))
+	defer v.changes.Complete()
 	v.mu.Lock()
 	for _, s := range c.Gone {
 		delete(v.byID, s.ID)
@@ -78,6 +83,17 @@ func (v *view) publish(c *shard.View) {
 	}
 	v.mu.Unlock()
 	v.tell(c)
+}
+
+func changedNames(c *shard.View) []string {
+	names := make([]string, 0, len(c.Gone)+len(c.Streams)+len(c.Documents))
+	for _, s := range slices.Concat(c.Gone, c.Streams) {
+		names = append(names, s.Name)
+	}
+	for i := range c.Documents {
+		names = append(names, c.Documents[i].Key)
+	}
+	return names
 }
 
 func (v *view) tell(c *shard.View) {

@@ -68,11 +68,7 @@ func Create(ctx context.Context, c front.Cluster, rules *auth.Snapshot, s *Selec
 }
 
 func apply(ctx context.Context, c front.Cluster, changes []core.Change) error {
-	if len(changes) == 0 {
-		return nil
-	}
-	_, err := front.Await(ctx, func(done func(core.Revision, error)) { c.Put(changes, done) })
-	return err
+	return front.AwaitUpdate(ctx, c, front.Applying(changes...))
 }
 
 // expand returns the rules that s describes.

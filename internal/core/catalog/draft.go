@@ -41,6 +41,8 @@ func (d *draft) becomes(name string, s drafted) {
 
 func (d *draft) check(ch *core.Change) Result {
 	switch {
+	case ch.If != nil:
+		return d.c.checkCondition(ch.Key, ch.If)
 	case ch.Define != nil:
 		return d.define(ch.Define)
 	case ch.Stream != "":

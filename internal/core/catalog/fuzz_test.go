@@ -35,6 +35,8 @@ func seeds() [][]byte {
 		Put(by, []core.Change{{Key: "d0", Check: true}, {Key: core.ReadOnlyKey, Value: []byte("d")},
 			{Define: &core.Definition{Name: "f", Policy: pol, Role: core.RoleFollowing, Origin: 5}},
 			{Stream: "q0", To: "lost", Copied: true, Alter: &core.Alteration{Role: &core.RoleChange{Role: core.RoleFenced, Skip: 1}}}}),
+		Put(by, []core.Change{{Key: "d", Check: true, If: &core.Condition{Count: 3, Newest: 9}},
+			{Key: "q0", Check: true, If: &core.Condition{Stream: true, ID: 5 << 16, Settings: furnished().a.ByName("q0").Settings()}}}),
 		Suspend(core.Peer{Node: 2, Disk: 32, Incarnation: 2}), EndSuspension(2, 7), SetTimeout(5000), AdvanceTimeout(7), SetRepairDelay(10_000),
 		Arrange(Arrangement{Moves: []Relocation{{Stream: 5 << 16, Revision: 5, To: []core.NodeID{2, 1}, Repair: true}},
 			Repairs: []core.Repair{{Node: 3, State: core.RepairBlocked, Obstacles: []core.RepairObstacle{{Reason: core.RepairNoTarget}}}}}),

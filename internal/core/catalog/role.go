@@ -23,6 +23,8 @@ type addition struct {
 	role   core.Role // of a definition
 	origin uint64
 	change *core.RoleChange
+
+	condition *core.Condition // from core.ConditionsVersion on
 }
 
 func (p *linkedPut) fields(w *wire.Coder) {
@@ -35,6 +37,7 @@ func (p *linkedPut) fields(w *wire.Coder) {
 		wire.Uint(w, 5, &a.role)
 		wire.Name(w, 6, &a.origin)
 		wire.Value(w, 7, &a.change, roleChangeFields)
+		wire.Value(w, 8, &a.condition, conditionFields)
 	})
 }
 
@@ -46,7 +49,7 @@ func roleChangeFields(r *core.RoleChange, w *wire.Coder) {
 }
 
 func additionOf(ch *core.Change) addition {
-	a := addition{to: ch.To, check: ch.Check, copied: ch.Copied}
+	a := addition{to: ch.To, check: ch.Check, copied: ch.Copied, condition: ch.If}
 	if ch.Define != nil {
 		a.role, a.origin = ch.Define.Role, ch.Define.Origin
 	}
@@ -58,7 +61,7 @@ func additionOf(ch *core.Change) addition {
 
 // addTo sets the fields in ch, and reports whether they belong to that kind of change.
 func (a *addition) addTo(ch *core.Change) bool {
-	ch.To, ch.Check, ch.Copied = a.to, a.check, a.copied
+	ch.To, ch.Check, ch.Copied, ch.If = a.to, a.check, a.copied, a.condition
 	if ch.Define != nil {
 		ch.Define.Role, ch.Define.Origin = a.role, a.origin
 	}
@@ -66,7 +69,7 @@ func (a *addition) addTo(ch *core.Change) bool {
 		ch.Alter.Role = a.change
 	}
 	return *a != addition{at: a.at} && (ch.Alter != nil || a.to == "" && a.change == nil) &&
-		(!a.check || ch.Define == nil && ch.Stream == "")
+		(!a.check || ch.Define == nil && ch.Stream == "") && (a.check || a.condition == nil)
 }
 
 // UsesLinks reports whether changes require core.LinksVersion.

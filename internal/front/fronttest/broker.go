@@ -11,6 +11,7 @@ import (
 	"trine/internal/core/record"
 	"trine/internal/core/stream"
 	"trine/internal/front"
+	"trine/internal/util/changelog"
 )
 
 var _ front.Broker = (*Broker)(nil)
@@ -40,6 +41,7 @@ type Broker struct {
 	reads     []*waiting
 	onStream  []streamWatch
 	onDoc     []docWatch
+	changes   *changelog.Log
 	onVersion []func(int)
 	onRejoin  []func(core.Lost)
 	stale     atomic.Bool
@@ -83,7 +85,7 @@ func Nodes(n int) Option {
 func New(with ...Option) *Broker {
 	b := &Broker{self: core.Peer{Node: 1, Disk: 1, Incarnation: 1}, revision: 1,
 		streams: map[string]*log{}, byID: map[core.StreamID]*log{},
-		docs: map[string]core.Document{}, ended: make(chan struct{}),
+		docs: map[string]core.Document{}, changes: changelog.New(), ended: make(chan struct{}),
 		ticking: make(chan struct{})}
 	b.wake = sync.NewCond(&b.mu)
 	b.now = core.Now{Mono: core.Second, Wall: core.Stamp(time.Date(2026, 1, 1, 0, 0, 0, 0,
@@ -219,11 +221,17 @@ func (b *Broker) Now() core.Now {
 
 // Fail sets a judge who is asked before every verb on a stream or document: its
 // error, where it gives one, is the answer. The verbs are append, flush, read, find, trim,
-// ask, attach, settle, define, alter, remove and put.
+// ask, attach, settle, define, remove and put.
 func (b *Broker) Fail(judge func(verb, name string) error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.fail = judge
+}
+
+// ApplyNow applies changes before the request that is being judged. Only the function given to Fail may call it.
+func (b *Broker) ApplyNow(changes ...core.Change) {
+	_, err := b.put(changes)
+	core.Assert(err == nil, "failed to apply changes: %v", err)
 }
 
 // Garble has reads of a stream return batches whose records cannot be decoded. An empty name ends that.

@@ -2,6 +2,7 @@ package fronttest
 
 import (
 	"cmp"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -34,21 +35,6 @@ func (s streams) Define(d core.Definition, done func(*core.Stream, error)) {
 		}
 		var made *core.Stream
 		if l := b.streams[d.Name]; l != nil {
-			made = l.stream
-		}
-		b.call(func() { done(made, err) })
-	})
-}
-
-func (s streams) Alter(name string, a core.Alteration, done func(*core.Stream, error)) {
-	b := s.b
-	b.post(func() {
-		err := b.judge("alter", name)
-		if err == nil {
-			_, err = b.put([]core.Change{{Stream: name, Alter: &a}})
-		}
-		var made *core.Stream
-		if l := b.streams[name]; l != nil {
 			made = l.stream
 		}
 		b.call(func() { done(made, err) })
@@ -115,8 +101,11 @@ func (c cluster) Put(cs []core.Change, done func(core.Revision, error)) {
 	b.post(func() {
 		rev, err := core.Revision(0), error(nil)
 		for _, ch := range cs {
-			if err == nil {
+			if err == nil && !ch.Check {
 				err = b.judge("put", ch.Key)
+			}
+			if err == nil && ch.Define != nil {
+				err = b.judge("define", ch.Define.Name)
 			}
 			if err == nil && ch.IfUnused {
 				err = b.checkUnused(ch.IfID)
@@ -124,6 +113,9 @@ func (c cluster) Put(cs []core.Change, done func(core.Revision, error)) {
 		}
 		if err == nil {
 			rev, err = b.put(cs)
+		} else if core.KindOf(err) == core.Conflict { // as if another client had been faster
+			b.changes.Begin([]string{cs[0].Key})
+			b.call(b.changes.Complete)
 		}
 		b.call(func() { done(rev, err) })
 	})
@@ -136,16 +128,30 @@ func (c cluster) Get(key string) (core.Document, bool) {
 	return d, ok
 }
 
+func (c cluster) List(prefix string) []core.Document {
+	c.b.mu.Lock()
+	defer c.b.mu.Unlock()
+	return documentsWith(c.b.docs, prefix)
+}
+
+func documentsWith(docs map[string]core.Document, prefix string) (found []core.Document) {
+	for key, d := range docs {
+		if strings.HasPrefix(key, prefix) {
+			found = append(found, d)
+		}
+	}
+	slices.SortFunc(found, func(a, b core.Document) int { return cmp.Compare(a.Key, b.Key) })
+	return found
+}
+
+func (c cluster) Lookup(name string) *core.Stream { return streams(c).Lookup(name) }
+
+func (c cluster) Changes() iter.Seq[string] { return c.b.changes.Follow() }
+
 func (c cluster) Watch(prefix string, changed func([]core.Document)) {
 	b := c.b
 	b.post(func() {
-		var there []core.Document
-		for _, key := range slices.Sorted(maps.Keys(b.docs)) {
-			if strings.HasPrefix(key, prefix) {
-				there = append(there, b.docs[key])
-			}
-		}
-		if len(there) > 0 {
+		if there := documentsWith(b.docs, prefix); len(there) > 0 {
 			b.call(func() { changed(there) })
 		}
 		b.onDoc = append(b.onDoc, docWatch{prefix, changed})
@@ -193,6 +199,18 @@ func (b *Broker) put(cs []core.Change) (core.Revision, error) {
 	if cmp.Or(b.version, core.ClusterVersion) < core.QueueTrackingVersion && catalog.SetsQueueOptions(cs) {
 		return 0, core.NeedsVersion("set queue options", core.QueueTrackingVersion)
 	}
+	for _, c := range cs {
+		if c.If == nil {
+			continue
+		}
+		var s *core.Stream
+		if l := b.streams[c.Key]; l != nil {
+			s = l.stream
+		}
+		if !catalog.Satisfies(c.If, s, documentsWith(b.docs, c.Key)) {
+			return 0, failed("check condition", c.Key, core.Conflict, "")
+		}
+	}
 	docs, kept := maps.Clone(b.docs), maps.Clone(b.streams)
 	b.revision++
 	var changed []core.Document
@@ -204,6 +222,15 @@ func (b *Broker) put(cs []core.Change) (core.Revision, error) {
 			return 0, err
 		}
 	}
+	var names []string
+	for _, c := range cs {
+		if c.Define != nil {
+			names = append(names, c.Define.Name)
+		} else if !c.Check {
+			names = append(names, c.Key, c.Stream, c.To)
+		}
+	}
+	b.changes.Begin(names)
 	for _, w := range b.onDoc {
 		var told []core.Document
 		for _, d := range changed {
@@ -216,6 +243,7 @@ func (b *Broker) put(cs []core.Change) (core.Revision, error) {
 		}
 	}
 	b.settleStreams(kept)
+	b.call(b.changes.Complete)
 	return b.revision, nil
 }
 

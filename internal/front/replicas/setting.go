@@ -56,5 +56,5 @@ func Set(c front.Cluster, n int, expect core.Revision, done func(error)) {
 		done(core.NeedsVersion(op, core.DefaultReplicasVersion))
 		return
 	}
-	c.Put([]core.Change{{Key: Key, Value: []byte(strconv.Itoa(n)), Expect: expect}}, func(_ core.Revision, err error) { done(err) })
+	front.UpdateOnLoop(c, front.Applying(core.Change{Key: Key, Value: []byte(strconv.Itoa(n)), Expect: expect}), done)
 }

@@ -36,17 +36,17 @@ func (c *Conn) alter(as []alteration, validateOnly bool, ended func(i int, err e
 	}
 	c.certain(len(as) == 0, func(unsure error) {
 		for i := range as {
-			var cs []core.Change
-			err := faultf(errcode.InvalidRequest, "Each resource must appear at most once.")
-			if times[resource{as[i].kind, as[i].name}] == 1 {
-				cs, err = c.f.planAlteration(&as[i], unsure)
-			}
-			if err != nil || validateOnly || len(cs) == 0 {
-				end(i, err)
+			if times[resource{as[i].kind, as[i].name}] > 1 {
+				end(i, faultf(errcode.InvalidRequest, "Each resource must appear at most once."))
 				continue
 			}
-			replan := func() ([]core.Change, error) { return c.f.planAlteration(&as[i], nil) }
-			c.putRetrying(cs, replan, conflictRetries, func(err error) { end(i, err) })
+			c.update(func() ([]core.Change, error) {
+				cs, err := c.f.planAlteration(&as[i], unsure)
+				if validateOnly {
+					return nil, err
+				}
+				return cs, err
+			}, func(err error) { end(i, err) })
 		}
 		parts.done()
 	})

@@ -46,8 +46,7 @@ func (p *peer) offsetsStream() *core.Stream {
 // nextEpoch makes the same node lead the stream in the epoch after this.
 func (p *peer) nextEpoch(name string) {
 	done := make(chan error)
-	p.b.Streams().Alter(name, core.Alteration{At: []core.NodeID{1}}, func(_ *core.Stream,
-		err error) {
+	p.b.Cluster().Put([]core.Change{{Stream: name, Alter: &core.Alteration{At: []core.NodeID{1}}}}, func(_ core.Revision, err error) {
 		done <- err
 	})
 	if err := <-done; err != nil {

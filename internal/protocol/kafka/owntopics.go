@@ -4,6 +4,7 @@ import (
 	"maps"
 
 	"trine/internal/core"
+	"trine/internal/front"
 )
 
 // ownSettings are those of the topics that coordinators keep their records in. They load all of it before they
@@ -30,15 +31,17 @@ func (f *Front) makeOwnTopic(name string, done func(error)) {
 // renewOffsetsTopic gives the offsets topic of an earlier release the settings of a new one: applications that
 // commit in transactions write far more to it.
 func (f *Front) renewOffsetsTopic() {
-	t := f.topics.get(offsetsTopic)
-	if t == nil || t.settings.Keep.SegmentBytes <= 16<<20 {
-		return
-	}
-	s, err := f.brokers.Now().Topic(ownSettings)
-	core.Assert(err == nil, "invalid settings for internal topic: %v", err)
-	cs := append([]core.Change{{Key: topicKey(t.name), Value: encodeTopic(t.id, len(t.parts), ownSettings),
-		Expect: t.revision}}, t.conform(&s, f.findConflict(f.brokers.Now()))...)
-	f.core.Cluster().Put(cs, func(_ core.Revision, err error) {
+	front.Update(f.core.Cluster(), func(tx *front.Tx) error {
+		t := f.topics.get(offsetsTopic)
+		if t == nil || t.settings.Keep.SegmentBytes <= 16<<20 {
+			return nil
+		}
+		s, err := f.brokers.Now().Topic(ownSettings)
+		core.Assert(err == nil, "invalid settings for internal topic: %v", err)
+		tx.Put(topicKey(t.name), encodeTopic(t.id, len(t.parts), ownSettings))
+		tx.Apply(t.conform(&s, f.findConflict(f.brokers.Now()))...)
+		return nil
+	}, func(_ core.Revision, err error) {
 		if err != nil { // it works as it is
 			f.log.Warn("failed to update settings of internal topic", "topic", offsetsTopic, "err", err)
 		}

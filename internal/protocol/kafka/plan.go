@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/interop"
@@ -251,7 +252,7 @@ func (f *Front) putTopic(p *topicPlan, done func(error)) {
 	for i := range int32(p.partitions) {
 		cs = append(cs, core.Change{Define: f.define(p.name, i, &p.settings, p.copies, p.explicit, p.assignment[i])})
 	}
-	f.core.Cluster().Put(cs, func(_ core.Revision, err error) {
+	front.UpdateOnLoop(f.core.Cluster(), front.Applying(cs...), func(err error) {
 		if k := core.KindOf(err); k == core.Conflict || k == core.Exist {
 			err = &core.Error{Op: "create topic", Name: p.name, Kind: core.Exist, Err: err}
 		}

@@ -68,7 +68,7 @@ func TestTopicChangesAreRetriedAfterAConflict(t *testing.T) {
 	if code := ask[*kmsg.CreatePartitionsResponse](p, grow, 1).Topics[0].ErrorCode; code != errcode.None {
 		t.Errorf("add partitions: error code %d", code)
 	}
-	if _, err := p.f.replanRemoval(&topic{name: "t"}); err == nil {
+	if _, err := p.f.planRemoval(&topic{name: "t"}); err == nil {
 		t.Error("a retry would delete a topic with another ID")
 	}
 	remove := &kmsg.DeleteTopicsRequest{TopicNames: []string{"t"}}

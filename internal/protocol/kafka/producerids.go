@@ -13,7 +13,7 @@ import (
 const (
 	producersKey = interop.ProducersKey
 	producerStep = 1000 // ids that a node takes at a time
-	idTriesMax   = 20   // when other nodes take blocks at the same moment
+
 )
 
 // producerIDs allocates producer IDs that are unique in the cluster: from a
@@ -42,7 +42,7 @@ func (p *producerIDs) Take(then func(int64, error)) (int64, bool) {
 	p.taking = true
 	p.mu.Unlock()
 	if first {
-		p.block(0)
+		p.block()
 	}
 	return -1, false
 }
@@ -66,26 +66,20 @@ func (p *producerIDs) Changed(ds []core.Document) {
 	}
 }
 
-// block takes the next block. Another node may have taken it first: then Get
-// shows the new number, if not at once, after Sync.
-func (p *producerIDs) block(tries int) {
-	cluster := p.Cluster
-	from, changes := interop.ReserveProducerIDs(cluster.Get, producerStep)
-	cluster.Put(changes, func(_ core.Revision, err error) {
-		switch k := core.KindOf(err); {
-		case err == nil:
-			p.blocked(from, from+producerStep, nil)
-		case (k == core.Conflict || k == core.Exist) && tries < idTriesMax:
-			cluster.Sync(func(err error) {
-				if err != nil {
-					p.blocked(0, 0, err)
-					return
-				}
-				p.block(tries + 1)
-			})
-		default:
+// block takes the next block.
+func (p *producerIDs) block() {
+	var from int64
+	front.UpdateOnLoop(p.Cluster, func(tx *front.Tx) error {
+		var changes []core.Change
+		from, changes = interop.ReserveProducerIDs(tx.Get, producerStep)
+		tx.Apply(changes...)
+		return nil
+	}, func(err error) {
+		if err != nil {
 			p.blocked(0, 0, err)
+			return
 		}
+		p.blocked(from, from+producerStep, nil)
 	})
 }
 

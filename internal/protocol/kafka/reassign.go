@@ -48,17 +48,13 @@ func (c *Conn) alterReassignments(r *request, q *kmsg.AlterPartitionAssignmentsR
 			for j := range t.Partitions {
 				asked, p := &q.Topics[i].Partitions[j], &t.Partitions[j]
 				p.Partition = asked.Partition
-				change, err := c.planMove(t.Topic, asked, q.AllowReplicationFactorChange, unsure)
-				if err != nil {
-					p.ErrorCode, p.ErrorMessage = moveFault(err)
-					continue
-				}
 				parts.add(1)
-				c.f.core.Cluster().Put([]core.Change{change}, func(_ core.Revision, err error) {
-					c.later(func() {
-						p.ErrorCode, p.ErrorMessage = moveFault(err)
-						parts.done()
-					})
+				c.update(func() ([]core.Change, error) {
+					change, err := c.planMove(t.Topic, asked, q.AllowReplicationFactorChange, unsure)
+					return []core.Change{change}, err
+				}, func(err error) {
+					p.ErrorCode, p.ErrorMessage = moveFault(err)
+					parts.done()
 				})
 			}
 		}
@@ -156,12 +152,11 @@ func (c *Conn) electLeaders(r *request, q *kmsg.ElectLeadersRequest) {
 				len(q.Topics[i].Partitions))
 			for _, index := range q.Topics[i].Partitions {
 				s, known, err := c.streamAt(t.Topic, index, unsure)
-				var cs []core.Change
 				switch {
 				case err == nil && known.shared != nil:
 					err = known.unchangeable()
 				case err == nil:
-					cs, err = c.planElection(s, q.ElectionType)
+					_, err = c.planElection(s, q.ElectionType)
 				case unsure == nil && c.f.topics.get(t.Topic) == nil:
 					err = faultf(errcode.UnknownTopicOrPartition, "No such topic as %s", t.Topic)
 				case unsure == nil:
@@ -177,7 +172,7 @@ func (c *Conn) electLeaders(r *request, q *kmsg.ElectLeadersRequest) {
 					continue
 				}
 				parts.add(1)
-				c.elect(known.part(index), cs, until, func(err error) {
+				c.elect(known.part(index), q.ElectionType, until, func(err error) {
 					p.ErrorCode, p.ErrorMessage = moveFault(err)
 					parts.done()
 				})
@@ -200,7 +195,8 @@ func (c *Conn) planElection(s *core.Stream, kind int8) ([]core.Change, error) {
 }
 
 // elect carries out an election and calls then, under the lock, once the leader is there.
-func (c *Conn) elect(p *partition, cs []core.Change, until core.Time, then func(error)) {
+func (c *Conn) elect(p *partition, kind int8, until core.Time, then func(error)) {
+	var cs []core.Change
 	var look func()
 	look = func() {
 		s := p.stream.Load()
@@ -214,13 +210,18 @@ func (c *Conn) elect(p *partition, cs []core.Change, until core.Time, then func(
 			c.f.cfg.Later(c.f.cfg.Now().Mono+electionStep, func() { c.later(look) })
 		}
 	}
-	c.f.core.Cluster().Put(cs, func(_ core.Revision, err error) {
-		c.later(func() {
-			if err != nil {
-				then(err)
-				return
-			}
-			look()
-		})
+	c.update(func() (_ []core.Change, err error) {
+		s := p.stream.Load()
+		if s == nil {
+			return nil, faultf(errcode.UnknownTopicOrPartition, "This server does not host this topic-partition.")
+		}
+		cs, err = c.planElection(s, kind)
+		return cs, err
+	}, func(err error) {
+		if err != nil {
+			then(err)
+			return
+		}
+		look()
 	})
 }

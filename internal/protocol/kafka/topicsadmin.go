@@ -1,12 +1,12 @@
 package kafka
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/kafka/errcode"
 )
 
@@ -118,8 +118,7 @@ func (c *Conn) deleteTopics(r *request, q *kmsg.DeleteTopicsRequest) {
 				end(i, err)
 				continue
 			}
-			replan := func() ([]core.Change, error) { return c.f.replanRemoval(found) }
-			c.putRetrying(found.removal(), replan, conflictRetries, func(err error) { end(i, err) })
+			c.update(func() ([]core.Change, error) { return c.f.planRemoval(found) }, func(err error) { end(i, err) })
 		}
 		parts.done()
 	})
@@ -136,8 +135,8 @@ func (t *topic) removal() []core.Change {
 	return cs
 }
 
-// replanRemoval returns the changes that delete a topic that has changed, but never a new topic with its name.
-func (f *Front) replanRemoval(old *topic) ([]core.Change, error) {
+// planRemoval returns the changes that delete a topic, which may have changed, but never a new topic with its name.
+func (f *Front) planRemoval(old *topic) ([]core.Change, error) {
 	t := f.topics.get(old.name)
 	if t == nil || t.id != old.id {
 		return nil, faultf(errcode.UnknownTopicOrPartition, "This server does not host this topic-partition.")
@@ -145,34 +144,14 @@ func (f *Front) replanRemoval(old *topic) ([]core.Change, error) {
 	return t.removal(), t.unchangeable()
 }
 
-// conflictRetries is how often an administrative change is retried after concurrent ones.
-const conflictRetries = 100
-
-// putRetrying applies changes, and calls done under the lock. After a conflict, it gets new changes from replan. Clients
-// do not expect conflicts, because Kafka's controller applies one change at a time.
-func (c *Conn) putRetrying(changes []core.Change, replan func() ([]core.Change, error), retries int, done func(error)) {
-	retry := func(err error) {
-		var next []core.Change
-		if err == nil {
-			next, err = replan()
-		}
-		if err != nil || len(next) == 0 {
-			done(err)
-			return
-		}
-		c.putRetrying(next, replan, retries-1, done)
-	}
-	c.f.core.Cluster().Put(changes, func(_ core.Revision, err error) {
-		c.later(func() {
-			failed, _ := errors.AsType[*core.Error](err)
-			// The first change is that of the settings. A conflict of a partition, such as a mode change, can last.
-			if failed != nil && failed.Kind == core.Conflict && failed.Name == changes[0].Key && retries > 0 {
-				c.certain(false, retry)
-				return
-			}
-			done(err)
-		})
-	})
+// update commits the changes that plan returns, and calls done. Both run under the lock. Clients do not expect conflicts,
+// because Kafka's controller applies one change at a time.
+func (c *Conn) update(plan func() ([]core.Change, error), done func(error)) {
+	front.UpdateIn(c.f.core.Cluster(), front.Through(c.later), func(tx *front.Tx) error {
+		changes, err := plan()
+		tx.Apply(changes...)
+		return err
+	}, func(_ core.Revision, err error) { done(err) })
 }
 
 // createPartitions adds partitions to topics.
@@ -202,8 +181,7 @@ func (c *Conn) createPartitions(r *request, q *kmsg.CreatePartitionsRequest) {
 				end(i, err)
 				continue
 			}
-			replan := func() ([]core.Change, error) { return c.f.planPartitions(t) }
-			c.putRetrying(cs, replan, conflictRetries, func(err error) { end(i, err) })
+			c.update(func() ([]core.Change, error) { return c.f.planPartitions(t) }, func(err error) { end(i, err) })
 		}
 		parts.done()
 	})

@@ -8,8 +8,8 @@ import (
 	"sort"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/rocketmq/remoting"
-	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
 )
 
@@ -177,44 +177,36 @@ func (c *Conn) changeLocks(change func(*lockDoc, *lockBody, core.Stamp) ([]lockQ
 		c.Locked(func(core.Now) { c.replyLocks(a, got, list, err) })
 	}
 	cluster := c.f.core.Cluster()
-	tries := 0
-	var try func(err error)
-	try = func(err error) {
-		if err != nil {
-			reply(nil, err)
-			return
-		}
+	var got []lockQueue
+	plan := func(tx *front.Tx) error {
 		clock := c.W.Now()
 		now := clock.Wall
 		d, expect, err := c.f.readLocks(b.Group, now)
 		if err != nil {
-			reply(nil, err)
-			return
+			return err
 		}
 		if d.Locks == nil {
 			d.Locks = map[string]lock{}
 		}
-		adjusted := d.followSteps(clock)
-		got, write := change(&d, b, now)
-		if !write && !adjusted {
-			reply(got, nil)
-			return
+		adjusted, write := d.followSteps(clock), false
+		if got, write = change(&d, b, now); !write && !adjusted {
+			return nil
 		}
 		maps.DeleteFunc(d.Locks, func(_ string, l lock) bool { return l.At+10*lockMs < now })
 		put := core.Change{Key: key, Value: wire.Encode(&d), Expect: expect}
 		if len(d.Locks) == 0 {
 			put.Value = nil
 		}
-		cluster.Put([]core.Change{put}, func(_ core.Revision, err error) {
-			if core.KindOf(err) == core.Conflict && tries < topology.ChangeTriesMax {
-				tries++
-				cluster.SyncFor(0, try)
-				return
-			}
-			reply(got, err)
-		})
+		tx.Apply(put)
+		return nil
 	}
-	cluster.SyncFor(0, try)
+	cluster.SyncFor(0, func(err error) {
+		if err != nil {
+			reply(nil, err)
+			return
+		}
+		front.Update(cluster, plan, func(_ core.Revision, err error) { reply(got, err) })
+	})
 }
 
 func (c *Conn) replyLocks(a remoting.Ask, got []lockQueue, list bool, err error) {

@@ -1,6 +1,9 @@
 package rocketmq
 
-import "trine/internal/core"
+import (
+	"trine/internal/core"
+	"trine/internal/front"
+)
 
 // The intervals at which a node checks the zones of its broker groups.
 const (
@@ -17,14 +20,18 @@ func (f *Front) repairZones(core.Now) {
 			if !f.own.Speaks(g) {
 				continue
 			}
-			if changes := f.view.ZoneRepairs(g); len(changes) > 0 {
-				next = repairBusy
-				cluster.Put(changes, func(_ core.Revision, err error) {
-					if err != nil {
-						f.o.Log.Warn("failed to spread a broker group over zones; retrying", "group", g.Name, "err", err)
-					}
-				})
+			if len(f.view.ZoneRepairs(g)) == 0 {
+				continue
 			}
+			next = repairBusy
+			front.Update(cluster, func(tx *front.Tx) error {
+				tx.Apply(f.view.ZoneRepairs(f.view.ReadGroup(tx, g.Name))...)
+				return nil
+			}, func(_ core.Revision, err error) {
+				if err != nil {
+					f.o.Log.Warn("failed to spread a broker group over zones; retrying", "group", g.Name, "err", err)
+				}
+			})
 		}
 	}
 	f.after(next, f.repairZones)

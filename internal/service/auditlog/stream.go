@@ -45,20 +45,18 @@ func (s *streamSink) prepare(ctx context.Context) (*core.Stream, error) {
 	if s.core.Cluster().Version() < streamVersion {
 		return nil, core.NeedsVersion("store the audit log in a stream", streamVersion)
 	}
-	streams, d := s.core.Streams(), s.definition
-	var err error
-	stream := streams.Lookup(d.Name)
-	if stream == nil {
-		// Define also returns the stream if another node has just created it.
-		if stream, err = front.Await(ctx, func(done func(*core.Stream, error)) { streams.Define(d, done) }); stream == nil {
-			return nil, err
+	d := s.definition
+	err := front.AwaitUpdate(ctx, s.core.Cluster(), func(tx *front.Tx) error {
+		if stream := s.core.Streams().Lookup(d.Name); stream == nil {
+			tx.Apply(core.Change{Define: &d})
+		} else if !s.configured && stream.Keep != d.Keep {
+			tx.Alter(stream, core.Alteration{Keep: &d.Keep})
 		}
-	}
-	if !s.configured && stream.Keep != d.Keep {
-		_, err := front.Await(ctx, func(done func(*core.Stream, error)) { streams.Alter(d.Name, core.Alteration{Keep: &d.Keep}, done) })
-		if err != nil {
-			return nil, err
-		}
+		return nil
+	})
+	stream := s.core.Streams().Lookup(d.Name)
+	if err != nil || stream == nil {
+		return nil, cmp.Or(err, error(&core.Error{Op: "find stream", Name: d.Name, Kind: core.NotExist}))
 	}
 	s.configured = true
 	return stream, nil

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"encoding/json"
+	"reflect"
 	"strings"
 
 	"trine/internal/core"
@@ -30,6 +31,10 @@ type AccessChange struct {
 	PasswordChanged bool // the stored credentials differ, which includes a new salt for the same password
 	HasPassword     bool
 	Super, Disabled bool
+}
+
+func (a *account) sameCredentials(other *account) bool {
+	return reflect.DeepEqual([]any{a.SHA256, a.SHA512, a.Hash}, []any{other.SHA256, other.SHA512, other.Hash})
 }
 
 // DescribeChange describes a change before it is applied.

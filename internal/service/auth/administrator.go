@@ -1,35 +1,35 @@
 package auth
 
 import (
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front"
 )
 
 // KeepAdministrator returns an error if the changes would delete, disable or demote the last administrator, because
 // users could then no longer be managed. It allows that with OAuth, where a token can have the administrator tag.
-func (g *Gate) KeepAdministrator(changes []core.Change) error {
-	if user := g.removesLast(changes, (*account).activeAdministrator); user != "" {
+func (g *Gate) KeepAdministrator(tx *front.Tx, changes []core.Change) error {
+	if user := g.removesLast(tx, changes, (*account).activeAdministrator); user != "" {
 		return fmt.Errorf("user %q is the last administrator; give the administrator tag to another user first", user)
 	}
 	return nil
 }
 
 // KeepAdministratorPassword is like KeepAdministrator, but counts only administrators that have a password.
-func (g *Gate) KeepAdministratorPassword(changes []core.Change) error {
-	if user := g.removesLast(changes, func(a *account) bool { return a.activeAdministrator() && a.hasPassword() }); user != "" {
+func (g *Gate) KeepAdministratorPassword(tx *front.Tx, changes []core.Change) error {
+	if user := g.removesLast(tx, changes, func(a *account) bool { return a.activeAdministrator() && a.hasPassword() }); user != "" {
 		return fmt.Errorf("user %q is the last administrator with a password; create another administrator first", user)
 	}
 	return nil
 }
 
 // removesLast returns the user that the changes would remove as the last one that counts. It returns "" if one
-// remains, or if OAuth is enabled.
-func (g *Gate) removesLast(changes []core.Change, counts func(*account) bool) string {
+// remains, or if OAuth is enabled. The transaction then depends on the remaining one.
+func (g *Gate) removesLast(tx *front.Tx, changes []core.Change, counts func(*account) bool) string {
 	if g.verifier != nil {
 		return ""
 	}
@@ -42,18 +42,29 @@ func (g *Gate) removesLast(changes []core.Change, counts func(*account) bool) st
 		if !ok || s.Blocked(Internal, name) {
 			continue
 		}
-		if counts(users[name]) {
+		next := accountIn(c)
+		if counts(users[name]) && !counts(next) {
 			demoted = name
 		}
-		users[name] = nil
-		if next := new(account); json.Unmarshal(c.Value, next) == nil {
-			users[name] = next
-		}
+		users[name] = next
 	}
-	if slices.ContainsFunc(slices.Collect(maps.Values(users)), counts) {
+	if demoted == "" {
 		return ""
 	}
+	for name, a := range users {
+		if counts(a) {
+			readStanding(tx, name)
+			return ""
+		}
+	}
 	return demoted
+}
+
+// readStanding makes a transaction fail if a user is changed or blocked.
+func readStanding(tx *front.Tx, user string) {
+	tx.Get(userPrefix + user)
+	tx.Get(blockPrefix + user) // for cluster versions without conditions on a prefix
+	tx.List(blockPrefix)
 }
 
 // LacksAdministrator reports whether neither a local user nor a token can manage users.

@@ -18,21 +18,7 @@ func (g *Gate) AuditedCluster(c front.Cluster, effects *audit.Effects) front.Clu
 		return c
 	}
 	effects.Begin() // a request that never calls Put has changed nothing
-	return auditedCluster{c, g, effects}
-}
-
-type auditedCluster struct {
-	front.Cluster
-	gate    *Gate
-	effects *audit.Effects
-}
-
-func (c auditedCluster) Put(changes []core.Change, done func(core.Revision, error)) {
-	end := c.effects.Begin(c.gate.Snapshot().AuditRecords(changes)...)
-	c.Cluster.Put(changes, func(revision core.Revision, err error) {
-		end(err)
-		done(revision, err)
-	})
+	return front.Observe(c, func(changes []core.Change) func(error) { return effects.Begin(g.Snapshot().AuditRecords(changes)...) })
 }
 
 // AuditRecords describes what changes would do to the users, permissions and access rules in s. It omits those that

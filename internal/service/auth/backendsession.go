@@ -143,7 +143,7 @@ func (g *Gate) recheck(ctx context.Context, from stepBackend, s *backendSession,
 	case err == nil || core.KindOf(err) == core.Denied:
 		store, cancel := context.WithTimeout(ctx, logoutWaitMax)
 		defer cancel()
-		if err := g.logOut(store, []string{from.name + ":" + foldName(s.User)}); err != nil {
+		if err := g.storeLogouts(store, from.name+":"+foldName(s.User)); err != nil {
 			g.log.Warn("failed to end a console session on the other nodes; they end it at their next check", "user", s.User, "err", err)
 		}
 		return nil, ErrSessionEnded

@@ -112,14 +112,23 @@ func (s *Snapshot) BlockedUsers() []BlockedUser {
 // Block refuses the users that a name selects until Unblock, and ends their console sessions permanently. It returns
 // once that holds on every node. The caller must have checked that by is an administrator.
 func (g *Gate) Block(ctx context.Context, name string, by Principal) error {
-	if err := g.checkBlock(name, by); err != nil {
-		return err
-	}
-	b, exists := g.Snapshot().blocks[name]
-	if !exists {
-		b = BlockedUser{name, g.clock().Wall, by.QualifiedName()}
-	}
-	return g.logOut(ctx, []string{name}, core.Change{Key: blockPrefix + name, Value: encode(blockDocument{documentVersion, b.Since, b.By})})
+	wasAdministrator := g.Snapshot().IsAdministrator(by)
+	return front.AwaitUpdate(ctx, g.cluster, func(tx *front.Tx) error {
+		readStanding(tx, by.User) // of two administrators who block each other, one must remain
+		if s := g.Snapshot(); s.Blocked(by.AuditBackend(), by.User) || wasAdministrator && !s.IsAdministrator(by) {
+			return failure("block user", name, core.Denied, fmt.Sprintf("user %q is blocked, or is no longer an administrator", by.User))
+		}
+		if err := g.checkBlock(name, by); err != nil {
+			return err
+		}
+		b, exists := g.Snapshot().blocks[name]
+		if !exists {
+			b = BlockedUser{name, g.clock().Wall, by.QualifiedName()}
+		}
+		tx.Put(blockPrefix+name, encode(blockDocument{documentVersion, b.Since, b.By}))
+		g.logOut(tx, name)
+		return nil
+	})
 }
 
 func (g *Gate) checkBlock(name string, by Principal) error {
@@ -151,7 +160,7 @@ func (g *Gate) Unblock(ctx context.Context, name string) error {
 	}
 	s := g.Snapshot()
 	if _, exists := s.blocks[name]; exists {
-		return g.put(ctx, []core.Change{{Key: blockPrefix + name}})
+		return front.AwaitUpdate(ctx, g.cluster, front.Applying(core.Change{Key: blockPrefix + name}))
 	}
 	var others []string
 	for _, b := range s.BlockedUsers() {
@@ -164,11 +173,6 @@ func (g *Gate) Unblock(ctx context.Context, name string) error {
 	}
 	return failure("unblock user", name, core.NotExist, "no block has exactly this name; remove each of the blocks that apply to it: "+
 		strings.Join(others, ", "))
-}
-
-func (g *Gate) put(ctx context.Context, changes []core.Change) error {
-	_, err := front.Await(ctx, func(done func(core.Revision, error)) { g.cluster.Put(changes, done) })
-	return err
 }
 
 // OnBlock registers a function that the event loop calls after a user was blocked. It must not block.

@@ -213,7 +213,7 @@ func TestBlockKeepsAnAdministrator(t *testing.T) {
 		c.check(err)
 		put(c.T, c.broker, ops)
 		c.check(g.Block(c.Context(), "ops", guest))
-		if g.KeepAdministrator([]core.Change{auth.RemoveUser("guest")}) == nil {
+		if dryRun(c.broker.Cluster(), g.KeepAdministrator, []core.Change{auth.RemoveUser("guest")}) == nil {
 			c.Error("the only administrator who is not blocked can be deleted")
 		}
 	})

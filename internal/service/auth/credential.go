@@ -41,7 +41,7 @@ func (s *Snapshot) Iterations(user, mechanism string) int {
 }
 
 // Credit gives the changes that set or take away what a user logs in with, and make or
-// remove a user of whom nothing else is known. Conflict where the user changes meanwhile.
+// remove a user of whom nothing else is known.
 func (s *Snapshot) Credit(user string, cs ...Credential) ([]core.Change, error) {
 	var next account
 	old := s.users[user]
@@ -58,22 +58,13 @@ func (s *Snapshot) Credit(user string, cs ...Credential) ([]core.Change, error) 
 		}
 		next.credit(c)
 	}
-	expect := core.NoRevision
-	switch {
-	case old == nil && user == guestName: // whose removal is a document, too
-		expect = core.AnyRevision
-	case old != nil && old.revision != 0:
-		expect = old.revision
-	}
 	known := next.hasPassword() || next.Super ||
 		len(next.Tags) > 0 || len(next.Limits) > 0 ||
 		len(s.RemoveUsers(user)) > 1 // something else is said of it
 	if !known {
-		gone := RemoveUser(user)
-		gone.Expect = expect
-		return []core.Change{gone}, nil
+		return []core.Change{RemoveUser(user)}, nil
 	}
-	return append(s.RemoveOrphans(user), core.Change{Key: userPrefix + user, Value: encode(next), Expect: expect}), nil
+	return []core.Change{{Key: userPrefix + user, Value: encode(next)}}, nil
 }
 
 func (a *account) credit(c Credential) {

@@ -20,7 +20,8 @@ type Snapshot struct {
 	orphans   []Grant        // of users who do not exist
 	topics    map[string]*Topic
 
-	tombstones []string // users who have a document but do not exist
+	orphanedTopics []Topic           // of users who do not exist
+	ids            map[string]string // by user
 
 	revocations
 

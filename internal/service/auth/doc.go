@@ -33,6 +33,7 @@
 //	gate/user/NAME                    {"v":2, "super":…, "disabled":…, "tags":[…], "limits":{…},
 //	                                   "sha256":{salt, iterations, keys}, "sha512":…, "hash":…,
 //	                                   "signing":{inner, outer}}
+//	gate/id/NAME                      random text that distinguishes a user from earlier ones ([Ref])
 //	gate/rule/ID                      {"v":1, "rules":[{effect, principals, hosts, tenant, types,
 //	                                   pattern, ops}]}
 //	gate/permission/USER/TENANT       {"v":1, "configure":…, "write":…, "read":…}

@@ -45,8 +45,8 @@ type account struct {
 
 	Limits map[string]int `json:"limits,omitempty"`
 
-	revision core.Revision
-	id       core.Revision // see Snapshot.AccountID
+	revision  core.Revision
+	firstSeen core.Revision // see Snapshot.AccountID
 }
 
 // keys are what is kept of a password.
@@ -109,6 +109,7 @@ func PutRules(id string, rules []Rule) (core.Change, error) {
 // book is the documents as they are read, from which snapshots are made.
 type book struct {
 	users  map[string]*account
+	ids    map[string]string // by user
 	rules  map[string][]*compiled
 	unread map[string]bool
 	grants map[string]*Grant // by key; nil: taken away from who has it as installed
@@ -124,11 +125,10 @@ type book struct {
 
 	clock    func() core.Now
 	hashCost HashCost
-	revision core.Revision // of the latest document
 }
 
 func newBook() *book {
-	return &book{users: map[string]*account{}, rules: map[string][]*compiled{},
+	return &book{users: map[string]*account{}, ids: map[string]string{}, rules: map[string][]*compiled{},
 		unread: map[string]bool{}, grants: map[string]*Grant{}, topics: map[string]*Topic{}}
 }
 
@@ -141,7 +141,7 @@ func (b *book) read(d core.Document) error {
 		if d.Value == nil {
 			return nil
 		}
-		a := &account{revision: d.Revision, id: d.Revision}
+		a := &account{revision: d.Revision, firstSeen: d.Revision}
 		if err := decodeUpTo(userVersion, d, &a.V, a); err != nil {
 			b.users[name] = &account{Removed: true} // this user alone is gone
 			return err
@@ -180,14 +180,13 @@ func (b *book) read(d core.Document) error {
 // snapshot gives what decisions rest on from here on.
 func (b *book) snapshot() *Snapshot {
 	s := &Snapshot{clock: b.clock, hashCost: b.hashCost, users: make(map[string]*account, len(b.users)+1), by: map[string][]*compiled{},
-		near: b.near, anonymous: b.from, unread: slices.Sorted(maps.Keys(b.unread)), revocations: b.revocations}
+		near: b.near, anonymous: b.from, unread: slices.Sorted(maps.Keys(b.unread)), revocations: b.revocations, ids: maps.Clone(b.ids)}
 	if b.guest != nil {
 		s.users[guestName] = b.guest
 	}
 	for name, a := range b.users {
 		if a.Removed {
 			delete(s.users, name)
-			s.tombstones = append(s.tombstones, name)
 		} else {
 			s.users[name] = a
 		}
@@ -210,6 +209,7 @@ func (b *book) snapshot() *Snapshot {
 	}
 	sortGrants(s.grants)
 	s.topics = maps.Clone(b.topics)
+	s.orphanedTopics = s.selectTopics(func(user, _ string) bool { return s.users[user] == nil })
 	return s
 }
 

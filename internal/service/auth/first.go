@@ -3,8 +3,10 @@ package auth
 import (
 	"io"
 	"slices"
+	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front"
 )
 
 // SetFirstUserPending makes the gate admit no client while the default user, guest, waits to be replaced by the
@@ -35,29 +37,28 @@ func (s *Snapshot) FirstUser(name, password, tenant string, random io.Reader) ([
 		return nil, err
 	}
 	if name == guestName {
-		user.Expect = core.NoRevision // another node may do the same
 		return []core.Change{user, may}, nil
 	}
-	gone := RemoveUser(guestName)
-	gone.Expect = core.NoRevision // likewise
-	return []core.Change{gone, Forbid(guestName, installedTenant), user, may}, nil
+	return []core.Change{RemoveUser(guestName), Forbid(guestName, installedTenant), user, may}, nil
 }
 
-// ReplaceDefaultUser returns the changes that replace guest and its permissions with the users that create returns,
-// which may include another guest. It returns none if guest was changed or is not the only user.
-func (s *Snapshot) ReplaceDefaultUser(create func() ([]core.Change, error)) ([]core.Change, error) {
+// ReplaceDefaultUser replaces guest and its permissions with the users that create returns, which may include another
+// guest. It does nothing if guest was changed or is not the only user. There can be very many of them, and none has a
+// predecessor, so they get no IDs.
+func (s *Snapshot) ReplaceDefaultUser(tx *front.Tx, create func() ([]core.Change, error)) error {
 	if !s.onlyDefaultUser() {
-		return nil, nil
+		return nil
 	}
-	changes, err := create()
+	users, err := create()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	guest := slices.IndexFunc(changes, func(c core.Change) bool { return c.Key == userPrefix+guestName })
-	if guest < 0 {
-		guest = len(changes)
-		changes = append(changes, RemoveUser(guestName))
+	if !slices.ContainsFunc(users, func(c core.Change) bool { return c.Key == userPrefix+guestName }) {
+		tx.Apply(RemoveUser(guestName))
 	}
-	changes[guest].Expect = core.NoRevision // another node may do the same
-	return append(changes, Forbid(guestName, installedTenant)), nil
+	for _, u := range users {
+		tx.Apply(append(s.removeOrphans(strings.TrimPrefix(u.Key, userPrefix)), u)...)
+	}
+	tx.Apply(Forbid(guestName, installedTenant))
+	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/front"
+	"trine/internal/front/fronttest"
 	"trine/internal/service/auth"
 	"trine/internal/service/auth/oauth/oauthtest"
 )
@@ -20,6 +22,12 @@ func TestGuestCannotLogInWhileFirstUserIsPending(t *testing.T) {
 	}
 }
 
+// dryRun returns the result of a check in a transaction that changes nothing.
+func dryRun(c front.Cluster, check func(*front.Tx, []core.Change) error, changes []core.Change) (err error) {
+	fronttest.Planned(c, func(tx *front.Tx) { err = check(tx, changes) })
+	return err
+}
+
 func TestLastAdministratorIsKept(t *testing.T) {
 	g, b := opened(t, auth.Options{})
 	alter := func(name string, change func(*auth.Account)) []core.Change {
@@ -31,7 +39,7 @@ func TestLastAdministratorIsKept(t *testing.T) {
 	}
 	expect := func(what string, changes []core.Change, allowed bool) {
 		t.Helper()
-		if err := g.KeepAdministrator(changes); (err == nil) != allowed {
+		if err := dryRun(b.Cluster(), g.KeepAdministrator, changes); (err == nil) != allowed {
 			t.Errorf("%s: got %v, want allowed: %v", what, err, allowed)
 		}
 	}

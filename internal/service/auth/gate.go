@@ -126,9 +126,9 @@ func (g *Gate) changed(ds []core.Document) {
 		return
 	}
 	g.mu.Lock()
-	before, skipped := g.Snapshot(), g.book.skipsChanges(ds)
+	before := g.Snapshot()
 	for _, d := range ds {
-		if err := g.book.apply(d, skipped); err != nil {
+		if err := g.book.apply(d); err != nil {
 			g.log.Error("failed to read a user or access rule from the cluster metadata", "key", d.Key, "err", err)
 		}
 		if user, isUser := strings.CutPrefix(d.Key, userPrefix); isUser && d.Value == nil {
@@ -148,7 +148,7 @@ func (g *Gate) changed(ds []core.Document) {
 		if user, is := strings.CutPrefix(d.Key, userPrefix); is {
 			was, now := before.AccountID(user), s.AccountID(user)
 			for _, fn := range tell {
-				if was != 0 && now != 0 && was != now { // a node that catches up gets the deletion and the creation together
+				if was != "" && now != "" && was != now { // a node that catches up gets the deletion and the creation together
 					fn(user, false)
 				}
 				fn(user, s.users[user] != nil)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/events"
 )
 
@@ -20,12 +21,10 @@ const (
 type logout struct {
 	V  int   `json:"v"`
 	At int64 `json:"at"` // sessions that began in this Unix second or earlier have ended
-
-	revision core.Revision
 }
 
 func readLogout(d core.Document, now time.Time) logout {
-	l := logout{revision: d.Revision}
+	var l logout
 	if json.Unmarshal(d.Value, &l) != nil {
 		l.At = now.Unix()
 	}
@@ -44,33 +43,32 @@ func (g *Gate) EndBackendSessions(ctx context.Context, name string) error {
 	if len(names) == 0 {
 		return nil
 	}
-	return g.logOut(ctx, names)
+	return g.storeLogouts(ctx, names...)
 }
 
-// logOut stores a logout for each name, together with other changes. It also removes the logouts that have expired.
-func (g *Gate) logOut(ctx context.Context, names []string, changes ...core.Change) error {
-	s, now := g.Snapshot(), g.Now()
+func (g *Gate) storeLogouts(ctx context.Context, names ...string) error {
+	return front.AwaitUpdate(ctx, g.cluster, func(tx *front.Tx) error {
+		g.logOut(tx, names...)
+		return nil
+	})
+}
+
+// logOut stores a logout for each name. It also removes the logouts that have expired.
+func (g *Gate) logOut(tx *front.Tx, names ...string) {
+	s, cutoff := g.Snapshot(), g.clock().Cutoff(logoutRetention.Milliseconds())
+	for name, l := range s.logouts {
+		if core.Stamp(l.At*1000) < cutoff && len(tx.Changes()) < expiredLogoutsMax {
+			tx.Get(logoutPrefix + name)
+			tx.Delete(logoutPrefix + name)
+		}
+	}
 	for _, name := range names {
-		at := now.Unix()
+		at := g.Now().Unix()
 		for _, key := range selectedBy(name) {
 			at = max(at, s.loggedOut[key]+1) // the latest result of SessionStart
 		}
-		changes = append(changes, core.Change{Key: logoutPrefix + name, Value: encode(logout{V: documentVersion, At: at})})
+		tx.Put(logoutPrefix+name, encode(logout{V: documentVersion, At: at}))
 	}
-	if err := g.put(ctx, changes); err != nil {
-		return err
-	}
-	cutoff := g.clock().Cutoff(logoutRetention.Milliseconds())
-	var expired []core.Change
-	for name, l := range g.Snapshot().logouts {
-		if core.Stamp(l.At*1000) < cutoff && len(expired) < expiredLogoutsMax {
-			expired = append(expired, core.Change{Key: logoutPrefix + name, Expect: l.revision})
-		}
-	}
-	if len(expired) > 0 {
-		g.cluster.Put(expired, func(core.Revision, error) {}) // after a failure, the next logout removes them
-	}
-	return nil
 }
 
 // SessionStart returns the time at which a new session of p counts as started. That is now, unless a logout in the same

@@ -27,9 +27,10 @@ func TestNodeThatCatchesUpReportsTheDeletionOfARecreatedUser(t *testing.T) {
 		batch []core.Document
 		want  []string
 	}{
-		"password change": {[]core.Document{stored("ann", 3)}, nil},
-		"log":             {[]core.Document{{Key: ann.Key, Revision: 3}, stored("ann", 4)}, []string{"ann"}},
-		"checkpoint":      {[]core.Document{stored("ann", 4), bob}, []string{"ann"}},
+		"password change":                    {[]core.Document{stored("ann", 3)}, nil},
+		"log":                                {[]core.Document{{Key: ann.Key, Revision: 3}, stored("ann", 4)}, []string{"ann"}},
+		"checkpoint":                         {[]core.Document{{Key: "gate/id/ann", Value: []byte("new"), Revision: 4}, stored("ann", 4), bob}, []string{"ann"}},
+		"checkpoint after a password change": {[]core.Document{stored("ann", 4), bob}, nil},
 	} {
 		m := &batchedMetadata{Metadata: authtest.NewMetadata(t)}
 		g := authtest.Must(auth.New(m, auth.Options{NoGuest: true, HashCost: auth.MinHashCost}))

@@ -114,7 +114,7 @@ func (b *book) readPermission(d core.Document, rest string) error {
 
 // install gives the user that is there as installed what it may do.
 func (b *book) install(a *account) {
-	b.guest, a.id = a, core.NoRevision
+	b.guest, a.firstSeen = a, core.NoRevision
 	all := Permission{".*", ".*", ".*"}
 	b.asInstalled = &Grant{guestName, installedTenant, all}
 	rules, err := rulesOf(permissionKey(guestName, installedTenant), *b.asInstalled)

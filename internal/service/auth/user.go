@@ -154,7 +154,7 @@ func (s *Snapshot) RemoveUsers(names ...string) []core.Change {
 }
 
 // LimitUser gives the change that sets one limit of a user, or without a value takes
-// it away: Conflict where the user changes meanwhile.
+// it away.
 func (s *Snapshot) LimitUser(name, limit string, value *int) (core.Change, error) {
 	return s.AlterUser(name, func(a *Account) {
 		delete(a.Limits, limit)
@@ -167,8 +167,7 @@ func (s *Snapshot) LimitUser(name, limit string, value *int) (core.Change, error
 	})
 }
 
-// AlterUser gives the change that alters what is said of a user, but for the password:
-// Conflict where the user changes meanwhile.
+// AlterUser gives the change that alters what is said of a user, but for the password.
 func (s *Snapshot) AlterUser(name string, alter func(*Account)) (core.Change, error) {
 	a := s.users[name]
 	if a == nil {
@@ -178,11 +177,7 @@ func (s *Snapshot) AlterUser(name string, alter func(*Account)) (core.Change, er
 	alter(&said)
 	next := said.account()
 	next.SHA256, next.SHA512, next.Hash, next.Signing = a.SHA256, a.SHA512, a.Hash, a.Signing
-	c := core.Change{Key: userPrefix + name, Value: encode(next), Expect: a.revision}
-	if a.revision == 0 {
-		c.Expect = core.NoRevision
-	}
-	return c, nil
+	return core.Change{Key: userPrefix + name, Value: encode(next)}, nil
 }
 
 // Account gives what is known of a user.

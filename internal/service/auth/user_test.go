@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/service/auth"
 	"trine/internal/service/auth/authtest"
 )
@@ -47,6 +48,15 @@ func TestEveryFailureOfTheRandomSourceIsReported(t *testing.T) {
 	}
 }
 
+// propose applies changes in a transaction, and returns its command with the conditions.
+func (f *fixture) propose(changes []core.Change) []core.Change {
+	front.Update(f.meta, func(tx *front.Tx) error {
+		f.Snapshot().Apply(tx, changes...)
+		return nil
+	}, func(core.Revision, error) {})
+	return f.meta.Puts[len(f.meta.Puts)-1]
+}
+
 func TestFirstUserReplacesAnUnchangedGuest(t *testing.T) {
 	for _, c := range []struct{ name, password, vhost, want string }{
 		{"ann", "guest", "/", "[ann] [{ann / {.* .* .*}}]"},
@@ -54,8 +64,7 @@ func TestFirstUserReplacesAnUnchangedGuest(t *testing.T) {
 		{"guest", "guest", "v", "[guest] [{guest / {.* .* .*}} {guest v {.* .* .*}}]"},
 	} {
 		f := newFixture(t, "", auth.Options{})
-		changes := authtest.Must(f.Snapshot().FirstUser(c.name, c.password, c.vhost, rand.Reader))
-		f.meta.Store(changes...)
+		changes := f.propose(authtest.Must(f.Snapshot().FirstUser(c.name, c.password, c.vhost, rand.Reader)))
 		var names []string
 		for _, a := range f.Snapshot().Accounts() {
 			names = append(names, a.Name)
@@ -91,8 +100,7 @@ func TestChangeOfAUserConflictsWithAConcurrentOne(t *testing.T) {
 		credit("guest", credential), limit("ann"), limit("guest")} {
 		f := newFixture(t, "", auth.Options{})
 		f.meta.Store(credit("ann", credential)(f.Snapshot())...)
-		changes := change(f.Snapshot())
-		f.meta.Store(changes...)
+		changes := f.propose(change(f.Snapshot()))
 		authtest.Error(t, fmt.Sprint("change ", i), f.meta.Apply(changes...), "conflict")
 	}
 }
@@ -240,7 +248,7 @@ func TestLastUsableAdministratorIsKept(t *testing.T) {
 		{[]core.Change{document("gate/user/guest", `{"tags":["administrator"],"sha512":{}}`)}, ""},
 		{[]core.Change{document("gate/user/guest", `{"tags":["administrator"],"sha512":{},"v":"unreadable"}`)}, last},
 	} {
-		authtest.Error(t, fmt.Sprint("case ", i), f.KeepAdministratorPassword(c.changes), c.want)
+		authtest.Error(t, fmt.Sprint("case ", i), dryRun(f.meta, f.KeepAdministratorPassword, c.changes), c.want)
 	}
 	g := authtest.Must(auth.New(&mute{}, auth.Options{HashCost: cheapHashCost, NoGuest: true}))
 	authtest.Equal(t, "lacks an administrator before the users are loaded", g.LacksAdministrator(), false)

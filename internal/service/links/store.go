@@ -151,23 +151,14 @@ func (m *Manager) changeIndex(ctx context.Context, edit func([]string) ([]string
 	if err := front.Agreed(ctx, m.cluster); err != nil {
 		return err
 	}
-	for {
+	return front.AwaitUpdate(ctx, m.cluster, func(tx *front.Tx) error {
 		names, revision := m.index()
 		names, changes, err := edit(names)
-		if err != nil {
-			return err
-		}
-		err = m.put(ctx, append(changes, indexChange(names, revision))...)
-		if core.KindOf(err) != core.Conflict || front.Agreed(ctx, m.cluster) != nil {
-			return err
-		}
-		if _, current := m.index(); current == revision {
-			return err
-		}
-	}
+		tx.Apply(append(changes, indexChange(names, revision))...)
+		return err
+	})
 }
 
 func (m *Manager) put(ctx context.Context, changes ...core.Change) error {
-	_, err := front.Await(ctx, func(done func(core.Revision, error)) { m.cluster.Put(changes, done) })
-	return err
+	return front.AwaitUpdate(ctx, m.cluster, front.Applying(changes...))
 }

@@ -49,6 +49,7 @@ var documentKinds = []struct {
 	format string
 }{
 	{"gate/user/", 1, "user %s"},
+	{"gate/id/", 1, "ID of user %s"},
 	{"gate/blocked/", 1, "block of user %s"},
 	{"gate/rule/", 1, "access rule %s"},
 	{"gate/permission/", 2, "permissions of user %s in virtual host %s"},

@@ -27,6 +27,8 @@ func (x *Executor) check(changes []core.Change) error {
 		return core.NeedsVersion("set minimum zones", core.ZonesVersion)
 	case v < core.LinksVersion && catalog.UsesLinks(changes):
 		return core.NeedsVersion("link clusters", core.LinksVersion)
+	case v < core.ConditionsVersion && catalog.HasConditions(changes):
+		return core.NeedsVersion("check a condition", core.ConditionsVersion)
 	case v < core.QueueTrackingVersion && catalog.SetsQueueOptions(changes):
 		return core.NeedsVersion("set queue options", core.QueueTrackingVersion)
 	}

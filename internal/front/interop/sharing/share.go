@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/interop"
 )
 
@@ -47,50 +48,25 @@ func (b *Book) Share(owner Protocol, name string, with []Wish, done func(error))
 			return
 		}
 	}
-	b.place(owner, name, with, placeTries, done)
-}
-
-// placeTries is how often it is looked again at what there is, where that changed meanwhile: what
-// clients declare does, when it has just been made.
-const placeTries = 100
-
-func (b *Book) place(owner Protocol, name string, with []Wish, tries int, done func(error)) {
-	refuse := func(kind core.Kind, why string) {
-		done(&core.Error{Op: "share", Name: string(owner) + "/" + name, Kind: kind, Detail: why})
-	}
 	b.core.Cluster().Sync(func(err error) {
 		if err != nil {
 			done(err)
 			return
 		}
-		if len(logs(owner, b.core, name)) == 0 {
-			refuse(core.NotExist, "no topic or stream queue has this name; classic and quorum queues cannot be shared, "+
-				"because they deliver each message to only one consumer")
-			return
-		}
-		var cs []core.Change
-		for _, w := range with {
-			more, err := b.plan(owner, name, w)
-			if err != nil {
-				done(err)
-				return
+		front.Update(b.core.Cluster(), func(tx *front.Tx) error {
+			if len(logs(owner, b.core, name)) == 0 {
+				return &core.Error{Op: "share", Name: string(owner) + "/" + name, Kind: core.NotExist, Detail: "no topic or stream queue " +
+					"has this name; classic and quorum queues cannot be shared, because they deliver each message to only one consumer"}
 			}
-			cs = append(cs, more...)
-		}
-		if len(cs) == 0 {
-			done(nil)
-			return
-		}
-		b.core.Cluster().Put(cs, func(_ core.Revision, err error) {
-			switch {
-			case core.KindOf(err) != core.Conflict:
-				done(err)
-			case tries == 1:
-				refuse(core.Conflict, "concurrent modification; retry")
-			default:
-				b.place(owner, name, with, tries-1, done)
+			for _, w := range with {
+				changes, err := b.plan(owner, name, w)
+				if err != nil {
+					return err
+				}
+				tx.Apply(changes...)
 			}
-		})
+			return nil
+		}, func(_ core.Revision, err error) { done(err) })
 	})
 }
 
@@ -150,7 +126,7 @@ func (b *Book) Unshare(owner Protocol, name string, with []Protocol, done func(e
 				done(err)
 				return
 			}
-			b.core.Cluster().Put(cs, func(_ core.Revision, err error) { done(err) })
+			front.UpdateOnLoop(b.core.Cluster(), front.Applying(cs...), done)
 		})
 	})
 }

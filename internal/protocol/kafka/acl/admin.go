@@ -137,11 +137,7 @@ func (s *changeSet) add(c core.Change) {
 }
 
 func put(c front.Cluster, changes []core.Change, done func(code int16, why *string)) {
-	if len(changes) == 0 {
-		done(0, nil)
-		return
-	}
-	c.Put(changes, func(_ core.Revision, err error) {
+	front.Update(c, front.Applying(changes...), func(_ core.Revision, err error) {
 		if err != nil {
 			why := err.Error()
 			done(errcode.RequestTimedOut, &why)

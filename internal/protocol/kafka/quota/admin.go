@@ -159,9 +159,6 @@ func (a *alteration) checkValues(ip bool) {
 	}
 }
 
-// attemptsMax is how often quotas are altered anew that were changed meanwhile.
-const attemptsMax = 5
-
 // Alter changes quotas, all that can be together. answer is called at once or
 // by the node's loop.
 func (b *Book) Alter(c front.Cluster, q *kmsg.AlterClientQuotasRequest, answer func(kmsg.Response)) {
@@ -193,22 +190,12 @@ func (b *Book) Alter(c front.Cluster, q *kmsg.AlterClientQuotasRequest, answer f
 		}
 		answer(r)
 	}
-	var try func(attempts int)
-	try = func(attempts int) {
-		changes := b.changes(all)
-		if len(changes) == 0 || q.ValidateOnly {
-			end(nil)
-			return
+	front.Update(c, func(tx *front.Tx) error {
+		if !q.ValidateOnly {
+			tx.Apply(b.changes(all)...)
 		}
-		c.Put(changes, func(_ core.Revision, err error) {
-			if core.KindOf(err) == core.Conflict && attempts > 1 {
-				c.Sync(func(error) { try(attempts - 1) })
-				return
-			}
-			end(err)
-		})
-	}
-	try(attemptsMax)
+		return nil
+	}, func(_ core.Revision, err error) { end(err) })
 }
 
 // changes gives what makes the quotas what they are to be.

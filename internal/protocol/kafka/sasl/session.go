@@ -20,14 +20,14 @@ type Session struct {
 
 	gate     *auth.Gate // nil: everybody may do everything
 	info     socket.Info
-	max      core.Time     // how long a login is good; 0: for ever
-	by       string        // the mechanism that the client logged in with
-	known    bool          // by a login or a certificate
-	free     bool          // no name is needed from there
-	exchange *Exchange     // a login that is under way
-	headless bool          // its tokens come without a request around them
-	began    core.Time     // when the client logged in last
-	account  core.Revision // see auth.Snapshot.AccountID
+	max      core.Time // how long a login is good; 0: for ever
+	by       string    // the mechanism that the client logged in with
+	known    bool      // by a login or a certificate
+	free     bool      // no name is needed from there
+	exchange *Exchange // a login that is under way
+	headless bool      // its tokens come without a request around them
+	began    core.Time // when the client logged in last
+	account  string    // see auth.Snapshot.AccountID
 
 	announced core.Time // the lifetime of the last login, as sent to the client; 0: no limit
 	enforced  core.Time // the lifetime after which requests close the connection; 0: no limit
@@ -115,7 +115,7 @@ func (s *Session) userReplaced() bool {
 		return false
 	}
 	current := s.gate.Snapshot().AccountID(s.Who.User)
-	return current != 0 && current != s.account
+	return current != "" && current != s.account
 }
 
 // Handshake begins a login. An error ends the connection, after the answer.

@@ -18,9 +18,6 @@ const (
 	iterationsMax = 16384
 )
 
-// attemptsMax is how often a user is changed anew who was changed meanwhile.
-const attemptsMax = 5
-
 // mechanism gives the mechanism of a number of the protocol, "" where there is none.
 func mechanism(n int8) string {
 	if n < 1 || int(n) > len(auth.Mechanisms) {
@@ -142,43 +139,39 @@ func Alter(g *auth.Gate, c front.Cluster, q *kmsg.AlterUserSCRAMCredentialsReque
 
 // order is the wishes of one request, on their way one after the other.
 type order struct {
-	gate     *auth.Gate
-	cluster  front.Cluster
-	wishes   []*wish
-	at       int
-	attempts int // at this one
-	answer   func([]*wish)
+	gate    *auth.Gate
+	cluster front.Cluster
+	wishes  []*wish
+	at      int
+	answer  func([]*wish)
 }
 
 // proceed goes on until a user is being changed, then from the loop.
 func (o *order) proceed() {
-	for ; o.at < len(o.wishes); o.at, o.attempts = o.at+1, 0 {
-		w := o.wishes[o.at]
-		if w.code != 0 {
-			continue
-		}
+	for o.at < len(o.wishes) && o.wishes[o.at].code != 0 {
+		o.at++
+	}
+	if o.at == len(o.wishes) {
+		o.answer(o.wishes)
+		return
+	}
+	w := o.wishes[o.at]
+	o.at++
+	front.Update(o.cluster, func(tx *front.Tx) error {
 		known := o.gate.Snapshot()
 		changes, err := known.Credit(w.user, w.cs...)
 		if err != nil {
 			w.refuse(errcode.ResourceNotFound, "Attempt to delete a user credential that does not exist")
-			continue
-		}
-		if err := o.gate.KeepAdministratorPassword(changes); err != nil {
+		} else if err = o.gate.KeepAdministratorPassword(tx, changes); err != nil {
 			w.refuse(errcode.PolicyViolation, err.Error())
-			continue
+		} else {
+			known.Apply(tx, changes...)
 		}
-		o.cluster.Put(o.gate.WithConditions(known, changes), func(_ core.Revision, err error) {
-			if o.attempts++; core.KindOf(err) == core.Conflict && o.attempts < attemptsMax {
-				o.cluster.Sync(func(error) { o.proceed() })
-				return
-			}
-			if err != nil {
-				w.refuse(errcode.RequestTimedOut, err.Error())
-			}
-			o.at, o.attempts = o.at+1, 0
-			o.proceed()
-		})
-		return
-	}
-	o.answer(o.wishes)
+		return nil
+	}, func(_ core.Revision, err error) {
+		if err != nil {
+			w.refuse(errcode.RequestTimedOut, err.Error())
+		}
+		o.proceed()
+	})
 }

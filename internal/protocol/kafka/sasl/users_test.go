@@ -72,7 +72,7 @@ func TestCredentialsAreAlteredForEachUserSeparately(t *testing.T) {
 	authtest.Equal(t, "selected users", describe(t, g, "c", "ann", "a", "a"), "a:DUPLICATE_RESOURCE ann:RESOURCE_NOT_FOUND c/1=4096")
 }
 
-func TestConflictIsRetriedFiveTimesForEachUser(t *testing.T) {
+func TestConflictIsRetriedForEachUser(t *testing.T) {
 	g, meta := openGate(t, auth.Options{})
 	for _, c := range []struct {
 		err            error
@@ -80,7 +80,7 @@ func TestConflictIsRetriedFiveTimesForEachUser(t *testing.T) {
 		results        string
 	}{
 		{&core.Error{Kind: core.Conflict}, 4, 6, "a b"},
-		{&core.Error{Kind: core.Conflict}, 9, 10, "a:REQUEST_TIMED_OUT b"},
+		{&core.Error{Kind: core.Conflict}, 9, 11, "a b"},
 		{&core.Error{Kind: core.NoLeader}, 1, 2, "a:REQUEST_TIMED_OUT b"},
 	} {
 		meta.Puts, meta.NextPutErrs = nil, slices.Repeat([]error{c.err}, c.failures)

@@ -39,6 +39,10 @@ type Gate interface {
 	Blocked(backend, user string) bool
 	// Account gives what is known of a user.
 	Account(name string) (auth.Account, bool)
+	// RefTo returns the reference to the user who currently has a name.
+	RefTo(name string) auth.Ref
+	// Resolve returns a user, or false if that user was deleted.
+	Resolve(r auth.Ref) (auth.Account, bool)
 	// AccountOf returns a principal's tags and limits.
 	AccountOf(p auth.Principal) (auth.Account, bool)
 	// Revision changes with anything that Check rests on.
@@ -87,6 +91,10 @@ func (Guest) OnChange(func()) {}
 func (Guest) Account(name string) (auth.Account, bool) {
 	return auth.Account{Name: "guest", Super: true, Tags: []string{"administrator"}}, name == "guest"
 }
+
+func (Guest) RefTo(name string) auth.Ref { return auth.Ref{Name: name} }
+
+func (Guest) Resolve(r auth.Ref) (auth.Account, bool) { return Guest{}.Account(r.Name) }
 
 func (Guest) AccountOf(p auth.Principal) (auth.Account, bool) { return Guest{}.Account(p.User) }
 

@@ -20,15 +20,20 @@ type overtaken struct {
 	policy topology.Policy
 }
 
-func (o overtaken) Streams() front.Streams { return overtakenStreams{o.Broker.Streams(), o} }
+func (o overtaken) Cluster() front.Cluster { return overtakenCluster{o.Broker.Cluster(), o.policy} }
 
-type overtakenStreams struct {
-	front.Streams
-	by overtaken
+type overtakenCluster struct {
+	front.Cluster
+	policy topology.Policy
 }
 
-func (s overtakenStreams) Define(d core.Definition, done func(*core.Stream, error)) {
-	topology.SetPolicy(s.by.Broker, s.by.policy, func(error) { s.Streams.Define(d, done) })
+func (c overtakenCluster) Put(changes []core.Change, done func(core.Revision, error)) {
+	if changes[0].Define == nil {
+		c.Cluster.Put(changes, done)
+		return
+	}
+	front.UpdateOnLoop(c.Cluster, func(tx *front.Tx) error { return topology.SetPolicy(c, tx, c.policy) },
+		func(error) { c.Cluster.Put(changes, done) })
 }
 
 // TestAPolicyThatOvertookAQueueIsAppliedToIt: the declaring node did not know the policy,
@@ -94,7 +99,9 @@ type slowCluster struct {
 }
 
 func (c slowCluster) Put(cs []core.Change, done func(core.Revision, error)) {
-	if c.of.kept++; c.of.kept > 1 {
+	if cs[0].Define != nil {
+		c.Cluster.Put(cs, done)
+	} else if c.of.kept++; c.of.kept > 1 {
 		c.Cluster.Put(cs, done)
 	}
 }

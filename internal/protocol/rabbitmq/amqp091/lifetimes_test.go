@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
@@ -93,7 +94,7 @@ func (c *client) policy(definition string) {
 	if err := json.Unmarshal([]byte(definition), &p.Definition); err != nil {
 		c.t.Fatal(err)
 	}
-	topology.SetPolicy(c.b, p, func(error) {})
+	front.UpdateOnLoop(c.b.Cluster(), func(tx *front.Tx) error { return topology.SetPolicy(c.b.Cluster(), tx, p) }, func(error) {})
 	c.rest()
 }
 

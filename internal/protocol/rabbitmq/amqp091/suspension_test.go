@@ -57,7 +57,8 @@ func TestDeclarationClaimsAnExclusiveQueueOnlyFromASuspendedNode(t *testing.T) {
 
 func TestConnectionCountsAreRestoredAfterRejoining(t *testing.T) {
 	f, b := threeNodes(t)
-	b.Cluster().Put([]core.Change{f.View().LimitHost("/", topology.ConnectionsMax, new(9))}, func(core.Revision, error) {})
+	limit := fronttest.Planned(b.Cluster(), func(tx *front.Tx) { topology.LimitHost(tx, "/", map[string]*int{topology.ConnectionsMax: new(9)}) })
+	b.Cluster().Put(limit, func(core.Revision, error) {})
 	connect(f, b)
 	before, _ := b.Cluster().Get(topology.CountKey(1))
 	b.Rejoin(true)

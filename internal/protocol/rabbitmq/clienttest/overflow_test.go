@@ -7,6 +7,7 @@ import (
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
+	"trine/internal/front"
 	amqp "trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/topology"
 )
@@ -55,8 +56,9 @@ func TestAPolicyGivesAnAlternateExchange(t *testing.T) {
 	exchange(t, ch, "rest", "fanout", nil)
 	bindTo(t, ch, "q", "", "rest")
 	rest, done := "rest", make(chan error, 1)
-	topology.SetPolicy(h.broker, topology.Policy{VHost: "/", Name: "p", Pattern: "^x$", ApplyTo: "exchanges",
-		Definition: topology.PolicyDefinition{Alternate: &rest}}, func(err error) { done <- err })
+	policy := topology.Policy{VHost: "/", Name: "p", Pattern: "^x$", ApplyTo: "exchanges",
+		Definition: topology.PolicyDefinition{Alternate: &rest}}
+	front.UpdateOnLoop(h.broker.Cluster(), func(tx *front.Tx) error { return topology.SetPolicy(h.broker.Cluster(), tx, policy) }, func(err error) { done <- err })
 	ok(t, receive(t, done))
 	send(t, ch, "x", "k", amqp091.Publishing{Body: []byte("one")})
 	if d := mustGet(t, ch, "q"); string(d.Body) != "one" || d.Exchange != "x" {

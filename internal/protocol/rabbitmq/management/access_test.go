@@ -2,10 +2,12 @@ package management
 
 import (
 	"reflect"
+	"sync"
 	"testing"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
+	"trine/internal/core"
 	"trine/internal/front/fronttest"
 	"trine/internal/protocol/rabbitmq/topology"
 )
@@ -41,12 +43,13 @@ func TestRemovalOfTheProtectionIsAudited(t *testing.T) {
 func TestLateProtectionDoesNotRestoreADeletedVirtualHost(t *testing.T) {
 	s := newStage(t)
 	s.want(201, "PUT", "vhosts/shop", nil)
-	change, _ := s.api.f.View().ProtectHost(s.core.Cluster().Get, "shop", true)
-	s.want(204, "DELETE", "vhosts/shop", nil)
-	c := internalCall(t.Context())
-	if err := c.update(s.api.put(c, change)); err == nil {
-		t.Error("the change was applied after the deletion")
-	}
+	var once sync.Once
+	s.core.Fail(func(string, string) error { // the deletion overtakes the request
+		once.Do(func() { s.core.ApplyNow(core.Change{Key: topology.PutHost("shop", topology.HostDoc{}).Key}) })
+		return nil
+	})
+	s.want(404, "POST", "vhosts/shop/deletion/protection", nil)
+	s.want(404, "GET", "vhosts/shop", nil)
 }
 
 func TestManagementUserSeesOnlyItsVirtualHostsAndChangesNoReplicas(t *testing.T) {

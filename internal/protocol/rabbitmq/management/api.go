@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net/http"
 	"runtime/debug"
-	"sync"
 	"time"
 
 	"trine/internal/core"
@@ -68,8 +67,7 @@ type server struct {
 	since   time.Time
 	build   string
 
-	httpLogins     login.Counter
-	replicaChanges sync.Mutex // keeps concurrent requests from undoing each other's changes
+	httpLogins login.Counter
 }
 
 // emptyResponse is a handler's result for a response without a body. The result nil means 204 No Content.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"time"
 
 	"trine/internal/core"
 	"trine/internal/front"
@@ -18,9 +19,6 @@ type operation func(done func(error))
 var errTimeout = unavailable("timed out waiting for the cluster")
 
 var errConflict error = called(http.StatusConflict, "conflict", "concurrent modification; retry")
-
-// conflictAttempts is how many concurrent changes of one object all succeed.
-const conflictAttempts = 100
 
 // await returns the result of op, or errTimeout.
 func (c *call) await(op operation) error {
@@ -54,65 +52,40 @@ func clusterError(err error) error {
 	return unsure(err)
 }
 
-// update is like do, but a conflict gets the status 409, and an unexpected error is not reported as temporary.
-func (c *call) update(op operation) error {
-	err := c.await(op)
-	switch core.KindOf(err) {
-	case core.NotExist, core.Invalid:
-		return unsure(err)
-	case core.Conflict:
+// update runs a transaction for a request. An error of plan is returned unchanged. During plan, c.tx is the transaction.
+func (s *server) update(c *call, plan func(*front.Tx) error) error {
+	ctx, cancel := context.WithCancel(c.Context())
+	defer cancel()
+	var refusal error
+	var timeout *time.Timer // begins with the first proposal, because hashing many passwords can take long
+	cluster := front.Observe(s.f.ClusterFor(c.User), func(changes []core.Change) func(error) {
+		if timeout == nil {
+			timeout = time.AfterFunc(answerMax, cancel)
+		}
+		return s.beginAudit(c, changes)
+	})
+	err := front.AwaitUpdate(ctx, cluster, func(tx *front.Tx) error {
+		outer := c.tx
+		c.tx = tx
+		refusal = plan(tx)
+		c.tx = outer
+		for _, change := range tx.Changes() {
+			refusal = cmp.Or(refusal, clusterError(pcre.CheckVersion(cluster.Version(), auth.Patterns(change.Key, change.Value)...)))
+		}
+		return refusal
+	})
+	if timeout != nil {
+		timeout.Stop()
+	}
+	switch kind := core.KindOf(err); {
+	case err == nil || refusal != nil || kind == core.NotWritable:
+		return err
+	case ctx.Err() != nil:
+		return errTimeout
+	case kind == core.Conflict:
 		return errConflict
 	}
-	return err
-}
-
-// retryConflicts calls attempt with current metadata, and again while it returns errConflict.
-func (s *server) retryConflicts(c *call, attempt func() error) error {
-	for range conflictAttempts {
-		if err := s.sync(c); err != nil {
-			return err
-		}
-		if err := attempt(); err != errConflict {
-			return err
-		}
-	}
-	return errConflict
-}
-
-// revision returns the revision of a document, for Change.Expect. Users and topology that are read afterward are at
-// least as new.
-func (s *server) revision(c *call, key string) (core.Revision, error) {
-	d, _ := s.f.Core().Cluster().Get(key)
-	return cmp.Or(d.Revision, core.NoRevision), s.sync(c)
-}
-
-// put returns the operation that applies changes to the cluster metadata.
-func (s *server) put(c *call, changes ...core.Change) operation {
-	return func(done func(error)) {
-		for _, change := range changes {
-			if err := pcre.CheckVersion(s.f.Core().Cluster().Version(), auth.Patterns(change.Key, change.Value)...); err != nil {
-				done(err)
-				return
-			}
-		}
-		audited := s.beginAudit(c, changes)
-		s.f.Put(c.User, changes, func(_ core.Revision, err error) {
-			audited(err)
-			done(err)
-		})
-	}
-}
-
-// withEvents returns op, which applies changes in its own way, and reports them to the event exchange and the audit log.
-func (s *server) withEvents(c *call, changes []core.Change, op operation) operation {
-	return func(done func(error)) {
-		publish, audited := s.f.PrepareEvents(c.User, changes), s.beginAudit(c, changes)
-		op(func(err error) {
-			audited(err)
-			publish(err)
-			done(err)
-		})
-	}
+	return unsure(err)
 }
 
 // sync waits until this node's metadata includes every earlier change. It fails if the client has left by then: a
@@ -123,17 +96,6 @@ func (s *server) sync(c *call) error {
 		return errTimeout
 	}
 	return err
-}
-
-// change applies changes, and waits until this node sees them.
-func (s *server) change(c *call, changes []core.Change) error {
-	if len(changes) == 0 {
-		return nil
-	}
-	if err := c.do(s.put(c, changes...)); err != nil {
-		return err
-	}
-	return s.sync(c)
 }
 
 // nodeNamed returns the node that clients know by a name, or nil.

@@ -83,12 +83,12 @@ func TestOutdatedCommandDoesNotRestoreAccess(t *testing.T) {
 func TestConcurrentDeletionsKeepOneAdministrator(t *testing.T) {
 	s := newStageWithUsers(t)
 	s.want(201, "PUT", "users/ann", object{"password": "ann", "tags": auth.AdministratorTag})
-	c, known := internalCall(t.Context()), s.api.known()
-	second := s.api.keeper().WithConditions(known, known.RemoveUsers("ann"))
-	s.want(204, "DELETE", "users/guest", nil)
-	if err := c.await(s.api.put(c, second...)); core.KindOf(err) != core.Conflict {
-		t.Errorf("the second deletion returned %v, want a conflict", err)
-	}
+	var once sync.Once
+	s.core.Fail(func(string, string) error { // the other deletion overtakes the request
+		once.Do(func() { s.core.ApplyNow(auth.RemoveUser("guest")) })
+		return nil
+	})
+	s.want(400, "DELETE", "users/ann", nil)
 	s.wantAs("ann", 201, "PUT", "users/guest", object{"password": "guest", "tags": ""})
 }
 

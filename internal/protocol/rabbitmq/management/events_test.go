@@ -10,6 +10,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/audit"
 	"trine/internal/front/fronttest"
 	amqp "trine/internal/protocol/rabbitmq/amqp091"
@@ -175,18 +176,20 @@ func TestFloodOfFailedLoginsIsDroppedBeforeChanges(t *testing.T) {
 	s := newEventStage(t)
 	f := s.api.f
 	stalled, resume := make(chan struct{}), make(chan struct{})
-	s.core.Cluster().Sync(func(error) {
+	host, published := topology.PutHost(strings.Repeat("v", 2000), topology.HostDoc{}), make(chan error, 1)
+	s.core.Cluster().Watch(host.Key, func([]core.Document) { // the event follows in the same turn of the loop
 		close(stalled)
 		<-resume
 	})
+	front.UpdateOnLoop(f.ClusterFor("guest"), front.Applying(host), func(err error) { published <- err })
 	<-stalled
 	dropped := func() uint64 { n, _ := f.DroppedEvents(); return n }
 	failure := audit.Record{Operation: audit.Login, User: strings.Repeat("u", 256), Reason: strings.Repeat("r", 512)}
 	for i := 0; i < 20_000 && dropped() == 0; i++ {
 		s.audit.Add(failure)
 	}
-	f.PrepareEvents("guest", []core.Change{topology.PutHost(strings.Repeat("v", 2000), topology.HostDoc{})})(nil)
 	close(resume)
+	s.must(<-published)
 	if dropped() != 1 {
 		t.Errorf("%d events were dropped, want the last failed login only", dropped())
 	}

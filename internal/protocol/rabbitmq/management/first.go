@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/protocol/rabbitmq/model"
 )
@@ -20,15 +21,17 @@ func (s *Server) First(ctx context.Context, u model.FirstUser) (bool, error) {
 	if err := s.sync(c); err != nil {
 		return false, err
 	}
-	cs, err := s.known().FirstUser(u.Name, u.Password, u.VHost, rand.Reader)
-	if err != nil || len(cs) == 0 {
-		return false, err
-	}
-	if err := s.ensureHost(c, u.VHost); err != nil {
-		return false, err
-	}
-	err = s.change(c, cs) // fails where another node did the same meanwhile: who asks again sees that
-	return err == nil, err
+	var created bool
+	err := s.update(c, func(tx *front.Tx) error {
+		known := s.known()
+		cs, err := known.FirstUser(u.Name, u.Password, u.VHost, rand.Reader)
+		if created = len(cs) > 0; !created {
+			return err
+		}
+		known.Apply(tx, cs...)
+		return s.ensureHost(c, u.VHost)
+	})
+	return created && err == nil, err
 }
 
 // DefinedUsers returns the names of the users in a definitions file, or none if the file is invalid.
@@ -55,24 +58,20 @@ func (s *Server) ReplaceGuest(ctx context.Context, file []byte, vhost string) (r
 		if err != nil {
 			return err
 		}
-		return s.retryConflicts(c, func() error {
+		return s.update(c, func(tx *front.Tx) error {
+			replaced = false
 			if slices.ContainsFunc(s.f.Core().Streams().List(""), func(st *core.Stream) bool { return !sharing.ObjectOf(st).Internal }) {
 				return nil
 			}
 			known := s.known()
-			changes, err := known.ReplaceDefaultUser(func() ([]core.Change, error) { return importedUsers(known, users, hashedBy(o)) })
-			if err != nil || len(changes) == 0 {
+			err := known.ReplaceDefaultUser(tx, func() ([]core.Change, error) { return importedUsers(known, users, hashedBy(o)) })
+			if replaced = len(tx.Changes()) > 0; !replaced {
 				return err
 			}
-			if err := s.ensureHost(c, vhost); err != nil {
-				return err
-			}
-			err = s.changeIfCurrent(c, changes)
-			replaced = err == nil
-			return err
+			return s.ensureHost(c, vhost)
 		})
 	})
-	return replaced, err
+	return replaced && err == nil, err
 }
 
 // ensureHost creates a virtual host unless it exists.

@@ -6,10 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/util/background"
 
@@ -34,10 +36,8 @@ func (s *server) take(c *call, o object, host string) error {
 		return err
 	}
 	for _, step := range []func() error{
-		func() error {
-			return s.retryConflicts(c, func() error { return s.takeUsers(c, lists["users"], hashedBy(o)) })
-		},
-		func() error { return s.retryConflicts(c, func() error { return s.takeHosts(c, lists["vhosts"]) }) },
+		func() error { return s.takeUsers(c, lists["users"], hashedBy(o)) },
+		func() error { return s.takeHosts(c, lists["vhosts"]) },
 		func() error { return s.fits(lists["queues"], host) },
 		// Topic permissions restrict the permissions, so a rejected one must stop the import before those are granted.
 		func() error { return s.takePermissions(c, lists["topic_permissions"], Topic) },
@@ -64,44 +64,27 @@ func importedUsers(known *auth.Snapshot, list []object, algorithm string) ([]cor
 		if err != nil {
 			return nil, entryFailed("user", u, "", err)
 		}
-		cs = append(append(cs, known.RemoveOrphans(text(u, "name"))...), ch)
+		cs = append(cs, ch)
 	}
 	return cs, nil
 }
 
-func (s *server) takeUsers(c *call, list []object, algorithm string) error {
-	known := s.known()
-	cs, err := importedUsers(known, list, algorithm)
-	if err != nil {
-		return err
-	}
-	if s.keeper() != nil {
-		cs = s.keeper().WithConditions(known, cs)
-	}
-	return s.changeIfCurrent(c, cs)
-}
+// usersPerUpdate keeps the changes of one transaction below their limit.
+const usersPerUpdate = 20_000
 
-// changeIfCurrent is like change, but returns errConflict if a condition fails. Users and virtual hosts need
-// conditions, because their documents repeat the settings that an import omits.
-func (s *server) changeIfCurrent(c *call, changes []core.Change) error {
-	if len(changes) == 0 {
-		return nil
-	}
-	seen := map[string]bool{}
-	for i, change := range changes {
-		if seen[change.Key] { // a repeated entry would conflict with the first one
-			changes[i].Expect = core.AnyRevision
+func (s *server) takeUsers(c *call, list []object, algorithm string) error {
+	for some := range slices.Chunk(list, usersPerUpdate) {
+		err := s.update(c, func(tx *front.Tx) error {
+			known := s.known()
+			cs, err := importedUsers(known, some, algorithm)
+			known.Apply(tx, cs...)
+			return err
+		})
+		if err != nil {
+			return err
 		}
-		seen[change.Key] = true
 	}
-	err := c.await(s.put(c, changes...))
-	if core.KindOf(err) == core.Conflict {
-		return errConflict
-	}
-	if err != nil {
-		return clusterError(err)
-	}
-	return s.sync(c)
+	return nil
 }
 
 // importedUser returns the change that stores a user of a definitions file. algorithm is the default for its hash.
@@ -126,28 +109,32 @@ func flattenMetadata(h object) {
 }
 
 func (s *server) takeHosts(c *call, list []object) error {
-	revisions := make([]core.Revision, len(list))
-	for i, h := range list {
-		d, _ := s.f.Core().Cluster().Get(topology.PutHost(text(h, "name"), topology.HostDoc{}).Key)
-		revisions[i] = cmp.Or(d.Revision, core.NoRevision)
-	}
-	if err := s.sync(c); err != nil { // the view is then at least as new as the revisions
-		return err
-	}
-	var cs []core.Change
-	for i, h := range list {
+	for _, h := range list {
 		flattenMetadata(h)
-		change, err := s.hostChanges(text(h, "name"), h, c.Principal)
-		if err != nil {
-			return entryFailed("virtual host", h, "", err)
-		}
-		if err := s.sweepHost(c, text(h, "name")); err != nil {
+		if err := s.clearHostName(c, text(h, "name")); err != nil {
 			return err
 		}
-		change[0].Expect = revisions[i]
-		cs = append(cs, change...)
 	}
-	return s.changeIfCurrent(c, cs)
+	return s.update(c, func(tx *front.Tx) error {
+		for _, h := range list {
+			cs, err := s.hostChanges(tx, text(h, "name"), h, c.Principal)
+			if err != nil {
+				return entryFailed("virtual host", h, "", err)
+			}
+			s.known().Apply(tx, cs...)
+		}
+		return nil
+	})
+}
+
+// updateHost is like update, for changes in one virtual host.
+func (s *server) updateHost(c *call, host string, plan func(*front.Tx) error) error {
+	return s.update(c, func(tx *front.Tx) error {
+		if _, exists := topology.ReadHost(tx, host); !exists {
+			return missingHost(host)
+		}
+		return plan(tx)
+	})
 }
 
 // missingHost is the answer where definitions need a virtual host that is not there.
@@ -157,23 +144,26 @@ func missingHost(name string) error {
 
 func (s *server) takePermissions(c *call, list []object,
 	change func(user, vhost string, o object) (core.Change, error)) error {
-	known := s.known()
-	var cs []core.Change
-	for _, p := range list {
-		user, vhost := text(p, "user"), text(p, "vhost")
-		if !s.f.View().HasHost(vhost) {
-			return entryFailed("permissions", p, vhost, missingHost(vhost))
+	return s.update(c, func(tx *front.Tx) error {
+		known := s.known()
+		var cs []core.Change
+		for _, p := range list {
+			user, vhost := text(p, "user"), text(p, "vhost")
+			if _, exists := topology.ReadHost(tx, vhost); !exists {
+				return entryFailed("permissions", p, vhost, missingHost(vhost))
+			}
+			if _, there := known.Account(user); !there {
+				return entryFailed("permissions", p, vhost, bad(fmt.Sprintf("{no_such_user,<<%q>>}", user)))
+			}
+			ch, err := change(user, vhost, p)
+			if err != nil {
+				return entryFailed("permissions", p, vhost, err)
+			}
+			cs = append(cs, ch)
 		}
-		if _, there := known.Account(user); !there {
-			return entryFailed("permissions", p, vhost, bad(fmt.Sprintf("{no_such_user,<<%q>>}", user)))
-		}
-		ch, err := change(user, vhost, p)
-		if err != nil {
-			return entryFailed("permissions", p, vhost, err)
-		}
-		cs = append(cs, ch)
-	}
-	return s.change(c, cs)
+		known.Apply(tx, cs...)
+		return nil
+	})
 }
 
 // fits refuses more queues than their virtual hosts may have.
@@ -209,51 +199,46 @@ func (s *server) takeGlobals(c *call, list []object) error {
 		}
 		cs = append(cs, core.Change{Key: topology.GlobalKey(text(p, "name")), Value: value})
 	}
-	return s.change(c, cs)
+	return s.update(c, front.Applying(cs...))
 }
 
 // takeParameters puts parameters: those that are limits or operators' policies as such.
 func (s *server) takeParameters(c *call, list []object, host string) error {
 	for _, p := range list {
 		h, component, name := hostOf(p, host), text(p, "component"), text(p, "name")
-		if !s.f.View().HasHost(h) {
-			return entryFailed(component+" parameter", p, h, missingHost(h))
-		}
-		value, _ := p["value"].(object)
-		var err error
-		switch component {
-		case "policy", "operator_policy":
-			err = s.takePolicy(c, h, name, value, component == "operator_policy")
-		case limitsComponent:
-			err = s.setHostLimits(c, h, value, false)
-		default:
-			raw, e := json.Marshal(p["value"])
-			if e != nil {
-				return bad(e.Error())
+		err := s.updateHost(c, h, func(tx *front.Tx) error {
+			switch value, _ := p["value"].(object); component {
+			case "policy", "operator_policy":
+				return s.setPolicy(tx, h, name, value, component == "operator_policy")
+			case limitsComponent:
+				setHostLimits(tx, h, value, false)
+				return nil
 			}
-			err = s.importParameter(c, topology.Parameter{VHost: h, Component: component, Name: name, Value: raw})
-		}
+			raw, err := json.Marshal(p["value"])
+			if err != nil {
+				return bad(err.Error())
+			}
+			s.importParameter(c, topology.Parameter{VHost: h, Component: component, Name: name, Value: raw})
+			return nil
+		})
 		if err != nil {
 			return entryFailed(component+" parameter", p, h, err)
 		}
 	}
-	return s.sync(c)
+	return nil
 }
 
 func (s *server) takePolicies(c *call, list []object, host string) error {
 	for _, p := range list {
 		h := hostOf(p, host)
-		if !s.f.View().HasHost(h) {
-			return entryFailed("policy", p, h, missingHost(h))
-		}
-		if err := s.takePolicy(c, h, text(p, "name"), p, false); err != nil {
+		if err := s.updateHost(c, h, func(tx *front.Tx) error { return s.setPolicy(tx, h, text(p, "name"), p, false) }); err != nil {
 			return entryFailed("policy", p, h, err)
 		}
 	}
 	return nil
 }
 
-func (s *server) takePolicy(c *call, host, name string, o object, operator bool) error {
+func (s *server) setPolicy(tx *front.Tx, host, name string, o object, operator bool) error {
 	p := topology.Policy{VHost: host, Name: name, Pattern: text(o, "pattern"), ApplyTo: cmp.Or(text(o, "apply-to"), "all")}
 	p.Priority, _ = number(o, "priority")
 	raw, err := json.Marshal(o["definition"])
@@ -266,14 +251,11 @@ func (s *server) takePolicy(c *call, host, name string, o object, operator bool)
 	if p.Definition.RemoteStorage == true && !s.o.HasBucket {
 		return bad(fmt.Sprintf("policy %q sets remote-storage, but this node has no bucket; set --tier-url on every node", name))
 	}
-	set, change := topology.SetPolicy, core.Change{Key: topology.PolicyKey(host, name)}
+	set := topology.SetPolicy
 	if operator {
-		set, change.Key = topology.SetOperatorPolicy, topology.OperatorKey(host, name)
+		set = topology.SetOperatorPolicy
 	}
-	if change.Value, err = json.Marshal(p); err != nil {
-		return bad(err.Error())
-	}
-	return c.do(s.withEvents(c, []core.Change{change}, func(told func(error)) { set(s.f.Core(), p, told) }))
+	return clusterError(set(s.f.Core().Cluster(), tx, p))
 }
 
 // each declares the entries of a list concurrently, and stops at the first error. kind names them in errors.

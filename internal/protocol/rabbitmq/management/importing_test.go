@@ -28,17 +28,21 @@ type together struct {
 	of      int
 }
 
-func (b *together) Streams() front.Streams { return definesTogether{b.Broker.Streams(), b} }
+func (b *together) Cluster() front.Cluster { return definesTogether{b.Broker.Cluster(), b} }
 
 type definesTogether struct {
-	front.Streams
+	front.Cluster
 	b *together
 }
 
-func (s definesTogether) Define(d core.Definition, done func(*core.Stream, error)) {
+func (s definesTogether) Put(changes []core.Change, done func(core.Revision, error)) {
+	if changes[0].Define == nil {
+		s.Cluster.Put(changes, done)
+		return
+	}
 	s.b.mu.Lock()
 	defer s.b.mu.Unlock()
-	s.b.waiting = append(s.b.waiting, func() { s.Streams.Define(d, done) })
+	s.b.waiting = append(s.b.waiting, func() { s.Cluster.Put(changes, done) })
 	if s.b.of--; s.b.of > 0 {
 		return
 	}

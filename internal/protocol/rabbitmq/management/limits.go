@@ -5,8 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"trine/internal/core"
-
+	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/topology"
 )
 
@@ -54,26 +53,18 @@ func invalidLimit(name string, value any) error {
 }
 
 // setHostLimits applies limits that checkHostLimits has accepted. With replace, it removes those that are not named.
-func (s *server) setHostLimits(c *call, host string, limits object, replace bool) error {
+func setHostLimits(tx *front.Tx, host string, limits object, replace bool) {
+	changed := map[string]*int{}
 	for _, name := range VHostLimits {
-		var value *int
 		if n, ok := number(limits, name); ok {
-			value = &n
-		} else if !replace {
-			continue
-		}
-		err := s.retryConflicts(c, func() error {
-			err := c.await(s.put(c, s.f.View().LimitHost(host, name, value)))
-			if core.KindOf(err) == core.Conflict {
-				return errConflict
-			}
-			return clusterError(err)
-		})
-		if err != nil {
-			return err
+			changed[name] = &n
+		} else if replace {
+			changed[name] = nil
 		}
 	}
-	return s.sync(c)
+	if len(changed) > 0 {
+		topology.LimitHost(tx, host, changed)
+	}
 }
 
 func (s *server) hostLimitsAll(c *call) (any, error) {
@@ -104,7 +95,7 @@ func (c *call) limitOf() (*int, object, error) {
 
 func (s *server) limitHost(c *call) (any, error) {
 	vhost, name := c.arg(1), c.arg(2)
-	if !s.f.View().HasHost(vhost) {
+	if _, exists := topology.ReadHost(c.tx, vhost); !exists {
 		return nil, notFound("vhost_not_found")
 	}
 	n, o, err := c.limitOf()
@@ -117,7 +108,8 @@ func (s *server) limitHost(c *call) (any, error) {
 	if o != nil && n == nil {
 		return nil, invalidLimit(name, o["value"])
 	}
-	return nil, c.update(s.put(c, s.f.View().LimitHost(vhost, name, n)))
+	topology.LimitHost(c.tx, vhost, map[string]*int{name: n})
+	return nil, nil
 }
 
 func (s *server) userLimitsAll(c *call) (any, error) {
@@ -157,5 +149,6 @@ func (s *server) limitUser(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return nil, c.update(s.put(c, ch))
+	known.Apply(c.tx, ch)
+	return nil, nil
 }

@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/transfer"
 	"trine/internal/protocol/rabbitmq/wire"
@@ -28,9 +29,14 @@ func (s *Server) CreateHostChanges(ctx context.Context, name string, definition 
 	if s.f.View().HasHost(name) {
 		return nil, nil
 	}
-	changes, err := s.hostChanges(name, definition, by)
+	var changes []core.Change
+	c := internalCall(ctx)
+	err := s.clearHostName(c, name)
 	if err == nil {
-		err = s.sweepHost(internalCall(ctx), name)
+		err = s.update(c, func(tx *front.Tx) (err error) { // the caller commits them
+			changes, err = s.hostChanges(tx, name, definition, by)
+			return err
+		})
 	}
 	if err != nil {
 		return nil, errors.New(reason(err))
@@ -57,7 +63,7 @@ func (s *Server) Merge(ctx context.Context, vhost string, lists map[string][]obj
 		section string
 		merge   func(object)
 	}{
-		{"users", func(o object) { m.user(o, lists["topic_permissions"]) }},
+		{"users", m.user},
 		{"topic_permissions", m.topicPermission}, // they restrict the permissions, so they must exist first
 		{"permissions", m.permission},
 		{"parameters", m.parameter},
@@ -108,36 +114,21 @@ func (m *merger) once(subject string, exists bool, create func() error) bool {
 	return true
 }
 
-// create stores a document unless its key exists.
+// create stores a user, a permission or a parameter unless its key exists.
 func (m *merger) create(change core.Change, err error) error {
 	if err != nil {
 		return err
 	}
 	change.Expect = core.NoRevision
-	return m.change(m.call, []core.Change{change})
-}
-
-// createUser stores a new user without the permissions that remain from a deleted one with the same name. A remaining
-// topic permission would prevent the import of the source's, which may be stricter.
-func (m *merger) createUser(o object, topicPermissions []object) error {
-	name, known := text(o, "name"), m.server.known()
-	user, err := importedUser(known, o, auth.Algorithms[0])
-	if err != nil {
-		return err
-	}
-	user.Expect = core.NoRevision
-	changes := known.RemoveOrphans(name)
-	for _, p := range topicPermissions {
-		if text(p, "user") == name && known.Topic(name, m.vhost, text(p, "exchange")) != nil {
-			changes = append(changes, auth.ForbidTopic(name, m.vhost, text(p, "exchange")))
-		}
-	}
-	err = m.change(m.call, append(changes, user))
+	err = m.updateHost(m.call, m.vhost, func(tx *front.Tx) error {
+		m.server.known().Apply(tx, change)
+		return nil
+	})
 	m.known = m.server.known()
 	return err
 }
 
-func (m *merger) user(o object, topicPermissions []object) {
+func (m *merger) user(o object) {
 	name := text(o, "name")
 	if name == "guest" { // its password is well known, so it must not return where the operator has deleted it
 		return
@@ -153,7 +144,7 @@ func (m *merger) user(o object, topicPermissions []object) {
 		}
 		return
 	}
-	done := m.once(subject, exists, func() error { return m.createUser(o, topicPermissions) })
+	done := m.once(subject, exists, func() error { return m.create(importedUser(m.server.known(), o, auth.Algorithms[0])) })
 	m.trusted[name] = done && (exists || !wasImported)
 }
 
@@ -189,10 +180,7 @@ func (m *merger) policy(name string, o object, operator bool) {
 		if why := checkPolicy(o, operator); why != "" {
 			return bad(why)
 		}
-		if err := m.takePolicy(m.call, m.vhost, name, o, operator); err != nil {
-			return err
-		}
-		return m.sync(m.call)
+		return m.updateHost(m.call, m.vhost, func(tx *front.Tx) error { return m.setPolicy(tx, m.vhost, name, o, operator) })
 	})
 }
 
@@ -208,7 +196,10 @@ func (m *merger) parameter(o object) {
 			if err := checkHostLimits(o["value"]); err != nil {
 				return err
 			}
-			return m.setHostLimits(m.call, m.vhost, value, false)
+			return m.updateHost(m.call, m.vhost, func(tx *front.Tx) error {
+				setHostLimits(tx, m.vhost, value, false)
+				return nil
+			})
 		})
 	default:
 		key, subject := topology.ParameterKey(m.vhost, component, name), fmt.Sprintf("%s %q", component, name)

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/service/auth"
 )
@@ -21,10 +22,10 @@ func TestNewUserOrVirtualHostInheritsNothing(t *testing.T) {
 			exchange, _ := s.core.Cluster().Get(topology.ExchangeKey(name, "x"))
 			s.want(204, "DELETE", kind+"/"+name, nil)
 
-			// These remain after a concurrent grant and an interrupted deletion.
+			// Earlier releases leave these after a concurrent grant and an interrupted deletion.
 			grant, err := auth.Permit(name, name, auth.Permission{Read: ".*"})
 			s.must(err)
-			s.must(c.update(s.api.put(c, grant, core.Change{Key: exchange.Key, Value: exchange.Value})))
+			s.must(s.api.update(c, front.Applying(grant, core.Change{Key: exchange.Key, Value: exchange.Value})))
 
 			if how == "put" {
 				s.want(201, "PUT", kind+"/"+name, body)
@@ -49,7 +50,7 @@ func TestMigratedUserHasOnlyThePermissionsFromTheSource(t *testing.T) {
 		s.must(err)
 		topic, err := Topic("ann", vhost, everything)
 		s.must(err)
-		s.must(s.api.change(c, []core.Change{grant, topic}))
+		s.must(s.api.update(c, front.Applying(grant, topic)))
 	}
 
 	limited := []object{{"user": "ann", "exchange": "x", "configure": "a", "write": "a", "read": "a"}}

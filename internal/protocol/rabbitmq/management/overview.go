@@ -182,7 +182,8 @@ func (s *server) putClusterName(c *call) (any, error) {
 		return nil, err
 	}
 	value, _ := json.Marshal(text(b, "name"))
-	return nil, c.update(s.put(c, core.Change{Key: topology.GlobalKey(model.ClusterNameKey), Value: value}))
+	c.tx.Put(topology.GlobalKey(model.ClusterNameKey), value)
+	return nil, nil
 }
 
 func (s *server) extensions(*call) (any, error) { return []object{}, nil }

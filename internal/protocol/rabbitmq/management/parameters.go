@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/transfer"
 )
@@ -100,6 +99,9 @@ func (s *server) parameters(c *call) (any, error) {
 
 // entered says whether a virtual host is there and the user may use it.
 func (s *server) entered(c *call, host string) error {
+	if c.tx != nil {
+		topology.ReadHost(c.tx, host)
+	}
 	if !s.f.View().HasHost(host) {
 		return notFound("vhost_not_found")
 	}
@@ -146,7 +148,8 @@ func (s *server) putParameter(c *call) (any, error) {
 	}
 	existed := len(with(s.listParameters(c, c.arg(2), c.arg(1)), "name", c.arg(3))) > 0
 	p := topology.Parameter{VHost: c.arg(2), Component: c.arg(1), Name: c.arg(3), Value: value}
-	return putResult(existed, s.storeParameter(c, p, new(c.author())))
+	storeParameter(c.tx, p, new(s.author(c)))
+	return putResult(existed, nil)
 }
 
 // changeLimitsParameter replaces (PUT) or removes (DELETE) all limits of a virtual host.
@@ -166,7 +169,8 @@ func (s *server) changeLimitsParameter(c *call) (any, error) {
 		limits, _ = b["value"].(object)
 	}
 	existed := len(s.listParameters(c, c.arg(2), limitsComponent)) > 0
-	return putResult(existed, s.setHostLimits(c, c.arg(2), limits, true))
+	setHostLimits(c.tx, c.arg(2), limits, true)
+	return putResult(existed, nil)
 }
 
 func (s *server) clearParameter(c *call) (any, error) {
@@ -176,7 +180,10 @@ func (s *server) clearParameter(c *call) (any, error) {
 	if c.arg(1) == limitsComponent {
 		return s.changeLimitsParameter(c)
 	}
-	return nil, s.change(c, transfer.Remove(topology.Parameter{VHost: c.arg(2), Component: c.arg(1), Name: c.arg(3)}))
+	removal := transfer.Remove(topology.Parameter{VHost: c.arg(2), Component: c.arg(1), Name: c.arg(3)})
+	c.tx.Get(removal[0].Key)
+	c.tx.Apply(removal...)
+	return nil, nil
 }
 
 func (s *server) listGlobals() []object {
@@ -208,12 +215,15 @@ func (s *server) putGlobal(c *call) (any, error) {
 		return nil, bad(err.Error())
 	}
 	existed := len(with(s.listGlobals(), "name", c.arg(1))) > 0
-	return putResult(existed, c.do(s.put(c, core.Change{Key: topology.GlobalKey(c.arg(1)), Value: value})))
+	c.tx.Put(topology.GlobalKey(c.arg(1)), value)
+	return putResult(existed, nil)
 }
 
 func (s *server) clearGlobal(c *call) (any, error) {
 	if _, err := s.global(c); err != nil {
 		return nil, err
 	}
-	return nil, c.do(s.put(c, core.Change{Key: topology.GlobalKey(c.arg(1))}))
+	c.tx.Get(topology.GlobalKey(c.arg(1)))
+	c.tx.Delete(topology.GlobalKey(c.arg(1)))
+	return nil, nil
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
-
+	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/service/auth"
 )
 
@@ -77,8 +77,18 @@ func (s *server) permission(c *call) (any, error) {
 // errNoGrantee is the error for setting a permission whose user or virtual host does not exist.
 var errNoGrantee = bad("vhost_or_user_not_found")
 
+// changePermissions adds changes of the permissions in the path to the request's transaction.
+func (s *server) changePermissions(c *call, changes ...core.Change) error {
+	topology.ReadHost(c.tx, c.arg(1))
+	for _, change := range changes {
+		c.tx.Get(change.Key) // the response depends on whether it exists
+	}
+	s.known().Apply(c.tx, changes...)
+	return nil
+}
+
 func (s *server) putPermission(c *call) (any, error) {
-	_, there, err := s.granted(c)
+	g, there, err := s.granted(c)
 	if err != nil {
 		return nil, errNoGrantee
 	}
@@ -90,36 +100,19 @@ func (s *server) putPermission(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if previous, ok := o["trine_previous"].(object); ok {
-		if ch.Expect, err = s.expectPermission(c, ch.Key, previous); err != nil {
-			return nil, err
-		}
+	// trine user grant --add sends the permission that it has extended. A missing one has empty patterns.
+	if previous, ok := o["trine_previous"].(object); ok &&
+		(g.Configure != text(previous, "configure") || g.Write != text(previous, "write") || g.Read != text(previous, "read")) {
+		return nil, called(http.StatusPreconditionFailed, "precondition_failed", "the permissions were changed concurrently; retry")
 	}
-	return putResult(there, c.update(s.put(c, ch)))
-}
-
-// expectPermission returns the revision of the permission in the path, or the status 412 if it is no longer the one
-// that trine user grant --add has extended. A missing permission has empty patterns.
-func (s *server) expectPermission(c *call, key string, previous object) (core.Revision, error) {
-	revision, err := s.revision(c, key)
-	if err != nil {
-		return 0, err
-	}
-	g, _, err := s.granted(c)
-	if err != nil {
-		return 0, errNoGrantee
-	}
-	if g.Configure != text(previous, "configure") || g.Write != text(previous, "write") || g.Read != text(previous, "read") {
-		return 0, called(http.StatusPreconditionFailed, "precondition_failed", "the permissions were changed concurrently; retry")
-	}
-	return revision, nil
+	return putResult(there, s.changePermissions(c, ch))
 }
 
 func (s *server) removePermission(c *call) (any, error) {
 	if _, err := s.permission(c); err != nil {
 		return nil, err
 	}
-	return nil, c.update(s.put(c, auth.Forbid(c.arg(2), c.arg(1))))
+	return nil, s.changePermissions(c, auth.Forbid(c.arg(2), c.arg(1)))
 }
 
 // topicsOf lists the topic permissions that pick names.
@@ -178,7 +171,7 @@ func (s *server) putTopic(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return putResult(len(there) > 0, c.update(s.put(c, ch)))
+	return putResult(len(there) > 0, s.changePermissions(c, ch))
 }
 
 // removeTopic takes away what a user was permitted with one exchange, or with all.
@@ -196,8 +189,5 @@ func (s *server) removeTopic(c *call) (any, error) {
 			cs = append(cs, auth.ForbidTopic(c.arg(2), c.arg(1), x))
 		}
 	}
-	if len(cs) == 0 {
-		return nil, nil
-	}
-	return nil, c.update(s.put(c, cs...))
+	return nil, s.changePermissions(c, cs...)
 }

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/util/pcre"
 )
@@ -73,7 +72,7 @@ func (s *server) putPolicy(c *call) (any, error) {
 		return nil, bad(why)
 	}
 	existed := len(with(s.listPolicies(c, c.arg(1)), "name", c.arg(2))) > 0
-	return putResult(existed, s.takePolicy(c, c.arg(1), c.arg(2), b, c.ofOperator()))
+	return putResult(existed, s.setPolicy(c.tx, c.arg(1), c.arg(2), b, c.ofOperator()))
 }
 
 func (s *server) clearPolicy(c *call) (any, error) {
@@ -84,7 +83,9 @@ func (s *server) clearPolicy(c *call) (any, error) {
 	if c.ofOperator() {
 		key = topology.OperatorKey(c.arg(1), c.arg(2))
 	}
-	return nil, c.do(s.put(c, core.Change{Key: key}))
+	c.tx.Get(key)
+	c.tx.Delete(key)
+	return nil, nil
 }
 
 // setting is a key that a policy may have: how RabbitMQ calls its value where the

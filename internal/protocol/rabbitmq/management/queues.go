@@ -347,8 +347,12 @@ func (s *server) place(c *call, q *core.Stream, node string) error {
 	}
 	// Listing the followers too would fix their nodes, and exclude the queue from automatic repair. Without the
 	// policy, a shorter list would lower the replication factor.
-	change := core.Change{Stream: q.Name, IfID: q.ID, Alter: &core.Alteration{Policy: &q.Policy, At: to[:min(len(to), max(1, len(q.At)))]}}
-	return c.do(s.put(c, change))
+	return s.update(c, func(tx *front.Tx) error {
+		if current := tx.Stream(q.Name); current != nil && current.ID == q.ID {
+			tx.Alter(q, core.Alteration{Policy: &current.Policy, At: to[:min(len(to), max(1, len(q.At)))]})
+		}
+		return nil
+	})
 }
 
 // direct carries out one method for the user.

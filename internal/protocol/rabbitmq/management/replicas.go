@@ -195,9 +195,17 @@ func (s *server) changeReplicas(c *call, node core.NodeID, vhost string, selecte
 
 // setReplica starts to add or remove a stream's replica on a node, if that is necessary.
 func (s *server) setReplica(c *call, name string, node core.NodeID, wanted bool) error {
-	s.replicaChanges.Lock()
-	defer s.replicaChanges.Unlock()
-	stream := s.f.Core().Streams().Lookup(name)
+	ctx, cancel := context.WithTimeout(c.Context(), answerMax)
+	defer cancel()
+	err := front.AwaitUpdate(ctx, s.f.Core().Cluster(), func(tx *front.Tx) error { return planReplica(tx, name, node, wanted) })
+	if err != nil && ctx.Err() != nil {
+		return errTimeout
+	}
+	return err
+}
+
+func planReplica(tx *front.Tx, name string, node core.NodeID, wanted bool) error {
+	stream := tx.Stream(name)
 	if stream == nil {
 		return nil
 	}
@@ -212,18 +220,14 @@ func (s *server) setReplica(c *call, name string, node core.NodeID, wanted bool)
 	default:
 		nodes = slices.Delete(nodes, i, i+1)
 	}
-	return c.await(func(done func(error)) { s.f.Core().Cluster().Move(name, nodes, done) })
+	tx.Alter(stream, core.Alteration{At: nodes})
+	return nil
 }
 
 // replicaNodes returns the nodes that have a stream's replicas once any move has finished. The leader comes first, so
 // that a move to these nodes does not transfer the leadership.
 func replicaNodes(s *core.Stream) []core.NodeID {
-	nodes := slices.Clone(s.To)
-	if len(nodes) == 0 {
-		for _, m := range s.Members {
-			nodes = append(nodes, m.Node)
-		}
-	}
+	nodes := slices.Clone(s.Settings().At)
 	if i := slices.Index(nodes, s.Leader); i > 0 {
 		nodes[0], nodes[i] = nodes[i], nodes[0]
 	}

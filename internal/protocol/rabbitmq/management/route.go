@@ -14,6 +14,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/events"
 	"trine/internal/front/socket"
+	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/service/auth"
 )
 
@@ -60,6 +61,7 @@ type call struct {
 	account auth.Account
 	path    []string
 
+	tx        *front.Tx     // see server.update
 	atStartup bool          // the node itself imports --definitions
 	synced    bool          // a GET is being repeated with current metadata, after errNone
 	silent    []core.NodeID // running nodes whose part the last gather lacks
@@ -217,6 +219,9 @@ func (s *server) serve(r *http.Request) (any, error) {
 
 // answerChange is like answer for a request that changes something. It reads the body first, because net/http
 // notices only then that a client has left.
+//
+// The route runs as the plan of a transaction, c.tx. If it adds changes to that, it may be called again, and its result is
+// sent once they are committed.
 func (s *server) answerChange(c *call, found *route, others bool) (v any, err error) {
 	if found == nil || !c.is(found.who) || c.arg(0) == "definitions" { // an import reads its large body itself
 		if err := s.sync(c); err != nil {
@@ -228,7 +233,13 @@ func (s *server) answerChange(c *call, found *route, others bool) (v any, err er
 	if err != nil {
 		return nil, errBodyLimit
 	}
-	err = s.retryConflicts(c, func() error {
+	if err := s.sync(c); err != nil {
+		return nil, err
+	}
+	err = s.update(c, func(tx *front.Tx) error {
+		if found.inHost {
+			topology.ReadHost(tx, c.arg(1))
+		}
 		c.Body = io.NopCloser(bytes.NewReader(body))
 		v, err = s.answer(c, found, others)
 		return err

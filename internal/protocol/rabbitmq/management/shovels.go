@@ -81,7 +81,7 @@ func (s *server) checkShovel(c *call, name string, value any) error {
 	if err != nil {
 		return err
 	}
-	author := c.author()
+	author := s.author(c)
 	for _, u := range slices.Concat(d.Source.URIs, d.Dest.URIs) {
 		switch {
 		case !u.Local() || u.HasLogin():

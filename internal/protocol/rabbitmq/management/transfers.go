@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/audit"
 	"trine/internal/protocol/rabbitmq/client"
 	"trine/internal/protocol/rabbitmq/federation"
@@ -76,30 +77,31 @@ func (s *server) ownTransfers() (all []transfer.Status) {
 	return all
 }
 
-func (c *call) author() transfer.Author { return transfer.AuthorOf(c.Principal, c.is(administrators)) }
+func (s *server) author(c *call) transfer.Author {
+	return transfer.AuthorOf(s.f.Gate(), c.Principal, c.is(administrators))
+}
 
 // storeParameter stores a parameter of a virtual host. If it defines transfers, they run on behalf of author.
 // If author is nil, they run only if that value had consent before.
-func (s *server) storeParameter(c *call, p topology.Parameter, author *transfer.Author) error {
-	changes := []core.Change{{Key: topology.ParameterKey(p.VHost, p.Component, p.Name), Value: p.Value}}
+func storeParameter(tx *front.Tx, p topology.Parameter, author *transfer.Author) {
+	tx.Put(topology.ParameterKey(p.VHost, p.Component, p.Name), p.Value)
 	if author != nil && slices.Contains(transfer.Components, p.Component) {
-		changes = append(changes, transfer.GiveConsent(p, *author))
+		tx.Apply(transfer.GiveConsent(p, *author))
 	}
-	return s.change(c, changes)
 }
 
 // importParameter stores a parameter from definitions. Tools import the same definitions repeatedly, so an import
 // through the API does not start a parameter that it leaves unchanged.
-func (s *server) importParameter(c *call, p topology.Parameter) error {
-	stored, _ := s.f.Core().Cluster().Get(topology.ParameterKey(p.VHost, p.Component, p.Name))
+func (s *server) importParameter(c *call, p topology.Parameter) {
+	stored, _ := c.tx.Get(topology.ParameterKey(p.VHost, p.Component, p.Name))
 	var author *transfer.Author
 	switch {
 	case c.atStartup && s.o.Autostart:
 		author = &transfer.Author{Unrestricted: true}
 	case !c.atStartup && !bytes.Equal(stored.Value, p.Value):
-		author = new(c.author())
+		author = new(s.author(c))
 	}
-	return s.storeParameter(c, p, author)
+	storeParameter(c.tx, p, author)
 }
 
 // startParameter lets the transfers of a stored parameter run on behalf of the caller.
@@ -118,7 +120,7 @@ func (s *server) startParameter(c *call) (any, error) {
 	}
 	record := audit.Change("parameter.start", p.Name, audit.ParameterDetails(p.Component, p.Decode())...).In(p.VHost)
 	audited := audit.EffectsOf(c.Context()).Begin(record)
-	err := s.change(c, []core.Change{transfer.GiveConsent(p, c.author())})
+	err := s.update(c, front.Applying(transfer.GiveConsent(p, s.author(c)))) // it applies only to this value
 	audited(err)
 	return nil, err
 }

@@ -41,10 +41,11 @@ func (s *server) changeUsers(c *call, known *auth.Snapshot, cs ...core.Change) e
 	if s.keeper() == nil {
 		return unavailable("user management is not available on this node")
 	}
-	if err := s.keeper().KeepAdministrator(cs); err != nil {
+	if err := s.keeper().KeepAdministrator(c.tx, cs); err != nil {
 		return bad(err.Error())
 	}
-	return c.update(s.put(c, s.keeper().WithConditions(known, cs)...))
+	known.Apply(c.tx, cs...)
+	return nil
 }
 
 func (s *server) whoami(c *call) (any, error) {
@@ -120,12 +121,16 @@ func (s *server) putUser(c *call) (any, error) {
 	}
 	// A user who was created through Kafka has credentials but no hash, so an empty hash is ambiguous.
 	keepPassword := only == "tags" || c.URL.Query().Get("keep_password") == "true"
+	if hash, sent := o["password_hash"]; keepPassword && sent && hash == "" && there {
+		kept := OfUser(current)
+		o["password_hash"], o["hashing_algorithm"] = kept["password_hash"], kept["hashing_algorithm"]
+	}
 	ch, err := userChange(known, c.arg(1), o, keepPassword, c.lastUser)
 	if err != nil {
 		return nil, err
 	}
 	c.lastUser = ch
-	return putResult(there, s.changeUsers(c, known, append(known.RemoveOrphans(c.arg(1)), ch)...))
+	return putResult(there, s.changeUsers(c, known, ch))
 }
 
 func (s *server) removeUser(c *call) (any, error) {

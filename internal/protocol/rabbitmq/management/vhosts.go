@@ -2,13 +2,14 @@ package management
 
 import (
 	"cmp"
+	"crypto/rand"
 	"maps"
 	"net/http"
 	"slices"
 	"strings"
 
 	"trine/internal/core"
-
+	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/service/auth"
 )
@@ -108,35 +109,43 @@ func (s *server) putVHost(c *call) (any, error) {
 		return nil, err
 	}
 	name := c.arg(1)
-	revision, err := s.revision(c, topology.PutHost(name, topology.HostDoc{}).Key)
-	if err != nil {
+	if err := s.clearHostName(c, name); err != nil {
 		return nil, err
 	}
-	_, there := s.f.View().Host(name)
-	cs, err := s.hostChanges(name, o, c.Principal)
-	if err != nil {
-		return nil, err
-	}
-	if err := s.sweepHost(c, name); err != nil {
-		return nil, err
-	}
-	cs[0].Expect = revision // it repeats the settings that the request omits
-	return putResult(there, c.update(s.put(c, cs...)))
+	_, there := topology.ReadHost(c.tx, name)
+	cs, err := s.hostChanges(c.tx, name, o, c.Principal)
+	s.known().Apply(c.tx, cs...)
+	return putResult(there, err)
 }
 
-// sweepHost removes the remaining contents of a deleted virtual host. Call it before creating one with that name.
-func (s *server) sweepHost(c *call, name string) error {
-	if s.f.View().HasHost(name) {
+// clearHostName removes the remaining contents of a deleted virtual host. Call it before creating one with that name.
+func (s *server) clearHostName(c *call, name string) error {
+	err := s.update(c, func(tx *front.Tx) error {
+		_, marked := tx.Get(topology.TombstoneKey(name))
+		// Earlier releases leave no tombstone.
+		if _, exists := topology.ReadHost(tx, name); !exists && !marked && len(topology.HostContents(s.f.Core(), name, 1)) > 0 {
+			topology.MarkHostDeleted(tx, name)
+		}
 		return nil
+	})
+	if err != nil {
+		return err
 	}
-	return c.update(func(done func(error)) { s.f.View().SweepHost(s.f.Core(), name, done) })
+	return s.finishHostDeletion(c, name)
+}
+
+func (s *server) finishHostDeletion(c *call, name string) error {
+	return c.do(func(done func(error)) { s.f.FinishVHostDeletion(name, done) })
 }
 
 // hostChanges returns the changes that create or update a virtual host. A local user who creates one gets all
 // permissions in it. A token does not, because that would grant them to the local user of the same name.
-func (s *server) hostChanges(name string, o object, by auth.Principal) ([]core.Change, error) {
-	before, there := s.f.View().Host(name)
-	d := topology.HostDoc{Description: text(o, "description"), Tracing: flag(o, "tracing"),
+func (s *server) hostChanges(tx *front.Tx, name string, o object, by auth.Principal) ([]core.Change, error) {
+	before, there := topology.ReadHost(tx, name)
+	if _, deleting := tx.Get(topology.TombstoneKey(name)); deleting && !there {
+		return nil, unavailable("virtual host '" + name + "' is being deleted; retry")
+	}
+	d := topology.HostDoc{ID: before.ID, Description: text(o, "description"), Tracing: flag(o, "tracing"),
 		Protected: before.Protected}
 	if name == "" {
 		return nil, bad("virtual host name is required")
@@ -159,11 +168,12 @@ func (s *server) hostChanges(name string, o object, by auth.Principal) ([]core.C
 		return nil, err
 	}
 	d.QueueType = cmp.Or(kind, before.QueueType)
-	cs := []core.Change{topology.PutHost(name, d)}
-	known := s.known() // it must not be newer than the result of HostAbsent
-	if _, absent := topology.HostAbsent(s.f.Core().Cluster().Get, name); absent {
-		cs = append(cs, known.RemoveTenant(name)...) // granted while an earlier one was being deleted
+	var cs []core.Change
+	known := s.known()
+	if !there {
+		d.ID, cs = rand.Text(), known.RemoveTenant(name) // earlier releases could grant them during a deletion
 	}
+	cs = slices.Insert(cs, 0, topology.PutHost(name, d))
 	if _, isLocal := known.Account(by.User); isLocal && by.Local() && !there {
 		ch, err := auth.Permit(by.User, name, auth.Permission{Configure: ".*", Write: ".*", Read: ".*"})
 		if err != nil {
@@ -175,23 +185,32 @@ func (s *server) hostChanges(name string, o object, by auth.Principal) ([]core.C
 }
 
 func (s *server) removeVHost(c *call) (any, error) {
-	if h, _ := s.f.View().Host(c.arg(1)); h.Protected {
-		return nil, called(http.StatusPreconditionFailed, "precondition_failed", "virtual host '"+h.Name+
-			"' is protected from deletion; to allow it, send DELETE /api/vhosts/NAME/deletion/protection")
+	name := c.arg(1)
+	err := s.update(c, func(tx *front.Tx) error {
+		h, exists := topology.ReadHost(tx, name)
+		if !exists {
+			return errNone
+		}
+		if h.Protected {
+			return called(http.StatusPreconditionFailed, "precondition_failed", "virtual host '"+name+
+				"' is protected from deletion; to allow it, send DELETE /api/vhosts/NAME/deletion/protection")
+		}
+		topology.RemoveHost(tx, name)
+		tx.Apply(s.known().RemoveTenant(name)...)
+		return nil
+	})
+	if err != nil {
+		return nil, err
 	}
-	permissions := s.known().RemoveTenant(c.arg(1))
-	return nil, c.update(s.withEvents(c, append(s.f.View().RemoveHost(c.arg(1)), permissions...), func(told func(error)) {
-		s.f.View().EndHost(s.f.Core(), c.arg(1), permissions, told)
-	}))
+	return nil, s.finishHostDeletion(c, name)
 }
 
 // setProtection enables (POST) or disables (DELETE) a virtual host's protection from deletion.
 func (s *server) setProtection(c *call) (any, error) {
-	change, ok := s.f.View().ProtectHost(s.f.Core().Cluster().Get, c.arg(1), c.Method == http.MethodPost)
-	if !ok {
-		return nil, errNone
-	}
-	return nil, c.update(s.put(c, change))
+	h, _ := topology.ReadHost(c.tx, c.arg(1))
+	h.Protected = c.Method == http.MethodPost
+	c.tx.Apply(topology.PutHost(c.arg(1), h))
+	return nil, nil
 }
 
 // startVHost has nothing to do: a virtual host runs wherever its node does.

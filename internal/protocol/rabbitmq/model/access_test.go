@@ -260,7 +260,7 @@ func TestConnectionsEndWithTheirUserOrVirtualHost(t *testing.T) {
 		c.must("open v")
 		c.openChannel(1)
 		c.must("queue q durable")
-		f.put(f.b.view.RemoveHost("v")...)
+		f.put(f.hostRemoval("v")...)
 		c.expect("CONNECTION_FORCED - vhost 'v' is down")
 		token.expect()
 		f.equal("deleted virtual hosts and their queues", []any{deleted, f.b.view.QueueCount("v")}, "[[v] 0]")

@@ -29,7 +29,7 @@ func (f *fixture) auditRecords() func() []string {
 func TestAuditLogHasChangesAndFailuresOnly(t *testing.T) {
 	run(t, func(f *fixture, c *conn) {
 		c.must("queue early")
-		unaudited := c.Auditor().Prepare(f.b.view.RemoveQueue(f.queue("early")))
+		unaudited := c.Auditor().Prepare(f.queueRemoval(f.queue("early")))
 		records := f.auditRecords()
 		unaudited(nil)
 		f.expect("change that began without an audit log", records())
@@ -56,8 +56,8 @@ func TestAuditLogHasChangesAndFailuresOnly(t *testing.T) {
 		}
 		c.Auditor().Record("queue.delete", "q", failure(core.Denied))
 		c.Auditor().RecordBinding("binding.create", Binding{Source: "x"}, nil)
-		c.Auditor().Prepare(f.b.view.RemoveQueue(f.queue("q")))(nil)
-		c.Auditor().Prepare(append(f.b.view.RemoveBinding("/", topology.BindingKey("/", "x", true, "t", "", nil)), policyChange(""),
+		c.Auditor().Prepare(f.queueRemoval(f.queue("q")))(nil)
+		c.Auditor().Prepare(append([]core.Change{{Key: topology.BindingKey("/", "x", true, "t", "", nil)}}, policyChange(""),
 			topology.AddBinding(f.b.view.Exchange("/", "x"), f.queue("q"), "new", nil)))(failure(core.Conflict))
 		f.expect("records of the protocol", records(), "ann queue.delete {queue q /} denied *", "ann binding.create {binding x /} success *",
 			"ann queue.delete {queue q /} success", "ann binding.delete {binding x /} failure *", "ann binding.create {binding x /} failure *routing_key=new")

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/declare"
 	"trine/internal/protocol/rabbitmq/route"
@@ -21,9 +22,6 @@ type Binding struct {
 	Key         string
 	Arguments   wire.Table
 }
-
-// bindAttempts limits how often Bind starts again because one end was recreated.
-const bindAttempts = 4
 
 func (b *Binding) documentKey(vhost string) string {
 	return topology.BindingKey(vhost, b.Source, b.ToQueue, b.Destination, b.Key, b.Arguments)
@@ -119,20 +117,37 @@ func (op operation) startBind(b Binding) {
 	if err != nil {
 		op.RetryOrFail(err, func() { op.startBind(b) }, op.fail)
 	} else if ends, err := c.findEnds(&b); err != nil || c.broker.mayBeOutdated(ends.queue) {
-		op.check(op.afterSync(func() error { return op.bind(&b, 1) }))
+		op.check(op.afterSync(func() error { return op.bind(&b) }))
 	} else {
-		op.check(op.bind(&b, 1))
+		op.check(op.bind(&b))
 	}
 }
 
-func (op operation) bind(b *Binding, attempt int) error {
-	c, view := op.client, op.client.broker.view
-	ends, err := c.findEnds(b)
-	if err != nil {
-		return err
-	}
+func (op operation) bind(b *Binding) error {
+	c := op.client
+	var ends bindingEnds
+	return op.update(func(tx *front.Tx) (err error) {
+		if ends, err = c.findEnds(b); err != nil {
+			return err
+		}
+		return op.planBinding(tx, b, ends)
+	}, func(changed bool) error {
+		if !changed {
+			stored, _ := c.broker.core.Cluster().Get(b.documentKey(c.vhost))
+			return op.afterConfirmation(stored.Revision, op.succeed)
+		}
+		if ends.source.Kind == route.RecentHistory {
+			return op.replayHistory(ends)
+		}
+		return op.succeed()
+	})
+}
+
+// planBinding stores a binding unless it exists. The transaction depends on both ends.
+func (op operation) planBinding(tx *front.Tx, b *Binding, ends bindingEnds) error {
+	c := op.client
 	if err := c.rights.MayBind(ends.source, b.Key); err != nil { // the exchange may have been recreated
-		return op.retryOrFail(err, func() error { return op.bind(b, attempt) })
+		return err
 	}
 	doc := topology.BindingDoc{Source: b.Source, Destination: b.Destination, ToQueue: b.ToQueue, Key: b.Key,
 		Arguments: b.Arguments, SourceRevision: ends.source.Revision}
@@ -142,33 +157,26 @@ func (op operation) bind(b *Binding, attempt int) error {
 			return err
 		}
 		doc.Stream, owner = q.Stream.ID, q.Stream.Owner
+		tx.StreamID(q.Stream.Name)
 	} else {
 		doc.DestRevision = ends.exchange.Revision
+		tx.Get(topology.ExchangeKey(c.vhost, b.Destination))
 	}
+	tx.Get(topology.ExchangeKey(c.vhost, b.Source))
 	if err := declare.Binding(ends.source, ends.queue, b.Key, b.Arguments); err != nil {
 		return err
 	}
 	c.matchStoredOrder(b)
 	key := b.documentKey(c.vhost)
-	if view.Bound(c.vhost, key) {
-		stored, _ := c.broker.core.Cluster().Get(key)
-		return op.afterConfirmation(stored.Revision, op.succeed)
+	if c.broker.view.Bound(c.vhost, key) {
+		return nil
 	}
 	value, err := json.Marshal(doc)
 	if err != nil {
 		return err
 	}
-	return op.put([]core.Change{{Key: key, Value: value, Expect: core.AnyRevision, Owner: owner}}, func(err error) error {
-		switch {
-		case err != nil:
-			return metadataError(err)
-		case attempt < bindAttempts && !view.Bound(c.vhost, key):
-			return op.afterSync(func() error { return op.bind(b, attempt+1) })
-		case ends.source.Kind == route.RecentHistory:
-			return op.replayHistory(ends)
-		}
-		return op.succeed()
-	})
+	tx.Apply(core.Change{Key: key, Value: value, Owner: owner})
+	return readVHost(tx, c.vhost)
 }
 
 // replayHistory sends an exchange's recent messages to its new binding, before Bind succeeds.
@@ -207,23 +215,18 @@ func (op operation) unbind(b *Binding, synced bool) error {
 			return err
 		}
 	}
-	retry := func() error { return op.afterSync(func() error { return op.unbind(b, true) }) }
-	c.matchStoredOrder(b)
-	changes := view.RemoveBinding(c.vhost, b.documentKey(c.vhost))
-	switch {
-	case len(changes) == 0 && synced:
-		return op.afterConfirmation(anyChange, op.succeed)
-	case len(changes) == 0:
-		return retry()
-	}
-	return op.put(changes, func(err error) error {
-		switch core.KindOf(err) {
-		case core.OK:
+	return op.update(func(tx *front.Tx) error {
+		c.matchStoredOrder(b)
+		tx.Apply(view.RemoveBinding(tx, c.vhost, b.documentKey(c.vhost))...)
+		return nil
+	}, func(changed bool) error {
+		switch {
+		case changed:
 			return op.succeed()
-		case core.Conflict, core.NotExist:
-			return retry()
+		case synced:
+			return op.afterConfirmation(anyChange, op.succeed)
 		}
-		return metadataError(err)
+		return op.afterSync(func() error { return op.unbind(b, true) })
 	})
 }
 

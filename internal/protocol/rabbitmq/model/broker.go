@@ -45,6 +45,7 @@ type Broker struct {
 
 	registry  registry
 	forwarder forwarder
+	collector collector
 	flow      *flow.Node
 	events    eventPublisher
 	counters  [len(Protocols)]protocolCounters
@@ -80,6 +81,7 @@ func NewBroker(c front.Core, o Options) *Broker {
 	b.flow = flow.NewNode(c, b.view, o.Budget.Account(), o.Log)
 	b.login = login.Service{Gate: o.Gate, From: o.LoginFrom, Cluster: c.Cluster(), Log: o.Log}
 	b.reconciler = b.newReconciler()
+	b.collector = collector{broker: b, hosts: map[string][]func(error){}}
 	b.SetLimits(o)
 	b.view.Here, b.view.Locator, b.view.Log = c.Self().Node, o.Locator, o.Log
 	b.forwarder = forwarder{core: c, view: b.view, clock: o.Clock, log: o.Log, traffic: o.Traffic}
@@ -93,6 +95,7 @@ func NewBroker(c front.Core, o Options) *Broker {
 	replicas.Watch(c.Cluster(), b.defaultReplicasChanged)
 	c.Cluster().Watch(topology.DocumentPrefix, b.documentsChanged)
 	c.Streams().Watch(topology.DocumentPrefix, b.streamChanged)
+	c.Cluster().Watch(topology.TombstonePrefix, b.collector.tombstonesChanged)
 	c.OnVersion(b.versionChanged)
 	c.OnRejoin(b.rejoined)
 	sharing.Follow(c, interop.Name, b.log, b.sharingChanged)

@@ -69,9 +69,9 @@ func TestQueuesFollowRabbitMQsRules(t *testing.T) {
 		f.equal("remaining queues", f.b.view.QueueCount("/"), 1)
 		f.equal("operations reported to the admission queue", c.tracked, 9)
 
-		f.put(f.b.view.LimitHost("/", topology.QueuesMax, new(2)))
+		f.put(f.hostLimit("/", topology.QueuesMax, new(2)))
 		c.script("queue last", "created last", "queue last", "last: *", "queue more", "PRECONDITION_FAILED - * queue limit in vhost '/' (2)*")
-		f.put(f.b.view.LimitHost("/", topology.QueuesMax, new(0)))
+		f.put(f.hostLimit("/", topology.QueuesMax, new(0)))
 		c.call(func() {
 			c.ch.DeclareTemporaryQueue("t", func(_ *Queue, err error) { c.note(errors.Is(err, ErrQueueLimit)) })
 		}, "true")
@@ -165,7 +165,7 @@ func TestExclusiveQueueOfAClosedConnectionIsDeleted(t *testing.T) {
 		f.failNext("put", failure(core.Unavailable), failure(core.Unavailable))
 		old.call(func() { old.Close(nil) })
 		returned.do("queue q exclusive", unavailable)
-		f.failNext("put", failure(core.Conflict), failure(core.NotExist))
+		f.failNext("put", failure(core.Fenced))
 		returned.do("queue q exclusive", "created q")
 		f.advance(500)
 		returned.do("inspect q", "q: *") // the retry is for the old queue
@@ -391,7 +391,7 @@ func TestOperationSeesConcurrentChanges(t *testing.T) {
 
 func TestChangeIsRepeatedAfterThisNodeWasPaused(t *testing.T) {
 	run(t, func(f *fixture, c *conn) {
-		f.failNext("define", failure(core.Fenced), failure(core.Exist)) // the existing queue was deleted at once
+		f.failNext("define", failure(core.Fenced))
 		f.failNext("put", failure(core.Fenced))
 		c.script("queue q", "created q", "bind amq.direct q k", "ok", "publish amq.direct k a", "a accepted")
 	})
@@ -446,18 +446,20 @@ func TestUnbindPrefersTheBindingWithTheSameOrderOfArguments(t *testing.T) {
 	}
 }
 
-func TestBindGivesUpIfItsQueueIsRecreatedAgainAndAgain(t *testing.T) {
+func TestBindFollowsAQueueThatIsRecreatedAgainAndAgain(t *testing.T) {
 	run(t, func(f *fixture, c *conn) {
 		c.must("queue q")
 		release := f.delayNext("put")
 		c.do("bind amq.direct q k")
-		for range bindAttempts {
+		for range 6 {
 			c.expect()
 			f.admin.must("delete q; queue q")
 			previous := release
 			release = f.delayNext("put")
 			previous(nil)
 		}
+		release(nil)
 		c.expect("ok")
+		f.equal("bound", len(f.b.view.QueueBindings(f.queue("q"))), 1)
 	})
 }

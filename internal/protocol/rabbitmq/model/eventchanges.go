@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
 	"trine/internal/service/auth"
@@ -18,20 +19,16 @@ import (
 // internalUser is RabbitMQ's name for the broker as the cause of an event.
 const internalUser = "rmq-internal"
 
-// Put changes the cluster metadata on behalf of a user, and publishes the events for that change before it calls done.
+// ClusterFor returns the cluster for the updates of a user, and publishes the events for them before they are confirmed.
 // An empty user stands for the broker.
-func (b *Broker) Put(user string, changes []core.Change, done func(core.Revision, error)) {
-	publish := b.PrepareEvents(user, changes)
-	b.core.Cluster().Put(changes, func(revision core.Revision, err error) {
-		publish(err)
-		done(revision, err)
-	})
+func (b *Broker) ClusterFor(user string) front.Cluster {
+	return front.Observe(b.core.Cluster(), func(changes []core.Change) func(error) { return b.prepareEvents(user, changes) })
 }
 
-// PrepareEvents is for changes that cannot use Put. Call it before they are applied, and pass their result to publish.
-func (b *Broker) PrepareEvents(user string, changes []core.Change) (publish func(error)) {
+// prepareEvents must be called before changes are applied. Pass their result to publish.
+func (b *Broker) prepareEvents(user string, changes []core.Change) (publish func(error)) {
 	// The first binding of the event exchange receives the event of its own creation.
-	mayBind := b.events.vhost != "" && len(changes) == 1 && strings.Contains(changes[0].Key, topology.EventExchange)
+	mayBind := b.events.vhost != "" && len(changes) > 0 && strings.Contains(changes[0].Key, topology.EventExchange)
 	if !mayBind && !b.eventsWanted() {
 		return func(error) {}
 	}
@@ -62,9 +59,14 @@ func objectHeaders(vhost, name string) wire.Table {
 }
 
 func (b *Broker) topologyEvents(changes []core.Change) (all []event) {
+	listed := map[string]bool{}
+	for _, c := range changes {
+		listed[c.Key] = c.Key != ""
+	}
 	for _, e := range b.view.Effects(changes, b.core.Cluster().Get) {
 		if e.Kind == topology.VHostObject && e.Deleted { // its contents are removed afterward, possibly by several nodes
-			all = append(all, b.topologyEvents(b.view.HostContents(e.Name, math.MaxInt))...)
+			contents := slices.DeleteFunc(topology.HostContents(b.core, e.Name, math.MaxInt), func(c core.Change) bool { return listed[c.Key] })
+			all = append(all, b.topologyEvents(contents)...)
 		}
 		if e.Deleted {
 			all = append(all, deletionEvents(&e)...)

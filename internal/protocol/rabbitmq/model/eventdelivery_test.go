@@ -55,9 +55,9 @@ func TestPendingEventIsChargedForEachOfItsQueues(t *testing.T) {
 
 func TestEmptyChangeHasNoEvents(t *testing.T) {
 	run(t, func(f *fixture, _ *conn) {
-		f.b.PrepareEvents("ops", nil)(nil)
+		f.b.prepareEvents("ops", nil)(nil)
 		events := f.watchEvents()
-		f.b.PrepareEvents("ops", nil)(nil)
+		f.b.prepareEvents("ops", nil)(nil)
 		events("empty change")
 	}, withEvents)
 }
@@ -72,7 +72,7 @@ func TestContentsOfAVirtualHostAreReportedOnlyWithItsDeletion(t *testing.T) {
 		c.must("delete-exchange v")
 		events("deletion of an exchange with the same name", "exchange.deleted *name:v *")
 		put := func(change core.Change) {
-			f.b.Put("ops", []core.Change{change}, func(_ core.Revision, err error) { f.equal("result", err, nil) })
+			f.b.ClusterFor("ops").Put([]core.Change{change}, func(_ core.Revision, err error) { f.equal("result", err, nil) })
 		}
 		put(host)
 		events("update", "vhost.updated *")

@@ -96,7 +96,7 @@ func TestEventsDescribeChangesOfDefinitions(t *testing.T) {
 		events := f.watchEvents()
 		change := func(c core.Change, want ...string) {
 			t.Helper()
-			f.b.Put("ops", []core.Change{c}, func(_ core.Revision, err error) { f.equal("result", err, nil) })
+			f.b.ClusterFor("ops").Put([]core.Change{c}, func(_ core.Revision, err error) { f.equal("result", err, nil) })
 			events(c.Key, want...)
 		}
 		setAndClear := func(c core.Change, set []string, cleared ...string) {
@@ -106,7 +106,7 @@ func TestEventsDescribeChangesOfDefinitions(t *testing.T) {
 		}
 		change(topology.PutHost("v", topology.HostDoc{Tags: []string{"a", "b"}}),
 			"vhost.created map[default_queue_type:undefined description: name:v protected_from_deletion:false tags:[a b] *action:ops]")
-		setAndClear(f.b.view.LimitHost("v", topology.QueuesMax, new(5)), []string{"parameter.set *value:map[max-queues:5] *", "vhost.limits.set map[max-queues:5 *"},
+		setAndClear(f.hostLimit("v", topology.QueuesMax, new(5)), []string{"parameter.set *value:map[max-queues:5] *", "vhost.limits.set map[max-queues:5 *"},
 			"parameter.cleared map[component:vhost-limits *", "vhost.limits.cleared *")
 		change(authtest.Must(f.b.view.DeclareExchange("v", "x", topology.ExchangeDoc{Type: "direct"}))[0], "exchange.created *vhost:v]")
 		setAndClear(topology.PutHost("v", topology.HostDoc{}), []string{"vhost.updated *"}, "exchange.deleted *", "vhost.deleted *")

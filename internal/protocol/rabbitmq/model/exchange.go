@@ -1,7 +1,9 @@
 package model
 
 import (
-	"trine/internal/core"
+	"cmp"
+
+	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/declare"
 	"trine/internal/protocol/rabbitmq/topology"
@@ -48,19 +50,19 @@ func (op operation) declareExchange(m *wire.ExchangeDeclare) error {
 	if err := declare.Alternate(m.Arguments, declare.Subject{Kind: "exchange", Name: name, VHost: c.vhost}); err != nil {
 		return err
 	}
-	changes, err := view.DeclareExchange(c.vhost, name, topology.ExchangeDoc{Type: m.Type,
-		Durable: m.Durable, AutoDelete: m.AutoDelete, Internal: m.Internal, Arguments: m.Arguments})
-	if err != nil {
-		return err
-	}
-	return op.put(changes, func(err error) error {
-		switch core.KindOf(err) {
-		case core.OK:
-			return op.succeed()
-		case core.Conflict, core.Exist: // it was declared concurrently
-			return op.afterSync(func() error { return op.declareExchange(m) })
+	return op.update(func(tx *front.Tx) error {
+		if view.Exchange(c.vhost, name) != nil {
+			return nil
 		}
-		return metadataError(err)
+		changes, err := view.DeclareExchange(c.vhost, name, topology.ExchangeDoc{Type: m.Type,
+			Durable: m.Durable, AutoDelete: m.AutoDelete, Internal: m.Internal, Arguments: m.Arguments})
+		tx.Apply(changes...)
+		return cmp.Or(err, readVHost(tx, c.vhost))
+	}, func(created bool) error {
+		if !created { // it was declared concurrently
+			return op.declareExchange(m)
+		}
+		return op.succeed()
 	})
 }
 
@@ -142,16 +144,22 @@ func (op operation) deleteExchange(name string, ifUnused bool) error {
 		return wire.Errorf(wire.AccessRefused, "exchange %s", x.Shared.Refusal())
 	case x.Revision == 0:
 		return wire.Errorf(wire.AccessRefused, "deletion of system exchange '%s' in vhost '%s' not allowed", name, c.vhost)
-	case ifUnused && view.Used(x):
-		return wire.Errorf(wire.PreconditionFailed, "exchange '%s' in vhost '%s' in use", name, c.vhost)
 	}
-	return op.put(view.RemoveExchange(c.vhost, x), func(err error) error {
-		switch core.KindOf(err) {
-		case core.OK:
-			return op.succeed()
-		case core.Conflict, core.NotExist:
-			return op.afterSync(func() error { return op.deleteExchange(name, ifUnused) })
+	return op.update(func(tx *front.Tx) error {
+		if current := view.Exchange(c.vhost, name); current == nil || current.Revision != x.Revision {
+			return nil
 		}
-		return metadataError(err)
+		if ifUnused && view.Used(x) {
+			return wire.Errorf(wire.PreconditionFailed, "exchange '%s' in vhost '%s' in use", name, c.vhost)
+		} else if ifUnused {
+			topology.ReadBindings(tx, c.vhost, x)
+		}
+		tx.Apply(view.RemoveExchange(tx, c.vhost, x)...)
+		return nil
+	}, func(changed bool) error {
+		if !changed { // it was deleted or replaced concurrently
+			return op.deleteExchange(name, ifUnused)
+		}
+		return op.succeed()
 	})
 }

@@ -58,11 +58,7 @@ func (ch *Channel) DeclareReplyQueue(done func(*Queue, error)) {
 	d := core.Definition{Name: topology.StreamName(c.vhost, b.GenerateName(ReplyQueue+".")), Labels: labels,
 		Policy: core.Single(core.FlushLazy), At: []core.NodeID{label.Node}, Owner: c.owner(),
 		Queue: &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1, DropHead: true}}
-	op.check(op.define(d, func(error) {}, func(s *core.Stream, err error) error {
-		if err != nil {
-			return metadataError(err)
-		}
-		q := b.view.Saw(s)
+	op.check(op.define(d, func(error) {}, func(q *Queue, _ bool) error {
 		ch.temporary = append(ch.temporary, q)
 		return ok(q)
 	}))
@@ -88,7 +84,7 @@ func (ch *Channel) DeleteTemporaryQueue(q *Queue, done func()) {
 func (c *Client) deleteOwned(q *Queue, done func()) {
 	b, untrack := c.broker, socket.TrackOperation(c.wire)
 	remove := func() {
-		b.Put("", b.view.RemoveQueue(q), func(_ core.Revision, err error) {
+		b.deleteQueue(q, func(err error) {
 			untrack()
 			b.retryDeletion(q.Stream, err)
 			c.locked(done)()
@@ -123,6 +119,6 @@ func (b *Broker) retryDeletion(s *core.Stream, err error) {
 func (b *Broker) deleteAbandoned(s *core.Stream) {
 	vhost, name, _ := topology.CutName(s.Name, topology.StreamPrefix)
 	if q := b.view.Queue(vhost, name); q != nil && q.Stream.ID == s.ID {
-		b.Put("", b.view.RemoveQueue(q), func(_ core.Revision, err error) { b.retryDeletion(s, err) })
+		b.deleteQueue(q, func(err error) { b.retryDeletion(s, err) })
 	}
 }

@@ -148,6 +148,18 @@ func (f *fixture) put(changes ...core.Change) {
 	f.settle()
 }
 
+func (f *fixture) hostRemoval(name string) []core.Change {
+	return fronttest.Planned(f.node.Cluster(), func(tx *front.Tx) { topology.RemoveHost(tx, name) })
+}
+
+func (f *fixture) hostLimit(name, limit string, value *int) core.Change {
+	return fronttest.Planned(f.node.Cluster(), func(tx *front.Tx) { topology.LimitHost(tx, name, map[string]*int{limit: value}) })[0]
+}
+
+func (f *fixture) queueRemoval(q *Queue) []core.Change {
+	return fronttest.Planned(f.node.Cluster(), func(tx *front.Tx) { tx.Apply(f.b.view.RemoveQueue(tx, q)...) })
+}
+
 // policyChange sets the only policy, which matches all names.
 func policyChange(definition string) core.Change {
 	return core.Change{Key: topology.PolicyKey("/", "p"), Value: []byte(`{"pattern":"","definition":{` + definition + `}}`)}
@@ -363,7 +375,13 @@ func (c testCluster) Put(changes []core.Change, done func(core.Revision, error))
 		c.api.keptDeadLetters = true
 		c.api.mu.Unlock()
 	}
-	c.api.call("put", fmt.Sprint("no-wait:", changes[0].NoWait), func() { c.Cluster.Put(changes, done) }, failWith(done))
+	verb, detail := "put", fmt.Sprint("no-wait:", changes[0].NoWait)
+	if first := changes[0]; first.Define != nil && !first.NoWait {
+		verb, detail = "define", ""
+	} else if first.Alter != nil && first.Alter.Policy == nil && first.Alter.Labels == nil && len(changes) == 2 && changes[1].If != nil {
+		verb, detail = "alter", first.Stream
+	}
+	c.api.call(verb, detail, func() { c.Cluster.Put(changes, done) }, failWith(done))
 }
 
 func (c testCluster) Sync(done func(error)) {
@@ -383,14 +401,6 @@ func (c testCluster) Confirmed() core.Revision {
 		return c.api.confirmed
 	}
 	return c.Cluster.Confirmed()
-}
-
-func (s testStreams) Define(d core.Definition, done func(*core.Stream, error)) {
-	s.api.call("define", "", func() { s.Streams.Define(d, done) }, failWith(done))
-}
-
-func (s testStreams) Alter(name string, a core.Alteration, done func(*core.Stream, error)) {
-	s.api.call("alter", name, func() { s.Streams.Alter(name, a, done) }, failWith(done))
 }
 
 func (s testStreams) ReportUndecodable(_ core.StreamID, at core.Offset, _ error) {

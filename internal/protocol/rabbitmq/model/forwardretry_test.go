@@ -125,7 +125,7 @@ func TestRemnantIsDeletedWithItsVirtualHost(t *testing.T) {
 			deletion := f.queue("q").Stream.ToRemnant(1)
 			deletion.Alter.Queue.IdleMs = 0 // as if it waited for a target
 			f.put(deletion, topology.PutHost("other", topology.HostDoc{}))
-			f.put(f.b.view.RemoveHost(vhost)...)
+			f.put(f.hostRemoval(vhost)...)
 			f.equal("remnant exists after deleting "+vhost, f.node.Streams().Lookup(deletion.To) != nil, kept)
 		})
 	}

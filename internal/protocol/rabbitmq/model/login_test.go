@@ -243,7 +243,7 @@ func TestLimitsCountConnectionsAndChannelsOfAllNodes(t *testing.T) {
 		token.must("login - " + f.addToken("ann", "/") + "; open /")
 		token.openChannel(1)
 
-		f.put(f.b.view.LimitHost("/", topology.ConnectionsMax, new(4)))
+		f.put(f.hostLimit("/", topology.ConnectionsMax, new(4)))
 		published(`{"hosts":{"/":3},"users":{"ann":2},"channels":{"ann":2}}`)
 		refused("", "*connection limit (4) is reached")
 		remote(`{"hosts":{"/":9},"users":"invalid"}`)

@@ -2,6 +2,7 @@ package model
 
 import (
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/reconcile"
 )
 
@@ -40,8 +41,13 @@ func (b *Broker) applyTTLIfEmpty(q *Queue) {
 		if err != nil || info.Messages() > 0 {
 			return
 		}
-		if settings := b.view.SettingsIfEmpty(q.Stream); settings != nil {
-			b.core.Streams().Alter(q.Stream.Name, core.Alteration{Queue: settings}, func(*core.Stream, error) {})
-		}
+		front.Update(b.core.Cluster(), func(tx *front.Tx) error {
+			if s := tx.Stream(q.Stream.Name); s != nil && s.ID == q.Stream.ID {
+				if settings := b.view.SettingsIfEmpty(s); settings != nil {
+					tx.Alter(s, core.Alteration{Queue: settings})
+				}
+			}
+			return nil
+		}, func(core.Revision, error) {})
 	})
 }

@@ -133,7 +133,6 @@ func TestRaisedVersionUpgradesOlderQuorumQueues(t *testing.T) {
 }
 
 func TestCaretakerRemovesTheBindingsOfADeletedQueue(t *testing.T) {
-	conflict := failure(core.Conflict)
 	for _, row := range []struct {
 		errs    []error
 		resign  bool
@@ -141,10 +140,9 @@ func TestCaretakerRemovesTheBindingsOfADeletedQueue(t *testing.T) {
 		removed bool
 		logged  string
 	}{
-		{nil, false, 1, true, ""}, {nil, true, 0, false, ""}, {[]error{conflict}, false, 2, true, ""},
-		{[]error{conflict, conflict, conflict, conflict, conflict, conflict}, false, 1 + sweepAttempts, false, ""},
-		{[]error{failure(core.NotWritable)}, false, 1, false, ""}, {[]error{failure(core.NotExist)}, false, 1, false, ""},
-		{[]error{failure(core.Unavailable)}, false, 1, false, "failed to remove bindings*"},
+		{nil, false, 1, true, ""}, {nil, true, 0, false, ""}, {[]error{failure(core.Fenced)}, false, 2, true, ""},
+		{[]error{failure(core.NotWritable)}, false, 1, false, ""},
+		{[]error{failure(core.Unavailable)}, false, 1, false, "failed to finish a deletion*"},
 	} {
 		run(t, func(f *fixture, c *conn) {
 			if c.must("queue q auto-delete; bind amq.direct q k; consume q"); row.resign {
@@ -160,7 +158,7 @@ func TestCaretakerRemovesTheBindingsOfADeletedQueue(t *testing.T) {
 }
 
 func TestCaretakerRemovesTheContentsOfADeletedVirtualHost(t *testing.T) {
-	for kind, logged := range map[core.Kind]string{core.OK: "", core.NotWritable: "", core.Unavailable: "failed to clean up*"} {
+	for kind, logged := range map[core.Kind]string{core.OK: "", core.NotWritable: "", core.Unavailable: "failed to finish a deletion*"} {
 		run(t, func(f *fixture, c *conn) {
 			c.must("queue q durable")
 			c.disconnect()
@@ -169,8 +167,12 @@ func TestCaretakerRemovesTheContentsOfADeletedVirtualHost(t *testing.T) {
 			} else {
 				f.failNext("put", failure(kind))
 			}
-			f.put(f.b.view.RemoveHost("/")...)
+			f.put(f.hostRemoval("/")...)
 			f.equal("queues and log", []any{f.b.view.QueueCount("/"), f.log.Messages()}, []any{1, logged})
+			f.advance(2 * collectDelayMs)
+			finished := kind != core.NotWritable
+			f.equal("queue is gone later", f.b.view.QueueCount("/") == 0, finished)
+			f.equal("tombstone is gone later", f.document(topology.TombstoneKey("/")).Value == nil, finished)
 		})
 	}
 }

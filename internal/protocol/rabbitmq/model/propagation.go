@@ -5,8 +5,10 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/protocol/rabbitmq/wire"
 )
 
 // A change is confirmed to a client only once it holds on every node. The broker API waits for that by itself. This
@@ -38,50 +40,63 @@ func (op operation) afterConfirmation(r core.Revision, step func() error) error 
 	return nil
 }
 
-// put changes the cluster metadata, and passes the result to step.
-func (op operation) put(changes []core.Change, step func(error) error) error {
-	if len(changes) > 0 {
-		changes[0].NoWait = op.noWait
+// update changes the cluster metadata in a transaction, and then tells step whether anything has changed. An error of plan
+// ends the operation, unless it is a pending decision about a permission.
+func (op operation) update(plan func(*front.Tx) error, step func(changed bool) error) error {
+	return op.updateIn(op.client.broker.ClusterFor(op.client.User()), plan, step)
+}
+
+func (op operation) updateIn(cluster front.Cluster, plan func(*front.Tx) error, step func(changed bool) error) error {
+	suspend := func() func(func()) {
+		resume, untrack := op.Await(), socket.TrackOperation(op.client.wire)
+		return func(next func()) {
+			untrack()
+			resume(next)
+		}
 	}
-	resume, untrack := op.await(), socket.TrackOperation(op.client.wire)
-	op.client.broker.Put(op.client.User(), changes, func(r core.Revision, err error) {
-		untrack()
-		resume(func() error {
-			if core.KindOf(err) == core.Fenced { // this node was paused; the synchronization waits until it has rejoined
-				return op.afterSync(func() error { return op.put(changes, step) })
-			}
-			op.unconfirmed = max(op.unconfirmed, r)
-			return step(err)
-		})
+	var refusal error
+	front.UpdateIn(cluster, suspend, func(tx *front.Tx) error {
+		tx.NoWait = op.noWait
+		refusal = plan(tx)
+		return refusal
+	}, func(r core.Revision, err error) {
+		op.unconfirmed = max(op.unconfirmed, r)
+		switch {
+		case refusal != nil:
+			op.check(op.retryOrFail(refusal, func() error { return op.updateIn(cluster, plan, step) }))
+		case err != nil:
+			op.fail(metadataError(err))
+		default:
+			op.check(step(r != 0))
+		}
 	})
 	return nil
 }
 
-// define creates a queue's stream, and passes it to step. If the error is core.Exist, step gets the existing stream.
-// Before that, applied is called with the error, even if the channel was closed.
-func (op operation) define(d core.Definition, applied func(error), step func(*core.Stream, error) error) error {
-	api, resume, untrack := op.client.broker.core, op.await(), socket.TrackOperation(op.client.wire)
-	done := func(s *core.Stream, err error) {
-		untrack()
-		applied(err)
-		resume(func() error {
-			if k := core.KindOf(err); k == core.Fenced || s == nil && (k == core.OK || k == core.Exist) {
-				return op.afterSync(func() error { return op.define(d, applied, step) })
-			}
-			if s != nil {
-				op.unconfirmed = max(op.unconfirmed, s.Created)
-			}
-			return step(s, err)
-		})
-	}
-	if op.noWait {
-		api.Cluster().Put([]core.Change{{Define: &d, NoWait: true}}, func(_ core.Revision, err error) {
-			done(api.Streams().Lookup(d.Name), err)
-		})
-	} else {
-		api.Streams().Define(d, done)
+// readVHost makes a transaction depend on a virtual host, in which it creates something.
+func readVHost(tx *front.Tx, name string) error {
+	if _, exists := topology.ReadHost(tx, name); !exists {
+		return wire.Errorf(wire.ConnectionForced, "vhost '%s' is down", name)
 	}
 	return nil
+}
+
+// define creates a queue unless it exists, and passes it to step. After each attempt to create it, applied is called with
+// the result, even if the channel was closed.
+func (op operation) define(d core.Definition, applied func(error), step func(q *Queue, created bool) error) error {
+	b := op.client.broker
+	cluster := front.Observe(b.core.Cluster(), func([]core.Change) func(error) { return applied })
+	return op.updateIn(cluster, func(tx *front.Tx) error {
+		if cluster.Lookup(d.Name) == nil {
+			tx.Apply(core.Change{Define: &d})
+		}
+		return readVHost(tx, op.client.vhost)
+	}, func(created bool) error {
+		if s := cluster.Lookup(d.Name); s != nil {
+			return step(b.view.Saw(s), created)
+		}
+		return op.afterSync(func() error { return op.define(d, applied, step) }) // it has been deleted already
+	})
 }
 
 // servedWithoutMajority reports whether a node that is cut off confirms messages for these destinations by the

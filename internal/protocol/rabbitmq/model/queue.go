@@ -273,19 +273,36 @@ func (c *Client) checkDeletion(q *Queue, d QueueDeletion) error {
 		"operations with %s flag set are not supported by quorum queues", q.Name, q.VHost, flag)
 }
 
-// removeQueue removes a queue, its bindings, and the auto-delete exchanges that have no other bindings.
 func (op operation) removeQueue(q *Queue, d QueueDeletion, info core.QueueInfo, ok func(int64) error) error {
 	b := op.client.broker
-	changes := b.view.RemoveQueue(q)
-	changes[0].KeepDeadLetters = info.DeadLettering || info.Messages() > 0
-	return op.put(changes, func(err error) error {
-		switch core.KindOf(err) {
-		case core.OK, core.NotExist:
-			b.churn.QueuesDeleted.Add(1)
-			return ok(info.Ready)
-		case core.Conflict: // the queue or one of the exchanges was recreated
+	return op.update(func(tx *front.Tx) error {
+		b.removeQueue(tx, q, info.DeadLettering || info.Messages() > 0)
+		return nil
+	}, func(changed bool) error {
+		if !changed { // it was deleted or replaced concurrently
 			return op.afterSync(func() error { return op.deleteQueue(d, ok) })
 		}
-		return metadataError(err)
+		b.churn.QueuesDeleted.Add(1)
+		return ok(info.Ready)
 	})
+}
+
+// removeQueue removes a queue, its bindings, and the auto-delete exchanges that have no other bindings. It reports false
+// if the queue no longer exists.
+func (b *Broker) removeQueue(tx *front.Tx, q *Queue, keepDeadLetters bool) bool {
+	if s := b.core.Streams().Lookup(q.Stream.Name); s == nil || s.ID != q.Stream.ID { // the removal has its own condition
+		return false
+	}
+	changes := b.view.RemoveQueue(tx, q)
+	changes[0].KeepDeadLetters = keepDeadLetters
+	tx.Apply(changes...)
+	return true
+}
+
+// deleteQueue deletes a queue on behalf of the broker. It calls done on the event loop.
+func (b *Broker) deleteQueue(q *Queue, done func(error)) {
+	front.UpdateOnLoop(b.ClusterFor(""), func(tx *front.Tx) error {
+		b.removeQueue(tx, q, true)
+		return nil
+	}, done)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/declare"
 	"trine/internal/protocol/rabbitmq/topology"
@@ -82,12 +83,12 @@ func (d *queueDeclaration) start() (err error) {
 
 func (d *queueDeclaration) redeclare(q *Queue) error {
 	c, b := d.client, d.client.broker
-	if changes := b.claim(q); changes != nil {
-		return d.replace(changes)
+	if condition, suspended := b.claim(q); suspended {
+		return d.replace(q, condition)
 	}
 	if q.Exclusive != d.request.Exclusive || c.CheckOwner(q) != nil {
 		if q.Exclusive && b.departed(q.Stream.Owner) {
-			return d.replace(b.view.RemoveQueue(q))
+			return d.replace(q)
 		}
 		return declare.Locked(q.Name, q.VHost)
 	}
@@ -105,13 +106,15 @@ func (d *queueDeclaration) redeclare(q *Queue) error {
 
 // replace deletes the queue of a closed connection or a suspended node, and starts again. A client that reconnects
 // immediately is then not locked out by its own queue.
-func (d *queueDeclaration) replace(removal []core.Change) error {
-	return d.put(removal, func(err error) error {
-		if k := core.KindOf(err); k != core.OK && k != core.NotExist && k != core.Conflict {
-			return metadataError(err)
+func (d *queueDeclaration) replace(q *Queue, conditions ...core.Change) error {
+	first := true // after a conflict, the owner may be back
+	return d.update(func(tx *front.Tx) error {
+		if first && d.client.broker.removeQueue(tx, q, true) {
+			tx.Apply(conditions...)
 		}
-		return d.afterSync(d.start)
-	})
+		first = false
+		return nil
+	}, func(bool) error { return d.afterSync(d.start) })
 }
 
 func (d *queueDeclaration) create() error {
@@ -131,13 +134,8 @@ func (d *queueDeclaration) create() error {
 		definition.Owner.Conn = core.AllConnections
 	}
 	applied := func(err error) { c.publishQueueCreation(d.name, &label, err) }
-	return d.define(definition, applied, func(s *core.Stream, err error) error {
-		exists := core.KindOf(err) == core.Exist
-		if err != nil && !exists {
-			return metadataError(err)
-		}
-		q := b.view.Saw(s)
-		if exists {
+	return d.define(definition, applied, func(q *Queue, created bool) error {
+		if !created {
 			return d.redeclare(q)
 		}
 		b.churn.QueuesDeclared.Add(1)

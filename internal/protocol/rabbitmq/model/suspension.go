@@ -18,13 +18,11 @@ func (b *Broker) mayReturn(q *Queue) bool {
 	})
 }
 
-// claim returns the changes that take the name of an exclusive or transient queue from a suspended node, or nil.
-func (b *Broker) claim(q *Queue) []core.Change {
-	condition, suspended := front.Claim(b.core.Cluster(), q.Stream.Owner)
-	if !suspended || q.Stream.Owner.Node == b.view.Here {
-		return nil
-	}
-	return append(b.view.RemoveQueue(q), condition)
+// claim reports whether an exclusive or transient queue belongs to another node that is suspended. If so, it may be
+// deleted together with condition.
+func (b *Broker) claim(q *Queue) (condition core.Change, suspended bool) {
+	condition, suspended = front.Claim(b.core.Cluster(), q.Stream.Owner)
+	return condition, suspended && q.Stream.Owner.Node != b.view.Here
 }
 
 // rejoined restores this node's connection counts, and closes the connections that have lost an exclusive queue. Client

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/protocol/rabbitmq/declare"
 	"trine/internal/protocol/rabbitmq/topology"
@@ -17,7 +18,7 @@ func (b *Broker) documentsChanged(docs []core.Document) {
 	unbound := b.view.AutoDeleteSources(docs)
 	policiesChanged, deletedVHosts := b.view.Documents(docs)
 	for x, vhost := range unbound {
-		b.sweepExchange(vhost, x)
+		b.collector.bindings(x.Name, func(tx *front.Tx) []core.Change { return b.view.SweepExchange(tx, vhost, x) })
 	}
 	if policiesChanged {
 		if b.view.ApplyRules() {
@@ -74,22 +75,13 @@ func (b *Broker) scheduleConsumerTimeouts() {
 // OnVHostDeleted sets the function that the event loop calls after a virtual host was deleted.
 func (b *Broker) OnVHostDeleted(fn func(vhost string)) { b.onVHostDeleted.Store(&fn) }
 
-// vhostDeleted closes the connections to a virtual host. The node that deleted it also removes its contents; the
-// caretaker repeats that in case it was interrupted.
+// vhostDeleted closes the connections to a virtual host.
 func (b *Broker) vhostDeleted(name string) {
 	b.closeOrphans("virtual host was deleted", fmt.Sprintf("vhost '%s' is down", name),
 		func(c *Client) bool { return c.vhost == name })
 	if fn := b.onVHostDeleted.Load(); fn != nil {
 		(*fn)(name)
 	}
-	if !b.isCaretaker() {
-		return
-	}
-	b.view.SweepHost(b.core, name, func(err error) {
-		if err != nil && core.KindOf(err) != core.NotWritable { // on a standby, the link cleans up
-			b.log.Warn("failed to clean up deleted virtual host", "front", "amqp", "vhost", name, "err", err)
-		}
-	})
 }
 
 // userChanged closes the connections of a user who was deleted or disabled.
@@ -140,7 +132,7 @@ func (b *Broker) streamChanged(s *core.Stream, deleted bool) {
 		b.queueDeleted(s.ID)
 		b.publishAutomaticDeletion(s)
 		if s.Role == core.RoleOwn { // otherwise the link removes the bindings
-			b.sweepBindings(s.Name, func() []core.Change { return b.view.Sweep(s) })
+			b.collector.bindings(s.Name, func(tx *front.Tx) []core.Change { return b.view.SweepQueue(tx, vhost, name, s.ID) })
 		}
 	case known:
 		b.cancelAfterFailure(b.view.Queue(vhost, name), s)
@@ -204,10 +196,10 @@ func (b *Broker) cancelAfterFailure(q *Queue, s *core.Stream) {
 func (b *Broker) sharingChanged(v *sharing.View, deleted bool) {
 	removed := b.view.Shared(v, deleted)
 	for _, q := range removed {
-		b.sweepBindings(q.Name, func() []core.Change { return b.view.SweepQueue(q.VHost, q.Name, q.Stream.ID) })
+		b.collector.bindings(q.Name, func(tx *front.Tx) []core.Change { return b.view.SweepQueue(tx, q.VHost, q.Name, q.Stream.ID) })
 	}
 	if deleted {
-		b.sweepBindings(v.Name, func() []core.Change { return b.view.SweepShared(v.Name) })
+		b.collector.bindings(v.Name, func(tx *front.Tx) []core.Change { return b.view.SweepShared(tx, v.Name) })
 	}
 	for _, q := range removed {
 		b.queueDeleted(q.Stream.ID) // a shared topic appears as streams

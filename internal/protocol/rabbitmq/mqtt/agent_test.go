@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front"
+	"trine/internal/front/fronttest"
 	"trine/internal/protocol/rabbitmq/mqtt/mapping"
 	"trine/internal/protocol/rabbitmq/mqtt/session"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
@@ -234,7 +236,7 @@ func TestConnectionToADeletedVirtualHostDiscardsItsWill(t *testing.T) {
 	simulate(t, func(t *testing.T, n *laggingNode) {
 		n.open("till")
 		c := n.server.connections()[0]
-		n.Cluster().Put(n.server.view.RemoveHost("/"), func(core.Revision, error) {})
+		n.Cluster().Put(fronttest.Planned(n.Cluster(), func(tx *front.Tx) { topology.RemoveHost(tx, "/") }), func(core.Revision, error) {})
 		pass(time.Second)
 		c.locked(func() { n.expect("will discarded", c.stateRequest(session.Disconnect).DiscardWill, true) })
 	})

@@ -13,13 +13,20 @@ import (
 // requesterKey is the context key of the *model.Client on whose behalf a task changes the cluster metadata.
 type requesterKey struct{}
 
-// prepareAudit returns the user who makes changes, and the function that records their result. The server's own
-// changes have no user and are not recorded.
-func prepareAudit(ctx context.Context, changes []core.Change) (user string, record func(error)) {
+// requester returns the user who makes changes, or "" for the server itself.
+func requester(ctx context.Context) string {
 	if c, ok := ctx.Value(requesterKey{}).(*model.Client); ok {
-		return c.User(), c.Auditor().Prepare(changes)
+		return c.User()
 	}
-	return "", func(error) {}
+	return ""
+}
+
+// prepareAudit returns the function that records the result of changes. The server's own changes are not recorded.
+func prepareAudit(ctx context.Context, changes []core.Change) (record func(error)) {
+	if c, ok := ctx.Value(requesterKey{}).(*model.Client); ok {
+		return c.Auditor().Prepare(changes)
+	}
+	return func(error) {}
 }
 
 // auditDeniedSubscription records the binding that a subscription would have created, if err is a denial.

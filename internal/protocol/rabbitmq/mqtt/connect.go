@@ -112,7 +112,7 @@ func (c *conn) authorizeWill(rights *acl.Rights, w *session.Message) error {
 		return err
 	}
 	if p := c.Auth.Principal(); p.Local() {
-		w.User = p.User
+		w.User, w.UserID = p.User, c.server.broker.Gate().RefTo(p.User).ID
 	} else {
 		w.Backend, w.BackendUser = p.AuditBackend(), p.User
 	}

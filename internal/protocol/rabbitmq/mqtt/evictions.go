@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/mqtt/session"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
 	"trine/internal/util/ctxtime"
@@ -112,7 +113,7 @@ func (s *Server) flushEvictions(ctx context.Context) error {
 	}
 	e.mu.Unlock()
 	for batch := range slices.Chunk(all, evictionBatchMax) {
-		if err := s.change(ctx, func() []core.Change { return batch }); err != nil {
+		if err := s.change(ctx, func(tx *front.Tx) { tx.Apply(batch...) }); err != nil {
 			return err
 		}
 		e.mu.Lock()

@@ -87,7 +87,7 @@ func (c *conn) adopt(ctx context.Context, imported, q *model.Queue) (*model.Queu
 		return nil, err
 	}
 	// In one change, so that each message is routed to exactly one of the queues.
-	return q, s.bind(ctx, func() (changes []core.Change) {
+	return q, s.bind(ctx, q, func(*front.Tx) (changes []core.Change) {
 		subscribed := map[string]bool{}
 		for _, sub := range s.storedSubscriptions(c.key(), q) {
 			subscribed[sub.Filter] = true

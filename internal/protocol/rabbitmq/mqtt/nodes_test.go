@@ -138,9 +138,9 @@ func (n *laggingNode) addPeer(info core.NodeInfo) session.Node {
 	const node = 0xabc
 	info.Peer = core.Peer{Node: 2, Incarnation: 7}
 	n.SetNodes(append(n.Cluster().Nodes()[:1:1], info))
-	n.must(n.server.change(n.t.Context(), func() []core.Change {
-		return []core.Change{{Define: &core.Definition{Name: nodeStream(node), Policy: core.Single(core.FlushLazy),
-			Owner: processOwner(info.Peer)}}}
+	n.must(n.server.change(n.t.Context(), func(tx *front.Tx) {
+		tx.Apply(core.Change{Define: &core.Definition{Name: nodeStream(node), Policy: core.Single(core.FlushLazy),
+			Owner: processOwner(info.Peer)}})
 	}))
 	return node
 }

@@ -157,7 +157,8 @@ func (s *Server) lostAccess(msg *session.Message, vhost string) bool {
 // unpackOutbox decodes a message. It returns nil for a will that was canceled, or whose user was deleted, disabled
 // or blocked.
 func (s *Server) unpackOutbox(msg *session.Message, clientID string) *mapping.Message {
-	if a, exists := s.broker.Gate().Account(msg.User); len(msg.Packet) == 0 || msg.User != "" && (!exists || a.Disabled) {
+	user := auth.Ref{Name: msg.User, ID: cmp.Or(msg.UserID, s.broker.Gate().RefTo(msg.User).ID)}
+	if a, exists := s.broker.Gate().Resolve(user); len(msg.Packet) == 0 || msg.User != "" && (!exists || a.Disabled) {
 		return nil
 	}
 	if s.broker.Gate().Blocked(msg.Backend, cmp.Or(msg.User, msg.BackendUser)) {

@@ -123,17 +123,16 @@ func (s *Server) prepare(ctx context.Context, key session.Key) (session.Node, er
 	}
 }
 
-func (s *Server) missingStreams() (changes []core.Change) {
+func (s *Server) missingStreams(tx *front.Tx) {
 	for _, name := range registryStreams {
 		if s.core.Streams().Lookup(name) == nil {
-			changes = append(changes, core.Change{Define: stateDefinition(name)})
+			tx.Apply(core.Change{Define: stateDefinition(name)})
 		}
 	}
 	if self, node := s.core.Self(), s.self(); !s.nodeAlive(node) {
-		changes = append(changes, core.Change{Define: &core.Definition{Name: nodeStream(node),
+		tx.Apply(core.Change{Define: &core.Definition{Name: nodeStream(node),
 			Policy: core.Single(core.FlushLazy), At: []core.NodeID{self.Node}, Owner: processOwner(self)}})
 	}
-	return changes
 }
 
 // processOwner returns the owner of streams that the cluster deletes when the node's incarnation ends.

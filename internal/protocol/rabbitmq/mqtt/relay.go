@@ -154,7 +154,7 @@ func (r *relay) update(ctx context.Context) error {
 	s := r.agent.server
 	used, q := r.forgetUnused()
 	if len(used) == 0 {
-		return s.change(ctx, r.removeRetired)
+		return s.change(ctx, func(tx *front.Tx) { tx.Apply(r.removeRetired(tx)...) })
 	}
 	x := s.view.Exchange(r.agent.vhost, s.settings.Exchange)
 	if x == nil {
@@ -167,7 +167,8 @@ func (r *relay) update(ctx context.Context) error {
 		}
 	}
 	// In one change, so that no message is routed to two queues.
-	if err := s.bind(ctx, func() []core.Change { return append(r.removeRetired(), r.bindingChanges(x, q, used)...) }); err != nil {
+	build := func(tx *front.Tx) []core.Change { return append(r.removeRetired(tx), r.bindingChanges(x, q, used)...) }
+	if err := s.bind(ctx, q, build); err != nil {
 		return err
 	}
 	r.mu.Lock()
@@ -224,13 +225,13 @@ func (r *relay) createQueue(ctx context.Context, node core.NodeID) (*model.Queue
 	if err != nil {
 		return nil, err
 	}
-	if err := s.change(ctx, func() []core.Change {
-		if s.view.Queue(a.vhost, name) != nil {
-			return nil
+	if err := s.change(ctx, func(tx *front.Tx) {
+		if _, exists := topology.ReadHost(tx, a.vhost); !exists || s.view.Queue(a.vhost, name) != nil {
+			return
 		}
-		return []core.Change{{Define: &core.Definition{Name: topology.StreamName(a.vhost, name), Labels: labels,
+		tx.Apply(core.Change{Define: &core.Definition{Name: topology.StreamName(a.vhost, name), Labels: labels,
 			Policy: core.Single(core.FlushLazy), At: []core.NodeID{node}, Owner: processOwner(s.core.Self()),
-			Queue: &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1, DropHead: true, BytesMax: relayBytesMax}}}}
+			Queue: &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1, DropHead: true, BytesMax: relayBytesMax}}})
 	}); err != nil {
 		return nil, err
 	}

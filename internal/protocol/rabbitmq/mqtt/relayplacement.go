@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/util/ticks"
 )
@@ -68,13 +69,13 @@ func (r *relay) setQueue(q *model.Queue) {
 }
 
 // removeRetired returns the changes that delete the retired queues, and forgets those that are already deleted.
-func (r *relay) removeRetired() (changes []core.Change) {
+func (r *relay) removeRetired(tx *front.Tx) (changes []core.Change) {
 	view := r.agent.server.view
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.retired = slices.DeleteFunc(r.retired, func(q *model.Queue) bool { return view.Queue(q.VHost, q.Name) == nil })
 	for _, q := range r.retired {
-		changes = append(changes, view.RemoveQueue(q)...)
+		changes = append(changes, view.RemoveQueue(tx, q)...)
 	}
 	return changes
 }

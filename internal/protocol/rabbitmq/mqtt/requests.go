@@ -8,6 +8,8 @@ import (
 	"trine/internal/core"
 	codec "trine/internal/core/wire"
 	"trine/internal/front"
+	"trine/internal/protocol/rabbitmq/model"
+	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/util/ctxtime"
 )
 
@@ -42,23 +44,18 @@ func (s *Server) sync(ctx context.Context) error {
 	})
 }
 
-// change applies the changes that build returns, if there are any. After a failure, it updates this node's metadata
-// and calls build again.
-func (s *Server) change(ctx context.Context, build func() []core.Change) error {
+// change runs a transaction, and repeats it while the cluster is unavailable.
+func (s *Server) change(ctx context.Context, plan func(*front.Tx)) error {
 	record := func(error) {} // of the last attempt, which may have succeeded despite an error
 	err := retry(ctx, func() error {
-		changes := build()
-		if len(changes) == 0 {
+		err := front.AwaitUpdate(ctx, s.broker.ClusterFor(requester(ctx)), func(tx *front.Tx) error {
+			if plan(tx); len(tx.Changes()) > 0 {
+				record = prepareAudit(ctx, tx.Changes())
+			}
 			return nil
-		}
-		var user string
-		user, record = prepareAudit(ctx, changes)
-		_, err := front.Await(ctx, func(done func(core.Revision, error)) { s.broker.Put(user, changes, done) })
+		})
 		if err != nil {
 			_ = s.sync(ctx) // if that fails, so does the next attempt
-		}
-		if kind := core.KindOf(err); kind == core.Exist || kind == core.NotExist {
-			return errUnavailable
 		}
 		return err
 	})
@@ -66,15 +63,20 @@ func (s *Server) change(ctx context.Context, build func() []core.Change) error {
 	return err
 }
 
-// bind is like change, for bindings. It returns once they hold on every node, even if another request or a failed
-// attempt has already applied them on this one.
-func (s *Server) bind(ctx context.Context, build func() []core.Change) error {
-	var unchanged bool
-	err := s.change(ctx, func() []core.Change {
-		changes := build()
-		unchanged = len(changes) == 0
-		return changes
+// bind is like change, for the bindings of a queue. It returns once they hold on every node, even if another request or a
+// failed attempt has already applied them on this one.
+func (s *Server) bind(ctx context.Context, q *model.Queue, build func(*front.Tx) []core.Change) error {
+	var unchanged, deleted bool
+	err := s.change(ctx, func(tx *front.Tx) {
+		_, exists := topology.ReadHost(tx, q.VHost)
+		if deleted = !exists; exists {
+			tx.Apply(build(tx)...)
+		}
+		unchanged = len(tx.Changes()) == 0
 	})
+	if err == nil && deleted {
+		return &core.Error{Op: "find virtual host", Name: q.VHost, Kind: core.NotExist}
+	}
 	if err != nil || !unchanged {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	codec "trine/internal/core/wire"
+	"trine/internal/front"
 	"trine/internal/front/statemachine"
 	"trine/internal/front/statemachine/host"
 	"trine/internal/protocol/rabbitmq/mqtt/mapping"
@@ -94,11 +95,13 @@ func (s *Server) storeRetained(ctx context.Context, vhost string, r *retained.Re
 		return nil
 	}
 	name := topology.RetainedName(vhost)
-	if err := s.change(ctx, func() []core.Change {
-		if s.core.Streams().Lookup(name) != nil || !s.view.HasHost(vhost) {
-			return nil
+	if err := s.change(ctx, func(tx *front.Tx) {
+		if s.core.Streams().Lookup(name) != nil {
+			return
 		}
-		return []core.Change{{Define: stateDefinition(name)}}
+		if _, exists := topology.ReadHost(tx, vhost); exists {
+			tx.Apply(core.Change{Define: stateDefinition(name)})
+		}
 	}); err != nil {
 		return err
 	}

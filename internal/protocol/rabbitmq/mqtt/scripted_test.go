@@ -225,7 +225,7 @@ func (n *laggingNode) setPolicy(clientID, definition string) {
 	n.t.Helper()
 	p := topology.Policy{VHost: "/", Name: clientID, Pattern: "^" + queueName(clientID) + "$", ApplyTo: "queues"}
 	n.must(json.Unmarshal([]byte(definition), &p.Definition))
-	n.must(front.AwaitDone(n.t.Context(), func(done func(error)) { topology.SetPolicy(n, p, done) }))
+	n.must(front.AwaitUpdate(n.t.Context(), n.Cluster(), func(tx *front.Tx) error { return topology.SetPolicy(n.Cluster(), tx, p) }))
 }
 
 // failAppends makes the streams with a text in their name reject writes, until repair is called.

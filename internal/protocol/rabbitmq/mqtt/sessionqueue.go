@@ -89,7 +89,7 @@ func unbind(q *model.Queue, b *topology.BindingDoc) core.Change {
 
 // rebind replaces the bindings for some filters, all at once. A nil subscription removes its filter's binding.
 func (s *Server) rebind(ctx context.Context, x *model.Exchange, q *model.Queue, subs map[string]*subscription) error {
-	return s.bind(ctx, func() (changes []core.Change) {
+	return s.bind(ctx, q, func(*front.Tx) (changes []core.Change) {
 		unchanged := map[string]bool{}
 		for _, b := range s.view.QueueBindings(q) {
 			old, ok := s.subscriptionOf(&b)
@@ -143,11 +143,10 @@ func (s *Server) discard(ctx context.Context, key session.Key, r remains) error 
 
 // removeQueue deletes a queue, but not a later one with the same name.
 func (s *Server) removeQueue(ctx context.Context, q *model.Queue) error {
-	return s.change(ctx, func() []core.Change {
-		if current := s.view.Queue(q.VHost, q.Name); current == nil || current.Stream.ID != q.Stream.ID {
-			return nil
+	return s.change(ctx, func(tx *front.Tx) {
+		if current := s.view.Queue(q.VHost, q.Name); current != nil && current.Stream.ID == q.Stream.ID {
+			tx.Apply(s.view.RemoveQueue(tx, q)...)
 		}
-		return s.view.RemoveQueue(q)
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/mqtt/mapping"
 	"trine/internal/protocol/rabbitmq/mqtt/session"
 	"trine/internal/protocol/rabbitmq/mqtttopic"
@@ -138,18 +139,17 @@ func (s *Server) scheduleSweep(name groupName) {
 
 // sweep deletes a group and its queue if it has no members.
 func (s *Server) sweep(ctx context.Context, name groupName) error {
-	return s.change(ctx, func() []core.Change {
+	return s.change(ctx, func(tx *front.Tx) {
 		s.groups.mu.Lock()
 		defer s.groups.mu.Unlock()
 		g := s.groups.byName[name]
 		if g == nil || g.members > 0 {
-			return nil
+			return
 		}
-		changes := []core.Change{{Key: name.key(), Expect: g.revision}}
+		tx.Apply(core.Change{Key: name.key(), Expect: g.revision})
 		if q := s.view.Queue(name.vhost, name.queue); q != nil {
-			changes = append(changes, s.view.RemoveQueue(q)...)
+			tx.Apply(s.view.RemoveQueue(tx, q)...)
 		}
-		return changes
 	})
 }
 
@@ -164,8 +164,9 @@ func (s *Server) join(ctx context.Context, key session.Key, m member) error {
 	}
 	vhost, clientID := key.Split()
 	name := groupName{vhost, sharedQueueName(m.Filter)}
-	return s.change(ctx, func() []core.Change {
-		return []core.Change{{Key: name.key(), Value: []byte("{}")}, {Key: name.memberKey(clientID), Value: value}}
+	return s.change(ctx, func(tx *front.Tx) {
+		tx.Overwrite(name.key(), []byte("{}")) // the new revision stops a concurrent sweep
+		tx.Put(name.memberKey(clientID), value)
 	})
 }
 
@@ -173,7 +174,7 @@ func (s *Server) join(ctx context.Context, key session.Key, m member) error {
 func (s *Server) leave(ctx context.Context, key session.Key, filter string) error {
 	vhost, clientID := key.Split()
 	name := groupName{vhost, sharedQueueName(filter)}
-	if err := s.change(ctx, func() []core.Change { return []core.Change{{Key: name.memberKey(clientID)}} }); err != nil {
+	if err := s.change(ctx, func(tx *front.Tx) { tx.Delete(name.memberKey(clientID)) }); err != nil {
 		return err
 	}
 	return s.sweep(ctx, name)

@@ -13,6 +13,7 @@ import (
 
 	"trine/internal/core"
 	codec "trine/internal/core/wire"
+	"trine/internal/front"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/model"
@@ -207,7 +208,7 @@ func (n *laggingNode) queue(clientID string) *model.Queue {
 
 func (n *laggingNode) put(changes ...core.Change) {
 	n.t.Helper()
-	n.must(n.server.change(n.t.Context(), func() []core.Change { return changes }))
+	n.must(n.server.change(n.t.Context(), func(tx *front.Tx) { tx.Apply(changes...) }))
 	synctest.Wait()
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/declare"
 	"trine/internal/protocol/rabbitmq/model"
@@ -347,7 +348,7 @@ func (c *conn) subscribeShared(ctx context.Context, sub subscription) error {
 	}
 	_, filter, _ := mqtttopic.SplitShared(sub.Filter)
 	key, _ := topickey.Binding(filter)
-	err = c.server.bind(ctx, func() []core.Change {
+	err = c.server.bind(ctx, q, func(*front.Tx) []core.Change {
 		if change := topology.AddBinding(x, q, key, nil); !c.server.view.Bound(q.VHost, change.Key) {
 			return []core.Change{change}
 		}

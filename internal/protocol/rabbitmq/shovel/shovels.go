@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"time"
 
-	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/client"
@@ -183,13 +182,14 @@ func (s *shovel) bindTemporaryQueue(ctx context.Context, ch *client.Channel) (*w
 func (s *shovel) deleteParameter(ctx context.Context) error {
 	cluster := s.front.Core().Cluster()
 	for {
-		changes := transfer.Remove(s.parameter)
-		stored, _ := cluster.Get(changes[0].Key)
-		if !bytes.Equal(stored.Value, s.parameter.Value) {
+		err := front.AwaitUpdate(ctx, cluster, func(tx *front.Tx) error {
+			changes := transfer.Remove(s.parameter)
+			if stored, _ := tx.Get(changes[0].Key); bytes.Equal(stored.Value, s.parameter.Value) {
+				tx.Apply(changes...)
+			}
 			return nil
-		}
-		changes[0].Expect = stored.Revision
-		if _, err := front.Await(ctx, func(done func(core.Revision, error)) { cluster.Put(changes, done) }); err == nil {
+		})
+		if err == nil {
 			return nil
 		}
 		if ctxtime.Sleep(ctx, time.Second) != nil {

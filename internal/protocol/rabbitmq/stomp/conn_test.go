@@ -294,8 +294,9 @@ func FuzzConnection(f *testing.F) {
 
 func TestDeliveryLimitCountsOnlyMessagesThatWereSent(t *testing.T) {
 	n := defaultNode(t)
-	topology.SetPolicy(n, topology.Policy{VHost: "/", Name: "p", Pattern: "q", ApplyTo: "queues",
-		Definition: topology.PolicyDefinition{DeliveryLimit: new(int64(0))}}, func(error) {})
+	policy := topology.Policy{VHost: "/", Name: "p", Pattern: "q", ApplyTo: "queues",
+		Definition: topology.PolicyDefinition{DeliveryLimit: new(int64(0))}}
+	front.UpdateOnLoop(n.Cluster(), func(tx *front.Tx) error { return topology.SetPolicy(n.Cluster(), tx, policy) }, func(error) {})
 	const send, subscribe = "SEND|destination:q|x-queue-type:quorum||", "SUBSCRIBE|destination:/amq/queue/q|id:1|ack:client|prefetch-count:1"
 	n.connect().send(send+"a", send+"b", send+"c", send+"d")
 

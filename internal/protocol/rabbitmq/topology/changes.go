@@ -4,25 +4,26 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/wire"
 )
 
 // withoutBindings adds to changes the removal of the bindings picked, and of the
 // auto-delete exchanges that lose their last one by it.
-func (v *View) withoutBindings(host string, changes []core.Change,
+func (v *View) withoutBindings(tx *front.Tx, host string, changes []core.Change,
 	pick func(*vhost) []*Binding) []core.Change {
-	return v.unbind(host, changes, pick, func(*Binding) core.Revision { return core.AnyRevision })
+	return v.unbind(tx, host, changes, pick, func(*Binding) core.Revision { return core.AnyRevision })
 }
 
 // swept is withoutBindings for what went by itself: a queue of the same name may have the same bindings by now.
-func (v *View) swept(host string, pick func(*vhost) []*Binding) []core.Change {
+func (v *View) swept(tx *front.Tx, host string, pick func(*vhost) []*Binding) []core.Change {
 	unlinked := func(h *vhost) []*Binding { // a topic may be shared again
 		return slices.DeleteFunc(pick(h), func(b *Binding) bool { return b.linked })
 	}
-	return v.unbind(host, nil, unlinked, func(b *Binding) core.Revision { return b.revision })
+	return v.unbind(tx, host, nil, unlinked, func(b *Binding) core.Revision { return b.revision })
 }
 
-func (v *View) unbind(host string, changes []core.Change, pick func(*vhost) []*Binding,
+func (v *View) unbind(tx *front.Tx, host string, changes []core.Change, pick func(*vhost) []*Binding,
 	expect func(*Binding) core.Revision) []core.Change {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
@@ -56,11 +57,17 @@ func (v *View) unbind(host string, changes []core.Change, pick func(*vhost) []*B
 			continue
 		}
 		known[ExchangeKey(host, x.Name)] = true
+		ReadBindings(tx, host, x)
 		changes = append(changes, core.Change{Key: ExchangeKey(host, x.Name), Expect: x.Revision})
 		changes = h.withStores(changes, x)
 		add(h.byTarget[x.Name].Items) // it takes the bindings to it along
 	}
 	return changes
+}
+
+// ReadBindings makes a transaction fail if a binding from an exchange is added or removed.
+func ReadBindings(tx *front.Tx, host string, source *Exchange) {
+	tx.List(bindingPrefix + escape(host) + "/" + escape(source.Name) + "/")
 }
 
 // Bound says whether a binding is there and in use.
@@ -84,22 +91,16 @@ func (h *vhost) toStream(name string, id core.StreamID) []*Binding {
 
 // RemoveQueue gives what to change for a queue to go with its bindings, and the
 // auto-delete exchanges that had no others.
-func (v *View) RemoveQueue(q *Queue) []core.Change {
+func (v *View) RemoveQueue(tx *front.Tx, q *Queue) []core.Change {
 	changes := []core.Change{{Stream: q.Stream.Name, IfID: q.Stream.ID, KeepDeadLetters: true}}
-	return v.withoutBindings(q.VHost, changes, func(h *vhost) []*Binding {
+	return v.withoutBindings(tx, q.VHost, changes, func(h *vhost) []*Binding {
 		return h.toStream(q.Name, q.Stream.ID)
 	})
 }
 
-// Sweep gives what to change for the bindings of a queue that went by itself to go.
-func (v *View) Sweep(s *core.Stream) []core.Change {
-	host, name, _ := CutName(s.Name, StreamPrefix)
-	return v.SweepQueue(host, name, s.ID)
-}
-
-// SweepQueue gives the same for a queue of any stream.
-func (v *View) SweepQueue(host, name string, id core.StreamID) []core.Change {
-	return v.swept(host, func(h *vhost) []*Binding { return h.toStream(name, id) })
+// SweepQueue returns the changes that delete the bindings of a queue that was deleted without them.
+func (v *View) SweepQueue(tx *front.Tx, host, name string, id core.StreamID) []core.Change {
+	return v.swept(tx, host, func(h *vhost) []*Binding { return h.toStream(name, id) })
 }
 
 // AutoDeleteSources returns the auto-delete exchanges whose bindings are deleted in docs, each with its virtual host.
@@ -126,7 +127,7 @@ func (v *View) AutoDeleteSources(docs []core.Document) map[*Exchange]string {
 }
 
 // SweepExchange returns the changes that delete an exchange, or nil if it is gone or is the source of a binding.
-func (v *View) SweepExchange(host string, x *Exchange) []core.Change {
+func (v *View) SweepExchange(tx *front.Tx, host string, x *Exchange) []core.Change {
 	v.mu.RLock()
 	h := v.vhosts[host]
 	unused := h != nil && h.declared && h.exchanges[x.Name] == x && x.out.Count == 0
@@ -134,26 +135,27 @@ func (v *View) SweepExchange(host string, x *Exchange) []core.Change {
 	if !unused {
 		return nil
 	}
-	return v.RemoveExchange(host, x)
+	ReadBindings(tx, host, x)
+	return v.RemoveExchange(tx, host, x)
 }
 
 // RemoveExchange gives what to change for an exchange to go, with all bindings.
-func (v *View) RemoveExchange(vhostName string, x *Exchange) []core.Change {
+func (v *View) RemoveExchange(tx *front.Tx, vhostName string, x *Exchange) []core.Change {
 	changes := []core.Change{{Key: ExchangeKey(vhostName, x.Name), Expect: x.Revision}}
 	v.mu.RLock()
 	if h := v.vhosts[vhostName]; h != nil {
 		changes = h.withStores(changes, x)
 	}
 	v.mu.RUnlock()
-	return v.withoutBindings(vhostName, changes, func(h *vhost) []*Binding {
+	return v.withoutBindings(tx, vhostName, changes, func(h *vhost) []*Binding {
 		return slices.Concat(h.bySource[x.Name].Items, h.byTarget[x.Name].Items)
 	})
 }
 
 // RemoveBinding gives what to change for one binding to go: nothing where it is not
 // there.
-func (v *View) RemoveBinding(vhostName, key string) []core.Change {
-	return v.withoutBindings(vhostName, nil, func(h *vhost) []*Binding {
+func (v *View) RemoveBinding(tx *front.Tx, vhostName, key string) []core.Change {
+	return v.withoutBindings(tx, vhostName, nil, func(h *vhost) []*Binding {
 		if b := h.bindings[key]; b != nil {
 			return []*Binding{b}
 		}

@@ -190,37 +190,30 @@ func (p *Policy) matches(vhost, name, kind string) bool {
 }
 
 // SetPolicy puts a policy, for the queues that are there and those to come.
-func SetPolicy(c front.Core, p Policy, done func(error)) {
+func SetPolicy(c front.Cluster, tx *front.Tx, p Policy) error {
 	if _, err := pcre.Compile(p.Pattern); err != nil {
-		done(&core.Error{Op: "set policy", Name: p.Name, Kind: core.Invalid,
-			Detail: "the pattern is not a valid regular expression", Err: err})
-		return
+		return &core.Error{Op: "set policy", Name: p.Name, Kind: core.Invalid,
+			Detail: "the pattern is not a valid regular expression", Err: err}
 	}
-	if problem := p.minZonesProblem(c.Cluster()); problem != "" {
-		done(&core.Error{Op: "set policy", Name: p.Name, Kind: core.Invalid, Detail: "trine-min-zones: " + problem})
-		return
+	if problem := p.minZonesProblem(c); problem != "" {
+		return &core.Error{Op: "set policy", Name: p.Name, Kind: core.Invalid, Detail: "trine-min-zones: " + problem}
 	}
-	if p.Definition.tiering() != (core.Tiering{}) && c.Cluster().Version() < core.TierVersion {
-		done(core.NeedsVersion("set policy with remote-storage", core.TierVersion))
-		return
+	if p.Definition.tiering() != (core.Tiering{}) && c.Version() < core.TierVersion {
+		return core.NeedsVersion("set policy with remote-storage", core.TierVersion)
 	}
-	putPolicy(c, "set policy", PolicyKey(p.VHost, p.Name), p, done)
+	return putPolicy(c, tx, "set policy", PolicyKey(p.VHost, p.Name), p)
 }
 
 // SetOperatorPolicy puts a policy that bounds the others.
-func SetOperatorPolicy(c front.Core, p Policy, done func(error)) {
-	putPolicy(c, "set operator policy", OperatorKey(p.VHost, p.Name), p, done)
+func SetOperatorPolicy(c front.Cluster, tx *front.Tx, p Policy) error {
+	return putPolicy(c, tx, "set operator policy", OperatorKey(p.VHost, p.Name), p)
 }
 
-func putPolicy(c front.Core, op, key string, p Policy, done func(error)) {
+func putPolicy(c front.Cluster, tx *front.Tx, op, key string, p Policy) error {
 	value, err := json.Marshal(p)
 	if err != nil {
-		done(&core.Error{Op: op, Name: p.Name, Kind: core.Invalid, Err: err})
-		return
+		return &core.Error{Op: op, Name: p.Name, Kind: core.Invalid, Err: err}
 	}
-	if err := interop.CheckPolicyVersion(c.Cluster().Version(), key, value); err != nil {
-		done(err)
-		return
-	}
-	c.Cluster().Put([]core.Change{{Key: key, Value: value}}, func(_ core.Revision, err error) { done(err) })
+	tx.Put(key, value)
+	return interop.CheckPolicyVersion(c.Version(), key, value)
 }

@@ -3,9 +3,7 @@ package topology
 import (
 	"encoding/json"
 	"maps"
-	"slices"
 	"strings"
-	"time"
 
 	"trine/internal/core"
 	"trine/internal/front"
@@ -16,6 +14,7 @@ const FirstHost = "/"
 
 // HostDoc is a virtual host's document.
 type HostDoc struct {
+	ID          string   `json:"id,omitempty"`      // random; empty if an earlier release has created or changed the virtual host
 	Removed     bool     `json:"removed,omitempty"` // of FirstHost
 	Description string   `json:"description,omitempty"`
 	Tags        []string `json:"tags,omitempty"`
@@ -40,104 +39,30 @@ const (
 func hostKey(name string) string  { return vhostPrefix + escape(name) }
 func limitKey(name string) string { return limitPrefix + escape(name) }
 
+// ReadHost returns a virtual host's document, and whether the virtual host exists. Every transaction that creates
+// something in a virtual host must call it, so that nothing is added during the deletion.
+func ReadHost(tx *front.Tx, name string) (d HostDoc, exists bool) {
+	stored, found := tx.Get(hostKey(name))
+	if !found && name == FirstHost {
+		return firstHostDoc, true
+	}
+	if _ = json.Unmarshal(stored.Value, &d); d.Removed { // one that cannot be decoded still exists
+		return HostDoc{}, false
+	}
+	return d, found
+}
+
+var firstHostDoc = HostDoc{Description: "Default virtual host"}
+
 // PutHost gives the change that makes a virtual host, or describes it anew.
 func PutHost(name string, d HostDoc) core.Change {
 	return core.Change{Key: hostKey(name), Value: jsonOf(d)}
-}
-
-// ProtectHost returns the change that sets a virtual host's protection from deletion, or false if it does not exist.
-// The change fails if the virtual host is modified or deleted in the meantime.
-func (v *View) ProtectHost(get func(key string) (core.Document, bool), name string, protected bool) (core.Change, bool) {
-	stored, isStored := get(hostKey(name))
-	var d HostDoc
-	if !isStored { // FirstHost exists without a document
-		h, exists := v.Host(name)
-		d, stored.Revision = h.HostDoc, core.NoRevision
-		d.Removed = !exists || name != FirstHost
-	} else if err := json.Unmarshal(stored.Value, &d); err != nil {
-		return core.Change{}, false
-	}
-	d.Protected = protected
-	change := PutHost(name, d)
-	change.Expect = stored.Revision
-	return change, !d.Removed
-}
-
-// HostAbsent reports whether a virtual host does not exist, and returns the condition that this has not changed.
-func HostAbsent(get func(key string) (core.Document, bool), name string) (condition core.Change, absent bool) {
-	stored, found := get(hostKey(name))
-	if !found {
-		return core.Change{Key: hostKey(name), Check: true, Expect: core.NoRevision}, name != FirstHost
-	}
-	var d HostDoc
-	err := json.Unmarshal(stored.Value, &d)
-	return core.Change{Key: stored.Key, Check: true, Expect: stored.Revision}, err == nil && d.Removed
 }
 
 func jsonOf(v any) []byte {
 	b, err := json.Marshal(v)
 	core.Assert(err == nil, "failed to encode virtual host: %v", err)
 	return b
-}
-
-// RemoveHost gives the changes for a virtual host to be opened no more, with its limits
-// and policies; what is declared in it is there until HostContents is removed.
-func (v *View) RemoveHost(name string) []core.Change {
-	changes := []core.Change{{Key: hostKey(name)}, {Key: limitKey(name)}}
-	if name == FirstHost {
-		changes[0] = PutHost(name, HostDoc{Removed: true})
-	}
-	for _, p := range v.Policies(name) {
-		changes = append(changes, core.Change{Key: PolicyKey(name, p.Name)})
-	}
-	for _, p := range v.OperatorPolicies(name) {
-		changes = append(changes, core.Change{Key: OperatorKey(name, p.Name)})
-	}
-	for _, p := range v.Parameters(name, "") {
-		changes = append(changes, core.Change{Key: p.key()})
-	}
-	return changes
-}
-
-// HostContents gives what to change for some of what is declared in a virtual host to
-// go: at most about n changes, none where nothing is left.
-func (v *View) HostContents(name string, n int) []core.Change {
-	v.mu.RLock()
-	defer v.mu.RUnlock()
-	h := v.vhosts[name]
-	if h == nil {
-		return nil
-	}
-	var changes []core.Change
-	for _, q := range someKeys(h.queues, n, func(q *Queue) bool { return q.Shared == nil }) {
-		s := h.queues[q].Stream
-		changes = append(changes, core.Change{Stream: s.Name, IfID: s.ID})
-	}
-	for _, name := range someKeys(h.stores, n-len(changes), nil) {
-		s := h.stores[name].Stream
-		changes = append(changes, core.Change{Stream: s.Name, IfID: s.ID})
-	}
-	for _, key := range someKeys(h.bindings, n-len(changes), nil) {
-		changes = append(changes, core.Change{Key: key})
-	}
-	for _, x := range someKeys(h.exchanges, n-len(changes), func(x *Exchange) bool { return x.Revision != 0 }) {
-		changes = append(changes, core.Change{Key: ExchangeKey(name, x)})
-	}
-	return changes
-}
-
-// someKeys returns up to n keys of matching values, in order. It does not sort the whole map. match may be nil.
-func someKeys[V any](m map[string]V, n int, match func(V) bool) (keys []string) {
-	for key, value := range m {
-		if len(keys) >= n {
-			break
-		}
-		if match == nil || match(value) {
-			keys = append(keys, key)
-		}
-	}
-	slices.Sort(keys)
-	return keys
 }
 
 // pruneHost forgets a deleted virtual host once nothing is left in it. The caller holds the write lock.
@@ -149,25 +74,18 @@ func (v *View) pruneHost(name string) {
 	}
 }
 
-// LimitHost gives the change that sets one limit of a virtual host, or without a value
-// takes it away: Conflict where the limits change meanwhile.
-func (v *View) LimitHost(name, limit string, value *int) core.Change {
-	v.mu.RLock()
-	defer v.mu.RUnlock()
-	c := core.Change{Key: limitKey(name), Expect: core.NoRevision}
-	next := map[string]int{}
-	if h := v.vhosts[name]; h != nil {
-		maps.Copy(next, h.limits)
-		if h.limitRevision != 0 {
-			c.Expect = h.limitRevision
+// LimitHost changes limits of a virtual host. It removes those whose value is nil.
+func LimitHost(tx *front.Tx, name string, changed map[string]*int) {
+	var limits map[string]int
+	if stored, _ := tx.Get(limitKey(name)); json.Unmarshal(stored.Value, &limits) != nil || limits == nil {
+		limits = map[string]int{}
+	}
+	for limit, value := range changed {
+		if delete(limits, limit); value != nil {
+			limits[limit] = *value
 		}
 	}
-	delete(next, limit)
-	if value != nil {
-		next[limit] = *value
-	}
-	c.Value = jsonOf(next)
-	return c
+	tx.Put(limitKey(name), jsonOf(limits))
 }
 
 // Hosts gives the virtual hosts that clients may open, by name.
@@ -254,7 +172,7 @@ func (v *View) setHost(name string, d core.Document) (gone bool) {
 		return false
 	}
 	h = v.host(name)
-	gone = h.declared && !there
+	gone = h.declared && (!there || doc.ID != "" && doc.ID != h.doc.ID) // a node that catches up can miss the deletion
 	h.declared, h.doc = there, doc
 	return gone
 }
@@ -288,81 +206,4 @@ func hostOf(d core.Document) (name string, limits, ok bool) {
 	}
 	name, ok = strings.CutPrefix(d.Key, limitPrefix)
 	return unescape(name), true, ok
-}
-
-// sweepChanges is how much of a virtual host goes by one change of the catalog.
-const sweepChanges = 500
-
-// sweepTries is how often in a row a sweep may be refused: each refusal says that
-// something went or came meanwhile.
-const sweepTries = 100
-
-// EndHost removes a virtual host: with it go more, its limits and policies at once, then
-// all that is declared in it.
-func (v *View) EndHost(c front.Core, name string, more []core.Change, done func(error)) {
-	c.Cluster().Put(append(v.RemoveHost(name), more...), func(_ core.Revision, err error) {
-		if err != nil {
-			done(err)
-			return
-		}
-		v.SweepHost(c, name, done)
-	})
-}
-
-// SweepHost removes what is declared in a virtual host that clients may not open. Who asks
-// while it is under way waits for the same end.
-func (v *View) SweepHost(c front.Core, name string, done func(error)) {
-	v.mu.Lock()
-	waiting, busy := v.sweeps[name]
-	v.sweeps[name] = append(waiting, done)
-	v.mu.Unlock()
-	if busy {
-		return
-	}
-	v.sweepHost(c, name, sweepTries, func(err error) {
-		v.mu.Lock()
-		told := v.sweeps[name]
-		delete(v.sweeps, name)
-		v.mu.Unlock()
-		for _, done := range told {
-			done(err)
-		}
-	})
-}
-
-// removeRemnants returns changes that delete some remnants of a virtual host's queues. They would otherwise forward their
-// dead letters into a new virtual host with the same name.
-func removeRemnants(streams front.Streams, vhost string) (changes []core.Change) {
-	for _, s := range streams.List(remnantPrefix) {
-		host, _, isQueue := CutName(core.OriginalName(s.Name), StreamPrefix)
-		if isQueue && host == vhost && len(changes) < sweepChanges {
-			changes = append(changes, core.Change{Stream: s.Name, IfID: s.ID})
-		}
-	}
-	return changes
-}
-
-func (v *View) sweepHost(c front.Core, name string, tries int, done func(error)) {
-	changes := v.HostContents(name, sweepChanges)
-	if len(changes) == 0 {
-		changes = removeRemnants(c.Streams(), name)
-	}
-	condition, absent := HostAbsent(c.Cluster().Get, name)
-	if len(changes) == 0 || !absent {
-		done(nil)
-		return
-	}
-	if c.Cluster().Version() >= core.LinksVersion { // a delayed sweep must not reach a new virtual host with this name
-		changes = append(changes, condition)
-	}
-	c.Cluster().Put(changes, func(_ core.Revision, err error) {
-		switch k := core.KindOf(err); {
-		case err == nil:
-			v.sweepHost(c, name, sweepTries, done)
-		case tries > 0 && (k == core.Conflict || k == core.NotExist):
-			time.AfterFunc(5*time.Millisecond, func() { v.sweepHost(c, name, tries-1, done) })
-		default:
-			done(err)
-		}
-	})
 }

@@ -21,9 +21,6 @@ func TestDeletedVirtualHostIsForgottenWithItsLastQueue(t *testing.T) {
 	v.Documents([]core.Document{{Key: hostKey("v"), Value: []byte("{}"), Revision: 1}})
 	queues := addQueues(v, "v", 5)
 	v.Documents([]core.Document{{Key: hostKey("v")}, {Key: limitKey("v")}})
-	if n := len(v.HostContents("v", 3)); n != 3 {
-		t.Errorf("one sweep has %d changes, want 3", n)
-	}
 	for _, s := range queues {
 		v.StreamChanged(s, true)
 	}

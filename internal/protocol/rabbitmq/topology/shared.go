@@ -2,6 +2,7 @@ package topology
 
 import (
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/interop/convert"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/protocol/rabbitmq/interop"
@@ -65,8 +66,8 @@ func (v *View) Shared(s *sharing.View, gone bool) (left []*Queue) {
 }
 
 // SweepShared gives what to change for the bindings to go that a super stream leaves behind.
-func (v *View) SweepShared(name string) []core.Change {
-	return v.swept(FirstHost, func(h *vhost) (bs []*Binding) {
+func (v *View) SweepShared(tx *front.Tx, name string) []core.Change {
+	return v.swept(tx, FirstHost, func(h *vhost) (bs []*Binding) {
 		for _, b := range h.bySource[name].Items {
 			if b.SourceRevision == 0 {
 				bs = append(bs, b)

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/front"
+	"trine/internal/front/fronttest"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/protocol/rabbitmq/route"
 	"trine/internal/protocol/rabbitmq/wire"
@@ -87,12 +89,17 @@ func TestAnAutoDeleteExchangeGoesWithItsLastBinding(t *testing.T) {
 	v.StreamChanged(stream("r", 8), false)
 	bind(t, v, "x", "q", 5, 7)
 	bind(t, v, "x", "r", 5, 8)
-	if n := len(v.RemoveQueue(v.Queue("/", "r"))); n != 2 {
+	b := fronttest.New()
+	defer b.Close()
+	removal := func(queue string) []core.Change {
+		return fronttest.Planned(b.Cluster(), func(tx *front.Tx) { tx.Apply(v.RemoveQueue(tx, v.Queue("/", queue))...) })
+	}
+	if n := len(removal("r")); n != 2 {
 		t.Errorf("%d changes while another binding stays", n)
 	}
 	v.StreamChanged(stream("r", 8), true)
 	v.Documents([]core.Document{{Key: BindingKey("/", "x", true, "r", "k", nil), Revision: 9}})
-	if n := len(v.RemoveQueue(v.Queue("/", "q"))); n != 5 { // q, its binding, x, the binding to it, up
+	if n := len(removal("q")); n != 5 { // q, its binding, x, the binding to it, up
 		t.Errorf("%d changes", n)
 	}
 }

@@ -28,7 +28,6 @@ type View struct {
 	vhosts   map[string]*vhost
 	policies policies
 	settings settings
-	sweeps   map[string][]func(error) // of virtual hosts: who waits for their end
 
 	mqttExchange string // see SetMQTTExchange
 
@@ -154,11 +153,10 @@ type BindingDoc struct {
 
 // NewView gives a view of nothing but the virtual host / and what every one has.
 func NewView() *View {
-	v := &View{Log: slog.Default(), vhosts: map[string]*vhost{}, sweeps: map[string][]func(error){},
-		mqttExchange: "amq.topic"}
+	v := &View{Log: slog.Default(), vhosts: map[string]*vhost{}, mqttExchange: "amq.topic"}
 	v.inForce.Store(&policies{})
 	h := v.host(FirstHost)
-	h.declared, h.doc = true, HostDoc{Description: "Default virtual host"}
+	h.declared, h.doc = true, firstHostDoc
 	return v
 }
 

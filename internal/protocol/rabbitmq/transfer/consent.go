@@ -10,6 +10,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/service/auth"
 )
@@ -31,6 +32,7 @@ const NoConsent = "not started because it was stored by an earlier release, rest
 // Author is who started a transfer. Its connections to the local cluster have the author's permissions.
 type Author struct {
 	User string     `json:"user,omitempty"`
+	ID   string     `json:"id,omitempty"`  // see auth.Ref
 	Addr netip.Addr `json:"addr,omitzero"` // access rules can depend on it
 
 	// Unrestricted is set for --definitions-autostart, and for an administrator who has an OAuth token or a directory login
@@ -42,9 +44,11 @@ type Author struct {
 	Backend string `json:"backend,omitempty"`
 }
 
+func (a Author) ref() auth.Ref { return auth.Ref{Name: a.User, ID: a.ID} }
+
 // AuthorOf returns the author for the caller of a request.
-func AuthorOf(p auth.Principal, administrator bool) Author {
-	return Author{User: p.User, Addr: p.Addr, OAuth: !p.Local(), Unrestricted: !p.Local() && administrator, Backend: p.AuditBackend()}
+func AuthorOf(g acl.Gate, p auth.Principal, administrator bool) Author {
+	return Author{User: p.User, ID: g.RefTo(p.User).ID, Addr: p.Addr, OAuth: !p.Local(), Unrestricted: !p.Local() && administrator, Backend: p.AuditBackend()}
 }
 
 // Consent is a user's permission to run the transfers of a parameter.
@@ -76,6 +80,9 @@ func ConsentOf(c front.Cluster, p topology.Parameter) Consent {
 	var d consentDocument
 	if json.Unmarshal(stored.Value, &d) != nil || d.Digest != digest(p.Value) {
 		return Consent{Version: digest(p.Value)}
+	}
+	if d.Author.ID == "" {
+		d.Author.ID = auth.RefAt(c, d.Author.User, stored.Revision).ID
 	}
 	return Consent{Given: true, Author: d.Author, Version: digest(stored.Value)}
 }

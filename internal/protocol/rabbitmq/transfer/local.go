@@ -85,7 +85,7 @@ func (s *Supervisor) checkAuthor(a Author) error {
 	if a.OAuth {
 		return ErrTokenAuthor
 	}
-	if account, exists := s.o.Gate.Account(a.User); !exists || account.Disabled || a.User == "" {
+	if account, exists := s.o.Gate.Resolve(a.ref()); !exists || account.Disabled || a.User == "" {
 		return fmt.Errorf("user %q, who started it, was deleted or disabled; start it again as another user", a.User)
 	}
 	if s.o.Gate.Blocked("", a.User) {
@@ -100,12 +100,12 @@ func (s *Supervisor) checkLoopbackLogin(socket net.Conn, u client.URI, a Author)
 	if peer, ok := socket.RemoteAddr().(*net.TCPAddr); !ok || !peer.IP.IsLoopback() || a.Unrestricted {
 		return nil
 	}
-	account, _ := s.o.Gate.Account(a.User)
+	account, exists := s.o.Gate.Resolve(a.ref())
 	if !a.OAuth && !account.Disabled && slices.Contains(account.Tags, auth.AdministratorTag) {
 		return nil
 	}
 	for _, user := range s.o.LoopbackUsers {
-		if u.MayLogInAs(user) && (a.OAuth || a.User != user) {
+		if u.MayLogInAs(user) && (a.OAuth || a.User != user || !exists) {
 			return fmt.Errorf("user %q may not log in over loopback as %q, who is in --loopback-users; "+
 				"specify another user and password in the URI, or have an administrator start it", a.User, user)
 		}

@@ -21,11 +21,11 @@ func TestLocalEndLogsInAsItsAuthor(t *testing.T) {
 		allowed bool
 		user    string
 	}{
-		"local administrator":            {AuthorOf(auth.Principal{User: "guest"}, true), true, "guest"},
-		"deleted user":                   {AuthorOf(auth.Principal{User: "gone"}, true), false, ""},
+		"local administrator":            {AuthorOf(acl.Guest{}, auth.Principal{User: "guest"}, true), true, "guest"},
+		"deleted user":                   {AuthorOf(acl.Guest{}, auth.Principal{User: "gone"}, true), false, ""},
 		"missing author":                 {Author{}, false, ""},
-		"token with a local user's name": {AuthorOf(token, false), false, ""},
-		"administrator's token":          {AuthorOf(token, true), true, ""},
+		"token with a local user's name": {AuthorOf(acl.Guest{}, token, false), false, ""},
+		"administrator's token":          {AuthorOf(acl.Guest{}, token, true), true, ""},
 	} {
 		conn, err := (&Run{w: s.newWorker(&Spec{Author: c.author}, 0)}).connectLocal(t.Context(), client.LocalURI("/"))
 		if (err == nil) != c.allowed {

@@ -224,7 +224,7 @@ func (s *Server) updateAccess(c *remoting.Conn) {
 		if isAdmin {
 			i.Type = superUser
 		}
-		cs := known.RemoveOrphans(user)
+		var cs []core.Change
 		if !there || !known.Knows(user, secret) {
 			i.into(&a)
 			put, err := auth.PutUser(a, secret, known.HashCost(), rand.Reader)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/service/auth"
@@ -60,13 +61,10 @@ func (t *told) Error() string { return t.why }
 
 func no(why string) error { return &told{wire.NoPermission, why} }
 
-// triesMax is how often a change is made anew where users or rules changed meanwhile.
-const triesMax = 5
-
 // change puts what make finds has to change, and answers the present request. Passwords
 // may have to be hashed for it, so that it is not done on the node's loop.
 func (s *Server) change(c *remoting.Conn, make func(*auth.Snapshot) ([]core.Change, error)) {
-	a, tries := c.Ask(), 0
+	a := c.Ask()
 	cluster := s.o.Gate.AuditedCluster(s.cluster, a.Effects())
 	answer := func(err error) {
 		c.Locked(func(core.Now) {
@@ -77,27 +75,22 @@ func (s *Server) change(c *remoting.Conn, make func(*auth.Snapshot) ([]core.Chan
 			c.Outcome(a, err)
 		})
 	}
-	var try func(core.Now)
-	try = func(core.Now) {
+	plan := func(tx *front.Tx) error {
 		known := s.o.Gate.Snapshot()
 		cs, err := make(known)
-		if err != nil || len(cs) == 0 {
-			answer(err)
-			return
+		if err != nil {
+			return err
 		}
-		if err := s.o.Gate.KeepAdministrator(cs); err != nil {
-			answer(no(err.Error()))
-			return
+		if err := s.o.Gate.KeepAdministrator(tx, cs); err != nil {
+			return no(err.Error())
 		}
-		cluster.Put(s.o.Gate.WithConditions(known, cs), func(_ core.Revision, err error) {
-			if tries++; core.KindOf(err) != core.Conflict || tries == triesMax {
-				answer(err)
-				return
-			}
-			s.cluster.Sync(func(error) { s.o.Aside(try) })
-		})
+		known.Apply(tx, cs...)
+		return nil
 	}
-	s.o.Aside(try)
+	aside := func(step func()) { s.o.Aside(func(core.Now) { step() }) }
+	aside(func() {
+		front.UpdateIn(cluster, front.Through(aside), plan, func(_ core.Revision, err error) { answer(err) })
+	})
 }
 
 // userInfo is a user as administrators' tools write it. Nobody is shown a password: none is
@@ -198,7 +191,7 @@ func (s *Server) createUser(c *remoting.Conn) {
 			return nil, no("The user is existed")
 		}
 		put, err := auth.PutUser(next, i.Password, known.HashCost(), rand.Reader)
-		return append(known.RemoveOrphans(i.Name), put), err
+		return []core.Change{put}, err
 	})
 }
 

@@ -141,8 +141,7 @@ func TestChangeIsRepeatedOnlyAfterAConflict(t *testing.T) {
 		code, puts  int
 		user, audit string
 	}{
-		{conflicts(triesMax - 1), wire.Success, triesMax, "", "root user.delete success"},
-		{conflicts(triesMax), wire.SystemError, triesMax, password, "root user.delete failure"},
+		{conflicts(20), wire.Success, 21, "", "root user.delete success"},
 		{[]error{&core.Error{Kind: core.NotWritable}}, wire.ServiceNotAvailable, 1, password, "root user.delete failure"},
 	} {
 		n.resetUsers()

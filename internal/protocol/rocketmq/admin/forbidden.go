@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
@@ -94,10 +95,10 @@ func (s *Service) groupForbidden(c *remoting.Conn, _ string, _ core.Now) {
 			reply(!forbidden, err)
 		})
 	case c.Cmd.Bool("readable"):
-		cluster.Put([]core.Change{{Key: key}}, func(_ core.Revision, err error) { reply(true, err) })
+		front.UpdateOnLoop(cluster, front.Applying(core.Change{Key: key}), func(err error) { reply(true, err) })
 	case cluster.Version() < groupDocumentsVersion:
 		c.Outcome(a, core.NeedsVersion("forbid a group to read a topic", groupDocumentsVersion))
 	default:
-		cluster.Put([]core.Change{{Key: key, Value: []byte("{}")}}, func(_ core.Revision, err error) { reply(false, err) })
+		front.UpdateOnLoop(cluster, front.Applying(core.Change{Key: key, Value: []byte("{}")}), func(err error) { reply(false, err) })
 	}
 }

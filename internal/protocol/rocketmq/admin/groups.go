@@ -10,6 +10,8 @@ import (
 	"sync"
 
 	"trine/internal/core"
+	"trine/internal/front"
+	"trine/internal/front/audit"
 	"trine/internal/protocol/rocketmq/nameserver/route"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/topology"
@@ -119,12 +121,11 @@ func (s *Service) groupAsked(b []byte) (core.Change, error) {
 
 // updateGroup takes code 200.
 func (s *Service) updateGroup(c *remoting.Conn, _ string, _ core.Now) {
-	put, err := s.groupAsked(c.Cmd.Body)
-	if err != nil {
+	if _, err := s.groupAsked(c.Cmd.Body); err != nil {
 		c.Fail(wire.InvalidParameter, "invalid consumer group settings: "+err.Error())
 		return
 	}
-	s.putGroups(c, put)
+	s.putGroups(c, slices.Clone(c.Cmd.Body))
 }
 
 // updateGroups takes code 225: the settings of several groups.
@@ -133,22 +134,35 @@ func (s *Service) updateGroups(c *remoting.Conn, _ string, _ core.Now) {
 		Groups []json.RawMessage `json:"groupConfigList"`
 	}
 	err := json.Unmarshal(c.Cmd.Body, &body)
-	var puts []core.Change
 	for _, b := range body.Groups {
-		put, wrong := s.groupAsked(b)
-		puts, err = append(puts, put), errors.Join(err, wrong)
+		_, wrong := s.groupAsked(b)
+		err = errors.Join(err, wrong)
 	}
 	if err != nil {
 		c.Fail(wire.InvalidParameter, "invalid consumer group list: "+err.Error())
 		return
 	}
-	s.putGroups(c, puts...)
+	s.putGroups(c, body.Groups...)
 }
 
-func (s *Service) putGroups(c *remoting.Conn, puts ...core.Change) {
+// putGroups stores valid settings. Their attributes are a change of the stored ones.
+func (s *Service) putGroups(c *remoting.Conn, groups ...json.RawMessage) {
 	a := c.Ask()
-	done := audited(a.Effects(), func(err error) { c.Finish(a, err) }, s.groupRecords(puts...)...)
-	s.core.Cluster().Put(puts, func(_ core.Revision, err error) { done(err) })
+	front.UpdateOnLoop(s.auditedCluster(a.Effects()), func(tx *front.Tx) error {
+		for _, b := range groups {
+			put, err := s.groupAsked(b)
+			if err != nil {
+				return err
+			}
+			tx.Apply(put)
+		}
+		return nil
+	}, func(err error) { c.Finish(a, err) })
+}
+
+// auditedCluster returns the cluster for an update that stores groups.
+func (s *Service) auditedCluster(effects *audit.Effects) front.Cluster {
+	return front.Observe(s.core.Cluster(), func(puts []core.Change) func(error) { return effects.Begin(s.groupRecords(puts...)...) })
 }
 
 // allGroups takes code 201: those with settings, and those that consume or have consumed.
@@ -204,13 +218,14 @@ func (s *Service) removeGroup(name string, done func(error)) {
 			done(err)
 			return
 		}
-		changes := []core.Change{{Key: groupPrefix + url.PathEscape(name)}, {Key: recordedPrefix + url.PathEscape(name)}}
-		s.groups.mu.RLock()
-		for topic := range s.groups.forbidden[name] {
-			changes = append(changes, core.Change{Key: forbiddenKey(name, topic)})
-		}
-		s.groups.mu.RUnlock()
-		s.core.Cluster().Put(changes, func(_ core.Revision, err error) { done(err) })
+		front.UpdateOnLoop(s.core.Cluster(), func(tx *front.Tx) error {
+			tx.Delete(groupPrefix + url.PathEscape(name))
+			tx.Delete(recordedPrefix + url.PathEscape(name))
+			for _, d := range tx.List(forbiddenKey(name, "")) {
+				tx.Delete(d.Key)
+			}
+			return nil
+		}, done)
 	})
 }
 

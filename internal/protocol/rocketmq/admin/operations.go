@@ -1,9 +1,7 @@
 package admin
 
 import (
-	"cmp"
 	"context"
-	"net/url"
 	"slices"
 
 	"trine/internal/core"
@@ -83,44 +81,25 @@ func (s *Service) GroupExists(ctx context.Context, name string) (bool, error) {
 	return s.exists(name), err
 }
 
-// groupAttempts is how many concurrent changes of one group all succeed.
-const groupAttempts = 100
-
 // ChangeGroup calls edit with the results of Group, and stores the edited settings. It starts again after a concurrent
 // change. The attributes are initially empty, and are a change, as in PutTopic.
 func (s *Service) ChangeGroup(ctx context.Context, name string, edit func(g *Group, configured bool) error) error {
-	for attempt := 1; ; attempt++ {
-		err := s.tryChangeGroup(ctx, name, edit)
-		if core.KindOf(err) != core.Conflict || attempt == groupAttempts {
+	if err := front.AwaitDone(ctx, s.core.Cluster().Sync); err != nil {
+		return err
+	}
+	return front.AwaitUpdate(ctx, s.auditedCluster(audit.EffectsOf(ctx)), func(tx *front.Tx) error {
+		g, configured := s.Group(name)
+		g.Name, g.Attributes = name, map[string]string{}
+		if err := edit(&g, configured); err != nil {
 			return err
 		}
-	}
-}
-
-func (s *Service) tryChangeGroup(ctx context.Context, name string, edit func(g *Group, configured bool) error) error {
-	stored, _ := s.core.Cluster().Get(groupPrefix + url.PathEscape(name))
-	if err := front.AwaitDone(ctx, s.core.Cluster().Sync); err != nil { // s.groups is then at least as new as stored
-		return err
-	}
-	g, configured := s.Group(name)
-	g.Name, g.Attributes = name, map[string]string{}
-	if err := edit(&g, configured); err != nil {
-		return err
-	}
-	put, err := s.groupAsked(wire.Encode(&g))
-	if err != nil {
-		return &core.Error{Op: "configure group", Name: g.Name, Kind: core.Invalid, Detail: err.Error()}
-	}
-	put.Expect = cmp.Or(stored.Revision, core.NoRevision)
-	end := audit.EffectsOf(ctx).Begin(s.groupRecords(put)...)
-	err = s.putAndWait(ctx, put)
-	end(err)
-	return err
-}
-
-func (s *Service) putAndWait(ctx context.Context, changes ...core.Change) error {
-	_, err := front.Await(ctx, func(done func(core.Revision, error)) { s.core.Cluster().Put(changes, done) })
-	return err
+		put, err := s.groupAsked(wire.Encode(&g))
+		if err != nil {
+			return &core.Error{Op: "configure group", Name: g.Name, Kind: core.Invalid, Detail: err.Error()}
+		}
+		tx.Apply(put)
+		return nil
+	})
 }
 
 // ConfigureBroker applies KEY=VALUE lines to a broker, in order.

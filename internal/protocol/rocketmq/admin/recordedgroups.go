@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front"
 )
 
 // A document "rocket/recorded/GROUP" records that a consumer has used a group.
@@ -27,7 +28,7 @@ func (s *Service) RecordGroup(name string) {
 	}
 	gs.recorded[name] = false
 	gs.mu.Unlock()
-	cluster.Put([]core.Change{{Key: recordedPrefix + url.PathEscape(name), Value: []byte("{}")}}, func(core.Revision, error) {
+	front.Update(cluster, front.Applying(core.Change{Key: recordedPrefix + url.PathEscape(name), Value: []byte("{}")}), func(core.Revision, error) {
 		gs.mu.Lock()
 		defer gs.mu.Unlock()
 		if !gs.recorded[name] {

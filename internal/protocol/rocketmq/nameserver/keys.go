@@ -80,8 +80,7 @@ func (s *shared) Table(namespace string) map[string]string {
 }
 
 func (s *shared) Put(namespace, key string, value []byte, done func(error)) {
-	s.cluster.Put([]core.Change{{Key: kvPrefix + namespace + "/" + key, Value: value}},
-		func(_ core.Revision, err error) { done(err) })
+	front.UpdateOnLoop(s.cluster, front.Applying(core.Change{Key: kvPrefix + namespace + "/" + key, Value: value}), done)
 }
 
 // File is the table of a NameServer that stands alone: a file as RocketMQ's kvConfig.json.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
@@ -53,7 +54,7 @@ func (s *Service) setMode(c *remoting.Conn, _ string, _ core.Now) {
 	}
 	a := c.Ask()
 	put := core.Change{Key: modeKey(m.Group, m.Topic), Value: wire.Encode(&m)}
-	s.core.Cluster().Put([]core.Change{put}, func(_ core.Revision, err error) { c.Finish(a, err) })
+	front.UpdateOnLoop(s.core.Cluster(), front.Applying(put), func(err error) { c.Finish(a, err) })
 }
 
 // place is one queue in an assignment; ID -1: all that the broker name has.

@@ -3,8 +3,6 @@ package topology
 import (
 	"errors"
 	"fmt"
-
-	"trine/internal/core"
 )
 
 // The flush policies of a node's configuration.
@@ -69,10 +67,5 @@ func (v *View) ApplyConfigured(name string, c Configured, done func(error)) {
 		v.AlterGroup(name, c.applyTo, done)
 		return
 	}
-	change, g := v.groupChange(name, c.applyTo)
-	if err := g.Check(); err != nil {
-		done(err)
-		return
-	}
-	v.putAlters(append([]core.Change{change}, v.queueAlters(g)...), done)
+	v.convertGroup(name, c.applyTo, done)
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/rocketmq/interop"
 )
 
@@ -38,13 +39,14 @@ func WrongLiteName(name string) string {
 // EnsureLiteState creates the stream with the state of a topic's lite topics. The same change rewrites the topic's
 // metadata entry, so it conflicts with the topic's deletion, and no state outlives its topic.
 func (v *View) EnsureLiteState(topic string, done func(error)) {
-	d, there := v.core.Cluster().Get(topicPrefix + topic)
-	if !there {
-		v.core.Cluster().Sync(func(error) { done(&core.Error{Op: "find topic", Name: topic, Kind: core.NotExist}) })
-		return
-	}
-	state := core.Definition{Name: interop.LiteState + topic, Policy: core.Majority(3),
-		Keep: core.Keep{Compact: true, TombstoneMs: 3600 * 1000, SegmentBytes: 16 << 20, DirtyRatio: 0.5}}
-	v.core.Cluster().Put([]core.Change{{Define: &state}, {Key: d.Key, Value: d.Value, Expect: d.Revision}},
-		func(_ core.Revision, err error) { done(err) })
+	front.UpdateOnLoop(v.core.Cluster(), func(tx *front.Tx) error {
+		d, there := tx.Get(topicPrefix + topic)
+		if !there {
+			return &core.Error{Op: "find topic", Name: topic, Kind: core.NotExist}
+		}
+		tx.Apply(core.Change{Define: &core.Definition{Name: interop.LiteState + topic, Policy: core.Majority(3),
+			Keep: core.Keep{Compact: true, TombstoneMs: 3600 * 1000, SegmentBytes: 16 << 20, DirtyRatio: 0.5}}})
+		tx.Put(d.Key, d.Value)
+		return nil
+	}, done)
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/rocketmq/wire"
 )
 
@@ -282,58 +283,56 @@ func (v *View) StartWith(group string, values map[string]string, now core.Stamp,
 
 // alterSettings changes a group's document and then its queues.
 func (v *View) alterSettings(group string, now core.Stamp, alter func(d *settingsDoc), done func(error)) {
-	key, expect := settingsPrefix+group, core.NoRevision
-	var d settingsDoc
-	old, known := v.core.Cluster().Get(key)
-	if known {
-		expect = old.Revision
+	var changed bool
+	front.UpdateOnLoop(v.core.Cluster(), func(tx *front.Tx) error {
+		var d settingsDoc
+		old, _ := tx.Get(settingsPrefix + group)
 		_ = json.Unmarshal(old.Value, &d) // what cannot be read is replaced
-	}
-	was := v.settingsOf(&d)
-	before := wire.Encode(&d)
-	alter(&d)
-	is := v.settingsOf(&d)
-	if !slices.Equal(was.Delays, is.Delays) {
-		d.Past = append(d.Past, pastDelays{Until: now, Text: was.DelayText})
-	}
-	d.Past = slices.DeleteFunc(d.Past, func(p pastDelays) bool { return p.Until+core.Stamp(was.longest()) < now })
-	after := wire.Encode(&d)
-	if string(after) == string(before) {
-		v.core.Cluster().Sync(done)
-		return
-	}
-	v.core.Cluster().Put([]core.Change{{Key: key, Value: after, Expect: expect}}, func(_ core.Revision, err error) {
-		switch {
-		case core.KindOf(err) == core.Conflict:
-			v.retryAfterSync(func() { v.alterSettings(group, now, alter, done) }, done)
-		case err != nil:
-			done(err)
-		default:
-			v.retain(group, done)
+		was := v.settingsOf(&d)
+		before := wire.Encode(&d)
+		alter(&d)
+		if !slices.Equal(was.Delays, v.settingsOf(&d).Delays) {
+			d.Past = append(d.Past, pastDelays{Until: now, Text: was.DelayText})
 		}
+		d.Past = slices.DeleteFunc(d.Past, func(p pastDelays) bool { return p.Until+core.Stamp(was.longest()) < now })
+		after := wire.Encode(&d)
+		if changed = string(after) != string(before); changed {
+			tx.Put(settingsPrefix+group, after)
+		}
+		return nil
+	}, func(err error) {
+		if err != nil || !changed {
+			done(err)
+			return
+		}
+		v.retain(group, done)
 	})
 }
 
 // retain applies a group's settings to its existing queues.
 func (v *View) retain(group string, done func(error)) {
-	var puts []core.Change
-	for _, name := range v.Topics() {
-		if t := v.Topic([]byte(name)); t != nil && t.Part(group) != nil {
-			puts = v.appendRetention(puts, t, t.Part(group))
+	v.alterQueues(func(tx *front.Tx) (puts []core.Change) {
+		tx.Get(settingsPrefix + group)
+		for _, name := range v.Topics() {
+			if t := v.Topic([]byte(name)); t != nil && t.Part(group) != nil {
+				puts = v.appendRetention(puts, t, t.Part(group))
+			}
 		}
-	}
-	v.putAlters(puts, done)
+		return puts
+	}, done)
 }
 
 // RetainTopic applies a topic's attributes to its existing queues at all brokers.
 func (v *View) RetainTopic(name string, done func(error)) {
-	var puts []core.Change
-	if t := v.Topic([]byte(name)); t != nil {
-		for _, p := range t.Parts {
-			puts = v.appendRetention(puts, t, p)
+	v.alterQueues(func(tx *front.Tx) (puts []core.Change) {
+		tx.Get(topicPrefix + name)
+		if t := v.Topic([]byte(name)); t != nil {
+			for _, p := range t.Parts {
+				puts = v.appendRetention(puts, t, p)
+			}
 		}
-	}
-	v.putAlters(puts, done)
+		return puts
+	}, done)
 }
 
 // appendRetention appends a change for each queue of p whose retention differs from the settings.

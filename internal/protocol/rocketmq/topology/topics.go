@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/wire"
@@ -64,7 +65,6 @@ type Change struct {
 	Flags  int               // system flags that it shall have too
 	Alter  func(d *TopicDoc) // nil, or: what else to set
 	done   []func(error)
-	tries  int
 }
 
 // WrongName says what is wrong with a topic's name, in RocketMQ's words; "": nothing.
@@ -149,30 +149,18 @@ func (v *View) changed(c *Change, err error) {
 	}
 }
 
-const ChangeTriesMax = 20
-
 // putTopic puts a change that is the first of v.changes.
 func (v *View) putTopic(c *Change) {
-	puts, err := v.topicPuts(c)
-	if err != nil || len(puts) == 0 {
-		// Answered from the loop like all else: the caller may hold a connection's lock.
-		v.core.Cluster().Sync(func(lost error) {
-			if err == nil {
-				err = lost
+	front.UpdateOnLoop(v.core.Cluster(), func(tx *front.Tx) error {
+		puts, err := v.topicPuts(c)
+		if len(puts) > 0 {
+			for _, w := range c.Wishes {
+				v.ReadGroup(tx, w.Group) // it determines the mode of new queues
 			}
-			v.changed(c, err)
-		})
-		return
-	}
-	v.core.Cluster().Put(puts, func(_ core.Revision, err error) {
-		kind := core.KindOf(err)
-		if kind != core.Conflict && kind != core.Exist || c.tries >= ChangeTriesMax {
-			v.changed(c, err)
-			return
 		}
-		c.tries++ // another node was faster: see what it made
-		v.retryAfterSync(func() { v.putTopic(c) }, func(err error) { v.changed(c, err) })
-	})
+		tx.Apply(puts...)
+		return err
+	}, func(err error) { v.changed(c, err) })
 }
 
 // topicPuts gives the changes of the catalog that make c; none where all is there.
@@ -313,33 +301,56 @@ func (v *View) SetGroup(name string, conf GroupConf, done func(error)) {
 			return
 		}
 	}
-	change, g := v.groupChange(name, func(d *GroupDoc) { d.GroupConf = conf })
-	v.putAlters(append([]core.Change{change}, v.queueAlters(g)...), done)
+	v.convertGroup(name, func(d *GroupDoc) { d.GroupConf = conf }, done)
+}
+
+// convertGroup changes a group's document together with its first queues, and then converts the others.
+func (v *View) convertGroup(name string, alter func(d *GroupDoc), done func(error)) {
+	var first []core.Change
+	front.UpdateOnLoop(v.core.Cluster(), func(tx *front.Tx) error {
+		g := v.changeGroup(tx, name, alter)
+		first = v.queueAlters(g)
+		tx.Apply(first[:min(len(first), altersPerPut)]...)
+		return g.Check()
+	}, func(err error) {
+		if err != nil || len(first) <= altersPerPut {
+			done(err)
+			return
+		}
+		v.alterOthers(func(tx *front.Tx) []core.Change { return v.queueAlters(v.ReadGroup(tx, name)) }, first[:altersPerPut], done)
+	})
 }
 
 // AlterGroup changes a group's document, which may not be there yet. To change the mode, use SetGroup.
 func (v *View) AlterGroup(name string, alter func(d *GroupDoc), done func(error)) {
-	keepsDefault := v.Group(name).HasDefaultMode && v.core.Cluster().Version() >= core.DefaultReplicasVersion
-	change, _ := v.groupChange(name, func(d *GroupDoc) {
-		alter(d)
-		if keepsDefault {
-			d.Mode = ""
-		}
-	})
-	v.putAlters([]core.Change{change}, done)
+	front.UpdateOnLoop(v.core.Cluster(), func(tx *front.Tx) error {
+		keepsDefault := v.Group(name).HasDefaultMode && v.core.Cluster().Version() >= core.DefaultReplicasVersion
+		v.changeGroup(tx, name, func(d *GroupDoc) {
+			alter(d)
+			if keepsDefault {
+				d.Mode = ""
+			}
+		})
+		return nil
+	}, done)
 }
 
-// groupChange gives the change of a group's document, and the group as it is after it.
-func (v *View) groupChange(name string, alter func(d *GroupDoc)) (core.Change, *Group) {
+// ReadGroup is like Group, and makes a transaction depend on the result.
+func (v *View) ReadGroup(tx *front.Tx, name string) *Group {
+	tx.Get(groupPrefix + name)
+	return v.Group(name)
+}
+
+// changeGroup stores a group's document, and returns the group as it is afterward.
+func (v *View) changeGroup(tx *front.Tx, name string, alter func(d *GroupDoc)) *Group {
 	g := *v.Group(name)
-	expect := core.NoRevision
-	if old, ok := v.core.Cluster().Get(groupPrefix + name); ok {
-		expect = old.Revision
-	} else if g.Home == 0 && name != SharedGroup {
+	if _, exists := tx.Get(groupPrefix + name); !exists && g.Home == 0 && name != SharedGroup {
+		tx.List(groupPrefix)
 		g.Index = v.freeIndex()
 	}
 	alter(&g.GroupDoc)
-	return core.Change{Key: groupPrefix + name, Value: wire.Encode(&g.GroupDoc), Expect: expect}, &g
+	tx.Put(groupPrefix+name, wire.Encode(&g.GroupDoc))
+	return &g
 }
 
 // freeIndex gives the least index that no group has.
@@ -396,71 +407,53 @@ func (v *View) queueAlters(g *Group) (puts []core.Change) {
 	return append(puts, led...)
 }
 
-// putAlters puts changes, a bounded number at a time.
-func (v *View) putAlters(puts []core.Change, done func(error)) {
-	if len(puts) == 0 {
-		done(nil)
-		return
+// alterQueues commits the alterations that find returns, a bounded number at a time. It alters each queue only once.
+func (v *View) alterQueues(find func(*front.Tx) []core.Change, done func(error)) {
+	v.alterOthers(find, nil, done)
+}
+
+// alterOthers is like alterQueues, but skips the queues in altered, whose change of mode may still be in progress.
+func (v *View) alterOthers(find func(*front.Tx) []core.Change, altered []core.Change, done func(error)) {
+	skip := map[core.StreamID]bool{}
+	for _, c := range altered {
+		skip[c.IfID] = true
 	}
-	some := puts[:min(len(puts), altersPerPut)]
-	v.core.Cluster().Put(some, func(_ core.Revision, err error) {
-		if err != nil || len(some) == len(puts) {
+	var left []core.Change
+	front.Update(v.core.Cluster(), func(tx *front.Tx) error {
+		left = slices.DeleteFunc(find(tx), func(c core.Change) bool { return skip[c.IfID] })
+		tx.Apply(left[:min(len(left), altersPerPut)]...)
+		return nil
+	}, func(_ core.Revision, err error) {
+		if err != nil || len(left) <= altersPerPut {
 			done(err)
 			return
 		}
-		v.putAlters(puts[len(some):], done)
+		v.alterOthers(find, append(altered, left[:altersPerPut]...), done)
 	})
 }
 
 // RemovePart ends a group's queues of a topic, and the topic with the last.
 func (v *View) RemovePart(name, group string, done func(error)) {
-	if err := v.refuseShared(name); err != nil {
-		v.core.Cluster().Sync(func(error) { done(err) })
-		return
-	}
-	d, ok := v.core.Cluster().Get(topicPrefix + name)
-	var doc TopicDoc
-	if ok && json.Unmarshal(d.Value, &doc) != nil {
-		ok = false
-	}
-	if !ok || doc.Part(group) == nil {
-		v.core.Cluster().Sync(done)
-		return
-	}
-	var puts []core.Change
-	var kept []PartDoc
-	for _, p := range doc.Parts {
-		if p.Group != group {
-			kept = append(kept, p)
-			continue
+	front.UpdateOnLoop(v.core.Cluster(), func(tx *front.Tx) error {
+		if err := v.refuseShared(name); err != nil {
+			return err
 		}
-		for id := range p.Numbers {
-			puts = append(puts, core.Change{Stream: streamName(name, group, id)})
+		d, _ := tx.Get(topicPrefix + name)
+		var doc TopicDoc
+		if json.Unmarshal(d.Value, &doc) != nil || doc.Part(group) == nil {
+			return nil
 		}
-	}
-	put := core.Change{Key: d.Key, Expect: d.Revision}
-	if doc.Parts = kept; len(kept) > 0 {
-		put.Value = wire.Encode(&doc)
-	} else if state := v.core.Streams().Lookup(interop.LiteState + name); state != nil {
-		puts = append(puts, core.Change{Stream: state.Name})
-	}
-	v.core.Cluster().Put(append(puts, put), func(_ core.Revision, err error) {
-		if core.KindOf(err) == core.Conflict {
-			v.retryAfterSync(func() { v.RemovePart(name, group, done) }, done)
-			return
+		for id := range doc.Part(group).Numbers {
+			tx.Apply(core.Change{Stream: streamName(name, group, id)})
 		}
-		done(err)
-	})
-}
-
-// retryAfterSync calls retry once this node has the change with which a Put conflicted. It calls failed instead if the
-// node cannot catch up.
-func (v *View) retryAfterSync(retry func(), failed func(error)) {
-	v.core.Cluster().Sync(func(err error) {
-		if err != nil {
-			failed(err)
-			return
+		if doc.Parts = slices.DeleteFunc(doc.Parts, func(p PartDoc) bool { return p.Group == group }); len(doc.Parts) > 0 {
+			tx.Put(d.Key, wire.Encode(&doc))
+			return nil
 		}
-		retry()
-	})
+		if tx.StreamID(interop.LiteState+name) != 0 {
+			tx.Apply(core.Change{Stream: interop.LiteState + name})
+		}
+		tx.Delete(d.Key)
+		return nil
+	}, done)
 }

@@ -2,6 +2,7 @@ package authtest
 
 import (
 	"errors"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/util/changelog"
 )
 
 // ErrNoResponse in PutErr or SyncErr means that the request is never answered.
@@ -34,11 +36,12 @@ type Metadata struct {
 	documents map[string]core.Document
 	revision  core.Revision
 	watchers  []func([]core.Document)
+	changes   *changelog.Log
 }
 
 // NewMetadata returns the metadata of a new cluster.
 func NewMetadata(t testing.TB) *Metadata {
-	return &Metadata{ClusterVersion: core.ClusterVersion, t: t, documents: map[string]core.Document{}}
+	return &Metadata{ClusterVersion: core.ClusterVersion, t: t, documents: map[string]core.Document{}, changes: changelog.New()}
 }
 
 // Now implements front.Cluster.
@@ -59,7 +62,7 @@ func (m *Metadata) Apply(changes ...core.Change) error {
 	m.mu.Lock()
 	for _, c := range changes {
 		d, exists := m.documents[c.Key]
-		if c.Expect != core.AnyRevision && c.Expect != d.Revision && (exists || c.Expect != core.NoRevision) {
+		if c.Expect != core.AnyRevision && c.Expect != d.Revision && (exists || c.Expect != core.NoRevision) || !m.satisfies(c) {
 			m.mu.Unlock()
 			return &core.Error{Op: "put", Name: c.Key, Kind: core.Conflict}
 		}
@@ -75,14 +78,46 @@ func (m *Metadata) Apply(changes ...core.Change) error {
 			delete(m.documents, c.Key)
 		}
 		changed = append(changed, d)
+		m.changes.Begin([]string{c.Key})
 	}
 	watchers := m.watchers
 	m.mu.Unlock()
 	for _, notify := range watchers {
 		notify(changed)
 	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.changes.Complete()
 	return nil
 }
+
+// satisfies checks a change's condition on a prefix, if it has one.
+func (m *Metadata) satisfies(c core.Change) bool {
+	if c.If == nil {
+		return true
+	}
+	found := m.list(c.Key)
+	return len(found) == c.If.Count && !slices.ContainsFunc(found, func(d core.Document) bool { return d.Revision > c.If.Newest })
+}
+
+func (m *Metadata) list(prefix string) (found []core.Document) {
+	for _, key := range slices.Sorted(maps.Keys(m.documents)) {
+		if strings.HasPrefix(key, prefix) {
+			found = append(found, m.documents[key])
+		}
+	}
+	return found
+}
+
+// List implements front.Cluster.
+func (m *Metadata) List(prefix string) []core.Document {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.list(prefix)
+}
+
+// Changes implements front.Cluster.
+func (m *Metadata) Changes() iter.Seq[string] { return m.changes.Follow() }
 
 // Reset deletes all documents, and clears Puts and NextPutErrs.
 func (m *Metadata) Reset() {
@@ -101,6 +136,10 @@ func (m *Metadata) Put(changes []core.Change, done func(core.Revision, error)) {
 	err := m.PutErr
 	if len(m.NextPutErrs) > 0 {
 		err, m.NextPutErrs = m.NextPutErrs[0], m.NextPutErrs[1:]
+		if core.KindOf(err) == core.Conflict { // as if another client had been faster
+			m.changes.Begin([]string{changes[0].Key})
+			m.changes.Complete()
+		}
 	}
 	m.mu.Unlock()
 	if err == nil {

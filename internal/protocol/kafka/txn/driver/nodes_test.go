@@ -180,7 +180,9 @@ func (n *nodes) define(d core.Definition) {
 }
 
 func (n *nodes) alter(name string, a core.Alteration) {
-	n.equal(await(n, func(done func(error)) { n.b.Streams().Alter(name, a, func(_ *core.Stream, err error) { done(err) }) }), nil)
+	n.equal(await(n, func(done func(error)) {
+		front.UpdateOnLoop(n.b.Cluster(), front.Applying(core.Change{Stream: name, Alter: &a}), done)
+	}), nil)
 }
 
 type outcome func(error)

@@ -154,6 +154,8 @@ type Message struct {
 
 	// Backend and BackendUser identify the user who has set a will, if that is not a local user.
 	Backend, BackendUser string
+	// UserID is the auth.Ref.ID of User. It is also empty if an earlier release has stored the will.
+	UserID string
 }
 
 // Routed reports whether the message is retained and routed, and only some queues still lack it.
@@ -181,6 +183,7 @@ func (m *Message) fields(c *codec.Coder) {
 	codec.Name(c, 12, &m.Repeats)
 	c.Text(20, &m.Backend)
 	c.Text(21, &m.BackendUser)
+	c.Text(22, &m.UserID)
 }
 
 // Progress is how far a message in an outbox has come.

@@ -8,7 +8,7 @@ import (
 	"trine/internal/protocol/rabbitmq/topology"
 )
 
-const sweepDelayMs = int(sweepDelay / time.Millisecond)
+const collectDelayMs = int(collectDelay / time.Millisecond)
 
 func TestAutoDeleteExchangeEndsWithItsLastQueueDespiteFailures(t *testing.T) {
 	queue := core.Change{Stream: topology.StreamName("/", "q")}
@@ -25,7 +25,7 @@ func TestAutoDeleteExchangeEndsWithItsLastQueueDespiteFailures(t *testing.T) {
 					c.must("exchange x direct auto-delete; queue q durable; bind x q k")
 					inject(f)
 					f.put(changes...)
-					f.advance(2 * sweepDelayMs)
+					f.advance(2 * collectDelayMs)
 					f.equal("exchange exists", f.b.view.Exchange("/", "x") != nil, false)
 					f.equal("binding exists", f.document(binding.Key).Value != nil, false)
 				})
@@ -47,10 +47,31 @@ func TestDelayedSweepKeepsWhatIsUsedAgain(t *testing.T) {
 
 		f.onLoop(func() { f.b.sharingChanged(shared, false) })
 		c.must("exchange recreated direct auto-delete; bind rebound topic k")
-		f.advance(2 * sweepDelayMs)
+		f.advance(2 * collectDelayMs)
 		for _, name := range []string{"rebound", "recreated"} {
 			f.equal("exchange "+name+" exists", f.b.view.Exchange("/", name) != nil, true)
 		}
 		f.equal("bindings of the shared topic", len(f.b.view.QueueBindings(f.queue("topic"))), 2)
 	})
+}
+
+func TestCollectorNeedsATombstoneAndSparesAVirtualHostThatExistsAgain(t *testing.T) {
+	host, tombstone := topology.PutHost("/", topology.HostDoc{Removed: true}), core.Change{Key: topology.TombstoneKey("/"), Value: []byte("{}")}
+	for name, c := range map[string]struct {
+		changes []core.Change
+		queues  int
+	}{
+		"missing virtual host":  {[]core.Change{host}, 1},
+		"existing virtual host": {[]core.Change{tombstone}, 1},
+		"deleted virtual host":  {[]core.Change{host, tombstone}, 0},
+	} {
+		run(t, func(f *fixture, client *conn) {
+			client.must("queue q durable")
+			client.disconnect()
+			f.put(c.changes...)
+			f.advance(2 * collectDelayMs)
+			f.equal(name+": queues", f.b.view.QueueCount("/"), c.queues)
+			f.equal(name+": tombstone remains", f.document(tombstone.Key).Value != nil, false)
+		})
+	}
 }
