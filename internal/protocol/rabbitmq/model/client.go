@@ -249,7 +249,9 @@ func (c *Client) Closed(_ core.Now, err error) {
 	c.OutputClosed()
 	c.Close(nil)
 	c.Flow.SocketClosed()
-	c.publishConnection("connection.closed")
+	if c.vhost != "" && c.publishesEvents() {
+		c.broker.events.publishConnection("connection.closed", c.info(), c.Properties)
+	}
 	c.broker.registry.remove(c)
 }
 

@@ -5,6 +5,16 @@
 //	Broker ── Client ── Channel ─┬─ Publisher
 //	(node)    (connection)       └─ Consumer
 //
+// These components of a Client each own the state of one subject:
+//
+//	package login    who is logged in
+//	package flow     why a published message waits, and what ends the wait
+//	package batch    the appends and settlements that await their results
+//	deliveryTracker  the deliveries that await the socket, and their byte credit
+//	streamReaders    the consumers that read streams
+//
+// An Auditor writes the audit log, and the Broker's eventPublisher feeds the event exchange.
+//
 // A Client and everything that belongs to it is guarded by the lock of its socket.Wire. Nothing blocks. An operation
 // passes its result to a done function, which runs with the lock held, either before the operation returns or later.
 // It does not run once the channel is closed.

@@ -23,21 +23,18 @@ var protocolTerms = [len(Protocols)]string{AMQP091: "{0,9,1}", AMQP10: "{1,0}", 
 	STOMP10: "{'STOMP',{1,0}}", STOMP11: "{'STOMP',{1,1}}", STOMP12: "{'STOMP',{1,2}}",
 	MQTT310: "{'MQTT',{3,1,0}}", MQTT311: "{'MQTT',{3,1,1}}", MQTT50: "{'MQTT',{5,0}}"}
 
-func (c *Client) publishesEvents() bool { return c.broker.eventsWanted() && !c.local() }
+func (c *Client) publishesEvents() bool { return c.broker.events.wanted() && !c.local() }
 
 // processID stands for the Erlang process by which RabbitMQ's events refer to a connection (number -1) or a channel.
-func (c *Client) processID(number int) string {
-	self := c.broker.core.Self()
-	return fmt.Sprintf("<%s.%d.%d.%d>", topology.NodeName(self.Node), self.Incarnation, c.wire.Info().ID, number+1)
+func (p *eventPublisher) processID(conn uint64, number int) string {
+	self := p.core.Self()
+	return fmt.Sprintf("<%s.%d.%d.%d>", topology.NodeName(self.Node), self.Incarnation, conn, number+1)
 }
 
-func (c *Client) transportHeaders() wire.Table {
-	info := c.wire.Info()
-	host, _ := hostPort(info.Local)
-	peerHost, peerPort := hostPort(info.Remote)
-	headers := wire.Table(nil).PutString("auth_mechanism", c.Auth.Mechanism()).PutString("protocol", protocolTerms[c.protocol]).
-		PutString("host", addressTerm(host)).PutString("peer_host", addressTerm(peerHost)).PutInt("peer_port", int64(peerPort)).
-		PutBool("ssl", info.TLS != nil)
+func (info *ConnectionInfo) transportHeaders() wire.Table {
+	headers := wire.Table(nil).PutString("auth_mechanism", info.Mechanism).PutString("protocol", protocolTerms[info.Protocol]).
+		PutString("host", addressTerm(info.Host)).PutString("peer_host", addressTerm(info.PeerHost)).
+		PutInt("peer_port", int64(info.PeerPort)).PutBool("ssl", info.TLS != nil)
 	details := TLSDetails(info.TLS)
 	for _, name := range slices.Sorted(maps.Keys(details)) {
 		headers = headers.PutString(name, details[name][:min(len(details[name]), maxTermBytes)])
@@ -45,16 +42,14 @@ func (c *Client) transportHeaders() wire.Table {
 	return headers
 }
 
-func (c *Client) publishLogin() {
-	if c.publishesEvents() {
-		c.broker.publishActivity("user.authentication.success", c.transportHeaders().PutString("name", c.User()).
-			PutString("connection_name", c.Name()).PutString("connection_type", "network"))
-	}
+func (p *eventPublisher) publishLogin(info *ConnectionInfo) {
+	p.publishActivity("user.authentication.success", info.transportHeaders().PutString("name", info.User).
+		PutString("connection_name", info.Name).PutString("connection_type", "network"))
 }
 
 // publishFailedLogin receives the audit records of all protocols and of the HTTP API.
-func (b *Broker) publishFailedLogin(r audit.Record) {
-	if r.Operation != audit.Login || !b.eventsWanted() {
+func (p *eventPublisher) publishFailedLogin(r audit.Record) {
+	if r.Operation != audit.Login || !p.wanted() {
 		return
 	}
 	headers := wire.Table(nil).PutString("name", r.User).PutString("error", r.Reason).
@@ -62,38 +57,31 @@ func (b *Broker) publishFailedLogin(r audit.Record) {
 	if peer, err := netip.ParseAddrPort(r.Address); err == nil {
 		headers = headers.PutString("peer_host", addressTerm(peer.Addr().String())).PutInt("peer_port", int64(peer.Port()))
 	}
-	b.publishActivity("user.authentication.failure", headers)
+	p.publishActivity("user.authentication.failure", headers)
 }
 
-func (c *Client) publishConnection(key string) {
-	if c.vhost == "" || !c.publishesEvents() {
-		return
+// publishConnection takes the client's properties as a table, because the event shows their order and types.
+func (p *eventPublisher) publishConnection(key string, info *ConnectionInfo, properties wire.Table) {
+	terms := fieldTerms(properties)
+	if id, ok := properties.Get("client_id"); ok && info.Protocol.IsMQTT() { // RabbitMQ's plugin names it with an atom
+		terms = wire.Array(nil).PutString("{client_id," + valueTerm(id) + "}")
 	}
-	info := c.info()
-	headers := c.transportHeaders().PutString("name", info.Name).PutString("pid", c.processID(-1)).PutString("type", "network").
-		PutString("node", topology.NodeName(c.broker.view.Here)).PutInt("port", int64(info.Port)).
-		PutString("user", c.User()).PutString("vhost", c.vhost).PutString(actorHeader, c.User()).
-		PutInt("connected_at", int64(c.since)).PutInt("channel_max", int64(info.ChannelMax)).
-		PutInt("frame_max", int64(info.FrameMax)).PutInt("timeout", int64(info.HeartbeatS)).
-		PutArray("client_properties", c.propertyTerms())
-	if name := c.Properties.Text("connection_name"); name != "" {
+	headers := info.transportHeaders().PutString("name", info.Name).PutString("pid", p.processID(info.ID, -1)).
+		PutString("type", "network").PutString("node", topology.NodeName(p.view.Here)).PutInt("port", int64(info.Port)).
+		PutString("user", info.User).PutString("vhost", info.VHost).PutString(actorHeader, info.User).
+		PutInt("connected_at", int64(info.Since)).PutInt("channel_max", int64(info.ChannelMax)).
+		PutInt("frame_max", int64(info.FrameMax)).PutInt("timeout", int64(info.HeartbeatS)).PutArray("client_properties", terms)
+	if name := properties.Text("connection_name"); name != "" {
 		headers = headers.PutString("user_provided_name", name[:min(len(name), wire.ShortMax)])
 	}
-	c.broker.publishActivity(key, headers)
-}
-
-// propertyTerms returns the header client_properties. RabbitMQ's MQTT plugin names its property with an atom.
-func (c *Client) propertyTerms() wire.Array {
-	if id, ok := c.Properties.Get("client_id"); ok && (c.protocol == MQTT310 || c.protocol == MQTT311 || c.protocol == MQTT50) {
-		return wire.Array(nil).PutString("{client_id," + valueTerm(id) + "}")
-	}
-	return fieldTerms(c.Properties)
+	p.publishActivity(key, headers)
 }
 
 func (ch *Channel) publishChannel(key string) {
 	if c := ch.client; c.protocol == AMQP091 && c.publishesEvents() {
-		c.broker.publishActivity(key, wire.Table(nil).PutString("name", fmt.Sprintf("%s (%d)", c.Name(), ch.number)).
-			PutString("pid", c.processID(int(ch.number))).PutString("connection", c.processID(-1)).PutInt("number", int64(ch.number)).
+		p, conn := &c.broker.events, c.wire.Info().ID
+		p.publishActivity(key, wire.Table(nil).PutString("name", fmt.Sprintf("%s (%d)", c.Name(), ch.number)).
+			PutString("pid", p.processID(conn, int(ch.number))).PutString("connection", p.processID(conn, -1)).PutInt("number", int64(ch.number)).
 			PutString("user", c.User()).PutString("vhost", c.vhost).PutString(actorHeader, c.User()))
 	}
 }
@@ -101,8 +89,9 @@ func (ch *Channel) publishChannel(key string) {
 func (cs *Consumer) publishConsumer(key string) {
 	c, o := cs.channel.client, &cs.opts
 	if cs.attached && !o.Attach.Aside && !cs.Queue.Reply && c.publishesEvents() {
-		c.broker.publishActivity(key, wire.Table(nil).PutString("consumer_tag", o.Attach.Tag).PutString("queue", cs.Queue.Name).
-			PutString("vhost", c.vhost).PutString("channel", c.processID(int(cs.channel.number))).
+		p, conn := &c.broker.events, c.wire.Info().ID
+		p.publishActivity(key, wire.Table(nil).PutString("consumer_tag", o.Attach.Tag).PutString("queue", cs.Queue.Name).
+			PutString("vhost", c.vhost).PutString("channel", p.processID(conn, int(cs.channel.number))).
 			PutBool("exclusive", o.Attach.Exclusive).PutBool("ack_required", !o.NoAck).PutInt("prefetch_count", int64(o.Prefetch)).
 			PutArray("arguments", fieldTerms(o.Arguments)).PutString(actorHeader, c.User()))
 	}

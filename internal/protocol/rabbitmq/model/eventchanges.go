@@ -29,7 +29,7 @@ func (b *Broker) ClusterFor(user string) front.Cluster {
 func (b *Broker) prepareEvents(user string, changes []core.Change) (publish func(error)) {
 	// The first binding of the event exchange receives the event of its own creation.
 	mayBind := b.events.vhost != "" && len(changes) > 0 && strings.Contains(changes[0].Key, topology.EventExchange)
-	if !mayBind && !b.eventsWanted() {
+	if !mayBind && !b.events.wanted() {
 		return func(error) {}
 	}
 	events := b.topologyEvents(changes)
@@ -41,13 +41,13 @@ func (b *Broker) prepareEvents(user string, changes []core.Change) (publish func
 	}
 	return func(err error) {
 		for i := 0; i < len(events) && err == nil; i++ {
-			b.publishChangeBy(user, events[i])
+			b.events.publishChangeBy(user, events[i])
 		}
 	}
 }
 
-func (b *Broker) publishChangeBy(user string, e event) {
-	b.publishChange(event{e.key, slices.Clip(e.headers).PutString(actorHeader, cmp.Or(user, internalUser))})
+func (p *eventPublisher) publishChangeBy(user string, e event) {
+	p.publishChange(event{e.key, slices.Clip(e.headers).PutString(actorHeader, cmp.Or(user, internalUser))})
 }
 
 func objectHeaders(vhost, name string) wire.Table {
@@ -151,16 +151,16 @@ func destinationKind(toQueue bool) string {
 
 func queueTypeHeader(kind string) string { return "rabbit_" + kind + "_queue" }
 
-// publishQueueCreation receives the result of defining a queue. It needs no lock, and also works after a disconnect.
-func (c *Client) publishQueueCreation(name string, q *topology.Label, err error) {
-	if err != nil || !c.broker.eventsWanted() {
+// publishQueueCreation receives the result of defining a queue for a connection.
+func (p *eventPublisher) publishQueueCreation(user, vhost, name string, conn uint64, q *topology.Label, err error) {
+	if err != nil || !p.wanted() {
 		return
 	}
 	owner := ""
 	if q.Exclusive {
-		owner = c.processID(-1)
+		owner = p.processID(conn, -1)
 	}
-	c.broker.publishChangeBy(c.User(), event{"queue.created", objectHeaders(c.vhost, name).PutString("type", queueTypeHeader(q.Kind)).
+	p.publishChangeBy(user, event{"queue.created", objectHeaders(vhost, name).PutString("type", queueTypeHeader(q.Kind)).
 		PutBool("durable", q.Durable).PutBool("auto_delete", q.AutoDelete).PutBool("exclusive", q.Exclusive).
 		PutString("owner_pid", owner).PutArray("arguments", fieldTerms(q.Arguments))})
 }
@@ -178,12 +178,12 @@ func deletesItself(s *core.Stream) bool {
 // deletesItself was deleted, so the caretaker publishes all such events, and the node that served a request does not.
 func (b *Broker) publishAutomaticDeletion(s *core.Stream) {
 	vhost, name, isQueue := topology.CutName(s.Name, topology.StreamPrefix)
-	if !isQueue || !deletesItself(s) || !b.eventsWanted() || !b.isCaretaker() {
+	if !isQueue || !deletesItself(s) || !b.events.wanted() || !b.isCaretaker() {
 		return
 	}
 	var label topology.Label
 	if json.Unmarshal(s.Labels, &label) == nil && !label.Reply {
-		b.publishChangeBy("", queueDeletionEvent(vhost, name, label.Kind))
+		b.events.publishChangeBy("", queueDeletionEvent(vhost, name, label.Kind))
 	}
 }
 

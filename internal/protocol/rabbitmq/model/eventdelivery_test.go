@@ -17,7 +17,7 @@ func TestEventsStayInOrderBehindASlowAppend(t *testing.T) {
 		events, unblock := f.watchEvents(), make(chan struct{})
 		f.api.hooks["append"] = []hook{func(proceed func(error)) { <-unblock; proceed(nil) }}
 		for _, key := range []string{"first", "second", "third"} {
-			f.b.publishChange(event{key: key})
+			f.b.events.publishChange(event{key: key})
 			f.b.events.mu.Lock()
 			f.equal("a sender is running after "+key, f.b.events.sending, true)
 			f.b.events.mu.Unlock()
@@ -25,7 +25,7 @@ func TestEventsStayInOrderBehindASlowAppend(t *testing.T) {
 		}
 		close(unblock)
 		events("after the append", "first *", "second *", "third *")
-		f.b.publishChange(event{key: "fourth"})
+		f.b.events.publishChange(event{key: "fourth"})
 		events("after the sender has ended", "fourth *")
 	}, withEvents)
 }
@@ -44,7 +44,7 @@ func TestPendingEventIsChargedForEachOfItsQueues(t *testing.T) {
 		for i, name := range []string{"a", "b", "c"} {
 			c.must("queue " + name + "; bind amq.rabbitmq.event " + name + " test")
 			release := f.delayNext("append")
-			f.b.publishChange(event{key: "test"})
+			f.b.events.publishChange(event{key: "test"})
 			f.settle()
 			f.equal("pending bytes", f.b.events.pendingBytes, len(wire.Table(nil).PutInt("timestamp_in_ms", 0))+(i+1)*eventOverhead)
 			release(nil)
@@ -98,7 +98,7 @@ func TestFailedLoginEventHasAPeerOnlyForAnIPAddress(t *testing.T) {
 	run(t, func(f *fixture, _ *conn) {
 		events := f.watchEvents()
 		for address, peer := range map[string]string{"10.1.2.3:45": "peer_host:{10,1,2,3} peer_port:45 ", "": "", "/run/trine.sock": ""} {
-			f.b.publishFailedLogin(audit.Record{Operation: audit.Login, User: "bob", Protocol: "http", Address: address})
+			f.b.events.publishFailedLogin(audit.Record{Operation: audit.Login, User: "bob", Protocol: "http", Address: address})
 			events(address, "user.authentication.failure *name:bob "+peer+"protocol:http *")
 		}
 	}, withEvents)

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/route"
 	"trine/internal/protocol/rabbitmq/topology"
@@ -30,8 +32,14 @@ type event struct {
 	headers wire.Table
 }
 
-// eventPublisher stores events in the bound queues, in order and at most once.
+// eventPublisher stores events in the bound queues, in order and at most once. It is safe for concurrent use.
 type eventPublisher struct {
+	core      front.Core
+	view      *topology.View
+	forwarder *forwarder
+	clock     func() core.Now
+	frameMax  int
+
 	vhost   string // empty if the exchange is disabled
 	dropped atomic.Uint64
 
@@ -51,9 +59,10 @@ func (b *Broker) enableEvents() {
 	if !b.opts.Events.Enabled {
 		return
 	}
-	b.events.vhost = cmp.Or(b.opts.Events.VHost, b.DefaultVHost())
+	b.events = eventPublisher{core: b.core, view: b.view, forwarder: &b.forwarder, clock: b.opts.Clock, frameMax: b.opts.FrameMax,
+		vhost: cmp.Or(b.opts.Events.VHost, b.DefaultVHost())}
 	b.view.AddEventExchange(b.events.vhost)
-	b.opts.Audit.Subscribe(b.publishFailedLogin) // for the lifetime of the node
+	b.opts.Audit.Subscribe(b.events.publishFailedLogin) // for the lifetime of the node
 }
 
 // DroppedEvents returns the number of events that did not reach a bound queue, and whether the exchange is enabled.
@@ -61,27 +70,27 @@ func (b *Broker) DroppedEvents() (n uint64, enabled bool) {
 	return b.events.dropped.Load(), b.events.vhost != ""
 }
 
-// eventsWanted reports whether anything is bound to the event exchange. Call it before building an event.
-func (b *Broker) eventsWanted() bool {
-	return b.events.vhost != "" && b.view.Used(b.view.Exchange(b.events.vhost, topology.EventExchange))
+// wanted reports whether anything is bound to the event exchange. Call it before building an event.
+func (p *eventPublisher) wanted() bool {
+	return p.vhost != "" && p.view.Used(p.view.Exchange(p.vhost, topology.EventExchange))
 }
 
 // publishChange publishes an event about a change of definitions. It never blocks, and can be called with any
 // connection's lock held or on an event loop.
-func (b *Broker) publishChange(e event) { b.publishEvent(e, maxPendingEventBytes) }
+func (p *eventPublisher) publishChange(e event) { p.publish(e, maxPendingEventBytes) }
 
 // publishActivity is like publishChange, for events about logins, connections, channels and consumers. They get only
 // half of the memory, so that a flood of them cannot push out the changes.
-func (b *Broker) publishActivity(key string, headers wire.Table) {
-	b.publishEvent(event{key, headers}, maxPendingEventBytes/2)
+func (p *eventPublisher) publishActivity(key string, headers wire.Table) {
+	p.publish(event{key, headers}, maxPendingEventBytes/2)
 }
 
-func (b *Broker) publishEvent(e event, limit int) {
-	p, now := &b.events, b.opts.Clock().Wall
+func (p *eventPublisher) publish(e event, limit int) {
+	now := p.clock().Wall
 	fields := wire.Fields{Flags: wire.HasHeaders | wire.HasDeliveryMode | wire.HasTimestamp, DeliveryMode: 2,
 		Timestamp: uint64(now / 1000), Headers: e.headers.PutInt("timestamp_in_ms", int64(now))}
-	to := b.view.Resolve(p.vhost, b.view.Exchange(p.vhost, topology.EventExchange),
-		&route.Message{Key: []byte(e.key), Fields: &fields, Draw: b.forwarder.random.next(), Event: true})
+	to := p.view.Resolve(p.vhost, p.view.Exchange(p.vhost, topology.EventExchange),
+		&route.Message{Key: []byte(e.key), Fields: &fields, Draw: p.forwarder.random.next(), Event: true})
 	if len(to.Queues) == 0 {
 		return
 	}
@@ -89,7 +98,7 @@ func (b *Broker) publishEvent(e event, limit int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	// A consumer can only receive headers that fit into one frame.
-	if p.pendingBytes+routed.bytes > limit || len(fields.Headers) > b.opts.FrameMax-eventOverhead {
+	if p.pendingBytes+routed.bytes > limit || len(fields.Headers) > p.frameMax-eventOverhead {
 		p.dropped.Add(1)
 		return
 	}
@@ -100,13 +109,12 @@ func (b *Broker) publishEvent(e event, limit int) {
 	p.queue, p.pendingBytes = append(p.queue, routed), p.pendingBytes+routed.bytes
 	if !p.sending {
 		p.sending = true
-		go b.sendEvents()
+		go p.send()
 	}
 }
 
-// sendEvents returns when the queue is empty. It does not wait for results, so an unavailable queue delays no other.
-func (b *Broker) sendEvents() {
-	p := &b.events
+// send returns when the queue is empty. It does not wait for results, so an unavailable queue delays no other.
+func (p *eventPublisher) send() {
 	for {
 		p.mu.Lock()
 		batch := p.queue
@@ -116,7 +124,7 @@ func (b *Broker) sendEvents() {
 			return
 		}
 		for _, e := range batch {
-			b.forwarder.publishOnce(e.targets, func(err error) {
+			p.forwarder.publishOnce(e.targets, func(err error) {
 				if err != nil {
 					p.dropped.Add(1)
 				}

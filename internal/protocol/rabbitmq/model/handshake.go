@@ -13,7 +13,9 @@ import (
 // OpenVHost completes the handshake after Auth.Login. It checks the cluster version, the access to the virtual host and
 // the connection limits, and calls Wire.Ready on success.
 func (c *Client) OpenVHost(vhost string, done func(error)) {
-	c.publishLogin()
+	if c.publishesEvents() {
+		c.broker.events.publishLogin(c.info())
+	}
 	finish := func() { done(c.openVHost(vhost)) }
 	if err := c.refuseReturning(vhost); err != nil {
 		done(err)
@@ -89,7 +91,9 @@ func (c *Client) openVHost(vhost string) error {
 	c.enter(vhost)
 	c.wire.Ready()
 	b.churn.ConnectionsOpened.Add(1)
-	c.publishConnection("connection.created")
+	if c.publishesEvents() {
+		b.events.publishConnection("connection.created", c.info(), c.Properties)
+	}
 	if c.Auth.Token() != nil {
 		c.wire.TickAt(c.openedAt) // to schedule its expiry
 	}

@@ -133,7 +133,9 @@ func (d *queueDeclaration) create() error {
 		definition.Owner = c.owner()
 		definition.Owner.Conn = core.AllConnections
 	}
-	applied := func(err error) { c.publishQueueCreation(d.name, &label, err) }
+	applied := func(err error) { // also after a disconnect, and without the lock
+		c.broker.events.publishQueueCreation(c.User(), c.vhost, d.name, c.wire.Info().ID, &label, err)
+	}
 	return d.define(definition, applied, func(q *Queue, created bool) error {
 		if !created {
 			return d.redeclare(q)
