@@ -1,7 +1,6 @@
 package rocketmq
 
 import (
-	"maps"
 	"slices"
 
 	"trine/internal/core"
@@ -16,19 +15,19 @@ const (
 	departureGapMax = 3 * core.Second  // between the departures of members that one failure has disconnected
 )
 
-// departures is the members that a group has lost most recently, at about the same time.
-type departures struct {
-	clients map[string]struct{}
-	lastAt  core.Time
+// departure is a member that a group has lost.
+type departure struct {
+	client string
+	at     core.Time
 }
 
 // memberLeft records that a client is no longer a member on any node. The caller holds Front.mu.
 func (f *Front) memberLeft(name string, g *consumerGroup, client string) {
 	now := f.clock().Mono
-	if g.departed.clients == nil || now-g.departed.lastAt > departureGapMax {
-		g.departed.clients = map[string]struct{}{}
+	for len(g.departed) > 0 && now-g.departed[0].at > departureGapMax {
+		g.departed = g.departed[1:]
 	}
-	g.departed.clients[client], g.departed.lastAt = struct{}{}, now
+	g.departed = append(g.departed, departure{client, now})
 	delete(g.clients, client)
 	if len(g.clients) > 0 {
 		return
@@ -57,8 +56,12 @@ func (c *Conn) interruptedGroup(name string) *consumerGroup {
 
 // formerClients is like Front.clients, for an interruptedGroup.
 func (c *Conn) formerClients(group string) []string {
+	var clients []string
 	if g := c.interruptedGroup(group); g != nil {
-		return slices.Sorted(maps.Keys(g.departed.clients))
+		for _, d := range g.departed {
+			clients = append(clients, d.client)
+		}
 	}
-	return nil
+	slices.Sort(clients)
+	return slices.Compact(clients)
 }

@@ -35,3 +35,19 @@ func TestConsumersContinueBeforeTheirFirstHeartbeatAfterLosingAllConnections(t *
 	equal(t, "members after the next heartbeat was due", members(reconnected), "")
 	equal(t, "response to a pull at that time", pull(reconnected), wire.SubscriptionNotExist)
 }
+
+func TestGroupForgetsOldDeparturesWhileMembersKeepLeaving(t *testing.T) {
+	s := simulate(t, Options{})
+	s.makeTopic(t, "t", 1)
+	last := s.raw(t)
+	last.beat(heartbeat("last", "cg", "t"), true)
+	for _, client := range []string{"a", "b", "c", "d"} {
+		r := s.raw(t)
+		r.beat(heartbeat(client, "cg", "t"), true)
+		r.pipe().Close()
+		s.sleep(time.Duration(departureGapMax) * 2 / 3)
+	}
+	last.pipe().Close()
+	members := s.raw(t).ask(wire.ConsumerList, fields{"consumerGroup": "cg"}, "").Body
+	equal(t, "remembered members", string(members), `{"consumerIdList":["d","last"]}`)
+}

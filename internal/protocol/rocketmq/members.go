@@ -91,7 +91,7 @@ type consumerGroup struct {
 	clients map[string]map[core.NodeID]*consumer
 	filters map[string]*groupFilter // by topic
 
-	departed departures
+	departed []departure // those within departureGapMax of the latest, oldest first
 }
 
 // groupFilter is a group's newest subscription to a topic.
