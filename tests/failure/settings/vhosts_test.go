@@ -27,7 +27,7 @@ func vhostTable() table {
 	vhosts := table{name: "vhost", rows: vhostRows, create: put, change: put}
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[topology.HostDoc]()) {
 		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
-		if name != "removed" { // not a setting: it marks the deleted default virtual host
+		if name != "removed" && name != "id" { // the broker sets these two
 			vhosts.accepted = append(vhosts.accepted, name)
 		}
 	}

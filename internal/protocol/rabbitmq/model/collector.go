@@ -62,18 +62,36 @@ func (c *collector) schedule(name string, next remainder, run func(done func(err
 				return
 			}
 		}
-		time.AfterFunc(collectDelay, func() { run(finished) })
+		time.AfterFunc(collectDelay, func() {
+			if !c.remains(next) {
+				return
+			}
+			// Below core.ConditionsVersion, only current metadata shows that an exchange has a new binding.
+			c.broker.core.Cluster().Sync(func(err error) {
+				if err != nil {
+					finished(err)
+					return
+				}
+				run(finished)
+			})
+		})
 	}
+	switch {
+	case !c.remains(next):
+	case c.broker.isCaretaker():
+		run(finished)
+	default:
+		finished(errNotCaretaker)
+	}
+}
+
+// remains reports whether a deletion is incomplete, according to this node's metadata.
+func (c *collector) remains(next remainder) (remains bool) {
 	front.Update(c.broker.core.Cluster(), func(tx *front.Tx) error {
-		switch {
-		case len(next(tx)) == 0:
-		case c.broker.isCaretaker():
-			run(finished)
-		default:
-			return errNotCaretaker
-		}
+		remains = len(next(tx)) > 0
 		return nil
-	}, func(_ core.Revision, err error) { finished(err) })
+	}, func(core.Revision, error) {})
+	return remains
 }
 
 // drain commits the results of next until there are none.

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	common "trine/internal/front/interop"
 	"trine/internal/protocol/rabbitmq/interop"
 )
 
@@ -22,7 +21,7 @@ func TestEveryPrefixIsRemovedWithItsVirtualHostOrHasAnotherParent(t *testing.T) 
 		"amqp/mqtt/evictions/": "a node's process",
 		"amqp/mqtt/nodes/":     "a node's process",
 	}
-	rules := common.Find(interop.Name).Standby
+	rules := interop.AMQP.Standby
 	prefixes := slices.AppendSeq(slices.Collect(maps.Keys(rules.Streams)), maps.Keys(rules.Documents))
 	if len(prefixes) < len(otherParents) {
 		t.Fatalf("found only the prefixes %q", prefixes)
