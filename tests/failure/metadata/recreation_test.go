@@ -147,10 +147,14 @@ func TestRecreatedObjectEqualsANewOne(t *testing.T) {
 			forAll("-old", false, create)
 			forAll("-new", false, create)
 			for name, k := range kinds {
-				recreated, reference := scope{node, name + "-old"}.state(k), scope{node, name + "-new"}.state(k)
-				if recreated != reference {
-					t.Errorf("recreated %s:\n%.2000s\nnew one:\n%s", name, recreated, reference)
-				}
+				// A new topic's size is unknown for a moment.
+				nodes.Poller{Timeout: 20 * time.Second, Interval: 200 * time.Millisecond}.Eventually(t, func() error {
+					recreated, reference := scope{node, name + "-old"}.state(k), scope{node, name + "-new"}.state(k)
+					if recreated != reference {
+						return fmt.Errorf("recreated %s:\n%.2000s\nnew one:\n%s", name, recreated, reference)
+					}
+					return nil
+				})
 			}
 		})
 	}
