@@ -63,6 +63,8 @@ type stream struct {
 	settled     bool  // a round has applied the state of the queue as of firstPoll or later
 	seed        *Loss // a local stream with the same first records
 
+	remnantState *core.Progress // the first that a remnant has reported, until settleRemnants has used it
+
 	// A stream that was deleted and created again replaces its predecessor's copy only when a round allows it,
 	// because messages may have moved from there to other streams.
 	blocked bool
@@ -316,6 +318,9 @@ func (f *follower) receiveProgress(s *stream, p core.Progress, state *roundState
 	}
 	if s.problem == noLeaderAtSource {
 		f.setProblem(s, "")
+	}
+	if !s.progress.Leads && p.Queue != nil && core.OriginalName(s.Name) != s.Name {
+		s.remnantState = new(p)
 	}
 	s.progress, state.progress[s.ID] = p, p
 	f.w.checkpoint.EpochMax = max(f.w.checkpoint.EpochMax, p.Epoch)

@@ -55,6 +55,39 @@ func (r *rounds) deadLetterSources() func(name string) bool {
 	}
 }
 
+// settleRemnants applies the first state of the remnants whose queues were recreated, and reports whether the round must
+// wait for that. The copies of those queues are about to be replaced, and a remnant without a state would discard their
+// pending dead letters after a promotion. A later state must wait for the targets, which may be down for long.
+func (r *rounds) settleRemnants() (waits bool) {
+	f, c := r.f, r.current
+	if len(c.ends) == 0 { // no stream is blocked
+		return false
+	}
+	var due []*stream
+	for _, id := range sortedKeys(f.streams) {
+		s := f.streams[id]
+		if s.remnantState == nil || s.local == nil || !s.reached(s.remnantState.Committed) {
+			continue
+		}
+		if successor := f.byName[core.OriginalName(s.Name)]; successor != nil && successor.blocked {
+			due = append(due, s)
+		}
+	}
+	pending := len(due)
+	c.busy = pending > 0
+	for _, s := range due {
+		parts := splitState(*s.remnantState.Queue, core.QueueStateRangesMax)
+		s.remnantState = nil // after a failure, the successor's messages must not wait any longer
+		r.adopt(s.local, parts, func(error) {
+			if pending--; pending == 0 {
+				c.busy = false
+				r.advance()
+			}
+		})
+	}
+	return len(due) > 0
+}
+
 // releaseReplacements lets recreated streams replace the copies of their predecessors, and reports whether the round has
 // changed. Queues that forward go last, because the others may be their targets. They are left out while a possible
 // target is full. They wait for no other failure, because a promotion would then lose all their new messages.

@@ -132,3 +132,23 @@ func TestDeletedQueueStaysUntilItsRemnantHasItsState(t *testing.T) {
 	c.idle(4)
 	expectEqual(t, "exists afterward", exists(), false)
 }
+
+func TestRemnantGetsItsStateBeforeARecreatedQueueReplacesItsCopy(t *testing.T) {
+	const remnant = "deleted/1-1/q"
+	for name, target := range map[string]core.Progress{"target works": endAt("a", 2), "target has no leader": {Stream: sourceID("a")}} {
+		c, exists := newStandbyWithSource(t)
+		r := pollResponse{Streams: []sourceStream{sourceNamed(remnant)},
+			Progress: []core.Progress{target, queueAt(remnant, 2, core.OffsetRange{To: 1})}}
+		r.Streams[0].Queue = c.streams["q"].Queue
+		recreate(&r, "q", 0)
+		c.poll(r)
+		for i := 0; exists() && i < int(3*leaveOutAfter/pollInterval); i++ {
+			c.idle(1)
+		}
+		expectEqual(t, name+": first copy exists", exists(), false)
+		adopted, removed := slices.Index(c.operations, "adopt "+remnant), slices.Index(c.operations, "delete q")
+		if adopted < 0 || adopted > removed {
+			t.Errorf("%s: the remnant had no state when the copy was removed: %q", name, c.operations)
+		}
+	}
+}

@@ -277,6 +277,9 @@ func (r *rounds) recordLeftOut(next func()) {
 // copies may be incomplete, so positions could be ahead of them.
 func (r *rounds) dataCopied() {
 	f, c := r.f, r.current
+	if r.settleRemnants() {
+		return
+	}
 	if r.releaseDeletions() {
 		f.definitions.run() // it calls advance
 		return
