@@ -65,6 +65,8 @@
 //
 // # Invariants
 //
+// [Journal.Check] verifies those of this package and its components that concern the state in memory.
+//
 //   - The index shows only flushed writes, in the order of the log. Only the entries of open segments are ahead of the
 //     disk.
 //   - Flushed data that cannot be read is reported as corrupt, and never truncated silently. Invalid data that was

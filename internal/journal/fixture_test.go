@@ -35,6 +35,7 @@ type fixture struct {
 	failures  []error      // from Options.Failed
 	damaged   []core.StreamID
 	began     []string
+	unchecked bool // the test overlaps operations or builds an invalid state, so only verify checks the invariants
 }
 
 func newFixture(t *testing.T, configure ...func(*Options)) *fixture {
@@ -141,6 +142,7 @@ func (f *fixture) submit(ws ...core.Write) ([]writer.Rejection, error) {
 		call = f.j.WriteEach
 	}
 	refused, err := call(ws)
+	f.check()
 	if err != nil {
 		f.uncertain = append(f.uncertain, ws...)
 		return refused, err
@@ -215,6 +217,7 @@ func (f *fixture) clean(elapsed core.Stamp) {
 	f.Helper()
 	f.now += elapsed
 	f.ok(f.j.Clean(f.now, 0))
+	f.check()
 }
 
 // endLog begins a new file of the log, and makes the earlier ones due for recycling.
@@ -236,6 +239,7 @@ func (f *fixture) recycleLog() {
 func (f *fixture) did(did bool, err error) bool {
 	f.Helper()
 	f.ok(err)
+	f.check()
 	return did
 }
 

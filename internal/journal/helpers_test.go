@@ -25,6 +25,9 @@ func batchEntry(i core.Index, base core.Offset, epoch core.Epoch, n int32, size 
 func open(t testing.TB, fs vfs.FS, opt Options) (*Journal, *core.DiskReport) {
 	t.Helper()
 	j, r, err := Open(fs, "d", opt)
+	if err == nil {
+		err = j.Check()
+	}
 	if err != nil {
 		t.Fatal(err)
 	}

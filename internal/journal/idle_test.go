@@ -69,6 +69,7 @@ func TestWriteDuringAnIdleMarkTakesEffectAfterIt(t *testing.T) {
 		for _, remove := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
 				f, done := beforeIdleMark(t), make(chan error, 1)
+				f.unchecked = true
 				w := f.appending(1, road, 200)
 				if remove {
 					w = core.Write{Stream: 1, Road: road, Remove: true}
@@ -114,6 +115,9 @@ func TestLaterEntriesDisproveAnIdleMark(t *testing.T) {
 	f.corrupt(removal.name, removal.pos+wal.WriteHeaderBytes)
 	f.restart(killed)
 	expect(t, "possibly truncated", recoveredStream(f.report, 1).Unflushed, true)
+	f.clean(0)
+	f.clean(flusher.IdleMs)
+	expect(t, "possibly truncated at the next start", f.afterPowerCut(1).Unflushed, true)
 }
 
 // Earlier releases would keep a mark in any other form while they append.

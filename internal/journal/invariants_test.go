@@ -9,25 +9,28 @@ import (
 	"trine/internal/journal/reader"
 )
 
+// check calls Journal.Check after an operation, unless that ran in the middle of another one.
+func (f *fixture) check() {
+	if f.unchecked || f.fs.interrupted.Load() > 0 {
+		return
+	}
+	if err := f.j.Check(); err != nil {
+		f.Helper()
+		f.Fatalf("%v%s", err, dump(f.j))
+	}
+}
+
 // checkInvariants checks what must hold whenever no call of a working journal is running.
 func (f *fixture) checkInvariants() {
 	f.Helper()
 	f.checkReleased()
 	f.checkFiles()
-	j, waiting := f.j, 0
+	f.ok(f.j.Check())
+	j := f.j
 	for s := range j.index.AllLocked() {
-		p := s.OpenSegment(false)
-		unflushed := p != nil && p.End > p.Pos && (s.Durable == nil || s.Durable.End < p.End)
-		if s.Queued != slices.Contains(j.flusher.QueuedLocked(), s) || !s.Queued && (unflushed || s.PendingCheckpoint != nil || s.PendingReclaim != nil) {
-			f.Fatalf("stream %d is not scheduled for a flush%s", s.ID, dump(j))
-		}
-		if s.Queued {
-			waiting++
-		}
 		f.checkParts(s, s.Parts)
 		f.checkParts(s, s.CatchUp)
 	}
-	expect(f, "streams that wait for a flush", len(j.flusher.QueuedLocked()), waiting)
 	for _, l := range j.log.Files.All() {
 		_, unapplied := j.log.Files.Users(l)
 		expect(f, "writes that were not applied", unapplied, 0)
@@ -104,10 +107,7 @@ func (f *fixture) checkFiles() {
 
 // checkParts recomputes the description of each part from its frames.
 func (f *fixture) checkParts(s *index.Stream, ps []format.Part) {
-	for i, p := range ps {
-		if i > 0 && (p.First <= ps[i-1].Last || p.Base < ps[i-1].Next || ps[i-1].Flags&format.PartOpen != 0) {
-			f.Fatalf("stream %d: part %d cannot follow its predecessor%s", s.ID, i, dump(f.j))
-		}
+	for _, p := range ps {
 		want := format.Part{Kind: p.Kind, Flags: p.Flags, File: p.File, Pos: p.Pos, End: p.End, LiveOffsets: p.LiveOffsets,
 			First: p.First, Last: p.First - 1, Base: p.Base, Next: p.Base, MaxTime: -1, FirstTime: -1}
 		f.ok(f.j.reader.ScanPart(s, &p, func(h *format.Header, data []byte) bool {

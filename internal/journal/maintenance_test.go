@@ -305,6 +305,7 @@ func expiring(t *testing.T, streams core.StreamID, configure ...func(*Options)) 
 
 func TestCleanerVisitsEachStreamOncePerRound(t *testing.T) {
 	f := expiring(t, 4)
+	f.unchecked = true
 	step := func(elapsed core.Stamp) string {
 		f.now, f.began = f.now+elapsed, nil
 		return fmt.Sprint(f.did(f.j.cleaner.VisitStreams(f.now)), f.began)

@@ -48,6 +48,7 @@ func TestOldestLogFilesAreRecycledAndReused(t *testing.T) {
 	expect(t, "three full files", f.did(f.j.cleaner.Recycler.Recycle()), true)
 
 	f = newFixture(t)
+	f.unchecked = true
 	w := f.unflushedWrite(1, 1)
 	f.ok(f.j.log.Rotate())
 	f.unflushedWrite(1, 2)

@@ -24,7 +24,13 @@ func TestStories(t *testing.T) {
 	datadriven.Walk(t, "testdata/stories", func(t *testing.T, path string) {
 		s := &story{mem: vfs.NewMemFS()}
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
-			return s.play(t, d)
+			result := s.play(t, d)
+			if s.j != nil {
+				if err := s.j.Check(); err != nil {
+					t.Fatalf("%s: %v", d.Pos, err)
+				}
+			}
+			return result
 		})
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"trine/internal/journal/datadir"
 	"trine/internal/journal/format"
@@ -45,6 +46,8 @@ type tracedFS struct {
 	open     map[io.Closer]string
 	mappings int
 	hook     func(diskCall) error // runs before each call; a write that it fails is torn
+
+	interrupted atomic.Int32 // calls that are waiting for the hook
 }
 
 func newTracedFS(base vfs.FS) *tracedFS { return &tracedFS{FS: base, open: map[io.Closer]string{}} }
@@ -57,6 +60,8 @@ func (t *tracedFS) enter(c diskCall) error {
 	if hook == nil {
 		return nil
 	}
+	t.interrupted.Add(1)
+	defer t.interrupted.Add(-1)
 	return hook(c)
 }
 

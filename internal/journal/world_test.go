@@ -83,6 +83,9 @@ func (w *world) do(name string, ws []core.Write, run func()) {
 	w.t.Log(name)
 	w.collect, w.snaps = true, nil
 	run()
+	if err := w.j.Check(); err != nil {
+		w.t.Fatalf("%s: %v%s", name, err, dump(w.j))
+	}
 	w.snap("after")
 	w.collect = false
 	for i, s := range w.snaps {
@@ -103,6 +106,9 @@ func (w *world) check(what string, fs *vfs.MemFS, power bool, before map[core.St
 	ws []core.Write, done bool) {
 	w.checked++
 	j, rep, err := Open(fs, "d", tiny())
+	if err == nil {
+		err = j.Check()
+	}
 	if err != nil {
 		w.t.Fatalf("%s: %v", what, err)
 	}

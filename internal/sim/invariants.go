@@ -18,6 +18,18 @@ func (n *Node) checkInvariants() {
 	}
 }
 
+// checkJournal must be called after each operation that changes streams in the journal. It checks only the streams of the
+// writes, or everything if there are none.
+func (n *Node) checkJournal(ws []core.Write) {
+	streams := make([]core.StreamID, len(ws))
+	for i := range ws {
+		streams[i] = ws[i].Stream
+	}
+	if err := n.j.Check(streams...); err != nil {
+		core.Assert(false, "seed %d, node %d: %v", n.w.Seed, n.ID, err)
+	}
+}
+
 // checkModeChange asserts that a new Raft group needs as many replicas for a commit as the previous mode did, or as it will
 // need when it is complete. old is the node's previous view of the stream, or nil.
 func (n *Node) checkModeChange(old, s *core.Stream) {

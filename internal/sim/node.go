@@ -124,6 +124,7 @@ func (n *Node) Start() error {
 	n.monitor = diskMonitor{flushed: n.w.now}
 	n.run++
 	n.j, n.up, n.paused, n.in, n.due, n.stopped = j, true, false, nil, false, nil
+	n.checkJournal(nil)
 	n.flight, n.sums = map[core.StreamID]flight{}, sums{}
 	n.Streams, n.Docs, n.Member = map[string]*core.Stream{}, map[string]core.Document{}, false
 	n.drift = n.w.between(0, 3600*core.Second)
@@ -421,6 +422,7 @@ func (n *Node) drain(l *lane, by core.Flush) {
 		}
 		n.sums.written(ws)
 		refused, err := l.write(ws)
+		n.checkJournal(ws)
 		told := n.w.between(10*core.Microsecond, 500*core.Microsecond)
 		if n.w.even {
 			told = 0

@@ -17,7 +17,10 @@ func (n *Node) clean() {
 		if n.run != run {
 			return
 		}
-		if n.tended(n.j.Clean(n.now().Wall, 1<<20)); n.run == run {
+		err := n.j.Clean(n.now().Wall, 1<<20)
+		n.checkJournal(nil)
+		n.tended(err)
+		if n.run == run {
 			n.clean()
 		}
 	})

@@ -70,6 +70,7 @@ type recovery struct {
 	leftovers   []string        // files that were never finished
 	ends        []segmentEnd    // open segments that cannot be continued
 	interrupted []core.StreamID // streams whose catch-up was interrupted
+	notIdle     []core.StreamID // streams with entries after their idle mark
 	corrupt     []*index.Stream
 	frames      segment.Scanner
 	spiller     tailSpiller
@@ -180,10 +181,10 @@ func (rc *recovery) removeOrphans() error {
 	return nil
 }
 
-// recordFindings logs the closed segments, the interrupted catch-ups, and the corruption, which must outlast the file in
-// which it was found.
+// recordFindings logs the closed segments, the interrupted catch-ups, the disproved idle marks, and the corruption, which
+// must outlast the file in which it was found.
 func (rc *recovery) recordFindings() error {
-	if len(rc.corrupt)+len(rc.ends)+len(rc.interrupted) == 0 {
+	if len(rc.corrupt)+len(rc.ends)+len(rc.interrupted)+len(rc.notIdle) == 0 {
 		return nil
 	}
 	batch := rc.Pipeline.Acquire()
@@ -197,6 +198,9 @@ func (rc *recovery) recordFindings() error {
 	}
 	for _, id := range rc.interrupted {
 		batch.Add(format.Header{Stream: id, Kind: format.NoteDropCatchUp}, nil)
+	}
+	for _, id := range rc.notIdle {
+		batch.Add(format.Header{Stream: id, Kind: format.NoteWritePath, Count: int32(core.FlushLazy)}, nil)
 	}
 	for _, s := range rc.corrupt {
 		batch.Add(format.Header{Stream: s.ID, Kind: format.NoteCorruption}, []byte(s.Corruption))

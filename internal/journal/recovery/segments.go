@@ -31,6 +31,9 @@ func (rc *recovery) openSegments(s *index.Stream) error {
 		}
 		if p.End > d.End { // these entries disprove an idle mark, whose removal the log may have lost to corruption
 			s.MayBeTruncated = rc.report.Owes
+			if s.MarkedIdle {
+				rc.notIdle = append(rc.notIdle, s.ID)
+			}
 		}
 	}
 	if len(s.CatchUp) > 0 { // its progress is unknown, so the catch-up restarts
