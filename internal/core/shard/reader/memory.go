@@ -119,8 +119,8 @@ func (d *Reader) answer(q *request) {
 //
 // A long poll cannot reserve memory, so a response that does not fit is reduced to its first batch. If that is large,
 // it is dropped too, and requested again with a reservation.
-func (d *Reader) readRemote(to core.NodeID, read core.Read, done func([]core.ReadAnswer)) {
-	d.call(to, read, func(results []core.ReadAnswer) {
+func (d *Reader) readRemote(to core.NodeID, read core.Read, done func([]core.ReadAnswer)) (id uint64) {
+	return d.call(to, read, func(results []core.ReadAnswer) {
 		size, _ := d.measure(results)
 		memory := d.ReadMemory.Open(readmem.Pool{Kind: readmem.Reads})
 		fits := size <= readmem.SmallBytes || memory.Grow(size)

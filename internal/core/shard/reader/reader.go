@@ -149,12 +149,15 @@ func (d *Reader) forward(read *core.Read, until core.Time, done func([]core.Read
 	}
 	switch {
 	case to != 0:
-		d.readRemote(to, *read, func(results []core.ReadAnswer) {
+		id := d.readRemote(to, *read, func(results []core.ReadAnswer) {
 			if results == nil {
 				retry()
 			} else {
 				done(results)
 			}
+		})
+		d.RPC.KeepWhile(id, func() bool {
+			return !read.Copy && !read.FailFast && d.Loop.Now.Mono < until && d.Meta.NotLeader("read", def.ID).Leader == to
 		})
 	case read.FailFast && !def.NeedsLease() && (def.Leader == 0 || slices.Contains(d.Peers.Own().Unreachable, def.Leader)):
 		done([]core.ReadAnswer{{Err: err}}) // no other node can replace that leader
@@ -163,10 +166,10 @@ func (d *Reader) forward(read *core.Read, until core.Time, done func([]core.Read
 	}
 }
 
-// call sends a read of one part to another node. done receives nil if that node cannot answer.
-func (d *Reader) call(to core.NodeID, read core.Read, done func([]core.ReadAnswer)) {
+// call sends a read of one part to another node, and returns the request's ID. done receives nil if that node cannot answer.
+func (d *Reader) call(to core.NodeID, read core.Read, done func([]core.ReadAnswer)) uint64 {
 	read.Here = true
-	d.RPC.Call(to, &read, func(response *core.Response) {
+	return d.RPC.Call(to, &read, func(response *core.Response) {
 		b, err := rpc.Body[core.ReadDone](response)
 		if err != nil || len(b.Parts) != 1 || core.KindOf(b.Parts[0].Err) == core.NotLeader || core.KindOf(b.Parts[0].Err) == core.NoLeader {
 			done(nil)

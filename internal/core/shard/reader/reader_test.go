@@ -185,6 +185,30 @@ func TestForwardedReadIsRetriedUntilItsDeadline(t *testing.T) {
 	equal(t, "the follower serves all that it has", f.read(core.Read{Copy: true}, part{}), 3)
 }
 
+func TestForwardedReadOutlastsASilenceOnlyIfNoOtherNodeCanAnswer(t *testing.T) {
+	for name, tt := range map[string]struct {
+		read core.Read
+		then func(*fixture)
+		kept bool
+	}{
+		"same leader":  {core.Read{}, func(*fixture) {}, true},
+		"new leader":   {core.Read{}, func(f *fixture) { f.r.Def.Leader = 3 }, false},
+		"deadline":     {core.Read{}, func(f *fixture) { f.Advance(rpc.Timeout) }, false},
+		"failing fast": {core.Read{FailFast: true}, func(*fixture) {}, false},
+	} {
+		f := newFixture(t, mirror, 2, 1, 3)
+		f.read(tt.read, part{})
+		first := shardtest.Only[core.Read](f.Node)
+		f.Disconnect(2)
+		f.RPC.Abort(2, false)
+		f.Advance(core.Second)
+		tt.then(f)
+		f.Advance(rpc.RetryDelay)
+		first.Reply(&core.ReadDone{Parts: []core.ReadAnswer{{Batches: [][]byte{f.stored[0].Data}}}})
+		equal(t, name+": the late response is used", f.result() == "1", tt.kept)
+	}
+}
+
 func TestDemotedNodeReleasesItsReaders(t *testing.T) {
 	f := newFixture(t, mirror, 2, 1, 3)
 	f.read(core.Read{Copy: true, BytesMin: 1, Wait: core.Minute}, part{From: 4})

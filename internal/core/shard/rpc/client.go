@@ -32,6 +32,7 @@ type request struct {
 	to   core.NodeID
 	body core.Body
 	done func(*core.Response)
+	keep func() bool // see KeepWhile
 }
 
 // New returns the client of a shard.
@@ -59,7 +60,7 @@ func (c *Client) Call(to core.NodeID, body core.Body, done func(*core.Response))
 	}
 	id := c.loop.NextID()
 	if done != nil {
-		c.pending[id] = &request{to, body, done}
+		c.pending[id] = &request{to: to, body: body, done: done}
 	}
 	c.Send(to, &core.Request{ID: id, Body: body})
 	return id
@@ -75,6 +76,28 @@ func (c *Client) Expect(done func(*core.Response)) step.Caller {
 // Expire fails a request unless it is answered in time. A connection can be silent for minutes before it ends.
 func (c *Client) Expire(id uint64, timeout core.Time) {
 	c.loop.After(timeout, func() { c.abandon(id) })
+}
+
+// KeepWhile lets a request outlast a silence of its node for as long as keep reports true. It is for requests that could
+// only be repeated on the same node, whose second response would have to wait behind the first one.
+func (c *Client) KeepWhile(id uint64, keep func() bool) {
+	if r := c.pending[id]; r != nil {
+		r.keep = keep
+	}
+}
+
+// abandonUnlessKept abandons a request, unless its node is silent and KeepWhile applies.
+func (c *Client) abandonUnlessKept(id uint64) {
+	r := c.pending[id]
+	if r.keep == nil || c.peers.Reachable(r.to) || !r.keep() {
+		c.abandon(id)
+		return
+	}
+	c.loop.After(RetryDelay, func() {
+		if c.Pending(id) && !c.peers.Reachable(r.to) {
+			c.abandonUnlessKept(id)
+		}
+	})
 }
 
 // Forget frees a request without calling its callback. A later response is ignored.
@@ -105,8 +128,12 @@ func (c *Client) Receive(from core.NodeID, response *core.Response) {
 // Abort fails the requests to a node: all of them, or only those that another node could answer.
 func (c *Client) Abort(n core.NodeID, all bool) {
 	for _, id := range slices.Sorted(maps.Keys(c.pending)) {
-		if r := c.pending[id]; r != nil && r.to == n && (all || redirectable(r.body)) {
+		switch r := c.pending[id]; {
+		case r == nil || r.to != n:
+		case all:
 			c.abandon(id)
+		case redirectable(r.body):
+			c.abandonUnlessKept(id)
 		}
 	}
 }
