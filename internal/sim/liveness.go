@@ -51,7 +51,8 @@ const (
 //   - The metadata and every stream whose mode promises to survive the faulty nodes (see promises)
 //     serve again within resumeWithin for each faulty node. From then on no publish, read or consumer
 //     acknowledgement fails or takes longer than answerWithin, on the nodes that mustServe returns.
-//     A flapping node may interrupt them for resumeWithin each time.
+//     A flapping node may interrupt them for resumeWithin each time. A fault that blocks only some
+//     packets begins with the first such packet.
 //   - Their leaderships stop moving.
 //   - After the repair the cluster becomes healthy by itself, and no acknowledged message is missing.
 func RunLiveness(seed uint64, v Variant) *Report {

@@ -1,10 +1,8 @@
 package sim
 
 import (
-	"fmt"
 	"os"
 	"strconv"
-	"strings"
 	"testing"
 
 	"trine/tests/support/testtier"
@@ -51,15 +49,7 @@ func eachNetworkSeed(t *testing.T, count int, play func(uint64, Variant) *Report
 func TestSeedsStayAvailableUnderAimedFaults(t *testing.T) {
 	testtier.Slow(t)
 	t.Parallel()
-	play := func(seed uint64, v Variant) *Report {
-		rep := RunLiveness(seed, v)
-		if open, ok := openSlowReads[seed]; ok && len(rep.Broken) == 1 && strings.Contains(fmt.Sprint(rep.Broken[0]), open.finding) {
-			t.Logf("OPEN seed %d, %s: %s", seed, open.reason, rep.Broken[0])
-			rep.Broken = nil
-		}
-		return rep
-	}
-	eachNetworkSeed(t, len(aims)*len(topologies), play, longLinks, lossyLinks, packetLost, faultStalled, faultCut,
+	eachNetworkSeed(t, len(aims)*len(topologies), RunLiveness, longLinks, lossyLinks, packetLost, faultStalled, faultCut,
 		faultLarge, faultConnection, faultLossy, linkStalled)
 }
 

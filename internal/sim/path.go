@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
 
 	"trine/internal/core"
@@ -151,6 +152,7 @@ func (l *wire) transmitPacket(h *netPath, index int) bool {
 func (l *wire) block(c *connection, sender *Node) {
 	since := l.w.now
 	c.blocked, c.blockedAt = true, since
+	l.firstBlocked = cmp.Or(l.firstBlocked, since)
 	l.w.trace("link %d-%d: a connection of node %d is blocked", l.a.ID, l.b.ID, sender.ID)
 	l.timeOutWrite(sender, func() bool { return c.blocked && c.blockedAt == since })
 }

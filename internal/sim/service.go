@@ -162,17 +162,35 @@ func (l *liveness) answerLimit(v *core.Stream) core.Time {
 }
 
 // withTransfers returns the time limit of an operation with the given beginning and end. It exceeds limit only if the
-// stream's leadership moved meanwhile, or a link stalled twice. The nodes learn of a move at different times, hence the margin.
+// stream's leadership moved meanwhile, a link stalled twice, or a fault had its first effect. The nodes learn of a move at
+// different times, hence the margin.
 func (l *liveness) withTransfers(s *subject, limit core.Time) func(begun, ended core.Time) core.Time {
 	latency := l.w.network.latency
 	margin := trackLeadersEvery + 2*latency
 	return func(begun, ended core.Time) core.Time {
-		allowed := limit + l.repeatedStalls(begun, ended)
+		allowed := max(limit+l.repeatedStalls(begun, ended), l.untilDetection(begun, ended))
 		if slices.ContainsFunc(l.leaders[s.name].moves, func(m leaderMove) bool { return begun-margin <= m.at && m.at <= ended+margin }) {
 			return allowed + (failoverTrips-answerTrips)*latency + l.witnessDelay(s)
 		}
 		return allowed
 	}
+}
+
+// untilDetection returns how long an operation may take because a fault blocked its first packet before it ended. No node
+// can notice such a fault while the connection is idle, so resumeSlowWithin counts from that packet.
+func (l *liveness) untilDetection(begun, ended core.Time) (allowed core.Time) {
+	for _, f := range l.faults {
+		var first core.Time
+		for _, c := range f.cuts {
+			if at := l.w.wire(f.node.ID, c.peer).firstBlocked; at != 0 && (first == 0 || at < first) {
+				first = at
+			}
+		}
+		if f.dropsSome() && first != 0 && first <= ended {
+			allowed = max(allowed, first+resumeSlowWithin+failoverTrips*l.w.network.latency-begun)
+		}
+	}
+	return allowed
 }
 
 // witnessDelay returns how long a stream's new leader may wait before it commits with the witness's vote. A replica

@@ -24,6 +24,7 @@ type stallState struct {
 	counts         [2][1 + pace.BulkMax]byteCount // by direction and connection
 	needsProbe     bool
 	suspendedUntil core.Time
+	firstBlocked   core.Time // when a fault first blocked a packet; 0: never
 }
 
 // byteCount counts the bytes of one direction of a connection.
