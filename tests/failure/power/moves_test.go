@@ -25,18 +25,36 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(nodes.Main(m.Run)) }
 
-// Each row brings this many messages into the Kafka topic "target", which is not flushed for its producers.
+// Each row brings this many messages into a topic that is not flushed for its producers. That is the Kafka topic "target",
+// unless the row sets node.rocketTarget.
 const messages = 20
 
 var moves = map[string]func(*node){
 	"dead letter": func(n *node) {
 		channel := n.fillQueue(amqp.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "target"})
-		for range messages {
-			delivery, _, err := channel.Get("source", false)
-			nodes.Check(n.t, errors.Join(err, delivery.Reject(false)))
-		}
+		n.rejectAll(channel)
+	},
+	"dead letter that a full queue passes on": func(n *node) {
+		channel := n.fillQueue(amqp.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "full"})
+		nodes.Must(channel.QueueDeclare("full", true, false, false, false, amqp.Table{"x-max-length": 0, "x-overflow": "reject-publish-dlx",
+			"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "target"}))(n.t)
+		n.rejectAll(channel)
+	},
+	"delayed exchange": func(n *node) {
+		channel := n.fillExchange("x-delayed-message", amqp.Table{"x-delayed-type": "fanout"}, amqp.Table{"x-delay": 2000})
+		nodes.Check(n.t, channel.QueueBind("target", "", "source", false, nil))
 		n.awaitEmptySource()
 	},
+	"history of an exchange": func(n *node) {
+		channel := n.fillExchange("x-recent-history", amqp.Table{"x-recent-history-length": messages}, nil)
+		nodes.Check(n.t, channel.QueueBind("target", "", "source", false, nil))
+	},
+	"RocketMQ delay level":             func(n *node) { n.sendDelayed("DELAY\x012\x02") },
+	"RocketMQ timed message":           func(n *node) { n.sendDelayed("TIMER_DELAY_MS\x015000\x02") },
+	"RocketMQ transaction":             (*node).commitTransactions,
+	"RocketMQ retry":                   func(n *node) { n.sendBack(1, "%RETRY%workers") },
+	"RocketMQ retry sent as a message": (*node).sendToRetryTopic,
+	"RocketMQ dead letter":             func(n *node) { n.sendBack(-1, "%DLQ%workers") },
 	"shovel": func(n *node) {
 		n.fillQueue(nil)
 		n.Run(n.t, "shovel", "create", "move", "--src-queue", "source", "--dest-queue", "target")
@@ -99,6 +117,8 @@ type node struct {
 	*site.Site
 	t       *testing.T
 	machine *machine.Machine
+
+	rocketTarget string // the RocketMQ topic that receives the messages, if any
 }
 
 func startNode(t *testing.T) *node {
@@ -111,7 +131,7 @@ func startNode(t *testing.T) *node {
 	})
 	m.Attach(s.Nodes[0])
 	s.Restart(t)
-	return &node{s, t, m}
+	return &node{Site: s, t: t, machine: m}
 }
 
 func produce(t *testing.T, s *site.Site) {
@@ -146,6 +166,32 @@ func (n *node) fillQueue(arguments amqp.Table) *amqp.Channel {
 	return channel
 }
 
+func (n *node) rejectAll(channel *amqp.Channel) {
+	for range messages {
+		delivery, _, err := channel.Get("source", false)
+		nodes.Check(n.t, errors.Join(err, delivery.Reject(false)))
+	}
+	n.awaitEmptySource()
+}
+
+// fillExchange creates the target, and the exchange "source" of a type that stores the messages.
+func (n *node) fillExchange(kind string, arguments, headers amqp.Table) *amqp.Channel {
+	n.createTarget()
+	channel := n.channel()
+	nodes.Check(n.t, errors.Join(channel.ExchangeDeclare("source", kind, true, false, false, false, arguments), channel.Confirm(false)))
+	var confirms []*amqp.DeferredConfirmation
+	for range messages {
+		message := amqp.Publishing{Body: []byte("message"), Headers: headers, DeliveryMode: amqp.Persistent}
+		confirms = append(confirms, nodes.Must(channel.PublishWithDeferredConfirm("source", "", false, false, message))(n.t))
+	}
+	for _, confirm := range confirms {
+		if !confirm.Wait() {
+			n.t.Fatal("the exchange has rejected a message")
+		}
+	}
+	return channel
+}
+
 // awaitEmptySource waits until the source has had time to record that its messages are gone.
 func (n *node) awaitEmptySource() {
 	n.awaitTarget()
@@ -154,6 +200,10 @@ func (n *node) awaitEmptySource() {
 
 func (n *node) awaitTarget() {
 	n.t.Helper()
+	if n.rocketTarget != "" {
+		n.awaitRocketTarget()
+		return
+	}
 	client := nodes.Must(kgo.NewClient(kgo.SeedBrokers(n.Address(1, "kafka"))))(n.t)
 	defer client.Close()
 	nodes.Poller{Timeout: 20 * time.Second, Interval: 20 * time.Millisecond}.Eventually(n.t, func() error {
