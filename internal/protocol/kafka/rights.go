@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/kafka/acl"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/quota"
@@ -113,6 +114,11 @@ func (c *Conn) run(r *request) error {
 	}
 	if c.Refers() && !servedInReferral(r.key) {
 		c.turnAway()
+		return nil
+	}
+	if r.api.changes != nil && socket.Abandoned(c.w) {
+		r.silent = true
+		r.reply(nil)
 		return nil
 	}
 	var err error

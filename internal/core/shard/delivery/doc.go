@@ -16,6 +16,9 @@
 // The leader then refuses their acknowledgments. An auto-delete or expiring queue waits up to 15 s for such a consumer,
 // unless its process has ended.
 //
+// For a deletion with core.Change.IfUnused, the leader submits the caller's metadata command itself, and admits no new
+// consumer until it knows the result (deletion.go).
+//
 // A busy queue appends acknowledgments together with the next messages, but at most 3 ms after the previous ones. It does
 // so only if, in the last 100 ms, a consumer has sent an acknowledgment before its previous one was committed. Further
 // deliveries and rejections are not delayed.

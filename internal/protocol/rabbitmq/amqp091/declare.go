@@ -1,6 +1,9 @@
 package amqp091
 
 import (
+	"errors"
+
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/declare"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/wire"
@@ -19,14 +22,16 @@ func (ch *channel) queueName(name string) (string, error) {
 
 // answer completes the current method with an error, or with ok unless the client has set no-wait.
 func (ch *channel) answer(err error, noWait bool, ok wire.Method) {
-	if err != nil {
+	switch {
+	case errors.Is(err, socket.ErrAbandoned): // the channel stays open for the messages and acknowledgments that follow
+	case err != nil:
 		ch.abort(err)
-	} else if !noWait {
+	case !noWait:
 		ch.c.send(ch.id, ok)
 	}
 }
 
-// changesWithoutResponse reports whether m declares, binds or deletes something with no-wait set.
+// changesWithoutResponse reports whether m declares, binds, purges or deletes something with no-wait set.
 func changesWithoutResponse(m wire.Method) bool {
 	switch m := m.(type) {
 	case *wire.QueueDeclare:
@@ -34,6 +39,8 @@ func changesWithoutResponse(m wire.Method) bool {
 	case *wire.QueueBind:
 		return m.NoWait
 	case *wire.QueueDelete:
+		return m.NoWait
+	case *wire.QueuePurge:
 		return m.NoWait
 	case *wire.ExchangeDeclare:
 		return m.NoWait

@@ -215,7 +215,7 @@ func (op operation) unbind(b *Binding, synced bool) error {
 			return err
 		}
 	}
-	return op.update(func(tx *front.Tx) error {
+	return op.remove(func(tx *front.Tx) error {
 		c.matchStoredOrder(b)
 		tx.Apply(view.RemoveBinding(tx, c.vhost, b.documentKey(c.vhost))...)
 		return nil

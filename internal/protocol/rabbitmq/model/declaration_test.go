@@ -463,3 +463,15 @@ func TestBindFollowsAQueueThatIsRecreatedAgainAndAgain(t *testing.T) {
 		f.equal("bound", len(f.b.view.QueueBindings(f.queue("q"))), 1)
 	})
 }
+
+func TestDeletionIfUnusedFailsIfAConsumerSubscribesMeanwhile(t *testing.T) {
+	run(t, func(f *fixture, c *conn) {
+		c.must("queue q; bind amq.direct q k")
+		release := f.delayNext("put")
+		c.do("delete q if-unused")
+		f.admin.must("consume q credit=0")
+		release(nil)
+		c.expect("PRECONDITION_FAILED - * in use")
+		c.script("describe q", "q: 0 ready, 1 consumers", "bindings amq.direct q k", "1 bindings")
+	})
+}

@@ -25,7 +25,11 @@ func metadataError(err error) error {
 		e.Cause = err
 		return e
 	}
-	return wire.Errorf(wire.InternalError, "cluster is temporarily unavailable: %v", err)
+	e := wire.Errorf(wire.InternalError, "cluster is temporarily unavailable: %v", err)
+	if core.KindOf(err) == core.Locked { // see removeQueue
+		e.Cause = err
+	}
+	return e
 }
 
 // readOnlyError returns the reply for a queue that a link has made read-only.

@@ -145,7 +145,7 @@ func (op operation) deleteExchange(name string, ifUnused bool) error {
 	case x.Revision == 0:
 		return wire.Errorf(wire.AccessRefused, "deletion of system exchange '%s' in vhost '%s' not allowed", name, c.vhost)
 	}
-	return op.update(func(tx *front.Tx) error {
+	return op.remove(func(tx *front.Tx) error {
 		if current := view.Exchange(c.vhost, name); current == nil || current.Revision != x.Revision {
 			return nil
 		}

@@ -46,6 +46,18 @@ func (op operation) update(plan func(*front.Tx) error, step func(changed bool) e
 	return op.updateIn(op.client.broker.ClusterFor(op.client.User()), plan, step)
 }
 
+// remove is update for a request that deletes something. It fails if the client has abandoned the request. Requests that
+// create something still apply, because the messages that follow them may need it.
+func (op operation) remove(plan func(*front.Tx) error, step func(changed bool) error) error {
+	if op.abandoned() {
+		return socket.ErrAbandoned
+	}
+	return op.update(plan, step)
+}
+
+// abandoned reports whether the client has stopped waiting for the response. See socket.Abandoned.
+func (op operation) abandoned() bool { return !op.noWait && socket.Abandoned(op.client.wire) }
+
 func (op operation) updateIn(cluster front.Cluster, plan func(*front.Tx) error, step func(changed bool) error) error {
 	suspend := func() func(func()) {
 		resume, untrack := op.Await(), socket.TrackOperation(op.client.wire)

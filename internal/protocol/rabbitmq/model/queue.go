@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/declare"
 	"trine/internal/protocol/rabbitmq/topology"
@@ -175,6 +176,9 @@ func (ch *Channel) PurgeQueue(name string, done func(int64, error)) {
 	op, ok := newOperation(ch, ch.auditQueueRemoval("queue.purge", name, done))
 	b := ch.client.broker
 	purge := func(q *Queue) error {
+		if op.abandoned() {
+			return socket.ErrAbandoned
+		}
 		resume := op.await()
 		b.core.Queue().Purge(q.Stream.ID, func(n int64, err error) {
 			resume(func() error {
@@ -236,7 +240,7 @@ func (op operation) deleteQueue(d QueueDeletion, ok func(int64) error) error {
 	return op.readCounts(q, func() error { return ok(0) }, func(info core.QueueInfo) error {
 		switch {
 		case d.IfUnused && len(info.Consumers) > 0:
-			return wire.Errorf(wire.PreconditionFailed, "queue '%s' in vhost '%s' in use", q.Name, q.VHost)
+			return queueInUseError(q)
 		case d.IfEmpty && info.Ready+info.Delayed+info.Forwarding > 0:
 			return wire.Errorf(wire.PreconditionFailed, "queue '%s' in vhost '%s' not empty", q.Name, q.VHost)
 		case hasDeadLetters(info) && !d.awaitedDeadLetters && b.deletionDiscardsDeadLetters(q):
@@ -273,10 +277,20 @@ func (c *Client) checkDeletion(q *Queue, d QueueDeletion) error {
 		"operations with %s flag set are not supported by quorum queues", q.Name, q.VHost, flag)
 }
 
+func queueInUseError(q *Queue) error {
+	return wire.Errorf(wire.PreconditionFailed, "queue '%s' in vhost '%s' in use", q.Name, q.VHost)
+}
+
 func (op operation) removeQueue(q *Queue, d QueueDeletion, info core.QueueInfo, ok func(int64) error) error {
-	b := op.client.broker
-	return op.update(func(tx *front.Tx) error {
-		b.removeQueue(tx, q, info.DeadLettering || info.Messages() > 0)
+	b, fail := op.client.broker, op.fail
+	op.fail = func(err error) {
+		if d.IfUnused && core.KindOf(err) == core.Locked { // a consumer has subscribed since the counts were read
+			err = queueInUseError(q)
+		}
+		fail(err)
+	}
+	return op.remove(func(tx *front.Tx) error {
+		b.removeQueue(tx, q, info.DeadLettering || info.Messages() > 0, d.IfUnused && q.Kind != topology.Stream)
 		return nil
 	}, func(changed bool) error {
 		if !changed { // it was deleted or replaced concurrently
@@ -289,12 +303,12 @@ func (op operation) removeQueue(q *Queue, d QueueDeletion, info core.QueueInfo, 
 
 // removeQueue removes a queue, its bindings, and the auto-delete exchanges that have no other bindings. It reports false
 // if the queue no longer exists.
-func (b *Broker) removeQueue(tx *front.Tx, q *Queue, keepDeadLetters bool) bool {
+func (b *Broker) removeQueue(tx *front.Tx, q *Queue, keepDeadLetters, ifUnused bool) bool {
 	if s := b.core.Streams().Lookup(q.Stream.Name); s == nil || s.ID != q.Stream.ID { // the removal has its own condition
 		return false
 	}
 	changes := b.view.RemoveQueue(tx, q)
-	changes[0].KeepDeadLetters = keepDeadLetters
+	changes[0].KeepDeadLetters, changes[0].IfUnused = keepDeadLetters, ifUnused
 	tx.Apply(changes...)
 	return true
 }
@@ -302,7 +316,7 @@ func (b *Broker) removeQueue(tx *front.Tx, q *Queue, keepDeadLetters bool) bool 
 // deleteQueue deletes a queue on behalf of the broker. It calls done on the event loop.
 func (b *Broker) deleteQueue(q *Queue, done func(error)) {
 	front.UpdateOnLoop(b.ClusterFor(""), func(tx *front.Tx) error {
-		b.removeQueue(tx, q, true)
+		b.removeQueue(tx, q, true, false)
 		return nil
 	}, done)
 }

@@ -109,7 +109,7 @@ func (d *queueDeclaration) redeclare(q *Queue) error {
 func (d *queueDeclaration) replace(q *Queue, conditions ...core.Change) error {
 	first := true // after a conflict, the owner may be back
 	return d.update(func(tx *front.Tx) error {
-		if first && d.client.broker.removeQueue(tx, q, true) {
+		if first && d.client.broker.removeQueue(tx, q, true, false) {
 			tx.Apply(conditions...)
 		}
 		first = false

@@ -2,10 +2,12 @@ package stomp
 
 import (
 	"container/list"
+	"errors"
 	"math"
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/declare"
 	"trine/internal/protocol/rabbitmq/model"
@@ -212,7 +214,12 @@ func (c *conn) unsubscribe(r *request) error {
 		return r.err
 	}
 	if s.destination.kind == toTopic && r.durable() {
-		c.then = func() { c.channel.DeleteQueue(deletion, func(_ int64, err error) { c.fail(err) }) }
+		deleted := func(_ int64, err error) {
+			if !errors.Is(err, socket.ErrAbandoned) { // an error would discard the frames that follow
+				c.fail(err)
+			}
+		}
+		c.then = func() { c.channel.DeleteQueue(deletion, deleted) }
 	}
 	delete(c.subscriptions, tag)
 	if s.unacked.Len() > 0 && !s.readsStream() { // settle detaches it
