@@ -12,12 +12,8 @@ import (
 
 // detour sends a message elsewhere first, where its properties ask for it: to wait
 // for its time, for its transaction's end, or to the dead letters.
-func (c *Conn) detour(now core.Now, h *sendHeader, g *topology.Group, q *topology.Queue,
-	m *content) bool {
-	s := send{Ask: c.Ask(), group: g, shown: q.ID, count: 1, bytes: c.FrameBytes()}
-	if strings.HasPrefix(q.Topic, topology.RetryPrefix) {
-		s.origin = core.OriginMoved
-	}
+func (c *Conn) detour(now core.Now, h *sendHeader, s send, q *topology.Queue, m *content) bool {
+	g := s.group
 	level, _ := wire.ParseInt(m.prop(wire.PropDelay))
 	if level <= 0 && c.timed(now, s, q, m) {
 		return true

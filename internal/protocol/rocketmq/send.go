@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"trine/internal/core"
 	"trine/internal/front/interop/convert"
@@ -237,11 +238,15 @@ func (c *Conn) sendOne(now core.Now, h *sendHeader, g *topology.Group, q *topolo
 		c.Fail(wire.MessageIllegal, "message properties exceed the size limit or include the unsupported property "+wire.PropInnerCount)
 		return
 	}
-	if c.detour(now, h, g, q, &m) {
+	s := send{Ask: c.Ask(), group: g, shown: q.ID, count: 1, bytes: c.FrameBytes()}
+	if strings.HasPrefix(q.Topic, topology.RetryPrefix) {
+		s.origin = core.OriginMoved
+	}
+	if c.detour(now, h, s, q, &m) {
 		return
 	}
-	c.enter(send{Ask: c.Ask(), queue: q, group: g, shown: q.ID, count: 1, bytes: c.FrameBytes()},
-		m.record(&c.slab))
+	s.queue = q
+	c.enter(s, m.record(&c.slab))
 }
 
 func (c *Conn) sendBatch(now core.Now, h *sendHeader, g *topology.Group, q *topology.Queue) {
