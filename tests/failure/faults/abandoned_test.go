@@ -87,6 +87,7 @@ func TestResumedNodeSkipsOnlyTheRequestsThatClientsHaveAbandoned(t *testing.T) {
 	awaitLength("deleted", 1)
 	nodes.Check(t, healthy.Publish("events", "", false, false, amqp.Publishing{}))
 	awaitLength("bound", 2)
+	admin = kadm.NewClient(kafka(t, c.Address(1, "kafka"))) // the first one has cached the topic
 	if topics := nodes.Must(admin.ListTopics(t.Context()))(t); !topics.Has("topic") {
 		t.Error("the Kafka topic was deleted")
 	}
