@@ -251,3 +251,31 @@ func TestBackupWaitsBrieflyForANodeThatDoesNotRespond(t *testing.T) {
 		expect(t, "duration", time.Since(began), row.took)
 	})
 }
+
+// Deleting a virtual host removes thousands of queues at once, so a pause for each of them would stall the backup.
+func TestBackupDoesNotWaitForDeletedQueues(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for n := 1; ; n++ {
+			c := newCluster(t)
+			var deletions []core.Change
+			for i := range 3 {
+				name := fmt.Sprint(mail, i)
+				c.queue(name, "r", 2)
+				deletions = append(deletions, core.Change{Stream: name})
+			}
+			deleted := c.atCall(n, func() error {
+				c.put(deletions...)
+				return nil
+			})
+			began := time.Now()
+			c.backup(Choice{})
+			if deleted.verb == "" {
+				return
+			}
+			// The request that the deletion interrupts may be retried once.
+			if took := time.Since(began); took >= 2*retryEvery {
+				t.Errorf("deletion before call %d, %s: the backup took %v, want less than %v", n, deleted, took, 2*retryEvery)
+			}
+		}
+	})
+}

@@ -110,9 +110,9 @@ func (s *Server) leaderless(st *core.Stream) bool { return !s.alive(st.Leader) }
 // the backup has no time left to wait.
 func (r *reader) some(ctx context.Context, t *taken) (a core.ReadAnswer, queue *messages.QueueState, err error) {
 	for retry := false; ; retry = true {
-		began, st := uptime.Now(), t.Stream
-		if now := r.s.c.Streams().Lookup(st.Name); now != nil && now.ID == st.ID {
-			st = now // it may have another leader by now
+		began, st := uptime.Now(), r.s.c.Streams().Lookup(t.Stream.Name) // it may have another leader by now
+		if st == nil || st.ID != t.Stream.ID {
+			return a, nil, core.Fail("read", core.NotExist, "deleted during the backup")
 		}
 		patient := r.waited.Load() <= int64(waitedMost)
 		replica := retry && !patient || r.s.leaderless(st) && (retry || t.fromReplica || !patient)
@@ -143,9 +143,6 @@ func (r *reader) some(ctx context.Context, t *taken) (a core.ReadAnswer, queue *
 func (r *reader) attempt(ctx context.Context, t *taken, st *core.Stream, replica bool) (a core.ReadAnswer,
 	queue *messages.QueueState, err error) {
 	if !slices.ContainsFunc(st.Members, func(m core.Member) bool { return r.s.alive(m.Node) }) {
-		if r.s.c.Streams().Lookup(st.Name) == nil {
-			return a, nil, core.Fail("read", core.NotExist, "deleted during the backup")
-		}
 		return a, nil, core.Fail("read", core.NoLeader, "every node with a replica is down")
 	}
 	if st.Queue != nil && !r.all {
