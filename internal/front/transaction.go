@@ -106,11 +106,9 @@ func (tx *Tx) Apply(changes ...core.Change) {
 // Put stores a document.
 func (tx *Tx) Put(key string, value []byte) { tx.Apply(core.Change{Key: key, Value: value}) }
 
-// Overwrite is like Put, but does not count as a read. Use it if many clients store a value that does not depend on the
-// previous one, because they would otherwise conflict with each other.
-func (tx *Tx) Overwrite(key string, value []byte) {
-	tx.changes = append(tx.changes, core.Change{Key: key, Value: value})
-}
+// Overwrite is like Apply, but does not count as a read. Use it for values that do not depend on the previous ones, because
+// clients that store them concurrently would otherwise conflict with each other.
+func (tx *Tx) Overwrite(changes ...core.Change) { tx.changes = append(tx.changes, changes...) }
 
 // Delete deletes a document if it exists.
 func (tx *Tx) Delete(key string) { tx.Apply(core.Change{Key: key}) }

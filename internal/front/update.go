@@ -42,10 +42,11 @@ func UpdateOnLoop(c Cluster, plan func(*Tx) error, done func(error)) {
 
 var onLoop = Through(func(step func()) { step() })
 
-// Applying returns the plan that applies the same changes in each attempt. They must not be derived from the metadata.
+// Applying returns the plan that passes the same changes to [Tx.Overwrite] in each attempt. They must not be derived from
+// the metadata.
 func Applying(changes ...core.Change) func(*Tx) error {
 	return func(tx *Tx) error {
-		tx.Apply(changes...)
+		tx.Overwrite(changes...)
 		return nil
 	}
 }

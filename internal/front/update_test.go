@@ -31,7 +31,7 @@ func TestUpdateStartsAgainOnlyIfWhatItReadHasChanged(t *testing.T) {
 	reads := map[string]func(*front.Tx){
 		"document":  func(tx *front.Tx) { tx.Get("a/1") },
 		"absence":   func(tx *front.Tx) { tx.Get("a/2") },
-		"overwrite": func(tx *front.Tx) { tx.Overwrite("a/1", []byte("z")) },
+		"overwrite": func(tx *front.Tx) { tx.Overwrite(core.Change{Key: "a/1", Value: []byte("z")}) },
 		"store":     func(tx *front.Tx) { tx.Put("a/1", []byte("z")) },
 		"prefix":    func(tx *front.Tx) { tx.List("a/") },
 		"identity":  func(tx *front.Tx) { tx.StreamID("s") },

@@ -44,7 +44,13 @@ func (s *Snapshot) Apply(tx *front.Tx, changes ...core.Change) {
 			}
 		}
 	}
-	tx.Apply(changes...)
+	for _, c := range changes {
+		if _, isPermission := granteeOf(c.Key); isPermission { // it replaces the previous one
+			tx.Overwrite(c)
+		} else {
+			tx.Apply(c)
+		}
+	}
 }
 
 // accountIn returns the user that a change stores, or nil for a deletion.

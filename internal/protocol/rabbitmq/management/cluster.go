@@ -57,14 +57,12 @@ func (s *server) update(c *call, plan func(*front.Tx) error) error {
 	ctx, cancel := context.WithCancel(c.Context())
 	defer cancel()
 	var refusal error
-	var timeout *time.Timer // begins with the first proposal, because hashing many passwords can take long
-	cluster := front.Observe(s.f.ClusterFor(c.User), func(changes []core.Change) func(error) {
-		if timeout == nil {
-			timeout = time.AfterFunc(answerMax, cancel)
-		}
-		return s.beginAudit(c, changes)
-	})
+	timeout := time.AfterFunc(answerMax, cancel) // for each attempt, but not for its plan, which may hash many passwords
+	defer timeout.Stop()
+	cluster := front.Observe(s.f.ClusterFor(c.User), func(changes []core.Change) func(error) { return s.beginAudit(c, changes) })
 	err := front.AwaitUpdate(ctx, cluster, func(tx *front.Tx) error {
+		timeout.Stop()
+		defer timeout.Reset(answerMax)
 		outer := c.tx
 		c.tx = tx
 		refusal = plan(tx)
@@ -74,9 +72,6 @@ func (s *server) update(c *call, plan func(*front.Tx) error) error {
 		}
 		return refusal
 	})
-	if timeout != nil {
-		timeout.Stop()
-	}
 	switch kind := core.KindOf(err); {
 	case err == nil || refusal != nil || kind == core.NotWritable:
 		return err

@@ -6,9 +6,11 @@ import (
 	"net/http/httptest"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/service/auth"
 )
 
@@ -128,6 +130,43 @@ func TestTimeoutNamesALostMajority(t *testing.T) {
 		s.api.ServeHTTP(w, r)
 		if w.Code != 503 || strings.Contains(w.Body.String(), "cannot reach a majority") != lost {
 			t.Errorf("majority lost: %t; got %d %s", lost, w.Code, w.Body)
+		}
+	}
+}
+
+func TestKeepPasswordKeepsAHashedPassword(t *testing.T) {
+	s := newStageWithUsers(t)
+	s.want(201, "PUT", "users/ann", object{"password": "ann", "tags": "management"})
+	for _, body := range []object{{}, {"password": ""}, {"password_hash": ""}} {
+		body["tags"] = "monitoring"
+		s.want(204, "PUT", "users/ann?keep_password=true", body)
+		s.wantAs("ann", 200, "GET", "whoami", nil)
+	}
+}
+
+func TestReplacingAValueDoesNotConflictWithAnotherReplacement(t *testing.T) {
+	for path, c := range map[string]struct {
+		key  string
+		body object
+	}{
+		"policies/%2F/p":      {topology.PolicyKey("/", "p"), object{"pattern": "", "definition": object{"max-length": 1}}},
+		"global-parameters/g": {topology.GlobalKey("g"), object{"value": 1}},
+		"permissions/%2F/ann": {auth.Forbid("ann", "/").Key, object{"configure": "", "write": "", "read": ""}},
+	} {
+		s := newStageWithUsers(t)
+		s.want(201, "PUT", "users/ann", object{"password_hash": "", "tags": ""})
+		s.want(201, "PUT", path, c.body)
+		stored, _ := s.core.Cluster().Get(c.key)
+		var attempts atomic.Int32
+		s.core.Fail(func(_, key string) error {
+			if key == c.key && attempts.Add(1) == 1 {
+				s.core.ApplyNow(core.Change{Key: c.key, Value: stored.Value})
+			}
+			return nil
+		})
+		s.want(204, "PUT", path, c.body)
+		if n := attempts.Load(); n != 1 {
+			t.Errorf("%s took %d attempts, want 1", path, n)
 		}
 	}
 }

@@ -182,7 +182,7 @@ func (s *server) putClusterName(c *call) (any, error) {
 		return nil, err
 	}
 	value, _ := json.Marshal(text(b, "name"))
-	c.tx.Put(topology.GlobalKey(model.ClusterNameKey), value)
+	c.tx.Overwrite(core.Change{Key: topology.GlobalKey(model.ClusterNameKey), Value: value})
 	return nil, nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/transfer"
 )
@@ -215,7 +216,7 @@ func (s *server) putGlobal(c *call) (any, error) {
 		return nil, bad(err.Error())
 	}
 	existed := len(with(s.listGlobals(), "name", c.arg(1))) > 0
-	c.tx.Put(topology.GlobalKey(c.arg(1)), value)
+	c.tx.Overwrite(core.Change{Key: topology.GlobalKey(c.arg(1)), Value: value})
 	return putResult(existed, nil)
 }
 

@@ -81,7 +81,9 @@ var errNoGrantee = bad("vhost_or_user_not_found")
 func (s *server) changePermissions(c *call, changes ...core.Change) error {
 	topology.ReadHost(c.tx, c.arg(1))
 	for _, change := range changes {
-		c.tx.Get(change.Key) // the response depends on whether it exists
+		if change.Value == nil { // only one of two deletions succeeds
+			c.tx.Get(change.Key)
+		}
 	}
 	s.known().Apply(c.tx, changes...)
 	return nil
@@ -101,9 +103,11 @@ func (s *server) putPermission(c *call) (any, error) {
 		return nil, err
 	}
 	// trine user grant --add sends the permission that it has extended. A missing one has empty patterns.
-	if previous, ok := o["trine_previous"].(object); ok &&
-		(g.Configure != text(previous, "configure") || g.Write != text(previous, "write") || g.Read != text(previous, "read")) {
-		return nil, called(http.StatusPreconditionFailed, "precondition_failed", "the permissions were changed concurrently; retry")
+	if previous, ok := o["trine_previous"].(object); ok {
+		c.tx.Get(ch.Key)
+		if g.Configure != text(previous, "configure") || g.Write != text(previous, "write") || g.Read != text(previous, "read") {
+			return nil, called(http.StatusPreconditionFailed, "precondition_failed", "the permissions were changed concurrently; retry")
+		}
 	}
 	return putResult(there, s.changePermissions(c, ch))
 }

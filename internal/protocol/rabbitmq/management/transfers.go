@@ -84,9 +84,9 @@ func (s *server) author(c *call) transfer.Author {
 // storeParameter stores a parameter of a virtual host. If it defines transfers, they run on behalf of author.
 // If author is nil, they run only if that value had consent before.
 func storeParameter(tx *front.Tx, p topology.Parameter, author *transfer.Author) {
-	tx.Put(topology.ParameterKey(p.VHost, p.Component, p.Name), p.Value)
+	tx.Overwrite(core.Change{Key: topology.ParameterKey(p.VHost, p.Component, p.Name), Value: p.Value})
 	if author != nil && slices.Contains(transfer.Components, p.Component) {
-		tx.Apply(transfer.GiveConsent(p, *author))
+		tx.Overwrite(transfer.GiveConsent(p, *author))
 	}
 }
 

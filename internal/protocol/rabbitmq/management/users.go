@@ -121,8 +121,10 @@ func (s *server) putUser(c *call) (any, error) {
 	}
 	// A user who was created through Kafka has credentials but no hash, so an empty hash is ambiguous.
 	keepPassword := only == "tags" || c.URL.Query().Get("keep_password") == "true"
-	if hash, sent := o["password_hash"]; keepPassword && sent && hash == "" && there {
+	isEmpty := func(key string) bool { return o[key] == nil || o[key] == "" }
+	if keepPassword && there && isEmpty("password") && isEmpty("password_hash") {
 		kept := OfUser(current)
+		delete(o, "password")
 		o["password_hash"], o["hashing_algorithm"] = kept["password_hash"], kept["hashing_algorithm"]
 	}
 	ch, err := userChange(known, c.arg(1), o, keepPassword, c.lastUser)

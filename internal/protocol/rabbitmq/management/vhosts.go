@@ -131,7 +131,14 @@ func (s *server) clearHostName(c *call, name string) error {
 	if err != nil {
 		return err
 	}
-	return s.finishHostDeletion(c, name)
+	if err = s.finishHostDeletion(c, name); err == errTimeout {
+		return beingDeleted(name)
+	}
+	return err
+}
+
+func beingDeleted(name string) error {
+	return unavailable("the contents of a deleted virtual host '" + name + "' are still being removed; retry later")
 }
 
 func (s *server) finishHostDeletion(c *call, name string) error {
@@ -143,7 +150,7 @@ func (s *server) finishHostDeletion(c *call, name string) error {
 func (s *server) hostChanges(tx *front.Tx, name string, o object, by auth.Principal) ([]core.Change, error) {
 	before, there := topology.ReadHost(tx, name)
 	if _, deleting := tx.Get(topology.TombstoneKey(name)); deleting && !there {
-		return nil, unavailable("virtual host '" + name + "' is being deleted; retry")
+		return nil, beingDeleted(name)
 	}
 	d := topology.HostDoc{ID: before.ID, Description: text(o, "description"), Tracing: flag(o, "tracing"),
 		Protected: before.Protected}
@@ -202,7 +209,8 @@ func (s *server) removeVHost(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return nil, s.finishHostDeletion(c, name)
+	_ = s.finishHostDeletion(c, name) // the deletion is committed, and the collector continues after a timeout or a failure
+	return nil, nil
 }
 
 // setProtection enables (POST) or disables (DELETE) a virtual host's protection from deletion.

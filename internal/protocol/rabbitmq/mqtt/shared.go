@@ -165,7 +165,7 @@ func (s *Server) join(ctx context.Context, key session.Key, m member) error {
 	vhost, clientID := key.Split()
 	name := groupName{vhost, sharedQueueName(m.Filter)}
 	return s.change(ctx, func(tx *front.Tx) {
-		tx.Overwrite(name.key(), []byte("{}")) // the new revision stops a concurrent sweep
+		tx.Overwrite(core.Change{Key: name.key(), Value: []byte("{}")}) // the new revision stops a concurrent sweep
 		tx.Put(name.memberKey(clientID), value)
 	})
 }

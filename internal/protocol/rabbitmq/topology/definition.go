@@ -214,6 +214,6 @@ func putPolicy(c front.Cluster, tx *front.Tx, op, key string, p Policy) error {
 	if err != nil {
 		return &core.Error{Op: op, Name: p.Name, Kind: core.Invalid, Err: err}
 	}
-	tx.Put(key, value)
+	tx.Overwrite(core.Change{Key: key, Value: value})
 	return interop.CheckPolicyVersion(c.Version(), key, value)
 }

@@ -85,7 +85,11 @@ func (s *Supervisor) checkAuthor(a Author) error {
 	if a.OAuth {
 		return ErrTokenAuthor
 	}
-	if account, exists := s.o.Gate.Resolve(a.ref()); !exists || account.Disabled || a.User == "" {
+	account, exists := s.o.Gate.Resolve(a.ref())
+	if _, nameInUse := s.o.Gate.Account(a.User); nameInUse && !exists {
+		return fmt.Errorf("user %q, who started it, was deleted, and a new user has that name; start it again", a.User)
+	}
+	if !exists || account.Disabled || a.User == "" {
 		return fmt.Errorf("user %q, who started it, was deleted or disabled; start it again as another user", a.User)
 	}
 	if s.o.Gate.Blocked("", a.User) {
