@@ -85,6 +85,8 @@ func (s *session) initProducer(c sequence.Command) {
 		p.advance(p.current.id, p.current.epoch+1) // idempotent producers do this without the broker
 	} else if s.requestProducerID(p, from) {
 		s.printf("epoch=%d", p.current.epoch)
+	} else if p.transaction != nil { // a refused request can still end the transaction
+		s.printf("transaction %s", s.transactionState(p).State)
 	}
 }
 

@@ -49,6 +49,16 @@ var rules = []sequence.Rule{{
 		return want != "" && got != "" && numbers(got)[0] < numbers(want)[0]
 	},
 }, {
+	Name: "subscription-before-rebalance", In: sequence.Peer, Page: manual,
+	Quote: "OffsetDelete refuses a topic as soon as a classic member has subscribed to it.",
+	Matches: func(t sequence.Transcript) bool {
+		if !differs(t, `delete-offset .*`, `(no offsets)?`, `(no offsets;)?GROUP_SUBSCRIBED_TO_TOPIC`) {
+			return false
+		}
+		topic, _, _ := strings.Cut(firstArgument(t), "/")
+		return contains(sinceLastRebalance(t), `(start|subscribe) .* topics=(\w,)?`+topic+`\b.*`)
+	},
+}, {
 	Name: "rollback-no-longer-hangs", In: sequence.Release, Page: manual,
 	Quote: "online migration between them",
 	Matches: func(t sequence.Transcript) bool {
@@ -79,6 +89,14 @@ var rules = []sequence.Rule{{
 		want, got := numbers(t.Last().Want[0]), numbers(t.Last().Got[0])
 		behind, extraLag := got[0]-want[0], want[1]-got[1]
 		return behind > 0 && (extraLag == 0 || contains(t, `trim .*`) && extraLag > 0 && extraLag <= behind)
+	},
+}, {
+	Name: "share-start-deleted-after-reset", In: sequence.Peer, Page: manual, Harmless: true,
+	Quote: "A share group's start offset and lag are current.",
+	Matches: func(t sequence.Transcript) bool {
+		start := logStart(t, "t/0")
+		return differs(t, `share-offsets`, `start=\d+ lag=-1 ok`, `start=\d+ lag=\d+ ok`) && contains(t, `share-reset .*`) &&
+			numbers(t.Last().Want[0])[0] < start && numbers(t.Last().Got[0])[0] == start
 	},
 }, {
 	Name: "share-latest-skips", In: sequence.Peer, Page: manual,
@@ -137,6 +155,18 @@ var rules = []sequence.Rule{{
 		return differs(t, `produce .* large=true by=.*`, `TRANSACTION_ABORTABLE|INVALID_PRODUCER_EPOCH|INVALID_TXN_STATE`, `MESSAGE_TOO_LARGE`)
 	},
 }, {
+	Name: "sequence-is-checked-first", In: sequence.Peer, Page: manual, Harmless: true,
+	Quote: "can get `OUT_OF_ORDER_SEQUENCE_NUMBER`, even if its producer is fenced too.",
+	Matches: func(t sequence.Transcript) bool {
+		return differs(t, `produce .* skip=.* stale=true.*`, `INVALID_PRODUCER_EPOCH`, `OUT_OF_ORDER_SEQUENCE_NUMBER`)
+	},
+}, {
+	Name: "fenced-producer-aborts-nothing", In: sequence.Peer, Page: manual,
+	Quote: "An InitProducerId request with an outdated epoch does not affect the open transaction.",
+	Matches: func(t sequence.Transcript) bool {
+		return differs(t, `init \w+ resume=true stale=true`, `transaction CompleteAbort`, `transaction Ongoing`)
+	},
+}, {
 	Name: "retry-from-earlier-transaction", In: sequence.Peer, Page: manual,
 	Quote: "A retried batch from an earlier transaction does not affect the producer's next batch.",
 	Matches: func(t sequence.Transcript) bool {
@@ -175,6 +205,19 @@ func lostResponse(t sequence.Transcript, member string) bool {
 		}
 	}
 	return false
+}
+
+// sinceLastRebalance returns the steps from the one in which a classic member first reported the current generation.
+func sinceLastRebalance(t sequence.Transcript) sequence.Transcript {
+	pattern, first, current := regexp.MustCompile(`generation=[1-9]\d*`), 0, ""
+	for i, step := range t {
+		for _, generation := range pattern.FindAllString(strings.Join(step.Want, ";"), -1) {
+			if generation != current {
+				first, current = i, generation
+			}
+		}
+	}
+	return t[first:]
 }
 
 func firstArgument(t sequence.Transcript) string { return sequence.Parse(t.Last().Command).Args[0] }
