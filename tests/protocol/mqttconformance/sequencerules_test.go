@@ -63,6 +63,15 @@ var rules = append(choiceRules(), []sequence.Rule{
 		Matches: exceedsReceiveMaximum,
 	},
 	{
+		Name: "message-for-a-full-client", In: sequence.Peer, Page: choicesPage,
+		Quote: "A client gets no more unacknowledged messages than its Receive Maximum.",
+		Matches: func(t sequence.Transcript) bool {
+			missing, extra := t.Last().Differences()
+			return len(extra) == 0 && len(missing) > 0 && len(matching(missing, " PUBLISH .*QoS=")) == len(missing) &&
+				!slices.ContainsFunc(missing, func(line string) bool { return !atReceiveMaximum(t, strings.Fields(line)[0]) })
+		},
+	},
+	{
 		Name: "changed-subscription-of-waiting-message", In: sequence.Peer, Page: choicesPage,
 		Quote: "| Subscription that changes while a message waits or is unacknowledged |",
 		Matches: func(t sequence.Transcript) bool {
@@ -173,6 +182,27 @@ func exceedsReceiveMaximum(t sequence.Transcript) bool {
 	}
 	sent := func(lines []string) int { return len(matching(lines, "^"+c.Args[0]+pattern)) }
 	return connect.Bool("Manual") && connect.Has("ReceiveMaximum") && sent(t.Last().Want) > free && sent(t.Last().Got) <= free
+}
+
+// atReceiveMaximum reports whether a manual client has as many unanswered packets from Trine as its Receive Maximum.
+func atReceiveMaximum(t sequence.Transcript, client string) bool {
+	limit, unanswered := 0, 0
+	for _, step := range t {
+		switch c := sequence.Parse(step.Command); {
+		case c.Args[0] != client:
+		case c.Verb == "connect":
+			limit, unanswered = 0, 0
+			if c.Bool("Manual") {
+				limit = c.Int("ReceiveMaximum", 0)
+			}
+		case c.Verb == "ack" && c.Args[1] == "1":
+			unanswered = max(unanswered-1, 0)
+		case c.Verb == "ack":
+			unanswered = 0
+		}
+		unanswered += len(matching(step.Got, "^"+client+" PUB(LISH .*QoS=|REL)"))
+	}
+	return limit > 0 && unanswered == limit
 }
 
 func isPublish(line string) bool { return strings.Contains(line, " PUBLISH ") }
