@@ -27,12 +27,11 @@ var (
 var rules = []sequence.Rule{
 	{Name: "count-of-dead-letter", In: sequence.Peer, Harmless: true, Page: compatibility, Quote: "A dead letter starts without `x-delivery-count`",
 		Matches: func(t sequence.Transcript) bool {
-			return containsLine(t.Last().Want, " count=", " death=") && equalExcept(t.Last(), countOfDeadLetter, "$2")
+			rest := sequence.Step{Want: replace(t.Last().Want, countOfDeadLetter, "$2"), Got: replace(t.Last().Got, countOfDeadLetter, "$2")}
+			return containsLine(t.Last().Want, " count=", " death=") && (slices.Equal(rest.Want, rest.Got) || onlyReasonsDiffer(t, rest))
 		}},
 	{Name: "reason-of-dead-letter", In: sequence.Peer, Harmless: true, Page: compatibility, Quote: "can have either reason in `x-death`",
-		Matches: func(t sequence.Transcript) bool {
-			return (containsLine(t.Commands(), "message-ttl=0") || containsLine(t.Commands(), "expiration=0")) && equalExcept(t.Last(), limitOrExpiry, "")
-		}},
+		Matches: func(t sequence.Transcript) bool { return onlyReasonsDiffer(t, t.Last()) }},
 	{Name: "redelivered-after-a-crash", In: sequence.Faults, Harmless: true, Page: compatibility, Quote: "After a crash, `redelivered` can be set",
 		Matches: func(t sequence.Transcript) bool {
 			missing, _ := t.Last().Differences()
@@ -57,6 +56,8 @@ var rules = []sequence.Rule{
 				return strings.Contains(rest, "redelivered") && containsLine(extra, consumer[:min(3, len(consumer))], " "+rest) // another one has it
 			})
 		}},
+	{Name: "turn-of-automatic-consumer", In: always, Page: compatibility, Quote: "they may take turns in another order",
+		Matches: automaticConsumerTookTurn},
 	{Name: "dead-letter-in-a-commit", In: always, Page: compatibility, Quote: "A dead letter can arrive after messages",
 		Matches: func(t sequence.Transcript) bool {
 			_, want, got := firstReordered(t.Last())
@@ -75,6 +76,12 @@ var rules = []sequence.Rule{
 			_, extra := t.Last().Differences()
 			return c.Verb == "consume" && configured(t, c.Args[1], "type=quorum") && !configured(t, c.Args[1], "single-active-consumer") &&
 				containsLine(extra, "closed with 403")
+		}},
+	{Name: "overflow-of-quorum-queue", In: sequence.Peer, Page: compatibility, Quote: "A quorum queue supports `reject-publish-dlx`",
+		Matches: func(t sequence.Transcript) bool {
+			c := sequence.Parse(t.Last().Command)
+			_, extra := t.Last().Differences()
+			return c.Verb == "publish" && configured(t, c.Args[0], "type=quorum", "overflow=reject-publish-dlx") && containsLine(extra, "refused ")
 		}},
 	{Name: "limit-of-dead-letter", In: sequence.Peer, Page: compatibility, Quote: "A dead letter starts without `x-delivery-count`",
 		Matches: func(t sequence.Transcript) bool {
@@ -117,12 +124,23 @@ var rules = []sequence.Rule{
 		Matches: func(t sequence.Transcript) bool {
 			for i, step := range t {
 				c := sequence.Parse(step.Command)
-				if c.Verb == "consume" && c.Bool("no-ack") && slices.Contains(differingQueues(t.Last()), c.Args[1]) &&
+				affected := func(queue string) bool { // a message that the consumer keeps does not become a dead letter
+					return queue == c.Args[1] || configured(t, c.Args[1], "dead-letter="+queue) && ready(t.Last().Got)[queue] == ready(t[len(t)-2].Got)[queue]
+				}
+				if c.Verb == "consume" && c.Bool("no-ack") && slices.ContainsFunc(differingQueues(t.Last()), affected) &&
 					containsLine(t[i:].Commands(), "qos "+c.Args[0], "global=true") {
 					return true
 				}
 			}
 			return false
+		}},
+	{Name: "prefetch-of-deleted-queue", In: sequence.Peer, Page: compatibility, Quote: "messages no longer count toward a global prefetch",
+		Matches: func(t sequence.Transcript) bool {
+			missing, extra := t.Last().Differences()
+			return slices.ContainsFunc([]string{"a", "b", "t"}, func(channel string) bool {
+				return containsLine(t.Commands(), "qos "+channel, "global=true") && receivedFromDeletedQueue(t, channel) &&
+					len(queuesOf(extra, "/"+channel)) > len(queuesOf(missing, "/"+channel))
+			})
 		}},
 	{Name: "dropped-messages-of-closed-consumers", In: sequence.Peer, Page: compatibility, Quote: "their messages return consumer by consumer",
 		Matches: func(t sequence.Transcript) bool { // the order decides what a limit drops, and the order of the dead letters
@@ -175,4 +193,6 @@ var rules = []sequence.Rule{
 			}
 			return false
 		}},
+	{Name: "expiry-behind-older-messages", In: sequence.Peer, Page: compatibility, Quote: "A message expires wherever it is in its queue.",
+		Matches: expiresBehindOlderMessages},
 }

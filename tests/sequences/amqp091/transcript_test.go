@@ -25,6 +25,12 @@ func equalExcept(step sequence.Step, pattern *regexp.Regexp, replacement string)
 	return slices.Equal(replace(step.Want, pattern, replacement), replace(step.Got, pattern, replacement))
 }
 
+// onlyReasonsDiffer reports whether a script has a TTL of 0, and a step's results differ only in whether dead letters
+// have expired or exceeded a limit.
+func onlyReasonsDiffer(t sequence.Transcript, step sequence.Step) bool {
+	return (containsLine(t.Commands(), "message-ttl=0") || containsLine(t.Commands(), "expiration=0")) && equalExcept(step, limitOrExpiry, "")
+}
+
 // containsLine reports whether one of the lines contains all parts.
 func containsLine(lines []string, parts ...string) bool {
 	return slices.ContainsFunc(lines, func(line string) bool {
@@ -150,4 +156,56 @@ func expiresBehindOthers(previous, step sequence.Step) bool {
 		}
 	}
 	return c.Has("channel") // the commit comes later
+}
+
+// expiresBehindOlderMessages reports whether the last step publishes to a queue whose TTL is 0, and only RabbitMQ keeps
+// the messages. That queue must have ready messages from before its policy.
+func expiresBehindOlderMessages(t sequence.Transcript) bool {
+	step := t.Last()
+	if !strings.HasPrefix(step.Command, "publish ") {
+		return false
+	}
+	return slices.ContainsFunc(differingQueues(step), func(queue string) bool {
+		before := ready(t[len(t)-2].Want)[queue]
+		return containsLine(t.Commands(), "policy "+queue, "message-ttl=0") && before != "0" && ready(step.Got)[queue] == before
+	})
+}
+
+// receivedFromDeletedQueue reports whether a channel is still open that had received a message to acknowledge from a
+// queue before that was deleted.
+func receivedFromDeletedQueue(t sequence.Transcript, channel string) (deleted bool) {
+	var queues []string
+	for _, step := range t {
+		c := sequence.Parse(step.Command)
+		if step.Command == "close "+channel || containsLine(step.Want, channel+" channel closed") {
+			queues, deleted = nil, false
+		} else if c.Verb == "delete" && containsLine(step.Want, "deleted ") && slices.Contains(queues, c.Args[0]) {
+			deleted = true
+		}
+		for _, line := range step.Want {
+			if !strings.Contains(line, "-auto ") && !strings.HasSuffix(line, " canceled") {
+				queues = append(queues, queuesOf([]string{line}, "/"+channel)...)
+			}
+		}
+	}
+	return deleted
+}
+
+// automaticConsumerTookTurn reports whether two consumers of one queue share a global prefetch, and a message went to a
+// different one on each broker. If only one of them acknowledges, that decides how many further messages fit.
+func automaticConsumerTookTurn(t sequence.Transcript) bool {
+	missing, extra := t.Last().Differences()
+	for _, want := range missing {
+		for _, got := range extra {
+			if len(queuesOf([]string{want, got}, "")) < 2 {
+				continue
+			}
+			source, channel := want[:len("q1/a")], want[len("q1/"):len("q1/a")]
+			if strings.HasPrefix(got, source) && messageOf(want) == messageOf(got) && containsLine(t.Commands(), "qos "+channel, "global=true") &&
+				strings.Contains(want, "-auto ") != strings.Contains(got, "-auto ") {
+				return true
+			}
+		}
+	}
+	return false
 }
