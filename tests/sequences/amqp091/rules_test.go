@@ -3,6 +3,7 @@
 package amqp091
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -182,6 +183,25 @@ var rules = []sequence.Rule{
 		Matches: func(t sequence.Transcript) bool {
 			return t.Last().Command == "commit t" && containsLine(t.Last().Want, "t ", " closed with ") &&
 				(containsLine(t.Commands(), "delete q") || containsLine(t.Commands(), "declare q", "auto-delete"))
+		}},
+	{Name: "commit-to-redeclared-queue", In: sequence.Peer, Page: compatibility, Quote: "RabbitMQ 3.10 routes it to the new queue.",
+		Matches: func(t sequence.Transcript) bool {
+			_, extra := t.Last().Differences()
+			queues := differingQueues(t.Last())
+			return t[0].Command == "mirror" && t.Last().Command == "commit t" && len(queues) > 0 && len(queuesOf(extra, "")) == 0 &&
+				!slices.ContainsFunc(queues, func(queue string) bool { return !redeclaredInTransaction(t, queue) })
+		}},
+	{Name: "acknowledgment-of-failed-commit", In: sequence.Peer, Page: compatibility, Quote: "In RabbitMQ, a failed commit can consume a message.",
+		Matches: func(t sequence.Transcript) bool {
+			step := t.Last()
+			if step.Command != "commit t" || !containsLine(step.Want, "t channel closed") || !containsLine(step.Got, "t channel closed") {
+				return false
+			}
+			queues := differingQueues(step)
+			return len(queues) > 0 && containsLine(t.Commands(), "ack t ") && !slices.ContainsFunc(queues, func(queue string) bool {
+				return number(cmp.Or(ready(step.Got)[queue], "0")) < number(cmp.Or(ready(step.Want)[queue], "0")) ||
+					!slices.ContainsFunc(t, func(s sequence.Step) bool { return containsLine(s.Want, queue+"/t") })
+			})
 		}},
 	{Name: "expiry-behind-the-head", In: sequence.Peer, Page: compatibility, Quote: "A message expires wherever it is in its queue.",
 		Matches: func(t sequence.Transcript) bool {

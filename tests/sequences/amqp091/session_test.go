@@ -385,6 +385,9 @@ func (s *session) Results() ([]string, error) {
 			return nil, err
 		}
 		results := slices.SortedStableFunc(slices.Values(s.events), func(a, b string) int {
+			if strings.HasPrefix(a, "refused ") && strings.HasPrefix(b, "refused ") { // confirms can arrive in any order
+				return cmp.Or(len(a)-len(b), cmp.Compare(a, b))
+			}
 			return cmp.Compare(a[:strings.Index(a, " ")], b[:strings.Index(b, " ")])
 		})
 		if results = append(results, "queues"+states); slices.Equal(results, previous) {

@@ -209,3 +209,17 @@ func automaticConsumerTookTurn(t sequence.Transcript) bool {
 	}
 	return false
 }
+
+// redeclaredInTransaction reports whether a queue was missing at some step after the transaction that the last step
+// commits had published a message.
+func redeclaredInTransaction(t sequence.Transcript, queue string) bool {
+	published, missing := false, false
+	for _, step := range t[:len(t)-1] {
+		if slices.Contains([]string{"commit t", "rollback t", "close t"}, step.Command) {
+			published, missing = false, false
+		}
+		missing = missing || published && ready(step.Want)[queue] == ""
+		published = published || strings.Contains(step.Command, " channel=t")
+	}
+	return missing
+}
