@@ -79,19 +79,19 @@ var parts = []part{
 	{"suites-pipelines", 10, `public connect spark flink`},
 	{"suites-versions", 6, `public matrix`},
 
-	{"sequences-faults", 25, `SEQUENCE_SEEDS=1-300 gotest full -run SequencesSurviveFaults $subjects`},
+	{"sequences-faults", 35, `SEQUENCE_SEEDS=1-300 gotest full -run SequencesSurviveFaults $subjects`},
 	{"sequences-release", 20, `gotest full,long -run SequencesAgreeWithPreviousRelease $subjects`},
 	{"sequences-rabbitmq", 20, `
 		for version in 3.10 4.2 4.3; do bench/peers/rabbitmq/rabbitmq install $version; done
 		gotest full,rabbitmq -run SequencesAgreeWithPeer ./tests/sequences/{amqp091,streams} ./tests/protocol/amqp10conformance`},
-	{"sequences-kafka", 10, `
+	{"sequences-kafka", 5, `
 		export KAFKA_VERSION=4.2.0
 		bench/peers/kafka/kafka install
 		gotest full,kafka -run SequencesAgreeWithPeer ./tests/sequences/kafka`},
 	{"sequences-rocketmq", 8, `
 		bench/peers/rocketmq/rocketmq install 5.3.3
 		gotest full,rocketmq -run SequencesAgreeWithPeer ./tests/sequences/rocketmq`},
-	{"sequences-mosquitto", 6, `
+	{"sequences-mosquitto", 10, `
 		PATH=$PATH:/usr/sbin command -v mosquitto || DEBIAN_FRONTEND=noninteractive apt-get install -y mosquitto
 		gotest full,mosquitto -run SequencesAgreeWithPeer ./tests/protocol/mqttconformance`},
 
