@@ -97,6 +97,8 @@ func sequenceRules() []sequence.Rule {
 			Quote: "RabbitMQ can stop delivering after an interrupted takeover."},
 		{Name: "deactivation-after-outcome", In: sequence.Peer, Matches: deactivationAfterOutcome, Page: compatibility,
 			Quote: "RabbitMQ can omit that flow if the last outcome returns a message."},
+		{Name: "echo-at-closed-window", In: sequence.Peer, Harmless: true, Matches: echoAtClosedWindow, Page: compatibility,
+			Quote: "A stream replies to `echo` at once if the session's window is exhausted"},
 		{Name: "redelivered-after-crash", In: sequence.Faults, Harmless: true, Matches: redeliveredAfterCrash, Page: compatibility,
 			Quote: "After a crash, `redelivered` can be set for some messages that were not delivered before."},
 		{Name: "order-of-returns", In: sequence.Release, Matches: returnedInAnotherOrder, Page: manual,
@@ -185,6 +187,22 @@ func deactivationAfterOutcome(t sequence.Transcript) bool {
 	command := t.Last().Command
 	return strings.HasPrefix(command, "resolve ") && !strings.Contains(command, "accepted()") && len(missing) == 0 &&
 		len(extra) == 1 && strings.Contains(extra[0], "rabbitmq:active=false")
+}
+
+// echoAtClosedWindow matches if a script has narrowed a session's window, and only a stream's reply to an echo differs.
+// Trine's reply must lie between two deliveries.
+func echoAtClosedWindow(t sequence.Transcript) bool {
+	step := t.Last()
+	isFlow := func(line string) bool { return strings.Contains(line, " flow(") }
+	isDelivery := func(line string) bool { return strings.Contains(line, " #") }
+	i := slices.IndexFunc(step.Got, isFlow)
+	if i < 1 || i == len(step.Got)-1 || len(step.Want) != len(step.Got) || !isDelivery(step.Got[i-1]) || !isDelivery(step.Got[i+1]) {
+		return false
+	}
+	narrowed := slices.ContainsFunc(t.Commands(), func(command string) bool { return strings.Contains(command, "window ") })
+	return narrowed && strings.Contains(step.Command, "echo=true") && !strings.Contains(step.Command, "drain=true") &&
+		declaredWith(t, queueOf(step.Got[i]), `"stream"`) &&
+		slices.Equal(slices.DeleteFunc(slices.Clone(step.Want), isFlow), slices.Delete(slices.Clone(step.Got), i, i+1))
 }
 
 // deactivationReported matches if only Trine tells a receiver without credit that it is no longer active.
