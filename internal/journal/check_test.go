@@ -1,8 +1,12 @@
 package journal
 
 import (
+	"cmp"
+	"fmt"
+	"slices"
 	"testing"
 
+	"trine/internal/core"
 	"trine/internal/journal/format"
 	"trine/internal/journal/index"
 	"trine/internal/journal/journaltest"
@@ -37,6 +41,72 @@ func TestCheckReportsEachViolation(t *testing.T) {
 		f.append(1, journaltest.Synced, 200)
 		f.append(2, journaltest.Unsynced, 200, 200)
 		violate(f.j, f.j.index.GetLocked(1), f.j.index.GetLocked(2))
-		expectError(t, want, f.j.Check(), want)
+		expectError(t, want, f.j.checkAll(), want)
 	}
+}
+
+// checkAll is Check with the invariants that involve several streams.
+func (j *Journal) checkAll() error {
+	if j.dir.Writable() != nil {
+		return nil
+	}
+	if locked := j.flusher.Locks.Held(); len(locked) > 0 {
+		return fmt.Errorf("journal: the segments of streams %v are still locked", locked)
+	}
+	streams := j.index.IDsLocked()
+	return cmp.Or(j.Check(), j.checkSharedFiles(streams), j.checkRelations(streams))
+}
+
+// checkSharedFiles verifies that no log file or pack was recycled while an intact stream had data in it.
+func (j *Journal) checkSharedFiles(streams []core.StreamID) error {
+	live := map[format.FileID]bool{}
+	for _, f := range j.log.Files.Live() {
+		live[format.FileID{Kind: format.InLog, Number: f.Gen}] = true
+	}
+	for _, p := range j.cleaner.Recycler.Packs() {
+		live[format.FileID{Kind: format.InPack, Number: p.Number}] = true
+	}
+	recycled := func(kind format.FileKind, file uint64) bool {
+		return kind != format.InSegment && !live[format.FileID{Kind: kind, Number: file}]
+	}
+	for _, id := range streams {
+		s := j.index.GetLocked(id)
+		if s.Corruption != "" {
+			continue
+		}
+		if at := s.CheckpointAt; s.HasCheckpoint && recycled(at.Kind, at.File) {
+			return fmt.Errorf("journal: stream %d: its checkpoint at %+v is in a recycled file", id, at)
+		}
+		for _, p := range slices.Concat(s.Parts, s.CatchUp) {
+			if recycled(p.Kind, p.File) {
+				return fmt.Errorf("journal: stream %d: part %+v is in a recycled file", id, p)
+			}
+		}
+	}
+	return nil
+}
+
+// checkRelations verifies that each segment belongs to one stream and that its number cannot be assigned again, and that
+// the flusher's queue has exactly the streams that count as queued.
+func (j *Journal) checkRelations(streams []core.StreamID) error {
+	owners, queued := map[uint64]core.StreamID{}, map[*index.Stream]int{}
+	for _, s := range j.flusher.QueuedLocked() {
+		queued[s]++
+	}
+	files := j.files.Snapshot()
+	for _, id := range streams {
+		s := j.index.GetLocked(id)
+		if queued[s] > 1 || s.Queued != (queued[s] == 1) {
+			return fmt.Errorf("journal: stream %d has Queued=%t, but is in the flusher's queue %d times", id, s.Queued, queued[s])
+		}
+		for _, n := range append(format.SegmentNumbers(s.Parts), format.SegmentNumbers(s.CatchUp)...) {
+			if owner, used := owners[n]; used && owner != id {
+				return fmt.Errorf("journal: streams %d and %d share segment %d", owner, id, n)
+			} else if n > files.LastNumber {
+				return fmt.Errorf("journal: stream %d has segment %d, but the last assigned number is %d", id, n, files.LastNumber)
+			}
+			owners[n] = id
+		}
+	}
+	return nil
 }

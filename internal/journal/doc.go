@@ -65,7 +65,7 @@
 //
 // # Invariants
 //
-// [Journal.Check] verifies those of this package and its components that concern the state in memory.
+// [Journal.Check] verifies those that concern a stream's state in memory.
 //
 //   - The index shows only flushed writes, in the order of the log. Only the entries of open segments are ahead of the
 //     disk.

@@ -26,7 +26,7 @@ func open(t testing.TB, fs vfs.FS, opt Options) (*Journal, *core.DiskReport) {
 	t.Helper()
 	j, r, err := Open(fs, "d", opt)
 	if err == nil {
-		err = j.Check()
+		err = j.checkAll()
 	}
 	if err != nil {
 		t.Fatal(err)

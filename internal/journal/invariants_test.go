@@ -14,7 +14,7 @@ func (f *fixture) check() {
 	if f.unchecked || f.fs.interrupted.Load() > 0 {
 		return
 	}
-	if err := f.j.Check(); err != nil {
+	if err := f.j.checkAll(); err != nil {
 		f.Helper()
 		f.Fatalf("%v%s", err, dump(f.j))
 	}
@@ -25,7 +25,7 @@ func (f *fixture) checkInvariants() {
 	f.Helper()
 	f.checkReleased()
 	f.checkFiles()
-	f.ok(f.j.Check())
+	f.ok(f.j.checkAll())
 	j := f.j
 	for s := range j.index.AllLocked() {
 		f.checkParts(s, s.Parts)

@@ -26,7 +26,7 @@ func TestStories(t *testing.T) {
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			result := s.play(t, d)
 			if s.j != nil {
-				if err := s.j.Check(); err != nil {
+				if err := s.j.checkAll(); err != nil {
 					t.Fatalf("%s: %v", d.Pos, err)
 				}
 			}

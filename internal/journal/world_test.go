@@ -83,7 +83,7 @@ func (w *world) do(name string, ws []core.Write, run func()) {
 	w.t.Log(name)
 	w.collect, w.snaps = true, nil
 	run()
-	if err := w.j.Check(); err != nil {
+	if err := w.j.checkAll(); err != nil {
 		w.t.Fatalf("%s: %v%s", name, err, dump(w.j))
 	}
 	w.snap("after")
@@ -107,7 +107,7 @@ func (w *world) check(what string, fs *vfs.MemFS, power bool, before map[core.St
 	w.checked++
 	j, rep, err := Open(fs, "d", tiny())
 	if err == nil {
-		err = j.Check()
+		err = j.checkAll()
 	}
 	if err != nil {
 		w.t.Fatalf("%s: %v", what, err)

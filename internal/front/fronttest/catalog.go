@@ -108,7 +108,9 @@ func (c cluster) Put(cs []core.Change, done func(core.Revision, error)) {
 				err = b.judge("define", ch.Define.Name)
 			}
 			if err == nil && ch.IfUnused {
-				err = b.checkUnused(ch.IfID)
+				if l, missing := b.machine("delete queue", ch.IfID); missing == nil && len(l.queue.Inspect().Consumers) > 0 {
+					err = failed("delete queue", l.stream.Name, core.Locked, "the queue has consumers")
+				}
 			}
 		}
 		if err == nil {

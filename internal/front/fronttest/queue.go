@@ -275,11 +275,3 @@ func (q queues) Purge(s core.StreamID, done func(int64, error)) {
 		b.callFor(s, func() { done(n, err) })
 	})
 }
-
-// checkUnused implements core.Change.IfUnused.
-func (b *Broker) checkUnused(id core.StreamID) error {
-	if l, err := b.machine("delete queue", id); err == nil && len(l.queue.Inspect().Consumers) > 0 {
-		return failed("delete queue", l.stream.Name, core.Locked, "the queue has consumers")
-	}
-	return nil
-}

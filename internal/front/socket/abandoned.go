@@ -35,9 +35,7 @@ func closedByPeer(c tcp) (closed bool) {
 	}
 	_ = raw.Control(func(fd uintptr) {
 		fds := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN | hangup}}
-		for _, err = unix.Poll(fds, 0); err == unix.EINTR; {
-			_, err = unix.Poll(fds, 0)
-		}
+		_, _ = unix.Poll(fds, 0) // it is interrupted only if it has nothing to report
 		closed = fds[0].Revents&hangup != 0
 	})
 	return closed
