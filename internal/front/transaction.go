@@ -3,7 +3,6 @@ package front
 import (
 	"cmp"
 	"iter"
-	"slices"
 
 	"trine/internal/core"
 )
@@ -37,6 +36,9 @@ const (
 	readStream
 )
 
+// usualReads is the number of reads of a binding, which is the most frequent transaction.
+const usualReads = 4
+
 func newTx(c Cluster) *Tx { return &Tx{cluster: c, changed: c.Changes(), index: map[read]int{}} }
 
 // record adds a condition unless there is one for the same object, and returns its index.
@@ -44,6 +46,9 @@ func (tx *Tx) record(kind readKind, condition core.Change) int {
 	r := read{kind, condition.Key}
 	i, known := tx.index[r]
 	if !known {
+		if tx.reads == nil {
+			tx.reads = make([]core.Change, 0, usualReads)
+		}
 		i, condition.Check = len(tx.reads), true
 		tx.index[r], tx.reads = i, append(tx.reads, condition)
 	}
@@ -157,7 +162,8 @@ func (tx *Tx) overtaken() bool {
 
 // command returns the changes with their conditions. It omits the conditions that the cluster's version lacks.
 func (tx *Tx) command() []core.Change {
-	command, version := slices.Clone(tx.changes), tx.cluster.Version()
+	command := append(make([]core.Change, 0, len(tx.changes)+min(len(tx.reads), usualReads)), tx.changes...)
+	version := tx.cluster.Version()
 	covered := make([]bool, len(tx.reads))
 	for i := range command {
 		c := &command[i]

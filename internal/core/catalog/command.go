@@ -46,12 +46,16 @@ const (
 	kindLosses       kind = 120 // from cluster version 15 on
 )
 
+// usualCommandBytes is enough for a binding or a queue.
+const usualCommandBytes = 384
+
 func begin(k kind) *writer { return &writer{b: []byte{version, byte(k)}} }
 
 // Put takes several changes, all or nothing: what a front end asked. by is the run
 // that entered it, Fenced where that run is over; the zero Peer is not checked.
 func Put(by core.Peer, cs []core.Change) []byte {
 	w := begin(kindPut)
+	w.b = slices.Grow(w.b, usualCommandBytes)
 	w.peer(by)
 	w.uint(uint64(len(cs)))
 	for i := range cs {

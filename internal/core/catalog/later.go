@@ -78,7 +78,7 @@ func (c *Catalog) readFields(w *wire.Coder) {
 // later gives a command of which all fields have numbers.
 func later(k kind, fields func(*wire.Coder)) []byte {
 	w := begin(k)
-	w.bytes(wire.Append(nil, fields))
+	w.bytes(wire.Append(make([]byte, 0, usualCommandBytes), fields))
 	return w.b
 }
 

@@ -14,6 +14,9 @@ type linkedPut struct {
 	additions []addition
 }
 
+// usualAdditions is the number of conditions of a binding, which is the most frequent change.
+const usualAdditions = 3
+
 // addition has the fields of one change that a command of kindPut cannot encode.
 type addition struct {
 	at     uint32 // the index of the change
@@ -81,7 +84,7 @@ func UsesLinks(cs []core.Change) bool {
 
 // linked returns the command for changes of which UsesLinks is true.
 func linked(put []byte, cs []core.Change) []byte {
-	p := linkedPut{put: put}
+	p := linkedPut{put: put, additions: make([]addition, 0, usualAdditions)}
 	for i := range cs {
 		if a := additionOf(&cs[i]); a != (addition{}) {
 			a.at = uint32(i)
@@ -92,7 +95,7 @@ func linked(put []byte, cs []core.Change) []byte {
 }
 
 func (c *Catalog) applyLinkedPut(in *reader) Result {
-	var p linkedPut
+	p := linkedPut{additions: make([]addition, 0, usualAdditions)}
 	if !in.fields(p.fields) {
 		return in.invalid()
 	}

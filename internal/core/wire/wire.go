@@ -304,9 +304,9 @@ func List[T any](c *Coder, n Number, p *[]T, fields func(*T, *Coder)) {
 		return
 	}
 	for c.at(n, typeBytes) {
-		var one T
-		value(c, n, &one, fields)
-		*p = append(*p, one)
+		var zero T
+		*p = append(*p, zero)
+		value(c, n, &(*p)[len(*p)-1], fields)
 	}
 }
 

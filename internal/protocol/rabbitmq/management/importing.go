@@ -130,7 +130,7 @@ func (s *server) takeHosts(c *call, list []object) error {
 // updateHost is like update, for changes in one virtual host.
 func (s *server) updateHost(c *call, host string, plan func(*front.Tx) error) error {
 	return s.update(c, func(tx *front.Tx) error {
-		if _, exists := topology.ReadHost(tx, host); !exists {
+		if !topology.HostExists(tx, host) {
 			return missingHost(host)
 		}
 		return plan(tx)
@@ -149,7 +149,7 @@ func (s *server) takePermissions(c *call, list []object,
 		var cs []core.Change
 		for _, p := range list {
 			user, vhost := text(p, "user"), text(p, "vhost")
-			if _, exists := topology.ReadHost(tx, vhost); !exists {
+			if !topology.HostExists(tx, vhost) {
 				return entryFailed("permissions", p, vhost, missingHost(vhost))
 			}
 			if _, there := known.Account(user); !there {

@@ -95,7 +95,7 @@ func (c *call) limitOf() (*int, object, error) {
 
 func (s *server) limitHost(c *call) (any, error) {
 	vhost, name := c.arg(1), c.arg(2)
-	if _, exists := topology.ReadHost(c.tx, vhost); !exists {
+	if !topology.HostExists(c.tx, vhost) {
 		return nil, notFound("vhost_not_found")
 	}
 	n, o, err := c.limitOf()

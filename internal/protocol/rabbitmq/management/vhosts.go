@@ -123,7 +123,7 @@ func (s *server) clearHostName(c *call, name string) error {
 	err := s.update(c, func(tx *front.Tx) error {
 		_, marked := tx.Get(topology.TombstoneKey(name))
 		// Earlier releases leave no tombstone.
-		if _, exists := topology.ReadHost(tx, name); !exists && !marked && len(topology.HostContents(s.f.Core(), name, 1)) > 0 {
+		if !topology.HostExists(tx, name) && !marked && len(topology.HostContents(s.f.Core(), name, 1)) > 0 {
 			topology.MarkHostDeleted(tx, name)
 		}
 		return nil

@@ -162,7 +162,9 @@ func (op operation) planBinding(tx *front.Tx, b *Binding, ends bindingEnds) erro
 		doc.DestRevision = ends.exchange.Revision
 		tx.Get(topology.ExchangeKey(c.vhost, b.Destination))
 	}
-	tx.Get(topology.ExchangeKey(c.vhost, b.Source))
+	if !ends.source.Predefined() {
+		tx.Get(topology.ExchangeKey(c.vhost, b.Source))
+	}
 	if err := declare.Binding(ends.source, ends.queue, b.Key, b.Arguments); err != nil {
 		return err
 	}

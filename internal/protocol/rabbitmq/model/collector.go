@@ -40,6 +40,12 @@ func (c *collector) bindings(name string, next remainder) {
 	c.schedule(name, next, func(done func(error)) { drain(c.broker.ClusterFor(""), next, done) })
 }
 
+// covers reports whether all bindings of a virtual host will be removed anyway, because it is being deleted.
+func (c *collector) covers(vhost string) bool {
+	_, deleted := c.broker.core.Cluster().Get(topology.TombstoneKey(vhost))
+	return deleted && !c.broker.view.HasHost(vhost)
+}
+
 // tombstonesChanged runs on the event loop, also for the tombstones that exist when the node starts.
 func (c *collector) tombstonesChanged(docs []core.Document) {
 	for _, d := range docs {
@@ -136,7 +142,7 @@ func (c *collector) hostRemainder(name string) remainder {
 			return nil
 		}
 		last := []core.Change{{Key: tombstone.Key}}
-		if _, exists := topology.ReadHost(tx, name); exists { // a restore or an earlier release has created it again
+		if topology.HostExists(tx, name) { // a restore or an earlier release has created it again
 			return last
 		}
 		contents := topology.HostContents(c.broker.core, name, collectBatch)

@@ -87,7 +87,7 @@ func (op operation) updateIn(cluster front.Cluster, plan func(*front.Tx) error, 
 
 // readVHost makes a transaction depend on a virtual host, in which it creates something.
 func readVHost(tx *front.Tx, name string) error {
-	if _, exists := topology.ReadHost(tx, name); !exists {
+	if !topology.HostExists(tx, name) {
 		return wire.Errorf(wire.NotFound, "vhost '%s' not found", name)
 	}
 	return nil

@@ -131,7 +131,7 @@ func (b *Broker) streamChanged(s *core.Stream, deleted bool) {
 	case deleted:
 		b.queueDeleted(s.ID)
 		b.publishAutomaticDeletion(s)
-		if s.Role == core.RoleOwn { // otherwise the link removes the bindings
+		if s.Role == core.RoleOwn && !b.collector.covers(vhost) { // on a standby, the link removes the bindings
 			b.collector.bindings(s.Name, func(tx *front.Tx) []core.Change { return b.view.SweepQueue(tx, vhost, name, s.ID) })
 		}
 	case known:

@@ -226,7 +226,7 @@ func (r *relay) createQueue(ctx context.Context, node core.NodeID) (*model.Queue
 		return nil, err
 	}
 	if err := s.change(ctx, func(tx *front.Tx) {
-		if _, exists := topology.ReadHost(tx, a.vhost); !exists || s.view.Queue(a.vhost, name) != nil {
+		if !topology.HostExists(tx, a.vhost) || s.view.Queue(a.vhost, name) != nil {
 			return
 		}
 		tx.Apply(core.Change{Define: &core.Definition{Name: topology.StreamName(a.vhost, name), Labels: labels,

@@ -99,7 +99,7 @@ func (s *Server) storeRetained(ctx context.Context, vhost string, r *retained.Re
 		if s.core.Streams().Lookup(name) != nil {
 			return
 		}
-		if _, exists := topology.ReadHost(tx, vhost); exists {
+		if topology.HostExists(tx, vhost) {
 			tx.Apply(core.Change{Define: stateDefinition(name)})
 		}
 	}); err != nil {

@@ -40,7 +40,7 @@ func hostKey(name string) string  { return vhostPrefix + escape(name) }
 func limitKey(name string) string { return limitPrefix + escape(name) }
 
 // ReadHost returns a virtual host's document, and whether the virtual host exists. Every transaction that creates
-// something in a virtual host must call it, so that nothing is added during the deletion.
+// something in a virtual host must call it or HostExists, so that nothing is added during the deletion.
 func ReadHost(tx *front.Tx, name string) (d HostDoc, exists bool) {
 	stored, found := tx.Get(hostKey(name))
 	if !found && name == FirstHost {
@@ -50,6 +50,16 @@ func ReadHost(tx *front.Tx, name string) (d HostDoc, exists bool) {
 		return HostDoc{}, false
 	}
 	return d, found
+}
+
+// HostExists is like ReadHost, but avoids decoding the document.
+func HostExists(tx *front.Tx, name string) bool {
+	if name == FirstHost {
+		_, exists := ReadHost(tx, name)
+		return exists
+	}
+	_, found := tx.Get(hostKey(name))
+	return found
 }
 
 var firstHostDoc = HostDoc{Description: "Default virtual host"}

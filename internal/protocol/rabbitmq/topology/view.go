@@ -231,6 +231,9 @@ func (v *View) Exchange(vhost, name string) *Exchange {
 	return nil
 }
 
+// Predefined reports whether x exists in every virtual host, and can be neither deleted nor replaced.
+func (x *Exchange) Predefined() bool { return x.Revision == 0 && x.parts == nil }
+
 func (h *vhost) setExchange(name string, d core.Document, here core.NodeID) {
 	if old := h.exchanges[name]; old != nil {
 		if old.Revision == 0 && (old.parts == nil || d.Value == nil) || old.Revision == d.Revision && d.Value != nil {
