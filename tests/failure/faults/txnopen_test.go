@@ -64,6 +64,7 @@ func TestAnOpenTransactionOutlivesItsCoordinator(t *testing.T) {
 		open := begin(cl, fmt.Sprint("open ", commits))
 		if b.do("kill", int(coordinator.NodeID)); commits {
 			awaitOtherCoordinator(t, b, "x", coordinator.NodeID)
+			forgetBroker(t, b, cl, coordinator.NodeID)
 			commit(cl, open)
 			b.do("start", int(coordinator.NodeID))
 		}
@@ -101,4 +102,21 @@ func awaitOtherCoordinator(t *testing.T, b brokers, id string, killed int32) {
 			return err
 		})
 	}
+}
+
+// forgetBroker keeps a client from sending its lookups to a killed broker. franz-go chooses their targets at random, and
+// fails a commit if it chooses that broker several times in a row.
+func forgetBroker(t *testing.T, b brokers, cl *kgo.Client, killed int32) {
+	t.Helper()
+	running := slices.Delete(strings.Split(b.seeds, ","), int(killed-1), int(killed))
+	if err := cl.UpdateSeedBrokers(running...); err != nil {
+		t.Fatal(err)
+	}
+	await(t, "metadata without the killed broker", func() error {
+		cl.ForceMetadataRefresh()
+		if known := len(cl.DiscoveredBrokers()); known != len(running) {
+			return fmt.Errorf("the client knows %d brokers", known)
+		}
+		return nil
+	})
 }
