@@ -167,7 +167,7 @@ func (s *Snapshot) LimitUser(name, limit string, value *int) (core.Change, error
 	})
 }
 
-// AlterUser gives the change that alters what is said of a user, but for the password.
+// AlterUser returns the change that updates a user's attributes, except for the password.
 func (s *Snapshot) AlterUser(name string, alter func(*Account)) (core.Change, error) {
 	a := s.users[name]
 	if a == nil {

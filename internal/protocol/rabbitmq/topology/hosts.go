@@ -64,7 +64,7 @@ func HostExists(tx *front.Tx, name string) bool {
 
 var firstHostDoc = HostDoc{Description: "Default virtual host"}
 
-// PutHost gives the change that makes a virtual host, or describes it anew.
+// PutHost returns the change that creates or updates a virtual host.
 func PutHost(name string, d HostDoc) core.Change {
 	return core.Change{Key: hostKey(name), Value: jsonOf(d)}
 }

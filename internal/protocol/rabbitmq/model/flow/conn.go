@@ -189,7 +189,7 @@ func (c *Conn) SetPace(now core.Now, p socket.Pace) {
 // Throttled reports whether the node has stopped reading the socket. Missing heartbeats are then not the peer's fault.
 func (c *Conn) Throttled() bool { return c.alarm.pace != socket.Flowing }
 
-// Blocked reports whether the peer was told that it is blocked.
+// Blocked reports whether the peer has been notified that it is blocked.
 func (c *Conn) Blocked() bool { return c.alarm.blocked }
 
 // Parked reports whether the connection waits for disk space or memory. The socket is not read meanwhile.

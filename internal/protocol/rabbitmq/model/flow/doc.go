@@ -3,8 +3,8 @@
 //
 // # Why a message waits
 //
-// A message is confirmed if its publisher learns the result, and otherwise unconfirmed. A blocked connection was told
-// so with connection.blocked or its equivalent. The table lists each cause with its file, its effect and its end.
+// A message is confirmed if its publisher learns the result, and otherwise unconfirmed. A blocked connection has been
+// sent connection.blocked or its equivalent. The table lists each cause with its file, its effect and its end.
 //
 //	Cause                          Effect                                  Ends when
 //

@@ -17,7 +17,7 @@ import (
 	"trine/internal/util/memory"
 )
 
-// fixture is one connection to node 1 of three. It is the socket and the Client of its Conn, and stands in for the core:
+// fixture is one connection to node 1 of three. It is the socket and the Client of its Conn, and simulates the core:
 // an append has no result until finish.
 type fixture struct {
 	socket.Wire
