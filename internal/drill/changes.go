@@ -28,7 +28,9 @@ type staleUse struct {
 	// unreplicated is set if the node may have used a deleted classic queue of its own.
 	unreplicated bool
 	node         int
-	from, to     time.Time
+	// declarer is the node that may have answered the declaration with its own deleted classic queue, or 0.
+	declarer int
+	from, to time.Time
 }
 
 func (s *staleUse) Error() string { return s.text }
@@ -44,6 +46,7 @@ type changeChecker struct {
 	names    int
 	queue    string
 	kind     string // the queue's type; "" until it is declared
+	declarer int    // the node that confirmed its declaration
 	bound    bool
 	change   string // the latest, for reports
 	sent     int
@@ -124,6 +127,9 @@ func (c *changeChecker) round(ctx context.Context) error {
 		if err := step(); err != nil {
 			if stale, ok := errors.AsType[*staleUse](err); ok {
 				stale.unreplicated = redeclared && was == "classic"
+				if stale.unreplicated && c.kind == "classic" {
+					stale.declarer = c.declarer
+				}
 			}
 			return err
 		}
@@ -160,6 +166,7 @@ func (c *changeChecker) makeChange(ctx context.Context) (redeclared bool, err er
 	}
 	node, c.kind = other(), []string{"quorum", "quorum", "classic"}[c.random.IntN(3)]
 	c.change += fmt.Sprintf("declared (%s) through node %d", c.kind, node)
+	c.declarer = node
 	c.bound, c.routed, c.unrouted = false, map[string]bool{}, map[string]bool{}
 	return redeclared, c.request(ctx, node, func(ch *changeChannel) error {
 		_, err := ch.QueueDeclare(c.queue, true, false, false, false,

@@ -61,7 +61,8 @@ func (s *soak) judgeApplications(r *SoakResult, losses []interval) {
 		r.Changes += c.checked
 		for _, stale := range c.found {
 			during := interval{stale.from.Sub(s.start), stale.to.Sub(s.start)}
-			if !stale.unreplicated || !s.mayLackMajority(stale.node, during, losses) {
+			isolated := s.mayLackMajority(stale.node, during, losses) || s.mayLackMajority(stale.declarer, during, losses)
+			if !stale.unreplicated || !isolated {
 				r.Violations = append(r.Violations, fmt.Sprintf("changes: at %s, %s; faults: %s", s.moment(during.from), stale.text,
 					s.faultsAround(interval{during.from, min(during.to, during.from+changeTimeout)})))
 			}

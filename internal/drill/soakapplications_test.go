@@ -68,3 +68,16 @@ func TestOnlyAnIsolatedNodeMayUseItsDeletedClassicQueue(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAnIsolatedNodeMayConfirmADeclarationWithItsDeletedClassicQueue(t *testing.T) {
+	for declarer, excused := range map[int]bool{0: false, 1: true, 2: false} {
+		s := &soak{periods: []faultPeriod{{&soakFault{kind: faultCut, nodes: []int{1}}, seconds(10, 20)}}}
+		at := s.start.Add(15 * time.Second)
+		s.checkers = []*changeChecker{{checked: 1, found: []*staleUse{{node: 3, declarer: declarer, unreplicated: true, from: at, to: at}}}}
+		var r SoakResult
+		s.judgeApplications(&r, nil)
+		if (len(r.Violations) == 0) != excused {
+			t.Errorf("declared through node %d: got violations %q", declarer, r.Violations)
+		}
+	}
+}
