@@ -214,10 +214,14 @@ func (t *transactions) begin(h *halves) {
 			return
 		}
 		op := t.f.queueAt(topology.OpTopic, h.half.Group, 0)
-		loadHalf := func(opAt core.Offset) { load(h.half, func(at core.Offset) { t.start(h, at, op, opAt) }) }
 		if op == nil {
-			loadHalf(0)
+			load(h.half, func(at core.Offset) { t.start(h, at, nil, 0, openSnapshot{}) })
 			return
+		}
+		loadHalf := func(opAt core.Offset) {
+			load(h.half, func(at core.Offset) {
+				t.carryOver(t.loadSnapshot(h), h.half.Stream.Load(), op.Stream.Load(), func(s openSnapshot) { t.start(h, at, op, opAt, s) })
+			})
 		}
 		t.mu.Lock()
 		h.opHistory = op.Stream.Load().History()
@@ -239,8 +243,7 @@ func (t *transactions) beginLater(h *halves) {
 }
 
 // start follows the half topic, and the op topic if there is one, from the given offsets.
-func (t *transactions) start(h *halves, at core.Offset, op *topology.Queue, opAt core.Offset) {
-	snapshot := t.loadSnapshot(h)
+func (t *transactions) start(h *halves, at core.Offset, op *topology.Queue, opAt core.Offset, snapshot openSnapshot) {
 	t.mu.Lock()
 	h.nextHalf, h.nextOp, h.firstOp, h.op = at, opAt, opAt, op
 	if len(snapshot.open) > 0 && snapshot.logs == h.logs() {

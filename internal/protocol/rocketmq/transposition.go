@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/core"
 	codec "trine/internal/core/wire"
+	"trine/internal/front/position"
 	"trine/internal/protocol/rocketmq/interop"
 )
 
@@ -26,7 +27,8 @@ type openSnapshot struct {
 	disk             core.DiskID // of the node that wrote it; it identifies the cluster
 	logs             transactionLogs
 	nextHalf, nextOp core.Offset
-	open             []uint64 // offsets, in ascending order
+	open             []uint64    // offsets, in ascending order
+	opsRead          core.Offset // no op from here on has affected it; 0 before release 0.12.0
 }
 
 // transactionLogs identifies the logs of a half topic and its op topic within a cluster.
@@ -44,6 +46,7 @@ func (s *openSnapshot) fields(c *codec.Coder) {
 	codec.Int(c, 6, &s.nextHalf)
 	codec.Int(c, 7, &s.nextOp)
 	codec.Uints(c, 8, &s.open)
+	codec.Int(c, 9, &s.opsRead)
 }
 
 // skipEnded returns the first offset from the given one on whose transaction may be open.
@@ -81,6 +84,26 @@ func (t *transactions) loadSnapshot(h *halves) (s openSnapshot) {
 	return s
 }
 
+// carryOver passes s to done. If the logs still have every record that s reflects, it first moves s to their current
+// histories. An unclean shutdown begins a new history, although it usually loses nothing.
+func (t *transactions) carryOver(s openSnapshot, half, op *core.Stream, done func(openSnapshot)) {
+	if half == nil || op == nil || s.logs.half != half.ID || s.logs.op != op.ID || s.opsRead == 0 {
+		done(s)
+		return
+	}
+	move := func(log *core.Stream, end core.Offset, history *core.Revision, next func()) {
+		position.Resolve(t.f.core.Log(), log, end, log.EpochOfHistory(*history), func(kept core.Offset, err error) {
+			if err == nil && kept == end {
+				*history = log.History().Revision
+			}
+			next()
+		})
+	}
+	move(half, s.nextHalf, &s.logs.halfHistory, func() {
+		move(op, s.opsRead, &s.logs.opHistory, func() { done(s) })
+	})
+}
+
 // setSnapshot keeps the snapshot of a record of halfGroup. The caller holds o.mu.
 func (o *offsets) setSnapshot(place string, r *core.Record) {
 	delete(o.snapshots, place)
@@ -108,7 +131,7 @@ func (t *transactions) save(h *halves, now core.Now) {
 		return
 	}
 	h.unsaved, h.saveAt = 0, now.Mono+saveInterval
-	s := openSnapshot{logs: h.logs(), nextHalf: h.nextHalf, nextOp: h.unmatchedOp()}
+	s := openSnapshot{logs: h.logs(), nextHalf: h.nextHalf, nextOp: h.unmatchedOp(), opsRead: max(h.nextOp, h.resumed.opsRead)}
 	firstHalf, firstOp := s.nextHalf, s.nextOp
 	for at, o := range h.open {
 		firstHalf, firstOp = min(firstHalf, at), min(firstOp, o.opsFrom)

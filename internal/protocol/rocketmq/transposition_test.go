@@ -54,6 +54,14 @@ func TestSuccessorSkipsWhatHasEndedBehindAnOpenTransaction(t *testing.T) {
 		t.Errorf("the successor read %d records for 2 open transactions", read)
 	}
 
+	half, op := s.brokerQueue(topology.HalfTopic).Name, s.brokerQueue(topology.OpTopic).Name
+	s.broker.Truncate(half, ended+2)
+	s.broker.Truncate(op, ended)
+	s.broker.Idle()
+	if read := recordsRead(); read > ended/10 {
+		t.Errorf("the successor read %d records after an unclean shutdown that lost none", read)
+	}
+
 	nodes := slices.Clone(s.broker.Cluster().Nodes())
 	nodes[0].Disk++
 	s.broker.SetNodes(nodes)
@@ -98,4 +106,14 @@ func TestSuccessorsFindExactlyTheOpenTransactions(t *testing.T) {
 		equal(t, "the position has advanced", half > 0, true)
 		equal(t, "a snapshot is stored", len(s.offsets.snapshots) > 0, version == core.CompactStateVersion)
 	}
+}
+
+func TestSnapshotIsDiscardedIfItsOpsAreLost(t *testing.T) {
+	s, r := transactional(t)
+	r.prepare("orphan", neverChecked)
+	r.decide(r.prepare("ended", neverChecked), rollback, wire.Success)
+	r.decide(r.prepare("reopened", neverChecked), rollback, wire.Success)
+	s.sleep(2 * time.Duration(saveInterval))
+	s.broker.Truncate(s.brokerQueue(topology.OpTopic).Name, 1)
+	s.takeOver(t).wantOpen(t, "orphan reopened")
 }
