@@ -25,7 +25,8 @@ func TestBrokersWithoutWritePermissionAreAnOutage(t *testing.T) {
 	expect("no RocketMQ broker is writable: the write permission of broker-1 was wiped")
 
 	created := make(outcome, 1)
-	s.view.SetGroup("other", topology.GroupConf{Mode: topology.ModeSingle, Nodes: []core.NodeID{1}}, func(err error) { created <- err })
+	s.view.SetGroup("other", func(c *topology.GroupConf) { c.Mode, c.Nodes = topology.ModeSingle, []core.NodeID{1} },
+		func(err error) { created <- err })
 	if err := <-created; err != nil {
 		t.Fatal(err)
 	}

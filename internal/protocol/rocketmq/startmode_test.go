@@ -3,6 +3,7 @@ package rocketmq
 import (
 	"log/slog"
 	"strings"
+	"sync"
 	"testing"
 
 	"trine/internal/core"
@@ -25,7 +26,10 @@ func startWith(t *testing.T, c topology.Configured) *served {
 func restartWith(t *testing.T, s *served, c topology.Configured) *raw {
 	t.Helper()
 	again := s.beside(t, Options{Configured: c})
-	await(t, "the stored configuration", func() bool { return again.view.Group("broker-1").Configured == c })
+	await(t, "the stored configuration", func() bool {
+		// The new view has the empty configuration until it is loaded, so it proves nothing by itself.
+		return s.view.Group("broker-1").Configured == c && again.view.Group("broker-1").Configured == c
+	})
 	return again.raw(t)
 }
 
@@ -99,4 +103,23 @@ func TestOverriddenModeIsLogged(t *testing.T) {
 	var log authtest.Log
 	s.beside(t, Options{Configured: configured, Log: slog.New(&log)})
 	await(t, "the warning", func() bool { return strings.Contains(log.Messages(), "is overridden") })
+}
+
+func TestConcurrentChangesOfABrokerKeepEachOther(t *testing.T) {
+	s := serve(t, Options{})
+	r := s.raw(t)
+	for range 20 {
+		for _, lines := range [][]string{{"trineMode=sync", "flushDiskType=SYNC_FLUSH"}, {"trineMode=async", "flushDiskType=ASYNC_FLUSH"}} {
+			var requests sync.WaitGroup
+			for _, line := range lines {
+				requests.Go(func() {
+					if err := s.admin.ConfigureBroker(t.Context(), "broker-1", []string{line}); err != nil {
+						t.Error(err)
+					}
+				})
+			}
+			requests.Wait()
+			r.wantLines(lines...)
+		}
+	}
 }

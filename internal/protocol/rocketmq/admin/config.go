@@ -29,6 +29,7 @@ var modeKeys = []string{confRole, confFlush, confDLedger, confCopies, confMode, 
 
 // changes are what an administrator wants of a broker.
 type changes struct {
+	lines    []string
 	conf     topology.GroupConf
 	moded    bool // conf is to be set
 	replicas int  // totalReplicas of this request, which may precede the mode; 0: not given
@@ -94,7 +95,12 @@ func (s *Service) updateConfig(c *remoting.Conn, group string, now core.Now) {
 
 // parseConfig validates KEY=VALUE lines. A read-only setting is accepted only if its line is in current.
 func (s *Service) parseConfig(group string, lines, current []string) (*changes, error) {
-	x := &changes{conf: s.view.Group(group).GroupConf, settings: map[string]string{}}
+	return parseChanges(s.view.Group(group).GroupConf, lines, current)
+}
+
+// parseChanges applies KEY=VALUE lines to a copy of conf.
+func parseChanges(conf topology.GroupConf, lines, current []string) (*changes, error) {
+	x := &changes{lines: lines, conf: conf, settings: map[string]string{}}
 	var err error
 	for _, line := range lines {
 		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
@@ -115,7 +121,10 @@ func (s *Service) applyConfig(group string, x *changes, now core.Stamp, done fun
 			done(err)
 			return
 		}
-		s.view.SetGroup(group, x.conf, done)
+		s.view.SetGroup(group, func(conf *topology.GroupConf) {
+			latest, _ := parseChanges(*conf, x.lines, nil) // the lines are valid, and SetGroup checks their result
+			*conf = latest.conf
+		}, done)
 	}
 	if len(x.settings) == 0 {
 		s.core.Cluster().Sync(mode)

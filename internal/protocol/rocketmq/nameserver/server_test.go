@@ -167,7 +167,7 @@ func TestNameServersElsewhereKnowANodesGroups(t *testing.T) {
 	nodes = append(nodes, core.NodeInfo{Peer: core.Peer{Node: 2, Incarnation: 2},
 		Addresses: map[string]string{topology.AddressName: "127.0.0.2:10911"}})
 	b.SetNodes(nodes)
-	view.SetGroup("broker-2", topology.GroupConf{Mode: topology.ModeDLedger}, func(err error) { made <- err })
+	view.SetGroup("broker-2", func(c *topology.GroupConf) { c.Mode = topology.ModeDLedger }, func(err error) { made <- err })
 	if err := <-made; err != nil {
 		t.Fatal(err)
 	}

@@ -282,26 +282,16 @@ func (g *Group) writable(nodes []core.NodeInfo) bool {
 	})
 }
 
-// SetGroup makes a broker group or changes how it keeps its queues: those that are
-// there change without stopping, those that are made later follow. Where that would drop the last
-// living copy of a queue, nothing changes. done is called once, on the node's loop.
-func (v *View) SetGroup(name string, conf GroupConf, done func(error)) {
-	if err := conf.Check(); err != nil {
-		done(err)
-		return
-	}
+// SetGroup creates a broker group or changes its replication, and converts its queues. edit receives the current
+// configuration, and is called again after a concurrent change. Nothing changes if a queue would lose its last running
+// replica. done is called once.
+func (v *View) SetGroup(name string, edit func(*GroupConf), done func(error)) {
 	if err := CheckName(name); err != nil || name[0] == '%' || name == SharedGroup {
 		done(&core.Error{Op: "configure broker group", Name: name, Kind: core.Invalid, Err: err,
 			Detail: "the name may contain only letters, digits, '|', '_' and '-', and must not be " + SharedGroup})
 		return
 	}
-	if cluster := v.core.Cluster(); conf.Policy().MinZones > v.Group(name).MinZones {
-		if err := core.LayoutOf(cluster.Nodes()).CheckMinZones(conf.MinZones, cluster.Version()); err != nil {
-			done(err)
-			return
-		}
-	}
-	v.convertGroup(name, func(d *GroupDoc) { d.GroupConf = conf }, done)
+	v.convertGroup(name, func(d *GroupDoc) { edit(&d.GroupConf) }, done)
 }
 
 // convertGroup changes a group's document together with its first queues, and then converts the others.
@@ -309,9 +299,17 @@ func (v *View) convertGroup(name string, alter func(d *GroupDoc), done func(erro
 	var first []core.Change
 	front.UpdateOnLoop(v.core.Cluster(), func(tx *front.Tx) error {
 		g := v.changeGroup(tx, name, alter)
+		if err := g.Check(); err != nil {
+			return err
+		}
+		if cluster := v.core.Cluster(); g.Policy().MinZones > v.Group(name).MinZones {
+			if err := core.LayoutOf(cluster.Nodes()).CheckMinZones(g.MinZones, cluster.Version()); err != nil {
+				return err
+			}
+		}
 		first = v.queueAlters(g)
 		tx.Apply(first[:min(len(first), altersPerPut)]...)
-		return g.Check()
+		return nil
 	}, func(err error) {
 		if err != nil || len(first) <= altersPerPut {
 			done(err)
