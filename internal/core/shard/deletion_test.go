@@ -211,3 +211,10 @@ func TestIfUnusedIsIgnoredWhileALeaderMayNotKnowIt(t *testing.T) {
 	c.check("deletion", c.call(c.nodes[2], deleteIfUnused(id)), "ok")
 	c.check("requests to the queue's leader", *sent, 0)
 }
+
+func TestDeletionIfUnusedWaitsForALeaderThatDoesNotKnowItsQueueYet(t *testing.T) {
+	c := newTestCluster(t, 3)
+	var answer error
+	c.nodes[0].delivery.ProposeIfUnusedLocal(&core.Propose{IfUnused: 1 << 40}, func(_ core.Proposed, err error) { answer = err })
+	c.check("the request is repeated", core.LeaderUnavailable(answer), true)
+}

@@ -42,6 +42,8 @@ func (d *Dispatcher) ProposeIfUnused(m *core.Propose, done func([]byte, error)) 
 // have to repeat their registration. All other requests are served, because the metadata may refuse the command.
 func (d *Dispatcher) ProposeIfUnusedLocal(m *core.Propose, done func(core.Proposed, error)) {
 	switch r, err := d.leader(deleteOp, m.IfUnused); {
+	case d.Meta.Stream(m.IfUnused) == nil: // this node may not have learned of the queue yet
+		done(core.Proposed{}, core.Fail(deleteOp, core.Unavailable, "the queue is unknown to the receiving node"))
 	case err != nil:
 		done(core.Proposed{}, err)
 	case len(r.Queue.Inspect().Consumers) > 0:
