@@ -55,6 +55,10 @@ func (s *Shard) work(r *local.Replica) {
 }
 
 func (s *Shard) write(c *copyOf, request *core.Write) {
+	if c.storage.Defer(request) {
+		c.Log.Persisted(request.ID)
+		return
+	}
 	if request.Cut != 0 {
 		c.losses.Truncating(request.Cut)
 	}

@@ -75,7 +75,7 @@ func (r *Replica) check(inflight writeCounts) error {
 			checkpoints++
 		}
 	}
-	if r.pending != nil || r.encoder != nil {
+	if r.pending != nil || r.encoder != nil || r.awaitsDeferred() {
 		checkpoints++
 	}
 	switch cp := r.Checkpoint; {

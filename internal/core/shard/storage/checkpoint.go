@@ -239,7 +239,7 @@ func (r *Replica) startCheckpoint() {
 			write.Reclaim, r.reclaims = needed, nil
 		}
 		r.storedBacklog, r.storedState = backlog, state
-		w.startAtOnce(r, write)
+		r.writeCheckpoint(write)
 	})
 }
 
@@ -296,11 +296,16 @@ func (r *Replica) newCheckpoint() *core.Checkpoint {
 }
 
 // CancelCheckpoint undoes BeginCheckpoint or EncodeCheckpoint.
-func (r *Replica) CancelCheckpoint() { r.Checkpointing, r.encoder, r.pending = false, nil, nil }
+func (r *Replica) CancelCheckpoint() {
+	r.Checkpointing, r.encoder, r.pending = false, nil, nil
+	if r.deferred != nil {
+		r.deferred.checkpoint = nil
+	}
+}
 
 // cancelEncoding cancels a checkpoint that has not been passed to the disk yet.
 func (r *Replica) cancelEncoding() {
-	if r.encoder != nil || r.pending != nil {
+	if r.encoder != nil || r.pending != nil || r.awaitsDeferred() {
 		r.CancelCheckpoint()
 	}
 }

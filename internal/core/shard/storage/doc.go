@@ -19,6 +19,8 @@
 // It is also due when the replica has become idle, when a queue's backlog has shrunk, and after a change of its manifest.
 // A large checkpoint waits until enough has changed to justify its size (shrink.go).
 //
+// A queue that ends with this process writes only the messages that it still has at a checkpoint (volatile.go).
+//
 // A large queue is encoded and decoded outside the loop, and only a copy-on-write snapshot of its last checkpoint stays in
 // memory (snapshot.go). The memory of all applied states has a limit (statelimit.go).
 // The metadata can be large, so its checkpoint is encoded over several steps, during which it applies no commands.

@@ -125,6 +125,9 @@ func (r *Replica) Update(def *core.Stream) {
 	changed := *r.rules(r.Def) != *r.rules(def)
 	r.Redefine(def)
 	r.classify()
+	if !r.volatile() {
+		r.writeDeferred(nil)
+	}
 	if changed && !r.Empty {
 		r.WriteRules(0)
 	}

@@ -71,6 +71,7 @@ type Replica struct {
 	rejected []Write
 	resendAt core.Time // see AdmitAppend
 	flush    requestedFlush
+	deferred *deferredWrites // nil unless the replica has been volatile
 
 	checkpointAt  core.Time        // when the last checkpoint was started
 	tailSince     core.Time        // when the first entry after it was applied, or 0
@@ -103,6 +104,8 @@ type Write struct {
 	Replaces bool             // it replaces the replica's whole log
 	Omitted  core.Offset      // if it completes a backfill: the replica's previous start
 	logID    uint64
+
+	wasDeferred bool
 }
 
 func (w Write) installs() bool { return w.Install != nil }
@@ -111,7 +114,7 @@ func (w Write) isCheckpoint() bool { return w.Checkpoint != nil }
 
 // detached returns the write without its effects on the replica's checkpoint and rebuild.
 func (w Write) detached() Write {
-	return Write{Write: w.Write, Replica: w.Replica, Done: w.Done, logID: w.logID}
+	return Write{Write: w.Write, Replica: w.Replica, Done: w.Done, logID: w.logID, wasDeferred: w.wasDeferred}
 }
 
 // Writer performs the writes of one shard.
@@ -193,6 +196,7 @@ func (r *Replica) Prepare(request *core.Write, remoteConsumers bool) Write {
 			r.Loop.Out.Mark = max(v, r.Loop.Out.Mark)
 		}
 	}
+	r.writeDeferred(nil) // the first write has the rules
 	w := Write{Write: *request, logID: request.ID}
 	w.Patient = r.MayDelay(request, remoteConsumers)
 	if r.Empty {
@@ -223,6 +227,7 @@ func (r *Replica) Install(w *Write, kept core.Index) {
 
 // Submit passes a write to the disk, or queues it behind the rejected ones.
 func (r *Replica) Submit(w Write) {
+	r.writeDeferred(nil)
 	if w.Cut != 0 || w.Install != nil || w.Remove { // other entries will have the same indexes
 		r.flush.target, r.flush.completed = 0, 0
 	}
@@ -281,6 +286,9 @@ func (w *Writer) Flushed(id uint64) (Write, bool) {
 	}
 	if write.Aside && write.Sync {
 		r.flush = requestedFlush{completed: r.flush.target}
+	}
+	if write.wasDeferred {
+		r.deferredWritten()
 	}
 	if write.logID != 0 {
 		r.Log.Persisted(write.logID)
@@ -439,7 +447,7 @@ func (w *Writer) SaveCommit(r *Replica) {
 	if r.Leads {
 		state.Vote = w.Self.Disk
 	}
-	if !r.Raft && !r.Empty && !r.Blocked() && state.Commit > r.Checkpointed() {
+	if !r.Raft && !r.Empty && !r.volatile() && !r.Blocked() && state.Commit > r.Checkpointed() {
 		w.Loop.Write(core.Write{Stream: r.ID, Road: r.Flush, State: &state})
 	}
 }
