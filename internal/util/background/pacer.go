@@ -7,7 +7,7 @@ import (
 
 const (
 	slice     = time.Millisecond // of work, and of the pause after it
-	clockStep = 64               // items between two readings of the clock
+	clockStep = 16               // items between two readings of the clock
 )
 
 // Pacer divides a loop into slices, and pauses between them. A short loop never pauses. The zero value is ready to use.

@@ -162,5 +162,9 @@ func answer(w http.ResponseWriter, status int, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-cache")
 	w.WriteHeader(status)
+	if list, ok := v.([]object); ok && len(list) > 0 {
+		writeList(w, list)
+		return
+	}
 	_ = json.NewEncoder(w).Encode(v) // a client that is gone is nobody's trouble
 }

@@ -15,6 +15,12 @@ const beyond = core.Offset(1) << 60
 // a late response is better than an incomplete one.
 const slowQueueWait = 8 * time.Second
 
+// The requests for counts are spread over time, because clients wait behind them in the event loops.
+const (
+	inspectBatch = 64
+	inspectPause = time.Millisecond
+)
+
 // inspectAll requests the counts of queues concurrently, and omits those that fail or do not respond. It waits up to
 // maxWait for healthy queues. All messages of a stream count as ready, as in RabbitMQ.
 func (s *server) inspectAll(c *call, queues []*core.Stream, maxWait time.Duration) map[core.StreamID]core.QueueInfo {
@@ -25,7 +31,10 @@ func (s *server) inspectAll(c *call, queues []*core.Stream, maxWait time.Duratio
 	}
 	told := make(chan outcome, len(queues))
 	pending := make(map[core.StreamID]*core.Stream, len(queues))
-	for _, q := range queues {
+	for i, q := range queues {
+		if i > 0 && i%inspectBatch == 0 {
+			time.Sleep(inspectPause)
+		}
 		pending[q.ID] = q
 		if q.Queue != nil {
 			s.f.Core().Queue().Inspect(q.ID, func(i core.QueueInfo, err error) { told <- outcome{q.ID, i, err} })

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/util/background"
 	"trine/internal/util/pcre"
 )
 
@@ -152,7 +153,7 @@ func (l *list) cut(all []object) []object {
 		return all
 	}
 	cut := make([]object, len(all))
-	for i, o := range all {
+	for i, o := range background.All(all) {
 		cut[i] = only(o, l.columns)
 	}
 	return cut

@@ -10,6 +10,7 @@ import (
 	"trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/util/background"
 )
 
 // queueRoutes are the paths of this file.
@@ -138,7 +139,9 @@ func (s *server) listQueues(c *call, host string, include func(*topology.QueueIn
 	if err != nil {
 		return nil, err
 	}
-	k, all, err := s.listed(c, host, include)
+	k, all, err := s.listed(c, s.f.View().Queues(host), func(q *topology.QueueInfo) bool {
+		return include(q) && (host != "" || s.sees(c, q.VHost))
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -148,7 +151,7 @@ func (s *server) listQueues(c *call, host string, include func(*topology.QueueIn
 	return l.reply(all, early, k.fill)
 }
 
-func (s *server) listed(c *call, host string, include func(*topology.QueueInfo) bool) (*known, []object, error) {
+func (s *server) listed(c *call, queues []topology.QueueInfo, include func(*topology.QueueInfo) bool) (*known, []object, error) {
 	k := &known{s: s, c: c, streams: map[string]*core.Stream{}, single: map[core.StreamID]bool{}}
 	var err error
 	if k.rates, err = c.span("msg_rates"); err != nil {
@@ -158,8 +161,8 @@ func (s *server) listed(c *call, host string, include func(*topology.QueueInfo) 
 		return nil, nil, err
 	}
 	all, seen := []object{}, s.outlook()
-	for _, q := range s.f.View().Queues(host) {
-		if !include(&q) || host == "" && !s.sees(c, q.VHost) {
+	for _, q := range background.All(queues) {
+		if !include(&q) {
 			continue
 		}
 		o := s.basic(&q, seen)
@@ -182,7 +185,7 @@ func (k *known) totals(all []object) {
 		return
 	}
 	k.inspect(all)
-	for _, o := range all {
+	for _, o := range background.All(all) {
 		if i, ok := k.infos[k.streams[keyOf(o)].ID]; ok {
 			o["messages"], o["messages_ready"] = i.Messages(), i.Ready
 			o["messages_unacknowledged"] = i.Lent
@@ -192,7 +195,7 @@ func (k *known) totals(all []object) {
 
 func (k *known) inspect(all []object) {
 	var ask []*core.Stream
-	for _, o := range all {
+	for _, o := range background.All(all) {
 		if o["state"] != "down" && o["state"] != "minority" { // nobody would answer
 			ask = append(ask, k.streams[keyOf(o)])
 		}
@@ -210,7 +213,7 @@ func (k *known) fill(all []object) {
 		}
 	}
 	k.countReaders(all)
-	for _, o := range all {
+	for _, o := range background.All(all) {
 		key := keyOf(o)
 		id := k.streams[key].ID
 		if i, ok := k.infos[id]; ok {
@@ -269,7 +272,11 @@ func deliveryLimit(n int32) any {
 }
 
 func (s *server) queue(c *call) (any, error) {
-	k, all, err := s.listed(c, c.arg(1), func(q *topology.QueueInfo) bool { return q.Name == c.arg(2) })
+	var found []topology.QueueInfo
+	if q := s.f.View().Queue(c.arg(1), c.arg(2)); q != nil && !q.Reply {
+		found = append(found, s.f.View().Describe(q))
+	}
+	k, all, err := s.listed(c, found, func(*topology.QueueInfo) bool { return true })
 	if err != nil {
 		return nil, err
 	}

@@ -44,7 +44,7 @@ type BindingInfo struct {
 	Table                           wire.Table // the arguments as they were given
 }
 
-// Queues gives the queues of a virtual host, or of all where it is "".
+// Queues gives the queues of a virtual host, or of all where it is "". It may pause, so an event loop must not call it.
 func (v *View) Queues(host string) []QueueInfo {
 	var hosts []*vhost
 	v.mu.RLock()
@@ -55,21 +55,25 @@ func (v *View) Queues(host string) []QueueInfo {
 		queues := v.appendQueues(nil, h)
 		slices.SortFunc(queues, compareNames)
 		all = slices.Grow(all, len(queues))
-		for _, q := range queues {
-			if q.Reply {
-				continue
+		for _, q := range background.All(queues) {
+			if !q.Reply {
+				all = append(all, v.Describe(q))
 			}
-			e := v.Effective(h.name, q.Name, q.Label)
-			v.mu.RLock()
-			all = append(all, QueueInfo{VHost: h.name, Name: q.Name, Durable: q.Durable,
-				Exclusive: q.Exclusive, AutoDelete: q.AutoDelete, Arguments: q.Arguments.Any(),
-				Declared: q.Kind, Kind: e.kindOfStream(q.Label, q.Stream), Policy: e.user.named(),
-				Operator: e.operator.named(), Definition: e.Definition(), Stream: q.Stream, Tally: q.Tally,
-				Shared: q.Shared != nil, Creator: q.Creator})
-			v.mu.RUnlock()
 		}
 	}
 	return all
+}
+
+// Describe returns what Queues reports about one queue.
+func (v *View) Describe(q *Queue) QueueInfo {
+	e := v.Effective(q.VHost, q.Name, q.Label)
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	return QueueInfo{VHost: q.VHost, Name: q.Name, Durable: q.Durable,
+		Exclusive: q.Exclusive, AutoDelete: q.AutoDelete, Arguments: q.Arguments.Any(),
+		Declared: q.Kind, Kind: e.kindOfStream(q.Label, q.Stream), Policy: e.user.named(),
+		Operator: e.operator.named(), Definition: e.Definition(), Stream: q.Stream, Tally: q.Tally,
+		Shared: q.Shared != nil, Creator: q.Creator}
 }
 
 func (e *Effective) kindOfStream(l Label, s *core.Stream) string {
