@@ -4,15 +4,16 @@ import "trine/internal/core"
 
 // A new watcher receives the existing streams in batches. A turn of the control loop begins no batch after replayTime.
 const (
-	replayBatch = 1024
-	replayTime  = 5 * core.Millisecond
+	replayAtOnce = 1024
+	replayBatch  = 64
+	replayTime   = 5 * core.Millisecond
 )
 
-// watchStreams registers a watcher. If more than replayBatch streams match, it waits until the watcher has received
+// watchStreams registers a watcher. If more than replayAtOnce streams match, it waits until the watcher has received
 // them, so that later requests of the caller still follow them. The caller must then not be on an event loop.
 func (n *Node) watchStreams(w streamWatcher) {
 	v := n.view
-	if len(v.list(w.prefix)) <= replayBatch {
+	if len(v.list(w.prefix)) <= replayAtOnce {
 		n.onLoop(func() { v.watchStreams(w) })
 		return
 	}

@@ -12,7 +12,7 @@ import (
 func TestWatcherReceivesManyStreamsInSlices(t *testing.T) {
 	m := mustStart(t, setup{id: 1})
 	var all []*core.Stream
-	for i := range core.StreamID(3 * replayBatch) {
+	for i := range core.StreamID(3 * replayAtOnce) {
 		all = append(all, &core.Stream{ID: i + 10, Definition: core.Definition{Name: fmt.Sprintf("q/%05d", i)}})
 	}
 	m.awaitLoop(func() { m.view.publish(&shard.View{Streams: all}) })

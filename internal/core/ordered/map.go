@@ -99,9 +99,20 @@ func (m *Map[V]) Each(prefix string, do func(key string, v V)) {
 
 // Values returns the values of the keys that start with prefix, in the order of the keys.
 func (m *Map[V]) Values(prefix string) (values []V) {
-	if prefix == "" {
-		values = slices.Grow(values, m.Len())
-	}
+	values = slices.Grow(values, m.countBetween(prefix, prefix+"\xff")) // exact for keys in UTF-8
 	m.Each(prefix, func(_ string, v V) { values = append(values, v) })
 	return values
+}
+
+// countBetween returns the number of keys from one key up to, but excluding, a later one.
+func (m *Map[V]) countBetween(from, to string) int {
+	if len(m.blocks) == 0 {
+		return 0
+	}
+	first, skipped := m.find(from)
+	last, count := m.find(to)
+	for _, b := range m.blocks[first:last] {
+		count += len(b)
+	}
+	return count - skipped
 }

@@ -269,13 +269,17 @@ func value[T any](c *Coder, n Number, p *T, fields func(*T, *Coder)) {
 		copy(c.b[at:], room[:k])
 		return
 	}
-	in := Coder{b: c.take(c.varint()), read: true, err: c.err, depth: c.depth + 1}
-	if in.depth > depthMax {
+	b := c.take(c.varint())
+	if c.depth >= depthMax {
 		c.Fail(errDeep)
 		return
 	}
-	fields(p, &in)
-	if err := in.end(); err != nil {
+	outer := *c // a second Coder would escape to the heap
+	*c = Coder{b: b, read: true, err: c.err, depth: c.depth + 1}
+	fields(p, c)
+	err := c.end()
+	*c = outer
+	if err != nil {
 		c.Fail(err)
 	}
 }

@@ -3,6 +3,7 @@ package model
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"trine/internal/core"
@@ -26,7 +27,8 @@ var errNotCaretaker = errors.New("left to the caretaker")
 //
 // The caretaker may fail or restart first, so every node checks the result. The transactions make that safe.
 type collector struct {
-	broker *Broker
+	broker     *Broker
+	viewLoaded atomic.Bool // before that, an auto-delete exchange can appear unused although it has bindings
 
 	mu    sync.Mutex
 	hosts map[string][]func(error) // the callbacks for each virtual host that this node is collecting
@@ -37,6 +39,10 @@ type remainder func(*front.Tx) []core.Change
 
 // bindings removes what a deleted queue or a deleted binding has left behind.
 func (c *collector) bindings(name string, next remainder) {
+	if !c.viewLoaded.Load() {
+		time.AfterFunc(collectDelay, func() { c.bindings(name, next) })
+		return
+	}
 	c.schedule(name, next, func(done func(error)) { drain(c.broker.ClusterFor(""), next, done) })
 }
 

@@ -75,3 +75,18 @@ func TestCollectorNeedsATombstoneAndSparesAVirtualHostThatExistsAgain(t *testing
 		})
 	}
 }
+
+func TestExchangeIsNotCollectedWhileItsQueuesAreStillBeingLoaded(t *testing.T) {
+	run(t, func(f *fixture, c *conn) {
+		c.must("exchange x direct auto-delete; queue q durable; queue late durable; bind x q k; bind x late k")
+		late := f.queue("late").Stream
+		f.b.collector.viewLoaded.Store(false)
+		f.b.view.StreamChanged(late, true)
+		f.put(core.Change{Key: topology.BindingKey("/", "x", true, "q", "k", nil)})
+		f.advance(2 * collectDelayMs)
+		f.b.view.StreamChanged(late, false)
+		f.b.collector.viewLoaded.Store(true)
+		f.advance(2 * collectDelayMs)
+		f.equal("exchange exists", f.b.view.Exchange("/", "x") != nil, true)
+	})
+}

@@ -36,8 +36,17 @@ var (
 	unescaper = strings.NewReplacer("%2F", "/", "%25", "%")
 )
 
-func escape(s string) string   { return escaper.Replace(s) }
-func unescape(s string) string { return unescaper.Replace(s) }
+func escape(s string) string { return escaper.Replace(s) }
+
+func unescape(s string) string {
+	switch { // the replacer always allocates
+	case s == "%2F":
+		return "/"
+	case !strings.Contains(s, "%"):
+		return s
+	}
+	return unescaper.Replace(s)
+}
 
 // StreamName is the name of a queue's stream.
 func StreamName(vhost, queue string) string {

@@ -2,7 +2,6 @@ package topology
 
 import (
 	"bytes"
-	"encoding/json"
 	"log/slog"
 	"strings"
 	"sync"
@@ -44,6 +43,7 @@ type vhost struct {
 	byTarget  route.Lists[*Binding] // the same, of exchanges
 	stores    map[string]*Queue     // by the stream's name
 	owned     owned
+	labels    labelCache
 	replies   int // queues with Label.Reply
 	deletions int // of queues; see appendQueues
 
@@ -277,7 +277,7 @@ func (h *vhost) setBinding(d core.Document) {
 		}
 	}
 	b := &Binding{document: d.Key, revision: d.Revision}
-	if d.Value == nil || json.Unmarshal(d.Value, &b.BindingDoc) != nil {
+	if d.Value == nil || decodeBinding(d.Value, &b.BindingDoc) != nil {
 		return
 	}
 	b.filter = b.exactFilter()
@@ -355,10 +355,7 @@ func (h *vhost) queueOf(name string, s *core.Stream, p *atomic.Pointer[policies]
 		q.Stream = s
 		return &q
 	}
-	q := &Queue{VHost: h.name, Name: name, Stream: s, Tally: &Tally{}}
-	if json.Unmarshal(s.Labels, &q.Label) != nil {
-		q.Label = Label{Durable: true, Kind: "classic"}
-	}
+	q := &Queue{VHost: h.name, Name: name, Stream: s, Tally: &Tally{}, Label: h.labels.decode(s.Labels)}
 	q.rules = &ruleCache{inForce: p}
 	if s.Queue != nil && len(s.Queue.ForwardTo) > 0 {
 		if d, ok := DeadLetterOf(s); ok {
