@@ -19,6 +19,9 @@ const (
 	catchUpWait   = time.Second            // for a replica to reach an offset that its leader reported
 	catchUpPoll   = 50 * time.Millisecond
 	electionGrace = 15 * time.Second // for streams to elect their leaders
+
+	// offsetStreamsMax is the number of streams above which collecting the offsets of all replicas would delay their catch-up.
+	offsetStreamsMax = 1000
 )
 
 // initialSync tracks whether this node's replicas have caught up since it started. Once they have, the result
@@ -83,6 +86,16 @@ func (y *initialSync) check(ctx context.Context, c *Checker) error {
 		return nil
 	}
 	all := c.core.Streams().List("")
+	if len(all) > offsetStreamsMax && len(c.damaged(pending)) == 0 {
+		var lagging int
+		pending, lagging = y.applyProgress(pending, self, c.gatherWithin(ctx, await.Timeout/2, url.Values{"progress": {"1"}}, all))
+		if len(pending) == 0 {
+			return nil
+		}
+		if lagging > 0 {
+			return errCatchingUp(self.Node, len(pending))
+		}
+	}
 	reports := c.gatherWithin(ctx, max(2*time.Second, StatusWait(len(all))), url.Values{}, all)
 	for deadline := uptime.Now().Add(catchUpWait); ; time.Sleep(catchUpPoll) {
 		local, err := c.ends(ctx, pending)
@@ -97,10 +110,39 @@ func (y *initialSync) check(ctx context.Context, c *Checker) error {
 			return nil
 		}
 		if uptime.Now().After(deadline) {
-			// The probe needs no login, so the answer names no queue or topic.
-			return fmt.Errorf("node %d has replicas that are still catching up (%d); see trine status", self.Node, len(pending))
+			return errCatchingUp(self.Node, len(pending))
 		}
 	}
+}
+
+// errCatchingUp names no queue or topic, because the probe needs no login.
+func errCatchingUp(node core.NodeID, replicas int) error {
+	return fmt.Errorf("node %d has replicas that are still catching up (%d); see trine status", node, replicas)
+}
+
+// applyProgress marks the Raft replicas that are in sync according to their leaders, which know what they have flushed. It
+// returns the other streams, and how many of those need more time instead of a comparison of their offsets.
+func (y *initialSync) applyProgress(pending []*core.Stream, self core.Peer, reports *told) (rest []*core.Stream, lagging int) {
+	lags := func(r from) bool {
+		if r.Progress == nil {
+			return false
+		}
+		own := r.Progress.survey().Replica(self.Disk)
+		return own == nil || !own.InSync || own.CatchingUp || own.Lag >= core.LagLimit
+	}
+	for _, st := range pending {
+		m, _ := roleIn(st, self.Disk)
+		led := slices.ContainsFunc(reports.led, func(ids []core.StreamID) bool { return containsSorted(ids, st.ID) })
+		switch {
+		case !st.Policy.Raft() || st.Policy.Flush != core.FlushEach || st.Witness.Disk == self.Disk || !slices.Contains(reports.listers, st.Leader):
+			rest = append(rest, st)
+		case m.InSync && led && !slices.ContainsFunc(reports.by[st.ID], lags):
+			y.synced[st.ID] = true
+		default:
+			rest, lagging = append(rest, st), lagging+1
+		}
+	}
+	return rest, lagging
 }
 
 // pending returns the streams whose local replicas have yet to catch up. If a leader fails during a long catch-up,

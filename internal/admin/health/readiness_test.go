@@ -84,3 +84,44 @@ func TestHealthCountsAWitnessOnlyOnceItVotes(t *testing.T) {
 		t.Errorf("without a metadata leader the cluster is %s, next %q", h.Verdict, h.Next)
 	}
 }
+
+func TestOnlyItsLeaderCanReportARaftReplicaAsSynced(t *testing.T) {
+	self := core.Peer{Node: 1, Disk: 1}
+	type result struct {
+		synced  bool
+		lagging int
+	}
+	raft, synced, lags, undecided := core.Majority(3), result{synced: true}, result{lagging: 1}, result{}
+	for name, c := range map[string]struct {
+		policy          core.Policy
+		answered, leads bool
+		reported        *replicaProgress
+		want            result
+	}{
+		"idle":            {raft, true, true, nil, synced},
+		"busy":            {raft, true, true, &replicaProgress{Disk: 1, InSync: true, Lag: 1}, synced},
+		"no answer":       {raft, false, false, nil, undecided},
+		"leader-follower": {core.InSync(3, 2, core.FlushEach), true, true, nil, undecided},
+		"election":        {raft, true, false, nil, lags},
+		"catching up":     {raft, true, true, &replicaProgress{Disk: 1, InSync: true, CatchingUp: true}, lags},
+		"far behind":      {raft, true, true, &replicaProgress{Disk: 1, InSync: true, Lag: core.LagLimit}, lags},
+		"learner":         {raft, true, true, &replicaProgress{Disk: 1}, lags},
+		"no member":       {raft, true, true, &replicaProgress{Disk: 3, InSync: true}, lags},
+	} {
+		st := on("amqp/q/%2F/orders", c.policy, true, 2, 1, 3)
+		reports := &told{by: map[core.StreamID][]from{}}
+		if c.leads {
+			reports.addLed(2, []core.StreamID{st.ID})
+		} else if c.answered {
+			reports.addLed(2, nil)
+		}
+		if c.reported != nil {
+			reports.add(2, []ReplicaReport{{ID: st.ID, Progress: &progress{Replicas: []replicaProgress{*c.reported}}}})
+		}
+		y := &initialSync{synced: map[core.StreamID]bool{}}
+		rest, lagging := y.applyProgress([]*core.Stream{st}, self, reports)
+		if got := (result{y.synced[st.ID], lagging}); got != c.want || got.synced != (len(rest) == 0) {
+			t.Errorf("%s: got %+v and %d pending, want %+v", name, got, len(rest), c.want)
+		}
+	}
+}

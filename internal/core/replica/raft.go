@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"slices"
+
 	"go.etcd.io/raft/v3"
 
 	"trine/internal/core"
@@ -332,12 +334,20 @@ func (c *group) Checkpoint(cp *core.Checkpoint) {
 // slices, whereas a checkpoint replaces all streams in one step.
 const largeMetadataBytes = 1 << 20
 
+// hasOnlyElections reports whether the tail has only the entries of a few elections. A leader keeps those even for a member
+// that is down, which has missed nothing else in an idle group. They are much cheaper to send than a checkpoint.
+func (c *group) hasOnlyElections() bool {
+	const electionsMax = 8
+	return len(c.tail.entries) <= min(int(c.tail.LastEpoch()-c.tail.epoch), electionsMax) &&
+		!slices.ContainsFunc(c.tail.entries, func(e core.Entry) bool { return e.Kind != core.EntryEmpty })
+}
+
 func (c *group) Compact(cp *core.Checkpoint, drop core.Index) {
 	c.cp = cp
 	keep, most := cp.Index, min(cp.Index, c.disk.persisted)
 	if c.leads && c.node != nil {
 		c.eachPeer(func(p peerView) {
-			if p.flows && !c.isWitness(p.disk) {
+			if (p.flows || c.hasOnlyElections()) && !c.isWitness(p.disk) {
 				keep = min(keep, p.match)
 			}
 		})

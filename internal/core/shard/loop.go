@@ -191,6 +191,9 @@ func (s *Shard) message(from core.Peer, m core.Message, delay core.Time) {
 	case *core.Replicate:
 		s.replicate(p, m)
 	case *core.Leading:
+		if len(m.Leads) == leadsPerMessage {
+			s.elections.LeadersAnnounced(m.Leads)
+		}
 		s.learnLeaders(m.Leads)
 		s.proposer.RelayLeaders(p.Node, m.Leads)
 	case *core.Fill, *core.Filled, *core.FillAck:

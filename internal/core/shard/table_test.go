@@ -126,6 +126,21 @@ func TestGroupQuiescesWithoutAFailedMemberUntilItReturns(t *testing.T) {
 	}
 }
 
+func TestMemberThatMissedOnlyAnElectionNeedsNoCheckpoint(t *testing.T) {
+	c := newTestCluster(t, 3)
+	failed, id := c.nodes[0], c.define("log", raft3, 1, 2, 3)
+	c.run(20 * core.Second)
+	c.kill(failed)
+	c.run(20 * core.Second)
+	checkpoints := watchMessages(c, func(_, _ core.NodeID, m *core.Replicate) bool {
+		return m.Stream == id && m.Type == core.RepCheckpoint
+	})
+	c.restart(failed, nil)
+	c.run(3 * core.Second)
+	c.check("applied entries", failed.copies[id].Applied, c.nodes[1].copies[id].Applied)
+	c.check("checkpoints", *checkpoints, 0)
+}
+
 func TestDormantReplicasFindIdleLeadersWithoutVotes(t *testing.T) {
 	c := newTestCluster(t, 3)
 	c.defineMany("s", 3000, raft3)

@@ -229,7 +229,11 @@ func (s *Shard) newCopy(st *core.Stream) *copyOf {
 		return nil
 	}
 	if s.copies[st.ID] = c; rec != nil {
-		c.storage.WriteRules(cut)
+		// A queue has no retention rules. Writing them for each of many idle queues would delay the node's first heartbeats.
+		unchanged := c.Raft && c.Queue != nil && st.Keep == core.Keep{} && rec.Road == c.Flush && cut == 0
+		if !unchanged || !s.elections.StartsDormant(&c.elections) {
+			c.storage.WriteRules(cut)
+		}
 		s.writer.ReclaimAfterRestart(&c.storage, rec.Bytes)
 	}
 	s.elections.Opened(&c.elections)

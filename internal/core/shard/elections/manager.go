@@ -20,6 +20,9 @@ const (
 	campaignCost   = 4    // in units of the step's budget
 	activationsMax = 8192 // dormant replicas that one heartbeat visits, including those that have found their leader
 
+	// announcementGap is how long dormant replicas wait for the next announcement of an idle leader.
+	announcementGap = core.Second
+
 	removalInterval = core.Second // between two questions of a replica that awaits its removal
 )
 
@@ -45,6 +48,7 @@ type Manager struct {
 	scheduler election.Scheduler[*Replica]
 	dormant   []*Replica
 	runAt     core.Time
+	holdUntil core.Time // see LeadersAnnounced
 }
 
 // New returns a manager. A witness leaves elections to the other nodes.
@@ -192,8 +196,22 @@ func (m *Manager) Reopened(r *Replica) {
 	}
 }
 
+// LeadersAnnounced postpones further searches if a peer has announced the leader of a dormant replica. That peer is going
+// through its groups, and a search would cause an election in an idle group that has a leader.
+func (m *Manager) LeadersAnnounced(leads []core.Lead) {
+	if len(m.dormant) > 0 && slices.ContainsFunc(leads, func(l core.Lead) bool {
+		r := m.replicas.Get(l.Stream)
+		return r != nil && (r.Dormant || r.Log.Status().Quiet)
+	}) {
+		m.holdUntil = m.Loop.Now.Mono + announcementGap
+	}
+}
+
 // Tick activates some dormant replicas. It must be called for each heartbeat.
 func (m *Manager) Tick() {
+	if m.Loop.Now.Mono < m.holdUntil {
+		return
+	}
 	allowed := min(searchesMax-m.scheduler.Len(), m.Peers.Detector.Throttle(startsMax))
 	if m.Meta.Member {
 		allowed = max(allowed, m.Peers.Detector.Throttle(startsMin))

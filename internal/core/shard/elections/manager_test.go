@@ -233,3 +233,21 @@ func TestLeaderThatStepsDownCampaignsOnlyAmongManyGroups(t *testing.T) {
 		equal(t, "campaigns", f.campaignsAfter(log) > 0, want)
 	}
 }
+
+func TestDormantReplicasWaitWhileIdleLeadersAreAnnounced(t *testing.T) {
+	f := newFixture(t, false)
+	searching, searchingLog := f.add(1, 2, 3)
+	r, log := f.add(1, 2, 3)
+	searchingLog.State.Leader, log.State.Leader = 0, 0
+	for !f.m.StartsDormant(searching) {
+		f.m.Opened(&elections.Replica{Replica: searching.Replica})
+	}
+	f.m.Opened(r)
+	f.m.LeadersAnnounced([]core.Lead{{Stream: r.ID}})
+	f.m.Tick()
+	equal(t, "dormant during the announcements", r.Dormant, true)
+	f.Advance(core.Second)
+	f.m.LeadersAnnounced([]core.Lead{{Stream: searching.ID}})
+	f.m.Tick()
+	equal(t, "dormant after the result of an election", r.Dormant, false)
+}
