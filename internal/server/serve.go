@@ -82,6 +82,9 @@ func serve(c config, read func() (config, error), release string) error {
 	l := newLive(c, read, level, log)
 	ctx := l.untilSignal()
 	defer paceCollector()()
+	if c.Pprof == "" {
+		runtime.MemProfileRate = 0 // with large messages, almost every allocation would be sampled
+	}
 	l.manager.starting()
 	if c.alone() {
 		return l.ended(ctx, serveNames(ctx, &c, l), true)

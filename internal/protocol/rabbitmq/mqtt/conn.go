@@ -96,6 +96,9 @@ func (c *conn) Feed(now core.Now, b []byte) error {
 	c.heardAt = now.Mono
 	c.SetEventTime(now.Mono)
 	if len(c.input) > 0 {
+		b = c.completePacket(b)
+	}
+	if len(c.input) > 0 {
 		c.appendInput(b)
 		c.process()
 	} else if rest := c.handlePackets(now, b); len(rest) > 0 {
@@ -104,6 +107,17 @@ func (c *conn) Feed(now core.Now, b []byte) error {
 	}
 	c.Flush()
 	return nil
+}
+
+// completePacket handles the packet in c.input if b has its end and more. It returns the rest of b, which then needs no copy.
+func (c *conn) completePacket(b []byte) []byte {
+	missing := c.expectedInput() - len(c.input)
+	if missing == 0 || missing >= len(b) {
+		return b
+	}
+	c.appendInput(b[:missing])
+	c.process()
+	return b[missing:]
 }
 
 // appendInput adds b to c.input. The buffer of a large packet grows in a few steps, which leaves little garbage.

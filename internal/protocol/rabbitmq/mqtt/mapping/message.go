@@ -87,7 +87,11 @@ func (m *Message) Record(slab *message.Slab, now core.Stamp, exchange, key []byt
 		f.Flags |= amqp.HasHeaders
 	}
 	body := m.Payload
-	if !m.OwnsPayload {
+	switch {
+	case m.OwnsPayload:
+	case len(body) > message.SlabbedMax:
+		body = bytes.Clone(body) // unlike Take, it does not clear the memory first
+	default:
 		body = slab.Take(len(m.Payload))
 		copy(body, m.Payload)
 	}
