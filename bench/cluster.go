@@ -136,6 +136,9 @@ func (c *cluster) startTrine(ctx context.Context) error {
 		if c.o.profile != "" || c.pprof {
 			flags = append(flags, "--pprof", host+":6060")
 		}
+		if c.row.replicated {
+			flags = append(flags, "--replicas", "3")
+		}
 		if c.tls != nil {
 			flags = append(flags, c.trineTLSFlags(host)...)
 		}

@@ -212,16 +212,18 @@ func (r *failoverRun) restartVictim(ctx context.Context, p *failoverPhase) error
 	if err := r.nodes[r.victim].Start(); err != nil {
 		return err
 	}
-	if err := r.nodes.WaitReady(ctx, ledMax); err != nil {
+	err := waitFor(ctx, ledMax, 5*time.Millisecond, func(context.Context) (bool, error) {
+		return reach(trineHost(r.victim)+":6060") == nil, nil
+	})
+	if err := cmp.Or(err, p.trace(r.victim), r.nodes.WaitReady(ctx, ledMax)); err != nil {
 		return err
 	}
 	p.note("ready after %.1f s", time.Since(began).Seconds())
-	if err := p.trace(r.victim); err != nil {
-		return err
-	}
-	err := waitFor(ctx, ledMax, pollPauseMax, func(ctx context.Context) (bool, error) {
+	err = waitFor(ctx, ledMax, pollPauseMax, func(ctx context.Context) (bool, error) {
 		return fetchInto(ctx, "http://"+trineHost(r.victim)+":15672/readyz?replicas=in-sync", io.Discard) == nil, nil
 	})
 	p.note("in sync after %.1f s", time.Since(began).Seconds())
-	return cmp.Or(err, pause(ctx, time.Second))
+	err = cmp.Or(err, pause(ctx, time.Second))
+	p.note("read %.1f MiB", bytesRead(r.nodes[r.victim].PID())/(1<<20))
+	return err
 }

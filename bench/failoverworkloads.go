@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
+	"trine/internal/rocketclient"
 )
 
 // failoverWorkload is a kind of state whose size may delay a failover.
@@ -48,6 +49,9 @@ var failoverWorkloads = []*failoverWorkload{
 	backlogWorkload("ttls", "messages with random TTLs", func(p *amqp.Publishing) { p.Expiration = strconv.Itoa(dayMs + rand.N(dayMs)) }),
 	{name: "delays", what: "messages with random delays", size: 10_000_000, prepare: prepareDelays, probe: probeQueue(backlogName, dueName)},
 	{name: "queues", what: "quorum queues", peer: "rabbitmq", size: 20_000, peerSize: 1000, prepare: prepareQueues, probe: probeQueue("", backlogName)},
+	{name: "bindings", what: "bindings", size: 100_000, prepare: prepareBindings, probe: probeQueue("", backlogName)},
+	{name: "halves", what: "committed RocketMQ transactions of 8 KB, after one that stays open", size: 8000,
+		prepare: prepareTransactions, probe: func(context.Context, *failoverRun) {}},
 	{name: "groups", what: "Kafka groups", peer: "kafka", size: 50_000, peerSize: 50_000, prepare: prepareGroups, probe: probeGroups},
 	{name: "sessions", what: "offline MQTT sessions", peer: "rabbitmq", size: 50_000, peerSize: 1000,
 		configure: replicateSessions, prepare: prepareSessions, probe: probeSessions},
@@ -95,6 +99,51 @@ func prepareDelays(ctx context.Context, r *failoverRun) (filler, error) {
 
 func prepareQueues(ctx context.Context, r *failoverRun) (filler, error) {
 	return func(from, to int) error { return r.makeQueues(ctx, "quorum", from, to, true) }, r.declareQuorum(backlogName)
+}
+
+func prepareBindings(ctx context.Context, r *failoverRun) (filler, error) {
+	channels := make([]*amqp.Channel, manyClients)
+	for i := range channels {
+		conn, ch, err := r.dial(i % 3)
+		if err != nil {
+			return nil, err
+		}
+		channels[i], r.closers = ch, append(r.closers, func() { conn.Close() })
+	}
+	return concurrentFiller(ctx, len(channels), func(worker, i int) error {
+		return channels[worker].QueueBind(backlogName, fmt.Sprint("device.", i), "amq.topic", false, nil)
+	}), r.declareQuorum(backlogName)
+}
+
+// prepareTransactions uses the broker of the first node, which is the one that is killed.
+func prepareTransactions(ctx context.Context, r *failoverRun) (filler, error) {
+	t, err := rocketTopic(ctx, r.cluster)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := dialRocket(t.at, declarers)
+	if err != nil {
+		return nil, err
+	}
+	r.closers = append(r.closers, conn.Close)
+	fields, body := rocketclient.SendFields("bench", t.name, 0), make([]byte, 8000)
+	fields["sysFlag"], fields["properties"] = "4", "TRAN_MSG\x01true\x02PGROUP\x01bench\x02"
+	_, err = conn.Callers[0].Call(rocketclient.SendMessage, fields, body)
+	return concurrentFiller(ctx, declarers, func(worker, _ int) error {
+		half, err := conn.Callers[worker].Call(rocketclient.SendMessage, fields, body)
+		if err != nil {
+			return err
+		}
+		id := half.Field("msgId") // ends with the offset in the commit log
+		offset, err := strconv.ParseInt(id[max(len(id)-16, 0):], 16, 64)
+		if err != nil {
+			return err
+		}
+		const endTransaction = 37
+		_, err = conn.Callers[worker].Call(endTransaction, rocketclient.Fields{"producerGroup": "bench", "commitOrRollback": "8",
+			"tranStateTableOffset": half.Field("queueOffset"), "commitLogOffset": fmt.Sprint(offset)}, nil)
+		return err
+	}), err
 }
 
 // probeQueue publishes and consumes one message at a time, through a node that is not killed.

@@ -34,6 +34,7 @@ type row struct {
 	layout           *layout // of a RocketMQ broker group
 	tls              bool    // the Kafka or AMQP 0-9-1 clients use TLS; only on one node
 	mqtt             bool    // the brokers listen for MQTT
+	replicated       bool    // Trine runs with --replicas 3
 	keepTrine        bool    // the next row of the group uses the same Trine processes
 
 	load   func(ctx context.Context, c *cluster) (*load, error)           // measures CPU time and rate
@@ -58,7 +59,7 @@ var defaultVersions = map[string]string{"kafka": "4.1.0", "rabbitmq": "4.2"}
 
 func rows() []*row {
 	all := slices.Concat(kafkaAndAMQPRows(), confirmRows("amqp", "rabbitmq"), largeMessageRows(), rabbitMQ4Rows(),
-		mqttRows(), lavinMQRows(), rocketRows())
+		replicatedRows(), topologyRows(), mqttRows(), lavinMQRows(), rocketRows())
 	for _, r := range all {
 		r.version = cmp.Or(r.version, defaultVersions[r.peer])
 	}

@@ -32,6 +32,9 @@ const (
 	largeBytes = 60 << 20
 	largeRate  = 0.5
 
+	listedQueues = 5000
+	listRate     = 0.5
+
 	statusStreams = 100_000
 	statusRate    = 0.4
 
@@ -70,6 +73,7 @@ var neighborJobs = []*neighborJob{
 	{name: "import", peer: "rabbitmq", what: "import 2,000 exchanges, 4,000 classic queues and 4,000 bindings", setup: importDefinitions,
 		restartsPeer: true},
 	{name: "fanout", peer: "rabbitmq", what: "one message per second to 10,000 classic queues", setup: fanOut, restartsPeer: true},
+	{name: "list", peer: "rabbitmq", what: "list 5,000 classic queues with their counts every 2 s", setup: listQueues, restartsPeer: true},
 	{name: "status", what: "status and metrics with 50,000 quorum queues and 50,000 partitions", setup: requestStatus},
 }
 
@@ -108,8 +112,8 @@ func offer(ctx context.Context, n int, rate float64, group, limit int, do func(c
 const unpaced = 1e9
 
 // manage sends a request to the management API of node 1.
-func (r *jobRun) manage(ctx context.Context, method, path string, body []byte) error {
-	request, err := http.NewRequestWithContext(ctx, method, "http://"+withPort(r.amqp[0], "15672")+path, bytes.NewReader(body))
+func (c *cluster) manage(ctx context.Context, method, path string, body []byte) error {
+	request, err := http.NewRequestWithContext(ctx, method, "http://"+withPort(c.amqp[0], "15672")+path, bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
@@ -266,4 +270,19 @@ func requestStatus(ctx context.Context, r *jobRun) (func(context.Context) error,
 			return nil
 		})
 	}, r.awaitLed(ctx, statusStreams, 0, nil)
+}
+
+func listQueues(ctx context.Context, r *jobRun) (func(context.Context) error, error) {
+	url := "http://" + withPort(r.amqp[0], "15672") + "/api/queues"
+	r.verify = func(ctx context.Context) error {
+		var list bytes.Buffer
+		err := fetchInto(ctx, url, &list)
+		if n := bytes.Count(list.Bytes(), []byte(`"messages_ready":`)); err == nil && n < listedQueues {
+			err = fmt.Errorf("the list has the counts of %d queues, expected at least %d", n, listedQueues)
+		}
+		return err
+	}
+	return func(ctx context.Context) error {
+		return offer(ctx, r.count(listRate), listRate, 1, 1, func(ctx context.Context, _ int) error { return fetchInto(ctx, url, io.Discard) })
+	}, r.makeQueues(ctx, "classic", 0, listedQueues, true)
 }

@@ -180,3 +180,10 @@ func deviceBytesWritten(dir string) (float64, error) {
 	_, err = fmt.Sscan(string(stat), &other, &other, &other, &other, &other, &other, &sectors)
 	return sectors * 512, err
 }
+
+// bytesRead returns how much a process has read from files and sockets.
+func bytesRead(pid int) (bytes float64) {
+	b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
+	fmt.Sscanf(string(b), "rchar: %f", &bytes)
+	return bytes
+}
