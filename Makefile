@@ -18,9 +18,13 @@ VERSION ?= $(shell sed -n 's/^const release = "\(.*\)"$$/\1/p' cmd/trine/version
 SOURCE = -X main.version=$(VERSION) -X main.commit=$(shell git rev-parse HEAD 2>/dev/null) \
 	-X main.date=$(shell git log -1 --format=%cI 2>/dev/null)
 
-.PHONY: install dist build release-check test test-full race lint lint-go fuzz sim mutants drill drill-short soak suites bench scale calm year
+.PHONY: install dist build run release-check test test-full race lint lint-go fuzz sim mutants drill drill-short soak suites bench scale calm year
 build: ## build the static binary bin/trine
-	$(GO) build $(COMPILE) -ldflags '-w $(SOURCE)' -o bin/trine ./cmd/trine
+	@echo "Building bin/trine. The first build takes a few minutes, and the tests reuse it."
+	@GOGC=400 $(GO) build $(COMPILE) -ldflags '-w $(SOURCE)' -o bin/trine ./cmd/trine
+
+run: build ## run a single broker, with its data in ./trine-data
+	bin/trine serve
 
 install: build ## install the binary, the manual, man pages and shell completions under PREFIX
 	umask 022 && mkdir -p $(DESTDIR)$(PREFIX)/bin
