@@ -255,7 +255,7 @@ func exit(ctx context.Context, err error) {
 func usage() {
 	fmt.Fprintln(os.Stderr, "usage: bench [OPTION]... [ROW]...   (default: all rows)\n"+
 		"       bench table [ROW]...          the comparison table of docs/reference/BENCHMARKS.md, in Markdown\n"+
-		"       bench dead-machine [NAME]...  waits of a dead machine's clients: the availability table of docs/MODES.md\n"+
+		"       bench dead-machine [NAME]...  waits of a dead machine's clients: the first table of docs/reference/AVAILABILITY.md\n"+
 		"       bench availability [NAME]...  interruptions and lost messages in each mode, for clients of healthy nodes\n"+
 		"       bench features [FEATURE]...   CPU time of each feature, at its usual size and at ten times that\n"+
 		"       bench sweep [PROTOCOL]...     CPU time of each protocol, with messages from 100 bytes to the default maximum\n"+

@@ -1,4 +1,4 @@
-# Default values for Trine. docs/operate/CONTAINERS.md explains the common tasks.
+# Default values for Trine. docs/operate/KUBERNETES.md explains the common tasks.
 # A parent chart can also set `enabled`, for a dependency with `condition: trine.enabled`.
 
 # Number of nodes. Node IDs equal the pod ordinals, which start at 1. Three nodes tolerate one failure.

@@ -128,7 +128,7 @@
 {{- $live := lookup "apps/v1" "StatefulSet" $namespace $name }}
 {{- $storage := dig "metadata" "annotations" "trine/storage" "" $live }}
 {{- if and $storage (ne $storage (include "trine.storage" .)) }}
-  {{- fail (printf "persistence cannot change while StatefulSet %s exists (it has %s): see \"Enlarge the volumes\" in docs/operate/CONTAINERS.md"
+  {{- fail (printf "persistence cannot change while StatefulSet %s exists (it has %s): see \"Enlarge the volumes\" in docs/operate/KUBERNETES.md"
     $name $storage) }}
 {{- end }}
 

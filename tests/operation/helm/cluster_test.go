@@ -38,7 +38,7 @@ type cluster struct {
 	trust    *tls.Config
 }
 
-// testClusterLifecycle follows docs/operate/CONTAINERS.md. Each step builds on the previous one.
+// testClusterLifecycle follows docs/operate/KUBERNETES.md. Each step builds on the previous one.
 func testClusterLifecycle(t *testing.T, plane *controlPlane) {
 	c := &cluster{kubelet: startKubelet(t, plane.newRelease(t, "running")), ca: certtest.NewAuthority(t, "brokers")}
 	c.trust = &tls.Config{RootCAs: x509.NewCertPool()}
