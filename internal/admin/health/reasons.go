@@ -189,6 +189,9 @@ func (h *Report) steps(nodes []core.NodeInfo, streams []*core.Stream) {
 	for _, step := range h.stalls.remedies(h.Causes, short) {
 		add(step)
 	}
+	if h.Counts.ReadOnly > 0 && slices.ContainsFunc(streams, func(st *core.Stream) bool { return st.Policy.MinInSync > len(nodes) }) {
+		add("add nodes, or lower min.insync.replicas where it exceeds the number of nodes")
+	}
 	if len(h.Next) == 0 && h.unknown > 0 && len(h.Unanswered) > 0 {
 		add("retry, or run trine status on " + english.Nodes(h.Unanswered))
 	}

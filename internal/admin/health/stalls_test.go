@@ -151,3 +151,11 @@ func TestLowMemoryForBacklogsDegradesTheCluster(t *testing.T) {
 		t.Errorf("got %s and %q, want %s and %q", h.Verdict, h.Next, Degraded, want)
 	}
 }
+
+func TestStatusDoesNotWaitForReplicasThatCannotExist(t *testing.T) {
+	nodes, st := three("alive", "alive", "alive")[:1], on("kafka/clicks/0", core.InSync(3, 2, core.FlushLazy), false, 1)
+	want := []string{"add nodes, or lower min.insync.replicas where it exceeds the number of nodes"}
+	if h := looked(nodes, []*core.Stream{st}, answering(nodes)); !slices.Equal(h.Next, want) {
+		t.Errorf("got %q, want %q", h.Next, want)
+	}
+}
