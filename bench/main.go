@@ -202,7 +202,8 @@ func main() {
 		"backlog": backlogMain, "mirror": mirrorMain, "move": moveMain, "kafka-link": kafkaLinkMain, "standby": standbyMain,
 		"catchup": catchUpMain, "ceiling": ceilingMain, "tier": tierMain, "neighbors": neighborsMain, generatorCommand: generatorMain,
 		"availability": availabilityMain, "dead-machine": deadMachineMain, "stalled": stalledMain, "replicas": replicasMain, drillCommand: drillMain,
-		"failover": failoverMain, "table": tableMain, "sweep": sweepMain, "nodes": nodesMain, "bytes": bytesMain}[flag.Arg(0)]; other != nil {
+		"charts": chartsMain, "failover": failoverMain, "table": tableMain,
+		"sweep": sweepMain, "nodes": nodesMain, "bytes": bytesMain}[flag.Arg(0)]; other != nil {
 		if err := other(ctx, &o, flag.Args()[1:]); err != nil {
 			exit(ctx, err)
 		}
@@ -256,6 +257,7 @@ func usage() {
 	fmt.Fprintln(os.Stderr, "usage: bench [OPTION]... [ROW]...   (default: all rows)\n"+
 		"       bench table [ROW]...          the comparison table of docs/reference/BENCHMARKS.md, in Markdown\n"+
 		"       bench dead-machine [NAME]...  waits of a dead machine's clients: the first table of docs/reference/AVAILABILITY.md\n"+
+		"       bench charts                  the charts of the README, from those two tables\n"+
 		"       bench availability [NAME]...  interruptions and lost messages in each mode, for clients of healthy nodes\n"+
 		"       bench features [FEATURE]...   CPU time of each feature, at its usual size and at ten times that\n"+
 		"       bench sweep [PROTOCOL]...     CPU time of each protocol, with messages from 100 bytes to the default maximum\n"+

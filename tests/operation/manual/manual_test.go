@@ -45,7 +45,7 @@ func pages(t *testing.T) []string {
 
 // paste runs a block as its reader does, and reports whether it works and prints what it says.
 func paste(t *testing.T, path, block string) bool {
-	block = strings.ReplaceAll("\n"+block, "\nbin/trine ", "\ntrine ") // the reader has built it with make
+	block = strings.NewReplacer("\nbin/trine ", "\ntrine ", "| bin/trine ", "| trine ").Replace("\n" + block) // the reader has built it with make
 	cmd := exec.CommandContext(t.Context(), "bash", "-e", "-o", "pipefail", "-c", block)
 	cmd.Dir = "../../.."
 	cmd.Env = append(os.Environ(), "PATH="+path)
