@@ -10,7 +10,7 @@ import (
 
 // A volatile queue ends with this process, so it needs the disk only for messages that leave memory. Its writes therefore
 // complete at once, and their entries stay in the tail, which keeps them until the next checkpoint anyway. That checkpoint
-// writes them first, with an empty batch in place of each one that has been acknowledged.
+// writes them first, with an empty batch instead of each one that has been acknowledged.
 
 // deferredWrites is what a replica has reported to its log as written, although the disk lacks it.
 type deferredWrites struct {

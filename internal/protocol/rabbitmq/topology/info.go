@@ -44,7 +44,7 @@ type BindingInfo struct {
 	Table                           wire.Table // the arguments as they were given
 }
 
-// Queues gives the queues of a virtual host, or of all where it is "". It may pause, so an event loop must not call it.
+// Queues returns the queues of a virtual host, or all queues if host is "". It may pause, so an event loop must not call it.
 func (v *View) Queues(host string) []QueueInfo {
 	var hosts []*vhost
 	v.mu.RLock()
