@@ -4,7 +4,7 @@ export CGO_ENABLED = 0
 
 COMPILE = -trimpath -gcflags=all=-dwarf=false
 # Tests, and the programs that they build, use the flags of `make build`, so that each package is compiled only once.
-test test-full lint-go mutants release-check sim drill suites: export GOFLAGS := $(GOFLAGS) $(COMPILE)
+test test-go test-full race lint-go mutants release-check sim drill suites: export GOFLAGS := $(GOFLAGS) $(COMPILE)
 
 # Property tests repeat the same cases. RAPID_SEED=0 draws new ones.
 export RAPID_SEED ?= 1
@@ -18,7 +18,7 @@ VERSION ?= $(shell sed -n 's/^const release = "\(.*\)"$$/\1/p' cmd/trine/version
 SOURCE = -X main.version=$(VERSION) -X main.commit=$(shell git rev-parse HEAD 2>/dev/null) \
 	-X main.date=$(shell git log -1 --format=%cI 2>/dev/null)
 
-.PHONY: install dist build run release-check test test-full race lint lint-go fuzz sim mutants drill drill-short soak suites bench scale calm year
+.PHONY: install dist build run release-check test test-go test-full race lint lint-go fuzz sim mutants drill drill-short soak suites bench scale calm year
 build: ## build the static binary bin/trine
 	@echo "Building bin/trine. The first build takes a few minutes, and the tests reuse it."
 	@GOGC=400 $(GO) build $(COMPILE) -ldflags '-w $(SOURCE)' -o bin/trine ./cmd/trine
@@ -36,14 +36,17 @@ install: build ## install the binary, the manual, man pages and shell completion
 dist: ## build archives, deb and rpm packages, container images and checksums in dist/
 	cd release && $(GO) run . -out ../dist
 
-test: ## run the tests that need only Go and no privileges
+test: ## test every protocol and replication mode; this needs only Go and no privileges
 	GO=$(GO) ./tests/quick
 
-test-full: test ## also run the linters, the race detector, other languages' clients, and the privileged and slow tests
+test-go: test ## also run all other tests that need only Go and no privileges
+	GO=$(GO) ./tests/quick rest
+
+test-full: test-go ## also run the linters, other languages' clients, and the privileged and slow tests
 	./tests/run
 
-race: ## run the race detector on more packages than test-full does
-	CGO_ENABLED=1 $(GO) test -race -timeout 20m ./internal/front/... ./internal/service/... ./internal/util/... ./internal/protocol/... ./internal/admin/... ./internal/backup/... ./internal/standby/driver/... ./internal/node/... ./internal/peerwire ./internal/journal/... ./internal/server/... ./internal/cli/... ./cmd/...
+race: ## run the concurrent packages, and whole brokers, under the race detector, as root
+	./tests/install && $(GO) tool gotestsum --format pkgname --raw-command -- ./tests/packages race
 
 lint: lint-go ## check the Go, JavaScript, Python, shell and Java sources
 	./tests/install && ./tests/lint/run
@@ -68,7 +71,7 @@ sim drill suites: ## run that group of release-check on the work tree, without r
 mutants: ## check that the tests catch planted bugs; MUTANTS passes options, and MUTANTS=-h lists them
 	$(GO) run ./tests/mutants $(MUTANTS)
 
-drill-short: ## run only the drills of test-full
+drill-short: ## run only the drills of the full tier
 	$(GO) test -tags full -count=1 ./internal/drill
 
 soak: build ## run all protocols under random faults, as root; SEED and DURATION (default 10m) are optional

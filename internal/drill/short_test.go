@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"trine/tests/support/testsize"
 	"trine/tests/support/testtier"
 )
 
@@ -39,7 +40,7 @@ func TestShortSelectionKeepsItsPromises(t *testing.T) {
 	const replicated = "kafka-insync,kafka-majority,amqp-quorum,amqp-mirrored,amqp10-quorum,stream-dedup,mqtt-qos1,mqtt-qos2," +
 		"rocket-sync,rocket-dledger"
 	type selection []struct{ modes, faults string }
-	for _, c := range testtier.Pick(selection{{replicated, "kill"}}, selection{
+	for _, c := range testsize.Pick(selection{{replicated, "kill"}}, selection{
 		{replicated, "kill,term,kill-all"},
 		{"kafka-majority,amqp-quorum,amqp10-quorum,stream-dedup,mqtt-qos2,rocket-dledger,kafka-transactions-majority", "power"},
 		{"amqp10-quorum-dead,stream-dedup-dead,mqtt-qos2-dead", "kill"},
@@ -49,7 +50,7 @@ func TestShortSelectionKeepsItsPromises(t *testing.T) {
 	}) {
 		rs, err := Run(t.Context(), Options{Program: program, Modes: strings.Split(c.modes, ","),
 			Faults: strings.Split(c.faults, ","), Rate: 1000, Runs: 1, Keep: t.TempDir(),
-			rocket:  testtier.Pick[rocketLibrary](builtinRocket{}, apacheRocket{}),
+			rocket:  testsize.Pick[rocketLibrary](builtinRocket{}, apacheRocket{}),
 			Address: fmt.Sprintf("127.%d.%d.0", 100+os.Getpid()/250%100, 1+os.Getpid()%250),
 			Said:    func(line string) { t.Log(line) }})
 		if err != nil {

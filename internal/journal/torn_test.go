@@ -9,7 +9,7 @@ import (
 	"trine/internal/journal/journaltest"
 	"trine/internal/journal/vfs"
 	"trine/internal/journal/wal"
-	"trine/tests/support/testtier"
+	"trine/tests/support/testsize"
 )
 
 // staleBlocks are possible contents of free blocks: arbitrary bytes, and the log of a deleted data directory.
@@ -37,7 +37,7 @@ func corruptionWarnings(report *core.DiskReport) []string {
 // Each process writes entries of its own epoch, with several writes to a flush. The writes have equal sizes, so one that
 // an earlier process has left in a file fits after those of the next.
 func TestRepeatedPowerFailuresNeitherLoseNorReviveLogWrites(t *testing.T) {
-	for seed := range testtier.Pick[uint64](200, 600) {
+	for seed := range testsize.Pick[uint64](200, 600) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		f := newFixture(t, func(o *Options) { o.LogGrowBytes, o.LogFiles = int64(seed%2)*16<<10, 3 })
 		size := 300 + rng.IntN(1500)

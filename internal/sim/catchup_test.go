@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/tests/support/testsize"
 	"trine/tests/support/testtier"
 )
 
@@ -38,7 +39,7 @@ func TestCatchUpFillsTheLinkWithoutDelayingLiveWrites(t *testing.T) {
 		{name: "Partition1ms", roundTrip: ms, policy: inSync, streams: 1, backlog: 30e6, record: 20_000},
 		{name: "OnlyTails10ms", roundTrip: 10 * ms, policy: inSync, streams: 30, backlog: 30e6, record: 20_000},
 	}
-	for _, s := range testtier.Pick(scenarios, append(scenarios,
+	for _, s := range testsize.Pick(scenarios, append(scenarios,
 		busyLink{name: "Raft1ms", roundTrip: ms, policy: raft, streams: 1, backlog: 30e6, record: 20_000},
 		busyLink{name: "Raft10ms", roundTrip: 10 * ms, policy: raft, streams: 1, backlog: 30e6, record: 20_000},
 		busyLink{name: "Raft60ms", roundTrip: 60 * ms, policy: raft, streams: 1, backlog: 100e6, record: 100_000},

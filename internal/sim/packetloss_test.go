@@ -8,6 +8,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/pace"
 	"trine/internal/core/shard"
+	"trine/tests/support/testsize"
 	"trine/tests/support/testtier"
 )
 
@@ -228,7 +229,7 @@ func TestWritesResumeWhenLargePacketsAreLost(t *testing.T) {
 		for _, r := range roles {
 			for _, links := range []string{"one link", "all links"} {
 				seed++
-				if seed := seed; testtier.Pick(seed%11 == 2, true) {
+				if seed := seed; testsize.Pick(seed%11 == 2, true) {
 					t.Run(f.name+"/"+r.name+"/"+links, func(t *testing.T) {
 						t.Parallel()
 						s := newLossScenario(t, seed, r.nodes, r.at, r.client)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/tests/support/testsize"
 	"trine/tests/support/testtier"
 )
 
@@ -25,7 +26,7 @@ func seeds(t *testing.T, full int) int {
 // scaled returns full in the full tier, which repeats the seeds of the quick tier. The quick tier gets a tenth, but
 // little more than two: the second seed is the first one with data shards.
 func scaled(full int) int {
-	return testtier.Pick(min((full+9)/10, 2+full/50), full)
+	return testsize.Pick(min((full+9)/10, 2+full/50), full)
 }
 
 // safetySeed returns the seed for the nth safety run. Three of eleven are network seeds.

@@ -5,6 +5,7 @@ package sim
 import (
 	"testing"
 
+	"trine/tests/support/testsize"
 	"trine/tests/support/testtier"
 )
 
@@ -12,7 +13,7 @@ func TestStandbySeedIsReproducible(t *testing.T) {
 	testtier.Slow(t)
 	t.Parallel()
 	hashes := map[uint64]bool{}
-	n := testtier.Pick(1, 4)
+	n := testsize.Pick(1, 4)
 	for seed := range uint64(n) {
 		first, second := RunStandby(seed+20, nil), RunStandby(seed+20, nil)
 		if hashes[first.Hash] = true; first.Hash != second.Hash {

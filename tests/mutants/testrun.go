@@ -46,7 +46,7 @@ func packageLabel(pkg, tags string) string {
 	return label
 }
 
-// tests compiles a package, and returns its tests. tags is empty for the tier of `make test`.
+// tests compiles a package, and returns its tests. tags is empty for the tier of `make test-go`.
 func (b builder) tests(pkg, tags string) ([]*test, error) {
 	label := packageLabel(pkg, tags)
 	binary := filepath.Join(b.scratch, strings.ReplaceAll(label, "/", "-")+".test")

@@ -16,7 +16,7 @@ const prelude = `set -euo pipefail
 gotest() { go test -v -count=1 -vet=off -p 1 -timeout 60m -tags "$@"; }
 simulate() { GOGC=400 gotest full "$@" ./internal/sim; }
 stage() {
-	tests/install
+	tests/install --long
 	# Other parts run all cases of these tests.
 	local sampled='StoredDataOfEarlierReleasesOpens|NodesAreUpgradedOneByOne|SampleOfCopies|SampleOfDisturbances|LargestMessageSurvives'
 	sampled+='|WorkloadsStayWithinLimits'
@@ -36,9 +36,9 @@ set -x
 // parts are in the order in which they run. No two of them run the same test in the same way: the groups full and sim
 // together contain the full tier, and no test has fewer seeds here than there.
 var parts = []part{
-	{"full-quick", 6, `make test`},
+	{"full-quick", 12, `make test-go`},
 	{"full-lint", 5, `make lint`},
-	{"full-race", 9, `stage race`},
+	{"full-race", 18, `make race`},
 	{"full-longest", 13, `stage longest`},
 	{"full-others", 11, `stage others`},
 

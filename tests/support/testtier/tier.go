@@ -3,18 +3,10 @@ package testtier
 import "testing"
 
 // Slow skips the test under go test -short. Call it first in a test that takes longer than about a second.
+// tests/quick finds these calls, and leaves most such tests to make test-go.
 func Slow(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("too slow for -short")
 	}
-}
-
-// Pick returns full in the full tier and quick otherwise. Use it for the size of a test, such as its number of
-// seeds. The full tier repeats every test of a package that calls Pick, or in the simulator those that reach it.
-func Pick[T any](quick, full T) T {
-	if isFull {
-		return full
-	}
-	return quick
 }

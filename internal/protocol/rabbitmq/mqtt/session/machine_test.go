@@ -11,7 +11,7 @@ import (
 	codec "trine/internal/core/wire"
 	"trine/internal/front/statemachine"
 	"trine/internal/front/statemachine/machinetest"
-	"trine/tests/support/testtier"
+	"trine/tests/support/testsize"
 )
 
 // registry runs a Machine with its host's side.
@@ -244,7 +244,7 @@ var stories = map[string]func(*registry){
 func TestSessionsKeepTheirPromisesWhileLeadersFail(t *testing.T) {
 	for name, story := range stories {
 		t.Run(name, func(t *testing.T) {
-			for seed := range uint64(testtier.Pick(30, 200)) {
+			for seed := range uint64(testsize.Pick(30, 200)) {
 				story(newRegistry(seed, "", func(format string, args ...any) {
 					t.Fatalf("seed %d: %s", seed, fmt.Sprintf(format, args...))
 				}))

@@ -1,5 +1,5 @@
 //go:build full
 
-package testtier
+package testsize
 
 const isFull = true
