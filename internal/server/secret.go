@@ -237,7 +237,12 @@ func SecretCommand() *cobra.Command {
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			text, _, err := keptSecret(data)
-			if err == nil && text == "" {
+			switch {
+			case err != nil || text != "":
+			case node.Formed(data):
+				err = fmt.Errorf("no secret found in %s: this node runs without a cluster secret, as do the nodes of "+
+					"trine dev and those with --tls-ca", data)
+			default:
 				err = fmt.Errorf("no secret found in %s: specify a node's data directory with --data, or generate a "+
 					"secret with trine secret new", data)
 			}

@@ -121,7 +121,7 @@ func (m *Manager) CheckSuspension(p *peers.Peer) {
 	d, _ := m.Meta.Catalog.Document(core.SuspensionKey(p.Node))
 	if d.Revision != state.suspension {
 		if state.suspension, state.suspendedAt, state.ending = d.Revision, now, false; d.Revision != 0 {
-			m.Loop.Warn("node suspended; keeping what its connections own", "node", p.Node, "limit_s", core.SuspensionLimit/core.Second)
+			m.Loop.Warn("node suspended; keeping the exclusive queues and consumers of its clients", "node", p.Node, "limit_s", core.SuspensionLimit/core.Second)
 		}
 	}
 	if d.Revision != 0 && !state.ending && m.Meta.Replica.Leads && (p.Gone() || now-state.suspendedAt >= core.SuspensionLimit) {
