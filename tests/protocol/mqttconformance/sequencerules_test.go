@@ -98,6 +98,16 @@ var rules = append(choiceRules(), []sequence.Rule{
 		},
 	},
 	{
+		Name: "expired-message-and-receive-maximum", In: sequence.Peer, Page: choicesPage,
+		Quote:   "A message that expires before it is sent does not count toward the Receive Maximum.",
+		Matches: replacesExpiredMessage,
+	},
+	{
+		Name: "order-of-shared-redelivery", In: sequence.Peer, Page: choicesPage,
+		Quote:   "| Position of that message among the session's other unacknowledged messages | can change |",
+		Matches: acknowledgedAnotherRedelivery,
+	},
+	{
 		Name: "dup-after-crash", In: sequence.Faults, Page: mqttPage, Harmless: true,
 		Quote: "After a crash, messages that were not sent before can also have the DUP flag.",
 		Matches: func(t sequence.Transcript) bool {
@@ -129,6 +139,42 @@ var rules = append(choiceRules(), []sequence.Rule{
 		},
 	},
 }...)
+
+// replacesExpiredMessage reports whether only Trine has sent a resumed session the messages that follow an expired one,
+// within the client's Receive Maximum.
+func replacesExpiredMessage(t sequence.Transcript) bool {
+	c := sequence.Parse(t.Last().Command)
+	if c.Verb != "connect" || !c.Has("ReceiveMaximum") || len(matching(t.Commands(), `^publish .*QoS=[12].*MessageExpiry=1\b`)) == 0 {
+		return false
+	}
+	missing, extra := t.Last().Differences()
+	unexpired := slices.DeleteFunc(matching(extra, "^"+c.Args[0]+" PUB(LISH|REL)"), func(line string) bool {
+		return strings.Contains(line, "MessageExpiry=short")
+	})
+	withinLimit := !c.Bool("Manual") || len(matching(t.Last().Got, "^"+c.Args[0]+" PUBLISH .*QoS=")) <= c.Int("ReceiveMaximum", 0)
+	return len(missing) == 0 && len(extra) > 0 && len(unexpired) == len(extra) && withinLimit
+}
+
+// acknowledgedAnotherRedelivery reports whether a client has acknowledged only the first of several redeliveries, which
+// was the shared subscription's message on one broker and another message on the other.
+func acknowledgedAnotherRedelivery(t sequence.Transcript) bool {
+	c := sequence.Parse(t.Last().Command)
+	client := c.Args[0]
+	last := t.Last()
+	last.Want = replace(slices.Clone(last.Want), `(PUBLISH s .*) Dup=true`, "$1")
+	missing, extra := last.Differences()
+	swapped := matching(slices.Concat(missing, extra), "^"+client+" PUBLISH ")
+	if c.Verb != "connect" || len(missing) != 1 || len(extra) != 1 || len(swapped) != 2 || len(matching(swapped, " PUBLISH s ")) != 1 {
+		return false
+	}
+	either := "^" + client + ` PUBLISH \S+ (` + strings.Fields(swapped[0])[3] + "|" + strings.Fields(swapped[1])[3] + ") "
+	for i, step := range t {
+		if strings.HasPrefix(step.Command, "connect "+client+" ") && len(matching(step.Got, either)) == 2 {
+			return slices.Contains(t[i:].Commands(), "ack "+client+" 1")
+		}
+	}
+	return false
+}
 
 // hasWillOfEndedSession reports whether only Trine has delivered a delayed will whose session has ended.
 func hasWillOfEndedSession(t sequence.Transcript) bool {
