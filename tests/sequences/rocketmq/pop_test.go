@@ -17,6 +17,9 @@ import (
 // orderedGroup pops in order.
 const orderedGroup = "o"
 
+// reviveTime is longer than RocketMQ needs to move a released message to its retry topic.
+const reviveTime = 8 * time.Second
+
 // delivery is a popped message that has not been acknowledged.
 type delivery struct {
 	topic, body string
@@ -136,6 +139,9 @@ func (s *session) release(c sequence.Command) {
 	s.popped[group] = kept
 	s.await("the redelivery", func() bool {
 		r := s.popOnce(group, chosen.topic, "-1", c)
+		if r.Code == wire.NoPermission {
+			time.Sleep(reviveTime) // The redelivery cannot be observed, but must precede the next command.
+		}
 		returned := slices.ContainsFunc(s.popped[group][len(kept):], func(d delivery) bool { return d.body == chosen.body })
 		return r.Code != wire.Success && (returned || r.Code != wire.PollingTimeout)
 	})
