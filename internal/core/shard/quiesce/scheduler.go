@@ -18,6 +18,7 @@ const (
 
 	announceAfter    = 10 * core.Millisecond // without activity
 	announceInterval = 50 * core.Millisecond // the minimum for one stream
+	announceCost     = 2                     // in units of the step's budget
 )
 
 // Replica is a replica with the state of this package.
@@ -122,9 +123,16 @@ func (s *Scheduler) scheduleAnnouncements() {
 	}
 }
 
+// announce lets idle leaders send their commit index to the followers. After a failover, thousands can become idle at
+// once, so those that exceed the budget of a step wait for the next call.
 func (s *Scheduler) announce() {
+	budget := s.Loop.FullBudget()
 	s.unannounced = slices.DeleteFunc(s.unannounced, func(r *Replica) bool {
+		if budget <= 0 {
+			return false
+		}
 		if r.unannounced = r.Leads && r.Now() < max(r.ActiveAt+announceAfter, r.announcedAt+announceInterval); r.Leads && !r.unannounced {
+			budget -= announceCost
 			r.announcedAt = r.Now()
 			r.Log.Announce(r.Now())
 			r.Mark()

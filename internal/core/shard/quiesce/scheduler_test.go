@@ -73,6 +73,28 @@ func TestLeaderAnnouncesItsCommitIndexOnceItIsIdle(t *testing.T) {
 	}
 }
 
+func TestAnnouncementsAboveTheBudgetFollowInLaterSteps(t *testing.T) {
+	n := shardtest.NewNode(t, 2)
+	n.Loop.SetBudget(4, nil) // for two announcements
+	s := quiesce.Scheduler{Loop: n.Loop}
+	var leaders []*shardtest.Replica
+	for range 5 {
+		leader := n.Leader(core.Definition{Policy: core.Mirror(2, core.FlushEach)}, 1, 2)
+		s.Active(&quiesce.Replica{Replica: leader.Base()}, 1)
+		leaders = append(leaders, leader)
+	}
+	for _, want := range [][]int{{0, 1}, {2, 3}, {4}, nil} {
+		n.Advance(10 * core.Millisecond)
+		var announced []int
+		for i, leader := range leaders {
+			if len(leader.Log.Calls()) > 0 {
+				announced = append(announced, i)
+			}
+		}
+		equal(t, "leaders that announced in this step", announced, want)
+	}
+}
+
 func TestTicksAboveTheBudgetFollowInLaterStepsAndEachHappensOnce(t *testing.T) {
 	n := shardtest.NewNode(t, 1)
 	n.Loop.SetBudget(8, nil) // for two ticks
