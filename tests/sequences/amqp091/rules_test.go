@@ -21,6 +21,7 @@ var (
 	consumerName      = regexp.MustCompile(`/[a-z]+\d+(-auto)? `)
 	redelivered       = regexp.MustCompile(` redelivered`)
 	deliveryCount     = regexp.MustCompile(` count=\d+`)
+	deaths            = regexp.MustCompile(`( death=\S+)+`)
 	limitOrExpiry     = regexp.MustCompile(`:(maxlen|expired):`)
 )
 
@@ -215,4 +216,48 @@ var rules = []sequence.Rule{
 		}},
 	{Name: "expiry-behind-older-messages", In: sequence.Peer, Page: compatibility, Quote: "A message expires wherever it is in its queue.",
 		Matches: expiresBehindOlderMessages},
+	{Name: "requeue-into-full-priority-queue", In: sequence.Peer, Page: compatibility, Quote: "unless one with a higher priority does",
+		Matches: func(t sequence.Transcript) bool {
+			queue, _, _ := firstReordered(t.Last())
+			return queue != "" && requeues(t.Last()) && configured(t, queue, "max-priority") && configured(t, queue, "max-length") &&
+				surplus(t.Last(), queue) > 0
+		}},
+	{Name: "priorities-of-a-burst", In: sequence.Peer, Page: compatibility, Quote: "A priority queue sorts messages that arrive together",
+		Matches: func(t sequence.Transcript) bool {
+			queue, want, got := firstReordered(t.Last())
+			return queue != "" && configured(t, queue, "max-priority") && ready(t[len(t)-2].Want)[queue] == "0" &&
+				len(t.Last().Want) == len(t.Last().Got) && surplus(t.Last(), queue) == 0 &&
+				publication(t, got).Int("priority", 0) > publication(t, want).Int("priority", 0)
+		}},
+	{Name: "dead-letters-of-different-queues", In: always, Page: compatibility, Quote: "Dead letters from different queues can arrive in any order.",
+		Matches: swapsCopiesOfDeadLetter},
+	{Name: "dead-letter-for-a-closing-channel", In: sequence.Peer, Page: compatibility, Quote: "before the channel's consumers have left it",
+		Matches: deadLetterMetClosingChannel},
+	{Name: "burst-of-different-sizes", In: sequence.Peer, Page: compatibility, Quote: "accept more or fewer messages of a burst",
+		Matches: func(t sequence.Transcript) bool {
+			step, queues := t.Last(), differingQueues(t.Last())
+			return len(queues) == 1 && configured(t, queues[0], "max-length-bytes", "overflow=reject-publish") &&
+				containsLine(t.Commands(), "publish ", " size=") && ready(t[len(t)-2].Want)[queues[0]] == "0" &&
+				containsLine(step.Got, queues[0]+"/", " death=") && slices.Contains([]int{-1, 1}, surplus(step, queues[0]))
+		}},
+	{Name: "dead-letters-at-the-limit", In: sequence.Peer, Page: compatibility, Quote: "A burst can exceed it by that credit",
+		Matches: func(t sequence.Transcript) bool {
+			queues := differingQueues(t.Last())
+			if len(queues) != 1 || !configured(t, queues[0], "overflow=reject-publish") || !containsLine(t.Commands(), "dead-letter="+queues[0]) {
+				return false
+			}
+			excess := surplus(t.Last(), queues[0])
+			return excess > 0 && slices.ContainsFunc([]string{"a", "b", "t"}, func(channel string) bool {
+				return containsLine(t.Commands(), "consume "+channel+" "+queues[0]) && excess <= globalPrefetch(t, channel)
+			})
+		}},
+	{Name: "burst-for-a-limited-automatic-consumer", In: sequence.Peer, Page: compatibility, Quote: "takes only that many messages at a time",
+		Matches: burstExceedsGlobalPrefetch},
+	{Name: "prefetch-after-uncommitted-acknowledgment", In: sequence.Peer, Page: compatibility, Quote: "if the prefetch was set after the acknowledgment",
+		Matches: func(t sequence.Transcript) bool {
+			missing, extra := t.Last().Differences()
+			withheld := queuesOf(missing, "/t")
+			return len(withheld) > 0 && len(queuesOf(extra, "")) == 0 && surplus(t.Last(), withheld[0]) == len(withheld) &&
+				prefetchFollowsUncommittedAcknowledgment(t)
+		}},
 }

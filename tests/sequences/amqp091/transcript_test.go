@@ -3,6 +3,7 @@
 package amqp091
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
@@ -222,4 +223,103 @@ func redeclaredInTransaction(t sequence.Transcript, queue string) bool {
 		published = published || strings.Contains(step.Command, " channel=t")
 	}
 	return missing
+}
+
+// surplus returns how many more ready messages a queue has in Trine than in the reference.
+func surplus(step sequence.Step, queue string) int {
+	return number(cmp.Or(ready(step.Got)[queue], "0")) - number(cmp.Or(ready(step.Want)[queue], "0"))
+}
+
+func onlyOrderDiffers(step sequence.Step) bool {
+	missing, extra := step.Differences()
+	return len(missing)+len(extra) == 0
+}
+
+// publication returns the command that published the message of a delivery.
+func publication(t sequence.Transcript, delivery string) (c sequence.Command) {
+	remaining := number(strings.TrimPrefix(messageOf(delivery), "m"))
+	for i := 0; i < len(t) && remaining > 0; i++ {
+		c = sequence.Parse(t[i].Command)
+		if c.Verb == "publish" {
+			remaining -= c.Int("count", 1)
+		}
+	}
+	return c
+}
+
+// swapsCopiesOfDeadLetter reports whether the last results differ only in the order of one message's dead letters.
+func swapsCopiesOfDeadLetter(t sequence.Transcript) bool {
+	return onlyOrderDiffers(t.Last()) && equalExcept(t.Last(), deaths, " death")
+}
+
+// deadLetterMetClosingChannel reports whether a channel has closed that consumed from both a queue with a length limit
+// and its dead-letter queue. Trine must have the same messages in another order, or keep more of them at the close.
+func deadLetterMetClosingChannel(t sequence.Transcript) bool {
+	last := t.Last()
+	names := sequence.Step{Want: replace(last.Want, countOfDeadLetter, "$2"), Got: replace(last.Got, countOfDeadLetter, "$2")}
+	_, early, _ := firstReordered(names)
+	consumed := map[string][]string{} // by channel
+	for i, step := range t {
+		switch c := sequence.Parse(step.Command); c.Verb {
+		case "consume":
+			consumed[c.Args[0]] = append(consumed[c.Args[0]], c.Args[1])
+		case "close":
+			for _, source := range consumed[c.Args[0]] {
+				for _, target := range consumed[c.Args[0]] {
+					reordered := onlyOrderDiffers(names) && strings.Contains(early, " death="+source+":maxlen")
+					kept := i == len(t)-1 && slices.Equal(differingQueues(last), []string{target}) && surplus(last, target) > 0
+					if configured(t, source, "max-length", "dead-letter="+target) && (reordered || kept) {
+						return true
+					}
+				}
+			}
+			delete(consumed, c.Args[0])
+		}
+	}
+	return false
+}
+
+// burstExceedsGlobalPrefetch reports whether a consumer with automatic acknowledgments has received as many messages
+// of a burst as its channel's global prefetch allows, from a queue that drops the others.
+func burstExceedsGlobalPrefetch(t sequence.Transcript) bool {
+	missing, _ := t.Last().Differences()
+	if len(missing) == 0 || !strings.Contains(missing[0], "-auto ") || !strings.Contains(t.Last().Command, " count=") {
+		return false
+	}
+	consumer := strings.Fields(missing[0])[0]
+	queue, tag, _ := strings.Cut(consumer, "/")
+	prefetch := globalPrefetch(t, tag[:1])
+	drops := configured(t, queue, "max-length") || configured(t, queue, "message-ttl=0")
+	return drops && prefetch > 0 && len(queuesOf(t.Last().Got, consumer)) >= prefetch
+}
+
+// prefetchFollowsUncommittedAcknowledgment reports whether the open transaction has settled a message, and its channel
+// has set a global prefetch since.
+func prefetchFollowsUncommittedAcknowledgment(t sequence.Transcript) (follows bool) {
+	settled := false
+	for _, step := range t {
+		c := sequence.Parse(step.Command)
+		if len(c.Args) == 0 || c.Args[0] != "t" {
+			continue
+		}
+		switch c.Verb {
+		case "commit", "rollback", "close":
+			settled, follows = false, false
+		case "ack", "nack", "reject":
+			settled = true
+		case "qos":
+			follows = follows || settled && c.Bool("global")
+		}
+	}
+	return follows
+}
+
+// globalPrefetch returns the global prefetch that a channel has set last, or 0.
+func globalPrefetch(t sequence.Transcript, channel string) (prefetch int) {
+	for _, step := range t {
+		if c := sequence.Parse(step.Command); c.Verb == "qos" && c.Args[0] == channel && c.Bool("global") {
+			prefetch = number(c.Args[1])
+		}
+	}
+	return prefetch
 }
