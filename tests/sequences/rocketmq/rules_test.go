@@ -125,6 +125,16 @@ var rules = []sequence.Rule{
 		},
 	},
 	{
+		Name: "redeliveries-before-new-messages", In: sequence.Peer, Page: manual,
+		Quote: "An unordered pop returns either the redeliveries of a queue or its new messages",
+		Matches: func(t sequence.Transcript) bool {
+			c := sequence.Parse(t.Last().Command)
+			missing, extra := t.Last().Differences()
+			redelivered := slices.ContainsFunc(t.Last().Got, func(line string) bool { return allMatch(`\S+ reconsumed=[1-9]`, line) })
+			return c.Verb == "pop" && c.Args[0] != orderedGroup && redelivered && len(extra) == 0 && allMatch(`\S+ reconsumed=0`, missing...)
+		},
+	},
+	{
 		Name: "late-commit-of-pull", In: sequence.Release, Page: manual, Harmless: true,
 		Quote:   "An offset that a pull commits is visible at once to queries on the same connection",
 		Matches: equalAfter("pull", replacement{`committed \w+`, ""}),
