@@ -25,10 +25,11 @@ var sequenceQueues = []string{"q", "p", "dead"}
 //   - The results include the counts of each classic or quorum queue, if they have changed.
 type sequenceSession struct {
 	*run
-	connection string                    // of the last command
-	settled    map[*link]map[uint32]bool // by delivery ID
-	barriers   map[*session]*link
-	keptAlive  map[*connection]bool
+	connection   string                    // of the last command
+	dispositions int                       // that the last command has sent
+	settled      map[*link]map[uint32]bool // by delivery ID
+	barriers     map[*session]*link
+	keptAlive    map[*connection]bool
 
 	counted                []string
 	counts, previousCounts map[string]string
@@ -45,6 +46,7 @@ func openSequenceSession(t *testing.T, broker sequence.Broker, prefix string) *s
 
 func (s *sequenceSession) Do(line string) error {
 	s.output, s.previousCounts, s.connection = nil, maps.Clone(s.counts), "a"
+	s.dispositions = 0
 	if strings.HasPrefix(line, "fault ") {
 		return nil
 	}
@@ -118,6 +120,7 @@ func (s *sequenceSession) resolve(l *link, c command) {
 		}
 		disposition := parse("disposition(role=true first=%d last=%d settled=true)", ids[0], ids[n-1])
 		l.session.write(disposition.with(map[string]value{"state": c.arg(2)}).with(c.named))
+		s.dispositions++
 		for _, id := range ids[:n] {
 			s.settled[l][id] = true
 		}
@@ -136,6 +139,9 @@ func (s *sequenceSession) Results() ([]string, error) {
 		}
 		quiet = round > 0 && lines == len(s.output) && maps.Equal(counts, s.counts)
 	}
+	if s.dispositions > 1 { // the deliveries that one causes can precede the reply to the next
+		s.output = settlementsFirst(s.output)
+	}
 	s.output = s.takeOutput()
 	var results []string
 	for _, line := range s.output {
@@ -149,6 +155,18 @@ func (s *sequenceSession) Results() ([]string, error) {
 		}
 	}
 	return results, nil
+}
+
+func settlementsFirst(lines []string) []string {
+	var settlements, others []string
+	for _, line := range lines {
+		if strings.Contains(line, " settled ") {
+			settlements = append(settlements, line)
+		} else {
+			others = append(others, line)
+		}
+	}
+	return append(settlements, others...)
 }
 
 // keepAlive sends empty frames until a connection is closed, because a script can wait for longer than the idle timeout.
