@@ -144,10 +144,21 @@ var rules = append(choiceRules(), []sequence.Rule{
 // within the client's Receive Maximum.
 func replacesExpiredMessage(t sequence.Transcript) bool {
 	c := sequence.Parse(t.Last().Command)
-	if c.Verb != "connect" || !c.Has("ReceiveMaximum") || len(matching(t.Commands(), `^publish .*QoS=[12].*MessageExpiry=1\b`)) == 0 {
+	expired := slices.IndexFunc(t.Commands(), regexp.MustCompile(`^publish .*QoS=[12].*MessageExpiry=1\b`).MatchString)
+	if c.Verb != "connect" || !c.Has("ReceiveMaximum") || expired < 0 {
 		return false
 	}
 	missing, extra := t.Last().Differences()
+	for _, line := range matching(extra, " PUBLISH ") {
+		payload := regexp.QuoteMeta(strings.Fields(line)[3])
+		deliveries := 0
+		for _, step := range t {
+			deliveries += len(matching(step.Got, "^"+c.Args[0]+` PUBLISH \S+ `+payload+`\b`))
+		}
+		if deliveries > 1 || len(matching(t[:expired].Commands(), `^publish \S+ \S+ `+payload+`\b`)) > 0 {
+			return false
+		}
+	}
 	unexpired := slices.DeleteFunc(matching(extra, "^"+c.Args[0]+" PUB(LISH|REL)"), func(line string) bool {
 		return strings.Contains(line, "MessageExpiry=short")
 	})
