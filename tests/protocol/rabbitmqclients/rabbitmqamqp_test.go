@@ -40,6 +40,11 @@ func testRabbitMQAMQPGo(t *testing.T, v vhost) {
 func (c rabbitMQAMQP) dial(t *testing.T, credentials string, node int, options *rmq.AmqpConnOptions) *rmq.AmqpConnection {
 	conn := nodes.Must(rmq.Dial(bounded(t), "amqp://"+credentials+c.host(node)+"/"+c.name, options))(t)
 	t.Cleanup(func() { _ = conn.Close(bounded(t)) })
+	if len(c.processes) == 0 {
+		// The client allows only 10 ms for its management link's credit to be sent, and offers no way to wait for that.
+		// Unlike Trine, RabbitMQ ends the session if a request arrives first.
+		time.Sleep(250 * time.Millisecond)
+	}
 	return conn
 }
 
