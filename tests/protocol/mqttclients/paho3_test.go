@@ -1,6 +1,7 @@
 package mqttclients
 
 import (
+	"fmt"
 	"net"
 	"net/url"
 	"slices"
@@ -91,8 +92,10 @@ var paho3Scenarios = scenarios{
 		for qos := range byte(3) {
 			granted := min(qos, differs[byte](v, 2, 1)) // RabbitMQ has no QoS 2.
 			subscriber := connect3(t, v.options3("tcp", ""))
-			equal(t, "granted QoS", subscriber.subscribe(qos, "rooms/#"), granted)
-			publisher.publish(granted, "rooms/1", numbers(50)...)
+			// On RabbitMQ, the messages avoid the previous subscriber's queue, whose deletion may still be in progress.
+			root := differs(v, "rooms", fmt.Sprint("rooms", qos))
+			equal(t, "granted QoS", subscriber.subscribe(qos, root+"/#"), granted)
+			publisher.publish(granted, root+"/1", numbers(50)...)
 			equal(t, "QoS", subscriber.expect(numbers(50)...).Qos(), granted)
 			subscriber.disconnect()
 		}
