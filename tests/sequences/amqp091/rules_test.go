@@ -233,13 +233,6 @@ var rules = []sequence.Rule{
 		Matches: swapsCopiesOfDeadLetter},
 	{Name: "dead-letter-for-a-closing-channel", In: sequence.Peer, Page: compatibility, Quote: "before the channel's consumers have left it",
 		Matches: deadLetterMetClosingChannel},
-	{Name: "burst-of-different-sizes", In: sequence.Peer, Page: compatibility, Quote: "accept more or fewer messages of a burst",
-		Matches: func(t sequence.Transcript) bool {
-			step, queues := t.Last(), differingQueues(t.Last())
-			return len(queues) == 1 && configured(t, queues[0], "max-length-bytes", "overflow=reject-publish") &&
-				containsLine(t.Commands(), "publish ", " size=") && ready(t[len(t)-2].Want)[queues[0]] == "0" &&
-				containsLine(step.Got, queues[0]+"/", " death=") && slices.Contains([]int{-1, 1}, surplus(step, queues[0]))
-		}},
 	{Name: "dead-letters-at-the-limit", In: sequence.Peer, Page: compatibility, Quote: "A burst can exceed it by that credit",
 		Matches: func(t sequence.Transcript) bool {
 			queues := differingQueues(t.Last())
