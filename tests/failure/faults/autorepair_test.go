@@ -117,12 +117,16 @@ func TestRepairedClusterSurvivesASecondFailure(t *testing.T) {
 	awaitStatusText(t, c.Hosts[0], "on node 5 begins in ")
 	awaitStatusText(t, c.Hosts[1], "REPAIR: automatic repair of 2 replicas on node 5 is blocked.", "the placement is manual or fixed")
 	awaitPage(t, c.Hosts[2], "/metrics", `trine_repair_replicas{state="blocked"} 2`, "trine_repair_after_seconds 10")
-	for name, at := range replicaNodes(c.Until(t, 1, func(*nodes.Status) error { return nil })) {
-		fixed := name == "kafka/assigned/0" || name == "rocket/paired/broker-4/0"
-		if slices.Contains(at, 5) != fixed || len(at) != len(before[name]) {
-			t.Errorf("the replicas of %s were on nodes %v, and are on %v", name, before[name], at)
+	// Rebalancing follows the repair, and a stream has an additional replica while it moves.
+	c.Until(t, 1, func(s *nodes.Status) error {
+		for name, at := range replicaNodes(s) {
+			fixed := name == "kafka/assigned/0" || name == "rocket/paired/broker-4/0"
+			if slices.Contains(at, 5) != fixed || len(at) != len(before[name]) {
+				return fmt.Errorf("the replicas of %s were on nodes %v, and are on %v", name, before[name], at)
+			}
 		}
-	}
+		return nil
+	})
 
 	// Without the repair, the DLedger group would now lose its majority.
 	second := slices.DeleteFunc(before[trades], func(n int) bool { return n == 5 || n == 1 })[0]
