@@ -162,8 +162,30 @@ func (m *Manager) Ignores(r *Replica, from *peers.Peer, msg *core.Replicate, emp
 		return empty && !m.Meta.Member
 	case core.RepAppend, core.RepHeartbeat, core.RepQuiet: // a failed leader must not end the search for its successor
 		return from.Failed() && r.Raft && r.Def != nil && r.Log.Status().Leader != msg.From
+	case core.RepHeartbeatAnswer: // without these answers, Raft's quorum check makes the leader step down
+		return r.Raft && !m.Peers.CanFlush(from.Node) && m.blocksMajority(r)
 	}
 	return false
+}
+
+// blocksMajority reports whether a leader reaches too few working disks to commit, while the other voters may be able to
+// commit without it. The voters that still hear it refuse to elect a successor until it steps down.
+func (m *Manager) blocksMajority(r *Replica) bool {
+	unreachable := m.Peers.Own().Unreachable
+	if len(unreachable) == 0 {
+		return false
+	}
+	voters, writable, others := r.Log.Voters(), 0, 0
+	for _, d := range voters {
+		n := m.Peers.NodeOf(d)
+		if m.Peers.CanFlush(n) {
+			writable++
+		}
+		if n != m.Self.Node && (m.Peers.CanFlush(n) || slices.Contains(unreachable, n)) {
+			others++
+		}
+	}
+	return writable <= len(voters)/2 && others > len(voters)/2
 }
 
 // StartsDormant reports whether a replica that is being opened must wait for its turn to look for a leader.

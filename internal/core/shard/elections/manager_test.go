@@ -201,6 +201,30 @@ func TestOnlyAppendsOfAFailedFormerLeaderAreIgnored(t *testing.T) {
 	equal(t, "failed", ignores(), true)
 }
 
+func TestLeaderIgnoresAStalledVoterOnlyIfTheOthersCanReplaceIt(t *testing.T) {
+	for name, tt := range map[string]struct {
+		voters, unreachable, down []core.NodeID
+		from                      core.NodeID // the disk of node 2 has stalled
+		want                      bool
+	}{
+		"only the others have a majority": {[]core.NodeID{1, 2, 3, 4, 5}, []core.NodeID{3, 4}, nil, 2, true},
+		"answer of a healthy voter":       {[]core.NodeID{1, 2, 3, 4, 5}, []core.NodeID{3, 4}, nil, 5, false},
+		"the leader has a majority":       {[]core.NodeID{1, 2, 3, 4, 5}, []core.NodeID{3}, nil, 2, false},
+		"one of the others is down":       {[]core.NodeID{1, 2, 3, 4, 5}, []core.NodeID{3}, []core.NodeID{4}, 2, false},
+		"no link is cut":                  {[]core.NodeID{1, 2, 3, 4, 5}, nil, []core.NodeID{3, 4}, 2, false},
+		"three voters":                    {[]core.NodeID{1, 2, 3}, []core.NodeID{3}, nil, 2, false},
+	} {
+		n := shardtest.NewNode(t, 5)
+		m := elections.New(n.Env, &shardtest.Table[elections.Replica]{}, false)
+		r := n.Leader(core.Definition{Policy: core.Majority(len(tt.voters))}, tt.voters...)
+		n.Disconnect(slices.Concat(tt.unreachable, tt.down)...)
+		n.Report(1, core.Health{Unreachable: tt.unreachable})
+		n.Report(2, core.Health{Disk: core.DiskStalled})
+		answer := &core.Replicate{Type: core.RepHeartbeatAnswer}
+		equal(t, name, m.Ignores(&elections.Replica{Replica: r.Base()}, n.Peers.Get(tt.from), answer, false), tt.want)
+	}
+}
+
 func TestReconnectionStartsNoElectionInADormantGroup(t *testing.T) {
 	for _, dormant := range []bool{true, false} {
 		f := newFixture(t, false)
