@@ -75,9 +75,11 @@ func TestRareCombinationsOfFaultsStayAvailable(t *testing.T) {
 	testtier.Slow(t)
 	t.Parallel()
 	for seed, what := range map[uint64]string{
+		132:      "a leader that hears only a witness and a voter with a stalled disk",
 		143:      "a new leader that waits for a replica without space before it uses the witness",
 		1187:     "a witness that hears the leader, but is not heard",
 		1704:     "two nodes that notice the same flapping link one after the other",
+		6375783:  "a plan that is due just before four stalled disks are detected",
 		70131781: "retransmissions that delay data and heartbeats at once, until TCP times out",
 	} {
 		if rep := RunLiveness(seed, Variant{}); len(rep.Broken) > 0 {

@@ -384,3 +384,25 @@ func TestCutIsNotReportedAsHealthyWhileANodeReturns(t *testing.T) {
 		}
 	}
 }
+
+func TestStallIsSuspectedOnlyUntilItsVerdictIsDue(t *testing.T) {
+	for name, tt := range map[string]struct {
+		pending, latency core.Time
+		demoted, want    bool
+	}{
+		"short flush":        {pending: 350 * ms, latency: ms},
+		"overdue flush":      {pending: 351 * ms, latency: ms, want: true},
+		"steadily slow disk": {pending: 900 * ms, latency: 300 * ms},
+		"no verdict yet":     {pending: 1999 * ms, latency: ms, want: true},
+		"demoted":            {pending: 1100 * ms, latency: ms, demoted: true},
+		"never demoted":      {pending: 2000 * ms, latency: ms},
+	} {
+		for _, node := range []core.NodeID{1, 2} {
+			d := newTestCluster(3).nodes[0]
+			*d.Of(node) = core.Health{Demoted: tt.demoted, Stats: core.DiskStats{Pending: tt.pending, Latency: tt.latency}}
+			if got := d.StallSuspected(); got != tt.want {
+				t.Errorf("%s on node %d: StallSuspected() = %v, want %v", name, node, got, tt.want)
+			}
+		}
+	}
+}

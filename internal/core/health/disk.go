@@ -130,6 +130,16 @@ func (d *Detector) WantsProbe(now core.Time) bool {
 	return wants
 }
 
+// StallSuspected reports whether any reachable node, including this one, may be about to be demoted because a flush
+// takes much longer than its previous one. The suspicion ends after twice the failure timeout.
+func (d *Detector) StallSuspected() bool {
+	suspect := func(r *core.Health) bool {
+		pending := r.Stats.Pending
+		return !r.Demoted && pending > max(d.doubtAfter(), stallFactor*r.Stats.Latency) && pending < 2*d.timeout
+	}
+	return suspect(&d.report) || slices.ContainsFunc(d.peers, func(p *Peer) bool { return suspect(p.Report()) })
+}
+
 // Troubled reports whether a report shows a disk that is unhealthy or may turn out to be.
 func Troubled(r *core.Health) bool {
 	return r.Disk != core.DiskHealthy || r.Demoted || flushCost(&r.Stats) > slowAbove

@@ -85,6 +85,10 @@ func (p *Planner) mayPlan() bool {
 	return p.Meta.Replica.Leads && p.Meta.Member && p.Lease.Valid(p.Loop.Now.Mono)
 }
 
+// mustWait reports whether a plan would rest on facts that are about to change. A move that puts a group's majority on
+// stalled disks cannot be undone until they recover.
+func (p *Planner) mustWait() bool { return p.Meta.Applying() || p.Peers.Detector.StallSuspected() }
+
 // Tick makes a plan if one is due. It must be called for each heartbeat.
 func (p *Planner) Tick() {
 	now := p.Loop.Now.Mono
@@ -99,7 +103,7 @@ func (p *Planner) Tick() {
 	}
 	if p.measuredAt = now; !p.mayPlan() {
 		p.term = term{planAt: now + idleInterval, nodesChangedAt: now}
-	} else if !p.planning && now >= p.planAt && !p.Meta.Applying() {
+	} else if !p.planning && now >= p.planAt && !p.mustWait() {
 		p.planning = true
 		p.withUsage(p.plan)
 	}
@@ -141,7 +145,7 @@ func (p *Planner) plan(usage clusterUsage) {
 
 // propose makes a plan, and proposes it unless it is empty.
 func (p *Planner) propose(input catalog.Planning) {
-	if !p.mayPlan() || p.Meta.Applying() {
+	if !p.mayPlan() || p.mustWait() {
 		p.planning = false
 		return
 	}

@@ -71,6 +71,16 @@ func TestOnlyALeaderWithALeaseMovesReplicasOffADrainingNode(t *testing.T) {
 	equal(t, "groups that wait for a removed vote", counts, "[0 1]")
 }
 
+func TestNoReplicaMovesWhileADiskMayHaveStalled(t *testing.T) {
+	f := newFixture(t, 4)
+	f.Define(core.Definition{Policy: core.Majority(3)}, 1, 2, 3)
+	f.Apply(catalog.Drain(core.Draining{Node: 3}))
+	f.Report(4, core.Health{Stats: core.DiskStats{Pending: 900 * core.Millisecond}})
+	equal(t, "during the flush", f.run(core.Second, placement.MoveLogMessage), -1)
+	f.Report(4, core.Health{})
+	equal(t, "after the flush", f.run(core.Second, placement.MoveLogMessage), 0)
+}
+
 func TestReplicasOfAFailedNodeAreReplacedAfterTheDelay(t *testing.T) {
 	f := newFixture(t, 4)
 	f.Define(core.Definition{Policy: core.InSync(3, 2, core.FlushEach)}, 1, 2, 3)
