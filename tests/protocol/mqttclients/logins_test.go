@@ -72,6 +72,13 @@ var loginScenarios = scenarios{
 		v.api(t, "PUT", "user-limits/"+limited.name+"/max-connections", `{"value":1}`)
 		v.connect(t, "first", limited.login)
 		v.awaitConnections(t, "first")
+		if v.rabbitMQ { // It can list a connection before it counts it. This route reads the table of counted connections.
+			poller.Until(t, "the connection is counted", func() bool {
+				var counted []connectionInfo
+				check(t, nodes.API(v.hosts[0], "GET", "guest:guest", "connections/username/"+limited.name, nil, &counted))
+				return len(counted) == 1
+			})
+		}
 		v.expectConnack(t, "the user's second connection", quotaExceeded, "second", limited.login)
 
 		v.api(t, "PUT", "vhost-limits/"+v.name+"/max-connections", `{"value":1}`)

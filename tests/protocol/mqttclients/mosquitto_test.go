@@ -84,7 +84,11 @@ func (m mosquittoTools) testQoS() {
 	for level := range differs(m.vhost, 3, 2) { // RabbitMQ has no QoS 2.
 		qos, inbox := strconv.Itoa(level), make(chan string, 10)
 		m.subscribe(inbox, "-t", "qos/"+qos, "-q", qos)
-		m.run("mosquitto_pub", "-t", "qos/"+qos, "-q", qos, "-m", "hello", "-p", "8883", "--cafile", m.authority.File)
+		args := []string{"-t", "qos/" + qos, "-q", qos, "-m", "hello"}
+		if level > 0 || !m.rabbitMQ { // RabbitMQ can lose a QoS 0 message if the TLS connection is closed right after it.
+			args = append(args, "-p", "8883", "--cafile", m.authority.File)
+		}
+		m.run("mosquitto_pub", args...)
 		equal(m.t, "message", take(m.t, inbox), qos+":hello")
 	}
 }
