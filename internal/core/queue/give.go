@@ -57,16 +57,19 @@ func (q *Queue) Full(messages, bytes int64) bool {
 	return limited && l.ready+l.retrying.n+messages > length || sized && l.certainBytes()+bytes > size
 }
 
-// Deliverable returns how many of the ready and the given unapplied messages the consumers have credit for, and about
-// how many bytes those have. They do not count toward a limit.
-func (q *Queue) Deliverable(unapplied, unappliedBytes int64) (messages, bytes int64) {
+// Deliverable returns how many of the ready messages the consumers have credit for, about how many bytes those have,
+// and the credit that remains for further messages. Messages with credit do not count toward a limit.
+func (q *Queue) Deliverable() (messages, bytes, remaining int64) {
 	l := q.lead
-	if l == nil || l.ready+unapplied == 0 {
-		return 0, 0
+	if l == nil {
+		return 0, 0, 0
 	}
 	_, credit := l.demand(q)
-	messages = min(credit, l.ready+unapplied)
-	return messages, int64(float64(l.bytes.certain()+unappliedBytes) * (float64(messages) / float64(l.ready+unapplied)))
+	messages = min(credit, l.ready)
+	if messages > 0 {
+		bytes = int64(float64(l.bytes.certain()) * (float64(messages) / float64(l.ready)))
+	}
+	return messages, bytes, credit - messages
 }
 
 // ValueBytes returns how many bytes the messages of a batch add to a queue.

@@ -77,20 +77,13 @@ type term struct {
 	windows  map[core.Consumer]*window
 	current  *window // of the last message for which memory was requested
 
-	unapplied        []unappliedBatch // only with a byte limit
-	unappliedBytes   int64
+	unapplied        unappliedBatches // only with a byte limit
 	wakeAt, warnedAt core.Time
 	suspended        bool
 	postponed        bool // the queue's bulk work waits for a later step
 
 	watchingStarvation bool // the timer of watchStarvation is pending
 	progressed         bool // a message was sent since that timer was set
-}
-
-// unappliedBatch is a batch that the leader has appended, and that the queue has not applied yet.
-type unappliedBatch struct {
-	index core.Index
-	bytes int64
 }
 
 // settleWait is a session's acknowledgments that are not committed yet.
@@ -263,29 +256,9 @@ func (r *Replica) BatchAppended(m *core.Enter, e *core.Entry, bytes int64) {
 	if len(r.Def.Members) > 1 {
 		t.batching.messagesAt = r.Now()
 	}
-	if bytes > 0 {
-		t.unapplied, t.unappliedBytes = append(t.unapplied, unappliedBatch{e.Index, bytes}), t.unappliedBytes+bytes
+	if bytes > 0 && e.Count > 0 {
+		t.unapplied.add(e, bytes)
 	}
-}
-
-// CheckLimit implements appender.Queue. It counts the batches that are not applied yet, unless consumers can take them.
-func (r *Replica) CheckLimit(messages int32, bytes int64) *core.Error {
-	t := r.term
-	if t == nil || t.suspended && r.Writable() {
-		return r.Fail("append", core.Unavailable, "the new leader does not know the length of the queue yet")
-	}
-	for len(t.unapplied) > 0 && t.unapplied[0].index <= r.Applied {
-		t.unapplied, t.unappliedBytes = t.unapplied[1:], t.unappliedBytes-t.unapplied[0].bytes
-	}
-	unapplied := int64(r.Log.Status().LogEnd - r.Next)
-	added, addedBytes := int64(messages)+unapplied, bytes+t.unappliedBytes
-	if !r.Queue.Full(added, addedBytes) {
-		return nil
-	}
-	if leaving, leavingBytes := r.Queue.Deliverable(unapplied, t.unappliedBytes); r.Queue.Full(added-leaving, addedBytes-leavingBytes) {
-		return r.Fail("append", core.Full, core.LimitReached)
-	}
-	return nil
 }
 
 // InUse reports whether a queue has consumers or messages, so that its leader must be able to deliver at once.
