@@ -80,6 +80,7 @@ public class RocketBoth {
         for (String t : topics) all.put(t, FilterExpression.SUB_ALL);
         DefaultMQPushConsumer old = new DefaultMQPushConsumer("4" + run);
         old.setNamesrvAddr(args[0]);
+        old.setMqClientApiTimeout(15_000);
         old.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
         for (String t : topics) old.subscribe(t, "*");
         old.registerMessageListener((MessageListenerConcurrently) (ms, c) -> {
@@ -131,6 +132,7 @@ public class RocketBoth {
         TransactionMQProducer p = new TransactionMQProducer("writers" + run);
         p.setNamesrvAddr(servers);
         p.setSendMsgTimeout(15_000);
+        p.setMqClientApiTimeout(15_000);
         p.setTransactionListener(new TransactionListener() {
             public LocalTransactionState executeLocalTransaction(Message m, Object arg) { return LocalTransactionState.COMMIT_MESSAGE; }
             public LocalTransactionState checkLocalTransaction(MessageExt m) { return LocalTransactionState.COMMIT_MESSAGE; }

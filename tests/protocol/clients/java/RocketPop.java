@@ -19,6 +19,7 @@ public class RocketPop {
         DefaultMQProducer p = new DefaultMQProducer("pop-writers");
         p.setNamesrvAddr(args[0]);
         p.setSendMsgTimeout(15_000); // a machine that others keep busy
+        p.setMqClientApiTimeout(15_000);
         p.start();
         for (int i = 0; i < n; i++) send(p, new Message(TOPIC, ("message " + i).getBytes()));
         var client = p.getDefaultMQProducerImpl().getMqClientFactory();
@@ -36,6 +37,7 @@ public class RocketPop {
         for (int i = 0; i < 2; i++) {
             DefaultMQPushConsumer c = new DefaultMQPushConsumer(GROUP);
             c.setNamesrvAddr(args[1]);
+            c.setMqClientApiTimeout(15_000);
             c.setInstanceName("pop-" + i);
             c.setClientRebalance(false);
             c.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);

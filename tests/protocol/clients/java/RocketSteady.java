@@ -28,7 +28,11 @@ public class RocketSteady {
         p.setNamesrvAddr(args[0]);
         p.setPollNameServerInterval(1000);
         p.start();
-        p.send(new Message(args[1], "first".getBytes()), 60_000); // includes loading the client's classes
+        // The first lookup and the first send include loading the client's classes.
+        var config = p.getDefaultMQProducerImpl().getMqClientFactory().getClientConfig();
+        config.setMqClientApiTimeout(60_000);
+        p.send(new Message(args[1], "first".getBytes()), 60_000);
+        config.setMqClientApiTimeout(p.getMqClientApiTimeout());
         DefaultMQPushConsumer c = new DefaultMQPushConsumer("steady-consumer");
         c.setNamesrvAddr(args[0]);
         c.setPollNameServerInterval(1000);
