@@ -202,8 +202,10 @@ final class StreamScenarios extends Scenarios {
     private static void singleActive(String name) throws Exception {
         Producer producer = create(ENVIRONMENT, name).build();
         BlockingQueue<String> first = new LinkedBlockingQueue<>();
+        // In RabbitMQ, a stored offset occupies an offset itself, so the client must not store one while it is idle.
         Consumer active = consumer(ENVIRONMENT, name).name("group").singleActiveConsumer()
-                .autoTrackingStrategy().messageCountBeforeStorage(10).builder().messageHandler(into(first)).build();
+                .autoTrackingStrategy().messageCountBeforeStorage(10).flushInterval(Duration.ofHours(1)).builder()
+                .messageHandler(into(first)).build();
         send(producer, List.of("0"));
         equal("0", take(first)); // Until then, a member on another node could still become the oldest.
         BlockingQueue<String> second = bodies(consumer(builder(1).build(), name).name("group").singleActiveConsumer());
