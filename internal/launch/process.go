@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"sync"
 	"syscall"
+	"time"
 )
 
 // Process is a child process that can be started again after it has exited. Its methods are safe for concurrent use.
@@ -129,6 +130,15 @@ func (p *Process) Signal(s syscall.Signal) {
 		p.last.stopping = true
 	}
 	_ = p.last.process.Signal(s) // it may have just exited
+}
+
+// Pause sends SIGSTOP, and waits until the process has stopped or ctx ends. Its threads continue to run until one of them
+// has handled the signal, which can take as long as a disk flush.
+func (p *Process) Pause(ctx context.Context) {
+	p.Signal(syscall.SIGSTOP)
+	for pid := p.PID(); pid != 0 && ctx.Err() == nil && stopPending(pid); {
+		time.Sleep(time.Millisecond)
+	}
 }
 
 // Wait waits for the process to exit and returns the result of exec.Cmd.Wait. If ctx ends first, it returns ctx.Err().

@@ -139,7 +139,9 @@ func (k *desk) order(verb, arg string) (string, error) {
 		if p.Paused() {
 			return "", fmt.Errorf("node %d is already paused; resume it with: trine dev resume %d", id, id)
 		}
-		p.Signal(syscall.SIGSTOP)
+		ctx, cancel := context.WithTimeout(context.Background(), devStopTimeout)
+		defer cancel()
+		p.Pause(ctx)
 		return fmt.Sprintf("node %d was paused (pid %d); resume it with: trine dev resume %d", id, pid,
 			id), nil
 	case "resume":
