@@ -65,6 +65,9 @@ func suggestStream(c front.Core, name string) string {
 		if strings.HasSuffix(s.Name, "/"+name) {
 			return fmt.Sprintf("did you mean %q?", s.Name)
 		}
+		if s.Name == name+"/0" {
+			return fmt.Sprintf("specify a partition, such as %q", s.Name)
+		}
 	}
 	return ""
 }
@@ -85,7 +88,11 @@ func (a *Admin) alter(c *side, r *http.Request, ch Change) (any, error) {
 		if current == nil || current.ID != s.ID {
 			return &core.Error{Op: "find queue or partition", Name: s.Name, Kind: core.NotExist}
 		}
-		p, err := ch.apply(current.Policy)
+		from := current.Policy
+		if ch.Copies > 0 && ch.Mode == "" {
+			from.MinInSync = a.replicaSubjects.MinInSync(current, ch.Copies)
+		}
+		p, err := ch.apply(from)
 		tx.Alter(current, core.Alteration{Policy: &p})
 		return err
 	})
@@ -167,9 +174,33 @@ func (a *Admin) move(c *side, r *http.Request, m Move) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := a.adjustMinInSync(r.Context(), c, s); err != nil {
+		return nil, fmt.Errorf("the move has started, but failed to adjust the minimum of in-sync replicas; "+
+			"set it with trine stream alter --min-in-sync: %w", err)
+	}
 	s, err = lookup(r.Context(), c, s.Name)
 	if err != nil {
 		return nil, err
 	}
 	return c.health.DescribeStream(r.Context(), s), nil
+}
+
+// adjustMinInSync updates a stream's minimum of in-sync replicas if a move has changed its number of replicas.
+func (a *Admin) adjustMinInSync(ctx context.Context, c *side, before *core.Stream) error {
+	return front.AwaitUpdate(ctx, c.Cluster(), func(tx *front.Tx) error {
+		current := tx.Stream(before.Name)
+		if current == nil || current.ID != before.ID {
+			return nil
+		}
+		p := before.Policy
+		p.Copies = current.Policy.Copies
+		if p != current.Policy { // another request has changed the mode or the minimum
+			return nil
+		}
+		p.MinInSync = a.replicaSubjects.MinInSync(before, p.Copies)
+		if p != current.Policy {
+			tx.Alter(current, core.Alteration{Policy: &p})
+		}
+		return nil
+	})
 }

@@ -65,7 +65,7 @@ func (o *Outlook) replicaSet(s *core.Stream, leader *core.Survey, buf []replicaV
 	for i := range s.Members {
 		buf[i].damaged = leader != nil && has(leader.Damaged, s.Members[i].Disk)
 	}
-	set.replicas, set.quorum = buf, max(1, s.Policy.MinInSync)
+	set.replicas, set.quorum = buf, max(1, min(s.Policy.MinInSync, s.Policy.Copies))
 	if !s.Policy.Raft() {
 		return set
 	}

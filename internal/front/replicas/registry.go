@@ -23,6 +23,9 @@ type Subject struct {
 	// Inspect returns the source of a stream's replication. For Default, it also returns the mode that the reconciler
 	// applies. It may be called from any goroutine.
 	Inspect func(*core.Stream) (Source, reconcile.Mode)
+	// MinInSync, if set, returns the configured minimum of in-sync replicas for a stream with the given number of
+	// replicas, or 0 if none applies to it. It may be called from any goroutine.
+	MinInSync func(s *core.Stream, copies int) int
 }
 
 // Registry lists the subjects of one node. Add all of them before the node serves HTTP requests.
@@ -30,6 +33,21 @@ type Registry struct{ subjects []Subject }
 
 // Add registers a subject.
 func (r *Registry) Add(s Subject) { r.subjects = append(r.subjects, s) }
+
+// MinInSync returns the minimum of in-sync replicas that s must get when its number of replicas changes to copies. A
+// stream's minimum is limited by that number, so it can be lower than the configured one. An operator's override stays.
+func (r *Registry) MinInSync(s *core.Stream, copies int) int {
+	p := s.Policy
+	if p.Commit != core.CommitInSync || copies == p.Copies {
+		return p.MinInSync
+	}
+	for _, subject := range r.subjects {
+		if subject.MinInSync != nil && subject.MinInSync(s, p.Copies) == max(1, p.MinInSync) {
+			return subject.MinInSync(s, copies)
+		}
+	}
+	return p.MinInSync
+}
 
 // Counts describes the streams of one subject.
 type Counts struct {

@@ -113,3 +113,13 @@ func (f *Front) InspectReplicas(s *core.Stream) (replicas.Source, reconcile.Mode
 	}
 	return replicas.Default, f.target(s).Mode
 }
+
+// MinInSync implements replicas.Subject.MinInSync.
+func (f *Front) MinInSync(s *core.Stream, copies int) int {
+	name, index, ok := splitStream(s.Name)
+	t := f.topics.get(name)
+	if !ok || t.part(index) == nil || t.shared != nil || t.internal() || s.Role != core.RoleOwn {
+		return 0
+	}
+	return t.settings.Policy(copies).MinInSync
+}

@@ -232,6 +232,7 @@ type Status struct {
 		Leader     int
 		Epoch      int64
 		InSync     int `json:"in_sync"`
+		MinInSync  int `json:"min_in_sync"`
 		Changing   bool
 		Members    []struct {
 			Node   int

@@ -178,7 +178,7 @@ func (c *Settings) Serve(h *protocol.Host) error {
 	h.Closing(k.Close)
 	h.Closing(migration.New(migration.Options{Core: h.Core, Front: k, Links: h.Links, ClusterID: h.ClusterID, Log: h.Log}).Close)
 	h.HTTP.Tell(k)
-	h.Replicas.Add(replicas.Subject{Name: "Kafka partitions", Inspect: k.InspectReplicas})
+	h.Replicas.Add(replicas.Subject{Name: "Kafka partitions", Inspect: k.InspectReplicas, MinInSync: k.MinInSync})
 	h.HTTP.ServeBulk(h.Protocol, kafka.Bulk{Front: k})
 	h.HTTP.Expose("/metrics/kafka", k.Exporter(h.HTTP.Survey))
 	h.HTTP.Handle(httpapi.Path, &httpapi.Server{Front: k, Gate: h.Gate, Cluster: h.Core.Cluster(), Streams: h.Core.Streams()})
