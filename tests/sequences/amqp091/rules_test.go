@@ -236,8 +236,7 @@ var rules = []sequence.Rule{
 	{Name: "dead-letters-at-the-limit", In: sequence.Peer, Page: compatibility, Quote: "A burst can exceed it by that credit",
 		Matches: func(t sequence.Transcript) bool {
 			queues := differingQueues(t.Last())
-			if len(queues) != 1 || !configured(t, queues[0], "overflow=reject-publish") ||
-				!slices.Contains(queuesOf(t.Last().Want, " death="), queues[0]) {
+			if len(queues) != 1 || !configured(t, queues[0], "overflow=reject-publish") || !containsLine(t.Commands(), "dead-letter="+queues[0]) {
 				return false
 			}
 			excess := surplus(t.Last(), queues[0])
