@@ -240,8 +240,12 @@ var rules = []sequence.Rule{
 				return false
 			}
 			excess := surplus(t.Last(), queues[0])
+			perCredit := 1
+			if configured(t, queues[0], "max-length-bytes") { // a large message with credit makes room for several small ones
+				perCredit = largestSize(t) / defaultSize
+			}
 			return excess > 0 && slices.ContainsFunc([]string{"a", "b", "t"}, func(channel string) bool {
-				return containsLine(t.Commands(), "consume "+channel+" "+queues[0]) && excess <= globalPrefetch(t, channel)
+				return containsLine(t.Commands(), "consume "+channel+" "+queues[0]) && excess <= perCredit*globalPrefetch(t, channel)
 			})
 		}},
 	{Name: "burst-for-a-limited-automatic-consumer", In: sequence.Peer, Page: compatibility, Quote: "takes only that many messages at a time",

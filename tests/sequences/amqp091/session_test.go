@@ -20,6 +20,9 @@ import (
 // The channels that scripts do not name. Those that they name are a, b, and the transactional t.
 const adminChannel, publishChannel = "admin", "publish"
 
+// defaultSize is the size of a message in bytes, unless its command specifies another.
+const defaultSize = 10
+
 // session implements sequence.Session. Each channel has its own connection, and is opened when it is needed.
 type session struct {
 	host, prefix string
@@ -293,7 +296,7 @@ func (s *session) publish(client *client, c sequence.Command) error {
 		s.messages++
 		name := fmt.Sprint("m", s.messages)
 		client.send(method)
-		client.out = wire.AppendContent(client.out, 1, fields.Append(nil), []byte(name+strings.Repeat(".", c.Int("size", 10)-len(name))), frameMax)
+		client.out = wire.AppendContent(client.out, 1, fields.Append(nil), []byte(name+strings.Repeat(".", c.Int("size", defaultSize)-len(name))), frameMax)
 		if !c.Has("channel") {
 			client.published++
 			s.unconfirmed[client.published] = name

@@ -230,6 +230,17 @@ func surplus(step sequence.Step, queue string) int {
 	return number(cmp.Or(ready(step.Got)[queue], "0")) - number(cmp.Or(ready(step.Want)[queue], "0"))
 }
 
+// largestSize returns the size of the largest message that was published.
+func largestSize(t sequence.Transcript) int {
+	largest := defaultSize
+	for _, step := range t {
+		if c := sequence.Parse(step.Command); c.Verb == "publish" {
+			largest = max(largest, c.Int("size", defaultSize))
+		}
+	}
+	return largest
+}
+
 func onlyOrderDiffers(step sequence.Step) bool {
 	missing, extra := step.Differences()
 	return len(missing)+len(extra) == 0
