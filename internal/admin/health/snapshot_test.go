@@ -90,7 +90,7 @@ func TestReadOnlyListFollowsTheRulesForFullDisks(t *testing.T) {
 }
 
 func TestUnavailableInternalTopicDegradesStatus(t *testing.T) {
-	transactions := on("kafka/__transaction_state/0", core.InSync(1, 2, core.FlushLazy), false, 1)
+	transactions := on("kafka/__transaction_state/0", core.InSync(2, 2, core.FlushLazy), false, 1)
 	expectSummary(t, checkWith(three("alive", "alive", "alive"), tier.Status{}, transactions), "degraded; too few replicas are in sync", "ok;")
 }
 

@@ -29,6 +29,7 @@ public class RocketSteady {
         p.setPollNameServerInterval(1000);
         p.start();
         // The first lookup and the first send include loading the client's classes.
+        @SuppressWarnings("deprecation") // the running client has a copy of the settings, which no other method returns
         var config = p.getDefaultMQProducerImpl().getMqClientFactory().getClientConfig();
         config.setMqClientApiTimeout(60_000);
         p.send(new Message(args[1], "first".getBytes()), 60_000);
