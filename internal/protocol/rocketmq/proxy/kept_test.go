@@ -27,11 +27,11 @@ func TestMessagesOfAConnectedConsumerStayHisByAnyOfTheirReceipts(t *testing.T) {
 		t.Fatalf("%d messages", len(got))
 	}
 	who := s.clients[identity{"client", "", s.clientFrom()}]
-	time.Sleep(5 * time.Millisecond) // receipts have milliseconds
+	first, _ := parseReceipt(got[0].SystemProperties.GetReceiptHandle())
+	awaitCondition(t, "the next millisecond", func() bool { return s.now() > first.PopMs })
 	now := s.o.Clock()
 	now.Wall += core.Stamp((keepFor - renewAhead + time.Second).Milliseconds())
 	who.kept.look(now, false)
-	first, _ := parseReceipt(got[0].SystemProperties.GetReceiptHandle())
 	if newest, _ := who.kept.get("group", "topic", &first); newest == first {
 		t.Error("the message is not renewed")
 	}
