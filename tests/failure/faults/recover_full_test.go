@@ -47,8 +47,9 @@ func TestTheLastNodeServesAgainWhenTwoDisksAreDeleted(t *testing.T) {
 	var wait sync.WaitGroup
 	logs := map[string]*confirmed{}
 	begin := func(stream string, write func(ctx context.Context, to *confirmed)) {
-		logs[stream] = &confirmed{}
-		wait.Go(func() { write(ctx, logs[stream]) }) // ends with ctx; waited for below
+		log := &confirmed{}
+		logs[stream] = log
+		wait.Go(func() { write(ctx, log) }) // ends with ctx; waited for below
 	}
 	for topic, acks := range map[string]kgo.Acks{"two": kgo.AllISRAcks(), "all": kgo.AllISRAcks(), "leader": kgo.LeaderAck()} {
 		begin("kafka/"+topic+"/0", kafkaWriter(c, topic, acks))
