@@ -170,13 +170,12 @@ func (a *Admin) move(c *side, r *http.Request, m Move) (any, error) {
 		return nil, &core.Error{Op: "move replicas of", Name: s.Name, Kind: core.Invalid,
 			Detail: "at least one target node is required"}
 	}
+	if err := a.beginResize(r.Context(), c, s, m.Nodes); err != nil {
+		return nil, err
+	}
 	err = front.AwaitDone(r.Context(), func(done func(error)) { c.Cluster().Move(s.Name, m.Nodes, done) })
 	if err != nil {
 		return nil, err
-	}
-	if err := a.adjustMinInSync(r.Context(), c, s); err != nil {
-		return nil, fmt.Errorf("the move has started, but failed to adjust the minimum of in-sync replicas; "+
-			"set it with trine stream alter --min-in-sync: %w", err)
 	}
 	s, err = lookup(r.Context(), c, s.Name)
 	if err != nil {
@@ -185,21 +184,19 @@ func (a *Admin) move(c *side, r *http.Request, m Move) (any, error) {
 	return c.health.DescribeStream(r.Context(), s), nil
 }
 
-// adjustMinInSync updates a stream's minimum of in-sync replicas if a move has changed its number of replicas.
-func (a *Admin) adjustMinInSync(ctx context.Context, c *side, before *core.Stream) error {
+// beginResize starts a move if its number of nodes requires another minimum of in-sync replicas. Both change in one
+// transaction, so that a failure cannot leave the new replicas with the old minimum. The caller must still request the
+// move, which records that an operator chose the nodes.
+func (a *Admin) beginResize(ctx context.Context, c *side, s *core.Stream, to []core.NodeID) error {
 	return front.AwaitUpdate(ctx, c.Cluster(), func(tx *front.Tx) error {
-		current := tx.Stream(before.Name)
-		if current == nil || current.ID != before.ID {
+		current := tx.Stream(s.Name)
+		if current == nil || current.ID != s.ID || current.Changing {
 			return nil
 		}
-		p := before.Policy
-		p.Copies = current.Policy.Copies
-		if p != current.Policy { // another request has changed the mode or the minimum
-			return nil
-		}
-		p.MinInSync = a.replicaSubjects.MinInSync(before, p.Copies)
-		if p != current.Policy {
-			tx.Alter(current, core.Alteration{Policy: &p})
+		p := current.Policy
+		p.Copies, p.MinInSync = len(to), a.replicaSubjects.MinInSync(current, len(to))
+		if p.MinInSync != current.Policy.MinInSync && p.Check() == nil { // the move reports invalid nodes
+			tx.Alter(current, core.Alteration{Policy: &p, At: to})
 		}
 		return nil
 	})

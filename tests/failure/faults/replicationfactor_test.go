@@ -42,6 +42,18 @@ func TestMinInSyncFollowsTheReplicationFactor(t *testing.T) {
 	change("altered", "alter --replicas 2", 2, 2)
 	change("altered", "move --to 1,3", 2, 2)
 
+	for args, want := range map[string]string{
+		"move kafka/moved/0 --to 1,9":             "node 9 is not a member",
+		"move kafka/moved/0 --to 1,1":             "listed more than once",
+		"move kafka/moved/0 --to 1,2,3,4,5,6,7,8": "too many nodes",
+		"move kafka/moved --to 1,2":               `specify a partition, such as "kafka/moved/0"`,
+	} {
+		output, err := nodes.Trine(append(strings.Fields("stream "+args), "--http", c.Address(1, "http"))...)
+		if err == nil || !strings.Contains(output+err.Error(), want) {
+			t.Errorf("trine stream %s printed %q (error: %v), want an error with %q", args, output, err, want)
+		}
+	}
+	change("moved", "alter --flush lazy", 1, 1) // the refused moves have changed nothing
 	change("moved", "move --to 1,2,3", 3, 2)
 	change("moved", "move --to 1", 1, 1)
 	change("moved", "move --to 1,3", 2, 2)
