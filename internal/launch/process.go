@@ -132,13 +132,17 @@ func (p *Process) Signal(s syscall.Signal) {
 	_ = p.last.process.Signal(s) // it may have just exited
 }
 
-// Pause sends SIGSTOP, and waits until the process has stopped or ctx ends. Its threads continue to run until one of them
-// has handled the signal, which can take as long as a disk flush.
-func (p *Process) Pause(ctx context.Context) {
+// Pause sends SIGSTOP, and waits until the process has stopped. Its threads continue to run until one of them has handled
+// the signal, which can take as long as a disk flush. If ctx ends first, Pause returns ctx.Err().
+func (p *Process) Pause(ctx context.Context) error {
 	p.Signal(syscall.SIGSTOP)
-	for pid := p.PID(); pid != 0 && ctx.Err() == nil && stopPending(pid); {
+	for pid := p.PID(); pid != 0 && stopPending(pid); {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
 		time.Sleep(time.Millisecond)
 	}
+	return nil
 }
 
 // Wait waits for the process to exit and returns the result of exec.Cmd.Wait. If ctx ends first, it returns ctx.Err().

@@ -141,7 +141,10 @@ func (k *desk) order(verb, arg string) (string, error) {
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), devStopTimeout)
 		defer cancel()
-		p.Pause(ctx)
+		if err := p.Pause(ctx); err != nil {
+			return "", fmt.Errorf("node %d (pid %d) has not stopped after %v, but can still stop later; cancel that with: trine dev resume %[1]d",
+				id, pid, devStopTimeout)
+		}
 		return fmt.Sprintf("node %d was paused (pid %d); resume it with: trine dev resume %d", id, pid,
 			id), nil
 	case "resume":
