@@ -383,8 +383,25 @@ func (c *cell) rocketOffsetProbe(want int64) probe {
 		if err != nil {
 			return err
 		}
-		return contradictedIf(response.Int("offset") != want, "the group's offset is %d", response.Int("offset"))
+		if got := response.Int("offset"); got != want {
+			return contradictedIf(true, "the group's offset is %d; the nodes have %s", got, c.rocketOffsetsByNode())
+		}
+		return nil
 	})
+}
+
+// rocketOffsetsByNode returns the group's offset as each node reports it. If they agree on a wrong one, the log contains
+// it. Otherwise, a node has missed a record.
+func (c *cell) rocketOffsetsByNode() string {
+	ctx, cancel := context.WithTimeout(c.Context(), time.Second)
+	defer cancel()
+	fields := rocketclient.Fields{"topic": c.name, "consumerGroup": c.name, "queueId": "0", "bname": brokerName(c.leader)}
+	var offsets []string
+	for _, node := range allNodes {
+		response, err := rocketclient.Call(ctx, c.run.host(node)+":10911", rocketclient.QueryConsumerOffset, fields, "")
+		offsets = append(offsets, fmt.Sprintf("%d (node %d, error: %v)", response.Int("offset"), node, err))
+	}
+	return strings.Join(offsets, ", ")
 }
 
 // commitRocketOffset starts a group during the disturbance, which must be able to read a backlog and commit.
