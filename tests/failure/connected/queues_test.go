@@ -111,7 +111,7 @@ func exclusiveConsumer(c *cell) {
 	if c.run.column.gentle && c.run.paused(c.client) {
 		f.apps = f.apps[1:] // a claim wins over a silent holder
 		if admitted.Load() && c.run.paused(c.run.third) {
-			f.apps = nil // the holder can claim the queue back while the standby and the publisher are silent
+			f.apps = f.apps[1:] // the holder can claim the queue back from the silent standby; the publisher must stay connected
 		}
 	} else if c.run.column.gentle {
 		c.Expect("the standby was admitted", admitted.Load(), "false")
