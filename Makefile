@@ -11,7 +11,7 @@ export RAPID_SEED ?= 1
 export RAPID_NOFAILFILE = true
 
 # The linters also check the long suites, and those that need a real broker.
-LINT_TAGS = full,kafka,long,mosquitto,rabbitmq,rocketmq
+LINT_TAGS = full
 
 PREFIX ?= /usr/local
 VERSION ?= $(shell sed -n 's/^const release = "\(.*\)"$$/\1/p' cmd/trine/version.go)

@@ -2,12 +2,9 @@ package main
 
 import (
 	"testing"
-
-	"trine/tests/support/testtier"
 )
 
 func TestNodeRunsTheConfiguredNumberOfEventLoops(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	sixteenCores := []string{"env", "-u", "TRINE_EVENT_LOOPS", "GOMAXPROCS=16"}
 	for _, c := range []struct {

@@ -17,7 +17,6 @@ import (
 
 	"trine/internal/admin"
 	"trine/internal/front/events"
-	"trine/tests/support/testtier"
 )
 
 // events asks a node for what it remembers of one kind.
@@ -32,7 +31,6 @@ func (w web) events(kind string) []events.Event {
 
 // TestEventsListWhatEachProtocolRefuses: with the reason that the client is not told.
 func TestEventsListWhatEachProtocolRefuses(t *testing.T) {
-	testtier.Slow(t)
 	p := startOn(t, "127.0.90.1", "--anonymous-from", "none")
 	w := web{t, p.at["http"]}
 	ctx, cancel := context.WithTimeout(t.Context(), scriptMax)

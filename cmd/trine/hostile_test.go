@@ -27,7 +27,6 @@ import (
 	"trine/internal/core"
 	"trine/internal/launch"
 	"trine/internal/peerwire"
-	"trine/tests/support/testtier"
 )
 
 // prey is one trine serve, alone, that strangers speak to.
@@ -242,7 +241,6 @@ func remotingCall(t *testing.T, address string, request []byte) []byte {
 // on every listener: the answer or the log says what is wrong, nothing panics, and
 // clients are served on.
 func TestStrangersAreToldWhatIsWrong(t *testing.T) {
-	testtier.Slow(t)
 	p := startPrey(t)
 	for _, a := range attacks() {
 		t.Run(a.flag+"/"+a.name, func(t *testing.T) {
@@ -284,7 +282,6 @@ func TestStrangersAreToldWhatIsWrong(t *testing.T) {
 // TestMemoryDoesNotFollowAClaimedLength: whoever announces much and sends little
 // costs little, however many do it.
 func TestMemoryDoesNotFollowAClaimedLength(t *testing.T) {
-	testtier.Slow(t)
 	p := startPrey(t)
 	p.serves(t)
 	before := p.peakBytes(t)
@@ -319,7 +316,6 @@ func TestMemoryDoesNotFollowAClaimedLength(t *testing.T) {
 // TestALinkThatSpeaksGarbageEnds: who passes for a node until its link stands is not
 // listened to beyond the first frame that is none.
 func TestALinkThatSpeaksGarbageEnds(t *testing.T) {
-	testtier.Slow(t)
 	p := startPrey(t)
 	h := peerwire.Hello{Oldest: peerwire.VersionMin, Newest: peerwire.Version, Calls: 5, Link: 7,
 		Address: "127.0.62.1:1", Peer: core.Peer{Node: 1, Disk: 1, Incarnation: 1}, Knows: core.ClusterVersion}

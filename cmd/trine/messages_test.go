@@ -8,11 +8,9 @@ import (
 	"testing"
 
 	"trine/internal/server/certtest"
-	"trine/tests/support/testtier"
 )
 
 func TestQueueIsConsumedOverTLS(t *testing.T) {
-	testtier.Slow(t)
 	ca := certtest.NewAuthority(t, "servers")
 	cert, key := ca.Sign(2, pkix.Name{CommonName: "node"})
 	const secure = "127.0.63.1:15671"
@@ -37,7 +35,6 @@ func TestQueueIsConsumedOverTLS(t *testing.T) {
 
 // The commands stop at the first refusal, so they do not show that each route checks the permissions itself.
 func TestBulkRoutesCheckPermissions(t *testing.T) {
-	testtier.Slow(t)
 	p := startOn(t, "127.0.173.1")
 	for _, args := range []string{"topic create secret", "topic create open", "queue create secret",
 		"user create app --password pw --tags management", "user grant app --configure ^$ --write ^$ --read ^$",

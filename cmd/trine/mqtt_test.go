@@ -13,7 +13,6 @@ import (
 	paho "github.com/eclipse/paho.mqtt.golang"
 
 	"trine/tests/support/nodes"
-	"trine/tests/support/testtier"
 )
 
 // mqttNode is a node with sessions and retained messages, as operators see it.
@@ -67,7 +66,6 @@ func (n *mqttNode) expectAt(path string, patterns ...string) {
 }
 
 func TestOperatorsManageMQTTSessionsAndRetainedMessages(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	const host = "127.0.219.3"
 	p := startOn(t, host, "--mqtt", host+":1883", "--web-mqtt", host+":15675")

@@ -15,7 +15,6 @@ import (
 
 	"trine/internal/rocketclient"
 	"trine/internal/server/certtest"
-	"trine/tests/support/testtier"
 )
 
 // tlsOnlyHost is the address in the certificates of package certtest.
@@ -57,7 +56,6 @@ func expectPlaintextRejected(t *testing.T, address string) {
 }
 
 func TestRocketMQPortsEnforceTLS(t *testing.T) {
-	testtier.Slow(t)
 	ca := certtest.NewAuthority(t, "servers")
 	cert, key := ca.Sign(2, pkix.Name{CommonName: "node"})
 	trusting := &tls.Config{RootCAs: x509.NewCertPool()}

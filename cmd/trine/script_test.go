@@ -23,7 +23,6 @@ import (
 
 	"trine/internal/server/certtest"
 	"trine/tests/support/nodes"
-	"trine/tests/support/testtier"
 )
 
 // isolated runs the tests in a private network where possible, so that a broker on this machine cannot take their ports.
@@ -48,7 +47,6 @@ func TestMain(m *testing.M) {
 //	occupy HOST:PORT       listens there until it is killed (a program)
 //	until RE COMMAND...    runs the command until its output matches
 func TestScripts(t *testing.T) {
-	testtier.Slow(t)
 	runScripts(t, false)
 }
 

@@ -15,7 +15,6 @@ import (
 
 	"trine/internal/protocol/rabbitmq/stream/wire"
 	"trine/internal/server/certtest"
-	"trine/tests/support/testtier"
 )
 
 // advertisedStreamAddress opens a stream connection, and returns the address that the node advertises on it.
@@ -44,7 +43,6 @@ func advertisedStreamAddress(t *testing.T, c net.Conn) string {
 }
 
 func TestStreamListenerFollowsAMQPOverTLS(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	const host = "127.0.219.1"
 	cert, key := certtest.NewAuthority(t, "servers").Sign(2, pkix.Name{CommonName: "node"})
@@ -64,7 +62,6 @@ func TestStreamListenerFollowsAMQPOverTLS(t *testing.T) {
 }
 
 func TestOnlyAConfiguredStreamPortMustBeFree(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	const host = "127.0.219.2"
 	taken, err := net.Listen("tcp", host+":5552")

@@ -21,13 +21,11 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"trine/internal/server/certtest"
-	"trine/tests/support/testtier"
 )
 
 // TestClientsComeOverTLS: AMQP and HTTP over TLS, logins by a client's certificate, none by
 // one that a stranger signed; a renewed certificate is shown without a restart.
 func TestClientsComeOverTLS(t *testing.T) {
-	testtier.Slow(t)
 	servers, clients, strangers := certtest.NewAuthority(t, "servers"), certtest.NewAuthority(t, "clients"),
 		certtest.NewAuthority(t, "strangers")
 	cert, key := servers.Sign(2, pkix.Name{CommonName: "node"})

@@ -15,7 +15,6 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/fronttest"
 	"trine/internal/service/auth"
-	"trine/tests/support/testtier"
 )
 
 // TestOnlyCopiesOnLivingNodesCount: the catalog keeps the last copy in sync, and a voter a voter, when its node dies.
@@ -55,7 +54,6 @@ func TestOnlyCopiesOnLivingNodesCount(t *testing.T) {
 
 // TestStatusAnswersWhileOtherNodesHang asks a node whose peers accept requests and never answer.
 func TestStatusAnswersWhileOtherNodesHang(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	b := fronttest.New(fronttest.Nodes(3))
 	defer b.Close()

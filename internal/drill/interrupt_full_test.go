@@ -8,12 +8,9 @@ import (
 	"os"
 	"strings"
 	"testing"
-
-	"trine/tests/support/testtier"
 )
 
 func TestInterruptedDrillReportsNoLoss(t *testing.T) {
-	testtier.Slow(t)
 	program := broker(t)
 	alone(t)
 	ctx, interrupt := context.WithCancel(t.Context())

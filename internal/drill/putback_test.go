@@ -9,8 +9,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"trine/tests/support/testtier"
 )
 
 // manage asks a node over RabbitMQ's HTTP API.
@@ -36,7 +34,6 @@ func (c *trio) manage(n int, method, path, body string) string {
 // TestAnOlderCopyOfADataDirectoryIsFilledAgain copies a node's data, goes on, and puts the copy back. What
 // others have too is whole, and what only that node had waits for the operator.
 func TestAnOlderCopyOfADataDirectoryIsFilledAgain(t *testing.T) {
-	testtier.Slow(t)
 	putsBack(t, false)
 }
 

@@ -9,14 +9,11 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"trine/tests/support/testtier"
 )
 
 // TestReplacedDiskProcedureEndsWithAHealthyCluster follows "Replace a disk" of the manual on a node that had the
 // only replica of two queues, and then restarts all nodes.
 func TestReplacedDiskProcedureEndsWithAHealthyCluster(t *testing.T) {
-	testtier.Slow(t)
 	program := broker(t)
 	alone(t)
 	c := newTrio(t)

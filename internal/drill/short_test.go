@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"trine/tests/support/testsize"
-	"trine/tests/support/testtier"
 )
 
 // alone waits until no other drill runs on this machine.
@@ -31,10 +30,9 @@ func alone(t *testing.T) {
 }
 
 // TestShortSelectionKeepsItsPromises breaks real processes: each protocol, both kinds
-// of replication, and what the power cut leaves. The quick tier uses the built-in RocketMQ client,
-// and the full tier uses Apache's.
+// of replication, and what the power cut leaves. The small size uses the built-in RocketMQ client,
+// and the large size uses Apache's.
 func TestShortSelectionKeepsItsPromises(t *testing.T) {
-	testtier.Slow(t)
 	program := broker(t)
 	alone(t)
 	const replicated = "kafka-insync,kafka-majority,amqp-quorum,amqp-mirrored,amqp10-quorum,stream-dedup,mqtt-qos1,mqtt-qos2," +

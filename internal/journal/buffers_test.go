@@ -7,13 +7,11 @@ import (
 	"trine/internal/core"
 	"trine/internal/journal/vfs"
 	"trine/internal/journal/wal"
-	"trine/tests/support/testtier"
 )
 
 // TestLargeMessagesGoToDiskInTheSameMemory: four of 4 MiB at a time, by both roads, need no new memory each
 // time, and what they needed is given back after smaller ones.
 func TestLargeMessagesGoToDiskInTheSameMemory(t *testing.T) {
-	testtier.Slow(t)
 	const large, times = 4 << 20, 4
 	for _, road := range []core.Flush{core.FlushEach, core.FlushLazy} {
 		j, _, err := Open(vfs.OSFS(), t.TempDir(), Options{NewDiskID: func() core.DiskID { return 7 }, LargeBytes: 2 * large})

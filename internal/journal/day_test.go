@@ -11,7 +11,6 @@ import (
 	"trine/internal/core/record"
 	"trine/internal/core/stream"
 	"trine/internal/journal/vfs"
-	"trine/tests/support/testtier"
 )
 
 // coordinated is one partition of a topic in which coordinators keep their records.
@@ -75,7 +74,6 @@ func keyed(producer int64, now core.Stamp, key, value string) []byte {
 // a tenth of what it is in a real cluster, where an application has ten transactions a second and segments 100 MiB:
 // so are the batches that a coordinator has to load. DAY=1 plays a whole day.
 func TestCoordinatorsStartQuicklyHoweverLongTheyRan(t *testing.T) {
-	testtier.Slow(t)
 	opt, keep, tail := tiny(), core.Keep{Compact: true, SegmentBytes: 100 << 10, TombstoneMs: 60_000, DirtyRatio: 0.5}, 40<<10
 	opt.LogBytes, opt.SegmentBytes, opt.SmallBytes, opt.LogFiles = 64<<10, 0, 0, 0
 	seconds := 3000

@@ -11,7 +11,6 @@ import (
 	"trine/internal/journal/cleaner"
 	"trine/internal/journal/vfs"
 	"trine/internal/journal/writer"
-	"trine/tests/support/testtier"
 )
 
 // busy writes to one stream of either write path, cleans and closes, until the journal takes
@@ -41,7 +40,6 @@ func busy(j *Journal) (synced, unsynced core.Index) {
 }
 
 func TestNoDiskErrorLosesAcknowledgedEntries(t *testing.T) {
-	testtier.Slow(t)
 	fired := map[vfs.Op]int{}
 	for _, op := range []vfs.Op{vfs.OpWrite, vfs.OpSync, vfs.OpSyncDir, vfs.OpCreate, vfs.OpOpen, vfs.OpRename, vfs.OpRemove, vfs.OpTruncate} {
 		for _, errno := range []syscall.Errno{syscall.ENOSPC, syscall.EDQUOT, syscall.EIO, syscall.EROFS} {

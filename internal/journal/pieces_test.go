@@ -7,7 +7,6 @@ import (
 	"trine/internal/core"
 	"trine/internal/journal/reader"
 	"trine/internal/journal/vfs"
-	"trine/tests/support/testtier"
 )
 
 // meterFS knows the most that was ever written to one file between two flushes.
@@ -51,7 +50,6 @@ func (f *meterFile) Sync() error {
 // TestTheCleanerFlushesAPieceAtATime: who waits for a flush of the log waits for what the
 // disk is given beside it, too.
 func TestTheCleanerFlushesAPieceAtATime(t *testing.T) {
-	testtier.Slow(t)
 	disk := &meterFS{FS: vfs.NewMemFS()}
 	opt := tiny()
 	opt.LogBytes, opt.SegmentBytes = 8<<20, 64<<20

@@ -7,12 +7,10 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/tests/support/testtier"
 )
 
 // TestAbortedTransactionsLeaveNothing: neither their records nor their markers, and no list of them.
 func TestAbortedTransactionsLeaveNothing(t *testing.T) {
-	testtier.Slow(t)
 	w := newTransacted(t, core.Keep{Compact: true, SegmentBytes: 4000, TombstoneMs: 60_000})
 	bytes := func() (n int64) {
 		for i := range w.j.index.GetLocked(3).Parts {

@@ -14,7 +14,6 @@ import (
 	"trine/internal/core/stream"
 	"trine/internal/journal/journaltest"
 	"trine/internal/journal/vfs"
-	"trine/tests/support/testtier"
 )
 
 // written is a record as the model has it.
@@ -255,7 +254,6 @@ func (w *transacted) check(bytesMax int) {
 
 // TestACompactedStreamKeepsWhatWasCommitted appends, commits, aborts, cleans, forgets and restarts in any order.
 func TestACompactedStreamKeepsWhatWasCommitted(t *testing.T) {
-	testtier.Slow(t)
 	gone := 0
 	rapid.Check(t, func(rt *rapid.T) {
 		w := newTransacted(t, core.Keep{Compact: true, SegmentBytes: 300,

@@ -12,7 +12,6 @@ import (
 	"trine/internal/journal/index"
 	"trine/internal/journal/journaltest"
 	"trine/internal/journal/vfs"
-	"trine/tests/support/testtier"
 )
 
 // world is a journal beside its model.
@@ -347,7 +346,6 @@ func (w *world) filling() {
 // TestWhatWasAcknowledgedComesBack compares a journal with a model while it is
 // killed, and the power is cut, at every step that it takes on its disk.
 func TestWhatWasAcknowledgedComesBack(t *testing.T) {
-	testtier.Slow(t)
 	checked := 0
 	rapid.Check(t, func(t *rapid.T) {
 		w := &world{t: t, streams: map[core.StreamID]*modelStream{}, now: 1_000_000,

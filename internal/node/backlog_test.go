@@ -8,12 +8,10 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/journal/vfs"
-	"trine/tests/support/testtier"
 )
 
 // The test needs a burst of over 32 MiB, which stops three nodes for seconds under the race detector.
 func TestStalledFollowerBoundsItsBacklogAndCatchesUp(t *testing.T) {
-	testtier.Slow(t)
 	c := newCluster(t, 3)
 	var streams []core.StreamID
 	for i := range behindBytes/mebibyte + 2 {

@@ -10,7 +10,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/journal/vfs"
-	"trine/tests/support/testtier"
 )
 
 // cluster is three nodes with real shards over real sockets, on disks in memory.
@@ -179,7 +178,6 @@ func (c *cluster) committed(id core.NodeID, s core.StreamID) core.Offset {
 }
 
 func TestWhatWasAcknowledgedOutlivesItsLeader(t *testing.T) {
-	testtier.Slow(t)
 	for name, p := range map[string]core.Policy{"insync": core.InSync(3, 2, core.FlushLazy),
 		"majority": core.Majority(3), "mirror": core.Mirror(3, core.FlushEach)} {
 		t.Run(name, func(t *testing.T) {
@@ -259,7 +257,6 @@ func TestANodeThatHandsOverLeavesNoError(t *testing.T) {
 }
 
 func TestANodeThatLostItsDiskComesBackWithAnother(t *testing.T) {
-	testtier.Slow(t)
 	for _, at := range []time.Duration{0, 300 * time.Millisecond} {
 		simulateCase(t, at.String(), func(t *testing.T) {
 			c := newCluster(t, 3)
@@ -289,7 +286,6 @@ func TestANodeThatLostItsDiskComesBackWithAnother(t *testing.T) {
 }
 
 func TestAPowerCutOfAllLosesNothingThatWasFlushed(t *testing.T) {
-	testtier.Slow(t)
 	for name, p := range map[string]core.Policy{"majority": core.Majority(3),
 		"insync": core.InSync(3, 2, core.FlushEach)} {
 		t.Run(name, func(t *testing.T) {

@@ -11,7 +11,6 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/shard"
 	wire "trine/internal/peerwire"
-	"trine/tests/support/testtier"
 )
 
 func TestMessagesArriveInOrderOnBothLanes(t *testing.T) {
@@ -222,7 +221,6 @@ func TestNoMessageComesAfterItsLinkEnded(t *testing.T) {
 }
 
 func TestAReaderWaitsForALoopThatIsBehind(t *testing.T) {
-	testtier.Slow(t)
 	a, b, _ := pairOf(t)
 	hold := make(chan struct{})
 	b.onLoop(func() { <-hold })

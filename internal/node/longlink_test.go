@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/tests/support/testtier"
 )
 
 // delayingRelay returns an address whose connections are forwarded to target, with a delay before each write.
@@ -45,7 +44,6 @@ func delayingRelay(t *testing.T, target string, delay time.Duration) string {
 
 // With TLS, the handshakes of the control connection and then of the bulk connections take longer together than each may.
 func TestLinkIsEstablishedWithARoundTripOf300Milliseconds(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	const secret = "a secret that is long enough for a cluster"
 	free := freeAddresses(t, 2)

@@ -6,11 +6,9 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/journal/vfs"
-	"trine/tests/support/testtier"
 )
 
 func TestStalledLeaderBoundsItsBacklog(t *testing.T) {
-	testtier.Slow(t)
 	c := newCluster(t, 1)
 	n, s := c.nodes[1], c.define(1, core.Definition{Name: "test/log", Policy: core.Single(core.FlushLazy)})
 	var b record.Builder

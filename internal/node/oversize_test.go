@@ -8,7 +8,6 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/shard"
 	wire "trine/internal/peerwire"
-	"trine/tests/support/testtier"
 )
 
 // received returns the messages of type T that have reached a member.
@@ -61,7 +60,6 @@ func TestOversizeMessageFailsOnlyItsOperation(t *testing.T) {
 }
 
 func TestLinkCarriesSeveralLargestEntriesAtOnce(t *testing.T) {
-	testtier.Slow(t)
 	a, b := pairOffering(t, 1, 1, "")
 	k := a.onlyLink(t)
 	var o outbox

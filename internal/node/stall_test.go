@@ -10,7 +10,6 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/shard"
 	"trine/internal/journal/vfs"
-	"trine/tests/support/testtier"
 )
 
 // stall makes calls hang until resume is called or the test ends.
@@ -152,7 +151,6 @@ func TestPeerIsHeardWhileItsMessageHangsOnTheDisk(t *testing.T) {
 
 // TestNodeAnswersWhileEveryCallToItsDiskHangs covers what status, metrics, handshakes and a stop need.
 func TestNodeAnswersWhileEveryCallToItsDiskHangs(t *testing.T) {
-	testtier.Slow(t)
 	for _, flush := range []core.Flush{core.FlushEach, core.FlushLazy} {
 		fs, n, write := alone(t, flush)
 		if err := write(); err != nil {

@@ -29,7 +29,6 @@ import (
 	"trine/internal/service/auth"
 	"trine/internal/service/auth/oauth/oauthtest"
 	"trine/internal/service/links"
-	"trine/tests/support/testtier"
 )
 
 // authService accepts every user whose password is "service" as an administrator, and ignores the case of names.
@@ -245,7 +244,6 @@ func beginUpload(t *testing.T, host string, p person) probe {
 }
 
 func TestBlockCutsOffUserInEveryProtocol(t *testing.T) {
-	testtier.Slow(t)
 	c := startBlockCluster(t, "127.0.244.1", "127.0.244.2", "127.0.244.3")
 	const here, other, down = 0, 1, 2
 	token := c.issuer.Token("Tom", time.Hour, "tag:administrator", "read:*/*", "write:*/*/*", "configure:*/*")
@@ -389,7 +387,6 @@ func expectOnlyWillOf(t *testing.T, c *blockCluster, p person) {
 }
 
 func TestStoppedNodeLeavesNoCallToHungBackend(t *testing.T) {
-	testtier.Slow(t)
 	before := goleak.IgnoreCurrent()
 	c := startBlockCluster(t, "127.0.244.4")
 	conn := must(amqp091.Dial("amqp://ann:service@" + c.hosts[0]))(t)

@@ -13,7 +13,6 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/replicas"
 	"trine/internal/service/auth"
-	"trine/tests/support/testtier"
 )
 
 // replicasAfterStart starts a node, and returns the cluster's default number of replicas once the node has done its part.
@@ -41,7 +40,6 @@ func replicasAfterStart(t *testing.T, host, dir, args string) (stored int, stop 
 }
 
 func TestInitialReplicasApplyOnlyToANewCluster(t *testing.T) {
-	testtier.Slow(t)
 	const first, second, initial = "127.0.245.1", "127.0.245.2", "--initial-replicas 3"
 	old, interrupted := t.TempDir(), t.TempDir()
 	for _, step := range []struct {

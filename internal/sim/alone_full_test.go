@@ -7,13 +7,10 @@ import (
 	"os"
 	"strconv"
 	"testing"
-
-	"trine/tests/support/testtier"
 )
 
 // TestGroupsThatGoOnWithOneCopyLoseOnlyWhatThatLacks, with nodes that die in the middle of it and such that come back.
 func TestGroupsThatGoOnWithOneCopyLoseOnlyWhatThatLacks(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	from, n := 1, seeds(t, 6)
 	if s := os.Getenv("SIM_SEED"); s != "" {

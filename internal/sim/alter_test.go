@@ -5,7 +5,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/tests/support/testtier"
 )
 
 // walk changes a stream's kind from one to the next while clients are at work, and
@@ -63,7 +62,6 @@ func (r *runner) walk(queue bool, kinds []core.Policy) {
 
 // TestEveryChangeOfKindOutlivesAKill walks the rounds that a topic and a queue make.
 func TestEveryChangeOfKindOutlivesAKill(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	home, mirrored := core.Single(core.FlushEach), core.Mirror(3, core.FlushEach)
 	for name, round := range map[string]struct {

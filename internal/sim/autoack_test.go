@@ -6,14 +6,12 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/tests/support/testtier"
 )
 
 // TestNoAckGetsLoseNothingWhileTheLeaderChanges: a client on each node takes message after message with
 // automatic acknowledgement while the queue's leader hands over, over connections of which some are slow.
 // No node dies: every message comes to one of them, once.
 func TestNoAckGetsLoseNothingWhileTheLeaderChanges(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	const most = 300
 	for name, p := range map[string]core.Policy{"majority": core.Majority(3), "mirror": core.Mirror(3, core.FlushEach)} {

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/tests/support/testtier"
 )
 
 const repairDelay = 10 * core.Second
@@ -26,7 +25,6 @@ type repairStory struct {
 
 // playRepairStory runs a story, then ends all faults and checks that nothing was lost.
 func playRepairStory(t *testing.T, play func(s *repairStory)) {
-	testtier.Slow(t)
 	t.Parallel()
 	report := runWith(5, 1, nil, "", func(r *runner) {
 		s := &repairStory{runner: r, t: t, victim: r.w.Nodes[4]}
@@ -345,7 +343,6 @@ func runRepairs(seed uint64, trace io.Writer) *Report {
 }
 
 func TestSeedsWithAutomaticRepairLoseNothing(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	from, n, trace := 1, seeds(t, 10), io.Writer(nil)
 	if s := os.Getenv("SIM_SEED"); s != "" {

@@ -2,13 +2,10 @@ package sim
 
 import (
 	"testing"
-
-	"trine/tests/support/testtier"
 )
 
 // With the smallest budget, ticks, metadata commands and checkpoints all take several steps, and faults interrupt them.
 func TestSeedsLoseNothingWhenAllWorkIsSplit(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for n := range uint64(seeds(t, 2)) {
 		seed := mixedSeed(n + 1)

@@ -8,14 +8,12 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/tests/support/testtier"
 )
 
 // TestWhatALivingNodeTookAsSettledNeverComesAgain: the node that leads two queues reaches
 // nobody for a while, under load, and leads them again later. Clients that acknowledge get no answer: what they settled at
 // the other nodes must be gone all the same, whoever leads.
 func TestWhatALivingNodeTookAsSettledNeverComesAgain(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for seed := uint64(1); seed <= uint64(seeds(t, 4)); seed++ {
 		var trace io.Writer

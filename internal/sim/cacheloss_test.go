@@ -8,12 +8,10 @@ import (
 	"trine/internal/core/forecast"
 	"trine/internal/core/shard"
 	"trine/internal/journal/vfs"
-	"trine/tests/support/testtier"
 )
 
 // Few seeds of TestSeedsLoseNothing have a replicated stream that does not flush. All of these have one.
 func TestSeedsSurviveTheLossOfOneCache(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for seed := range uint64(seeds(t, 20)) {
 		report := run(seed+1, nil, "", func(r *runner) {

@@ -7,7 +7,6 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/shard"
 	"trine/tests/support/testsize"
-	"trine/tests/support/testtier"
 )
 
 const (
@@ -31,7 +30,6 @@ type busyLink struct {
 }
 
 func TestCatchUpFillsTheLinkWithoutDelayingLiveWrites(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	const ms = core.Millisecond
 	raft, inSync := core.Majority(3), core.InSync(3, 2, core.FlushLazy)
@@ -53,7 +51,6 @@ func TestCatchUpFillsTheLinkWithoutDelayingLiveWrites(t *testing.T) {
 }
 
 func TestCatchUpKeepsTheRateLimits(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	const rate, backlog = 500_000, 2_000_000
 	for _, limit := range []core.Copying{{TakeBytesMax: rate}, {GiveBytesMax: rate}} {

@@ -5,7 +5,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/tests/support/testtier"
 )
 
 // TestMessagesExpireByTheClockOfTheirQueuesLeader publishes at nodes whose clocks are a minute ahead and
@@ -66,7 +65,6 @@ func TestIdleQueuesFollowAJumpOfAllClocks(t *testing.T) {
 }
 
 func TestSeedsKeepTimeWithWrongClocks(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	eachSeedWith(t, 100, []string{"clock step", "all clocks step", "clock wrong from boot"}, RunClocks)
 }

@@ -5,11 +5,9 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/tests/support/testtier"
 )
 
 func TestSeedsKeepStatusTruthful(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	const count = 8
 	fired, played := eachSeed(t, count, RunConfiguration)
@@ -20,7 +18,6 @@ func TestSeedsKeepStatusTruthful(t *testing.T) {
 }
 
 func TestStatusChecksCatchPlantedBugsInBothDirections(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	const tries = 30
 	for _, tt := range []struct {
@@ -46,7 +43,6 @@ func TestStatusChecksCatchPlantedBugsInBothDirections(t *testing.T) {
 }
 
 func TestStatusLeavesTheTraceUnchanged(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	play := func(seed uint64, ask bool) *Report {
 		return run(seed, nil, "", func(r *runner) {

@@ -7,7 +7,6 @@ import (
 	"trine/internal/core/record"
 	"trine/internal/core/shard"
 	"trine/internal/journal/vfs"
-	"trine/tests/support/testtier"
 )
 
 // serves says whether a stream takes an append at a node within a time.
@@ -116,7 +115,6 @@ func TestASessionGoesOnWhereItsStreamLostATail(t *testing.T) {
 // TestAMoveTakesNoLeadershipAway: a primary acknowledges alone. Its home is moved while
 // clients append, and nothing acknowledged is lost, nor refused.
 func TestAMoveTakesNoLeadershipAway(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for name, p := range map[string]core.Policy{"primary": core.Primary(2, core.FlushLazy),
 		"single": core.Single(core.FlushEach), "mirror": core.Mirror(2, core.FlushEach)} {
@@ -298,7 +296,6 @@ func batched(w *World, n *Node, st *core.Stream, seq int32) error {
 // killed before the seal holds, for one copy is stopped. Who leads then finds the seal, and
 // what it acknowledged must not be cut with the change.
 func TestNothingIsAppendedBehindASeal(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for seed := uint64(1); seed <= uint64(scaled(10)); seed++ {
 		w := start(t, seed, 3)
@@ -361,14 +358,12 @@ func TestNothingIsAppendedBehindASeal(t *testing.T) {
 // TestRetentionIsSeenAtOnce: a stream that keeps little is written on; the disks let the
 // oldest go, and where it begins is known at once, at its leader and on every copy.
 func TestRetentionIsSeenAtOnce(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	retained(t, false)
 }
 
 // TestAChangedRetentionCountsAtOnce: what a stream keeps is changed while it is written.
 func TestAChangedRetentionCountsAtOnce(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	retained(t, true)
 }

@@ -6,13 +6,11 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/tests/support/testtier"
 )
 
 // TestAConsumerOnANodeThatWasCutOffGoesOn: its node was held dead and is not. Whoever leads
 // the queue, all the while or since the cut, takes what the consumer settles from then on.
 func TestAConsumerOnANodeThatWasCutOffGoesOn(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for name, p := range map[string]core.Policy{"single": core.Single(core.FlushEach), "mirror": core.Mirror(3, core.FlushEach),
 		"majority": core.Majority(3)} {
@@ -139,7 +137,6 @@ func TestWhatWasSettledBehindACutStaysSettled(t *testing.T) {
 // TestWhatCountsAsAcceptedWhenLentReachesItsConsumer: nobody else is given it. Its node has just
 // begun, and has no lease yet when it arrives.
 func TestWhatCountsAsAcceptedWhenLentReachesItsConsumer(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for seed := uint64(1); seed <= 20; seed++ {
 		w, st := withQueue(t, core.Mirror(3, core.FlushEach), 1, 2, 3)

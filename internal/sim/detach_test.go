@@ -6,7 +6,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/tests/support/testtier"
 )
 
 // TestWhatALeaverHeldGoesToAnother: a consumer leaves while its queue's leader does not
@@ -74,7 +73,6 @@ func TestALeaverIsAnsweredOnce(t *testing.T) {
 // TestUnusedQueuesGoOnceTheClusterAgreesAgain: the last consumer leaves, or the queue's time without use
 // ends, while the catalog has no majority for longer than anybody waits for it.
 func TestUnusedQueuesGoOnceTheClusterAgreesAgain(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for name, set := range map[string]core.QueueSettings{"auto-delete": {TTLMs: -1, DeliveryLimit: -1, AutoDelete: true},
 		"idle": {TTLMs: -1, DeliveryLimit: -1, IdleMs: 2000}} {

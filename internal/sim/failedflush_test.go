@@ -7,12 +7,10 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/tests/support/testtier"
 )
 
 // The other seeds rarely fail several flushes in a row, and most of them write no packs.
 func TestSeedsSurviveFailedFlushes(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	first, count, fired := 1, seeds(t, 40), map[string]int{}
 	if seed, err := strconv.Atoi(os.Getenv("SIM_SEED")); err == nil {

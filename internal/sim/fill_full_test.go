@@ -7,13 +7,11 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/tests/support/testtier"
 )
 
 // TestAFillHardlyDelaysWhoAppends: a mirrored stream of 64 MB gains a copy while 2,000
 // messages per second come. All nodes share one disk, which is worse than any cluster.
 func TestAFillHardlyDelaysWhoAppends(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	run := func(gain bool) (c *clock, took core.Time) {
 		w := start(t, 1, 3)
@@ -60,7 +58,6 @@ func TestAFillHardlyDelaysWhoAppends(t *testing.T) {
 
 // TestANodeThatWasAwayFetchesWhatItMissed, and not all that was there before.
 func TestANodeThatWasAwayFetchesWhatItMissed(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for _, p := range []core.Policy{core.Mirror(3, core.FlushEach), core.InSync(3, 2, core.FlushLazy), core.Majority(3)} {
 		t.Run(p.Mode(), func(t *testing.T) {

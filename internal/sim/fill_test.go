@@ -6,7 +6,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/tests/support/testtier"
 )
 
 // clock notes how long appends that come on schedule take.
@@ -84,7 +83,6 @@ func bodies(t *testing.T, w *World, st core.StreamID, at ...core.NodeID) (ns []i
 // TestACopyThatIsOutrunComesNearer: while a stream of 2 MB gains a copy, 40 times as much is
 // written as its leader keeps in memory. Each checkpoint brings what the last one lacked.
 func TestACopyThatIsOutrunComesNearer(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for _, p := range []core.Policy{core.Mirror(3, core.FlushEach), core.InSync(3, 2, core.FlushLazy), core.Majority(3)} {
 		t.Run(p.Mode(), func(t *testing.T) {
@@ -128,7 +126,6 @@ func TestACopyThatIsOutrunComesNearer(t *testing.T) {
 // TestAFillLacksNothingWhereItsCheckpointChanges: while the last piece is on its way to a slow
 // disk, the leader begins another epoch and sends a checkpoint that stands for more.
 func TestAFillLacksNothingWhereItsCheckpointChanges(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for seed := uint64(1); seed < 10; seed++ {
 		w := NewWorld(seed, 3)
@@ -161,7 +158,6 @@ func TestAFillLacksNothingWhereItsCheckpointChanges(t *testing.T) {
 // TestACopyThatHadMoreThanItsNewLeaderKeepsItsBody: an election that may lose what was
 // acknowledged takes the end of a copy's log, and nothing of what both had.
 func TestACopyThatHadMoreThanItsNewLeaderKeepsItsBody(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	w := start(t, 1, 5)
 	p := core.Policy{Copies: 3, MinInSync: 1, Commit: core.CommitInSync, Election: core.ElectAny, Flush: core.FlushEach}
@@ -214,7 +210,6 @@ func TestACopyThatHadMoreThanItsNewLeaderKeepsItsBody(t *testing.T) {
 // TestACopyThatCameBackOutlivesAStart: a stream leaves a node and returns. When the node
 // starts, it hears both again.
 func TestACopyThatCameBackOutlivesAStart(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for _, p := range []core.Policy{core.Pair(2, 1, core.FlushEach), core.Mirror(2, core.FlushEach), core.Majority(3)} {
 		t.Run(p.Mode(), func(t *testing.T) {

@@ -8,13 +8,11 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/tests/support/testtier"
 )
 
 // TestGroupsAreMadeAmidFaults: streams under Raft are made while nodes end, stand still and
 // lose sight of each other, and are used as soon as one node knows them.
 func TestGroupsAreMadeAmidFaults(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	made := 0
 	for seed := uint64(1); seed <= uint64(seeds(t, 20)); seed++ {

@@ -6,13 +6,11 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/tests/support/testtier"
 )
 
 // TestANewGroupNeedsNoFlushOfItsOwn: a client declares one queue after the other, and waits
 // for each. Under Raft it waits for the catalog as long as for any other kind.
 func TestANewGroupNeedsNoFlushOfItsOwn(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	w := start(t, 1, 3)
 	w.even, w.Trace = true, nil
@@ -53,7 +51,6 @@ func (w *World) flushes() (n int) {
 // not there any more, or not yet. It never leads again what an earlier run of it may have led,
 // and others lead soon.
 func TestANewGroupServesWhateverBecameOfItsFirstLeader(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for _, how := range []struct {
 		name   string
@@ -156,7 +153,6 @@ func firstLeads(t *testing.T, seed uint64, name string, before, after func(*Worl
 // TestUnusedGroupsDoNotHoldUpANodeThatLeaves: it hands them over although nobody ever spoke
 // to them.
 func TestUnusedGroupsDoNotHoldUpANodeThatLeaves(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	w := start(t, 1, 3)
 	w.Trace = nil

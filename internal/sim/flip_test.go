@@ -14,7 +14,6 @@ import (
 	"trine/internal/core"
 	"trine/internal/journal"
 	"trine/internal/journal/vfs"
-	"trine/tests/support/testtier"
 )
 
 // rested is three disks on which there is something of every kind of stream and of
@@ -256,7 +255,6 @@ func (c *rested) heals(wd *wound) (bad []string, unread bool) {
 // TestAFlippedByteIsRepairedFromThePeers flips bytes of every file of a rested
 // cluster's disks, and plays each way in which that shows. SIM_BYTES=1 takes every byte.
 func TestAFlippedByteIsRepairedFromThePeers(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	step := 61
 	if os.Getenv("SIM_BYTES") != "" {

@@ -6,14 +6,12 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/tests/support/testtier"
 )
 
 // TestGetAnswersAfterRest asks queues of every kind that nobody used for a while for their messages,
 // from every node. Each is given once: also where it counts as accepted when it is lent, and
 // where the queue lent messages before it rested.
 func TestGetAnswersAfterRest(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for name, p := range map[string]core.Policy{"majority": core.Majority(3), "majority of one": core.Majority(1),
 		"mirror": core.Mirror(3, core.FlushEach), "single": core.Single(core.FlushEach)} {
@@ -51,7 +49,6 @@ func TestGetAnswersAfterRest(t *testing.T) {
 // TestGetAnswersWhileAQueueElectsItsLeader asks queues that slept, over connections of which some are slow: who asks
 // attaches to a leader that takes over, and again when that one asks who holds what, before it hears of the first.
 func TestGetAnswersWhileAQueueElectsItsLeader(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for seed := range uint64(4) {
 		w := start(t, seed+1, 3)
@@ -79,7 +76,6 @@ func TestGetAnswersWhileAQueueElectsItsLeader(t *testing.T) {
 // TestGetWithUnacknowledgedMessagesIsAnsweredOnce: who gets messages and has yet to acknowledge an earlier one asks
 // while the queue elects its leader. It is answered once, and is given what was confirmed before it asked.
 func TestGetWithUnacknowledgedMessagesIsAnsweredOnce(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	w := start(t, 1, 3)
 	for i := range 200 {
@@ -171,7 +167,6 @@ func (g *steadyGetter) Ended(core.ConsumerID, error) {}
 
 // A node that misses a delivery registers its consumers again, while responses for the others are under way.
 func TestGetReceivesExactlyOneMessageOnALossyLink(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	w, st := withQueue(t, core.Majority(3), 1, 2, 3)
 	records := make([]core.Record, 20_000)

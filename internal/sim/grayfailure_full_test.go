@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/tests/support/testtier"
 )
 
 var otherGrayFailures = []grayFailure{
@@ -23,19 +22,16 @@ var otherGrayFailures = []grayFailure{
 }
 
 func TestClientsContinueUnderOtherGrayFailures(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	checkGrayFailures(t, 3, otherGrayFailures)
 }
 
 func TestClientsOfFiveNodesContinueUnderGrayFailures(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	checkGrayFailures(t, 5, slices.Concat(basicGrayFailures, otherGrayFailures))
 }
 
 func TestClientsContinueWhenAStalledNodeIsPartiallyConnected(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for _, c := range []struct{ stalled, peer core.NodeID }{{1, 2}, {2, 1}, {2, 3}} { // node 1 leads the metadata
 		t.Run(fmt.Sprintf("%d cut from %d", c.stalled, c.peer), func(t *testing.T) {
@@ -53,7 +49,6 @@ func TestClientsContinueWhenAStalledNodeIsPartiallyConnected(t *testing.T) {
 }
 
 func TestAlternatingDiskInterruptsClientsOnce(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	w, meters := meteredCluster(t, 1, 3)
 	for range 6 {
@@ -70,7 +65,6 @@ func TestAlternatingDiskInterruptsClientsOnce(t *testing.T) {
 }
 
 func TestEquallySlowDisksMoveNoLeadership(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for _, flush := range []core.Time{150 * core.Millisecond, 600 * core.Millisecond, 3 * core.Second} {
 		w, _ := meteredCluster(t, 1, 3)

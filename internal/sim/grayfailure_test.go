@@ -7,7 +7,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/tests/support/testtier"
 )
 
 // meter publishes to a queue and consumes from it on one node, and records the interruptions.
@@ -159,7 +158,6 @@ func checkGrayFailures(t *testing.T, nodes int, failures []grayFailure) {
 }
 
 func TestNodeThatIsHeardButHearsNobodyIsFenced(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	w, meters := meteredCluster(t, 1, 3)
 	w.Drop(2, 1)
@@ -200,7 +198,6 @@ func TestSlowReplicaStaysInSyncIfItIsTheSecond(t *testing.T) {
 }
 
 func TestStalledNodeGivesUpQuiescedStreams(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	w := start(t, 1, 3)
 	n := w.Nodes[1]

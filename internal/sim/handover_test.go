@@ -6,13 +6,11 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/tests/support/testtier"
 )
 
 // TestHandOverDeliversAutoAckedMessagesOnce stops a queue's leader in order while messages come that
 // count as accepted when they are lent. Their consumer on another node gets each, and none twice.
 func TestHandOverDeliversAutoAckedMessagesOnce(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for _, p := range []core.Policy{core.Majority(3), core.Mirror(3, core.FlushEach)} {
 		for _, pause := range []core.Time{50, 120, 200, 280, 450} {
@@ -48,7 +46,6 @@ func TestHandOverDeliversAutoAckedMessagesOnce(t *testing.T) {
 // TestIdleStreamsAreHandedOverAtOnce: a node that stops waits for no stream that nobody used for a while, and
 // the next leader is known before it ends.
 func TestIdleStreamsAreHandedOverAtOnce(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for rest := 900 * core.Millisecond; rest < 3*core.Second; rest += 130 * core.Millisecond {
 		w := start(t, 1, 3)

@@ -4,12 +4,9 @@ package sim
 
 import (
 	"testing"
-
-	"trine/tests/support/testtier"
 )
 
 func TestRareCombinationsOfFaultsArePredicted(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for seed, what := range map[uint64]string{
 		6:        "a synchronous pair whose leader has no report on the metadata",

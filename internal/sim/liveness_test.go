@@ -4,8 +4,6 @@ import (
 	"os"
 	"strconv"
 	"testing"
-
-	"trine/tests/support/testtier"
 )
 
 // eachSeed calls play for the seeds 1 to count, and returns how often each fault occurred.
@@ -62,7 +60,6 @@ func eachSeedWith(t *testing.T, count int, required []string, play func(uint64, 
 const ciSeeds = 46
 
 func TestSeedsStayAvailableUnderPermanentFaults(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	fired, played := eachSeed(t, ciSeeds, RunLiveness)
 	t.Logf("%d seeds, %d streams had to survive, %d flapping nodes", played, fired[mustSurvive], fired[flapping])
@@ -72,7 +69,6 @@ func TestSeedsStayAvailableUnderPermanentFaults(t *testing.T) {
 }
 
 func TestRareCombinationsOfFaultsStayAvailable(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for seed, what := range map[uint64]string{
 		132:      "a leader that hears only a witness and a voter with a stalled disk",
@@ -89,7 +85,6 @@ func TestRareCombinationsOfFaultsStayAvailable(t *testing.T) {
 }
 
 func TestSeedsConfirmWhatStatusPredicts(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	var all Accuracy
 	_, played := eachSeed(t, ciSeeds, func(seed uint64, v Variant) *Report {

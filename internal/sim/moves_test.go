@@ -5,12 +5,9 @@ import (
 	"os"
 	"strconv"
 	"testing"
-
-	"trine/tests/support/testtier"
 )
 
 func TestSeedsMoveReplicasSafely(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	const usual = 32
 	from, n, trace := 1, seeds(t, usual), io.Writer(nil)

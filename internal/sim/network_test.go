@@ -4,8 +4,6 @@ import (
 	"os"
 	"strconv"
 	"testing"
-
-	"trine/tests/support/testtier"
 )
 
 // eachNetworkSeed is like eachSeed for the seeds from networkSeeds on. In three of five, the nodes have data shards.
@@ -47,20 +45,17 @@ func eachNetworkSeed(t *testing.T, count int, play func(uint64, Variant) *Report
 
 // The full tier combines every aim with every topology.
 func TestSeedsStayAvailableUnderAimedFaults(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	eachNetworkSeed(t, len(aims)*len(topologies), RunLiveness, longLinks, lossyLinks, packetLost, faultStalled, faultCut,
 		faultLarge, faultConnection, faultLossy, linkStalled)
 }
 
 func TestSeedsCatchUpOnSaturatedLinks(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	eachNetworkSeed(t, 30, RunSaturated, fullLink, longLinks, lossyLinks)
 }
 
 func TestSaturationSeedsThatFoundBugs(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for seed, bug := range map[uint64]string{
 		6375684:  "the pauses between checkpoints use up the free bandwidth",

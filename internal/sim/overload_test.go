@@ -4,8 +4,6 @@ import (
 	"os"
 	"strconv"
 	"testing"
-
-	"trine/tests/support/testtier"
 )
 
 // eachOverloadSeed fails the test for each seed in which play finds a fault. SIM_SEED selects a single one.
@@ -26,7 +24,6 @@ func eachOverloadSeed(t *testing.T, count int, play func(seed uint64, v Variant)
 }
 
 func TestSeedsSettleAfterOverload(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	overloaded := 0
 	eachOverloadSeed(t, seeds(t, 3), func(seed uint64, v Variant) *Report {
@@ -41,7 +38,6 @@ func TestSeedsSettleAfterOverload(t *testing.T) {
 
 // With few events in each step, urgent events overtake others all the time, also during every kind of fault.
 func TestSeedsLoseNothingOnSlowNodes(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	eachOverloadSeed(t, seeds(t, 3), func(seed uint64, v Variant) *Report {
 		return runWith(nodesOf(seed), seed, v.Trace, "", func(r *runner) {

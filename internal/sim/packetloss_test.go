@@ -9,7 +9,6 @@ import (
 	"trine/internal/core/pace"
 	"trine/internal/core/shard"
 	"trine/tests/support/testsize"
-	"trine/tests/support/testtier"
 )
 
 const (
@@ -199,7 +198,6 @@ func stallsBulk(w *World, a, b core.NodeID) {
 }
 
 func TestWritesResumeWhenLargePacketsAreLost(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	faults := []struct {
 		name   string
@@ -283,7 +281,6 @@ func TestLinkThatStallsDespiteProbesIsSuspended(t *testing.T) {
 }
 
 func TestSlowProgressIsNoStall(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for name, disturb := range map[string]func(s *lossScenario){
 		"a message that takes ten seconds": func(s *lossScenario) {

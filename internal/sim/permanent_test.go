@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/tests/support/testtier"
 )
 
 // These are reduced from seeds of the liveness and status checks that have failed.
@@ -65,7 +64,6 @@ func TestLeaderElectedWithAStalledDiskIsReplaced(t *testing.T) {
 }
 
 func TestDeliveriesDelayedByACutAreNotRepeatedAfterIt(t *testing.T) {
-	testtier.Slow(t)
 	story(t, 3, 0, func(r *runner) {
 		r.open("queue", core.Single(core.FlushEach), true, 2)
 		for range 3 {
@@ -95,7 +93,6 @@ func TestPreferredLeaderThatKeepsFailingDoesNotLeadAgain(t *testing.T) {
 }
 
 func TestPartiallyConnectedLeaderDoesNotKeepYieldingToAFlappingNode(t *testing.T) {
-	testtier.Slow(t)
 	for _, kind := range []string{faultStalled, faultKilled, faultFull} {
 		t.Run(kind, func(t *testing.T) {
 			story(t, 5, 0, func(r *runner) {

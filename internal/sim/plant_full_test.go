@@ -6,13 +6,10 @@ import (
 	"maps"
 	"slices"
 	"testing"
-
-	"trine/tests/support/testtier"
 )
 
 // A planted bug must be caught within a few seeds of three nodes, by a seed that passes without it.
 func TestLivenessAndStatusChecksCatchPlantedBugs(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	const tries = 20
 	status := func(seed uint64, v Variant) *Report { rep, _ := RunStatus(seed, v); return rep }
@@ -51,7 +48,6 @@ func TestLivenessAndStatusChecksCatchPlantedBugs(t *testing.T) {
 }
 
 func TestPlantedTieringBugsAreCaught(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	bugs := TierBugs()
 	for _, bug := range slices.Sorted(maps.Keys(bugs)) {

@@ -7,12 +7,10 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/tests/support/testtier"
 )
 
 // The leaders check for idle producers during all faults, and then on streams that have quiesced.
 func TestProducersExpireOnAllReplicas(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	const idleMs = 60_000
 	for seed := range uint64(seeds(t, 4)) {

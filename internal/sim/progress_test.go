@@ -9,7 +9,6 @@ import (
 	"trine/internal/core/forecast"
 	"trine/internal/core/pace"
 	"trine/internal/core/shard"
-	"trine/tests/support/testtier"
 )
 
 var replicatedModes = []core.Policy{core.Majority(3), core.Mirror(3, core.FlushEach), core.InSync(3, 2, core.FlushLazy),
@@ -46,7 +45,6 @@ func restartThrottled(t *testing.T, w *World, bandwidth int) {
 }
 
 func TestRestartedFollowerCountsOnlyAfterCatchingUp(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for _, p := range replicatedModes {
 		for _, c := range []struct {
@@ -121,7 +119,6 @@ func TestRestartedMetadataVoterCountsOnlyAfterCatchingUp(t *testing.T) {
 
 // The stream is busy, quiesced, and resumed from idle. Node 3 is far away, so it always lacks the latest entries.
 func TestHealthyFollowersAlwaysCount(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for _, p := range replicatedModes {
 		t.Run(p.Mode(), func(t *testing.T) {
@@ -144,7 +141,6 @@ func TestHealthyFollowersAlwaysCount(t *testing.T) {
 
 // No failover can help if the bulk connections of all links stall.
 func TestStreamThatCommitsNothingIsReportedAsStopped(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for _, p := range replicatedModes {
 		t.Run(p.Mode(), func(t *testing.T) {

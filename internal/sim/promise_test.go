@@ -8,7 +8,6 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/forecast"
 	"trine/internal/core/shard"
-	"trine/tests/support/testtier"
 )
 
 // promised are the policies whose promises are held against what happens.
@@ -19,7 +18,6 @@ var promised = []core.Policy{core.Single(core.FlushEach), core.Mirror(2, core.Fl
 // TestStreamsDoWhatIsPromised kills each set of nodes that leaves one, and holds what the survivors then say of
 // streams of every mode, and what was said before of one more failure, against what clients get.
 func TestStreamsDoWhatIsPromised(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	next := map[string]forecast.Service{}  // by the dead and the stream: what was said of one more failure
 	worst := map[string]forecast.Service{} // and what came of it

@@ -6,7 +6,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/tests/support/testtier"
 )
 
 // fill puts n messages into a queue and waits until they are committed.
@@ -41,7 +40,6 @@ func ready(w *World, n *Node, st core.StreamID) int64 {
 // TestPurgedMessagesStayPurged purges queues after a rest, and kills all nodes, or their leader,
 // as soon as the purge is answered, or a moment before that.
 func TestPurgedMessagesStayPurged(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for name, p := range map[string]core.Policy{"majority": core.Majority(3), "mirror": core.Mirror(3, core.FlushEach),
 		"single": core.Single(core.FlushEach)} {

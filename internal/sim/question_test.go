@@ -7,7 +7,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/tests/support/testtier"
 )
 
 // questioned is what the front ends of all nodes were asked about one stream.
@@ -98,7 +97,6 @@ func (n *Node) leads(s core.StreamID) core.Epoch {
 // TestQuestionsReachOnlyWhoLeads: whatever happens to the leaders, a question is heard by one of them at
 // most, in order, not by a leader whom others replaced before it was asked, and the outcome tells the truth.
 func TestQuestionsReachOnlyWhoLeads(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for seed := range uint64(3) {
 		for _, p := range []core.Policy{core.Majority(3), core.InSync(3, 2, core.FlushEach)} {

@@ -5,14 +5,11 @@ import (
 	"os"
 	"strconv"
 	"testing"
-
-	"trine/tests/support/testtier"
 )
 
 // TestSurvivorsLoseOnlyWhatTheirReportNames: one or two of three disks are lost under load, with faults before. What any
 // survivor has stays; what is missing lies behind the offset that the report names, or in no complete stream.
 func TestSurvivorsLoseOnlyWhatTheirReportNames(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	from, n := 1, seeds(t, 16)
 	if s := os.Getenv("SIM_SEED"); s != "" {

@@ -6,13 +6,11 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/tests/support/testtier"
 )
 
 // TestAGroupThatSleptServesAgain: a Raft group without work gives its state back. The next
 // append wakes it, as often as it slept.
 func TestAGroupThatSleptServesAgain(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for seed := uint64(1); seed <= 3; seed++ {
 		w := start(t, seed, 3)

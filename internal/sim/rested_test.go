@@ -5,7 +5,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/tests/support/testtier"
 )
 
 // settler tells a settlement's outcome.
@@ -16,7 +15,6 @@ func (s settler) Settled(_ uint64, err error) { s(err) }
 // TestRequestsAreAnsweredAfterRest asks streams of every kind all that clients ask, from every node,
 // each time after nobody used them for a while.
 func TestRequestsAreAnsweredAfterRest(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for name, p := range map[string]core.Policy{"majority": core.Majority(3), "mirror": core.Mirror(3, core.FlushEach),
 		"in sync": core.InSync(3, 2, core.FlushLazy), "single": core.Single(core.FlushEach)} {

@@ -5,12 +5,10 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/tests/support/testtier"
 )
 
 // A stream that gets a small record every second never becomes idle and never fills its tail.
 func TestRetentionRunsOnEveryReplicaOfASlowStream(t *testing.T) {
-	testtier.Slow(t)
 	policies := map[string]core.Policy{"single": core.Single(core.FlushLazy), "majority": core.Majority(3),
 		"insync": core.InSync(3, 2, core.FlushLazy), "mirror": core.Mirror(3, core.FlushEach),
 		"primary": core.Primary(3, core.FlushLazy), "pair": core.Pair(2, 2, core.FlushEach)}
@@ -107,7 +105,6 @@ func TestRestartedNodeDoesNotApplyAnEarlierRetention(t *testing.T) {
 }
 
 func TestNodeDeletesNothingUntilItKnowsTheCurrentRetention(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	w := start(t, 1, 3)
 	n := w.Nodes[2]

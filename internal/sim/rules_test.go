@@ -5,7 +5,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/tests/support/testtier"
 )
 
 // ruled gives a cluster with a queue whose messages live for ttl.
@@ -20,7 +19,6 @@ func ruled(t *testing.T, p core.Policy, ttl int64) (*World, *core.Stream) {
 // TestMessagesLiveAsLongWhenAnotherClockLeads: the clocks of the nodes differ by a minute, and the queue's
 // leader dies. Messages neither expire before their time nor after it, nor come before it.
 func TestMessagesLiveAsLongWhenAnotherClockLeads(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for name, p := range map[string]core.Policy{"majority": core.Majority(3), "mirror": core.Mirror(3, core.FlushEach)} {
 		for _, skew := range []core.Stamp{60_000, -60_000} {
@@ -50,7 +48,6 @@ func TestMessagesLiveAsLongWhenAnotherClockLeads(t *testing.T) {
 // TestANewTTLIsForNewMessagesOnly: an operator changes how long messages live, while the queue is led, or while its
 // leader is away. What is in the queue lives for as long as it was to live when it came.
 func TestANewTTLIsForNewMessagesOnly(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for name, p := range map[string]core.Policy{"majority": core.Majority(3), "single": core.Single(core.FlushEach)} {
 		for _, away := range []bool{false, true} {
@@ -97,7 +94,6 @@ func TestANewTTLIsForNewMessagesOnly(t *testing.T) {
 // TestAutoDeleteQueueGoesWhenItsLeaderDiesWithItsLastConsumer: nobody else could see that it left. The queue waits a
 // minute for its clients; one that never had a consumer, or has one again, stays.
 func TestAutoDeleteQueueGoesWhenItsLeaderDiesWithItsLastConsumer(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for _, x := range []struct {
 		name            string

@@ -8,10 +8,9 @@ import (
 
 	"trine/internal/core"
 	"trine/tests/support/testsize"
-	"trine/tests/support/testtier"
 )
 
-// seeds returns how many seeds a test runs, given its number for the full tier. SIM_SEEDS overrides it.
+// seeds returns how many seeds a test runs, given its number for the large size. SIM_SEEDS overrides it.
 func seeds(t *testing.T, full int) int {
 	if s := os.Getenv("SIM_SEEDS"); s != "" {
 		n, err := strconv.Atoi(s)
@@ -23,7 +22,7 @@ func seeds(t *testing.T, full int) int {
 	return scaled(full)
 }
 
-// scaled returns full in the full tier, which repeats the seeds of the quick tier. The quick tier gets a tenth, but
+// scaled returns full for the large size, which includes the seeds of the small size. The small size gets a tenth, but
 // little more than two: the second seed is the first one with data shards.
 func scaled(full int) int {
 	return testsize.Pick(min((full+9)/10, 2+full/50), full)
@@ -41,7 +40,6 @@ func safetySeed(n uint64) uint64 {
 const rareSeedsMax = 1000
 
 func TestSeedsLoseNothing(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	from := 1
 	n := seeds(t, 140)
@@ -88,7 +86,6 @@ func TestSeedsLoseNothing(t *testing.T) {
 }
 
 func TestOneSeedIsOneRun(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	short := func(r *runner) { r.storm(1500 * core.Millisecond) }
 	first := run(7, nil, "", short)

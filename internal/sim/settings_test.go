@@ -7,7 +7,6 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/shard"
 	"trine/internal/journal/vfs"
-	"trine/tests/support/testtier"
 )
 
 // The streams whose settings change.
@@ -21,7 +20,6 @@ const (
 var settingsFaults = []string{"kill", "kill of all", "power cut", "pause", "cut off", "reset", "full disk", "slow flush"}
 
 func TestSeedsPutChangedSettingsIntoEffect(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	fired, played := eachSeedWith(t, 16, settingsFaults, runSettings)
 	if changes := fired["settings changed"]; changes < 3*played {

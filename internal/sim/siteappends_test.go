@@ -6,7 +6,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/stream"
-	"trine/tests/support/testtier"
 )
 
 // remoteHost returns a host that neither leads a stream nor runs the link, the stream's leader, and their wire.
@@ -25,7 +24,6 @@ func expectReached(t *testing.T, x *sites, situation string) {
 }
 
 func TestWriteConfirmedWithoutAnOffsetMayBeTrimmed(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	runSiteStory(t, threeAndOne, func(x *sites, primary, _ *site) {
 		h, leader, w := primary.remoteHost(trimmedLog)
@@ -42,7 +40,6 @@ func TestWriteConfirmedWithoutAnOffsetMayBeTrimmed(t *testing.T) {
 }
 
 func TestWriteSentToAStandbyBelongsToTheTermOfItsPromotion(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	runSiteStory(t, threeAndOne, func(x *sites, first, second *site) {
 		second.takeOver()

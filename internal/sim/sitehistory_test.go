@@ -12,7 +12,6 @@ import (
 	"trine/internal/core/shard"
 	"trine/internal/journal/vfs"
 	"trine/internal/standby"
-	"trine/tests/support/testtier"
 )
 
 // restoreStory has two linked clusters without the usual load, whose checks assume that a cluster never goes back.
@@ -230,7 +229,6 @@ func (r *restoreStory) checkOutcome() {
 }
 
 func TestStandbyKeepsWhatARestoredPrimaryHasLost(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	promote := func(r *restoreStory) {
 		r.b.takeOver()

@@ -12,7 +12,6 @@ import (
 	"trine/internal/core/record"
 	"trine/internal/core/shard"
 	"trine/internal/standby"
-	"trine/tests/support/testtier"
 )
 
 // The streams that a site loss adds to the usual load.
@@ -24,7 +23,6 @@ const (
 
 // TestSiteLossListsExactlyTheMissingMessages compares what a rejoin reports with what the promoted site has stored.
 func TestSiteLossListsExactlyTheMissingMessages(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	from, n := 1, seeds(t, 12)
 	if s := os.Getenv("SIM_SEED"); s != "" {

@@ -6,11 +6,9 @@ import (
 	"testing"
 
 	"trine/tests/support/testsize"
-	"trine/tests/support/testtier"
 )
 
 func TestStandbySeedIsReproducible(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	hashes := map[uint64]bool{}
 	n := testsize.Pick(1, 4)

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/tests/support/testtier"
 )
 
 func siteTrace() io.Writer {
@@ -20,7 +19,6 @@ func siteTrace() io.Writer {
 }
 
 func TestSeedsKeepAStandbyConsistent(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	from, n := 1, seeds(t, 2*len(steps))
 	if s := os.Getenv("SIM_SEED"); s != "" {
@@ -94,7 +92,6 @@ func expectClean(t *testing.T, r *Report) {
 }
 
 func TestCorruptResponsesDoNotCrashAStandby(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for i := range seeds(t, 10) {
 		r := newSites(storySeed(oneAndOne, i), "", siteTrace()).run(func(x *sites) {

@@ -7,12 +7,10 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/shard"
 	"trine/internal/journal/vfs"
-	"trine/tests/support/testtier"
 )
 
 // startBeforeLargeEntries starts three nodes that accept only core.LegacyPeerMessageBytesMax from each other.
 func startBeforeLargeEntries(t *testing.T) *World {
-	testtier.Slow(t)
 	w := NewWorld(1, 3)
 	w.older = core.LargeEntriesVersion - 1
 	for _, n := range w.Nodes {
@@ -115,7 +113,6 @@ func TestReadOfABacklogDoesNotWaitForItsMinimum(t *testing.T) {
 }
 
 func TestReadFromDiskExceedsItsLimitByOneLargeBatchAtMost(t *testing.T) {
-	testtier.Slow(t)
 	eachShardCount(t, func(p *partitions) {
 		p.partBytesMax = 1000
 		for _, s := range p.streams[:4] {
@@ -131,7 +128,6 @@ func TestReadFromDiskExceedsItsLimitByOneLargeBatchAtMost(t *testing.T) {
 }
 
 func TestCorruptReplicaIsRepairedFromAnEntryThatIsSlowToSend(t *testing.T) {
-	testtier.Slow(t)
 	const size = 6 << 20
 	w := start(t, 1, 3)
 	st := define(t, w, w.Nodes[0], core.Definition{Name: "s", Policy: core.InSync(2, 1, core.FlushLazy), At: []core.NodeID{1, 2}})

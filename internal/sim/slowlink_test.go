@@ -6,7 +6,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/tests/support/testtier"
 )
 
 // slowRestart is a scenario in which node 3 restarts and catches up with node 1 over a slow link.
@@ -27,7 +26,6 @@ const (
 // A replica must receive what it missed about once. If the leader sends data again that is only waiting in the
 // link's queue, the queue grows and the replica never catches up.
 func TestRestartedNodeCatchesUpOverSlowLink(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	raft, inSync := core.Majority(3), core.InSync(3, 2, core.FlushEach)
 	for _, s := range []slowRestart{

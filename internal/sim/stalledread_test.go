@@ -5,11 +5,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/tests/support/testtier"
 )
 
 func TestRequestsThatWaitForAStalledDiskGoToTheNextLeader(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for _, p := range []core.Policy{core.Majority(3), core.Mirror(3, core.FlushEach)} {
 		w := NewWorld(1, 3)

@@ -8,7 +8,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/tests/support/testtier"
 )
 
 func TestKindChangesUnderLoad(t *testing.T) {
@@ -94,7 +93,6 @@ func TestKindChangesUnderLoad(t *testing.T) {
 }
 
 func TestLeaderDiesUnderLoad(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for _, name := range []string{"majority", "insync", "mirror"} {
 		for seed := uint64(1); seed <= uint64(scaled(19)); seed++ {

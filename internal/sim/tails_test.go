@@ -7,13 +7,11 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/shard"
 	"trine/internal/journal/vfs"
-	"trine/tests/support/testtier"
 )
 
 // TestManyTailsTogetherAreBounded: no stream is busy enough to let go of its tail for its own
 // sake, and none ever rests. While they all go on, a node that was away catches up.
 func TestManyTailsTogetherAreBounded(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	w := start(t, 2, 3) // in an even world there is little memory
 	const streams, every = 30, 20 * core.Millisecond

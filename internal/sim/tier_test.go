@@ -5,12 +5,9 @@ import (
 	"os"
 	"strconv"
 	"testing"
-
-	"trine/tests/support/testtier"
 )
 
 func TestSeedsKeepTieredHistory(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	const usual = 24
 	from, n := 1, seeds(t, usual)

@@ -10,7 +10,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/tests/support/testtier"
 )
 
 const leaseAfterFence Class = "a fenced node has a lease"
@@ -154,7 +153,6 @@ func runTimeoutChanges(seed uint64, trace io.Writer, set func(*Node, core.Time),
 }
 
 func TestNoLeaseOutlivesAFenceWhileTheTimeoutChanges(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	from, n := 1, seeds(t, 16)
 	if s := os.Getenv("SIM_SEED"); s != "" {
@@ -173,7 +171,6 @@ func TestNoLeaseOutlivesAFenceWhileTheTimeoutChanges(t *testing.T) {
 }
 
 func TestTimeoutChangeInTheWrongOrderIsCaught(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	n, caught := seeds(t, 12), 0
 	for seed := 1; seed <= n; seed++ {

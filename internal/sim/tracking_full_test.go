@@ -5,12 +5,9 @@ package sim
 import (
 	"slices"
 	"testing"
-
-	"trine/tests/support/testtier"
 )
 
 func TestPlantedTrackingBugsAreCaught(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for plant, want := range map[string][]Class{unconditionalAppend: {Repeated}, ignoredConflict: {Lost}, LostOffset: {Lost, Differs}} {
 		caught := false

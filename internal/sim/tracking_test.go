@@ -10,7 +10,6 @@ import (
 	"trine/internal/core/shard"
 	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/stream/dedup"
-	"trine/tests/support/testtier"
 )
 
 // The bugs that nodeAPI plants between a publisher and the core.
@@ -228,7 +227,6 @@ func runNamedClients(seed uint64, plant string) *Report {
 }
 
 func TestNamedProducersStoreEveryEntryExactlyOnce(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	n, fired := seeds(t, 12), map[string]int{}
 	for seed := range uint64(n) {
@@ -283,7 +281,6 @@ func TestStandbyHasTheTrackingOfItsPrimary(t *testing.T) {
 
 // A resend is confirmed without an append, so it must wait for the same zones as the original did.
 func TestDuplicateIsNotConfirmedWithTooFewZones(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for _, policy := range []core.Policy{core.Majority(3), core.InSync(3, 2, core.FlushEach)} {
 		runZoned(t, 1, "aab", 3, 5*core.Millisecond, func(z zonedRun) bool {

@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"testing"
-
-	"trine/tests/support/testtier"
 )
 
 // TestBugsInTransactionsAreCaught plants each of them, and wants it noticed by the harm that it does.
@@ -42,7 +40,6 @@ func TestBugsInTransactionsAreCaught(t *testing.T) {
 }
 
 func TestTransactionsAreReadWholeOrNotAtAll(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	from, n := 1, seeds(t, 16)
 	if s := os.Getenv("SIM_SEED"); s != "" {

@@ -7,11 +7,9 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/core/shard"
-	"trine/tests/support/testtier"
 )
 
 func TestSeedsWithRareFaultsKeepTransactions(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for seed, what := range map[uint64]string{
 		39:  "a call tells a node that its disk is an older copy, and must be repeated",

@@ -6,13 +6,11 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/tests/support/testtier"
 )
 
 // TestAnyOfTwoNodesAndAWitnessMayDie ends each in turn while clients write and consume: the others go
 // on, and the next ends once the last is back and has caught up.
 func TestAnyOfTwoNodesAndAWitnessMayDie(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for seed := uint64(1); seed <= uint64(seeds(t, 3)); seed++ {
 		rep := run(seed, nil, "", func(r *runner) {

@@ -8,12 +8,10 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/forecast"
 	"trine/internal/core/shard"
-	"trine/tests/support/testtier"
 )
 
 // TestStreamsWithAWitnessDoWhatIsPromised: see TestStreamsDoWhatIsPromised.
 func TestStreamsWithAWitnessDoWhatIsPromised(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for _, dead := range [][]core.NodeID{nil, {1}, {2}, {3}, {1, 2}, {1, 3}, {2, 3}} {
 		w := NewWorld(1, 3)
@@ -57,7 +55,6 @@ func TestStreamsWithAWitnessDoWhatIsPromised(t *testing.T) {
 // TestAThirdNodeTakesTheWitnessesPlace: streams get their third copy, and the witness's vote goes, while
 // clients are at work.
 func TestAThirdNodeTakesTheWitnessesPlace(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for seed := uint64(1); seed <= 3; seed++ {
 		w := NewWorld(seed, 4)
@@ -107,7 +104,6 @@ func TestAThirdNodeTakesTheWitnessesPlace(t *testing.T) {
 // TestReplacementWitnessVotes replaces the witness under load, by a new disk or by a second witness, and then
 // kills the leader.
 func TestReplacementWitnessVotes(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	for seed := uint64(1); seed <= 4; seed++ {
 		w := NewWorld(seed, 3+int(seed%2))

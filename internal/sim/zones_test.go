@@ -9,7 +9,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
-	"trine/tests/support/testtier"
 )
 
 // zoneOutageMax is how long a stream may be unavailable after the loss of a zone.
@@ -196,7 +195,6 @@ func (z zonedRun) loseEachZone() bool {
 // TestMinZonesWritesSurviveTheirZone cuts off the second site. The first must acknowledge nothing that
 // the second lacks, keep serving consumers, and accept writes again afterward.
 func TestMinZonesWritesSurviveTheirZone(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	runZoned(t, 1, "aabbW", 5, 5*core.Millisecond, func(z zonedRun) bool {
 		if !z.open("raft", core.Majority(3).WithMinZones(2), true, 1) ||

@@ -27,7 +27,7 @@ var (
 	only     = flag.String("run", "", "`regexp` for the IDs or names of the mutants to test")
 	packages = flag.String("packages", "", "`regexp` for the packages whose tests are used, such as 'core/lease' or 'sim$'")
 	tests    = flag.String("tests", "", "`regexp` for the names of the tests to use")
-	full     = flag.Bool("full", false, "also try the seeds of the full tier on generated mutants")
+	full     = flag.Bool("full", false, "also try all seeds of CI on generated mutants")
 	retry    = flag.Duration("retry", 5*time.Second, "CPU time for retrying each survivor without other mutants")
 	list     = flag.Bool("list", false, "print the mutants without testing them")
 	verbose  = flag.Bool("v", false, "log each test run, and also report the mutants that were caught")

@@ -24,7 +24,7 @@ type search struct {
 	mutants  []*mutant
 	packages *regexp.Regexp // selects the tests by the result of packageLabel
 	names    *regexp.Regexp // selects the tests by name
-	full     bool           // whether to use the seeds of the full tier for generated mutants
+	full     bool           // whether to use all seeds of CI for generated mutants
 	retry    time.Duration  // the CPU time for retrying each survivor
 	verbose  bool
 
@@ -33,12 +33,13 @@ type search struct {
 
 // stage is a part of one package's tests.
 type stage struct {
-	pkg, tags string
-	seeds     bool // whether these are the simulator's random seeds, or all other tests
-	expected  bool // whether to try only the known bugs, each with its expected test
+	pkg      string
+	large    bool // whether the tests run with their large size
+	seeds    bool // whether these are the simulator's random seeds, or all other tests
+	expected bool // whether to try only the known bugs, each with its expected test
 }
 
-// run tries the tests of the mutated packages, those that the areas list, and the simulator's seeds in both tiers.
+// run tries the tests of the mutated packages, those that the areas list, and the simulator's seeds in both sizes.
 func (s *search) run() error {
 	s.slots = make(chan struct{}, 2*runtime.GOMAXPROCS(0)) // many tests wait
 	var own, listed []string
@@ -55,8 +56,8 @@ func (s *search) run() error {
 	}
 	stages = append(stages, stage{pkg: simulator})
 	for _, expected := range []bool{true, false} {
-		for _, tags := range []string{"", "full"} {
-			stages = append(stages, stage{pkg: simulator, tags: tags, seeds: true, expected: expected})
+		for _, large := range []bool{false, true} {
+			stages = append(stages, stage{pkg: simulator, large: large, seeds: true, expected: expected})
 		}
 	}
 	for _, st := range stages {
@@ -77,7 +78,7 @@ func (s *search) candidates(st stage) (known, generated []*mutant) {
 				known = append(known, m)
 			}
 		case st.expected:
-		case st.tags != "" && (m.equivalent || !s.full):
+		case st.large && (m.equivalent || !s.full):
 		case st.pkg == m.pkg() || slices.Contains(m.area.testPackages(), st.pkg):
 			generated = append(generated, m)
 		}
@@ -92,11 +93,11 @@ func (s *search) runStage(st stage) error {
 		known, generated := s.candidates(st)
 		return len(known) + len(generated)
 	}
-	label, before, began := packageLabel(st.pkg, st.tags), remaining(), time.Now()
+	label, before, began := packageLabel(st.pkg, st.large), remaining(), time.Now()
 	if before == 0 || !s.packages.MatchString(label) {
 		return nil
 	}
-	tests, err := s.tests(st.pkg, st.tags)
+	tests, err := s.tests(st.pkg, st.large)
 	if err != nil {
 		return err
 	}

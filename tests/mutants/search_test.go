@@ -9,8 +9,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"trine/tests/support/testtier"
 )
 
 // The simulator of a small module. The two mutants of Offset hide each other, one mutant of Steps loops forever,
@@ -87,7 +85,6 @@ func TestSeedsAreFair(t *testing.T) { check(t, !Fair(true)) }
 )
 
 func TestSearchNamesTheTestThatCatchesEachMutant(t *testing.T) {
-	testtier.Slow(t)
 	log.SetOutput(io.Discard)
 	defer log.SetOutput(os.Stderr)
 	const path = "internal/sim/sim.go"

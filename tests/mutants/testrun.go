@@ -12,13 +12,16 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"trine/tests/support/testsize"
 )
 
 // test is a top-level test in a binary that contains the mutants.
 type test struct {
 	name   string
-	label  string // with its package and tier
+	label  string // with its package and size
 	binary string
+	large  bool // whether it runs with its large size
 	dir    string
 	broker string // the trine binary with the mutants, if the test can start one
 
@@ -37,20 +40,20 @@ type result struct {
 // builder compiles test binaries with an overlay.
 type builder struct{ root, overlay, scratch string }
 
-// packageLabel returns a name such as "core/lease" or "sim (full)".
-func packageLabel(pkg, tags string) string {
+// packageLabel returns a name such as "core/lease" or "sim (large)".
+func packageLabel(pkg string, large bool) string {
 	label := strings.TrimPrefix(strings.TrimPrefix(pkg, "./"), "internal/")
-	if tags != "" {
-		label += " (" + tags + ")"
+	if large {
+		label += " (large)"
 	}
 	return label
 }
 
-// tests compiles a package, and returns its tests. tags is empty for the tier of `make test-go`.
-func (b builder) tests(pkg, tags string) ([]*test, error) {
-	label := packageLabel(pkg, tags)
+// tests compiles a package, and returns the tests that need only Go.
+func (b builder) tests(pkg string, large bool) ([]*test, error) {
+	label := packageLabel(pkg, large)
 	binary := filepath.Join(b.scratch, strings.ReplaceAll(label, "/", "-")+".test")
-	if _, err := goCommand(b.root, "test", "-c", "-vet=off", "-ldflags=-w", "-overlay", b.overlay, "-tags", tags, "-o", binary, pkg); err != nil {
+	if _, err := goCommand(b.root, "test", "-c", "-vet=off", "-ldflags=-w", "-overlay", b.overlay, "-o", binary, pkg); err != nil {
 		return nil, err
 	}
 	if _, err := os.Stat(binary); errors.Is(err, os.ErrNotExist) {
@@ -66,7 +69,8 @@ func (b builder) tests(pkg, tags string) ([]*test, error) {
 	}
 	var tests []*test
 	for _, name := range strings.Fields(string(names)) {
-		tests = append(tests, &test{name: name, label: label + " " + name, binary: binary, dir: filepath.Join(b.root, pkg), broker: broker})
+		tests = append(tests, &test{name: name, label: label + " " + name, large: large,
+			binary: binary, dir: filepath.Join(b.root, pkg), broker: broker})
 	}
 	return tests, nil
 }
@@ -121,6 +125,9 @@ func (t *test) run(mutants []*mutant, limit usage) (result, error) {
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "SIM_") })
 	cmd.Env = append(cmd.Env, "MUTANTS_ENABLED="+strings.Join(enabled, " "), "MUTANTS_REACHED="+reached, "TMPDIR="+scratch,
 		"TRINE_TEST_BINARY="+t.broker, "GOMAXPROCS=1", "GOGC=400", "RAPID_SEED=1", "RAPID_NOFAILFILE=true", "RAPID_SHRINKTIME=0s")
+	if t.large {
+		cmd.Env = append(cmd.Env, testsize.Large)
+	}
 	r := result{reached: map[int]bool{}}
 	r.usage, r.failure, err = supervise(cmd, limit)
 	switch {

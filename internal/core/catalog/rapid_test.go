@@ -9,14 +9,12 @@ import (
 	"pgregory.net/rapid"
 
 	"trine/internal/core"
-	"trine/tests/support/testtier"
 )
 
 // TestRandomCommandsKeepTheRules applies random commands to two catalogs, of which
 // one is brought back from its checkpoint now and then, and checks after each what
 // must always hold.
 func TestRandomCommandsKeepTheRules(t *testing.T) {
-	testtier.Slow(t)
 	rapid.Check(t, func(t *rapid.T) {
 		w := newWorld()
 		if rapid.Bool().Draw(t, "new") {

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/tests/support/testtier"
 )
 
 // zonedCluster is a catalog whose nodes are described by one letter each, which is the zone. An
@@ -310,7 +309,6 @@ func (z *zonedCluster) wantSharedFailover(when string, survivors int) {
 }
 
 func TestFailoverIsSharedByAllSurvivors(t *testing.T) {
-	testtier.Slow(t)
 	for zones, survivors := range map[string]int{"---": 2, "----": 3, "------": 5, "---------": 8,
 		strings.Repeat("-", 15): 14, "aabbcc": 4, "aaabbbccc": 6} {
 		n := len(zones)
@@ -390,7 +388,6 @@ func TestImpossibleMinZonesIsRejected(t *testing.T) {
 // TestPlansEndWithZones adds, stops, restarts and removes random nodes. Plans must end each time, and
 // once all nodes run, no replica or vote can move to a zone that has two fewer.
 func TestPlansEndWithZones(t *testing.T) {
-	testtier.Slow(t)
 	for seed := range uint64(24) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		letters := []string{"aabbW", "abc", "aaabcd-", "-"}[seed%4]

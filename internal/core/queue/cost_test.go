@@ -8,7 +8,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/tests/support/testtier"
 )
 
 // heap gives the bytes in use after a collection.
@@ -34,7 +33,6 @@ func batch(b *record.Builder, n, size int, base core.Offset, stamp core.Stamp) *
 
 // The messages are appended one by one over a day, with sizes up to 1 KB, to a queue with a TTL and limits.
 func TestReadyMessageCostsOnlyTheBitsOfItsSize(t *testing.T) {
-	testtier.Slow(t)
 	const n = 1 << 20
 	before := heap()
 	q := New(core.QueueSettings{TTLMs: 1 << 40, DeliveryLimit: 20, LengthMax: 2 * n, DropHead: true})

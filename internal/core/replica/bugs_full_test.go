@@ -8,7 +8,6 @@ import (
 	"testing/cryptotest"
 
 	"trine/internal/core"
-	"trine/tests/support/testtier"
 )
 
 // caught is a run that failed; it ends the run, not the test.
@@ -21,7 +20,6 @@ func (c catcher) Fatalf(format string, args ...any) { panic(caught(fmt.Sprintf(f
 // TestPlantedBugsAreCaught runs the torment with a defect in it, which must not
 // stay unseen for long: else what the torment shows is worth nothing.
 func TestPlantedBugsAreCaught(t *testing.T) {
-	testtier.Slow(t)
 	const seedsMost = 120
 	for _, p := range []struct {
 		bug    string

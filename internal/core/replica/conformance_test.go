@@ -8,7 +8,6 @@ import (
 	"testing/cryptotest"
 
 	"trine/internal/core"
-	"trine/tests/support/testtier"
 )
 
 var (
@@ -41,7 +40,6 @@ var policies = []struct {
 // TestWhatHeldIsNeverLostOrChanged runs every named policy through faults of all
 // kinds, and then, all being well again, until all copies have everything.
 func TestWhatHeldIsNeverLostOrChanged(t *testing.T) {
-	testtier.Slow(t)
 	for _, p := range policies {
 		t.Run(p.name, func(t *testing.T) {
 			counts := map[string]int{}

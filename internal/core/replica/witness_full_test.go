@@ -5,13 +5,10 @@ package replica
 import (
 	"testing"
 	"testing/cryptotest"
-
-	"trine/tests/support/testtier"
 )
 
 // TestPlantedBugsOfAWitnessAreCaught: see TestPlantedBugsAreCaught.
 func TestPlantedBugsOfAWitnessAreCaught(t *testing.T) {
-	testtier.Slow(t)
 	for _, bug := range []string{"its vote counts while both copies live", "it leads"} {
 		t.Run(bug, func(t *testing.T) {
 			for s := uint64(1); s <= 60; s++ {

@@ -6,7 +6,6 @@ import (
 	"testing/cryptotest"
 
 	"trine/internal/core"
-	"trine/tests/support/testtier"
 )
 
 // withWitness stands for three disks of which the third is a witness's.
@@ -31,7 +30,6 @@ func (n *node) witnesses(e *core.Entry) {
 // TestAnyOneOfTwoCopiesAndAWitnessMayDie ends one process after the other, each once the last is back
 // and has caught up: the others go on, and nothing that was committed is lost.
 func TestAnyOneOfTwoCopiesAndAWitnessMayDie(t *testing.T) {
-	testtier.Slow(t)
 	for s := uint64(1); s <= uint64(*seeds); s++ {
 		t.Run(fmt.Sprint("seed ", s), func(t *testing.T) {
 			cryptotest.SetGlobalRandom(t, s)

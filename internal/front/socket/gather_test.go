@@ -13,7 +13,6 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/fronttest/leaks"
 	"trine/internal/util/uptime"
-	"trine/tests/support/testtier"
 )
 
 // hoard is a protocol whose requests have hoardBytes: it keeps what has come of one, and
@@ -125,7 +124,6 @@ func TestManyLargeRequestsAtOnceArriveAll(t *testing.T) {
 // TestWhoSleepsOverHalfARequestDoesNotHoldUpOthers, and what was kept for clients that
 // vanish is free again.
 func TestWhoSleepsOverHalfARequestDoesNotHoldUpOthers(t *testing.T) {
-	testtier.Slow(t)
 	h, g := hoarders(t, 50*time.Millisecond)
 	half := make([]byte, hoardBytes-1)
 	var sleepers []net.Conn

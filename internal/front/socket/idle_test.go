@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/tests/support/testtier"
 )
 
 // countGoroutines returns the number of goroutines that are in a method of socket.
@@ -49,7 +48,6 @@ func makeBusy(t *testing.T, s *socket, c net.Conn) {
 }
 
 func TestIdleConnectionKeepsNoBuffersAndNoWriter(t *testing.T) {
-	testtier.Slow(t)
 	for name, config := range map[string]*tls.Config{"plain": nil, "TLS": selfSigned(t)} {
 		t.Run(name, func(t *testing.T) {
 			h := serve(t, Options{TLS: config})
@@ -88,7 +86,6 @@ func TestIdleConnectionReportsAReset(t *testing.T) {
 }
 
 func TestBusyConnectionEndsAlthoughItsClientStays(t *testing.T) {
-	testtier.Slow(t)
 	h := serve(t, Options{})
 	c := h.dial(t)
 	say(t, c, "x")

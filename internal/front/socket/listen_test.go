@@ -22,7 +22,6 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/fronttest/leaks"
 	"trine/internal/node/rawsys"
-	"trine/tests/support/testtier"
 )
 
 // echo sends back what it is fed. "?" makes it owe; "!" makes it say bye and end; "#" holds it;
@@ -222,7 +221,6 @@ func (d *deaf) Read(b []byte) (int, error) {
 
 // TestLastWordsAreTakenInThoughTheirClientReadsNoMore: however busy the node is.
 func TestLastWordsAreTakenInThoughTheirClientReadsNoMore(t *testing.T) {
-	testtier.Slow(t)
 	h := serve(t, Options{Wrap: func(c net.Conn) net.Conn {
 		return &deaf{Conn: c, noted: make(chan struct{}), each: lingerMax / 8}
 	}})
@@ -322,7 +320,6 @@ func TestWhoSpokeWhileTheNodeStoodStillIsServed(t *testing.T) {
 }
 
 func TestShutdownSaysGoodbyeAndWaits(t *testing.T) {
-	testtier.Slow(t)
 	h := serve(t, Options{})
 	c := h.dial(t)
 	say(t, c, "x")
@@ -369,7 +366,6 @@ func TestTheSameOverTLS(t *testing.T) {
 }
 
 func TestEachClientBeginsWithTLSOrWithout(t *testing.T) {
-	testtier.Slow(t)
 	h := serve(t, Options{TLS: selfSigned(t), Either: true, Handshake: time.Minute})
 	plain := h.dial(t)
 	c := tls.Client(h.dial(t), &tls.Config{InsecureSkipVerify: true})

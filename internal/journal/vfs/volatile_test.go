@@ -5,8 +5,6 @@ import (
 	"math/rand"
 	"path/filepath"
 	"testing"
-
-	"trine/tests/support/testtier"
 )
 
 func TestVolatileWritesAreLostUntilFlushed(t *testing.T) {
@@ -51,7 +49,6 @@ func TestVolatileWritesAreLostUntilFlushed(t *testing.T) {
 // TestVolatileFileReadsAsAFileDoes compares with a plain slice of bytes, and what is
 // on the disk with that slice as it was at the last flush.
 func TestVolatileFileReadsAsAFileDoes(t *testing.T) {
-	testtier.Slow(t)
 	for seed := range int64(20) {
 		r := rand.New(rand.NewSource(seed))
 		name := filepath.Join(t.TempDir(), "a")

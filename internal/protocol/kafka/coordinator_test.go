@@ -10,7 +10,6 @@ import (
 	"trine/internal/core"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group"
-	"trine/tests/support/testtier"
 )
 
 // joined makes a group of one member that has not been assigned anything yet.
@@ -83,7 +82,6 @@ func TestAWriteIsSentAgainUntilSomebodyLeads(t *testing.T) {
 }
 
 func TestACoordinatorThatMissedAnEpochBeginsAnew(t *testing.T) {
-	testtier.Slow(t)
 	p := newPeer(t, Config{})
 	s := joined(p)
 	old := *p.offsetsStream()

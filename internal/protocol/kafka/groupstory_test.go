@@ -17,8 +17,6 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"trine/tests/support/testtier"
 )
 
 // TestGroupsAreAnsweredAsByKafka plays testdata/groups: requests of groups, byte for
@@ -26,7 +24,6 @@ import (
 // they were written by this test with KAFKA_PEER=HOST:PORT of a new node of it, whose
 // group.initial.rebalance.delay.ms is 0, and -rewrite.
 func TestGroupsAreAnsweredAsByKafka(t *testing.T) {
-	testtier.Slow(t)
 	addr := os.Getenv("KAFKA_PEER")
 	if addr == "" {
 		addr = serve(t, Config{}).addr

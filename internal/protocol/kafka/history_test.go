@@ -9,11 +9,9 @@ import (
 	"trine/internal/core"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group"
-	"trine/tests/support/testtier"
 )
 
 func TestCommittedOffsetMovesBackToATruncation(t *testing.T) {
-	testtier.Slow(t)
 	s := serve(t, Config{})
 	s.topic(t, "t", 1, nil)
 	c, ctx := s.client(t), within(t)
@@ -66,7 +64,6 @@ func TestCommittedOffsetMovesBackToATruncation(t *testing.T) {
 }
 
 func TestShareGroupResumesWhereItsPartitionWasTruncated(t *testing.T) {
-	testtier.Slow(t)
 	s := serve(t, Config{})
 	s.topic(t, "jobs", 1, nil)
 	m := s.sharer(t, "g", "jobs", "a")
@@ -87,7 +84,6 @@ func TestShareGroupResumesWhereItsPartitionWasTruncated(t *testing.T) {
 }
 
 func TestOffsetDoesNotApplyToARecreatedTopicIfItsDeletionWasMissed(t *testing.T) {
-	testtier.Slow(t)
 	s := serve(t, Config{})
 	s.topic(t, "t", 1, nil)
 	c, ctx := s.client(t), within(t)

@@ -17,7 +17,6 @@ import (
 	"trine/internal/protocol/kafka/acl"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/service/auth"
-	"trine/tests/support/testtier"
 )
 
 // TestAKafkaClientStaysWithinItsRights is the day of a user with few rights.
@@ -291,7 +290,6 @@ func TestEveryRequestIsScreened(t *testing.T) {
 }
 
 func TestWhoUsesTooMuchWaits(t *testing.T) {
-	testtier.Slow(t)
 	s := guardedServer(t, Config{}, auth.Options{})
 	s.topic(t, "t", 1, nil)
 	a := kadm.NewClient(s.client(t))
@@ -445,7 +443,6 @@ func TestPartitionsAreMadeAsFastAsMayBe(t *testing.T) {
 }
 
 func TestAnAddressConnectsAsOftenAsItMay(t *testing.T) {
-	testtier.Slow(t)
 	s := serve(t, Config{})
 	a := kadm.NewClient(s.client(t))
 	rs, err := a.AlterClientQuotas(within(t), []kadm.AlterClientQuotaEntry{{

@@ -23,7 +23,6 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/fronttest"
 	"trine/internal/service/auth"
-	"trine/tests/support/testtier"
 )
 
 // guardedServer gives a server with users: guest, and those that a test makes.
@@ -171,7 +170,6 @@ func authenticate(r *raw, token string) *kmsg.SASLAuthenticateResponse {
 }
 
 func TestWhatIsWrongWithALoginIsToldAsInKafka(t *testing.T) {
-	testtier.Slow(t)
 	s := guardedServer(t, Config{}, auth.Options{})
 	for _, c := range []struct{ mechanism, token, want string }{
 		{"PLAIN", "guest", "Invalid SASL/PLAIN response: expected 3 tokens, got 1"},
@@ -316,7 +314,6 @@ func TestALoginIsRepeatedInTime(t *testing.T) {
 }
 
 func TestClientsLogInAgainByThemselves(t *testing.T) {
-	testtier.Slow(t)
 	s := guardedServer(t, Config{LoginMax: 2 * core.Second}, auth.Options{})
 	c := s.client(t, kgo.SASL(plain.Auth{User: "guest", Pass: "guest"}.AsMechanism()))
 	for range 5 {

@@ -14,7 +14,6 @@ import (
 	"trine/internal/front"
 	"trine/internal/protocol/kafka/group"
 	"trine/internal/protocol/kafka/sharegroup/inflight"
-	"trine/tests/support/testtier"
 )
 
 func TestOnlyFailuresOfAShareConsumerCountAsDeliveries(t *testing.T) {
@@ -66,7 +65,6 @@ func TestOnlyFailuresOfAShareConsumerCountAsDeliveries(t *testing.T) {
 }
 
 func TestShareConsumerContinuesAfterALateAcknowledgment(t *testing.T) {
-	testtier.Slow(t)
 	const lockMs = 200
 	s := serve(t, Config{Groups: group.Config{Shares: group.ShareConfig{LockMs: lockMs}}})
 	s.topic(t, "jobs", 1, nil)

@@ -15,7 +15,6 @@ import (
 	"trine/internal/core"
 	"trine/internal/protocol/kafka/sharegroup/store"
 	"trine/internal/service/monitor"
-	"trine/tests/support/testtier"
 )
 
 // jobber is a member of a share group that sends its requests itself.
@@ -119,7 +118,6 @@ func (s *server) produce(t *testing.T, topic string, values ...string) {
 }
 
 func TestAShareGroupsMembersShareAPartition(t *testing.T) {
-	testtier.Slow(t)
 	s := serve(t, Config{})
 	s.topic(t, "jobs", 1, nil)
 	s.topic(t, "other", 1, nil)
@@ -191,7 +189,6 @@ func TestAShareGroupMayReadCommittedRecordsOnly(t *testing.T) {
 }
 
 func TestOperatorsSeeAndMoveShareGroups(t *testing.T) {
-	testtier.Slow(t)
 	s := serve(t, Config{})
 	s.topic(t, "jobs", 1, nil)
 	s.tellGroup(t, "g", "share.auto.offset.reset", "earliest")
@@ -242,7 +239,6 @@ func TestOperatorsSeeAndMoveShareGroups(t *testing.T) {
 // TestShareGroupReadsAddedPartitionFromItsBeginning uses the default reset, "latest", which must skip only what a
 // topic had before the group subscribed to it.
 func TestShareGroupReadsAddedPartitionFromItsBeginning(t *testing.T) {
-	testtier.Slow(t)
 	s := serve(t, Config{})
 	s.topic(t, "jobs", 1, nil)
 	s.produce(t, "jobs", "old")

@@ -13,13 +13,11 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/tests/support/testtier"
 )
 
 // TestShareGroupsAreAnsweredAsByKafka plays testdata/shares as TestGroupsAreAnsweredAsByKafka does its stories. The
 // answers are those of Kafka 4.2.0, a new node of it for each recording.
 func TestShareGroupsAreAnsweredAsByKafka(t *testing.T) {
-	testtier.Slow(t)
 	addr := os.Getenv("KAFKA_PEER")
 	if addr == "" {
 		addr = serve(t, Config{}).addr

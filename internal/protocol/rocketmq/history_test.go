@@ -8,7 +8,6 @@ import (
 	"trine/internal/front/fronttest"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
-	"trine/tests/support/testtier"
 )
 
 const truncatedQueue = "rocket/t/broker-1/0"
@@ -61,7 +60,6 @@ func TestGroupResumesWhereItsQueueWasTruncated(t *testing.T) {
 }
 
 func TestStoredOffsetOfAnIdleGroupIsCorrectedAfterATruncation(t *testing.T) {
-	testtier.Slow(t)
 	s, r := serveWithBacklog(t)
 	r.commit(5)
 	s.broker.Truncate(truncatedQueue, 2)

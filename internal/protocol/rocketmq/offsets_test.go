@@ -11,7 +11,6 @@ import (
 	"trine/internal/protocol/rocketmq/pop"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
-	"trine/tests/support/testtier"
 )
 
 func TestOffsetsAreKeptByGroupAndQueue(t *testing.T) {
@@ -105,7 +104,6 @@ func TestAMomentsTroubleIsNoMissingOffset(t *testing.T) {
 
 // TestWhatWaitsForAStreamThatCannotBeMadeIsBounded: beyond that clients hear an error at once, and may try again.
 func TestWhatWaitsForAStreamThatCannotBeMadeIsBounded(t *testing.T) {
-	testtier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic(t, "topic", 1)
 	wantCode(t, s.raw(t).put("topic", 0, "", "taken"), wire.Success)

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"trine/internal/protocol/rocketmq/wire"
-	"trine/tests/support/testtier"
 )
 
 // taken is a message with what a client makes its receipt of.
@@ -440,7 +439,6 @@ func TestMessagesComeAtTheirTime(t *testing.T) {
 
 // TestWhatWasTakenIsNotKept until the time is over for which its taker would have waited.
 func TestWhatWasTakenIsNotKept(t *testing.T) {
-	testtier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic(t, "t", 1)
 	r := s.raw(t)

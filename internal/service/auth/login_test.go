@@ -14,13 +14,11 @@ import (
 	"trine/internal/front/socket"
 	amqp "trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/service/auth"
-	"trine/tests/support/testtier"
 )
 
 // TestAClientLogsInThroughTheGate: a client of its own make logs in by PLAIN and
 // AMQPLAIN, over a socket, and is refused with the protocol's own codes.
 func TestAClientLogsInThroughTheGate(t *testing.T) {
-	testtier.Slow(t)
 	b := fronttest.New(fronttest.RealTime())
 	defer b.Close()
 	g, err := auth.New(b.Cluster(), auth.Options{HashCost: auth.MinHashCost})

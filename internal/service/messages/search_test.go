@@ -14,7 +14,6 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/fronttest"
 	"trine/internal/service/bulk"
-	"trine/tests/support/testtier"
 )
 
 // appendBatch stores records as one batch, as a Kafka producer would.
@@ -227,7 +226,6 @@ func TestSearchStopsWhenCanceledAndWaitsForAFreeSlot(t *testing.T) {
 	if _, err := s.browser.Search(ctx, o, &Query{}); !errors.Is(err, context.Canceled) || len(s.browser.searches) != 0 {
 		t.Errorf("got %v with %d searches running", err, len(s.browser.searches))
 	}
-	testtier.Slow(t)
 	for range searchesMax {
 		s.browser.searches <- struct{}{}
 	}

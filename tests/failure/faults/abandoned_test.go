@@ -15,11 +15,9 @@ import (
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/rocketclient"
 	"trine/tests/support/nodes"
-	"trine/tests/support/testtier"
 )
 
 func TestResumedNodeSkipsOnlyTheRequestsThatClientsHaveAbandoned(t *testing.T) {
-	testtier.Slow(t)
 	c := devWithDefaultTimeout(t, 3)
 	var sockets []net.Conn
 	dial := func(node int, protocol string) net.Conn {

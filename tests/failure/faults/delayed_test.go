@@ -11,14 +11,12 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"trine/tests/support/nodes"
-	"trine/tests/support/testtier"
 )
 
 // TestDelayedMessagesOutliveTheNodeThatTookThem kills the node that leads the delays of
 // an exchange, whose client it is too, while confirmed messages wait, some of them
 // coming due in its absence.
 func TestDelayedMessagesOutliveTheNodeThatTookThem(t *testing.T) {
-	testtier.Slow(t)
 	c := dev(t, 3)
 	ch := channel(t, c.Hosts[0])
 	if err := ch.ExchangeDeclare("late", "x-delayed-message", true, false, false, false,

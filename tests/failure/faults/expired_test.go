@@ -5,14 +5,11 @@ import (
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
-
-	"trine/tests/support/testtier"
 )
 
 // TestMessagesThatExpireWhileTheirNodeIsDownAreDeadLettered kills the only node of a classic queue and
 // starts it once its messages have expired: it decides about them before it serves clients.
 func TestMessagesThatExpireWhileTheirNodeIsDownAreDeadLettered(t *testing.T) {
-	testtier.Slow(t)
 	c := dev(t, 1)
 	ch := channel(t, c.Hosts[0])
 	const ttl = 1500 * time.Millisecond

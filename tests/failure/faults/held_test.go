@@ -8,14 +8,11 @@ import (
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
-
-	"trine/tests/support/testtier"
 )
 
 // TestConsumersKeepWhatTheyHoldThroughTheLeadersDeath: their nodes live. What they settled does
 // not come again, and what they still hold comes to nobody.
 func TestConsumersKeepWhatTheyHoldThroughTheLeadersDeath(t *testing.T) {
-	testtier.Slow(t)
 	c := dev(t, 3)
 	mirrorAll(t, c.Hosts[0], "^classic$")
 	for name, kind := range map[string]string{"quorum": "quorum", "classic": "classic"} {

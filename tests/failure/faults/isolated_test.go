@@ -10,13 +10,10 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"trine/tests/support/testtier"
 )
 
 // Nodes 2 and 3 are paused, which node 1 cannot tell from being cut off.
 func TestIsolatedNodeClosesOnlyConnectionsThatNeedAMajority(t *testing.T) {
-	testtier.Slow(t)
 	c := devWithDefaultTimeout(t, 3)
 	host := c.Hosts[0]
 	topic(t, kafka(t, c.Addresses("9092", 0)), "votes", "majority")

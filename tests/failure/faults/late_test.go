@@ -8,14 +8,11 @@ import (
 
 	"github.com/apache/rocketmq-client-go/v2/primitive"
 	"github.com/apache/rocketmq-client-go/v2/producer"
-
-	"trine/tests/support/testtier"
 )
 
 // TestASendWhoseSlaveIsLateSaysSo: its master does not hear the third node either, without which it cannot leave the
 // slave out.
 func TestASendWhoseSlaveIsLateSaysSo(t *testing.T) {
-	testtier.Slow(t)
 	const topic = "late"
 	c := devWithDefaultTimeout(t, 3)
 	c.SetBroker(t, 2, "brokerRole=SYNC_MASTER")

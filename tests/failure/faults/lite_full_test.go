@@ -8,12 +8,10 @@ import (
 
 	"trine/internal/rocketclient"
 	"trine/tests/support/nodes"
-	"trine/tests/support/testtier"
 )
 
 // TestLiteTopicsContinueAfterRestoresAndAtASlave: a group's position belongs to the topic, and is deleted with it.
 func TestLiteTopicsContinueAfterRestoresAndAtASlave(t *testing.T) {
-	testtier.Slow(t)
 	c := dev(t, 3)
 	must := func(err error) {
 		t.Helper()

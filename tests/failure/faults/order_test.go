@@ -18,7 +18,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"trine/tests/support/nodes"
-	"trine/tests/support/testtier"
 )
 
 // seen is what a reader found where.
@@ -49,7 +48,6 @@ func (s *seen) count() int {
 // TestEveryProtocolSeesOneLogThroughALeadersDeath has clients of three protocols write into one topic while the node
 // that leads it dies and comes back: all find the same at the same offsets, and all that any was told to be written.
 func TestEveryProtocolSeesOneLogThroughALeadersDeath(t *testing.T) {
-	testtier.Slow(t)
 	for down, up := range map[string]string{"kill": "start", "pause": "resume"} {
 		t.Run(down, func(t *testing.T) { oneLog(t, down, up) })
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"trine/tests/support/nodes"
-	"trine/tests/support/testtier"
 )
 
 // racks starts three nodes, node n in rack rn, which send consumers to the copy in theirs.
@@ -71,7 +70,6 @@ func (r *readFrom) take() map[int32]int {
 
 // TestAConsumerReadsFromTheCopyInItsRack while that is there, and from the leader when it is not.
 func TestAConsumerReadsFromTheCopyInItsRack(t *testing.T) {
-	testtier.Slow(t)
 	hosts, all := racks(t)
 	writer := kafka(t, hosts[0]+":9092", kgo.ProducerBatchCompression(kgo.NoCompression()))
 	topic(t, writer, "near", "in-sync")

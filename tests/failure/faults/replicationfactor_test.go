@@ -11,11 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"trine/tests/support/nodes"
-	"trine/tests/support/testtier"
 )
 
 func TestMinInSyncFollowsTheReplicationFactor(t *testing.T) {
-	testtier.Slow(t)
 	c := dev(t, 3)
 	admin := kadm.NewClient(kafka(t, c.Address(1, "kafka")))
 	// change runs a subcommand of trine stream, and waits until the partition has the given replicas and minimum.

@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"trine/tests/support/nodes"
-	"trine/tests/support/testtier"
 )
 
 func TestBackupReadsReplicasWhileTheirLeaderIsDown(t *testing.T) {
@@ -43,7 +42,6 @@ func TestBackupReadsReplicasWhileTheirLeaderIsDown(t *testing.T) {
 
 // The node is killed later and later, until a restore gets past its commit.
 func TestRestoreIsAtomicWhenItsNodeIsKilled(t *testing.T) {
-	testtier.Slow(t)
 	const complete = "topics [jobs], offset 1, bound true"
 	c := dev(t, 1)
 	for _, flags := range [][]string{nil, {"--force"}} {

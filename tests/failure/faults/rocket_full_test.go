@@ -16,7 +16,6 @@ import (
 	"github.com/apache/rocketmq-client-go/v2/producer"
 
 	"trine/tests/support/nodes"
-	"trine/tests/support/testtier"
 )
 
 // TestRocketmqsJavaClientGoesOnThroughAMastersDeath by its own retries and routes that it asks for every second: the other
@@ -80,7 +79,6 @@ func TestRocketmqsJavaClientGoesOnThroughAMastersDeath(t *testing.T) {
 
 // TestConsumersGoOnAtEveryNodeOfFive, of which three keep how far they are.
 func TestConsumersGoOnAtEveryNodeOfFive(t *testing.T) {
-	testtier.Slow(t)
 	const topic = "five"
 	c := dev(t, 5)
 	c.RocketTopic(t, topic, 1, 1, 2, 3, 4, 5)

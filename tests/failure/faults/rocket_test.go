@@ -14,7 +14,6 @@ import (
 	"github.com/apache/rocketmq-client-go/v2/producer"
 
 	"trine/tests/support/nodes"
-	"trine/tests/support/testtier"
 )
 
 // TestBrokerGroupsKeepWhatTheirModesPromise while first a slave and then masters are killed. Each node's own group is kept
@@ -24,7 +23,6 @@ import (
 //	broker-2  SYNC_MASTER with its slave at node 3, later strict
 //	broker-3  SYNC_MASTER whose slave at node 1 is promoted
 func TestBrokerGroupsKeepWhatTheirModesPromise(t *testing.T) {
-	testtier.Slow(t)
 	const topic = "modes"
 	c := dev(t, 3)
 	c.SetBroker(t, 1, "enableDLegerCommitLog=true")
@@ -144,7 +142,6 @@ func has(b *nodes.Inbox, want ...string) error {
 
 // TestASlaveServesWhatItsDeadMasterHad to the last message, which it knows to hold soon after it came.
 func TestASlaveServesWhatItsDeadMasterHad(t *testing.T) {
-	testtier.Slow(t)
 	const topic = "orphaned"
 	c := dev(t, 3)
 	c.SetBroker(t, 2, "brokerRole=SYNC_MASTER")

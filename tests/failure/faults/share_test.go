@@ -13,13 +13,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/tests/support/nodes"
-	"trine/tests/support/testtier"
 )
 
 // TestWhatIsSharedOutlivesANode has clients of three protocols use one stream while the node that led it is dead,
 // and through that node once it is back.
 func TestWhatIsSharedOutlivesANode(t *testing.T) {
-	testtier.Slow(t)
 	c := dev(t, 3)
 	if _, err := channel(t, c.Hosts[0]).QueueDeclare("s", true, false, false, false,
 		amqp.Table{"x-queue-type": "stream"}); err != nil {

@@ -23,7 +23,6 @@ import (
 
 	"trine/internal/rocketclient"
 	"trine/tests/support/nodes"
-	"trine/tests/support/testtier"
 )
 
 // health is what trine check --json says, as far as the tests look at it.
@@ -94,7 +93,6 @@ func answered(t *testing.T, host, path string) (int, string) {
 // TestEveryProtocolTellsOfTheSameFailures freezes a node, has it go on, and then kills two of three. What trine check,
 // RabbitMQ's API, Kafka's metadata, RocketMQ's NameServer and the metrics say must be what clients find.
 func TestEveryProtocolTellsOfTheSameFailures(t *testing.T) {
-	testtier.Slow(t)
 	c := devWithDefaultTimeout(t, 3)
 	cl := kafka(t, c.Addresses("9092", 0))
 	for name, mode := range map[string]string{"clicks": "in-sync", "votes": "majority"} {
@@ -233,7 +231,6 @@ func tells(t *testing.T, c *nodes.Cluster, node int, away ...int) error {
 
 // TestADamagedOnlyCopyIsTold: a disk changes a byte of a topic that has no other copy.
 func TestADamagedOnlyCopyIsTold(t *testing.T) {
-	testtier.Slow(t)
 	dir := t.TempDir()
 	c := &nodes.Cluster{Hosts: []string{nodes.Host()}}
 	run := func() *nodes.Process {

@@ -7,14 +7,11 @@ import (
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
-
-	"trine/tests/support/testtier"
 )
 
 // TestAStreamIsReadOnThroughItsLeadersDeath publishes to a stream through one node and
 // reads it through another while the node that leads it is killed.
 func TestAStreamIsReadOnThroughItsLeadersDeath(t *testing.T) {
-	testtier.Slow(t)
 	c := dev(t, 3)
 	if _, err := channel(t, c.Hosts[0]).QueueDeclare("s", true, false, false, false,
 		amqp.Table{"x-queue-type": "stream"}); err != nil {

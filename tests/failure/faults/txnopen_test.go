@@ -11,14 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"trine/tests/support/testtier"
 )
 
 // TestAnOpenTransactionOutlivesItsCoordinator kills the coordinator right after a producer's next transaction has
 // begun, which is before it has a record. Then one producer commits, and the next is replaced without a word.
 func TestAnOpenTransactionOutlivesItsCoordinator(t *testing.T) {
-	testtier.Slow(t)
 	b := threeBrokers(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()

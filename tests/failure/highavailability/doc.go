@@ -1,7 +1,7 @@
 // Package highavailability tests the cluster of docs/operate/HIGH-AVAILABILITY.md with default clients. The tests
 // measure time, so run them on an otherwise idle machine, as root, after `tests/install --long`:
 //
-//	go test -tags full,long -v -timeout 60m ./tests/failure/highavailability
+//	go test -tags full -v -timeout 60m ./tests/failure/highavailability
 //
 // HA_CLIENTS is a regular expression that selects clients by name. HA_CPU_LOAD sets the duration of the CPU load
 // (default 10m). HA_KEEP is a directory, with a short path, that keeps the logs and data of the machines and clients.

@@ -4,5 +4,5 @@
 // The full tier runs a small scenario, which checks no times. The tag long adds the same checks at scale, and prints
 // the times and the memory usage. Run these tests one at a time on an idle machine:
 //
-//	go test -tags full,long -v -timeout 30m -run AtScale ./tests/failure/mqttfaults
+//	go test -tags full -v -timeout 30m -run AtScale ./tests/failure/mqttfaults
 package mqttfaults

@@ -2,5 +2,5 @@
 // tier. The build tag rabbitmq adds a test that repeats them with RabbitMQ on either side:
 //
 //	bench/peers/rabbitmq/rabbitmq install 4.2
-//	go test -tags full,rabbitmq -run RabbitMQ ./tests/migration/federation
+//	go test -tags full -run RabbitMQ ./tests/migration/federation
 package federation

@@ -5,5 +5,5 @@
 //
 //	bench/peers/rabbitmq/rabbitmq install 4.2
 //	bench/peers/rabbitmq/rabbitmq install 3.10
-//	RABBITMQ_CONDA_PREFIX=/tmp/trine-peers/rabbitmq/conda-4.2 go test -v -tags full,rabbitmq -run RabbitMQ ./tests/migration/fromrabbitmq
+//	RABBITMQ_CONDA_PREFIX=/tmp/trine-peers/rabbitmq/conda-4.2 go test -v -tags full -run RabbitMQ ./tests/migration/fromrabbitmq
 package fromrabbitmq

@@ -5,5 +5,5 @@
 // need kcat. Run them with:
 //
 //	bench/peers/kafka/kafka install
-//	go test -v -timeout 20m -tags full,kafka -run ApacheKafka ./tests/migration/kafkamigration
+//	go test -v -timeout 20m -tags full -run ApacheKafka ./tests/migration/kafkamigration
 package kafkamigration

@@ -3,5 +3,5 @@
 // The tests against RabbitMQ are not part of any tier. Run them with:
 //
 //	bench/peers/rabbitmq/rabbitmq install 4.2
-//	go test -v -tags full,rabbitmq -run RabbitMQ ./tests/migration/shovels
+//	go test -v -tags full -run RabbitMQ ./tests/migration/shovels
 package shovels

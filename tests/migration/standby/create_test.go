@@ -17,13 +17,11 @@ import (
 	"trine/internal/server/certtest"
 	"trine/internal/standby/driver"
 	"trine/tests/migration/standby/site"
-	"trine/tests/support/testtier"
 )
 
 const sourcePassword = "only-needed-once"
 
 func TestLinkAdministration(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	east := site.Start(t, site.Options{Nodes: 1, TLS: true})
 	west := site.Start(t, site.Options{Nodes: 1, TLS: true, Flags: []string{"--outbound-hosts", east.Hosts[0] + ",127.0.0.1"}})

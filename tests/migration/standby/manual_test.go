@@ -9,14 +9,12 @@ import (
 	"testing"
 
 	"trine/tests/migration/standby/site"
-	"trine/tests/support/testtier"
 )
 
 var manualPart = regexp.MustCompile("(?ms)^#+ ([^\n]+)$|^```bash\n(.*?)^```$")
 
 // TestManualProceduresWork runs every bash block of the standby guides in order, and causes the disaster in between.
 func TestManualProceduresWork(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	east, west := site.Start(t, site.Options{Nodes: 1, TLS: true}), site.Start(t, site.Options{Nodes: 1, TLS: true})
 	shell := manualShell(t, east, west)

@@ -7,11 +7,9 @@ import (
 	"testing"
 
 	"trine/tests/migration/standby/site"
-	"trine/tests/support/testtier"
 )
 
 func TestRocketMQRetentionSurvivesNodesWithoutTheSetting(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	start := func(settings string) *site.Site {
 		return site.Start(t, site.Options{Nodes: 1, Flags: []string{"--rocketmq-settings", settings}})

@@ -1,4 +1,4 @@
-//go:build full && long && linux
+//go:build full && linux
 
 package helm
 

@@ -4,7 +4,7 @@
 // record them with RabbitMQ, which is not part of any tier, run:
 //
 //	bench/peers/rabbitmq/rabbitmq install 4.3
-//	go test -tags full,rabbitmq -run RabbitMQ ./tests/protocol/amqp10conformance [-record]
+//	go test -tags full -run RabbitMQ ./tests/protocol/amqp10conformance [-record]
 //
 // # Transcripts
 //
@@ -26,7 +26,7 @@
 // The tests whose names contain "Sequences" run generated scripts with [trine/tests/support/sequence]. The scripts use
 // the same commands, with the additions that sequencesession_test.go describes. To compare them with RabbitMQ, run:
 //
-//	go test -tags full,rabbitmq -run Peer ./tests/protocol/amqp10conformance
+//	go test -tags full -run Peer ./tests/protocol/amqp10conformance
 //
 // # Values
 //

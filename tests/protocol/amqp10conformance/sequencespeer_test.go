@@ -1,4 +1,4 @@
-//go:build full && rabbitmq
+//go:build full
 
 package amqp10conformance
 

@@ -1,4 +1,4 @@
-//go:build full && long
+//go:build full
 
 package amqp10conformance
 

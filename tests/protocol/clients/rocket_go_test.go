@@ -16,12 +16,10 @@ import (
 	"github.com/apache/rocketmq-client-go/v2/producer"
 
 	"trine/tests/support/nodes"
-	"trine/tests/support/testtier"
 )
 
 // TestRocketmqClientGo uses the brokers in every way that rocketmq-client-go offers.
 func TestRocketmqClientGo(t *testing.T) {
-	testtier.Slow(t)
 	for _, step := range []struct {
 		name string
 		run  func(t *testing.T, topic string)

@@ -20,7 +20,6 @@ import (
 
 	"trine/internal/rocketclient"
 	"trine/tests/support/nodes"
-	"trine/tests/support/testtier"
 )
 
 // when is the time that writers give their messages, where their protocol lets them.
@@ -30,7 +29,6 @@ var when = time.UnixMilli(1767323045123).UTC()
 // and one of each read it: the stream being Kafka's, AMQP's and RocketMQ's in turn. What they
 // are to see stands in docs/SHARING.md, word for word.
 func TestEveryProtocolReadsWhatTheOthersWrote(t *testing.T) {
-	testtier.Slow(t)
 	want := conversions(t)
 	for _, owner := range []string{"kafka", "amqp", "rocketmq"} {
 		t.Run(owner, func(t *testing.T) {
@@ -349,7 +347,6 @@ func readRocket(t *testing.T, topic string, _ int) map[string][]string {
 // TestRocketmqClientGoUsesAnothersTopic uses topics of Kafka's in the ways of RocketMQ: what waits, is
 // tried again or depends on a transaction goes by RocketMQ's own topics, and comes back.
 func TestRocketmqClientGoUsesAnothersTopic(t *testing.T) {
-	testtier.Slow(t)
 	for _, step := range []struct {
 		name string
 		run  func(t *testing.T, topic string)

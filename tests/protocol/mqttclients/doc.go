@@ -8,12 +8,12 @@
 // differs, and the other languages' scenarios are listed in unsupportedByRabbitMQ. After you change one, run:
 //
 //	bench/peers/rabbitmq/rabbitmq install 4.3
-//	go test -tags full,rabbitmq -run OnRabbitMQ ./tests/protocol/mqttclients
+//	go test -tags full -run OnRabbitMQ ./tests/protocol/mqttclients
 //
 // One test migrates a Sparkplug system from a running RabbitMQ:
 //
 //	bench/peers/rabbitmq/rabbitmq install 4.2
-//	go test -tags full,rabbitmq -run FromRabbitMQ ./tests/protocol/mqttclients
+//	go test -tags full -run FromRabbitMQ ./tests/protocol/mqttclients
 //
 // The scenarios in Java, Python and JavaScript are programs that print "PASS NAME" or "FAIL NAME REASON" for each
 // scenario. They read these environment variables:

@@ -9,11 +9,9 @@ import (
 	"github.com/eclipse/paho.golang/paho/extensions/rpc"
 
 	"trine/tests/support/nodes"
-	"trine/tests/support/testtier"
 )
 
 func TestPahoForGoWorksThroughThreeNodes(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	startTrine(t, 3).run(t, paho5Scenarios, paho3Scenarios)
 }

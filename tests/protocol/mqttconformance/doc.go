@@ -4,7 +4,7 @@
 // are in testdata/untested.list, with the reason. The full tier runs the scenarios against three Trine nodes, and each
 // new connection goes to the next node. To run them against Mosquitto, which is not part of any tier:
 //
-//	go test -tags full,mosquitto -run Mosquitto ./tests/protocol/mqttconformance
+//	go test -tags full -run Mosquitto ./tests/protocol/mqttconformance
 //
 // # Scenarios
 //
@@ -23,7 +23,7 @@
 // The files sequence*_test.go use the same notation for the harness in tests/support/sequence. To compare Trine with
 // Debian's package mosquitto:
 //
-//	go test -tags full,mosquitto -run AgreeWithPeer ./tests/protocol/mqttconformance
+//	go test -tags full -run AgreeWithPeer ./tests/protocol/mqttconformance
 //
 // # Packets
 //

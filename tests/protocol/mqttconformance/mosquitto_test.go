@@ -1,4 +1,4 @@
-//go:build full && mosquitto
+//go:build full
 
 package mqttconformance
 

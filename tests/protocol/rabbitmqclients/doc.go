@@ -5,12 +5,12 @@
 // every client against both:
 //
 //	tests/install --long
-//	go test -tags full,long ./tests/protocol/rabbitmqclients
+//	go test -tags full ./tests/protocol/rabbitmqclients
 //
 // All scenarios except those that kill nodes also pass on one node of RabbitMQ. After you change one, check that with:
 //
 //	bench/peers/rabbitmq/rabbitmq install 4.3
-//	go test -tags full,long,rabbitmq -run RabbitMQ ./tests/protocol/rabbitmqclients
+//	go test -tags full -run RabbitMQ ./tests/protocol/rabbitmqclients
 //
 // The scenarios in Java, Python and JavaScript are programs that print "PASS NAME" or "FAIL NAME REASON" for each
 // scenario. They read these environment variables:

@@ -1,4 +1,4 @@
-//go:build full && long && rabbitmq
+//go:build full
 
 package rabbitmqclients
 

@@ -3,5 +3,5 @@
 //
 // The full tier runs two combinations, selected by SIZES_SEED or by the date. With the tag long, all of them run:
 //
-//	go test -tags full,long -timeout 60m ./tests/protocol/sizes
+//	go test -tags full -timeout 60m ./tests/protocol/sizes
 package sizes

@@ -92,7 +92,10 @@ func TestLargestMessageSurvivesFailoverBackupAndSwitch(t *testing.T) {
 	}
 	t.Logf("SIZES_SEED=%d", seed)
 	rand.New(rand.NewPCG(seed, 0)).Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-	for _, c := range all[:min(len(all), sampleSize)] {
+	if os.Getenv("SIZES") != "all" {
+		all = all[:2]
+	}
+	for _, c := range all {
 		t.Run(c.protocol+"-"+c.mode.name, c.run)
 	}
 }

@@ -5,7 +5,7 @@
 // The transcripts and the clients also run on one node of RabbitMQ. After you change one of them, check that with:
 //
 //	bench/peers/rabbitmq/rabbitmq install 4.3
-//	go test -tags full,rabbitmq -run RabbitMQ ./tests/protocol/stomp
+//	go test -tags full -run RabbitMQ ./tests/protocol/stomp
 //
 // The clients are programs that exit with an error if a check fails. They read these environment variables:
 //

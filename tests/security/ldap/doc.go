@@ -7,6 +7,6 @@
 // generator, record RabbitMQ's outcomes as root, update Trine's, and review testdata/differences.txt:
 //
 //	bench/peers/rabbitmq/rabbitmq install 4.2
-//	go test -tags full,rabbitmq -run RecordRabbitMQ ./tests/security/ldap
+//	go test -tags full -run RecordRabbitMQ ./tests/security/ldap
 //	go test -tags full -run GeneratedLogins ./tests/security/ldap -update
 package ldap

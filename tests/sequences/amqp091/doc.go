@@ -2,6 +2,6 @@
 // comparisons and their transcripts, and session_test.go has the commands.
 //
 //	go test -tags full ./tests/sequences/amqp091                              # with faults, and the recorded scripts
-//	go test -tags full,long -run PreviousRelease ./tests/sequences/amqp091
-//	go test -tags full,rabbitmq -run Peer ./tests/sequences/amqp091           # needs RabbitMQ 4.2 and 3.10
+//	go test -tags full -run PreviousRelease ./tests/sequences/amqp091
+//	go test -tags full -run Peer ./tests/sequences/amqp091           # needs RabbitMQ 4.2 and 3.10
 package amqp091

@@ -6,5 +6,5 @@
 // rules_test.go lists the accepted differences.
 //
 //	KAFKA_VERSION=4.2.0 bench/peers/kafka/kafka install
-//	go test -tags full,kafka -run AgreeWithPeer ./tests/sequences/kafka
+//	go test -tags full -run AgreeWithPeer ./tests/sequences/kafka
 package kafka

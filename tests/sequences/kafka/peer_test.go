@@ -1,4 +1,4 @@
-//go:build full && kafka
+//go:build full
 
 package kafka
 

@@ -1,4 +1,4 @@
-//go:build full && rocketmq
+//go:build full
 
 package rocketmq
 

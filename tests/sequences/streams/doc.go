@@ -2,7 +2,7 @@
 // comparisons and the format of transcripts. To compare Trine with RabbitMQ, run:
 //
 //	bench/peers/rabbitmq/rabbitmq install 4.2
-//	go test -tags full,rabbitmq -run Peer ./tests/sequences/streams
+//	go test -tags full -run Peer ./tests/sequences/streams
 //
 // # Commands
 //

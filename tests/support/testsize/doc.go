@@ -1,4 +1,3 @@
-// Package testsize lets a test use a larger workload in the full tier, with [Pick].
-//
-// It is separate from testtier, because every package that imports it is compiled again for the build tag full.
+// Package testsize lets a test use a larger workload in CI and in the release check. It does not decide which tests
+// run; the table in tests/runner does.
 package testsize

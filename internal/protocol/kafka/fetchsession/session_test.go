@@ -9,7 +9,6 @@ import (
 	"pgregory.net/rapid"
 
 	"trine/internal/core"
-	"trine/tests/support/testtier"
 )
 
 func parts(n int) (ps []Part) {
@@ -54,7 +53,6 @@ func TestASessionThatRestsOrIsSmallerMakesWay(t *testing.T) {
 }
 
 func TestSessionsHoldABoundedNumberOfPartitions(t *testing.T) {
-	testtier.Slow(t)
 	var c Cache
 	for i := range partsMax/RequestMax - 1 {
 		open(&c, core.Time(i)+1, RequestMax)

@@ -13,7 +13,6 @@ import (
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group/assign"
 	"trine/internal/protocol/kafka/group/consumer"
-	"trine/tests/support/testtier"
 )
 
 // mixed is a group whose members change from the classic to the consumer protocol and back.
@@ -287,7 +286,6 @@ func (p *peer) sync() {
 }
 
 func TestMembersChangeTheirProtocolWhileTheGroupLives(t *testing.T) {
-	testtier.Slow(t)
 	for seed := range uint64(60) {
 		mix(func(f string, args ...any) { t.Fatalf("seed %d: "+f, append([]any{seed}, args...)...) }, seed, "")
 	}

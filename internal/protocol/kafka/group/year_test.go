@@ -15,7 +15,6 @@ import (
 	"trine/internal/front/statemachine"
 	"trine/internal/journal"
 	"trine/internal/journal/vfs"
-	"trine/tests/support/testtier"
 )
 
 const (
@@ -27,7 +26,6 @@ const (
 // a simulated clock, into a real journal that cleans itself. make year does a whole year,
 // with files as large as a node's; here it is three days, with smaller ones.
 func TestAGroupThatCommitsAllYearStaysSmall(t *testing.T) {
-	testtier.Slow(t)
 	if os.Getenv("YEAR") != "" {
 		y := newYear(t, journal.Options{}, 0)
 		y.pass(t, daysOfYear)

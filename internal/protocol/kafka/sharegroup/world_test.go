@@ -13,7 +13,6 @@ import (
 	"trine/internal/front/statemachine"
 	"trine/internal/protocol/kafka/sharegroup/inflight"
 	"trine/internal/protocol/kafka/sharegroup/store"
-	"trine/tests/support/testtier"
 )
 
 const lockTime = 30 * core.Second
@@ -274,7 +273,6 @@ func check(t *testing.T, seed uint64, planted string) string {
 }
 
 func TestEveryRecordIsSettledOnceOrComesAgainWhoeverDies(t *testing.T) {
-	testtier.Slow(t)
 	for seed := range uint64(60) {
 		if wrong := check(t, seed, ""); wrong != "" {
 			t.Fatalf("seed %d: %s", seed, wrong)

@@ -11,7 +11,6 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/statemachine"
 	"trine/internal/protocol/kafka/errcode"
-	"trine/tests/support/testtier"
 )
 
 const worldPlaces = 3 // partitions that all write to
@@ -323,7 +322,6 @@ func (w *world) judge() {
 }
 
 func TestTransactionsAreWholeWhateverDies(t *testing.T) {
-	testtier.Slow(t)
 	for seed := range uint64(300) {
 		torment(func(f string, args ...any) { t.Fatalf("seed %d: "+f, append([]any{seed}, args...)...) }, seed, "")
 	}

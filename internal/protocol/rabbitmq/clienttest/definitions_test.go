@@ -15,8 +15,6 @@ import (
 	"testing"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
-
-	"trine/tests/support/testtier"
 )
 
 // ask sends one request as guest.
@@ -90,7 +88,6 @@ func compare(t *testing.T, got, want []byte) {
 // TestDefinitionsOfRabbitMQComeInAndGoOutAgain takes what RabbitMQ 4.0.5 exported, and
 // exports the same; users log in with the passwords that they had there.
 func TestDefinitionsOfRabbitMQComeInAndGoOutAgain(t *testing.T) {
-	testtier.Slow(t)
 	file, err := os.ReadFile("testdata/definitions/rabbitmq-4.0.5.json")
 	ok(t, err)
 	h := gatedHouse(t)

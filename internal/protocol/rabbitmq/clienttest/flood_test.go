@@ -12,7 +12,6 @@ import (
 
 	amqp "trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/wire"
-	"trine/tests/support/testtier"
 )
 
 // heap gives the bytes in use after a collection.
@@ -104,7 +103,6 @@ func TestAFloodOfChannelsWithHalfMessagesIsBounded(t *testing.T) {
 }
 
 func TestAClientThatReadsNothingIsReadNoMore(t *testing.T) {
-	testtier.Slow(t)
 	h := newHouse(t, amqp.Options{})
 	served := h.neighbour()
 	before := heap()

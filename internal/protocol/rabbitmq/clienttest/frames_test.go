@@ -13,7 +13,6 @@ import (
 
 	"trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/wire"
-	"trine/tests/support/testtier"
 )
 
 // raw is a client that says what it likes.
@@ -334,7 +333,6 @@ func negotiated(what string, limit int) string {
 const framesFile = "testdata/frames-4.0.5.txt"
 
 func TestBadFramesAreAnsweredAsByRabbitMQ(t *testing.T) {
-	testtier.Slow(t)
 	if at := os.Getenv("TRINE_AMQP_PEER"); at != "" {
 		var b strings.Builder
 		all := outcomes(at)

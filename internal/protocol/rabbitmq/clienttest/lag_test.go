@@ -15,7 +15,6 @@ import (
 	amqp "trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/service/auth"
-	"trine/tests/support/testtier"
 )
 
 // late is a seam whose node learns of changes only when it asks what was agreed.
@@ -40,7 +39,6 @@ func (c lateCluster) Sync(done func(error)) {
 // TestNobodyIsRefusedForWhatAnotherNodeKnows: a user and a virtual host that were made
 // through another node a moment ago are there when a client logs in.
 func TestNobodyIsRefusedForWhatAnotherNodeKnows(t *testing.T) {
-	testtier.Slow(t)
 	b := fronttest.New(fronttest.RealTime())
 	g, err := auth.New(b.Cluster(), auth.Options{HashCost: auth.MinHashCost})
 	ok(t, err)

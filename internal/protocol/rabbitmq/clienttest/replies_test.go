@@ -10,7 +10,6 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	amqp "trine/internal/protocol/rabbitmq/amqp091"
-	"trine/tests/support/testtier"
 )
 
 // prober is what each probe may use: a channel and connection of its own, beside
@@ -259,7 +258,6 @@ var probes = map[string]func(p *prober) error{
 }
 
 func TestRepliesAreThoseOfRabbitMQ(t *testing.T) {
-	testtier.Slow(t)
 	file, err := os.ReadFile("testdata/replies-4.0.5.txt")
 	ok(t, err)
 	h := newHouse(t, amqp.Options{})
@@ -337,7 +335,6 @@ func (h *house) probe(t *testing.T, probe func(*prober) error, level, want strin
 }
 
 func TestLoginsThatAreRefusedSaySoToClientsThatUnderstand(t *testing.T) {
-	testtier.Slow(t)
 	h := newHouse(t, amqp.Options{})
 	at := h.server.Addr().String()
 	for name, c := range map[string]struct {

@@ -7,7 +7,6 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	amqp "trine/internal/protocol/rabbitmq/amqp091"
-	"trine/tests/support/testtier"
 )
 
 func TestSettingsHoldForClients(t *testing.T) {
@@ -40,7 +39,6 @@ func (nobody) Mechanism() string { return "ANONYMOUS" }
 func (nobody) Response() string  { return "" }
 
 func TestAnonymousClientsAreGuestWhileThatHasItsFirstPassword(t *testing.T) {
-	testtier.Slow(t)
 	h := gatedHouse(t)
 	dial := func() error {
 		c, err := amqp091.DialConfig("amqp://"+h.server.Addr().String(), amqp091.Config{SASL: []amqp091.Authentication{nobody{}}})

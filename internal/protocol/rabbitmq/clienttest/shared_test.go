@@ -13,7 +13,6 @@ import (
 	"trine/internal/core/record"
 	"trine/internal/front/interop/sharing"
 	amqp "trine/internal/protocol/rabbitmq/amqp091"
-	"trine/tests/support/testtier"
 )
 
 // kafkas makes a topic of Kafka's and lets AMQP's clients use it.
@@ -108,7 +107,6 @@ func TestHeadersOfKafkasClientsAreNothingElse(t *testing.T) {
 
 // TestALargeBatchOfKafkasIsReadWhole: a few bytes may unpack to any number.
 func TestALargeBatchOfKafkasIsReadWhole(t *testing.T) {
-	testtier.Slow(t)
 	h := newHouse(t, amqp.Options{})
 	h.kafkas("k", 1)
 	rs := make([]core.Record, 40)

@@ -25,14 +25,12 @@ import (
 	amqp "trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/management"
 	"trine/internal/service/auth"
-	"trine/tests/support/testtier"
 )
 
 // TestAccessIsAsInRabbitMQ replays what was asked of a real RabbitMQ, over AMQP and
 // over its HTTP API, and compares the answers. To ask a real one again, fresh and
 // alone: TRINE_PEER=127.0.0.1:5672,127.0.0.1:15672 go test -run AccessIsAs -rewrite.
 func TestAccessIsAsInRabbitMQ(t *testing.T) {
-	testtier.Slow(t)
 	for _, name := range []string{"users", "permissions", "topics", "vhosts", "limits", "parameters",
 		"definitions"} {
 		t.Run(name, func(t *testing.T) {

@@ -16,7 +16,6 @@ import (
 	"trine/internal/front/fronttest"
 	"trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/model"
-	"trine/tests/support/testtier"
 )
 
 // changeNodes edits the state of the cluster's nodes. The first one answers.
@@ -27,7 +26,6 @@ func (s *stage) changeNodes(edit func(nodes []core.NodeInfo)) {
 }
 
 func TestEveryHealthCheckCanFail(t *testing.T) {
-	testtier.Slow(t)
 	noMajority := func(s *stage) {
 		s.changeNodes(func(n []core.NodeInfo) { n[0].Doubted, n[1].Silent, n[2].Silent = true, true, true })
 	}

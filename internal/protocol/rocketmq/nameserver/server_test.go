@@ -18,7 +18,6 @@ import (
 	"trine/internal/protocol/rocketmq/nameserver/route"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
-	"trine/tests/support/testtier"
 )
 
 func TestMain(m *testing.M) { leaks.Main(m) }
@@ -118,7 +117,6 @@ func TestKeysOutliveANameServerThatStandsAlone(t *testing.T) {
 // stands alone: topics follow at once, a NameServer that begins anew is told again, groups
 // are told of while the node stands for them, and nothing is left when it ends.
 func TestNameServersElsewhereKnowANodesGroups(t *testing.T) {
-	testtier.Slow(t)
 	b := fronttest.New(fronttest.RealTime())
 	defer b.Close()
 	nodes := b.Cluster().Nodes()

@@ -9,11 +9,9 @@ import (
 	"trine/internal/protocol/rocketmq"
 	"trine/internal/protocol/rocketmq/proxy/v2"
 	"trine/internal/protocol/rocketmq/wire"
-	"trine/tests/support/testtier"
 )
 
 func TestFullLiteIndexRefusesProducersAndStillServesConsumers(t *testing.T) {
-	testtier.Slow(t)
 	s := serveBroker(t, fronttest.New(fronttest.RealTime()), Options{}, rocketmq.Options{LiteBytes: 2000})
 	s.makeTopic("topic", "LITE", 1)
 	s.makeTopic("other", "LITE", 1)

@@ -8,7 +8,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/protocol/rocketmq/proxy/v2"
-	"trine/tests/support/testtier"
 )
 
 // pushed takes messages as a push consumer does: the server keeps them invisible.
@@ -44,7 +43,6 @@ func TestMessagesOfAConnectedConsumerStayHisByAnyOfTheirReceipts(t *testing.T) {
 }
 
 func TestMessagesOfAConsumerThatStopsGoToOthers(t *testing.T) {
-	testtier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic("topic", "NORMAL", 1)
 	c, other := s.dial("client"), s.dial("other")

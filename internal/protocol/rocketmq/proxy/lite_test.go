@@ -14,7 +14,6 @@ import (
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/proxy/v2"
 	"trine/internal/protocol/rocketmq/wire"
-	"trine/tests/support/testtier"
 )
 
 // serveLite has a topic "topic" with two queues, and a group "group" that retries once.
@@ -104,7 +103,6 @@ func TestLargeLiteMessagesOfRemotingProducersComeOneByOneInOrder(t *testing.T) {
 }
 
 func TestAQueueThatCannotBeReadDelaysOnlyItsLiteTopics(t *testing.T) {
-	testtier.Slow(t)
 	c := serveLite(t)
 	c.sendLite("a", "in queue 1")
 	c.sendLite("b", "in queue 0")
@@ -176,7 +174,6 @@ func TestAClientsOpenPollsAreLimited(t *testing.T) {
 }
 
 func TestAMessageThatCannotBeDecodedIsNotSettled(t *testing.T) {
-	testtier.Slow(t)
 	for _, kind := range []string{"NORMAL", "LITE"} {
 		t.Run(kind, func(t *testing.T) {
 			c := serve(t, Options{}).dial("client")
@@ -207,7 +204,6 @@ func TestAMessageThatCannotBeDecodedIsNotSettled(t *testing.T) {
 }
 
 func TestALiteMessageThatOnlyAnAbsentMasterHasIsNotSettled(t *testing.T) {
-	testtier.Slow(t)
 	c := serveOn(t, fronttest.New(fronttest.RealTime(), fronttest.Nodes(2)), Options{}).dial("client")
 	c.remoting(wire.UpdateBrokerConfig, func(*wire.Writer) {}, []byte("brokerRole=SYNC_MASTER"))
 	c.makeTopic("topic", "LITE", 1)

@@ -18,7 +18,6 @@ import (
 	"trine/internal/protocol/rocketmq/proxy/v2"
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/util/memory"
-	"trine/tests/support/testtier"
 )
 
 func waitUntil(t *testing.T, what string, ok func() bool) {
@@ -87,7 +86,6 @@ func (l *pauseLog) Write(line []byte) (int, error) {
 }
 
 func TestLiteIndexPausesFarAboveItsLimitUntilMessagesAreDeleted(t *testing.T) {
-	testtier.Slow(t)
 	var log pauseLog
 	s := serveBroker(t, fronttest.New(fronttest.RealTime()), Options{},
 		rocketmq.Options{LiteBytes: 1, Log: slog.New(slog.NewTextHandler(&log, nil))})

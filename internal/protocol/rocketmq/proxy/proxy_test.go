@@ -17,7 +17,6 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"trine/internal/protocol/rocketmq/wire"
-	"trine/tests/support/testtier"
 )
 
 // RocketMQ needs enableLmq, enableMultiDispatch, enablePropertyFilter and recallMessageEnable.
@@ -30,7 +29,6 @@ const (
 
 // TestAnswersAreThoseOfRocketMQsProxy plays the calls of script_test.go, and compares every field of every answer.
 func TestAnswersAreThoseOfRocketMQsProxy(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	s := &script{served: serve(t, Options{}), patience: pollFor + answerIn}
 	s.proxy, s.broker, _ = strings.Cut(*recordFrom, ",")

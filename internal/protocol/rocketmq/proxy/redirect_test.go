@@ -14,7 +14,6 @@ import (
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/proxy/v2"
 	"trine/internal/protocol/rocketmq/topology"
-	"trine/tests/support/testtier"
 )
 
 func TestConnectionDoesNotRememberTopicsThatDoNotExist(t *testing.T) {
@@ -39,7 +38,6 @@ func TestConnectionDoesNotRememberTopicsThatDoNotExist(t *testing.T) {
 }
 
 func TestIsolatedNodeClosesOnlyClientsThatItCannotServe(t *testing.T) {
-	testtier.Slow(t)
 	t.Parallel()
 	roster := socket.NewRoster()
 	s := serveOn(t, fronttest.New(fronttest.RealTime(), fronttest.Nodes(3)), Options{Roster: roster})

@@ -8,7 +8,6 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"trine/internal/protocol/rocketmq/proxy/v2"
-	"trine/tests/support/testtier"
 )
 
 // produce opens a producer's stream and returns what it is told, and what ends it.
@@ -42,7 +41,6 @@ func (c *calls) produce(topic string) (told <-chan *v2.TelemetryCommand, end fun
 }
 
 func TestAnotherProducerChecksTheTransactionOfOneThatDied(t *testing.T) {
-	testtier.Slow(t)
 	s := serve(t, Options{})
 	s.makeTopic("topic", "TRANSACTION", 1)
 	dead := s.dial("dead")

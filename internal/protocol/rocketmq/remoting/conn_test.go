@@ -14,7 +14,6 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/wire"
-	"trine/tests/support/testtier"
 )
 
 // polite answers each request with the length of its body.
@@ -140,7 +139,6 @@ func heap() int64 {
 // TestHalfFramesTakeNoMoreThanTheNodeMayKeep: 100 clients send half a frame of 16 MiB each,
 // as fast as they are read, and sleep.
 func TestHalfFramesTakeNoMoreThanTheNodeMayKeep(t *testing.T) {
-	testtier.Slow(t)
 	const budget = 16 << 20
 	addr := served(t, socket.Options{Budget: socket.NewBudget(budget)})
 	before := heap()
@@ -208,7 +206,6 @@ func TestNothingIsKeptOfALargeRequestThatIsAnswered(t *testing.T) {
 // TestALargeRequestThatWaitsIsToBeSentAgain: while others have the node's memory, a client hears in
 // time that it is to try again, and what it sent of the request is passed over.
 func TestALargeRequestThatWaitsIsToBeSentAgain(t *testing.T) {
-	testtier.Slow(t)
 	var behind atomic.Bool // the disk
 	budget := socket.NewBudget(4 << 20)
 	budget.Count(func() (int64, bool) { return 0, behind.Load() })
@@ -252,7 +249,6 @@ func heardOn(t *testing.T, c net.Conn) (cmd wire.Command) {
 // TestWhoIsNotKnownIsNotReadFar: a large request without a name is refused by its beginning, and of
 // those with one only the first is read on.
 func TestWhoIsNotKnownIsNotReadFar(t *testing.T) {
-	testtier.Slow(t)
 	budget := socket.NewBudget(64 << 20)
 	addr := served(t, socket.Options{Budget: budget}, func(p *polite) {
 		p.Stranger = true

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/tests/support/testtier"
 )
 
 // live runs a group through a random life and returns what went wrong.
@@ -94,7 +93,6 @@ func (w *world) expire() {
 // TestNoPartitionHasTwoReadersAndNoneIsForgotten lives through hundreds of groups whose members come, go, pause and
 // lose answers, while topics change and coordinators start anew.
 func TestNoPartitionHasTwoReadersAndNoneIsForgotten(t *testing.T) {
-	testtier.Slow(t)
 	for seed := range uint64(400) {
 		if bad, _ := live(seed, "", false); bad != "" {
 			_, w := live(seed, "", true)

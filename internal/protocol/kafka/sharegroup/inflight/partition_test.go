@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/tests/support/testtier"
 )
 
 var limits = Limits{Deliveries: 5, InFlight: 2000}
@@ -216,7 +215,6 @@ func TestRecordsThatAreGoneHoldNothingUp(t *testing.T) {
 
 // TestEveryRecordIsInOnePlace compares a partition with a table of single records under random use.
 func TestEveryRecordIsInOnePlace(t *testing.T) {
-	testtier.Slow(t)
 	for seed := range uint64(300) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		sizes := make([]int, 30)

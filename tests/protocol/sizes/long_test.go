@@ -1,7 +1,0 @@
-//go:build full && long
-
-package sizes
-
-import "math"
-
-const sampleSize = math.MaxInt
