@@ -194,7 +194,7 @@ func produceOutcome(p *kmsg.ProduceResponseTopicPartition) (bulk.Outcome, error)
 	case errcode.RequestTimedOut, errcode.NotEnoughReplicasAfterAppend, errcode.UnknownServerError:
 		err.Kind = core.Unknown
 		return bulk.Unknown, err
-	case errcode.LeaderNotAvailable, errcode.NotLeaderForPartition, errcode.NotEnoughReplicas:
+	case errcode.NotLeaderForPartition, errcode.NotEnoughReplicas:
 		err.Kind = core.Unavailable
 	}
 	return bulk.NotStored, err

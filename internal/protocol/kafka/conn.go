@@ -340,6 +340,9 @@ func (c *Conn) later(do func()) {
 	c.w.Wake()
 }
 
+// observeResponse is nil except in tests, which check the error codes of every response.
+var observeResponse func(*request)
+
 // send writes a request's answer. It is the first that is pending.
 func (r *request) send() {
 	c := r.c
@@ -347,6 +350,9 @@ func (r *request) send() {
 	c.served = c.served || r.key != kmsg.ApiVersions && r.key != kmsg.SASLHandshake &&
 		r.key != kmsg.SASLAuthenticate
 	r.remember()
+	if observeResponse != nil {
+		observeResponse(r)
+	}
 	c.charge(r)
 	c.f.cfg.Traffic.Answered(c.w.Now().Mono-r.began, r.failed)
 	if r.silent {

@@ -22,10 +22,7 @@ func newGroups(f *Front) *host.Hosts {
 			if !is || core.KindOf(why) == core.NotBegun {
 				return why
 			}
-			if _, is := q.Request.(*kmsg.TxnOffsetCommitRequest); is && producerFenced(why) {
-				return refusal(q.Request, errcode.InvalidProducerEpoch)
-			}
-			return refusal(q.Request, coordinatorCode(why))
+			return refusal(q.Request, coordinatorCode(kmsg.Key(q.Request.Key()), why))
 		},
 		Ask: f.askedByGroup, Now: f.cfg.Now, Later: f.cfg.Later, Logger: f.log})
 }
@@ -37,13 +34,17 @@ func producerFenced(why error) bool {
 	return errors.As(why, &e) && e.Kind == core.Fenced && e.Epoch == 0
 }
 
-// coordinatorCode returns the code for what a coordinator could not do.
-func coordinatorCode(why error) int16 {
+// coordinatorCode returns the code for a request that a group's coordinator could not complete.
+func coordinatorCode(key kmsg.Key, why error) int16 {
 	switch {
 	case errors.Is(why, host.ErrLoading):
 		return errcode.CoordinatorLoadInProgress
 	case errors.Is(why, host.ErrElsewhere):
 		return errcode.NotCoordinator
+	case key == kmsg.TxnOffsetCommit && producerFenced(why):
+		return errcode.InvalidProducerEpoch
+	case key == kmsg.TxnOffsetCommit, key == kmsg.OffsetCommit:
+		return group.CommitCode(why)
 	}
 	return group.Code(why)
 }

@@ -151,7 +151,7 @@ func (c *Conn) describeProducers(r *request, q *kmsg.DescribeProducersRequest) {
 				parts.add(1)
 				c.f.core.Log().Survey(core.SurveyAsk{Stream: s.ID, Producers: true}, func(about core.Survey, err error) {
 					c.later(func() {
-						p.ErrorCode = dataCode(err, 0)
+						p.ErrorCode = partitionCode(err)
 						p.ActiveProducers = activeProducers(about.Producers)
 						parts.done()
 					})

@@ -119,13 +119,13 @@ func (p *producing) awaitSuccessor() bool {
 	now, self, wait := c.w.Now().Mono, c.f.self(), false
 	for i := range p.parts {
 		part := &p.parts[i]
-		if part.code != errcode.LeaderNotAvailable && (part.code != errcode.NotLeaderForPartition || part.leader != 0) || part.p == nil {
+		if part.code != errcode.NotLeaderForPartition || part.leader != 0 || part.p == nil {
 			continue
 		}
 		switch s := part.p.stream.Load(); {
 		case s == nil || !s.NeedsLease():
 		case s.Leader != 0 && s.Leader != self:
-			part.code, part.leader, part.epoch = errcode.NotLeaderForPartition, s.Leader, s.Epoch
+			part.leader, part.epoch = s.Leader, s.Epoch
 		default:
 			wait = true
 		}

@@ -2,94 +2,177 @@ package kafka
 
 import (
 	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/front/events"
+	"trine/internal/front/statemachine/host"
+	"trine/internal/protocol/kafka/errcode"
+	"trine/internal/protocol/kafka/txn/driver"
 )
 
-// TestEveryKindHasItsCodes is the table of what a client is told. retry: franz-go
-// asks again by itself, so nothing may have been done that must not be done twice.
-func TestEveryKindHasItsCodes(t *testing.T) {
-	table := []struct {
-		kind                         core.Kind
-		data, produce, group, admin  *kerr.Error
-		produceRetries, groupRetries bool
+// coreErrors returns an error of each kind, and those that get special treatment.
+func coreErrors() []error {
+	all := []error{host.ErrLoading, host.ErrElsewhere, errors.New("not from the core"),
+		&core.Error{Kind: core.Full, Detail: core.ProducersFull}, &core.Error{Kind: core.Fenced, Epoch: 1}}
+	for kind := core.Invalid; !strings.HasPrefix(kind.String(), "kind "); kind++ {
+		all = append(all, &core.Error{Op: "test", Kind: kind})
+	}
+	return all
+}
+
+func TestCoreErrorsBecomeAllowedCodes(t *testing.T) {
+	check := func(code func(error) int16, keys ...kmsg.Key) {
+		for _, key := range keys {
+			for _, cause := range coreErrors() {
+				if err := checkCode(key, newAPIs()[key].min, code(cause)); err != nil {
+					t.Errorf("%v: %v", cause, err)
+				}
+			}
+		}
+	}
+	for _, fewer := range []bool{false, true} {
+		for _, part := range []produced{{}, {transacts: transacts{is: true}}} {
+			check(func(err error) int16 { return (&producing{r: &request{}}).appendCode(&part, err, fewer) }, kmsg.Produce)
+		}
+	}
+	check(func(err error) int16 { return fetchCode(err, 2) }, kmsg.Fetch)
+	check(func(err error) int16 { return lookupCode(err, 2) }, kmsg.ListOffsets, kmsg.OffsetForLeaderEpoch)
+	check(partitionCode, kmsg.DescribeProducers, kmsg.DescribeShareGroupOffsets)
+	check(deleteRecordsCode, kmsg.DeleteRecords)
+	check(autoCreationCode, kmsg.Metadata)
+	check(func(err error) int16 { code, _ := creationFault(err); return code }, kmsg.CreateTopics)
+	check(adminCode, kmsg.DeleteTopics, kmsg.CreatePartitions, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs,
+		kmsg.ElectLeaders, kmsg.AlterPartitionAssignments)
+	check(driver.Code, kmsg.InitProducerID, kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.EndTxn, kmsg.DescribeTransactions)
+}
+
+func TestGroupRequestsAreRefusedWithAllowedCodes(t *testing.T) {
+	groups := []string{"g"}
+	for _, q := range []kmsg.Request{
+		&kmsg.JoinGroupRequest{}, &kmsg.SyncGroupRequest{}, &kmsg.HeartbeatRequest{}, &kmsg.LeaveGroupRequest{},
+		&kmsg.DescribeGroupsRequest{Groups: groups}, &kmsg.DeleteGroupsRequest{Groups: groups}, &kmsg.OffsetDeleteRequest{},
+		offsetsRequest(),
+		&kmsg.OffsetCommitRequest{Topics: []kmsg.OffsetCommitRequestTopic{{Partitions: []kmsg.OffsetCommitRequestTopicPartition{{}}}}},
+		&kmsg.TxnOffsetCommitRequest{Topics: []kmsg.TxnOffsetCommitRequestTopic{{Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{}}}}},
+		&kmsg.ConsumerGroupHeartbeatRequest{}, &kmsg.ConsumerGroupDescribeRequest{Groups: groups},
+		&kmsg.ShareGroupHeartbeatRequest{}, &kmsg.ShareGroupDescribeRequest{GroupIDs: groups},
+		&kmsg.AlterShareGroupOffsetsRequest{}, &kmsg.DeleteShareGroupOffsetsRequest{},
+	} {
+		key := kmsg.Key(q.Key())
+		q.SetVersion(newAPIs()[key].min)
+		for _, cause := range coreErrors() {
+			r := &request{key: key, version: q.GetVersion(), response: refusal(q, coordinatorCode(key, cause))}
+			checkResponse(r, func(err error) {
+				if err != nil {
+					t.Errorf("%v: %v", cause, err)
+				}
+			})
+		}
+	}
+}
+
+// TestTemporaryErrorsAreRetriable also checks that a producer does not retry what can never succeed.
+func TestTemporaryErrorsAreRetriable(t *testing.T) {
+	temporary := []core.Kind{core.NotExist, core.Conflict, core.NotLeader, core.NoLeader, core.Refused, core.Full, core.Shut,
+		core.Unknown, core.Unavailable, core.NotWritable}
+	retriable := func(code int16) bool { return kerr.IsRetriable(kerr.ErrorForCode(code)) }
+	for _, err := range coreErrors() {
+		kind := core.KindOf(err)
+		if !slices.Contains(temporary, kind) {
+			if code := produceCode(err, false); retriable(code) && kind != core.OutOfRange {
+				t.Errorf("%v: Produce got %v, want a permanent error", err, kerr.ErrorForCode(code))
+			}
+			continue
+		}
+		for name, code := range map[string]int16{"Produce": produceCode(err, false), "Fetch": fetchCode(err, 0),
+			"OffsetCommit": coordinatorCode(kmsg.OffsetCommit, err)} {
+			if !retriable(code) {
+				t.Errorf("%v: %s got %v, want a retriable error", err, name, kerr.ErrorForCode(code))
+			}
+		}
+	}
+}
+
+func TestSpecificErrorsKeepTheirMeaning(t *testing.T) {
+	produce := func(err error) int16 { return produceCode(err, false) }
+	fetch := func(err error) int16 { return fetchCode(err, 0) }
+	commit := func(err error) int16 { return coordinatorCode(kmsg.OffsetCommit, err) }
+	for i, row := range []struct {
+		code func(error) int16
+		kind core.Kind
+		want int16
 	}{
-		{core.OK, nil, nil, nil, nil, false, false},
-		{core.Invalid, kerr.InvalidRequest, kerr.InvalidRequest, kerr.CoordinatorNotAvailable,
-			kerr.InvalidRequest, false, true},
-		{core.NotExist, kerr.UnknownTopicOrPartition, kerr.UnknownTopicOrPartition,
-			kerr.NotCoordinator, kerr.UnknownTopicOrPartition, true, true},
-		{core.Exist, kerr.TopicAlreadyExists, kerr.TopicAlreadyExists, kerr.CoordinatorNotAvailable,
-			kerr.TopicAlreadyExists, false, true},
-		{core.Conflict, kerr.FencedLeaderEpoch, kerr.NotLeaderForPartition, kerr.NotCoordinator,
-			kerr.RequestTimedOut, true, true},
-		{core.NotLeader, kerr.NotLeaderForPartition, kerr.NotLeaderForPartition, kerr.NotCoordinator,
-			kerr.RequestTimedOut, true, true},
-		{core.NoLeader, kerr.LeaderNotAvailable, kerr.LeaderNotAvailable, kerr.CoordinatorNotAvailable,
-			kerr.RequestTimedOut, true, true},
-		{core.Fenced, kerr.FencedLeaderEpoch, kerr.InvalidProducerEpoch, kerr.NotCoordinator,
-			kerr.RequestTimedOut, false, true},
-		{core.Refused, kerr.NotEnoughReplicas, kerr.NotEnoughReplicas, kerr.CoordinatorNotAvailable,
-			kerr.RequestTimedOut, true, true},
-		{core.OutOfRange, kerr.OffsetOutOfRange, kerr.OffsetOutOfRange, kerr.CoordinatorNotAvailable,
-			kerr.RequestTimedOut, false, true},
-		{core.OutOfOrder, kerr.OutOfOrderSequenceNumber, kerr.OutOfOrderSequenceNumber,
-			kerr.CoordinatorNotAvailable, kerr.RequestTimedOut, false, true},
-		{core.Duplicate, kerr.DuplicateSequenceNumber, nil, nil, kerr.RequestTimedOut, false, false},
-		{core.Locked, kerr.InvalidRequest, kerr.InvalidRequest, kerr.CoordinatorNotAvailable,
-			kerr.RequestTimedOut, false, true},
-		{core.TooLarge, kerr.MessageTooLarge, kerr.MessageTooLarge, kerr.InvalidCommitOffsetSize,
-			kerr.PolicyViolation, false, false},
-		{core.Full, kerr.KafkaStorageError, kerr.KafkaStorageError, kerr.CoordinatorNotAvailable,
-			kerr.KafkaStorageError, true, true},
-		{core.Denied, kerr.TopicAuthorizationFailed, kerr.TopicAuthorizationFailed,
-			kerr.TopicAuthorizationFailed, kerr.TopicAuthorizationFailed, false, false},
-		{core.Shut, kerr.NotLeaderForPartition, kerr.NotLeaderForPartition, kerr.NotCoordinator,
-			kerr.RequestTimedOut, true, true},
-		{core.Unknown, kerr.RequestTimedOut, kerr.RequestTimedOut, kerr.CoordinatorNotAvailable,
-			kerr.RequestTimedOut, true, true},
-		{core.Unavailable, kerr.LeaderNotAvailable, kerr.LeaderNotAvailable,
-			kerr.CoordinatorNotAvailable, kerr.RequestTimedOut, true, true},
-		{core.NotBegun, kerr.UnknownServerError, kerr.UnknownServerError, kerr.CoordinatorNotAvailable,
-			kerr.RequestTimedOut, false, true},
-		{core.NotWritable, kerr.PolicyViolation, kerr.NotEnoughReplicas, kerr.CoordinatorNotAvailable,
-			kerr.PolicyViolation, true, true},
+		{produce, core.Duplicate, errcode.None},
+		{produce, core.Invalid, errcode.InvalidRecord},
+		{produce, core.NotExist, errcode.UnknownTopicOrPartition},
+		{produce, core.NoLeader, errcode.NotLeaderForPartition},
+		{produce, core.Fenced, errcode.InvalidProducerEpoch},
+		{produce, core.Refused, errcode.NotEnoughReplicas},
+		{produce, core.NotWritable, errcode.NotEnoughReplicas},
+		{produce, core.OutOfOrder, errcode.OutOfOrderSequenceNumber},
+		{produce, core.TooLarge, errcode.MessageTooLarge},
+		{produce, core.Denied, errcode.TopicAuthorizationFailed},
+		{fetch, core.OutOfRange, errcode.OffsetOutOfRange},
+		{fetch, core.Conflict, errcode.FencedLeaderEpoch},
+		{commit, core.TooLarge, errcode.InvalidCommitOffsetSize},
+		{deleteRecordsCode, core.OutOfRange, errcode.OffsetOutOfRange},
+		{deleteRecordsCode, core.Unknown, errcode.RequestTimedOut},
+		{deleteRecordsCode, core.Full, errcode.KafkaStorageError},
+		{deleteRecordsCode, core.NotWritable, errcode.PolicyViolation},
+		{adminCode, core.NotExist, errcode.UnknownTopicOrPartition},
+		{adminCode, core.Invalid, errcode.InvalidRequest},
+		{adminCode, core.TooLarge, errcode.PolicyViolation},
+		{adminCode, core.NotWritable, errcode.PolicyViolation},
+		{adminCode, core.Unknown, errcode.RequestTimedOut},
+		{autoCreationCode, core.Unknown, errcode.LeaderNotAvailable},
+	} {
+		if got := row.code(&core.Error{Kind: row.kind}); got != row.want {
+			t.Errorf("row %d, %v: got %v, want %v", i, row.kind, kerr.ErrorForCode(got), kerr.ErrorForCode(row.want))
+		}
 	}
-	if n := int(core.NotWritable) + 1; n != len(dataCodes) || n != len(table) {
-		t.Fatalf("%d kinds in the test, %d in the table, %d in core", len(table), len(dataCodes),
-			core.NotWritable+1)
+}
+
+func TestUnavailablePartitionNamesNoLeader(t *testing.T) {
+	for _, kind := range []core.Kind{core.NoLeader, core.Unavailable} {
+		p := newPeer(t, Config{})
+		p.make("t", 1, nil)
+		p.failData(core.Error{Kind: kind, Leader: 2, Epoch: 9})
+		if a := p.produceIn(13, "t", good()); a.ErrorCode != errcode.NotLeaderForPartition || a.CurrentLeader.LeaderID != -1 {
+			t.Errorf("%v: Produce got error %d and leader %d", kind, a.ErrorCode, a.CurrentLeader.LeaderID)
+		}
+		if a := p.fetchIn(16, "t", nil); a.ErrorCode != errcode.NotLeaderForPartition || a.CurrentLeader.LeaderID != -1 {
+			t.Errorf("%v: Fetch got error %d and leader %d", kind, a.ErrorCode, a.CurrentLeader.LeaderID)
+		}
 	}
-	for i, row := range table {
-		if int(row.kind) != i {
-			t.Fatalf("row %d is of kind %v", i, row.kind)
+}
+
+func TestProducerWithoutMemoryRetriesAndIsReported(t *testing.T) {
+	s := serve(t, Config{})
+	s.topic(t, "t", 1, nil)
+	var attempts atomic.Int32
+	s.core.Fail(func(verb, _ string) error {
+		if verb == "append" && attempts.Add(1) <= 2 {
+			return &core.Error{Kind: core.Full, Detail: core.ProducersFull}
 		}
-		var err error
-		if row.kind != core.OK {
-			err = &core.Error{Op: "test", Kind: row.kind}
-		}
-		same := func(what string, code int16, want *kerr.Error) {
-			t.Helper()
-			if want == nil && code == 0 {
-				return
-			}
-			if want == nil || code != want.Code {
-				t.Errorf("%v: %s is told %v, not %v", row.kind, what, kerr.ErrorForCode(code), want)
-			}
-		}
-		same("a reader", dataCode(err, 0), row.data)
-		same("a producer", produceCode(err, false), row.produce)
-		same("a group", coordinatorCode(err), row.group)
-		same("an administrator", adminCode(err), row.admin)
-		if got := kerr.IsRetriable(kerr.ErrorForCode(produceCode(err,
-			false))); got != row.produceRetries {
-			t.Errorf("%v: a producer tries again: %v", row.kind, got)
-		}
-		if got := kerr.IsRetriable(kerr.ErrorForCode(coordinatorCode(err))); got != row.groupRetries {
-			t.Errorf("%v: a group tries again: %v", row.kind, got)
-		}
+		return nil
+	})
+	stored, err := s.client(t).ProduceSync(within(t), &kgo.Record{Topic: "t"}).First()
+	if err != nil || stored.Offset != 0 {
+		t.Fatalf("got offset %d and error %v, want offset 0", stored.Offset, err)
+	}
+	want := "NOT_ENOUGH_REPLICAS: " + fmt.Sprintf(tooManyProducersReason, "t")
+	refusals := s.events.Since(0, events.EventRefused)
+	if !slices.ContainsFunc(refusals, func(e events.Event) bool { return e.Text == want }) {
+		t.Errorf("got the events %+v, want one with the text %q", refusals, want)
 	}
 }
 
@@ -105,10 +188,10 @@ func TestAnAppendThatMayHaveBeenTakenIsToldWhetherCopiesAreMissing(t *testing.T)
 
 func TestAReaderAheadOfTheEpochIsToldToWait(t *testing.T) {
 	err := &core.Error{Op: "read", Kind: core.Fenced, Epoch: 4}
-	if c := dataCode(err, 5); c != kerr.UnknownLeaderEpoch.Code {
+	if c := fetchCode(err, 5); c != kerr.UnknownLeaderEpoch.Code {
 		t.Fatal(c)
 	}
-	if c := dataCode(err, 3); c != kerr.FencedLeaderEpoch.Code {
+	if c := fetchCode(err, 3); c != kerr.FencedLeaderEpoch.Code {
 		t.Fatal(c)
 	}
 }

@@ -124,14 +124,14 @@ func (f *fetching) begin(unsure error) {
 		case p.denied:
 			p.code = errcode.TopicAuthorizationFailed
 		case p.p == nil && unsure != nil:
-			p.code = errcode.LeaderNotAvailable
+			p.code = errcode.NotLeaderForPartition
 		case p.p == nil && p.topic == nil && f.r.version >= 13:
 			p.code = errcode.UnknownTopicID
 		case p.p == nil:
 			p.code = errcode.UnknownTopicOrPartition
 		default:
 			if p.stream = p.p.stream.Load(); p.stream == nil {
-				p.code = errcode.LeaderNotAvailable
+				p.code = errcode.NotLeaderForPartition
 			} else if fetchsession.StaleFollower(nodes, p.stream) {
 				p.code, p.answer.Leader, p.answer.Epoch = errcode.NotLeaderForPartition, p.stream.Leader, p.stream.Epoch
 			}
@@ -245,16 +245,16 @@ func (f *fetching) end(as []core.ReadAnswer) {
 			}
 			continue
 		}
-		p.code = dataCode(a.Err, core.Epoch(max(p.Epoch, 0)))
-		if p.code == errcode.OffsetOutOfRange && a.Leader != f.r.c.f.self() && p.From > a.Committed {
+		p.code = fetchCode(a.Err, core.Epoch(max(p.Epoch, 0)))
+		lagging := p.code == errcode.OffsetOutOfRange && a.Leader != f.r.c.f.self() && p.From > a.Committed
+		if lagging {
 			p.code = errcode.NotLeaderForPartition // a copy that lags knows nothing of what the leader has
 		}
 		a.Batches, a.Diverging = nil, nil
-		if core.KindOf(a.Err) == core.Unavailable {
-			// Every client retries after this code. The Java consumer throws after LEADER_NOT_AVAILABLE.
-			p.code, a.Leader = errcode.NotLeaderForPartition, 0
-		} else if p.code == errcode.NotLeaderForPartition {
+		if lagging || leaderMayHaveMoved(a.Err) {
 			a.Leader, a.Epoch = f.r.c.f.leaderOf(a.Err, p.p.stream.Load())
+		} else if p.code == errcode.NotLeaderForPartition {
+			a.Leader = 0
 		}
 	}
 	if c := f.r.c; ahead && !news {

@@ -49,7 +49,12 @@ func refusal(q kmsg.Request, code int16) kmsg.Response {
 			r.Groups = append(r.Groups, g)
 		}
 		return r
-	case *kmsg.SyncGroupRequest, *kmsg.LeaveGroupRequest, *kmsg.ListGroupsRequest, *kmsg.OffsetDeleteRequest,
+	case *kmsg.SyncGroupRequest:
+		if code == errcode.CoordinatorLoadInProgress { // as in Kafka, the member joins again
+			code = errcode.RebalanceInProgress
+		}
+		return acl.Refuse(q, code)
+	case *kmsg.LeaveGroupRequest, *kmsg.ListGroupsRequest, *kmsg.OffsetDeleteRequest,
 		*kmsg.OffsetFetchRequest, *kmsg.OffsetCommitRequest, *kmsg.TxnOffsetCommitRequest:
 		return acl.Refuse(q, code)
 	case *kmsg.ShareGroupHeartbeatRequest:

@@ -122,7 +122,7 @@ func (c *Conn) createMissing(names []string, then func(codes map[string]int16)) 
 	for _, name := range names {
 		end := func(err error) {
 			if err != nil && core.KindOf(err) != core.Exist {
-				codes[name], _ = adminFault(err)
+				codes[name] = autoCreationCode(err)
 			}
 			parts.done()
 		}

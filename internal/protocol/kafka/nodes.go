@@ -114,7 +114,7 @@ func (c *Conn) describeQuorum(r *request, q *kmsg.DescribeQuorumRequest) {
 	c.f.core.Log().Survey(core.SurveyAsk{Stream: core.CatalogStream}, func(about core.Survey, err error) {
 		c.later(func() {
 			if err != nil {
-				a.ErrorCode = errcode.LeaderNotAvailable
+				a.ErrorCode = errcode.RequestTimedOut
 			} else {
 				quorumAnswer(a, &about, c.f.core.Cluster().Nodes(), c.w.Now().Wall)
 				for _, n := range c.nodes() {

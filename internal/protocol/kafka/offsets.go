@@ -134,7 +134,7 @@ func findAt(time int64, stable bool) (core.Find, bool) {
 
 func listed(p *kmsg.ListOffsetsResponseTopicPartition, k core.FindKind, f core.Found, err error,
 	asked core.Epoch) {
-	if p.ErrorCode = dataCode(err, asked); err != nil || f.Offset < 0 {
+	if p.ErrorCode = lookupCode(err, asked); err != nil || f.Offset < 0 {
 		return
 	}
 	p.Offset, p.LeaderEpoch = int64(f.Offset), int32(f.Epoch)
@@ -180,7 +180,7 @@ func (c *Conn) offsetForLeaderEpoch(r *request, q *kmsg.OffsetForLeaderEpochRequ
 					Epoch: core.Epoch(asked.LeaderEpoch), IfEpoch: core.Epoch(max(asked.CurrentLeaderEpoch, 0))},
 					func(found core.Found, err error) {
 						c.later(func() {
-							p.ErrorCode = dataCode(err, core.Epoch(max(asked.CurrentLeaderEpoch, 0)))
+							p.ErrorCode = lookupCode(err, core.Epoch(max(asked.CurrentLeaderEpoch, 0)))
 							if err == nil && found.Offset >= 0 {
 								p.LeaderEpoch, p.EndOffset = int32(found.Epoch), int64(found.Offset)
 							}

@@ -175,7 +175,7 @@ func (p *producing) judge(part *produced, coder *record.Coder, now core.Now,
 	case part.denied:
 		return errcode.TopicAuthorizationFailed, ""
 	case part.p == nil && unsure != nil:
-		return errcode.LeaderNotAvailable, ""
+		return errcode.NotLeaderForPartition, ""
 	case part.p == nil && part.topic == nil && p.r.version >= 13:
 		return errcode.UnknownTopicID, ""
 	case part.p == nil:
@@ -186,10 +186,10 @@ func (p *producing) judge(part *produced, coder *record.Coder, now core.Now,
 		return errcode.InvalidTopicException, "Cannot produce to an internal topic."
 	}
 	if part.stream = part.p.stream.Load(); part.stream == nil {
-		return errcode.LeaderNotAvailable, ""
+		return errcode.NotLeaderForPartition, ""
 	}
 	if p.ambiguousProducer(part) {
-		return errcode.PolicyViolation, ambiguousProducerMessage
+		return errcode.InvalidRecord, ambiguousProducerMessage
 	}
 	p.r.c.uses(part.stream)
 	b := recordbatch.Validate{Bytes: part.batch, Version: p.r.version, Txn: p.txn != nil && p.r.c.mayTransact(*p.txn),
@@ -229,15 +229,16 @@ func (p *producing) Appended(token uint64, a core.Appended, err error) {
 		} else {
 			p.r.failed = true
 			fewer := s != nil && s.InSyncCount() < s.Policy.MinInSync
-			part.code = part.transacts.code(err, produceCode(err, fewer))
+			part.code = p.appendCode(part, err, fewer)
 			part.stamp = -1
 			if core.KindOf(err) == core.NotWritable {
 				part.why = fmt.Sprintf(readOnlyReason, part.topic.name)
 			}
-			if part.code == errcode.ThrottlingQuotaExceeded {
+			if producersFull(err) {
+				part.noMemory = true
 				part.why = fmt.Sprintf(tooManyProducersReason, part.topic.name)
 			}
-			if part.code == errcode.NotLeaderForPartition {
+			if leaderMayHaveMoved(err) {
 				part.leader, part.epoch = p.r.c.f.leaderOf(err, s)
 			}
 		}

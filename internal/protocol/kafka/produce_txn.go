@@ -122,13 +122,13 @@ func (p *producing) joinCode(code int16) int16 {
 	return code
 }
 
-// code returns the code for a batch that was not appended, where its transaction is why.
-func (t *transacts) code(err error, code int16) int16 {
-	if core.KindOf(err) == core.Conflict {
-		if t.is {
-			return errcode.ConcurrentTransactions // the last one's marker is not there yet
-		}
-		return errcode.InvalidTxnState // a plain batch amid a transaction
+// appendCode is produceCode for a batch that may conflict with a transaction.
+func (p *producing) appendCode(part *produced, err error, fewer bool) int16 {
+	switch {
+	case core.KindOf(err) != core.Conflict:
+		return produceCode(err, fewer)
+	case part.transacts.is:
+		return p.joinCode(errcode.ConcurrentTransactions) // the previous transaction has no marker yet
 	}
-	return code
+	return errcode.InvalidTxnState // a plain batch during a transaction
 }

@@ -61,6 +61,7 @@ type produced struct {
 	stream      *core.Stream
 	denied      bool // the client may not write to the topic
 	decided     bool // its topic follows another cluster, and it has its outcome
+	noMemory    bool // a replica has no memory for the producer
 	code        int16
 	why         string
 	faults      []recordbatch.Fault // the records that are to blame

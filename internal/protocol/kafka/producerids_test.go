@@ -69,8 +69,8 @@ func TestCopiedTopicRefusesProducerIDsOfAnEarlierRelease(t *testing.T) {
 	succeed(t, old.ProduceSync(within(t), &kgo.Record{Topic: "own"}).FirstErr())
 	succeed(t, current.ProduceSync(within(t), &kgo.Record{Topic: "copied"}).FirstErr())
 	for _, err := range []error{old.ProduceSync(within(t), &kgo.Record{Topic: "copied"}).FirstErr(), transact(transactional)} {
-		if !errors.Is(err, kerr.PolicyViolation) {
-			t.Errorf("got %v, want %v", err, kerr.PolicyViolation)
+		if !errors.Is(err, kerr.InvalidRecord) {
+			t.Errorf("got %v, want %v", err, kerr.InvalidRecord)
 		}
 	}
 	succeed(t, transact(s.client(t, kgo.TransactionalID("x")))) // a restart replaces the ID

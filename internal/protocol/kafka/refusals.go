@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
@@ -66,10 +67,10 @@ func (p *producing) refusal() Refusal {
 	for _, t := range p.topics {
 		for i := t.from; i < t.to; i++ {
 			part := &p.parts[i]
-			if part.code == errcode.None || refusalName(part.code) == "" {
+			if part.code == errcode.None || refusalName(part.code) == "" && !part.noMemory {
 				continue
 			}
-			what := Refusal{Of: cmp.Or(p.topicName(part), t.name), Text: refusalName(part.code), code: part.code}
+			what := Refusal{Of: cmp.Or(p.topicName(part), t.name), Text: kerr.TypedErrorForCode(part.code).Message, code: part.code}
 			switch {
 			case part.why != "":
 				what.Text += ": " + part.why

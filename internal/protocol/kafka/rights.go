@@ -78,7 +78,11 @@ func changesAccess[R kmsg.Request](change func(*auth.Gate, front.Cluster, R, fun
 // guarded answers by the gate, if there is one.
 func guarded(f *Front, q kmsg.Request, then func(kmsg.Response), answer func(g *auth.Gate)) {
 	if f.cfg.Gate == nil {
-		then(acl.Refuse(q, errcode.SecurityDisabled))
+		code := errcode.SecurityDisabled
+		if key := kmsg.Key(q.Key()); key == kmsg.DescribeUserSCRAMCredentials || key == kmsg.AlterUserSCRAMCredentials {
+			code = errcode.ClusterAuthorizationFailed // Kafka returns SECURITY_DISABLED only for ACLs
+		}
+		then(acl.Refuse(q, code))
 		return
 	}
 	answer(f.cfg.Gate)

@@ -96,7 +96,7 @@ func (f *Front) readsOf(co *host.Leader, name string, done func([]shareOffset, i
 	co.Ask(statemachine.Event{Key: name, What: group.ReadBy(name), Early: true}, func(said any) {
 		reads, known := said.(assign.Set)
 		if !known {
-			done(nil, coordinatorCode(said.(error)))
+			done(nil, coordinatorCode(kmsg.DescribeShareGroupOffsets, said.(error)))
 			return
 		}
 		var wanted []shareOffset
@@ -160,13 +160,13 @@ func (f *Front) shareOffsets(name string, wanted []shareOffset, done func([]shar
 			}
 			s := stream.stream.Load()
 			if s == nil {
-				end(func() { w.code = errcode.LeaderNotAvailable })
+				end(func() { w.code = errcode.NotLeaderForPartition })
 				return
 			}
 			f.core.Log().Find(core.Find{Stream: s.ID, Kind: core.FindEnd}, func(at core.Found, err error) {
 				end(func() {
 					w.start, w.epoch, w.complete = a.Start, max(a.Leader, 0), a.Complete
-					if w.code = dataCode(err, 0); err == nil {
+					if w.code = partitionCode(err); err == nil {
 						w.lag = max(0, int64(at.Offset-a.Start)-a.Complete)
 					}
 				})

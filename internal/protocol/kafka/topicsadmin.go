@@ -23,7 +23,7 @@ func (c *Conn) createTopics(r *request, q *kmsg.CreateTopicsRequest) {
 	end := func(i int, p *topicPlan, err error) {
 		t := &a.Topics[i]
 		t.NumPartitions, t.ReplicationFactor, t.ConfigErrorCode = -1, -1, 0
-		t.ErrorCode, t.ErrorMessage = adminFault(err)
+		t.ErrorCode, t.ErrorMessage = creationFault(err)
 		if err == nil {
 			t.TopicID, t.NumPartitions, t.ReplicationFactor = p.id, int32(p.partitions), int16(p.copies)
 			t.Configs = c.f.brokers.Now().Created(p.written)
@@ -273,7 +273,7 @@ func (c *Conn) deleteRecords(r *request, q *kmsg.DeleteRecordsRequest) {
 				c.f.core.Log().Trim(core.Trim{Stream: s.ID, Before: core.Offset(asked.Offset), Here: true},
 					func(start core.Offset, err error) {
 						c.later(func() {
-							if p.ErrorCode = dataCode(err, 0); err == nil {
+							if p.ErrorCode = deleteRecordsCode(err); err == nil {
 								p.LowWatermark = int64(start)
 							}
 							parts.done()
@@ -293,5 +293,5 @@ func (c *Conn) streamOf(t *topic, index int32, unsure error) (*core.Stream, int1
 	if t.part(index) == nil && unsure == nil {
 		return nil, errcode.UnknownTopicOrPartition
 	}
-	return nil, errcode.LeaderNotAvailable
+	return nil, errcode.NotLeaderForPartition
 }

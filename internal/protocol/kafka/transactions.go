@@ -319,7 +319,7 @@ func (c *Conn) listTransactions(r *request, q *kmsg.ListTransactionsRequest) {
 		c.later(func() {
 			ds, ok := what.([]txn.Description)
 			if !ok {
-				a.ErrorCode = what.(txn.Answer).Code
+				a.ErrorCode = errcode.CoordinatorLoadInProgress // the only code after which the Java client asks again
 			}
 			for _, d := range ds {
 				a.TransactionStates = append(a.TransactionStates, kmsg.ListTransactionsResponseTransactionState{

@@ -76,7 +76,7 @@ func TestProduceFollowsTheRulesOfEveryVersion(t *testing.T) {
 			p.failData(core.Error{Kind: core.Full})
 			return p.produceIn(v, "t", good()).ErrorCode
 		}},
-		{kmsg.Produce, "too many producers", since{0: "[89 false]", 8: "[89 true]"}, func(p *peer, v int16) any {
+		{kmsg.Produce, "too many producers", since{0: results{errcode.NotEnoughReplicas, false}, 8: results{errcode.NotEnoughReplicas, true}}, func(p *peer, v int16) any {
 			p.failData(core.Error{Kind: core.Full, Detail: core.ProducersFull})
 			a := p.produceIn(v, "t", good())
 			return results{a.ErrorCode, a.ErrorMessage != nil}

@@ -134,11 +134,11 @@ func (c *Coordinator) request(e *Request) {
 // reply answers a request.
 func (c *Coordinator) reply(id uint64, r kmsg.Response) { c.out.Reply(id, r) }
 
-// write has a group's records written; then is called with the code of their outcome.
-func (c *Coordinator) write(g *group, rs []core.Record, then func(code int16)) {
+// write has a group's records written; then is called with their outcome.
+func (c *Coordinator) write(g *group, rs []core.Record, then func(err error)) {
 	g.writes++
 	c.out.Write(statemachine.Write{Records: rs, Then: func(now core.Now, err error, out *statemachine.Effects) {
-		c.endWrite(g, now, out, func() { then(Code(err)) })
+		c.endWrite(g, now, out, func() { then(err) })
 	}})
 }
 
@@ -277,9 +277,15 @@ func Code(err error) int16 {
 	case core.NotLeader, core.Fenced, core.Conflict, core.NotExist, core.Shut:
 		return errcode.NotCoordinator
 	case core.TooLarge:
-		return errcode.InvalidCommitOffsetSize
-	case core.Denied:
-		return errcode.TopicAuthorizationFailed
+		return errcode.UnknownServerError
 	}
 	return errcode.CoordinatorNotAvailable
+}
+
+// CommitCode is Code for a write of committed offsets.
+func CommitCode(err error) int16 {
+	if core.KindOf(err) == core.TooLarge {
+		return errcode.InvalidCommitOffsetSize
+	}
+	return Code(err)
 }

@@ -37,7 +37,7 @@ func (c *Coordinator) noteDeparture(g *group, m *member) {
 func (c *Coordinator) writeDepartures(g *group) {
 	g.departuresDue = 0
 	if g.modern == nil && g.state != Dead {
-		c.write(g, []core.Record{{Stamp: c.now.Wall, Key: groupKey(g.name), Value: g.stored.AppendTo(nil)}}, func(int16) {})
+		c.write(g, []core.Record{{Stamp: c.now.Wall, Key: groupKey(g.name), Value: g.stored.AppendTo(nil)}}, func(error) {})
 	}
 }
 

@@ -252,7 +252,7 @@ func (c *Coordinator) completeJoin(g *group) {
 	if len(g.members) == 0 {
 		g.protocol, g.leader = "", ""
 		g.set(c, Empty)
-		c.write(g, []core.Record{c.groupRecord(g, nil)}, func(int16) {})
+		c.write(g, []core.Record{c.groupRecord(g, nil)}, func(error) {})
 		return
 	}
 	g.protocol = g.elect()
@@ -323,13 +323,13 @@ func (c *Coordinator) replaceStatic(g *group, old, m *member) {
 	}
 	// Nothing changes but the id: it is written, and no rebalance is needed. One that
 	// begins meanwhile finds the member waiting for it.
-	c.write(g, []core.Record{c.groupRecord(g, g.assignments())}, func(code int16) {
+	c.write(g, []core.Record{c.groupRecord(g, g.assignments())}, func(err error) {
 		r := m.joining
 		if r == nil || g.state != Stable {
 			return
 		}
 		c.heard(g, m)
-		if code != errcode.None {
+		if code := Code(err); code != errcode.None {
 			m.answerJoin(c, code)
 			return
 		}

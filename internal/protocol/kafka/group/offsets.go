@@ -111,8 +111,8 @@ func (c *Coordinator) commit(e *Request, q *kmsg.OffsetCommitRequest) {
 		c.reply(e.id, r)
 		return
 	}
-	c.write(g, rs, func(code int16) {
-		if code != errcode.None {
+	c.write(g, rs, func(err error) {
+		if code := CommitCode(err); code != errcode.None {
 			for i := range r.Topics {
 				for j := range r.Topics[i].Partitions {
 					if p := &r.Topics[i].Partitions[j]; p.ErrorCode == errcode.None {
@@ -277,7 +277,8 @@ func (c *Coordinator) forget(g *group, gone []place, group bool, then func(code 
 		then(errcode.None)
 		return
 	}
-	c.write(g, rs, func(code int16) {
+	c.write(g, rs, func(err error) {
+		code := Code(err)
 		if code == errcode.None && group && g.vacant() && g.writes == 0 && len(g.members) == 0 && len(g.pending) == 0 {
 			c.drop(g)
 		}

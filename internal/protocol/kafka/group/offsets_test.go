@@ -420,11 +420,10 @@ func TestTruncatedRecordsAreIgnored(t *testing.T) {
 
 func TestWriteErrorsHaveKafkaCodes(t *testing.T) {
 	for want, kinds := range map[int16][]core.Kind{
-		errcode.None:                     {core.Duplicate},
-		errcode.NotCoordinator:           {core.NotLeader, core.Fenced, core.Conflict, core.NotExist, core.Shut},
-		errcode.InvalidCommitOffsetSize:  {core.TooLarge},
-		errcode.TopicAuthorizationFailed: {core.Denied},
-		errcode.CoordinatorNotAvailable:  {core.Unavailable, core.Unknown, core.Full},
+		errcode.None:                    {core.Duplicate},
+		errcode.NotCoordinator:          {core.NotLeader, core.Fenced, core.Conflict, core.NotExist, core.Shut},
+		errcode.UnknownServerError:      {core.TooLarge},
+		errcode.CoordinatorNotAvailable: {core.Unavailable, core.Unknown, core.Full},
 	} {
 		for _, kind := range kinds {
 			if got := Code(&core.Error{Kind: kind, Err: errors.New("cause")}); got != want {

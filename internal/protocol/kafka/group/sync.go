@@ -69,11 +69,11 @@ func (c *Coordinator) assign(g *group, q *kmsg.SyncGroupRequest) {
 	}
 	generation := g.generation
 	g.assigned = generation
-	c.write(g, []core.Record{c.groupRecord(g, given)}, func(code int16) {
+	c.write(g, []core.Record{c.groupRecord(g, given)}, func(err error) {
 		if g.state != CompletingRebalance || g.generation != generation {
 			return
 		}
-		if code != errcode.None {
+		if code := Code(err); code != errcode.None {
 			g.assigned = 0
 			for _, m := range g.members {
 				m.answerSync(c, code)

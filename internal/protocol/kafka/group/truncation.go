@@ -89,6 +89,6 @@ func (c *Coordinator) storeRewound(g *group, before []offset, after Rewind) {
 		}
 	}
 	if len(rs) > 0 {
-		c.write(g, rs, func(int16) {})
+		c.write(g, rs, func(error) {})
 	}
 }

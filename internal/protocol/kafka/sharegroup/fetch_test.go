@@ -313,7 +313,7 @@ func TestFaultsOfTheStoreEndOrDelayTheFirstFetch(t *testing.T) {
 	n.produce(0, 1)
 	n.fault[store.Open] = store.Elsewhere
 	n.fetch("a", waitFor(core.Minute))
-	n.expect(20+40+80+160+320+640+9*1000, "a: error 15") // the first attempt after 10 s
+	n.expect(20+40+80+160+320+640+9*1000, "a: error 56") // the first attempt after 10 s
 	clear(n.fault)
 	n.fault[store.Write] = store.Elsewhere
 	n.fetch("a", waitFor(core.Minute))

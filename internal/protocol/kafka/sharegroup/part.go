@@ -119,7 +119,7 @@ func (s *Shares) again(p *part, do func()) {
 	now := s.cfg.Now().Mono
 	if now-p.since > patience {
 		for _, f := range p.waiting {
-			f.fail(p, errcode.CoordinatorNotAvailable)
+			f.fail(p, errcode.KafkaStorageError) // the Java consumer throws after COORDINATOR_NOT_AVAILABLE
 			s.finish(f)
 		}
 	}
