@@ -1,24 +1,22 @@
 # `make` builds bin/trine. The comment after each target says what it does.
-GO ?= go
+export GO ?= go
 export CGO_ENABLED = 0
 
 COMPILE = -trimpath -gcflags=all=-dwarf=false
 # Tests, and the programs that they build, use the flags of `make build`, so that each package is compiled only once.
-test test-go test-full race lint-go mutants release-check sim drill suites: export GOFLAGS := $(GOFLAGS) $(COMPILE)
+TESTS = test test-go test-full test-parts test-list race fuzz release-check sim drill drill-short suites
+$(TESTS) lint-go mutants: export GOFLAGS := $(GOFLAGS) $(COMPILE)
 
 # Property tests repeat the same cases. RAPID_SEED=0 draws new ones.
 export RAPID_SEED ?= 1
 export RAPID_NOFAILFILE = true
-
-# The linters also check the long suites, and those that need a real broker.
-LINT_TAGS = full
 
 PREFIX ?= /usr/local
 VERSION ?= $(shell sed -n 's/^const release = "\(.*\)"$$/\1/p' cmd/trine/version.go)
 SOURCE = -X main.version=$(VERSION) -X main.commit=$(shell git rev-parse HEAD 2>/dev/null) \
 	-X main.date=$(shell git log -1 --format=%cI 2>/dev/null)
 
-.PHONY: install dist build run release-check test test-go test-full race lint lint-go fuzz sim mutants drill drill-short soak suites bench scale calm year
+.PHONY: install dist build run testrunner $(TESTS) lint lint-go mutants soak bench scale calm year
 build: ## build the static binary bin/trine
 	@echo "Building bin/trine. The first build takes a few minutes, and the tests reuse it."
 	@GOGC=400 $(GO) build $(COMPILE) -ldflags '-w $(SOURCE)' -o bin/trine ./cmd/trine
@@ -36,43 +34,53 @@ install: build ## install the binary, the manual, man pages and shell completion
 dist: ## build archives, deb and rpm packages, container images and checksums in dist/
 	cd release && $(GO) run . -out ../dist
 
-test: ## test every protocol and replication mode; this needs only Go and no privileges
-	GO=$(GO) ./tests/quick
+# tests/runner/table.go selects the tests. ONLY restricts them, as in ONLY='./internal/drill TestShort*'.
+RUN_TESTS = bin/testrunner run $(if $(ONLY),-only '$(ONLY)')
 
-test-go: test ## also run all other tests that need only Go and no privileges
-	GO=$(GO) ./tests/quick rest
+testrunner:
+	@GOGC=400 $(GO) build -buildvcs=false -o bin/testrunner ./tests/runner
 
-test-full: test-go ## also run the linters, other languages' clients, and the privileged and slow tests
-	./tests/run
+test: testrunner ## run the quick tier, which tests every protocol and replication mode; this needs only Go and no privileges
+	$(RUN_TESTS) quick
 
-race: ## run the concurrent packages, and whole brokers, under the race detector, as root
-	./tests/install && $(GO) tool gotestsum --format pkgname --raw-command -- ./tests/packages race
+test-go: testrunner ## also run the tests of the CI tier that need only Go and no privileges
+	$(RUN_TESTS) -go-only quick ci
+
+test-full: testrunner ## run the quick and CI tiers, with the linters, other languages' clients and the privileged tests
+	$(RUN_TESTS) quick ci
+
+test-parts: testrunner ## run the parts or groups in PARTS, of any tier, without recording the results
+	$(RUN_TESTS) $(PARTS)
+
+test-list: testrunner ## print the parts that run each test
+	@bin/testrunner list '$(ONLY)'
+
+race: testrunner ## run the concurrent packages, and whole brokers, under the race detector, as root
+	$(RUN_TESTS) ci-race race
 
 lint: lint-go ## check the Go, JavaScript, Python, shell and Java sources
 	./tests/install && ./tests/lint/run
 
 lint-go: ## check only the Go sources
 	! gofmt -l bench cmd internal release tests | sed 's/$$/: not formatted; run gofmt -w/' | grep .
-	GOGC=400 $(GO) vet -tags $(LINT_TAGS) ./...
-	GOGC=400 $(GO) tool staticcheck -tags $(LINT_TAGS) ./...
+	GOGC=400 $(GO) vet -tags full ./...
+	GOGC=400 $(GO) tool staticcheck -tags full ./...
 	$(GO) test ./internal/lint
 
-fuzz: ## run each fuzz target for a minute
-	./tests/fuzz 60s
+fuzz: testrunner ## run each fuzz target for a minute
+	$(RUN_TESTS) -fuzztime 1m fuzz
 
-release-check: ## run and record all checks of a release, as root; PARTS selects parts or groups, and PARTS=-list lists them
-	$(GO) build -o bin/releasecheck ./tests/releasecheck
-	bin/releasecheck $(PARTS)
+release-check: testrunner ## run and record the checks of a release, as root; PARTS selects parts or groups, and PARTS=-list lists them
+	bin/testrunner release $(PARTS)
 
-sim drill suites: ## run that group of release-check on the work tree, without recording the results
-	$(GO) build -o bin/releasecheck ./tests/releasecheck
-	bin/releasecheck -try $@
+sim drill suites: testrunner ## run that group of release-check on the work tree, without recording the results
+	bin/testrunner release -try $@
 
 mutants: ## check that the tests catch planted bugs; MUTANTS passes options, and MUTANTS=-h lists them
 	$(GO) run ./tests/mutants $(MUTANTS)
 
-drill-short: ## run only the drills of the full tier
-	$(GO) test -tags full -count=1 ./internal/drill
+drill-short: testrunner ## run only the drills of the quick and CI tiers
+	bin/testrunner run -only ./internal/drill quick ci
 
 soak: build ## run all protocols under random faults, as root; SEED and DURATION (default 10m) are optional
 	bin/trine drill soak $(if $(SEED),--seed $(SEED)) $(if $(DURATION),--duration $(DURATION))

@@ -50,7 +50,7 @@ func TestScripts(t *testing.T) {
 	runScripts(t, false)
 }
 
-// systemProgram matches a script line that runs a program of the system. Such scripts belong to the full tier.
+// systemProgram matches a script line that runs a program of the system. Such scripts need the build tag full.
 var systemProgram = regexp.MustCompile(`(?m)^(! )?(exec|until '.*') (sh|ls) `)
 
 // runScripts runs either the scripts that use programs of the system or the others.

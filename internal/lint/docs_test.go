@@ -12,7 +12,7 @@ import (
 
 // documents match the pages whose names of files, functions and tests must exist.
 var documents = []string{
-	"CONTRIBUTING.md", "docs/COMPATIBILITY.md", "docs/*/COMPATIBILITY.md", "docs/operate/SIZING.md",
+	"CONTRIBUTING.md", "tests/README.md", "docs/COMPATIBILITY.md", "docs/*/COMPATIBILITY.md", "docs/operate/SIZING.md",
 	"docs/reference/BENCHMARKS.md", "docs/reference/LIMITS.md", "docs/internals/*.md", "docs/internals/decisions/*.md",
 }
 

@@ -109,7 +109,7 @@ type grayFailure struct {
 	shown  func(h core.Health) bool // of node 1
 }
 
-// basicGrayFailures has one failure of a disk and one of the network. The full tier adds otherGrayFailures.
+// basicGrayFailures has one failure of a disk and one of the network. The release tier adds otherGrayFailures.
 var basicGrayFailures = []grayFailure{
 	{"stalled disk", func(w *World) { w.Nodes[0].StallDisk() }, 2 * core.Second,
 		func(h core.Health) bool { return h.Disk == core.DiskStalled && h.Demoted && h.Moved == 9 }},

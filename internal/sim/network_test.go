@@ -43,7 +43,7 @@ func eachNetworkSeed(t *testing.T, count int, play func(uint64, Variant) *Report
 	}
 }
 
-// The full tier combines every aim with every topology.
+// The large size combines every aim with every topology.
 func TestSeedsStayAvailableUnderAimedFaults(t *testing.T) {
 	t.Parallel()
 	eachNetworkSeed(t, len(aims)*len(topologies), RunLiveness, longLinks, lossyLinks, packetLost, faultStalled, faultCut,

@@ -1,4 +1,4 @@
-// Mutants measures whether the tests notice bugs. `make mutants` runs it; see CONTRIBUTING.md.
+// Mutants measures whether the tests notice bugs. `make mutants` runs it; see tests/README.md.
 //
 // A mutant is a small change to one expression or statement. There are two kinds:
 //

@@ -18,7 +18,7 @@ func TestMain(m *testing.M) { os.Exit(nodes.Main(m.Run)) }
 var intermediateCommits = []string{"1f2ec63", "934daff", "95b4187", "96efcfe", "adb6fb0", "b7a00d01", "c3fcf341",
 	"f4b2675", "fdab2f6", "17e4333c", "0cc50b44", "4b19260c", "efa1ad00", "c2f60d54"}
 
-// checkedOnlyInSuites reports whether an archive is the three-node cluster of an intermediate commit. The full tier
+// checkedOnlyInSuites reports whether an archive is the three-node cluster of an intermediate commit. CI
 // opens that commit's single node, and `make suites` opens both.
 func checkedOnlyInSuites(archive string) bool {
 	commit, found := strings.CutSuffix(filepath.Base(archive), "-3-stopped.tar.zst")

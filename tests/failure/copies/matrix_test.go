@@ -21,7 +21,7 @@ func TestSampleOfCopiesKeepsState(t *testing.T) {
 	matrix.RunColumns(t, matrix.Sample(t, columns, sampleSize, "COPIES_SEED", 2249), sampleSize)
 }
 
-// TestFailoverAndSwitchKeepState runs the two columns that the full tier runs with the race detector.
+// TestFailoverAndSwitchKeepState runs the two columns that the release tier runs with the race detector.
 func TestFailoverAndSwitchKeepState(t *testing.T) {
 	selected := slices.DeleteFunc(slices.Clone(columns), func(c column) bool { return c.name != "failover" && c.name != "switch" })
 	matrix.RunColumns(t, selected, sampleSize)

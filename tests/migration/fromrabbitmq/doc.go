@@ -1,7 +1,7 @@
-// Package fromrabbitmq tests the link that migrates a virtual host from RabbitMQ. In the full tier, a Trine node is
+// Package fromrabbitmq tests the link that migrates a virtual host from RabbitMQ. In most tests, a Trine node is
 // the source.
 //
-// The same tests run against RabbitMQ, outside of any tier:
+// The same tests run against RabbitMQ:
 //
 //	bench/peers/rabbitmq/rabbitmq install 4.2
 //	bench/peers/rabbitmq/rabbitmq install 3.10

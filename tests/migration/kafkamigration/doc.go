@@ -1,7 +1,7 @@
-// Package kafkamigration tests links from Kafka between real processes. In the full tier, the source is a second Trine
+// Package kafkamigration tests links from Kafka between real processes. In most tests, the source is a second Trine
 // cluster.
 //
-// The tests against Apache Kafka, which run the commands in docs/kafka/MIGRATION.md, are not part of any tier. They also
+// The tests against Apache Kafka run the commands in docs/kafka/MIGRATION.md. They also
 // need kcat. Run them with:
 //
 //	bench/peers/kafka/kafka install

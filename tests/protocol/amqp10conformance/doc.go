@@ -1,6 +1,6 @@
 // Package amqp10conformance compares Trine's AMQP 1.0 with recorded answers of RabbitMQ 4.3.
 //
-// The files in testdata contain scenarios and their transcripts. The full tier replays them against Trine. To check or
+// The files in testdata contain scenarios and their transcripts. CI replays them against Trine. To check or
 // record them with RabbitMQ, which is not part of any tier, run:
 //
 //	bench/peers/rabbitmq/rabbitmq install 4.3

@@ -7,7 +7,7 @@ import (
 	"trine/tests/support/nodes"
 )
 
-// The full tier has the other tests of these commands, in tests/operation/messages.
+// The other tests of these commands are in tests/operation/messages.
 func TestProduceAndConsumeReachPartitionsOnOtherNodes(t *testing.T) {
 	out, err := nodes.Shell(`export TRINE_HTTP=` + hosts[0] + ` && "$0" topic create forwarded-lines --partitions 3 &&
 		for p in 0 1 2; do echo "line $p" | "$0" produce forwarded-lines -p $p --retry-timeout 20s || exit; done &&

@@ -1,7 +1,7 @@
 // Package mqttclients tests unmodified MQTT clients against real nodes, and compares Trine with RabbitMQ's MQTT plugin.
 //
-// `make test` runs Paho's two Go clients through three nodes. The full tier adds Paho for Python, MQTT.js in Node.js and
-// in Chromium, HiveMQ's client, the Mosquitto tools, and the scenarios that are specific to RabbitMQ: the conversion to
+// `make test` runs Paho's two Go clients through three nodes. The release tier adds Paho for Python, MQTT.js in Node.js and
+// in Chromium, HiveMQ's client and the Mosquitto tools. CI runs the scenarios that are specific to RabbitMQ: the conversion to
 // and from AMQP, queues, virtual hosts, permissions and settings. Each scenario has its own virtual host.
 //
 // The same scenarios pass on RabbitMQ. Where the brokers differ by design, a Go scenario states both results with

@@ -1,7 +1,7 @@
 // Package mqttconformance checks Trine against the normative statements of the OASIS standards MQTT 3.1.1 and 5.0.
 //
 // The files in testdata contain scenarios, and each scenario lists the statements that it tests. The other statements
-// are in testdata/untested.list, with the reason. The full tier runs the scenarios against three Trine nodes, and each
+// are in testdata/untested.list, with the reason. CI runs the scenarios against three Trine nodes, and each
 // new connection goes to the next node. To run them against Mosquitto, which is not part of any tier:
 //
 //	go test -tags full -run Mosquitto ./tests/protocol/mqttconformance

@@ -1,16 +1,15 @@
 // Package rabbitmqclients tests unmodified AMQP 1.0 and stream protocol clients against real nodes.
 //
-// Each client runs a set of scenarios in its own virtual host. The full tier runs the Go clients against one node, and
-// all clients but RabbitMQ's AMQP 1.0 client for Python, which compiles Qpid Proton, against three. `make suites` runs
-// every client against both:
+// Each client runs a set of scenarios in its own virtual host. CI runs the Go clients against one node. The release tier
+// runs every client against one node and against three:
 //
 //	tests/install --long
-//	go test -tags full ./tests/protocol/rabbitmqclients
+//	go test -tags full -skip OnRabbitMQ ./tests/protocol/rabbitmqclients
 //
 // All scenarios except those that kill nodes also pass on one node of RabbitMQ. After you change one, check that with:
 //
 //	bench/peers/rabbitmq/rabbitmq install 4.3
-//	go test -tags full -run RabbitMQ ./tests/protocol/rabbitmqclients
+//	go test -tags full -run OnRabbitMQ ./tests/protocol/rabbitmqclients
 //
 // The scenarios in Java, Python and JavaScript are programs that print "PASS NAME" or "FAIL NAME REASON" for each
 // scenario. They read these environment variables:

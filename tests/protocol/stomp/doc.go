@@ -1,5 +1,5 @@
 // Package stomp tests STOMP against real nodes. `make test` runs the transcripts in testdata, whose format is described
-// in transcript_test.go. The full tier adds stomp.py, stompjs and Spring's broker relay on three nodes, and kills the
+// in transcript_test.go. The release tier adds stomp.py, stompjs and Spring's broker relay on three nodes, and kills the
 // leader of a quorum queue.
 //
 // The transcripts and the clients also run on one node of RabbitMQ. After you change one of them, check that with:

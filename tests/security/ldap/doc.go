@@ -1,4 +1,4 @@
-// Package ldap tests directory logins against OpenLDAP's slapd, which tests/install unpacks. With the tag rabbitmq,
+// Package ldap tests directory logins against OpenLDAP's slapd, which tests/install unpacks. In the release tier,
 // it also checks that RabbitMQ makes the same decisions with the same directory.
 //
 // It also compares all authentication backends with RabbitMQ's. combinations_test.go generates chains of backends,

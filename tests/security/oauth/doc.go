@@ -1,3 +1,3 @@
 // Package oauth tests logins with OAuth tokens against a real identity provider, with the standard AMQP and Kafka
-// clients. All of its tests belong to the full tier.
+// clients.
 package oauth

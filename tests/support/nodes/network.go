@@ -17,7 +17,7 @@ type Networked struct {
 }
 
 // StartNetworked starts a node with the given flags on each host of a new network, and waits until all are ready. The
-// nodes and the network end with the test, which must be in the full tier.
+// nodes and the network end with the test, which needs the build tag full.
 func StartNetworked(t *testing.T, config netns.Config, flags ...string) *Networked {
 	t.Helper()
 	c := NewNetworked(t, config, flags...)

@@ -1,5 +1,5 @@
 // Package provider runs a real OpenID Connect provider, npm's oidc-provider, on the loopback interface.
-// tests/install installs it, so only tests of the full tier can use this package.
+// tests/install installs it, so only tests with the build tag full can use this package.
 package provider
 
 import (
