@@ -18,6 +18,8 @@ type receiverSpec struct {
 
 var receiverSpecs = []receiverSpec{{"r1", "b", "q", 0}, {"r2", "c", "q", 1}, {"r3", "b", "p", 2}, {"r4", "c", "p", 0}}
 
+const fromFirstOffset = ` filter={:offset=described(:rabbitmq:stream-offset-spec "first")}`
+
 // generator writes a script for the queues q and p. Connection a publishes, and b and c consume.
 type generator struct {
 	*sequence.Source
@@ -44,7 +46,7 @@ func generate(source *sequence.Source) []string {
 	for _, queue := range []string{"q", "p", "dead"} {
 		filter := ""
 		if g.types[queue] == "stream" {
-			filter = ` filter={:offset=described(:rabbitmq:stream-offset-spec "first")}`
+			filter = fromFirstOffset
 		}
 		script = append(script, fmt.Sprintf(`receiver rest-%s source(address="/queues/${%[1]s}"%s) snd-settle-mode=1`, queue, filter),
 			fmt.Sprintf("credit rest-%s 500 drain=true", queue))

@@ -14,9 +14,9 @@ const compatibility, manual = "docs/rabbitmq/COMPATIBILITY.md", "docs/rabbitmq/A
 
 // mask hides the part of a result that differs on purpose. A step can show several such differences.
 type mask struct {
-	name        string
-	in          sequence.Comparison
-	page, quote string
+	name       string
+	in         sequence.Comparison
+	page, text string // the page and its quote, or no page and the rule's reason
 	// apply returns the line without that part, or an empty string to hide all of it.
 	apply func(t sequence.Transcript, line string) string
 }
@@ -39,16 +39,16 @@ var masks = []mask{
 			}
 			return line
 		}},
-	{"active-flow", sequence.Peer, compatibility,
-		"The flow that activates a single active consumer has no `available` field.",
+	{"active-flow", sequence.Peer, "",
+		"The flow that activates a single active consumer has no available field, which is optional.",
 		func(t sequence.Transcript, line string) string {
 			if strings.Contains(line, "rabbitmq:active=true") && declaredWith(t, queueOf(line), "x-single-active-consumer") {
 				return availableField.ReplaceAllString(line, "")
 			}
 			return line
 		}},
-	{"earlier-drain", sequence.Peer, compatibility,
-		"A flow that reports a change of activity does not repeat the `drain` flag of a completed drain.",
+	{"earlier-drain", sequence.Peer, "",
+		"A flow that reports a change of activity does not repeat the drain flag. The receiver has already had the reply to that drain.",
 		func(t sequence.Transcript, line string) string {
 			if strings.Contains(line, "rabbitmq:active") && !strings.Contains(t.Last().Command, "drain=true") {
 				return strings.Replace(line, " drain=true", "", 1)
@@ -93,13 +93,13 @@ func sequenceRules() []sequence.Rule {
 	rules := []sequence.Rule{
 		{Name: "idle-sender", In: sequence.Peer, Matches: idleSenderDetached, Page: compatibility,
 			Quote: "Deleting a queue detaches all its senders."},
-		{Name: "interrupted-takeover", In: sequence.Peer, Matches: interruptedTakeover, Page: compatibility,
-			Quote: "RabbitMQ can stop delivering after an interrupted takeover."},
-		{Name: "deactivation-after-outcome", In: sequence.Peer, Matches: deactivationAfterOutcome, Page: compatibility,
-			Quote: "RabbitMQ can omit that flow if the last outcome returns a message."},
-		{Name: "echo-at-closed-window", In: sequence.Peer, Harmless: true, Matches: echoAtClosedWindow, Page: compatibility,
-			Quote: "A stream replies to `echo` at once if the session's window is exhausted"},
-		{Name: "redelivered-after-crash", In: sequence.Faults, Harmless: true, Matches: redeliveredAfterCrash, Page: compatibility,
+		{Name: "interrupted-takeover", In: sequence.Peer, Matches: interruptedTakeover,
+			Reason: "RabbitMQ can stop delivering if a receiver leaves before it has taken over. In Trine, the active consumer continues."},
+		{Name: "deactivation-after-outcome", In: sequence.Peer, Matches: deactivationAfterOutcome,
+			Reason: "RabbitMQ can omit the flow that reports a deactivation if the last outcome returns a message. Trine always sends it."},
+		{Name: "echo-at-closed-window", In: sequence.Peer, SameState: true, Matches: echoAtClosedWindow,
+			Reason: "A stream replies to echo at once if the session's window is exhausted, and RabbitMQ after the remaining deliveries. Both replies are correct."},
+		{Name: "redelivered-after-crash", In: sequence.Faults, SameState: true, Matches: redeliveredAfterCrash, Page: compatibility,
 			Quote: "After a crash, `redelivered` can be set for some messages that were not delivered before."},
 		{Name: "order-of-returns", In: sequence.Release, Matches: returnedInAnotherOrder, Page: manual,
 			Quote: "When a link or session ends, a quorum queue requeues its unsettled messages in the order of their delivery."},
@@ -107,10 +107,14 @@ func sequenceRules() []sequence.Rule {
 			Quote: "The active receiver is notified of its deactivation, even if it has granted no credit."},
 	}
 	for _, m := range masks {
-		rules = append(rules, sequence.Rule{Name: m.name, In: m.in, Page: m.page, Quote: m.quote, Harmless: true,
+		rule := sequence.Rule{Name: m.name, In: m.in, Page: m.page, Quote: m.text, SameState: true,
 			Matches: func(t sequence.Transcript) bool {
 				return agreeWithMasks(t, m.in, "") && !agreeWithMasks(t, m.in, m.name)
-			}})
+			}}
+		if m.page == "" {
+			rule.Quote, rule.Reason = "", m.text
+		}
+		rules = append(rules, rule)
 	}
 	return rules
 }
@@ -145,7 +149,7 @@ func queueOf(line string) string {
 	if i := slices.IndexFunc(receiverSpecs, func(r receiverSpec) bool { return r.name == name }); i >= 0 {
 		return receiverSpecs[i].queue
 	}
-	return strings.TrimPrefix(name, "rest-")
+	return strings.TrimPrefix(strings.TrimPrefix(name, "rest-"), "drain-")
 }
 
 func declaredWith(t sequence.Transcript, queue, argument string) bool {

@@ -27,6 +27,7 @@ type sequenceSession struct {
 	*run
 	connection   string                    // of the last command
 	dispositions int                       // that the last command has sent
+	notes        []string                  // of the last command
 	settled      map[*link]map[uint32]bool // by delivery ID
 	barriers     map[*session]*link
 	keptAlive    map[*connection]bool
@@ -46,7 +47,7 @@ func openSequenceSession(t *testing.T, broker sequence.Broker, prefix string) *s
 
 func (s *sequenceSession) Do(line string) error {
 	s.output, s.previousCounts, s.connection = nil, maps.Clone(s.counts), "a"
-	s.dispositions = 0
+	s.dispositions, s.notes = 0, nil
 	if strings.HasPrefix(line, "fault ") {
 		return nil
 	}
@@ -86,7 +87,7 @@ func (s *sequenceSession) Do(line string) error {
 func (s *sequenceSession) sendSeveral(l *link, c command) {
 	sections, count := c.positional[1:], max(c.option("count").uint(), 1)
 	body := sections[len(sections)-1].items[0].text
-	var names []string
+	var names, bodies []string
 	for i := range count {
 		if i > 0 {
 			sections[len(sections)-1] = parse(`data("%s.%d")`, body, i)
@@ -95,10 +96,22 @@ func (s *sequenceSession) sendSeveral(l *link, c command) {
 		_, immutable := decodeMessage(payload)
 		s.published[immutable] = true
 		names = append(names, l.send(c.named, payload))
+		bodies = append(bodies, sections[len(sections)-1].items[0].text)
 	}
-	for _, name := range names {
+	address := l.terminus().get("address").text
+	for _, section := range sections {
+		address = cmp.Or(address, section.get("to").text)
+	}
+	for i, name := range names {
 		s.await(func() bool { return c.named["settled"].isTrue() || l.gone() || s.printed(name) })
+		if slices.Contains(s.output, name+" settled accepted()") {
+			s.note("confirmed", bodies[i], strings.TrimPrefix(address, "/queues/"))
+		}
 	}
+}
+
+func (s *sequenceSession) note(words ...string) {
+	s.notes = append(s.notes, sequence.NotePrefix+strings.Join(words, " "))
 }
 
 func (s *sequenceSession) resolve(l *link, c command) {
@@ -123,6 +136,8 @@ func (s *sequenceSession) resolve(l *link, c command) {
 		s.dispositions++
 		for _, id := range ids[:n] {
 			s.settled[l][id] = true
+			sections := l.messages[slices.Index(l.deliveries, id)]
+			s.note("settled", sections[len(sections)-1].items[0].text, l.name, c.arg(2).String())
 		}
 		ids = ids[n:]
 	}
@@ -154,7 +169,7 @@ func (s *sequenceSession) Results() ([]string, error) {
 			}
 		}
 	}
-	return results, nil
+	return append(results, s.notes...), nil
 }
 
 func settlementsFirst(lines []string) []string {

@@ -108,7 +108,7 @@ var rules = append(choiceRules(), []sequence.Rule{
 		Matches: acknowledgedAnotherRedelivery,
 	},
 	{
-		Name: "dup-after-crash", In: sequence.Faults, Page: mqttPage, Harmless: true,
+		Name: "dup-after-crash", In: sequence.Faults, Page: mqttPage, SameState: true,
 		Quote: "After a crash, messages that were not sent before can also have the DUP flag.",
 		Matches: func(t sequence.Transcript) bool {
 			got := replace(slices.Clone(t.Last().Got), ` \(not sent before with this ID\)(.*) Dup=true`, "$1")
@@ -216,7 +216,7 @@ func choiceRules() (rules []sequence.Rule) {
 			}
 			return slices.Equal(want, got)
 		}
-		rules = append(rules, sequence.Rule{Name: c.name, In: sequence.Peer, Page: choicesPage, Quote: c.quote, Harmless: true, Matches: matches})
+		rules = append(rules, sequence.Rule{Name: c.name, In: sequence.Peer, Page: choicesPage, Quote: c.quote, SameState: true, Matches: matches})
 	}
 	return rules
 }

@@ -12,6 +12,8 @@ var subject = sequence.Subject{
 	Generate:  generate,
 	Open:      open,
 	Rules:     rules,
+	Account:   account,
+	Drain:     drainCommands,
 	Listeners: []string{"mqtt"},
 	Parallel:  40,
 	// These are Mosquitto's limit on unacknowledged messages, and its rule for logins.
@@ -19,5 +21,9 @@ var subject = sequence.Subject{
 }
 
 func TestSequencesSurviveFaults(t *testing.T) { subject.CompareUnderFaults(t, 12) }
+
+func TestRulesExcuseNoLoss(t *testing.T) {
+	subject.CheckRulesExcuseNoLoss(t, "testdata/rules/losses.txt")
+}
 
 func TestRecordedSequences(t *testing.T) { subject.Replay(t, "testdata/sequences/*.txt") }

@@ -69,6 +69,7 @@ type session struct {
 	packetID  int
 	sentIDs   map[string]bool // the client, packet ID and payload of each delivery
 	results   []result
+	notes     []string
 	quietTime time.Duration
 	wills     willObserver
 }
@@ -83,7 +84,7 @@ func open(broker sequence.Broker, prefix string) (sequence.Session, error) {
 }
 
 func (s *session) Do(line string) error {
-	s.results = nil
+	s.results, s.notes = nil, nil
 	defer func(start time.Time) { s.quietTime = min(max(time.Since(start), minQuietTime), maxQuietTime) }(time.Now())
 	words := strings.Fields(line)
 	verb, name, args := words[0], words[1], words[2:]
@@ -131,7 +132,7 @@ func (s *session) Results() (lines []string, err error) {
 	for _, r := range s.results {
 		lines = append(lines, r.text)
 	}
-	return lines, nil
+	return append(lines, s.notes...), nil
 }
 
 // Close ends the sessions, and deletes the retained messages, which their wills can still add to.
@@ -296,9 +297,9 @@ func (s *session) handle(e *endpoint, p received) {
 		if p.packetType == "PUBREL" {
 			e.received = slices.DeleteFunc(e.received, func(id string) bool { return id == p.fields["PacketID"] })
 		}
-		if !e.manual {
+		if !e.manual || p.fields["PacketID"] == "" {
 			s.answer(e, p)
-		} else if p.fields["PacketID"] != "" {
+		} else {
 			e.pending = append(e.pending, p)
 		}
 	case "DISCONNECT":
@@ -313,6 +314,9 @@ func (s *session) handle(e *endpoint, p received) {
 }
 
 func (s *session) answer(e *endpoint, p received) {
+	if payload := p.fields["Payload"]; payload != "" && e.name != observer {
+		s.notes = append(s.notes, fmt.Sprint(sequence.NotePrefix, "answered ", e.name, " ", payload))
+	}
 	switch id := p.fields["PacketID"]; {
 	case p.packetType == "PUBREL":
 		s.send(e, "PUBCOMP "+id)

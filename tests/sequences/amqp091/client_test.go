@@ -37,6 +37,7 @@ type delivery struct {
 	tag      uint64
 	step     int
 	consumer string
+	result   string // the line that has reported it
 }
 
 // message is the content that follows a method.

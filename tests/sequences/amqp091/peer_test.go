@@ -15,6 +15,6 @@ func TestSequencesAgreeWithPeer(t *testing.T) {
 
 func TestSequencesAgreeWithPeerOnMirroredQueues(t *testing.T) {
 	sequence.StartPeer(t, "rabbitmq", "-v", "3.10", "-n", "2")
-	mirrored := &sequence.Subject{Generate: generateMirrored, Open: open, Rules: rules, Clustered: true}
+	mirrored := &sequence.Subject{Generate: generateMirrored, Open: open, Account: account, Drain: drainCommands, Rules: rules, Clustered: true}
 	mirrored.CompareWithPeer(t, 300)
 }

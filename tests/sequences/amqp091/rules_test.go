@@ -27,30 +27,33 @@ var (
 
 // rules lists the harmless differences first, so that a script continues if it can.
 var rules = []sequence.Rule{
-	{Name: "count-of-dead-letter", In: sequence.Peer, Harmless: true, Page: compatibility, Quote: "A dead letter starts without `x-delivery-count`",
+	{Name: "count-of-dead-letter", In: sequence.Peer, SameState: true, Page: compatibility, Quote: "A dead letter starts without `x-delivery-count`",
 		Matches: func(t sequence.Transcript) bool {
 			rest := sequence.Step{Want: replace(t.Last().Want, countOfDeadLetter, "$2"), Got: replace(t.Last().Got, countOfDeadLetter, "$2")}
 			return containsLine(t.Last().Want, " count=", " death=") && (slices.Equal(rest.Want, rest.Got) || onlyReasonsDiffer(t, rest))
 		}},
-	{Name: "reason-of-dead-letter", In: sequence.Peer, Harmless: true, Page: compatibility, Quote: "can have either reason in `x-death`",
+	{Name: "reason-of-dead-letter", In: sequence.Peer, SameState: true,
+		Reason:  "Both reasons are true for a message that expires and exceeds a limit.",
 		Matches: func(t sequence.Transcript) bool { return onlyReasonsDiffer(t, t.Last()) }},
-	{Name: "redelivered-after-a-crash", In: sequence.Faults, Harmless: true, Page: compatibility, Quote: "After a crash, `redelivered` can be set",
+	{Name: "redelivered-after-a-crash", In: sequence.Faults, SameState: true, Page: compatibility, Quote: "After a crash, `redelivered` can be set",
 		Matches: func(t sequence.Transcript) bool {
 			missing, _ := t.Last().Differences()
 			return t.Fault() == "kill" && !containsLine(missing, "redelivered") && equalExcept(t.Last(), redelivered, "")
 		}},
-	{Name: "converted-queue", In: sequence.Faults, Harmless: true, Page: compatibility, Quote: "convert a classic queue to a quorum queue while it is in use",
+	{Name: "converted-queue", In: sequence.Faults, SameState: true, Page: compatibility, Quote: "convert a classic queue to a quorum queue while it is in use",
 		Matches: func(t sequence.Transcript) bool {
 			return t.Fault() == "mode" && t[0].Command == "mirror" && equalExcept(t.Last(), deliveryCount, "")
 		}},
 
-	{Name: "turns-of-consumers", In: always, Page: compatibility, Quote: "they may take turns in another order",
+	{Name: "turns-of-consumers", In: always,
+		Reason: "No broker promises in which order consumers with credit take turns.",
 		Matches: func(t sequence.Transcript) bool {
 			missing, _ := t.Last().Differences()
 			want, got := replace(t.Last().Want, consumerName, "/ "), replace(t.Last().Got, consumerName, "/ ")
 			return len(missing) > 0 && slices.Equal(slices.Sorted(slices.Values(want)), slices.Sorted(slices.Values(got)))
 		}},
-	{Name: "turn-for-a-requeued-message", In: always, Page: compatibility, Quote: "they may take turns in another order",
+	{Name: "turn-for-a-requeued-message", In: always,
+		Reason: "No broker promises in which order consumers with credit take turns.",
 		Matches: func(t sequence.Transcript) bool {
 			missing, extra := t.Last().Differences()
 			return requeues(t.Last()) && slices.ContainsFunc(missing, func(want string) bool {
@@ -58,14 +61,17 @@ var rules = []sequence.Rule{
 				return strings.Contains(rest, "redelivered") && containsLine(extra, consumer[:min(3, len(consumer))], " "+rest) // another one has it
 			})
 		}},
-	{Name: "turn-of-automatic-consumer", In: always, Page: compatibility, Quote: "they may take turns in another order",
+	{Name: "turn-of-automatic-consumer", In: always,
+		Reason:  "No broker promises in which order consumers with credit take turns.",
 		Matches: automaticConsumerTookTurn},
-	{Name: "dead-letter-in-a-commit", In: always, Page: compatibility, Quote: "A dead letter can arrive after messages",
+	{Name: "dead-letter-in-a-commit", In: always,
+		Reason: "No broker orders a dead letter and a message that was published to its target directly.",
 		Matches: func(t sequence.Transcript) bool {
 			_, want, got := firstReordered(t.Last())
 			return containsLine(t.Commands(), "commit t") && strings.Contains(want, " death=") != strings.Contains(got, " death=")
 		}},
-	{Name: "turns-of-queues", In: always, Page: compatibility, Quote: "So may the queues of a channel with a global prefetch.",
+	{Name: "turns-of-queues", In: always,
+		Reason: "No broker promises in which order the queues of a channel use its global prefetch.",
 		Matches: func(t sequence.Transcript) bool {
 			return slices.ContainsFunc([]string{"a", "b", "t"}, func(channel string) bool {
 				served := slices.Concat(queuesOf(t.Last().Want, "/"+channel), queuesOf(t.Last().Got, "/"+channel))
@@ -122,7 +128,8 @@ var rules = []sequence.Rule{
 			missing, extra := t.Last().Differences()
 			return queue != "" && len(missing)+len(extra) == 0 && containsLine(t.Commands(), "global=true")
 		}},
-	{Name: "automatic-consumer-of-a-full-channel", In: sequence.Peer, Page: compatibility, Quote: "that is older than that prefetch keeps them",
+	{Name: "automatic-consumer-of-a-full-channel", In: sequence.Peer,
+		Reason: "A consumer with automatic acknowledgments that predates a global prefetch is not limited by it, so it only receives its messages earlier.",
 		Matches: func(t sequence.Transcript) bool {
 			for i, step := range t {
 				c := sequence.Parse(step.Command)
@@ -136,7 +143,8 @@ var rules = []sequence.Rule{
 			}
 			return false
 		}},
-	{Name: "prefetch-of-deleted-queue", In: sequence.Peer, Page: compatibility, Quote: "messages no longer count toward a global prefetch",
+	{Name: "prefetch-of-deleted-queue", In: sequence.Peer,
+		Reason: "The messages of a deleted queue no longer count toward a global prefetch, so other messages only arrive earlier.",
 		Matches: func(t sequence.Transcript) bool {
 			missing, extra := t.Last().Differences()
 			return slices.ContainsFunc([]string{"a", "b", "t"}, func(channel string) bool {
@@ -151,19 +159,22 @@ var rules = []sequence.Rule{
 				return drops && configured(t, queue, "type=quorum") && closedWithSeveralConsumers(t, queue)
 			})
 		}},
-	{Name: "successor-of-active-consumer", In: sequence.Peer, Page: compatibility, Quote: "RabbitMQ prefers the one with the most credit.",
+	{Name: "successor-of-active-consumer", In: sequence.Peer,
+		Reason: "Any waiting consumer of equal priority may become active. Trine chooses the oldest, and RabbitMQ the one with the most credit.",
 		Matches: func(t sequence.Transcript) bool {
 			want, got := t.Last().Want[0], t.Last().Got[0]
 			queues := queuesOf([]string{want, got}, "")
 			return len(queues) == 2 && configured(t, queues[0], "type=quorum", "single-active-consumer") &&
 				messageOf(want) == messageOf(got) && strings.Fields(want)[0] != strings.Fields(got)[0]
 		}},
-	{Name: "successor-of-canceled-consumer", In: sequence.Peer, Page: compatibility, Quote: "RabbitMQ 3.10 can wait for another event.",
+	{Name: "successor-of-canceled-consumer", In: sequence.Peer,
+		Reason: "The next single active consumer starts at once. RabbitMQ 3.10 starts the same one after a later event.",
 		Matches: func(t sequence.Transcript) bool {
 			return t[0].Command == "mirror" && strings.HasPrefix(t.Last().Command, "cancel ") && len(queuesOf(t.Last().Want, "")) == 0 &&
 				anyConfigured(t, queuesOf(t.Last().Got, ""), "single-active-consumer")
 		}},
-	{Name: "policy-with-reject-publish", In: sequence.Peer, Page: compatibility, Quote: "A policy that sets `reject-publish` drops no messages.",
+	{Name: "policy-with-reject-publish", In: sequence.Peer,
+		Reason: "Trine keeps the messages above a new limit, as the policy specifies. RabbitMQ can drop them before it applies reject-publish.",
 		Matches: func(t sequence.Transcript) bool {
 			c := sequence.Parse(t.Last().Command)
 			return c.Verb == "policy" && c.Has("overflow") && slices.Contains(differingQueues(t.Last()), c.Args[0])
@@ -175,7 +186,8 @@ var rules = []sequence.Rule{
 		}},
 	{Name: "priority-of-active-consumer", In: sequence.Peer, Page: compatibility, Quote: "one with a higher `x-priority` takes over",
 		Matches: func(t sequence.Transcript) bool { return differsWithConsumerPriorities(t, "type=classic") }},
-	{Name: "resumed-active-consumer", In: sequence.Peer, Page: compatibility, Quote: "The active consumer resumes at once",
+	{Name: "resumed-active-consumer", In: sequence.Peer,
+		Reason: "The active consumer resumes at once if its replacement leaves. RabbitMQ 4.2 resumes it after its acknowledgments.",
 		Matches: func(t sequence.Transcript) bool {
 			missing, _ := t.Last().Differences()
 			return len(queuesOf(missing, "")) == 0 && differsWithConsumerPriorities(t, "type=quorum")
@@ -229,9 +241,11 @@ var rules = []sequence.Rule{
 				len(t.Last().Want) == len(t.Last().Got) && surplus(t.Last(), queue) == 0 &&
 				publication(t, got).Int("priority", 0) > publication(t, want).Int("priority", 0)
 		}},
-	{Name: "dead-letters-of-different-queues", In: always, Page: compatibility, Quote: "Dead letters from different queues can arrive in any order.",
+	{Name: "dead-letters-of-different-queues", In: always,
+		Reason:  "No broker orders the dead letters of different queues.",
 		Matches: swapsCopiesOfDeadLetter},
-	{Name: "dead-letter-for-a-closing-channel", In: sequence.Peer, Page: compatibility, Quote: "before the channel's consumers have left it",
+	{Name: "dead-letter-for-a-closing-channel", In: sequence.Peer,
+		Reason:  "In RabbitMQ, a dead letter can reach a consumer of the closing channel, which returns it unread. Trine leaves it in the queue.",
 		Matches: deadLetterMetClosingChannel},
 	{Name: "dead-letters-at-the-limit", In: sequence.Peer, Page: compatibility, Quote: "A burst can exceed it by that credit",
 		Matches: func(t sequence.Transcript) bool {

@@ -34,7 +34,7 @@ type session struct {
 
 	steps, messages, consumers int               // counters
 	unconfirmed                map[uint64]string // names of messages, by sequence number
-	events                     []string          // of the last command
+	events, notes              []string          // of the last command
 }
 
 func open(broker sequence.Broker, prefix string) (sequence.Session, error) {
@@ -98,10 +98,11 @@ func (s *session) call(name string, m wire.Method) error {
 func (s *session) notified(c *client, m wire.Method, content *message) {
 	switch m := m.(type) {
 	case *wire.BasicDeliver:
+		result := m.Tag + " " + content.describe(m.Redelivered)
 		if !strings.HasSuffix(m.Tag, "-auto") {
-			c.held = append(c.held, delivery{m.DeliveryTag, s.steps, m.Tag})
+			c.held = append(c.held, delivery{m.DeliveryTag, s.steps, m.Tag, result})
 		}
-		s.record("%s %s", m.Tag, content.describe(m.Redelivered))
+		s.record("%s", result)
 	case *wire.BasicCancel:
 		c.consumers = slices.DeleteFunc(c.consumers, func(tag string) bool { return tag == m.Tag })
 		s.record("%s canceled", m.Tag)
@@ -126,7 +127,7 @@ func (s *session) confirm(tag uint64, multiple, refused bool) {
 }
 
 func (s *session) Do(line string) error {
-	s.events, s.steps = nil, s.steps+1
+	s.events, s.notes, s.steps = nil, nil, s.steps+1
 	c := sequence.Parse(line)
 	args := append(c.Args, "", "", "")
 	first, second := s.prefix+args[0], s.prefix+args[1]
@@ -201,7 +202,7 @@ func (s *session) doOnChannel(c sequence.Command, name, argument string) error {
 			return err
 		})
 	case "ack", "nack", "reject":
-		return s.use(name, func(client *client) error { return settle(client, c, number(argument)) })
+		return s.use(name, func(client *client) error { return s.settle(client, c, number(argument)) })
 	}
 	return fmt.Errorf("unknown command %q", c.Verb)
 }
@@ -331,10 +332,11 @@ func (s *session) get(name, queue string, noAck bool) (found bool, err error) {
 		if found = ok != nil; !found {
 			return err
 		}
+		result := queue + "/get " + content.describe(ok.Redelivered)
 		if !noAck {
-			c.held = append(c.held, delivery{tag: ok.DeliveryTag, step: s.steps})
+			c.held = append(c.held, delivery{tag: ok.DeliveryTag, step: s.steps, result: result})
 		}
-		s.record("%s/get %s", queue, content.describe(ok.Redelivered))
+		s.record("%s", result)
 		return nil
 	})
 	return found, err
@@ -342,7 +344,7 @@ func (s *session) get(name, queue string, noAck bool) (found bool, err error) {
 
 // settle settles the nth delivery. Timing decides how the deliveries of several consumers interleave, so it counts them
 // by consumer within each step, and multiple extends to the end of that step.
-func settle(client *client, c sequence.Command, n int) error {
+func (s *session) settle(client *client, c sequence.Command, n int) error {
 	if len(client.held) == 0 {
 		return nil
 	}
@@ -354,7 +356,19 @@ func settle(client *client, c sequence.Command, n int) error {
 			tag = max(tag, d.tag)
 		}
 	}
-	client.held = slices.DeleteFunc(client.held, func(d delivery) bool { return d.tag == tag || c.Bool("multiple") && d.tag < tag })
+	outcome := "rejected"
+	if c.Verb == "ack" {
+		outcome = "acknowledged"
+	} else if c.Bool("requeue") {
+		outcome = "requeued"
+	}
+	client.held = slices.DeleteFunc(client.held, func(d delivery) bool {
+		settled := d.tag == tag || c.Bool("multiple") && d.tag < tag
+		if settled {
+			s.notes = append(s.notes, sequence.NotePrefix+outcome+" "+d.result)
+		}
+		return settled
+	})
 	client.send(map[string]wire.Method{
 		"ack":    &wire.BasicAck{DeliveryTag: tag, Multiple: c.Bool("multiple")},
 		"nack":   &wire.BasicNack{DeliveryTag: tag, Multiple: c.Bool("multiple"), Requeue: c.Bool("requeue")},
@@ -394,7 +408,7 @@ func (s *session) Results() ([]string, error) {
 			return cmp.Compare(a[:strings.Index(a, " ")], b[:strings.Index(b, " ")])
 		})
 		if results = append(results, "queues"+states); slices.Equal(results, previous) {
-			return results, nil
+			return append(results, s.notes...), nil
 		}
 		previous = results
 	}

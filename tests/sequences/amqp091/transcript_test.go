@@ -61,6 +61,9 @@ func queuesOf(results []string, text string) (queues []string) {
 // ready returns the numbers of ready messages in the last of a step's results.
 func ready(results []string) map[string]string {
 	counts := map[string]string{}
+	if len(results) == 0 {
+		return counts
+	}
 	for queue, state := range sequence.Parse(results[len(results)-1]).Options {
 		counts[queue], _, _ = strings.Cut(state, "/")
 	}

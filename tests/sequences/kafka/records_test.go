@@ -136,6 +136,10 @@ func (s *session) sendBatch(to route, batch []byte, transaction *string, version
 	p := call[*kmsg.ProduceResponse](s.client, to, version, request).Topics[0].Partitions[0]
 	if s.succeeded(p.ErrorCode) {
 		s.printf("offset=%d", p.BaseOffset)
+		records, _ := decode(batch, nil)
+		for i, r := range records {
+			s.note("confirmed %s/%d %d %s key=%s", to.topic, to.partition, p.BaseOffset+int64(i), r.value, r.key)
+		}
 	}
 	return p.ErrorCode == 0
 }

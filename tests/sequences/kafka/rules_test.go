@@ -15,15 +15,15 @@ import (
 const manual = "docs/kafka/COMPATIBILITY.md"
 
 var rules = []sequence.Rule{{
-	Name: "arbitrary-leader", In: sequence.Peer, Page: manual,
-	Quote: "If a classic group needs a new leader, the member that joined first takes over.",
+	Name: "arbitrary-leader", In: sequence.Peer,
+	Reason: "Any member may lead a classic group. Trine chooses the one that joined first, and Kafka an arbitrary one.",
 	Matches: func(t sequence.Transcript) bool {
 		missing, extra := t.Last().Differences()
 		return len(missing) == 2 && equalWithout(` leader members=\d skip=false`, missing, extra) ||
 			len(missing) == 1 && contains(t, `settle`) && equalWithout(` leader members=[23] skip=true`, missing, extra)
 	},
 }, {
-	Name: "unused-group-is-forgotten", In: sequence.Peer | sequence.Faults, Page: manual, Harmless: true,
+	Name: "unused-group-is-forgotten", In: sequence.Peer | sequence.Faults, Page: manual, SameState: true,
 	Quote: "A group that has no offsets and has never had members can be forgotten at once",
 	Matches: func(t sequence.Transcript) bool {
 		return slices.Contains(t.Last().Got, "no offsets") && differs(t, `delete-(group|offset).*`, ``, `GROUP_ID_NOT_FOUND`)
@@ -37,8 +37,8 @@ var rules = []sequence.Rule{{
 			(differs(t, `commit .*`, `STALE_MEMBER_EPOCH|ILLEGAL_GENERATION`, ``) || differs(t, `send-offset .* member=.*`, `ILLEGAL_GENERATION`, ``))
 	},
 }, {
-	Name: "revocation-after-lost-response", In: sequence.Peer, Page: manual,
-	Quote: "A heartbeat with a member's previous epoch does not confirm that it has revoked partitions",
+	Name: "revocation-after-lost-response", In: sequence.Peer,
+	Reason: "A heartbeat with the previous epoch does not confirm a revocation, which delays the rebalance by one heartbeat.",
 	Matches: func(t sequence.Transcript) bool {
 		c := sequence.Parse(t.Last().Command)
 		if c.Verb != "poll" && c.Verb != "subscribe" || !lostResponse(t, c.Args[0]) {
@@ -66,21 +66,21 @@ var rules = []sequence.Rule{{
 			!strings.Contains(strings.Join(t.Last().Got, ";"), "no response")
 	},
 }, {
-	Name: "share-redelivers-fewer", In: sequence.Peer, Page: manual,
-	Quote: "Records that have often been redelivered can arrive in smaller groups than in Kafka",
+	Name: "share-redelivers-fewer", In: sequence.Peer,
+	Reason: "Records that have often been redelivered arrive in smaller groups. The others follow in the next fetch.",
 	Matches: func(t sequence.Transcript) bool {
 		want, got := t.Last().Want, t.Last().Got
 		return differs(t, `share-fetch .*`, `.+`, ``) && len(got) > 0 && slices.Equal(want[:len(got)], got) &&
 			matches(`.*delivery=[45].*`, strings.Join(want, ";"))
 	},
 }, {
-	Name: "share-start-before-acknowledgment", In: sequence.Peer, Page: manual, Harmless: true,
+	Name: "share-start-before-acknowledgment", In: sequence.Peer, Page: manual, SameState: true,
 	Quote: "Kafka reports -1 until the first acknowledgment.",
 	Matches: func(t sequence.Transcript) bool {
 		return differs(t, `share-offsets`, `start=-1 lag=-1 ok`, `start=\d+ lag=\d+ ok`)
 	},
 }, {
-	Name: "share-start-lags", In: sequence.Peer, Page: manual, Harmless: true,
+	Name: "share-start-lags", In: sequence.Peer, Page: manual, SameState: true,
 	Quote: "Kafka reports the start offset of an earlier acknowledgment",
 	Matches: func(t sequence.Transcript) bool {
 		if !differs(t, `share-offsets`, `start=\d+ lag=\d+ ok`, `start=\d+ lag=\d+ ok`) {
@@ -91,7 +91,7 @@ var rules = []sequence.Rule{{
 		return behind > 0 && (extraLag == 0 || contains(t, `trim .*`) && extraLag > 0 && extraLag <= behind)
 	},
 }, {
-	Name: "share-start-deleted-after-reset", In: sequence.Peer, Page: manual, Harmless: true,
+	Name: "share-start-deleted-after-reset", In: sequence.Peer, Page: manual, SameState: true,
 	Quote: "A share group's start offset and lag are current.",
 	Matches: func(t sequence.Transcript) bool {
 		start := logStart(t, "t/0")
@@ -117,13 +117,13 @@ var rules = []sequence.Rule{{
 			strings.Contains(lastDescription(t[:len(t)-1]), "member "+c.Args[0]+" (static)")
 	},
 }, {
-	Name: "rejected-batch-joins-no-transaction", In: sequence.Peer, Page: manual,
-	Quote: "With transaction version 2, a rejected batch might not add its partition to the transaction",
+	Name: "rejected-batch-joins-no-transaction", In: sequence.Peer,
+	Reason: "The partition gets no marker, but it has no record of that transaction either.",
 	Matches: func(t sequence.Transcript) bool {
 		return differs(t, `produce .* by=[xy]\b.*`, `in transaction: true`, `in transaction: false`)
 	},
 }, {
-	Name: "stable-offset-below-start", In: sequence.Peer, Page: manual, Harmless: true,
+	Name: "stable-offset-below-start", In: sequence.Peer, Page: manual, SameState: true,
 	Quote: "The last stable offset is never below the start of a partition.",
 	Matches: func(t sequence.Transcript) bool {
 		want, got := t.Last().Want, t.Last().Got
@@ -135,7 +135,7 @@ var rules = []sequence.Rule{{
 			numbers(want[0])[0] < logStart(t, firstArgument(t)) && numbers(got[0])[0] == logStart(t, firstArgument(t))
 	},
 }, {
-	Name: "search-returns-deleted-record", In: sequence.Peer, Page: manual, Harmless: true,
+	Name: "search-returns-deleted-record", In: sequence.Peer, Page: manual, SameState: true,
 	Quote: "A search by timestamp never returns a deleted record.",
 	Matches: func(t sequence.Transcript) bool {
 		return differs(t, `list .* time=max .*`, `offset=\d+ .*`, `offset=.*`) && numbers(t.Last().Want[0])[0] < logStart(t, firstArgument(t))
@@ -149,14 +149,14 @@ var rules = []sequence.Rule{{
 			(len(got) == 0 || numbers(got[0])[0] >= start)
 	},
 }, {
-	Name: "size-is-checked-first", In: sequence.Peer, Page: manual, Harmless: true,
-	Quote: "A batch that is too large gets `MESSAGE_TOO_LARGE`, even if its transaction is invalid too.",
+	Name: "size-is-checked-first", In: sequence.Peer, SameState: true,
+	Reason: "The batch is too large and its transaction is invalid. Each broker reports one of the errors.",
 	Matches: func(t sequence.Transcript) bool {
 		return differs(t, `produce .* large=true by=.*`, `TRANSACTION_ABORTABLE|INVALID_PRODUCER_EPOCH|INVALID_TXN_STATE`, `MESSAGE_TOO_LARGE`)
 	},
 }, {
-	Name: "sequence-is-checked-first", In: sequence.Peer, Page: manual, Harmless: true,
-	Quote: "can get `OUT_OF_ORDER_SEQUENCE_NUMBER`, even if its producer is fenced too.",
+	Name: "sequence-is-checked-first", In: sequence.Peer, SameState: true,
+	Reason: "The batch has a gap in its sequence numbers and its producer is fenced. Each broker reports one of the errors.",
 	Matches: func(t sequence.Transcript) bool {
 		return differs(t, `produce .* skip=.* stale=true.*`, `INVALID_PRODUCER_EPOCH`, `OUT_OF_ORDER_SEQUENCE_NUMBER`)
 	},
@@ -167,15 +167,15 @@ var rules = []sequence.Rule{{
 		return differs(t, `init \w+ resume=true stale=true`, `transaction CompleteAbort`, `transaction Ongoing`)
 	},
 }, {
-	Name: "retry-from-earlier-transaction", In: sequence.Peer, Page: manual,
-	Quote: "A retried batch from an earlier transaction does not affect the producer's next batch.",
+	Name: "retry-from-earlier-transaction", In: sequence.Peer,
+	Reason: "Kafka rejects a valid batch after the retry of one from an earlier transaction. Trine accepts it.",
 	Matches: func(t sequence.Transcript) bool {
 		c := sequence.Parse(t.Last().Command)
 		return differs(t, `produce .* by=old.*`, `OUT_OF_ORDER_SEQUENCE_NUMBER;in transaction: true`, `offset=\d+`) &&
 			!c.Has("skip") && contains(t[:len(t)-1], `produce `+c.Args[0]+` .* by=old repeat=.*`)
 	},
 }, {
-	Name: "replica-not-compacted-yet", In: sequence.Faults, Page: "docs/kafka/RETENTION.md", Harmless: true,
+	Name: "replica-not-compacted-yet", In: sequence.Faults, Page: "docs/kafka/RETENTION.md", SameState: true,
 	Quote: "Each replica compacts its own files, so a new leader can return records that the previous one had removed.",
 	Matches: func(t sequence.Transcript) bool {
 		fault := slices.IndexFunc(t, func(step sequence.Step) bool { return strings.HasPrefix(step.Command, "fault") })

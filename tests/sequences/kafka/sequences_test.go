@@ -47,7 +47,8 @@ func newSubject(compaction bool) *sequence.Subject {
 	for _, setting := range settings {
 		flags = append(flags, "--kafka-settings", setting)
 	}
-	return &sequence.Subject{Generate: generate, Open: open, Rules: rules, Flags: flags, ChangeMode: changeMode, Parallel: 75}
+	return &sequence.Subject{Generate: generate, Open: open, Rules: rules, Account: account, Drain: drainCommands,
+		Flags: flags, ChangeMode: changeMode, Parallel: 75}
 }
 
 // changeMode changes the scripts' topics from in-sync replicas to Raft.
@@ -79,6 +80,10 @@ func changeMode(t *testing.T, cluster *nodes.Cluster) {
 // TestSequencesSurviveFaults includes compaction only if the environment specifies the seeds.
 func TestSequencesSurviveFaults(t *testing.T) {
 	newSubject(os.Getenv("SEQUENCE_SEEDS") != "").CompareUnderFaults(t, 16)
+}
+
+func TestRulesExcuseNoLoss(t *testing.T) {
+	newSubject(false).CheckRulesExcuseNoLoss(t, "testdata/rules/losses.txt")
 }
 
 func TestRecordedSequences(t *testing.T) { newSubject(false).Replay(t, "testdata/*.txt") }

@@ -37,6 +37,7 @@ type session struct {
 	prefix string
 	peer   bool
 	lines  []string // the results of the last command
+	notes  []string // of the last command
 	// observe, if set, returns further results, which can change until the broker is quiet.
 	observe func() []string
 
@@ -62,7 +63,7 @@ func open(broker sequence.Broker, prefix string) (sequence.Session, error) {
 }
 
 func (s *session) Do(line string) error {
-	s.lines, s.observe = nil, nil
+	s.lines, s.notes, s.observe = nil, nil, nil
 	for _, m := range s.members {
 		m.events = nil
 	}
@@ -82,7 +83,7 @@ func (s *session) Results() ([]string, error) {
 	if s.observe != nil {
 		observed = s.observe()
 	}
-	return slices.Concat(s.lines, observed), nil
+	return slices.Concat(s.lines, observed, s.notes), nil
 }
 
 func (s *session) Close() {
@@ -101,6 +102,10 @@ func (s *session) Close() {
 
 func (s *session) printf(format string, args ...any) {
 	s.lines = append(s.lines, fmt.Sprintf(format, args...))
+}
+
+func (s *session) note(format string, args ...any) {
+	s.notes = append(s.notes, sequence.NotePrefix+fmt.Sprintf(format, args...))
 }
 
 // succeeded reports whether all codes are 0. Otherwise, it adds the error to the results.

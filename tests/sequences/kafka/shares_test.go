@@ -244,6 +244,7 @@ func (s *session) acknowledge(m *shareMember, records []acquired, types string) 
 		return true
 	}
 	var batches []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch
+	var settled []string // the values that the group does not deliver again
 	turn := 0
 	for i, r := range records {
 		if i == 0 || r.offset != records[i-1].offset+1 {
@@ -253,6 +254,9 @@ func (s *session) acknowledge(m *shareMember, records []acquired, types string) 
 		if r.value != "" {
 			code = strings.IndexByte(acknowledgeTypes, types[turn%len(types)])
 			turn++
+		}
+		if letter := acknowledgeTypes[code]; letter == 'a' || letter == 'x' {
+			settled = append(settled, r.value)
 		}
 		last := &batches[len(batches)-1]
 		last.LastOffset, last.AcknowledgeTypes = r.offset, append(last.AcknowledgeTypes, int8(code))
@@ -266,7 +270,13 @@ func (s *session) acknowledge(m *shareMember, records []acquired, types string) 
 		Topics: []kmsg.ShareAcknowledgeRequestTopic{{TopicID: s.topics["t"].id,
 			Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{AcknowledgementBatches: batches}}}}}
 	response := callAs[*kmsg.ShareAcknowledgeResponse](s.client, m.name, s.partition("t/0"), 2, request)
-	return s.succeeded(response.ErrorCode) && s.succeeded(response.Topics[0].Partitions[0].ErrorCode)
+	if !s.succeeded(response.ErrorCode) || !s.succeeded(response.Topics[0].Partitions[0].ErrorCode) {
+		return false
+	}
+	for _, value := range settled {
+		s.note("settled %s", value)
+	}
+	return true
 }
 
 // shareLeave runs "share-leave MEMBER", which closes the member's session and leaves the group.

@@ -122,11 +122,15 @@ func (s *session) poll(c sequence.Command) {
 	}
 }
 
+func (s *session) makeReadable(topic string) {
+	s.setTopic(sequence.Parse(fmt.Sprintf("topic %s read=%d write=%[2]d", topic, maxQueues)))
+}
+
 func (s *session) read(c sequence.Command) {
 	topic, queues := c.Args[0], 1
 	if topic[0] != '%' {
 		queues = maxQueues
-		s.setTopic(sequence.Parse(fmt.Sprintf("topic %s read=%d write=%[2]d", topic, queues)))
+		s.makeReadable(topic)
 	}
 	for queue := range queues {
 		for offset := 0; ; {
@@ -137,6 +141,14 @@ func (s *session) read(c sequence.Command) {
 			if offset = int(r.Int("nextBeginOffset")); r.Code != wire.Success {
 				break
 			}
+		}
+	}
+}
+
+func (s *session) view(c sequence.Command) {
+	for _, offset := range s.delayed[c.Args[0]] {
+		if r := s.call(wire.ViewMessage, fields{"topic": s.name(c.Args[0]), "offset": decimal(offset)}, nil); s.report(r) {
+			s.printf("%s", describe(decodeMessages(r.Body)[0]))
 		}
 	}
 }

@@ -71,12 +71,25 @@ func (s *session) popOnce(group, topic, queue string, c sequence.Command) rocket
 		}
 		s.popped[group] = append(s.popped[group], delivery{topic, string(m.Body), receipt})
 		s.printf("%s reconsumed=%s", m.Body, count)
+		s.note("popped", string(m.Body), popPlace(group, topic))
 	}
 	return r
 }
 
 func (s *session) pop(c sequence.Command) {
 	s.report(s.popOnce(c.Args[0], s.name(c.Args[1]), c.Args[2], c))
+}
+
+// popAll acknowledges all messages before each pop, because they would block the queues of an ordered group.
+func (s *session) popAll(c sequence.Command) {
+	group := c.Args[0]
+	s.makeReadable(c.Args[1])
+	for code := wire.Success; code == wire.Success; {
+		for range len(s.popped[group]) {
+			s.ack(sequence.Parse("ack " + group + " 0"))
+		}
+		code = s.popOnce(group, s.name(c.Args[1]), "-1", c).Code
+	}
 }
 
 // selected returns the index of the delivery that a command refers to, or -1.
@@ -131,6 +144,8 @@ func (s *session) release(c sequence.Command) {
 		sameQueue := d.topic == chosen.topic && d.receipt[6] == chosen.receipt[6]
 		if affected := j == i || group == orderedGroup && sameQueue; !affected || !s.setInvisibleTime(group, &d, time.Millisecond) {
 			kept = append(kept, d)
+		} else {
+			s.note("confirmed", d.body, popPlace(group, d.topic))
 		}
 	}
 	if len(kept) == len(s.popped[group]) {

@@ -23,8 +23,8 @@ var timerDelays = map[string]time.Duration{"past": -time.Minute, "soon": 2 * tim
 
 // transaction is a half message that has not been committed or rolled back.
 type transaction struct {
-	topic  string
-	fields fields // of the request that ends it
+	topic, body string
+	fields      fields // of the request that ends it
 }
 
 func (s *session) send(c sequence.Command) {
@@ -53,22 +53,48 @@ func (s *session) send(c sequence.Command) {
 	if !s.report(r) {
 		return
 	}
+	for _, body := range bodies(c) {
+		s.note("tagged", body, cmp.Or(c.Options["tag"], "none"))
+	}
 	switch {
 	case c.Has("transaction"):
 		s.printf("transaction %s", r.Field("transactionId"))
-		_, physical, err := wire.ParseMessageID([]byte(r.Field("msgId")))
-		if err != nil {
-			panic(err)
-		}
-		s.transactions = append(s.transactions, transaction{topic, fields{"commitLogOffset": decimal(physical),
+		s.note("confirmed", body, halfPlace+topic)
+		s.transactions = append(s.transactions, transaction{topic, body, fields{"commitLogOffset": decimal(commitLogOffset(r)),
 			"tranStateTableOffset": r.Field("queueOffset"), "msgId": s.prefix + body, "transactionId": s.prefix + body}})
 	case c.Int("level", 0) == longLevel, c.Options["timer"] == "far":
+		s.note("confirmed", body, delayedPlace+topic)
+		s.delayed[topic] = append(s.delayed[topic], commitLogOffset(r))
 	case c.Has("level"), c.Options["timer"] == "soon", len(targets) > 1: // the offset may be that of another topic
+		s.note("confirmed", body, placeOf(topic))
 		awaitMessages(1)
 	default:
 		s.printf("queue %s, offset %s, %d IDs", r.Field("queueId"), r.Field("queueOffset"), strings.Count(r.Field("msgId"), ",")+1)
+		for _, body := range bodies(c) {
+			s.note("confirmed", body, topic)
+		}
 		awaitMessages(c.Int("batch", 1))
 	}
+}
+
+// commitLogOffset returns the position in the message ID that a send has returned.
+func commitLogOffset(r rocketclient.Response) int64 {
+	_, offset, err := wire.ParseMessageID([]byte(r.Field("msgId")))
+	if err != nil {
+		panic(err)
+	}
+	return offset
+}
+
+// bodies returns those of the messages that a send command contains.
+func bodies(c sequence.Command) (all []string) {
+	if !c.Has("batch") {
+		return c.Args[2:3]
+	}
+	for i := range c.Int("batch", 0) {
+		all = append(all, fmt.Sprint(c.Args[2], ".", i))
+	}
+	return all
 }
 
 // properties returns what the Java client sends for a message with the command's options.
@@ -90,8 +116,7 @@ func (s *session) properties(c sequence.Command, body string) []byte {
 }
 
 func (s *session) batch(c sequence.Command) (b []byte) {
-	for i := range c.Int("batch", 0) {
-		body := fmt.Sprint(c.Args[2], ".", i)
+	for _, body := range bodies(c) {
 		props := s.properties(c, body)
 		for _, n := range []int{22 + len(body) + len(props), 0, 0, c.Int("flag", 0), len(body)} { // the zeros are the magic number and the CRC
 			b = binary.BigEndian.AppendUint32(b, uint32(n))
@@ -114,6 +139,7 @@ func (s *session) end(c sequence.Command) {
 		return
 	}
 	s.transactions = slices.Delete(s.transactions, i, i+1)
+	s.note(verdict, tx.body, tx.topic)
 	if verdict == "commit" {
 		awaitMessages(1)
 	}
@@ -134,6 +160,7 @@ func (s *session) sendBack(c sequence.Command) {
 	if !s.report(s.call(wire.SendMessageBack, f, nil)) {
 		return
 	}
+	s.note("confirmed", string(m.Body), retryPlace+group)
 	awaitMessages(1)
 }
 

@@ -15,7 +15,7 @@ const manual = "docs/rocketmq/COMPATIBILITY.md"
 
 var rules = []sequence.Rule{
 	{
-		Name: "missing-queue", In: sequence.Peer, Page: manual, Harmless: true,
+		Name: "missing-queue", In: sequence.Peer, Page: manual, SameState: true,
 		Quote:   "A request for a queue that does not exist fails with SYSTEM_ERROR or TOPIC_NOT_EXIST.",
 		Matches: anyOf(differs("send|pull|pop", "code (16|29)", "code (1|17)"), differs("offset|range", "code (22|0 offset=0)", "code (1|17)")),
 	},
@@ -25,8 +25,8 @@ var rules = []sequence.Rule{
 		Matches: differs("commit", "code 0", "code 1"),
 	},
 	{
-		Name: "missing-retry-topic", In: sequence.Peer, Page: manual, Harmless: true,
-		Quote:   "A group's retry topic does not exist until a consumer joins or a message is retried.",
+		Name: "missing-retry-topic", In: sequence.Peer, SameState: true,
+		Reason:  "RocketMQ also creates a group's retry topic with its first dead letter. A pull finds no message on either broker.",
 		Matches: differs(`pull . %\w+%.`, "code (16|19 nextBeginOffset=0 minOffset=0 maxOffset=0)", "code 17"),
 	},
 	{
@@ -49,29 +49,29 @@ var rules = []sequence.Rule{
 		Matches: differs("send", "code (0|29)|queue .*|transaction .*", "code 16"),
 	},
 	{
-		Name: "no-match-at-the-end", In: sequence.Peer, Page: manual, Harmless: true,
+		Name: "no-match-at-the-end", In: sequence.Peer, Page: manual, SameState: true,
 		Quote:   "If a filter skips all remaining messages of a queue, a pull returns PULL_NOT_FOUND instead of PULL_RETRY_IMMEDIATELY.",
 		Matches: equalAfter("pull", replacement{`^code 20 `, "code 19 "}),
 	},
 	{
-		Name: "offset-in-empty-queue", In: sequence.Peer, Page: manual, Harmless: true,
-		Quote: "A group without an offset gets the offset 0 even if the queue is empty",
+		Name: "offset-in-empty-queue", In: sequence.Peer, SameState: true,
+		Reason: "A group without an offset gets 0 in an empty queue, and QUERY_NOT_FOUND in RocketMQ. Consumers start at the same message.",
 		Matches: func(t sequence.Transcript) bool {
 			return !strings.Contains(t.Last().Command, "zero=false") && differs("offset", "code 22", "code 0 offset=0")(t)
 		},
 	},
 	{
-		Name: "properties-of-committed-message", In: sequence.Peer, Page: manual, Harmless: true,
-		Quote:   "A committed transaction's message does not have the properties `REAL_TOPIC` and `REAL_QID`.",
+		Name: "properties-of-committed-message", In: sequence.Peer, SameState: true,
+		Reason:  "RocketMQ leaves its internal properties REAL_TOPIC and REAL_QID in the message. They repeat its topic and queue.",
 		Matches: equalAfter("pull|read", realTopic),
 	},
 	{
-		Name: "highest-delay-level", In: sequence.Peer, Page: manual, Harmless: true,
+		Name: "highest-delay-level", In: sequence.Peer, Page: manual, SameState: true,
 		Quote:   "the message's property `DELAY` keeps the requested level",
 		Matches: equalAfter("pull|read", realTopic, highestLevel),
 	},
 	{
-		Name: "time-of-dead-letter", In: sequence.Peer, Page: manual, Harmless: true,
+		Name: "time-of-dead-letter", In: sequence.Peer, Page: manual, SameState: true,
 		Quote:   "The dead letter of a scheduled message does not have the property `TIMER_DELIVER_MS`.",
 		Matches: equalAfter("pull|read", realTopic, highestLevel, replacement{`(at %DLQ%.*) TIMER_DELIVER_MS`, "$1"}),
 	},
@@ -125,8 +125,8 @@ var rules = []sequence.Rule{
 		},
 	},
 	{
-		Name: "redeliveries-before-new-messages", In: sequence.Peer, Page: manual,
-		Quote: "An unordered pop returns either the redeliveries of a queue or its new messages",
+		Name: "redeliveries-before-new-messages", In: sequence.Peer,
+		Reason: "An unordered pop returns either redeliveries or new messages, and RocketMQ both. The others follow in the next pop.",
 		Matches: func(t sequence.Transcript) bool {
 			c := sequence.Parse(t.Last().Command)
 			missing, extra := t.Last().Differences()
@@ -135,7 +135,7 @@ var rules = []sequence.Rule{
 		},
 	},
 	{
-		Name: "late-commit-of-pull", In: sequence.Release, Page: manual, Harmless: true,
+		Name: "late-commit-of-pull", In: sequence.Release, Page: manual, SameState: true,
 		Quote:   "An offset that a pull commits is visible at once to queries on the same connection",
 		Matches: equalAfter("pull", replacement{`committed \w+`, ""}),
 	},

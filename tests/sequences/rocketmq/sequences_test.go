@@ -21,12 +21,18 @@ var subject = sequence.Subject{
 	Generate:   generate,
 	Open:       open,
 	Rules:      rules,
+	Account:    account,
+	Drain:      drainCommands,
 	Flags:      []string{"--rocketmq-settings", "messageDelayLevel=" + delayLevels},
 	Parallel:   50,
 	ChangeMode: changeMode,
 }
 
 func TestSequencesSurviveFaults(t *testing.T) { subject.CompareUnderFaults(t, 12) }
+
+func TestRulesExcuseNoLoss(t *testing.T) {
+	subject.CheckRulesExcuseNoLoss(t, "testdata/rules/losses.txt")
+}
 
 func TestRecordedSequences(t *testing.T) { subject.Replay(t, "testdata/*.txt") }
 

@@ -42,12 +42,14 @@ var commands = map[string]func(*session, sequence.Command){
 	"pull":         (*session).pull,        // GROUP TOPIC QUEUE offset=N [max=N] [commit=N] [FILTER]
 	"poll":         (*session).poll,        // TOPIC QUEUE [tag=x]: sends two messages while a pull waits for them
 	"read":         (*session).read,        // TOPIC: makes all queues readable, and pulls their messages
+	"view":         (*session).view,        // TOPIC: looks up the messages whose delay outlasts the script
 	"commit":       (*session).commit,      // GROUP TOPIC QUEUE OFFSET
 	"offset":       (*session).offset,      // GROUP TOPIC QUEUE [zero=false]
 	"clone":        (*session).clone,       // GROUP GROUP TOPIC
 	"reset":        (*session).reset,       // GROUP TOPIC to=start|end
 	"range":        (*session).offsetRange, // TOPIC QUEUE
 	"pop":          (*session).pop,         // GROUP TOPIC QUEUE [max=N] [from=end] [FILTER]
+	"pop-all":      (*session).popAll,      // GROUP TOPIC [FILTER]: makes all queues readable, and pops and acknowledges everything
 	"ack":          (*session).ack,         // GROUP INDEX [twice=true]: acknowledges a popped message
 	"extend":       (*session).extend,      // GROUP INDEX: keeps it invisible
 	"release":      (*session).release,     // GROUP INDEX [FILTER]: makes it visible, and pops all messages
@@ -64,9 +66,11 @@ type session struct {
 	cancel     func()
 	conn       *rocketclient.Conn
 	results    []string
+	notes      []string
 
 	topics       []string // that may exist
 	transactions []transaction
+	delayed      map[string][]int64        // by topic: the commit log offsets of messages whose delay outlasts the script
 	pulled       map[string][]wire.Message // by group
 	popped       map[string][]delivery     // by group
 	pops, polls  int                       // counts that make IDs unique
@@ -74,7 +78,7 @@ type session struct {
 
 func open(broker sequence.Broker, prefix string) (sequence.Session, error) {
 	s := &session{Broker: broker, prefix: prefix, brokerName: "broker-1", address: broker.Hosts[0] + ":10911",
-		pulled: map[string][]wire.Message{}, popped: map[string][]delivery{}}
+		delayed: map[string][]int64{}, pulled: map[string][]wire.Message{}, popped: map[string][]delivery{}}
 	if broker.Peer {
 		s.brokerName, s.address = "broker-a", "127.0.0.11:10911"
 	}
@@ -87,7 +91,7 @@ func open(broker sequence.Broker, prefix string) (sequence.Session, error) {
 }
 
 func (s *session) Do(line string) error {
-	s.results = nil
+	s.results, s.notes = nil, nil
 	c := sequence.Parse(line)
 	if commands[c.Verb] == nil {
 		return fmt.Errorf("unknown command %q", c.Verb)
@@ -97,7 +101,7 @@ func (s *session) Do(line string) error {
 }
 
 // Results does not wait, because each command waits for its own effects.
-func (s *session) Results() ([]string, error) { return s.results, nil }
+func (s *session) Results() ([]string, error) { return slices.Concat(s.results, s.notes), nil }
 
 func (s *session) Close() {
 	defer s.cancel()
@@ -156,6 +160,11 @@ func (s *session) printf(format string, args ...any) {
 	s.results = append(s.results, fmt.Sprintf(format, args...))
 }
 
+// note tells the accounting about a message.
+func (s *session) note(event, body, place string) {
+	s.notes = append(s.notes, sequence.NotePrefix+event+" "+body+" "+place)
+}
+
 // report adds the code of a response and the given fields to the results, and reports whether the request succeeded.
 func (s *session) report(r rocketclient.Response, names ...string) bool {
 	text := fmt.Sprint("code ", r.Code)
@@ -200,6 +209,7 @@ func (s *session) deleteTopic(c sequence.Command) {
 	topic := s.name(c.Args[0])
 	s.report(s.call(wire.DeleteTopic, fields{"topic": topic}, nil))
 	// RocketMQ keeps a deleted topic's messages in its commit log, and finds them by their IDs until that is deleted too.
+	delete(s.delayed, c.Args[0])
 	s.transactions = slices.DeleteFunc(s.transactions, func(tx transaction) bool { return tx.topic == c.Args[0] })
 	for group := range s.pulled {
 		s.pulled[group] = slices.DeleteFunc(s.pulled[group], func(m wire.Message) bool { return string(m.Topic) == topic })

@@ -14,16 +14,16 @@ import (
 const compatibility = "docs/rabbitmq/COMPATIBILITY.md"
 
 var rules = []sequence.Rule{
-	{Name: "deletion-after-offset-request", In: sequence.Peer, Harmless: true, Matches: deletionAfterOffsetRequest, Page: compatibility,
-		Quote: "RabbitMQ also notifies those that have only stored or queried an offset."},
-	{Name: "publisher-of-missing-stream", In: sequence.Peer, Harmless: true, Matches: publisherOfMissingStream, Page: compatibility,
-		Quote: "Declaring a publisher for a missing stream fails with code 2, even if its ID is in use."},
-	{Name: "committed-chunk", In: sequence.Peer, Harmless: true, Matches: committedChunkIsLastMessage, Page: compatibility,
+	{Name: "deletion-after-offset-request", In: sequence.Peer, SameState: true, Matches: deletionAfterOffsetRequest,
+		Reason: "RabbitMQ also notifies connections that have only stored or queried an offset. They have no publisher or subscription to recover."},
+	{Name: "publisher-of-missing-stream", In: sequence.Peer, SameState: true, Matches: publisherOfMissingStream,
+		Reason: "The request has two errors, a missing stream and an ID that is in use, and each broker reports one."},
+	{Name: "committed-chunk", In: sequence.Peer, SameState: true, Matches: committedChunkIsLastMessage, Page: compatibility,
 		Quote: "`committed_chunk_id` and `last_chunk_id` are the offset of the last message."},
 	{Name: "invalid-argument", In: sequence.Peer, Matches: invalidArgumentRefused, Page: compatibility,
 		Quote: "Creating a stream with a negative `max-length-bytes` or an invalid `max-age` fails with code 17."},
-	{Name: "deleted-partition", In: sequence.Peer, Matches: activeMemberAfterDeletedPartition, Page: compatibility,
-		Quote: "If a partition of a super stream is deleted, Trine renumbers the remaining ones to choose their single active consumers."},
+	{Name: "deleted-partition", In: sequence.Peer, Matches: activeMemberAfterDeletedPartition,
+		Reason: "Trine renumbers the remaining partitions, and RabbitMQ does not. Each partition has one active consumer either way."},
 }
 
 // deletionAfterOffsetRequest matches if Trine only omits notifications for connections that have stored or queried an

@@ -12,8 +12,12 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(nodes.Main(m.Run)) }
 
-var subject = &sequence.Subject{Generate: generate, Open: open, Rules: rules}
+var subject = &sequence.Subject{Generate: generate, Open: open, Account: account, Drain: drainCommands, Rules: rules}
 
 func TestSequencesSurviveFaults(t *testing.T) { subject.CompareUnderFaults(t, 16) }
+
+func TestRulesExcuseNoLoss(t *testing.T) {
+	subject.CheckRulesExcuseNoLoss(t, "testdata/rules/losses.txt")
+}
 
 func TestRecordedSequences(t *testing.T) { subject.Replay(t, "testdata/*.txt") }

@@ -176,8 +176,12 @@ func (s *session) printStreams(c *connection, r *reader, unordered bool) {
 	s.print(c.name, "%v", names)
 }
 
-// publish sends one frame, and waits for its confirmations. A message has the form BODY.ID/FILTER, with plus
-// signs after the ID for the further messages of a sub-entry batch.
+// messageBody returns BODY.ID/FILTER, with plus signs after the ID for the further messages of a sub-entry batch.
+func messageBody(publish sequence.Command, id string, index int) string {
+	return fmt.Sprintf("%s.%s%s/%s", publish.Args[2], id, strings.Repeat("+", index), publish.Options["filter"])
+}
+
+// publish sends one frame, and waits for its confirmations.
 func (s *session) publish(c *connection, cmd sequence.Command) {
 	ids, filter, version := strings.Split(cmd.Options["ids"], ","), cmd.Options["filter"], uint16(1)
 	frame := encode(nil, uint8(number(cmd.Args[1])), uint32(len(ids)))
@@ -188,7 +192,7 @@ func (s *session) publish(c *connection, cmd sequence.Command) {
 		}
 		var messages []byte
 		for i := range cmd.Int("batch", 1) {
-			body := fmt.Sprintf("%s.%s%s/%s", cmd.Args[2], id, strings.Repeat("+", i), filter)
+			body := messageBody(cmd, id, i)
 			messages = encode(messages, uint32(len(body)), []byte(body))
 		}
 		if size := uint32(len(messages)); cmd.Has("batch") {

@@ -22,8 +22,8 @@ const transcriptsMax = 10
 
 // CompareWithPeer compares one node with the real broker on 127.0.0.1, which [StartPeer] starts.
 func (s *Subject) CompareWithPeer(t *testing.T, seeds int) {
-	reference := Broker{Hosts: []string{"127.0.0.1"}, Peer: true}
-	r := &runner{subject: s, kind: Peer, reference: reference}
+	r := s.newRunner(Peer)
+	r.reference = Broker{Hosts: []string{"127.0.0.1"}, Peer: true}
 	if s.Clustered {
 		r.trine = Broker{Hosts: s.startCluster(t).Hosts}
 	} else {
@@ -33,11 +33,17 @@ func (s *Subject) CompareWithPeer(t *testing.T, seeds int) {
 }
 
 // CompareUnderFaults compares a cluster with --replicas 3 with one undisturbed node. It inserts one fault into each
-// script, and sessions receive that command after the fault has occurred.
+// script, and sessions receive that command after the fault has occurred. The cluster's flushes are slow.
+//
+// If the sample passes, its transcripts then verify that a planted loss would have failed the test.
 func (s *Subject) CompareUnderFaults(t *testing.T, seeds int) {
 	c := s.startCluster(t)
-	r := &runner{subject: s, kind: Faults, reference: s.startNode(t, referenceHost, ""), trine: Broker{Hosts: c.Hosts}, disturb: c.disturb}
-	r.compare(t, seeds)
+	c.delayFlushes(flushDelay)
+	r := s.newRunner(Faults)
+	r.reference, r.trine, r.disturb = s.startNode(t, referenceHost, ""), Broker{Hosts: c.Hosts}, c.disturb
+	if outcomes := r.compare(t, seeds); !t.Failed() && len(outcomes) >= seeds {
+		t.Run("planted-loss", func(t *testing.T) { s.checkPlantedLoss(t, outcomes) })
+	}
 }
 
 // CompareWithRelease compares one node with a node of the previous release.
@@ -46,7 +52,8 @@ func (s *Subject) CompareWithRelease(t *testing.T, seeds int) {
 	if program == "" {
 		program = nodes.BuildRelease(t, previousRelease)
 	}
-	r := &runner{subject: s, kind: Release, reference: s.startNode(t, referenceHost, program), trine: s.startNode(t, trineHost, "")}
+	r := s.newRunner(Release)
+	r.reference, r.trine = s.startNode(t, referenceHost, program), s.startNode(t, trineHost, "")
 	r.compare(t, seeds)
 }
 
@@ -68,7 +75,7 @@ func (s *Subject) Replay(t *testing.T, pattern string) {
 	if len(scripts) == 0 {
 		t.Fatalf("%s has no scripts", pattern)
 	}
-	r := &runner{subject: s}
+	r := s.newRunner(0)
 	if slices.ContainsFunc(scripts, func(s script) bool { return faultOf(s.commands) != "" }) {
 		c := s.startCluster(t)
 		r.trine, r.disturb = Broker{Hosts: c.Hosts}, c.disturb
@@ -76,8 +83,8 @@ func (s *Subject) Replay(t *testing.T, pattern string) {
 		r.trine = s.startNode(t, trineHost, "")
 	}
 	for i, o := range r.runAndConfirm(t, scripts) {
-		if o.verdict == differed {
-			t.Errorf("Trine differs from the recording:\n%s", o.describe(scripts[i].name))
+		if o.verdict == differed || o.verdict == lost {
+			t.Errorf("Trine differs from the recording, or has lost a message:\n%s", o.describe(scripts[i].name))
 		}
 	}
 }
@@ -90,19 +97,26 @@ func readRecordings(t *testing.T, path string) []recording {
 	return recordings
 }
 
-// compare runs the seeds from 1 to sample, unless the environment specifies others, and reports the differences.
-func (r *runner) compare(t *testing.T, sample int) {
+// compare runs the seeds from 1 to sample, unless the environment specifies others, and reports their failures.
+func (r *runner) compare(t *testing.T, sample int) []outcome {
 	r.subject.checkRules(t)
 	if path := os.Getenv("SEQUENCE_SCRIPT"); path != "" {
 		r.record(t, path)
-		return
+		return nil
 	}
 	var scripts []script
 	for _, seed := range nodes.Must(parseSeeds(cmp.Or(os.Getenv("SEQUENCE_SEEDS"), fmt.Sprint("1-", sample))))(t) {
 		scripts = append(scripts, r.generate(seed))
 	}
 	outcomes := r.runAndConfirm(t, scripts)
+	for _, failure := range r.report(t, scripts, outcomes) {
+		t.Error(failure)
+	}
+	return outcomes
+}
 
+// report logs a summary of the outcomes, and returns their failures.
+func (r *runner) report(t *testing.T, scripts []script, outcomes []outcome) (failures []string) {
 	verdicts, accepted, steps := map[verdict]int{}, map[string]int{}, 0
 	shrinks := nodes.Must(strconv.Atoi(cmp.Or(os.Getenv("SEQUENCE_SHRINK"), "3")))(t)
 	for i, o := range outcomes {
@@ -111,26 +125,29 @@ func (r *runner) compare(t *testing.T, sample int) {
 		for _, step := range o.transcript {
 			accepted[step.Rule]++
 		}
-		switch {
+		switch name := scripts[i].name; {
+		case o.verdict == lost: // it is not reduced, because a loss rarely repeats
+			failures = append(failures, "confirmed messages are not accounted for:\n"+o.describe(name))
 		case o.verdict != differed:
 		case verdicts[differed] <= shrinks:
-			t.Errorf("the brokers differ:\n%s", r.shrink(o).describe(scripts[i].name))
+			failures = append(failures, "the brokers differ:\n"+r.shrink(o.withoutDrain()).describe(name))
 		case verdicts[differed] <= transcriptsMax:
-			t.Errorf("the brokers differ:\n%s", o.describe(scripts[i].name))
+			failures = append(failures, "the brokers differ:\n"+o.withoutDrain().describe(name))
 		default:
-			t.Errorf("the brokers differ at step %d:\n%s", len(o.transcript), o.lastStep().describe(scripts[i].name))
+			failures = append(failures, "the brokers differ "+o.describeLastStep(name))
 		}
 	}
 	delete(accepted, "")
-	t.Logf("%d sequences with %d steps: %d ran to their end, %d stopped at an accepted difference, and %d differed",
-		len(scripts), steps, verdicts[completed], verdicts[stopped], verdicts[differed])
+	t.Logf("%d sequences with %d steps: %d ran to their end, %d stopped at an accepted difference, %d differed, and %d lost messages",
+		len(scripts), steps, verdicts[completed], verdicts[stopped], verdicts[differed], verdicts[lost])
 	for _, name := range slices.Sorted(maps.Keys(accepted)) {
 		t.Logf("rule %s accepted %d differences", name, accepted[name])
 	}
 	// A small sample can fall below the share by chance.
 	if len(scripts) >= 100 && verdicts[completed] < len(scripts)*80/100 {
-		t.Errorf("only %d of %d sequences ran to their end, expected at least 80%%", verdicts[completed], len(scripts))
+		failures = append(failures, fmt.Sprintf("only %d of %d sequences ran to their end, expected at least 80%%", verdicts[completed], len(scripts)))
 	}
+	return failures
 }
 
 func (r *runner) record(t *testing.T, path string) {
@@ -138,10 +155,10 @@ func (r *runner) record(t *testing.T, path string) {
 	for _, rec := range readRecordings(t, path) {
 		scripts = append(scripts, script{name: rec.name, commands: rec.steps.Commands()})
 	}
-	for i, o := range r.runAll(scripts, slowerPaces[len(slowerPaces)-1]) {
+	for i, o := range r.runAll(scripts, r.paces[len(r.paces)-1]) {
 		fmt.Println(o.describe(scripts[i].name))
-		if o.verdict == differed {
-			t.Errorf("the brokers differ in %s", scripts[i].name)
+		if o.verdict == differed || o.verdict == lost {
+			t.Errorf("the brokers differ, or Trine has lost a message, in %s", scripts[i].name)
 		}
 	}
 }
@@ -157,10 +174,11 @@ func (r *runner) generate(seed uint64) script {
 }
 
 // runAndConfirm runs the scripts, and repeats those that differ with longer waits. Timing decides some results, such
-// as which of two consumers gets a message, so a difference that does not repeat is only logged.
+// as which of two consumers gets a message, so a difference that does not repeat is only logged. A run that has lost a
+// message is final.
 func (r *runner) runAndConfirm(t *testing.T, scripts []script) []outcome {
-	outcomes := r.runAll(scripts, firstPace)
-	for _, p := range slowerPaces {
+	outcomes := r.runAll(scripts, r.paces[0])
+	for _, p := range r.paces[1:] {
 		var indexes []int
 		var again []script
 		for i, o := range outcomes {
@@ -170,7 +188,7 @@ func (r *runner) runAndConfirm(t *testing.T, scripts []script) []outcome {
 		}
 		for j, o := range r.runAll(again, p) {
 			if before := outcomes[indexes[j]]; o.verdict != differed {
-				t.Logf("a difference at step %d did not repeat:\n%s", len(before.transcript), before.lastStep().describe(again[j].name))
+				t.Logf("a difference did not repeat:\n%s", before.withoutDrain().describe(again[j].name))
 			}
 			outcomes[indexes[j]] = o
 		}
@@ -178,13 +196,22 @@ func (r *runner) runAndConfirm(t *testing.T, scripts []script) []outcome {
 	return outcomes
 }
 
-func (o outcome) lastStep() outcome {
-	o.transcript = o.transcript[len(o.transcript)-1:]
+func (o outcome) withoutDrain() outcome {
+	o.transcript, _ = o.transcript.split()
 	return o
+}
+
+func (o outcome) describeLastStep(name string) string {
+	steps, _ := o.transcript.split()
+	o.transcript = steps[len(steps)-1:]
+	return fmt.Sprintf("at step %d:\n%s", len(steps), o.describe(name))
 }
 
 func (o outcome) describe(name string) string {
 	text := fmt.Sprintf("== %s\n%s", name, o.transcript)
+	for _, line := range describeMissing(o.missing) {
+		text += "# " + line + "\n"
+	}
 	if o.err != nil {
 		text += "# " + strings.ReplaceAll(o.err.Error(), "\n", "\n# ") + "\n"
 	}

@@ -4,6 +4,11 @@
 // brokers, and continues when their results agree or a [Rule] accepts the difference. Any other difference must repeat
 // with longer waits. It is then reduced to the commands that cause it, and printed as a transcript.
 //
+// However a script ends, the harness then accounts for every message that Trine has confirmed. The subject fills a
+// [Ledger] from Trine's side of the transcript, and drains the broker while messages are missing. Each message must
+// have been delivered, be still stored, or have been removed for a stated reason. Otherwise, the test fails: no rule
+// applies, and the script is not repeated.
+//
 // There are three comparisons:
 //
 //   - [Subject.CompareWithPeer] compares one node with the real broker.
@@ -21,9 +26,12 @@
 //	< TEXT        a result of the reference broker
 //	! NAME        the rule that accepts Trine's different results
 //	~ TEXT        a result of Trine, if they differ
+//	* TEXT        a note of Trine's session for the accounting
+//	--            ends the script; the drain follows, which runs only on Trine
 //
 // To turn a printed difference into a test, give it a name and add it to a file that the subject passes to
 // [Subject.Replay]. That method expects the reference's results, or Trine's after a line that names a rule.
+// Each rule also needs a transcript for [Subject.CheckRulesExcuseNoLoss].
 //
 // # Environment
 //

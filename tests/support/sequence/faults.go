@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -17,6 +19,10 @@ const faultPrefix = "fault "
 
 var faultKinds = []string{"move", "restart", "kill", "mode"}
 
+// flushDelay is added to each flush in a comparison under faults. On a disk that takes no time, hardly anything happens
+// between a write and its flush.
+const flushDelay = 3 * time.Millisecond
+
 var eventually = nodes.Poller{Timeout: startTimeout, Interval: 100 * time.Millisecond}.Eventually
 
 // cluster is the disturbed side of a comparison.
@@ -24,14 +30,21 @@ type cluster struct {
 	*nodes.Servers
 	t       *testing.T
 	subject *Subject
-	victim  int // the node that the last fault has affected
+	disks   string // the control file of the nodes' disks; see vfs.ControlledFS
+	victim  int    // the node that the last fault has affected
 }
 
 func (s *Subject) startCluster(t *testing.T) *cluster {
-	c := &cluster{Servers: s.newServers(t, nodes.Hosts(clusterHosts, 3), "--replicas", "3"), t: t, subject: s, victim: 3}
+	c := &cluster{t: t, subject: s, disks: filepath.Join(t.TempDir(), "disks"), victim: 3}
+	c.delayFlushes(0)
+	c.Servers = s.newServers(t, nodes.Hosts(clusterHosts, 3), "--replicas", "3", "--unsafe-disk-faults", c.disks)
 	c.Start(t, startTimeout)
 	c.awaitHealthy()
 	return c
+}
+
+func (c *cluster) delayFlushes(delay time.Duration) {
+	nodes.Check(c.t, os.WriteFile(c.disks, []byte(delay.String()), 0o600))
 }
 
 // disturb causes a fault, and waits until the cluster serves all logs again. Except for a change of mode, it first

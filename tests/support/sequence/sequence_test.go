@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 )
 
 // counter is a broker with one number. The one that is not the peer fails to add after it has doubled.
@@ -29,18 +28,16 @@ func (c *counter) Do(command string) error {
 func (c *counter) Results() ([]string, error) { return []string{fmt.Sprint(c.value)}, nil }
 func (c *counter) Close()                     {}
 
-func counterRunner(t *testing.T, rules ...Rule) *runner {
-	original := slowerPaces
-	slowerPaces = []pace{{0, time.Millisecond}}
-	t.Cleanup(func() { slowerPaces = original })
+func counterRunner(rules ...Rule) *runner {
 	open := func(b Broker, _ string) (Session, error) { return &counter{faulty: !b.Peer}, nil }
-	return &runner{subject: &Subject{Open: open, Rules: rules}, kind: Peer, reference: Broker{Peer: true}}
+	subject := &Subject{Open: open, Rules: rules, Account: func(Transcript, *Ledger) {}}
+	return &runner{subject: subject, kind: Peer, reference: Broker{Peer: true}, paces: make([]pace, len(paces))}
 }
 
 func TestDifferenceIsReducedToTheCommandsThatCauseIt(t *testing.T) {
-	r := counterRunner(t)
+	r := counterRunner()
 	commands := strings.Fields(strings.Repeat("add wait ", 10) + strings.Repeat("double wait ", 5) + "add add")
-	found := r.runAll([]script{{commands: commands}}, slowerPaces[0])[0]
+	found := r.runAll([]script{{commands: commands}}, pace{})[0]
 	if found.verdict != differed || len(found.transcript) != len(commands)-1 {
 		t.Fatalf("expected a difference at the first addition after doubling, got:\n%s", found.transcript)
 	}
@@ -54,7 +51,7 @@ func TestDifferenceIsReducedToTheCommandsThatCauseIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	steps := recordings[0].steps
-	if replayed := r.runAll([]script{{commands: steps.Commands(), recorded: steps}}, slowerPaces[0])[0]; replayed.verdict != differed {
+	if replayed := r.runAll([]script{{commands: steps.Commands(), recorded: steps}}, pace{})[0]; replayed.verdict != differed {
 		t.Errorf("the printed transcript passes as a test:\n%s", replayed.transcript)
 	}
 }
@@ -67,24 +64,24 @@ func TestRuleAppliesOnlyToItsComparisons(t *testing.T) {
 	}{
 		"other comparison": {Rule{In: Faults | Release, Matches: always}, differed},
 		"changed state":    {Rule{In: Peer, Matches: always}, stopped},
-		"harmless":         {Rule{In: Peer, Matches: always, Harmless: true}, completed},
+		"same state":       {Rule{In: Peer, Matches: always, SameState: true}, completed},
 	} {
 		scripts := []script{{commands: []string{"double", "add", "wait"}}}
-		if got := counterRunner(t, test.rule).runAll(scripts, slowerPaces[0])[0].verdict; got != test.want {
+		if got := counterRunner(test.rule).runAll(scripts, pace{})[0].verdict; got != test.want {
 			t.Errorf("%s: verdict %d, want %d", name, got, test.want)
 		}
 	}
 }
 
 func TestScriptsShareOneFault(t *testing.T) {
-	r := counterRunner(t)
+	r := counterRunner()
 	var events []string
 	r.disturb = func(kind string, prefixes []string) func() {
 		events = append(events, fmt.Sprint(kind, " for ", len(prefixes)))
 		return func() { events = append(events, "repair") }
 	}
 	// The second script differs before it reaches the fault, which must not hold up the first.
-	outcomes := r.runAll([]script{{commands: []string{"add", "fault kill", "add"}}, {commands: []string{"double", "add", "fault kill"}}}, slowerPaces[0])
+	outcomes := r.runAll([]script{{commands: []string{"add", "fault kill", "add"}}, {commands: []string{"double", "add", "fault kill"}}}, pace{})
 	if want := []string{"kill for 2", "repair"}; !slices.Equal(events, want) {
 		t.Errorf("events %q, want %q", events, want)
 	}

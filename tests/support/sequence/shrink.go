@@ -48,7 +48,10 @@ func (r *runner) tryRemovals(original outcome, removals [][]int) (best outcome, 
 		}
 	}
 	best = original
-	for i, o := range r.runAll(candidates, slowerPaces[0]) {
+	p := r.paces[1]
+	p.late = p.patience // most candidates differ, and the difference has already outlasted the longer wait
+	for i, o := range r.runAll(candidates, p) {
+		o = o.withoutDrain()
 		if !o.resembles(original) {
 			continue
 		}

@@ -27,6 +27,12 @@ type Subject struct {
 	// Open connects to a broker. The session starts all names with the prefix, which the harness removes from results.
 	Open  func(broker Broker, prefix string) (Session, error)
 	Rules []Rule
+	// Account records what has become of each message that Trine has confirmed. It must use only the commands, Trine's
+	// results and the notes, so that neither the reference nor a rule can hide a loss.
+	Account func(Transcript, *Ledger)
+	// Drain returns the commands that look for missing messages after a script has ended, at whichever step. They run
+	// only on Trine, and again while messages are missing.
+	Drain func(t Transcript, missing []*Entry) []string
 
 	Flags     []string // additional flags of Trine's nodes
 	Listeners []string // listeners that are off by default, such as "mqtt"
@@ -49,32 +55,52 @@ type Session interface {
 	Do(command string) error
 	// Results waits until the broker is quiet, and returns everything observable that the last command caused, in a
 	// canonical order. The harness calls it again while the brokers differ, and each call returns the complete list.
+	// Lines that start with NotePrefix are not compared.
 	Results() ([]string, error)
 	// Close disconnects, and deletes what the script has created.
 	Close()
 }
 
-// Rule accepts one kind of difference.
+// NotePrefix starts a result that tells the accounting what only the client knows, such as which message it has
+// acknowledged. A note about a confirmation starts with the word "confirmed".
+const NotePrefix = "* "
+
+// Rule accepts one kind of difference. It has no effect on the accounting.
 type Rule struct {
 	Name string
 	In   Comparison
-	// Page is the path of a page in the repository, and Quote is its sentence that describes the difference.
+	// A difference that can affect an application must be in the manual. Page is the path of a page in the repository,
+	// and Quote is its sentence that describes the difference.
 	Page, Quote string
+	// Reason explains any other difference, and why it is harmless.
+	Reason string
 	// Matches reports whether the last step of the transcript shows this difference.
 	Matches func(Transcript) bool
-	// Harmless is set if both brokers are in the same state afterward, so that the script can continue.
-	Harmless bool
+	// SameState is set if both brokers are in the same state afterward, so that the script can continue.
+	SameState bool
 }
 
-// checkRules fails the test if the manual does not contain the sentence that a rule cites.
+// checkRules fails the test unless each rule has either a reason, or a sentence that the manual contains.
 func (s *Subject) checkRules(t *testing.T) {
 	t.Helper()
 	for _, rule := range s.Rules {
+		if (rule.Reason == "") == (rule.Quote == "") {
+			t.Errorf("rule %s must have either a reason or a quote", rule.Name)
+		}
+		if rule.Quote == "" {
+			continue
+		}
 		page := nodes.Must(os.ReadFile(filepath.Join(repository(t), rule.Page)))(t)
-		if rule.Quote == "" || !strings.Contains(string(page), rule.Quote) {
+		if !strings.Contains(string(page), rule.Quote) {
 			t.Errorf("rule %s: %s does not contain %q", rule.Name, rule.Page, rule.Quote)
 		}
 	}
+}
+
+func (s *Subject) account(t Transcript) *Ledger {
+	ledger := new(Ledger)
+	s.Account(t, ledger)
+	return ledger
 }
 
 // ruleFor returns the rule that accepts the last step of a transcript, or nil.

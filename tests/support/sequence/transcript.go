@@ -11,6 +11,8 @@ type Step struct {
 	Command   string
 	Want, Got []string // the results of the reference, and of Trine
 	Rule      string   // the rule that accepts their difference
+	Notes     []string // of Trine's session, without NotePrefix
+	Drain     bool     // set if the step follows the script, and has run only on Trine
 }
 
 // Differences returns the results that only the reference has, and those that only Trine has. Both are empty if only
@@ -33,10 +35,22 @@ type Transcript []Step
 // Last returns the last step.
 func (t Transcript) Last() Step { return t[len(t)-1] }
 
-// Commands returns the script.
+// drainMarker is the line between a script and its drain.
+const drainMarker = "--"
+
+// split returns the steps of the script, and those of its drain.
+func (t Transcript) split() (steps, drain Transcript) {
+	if i := slices.IndexFunc(t, func(step Step) bool { return step.Drain }); i >= 0 {
+		return t[:i], t[i:]
+	}
+	return t, nil
+}
+
+// Commands returns the script, without the drain.
 func (t Transcript) Commands() []string {
-	commands := make([]string, len(t))
-	for i, step := range t {
+	steps, _ := t.split()
+	commands := make([]string, len(steps))
+	for i, step := range steps {
 		commands[i] = step.Command
 	}
 	return commands
@@ -62,7 +76,8 @@ func (t Transcript) String() string {
 			fmt.Fprintln(&b, marker+line)
 		}
 	}
-	for _, step := range t {
+	steps, drain := t.split()
+	for _, step := range steps {
 		write("", step.Command)
 		write("< ", step.Want...)
 		if step.Rule != "" {
@@ -74,6 +89,15 @@ func (t Transcript) String() string {
 			}
 			write("~ ", step.Got...)
 		}
+		write(NotePrefix, step.Notes...)
+	}
+	if len(drain) > 0 {
+		write("", drainMarker)
+	}
+	for _, step := range drain {
+		write("", step.Command)
+		write("~ ", step.Got...)
+		write(NotePrefix, step.Notes...)
 	}
 	return b.String()
 }
@@ -85,6 +109,7 @@ type recording struct {
 }
 
 func parseRecordings(text string) (all []recording, err error) {
+	draining := false
 	for i, line := range strings.Split(text, "\n") {
 		line = strings.TrimSpace(line) // go test indents what it prints
 		marker, rest, _ := strings.Cut(line, " ")
@@ -92,14 +117,17 @@ func parseRecordings(text string) (all []recording, err error) {
 		case marker == "" || marker == "#":
 			continue
 		case marker == "==":
-			all = append(all, recording{name: rest})
+			all, draining = append(all, recording{name: rest}), false
+			continue
+		case line == drainMarker:
+			draining = true
 			continue
 		case len(all) == 0:
 			return nil, fmt.Errorf("line %d: expected \"== NAME\" before %q", i+1, line)
 		}
 		current := &all[len(all)-1]
-		if marker != "<" && marker != "!" && marker != "~" {
-			current.steps = append(current.steps, Step{Command: line})
+		if marker != "<" && marker != "!" && marker != "~" && marker != "*" {
+			current.steps = append(current.steps, Step{Command: line, Drain: draining})
 			continue
 		} else if len(current.steps) == 0 {
 			return nil, fmt.Errorf("line %d: expected a command before %q", i+1, line)
@@ -111,27 +139,42 @@ func parseRecordings(text string) (all []recording, err error) {
 			step.Rule = rest
 		case "~":
 			step.Got = append(step.Got, rest)
+		case "*":
+			step.Notes = append(step.Notes, rest)
 		}
 	}
 	return all, nil
 }
 
-// playback is a session that returns the results that a recording expects from Trine.
-type playback struct {
-	steps Transcript
-	next  int
+// expected returns the results that a recorded step expects from Trine.
+func (s Step) expected() []string {
+	if s.Rule != "" || s.Drain {
+		return s.Got
+	}
+	return s.Want
 }
 
-func (p *playback) Do(string) error {
-	p.next++
+// playback is a session that returns the results of a recording. A command that it does not contain has none.
+type playback struct {
+	remaining Transcript
+	results   func(Step) []string
+	current   Step
+}
+
+func (p *playback) Do(command string) error {
+	p.current = Step{}
+	if i := slices.IndexFunc(p.remaining, func(step Step) bool { return step.Command == command }); i >= 0 {
+		p.current, p.remaining = p.remaining[i], p.remaining[i+1:]
+	}
 	return nil
 }
 
 func (p *playback) Results() ([]string, error) {
-	if step := p.steps[p.next-1]; step.Rule != "" {
-		return step.Got, nil
+	results := slices.Clone(p.results(p.current))
+	for _, note := range p.current.Notes {
+		results = append(results, NotePrefix+note)
 	}
-	return p.steps[p.next-1].Want, nil
+	return results, nil
 }
 
 func (p *playback) Close() {}
