@@ -92,7 +92,7 @@ func (r repository) start(args ...string) *exec.Cmd {
 	self, err := os.Executable()
 	r.check(err)
 	env := append(os.Environ(), "FAKE_TABLE="+r.table, "GO="+r.path("fakego"), "TMPDIR="+r.path(""), "PATH="+r.path("")+":"+os.Getenv("PATH"),
-		"RELEASE_RESULTS=", "TRINE_TEST_SIZE=")
+		"RELEASE_RESULTS=", resultsVariable+"=", "TRINE_TEST_SIZE=")
 	for _, name := range overrides {
 		env = append(env, name+"=")
 	}

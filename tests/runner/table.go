@@ -89,6 +89,9 @@ var ciTier = []part{
 			-TestSeedsSettleAfterOverload -TestSeedsCatchUpOnSaturatedLinks -TestSeedsWithAutomaticRepairLoseNothing`}},
 		{rest: []string{`./internal/sim`}, small: true},
 	}},
+	// This compiles the broker of ci-race while other tests wait.
+	{name: "ci-compile", tier: ci, background: true,
+		steps: []step{{script: `CGO_ENABLED=1 GOGC=400 "${GO:-go}" list -race -export -deps ./cmd/trine >/dev/null`}}},
 	{name: "ci-tools", tier: ci, steps: []step{tools, {script: `tests/lint/run`}}},
 	{name: "ci-units", tier: ci, steps: []step{{parallel: manyPackages,
 		rest:    []string{`./tests/released ./internal/... -./internal/drill`}, // the first one mostly waits
