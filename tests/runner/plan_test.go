@@ -28,8 +28,6 @@ func sampleFiles() fstest.MapFS {
 		"a/b/b_test.go":        testFile("//go:build !race", "TestB", "FuzzB"),
 		"a/testdata/x_test.go": testFile("", "TestData"),
 		"ab/ab_test.go":        file("package p\nfunc ExampleRun() {\n// Output: 1\n}\nfunc ExampleCompileOnly() {}"),
-		"other/go.mod":         file("module other"),
-		"other/other_test.go":  testFile("", "TestOtherModule"),
 	}
 }
 
@@ -145,6 +143,10 @@ func TestFileThatNoTierCompilesIsAnError(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "a/a_test.go runs in no tier") {
 			t.Errorf("%s: got error %v, want one that names the file", constraint, err)
 		}
+	}
+	_, err := loadTree(fstest.MapFS{"a/go.mod": file("module other"), "a/b/b_test.go": testFile("", "TestB")})
+	if err == nil || !strings.Contains(err.Error(), "a/b/b_test.go runs in no tier") {
+		t.Errorf("got error %v, want one that names the file in the other module", err)
 	}
 }
 

@@ -40,14 +40,21 @@ func (t *test) String() string { return "./" + t.dir + " " + t.name }
 // loadTree parses the module. It returns an error for a test file that no tier would compile on Linux.
 func loadTree(files fs.FS) (*tree, error) {
 	t := &tree{files: files, packages: map[string]*goPackage{}}
+	var otherModules []string
 	err := fs.WalkDir(files, ".", func(name string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil || name == ".":
 			return err
 		case entry.IsDir():
-			_, err := fs.Stat(files, name+"/go.mod")
-			if base := entry.Name(); err == nil || base == "testdata" || base[0] == '.' || base[0] == '_' {
+			if base := entry.Name(); base == "testdata" || base[0] == '.' || base[0] == '_' {
 				return fs.SkipDir
+			}
+			if _, err := fs.Stat(files, name+"/go.mod"); err == nil {
+				otherModules = append(otherModules, name)
+			}
+		case slices.ContainsFunc(otherModules, func(dir string) bool { return within(name, dir) }):
+			if strings.HasSuffix(name, "_test.go") {
+				return fmt.Errorf("%s runs in no tier, because it is not in the module %s", name, module)
 			}
 		case strings.HasSuffix(name, ".go") && !strings.HasPrefix(entry.Name(), "."):
 			return t.addFile(name)
