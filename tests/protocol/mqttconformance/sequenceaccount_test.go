@@ -4,6 +4,7 @@ package mqttconformance
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -15,6 +16,11 @@ const retainedReader = "z"
 
 // retainedPlace, followed by a topic, is the place of a retained message. The other places are the clients' sessions.
 const retainedPlace = "retained "
+
+var (
+	grantedSubscription = regexp.MustCompile(`^\w SUBACK Reasons=0`)
+	confirmation        = regexp.MustCompile(`^\w PUB(ACK|REC)( Reason=10)?$`) // 0x10: no matching subscribers
+)
 
 // accountant requires each acknowledged message to reach every session that has subscribed to it with QoS 1 or 2, and
 // the last retained message of each topic to be stored at the end. It takes the lifetime of a session from the script,
@@ -97,7 +103,7 @@ func (a *accountant) apply(c sequence.Command, results []string) {
 	case s == nil || !s.connected:
 	case c.Verb == "disconnect" && c.Options["SessionExpiry"] == "0":
 		s.persistent = false
-	case c.Verb == "subscribe" && len(matching(results, "^"+client+" SUBACK Reasons=0")) > 0:
+	case c.Verb == "subscribe" && slices.ContainsFunc(results, grantedSubscription.MatchString):
 		s.subscriptions[c.Args[1]] = c
 	case c.Verb == "unsubscribe":
 		if _, subscribed := s.subscriptions[c.Args[1]]; subscribed && c.Args[1][0] == '$' {
@@ -162,7 +168,7 @@ func (a *accountant) publish(c sequence.Command, results []string) {
 		a.ledger.ResolveAll(retainedPlace+topic, "replaced")
 	}
 	// An empty payload deletes a retained message, and a short expiry interval ends within its step.
-	confirmed := len(matching(results, "^"+publisher+" PUB(ACK|REC)( Reason=10)?$")) >= count
+	confirmed := len(results)-len(slices.DeleteFunc(slices.Clone(results), confirmation.MatchString)) >= count
 	if !confirmed || c.Args[2] == `""` || c.Options["MessageExpiry"] == "1" {
 		return
 	}

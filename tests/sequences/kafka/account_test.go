@@ -3,6 +3,7 @@
 package kafka
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 
@@ -14,6 +15,8 @@ const sharePlace = "the share group"
 
 // shareDeliveryLimit is the default of group.share.delivery.count.limit.
 const shareDeliveryLimit = 5
+
+var errorName = regexp.MustCompile(`^[A-Z_]+$`)
 
 // confirmedRecord is a record with the offset that its produce request has returned.
 type confirmedRecord struct {
@@ -41,7 +44,7 @@ func account(t sequence.Transcript, ledger *sequence.Ledger) {
 				a.confirm(c, n)
 			}
 		}
-		succeeded := !slices.ContainsFunc(step.Got, func(line string) bool { return matches(`[A-Z_]+`, line) })
+		succeeded := !slices.ContainsFunc(step.Got, errorName.MatchString)
 		a.applyToLog(c, step, succeeded)
 		a.applyToShareGroup(c, step, succeeded)
 	}

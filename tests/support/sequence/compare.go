@@ -41,7 +41,8 @@ func (s *Subject) CompareUnderFaults(t *testing.T, seeds int) {
 	c.delayFlushes(flushDelay)
 	r := s.newRunner(Faults)
 	r.reference, r.trine, r.disturb = s.startNode(t, referenceHost, ""), Broker{Hosts: c.Hosts}, c.disturb
-	if outcomes := r.compare(t, seeds); !t.Failed() && len(outcomes) >= seeds {
+	outcomes := r.compare(t, seeds)
+	if isSample := os.Getenv("SEQUENCE_SEEDS")+os.Getenv("SEQUENCE_SCRIPT") == ""; isSample && !t.Failed() {
 		t.Run("planted-loss", func(t *testing.T) { s.checkPlantedLoss(t, outcomes) })
 	}
 }
