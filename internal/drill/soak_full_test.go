@@ -15,7 +15,7 @@ import (
 func runShortSoak(t *testing.T, length, maxStop time.Duration, memory int, groups [][]soakFault) *SoakResult {
 	t.Helper()
 	s := &soak{options: SoakOptions{Program: broker(t), Seed: 1, MaxStop: maxStop, Progress: func(line string) { t.Log(line) }},
-		plan: &soakPlan{eventLoops: []int{2, 3, 4}, memory: memory}}
+		plan: &soakPlan{eventLoops: []int{2, 3, 4}, memory: memory, flushDelay: 3 * time.Millisecond}}
 	planned := 0
 	for _, faults := range groups {
 		for i := range faults {

@@ -24,6 +24,35 @@ func TestSoakScheduleDependsOnlyOnTheSeed(t *testing.T) {
 	}
 }
 
+func TestMostSoakSeedsDelayFlushes(t *testing.T) {
+	const seeds = 30
+	delayed := 0
+	for seed := range uint64(seeds) {
+		if newSoakPlan(seed, time.Minute).flushDelay >= 2*time.Millisecond {
+			delayed++
+		}
+	}
+	if delayed < seeds/2 || delayed == seeds {
+		t.Errorf("%d of %d seeds delay flushes, want at least half but not all", delayed, seeds)
+	}
+}
+
+func TestHealedDiskKeepsItsFlushDelay(t *testing.T) {
+	c := &soakCluster{local: &local{dir: t.TempDir()}, flushDelay: 3 * time.Millisecond}
+	for _, kind := range []string{faultDiskStall, faultDiskSlow} {
+		repair, err := c.inject(&soakFault{kind: kind, nodes: []int{1}})
+		if err == nil {
+			err = repair(t.Context())
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if state, err := os.ReadFile(faultFile(c.dir, 1)); string(state) != "3ms" {
+			t.Errorf("after %s, the disk's state is %q (error: %v), want 3ms", kind, state, err)
+		}
+	}
+}
+
 func TestSoakSchedulesHaveEveryFaultAndOnlySurvivablePowerLosses(t *testing.T) {
 	for seed := range uint64(200) {
 		p := newSoakPlan(seed, 20*time.Minute)

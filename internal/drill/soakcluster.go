@@ -33,6 +33,8 @@ type soakCluster struct {
 	cgroups  [maxNodes + 1]*cgroup.Group    // nil if control groups are unavailable
 	args     [maxNodes + 1][]string
 	endings  [maxNodes + 1][]soakFault // see soakPlan.endings; Start removes the first
+
+	flushDelay time.Duration // of a healthy disk
 }
 
 func startSoakCluster(ctx context.Context, program, dir string, p *soakPlan, progress func(line string)) (*soakCluster, error) {
@@ -45,7 +47,7 @@ func startSoakCluster(ctx context.Context, program, dir string, p *soakPlan, pro
 	if err != nil {
 		return nil, err
 	}
-	c := &soakCluster{network: network}
+	c := &soakCluster{network: network, flushDelay: p.flushDelay}
 	base, _, _ := strings.Cut(network.Subnet(), "/")
 	if c.local, err = newLocal(base, setup{topology: p.topology, diskFaults: true, mqtt: true}); err != nil {
 		network.Close()
@@ -65,7 +67,7 @@ func startSoakCluster(ctx context.Context, program, dir string, p *soakPlan, pro
 		c.args[n], c.endings[n] = c.procs[n].Args, p.endings(n)
 		volume := c.addMachine(n)
 		progress(fmt.Sprintf("Volume of node %d: %s", n, volume))
-		if err := errors.Join(c.SetDisk(n, ""), c.setClock(n, 0), c.Start(n)); err != nil {
+		if err := errors.Join(c.healDisk(n), c.setClock(n, 0), c.Start(n)); err != nil {
 			c.Close()
 			return nil, err
 		}
@@ -105,6 +107,9 @@ func (c *soakCluster) Close() {
 	c.network.Close()
 }
 
+// healDisk ends any fault of a node's disk.
+func (c *soakCluster) healDisk(node int) error { return c.SetDisk(node, c.flushDelay.String()) }
+
 // inject applies a fault, and returns the function that ends it.
 func (c *soakCluster) inject(f *soakFault) (repair func(context.Context) error, err error) {
 	switch f.kind {
@@ -126,9 +131,9 @@ func (c *soakCluster) inject(f *soakFault) (repair func(context.Context) error, 
 		c.Signal(f.nodes[0], syscall.SIGSTOP)
 		return func(context.Context) error { c.Signal(f.nodes[0], syscall.SIGCONT); return nil }, nil
 	case faultDiskStall:
-		return func(context.Context) error { return c.SetDisk(f.nodes[0], "") }, c.SetDisk(f.nodes[0], vfs.StalledDisk)
+		return func(context.Context) error { return c.healDisk(f.nodes[0]) }, c.SetDisk(f.nodes[0], vfs.StalledDisk)
 	case faultDiskSlow:
-		return func(context.Context) error { return c.SetDisk(f.nodes[0], "") }, c.SetDisk(f.nodes[0], slowFlush.String())
+		return func(context.Context) error { return c.healDisk(f.nodes[0]) }, c.SetDisk(f.nodes[0], slowFlush.String())
 	}
 	effect := netns.Fault{Delay: f.delay, Loss: f.loss, MaxPacket: f.maxPacket}
 	effect.Partition = effect == netns.Fault{}

@@ -88,8 +88,9 @@ func (e *episode) length() (d time.Duration) {
 type soakPlan struct {
 	memory     int // overrides soakMemory
 	topology   Topology
-	eventLoops []int // by node, from index 0
-	flush      bool  // Kafka topics flush each batch, so all nodes may lose power at once
+	eventLoops []int         // by node, from index 0
+	flush      bool          // Kafka topics flush each batch, so all nodes may lose power at once
+	flushDelay time.Duration // added to each flush of a healthy disk
 	episodes   []episode
 }
 
@@ -103,6 +104,9 @@ type scheduler struct {
 func newSoakPlan(seed uint64, duration time.Duration) *soakPlan {
 	p := &soakPlan{flush: seed%3 == 0}
 	s := scheduler{Rand: rand.New(rand.NewPCG(seed, 1)), plan: p}
+	if rest := seed % 5; rest != 0 { // a test machine's own flushes may take no time, which hides races
+		p.flushDelay = time.Duration(1+rest) * time.Millisecond
+	}
 	if seed%2 == 0 {
 		p.topology = Topology{Nodes: 5, Zones: 3}
 	}
@@ -247,7 +251,8 @@ func (f *soakFault) String() string {
 
 // describe returns the cluster and the schedule as lines of text.
 func (p *soakPlan) describe() []string {
-	lines := []string{fmt.Sprintf("Cluster: %v; event loops: %v; Kafka flushes each batch: %t", p.topology, p.eventLoops, p.flush),
+	lines := []string{fmt.Sprintf("Cluster: %v; event loops: %v; Kafka flushes each batch: %t; delay of each flush: %v",
+		p.topology, p.eventLoops, p.flush, p.flushDelay),
 		"Schedule (restarts and recovering clients delay the later faults):"}
 	var at time.Duration
 	for _, e := range p.episodes {
