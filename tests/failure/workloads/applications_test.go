@@ -15,6 +15,9 @@ const (
 	// idlePeriod exceeds the timeouts of up to a minute. Longer ones would take too long to test.
 	idlePeriod = 62 * time.Second
 
+	// flushDelay is added to each flush, because those of a test machine may take no time.
+	flushDelay = 3 * time.Millisecond
+
 	mqttReceiveMaximum = 65535 // the protocol's default
 	rocketPullSize     = 32    // the default of the Java client
 )
@@ -26,6 +29,9 @@ type application struct {
 	flows []flowSpec
 	delay time.Duration // of its start, so that it uses the CPU while the others wait
 	sleep time.Duration // of the machine, after the flows have published
+
+	// nativeDisk omits flushDelay. Only then can a node send to Kafka consumers from mapped files.
+	nativeDisk bool
 }
 
 func applications() []application {
@@ -38,6 +44,7 @@ func applications() []application {
 		{name: "long-tasks-stream", flows: workers(flowSpec{kind: stream, readWith: viaStream})},
 		{name: "long-tasks-mqtt", flows: workers(flowSpec{kind: mqttTopics})},
 		{name: "long-tasks-kafka", flows: workers(flowSpec{kind: kafkaTopic})},
+		{name: "long-tasks-kafka-native-disk", flows: workers(flowSpec{kind: kafkaTopic}), nativeDisk: true},
 		{name: "debugger", flows: []flowSpec{
 			{kind: kafkaTopic, partitions: 30, size: 50 * kib, messages: 600, consumerPause: breakpoint},
 			{kind: rocketTopic, size: 50 * kib, messages: 100, consumerPause: breakpoint},

@@ -11,6 +11,7 @@
 //
 // A second test (ordinary_test.go) runs fixed flows that resemble ordinary applications (applications_test.go). It fails
 // if a client notices one of the node's safeguards, or if the status or the log has a warning (warnings_test.go).
+// Each flush of their nodes takes a few milliseconds.
 //
 // A seed repeats the workload, but not its timing. The tests require Linux and root privileges.
 package workloads

@@ -37,7 +37,13 @@ func testApplication(t *testing.T, app application, hosts []string) {
 	r.ordinary = true
 	clockFile := filepath.Join(t.TempDir(), "clock-offset")
 	nodes.Check(t, os.WriteFile(clockFile, nil, 0o600))
-	r.prepareNodes(hosts, "--unsafe-clock-offset", clockFile)
+	flags := []string{"--unsafe-clock-offset", clockFile}
+	if !app.nativeDisk {
+		diskFile := filepath.Join(t.TempDir(), "flush-delay")
+		nodes.Check(t, os.WriteFile(diskFile, []byte(flushDelay.String()), 0o600))
+		flags = append(flags, "--unsafe-disk-faults", diskFile)
+	}
+	r.prepareNodes(hosts, flags...)
 	defer r.report()
 	r.servers.Start(t, stepMax)
 	for i, spec := range app.flows {
