@@ -1,5 +1,6 @@
-// Package highavailability tests the cluster of docs/operate/HIGH-AVAILABILITY.md with default clients. The tests
-// measure time, so run them on an otherwise idle machine, as root, after `tests/install --long`:
+// Package highavailability tests the cluster of docs/operate/HIGH-AVAILABILITY.md with default clients. The tests fail
+// if a message is lost or reordered, or if a client waits for one of its own long timeouts. With -v, they print every
+// interruption; those times are meaningful only on an otherwise idle machine. Run them as root, after `tests/install --long`:
 //
 //	go test -tags full -v -timeout 60m ./tests/failure/highavailability
 //

@@ -23,7 +23,7 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(nodes.Main(m.Run)) }
 
-// targets are the longest interruptions that producers and consumers may have.
+// targets are the interruptions that the guide promises to producers and consumers on an idle machine.
 var targets = []struct {
 	client             *outage.Client
 	producer, consumer float64 // seconds
@@ -45,6 +45,9 @@ var targets = []struct {
 }
 
 const (
+	// slack is by how many seconds an interruption may exceed its target on a busy machine. The sum is still less than
+	// the timeout after which each client would recover by itself: 10 s for franz-go, and at least 30 s for the others.
+	slack = 6
 	// observation is the minimum time for which clients are watched after a fault.
 	observation     = 10 * time.Second
 	recoveryTimeout = 90 * time.Second
@@ -100,7 +103,8 @@ func (c *cluster) describe(machine int) string {
 	return text
 }
 
-// checkTargets waits until the clients have recovered from an event that began at the given time.
+// checkTargets waits until the clients have recovered from an event that began at the given time. It logs their
+// interruptions, and fails the test if one is so long that the client may have waited for its own timeout.
 func (c *cluster) checkTargets(event string, began time.Time) {
 	c.t.Helper()
 	time.Sleep(time.Until(began.Add(observation)))
@@ -114,11 +118,16 @@ func (c *cluster) checkTargets(event string, began time.Time) {
 		if !running {
 			continue
 		}
+		producer, consumer := r.Producer.Seconds(), r.Consumer.Seconds()
+		excess := max(producer-target.producer, consumer-target.consumer)
 		fmt.Fprintf(&table, "\n%-20s producers %4.1f s, consumers %4.1f s, %3d failed sends %.120s", target.client.Name,
-			r.Producer.Seconds(), r.Consumer.Seconds(), r.FailedSends, r.LastFailure)
-		if r.Producer.Seconds() > target.producer || r.Consumer.Seconds() > target.consumer {
-			c.t.Errorf("%s: producers / consumers of %s waited %.1f / %.1f s, but the targets are %v / %v s", event, target.client.Name,
-				r.Producer.Seconds(), r.Consumer.Seconds(), target.producer, target.consumer)
+			producer, consumer, r.FailedSends, r.LastFailure)
+		if excess > 0 {
+			fmt.Fprintf(&table, " (above the targets of %v / %v s)", target.producer, target.consumer)
+		}
+		if excess > slack {
+			c.t.Errorf("%s: producers / consumers of %s waited %.1f / %.1f s, probably for a timeout of their own; the limits are %v / %v s",
+				event, target.client.Name, producer, consumer, target.producer+slack, target.consumer+slack)
 		}
 	}
 	c.t.Logf("%s:%s", event, &table)
