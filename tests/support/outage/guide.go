@@ -14,7 +14,7 @@ const (
 )
 
 var (
-	codeBlock      = regexp.MustCompile("(?s)```\n(.*?)```")
+	codeBlock      = regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```$")
 	fileComment    = regexp.MustCompile(`(?m)^# (/etc/\S+)$`)
 	placeholderRow = regexp.MustCompile(`(?m)^\| \w+ \| (\d) \| ([\d.]+) \| (\d+) \|$`)
 )
@@ -42,8 +42,12 @@ func (s *Site) readGuide(m *machine) (*guide, error) {
 		"/usr/libexec/heartbeat/", installed("resource-agents", "usr/libexec/heartbeat")+"/")
 	g := &guide{files: map[string]string{}}
 	for _, block := range codeBlock.FindAllStringSubmatch(string(page), -1) {
-		text := local.Replace(placeholders.Replace(block[1]))
-		if name := fileComment.FindStringSubmatch(block[1]); name != nil {
+		language, content := block[1], block[2]
+		if language == "mermaid" {
+			continue
+		}
+		text := local.Replace(placeholders.Replace(content))
+		if name := fileComment.FindStringSubmatch(content); name != nil {
 			g.files[name[1]] = text
 		} else {
 			g.commands = append(g.commands, strings.Split(text, "\n")...)
