@@ -57,6 +57,13 @@ func refusal(q kmsg.Request, code int16) kmsg.Response {
 	case *kmsg.LeaveGroupRequest, *kmsg.ListGroupsRequest, *kmsg.OffsetDeleteRequest,
 		*kmsg.OffsetFetchRequest, *kmsg.OffsetCommitRequest, *kmsg.TxnOffsetCommitRequest:
 		return acl.Refuse(q, code)
+	}
+	return shareGroupRefusal(q, code)
+}
+
+// shareGroupRefusal is refusal for the requests of share groups.
+func shareGroupRefusal(q kmsg.Request, code int16) kmsg.Response {
+	switch q := q.(type) {
 	case *kmsg.ShareGroupHeartbeatRequest:
 		r := answerTo[*kmsg.ShareGroupHeartbeatResponse](q)
 		r.ErrorCode = code
