@@ -35,7 +35,7 @@ var targets = []struct {
 	{outage.RocketMQGRPC, 6, 6},
 	{outage.KafkaJava, 3, 3},
 	{outage.KafkaTransactions, 3, 3},
-	{outage.Librdkafka, 3, 3},
+	{outage.LibrdkafkaIdempotent, 3, 3}, // by default, its retries can reorder messages
 	{outage.FranzGo, 3, 3},
 	{outage.Pika, 3, 3},
 	{outage.Paho, 3, 3},

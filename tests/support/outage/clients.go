@@ -44,10 +44,11 @@ var (
 	Paho               = &Client{"Paho", mqttPort, "python", "paho", three("paho")}
 	StreamJava         = &Client{"Stream Java", streamPort, "java/rabbitmq-4/lib", "StreamProbe", three("stream")}
 
-	KafkaJava         = &Client{"Kafka Java", kafkaPort, "java/lib", "KafkaProbe", three("kafka-java")}
-	KafkaTransactions = &Client{"Kafka transactions", kafkaPort, "java/lib", "KafkaProbe", []string{"kafka-transactions"}}
-	Librdkafka        = &Client{"librdkafka", kafkaPort, "python", "librdkafka", three("librdkafka")}
-	FranzGo           = &Client{"franz-go", kafkaPort, "go", "franz-go", three("franz-go")}
+	KafkaJava            = &Client{"Kafka Java", kafkaPort, "java/lib", "KafkaProbe", three("kafka-java")}
+	KafkaTransactions    = &Client{"Kafka transactions", kafkaPort, "java/lib", "KafkaProbe", []string{"kafka-transactions"}}
+	Librdkafka           = &Client{"librdkafka", kafkaPort, "python", "librdkafka", three("librdkafka")}
+	LibrdkafkaIdempotent = &Client{"librdkafka", kafkaPort, "python", "librdkafka", three("librdkafka-idempotent")}
+	FranzGo              = &Client{"franz-go", kafkaPort, "go", "franz-go", three("franz-go")}
 
 	RocketMQJava5 = &Client{"RocketMQ Java 5.3.3", nameServerPort, "java/lib", "RocketProbe",
 		[]string{"rocket5-sync", "rocket5-async", "rocket5-ordered"}}

@@ -93,11 +93,11 @@ def connect_paho(flow: str, addresses: list[str]) -> Sender:
 
 
 def connect_librdkafka(flow: str, addresses: list[str]) -> Sender:
-    """Uses a producer and a consumer group."""
+    """Uses a producer and a consumer group. Only an idempotent producer keeps the order when it retries."""
     config = {"bootstrap.servers": ",".join(addresses)}
     consumer = confluent_kafka.Consumer(config | {"group.id": flow})
     consumer.subscribe([flow])
-    producer = confluent_kafka.Producer(config)
+    producer = confluent_kafka.Producer(config | {"enable.idempotence": "idempotent" in flow})
 
     def consume() -> None:
         while True:
