@@ -41,7 +41,7 @@ func (q *Queue) stateWithin(limit int) *core.QueueState {
 		}
 		out.Tracked = append(out.Tracked, t)
 	}
-	out.Delivered, out.Progress = min(s.deliveredBelow(), s.next), s.progressIn(0, out.Known-1)
+	out.Delivered, out.Progress = min(q.deliveredBelow(), s.next), s.progressIn(0, out.Known-1)
 	out.TTLRules = q.TTLRules()
 	return out
 }
@@ -215,8 +215,9 @@ func (q *Queue) Suspend() ([]Ended, []core.Entry) {
 	if q.Follow(); l == nil {
 		return nil, nil
 	}
+	q.knowsDeliveries = true // no other replica can deliver before this one steps down
 	l.finishBulk(q)
-	l.revokeAll(offsetMax)
+	l.revokeAll(&q.state, offsetMax)
 	l.mergeLost()
 	return l.ended, l.next.entries()
 }

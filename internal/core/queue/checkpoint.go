@@ -53,7 +53,7 @@ func Decode(b []byte, set core.QueueSettings) (*Queue, error) {
 func (s *state) appendHeader(b []byte, version byte) []byte {
 	b = binary.AppendUvarint(append(b, version), uint64(s.next))
 	if version < stateVersionReserved {
-		return binary.AppendUvarint(b, uint64(s.deliveredBelow()))
+		return binary.AppendUvarint(b, uint64(s.reservedBelow()))
 	}
 	return appendWords(binary.AppendUvarint(b, uint64(s.ceiling)), &s.reserved)
 }

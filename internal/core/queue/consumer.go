@@ -424,9 +424,6 @@ func (q *Queue) End(why core.Kind) {
 // detach removes a consumer. Its messages go back with the given outcome.
 func (l *leader) detach(q *Queue, c *consumer, outcome core.Outcome) {
 	l.returnHeld(q, c, outcome)
-	if l.reserved != nil {
-		l.reserved.stale = true
-	}
 	l.reconnect(c)
 	l.unqueue(c)
 	delete(l.byName, c.id)

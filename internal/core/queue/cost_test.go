@@ -240,7 +240,7 @@ func idle(t *testing.T, left bool, most int64) {
 	for i := range queues {
 		q := New(core.QueueSettings{TTLMs: -1, DeliveryLimit: -1})
 		q.Lead(core.Now{Mono: 1, Wall: 1})
-		q.SetLookahead(LookaheadAdaptive)
+		q.SetLookahead(LookaheadWindow)
 		q.Attach(core.Consumer{Incarnation: 1, ID: 1}, 1, &core.Attach{Messages: -1}, nil)
 		play(t, q, &out)
 		if err := q.Apply(e); err != nil {

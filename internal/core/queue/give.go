@@ -64,7 +64,7 @@ func (q *Queue) Deliverable() (messages, bytes, remaining int64) {
 	if l == nil {
 		return 0, 0, 0
 	}
-	_, credit := l.demand(q)
+	credit := l.credit(q)
 	messages = min(credit, l.ready)
 	if messages > 0 {
 		bytes = int64(float64(l.bytes.certain()) * (float64(messages) / float64(l.ready)))

@@ -8,8 +8,8 @@ import (
 	"trine/internal/core"
 )
 
-// lendAhead is the largest number of messages that a leader reserves at once. A ceiling is always raised by that many,
-// and again when half of them are delivered.
+// lendAhead is the number of ready messages that a leader reserves in advance. A ceiling is raised by that many, and
+// again when half of them are delivered.
 const lendAhead = 4096
 
 // leader is what the leader decided and its copies do not know. Every live message
@@ -108,7 +108,7 @@ func (q *Queue) Lead(now core.Now) {
 	}
 	l.under = min(s.ceiling, own)
 	l.inheritReservations(s, own)
-	q.lead, q.slept = l, 0
+	q.lead, q.slept, q.knowsDeliveries, q.deliveredEnd = l, 0, true, l.holdBelow
 	l.learn(q, now)
 	l.reviewStamps(q, now, s.next)
 	l.unsorted, l.bytes = s.live.clone(), s.bytes.clone()
@@ -145,7 +145,7 @@ func (l *leader) says() *facts {
 // Follow makes this copy decide no longer. What was decided and is not in the log
 // is forgotten: sessions send it again, to the next leader.
 func (q *Queue) Follow() {
-	q.lead, q.slept = nil, 0
+	q.lead, q.slept, q.knowsDeliveries = nil, 0, false
 	q.state.table.clearIndex()
 }
 
@@ -180,6 +180,7 @@ func (q *Queue) Again(from, to core.Offset) {
 		return
 	}
 	l.again.add(from, to)
+	q.deliveredEnd = max(q.deliveredEnd, to+1)
 	if q.lookahead != LookaheadCeiling {
 		l.proposeReservation(core.OffsetRange{From: from, To: to})
 		l.reserved.usable.remove(from, to)

@@ -25,6 +25,9 @@ type Queue struct {
 	clockChanges int32       // core.Clock.Changes when the leader last reviewed the timestamps
 	succession   *Succession // until the copy leads
 	lookahead    Lookahead
+
+	knowsDeliveries bool        // deliveredEnd is valid, because this replica is the leader
+	deliveredEnd    core.Offset // after the highest message that may have been delivered
 }
 
 // state is what the entries alone made: equal on every copy, whatever its settings.

@@ -2,15 +2,17 @@ package queue
 
 import "trine/internal/core"
 
-// Deliveries are not logged. Instead, the leader logs which messages it may deliver, and waits until that entry is
-// durable. A later leader marks the messages that are still reserved as redelivered.
+// Deliveries are not logged. Instead, the leader logs in advance which messages it may deliver. A later leader marks
+// the messages that are still reserved as redelivered.
 //
 //	upcoming ──propose──▶ pending ──committed──▶ usable ──deliver──▶ reserved until it is settled
 //	    ▲                                           │
-//	    └──── revoked: unused, or at a handover ────┘
+//	    └── revoked: displaced, or at a handover ───┘
 //
-// A leader reserves what its consumers could hold, and more if they had to wait for a reservation. The unused part is
-// what a crash marks wrongly. Earlier cluster versions have only a ceiling, which reserves all offsets below it.
+// A leader keeps a window reserved, even without consumers, so that no delivery has to wait for its reservation. The
+// window consists of the next lendAhead ready messages and the next lendAhead unassigned offsets, because a new message
+// can overtake the ready ones. The unused part is what a crash marks wrongly. Earlier cluster versions have only a
+// ceiling, which reserves all offsets below it.
 
 // Lookahead says how a leader reserves messages.
 type Lookahead uint8
@@ -18,14 +20,15 @@ type Lookahead uint8
 const (
 	// LookaheadCeiling raises the ceiling, which all cluster versions understand.
 	LookaheadCeiling Lookahead = iota
-	// LookaheadAdaptive reserves for the consumers' current credit, and for that of their next acknowledgments.
-	LookaheadAdaptive
-	// LookaheadMinimal reserves only for the current credit. It suits a leader that may be replaced without notice.
+	// LookaheadWindow keeps the window reserved.
+	LookaheadWindow
+	// LookaheadMinimal reserves only the messages for which consumers are waiting. It suits a leadership that is about
+	// to end in order, but perhaps without a call of PrepareHandover that can still be committed.
 	LookaheadMinimal
 )
 
-// reviewInterval is how long a leader keeps reservations that its consumers do not need.
-const reviewInterval = core.Second
+// renewalStep is the number of messages after whose arrival or departure the window is renewed.
+const renewalStep = lendAhead / 4
 
 // reservations is a leader's view of the reserved messages that it has not delivered. Its sets are disjoint, except
 // that Queue.Again can make a voided message pending.
@@ -35,16 +38,30 @@ type reservations struct {
 	voided  ranges       // revoked while pending; they are not reserved again before that entry is applied
 	applied deque[grant] // of pending and voided
 
-	remaining int64 // deliveries that the last grant has left
-	target    int64 // its size
-	base      int64 // the part of it that the consumers' credit explains
-	boost     int64 // the part that their speed explains
-	delivered int64 // since the last review
-	reviewAt  core.Time
+	renewed   position // at the last renewal
+	delivered int64    // since then
 
-	starved bool // a consumer has waited for a reservation in this Turn
-	stale   bool // a consumer has left since base was computed
-	stopped bool
+	renewalDue bool // the window was never reserved, was revoked, or has another order now
+	incomplete bool // the last renewal has not found all of the window's messages
+	windowed   bool // a part of a window may be reserved
+	starved    bool // a consumer has waited for a reservation in this Turn
+	stopped    bool
+}
+
+// position describes how far a queue has advanced.
+type position struct {
+	next, end core.Offset // after the applied and the appended messages
+	ready     int64
+}
+
+func (l *leader) position(q *Queue) position {
+	return position{q.state.next, q.state.next + l.coming, l.ready}
+}
+
+// movedFrom reports whether renewalStep messages have arrived or left since an earlier position.
+func (p position) movedFrom(old position) bool {
+	arrived := int64(p.next - old.next)
+	return p.end/renewalStep != old.end/renewalStep || max(arrived, arrived+old.ready-p.ready) >= renewalStep
 }
 
 // grant is the reservations in one entry.
@@ -54,11 +71,14 @@ type grant struct {
 }
 
 // SetLookahead sets how the leader reserves messages from now on.
-func (q *Queue) SetLookahead(mode Lookahead) {
-	if l := q.lead; l != nil && l.reserved != nil && mode == LookaheadMinimal && q.lookahead != mode {
-		l.revoke(0)
-	}
-	q.lookahead = mode
+func (q *Queue) SetLookahead(mode Lookahead) { q.lookahead = mode }
+
+// Lookahead returns the mode of the last call of SetLookahead.
+func (q *Queue) Lookahead() Lookahead { return q.lookahead }
+
+// HasWindow reports whether the applied entries reserve a window in a queue with messages. Any replica can call it.
+func (q *Queue) HasWindow() bool {
+	return !q.state.live.empty() && q.state.reserved.end() > q.state.next
 }
 
 // SetCommitted tells a leader that applies entries before they are durable up to which index they are.
@@ -70,7 +90,7 @@ func (q *Queue) SetCommitted(index core.Index) {
 
 func (l *leader) useReservations() *reservations {
 	if l.reserved == nil {
-		l.reserved = new(reservations)
+		l.reserved = &reservations{renewalDue: true}
 	}
 	return l.reserved
 }
@@ -86,7 +106,7 @@ func (l *leader) inheritReservations(s *state, own core.Offset) {
 	l.holdBelow = max(l.under, l.again.end())
 	if l.again.n < s.reserved.n {
 		r := l.useReservations()
-		r.usable = s.reserved.clone()
+		r.usable, r.windowed = s.reserved.clone(), true
 		r.usable.remove(0, own-1)
 	}
 }
@@ -97,12 +117,10 @@ func (l *leader) useReservation(q *Queue, o core.Offset) bool {
 		return o < q.state.ceiling
 	}
 	r := l.useReservations()
-	if r.usable.remove(o, o) > 0 {
-		r.remaining--
+	r.starved = r.usable.remove(o, o) == 0 && o >= q.state.ceiling && (!l.again.has(o) || r.pending.has(o))
+	if !r.starved {
 		r.delivered++
-		return true
 	}
-	r.starved = o >= q.state.ceiling && (!l.again.has(o) || r.pending.has(o))
 	return !r.starved
 }
 
@@ -129,35 +147,51 @@ func (l *leader) activateReservations() {
 	}
 }
 
-// reserve adjusts the reservations at the end of a Turn. proposing says that an entry is appended in any case.
-func (l *leader) reserve(q *Queue, now core.Time, proposing bool) {
-	if q.lookahead == LookaheadCeiling || l.reserved == nil && len(l.consumers) == 0 {
+// reserve adjusts the reservations at the end of a Turn.
+func (l *leader) reserve(q *Queue) {
+	if q.lookahead == LookaheadCeiling || len(l.consumers) == 0 && l.ready == 0 && l.coming == 0 && !q.HasWindow() {
 		return
 	}
-	r := l.useReservations()
-	if now >= r.reviewAt {
-		l.reviewReservations(q, now)
-	}
+	r, now := l.useReservations(), l.position(q)
 	starved := r.starved
 	r.starved = false
-	if starved {
-		r.boost = min(max(r.boost, 4*min(r.target, r.delivered)), lendAhead)
+	switch {
+	case r.stopped:
+		l.revokeAll(&q.state, now.end)
+	case q.lookahead == LookaheadMinimal:
+		if r.windowed && len(l.lost) == 0 && (l.next == nil || len(l.next.reserved) == 0) { // see applyReservations
+			l.revokeAll(&q.state, now.end)
+		}
+		if starved {
+			upcoming, _ := l.upcomingRanges(q, l.credit(q))
+			l.reserveMissing(upcoming)
+		}
+	case starved, r.renewalDue, r.delivered >= renewalStep, now.movedFrom(r.renewed), r.incomplete && len(l.consumers) > 0:
+		l.renewWindow(q, now)
 	}
-	if r.stopped {
-		l.revokeAll(q.state.next)
-		return
+}
+
+// renewWindow reserves what the window lacks, and revokes the reservations outside of it.
+func (l *leader) renewWindow(q *Queue, now position) {
+	r := l.reserved
+	upcoming, complete := l.upcomingRanges(q, lendAhead)
+	// The end is rounded, so that a leader that wakes up for a few messages needs no entry.
+	upcoming = append(upcoming, core.OffsetRange{From: now.next, To: now.end - now.end%renewalStep + lendAhead - 1})
+	if complete {
+		var window ranges
+		for _, part := range upcoming {
+			window.add(part.From, part.To)
+		}
+		l.revoke(without(r.usable.all(), &window))
 	}
-	remaining := min(r.remaining, r.usable.n+r.pending.n)
-	if len(l.consumers) == 0 || !starved && r.target > 0 && 4*remaining >= 3*r.target || l.ready > 0 && !l.headSorted() {
-		return
-	}
-	base, credit := l.demand(q)
-	if !starved && !proposing && 2*remaining >= min(max(credit+r.boost, 1), lendAhead) {
-		return // a separate entry is not worth its flush yet
-	}
-	r.base, r.target = base, min(base+r.boost, lendAhead)
-	r.remaining = r.target
-	for _, part := range without(l.upcomingRanges(q, r.target), &r.usable, &r.pending, &r.voided, &l.again) {
+	l.reserveMissing(upcoming)
+	r.renewed, r.delivered = now, 0
+	r.windowed, r.incomplete, r.renewalDue = true, !complete, !r.voided.empty()
+}
+
+func (l *leader) reserveMissing(list []core.OffsetRange) {
+	r := l.reserved
+	for _, part := range without(list, &r.usable, &r.pending, &r.voided, &l.again) {
 		l.proposeReservation(part)
 	}
 }
@@ -168,8 +202,8 @@ func (l *leader) proposeReservation(offsets core.OffsetRange) {
 	f.reserved = append(f.reserved, offsets)
 }
 
-// demand returns how many messages the consumers need reserved, and how many of them they could receive now.
-func (l *leader) demand(q *Queue) (messages, credit int64) {
+// credit returns how many messages the consumers could receive now. It stops counting at lendAhead.
+func (l *leader) credit(q *Queue) (credit int64) {
 	for _, c := range l.consumers {
 		if l.served(q, c) {
 			credit += min(c.credit, lendAhead)
@@ -178,18 +212,22 @@ func (l *leader) demand(q *Queue) (messages, credit int64) {
 			break
 		}
 	}
-	if q.lookahead == LookaheadMinimal {
-		return credit, credit
-	}
-	return credit + max(credit+l.lent, min(int64(len(l.consumers)), 1)), credit
+	return credit
 }
 
-// upcomingRanges returns the next n messages to deliver, including offsets that are not assigned yet.
-func (l *leader) upcomingRanges(q *Queue, n int64) (list []core.OffsetRange) {
+// upcomingRanges returns up to n ready messages that are the next to be delivered. The list is incomplete if finding
+// them needs more sorting than one call may do.
+func (l *leader) upcomingRanges(q *Queue, n int64) (list []core.OffsetRange, complete bool) {
 	add := func(from, to core.Offset) bool {
 		to = min(to, from+core.Offset(n)-1)
 		list, n = append(list, core.OffsetRange{From: from, To: to}), n-int64(to-from+1)
 		return n > 0
+	}
+	if l.ready <= n && !l.unsorted.empty() { // their order does not matter
+		for i := range len(l.lanes) + 1 {
+			list = append(list, l.readySet(i).all()...)
+		}
+		return list, true
 	}
 	refills := 0
 	for i := l.top; i >= 0 && l.ready > 0 && n > 0; i-- {
@@ -199,13 +237,10 @@ func (l *leader) upcomingRanges(q *Queue, n int64) (list []core.OffsetRange) {
 		}
 		ln.each(0, offsetMax, add)
 		if ln.partial {
-			return list
+			return list, n == 0
 		}
 	}
-	if n > 0 {
-		add(q.state.next, offsetMax)
-	}
-	return list
+	return list, true
 }
 
 // without returns the parts of the ranges that are in none of the sets.
@@ -232,44 +267,11 @@ func without(list []core.OffsetRange, sets ...*ranges) []core.OffsetRange {
 	return list
 }
 
-// exposed reports whether a crash would wrongly mark a message that is below end.
-func (r *reservations) exposed(end core.Offset) bool {
-	return !r.usable.empty() && r.usable.first() < end || !r.pending.empty() && r.pending.first() < end
-}
-
-// reviewDue returns when the reservations may have to shrink, or 0.
-func (l *leader) reviewDue(s *state) core.Time {
-	if r := l.reserved; r != nil && (r.stale || r.boost > 0 || r.usable.n > 2*r.base) && r.exposed(s.next) {
-		return r.reviewAt
-	}
-	return 0
-}
-
-// reviewReservations revokes what the consumers have not needed recently.
-func (l *leader) reviewReservations(q *Queue, now core.Time) {
-	r := l.reserved
-	if now >= r.reviewAt+reviewInterval { // the queue was idle, so let the consumers show what they need
-		r.delivered, r.reviewAt = 0, now+reviewInterval
-		return
-	}
-	r.base, _ = l.demand(q)
-	r.boost, r.delivered, r.reviewAt, r.stale = min(r.boost, r.delivered/4), 0, now+reviewInterval, false
-	if needed := r.base + r.boost; r.usable.n > 2*needed && r.exposed(q.state.next) {
-		l.revoke(needed)
-	}
-}
-
-// revoke cancels all usable reservations except the first ones.
-func (l *leader) revoke(keep int64) {
-	r := l.reserved
-	r.target, r.remaining = keep, keep
-	for _, part := range r.usable.all() {
-		kept := min(keep, int64(part.To-part.From+1))
-		keep, part.From = keep-kept, part.From+core.Offset(kept)
-		if part.From <= part.To {
-			r.usable.remove(part.From, part.To)
-			l.proposeRevocation(part)
-		}
+// revoke cancels usable reservations.
+func (l *leader) revoke(list []core.OffsetRange) {
+	for _, part := range list {
+		l.reserved.usable.remove(part.From, part.To)
+		l.proposeRevocation(part)
 	}
 }
 
@@ -278,13 +280,15 @@ func (l *leader) proposeRevocation(offsets core.OffsetRange) {
 	f.revoked = append(f.revoked, offsets)
 }
 
-// revokeAll cancels the reservations of all messages that were not delivered, unless none of them is below end.
-func (l *leader) revokeAll(end core.Offset) {
+// revokeAll cancels the reservations of all messages that were not delivered. end is the offset after the last appended
+// message. An empty queue keeps its reservations, because the next leader knows that they are unused.
+func (l *leader) revokeAll(s *state, end core.Offset) {
 	r := l.reserved
-	if r == nil || !r.exposed(end) {
+	if r == nil || s.live.empty() && end == s.next {
 		return
 	}
-	l.revoke(0)
+	r.renewalDue, r.windowed = true, false
+	l.revoke(r.usable.all())
 	for _, part := range without(r.pending.all(), &l.again) {
 		r.pending.remove(part.From, part.To)
 		r.voided.add(part.From, part.To)
@@ -300,7 +304,7 @@ func (q *Queue) PrepareHandover(end core.Offset, final bool) []byte {
 	if l == nil || l.reserved == nil {
 		return nil
 	}
-	l.revokeAll(end)
+	l.revokeAll(&q.state, end)
 	l.reserved.stopped = l.reserved.stopped || final
 	if l.next.empty() || len(l.lost) > 0 {
 		return nil
@@ -327,4 +331,12 @@ func (s *state) applyReservations(f *facts) {
 }
 
 // deliveredBelow returns an offset from which on no message was delivered.
-func (s *state) deliveredBelow() core.Offset { return max(s.ceiling, s.reserved.end()) }
+func (q *Queue) deliveredBelow() core.Offset {
+	if q.knowsDeliveries {
+		return max(q.state.ceiling, q.deliveredEnd)
+	}
+	return q.state.reservedBelow()
+}
+
+// reservedBelow returns an offset from which on no message is reserved.
+func (s *state) reservedBelow() core.Offset { return max(s.ceiling, s.reserved.end()) }

@@ -12,7 +12,7 @@ import (
 // reservingDriver returns a leader with reservations, a backlog, and a consumer whose credit acknowledgments renew.
 func reservingDriver(t *testing.T, backlog int, prefetch int32) *driver {
 	d := newDriver(t, withDefaults(core.QueueSettings{Priorities: 9}), backlog)
-	d.SetLookahead(LookaheadAdaptive)
+	d.SetLookahead(LookaheadWindow)
 	d.attach(1, core.Attach{Messages: prefetch, Renew: true})
 	return d
 }
@@ -23,7 +23,7 @@ func (d *driver) markedAfterCrash() string {
 	successor := *d
 	successor.failOvers = 1 // the current format of checkpoints
 	successor.failOver(nil)
-	successor.SetLookahead(LookaheadAdaptive)
+	successor.SetLookahead(LookaheadWindow)
 	successor.attach(9, core.Attach{Messages: -1})
 	var marked []core.Offset
 	for _, l := range successor.advance(0) {
@@ -35,23 +35,82 @@ func (d *driver) markedAfterCrash() string {
 	return text(joined(marked))
 }
 
-func TestCrashMarksOnlyWhatConsumersCouldHaveHeld(t *testing.T) {
-	d := reservingDriver(t, 500, 10)
-	d.delivers(0, "0-9")
-	equal(t, "marked while the consumer is full", d.markedAfterCrash(), "0-19")
+func TestCrashMarksOnlyTheWindow(t *testing.T) {
+	d := reservingDriver(t, 10_000, 10)
+	d.advance(0)
+	equal(t, "marked at first", d.markedAfterCrash(), "0-4095")
 
 	d.publish(core.Record{Priority: 9})
 	d.answer(1, core.Accept, "0")
-	d.delivers(0, "500")
-	d.advance(1000)
-	d.advance(1000)
-	equal(t, "marked after an urgent message", d.markedAfterCrash(), "1-21 500")
+	d.delivers(0, "10000")
+	equal(t, "marked after an urgent message", d.markedAfterCrash(), "1-4095 10000")
 
-	d.Detach(consumerOn(1))
+	d.add(20_000)
 	d.advance(0)
-	d.advance(1000)
-	equal(t, "marked after the consumer has left", d.markedAfterCrash(), "1-9 500")
+	equal(t, "marked after the backlog has grown", d.markedAfterCrash(), "1-4105 10000")
 	equal(t, "next turn of the idle queue", d.out.WakeAt, 0)
+}
+
+// Entries are committed only in every tenth Turn, as on a disk that is slower than the consumers.
+func TestDeliveriesDoNotWaitForReservations(t *testing.T) {
+	const backlog, perTurn, lag = 30_000, 100, 10
+	for name, arriving := range map[string][]core.Record{"no new messages": nil, "urgent messages": {{Priority: 9}, {Priority: 5}},
+		"mixed messages": slices.Repeat([]core.Record{{Priority: 9}, {}, {}}, 60)} {
+		t.Run(name, func(t *testing.T) {
+			d := newDriver(t, withDefaults(core.QueueSettings{Priorities: 9}), backlog)
+			d.SetLookahead(LookaheadWindow)
+			d.advance(0) // without a consumer
+			d.attach(1, core.Attach{Messages: perTurn, Renew: true})
+			for turn := range 200 {
+				if turn%lag == lag-1 {
+					d.commit()
+				}
+				if arriving != nil {
+					d.publish(arriving...)
+				}
+				lends := d.turn().Lends
+				if len(lends) != perTurn {
+					t.Fatalf("turn %d delivered %d messages, want %d", turn, len(lends), perTurn)
+				}
+				for _, l := range lends {
+					d.settle(1, core.Verdict{From: l.Offset, To: l.Offset, Outcome: core.Accept})
+				}
+			}
+		})
+	}
+}
+
+func TestWindowFollowsDroppedMessages(t *testing.T) {
+	d := newDriver(t, withDefaults(core.QueueSettings{LengthMax: 10_000, DropHead: true}), 10_000)
+	d.SetLookahead(LookaheadWindow)
+	for range 30 {
+		d.add(500)
+		d.advance(0)
+	}
+	d.attach(1, core.Attach{Messages: 2000})
+	equal(t, "deliveries without a commit", len(d.turn().Lends), 2000)
+}
+
+func TestMinimalLookaheadReservesOnlyForWaitingConsumers(t *testing.T) {
+	d := reservingDriver(t, 500, 10)
+	d.delivers(0, "0-9")
+	equal(t, "window before", d.HasWindow(), true)
+	d.SetLookahead(LookaheadMinimal)
+	d.advance(0)
+	d.answer(1, core.Accept, "0-4")
+	d.delivers(0, "10-14")
+	d.answer(1, core.Accept, "5-6")
+	d.delivers(0, "15-16")
+	equal(t, "window afterward", d.HasWindow(), false)
+	equal(t, "marked", d.markedAfterCrash(), "7-16")
+}
+
+func TestStandbyLearnsOnlyOfRealDeliveries(t *testing.T) {
+	d := reservingDriver(t, 500, 10)
+	d.delivers(0, "0-9")
+	equal(t, "delivered below", d.State().Delivered, 10)
+	d.Suspend()
+	equal(t, "delivered below, before the revocation is applied", d.State().Delivered, 10)
 }
 
 func TestHandoverMarksOnlyDeliveredMessages(t *testing.T) {
@@ -76,20 +135,6 @@ func TestEmptyQueueNeedsNoEntryForAHandover(t *testing.T) {
 	d.consume(2, 5)
 	if first := d.delivers(0, "0-2")[0]; first.Again {
 		t.Error("the first message of the queue is marked as redelivered")
-	}
-}
-
-func TestFastConsumerDoesNotWaitForEachReservation(t *testing.T) {
-	const messages = 20_000
-	d := reservingDriver(t, messages, 1)
-	commits, delivered := 0, 0
-	for ; delivered < messages; commits++ {
-		for d.commit(); len(d.turn().Lends) > 0; delivered++ {
-			d.settle(1, core.Verdict{From: d.out.Lends[0].Offset, To: d.out.Lends[0].Offset, Outcome: core.Accept})
-		}
-	}
-	if commits > 20 {
-		t.Errorf("%d messages needed %d rounds of commits", messages, commits)
 	}
 }
 
@@ -147,7 +192,7 @@ func (m *reservationModel) restart(t *rapid.T, entries int) {
 	m.q, m.log, m.applied, m.durable, m.held = New(m.set), m.log[:entries], 0, entries, nil
 	m.apply(t, entries)
 	m.q.Lead(m.now)
-	m.q.SetLookahead(LookaheadAdaptive)
+	m.q.SetLookahead(LookaheadWindow)
 	m.seq = m.q.SettledThrough(core.SessionOf(1))
 }
 
@@ -187,6 +232,9 @@ func TestRedeliveredIsNeverFalseAndExactWithoutACrash(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"publish": func(t *rapid.T) {
 				records := make([]core.Record, rapid.IntRange(1, 8).Draw(t, "messages"))
+				if rapid.IntRange(0, 9).Draw(t, "burst") == 0 { // which moves the window
+					records = make([]core.Record, 3*renewalStep)
+				}
 				records[0].Priority = rapid.Uint8Range(0, 2).Draw(t, "priority")
 				m.append(batchOf(m.next, m.now.Wall, records...))
 				m.next += core.Offset(len(records))
@@ -203,7 +251,10 @@ func TestRedeliveredIsNeverFalseAndExactWithoutACrash(t *testing.T) {
 			"lose":  func(t *rapid.T) { m.turn(t, true) },
 			"apply": func(t *rapid.T) { m.apply(t, min(m.applied+1, len(m.log))) },
 			"flush": func(t *rapid.T) { m.durable = m.applied },
-			"wait":  func(t *rapid.T) { m.now.Mono += reviewInterval * 2 / 3 },
+			"wait":  func(t *rapid.T) { m.now.Mono += lostRetry },
+			"lookahead": func(t *rapid.T) {
+				m.q.SetLookahead(rapid.SampledFrom([]Lookahead{LookaheadWindow, LookaheadMinimal}).Draw(t, "mode"))
+			},
 			"canceled handover": func(t *rapid.T) {
 				m.propose(m.q.PrepareHandover(m.next, false), false)
 			},

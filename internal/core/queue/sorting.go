@@ -76,6 +76,9 @@ func (l *leader) relane(q *Queue) {
 		}
 	}
 	l.resetLanes(q)
+	if l.reserved != nil {
+		l.reserved.renewalDue = true
+	}
 	l.review = &trackedReview{takeover: l.review != nil && l.review.takeover}
 }
 

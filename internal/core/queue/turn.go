@@ -61,7 +61,7 @@ func (q *Queue) Turn(now core.Now, out *Effects) {
 	l.unusedSeen = l.unused
 	more, proposeAt := l.proposeDue(q, now, out)
 	out.WakeAt = l.wake(q, now)
-	for _, at := range []core.Time{idleAt, l.removeAt, disconnectAt, absentUntil, proposeAt, l.reviewDue(&q.state)} {
+	for _, at := range []core.Time{idleAt, l.removeAt, disconnectAt, absentUntil, proposeAt} {
 		if at > now.Mono && (out.WakeAt == 0 || at < out.WakeAt) {
 			out.WakeAt = at
 		}
@@ -76,11 +76,10 @@ func (q *Queue) Turn(now core.Now, out *Effects) {
 
 // proposeDue sets out.Propose unless the decisions can wait. It reports whether some did not fit, or until when they wait.
 func (l *leader) proposeDue(q *Queue, now core.Now, out *Effects) (more bool, at core.Time) {
-	waits := func() bool { return l.next.empty() || now.Mono < l.deferUntil && l.next.onlyAcks() }
-	l.reserve(q, now.Mono, !waits())
+	l.reserve(q)
 	switch {
 	case l.next.empty() || len(l.lost) > 0:
-	case waits():
+	case now.Mono < l.deferUntil && l.next.onlyAcks():
 		at = l.deferUntil
 	default:
 		out.Propose, more = l.propose(out)
@@ -185,7 +184,7 @@ func (l *leader) lendAll(q *Queue, now core.Now, out *Effects) {
 			lend.Paced = int(size)
 			c.pacer.Assign(lend.Paced)
 		}
-		out.Lends = append(out.Lends, lend)
+		out.Lends, q.deliveredEnd = append(out.Lends, lend), max(q.deliveredEnd, o+1)
 		c.bytes -= size
 		if c.credit != noLimit {
 			c.credit--
@@ -280,7 +279,7 @@ func (l *leader) drained(q *Queue, out *Effects) {
 		}
 		c.drain = false
 		c.credit = min(c.credit, 0)
-		out.Drained = append(out.Drained, Drained{c.id, c.node, l.ready})
+		out.Drained = append(out.Drained, Drained{c.id, c.node, l.ready + int64(max(c.after-q.state.next, 0))})
 	}
 	clear(l.drains[len(waiting):])
 	l.drains = waiting

@@ -159,6 +159,7 @@ type Status struct {
 	Level     bool      // follower: it has all that held when its leader last spoke; Raft: it is not in doubt
 	Removed   bool      // Raft: this disk is no member any more, as a leader said or the log does
 	Released  bool      // Raft: a leader said so, and needs its vote no more, even after a restart
+	Retiring  bool      // Raft, leader: it is no longer a wanted member, and is about to transfer its leadership
 	Confirmed uint64    // Raft, leader: the last number under which its epoch was confirmed
 	// Repairing is the follower to which a Raft leader resends entries that it has lost. Each of its answers causes
 	// another append, so the caller must not divide these appends.

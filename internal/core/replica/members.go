@@ -268,12 +268,19 @@ func (c *group) reconfigure() {
 		return
 	}
 	ch, d := c.wanted()
+	retiring := ch == remove && d == c.cfg.Self
+	if !retiring {
+		c.retiringAt = 0
+	}
 	if ch == 0 || c.changing() || c.node.BasicStatus().LeadTransferee != 0 {
 		return
 	}
 	switch {
-	case ch == remove && d == c.cfg.Self:
-		c.Yield(c.now, 0)
+	case retiring:
+		// The caller must see Status.Retiring in one step, to append its last entries.
+		if c.retiringAt = cmp.Or(c.retiringAt, c.now); c.now > c.retiringAt {
+			c.Yield(c.now, 0)
+		}
 		return
 	case ch == promote && !c.ripe(d), ch == remove && c.neededForMajority(d):
 		return

@@ -81,6 +81,7 @@ type group struct {
 	quiescedAt core.Index    // every member had the log up to here when the group was last quiesced
 	commits    stallTimer    // leads
 	catchUps   catchUps      // leads
+	retiringAt core.Time     // leads: when it found that it is the next member to be removed, or 0
 }
 
 // wait is what raft wants told once a write is complete.

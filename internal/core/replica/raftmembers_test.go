@@ -193,6 +193,8 @@ func TestRaftUnwantedLeaderTransfersInsteadOfRemovingItself(t *testing.T) {
 	c := raftStart(t, 3, Config{})
 	c.assign(raftIDs{2, 3})
 	c.settle()
+	raftEqual(t, "retiring before the transfer", c.leader.Status().Retiring, true)
+	c.tick(1)
 	raftEqual(t, "leader", c.leader.Status().Leader, 2)
 	raftEqual(t, "changes", c.changes(), nil)
 }

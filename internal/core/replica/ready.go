@@ -138,7 +138,7 @@ func (c *group) role(s *raft.SoftState) {
 		c.start, c.repairing, c.ticks, c.accounts = c.tail.Last(), 0, 0, nil
 		c.owed, c.lastSends, c.voters = nil, nil, len(c.members.Voters)
 		c.inquiry, c.confirmed, c.fed = inquiry{}, 0, feeding{}
-		c.busyAt, c.commits, c.catchUps = c.now, stallTimer{}, nil
+		c.busyAt, c.commits, c.catchUps, c.retiringAt = c.now, stallTimer{}, nil, 0
 	}
 }
 
@@ -178,6 +178,7 @@ func (c *group) Status() Status {
 	if c.leads {
 		s.InSync, s.MinOK, s.Caught = c.voters, true, c.committed >= c.start
 		s.Confirmed, s.Lone, s.Zoned, s.Repairing = c.confirmed, c.fed.lone, c.committed, c.repairing
+		s.Retiring = c.retiringAt != 0
 		if c.asg.Policy.MinZones > 0 {
 			s.FewZones, s.Zoned = c.fewZones(), c.zoned()
 		}

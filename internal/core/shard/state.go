@@ -232,7 +232,11 @@ func (s *Shard) wireShard() {
 	s.consumers = consumer.New(e, &s.outbox, &s.delivery)
 	s.loader = records.NewLoader(n.opt.TailsBytes/2, n.rebuild.ReadFailed)
 	s.delivery = delivery.New(e, delivery.Config{Replicas: tableOf(n, func(c *copyOf) *delivery.Replica { return &c.delivery }),
-		Consumers: &s.consumers, Loader: &s.loader, Control: &control.delivery, Put: n.commands.PutLocal})
+		Consumers: &s.consumers, Loader: &s.loader, Control: &control.delivery, Put: n.commands.PutLocal,
+		Stopping: func() bool {
+			called, _ := n.transfers.Stopping()
+			return called
+		}})
 	s.retention = retention.Manager{Env: e, Replicas: tableOf(n, func(c *copyOf) *retention.Replica { return &c.retention }), Survey: s.survey}
 	s.questions = question.Router{Env: e, Replicas: tableOf(n, func(c *copyOf) *question.Replica { return &c.question })}
 	s.syncer = proposer.NewSyncer(e, &n.proposer)

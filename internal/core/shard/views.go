@@ -101,6 +101,7 @@ func (s *Shard) catalogChanged() {
 // nodesChanged takes that nodes came, went or were fenced.
 func (s *Shard) nodesChanged() {
 	s.planner.NodesChanged()
+	s.delivery.NodesChanged()
 	for _, n := range s.meta.Catalog.Nodes() {
 		if n.Node == s.cfg.Self.Node {
 			s.membership.CheckDisk(&n)

@@ -10,6 +10,7 @@
 // lease, because the leader may have given those messages to another consumer.
 //
 // Acknowledgments are sent only when all consumers of the queue are registered, and are resent until they are committed.
+// A request for messages is sent after the earlier acknowledgments, so that the leader handles them in the client's order.
 //
 // A registration, also called an attachment, is identified by the node's process, the consumer's ID and its number. If
 // the leader has let it expire, the node registers the consumer again. The consumer keeps its unacknowledged messages,

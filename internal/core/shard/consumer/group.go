@@ -14,6 +14,7 @@ type group struct {
 	route     *outbox.Route
 	consumers []*consumer // in the order of their arrival
 	detached  []*consumer // a subset of them
+	crediting []*consumer // those that may have unsent credits
 	verified  int         // how many leading consumers are known to be registered with the route's leader
 
 	open        settlement // collects those of this step
@@ -65,6 +66,7 @@ func (g *group) Register() {
 
 func (g *group) Flush() {
 	g.sendSettles()
+	g.sendCredits()
 	g.sendDetaches()
 }
 
@@ -103,6 +105,7 @@ func (g *group) register(c *consumer) {
 		g.verified = 0
 	}
 	c.leader, c.epoch, c.registered, c.premature, c.attempt = leader, g.route.Epoch, false, false, c.attempt+1
+	c.credits = nil // the registration includes them
 	ask := &core.AttachAsk{Attach: c.Attach, Incarnation: m.Self.Incarnation, Try: c.attempt, Held: g.claim(c)}
 	ask.Attach.Settled, ask.New = false, c.done != nil && len(ask.Held) == 0 // this node acknowledges for such a consumer
 	if def := m.Meta.Stream(c.Stream); def != nil && def.Queue != nil && def.Queue.SingleActive {
@@ -188,6 +191,9 @@ func (g *group) remove(c *consumer) {
 			g.verified--
 		}
 	}
+	if g.hasUnsentSettles() { // they may have waited for its registration
+		g.route.Touch()
+	}
 	if c.detached {
 		g.detached = slices.DeleteFunc(g.detached, func(other *consumer) bool { return other == c })
 	}
@@ -245,6 +251,40 @@ func (g *group) sendSettles() {
 			m.RPC.Call(r.Leader, ask, func(response *core.Response) { g.settled(s, response.Err) })
 		}
 	}
+}
+
+// creditInOrder sends a credit once the earlier acknowledgments are sent, and a drain also after the earlier batches.
+// The leader then knows the messages that they requeue or add, so the client need not wait for their commit.
+func (g *group) creditInOrder(c *consumer, credit core.Credit) {
+	afterBatch := credit.Drain && g.route.Expedite()
+	if len(c.credits) == 0 && !afterBatch && !g.hasUnsentSettles() {
+		g.m.sendCredit(c.leader, credit)
+		return
+	}
+	if len(c.credits) == 0 {
+		g.crediting = append(g.crediting, c)
+	}
+	c.credits = append(c.credits, credit)
+	g.route.Touch()
+}
+
+func (g *group) hasUnsentSettles() bool {
+	return len(g.open.settles) > 0 || len(g.inflight) > 0 && !g.inflight[len(g.inflight)-1].sent
+}
+
+func (g *group) sendCredits() {
+	if g.hasUnsentSettles() {
+		return
+	}
+	for _, c := range g.crediting {
+		if g.m.consumers[c.Consumer] == c && !c.detached && !g.m.willRegister(c) {
+			for _, credit := range c.credits {
+				g.m.sendCredit(c.leader, credit)
+			}
+		}
+		c.credits = nil
+	}
+	g.crediting = core.Emptied(g.crediting)
 }
 
 func (g *group) settled(s *settlement, err *core.Error) {

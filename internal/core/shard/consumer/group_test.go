@@ -175,3 +175,24 @@ func TestCreditReachesTheLeaderWhileTheRouteRetries(t *testing.T) {
 	equal(t, "registrations", sent[core.AttachAsk](f), 0)
 	equal(t, "credits", sent[core.CreditAsk](f), 1)
 }
+
+func TestRequestForMessagesFollowsEarlierAcknowledgments(t *testing.T) {
+	for name, finish := range map[string]func(*fixture){
+		"registered": func(f *fixture) { f.accept() },
+		"refused": func(f *fixture) {
+			shardtest.Only[core.AttachAsk](f.Node).Refuse(core.Locked)
+		},
+		"canceled": func(f *fixture) {
+			f.m.Detach(&core.DetachAsk{Stream: f.def.ID, Consumer: core.Consumer{ID: 3}}, nil)
+		},
+	} {
+		f := two(t)
+		f.attach(core.Attach{Consumer: 3}) // which holds back the acknowledgments
+		f.settle(1, core.Return)
+		f.m.Credit(&core.Credit{Stream: f.def.ID, Consumer: 2, Messages: 1, Drain: true})
+		equal(t, name+": early credits", sent[core.CreditAsk](f), 0)
+		finish(f)
+		equal(t, name+": acknowledgments", sent[core.SettleAsk](f), 1)
+		equal(t, name+": credits", sent[core.CreditAsk](f), 1)
+	}
+}

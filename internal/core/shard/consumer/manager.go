@@ -37,6 +37,7 @@ type consumer struct {
 	done        func(error)      // of the first registration, until it is answered
 	activation  *core.Activation // the last one from a leader
 	rank        int64            // see core.Attached
+	credits     []core.Credit    // that wait until the earlier acknowledgments are sent
 
 	leader     core.NodeID // with which it is registered or registering; 0: it must register again
 	epoch      core.Epoch
@@ -91,7 +92,7 @@ func (m *Manager) fail(c *consumer, err *core.Error) {
 	c.done = nil
 }
 
-// Credit changes a consumer's credit.
+// Credit changes a consumer's credit. A request for messages reaches the leader after all earlier acknowledgments.
 func (m *Manager) Credit(credit *core.Credit) {
 	c := m.consumers[credit.Consumer]
 	if c == nil {
@@ -107,7 +108,11 @@ func (m *Manager) Credit(credit *core.Credit) {
 	if credit.Stop {
 		c.Messages, c.Renew, c.Aside = 0, false, true
 	}
-	if !m.willRegister(c) { // otherwise, that registration includes it
+	switch {
+	case m.willRegister(c): // that registration includes it
+	case credit.Messages > 0 || credit.Drain || len(c.credits) > 0:
+		m.group(c.Stream).creditInOrder(c, *credit)
+	default:
 		m.sendCredit(c.leader, *credit)
 	}
 }

@@ -68,8 +68,8 @@ func (t *term) checkItems(self core.Incarnation) error {
 		}
 	}
 	for i := range t.deferred.items {
-		if x := &t.deferred.items[i]; x.Consumer.Incarnation == self && !t.deferred.local {
-			return fmt.Errorf("later deliveries on this node can overtake offset %d, which waits for a flush", x.Offset)
+		if x := &t.deferred.items[i]; !t.deferred.waiting[recipientOf(x, self)] {
+			return fmt.Errorf("later items can overtake offset %d, which waits for a flush", x.Offset)
 		}
 	}
 	return nil

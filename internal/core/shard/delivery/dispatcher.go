@@ -28,6 +28,7 @@ type Config struct {
 	Loader    *records.Loader
 	Control   *Dispatcher                                     // of the control shard; it collects the messages of a control step
 	Put       func([]core.Change, func(core.Revision, error)) // changes the metadata
+	Stopping  func() bool                                     // reports whether the node has begun to shut down
 }
 
 // Dispatcher serves the queues of one shard.

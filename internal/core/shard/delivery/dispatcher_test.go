@@ -49,8 +49,9 @@ func (f *fixture) LeaderReady(core.StreamID)                                {}
 // newLeader returns a ready leader that still waits for the consumers of nodes 2 and 3.
 func newLeader(t *testing.T, p core.Policy, settings core.QueueSettings) *fixture {
 	f, table := &fixture{Node: shardtest.NewNode(t, 3)}, &shardtest.Table[delivery.Replica]{}
-	f.d = delivery.New(f.Env, delivery.Config{Replicas: table, Consumers: f, Control: &f.d, Loader: new(records.NewLoader(1<<20, nil)),
-		Put: func(_ []core.Change, done func(core.Revision, error)) { f.deleted = append(f.deleted, done) }})
+	f.d = delivery.New(f.Env, delivery.Config{Replicas: table, Consumers: f, Control: &f.d, Stopping: func() bool { return false },
+		Loader: new(records.NewLoader(1<<20, nil)),
+		Put:    func(_ []core.Change, done func(core.Revision, error)) { f.deleted = append(f.deleted, done) }})
 	settings.TTLMs, settings.DeliveryLimit = cmp.Or(settings.TTLMs, -1), -1
 	f.base = f.Leader(core.Definition{Policy: p, Queue: &settings}, []core.NodeID{1, 2}[:p.Copies]...)
 	f.r = table.Add(f.base.ID, &delivery.Replica{Replica: f.base.Base()})

@@ -24,8 +24,11 @@
 // deliveries and rejections are not delayed.
 //
 // A queue with one replica applies entries before they are flushed. After a crash, their offsets can be reused, so only
-// the consumers on the leader's own node may see them early:
+// the consumers on the leader's own node may see a message before its flush (deferred.go):
 //
 //	append ──▶ apply ──▶ assign ──▶ consumers on this node
 //	   └─────▶ flush ──────────────▶ consumers on other nodes, dead letters, responses to acknowledgments
+//
+// No delivery waits for a later entry. The queue keeps the next messages reserved, except in the last moments of a
+// leadership that ends in order (lookahead.go).
 package delivery

@@ -120,17 +120,6 @@ func (d *Dispatcher) decide(r *Replica) bool {
 	return true
 }
 
-// lookahead returns how a queue must reserve its messages.
-func (d *Dispatcher) lookahead(r *Replica) queue.Lookahead {
-	switch to := r.Def.To; {
-	case d.Meta.Version < core.ReservationsVersion:
-		return queue.LookaheadCeiling
-	case r.Raft && len(to) > 0 && !slices.Contains(to, d.Self.Node): // the group replaces this leader by itself
-		return queue.LookaheadMinimal
-	}
-	return queue.LookaheadAdaptive
-}
-
 const (
 	messagesPerUnit = 4  // that a queue expires, purges or requeues for one unit of the step's budget
 	unitsMin        = 16 // that a queue may use regardless of other work, so that a few expired messages never block it
@@ -156,45 +145,18 @@ func (d *Dispatcher) turn(r *Replica) {
 	}
 }
 
-// deferred contains the items that must wait for a flush.
-type deferred struct {
-	items  []item
-	local  bool // some are for consumers on this node
-	remote bool // see HasRemoteConsumers
-
-	// The ceiling is an offset in the queue's stored state. After a crash, the messages below it are flagged as redelivered.
-	// The queue assigns other messages only when their reservation is on the disk.
-	ceiling, raised core.Offset // on the disk, and the newest one
-	raisedAt        core.Index
-}
-
-// early reports whether an item may be sent before the flush. Those for this node stay in order, and so do the others.
-func (f *deferred) early(x *item, self core.Incarnation) bool {
-	return x.Consumer.Incarnation == self && !f.local && (x.kind != deliverItem || x.Offset < f.ceiling || x.Offset >= f.raised)
-}
-
-func (f *deferred) add(x *item, self core.Incarnation) {
-	f.items, f.local = append(f.items, *x), f.local || x.Consumer.Incarnation == self
-	f.remote = f.remote || x.Consumer.Incarnation != self && x.kind == deliverItem
-}
-
 // pump sends the items whose records are in memory, and defers those that must wait for a flush.
 func (d *Dispatcher) pump(r *Replica) {
-	t, f, committed, self := r.term, &r.term.deferred, r.Committed(), d.Self.Incarnation
-	if ceiling := r.Queue.Ceiling(); ceiling != f.raised {
-		f.raised, f.raisedAt = ceiling, r.Applied
-	}
-	if f.raisedAt <= committed {
-		f.ceiling = f.raised
-	}
+	t, f, self := r.term, &r.term.deferred, d.Self.Incarnation
+	f.observe(r)
 	if t.source.Blocked {
 		return
 	}
 	stopped := false // an item waits for memory or for its record
-	if all := f.items; len(all) > 0 && (all[0].after <= committed || f.local) {
-		f.items, f.local = all[:0], false
+	if all := f.items; f.recheck {
+		f.items, f.waiting = all[:0], [recipients]bool{}
 		for i := range all {
-			if x := &all[i]; x.after > committed && !f.early(x, self) || stopped {
+			if x := &all[i]; stopped || f.mustWait(x, self) {
 				f.add(x, self)
 			} else if !d.send(r, x) {
 				stopped = true
@@ -202,10 +164,11 @@ func (d *Dispatcher) pump(r *Replica) {
 			}
 		}
 		clear(all[len(f.items):])
+		f.recheck = stopped
 	}
 	n := 0
 	for ; n < len(t.pending) && !stopped; n++ {
-		if x := &t.pending[n]; (x.after > committed || len(f.items) > 0) && !f.early(x, self) {
+		if x := &t.pending[n]; f.mustWait(x, self) {
 			f.add(x, self)
 		} else if !d.send(r, x) {
 			stopped = true
@@ -340,6 +303,7 @@ func (t *term) Discard(from, end core.Offset) {
 		return true
 	}
 	t.pending, t.deferred.items = slices.DeleteFunc(t.pending, lost), slices.DeleteFunc(t.deferred.items, lost)
+	t.deferred.recheck = true
 }
 
 // EachUnsent calls found for each message that is assigned to a consumer, but still waits for a read or a flush. Such a

@@ -131,6 +131,34 @@ func (s *Store) PublishVersion(supported int) {
 	out.Mark = max(v, out.Mark)
 }
 
+// LosesQuorum reports whether a stream with several members cannot commit once the nodes that are stopping have ended,
+// at least for a while. The metadata or its own Raft group then lacks a majority, or its leader waits for a follower.
+func (s *Store) LosesQuorum(def *core.Stream) bool {
+	if len(def.Members) == 1 && def.Witness.Disk == 0 {
+		return false
+	}
+	margin := func(n *core.NodeInfo) int { // a node's share in the lead of the staying voters over the others
+		if n.Alive && !n.Leaving {
+			return 1
+		}
+		return -1
+	}
+	metadata, group := 0, 0
+	for nodes, i := s.Catalog.Nodes(), 0; i < len(nodes); i++ {
+		n := &nodes[i]
+		if n.Voter {
+			metadata += margin(n)
+		}
+		if def.Witness.Node == n.Node || slices.ContainsFunc(def.Members, func(m core.Member) bool { return m.Node == n.Node }) {
+			if n.Leaving && !def.Policy.Raft() {
+				return true
+			}
+			group += margin(n)
+		}
+	}
+	return metadata <= 0 || def.Policy.Raft() && group <= 0
+}
+
 var noNode core.NodeInfo
 
 // Node returns the metadata of a node, or the zero value. The caller must not change it.

@@ -238,6 +238,12 @@ func (r *Route) queueBatch(data []byte, records int) {
 	r.lingerUntil = min(max(r.lingerUntil, now-(lingerBurst-1)*LingerInterval), now) + LingerInterval
 }
 
+// Expedite keeps the open batch from lingering, and reports whether the next Flush has a batch to send.
+func (r *Route) Expedite() bool {
+	r.mayLinger = false
+	return r.builder != nil || len(r.inflight) > 0 && !r.inflight[len(r.inflight)-1].sent
+}
+
 // Touch makes the next Flush send what the route has to send.
 func (r *Route) Touch() {
 	if o := r.box; !r.touched {

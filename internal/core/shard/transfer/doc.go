@@ -22,5 +22,6 @@
 // zones, and at least two replicas if the follower is only slow.
 //
 // Before a node stops, it transfers everything that it leads ([Manager.Shutdown]). One metadata command covers all
-// leader-follower streams, whereas each Raft group needs its own transfer.
+// leader-follower streams, whereas each Raft group needs its own transfer. If a queue loses its quorum with this node,
+// the node also waits until the queue's leader has revoked its unused reservations.
 package transfer

@@ -21,8 +21,8 @@ type shutdown struct {
 	proposed, committed bool // the command that transfers all leader-follower streams
 
 	listed bool // the lists below are complete
-	// The leaders that the shutdown may have to wait for. Each check continues where the last one stopped.
-	unreplicated, groups []*Replica
+	// The replicas that the shutdown may have to wait for. Each check continues where the last one stopped.
+	unreplicated, groups, windows []*Replica
 }
 
 // Stopping reports whether Shutdown was called, and whether it is still in progress.
@@ -45,10 +45,13 @@ func (m *Manager) Shutdown(done func()) {
 		if !alone {
 			m.track(r)
 		}
+		if !alone && !r.Leads && r.Queue != nil && r.Queue.HasWindow() {
+			m.shutdown.windows = append(m.shutdown.windows, r)
+		}
 		if !alone && r.movesByCommand() {
 			r.yield(0)
-		} else if !m.movesByRaft(r) {
-			r.PrepareHandover(true)
+		} else {
+			r.PrepareHandover(!m.movesByRaft(r))
 		}
 	}, func() { m.shutdown.listed = true })
 	m.Loop.After(drainTimeout, func() {})
@@ -70,7 +73,7 @@ func (m *Manager) CheckShutdown() {
 		})
 	}
 	switch remaining := m.remainingGroups(); {
-	case elapsed < shutdownTimeout && (!s.committed || !s.listed || len(remaining) > 0):
+	case elapsed < shutdownTimeout && (!s.committed || !s.listed || len(remaining) > 0 || !m.windowsRevoked()):
 		return
 	case !s.committed:
 		m.Loop.Warn("timed out transferring leadership; the cluster metadata could not be updated")
@@ -92,6 +95,18 @@ func (m *Manager) replicated() bool {
 			return false
 		}
 		r.tracked = false
+	}
+	return true
+}
+
+// windowsRevoked reports whether no queue needs this follower in order to revoke its unused reservations. The leader
+// revokes them if the queue loses its quorum with this node. They would otherwise be marked as redelivered.
+func (m *Manager) windowsRevoked() bool {
+	for s := m.shutdown; len(s.windows) > 0; s.windows = s.windows[1:] {
+		r := s.windows[0]
+		if !r.Dropped && r.Queue.HasWindow() && m.Meta.LosesQuorum(r.Def) && m.Peers.DiskReachable(r.Log.Status().Leader) {
+			return false
+		}
 	}
 	return true
 }
