@@ -54,6 +54,8 @@ type Log interface {
 // Queue is a stream that lends its messages.
 type Queue interface {
 	Attach(a core.Attach, h core.Holder, done func(error))
+	// Credit changes a consumer's credit. A request for messages takes effect after all earlier calls of Settle.
+	// A drain also follows earlier calls of Log.Append, unless those are delayed, for example by a failover.
 	Credit(c core.Credit)
 	// Settle hands over what one turn of a connection has to settle, in order.
 	Settle(ss []core.Settle)

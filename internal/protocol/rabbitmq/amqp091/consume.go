@@ -33,6 +33,7 @@ type consumer struct {
 	held              int               // delivered or waiting, not settled
 	waiting           []core.Lend       // before consume-ok, or above the channel's shared limit if it cannot return them
 	getting           func(then func()) // resumes the channel during a basic.get
+	followsPublish    bool              // that basic.get did not wait for the connection's earlier messages
 }
 
 // windowAll stands for no limit of messages: the bytes limit.

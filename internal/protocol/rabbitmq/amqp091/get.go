@@ -29,9 +29,26 @@ func (ch *channel) get(m *wire.BasicGet) error {
 				"basic.get operations are not supported by quorum queues with single active consumer",
 				q.Name, q.VHost)
 		}
-		ch.QueueBarrier(q, func() { ch.getFrom(q, m.NoAck) })
+		if publishingChangesHead(q) {
+			ch.getAfterPublishes(q, m.NoAck)
+		} else {
+			ch.c.Flush() // the queue then sees the request after the earlier messages and settlements
+			ch.getFrom(q, m.NoAck, ch.Publishing(q))
+		}
 		return nil
 	})
+}
+
+// publishingChangesHead reports whether a new message can overtake or displace the next one of a queue. A replicated
+// queue knows that only once the message is committed.
+func publishingChangesHead(q *model.Queue) bool {
+	s := q.Stream.Queue
+	return s.Priorities > 0 || s.StrictPriorities || s.DropHead && (s.LengthMax != 0 || s.BytesMax != 0)
+}
+
+// getAfterPublishes performs a basic.get once the connection's earlier messages for the queue are stored.
+func (ch *channel) getAfterPublishes(q *model.Queue, noAck bool) {
+	ch.PublishBarrier(q, func() { ch.getFrom(q, noAck, false) })
 }
 
 // withReadableQueue calls then with the queue that a method names, if the client may consume from it.
@@ -49,10 +66,11 @@ func (ch *channel) withReadableQueue(name string, then func(*model.Queue) error)
 	return nil
 }
 
-func (ch *channel) getFrom(q *model.Queue, noAck bool) {
+// getFrom performs a basic.get. publishing says that earlier messages of the connection may be on their way to the queue.
+func (ch *channel) getFrom(q *model.Queue, noAck, publishing bool) {
 	key := getterKey{q.Stream.ID, noAck}
 	if cs := ch.getters[key]; cs != nil {
-		cs.request()
+		cs.request(publishing)
 		return
 	}
 	cs := &consumer{ch: ch, noAck: noAck}
@@ -74,7 +92,7 @@ func (ch *channel) getFrom(q *model.Queue, noAck bool) {
 			ch.getters = map[getterKey]*consumer{}
 		}
 		ch.getters[key] = cs
-		cs.request()
+		cs.request(publishing)
 	})
 }
 
@@ -99,8 +117,8 @@ func (ch *channel) retryIfRedeclared(q *model.Queue, err error, retry func() err
 }
 
 // request asks the queue for the messages of one basic.get, and suspends the channel until finishGet.
-func (cs *consumer) request() {
-	cs.getting = cs.ch.Suspend()
+func (cs *consumer) request(publishing bool) {
+	cs.getting, cs.followsPublish = cs.ch.Suspend(), publishing
 	cs.Take(int32(max(cs.ch.c.getBatch, 1)))
 }
 
@@ -114,6 +132,10 @@ func (cs *consumer) finishGet(then func()) {
 
 func (ch *channel) answerGet(cs *consumer, ready int64) {
 	c := ch.c
+	if len(cs.waiting) == 0 && cs.followsPublish { // the request may have overtaken a delayed message
+		ch.getAfterPublishes(cs.Queue, cs.noAck)
+		return
+	}
 	taken := cs.waiting[:min(len(cs.waiting), max(c.getBatch, 1))]
 	cs.waiting = cs.waiting[len(taken):] // a leader of an earlier release can send a message after an empty response
 	if len(taken) == 0 {

@@ -2,7 +2,6 @@ package model
 
 import (
 	"trine/internal/core"
-	"trine/internal/protocol/rabbitmq/model/batch"
 	"trine/internal/util/memory"
 )
 
@@ -27,7 +26,6 @@ type bufferPhase uint8
 const (
 	bufferOpen     bufferPhase = iota // the queue has the consumer's credit
 	bufferDraining                    // messages may be in transit
-	bufferSettling                    // the queue has not confirmed that it has them back
 	bufferClosed                      // waiting for ResumeConsumers
 )
 
@@ -113,21 +111,11 @@ func (cs *Consumer) closeBuffer() {
 	cs.opts.RequeueBuffered()
 }
 
-// bufferDrained waits until the queue has the messages back, because credit can overtake settlements.
+// bufferDrained submits the requeued messages, so that the queue has them back before any new credit.
 func (cs *Consumer) bufferDrained() {
-	c := cs.channel.client
-	cs.buffer.phase = bufferSettling
-	settled := func() {
-		cs.buffer.phase = bufferClosed
-		cs.reopenBuffer()
-	}
-	c.Flush()
-	pending := c.batch.AddBarrier(func(g *batch.Group) bool { return g.Consumer == (*settler)(cs) })
-	if pending == nil {
-		settled()
-		return
-	}
-	pending.Then(settled)
+	cs.channel.client.Flush()
+	cs.buffer.phase = bufferClosed
+	cs.reopenBuffer()
 }
 
 // reopenBuffer restores the credit once both the queue and the protocol are ready.

@@ -46,16 +46,14 @@ func TestStalledBufferIsRequeuedInOrderWhenMemoryIsLow(t *testing.T) {
 			f.b.Budget().Account().SetBudget(8 * memory.Small)
 			f.advance(500)
 			expect("")
-			settleLate := f.delayNext("settle")
 			publish("cde") // the queue still has credit for one message
-			withdraw(nil)
-			settle(nil)
 			c.call(func() { c.cs.AddCredit(1, false) })
 			if resumeEarly {
 				c.call(ch.ResumeConsumers)
 			}
 			expect("")
-			settleLate(nil)
+			settle(nil)
+			withdraw(nil)
 			if !resumeEarly {
 				f.advance(2000)
 				expect("")

@@ -103,6 +103,24 @@ func (ch *Channel) QueueBarrier(q *Queue, done func()) {
 	}, done)
 }
 
+// PublishBarrier calls done once the connection's messages for one queue have a result.
+func (ch *Channel) PublishBarrier(q *Queue, done func()) { ch.awaitGroups(appendsTo(q), done) }
+
+// Publishing reports whether PublishBarrier would wait.
+func (ch *Channel) Publishing(q *Queue) bool {
+	selects := appendsTo(q)
+	for g := range ch.client.batch.All {
+		if selects(g) {
+			return true
+		}
+	}
+	return false
+}
+
+func appendsTo(q *Queue) func(*batch.Group) bool {
+	return func(g *batch.Group) bool { return g.Queue != nil && g.Queue.Stream.ID == q.Stream.ID }
+}
+
 // CommitBarrier calls done once the channel's settlements have a result, and so have its messages that get an Outcome.
 func (ch *Channel) CommitBarrier(done func()) {
 	ch.awaitGroups(func(g *batch.Group) bool {
