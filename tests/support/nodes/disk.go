@@ -11,6 +11,7 @@ import (
 type Disk struct {
 	mu    sync.Mutex
 	hangs chan struct{} // nil: it works
+	held  int           // flushes that wait for hangs
 }
 
 // watched is the disk of the programs that are started.
@@ -36,8 +37,20 @@ func (d *Disk) Hang(on bool) {
 	defer d.mu.Unlock()
 	if d.hangs != nil && !on {
 		close(d.hangs)
-		d.hangs = nil
+		d.hangs, d.held = nil, 0
 	} else if d.hangs == nil && on {
 		d.hangs = make(chan struct{})
 	}
+}
+
+// Step completes the flushes that hang, and reports whether there were any. Later ones hang again.
+func (d *Disk) Step() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.held == 0 {
+		return false
+	}
+	close(d.hangs)
+	d.hangs, d.held = make(chan struct{}), 0
+	return true
 }

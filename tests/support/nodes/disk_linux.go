@@ -68,6 +68,9 @@ func (d *Disk) answer(fd int) {
 		}
 		d.mu.Lock()
 		hangs := d.hangs
+		if hangs != nil {
+			d.held++
+		}
 		d.mu.Unlock()
 		flush := func() {
 			r := reply{id: q.id, flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE}
