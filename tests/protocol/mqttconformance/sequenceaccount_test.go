@@ -14,6 +14,9 @@ import (
 // retainedReader is the client with which the drain reads the retained messages.
 const retainedReader = "z"
 
+// prefetch is the subject's limit on unacknowledged messages.
+const prefetch = 20
+
 // retainedPlace, followed by a topic, is the place of a retained message. The other places are the clients' sessions.
 const retainedPlace = "retained "
 
@@ -29,28 +32,31 @@ var (
 type accountant struct {
 	ledger   *sequence.Ledger
 	sessions map[string]*sessionState
-	shared   map[*sequence.Entry]bool // the messages for shared subscriptions
+	messages map[*sequence.Entry]*queuedMessage
+}
+
+// queuedMessage is a message in a session.
+type queuedMessage struct {
+	topic string
+	own   bool // the session's client has published it
+	sent  bool
 }
 
 type sessionState struct {
 	connect       sequence.Command
 	connected     bool
 	persistent    bool
+	unansweredMax int                         // an upper bound of the packets that a manual client has not answered
 	subscriptions map[string]sequence.Command // by filter
 }
 
 func account(t sequence.Transcript, ledger *sequence.Ledger) { follow(t, ledger) }
 
 func follow(t sequence.Transcript, ledger *sequence.Ledger) *accountant {
-	a := &accountant{ledger, map[string]*sessionState{}, map[*sequence.Entry]bool{}}
+	a := &accountant{ledger, map[string]*sessionState{}, map[*sequence.Entry]*queuedMessage{}}
 	for _, step := range t {
 		c := sequence.Parse(step.Command)
 		a.apply(c, step.Got)
-		for client, s := range a.sessions {
-			for _, e := range ledger.Unresolved(client) {
-				e.Due = s.connected && !s.connect.Bool("Manual")
-			}
-		}
 		for _, note := range step.Notes {
 			if words := strings.Fields(note); words[1] != retainedReader {
 				ledger.Resolve(words[1], words[2], sequence.Delivered)
@@ -62,10 +68,28 @@ func follow(t sequence.Transcript, ledger *sequence.Ledger) *accountant {
 				a.disconnect(words[0])
 			case words[0] == retainedReader && isPublish(line):
 				ledger.Resolve(retainedPlace+"~"+words[2], words[3], sequence.Stored)
+			case isPublish(line):
+				for _, e := range ledger.Unresolved(words[0]) {
+					a.messages[e].sent = a.messages[e].sent || e.Message == words[3]
+				}
+			}
+			if s := a.sessions[line[:1]]; s != nil && (isPublish(line) || strings.HasSuffix(line, " PUBREL")) {
+				s.unansweredMax++
 			}
 		}
+		a.markDue()
 	}
 	return a
+}
+
+// markDue marks the messages that a connected client must have received. A manual one needs room for them.
+func (a *accountant) markDue() {
+	for client, s := range a.sessions {
+		hasRoom := s.unansweredMax < s.connect.Int("ReceiveMaximum", prefetch)
+		for _, e := range a.ledger.Unresolved(client) {
+			e.Due = s.connected && (!s.connect.Bool("Manual") || hasRoom && !a.messages[e].sent)
+		}
+	}
 }
 
 // drainCommands resumes the sessions that are offline, and lets the others acknowledge what they have received.
@@ -105,21 +129,24 @@ func (a *accountant) apply(c sequence.Command, results []string) {
 		s.persistent = false
 	case c.Verb == "subscribe" && slices.ContainsFunc(results, grantedSubscription.MatchString):
 		s.subscriptions[c.Args[1]] = c
+		a.discardUnmatched(client)
+	case c.Verb == "ack" && c.Args[1] == "99":
+		s.unansweredMax = 0
 	case c.Verb == "unsubscribe":
-		if _, subscribed := s.subscriptions[c.Args[1]]; subscribed && c.Args[1][0] == '$' {
-			a.endSharedSubscription(client)
-		}
 		delete(s.subscriptions, c.Args[1])
+		a.discardUnmatched(client)
 	case c.Verb == "publish":
 		a.publish(c, results)
 	}
 }
 
-// endSharedSubscription records that the queue of a shared subscription has ended with its only member.
-func (a *accountant) endSharedSubscription(client string) {
+// discardUnmatched resolves the waiting messages that no subscription matches anymore, which the standards let a server
+// discard. A delivery that has begun must be completed, unless its shared subscription has ended.
+func (a *accountant) discardUnmatched(client string) {
 	for _, e := range a.ledger.Unresolved(client) {
-		if a.shared[e] && !e.Due {
-			e.Resolve("its shared subscription has ended")
+		m := a.messages[e]
+		if !e.Due && (!m.sent || m.topic == "~s") && !a.sessions[client].subscribes(m.topic, m.own, 0) {
+			e.Resolve("its subscription has ended")
 		}
 	}
 }
@@ -134,7 +161,7 @@ func (a *accountant) connect(c sequence.Command) {
 		a.sessions[client] = &sessionState{subscriptions: map[string]sequence.Command{}}
 	}
 	s := a.sessions[client]
-	s.connect, s.connected = c, true
+	s.connect, s.connected, s.unansweredMax = c, true, 0
 	s.persistent = c.Int("SessionExpiry", 0) > 1 || c.Options["Version"] == "4" && c.Options["CleanStart"] == "false"
 }
 
@@ -178,8 +205,8 @@ func (a *accountant) publish(c sequence.Command, results []string) {
 			payload = fmt.Sprint(payload, ".", i)
 		}
 		for _, client := range clientNames {
-			if s := a.sessions[client]; s != nil && s.mustReceive(topic, client == publisher) {
-				a.shared[a.ledger.Confirm(client, payload)] = topic == "~s"
+			if s := a.sessions[client]; s != nil && s.subscribes(topic, client == publisher, 1) {
+				a.messages[a.ledger.Confirm(client, payload)] = &queuedMessage{topic: topic, own: client == publisher}
 			}
 		}
 		if c.Bool("Retain") && i == count-1 {
@@ -188,12 +215,13 @@ func (a *accountant) publish(c sequence.Command, results []string) {
 	}
 }
 
-func (s *sessionState) mustReceive(topic string, own bool) bool {
+// subscribes reports whether a subscription with at least this QoS matches a message.
+func (s *sessionState) subscribes(topic string, own bool, qos int) bool {
 	for filter, c := range s.subscriptions {
 		if strings.HasPrefix(filter, "$share/") {
 			filter = strings.SplitN(filter, "/", 3)[2]
 		}
-		if c.Int("QoS", 0) > 0 && !(own && c.Bool("NoLocal")) && filterMatches(filter, topic) {
+		if c.Int("QoS", 0) >= qos && !(own && c.Bool("NoLocal")) && filterMatches(filter, topic) {
 			return true
 		}
 	}
