@@ -10,7 +10,7 @@ import (
 	"trine/tests/support/sequence"
 )
 
-const compatibility, manual = "docs/rabbitmq/COMPATIBILITY.md", "docs/rabbitmq/AMQP10.md"
+const compatibility = "docs/rabbitmq/COMPATIBILITY.md"
 
 // mask hides the part of a result that differs on purpose. A step can show several such differences.
 type mask struct {
@@ -71,22 +71,6 @@ var masks = []mask{
 			}
 			return line
 		}},
-	{"echo-after-deliveries", sequence.Release, manual,
-		"The reply to a flow with `echo` follows the deliveries that the link's credit allows.",
-		func(t sequence.Transcript, line string) string {
-			isEcho := strings.Contains(line, " flow(") && !strings.Contains(line, "drain=true")
-			if isEcho && declaredWith(t, queueOf(line), `"stream"`) {
-				return ""
-			}
-			return line
-		}},
-	{"inactive-available", sequence.Release, manual, "An inactive receiver has no `available` messages.",
-		func(t sequence.Transcript, line string) string {
-			if declaredWith(t, queueOf(line), "x-single-active-consumer") {
-				return availableField.ReplaceAllString(line, "")
-			}
-			return line
-		}},
 }
 
 func sequenceRules() []sequence.Rule {
@@ -101,10 +85,6 @@ func sequenceRules() []sequence.Rule {
 			Reason: "A stream replies to echo at once if the session's window is exhausted, and RabbitMQ after the remaining deliveries. Both replies are correct."},
 		{Name: "redelivered-after-crash", In: sequence.Faults, SameState: true, Matches: redeliveredAfterCrash, Page: compatibility,
 			Quote: "After a crash, `redelivered` can be set for some messages that were not delivered before."},
-		{Name: "order-of-returns", In: sequence.Release, Matches: returnedInAnotherOrder, Page: manual,
-			Quote: "When a link or session ends, a quorum queue requeues its unsettled messages in the order of their delivery."},
-		{Name: "deactivation-without-credit", In: sequence.Release, Matches: deactivationReported, Page: manual,
-			Quote: "The active receiver is notified of its deactivation, even if it has granted no credit."},
 	}
 	for _, m := range masks {
 		rule := sequence.Rule{Name: m.name, In: m.in, Page: m.page, Quote: m.text, SameState: true,
@@ -209,26 +189,9 @@ func echoAtClosedWindow(t sequence.Transcript) bool {
 		slices.Equal(slices.DeleteFunc(slices.Clone(step.Want), isFlow), slices.Delete(slices.Clone(step.Got), i, i+1))
 }
 
-// deactivationReported matches if only Trine tells a receiver without credit that it is no longer active.
-func deactivationReported(t sequence.Transcript) bool {
-	missing, extra := maskedStep(t, sequence.Release).Differences()
-	return len(missing) == 0 && len(extra) == 1 &&
-		strings.HasSuffix(extra[0], " flow(delivery-count=0 link-credit=0 properties={:rabbitmq:active=false})")
-}
-
 // redeliveredAfterCrash matches if deliveries after a kill only lack first-acquirer.
 func redeliveredAfterCrash(t sequence.Transcript) bool {
 	return t.Fault() == "kill" && slices.EqualFunc(t.Last().Want, t.Last().Got, func(want, got string) bool {
 		return got == want || got == firstAcquirer.ReplaceAllString(want, "")
 	})
-}
-
-// returnedInAnotherOrder matches if only a quorum queue's redeliveries, or the dead letters of its delivery limit,
-// differ in equal numbers after a link has left.
-func returnedInAnotherOrder(t sequence.Transcript) bool {
-	missing, extra := maskedStep(t, sequence.Release).Differences()
-	return len(missing) > 0 && len(missing) == len(extra) && slices.ContainsFunc(t.Commands(), departure.MatchString) &&
-		!slices.ContainsFunc(slices.Concat(missing, extra), func(line string) bool {
-			return !strings.Contains(line, ":x-acquired-count=") && !strings.Contains(line, `reason="delivery_limit"`)
-		})
 }

@@ -126,18 +126,6 @@ var rules = append(choiceRules(), []sequence.Rule{
 			})
 		},
 	},
-	{
-		Name: "own-will", In: sequence.Release, Page: mqttPage,
-		Quote: "the client's own will unless the subscription has No Local",
-		Matches: func(t sequence.Transcript) bool {
-			missing, extra := t.Last().Differences()
-			return len(extra) == 0 && slices.ContainsFunc(t, func(step sequence.Step) bool {
-				c := sequence.Parse(step.Command)
-				return c.Has("Will.Payload") && len(matching(t.Commands(), "^subscribe "+c.Args[0]+" .*NoLocal")) > 0 &&
-					len(matching(missing, "^"+c.Args[0]+` PUBLISH \S+ `+c.Options["Will.Payload"]+`\b`)) > 0
-			})
-		},
-	},
 }...)
 
 // replacesExpiredMessage reports whether only Trine has sent a resumed session the messages that follow an expired one,

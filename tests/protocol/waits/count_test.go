@@ -62,7 +62,7 @@ func start(t *testing.T, index int, l layout) *cluster {
 	return c
 }
 
-// slowDown gives the disk a latency until the test ends. A node whose flushes return at once would perform them on the
+// slowDown delays each flush until the test ends. A node whose flushes return at once would perform them on the
 // goroutine of a connection, and the first one that is held back would block that connection.
 func (c *cluster) slowDown(t *testing.T) {
 	c.disk.Hang(true)

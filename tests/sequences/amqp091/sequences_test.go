@@ -4,7 +4,6 @@ package amqp091
 
 import (
 	"os"
-	"slices"
 	"testing"
 
 	"trine/tests/support/nodes"
@@ -13,7 +12,7 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(nodes.Main(m.Run)) }
 
-var subject = &sequence.Subject{Generate: generate, Open: open, Account: account, Drain: drainCommands, Rules: slices.Concat(rules, fixes)}
+var subject = &sequence.Subject{Generate: generate, Open: open, Account: account, Drain: drainCommands, Rules: rules}
 
 func TestSequencesSurviveFaults(t *testing.T) { subject.CompareUnderFaults(t, 40) }
 

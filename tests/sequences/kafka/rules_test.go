@@ -29,7 +29,7 @@ var rules = []sequence.Rule{{
 		return slices.Contains(t.Last().Got, "no offsets") && differs(t, `delete-(group|offset).*`, ``, `GROUP_ID_NOT_FOUND`)
 	},
 }, {
-	Name: "commit-with-earlier-epoch", In: sequence.Peer | sequence.Release, Page: manual,
+	Name: "commit-with-earlier-epoch", In: sequence.Peer, Page: manual,
 	Quote: "commits with an earlier epoch (KIP-1251)",
 	Matches: func(t sequence.Transcript) bool {
 		c := sequence.Parse(t.Last().Command)
@@ -57,13 +57,6 @@ var rules = []sequence.Rule{{
 		}
 		topic, _, _ := strings.Cut(firstArgument(t), "/")
 		return contains(sinceLastRebalance(t), `(start|subscribe) .* topics=(\w,)?`+topic+`\b.*`)
-	},
-}, {
-	Name: "rollback-no-longer-hangs", In: sequence.Release, Page: manual,
-	Quote: "online migration between them",
-	Matches: func(t sequence.Transcript) bool {
-		return contains(t, `start . protocol=consumer.*`) && strings.Contains(strings.Join(t.Last().Want, ";"), "no response") &&
-			!strings.Contains(strings.Join(t.Last().Got, ";"), "no response")
 	},
 }, {
 	Name: "share-redelivers-fewer", In: sequence.Peer,

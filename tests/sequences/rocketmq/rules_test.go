@@ -134,19 +134,6 @@ var rules = []sequence.Rule{
 			return c.Verb == "pop" && c.Args[0] != orderedGroup && redelivered && len(extra) == 0 && allMatch(`\S+ reconsumed=0`, missing...)
 		},
 	},
-	{
-		Name: "late-commit-of-pull", In: sequence.Release, Page: manual, SameState: true,
-		Quote:   "An offset that a pull commits is visible at once to queries on the same connection",
-		Matches: equalAfter("pull", replacement{`committed \w+`, ""}),
-	},
-	{
-		Name: "stale-end-of-queue", In: sequence.Release, Page: manual,
-		Quote: "A pull that reaches the end of a queue returns all messages that were stored before it.",
-		Matches: func(t sequence.Transcript) bool {
-			missing, extra := t.Last().Differences()
-			return allMatch("(pull|read|poll) .*", t.Last().Command) && len(extra) > 0 && allMatch(`code (0|19) nextBeginOffset=.*|committed .*`, missing...)
-		},
-	},
 }
 
 // replacement is a regular expression, and the text that replaces its matches.

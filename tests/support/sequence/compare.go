@@ -15,7 +15,7 @@ import (
 )
 
 // previousRelease is the commit that CompareWithRelease builds.
-const previousRelease = "f54d9318"
+const previousRelease = "4ceda1f6"
 
 // transcriptsMax is the number of differences whose whole transcript is printed.
 const transcriptsMax = 10
