@@ -96,3 +96,9 @@ func TestOnlyTheAccountingDecidesAboutALoss(t *testing.T) {
 		}
 	}
 }
+
+func TestPlantedLossIsTheOnlyOneIfADrainNeededSeveralRounds(t *testing.T) {
+	subject := &Subject{Account: accountForMailbox, Drain: func(Transcript, []*Entry) []string { return []string{"take"} }}
+	late := Transcript{{Command: "put"}, {Command: "take", Drain: true}, {Command: "take", Drain: true, Got: []string{"m1"}}}
+	subject.checkPlantedLoss(t, []outcome{{transcript: late}})
+}

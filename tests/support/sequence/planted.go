@@ -59,6 +59,7 @@ func (s *Subject) checkPlantedLoss(t *testing.T, outcomes []outcome) {
 		}
 		return current.recorded
 	})
+	r.replaysDrain = true
 	failures := r.report(t, scripts, r.runAndConfirm(t, scripts))
 	if len(failures) != 1 || !strings.Contains(failures[0], "== lossy\n") || runs != 1 {
 		t.Errorf("expected the script with the planted loss to run once and fail; it ran %d times, and the failures are:\n%s",

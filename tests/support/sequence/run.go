@@ -62,6 +62,8 @@ type runner struct {
 	paces   []pace
 	// playback, if set, returns the transcript that replaces Trine in a run.
 	playback func(script) Transcript
+	// replaysDrain makes a run begin its drain with the recorded one, which may have had a fault and several rounds.
+	replaysDrain bool
 }
 
 func (s *Subject) newRunner(kind Comparison) *runner {
@@ -177,6 +179,12 @@ func (r *runner) run(s script, prefix string, p pace, awaitFault func()) outcome
 	if fault := faultOf(s.commands[len(o.transcript):]); fault != "" {
 		awaitFault() // the messages of a script that has ended early must survive it too
 		commands = []string{faultPrefix + fault}
+	}
+	if r.replaysDrain {
+		_, drain := s.recorded.split()
+		for _, step := range drain {
+			commands = append(commands, step.Command)
+		}
 	}
 	if err := protect(trineSide, func() error { return r.drain(&o, sessions[trineSide], commands, prefix, p) }); err != nil {
 		o.verdict, o.err = lost, errors.Join(o.err, fmt.Errorf("account for the messages: %w", err))
