@@ -333,6 +333,10 @@ func (q *Queue) Credit(id core.Consumer, cr *core.Credit) {
 		return
 	}
 	c := l.byName[id]
+	// A request for single messages must not receive those that were above the limit before it came.
+	if c.Aside && q.set.DropHead && (l.excessLength(q) > 0 || l.exceedsBytes(q)) && l.credit(q) == 0 {
+		l.dropping = true
+	}
 	if c.credit != noLimit {
 		c.credit = min(c.credit+int64(cr.Messages), math.MaxInt32)
 	}

@@ -439,3 +439,14 @@ func TestAutoDeleteQueueWaitsForConsumersThatEndedWithItsLeader(t *testing.T) {
 		})
 	}
 }
+
+func TestRequestAfterARequeueReceivesNothingAboveTheLimit(t *testing.T) {
+	d := newDriver(t, withDefaults(core.QueueSettings{LengthMax: 2, DropHead: true}), 1)
+	d.attach(1, core.Attach{Aside: true, Messages: 1})
+	d.delivers(0, "0")
+	d.add(2)
+	d.advance(0)
+	d.answer(1, core.Return, "0")
+	d.credit(1, core.Credit{Messages: 1, Drain: true})
+	d.delivers(0, "1")
+}
