@@ -143,6 +143,39 @@ func TestASharedPrefetchHoldsForTheWholeChannel(t *testing.T) {
 	nothing(t, all)
 }
 
+func TestGlobalPrefetchStarvesNoQueue(t *testing.T) {
+	const backlog = 100
+	h := newHouse(t, amqp.Options{})
+	ch, queues := h.channel(), []string{"a", "b", "c", "d", "e"}
+	for _, q := range queues {
+		declare(t, ch, q, nil)
+		for range backlog {
+			publish(t, ch, "", q, "job")
+		}
+	}
+	ok(t, ch.Qos(1, 0, true))
+	all := make(chan amqp091.Delivery, 1)
+	for _, q := range queues {
+		deliveries := consume(t, ch, q, false)
+		go func() {
+			for d := range deliveries {
+				all <- d
+			}
+		}()
+	}
+	served := map[string]int{}
+	for range 2 * backlog {
+		d := receive(t, all)
+		served[d.RoutingKey]++
+		ok(t, d.Ack(false))
+	}
+	for _, q := range queues {
+		if served[q] < backlog/20 {
+			t.Errorf("queue %s is starved: the deliveries are %v", q, served)
+		}
+	}
+}
+
 func TestDeadLettersSayHowTheyDied(t *testing.T) {
 	h := newHouse(t, amqp.Options{})
 	ch := h.channel()

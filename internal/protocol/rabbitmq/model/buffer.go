@@ -1,6 +1,9 @@
 package model
 
 import (
+	"cmp"
+	"slices"
+
 	"trine/internal/core"
 	"trine/internal/util/memory"
 )
@@ -18,7 +21,8 @@ type buffer struct {
 	counted         int  // its share of Broker.bufferedBytes
 	stalled         bool // no message has left since the last check
 	phase           bufferPhase
-	wanted          bool // ResumeConsumers was called after the messages were requeued
+	closedAt        uint64 // the value of Channel.bufferClosings when it was closed
+	wanted          bool   // ResumeConsumers was called after the messages were requeued
 }
 
 type bufferPhase uint8
@@ -107,6 +111,8 @@ func (cs *Consumer) ReturnBuffered() {
 // closeBuffer withdraws the consumer's credit and requeues its buffered messages. bufferDrained follows.
 func (cs *Consumer) closeBuffer() {
 	cs.buffer.phase, cs.buffer.wanted, cs.channel.hasClosedBuffers = bufferDraining, false, true
+	cs.channel.bufferClosings++
+	cs.buffer.closedAt = cs.channel.bufferClosings
 	cs.credit(core.Credit{Messages: -cs.window, Drain: true})
 	cs.opts.RequeueBuffered()
 }
@@ -133,7 +139,10 @@ func (ch *Channel) ResumeConsumers() {
 		return
 	}
 	ch.hasClosedBuffers = false
-	for _, cs := range ch.consumers {
+	// The consumer that has waited longest asks first. With a fixed order, the first ones would take all the room.
+	closed := slices.DeleteFunc(slices.Clone(ch.consumers), func(cs *Consumer) bool { return cs.buffer.phase == bufferOpen })
+	slices.SortFunc(closed, func(a, b *Consumer) int { return cmp.Compare(a.buffer.closedAt, b.buffer.closedAt) })
+	for _, cs := range closed {
 		cs.buffer.wanted = true
 		cs.reopenBuffer()
 	}

@@ -33,7 +33,8 @@ type Channel struct {
 	closed   bool
 	released bool
 
-	hasClosedBuffers bool // a consumer waits for ResumeConsumers
+	hasClosedBuffers bool   // a consumer waits for ResumeConsumers
+	bufferClosings   uint64 // counts how often a consumer has requeued its buffered messages
 
 	pending        int       // steps in progress
 	remoteCalls    int       // those that wait for the broker API
