@@ -174,7 +174,7 @@ var everyRelease = []part{
 			TestSeedsLoseNothingWhenAllWorkIsSplit`},
 	}}},
 
-	{name: "sequences-faults", tier: release, minutes: 12,
+	{name: "sequences-faults", tier: release, minutes: 6,
 		steps: []step{{env: `SEQUENCE_SEEDS=1-100`, repeats: []string{sequences + `TestSequencesSurviveFaults`}}}},
 	{name: "suites-ha-faults", tier: release, minutes: 15, reads: `docs/operate/HIGH-AVAILABILITY.md`,
 		steps: []step{moreTools, {owns: []string{`./tests/failure/highavailability -TestFullCPULoad*`}}}},
@@ -234,7 +234,7 @@ var everyRelease = []part{
 		{owns: []string{`./internal/drill TestClientsResumeWhileSilentFaultsLast`}}, // it has deadlines, so it runs alone
 	}},
 	// CI keeps the Go clients, Pika, kcat, and one test of each Java client of RabbitMQ, Kafka and RocketMQ.
-	{name: "clients", tier: release, minutes: 9, steps: []step{moreTools, {parallel: 3, owns: []string{
+	{name: "clients", tier: release, minutes: 7, steps: []step{moreTools, {parallel: 3, owns: []string{
 		`./tests/protocol/clients TestAdministratorsSeeTheRestWhileANodeIsDown TestJavaAmqpClientOverTLS
 			TestKafkaClientsCopyExactlyOnce TestKafkaClientsFollowThePrimary TestKafkaClientsOfOldReadWhatEachOtherWrote
 			TestKafkaClientsReadInGroupsOfTheConsumerProtocol TestKafkaClientsReadInShareGroups
@@ -252,8 +252,6 @@ var everyRelease = []part{
 		owns:    []string{`./tests/failure/workloads TestStalledConsumersStayConnected`},
 		repeats: []string{`./tests/failure/workloads TestWorkloadsStayWithinLimits`},
 	}}},
-	{name: "suites-archives", tier: release, minutes: 5, reads: `internal/backup/archive/testdata`,
-		steps: []step{{env: `ARCHIVES=all`, repeats: []string{`./tests/released TestStoredDataOfEarlierReleasesOpens`}}}},
 }
 
 // rotation fills the remaining time of a release check; rotation.go chooses from it.
@@ -268,6 +266,10 @@ var rotation = []part{
 	{name: "sim-audit", tier: release, minutes: 18, subject: `internal/core/shard`,
 		steps: simulate(`SIM_SHARDS=audit SIM_SEEDS=3`, `*Seeds* TestTransactionsAreReadWholeOrNotAtAll -*WithRareFaults*`)},
 
+	// CI opens the archives of every release. This adds the clusters of the commits between them.
+	{name: "suites-archives", tier: release, minutes: 17, subject: `internal/journal internal/core/catalog internal/core/queue`,
+		reads: `internal/backup/archive/testdata`,
+		steps: []step{{env: `ARCHIVES=all`, repeats: []string{`./tests/released TestStoredDataOfEarlierReleasesOpens`}}}},
 	{name: "suites-copies", tier: release, minutes: 6, subject: `internal/backup internal/standby`,
 		steps: []step{{owns: []string{`./tests/failure/copies TestAllCopiesKeepState`}}}},
 	{name: "suites-connected", tier: release, minutes: 10, subject: `internal/core/lease internal/core/health internal/front/socket`,
@@ -310,9 +312,9 @@ var rotation = []part{
 	{name: "suites-versions", tier: release, minutes: 6, subject: `internal/protocol/kafka/wire internal/protocol/rocketmq/wire`,
 		steps: publicSuites("three", `matrix`)},
 
-	{name: "sequences-more-1", tier: release, minutes: 12, subject: `internal/core/queue`,
+	{name: "sequences-more-1", tier: release, minutes: 6, subject: `internal/core/queue`,
 		steps: []step{{env: `SEQUENCE_SEEDS=101-200`, repeats: []string{sequences + `TestSequencesSurviveFaults`}}}},
-	{name: "sequences-more-2", tier: release, minutes: 12, subject: `internal/core/queue`,
+	{name: "sequences-more-2", tier: release, minutes: 6, subject: `internal/core/queue`,
 		steps: []step{{env: `SEQUENCE_SEEDS=201-300`, repeats: []string{sequences + `TestSequencesSurviveFaults`}}}},
 	{name: "sequences-release", tier: release, minutes: 20, subject: `internal/protocol`,
 		steps: []step{{owns: []string{sequences + `TestSequencesAgreeWithPreviousRelease`}}}},
