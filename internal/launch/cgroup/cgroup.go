@@ -77,5 +77,11 @@ func (g *Group) OutOfMemory() bool {
 	return found && !strings.HasPrefix(count, "0")
 }
 
-// Close removes the group. Its processes must have exited.
-func (g *Group) Close() { _ = os.Remove(g.dir) }
+// Dir returns the group's directory in the cgroup file system.
+func (g *Group) Dir() string { return g.dir }
+
+// Remove removes the group. It fails with EBUSY until all of its processes have exited.
+func (g *Group) Remove() error { return os.Remove(g.dir) }
+
+// Close is like Remove, but ignores the error.
+func (g *Group) Close() { _ = g.Remove() }

@@ -40,10 +40,15 @@ func Available() error {
 // Isolate moves the program into a private network namespace. It runs the program again with the same arguments,
 // forwards SIGINT and SIGTERM to it, and exits with its status. In that second process, it returns nil. Call it
 // before the program has any other effect.
-func Isolate() error {
+func Isolate() error { return isolate(0) }
+
+// IsolateWithMounts is like Isolate, but also makes the mounts private, so that they end with the program.
+func IsolateWithMounts() error { return isolate(syscall.CLONE_NEWNS) }
+
+func isolate(unshareFlags uintptr) error {
 	if os.Getenv(isolatedEnv) != "" {
 		os.Unsetenv(isolatedEnv)
-		if err := checkPrivate(); err != nil {
+		if err := CheckPrivate(); err != nil {
 			return err
 		}
 		return run(nil, nil, "ip", "link set lo up")
@@ -59,7 +64,7 @@ func Isolate() error {
 	defer runtime.UnlockOSThread()
 	cmd := exec.Command(program, os.Args[1:]...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.Env = os.Stdin, os.Stdout, os.Stderr, append(os.Environ(), isolatedEnv+"=1")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Unshareflags: unshareFlags, Pdeathsig: syscall.SIGKILL}
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
 	defer signal.Stop(signals)
@@ -78,9 +83,9 @@ func Isolate() error {
 	return nil
 }
 
-// checkPrivate returns an error if the caller's namespace is that of process 1, or has an active interface that does
+// CheckPrivate returns an error if the caller's namespace is that of process 1, or has an active interface that does
 // not belong to a test network.
-func checkPrivate() error {
+func CheckPrivate() error {
 	const remedy = "test networks require a private network namespace (see netns.Isolate and nodes.Main)"
 	own, err := os.Readlink(threadNamespace)
 	if err != nil {

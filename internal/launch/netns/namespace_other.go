@@ -16,7 +16,12 @@ func Available() error { return errNotLinux }
 // Isolate returns an error, because only Linux has network namespaces.
 func Isolate() error { return errNotLinux }
 
-func checkPrivate() error                 { return nil }
+// IsolateWithMounts returns an error, because only Linux has network namespaces.
+func IsolateWithMounts() error { return errNotLinux }
+
+// CheckPrivate returns nil, because Available reports the error.
+func CheckPrivate() error { return nil }
+
 func newNamespace() (*os.File, error)     { return nil, errNotLinux }
 func join(*os.File) error                 { return errNotLinux }
 func within(*os.File, func() error) error { return errNotLinux }

@@ -50,7 +50,7 @@ func New(c Config) (*Network, error) {
 		return nil, fmt.Errorf("invalid test network with %d hosts and MTU %d: the ranges are 1 to %d and 576 to 65000",
 			c.Hosts, c.MTU, maxHosts)
 	}
-	if err := errors.Join(Available(), checkPrivate()); err != nil {
+	if err := errors.Join(Available(), CheckPrivate()); err != nil {
 		return nil, err
 	}
 	n := &Network{mtu: c.MTU, hosts: make([]*os.File, c.Hosts+1)}
