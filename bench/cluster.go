@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"trine/internal/launch"
+	"trine/internal/launch/cloud"
 	"trine/internal/service/tier/s3/s3test"
 )
 
@@ -34,6 +35,8 @@ type cluster struct {
 	home  int    // index of the node on which a load creates its queue or RocketMQ topic
 
 	settings []string // additional flags of Trine's nodes, or lines of Kafka's or RabbitMQ's configuration
+
+	rig *cloud.Rig // the emulated machines on which the nodes run, or nil
 
 	bucket        *s3test.Server     // for tiered storage, or nil
 	topicConfig   map[string]*string // of the topics that kafkaTopic creates
@@ -150,7 +153,15 @@ func (c *cluster) startTrine(ctx context.Context) error {
 		if strings.Contains(c.row.plugins, "stomp") {
 			node.Enable = append(node.Enable, "stomp")
 		}
+		log := node.Data + ".log"
+		if c.rig != nil {
+			node.Data = c.rig.DataDir(node.ID)
+		}
 		p := node.Process(c.o.trine, append(flags, c.settings...)...)
+		p.Log = log
+		if c.rig != nil {
+			c.rig.Attach(node.ID, p)
+		}
 		if c.bucket != nil {
 			p.Args, p.Env = append(p.Args, c.bucket.Flags()...), append(p.Env, c.bucket.Env()...)
 		}
@@ -174,6 +185,9 @@ func (c *cluster) script(ctx context.Context, args ...string) (string, error) {
 	}
 	if c.row.peer == "rabbitmq" {
 		cmd.Env = append(os.Environ(), "RABBITMQ_EXTRA_CONF="+c.rabbitMQFile())
+	}
+	if c.rig != nil {
+		cmd.Env = append(cmd.Environ(), "PEER_MACHINES="+c.rig.Dir())
 	}
 	// A file and no pipe: the peer's processes keep it open.
 	f, err := os.CreateTemp("", "trine-bench-*")

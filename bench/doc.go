@@ -45,6 +45,19 @@
 // queue's probe, and Kafka runs the Kafka jobs beside the topic's. The longest step of an event loop is taken from
 // execution traces of all nodes, so the results include the cost of tracing (neighborswatch.go).
 //
+// # Cloud volumes
+//
+// The cloud command runs each broker on the emulated machines of package internal/launch/cloud. cloud.go lists the rows:
+//
+//	bench/run cloud                                     # all rows, three runs of 30 s for each broker
+//	bench/run cloud -only trine -fs xfs rejoin backlog  # one row, and the four with that prefix
+//
+// Each run has new volumes and a new cluster, and Trine's runs alternate with the peer's. The limits are lifted while a
+// run is set up. Producers with a rate are open loops, so a latency counts from when the message was due (cloudflow.go).
+// Rates and latencies cover the span after the warm-up. Bytes and operations per message cover the whole load, including
+// the pages that are dirty at its end, and for backlogs also the copies that the broker makes afterward (cloudload.go).
+// The rows that restart nodes or add replicas are in cloudrecovery.go, and single operations in cloudoperations.go.
+//
 // # Failover
 //
 // The failover command fills three nodes with one workload of failoverworkloads.go, kills a node, and restarts it:

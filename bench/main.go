@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/apache/rocketmq-client-go/v2/rlog"
+
+	"trine/internal/launch/cloud"
 )
 
 // options are what a run is told.
@@ -172,6 +174,7 @@ func rabbitMQ4Rows() []*row {
 }
 
 func main() {
+	cloud.RunEmulator()
 	if len(os.Args) == 2 && os.Args[1] == "spin" {
 		spinMain()
 		return
@@ -203,7 +206,7 @@ func main() {
 		"catchup": catchUpMain, "ceiling": ceilingMain, "tier": tierMain, "neighbors": neighborsMain, generatorCommand: generatorMain,
 		"availability": availabilityMain, "dead-machine": deadMachineMain, "stalled": stalledMain, "replicas": replicasMain, drillCommand: drillMain,
 		"charts": chartsMain, "failover": failoverMain, "table": tableMain,
-		"sweep": sweepMain, "nodes": nodesMain, "bytes": bytesMain}[flag.Arg(0)]; other != nil {
+		"cloud": cloudMain, "sweep": sweepMain, "nodes": nodesMain, "bytes": bytesMain}[flag.Arg(0)]; other != nil {
 		if err := other(ctx, &o, flag.Args()[1:]); err != nil {
 			exit(ctx, err)
 		}
@@ -262,6 +265,7 @@ func usage() {
 		"       bench features [FEATURE]...   CPU time of each feature, at its usual size and at ten times that\n"+
 		"       bench sweep [PROTOCOL]...     CPU time of each protocol, with messages from 100 bytes to the default maximum\n"+
 		"       bench neighbors [JOB]...      latency of a queue and a topic beside one heavy job at a time\n"+
+		"       bench cloud [OPTION]...       rates, latencies and device usage on emulated cloud volumes\n"+
 		"       bench nodes [OPTION]...       idle cost of a node in clusters of different sizes\n"+
 		"       bench bytes [OPTION]...       disk and network bytes per message\n"+
 		"       bench streams [OPTION]...     cost of many idle streams, and their failover time\n"+
