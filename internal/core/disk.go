@@ -23,7 +23,7 @@ type Write struct {
 	Entries    []Entry     // appended; contiguous with what is there, or with Install or a Fill
 	Fill       bool        // Entries lie below the coming checkpoint and may have gaps
 	Anew       bool        // with Fill: what was filled in before is given up
-	Aside      bool        // only a Fill or a Sync: it uses a separate writer, leaves the path unchanged, and completes once flushed
+	Aside      bool        // only a Fill or a Sync: it uses a separate writer, leaves the path unchanged, and is flushed only with Sync
 	State      *HardState  // always flushed, on either road
 	Checkpoint *Checkpoint // of this copy: what lies at or below its Index may leave the tail
 	Trim       Offset      // 0, or: records below are no longer wanted

@@ -32,6 +32,7 @@
 // A component imports only those that are listed before it, and never this package. Package lint checks this.
 //
 //	vfs        the file system interface; package overlay wraps it for inspections
+//	volume     schedules the writeback of segments and packs
 //	format     frames, parts, notes and file headers
 //	datadir    paths, free space, and the stop after a disk error
 //	identity   the disk ID, the format version and the run history
@@ -72,7 +73,7 @@
 //   - Flushed data that cannot be read is reported as corrupt, and never truncated silently. Invalid data that was
 //     never flushed is a torn write, and is truncated.
 //   - A failed flush is never retried, and nothing is written after it.
-//   - All disk access uses [vfs.FS]. No decision depends on the system clock, and goroutines are started only to flush
-//     files in parallel, so the simulator is deterministic.
+//   - All disk access uses [vfs.FS]. No stored byte depends on the system clock, and goroutines are started only for
+//     Options.FlushesAtOnce and Options.Writeback, so the simulator is deterministic.
 //   - An idle stream costs a few hundred bytes of memory, and no goroutine, open file or buffer.
 package journal

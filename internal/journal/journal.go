@@ -54,6 +54,9 @@ type Journal struct {
 func Open(fs vfs.FS, dir string, opt Options) (*Journal, *core.DiskReport, error) {
 	opt.setDefaults()
 	j := &Journal{dir: datadir.New(fs, dir, opt.ReserveBytes, opt.Failed)}
+	if opt.Writeback {
+		j.dir.Schedule(opt.memoryShare(backlogShare, backlogBytesMax))
+	}
 	var err error
 	j.lock, err = j.dir.Acquire()
 	if err != nil {
@@ -148,6 +151,7 @@ func (j *Journal) Close() error {
 }
 
 func (j *Journal) closeFiles() {
+	j.dir.Volume.Close()
 	j.reader.Close()
 	j.log.Close()
 	j.files.Close()

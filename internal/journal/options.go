@@ -30,6 +30,9 @@ type Options struct {
 	// FlushesAtOnce is how many files Open, Close and flush limits flush in parallel. With 0 or 1, they start no goroutine.
 	FlushesAtOnce int
 
+	// Writeback enables the scheduler of package volume, which starts goroutines and reads the system clock.
+	Writeback bool
+
 	// ConfirmRules suspends each stream's retention and compaction after Open until its rules are written
 	// again: they may have been relaxed while the node was down. Retention still runs if the disk is full.
 	ConfirmRules bool
@@ -79,6 +82,12 @@ func (o *Options) setDefaults() {
 const (
 	keyTableShare = 16
 	logFileShare  = 8 // recovery reads a whole file, and the index of the log's entries grows with the files
+)
+
+// Unsynced writes that wait for the disk stay below the share of dirty pages at which Linux pauses every writer.
+const (
+	backlogShare    = 16
+	backlogBytesMax = 1 << 30
 )
 
 // memoryShare returns a share of the process's memory, but no more than limit.

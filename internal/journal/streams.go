@@ -15,7 +15,12 @@ func (j *Journal) WriteEach(ws []core.Write) ([]writer.Rejection, error) { retur
 // flushed. The results are those of WriteEach.
 func (j *Journal) WriteLazy(ws []core.Write) ([]writer.Rejection, error) { return j.unsynced.Write(ws) }
 
-// WriteFill stores writes that have only catch-up entries, and returns when they are flushed. They bypass the log.
+// SlowStreams returns the streams for which one of the writes would make WriteLazy wait for the disk. Pass their writes to
+// the WriteSlow method of another writer.
+func (j *Journal) SlowStreams(ws []core.Write) []core.StreamID { return j.writers.SlowStreams(ws) }
+
+// WriteFill stores writes that have only catch-up entries, at the pace that clients leave. They bypass the log, and are
+// flushed by a write with Sync, or else by their install.
 func (j *Journal) WriteFill(ws []core.Write) ([]writer.Rejection, error) {
 	return j.catchUp.WriteCatchUp(ws)
 }

@@ -206,6 +206,8 @@ func (f *tracedFile) ReadAt(b []byte, pos int64) (int, error) {
 	return f.base.ReadAt(b, pos)
 }
 
+func (*tracedFile) WriteBack(int64, int64) error { return nil }
+
 func (f *tracedFile) ReadDirect(b []byte, pos int64) error {
 	if err := f.enter("verify", pos, len(b)); err != nil {
 		return err

@@ -36,7 +36,7 @@ var importRules = []struct{ folders, may string }{
 }
 
 // journalLayers lists the packages below journal. Each may import only earlier ones, and none may import journal.
-var journalLayers = strings.Fields(`vfs overlay format datadir identity wal filecache index commit segment pack flusher
+var journalLayers = strings.Fields(`vfs overlay volume format datadir identity wal filecache index commit segment pack flusher
 	reader writer cleaner/rewrite cleaner/compaction cleaner/reclaim cleaner/retention cleaner/recycle cleaner recovery
 	journaltest journaltest/rig`)
 

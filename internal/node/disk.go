@@ -19,7 +19,7 @@ import (
 type store interface {
 	WriteEach(ws []core.Write) ([]journal.Refusal, error) // flushed when it returns
 	WriteLazy(ws []core.Write) ([]journal.Refusal, error) // written when it returns
-	WriteFill(ws []core.Write) ([]journal.Refusal, error) // flushed when it returns
+	WriteFill(ws []core.Write) ([]journal.Refusal, error) // written when it returns, and flushed if Sync is set
 	Load(l core.Load) ([]core.Entry, error)
 	Bytes(s core.StreamID) int64 // at once
 	RecordFlush() error          // records the last flush in the log
@@ -54,10 +54,15 @@ func newDisks(n *Node, s store) *disks {
 	d := &disks{}
 	for i := range n.cfg.EventLoops {
 		write := s.WriteLazy
-		if j, ok := s.(*journal.Journal); ok && i > 0 {
+		j, isJournal := s.(*journal.Journal)
+		if isJournal && i > 0 {
 			write = j.NewLazyWriter().Write
 		}
-		d.unsynced = append(d.unsynced, newRoad(n, fmt.Sprintf("unsynced writer#%d", i+1), write, nil))
+		r := newRoad(n, fmt.Sprintf("unsynced writer#%d", i+1), write, nil)
+		if isJournal {
+			r.slow = newSlowWrites(newRoad(n, fmt.Sprintf("slow writer#%d", i+1), j.NewLazyWriter().WriteSlow, nil), j.SlowStreams)
+		}
+		d.unsynced = append(d.unsynced, r)
 	}
 	d.roads = append(slices.Clone(d.unsynced),
 		newRoad(n, "synced writer#0", s.WriteEach, s.RecordFlush), newRoad(n, "catch-up writer#0", s.WriteFill, nil))
@@ -101,8 +106,11 @@ type road struct {
 	rest   func() error // nil: needs none
 	region string       // names it in execution traces
 
+	completed func([]core.Write) // if not nil, receives the writes whose outcome was queued
+
 	sync.Mutex
 	spare []core.Write // emptied, for the queue; the writer's
+	slow  *slowWrites  // nil if the road performs all its writes itself
 
 	mu      sync.Mutex
 	queue   []core.Write
@@ -171,6 +179,11 @@ func (r *road) close() {
 // run is a road's goroutine; Node.Close waits for its end.
 func (r *road) run() {
 	defer r.n.diskWait.Done()
+	if r.slow != nil {
+		r.n.diskWait.Add(1)
+		go r.slow.writer.run()
+		defer r.closeSlow()
+	}
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
@@ -194,6 +207,14 @@ func (r *road) run() {
 	}
 }
 
+// closeSlow lets the writer of the slow writes end once it has performed them.
+func (r *road) closeSlow() {
+	r.Lock()
+	defer r.Unlock()
+	r.slow.writer.close()
+	r.slow = nil
+}
+
 // carry writes all that waits, and leaves the outcome in the inbox; false: nothing did.
 func (r *road) carry() bool {
 	r.mu.Lock()
@@ -214,6 +235,13 @@ func (r *road) carry() bool {
 	now := r.n.mono()
 	r.spacing.flushes(now, len(r.queue))
 	r.mu.Unlock()
+	if r.slow != nil {
+		var slow []core.Write
+		ws, slow = r.slow.split(ws)
+		if len(slow) > 0 {
+			r.slow.writer.start(slow, false)
+		}
+	}
 	var refused []journal.Refusal
 	done := r.n.done.Load()
 	err := r.n.disk.Mark(int(r.n.mark.Load()))
@@ -229,6 +257,9 @@ func (r *road) carry() bool {
 	r.n.memory.queued.Add(int64(-size))
 	r.n.loops.queueAll(len(ws), func(i int) shard.Event { return outcome(&ws[i], refused, err) },
 		func(i int, b *batch) { b.wrote = append(b.wrote, ws[i].Stream) })
+	if r.completed != nil {
+		r.completed(ws)
+	}
 	r.spare = core.Emptied(all)
 	return true
 }

@@ -51,7 +51,7 @@ func (n *Node) openJournal() (disk, *core.DiskReport, error) {
 		}
 		return err
 	}
-	opt.DrawRun, opt.ConfirmRules = drawID, true
+	opt.DrawRun, opt.ConfirmRules, opt.Writeback = drawID, true, true
 	j, report, err := journal.Open(n.cfg.FS, n.cfg.Dir, opt)
 	if err != nil {
 		return nil, nil, err

@@ -32,6 +32,7 @@ type Write struct {
 	Transfer *Transfer
 	Entries  []core.Entry
 	First    bool // it discards what earlier transfers have stored
+	Last     bool // all requested entries have arrived, and none follows it
 	Large    bool // the transfer needs several writes, which should bypass the write-ahead log
 }
 

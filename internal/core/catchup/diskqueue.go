@@ -11,24 +11,19 @@ const (
 	batchMin   = 256 << 10
 	batchDelay = 50 * core.Millisecond
 
-	// A client's flush can have to wait for a whole batch.
 	batchMax       = 1 << 20
 	batchWritesMax = 256
-
-	pauseMax = core.Second
 )
 
-// diskQueue combines received entries into batches of writes, and issues one batch at a time. While clients are
-// writing, it pauses after each batch for as long as the batch took.
+// diskQueue combines received entries into batches of writes, and issues one batch at a time. The journal
+// completes a batch at the pace that clients leave on the disk.
 type diskQueue struct {
 	waiting []*Transfer // can include stopped ones
 	bytes   int         // of their entries
 	urgent  bool        // one of them has received its last entry
 	dueAt   core.Time   // 0: not set yet
 
-	writing     []batchWrite
-	startedAt   core.Time
-	pausedUntil core.Time
+	writing []batchWrite
 }
 
 type batchWrite struct {
@@ -53,16 +48,13 @@ func (q *diskQueue) remove(t *Transfer) {
 }
 
 // written returns the size of a transfer's write in the current batch, or 0 if it has none.
-func (q *diskQueue) written(now core.Time, t *Transfer, live bool) int {
+func (q *diskQueue) written(t *Transfer) int {
 	i := slices.IndexFunc(q.writing, func(w batchWrite) bool { return w.transfer == t })
 	if i < 0 {
 		return 0
 	}
 	size := q.writing[i].bytes
 	q.writing = slices.Delete(q.writing, i, i+1)
-	if live {
-		q.pausedUntil = now + min(now-q.startedAt, pauseMax)
-	}
 	return size
 }
 
@@ -74,12 +66,8 @@ func (q *diskQueue) poll(now core.Time, enough int, out *Actions) {
 	if q.dueAt == 0 {
 		q.dueAt = now + batchDelay
 	}
-	at := q.pausedUntil
-	if !q.urgent && q.bytes < enough {
-		at = max(at, q.dueAt)
-	}
-	if at > now {
-		out.wake(at)
+	if !q.urgent && q.bytes < enough && q.dueAt > now {
+		out.wake(q.dueAt)
 		return
 	}
 	room := batchMax
@@ -91,7 +79,7 @@ func (q *diskQueue) poll(now core.Time, enough int, out *Actions) {
 			q.writing, out.Writes = append(q.writing, batchWrite{t, size}), append(out.Writes, w)
 		}
 	}
-	if q.startedAt = now; len(q.waiting) == 0 {
+	if len(q.waiting) == 0 {
 		q.waiting, q.urgent, q.dueAt = nil, false, 0
 	}
 }
@@ -105,8 +93,9 @@ func (t *Transfer) nextWrite(room int) Write {
 		t.last, t.lastEpoch = entries[n-1].Index, entries[n-1].Epoch
 		t.Next, t.reached = t.last+1, entries[n-1].Next()
 	}
-	t.large = t.large || len(t.entries) > 0 || !t.complete()
-	w := Write{Transfer: t, Entries: entries, First: !t.begun, Large: t.large}
+	last := len(t.entries) == 0 && t.complete()
+	t.large = t.large || !last
+	w := Write{Transfer: t, Entries: entries, First: !t.begun, Last: last, Large: t.large}
 	t.begun, t.queued = true, false
 	t.writes++
 	return w

@@ -11,8 +11,8 @@
 //	  └─▶ Write ─▶ Written ─▶ Finished
 //
 // The sender has one congestion window for each peer, which follows the delay of the acknowledgments (window.go). The
-// receiver delays acknowledgments to enforce its memory budget and its rate limit. It writes entries in batches, and
-// leaves at least half of the disk's time to clients.
+// receiver delays acknowledgments to enforce its memory budget and its rate limit. It writes entries in batches, one at a
+// time, so the journal determines its share of the disk.
 //
 // A piece has 8 to 256 KiB, and a larger entry is sent in fragments. Streams take turns of 4 MiB. The receiver writes up
 // to 1 MiB at a time, and large transfers bypass the write-ahead log.

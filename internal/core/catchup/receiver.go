@@ -199,13 +199,13 @@ func (r *Receiver) advance(t *Transfer) {
 // complete reports whether all entries of a running transfer have arrived.
 func (t *Transfer) complete() bool { return t.received > t.through }
 
-// Written records that a write has completed. live reports whether clients are writing to this node's disk.
-func (r *Receiver) Written(now core.Time, t *Transfer, live bool) {
+// Written records that a write has completed.
+func (r *Receiver) Written(t *Transfer) {
 	t.writes--
 	if !t.Running() {
 		return
 	}
-	size := r.disk.written(now, t, live)
+	size := r.disk.written(t)
 	t.buffered, r.buffered = t.buffered-size, r.buffered-size
 	r.advance(t)
 }

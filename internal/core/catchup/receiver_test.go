@@ -42,8 +42,8 @@ func (f *fetch) stream(now core.Time, m *core.Filled) Actions {
 	return f.respond(now, m)
 }
 
-func (f *fetch) written(now core.Time, live bool) Actions {
-	f.Written(now, f.transfer, live)
+func (f *fetch) written(now core.Time) Actions {
+	f.Written(f.transfer)
 	return f.Poll(now)
 }
 
@@ -67,9 +67,9 @@ func TestSmallTransferIsOneRequestAndOneWrite(t *testing.T) {
 	last.Done = true
 	a = f.stream(t0, last)
 	expect(t, "canceled", only(t, "acks", sent[*core.FillAck](a)).Cancel, 0)
-	expect(t, "write", a.Writes, []Write{{Transfer: f.transfer, Entries: entries(1, 5, 100), First: true}})
+	expect(t, "write", a.Writes, []Write{{Transfer: f.transfer, Entries: entries(1, 5, 100), First: true, Last: true}})
 	expect(t, "finished before the write, and bytes", []int{len(a.Finished), f.Bytes()}, []int{0, 500})
-	expect(t, "finished", f.written(t0, false).Finished, []*Transfer{f.transfer})
+	expect(t, "finished", f.written(t0).Finished, []*Transfer{f.transfer})
 	expect(t, "state", *f.transfer, Transfer{Stream: 7, Next: 6, Since: t0, last: 5, lastEpoch: 1, begun: true})
 	expect(t, "bytes", f.Bytes(), 0)
 	expect(t, "idle", f.Poll(t0), Actions{})
@@ -84,7 +84,7 @@ func TestTransferWithoutEntriesStillDiscardsEarlierOnes(t *testing.T) {
 	}
 	r.Start(transfer, 1, 5) // the leader repeats its checkpoint
 	expect(t, "while writing", r.Poll(t0), Actions{})
-	r.Written(t0, transfer, false)
+	r.Written(transfer)
 	only(t, "finished transfers", r.Poll(t0).Finished)
 }
 
@@ -93,7 +93,7 @@ func TestCompactedLogMayHaveGaps(t *testing.T) {
 	f.stream(t0, piece(20, 21, 100))
 	expect(t, "large", only(t, "writes", f.Poll(t0+batchDelay).Writes).Large, true)
 	expect(t, "position", []any{f.transfer.Next, f.transfer.lastEpoch}, []any{core.Index(22), core.Epoch(3)})
-	expect(t, "finished early", len(f.written(t0, false).Finished), 0)
+	expect(t, "finished early", len(f.written(t0).Finished), 0)
 	a := f.stream(t0, &core.Filled{Next: 101, Done: true})
 	expect(t, "finished, writes and next index", []int{len(a.Finished), len(a.Writes), int(f.transfer.Next)}, []int{1, 0, 101})
 	expect(t, "large", f.transfer.Large(), true)
@@ -141,7 +141,7 @@ func TestOlderSourceIsAskedForEachPiece(t *testing.T) {
 	a = f.respond(t0, piece(5, 9, 100))
 	expect(t, "messages", len(a.Sends), 0)
 	expect(t, "entries", only(t, "writes", a.Writes).Entries, entries(1, 5, 100))
-	f.written(t0, false)
+	f.written(t0)
 	expect(t, "next index", f.transfer.Next, 6)
 }
 
@@ -170,7 +170,7 @@ func TestAcknowledgmentsWaitForTheDisk(t *testing.T) {
 	expect(t, "ack of an append", sent[*core.FillAck](f.Poll(t0)), []*core.FillAck{{Stream: 9, Piece: 77, Window: budgetMin / 2}})
 	f.Start(NewTransfer(t0, 8), 2, 5)
 	expect(t, "requests to an unknown source", len(f.Poll(t0).Sends), 0)
-	a := f.written(t0+5*ms, false)
+	a := f.written(t0+5*ms)
 	expect(t, "ack after the write", sent[*core.FillAck](a), []*core.FillAck{{Stream: 7, Piece: 2, Delay: 5 * ms, Window: budgetMin / 4}})
 	only(t, "requests", sent[*core.Fill](a))
 }
@@ -204,9 +204,9 @@ func TestStoppedTransferIsCanceledAndResumed(t *testing.T) {
 	expect(t, "canceled after the restart", only(t, "acks", sent[*core.FillAck](f.stream(t0, piece(8, 8, 100)))).Cancel, old.ID)
 	expect(t, "next index", f.request.From, 5)
 	expect(t, "writes before the old one ends", len(f.stream(t0, piece(5, 5, 100)).Writes), 0)
-	expect(t, "write", f.written(t0, true).Writes, []Write{{Transfer: f.transfer, Entries: entries(5, 5, 100), Large: true}})
+	expect(t, "write", f.written(t0).Writes, []Write{{Transfer: f.transfer, Entries: entries(5, 5, 100), Last: true, Large: true}})
 	f.Stop(f.transfer)
-	expect(t, "after a stop", f.written(t0, false), Actions{})
+	expect(t, "after a stop", f.written(t0), Actions{})
 }
 
 func TestStartExtendsOrRestartsARunningTransfer(t *testing.T) {
@@ -259,18 +259,13 @@ func TestWritesAreBatched(t *testing.T) {
 	expect(t, "during a write", len(f.stream(t0+ms, piece(3, 10, 512*kib)).Writes), 0)
 
 	now := t0 + 11*ms
-	expect(t, "entries without clients", len(only(t, "writes", f.written(now, false).Writes).Entries), 2)
-	for _, took := range []core.Time{20 * ms, 5 * core.Second} {
-		now += took
-		a = f.written(now, true)
-		now += min(took, pauseMax)
-		expect(t, "pause", []core.Time{core.Time(len(a.Writes)), a.WakeAt}, []core.Time{0, now})
-		expect(t, "entries with clients", len(only(t, "writes", f.Poll(now).Writes).Entries), 2)
+	for range 3 {
+		expect(t, "entries of the next batch", len(only(t, "writes", f.written(now).Writes).Entries), 2)
 	}
-	f.written(now, false)
+	f.written(now)
 	f.stream(now, piece(11, 11, 2*mib))
-	expect(t, "an entry above the limit", len(only(t, "writes", f.written(now, false).Writes).Entries), 1)
-	f.written(now, false)
+	expect(t, "an entry above the limit", len(only(t, "writes", f.written(now).Writes).Entries), 1)
+	f.written(now)
 	expect(t, "the next delay", f.stream(now+ms, piece(12, 12, 100)).WakeAt, now+ms+batchDelay)
 }
 
@@ -288,7 +283,7 @@ func TestBatchesOfManyStreamsAreBounded(t *testing.T) {
 		writes := r.Poll(t0).Writes
 		expect(t, "writes", len(writes), want)
 		for _, w := range writes[1:] {
-			r.Written(t0, w.Transfer, false)
+			r.Written(w.Transfer)
 		}
 		expect(t, "writes before the batch ends", len(r.Poll(t0).Writes), 0)
 		r.Stop(writes[0].Transfer) // its stream is deleted, so the write never completes
@@ -298,7 +293,10 @@ func TestBatchesOfManyStreamsAreBounded(t *testing.T) {
 
 func TestCompleteTransferThatNeedsTwoWritesIsLarge(t *testing.T) {
 	f := startFetch(t, NewReceiver(64*mib), 7, 2)
-	expect(t, "large", only(t, "writes", f.stream(t0, piece(1, 2, mib)).Writes).Large, true)
+	first := only(t, "writes", f.stream(t0, piece(1, 2, mib)).Writes)
+	second := only(t, "writes", f.written(t0).Writes)
+	expect(t, "large", []bool{first.Large, second.Large}, []bool{true, true})
+	expect(t, "last", []bool{first.Last, second.Last}, []bool{false, true})
 }
 
 func TestTransferContinuesAfterAFragmentedEntryUntilItIsStopped(t *testing.T) {

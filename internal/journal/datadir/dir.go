@@ -14,6 +14,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/journal/format"
 	"trine/internal/journal/vfs"
+	"trine/internal/journal/volume"
 )
 
 // ErrClosed is the result of a write to a closed journal.
@@ -25,6 +26,9 @@ type Dir struct {
 	Path    string
 	Reserve int64       // bytes of free space that record batches may not use
 	ID      core.DiskID // in the headers of all files; set once, when the identity is read
+
+	// Volume schedules the background writes, or is nil. It is also part of FS. See Schedule.
+	Volume *volume.Scheduler
 
 	onFailure func(error)
 	onStop    func()
@@ -40,6 +44,12 @@ type Dir struct {
 // New returns the directory at a path of base. onFailure, if not nil, receives the first failure and must not block.
 func New(base vfs.FS, path string, reserve int64, onFailure func(error)) *Dir {
 	return &Dir{FS: base, Path: path, Reserve: reserve, onFailure: onFailure, onStop: func() {}}
+}
+
+// Schedule puts a scheduler between the directory and its file system. Call it before any file is opened.
+func (d *Dir) Schedule(backlogMax int64) {
+	d.Volume = volume.New(d.FS, volume.Config{BacklogMax: backlogMax, Fail: func(err error) { d.Fail(err) }})
+	d.FS = d.Volume
 }
 
 // Acquire creates the directory and its subdirectories if necessary, and locks it against other processes.

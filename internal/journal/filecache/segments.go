@@ -45,6 +45,9 @@ func (c *Cache) CreateSegment(id core.StreamID) (uint64, error) {
 	return n, err
 }
 
+// Pace is volume.Scheduler.Pace for a file.
+func (c *Cache) Pace(h *Handle) { c.dir.Volume.Pace(h.Name) }
+
 // SyncSegment flushes a segment.
 func (c *Cache) SyncSegment(number uint64) error {
 	h := c.Pin(format.InSegment, number)

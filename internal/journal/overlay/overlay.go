@@ -160,6 +160,8 @@ func (h *handle) ReadAt(b []byte, pos int64) (int, error) {
 }
 
 // ReadDirect reads from the cache, because nothing is flushed through this handle.
+func (h *handle) WriteBack(int64, int64) error { return nil }
+
 func (h *handle) ReadDirect(b []byte, pos int64) error { return vfs.ReadFull(h, b, pos) }
 
 func (h *handle) WriteAt(b []byte, pos int64) (int, error) {

@@ -46,16 +46,16 @@ func (w *Writer) Add(h format.Header, data []byte) (format.Location, error) {
 	if len(w.buf) < format.ChunkBytes {
 		return at, nil
 	}
-	return at, w.flushBuffer()
+	if err := w.writeBuffer(); err != nil {
+		return at, err
+	}
+	w.store.dir.Volume.Pace(w.name + format.TempSuffix)
+	return at, nil
 }
 
-// flushBuffer writes and flushes one chunk, so that other flushes do not wait for the whole pack.
-func (w *Writer) flushBuffer() error {
+func (w *Writer) writeBuffer() error {
 	if _, err := w.f.WriteAt(w.buf, w.pos); err != nil {
 		return fmt.Errorf("write pack %q at byte offset %d: %w", w.name, w.pos, err)
-	}
-	if err := w.f.Sync(); err != nil {
-		return err
 	}
 	w.pos += int64(len(w.buf))
 	w.buf = w.buf[:0]
@@ -77,7 +77,10 @@ func (w *Writer) Finish(dir []byte, covered, seq uint64) (*Pack, error) {
 	be.PutUint32(footer[52:], crc32.Checksum(dir, format.Castagnoli))
 	be.PutUint32(footer[60:], crc32.Checksum(footer[:60], format.Castagnoli))
 	w.buf = append(append(w.buf, footer...), footer...)
-	err := w.flushBuffer()
+	err := w.writeBuffer()
+	if err == nil {
+		err = w.f.Sync()
+	}
 	if err == nil {
 		err = w.copyDirectory(footer, dir)
 	}

@@ -14,22 +14,30 @@ type Builder struct {
 	files      *filecache.Cache
 	id         core.StreamID
 	pieceBytes int64
+	background bool
 
 	part    format.Part
 	created []uint64
 	buf     []byte
 	pos     int64 // of buf in the segment
+	flushed int64 // the position up to which the segment needs no flush
 	err     error
 }
 
 // NewBuilder returns a builder that creates a segment for its first entry. Entries of at least pieceBytes are not
-// buffered, but written and flushed in pieces of that size.
+// buffered, but written in pieces of that size.
 func NewBuilder(files *filecache.Cache, id core.StreamID, pieceBytes int64) *Builder {
 	return &Builder{files: files, id: id, pieceBytes: pieceBytes}
 }
 
+// Background gives the builder's writes the lowest priority, and makes Add wait for the disk. It returns the builder.
+func (sb *Builder) Background() *Builder {
+	sb.background = true
+	return sb
+}
+
 // Continue makes a new builder append to the closed segment that p describes.
-func (sb *Builder) Continue(p format.Part) { sb.part, sb.pos = p, p.End }
+func (sb *Builder) Continue(p format.Part) { sb.part, sb.pos, sb.flushed = p, p.End, p.End }
 
 // Created returns the numbers of the segments that the builder has created, also after an error. There is at most one.
 func (sb *Builder) Created() []uint64 { return sb.created }
@@ -55,12 +63,12 @@ func (sb *Builder) appendFrame(h format.Header, data []byte) error {
 	if int64(len(data)) < sb.pieceBytes {
 		sb.buf = format.AppendFrame(sb.buf, h, data)
 		if len(sb.buf) >= format.ChunkBytes {
-			return sb.flushBuffer()
+			return sb.writeBuffer()
 		}
 		return nil
 	}
 	sb.buf = format.AppendHeader(sb.buf, h, data)
-	err := sb.flushBuffer()
+	err := sb.writeBuffer()
 	for piece := range slices.Chunk(data, int(sb.pieceBytes)) {
 		if err == nil {
 			err = sb.write(piece)
@@ -69,14 +77,13 @@ func (sb *Builder) appendFrame(h format.Header, data []byte) error {
 	return err
 }
 
-// flushBuffer writes and flushes one chunk, so that other flushes do not wait for the whole segment.
-func (sb *Builder) flushBuffer() error {
+func (sb *Builder) writeBuffer() error {
 	b := sb.buf
 	sb.buf = sb.buf[:0]
 	return sb.write(b)
 }
 
-// write appends b to the segment, and flushes it.
+// write appends b to the segment.
 func (sb *Builder) write(b []byte) error {
 	if len(b) == 0 {
 		return nil
@@ -86,8 +93,8 @@ func (sb *Builder) write(b []byte) error {
 		_, err = f.WriteAt(b, sb.pos)
 		if err != nil {
 			err = fmt.Errorf("write segment %q at byte offset %d: %w", h.Name, sb.pos, err)
-		} else {
-			err = f.Sync()
+		} else if sb.background {
+			sb.files.Pace(h)
 		}
 	}
 	sb.files.Release(h)
@@ -98,10 +105,13 @@ func (sb *Builder) write(b []byte) error {
 	return nil
 }
 
-// Finish flushes the remaining entries, and returns their part. That is zero if there are none.
+// Finish flushes the entries, and returns their part. That is zero if there are none.
 func (sb *Builder) Finish() (format.Part, error) {
 	if sb.err == nil {
-		sb.err = sb.flushBuffer()
+		sb.err = sb.writeBuffer()
+	}
+	if sb.err == nil && sb.pos > sb.flushed {
+		sb.err, sb.flushed = sb.files.SyncSegment(sb.part.File), sb.pos
 	}
 	return sb.part, sb.err
 }

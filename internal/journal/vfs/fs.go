@@ -37,6 +37,9 @@ type File interface {
 	io.WriterAt
 	io.Closer
 	Sync() error // flushes the content and the size
+	// WriteBack writes a range from the page cache to the disk, and waits for the result. The kernel may not report its
+	// error to Sync again. It makes nothing durable, and does nothing where the system has no such call.
+	WriteBack(pos, n int64) error
 	// ReadDirect fills b from the disk, bypassing the page cache. It needs no alignment. It returns
 	// errors.ErrUnsupported if the file system has no direct I/O.
 	ReadDirect(b []byte, pos int64) error

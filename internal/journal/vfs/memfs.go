@@ -411,6 +411,8 @@ func (f *memFile) failFlush(stored func() bool) {
 	}
 }
 
+func (*memFile) WriteBack(int64, int64) error { return nil }
+
 func (f *memFile) ReadDirect(b []byte, pos int64) error {
 	err := f.enter()
 	defer f.fs.mu.Unlock()

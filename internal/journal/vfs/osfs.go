@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"syscall"
-	"time"
 )
 
 // OSFS gives the machine's own files.
@@ -19,17 +18,7 @@ type osFS struct{}
 // ownerOnly is the mode of all files: among messages there is what users log in with.
 const ownerOnly = 0o600
 
-type osFile struct {
-	*os.File
-	writeback *writeback // nil unless the file is a segment
-}
-
-func newOSFile(f *os.File) osFile {
-	if filepath.Base(filepath.Dir(f.Name())) == SegmentDir {
-		return osFile{f, &writeback{}}
-	}
-	return osFile{File: f}
-}
+type osFile struct{ *os.File }
 
 func (osFS) MkdirAll(dir string) error {
 	_, missing := os.Stat(dir)
@@ -46,7 +35,7 @@ func (osFS) Create(name string) (File, error) {
 		return nil, err
 	}
 	InheritOwner(name)
-	return newOSFile(f), nil
+	return osFile{f}, nil
 }
 
 func (osFS) Open(name string) (File, error) {
@@ -57,7 +46,7 @@ func (osFS) Open(name string) (File, error) {
 	if i, err := f.Stat(); err == nil && i.Mode().Perm()&^ownerOnly != 0 {
 		_ = f.Chmod(ownerOnly) // of an earlier release; who is not its owner reads it all the same
 	}
-	return newOSFile(f), nil
+	return osFile{f}, nil
 }
 
 func (osFS) Rename(from, to string) error { return os.Rename(from, to) }
@@ -136,29 +125,6 @@ func spaceOf(st *syscall.Statfs_t) Space {
 }
 
 func (osFS) BootID() (string, error) { return bootID() }
-
-// WriteAt implements File.
-func (f osFile) WriteAt(b []byte, pos int64) (int, error) {
-	if f.writeback != nil && len(b) >= writebackBytes {
-		return writePaced(b, pos, f.File.WriteAt, f.advanceWriteback)
-	}
-	n, err := f.File.WriteAt(b, pos)
-	if err == nil && f.writeback != nil {
-		if offset, size := f.writeback.due(pos, pos+int64(n), time.Now); size > 0 {
-			startWriteback(f.Fd(), offset, size)
-		}
-	}
-	return n, err
-}
-
-// advanceWriteback waits for the writeback that has been started in a range, and starts it for the rest. The kernel
-// reports a failed write only once, so an error counts as that of a flush.
-func (f osFile) advanceWriteback(offset, n int64) error {
-	if err := awaitAndStartWriteback(f.Fd(), offset, n); err != nil {
-		return &FlushError{Name: f.Name(), Err: err}
-	}
-	return nil
-}
 
 // Sync is File's.
 func (f osFile) Sync() error {

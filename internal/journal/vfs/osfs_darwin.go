@@ -20,11 +20,8 @@ func flushData(fd uintptr) error {
 	return err
 }
 
-// startWriteback does nothing: macOS has no call that starts writing a range without waiting for it.
-func startWriteback(uintptr, int64, int64) {}
-
-// awaitAndStartWriteback does nothing, like startWriteback.
-func awaitAndStartWriteback(uintptr, int64, int64) error { return nil }
+// WriteBack implements File. It does nothing, because macOS has no call that writes a range.
+func (osFile) WriteBack(int64, int64) error { return nil }
 
 // blockSize returns the unit of the block counts in st.
 func blockSize(st *syscall.Statfs_t) int64 { return int64(st.Bsize) }

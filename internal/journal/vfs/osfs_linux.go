@@ -18,20 +18,14 @@ func bootID() (string, error) {
 // flushData writes an open file's content and size to the disk, not its times.
 func flushData(fd uintptr) error { return syscall.Fdatasync(int(fd)) }
 
-// startWriteback starts writing a range of a file to the disk, and does not wait for the result. The kernel reports a
-// failed write to the next flush.
-func startWriteback(fd uintptr, offset, n int64) {
-	_ = unix.SyncFileRange(int(fd), offset, n, unix.SYNC_FILE_RANGE_WRITE)
-}
-
-// awaitAndStartWriteback is like startWriteback, but first waits for the parts of the range that are being written.
-func awaitAndStartWriteback(fd uintptr, offset, n int64) error {
-	err := unix.SyncFileRange(int(fd), offset, n, unix.SYNC_FILE_RANGE_WAIT_BEFORE|unix.SYNC_FILE_RANGE_WRITE)
+// WriteBack implements File.
+func (f osFile) WriteBack(pos, n int64) error {
+	err := unix.SyncFileRange(int(f.Fd()), pos, n, unix.SYNC_FILE_RANGE_WRITE|unix.SYNC_FILE_RANGE_WAIT_AFTER)
 	// A sandbox may not implement the wait, or reject every call. Any other error is that of a failed write.
-	if err == nil || err == unix.EINTR || err == unix.ENOSYS || unix.SyncFileRange(int(fd), 0, 0, 0) != nil {
+	if err == nil || err == unix.EINTR || err == unix.ENOSYS || unix.SyncFileRange(int(f.Fd()), 0, 0, 0) != nil {
 		return nil
 	}
-	return err
+	return &os.PathError{Op: "sync_file_range", Path: f.Name(), Err: err}
 }
 
 // blockSize returns the unit of the block counts in st. Bsize is only the preferred size of a write, which is 256

@@ -117,22 +117,8 @@ func TestRootAssignsNewFilesToTheOwnerOfTheData(t *testing.T) {
 	}
 }
 
-func TestOnlySegmentsAreWrittenBackEarly(t *testing.T) {
-	for _, sub := range []string{SegmentDir, LogDir} {
-		dir := filepath.Join(t.TempDir(), sub)
-		mustSucceed(t, os.Mkdir(dir, 0o700))
-		f, err := OSFS().Create(filepath.Join(dir, "file"))
-		mustSucceed(t, err)
-		defer f.Close()
-		mustSucceed(t, errorOf(f.WriteAt([]byte("x"), writebackBytes-1)))
-		if w := f.(osFile).writeback; (w != nil && !w.reached.IsZero()) != (sub == SegmentDir) {
-			t.Errorf("%s: the state of writeback is %v", sub, w)
-		}
-	}
-}
-
 // An invalid range simulates a failed write: the wait fails, although the file supports the call.
-func TestFailedWritebackCountsAsAFailedFlushUnlessItIsUnsupported(t *testing.T) {
+func TestWriteBackReportsAnErrorUnlessItIsUnsupported(t *testing.T) {
 	dir := t.TempDir()
 	mustSucceed(t, os.WriteFile(filepath.Join(dir, "file"), nil, 0o600), syscall.Mkfifo(filepath.Join(dir, "pipe"), 0o600))
 	for _, name := range []string{"file", "pipe"} {
@@ -140,10 +126,10 @@ func TestFailedWritebackCountsAsAFailedFlushUnlessItIsUnsupported(t *testing.T) 
 		mustSucceed(t, err)
 		defer opened.Close()
 		f := opened.(osFile)
-		mustSucceed(t, f.advanceWriteback(0, 1))
-		err = f.advanceWriteback(-1, 1)
+		mustSucceed(t, f.WriteBack(0, 1))
+		err = f.WriteBack(-1, 1)
 		supported := unix.SyncFileRange(int(f.Fd()), 0, 0, 0) == nil
-		if _, failed := errors.AsType[*FlushError](err); failed != supported || errors.Is(err, syscall.EINVAL) != supported {
+		if (err != nil) != supported || errors.Is(err, syscall.EINVAL) != supported {
 			t.Errorf("%s (supported: %t): got %v", name, supported, err)
 		}
 	}

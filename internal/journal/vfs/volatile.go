@@ -292,5 +292,7 @@ func (h *volatileHandle) Close() error {
 
 func (*volatileHandle) Map(int64, int64) (Mapping, error) { return nil, errors.ErrUnsupported }
 
+func (*volatileHandle) WriteBack(int64, int64) error { return nil }
+
 // ReadDirect reads what was flushed.
 func (h *volatileHandle) ReadDirect(b []byte, pos int64) error { return h.f.base.ReadDirect(b, pos) }

@@ -42,7 +42,7 @@ func (w *Large) Write(ws []core.Write) (rejected []Rejection, err error) {
 		if ws[0].Road == core.FlushEach {
 			more, err = w.synced.Write(ws[:n])
 		} else {
-			more, err = w.unsynced.Write(ws[:n])
+			more, err = w.unsynced.WriteSlow(ws[:n])
 		}
 		rejected, ws = append(rejected, more...), ws[n:]
 	}

@@ -5,6 +5,7 @@ import (
 	"syscall"
 
 	"trine/internal/core"
+	"trine/internal/journal/filecache"
 	"trine/internal/journal/format"
 	"trine/internal/journal/index"
 	"trine/internal/journal/vfs"
@@ -38,8 +39,24 @@ type plannedAppend struct {
 // Write appends entries to their streams' open segments, and returns when they are in the page cache.
 func (u *Unsynced) Write(ws []core.Write) ([]Rejection, error) { return u.run(ws, false) }
 
-// WriteCatchUp stores catch-up entries of streams on either path in segments, and returns when they are flushed.
-func (u *Unsynced) WriteCatchUp(ws []core.Write) ([]Rejection, error) { return u.run(ws, true) }
+// WriteSlow is like Write, but first waits while the disk is far behind these streams. See [Set.SlowStreams].
+func (u *Unsynced) WriteSlow(ws []core.Write) ([]Rejection, error) {
+	u.set.awaitRoom(ws)
+	return u.run(ws, false)
+}
+
+// WriteCatchUp stores catch-up entries of streams on either path in segments, and returns when the disk has nearly caught
+// up with them. A write with Sync flushes its stream.
+func (u *Unsynced) WriteCatchUp(ws []core.Write) ([]Rejection, error) {
+	rejected, err := u.run(ws, true)
+	if err != nil || u.set.dir.Volume == nil {
+		return rejected, err
+	}
+	if names := u.set.segmentNames(ws, true); len(names) > 0 { // clients wait for the writes that only have Sync
+		u.set.dir.Volume.Pace(names...)
+	}
+	return rejected, nil
+}
 
 func (u *Unsynced) run(ws []core.Write, catchUp bool) ([]Rejection, error) {
 	if err := u.set.dir.Writable(); err != nil {
@@ -178,26 +195,25 @@ func (u *Unsynced) ensureSegment(s *index.Stream, batch *wal.Batch, w *core.Writ
 	if !w.Fill {
 		markedIdle = u.set.flusher.BeginAppendLocked(s)
 	}
-	old, roll := u.set.index.OpenSegmentLocked(s, w.Fill)
+	old, roll := u.set.openSegmentLocked(s, w.Fill)
 	u.set.index.Unlock()
 	if markedIdle {
 		u.lockSegment(s) // waits for a mark that is being logged
 		batch.Add(format.Header{Stream: s.ID, Kind: format.NoteWritePath, Count: int32(core.FlushLazy)}, nil)
 	}
-	if old.Kind != 0 && !u.closed[segmentKey{s.ID, w.Fill}] {
-		if !roll && old.Last < w.Entries[0].Index {
-			return nil
-		}
-		if err := u.closeSegment(s, batch, w.Fill); err != nil {
-			return err
-		}
+	if old.Kind != 0 && !u.closed[segmentKey{s.ID, w.Fill}] && !roll && old.Last < w.Entries[0].Index {
+		return nil
 	}
 	u.lockSegment(s)
+	// The new file comes first, so that a journaling file system stores its name with the flush of the old one.
 	n, err := u.set.files.CreateSegment(s.ID)
 	if err != nil {
 		return err
 	}
 	u.newFile, u.segments = true, append(u.segments, newSegment{s.ID, n})
+	if err := u.closeSegment(s, batch, w.Fill); err != nil {
+		return err
+	}
 	e := &w.Entries[0]
 	batch.Add(format.Header{Stream: s.ID, Kind: format.NoteSegment}, format.SegmentNote(n, e.Index, e.Base, w.Fill))
 	u.set.index.Lock()
@@ -275,21 +291,22 @@ func (u *Unsynced) resetPlan() {
 	u.appends, u.toFlush = core.Emptied(u.appends), nil
 }
 
-// syncCatchUp flushes each segment that has received catch-up entries, and the open segment for a write with Sync.
+// syncCatchUp flushes the open segments of each stream that has a write with Sync.
 func (u *Unsynced) syncCatchUp() error {
-	done := map[uint64]bool{}
+	var files []*filecache.Handle
+	u.set.index.Lock()
 	for _, a := range u.appends {
-		if a.w.Sync {
-			u.toFlush = append(u.toFlush, a.s.ID)
-		}
-		p, _ := u.set.index.OpenSegment(a.s, true)
-		if p.Kind == 0 || done[p.File] {
+		if !a.w.Sync {
 			continue
 		}
-		done[p.File] = true
-		if err := u.set.files.SyncSegment(p.File); err != nil {
-			return u.set.dir.Fail(err)
+		u.toFlush = append(u.toFlush, a.s.ID)
+		if p := a.s.OpenSegment(true); p != nil {
+			files = append(files, u.set.files.Pin(format.InSegment, p.File))
 		}
+	}
+	u.set.index.Unlock()
+	if err := u.set.files.SyncAll(files, true); err != nil {
+		return u.set.dir.Fail(err)
 	}
 	return u.set.flusher.SyncStreams(u.toFlush)
 }

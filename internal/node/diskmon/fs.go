@@ -103,6 +103,11 @@ func (f *timedFile) Sync() error {
 	return err
 }
 
+func (f *timedFile) WriteBack(pos, n int64) error {
+	defer f.m.end(f.m.begin(backgroundGrace))
+	return f.file.WriteBack(pos, n)
+}
+
 func (f *timedFile) ReadAt(b []byte, at int64) (int, error) {
 	defer f.m.end(f.m.begin(backgroundGrace))
 	return f.file.ReadAt(b, at)

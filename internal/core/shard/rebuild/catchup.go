@@ -17,8 +17,7 @@ import (
 )
 
 const (
-	// After a client's write, the disk and the links count as busy for these durations.
-	diskBusyFor = 100 * core.Millisecond
+	// After a client's write, the links count as busy for this duration.
 	linkBusyFor = core.Second
 
 	silenceMax = 10 * core.Second // of a leader, before its next checkpoint causes a new request
@@ -143,7 +142,7 @@ func (m *Manager) perform(a catchup.Actions) bool {
 	for _, w := range a.Writes {
 		m.replicas.Get(w.Transfer.Stream).writeFetched(w, func() {
 			m.fetchedAt = m.Loop.Now.Mono
-			m.receiver.Written(m.fetchedAt, w.Transfer, m.host.ClientsWrote(diskBusyFor))
+			m.receiver.Written(w.Transfer)
 			m.Poll()
 		})
 	}
@@ -164,7 +163,9 @@ func (r *Replica) writeFetched(w catchup.Write, done func()) {
 	if r.Empty {
 		r.WriteRules(0)
 	}
-	r.Submit(storage.Write{Done: done, Write: core.Write{Fill: true, Anew: w.First, Aside: w.Large, Entries: w.Entries}})
+	// The last write is flushed, because the install would otherwise do that while clients wait for its writer.
+	r.Submit(storage.Write{Done: done,
+		Write: core.Write{Fill: true, Anew: w.First, Aside: w.Large, Sync: w.Large && w.Last, Entries: w.Entries}})
 }
 
 // current returns the running or interrupted transfer of a catch-up, or nil.

@@ -59,7 +59,7 @@ func (j *job) copyRun(m *move, u *run) error {
 	if !u.toSegment {
 		return j.copyTo(j.pack.NewPart(), m, u)
 	}
-	out := segment.NewBuilder(j.rec.files, m.s.ID, j.rec.cfg.LargeBytes)
+	out := segment.NewBuilder(j.rec.files, m.s.ID, j.rec.cfg.LargeBytes).Background()
 	if u.into != nil {
 		out.Continue(*u.into)
 	}

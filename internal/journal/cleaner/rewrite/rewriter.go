@@ -89,7 +89,7 @@ func (rw *Rewriter) Scan(s *index.Stream, p *format.Part, fn func(*format.Header
 // offsets and counts stay the same. liveOffsets is stored in the new part.
 func (rw *Rewriter) Rewrite(s *index.Stream, old []format.Part, liveOffsets core.Offset,
 	fn func(*format.Header, []byte) ([]byte, error)) (err error) {
-	out := segment.NewBuilder(rw.files, s.ID, rw.cfg.LargeBytes)
+	out := segment.NewBuilder(rw.files, s.ID, rw.cfg.LargeBytes).Background()
 	var written format.Part
 	var copied int64
 	for i := 0; i < len(old) && err == nil; i++ {

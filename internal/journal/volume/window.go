@@ -1,0 +1,85 @@
+package volume
+
+import "time"
+
+const (
+	// PieceBytesMin is the smallest piece. Cloud volumes count a write of up to this size as one operation.
+	PieceBytesMin = 256 << 10
+	pieceBytesMax = 4 << 20
+
+	windowMin = 2 * PieceBytesMin
+	windowMax = 16 * pieceBytesMax
+
+	// queueDelay is how long the pieces in flight may delay another write, beyond a quarter of the disk's own latency.
+	queueDelay = 2 * time.Millisecond
+
+	// A round has at least this duration and this number of pieces.
+	roundTime   = 20 * time.Millisecond
+	roundPieces = 4
+
+	// baseLifetime is how long a measurement of the disk's own latency is used.
+	baseLifetime = 2 * time.Second
+)
+
+// window finds the number of bytes in flight that keeps the disk busy without building a queue. After each round, it
+// compares the round's shortest latency with that of an idle disk. The shortest one is not distorted by a busy CPU.
+type window struct {
+	bytes  int64
+	rate   float64       // bytes per second while the window is full; 0 until it is measured
+	base   time.Duration // the latency without a queue
+	baseAt time.Time     // when the last piece began that measures it
+
+	round
+}
+
+// round collects the pieces that have completed since the window was last adjusted.
+type round struct {
+	began     time.Time
+	pieces    int
+	completed int64
+	shortest  time.Duration
+}
+
+// pieceBytes returns the size of the pieces for a window. Fast disks get large pieces, which cost less CPU time.
+func pieceBytes(window int64) int64 {
+	return min(max(window/4/PieceBytesMin, 1)*PieceBytesMin, pieceBytesMax)
+}
+
+// baseExpired reports whether the next piece must measure the disk's own latency. It then waits until no other is in flight.
+func (w *window) baseExpired(now time.Time) bool { return now.Sub(w.baseAt) >= baseLifetime }
+
+// record takes a completed piece. full reports whether other pieces are waiting: only then does the window limit the rate.
+func (w *window) record(p piece, began, now time.Time, full bool) {
+	took := max(now.Sub(began), 1)
+	if p.measuresBase || took < w.base {
+		w.base = took
+	}
+	if !full {
+		w.round = round{}
+		return
+	}
+	if w.began.IsZero() {
+		w.began = now
+		return
+	}
+	if w.pieces == 0 || took < w.shortest {
+		w.shortest = took
+	}
+	w.pieces++
+	w.completed += p.n
+	if elapsed := now.Sub(w.began); w.pieces >= roundPieces && elapsed >= roundTime {
+		w.adjust(float64(w.completed) / elapsed.Seconds())
+		w.round = round{began: now}
+	}
+}
+
+// adjust ends a round in which the disk has completed rate bytes per second.
+func (w *window) adjust(rate float64) {
+	if w.rate == 0 {
+		w.rate = rate
+	}
+	w.rate += (rate - w.rate) / 8
+	target := w.base + w.base/4 + queueDelay
+	factor := min(max(float64(target)/float64(w.shortest), 0.5), 1.25)
+	w.bytes = min(max(int64(float64(w.bytes)*factor), windowMin), windowMax)
+}
