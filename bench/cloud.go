@@ -262,8 +262,17 @@ func (r *cloudRun) readLogs() error {
 func (r *cloudRun) applyLimits() error {
 	err := r.rig.Sync()
 	r.rig.SetLimited(true)
-	r.rig.TakeLateness()
 	return err
+}
+
+// watchCPU starts a period. The returned function ends it, and records whether the machine lacked CPU time.
+func (r *cloudRun) watchCPU() (end func(figures)) {
+	r.rig.TakeLateness()
+	began, used := time.Now(), machineCPU()
+	return func(f figures) {
+		f[figureLateness] = ms(r.rig.TakeLateness())
+		f[figureCPU] = min(100*(machineCPU()-used).Seconds()/time.Since(began).Seconds()/processors, 100)
+	}
 }
 
 func (r *cloudRun) warmUp(ctx context.Context) error {

@@ -216,16 +216,16 @@ func (r *cloudRun) newRocketFlow(ctx context.Context, rate float64) (*flow, erro
 	if err != nil {
 		return nil, err
 	}
-	conn, err := dialRocket(t.at, queueWindow)
+	conn, err := dialRocket(t.at, rocketThreads)
 	if err != nil {
 		return nil, err
 	}
 	r.closers = append(r.closers, conn.Close)
-	idle, body := make(chan *rocketclient.Caller, queueWindow), make([]byte, bulkBytes)
+	idle, body := make(chan *rocketclient.Caller, rocketThreads), make([]byte, bulkBytes)
 	for _, caller := range conn.Callers {
 		idle <- caller
 	}
-	return &flow{size: bulkBytes, window: queueWindow, rate: rate, send: func(n int64, done func(error)) {
+	return &flow{size: bulkBytes, window: rocketThreads, rate: rate, send: func(n int64, done func(error)) {
 		caller := <-idle
 		go func() { // ends with the response or the connection
 			_, err := caller.Callf(rocketclient.SendMessageV2, body, sendFields,

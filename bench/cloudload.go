@@ -128,13 +128,13 @@ func (r *cloudRun) measureDuring(ctx context.Context, plan loadPlan, work func()
 	for _, f := range plan.flows() {
 		f.latencies.forget()
 	}
-	r.rig.TakeLateness()
+	recordCPU := r.watchCPU()
 	began, before, acked := time.Now(), r.rig.Usage(), plan.main.acked.Load()
 	if err := work(); err != nil {
 		return err
 	}
 	took, during, acked := time.Since(began), r.rig.Usage().Since(before), plan.main.acked.Load()-acked
-	r.figures[figureLateness] = ms(r.rig.TakeLateness())
+	recordCPU(r.figures)
 	if err := drainFlows(ctx, plan.flows()...); err != nil {
 		return err
 	}

@@ -50,13 +50,15 @@ func (r *cloudRun) measureOperations(ctx context.Context, operations []operation
 		if err := r.applyLimits(); err != nil {
 			return err
 		}
+		recordCPU := r.watchCPU()
 		began, before := time.Now(), r.rig.Usage()
 		latencies, err := o.repeat(ctx, r.o.span/share)
 		if err != nil {
 			return err
 		}
 		usage, count := r.rig.Usage().Since(before), float64(latencies.count())
-		f := figures{figureLateness: ms(r.rig.TakeLateness())}
+		f := figures{}
+		recordCPU(f)
 		f.setRates(count, smallBytes, usage, time.Since(began))
 		f.setCosts(count, smallBytes, usage)
 		f.setLatency(figureP50, figureP99, latencies)

@@ -172,7 +172,7 @@ func (r *cloudRun) measureCopy(ctx context.Context, t *cloudTopic, small *flow, 
 		return err
 	}
 	began := time.Now()
-	r.rig.TakeLateness()
+	recordCPU := r.watchCPU()
 	small.start(ctx)
 	profiled := r.profiles(r.o.span)
 	defer profiled()
@@ -188,7 +188,8 @@ func (r *cloudRun) measureCopy(ctx context.Context, t *cloudTopic, small *flow, 
 		return err
 	}
 	took, usage := time.Since(began), r.rig.Usage().Since(before)
-	r.figures[figureSeconds], r.figures[figureLateness] = took.Seconds(), ms(r.rig.TakeLateness())
+	recordCPU(r.figures)
+	r.figures[figureSeconds] = took.Seconds()
 	r.figures.setRates(float64(records), bulkBytes, usage, took)
 	r.figures.setCosts(float64(records), bulkBytes, usage)
 	err = drainFlows(ctx, small)

@@ -29,7 +29,8 @@ const (
 	figureOperationsPerMessage = "operations_per_message"
 	figureIOPS                 = "iops"
 	figureFlushRate            = "flushes_per_second"
-	figureSeconds              = "seconds" // until all replicas were in sync, or until the row gave up
+	figureCPU                  = "machine_cpu_percent" // of all cores, by all processes
+	figureSeconds              = "seconds"             // until all replicas were in sync, or until the row gave up
 	figureLagging              = "lagging_partitions"
 
 	figureLateness   = "rig_lateness_ms"
@@ -172,7 +173,7 @@ func (p *cloudReport) print(w io.Writer) {
 		"Figures are medians, and those of volumes are per node. Events are totals, and the rig's lateness is the maximum.\n\n",
 		p.Machine, p.Date, p.FileSystem, p.Throughput, p.IOPS, p.Span)
 	printMarkdownHeader(w, "Row", "Broker", "Runs", "MiB/s", "Messages/s", "p50 / p99 (ms)", "Small client (ms)",
-		"Written / read per byte", "Bytes / operations per message", "IOPS / flushes per second", "Rig late (ms)", "Notes")
+		"Written / read per byte", "Bytes / operations per message", "IOPS / flushes per second", "Rig late (ms)", "CPU (%)", "Notes")
 	for _, result := range p.Results {
 		printMarkdownRow(w, result.cells()...)
 	}
@@ -182,7 +183,8 @@ func (r *cloudResult) cells() []string {
 	f := r.Summary
 	return []string{r.Row, r.Broker, strconv.Itoa(len(r.Runs)), f.format(figureThroughput), f.format(figureMessageRate),
 		f.format(figureP50, figureP99), f.format(figureSmallP50, figureSmallP99), f.format(figureWrittenPerByte, figureReadPerByte),
-		f.format(figureBytesPerMessage, figureOperationsPerMessage), f.format(figureIOPS, figureFlushRate), f.format(figureLateness), r.notes()}
+		f.format(figureBytesPerMessage, figureOperationsPerMessage), f.format(figureIOPS, figureFlushRate), f.format(figureLateness),
+		f.format(figureCPU), r.notes()}
 }
 
 func (r *cloudResult) notes() string {

@@ -26,7 +26,7 @@
 //
 // # Emulators
 //
-// Each volume and the network has an emulator: a child process with a high priority that runs one event loop. It shares
-// its counters with the parent through memory. If the machine lacks CPU time, the emulators respond late, and
-// [Rig.TakeLateness] reports by how much.
+// Each volume and the network has an emulator: a child process that runs one event loop, with real-time priority if
+// that is allowed. It shares its counters with the parent through memory. If the machine lacks CPU time, the emulators
+// can respond late, and [Rig.TakeLateness] reports by how much.
 package cloud

@@ -3,9 +3,9 @@ package cloud
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
-	"runtime"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -81,8 +81,8 @@ func startEmulator(ctx context.Context, name, log string, spec emulatorSpec) (*e
 	if err != nil {
 		return nil, err
 	}
-	e := &emulator{state, &launch.Process{Name: name, Program: "nice", Args: []string{"-n", "-10", "unshare", "--mount", program},
-		Env: []string{emulatorVariable + "=" + string(encoded)}, Log: log}}
+	e := &emulator{state, &launch.Process{Name: name, Program: "unshare", Args: []string{"--mount", program}, Log: log,
+		Env: []string{emulatorVariable + "=" + string(encoded), "GOMAXPROCS=2"}, BeforeStart: raisePriority}}
 	if err := e.process.Start(); err != nil {
 		return nil, err
 	}
@@ -97,6 +97,19 @@ func startEmulator(ctx context.Context, name, log string, spec emulatorSpec) (*e
 		time.Sleep(2 * time.Millisecond)
 	}
 	return e, nil
+}
+
+// raisePriority gives the calling thread, and thus all threads of its child, precise timers and precedence over the
+// brokers. Real hardware does not wait for a core either.
+func raisePriority() error {
+	if unix.SchedSetAttr(0, &unix.SchedAttr{Policy: unix.SCHED_RR, Priority: 1}, 0) == nil {
+		return nil
+	}
+	// Many containers do not allow real-time scheduling.
+	if err := errors.Join(unix.Setpriority(unix.PRIO_PROCESS, 0, -10), unix.Prctl(unix.PR_SET_TIMERSLACK, 1000, 0, 0, 0)); err != nil {
+		return fmt.Errorf("raise the priority: %w", err)
+	}
+	return nil
 }
 
 func (e *emulator) check() error {
@@ -130,10 +143,6 @@ func emulate(encoded string) error {
 	state, err := mapState(spec.StateFile)
 	if err != nil {
 		return err
-	}
-	runtime.LockOSThread() // the timer slack belongs to the thread
-	if err := unix.Prctl(unix.PR_SET_TIMERSLACK, 1000, 0, 0, 0); err != nil {
-		return fmt.Errorf("set the timer slack: %w", err)
 	}
 	if spec.BackingFile == "" {
 		return delayPackets(spec.RoundTrip/2, state)
