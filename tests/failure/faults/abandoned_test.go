@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	paho "github.com/eclipse/paho.mqtt.golang"
+	"github.com/eclipse/paho.mqtt.golang/packets"
 	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -91,5 +93,47 @@ func TestResumedNodeSkipsOnlyTheRequestsThatClientsHaveAbandoned(t *testing.T) {
 	}
 	if _, err := rocketclient.LookUpBrokers(t.Context(), c.Hosts[0]+":9876", "rocket"); err != nil {
 		t.Errorf("the RocketMQ topic was deleted: %v", err)
+	}
+}
+
+func TestAbandonedMQTTConnectLeavesTheNewerSessionIntact(t *testing.T) {
+	c := devWithDefaultTimeout(t, 3)
+	nodes.Must(nodes.Trine("cluster", "replicas", "3", "--yes", "--http", c.Addresses("15672", 0)))(t)
+	received := make(chan string, 5)
+	wait := func(token paho.Token) {
+		if t.Helper(); !token.WaitTimeout(30*time.Second) || token.Error() != nil {
+			t.Fatalf("MQTT request failed: %v", token.Error())
+		}
+	}
+	connect := func(node int, id string) paho.Client {
+		client := paho.NewClient(paho.NewClientOptions().AddBroker(c.Address(node, "mqtt")).SetClientID(id).SetCleanSession(false).
+			SetDefaultPublishHandler(func(_ paho.Client, m paho.Message) { received <- string(m.Payload()) }))
+		wait(client.Connect())
+		t.Cleanup(func() { client.Disconnect(0) })
+		return client
+	}
+	publisher := connect(1, "backend")
+	c.Until(t, 1, c.Whole)
+
+	c.Do(t, "pause", 3)
+	abandoned := nodes.Must(net.Dial("tcp", c.Address(3, "mqtt")))(t)
+	packet := packets.NewControlPacket(packets.Connect).(*packets.ConnectPacket)
+	packet.ProtocolName, packet.ProtocolVersion, packet.ClientIdentifier, packet.CleanSession = "MQTT", 4, "valve", true
+	nodes.Check(t, packet.Write(abandoned))
+	time.Sleep(3 * time.Second)
+	abandoned.Close()
+	device := connect(2, "valve")
+	wait(device.Subscribe("commands", 1, nil))
+	device.Disconnect(1000)
+	wait(publisher.Publish("commands", 1, false, "open"))
+	c.Do(t, "resume", 3)
+	c.Until(t, 1, c.Whole)
+	time.Sleep(2 * time.Second) // for the CONNECT, if it is applied
+
+	connect(2, "valve")
+	select {
+	case <-received:
+	case <-time.After(20 * time.Second):
+		t.Error("the session has lost its acknowledged message")
 	}
 }
