@@ -299,7 +299,9 @@ func TestFlushGoesFirstAndEndsAlthoughAppendsContinue(t *testing.T) {
 		if err := b.Sync(); err != nil || time.Since(began) > 120*ms {
 			f.Errorf("the flush of 10 MiB took %v: %v", time.Since(began), err)
 		}
-		if err := a.Sync(); err != nil || f.disk.flushed > 2*mib {
+		b.append(10 * mib)
+		time.AfterFunc(50*ms, func() { b.append(16 * mib) }) // a writer that had found room before
+		if err := errors.Join(b.Sync(), a.Sync()); err != nil || f.disk.flushed > 2*mib {
 			f.Errorf("a flush passed %d bytes to the disk at once: %v", f.disk.flushed, err)
 		}
 	})
