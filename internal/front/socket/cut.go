@@ -107,7 +107,7 @@ func (c *socket) linger() {
 func (c *socket) takeLast() {
 	c.out.Take(nil, nil)
 	_ = c.nc.SetReadDeadline(time.Now().Add(lastWordsMax))
-	if c.owed >= c.s.o.BytesMax || c.s.o.Budget.stops(c) || c.s.o.Budget.gather.stops(c) {
+	if c.atLimit() || c.s.o.Budget.stops(c) || c.s.o.Budget.gather.stops(c) {
 		c.end(c.unsent)
 	}
 }

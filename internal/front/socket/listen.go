@@ -25,6 +25,7 @@ type Options struct {
 	Proxies   Proxies                 // senders of PROXY protocol headers
 	Handshake time.Duration           // 10 s: until Wire.Ready
 	BytesMax  int                     // 1 MiB: owed by one connection before reading stops
+	Widen     bool                    // a connection whose requests complete quickly may exceed BytesMax; see inflight.go
 	OutMax    int                     // 4 MiB: unsent by one connection before reading stops
 	TakeMax   time.Duration           // how long a client may leave OutMax unread, so that its heartbeats are not read; 0: no limit
 	Budget    *Budget                 // the node's; nil: one of its own

@@ -63,6 +63,8 @@ type socket struct {
 	periodStart core.Time
 	operations  int // in the current period
 
+	completed *completions // nil until the connection reaches its limit; see inflight.go
+
 	coalescing coalescing
 	overhead   int   // bytes that the Framing has consumed before the login
 	framingErr error // from Framing.Decode
@@ -424,6 +426,7 @@ func (c *socket) Owe(n int) {
 	c.s.o.Budget.owes(c.owed, c.owed+n)
 	c.s.o.Budget.gather.owes(&c.storing, c.owed, c.owed+n)
 	c.owed += n
+	c.countCompletions(n)
 	if n < 0 {
 		c.readable.Signal()
 	}

@@ -211,7 +211,7 @@ func (c *socket) paceNow() Pace {
 		return Short
 	case c.s.o.Budget.gather.stops(c):
 		return Short
-	case c.held.Load() || c.owed >= c.s.o.BytesMax || c.out.Len()+c.writing >= c.s.o.OutMax:
+	case c.held.Load() || c.atLimit() || c.out.Len()+c.writing >= c.s.o.OutMax:
 		return Paused
 	case !c.ready && c.out.Len()+c.writing >= unsentBeforeLoginMax:
 		return Paused

@@ -90,7 +90,7 @@ func (f *Front) Serve(l Listen) *Service {
 func (s *Service) serve(l net.Listener, group string, port portKind) {
 	server := socket.Serve(l, socket.Options{Name: "rocket", Protocol: string(interop.Name), Open: s.openAt(group, port), TLS: s.l.TLS,
 		Either: !s.l.RequireTLS, Budget: s.l.Budget, Work: s.l.Work, Clock: s.l.Clock, Log: s.l.Log, Events: s.l.Events, Roster: s.l.Roster,
-		Proxies: s.l.Proxies})
+		Proxies: s.l.Proxies, Widen: true})
 	s.mu.Lock()
 	s.servers = append(s.servers, server)
 	s.mu.Unlock()

@@ -200,7 +200,7 @@ func (c *Settings) Serve(h *protocol.Host) error {
 	if err != nil {
 		return err
 	}
-	plain := socket.Options{Open: openByHeader(a), Handshake: o.amqp.Handshake, TakeMax: model.SendTimeout}
+	plain := socket.Options{Open: openByHeader(a), Handshake: o.amqp.Handshake, TakeMax: model.SendTimeout, Widen: true}
 	secure := plain
 	secure.TLS = h.ClientTLS
 	return errors.Join(h.Open("amqp", c.Listen, plain), h.Open("amqps", c.ListenTLS, secure),
