@@ -19,6 +19,7 @@ func TestCheckReportsEachViolation(t *testing.T) {
 		"the index has applied 1": func(j *Journal, _, _ *index.Stream) { j.index.EndRecovery(1) },
 		"still locked":            func(j *Journal, _, _ *index.Stream) { j.flusher.Locks.Lock(1) },
 		"still in progress":       func(_ *Journal, _, s *index.Stream) { s.Writing = true },
+		"still being extended":    func(_ *Journal, s, _ *index.Stream) { s.Bulk = &index.BulkState{Extending: true} },
 		"it is not stored":        func(_ *Journal, s, _ *index.Stream) { s.Removed = true },
 		"ends before it begins":   func(_ *Journal, s, _ *index.Stream) { s.Parts[0].End = 0 },
 		"not a segment at the":    func(_ *Journal, s, _ *index.Stream) { s.Parts[0].Flags |= format.PartOpen },

@@ -25,7 +25,8 @@
 //	        wal/*.wal ── Clean: 64 KiB or more ──▶ seg/*.seg
 //	            └─────── less, and checkpoints ──▶ pack/*.pack
 //
-// Each stream uses one path for its entries. Notes always go through the log.
+// Each stream uses one path for its entries. Notes always go through the log. On the synced path, large entries and those
+// of busy streams that retain their data are flushed to a segment instead, and the log then records only their location.
 //
 // # Components
 //

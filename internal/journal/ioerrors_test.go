@@ -49,8 +49,21 @@ var writeOperations = map[string]diskOperation{
 			return f.try(core.Write{Stream: 1, Road: journaltest.Synced, Entries: journaltest.EntriesAt(1)})
 		}
 	},
-	"synced append":   writeOperation(journaltest.Synced, core.Write{Road: journaltest.Synced, Entries: journaltest.EntriesAt(4, 5)}),
-	"large append":    writeOperation(journaltest.Synced, core.Write{Road: journaltest.Synced, Entries: largeEntries(4)}),
+	"synced append": writeOperation(journaltest.Synced, core.Write{Road: journaltest.Synced, Entries: journaltest.EntriesAt(4, 5)}),
+	"large append":  writeOperation(journaltest.Synced, core.Write{Road: journaltest.Synced, Entries: largeEntries(4)}),
+	"direct append": func(f *fixture) func() error {
+		f.beginDirect()
+		return func() error {
+			return f.try(core.Write{Stream: 1, Road: journaltest.Synced, Entries: journaltest.EntriesAt(4, 5)})
+		}
+	},
+	"first direct append": func(f *fixture) func() error {
+		f.append(1, journaltest.Synced, 200)
+		forceDirect(f.j, 1)
+		return func() error {
+			return f.try(core.Write{Stream: 1, Road: journaltest.Synced, Entries: journaltest.EntriesAt(2, 3)})
+		}
+	},
 	"unsynced append": writeOperation(journaltest.Unsynced, core.Write{Entries: journaltest.EntriesAt(4, 5)}),
 	"to unsynced":     writeOperation(journaltest.Synced, core.Write{Entries: journaltest.EntriesAt(4, 5)}),
 	"to synced":       writeOperation(journaltest.Unsynced, core.Write{Road: journaltest.Synced, Entries: journaltest.EntriesAt(4)}),

@@ -86,7 +86,7 @@ func (j *Journal) connect(opt *Options) {
 	j.flusher = flusher.New(j.dir, j.files, j.index, j.pipeline)
 	j.reader = reader.New(j.dir, j.files, j.index)
 	j.writers = writer.NewSet(j.dir, j.files, j.index, j.pipeline, j.flusher,
-		writer.Config{LargeBytes: opt.LargeBytes, BaseOffset: j.reader.BaseOffset})
+		writer.Config{LargeBytes: opt.LargeBytes, BaseOffset: j.reader.BaseOffset, FlushesAtOnce: opt.FlushesAtOnce})
 	j.synced, j.unsynced, j.catchUp = j.writers.NewSynced(), j.writers.NewUnsynced(), j.writers.NewUnsynced()
 	j.cleaner = j.newCleaner(opt)
 }

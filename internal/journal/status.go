@@ -12,7 +12,7 @@ type Stats struct {
 	LogBytes     int64 // written to the log
 	LogWrites    int64
 	Flushes      int64 // of the log
-	SegmentBytes int64 // written to segments by the unsynced path
+	SegmentBytes int64 // appended to segments instead of the log, except by large writes
 	Unflushed    int64 // bytes of those that are not known to be flushed, now
 	CopiedBytes  int64 // copied by the cleaner
 	Recycled     int64 // files of the log

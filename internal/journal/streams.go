@@ -5,9 +5,9 @@ import (
 	"trine/internal/journal/writer"
 )
 
-// WriteEach stores writes through the write-ahead log, with one flush for all. A rejected write has no effect, and later
-// writes that change the same stream's log are rejected too. After an error, the outcome of the writes is unknown, and
-// the journal accepts no more.
+// WriteEach stores writes through the write-ahead log, with one flush for all, after that of any segments that bypass
+// the log. A rejected write has no effect, and later writes that change the same stream's log are rejected too. After an
+// error, the outcome of the writes is unknown, and the journal accepts no more.
 func (j *Journal) WriteEach(ws []core.Write) ([]writer.Rejection, error) { return j.synced.Write(ws) }
 
 // WriteLazy appends entries to their streams' segments, and returns when they are in the page cache. Votes, truncations,

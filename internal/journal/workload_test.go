@@ -20,16 +20,22 @@ type workload struct {
 	rng   *rand.Rand
 	epoch core.Epoch
 	roads [4]core.Flush // by stream
+
+	direct bool // synced entries bypass the log where they can
 }
 
 // runWorkloads runs random steps, and checks the journal after each. If concurrent is set, writes and loads also
 // happen in the middle of the cleaner's work.
 func runWorkloads(t *testing.T, concurrent bool) {
-	for seed := range uint64(6) {
+	for seed := range uint64(9) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			w := &workload{rng: rand.New(rand.NewPCG(seed, 1)), roads: [4]core.Flush{1: journaltest.Synced, 2: journaltest.Synced, 3: journaltest.Unsynced}}
+			w.direct = seed >= 6
 			w.fixture = newFixture(t, func(o *Options) {
 				o.LogBytes, o.SegmentBytes, o.SmallBytes, o.LargeBytes = 7<<10, 2<<10, 700, 460
+				if w.direct {
+					o.LargeBytes = 600 // above the size of any entry
+				}
 			})
 			for step := range 100 {
 				switch n := w.rng.IntN(40); {
@@ -39,7 +45,11 @@ func runWorkloads(t *testing.T, concurrent bool) {
 				case n < 10:
 					w.runCleaner(concurrent)
 				default:
+					if concurrent && w.direct {
+						w.fs.during("sync seg", w.cleanDuringWrite)
+					}
 					w.writeSome()
+					w.fs.heal()
 				}
 				if step%10 == 9 {
 					w.verify()
@@ -82,6 +92,17 @@ func (w *workload) runCleaner(concurrent bool) {
 	w.fs.heal()
 }
 
+// cleanDuringWrite runs the cleaner if the synced writer is flushing a segment that it extends, and holds no lock.
+func (w *workload) cleanDuringWrite() {
+	for s := range w.j.index.AllLocked() {
+		if s.Bulk != nil && s.Bulk.Extending && len(w.j.flusher.Locks.Held()) == 0 {
+			defer suspendFlushes(w.j)()
+			w.runCleaner(false)
+			return
+		}
+	}
+}
+
 func (w *workload) oneIn(n int) bool { return w.rng.IntN(n) == 0 }
 
 func (w *workload) between(low, high core.Index) core.Index {
@@ -119,6 +140,9 @@ func (w *workload) writeSome() {
 		}
 		if planned[id] == nil {
 			planned[id] = w.model(id).clone()
+		}
+		if w.direct && !w.oneIn(4) {
+			forceDirect(w.j, id)
 		}
 		x := w.draw(planned[id])
 		planned[id].apply(&x)

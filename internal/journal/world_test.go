@@ -26,6 +26,7 @@ type world struct {
 	seed    uint64
 	snaps   []snap
 	collect bool
+	direct  bool // synced entries bypass the log where they can
 	checked int
 }
 
@@ -308,6 +309,9 @@ func (w *world) write() {
 		if c[id] == nil {
 			c[id] = w.model(id).clone()
 		}
+		if w.direct {
+			forceDirect(w.j, id)
+		}
 		wr := w.draw(c[id], road)
 		c[id].apply(&wr)
 		ws = append(ws, wr)
@@ -350,6 +354,7 @@ func TestWhatWasAcknowledgedComesBack(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := &world{t: t, streams: map[core.StreamID]*modelStream{}, now: 1_000_000,
 			seed: rapid.Uint64().Draw(t, "seed") % 1_000_000}
+		w.direct = w.seed%5 < 2
 		w.start(vfs.NewMemFS())
 		for n := rapid.IntRange(1, 30).Draw(t, "steps"); n > 0; n-- {
 			w.step()

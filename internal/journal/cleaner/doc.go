@@ -9,6 +9,7 @@
 // # Invariants
 //
 //   - One goroutine runs all stages, so their own state needs no lock.
+//   - A stage seals a closed segment before it changes it (index.Stream.Seal), because the writer may be extending it.
 //   - Each stage has its own limit, so none can starve another, and Clean returns although writes continue.
 //   - A full disk does not end a pass, because another stage may free space. Any other error stops the journal.
 package cleaner

@@ -32,7 +32,7 @@ type Part struct {
 // Bytes returns the size of the byte range.
 func (p *Part) Bytes() int64 { return p.End - p.Pos }
 
-// IsClosedSegment reports whether the part is a segment that no writer appends to.
+// IsClosedSegment reports whether the part is a segment whose end the log records. The synced path can still extend it.
 func (p *Part) IsClosedSegment() bool { return p.Kind == InSegment && p.Flags&PartOpen == 0 }
 
 // ContainsRecord reports whether both the offset and the bytes of a record are within the part.

@@ -181,12 +181,17 @@ func (s *Stream) applySegmentNote(h *format.Header, data []byte, discard func([]
 		} else {
 			s.Durable = nil
 		}
-		for i := range ps {
+		if s.Corruption != "" && !catchUp && p.Flags == 0 && p.First == s.Last+1 && !s.RefersTo(p.Kind, p.File) {
+			s.Parts, s.Last = append(s.Parts, p), p.Last // the note that began the segment is lost
+			break
+		}
+		for i := len(ps) - 1; i >= 0; i-- { // it is usually the last of many
 			if q := &ps[i]; q.Kind == format.InSegment && q.File == p.File && q.End <= p.End {
-				if !catchUp && p.Last > q.Last { // the segment of a large write, or a replay
+				if !catchUp && p.Last > q.Last { // entries of the synced path, or a replay
 					s.Last = max(s.Last, p.Last)
 				}
 				*q = p
+				break
 			}
 		}
 	case format.NoteParts:

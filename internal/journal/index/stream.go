@@ -32,6 +32,8 @@ type Stream struct {
 	Unconfirmed    bool // Retention was written by an earlier process, and may be outdated
 	MayBeTruncated bool // see core.Recovered.Unflushed
 
+	Bulk *BulkState // nil for most streams; only the stream's writer changes the pointer
+
 	FileRefs
 	WriterState
 	FlushState
@@ -64,8 +66,11 @@ type WriterState struct {
 	PlannedCheckpoint core.Index
 	PlannedPath       core.Flush
 	PlannedStored     bool
-	TornSegment       uint64 // the segment that has bytes of a rejected write after its end
-	RejectedAttempt   uint64 // see core.Write.Attempt
+	Busy              bool        // the call has listed the stream for an update of Bulk
+	PlannedStart      core.Offset // the highest start offset that the call sets, or 0
+	CallBytes         int64       // the size of the call's entries
+	TornSegment       uint64      // the segment that has bytes of a rejected write after its end
+	RejectedAttempt   uint64      // see core.Write.Attempt
 }
 
 // FlushState describes the open segment. Package flusher shares it with the stream's writer.

@@ -90,14 +90,14 @@ func (u *Unsynced) writeOrUndo(f vfs.File, s *index.Stream, w *core.Write, at fo
 }
 
 // writeFrames writes the entries' frames in order, starting at pos. Large data is written without a copy.
-func (u *Unsynced) writeFrames(f vfs.File, w *core.Write, pos int64) (err error) {
+func (g *group) writeFrames(f vfs.File, w *core.Write, pos int64) (err error) {
 	write := func(b []byte) {
 		if err == nil && len(b) > 0 {
 			_, err = f.WriteAt(b, pos)
 			pos += int64(len(b))
 		}
 	}
-	b := u.buf[:0]
+	b := g.buf[:0]
 	for i := 0; i < len(w.Entries) && err == nil; i++ {
 		e := &w.Entries[i]
 		b = format.AppendHeader(b, format.EntryHeader(w.Stream, e, frameFlags(w)), e.Data)
@@ -106,7 +106,7 @@ func (u *Unsynced) writeFrames(f vfs.File, w *core.Write, pos int64) (err error)
 			// The disk can begin with the first piece. Pieces share no sector, because format.HasHole would not
 			// recognize one that was stored with only the earlier piece.
 			for rest := e.Data; len(rest) > 0; {
-				n := min(len(rest), int(format.AlignToSector(pos+u.set.cfg.LargeBytes)-pos))
+				n := min(len(rest), int(format.AlignToSector(pos+g.set.cfg.LargeBytes)-pos))
 				write(rest[:n])
 				rest = rest[n:]
 			}
@@ -120,6 +120,6 @@ func (u *Unsynced) writeFrames(f vfs.File, w *core.Write, pos int64) (err error)
 		}
 	}
 	write(b)
-	u.buf = b
+	g.buf = b
 	return err
 }

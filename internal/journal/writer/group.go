@@ -19,6 +19,7 @@ type group struct {
 	locked    map[core.StreamID]bool // segment locks, until the notes are applied
 
 	segments []newSegment // see large.go
+	buf      []byte       // see writeFrames
 }
 
 type segmentKey struct {
@@ -28,7 +29,7 @@ type segmentKey struct {
 
 // begin starts a call. pending is how many bytes other calls are appending to segments.
 func (g *group) begin(pending int64) {
-	*g = group{set: g.set, batches: g.batches[:0], call: g.set.calls.Add(1), freeBytes: g.set.dir.FreeAfter(pending)}
+	*g = group{set: g.set, batches: g.batches[:0], buf: g.buf, call: g.set.calls.Add(1), freeBytes: g.set.dir.FreeAfter(pending)}
 }
 
 // end releases the call's locks and large buffers.
@@ -48,7 +49,7 @@ func (g *group) stream(id core.StreamID) *index.Stream {
 	s := g.set.index.GetOrCreateLocked(id)
 	if s.Call != g.call {
 		s.Call, s.PlannedLast, s.PlannedPath, s.PlannedCheckpoint, s.PlannedStored = g.call, s.Last, s.Path, s.Checkpoint.Index, s.Stored
-		s.PlannedCatchUp = 0
+		s.PlannedCatchUp, s.PlannedStart, s.CallBytes, s.Busy = 0, 0, 0, false
 		if len(s.CatchUp) > 0 {
 			s.PlannedCatchUp = s.CatchUp[len(s.CatchUp)-1].Last
 		}

@@ -4,12 +4,18 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/varint"
 	"trine/internal/journal/format"
+	"trine/internal/journal/index"
 )
 
 // Synced is a writer for the synced path. Only one goroutine may use it at a time.
-type Synced struct{ group }
+type Synced struct {
+	group
+	tails []*tail         // see direct.go
+	busy  []*index.Stream // see bulk.go
+}
 
-// Write stores writes through the log, with one flush for all. After an error, their outcome is unknown.
+// Write stores writes through the log, with one flush for all. The segments of the entries that bypass the log are flushed
+// before that. After an error, the outcome of the writes is unknown.
 func (g *Synced) Write(ws []core.Write) ([]Rejection, error) {
 	if err := g.set.dir.Writable(); err != nil {
 		return nil, err
@@ -27,11 +33,25 @@ func (g *Synced) Write(ws []core.Write) ([]Rejection, error) {
 			g.reject(&ws[i], err)
 		}
 	}
-	err := g.commit()
-	if err == nil {
-		g.removeUnusedSegments()
+	if err := g.flushTails(); err != nil {
+		return g.rejected, g.set.dir.Fail(err)
 	}
-	return g.rejected, err
+	if err := g.commit(); err != nil {
+		return g.rejected, err
+	}
+	if err := g.truncateRejected(); err != nil {
+		return g.rejected, g.set.dir.Fail(err)
+	}
+	g.removeUnusedSegments()
+	return g.rejected, nil
+}
+
+// end ends a call.
+func (g *Synced) end() {
+	g.releaseTails()
+	g.updateCredits()
+	g.tails, g.busy = nil, core.Emptied(g.busy)
+	g.group.end()
 }
 
 // encode validates a write, and adds its frames to the current batch.
@@ -41,12 +61,16 @@ func (g *Synced) encode(w *core.Write, path core.Flush) error {
 	}
 	s := g.stream(w.Stream)
 	var own *format.Part
+	var direct *tail
+	var err error
 	if g.set.IsLarge(w) {
-		var err error
+		returnToLog(s)
 		own, err = g.writeOwnSegment(s, w)
-		if err != nil {
-			return err
-		}
+	} else {
+		direct, err = g.writeDirect(s, w)
+	}
+	if err != nil {
+		return err
 	}
 	batch := &g.batches[len(g.batches)-1]
 	batch.Requests = append(batch.Requests, w)
@@ -69,13 +93,20 @@ func (g *Synced) encode(w *core.Write, path core.Flush) error {
 	if err := g.installAndTruncate(s, batch, w); err != nil {
 		return err
 	}
-	if own != nil {
+	switch {
+	case own != nil:
 		g.addOwnSegment(s, batch, own)
-	} else if !w.Fill {
+	case direct != nil:
+		g.addDirect(direct, batch, w)
+		g.countBytes(s, w)
+	case !w.Fill:
 		g.addEntries(s, batch, w, 0)
+		g.countBytes(s, w)
 	}
 	g.addState(batch, w)
+	s.PlannedStart = max(s.PlannedStart, w.Trim)
 	if w.Checkpoint != nil {
+		s.PlannedStart = max(s.PlannedStart, w.Checkpoint.Start)
 		s.PlannedCheckpoint = max(s.PlannedCheckpoint, w.Checkpoint.Index)
 		if err := g.closeSegment(s, batch, false); err != nil { // what it covers must be flushed
 			return err

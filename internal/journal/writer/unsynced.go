@@ -28,7 +28,6 @@ type Unsynced struct {
 	toFlush    []core.StreamID        // that have reached LocalRules.FlushRecords, or have a write with Sync
 	newFile    bool
 	catchUp    bool // the call is WriteCatchUp
-	buf        []byte
 }
 
 type plannedAppend struct {

@@ -24,6 +24,8 @@ type Rejection struct {
 type Config struct {
 	LargeBytes int64                                       // size from which an entry bypasses the log, and is written in pieces
 	BaseOffset func(*index.Stream, core.Index) core.Offset // returns an entry's first offset, or -1 if that is unknown
+
+	FlushesAtOnce int // limit for parallel flushes
 }
 
 // Set is what the writers of one journal share. It is safe for concurrent use.
@@ -38,7 +40,7 @@ type Set struct {
 	calls     atomic.Uint64 // numbers the calls
 	appending atomic.Int64  // bytes that running calls append to segments; not counted as free space
 	written   atomic.Int64  // see TakeWritten
-	appended  atomic.Int64  // bytes appended to open segments
+	appended  atomic.Int64  // bytes appended to segments, except those of large writes
 }
 
 // NewSet returns a set without writers.
@@ -48,7 +50,7 @@ func NewSet(dir *datadir.Dir, files *filecache.Cache, idx *index.Index, pipeline
 }
 
 // NewSynced returns a writer for the synced path.
-func (set *Set) NewSynced() *Synced { return &Synced{group{set: set}} }
+func (set *Set) NewSynced() *Synced { return &Synced{group: group{set: set}} }
 
 // NewUnsynced returns a writer for the unsynced path.
 func (set *Set) NewUnsynced() *Unsynced { return &Unsynced{group: group{set: set}} }
@@ -59,7 +61,7 @@ func (set *Set) NewLarge() *Large { return &Large{set.NewSynced(), set.NewUnsync
 // TakeWritten returns the size of the entries that were submitted since the last call.
 func (set *Set) TakeWritten() int64 { return set.written.Swap(0) }
 
-// SegmentBytes returns how many bytes were appended to open segments, and how many running calls are appending.
+// SegmentBytes returns how many bytes were appended to segments, and how many running calls are appending.
 func (set *Set) SegmentBytes() (appended, pending int64) {
 	return set.appended.Load(), set.appending.Load()
 }

@@ -49,7 +49,7 @@ func (comp *Compactor) Compact(s *index.Stream, now core.Stamp, yield func() err
 	for i := range s.Parts {
 		p := s.Parts[i]
 		young := j.rules.CompactLagMs > 0 && p.MaxTime > j.now.RetentionCutoff(j.rules.CompactLagMs)
-		if p.Kind != format.InSegment || p.Flags&format.PartOpen != 0 || p.Last > s.Checkpoint.Index || young {
+		if p.Kind != format.InSegment || p.Flags&format.PartOpen != 0 || p.Last > s.Checkpoint.Index || young || !s.Seal(&p) {
 			break
 		}
 		j.parts = append(j.parts, p)

@@ -75,7 +75,7 @@ func (r *Reclaimer) deadSegments(s *index.Stream) (dead []format.Part) {
 	defer r.index.Unlock()
 	k := s.Liveness()
 	for i := range s.Parts {
-		if p := &s.Parts[i]; p.IsClosedSegment() && !k.NeedsPart(p) {
+		if p := &s.Parts[i]; p.IsClosedSegment() && !k.NeedsPart(p) && s.Seal(p) {
 			dead = append(dead, *p)
 		}
 	}
@@ -154,7 +154,7 @@ func (r *Reclaimer) candidates(s *index.Stream, now core.Stamp, budget int64) (k
 			s.Uses[p.File] = use
 			due = live < use.MeasureBelow && now-use.Since >= r.cfg.StableMs
 		}
-		if due && budget >= 0 {
+		if due && budget >= 0 && s.Seal(p) {
 			found, budget = append(found, *p), budget-p.Bytes()
 		}
 	}

@@ -177,7 +177,7 @@ func (j *job) planParts(m *move, ps []format.Part, separate bool) {
 			u := run{old: slices.Clone(ps[from:i]), toSegment: true}
 			if from > 0 && m.s != j.rec.compactor.Paused() {
 				if p := ps[from-1]; p.Kind == format.InSegment && p.Flags == 0 && !format.ExceedsSpan(p.FirstTime, last, age) &&
-					p.Bytes()+bytes <= j.rec.index.SegmentBytesLocked(m.s) {
+					p.Bytes()+bytes <= j.rec.index.SegmentBytesLocked(m.s) && m.s.Seal(&p) {
 					u.into, u.file = &p, j.rec.files.Pin(p.Kind, p.File)
 					j.pins = append(j.pins, u.file)
 				}
