@@ -36,7 +36,12 @@ func (r *cloudRun) killNode(ctx context.Context, node int) error {
 // startNode starts a node again. For Kafka, it waits until the node serves, so that the JVM's start is not measured.
 func (r *cloudRun) startNode(ctx context.Context, node int) error {
 	if r.trine {
-		return r.nodes[node-1].Start()
+		if err := r.nodes[node-1].Start(); err != nil || r.o.profile == "" {
+			return err
+		}
+		return waitFor(ctx, time.Minute, 5*time.Millisecond, func(context.Context) (bool, error) {
+			return reach(trineHost(node-1)+":6060") == nil, nil // the profiler's listener
+		})
 	}
 	_, err := r.script(ctx, "start", strconv.Itoa(node))
 	return err
@@ -93,6 +98,8 @@ func rejoinUnderLoad(ctx context.Context, r *cloudRun) error {
 		if err := errors.Join(r.killNode(ctx, 3), pause(ctx, downtime), r.startNode(ctx, 3)); err != nil {
 			return err
 		}
+		profiled := r.profiles(time.Until(end))
+		defer profiled()
 		took, lagging, err := r.waitInSync(ctx, t, r.options.catchUpLimit(), inSyncPeriod)
 		r.figures[figureSeconds], r.figures[figureLagging] = took.Seconds(), float64(lagging)
 		r.figures.setFinished(lagging == 0)
