@@ -3,7 +3,6 @@ package wal
 import (
 	"encoding/binary"
 	"hash/crc32"
-	"io"
 	"iter"
 
 	"trine/internal/core"
@@ -128,17 +127,6 @@ func (b *Buffer) Pieces(skip int) iter.Seq[[]byte] {
 		}
 		yield(b.buf[from:])
 	}
-}
-
-// writeAt writes a sealed buffer.
-func (b *Buffer) writeAt(f io.WriterAt, pos int64) error {
-	for piece := range b.Pieces(0) {
-		if _, err := f.WriteAt(piece, pos); err != nil {
-			return err
-		}
-		pos += int64(len(piece))
-	}
-	return nil
 }
 
 // Seal adds the padding, the trailer and the header for a write at pos.

@@ -21,6 +21,8 @@ type File struct {
 	End  int64 // of its writes; guarded by Log.mu while it is the current one
 	size int64 // up to which writes do not grow the current file; guarded by Log.mu
 
+	staleEnd int64 // of the bytes that earlier generations have left; guarded by Log.mu
+
 	// FileSet.mu guards these fields.
 	unapplied int  // writes not yet applied
 	pins      int  // readers

@@ -104,13 +104,13 @@ func (l *Log) Append(b *Batch) error {
 	f := l.active
 	b.Seq, b.Pos = l.seq+1, f.End
 	b.Seal(f.Gen, b.Seq, l.flushed, b.Pos)
-	if err := b.writeAt(f.Data, b.Pos); err != nil {
+	if err := f.write(&b.Buffer); err != nil {
 		b.Unseal()
 		if vfs.Full(err) { // free the space of a partial write
 			if e := f.Data.Truncate(f.End); e != nil && !vfs.Full(e) {
 				err = e
 			}
-			f.size = f.End
+			f.size, f.staleEnd = f.End, 0
 		}
 		return fmt.Errorf("write log %q at byte offset %d: %w", f.Name, f.End, err)
 	}
@@ -193,6 +193,7 @@ func (l *Log) openNext(before, last uint64) (*File, error) {
 		if err == nil {
 			l.spares = l.spares[:n-1]
 			f.size, err = f.Data.Size()
+			f.staleEnd = f.size
 		}
 	} else {
 		f.Name = path.Join(l.dir, fmt.Sprintf("%08d.wal", l.nextName))
