@@ -7,6 +7,16 @@ type DiskStats struct {
 	Idle    Time  // time since that flush finished
 	Free    int64 // bytes available to the node; negative if unknown
 	Full    bool  // the disk refuses even the small writes of metadata and acknowledgements
+
+	Completed DiskWork // since the process started; zero for a node of an earlier release
+}
+
+// DiskWork is an amount of I/O that a disk has completed for a node. It excludes writes into the page cache and reads
+// from it.
+type DiskWork struct {
+	Written    int64 // bytes
+	Read       int64 // bytes
+	Operations int64 // flushes and reads
 }
 
 // DiskState is the failure detector's verdict on a node's disk. The values are sent between nodes.
@@ -17,7 +27,7 @@ const (
 	DiskHealthy DiskState = iota
 	DiskSlow              // much slower than the disks of the other nodes, for several seconds
 	DiskFull              // see DiskStats.Full
-	DiskStalled           // a flush has been pending for longer than the failure timeout
+	DiskStalled           // a flush has been pending for longer than the failure timeout, and the disk is not just busy
 )
 
 // String returns the name that the API and metrics use for the state.

@@ -25,6 +25,7 @@ func (n *Node) monitorDisk() {
 	}
 	n.monitor = diskmon.New(fs, n.cfg.Dir, n.mono)
 	if n.cfg.FS = n.monitor.FS(); own {
+		n.monitor.UseKernelCounters()
 		n.cfg.FS = &roomy{FS: n.cfg.FS}
 	}
 }

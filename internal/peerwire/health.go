@@ -37,6 +37,9 @@ func beatFields(b *core.Beat, c *wire.Coder) {
 		wire.Int(c, 2, &a.Index)
 	})
 	wire.Int(c, 26, &h.Delay)
+	wire.Int(c, 27, &h.Stats.Completed.Written)
+	wire.Int(c, 28, &h.Stats.Completed.Read)
+	wire.Int(c, 29, &h.Stats.Completed.Operations)
 	clock := &b.Clock
 	c.Flag(30, &clock.Reported)
 	c.Flag(31, &clock.Established)

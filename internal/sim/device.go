@@ -12,13 +12,17 @@ type device struct {
 }
 
 func (d *device) flush(now core.Time, ws []core.Write) core.Time {
-	bytes := 0
+	d.flushes++
+	d.free = max(d.free, now) + d.first + core.Time(entryBytes(ws))*core.Second/core.Time(d.rate)
+	return d.free - now
+}
+
+// entryBytes returns the total size of the entries in writes.
+func entryBytes(ws []core.Write) (bytes int) {
 	for i := range ws {
 		for k := range ws[i].Entries {
 			bytes += ws[i].Entries[k].Size()
 		}
 	}
-	d.flushes++
-	d.free = max(d.free, now) + d.first + core.Time(bytes)*core.Second/core.Time(d.rate)
-	return d.free - now
+	return bytes
 }

@@ -19,6 +19,7 @@ type diskMonitor struct {
 	reported   core.Time // when the shard was last sent a measurement
 	latency    core.Time // of the last flush
 	flushed    core.Time // when it finished
+	completed  core.DiskWork
 	probing    bool
 	probeBegun core.Time
 	cramped    bool              // as last reported
@@ -103,6 +104,15 @@ func (n *Node) recordFlush(begun core.Time) {
 	n.monitor.latency, n.monitor.flushed = n.w.now-begun, n.w.now
 }
 
+// recordWork records that the disk has completed a flush of so many bytes.
+func (n *Node) recordWork(bytes int) {
+	n.monitor.completed.Written += int64(bytes)
+	n.monitor.completed.Operations++
+}
+
+// probeBytes is the size of a probe's write.
+const probeBytes = 4 << 10
+
 // probeDisk carries out Turn.ProbeDisk.
 func (n *Node) probeDisk() {
 	if n.monitor.probing {
@@ -116,6 +126,7 @@ func (n *Node) probeDisk() {
 	n.afterDisk(max(delay, n.stall-n.w.now, n.diskFaults.flush), func() {
 		n.monitor.probing = false
 		n.recordFlush(n.monitor.probeBegun)
+		n.recordWork(probeBytes)
 	})
 }
 
@@ -140,6 +151,6 @@ func (n *Node) measure(in []shard.Event) []shard.Event {
 		in = append(in, shard.Event{Kind: shard.Congested, Gone: congested})
 	}
 	return append(in, shard.Event{Kind: shard.Measured, Disk: n.w.lies.disk(&core.DiskStats{Pending: n.flushAge(),
-		Latency: m.latency, Idle: n.w.now - m.flushed, Free: free, Full: free == 0}), Network: n.measureNetwork(),
-		Delay: n.cpu.takeDelay()})
+		Latency: m.latency, Idle: n.w.now - m.flushed, Free: free, Full: free == 0, Completed: m.completed}),
+		Network: n.measureNetwork(), Delay: n.cpu.takeDelay()})
 }

@@ -420,6 +420,9 @@ func (n *Node) drain(l *lane, by core.Flush) {
 		if by == core.FlushEach {
 			n.recordFlush(l.begun)
 		}
+		if by != core.FlushLazy {
+			n.recordWork(entryBytes(ws))
+		}
 		n.sums.written(ws)
 		refused, err := l.write(ws)
 		n.checkJournal(ws)

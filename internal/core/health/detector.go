@@ -96,7 +96,7 @@ func (d *Detector) Paused(now, duration core.Time) {
 func (d *Detector) Heartbeat(now core.Time, p *Peer, report *core.Health) {
 	p.heard, p.beatAt, p.report, p.introduced = now, now, *report, true
 	if report.Reported {
-		p.flushes.add(now, flushCost(&report.Stats))
+		p.flushes.record(now, &report.Stats)
 	}
 	// Nodes of a minority are all isolated, and still serve what needs no lease together.
 	usable := p.hears(d.self) && (!report.Isolated || d.report.Isolated)

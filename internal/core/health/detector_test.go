@@ -18,6 +18,8 @@ type testNode struct {
 	flush        core.Time
 	began, ended core.Time // of the flush under way, and of the last one
 	latency      core.Time
+	work         core.DiskWork // what the disk completes per second
+	completed    core.DiskWork
 	full         bool
 	down         bool
 }
@@ -60,7 +62,12 @@ func (c *testCluster) run(d core.Time) {
 			if c.now-n.began >= n.flush {
 				n.latency, n.began, n.ended = max(n.flush, c.now-n.began-beat), c.now, c.now
 			}
-			n.Measured(core.DiskStats{Pending: c.now - n.began, Latency: n.latency, Idle: c.now - n.ended, Full: n.full})
+			const beats = int64(core.Second / beat)
+			n.completed.Written += n.work.Written / beats
+			n.completed.Read += n.work.Read / beats
+			n.completed.Operations += n.work.Operations / beats
+			n.Measured(core.DiskStats{Pending: c.now - n.began, Latency: n.latency, Idle: c.now - n.ended, Full: n.full,
+				Completed: n.completed})
 			for _, p := range n.peers {
 				n.CheckSilence(c.now, p)
 				n.CheckFailure(p, c.cluster.Voters)

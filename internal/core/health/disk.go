@@ -33,14 +33,14 @@ func (d *Detector) judgeDisk(now core.Now, c Cluster) {
 	if now.Mono-d.resumedAt < resumeGrace && d.resumedAt != 0 {
 		return
 	}
-	d.flushes.add(now.Mono, flushCost(&r.Stats))
+	d.flushes.record(now.Mono, &r.Stats)
 	state, age := core.DiskHealthy, core.Time(0)
 	switch {
-	case r.Stats.Pending > d.timeout || r.Disk == core.DiskStalled && r.Stats.Latency > d.timeout:
+	case d.stalled(now.Mono, c):
 		state, age = core.DiskStalled, r.Stats.Pending
 	case r.Stats.Full:
 		state = core.DiskFull
-	case d.slowerThanMost(now.Mono, c):
+	case d.slowerThanMost(now.Mono, c) && !d.busy(now.Mono, c, d.flushes.workWhileSlow(now.Mono)):
 		state, age = core.DiskSlow, slowWindow
 	}
 	switch {
@@ -50,6 +50,21 @@ func (d *Detector) judgeDisk(now core.Now, c Cluster) {
 		r.DiskSince = now.Wall - core.Stamp(age/core.Millisecond)
 	}
 	r.Disk = state
+}
+
+// stalled reports whether a flush is overdue, and the node's own load does not explain that.
+func (d *Detector) stalled(now core.Time, c Cluster) bool {
+	s, window := &d.report.Stats, d.timeout
+	overdue := s.Pending > d.timeout
+	if d.report.Disk == core.DiskStalled { // one large flush that finishes late is no recovery
+		overdue, window = overdue || s.Latency > d.timeout, max(window, slowWindow)
+	}
+	if !overdue {
+		return false
+	}
+	done := d.flushes.work(now, window)
+	// A disk whose writes hang may still serve reads.
+	return s.Pending > busyTimeoutsMax*d.timeout || done.Written == 0 || !d.busy(now, c, done)
 }
 
 // slowerThanMost reports whether this node's flushes have been much slower than those of most nodes.
@@ -145,17 +160,26 @@ func Troubled(r *core.Health) bool {
 	return r.Disk != core.DiskHealthy || r.Demoted || flushCost(&r.Stats) > slowAbove
 }
 
-// history holds the flush costs of the last few seconds, one sample per heartbeat.
+// history holds the flush costs and the completed work of the last few seconds, one sample per heartbeat.
 type history struct {
 	samples [64]sample
 	count   int // of all samples ever added
 }
 
-type sample struct{ at, cost core.Time }
+type sample struct {
+	at, cost  core.Time
+	completed core.DiskWork
+}
 
-func (h *history) add(now, cost core.Time) {
-	h.samples[h.count%len(h.samples)] = sample{now, cost}
+func (h *history) record(now core.Time, s *core.DiskStats) {
+	h.add(now, flushCost(s)).completed = s.Completed
+}
+
+func (h *history) add(now, cost core.Time) *sample {
+	s := &h.samples[h.count%len(h.samples)]
+	*s = sample{at: now, cost: cost}
 	h.count++
+	return s
 }
 
 // recent returns the costs within a window, and whether the history reaches back that far.

@@ -25,6 +25,11 @@
 // is available for this comparison. A stalled node presumes that a peer behind a cut link is faster.
 // The probation doubles with each relapse.
 //
+// A flush also waits behind the node's own reads and writes. A disk is therefore neither slow nor
+// stalled while it is busy (busy.go): it completes at least 16 MiB or 200 operations per second for
+// this node, and most peers do not complete far more. A disk that hangs completes nothing, so its
+// load does not delay the verdict.
+//
 // A link whose heartbeats pass but whose data does not is closed (stall.go), and then counts like
 // any other broken link. A connection is stalled while bytes are due, the receiver is waiting for
 // them, and none arrive. Time counts only while another connection of the link makes progress, so a

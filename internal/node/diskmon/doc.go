@@ -12,4 +12,16 @@
 //     for each additional 4 MiB.
 //   - Any other call causes a probe after 100 ms, and counts as a stall only after 30 s.
 //   - A probe writes 4 KiB to the file "probe". A disk that receives writes but no flushes is probed every 400 ms.
+//
+// The monitor also counts the work that the disk completes for this node, so that the failure detector can tell a busy
+// disk from a faulty one:
+//
+//   - Written bytes count once, when a flush or a writeback returns. They count earlier if the block device
+//     reports completed writes, because one large flush can take seconds. The device's counter includes other
+//     processes, so it never counts for more than this node has written.
+//   - Read bytes are those that the kernel has fetched from storage for this process.
+//   - An operation is a flush, or a read that missed the page cache.
+//
+// The kernel's counters exist only on Linux, and that of the device only for file systems on one block device, such as
+// ext4 and XFS.
 package diskmon

@@ -32,7 +32,7 @@ func (t timedFS) wrap(name string, f vfs.File, err error) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &timedFile{file: f, m: t.m, grace: graceOf(name)}, nil
+	return &timedFile{file: f, m: t.m, grace: graceOf(name), dirty: t.m.work.open(name)}, nil
 }
 
 // graceOf returns how long a small write or flush of the file may take before it counts as pending.
@@ -55,6 +55,7 @@ func (t timedFS) Remove(name string) error {
 
 func (t timedFS) SyncDir(dir string) error {
 	defer t.m.end(t.m.begin(backgroundGrace))
+	defer t.m.work.flushes.Add(1)
 	return t.FS.SyncDir(dir)
 }
 
@@ -74,6 +75,8 @@ type timedFile struct {
 	file      vfs.File
 	m         *Monitor
 	grace     core.Time
+	dirty     *dirtyFile
+	closed    atomic.Bool
 	unflushed atomic.Int64 // bytes
 	lastWrite atomic.Int64 // its duration, as core.Time
 }
@@ -87,6 +90,7 @@ func (f *timedFile) WriteAt(b []byte, at int64) (int, error) {
 	slot := f.m.begin(f.graceFor(int64(len(b))))
 	n, err := f.file.WriteAt(b, at)
 	f.unflushed.Add(int64(n))
+	f.m.work.wrote(f.dirty, int64(n))
 	f.lastWrite.Store(int64(f.m.endWrite(slot, err)))
 	return n, err
 }
@@ -94,7 +98,9 @@ func (f *timedFile) WriteAt(b []byte, at int64) (int, error) {
 func (f *timedFile) Sync() error {
 	bytes := f.unflushed.Swap(0)
 	slot := f.m.begin(f.graceFor(bytes))
+	covered := f.dirty.written.Load()
 	err := f.file.Sync()
+	f.m.work.flushed(f.dirty, covered)
 	if f.grace == 0 && bytes <= smallBytes {
 		f.m.endSmallFlush(slot, core.Time(f.lastWrite.Swap(0)))
 	} else {
@@ -105,16 +111,22 @@ func (f *timedFile) Sync() error {
 
 func (f *timedFile) WriteBack(pos, n int64) error {
 	defer f.m.end(f.m.begin(backgroundGrace))
-	return f.file.WriteBack(pos, n)
+	err := f.file.WriteBack(pos, n)
+	if err == nil {
+		f.m.work.wroteBack(f.dirty, n)
+	}
+	return err
 }
 
 func (f *timedFile) ReadAt(b []byte, at int64) (int, error) {
 	defer f.m.end(f.m.begin(backgroundGrace))
+	defer f.m.work.reads.Add(1)
 	return f.file.ReadAt(b, at)
 }
 
 func (f *timedFile) ReadDirect(b []byte, at int64) error {
 	defer f.m.end(f.m.begin(backgroundGrace))
+	defer f.m.work.reads.Add(1)
 	return f.file.ReadDirect(b, at)
 }
 
@@ -137,5 +149,8 @@ func (f *timedFile) Map(pos, size int64) (vfs.Mapping, error) { return f.file.Ma
 
 func (f *timedFile) Close() error {
 	defer f.m.end(f.m.begin(backgroundGrace))
+	if !f.closed.Swap(true) {
+		f.m.work.close(f.dirty)
+	}
 	return f.file.Close()
 }

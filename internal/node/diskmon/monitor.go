@@ -29,6 +29,9 @@ type Monitor struct {
 	dir   string
 	now   func() core.Time
 	probe chan struct{} // holds the request for the next probe
+	work  workMeter
+
+	readsKernel bool // see UseKernelCounters
 
 	mu       sync.Mutex
 	deadline core.Time // see ExpectTurn; 0: none
@@ -58,6 +61,10 @@ func New(fs vfs.FS, dir string, now func() core.Time) *Monitor {
 // FS returns the file system whose calls are measured.
 func (m *Monitor) FS() vfs.FS { return timedFS{m.fs, m} }
 
+// UseKernelCounters makes the monitor ask the kernel about the disk's progress. Call it before Run, and only if the
+// file system is the machine's own.
+func (m *Monitor) UseKernelCounters() { m.readsKernel = true }
+
 // ExpectTurn tells the monitor by when the node's loop will call it again, or 0 if that is unknown.
 // If the loop is late, the process was stopped or starved of CPU, and the delay is not attributed to
 // the disk.
@@ -86,10 +93,11 @@ func (m *Monitor) clock() core.Time {
 // Measure returns the current statistics, and starts a probe if they may be hiding a fault. Call it
 // once per heartbeat.
 func (m *Monitor) Measure() core.DiskStats {
+	completed := m.work.measure()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := m.clock()
-	stats := core.DiskStats{Latency: m.latency, Idle: now - m.flushed, Free: m.free, Full: m.full}
+	stats := core.DiskStats{Latency: m.latency, Idle: now - m.flushed, Free: m.free, Full: m.full, Completed: completed}
 	needed := m.noSpace && !m.full || (m.written || m.noSpace) && stats.Idle >= probeInterval
 	for _, c := range m.calls {
 		if !c.active {

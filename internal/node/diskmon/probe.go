@@ -39,6 +39,12 @@ func (m *Monitor) requestProbe() {
 func (m *Monitor) Run(stop <-chan struct{}) error {
 	p := prober{fs: m.FS(), name: path.Join(m.dir, probeName), block: make([]byte, probeBytes)}
 	defer p.close()
+	if m.readsKernel {
+		device, process := openKernelCounters(m.dir)
+		defer device.close()
+		defer process.close()
+		m.work.setCounters(device.read, process.read)
+	}
 	m.Probe()
 	for {
 		select {
