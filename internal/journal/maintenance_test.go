@@ -96,7 +96,7 @@ func TestLargeCheckpointsAreLoggedInSeveralWrites(t *testing.T) {
 	f.checkInvariants()
 }
 
-func TestOnlyUrgentFlushesRunInParallel(t *testing.T) {
+func TestSegmentsAreFlushedInParallel(t *testing.T) {
 	for name, c := range map[string]struct {
 		flush   func(*Journal) error
 		atOnce  int
@@ -105,7 +105,7 @@ func TestOnlyUrgentFlushesRunInParallel(t *testing.T) {
 		"Close":         {(*Journal).Close, 2, 3},
 		"one at a time": {(*Journal).Close, 0, 5},
 		"flush limit":   {func(j *Journal) error { return j.FlushOverdue(1) }, 8, 1},
-		"cleaner":       {func(j *Journal) error { return j.Clean(0, 0) }, 8, 5},
+		"cleaner":       {func(j *Journal) error { return j.Clean(0, 0) }, 8, 1},
 	} {
 		for _, cause := range []error{nil, syscall.EIO} {
 			synctest.Test(t, func(t *testing.T) {

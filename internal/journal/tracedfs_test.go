@@ -206,7 +206,7 @@ func (f *tracedFile) ReadAt(b []byte, pos int64) (int, error) {
 	return f.base.ReadAt(b, pos)
 }
 
-func (*tracedFile) WriteBack(int64, int64) error { return nil }
+func (f *tracedFile) WriteBack(pos, n int64) error { return f.enter("writeback", pos, int(n)) }
 
 func (f *tracedFile) ReadDirect(b []byte, pos int64) error {
 	if err := f.enter("verify", pos, len(b)); err != nil {

@@ -111,7 +111,7 @@ func TestManyPartitionsShareFlushesAtAStop(t *testing.T) {
 				a := make(appended, 1)
 				go func() {
 					defer written.Done()
-					n.Log().Append([]core.Append{{Stream: s.ID, Ack: core.AckCommit, To: a,
+					n.Log().Append([]core.Append{{Stream: s.ID, Ack: core.AckCommit, Origin: core.OriginClient, To: a,
 						Records: []core.Record{{Stamp: -1, Value: []byte("x")}}}})
 					<-a
 				}()

@@ -141,14 +141,21 @@ func (f *guardedFile) Truncate(size int64) error {
 }
 
 // Sync succeeds only if all flushes that overlap it do, because Linux reports a failed writeback to only one of them.
-func (f *guardedFile) Sync() error {
+func (f *guardedFile) Sync() error { return f.flush(f.File.Sync) }
+
+// WriteBack counts as a flush, because it can receive the error that Sync would report.
+func (f *guardedFile) WriteBack(pos, n int64) error {
+	return f.flush(func() error { return f.File.WriteBack(pos, n) })
+}
+
+func (f *guardedFile) flush(call func() error) error {
 	if err := f.fs.Failure(); err != nil {
 		return err
 	}
 	f.mu.Lock()
 	f.flushing++
 	f.mu.Unlock()
-	err := f.fs.checkFlush(f.name, f.File.Sync())
+	err := f.fs.checkFlush(f.name, call())
 
 	f.mu.Lock()
 	defer f.mu.Unlock()

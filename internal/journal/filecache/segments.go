@@ -1,7 +1,9 @@
 package filecache
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 
 	"trine/internal/core"
 	"trine/internal/journal/datadir"
@@ -67,13 +69,36 @@ func (c *Cache) SyncAndRelease(h *Handle) error {
 	return err
 }
 
-// SyncAll flushes and releases pinned files. If parallel is set, it runs up to Config.FlushesAtOnce flushes at a time.
-func (c *Cache) SyncAll(hs []*Handle, parallel bool) error {
-	workers := 1
+// tailBytes is how much of a file SyncAll writes back before the flush. A file with more has a busy writer, and the
+// volume's scheduler writes that part.
+const tailBytes = 64 << 10
+
+// SyncAll flushes and releases pinned files. If parallel is set, it takes groups of Config.FlushesAtOnce files, and writes
+// a group's data before its first flush. One commit of the file system's journal then covers all their new sizes.
+func (c *Cache) SyncAll(hs []*Handle, parallel bool) (err error) {
+	size := 1
 	if parallel {
-		workers = c.cfg.FlushesAtOnce
+		size = max(c.cfg.FlushesAtOnce, 1)
 	}
-	return datadir.ForEach(len(hs), workers, func(i int) error { return c.SyncAndRelease(hs[i]) })
+	for group := range slices.Chunk(hs, size) {
+		if len(group) > 1 {
+			err = cmp.Or(err, datadir.ForEach(len(group), len(group), func(i int) error { return c.writeBackTail(group[i]) }))
+		}
+		err = cmp.Or(err, datadir.ForEach(len(group), len(group), func(i int) error { return c.SyncAndRelease(group[i]) }))
+	}
+	return err
+}
+
+func (c *Cache) writeBackTail(h *Handle) error {
+	f, err := c.Open(h)
+	if err != nil {
+		return err
+	}
+	size, err := f.Size()
+	if err != nil {
+		return err
+	}
+	return f.WriteBack(max(size-tailBytes, 0), min(size, tailBytes))
 }
 
 // VerifyOnSync makes the next flush of a segment verify that a range is on the disk.

@@ -8,8 +8,12 @@ import (
 const (
 	// FlushAgeMs is the age at which a write of the unsynced path is flushed, if nothing else has flushed it.
 	FlushAgeMs = 5000
-	// AgedFlushEveryMs limits those flushes to 200 per second, so that many slow streams cannot occupy the disk.
+	// AgedFlushEveryMs limits those flushes to 200 per second, so that many slow streams cannot occupy the disk. The flushes
+	// of idle streams share this limit: see flushBudget.
 	AgedFlushEveryMs = 5
+	// flushEarlyMs is how much earlier a stream is flushed if another one is due, so that they share the file system's
+	// journal commit.
+	flushEarlyMs = 500
 )
 
 // deadlineQueue orders the streams of the unsynced path by their oldest unflushed write. It is guarded by the index lock.
@@ -34,11 +38,11 @@ func (q *deadlineQueue) advance(before, now core.Stamp) (due []core.StreamID) {
 	}
 	q.elapsed += int64(min(now-before, FlushAgeMs))
 	limit := int(min(now-before, 1000)+AgedFlushEveryMs-1) / AgedFlushEveryMs
-	for len(q.entries) > 0 && q.entries[0].at <= q.elapsed && len(due) < limit {
+	for until := q.elapsed; len(q.entries) > 0 && q.entries[0].at <= until && len(due) < limit; {
 		e := q.entries[0]
 		q.entries[0], q.entries = flushDeadline{}, q.entries[1:]
 		if e.s.Dirty && e.s.FlushAt == e.at {
-			due = append(due, e.s.ID)
+			due, until = append(due, e.s.ID), q.elapsed+flushEarlyMs
 		}
 	}
 	return due

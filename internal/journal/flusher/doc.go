@@ -5,6 +5,10 @@
 //	segment is too old ───────────▶ RollAged ──────▶ flush, then log that it is closed
 //	flushed, and still idle ──────▶ MarkIdle ─────▶ log that nothing is unflushed
 //
+// Flushes for age and of idle streams share a budget of 200 per second. An idle stream that the budget leaves out is
+// flushed for age instead, and FlushDue then only logs that flush. While many streams wait, they count as idle only
+// after FlushAgeMs, so that rare writes do not get a flush each.
+//
 // # Invariants
 //
 //   - A checkpoint is logged only after the entries that it covers are flushed.

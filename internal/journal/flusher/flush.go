@@ -36,8 +36,9 @@ func (o *segmentFlush) covers() bool {
 }
 
 // flushSegments flushes the open segments of streams, and then records the flushes and the pending checkpoints in the log.
-// Catch-up entries are flushed by their install instead.
-func (fl *Flusher) flushSegments(ss []*index.Stream, parallel bool) error {
+// The segments are flushed in parallel, so that they share the file system's journal commits. Catch-up entries are
+// flushed by their install instead.
+func (fl *Flusher) flushSegments(ss []*index.Stream) error {
 	all := make([]segmentFlush, len(ss))
 	var hs []*filecache.Handle
 	fl.index.Lock()
@@ -46,11 +47,14 @@ func (fl *Flusher) flushSegments(ss []*index.Stream, parallel bool) error {
 		s.Dirty = false
 		if o := s.OpenSegment(false); o != nil {
 			all[i].p = *o
-			hs = append(hs, fl.files.Pin(format.InSegment, o.File)) // under the lock, so that it cannot be removed first
+			if fl.synced[s] != endOf(o) {
+				hs = append(hs, fl.files.Pin(format.InSegment, o.File)) // under the lock, so that it cannot be removed first
+			}
 		}
+		delete(fl.synced, s)
 	}
 	fl.index.Unlock()
-	if err := fl.files.SyncAll(hs, parallel); err != nil {
+	if err := fl.files.SyncAll(hs, true); err != nil {
 		return err
 	}
 	for len(all) > 0 { // streams whose writer is closing a segment do not delay the others

@@ -13,10 +13,14 @@ import (
 )
 
 const (
-	IdleMs         = 1000 // a stream is flushed after this time without a write
+	IdleMs         = 1000 // a stream is flushed after this time without a write, if the flushBudget allows it
 	FlushesPerStep = 16
 	flushesAtClose = 256
 	ChecksPerStep  = 512
+
+	// fewStreams is the number of waiting streams up to which IdleMs applies. With more, most idle streams are just
+	// written rarely, and FlushAgeMs lets several of their writes share a flush.
+	fewStreams = 64
 )
 
 // Flusher flushes and closes open segments. It is safe for concurrent use.
@@ -31,14 +35,16 @@ type Flusher struct {
 	// The index lock guards these fields, because they change together with the streams.
 	queue      []*index.Stream // have an unflushed segment or a pending checkpoint
 	deadlines  deadlineQueue
-	unflushed  map[core.StreamID]backlog // of streams with a flush limit
-	flushClock core.Stamp                // when FlushOverdue last ran
+	budget     flushBudget
+	synced     map[*index.Stream]segmentEnd // of queued streams that SyncStreams has flushed
+	unflushed  map[core.StreamID]backlog    // of streams with a flush limit
+	flushClock core.Stamp                   // when FlushOverdue last ran
 }
 
 // New returns a flusher with an empty queue.
 func New(dir *datadir.Dir, files *filecache.Cache, idx *index.Index, pipeline *commit.Pipeline) *Flusher {
 	return &Flusher{dir: dir, files: files, index: idx, pipeline: pipeline,
-		Locks: newSegmentLocks(), unflushed: map[core.StreamID]backlog{}}
+		Locks: newSegmentLocks(), synced: map[*index.Stream]segmentEnd{}, unflushed: map[core.StreamID]backlog{}}
 }
 
 // EnqueueLocked schedules a stream's open segment for a flush. The caller holds the index lock.
@@ -104,7 +110,7 @@ func (fl *Flusher) FlushDue(now core.Stamp, closing bool) (did bool, err error) 
 	if len(ss) == 0 {
 		return false, nil
 	}
-	err = fl.flushSegments(ss, closing)
+	err = fl.flushSegments(ss)
 	for i := 0; i < len(ss) && err == nil && !closing; i++ {
 		err = fl.rollIfRequested(ss[i])
 	}
@@ -126,10 +132,15 @@ func (fl *Flusher) takeDue(now core.Stamp, closing bool) (ss []*index.Stream) {
 	if closing {
 		limit = flushesAtClose
 	}
+	idleMs := core.Stamp(IdleMs)
+	if len(fl.queue) > fewStreams {
+		idleMs = FlushAgeMs
+	}
+	fl.budget.refill(now)
 	var left []*index.Stream
 	for i, s := range fl.queue[:n] {
 		if len(ss) == limit {
-			left = append(left, fl.queue[i:n]...)
+			n = i
 			break
 		}
 		end := int64(0)
@@ -138,7 +149,10 @@ func (fl *Flusher) takeDue(now core.Stamp, closing bool) (ss []*index.Stream) {
 		}
 		switch {
 		case s.PendingCheckpoint != nil || s.PendingReclaim != nil || s.FlushSoon || closing ||
-			end == s.IdleEnd && now-s.IdleSince >= IdleMs:
+			end == s.IdleEnd && now-s.IdleSince >= idleMs && (!s.Dirty || fl.budget.available()):
+			if s.Dirty {
+				fl.budget.charge(1)
+			}
 			s.Queued = false
 			ss = append(ss, s)
 		default:
@@ -148,7 +162,7 @@ func (fl *Flusher) takeDue(now core.Stamp, closing bool) (ss []*index.Stream) {
 			left = append(left, s)
 		}
 	}
-	// The others move to the back, so that every stream is checked in turn.
+	// Those that were checked move to the back, so that every stream is checked in turn.
 	fl.queue = append(slices.Clone(fl.queue[n:]), left...)
 	return ss
 }

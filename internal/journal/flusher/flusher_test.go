@@ -17,7 +17,7 @@ func TestWaitingStreamsAreVisitedInTurnAndInBoundedSteps(t *testing.T) {
 			fl.queue[id].PendingCheckpoint = journaltest.CheckpointAt(1)
 		}
 	}
-	for i, want := range []string{"0 532 512", "16 516 492", "4 512 488"} {
+	for i, want := range []string{"0 532 512", "16 516 528", "4 512 508"} {
 		due := fl.takeDue(0, false)
 		journaltest.Expect(t, fmt.Sprint("due, waiting and next in step ", i), fmt.Sprint(len(due), len(fl.queue), fl.queue[0].ID), want)
 	}

@@ -60,6 +60,7 @@ func (fl *Flusher) FlushOverdue(now core.Stamp) error {
 	}
 	fl.index.Lock()
 	due := fl.deadlines.advance(fl.flushClock, now)
+	fl.budget.charge(len(due))
 	fl.flushClock = now
 	for id, b := range fl.unflushed {
 		if limit := fl.index.RulesLocked(id).FlushMs; limit > 0 && (int64(now-b.since) >= limit || now < b.since) {
@@ -71,24 +72,40 @@ func (fl *Flusher) FlushOverdue(now core.Stamp) error {
 	return fl.SyncStreams(slices.Compact(due))
 }
 
+// segmentEnd identifies the content of an open segment, which only grows.
+type segmentEnd struct {
+	file uint64
+	end  int64
+}
+
+func endOf(p *format.Part) segmentEnd { return segmentEnd{p.File, p.End} }
+
 // SyncStreams flushes the open segments of the streams. It records nothing in the log: recovery
-// reads an open segment as far as its frames are intact.
+// reads an open segment as far as its frames are intact. FlushDue records the flush later, without repeating it.
 func (fl *Flusher) SyncStreams(ids []core.StreamID) error {
 	if len(ids) == 0 {
 		return nil
 	}
 	var files []*filecache.Handle
+	ends := make(map[*index.Stream]segmentEnd, len(ids))
 	fl.index.Lock()
 	for _, id := range ids {
 		delete(fl.unflushed, id)
 		if s := fl.index.GetLocked(id); s != nil && s.OpenSegment(false) != nil {
-			s.Dirty = false
+			s.Dirty, ends[s] = false, endOf(s.OpenSegment(false))
 			files = append(files, fl.files.Pin(format.InSegment, s.OpenSegment(false).File))
 		}
 	}
 	fl.index.Unlock()
 	if err := fl.files.SyncAll(files, true); err != nil {
 		return fl.dir.Fail(err)
+	}
+	fl.index.Lock()
+	defer fl.index.Unlock()
+	for s, end := range ends {
+		if s.Queued { // otherwise nothing would remove the entry
+			fl.synced[s] = end
+		}
 	}
 	return nil
 }
