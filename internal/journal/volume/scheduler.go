@@ -80,8 +80,6 @@ func (f *dirtyFile) pending() int64 { return f.end - f.next }
 type piece struct {
 	file   *dirtyFile
 	pos, n int64
-
-	measuresBase bool // it began on an idle disk
 }
 
 // New returns a scheduler for the files of base.
@@ -187,13 +185,11 @@ func (s *Scheduler) take() (piece, bool) {
 	if s.stopped() || s.inFlight+size/2 > s.limit() || !s.backlogged() {
 		return piece{}, false
 	}
-	now := time.Now()
-	measuresBase := s.window.baseExpired(now)
-	if measuresBase {
+	if now := time.Now(); s.window.baseExpired(now) {
 		if s.inFlight > 0 {
 			return piece{}, false
 		}
-		s.window.baseAt = now
+		s.window.base, s.window.baseAt = 0, now
 	}
 	c := flushing
 	switch {
@@ -206,7 +202,7 @@ func (s *Scheduler) take() (piece, bool) {
 	}
 	f := s.queues[c][0]
 	end := min(f.next+size, f.end) &^ (pageBytes - 1)
-	p := piece{file: f, pos: f.next, n: end - f.next, measuresBase: measuresBase}
+	p := piece{file: f, pos: f.next, n: end - f.next}
 	f.next, f.inFlight = end, append(f.inFlight, p.pos)
 	s.inFlight += p.n
 	s.queues[c][0] = nil
@@ -229,7 +225,7 @@ func (s *Scheduler) run(p piece) {
 		if s.err == nil {
 			s.err = err
 		}
-		s.window.record(p, began, now, s.backlogged())
+		s.window.record(p.n, began, now, s.backlogged())
 		s.inFlight -= p.n
 		i := slices.Index(p.file.inFlight, p.pos)
 		p.file.inFlight = slices.Delete(p.file.inFlight, i, i+1)

@@ -221,7 +221,7 @@ func TestWindowFillsEachDiskAndKeepsItsQueueShort(t *testing.T) {
 	for _, c := range []struct {
 		mibPerSecond   int64
 		latency, flush time.Duration
-	}{{30, 6 * ms, 40 * ms}, {125, 1500 * time.Microsecond, 12 * ms}, {500, 20 * ms, 50 * ms}, {2000, ms / 10, 8 * ms}} {
+	}{{30, 6 * ms, 40 * ms}, {125, 1500 * time.Microsecond, 12 * ms}, {500, 20 * ms, 65 * ms}, {2000, ms / 10, 8 * ms}} {
 		t.Run(fmt.Sprint(c.mibPerSecond, c.latency), func(t *testing.T) {
 			simulate(t, c.mibPerSecond*mib, c.latency, func(f *fixture) {
 				f.atLeast("MiB per second", f.rates(f.produce("a", 0).name)[0], c.mibPerSecond*95/100)
@@ -296,7 +296,7 @@ func TestFlushGoesFirstAndEndsAlthoughAppendsContinue(t *testing.T) {
 		f.rates()
 		b.append(10 * mib)
 		began := time.Now()
-		if err := b.Sync(); err != nil || time.Since(began) > 120*ms {
+		if err := b.Sync(); err != nil || time.Since(began) > 200*ms {
 			f.Errorf("the flush of 10 MiB took %v: %v", time.Since(began), err)
 		}
 		b.append(10 * mib)

@@ -26,8 +26,8 @@ const (
 type window struct {
 	bytes  int64
 	rate   float64       // bytes per second while the window is full; 0 until it is measured
-	base   time.Duration // the latency without a queue
-	baseAt time.Time     // when the last piece began that measures it
+	base   time.Duration // the shortest latency since baseAt, or 0
+	baseAt time.Time     // when the disk was last left to run empty, so that a piece met no queue
 
 	round
 }
@@ -45,13 +45,13 @@ func pieceBytes(window int64) int64 {
 	return min(max(window/4/PieceBytesMin, 1)*PieceBytesMin, pieceBytesMax)
 }
 
-// baseExpired reports whether the next piece must measure the disk's own latency. It then waits until no other is in flight.
+// baseExpired reports whether the disk's own latency must be measured again, once no piece is in flight.
 func (w *window) baseExpired(now time.Time) bool { return now.Sub(w.baseAt) >= baseLifetime }
 
 // record takes a completed piece. full reports whether other pieces are waiting: only then does the window limit the rate.
-func (w *window) record(p piece, began, now time.Time, full bool) {
+func (w *window) record(bytes int64, began, now time.Time, full bool) {
 	took := max(now.Sub(began), 1)
-	if p.measuresBase || took < w.base {
+	if w.base == 0 || took < w.base {
 		w.base = took
 	}
 	if !full {
@@ -66,7 +66,7 @@ func (w *window) record(p piece, began, now time.Time, full bool) {
 		w.shortest = took
 	}
 	w.pieces++
-	w.completed += p.n
+	w.completed += bytes
 	if elapsed := now.Sub(w.began); w.pieces >= roundPieces && elapsed >= roundTime {
 		w.adjust(float64(w.completed) / elapsed.Seconds())
 		w.round = round{began: now}
