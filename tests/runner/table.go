@@ -49,7 +49,7 @@ var quickTier = []part{
 			-TestOnlyAConfiguredStreamPortMustBeFree -TestOperatorsManageMQTTSessionsAndRetainedMessages -TestQueueIsConsumedOverTLS
 			-TestRocketMQPortsEnforceTLS -TestScripts -TestStrangersAreToldWhatIsWrong -TestStreamListenerFollowsAMQPOverTLS`,
 		`./internal/journal -TestACompactedStreamKeepsWhatWasCommitted -TestCoordinatorsStartQuicklyHoweverLongTheyRan
-			-TestLargeMessagesGoToDiskInTheSameMemory -TestNoDiskErrorLosesAcknowledgedEntries -TestTheCleanerFlushesAPieceAtATime
+			-TestLargeMessagesGoToDiskInTheSameMemory -TestNoDiskErrorLosesAcknowledgedEntries -TestCleanerAndCatchUpWriteAtThePaceOfTheDisk
 			-TestWhatWasAcknowledgedComesBack`,
 		`./internal/core/catalog -TestFailoverIsSharedByAllSurvivors -TestPlansEndWithZones -TestRandomCommandsKeepTheRules`,
 		`./internal/core/queue -TestReadyMessageCostsOnlyTheBitsOfItsSize`,
