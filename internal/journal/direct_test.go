@@ -43,14 +43,15 @@ func (f *fixture) skipRetentionCheck(checkpoint core.Index) {
 	f.j.index.GetLocked(1).Bulk.CheckedAt = checkpoint
 }
 
-// produce makes calls with one entry for each stream, and a checkpoint in every fourth. reclaim may be nil.
+// produce makes calls with two entries that total size bytes for each stream, and a checkpoint in every fourth.
+// reclaim may be nil.
 func (f *fixture) produce(calls, size int, reclaim func(next core.Offset) *core.Reclaim, ids ...core.StreamID) {
 	f.Helper()
 	for range calls {
 		var ws []core.Write
 		for _, id := range ids {
-			w := f.appending(id, journaltest.Synced, size)
-			if last := w.Entries[0].Index; last%4 == 0 {
+			w := f.appending(id, journaltest.Synced, size/2, size/2)
+			if last := w.Entries[1].Index; last%8 == 0 {
 				w.Checkpoint = journaltest.CheckpointAt(last)
 				if reclaim != nil {
 					w.Reclaim = reclaim(w.Checkpoint.Next)
@@ -72,7 +73,7 @@ func keepBelow(end core.Offset) func(core.Offset) *core.Reclaim {
 func (f *fixture) segmentFlushes(fn func()) int { return len(f.fs.trace(fn, "sync seg")) }
 
 func TestRetainedDataIsWrittenOnce(t *testing.T) {
-	for name, reclaim := range map[string]func(core.Offset) *core.Reclaim{"stream": nil, "backlog": keepBelow(1000)} {
+	for name, reclaim := range map[string]func(core.Offset) *core.Reclaim{"stream": nil, "backlog": keepBelow(2000)} {
 		f := newFixture(t, bulkLimits)
 		f.produce(24, 1000, reclaim, 1)
 		f.recycleLog()
@@ -96,8 +97,13 @@ func TestOtherDataStaysInTheLog(t *testing.T) {
 		"small calls":    func(f *fixture) { f.produce(200, 250, nil, 1) },
 		"consumed queue": func(f *fixture) { f.produce(60, 1000, consumed, 1) },
 		"consumed queue with old messages": func(f *fixture) {
-			f.produce(160, 250, keepBelow(100), 1)
-			f.produce(60, 1000, keepBelow(100), 1)
+			f.produce(160, 250, keepBelow(200), 1)
+			f.produce(60, 1000, keepBelow(200), 1)
+		},
+		"single messages": func(f *fixture) {
+			f.append(1, journaltest.Synced, slices.Repeat([]int{1000}, 20)...)
+			f.checkpoint(1, 20)
+			f.append(1, journaltest.Synced, slices.Repeat([]int{1000}, 20)...)
 		},
 		"compacted stream": func(f *fixture) {
 			f.keep(1, core.Keep{Compact: true})
@@ -116,9 +122,9 @@ func TestOtherDataStaysInTheLog(t *testing.T) {
 func TestStreamReturnsToTheLog(t *testing.T) {
 	f := newFixture(t, bulkLimits)
 	f.produce(40, 1000, nil, 1)
-	expect(t, "flushes for one small call", f.segmentFlushes(func() { f.produce(1, 120, nil, 1) }), 1)
-	f.produce(30, 120, nil, 1)
-	expect(t, "flushes after many small calls", f.segmentFlushes(func() { f.produce(1, 120, nil, 1) }), 0)
+	expect(t, "flushes for one small call", f.segmentFlushes(func() { f.produce(1, 220, nil, 1) }), 1)
+	f.produce(140, 220, nil, 1)
+	expect(t, "flushes after many small calls", f.segmentFlushes(func() { f.produce(1, 220, nil, 1) }), 0)
 	expect(t, "flushes for a few large calls", f.segmentFlushes(func() { f.produce(4, 1000, nil, 1) }), 0)
 	f.produce(4, 1000, nil, 1)
 	expect(t, "flushes after many large calls", f.segmentFlushes(func() { f.produce(4, 1000, nil, 1) }), 4)
@@ -154,7 +160,7 @@ func TestDirectSegmentRespectsTheSegmentAge(t *testing.T) {
 
 func TestDirectWritesSurviveACrashAtEachDiskCall(t *testing.T) {
 	f := newFixture(t, bulkLimits, func(o *Options) { o.SegmentBytes = 3000 })
-	f.produce(1, 200, nil, 1, 2, 3)
+	f.produce(1, 400, nil, 1, 2, 3)
 	seed := uint64(0)
 	for range 6 {
 		forceDirect(f.j, 1)
@@ -175,7 +181,7 @@ func TestDirectWritesSurviveACrashAtEachDiskCall(t *testing.T) {
 		f.fs.heal()
 		f.verify()
 	}
-	expect(t, "layout", f.layout(1), "log 1-1, segment 2-7, segment 8-13")
+	expect(t, "layout", f.layout(1), "log 1-2, segment 3-8, segment 9-14")
 }
 
 // segmentCleanups make the cleaner remove or replace the segment of beginDirect at its next run.

@@ -69,6 +69,7 @@ type WriterState struct {
 	Busy              bool        // the call has listed the stream for an update of Bulk
 	PlannedStart      core.Offset // the highest start offset that the call sets, or 0
 	CallBytes         int64       // the size of the call's entries
+	CallRecords       int64       // the number of their offsets
 	TornSegment       uint64      // the segment that has bytes of a rejected write after its end
 	RejectedAttempt   uint64      // see core.Write.Attempt
 }

@@ -32,6 +32,7 @@ func (set *Set) flushCost(streams int) int64 {
 func (g *Synced) countBytes(s *index.Stream, w *core.Write) {
 	for i := range w.Entries {
 		s.CallBytes += int64(format.HeaderBytes + len(w.Entries[i].Data))
+		s.CallRecords += int64(w.Entries[i].Count)
 	}
 	if !s.Busy && s.CallBytes > 0 && (s.Bulk != nil || s.CallBytes > g.set.flushCost(flushSharersMax)) {
 		s.Busy = true
@@ -52,7 +53,11 @@ func (g *Synced) updateCredits() {
 			s.Bulk = &index.BulkState{}
 		}
 		b := s.Bulk
-		b.Credit = min(b.Credit+s.CallBytes-cost, full)
+		gain := s.CallBytes - cost
+		if s.CallRecords < 2 { // its producer may wait for each confirm, and would not make up for slower calls with larger ones
+			gain = min(gain, 0)
+		}
+		b.Credit = min(b.Credit+gain, full)
 		begins := !b.Direct && b.Credit == full && direct < DirectStreamsMax
 		recheck := b.Direct && b.CheckedAt != s.Checkpoint.Index
 		switch {
