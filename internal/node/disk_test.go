@@ -298,9 +298,22 @@ func TestCongestionNeedsAStallAndABacklog(t *testing.T) {
 		{congestedAfter + 1, behindBytes + 1, "true true false"}, {core.Minute, 2 * behindBytes, "true false false"}, {0, 0, "false true false"},
 	} {
 		n.memory.queued.Store(c.queued)
-		congested, changed := n.memory.checkCongestion(&core.DiskStats{Pending: c.pending})
+		congested, changed := n.memory.checkCongestion(core.Minute, &core.DiskStats{Pending: c.pending})
 		_, behind := n.Memory()
 		check(t, list(c), list(congested, changed, behind), c.want)
+	}
+}
+
+func TestBusyDiskIsNotCongestedUntilItStopsWriting(t *testing.T) {
+	var m memory
+	m.queued.Store(2 * behindBytes)
+	stats := core.DiskStats{Pending: 2 * congestedAfter}
+	for second := range core.Time(10) {
+		if second < 5 {
+			stats.Completed.Written += 20 * mebibyte
+		}
+		congested, _ := m.checkCongestion(core.Minute+second*core.Second, &stats)
+		check(t, list("congested after", second), congested, second > 5)
 	}
 }
 

@@ -209,7 +209,7 @@ func (s *loops) addTimerEvents(now core.Time, es []shard.Event) []shard.Event {
 		s.pressure.measure()
 		stats := s.n.monitor.Measure()
 		all = append(all, shard.Event{Kind: shard.Measured, Disk: &stats, Network: s.measureNetwork(), Delay: s.takeDelay()})
-		if congested, changed := s.n.memory.checkCongestion(&stats); changed {
+		if congested, changed := s.n.memory.checkCongestion(now, &stats); changed {
 			all = append(all, shard.Event{Kind: shard.Congested, Gone: congested})
 		}
 	}

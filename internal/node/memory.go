@@ -14,6 +14,10 @@ type memory struct {
 	states atomic.Int64 // see StateBytes
 
 	congested atomic.Bool // see checkCongestion
+
+	// Only checkCongestion uses these fields.
+	written    int64     // the disk's completed bytes at progressAt
+	progressAt core.Time // when it had last completed another progressBytes
 }
 
 // behindBytes is how much waits for a disk that is slower than what clients send.
@@ -31,13 +35,20 @@ func (n *Node) Memory() (held int64, behind bool) {
 // StateBytes returns the memory that replicas use for the backlogs of queues and for the producers of topics.
 func (n *Node) StateBytes() int64 { return n.memory.states.Load() }
 
-// congestedAfter is how long a disk that is behind must be stalled before it counts as congested.
-const congestedAfter = core.Second
+// A disk that is behind counts as congested if a flush has been pending for congestedAfter, and the disk has not completed
+// progressBytes in that time. A busy disk completes far more.
+const (
+	congestedAfter = core.Second
+	progressBytes  = 8 << 20
+)
 
 // checkCongestion decides whether the shard must stop adding to what waits for a stalled disk, and
 // reports whether that has changed.
-func (m *memory) checkCongestion(disk *core.DiskStats) (congested, changed bool) {
-	congested = disk.Pending > congestedAfter && m.queued.Load() > behindBytes
+func (m *memory) checkCongestion(now core.Time, disk *core.DiskStats) (congested, changed bool) {
+	if disk.Completed.Written-m.written >= progressBytes {
+		m.written, m.progressAt = disk.Completed.Written, now
+	}
+	congested = min(disk.Pending, now-m.progressAt) > congestedAfter && m.queued.Load() > behindBytes
 	return congested, m.congested.Swap(congested) != congested
 }
 
