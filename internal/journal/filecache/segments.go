@@ -70,7 +70,7 @@ func (c *Cache) SyncAndRelease(h *Handle) error {
 }
 
 // tailBytes is how much of a file SyncAll writes back before the flush. A file with more has a busy writer, and the
-// volume's scheduler writes that part.
+// volume's scheduler writes the rest first.
 const tailBytes = 64 << 10
 
 // SyncAll flushes and releases pinned files. If parallel is set, it takes groups of Config.FlushesAtOnce files, and writes

@@ -69,6 +69,14 @@ func (f *pacedFile) Sync() error {
 	return f.File.Sync()
 }
 
+// WriteBack prepares a flush, so it first writes all pending bytes in their turn.
+func (f *pacedFile) WriteBack(pos, n int64) error {
+	if err := f.scheduler.drain(f.name); err != nil {
+		return err
+	}
+	return f.File.WriteBack(pos, n)
+}
+
 // logFile is an open file of the write-ahead log. The scheduler only learns of its large flushes.
 type logFile struct {
 	vfs.File
@@ -83,7 +91,7 @@ func (f *logFile) WriteAt(b []byte, pos int64) (int, error) {
 
 func (f *logFile) Sync() error {
 	if bytes := f.unflushed.Swap(0); bytes > windowMin {
-		return f.scheduler.flushLog(bytes, f.File.Sync)
+		return f.scheduler.flushUrgent(bytes, f.File.Sync)
 	}
 	return f.File.Sync()
 }

@@ -56,7 +56,7 @@ type Scheduler struct {
 	turns    int            // pieces of live files since the last one of a background file
 	window   window
 	inFlight int64
-	logBytes int64 // of the running flushes of the write-ahead log
+	urgent   int64 // bytes of the running flushes that clients wait for
 	err      error // of the first piece that failed
 	closed   bool
 }
@@ -164,9 +164,9 @@ func (s *Scheduler) requeue(f *dirtyFile) {
 	s.mayHold.Store(s.queued[flushing] > 0 || s.overLimit())
 }
 
-// limit returns how many bytes may be in flight. A large flush of the log raises it, because that flush delays all
+// limit returns how many bytes may be in flight. A large flush that clients wait for raises it, because that flush delays all
 // others anyway, and would otherwise leave almost nothing of the disk's throughput. The caller holds mu.
-func (s *Scheduler) limit() int64 { return max(s.window.bytes, s.logBytes) }
+func (s *Scheduler) limit() int64 { return max(s.window.bytes, s.urgent) }
 
 // dispatch starts as many pieces as the window allows. The caller holds mu.
 func (s *Scheduler) dispatch() {
@@ -182,7 +182,7 @@ func (s *Scheduler) dispatch() {
 // take removes the next piece from the queues, if the window has room for it. The caller holds mu.
 func (s *Scheduler) take() (piece, bool) {
 	size := pieceBytes(s.limit())
-	if s.stopped() || s.inFlight+size/2 > s.limit() || !s.backlogged() {
+	if s.stopped() || s.inFlight+size > s.limit() || !s.backlogged() {
 		return piece{}, false
 	}
 	if now := time.Now(); s.window.baseExpired(now) {

@@ -270,6 +270,16 @@ func TestLargeFlushesOfTheLogLeaveAShareToOtherFiles(t *testing.T) {
 	})
 }
 
+func TestUrgentFlushDoesNotWaitForTheWindow(t *testing.T) {
+	simulate(t, 1000*mib, 20*ms, func(f *fixture) {
+		a, began := f.file("d/seg/a"), time.Now()
+		a.append(4 * mib)
+		if err := f.SyncUrgent(a.name, a); err != nil || time.Since(began) > 100*ms {
+			f.Errorf("the flush took %v: %v", time.Since(began), err)
+		}
+	})
+}
+
 func TestOnlyFilesAboveTheirShareAreCongested(t *testing.T) {
 	simulate(t, 20*mib, ms, func(f *fixture) {
 		bulk, modest := f.produce("bulk", 0), f.file("d/seg/modest")

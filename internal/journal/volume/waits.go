@@ -1,6 +1,10 @@
 package volume
 
-import "slices"
+import (
+	"slices"
+
+	"trine/internal/journal/vfs"
+)
 
 // MayHold reports whether any file may be congested. It is much cheaper than Congested.
 func (s *Scheduler) MayHold() bool { return s != nil && s.mayHold.Load() }
@@ -78,10 +82,13 @@ func (s *Scheduler) drain(name string) error {
 	f.flushes++
 	s.requeue(f)
 	s.dispatch()
-	// Appends continue meanwhile, and the flush will write them too. Once the original range is done, it waits only for a
-	// backlog that makes the file congested. That holds the writer, so the wait ends.
-	for end := f.end; f.isQueued && (f.next < end-directBytes || s.congested(name)) && !s.stopped(); {
+	// Appends continue meanwhile, and the flush will write them too. It waits for them only if they make the file
+	// congested. That holds the writer, so the wait ends.
+	for end := f.end; f.isQueued && f.next < end-directBytes && !s.stopped(); {
 		s.progress.Wait()
+		if s.congested(name) {
+			end = f.end
+		}
 	}
 	s.drop(f)
 	// The pieces in flight may be about to report an error that the flush would miss.
@@ -97,15 +104,29 @@ func (s *Scheduler) drain(name string) error {
 	return s.err
 }
 
-// flushLog runs a flush of the write-ahead log that writes so many bytes.
-func (s *Scheduler) flushLog(bytes int64, flush func() error) error {
+// SyncUrgent flushes a file that clients wait for like the write-ahead log: its pieces do not wait for the window.
+func (s *Scheduler) SyncUrgent(name string, file vfs.File) error {
+	if s == nil {
+		return file.Sync()
+	}
+	var pending int64
 	s.mu.Lock()
-	s.logBytes += bytes
+	if f := s.files[name]; f != nil {
+		pending = f.pending() + s.inFlight
+	}
+	s.mu.Unlock()
+	return s.flushUrgent(pending, file.Sync)
+}
+
+// flushUrgent runs a flush that clients wait for, and that writes so many bytes.
+func (s *Scheduler) flushUrgent(bytes int64, flush func() error) error {
+	s.mu.Lock()
+	s.urgent += bytes
 	s.dispatch()
 	s.mu.Unlock()
 	err := flush()
 	s.mu.Lock()
-	s.logBytes -= bytes
+	s.urgent -= bytes
 	s.mu.Unlock()
 	return err
 }

@@ -167,7 +167,7 @@ func (g *Synced) flushTails() error {
 	}
 	err := datadir.ForEach(len(g.tails), min(len(g.tails), g.set.cfg.FlushesAtOnce), func(i int) error {
 		t := g.tails[i]
-		if err := t.file.Sync(); err != nil {
+		if err := g.set.dir.Volume.SyncUrgent(t.handle.Name, t.file); err != nil {
 			return err
 		}
 		if err := t.file.Check(); err != nil {
