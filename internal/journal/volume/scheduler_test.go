@@ -233,6 +233,24 @@ func TestWindowFillsEachDiskAndKeepsItsQueueShort(t *testing.T) {
 	}
 }
 
+func TestOnlyAFastDiskGetsLargePiecesBelowItsLimit(t *testing.T) {
+	for _, c := range []struct {
+		mibPerSecond int64
+		latency      time.Duration
+		least, most  int // pieces for 200 MiB
+	}{{125, 1500 * time.Microsecond, 790, 800}, {2000, ms / 10, 50, 80}} {
+		simulate(t, c.mibPerSecond*mib, c.latency, func(f *fixture) {
+			f.produce("a", 40)
+			time.Sleep(5 * time.Second)
+			f.disk.locked(func() {
+				if f.disk.pieces < c.least || f.disk.pieces > c.most {
+					f.Errorf("%d MiB/s: %d pieces, want %d to %d", c.mibPerSecond, f.disk.pieces, c.least, c.most)
+				}
+			})
+		})
+	}
+}
+
 func TestWindowFollowsAChangeOfTheDisk(t *testing.T) {
 	simulate(t, 1000*mib, ms/10, func(f *fixture) {
 		name := f.produce("a", 0).name

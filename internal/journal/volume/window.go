@@ -13,6 +13,9 @@ const (
 	// queueDelay is how long the pieces in flight may delay another write, beyond a quarter of the disk's own latency.
 	queueDelay = 2 * time.Millisecond
 
+	// quickPiece is how long a piece may take on a disk that keeps up, unless it has the smallest size.
+	quickPiece = 3 * time.Millisecond
+
 	// A round has at least this duration and this number of pieces.
 	roundTime   = 20 * time.Millisecond
 	roundPieces = 4
@@ -56,6 +59,7 @@ func (w *window) record(bytes int64, began, now time.Time, full bool) {
 	}
 	if !full {
 		w.round = round{}
+		w.adjustPieces(bytes, took)
 		return
 	}
 	if w.began.IsZero() {
@@ -80,6 +84,20 @@ func (w *window) adjust(rate float64) {
 	}
 	w.rate += (rate - w.rate) / 8
 	target := w.base + w.base/4 + queueDelay
-	factor := min(max(float64(target)/float64(w.shortest), 0.5), 1.25)
+	w.scale(min(max(float64(target)/float64(w.shortest), 0.5), 1.25))
+}
+
+// adjustPieces takes a piece that has completed while the disk keeps up. It lets the pieces grow for as long as one
+// takes no more than quickPiece, and shrinks them if one takes twice as long.
+func (w *window) adjustPieces(bytes int64, took time.Duration) {
+	size := pieceBytes(w.bytes)
+	if took > 2*quickPiece {
+		w.scale(0.9)
+	} else if took <= quickPiece && bytes > size/2 && size < pieceBytesMax {
+		w.scale(1.25)
+	}
+}
+
+func (w *window) scale(factor float64) {
 	w.bytes = min(max(int64(float64(w.bytes)*factor), windowMin), windowMax)
 }
