@@ -26,7 +26,8 @@
 // Writes go to the disk on write paths, which the code calls roads. A road passes everything that was queued during one
 // write to the next one. Each data loop has its own road for unsynced writes. All loops share the road for synced
 // writes, so that one flush serves them all, and the road for catch-up.
-// Large entries have their own writer, which all loops share too.
+// Large entries have their own writer, which all loops share too. An unsynced road passes the writes that would wait
+// for the disk to a second writer (slowwrites.go).
 //
 // A loop is a lock rather than a fixed goroutine, and so is a write path. A goroutine that has queued an event can
 // run the loop itself as a helper, which saves a context switch. Each loop and road also has a goroutine of its own.

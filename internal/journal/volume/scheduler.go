@@ -14,6 +14,8 @@ const (
 	pageBytes = 64 << 10
 	// directBytes is how much a flush may write without waiting for its turn.
 	directBytes = 64 << 10
+	// freeRounds is how often a flush waits for a file's backlog before it holds the writer.
+	freeRounds = 3
 	// backgroundShare is the number of pieces of which one is for background files, while live files are waiting.
 	backgroundShare = 8
 	// backgroundBytes is how far background writers may be ahead of the pieces in flight, in addition to a window.
@@ -67,6 +69,7 @@ type dirtyFile struct {
 	next, end  int64   // the range whose writeback has not begun
 	inFlight   []int64 // the start of each piece
 	flushes    int     // calls that wait in drain
+	holds      int     // those of them that make the writer wait
 	background bool
 
 	isQueued bool

@@ -335,6 +335,19 @@ func TestFlushGoesFirstAndEndsAlthoughAppendsContinue(t *testing.T) {
 	})
 }
 
+func TestFlushDoesNotHoldAWriterThatTheDiskCanOvertake(t *testing.T) {
+	simulate(t, 100*mib, ms, func(f *fixture) {
+		a := f.file("d/seg/a")
+		a.append(16 * mib)
+		time.AfterFunc(50*ms, func() {
+			if f.Congested(a.name) {
+				f.Error("the flush holds the writer")
+			}
+		})
+		a.Sync()
+	})
+}
+
 func TestSmallWritesAreLeftToTheirFlushAndForgotten(t *testing.T) {
 	simulate(t, 100*mib, ms, func(f *fixture) {
 		small, large, removed := f.file("d/seg/a"), f.file("d/pack/b"), f.file("d/seg/c")

@@ -10,7 +10,7 @@ import (
 func (s *Scheduler) MayHold() bool { return s != nil && s.mayHold.Load() }
 
 // Congested reports whether an append to a file should wait for the disk. That is so if the file has a backlog of its own,
-// and either the disk is far behind or a flush is waiting for that backlog. Because files take turns, a file that is
+// and either the disk is far behind or a flush cannot overtake that backlog. Because files take turns, a file that is
 // written at less than its share of the disk's throughput is never congested.
 func (s *Scheduler) Congested(name string) bool {
 	if !s.MayHold() {
@@ -23,8 +23,12 @@ func (s *Scheduler) Congested(name string) bool {
 
 func (s *Scheduler) congested(name string) bool {
 	f := s.files[name]
-	return f != nil && f.isQueued && !s.stopped() && f.pending() >= 2*pieceBytes(s.window.bytes) &&
-		(f.flushes > 0 || s.overLimit())
+	return f != nil && s.hasBacklog(f) && (f.holds > 0 || s.overLimit())
+}
+
+// hasBacklog reports whether a file has more pending bytes than it gathers for one piece. The caller holds mu.
+func (s *Scheduler) hasBacklog(f *dirtyFile) bool {
+	return f.isQueued && !s.stopped() && f.pending() >= 2*pieceBytes(s.window.bytes)
 }
 
 // overLimit reports whether the disk is too far behind the clients. The caller holds mu.
@@ -82,14 +86,18 @@ func (s *Scheduler) drain(name string) error {
 	f.flushes++
 	s.requeue(f)
 	s.dispatch()
-	// Appends continue meanwhile, and the flush will write them too. It waits for them only if they make the file
-	// congested. That holds the writer, so the wait ends.
-	for end := f.end; f.isQueued && f.next < end-directBytes && !s.stopped(); {
-		s.progress.Wait()
-		if s.congested(name) {
-			end = f.end
+	// Appends continue meanwhile, and the flush will write them too. The file's priority normally lets the disk overtake
+	// them. If it does not, the last round holds the writer.
+	for range freeRounds {
+		s.drainRound(f)
+		if !s.hasBacklog(f) {
+			break
 		}
 	}
+	for f.holds++; s.hasBacklog(f); {
+		s.drainRound(f)
+	}
+	f.holds--
 	s.drop(f)
 	// The pieces in flight may be about to report an error that the flush would miss.
 	begun := f.end
@@ -102,6 +110,13 @@ func (s *Scheduler) drain(name string) error {
 		delete(s.files, name)
 	}
 	return s.err
+}
+
+// drainRound waits until the bytes that a file has now are in flight. The caller holds mu.
+func (s *Scheduler) drainRound(f *dirtyFile) {
+	for end := f.end; f.isQueued && f.next < end-directBytes && !s.stopped(); {
+		s.progress.Wait()
+	}
 }
 
 // SyncUrgent flushes a file that clients wait for like the write-ahead log: its pieces do not wait for the window.
