@@ -36,7 +36,7 @@ func (o operation) repeat(ctx context.Context, duration time.Duration) (*delays,
 	return latencies, nil
 }
 
-// measureOperations gives each operation an equal share of the warm-up time and of the span.
+// measureOperations divides the warm-up time and the span equally among the operations.
 func (r *cloudRun) measureOperations(ctx context.Context, operations []operation) error {
 	warm, share := r.o.warm, time.Duration(len(operations))
 	if !r.trine {

@@ -25,7 +25,7 @@ func flushing(flush core.Time, perSecond int64) diskLoad {
 	return diskLoad{flush, core.DiskWork{Written: perSecond * 4096, Operations: perSecond}}
 }
 
-// timeToFault gives node 1 one load and its peers another, and returns after how long the disk of node 1 is first
+// timeToFault puts one load on node 1 and another on its peers, and returns after how long the disk of node 1 is first
 // reported, and its state. It gives up after limit.
 func (c *testCluster) timeToFault(own, peers diskLoad, limit core.Time) (core.Time, core.DiskState) {
 	for _, n := range c.nodes {

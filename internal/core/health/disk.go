@@ -56,7 +56,7 @@ func (d *Detector) judgeDisk(now core.Now, c Cluster) {
 func (d *Detector) stalled(now core.Time, c Cluster) bool {
 	s, window := &d.report.Stats, d.timeout
 	overdue := s.Pending > d.timeout
-	if d.report.Disk == core.DiskStalled { // one large flush that finishes late is no recovery
+	if d.report.Disk == core.DiskStalled { // one large flush that finishes late does not show a recovery
 		overdue, window = overdue || s.Latency > d.timeout, max(window, slowWindow)
 	}
 	if !overdue {

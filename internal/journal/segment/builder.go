@@ -30,7 +30,7 @@ func NewBuilder(files *filecache.Cache, id core.StreamID, pieceBytes int64) *Bui
 	return &Builder{files: files, id: id, pieceBytes: pieceBytes}
 }
 
-// Background gives the builder's writes the lowest priority, and makes Add wait for the disk. It returns the builder.
+// Background sets the builder's writes to the lowest priority, and makes Add wait for the disk. It returns the builder.
 func (sb *Builder) Background() *Builder {
 	sb.background = true
 	return sb

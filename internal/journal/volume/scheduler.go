@@ -182,7 +182,7 @@ func (s *Scheduler) dispatch() {
 	}
 }
 
-// take removes the next piece from the queues, if the window has room for it. The caller holds mu.
+// take removes the next piece from the queues, if it fits into the window. The caller holds mu.
 func (s *Scheduler) take() (piece, bool) {
 	size := pieceBytes(s.limit())
 	if s.stopped() || s.inFlight+size > s.limit() || !s.backlogged() {

@@ -54,7 +54,7 @@ func (s *Scheduler) AwaitRoom(names []string) {
 	}
 }
 
-// Pace gives files the lowest priority until their next flush, and waits until the disk has nearly caught up with all
+// Pace sets files to the lowest priority until their next flush, and waits until the disk has nearly caught up with all
 // such files. Call it after each write that no client waits for.
 func (s *Scheduler) Pace(names ...string) {
 	if s == nil {

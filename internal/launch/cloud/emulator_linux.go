@@ -99,7 +99,7 @@ func startEmulator(ctx context.Context, name, log string, spec emulatorSpec) (*e
 	return e, nil
 }
 
-// raisePriority gives the calling thread, and thus all threads of its child, precise timers and precedence over the
+// raisePriority grants the calling thread, and thus all threads of its child, precise timers and precedence over the
 // brokers. Real hardware does not wait for a core either.
 func raisePriority() error {
 	if unix.SchedSetAttr(0, &unix.SchedAttr{Policy: unix.SCHED_RR, Priority: 1}, 0) == nil {
