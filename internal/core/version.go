@@ -23,7 +23,8 @@ package core
 //	15 eligible leader replicas, recorded losses, and the cluster time
 //	16 compact state of queued messages, the expiration of producers, and remnants of deleted queues
 //	17 the cluster's default number of replicas, reservations of queued messages, and conditions on streams and prefixes
-const ClusterVersion = 17
+//	18 only the planner adds replicas; brokers that outlive their nodes, and offset resets that outlast older commits
+const ClusterVersion = 18
 
 // DefaultReplicasVersion is the cluster version from which the cluster can have a default number of replicas.
 const DefaultReplicasVersion = 17

@@ -108,8 +108,8 @@ func (w *workMeter) flushed(f *dirtyFile, covered int64) {
 	w.flushes.Add(1)
 }
 
-// wroteBack records the end of a range's writeback. It does not count as an operation, because pieces are small enough for a moderate
-// load to look like one at an IOPS limit.
+// wroteBack records the end of a range's writeback. It does not count as an operation, because pieces are small enough
+// for a moderate load to look like one at an IOPS limit.
 func (w *workMeter) wroteBack(f *dirtyFile, bytes int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
