@@ -83,7 +83,7 @@ func (c *commands) list() *cobra.Command {
 			"  FLUSH     whether messages are on disk before they are acknowledged\n" +
 			"  FAILOVER  whether another node accepts writes when the master fails\n" +
 			"  NODES     nodes for the replicas of new queues, starting with the master\n" +
-			"  WRITABLE  whether new topics get queues on this broker",
+			"  WRITABLE  whether the broker accepts messages and new topics",
 		Example: "  trine broker list",
 		Args:    cobra.NoArgs,
 	}

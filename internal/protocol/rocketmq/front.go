@@ -74,6 +74,8 @@ type Front struct {
 	forwarder *forward.Forwarder
 	creating  sync.Map // the topics whose automatic creation will be recorded in the audit log
 
+	portErrors sync.Map // by broker name: why this node cannot listen on its fixed port
+
 	offsets offsets
 	back    schedule
 	trans   transactions

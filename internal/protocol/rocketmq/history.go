@@ -31,7 +31,27 @@ func (o *offsets) resolve(group string, q *topology.Queue, done func(at core.Off
 		done(0, false, nil)
 		return
 	}
-	position.Resolve(o.f.core.Log(), s, at, epoch, func(at core.Offset, err error) { done(at, true, err) })
+	o.resolveIn(s, at, epoch, func(at core.Offset, err error) { done(at, true, err) })
+}
+
+// mayBeRecreated reports whether s can be the empty replacement of a log whose only node was removed by force. Such a
+// stream has a loss, but no truncation.
+func mayBeRecreated(s *core.Stream) bool {
+	return s != nil && s.Losses.Certain > 0 && !s.TruncatedSince(0)
+}
+
+// resolveIn is like position.Resolve, but returns 0 for an offset in a log that s has replaced.
+func (o *offsets) resolveIn(s *core.Stream, at core.Offset, epoch core.Epoch, done func(core.Offset, error)) {
+	if !mayBeRecreated(s) || o.f.orphaned(s) {
+		position.Resolve(o.f.core.Log(), s, at, epoch, done)
+		return
+	}
+	o.f.core.Log().Find(core.Find{Stream: s.ID, Kind: core.FindEnd}, func(end core.Found, err error) {
+		if at > end.Offset {
+			at = 0
+		}
+		done(at, err)
+	})
 }
 
 // inCurrentHistory reports whether the offsets that a group sends on this connection are known to belong to the
@@ -141,12 +161,12 @@ func (p *pull) rewind(s *core.Stream, epoch core.Epoch, unaffected func(core.Now
 // noticeTruncation corrects the stored offsets in a queue that this node leads, once for each history, so that lag
 // figures, backups and links do not depend on their groups' next query. The groups stay in their histories.
 func (o *offsets) noticeTruncation(s *core.Stream) {
-	if !s.TruncatedSince(0) || s.Leader != o.f.core.Self().Node {
+	if !s.TruncatedSince(0) && !mayBeRecreated(s) || s.Leader != o.f.core.Self().Node {
 		return
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.noticed[s.ID] != s.History() {
+	if history, noticed := o.noticed[s.ID]; !noticed || history != s.History() {
 		o.noticed[s.ID] = s.History()
 		o.scheduleRewind()
 	}
@@ -167,7 +187,7 @@ func (o *offsets) scheduleRewind() {
 func (o *offsets) rewindAll(err error) {
 	queues := map[string]*topology.Queue{}
 	for _, q := range (surveyed{f: o.f}).queues(monitor.Link{Selects: func(string) bool { return true }}) {
-		if s := q.Stream.Load(); s.TruncatedSince(0) && s.Leader == o.f.core.Self().Node {
+		if s := q.Stream.Load(); (s.TruncatedSince(0) || mayBeRecreated(s)) && s.Leader == o.f.core.Self().Node {
 			queues[string(appendPlace(nil, q))] = q
 		}
 	}
@@ -201,7 +221,7 @@ func (o *offsets) rewind(group string, q *topology.Queue) {
 			o.mu.Unlock()
 		}
 	}
-	position.Resolve(o.f.core.Log(), s, at, epoch, func(to core.Offset, err error) {
+	o.resolveIn(s, at, epoch, func(to core.Offset, err error) {
 		if now, current, _ := o.stored(group, q, s); err == nil && to < at && now == at && current == epoch {
 			o.append(core.Append{Records: []core.Record{o.recordInStoredHistory(group, q, to)}, To: told{retry}})
 		}

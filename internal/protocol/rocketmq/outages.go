@@ -10,8 +10,26 @@ import (
 	"trine/internal/service/monitor"
 )
 
-// Outages implements monitor.OutageReporter. It reports when wipeWritePerm has left producers without a route.
+// Outages implements monitor.OutageReporter.
 func (s surveyed) Outages() []monitor.Outage {
+	return append(s.wipedBrokers(), s.unreachableBrokers()...)
+}
+
+// unreachableBrokers reports the brokers whose routes lead to a port that this node has failed to open.
+func (s surveyed) unreachableBrokers() (outages []monitor.Outage) {
+	for _, g := range s.f.view.Groups() {
+		err, failed := s.f.portErrors.Load(g.Name)
+		if failed && g.Name != topology.SharedGroup && s.f.own.ServesOnFixedPort(g) {
+			outages = append(outages, monitor.Outage{Kind: "no_writable_broker",
+				Text:   fmt.Sprintf("RocketMQ broker %s is unreachable on node %d: %v", g.Name, s.f.core.Self().Node, err),
+				Remedy: "free that port; the node then opens it automatically"})
+		}
+	}
+	return outages
+}
+
+// wipedBrokers reports when wipeWritePerm has left producers without a route.
+func (s surveyed) wipedBrokers() []monitor.Outage {
 	brokers := s.f.view.Groups()
 	var wiped []string
 	for _, g := range brokers {

@@ -97,9 +97,9 @@ func (s *Service) serve(l net.Listener, group string, port portKind) {
 }
 
 // listen opens the port that lies so far above the broker's.
-func (s *Service) listen(offset int, group string, kind portKind) {
+func (s *Service) listen(offset int, group string, kind portKind) error {
 	if s.open[offset] {
-		return
+		return nil
 	}
 	host, port, err := net.SplitHostPort(s.l.Broker.Addr().String())
 	base, err2 := strconv.Atoi(port)
@@ -108,7 +108,7 @@ func (s *Service) listen(offset int, group string, kind portKind) {
 		if l, err = net.Listen("tcp", net.JoinHostPort(host, strconv.Itoa(base+offset))); err == nil {
 			s.open[offset] = true
 			s.serve(l, group, kind)
-			return
+			return nil
 		}
 	}
 	if !s.failed[offset] {
@@ -116,6 +116,7 @@ func (s *Service) listen(offset int, group string, kind portKind) {
 		s.l.Log.Warn("failed to listen on additional RocketMQ broker port", "port", base+offset,
 			"group", group, "err", err)
 	}
+	return err
 }
 
 // ports opens the ports of groups for which this node has come to stand in, and all fast ports.
@@ -123,7 +124,11 @@ func (s *Service) listen(offset int, group string, kind portKind) {
 func (s *Service) ports() {
 	s.listen(-fastPortGap, "", brokerPort)
 	for _, p := range s.own.Ports() {
-		s.listen(p.Offset, p.Group, fixedPort)
+		if err := s.listen(p.Offset, p.Group, fixedPort); err != nil {
+			s.portErrors.Store(p.Group, err)
+		} else {
+			s.portErrors.Delete(p.Group)
+		}
 		s.listen(p.Offset-fastPortGap, p.Group, fixedPort)
 	}
 }

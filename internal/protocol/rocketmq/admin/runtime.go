@@ -61,7 +61,7 @@ func (s *Service) runtime(group string) map[string]string {
 func (s *Service) active(group string) bool {
 	g, nodes := s.view.Group(group), s.core.Cluster().Nodes()
 	self := slices.IndexFunc(nodes, func(n core.NodeInfo) bool { return n.Self })
-	if g.Elects() {
+	if g.Elects() || g.Detached(nodes) {
 		return self >= 0 && !nodes[self].Doubted
 	}
 	at := g.Places(nodes)

@@ -24,9 +24,9 @@ type Broker struct {
 	Failover bool              `json:"failover"` // another node takes over, by promotion or by election
 	MinZones int               `json:"min_zones"`
 	Nodes    []core.NodeID     `json:"nodes"`    // where new queues are placed, the master first; empty: any node
-	Writable bool              `json:"writable"` // new topics get queues here
+	Writable bool              `json:"writable"` // new topics get queues here, and not all existing queues are down
 	Settings []monitor.Setting `json:"settings"`
-	Warnings []string          `json:"warnings,omitempty"` // why queues are not replicated as the other fields state
+	Warnings []string          `json:"warnings,omitempty"` // why queues are unavailable, or not replicated as stated
 }
 
 // BrokerList is the response that lists all brokers.
@@ -98,6 +98,10 @@ func (s *server) listBrokers(r *httpjson.Request) (any, error) {
 		if n := len(b.Nodes); n > 0 && n < b.Replicas && !witnessVotes {
 			b.Warnings = append(b.Warnings, fmt.Sprintf("only %d of %d replicas can be placed on the available nodes", n, b.Replicas))
 			b.Failover = b.Failover && n > 1 && (!policy.Raft() || n > 2)
+		}
+		if topics, all := s.admin.View().UnavailableTopics(g); len(topics) > 0 {
+			b.Writable = b.Writable && !all
+			b.Warnings = append(b.Warnings, "these topics have queues that cannot accept writes: "+abbreviate(topics)+"; see trine status")
 		}
 		converting, unconverted := s.admin.View().TopicsInOtherMode(g)
 		if len(converting) > 0 {

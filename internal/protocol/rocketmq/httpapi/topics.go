@@ -176,8 +176,8 @@ func (s *server) putTopic(r *httpjson.Request, t *topology.Topic, ask *Topic) er
 	var wishes []topology.Wish
 	for _, broker := range ask.Brokers {
 		if t.Part(broker) == nil {
-			if err := s.checkNewBroker(broker); err != nil {
-				return err
+			if _, err := s.findBroker(broker); err != nil {
+				return invalid("%s", httpjson.Message(err))
 			}
 		}
 		wish, err := ask.wish(t, broker)
@@ -187,18 +187,6 @@ func (s *server) putTopic(r *httpjson.Request, t *topology.Topic, ask *Topic) er
 		wishes = append(wishes, wish)
 	}
 	return s.admin.PutTopic(r.Context(), t, wishes, attributes)
-}
-
-// checkNewBroker returns an error if a broker cannot be given queues.
-func (s *server) checkNewBroker(name string) error {
-	g, err := s.findBroker(name)
-	if err != nil {
-		return invalid("%s", httpjson.Message(err))
-	}
-	if g.Left {
-		return invalid("the node of broker %q was removed from the cluster", name)
-	}
-	return nil
 }
 
 // wish returns the requested configuration at one broker. A broker that is added starts like the topic's first one.

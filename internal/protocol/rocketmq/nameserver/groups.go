@@ -85,6 +85,7 @@ type place struct {
 	node   core.NodeID
 	addr   string
 	master bool // its queues take writes
+	nodes  []core.NodeInfo
 
 	stalled bool // the disk of its master is stalled, and it elects no other
 }
@@ -109,12 +110,12 @@ func (gs *Groups) placeOf(g *topology.Group, nodes []core.NodeInfo, local string
 	if n == nil {
 		return place{}, false
 	}
-	stalled := master && !g.Elects() && Stalled(n)
+	stalled := master && !g.Elects() && Stalled(n) && !g.Detached(nodes)
 	if stalled { // a slave serves consumers from its own disk, and forwards the rest
 		n = cmp.Or(gs.firstServing(g, g.Places(nodes)[1:], nodes), n)
 	}
 	addr, ok := gs.address(g, n, nodes, local)
-	return place{group: g, node: n.Node, addr: addr, master: master, stalled: stalled}, ok
+	return place{group: g, node: n.Node, addr: addr, master: master, nodes: nodes, stalled: stalled}, ok
 }
 
 // Speaks says whether this node is the one to which a group's producers are sent.
@@ -125,18 +126,21 @@ func (gs *Groups) Speaks(g *topology.Group) bool {
 
 // speaker gives the node that has a group's address, nil: none; master: it takes writes.
 func (gs *Groups) speaker(g *topology.Group, nodes []core.NodeInfo) (at *core.NodeInfo, master bool) {
-	places := g.Places(nodes)
-	if g.Elects() || g.Left {
-		for _, n := range nodes {
-			if !slices.Contains(places, n.Node) {
-				places = append(places, n.Node) // any node forwards
+	places, anyNode, first := g.Places(nodes), g.Elects() || g.Detached(nodes), 0
+	if places == nil { // the groups of removed nodes are spread over the remaining ones
+		first = int(g.Home)
+	}
+	if anyNode {
+		for i := range nodes {
+			if id := nodes[(first+i)%len(nodes)].Node; !slices.Contains(places, id) {
+				places = append(places, id) // any node forwards
 			}
 		}
 	}
 	if at = gs.firstServing(g, places, nodes); at == nil {
 		return nil, false
 	}
-	return at, !g.Left && (at.Node == places[0] || g.Elects())
+	return at, anyNode || at.Node == places[0]
 }
 
 // firstServing returns the first of the given nodes to which a group's clients may be sent, or nil.
@@ -250,6 +254,9 @@ func (gs *Groups) queues(t *topology.Topic, p *place) (wire.RouteQueues, bool) {
 			return q, false
 		}
 		q.Read, q.Write, q.Perm, q.SysFlag = gs.view.ReadQueues(t, part), part.Write, part.Perm, t.Doc.SysFlag
+		if !g.Elects() && part.MastersDown(p.nodes) { // a drain or a removal has moved the queues to another node
+			q.Perm &^= wire.PermWrite
+		}
 	}
 	if g.Wiped || !p.master {
 		q.Perm &^= wire.PermWrite

@@ -71,6 +71,13 @@ func usesFixedPort(n *core.NodeInfo, nodes []core.NodeInfo) bool {
 	})
 }
 
+// ServesOnFixedPort reports whether routes send a group's clients to its fixed port on this node.
+func (gs *Groups) ServesOnFixedPort(g *topology.Group) bool {
+	nodes := gs.core.Cluster().Nodes()
+	n, _ := gs.speaker(g, nodes)
+	return n != nil && n.Self && (g.Home != n.Node || usesFixedPort(n, nodes))
+}
+
 // BrokerPortIsAmbiguous reports whether routes may send the clients of other nodes' groups to this node's broker port.
 func (gs *Groups) BrokerPortIsAmbiguous() bool {
 	nodes := gs.core.Cluster().Nodes()
@@ -107,11 +114,11 @@ func (gs *Groups) Ports() []Port {
 }
 
 func (gs *Groups) ports(all bool) []Port {
-	self := gs.core.Self().Node
+	self, nodes := gs.core.Self().Node, gs.core.Cluster().Nodes()
 	// The port for shared topics opens before the first of them exists, because its clients connect at once.
 	ps := []Port{{Group: topology.SharedGroup, Offset: gs.o.PortStep / 2}}
 	for _, g := range gs.view.Groups() {
-		elsewhere := g.Mode == topology.ModeSingle && !slices.Contains(g.Nodes, self) && !g.Left
+		elsewhere := g.Mode == topology.ModeSingle && !slices.Contains(g.Nodes, self) && !g.Detached(nodes)
 		unused := g.Home == self || elsewhere && g.Home != 0
 		if g.Name != topology.SharedGroup && (all || !unused) {
 			ps = append(ps, Port{g.Name, g.Home, gs.fixedOffset(g)})

@@ -20,12 +20,9 @@ func (g *Group) Places(nodes []core.NodeInfo, has ...core.NodeID) []core.NodeID 
 
 // place is Places for a given number of replicas.
 func (g *Group) place(p placer, want int, has []core.NodeID) []core.NodeID {
-	at := slices.Clone(g.Nodes)
+	at := g.ownNodes(p)
 	if len(at) == 0 {
-		if g.Home == 0 {
-			return nil
-		}
-		at = append(at, g.Home)
+		return nil
 	}
 	if len(has) > 0 && has[0] == at[0] {
 		kept := p.fill(slices.Clone(at), want, slices.DeleteFunc(slices.Clone(has), func(id core.NodeID) bool {
@@ -39,6 +36,31 @@ func (g *Group) place(p placer, want int, has []core.NodeID) []core.NodeID {
 		at = p.fill(at, want, p.ring(at[0]))
 	}
 	return at[:min(len(at), want)]
+}
+
+// ownNodes returns the group's configured nodes, or else its home node. It omits nodes that have left the cluster.
+func (g *Group) ownNodes(p placer) []core.NodeID {
+	removed := func(id core.NodeID) bool {
+		n := p.node(id)
+		return n == nil || n.Witness
+	}
+	at := slices.DeleteFunc(slices.Clone(g.Nodes), removed)
+	if len(at) == 0 && !removed(g.Home) {
+		return []core.NodeID{g.Home}
+	}
+	return at
+}
+
+// Detached reports whether a group does not depend on its master's node, because that node was removed, is being drained,
+// or does not serve RocketMQ. Any node can then serve the group, by forwarding requests to the leaders of its queues.
+func (g *Group) Detached(nodes []core.NodeInfo) bool {
+	at := g.ownNodes(nodes)
+	if len(at) == 0 {
+		return true
+	}
+	master := placer(nodes).node(at[0])
+	_, serves := master.Addresses[AddressName]
+	return master.Draining || !serves
 }
 
 // replicas returns how many replicas the group's queues get if the first ones are on the nodes at.

@@ -53,7 +53,7 @@ func (v *View) AdoptBrokers(selects func(topic string) bool) (changes []core.Cha
 		}
 	}
 	for _, g := range v.Groups() {
-		if !g.Left {
+		if g.Home == 0 || len(g.ownNodes(v.core.Cluster().Nodes())) > 0 {
 			delete(unserved, g.Name)
 		}
 	}

@@ -124,7 +124,6 @@ type Group struct {
 	Name string
 	GroupDoc
 	Home     core.NodeID // of a node's own group; 0: of none
-	Left     bool        // that node was removed: others have its queues, which take nothing new
 	Settings *Settings
 
 	HasDefaultMode bool // its mode follows the cluster's default number of replicas
@@ -347,16 +346,8 @@ func (v *View) Groups() []*Group {
 		if _, documented := v.groupDocs[name]; seen[name] || documented || name == SharedGroup {
 			continue
 		}
-		if g := *v.groupLocked(name); g.Home != 0 {
-			gs = append(gs, &g)
-		}
-	}
-	for i, g := range gs {
-		if g.Home != 0 && !slices.ContainsFunc(nodes, func(n core.NodeInfo) bool {
-			return n.Node == g.Home || slices.Contains(g.Nodes, n.Node) // an operator or a restored backup may have put it elsewhere
-		}) {
-			left := *g
-			left.Left, gs[i] = true, &left
+		if g := v.groupLocked(name); g.Home != 0 {
+			gs = append(gs, g)
 		}
 	}
 	if len(v.toShared) > 0 {

@@ -277,7 +277,7 @@ func (v *View) Everywhere(read, write, perm int) []Wish {
 // writable says whether a group's master lives, or somebody who may take its place.
 func (g *Group) writable(nodes []core.NodeInfo) bool {
 	at := g.Places(nodes)
-	return at == nil || slices.ContainsFunc(nodes, func(n core.NodeInfo) bool {
+	return g.Detached(nodes) || slices.ContainsFunc(nodes, func(n core.NodeInfo) bool {
 		return n.Alive && (n.Node == at[0] || g.Elects() && slices.Contains(at, n.Node))
 	})
 }
@@ -391,7 +391,7 @@ func (v *View) queueAlters(g *Group) (puts []core.Change) {
 				continue
 			}
 			at := g.Places(nodes, s.At...)
-			if s.Policy == policy && slices.Equal(s.At, at) {
+			if s.Policy == policy && (at == nil || slices.Equal(s.At, at)) {
 				continue
 			}
 			put := core.Change{Stream: q.Name, IfID: s.ID, Alter: &core.Alteration{Policy: &policy, At: at, Labels: labels}}
