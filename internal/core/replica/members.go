@@ -282,7 +282,7 @@ func (c *group) reconfigure() {
 			c.Yield(c.now, 0)
 		}
 		return
-	case ch == promote && !c.ripe(d), ch == remove && c.neededForMajority(d):
+	case ch == promote && (!c.ripe(d) || c.awaitsThirdVoter()), ch == remove && c.neededForMajority(d):
 		return
 	}
 	es := []core.Entry{{Kind: core.EntryMembers, Data: encodeChange(ch, d)}}
@@ -291,6 +291,26 @@ func (c *group) reconfigure() {
 		c.staged = append(c.staged, es...)
 		c.busyAt = c.now
 	}
+}
+
+// awaitsThirdVoter reports whether a sole voter must postpone the first promotion. Two voters stop if either one fails, so
+// it waits while a second learner is catching up. It does not wait for one that has failed, which could leave the
+// acknowledged entries on one disk indefinitely.
+func (c *group) awaitsThirdVoter() bool {
+	if len(c.members.Voters) > 1 {
+		return false
+	}
+	running, ready := 0, 0
+	for _, m := range c.asg.Members {
+		if m.Disk == c.cfg.Self || c.hasFailed(m.Disk) {
+			continue
+		}
+		running++
+		if c.ripe(m.Disk) {
+			ready++
+		}
+	}
+	return ready < min(2, running)
 }
 
 // changing says whether a change of members is in the log and not applied.

@@ -334,3 +334,20 @@ func TestRaftLagCountsFromTheLastTimeAMemberHadEverything(t *testing.T) {
 	raftEqual(t, "with the log of the second check", a.lag(core.Hour+3*interval, 29), 2*interval)
 	raftEqual(t, "with the log of the third check", a.lag(core.Hour+3*interval, 30), interval)
 }
+
+func TestRaftSoleVoterPromotesTwoLearnersTogether(t *testing.T) {
+	for name, failed := range map[string]bool{"catches up": false, "fails": true} {
+		c := raftStart(t, 1, Config{})
+		c.starved[3] = true
+		c.assign(raftIDs{1, 2, 3})
+		c.tick(2 * beatTicks)
+		raftEqual(t, name+": voters while one learner lags", c.leader.Voters(), raftIDs{1})
+		c.failed[3], c.starved[3] = failed, failed
+		c.tick(2 * beatTicks)
+		want := raftIDs{1, 2, 3}
+		if failed {
+			want = raftIDs{1, 2}
+		}
+		raftEqual(t, name+": voters afterward", c.leader.Voters(), want)
+	}
+}
