@@ -24,6 +24,8 @@ const (
 	RepairPrefix = "cluster/repair/"
 	// RebalancingKey is the metadata entry that stores a RepairObstacle while a lack of space blocks rebalancing.
 	RebalancingKey = "cluster/rebalancing"
+	// NewReplicasKey is the metadata entry that stores a RepairObstacle while requested replicas wait for space.
+	NewReplicasKey = "cluster/new-replicas"
 )
 
 // RepairKey returns the metadata entry that stores the Repair of a node.
@@ -116,7 +118,7 @@ func (o *RepairObstacle) Fields(c *wire.Coder) {
 	wire.Int(c, 5, &o.Bytes)
 }
 
-// DecodeObstacle reads the value of RebalancingKey. It returns the zero value if that is absent or invalid.
+// DecodeObstacle reads the value of RebalancingKey or NewReplicasKey. It returns the zero value if that is absent or invalid.
 func DecodeObstacle(value []byte) RepairObstacle {
 	var o RepairObstacle
 	if wire.Decode(value, o.Fields) != nil {

@@ -260,3 +260,9 @@ type NodeInfo struct {
 // Reachable reports whether a node lives as far as the asked one knows: the cluster holds it alive,
 // and it is heard.
 func (n *NodeInfo) Reachable() bool { return n.Alive && !n.Silent }
+
+// AwaitsThirdVoter reports whether s is a Raft group with one replica that must not get only one more. Two voters stop if
+// either one fails, unless the cluster has a witness.
+func (s *Stream) AwaitsThirdVoter(hasWitness bool) bool {
+	return s.Policy.Raft() && len(s.Members) == 1 && s.Policy.Copies > 2 && !hasWitness
+}

@@ -43,6 +43,9 @@ func LayoutOf(nodes []NodeInfo) Layout {
 	return l
 }
 
+// HasWitness reports whether the cluster has a witness.
+func (l Layout) HasWitness() bool { return len(l.witnesses) > 0 }
+
 // Add counts one node.
 func (l *Layout) Add(zone string, witness bool) {
 	switch i := l.index(zone); {

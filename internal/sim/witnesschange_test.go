@@ -99,7 +99,7 @@ func TestStreamStaysAvailableIfItsPolicyChangesWhileANodeIsDown(t *testing.T) {
 				t.Run(fmt.Sprintf("%s, witness %d, without node %d", name, witness, failed), func(t *testing.T) {
 					d := newDegradedStream(t, witness, failed, tt.from)
 					d.alter(tt.to)
-					d.w.Run(core.Second)
+					d.w.Run(2 * core.Second) // the planner admits any new replica first
 					d.write("after the change")
 					inSync := d.client.Streams["s"].InSyncCount()
 					if witness == 0 && tt.to == majority && inSync < 2 {

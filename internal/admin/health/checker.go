@@ -182,6 +182,7 @@ func (c *Checker) assess(said *told, names, listUpTo int) (h *Report, all []Stre
 	h.Asked, h.FailureTimeout = c.core.Self().Node, FailureTimeoutOf(cluster)
 	h.Repairs = repairsOf(cluster, nodes, found, front.Time(cluster))
 	h.Warnings = append(h.Warnings, rebalancingWarnings(cluster)...)
+	h.addWaitingReplicas(cluster)
 	h.Warnings = append(h.Warnings, c.transfers.warnings()...)
 	for _, w := range c.survey.ProtocolWarnings() {
 		h.Warnings = append(h.Warnings, Warning{Kind: w.Kind, Text: w.Text})

@@ -196,6 +196,8 @@ func (h *Report) steps(nodes []core.NodeInfo, streams []*core.Stream) {
 		add("retry, or run trine status on " + english.Nodes(h.Unanswered))
 	}
 	if len(h.Next) == 0 && h.Verdict != OK && h.Counts.Damaged == 0 {
-		add("wait for all replicas to catch up")
+		add(stepCatchUp)
 	}
 }
+
+const stepCatchUp = "wait for all replicas to catch up"

@@ -3,6 +3,7 @@ package health
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"trine/internal/core"
 	"trine/internal/front"
@@ -66,4 +67,30 @@ func rebalancingWarnings(c front.Cluster) []Warning {
 	}
 	return []Warning{{Kind: "rebalancing", Text: fmt.Sprintf("rebalancing is blocked: node %d needs %s more free disk space for a replica of %s",
 		o.Target, english.Bytes(o.Bytes), streamLabel(placeholder(o.Example)))}}
+}
+
+// WaitingReplicas describes the requested replicas for which disk space is lacking, or returns "".
+func WaitingReplicas(c front.Cluster) string {
+	d, _ := c.Get(core.NewReplicasKey)
+	o := core.DecodeObstacle(d.Value)
+	if o.Reason == "" {
+		return ""
+	}
+	which := streamLabel(placeholder(o.Example))
+	if o.Replicas > 1 {
+		which += fmt.Sprintf(" and %d more", o.Replicas-1)
+	}
+	return fmt.Sprintf("new replicas of %s are waiting for disk space: free up at least %s, starting with node %d, "+
+		"add a node, or take the change back", which, english.Bytes(o.Bytes), o.Target)
+}
+
+func (h *Report) addWaitingReplicas(c front.Cluster) {
+	text := WaitingReplicas(c)
+	if text == "" {
+		return
+	}
+	h.Warnings = append(h.Warnings, Warning{Kind: "new_replicas", Text: text})
+	if i := slices.Index(h.Next, stepCatchUp); i >= 0 {
+		h.Next[i] = "provide the disk space for the new replicas, or lower their number"
+	}
 }

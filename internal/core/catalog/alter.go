@@ -56,7 +56,7 @@ func (c *Catalog) policyChanged(st *stream, at []core.NodeID, same bool) {
 	case st.to != nil && same:
 	case st.to != nil && want > len(st.to) && c.version >= growthDuringMoveFrom:
 		c.extendMove(st, want)
-	case len(st.Members) > want:
+	case len(st.Members) > want || c.awaitsAdmission(st) && len(st.to) > want:
 		c.heads(st, nil)
 		c.shrink(st, want)
 	case st.to == nil:
@@ -78,6 +78,11 @@ func (c *Catalog) policyChanged(st *stream, at []core.NodeID, same bool) {
 // can have one.
 func (c *Catalog) extendMove(st *stream, n int) {
 	to, taken := slices.Clone(st.to), slices.Clone(st.Members)
+	for _, id := range to {
+		if c.plansReplicas() && st.memberOn(id) < 0 {
+			taken = append(taken, core.Member{Node: id})
+		}
+	}
 	for next := c.pick(taken); next != nil && len(to) < n; next = c.pick(taken) {
 		to, taken = append(to, next.Node), append(taken, core.Member{Node: next.Node})
 	}

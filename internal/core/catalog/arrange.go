@@ -19,6 +19,10 @@ type Arrangement struct {
 
 	// Rebalancing, if not nil, replaces the record of what blocks rebalancing. The zero value deletes it.
 	Rebalancing *core.RepairObstacle
+
+	// Admissions and Waiting require core.PlannedReplicasVersion. Waiting is like Rebalancing, for requested replicas.
+	Admissions []Admission
+	Waiting    *core.RepairObstacle
 }
 
 func (a *Arrangement) fields(w *wire.Coder) {
@@ -27,6 +31,8 @@ func (a *Arrangement) fields(w *wire.Coder) {
 	w.Flag(3, &a.Even)
 	wire.List(w, 4, &a.Repairs, (*core.Repair).Fields)
 	wire.Value(w, 5, &a.Rebalancing, (*core.RepairObstacle).Fields)
+	wire.List(w, 6, &a.Admissions, (*Admission).fields)
+	wire.Value(w, 7, &a.Waiting, (*core.RepairObstacle).Fields)
 }
 
 // Relocation puts the copies of one stream on other nodes, the preferred leader first. It counts only
@@ -62,6 +68,11 @@ func (c *Catalog) applyArrange(r *reader) Result {
 			res.IDs = append(res.IDs, a.Moves[i].Stream)
 		}
 	}
+	for i := range a.Admissions {
+		if !c.admit(&a.Admissions[i]) {
+			res.IDs = append(res.IDs, a.Admissions[i].Stream)
+		}
+	}
 	if voters := c.streams[core.CatalogStream]; len(a.Voters) > 0 && c.mayMove(voters, a.Voters) {
 		c.edit(voters).Policy.Copies = len(a.Voters)
 		c.moveTo(voters, a.Voters, a.Voters)
@@ -69,17 +80,24 @@ func (c *Catalog) applyArrange(r *reader) Result {
 	if a.Even {
 		c.uneven, c.returned = false, nil
 	}
-	if o := a.Rebalancing; o != nil {
-		change := core.Change{Key: core.RebalancingKey}
-		if o.Reason != "" {
-			change.Value = wire.Append(nil, o.Fields)
-		}
-		c.putDocument(&change)
-	}
+	c.recordObstacle(core.RebalancingKey, a.Rebalancing)
+	c.recordObstacle(core.NewReplicasKey, a.Waiting)
 	for i := range a.Repairs {
 		c.recordRepair(&a.Repairs[i])
 	}
 	return res
+}
+
+// recordObstacle stores o under a key, or deletes the key if o is empty. It does nothing if o is nil.
+func (c *Catalog) recordObstacle(key string, o *core.RepairObstacle) {
+	if o == nil {
+		return
+	}
+	change := core.Change{Key: key}
+	if o.Reason != "" {
+		change.Value = wire.Append(nil, o.Fields)
+	}
+	c.putDocument(&change)
 }
 
 // mayMove says whether a stream's copies can be put on the nodes to.
@@ -105,8 +123,16 @@ func (c *Catalog) relocate(l *Relocation) bool {
 	if !c.mayMove(st, l.To) || l.Repair && !c.mayRepair(st, l.To) {
 		return false
 	}
+	if c.awaitsAdmission(st) { // the space for the other targets has not been checked
+		c.moveTo(st, c.placedAt(st, l.To), l.To)
+		return true
+	}
 	automatic := c.version >= core.SafeMovesVersion && (st.to == nil || st.automatic || st.repairing)
-	c.beginMove(st, c.placedAt(st, l.To), l.To, l.Repair)
+	at := slices.Clone(c.placedAt(st, l.To))
+	c.edit(st).At = at
+	c.heads(st, l.To)
+	st.repairing = l.Repair
+	c.placeForMove(st)
 	st.automatic = automatic && st.to != nil
 	return true
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // The planner cancels its own moves if they cannot finish or have become unnecessary, so that the new replicas free
-// their space. It leaves the moves of operators and front ends alone, because those would only be requested again.
+// their space. The moves of operators and front ends would only be requested again, so they wait instead (admission.go).
 
 // moveStallMax is how long a move may go without progress.
 const moveStallMax = 2 * core.Minute
@@ -29,7 +29,7 @@ func (p *planner) cancelMoves() {
 	}
 	for _, id := range p.moving.list() {
 		st := p.streams[id]
-		if !p.cancelable(st) || p.Leader(id) == 0 || !p.Living(p.Leader(id)) { // else a new replica may be the best one left
+		if !p.cancelable(st) || !p.hasLivingLeader(st) {
 			continue
 		}
 		for _, m := range st.Members {
@@ -43,6 +43,12 @@ func (p *planner) cancelMoves() {
 			}
 		}
 	}
+}
+
+// hasLivingLeader reports whether a stream's new replicas can be dropped. Otherwise, one of them may be the best one left.
+func (p *planner) hasLivingLeader(st *stream) bool {
+	leader := p.Leader(st.ID)
+	return leader != 0 && p.Living(leader)
 }
 
 // cancelable reports whether a move was planned, and can be undone without a loss of redundancy.
@@ -74,7 +80,7 @@ func (p *planner) cancelReason(st *stream, m core.Member) string {
 		return cancelReturned
 	case p.Absent(m.Node):
 		return cancelTargetDown
-	case space != nil && space.room+space.canceled < space.headroom/2:
+	case space != nil && space.overcommitted():
 		return cancelNoSpace
 	case usage != nil && usage.Idle > moveStallMax && p.MovingFor(st.ID) > moveStallMax:
 		return cancelStalled // the transfers to a node take turns, so any of them counts as progress

@@ -32,6 +32,7 @@ type Catalog struct {
 	uneven     bool                   // nodes came or left: copies and leaderships may have to be balanced
 	returned   []core.NodeID          // if any, balancing moves replicas only to these nodes, which an automatic repair has emptied
 	moving     idSet                  // whose copies move
+	copying    idSet                  // have new replicas that have never been in sync
 	waiting    idSet                  // wait for reports of doubtful copies
 	witnesses  []core.DiskID          // of nodes that vote and keep no messages; sorted
 
@@ -72,6 +73,7 @@ type stream struct {
 	seen  core.Epoch    // Raft: the highest epoch that reported members
 	doubt []core.DiskID // copies of the in-sync set that may lack something
 	told  []told        // while doubt: what copies have reported
+	added []core.DiskID // new replicas that have never been in sync
 
 	repairing bool // the move in progress belongs to an automatic repair
 	automatic bool // the planner has begun the move in progress

@@ -156,6 +156,11 @@ func Decode(b []byte) (*Catalog, error) {
 			r.Fail("missing cluster version")
 		}
 	}
+	for _, id := range c.moving.list() { // this depends on the cluster version, which follows the streams
+		if st := c.streams[id]; len(st.to) > len(st.Members) && !st.Changing && !c.awaitsAdmission(st) {
+			r.Fail(fmt.Sprintf("stream %d: invalid replica count %d (%d reassignment targets)", id, len(st.Members), len(st.to)))
+		}
+	}
 	if err := r.end("decode cluster metadata"); err != nil {
 		return nil, err
 	}
@@ -227,7 +232,7 @@ func (c *Catalog) wrong(st *stream) string {
 		return fmt.Sprintf("expected a replica on the leader's disk %d and at least one in-sync replica (found %d in sync)", st.lead, st.InSyncCount())
 	case st.Leader != 0 && st.Leader != c.disks[st.lead]:
 		return fmt.Sprintf("the leader is node %d, but the leader replica is on node %d", st.Leader, c.disks[st.lead])
-	case len(st.Members) == 0 || len(st.to) > len(st.Members) && !st.Changing:
+	case len(st.Members) == 0 || len(st.to) > copiesMax:
 		return fmt.Sprintf("invalid replica count %d (%d reassignment targets)", len(st.Members), len(st.to))
 	case (st.to == nil) != (st.From == nil):
 		return fmt.Sprintf("incomplete reassignment: source nodes %v, target nodes %v", st.From, st.to)

@@ -62,6 +62,7 @@ func TestHigherReplicationFactorExtendsAMove(t *testing.T) {
 			t.Fatalf("%+v", res)
 		}
 	}
+	admitAtOnce(catalog)
 	if s := catalog.ByName("s"); len(s.Members) != 3 || !slices.Equal(s.To, []core.NodeID{2, 3, 1}) {
 		t.Errorf("the replicas are %v and move to %v, want three with node 2 first", s.Members, s.To)
 	}

@@ -58,6 +58,7 @@ func (c *Catalog) removeStream(st *stream) {
 	c.short.remove(st.ID)
 	c.waiting.remove(st.ID)
 	c.moving.remove(st.ID)
+	c.copying.remove(st.ID)
 	if o := c.owned[runOf(st.Owner)]; o != nil {
 		o.streams.remove(st.ID)
 	}
@@ -90,6 +91,7 @@ func (c *Catalog) place(st *stream, ms []core.Member) {
 	for _, m := range ms {
 		c.diskSet(m.Disk).add(st.ID)
 	}
+	c.trackNewReplicas(st, ms)
 	s.Members = ms
 	c.pruneEligible(st)
 	c.witness(st)

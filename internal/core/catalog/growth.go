@@ -16,7 +16,7 @@ func (c *Catalog) choose(d *core.Definition, topic spread) []core.Member {
 	want := c.replicas(d.Policy, d.At, d.At)
 	ms := make([]core.Member, 0, want)
 	for _, id := range d.At {
-		if len(ms) < want && !c.nodes[id].draining {
+		if len(ms) < want && (!c.nodes[id].draining || c.staysWithOwner(d, id)) {
 			ms = append(ms, core.Member{Node: id, Disk: c.nodes[id].Disk})
 		}
 	}
@@ -106,6 +106,9 @@ func (c *Catalog) grow() Result {
 func (c *Catalog) growStreams() {
 	c.unfinished = false
 	left := growMax - c.growVotes(growMax)
+	if c.plansReplicas() {
+		return
+	}
 	for _, id := range c.short.list() {
 		st := c.streams[id]
 		if st.to != nil || st.Changing {
@@ -120,10 +123,10 @@ func (c *Catalog) growStreams() {
 }
 
 // growStream adds copies to one stream and counts them. While nobody leads it, there
-// is nobody to fill them.
+// is nobody to fill them. From core.PlannedReplicasVersion, the planner does this instead.
 func (c *Catalog) growStream(st *stream) int {
 	added := 0
-	if st.Leader == 0 && !st.Policy.Raft() {
+	if st.Leader == 0 && !st.Policy.Raft() || c.plansReplicas() {
 		return 0
 	}
 	ms := slices.Clone(st.Members)

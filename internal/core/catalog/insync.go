@@ -96,6 +96,7 @@ func (c *Catalog) inSync(ch *InSyncChange) bool {
 	}
 	if ch.Add {
 		c.edit(st).Members[i].InSync = true
+		c.trackNewReplicas(st, st.Members)
 		c.pruneEligible(st)
 	} else {
 		c.leaveInSync(st, i)

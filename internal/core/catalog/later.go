@@ -59,10 +59,18 @@ func (c *Catalog) fields() []func(w *wire.Coder, streams []*stream) {
 		flag(70, func(st *stream) *bool { return &st.repairing }),
 		flag(71, func(st *stream) *bool { return &st.reordered }),
 		func(w *wire.Coder, streams []*stream) { c.truncationFields(w, 90, streams) },
-		func(w *wire.Coder, streams []*stream) { c.partialFields(w, 100, streams) },
+		func(w *wire.Coder, streams []*stream) {
+			c.markedReplicas(w, 100, streams, func(st *stream) *[]core.DiskID { return &st.Partial })
+		},
 		func(w *wire.Coder, streams []*stream) {
 			c.streamFlag(w, 101, streams, func(st *stream) *bool { return &st.automatic })
 			nodes(w, 102, &c.returned)
+		},
+		func(w *wire.Coder, streams []*stream) {
+			read := c.markedReplicas(w, 103, streams, func(st *stream) *[]core.DiskID { return &st.added })
+			if w.Reading() {
+				c.copying = read
+			}
 		},
 		func(w *wire.Coder, streams []*stream) { c.electionFields(w, 110, streams) },
 		func(w *wire.Coder, streams []*stream) { c.lossFields(w, 120, streams) },

@@ -95,6 +95,7 @@ func (c *Catalog) applyDrain(r *reader) Result {
 			"first restart or remove the nodes that are down", d.Node, c.namesOf(needing))
 	}
 	n.draining, n.fewer = true, d.Fewer
+	c.dropWaitingMoves(d.Node)
 	c.changedNodes()
 	c.growVotes(growMax) // a witness's go to another, if there is one
 	return Result{}
@@ -137,7 +138,7 @@ func (c *Catalog) applyRemove(from *reader) Result {
 	if n.alive && n.Peer != r.Run {
 		return refused(core.Conflict, "", "a different process is registered as node %d", r.Node)
 	}
-	left := c.copiesOn(r.Node)
+	left := c.replicasToDrain(r.Node)
 	if len(left) > 0 && !r.Force {
 		return refused(core.Unavailable, "", "node %d still has replicas of %s", r.Node, c.namesOf(left))
 	}
@@ -160,6 +161,7 @@ func (c *Catalog) applyRemove(from *reader) Result {
 	c.forgetWitnesses(func(id core.NodeID) bool { return id == r.Node })
 	c.end(run{r.Node, n.Incarnation})
 	n.revision, c.uneven, c.returned = c.revision(), true, nil
+	c.dropWaitingMoves(r.Node)
 	for _, id := range left {
 		if st := c.streams[id]; st != nil {
 			c.abandon(st, r.Node)
@@ -177,6 +179,16 @@ func (c *Catalog) copiesOn(id core.NodeID) (ids []core.StreamID) {
 	}
 	slices.Sort(ids)
 	return slices.DeleteFunc(slices.Compact(ids), func(id core.StreamID) bool { return id == core.CatalogStream })
+}
+
+// replicasToDrain returns the streams that must leave a node before it can be removed. From core.PlannedReplicasVersion,
+// that excludes the queues of the node's own connections, which end with its process.
+func (c *Catalog) replicasToDrain(id core.NodeID) []core.StreamID {
+	return slices.DeleteFunc(c.copiesOn(id), func(s core.StreamID) bool { return c.staysWithOwner(&c.streams[s].Definition, id) })
+}
+
+func (c *Catalog) staysWithOwner(d *core.Definition, id core.NodeID) bool {
+	return c.plansReplicas() && d.Owner.Node == id && d.Policy.Copies == 1
 }
 
 // DisksOf gives every disk that a node ever had.

@@ -140,28 +140,39 @@ func (c *Catalog) complete(st *stream, at []core.NodeID) []core.NodeID {
 	return to
 }
 
-// moveTo adds copies on the nodes that have none; copies elsewhere stay while they
-// count, until those that shall be are in sync.
-func (c *Catalog) moveTo(st *stream, at, to []core.NodeID) { c.beginMove(st, at, to, false) }
-
-// beginMove implements moveTo. It also keeps the original replicas that are out of sync, so that a node that returns
-// deletes its data only after the replacement is complete. Before core.SafeMovesVersion, only a repair does.
-func (c *Catalog) beginMove(st *stream, at, to []core.NodeID, repair bool) {
-	s := c.edit(st)
-	s.At = slices.Clone(at)
+// moveTo begins a move to the nodes to. Replicas elsewhere stay until the new ones are in sync. If the move needs new
+// replicas, it first waits for the planner to admit them.
+func (c *Catalog) moveTo(st *stream, at, to []core.NodeID) {
+	c.edit(st).At = slices.Clone(at)
 	c.heads(st, to)
-	st.repairing = repair
-	ms := make([]core.Member, 0, len(to)+len(s.Members))
-	for _, id := range to {
+	if c.awaitsAdmission(st) {
+		c.place(st, slices.DeleteFunc(slices.Clone(st.Members), func(m core.Member) bool { return !c.staysDuringMove(st, m) }))
+		return
+	}
+	c.placeForMove(st)
+}
+
+// staysDuringMove reports whether a replica is kept until its stream's move ends. That includes the original replicas that
+// are out of sync, so that a node that returns deletes its data only after the replacement is complete. Before
+// core.SafeMovesVersion, only a repair keeps those.
+func (c *Catalog) staysDuringMove(st *stream, m core.Member) bool {
+	keepsAll := st.repairing || c.version >= core.SafeMovesVersion
+	return slices.Contains(st.to, m.Node) || m.InSync || st.ReceivedAll(m) || m.Disk == st.lead ||
+		keepsAll && slices.Contains(st.From, m.Node)
+}
+
+// placeForMove creates the replicas on the targets of a stream's move, and puts the targets first among its members.
+func (c *Catalog) placeForMove(st *stream) {
+	ms := make([]core.Member, 0, len(st.to)+len(st.Members))
+	for _, id := range st.to {
 		if i := st.memberOn(id); i >= 0 {
-			ms = append(ms, s.Members[i])
+			ms = append(ms, st.Members[i])
 		} else {
 			ms = append(ms, core.Member{Node: id, Disk: c.nodes[id].Disk})
 		}
 	}
-	keepsAll := repair || c.version >= core.SafeMovesVersion
-	for _, m := range s.Members {
-		if !slices.Contains(to, m.Node) && (m.InSync || st.ReceivedAll(m) || m.Disk == st.lead || keepsAll && slices.Contains(s.From, m.Node)) {
+	for _, m := range st.Members {
+		if !slices.Contains(st.to, m.Node) && c.staysDuringMove(st, m) {
 			ms = append(ms, m)
 		}
 	}
@@ -172,7 +183,7 @@ func (c *Catalog) beginMove(st *stream, at, to []core.NodeID, repair bool) {
 // arrived ends a move whose copies are in sync and complete. Where no copy has to go, it is only
 // the preferred leader that must be. A stream in doubt drops nothing.
 func (c *Catalog) arrived(st *stream) {
-	if st.to == nil || st.Changing || len(st.doubt) > 0 {
+	if st.to == nil || st.Changing || len(st.doubt) > 0 || c.awaitsAdmission(st) {
 		return
 	}
 	n := len(st.to)

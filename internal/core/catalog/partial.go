@@ -70,32 +70,35 @@ func (c *Catalog) unmarkPartial(st *stream, d core.DiskID) {
 	}
 }
 
-// partialReplicas is what a checkpoint has about a stream with partial replicas.
-type partialReplicas struct {
+// replicaList is what a checkpoint has about a stream with marked replicas.
+type replicaList struct {
 	id    core.StreamID
 	disks []core.DiskID
 }
 
-func (c *Catalog) partialFields(w *wire.Coder, n wire.Number, streams []*stream) {
-	var all []partialReplicas
+// markedReplicas writes or reads a list of replicas that each stream has. It returns the streams that it has read.
+func (c *Catalog) markedReplicas(w *wire.Coder, n wire.Number, streams []*stream, of func(*stream) *[]core.DiskID) (read idSet) {
+	var all []replicaList
 	for _, st := range streams {
-		if len(st.Partial) > 0 {
-			all = append(all, partialReplicas{st.ID, st.Partial})
+		if disks := *of(st); len(disks) > 0 {
+			all = append(all, replicaList{st.ID, disks})
 		}
 	}
-	wire.List(w, n, &all, func(p *partialReplicas, w *wire.Coder) {
+	wire.List(w, n, &all, func(p *replicaList, w *wire.Coder) {
 		wire.Uint(w, 1, &p.id)
 		wire.Uints(w, 2, &p.disks)
 	})
 	if !w.Reading() {
-		return
+		return read
 	}
 	for _, p := range all {
 		st := c.streams[p.id]
 		if st == nil || slices.ContainsFunc(p.disks, func(d core.DiskID) bool { return st.member(d) < 0 }) {
-			w.Fail(fmt.Errorf("stream %d has no replicas on the disks %x, which are marked as partial", p.id, p.disks))
-			return
+			w.Fail(fmt.Errorf("stream %d has no replicas on the disks %x, which are marked as partial or new", p.id, p.disks))
+			return read
 		}
-		st.Partial = p.disks
+		*of(st) = p.disks
+		read.add(p.id)
 	}
+	return read
 }

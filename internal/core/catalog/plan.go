@@ -10,9 +10,10 @@ import (
 // The leader of the catalog plans, one small step after the other, where copies and votes shall be:
 //
 //	votes    on 1, 3 or 5 nodes, spread over zones (voters.go)
-//	cancel   moves that cannot finish (cancel.go)
+//	cancel   moves that cannot finish (cancel.go), and copies that no longer fit (admission.go)
 //	drains   every copy leaves a node that is drained, if another can take it
 //	replace  the replicas of a node that stays down (autorepairplan.go)
+//	admit    the replicas that commands have requested, without a limit on how many are under way (admission.go)
 //	repair   after nodes came, returned or left: each stream's replicas are spread over zones (repair.go)
 //	balance  then replicas, preferred leaders and their successors, until no step makes the fullest
 //	         and the emptiest node more alike. What is placed by name stays (Stream.At)
@@ -61,7 +62,9 @@ type planner struct {
 	penalties      bool                       // some node has one
 	spaces         map[core.NodeID]*nodeSpace // cache of spaceOn, with what is planned
 	unbalanced     core.RepairObstacle        // see blockRebalancing
+	unplaced       core.RepairObstacle        // the requested replicas that do not fit
 	moves          []Relocation
+	admissions     []Admission
 	waits          bool // some copies are not in sync yet
 	reserved       bool // see reserveInProgress
 }
@@ -77,6 +80,7 @@ func (c *Catalog) Plan(with Planning) (Arrangement, bool) {
 		p.reserveInProgress()
 	}
 	p.cancelMoves()
+	p.withdrawReplicas()
 	draining := false
 	for _, id := range c.nodeIDs {
 		if c.nodes[id].draining {
@@ -85,14 +89,15 @@ func (c *Catalog) Plan(with Planning) (Arrangement, bool) {
 		}
 	}
 	a.Repairs = p.repairNodes()
-	if c.uneven && with.Even && !draining && len(p.moves) == 0 && !p.exhausted() {
+	p.admitReplicas()
+	if c.uneven && with.Even && !draining && len(p.moves)+len(p.admissions) == 0 && !p.exhausted() {
 		p.repairZones()
 		p.balance()
 		a.Even = len(p.moves) == 0 && !p.waits && c.moving.size() == 0 && a.Voters == nil
 		a.Rebalancing = p.rebalancingRecord()
 	}
-	a.Moves = p.moves
-	return a, a.Voters != nil || len(a.Moves) > 0 || a.Even || len(a.Repairs) > 0 || a.Rebalancing != nil
+	a.Moves, a.Admissions, a.Waiting = p.moves, p.admissions, p.waitingRecord()
+	return a, a.Voters != nil || len(a.Moves)+len(a.Admissions)+len(a.Repairs) > 0 || a.Even || a.Rebalancing != nil || a.Waiting != nil
 }
 
 func (c *Catalog) planner(with Planning) *planner {
@@ -139,7 +144,8 @@ func (p *planner) reserveInProgress() {
 func (p *planner) inProgress() (n int) {
 	for _, id := range p.ids.list() {
 		st := p.streams[id]
-		if st.to != nil && !p.awaitsAbsent(st) || (st.to != nil || st.Policy.Raft()) && p.catchesUp(st) {
+		moves := st.to != nil && !p.awaitsAdmission(st)
+		if moves && !p.awaitsAbsent(st) || (moves || st.Policy.Raft()) && p.catchesUp(st) {
 			n++
 		}
 	}
@@ -177,13 +183,13 @@ func (p *planner) avoidsPenalties(st *stream, to []core.NodeID) bool {
 		!slices.ContainsFunc(to, func(id core.NodeID) bool { return st.memberOn(id) < 0 && p.Cut(leader, id) })
 }
 
-// drain has copies leave a node.
+// drain moves the replicas off a node.
 func (p *planner) drain(id core.NodeID) {
 	if p.exhausted() {
 		return
 	}
 	for _, led := range []bool{false, true} { // first it hands over what it leads
-		for _, s := range p.copiesOn(id) {
+		for _, s := range p.replicasToDrain(id) {
 			st := p.streams[s]
 			if (p.Leader(s) == id) != led || p.planned(s) {
 				continue
@@ -215,6 +221,11 @@ func (p *planner) planned(id core.StreamID) bool {
 
 func (p *planner) move(st *stream, to []core.NodeID) {
 	p.moves = append(p.moves, Relocation{Stream: st.ID, Revision: st.Revision, To: to})
+	p.account(st, to)
+}
+
+// account counts the load of a stream that is planned to have its replicas on the nodes to.
+func (p *planner) account(st *stream, to []core.NodeID) {
 	p.reserveSpace(st, to)
 	for _, id := range to {
 		if st.memberOn(id) < 0 {
@@ -244,6 +255,8 @@ func (p *planner) leave(st *stream, id core.NodeID, eligible func(core.NodeID) b
 	}
 	i := slices.Index(at, id)
 	switch {
+	case i < 0 && !st.Changing && p.awaitsAdmission(st) && p.ReplicasBlocked().Replicas > 0:
+		return nil, "its reassignment is waiting for disk space"
 	case i < 0:
 		return nil, ""
 	case st.Changing:
@@ -306,7 +319,7 @@ func (p *planner) next(st *stream, at []core.NodeID, eligible func(core.NodeID) 
 func (c *Catalog) Leaving(id core.NodeID, with Planning) (l core.Leaving) {
 	p := c.planner(with)
 	l.Votes = c.streams[core.CatalogStream].memberOn(id) >= 0
-	for _, s := range c.copiesOn(id) {
+	for _, s := range c.replicasToDrain(id) {
 		st := c.streams[s]
 		l.Copies++
 		if p.Leader(s) == id {

@@ -156,7 +156,7 @@ func TestForcedElectionRestoresThePolicy(t *testing.T) {
 }
 
 func TestWitnessVotesCountAgainstTheGrowthOfOneEntry(t *testing.T) {
-	z := newZonedCluster(t, core.ClusterVersion, "--")
+	z := newZonedCluster(t, core.PlannedReplicasVersion-1, "--")
 	var changes []core.Change
 	for i := range growMax + 1 {
 		changes = append(changes, core.Change{Define: &core.Definition{Name: fmt.Sprint("s", i), Policy: core.Majority(2)}})

@@ -272,7 +272,7 @@ func sameIndexes(t fataler, a, b *Catalog) {
 		}
 	}
 	if a.alive != b.alive || !slices.Equal(a.short.list(), b.short.list()) ||
-		!slices.Equal(a.waiting.list(), b.waiting.list()) {
+		!slices.Equal(a.waiting.list(), b.waiting.list()) || !slices.Equal(a.copying.list(), b.copying.list()) {
 		t.Fatalf("alive %d, short %v, waiting %v; should be %d, %v, %v", a.alive, a.short.list(),
 			a.waiting.list(), b.alive, b.short.list(), b.waiting.list())
 	}

@@ -27,6 +27,7 @@ import (
 // Semicolons separate the steps. The text after "=>" is the expected output of a step, in which "..." matches anything.
 // A step without it must succeed. "123" is a list of nodes, and "@a,b" names streams other than the default, "s".
 // scenariosteps_test.go defines the steps. The invariants of the catalog are checked after each of them.
+// Requested replicas are admitted at once; admission_test.go tests those that have to wait.
 
 func TestElectionScenarios(t *testing.T)   { runScenarios(t, "elections.txt") }
 func TestMembershipScenarios(t *testing.T) { runScenarios(t, "membership.txt") }
@@ -167,10 +168,14 @@ func (s *scenario) do(name string, command []byte) string {
 	if err != nil {
 		s.t.Fatal(err)
 	}
+	if res.Kind == core.OK {
+		admitAtOnce(s.c)
+	}
 	s.result, s.changes = res, s.world.look()
 	if s.checked {
 		if res.Kind == core.OK {
 			before.Apply(s.c.Applied(), command)
+			admitAtOnce(before)
 		}
 		before.applied = s.c.applied
 		sameState(s.t, s.c, before)

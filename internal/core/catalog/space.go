@@ -16,6 +16,9 @@ type nodeSpace struct {
 	canceled int64 // the size of the moves to the node that this plan cancels
 }
 
+// overcommitted reports whether the copies to the node would use up more than half of its headroom.
+func (s *nodeSpace) overcommitted() bool { return s.room+s.canceled < s.headroom/2 }
+
 // shortage is the additional free space that a node needs for a replica. The zero value means none.
 type shortage struct {
 	node    core.NodeID
@@ -144,6 +147,9 @@ func (p *planner) rebalancingRecord() *core.RepairObstacle {
 func (c *Catalog) NeedsUsage(with Planning) bool {
 	if c.version < core.SafeMovesVersion {
 		return false
+	}
+	if c.copying.size() > 0 || c.WantsReplicas() {
+		return true
 	}
 	for _, n := range c.nodes {
 		if n.draining && c.on[n.Disk].size() > 0 || c.isDown(n) && c.RepairDelay() != 0 && c.hasTarget(n.Disk) {

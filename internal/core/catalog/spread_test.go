@@ -32,6 +32,7 @@ func (l *loadedCluster) must(command []byte) {
 	if err := Outcome("apply", l.c.Apply(l.c.Applied()+1, command)); err != nil {
 		l.t.Fatal(err)
 	}
+	admitAtOnce(l.c)
 }
 
 func (l *loadedCluster) join(n int) {

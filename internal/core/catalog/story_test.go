@@ -100,6 +100,7 @@ func (s *story) apply(command []byte) string {
 	if err != nil {
 		return err.Error()
 	}
+	admitAtOnce(s.c)
 	var b strings.Builder
 	if err := res.Err("do"); err != nil {
 		fmt.Fprintln(&b, err)

@@ -135,7 +135,7 @@ func (p *planner) writable(ids []core.NodeID) (n int) {
 func (p *planner) holdsOn(id core.NodeID) bool { return p.nodes[id].alive && p.hasReplicasToDrain(id) }
 
 func (p *planner) hasReplicasToDrain(id core.NodeID) bool {
-	return p.nodes[id].draining && len(p.copiesOn(id)) > 0
+	return p.nodes[id].draining && len(p.replicasToDrain(id)) > 0
 }
 
 // stays reports whether a node is a member and not about to leave.

@@ -21,8 +21,8 @@ func (c *Catalog) Heir(id core.StreamID) (heir core.DiskID, now bool) {
 	if st == nil || st.Policy.Raft() || st.Leader == 0 || st.Changing || len(st.doubt) > 0 {
 		return 0, false
 	}
-	keep := st.Members
-	if st.to != nil {
+	keep, moves := st.Members, st.to != nil && !c.awaitsAdmission(st)
+	if moves {
 		keep = keep[:min(len(keep), len(st.to))]
 	}
 	drained := c.nodes[st.Leader].draining
@@ -32,7 +32,7 @@ func (c *Catalog) Heir(id core.StreamID) (heir core.DiskID, now bool) {
 			break
 		}
 		if m.Disk != st.lead && c.mayTake(st, m.Disk) && !st.IsPartial(m.Disk) {
-			return m.Disk, st.to != nil || drained
+			return m.Disk, moves || drained
 		}
 	}
 	return 0, false

@@ -59,6 +59,9 @@ func (o *Outlook) promise(set *replicaSet) Promise {
 	p.OneZone = len(o.zones) > 0 && set.zones((*replicaView).current) == 1 && spanned > 1
 	hosts := o.nodes + set.count(func(r *replicaView) bool { return r.member && r.drained }) // a drained node gets no new replica
 	copies := min(o.layout.Replicas(s.Policy, spanned), hosts)
+	if copies == 2 && s.AwaitsThirdVoter(o.layout.HasWitness()) {
+		copies = 1
+	}
 	p.Short = max(0, copies-p.Current)
 	if elects(s.Policy) {
 		p.Full = o.tolerates(s, copies)

@@ -53,11 +53,11 @@ type Planner struct {
 
 // term is the state that is reset whenever this node may not plan.
 type term struct {
-	planning                           bool
-	census                             *catalog.Census // in progress, or nil
-	planAt, nodesChangedAt, reviewedAt core.Time
-	absent                             map[core.NodeID]core.Time
-	moving                             map[core.StreamID]core.Time // when each move was first seen
+	planning                                      bool
+	census                                        *catalog.Census // in progress, or nil
+	planAt, plannedAt, nodesChangedAt, reviewedAt core.Time
+	absent                                        map[core.NodeID]core.Time
+	moving                                        map[core.StreamID]core.Time // when each move was first seen
 }
 
 type outage struct {
@@ -102,11 +102,17 @@ func (p *Planner) Tick() {
 		p.outages[id] = next
 	}
 	if p.measuredAt = now; !p.mayPlan() {
-		p.term = term{planAt: now + idleInterval, nodesChangedAt: now}
-	} else if !p.planning && now >= p.planAt && !p.mustWait() {
+		p.term = term{planAt: now + idleInterval, plannedAt: now, nodesChangedAt: now}
+	} else if !p.planning && !p.mustWait() && p.planIsDue(now) {
 		p.planning = true
 		p.withUsage(p.plan)
 	}
+}
+
+// planIsDue reports whether to plan now. Requested replicas do not wait for the idle interval, unless space is lacking.
+func (p *Planner) planIsDue(now core.Time) bool {
+	c := p.Meta.Catalog
+	return now >= p.planAt || now >= p.plannedAt+busyInterval && c.ReplicasBlocked().Replicas == 0 && c.WantsReplicas()
 }
 
 func (p *Planner) plan(usage clusterUsage) {
@@ -117,7 +123,7 @@ func (p *Planner) plan(usage clusterUsage) {
 	for _, id := range p.Meta.Catalog.Moving() {
 		moving[id] = cmp.Or(p.moving[id], now)
 	}
-	p.planAt, p.moving = now+idleInterval, moving
+	p.planAt, p.plannedAt, p.moving = now+idleInterval, now, moving
 	input := p.input(usage)
 	input.RecentlyReviewed = p.nodesChangedAt < p.reviewedAt && now < p.reviewedAt+core.Time(p.Meta.StreamCount())*reviewPause
 	if !input.RecentlyReviewed {
@@ -163,10 +169,28 @@ func (p *Planner) propose(input catalog.Planning) {
 			p.Loop.Info(MoveLogMessage, "stream", name, "to", m.To)
 		}
 	}
+	p.logAdmissions(&plan)
 	if plan.Voters != nil {
 		p.Loop.Info("changing metadata voters", "to", plan.Voters)
 	}
 	p.Proposer.Propose(catalog.Arrange(plan), func([]byte, error) { p.planning, p.planAt = false, p.Loop.Now.Mono+busyInterval })
+}
+
+func (p *Planner) logAdmissions(plan *catalog.Arrangement) {
+	admitted := 0
+	for _, a := range plan.Admissions {
+		if a.Withdraw {
+			p.Loop.Warn("removing new replicas that no longer fit on their disks", "stream", p.Meta.Catalog.Stream(a.Stream).Name)
+		} else {
+			admitted++
+		}
+	}
+	if admitted > 0 {
+		p.Loop.Info("adding replicas", "streams", admitted)
+	}
+	if o := plan.Waiting; o != nil && o.Replicas > 0 && p.Meta.Catalog.ReplicasBlocked().Replicas == 0 {
+		p.Loop.Warn("new replicas are waiting for disk space", "streams", o.Replicas, "example", o.Example, "node", o.Target, "missing_bytes", o.Bytes)
+	}
 }
 
 // input returns what this node knows in addition to the metadata.

@@ -412,13 +412,24 @@ func TestDrainedNodeCountsWhileItHasALongLease(t *testing.T) {
 	equal(t, "draining and other node", counts, "[1 0]")
 }
 
-func TestStreamsGrowWithOneCommandAtATime(t *testing.T) {
-	f := newFixture(t, 1)
-	for range 1500 { // one command adds up to 1000 replicas
-		f.Define(core.Definition{Policy: core.Mirror(3, core.FlushEach)})
+func TestWitnessVotesAreAddedWithOneCommandAtATime(t *testing.T) {
+	f := newFixture(t, 2)
+	for range 1500 { // one command adds up to 1000 votes
+		f.Define(core.Definition{Policy: core.Majority(2)})
 	}
-	f.join(2)
+	f.Apply(catalog.RegisterRun(shardtest.Process(3), catalog.Registration{Newest: core.ClusterVersion, Witness: true}))
 	f.p.Grow()
 	f.p.Grow()
 	equal(t, "commands", []int{f.Commit(&core.Error{}), f.Commit(nil), f.Commit(nil)}, "[1 1 0]")
+}
+
+func TestRequestedReplicasDoNotWaitForTheIdleInterval(t *testing.T) {
+	f := newFixture(t, 1)
+	for range 1500 { // one plan admits up to 1000 streams
+		f.Define(core.Definition{Policy: core.Mirror(3, core.FlushEach)})
+	}
+	f.run(core.Second/2, "no such message")
+	f.join(2)
+	f.run(core.Second/2, "no such message")
+	equal(t, "replicas are still wanted", f.Meta.Catalog.WantsReplicas(), false)
 }
