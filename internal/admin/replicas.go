@@ -3,6 +3,7 @@ package admin
 import (
 	"net/http"
 
+	"trine/internal/admin/health"
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/reconcile"
@@ -15,6 +16,8 @@ type Replicas struct {
 	Nodes       int               `json:"nodes"`        // that can store messages
 	UsableNodes int               `json:"usable_nodes"` // of those, the ones that are alive and not drained
 	Subjects    []replicas.Counts `json:"subjects"`
+	Copying     int               `json:"copying"`           // streams with a replica that is not in sync
+	Waiting     string            `json:"waiting,omitempty"` // describes the replicas that lack disk space
 }
 
 // SetReplicas is a request to change the default number of replicas.
@@ -36,7 +39,13 @@ func (a *Admin) defaultReplicas(c *side, r *http.Request) (any, error) {
 	nodes := c.Cluster().Nodes()
 	v.Replicas, _ = replicas.Get(c.Cluster())
 	v.Nodes, v.UsableNodes = reconcile.StorageNodes(nodes)
-	v.Subjects = a.replicaSubjects.Count(v.Replicas, c.Streams().List(""), nodes, size)
+	streams := c.Streams().List("")
+	v.Subjects, v.Waiting = a.replicaSubjects.Count(v.Replicas, streams, nodes, size), health.WaitingReplicas(c.Cluster())
+	for _, s := range streams {
+		if s.InSyncCount() < len(s.Members) {
+			v.Copying++
+		}
+	}
 	return v, nil
 }
 

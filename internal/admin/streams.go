@@ -88,12 +88,8 @@ func (a *Admin) alter(c *side, r *http.Request, ch Change) (any, error) {
 		if current == nil || current.ID != s.ID {
 			return &core.Error{Op: "find queue or partition", Name: s.Name, Kind: core.NotExist}
 		}
-		from := current.Policy
-		if ch.Copies > 0 && ch.Mode == "" {
-			from.MinInSync = a.replicaSubjects.MinInSync(current, ch.Copies)
-		}
-		p, err := ch.apply(from)
-		tx.Alter(current, core.Alteration{Policy: &p})
+		alteration, err := a.planChange(c, current, ch)
+		tx.Alter(current, alteration)
 		return err
 	})
 	if err != nil {
@@ -101,6 +97,33 @@ func (a *Admin) alter(c *side, r *http.Request, ch Change) (any, error) {
 	}
 	s = cmp.Or(c.Streams().Lookup(s.Name), s)
 	return c.health.DescribeStream(r.Context(), s), nil
+}
+
+// planChange returns the alteration for an operator's change of a stream's replication.
+func (a *Admin) planChange(c *side, s *core.Stream, ch Change) (core.Alteration, error) {
+	const op = "change replication settings"
+	if ch.Mode == "default" {
+		alteration, configured := a.replicaSubjects.Follow(s)
+		switch {
+		case ch != Change{Mode: ch.Mode}:
+			return alteration, core.Fail(op, core.Invalid, `mode "default" cannot be combined with other settings`)
+		case !configured:
+			return alteration, core.Fail(op, core.Invalid, "%s has no default mode; specify a mode", s.Name)
+		case c.Cluster().Version() < core.DefaultReplicasVersion:
+			return alteration, core.NeedsVersion(op, core.DefaultReplicasVersion)
+		}
+		return alteration, nil
+	}
+	from := s.Policy
+	if ch.Copies > 0 && ch.Mode == "" {
+		resized := a.replicaSubjects.Resize(s, ch.Copies)
+		from.MinInSync = resized.Policy.MinInSync
+		if p, err := ch.apply(from); err == nil && p == *resized.Policy && ch == (Change{Copies: ch.Copies}) {
+			return resized, nil
+		}
+	}
+	p, err := ch.apply(from)
+	return a.replicaSubjects.Choose(s, p), err
 }
 
 // apply gives the policy p with the change made to it.
@@ -141,7 +164,7 @@ func (ch Change) apply(p core.Policy) (core.Policy, error) {
 		next = core.Pair(copies, max(1, minimum), flush)
 	default:
 		return p, &core.Error{Op: "change replication settings", Kind: core.Invalid, Detail: fmt.Sprintf(
-			"unknown mode %q (use single, mirror, majority, insync, primary or pair)", mode)}
+			"unknown mode %q (use single, mirror, majority, insync, primary, pair or default)", mode)}
 	}
 	if ch.MinZones < 0 {
 		return p, core.Fail("change replication settings", core.Invalid, "min_zones must be positive, not %d", ch.MinZones)
@@ -184,19 +207,18 @@ func (a *Admin) move(c *side, r *http.Request, m Move) (any, error) {
 	return c.health.DescribeStream(r.Context(), s), nil
 }
 
-// beginResize starts a move if its number of nodes requires another minimum of in-sync replicas. Both change in one
-// transaction, so that a failure cannot leave the new replicas with the old minimum. The caller must still request the
-// move, which records that an operator chose the nodes.
+// beginResize starts a move that changes the replication factor. The factor and the targets change in one transaction.
+// The caller must still request the move, which records that an operator chose the nodes.
 func (a *Admin) beginResize(ctx context.Context, c *side, s *core.Stream, to []core.NodeID) error {
 	return front.AwaitUpdate(ctx, c.Cluster(), func(tx *front.Tx) error {
 		current := tx.Stream(s.Name)
 		if current == nil || current.ID != s.ID || current.Changing {
 			return nil
 		}
-		p := current.Policy
-		p.Copies, p.MinInSync = len(to), a.replicaSubjects.MinInSync(current, len(to))
-		if p.MinInSync != current.Policy.MinInSync && p.Check() == nil { // the move reports invalid nodes
-			tx.Alter(current, core.Alteration{Policy: &p, At: to})
+		resized, had := a.replicaSubjects.Resize(current, len(to)), cmp.Or(len(current.To), len(current.Members))
+		if len(to) != had && resized.Labels != nil && resized.Policy.Check() == nil { // the move reports invalid nodes
+			resized.At = to
+			tx.Alter(current, resized)
 		}
 		return nil
 	})

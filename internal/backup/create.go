@@ -206,7 +206,7 @@ func (b *writing) look(ctx context.Context) ([]core.Document, error) {
 		}
 		d := archive.Stream{Number: t.Number, ID: s.ID, Definition: s.Definition}
 		if len(d.Labels) > 0 { // a release before 0.10.0 would restore them as if its own cluster had configured the stream
-			d.Labels = reconcile.Restored(d.Labels)
+			d.Labels = reconcile.Restored(&d.Definition)
 		}
 		if err := b.put(archive.KindStream, d.Fields); err != nil {
 			return nil, err

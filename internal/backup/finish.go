@@ -104,7 +104,8 @@ func (r *restoring) adopt() (cs []core.Change) {
 		if st.merged {
 			continue
 		}
-		a := core.Alteration{Keep: &st.Keep, Queue: st.Queue, Labels: reconcile.Restored(r.here.Labels(st.Labels))}
+		labels := reconcile.Restored(&core.Definition{Policy: st.Policy, Labels: r.here.Labels(st.Labels)})
+		a := core.Alteration{Keep: &st.Keep, Queue: st.Queue, Labels: labels}
 		if !st.Policy.Raft() && st.Policy.MinInSync > 1 || st.Policy.MinZones > 0 {
 			a.Policy = &st.Policy
 		}

@@ -22,6 +22,7 @@ const (
 
 	replicasPoll     = 500 * time.Millisecond
 	replicasReport   = 2 * time.Second // between two lines of progress
+	replicasBlocked  = 5 * time.Second // for which a lack of space must last; the planner checks it every two seconds
 	replicasPatience = time.Minute     // with a node that does not respond
 )
 
@@ -34,7 +35,8 @@ func (c *client) replicasCommand() *cobra.Command {
 			"With 3, they survive the failure of any one node. An explicit argument, policy, replication factor or broker\n" +
 			"mode takes precedence. Exclusive and transient queues stay on one node.\n\n" +
 			"A change also applies to existing queues and topics, while clients are connected. The command first shows what\n" +
-			"it will copy, and then waits until that is done. If you interrupt it, the cluster continues.",
+			"it will copy, and then waits until that is done. If you interrupt it, the cluster continues.\n\n" +
+			"Replicas that do not fit on the disks wait. The command then says how much space is missing, and fails.",
 		Example: "  trine cluster replicas\n  trine cluster replicas 3",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -105,10 +107,15 @@ func (c *client) awaitReplicas(v *admin.Replicas) (*admin.Replicas, error) {
 	defer cancel()
 	var last string
 	var printed time.Time
-	for answered := time.Now(); ; {
+	for answered, advanced := time.Now(), time.Now(); ; {
 		remaining, _ := listSubjects(v, func(s *replicas.Counts) int { return s.Changing })
 		if remaining == "" {
 			return v, nil
+		}
+		if v.Waiting == "" || v.Copying > 0 {
+			advanced = time.Now()
+		} else if time.Since(advanced) > replicasBlocked {
+			return nil, fmt.Errorf("%s with trine cluster replicas 1; otherwise, it continues when there is enough space", term.Text(v.Waiting))
 		}
 		progress := strings.TrimSpace("Remaining: " + remaining + ". " + unusableNodes(v))
 		if progress != last && time.Since(printed) >= replicasReport {
@@ -153,7 +160,7 @@ func listSubjects(v *admin.Replicas, count func(*replicas.Counts) int) (text str
 func describeReplicaChange(v *admin.Replicas, want int) string {
 	if want == 1 {
 		return "Classic queues and RocketMQ brokers without a mode of their own will keep only one replica, and will be unavailable\n" +
-			"while its node is down. Kafka partitions keep their replicas, but the default of min.insync.replicas returns to 1."
+			"while its node is down. Kafka partitions keep their in-sync replicas, but the default of min.insync.replicas returns to 1."
 	}
 	what, bytes := listSubjects(v, func(s *replicas.Counts) int { return s.Single })
 	switch added := min(want, v.Nodes) - 1; {
@@ -172,6 +179,9 @@ func printReplicas(v *admin.Replicas) error {
 		term.Println("The cluster has one node that stores messages. Further replicas are created when you add nodes.")
 	} else if note := unusableNodes(v); note != "" && v.Replicas > 1 {
 		term.Println(note)
+	}
+	if v.Waiting != "" {
+		term.Warn("%s", term.Text(v.Waiting))
 	}
 	t := term.NewTable(term.Stdout, "\nKIND", "ONE REPLICA", "CHANGING", "REPLICATED", "UNREPLICATED SIZE")
 	for _, s := range v.Subjects {

@@ -122,7 +122,9 @@ func (c *client) alterCommand() *cobra.Command {
 			"  majority  writes are acknowledged after a majority of the replicas has flushed them (Raft)\n" +
 			"  insync    like mirror, but writes are rejected if fewer than --min-in-sync replicas are in sync\n" +
 			"  primary   writes are acknowledged by the leader and replicated asynchronously\n" +
-			"  pair      writes are replicated synchronously, with no automatic failover",
+			"  pair      writes are replicated synchronously, with no automatic failover\n" +
+			"  default   the mode that the policies, the topic's settings or the cluster's default specify\n\n" +
+			"The cluster's default number of replicas does not replace any other mode that you choose here.",
 		Example: "  trine stream alter kafka/greetings/0 --mode majority --replicas 3",
 		Args:    term.OneArg("a name from trine stream list", "kafka/greetings/0 --mode majority"),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -136,7 +138,7 @@ func (c *client) alterCommand() *cobra.Command {
 			return shown(&s, asJSON)
 		},
 	}
-	cmd.Flags().StringVar(&ch.Mode, "mode", "", "replication mode: single, mirror, majority, insync, primary or pair")
+	cmd.Flags().StringVar(&ch.Mode, "mode", "", "replication mode: single, mirror, majority, insync, primary, pair or default")
 	cmd.Flags().IntVar(&ch.Copies, "replicas", 0, "replication factor")
 	term.FlagAlias(cmd.Flags(), "replicas", "copies")
 	cmd.Flags().IntVar(&ch.MinInSync, "min-in-sync", 0, "minimum number of in-sync replicas")

@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"trine/internal/admin"
+	"trine/internal/admin/health"
 	"trine/internal/cli/term"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
@@ -191,6 +193,7 @@ func placement(d *rocketapi.TopicDescription) string {
 
 func (c *commands) alter() *cobra.Command {
 	var f topicFlags
+	var replicas int
 	cmd := &cobra.Command{
 		Use:   "alter NAME",
 		Short: "Change a topic's settings, partitions or queues",
@@ -198,15 +201,20 @@ func (c *commands) alter() *cobra.Command {
 			"A RocketMQ topic requires --protocol rocketmq or a RocketMQ flag.\n\n" +
 			"For a RocketMQ topic, --broker selects the brokers whose queues and permission change, and adds the\n" +
 			"topic to those that do not have it.\n\n" +
-			"To change the replication factor of a Kafka topic, run this for each partition:\n" +
-			"trine stream alter kafka/TOPIC/PARTITION --replicas 3",
+			"For a Kafka topic, --replicas changes the replication factor of all partitions. The cluster copies them in\n" +
+			"the background, and raises their minimum of in-sync replicas when the new replicas have caught up.",
 		Example: "  trine topic alter clicks --partitions 8 --setting retention.ms=3600000\n" +
 			"  trine topic alter clicks --setting retention.ms=\n" +
+			"  trine topic alter clicks --replicas 3\n" +
 			"  trine topic alter orders --queues 8 --setting reserve.time=24",
 		Args: exact("clicks --partitions 8"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if f.kafka.Partitions == 0 && len(f.settings) == 0 && !slices.ContainsFunc(rocketFlags, cmd.Flags().Changed) {
-				return errors.New("no changes specified; use --partitions or --setting, or a RocketMQ flag such as --queues")
+			resizes := cmd.Flags().Changed("replicas")
+			if f.kafka.Partitions == 0 && len(f.settings) == 0 && !resizes && !slices.ContainsFunc(rocketFlags, cmd.Flags().Changed) {
+				return errors.New("no changes specified; use --partitions, --replicas or --setting, or a RocketMQ flag such as --queues")
+			}
+			if resizes && (replicas < 1 || replicas > replicasMax) {
+				return fmt.Errorf("invalid --replicas %d: must be from 1 to %d", replicas, replicasMax)
 			}
 			p, err := c.selectProtocol(cmd)
 			if err != nil {
@@ -219,6 +227,11 @@ func (c *commands) alter() *cobra.Command {
 			if err := c.Call(http.MethodPatch, routes[p], url.Values{"name": args}, body, nil); err != nil {
 				return c.missing(err, args[0])
 			}
+			if resizes {
+				if err := c.setReplicationFactor(args[0], replicas); err != nil {
+					return err
+				}
+			}
 			fmt.Fprintf(cmd.OutOrStdout(), "Updated topic %q.\n", args[0])
 			c.warnAboutSettings(p, args[0])
 			return nil
@@ -226,9 +239,30 @@ func (c *commands) alter() *cobra.Command {
 		ValidArgsFunction: c.complete(1),
 	}
 	cmd.Flags().Int32Var(&f.kafka.Partitions, "partitions", 0, "Kafka: new number of partitions (can only increase)")
+	cmd.Flags().IntVar(&replicas, "replicas", 0, "Kafka: new replication factor of all partitions")
 	f.addRocketFlags(cmd, false)
 	cmd.Flags().StringArrayVar(&f.settings, "setting", nil, settingHelp+"; an empty value restores the default")
 	return cmd
+}
+
+// replicasMax is the highest replication factor.
+const replicasMax = 7
+
+// setReplicationFactor changes each partition of a Kafka topic. It can be repeated after a failure.
+func (c *commands) setReplicationFactor(topic string, replicas int) error {
+	var partitions []health.Stream
+	if err := c.Call(http.MethodGet, "streams", url.Values{"prefix": {"kafka/" + topic + "/"}}, nil, &partitions); err != nil {
+		return err
+	}
+	if len(partitions) == 0 {
+		return fmt.Errorf("topic %q has no partitions of its own; change the topic or stream that it is shared from", topic)
+	}
+	for i, p := range partitions {
+		if err := c.Call(http.MethodPatch, "streams", url.Values{"name": {p.Name}}, admin.Change{Copies: replicas}, nil); err != nil {
+			return fmt.Errorf("changed %d of %d partitions: %w", i, len(partitions), err)
+		}
+	}
+	return nil
 }
 
 func (c *commands) delete() *cobra.Command {

@@ -1,15 +1,15 @@
 package reconcile
 
 import (
+	"slices"
 	"strings"
 
 	"trine/internal/core"
 )
 
 // A change that adds replicas can make a stream less available until they have caught up. A higher minimum of in-sync
-// replicas blocks writes. A new Raft group gains its voters one at a time, and with two of them, the failure of either
-// one stops it. A gradual change therefore first adds the replicas in an interim mode, in which the leader commits
-// without those that lag or fail.
+// replicas blocks writes, and a Raft group that begins with two voters stops if either one fails. Such a change therefore
+// first adds the replicas in an interim mode, in which the leader commits without those that lag or fail.
 
 // interimSuffix ends an interim Mode. No node has the ID 0.
 const interimSuffix = ",0"
@@ -37,16 +37,38 @@ func StorageNodes(nodes []core.NodeInfo) (all, usable int) {
 
 // useInterimMode replaces the target's mode with the interim one if s is not ready for it.
 func (t *Target) useInterimMode(c Cluster, s *core.Stream, nodes func() []core.NodeInfo) {
-	if !t.Gradual || t.Mode == "" || s.Policy.Raft() || !t.replacesMode(s, recordOf(c, s)) {
-		return
+	gainsReplicas := t.Policy.Copies > s.Policy.Copies || InInterimMode(s)
+	if (t.Gradual || gainsReplicas) && t.Mode != "" && !s.Policy.Raft() && t.replacesMode(s, recordOf(c, s)) {
+		t.Mode, t.Policy = t.nextStep(s, nodes())
 	}
+}
+
+// nextStep returns the target's mode if s is ready for it, and otherwise the interim one.
+func (t *Target) nextStep(s *core.Stream, nodes []core.NodeInfo) (Mode, core.Policy) {
 	interim := t.Policy
 	if interim.Raft() {
 		interim = core.Mirror(interim.Copies, core.FlushEach).WithMinZones(interim.MinZones)
 	}
 	interim.MinInSync = min(interim.MinInSync, max(s.Policy.MinInSync, 1))
-	_, usable := StorageNodes(nodes())
-	if interim != t.Policy && s.InSyncCount() < max(t.Policy.MinInSync, min(t.Policy.Copies, usable)) {
-		t.Mode, t.Policy = ModeOf(interim)+interimSuffix, interim
+	all, usable := StorageNodes(nodes)
+	needed := max(t.Policy.MinInSync, min(t.Policy.Copies, usable))
+	if t.Policy.Raft() && needed == 2 && t.Policy.Copies > 2 && (all > 2 || t.Gradual) && !slices.ContainsFunc(nodes, isWitness) {
+		needed = 3
 	}
+	if interim == t.Policy || s.InSyncCount() >= needed {
+		return t.Mode, t.Policy
+	}
+	return ModeOf(interim) + interimSuffix, interim
+}
+
+func isWitness(n core.NodeInfo) bool { return n.Witness }
+
+// Pending reports whether the reconciler can take another step toward the target's replication.
+func (t *Target) Pending(s *core.Stream, nodes []core.NodeInfo) bool {
+	applied, _ := appliedMode(s)
+	next := t.Mode
+	if InInterimMode(s) {
+		next, _ = t.nextStep(s, nodes)
+	}
+	return t.Mode != "" && next != applied
 }

@@ -20,7 +20,7 @@ func TestGradualChangeWaitsForTheNewReplicas(t *testing.T) {
 				for i := range inSync {
 					s.Members[i].InSync = true
 				}
-				target := Target{Mode: ModeOf(c.to), Policy: c.to, Gradual: true}
+				target := Target{Mode: ModeOf(c.to), Policy: c.to}
 				target.useInterimMode(raised, s, func() []core.NodeInfo { return nodes })
 				converge(t, raised, s, target)
 				if s.Policy != want || InInterimMode(s) != (want == c.interim) {
@@ -32,6 +32,29 @@ func TestGradualChangeWaitsForTheNewReplicas(t *testing.T) {
 			}
 			step(alive, c.to)
 			step(1, c.to) // a later failure changes nothing
+		}
+	}
+}
+
+func TestConversionToRaftWaitsForAThirdVoter(t *testing.T) {
+	up, down := core.NodeInfo{Alive: true}, core.NodeInfo{}
+	for name, c := range map[string]struct {
+		nodes             []core.NodeInfo
+		byDefault, toRaft bool
+	}{
+		"third node is down":       {[]core.NodeInfo{up, up, down}, false, false},
+		"two nodes, by default":    {[]core.NodeInfo{up, up}, true, false},
+		"two nodes, on request":    {[]core.NodeInfo{up, up}, false, true},
+		"two nodes with a witness": {[]core.NodeInfo{up, up, {Alive: true, Witness: true}}, true, true},
+	} {
+		s := &core.Stream{Definition: core.Definition{Policy: mirror(2), Labels: ModeOf(mirror(2)).Labels(raised, nil)},
+			Members: []core.Member{{InSync: true}, {InSync: true}}}
+		goal := Target{Mode: ModeOf(core.Majority(3)), Policy: core.Majority(3), Gradual: c.byDefault}
+		step := goal
+		step.useInterimMode(raised, s, func() []core.NodeInfo { return c.nodes })
+		converge(t, raised, s, step)
+		if s.Policy.Raft() != c.toRaft || goal.Pending(s, c.nodes) {
+			t.Errorf("%s: the policy is %+v, and another step is pending: %t", name, s.Policy, goal.Pending(s, c.nodes))
 		}
 	}
 }

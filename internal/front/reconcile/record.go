@@ -14,6 +14,7 @@ const (
 	configuredField = "configured" // the Mode that was last applied, followed by roleSuffix
 	keptField       = "kept"       // keptAll, or the shorter retention that was not applied
 	verifiedField   = "verified"   // see verification.go
+	chosenField     = "chosen"     // see choice.go
 )
 
 // restored is the value of configuredField until a restored stream is first compared.
@@ -56,21 +57,6 @@ func (m Mode) Applied(s *core.Stream) []byte {
 		return nil
 	}
 	return withField(s.Labels, configuredField, string(m)+roleSuffix(s))
-}
-
-// Pending reports whether the reconciler has yet to compare s with this mode.
-func (m Mode) Pending(s *core.Stream) bool {
-	applied, _ := appliedMode(s)
-	return m != "" && m != applied
-}
-
-// HasConfiguredPolicy reports whether s has the replication that was last configured, instead of an operator's override.
-// It is false if that configuration lists nodes, or has another number of replicas.
-func HasConfiguredPolicy(s *core.Stream) bool { return !ModeOf(s.Policy).Pending(s) }
-
-// Restored returns the labels for a stream from a backup, which keeps its replication until the configuration changes.
-func Restored(labels []byte) []byte {
-	return withField(withField(labels, verifiedField, ""), configuredField, restored)
 }
 
 // origin says where a stream got its settings.

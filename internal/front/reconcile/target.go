@@ -15,10 +15,10 @@ type Target struct {
 	Policy core.Policy
 	Nodes  func() []core.NodeID // returns the placement for a change of Mode; may be nil
 
-	// Gradual is set if new replicas must catch up before the stream depends on them. See gradual.go.
+	// Gradual is set if Policy comes from the cluster's default, which must never make a stream less available. See gradual.go.
 	Gradual bool
 	// Unreplicated is set if the cluster's default number of replicas has changed Mode and Policy, and contains what they
-	// would be without it. That default does not replace an operator's override of these.
+	// would be without it. That default does not replace an operator's choice.
 	Unreplicated struct {
 		Mode   Mode
 		Policy core.Policy
@@ -43,9 +43,12 @@ func (t *Target) alteration(c Cluster, s *core.Stream) *core.Alteration {
 	a, labels := core.Alteration{Queue: t.Queue}, s.Labels
 	if t.Mode != "" && !s.Changing {
 		labels = withField(labels, configuredField, string(t.Mode)+roleSuffix(s))
+		choice := t.choice(s, r)
 		if t.replacesMode(s, r) {
 			a.Policy, a.At = t.replication(s)
+			choice = ""
 		}
+		labels = withField(labels, chosenField, choice)
 		if needsVerification(s) {
 			labels = withField(labels, verifiedField, verification(c, s, *cmp.Or(a.Policy, &s.Policy)))
 		}
@@ -73,10 +76,10 @@ func (t *Target) alteration(c Cluster, s *core.Stream) *core.Alteration {
 // replacesMode reports whether s must get the target's replication.
 func (t *Target) replacesMode(s *core.Stream, r record) bool {
 	switch {
-	case t.Mode == r.applied || r.origin == otherCluster:
+	case t.Mode == r.applied || t.isChosen(s, r):
 		return false
-	case r.applied != "" && r.applied == t.Unreplicated.Mode && s.Policy != t.Unreplicated.Policy:
-		return false
+	case r.origin == otherCluster:
+		return t.Unreplicated.Mode != "" && s.Policy == t.Unreplicated.Policy
 	case r.origin == configuredHere && !r.altered:
 		return true
 	}

@@ -63,7 +63,7 @@ func TestModeWaitsForAChangeInProgress(t *testing.T) {
 }
 
 func TestRestoredStreamKeepsItsModeAndInheritedRetention(t *testing.T) {
-	s := &core.Stream{Definition: core.Definition{Policy: mirror(2), Keep: core.Keep{MsMax: 100}, Labels: Restored(nil)}}
+	s := &core.Stream{Definition: core.Definition{Policy: mirror(2), Keep: core.Keep{MsMax: 100}, Labels: Restored(&core.Definition{})}}
 	for i, step := range []struct {
 		configured core.Keep
 		disputed   bool

@@ -47,7 +47,7 @@ func TestRecordIsTrustedOnlyForItsOwnStream(t *testing.T) {
 		"restored with the same ID":    {core.Stream{ID: 1}, labelsIn(fixedCluster{id: "b"}), false},
 		"restored with a longer ID":    {core.Stream{ID: 12}, labelsIn(fixedCluster{}), false},
 		"written by 0.10.0":            {core.Stream{ID: 1}, withField(nil, configuredField, mode), false},
-		"restored through 0.10.0":      {core.Stream{ID: 1}, withField(Restored(labelsIn(raised)), configuredField, mode), false},
+		"restored through 0.10.0":      {core.Stream{ID: 1}, withField(Restored(&core.Definition{Labels: labelsIn(raised)}), configuredField, mode), false},
 		"taken over":                   {core.Stream{ID: 1, Takeover: &core.Takeover{Revision: 9}}, labelsIn(notRaised), false},
 	} {
 		for _, c := range []fixedCluster{notRaised, raised} {

@@ -20,12 +20,12 @@ const (
 // Subject is a kind of stream to which the setting can apply.
 type Subject struct {
 	Name string // in the plural, such as "classic queues"
-	// Inspect returns the source of a stream's replication. For Default, it also returns the mode that the reconciler
-	// applies. It may be called from any goroutine.
-	Inspect func(*core.Stream) (Source, reconcile.Mode)
-	// MinInSync, if set, returns the configured minimum of in-sync replicas for a stream with the given number of
-	// replicas, or 0 if none applies to it. It may be called from any goroutine.
-	MinInSync func(s *core.Stream, copies int) int
+
+	// The functions may be called from any goroutine.
+	Source func(*core.Stream) Source
+	Target func(*core.Stream) reconcile.Target // as for the reconciler
+	// Resize, if set, returns the alteration that changes only the replication factor, instead of the general one.
+	Resize func(s *core.Stream, copies int) core.Alteration
 }
 
 // Registry lists the subjects of one node. Add all of them before the node serves HTTP requests.
@@ -34,19 +34,42 @@ type Registry struct{ subjects []Subject }
 // Add registers a subject.
 func (r *Registry) Add(s Subject) { r.subjects = append(r.subjects, s) }
 
-// MinInSync returns the minimum of in-sync replicas that s must get when its number of replicas changes to copies. A
-// stream's minimum is limited by that number, so it can be lower than the configured one. An operator's override stays.
-func (r *Registry) MinInSync(s *core.Stream, copies int) int {
+// subjectOf returns the subject that s belongs to, or nil.
+func (r *Registry) subjectOf(s *core.Stream) *Subject {
+	i := slices.IndexFunc(r.subjects, func(subject Subject) bool { return subject.Source(s) != Unrelated })
+	if i < 0 || s.Role != core.RoleOwn {
+		return nil
+	}
+	return &r.subjects[i]
+}
+
+// Choose returns the alteration with which an operator gives s a policy. The setting will not replace that policy.
+func (r *Registry) Choose(s *core.Stream, p core.Policy) core.Alteration {
+	subject := r.subjectOf(s)
+	if subject == nil {
+		return core.Alteration{Policy: &p}
+	}
+	a := core.Alteration{Labels: s.Labels}
+	if subject.Resize != nil && p.Copies != s.Policy.Copies {
+		a = subject.Resize(s, p.Copies)
+	}
+	target := subject.Target(s)
+	return core.Alteration{Policy: &p, Labels: target.Choose(a.Labels)}
+}
+
+// Resize is like Choose, but changes only the replication factor, and the minimum of in-sync replicas that depends on it.
+func (r *Registry) Resize(s *core.Stream, copies int) core.Alteration {
+	if subject := r.subjectOf(s); subject != nil && subject.Resize != nil {
+		return subject.Resize(s, copies)
+	}
 	p := s.Policy
-	if p.Commit != core.CommitInSync || copies == p.Copies {
-		return p.MinInSync
-	}
-	for _, subject := range r.subjects {
-		if subject.MinInSync != nil && subject.MinInSync(s, p.Copies) == max(1, p.MinInSync) {
-			return subject.MinInSync(s, copies)
-		}
-	}
-	return p.MinInSync
+	p.Copies = copies
+	return r.Choose(s, p)
+}
+
+// Follow returns the alteration that takes back an operator's choice, and false if nothing configures s.
+func (r *Registry) Follow(s *core.Stream) (core.Alteration, bool) {
+	return core.Alteration{Labels: reconcile.Follow(s, s.Labels)}, r.subjectOf(s) != nil
 }
 
 // Counts describes the streams of one subject.
@@ -61,15 +84,14 @@ type Counts struct {
 
 // Count classifies streams for the current setting. size returns the size of one replica.
 func (r *Registry) Count(setting int, streams []*core.Stream, nodes []core.NodeInfo, size func(*core.Stream) int64) []Counts {
-	_, usable := reconcile.StorageNodes(nodes)
 	all := []Counts{}
 	for _, subject := range r.subjects {
 		c := Counts{Subject: subject.Name}
 		for _, s := range streams {
-			source, mode := subject.Inspect(s)
+			source := subject.Source(s)
 			switch {
 			case source == Unrelated || s.Role != core.RoleOwn:
-			case source == Default && (mode.Pending(s) || s.Changing || s.InSyncCount() < min(s.Policy.Copies, usable)):
+			case source == Default && subject.isChanging(s, nodes):
 				c.Changing++
 				c.Bytes += size(s)
 			case s.Policy.Copies == 1 && (source == Explicit || setting > 1): // or an operator has overridden the mode
@@ -87,12 +109,22 @@ func (r *Registry) Count(setting int, streams []*core.Stream, nodes []core.NodeI
 	return all
 }
 
+// isChanging reports whether a stream that follows the setting will get another mode or more in-sync replicas.
+func (subject *Subject) isChanging(s *core.Stream, nodes []core.NodeInfo) bool {
+	_, usable := reconcile.StorageNodes(nodes)
+	expected := min(s.Policy.Copies, usable)
+	if expected == 2 && s.AwaitsThirdVoter(core.LayoutOf(nodes).HasWitness()) {
+		expected = 1
+	}
+	target := subject.Target(s)
+	return target.Pending(s, nodes) || s.Changing || s.InSyncCount() < expected
+}
+
 // WouldReplicate reports whether any of the streams has one replica only because the setting is 1.
 func (r *Registry) WouldReplicate(streams []*core.Stream) bool {
 	return slices.ContainsFunc(streams, func(s *core.Stream) bool {
 		return s.Policy.Copies == 1 && s.Role == core.RoleOwn && slices.ContainsFunc(r.subjects, func(subject Subject) bool {
-			source, _ := subject.Inspect(s)
-			return source == Default
+			return subject.Source(s) == Default
 		})
 	})
 }

@@ -6,18 +6,20 @@ import (
 	"strconv"
 
 	"trine/internal/core"
+	"trine/internal/front/interop"
 	"trine/internal/front/reconcile"
 	"trine/internal/front/replicas"
 	"trine/internal/protocol/kafka/settings"
 )
 
 // The cluster's default number of replicas supplies default.replication.factor and min.insync.replicas, unless those
-// are configured. It also adds replicas to existing partitions that have one, but never removes any.
+// are configured. It also adds replicas to existing partitions that have fewer, and removes only those that have not
+// caught up yet.
 
 // nodeCountCheck is how often the minimum of in-sync replicas is compared with the number of nodes.
 const nodeCountCheck = 2 * core.Second
 
-// explicitReplicas are the labels of a partition whose replication factor was specified when its topic was created.
+// explicitReplicas are the labels of a partition whose replication factor a client or an operator has specified.
 const explicitReplicas = `{"explicit_replicas":true}`
 
 func hasExplicitReplicas(s *core.Stream) bool {
@@ -89,8 +91,12 @@ func (f *Front) partitionMode(t *settings.Topic, explicit bool) reconcile.Mode {
 // setReplication fills in the replication of a partition's target.
 func (f *Front) setReplication(target *reconcile.Target, t *topic, s *core.Stream) {
 	explicit, copies := t.internal() || hasExplicitReplicas(s), s.Policy.Copies
-	if copies == 1 && !explicit {
-		copies = f.replicasByDefault()
+	switch byDefault := f.replicasByDefault(); {
+	case explicit:
+	case copies < min(byDefault, replicas.Recommended):
+		copies = byDefault
+	case byDefault == 1 && reconcile.InInterimMode(s): // the setting was taken back before the replicas had caught up
+		copies = s.InSyncCount()
 	}
 	target.Mode, target.Policy = f.partitionMode(&t.settings, explicit), t.settings.Policy(copies)
 	if f.brokers.Now().Cluster == nil {
@@ -101,25 +107,45 @@ func (f *Front) setReplication(target *reconcile.Target, t *topic, s *core.Strea
 	target.Gradual = !target.Policy.Raft() && (t.settings.MinInSyncFromCluster || !explicit) || copies != s.Policy.Copies
 }
 
-// InspectReplicas implements replicas.Subject.Inspect.
-func (f *Front) InspectReplicas(s *core.Stream) (replicas.Source, reconcile.Mode) {
+// ReplicaSubject describes Kafka's partitions to the cluster's default number of replicas.
+func (f *Front) ReplicaSubject() replicas.Subject {
+	return replicas.Subject{Name: "Kafka partitions", Source: f.replicaSource, Target: f.target, Resize: f.resize}
+}
+
+func (f *Front) replicaSource(s *core.Stream) replicas.Source {
 	name, index, ok := splitStream(s.Name)
 	t := f.topics.get(name)
 	switch {
 	case !ok || t.part(index) == nil || t.shared != nil || t.internal():
-		return replicas.Unrelated, ""
+		return replicas.Unrelated
 	case hasExplicitReplicas(s) || f.copies() == 1 && (f.cfg.DefaultCopies != 0 || !f.brokers.Now().IsDefault(settings.Copies)):
-		return replicas.Explicit, ""
+		return replicas.Explicit
 	}
-	return replicas.Default, f.target(s).Mode
+	return replicas.Default
 }
 
-// MinInSync implements replicas.Subject.MinInSync.
-func (f *Front) MinInSync(s *core.Stream, copies int) int {
-	name, index, ok := splitStream(s.Name)
-	t := f.topics.get(name)
-	if !ok || t.part(index) == nil || t.shared != nil || t.internal() || s.Role != core.RoleOwn {
-		return 0
+// resize returns the alteration that gives a partition an explicit replication factor. That factor limits the minimum of
+// in-sync replicas. If the minimum rises, the reconciler applies it when the new replicas have caught up.
+func (f *Front) resize(s *core.Stream, copies int) core.Alteration {
+	p := s.Policy
+	p.Copies, p.MinInSync = copies, min(p.MinInSync, copies)
+	labels := s.Labels
+	if len(labels) == 0 {
+		labels = []byte("{}")
 	}
-	return t.settings.Policy(copies).MinInSync
+	labels = interop.Edit(labels, func(fields interop.Fields) { fields.Set("explicit_replicas", true) })
+	name, _, _ := splitStream(s.Name)
+	t := f.topics.get(name)
+	if t == nil {
+		return core.Alteration{Policy: &p, Labels: labels}
+	}
+	if s.Policy != t.settings.Policy(s.Policy.Copies) && !reconcile.InInterimMode(s) { // an operator's choice stays
+		target := f.target(s)
+		return core.Alteration{Policy: &p, Labels: target.Choose(labels)}
+	}
+	goal := t.settings.Policy(copies)
+	if goal.MinInSync <= max(p.MinInSync, 1) || f.core.Cluster().Version() < core.DefaultReplicasVersion {
+		return core.Alteration{Policy: &goal, Labels: labels}
+	}
+	return core.Alteration{Policy: &p, Labels: reconcile.Follow(s, labels)}
 }

@@ -115,7 +115,7 @@ func TestDefaultsOfARemovedNodeNoLongerCount(t *testing.T) {
 func TestRestoreAndUpgradeDoNotShortenRetention(t *testing.T) {
 	withDifferentDefaults(t, func(f *defaultsFixture) {
 		f.restartOther(2, 1)
-		f.create("restored", nil, reconcile.Restored(nil))
+		f.create("restored", nil, reconcile.Restored(&core.Definition{}))
 		f.create("upgraded", nil, nil)
 		f.create("concurrent", nil, reconcile.ModeOf(core.InSync(7, 2, core.FlushLazy)).Labels(f.node.Cluster(), nil))
 		f.expect("restored", 100, 2)
@@ -135,8 +135,8 @@ func TestRaisedDefaultDoesNotShortenRestoredRetention(t *testing.T) {
 			f.put(authtest.Must(f.front.planAlteration(&alteration{kind, name, edit}, nil))...)
 		}
 		f.restartOther(2, 1)
-		f.create("restored", nil, reconcile.Restored(nil))
-		f.create("explicit", nil, reconcile.Restored(nil))
+		f.create("restored", nil, reconcile.Restored(&core.Definition{}))
+		f.create("explicit", nil, reconcile.Restored(&core.Definition{}))
 
 		set(kmsg.ConfigResourceTypeBroker, "", "log.retention.ms", 14)
 		f.expect("inherits", 14, 1)

@@ -40,6 +40,7 @@ const (
 type Config struct {
 	Roster *socket.Roster // of the node, for referrals to the primary; nil: there are none
 
+	MinCopies         int  // lowest replication factor of a new topic, whatever its creator requests; 0 means none
 	DefaultCopies     int  // default replication factor; 0 follows the cluster's default number of replicas
 	MinInSync         int  // default of min.insync.replicas; 0 likewise
 	NearestCopy       bool // consumers that name a rack are sent to a copy there

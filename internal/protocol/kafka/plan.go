@@ -70,6 +70,7 @@ func (f *Front) planTopic(n newTopic) (*topicPlan, error) {
 	if err != nil {
 		return p, err
 	}
+	p.copies = max(p.copies, f.cfg.MinCopies)
 	return p, f.checkMinZones(&p.settings, nil, p.copies)
 }
 

@@ -76,11 +76,12 @@ func (c *Conn) planMove(topic string, q *kmsg.AlterPartitionAssignmentsRequestTo
 	if err != nil {
 		return core.Change{}, err
 	}
-	alter := &core.Alteration{At: to}
-	if p := t.settings.Policy(copies); p != s.Policy && !t.internal() {
-		alter.Policy = &p
+	var alter core.Alteration
+	if copies != s.Policy.Copies && !t.internal() {
+		alter = c.f.resize(s, copies)
 	}
-	return core.Change{Stream: s.Name, IfID: s.ID, Alter: alter}, nil
+	alter.At = to
+	return core.Change{Stream: s.Name, IfID: s.ID, Alter: &alter}, nil
 }
 
 // listReassignments tells of partitions whose replicas are on their way elsewhere.

@@ -33,12 +33,15 @@ func movesOf(s *core.Stream) *Ongoing {
 		return nil
 	}
 	o := &Ongoing{Adding: []int32{}, Removing: []int32{}}
+	for _, id := range s.To { // a target has no replica until the planner has admitted it
+		o.Replicas = append(o.Replicas, int32(id))
+		if !slices.Contains(s.From, id) {
+			o.Adding = append(o.Adding, int32(id))
+		}
+	}
 	for _, m := range s.Members {
-		o.Replicas = append(o.Replicas, int32(m.Node))
 		if !slices.Contains(s.To, m.Node) {
-			o.Removing = append(o.Removing, int32(m.Node))
-		} else if !slices.Contains(s.From, m.Node) {
-			o.Adding = append(o.Adding, int32(m.Node))
+			o.Replicas, o.Removing = append(o.Replicas, int32(m.Node)), append(o.Removing, int32(m.Node))
 		}
 	}
 	if len(o.Adding)+len(o.Removing) == 0 {

@@ -158,10 +158,8 @@ func New(c front.Core, o Options) *Front {
 // Close ends what the front end runs by itself.
 func (f *Front) Close() { f.lite.Close() }
 
-// InspectReplicas implements replicas.Subject.Inspect.
-func (f *Front) InspectReplicas(s *core.Stream) (replicas.Source, reconcile.Mode) {
-	return f.view.InspectReplicas(s)
-}
+// ReplicaSubject describes RocketMQ's queues to the cluster's default number of replicas.
+func (f *Front) ReplicaSubject() replicas.Subject { return f.view.ReplicaSubject() }
 
 // sign makes the properties by which clients see where a message was: they report (trace)
 // only what has a region, and find the way back of an answer by the cluster's name.

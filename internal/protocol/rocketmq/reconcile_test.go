@@ -43,7 +43,7 @@ func TestInterruptedChangeReachesExistingQueues(t *testing.T) {
 
 func TestQueueKeepsALongerRetentionUntilItIsLowered(t *testing.T) {
 	const hour, name, parts = 3_600_000, "rocket/orders/broker-1/0", `"parts":[{"group":"broker-1","numbers":[1]}]`
-	for origin, labels := range map[string][]byte{"upgraded": nil, "restored": reconcile.Restored(nil),
+	for origin, labels := range map[string][]byte{"upgraded": nil, "restored": reconcile.Restored(&core.Definition{}),
 		"restored by 0.9.0": []byte(`{"configured":"110000"}`)} {
 		for _, lowered := range []string{topology.SettingKeep, topology.AttributeReserve} {
 			synctest.Test(t, func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/front/reconcile"
 	"trine/internal/protocol/kafka/settings"
 	"trine/internal/service/monitor"
 )
@@ -56,7 +57,8 @@ func settingOf(c *settings.Config) monitor.Setting {
 }
 
 // warnAboutMinInSync marks a min.insync.replicas that exceeds the replication factor. As in Kafka, such a value is
-// accepted, and the replication factor applies instead.
+// accepted, and the replication factor applies instead. It also marks a value that a partition does not enforce, because
+// of an operator's choice or because its new replicas are catching up.
 func (d *Description) warnAboutMinInSync(partitions []*core.Stream) {
 	i := slices.IndexFunc(d.Settings, func(s monitor.Setting) bool { return s.Name == settings.MinInSync })
 	if i < 0 || len(partitions) == 0 {
@@ -64,7 +66,18 @@ func (d *Description) warnAboutMinInSync(partitions []*core.Stream) {
 	}
 	s := &d.Settings[i]
 	fewest := slices.MinFunc(partitions, func(a, b *core.Stream) int { return a.Policy.Copies - b.Policy.Copies }).Policy.Copies
-	if n, _ := strconv.Atoi(s.Value); n > fewest {
+	n, _ := strconv.Atoi(s.Value)
+	weak := slices.IndexFunc(partitions, func(p *core.Stream) bool {
+		return !p.Policy.Raft() && max(p.Policy.MinInSync, 1) < min(n, p.Policy.Copies)
+	})
+	switch {
+	case weak >= 0 && reconcile.InInterimMode(partitions[weak]):
+		s.Warning = fmt.Sprintf("%s is %d, but it applies only when the new replicas have caught up (see trine status)", s.Name, n)
+	case weak >= 0 && s.Overridden || weak >= 0 && n < fewest:
+		p := partitions[weak]
+		s.Warning = fmt.Sprintf("%s is %d, but writes to %s require only %d; to apply it, run trine stream alter %[3]s --mode default",
+			s.Name, n, p.Name, max(p.Policy.MinInSync, 1))
+	case n > fewest:
 		s.Warning = fmt.Sprintf("%s is %d, but writes require only %d because that is the replication factor", s.Name, n, fewest)
 	}
 }

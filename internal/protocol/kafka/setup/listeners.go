@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/replicas"
 	"trine/internal/front/socket"
 	"trine/internal/protocol"
 	"trine/internal/protocol/kafka"
@@ -38,7 +37,10 @@ func (c *Settings) Check(n *protocol.Node) error {
 	if c.Copies < 0 || c.Copies > 7 {
 		return fmt.Errorf("invalid --kafka-replicas %d: must be from 1 to 7", c.Copies)
 	}
-	if factor := cmp.Or(c.Copies, n.Replicas, 1); c.MinInSync < 0 || c.MinInSync > factor {
+	if c.MinCopies < 0 || c.MinCopies > 7 {
+		return fmt.Errorf("invalid --kafka-min-replicas %d: must be from 1 to 7, or 0 for no minimum", c.MinCopies)
+	}
+	if factor := max(cmp.Or(c.Copies, n.Replicas, 1), c.MinCopies); c.MinInSync < 0 || c.MinInSync > factor {
 		return fmt.Errorf("invalid --kafka-min-in-sync %d: must be from 1 to the replication factor (--kafka-replicas is %d)", c.MinInSync, factor)
 	}
 	if _, err := c.rules(); err != nil {
@@ -169,7 +171,7 @@ func (c *Settings) Serve(h *protocol.Host) error {
 	if err != nil {
 		return err
 	}
-	k := kafka.New(h.Core, kafka.Config{DefaultCopies: c.Copies, MinInSync: c.MinInSync,
+	k := kafka.New(h.Core, kafka.Config{DefaultCopies: c.Copies, MinCopies: c.MinCopies, MinInSync: c.MinInSync,
 		Partitions: c.Partitions, AutoCreate: c.AutoCreate, Log: h.Log, Now: h.Clock, Gate: h.Gate,
 		Dir: h.Data, Disk: h.Disk, Listeners: listeners, Advertised: advertised, NearestCopy: c.NearestCopy,
 		RequestBytesMax: h.RequestMax, LoginMax: core.Time(c.LoginMaxMs) * core.Millisecond,
@@ -178,7 +180,7 @@ func (c *Settings) Serve(h *protocol.Host) error {
 	h.Closing(k.Close)
 	h.Closing(migration.New(migration.Options{Core: h.Core, Front: k, Links: h.Links, ClusterID: h.ClusterID, Log: h.Log}).Close)
 	h.HTTP.Tell(k)
-	h.Replicas.Add(replicas.Subject{Name: "Kafka partitions", Inspect: k.InspectReplicas, MinInSync: k.MinInSync})
+	h.Replicas.Add(k.ReplicaSubject())
 	h.HTTP.ServeBulk(h.Protocol, kafka.Bulk{Front: k})
 	h.HTTP.Expose("/metrics/kafka", k.Exporter(h.HTTP.Survey))
 	h.HTTP.Handle(httpapi.Path, &httpapi.Server{Front: k, Gate: h.Gate, Cluster: h.Core.Cluster(), Streams: h.Core.Streams()})

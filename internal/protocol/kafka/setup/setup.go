@@ -28,6 +28,7 @@ type Settings struct {
 	Listen     string `toml:"listen"`
 	ListenTLS  string `toml:"listen-tls"`
 	Copies     int    `toml:"replicas"`     // default for new topics
+	MinCopies  int    `toml:"min-replicas"` // lowest replication factor of new topics
 	MinInSync  int    `toml:"min-in-sync"`  // default for new topics
 	Partitions int    `toml:"partitions"`   // default for new topics
 	AutoCreate bool   `toml:"auto-create"`  // topics are made when a client asks about them
@@ -110,6 +111,8 @@ func (c *Settings) Flags(f *pflag.FlagSet) {
 	f.IntVar(&c.LoginMaxMs, "kafka-login-max-ms", c.LoginMaxMs,
 		"time in milliseconds after which a Kafka client must reauthenticate (0 means never)")
 	f.IntVar(&c.Copies, "kafka-replicas", c.Copies, "default replication factor for new topics; 0 follows --replicas, or is 1 without it")
+	f.IntVar(&c.MinCopies, "kafka-min-replicas", c.MinCopies,
+		"minimum replication factor for new topics; a lower requested factor is raised to it (0 means no minimum)")
 	f.IntVar(&c.MinInSync, "kafka-min-in-sync", c.MinInSync,
 		"default minimum number of in-sync replicas (min.insync.replicas) for topics; 0 follows --replicas, or is 1 without it")
 	f.IntVar(&c.Partitions, "kafka-partitions", c.Partitions,

@@ -88,7 +88,7 @@ func TestQueueThatIsRestoredWithoutItsPolicyKeepsTheEffectsUntilOneMatches(t *te
 		s := f.queue("q").Stream
 		settings := *s.Queue
 		settings.LengthMax = 5
-		f.put(core.Change{Stream: s.Name, Alter: &core.Alteration{Queue: &settings, Labels: reconcile.Restored(s.Labels)}})
+		f.put(core.Change{Stream: s.Name, Alter: &core.Alteration{Queue: &settings, Labels: reconcile.Restored(&s.Definition)}})
 		f.equal("restored limit", f.queue("q").Stream.Queue.LengthMax, 5)
 		policy := policyChange(`"max-length":7`)
 		f.put(policy)

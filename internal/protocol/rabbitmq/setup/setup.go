@@ -244,7 +244,7 @@ func (c *Settings) front(h *protocol.Host, parsed *options) (*amqp091.Front, *se
 	o.Gate, o.LoginFrom, o.Log, o.Traffic = h.Gate, acl.From(c.LoginFrom), h.Log, h.Traffic
 	o.ClusterID, o.Budget, o.Audit, o.Clock = h.ClusterID, h.Budget, h.HTTP.Events().Audit(), h.Clock
 	a := amqp091.New(h.Core, o)
-	h.Replicas.Add(replicas.Subject{Name: "classic queues", Inspect: a.View().InspectReplicas})
+	h.Replicas.Add(replicas.Subject{Name: "classic queues", Source: a.View().ReplicaSource, Target: a.View().Target})
 	h.Closing(a.Close)
 	streams := newStreamService(h, a.Broker, o)
 	s := &services{streams, startMQTT(h, a.Broker, parsed.mqtt)}

@@ -2,7 +2,6 @@ package topology
 
 import (
 	"trine/internal/core"
-	"trine/internal/front/reconcile"
 	"trine/internal/front/replicas"
 )
 
@@ -37,12 +36,12 @@ func (e *Effective) classicReplicas(l Label) int {
 	return n
 }
 
-// InspectReplicas implements replicas.Subject.Inspect.
-func (v *View) InspectReplicas(s *core.Stream) (replicas.Source, reconcile.Mode) {
+// ReplicaSource implements replicas.Subject.Source.
+func (v *View) ReplicaSource(s *core.Stream) replicas.Source {
 	q := v.Governed(s)
 	if q == nil {
-		return replicas.Unrelated, ""
+		return replicas.Unrelated
 	}
 	e := v.Effective(q.VHost, q.Name, q.Label)
-	return e.replicaSource(q.Label), e.Mode(q.Label)
+	return e.replicaSource(q.Label)
 }

@@ -28,8 +28,9 @@ func (v *View) Target(s *core.Stream) (t reconcile.Target) {
 	e := v.Effective(q.VHost, q.Name, q.Label)
 	policy, at := e.Copies(q.Label)
 	t.Policy, t.Mode = policy, e.Mode(q.Label)
-	if e.classicReplicas(q.Label) > 0 {
-		t.Gradual, t.Unreplicated.Policy = true, core.Single(core.FlushEach)
+	t.Gradual = e.classicReplicas(q.Label) > 0
+	if t.Gradual && e.TrineCopies == 0 {
+		t.Unreplicated.Policy = core.Single(core.FlushEach)
 		t.Unreplicated.Mode = reconcile.ModeOf(t.Unreplicated.Policy)
 	}
 	if e.listsNodes(q.Label) {

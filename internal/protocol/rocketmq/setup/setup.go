@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"trine/internal/core"
-	"trine/internal/front/replicas"
 	"trine/internal/protocol"
 	"trine/internal/protocol/rocketmq"
 	"trine/internal/protocol/rocketmq/bulkapi"
@@ -190,7 +189,7 @@ func (c *Settings) Serve(h *protocol.Host) error {
 		Traffic: h.Traffic, Disk: h.Disk, Unflushed: h.Unflushed, Account: h.Budget.Account(), LiteBytes: h.MemoryMax / liteShare,
 		HasBucket: h.Tier.Configured(), Configured: c.configured()})
 	h.HTTP.Tell(f.Survey())
-	h.Replicas.Add(replicas.Subject{Name: "RocketMQ queues", Inspect: f.InspectReplicas})
+	h.Replicas.Add(f.ReplicaSubject())
 	h.HTTP.ServeBulk(h.Protocol, &bulkapi.Protocol{Front: f, Clock: h.Clock})
 	h.HTTP.Handle("POST "+rocketmq.CheckPath, f.CheckHandler())
 	httpapi.Register(h.HTTP, f, httpjson.API{Gate: h.Gate, Cluster: h.Core.Cluster()})

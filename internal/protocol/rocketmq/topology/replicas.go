@@ -2,7 +2,6 @@ package topology
 
 import (
 	"trine/internal/core"
-	"trine/internal/front/reconcile"
 	"trine/internal/front/replicas"
 )
 
@@ -14,15 +13,17 @@ func defaultMode(defaultReplicas int, otherwise Mode) Mode {
 	return otherwise
 }
 
-// InspectReplicas implements replicas.Subject.Inspect.
-func (v *View) InspectReplicas(s *core.Stream) (replicas.Source, reconcile.Mode) {
-	q, t := v.ownQueue(s)
-	if q == nil || t.Name == TimerTopic {
-		return replicas.Unrelated, ""
+// ReplicaSubject describes RocketMQ's queues to the cluster's default number of replicas.
+func (v *View) ReplicaSubject() replicas.Subject {
+	return replicas.Subject{Name: "RocketMQ queues", Source: v.replicaSource, Target: v.Target}
+}
+
+func (v *View) replicaSource(s *core.Stream) replicas.Source {
+	switch q, t := v.ownQueue(s); {
+	case q == nil || t.Name == TimerTopic:
+		return replicas.Unrelated
+	case v.Group(q.Group).HasDefaultMode:
+		return replicas.Default
 	}
-	g := v.Group(q.Group)
-	if !g.HasDefaultMode {
-		return replicas.Explicit, ""
-	}
-	return replicas.Default, g.mode(t.Name)
+	return replicas.Explicit
 }
