@@ -38,7 +38,7 @@ func features() (all []feature) {
 	all = append(all, waitingDeadLetter, repairAfter, tieredTopic, mqttState, recordedLoss)
 	all = append(all, packedBacklog, deletedQueue)
 	all = append(all, rabbitMQ4Features...)
-	return append(all, defaultReplicas, packed) // the last: it moves what the others wrote
+	return append(all, chosenReplication, defaultReplicas, packed) // the last: it moves what the others wrote
 }
 
 func main() {

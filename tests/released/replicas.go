@@ -42,3 +42,31 @@ func checkDefaultReplicas(c *cluster) error {
 func (c *cluster) showsReplicatedQueue() error {
 	return c.shows("trine/v1/streams?name=amqp/q/%252F/replicated", `"mode":"majority"`)
 }
+
+const (
+	choicesVersion = 18
+	chosenStream   = "trine/v1/streams?name=amqp/q/%252F/chosen"
+)
+
+// chosenReplication is an operator's choice of one replica, which defaultReplicas must leave alone.
+var chosenReplication = feature{"chosen-replication", forVersions(choicesVersion, 0, fillChosenReplication), checkChosenReplication}
+
+func fillChosenReplication(c *cluster) error {
+	if err := c.with(func(ch *amqp.Channel) error { return queue(ch, "chosen", nil) }); err != nil {
+		return err
+	}
+	_, err := c.api("PATCH", chosenStream, object{"mode": "single"})
+	return err
+}
+
+func checkChosenReplication(c *cluster) error {
+	return steps(
+		func() error { return c.shows(chosenStream, `"mode":"single"`) },
+		func() error {
+			_, err := c.api("PATCH", chosenStream, object{"mode": "default"})
+			return err
+		},
+		func() error {
+			return within(time.Minute, func() error { return c.shows(chosenStream, `"mode":"majority"`) })
+		})
+}

@@ -56,7 +56,7 @@ func (m Mode) Applied(s *core.Stream) []byte {
 	if _, origin := appliedMode(s); origin != configuredHere {
 		return nil
 	}
-	return withField(s.Labels, configuredField, string(m)+roleSuffix(s))
+	return withField(withField(s.Labels, chosenField, ""), configuredField, string(m)+roleSuffix(s))
 }
 
 // origin says where a stream got its settings.

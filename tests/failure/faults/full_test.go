@@ -29,10 +29,15 @@ const diskBytes = 160 << 20
 // onSmallDisk lays a small disk over a directory; the test is skipped where that is not permitted.
 func onSmallDisk(t *testing.T, dir string) {
 	t.Helper()
+	onDiskOfSize(t, dir, diskBytes)
+}
+
+func onDiskOfSize(t *testing.T, dir string, bytes int64) {
+	t.Helper()
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		t.Fatal(err)
 	}
-	unmount, err := nodes.Mount(dir, diskBytes)
+	unmount, err := nodes.Mount(dir, bytes)
 	if err != nil {
 		t.Fatalf("this test needs permission to mount a tmpfs; run it as root on Linux: %v", err)
 	}
