@@ -61,6 +61,14 @@ func (t *Target) nextStep(s *core.Stream, nodes []core.NodeInfo) (Mode, core.Pol
 	return ModeOf(interim) + interimSuffix, interim
 }
 
+// WouldBeginWithTwoVoters reports whether s needs the interim mode on its way to a Raft policy. The caller should then
+// leave the change to the reconciler, with the labels from Follow.
+func WouldBeginWithTwoVoters(c Cluster, s *core.Stream, p core.Policy, nodes []core.NodeInfo) bool {
+	t := Target{Mode: ModeOf(p), Policy: p}
+	_, next := t.nextStep(s, nodes)
+	return p.Raft() && !next.Raft() && !s.Policy.Raft() && s.InSyncCount() == 2 && c.Version() >= core.DefaultReplicasVersion
+}
+
 func isWitness(n core.NodeInfo) bool { return n.Witness }
 
 // Pending reports whether the reconciler can take another step toward the target's replication.

@@ -83,3 +83,27 @@ func TestReplicationFactorOfATopic(t *testing.T) {
 	}
 	await(oneKafkaReplica)
 }
+
+// The third node is down, so a DLedger group would have two voters, and stop with either one.
+func TestBrokerWithASlaveWaitsForAThirdReplica(t *testing.T) {
+	s := nodes.NewServers(t, nodes.Hosts(0, 3), func(*launch.Node) []string { return nil })
+	s.Start(t, time.Minute)
+	host := s.Hosts[0]
+	nodes.Must(nodes.Trine("broker", "alter", "broker-1", "--mode", "async", "--http", host+":15672"))(t)
+	s.RocketTopic(t, "trades", 1, 1)
+	awaitReplication(t, host, map[string]replication{defaultRocketQueue: {"primary", 2, 1}})
+	s.Nodes[2:].Kill()
+	awaitStatusText(t, host, "node 3")
+
+	nodes.Must(nodes.Trine("broker", "alter", "broker-1", "--mode", "dledger", "--http", host+":15672"))(t)
+	replicasTestTimeout.Eventually(t, func() error {
+		var streams []describedStream
+		nodes.Check(t, nodes.API(host, "GET", "guest:guest", "trine/v1/streams?name="+defaultRocketQueue, nil, &streams))
+		if streams[0].Mode != "mirror" {
+			return fmt.Errorf("the queue is not in the interim mode: %+v", streams[0])
+		}
+		return nil
+	})
+	nodes.Check(t, s.Nodes[2].Start())
+	awaitReplication(t, host, map[string]replication{defaultRocketQueue: threeUnderRaft})
+}

@@ -9,6 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/reconcile"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/wire"
@@ -395,6 +396,9 @@ func (v *View) queueAlters(g *Group) (puts []core.Change) {
 				continue
 			}
 			put := core.Change{Stream: q.Name, IfID: s.ID, Alter: &core.Alteration{Policy: &policy, At: at, Labels: labels}}
+			if labels != nil && reconcile.WouldBeginWithTwoVoters(v.core.Cluster(), s, policy, nodes) {
+				put.Alter = &core.Alteration{Labels: reconcile.Follow(s, labels)}
+			}
 			if s.Leader == 0 {
 				puts = append(puts, put)
 			} else {
