@@ -16,7 +16,7 @@ type Replicas struct {
 	Nodes       int               `json:"nodes"`        // that can store messages
 	UsableNodes int               `json:"usable_nodes"` // of those, the ones that are alive and not drained
 	Subjects    []replicas.Counts `json:"subjects"`
-	Copying     int               `json:"copying"`           // streams with a replica that is not in sync
+	Copying     int               `json:"copying"`           // streams with a new replica that is catching up
 	Waiting     string            `json:"waiting,omitempty"` // describes the replicas that lack disk space
 }
 
@@ -42,7 +42,7 @@ func (a *Admin) defaultReplicas(c *side, r *http.Request) (any, error) {
 	streams := c.Streams().List("")
 	v.Subjects, v.Waiting = a.replicaSubjects.Count(v.Replicas, streams, nodes, size), health.WaitingReplicas(c.Cluster())
 	for _, s := range streams {
-		if s.InSyncCount() < len(s.Members) {
+		if len(s.Copying) > 0 {
 			v.Copying++
 		}
 	}

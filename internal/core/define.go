@@ -145,6 +145,9 @@ type Stream struct {
 	// Partial lists the replicas of a tiered stream that may lack records within the local retention, which another
 	// replica has. It requires SafeMovesVersion.
 	Partial []DiskID
+	// Copying lists the replicas that were added to the stream, and have never been in sync. It requires
+	// PlannedReplicasVersion.
+	Copying []DiskID
 }
 
 // IsPartial reports whether a disk is listed in Partial.

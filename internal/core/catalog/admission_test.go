@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -205,5 +206,26 @@ func TestConnectionsQueueStaysOnItsDrainedNode(t *testing.T) {
 	r.request(removeNow(r.c, 3, true))
 	if r.c.ByName("before") != nil {
 		t.Error("the queue outlives its node")
+	}
+}
+
+func BenchmarkPlanWithTenThousandWaitingStreams(b *testing.B) {
+	c := New(1, []core.Member{{Node: 1, Disk: 16, InSync: true}})
+	apply := func(command []byte) { c.Apply(c.Applied()+1, command) }
+	apply(Raise(core.Raise{To: core.ClusterVersion}))
+	with := planning(c)
+	with.Even, with.Usage = false, map[core.NodeID]*core.DiskUsage{}
+	for id := core.NodeID(1); id <= 3; id++ {
+		apply(Register(core.Peer{Node: id, Disk: core.DiskID(id * 16), Incarnation: 1}, Registration{}))
+		with.Usage[id] = &core.DiskUsage{Reserved: mib}
+		for i := 0; id == 1 && i < 10000; i++ {
+			d := core.Definition{Name: fmt.Sprint("queue-", i), Policy: core.Mirror(3, core.FlushEach)}
+			apply(Put(core.Peer{}, []core.Change{{Define: &d}}))
+		}
+	}
+	for b.Loop() {
+		if plan, _ := c.Plan(with); plan.Waiting == nil || plan.Waiting.Replicas != 10000 {
+			b.Fatalf("the plan records %+v", plan.Waiting)
+		}
 	}
 }

@@ -73,7 +73,6 @@ type stream struct {
 	seen  core.Epoch    // Raft: the highest epoch that reported members
 	doubt []core.DiskID // copies of the in-sync set that may lack something
 	told  []told        // while doubt: what copies have reported
-	added []core.DiskID // new replicas that have never been in sync
 
 	repairing bool // the move in progress belongs to an automatic repair
 	automatic bool // the planner has begun the move in progress

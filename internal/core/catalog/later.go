@@ -67,7 +67,7 @@ func (c *Catalog) fields() []func(w *wire.Coder, streams []*stream) {
 			nodes(w, 102, &c.returned)
 		},
 		func(w *wire.Coder, streams []*stream) {
-			read := c.markedReplicas(w, 103, streams, func(st *stream) *[]core.DiskID { return &st.added })
+			read := c.markedReplicas(w, 103, streams, func(st *stream) *[]core.DiskID { return &st.Copying })
 			if w.Reading() {
 				c.copying = read
 			}

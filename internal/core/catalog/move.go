@@ -229,7 +229,7 @@ func (c *Catalog) dropTo(st *stream, keep []core.Member) bool {
 	return true
 }
 
-// shrink drops copies beyond n: spare partial ones and those that are not in sync first, then those in the
+// shrink drops copies beyond n: spare partial ones, new ones and those that are not in sync first, then those in the
 // most crowded zone, then the last in order, never the one that leads.
 func (c *Catalog) shrink(st *stream, n int) {
 	ms := slices.Clone(st.Members)
@@ -238,6 +238,11 @@ func (c *Catalog) shrink(st *stream, n int) {
 		inSync := slices.DeleteFunc(slices.Clone(others), func(m core.Member) bool { return !m.InSync || !c.standing(m.Disk) })
 		if len(inSync) >= n && d != st.lead && !slices.Contains(st.doubt, d) {
 			ms = others
+		}
+	}
+	for i := len(ms) - 1; i >= 0 && len(ms) > n; i-- {
+		if st.isCopying(ms[i]) {
+			ms = slices.Delete(ms, i, i+1)
 		}
 	}
 	if c.zoned() {

@@ -71,20 +71,20 @@ func (c *Catalog) dropWaitingMoves(target core.NodeID) {
 
 // isCopying reports whether a replica has never been in sync, so that no acknowledged message depends on it.
 func (st *stream) isCopying(m core.Member) bool {
-	return slices.Contains(st.added, m.Disk) && !m.InSync && !st.ReceivedAll(m) && m.Disk != st.lead
+	return slices.Contains(st.Copying, m.Disk) && !m.InSync && !st.ReceivedAll(m) && m.Disk != st.lead
 }
 
-// trackNewReplicas updates st.added for the members that a stream is about to get.
+// trackNewReplicas updates st.Copying for the members that a stream is about to get.
 func (c *Catalog) trackNewReplicas(st *stream, members []core.Member) {
 	if !c.plansReplicas() || st.ID == core.CatalogStream {
 		return
 	}
 	var added []core.DiskID
 	for _, m := range members {
-		if !m.InSync && (st.member(m.Disk) < 0 || slices.Contains(st.added, m.Disk)) {
+		if !m.InSync && (st.member(m.Disk) < 0 || slices.Contains(st.Copying, m.Disk)) {
 			added = append(added, m.Disk)
 		}
 	}
-	st.added = added
+	c.edit(st).Copying = added
 	c.copying.set(st.ID, len(added) > 0)
 }

@@ -95,8 +95,8 @@ func (f *Front) setReplication(target *reconcile.Target, t *topic, s *core.Strea
 	case explicit:
 	case copies < min(byDefault, replicas.Recommended):
 		copies = byDefault
-	case byDefault == 1 && reconcile.InInterimMode(s): // the setting was taken back before the replicas had caught up
-		copies = s.InSyncCount()
+	case f.copies() == 1 && reconcile.InInterimMode(s): // the setting was taken back before the replicas had caught up
+		copies = max(s.InSyncCount(), len(s.Members)-len(s.Copying))
 	}
 	target.Mode, target.Policy = f.partitionMode(&t.settings, explicit), t.settings.Policy(copies)
 	if f.brokers.Now().Cluster == nil {

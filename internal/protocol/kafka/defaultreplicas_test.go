@@ -82,3 +82,17 @@ func (f *defaultsFixture) pass(d core.Time) {
 	time.Sleep(time.Duration(d))
 	synctest.Wait()
 }
+
+func TestTakingTheDefaultBackRemovesOnlyUnfinishedReplicas(t *testing.T) {
+	withDefaultReplicas(t, Config{}, func(f *defaultsFixture) {
+		f.put(core.Change{Key: replicas.Key, Value: []byte("1")})
+		s := &core.Stream{Definition: core.Definition{Policy: core.InSync(3, 1, core.FlushLazy)},
+			Members: []core.Member{{Disk: 1, InSync: true}, {Disk: 2}, {Disk: 3}}, Copying: []core.DiskID{3}}
+		s.Labels = reconcile.Follow(s, nil)
+		var target reconcile.Target
+		f.front.setReplication(&target, &topic{name: "clicks", settings: *f.front.brokers.Now().Defaults()}, s)
+		if target.Policy.Copies != 2 {
+			f.t.Errorf("the partition keeps %d replicas, want the leader and the one that only lags", target.Policy.Copies)
+		}
+	})
+}
