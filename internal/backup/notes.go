@@ -13,7 +13,8 @@ import (
 )
 
 // modeNotes returns a note for each broker whose mode differs from that of a restored topic. Such topics are not
-// converted automatically, because that could remove replicas.
+// converted automatically, because that could remove replicas. The exception is a topic with one replica on a broker that
+// follows a higher default.
 func (r *restoring) modeNotes() (notes []string) {
 	for _, p := range protocol.All() {
 		if p.BrokerMode == nil {
@@ -26,21 +27,42 @@ func (r *restoring) modeNotes() (notes []string) {
 			}
 		}
 		for _, broker := range slices.Sorted(maps.Keys(byBroker)) {
-			mode, policy := p.BrokerMode(r.s.c.Cluster(), broker)
+			mode, policy, isDefault := p.BrokerMode(r.s.c.Cluster(), broker)
 			topics := map[string]bool{}
 			for _, st := range byBroker[broker] {
-				if st.Policy != policy {
+				if converted := isDefault && policy.Copies > 1 && st.Policy.Copies == 1; st.Policy != policy && !converted {
 					topics[owner(st.to).name] = true
 				}
 			}
-			if len(topics) > 0 {
-				notes = append(notes, fmt.Sprintf("these topics keep their replication from the backup, which differs from mode %s "+
-					"of %s: %s; to convert them, run trine broker alter %[2]s --mode %[1]s",
-					mode, broker, strings.Join(slices.Sorted(maps.Keys(topics)), ", ")))
+			if len(topics) == 0 {
+				continue
 			}
+			note := fmt.Sprintf("these topics keep their replication from the backup, which differs from mode %s of %s: %s",
+				mode, broker, strings.Join(slices.Sorted(maps.Keys(topics)), ", "))
+			if r.mostReplicas(broker) > policy.Copies {
+				note += "; that mode has fewer replicas than some of the broker's topics, and applies only to new topics"
+			} else {
+				note += fmt.Sprintf("; to convert them, run trine broker alter %s --mode %s", broker, mode)
+			}
+			notes = append(notes, note)
 		}
 	}
 	return notes
+}
+
+// mostReplicas returns the highest replication factor of a broker's topics, whether they were restored or not.
+func (r *restoring) mostReplicas(broker string) (most int) {
+	for _, st := range r.order {
+		if st.Queue == nil && groupOf(st.to) == broker {
+			most = max(most, st.Policy.Copies)
+		}
+	}
+	for _, s := range r.s.c.Streams().List("rocket/") {
+		if s.Queue == nil && groupOf(s.Name) == broker {
+			most = max(most, s.Policy.Copies)
+		}
+	}
+	return most
 }
 
 // shareNotes returns a note for each share that ends because changes replace its topic without restoring the share.

@@ -11,6 +11,7 @@ import (
 
 	"trine/internal/backup/archive"
 	"trine/internal/core"
+	"trine/internal/front/replicas"
 	"trine/internal/service/auth/authtest"
 )
 
@@ -187,7 +188,21 @@ func TestRestoreNotesDifferentModesAndEndedShares(t *testing.T) {
 		source.put(doc("rocket/group/broker-1", `{"mode":"single","flush":true}`))
 		const differs = "these topics keep their replication from the backup, which differs from mode single of "
 		expectNotes(t, c.restore(source.backup(Choice{}), Wish{Force: true}), "kafka topic jobs is no longer shared with rocketmq as ended,",
-			"kafka topic t uses tiered storage", differs+"broker-1: a, b; to convert them, run trine broker alter broker-1 --mode single", differs+"broker-2: a;")
+			"kafka topic t uses tiered storage", differs+"broker-1: a, b; that mode has fewer replicas", differs+"broker-2: a; that mode has fewer replicas")
+	})
+}
+
+func TestRestoreAdvisesOnlyConversionsThatKeepAllReplicas(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		source, c := newCluster(t), newCluster(t)
+		for _, broker := range []string{"broker-1", "broker-2", "broker-3"} {
+			source.define(core.Definition{Name: "rocket/a/" + broker + "/0", Policy: core.Single(core.FlushLazy)})
+		}
+		c.define(core.Definition{Name: "rocket/existing/broker-2/0", Policy: core.Majority(3)})
+		c.put(doc("rocket/group/broker-1", `{"mode":"sync"}`), doc("rocket/group/broker-2", `{"mode":"sync"}`), doc(replicas.Key, "3"))
+		const differs = "these topics keep their replication from the backup, which differs from mode sync of "
+		expectNotes(t, c.restore(source.backup(Choice{}), Wish{Force: true}), // broker-3 follows the default, so its topic is converted
+			differs+"broker-1: a; to convert them, run trine broker alter broker-1 --mode sync", differs+"broker-2: a; that mode has fewer replicas")
 	})
 }
 

@@ -28,9 +28,9 @@ type Protocol struct {
 	// paths below /api/, and may be empty.
 	GroupsEndpoint, BrokersEndpoint string
 
-	// BrokerMode returns a broker's replication mode and the policy of its queues. It is nil for a protocol whose
-	// replication is not configured per broker.
-	BrokerMode func(c front.Cluster, broker string) (mode string, policy core.Policy)
+	// BrokerMode returns a broker's replication mode, the policy of its queues, and whether the mode follows the
+	// cluster's default number of replicas. It is nil for a protocol whose replication is not configured per broker.
+	BrokerMode func(c front.Cluster, broker string) (mode string, policy core.Policy, isDefault bool)
 
 	// TagHeader is the header in which the console searches for a message's tag. It is empty for a protocol without tags.
 	TagHeader string

@@ -108,8 +108,13 @@ func (s *server) listBrokers(r *httpjson.Request) (any, error) {
 			b.Warnings = append(b.Warnings, "these topics are still being converted to its mode: "+abbreviate(converting))
 		}
 		if len(unconverted) > 0 {
-			b.Warnings = append(b.Warnings, fmt.Sprintf("these topics do not use its mode: %s; to convert them, run "+
-				"trine broker alter %s --mode %s", abbreviate(unconverted), g.Name, g.Mode))
+			warning := "these topics do not use its mode: " + abbreviate(unconverted)
+			if s.admin.View().ConversionRemovesReplicas(g) {
+				warning += "; converting them to it would remove replicas"
+			} else {
+				warning += fmt.Sprintf("; to convert them, run trine broker alter %s --mode %s", g.Name, g.Mode)
+			}
+			b.Warnings = append(b.Warnings, warning)
 		}
 		values := g.Settings.Values()
 		for _, name := range topology.SettingNames() {

@@ -2,6 +2,7 @@ package topology
 
 import (
 	"encoding/json"
+	"slices"
 
 	"trine/internal/core"
 	"trine/internal/front"
@@ -34,12 +35,24 @@ func (v *View) TopicsInOtherMode(g *Group) (converting, unconverted []string) {
 	return converting, unconverted
 }
 
+// ConversionRemovesReplicas reports whether a queue on a broker has more replicas than the broker's mode specifies.
+func (v *View) ConversionRemovesReplicas(g *Group) bool {
+	return slices.ContainsFunc(v.Topics(), func(name string) bool {
+		t := v.Topic([]byte(name))
+		return t != nil && name != TimerTopic && t.Part(g.Name) != nil && slices.ContainsFunc(t.Part(g.Name).Queues, func(q *Queue) bool {
+			s := q.Stream.Load()
+			return s != nil && s.Policy.Copies > g.Policy().Copies
+		})
+	})
+}
+
 // BrokerMode returns a broker's replication mode, and the policy that it specifies for the broker's queues.
-func BrokerMode(c front.Cluster, broker string) (string, core.Policy) {
+// isDefault reports whether the mode follows the cluster's default number of replicas.
+func BrokerMode(c front.Cluster, broker string) (mode string, policy core.Policy, isDefault bool) {
 	var conf GroupConf
 	if d, ok := c.Get(groupPrefix + broker); !ok || json.Unmarshal(d.Value, &conf) != nil || conf.Mode == "" {
 		n, _ := replicas.Get(c)
-		conf = GroupConf{Mode: defaultMode(n, ModeSingle), Flush: conf.Flush}
+		conf, isDefault = GroupConf{Mode: defaultMode(n, ModeSingle), Flush: conf.Flush}, true
 	}
-	return string(conf.Mode), conf.Policy()
+	return string(conf.Mode), conf.Policy(), isDefault
 }
