@@ -29,6 +29,9 @@ const ClusterVersion = 18
 // PlannedReplicasVersion is the cluster version from which only the planner adds replicas to existing streams.
 const PlannedReplicasVersion = 18
 
+// OffsetResetsVersion is the cluster version from which all nodes ignore the commits that are older than an offset reset.
+const OffsetResetsVersion = 18
+
 // DefaultReplicasVersion is the cluster version from which the cluster can have a default number of replicas.
 const DefaultReplicasVersion = 17
 

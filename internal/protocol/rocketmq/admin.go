@@ -9,6 +9,7 @@ import (
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/admin"
 	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/service/monitor"
 )
 
@@ -45,15 +46,41 @@ func (h adminHost) Consumed() map[string][]string {
 	return groups
 }
 
-// Seek commits a group's offsets, and moves its pop consumers there.
-func (h adminHost) Seek(group string, at []admin.Place, done func(err error)) {
-	var u updates
+// Seek moves a group's pop consumers, and then begins a new generation of its offsets. In that order, a node that knows
+// the generation can find the pop consumers' new position.
+func (h adminHost) Seek(group string, at []admin.Place, reset bool, done func(err error)) {
+	o, to := &h.f.offsets, map[*topology.Queue]core.Offset{}
 	for _, p := range at {
-		h.f.pops.Seek(group, p.Queue, p.At)
-		u.add(offsetRecord([]byte(group), p.Queue, p.At), nil)
+		to[p.Queue] = p.At
 	}
-	u.wait = append(u.wait, done)
-	u.flush(h.f)
+	next := func(step func()) func(error) {
+		return func(err error) {
+			if err != nil {
+				done(err)
+				return
+			}
+			step()
+		}
+	}
+	commit := func() {
+		var u updates
+		for _, p := range at {
+			order := commitOrder{generation: o.orderOf([]byte(group), p.Queue).generation + 1}
+			if reset {
+				order.flags = orderPending
+			}
+			if p.Queue.Stream.Load() != nil { // its topic may have been deleted meanwhile
+				u.add(o.ordered(offsetRecord([]byte(group), p.Queue, p.At), order), nil)
+			}
+		}
+		if len(u.records) == 0 {
+			done(nil)
+			return
+		}
+		u.wait = append(u.wait, next(func() { o.current(done) })) // this node's next pull must see the reset
+		u.flush(h.f)
+	}
+	h.f.pops.Seek(group, to, next(func() { o.current(next(commit)) }))
 }
 
 // Forget takes away where a group stands.

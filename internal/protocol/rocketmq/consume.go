@@ -261,12 +261,17 @@ func (c *Conn) updateOffset(core.Now) {
 		c.FailTo(a, wire.GroupNotExist, fmt.Sprintf("Group %.255s not exist!", group))
 		return
 	}
-	if !c.inCurrentHistory(group, q) {
+	if !c.f.offsets.knowsGenerations() || !c.inCurrentHistory(group, q) {
 		c.f.offsets.commitInStoredHistory(string(group), q, core.Offset(at), func(err error) { c.Finish(a, err) })
 		return
 	}
+	order := c.f.offsets.orderOf(group, q)
+	if order.flags&orderPending != 0 { // RocketMQ also reports success
+		c.FailTo(a, wire.Success, "")
+		return
+	}
 	c.f.pops.Went(string(group), q, core.Offset(at))
-	r := offsetRecord(group, q, core.Offset(at))
+	r := c.f.offsets.ordered(offsetRecord(group, q, core.Offset(at)), commitOrder{generation: order.generation})
 	if a.Oneway {
 		c.updates.add(r, nil)
 		return

@@ -75,23 +75,28 @@ func (c *Conn) inCurrentHistory(group []byte, q *topology.Queue) bool {
 func (o *offsets) commitInStoredHistory(group string, q *topology.Queue, at core.Offset, done func(error)) {
 	finished := told{done, o.pending.begin()}
 	o.current(func(err error) {
-		if err != nil {
+		if err != nil || o.orderOf([]byte(group), q).flags&orderPending != 0 {
 			finished.Appended(0, core.Appended{}, err)
 			return
+		}
+		if s := q.Stream.Load(); s != nil && !s.TruncatedSince(0) {
+			o.f.pops.Went(group, q, at)
 		}
 		o.append(core.Append{Records: []core.Record{o.recordInStoredHistory(group, q, at)}, To: finished})
 	})
 }
 
-// recordInStoredHistory is like offsetRecord, but a group that has an offset stays in that offset's history.
+// recordInStoredHistory is like offsetRecord, but a group that has an offset stays in that offset's history and
+// generation.
 func (o *offsets) recordInStoredHistory(group string, q *topology.Queue, at core.Offset) core.Record {
 	r := offsetRecord([]byte(group), q, at)
 	if _, known := o.get(group, q); known {
 		o.mu.Lock()
-		r.Headers = offsetHeaders(o.histories[string(r.Key)], q)
+		r.Headers = offsetHeaders(o.histories[string(r.Key)], q.Number)
 		o.mu.Unlock()
 	}
-	return r
+	order := o.orderOf([]byte(group), q)
+	return o.ordered(r, commitOrder{flags: order.flags & orderPending, generation: order.generation})
 }
 
 // verified reports whether the pull's offset belongs to the current history of s. Otherwise it finds out, and then
@@ -116,6 +121,7 @@ func (p *pull) verified(s *core.Stream) bool {
 // verify compares the pull's offset with the history of its group, or else with that of the connection's last pull.
 func (p *pull) verify(now core.Now) {
 	r, c, s := p.reading, p.c, p.queue.Stream.Load()
+	generation := c.f.offsets.orderOf([]byte(p.group), p.queue).generation
 	committed, epoch, known := c.f.offsets.stored(p.group, p.queue, s)
 	switch {
 	case known:
@@ -126,7 +132,8 @@ func (p *pull) verify(now core.Now) {
 	}
 	proceed := func(now core.Now) {
 		if known && s.TruncatedSince(epoch) {
-			c.updates.add(offsetRecordIn(s.History(), []byte(p.group), p.queue, min(committed, p.from)), nil)
+			record := offsetRecordIn(s.History(), []byte(p.group), p.queue, min(committed, p.from))
+			c.updates.add(c.f.offsets.ordered(record, commitOrder{generation: generation}), nil)
 			c.commit()
 		}
 		r.verified, r.epoch = true, s.History().Epoch

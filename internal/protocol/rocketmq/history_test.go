@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"trine/internal/front/fronttest"
+	"trine/internal/core"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
 )
@@ -100,7 +101,7 @@ func TestPopConsumerResumesWhereItsQueueWasTruncated(t *testing.T) {
 		"pulled":              func(_ *served, r *raw) { r.commit(5) },
 		"moved by an operator": func(s *served, r *raw) {
 			r.pop("t", fields{"maxMsgNums": 1})
-			s.pops.Seek("cg", s.queueAt("t", "broker-1", 0), 5)
+			s.pops.Seek("cg", map[*topology.Queue]core.Offset{s.queueAt("t", "broker-1", 0): 5}, func(error) {})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

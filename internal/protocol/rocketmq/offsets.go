@@ -31,6 +31,7 @@ type offsets struct {
 	f *Front
 
 	stream  atomic.Pointer[front.LazyStream] // see reset
+	loaded  atomic.Bool                      // see load
 	pending pendingCommits
 
 	mu    sync.Mutex
@@ -40,6 +41,8 @@ type offsets struct {
 
 	histories map[string]core.Revision // by key, except for offsets in the original history
 	numbers   map[string]uint32        // by key: the value of queueHeader
+	orders    map[string]commitOrder   // by key: see resets.go
+	ignored   map[string]bool          // the keys whose last record was outdated
 	snapshots map[string][]byte        // each half topic's encoded openSnapshot, by the rest of the key
 	noticed   map[core.StreamID]core.Truncation
 	rewindDue bool
@@ -63,8 +66,11 @@ func (o *offsets) reset() {
 	waits := o.waits
 	o.next, o.at, o.waits = 0, map[string]map[string]int64{}, nil
 	o.histories, o.numbers, o.snapshots = map[string]core.Revision{}, map[string]uint32{}, map[string][]byte{}
+	o.orders, o.ignored = map[string]commitOrder{}, map[string]bool{}
 	o.stream.Store(stream)
+	o.loaded.Store(false)
 	o.mu.Unlock()
+	o.load()
 	for _, w := range waits {
 		o.current(w.do)
 	}
@@ -94,15 +100,26 @@ func offsetRecord(group []byte, q *topology.Queue, at core.Offset) core.Record {
 // offsetRecordIn is like offsetRecord, for an offset in the given history.
 func offsetRecordIn(history core.Truncation, group []byte, q *topology.Queue, at core.Offset) core.Record {
 	return core.Record{Stamp: -1, Key: offsetKey(nil, group, q), Value: binary.BigEndian.AppendUint64(nil, uint64(at)),
-		Headers: offsetHeaders(history.Revision, q)}
+		Headers: offsetHeaders(history.Revision, q.Number)}
 }
 
 // queueHeader has the number of the queue in which an offset was committed. A commit can outlive the deletion of its
 // topic, and must not apply to a later topic with the same name.
 const queueHeader = "trine.queue"
 
-func offsetHeaders(history core.Revision, q *topology.Queue) []core.Header {
-	return append(position.Headers(history), core.Header{Key: queueHeader, Value: binary.BigEndian.AppendUint32(nil, q.Number)})
+func offsetHeaders(history core.Revision, queue uint32) []core.Header {
+	headers := slices.Grow(position.Headers(history), 2) // most records also get an orderHeader
+	return append(headers, core.Header{Key: queueHeader, Value: binary.BigEndian.AppendUint32(nil, queue)})
+}
+
+// queueNumberOf returns the value of a record's queueHeader.
+func queueNumberOf(r *core.Record) (number uint32, found bool) {
+	for _, h := range r.Headers {
+		if h.Key == queueHeader && len(h.Value) == 4 {
+			return binary.BigEndian.Uint32(h.Value), true
+		}
+	}
+	return 0, false
 }
 
 // lookup returns a group's offset in a queue, and its history. The caller holds o.mu.
@@ -163,7 +180,7 @@ func (o *offsets) take(stream *front.LazyStream, a *core.ReadAnswer, trimmed boo
 		}
 		err = coder.Each(b, record.UnpackedMax, func(at core.Offset, r *core.Record) bool {
 			if at >= o.next {
-				o.set(r)
+				o.apply(at, r)
 			}
 			return true
 		})
@@ -202,10 +219,8 @@ func (o *offsets) set(r *core.Record) {
 		delete(o.histories, string(r.Key))
 	}
 	delete(o.numbers, string(r.Key))
-	for _, h := range r.Headers {
-		if h.Key == queueHeader && len(h.Value) == 4 {
-			o.numbers[string(r.Key)] = binary.BigEndian.Uint32(h.Value)
-		}
+	if number, found := queueNumberOf(r); found {
+		o.numbers[string(r.Key)] = number
 	}
 	if string(group) == halfGroup {
 		o.setSnapshot(string(rest), r)
@@ -339,11 +354,13 @@ const carriedMax = 100 * core.Millisecond
 
 // carried notes what a pull says beside its question.
 func (c *Conn) carried(now core.Now, group []byte, q *topology.Queue, offset int64) {
-	if !c.inCurrentHistory(group, q) {
+	o := &c.f.offsets
+	order := o.orderOf(group, q)
+	if order.flags&orderPending != 0 || !o.knowsGenerations() || !c.inCurrentHistory(group, q) {
 		return
 	}
 	prompt := c.updates.prompt
-	c.updates.add(offsetRecord(group, q, core.Offset(offset)), nil)
+	c.updates.add(o.ordered(offsetRecord(group, q, core.Offset(offset)), commitOrder{generation: order.generation}), nil)
 	c.updates.prompt = prompt
 	if !c.carries {
 		c.carries = true

@@ -62,10 +62,15 @@ func (h popHost) SlaveServes(s *core.Stream) bool { return h.f.slaveServes(s) }
 // Current waits until that copy has all.
 func (h popHost) Current(do func(err error)) { h.f.offsets.current(do) }
 
-// Commit notes an offset.
-func (h popHost) Commit(group string, q *topology.Queue, at core.Offset) {
+// Generation implements pop.Host.
+func (h popHost) Generation(group string, q *topology.Queue) uint64 {
+	return h.f.offsets.orderOf([]byte(group), q).generation
+}
+
+// Commit implements pop.Host.
+func (h popHost) Commit(group string, q *topology.Queue, at core.Offset, generation uint64) {
 	var u updates
-	u.add(offsetRecord([]byte(group), q, at), nil)
+	u.add(h.f.offsets.ordered(offsetRecord([]byte(group), q, at), commitOrder{flags: orderPopped, generation: generation}), nil)
 	u.flush(h.f)
 }
 

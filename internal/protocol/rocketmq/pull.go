@@ -89,6 +89,7 @@ func (c *Conn) pull(now core.Now) {
 		c.Fail(wire.SystemError, "invalid queueOffset: "+cmd.Str("queueOffset"))
 		return
 	}
+	resetTo, passes := c.passesReset(groupName, p.Queues[id], core.Offset(from))
 	if at := cmd.Int("commitOffset", -1); sys&wire.PullCommit != 0 && at >= 0 {
 		c.carried(now, groupName, p.Queues[id], at)
 	}
@@ -115,6 +116,10 @@ func (c *Conn) pull(now core.Now) {
 	pl.hold = max(pl.until, now.Mono+c.f.o.HoldMax)
 	c.pulls = append(c.pulls, pl)
 	pl.reading = c.reading(readKey{pl.queue, pl.group}, now.Mono)
+	if !passes {
+		pl.announceReset(resetTo)
+		return
+	}
 	pl.read(now)
 }
 
@@ -129,6 +134,8 @@ type reading struct {
 	at       core.Time
 	verified bool       // the offset of an earlier pull was valid in the history that began with epoch
 	epoch    core.Epoch // see history.go
+
+	toldReset uint64 // the generation of the last reset that was announced to a pull
 }
 
 // readsFor is how long a queue counts as read after a pull: the next one waits for messages at most so long.

@@ -177,9 +177,12 @@ func (s *session) reset(c sequence.Command) {
 		return
 	}
 	s.popped[group] = slices.DeleteFunc(s.popped[group], func(d delivery) bool { return d.topic == s.name(topic) })
-	// RocketMQ announces a reset in its response to the next pull. Trine sends a request to the group's members instead.
-	for queue := 0; s.Peer && (group == "g" || group == "h") && queue < maxQueues; queue++ {
+	// A reset is pending until a consumer pulls. Trine needs a second pull if the first one was from another offset.
+	for queue := 0; (group == "g" || group == "h") && queue < maxQueues; queue++ {
 		s.call(wire.PullMessage, s.pullFields(group, topic, queue, 0, c), nil)
+		if !s.Peer {
+			s.call(wire.PullMessage, s.pullFields(group, topic, queue, 0, c), nil)
+		}
 	}
 }
 

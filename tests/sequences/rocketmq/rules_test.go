@@ -95,8 +95,8 @@ var rules = []sequence.Rule{
 	},
 	{
 		// The session cannot receive the announcement right after the reset if the group may not pull.
-		Name: "unannounced-reset", In: sequence.Peer, Page: manual,
-		Quote: "RocketMQ 5 announces it in the response to the next pull, and ignores commits until then.",
+		Name: "unannounced-reset", In: sequence.Peer | sequence.Release, Page: manual,
+		Quote: "A pull from the new offset succeeds, whereas RocketMQ 5 responds with PULL_OFFSET_MOVED.",
 		Matches: func(t sequence.Transcript) bool {
 			c := sequence.Parse(t.Last().Command)
 			moved := c.Verb == "pull" && strings.HasPrefix(t.Last().Want[0], "code 21") || c.Verb == "offset"

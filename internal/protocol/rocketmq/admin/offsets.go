@@ -208,7 +208,7 @@ func (s *Service) resetOffsets(c *remoting.Conn, broker string, _ core.Now) {
 				c.Locked(func(core.Now) { c.FailTo(a, wire.SystemError, "all queues of topic "+topic+" are unreachable") })
 				return
 			}
-			s.host.Seek(group, ps, func(err error) {
+			s.host.Seek(group, ps, true, func(err error) {
 				if err != nil {
 					c.Finish(a, err)
 					return
@@ -288,6 +288,6 @@ func (s *Service) cloneOffsets(c *remoting.Conn, broker string, _ core.Now) {
 			c.Finish(a, err)
 			return
 		}
-		s.host.Seek(to, ps, func(err error) { c.Finish(a, err) })
+		s.host.Seek(to, ps, false, func(err error) { c.Finish(a, err) })
 	})
 }

@@ -22,7 +22,8 @@ type Host interface {
 	// Consumed gives each group that has consumed, with its topics in order.
 	Consumed() map[string][]string
 	// Seek commits a group's offsets, and moves its pop consumers there.
-	Seek(group string, at []Place, done func(err error))
+	// After a reset, the group's commits are ignored until it pulls.
+	Seek(group string, at []Place, reset bool, done func(err error))
 	Forget(group string, done func(err error))
 	// Left takes away where all groups stand in a topic at a broker that has it no longer.
 	Left(topic, broker string, done func(err error))

@@ -132,7 +132,7 @@ func (s Survey) SetOffsets(ctx context.Context, name string, at []monitor.Progre
 		ps = append(ps, Place{q, *at[i].Offset})
 		told[q.Topic] = append(told[q.Topic], ends{queue: q, at: *at[i].Offset})
 	}
-	if err := front.AwaitDone(ctx, func(done func(error)) { s.host.Seek(name, ps, done) }); err != nil {
+	if err := front.AwaitDone(ctx, func(done func(error)) { s.host.Seek(name, ps, true, done) }); err != nil {
 		return err
 	}
 	for topic, es := range told {

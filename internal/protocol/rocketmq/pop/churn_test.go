@@ -24,7 +24,7 @@ func TestResetMovesAGroupThatHasReceivedNothing(t *testing.T) {
 	c := newCluster(t, 1)
 	c.pop("").is("none")
 	c.send("a", "xxx")
-	c.s.Seek("g", c.queue("a"), 2)
+	c.seek(c.queue("a"), 2)
 	c.settle()
 	c.pop("").is("a2")
 }

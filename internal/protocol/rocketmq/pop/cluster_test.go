@@ -373,7 +373,14 @@ func (h host) Locate(q *topology.Queue, kind core.FindKind, done func(core.Offse
 	})
 }
 
-func (h host) Commit(_ string, q *topology.Queue, at core.Offset) {
+// seek moves the group g.
+func (c *cluster) seek(q *topology.Queue, to core.Offset) {
+	c.s.Seek("g", map[*topology.Queue]core.Offset{q: to}, func(error) {})
+}
+
+func (host) Generation(string, *topology.Queue) uint64 { return 0 }
+
+func (h host) Commit(_ string, q *topology.Queue, at core.Offset, _ uint64) {
 	h.c.note("commit", fmt.Sprint(letter(q.Group, q.ID), at))
 }
 

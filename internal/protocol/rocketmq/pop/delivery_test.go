@@ -123,7 +123,7 @@ func TestFilterSkipsOtherMessagesOnce(t *testing.T) {
 
 	c.send("a", "y")
 	c.pop("exp=x").is("none")
-	c.s.Seek("g", c.queue("a"), 4)
+	c.seek(c.queue("a"), 4)
 	c.settle()
 	c.pop("exp=x").is("a4")
 }

@@ -113,6 +113,22 @@ func (k *ledgerCopy) take(a *core.ReadAnswer, trimmed bool) {
 	}
 }
 
+// whenCurrent calls do when the copy has all entries that were committed before the call.
+func (k *ledgerCopy) whenCurrent(do func(error)) {
+	const pollInterval = 50 * core.Millisecond
+	k.core.Log().Find(core.Find{Stream: k.stream.ID(), Kind: core.FindEnd}, func(end core.Found, err error) {
+		var poll func(core.Now)
+		poll = func(core.Now) {
+			if next, _ := k.next(); err == nil && next < end.Offset {
+				k.o.After(pollInterval, poll)
+				return
+			}
+			do(err)
+		}
+		k.o.After(0, poll)
+	})
+}
+
 var unknown = &core.Error{Op: "pop messages", Kind: core.Unknown, Detail: "the pop ledger was reloaded"}
 
 // apply takes an entry. Lock held.

@@ -73,7 +73,7 @@ func TestGroupContinuesAfterMessagesThatWereDeleted(t *testing.T) {
 	c.recorded("a", 4, 2)
 
 	c.edit = nil
-	c.s.Seek("g", c.queue("a"), 0)
+	c.seek(c.queue("a"), 0)
 	c.trim(c.queue("a"), 5)
 	r = c.wait("")
 	c.recorded("a", 5)

@@ -40,8 +40,10 @@ type Host interface {
 	Locate(q *topology.Queue, kind core.FindKind, done func(core.Offset, error))
 	// SlaveServes reports whether a queue's master is unavailable and a slave can be read instead. s may be nil.
 	SlaveServes(s *core.Stream) bool
-	// Commit notes where a group stands by offsets, for who looks at them.
-	Commit(group string, q *topology.Queue, at core.Offset)
+	// Generation returns a number that changes with each reset of a group's offset.
+	Generation(group string, q *topology.Queue) uint64
+	// Commit stores a group's offset, unless it was reset after that generation, or another node has stored a higher one.
+	Commit(group string, q *topology.Queue, at core.Offset, generation uint64)
 	// Stored makes a record a message at its place, with scratch for its properties.
 	Stored(b *record.Header, r *core.Record, scratch []byte, q *topology.Queue, at core.Offset,
 		store wire.Host) (wire.Message, []byte)
@@ -101,6 +103,8 @@ type counter struct {
 	dirty    bool        // its position is to be committed
 	placed   core.Offset
 	used     core.Time
+
+	generation uint64 // of the group's offset; this node's ledger includes the reset that began it
 
 	recording    bool // begin is being written to the ledger
 	unresponsive bool // a read was overdue, and none has succeeded since
@@ -282,6 +286,30 @@ func (s *Service) restartFuture(d *counter) {
 
 // save commits below where all is settled, for who looks at offsets or goes on by them.
 func (s *Service) save(d *counter) {
+	generation := s.host.Generation(d.Group, d.q.Load())
+	s.mu.Lock()
+	reset := d.generation != generation
+	s.mu.Unlock()
+	if !reset {
+		s.saveIn(d, generation)
+		return
+	}
+	s.clerk.whenCurrent(func(err error) { // an older position would undo the reset
+		s.mu.Lock()
+		if err != nil {
+			d.dirty = true
+		} else {
+			d.generation, d.placed = generation, -1
+		}
+		s.mu.Unlock()
+		if err == nil {
+			s.saveIn(d, generation)
+		}
+	})
+}
+
+// saveIn is save for a generation whose reset this node's ledger includes.
+func (s *Service) saveIn(d *counter, generation uint64) {
 	low, epoch := core.Offset(-1), core.Epoch(0)
 	s.clerk.With(func(l *ledger.Ledger) { low, epoch = l.Low(d.Key), l.Epoch(d.Key) })
 	if low < 0 || s.deleted(d) || d.q.Load().Stream.Load().TruncatedSince(epoch) {
@@ -293,7 +321,7 @@ func (s *Service) save(d *counter) {
 	q := d.q.Load()
 	s.mu.Unlock()
 	if !same {
-		s.host.Commit(d.Group, q, low)
+		s.host.Commit(d.Group, q, low, generation)
 	}
 }
 
@@ -328,34 +356,37 @@ func (s *Service) Forget(group string, done func(err error)) {
 	s.clerk.Write([][]byte{ledger.Forget(ledger.Key{Group: group})}, done)
 }
 
-// Seek has a group go on at an offset of a queue, where it takes messages at all.
-func (s *Service) Seek(group string, q *topology.Queue, to core.Offset) {
-	s.seek(group, q, func(core.Offset) *ledger.Seek { return &ledger.Seek{From: ledger.Anywhere, Next: to} })
+// Seek makes a group continue at the given offsets, and calls done when the ledger has them.
+func (s *Service) Seek(group string, to map[*topology.Queue]core.Offset, done func(error)) {
+	var entries [][]byte
+	for q, offset := range to {
+		if e, known := s.seekEntry(group, q, offset); known {
+			e.From = ledger.Anywhere
+			entries = append(entries, e.Encode())
+		}
+	}
+	if len(entries) == 0 {
+		done(nil)
+		return
+	}
+	s.clerk.write(entries, false, done)
 }
 
 // Went is told that a group has consumed a queue by offsets. What it takes from now on
 // lies behind.
 func (s *Service) Went(group string, q *topology.Queue, to core.Offset) {
-	s.seek(group, q, func(next core.Offset) *ledger.Seek {
-		if to <= next {
-			return nil
-		}
-		return &ledger.Seek{From: next, Next: to}
-	})
-}
-
-func (s *Service) seek(group string, q *topology.Queue, where func(next core.Offset) *ledger.Seek) {
-	st := q.Stream.Load()
-	if st == nil {
-		return
-	}
-	k, next := ledger.Key{Group: group, Stream: st.ID}, core.Offset(-1)
-	s.clerk.With(func(l *ledger.Ledger) { next = l.Next(k) })
-	if next < 0 {
-		return
-	}
-	if e := where(next); e != nil {
-		e.Key, e.Epoch = k, st.History().Epoch
+	if e, known := s.seekEntry(group, q, to); known && to > e.From {
 		s.clerk.Write([][]byte{e.Encode()}, nil)
 	}
+}
+
+// seekEntry returns the entry that moves a group from its current position. It reports false if the group has none.
+func (s *Service) seekEntry(group string, q *topology.Queue, to core.Offset) (e ledger.Seek, known bool) {
+	st := q.Stream.Load()
+	if st == nil {
+		return e, false
+	}
+	e = ledger.Seek{Key: ledger.Key{Group: group, Stream: st.ID}, From: -1, Next: to, Epoch: st.History().Epoch}
+	s.clerk.With(func(l *ledger.Ledger) { e.From = l.Next(e.Key) })
+	return e, e.From >= 0
 }

@@ -53,7 +53,7 @@ func TestIdleGroupsAreDroppedFromMemory(t *testing.T) {
 	c.pass(1)
 	c.equal("groups", len(c.s.counters), 0)
 
-	c.s.Seek("g", c.queue("a"), 0)
+	c.seek(c.queue("a"), 0)
 	c.settle()
 	r.ack(0)
 	c.equal("groups after an acknowledgment", len(c.s.counters), 1)
@@ -74,7 +74,7 @@ func TestOffsetChangesMoveAGroupThatPops(t *testing.T) {
 	q := c.queue("a")
 	c.send("a", "xxxx")
 	c.Truncate(q.Name, 4)
-	c.s.Seek("g", q, 1)
+	c.seek(q, 1)
 	c.s.Went("g", q, 1)
 	c.pop("maxMsgNums=2").is("a0 a1")
 	c.calls = nil
@@ -85,7 +85,7 @@ func TestOffsetChangesMoveAGroupThatPops(t *testing.T) {
 	c.settle()
 	c.recorded("a", 3, 0, 1)
 	for _, to := range []core.Offset{0, 2} {
-		c.s.Seek("g", q, to)
+		c.seek(q, to)
 		c.settle()
 		c.recorded("a", to)
 	}
@@ -96,7 +96,7 @@ func TestOffsetChangesMoveAGroupThatPops(t *testing.T) {
 	c.equal("result", result, nil)
 	c.recorded("a", -1)
 	q.Stream.Store(nil)
-	c.s.Seek("g", q, 1)
+	c.seek(q, 1)
 }
 
 // ledgerRange returns the first and the next offset of the ledger's stream.
@@ -171,7 +171,7 @@ func TestGroupThatWasMovedToTheStartIgnoresItsCommittedOffset(t *testing.T) {
 	c.committed["a"] = 1
 	c.pop("").is("a1")
 	c.equal("the ledger has its own stream", c.Streams().Lookup(Name) != nil, true)
-	c.s.Seek("g", c.queue("a"), 0)
+	c.seek(c.queue("a"), 0)
 	other := c.connect(c.addNode())
 	c.calls = nil
 	other.ask(wire.PeekMessage, "", "").is("a0 a1")
