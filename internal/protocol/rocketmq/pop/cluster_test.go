@@ -40,6 +40,7 @@ type cluster struct {
 	members                 []string
 	unreadable              string // brokers
 	slave                   bool
+	generation              uint64
 	committed               map[string]core.Offset // by queue
 	failing                 string                 // the host's methods that fail
 
@@ -378,7 +379,7 @@ func (c *cluster) seek(q *topology.Queue, to core.Offset) {
 	c.s.Seek("g", map[*topology.Queue]core.Offset{q: to}, func(error) {})
 }
 
-func (host) Generation(string, *topology.Queue) uint64 { return 0 }
+func (h host) Generation(string, *topology.Queue) uint64 { return h.c.generation }
 
 func (h host) Commit(_ string, q *topology.Queue, at core.Offset, _ uint64) {
 	h.c.note("commit", fmt.Sprint(letter(q.Group, q.ID), at))

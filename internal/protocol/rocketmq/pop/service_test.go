@@ -99,6 +99,22 @@ func TestOffsetChangesMoveAGroupThatPops(t *testing.T) {
 	c.seek(q, 1)
 }
 
+func TestPositionIsNotCommittedFromALedgerThatLacksAReset(t *testing.T) {
+	c := newCluster(t, 1)
+	c.send("a", "xx")
+	r := c.pop("maxMsgNums=2")
+	r.ack(0)
+	r.ack(1)
+	c.pause("ledger")
+	c.seek(c.queue("a"), 1)
+	c.generation++
+	c.pass(5000)
+	c.called("commit", "")
+	c.pause("")
+	c.pass(100)
+	c.called("commit", "a1")
+}
+
 // ledgerRange returns the first and the next offset of the ledger's stream.
 func (c *cluster) ledgerRange() (r [2]core.Offset) {
 	for i, kind := range []core.FindKind{core.FindStart, core.FindEnd} {
