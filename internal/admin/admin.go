@@ -4,6 +4,8 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
+	"path"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -220,14 +222,24 @@ func (a *Admin) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if a.side.Load() != nil && a.work != nil && strings.HasPrefix(r.URL.Path, "/api/") {
 		ctx, cancel := context.WithTimeout(r.Context(), metadataWait)
-		a.work.AwaitMetadata(ctx.Done())
+		delayed := a.work.AwaitMetadata(ctx.Done())
 		cancel()
+		if delayed && !appliesLate(r) && socket.HTTPClientLeft(r) { // see socket.Abandoned
+			httpjson.WriteProblem(w, http.StatusServiceUnavailable, core.Unavailable, socket.ErrAbandoned)
+			return
+		}
 	}
 	w, r, release := a.withAccount(w, r)
 	defer release()
 	r, finish := a.requests.Track(w, r)
 	defer finish()
 	a.guarded.ServeHTTP(w, auth.Remembered(r, a.events))
+}
+
+// appliesLate reports whether a request is served even if its client has abandoned it: it only reads, or it publishes.
+func appliesLate(r *http.Request) bool {
+	publishes := slices.Contains([]string{"publish", "messages", "produce"}, path.Base(r.URL.EscapedPath()))
+	return r.Method == http.MethodGet || r.Method == http.MethodPost && publishes
 }
 
 // withAccount calls httpjson.WithAccount. A node has no account until it has started.

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"time"
 
+	"trine/internal/front/socket"
 	"trine/internal/util/panics"
 )
 
@@ -19,6 +20,7 @@ const (
 func newHTTPServer(h http.Handler, headerBytes int, places *visitors, log *slog.Logger) *http.Server {
 	return &http.Server{Handler: panics.ReportHTTP(h), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: httpIdle,
 		MaxHeaderBytes: headerBytes, ConnState: places.state, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
+		ConnContext: socket.HTTPContext,
 		HTTP2: &http.HTTP2Config{MaxConcurrentStreams: 16, MaxReadFrameSize: 16 << 10,
 			MaxReceiveBufferPerConnection: 256 << 10}}
 }

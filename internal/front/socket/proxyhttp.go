@@ -1,8 +1,6 @@
 package socket
 
 import (
-	"context"
-	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"io"
@@ -24,12 +22,7 @@ func (p Proxies) AcceptProxies(s *http.Server, l net.Listener, e *events.Events,
 	if len(p) == 0 {
 		return l
 	}
-	s.ConnContext = func(ctx context.Context, nc net.Conn) context.Context {
-		if t, ok := nc.(*tls.Conn); ok {
-			nc = t.NetConn()
-		}
-		return context.WithValue(ctx, httpConnKey{}, nc)
-	}
+	s.ConnContext = HTTPContext
 	next, isProbe := s.Handler, map[string]bool{}
 	for _, path := range probes {
 		isProbe[path] = true

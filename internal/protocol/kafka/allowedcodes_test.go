@@ -193,6 +193,7 @@ func checkCode(key kmsg.Key, version, code int16) error {
 func checkResponse(r *request, report func(error)) {
 	check := func(code int16) { report(checkCode(r.key, r.version, code)) }
 	switch a := r.response.(type) {
+	case nil: // the request was abandoned
 	case *producing:
 		for i := range a.parts {
 			check(a.parts[i].code)

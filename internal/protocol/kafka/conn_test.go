@@ -36,7 +36,11 @@ type testWire struct {
 	slow     core.Time // so much time passes from one look at the clock to the next
 	late     core.Time
 	account  *memory.Account
+
+	abandoned bool
 }
+
+func (w *testWire) Abandoned() bool { return w.abandoned }
 
 func (w *testWire) Out() *socket.Output { return &w.out }
 func (w *testWire) Wake()               {}

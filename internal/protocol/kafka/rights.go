@@ -120,7 +120,7 @@ func (c *Conn) run(r *request) error {
 		c.turnAway()
 		return nil
 	}
-	if r.api.changes != nil && socket.Abandoned(c.w) {
+	if !appliesLate(r.key) && socket.Abandoned(c.w, socket.Awaited) {
 		r.silent = true
 		r.reply(nil)
 		return nil
@@ -137,6 +137,16 @@ func (c *Conn) run(r *request) error {
 		return c.fault("read request", "%s, version %d: %v", r.key.Name(), r.version, err)
 	}
 	return nil
+}
+
+// appliesLate reports whether a request is served even if its client has abandoned it. See socket.Abandoned.
+func appliesLate(key kmsg.Key) bool {
+	switch key {
+	case kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.Metadata, kmsg.Produce,
+		kmsg.ShareFetch, kmsg.ShareAcknowledge:
+		return true
+	}
+	return false
 }
 
 // user is the client's name as quotas have it.

@@ -9,19 +9,14 @@ import (
 	"trine/internal/protocol/rocketmq/acl"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/topology"
-	"trine/internal/protocol/rocketmq/wire"
 )
 
-// auditChangingHandlers makes the handlers of administrative changes record them, and skip abandoned ones.
+// auditChangingHandlers makes the handlers of administrative changes record them.
 func auditChangingHandlers() {
 	for code, handle := range handlers {
 		if remoting.IsChange(code) {
 			handlers[code] = func(c *Conn, now core.Now) {
 				c.Audit(c.guard.User())
-				if !c.Cmd.IsOneway() && socket.Abandoned(c.W) {
-					c.Fail(wire.SystemError, socket.ErrAbandoned.Error())
-					return
-				}
 				handle(c, now)
 			}
 		}

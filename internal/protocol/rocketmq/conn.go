@@ -127,6 +127,9 @@ func (c *Conn) Serve(now core.Now) {
 	if c.May = true; c.Stranger {
 		c.meet(false)
 	}
+	if c.skipAbandoned() {
+		return
+	}
 	switch c.Cmd.Code {
 	case wire.SendMessage, wire.SendMessageV2, wire.SendBatch:
 		c.send(now)

@@ -81,9 +81,9 @@ func TestResumedNodeSkipsOnlyTheRequestsThatClientsHaveAbandoned(t *testing.T) {
 			return nil
 		})
 	}
-	awaitLength("no-wait", 0)
 	awaitLength("purged", 2)
 	time.Sleep(time.Second) // for the deletions, if they were applied
+	awaitLength("no-wait", 1)
 	awaitLength("deleted", 1)
 	nodes.Check(t, healthy.Publish("events", "", false, false, amqp.Publishing{}))
 	awaitLength("bound", 2)

@@ -126,7 +126,7 @@ func (op operation) startBind(b Binding) {
 func (op operation) bind(b *Binding) error {
 	c := op.client
 	var ends bindingEnds
-	return op.update(func(tx *front.Tx) (err error) {
+	return op.create(func(tx *front.Tx) (err error) {
 		if ends, err = c.findEnds(b); err != nil {
 			return err
 		}
@@ -217,7 +217,7 @@ func (op operation) unbind(b *Binding, synced bool) error {
 			return err
 		}
 	}
-	return op.remove(func(tx *front.Tx) error {
+	return op.update(func(tx *front.Tx) error {
 		c.matchStoredOrder(b)
 		tx.Apply(view.RemoveBinding(tx, c.vhost, b.documentKey(c.vhost))...)
 		return nil

@@ -50,7 +50,7 @@ func (op operation) declareExchange(m *wire.ExchangeDeclare) error {
 	if err := declare.Alternate(m.Arguments, declare.Subject{Kind: "exchange", Name: name, VHost: c.vhost}); err != nil {
 		return err
 	}
-	return op.update(func(tx *front.Tx) error {
+	return op.create(func(tx *front.Tx) error {
 		if view.Exchange(c.vhost, name) != nil {
 			return nil
 		}
@@ -145,7 +145,7 @@ func (op operation) deleteExchange(name string, ifUnused bool) error {
 	case x.Revision == 0:
 		return wire.Errorf(wire.AccessRefused, "deletion of system exchange '%s' in vhost '%s' not allowed", name, c.vhost)
 	}
-	return op.remove(func(tx *front.Tx) error {
+	return op.update(func(tx *front.Tx) error {
 		if current := view.Exchange(c.vhost, name); current == nil || current.Revision != x.Revision {
 			return nil
 		}

@@ -41,22 +41,22 @@ func (op operation) afterConfirmation(r core.Revision, step func() error) error 
 }
 
 // update changes the cluster metadata in a transaction, and then tells step whether anything has changed. An error of plan
-// ends the operation, unless it is a pending decision about a permission.
+// ends the operation, unless it is a pending decision about a permission. It fails if the client has abandoned the request.
 func (op operation) update(plan func(*front.Tx) error, step func(changed bool) error) error {
-	return op.updateIn(op.client.broker.ClusterFor(op.client.User()), plan, step)
-}
-
-// remove is update for a request that deletes something. It fails if the client has abandoned the request. Requests that
-// create something still apply, because the messages that follow them may need it.
-func (op operation) remove(plan func(*front.Tx) error, step func(changed bool) error) error {
 	if op.abandoned() {
 		return socket.ErrAbandoned
 	}
-	return op.update(plan, step)
+	return op.create(plan, step)
 }
 
-// abandoned reports whether the client has stopped waiting for the response. See socket.Abandoned.
-func (op operation) abandoned() bool { return !op.noWait && socket.Abandoned(op.client.wire) }
+// create is update for a request that only adds something. It applies even if the client has abandoned it, because the
+// messages that follow it may need it.
+func (op operation) create(plan func(*front.Tx) error, step func(changed bool) error) error {
+	return op.updateIn(op.client.broker.ClusterFor(op.client.User()), plan, step)
+}
+
+// abandoned reports whether the client has given up on the request. See socket.Abandoned.
+func (op operation) abandoned() bool { return socket.Abandoned(op.client.wire, op.noWait) }
 
 func (op operation) updateIn(cluster front.Cluster, plan func(*front.Tx) error, step func(changed bool) error) error {
 	suspend := func() func(func()) {

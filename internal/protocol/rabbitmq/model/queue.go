@@ -289,7 +289,7 @@ func (op operation) removeQueue(q *Queue, d QueueDeletion, info core.QueueInfo, 
 		}
 		fail(err)
 	}
-	return op.remove(func(tx *front.Tx) error {
+	return op.update(func(tx *front.Tx) error {
 		b.removeQueue(tx, q, info.DeadLettering || info.Messages() > 0, d.IfUnused && q.Kind != topology.Stream)
 		return nil
 	}, func(changed bool) error {

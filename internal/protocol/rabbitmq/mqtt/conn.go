@@ -248,7 +248,19 @@ func (c *conn) checkHeader(h wire.Header, b []byte) error {
 	return nil
 }
 
+// appliesLate reports whether a packet is handled even if its client has abandoned it. See socket.Abandoned.
+func appliesLate(t wire.Type) bool {
+	switch t {
+	case wire.TypePublish, wire.TypePuback, wire.TypePubrec, wire.TypePubrel, wire.TypePubcomp, wire.TypeDisconnect:
+		return true
+	}
+	return false
+}
+
 func (c *conn) handlePacket(now core.Now, h wire.Header, body []byte) error {
+	if c.stage != awaitingConnect && !appliesLate(h.Type) && socket.Abandoned(c.wire, socket.OneWay) {
+		return nil
+	}
 	switch h.Type {
 	case wire.TypePublish:
 		return c.handlePublish(now, h.Flags, body)

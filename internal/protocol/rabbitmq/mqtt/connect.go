@@ -32,7 +32,7 @@ func (c *conn) handleConnect(body []byte) error {
 	if c.version, c.bridge = p.Version, p.Bridge; err != nil {
 		return err
 	}
-	if socket.Abandoned(c.wire) { // it would take over or discard a session that the client has since begun on another node
+	if socket.Abandoned(c.wire, socket.Awaited) { // it would take over or discard a session that the client has since begun on another node
 		return violation(wire.ServerUnavailable, "%v", socket.ErrAbandoned)
 	}
 	h, err := c.negotiate(&p)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/declare"
 	"trine/internal/protocol/rabbitmq/model"
@@ -176,6 +177,11 @@ func (c *conn) handlePublish(now core.Now, flags byte, body []byte) error {
 	m.OwnsPayload = len(c.input) > 0 && len(m.Payload) > backlogMax // it is not in the socket's buffer
 	if c.subs.noLocal > 0 {
 		m.Publisher = c.clientID
+	}
+	// An abandoned message is delivered, but must not replace a newer retained message. With QoS 2 in a persistent
+	// session, the client's repetition will be acknowledged without being stored, so this attempt must be retained.
+	if m.Retain && (m.QoS < 2 || !c.persistent()) && socket.Abandoned(c.wire, socket.OneWay) {
+		m.Retain = false
 	}
 	if m.QoS == 2 {
 		c.state.identify(&m)

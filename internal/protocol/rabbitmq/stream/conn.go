@@ -188,7 +188,9 @@ func (c *conn) dispatch(m *wire.Command) error {
 		if handle.run == nil {
 			return unexpected(m)
 		}
-		handle.run(c.newRequest(m, handle.query))
+		if handle.late || !socket.Abandoned(c.w, m.Key == wire.StoreOffset) {
+			handle.run(c.newRequest(m, handle.query))
+		}
 	}
 	return nil
 }

@@ -16,20 +16,21 @@ import (
 type handler struct {
 	run   func(*request)
 	query bool // the command changes nothing, so later commands need not wait for it
+	late  bool // it is served even if its client has abandoned it, because messages may follow; see socket.Abandoned
 }
 
 var handlers = map[wire.Key]handler{
-	wire.SaslHandshake:           {run: (*request).listMechanisms},
-	wire.SaslAuthenticate:        {run: (*request).reauthenticate},
+	wire.SaslHandshake:           {run: (*request).listMechanisms, late: true},
+	wire.SaslAuthenticate:        {run: (*request).reauthenticate, late: true},
 	wire.ExchangeCommandVersions: {run: (*request).exchangeVersions},
-	wire.DeclarePublisher:        {run: (*request).declarePublisher},
-	wire.DeletePublisher:         {run: (*request).deletePublisher},
+	wire.DeclarePublisher:        {run: (*request).declarePublisher, late: true},
+	wire.DeletePublisher:         {run: (*request).deletePublisher, late: true},
 	wire.Subscribe:               {run: (*request).subscribe},
 	wire.Unsubscribe:             {run: (*request).unsubscribe},
 	wire.StoreOffset:             {run: (*request).storeOffset},
-	wire.Create:                  {run: (*request).createStream},
+	wire.Create:                  {run: (*request).createStream, late: true},
 	wire.Delete:                  {run: (*request).deleteStream},
-	wire.CreateSuperStream:       {run: (*request).createSuperStream},
+	wire.CreateSuperStream:       {run: (*request).createSuperStream, late: true},
 	wire.DeleteSuperStream:       {run: (*request).deleteSuperStream},
 
 	wire.ConsumerUpdate | wire.Response: {run: (*request).consumerUpdated},

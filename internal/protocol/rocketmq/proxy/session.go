@@ -36,7 +36,12 @@ type session struct {
 	over    bool
 	timer   *time.Timer
 	tickAt  core.Time
+
+	abandoned bool // the request that the broker is being fed
 }
+
+// Abandoned implements socket.Relay.
+func (s *session) Abandoned() bool { return s.abandoned }
 
 // errOver says that the node stops, or that the session was idle for long.
 var errOver = errors.New("session is closed")
@@ -78,6 +83,8 @@ type request struct {
 	done   chan struct{}
 	call   *serverCall      // that it belongs to, or nil
 	late   func(r *request) // what becomes of an answer that nobody waits for any more; nil: nothing
+
+	abandoned bool // see socket.Abandoned
 }
 
 var requests = sync.Pool{New: func() any { return &request{done: make(chan struct{}, 1)} }}
@@ -115,12 +122,12 @@ func (s *session) ask(ctx context.Context, rs ...*request) error { return s.askU
 
 // askUntil is ask that ends when stop is closed, too.
 func (s *session) askUntil(ctx context.Context, stop <-chan struct{}, rs ...*request) error {
-	if work := s.c.s.o.Work; work != nil {
-		work.AwaitMetadata(ctx.Done())
-	}
+	work := s.c.s.o.Work
+	delayed := work != nil && work.AwaitMetadata(ctx.Done())
 	call, _ := ctx.Value(callKey{}).(*serverCall)
+	abandoned := delayed && call != nil && (ctx.Err() != nil || socket.ClientLeft(call.link.wire))
 	for _, r := range rs {
-		r.call = call
+		r.call, r.abandoned = call, abandoned
 	}
 	if !s.submit(rs) {
 		return errOver
@@ -165,11 +172,11 @@ func (s *session) feed(rs []*request) (fed bool) {
 	for _, r := range rs {
 		r.w.End()
 		s.calls[r.opaque] = r
-		s.turning = true
+		s.turning, s.abandoned = true, r.abandoned
 		if err := s.conn.Feed(s.Now(), r.w.B); err != nil {
 			s.end()
 		}
-		s.turning = false
+		s.turning, s.abandoned = false, false
 	}
 	s.deliver()
 	return true

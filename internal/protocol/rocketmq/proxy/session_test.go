@@ -24,6 +24,8 @@ type scriptedConn struct {
 	calls  []string
 	during func() error // runs in Feed and Tick
 	next   core.Time    // the result of the next Tick
+
+	delayed bool // the result of AwaitMetadata
 }
 
 func (c *scriptedConn) Feed(core.Now, []byte) error {
@@ -42,7 +44,7 @@ func (c *scriptedConn) Closed(core.Now, error) { c.calls = append(c.calls, "clos
 
 func (c *scriptedConn) AwaitMetadata(<-chan struct{}) bool {
 	c.calls = append(c.calls, "metadata")
-	return false
+	return c.delayed
 }
 func (c *scriptedConn) Begin()            {}
 func (c *scriptedConn) End(func()) bool   { return false }
@@ -212,6 +214,25 @@ func TestResponsesToAbandonedRequestsArePassedOn(t *testing.T) {
 			s.leave(rs[4:]) // they have failed
 			synctest.Wait()
 			c.equal("late responses", []int{len(late), <-late, <-late}, []int{2, 3, 1})
+		})
+	}
+}
+
+func TestCallIsAbandonedOnlyIfItWasDelayedAndCanceled(t *testing.T) {
+	for _, test := range []struct{ delayed, canceled, want bool }{{true, true, true}, {true, false, false}, {false, true, false}} {
+		withSession(t, func(c *scriptedConn, s *session) {
+			ctx, cancel := context.WithCancel(context.WithValue(c.t.Context(), callKey{}, &serverCall{link: &link{}}))
+			defer cancel()
+			if test.canceled {
+				cancel()
+			}
+			var got []bool
+			c.delayed, c.during = test.delayed, func() error {
+				got = append(got, socket.Abandoned(s, socket.Awaited))
+				return nil
+			}
+			c.ask(ctx, nil, c.request())
+			c.equal("abandoned", got, []bool{test.want})
 		})
 	}
 }
