@@ -73,9 +73,11 @@ type (
 	WithFiles interface{ CheckFiles() error }
 	// ForNodes suits the settings to a new cluster of n nodes, and returns the flags of those.
 	ForNodes interface{ ForNodes(n int) (flags []string) }
-	// Return tells how long the preferred leader of the protocol's streams must have been in sync until it leads
-	// again; below 0: it does not by itself.
-	Return interface{ Return() core.Time }
+	// Return provides the time for which the preferred leader of one of the protocol's streams must have been in sync
+	// until it leads again; below 0: it does not by itself.
+	Return interface {
+		Return() func(stream string) core.Time
+	}
 	// Placement is for a protocol that fills in Definition.At by itself. Automatic repair leaves the replicas that At
 	// lists alone, unless Replaceable reports true. It runs on the event loop, and reads the metadata with document.
 	Placement interface {

@@ -82,7 +82,7 @@ func (c *config) checkProtocols() error {
 
 // returns tells how long each stream's preferred leader must have been in sync until it leads again; 0: as usual.
 func (c *config) returns() func(stream string) core.Time {
-	after := map[string]core.Time{} // by what the streams' names begin with
+	after := map[string]func(string) core.Time{} // by what the streams' names begin with
 	for i, p := range c.protocols {
 		if r, is := p.(protocol.Return); is {
 			after[protocol.All()[i].Streams] = r.Return()
@@ -90,7 +90,10 @@ func (c *config) returns() func(stream string) core.Time {
 	}
 	return func(stream string) core.Time {
 		top, _, _ := strings.Cut(stream, "/")
-		return after[top+"/"]
+		if delay := after[top+"/"]; delay != nil {
+			return delay(stream)
+		}
+		return 0
 	}
 }
 

@@ -50,6 +50,18 @@ func (b Balance) Time() core.Time {
 	return b.After
 }
 
+// coordinatorDelayMin exceeds the default session timeouts of the common clients. A new coordinator restarts every
+// member's session, so an earlier move would prolong the wait for a member that has failed with the old coordinator.
+const coordinatorDelayMin = core.Minute
+
+// TimeFor is Time for a partition's stream.
+func (b Balance) TimeFor(stream string) core.Time {
+	if !b.Never && strings.HasPrefix(stream, "kafka/__consumer_offsets/") {
+		return max(b.Time(), coordinatorDelayMin)
+	}
+	return b.Time()
+}
+
 // Shown gives it by the names that the settings have in Kafka.
 func (b Balance) Shown() map[string]string {
 	every := Balance{After: b.After}.Time()

@@ -91,9 +91,9 @@ var ownKeys = map[string]string{settings.Partitions: "kafka.partitions", setting
 	settings.MinInSync: "kafka.min-in-sync", settings.AutoCreate: "kafka.auto-create", settings.RemoteStorageSystem: "tier.url"}
 
 // Return tells how long a partition's preferred leader must have been in sync until it leads again.
-func (c *Settings) Return() core.Time {
+func (c *Settings) Return() func(stream string) core.Time {
 	r, _ := c.rules() // checked when the node started
-	return r.balance.Time()
+	return r.balance.TimeFor
 }
 
 // ForNodes has topics have several copies where there are several nodes.
