@@ -39,6 +39,9 @@ const DefaultReplicasVersion = 17
 // and from which the outcome Unsent exists.
 const ReservationsVersion = 17
 
+// OrphanedQueueVersion is the cluster version from which an auto-delete queue records that its leader has failed.
+const OrphanedQueueVersion = 18
+
 // FlushRequestVersion is the cluster version from which every leader obeys TrackRequest.Flush.
 const FlushRequestVersion = 17
 

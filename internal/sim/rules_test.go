@@ -93,6 +93,29 @@ func TestANewTTLIsForNewMessagesOnly(t *testing.T) {
 
 // TestAutoDeleteQueueGoesWhenItsLeaderDiesWithItsLastConsumer: nobody else could see that it left. The queue waits a
 // minute for its clients; one that never had a consumer, or has one again, stays.
+func TestAutoDeleteQueueIsDeletedAlthoughItsFailedLeaderReturns(t *testing.T) {
+	t.Parallel()
+	w := start(t, 1, 3)
+	st := define(t, w, w.Nodes[0], core.Definition{Name: "q", Policy: core.Majority(3),
+		At: []core.NodeID{1, 2, 3}, Queue: &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1, AutoDelete: true}})
+	ledEverywhere(w, "q")
+	attach(t, w, w.Nodes[0], st, 1, 10, true)
+	w.Run(core.Second)
+	w.Nodes[0].Kill("test")
+	w.Run(10 * core.Second)
+	if err := w.Nodes[0].Start(); err != nil {
+		t.Fatal(err)
+	}
+	w.Run(40 * core.Second)
+	if q := w.Nodes[1].Streams["q"]; q == nil || q.Leader != 1 {
+		t.Fatalf("node 1 does not lead the queue again: %+v", q)
+	}
+	w.Run(60 * core.Second)
+	if w.Nodes[1].Streams["q"] != nil {
+		t.Error("the queue still exists")
+	}
+}
+
 func TestAutoDeleteQueueGoesWhenItsLeaderDiesWithItsLastConsumer(t *testing.T) {
 	t.Parallel()
 	for _, x := range []struct {

@@ -118,8 +118,8 @@ func (q *Queue) Attach(
 	}
 	if !a.Aside {
 		l.count(c)
-		if q.set.AutoDelete && l.taken[noteUsed] == 0 {
-			l.note(noteUsed, 1)
+		if q.set.AutoDelete && noteValue(l.taken[noteUsed]) != consumed {
+			l.note(noteUsed, consumed)
 		}
 	}
 	l.elect(q)

@@ -440,6 +440,31 @@ func TestAutoDeleteQueueWaitsForConsumersThatEndedWithItsLeader(t *testing.T) {
 	}
 }
 
+func TestOrphanedAutoDeleteQueueIsDeletedAfterALeadershipTransfer(t *testing.T) {
+	for name, c := range map[string]struct{ records, returns, deleted bool }{
+		"no consumer returns":     {records: true, deleted: true},
+		"a consumer returns":      {records: true, returns: true},
+		"earlier cluster version": {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := newDriver(t, withDefaults(core.QueueSettings{AutoDelete: true}), 0)
+			d.consume(1, 0)
+			d.advance(0)
+			d.failOver(&Succession{LeaderDied: true, RecordsOrphans: c.records})
+			if d.advance(10_000); c.returns {
+				d.consume(1, 0)
+				d.advance(0)
+			}
+			d.failOver(&Succession{RecordsOrphans: c.records})
+			if c.deleted {
+				d.isUnusedAfter(60_000)
+			}
+			d.advance(60_000)
+			equal(t, "unused", d.seen.Unused, false)
+		})
+	}
+}
+
 func TestRequestAfterARequeueReceivesNothingAboveTheLimit(t *testing.T) {
 	d := newDriver(t, withDefaults(core.QueueSettings{LengthMax: 2, DropHead: true}), 1)
 	d.attach(1, core.Attach{Aside: true, Messages: 1})

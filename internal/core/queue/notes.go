@@ -11,7 +11,7 @@ import (
 // came for each. Notes are numbers that stand there under positive names. Programs that know no
 // notes keep them too, and hand them on.
 //
-//	1                1: it has had a consumer
+//	1                1: it has had a consumer; 2: and none has attached since its leader failed
 //	4 + 4 * offset   how long messages live by the queue's rule from that offset on: ms + 1
 //	5 + 4 * offset   the node whose clock stamped the messages from that offset on
 //
@@ -23,6 +23,12 @@ const (
 	noteBits               = 40
 )
 
+// The values of noteUsed.
+const consumed, orphaned = 1, 2
+
+// noteValue returns the value in a note's number.
+func noteValue(number int64) int64 { return number & (1<<noteBits - 1) }
+
 // isNote reports whether k is a note of a kind that refers to an offset.
 func isNote(k, kind core.Session) bool { return k >= noteLife && k%4 == kind%4 }
 
@@ -33,7 +39,7 @@ func nextNote(old, value int64) int64 { return (old>>noteBits+1)<<noteBits | val
 func (s *state) notes(kind core.Session) (all []since) {
 	for _, k := range slices.Sorted(maps.Keys(s.sessions)) {
 		if isNote(k, kind) {
-			all = append(all, since{from: core.Offset(k-kind) / 4, value: s.sessions[k] & (1<<noteBits - 1)})
+			all = append(all, since{from: core.Offset(k-kind) / 4, value: noteValue(s.sessions[k])})
 		}
 	}
 	return all

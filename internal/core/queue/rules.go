@@ -16,6 +16,8 @@ type Succession struct {
 	// LeaderDied says that the former leader's node ended while this copy followed it: consumers may
 	// have ended with it.
 	LeaderDied bool
+	// RecordsOrphans is set from core.OrphanedQueueVersion.
+	RecordsOrphans bool
 }
 
 // returnWait is how long a queue that goes with its last consumer waits for one, where that may
@@ -58,8 +60,12 @@ func (l *leader) learn(q *Queue, now core.Now) {
 	if l.clockOwed = last.value != int64(q.self); l.clockOwed && len(l.clocks) > 0 {
 		l.clocks = append(l.clocks, since{from: max(by.From, last.from), value: int64(q.self)})
 	}
-	if by.LeaderDied && q.set.AutoDelete && s.sessions[noteUsed] != 0 {
+	use := noteValue(s.sessions[noteUsed])
+	if q.set.AutoDelete && (use == orphaned || use == consumed && by.LeaderDied) {
 		l.removeAt = now.Mono + returnWait
+		if use != orphaned && by.RecordsOrphans { // the leadership may move again before removeAt
+			l.note(noteUsed, orphaned)
+		}
 	}
 }
 
