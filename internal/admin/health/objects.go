@@ -61,8 +61,15 @@ type looks struct {
 // object is a queue or topic, as its worst part is.
 type object struct {
 	sharing.Object
-	state, why, then string
-	parts, worst     int
+	state  string
+	parts  int
+	groups []partGroup // of the parts that are in that state
+}
+
+// partGroup counts the parts of an object that are in its state for the same reason.
+type partGroup struct {
+	why, then string
+	parts     int
 }
 
 func newLooks(o *forecast.Outlook, nodes []core.NodeInfo, now time.Time) *looks {
@@ -134,13 +141,23 @@ func (l *looks) add(st *core.Stream, is *Stream) {
 	}
 	key.Part = ""
 	o := l.object(key)
+	o.addPart(state, why, then)
+}
+
+// addPart counts a part, unless another one is in a worse state.
+func (o *object) addPart(state, why, then string) {
 	o.parts++
-	switch d := cmp.Compare(slices.Index(order, state), slices.Index(order, o.state)); {
-	case d < 0:
-		o.state, o.why, o.then, o.worst = state, why, then, 1
-	case d == 0:
-		o.worst++
+	if slices.Index(order, state) < slices.Index(order, o.state) {
+		o.state, o.groups = state, nil
 	}
+	if state != o.state || state == stateOK {
+		return
+	}
+	i := slices.IndexFunc(o.groups, func(g partGroup) bool { return g.why == why })
+	if i < 0 {
+		i, o.groups = len(o.groups), append(o.groups, partGroup{why: why, then: then})
+	}
+	o.groups[i].parts++
 }
 
 // countsOf returns the counts that include a queue or topic.
@@ -327,22 +344,21 @@ func (l *looks) lines(names int) []Look {
 	slices.SortStableFunc(l.list, func(a, b *object) int { return one(a.Internal) - one(b.Internal) })
 	for _, o := range background.All(l.list) {
 		l.countsOf(o.Object).take(o.state)
-		if o.state == stateOK {
-			continue
-		}
 		_, remnant := core.ParseRemnant(o.Name)
-		key := alike{o.state, string(o.Protocol) + o.Kind, o.VHost, o.why, o.then, remnant && o.Internal}
-		i, known := at[key]
-		if !known {
-			i = len(all)
-			at[key] = i
-			all = append(all, Look{State: o.state, Protocol: string(o.Protocol), Kind: o.Kind, VHost: o.VHost,
-				Names: []string{}, Why: o.why, Then: o.then})
-		}
-		all[i].Count++
-		all[i].Internal += one(o.Internal)
-		if len(all[i].Names) < names {
-			all[i].Names = append(all[i].Names, o.named())
+		for _, g := range o.groups {
+			key := alike{o.state, string(o.Protocol) + o.Kind, o.VHost, g.why, g.then, remnant && o.Internal}
+			i, known := at[key]
+			if !known {
+				i = len(all)
+				at[key] = i
+				all = append(all, Look{State: o.state, Protocol: string(o.Protocol), Kind: o.Kind, VHost: o.VHost,
+					Names: []string{}, Why: g.why, Then: g.then})
+			}
+			all[i].Count++
+			all[i].Internal += one(o.Internal)
+			if len(all[i].Names) < names {
+				all[i].Names = append(all[i].Names, o.named(g.parts))
+			}
 		}
 	}
 	slices.SortStableFunc(all, func(a, b Look) int {
@@ -352,7 +368,7 @@ func (l *looks) lines(names int) []Look {
 }
 
 // named gives an object's name, and which share of it is meant.
-func (o *object) named() string {
+func (o *object) named(affected int) string {
 	parts := "parts"
 	if i := interop.Find(o.Protocol); i != nil {
 		parts = i.Part + "s"
@@ -360,10 +376,10 @@ func (o *object) named() string {
 	switch {
 	case o.parts == 1:
 		return o.Name
-	case o.parts == o.worst:
+	case o.parts == affected:
 		return fmt.Sprintf("%s (%d %s)", o.Name, o.parts, parts)
 	}
-	return fmt.Sprintf("%s (%d of %d %s)", o.Name, o.worst, o.parts, parts)
+	return fmt.Sprintf("%s (%d of %d %s)", o.Name, affected, o.parts, parts)
 }
 
 // take counts an object.

@@ -103,6 +103,10 @@ func TestEachFailureIsToldInAnOperatorsWords(t *testing.T) {
 		{"all well", three("alive", "alive", "alive"), found, nil, OK, "", "single mails; single carts", ""},
 		{"a dead node", three("alive", "dead", "alive"), without(2), nil, Degraded, "down 1, dead 1, at_risk 2",
 			"down mails: the only replica is on node 2; at_risk orders: node 2 is down; at_risk clicks (2 partitions): node 2 is down; single carts", "restart node 2"},
+		{"partitions on different dead nodes", three("dead", "dead", "alive"), []*core.Stream{
+			on("kafka/views/0", core.Single(core.FlushLazy), false, 1), on("kafka/views/1", core.Single(core.FlushLazy), false, 2),
+			on("kafka/views/2", core.Single(core.FlushLazy), false, 1)}, nil, Critical, "no_majority 1, down 1, dead 2",
+			"down views (2 of 3 partitions): the only replica is on node 1; down views (1 of 3 partitions): the only replica is on node 2", "restart"},
 		{"no majority", three("alive", "dead", "silent"), found, nil, Critical, "no_majority 1, down 3, dead 1, silent 1",
 			"down orders: the cluster has no quorum", "quorum requires 1 of them"},
 		{"a copy far behind", three("alive", "alive", "alive"), found, lags(found[0], 3, 60*core.Second),
