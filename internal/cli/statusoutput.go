@@ -48,6 +48,9 @@ func (s *clusterStatus) screen(o *statusOptions) []byte {
 	s.waiting(&b)
 	if s.RecentLoss != "" {
 		fmt.Fprintf(&b, "\nWithin the last hour, %s (see trine events --kind loss).\n", term.Text(s.RecentLoss))
+		if strings.Contains(s.RecentLoss, " may have lost ") {
+			b.WriteString("To check, compare the messages from shortly before the event with what your producers sent.\n")
+		}
 	}
 	if len(s.Next) > 0 {
 		fmt.Fprintf(&b, "\nNext: %s.\n", term.Text(strings.Join(s.Next, "; ")))

@@ -52,7 +52,7 @@ var repairReasons = map[core.RepairReason]string{
 	core.RepairSeveralDown: "several nodes are down, which may be a network fault; restart or remove the others",
 	core.RepairZoneDown:    "the node's whole zone is down; if it is lost permanently, run trine node remove {node}",
 	core.RepairOnlyReplica: "there is no other replica to copy from",
-	core.RepairPinned:      "the placement is manual or fixed; use trine stream move or trine node remove {node}",
+	core.RepairPinned:      "the placement is manual or fixed; restart node {node} or use trine stream move",
 	core.RepairModeChange:  "a replication mode change is in progress",
 	core.RepairNoLeader:    "no replica can lead, and node {node} may have the only copy of acknowledged messages",
 	core.RepairNoTarget:    "every other node already has a replica or cannot take one; restart node {node} or add a node",

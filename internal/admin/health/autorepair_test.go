@@ -33,7 +33,7 @@ func TestStatusDescribesTheRepairOfTheCurrentOutage(t *testing.T) {
 	}
 	streams := []*core.Stream{{Members: []core.Member{{Node: 1}, {Node: 3}}}, {Members: []core.Member{{Node: 3}}}}
 	pinned := []core.RepairObstacle{{Reason: core.RepairPinned, Replicas: 2, Example: "kafka/a/0"}}
-	const pinnedText = "cannot repair topic \"a\" partition 0 and 1 more: the placement is manual or fixed; use trine stream move or trine node remove 3"
+	const pinnedText = "cannot repair topic \"a\" partition 0 and 1 more: the placement is manual or fixed; restart node 3 or use trine stream move"
 	for _, c := range []struct {
 		delay    core.Time
 		record   core.Repair

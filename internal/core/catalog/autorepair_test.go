@@ -115,8 +115,9 @@ func TestRepairLeavesReplicasThatItMustNotMove(t *testing.T) {
 		setUp func(*repairCluster) // before node 1 fails
 		want  core.RepairReason
 	}{
-		"single replica": {"-----", func(r *repairCluster) { r.define("s", core.Single(core.FlushEach), 1) }, core.RepairOnlyReplica},
-		"assignment":     {"-----", func(r *repairCluster) { r.define("s", mirror, 2, 1, 3) }, core.RepairPinned},
+		"single replica":          {"-----", func(r *repairCluster) { r.define("s", core.Single(core.FlushEach), 1) }, core.RepairOnlyReplica},
+		"assignment":              {"-----", func(r *repairCluster) { r.define("s", mirror, 2, 1, 3) }, core.RepairPinned},
+		"assignment to all nodes": {"---", func(r *repairCluster) { r.define("s", mirror, 2, 1, 3) }, core.RepairNoTarget},
 		"moved by an operator": {"-----", func(r *repairCluster) {
 			r.define("s", mirror, 5)
 			r.must(Move("s", []core.NodeID{1, 2, 3}))

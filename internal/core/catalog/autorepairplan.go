@@ -163,8 +163,6 @@ func (p *planner) replacement(st *stream, id core.NodeID, short *shortage) ([]co
 	switch {
 	case len(st.Members) == 1:
 		return nil, core.RepairOnlyReplica
-	case p.pinned(st, id):
-		return nil, core.RepairPinned
 	case st.Changing:
 		return nil, core.RepairModeChange
 	case leader == 0 || leader == id || !p.Living(leader) || len(st.doubt) > 0 || p.serving(st, st.Members, p.Living) != servesAll:
@@ -177,6 +175,9 @@ func (p *planner) replacement(st *stream, id core.NodeID, short *shortage) ([]co
 	eligible := func(n core.NodeID) bool { return p.usable(n) && p.Stores(n) && !(p.penalties && p.Cut(leader, n)) }
 	if !slices.ContainsFunc(p.nodeIDs, func(n core.NodeID) bool { return !slices.Contains(at, n) && eligible(n) }) {
 		return nil, core.RepairNoTarget
+	}
+	if p.pinned(st, id) { // after the reasons that would also prevent a manual move
+		return nil, core.RepairPinned
 	}
 	place := func(eligible func(core.NodeID) bool) []core.NodeID {
 		to, why := p.leave(st, id, eligible)
