@@ -56,7 +56,7 @@ const (
 
 // Events remembers what happened on a node lately. Safe for any goroutine; nil remembers nothing.
 type Events struct {
-	Log *slog.Logger // if not nil, receives the first of equal refusals for a missing permission
+	Log *slog.Logger // if not nil, receives the first of equal refusals for a missing permission or login
 
 	now   func() core.Stamp
 	audit audit.Log
@@ -119,7 +119,12 @@ func (e *Events) Refuse(v Event) {
 	}
 	v.Kind = EventRefused
 	v.clean()
-	if e.add(&v) && v.Remedy != nil && e.Log != nil {
+	first := e.add(&v)
+	switch {
+	case !first || e.Log == nil:
+	case strings.HasPrefix(v.Text, LoginRequired):
+		e.Log.Info("anonymous client refused", "protocol", v.Protocol, "client", v.Client, "request", v.Asked, "reason", v.Text)
+	case v.Remedy != nil:
 		e.Log.Info("access denied", "protocol", v.Protocol, "client", v.Client, "user", v.User, "request", v.Asked,
 			"reason", v.Text, "remedy", v.Remedy.Command)
 	}

@@ -2,6 +2,7 @@ package events
 
 import (
 	"fmt"
+	"log/slog"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -88,5 +89,18 @@ func TestWhatStrangersChoseIsCutAndStaysText(t *testing.T) {
 	}
 	if !utf8.ValidString(v.Asked) || len(v.Asked) > eventNameMax || !strings.HasSuffix(v.Asked, "é...") {
 		t.Errorf("%d bytes: %q", len(v.Asked), v.Asked)
+	}
+}
+
+func TestRefusedAnonymousClientIsLoggedOnce(t *testing.T) {
+	var log strings.Builder
+	e := NewEvents(func() core.Stamp { return 1 })
+	e.Log = slog.New(slog.NewTextHandler(&log, nil))
+	refusal := Refusal{Asked: "GET_ROUTEINFO_BY_TOPIC", Text: LoginRequired + "10.0.0.9 is not in --anonymous-from"}
+	for _, client := range []string{"10.0.0.9:4000", "10.0.0.9:4001"} {
+		e.Refuse(refusal.Event("rocketmq", client))
+	}
+	if lines := strings.Count(log.String(), refusal.Text); lines != 1 {
+		t.Errorf("got %d log lines, want 1: %s", lines, &log)
 	}
 }

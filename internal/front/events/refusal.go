@@ -6,6 +6,9 @@ import (
 	"trine/internal/core"
 )
 
+// LoginRequired begins the reason for which a client without credentials is refused.
+const LoginRequired = "authentication required: "
+
 // Refusal is what a client was refused.
 type Refusal struct {
 	User  string // as far as it is known

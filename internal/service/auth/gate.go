@@ -20,6 +20,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/events"
 	"trine/internal/front/socket"
 	"trine/internal/service/auth/oauth"
 )
@@ -354,7 +355,7 @@ func (g *Gate) Anonymous(i socket.Info) (Principal, error) {
 	}
 	p := Principal{Addr: Addr(i)}
 	if !g.Snapshot().mayBeAnonymous(p.Addr) {
-		why := "authentication required: " + ClientIP(p.Addr).String() + " is not in --anonymous-from"
+		why := events.LoginRequired + ClientIP(p.Addr).String() + " is not in --anonymous-from"
 		if ClientIP(p.Addr) != p.Addr {
 			why += " (a proxied client does not count as localhost)"
 		}

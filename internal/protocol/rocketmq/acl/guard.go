@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/events"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/wire"
@@ -95,6 +96,10 @@ func (r *refusal) send(c *remoting.Conn) {
 	}
 	if r.loginErr != nil {
 		socket.AuditLogin(c.W, r.user, r.loginErr)
+	}
+	if r.why == noName { // the client gets RocketMQ's text, and the operator the cause
+		c.Refuse(c.Ask(), r.code, r.why, events.Refusal{Text: events.Why(r.loginErr)})
+		return
 	}
 	c.Fail(r.code, r.why)
 }
