@@ -142,14 +142,20 @@ const stories = {
   async 'a classic queue becomes a quorum queue while clients use it'() {
     await go(page, '#/queues/%2F/live');
     await page.locator('main').getByText('More').click();
-    await page.getByRole('button', { name: 'Change type…' }).click();
-    await dialog.getByLabel('Type').selectOption({ label: 'Quorum queue' });
+    await page.getByRole('button', { name: 'Change replication…' }).click();
+    await dialog.getByLabel('Mode').selectOption({ label: 'Majority' });
     await dialog.getByText('It will tolerate 1 node failure').waitFor();
     await usable();
-    await dialog.getByRole('button', { name: 'Change type' }).click();
+    await dialog.getByRole('button', { name: 'Change replication' }).click();
     await dialog.waitFor({ state: 'hidden' });
     await until('a quorum queue', async () => (await api('GET', 'queues/%2F/live')).type === 'quorum');
     await page.locator('.head .label', { hasText: 'quorum queue' }).waitFor();
+    await page.locator('main').getByText('More').click();
+    await page.getByRole('button', { name: 'Change replication…' }).click();
+    await dialog.getByLabel('Mode').selectOption({ label: 'Not replicated' });
+    await dialog.getByText('This deletes 2 replicas').waitFor();
+    await page.keyboard.press('Escape');
+    await dialog.waitFor({ state: 'hidden' });
   },
 
   async 'a group reads again from the first message, and sees before what comes again'() {

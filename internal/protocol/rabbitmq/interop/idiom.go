@@ -39,9 +39,9 @@ var AMQP = interop.Idiom{
 	VHosts:       true,
 	Asynchronous: true,
 	Modes: []interop.Mode{
-		{Mode: "single", Title: "Classic queue", Help: "One replica on one node."},
-		{Mode: "mirror", Title: "Mirrored queue", Help: "Every in-sync replica stores each message, and any in-sync replica can become the leader."},
-		{Mode: "majority", Title: "Quorum queue", Help: "A majority of the replicas stores each message before it is confirmed."},
+		{Mode: "single", Title: "Not replicated", Help: "One replica on one node."},
+		{Mode: "mirror", Title: "Mirrored", Help: "Every in-sync replica stores each message, and any in-sync replica can become the leader."},
+		{Mode: "majority", Title: "Majority", Help: "A majority of the replicas stores each message before it is confirmed, as in a quorum queue."},
 	},
 }
 

@@ -12,10 +12,11 @@ const done = (page, then) => then.then(answer => answer !== undefined && page.re
 const streamsOf = o => (o.partition_list?.length ? o.partition_list.map(p => p.stream) : [o.stream]).filter(Boolean);
 
 /** Changes the mode and the copies while clients go on. */
-export async function changeKind(page, o) {
+export async function changeReplication(page, o) {
   const [now] = await get('trine/v1/streams?name=' + part(streamsOf(o)[0]));
   const known = (descriptions[o.protocol]?.modes ?? []).map(m => [m.mode, m.title, m.help]);
-  const options = known.some(([mode]) => mode === now.mode) ? known : [[now.mode, now.mode, ''], ...known];
+  const options = [...(known.some(([mode]) => mode === now.mode) ? [] : [[now.mode, now.mode, '']]), ...known,
+    ['default', 'As configured', "Follow its own settings, its policies and the cluster's default number of replicas."]];
   const copies = v => (v.mode === 'single' ? 1 : Number(v.copies));
   const survives = v => {
     const n = copies(v);
@@ -24,17 +25,21 @@ export async function changeKind(page, o) {
     return ['mirror', 'majority'].includes(v.mode) ? n - 1 : 0;
   };
   await done(page, ask({
-    title: `Change the type of ${o.name}`, action: 'Change type',
+    title: `Change the replication of ${o.name}`, action: 'Change replication',
     fields: [
-      { name: 'mode', label: 'Type', value: now.mode, options: options.map(([mode, name]) => [mode, name]), help: v => options.find(([m]) => m === v.mode)[2] },
-      { name: 'copies', label: 'Replicas', type: 'number', min: 1, max: 7, required: true, value: Math.max(now.copies, 3), when: v => v.mode !== 'single' },
+      { name: 'mode', label: 'Mode', value: now.mode, options: options.map(([mode, name]) => [mode, name]), help: v => options.find(([m]) => m === v.mode)[2] },
+      { name: 'copies', label: 'Replicas', type: 'number', min: 1, max: 7, required: true, value: Math.max(now.copies, 3), when: v => !['single', 'default'].includes(v.mode) },
       { name: 'minimum', label: 'Minimum in-sync replicas', type: 'number', min: 1, value: now.min_in_sync || 2, when: v => ['insync', 'pair'].includes(v.mode) },
     ],
-    preview: v => html`<p>Replicas: ${now.copies} now, <b>${copies(v)}</b> after the change. It will ${survives(v) > 0
-      ? `tolerate ${several(survives(v), 'node failure')}` : 'not tolerate a node failure'}.</p>
+    preview: v => html`${v.mode === 'default' ? html`<p>Replicas: ${now.copies} now. The configuration may add or remove some.</p>`
+      : html`<p>Replicas: ${now.copies} now, <b>${copies(v)}</b> after the change. It will ${survives(v) > 0
+        ? `tolerate ${several(survives(v), 'node failure')}` : 'not tolerate a node failure'}.${
+        copies(v) < now.copies ? html` <span class="wrong">This deletes ${several(now.copies - copies(v), 'replica')}.</span>` : nothing}</p>`}
+      ${o.kind === 'queue' ? html`<p>Only the replication changes. Clients keep declaring the queue with the same type, and its features stay the same.</p>` : nothing}
       <p class="quiet">Clients stay connected. Publishing and delivery pause for a few milliseconds.</p>`,
     run: async v => {
-      const change = { mode: v.mode, copies: copies(v), ...(['insync', 'pair'].includes(v.mode) ? { min_in_sync: Number(v.minimum) } : {}) };
+      const change = v.mode === 'default' ? { mode: v.mode }
+        : { mode: v.mode, copies: copies(v), ...(['insync', 'pair'].includes(v.mode) ? { min_in_sync: Number(v.minimum) } : {}) };
       for (const stream of streamsOf(o)) await patch('trine/v1/streams?name=' + part(stream), change);
       report(`Updated "${o.name}".`);
     },

@@ -9,7 +9,7 @@ import { table } from '../table.js';
 import { bytes, change, count, lasting, none, rate, several } from '../text.js';
 import { loadActions } from './allowed.js';
 import { bind, bindingsTable } from './bindings.js';
-import { changeKind, deletable, deleteQueue, messagesOf, moveCopies, moveMessages, purge } from './changes.js';
+import { changeReplication, deletable, deleteQueue, messagesOf, moveCopies, moveMessages, purge } from './changes.js';
 import { browse, publish } from './messages.js';
 import { atLeast, durability } from './objects.js';
 import { ownerNotice, share, shareable, sharingSection } from './sharing.js';
@@ -56,7 +56,7 @@ function more({ object: o, queue, may }, page) {
   return menu('More', [
     ...(changeable ? topicChanges(page, o, may.allowed) : []),
     may.administer && shareable(o) && ['Share…', () => page.act(() => share(o))],
-    may.administer && ['Change type…', () => changeKind(page, o)],
+    may.administer && ['Change replication…', () => changeReplication(page, o)],
     may.administer && ['Move replicas…', () => moveCopies(page, o)],
     may.move && o.kind === 'queue' && ['Move messages…', () => moveMessages(page, o)],
     may.purge && changeable && deletable(o) !== 0 && o.kind !== 'stream' && [`Delete ${messagesOf(o)}…`, () => purge(page, o), true],
