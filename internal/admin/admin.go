@@ -73,6 +73,9 @@ type Admin struct {
 	replicaSubjects  replicas.Registry
 	listenerSettings func() *ListenerSettings // see SetListeners
 
+	removed       context.Context // ends with ReportRemoval
+	reportRemoval context.CancelFunc
+
 	liveness liveness
 	requests auth.OpenRequests
 	jobs     []func(user string) []protocol.Job // see ListJobs
@@ -100,6 +103,7 @@ func New(log *slog.Logger) *Admin {
 	a := &Admin{log: log, mux: new(httpjson.Mux), events: events.NewEvents(nil),
 		roster: socket.NewRoster(), listenerSettings: func() *ListenerSettings { return nil }}
 	a.events.Log = log
+	a.removed, a.reportRemoval = context.WithCancel(context.Background())
 	protection := http.NewCrossOriginProtection()
 	protection.AddInsecureBypassPattern(login.PortalRoute) // its handler checks the origin
 	a.guarded = nameDefaultExchange(httpaudit.Handler(a.events.Audit(), protection.Handler(forBrowsers(a.mux))))

@@ -116,8 +116,26 @@ func (s *side) askLeaving(ctx context.Context, id core.NodeID, out *Leaving) boo
 	return all
 }
 
+// ReportRemoval says that this node has stopped because it was removed from the cluster.
+func (a *Admin) ReportRemoval() { a.reportRemoval() }
+
 func (a *Admin) remove(c *side, r *http.Request, m Remove) (any, error) {
-	l, err := c.leaving(r.Context(), m.Node, false)
+	if m.Node != c.Self().Node {
+		return c.remove(r.Context(), m)
+	}
+	// A node stops as soon as it learns of its own removal, and then completes no further call.
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	defer context.AfterFunc(a.removed, cancel)()
+	l, err := c.remove(ctx, m)
+	if a.removed.Err() != nil {
+		return &Leaving{Node: m.Node, State: "removed", Stuck: []Stuck{}, Empty: true}, nil
+	}
+	return l, err
+}
+
+func (s *side) remove(ctx context.Context, m Remove) (*Leaving, error) {
+	l, err := s.leaving(ctx, m.Node, false)
 	if err != nil {
 		return nil, err
 	}
@@ -125,12 +143,12 @@ func (a *Admin) remove(c *side, r *http.Request, m Remove) (any, error) {
 		return nil, &core.Error{Op: "remove node", Name: fmt.Sprint(m.Node), Kind: core.Unavailable, Err: l.needed()}
 	}
 	if l.State != "removed" {
-		err = await.Operate(r.Context(), c.Members(), core.Operation{Remove: &core.Removal{Node: m.Node, Force: m.Force}})
+		err = await.Operate(ctx, s.Members(), core.Operation{Remove: &core.Removal{Node: m.Node, Force: m.Force}})
 	}
 	if err != nil && core.KindOf(err) != core.NotExist { // a concurrent request may have removed it
 		return nil, err
 	}
-	return c.leaving(r.Context(), m.Node, false)
+	return s.leaving(ctx, m.Node, false)
 }
 
 // needed says why a node cannot be removed yet.

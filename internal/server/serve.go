@@ -109,6 +109,10 @@ func serve(c config, read func() (config, error), release string) error {
 	if err == nil {
 		l.await(running, s.node.Done(), s.node.Turn)
 		err = s.node.Err()
+		// Another node may have sent the error, so only its text identifies it.
+		if err != nil && strings.Contains(err.Error(), core.RemovedDisk(core.NodeID(c.Node))) {
+			s.admin.ReportRemoval()
+		}
 	}
 	clean := s.end(err == nil, stopMax)
 	if err == nil && ctx.Err() == nil {

@@ -137,3 +137,11 @@ func TestARemovedNodeIsNotMissed(t *testing.T) {
 		t.Errorf("the removed node starts again: %v, %s", err, said)
 	}
 }
+
+func TestNodeConfirmsItsOwnRemoval(t *testing.T) {
+	c := devWithDefaultTimeout(t, 4)
+	out, err := nodes.Trine("node", "remove", "4", "--http", c.Address(4, "http"))
+	if err != nil || !strings.Contains(out, "Removed node 4.") {
+		t.Fatalf("the removal has failed: %v: %s", err, out)
+	}
+}
