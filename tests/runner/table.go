@@ -276,6 +276,8 @@ var rotation = []part{
 		steps: []step{{owns: []string{`./tests/failure/connected TestAllDisturbancesKeepClientsWorking`}}}},
 	{name: "suites-settings", tier: release, minutes: 10, subject: `internal/core/catalog internal/core/propagation`,
 		steps: []step{{owns: []string{`./tests/failure/settings TestChangedSettingsApplyInAllColumns`}}}},
+	{name: "suites-lifecycle", tier: release, minutes: 15, subject: `internal/core/catalog internal/front/reconcile internal/front/replicas`,
+		steps: []step{{env: `LIFECYCLE_SEEDS=1-50`, repeats: []string{`./tests/failure/lifecycle`}}}},
 	{name: "suites-workloads-1", tier: release, minutes: 18, subject: `internal/util/memory`,
 		steps: []step{{env: `WORKLOAD_SEEDS=13-106`, repeats: []string{`./tests/failure/workloads TestWorkloadsStayWithinLimits`}}}},
 	{name: "suites-workloads-2", tier: release, minutes: 18, subject: `internal/util/memory`,

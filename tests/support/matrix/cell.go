@@ -99,7 +99,7 @@ func (c *Cell) poll(result string, query func() any, want string, timeout time.D
 		if !time.Now().Before(deadline) {
 			c.Errorf("%s %s: got %q, want %q", result, c.schedule.descriptions[c.phase], got, strings.Join(accepted, "|"))
 			if timeout > 0 {
-				c.Error(c.schedule.explainBlocked())
+				c.Error(ExplainBlocked(c.schedule.host()))
 			}
 			if timeout > 0 || !checked {
 				c.FailNow() // the next steps would fail or time out too

@@ -40,9 +40,9 @@ func AwaitStatus(t *testing.T, when string, hosts []string, within time.Duration
 // Call it before NewCell.
 func (s *Schedule) ExplainBy(host func() string) { s.host = host }
 
-// explainBlocked describes whether status shows why a cell has waited in vain.
-func (s *Schedule) explainBlocked() string {
-	switch h, err := status(s.host()); {
+// ExplainBlocked describes whether the status of a host shows why a client has waited in vain.
+func ExplainBlocked(host string) string {
+	switch h, err := status(host); {
 	case err != nil:
 		return fmt.Sprint("failed to get the status: ", err)
 	case h.Verdict == health.OK:

@@ -14,8 +14,8 @@ type Poller struct {
 	Interval time.Duration // the pause between attempts
 }
 
-// poll calls try until it returns nil or the timeout expires, and returns the last result.
-func (p Poller) poll(try func() error) error {
+// Poll calls try until it returns nil or the timeout expires, and returns the last result.
+func (p Poller) Poll(try func() error) error {
 	err := try()
 	for deadline := time.Now().Add(p.Timeout); err != nil && time.Now().Before(deadline); err = try() {
 		time.Sleep(p.Interval)
@@ -26,13 +26,13 @@ func (p Poller) poll(try func() error) error {
 // Eventually waits until try returns nil. After the timeout, it stops the test with the last error.
 func (p Poller) Eventually(t testing.TB, try func() error) {
 	t.Helper()
-	Check(t, p.poll(try))
+	Check(t, p.Poll(try))
 }
 
 // Await is like Eventually, but the failure also says what the test was waiting for.
 func (p Poller) Await(t testing.TB, what string, try func() error) {
 	t.Helper()
-	if err := p.poll(try); err != nil {
+	if err := p.Poll(try); err != nil {
 		t.Fatalf("timed out waiting for %s: %v", what, err)
 	}
 }

@@ -20,14 +20,14 @@ func (c *Cluster) SetFailureTimeout(t *testing.T, d time.Duration) {
 func (c *Cluster) setFailureTimeout(d time.Duration) error {
 	poller := Poller{Timeout: time.Minute, Interval: 20 * time.Millisecond}
 	// A new cluster refuses the request until it has raised its version.
-	err := poller.poll(func() error {
+	err := poller.Poll(func() error {
 		return c.API("PUT", "guest:guest", "trine/v1/cluster/failure-timeout", fmt.Sprintf(`{"timeout_ms":%d}`, d.Milliseconds()), nil)
 	})
 	if err != nil {
 		return fmt.Errorf("set the failure timeout to %v: %w", d, err)
 	}
 	for _, host := range c.Hosts {
-		err := poller.poll(func() error {
+		err := poller.Poll(func() error {
 			out, err := Trine("cluster", "failure-timeout", "--http", host+":15672")
 			if err == nil && out != fmt.Sprintf("The failure timeout is %v.\n", d) {
 				err = fmt.Errorf("the change is not complete: %s", out)

@@ -143,7 +143,12 @@ func (s *Site) URLs() string {
 
 // Try runs a trine command against the site as guest. It returns the standard output; an error includes the rest.
 func (s *Site) Try(input string, args ...string) (string, error) {
-	cmd := exec.Command(s.Nodes[0].Program, args...)
+	return s.TryContext(context.Background(), input, args...)
+}
+
+// TryContext is like Try, but kills the command when ctx ends.
+func (s *Site) TryContext(ctx context.Context, input string, args ...string) (string, error) {
+	cmd := exec.CommandContext(ctx, s.Nodes[0].Program, args...)
 	var stderr bytes.Buffer
 	cmd.Stdin, cmd.Stderr = strings.NewReader(input), &stderr
 	cmd.Env = append(os.Environ(), "TRINE_HTTP="+s.Addresses("15672", 0))
