@@ -26,6 +26,9 @@ package core
 //	18 only the planner adds replicas; brokers that outlive their nodes, and offset resets that outlast older commits
 const ClusterVersion = 18
 
+// StableStreamIDVersion is the cluster version from which a stream keeps its ID when its only replica is removed by force.
+const StableStreamIDVersion = 18
+
 // PlannedReplicasVersion is the cluster version from which only the planner adds replicas to existing streams.
 const PlannedReplicasVersion = 18
 

@@ -273,13 +273,24 @@ func (c *Catalog) abandon(st *stream, id core.NodeID) {
 	c.arrived(st)
 }
 
-// renew has a stream whose only copy is gone begin anew on another node: it is another stream with
-// the same name.
+// renew restarts a stream whose only replica is gone, empty, on another node. From core.StableStreamIDVersion, it keeps
+// its ID, as after a replaced disk, so that bindings still refer to it. A Raft group becomes another stream with the
+// same name, because no election can replace its only voter.
 func (c *Catalog) renew(st *stream, gone core.DiskID) {
 	d := st.Definition
 	d.At = nil
 	if st.Changing {
 		d.Policy = st.want
+	}
+	if c.version >= core.StableStreamIDVersion && !st.Policy.Raft() && !st.Changing {
+		if ms := c.choose(&d, spread{}); len(ms) > 0 && c.standing(ms[0].Disk) {
+			ms[0].InSync = true
+			c.edit(st).At = nil
+			c.leads(st, ms[0].Disk)
+			c.place(st, ms[:1])
+			c.crown(st, ms[0].Disk, Loss{Cause: core.LossNoReplica})
+			return
+		}
 	}
 	c.removeStream(st)
 	if c.canPlace(&d) {

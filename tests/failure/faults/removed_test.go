@@ -145,3 +145,23 @@ func TestNodeConfirmsItsOwnRemoval(t *testing.T) {
 		t.Fatalf("the removal has failed: %v: %s", err, out)
 	}
 }
+
+func TestQueueKeepsItsBindingsAfterAForcedRemoval(t *testing.T) {
+	c := dev(t, 4)
+	ch := channel(t, c.Hosts[3])
+	nodes.Must(ch.QueueDeclare("orders", true, false, false, false, nil))(t)
+	nodes.Check(t, ch.QueueBind("orders", "", "amq.fanout", false, nil))
+	c.Do(t, "kill", 4)
+	// The command would first wait for a drain.
+	nodes.Check(t, c.API("POST", "guest:guest", "trine/v1/nodes/remove", `{"node":4,"force":true}`, nil))
+
+	ch = channel(t, c.Hosts[0])
+	nodes.Check(t, ch.Confirm(false))
+	confirmation := nodes.Must(ch.PublishWithDeferredConfirm("amq.fanout", "", false, false, amqp.Publishing{Body: []byte("after")}))(t)
+	if !confirmation.Wait() {
+		t.Fatal("the message was not confirmed")
+	}
+	if d, _, err := ch.Get("orders", true); string(d.Body) != "after" {
+		t.Fatalf("got the message %q and the error %v, want the message that was published after the removal", d.Body, err)
+	}
+}
