@@ -170,7 +170,7 @@ func TestAcknowledgmentsWaitForTheDisk(t *testing.T) {
 	expect(t, "ack of an append", sent[*core.FillAck](f.Poll(t0)), []*core.FillAck{{Stream: 9, Piece: 77, Window: budgetMin / 2}})
 	f.Start(NewTransfer(t0, 8), 2, 5)
 	expect(t, "requests to an unknown source", len(f.Poll(t0).Sends), 0)
-	a := f.written(t0+5*ms)
+	a := f.written(t0 + 5*ms)
 	expect(t, "ack after the write", sent[*core.FillAck](a), []*core.FillAck{{Stream: 7, Piece: 2, Delay: 5 * ms, Window: budgetMin / 4}})
 	only(t, "requests", sent[*core.Fill](a))
 }
