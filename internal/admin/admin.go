@@ -185,6 +185,9 @@ func (a *Admin) Begin(c front.Broker, g *auth.Gate, call auth.Call) {
 	if self := front.SelfIn(c.Cluster().Nodes()); !self.Witness { // a witness has no clients that could be locked out
 		g.MonitorBackends(ctx)
 	}
+	if a.listenerSettings != nil {
+		go a.watchAdvertisedPorts(ctx, c)
+	}
 	stopped := a.enforceBlocks(ctx, g)
 	s.cancel = func() {
 		cancel()

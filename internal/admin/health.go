@@ -23,13 +23,18 @@ import (
 // ready answers GET /readyz: whether the node serves clients and reaches a metadata quorum. With
 // ?replicas=in-sync, it must also pass checkStarted. With ?role=primary, the cluster must not be a standby.
 // ?drained=ok omits checkDrained. So does ?replicas=in-sync, because a drained node must not block a rolling restart.
+// With ?stopping=404, a stopping node answers with that status, which HAProxy can tell from a failure.
 func (a *Admin) ready(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
-	for _, p := range [][2]string{{"replicas", "in-sync"}, {"role", "primary"}, {"drained", "ok"}} {
+	for _, p := range [][2]string{{"replicas", "in-sync"}, {"role", "primary"}, {"drained", "ok"}, {"stopping", "404"}} {
 		if name, valid := p[0], p[1]; query.Has(name) && query.Get(name) != valid {
 			http.Error(w, fmt.Sprintf("invalid value %s=%q (use %[1]s=%[3]s)", name, query.Get(name), valid), http.StatusBadRequest)
 			return
 		}
+	}
+	if query.Has("stopping") && a.ending.Load() {
+		http.Error(w, "the node is stopping", http.StatusNotFound)
+		return
 	}
 	c, err := a.seam()
 	if err == nil {

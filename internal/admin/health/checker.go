@@ -187,6 +187,7 @@ func (c *Checker) assess(said *told, names, listUpTo int) (h *Report, all []Stre
 	for _, w := range c.survey.ProtocolWarnings() {
 		h.Warnings = append(h.Warnings, Warning{Kind: w.Kind, Text: w.Text})
 	}
+	h.addAdvertisedPorts(cluster, nodes)
 	h.Suggestion = c.suggestReplicas(nodes, found)
 	h.RecentLoss = recentLoss(c.core, h.At)
 	return h, all

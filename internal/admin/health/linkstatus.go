@@ -268,11 +268,12 @@ func roleAmong(all []LinkStatus) *SiteRole {
 	return nil
 }
 
-// OKLocally reports whether the cluster is healthy, or is degraded only by its links, its bucket and its authentication
-// backends. These do not make it unsafe to restart a node, and their remedy may be a rolling restart.
+// OKLocally reports whether the cluster is healthy, or is degraded only by its links, its bucket, its load balancer
+// and its authentication backends. These do not make it unsafe to restart a node, and their remedy may be a rolling restart.
 func (h *Report) OKLocally() bool {
 	local := func(r Reason) bool {
-		return !strings.HasPrefix(r.Kind, "link_") && !strings.HasPrefix(r.Kind, "tier_") && !strings.HasPrefix(r.Kind, "auth_")
+		return !strings.HasPrefix(r.Kind, "link_") && !strings.HasPrefix(r.Kind, "tier_") && !strings.HasPrefix(r.Kind, "auth_") &&
+			r.Kind != reasonAdvertisedPort
 	}
 	return h.Verdict == OK || h.Verdict == Degraded && len(h.Reasons) > 0 && !slices.ContainsFunc(h.Reasons, local)
 }

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"os"
 	"regexp"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -117,8 +118,10 @@ func awaitNodes(client *remote.Client, count int, wait time.Duration) ([]admin.N
 	for {
 		var nodes []admin.NodeListeners
 		err := client.Call("GET", "listeners", nil, nil, &nodes)
-		if err == nil && len(nodes) < count {
-			err = fmt.Errorf("the cluster has %s, but --nodes is %d", term.Count(len(nodes), "node"), count)
+		// The first metadata lists all peers, also those that have not joined yet.
+		joined := slices.DeleteFunc(slices.Clone(nodes), func(n admin.NodeListeners) bool { return len(n.Addresses) == 0 })
+		if err == nil && len(joined) < count {
+			err = fmt.Errorf("the cluster has %s, but --nodes is %d", term.Count(len(joined), "node"), count)
 		}
 		if err == nil || !time.Now().Before(deadline) {
 			return nodes, err

@@ -79,6 +79,10 @@ func (p *plan) String() string {
 // machine that does not hold the shared address.
 func (p *plan) writeCheck(b *strings.Builder, c check) {
 	fmt.Fprintf(b, "\nbackend %s\n    log global\n    option httpchk GET %s\n", c.name, c.path)
+	if c != live {
+		// A stopping node gets no new clients, but closes the existing connections itself, after it has answered their requests.
+		b.WriteString("    http-check disable-on-404\n")
+	}
 	b.WriteString("    default-server check inter 300ms fastinter 100ms fall 2 rise 5\n")
 	for _, n := range p.nodes {
 		fmt.Fprintf(b, "    server %s %s%s", nodeName(n.Node), n.probe, p.resolution(n.probe))

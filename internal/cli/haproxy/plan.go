@@ -30,8 +30,8 @@ func isStream(listener string) bool { return strings.HasPrefix(listener, "stream
 type check struct{ name, path string }
 
 var (
-	ready = check{"ready", "/readyz?drained=ok"}
-	mqtt  = check{"ready-for-mqtt", "/readyz"} // a drained node refuses only MQTT clients
+	ready = check{"ready", "/readyz?drained=ok&stopping=404"}
+	mqtt  = check{"ready-for-mqtt", "/readyz?stopping=404"} // a drained node refuses only MQTT clients
 	live  = check{"live", "/livez"}
 )
 
@@ -160,10 +160,11 @@ func (p *plan) addNode(reported admin.NodeListeners) error {
 		}
 		n.endpoints[l.Name] = to
 	}
-	var plain bool
-	if n.probe, plain = n.endpoints[admin.Name]; !plain {
-		n.probe, n.probeTLS = n.endpoints[admin.NameTLS]
-		if !n.probeTLS || n.Settings.RequireClientCert {
+	// HTTPS is preferred, so that the file keeps working when the plaintext listeners are turned off.
+	if n.probe, n.probeTLS = n.endpoints[admin.NameTLS]; !n.probeTLS || n.Settings.RequireClientCert {
+		var plain bool
+		n.probeTLS = false
+		if n.probe, plain = n.endpoints[admin.Name]; !plain {
 			return fmt.Errorf("HAProxy cannot check node %d: set its --http to an address other than localhost, "+
 				"or its --https if that requires no client certificate", n.Node)
 		}

@@ -63,7 +63,7 @@ func (p *plan) checkListenAddresses(n *node) {
 		host := split(l.Address).host
 		if !p.container && (host == "" || net.ParseIP(host).IsUnspecified()) {
 			p.warn("node %d listens on all addresses (--%s %s), so HAProxy cannot run on its machine; "+
-				"to allow that, set the node's --bind to its own address", n.Node, l.Flag, l.Address)
+				"to allow that, set the node's --bind to its own address, and give the listener no host of its own", n.Node, l.Flag, l.Address)
 			return
 		}
 	}

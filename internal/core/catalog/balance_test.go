@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/wire"
 )
 
 // placed is a stream in the model of balancing.
@@ -124,5 +125,28 @@ func TestEveryBalancingStepLowersTheImbalanceUntilNoneCan(t *testing.T) {
 		if step := improvement(zones, streams); step != "" {
 			t.Fatalf("seed %d: balancing has not moved %s:\n%s", seed, step, z.c.Describe())
 		}
+	}
+}
+
+func TestNodeThatClientsCannotReachGetsNoLeaderships(t *testing.T) {
+	r := newRepairCluster(t, "---")
+	r.addPartitions(0, 12, core.Mirror(3, core.FlushEach))
+	added := r.startNew("-")
+	leaders := func() int {
+		for range 50 {
+			r.planOnly(r.with)
+			for r.catchUp(0) {
+			}
+		}
+		return r.c.nodes[added].firsts
+	}
+	unanswered := core.Unanswered{Node: added, Streams: "p/"}
+	mustPut(t, r.c, core.Change{Key: core.UnansweredKey(added), Value: wire.Append(nil, unanswered.Fields)})
+	if n := leaders(); n != 0 || len(r.c.copiesOn(added)) == 0 {
+		t.Fatalf("the node leads %d partitions and has %d replicas, want only replicas", n, len(r.c.copiesOn(added)))
+	}
+	mustPut(t, r.c, core.Change{Key: core.UnansweredKey(added)})
+	if n := leaders(); n != 3 {
+		t.Errorf("the node leads %d of 12 partitions after its port has answered, want 3", n)
 	}
 }

@@ -3,6 +3,7 @@ package catalog
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"trine/internal/core"
 )
@@ -59,7 +60,8 @@ type planner struct {
 	zones          int                        // that can store messages
 	hosted         map[core.NodeID][]hosted   // cache of streamsOn
 	zoneBits       map[core.NodeID]zoneSet    // cache of zoneOf
-	penalties      bool                       // some node has one
+	unanswered     map[core.NodeID]string     // see core.Unanswered.Streams
+	penalties      bool                       // some node has one, or is in unanswered
 	spaces         map[core.NodeID]*nodeSpace // cache of spaceOn, with what is planned
 	unbalanced     core.RepairObstacle        // see blockRebalancing
 	unplaced       core.RepairObstacle        // the requested replicas that do not fit
@@ -104,7 +106,13 @@ func (c *Catalog) planner(with Planning) *planner {
 	p := planner{Catalog: c, Planning: with, copies: map[core.NodeID]int{}, firsts: map[core.NodeID]int{},
 		topics: spreads{}, takeovers: map[[2]core.NodeID]int{}, zones: c.layout().Zones(),
 		hosted: map[core.NodeID][]hosted{}, spaces: map[core.NodeID]*nodeSpace{},
-		penalties: slices.ContainsFunc(c.nodeIDs, with.Penalized)}
+		unanswered: map[core.NodeID]string{}}
+	c.documents.Each(core.UnansweredPrefix, func(_ string, d *core.Document) {
+		if u := core.DecodeUnanswered(d.Value); u.Streams != "" {
+			p.unanswered[u.Node] = u.Streams
+		}
+	})
+	p.penalties = len(p.unanswered) > 0 || slices.ContainsFunc(c.nodeIDs, with.Penalized)
 	for _, id := range c.nodeIDs {
 		p.copies[id], p.firsts[id] = c.on[c.nodes[id].Disk].size(), c.nodes[id].firsts
 		if c.streams[core.CatalogStream].memberOn(id) >= 0 {
@@ -171,7 +179,7 @@ func (p *planner) catchesUp(st *stream) bool {
 }
 
 // avoidsPenalties reports whether a stream can move to the nodes to without giving its leadership to a
-// penalized node, or a new replica to a node that is cut off from the leader. Outside Raft, every move
+// penalized node or one that its clients cannot reach, or a new replica to a node that is cut off from the leader. Outside Raft, every move
 // ends with a transfer to the preferred leader.
 func (p *planner) avoidsPenalties(st *stream, to []core.NodeID) bool {
 	if !p.penalties {
@@ -179,7 +187,8 @@ func (p *planner) avoidsPenalties(st *stream, to []core.NodeID) bool {
 	}
 	leader := p.Leader(st.ID)
 	transfers := to[0] != leader && (!st.Policy.Raft() || to[0] != st.Members[0].Node)
-	return !(transfers && p.Penalized(to[0])) &&
+	prefix, unanswered := p.unanswered[to[0]]
+	return !(transfers && (p.Penalized(to[0]) || unanswered && strings.HasPrefix(st.Name, prefix))) &&
 		!slices.ContainsFunc(to, func(id core.NodeID) bool { return st.memberOn(id) < 0 && p.Cut(leader, id) })
 }
 

@@ -75,6 +75,9 @@ func (m *machine) writeFiles() error {
 		}
 	}
 	for name, text := range m.guide.files {
+		if err := os.MkdirAll(filepath.Dir(m.path(name)), 0o755); err != nil {
+			return err
+		}
 		if err := os.WriteFile(m.path(name), []byte(text), 0o644); err != nil {
 			return err
 		}
