@@ -14,7 +14,9 @@ func (c *Conn) skipAbandoned() bool {
 		wire.EndTransaction, wire.AckMessage, wire.BatchAckMessage, wire.AckLite:
 		return false
 	}
-	if !socket.Abandoned(c.W, c.Cmd.IsOneway()) {
+	// rocketmq-client-go sends these two requests one-way when it shuts down, but does not set the flag.
+	oneWay := c.Cmd.IsOneway() || c.Cmd.Code == wire.UpdateConsumerOffset || c.Cmd.Code == wire.UnlockQueues
+	if !socket.Abandoned(c.W, oneWay) {
 		return false
 	}
 	if remoting.IsChange(c.Cmd.Code) {
