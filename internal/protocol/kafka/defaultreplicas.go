@@ -141,6 +141,7 @@ func (f *Front) resize(s *core.Stream, copies int) core.Alteration {
 	}
 	if s.Policy != t.settings.Policy(s.Policy.Copies) && !reconcile.InInterimMode(s) { // an operator's choice stays
 		target := f.target(s)
+		p.MinInSync = s.Policy.MinInSync
 		return core.Alteration{Policy: &p, Labels: target.Choose(labels)}
 	}
 	goal := t.settings.Policy(copies)
