@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"trine/internal/front/fronttest"
 	"trine/internal/core"
+	"trine/internal/front/fronttest"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
 )

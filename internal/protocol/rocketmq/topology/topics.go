@@ -9,8 +9,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/reconcile"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/front/reconcile"
 	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/wire"
 )
