@@ -38,6 +38,10 @@ defaults
     srvtcpka-intvl 10s
     # A failed machine does not accept a check within 300 ms. A busy one accepts it, and has this long to respond.
     timeout check 2s
+    # A stopping node gets no new clients, but closes the existing connections itself, after it has answered their requests.
+    # HAProxy requires these options also in the sections that only track a check.
+    option httpchk
+    http-check disable-on-404
 `
 
 const resolversSection = `
@@ -79,10 +83,6 @@ func (p *plan) String() string {
 // machine that does not hold the shared address.
 func (p *plan) writeCheck(b *strings.Builder, c check) {
 	fmt.Fprintf(b, "\nbackend %s\n    log global\n    option httpchk GET %s\n", c.name, c.path)
-	if c != live {
-		// A stopping node gets no new clients, but closes the existing connections itself, after it has answered their requests.
-		b.WriteString("    http-check disable-on-404\n")
-	}
 	b.WriteString("    default-server check inter 300ms fastinter 100ms fall 2 rise 5\n")
 	for _, n := range p.nodes {
 		fmt.Fprintf(b, "    server %s %s%s", nodeName(n.Node), n.probe, p.resolution(n.probe))
