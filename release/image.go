@@ -45,8 +45,9 @@ func (r *release) image(p platform, dir string) (string, error) {
 		Volumes:    map[string]struct{}{"/data": {}},
 		ExposedPorts: map[string]struct{}{"5672/tcp": {}, "5552/tcp": {}, "9092/tcp": {}, "9876/tcp": {}, "10911/tcp": {},
 			"8081/tcp": {}, "15672/tcp": {}, "15692/tcp": {}, "7400/tcp": {}},
+		// Docker runs the first check only after one interval.
 		Healthcheck: &v1.HealthConfig{Test: []string{"CMD", "/trine", "check", "--ready"},
-			Interval: 10 * time.Second, Timeout: 5 * time.Second, Retries: 3},
+			Interval: 3 * time.Second, Timeout: 5 * time.Second, Retries: 10},
 		Labels: map[string]string{"org.opencontainers.image.title": "trine",
 			"org.opencontainers.image.version":  r.version,
 			"org.opencontainers.image.licenses": "Apache-2.0"},
@@ -66,21 +67,28 @@ func (r *release) image(p platform, dir string) (string, error) {
 	return to, tarball.MultiWriteToFile(to, tags)
 }
 
-// layer has the program, its configuration, and a data directory that its user may write to.
+// layer has the program, its configuration, and directories that every user may write to. New volumes and tmpfs mounts
+// inherit that mode, so they work with any --user.
 func (r *release) layer(dir string) (v1.Layer, error) {
 	var b bytes.Buffer
 	t := tar.NewWriter(&b)
 	for _, d := range []struct {
 		name string
 		uid  int
-	}{{"etc/", 0}, {"etc/ssl/", 0}, {"etc/ssl/certs/", 0}, {"etc/trine/", 0}, {"data/", 7400}, {"tmp/", 7400}} {
-		err := t.WriteHeader(&tar.Header{Name: d.name, Mode: 0o755, Uid: d.uid, Gid: d.uid, ModTime: r.date,
+		mode int64
+	}{{"etc/", 0, 0o755}, {"etc/ssl/", 0, 0o755}, {"etc/ssl/certs/", 0, 0o755}, {"etc/trine/", 0, 0o755},
+		{"data/", 7400, 0o1777}, {"tmp/", 7400, 0o1777}} {
+		err := t.WriteHeader(&tar.Header{Name: d.name, Mode: d.mode, Uid: d.uid, Gid: d.uid, ModTime: r.date,
 			Typeflag: tar.TypeDir})
 		if err != nil {
 			return nil, err
 		}
 	}
 	if err := r.addFile(t, filepath.Join(dir, "trine"), "trine", 0o755); err != nil {
+		return nil, err
+	}
+	link := &tar.Header{Name: "rabbitmq-diagnostics", Linkname: "trine", Mode: 0o777, ModTime: r.date, Typeflag: tar.TypeSymlink}
+	if err := t.WriteHeader(link); err != nil {
 		return nil, err
 	}
 	if err := r.addFile(t, "files/container.toml", "etc/trine/trine.toml", 0o644); err != nil {

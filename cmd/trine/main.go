@@ -36,6 +36,10 @@ var extras []func(root *cobra.Command) *cobra.Command
 func run(args []string) int {
 	log.SetOutput(term.Stderr) // net/http logs there
 	root := program()
+	args, err := containerArguments(root, os.Args[0], args)
+	if err != nil {
+		return exitStatus(root, err)
+	}
 	if err := errors.Join(knownElsewhere(root, args), unknownCommand(root, args)); err != nil {
 		return exitStatus(root, err)
 	}

@@ -11,7 +11,7 @@ x-node: &node
   pull_policy: never # use the image from docker load
   restart: unless-stopped
 x-settings: &settings
-  TRINE_SECRET: ${TRINE_SECRET:?generate a cluster secret with trine secret new}
+  TRINE_SECRET: ${TRINE_SECRET:-} # required at the first start; the nodes then keep it in their volumes
   TRINE_LISTEN: 0.0.0.0:7400
   TRINE_PEERS: 1=trine-1:7400,2=trine-2:7400,3=trine-3:7400
   # A new cluster replicates everything durable. For existing volumes, run: trine cluster replicas 3

@@ -8,7 +8,8 @@ services:
     pull_policy: never # use the image from docker load
     hostname: rocketmq
     environment:
-      # The broker address advertised to clients. If they run on other machines, set ROCKETMQ_HOST to this host's address.
+      # The broker address advertised to clients. If they run in containers of this project, set ROCKETMQ_HOST=rocketmq.
+      # If they run on other machines, set it to this host's address.
       TRINE_ADVERTISE: ${ROCKETMQ_HOST:-127.0.0.1}
     ports:
       - "127.0.0.1:9876:9876" # no authentication

@@ -1,20 +1,36 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"strings"
+	"syscall"
+
+	"trine/internal/cli/remote"
 )
 
-// ready asks a node whether it serves clients. That needs no login.
+// readyPath accepts a drained node, because a container runtime must not restart it.
+const readyPath = "/readyz?drained=ok"
+
+// ready returns an error unless a node serves clients. It needs no login.
 func (c *client) ready() error {
 	u, err := c.Base()
 	if err != nil {
 		return err
 	}
-	u.Path, u.RawQuery = "/readyz", "drained=ok" // a container runtime must not restart a drained node
-	resp, err := c.HTTP.Get(u.String())
+	if socket := remote.ProbeSocket(); socket != "" && c.UsesDefaultAddress() {
+		err := probeReadiness(remote.SocketClient(socket, c.HTTP.Timeout), "http://localhost")
+		if !errors.Is(err, syscall.ECONNREFUSED) { // otherwise, the node may run in another container of the pod
+			return err
+		}
+	}
+	return probeReadiness(&c.HTTP, u.String())
+}
+
+func probeReadiness(h *http.Client, base string) error {
+	resp, err := h.Get(base + readyPath)
 	if err != nil {
 		return err
 	}

@@ -307,7 +307,7 @@ func (c *config) checkRoles() error {
 
 // check refuses what cannot work, before anything is touched.
 func (c *config) check() error {
-	if err := c.checkAdopted(); err != nil {
+	if err := errors.Join(c.checkAdopted(), c.checkVolumes()); err != nil {
 		return err
 	}
 	if c.Node < 1 || c.Node > 1<<20 {

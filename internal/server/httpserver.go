@@ -2,9 +2,11 @@ package server
 
 import (
 	"log/slog"
+	"net"
 	"net/http"
 	"time"
 
+	"trine/internal/cli/remote"
 	"trine/internal/front/socket"
 	"trine/internal/util/panics"
 )
@@ -23,4 +25,26 @@ func newHTTPServer(h http.Handler, headerBytes int, places *visitors, log *slog.
 		ConnContext: socket.HTTPContext,
 		HTTP2: &http.HTTP2Config{MaxConcurrentStreams: 16, MaxReadFrameSize: 16 << 10,
 			MaxReceiveBufferPerConnection: 256 << 10}}
+}
+
+// probeConnsMax limits the connections to the probe socket.
+const probeConnsMax = 16
+
+// serveProbeSocket serves /readyz to the health check of the container image, which knows neither the node's flags nor
+// a client certificate. It returns nil outside the image, and if another node in the container has the socket.
+func serveProbeSocket(api http.Handler, log *slog.Logger) *http.Server {
+	address := remote.ProbeSocket()
+	if address == "" {
+		return nil
+	}
+	l, err := net.Listen("unix", address)
+	if err != nil {
+		log.Info("failed to open the socket for the container's health check", "err", err)
+		return nil
+	}
+	mux := http.NewServeMux()
+	mux.Handle("GET /readyz", api)
+	h := newHTTPServer(mux, MetricsHeaderBytes, &visitors{max: probeConnsMax}, log)
+	go h.Serve(l) // ends with endHTTP
+	return h
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"trine/internal/cli/remote"
 	"trine/internal/node"
 	amqp "trine/internal/protocol/rabbitmq/setup"
 	"trine/internal/server/configimport"
@@ -14,7 +15,7 @@ import (
 
 // The variables that the container image sets: it is one, and where its configuration file is.
 const (
-	imageVariable  = "TRINE_IMAGE"
+	imageVariable  = remote.ImageVariable
 	configVariable = "TRINE_CONFIG"
 )
 

@@ -92,7 +92,8 @@ func (c *config) guard(log *slog.Logger) (g guard, err error) {
 			"with --secret-file and --secret-optional, then restart each node without --secret-optional", "listen", c.Listen)
 	default:
 		g.noCluster = fmt.Errorf("--listen %s is reachable from other hosts, so a new cluster requires node authentication: "+
-			"set --tls-ca, or generate a secret with trine secret new and pass it to every node with --secret-file", c.Listen)
+			"set --tls-ca, or generate a secret with trine secret new and pass it to every node with --secret-file or "+
+			secretVariable, c.Listen)
 	}
 	return g, nil
 }

@@ -73,6 +73,7 @@ func serve(c config, read func() (config, error), release string) error {
 		return err
 	}
 	c.logAdopted(log)
+	c.warnMisplacedVolume(log)
 	c.warnUnused(log)
 	c.logProxies(log)
 	for name, like := range misspelled(os.Environ()) {
@@ -86,6 +87,9 @@ func serve(c config, read func() (config, error), release string) error {
 		runtime.MemProfileRate = 0 // with large messages, almost every allocation would be sampled
 	}
 	l.manager.starting()
+	if err := c.checkDataAccess(); err != nil {
+		return l.ended(ctx, err, true)
+	}
 	if c.alone() {
 		return l.ended(ctx, serveNames(ctx, &c, l), true)
 	}
@@ -305,6 +309,9 @@ func (c *config) logServing(log *slog.Logger) {
 		attrs = append(attrs, "console", strings.Replace(url, "://:", "://localhost:", 1))
 	}
 	log.Info("serving", attrs...)
+	if c.inImage {
+		log.Info("Server startup complete") // Testcontainers' modules for RabbitMQ wait for this text
+	}
 }
 
 // listenerAttrs returns the flag and the address of each listener, as log attributes.
@@ -322,6 +329,9 @@ func (c *config) listenerAttrs() (attrs []any) {
 func serveHTTP(c *config, answers http.Handler, forClients *tls.Config, conns int, refusals *events.Events, log *slog.Logger) (
 	open []*http.Server, err error) {
 	places := &visitors{max: conns}
+	if h := serveProbeSocket(answers, log); h != nil {
+		open = append(open, h)
+	}
 	for _, one := range []struct {
 		flag, at string
 		tls      *tls.Config

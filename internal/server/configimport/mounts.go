@@ -75,8 +75,8 @@ func (m *mounts) refuse(name, why string) *Line {
 	return m.other.implied(name).fail(why)
 }
 
-func (m *mounts) getenv(name string) string {
-	for _, v := range m.Environment {
+func (c Container) getenv(name string) string {
+	for _, v := range c.Environment {
 		if value, ok := strings.CutPrefix(v, name+"="); ok {
 			return value
 		}
@@ -186,13 +186,11 @@ func (m *mounts) readPlugins() {
 	m.rabbit.enabledPlugins = parseEnabledPlugins(text)
 }
 
-var confDirMount = regexp.MustCompile(`(?m)^(\S+ ){4}/etc/rabbitmq(/conf\.d)? `)
-
 // hidesImageDefaults reports whether the mounts would hide conf.d/10-defaults.conf in RabbitMQ's image. Only that file
 // lets guest log in from other hosts.
 func (m *mounts) hidesImageDefaults() bool {
-	table, _ := textfile.Read(m.rabbit.path("/proc/self/mountinfo"), textfile.LargeMax) // only Linux has it
-	return confDirMount.Match(table) || m.exists(rabbitDir+"conf.d/10-defaults.conf") || m.getenv("RABBITMQ_CONFIG_FILES") != ""
+	point := readMountTable(m.Root).containing(rabbitDir + "conf.d").point
+	return strings.HasPrefix(point+"/", rabbitDir) || m.exists(rabbitDir+"conf.d/10-defaults.conf") || m.getenv("RABBITMQ_CONFIG_FILES") != ""
 }
 
 // refuseUnsupported reports the mounted files that have settings and cannot be converted.
