@@ -39,7 +39,7 @@ defaults
     # A failed machine does not accept a check within 300 ms. A busy one accepts it, and has this long to respond.
     timeout check 2s
     # A stopping node gets no new clients, but closes the existing connections itself, after it has answered their requests.
-    # HAProxy requires these options also in the sections that only track a check.
+    # HAProxy requires these options also in the sections that only use the results of a check.
     option httpchk
     http-check disable-on-404
 `
