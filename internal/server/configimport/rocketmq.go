@@ -51,7 +51,6 @@ var replicaGroup = whole(`(?i)brokerId=[1-9]\d*|` +
 
 var rocketRules = []rule{
 	{`brokerName`, "", Warning, "brokers are named after their node IDs; if you replace several brokers, " + addNodes},
-	{`brokerClusterName`, "", Skipped, "Trine always uses the cluster name DefaultCluster"},
 	{`brokerId|dLeger.*|preferredLeaderId|controller(Addr|DLeger.*|StorePath|Type|Thread.*)|jRaft.*|ha[A-Z].*|` +
 		`sync(BrokerMetadata|ControllerMetadata)Period|checkSyncStateSetPeriod`, "", Skipped, "Trine has built-in leader election and needs no controller"},
 	{`storePath.*|.*ConfigPath|configStorePath|rocketmqHome`, "", Skipped, dataFormat},

@@ -35,3 +35,16 @@ func TestRocketMQModesAreConverted(t *testing.T) {
 		expect(t, c.text, r, c.unresolved, c.want...)
 	}
 }
+
+func TestRocketMQClusterNameIsConverted(t *testing.T) {
+	for text, want := range map[string]string{
+		"brokerClusterName=shop":    `rocketmq.settings."brokerClusterName" = "shop"`,
+		"brokerClusterName=my shop": `!rocketmq.settings."brokerClusterName"`,
+	} {
+		r, err := importFiles(t, Options{}, "broker.conf", text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		expect(t, text, r, "", want)
+	}
+}

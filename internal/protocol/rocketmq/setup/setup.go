@@ -134,13 +134,16 @@ func (c *Settings) Off() {
 // them apart.
 func (c *Settings) Split() (names route.Settings, broker map[string]string, err error) {
 	broker = map[string]string{}
-	accepted := slices.Concat(route.SettingNames(), topology.SettingNames(), tlsSettingNames)
+	accepted := slices.Concat(route.SettingNames(), topology.SettingNames(), tlsSettingNames, []string{settingClusterName})
 	err = c.Settings.Each("rocketmq", func(name, value string) error {
 		if !slices.Contains(accepted, name) {
 			return protocol.UnknownSetting(name, accepted, "docs/rocketmq/COMPATIBILITY.md")
 		}
 		if slices.Contains(tlsSettingNames, name) {
 			return checkTLSSetting(name, value)
+		}
+		if name == settingClusterName {
+			return c.checkClusterName(value)
 		}
 		if !topology.IsSetting(name) {
 			return names.Set(name, value)
@@ -187,7 +190,7 @@ func (c *Settings) Serve(h *protocol.Host) error {
 	h.Closing(nodes.Close)
 	f := rocketmq.New(h.Core, rocketmq.Options{Names: names, Settings: settings, Gate: h.Gate, Nodes: nodes, Log: h.Log,
 		Traffic: h.Traffic, Disk: h.Disk, Unflushed: h.Unflushed, Account: h.Budget.Account(), LiteBytes: h.MemoryMax / liteShare,
-		HasBucket: h.Tier.Configured(), Configured: c.configured()})
+		HasBucket: h.Tier.Configured(), Configured: c.configured(), Cluster: c.Settings.Flat()[settingClusterName]})
 	h.HTTP.Tell(f.Survey())
 	h.Replicas.Add(f.ReplicaSubject())
 	h.HTTP.ServeBulk(h.Protocol, &bulkapi.Protocol{Front: f, Clock: h.Clock})
