@@ -10,6 +10,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -182,6 +183,58 @@ func TestKafkaClientsComeOverTLS(t *testing.T) {
 	}
 	if err := write(); err != nil {
 		t.Errorf("a certificate with rights: %v", err)
+	}
+}
+
+func TestKafkaCertificatesAreMappedToPrincipals(t *testing.T) {
+	const at, rules = "127.0.23.2", `RULE:^CN=(.*?),OU=services,O=shop$/$1/L`
+	ca := certtest.NewAuthority(t, "ca")
+	cert, key := ca.Sign(2, pkix.Name{CommonName: "node"}, at)
+	startOn(t, at, "--kafka-tls", at+":9093", "--tls-cert", cert, "--tls-key", key, "--tls-clients-ca", ca.File,
+		"--kafka-settings", `"ssl.principal.mapping.rules=`+rules+`"`)
+	ctx, cancel := context.WithTimeout(t.Context(), scriptMax)
+	defer cancel()
+	dial := func(opts ...kgo.Opt) *kgo.Client {
+		client, err := kgo.NewClient(append(opts, kgo.RetryTimeout(time.Second))...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(client.Close)
+		return client
+	}
+	as := func(name, unit string) *kgo.Client {
+		pair, err := tls.LoadX509KeyPair(ca.Sign(3, pkix.Name{CommonName: name, OrganizationalUnit: []string{unit}, Organization: []string{"shop"}}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		config := &tls.Config{RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}
+		config.RootCAs.AddCert(ca.Cert)
+		return dial(kgo.SeedBrokers(at+":9093"), kgo.DialTLSConfig(config))
+	}
+	admin := kadm.NewClient(dial(kgo.SeedBrokers(at+":9092"), kgo.SASL(plain.Auth{User: "guest", Pass: "guest"}.AsMechanism())))
+	if _, err := admin.CreateTopic(ctx, 1, 1, nil, "t"); err != nil {
+		t.Fatal(err)
+	}
+	created, err := admin.CreateACLs(ctx, kadm.NewACLs().Allow("User:billing").AllowHosts("*").Topics("t").
+		Operations(kadm.OpWrite).ResourcePatternType(kadm.ACLPatternLiteral))
+	if err != nil || created[0].Err != nil {
+		t.Fatal(created, err)
+	}
+	for name, want := range map[string]error{"Billing": nil, "Audit": kerr.TopicAuthorizationFailed} {
+		if err := as(name, "services").ProduceSync(ctx, &kgo.Record{Topic: "t"}).FirstErr(); !errors.Is(err, want) {
+			t.Errorf("%s: got %v, want %v", name, err, want)
+		}
+	}
+	if err := as("Billing", "people").Ping(ctx); err == nil {
+		t.Error("a certificate that no rule matches was admitted")
+	}
+	cluster, err := admin.ListBrokers(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	brokers, err := admin.DescribeBrokerConfigs(ctx, cluster.NodeIDs()...)
+	if err != nil || !slices.ContainsFunc(brokers[0].Configs, func(c kadm.Config) bool { return c.MaybeValue() == rules }) {
+		t.Errorf("DescribeConfigs omits the rules (error: %v)", err)
 	}
 }
 

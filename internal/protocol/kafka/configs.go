@@ -85,6 +85,7 @@ func (f *Front) started() map[string]string {
 	m[settings.AutoCreate] = strconv.FormatBool(f.cfg.AutoCreate)
 	m["process.roles"], m["log.dirs"] = "broker,controller", f.cfg.Dir
 	m["sasl.enabled.mechanisms"] = strings.Join(sasl.Enabled(f.cfg.Gate), ",")
+	m[sasl.MappingRules] = f.cfg.Principals.String()
 	m["connections.max.reauth.ms"] = strconv.FormatInt(int64(f.cfg.LoginMax/core.Millisecond), 10)
 	m["log.retention.check.interval.ms"] = strconv.FormatInt(int64(f.cfg.RetentionEach/core.Millisecond), 10)
 	if f.cfg.Listeners != "" {

@@ -114,7 +114,7 @@ type sharer interface {
 }
 
 func newConn(f *Front, w socket.Wire) *Conn {
-	c := &Conn{f: f, w: w, session: sasl.NewSession(f.cfg.Gate, w.Info(), f.cfg.LoginMax)}
+	c := &Conn{f: f, w: w, session: sasl.NewSession(f.cfg.Gate, w.Info(), f.cfg.LoginMax, f.cfg.Principals)}
 	if a := w.Info().Local; a != nil {
 		if host, _, err := net.SplitHostPort(a.String()); err == nil {
 			c.host = host

@@ -22,6 +22,7 @@ import (
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/statemachine/host"
 	"trine/internal/protocol/kafka/interop"
+	"trine/internal/protocol/kafka/sasl"
 	"trine/internal/protocol/kafka/settings"
 	"trine/internal/protocol/kafka/sharegroup"
 	"trine/internal/protocol/kafka/txn"
@@ -59,6 +60,8 @@ type Config struct {
 
 	Gate     *auth.Gate // who may do what; nil: everybody everything
 	LoginMax core.Time  // after which a client must log in again; 0: never
+
+	Principals *sasl.Mapping // names the clients with certificates; nil uses the subject
 
 	RetentionEach core.Time              // 5 min: from one look for records that are too old to the next
 	HangingAfter  core.Time              // 20 min: then coordinators are asked whether they know of an open transaction

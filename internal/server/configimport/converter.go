@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"trine/internal/protocol/kafka/sasl"
 )
 
 // converter converts the settings of one broker. Functions for related settings take their lines first, and
@@ -190,6 +192,9 @@ func (c *converter) convert(b Broker) {
 		value := l.value
 		if whole(ldapPatterns).MatchString(l.key) {
 			value = ldapVariables.Replace(value)
+		}
+		if withoutListener(l.key) == sasl.MappingRules {
+			value = withoutGroupReferences(value)
 		}
 		if l.Status != Skipped && placeholder.MatchString(value) && l.key != "default_pass" {
 			l.Status, l.Became = Unresolved, nil

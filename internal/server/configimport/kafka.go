@@ -58,7 +58,6 @@ var kafkaRules = []rule{
 		"Trine does not have Confluent's internal topics"},
 	{`delete\.topic\.enable|log\.cleaner\.enable`, "true", Skipped, sameBehavior},
 	{`allow\.everyone\.if\.no\.acl\.found`, "false", Skipped, sameBehavior},
-	{`ssl\.principal\.mapping\.rules`, "DEFAULT", Skipped, sameBehavior},
 	{`allow\.everyone\.if\.no\.acl\.found`, "", Unresolved, "Trine denies access that no ACL allows; add ACLs with trine acl allow"},
 	{`super\.users`, ".+", Unresolved, "users are not imported; create each with trine user create NAME --tags administrator"},
 	{`sasl\.jaas\.config|client\.(users|passwords)(\.file)?`, "", Unresolved, createUsers},

@@ -11,3 +11,31 @@ func TestKafkaCheckIntervalsAreSkipped(t *testing.T) {
 		expect(t, text, r, "", "#   applies only to Kafka's internals")
 	}
 }
+
+func TestPrincipalMappingRulesAreConverted(t *testing.T) {
+	const (
+		key       = "ssl.principal.mapping.rules"
+		rules     = "RULE:^CN=(?<name>.*?),OU=.*$/${name}/L,DEFAULT"
+		converted = `kafka.settings."` + key + `" = "` + rules + `"`
+		absent    = `!kafka.settings."` + key
+		listeners = "listeners=A://:9093,B://:9094\nlistener.security.protocol.map=A:SSL,B:SSL\n"
+		a, b      = "listener.name.a." + key, "listener.name.b." + key
+	)
+	for _, c := range [][]string{ // server.properties, unresolved settings, lines of the output
+		{listeners + key + "=" + rules, "", converted},
+		{listeners + key + "=DEFAULT", "", absent},
+		{listeners + key + "=RULE:^CN=(?!a)(.*)$/$1/", key, absent},
+		{listeners + key + "=RULE:^CN=${env:NAME}$/a/", key, absent},
+		{listeners + key + "=RULE:.*/x/\n" + a + "=" + rules + "\n" + b + "=" + rules, "", converted},
+		{listeners + a + "=" + rules, a, absent},
+		{"listeners=PLAINTEXT://:9092\n" + key + "=" + rules, "", absent},
+	} {
+		r, err := importFiles(t, Options{}, kafkaFile, c[0])
+		if err != nil {
+			t.Fatal(err)
+		}
+		expect(t, c[0], r, c[1], c[2:]...)
+	}
+	r := ReadContainer(Container{Environment: []string{"KAFKA_SSL_PRINCIPAL_MAPPING_RULES=" + rules}, Root: t.TempDir()})
+	expect(t, "variable", r, "", converted)
+}

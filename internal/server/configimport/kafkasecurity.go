@@ -2,8 +2,11 @@ package configimport
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"strings"
+
+	"trine/internal/protocol/kafka/sasl"
 )
 
 // anyListener matches the optional prefix that limits a setting to one listener.
@@ -26,6 +29,7 @@ func (c *converter) kafkaSecurity(all []listener, source *Line) {
 	} else if len(all) > 0 {
 		c.skipAll(anyListener+`(ssl|tls|certificate)\..*`, "no client listener uses TLS")
 	}
+	c.kafkaPrincipalMapping(all)
 	var anonymous []string
 	for _, l := range all {
 		if !l.sasl && !withCertificate[l.name] {
@@ -65,6 +69,48 @@ func (c *converter) skipAll(pattern, why string) {
 	for _, l := range c.takeAll(pattern) {
 		l.note(Skipped, why)
 	}
+}
+
+// kafkaPrincipalMapping converts ssl.principal.mapping.rules for single listeners. It leaves the general setting to
+// passThrough, unless that has Kafka's default.
+func (c *converter) kafkaPrincipalMapping(all []listener) {
+	const key = sasl.MappingRules
+	general := cmp.Or(c.value(key), "DEFAULT")
+	effective := map[string]bool{}
+	for _, l := range all {
+		if l.tls && !l.sasl {
+			effective[cmp.Or(c.value("listener.name."+strings.ToLower(l.name)+"."+key), general)] = true
+		}
+	}
+	overrides := c.takeAll(`listener\.name\.[^.]+\.` + regexp.QuoteMeta(key))
+	for _, l := range overrides {
+		switch _, err := sasl.ParseMapping(l.value); {
+		case err != nil:
+			l.reject(err.Error())
+		case len(effective) > 1:
+			l.fail("the TLS listeners have different rules, but Trine applies " + key + " to all of them")
+		case !effective[l.value]:
+			l.note(Skipped, "this listener does not authenticate clients by certificate")
+		case l.value == general:
+			l.note(Skipped, "the same rules apply to all listeners")
+		default:
+			c.skipAll(regexp.QuoteMeta(key), "overridden by "+l.Name)
+			c.setString(l, "kafka.settings."+quote(key), l.value)
+		}
+	}
+	if c.value(key) == "DEFAULT" {
+		c.skipAll(regexp.QuoteMeta(key), sameBehavior)
+	}
+}
+
+var namedGroup = regexp.MustCompile(`\(\?<(\w+)>`)
+
+// withoutGroupReferences removes the references to named groups from mapping rules, because they look like variables.
+func withoutGroupReferences(rules string) string {
+	for _, group := range namedGroup.FindAllStringSubmatch(rules, -1) {
+		rules = strings.ReplaceAll(rules, "${"+group[1]+"}", "")
+	}
+	return rules
 }
 
 func (c *converter) kafkaMechanisms() {

@@ -229,7 +229,7 @@ func TestBlockRequiresThatEveryNodeEnforcesIt(t *testing.T) {
 
 func TestBlockEndsKafkaSessionOfACertificate(t *testing.T) {
 	g, _ := opened(t, auth.Options{})
-	session := sasl.NewSession(g, far, 0)
+	session := sasl.NewSession(g, far, 0, nil)
 	session.Enter(auth.Principal{User: "CN=ann,O=shop", Shown: true})
 	before := session.Untimely(kmsg.Metadata, 0)
 	err := g.Block(t.Context(), "CN=ann,O=shop", auth.Principal{User: "guest"})

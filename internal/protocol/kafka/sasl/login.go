@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509/pkix"
 	"encoding/asn1"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -136,17 +137,23 @@ func (e *Exchange) checkPassword(user, password string) (auth.Principal, error) 
 // Principal gives who it was, once the login is over.
 func (e *Exchange) Principal() (who auth.Principal, over bool) { return e.who, e.done }
 
-// Shown gives whom a client's certificate names, by its distinguished name as RFC 2253
-// writes it. Whoever listens has had it verified.
-func Shown(i socket.Info) (auth.Principal, bool) {
-	var s *tls.ConnectionState
-	if s = i.TLS; s == nil || len(s.VerifiedChains) == 0 || len(s.VerifiedChains[0]) == 0 {
-		return auth.Principal{}, false
+// certificateUser returns the name of a client that has a verified certificate, and otherwise "". Without a mapping,
+// the name is the certificate's subject in the form of RFC 2253.
+func certificateUser(state *tls.ConnectionState, mapping *Mapping) (string, error) {
+	if state == nil || len(state.VerifiedChains) == 0 || len(state.VerifiedChains[0]) == 0 {
+		return "", nil
+	}
+	der := state.VerifiedChains[0][0].RawSubject
+	if mapping != nil {
+		subject, ok := javaSubject(der)
+		if !ok {
+			return "", errors.New("certificate has an invalid subject")
+		}
+		return mapping.Name(subject)
 	}
 	var names pkix.RDNSequence
-	rest, err := asn1.Unmarshal(s.VerifiedChains[0][0].RawSubject, &names)
-	if err != nil || len(rest) > 0 || len(names) == 0 {
-		return auth.Principal{}, false
+	if rest, err := asn1.Unmarshal(der, &names); err != nil || len(rest) > 0 {
+		return "", nil
 	}
-	return auth.Principal{User: names.String(), Addr: auth.Addr(i), Shown: true}, true
+	return names.String(), nil
 }

@@ -29,15 +29,19 @@ type Session struct {
 	began    core.Time // when the client logged in last
 	account  string    // see auth.Snapshot.AccountID
 
+	unmapped error // why the client's certificate has no name; the client must then log in with SASL
+
 	announced core.Time // the lifetime of the last login, as sent to the client; 0: no limit
 	enforced  core.Time // the lifetime after which requests close the connection; 0: no limit
 }
 
-// NewSession begins with what the connection itself says.
-func NewSession(g *auth.Gate, i socket.Info, max core.Time) *Session {
+// NewSession returns the session of a new connection, which a client certificate authenticates. mapping may be nil.
+func NewSession(g *auth.Gate, i socket.Info, max core.Time, mapping *Mapping) *Session {
 	s := &Session{Who: auth.Principal{Addr: auth.Addr(i)}, gate: g, info: i, max: max}
-	if who, ok := Shown(i); ok && g != nil {
-		s.Who, s.known = who, true
+	if g != nil {
+		s.Who.User, s.unmapped = certificateUser(i.TLS, mapping)
+		s.known = s.Who.User != ""
+		s.Who.Shown = s.known
 	}
 	return s
 }
@@ -59,7 +63,7 @@ func (s *Session) NeedsLogin() bool {
 		return false
 	}
 	_, err := s.gate.Anonymous(s.info)
-	return err != nil
+	return err != nil || s.unmapped != nil
 }
 
 // Tried gives the name that the client tried to log in with, and why it was refused if the
@@ -101,6 +105,8 @@ func (s *Session) Untimely(key kmsg.Key, now core.Time) string {
 		return "the user was deleted and created again; the client must reconnect"
 	case key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate || key == kmsg.ApiVersions:
 		return ""
+	case !s.known && s.unmapped != nil:
+		return "authentication required: " + s.unmapped.Error()
 	case !s.Admitted():
 		return "authentication required: the client address is not in --anonymous-from"
 	case s.enforced > 0 && now-s.began >= s.enforced, s.tokenExpired():

@@ -54,7 +54,7 @@ type client struct {
 }
 
 func connect(t *testing.T, g *auth.Gate, lifetime core.Time) *client {
-	return &client{Session: NewSession(g, remote, lifetime), t: t, now: 10 * core.Second}
+	return &client{Session: NewSession(g, remote, lifetime, nil), t: t, now: 10 * core.Second}
 }
 
 func (c *client) handshake(mechanism string) int16 {
@@ -283,12 +283,12 @@ func TestRequestsAndSizesDependOnTheStateOfTheLogin(t *testing.T) {
 	plainGate, _ := openGate(t, auth.Options{})
 	g, _ := openGate(t, auth.Options{OAuth: oauthtest.New(t).Verifier()})
 	begin := func(version int16, mechanism string) *Session {
-		s := NewSession(g, local, 0)
+		s := NewSession(g, local, 0, nil)
 		authtest.Must(s.Handshake(0, &kmsg.SASLHandshakeRequest{Version: version, Mechanism: mechanism}))
 		return s
 	}
 	entered := func(user string) *Session {
-		s := NewSession(g, remote, 0)
+		s := NewSession(g, remote, 0, nil)
 		s.Enter(auth.Principal{User: user})
 		return s
 	}
@@ -300,9 +300,9 @@ func TestRequestsAndSizesDependOnTheStateOfTheLogin(t *testing.T) {
 		most                            int
 		produce, handshake, credentials string
 	}{
-		{NewSession(nil, remote, 0), 8, large, "", "", ""},
-		{NewSession(g, local, 0), 8, large, "", "", ""},
-		{NewSession(g, remote, 0), 8, TokenBytesMax, loginRequired, "", ""},
+		{NewSession(nil, remote, 0, nil), 8, large, "", "", ""},
+		{NewSession(g, local, 0, nil), 8, large, "", "", ""},
+		{NewSession(g, remote, 0, nil), 8, TokenBytesMax, loginRequired, "", ""},
 		{entered("ann"), 8, large, "", "", ""},
 		{entered("bob"), 8, large, blocked, blocked, blocked},
 		{begin(0, plain), 1, TokenBytesMax, loginRunning, loginRunning, ""},
@@ -336,7 +336,7 @@ func TestOnlyAVerifiedCertificateWithASubjectLogsIn(t *testing.T) {
 		{g, &tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{}}}, ""},
 		{g, verified(subject[:len(subject)-1]), ""}, {g, verified(append(subject, 0)), ""}, {g, verified([]byte{0x30, 0}), ""},
 	} {
-		s := NewSession(c.gate, socket.Info{Remote: remote.Remote, TLS: c.state}, 0)
+		s := NewSession(c.gate, socket.Info{Remote: remote.Remote, TLS: c.state}, 0, nil)
 		authtest.Equal(t, fmt.Sprint("case ", i), s.Who, auth.Principal{User: c.user, Addr: auth.Addr(remote), Shown: c.user != ""})
 		authtest.Equal(t, "admitted", s.Admitted(), c.user != "" || c.gate == nil)
 	}

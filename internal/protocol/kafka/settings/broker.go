@@ -126,6 +126,7 @@ var Brokers = func() []BrokerSetting {
 		{"replica.selector.class", Fixed, "", text},
 		{"sasl.enabled.mechanisms", Fixed, "GSSAPI", anyList},
 		{"socket.request.max.bytes", Fixed, "104857600", someInt},
+		{"ssl.principal.mapping.rules", Fixed, "DEFAULT", text},
 		{"transaction.max.timeout.ms", Fixed, "900000", someInt},
 		{"transaction.state.log.num.partitions", Fixed, "50", someInt},
 		{"transactional.id.expiration.ms", Fixed, "604800000", someInt},

@@ -157,7 +157,8 @@ var texts = map[string]string{
 	"process.roles":                             "Roles of this node. Every node is both a broker and a controller.",
 	"replica.selector.class": "Selects the replica that a consumer fetches from: the leader by default, or a replica " +
 		"in the consumer's rack with RackAwareReplicaSelector (--kafka-nearest-replica).",
-	"sasl.enabled.mechanisms": "SASL mechanisms that clients can authenticate with.",
+	"sasl.enabled.mechanisms":     "SASL mechanisms that clients can authenticate with.",
+	"ssl.principal.mapping.rules": "Rules that derive a principal's name from the subject of a client certificate.",
 	ProducerExpiration: "How long a partition remembers a producer after its last write, in milliseconds. " +
 		"A producer with an open transaction does not expire.",
 	VerifyPartitions: "Whether a partition checks with the coordinator before accepting the first write of a transaction " +

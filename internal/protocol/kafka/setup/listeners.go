@@ -174,7 +174,7 @@ func (c *Settings) Serve(h *protocol.Host) error {
 	k := kafka.New(h.Core, kafka.Config{DefaultCopies: c.Copies, MinCopies: c.MinCopies, MinInSync: c.MinInSync,
 		Partitions: c.Partitions, AutoCreate: c.AutoCreate, Log: h.Log, Now: h.Clock, Gate: h.Gate,
 		Dir: h.Data, Disk: h.Disk, Listeners: listeners, Advertised: advertised, NearestCopy: c.NearestCopy,
-		RequestBytesMax: h.RequestMax, LoginMax: core.Time(c.LoginMaxMs) * core.Millisecond,
+		RequestBytesMax: h.RequestMax, LoginMax: core.Time(c.LoginMaxMs) * core.Millisecond, Principals: rules.principals,
 		Groups: rules.groups, Transactions: rules.transactions, Balance: rules.balance, Topics: rules.topics, Rates: rules.rates,
 		Copying: h.Copying, Traffic: h.Traffic, Work: h.Work, Roster: h.HTTP.Roster(), HasBucket: h.Tier.Configured()})
 	h.Closing(k.Close)

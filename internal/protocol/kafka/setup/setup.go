@@ -12,6 +12,7 @@ import (
 	"trine/internal/protocol"
 	"trine/internal/protocol/kafka/group"
 	"trine/internal/protocol/kafka/interop"
+	"trine/internal/protocol/kafka/sasl"
 	"trine/internal/protocol/kafka/settings"
 	"trine/internal/protocol/kafka/txn"
 )
@@ -49,11 +50,15 @@ type rules struct {
 	balance      settings.Balance
 	topics       settings.TopicDefaults
 	rates        settings.ReplicationRates
+	principals   *sasl.Mapping
 }
 
 func (c *Settings) rules() (r rules, err error) {
-	err = c.Settings.Each("kafka", func(name, value string) error {
+	err = c.Settings.Each("kafka", func(name, value string) (err error) {
 		switch {
+		case name == sasl.MappingRules:
+			r.principals, err = sasl.ParseMapping(value)
+			return err
 		case r.balance.Has(name):
 			return r.balance.Set(name, value)
 		case r.topics.Has(name):
@@ -65,7 +70,7 @@ func (c *Settings) rules() (r rules, err error) {
 		case ownKeys[name] != "":
 			return fmt.Errorf("setting %q is not accepted here; use the configuration key %s", name, ownKeys[name])
 		}
-		err := r.groups.Set(name, value)
+		err = r.groups.Set(name, value)
 		if errors.Is(err, group.ErrUnknownSetting) {
 			return protocol.UnknownSetting(name, r.names(), "docs/kafka/COMPATIBILITY.md")
 		}
@@ -79,7 +84,7 @@ func (c *Settings) rules() (r rules, err error) {
 
 // names returns the names of all broker settings that a node recognizes.
 func (r *rules) names() []string {
-	names := slices.Concat(r.balance.Names(), r.topics.Names(), r.rates.Names())
+	names := slices.Concat(r.balance.Names(), r.topics.Names(), r.rates.Names(), []string{sasl.MappingRules})
 	for _, m := range []map[string]string{r.groups.Shown(), r.transactions.Shown(), ownKeys} {
 		names = slices.AppendSeq(names, maps.Keys(m))
 	}
