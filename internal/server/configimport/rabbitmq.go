@@ -19,6 +19,7 @@ func (c *converter) convertRabbitMQ() {
 	c.rabbitStreams()
 	c.rabbitPlugins()
 	c.rabbitEventExchange()
+	c.rabbitMessageTimestamp()
 	c.rabbitProxyProtocol()
 	c.rabbitHTTP()
 	c.rabbitTLS()

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"trine/internal/protocol/rabbitmq/model"
 )
 
 // plugin is one of RabbitMQ's plugins for MQTT and STOMP.
@@ -85,6 +87,15 @@ func (c *converter) rabbitEventExchange() {
 	}
 }
 
+// rabbitMessageTimestamp converts the plugin that the timestamp interceptor replaced in RabbitMQ 3.12.
+func (c *converter) rabbitMessageTimestamp() {
+	if c.enabledPlugins["message_timestamp"] && c.byKey[model.TimestampSetting] == nil {
+		enabled := c.implied("rabbitmq_message_timestamp")
+		enabled.Default = true
+		c.setString(enabled, "amqp.settings."+quote(model.TimestampSetting), "false")
+	}
+}
+
 // webListeners converts the listeners of a WebSocket plugin, each of which has several spellings.
 func (c *converter) webListeners(p plugin) {
 	for _, l := range []struct{ prefix, key, port string }{
@@ -147,6 +158,8 @@ func (c *converter) usesCertificateLogin() bool {
 	})
 }
 
+const onlyTimestamps = "Trine has only the incoming message interceptor set_header_timestamp"
+
 // pluginRules classify the plugins' settings that Trine lacks.
 var pluginRules = []rule{
 	{`(web_)?(mqtt|stomp)\.(num_acceptors\..*|tcp_listen_options(\..*)?|cowboy_opts\..*|(tcp|ssl)\.backlog|use_file_handle_cache)`,
@@ -157,5 +170,6 @@ var pluginRules = []rule{
 		"Trine does not compress WebSocket frames, and applies the size limits and heartbeats of MQTT and STOMP instead"},
 	{`web_stomp\.use_http_auth`, "", Unresolved, "Trine takes credentials only from the CONNECT frame"},
 	{`mqtt\.subscription_ttl`, "", Unresolved, "set mqtt.max_session_expiry_interval_seconds instead, in seconds"},
-	{`mqtt\.message_interceptors\..*`, "", Warning, "Trine has no message interceptors"},
+	{`mqtt\.message_interceptors\..*`, "", Warning, onlyTimestamps},
+	{`message_interceptors\..*`, "", Warning, onlyTimestamps},
 }

@@ -6,6 +6,7 @@ import (
 
 func TestPluginsAreConverted(t *testing.T) {
 	const verify = "ssl_options.verify = verify_peer\nssl_options.cacertfile = ca.pem\n"
+	const timestamps = "message_interceptors.incoming.set_header_timestamp.overwrite"
 	const certLogin = verify + "mqtt.listeners.ssl.1 = 8883\nmqtt.ssl_cert_login = true\nssl_cert_login_from = common_name\n"
 	for _, c := range [][]string{ // rabbitmq.conf, enabled_plugins, unresolved settings, lines of the output
 		{"mqtt.listeners.tcp.1 = 1884\nmqtt.prefetch = 5\nmqtt.allow_anonymous = false\nmqtt.sparkplug = true", "", "",
@@ -26,6 +27,9 @@ func TestPluginsAreConverted(t *testing.T) {
 		{"event_exchange.protocol = amqp_0_9_1", "[rabbitmq_event_exchange].", "", `!amqp.settings."event_exchange.protocol`},
 		{"event_exchange.vhost = ops", "[rabbitmq_management].", "", `!amqp.settings."event_exchange`},
 		{"event_exchange.protocol = amqp_1_0", "", "event_exchange.protocol"},
+		{timestamps + " = true", "[rabbitmq_message_timestamp].", "", `amqp.settings."` + timestamps + `" = "true"`},
+		{"heartbeat = 5", "[rabbitmq_message_timestamp].", "", `amqp.settings."` + timestamps + `" = "false"`},
+		{"message_interceptors.outgoing.timestamp.enabled = true", "", "", "!amqp.settings", "#   Trine has only the incoming"},
 		{"web_stomp.port = 8080", "", "", `amqp.web-stomp-listen = "0.0.0.0:8080"`},
 		{"stomp.implicit_connect = true\nstomp.default_user = guest\nstomp.default_pass = guest", "", "",
 			`amqp.settings."stomp.implicit_connect" = "true"`, `amqp.settings."stomp.default_pass" = "guest"`},

@@ -78,6 +78,7 @@ func IsHeader(header []byte) bool {
 // Open returns the server's side of a new connection.
 func Open(b *model.Broker, w socket.Wire) socket.Conn {
 	c := &conn{wire: w, frameMax: handshakeFrameMax(b), sessions: map[uint16]*session{}}
+	c.encoder.ReceivedTime = b.SetsTimestamps()
 	c.Client = b.Connect(w, model.AMQP10, c)
 	return c
 }

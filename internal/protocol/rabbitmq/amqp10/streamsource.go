@@ -35,7 +35,7 @@ func (l *outgoingLink) attachStream() {
 	l.filter, _, _ = encoding.Cut(filters.Effective)
 	src := l.newStreamSource(filters.Arguments)
 	options := model.ReadOptions{Start: model.StartOf(filters.Arguments, c.wire.Now().Wall),
-		Filter: entryFilter(&filters, q.Name, c.Broker().Clock())}
+		Filter: entryFilter(&filters, q.Name, c.Broker())}
 	src.consumer.Seek(options, func(err error) {
 		if errors.Is(err, model.ErrQueueUnavailable) {
 			// With any other text, RabbitMQ's Java client permanently closes a consumer that it is recovering.
@@ -68,12 +68,13 @@ func (l *outgoingLink) newStreamSource(arguments amqpwire.Table) *streamSource {
 }
 
 // entryFilter returns the function that selects the entries of a stream, or nil to select all.
-func entryFilter(filters *filter.Set, stream string, clock func() core.Now) func(*model.Entry) bool {
+func entryFilter(filters *filter.Set, stream string, b *model.Broker) func(*model.Entry) bool {
 	values, expression := message.FilterOf(filters.Arguments), filters.Expression
 	if values == nil && expression == nil {
 		return nil
 	}
-	var encoder message.Encoder // not the connection's, because the filter runs without the lock
+	clock := b.Clock()
+	encoder := message.Encoder{ReceivedTime: b.SetsTimestamps()} // not the connection's, because the filter runs without the lock
 	return func(e *model.Entry) bool {
 		if matches := values.Matches(e.Batch, &e.Record); !matches || expression == nil {
 			return matches

@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"trine/internal/core"
+	"trine/internal/front/interop"
 	"trine/internal/protocol/rabbitmq/encoding"
 	"trine/internal/protocol/rabbitmq/wire"
 )
@@ -22,6 +23,11 @@ const (
 	AnnotationDeaths     = "x-opt-deaths"
 	AnnotationExchange   = "x-exchange"
 	AnnotationRoutingKey = "x-routing-key"
+
+	// AnnotationReceivedTime is the result of the timestamp interceptor, and corresponds to the header timestamp_in_ms.
+	AnnotationReceivedTime = "x-opt-rabbitmq-received-time"
+	// AnnotationTimestamp replaces creation-time as the 0-9-1 property timestamp. RabbitMQ does not have it.
+	AnnotationTimestamp = "x-basic-timestamp"
 )
 
 // IsAnnotationName reports whether a 0-9-1 header of this name corresponds to a message annotation.
@@ -57,6 +63,9 @@ func (m *Message10) fields(f *wire.Fields, routing bool) {
 	if len(m.Properties) > 0 {
 		m.convertProperties(f)
 	}
+	if len(m.Annotations) > 0 {
+		m.convertTimestamp(f)
+	}
 	if len(m.ApplicationProperties) > 0 {
 		f.Headers = appendApplicationProperties(f.Headers, m.ApplicationProperties.Value(), routing)
 	}
@@ -88,6 +97,18 @@ func (m *Message10) convertProperties(f *wire.Fields) {
 	}
 	if ok && isShortString(address) {
 		f.Flags, f.ReplyTo = f.Flags|wire.HasReplyTo, address
+	}
+}
+
+// convertTimestamp applies the annotations of the timestamp interceptor to the property timestamp.
+func (m *Message10) convertTimestamp(f *wire.Fields) {
+	annotations := m.Annotations.Value()
+	v, overridden := annotations.Get(AnnotationTimestamp)
+	if !overridden && f.Flags&wire.HasTimestamp == 0 {
+		v, _ = annotations.Get(AnnotationReceivedTime)
+	}
+	if ms, ok := v.Timestamp(); ok && ms >= 0 {
+		f.Flags, f.Timestamp = f.Flags|wire.HasTimestamp, uint64(ms/1000)
 	}
 }
 
@@ -129,6 +150,12 @@ func AppendAnnotations(t wire.Table, annotations encoding.Value) wire.Table {
 			t = appendField(t, []byte("CC"), v, 1)
 		case AnnotationDeaths:
 			t = appendDeaths(t, v)
+		case AnnotationReceivedTime:
+			if ms, ok := v.Timestamp(); ok {
+				t = t.PutInt(interop.StampHeader, ms)
+			} else {
+				t = appendField(t, name, v, 1)
+			}
 		case AnnotationExchange, AnnotationRoutingKey, "x-death":
 		default:
 			if IsAnnotationName(name) && !bytes.HasPrefix(name, []byte("x-basic-")) {
@@ -148,7 +175,7 @@ func appendApplicationProperties(t wire.Table, properties encoding.Value, routin
 		if !ok || routing && (string(name) == "CC" || string(name) == "BCC") {
 			continue
 		}
-		if len(earlier) > 0 && (IsAnnotationName(name) || string(name) == "CC") {
+		if len(earlier) > 0 && (IsAnnotationName(name) || string(name) == "CC" || string(name) == interop.StampHeader) {
 			if taken == nil {
 				taken = FieldNames(earlier)
 			}

@@ -30,6 +30,10 @@ type Delivery struct {
 // The zero value is ready to use. A reused Encoder does not allocate, except for records of Kafka and RocketMQ,
 // 0-9-1 dead letters, and deliveries with modified annotations.
 type Encoder struct {
+	// ReceivedTime also converts the header timestamp_in_ms of a 0-9-1 message to the annotation
+	// x-opt-rabbitmq-received-time. Set it if the timestamp interceptor is enabled.
+	ReceivedTime bool
+
 	message  interop.Message10
 	buffer   []byte // converted sections
 	queue    []byte

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"unicode/utf8"
 
+	frontinterop "trine/internal/front/interop"
 	"trine/internal/protocol/rabbitmq/encoding"
 	"trine/internal/protocol/rabbitmq/interop"
 	"trine/internal/protocol/rabbitmq/wire"
@@ -22,7 +23,11 @@ func (e *Encoder) convert(f *wire.Fields, body []byte, createdMs int64) {
 	if f.Flags&wire.HasExpiration != 0 {
 		m.Header.TTL, m.Header.HasTTL = parseTTL(f.Expiration)
 	}
-	b := appendMessageAnnotations(e.buffer, f, m.DeadLettered)
+	var receivedMs int64
+	if e.ReceivedTime {
+		receivedMs = f.Headers.Int(frontinterop.StampHeader, 0)
+	}
+	b := appendMessageAnnotations(e.buffer, f, m.DeadLettered, receivedMs)
 	annotationsEnd := len(b)
 	b = appendProperties(b, f, createdMs, responseAddress(f, m.Exchange))
 	propertiesEnd := len(b)
@@ -57,12 +62,17 @@ func endMapSection(b []byte, section, start, pairs int) []byte {
 	return encoding.EndMap(b, start, pairs)
 }
 
-func appendMessageAnnotations(b []byte, f *wire.Fields, deadLettered bool) []byte {
+// appendMessageAnnotations appends the message-annotations section. receivedMs is 0 without a timestamp interceptor.
+func appendMessageAnnotations(b []byte, f *wire.Fields, deadLettered bool, receivedMs int64) []byte {
 	section, pairs := len(b), 0
 	b, start := encoding.BeginCompound(encoding.AppendDescriptor(b, encoding.SectionMessageAnnotations))
 	hasType := f.Flags&wire.HasType != 0
 	if hasType {
 		b = appendText(encoding.AppendSymbol(b, interop.AnnotationType), f.Type)
+		pairs++
+	}
+	if receivedMs != 0 {
+		b = encoding.AppendTimestamp(encoding.AppendSymbol(b, interop.AnnotationReceivedTime), receivedMs)
 		pairs++
 	}
 	for name, v, rest, ok := f.Headers.Next(); ok; name, v, rest, ok = rest.Next() {
@@ -73,6 +83,7 @@ func appendMessageAnnotations(b []byte, f *wire.Fields, deadLettered bool) []byt
 			b = appendDeaths(encoding.AppendSymbol(b, interop.AnnotationDeaths), convertDeaths(f.Headers))
 		case !interop.IsAnnotationName(name) || !isConvertible(name, v, 1),
 			deadLettered && string(name) == interop.AnnotationDeaths,
+			receivedMs != 0 && string(name) == interop.AnnotationReceivedTime,
 			hasType && string(name) == interop.AnnotationType:
 			continue
 		default:

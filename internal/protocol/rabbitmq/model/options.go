@@ -11,6 +11,7 @@ import (
 	"trine/internal/front/reconcile"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/acl"
+	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/service/counters"
 )
@@ -45,6 +46,8 @@ type Options struct {
 	Budget     *socket.Budget  // the node's memory budget; the default is a separate one
 	Traffic    *counters.Meter // optional
 	Log        *slog.Logger
+
+	Timestamps message.TimestampInterceptor
 
 	Quorum QuorumOptions
 	Events EventOptions

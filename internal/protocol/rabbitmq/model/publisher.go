@@ -259,6 +259,7 @@ func (p *Publisher) publishTo(m *Message, to *topology.Resolved, unverified bool
 			return readOnlyError(q)
 		}
 	}
+	c.broker.setTimestamps(m)
 	p.countRouted(m, len(to.Queues)+len(to.Stores))
 	if !to.Routed() && m.Mandatory && p.opts.OnReturn != nil {
 		p.opts.OnReturn(m)

@@ -76,6 +76,10 @@ var settings = map[string]setting{
 		o.Quorum.CancelOnTimeout = v == "cancel_consumer"
 		return v == "close_channel" || v == "cancel_consumer"
 	}},
+	TimestampSetting: {"true or false", func(o *Options, v string) bool {
+		o.Timestamps.Enabled, o.Timestamps.Overwrite = true, v == "true"
+		return v == "true" || v == "false"
+	}},
 	"event_exchange.enabled": {"true or false", func(o *Options, v string) bool {
 		o.Events.Enabled = v == "true"
 		return v == "true" || v == "false"

@@ -68,7 +68,8 @@ type chunker struct {
 	start int         // where that frame begins
 	end   core.Offset // of the stream, according to the last read
 
-	encoder *message.Encoder // for records of other protocols; created when needed
+	encoder      *message.Encoder // for records of other protocols; created when needed
+	receivedTime bool             // see message.Encoder.ReceivedTime
 }
 
 // idleScanners holds pairs of scanners, which would otherwise be allocated for each batch.
@@ -190,7 +191,7 @@ func (k *chunker) addSimilar(s *record.Scanner, to core.Offset) {
 // convert appends a record of another protocol as an AMQP 1.0 message.
 func (k *chunker) convert(b []byte, h *record.Header, r *core.Record) []byte {
 	if k.encoder == nil {
-		k.encoder = new(message.Encoder)
+		k.encoder = &message.Encoder{ReceivedTime: k.receivedTime}
 	}
 	k.encoder.LoadFromBatch(h, r, k.stream)
 	b = k.encoder.Append(b, &message.Delivery{})

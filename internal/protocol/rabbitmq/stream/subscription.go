@@ -88,7 +88,8 @@ func (s *subscription) seek(spec wire.OffsetSpec, done func(error)) {
 	c := s.conn
 	s.stop()
 	k := &chunker{stream: s.consumer.Queue.Name, filter: s.filter, frameMax: min(c.frameMax, chunkBytesMax),
-		open: wire.Chunk{Version: c.deliverVersion, Subscription: s.id}}
+		receivedTime: c.Broker().SetsTimestamps(),
+		open:         wire.Chunk{Version: c.deliverVersion, Subscription: s.id}}
 	s.chunker = k
 	s.consumer.Seek(model.ReadOptions{Start: startOf(spec), OnBatch: k.addBatch}, func(err error) {
 		if done(err); s.chunker == k {
