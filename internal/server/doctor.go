@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"net"
@@ -32,9 +33,12 @@ func DoctorCommand() *cobra.Command {
 		Use:   "doctor",
 		Short: "Diagnose problems with a node's configuration and host",
 		Long: "Check a node's addresses, ports, certificates, OAuth keys, clocks, disk, resource limits and roles, and\n" +
-			"whether large packets reach the other nodes. Suggest a fix for each problem. The node does not have to be running.\n\n" +
-			"Run this command on the node's host, as the user that runs the node, with the same configuration file,\n" +
-			"environment variables and flags as trine serve. The command connects only to the nodes of this cluster,\n" +
+			"whether large packets reach the other nodes. Suggest a fix for each problem. The node does not have to be running.\n" +
+			"If keepalived moves the address of --load-balancer on this host, also check keepalived, HAProxy and conntrackd.\n\n" +
+			"Run this command on the node's host, as root or as the user that runs the node. Without --config and --data,\n" +
+			"it reads the package's " + packagedConfig + " and " + packagedEnvironment + ", if they exist. For another node, pass the\n" +
+			"same configuration file, environment variables and flags as to trine serve.\n\n" +
+			"The command connects only to the nodes of this cluster and their load balancer,\n" +
 			"to the LDAP servers in auth_ldap.servers, where it binds with the service accounts and searches, and\n" +
 			"with --tier-url to the bucket, where it writes, reads, lists and deletes one small object below the prefix.\n" +
 			"As in trine serve, --http specifies the local node's listen address; it cannot be used to check a remote node.\n\n" +
@@ -43,9 +47,17 @@ func DoctorCommand() *cobra.Command {
 			"  1  at least one warning\n" +
 			"  2  at least one problem that prevents some or all clients from being served\n" +
 			"  3  the configuration could not be read",
-		Example: "  trine doctor --config /etc/trine/trine.toml",
+		Example: "  trine doctor\n  trine doctor --config trine.toml --all",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if from.findPackaged() {
+				fmt.Fprintf(cmd.ErrOrStderr(), "Using %s.\n", from.file)
+			}
+			if from.file == packagedConfig {
+				if err := importEnvironment(packagedEnvironment); err != nil {
+					term.Warn("the node may have further settings: %v", err)
+				}
+			}
 			now, err := from.read()
 			if err != nil {
 				return err
@@ -115,7 +127,7 @@ func (c *config) patient(asking *remote.Client) *doctor.Node {
 	memory, _ := c.memoryMax() // checked before
 	n := &doctor.Node{Number: c.Node, Data: c.Data, Advertise: c.Advertise, Reserve: diskReserve, Memory: memory,
 		Machine: machineMemory(), Peers: map[int]string{}, Cert: c.TLS.Cert, Key: c.TLS.Key, CA: c.TLS.CA,
-		ClientsCA: c.TLS.ClientsCA, OAuth: c.OAuth.Enabled()}
+		ClientsCA: c.TLS.ClientsCA, OAuth: c.OAuth.Enabled(), LoadBalancer: c.LoadBalancer}
 	peers, _ := c.peers() // likewise
 	for id, at := range peers {
 		n.Peers[int(id)] = at

@@ -138,6 +138,9 @@ func (e *examination) told(l Listener) {
 	if err != nil || host == "" {
 		return // the one that they called
 	}
+	if e.onBalancer(l.Told) {
+		return // see balancerPorts
+	}
 	listens, _, _ := net.SplitHostPort(l.At)
 	all, err := net.DefaultResolver.LookupHost(e.ctx, host)
 	if err != nil {

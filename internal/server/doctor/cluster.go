@@ -23,8 +23,7 @@ const clocksMax = 2 * time.Second
 
 // cluster looks at the other nodes: whether they answer, the paths to them, their clocks, and who votes.
 func (e *examination) cluster() {
-	peers := map[int]string{}
-	defer e.largePackets(peers)
+	defer e.largePackets(e.peers)
 	for _, n := range slices.Sorted(maps.Keys(e.Peers)) {
 		host, port, err := net.SplitHostPort(e.Peers[n])
 		if err == nil && n != e.Number {
@@ -34,7 +33,7 @@ func (e *examination) cluster() {
 				continue
 			}
 			e.ok(ofAddresses, "node %d is reachable at %s", n, e.Peers[n])
-			peers[n] = e.Peers[n]
+			e.peers[n] = e.Peers[n]
 		}
 	}
 	if e.running == 0 || e.HTTP == nil {
@@ -48,7 +47,8 @@ func (e *examination) cluster() {
 	if h.Verdict != health.OK {
 		e.warn(ofRoles, "run trine status for details", "the cluster is %s: %s", h.Verdict, summarize(h.Reasons))
 	}
-	e.peerAddresses(peers, h.Nodes)
+	e.members = h.Nodes
+	e.peerAddresses(e.peers, h.Nodes)
 	e.clocks(h.Nodes)
 	e.roles(h.Nodes)
 	e.defaultPassword(h.Warnings)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"trine/internal/admin/health"
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/service/auth/ldap"
@@ -26,7 +27,7 @@ const (
 // Finding is one thing that was looked at.
 type Finding struct {
 	Level Level  `json:"level"`
-	About string `json:"about"` // configuration, addresses, network, certificates, oauth, ldap, users, clocks, disk, limits, roles, bucket
+	About string `json:"about"` // configuration, addresses, network, certificates, oauth, ldap, users, clocks, disk, limits, roles, bucket, or a program
 	What  string `json:"what"`
 	Do    string `json:"do,omitempty"` // what to do about it
 }
@@ -51,6 +52,8 @@ type Node struct {
 	Memory    int64 // that the process may use
 	Machine   int64 // memory of the machine or its control group
 
+	LoadBalancer string // host name or address; empty without one
+
 	Cert, Key, CA, ClientsCA string
 
 	OAuth bool // the node accepts OAuth tokens
@@ -73,13 +76,16 @@ type examination struct {
 	sockets []socket
 	known   bool // whether the system tells them
 	running int  // the node's process, or -1 where it runs and nobody may know its number; 0: it does not run
+
+	peers   map[int]string      // the cluster addresses of the other nodes, without those found unreachable
+	members []health.NodeHealth // nil if the node did not report them
 }
 
 // Examine looks at everything.
 func Examine(ctx context.Context, n *Node) []Finding {
-	e := &examination{Node: n, ctx: ctx}
-	for _, step := range []func(){e.addresses, e.optionalAddresses, e.certificates, e.cluster, e.oauthKeys, e.directory,
-		e.initialUser, e.disk, e.limits, e.bucket} {
+	e := &examination{Node: n, ctx: ctx, peers: map[int]string{}}
+	for _, step := range []func(){e.addresses, e.optionalAddresses, e.balancerPorts, e.certificates, e.cluster, e.floatingAddress,
+		e.oauthKeys, e.directory, e.initialUser, e.disk, e.limits, e.bucket} {
 		step()
 	}
 	return e.found

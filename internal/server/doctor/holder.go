@@ -56,6 +56,20 @@ func sockets() (all []socket, known bool) {
 	return all, known
 }
 
+// hasSocket reports whether a socket of a kind, such as udp, has a local port. A raw socket has its protocol there.
+func hasSocket(kind string, port int) bool {
+	for _, file := range []string{"/proc/net/" + kind, "/proc/net/" + kind + "6"} {
+		for line := range lines(file) {
+			if fields := strings.Fields(line); len(fields) > 1 {
+				if _, local := address(fields[1]); local == port {
+					return true
+				}
+			}
+		}
+	}
+	return false
+}
+
 // name finds the processes that have sockets open; those of other users may not be looked at.
 func name(all []socket) {
 	links, _ := filepath.Glob("/proc/[0-9]*/fd/*")

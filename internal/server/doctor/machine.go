@@ -1,7 +1,9 @@
 package doctor
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -53,6 +55,8 @@ func (e *examination) disk() {
 	}
 	took, err := flushed(dir)
 	switch {
+	case errors.Is(err, fs.ErrPermission) && e.running < 0:
+		e.ok(ofDisk, "fsync was not measured, because %s belongs to the user of the running node", dir)
 	case err != nil:
 		e.problem(ofDisk, "give the node's user write access, or choose another directory with --data", "cannot write to %s: %v", dir, err)
 	case took > flushMax:
