@@ -48,7 +48,7 @@ func (a *Admin) watchAdvertisedPorts(ctx context.Context, c front.Broker) {
 	for {
 		nodes := c.Cluster().Nodes()
 		self := front.SelfIn(nodes)
-		if self.Alive && (self.Witness || self.Addresses[front.LoadBalancerKey] == "") {
+		if self.Alive && (self.Witness || !hasSharedBalancer(self)) {
 			return
 		}
 		failedBefore := len(p.failed) > 0
@@ -69,6 +69,15 @@ func (a *Admin) watchAdvertisedPorts(ctx context.Context, c front.Broker) {
 			return
 		}
 	}
+}
+
+// hasSharedBalancer reports whether a node advertises a load balancer that it might reach. If only that has a loopback
+// address, each client runs its own.
+func hasSharedBalancer(n *core.NodeInfo) bool {
+	isLoopback := func(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
+	balancer := n.Addresses[front.LoadBalancerKey]
+	own, _, _ := net.SplitHostPort(n.Addresses["link"])
+	return balancer != "" && (!isLoopback(balancer) || isLoopback(own))
 }
 
 // ownPorts returns the addresses on the load balancer to which a node sends clients, by the name of the listener.

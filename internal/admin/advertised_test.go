@@ -44,3 +44,15 @@ func TestProberReportsPortsThatKeepFailing(t *testing.T) {
 		}
 	}
 }
+
+func TestLoadBalancersOnTheClientsMachinesAreNotProbed(t *testing.T) {
+	for _, c := range []struct {
+		balancer, link string
+		want           bool
+	}{{"", "node:7400", false}, {"mq", "node:7400", true}, {"127.0.0.1", "node:7400", false}, {"127.0.0.9", "127.0.0.1:7400", true}} {
+		n := core.NodeInfo{Addresses: map[string]string{front.LoadBalancerKey: c.balancer, "link": c.link}}
+		if got := hasSharedBalancer(&n); got != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}

@@ -1,4 +1,5 @@
-// Package highavailability tests the cluster of docs/operate/HIGH-AVAILABILITY.md with default clients. The tests fail
+// Package highavailability tests the cluster of docs/operate/HIGH-AVAILABILITY.md, and HAProxy beside the applications,
+// with default clients. One test makes mistakes in the installation, which trine doctor must find. The others fail
 // if a message is lost or reordered, or if a client waits for one of its own long timeouts. With -v, they print every
 // interruption; those times are meaningful only on an otherwise idle machine. Run them as root, after `tests/install --long`:
 //

@@ -60,19 +60,34 @@ type cluster struct {
 	load *outage.Load
 }
 
-// start returns a cluster whose metadata leader also has the floating address.
-func start(t *testing.T) *cluster {
+func newConfig(t *testing.T) outage.Config {
 	dir := nodes.Must(os.MkdirTemp(os.Getenv("HA_KEEP"), "ha"))(t) // t.TempDir is too long for Unix sockets
 	if os.Getenv("HA_KEEP") == "" {
 		t.Cleanup(func() { os.RemoveAll(dir) })
 	} else {
 		t.Log("the logs are in", dir)
 	}
-	repository, classes := nodes.Must(filepath.Abs("../../.."))(t), filepath.Join(dir, "classes")
-	nodes.Check(t, outage.CompileProbes(repository, classes))
-	site := nodes.Must(outage.StartTrine(outage.Config{Repository: repository, Trine: nodes.Must(nodes.Program())(t), Dir: dir}, true))(t)
-	t.Cleanup(site.Close)
+	return outage.Config{Repository: nodes.Must(filepath.Abs("../../.."))(t), Trine: nodes.Must(nodes.Program())(t), Dir: dir}
+}
+
+// start returns a cluster whose metadata leader also has the floating address.
+func start(t *testing.T) *cluster {
+	site := newSite(t, func(config outage.Config) (*outage.Site, error) { return outage.StartTrine(config, true) })
 	nodes.Check(t, site.StartBalancer(t.Context(), nodes.Must(site.Leader(t.Context()))(t)))
+	return startClients(t, site)
+}
+
+// newSite starts a site that ends with the test.
+func newSite(t *testing.T, start func(outage.Config) (*outage.Site, error)) *outage.Site {
+	site := nodes.Must(start(newConfig(t)))(t)
+	t.Cleanup(site.Close)
+	return site
+}
+
+// startClients connects the selected clients to the site's load balancer.
+func startClients(t *testing.T, site *outage.Site) *cluster {
+	classes := t.TempDir()
+	nodes.Check(t, outage.CompileProbes("../../..", classes))
 
 	selected := nodes.Must(regexp.Compile(os.Getenv("HA_CLIENTS")))(t)
 	var clients []*outage.Client

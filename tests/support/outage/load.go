@@ -18,7 +18,7 @@ import (
 	"trine/internal/launch"
 )
 
-// Balanced makes the clients of [Site.StartLoad] use the floating address.
+// Balanced makes the clients of [Site.StartLoad] use the load balancer.
 const Balanced = 0
 
 // Load is a set of running clients. It is not safe for concurrent use.
@@ -90,7 +90,7 @@ func (l *Load) start(ctx context.Context, s *Site, classes string, machine int) 
 	l.stops, l.offsets[goLog.Name()] = append(l.stops, func() { goLog.Close() }), 0
 	processes := map[string]*launch.Process{}
 	for _, c := range l.clients {
-		addresses := []string{fmt.Sprintf("%s:%d", s.floating(), c.port)}
+		addresses := []string{fmt.Sprintf("%s:%d", s.balancer(), c.port)}
 		if machine != Balanced {
 			addresses = s.addresses(machine, c.port)
 		}

@@ -44,6 +44,7 @@ type Site struct {
 	network  *netns.Network
 	machines []*machine
 	broker   broker
+	sidecar  *launch.Process // see StartWithSidecar; nil in other sites
 }
 
 // newSite creates the machines with the guide's files, and calls start. It closes the site if that fails.
@@ -79,6 +80,9 @@ func newSite(config Config, start func(*Site) error) (_ *Site, err error) {
 func (s *Site) Close() {
 	for _, m := range s.machines {
 		m.kill()
+	}
+	if s.sidecar != nil {
+		launch.Cluster{s.sidecar}.Kill()
 	}
 	s.network.Close()
 }

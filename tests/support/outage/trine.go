@@ -18,6 +18,16 @@ var balancerSettings = regexp.MustCompile(`(?m)^(load-balancer|proxy-protocol-fr
 // StartTrine follows the guide up to a healthy cluster. Unless balanced is set, the nodes advertise their own
 // addresses. Otherwise, clients need [Site.StartBalancer].
 func StartTrine(config Config, balanced bool) (*Site, error) {
+	return startTrine(config, func(settings string) string {
+		if balanced {
+			return settings
+		}
+		return balancerSettings.ReplaceAllString(settings, "")
+	})
+}
+
+// startTrine is like StartTrine, but edits the text of each node's trine.toml.
+func startTrine(config Config, edit func(settings string) string) (*Site, error) {
 	return newSite(config, func(s *Site) error {
 		s.Broker, s.broker = "Trine", trine{s}
 		first := s.machines[0]
@@ -30,10 +40,7 @@ func StartTrine(config Config, balanced bool) (*Site, error) {
 		}
 		for _, m := range s.machines {
 			const file = "/etc/trine/trine.toml"
-			settings := m.guide.files[file]
-			if !balanced {
-				settings = balancerSettings.ReplaceAllString(settings, "")
-			}
+			settings := edit(m.guide.files[file])
 			m.broker = m.service("trine", config.Trine, "serve", "--config", m.path(file))
 			m.broker.Env = append([]string{launch.CrashOnPanic}, m.env...)
 			err := errors.Join(os.WriteFile(m.path(file), []byte(settings), 0o644),

@@ -1,0 +1,52 @@
+package outage
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"trine/internal/launch"
+)
+
+// The steps of the manual for HAProxy on the applications' machines.
+const (
+	sidecarPage    = "docs/operate/LOAD-BALANCER.md"
+	sidecarAddress = "127.0.0.1"
+	sidecarSetting = `load-balancer = "` + sidecarAddress + `"` + "\n"
+	sidecarCommand = "trine config haproxy --container --bind " + sidecarAddress
+)
+
+// StartWithSidecar starts a cluster without a floating address, and one HAProxy in the caller's network namespace.
+// [Balanced] clients connect to that.
+func StartWithSidecar(config Config) (*Site, error) {
+	page, err := os.ReadFile(filepath.Join(config.Repository, sidecarPage))
+	if err != nil {
+		return nil, err
+	}
+	if !strings.Contains(string(page), sidecarSetting) || !strings.Contains(string(page), sidecarCommand) {
+		return nil, fmt.Errorf("%s lacks %q or %q", sidecarPage, sidecarSetting, sidecarCommand)
+	}
+	s, err := startTrine(config, func(settings string) string { return sidecarSetting + balancerSettings.ReplaceAllString(settings, "") })
+	if err != nil {
+		return nil, err
+	}
+	first, file := s.machines[0], filepath.Join(config.Dir, "haproxy.cfg")
+	s.sidecar = &launch.Process{Name: "haproxy beside the clients", Program: installed("haproxy/usr/sbin/haproxy"),
+		Args: []string{"-db", "-f", file}, Env: first.env, Log: filepath.Join(config.Dir, "haproxy.log")}
+	_, err = first.shell(sidecarCommand + " --output " + file)
+	if err = errors.Join(err, s.sidecar.Start()); err != nil {
+		s.Close()
+		return nil, err
+	}
+	return s, nil
+}
+
+// balancer returns the host to which [Balanced] clients connect.
+func (s *Site) balancer() string {
+	if s.sidecar != nil {
+		return sidecarAddress
+	}
+	return s.floating()
+}
