@@ -29,13 +29,18 @@ type release struct {
 
 func main() {
 	r := release{}
-	only := ""
+	only, program := "", ""
 	flag.StringVar(&r.source, "source", "..", "source directory")
 	flag.StringVar(&r.out, "out", "../dist", "output directory")
 	flag.StringVar(&r.version, "version", "", "release number (default: the constant in cmd/trine/version.go)")
 	flag.StringVar(&only, "only", "", "platform to build, for example linux/amd64 (default: all)")
+	flag.StringVar(&program, "deb-of", "", "binary for this machine to wrap in a deb package, for tests; nothing else is built")
 	flag.Parse()
-	if err := r.build(only); err != nil {
+	build := func() error { return r.build(only) }
+	if program != "" {
+		build = func() error { return r.testPackage(program) }
+	}
+	if err := build(); err != nil {
 		fmt.Fprintln(os.Stderr, "release:", err)
 		os.Exit(1)
 	}
@@ -138,7 +143,7 @@ func (r *release) forPlatform(p platform) ([]string, error) {
 	if err != nil || p.os != "linux" {
 		return []string{archive, materials}, err
 	}
-	packages, err := r.packages(p, dir)
+	packages, err := r.packages(p, dir, "deb", "rpm")
 	if err != nil {
 		return nil, err
 	}

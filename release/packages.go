@@ -3,9 +3,11 @@ package main
 import (
 	"bytes"
 	"compress/gzip"
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 
 	"github.com/goreleaser/nfpm/v2"
@@ -16,7 +18,7 @@ import (
 
 // packages makes a deb and an rpm: the programs, a configuration that stays when it was changed,
 // and a service that runs as a user of its own.
-func (r *release) packages(p platform, dir string) (made []string, err error) {
+func (r *release) packages(p platform, dir string, kinds ...string) (made []string, err error) {
 	file := func(from, to, kind string, mode fs.FileMode) *files.Content {
 		return &files.Content{Source: from, Destination: to, Type: kind,
 			FileInfo: &files.ContentFileInfo{Mode: mode, MTime: r.date}}
@@ -38,7 +40,12 @@ func (r *release) packages(p platform, dir string) (made []string, err error) {
 			file(filepath.Join(dir, "trine"), "/usr/bin/trine", "", 0o755),
 			file(filepath.Join(dir, "trine-drill"), "/usr/bin/trine-drill", "", 0o755),
 			file(own("trine.service"), "/usr/lib/systemd/system/trine.service", "", 0o644),
-			file(own("trine.toml"), "/etc/trine/trine.toml", files.TypeConfigNoReplace, 0o644),
+			file(own("trine-haproxy.service"), "/usr/lib/systemd/system/trine-haproxy.service", "", 0o644),
+			file(own("trine.toml"), "/usr/share/trine/trine.toml", "", 0o644),
+		}
+		// dpkg asks what to do if both the user and the package have changed a file, so postinstall copies it instead.
+		if kind == "rpm" {
+			i.Contents = append(i.Contents, file(own("trine.toml"), "/etc/trine/trine.toml", files.TypeConfigNoReplace, 0o644))
 		}
 		for _, e := range manual {
 			i.Contents = append(i.Contents, file(e.from, "/usr/share/doc/trine/"+e.to, "", 0o644))
@@ -53,7 +60,7 @@ func (r *release) packages(p platform, dir string) (made []string, err error) {
 		i.Scripts = nfpm.Scripts{PostInstall: own("postinstall"), PreRemove: own("preremove"), PostRemove: own("postremove")}
 		return nfpm.WithDefaults(i)
 	}
-	for _, kind := range []string{"deb", "rpm"} {
+	for _, kind := range kinds {
 		pack, err := nfpm.Get(kind)
 		if err != nil {
 			return nil, err
@@ -77,6 +84,24 @@ func (r *release) packages(p platform, dir string) (made []string, err error) {
 		made = append(made, name)
 	}
 	return made, nil
+}
+
+// testPackage builds the deb from an existing binary. It has the real services and scripts, but no man pages and an
+// empty trine-drill.
+func (r *release) testPackage(program string) error {
+	dir, err := os.MkdirTemp("", "trine-release-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	binary, err := os.ReadFile(program)
+	err = errors.Join(err, r.identify(), os.MkdirAll(r.out, 0o755), os.Mkdir(filepath.Join(dir, "share"), 0o755),
+		os.WriteFile(filepath.Join(dir, "trine"), binary, 0o755), os.WriteFile(filepath.Join(dir, "trine-drill"), nil, 0o755),
+		r.licences(filepath.Join(dir, "LICENSES")))
+	if err == nil {
+		_, err = r.packages(platform{"linux", runtime.GOARCH}, dir, "deb")
+	}
+	return err
 }
 
 // shared returns man pages, compressed as distributions have them, and completions, each with its place.

@@ -81,8 +81,8 @@ func program() *cobra.Command {
 			transactions.Transaction(), brokers.Broker(), mqtt.Command(), cli.StreamCommand()}},
 		{"Access control and policies:", []*cobra.Command{access.User(), access.ACL(), access.VHost(), access.Policy(),
 			clients.Audit()}},
-		{"Cluster operations:", []*cobra.Command{server.ServeCommand(version), server.ConfigCommand(), node, cli.ClusterCommand(), server.SecretCommand(),
-			cli.BackupCommand(), links.Command(), server.DevCommand(), drillCommand()}},
+		{"Cluster operations:", []*cobra.Command{server.ServeCommand(version), server.SetupCommand(), server.ConfigCommand(), node, cli.ClusterCommand(),
+			server.SecretCommand(), cli.BackupCommand(), links.Command(), server.DevCommand(), drillCommand()}},
 	} {
 		root.AddGroup(&cobra.Group{ID: part.title, Title: part.title})
 		for _, cmd := range part.has {

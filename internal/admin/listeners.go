@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -51,17 +52,19 @@ func (a *Admin) listenersPart(*side, *http.Request) (any, error) { return a.list
 
 // listeners answers GET /listeners with all nodes except witnesses.
 func (a *Admin) listeners(c *side, r *http.Request) (any, error) {
-	front.Refresh(r.Context(), c.Cluster()) // without a quorum, the last known metadata is used
-	ctx, cancel := context.WithTimeout(r.Context(), listenersWait)
+	return a.allListeners(r.Context(), c), nil
+}
+
+func (a *Admin) allListeners(ctx context.Context, c *side) []NodeListeners {
+	front.Refresh(ctx, c.Cluster()) // without a quorum, the last known metadata is used
+	ctx, cancel := context.WithTimeout(ctx, listenersWait)
 	defer cancel()
-	all := []*NodeListeners{}
+	nodes := slices.DeleteFunc(slices.Clone(c.Cluster().Nodes()), func(n core.NodeInfo) bool { return n.Witness })
+	all := make([]NodeListeners, len(nodes))
 	var asking sync.WaitGroup
-	for _, n := range c.Cluster().Nodes() {
-		if n.Witness {
-			continue
-		}
-		one := &NodeListeners{Node: n.Node, Addresses: n.Addresses}
-		all = append(all, one)
+	for i, n := range nodes {
+		one := &all[i]
+		one.Node, one.Addresses = n.Node, n.Addresses
 		if n.Self {
 			one.Settings = a.listenerSettings()
 		} else if n.Reachable() {
@@ -74,5 +77,30 @@ func (a *Admin) listeners(c *side, r *http.Request) (any, error) {
 		}
 	}
 	asking.Wait()
-	return all, nil
+	return all
+}
+
+// BalancerSocket is the name of the Unix socket for [Admin.ForBalancer] in the node's runtime directory.
+const BalancerSocket = "balancer.sock"
+
+// LocalListeners is the response to GET /listeners on the BalancerSocket.
+type LocalListeners struct {
+	Self  core.NodeID     `json:"self"`
+	Nodes []NodeListeners `json:"nodes"`
+}
+
+// ForBalancer returns the handler for the load balancer on the node's machine. It offers /readyz and /listeners without
+// a login, so serve it only on a socket that the file system protects.
+func (a *Admin) ForBalancer() http.Handler {
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /readyz", a.ready)
+	mux.HandleFunc("GET /listeners", func(w http.ResponseWriter, r *http.Request) {
+		c, err := a.seam()
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			return
+		}
+		_ = json.NewEncoder(w).Encode(LocalListeners{Self: c.Self().Node, Nodes: a.allListeners(r.Context(), c)}) // the client has left
+	})
+	return mux
 }

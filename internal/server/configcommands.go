@@ -18,6 +18,7 @@ import (
 	"trine/internal/cli/term"
 	"trine/internal/protocol"
 	amqp "trine/internal/protocol/rabbitmq/setup"
+	"trine/internal/server/setup"
 	"trine/internal/service/auth/oauth"
 )
 
@@ -28,6 +29,9 @@ func ConfigCommand() *cobra.Command {
 		haproxy.Command(plannedListeners))
 	return cmd
 }
+
+// SetupCommand returns trine setup.
+func SetupCommand() *cobra.Command { return setup.Command(plannedListeners) }
 
 func configCheckCommand() *cobra.Command {
 	var from source

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"net"
+	"os"
+	"path/filepath"
 	"strings"
 
 	"trine/internal/admin"
@@ -17,6 +19,28 @@ func (c *config) checkLoadBalancer() error {
 		return fmt.Errorf("invalid --load-balancer %q: expected the load balancer's host name or IP address, without a port", c.LoadBalancer)
 	}
 	return nil
+}
+
+// serveBalancer opens the socket from which HAProxy's follower and keepalived learn the node's state, whichever HTTP
+// listeners and users it has. Only a node that systemd has given a runtime directory has this socket.
+func (s *server) serveBalancer() {
+	dir, _, _ := strings.Cut(os.Getenv("RUNTIME_DIRECTORY"), ":")
+	if dir == "" || s.config.LoadBalancer == "" {
+		return
+	}
+	path := filepath.Join(dir, admin.BalancerSocket)
+	_ = os.Remove(path) // a killed process leaves it behind
+	l, err := net.Listen("unix", path)
+	if err == nil {
+		if err = os.Chmod(path, 0o600); err != nil {
+			l.Close()
+		}
+	}
+	if err != nil { // the variable may have been inherited from another service
+		s.log.Warn("failed to open the socket for HAProxy and keepalived", "err", err)
+		return
+	}
+	s.http = append(s.http, serveNodes(l, s.admin.ForBalancer(), s.log))
 }
 
 // listenerSettings returns the source of GET /listeners. Call it after the protocols have opened their listeners.

@@ -255,6 +255,7 @@ func (s *server) start(ctx context.Context, l *live, tierOptions tier.Options) e
 	s.serveBackups()
 	s.runLinks()
 	s.http = append(s.http, serveNodes(s.node.Queries(), s.admin.ForNodes(), s.log))
+	s.serveBalancer()
 	c.logServing(s.log)
 	return nil
 }

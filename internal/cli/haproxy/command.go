@@ -21,6 +21,7 @@ type options struct {
 	address   string // what clients connect to
 	bind      string // what HAProxy listens on
 	container bool
+	followed  bool // the follower keeps the file up to date
 }
 
 // Command returns trine config haproxy. planned derives the nodes' listeners from the file of --from-config.
@@ -30,6 +31,7 @@ func Command(planned func(file string) ([]admin.NodeListeners, error)) *cobra.Co
 		o      options
 		output string
 		file   string
+		follow bool
 		nodes  int
 		wait   time.Duration
 	)
@@ -39,7 +41,8 @@ func Command(planned func(file string) ([]admin.NodeListeners, error)) *cobra.Co
 		Long: "Print a complete configuration for HAProxy 2.6 or later that offers all client listeners at one address.\n" +
 			"Start the nodes with --load-balancer, so that they advertise that address. Comments at the top list the\n" +
 			"required node settings, and the command warns if the current ones differ.\n\n" +
-			"Generate the configuration again after you add a node, a listener or a RocketMQ broker.",
+			"Generate the configuration again after you add a node, a listener or a RocketMQ broker. On machines from\n" +
+			"trine setup, the service trine-haproxy does that with --follow.",
 		Example: "  trine config haproxy --http 10.0.0.1 --output /etc/haproxy/haproxy.cfg\n" +
 			"  trine config haproxy --container --nodes 3 --wait 5m --http trine-1,trine-2,trine-3",
 		Args: cobra.NoArgs,
@@ -47,26 +50,14 @@ func Command(planned func(file string) ([]admin.NodeListeners, error)) *cobra.Co
 			if err := o.check(); err != nil {
 				return err
 			}
+			if follow {
+				return followCluster(output)
+			}
 			listeners := func() ([]admin.NodeListeners, error) { return awaitNodes(&client, nodes, wait) }
 			if file != "" {
 				listeners = func() ([]admin.NodeListeners, error) { return planned(file) }
 			}
-			cluster, err := listeners()
-			if err != nil {
-				return err
-			}
-			p, err := newPlan(cluster, o)
-			if err != nil {
-				return err
-			}
-			for _, warning := range p.warnings {
-				term.Warn("%s", warning)
-			}
-			if output != "" {
-				return os.WriteFile(output, []byte(p.String()), 0o644)
-			}
-			_, err = fmt.Fprint(term.Stdout, p)
-			return err
+			return generate(listeners, o, output)
 		},
 	}
 	client.Flags(cmd)
@@ -79,10 +70,35 @@ func Command(planned func(file string) ([]admin.NodeListeners, error)) *cobra.Co
 	f.DurationVar(&wait, "wait", 0, "time to wait for the cluster and for --nodes, such as 5m")
 	f.StringVar(&file, "from-config", "", "configuration file of one node to read instead of asking the cluster; all its peers "+
 		"are assumed to have the same settings")
+	f.BoolVar(&follow, "follow", false, "keep running, update --output whenever the cluster changes, and reload HAProxy; "+
+		"requires root, and the packaged node on the same machine")
+	for _, flag := range []string{"http", "nodes", "wait", "from-config", "address", "bind", "container"} {
+		cmd.MarkFlagsMutuallyExclusive("follow", flag)
+	}
 	for _, flag := range []string{"http", "nodes", "wait"} {
 		cmd.MarkFlagsMutuallyExclusive("from-config", flag)
 	}
 	return cmd
+}
+
+// generate writes the configuration to a file, or to standard output.
+func generate(listeners func() ([]admin.NodeListeners, error), o options, output string) error {
+	cluster, err := listeners()
+	if err != nil {
+		return err
+	}
+	p, err := newPlan(cluster, o)
+	if err != nil {
+		return err
+	}
+	for _, warning := range p.warnings {
+		term.Warn("%s", warning)
+	}
+	if output != "" {
+		return os.WriteFile(output, []byte(p.String()), 0o644)
+	}
+	_, err = fmt.Fprint(term.Stdout, p)
+	return err
 }
 
 var hostName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]*$`)

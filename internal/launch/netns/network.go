@@ -173,6 +173,21 @@ func (n *Network) Reconnect(host int) error {
 	return run(n.bridge, nil, "ip", "link set "+port(host)+" master br0")
 }
 
+// Reset gives a host a new network stack without an address, as a reboot would. Stop the host's processes first, and do
+// not use the host in another goroutine meanwhile. All resets of a host result in the same hardware address.
+func (n *Network) Reset(host int) error {
+	fresh, err := newNamespace()
+	if err != nil {
+		return err
+	}
+	old := n.hosts[host]
+	defer old.Close()
+	n.hosts[host] = fresh
+	return errors.Join(run(n.bridge, nil, "ip", "link delete "+port(host)),
+		run(fresh, n.bridge, "ip", "link set lo up", n.addLink("eth0", host), fmt.Sprintf("link set eth0 address 02:00:00:00:00:%02x up", host)),
+		run(n.bridge, nil, "ip", "link set "+port(host)+" master br0 up"))
+}
+
 // Subnet returns the addresses of the network in CIDR notation.
 func (n *Network) Subnet() string { return fmt.Sprintf("10.77.%d.0/24", n.subnet) }
 

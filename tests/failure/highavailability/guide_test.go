@@ -6,12 +6,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"runtime"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -23,41 +20,10 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(nodes.Main(m.Run)) }
 
-// targets are the interruptions that the guide promises to producers and consumers on an idle machine.
-var targets = []struct {
-	client             *outage.Client
-	producer, consumer float64 // seconds
-}{
-	{outage.RocketMQJava5, 3, 3},
-	{outage.RocketMQJava4, 6, 6}, // with the options of the manual
-	// This consumer waits 30 s for a pull on a closed connection, and has no setting to shorten that.
-	{outage.RocketMQGo, 6, 30 + 6},
-	{outage.RocketMQGRPC, 6, 6},
-	{outage.KafkaJava, 3, 3},
-	{outage.KafkaTransactions, 3, 3},
-	{outage.LibrdkafkaIdempotent, 3, 3}, // by default, its retries can reorder messages
-	{outage.FranzGo, 3, 3},
-	{outage.Pika, 3, 3},
-	{outage.Paho, 3, 3},
-	// These libraries pause for 5 s before they reconnect. The stream client can pause twice.
-	{outage.RabbitMQJava, 5 + 3, 5 + 3},
-	{outage.StreamJava, 2*5 + 3, 2*5 + 3},
-}
-
-const (
-	// slack is by how many seconds an interruption may exceed its target on a busy machine. The sum is still less than
-	// the timeout after which each client would recover by itself: 10 s for franz-go, and at least 30 s for the others.
-	slack = 6
-	// observation is the minimum time for which clients are watched after a fault.
-	observation     = 10 * time.Second
-	recoveryTimeout = 90 * time.Second
-)
-
-// cluster is a site that follows the guide, with running clients.
+// cluster is an installation that follows the guide, with running clients.
 type cluster struct {
-	*outage.Site
-	t    *testing.T
-	load *outage.Load
+	*outage.Installation
+	clients
 }
 
 func newConfig(t *testing.T) outage.Config {
@@ -70,38 +36,57 @@ func newConfig(t *testing.T) outage.Config {
 	return outage.Config{Repository: nodes.Must(filepath.Abs("../../.."))(t), Trine: nodes.Must(nodes.Program())(t), Dir: dir}
 }
 
-// start returns a cluster whose metadata leader also has the floating address.
-func start(t *testing.T) *cluster {
-	site := newSite(t, func(config outage.Config) (*outage.Site, error) { return outage.StartTrine(config, true) })
-	nodes.Check(t, site.StartBalancer(t.Context(), nodes.Must(site.Leader(t.Context()))(t)))
-	return startClients(t, site)
-}
-
-// newSite starts a site that ends with the test.
+// newSite starts emulated machines, which end with the test.
 func newSite(t *testing.T, start func(outage.Config) (*outage.Site, error)) *outage.Site {
 	site := nodes.Must(start(newConfig(t)))(t)
 	t.Cleanup(site.Close)
 	return site
 }
 
-// startClients connects the selected clients to the site's load balancer.
-func startClients(t *testing.T, site *outage.Site) *cluster {
-	classes := t.TempDir()
-	nodes.Check(t, outage.CompileProbes("../../..", classes))
-
-	selected := nodes.Must(regexp.Compile(os.Getenv("HA_CLIENTS")))(t)
-	var clients []*outage.Client
-	for _, target := range targets {
-		if selected.MatchString(target.client.Name) {
-			clients = append(clients, target.client)
+// install returns a cluster without clients.
+func install(t *testing.T, anonymous bool) *cluster {
+	config := newConfig(t)
+	config.Trine = nodes.Must(outage.BuildPackage(config.Repository, config.Trine, config.Dir))(t)
+	c := &cluster{Installation: nodes.Must(outage.Install(t.Context(), config, anonymous))(t), clients: clients{t: t}}
+	t.Cleanup(func() {
+		// systemd restarts a process that has crashed, so only the log shows it.
+		if crashes, err := c.Log("goroutine 1 "); err != nil || len(crashes) > 0 {
+			t.Errorf("crashes %q, error %v", crashes, err)
 		}
+		nodes.Check(t, c.Close())
+	})
+	return c
+}
+
+// start returns a cluster with all clients, whose metadata leader also has the floating address.
+func start(t *testing.T) *cluster {
+	c := install(t, true)
+	nodes.Check(t, c.MoveAddress(t.Context(), nodes.Must(c.Leader(t.Context()))(t)))
+	c.startSelected(c.Installation)
+	return c
+}
+
+func (c *cluster) run(machine int, command string) string {
+	c.t.Helper()
+	return nodes.Must(c.Run(machine, command))(c.t)
+}
+
+// follow runs commands that must be in the guide.
+func (c *cluster) follow(machine int, commands ...string) (output string) {
+	c.t.Helper()
+	for _, command := range commands {
+		output += nodes.Must(c.Follow(machine, command))(c.t)
 	}
-	if len(clients) == 0 {
-		t.Fatalf("HA_CLIENTS=%s matches no client", selected)
-	}
-	load := nodes.Must(site.StartLoad(t.Context(), classes, outage.Balanced, clients...))(t)
-	t.Cleanup(load.Close)
-	return &cluster{Site: site, t: t, load: load}
+	return output
+}
+
+// reboot restarts a machine, and waits until the cluster is healthy.
+func (c *cluster) reboot(machine int) {
+	c.t.Helper()
+	c.run(machine, "systemd-run --on-active=0.1 --timer-property=AccuracySec=10ms reboot") // reboot would kill this shell
+	nodes.Check(c.t, c.Machine(machine).AwaitShutdown(c.t.Context()))
+	time.Sleep(5 * time.Second) // the firmware
+	nodes.Check(c.t, c.PowerOn(c.t.Context(), machine))
 }
 
 func (c *cluster) addressOwner() int { return nodes.Must(c.AddressOwner(c.t.Context()))(c.t) }
@@ -118,59 +103,16 @@ func (c *cluster) describe(machine int) string {
 	return text
 }
 
-// checkTargets waits until the clients have recovered from an event that began at the given time. It logs their
-// interruptions, and fails the test if one is so long that the client may have waited for its own timeout.
-func (c *cluster) checkTargets(event string, began time.Time) {
-	c.t.Helper()
-	time.Sleep(time.Until(began.Add(observation)))
-	if err := c.load.AwaitFlowing(c.t.Context(), recoveryTimeout); err != nil {
-		c.t.Errorf("%s: %v", event, err)
-	}
-	results := nodes.Must(c.load.Interruptions(began, time.Now()))(c.t)
-	var table strings.Builder
-	for _, target := range targets {
-		r, running := results[target.client]
-		if !running {
-			continue
-		}
-		producer, consumer := r.Producer.Seconds(), r.Consumer.Seconds()
-		excess := max(producer-target.producer, consumer-target.consumer)
-		fmt.Fprintf(&table, "\n%-20s producers %4.1f s, consumers %4.1f s, %3d failed sends %.120s", target.client.Name,
-			producer, consumer, r.FailedSends, r.LastFailure)
-		if excess > 0 {
-			fmt.Fprintf(&table, " (above the targets of %v / %v s)", target.producer, target.consumer)
-		}
-		if excess > slack {
-			c.t.Errorf("%s: producers / consumers of %s waited %.1f / %.1f s, probably for a timeout of their own; the limits are %v / %v s",
-				event, target.client.Name, producer, consumer, target.producer+slack, target.consumer+slack)
-		}
-	}
-	c.t.Logf("%s:%s", event, &table)
-}
-
-// checkDelivery ends the load, and accounts for every message.
-func (c *cluster) checkDelivery() {
-	c.t.Helper()
-	results := nodes.Must(c.load.Finish(c.t.Context(), recoveryTimeout))(c.t)
-	acked, duplicates := 0, 0
-	for _, flow := range slices.Sorted(maps.Keys(results)) {
-		d := results[flow]
-		if d.Acked == 0 || len(d.Lost)+len(d.Reordered)+len(d.Unexpected)+len(d.Unanswered) > 0 {
-			c.t.Errorf("flow %s: %+v", flow, d)
-		}
-		acked, duplicates = acked+d.Acked, duplicates+d.Duplicates
-	}
-	c.t.Logf("%d messages were acknowledged, and there were %d duplicates", acked, duplicates)
-}
-
-// killAndRepair turns a machine off until the clients have recovered. Its return must not interrupt them either.
-func (c *cluster) killAndRepair(machine int) {
+// killAndRepair turns a machine off until the clients have recovered. Its return must not interrupt them either. The
+// result is the longest interruption after its death.
+func (c *cluster) killAndRepair(machine int) (longest float64) {
 	name := c.describe(machine)
 	fault := nodes.Must(c.PowerOff(machine))(c.t)
-	c.checkTargets("death of "+name, fault)
+	longest = c.checkTargets("death of "+name, fault)
 	began := time.Now()
-	nodes.Check(c.t, c.PowerOn(machine))
+	nodes.Check(c.t, c.PowerOn(c.t.Context(), machine))
 	c.checkTargets(fmt.Sprint("return of machine ", machine), began)
+	return longest
 }
 
 func TestClientsSurviveTheDeathOfEachMachine(t *testing.T) {
@@ -231,7 +173,7 @@ func TestRollingRestartOfNodesMeetsTheTargets(t *testing.T) {
 	c := start(t)
 	for machine := 1; machine <= outage.Machines; machine++ {
 		name, began := c.describe(machine), time.Now()
-		nodes.Check(t, c.RestartNode(machine))
+		c.follow(machine, "systemctl restart trine", "trine status --wait 10m")
 		c.checkTargets("restart of Trine on "+name, began)
 	}
 	c.checkDelivery()
@@ -241,12 +183,11 @@ func TestRollingRestartOfMachinesMeetsTheTargets(t *testing.T) {
 	c := start(t)
 	for machine := 1; machine <= outage.Machines; machine++ {
 		name, began := c.describe(machine), time.Now()
-		nodes.Check(t, c.StopNode(machine))
+		c.follow(machine, "systemctl stop trine")
 		c.checkTargets("stop of Trine on "+name, began)
 		began = time.Now()
-		nodes.Check(t, c.Shutdown(machine))
-		time.Sleep(5 * time.Second) // the reboot
-		nodes.Check(t, c.PowerOn(machine))
+		c.follow(machine, "systemctl stop keepalived")
+		c.reboot(machine)
 		c.checkTargets("reboot of "+name, began)
 	}
 	c.checkDelivery()
@@ -256,7 +197,8 @@ func TestFullCPULoadDropsNoNode(t *testing.T) {
 	duration := nodes.Must(time.ParseDuration(cmp.Or(os.Getenv("HA_CPU_LOAD"), "10m")))(t)
 	c := start(t)
 	const dropped, moved = " is DOWN", "Entering MASTER STATE"
-	before := map[string][]string{dropped: c.BalancerLog(dropped), moved: c.BalancerLog(moved)}
+	logged := func(text string) []string { return nodes.Must(c.Log(text))(t) }
+	before := map[string][]string{dropped: logged(dropped), moved: logged(moved)}
 	var spinners launch.Cluster
 	for i := range 2 * runtime.NumCPU() {
 		spinners = append(spinners, &launch.Process{Name: fmt.Sprint("spinner ", i), Program: "sh", Args: []string{"-c", "while :; do :; done"}, Log: os.DevNull})
@@ -266,7 +208,7 @@ func TestFullCPULoadDropsNoNode(t *testing.T) {
 	time.Sleep(duration)
 	spinners.Kill()
 	for text, earlier := range before {
-		if lines := c.BalancerLog(text); len(lines) != len(earlier) {
+		if lines := logged(text); len(lines) != len(earlier) {
 			t.Errorf("%q was logged %d times under load:\n%s", text, len(lines)-len(earlier), strings.Join(lines, ""))
 		}
 	}
@@ -275,7 +217,7 @@ func TestFullCPULoadDropsNoNode(t *testing.T) {
 	// A real failure must appear in the same logs, or the check above proves nothing.
 	nodes.Must(c.PowerOff(c.addressOwner()))(t)
 	for text, earlier := range before {
-		for deadline := time.Now().Add(time.Minute); len(c.BalancerLog(text)) == len(earlier); time.Sleep(100 * time.Millisecond) {
+		for deadline := time.Now().Add(time.Minute); len(logged(text)) == len(earlier); time.Sleep(100 * time.Millisecond) {
 			if time.Now().After(deadline) {
 				t.Fatalf("%q was not logged after a machine died", text)
 			}

@@ -12,19 +12,20 @@ import (
 )
 
 func TestSidecarFreesClientsFromEachDeadMachine(t *testing.T) {
-	c := startClients(t, newSite(t, outage.StartWithSidecar))
+	site, c := newSite(t, outage.StartWithSidecar), clients{t: t}
+	c.startSelected(site)
 	for machine := 1; machine <= outage.Machines; machine++ {
-		c.checkTargets(fmt.Sprint("death of machine ", machine), nodes.Must(c.PowerOff(machine))(t))
+		c.checkTargets(fmt.Sprint("death of machine ", machine), nodes.Must(site.PowerOff(machine))(t))
 		began := time.Now()
-		nodes.Check(t, c.PowerOn(machine))
+		nodes.Check(t, site.PowerOn(machine))
 		c.checkTargets(fmt.Sprint("return of machine ", machine), began)
 	}
 	c.checkDelivery()
 
 	// The nodes have no load balancer at the address that they advertise.
-	expectFindings(t, c.Site, 1)
+	expectFindings(t, site, 1)
 	var status struct{ Reasons, Warnings []struct{ Kind string } }
-	runJSON(t, c.Site, 1, "trine status --json", &status)
+	runJSON(t, site, 1, "trine status --json", &status)
 	for _, item := range append(status.Reasons, status.Warnings...) {
 		if item.Kind == "advertised_port" {
 			t.Errorf("the status reports an advertised port: %+v", status)

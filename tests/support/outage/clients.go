@@ -4,9 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // The ports that clients are configured with.
@@ -18,6 +15,8 @@ const (
 	nameServerPort = 9876
 	grpcPort       = 8081
 )
+
+var tlsPorts = map[int]int{amqpPort: 5671, mqttPort: 8883, kafkaPort: 9093}
 
 // partitions is the number of partitions in a Kafka topic, so that each machine leads one.
 const partitions = Machines
@@ -58,11 +57,25 @@ var (
 	RocketMQGRPC = &Client{"RocketMQ gRPC", grpcPort, "java/rocketmq-5/lib", "GrpcProbe", []string{"grpc"}}
 )
 
+// WithLogin returns a variant of pika, Paho, librdkafka or franz-go that logs in. With useTLS, it trusts the file in
+// the variable SSL_CERT_FILE.
+func (c *Client) WithLogin(useTLS bool) *Client {
+	variant, prefix := *c, "login-"
+	if useTLS {
+		variant.port, prefix = tlsPorts[c.port], "tls-login-"
+	}
+	variant.flows = nil
+	for _, flow := range c.flows {
+		variant.flows = append(variant.flows, prefix+flow)
+	}
+	return &variant
+}
+
 // keepsOrder reports whether the flow's producer and consumer ask for ordered delivery.
 func keepsOrder(flow string) bool { return !strings.HasSuffix(flow, "sync") }
 
 // addresses returns a port's address on all machines, beginning with the given one.
-func (s *Site) addresses(first, port int) (all []string) {
+func (s *cluster) addresses(first, port int) (all []string) {
 	for i := range Machines {
 		all = append(all, fmt.Sprintf("%s:%d", s.network.IP((first-1+i)%Machines+1), port))
 	}
@@ -71,20 +84,12 @@ func (s *Site) addresses(first, port int) (all []string) {
 
 // createTopic creates a flow's Kafka or RocketMQ topic with the default replication. The other clients declare their
 // queues themselves.
-func (s *Site) createTopic(ctx context.Context, c *Client, name string) error {
+func (s *cluster) createTopic(ctx context.Context, c *Client, name string) error {
 	switch c.port {
 	case nameServerPort, grpcPort:
 		return s.broker.createRocketTopic(ctx, name, c.port == grpcPort)
-	case kafkaPort:
-		client, err := kgo.NewClient(kgo.SeedBrokers(s.addresses(1, kafkaPort)...))
-		if err != nil {
-			return err
-		}
-		defer client.Close()
-		const defaultReplicas = -1
-		if _, err := kadm.NewClient(client).CreateTopic(ctx, partitions, defaultReplicas, nil, name); err != nil {
-			return fmt.Errorf("create topic %s: %w", name, err)
-		}
+	case kafkaPort, tlsPorts[kafkaPort]:
+		return s.broker.createKafkaTopic(ctx, name)
 	}
 	return nil
 }

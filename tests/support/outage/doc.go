@@ -2,8 +2,9 @@
 // tests/failure/highavailability and `bench/run dead-machine` use it. It requires root, a private network namespace
 // (see package netns), and `tests/install --long`.
 //
-// A [Site] has three machines in network namespaces. [StartTrine] sets them up from the code blocks of
-// docs/operate/HIGH-AVAILABILITY.md (guide.go), and [StartPeer] runs RabbitMQ, Kafka or RocketMQ on them instead.
+// The tests use an [Installation], whose machines run systemd and are set up with the commands of
+// docs/operate/HIGH-AVAILABILITY.md. The benchmark uses a [Site], whose machines are only network namespaces, so that
+// [StartPeer] can run RabbitMQ, Kafka or RocketMQ behind the same load balancer as [StartTrine].
 //
 // A [Load] runs client libraries with their default timeouts (clients.go). Each client has several flows. A flow is
 // a producer that sends ten numbered messages per second to its own queue or topic, and a consumer on a separate

@@ -2,10 +2,15 @@ package outage
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -15,6 +20,7 @@ import (
 	"github.com/apache/rocketmq-client-go/v2/producer"
 	"github.com/apache/rocketmq-client-go/v2/rlog"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
 const sendInterval = 100 * time.Millisecond
@@ -61,9 +67,22 @@ func (f goFlow) sendUntilCanceled(ctx context.Context, send func(number int)) {
 }
 
 func connectFranzGo(ctx context.Context, f goFlow) (send func(int), stop func(), err error) {
+	var access []kgo.Opt
+	if strings.Contains(f.name, "login") {
+		access = append(access, kgo.SASL(scram.Auth{User: "app", Pass: "a long password"}.AsSha256Mechanism()))
+	}
+	if strings.Contains(f.name, "tls") {
+		authority, err := os.ReadFile(os.Getenv("SSL_CERT_FILE"))
+		if err != nil {
+			return nil, nil, err
+		}
+		roots := x509.NewCertPool()
+		roots.AppendCertsFromPEM(authority)
+		access = append(access, kgo.DialTLSConfig(&tls.Config{RootCAs: roots}))
+	}
 	newClient := func(role string, options ...kgo.Opt) (*kgo.Client, error) {
 		logger := kgo.BasicLogger(f.log, kgo.LogLevelInfo, func() string { return fmt.Sprintf("log %d %s %s ", time.Now().UnixMilli(), f.name, role) })
-		return kgo.NewClient(append(options, kgo.SeedBrokers(f.addresses...), kgo.WithContext(ctx), kgo.WithLogger(logger))...)
+		return kgo.NewClient(append(slices.Concat(options, access), kgo.SeedBrokers(f.addresses...), kgo.WithContext(ctx), kgo.WithLogger(logger))...)
 	}
 	reader, err := newClient("consumer", kgo.ConsumerGroup(f.name), kgo.ConsumeTopics(f.name))
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 	"trine/internal/launch"
 )
 
-// Balanced makes the clients of [Site.StartLoad] use the load balancer.
+// Balanced makes the clients of StartLoad use the load balancer.
 const Balanced = 0
 
 // Load is a set of running clients. It is not safe for concurrent use.
@@ -51,13 +51,13 @@ func CompileProbes(repository, classes string) error {
 // StartLoad creates the clients' topics, starts the clients, and waits until all flows work. Unless machine is
 // [Balanced], the clients get the addresses of all machines, and connect to that one first. The directory classes is
 // the result of [CompileProbes].
-func (s *Site) StartLoad(ctx context.Context, classes string, machine int, clients ...*Client) (*Load, error) {
+func (s *cluster) StartLoad(ctx context.Context, classes string, machine int, clients ...*Client) (*Load, error) {
 	l := &Load{prefix: "direct-", clients: clients, offsets: map[string]int64{}, flows: map[string]*history{}}
 	if machine == Balanced {
 		l.prefix = "balanced-"
 	}
-	l.dir = filepath.Join(s.config.Dir, l.prefix+"clients")
-	if err := os.MkdirAll(l.dir, 0o755); err != nil {
+	var err error
+	if l.dir, err = os.MkdirTemp(s.config.Dir, l.prefix+"clients-"); err != nil {
 		return nil, err
 	}
 	for _, c := range clients {
@@ -68,7 +68,7 @@ func (s *Site) StartLoad(ctx context.Context, classes string, machine int, clien
 			}
 		}
 	}
-	err := l.start(ctx, s, classes, machine)
+	err = l.start(ctx, s, classes, machine)
 	if err == nil {
 		err = l.AwaitFlowing(ctx, startTimeout)
 	}
@@ -80,7 +80,7 @@ func (s *Site) StartLoad(ctx context.Context, classes string, machine int, clien
 	return l, nil
 }
 
-func (l *Load) start(ctx context.Context, s *Site, classes string, machine int) error {
+func (l *Load) start(ctx context.Context, s *cluster, classes string, machine int) error {
 	ctx, cancel := context.WithCancel(ctx)
 	l.stops = append(l.stops, cancel)
 	goLog, err := os.Create(filepath.Join(l.dir, "go.log"))

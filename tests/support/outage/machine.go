@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,15 +15,16 @@ import (
 
 	"trine/internal/launch"
 	"trine/internal/launch/netns"
+	"trine/internal/server/setup"
+	"trine/internal/util/generated"
 )
 
-// machine is a host of the network with the services of the guide. A directory stands for its file system.
+// machine is a host of the network with the services of trine setup. A directory stands for its file system.
 type machine struct {
 	id      int
 	dir     string
 	network *netns.Network
 	env     []string
-	guide   *guide
 
 	broker, haproxy, conntrackd, keepalived *launch.Process
 }
@@ -48,6 +50,24 @@ func environment(binDir string) []string {
 
 func (m *machine) path(name string) string { return filepath.Join(m.dir, name) }
 
+// writeFiles creates the files of trine setup below the machine's directory.
+func (m *machine) writeFiles(floating string) error {
+	values := setup.Machine{Node: m.id, Nodes: map[int]netip.Addr{}, Interface: "eth0", Floating: netip.MustParseAddr(floating), Tickle: "TICKLE"}
+	for id := 1; id <= Machines; id++ {
+		values.Nodes[id] = netip.MustParseAddr(m.network.IP(id))
+	}
+	files, err := values.Files()
+	local := strings.NewReplacer("/etc/", m.path("/etc")+"/", "/run/", m.path("/run")+"/", "/var/", m.path("/var")+"/",
+		values.Tickle, installed("resource-agents/usr/libexec/heartbeat/tickle_tcp"))
+	for _, dir := range []string{"/etc/haproxy", "/run/trine", "/var/lib"} {
+		err = errors.Join(err, os.MkdirAll(m.path(dir), 0o755))
+	}
+	for _, f := range files {
+		err = errors.Join(err, generated.Write(m.path(f.Path), local.Replace(f.Text), f.Mode))
+	}
+	return err
+}
+
 // service returns a process that runs on the machine, and logs to a file with its name.
 func (m *machine) service(name, program string, args ...string) *launch.Process {
 	return m.network.Attach(m.id, &launch.Process{Name: fmt.Sprintf("%s on machine %d", name, m.id), Program: program,
@@ -62,7 +82,7 @@ func (m *machine) prepareBalancer() error {
 	m.conntrackd = m.service("conntrackd", installed("conntrackd/usr/sbin/conntrackd"), "-C", m.path("/etc/conntrackd/conntrackd.conf"))
 	m.keepalived = m.service("keepalived", installed("keepalived/usr/sbin/keepalived"), "--dont-fork", "--log-console", "--no-syslog",
 		"--use-file", m.path("/etc/keepalived/keepalived.conf"), "--pid", m.path("/run/keepalived.pid"), "--vrrp_pid", m.path("/run/vrrp.pid"))
-	_, err := m.shell("nft -f " + m.path("/etc/nftables.conf"))
+	_, err := m.shell("nft -f " + m.path("/etc/trine/conntrack.nft"))
 	return err
 }
 
@@ -95,15 +115,6 @@ func (m *machine) kill() {
 		}
 	}
 	m.services().Kill()
-}
-
-// boot starts the services of a machine that is disconnected, after removing the state that a reboot would remove.
-func (m *machine) boot(floating string) error {
-	_, err := m.shell(fmt.Sprintf("ss -Kta >/dev/null; rm -f %s/*; ip address flush dev eth0 to %s/32", m.path("/run"), floating))
-	if err = errors.Join(err, m.network.Reconnect(m.id)); err != nil {
-		return err
-	}
-	return m.services().Start()
 }
 
 // await calls check until it succeeds. After the timeout, it returns the last error.

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -37,7 +38,7 @@ func StartPeer(ctx context.Context, config Config, name string) (*Site, error) {
 			return fmt.Errorf("%s about: %w", script, err)
 		}
 		p := peer{s, name}
-		s.Broker, s.broker = strings.TrimSpace(string(out)), p
+		s.Broker, s.broker, s.writeHAProxyConfig = strings.TrimSpace(string(out)), p, p.writeHAProxyFile
 		for _, m := range s.machines {
 			m.broker = m.service(name, script, p.arguments(m)...)
 			m.broker.Env = env
@@ -69,7 +70,7 @@ func (p peer) arguments(m *machine) []string {
 	node := launch.Node{ID: m.id, Host: p.network.IP(m.id), Data: m.path("/var/lib/broker"),
 		Peers: launch.Peers(m.id, Machines, func(id int) string { return launch.Address(p.network.IP(id), "listen") })}
 	return node.Process("", "--layout", "dledger", "--nameservers", strings.Join(p.addresses(1, 9876), ","),
-		"--balanced", fmt.Sprintf("%s:%d", p.floating(), 9092+100*m.id)).Args
+		"--balanced", fmt.Sprintf("%s:%d", p.Floating(), 9092+100*m.id)).Args
 }
 
 // leader fails until all nodes have joined.
@@ -137,6 +138,19 @@ func (p peer) dledgerLeader(ctx context.Context, topic string) (int, error) {
 	return strconv.Atoi(strings.TrimSuffix(strings.TrimPrefix(master, p.prefix()), ":10911"))
 }
 
+func (p peer) createKafkaTopic(ctx context.Context, name string) error {
+	client, err := kgo.NewClient(kgo.SeedBrokers(p.addresses(1, kafkaPort)...))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	const defaultReplicas = -1
+	if _, err := kadm.NewClient(client).CreateTopic(ctx, partitions, defaultReplicas, nil, name); err != nil {
+		return fmt.Errorf("create topic %s: %w", name, err)
+	}
+	return nil
+}
+
 // createRocketTopic creates the topic on every broker, because followers copy topics only every 10 s.
 func (p peer) createRocketTopic(ctx context.Context, name string, _ bool) error {
 	const defaultQueues = 8
@@ -151,9 +165,9 @@ func (p peer) createRocketTopic(ctx context.Context, name string, _ bool) error 
 	})
 }
 
-// writeHAProxyConfig uses the intervals and options of `trine config haproxy`, with TCP checks. RocketMQ's brokers are
+// writeHAProxyFile uses the intervals and options of `trine config haproxy`, with TCP checks. RocketMQ's brokers are
 // not included: only the DLedger leader accepts writes, and clients get its address from the NameServers.
-func (p peer) writeHAProxyConfig(m *machine) error {
+func (p peer) writeHAProxyFile(m *machine) error {
 	front := map[string]int{"rabbitmq": 5672, "kafka": 9092, "rocketmq": 9876}[p.name]
 	back := front
 	if p.name == "kafka" {
@@ -166,7 +180,7 @@ func (p peer) writeHAProxyConfig(m *machine) error {
 		fmt.Fprintf(&b, " server node%d %s:%d check inter 300ms fastinter 100ms fall 2 rise 5\n", id, p.network.IP(id), back)
 	}
 	listen := func(port int, ids ...int) {
-		fmt.Fprintf(&b, "listen port-%d\n bind %s:%[1]d transparent\n source %[2]s\n", port, p.floating())
+		fmt.Fprintf(&b, "listen port-%d\n bind %s:%[1]d transparent\n source %[2]s\n", port, p.Floating())
 		for _, id := range ids {
 			fmt.Fprintf(&b, " server node%d %s:%d track ready/node%[1]d on-marked-down shutdown-sessions\n", id, p.network.IP(id), back)
 		}

@@ -28,10 +28,11 @@ func StartWithSidecar(config Config) (*Site, error) {
 	if !strings.Contains(string(page), sidecarSetting) || !strings.Contains(string(page), sidecarCommand) {
 		return nil, fmt.Errorf("%s lacks %q or %q", sidecarPage, sidecarSetting, sidecarCommand)
 	}
-	s, err := startTrine(config, func(settings string) string { return sidecarSetting + balancerSettings.ReplaceAllString(settings, "") })
+	s, err := startTrine(config, "--load-balancer="+sidecarAddress, "--proxy-protocol-from=none")
 	if err != nil {
 		return nil, err
 	}
+	s.balancerHost = sidecarAddress
 	first, file := s.machines[0], filepath.Join(config.Dir, "haproxy.cfg")
 	s.sidecar = &launch.Process{Name: "haproxy beside the clients", Program: installed("haproxy/usr/sbin/haproxy"),
 		Args: []string{"-db", "-f", file}, Env: first.env, Log: filepath.Join(config.Dir, "haproxy.log")}
@@ -43,10 +44,13 @@ func StartWithSidecar(config Config) (*Site, error) {
 	return s, nil
 }
 
-// balancer returns the host to which [Balanced] clients connect.
-func (s *Site) balancer() string {
-	if s.sidecar != nil {
-		return sidecarAddress
+// PowerOn starts the node of a machine again, and waits until the cluster is healthy. It is for a site with a sidecar,
+// whose machines run nothing else.
+func (s *Site) PowerOn(id int) error {
+	m := s.machines[id-1]
+	if err := errors.Join(s.network.Reset(id), m.broker.Start()); err != nil {
+		return err
 	}
-	return s.floating()
+	_, err := m.shell("trine status --wait 2m")
+	return err
 }

@@ -6,78 +6,56 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"regexp"
 
 	"trine/internal/launch"
+	"trine/internal/launch/netns"
+	"trine/internal/node/secret"
 	"trine/internal/rocketclient"
 )
 
-// balancerSettings matches the lines of the guide's trine.toml that refer to the load balancer.
-var balancerSettings = regexp.MustCompile(`(?m)^(load-balancer|proxy-protocol-from) = .*\n`)
+const createUser = "echo 'a long password' | trine user create app --grant /"
 
-// StartTrine follows the guide up to a healthy cluster. Unless balanced is set, the nodes advertise their own
-// addresses. Otherwise, clients need [Site.StartBalancer].
+// StartTrine starts a healthy cluster that admits the caller without a login. Unless balanced is set, the nodes
+// advertise their own addresses. Otherwise, clients need [Site.StartBalancer].
 func StartTrine(config Config, balanced bool) (*Site, error) {
-	return startTrine(config, func(settings string) string {
-		if balanced {
-			return settings
-		}
-		return balancerSettings.ReplaceAllString(settings, "")
-	})
+	if balanced {
+		return startTrine(config)
+	}
+	return startTrine(config, "--load-balancer=", "--proxy-protocol-from=none")
 }
 
-// startTrine is like StartTrine, but edits the text of each node's trine.toml.
-func startTrine(config Config, edit func(settings string) string) (*Site, error) {
+// startTrine is like StartTrine, with flags that override each node's trine.toml.
+func startTrine(config Config, flags ...string) (*Site, error) {
 	return newSite(config, func(s *Site) error {
-		s.Broker, s.broker = "Trine", trine{s}
 		first := s.machines[0]
-		if err := first.follow("trine secret new"); err != nil {
+		s.Broker, s.broker = "Trine", trine{&s.cluster, first.shell}
+		s.writeHAProxyConfig = func(m *machine) error {
+			_, err := m.shell("trine config haproxy --output " + m.path("/etc/haproxy/haproxy.cfg"))
 			return err
 		}
-		secret, err := os.ReadFile(first.path("/etc/trine/secret"))
-		if err != nil {
-			return err
-		}
+		clusterSecret := []byte(secret.New())
 		for _, m := range s.machines {
-			const file = "/etc/trine/trine.toml"
-			settings := edit(m.guide.files[file])
-			m.broker = m.service("trine", config.Trine, "serve", "--config", m.path(file))
-			m.broker.Env = append([]string{launch.CrashOnPanic}, m.env...)
-			err := errors.Join(os.WriteFile(m.path(file), []byte(settings), 0o644),
-				os.WriteFile(m.path("/etc/trine/secret"), secret, 0o600), m.broker.Start())
-			if err != nil {
+			args := []string{"serve", "--config", m.path("/etc/trine/trine.toml"), "--anonymous-from", s.IP(netns.Caller)}
+			m.broker = m.service("trine", config.Trine, append(args, flags...)...)
+			// The node opens its socket for keepalived in the runtime directory.
+			m.broker.Env = append([]string{launch.CrashOnPanic, "RUNTIME_DIRECTORY=" + m.path("/run/trine")}, m.env...)
+			if err := errors.Join(os.WriteFile(m.path("/etc/trine/secret"), clusterSecret, 0o600), m.broker.Start()); err != nil {
 				return err
 			}
 		}
-		if err := first.follow("trine status"); err != nil {
-			return err
-		}
-		return first.follow("trine user create")
+		_, err := first.shell("trine status --wait 60s && " + createUser)
+		return err
 	})
 }
 
-// PowerOn starts a machine of a Trine cluster again, and waits until the cluster is healthy.
-func (s *Site) PowerOn(id int) error {
-	m := s.machines[id-1]
-	if err := m.boot(s.floating()); err != nil {
-		return err
-	}
-	return m.follow("trine status")
+// trine is a cluster that is managed with the commands of shell.
+type trine struct {
+	*cluster
+	shell func(command string) (string, error)
 }
-
-// RestartNode restarts only Trine on a machine, and waits until the cluster is healthy.
-func (s *Site) RestartNode(id int) error {
-	m := s.machines[id-1]
-	if err := errors.Join(s.StopNode(id), m.broker.Start()); err != nil {
-		return err
-	}
-	return m.follow("trine status")
-}
-
-type trine struct{ *Site }
 
 func (t trine) leader(context.Context) (int, error) {
-	out, err := t.machines[0].shell("trine node list --json")
+	out, err := t.shell("trine node list --json")
 	if err != nil {
 		return 0, err
 	}
@@ -96,7 +74,10 @@ func (t trine) leader(context.Context) (int, error) {
 	return 0, errors.New("no node leads the metadata")
 }
 
-func (trine) writeHAProxyConfig(m *machine) error { return m.follow("trine config haproxy") }
+func (t trine) createKafkaTopic(_ context.Context, name string) error {
+	_, err := t.shell(fmt.Sprintf("trine topic create --partitions %d %s", partitions, name))
+	return err
+}
 
 func (t trine) createRocketTopic(ctx context.Context, name string, fifo bool) error {
 	command := "trine topic create --protocol rocketmq " + name
@@ -108,6 +89,6 @@ func (t trine) createRocketTopic(ctx context.Context, name string, fifo bool) er
 			return fmt.Errorf("create consumer group %s: %w", name, err)
 		}
 	}
-	_, err := t.machines[0].shell(command)
+	_, err := t.shell(command)
 	return err
 }

@@ -2,6 +2,7 @@
 
 import itertools
 import os
+import ssl
 import sys
 import threading
 import time
@@ -31,7 +32,8 @@ def connect_pika(flow: str, addresses: list[str]) -> Sender:
 
     def open_channel(candidates: Iterator[str]) -> BlockingChannel:
         host, port = next(candidates).split(":")
-        parameters = pika.ConnectionParameters(host, int(port), credentials=pika.PlainCredentials(USER, PASSWORD))
+        tls = pika.SSLOptions(ssl.create_default_context(), host) if "tls" in flow else None
+        parameters = pika.ConnectionParameters(host, int(port), credentials=pika.PlainCredentials(USER, PASSWORD), ssl_options=tls)
         return pika.BlockingConnection(parameters).channel()
 
     def consume() -> None:
@@ -42,7 +44,7 @@ def connect_pika(flow: str, addresses: list[str]) -> Sender:
                 for method, _, body in channel.consume(flow):
                     report(flow, "received", int(body))
                     channel.basic_ack(method.delivery_tag)
-            except (pika.exceptions.AMQPError, pika.adapters.utils.connection_workflow.AMQPConnectorException) as error:
+            except (pika.exceptions.AMQPError, pika.adapters.utils.connection_workflow.AMQPConnectorException, OSError) as error:
                 print(f"consumer of {flow}: {error!r}", file=sys.stderr)
                 time.sleep(INTERVAL)
 
@@ -70,6 +72,8 @@ def connect_paho(flow: str, addresses: list[str]) -> Sender:
     def new_client(role: str) -> mqtt.Client:
         client = mqtt.Client(mqtt.CallbackAPIVersion.VERSION2, f"{flow}-{role}", clean_session=False)
         client.username_pw_set(USER, PASSWORD)
+        if "tls" in flow:
+            client.tls_set()
         client.connect(host, int(port))
         return client
 
@@ -95,6 +99,10 @@ def connect_paho(flow: str, addresses: list[str]) -> Sender:
 def connect_librdkafka(flow: str, addresses: list[str]) -> Sender:
     """Uses a producer and a consumer group. Only an idempotent producer keeps the order when it retries."""
     config = {"bootstrap.servers": ",".join(addresses)}
+    if "login" in flow:
+        config |= {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "SCRAM-SHA-256", "sasl.username": USER, "sasl.password": PASSWORD}
+    if "tls" in flow:
+        config |= {"security.protocol": "SASL_SSL", "ssl.ca.location": os.environ["SSL_CERT_FILE"]}
     consumer = confluent_kafka.Consumer(config | {"group.id": flow})
     consumer.subscribe([flow])
     producer = confluent_kafka.Producer(config | {"enable.idempotence": "idempotent" in flow})

@@ -1,0 +1,209 @@
+//go:build full
+
+package haproxy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"trine/internal/admin"
+	"trine/internal/core"
+	"trine/internal/util/generated"
+	"trine/tests/support/nodes"
+)
+
+func TestMain(m *testing.M) { os.Exit(nodes.Main(m.Run)) }
+
+const balancer = "127.0.46.100"
+
+var eventually = nodes.Poller{Timeout: 30 * time.Second, Interval: 50 * time.Millisecond}.Eventually
+
+// followed is a real HAProxy in front of nodes that only answer probes, and echo on their Kafka ports.
+type followed struct {
+	*follower
+	t      *testing.T
+	nodes  []admin.NodeListeners
+	status [4]atomic.Int32 // of the probes, by node ID
+}
+
+func (f *followed) addNode() {
+	id := core.NodeID(len(f.nodes) + 1)
+	host := fmt.Sprint("127.0.46.", id)
+	settings := &admin.ListenerSettings{ProxyProtocolFrom: networks(balancer + "/32")}
+	listen := func(port string) net.Listener {
+		l := nodes.Must(net.Listen("tcp", host+port))(f.t)
+		f.t.Cleanup(func() { l.Close() })
+		return l
+	}
+	go echo(listen(":9092"))
+	go http.Serve(listen(":15672"), http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(int(f.status[id].Load())) }))
+	settings.Listeners = []admin.Listener{{Name: "kafka", Address: host + ":9092", Host: host}, {Name: "http", Address: host + ":15672", Host: host}}
+	f.status[id].Store(http.StatusOK)
+	f.nodes = append(f.nodes, admin.NodeListeners{Node: id, Settings: settings, Addresses: map[string]string{"load-balancer": balancer,
+		"link": host + ":7400", "http": host + ":15672"}})
+}
+
+func echo(l net.Listener) {
+	for {
+		conn, err := l.Accept()
+		if err != nil {
+			return
+		}
+		go func() {
+			defer conn.Close()
+			const proxyHeader = 28
+			io.CopyN(io.Discard, conn, proxyHeader)
+			io.Copy(conn, conn)
+		}()
+	}
+}
+
+// startFollowed begins with two nodes.
+func startFollowed(t *testing.T) *followed {
+	libraries, _ := filepath.Glob(nodes.Installed("haproxy/usr/lib/*-linux-*"))
+	t.Setenv("LD_LIBRARY_PATH", strings.Join(libraries, ":"))
+	dir := nodes.Must(os.MkdirTemp("", "follower"))(t) // t.TempDir is too long for a Unix socket
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	f := &followed{t: t, follower: &follower{file: dir + "/haproxy.cfg", program: nodes.Installed("haproxy/usr/sbin/haproxy"),
+		master: master(dir + "/master"), log: slog.New(slog.DiscardHandler)}}
+	f.cluster = func(context.Context) (admin.LocalListeners, error) {
+		return admin.LocalListeners{Self: 1, Nodes: f.nodes}, nil
+	}
+	f.addNode()
+	f.addNode()
+	if err := f.update(t.Context()); err == nil || !strings.Contains(err.Error(), "HAProxy is not running") {
+		t.Fatalf("got %v before HAProxy has started", err)
+	}
+	p := nodes.Must(nodes.StartOther(dir+"/log", f.program, "-W", "-db", "-f", f.file, "-S", string(f.master)))(t)
+	t.Cleanup(p.Stop)
+	eventually(t, func() error { return f.update(t.Context()) })
+	return f
+}
+
+func (f *followed) text() string { return string(nodes.Must(os.ReadFile(f.file))(f.t)) }
+
+// connect returns a working connection to the Kafka port of a node.
+func (f *followed) connect(id int) (conn net.Conn) {
+	f.t.Helper()
+	eventually(f.t, func() (err error) {
+		if conn, err = net.Dial("tcp", fmt.Sprintf("%s:9%d92", balancer, id)); err != nil {
+			return err
+		}
+		opened := conn
+		f.t.Cleanup(func() { opened.Close() })
+		return roundTrip(conn)
+	})
+	return conn
+}
+
+func roundTrip(conn net.Conn) error {
+	conn.SetDeadline(time.Now().Add(20 * time.Second))
+	_, writeErr := conn.Write([]byte{1})
+	_, readErr := conn.Read(make([]byte, 1))
+	return errors.Join(writeErr, readErr)
+}
+
+func (f *followed) awaitState(server string, want bool) {
+	f.t.Helper()
+	eventually(f.t, func() error {
+		states, err := f.master.serverStates(nodes.Must(f.master.processes())(f.t).current)
+		if err == nil && states[server] != want {
+			err = fmt.Errorf("the states are %v", states)
+		}
+		return err
+	})
+}
+
+func TestConnectionsFromBeforeAReloadLeaveAFailedNode(t *testing.T) {
+	f := startFollowed(t)
+	healthy := f.connect(1)
+	var failing []net.Conn
+	for range commandsPerLine + 1 {
+		failing = append(failing, f.connect(2))
+	}
+	f.addNode()
+	nodes.Check(t, f.update(t.Context()))
+	f.connect(3)
+	applied := map[string]serverStates{}
+	apply := func() { f.master.applyStates(nodes.Must(f.master.processes())(t), applied, f.log) }
+
+	f.status[2].Store(http.StatusNotFound) // a stopping node closes its connections itself
+	time.Sleep(time.Second)
+	apply()
+	nodes.Check(t, roundTrip(failing[0]))
+
+	f.status[2].Store(http.StatusServiceUnavailable)
+	f.awaitState("ready/node2", false)
+	apply()
+	for i, conn := range failing {
+		if err := roundTrip(conn); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Fatalf("connection %d to the failed node is still open: %v", i, err)
+		}
+	}
+	nodes.Check(t, roundTrip(healthy))
+}
+
+func TestFailedNodeCausesNoReload(t *testing.T) {
+	f := startFollowed(t)
+	f.nodes[1].Settings.Listeners = append(f.nodes[1].Settings.Listeners, admin.Listener{Name: "amqps", Address: "127.0.46.2:5671", Host: "127.0.46.2"})
+	nodes.Check(t, f.update(t.Context()))
+	text, before := f.text(), nodes.Must(f.master.processes())(t)
+	f.nodes[1].Settings = nil
+	nodes.Check(t, f.update(t.Context()))
+	if after := nodes.Must(f.master.processes())(t); !strings.Contains(text, balancer+":5671") || f.text() != text || after.reloads != before.reloads {
+		t.Errorf("reloads went from %s to %s, and the file from\n%s\nto\n%s", before.reloads, after.reloads, text, f.text())
+	}
+}
+
+func TestFailedUpdateKeepsTheLastGoodFile(t *testing.T) {
+	f := startFollowed(t)
+	good, conn := f.text(), f.connect(1)
+	expect := func(want string) {
+		t.Helper()
+		if err := f.update(t.Context()); err == nil || !strings.Contains(err.Error(), want) || f.text() != good {
+			t.Fatalf("got the error %v, want %q; the file is\n%s", err, want, f.text())
+		}
+		nodes.Check(t, roundTrip(conn))
+		f.connect(2)
+	}
+	own := f.nodes[0].Settings
+	own.Listeners = append(own.Listeners, admin.Listener{Name: "amqps", Flag: "amqps", Address: "0.0.0.0:5671", Host: "127.0.46.1"})
+	added := &own.Listeners[len(own.Listeners)-1]
+	expect(`specify only the port, such as ":5671"`)
+	added.Address = "127.0.46.1:9292"
+	expect("both need port 9292")
+	added.Address, added.Host = "127.0.46.1:5671", "127.0.46.1\nglobal"
+	expect("has no address of its own")
+
+	added.Host = "127.0.46.1"
+	program := f.program
+	f.program = "false"
+	expect("HAProxy rejects the new configuration")
+	f.program = program
+
+	taken := nodes.Must(net.Listen("tcp", balancer+":5671"))(t)
+	expect(errRejected.Error())
+	taken.Close()
+	expect(errRejected.Error()) // no second attempt so soon
+	f.rejectedAt = time.Now().Add(-rejectedPause)
+	nodes.Check(t, f.update(t.Context()))
+	if !strings.Contains(f.text(), balancer+":5671") || !generated.IsIntact(f.text()) {
+		t.Errorf("the file lacks the listener or its checksum:\n%s", f.text())
+	}
+
+	good = f.text() + "# edited\n"
+	nodes.Check(t, os.WriteFile(f.file, []byte(good), 0o644))
+	f.addNode()
+	expect("was edited")
+}
