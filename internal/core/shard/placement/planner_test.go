@@ -227,12 +227,12 @@ func TestEachStageOfARepairIsLoggedOnce(t *testing.T) {
 	equal(t, "pending", f.logs(14*core.Second), "[automatic repair scheduled[node 3 replicas 1 begins_in_s 60]]")
 	f.Define(core.Definition{Policy: core.InSync(3, 2, core.FlushEach)}, 1, 2, 3)
 	equal(t, "another count", f.logs(5*core.Second), "[]")
-	f.LowOnSpace(4)
-	equal(t, "blocked", f.logs(5*core.Second), "[automatic repair is blocked[node 3 reason no_target replicas 2 example stream0]]")
+	f.pinned = true
+	equal(t, "blocked", f.logs(5*core.Second), "[automatic repair is blocked[node 3 reason fixed_placement replicas 2 example stream0]]")
 	f.Define(core.Definition{Policy: core.InSync(3, 2, core.FlushEach)}, 1, 2, 3)
 	equal(t, "blocked for the same reason", f.logs(5*core.Second), "[]")
-	f.pinned = true
-	equal(t, "blocked for another reason", f.logs(5*core.Second), "[automatic repair is blocked[node 3 reason fixed_placement replicas 3 example stream0]]")
+	f.LowOnSpace(4)
+	equal(t, "blocked for another reason", f.logs(5*core.Second), "[automatic repair is blocked[node 3 reason no_target replicas 3 example stream0]]")
 	f.Apply(catalog.RegisterRun(core.Peer{Node: 3, Disk: 30, Incarnation: 9}, catalog.Registration{Newest: core.ClusterVersion}))
 	equal(t, "returned", f.logs(5*core.Second), "[automatic repair canceled[node 3]]")
 }
