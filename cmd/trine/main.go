@@ -70,7 +70,7 @@ func program() *cobra.Command {
 		return fmt.Errorf("%w; see %s --help", err, cmd.CommandPath())
 	})
 	node := cli.NodeCommand()
-	node.AddCommand(server.RecoverCommand())
+	node.AddCommand(server.AdvertiseCommand(), server.RecoverCommand())
 	for _, part := range []struct {
 		title string
 		has   []*cobra.Command

@@ -36,12 +36,26 @@ func (a *Admin) ready(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "the node is stopping", http.StatusNotFound)
 		return
 	}
+	if err := a.checkReady(r.Context(), query); err != nil {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return
+	}
+	w.Write([]byte("ready\n"))
+}
+
+// Ready returns an error unless the node would pass GET /readyz?drained=ok.
+func (a *Admin) Ready(ctx context.Context) error {
+	return a.checkReady(ctx, url.Values{"drained": {"ok"}})
+}
+
+// checkReady runs the checks of the readiness probe with valid parameters.
+func (a *Admin) checkReady(ctx context.Context, query url.Values) error {
 	c, err := a.seam()
 	if err == nil {
-		err = a.checkQuorum(r.Context(), c.Cluster())
+		err = a.checkQuorum(ctx, c.Cluster())
 	}
 	if err == nil && query.Has("replicas") && !a.started.Load() {
-		err = front.Refresh(r.Context(), c.Cluster()) // outdated metadata may list a replica as in sync
+		err = front.Refresh(ctx, c.Cluster()) // outdated metadata may list a replica as in sync
 	}
 	if err == nil {
 		err = a.checkDelays()
@@ -54,11 +68,7 @@ func (a *Admin) ready(w http.ResponseWriter, r *http.Request) {
 	} else if err == nil && !query.Has("drained") {
 		err = checkDrained(front.SelfIn(c.Cluster().Nodes()))
 	}
-	if err != nil {
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
-		return
-	}
-	w.Write([]byte("ready\n"))
+	return err
 }
 
 // leaseGrace is how long a node stays ready without a lease. It outlasts the election of a metadata leader.

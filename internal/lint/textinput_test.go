@@ -35,6 +35,7 @@ var rawReaders = map[string]string{
 	"server.RecoverCommand":                 "passes standard input to term.RequireYes",
 	"server.cgroupMemory":                   "file of the kernel",
 	"server.keptSecret":                     "needs both the raw and the decoded secret",
+	"server.lockTemporaryDir":               "locks a directory",
 	"server.readState":                      "written by Trine",
 	"server.readSecret":                     "needs both the raw and the decoded secret",
 	"server/doctor.lines":                   "file of the kernel",

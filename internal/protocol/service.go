@@ -113,6 +113,9 @@ type Node struct {
 	ID           core.NodeID
 	LoadBalancer string // the host that all nodes share; "" if there is none
 
+	// Published has the addresses at which a container engine offers listen ports. They override Advertise.
+	Published map[string]string
+
 	// NewDefaults is false if a release before 0.7.0 created the data directory. Listeners that were added since then
 	// must stay off on such a node unless they are configured.
 	NewDefaults bool
@@ -124,6 +127,9 @@ func (n *Node) Told(at string) string {
 	host, port, err := net.SplitHostPort(at)
 	if err != nil {
 		return at
+	}
+	if published := n.Published[port]; published != "" {
+		return published
 	}
 	if n.Advertise != "" {
 		host = n.Advertise

@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"strings"
 
-	kafka "trine/internal/protocol/kafka/setup"
 	amqp "trine/internal/protocol/rabbitmq/setup"
 )
 
@@ -46,21 +45,12 @@ func (c *config) applyBind(read func(defaults config) (config, error)) error {
 		s.SetDefaultHost(host)
 	}
 	*c = next
-	withHost := func(address string) string {
+	c.rewriteAddresses(func(_, address string) string {
 		if given, port, err := net.SplitHostPort(address); err == nil && given == "" {
 			return net.JoinHostPort(host, port)
 		}
 		return address
-	}
-	more := of[*kafka.Settings](c).More
-	for i, listener := range more {
-		if name, address, ok := strings.Cut(listener, "://"); ok {
-			more[i] = name + "://" + withHost(address)
-		}
-	}
-	for _, l := range c.listeners() {
-		*l.At = withHost(*l.At)
-	}
+	})
 	c.bound = map[string]bool{}
 	for key, value := range c.values() {
 		if value != unbound[key] {

@@ -50,6 +50,8 @@ type config struct {
 	LoadBalancer      string   `toml:"load-balancer"`       // the host that all nodes share
 	ProxyProtocolFrom []string `toml:"proxy-protocol-from"` // networks of trusted load balancers
 
+	AwaitPorts bool `toml:"await-ports"` // see publishedports.go
+
 	SecretFile     string `toml:"secret-file"`     // by which the nodes know each other
 	SecretOptional bool   `toml:"secret-optional"` // nodes without it may join
 
@@ -70,6 +72,8 @@ type config struct {
 
 	adopted      []*configimport.Line // what became of the variables of other brokers' images
 	bound        map[string]bool      // keys of the addresses whose host comes from Bind
+	chosen       [][2]string          // the name and the address of each listener whose port was 0
+	published    map[string]string    // the result of AwaitPorts; see protocol.Node.Published
 	inImage      bool                 // the node runs in Trine's container image
 	unused       []string             // keys of settings without an effect in this role
 	oauthRemarks []*configimport.Line // OAuth settings of other brokers that have no effect, or a different one
@@ -162,6 +166,8 @@ func (c *config) flags(f *pflag.FlagSet) {
 		"host name or IP address of a load balancer to advertise to Kafka, RocketMQ and stream clients (see trine config haproxy)")
 	f.StringSliceVar(&c.ProxyProtocolFrom, "proxy-protocol-from", c.ProxyProtocolFrom,
 		"networks (CIDR) of load balancers that must send a PROXY protocol header on all client listeners (default: none)")
+	f.BoolVar(&c.AwaitPorts, "await-ports", c.AwaitPorts,
+		"wait at startup until trine node advertise has set the published ports; for containers with randomly mapped ports")
 	f.StringSliceVar(&c.IgnoreVariables, "ignore-variables", c.IgnoreVariables,
 		"unsupported environment variables and files of other brokers' container images to ignore at startup; * matches any characters")
 	for _, p := range c.protocols {

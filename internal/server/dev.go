@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -20,6 +22,7 @@ import (
 
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
+	"trine/internal/core"
 	"trine/internal/launch"
 	"trine/internal/protocol"
 )
@@ -41,7 +44,7 @@ func DevCommand() *cobra.Command {
 		Short: "Run a local cluster for development and failure testing",
 		Long: "Run a local cluster with one process per node. Node N listens on 127.0.0.N with the standard ports.\n" +
 			"If only 127.0.0.1 is available, as on macOS, all nodes listen on that address, and the port numbers\n" +
-			"increase by 100 for each node.\n\n" +
+			"increase by 100 for each node. With --temporary, all nodes use free ports on the first address.\n\n" +
 			"To configure the nodes, set TRINE_ environment variables, which they inherit, such as TRINE_MEMORY_MAX=1GB.\n" +
 			"Settings that this command chooses, such as addresses and the log level, take precedence.\n\n" +
 			"Use the subcommands in another terminal to kill, pause or restart nodes. Press Ctrl-C to stop the cluster.",
@@ -49,6 +52,7 @@ func DevCommand() *cobra.Command {
 		RunE: func(*cobra.Command, []string) error { return d.run() },
 	}
 	cmd.PersistentFlags().StringVar(&d.data, "data", devData, "directory for the nodes' data and logs")
+	temporaryFlag(cmd, &d.temporary)
 	cmd.Flags().IntVarP(&d.n, "nodes", "n", 3, "number of nodes, 1 to 9")
 	cmd.Flags().IntVar(&d.replicas, "replicas", 0, replicasFlagHelp)
 	cmd.Flags().StringVar(&d.base, "address", "127.0.0.1",
@@ -65,7 +69,8 @@ func DevCommand() *cobra.Command {
 		{"pid", "Print the process ID of a node"},
 	} {
 		cmd.AddCommand(&cobra.Command{Use: v.verb + " N", Short: v.short,
-			Long: v.short + ".\n\nN is the node ID. If the cluster was started with --data, specify the same directory.",
+			Long: v.short + ".\n\nN is the node ID. If the cluster was started with --data, specify the same directory.\n" +
+				"If it was started with --temporary, specify the directory that it printed.",
 			Args: term.OneArg("a node ID", "1"),
 			RunE: func(_ *cobra.Command, args []string) error {
 				end := term.Waiting("waiting for node " + args[0])
@@ -88,8 +93,10 @@ type devCluster struct {
 	level string
 	tier  tierConfig
 
-	replicas int
+	replicas  int
+	temporary bool
 
+	ports   []portReservations // of each node of a temporary cluster
 	configs []config
 	told    []string // the flags of settings that suit the number of nodes
 	taken   []string // addresses that nodes do without: other programs listen there
@@ -105,6 +112,20 @@ func (d *devCluster) run() error {
 	if err != nil {
 		return err
 	}
+	ctx, cancel := term.UntilInterrupted()
+	defer cancel()
+	if d.temporary {
+		dir, err := newTemporaryDir()
+		if err != nil {
+			return err
+		}
+		defer dir.remove()
+		d.data = dir.path
+		signal.Ignore(syscall.SIGPIPE) // the test that reads the output may have exited
+		ctx, cancel = signal.NotifyContext(ctx, syscall.SIGHUP)
+		defer cancel()
+		stopWithParent()
+	}
 	if d.data, err = filepath.Abs(d.data); err != nil {
 		return err
 	}
@@ -114,12 +135,15 @@ func (d *devCluster) run() error {
 	if err := d.plan(); err != nil {
 		return err
 	}
+	return d.supervise(ctx)
+}
+
+// supervise runs the planned nodes until ctx ends.
+func (d *devCluster) supervise(ctx context.Context) error {
 	self, err := os.Executable()
 	if err != nil {
 		return fmt.Errorf("locate the trine executable: %w", err)
 	}
-	ctx, cancel := term.UntilInterrupted()
-	defer cancel()
 	d.crashes = make(chan string, 16)
 	for i := range d.configs {
 		d.procs = append(d.procs, d.process(self, i))
@@ -143,8 +167,15 @@ func (d *devCluster) run() error {
 		}
 		return err
 	}
+	if d.temporary {
+		if err := printAddresses(d.data, d.configs...); err != nil {
+			return err
+		}
+		d.watch(ctx, term.Stderr)
+		return nil
+	}
 	d.greet(time.Since(began))
-	d.watch(ctx)
+	d.watch(ctx, term.Stdout)
 	term.Println("stopping")
 	return nil
 }
@@ -158,7 +189,9 @@ func (d *devCluster) plan() error {
 	several := d.n == 1 || canListen(address(base, d.n-1))
 	for i := range d.n {
 		host, shift := address(base, i), 0
-		if !several {
+		if d.temporary {
+			host = d.base
+		} else if !several {
 			host, shift = d.base, 100*i
 		}
 		c := standard(host, shift)
@@ -173,22 +206,19 @@ func (d *devCluster) plan() error {
 				d.told = append(d.told, sized.ForNodes(d.n)...)
 			}
 		}
-		if err := c.enableOnRequest(host, shift); err != nil {
+		var err error
+		if d.temporary {
+			err = d.reservePorts(&c)
+		} else {
+			err = d.checkStandardPorts(&c, host, shift)
+		}
+		if err != nil {
 			return err
 		}
-		busy := (*busyError)(nil)
-		if err := c.probe(); errors.As(err, &busy) {
-			return fmt.Errorf("node %d: %s, or choose other addresses, for example with --address 127.0.1.1",
-				c.Node, busy.stop())
-		} else if err != nil {
-			return fmt.Errorf("node %d: %w", c.Node, err)
-		}
-		for _, l := range c.places() {
-			if l.Optional && bound(byNumber(*l.At)) != nil {
-				d.taken = append(d.taken, *l.At)
-			}
-		}
 		d.configs = append(d.configs, c)
+	}
+	for i := range d.ports {
+		d.ports[i].admitListeners()
 	}
 	common, err := d.secretFile()
 	if err != nil {
@@ -197,6 +227,45 @@ func (d *devCluster) plan() error {
 	for i := range d.configs {
 		d.configs[i].SecretFile = common
 		d.configs[i].Peers = launch.Peers(i+1, d.n, func(n int) string { return d.configs[n-1].Listen })
+	}
+	return nil
+}
+
+// reservePorts gives a node free ports. They stay reserved until this process exits, so that a killed node can return.
+func (d *devCluster) reservePorts(c *config) error {
+	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	c.flags(flags)
+	if err := c.useFreePorts(flags); err != nil {
+		return err
+	}
+	var nodes []core.NodeID
+	for i := range d.n {
+		nodes = append(nodes, core.NodeID(i+1))
+	}
+	var ports portReservations
+	if err := ports.assign(c, nodes); err != nil {
+		return fmt.Errorf("node %d: %w", c.Node, err)
+	}
+	d.ports = append(d.ports, ports)
+	return nil
+}
+
+// checkStandardPorts returns an error if a port that a node requires is in use, and enables its optional listeners.
+func (d *devCluster) checkStandardPorts(c *config, host string, shift int) error {
+	if err := c.enableOnRequest(host, shift); err != nil {
+		return err
+	}
+	busy := (*busyError)(nil)
+	if err := c.probe(); errors.As(err, &busy) {
+		return fmt.Errorf("node %d: %s, or choose other addresses, for example with --address 127.0.1.1",
+			c.Node, busy.stop())
+	} else if err != nil {
+		return fmt.Errorf("node %d: %w", c.Node, err)
+	}
+	for _, l := range c.places() {
+		if l.Optional && bound(byNumber(*l.At)) != nil {
+			d.taken = append(d.taken, *l.At)
+		}
 	}
 	return nil
 }
@@ -274,6 +343,9 @@ func (d *devCluster) process(program string, i int) *launch.Process {
 	c := &d.configs[i]
 	p := &launch.Process{Name: fmt.Sprint("node ", c.Node), Program: program, Args: d.args(i), Log: c.Data + ".log",
 		Env: launch.TestLoops(c.Node), HTTP: c.HTTP.Listen, OrphanSignal: syscall.SIGTERM}
+	if d.temporary {
+		p.OrphanSignal = syscall.SIGKILL
+	}
 	p.OnCrash = func(state *os.ProcessState) {
 		select {
 		case d.crashes <- fmt.Sprintf("Node %d exited (%v). See %s.", c.Node, state, p.Log):
@@ -337,7 +409,7 @@ func (d *devCluster) table(nodes []config) string {
 }
 
 // watch says what becomes of the processes until ctx ends.
-func (d *devCluster) watch(ctx context.Context) {
+func (d *devCluster) watch(ctx context.Context, out io.Writer) {
 	look := time.NewTicker(time.Second)
 	defer look.Stop()
 	for {
@@ -345,11 +417,11 @@ func (d *devCluster) watch(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case text := <-d.crashes:
-			term.Println(text)
+			fmt.Fprintln(out, text)
 		case <-look.C:
 			// Without its directory nobody could find this cluster again, or its data.
 			if s, err := readState(d.data); err != nil || s.PID != os.Getpid() {
-				term.Printf("data directory %s was removed or replaced\n", d.data)
+				fmt.Fprintf(out, "data directory %s was removed or replaced\n", d.data)
 				return
 			}
 		}
@@ -358,6 +430,10 @@ func (d *devCluster) watch(ctx context.Context) {
 
 // stopAll stops every process that still runs, all at once.
 func (d *devCluster) stopAll() {
+	if d.temporary {
+		d.procs.Kill() // their data is about to be removed
+		return
+	}
 	if err := d.procs.Stop(syscall.SIGTERM, devStopTimeout); errors.Is(err, context.DeadlineExceeded) {
 		slog.Warn("graceful shutdown timed out", "err", err)
 	}

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -21,7 +22,7 @@ import (
 const keysFile = "kvConfig.json"
 
 // serveNames runs a NameServer that belongs to no cluster, until ctx ends.
-func serveNames(ctx context.Context, c *config, l *live) error {
+func serveNames(ctx context.Context, c *config, l *live, onReady []func() error) error {
 	log := l.log
 	if err := c.probe(); err != nil {
 		return err
@@ -69,6 +70,11 @@ func serveNames(ctx context.Context, c *config, l *live) error {
 	tools, err := serveHTTP(c, namesTools(names), forClients, files.http, nil, log)
 	if err == nil {
 		log.Info("serving", c.listenerAttrs()...)
+		for _, f := range onReady {
+			err = cmp.Or(err, f())
+		}
+	}
+	if err == nil {
 		l.await(ctx, nil, func(context.Context) error { return nil })
 	}
 	ending, cancel := context.WithTimeout(context.Background(), drainMax)

@@ -29,6 +29,13 @@ var errBound = errors.New("bound")
 // bound binds a port and gives it back. It does not listen: whom a client dialled in that
 // moment would be gone with its first request, or let it wait a second for a new try.
 func bound(at string) error {
+	return withSocket(at, func(fd int, address syscall.Sockaddr) error {
+		return os.NewSyscallError("bind", syscall.Bind(fd, address))
+	})
+}
+
+// withSocket calls use with an unbound socket that has the options of a listener at an address, and then closes it.
+func withSocket(at string, use func(fd int, address syscall.Sockaddr) error) error {
 	try := net.ListenConfig{Control: func(network, address string, c syscall.RawConn) error {
 		a, err := net.ResolveTCPAddr("tcp", address)
 		if err != nil {
@@ -44,11 +51,12 @@ func bound(at string) error {
 			copy(four.Addr[:], a.IP.To4())
 			to = four
 		}
-		if e := c.Control(func(fd uintptr) { err = syscall.Bind(int(fd), to) }); e != nil || err != nil {
-			return os.NewSyscallError("bind", cmp.Or(e, err))
+		if e := c.Control(func(fd uintptr) { err = use(int(fd), to) }); e != nil || err != nil {
+			return cmp.Or(e, err)
 		}
 		return errBound
 	}}
+	try.SetMultipathTCP(false) // otherwise an error causes a second attempt with plain TCP
 	_, err := try.Listen(context.Background(), "tcp", at)
 	if errors.Is(err, errBound) {
 		return nil

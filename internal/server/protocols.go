@@ -32,7 +32,7 @@ func of[S protocol.Settings](c *config) (one S) {
 // about is what protocols are told of the node.
 func (c *config) about() *protocol.Node {
 	return &protocol.Node{Data: c.Data, Advertise: c.Advertise, ID: core.NodeID(c.Node), LoadBalancer: c.LoadBalancer,
-		Replicas: c.Replicas, NewDefaults: c.newDefaults()}
+		Replicas: c.Replicas, NewDefaults: c.newDefaults(), Published: c.published}
 }
 
 // off is the address of a listener that is not wanted.
@@ -52,6 +52,29 @@ func (c *config) listeners() []protocol.Listener {
 	}
 	return append(append(all, http...), protocol.Listener{Flag: "metrics", At: &c.HTTP.Metrics},
 		protocol.Listener{Flag: "metrics-kafka", At: &c.HTTP.Kafka}, protocol.Listener{Flag: "metrics-rocketmq", At: &c.HTTP.RocketMQ})
+}
+
+// namedKafkaFlag is the flag of Kafka's additional listeners, which is a list.
+const namedKafkaFlag = "kafka-listeners"
+
+// rewriteAddresses replaces the address of each listener with the result of rewrite. name is the listener's flag, or
+// kafka/NAME for one of namedKafkaFlag.
+func (c *config) rewriteAddresses(rewrite func(name, address string) string) {
+	if more := of[*kafka.Settings](c).More; !c.alone() {
+		for i, listener := range more {
+			if name, address, ok := strings.Cut(strings.TrimSpace(listener), "://"); ok {
+				more[i] = name + "://" + rewrite("kafka/"+strings.ToUpper(name), address)
+			}
+		}
+	}
+	for _, l := range c.listeners() {
+		if l.Flag == namedKafkaFlag {
+			continue
+		}
+		if address := rewrite(l.Flag, *l.At); address != *l.At {
+			*l.At = address
+		}
+	}
 }
 
 // places returns the listeners for which operators look, in the order in which they are shown.

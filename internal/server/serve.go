@@ -12,7 +12,9 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -38,34 +40,65 @@ import (
 // ServeCommand returns trine serve. The node reports release as its version to clients and to other nodes.
 func ServeCommand(release string) *cobra.Command {
 	var from source
+	var temporary bool
 	cmd := &cobra.Command{
 		Use:   "serve",
 		Short: "Run a node",
 		Long: "Run a node. By default, it forms a single-node cluster, stores its data in ./trine-data, and serves\n" +
-			"RabbitMQ, MQTT, Kafka and RocketMQ clients on their standard ports on localhost.",
+			"RabbitMQ, MQTT, Kafka and RocketMQ clients on their standard ports on localhost. A listener with port 0\n" +
+			"gets a free port, which the node logs and advertises.",
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			read := func() (config, error) {
-				now, err := from.read()
-				if err != nil {
-					return now, err
-				}
-				now.unused = now.unusedSettings()
-				return now, errors.Join(now.asWitness(), now.check())
+			if !temporary {
+				return configureAndServe(&from, release, nil)
 			}
-			now, err := read()
+			dir, err := newTemporaryDir()
 			if err != nil {
 				return err
 			}
-			return serve(now, read, release)
+			defer dir.remove()
+			if err := from.makeTemporary(dir); err != nil {
+				return err
+			}
+			stopWithParent()
+			return configureAndServe(&from, release, dir)
 		},
 	}
 	from.flags(cmd)
+	temporaryFlag(cmd, &temporary)
 	return cmd
 }
 
-// serve runs a node until a signal or its own failure ends it. read reads the configuration again.
-func serve(c config, read func() (config, error), release string) error {
+// configureAndServe reads the configuration and runs a node. temporary is nil without --temporary.
+func configureAndServe(from *source, release string, temporary *temporaryDir) error {
+	var ports portReservations
+	defer ports.release()
+	read := func() (config, error) {
+		c, err := from.read()
+		if err != nil {
+			return c, err
+		}
+		c.unused = c.unusedSettings()
+		if err = errors.Join(c.asWitness(), c.check()); err == nil {
+			err = ports.assign(&c, c.nodeIDs())
+		}
+		return c, err
+	}
+	c, err := read()
+	if err != nil {
+		return err
+	}
+	ports.admitListeners()
+	var onReady []func() error
+	if temporary != nil {
+		onReady = append(onReady, func() error { return printAddresses(temporary.path, c) })
+	}
+	return serve(c, read, release, onReady)
+}
+
+// serve runs a node until a signal or its own failure ends it. read reads the configuration again. The functions
+// in onReady are called once, when the node first passes its readiness probe.
+func serve(c config, read func() (config, error), release string, onReady []func() error) error {
 	output := &logWriter{out: term.Stderr}
 	defer output.flush(logFlushMax)
 	log, level, err := newLog(c.LogLevel, output)
@@ -91,7 +124,7 @@ func serve(c config, read func() (config, error), release string) error {
 		return l.ended(ctx, err, true)
 	}
 	if c.alone() {
-		return l.ended(ctx, serveNames(ctx, &c, l), true)
+		return l.ended(ctx, serveNames(ctx, &c, l, onReady), true)
 	}
 	// An invalid key file must be found before the node creates a cluster in its data directory.
 	if _, err := oauth.New(c.OAuth, slog.New(slog.DiscardHandler)); err != nil {
@@ -106,15 +139,29 @@ func serve(c config, read func() (config, error), release string) error {
 	if err != nil {
 		return l.ended(ctx, err, true)
 	}
+	if c.AwaitPorts {
+		confirm, err := c.awaitPorts(ctx, log)
+		if err != nil {
+			return l.ended(ctx, err, true)
+		}
+		onReady = append(onReady, confirm)
+	}
+	s := &server{config: c, release: release, log: log}
+	return s.run(ctx, l, tierOptions, onReady)
+}
+
+// run starts the node, serves until ctx ends or the node fails, and stops it.
+func (s *server) run(ctx context.Context, l *live, tierOptions tier.Options, onReady []func() error) error {
 	running, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	s := &server{config: c, release: release, log: log, fail: fail}
-	err = s.start(ctx, l, tierOptions)
+	s.fail = fail
+	err := s.start(ctx, l, tierOptions)
 	if err == nil {
+		go s.announceReadiness(running, onReady) // ends with running
 		l.await(running, s.node.Done(), s.node.Turn)
 		err = s.node.Err()
 		// Another node may have sent the error, so only its text identifies it.
-		if err != nil && strings.Contains(err.Error(), core.RemovedDisk(core.NodeID(c.Node))) {
+		if err != nil && strings.Contains(err.Error(), core.RemovedDisk(core.NodeID(s.config.Node))) {
 			s.admin.ReportRemoval()
 		}
 	}
@@ -123,6 +170,31 @@ func serve(c config, read func() (config, error), release string) error {
 		err = context.Cause(running)
 	}
 	return l.ended(ctx, err, clean)
+}
+
+// readyPoll is the time between two checks of a starting node.
+const readyPoll = 10 * time.Millisecond
+
+// announceReadiness waits until the node is ready, and then calls the functions in onReady.
+func (s *server) announceReadiness(ctx context.Context, onReady []func() error) {
+	if len(onReady) == 0 && !s.config.inImage {
+		return
+	}
+	for wait := readyPoll; s.admin.Ready(ctx) != nil; wait = min(2*wait, time.Second) {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(wait):
+		}
+	}
+	if s.config.inImage {
+		s.log.Info("Server startup complete") // Testcontainers' modules for RabbitMQ wait for this text
+	}
+	for _, f := range onReady {
+		if err := f(); err != nil {
+			s.fail(err)
+		}
+	}
 }
 
 func newLog(level string, output io.Writer) (*slog.Logger, *slog.LevelVar, error) {
@@ -254,10 +326,15 @@ func (s *server) start(ctx context.Context, l *live, tierOptions tier.Options) e
 	s.startAdmin()
 	s.serveBackups()
 	s.runLinks()
-	s.http = append(s.http, serveNodes(s.node.Queries(), s.admin.ForNodes(), s.log))
-	s.serveBalancer()
+	s.serveInternalAPIs()
 	c.logServing(s.log)
 	return nil
+}
+
+// serveInternalAPIs answers the other nodes, and the load balancer on this machine.
+func (s *server) serveInternalAPIs() {
+	s.http = append(s.http, serveNodes(s.node.Queries(), s.admin.ForNodes(), s.log))
+	s.serveBalancer()
 }
 
 // startAdmin connects the HTTP API to the running node.
@@ -310,9 +387,6 @@ func (c *config) logServing(log *slog.Logger) {
 		attrs = append(attrs, "console", strings.Replace(url, "://:", "://localhost:", 1))
 	}
 	log.Info("serving", attrs...)
-	if c.inImage {
-		log.Info("Server startup complete") // Testcontainers' modules for RabbitMQ wait for this text
-	}
 }
 
 // listenerAttrs returns the flag and the address of each listener, as log attributes.
@@ -320,6 +394,11 @@ func (c *config) listenerAttrs() (attrs []any) {
 	for _, l := range c.places() {
 		if !l.Optional { // it may have found its port taken
 			attrs = append(attrs, l.Flag, *l.At)
+		}
+	}
+	for _, l := range c.chosen {
+		if name, address := l[0], l[1]; !slices.Contains(attrs, any(name)) {
+			attrs = append(attrs, name, address)
 		}
 	}
 	return attrs

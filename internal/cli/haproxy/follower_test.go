@@ -183,10 +183,10 @@ func TestFailedUpdateKeepsTheLastGoodFile(t *testing.T) {
 	expect(`specify only the port, such as ":5671"`)
 	added.Address = "127.0.46.1:9292"
 	expect("both need port 9292")
-	added.Address, added.Host = "127.0.46.1:5671", "127.0.46.1\nglobal"
+	added.Address, added.Host = "node1:5671", "node1\nglobal"
 	expect("has no address of its own")
 
-	added.Host = "127.0.46.1"
+	added.Address, added.Host = "127.0.46.1:5671", "127.0.46.1"
 	program := f.program
 	f.program = "false"
 	expect("HAProxy rejects the new configuration")

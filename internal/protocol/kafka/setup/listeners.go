@@ -108,6 +108,9 @@ func (c *Settings) doors(n *protocol.Node) (all []kafkaDoor, err error) {
 				return nil, err
 			}
 		}
+		if host, zero := strings.CutSuffix(d.told, ":0"); zero { // as in Kafka, it stands for the listener's port
+			d.told = host + d.at[max(strings.LastIndexByte(d.at, ':'), 0):]
+		}
 		delete(told, d.name)
 		for _, before := range names[:i] {
 			if before == d.name {
