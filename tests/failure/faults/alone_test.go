@@ -44,6 +44,20 @@ func TestAQuorumQueueGoesOnWithOneCopy(t *testing.T) {
 	if out, err := nodes.Trine("stream", "move", name, "--to", to, "--http", host+":15672"); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
+	c.Until(t, left, func(s *nodes.Status) error {
+		for _, st := range s.Streams {
+			var inSync []int
+			for _, m := range st.Members {
+				if m.InSync {
+					inSync = append(inSync, m.Node)
+				}
+			}
+			if st.Name == name && st.Leader == left && len(st.Members) == 3 && len(inSync) == 3 && !slices.Contains(inSync, beside) {
+				return nil
+			}
+		}
+		return fmt.Errorf("the move is not complete: %+v", s.Streams)
+	})
 	publish(t, host, "orders", lines(0, 100))
 	elect := func(says string, args ...string) {
 		t.Helper()
