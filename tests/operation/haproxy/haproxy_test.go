@@ -63,8 +63,8 @@ var listeners = []struct {
 	{"web-stomp", "15674", "15673", overWebSocket("v12.stomp", stompLogin), "localhost"},
 	{"kafka", "9092", "9093", kafkaLogin, "localhost"},
 	{"nameserver", "9876", "9876", remotingCall(106), ""},
-	{"broker", "10911", "10911", remotingCall(21), "username cannot be null"},
-	{"broker-vip", "10909", "10909", remotingCall(21), "username cannot be null"},
+	{"broker", "10911", "10911", remotingCall(21), "--anonymous-from"},
+	{"broker-vip", "10909", "10909", remotingCall(21), "--anonymous-from"},
 	{"grpc", "8081", "8081", grpcCall, "--anonymous-from"},
 	{"http", "15672", "15671", httpGet("/api/whoami"), "localhost"},
 }
