@@ -41,8 +41,8 @@ func Command(planned func(file string) ([]admin.NodeListeners, error)) *cobra.Co
 		Long: "Print a complete configuration for HAProxy 2.6 or later that offers all client listeners at one address.\n" +
 			"Start the nodes with --load-balancer, so that they advertise that address. Comments at the top list the\n" +
 			"required node settings, and the command warns if the current ones differ.\n\n" +
-			"Generate the configuration again after you add a node, a listener or a RocketMQ broker. On machines from\n" +
-			"trine setup, the service trine-haproxy does that with --follow.",
+			"Generate the configuration again after you add a node, a listener or a RocketMQ broker. On machines that were\n" +
+			"set up with trine setup, the service trine-haproxy does that with --follow.",
 		Example: "  trine config haproxy --http 10.0.0.1 --output /etc/haproxy/haproxy.cfg\n" +
 			"  trine config haproxy --container --nodes 3 --wait 5m --http trine-1,trine-2,trine-3",
 		Args: cobra.NoArgs,
