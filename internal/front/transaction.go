@@ -11,7 +11,7 @@ import (
 // effect only if none of that has changed since the attempt began.
 //
 // A plan may also read a view that a watcher compiles from the metadata, such as the users or the routing table. It must
-// then read the corresponding keys through the Tx as well, before or afterward.
+// use the view's lookups that take the Tx, which add their conditions with [Tx.Depend].
 type Tx struct {
 	cluster Cluster
 	changed iter.Seq[string]
@@ -62,6 +62,9 @@ func (tx *Tx) Get(key string) (core.Document, bool) {
 	return d, exists
 }
 
+// Depend is Get for a compiled view, which has the document's content already. Only a view's lookups should call it.
+func (tx *Tx) Depend(key string) { _, _ = tx.Get(key) }
+
 // List returns the documents with a prefix, which must end with a slash. The transaction fails if one is added, changed or
 // deleted, so avoid a prefix under which clients create objects all the time.
 func (tx *Tx) List(prefix string) []core.Document {
@@ -102,7 +105,7 @@ func (tx *Tx) Apply(changes ...core.Change) {
 		if c := &changes[i]; c.Alter != nil {
 			tx.Stream(c.Stream)
 		} else if c.Value != nil {
-			tx.Get(c.Key)
+			tx.Depend(c.Key)
 		}
 	}
 	tx.changes = append(tx.changes, changes...)
@@ -117,6 +120,13 @@ func (tx *Tx) Overwrite(changes ...core.Change) { tx.changes = append(tx.changes
 
 // Delete deletes a document if it exists.
 func (tx *Tx) Delete(key string) { tx.Apply(core.Change{Key: key}) }
+
+// DeleteUnchanged is like Delete, but counts as a read. Only one of two concurrent deletions succeeds, and neither deletes a
+// document that was replaced in the meantime.
+func (tx *Tx) DeleteUnchanged(key string) {
+	tx.Depend(key)
+	tx.Delete(key)
+}
 
 // Alter alters a stream.
 func (tx *Tx) Alter(s *core.Stream, a core.Alteration) {

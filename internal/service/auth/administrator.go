@@ -62,8 +62,8 @@ func (g *Gate) removesLast(tx *front.Tx, changes []core.Change, counts func(*acc
 
 // readStanding makes a transaction fail if a user is changed or blocked.
 func readStanding(tx *front.Tx, user string) {
-	tx.Get(userPrefix + user)
-	tx.Get(blockPrefix + user) // for cluster versions without conditions on a prefix
+	tx.Depend(userPrefix + user)
+	tx.Depend(blockPrefix + user) // for cluster versions without conditions on a prefix
 	tx.List(blockPrefix)
 }
 

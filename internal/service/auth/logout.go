@@ -58,8 +58,7 @@ func (g *Gate) logOut(tx *front.Tx, names ...string) {
 	s, cutoff := g.Snapshot(), g.clock().Cutoff(logoutRetention.Milliseconds())
 	for name, l := range s.logouts {
 		if core.Stamp(l.At*1000) < cutoff && len(tx.Changes()) < expiredLogoutsMax {
-			tx.Get(logoutPrefix + name)
-			tx.Delete(logoutPrefix + name)
+			tx.DeleteUnchanged(logoutPrefix + name)
 		}
 	}
 	for _, name := range names {

@@ -25,13 +25,12 @@ func (s *Snapshot) Apply(tx *front.Tx, changes ...core.Change) {
 		name, isUser := strings.CutPrefix(c.Key, userPrefix)
 		if !isUser {
 			if user, isPermission := granteeOf(c.Key); isPermission && !bulk {
-				tx.Get(userPrefix + user)
+				s.readUser(tx, user)
 			}
 			continue
 		}
-		tx.Get(c.Key)
-		switch next := accountIn(c); {
-		case next != nil && s.users[name] == nil:
+		switch current, next := s.readUser(tx, name), accountIn(c); {
+		case next != nil && current == nil:
 			tx.Apply(s.removeOrphans(name)...)
 			tx.Put(idPrefix+name, []byte(rand.Text()))
 		case next == nil && s.ids[name] != "":
@@ -87,3 +86,12 @@ func (s *Snapshot) removeOrphans(name string) (changes []core.Change) {
 	}
 	return changes
 }
+
+// readUser returns a user's account, or nil, and makes a transaction depend on the result.
+func (s *Snapshot) readUser(tx *front.Tx, name string) *account {
+	tx.Depend(userPrefix + name)
+	return s.users[name]
+}
+
+// DependOnPermission makes a transaction depend on the permission with a key, as s has it.
+func (s *Snapshot) DependOnPermission(tx *front.Tx, key string) { tx.Depend(key) }

@@ -182,8 +182,8 @@ func (s *server) clearParameter(c *call) (any, error) {
 		return s.changeLimitsParameter(c)
 	}
 	removal := transfer.Remove(topology.Parameter{VHost: c.arg(2), Component: c.arg(1), Name: c.arg(3)})
-	c.tx.Get(removal[0].Key)
-	c.tx.Apply(removal...)
+	c.tx.DeleteUnchanged(removal[0].Key)
+	c.tx.Apply(removal[1:]...)
 	return nil, nil
 }
 
@@ -224,7 +224,6 @@ func (s *server) clearGlobal(c *call) (any, error) {
 	if _, err := s.global(c); err != nil {
 		return nil, err
 	}
-	c.tx.Get(topology.GlobalKey(c.arg(1)))
-	c.tx.Delete(topology.GlobalKey(c.arg(1)))
+	c.tx.DeleteUnchanged(topology.GlobalKey(c.arg(1)))
 	return nil, nil
 }

@@ -82,7 +82,7 @@ func (s *server) changePermissions(c *call, changes ...core.Change) error {
 	topology.ReadHost(c.tx, c.arg(1))
 	for _, change := range changes {
 		if change.Value == nil { // only one of two deletions succeeds
-			c.tx.Get(change.Key)
+			s.known().DependOnPermission(c.tx, change.Key)
 		}
 	}
 	s.known().Apply(c.tx, changes...)
@@ -104,7 +104,7 @@ func (s *server) putPermission(c *call) (any, error) {
 	}
 	// trine user grant --add sends the permission that it has extended. A missing one has empty patterns.
 	if previous, ok := o["trine_previous"].(object); ok {
-		c.tx.Get(ch.Key)
+		s.known().DependOnPermission(c.tx, ch.Key)
 		if g.Configure != text(previous, "configure") || g.Write != text(previous, "write") || g.Read != text(previous, "read") {
 			return nil, called(http.StatusPreconditionFailed, "precondition_failed", "the permissions were changed concurrently; retry")
 		}

@@ -83,8 +83,7 @@ func (s *server) clearPolicy(c *call) (any, error) {
 	if c.ofOperator() {
 		key = topology.OperatorKey(c.arg(1), c.arg(2))
 	}
-	c.tx.Get(key)
-	c.tx.Delete(key)
+	c.tx.DeleteUnchanged(key)
 	return nil, nil
 }
 

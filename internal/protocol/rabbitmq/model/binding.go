@@ -88,16 +88,17 @@ type bindingEnds struct {
 	exchange *Exchange
 }
 
-func (c *Client) findEnds(b *Binding) (ends bindingEnds, err error) {
+// findEnds makes tx, which may be nil, depend on both ends.
+func (c *Client) findEnds(tx *front.Tx, b *Binding) (ends bindingEnds, err error) {
 	view := c.broker.view
 	if b.ToQueue {
-		if ends.queue = view.Queue(c.vhost, b.Destination); ends.queue == nil {
+		if ends.queue = view.ReadQueue(tx, c.vhost, b.Destination); ends.queue == nil {
 			return ends, declare.NoQueue(b.Destination, c.vhost)
 		}
-	} else if ends.exchange = view.Exchange(c.vhost, b.Destination); ends.exchange == nil {
+	} else if ends.exchange = view.ReadExchange(tx, c.vhost, b.Destination); ends.exchange == nil {
 		return ends, declare.NoExchange(b.Destination, c.vhost)
 	}
-	if ends.source = view.Exchange(c.vhost, b.Source); ends.source == nil {
+	if ends.source = view.ReadExchange(tx, c.vhost, b.Source); ends.source == nil {
 		return ends, declare.NoExchange(b.Source, c.vhost)
 	}
 	return ends, nil
@@ -116,7 +117,7 @@ func (op operation) startBind(b Binding) {
 	}
 	if err != nil {
 		op.RetryOrFail(err, func() { op.startBind(b) }, op.fail)
-	} else if ends, err := c.findEnds(&b); err != nil || c.broker.mayBeOutdated(ends.queue) {
+	} else if ends, err := c.findEnds(nil, &b); err != nil || c.broker.mayBeOutdated(ends.queue) {
 		op.check(op.afterSync(func() error { return op.bind(&b) }))
 	} else {
 		op.check(op.bind(&b))
@@ -127,7 +128,7 @@ func (op operation) bind(b *Binding) error {
 	c := op.client
 	var ends bindingEnds
 	return op.create(func(tx *front.Tx) (err error) {
-		if ends, err = c.findEnds(b); err != nil {
+		if ends, err = c.findEnds(tx, b); err != nil {
 			return err
 		}
 		return op.planBinding(tx, b, ends)
@@ -143,7 +144,7 @@ func (op operation) bind(b *Binding) error {
 	})
 }
 
-// planBinding stores a binding unless it exists. The transaction depends on both ends.
+// planBinding stores a binding unless it exists.
 func (op operation) planBinding(tx *front.Tx, b *Binding, ends bindingEnds) error {
 	c := op.client
 	if err := c.rights.MayBind(ends.source, b.Key); err != nil { // the exchange may have been recreated
@@ -157,13 +158,8 @@ func (op operation) planBinding(tx *front.Tx, b *Binding, ends bindingEnds) erro
 			return err
 		}
 		doc.Stream, owner = q.Stream.ID, q.Stream.Owner
-		tx.StreamID(q.Stream.Name)
 	} else {
 		doc.DestRevision = ends.exchange.Revision
-		tx.Get(topology.ExchangeKey(c.vhost, b.Destination))
-	}
-	if !ends.source.Predefined() {
-		tx.Get(topology.ExchangeKey(c.vhost, b.Source))
 	}
 	if err := declare.Binding(ends.source, ends.queue, b.Key, b.Arguments); err != nil {
 		return err

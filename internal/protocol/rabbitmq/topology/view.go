@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/protocol/rabbitmq/route"
 	"trine/internal/protocol/rabbitmq/wire"
@@ -229,6 +230,24 @@ func (v *View) Exchange(vhost, name string) *Exchange {
 		return h.exchanges[name]
 	}
 	return nil
+}
+
+// ReadExchange is like Exchange, and makes a transaction depend on the result unless tx is nil.
+func (v *View) ReadExchange(tx *front.Tx, vhost, name string) *Exchange {
+	x := v.Exchange(vhost, name)
+	if tx != nil && (x == nil || !x.Predefined()) {
+		tx.Depend(ExchangeKey(vhost, name))
+	}
+	return x
+}
+
+// ReadQueue is like Queue, and makes a transaction depend on the queue's existence unless tx is nil.
+func (v *View) ReadQueue(tx *front.Tx, vhost, name string) *Queue {
+	q := v.Queue(vhost, name)
+	if tx != nil && q != nil {
+		tx.StreamID(q.Stream.Name)
+	}
+	return q
 }
 
 // Predefined reports whether x exists in every virtual host, and can be neither deleted nor replaced.
