@@ -29,6 +29,9 @@ const ClusterVersion = 18
 // StableStreamIDVersion is the cluster version from which a stream keeps its ID when its only replica is removed by force.
 const StableStreamIDVersion = 18
 
+// TopicNameLocksVersion is the cluster version from which the creations of topics with colliding names exclude each other.
+const TopicNameLocksVersion = 18
+
 // PlannedReplicasVersion is the cluster version from which only the planner adds replicas to existing streams.
 const PlannedReplicasVersion = 18
 

@@ -119,7 +119,7 @@ func allowedImports(pkg string) string {
 
 // imports checks every import between the packages of internal/ against importRules.
 func imports(files []*file) (bad []string) {
-	const fake = "front/fronttest"
+	const fake, fakeUsers = "front/fronttest", "front/fronttest/... protocol/kafka/kafkatest"
 	for _, f := range files {
 		if f.test() || !strings.HasPrefix(f.path, "internal/") {
 			continue
@@ -130,7 +130,7 @@ func imports(files []*file) (bad []string) {
 			continue
 		}
 		for _, i := range f.imports() {
-			if i.own && (!matches(i.path, allowed) || within(i.path, fake) && !within(f.pkg(), fake)) {
+			if i.own && (!matches(i.path, allowed) || within(i.path, fake) && !matches(f.pkg(), fakeUsers)) {
 				bad = append(bad, fmt.Sprintf("%s: %s may not import %s", f.path, f.pkg(), i.path))
 			}
 			if !i.own && f.pkg() == "core" && i.path != "fmt" {

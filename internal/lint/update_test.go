@@ -14,7 +14,7 @@ var directWriters = strings.Join([]string{
 	"core/... node sim front/update.go front/fronttest",
 	// These write a node's own counters, reports and claims, or create a value once. They repeat their work regularly.
 	"front/lazystream.go service/auth/gate.go service/auth/nodes.go service/tier admin/drills",
-	"protocol/kafka/clusterid.go protocol/kafka/inherited.go",
+	"protocol/kafka/metadata/cluster.go protocol/kafka/topics/inherited.go",
 	"protocol/rocketmq/registrations.go protocol/rocketmq/lockexpiry.go",
 	"protocol/rabbitmq/model/usage.go protocol/rabbitmq/mqtt/nodes.go",
 	"protocol/rabbitmq/transfer/claim.go protocol/rabbitmq/transfer/supervisor.go",

@@ -11,7 +11,7 @@ import (
 	"trine/internal/admin/metrics"
 	"trine/internal/journal"
 	"trine/internal/protocol"
-	"trine/internal/protocol/kafka"
+	"trine/internal/protocol/kafka/metadata"
 	kafkasetup "trine/internal/protocol/kafka/setup"
 	"trine/internal/service/counters"
 	"trine/internal/util/prom"
@@ -82,7 +82,7 @@ func (c *config) room() (free, least int64) {
 
 // clusterID gives the cluster's id, "" for the moment before it has one.
 func clusterID(seam seam) string {
-	id := kafka.ClusterID(seam.Cluster(), func() (id [16]byte) {
+	id := metadata.ClusterID(seam.Cluster(), func() (id [16]byte) {
 		_, _ = rand.Read(id[:]) // never fails
 		return id
 	})

@@ -60,6 +60,7 @@ var quickTier = []part{
 			-TestOperatorsSeeAndMoveShareGroups -TestShareConsumerContinuesAfterALateAcknowledgment
 			-TestShareGroupReadsAddedPartitionFromItsBeginning -TestShareGroupResumesWhereItsPartitionWasTruncated
 			-TestShareGroupsAreAnsweredAsByKafka -TestWhatIsWrongWithALoginIsToldAsInKafka -TestWhoUsesTooMuchWaits`,
+		`./internal/protocol/kafka/conn ./internal/protocol/kafka/topics`,
 		`./internal/protocol/kafka/group -TestAGroupThatCommitsAllYearStaysSmall -TestMembersChangeTheirProtocolWhileTheGroupLives`,
 		`./internal/protocol/kafka/txn -TestTransactionsAreWholeWhateverDies`,
 		`./internal/protocol/rocketmq -TestStoredOffsetOfAnIdleGroupIsCorrectedAfterATruncation

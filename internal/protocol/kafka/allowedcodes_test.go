@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"trine/internal/protocol/kafka/conn"
 	"trine/internal/protocol/kafka/errcode"
 )
 
@@ -190,41 +191,36 @@ func checkCode(key kmsg.Key, version, code int16) error {
 }
 
 // checkResponse passes the result of checkCode for each code in a response to report.
-func checkResponse(r *request, report func(error)) {
-	check := func(code int16) { report(checkCode(r.key, r.version, code)) }
-	switch a := r.response.(type) {
-	case nil: // the request was abandoned
-	case *producing:
-		for i := range a.parts {
-			check(a.parts[i].code)
+func checkResponse(key kmsg.Key, version int16, response conn.Response, report func(error)) {
+	if response == nil { // the request was abandoned
+		return
+	}
+	found := false
+	visitCodes(reflect.ValueOf(response).Elem(), func(field string, code int16) {
+		if found = true; field == "ackCode" {
+			report(checkCode(kmsg.ShareAcknowledge, version, code))
+		} else {
+			report(checkCode(key, version, code))
 		}
-	case *fetching:
-		check(a.code)
-		for i := range a.parts {
-			check(a.parts[i].code)
-		}
-	case *shareAnswer:
-		check(a.code)
-		for i := range a.parts {
-			check(a.parts[i].Code)
-			report(checkCode(kmsg.ShareAcknowledge, r.version, a.parts[i].ack))
-		}
-	case kmsg.Response:
-		visitCodes(reflect.ValueOf(a).Elem(), check)
-	default:
-		report(fmt.Errorf("cannot check the error codes in a response of type %T", a))
+	})
+	if _, decoded := response.(kmsg.Response); !decoded && !found && key != kmsg.Produce {
+		report(fmt.Errorf("cannot check the error codes in a response of type %T", response))
 	}
 }
 
-// visitCodes calls visit for all error codes in a response, or in a part of one.
-func visitCodes(v reflect.Value, visit func(code int16)) {
-	s := shapeOf(v.Type())
-	if s.code >= 0 {
-		visit(int16(v.Field(s.code).Int()))
-	}
-	for _, i := range s.parts {
-		for k := range v.Field(i).Len() {
-			visitCodes(v.Field(i).Index(k), visit)
+// visitCodes calls visit for all error codes in a response, or in a part of one. The names in lower case belong to the
+// responses with their own codecs.
+func visitCodes(v reflect.Value, visit func(field string, code int16)) {
+	for i := range v.NumField() {
+		switch field, name := v.Field(i), v.Type().Field(i).Name; {
+		case field.Kind() == reflect.Int16 && (name == "ErrorCode" || name == "Code" || name == "code" || name == "ackCode"):
+			visit(name, int16(field.Int()))
+		case name == "Got":
+			visitCodes(field, visit)
+		case field.Kind() == reflect.Slice && field.Type().Elem().Kind() == reflect.Struct:
+			for k := range field.Len() {
+				visitCodes(field.Index(k), visit)
+			}
 		}
 	}
 }
@@ -240,7 +236,7 @@ func TestMain(m *testing.M) {
 			violations = append(violations, err.Error())
 		}
 	}
-	observeResponse = func(r *request) { checkResponse(r, report) }
+	conn.ObserveResponse = func(r *conn.Request, response conn.Response) { checkResponse(r.Key, r.Version, response, report) }
 	status := m.Run()
 	mu.Lock()
 	slices.Sort(violations)
@@ -254,8 +250,8 @@ func TestMain(m *testing.M) {
 func TestEveryServedRequestHasAListOfCodes(t *testing.T) {
 	for i, served := range newAPIs() {
 		key := kmsg.Key(i)
-		if _, listed := firstVersions()[key]; listed != (served.run != nil) {
-			t.Errorf("%s: served is %t, but listed in allowedCodes is %t", key.Name(), served.run != nil, listed)
+		if _, listed := firstVersions()[key]; listed != (served != nil) {
+			t.Errorf("%s: served is %t, but listed in allowedCodes is %t", key.Name(), served != nil, listed)
 		}
 	}
 }

@@ -1,184 +1,192 @@
 package kafka
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/protocol/kafka/acl"
-	"trine/internal/protocol/kafka/errcode"
-	"trine/internal/protocol/kafka/sasl"
-	"trine/internal/protocol/kafka/settings"
+	"trine/internal/protocol/kafka/conn"
+	"trine/internal/protocol/kafka/report"
 	"trine/internal/protocol/kafka/wire"
 )
 
-// api is one request key: which versions a client is told of, which are served,
-// and by what.
-type api struct {
-	min       int16 // told
-	max       int16
-	servedMin int16
-	flexible  int16 // the first flexible version
-	run       func(c *Conn, r *request) error
-	changes   changeLister // nil unless the audit log records the request
+// apis returns the table of supported requests.
+//
+// To add a request, write its handler in the package of its subject, and add a row here. A row has:
+//
+//   - the versions, with the wire.Shape of each flexible one that changes the request's fields;
+//   - the permission check, such as acl.ClusterDescribe;
+//   - the changes for the audit log, or nil if the request changes nothing;
+//   - the handler, whose parameter determines the request's key;
+//   - optional conn.Flags.
+//
+// testdata/inventory/requests.txt compares the versions with Kafka's.
+func (f *Front) apis() []*conn.API {
+	return slices.Concat(f.dataAPIs(), f.groupAPIs(), f.transactionAPIs(), f.adminAPIs())
 }
 
-// on makes a handler of requests that kmsg reads. Its error ends the connection.
-func on[R kmsg.Request](handle func(c *Conn, r *request, q R)) func(*Conn, *request) error {
-	return func(c *Conn, r *request) error {
-		if r.flexible {
-			if err := wire.CheckShape(r.key, r.version, r.body); err != nil {
-				return err
-			}
-		}
-		q := r.key.Request()
-		q.SetVersion(r.version)
-		if err := q.ReadFrom(r.body); err != nil {
-			return err
-		}
-		r.body = nil
-		if m, ok := q.(*kmsg.MetadataRequest); ok {
-			preferTopicIDs(m)
-		}
-		r.beginAudit(q)
-		asker := c.asker()
-		asker.Denied = &r.denied
-		refused, amend := asker.Screen(q)
-		if refused != nil {
-			r.reply(refused)
-			return nil
-		}
-		r.amend = amend
-		handle(c, r, q.(R))
-		return nil
+type shapes = map[int16]wire.Shape
+
+// versions returns the range from first to last.
+func versions(first, last int16, s shapes) conn.Versions {
+	return conn.Versions{Min: first, Max: last, Oldest: first, Shapes: s}
+}
+
+// withOldVersions also serves the versions before the announced ones, as Kafka did until 4.0. The clients that need them,
+// such as Sarama when it is set to 0.10, do not ask for versions.
+func withOldVersions(v conn.Versions) conn.Versions {
+	v.Oldest = 0
+	return v
+}
+
+// dataAPIs are the requests with which clients connect, find partitions, produce and consume.
+func (f *Front) dataAPIs() []*conn.API {
+	return []*conn.API{
+		conn.Handle(versions(0, 4, shapes{3: "ss"}),
+			acl.Anyone, nil, conn.APIVersions, conn.ServedLate, conn.Bootstrap),
+		conn.Handle(versions(0, 1, nil),
+			acl.Anyone, nil, conn.SASLHandshake, conn.ServedLate, conn.Bootstrap),
+		conn.Handle(versions(0, 2, shapes{2: "s"}),
+			acl.Anyone, nil, conn.SASLAuthenticate, conn.ServedLate, conn.Bootstrap),
+
+		conn.Handle(versions(0, 13, shapes{9: "[s]111", 10: "[us]111", 11: "[us]11"}),
+			acl.Metadata, nil, f.metadata.Metadata, conn.ServedLate, conn.Bootstrap),
+		conn.Handle(versions(0, 6, shapes{3: "s1", 4: "1(s)"}),
+			acl.FindCoordinator, nil, f.metadata.FindCoordinator, conn.Coordinated),
+		conn.Handle(versions(0, 2, shapes{0: "1", 1: "11", 2: "111"}),
+			acl.DescribeCluster, nil, f.metadata.DescribeCluster),
+		conn.Handle(versions(0, 0, shapes{0: "[s]4<s4>"}),
+			acl.DescribeTopicPartitions, nil, f.metadata.DescribeTopicPartitions),
+
+		conn.HandleRaw(kmsg.Produce, versions(0, 13, nil), f.produce.Produce, conn.ServedLate),
+
+		conn.HandleRaw(kmsg.Fetch, withOldVersions(versions(4, 18, nil)), f.fetch.Fetch),
+		conn.Handle(withOldVersions(versions(1, 11, shapes{6: "41[s[448]]", 10: "41[s[448]]4"})),
+			acl.ListOffsets, nil, f.fetch.ListOffsets),
+		conn.Handle(versions(2, 4, shapes{4: "4[s[444]]"}),
+			acl.OffsetForLeaderEpoch, nil, f.fetch.OffsetForLeaderEpoch),
 	}
 }
 
-// answerTo gives the empty answer to a request.
-func answerTo[R kmsg.Response](q kmsg.Request) R {
-	return q.ResponseKind().(R)
+// groupAPIs are the requests of consumer groups and share groups.
+func (f *Front) groupAPIs() []*conn.API {
+	return []*conn.API{
+		conn.Handle(versions(0, 9, shapes{6: "s44sss[ss]", 8: "s44sss[ss]s"}),
+			acl.JoinGroup, nil, f.groups.JoinGroup, conn.Coordinated),
+		conn.Handle(versions(0, 5, shapes{4: "s4ss[ss]", 5: "s4ssss[ss]"}),
+			acl.SyncGroup, nil, f.groups.SyncGroup, conn.Coordinated),
+		conn.Handle(versions(0, 4, shapes{4: "s4ss"}),
+			acl.Heartbeat, nil, f.groups.Heartbeat, conn.Coordinated),
+		conn.Handle(versions(0, 5, shapes{4: "s[ss]", 5: "s[sss]"}),
+			acl.LeaveGroup, nil, f.groups.LeaveGroup),
+		conn.Handle(versions(0, 1, shapes{0: "ss4ss4(s)s[u(4)]", 1: "ss4ss4(s)ss[u(4)]"}),
+			acl.ConsumerGroupHeartbeat, nil, f.groups.ConsumerGroupHeartbeat, conn.Coordinated),
+		conn.Handle(versions(2, 9, shapes{8: "s4ss[s[484s]]"}),
+			acl.OffsetCommit, nil, f.groups.OffsetCommit, conn.Coordinated),
+		conn.Handle(versions(1, 9, shapes{6: "s[s(4)]", 7: "s[s(4)]1", 8: "[s[s(4)]]1", 9: "[ss4[s(4)]]1"}),
+			acl.OffsetFetch, nil, f.groups.OffsetFetch, conn.Coordinated),
+		conn.Handle(versions(0, 0, nil),
+			acl.OffsetDelete, report.OffsetDelete, f.groups.OffsetDelete),
+		conn.Handle(versions(0, 5, shapes{3: "", 4: "(s)", 5: "(s)(s)"}),
+			acl.ListGroups, nil, f.groups.ListGroups),
+		conn.Handle(versions(0, 6, shapes{5: "(s)1"}),
+			acl.DescribeGroups, nil, f.groups.DescribeGroups),
+		conn.Handle(versions(0, 1, shapes{0: "(s)1"}),
+			acl.ConsumerGroupDescribe, nil, f.groups.ConsumerGroupDescribe),
+		conn.Handle(versions(0, 2, shapes{2: "(s)"}),
+			acl.DeleteGroups, report.DeleteGroups, f.groups.DeleteGroups),
+
+		conn.Handle(versions(1, 1, shapes{1: "ss4s(s)"}),
+			acl.ShareGroupHeartbeat, nil, f.shares.ShareGroupHeartbeat, conn.Coordinated),
+		conn.Handle(versions(1, 2, shapes{1: "ss444444[u[4[88(1)]]][u(4)]", 2: "ss44444411[u[4[88(1)]]][u(4)]"}),
+			acl.ShareFetch, nil, f.shares.ShareFetch, conn.Coordinated, conn.ServedLate),
+		conn.Handle(versions(1, 2, shapes{1: "ss4[u[4[88(1)]]]", 2: "ss41[u[4[88(1)]]]"}),
+			acl.ShareAcknowledge, nil, f.shares.ShareAcknowledge, conn.Coordinated, conn.ServedLate),
+		conn.Handle(versions(1, 1, shapes{1: "(s)1"}),
+			acl.ShareGroupDescribe, nil, f.shares.ShareGroupDescribe),
+		conn.Handle(versions(0, 1, shapes{0: "[s[s(4)]]"}),
+			acl.DescribeShareGroupOffsets, nil, f.shares.DescribeShareGroupOffsets),
+		conn.Handle(versions(0, 0, shapes{0: "s[s[48]]"}),
+			acl.AlterShareGroupOffsets, report.AlterShareGroupOffsets, f.shares.AlterShareGroupOffsets),
+		conn.Handle(versions(0, 0, shapes{0: "s[s]"}),
+			acl.DeleteShareGroupOffsets, report.DeleteShareGroupOffsets, f.shares.DeleteShareGroupOffsets),
+	}
 }
 
-// newAPIs returns the keys that are served. testdata/inventory/requests.txt compares their ranges with Kafka's.
-func newAPIs() []api {
-	all := make([]api, kmsg.MaxKey+1)
-	add := func(key kmsg.Key, low, high int16, run func(*Conn, *request) error) {
-		q := key.Request()
-		flexible := int16(0)
-		for q.SetVersion(flexible); !q.IsFlexible() && flexible <= high; q.SetVersion(flexible) {
-			flexible++
-		}
-		all[key] = api{min: low, max: high, servedMin: low, flexible: flexible, run: run, changes: changingRequests[key]}
+// transactionAPIs are the requests about producer IDs and transactions.
+func (f *Front) transactionAPIs() []*conn.API {
+	return []*conn.API{
+		conn.Handle(versions(0, 5, shapes{2: "s4", 3: "s482"}),
+			acl.InitProducerID, nil, f.transactions.InitProducerID),
+		conn.Handle(versions(0, 5, shapes{3: "s82[s(4)]", 4: "[s821[s(4)]]"}),
+			acl.AddPartitionsToTxn, nil, f.transactions.AddPartitionsToTxn, conn.Coordinated),
+		conn.Handle(versions(0, 4, shapes{3: "s82s"}),
+			acl.AddOffsetsToTxn, nil, f.transactions.AddOffsetsToTxn, conn.Coordinated),
+		conn.Handle(versions(0, 5, shapes{3: "ss824ss[s[484s]]"}),
+			acl.TxnOffsetCommit, nil, f.transactions.TxnOffsetCommit, conn.Coordinated),
+		conn.Handle(versions(0, 5, shapes{3: "s821"}),
+			acl.EndTxn, nil, f.transactions.EndTxn, conn.Coordinated),
+		conn.Handle(versions(1, 1, shapes{1: "[821[s(4)]4]"}),
+			acl.WriteTxnMarkers, report.WriteTxnMarkers, f.transactions.WriteTxnMarkers),
+		conn.Handle(versions(0, 0, shapes{0: "(s)"}),
+			acl.DescribeTransactions, nil, f.transactions.DescribeTransactions),
+		conn.Handle(versions(0, 2, shapes{0: "(s)(8)", 1: "(s)(8)8", 2: "(s)(8)8s"}),
+			acl.ListTransactions, nil, f.transactions.ListTransactions),
 	}
-	add(kmsg.Produce, 0, 13, produce)
-	add(kmsg.Fetch, 4, 18, fetch)
-	add(kmsg.ListOffsets, 1, 11, on((*Conn).listOffsets))
-	all[kmsg.Fetch].servedMin, all[kmsg.ListOffsets].servedMin = 0, 0 // see old.go
-	add(kmsg.Metadata, 0, 13, on((*Conn).metadata))
-	add(kmsg.OffsetCommit, 2, 9, on((*Conn).offsetCommit))
-	add(kmsg.OffsetFetch, 1, 9, on((*Conn).offsetFetch))
-	add(kmsg.FindCoordinator, 0, 6, on((*Conn).findCoordinator))
-	add(kmsg.JoinGroup, 0, 9, on((*Conn).joinGroup))
-	add(kmsg.Heartbeat, 0, 4, on((*Conn).heartbeat))
-	add(kmsg.LeaveGroup, 0, 5, on((*Conn).leaveGroup))
-	add(kmsg.SyncGroup, 0, 5, on((*Conn).syncGroup))
-	add(kmsg.DescribeGroups, 0, 6, on((*Conn).describeGroups))
-	add(kmsg.ListGroups, 0, 5, on((*Conn).listGroups))
-	add(kmsg.SASLHandshake, 0, 1, on((*Conn).saslHandshake))
-	add(kmsg.ApiVersions, 0, 4, on((*Conn).apiVersions))
-	add(kmsg.CreateTopics, 2, 7, on((*Conn).createTopics))
-	add(kmsg.DeleteTopics, 1, 6, on((*Conn).deleteTopics))
-	all[kmsg.CreateTopics].servedMin, all[kmsg.DeleteTopics].servedMin = 0, 0 // sarama set to 0.10 sends these without asking for versions
-	add(kmsg.DeleteRecords, 0, 2, on((*Conn).deleteRecords))
-	add(kmsg.InitProducerID, 0, 5, on((*Conn).initProducerID))
-	add(kmsg.OffsetForLeaderEpoch, 2, 4, on((*Conn).offsetForLeaderEpoch))
-	addTransactions(add)
-	add(kmsg.DescribeACLs, 1, 3, aside(describeACLs))
-	add(kmsg.CreateACLs, 1, 3, changesAccess(createACLs))
-	add(kmsg.DeleteACLs, 1, 3, changesAccess(acl.Delete))
-	add(kmsg.DescribeConfigs, 1, 4, on((*Conn).describeConfigs))
-	add(kmsg.AlterConfigs, 0, 2, on((*Conn).alterConfigs))
-	add(kmsg.AlterReplicaLogDirs, 1, 2, on((*Conn).alterReplicaLogDirs))
-	add(kmsg.DescribeLogDirs, 1, 4, on((*Conn).describeLogDirs))
-	add(kmsg.SASLAuthenticate, 0, 2, on((*Conn).saslAuthenticate))
-	add(kmsg.CreatePartitions, 0, 3, on((*Conn).createPartitions))
-	add(kmsg.DeleteGroups, 0, 2, on((*Conn).deleteGroups))
-	add(kmsg.ElectLeaders, 0, 2, on((*Conn).electLeaders))
-	add(kmsg.IncrementalAlterConfigs, 0, 1, on((*Conn).incrementalAlterConfigs))
-	add(kmsg.AlterPartitionAssignments, 0, 1, on((*Conn).alterReassignments))
-	add(kmsg.ListPartitionReassignments, 0, 0, on((*Conn).listReassignments))
-	add(kmsg.OffsetDelete, 0, 0, on((*Conn).offsetDelete))
-	add(kmsg.DescribeClientQuotas, 0, 1, aside(describeQuotas))
-	add(kmsg.AlterClientQuotas, 0, 1, aside(alterQuotas))
-	add(kmsg.DescribeUserSCRAMCredentials, 0, 0, aside(describeUsers))
-	add(kmsg.AlterUserSCRAMCredentials, 0, 0, changesAccess(sasl.Alter))
-	add(kmsg.DescribeQuorum, 0, 2, on((*Conn).describeQuorum))
-	add(kmsg.UpdateFeatures, 0, 2, on((*Conn).updateFeatures))
-	add(kmsg.DescribeCluster, 0, 2, on((*Conn).describeCluster))
-	add(kmsg.DescribeProducers, 0, 0, on((*Conn).describeProducers))
-	add(kmsg.ConsumerGroupHeartbeat, 0, 1, on((*Conn).consumerHeartbeat))
-	add(kmsg.ConsumerGroupDescribe, 0, 1, on((*Conn).describeConsumerGroups))
-	add(kmsg.ListConfigResources, 0, 1, on((*Conn).listConfigResources))
-	add(kmsg.DescribeTopicPartitions, 0, 0, on((*Conn).describeTopicPartitions))
-	add(kmsg.ShareGroupHeartbeat, 1, 1, on((*Conn).shareHeartbeat))
-	add(kmsg.ShareGroupDescribe, 1, 1, on((*Conn).describeShareGroups))
-	add(kmsg.ShareFetch, 1, 2, on((*Conn).shareFetch))
-	add(kmsg.ShareAcknowledge, 1, 2, on((*Conn).shareAcknowledge))
-	add(kmsg.DescribeShareGroupOffsets, 0, 1, on((*Conn).describeShareOffsets))
-	add(kmsg.AlterShareGroupOffsets, 0, 0, on((*Conn).alterShareOffsets))
-	add(kmsg.DeleteShareGroupOffsets, 0, 0, on((*Conn).deleteShareOffsets))
-	return all
 }
 
-// api gives a key's entry, nil where it is not served, or not yet by the cluster's version. Requests of
-// transactions are refused by their handlers then.
-func (f *Front) api(key kmsg.Key) *api {
-	if key < 0 || int(key) >= len(f.apis) || f.apis[key].run == nil ||
-		!settings.IsTransactionKey(key) && !settings.Allows(key, f.core.Cluster().Version()) {
-		return nil
-	}
-	return &f.apis[key]
-}
+// adminAPIs are the other requests of admin clients.
+func (f *Front) adminAPIs() []*conn.API {
+	return []*conn.API{
+		conn.Handle(withOldVersions(versions(2, 7, shapes{5: "[s42[4(4)][ss]]41"})),
+			acl.CreateTopics, report.CreateTopics, f.admin.CreateTopics),
+		conn.Handle(withOldVersions(versions(1, 6, shapes{4: "(s)4", 6: "[su]4"})),
+			acl.DeleteTopics, report.DeleteTopics(f.topics.NameOf), f.admin.DeleteTopics),
+		conn.Handle(versions(0, 3, shapes{2: "[s4[(4)]]41"}),
+			acl.CreatePartitions, report.CreatePartitions, f.admin.CreatePartitions),
+		conn.Handle(versions(0, 2, shapes{2: "[s[48]]4"}),
+			acl.DeleteRecords, report.DeleteRecords, f.admin.DeleteRecords),
+		conn.Handle(versions(0, 0, shapes{0: "[s(4)]"}),
+			acl.DescribeProducers, nil, f.admin.DescribeProducers),
 
-func (c *Conn) apiVersions(r *request, q *kmsg.ApiVersionsRequest) {
-	if q.Version >= 3 && (!softwareName(q.ClientSoftwareName) ||
-		!softwareName(q.ClientSoftwareVersion)) {
-		r.reply(apiVersions(c.f, q.Version, errcode.InvalidRequest))
-		return
-	}
-	if q.Version >= 3 {
-		c.software = q.ClientSoftwareName + " " + q.ClientSoftwareVersion
-	}
-	r.reply(apiVersions(c.f, q.Version, c.handshakeCode(r.began)))
-}
+		conn.Handle(versions(1, 4, shapes{4: "[1s(s)]11"}),
+			acl.DescribeConfigs, nil, f.admin.DescribeConfigs),
+		conn.Handle(versions(0, 2, shapes{2: "[1s[ss]]1"}),
+			acl.AlterConfigs, report.AlterConfigs, f.admin.AlterConfigs),
+		conn.Handle(versions(0, 1, shapes{1: "[1s[s1s]]1"}),
+			acl.IncrementalAlterConfigs, report.IncrementalAlterConfigs, f.admin.IncrementalAlterConfigs),
+		conn.Handle(versions(0, 1, shapes{0: "", 1: "(1)"}),
+			acl.ClusterDescribeConfigs, nil, f.admin.ListConfigResources),
+		conn.Handle(versions(0, 2, shapes{0: "4[s21]", 1: "4[s21]1"}),
+			acl.ClusterAlter, report.UpdateFeatures, f.admin.UpdateFeatures),
 
-// softwareName says whether a client's name or version has the form Kafka wants.
-func softwareName(s string) bool {
-	for i := range len(s) {
-		ch := s[i]
-		letter := 'a' <= ch && ch <= 'z' || 'A' <= ch && ch <= 'Z' || '0' <= ch && ch <= '9'
-		if !letter && (ch != '-' && ch != '.' || i == 0 || i == len(s)-1) {
-			return false
-		}
-	}
-	return s != ""
-}
+		conn.Handle(versions(0, 1, shapes{0: "4[s[4(4)]]", 1: "41[s[4(4)]]"}),
+			acl.ClusterAlter, report.AlterPartitionAssignments, f.admin.AlterPartitionReassignments),
+		conn.Handle(versions(0, 0, shapes{0: "4[s(4)]"}),
+			acl.ClusterDescribe, nil, f.admin.ListPartitionReassignments),
+		conn.Handle(versions(0, 2, shapes{2: "1[s(4)]4"}),
+			acl.ClusterAlter, report.ElectLeaders, f.admin.ElectLeaders),
+		conn.Handle(versions(1, 4, shapes{2: "[s(4)]"}),
+			acl.ClusterDescribe, nil, f.admin.DescribeLogDirs),
+		conn.Handle(versions(1, 2, shapes{2: "[s[s(4)]]"}),
+			acl.ClusterAlter, report.AlterReplicaLogDirs, f.admin.AlterReplicaLogDirs),
+		conn.Handle(versions(0, 2, shapes{0: "[s[4]]"}),
+			acl.ClusterDescribe, nil, f.admin.DescribeQuorum),
 
-func apiVersions(f *Front, version, code int16) *kmsg.ApiVersionsResponse {
-	a := kmsg.NewPtrApiVersionsResponse()
-	a.Version, a.ErrorCode = version, code
-	if code == errcode.InvalidRequest {
-		return a
+		conn.Handle(versions(1, 3, shapes{2: "1s1ss11"}),
+			acl.ClusterDescribe, nil, f.admin.DescribeACLs),
+		conn.Handle(versions(1, 3, shapes{2: "[1s1ss11]"}),
+			acl.AccessChange, report.CreateACLs, f.admin.CreateACLs),
+		conn.Handle(versions(1, 3, shapes{2: "[1s1ss11]"}),
+			acl.AccessChange, report.DeleteACLs, f.admin.DeleteACLs),
+		conn.Handle(versions(0, 0, shapes{0: "[s]"}),
+			acl.ClusterDescribe, nil, f.admin.DescribeUserSCRAMCredentials),
+		conn.Handle(versions(0, 0, shapes{0: "[s1][s14ss]"}),
+			acl.AlterUserSCRAMCredentials, report.AlterUserSCRAMCredentials, f.admin.AlterUserSCRAMCredentials),
+		conn.Handle(versions(0, 1, shapes{1: "[s1s]1"}),
+			acl.ClusterDescribeConfigs, nil, f.admin.DescribeClientQuotas),
+		conn.Handle(versions(0, 1, shapes{1: "[[ss][s81]]1"}),
+			acl.ClusterAlterConfigs, report.AlterClientQuotas, f.admin.AlterClientQuotas),
 	}
-	cluster := f.core.Cluster().Version()
-	for key := range f.apis {
-		if code == errcode.UnsupportedVersion && kmsg.Key(key) != kmsg.ApiVersions {
-			continue // the client is told how to ask again, and then who it is
-		}
-		if p := &f.apis[key]; p.run != nil && settings.Serves(kmsg.Key(key), cluster) {
-			k := kmsg.NewApiVersionsResponseApiKey()
-			k.ApiKey, k.MinVersion, k.MaxVersion = int16(key), p.min, p.max
-			a.ApiKeys = append(a.ApiKeys, k)
-		}
-	}
-	settings.WithFeatures(a, cluster)
-	return a
 }

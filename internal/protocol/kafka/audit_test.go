@@ -117,8 +117,8 @@ func TestEveryChangingRequestHasOneAuditRecord(t *testing.T) {
 			}
 		}
 	}
-	for i, api := range s.front.apis {
-		if key := kmsg.Key(i); api.run != nil && sampled[key] == slices.Contains(unauditedRequests, key) {
+	for i, api := range newAPIs() {
+		if key := kmsg.Key(i); api != nil && sampled[key] == slices.Contains(unauditedRequests, key) {
 			t.Errorf("%s must be in either auditSamples or unauditedRequests", key.Name())
 		}
 	}
@@ -132,7 +132,7 @@ func TestAuditRecordsHaveTheOutcomeOfEachObject(t *testing.T) {
 	q.ValidateOnly = false
 	s.expect(t, s.guest, q, "guest topic.create a success", "guest topic.create in valid failure", "guest topic.create b success")
 	s.expect(t, s.guest, &kmsg.DeleteTopicsRequest{Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: [16]byte{1}},
-		{TopicID: s.front.topics.get("a").id}}}, "guest topic.delete  failure", "guest topic.delete a success")
+		{TopicID: s.front.topics.Get("a").ID}}}, "guest topic.delete  failure", "guest topic.delete a success")
 
 	var names []string
 	for i := range 150 {
@@ -157,13 +157,6 @@ func TestAutomaticTopicCreationIsAudited(t *testing.T) {
 	s.expect(t, s.guest, q)
 }
 
-func TestHugeRequestHasALimitedNumberOfAuditRecords(t *testing.T) {
-	changes := groupDeletions(nil, &kmsg.DeleteGroupsRequest{Groups: make([]string, audit.MaxObjectsPerRequest+7)})
-	if n := len(changes); n != audit.MaxObjectsPerRequest+1 || changes[n-1].Details["omitted"] != "7" {
-		t.Errorf("got %d changes, the last of which is %+v", n, changes[n-1])
-	}
-}
-
 type auditedWire struct {
 	*socket.Socketless
 	log *audit.Log
@@ -174,15 +167,15 @@ func (w auditedWire) AuditLog() (*audit.Log, string) { return w.log, Name }
 func TestDisconnectingDoesNotAvoidTheAuditRecord(t *testing.T) {
 	s := serve(t, Config{})
 	records := audittest.Collect(t, s.events.Audit())
-	w := auditedWire{socket.NewSocketless(socket.Info{}, s.front.Clock()), s.events.Audit()}
-	c := s.front.Enter(w, auth.Principal{User: "ann"})
+	w := auditedWire{socket.NewSocketless(socket.Info{}, s.front.node.Now), s.events.Audit()}
+	c := s.front.Open(w)
 	q := newTopicRequest("t")
 	q.Version = 7
 	w.Lock() // the result cannot arrive before the connection is closed
 	err := c.Feed(w.Now(), kmsg.NewRequestFormatter().AppendRequest(nil, q, 1))
 	c.Closed(w.Now(), nil)
 	w.Unlock()
-	if r := records.Expect(t, err, "ann topic.create t failure"); len(r) == 1 && r[0].Reason != audit.UnknownResult {
+	if r := records.Expect(t, err, " topic.create t failure"); len(r) == 1 && r[0].Reason != audit.UnknownResult {
 		t.Errorf("got the reason %q", r[0].Reason)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/fronttest"
+	"trine/internal/protocol/kafka/conn"
 	"trine/internal/service/counters"
 )
 
@@ -33,11 +34,11 @@ func (i *instant) Trim(core.Trim, func(core.Offset, error))        {}
 func (i *instant) Survey(core.SurveyAsk, func(core.Survey, error)) {}
 func (i *instant) Figures(func([]core.Figures))                    {}
 
-func benchConn(b *testing.B) (*instant, *testWire, *Conn) {
+func benchConn(b *testing.B) (*instant, *testWire, *conn.Conn) {
 	p := newPeer(b, Config{Traffic: counters.New().For(Name)})
 	p.make("t", 1, nil)
 	i := &instant{Broker: p.b}
-	p.f.core = i
+	p.f.node.Core = i
 	return i, p.w, p.c
 }
 

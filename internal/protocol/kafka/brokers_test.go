@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/protocol/kafka/errcode"
+	"trine/internal/protocol/kafka/topics"
 )
 
 func tell(t *testing.T, a *kadm.Client, name, value string, brokers ...int32) {
@@ -31,7 +32,7 @@ func TestWhatAllBrokersAreToldIsInForceForTopicsAtOnce(t *testing.T) {
 	s.topic(t, "own", 1, map[string]*string{"retention.ms": &own})
 	s.topic(t, "plain", 2, nil)
 	kept := func(topic string) int64 {
-		return s.core.Streams().Lookup(streamName(topic, 0)).Keep.MsMax
+		return s.core.Streams().Lookup(topics.StreamName(topic, 0)).Keep.MsMax
 	}
 	tell(t, a, "log.retention.ms", "5000")
 	if kept("own") != 60000 || kept("plain") != 5000 {

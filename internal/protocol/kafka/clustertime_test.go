@@ -22,7 +22,7 @@ func TestRetentionKeeperWaitsWhileTheTimeIsInDoubt(t *testing.T) {
 		want  int16
 	}{{core.ClockJumped, errcode.None}, {core.ClockTrusted, errcode.OffsetOutOfRange}} {
 		p.b.SetClockDoubt(c.doubt)
-		p.f.checkRetention()
+		p.f.topics.CheckRetention()
 		p.b.Idle()
 		got := ask[*kmsg.FetchResponse](p, fetchFrom("t", [16]byte{}, 0, 0), 12).Topics[0].Partitions[0]
 		if got.ErrorCode != c.want {

@@ -23,7 +23,7 @@ func TestReadersOfCommittedMessagesStopBelowOpenTransactions(t *testing.T) {
 		b.Add(&core.Record{Stamp: stamp, Value: []byte("v")})
 		data := b.Finish()
 		record.SetProducer(data, producer, 0, 0, producer >= 0)
-		p.b.Log().Append([]core.Append{{Stream: p.f.topics.get("t").part(0).stream.Load().ID, Batch: data, Here: true,
+		p.b.Log().Append([]core.Append{{Stream: p.f.topics.Get("t").Partition(0).Stream.Load().ID, Batch: data, Here: true,
 			Txn: &core.TxnAppend{Begin: true, Marker: -1}}})
 	}
 	write(1)                                                     // 0
@@ -82,7 +82,7 @@ func TestReadersOfCommittedMessagesStopBelowOpenTransactions(t *testing.T) {
 
 	write(4) // 7
 	done := make(chan core.Offset, 1)
-	p.b.Log().Trim(core.Trim{Stream: p.f.topics.get("t").part(0).stream.Load().ID, Before: -1},
+	p.b.Log().Trim(core.Trim{Stream: p.f.topics.Get("t").Partition(0).Stream.Load().ID, Before: -1},
 		func(o core.Offset, _ error) { done <- o })
 	if start := <-done; start != 8 {
 		t.Fatalf("trimmed to %d", start)

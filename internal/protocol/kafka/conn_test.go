@@ -19,6 +19,7 @@ import (
 	"trine/internal/core/record"
 	"trine/internal/front/fronttest"
 	"trine/internal/front/socket"
+	"trine/internal/protocol/kafka/conn"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/fetchsession"
 	"trine/internal/util/memory"
@@ -65,7 +66,7 @@ func (w *testWire) Info() socket.Info {
 type peer struct {
 	t    testing.TB
 	w    *testWire
-	c    *Conn
+	c    *conn.Conn
 	f    *Front
 	b    *fronttest.Broker
 	corr int32
@@ -83,7 +84,7 @@ func newPeer(t testing.TB, cfg Config) *peer {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
 	p := &peer{t: t, b: b, w: &testWire{b: b}, f: New(b, cfg)}
-	p.c = p.f.Open(p.w).(*Conn)
+	p.c = p.f.Open(p.w).(*conn.Conn)
 	t.Cleanup(func() {
 		p.w.Lock()
 		p.c.Closed(b.Now(), nil)

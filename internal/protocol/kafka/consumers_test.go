@@ -89,7 +89,7 @@ func TestConsumerGroupsFollowTopicsAndSettings(t *testing.T) {
 		t.Errorf("the group's interval is %d ms, it was set to 7000", r.HeartbeatIntervalMillis)
 	}
 
-	groups, err := p.f.Groups(t.Context())
+	groups, err := p.f.monitor.Groups(t.Context())
 	if err != nil || len(groups) != 1 {
 		t.Fatalf("operators see %+v, %v", groups, err)
 	}

@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"errors"
 	"testing"
 	"time"
 
@@ -10,6 +9,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group"
+	"trine/internal/protocol/kafka/topics"
 )
 
 // joined makes a group of one member that has not been assigned anything yet.
@@ -38,8 +38,8 @@ func joined(p *peer) *kmsg.SyncGroupRequest {
 
 // offsetsStream is the stream on which the group g falls.
 func (p *peer) offsetsStream() *core.Stream {
-	t := p.f.topics.get(offsetsTopic)
-	return t.part(group.Partition("g", len(t.parts))).stream.Load()
+	t := p.f.topics.Get(topics.ConsumerOffsets)
+	return t.Partition(group.Partition("g", len(t.Partitions))).Stream.Load()
 }
 
 // nextEpoch makes the same node lead the stream in the epoch after this.
@@ -86,8 +86,8 @@ func TestACoordinatorThatMissedAnEpochBeginsAnew(t *testing.T) {
 	s := joined(p)
 	old := *p.offsetsStream()
 	old.Epoch += 2
-	p.f.topics.stream(&old, false)
-	p.f.topics.stream(p.offsetsStream(), false)
+	p.f.topics.ApplyStream(&old, false)
+	p.f.topics.ApplyStream(p.offsetsStream(), false)
 	if r := ask[*kmsg.SyncGroupResponse](p, s, 3); r.ErrorCode == 0 {
 		t.Fatal("the group went on")
 	}
@@ -110,7 +110,7 @@ func TestWhoWaitsIsToldThatAnotherCoordinates(t *testing.T) {
 	time.Sleep(50 * time.Millisecond)
 	elsewhere := *p.offsetsStream()
 	elsewhere.Leader, elsewhere.Epoch = 2, elsewhere.Epoch+1
-	p.f.topics.stream(&elsewhere, false)
+	p.f.topics.ApplyStream(&elsewhere, false)
 	if r := decode[*kmsg.SyncGroupResponse](t, s, p.corr, p.next()); r.ErrorCode != errcode.NotCoordinator {
 		t.Fatal(r.ErrorCode)
 	}
@@ -149,8 +149,8 @@ func TestCommittedOffsetsAreReadFromTheStream(t *testing.T) {
 	elsewhere := *p.offsetsStream()
 	elsewhere.Leader = 2
 	here := *p.offsetsStream()
-	p.f.topics.stream(&elsewhere, false)
-	p.f.topics.stream(&here, false)
+	p.f.topics.ApplyStream(&elsewhere, false)
+	p.f.topics.ApplyStream(&here, false)
 	q := kmsg.NewPtrOffsetFetchRequest()
 	q.Group = "g"
 	r := ask[*kmsg.OffsetFetchResponse](p, q, 7)
@@ -161,36 +161,6 @@ func TestCommittedOffsetsAreReadFromTheStream(t *testing.T) {
 	h.Group, h.MemberID, h.Generation = "g", s.MemberID, s.Generation
 	if r := ask[*kmsg.HeartbeatResponse](p, h, 3); r.ErrorCode != 0 {
 		t.Fatal(r.ErrorCode)
-	}
-}
-
-func TestProducerIDsOfNodesThatTakeBlocksAtOnceAreUnique(t *testing.T) {
-	p := newPeer(t, Config{})
-	other := New(p.b, Config{Now: p.b.Now})
-	defer other.Close()
-	type got struct {
-		id  int64
-		err error
-	}
-	ids := make(chan got, 10_000)
-	for range 2500 {
-		for _, f := range []*Front{p.f, other} {
-			if id, ok := f.ids.Take(func(id int64, err error) { ids <- got{id, err} }); ok {
-				ids <- got{id, nil}
-			}
-		}
-	}
-	seen := map[int64]bool{}
-	for range 5000 {
-		select {
-		case g := <-ids:
-			if g.err != nil || seen[g.id] {
-				t.Fatal(g)
-			}
-			seen[g.id] = true
-		case <-time.After(30 * time.Second):
-			t.Fatal(errors.New("an id is missing"), len(seen))
-		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -32,7 +33,7 @@ func TestTopicsAreDescribedAPageAtATime(t *testing.T) {
 			}
 			for _, topic := range a.Topics {
 				for _, p := range topic.Partitions {
-					seen = append(seen, *topic.Topic+itoa(p.Partition))
+					seen = append(seen, *topic.Topic+fmt.Sprint(p.Partition))
 					if p.LeaderID < 0 || len(p.Replicas) != 1 || len(p.ISR) != 1 {
 						t.Errorf("%s: %+v", *topic.Topic, p)
 					}
@@ -133,7 +134,7 @@ func TestTheQuorumIsTheCatalogs(t *testing.T) {
 	s := serve(t, Config{})
 	s.topic(t, "something", 1, nil)
 	r := kmsg.NewPtrDescribeQuorumRequest()
-	r.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: quorumTopic,
+	r.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata",
 		Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}
 	a, err := r.RequestWith(within(t), s.client(t))
 	if err != nil || a.ErrorCode != 0 {

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/protocol/kafka/conn"
 	"trine/internal/protocol/kafka/errcode"
 )
 
@@ -35,14 +36,14 @@ func TestMetadataNamesNobodyWhoIsDoubted(t *testing.T) {
 		at.ErrorCode != errcode.LeaderNotAvailable {
 		t.Errorf("while it is cut off: %+v of %+v", at, r.Brokers)
 	}
-	ns := p.c.nodes()
-	if s := (&core.Stream{Definition: core.Definition{Policy: core.Majority(3)}}); leads(ns, s) {
+	brokers := conn.ListBrokers(p.b.Cluster().Nodes(), Name, "")
+	if s := (&core.Stream{Definition: core.Definition{Policy: core.Majority(3)}}); brokers.Leader(s) != nil {
 		t.Error("node 0 leads")
 	}
-	if s := (&core.Stream{Leader: 1, Definition: core.Definition{Policy: core.Single(core.FlushLazy)}}); !leads(ns, s) {
+	if s := (&core.Stream{Leader: 1, Definition: core.Definition{Policy: core.Single(core.FlushLazy)}}); brokers.Leader(s) == nil {
 		t.Error("what nobody else may lead is led by its node, cut off or not")
 	}
-	if s := (&core.Stream{Leader: 2, Definition: core.Definition{Policy: core.Majority(3)}}); !leads(ns, s) {
+	if s := (&core.Stream{Leader: 2, Definition: core.Definition{Policy: core.Majority(3)}}); brokers.Leader(s) == nil {
 		t.Error("a node that is not doubted leads")
 	}
 }

@@ -16,6 +16,8 @@ import (
 	"trine/internal/front/events"
 	"trine/internal/front/statemachine/host"
 	"trine/internal/protocol/kafka/errcode"
+	"trine/internal/protocol/kafka/groups"
+	"trine/internal/protocol/kafka/produce"
 	"trine/internal/protocol/kafka/txn/driver"
 )
 
@@ -33,45 +35,44 @@ func TestCoreErrorsBecomeAllowedCodes(t *testing.T) {
 	check := func(code func(error) int16, keys ...kmsg.Key) {
 		for _, key := range keys {
 			for _, cause := range coreErrors() {
-				if err := checkCode(key, newAPIs()[key].min, code(cause)); err != nil {
+				if err := checkCode(key, newAPIs()[key].Min, code(cause)); err != nil {
 					t.Errorf("%v: %v", cause, err)
 				}
 			}
 		}
 	}
 	for _, fewer := range []bool{false, true} {
-		for _, part := range []produced{{}, {transacts: transacts{is: true}}} {
-			check(func(err error) int16 { return (&producing{r: &request{}}).appendCode(&part, err, fewer) }, kmsg.Produce)
+		for _, transactional := range []bool{false, true} {
+			check(func(err error) int16 { return produce.AppendCode(0, err, transactional, fewer) }, kmsg.Produce)
 		}
 	}
-	check(func(err error) int16 { return fetchCode(err, 2) }, kmsg.Fetch)
-	check(func(err error) int16 { return lookupCode(err, 2) }, kmsg.ListOffsets, kmsg.OffsetForLeaderEpoch)
-	check(partitionCode, kmsg.DescribeProducers, kmsg.DescribeShareGroupOffsets)
-	check(deleteRecordsCode, kmsg.DeleteRecords)
-	check(autoCreationCode, kmsg.Metadata)
-	check(func(err error) int16 { code, _ := creationFault(err); return code }, kmsg.CreateTopics)
-	check(adminCode, kmsg.DeleteTopics, kmsg.CreatePartitions, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs,
+	check(func(err error) int16 { return errcode.ForFetch(err, 2) }, kmsg.Fetch)
+	check(func(err error) int16 { return errcode.ForLookup(err, 2) }, kmsg.ListOffsets, kmsg.OffsetForLeaderEpoch)
+	check(errcode.ForPartition, kmsg.DescribeProducers, kmsg.DescribeShareGroupOffsets)
+	check(errcode.ForDeleteRecords, kmsg.DeleteRecords)
+	check(errcode.ForAutoCreation, kmsg.Metadata)
+	check(func(err error) int16 { code, _ := errcode.ForCreation(err); return code }, kmsg.CreateTopics)
+	check(errcode.ForAdmin, kmsg.DeleteTopics, kmsg.CreatePartitions, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs,
 		kmsg.ElectLeaders, kmsg.AlterPartitionAssignments)
 	check(driver.Code, kmsg.InitProducerID, kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.EndTxn, kmsg.DescribeTransactions)
 }
 
 func TestGroupRequestsAreRefusedWithAllowedCodes(t *testing.T) {
-	groups := []string{"g"}
+	names := []string{"g"}
 	for _, q := range []kmsg.Request{
 		&kmsg.JoinGroupRequest{}, &kmsg.SyncGroupRequest{}, &kmsg.HeartbeatRequest{}, &kmsg.LeaveGroupRequest{},
-		&kmsg.DescribeGroupsRequest{Groups: groups}, &kmsg.DeleteGroupsRequest{Groups: groups}, &kmsg.OffsetDeleteRequest{},
+		&kmsg.DescribeGroupsRequest{Groups: names}, &kmsg.DeleteGroupsRequest{Groups: names}, &kmsg.OffsetDeleteRequest{},
 		offsetsRequest(),
 		&kmsg.OffsetCommitRequest{Topics: []kmsg.OffsetCommitRequestTopic{{Partitions: []kmsg.OffsetCommitRequestTopicPartition{{}}}}},
 		&kmsg.TxnOffsetCommitRequest{Topics: []kmsg.TxnOffsetCommitRequestTopic{{Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{}}}}},
-		&kmsg.ConsumerGroupHeartbeatRequest{}, &kmsg.ConsumerGroupDescribeRequest{Groups: groups},
-		&kmsg.ShareGroupHeartbeatRequest{}, &kmsg.ShareGroupDescribeRequest{GroupIDs: groups},
+		&kmsg.ConsumerGroupHeartbeatRequest{}, &kmsg.ConsumerGroupDescribeRequest{Groups: names},
+		&kmsg.ShareGroupHeartbeatRequest{}, &kmsg.ShareGroupDescribeRequest{GroupIDs: names},
 		&kmsg.AlterShareGroupOffsetsRequest{}, &kmsg.DeleteShareGroupOffsetsRequest{},
 	} {
 		key := kmsg.Key(q.Key())
-		q.SetVersion(newAPIs()[key].min)
+		q.SetVersion(newAPIs()[key].Min)
 		for _, cause := range coreErrors() {
-			r := &request{key: key, version: q.GetVersion(), response: refusal(q, coordinatorCode(key, cause))}
-			checkResponse(r, func(err error) {
+			checkResponse(key, q.GetVersion(), groups.Refuse(q, groups.ErrorCode(key, cause)), func(err error) {
 				if err != nil {
 					t.Errorf("%v: %v", cause, err)
 				}
@@ -88,13 +89,13 @@ func TestTemporaryErrorsAreRetriable(t *testing.T) {
 	for _, err := range coreErrors() {
 		kind := core.KindOf(err)
 		if !slices.Contains(temporary, kind) {
-			if code := produceCode(err, false); retriable(code) && kind != core.OutOfRange {
+			if code := errcode.ForProduce(err, false); retriable(code) && kind != core.OutOfRange {
 				t.Errorf("%v: Produce got %v, want a permanent error", err, kerr.ErrorForCode(code))
 			}
 			continue
 		}
-		for name, code := range map[string]int16{"Produce": produceCode(err, false), "Fetch": fetchCode(err, 0),
-			"OffsetCommit": coordinatorCode(kmsg.OffsetCommit, err)} {
+		for name, code := range map[string]int16{"Produce": errcode.ForProduce(err, false), "Fetch": errcode.ForFetch(err, 0),
+			"OffsetCommit": groups.ErrorCode(kmsg.OffsetCommit, err)} {
 			if !retriable(code) {
 				t.Errorf("%v: %s got %v, want a retriable error", err, name, kerr.ErrorForCode(code))
 			}
@@ -103,9 +104,9 @@ func TestTemporaryErrorsAreRetriable(t *testing.T) {
 }
 
 func TestSpecificErrorsKeepTheirMeaning(t *testing.T) {
-	produce := func(err error) int16 { return produceCode(err, false) }
-	fetch := func(err error) int16 { return fetchCode(err, 0) }
-	commit := func(err error) int16 { return coordinatorCode(kmsg.OffsetCommit, err) }
+	produce := func(err error) int16 { return errcode.ForProduce(err, false) }
+	fetch := func(err error) int16 { return errcode.ForFetch(err, 0) }
+	commit := func(err error) int16 { return groups.ErrorCode(kmsg.OffsetCommit, err) }
 	for i, row := range []struct {
 		code func(error) int16
 		kind core.Kind
@@ -124,16 +125,16 @@ func TestSpecificErrorsKeepTheirMeaning(t *testing.T) {
 		{fetch, core.OutOfRange, errcode.OffsetOutOfRange},
 		{fetch, core.Conflict, errcode.FencedLeaderEpoch},
 		{commit, core.TooLarge, errcode.InvalidCommitOffsetSize},
-		{deleteRecordsCode, core.OutOfRange, errcode.OffsetOutOfRange},
-		{deleteRecordsCode, core.Unknown, errcode.RequestTimedOut},
-		{deleteRecordsCode, core.Full, errcode.KafkaStorageError},
-		{deleteRecordsCode, core.NotWritable, errcode.PolicyViolation},
-		{adminCode, core.NotExist, errcode.UnknownTopicOrPartition},
-		{adminCode, core.Invalid, errcode.InvalidRequest},
-		{adminCode, core.TooLarge, errcode.PolicyViolation},
-		{adminCode, core.NotWritable, errcode.PolicyViolation},
-		{adminCode, core.Unknown, errcode.RequestTimedOut},
-		{autoCreationCode, core.Unknown, errcode.LeaderNotAvailable},
+		{errcode.ForDeleteRecords, core.OutOfRange, errcode.OffsetOutOfRange},
+		{errcode.ForDeleteRecords, core.Unknown, errcode.RequestTimedOut},
+		{errcode.ForDeleteRecords, core.Full, errcode.KafkaStorageError},
+		{errcode.ForDeleteRecords, core.NotWritable, errcode.PolicyViolation},
+		{errcode.ForAdmin, core.NotExist, errcode.UnknownTopicOrPartition},
+		{errcode.ForAdmin, core.Invalid, errcode.InvalidRequest},
+		{errcode.ForAdmin, core.TooLarge, errcode.PolicyViolation},
+		{errcode.ForAdmin, core.NotWritable, errcode.PolicyViolation},
+		{errcode.ForAdmin, core.Unknown, errcode.RequestTimedOut},
+		{errcode.ForAutoCreation, core.Unknown, errcode.LeaderNotAvailable},
 	} {
 		if got := row.code(&core.Error{Kind: row.kind}); got != row.want {
 			t.Errorf("row %d, %v: got %v, want %v", i, row.kind, kerr.ErrorForCode(got), kerr.ErrorForCode(row.want))
@@ -169,7 +170,7 @@ func TestProducerWithoutMemoryRetriesAndIsReported(t *testing.T) {
 	if err != nil || stored.Offset != 0 {
 		t.Fatalf("got offset %d and error %v, want offset 0", stored.Offset, err)
 	}
-	want := "NOT_ENOUGH_REPLICAS: " + fmt.Sprintf(tooManyProducersReason, "t")
+	want := "NOT_ENOUGH_REPLICAS: " + fmt.Sprintf(produce.TooManyProducersReason, "t")
 	refusals := s.events.Since(0, events.EventRefused)
 	if !slices.ContainsFunc(refusals, func(e events.Event) bool { return e.Text == want }) {
 		t.Errorf("got the events %+v, want one with the text %q", refusals, want)
@@ -178,20 +179,20 @@ func TestProducerWithoutMemoryRetriesAndIsReported(t *testing.T) {
 
 func TestAnAppendThatMayHaveBeenTakenIsToldWhetherCopiesAreMissing(t *testing.T) {
 	err := &core.Error{Op: "append", Kind: core.Unknown}
-	if c := produceCode(err, true); c != kerr.NotEnoughReplicasAfterAppend.Code {
+	if c := errcode.ForProduce(err, true); c != kerr.NotEnoughReplicasAfterAppend.Code {
 		t.Fatal(c)
 	}
-	if c := produceCode(errors.New("foreign"), false); c != kerr.RequestTimedOut.Code {
+	if c := errcode.ForProduce(errors.New("foreign"), false); c != kerr.RequestTimedOut.Code {
 		t.Fatal(c)
 	}
 }
 
 func TestAReaderAheadOfTheEpochIsToldToWait(t *testing.T) {
 	err := &core.Error{Op: "read", Kind: core.Fenced, Epoch: 4}
-	if c := fetchCode(err, 5); c != kerr.UnknownLeaderEpoch.Code {
+	if c := errcode.ForFetch(err, 5); c != kerr.UnknownLeaderEpoch.Code {
 		t.Fatal(c)
 	}
-	if c := fetchCode(err, 3); c != kerr.FencedLeaderEpoch.Code {
+	if c := errcode.ForFetch(err, 3); c != kerr.FencedLeaderEpoch.Code {
 		t.Fatal(c)
 	}
 }

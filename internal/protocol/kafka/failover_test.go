@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"reflect"
 	"slices"
 	"sync"
 	"testing"
@@ -8,7 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/protocol/kafka/conn"
 	"trine/internal/protocol/kafka/errcode"
+	"trine/internal/protocol/kafka/failover"
+	"trine/internal/protocol/kafka/topics"
 )
 
 // failoverTest is a client of node 1, which leads topic "local". Node 2 leads topic "remote". The front end's timers
@@ -43,26 +47,22 @@ func newFailoverTest(t *testing.T, library string) *failoverTest {
 	ft.mu.Lock()
 	defer ft.mu.Unlock()
 	ft.timers = nil
-	ft.now = ft.b.Now().Mono + 3600*core.Second // so that a stalled test stays within failoverWindow
+	ft.now = ft.b.Now().Mono + 3600*core.Second // so that a stalled test stays within failover.Window
 	return ft
 }
 
 // resetLeader makes node 2 the leader of topic "remote", without counting that as a change of leader.
 func (ft *failoverTest) resetLeader() {
-	topics := ft.f.topics
-	part := topics.get("remote").part(0)
-	s := *part.stream.Load()
+	ft.f.topics.ApplyStream(ft.f.topics.Get("remote").Stream(0), true)
+	s := *ft.b.Streams().Lookup(topics.StreamName("remote", 0))
 	s.Leader = 2
-	part.stream.Store(&s)
-	topics.mu.Lock()
-	defer topics.mu.Unlock()
-	topics.streams[s.Name] = &s
+	ft.f.topics.ApplyStream(&s, false)
 }
 
 func (ft *failoverTest) moveLeader(to core.NodeID) {
-	s := *ft.f.topics.get("remote").stream(0)
+	s := *ft.f.topics.Get("remote").Stream(0)
 	s.Leader = to
-	ft.f.topics.stream(&s, false)
+	ft.f.topics.ApplyStream(&s, false)
 }
 
 func (ft *failoverTest) setNodes(change func([]core.NodeInfo)) {
@@ -104,7 +104,7 @@ func (ft *failoverTest) start(q kmsg.Request, version int16) {
 func (ft *failoverTest) unanswered() bool {
 	ft.w.Lock()
 	defer ft.w.Unlock()
-	return len(ft.c.pending) > 0
+	return ft.state("pending").Len() > 0
 }
 
 func (ft *failoverTest) longFetch() *kmsg.FetchRequest {
@@ -178,18 +178,18 @@ func TestEachFailureBetweenFetchesInterruptsOneFetch(t *testing.T) {
 			t.Errorf("failure %d: got codes %v, want %v", failure, got, want)
 		}
 		ft.mu.Lock()
-		ft.now += failoverWindow
+		ft.now += failover.Window
 		ft.mu.Unlock()
 		ft.runTimers()
 	}
-	ft.c.later(func() { ft.c.Closed(ft.b.Now(), nil) })
-	if n := len(ft.f.failovers.conns); n != 0 {
+	ft.locked(func() { ft.c.Closed(ft.b.Now(), nil) })
+	if n := reflect.ValueOf(ft.f.server).Elem().FieldByName("notified").FieldByName("conns").Len(); n != 0 {
 		t.Errorf("%d closed connections are still registered", n)
 	}
 }
 
 func TestGracefulShutdownInterruptsNoFetch(t *testing.T) {
-	ft := newFailoverTest(t, franzGo)
+	ft := newFailoverTest(t, conn.FranzGo)
 	ft.start(ft.longFetch(), 16)
 	ft.setNodes(func(n []core.NodeInfo) { n[1].Leaving = true })
 	ft.failOver(nodeKilled)
@@ -199,7 +199,7 @@ func TestGracefulShutdownInterruptsNoFetch(t *testing.T) {
 }
 
 func TestFetchIsShortAfterALeaderChange(t *testing.T) {
-	ft := newFailoverTest(t, franzGo)
+	ft := newFailoverTest(t, conn.FranzGo)
 	ft.failOver(nodeHealthy)
 	got := ask[*kmsg.FetchResponse](ft.peer, ft.longFetch(), 16).Topics[0].Partitions[0]
 	if got.ErrorCode != errcode.None {
@@ -215,14 +215,14 @@ func TestOnlyProducersThatReconnectSafelyAreDisconnected(t *testing.T) {
 		otherRequest  bool
 		closed        bool
 	}{
-		{name: "franz-go", library: franzGo, acks: []int16{-1}, change: nodeFrozen, closed: true},
+		{name: "franz-go", library: conn.FranzGo, acks: []int16{-1}, change: nodeFrozen, closed: true},
 		{name: "librdkafka", library: "librdkafka", acks: []int16{1}, change: nodeFrozen, closed: true},
 		{name: "Python", library: "confluent-kafka-python", acks: []int16{-1}, change: nodeFrozen, closed: true},
 		{name: "Java", library: "apache-kafka-java", acks: []int16{-1}, change: nodeFrozen},
 		{name: "acks=0 for some topics", library: "librdkafka", acks: []int16{0, -1}, change: nodeFrozen},
-		{name: "killed", library: franzGo, acks: []int16{-1}, change: nodeKilled},
-		{name: "leadership transfer", library: franzGo, acks: []int16{-1}, change: nodeHealthy},
-		{name: "other request", library: franzGo, acks: []int16{-1}, change: nodeFrozen, otherRequest: true},
+		{name: "killed", library: conn.FranzGo, acks: []int16{-1}, change: nodeKilled},
+		{name: "leadership transfer", library: conn.FranzGo, acks: []int16{-1}, change: nodeHealthy},
+		{name: "other request", library: conn.FranzGo, acks: []int16{-1}, change: nodeFrozen, otherRequest: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			ft := newFailoverTest(t, c.library)
@@ -248,7 +248,7 @@ func TestMetadataForFranzGoWaitsForFailureDetection(t *testing.T) {
 		library, topic string
 		wantLeader     int32
 		delayed        bool
-	}{{franzGo, "remote", 3, true}, {franzGo, "local", 1, false}, {"librdkafka", "remote", 2, false}} {
+	}{{conn.FranzGo, "remote", 3, true}, {conn.FranzGo, "local", 1, false}, {"librdkafka", "remote", 2, false}} {
 		ft := newFailoverTest(t, c.library)
 		q := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &c.topic}}}
 		ft.start(q, 12)
@@ -269,10 +269,10 @@ func TestMetadataForFranzGoWaitsUntilASuspectedLeaderIsReplaced(t *testing.T) {
 		leaving    bool
 		wantLeader int32
 	}{
-		{franzGo, 600 * core.Millisecond, false, 3},
-		{franzGo, 2 * core.Second, false, -1},
+		{conn.FranzGo, 600 * core.Millisecond, false, 3},
+		{conn.FranzGo, 2 * core.Second, false, -1},
 		{"librdkafka", 600 * core.Millisecond, false, -1},
-		{franzGo, 600 * core.Millisecond, true, 3},
+		{conn.FranzGo, 600 * core.Millisecond, true, 3},
 		{"librdkafka", 600 * core.Millisecond, true, 2},
 	} {
 		ft := newFailoverTest(t, c.library)
@@ -295,12 +295,20 @@ func TestMetadataWaitsForARaftElection(t *testing.T) {
 	ft := newFailoverTest(t, "librdkafka")
 	ft.setNodes(nodeKilled)
 	ft.moveLeader(0)
-	nodes := ft.b.Cluster().Nodes()
-	if !ft.c.leadersInDoubt(nil, true, nodes) {
+	ft.start(kmsg.NewPtrMetadataRequest(), 12)
+	ft.b.Idle()
+	if !ft.unanswered() {
 		t.Error("Metadata does not wait for a partition that has just lost its leader")
 	}
-	ft.f.failovers.windowEnd.Store(0)
-	if ft.c.leadersInDoubt(nil, true, nodes) {
+	ft = newFailoverTest(t, "librdkafka")
+	ft.setNodes(nodeKilled)
+	ft.mu.Lock()
+	ft.now = ft.b.Now().Mono - failover.Window
+	ft.mu.Unlock()
+	ft.moveLeader(0)
+	ft.start(kmsg.NewPtrMetadataRequest(), 12)
+	ft.b.Idle()
+	if ft.unanswered() {
 		t.Error("Metadata waits for a partition that lost its leader long ago")
 	}
 }

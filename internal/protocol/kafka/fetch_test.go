@@ -123,7 +123,7 @@ func TestConsumersInARackAreSentToACopyThere(t *testing.T) {
 	id := p.make("t", 1, nil)
 	p.b.SetNodes([]core.NodeInfo{{Peer: p.b.Self(), Alive: true, Self: true, Rack: "a"},
 		{Peer: core.Peer{Node: 2}, Alive: true, Rack: "b"}, {Peer: core.Peer{Node: 3}, Rack: "c"}})
-	st := &p.f.topics.get("t").part(0).stream
+	st := &p.f.topics.Get("t").Partition(0).Stream
 	s := *st.Load()
 	s.Members = []core.Member{{Node: s.Leader, InSync: true}, {Node: 2, InSync: true},
 		{Node: 3, InSync: true}}
@@ -183,7 +183,7 @@ func TestOldRequestsForOffsetsAreAnswered(t *testing.T) {
 	p := newPeer(t, Config{})
 	id := p.make("t", 1, nil)
 	ask[*kmsg.ProduceResponse](p, produceTo("t", id, -1, map[int32][]byte{0: testBatch(5, "v")}), 13)
-	for time, want := range map[int64]int64{timeLatest: 5, timeEarliest: 0, 1: 0} {
+	for time, want := range map[int64]int64{-1: 5, -2: 0, 1: 0} {
 		q := kmsg.NewPtrListOffsetsRequest()
 		rt := kmsg.NewListOffsetsRequestTopic()
 		rt.Topic = "t"
@@ -245,6 +245,6 @@ func TestReadersAreServedWhatTheyAskFor(t *testing.T) {
 
 // append adds a batch beside the connection.
 func (p *peer) append(topic string, partition int32, batch []byte) {
-	s := p.f.topics.get(topic).part(partition).stream.Load()
+	s := p.f.topics.Get(topic).Partition(partition).Stream.Load()
 	p.b.Log().Append([]core.Append{{Stream: s.ID, Batch: batch}})
 }

@@ -94,7 +94,7 @@ func (s *clients) play(t *testing.T, d *datadriven.TestData) string {
 	if q == nil {
 		d.Fatalf(t, "unknown request %s", d.Cmd)
 	}
-	most := newAPIs()[q.Key()].max
+	most := newAPIs()[q.Key()].Max
 	if q.Key() == kmsg.Produce.Int16() {
 		most = 9 // the last that names topics
 	}

@@ -13,6 +13,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front"
+	"trine/internal/protocol/kafka/topics"
 )
 
 // hang begins a transaction of which no coordinator knows, as a faulty one leaves it.
@@ -24,7 +25,7 @@ func (s *server) hang(t *testing.T, topic string, began time.Time) {
 	batch := b.Finish()
 	record.SetProducer(batch, 77, 3, 0, true)
 	told := make(appended, 1)
-	s.core.Log().Append([]core.Append{{Stream: s.core.Streams().Lookup(streamName(topic, 0)).ID, Ack: core.AckCommit,
+	s.core.Log().Append([]core.Append{{Stream: s.core.Streams().Lookup(topics.StreamName(topic, 0)).ID, Ack: core.AckCommit,
 		Batch: batch, Here: true, Txn: &core.TxnAppend{Begin: true, Marker: -1}, To: told}})
 	if err := <-told; err != nil {
 		t.Fatal(err)
@@ -130,9 +131,9 @@ func TestACoordinatorTellsOtherNodesOfItsProducers(t *testing.T) {
 	q := kmsg.NewPtrListTransactionsRequest()
 	q.ProducerIDFilters = []int64{id}
 	found := 0
-	for i := range int32(len(s.front.topics.get(transactionsTopic).parts)) {
+	for i := range int32(len(s.front.topics.Get(topics.TransactionState).Partitions)) {
 		b, err := front.Await(ctx, func(done func([]byte, error)) {
-			s.core.Log().Ask(core.Question{Stream: s.core.Streams().Lookup(streamName(transactionsTopic, i)).ID,
+			s.core.Log().Ask(core.Question{Stream: s.core.Streams().Lookup(topics.StreamName(topics.TransactionState, i)).ID,
 				Body: q.AppendTo([]byte{0, 66, 0, 0})}, done)
 		})
 		var a kmsg.DescribeTransactionsResponse

@@ -1,233 +1,192 @@
 package kafka
 
 import (
-	"cmp"
-	"crypto/rand"
-	"log/slog"
-	"sync"
-	"sync/atomic"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/reconcile"
-	"trine/internal/front/replicas"
 	"trine/internal/front/socket"
-	"trine/internal/service/auth"
-
-	"trine/internal/protocol/kafka/group"
-
+	"trine/internal/protocol/kafka/admin"
+	"trine/internal/protocol/kafka/bulkapi"
+	"trine/internal/protocol/kafka/conn"
+	"trine/internal/protocol/kafka/env"
+	"trine/internal/protocol/kafka/failover"
+	"trine/internal/protocol/kafka/fetch"
+	"trine/internal/protocol/kafka/groups"
+	"trine/internal/protocol/kafka/metadata"
+	"trine/internal/protocol/kafka/operator"
+	"trine/internal/protocol/kafka/produce"
+	"trine/internal/protocol/kafka/producers"
 	"trine/internal/protocol/kafka/quota"
-
-	shared "trine/internal/front/interop"
-	"trine/internal/front/interop/sharing"
-	"trine/internal/front/statemachine/host"
-	"trine/internal/protocol/kafka/interop"
-	"trine/internal/protocol/kafka/sasl"
 	"trine/internal/protocol/kafka/settings"
-	"trine/internal/protocol/kafka/sharegroup"
-	"trine/internal/protocol/kafka/txn"
-	"trine/internal/protocol/kafka/txn/driver"
-	"trine/internal/service/counters"
+	"trine/internal/protocol/kafka/shares"
+	"trine/internal/protocol/kafka/topics"
+	"trine/internal/protocol/kafka/transactions"
 )
 
-// Name is the front end's name in core.NodeInfo.Addresses and in logs; NameTLS is that of
-// its listener for TLS.
+// The names of the standard listeners in core.NodeInfo.Addresses. Name also identifies the front end in logs.
 const (
-	Name    = "kafka"
-	NameTLS = "kafka-tls"
+	Name    = env.Listener
+	NameTLS = env.ListenerTLS
 )
 
-// Config is what a Front starts with. Zero fields take the defaults.
-type Config struct {
-	Roster *socket.Roster // of the node, for referrals to the primary; nil: there are none
-
-	MinCopies         int  // lowest replication factor of a new topic, whatever its creator requests; 0 means none
-	DefaultCopies     int  // default replication factor; 0 follows the cluster's default number of replicas
-	MinInSync         int  // default of min.insync.replicas; 0 likewise
-	NearestCopy       bool // consumers that name a rack are sent to a copy there
-	HasBucket         bool // topics may enable tiered storage
-	AutoCreate        bool // topics are made when a client asks about them
-	Partitions        int  // 1: of topics that do not say
-	OffsetsPartitions int  // 16: of __consumer_offsets
-	TxnPartitions     int  // 16: of __transaction_state
-	RequestBytesMax   int  // 100 MiB: a longer request ends its connection
-
-	Listeners  string // as Kafka names them: PLAINTEXT://127.0.0.1:9092,SSL://…
-	Advertised string // the same as clients are told them; "": the host that a client came to
-
-	Dir  string                     // "trine": where the node's data is, as clients are shown it
-	Disk func() (total, free int64) // nil: nobody knows
-
-	Gate     *auth.Gate // who may do what; nil: everybody everything
-	LoginMax core.Time  // after which a client must log in again; 0: never
-
-	Principals *sasl.Mapping // names the clients with certificates; nil uses the subject
-
-	RetentionEach core.Time              // 5 min: from one look for records that are too old to the next
-	HangingAfter  core.Time              // 20 min: then coordinators are asked whether they know of an open transaction
-	Groups        group.Config           // the rules of groups
-	Transactions  txn.Config             // and of transactions
-	Balance       settings.Balance       // as the node keeps to it; here it is shown
-	Topics        settings.TopicDefaults // for topics without settings of their own
-	Copying       func(core.Copying)     // told how fast copies of partitions may be filled; nil: nobody is
-	Traffic       *counters.Meter        // optional
-	Work          front.Work             // the node's; nil: coordinators take no part in it
-	Log           *slog.Logger
-
-	// What the outside gives; tests and simulations give their own.
-	Now   func() core.Now
-	Later func(at core.Time, f func()) // calls f at that time, or soon; never at once
-	NewID func() [16]byte              // random
-
-	Rates settings.ReplicationRates // from --kafka-settings
-}
-
-func (c *Config) setDefaults() {
-	c.Partitions = cmp.Or(c.Partitions, 1)
-	c.OffsetsPartitions = cmp.Or(c.OffsetsPartitions, 16)
-	c.TxnPartitions = cmp.Or(c.TxnPartitions, 16)
-	c.RequestBytesMax = cmp.Or(c.RequestBytesMax, core.RequestBytesMax)
-	c.Dir = cmp.Or(c.Dir, "trine")
-	c.RetentionEach = cmp.Or(c.RetentionEach, retentionEvery)
-	if c.Log == nil {
-		c.Log = slog.Default()
-	}
-	if c.Now == nil {
-		c.Now = front.SystemClock()
-	}
-	if c.NewID == nil {
-		c.NewID = func() (id [16]byte) {
-			_, _ = rand.Read(id[:]) // never fails
-			id[6], id[8] = id[6]&0x0f|0x40, id[8]&0x3f|0x80
-			return id
-		}
-	}
-}
-
-// Front is the front end of one node. Its Conns may be used from any goroutine,
-// each under its own Wire's lock.
+// Front has the components of one node. It is safe for concurrent use.
 type Front struct {
-	core    front.Broker
-	cfg     Config
-	log     *slog.Logger
-	apis    []api
-	topics  *topics
-	brokers *settings.BrokerStore
-	groups  *host.Hosts
-	stores  *host.Hosts // what share groups have settled
-	shares  *sharegroup.Shares
-	ids     producerIDs
+	cfg    Config
+	node   *env.Node
+	timers front.Timers
 
-	transactions   *driver.Desk
-	blockedFetches blockedFetches
-	producerExpiry producerExpiry
+	brokerSettings *settings.BrokerStore
+	groupSettings  settings.GroupStore
+	quotas         quota.Book
+	topics         *topics.Manager
+	failovers      *failover.Tracker
+	expiry         *producers.Expiry
 
-	quotas    quota.Book
-	migration Migration // may be nil
-
-	groupBook settings.GroupStore
-	abreast   sync.Map // by partition of the groups' topic: the last *host.Leader that Conn.abreast knows to be
-	later     front.Timers
-
-	sessions           sessions
-	failovers          failovers
-	returning          socket.Returning // clients that got no answer to Metadata: see awaitLeaders
-	returningProducers socket.Returning // see handshakeCode
-
-	conflict atomic.Pointer[defaultsConflict] // nil while all nodes have the same topic defaults
-
-	// Only the event loop uses these.
-	reconciler       *reconcile.Reconciler
-	recheckScheduled bool
-	checksNodeCount  bool
+	server       *conn.Server
+	metadata     *metadata.Service
+	produce      *produce.Service
+	fetch        *fetch.Service
+	groups       *groups.Service
+	shares       *shares.Service
+	transactions *transactions.Service
+	admin        *admin.Service
+	monitor      *operator.Monitor
 }
 
-// New makes the front end over a node, and begins to watch what it needs.
-func New(c front.Broker, cfg Config) *Front {
-	f := &Front{core: c, cfg: cfg}
-	if f.cfg.Later == nil {
-		f.cfg.Later = func(at core.Time, do func()) { f.later.At(f.cfg.Now().Mono, at, do) }
-	}
-	f.cfg.setDefaults()
-	f.log = f.cfg.Log.With("front", Name)
-	f.apis = newAPIs()
-	f.failovers.conns, f.failovers.watched = map[*Conn]struct{}{}, map[core.NodeID]core.Time{}
-	f.topics, f.reconciler = newTopics(f), f.newReconciler()
-	f.brokers = settings.NewBrokerStore(f.self(), f.started(), f.log)
-	f.groups, f.stores, f.shares = newGroups(f), newStores(f), newShares(f)
-	f.transactions = newTransactions(f)
-	f.ids.Cluster = c.Cluster()
-	if cfg.Roster != nil {
-		cfg.Roster.HandleReferrals(Name, f.answerReferral)
-	}
-	c.Cluster().Watch(producersKey, f.ids.Changed)
-	c.Cluster().Watch(shared.InactiveKey, f.inactiveChanged)
-	if len(cfg.Rates) > 0 { // the watch reports nothing until an admin client sets something
-		f.brokersTold(nil)
-	}
-	replicas.Watch(c.Cluster(), func(int) { f.applyClusterDefaults() })
-	c.Cluster().Watch(settings.BrokerPrefix, f.brokerSettingsChanged)
-	c.Cluster().Watch(startedPrefix, func([]core.Document) { f.compareDefaults() })
-	c.Cluster().Watch(topicPrefix, f.topicsChanged)
-	// The watch for streams starts the transaction coordinators, which must already know the shared topics.
-	sharing.Follow(c, interop.Name, f.log, f.topics.shared)
-	c.Streams().Watch(streamPrefix, f.streamChanged)
-	c.OnAsk(streamPrefix+sharesTopic+"/", f.answerStore)
-	// This must follow the watches for topics. Until then, a transaction marker would be answered with "unknown topic",
-	// and its coordinator would complete the transaction without that partition.
-	c.OnAsk(streamPrefix, f.transactions.Answer)
-	c.OnAsk("", f.transactions.AnswerShared)
-	c.Cluster().Watch(quota.Prefix, func(ds []core.Document) { f.complain(f.quotas.Documents(ds)) })
-	c.Cluster().Watch(settings.GroupPrefix, f.groupSettingsChanged)
-	f.transactions.Watch()
-	f.scheduleRetention()
-	f.scheduleProducerExpiry()
-	f.recordStartedDefaults()
+// New creates and starts the front end of a node.
+func New(broker front.Broker, cfg Config) *Front {
+	f := &Front{cfg: cfg}
+	f.cfg.setDefaults(&f.timers)
+	f.connect(broker)
+	f.start()
 	return f
 }
 
-// complain logs documents that cannot be read.
-func (f *Front) complain(errs []error) {
-	for _, err := range errs {
-		f.log.Error("failed to decode cluster metadata document", "err", err)
+// connect creates the components, each after those that it uses.
+func (f *Front) connect(broker front.Broker) {
+	cfg := &f.cfg
+	node := &env.Node{Core: broker, Log: cfg.Log.With("front", Name), Traffic: cfg.Traffic, Now: cfg.Now, Later: cfg.Later, NewID: cfg.NewID}
+	f.node = node
+	f.brokerSettings = settings.NewBrokerStore(node.ID(), cfg.staticSettings(), node.Log)
+	registry := topics.NewRegistry(node, f.brokerSettings, topics.Observer{PartitionChanged: f.partitionChanged,
+		TopicsCreated: func() { f.groups.CheckOffsets() }, TopicDeleted: func(name string) { f.groups.TopicDeleted(name) }})
+	f.topics = topics.NewManager(registry, topics.Config{MinReplicas: cfg.MinCopies, DefaultReplicas: cfg.DefaultCopies,
+		MinInSync: cfg.MinInSync, OffsetsPartitions: cfg.OffsetsPartitions, TransactionPartitions: cfg.TxnPartitions,
+		StartDefaults: cfg.Topics, RetentionInterval: cfg.RetentionEach})
+	f.failovers, f.expiry = failover.NewTracker(node), producers.NewExpiry(node, f.brokerSettings)
+
+	states := shares.NewStates(node, f.topics)
+	f.groups = groups.New(groups.Config{Node: node, Topics: registry, Rules: cfg.Groups, Settings: &f.groupSettings, ApplyShareStates: states.Apply})
+	f.shares = shares.New(shares.Config{Node: node, Topics: registry, Groups: f.groups, States: states})
+	f.transactions = transactions.New(transactions.Config{Node: node, Topics: f.topics, Groups: f.groups, Work: cfg.Work,
+		Rules: cfg.Transactions, HangingAfter: cfg.HangingAfter})
+	f.metadata = metadata.New(node, f.topics, f.failovers, cfg.Roster)
+	f.produce = &produce.Service{Config: produce.Config{Node: node, Topics: registry, Transactions: f.transactions.Driver, Expiry: f.expiry}}
+	f.fetch = &fetch.Service{Config: fetch.Config{Node: node, Topics: registry, Failovers: f.failovers, RackAware: cfg.NearestCopy}}
+	f.admin = &admin.Service{Node: node, Topics: f.topics, Quotas: &f.quotas, Gate: cfg.Gate, BrokerSettings: f.brokerSettings,
+		GroupSettings: &f.groupSettings, GroupDefaults: cfg.Groups, Dir: cfg.Dir, Disk: cfg.Disk}
+	f.monitor = operator.NewMonitor(operator.Config{Node: node, Topics: f.topics, Groups: f.groups, Shares: f.shares,
+		Transactions: f.transactions.Driver, BlockedFetches: f.fetch.Blocked})
+
+	f.server = conn.NewServer(conn.Config{Node: node, Topics: registry, Quotas: &f.quotas, Gate: cfg.Gate, Roster: cfg.Roster,
+		Principals: cfg.Principals, LoginMax: cfg.LoginMax, RequestBytesMax: cfg.RequestBytesMax}, f.apis())
+	f.failovers.SetClients(f.server)
+}
+
+// start loads the cluster metadata, and begins to follow it.
+func (f *Front) start() {
+	if f.cfg.Roster != nil {
+		f.cfg.Roster.HandleReferrals(Name, func(request []byte) ([]byte, error) {
+			return f.metadata.AnswerReferral(f.server.API(kmsg.Metadata), request)
+		})
+	}
+	if len(f.cfg.Rates) > 0 { // the watch reports nothing until a dynamic setting exists
+		f.applyReplicationRates()
+	}
+	f.topics.WatchTopics(func() {
+		f.applyReplicationRates()
+		f.expiry.Schedule()
+	})
+	f.topics.WatchStreams()
+	f.node.Core.OnAsk(topics.StreamPrefix+topics.ShareGroupState+"/", f.shares.States.AnswerNode)
+	f.transactions.Start()
+	f.node.Cluster().Watch(quota.Prefix, func(documents []core.Document) { f.logInvalid(f.quotas.Documents(documents)) })
+	f.node.Cluster().Watch(settings.GroupPrefix, func(documents []core.Document) {
+		f.logInvalid(f.groupSettings.Take(documents))
+		for _, d := range documents {
+			f.shares.GroupSettingsChanged(strings.TrimPrefix(d.Key, settings.GroupPrefix))
+		}
+	})
+	f.expiry.Schedule()
+	f.topics.Start()
+}
+
+// partitionChanged tells the components of a change of a partition's stream. It runs on the event loop.
+func (f *Front) partitionChanged(c topics.PartitionChange) {
+	f.groups.PartitionChanged(c)
+	f.transactions.PartitionChanged(c)
+	f.shares.PartitionChanged(c)
+	if c.Topic != "" {
+		f.expiry.TrackCopy(c.Stream, c.Deleted)
+	}
+	if former := c.Previous; !c.Deleted && former != nil && former.Leader != 0 && former.Leader != c.Stream.Leader {
+		f.failovers.LeaderChanged(former.Leader)
 	}
 }
 
-// Close ends the groups' coordination and waits until nothing runs any more. The
-// connections must have ended.
+func (f *Front) applyReplicationRates() {
+	if current := f.brokerSettings.Now(); f.cfg.Copying != nil {
+		f.cfg.Copying(core.Copying{TakeBytesMax: int(current.Int(settings.FollowerRate)), GiveBytesMax: int(current.Int(settings.LeaderRate))})
+	}
+}
+
+func (f *Front) logInvalid(errs []error) {
+	for _, err := range errs {
+		f.node.Log.Error("failed to decode cluster metadata document", "err", err)
+	}
+}
+
+// Close stops the coordinators and the timers, and waits for them. The connections must have been closed.
 func (f *Front) Close() {
 	f.groups.Close()
-	f.stores.Close()
-	f.transactions.Close()
-	f.later.Close()
+	f.shares.States.Close()
+	f.transactions.Driver.Close()
+	f.timers.Close()
 }
 
-// Open makes the protocol's side of a new connection, for socket.Options.
+// Open returns the protocol's side of a new connection to a standard listener, for socket.Options.
 func (f *Front) Open(w socket.Wire) socket.Conn {
 	if w.Info().TLS != nil {
-		return f.OpenOn(NameTLS, w)
+		return f.server.Open(NameTLS, w)
 	}
-	return f.OpenOn(Name, w)
+	return f.server.Open(Name, w)
 }
 
-// OpenOn makes the same on a listener with a name of its own. Its clients are told where other nodes
-// have a listener of that name in core.NodeInfo.Addresses.
-func (f *Front) OpenOn(listener string, w socket.Wire) socket.Conn {
-	c := newConn(f, w)
-	c.listener, c.referred = listener, f.cfg.Roster.Suspended() != ""
-	return c
+// Migration connects the front end to the links that migrate topics from a Kafka cluster.
+type Migration interface {
+	produce.Forwarder
+	groups.Migration
 }
 
-// Enter makes a connection for a user whom another front end let in, for socket.Socketless.
-func (f *Front) Enter(w socket.Wire, who auth.Principal) socket.Conn {
-	c := newConn(f, w)
-	c.listener = Name
-	c.session.Enter(who)
-	return c
+// SetMigration must be called before the first connection is opened.
+func (f *Front) SetMigration(m Migration) {
+	f.produce.SetForwarder(m)
+	f.groups.SetMigration(m)
 }
 
-// Clock gives the time as connections see it.
-func (f *Front) Clock() func() core.Now { return f.cfg.Now }
+// Server returns the component that serves connections, and requests from the HTTP API.
+func (f *Front) Server() *conn.Server { return f.server }
 
-// self is this node's id.
-func (f *Front) self() core.NodeID { return f.core.Self().Node }
+// Topics returns the component that keeps the topics.
+func (f *Front) Topics() *topics.Manager { return f.topics }
+
+// Monitor returns the operator's view of the groups and transactions.
+func (f *Front) Monitor() *operator.Monitor { return f.monitor }
+
+// Bulk returns what the HTTP API needs to produce and show records.
+func (f *Front) Bulk() bulkapi.Protocol {
+	return bulkapi.Protocol{Node: f.node, Topics: f.topics.Registry, Server: f.server}
+}

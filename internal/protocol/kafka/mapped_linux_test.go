@@ -87,7 +87,7 @@ func TestFetchNeverReadsMappedBatches(t *testing.T) {
 	for _, value := range []string{"small", strings.Repeat("large", 1000), ""} {
 		ask[*kmsg.ProduceResponse](p, produceTo("own", ids["own"], -1, map[int32][]byte{0: testBatch(2, value)}), 12)
 	}
-	stream := p.f.topics.get("foreign").part(0).stream.Load().ID
+	stream := p.f.topics.Get("foreign").Partition(0).Stream.Load().ID
 	p.b.Log().Append([]core.Append{{Stream: stream, Ack: core.AckCommit, Records: []core.Record{{Stamp: -1, Value: []byte("v")}}}})
 
 	broker := &faultingBroker{Broker: p.b, memory: memory}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core/record"
+	"trine/internal/protocol/kafka/conn"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/util/memory"
 )
@@ -122,7 +123,7 @@ func TestPipelinedFetchWaitsForUnsentOutputWhileMemoryIsShort(t *testing.T) {
 	if len(p.in) > 0 {
 		t.Fatal("the second fetch was served before the first response was sent")
 	}
-	p.c.later(func() { p.c.Drained(p.b.Now()) })
+	p.locked(func() { p.c.Drained(p.b.Now()) })
 	decode[*kmsg.FetchResponse](t, q, 1, p.next())
 }
 
@@ -132,7 +133,7 @@ func TestRejectedPartitionDoesNotDiscardOtherBatchesWithoutAcks(t *testing.T) {
 	p.submit(produceTo("t", id, 0, map[int32][]byte{0: testBatch(1, "v"), 1: testBatch(1, "v")}), 9, 0)
 	p.b.Idle()
 	p.w = &testWire{b: p.b}
-	p.c = p.f.Open(p.w).(*Conn)
+	p.c = p.f.Open(p.w).(*conn.Conn)
 	if end := ask[*kmsg.FetchResponse](p, fetchFrom("t", id, 0, 0), 11).Topics[0].Partitions[0].HighWatermark; end != 1 {
 		t.Errorf("the healthy partition has %d records, want 1", end)
 	}

@@ -7,7 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/kafka/errcode"
+	"trine/internal/protocol/kafka/topics"
 )
 
 func TestNewPartitionsCanHaveReplicasOnNodesThatAreDown(t *testing.T) {
@@ -56,7 +58,7 @@ func TestTopicChangesAreRetriedAfterAConflict(t *testing.T) {
 	p.make("t", 1, nil)
 	var puts atomic.Int32
 	p.b.Fail(func(verb, key string) error {
-		if verb == "put" && key == topicKey("t") && puts.Add(1)%2 == 1 {
+		if verb == "put" && key == topics.DocumentKey("t") && puts.Add(1)%2 == 1 {
 			return &core.Error{Op: verb, Name: key, Kind: core.Conflict}
 		}
 		return nil
@@ -68,7 +70,8 @@ func TestTopicChangesAreRetriedAfterAConflict(t *testing.T) {
 	if code := ask[*kmsg.CreatePartitionsResponse](p, grow, 1).Topics[0].ErrorCode; code != errcode.None {
 		t.Errorf("add partitions: error code %d", code)
 	}
-	if _, err := p.f.planRemoval(&topic{name: "t"}); err == nil {
+	deleteOther := func(tx *front.Tx) error { return p.f.topics.PlanDeletion(tx, &topics.Topic{Name: "t"}) }
+	if front.AwaitDone(t.Context(), func(done func(error)) { front.UpdateOnLoop(p.b.Cluster(), deleteOther, done) }) == nil {
 		t.Error("a retry would delete a topic with another ID")
 	}
 	remove := &kmsg.DeleteTopicsRequest{TopicNames: []string{"t"}}

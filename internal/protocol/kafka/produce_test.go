@@ -13,6 +13,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/protocol/kafka/conn"
 	"trine/internal/protocol/kafka/errcode"
 )
 
@@ -136,7 +137,7 @@ func FuzzFeed(f *testing.F) {
 	p.make("t", 1, nil)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		w := &testWire{b: p.b}
-		c := p.f.Open(w).(*Conn)
+		c := p.f.Open(w).(*conn.Conn)
 		w.Lock()
 		if err := c.Feed(p.b.Now(), b); err == nil {
 			_ = c.Feed(p.b.Now(), b)
@@ -157,11 +158,11 @@ func FuzzRequests(f *testing.F) {
 	var served []int16
 	r := rand.New(rand.NewPCG(3, 4))
 	for key, a := range newAPIs() {
-		if a.run == nil {
+		if a == nil {
 			continue
 		}
 		served = append(served, int16(key))
-		for v := a.servedMin; v <= a.max; v++ {
+		for v := a.Oldest; v <= a.Max; v++ {
 			q := kmsg.RequestForKey(int16(key))
 			switch kmsg.Key(key) {
 			case kmsg.Produce:
@@ -172,17 +173,17 @@ func FuzzRequests(f *testing.F) {
 				fill(r, reflect.ValueOf(q).Elem(), 0)
 			}
 			q.SetVersion(v)
-			f.Add(uint8(len(served)-1), uint8(v-a.servedMin), q.AppendTo(nil))
+			f.Add(uint8(len(served)-1), uint8(v-a.Oldest), q.AppendTo(nil))
 		}
 	}
 	f.Fuzz(func(t *testing.T, nth, version uint8, body []byte) {
 		key := served[int(nth)%len(served)]
-		a := p.f.api(kmsg.Key(key))
+		a := p.f.server.API(kmsg.Key(key))
 		q := kmsg.RequestForKey(key)
-		v := a.servedMin + int16(version)%(a.max-a.servedMin+1)
+		v := a.Oldest + int16(version)%(a.Max-a.Oldest+1)
 		q.SetVersion(v)
 		head := frame(kmsg.NewPtrHeartbeatRequest(), 0, 7)[:4+8+2+len("client")]
-		if v >= a.flexible {
+		if v >= a.FirstFlexible {
 			head = append(head, 0)
 		}
 		b := append(head, body...)
@@ -190,7 +191,7 @@ func FuzzRequests(f *testing.F) {
 		binary.BigEndian.PutUint16(b[4:], uint16(key))
 		binary.BigEndian.PutUint16(b[6:], uint16(v))
 		w := &testWire{b: p.b}
-		c := p.f.Open(w).(*Conn)
+		c := p.f.Open(w).(*conn.Conn)
 		w.Lock()
 		_ = c.Feed(p.b.Now(), b)
 		w.Unlock()
@@ -205,48 +206,6 @@ func FuzzRequests(f *testing.F) {
 	})
 }
 
-// FuzzProduceAgrees reads Produce requests with both codecs.
-func FuzzProduceAgrees(f *testing.F) {
-	for v := int16(0); v <= 13; v++ {
-		q := produceTo("t", [16]byte{1}, -1, map[int32][]byte{0: testBatch(1, "v"), 1: nil})
-		q.SetVersion(v)
-		f.Add(uint8(v), q.AppendTo(nil))
-	}
-	apis := newAPIs()
-	f.Fuzz(func(t *testing.T, version uint8, b []byte) {
-		v := int16(version % 14)
-		q := kmsg.NewPtrProduceRequest()
-		q.SetVersion(v)
-		if bytes.Contains(b, []byte{0xff, 0xff, 0xff}) {
-			return // the other codec counts tags that are not there
-		}
-		theirs := q.ReadFrom(b)
-		var p producing
-		ours := readProduce(&request{api: &apis[0], version: v, body: b, flexible: v >= 9}, &p)
-		if (ours == nil) != (theirs == nil) {
-			t.Fatalf("version %d: ours %v, theirs %v", v, ours, theirs)
-		}
-		if ours != nil {
-			return
-		}
-		if len(p.topics) != len(q.Topics) || p.acks != q.Acks || p.timeoutMs != q.TimeoutMillis {
-			t.Fatal(p, q)
-		}
-		for i, topic := range p.topics {
-			if topic.name != q.Topics[i].Topic || topic.id != q.Topics[i].TopicID ||
-				topic.to-topic.from != len(q.Topics[i].Partitions) {
-				t.Fatal(topic, q.Topics[i])
-			}
-			for j, part := range p.parts[topic.from:topic.to] {
-				if !bytes.Equal(part.batch, q.Topics[i].Partitions[j].Records) ||
-					part.index != q.Topics[i].Partitions[j].Partition {
-					t.Fatal(part)
-				}
-			}
-		}
-	})
-}
-
 // TestRequestsAreServedWhateverTheyHold sends every key at every version with
 // fields drawn at random.
 func TestRequestsAreServedWhateverTheyHold(t *testing.T) {
@@ -254,10 +213,10 @@ func TestRequestsAreServedWhateverTheyHold(t *testing.T) {
 	p.make("t", 2, nil)
 	r := rand.New(rand.NewPCG(1, 2))
 	for key, a := range newAPIs() {
-		if a.run == nil {
+		if a == nil {
 			continue
 		}
-		for v := a.servedMin; v <= a.max; v++ {
+		for v := a.Oldest; v <= a.Max; v++ {
 			for range 20 {
 				q := kmsg.RequestForKey(int16(key))
 				q.SetVersion(v)
@@ -268,7 +227,7 @@ func TestRequestsAreServedWhateverTheyHold(t *testing.T) {
 					}
 				}
 				w := &testWire{b: p.b}
-				c := p.f.Open(w).(*Conn)
+				c := p.f.Open(w).(*conn.Conn)
 				w.Lock()
 				_ = c.Feed(p.b.Now(), b)
 				w.Unlock()

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"errors"
+	"reflect"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -10,6 +11,7 @@ import (
 	"trine/internal/core"
 	shared "trine/internal/front/interop"
 	"trine/internal/protocol/kafka/interop"
+	"trine/internal/protocol/kafka/producers"
 )
 
 func producerIDOf(t *testing.T, c *kgo.Client) int64 {
@@ -19,6 +21,12 @@ func producerIDOf(t *testing.T, c *kgo.Client) int64 {
 	return id
 }
 
+// issueOldIDs makes the node use the first block of IDs, as a release before 0.4.0 did.
+func (f *Front) issueOldIDs() {
+	end := reflect.ValueOf(f.transactions.IDs).Elem().FieldByName("end")
+	*(*int64)(end.Addr().UnsafePointer()) = 1000
+}
+
 // A backup, a snapshot and a standby all continue from a copy of the counter.
 func TestCopiesOfTheCounterIssueDifferentProducerIDs(t *testing.T) {
 	for _, counter := range []string{"", "3000", "1234567890123456"} {
@@ -26,9 +34,9 @@ func TestCopiesOfTheCounterIssueDifferentProducerIDs(t *testing.T) {
 		for i := range ids {
 			s := serve(t, Config{})
 			if counter != "" {
-				s.putCopied(t, core.Change{Key: producersKey, Value: []byte(counter)})
+				s.putCopied(t, core.Change{Key: interop.ProducersKey, Value: []byte(counter)})
 			}
-			if ids[i] = producerIDOf(t, s.client(t)); !interop.IssuedRecently(ids[i], s.front.NextProducerID()) {
+			if ids[i] = producerIDOf(t, s.client(t)); !interop.IssuedRecently(ids[i], producers.NextID(s.core.Cluster())) {
 				t.Errorf("counter %q: the cluster does not recognize its ID %d", counter, ids[i])
 			}
 		}
@@ -41,17 +49,17 @@ func TestCopiesOfTheCounterIssueDifferentProducerIDs(t *testing.T) {
 func TestCopiedTopicRefusesProducerIDsOfAnEarlierRelease(t *testing.T) {
 	source, s := serve(t, Config{}), serve(t, Config{})
 	source.topic(t, "copied", 1, nil)
-	source.front.ids.end = producerStep
+	source.front.issueOldIDs()
 	succeed(t, source.client(t).ProduceSync(within(t), &kgo.Record{Topic: "copied"}).FirstErr())
 
 	// An earlier release has reserved the first block, and this one the next.
-	s.putCopied(t, core.Change{Key: producersKey, Value: []byte("1000")})
-	s.front.ids.end = producerStep
+	s.putCopied(t, core.Change{Key: interop.ProducersKey, Value: []byte("1000")})
+	s.front.issueOldIDs()
 	old, transactional := s.client(t), s.client(t, kgo.TransactionalID("x"))
 	if a, b := producerIDOf(t, old), producerIDOf(t, transactional); a != 0 || b != 1 {
 		t.Fatalf("got the IDs %d and %d, want 0 and 1", a, b)
 	}
-	s.front.ids.Discard()
+	s.front.transactions.IDs.Discard()
 	current := s.client(t)
 	producerIDOf(t, current)
 

@@ -14,8 +14,8 @@ func (p *peer) receive(b []byte, limit int) (direct int) {
 	for len(b) > 0 {
 		p.w.Lock()
 		into := p.c.ReceiveBuffer()
-		if p.w.gathered != cap(p.c.frame) {
-			p.t.Errorf("the budget counts %d of the frame's %d bytes", p.w.gathered, cap(p.c.frame))
+		if size := p.state("frames").FieldByName("partial").Cap(); p.w.gathered != size {
+			p.t.Errorf("the budget counts %d of the frame's %d bytes", p.w.gathered, size)
 		}
 		p.w.Unlock()
 		offered := len(into) > 0
@@ -42,11 +42,12 @@ func TestLargeRequestsAreReadDirectlyIntoTheirFrames(t *testing.T) {
 	for _, limit := range []int{1 << 30, 16 << 10, 50_001} {
 		for _, batches := range []map[int32][]byte{{0: batch}, {0: batch, 1: batch, 2: batch}} {
 			q := produceTo("t", id, -1, batches)
+			const firstRead = 64 << 10
 			var sent []byte
 			for corr := range int32(requests) {
 				sent = append(sent, frame(q, version, corr)...)
 			}
-			if copied := len(sent) - p.receive(sent, limit); copied > requests*2*frameFirst {
+			if copied := len(sent) - p.receive(sent, limit); copied > requests*2*firstRead {
 				t.Errorf("reads of %d bytes: %d of %d bytes were copied", limit, copied, len(sent))
 			}
 			for corr := range int32(requests) {

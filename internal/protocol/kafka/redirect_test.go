@@ -8,6 +8,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/fronttest"
+	"trine/internal/protocol/kafka/conn"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/fetchsession"
 )
@@ -66,13 +68,25 @@ func TestLongFetchOfASingleReplicaIsNotStranded(t *testing.T) {
 	if p.stranded(10*core.Second, isolated) {
 		t.Error("a fetch that waits for records is stranded")
 	}
-	p.w.Lock()
-	p.c.syncing++
-	p.w.Unlock()
+	p = newPeer(t, Config{})
+	p.b.Idle()
+	p.f.node.Core = withoutSync{p.b}
+	if err := p.feed(frame(fetchFrom("unknown", [16]byte{}, 0, 0), 12, 1)); err != nil {
+		t.Fatal(err)
+	}
 	if p.stranded(-core.Second, isolated) || !p.stranded(core.Second, isolated) {
 		t.Error("a fetch that waits for the cluster metadata must be stranded after StrandedWait, and not before")
 	}
 }
+
+// withoutSync is a node whose metadata never catches up.
+type withoutSync struct{ *fronttest.Broker }
+
+type stalledCluster struct{ front.Cluster }
+
+func (b withoutSync) Cluster() front.Cluster { return stalledCluster{b.Broker.Cluster()} }
+
+func (stalledCluster) SyncFor(core.StreamID, func(error)) {}
 
 func TestNodeThatOnlyThisOneCannotReachStaysInMetadata(t *testing.T) {
 	p := newPeer(t, Config{})
@@ -113,10 +127,10 @@ func TestConsumersAvoidFollowersThatMayBeStale(t *testing.T) {
 func TestDemotedFollowerSendsFetchBackToTheLeader(t *testing.T) {
 	p := newPeer(t, Config{})
 	id := p.make("t", 1, nil)
-	part := p.f.topics.get("t").part(0)
-	s := *part.stream.Load()
+	part := p.f.topics.Get("t").Partition(0)
+	s := *part.Stream.Load()
 	s.Leader = 2
-	part.stream.Store(&s)
+	part.Stream.Store(&s)
 	p.b.SetNodes([]core.NodeInfo{{Peer: p.b.Self(), Alive: true, Self: true, Health: core.Health{Demoted: true}}})
 	q := fetchFrom("t", id, 0, 0)
 	q.Rack = "b"
@@ -139,10 +153,10 @@ func TestMetadataWaitsWhileItsLeadersAreInDoubt(t *testing.T) {
 		p.b.SetNodes(nodes)
 	}
 	setLeader := func(n core.NodeID) {
-		part := p.f.topics.get("t").part(0)
-		s := *part.stream.Load()
+		part := p.f.topics.Get("t").Partition(0)
+		s := *part.Stream.Load()
 		s.Leader = n
-		part.stream.Store(&s)
+		part.Stream.Store(&s)
 	}
 	// check asks for metadata, and calls meanwhile if the answer is delayed.
 	check := func(what string, wantLeader int32, meanwhile func()) {
@@ -152,7 +166,7 @@ func TestMetadataWaitsWhileItsLeadersAreInDoubt(t *testing.T) {
 			t.Fatal(err)
 		}
 		p.w.Lock()
-		delayed := len(p.c.pending) > 0
+		delayed := p.state("pending").Len() > 0
 		p.w.Unlock()
 		if delayed != (meanwhile != nil) {
 			t.Fatalf("%s: delayed = %v", what, delayed)
@@ -185,7 +199,7 @@ func TestMetadataWaitsWhileItsLeadersAreInDoubt(t *testing.T) {
 		t.Fatal("Redirect left the connection open")
 	}
 	p.w = &testWire{b: p.b}
-	p.c = p.f.Open(p.w).(*Conn)
+	p.c = p.f.Open(p.w).(*conn.Conn)
 	check("the client comes back to an isolated node", -1, nil)
 	setNodes(func(n []core.NodeInfo) { n[0].Doubted, n[1].Gone, n[2].Gone = true, true, true })
 	check("no majority exists", -1, nil)
@@ -194,15 +208,15 @@ func TestMetadataWaitsWhileItsLeadersAreInDoubt(t *testing.T) {
 func TestProduceDuringALeadershipTransferNamesTheSuccessor(t *testing.T) {
 	p := newPeer(t, Config{})
 	id := p.make("t", 1, map[string]string{"trine.mode": "majority"})
-	part := p.f.topics.get("t").part(0)
+	part := p.f.topics.Get("t").Partition(0)
 	p.b.Fail(func(verb, name string) error {
 		if verb != "append" {
 			return nil
 		}
 		time.AfterFunc(20*time.Millisecond, func() {
-			s := *part.stream.Load()
+			s := *part.Stream.Load()
 			s.Leader, s.Epoch = 2, s.Epoch+1
-			part.stream.Store(&s)
+			part.Stream.Store(&s)
 		})
 		return &core.Error{Op: verb, Name: name, Kind: core.Unavailable}
 	})
@@ -219,16 +233,16 @@ func TestRedirectedProducerWithoutAcksFailsOneHandshake(t *testing.T) {
 		isolated bool // still, when the producer reconnects
 		want     int16
 	}{
-		{franzGo, 0, true, errcode.BrokerNotAvailable},
-		{franzGo, 0, false, errcode.None},
-		{franzGo, 1, true, errcode.None},
+		{conn.FranzGo, 0, true, errcode.BrokerNotAvailable},
+		{conn.FranzGo, 0, false, errcode.None},
+		{conn.FranzGo, 1, true, errcode.None},
 		{"librdkafka", 0, true, errcode.None},
 	} {
 		p := newPeer(t, Config{})
 		id := p.make("t", 1, map[string]string{"trine.mode": "majority"})
 		connect := func() int16 {
 			p.w = &testWire{b: p.b}
-			p.c = p.f.Open(p.w).(*Conn)
+			p.c = p.f.Open(p.w).(*conn.Conn)
 			q := &kmsg.ApiVersionsRequest{ClientSoftwareName: c.library, ClientSoftwareVersion: "1"}
 			return ask[*kmsg.ApiVersionsResponse](p, q, 3).ErrorCode
 		}

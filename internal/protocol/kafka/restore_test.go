@@ -17,7 +17,7 @@ func TestGroupWaitsForRestoredOffsets(t *testing.T) {
 	joined(p)
 	setPending := func(value []byte) {
 		if _, err := front.Await(t.Context(), func(done func(core.Revision, error)) {
-			p.f.core.Cluster().Put([]core.Change{{Key: front.PendingOffsetsKey("kafka", "g"), Value: value}}, done)
+			p.f.node.Core.Cluster().Put([]core.Change{{Key: front.PendingOffsetsKey("kafka", "g"), Value: value}}, done)
 		}); err != nil {
 			t.Fatal(err)
 		}
@@ -30,7 +30,7 @@ func TestGroupWaitsForRestoredOffsets(t *testing.T) {
 	}
 	setPending(nil)
 	for _, want := range []core.Offset{7, -1} { // the second deletes it, although the group has a member
-		if err := p.f.RestoreOffsets(t.Context(), "g", []monitor.Progress{{Topic: "t", Offset: &want}}); err != nil {
+		if err := p.f.monitor.RestoreOffsets(t.Context(), "g", []monitor.Progress{{Topic: "t", Offset: &want}}); err != nil {
 			t.Fatal(err)
 		}
 		if r := ask[*kmsg.OffsetFetchResponse](p, fetch, 7); r.ErrorCode != errcode.None || r.Topics[0].Partitions[0].Offset != int64(want) {

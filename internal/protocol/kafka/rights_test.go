@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"trine/internal/core"
-	"trine/internal/protocol/kafka/acl"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/service/auth"
 )
@@ -279,16 +278,6 @@ func TestRulesAreMadeShownAndDeletedAsInKafka(t *testing.T) {
 	}
 }
 
-// TestEveryRequestIsScreened: a key that is served without somebody having thought of who may
-// send it would be open to all.
-func TestEveryRequestIsScreened(t *testing.T) {
-	for key, a := range newAPIs() {
-		if a.run != nil && !acl.Screens(kmsg.Key(key)) {
-			t.Errorf("%s (%d) is not screened", kmsg.NameForKey(int16(key)), key)
-		}
-	}
-}
-
 func TestWhoUsesTooMuchWaits(t *testing.T) {
 	s := guardedServer(t, Config{}, auth.Options{})
 	s.topic(t, "t", 1, nil)
@@ -401,11 +390,9 @@ func TestEveryQuotaIsToldOf(t *testing.T) {
 			if wait <= 0 || i < c.before {
 				t.Errorf("%s: answer %d says to wait %d ms", c.key, i, wait)
 			}
-			p.w.Lock()
-			if p.c.muted == 0 {
+			if !p.client().Paused {
 				t.Errorf("%s: the client is listened to", c.key)
 			}
-			p.w.Unlock()
 			break
 		}
 	}
@@ -436,7 +423,7 @@ func TestPartitionsAreMadeAsFastAsMayBe(t *testing.T) {
 		if code, wait = made("two"); code != errcode.ThrottlingQuotaExceeded || wait < 8000 {
 			t.Errorf("20 more: code %d, the client waits %d ms", code, wait)
 		}
-		if p.f.topics.get("two") != nil {
+		if p.f.topics.Get("two") != nil {
 			t.Error("what was refused is made")
 		}
 	}

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"bytes"
+	"errors"
 	"math/rand/v2"
 	"reflect"
 	"testing"
@@ -49,20 +50,20 @@ func fill(r *rand.Rand, v reflect.Value, depth int) {
 func TestShapesAreThoseOfTheCodec(t *testing.T) {
 	r := rand.New(rand.NewPCG(7, 7))
 	for key, a := range newAPIs() {
-		if a.run == nil || kmsg.Key(key) == kmsg.Produce || kmsg.Key(key) == kmsg.Fetch {
+		if a == nil || kmsg.Key(key) == kmsg.Produce || kmsg.Key(key) == kmsg.Fetch {
 			continue
 		}
-		for v := max(a.flexible, a.servedMin); v <= a.max; v++ {
+		for v := max(a.FirstFlexible, a.Oldest); v <= a.Max; v++ {
 			for range 200 {
 				q := kmsg.RequestForKey(int16(key))
 				q.SetVersion(v)
 				fill(r, reflect.ValueOf(q).Elem(), 0)
 				b := q.AppendTo(nil)
-				if err := wire.CheckShape(kmsg.Key(key), v, b); err != nil {
+				if _, err := a.Decode(v, b); errors.Is(err, wire.ErrShape) {
 					t.Fatalf("%s, version %d: %x", kmsg.NameForKey(int16(key)), v, b)
 				}
 				// What follows is no field that is known: the shape ends where the codec does.
-				if err := wire.CheckShape(kmsg.Key(key), v, b[:len(b)-1]); err == nil {
+				if _, err := a.Decode(v, b[:len(b)-1]); !errors.Is(err, wire.ErrShape) {
 					t.Fatalf("%s, version %d: it may lack its last byte", kmsg.NameForKey(int16(key)), v)
 				}
 			}
@@ -73,12 +74,12 @@ func TestShapesAreThoseOfTheCodec(t *testing.T) {
 // Where they are counted, each request takes a minute.
 func TestTagsThatAreNotThereAreNotCounted(t *testing.T) {
 	for key, a := range newAPIs() {
-		if a.run == nil || a.flexible > a.max {
+		if a == nil || a.FirstFlexible > a.Max {
 			continue
 		}
 		p := newPeer(t, Config{})
 		q := kmsg.RequestForKey(int16(key))
-		b := frame(q, a.max, 1)
+		b := frame(q, a.Max, 1)
 		b = append(b[:len(b)-1], 0xff, 0xff, 0xff, 0xff, 0x0f) // tagged fields: 4 milliards
 		b[2], b[3] = byte((len(b)-4)>>8), byte(len(b)-4)
 		err := p.feed(b)

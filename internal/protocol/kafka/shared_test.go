@@ -25,7 +25,7 @@ func (p *peer) share(name string) {
 	if err := <-told; err != nil {
 		p.t.Fatal(err)
 	}
-	for end := time.Now().Add(30 * time.Second); p.f.topics.get(name) == nil; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(30 * time.Second); p.f.topics.Get(name) == nil; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			p.t.Fatal("the topic does not come")
 		}

@@ -11,23 +11,25 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/protocol/kafka/conn"
 	"trine/internal/protocol/kafka/group"
 	"trine/internal/protocol/kafka/sharegroup/inflight"
 )
 
 func TestOnlyFailuresOfAShareConsumerCountAsDeliveries(t *testing.T) {
-	locked := func(do func(*Conn)) func(*peer) {
-		return func(p *peer) { p.c.later(func() { do(p.c) }) }
+	locked := func(do func(*conn.Conn, core.Now)) func(*peer) {
+		return func(p *peer) { p.locked(func() { do(p.c, p.w.Now()) }) }
 	}
 	acknowledgeWithoutLeader := func(p *peer) {
-		topic := p.f.topics.get("t")
-		led := topic.part(0).stream.Load()
+		topic := p.f.topics.Get("t")
+		led := topic.Partition(0).Stream.Load()
 		leaderless := *led
 		leaderless.Leader = 0
-		topic.part(0).stream.Store(&leaderless)
-		ask[*kmsg.ShareFetchResponse](p, shareFetchFrom(topic.id, 1, ackOf(0, 0, inflight.Accept)), 1)
-		topic.part(0).stream.Store(led)
+		topic.Partition(0).Stream.Store(&leaderless)
+		ask[*kmsg.ShareFetchResponse](p, shareFetchFrom(topic.ID, 1, ackOf(0, 0, inflight.Accept)), 1)
+		topic.Partition(0).Stream.Store(led)
 	}
 	uncounted := []int16{1, 1, 1, 1, 1, 1}
 	for _, c := range []struct {
@@ -36,8 +38,8 @@ func TestOnlyFailuresOfAShareConsumerCountAsDeliveries(t *testing.T) {
 		want []int16
 	}{
 		{"consumer crashes", func(*peer) {}, []int16{1, 2, 3, 4, 5}},
-		{"node stops", locked(func(c *Conn) { c.Shut(c.w.Now()) }), uncounted},
-		{"node is isolated", locked(func(c *Conn) { c.Redirect(c.w.Now(), &front.Reach{Isolated: true}) }), uncounted},
+		{"node stops", locked((*conn.Conn).Shut), uncounted},
+		{"node is isolated", locked(func(c *conn.Conn, now core.Now) { c.Redirect(now, &front.Reach{Isolated: true}) }), uncounted},
 		{"partition has no leader", acknowledgeWithoutLeader, uncounted},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -49,7 +51,7 @@ func TestOnlyFailuresOfAShareConsumerCountAsDeliveries(t *testing.T) {
 			var counts []int16
 			for range c.want {
 				p := &peer{t: t, b: s.core, f: s.front, w: &testWire{b: s.core}}
-				p.c = p.f.Open(p.w).(*Conn)
+				p.c = p.f.Open(p.w).(*conn.Conn)
 				got := ask[*kmsg.ShareFetchResponse](p, shareFetchFrom(id, 0, nil), 1).Topics[0].Partitions[0]
 				for _, r := range got.AcquiredRecords {
 					counts = append(counts, r.DeliveryCount)
@@ -58,7 +60,7 @@ func TestOnlyFailuresOfAShareConsumerCountAsDeliveries(t *testing.T) {
 					t.Fatalf("got the delivery counts %v and code %d, want %v", counts, got.ErrorCode, c.want)
 				}
 				c.fail(p)
-				p.c.later(func() { p.c.Closed(p.b.Now(), nil) })
+				p.locked(func() { p.c.Closed(p.b.Now(), nil) })
 			}
 		})
 	}

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/protocol/kafka/errcode"
+	kafkagroup "trine/internal/protocol/kafka/group"
 	"trine/internal/protocol/kafka/sharegroup/store"
 	"trine/internal/service/monitor"
 )
@@ -30,20 +32,14 @@ type jobber struct {
 // reads has a group begin to read partition 0 of a topic.
 func (s *server) reads(t *testing.T, group, topic string, from int64) [16]byte {
 	t.Helper()
-	id := s.front.topics.get(topic).id
-	for {
-		done := make(chan store.Answer, 1)
-		s.front.askStore(&store.Question{Op: store.Begin, Key: store.Key{Group: group, Topic: id},
-			State: store.State{Epoch: 1, Start: store.NoStart}}, func(a store.Answer) { done <- a })
-		switch a := <-done; a.Fault {
-		case store.OK:
-			return id
-		case store.Elsewhere:
-			time.Sleep(10 * time.Millisecond)
-		default:
-			t.Fatal(a.Fault)
-		}
+	id := s.front.topics.Get(topic).ID
+	done := make(chan []int16, 1)
+	s.front.shares.States.Apply(kafkagroup.States{Group: group, Epoch: 1, Parts: []kafkagroup.StatePart{{Topic: id, Start: store.NoStart}}},
+		func(codes []int16) { done <- codes })
+	if codes := <-done; codes[0] != errcode.None {
+		t.Fatalf("failed to create the state: error code %d", codes[0])
 	}
+	return id
 }
 
 func (s *server) sharer(t *testing.T, group, topic, id string) *jobber {
@@ -206,7 +202,7 @@ func TestOperatorsSeeAndMoveShareGroups(t *testing.T) {
 	}
 	group := func() monitor.Group {
 		t.Helper()
-		all, err := s.front.Groups(within(t))
+		all, err := s.front.monitor.Groups(within(t))
 		if err != nil || len(all) != 1 || len(all[0].Partitions) != 1 {
 			t.Fatal(all, err)
 		}
@@ -216,22 +212,22 @@ func TestOperatorsSeeAndMoveShareGroups(t *testing.T) {
 	if p := g.Partitions[0]; g.State != "stable" || g.MemberCount != 1 || p.Member != g.Members[0].ID || *p.Offset != 1 || p.Settled != 2 {
 		t.Errorf("%+v, %+v", g, p)
 	}
-	if err := s.front.SetOffsets(within(t), "g", g.Partitions); core.KindOf(err) != core.Conflict {
+	if err := s.front.monitor.SetOffsets(within(t), "g", g.Partitions); core.KindOf(err) != core.Conflict {
 		t.Errorf("with a member, offsets are set: %v", err)
 	}
 	c.Close()
 	first := core.Offset(0)
 	g.Partitions[0].Offset = &first
-	if err := s.front.SetOffsets(within(t), "g", g.Partitions); err != nil {
+	if err := s.front.monitor.SetOffsets(within(t), "g", g.Partitions); err != nil {
 		t.Fatal(err)
 	}
 	if p := group().Partitions[0]; *p.Offset != 0 || p.Settled != 0 {
 		t.Errorf("%+v", p)
 	}
-	if err := s.front.DeleteGroup(within(t), "g"); err != nil {
+	if err := s.front.monitor.DeleteGroup(within(t), "g"); err != nil {
 		t.Fatal(err)
 	}
-	if all, err := s.front.Groups(within(t)); err != nil || len(all) > 0 {
+	if all, err := s.front.monitor.Groups(within(t)); err != nil || len(all) > 0 {
 		t.Error(all, err)
 	}
 }
@@ -269,13 +265,5 @@ func TestShareGroupReadsAddedPartitionFromItsBeginning(t *testing.T) {
 	}
 	client = s.client(t, kgo.ShareGroup("g"), kgo.ConsumeTopics("jobs"), kgo.FetchMaxWait(50*time.Millisecond))
 	for !slices.Contains(poll(), "added") {
-	}
-}
-
-// A restore creates partitions in the order of their names, so partition 2 can be newer than partition 11.
-func TestPartitionThatAShareGroupReadsDoesNotCountAsAdded(t *testing.T) {
-	streams := map[int32]*core.Stream{2: {Created: 8}, 11: {Created: 7}}
-	if addedPartition(2, []int32{2, 11}, func(p int32) *core.Stream { return streams[p] }) {
-		t.Error("the group would be reset to the beginning of partition 2")
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"trine/internal/front"
 	shared "trine/internal/front/interop"
 	"trine/internal/protocol/kafka/interop"
+	"trine/internal/protocol/kafka/topics"
 	"trine/internal/service/auth"
 	"trine/internal/service/monitor"
 )
@@ -51,7 +52,7 @@ func (s *server) setRole(t *testing.T, prefix string, role core.Role) {
 func (s *server) follow(t *testing.T, primary *server, copies func(stream string, batches [][]byte) [][]byte) {
 	t.Helper()
 	s.putCopied(t, core.Change{Key: shared.InactiveKey, Value: []byte("{}")})
-	for _, source := range primary.core.Streams().List(streamPrefix) {
+	for _, source := range primary.core.Streams().List(topics.StreamPrefix) {
 		d := source.Definition
 		d.Role = core.RoleFollowing
 		s.putCopied(t, core.Change{Define: &d})
@@ -68,21 +69,21 @@ func (s *server) follow(t *testing.T, primary *server, copies func(stream string
 			succeed(t, <-told)
 		}
 	}
-	for _, topic := range primary.front.topics.all() {
-		d, _ := primary.core.Cluster().Get(topicKey(topic.name))
+	for _, topic := range primary.front.topics.All() {
+		d, _ := primary.core.Cluster().Get(topics.DocumentKey(topic.Name))
 		s.putCopied(t, core.Change{Key: d.Key, Value: d.Value})
 	}
 }
 
 func (s *server) promote(t *testing.T) {
 	t.Helper()
-	s.setRole(t, streamPrefix, core.RoleOwn)
+	s.setRole(t, topics.StreamPrefix, core.RoleOwn)
 	s.putCopied(t, interop.MoveProducerIDs(s.core.Cluster().Get))
-	survey := monitor.New(s.core, auth.NewNodes(s.core.Cluster(), nil), []monitor.Source{s.front}, nil)
+	survey := monitor.New(s.core, auth.NewNodes(s.core.Cluster(), nil), []monitor.Source{s.front.monitor}, nil)
 	defer survey.Close()
 	link := monitor.Link{Whole: true, Selects: func(string) bool { return true }, Survey: survey}
 	for range 2 { // another node may repeat it
-		succeed(t, s.front.TakeOver(within(t), link, true))
+		succeed(t, s.front.monitor.TakeOver(within(t), link, true))
 	}
 	s.putCopied(t, core.Change{Key: shared.InactiveKey})
 }
@@ -146,9 +147,9 @@ func TestPromotionEndsTransactionsThatTheCoordinatorStateLacks(t *testing.T) {
 				primary.hang(t, "hangs", time.Now())
 				standby.follow(t, primary, func(stream string, batches [][]byte) [][]byte {
 					switch {
-					case strings.Contains(stream, transactionsTopic):
+					case strings.Contains(stream, topics.TransactionState):
 						return throughFirstDecision(batches)
-					case stream == "kafka/t/1", strings.Contains(stream, offsetsTopic) && !offsetsEnded:
+					case stream == "kafka/t/1", strings.Contains(stream, topics.ConsumerOffsets) && !offsetsEnded:
 						return beforeFirstMarker(batches)
 					}
 					return batches
@@ -219,7 +220,7 @@ func TestPromotionRemovesTheMembersOfGroups(t *testing.T) {
 	standby.follow(t, primary, func(_ string, batches [][]byte) [][]byte { return batches })
 	standby.promote(t)
 	for ctx, members := within(t), 1; members > 0; time.Sleep(time.Millisecond) {
-		all, err := standby.front.Groups(ctx)
+		all, err := standby.front.monitor.Groups(ctx)
 		succeed(t, err)
 		members = 0
 		for _, g := range all {
@@ -235,12 +236,12 @@ func TestCoordinatorsContinueAfterACanceledSwitch(t *testing.T) {
 	producer := s.client(t, kgo.TransactionalID("x"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	transact(t, producer, "open", 1)
 	s.putCopied(t, core.Change{Key: shared.InactiveKey, Value: []byte("{}")})
-	s.setRole(t, streamPrefix, core.RoleFenced)
-	if len(s.front.groups.All()) > 0 {
+	s.setRole(t, topics.StreamPrefix, core.RoleFenced)
+	if len(s.front.groups.Coordinators()) > 0 {
 		t.Error("a group coordinator runs on a fenced stream")
 	}
 	s.putCopied(t, core.Change{Key: shared.InactiveKey})
-	s.setRole(t, streamPrefix, core.RoleOwn)
+	s.setRole(t, topics.StreamPrefix, core.RoleOwn)
 	succeed(t, producer.EndTransaction(within(t), kgo.TryCommit))
 	admin, ctx := kadm.NewClient(s.client(t)), within(t)
 	for at := int64(0); at != 1; time.Sleep(time.Millisecond) { // the marker follows the response
@@ -269,7 +270,7 @@ func TestMarkerForAReadOnlyPartitionWaitsOnlyForOpenRecords(t *testing.T) {
 		t.Helper()
 		for got := "?"; got != want; time.Sleep(time.Millisecond) {
 			succeed(t, ctx.Err())
-			incomplete, _ := s.front.transactions.Incomplete(ctx)
+			incomplete, _ := s.front.transactions.Driver.Incomplete(ctx)
 			if got = ""; len(incomplete) > 0 {
 				got = fmt.Sprint(incomplete[0].Partitions)
 			}

@@ -10,6 +10,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/protocol/kafka/errcode"
+	"trine/internal/protocol/kafka/topics"
 )
 
 type askHandler = func(*core.Stream, []byte, func([]byte, error))
@@ -21,7 +22,7 @@ type startingCore struct {
 }
 
 func (c *startingCore) OnAsk(prefix string, answer askHandler) {
-	if prefix == streamPrefix {
+	if prefix == topics.StreamPrefix {
 		c.ask(answer)
 	}
 }
@@ -36,7 +37,7 @@ func TestStartingNodeDoesNotReportExistingTopicAsUnknown(t *testing.T) {
 	q.Markers = []kmsg.WriteTxnMarkersRequestMarker{{ProducerID: 7, ProducerEpoch: 1, Committed: true,
 		TransactionVersion: 2, Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "t", Partitions: []int32{0}}}}}
 	header := binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint16(nil, uint16(q.Key())), uint16(q.Version))
-	stream := p.b.Streams().Lookup(streamName("t", 0))
+	stream := p.b.Streams().Lookup(topics.StreamName("t", 0))
 
 	var body []byte
 	var err error

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"trine/internal/core"
+	"trine/internal/protocol/kafka/topics"
 )
 
 // TestReplicationIsThrottledAsBrokersAreTold: what kafka-reassign-partitions --throttle sets, and
@@ -40,16 +41,16 @@ func TestProtectedTopicsAcceptOnlyThrottles(t *testing.T) {
 	const throttles = leaders + "=0:1;follower.replication.throttled.replicas=0:2"
 	p := newPeer(t, Config{})
 	p.share("shared")
-	for topic, stored := range map[string]string{offsetsTopic: "0:1", transactionsTopic: "0:1", sharesTopic: "0:1", "shared": ""} {
-		if ownTopic(topic) {
+	for topic, stored := range map[string]string{topics.ConsumerOffsets: "0:1", topics.TransactionState: "0:1", topics.ShareGroupState: "0:1", "shared": ""} {
+		if topics.IsInternal(topic) {
 			created := make(chan error, 1)
-			p.f.makeOwnTopic(topic, func(err error) { created <- err })
+			p.f.topics.CreateInternal(topic, func(err error) { created <- err })
 			if err := <-created; err != nil {
 				t.Fatal(err)
 			}
 		}
 		refusal := p.setConfigs(topic, throttles)
-		if got := p.f.topics.get(topic).settings.Written[leaders]; refusal != "" || got != stored {
+		if got := p.f.topics.Get(topic).Settings.Written[leaders]; refusal != "" || got != stored {
 			t.Errorf("%s: got refusal %q and value %q, want no refusal and %q", topic, refusal, got, stored)
 		}
 		for _, invalid := range []string{throttles + ";retention.ms=1", leaders + "=all"} {
@@ -59,7 +60,7 @@ func TestProtectedTopicsAcceptOnlyThrottles(t *testing.T) {
 			}
 		}
 	}
-	if _, exists := p.b.Cluster().Get(topicKey("shared")); exists {
+	if _, exists := p.b.Cluster().Get(topics.DocumentKey("shared")); exists {
 		t.Error("the shared topic has become a Kafka topic")
 	}
 }

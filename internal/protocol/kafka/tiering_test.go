@@ -85,7 +85,7 @@ func TestTieringRequiresBucketAndClusterVersion(t *testing.T) {
 		if got := p.setConfigs("t", paused); !strings.Contains(got, refusal) {
 			t.Errorf("got the error %q, want %q", got, refusal)
 		}
-		if shown := p.f.brokers.Now().Bool(settings.RemoteStorageSystem); shown != hasBucket {
+		if shown := p.f.topics.Defaults().Bool(settings.RemoteStorageSystem); shown != hasBucket {
 			t.Errorf("%s is %v, want %v", settings.RemoteStorageSystem, shown, hasBucket)
 		}
 	}
@@ -97,10 +97,10 @@ func TestStoredTopicsLoadOnNodeWithoutBucket(t *testing.T) {
 	f := New(p.b, Config{Now: p.b.Now, Log: slog.New(slog.DiscardHandler), Topics: settings.TopicDefaults{"log.cleanup.policy": "compact"}})
 	defer f.Close()
 	p.b.Idle()
-	if loaded := f.topics.get("t"); loaded == nil || !loaded.settings.Keep.Tier.Upload || loaded.settings.Keep.Compact {
+	if loaded := f.topics.Get("t"); loaded == nil || !loaded.Settings.Keep.Tier.Upload || loaded.Settings.Keep.Compact {
 		t.Errorf("got %+v, want a tiered topic without compaction", loaded)
 	}
-	earlier, err := f.brokers.Now().Topic(map[string]string{settings.RemoteStorage: "true ", "local.retention.ms": "5"})
+	earlier, err := f.topics.Defaults().Topic(map[string]string{settings.RemoteStorage: "true ", "local.retention.ms": "5"})
 	if err != nil || earlier.Keep.Tier != (core.Tiering{}) {
 		t.Errorf("a topic of an earlier release has %+v, %v; want no tiering", earlier.Keep.Tier, err)
 	}
@@ -132,7 +132,7 @@ func TestRetentionKeeperJudgesRemoteRecordsByTheManifest(t *testing.T) {
 	p.append("t", 1, old.Finish())
 	f := New(uploaded{p.b}, Config{Now: p.b.Now, Log: slog.New(slog.DiscardHandler)})
 	defer f.Close()
-	f.checkRetention()
+	f.topics.CheckRetention()
 	p.b.Idle()
 	for partition, want := range []int16{errcode.None, errcode.OffsetOutOfRange} {
 		got := ask[*kmsg.FetchResponse](p, fetchFrom("t", [16]byte{}, 0, int32(partition)), 12).Topics[0].Partitions[0]

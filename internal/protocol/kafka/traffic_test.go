@@ -26,7 +26,7 @@ func TestTrafficCountsWhatPartitionsTakeAndGive(t *testing.T) {
 	if all.In != (counters.Sum{Messages: 10, Bytes: 2 * size}) || all.Out != (counters.Sum{Messages: 7, Bytes: 2 * size}) {
 		t.Fatalf("in %v, out %v; should be 10 and 7 messages of batches of %d bytes", all.In, all.Out, size)
 	}
-	if got := n.Streams()[p.f.topics.get("t").part(0).stream.Load().ID]; got != all {
+	if got := n.Streams()[p.f.topics.Get("t").Partition(0).Stream.Load().ID]; got != all {
 		t.Fatalf("the partition's stream has %+v", got)
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"trine/internal/protocol/kafka/env"
 	"trine/internal/protocol/kafka/errcode"
 )
 
@@ -12,7 +13,7 @@ import (
 // that none retries, in whichever request it sends first.
 func TestTransactionsAreRefusedForGood(t *testing.T) {
 	p := newPeer(t, Config{})
-	p.b.SetVersion(transactionsFrom - 1)
+	p.b.SetVersion(env.TransactionsVersion - 1)
 	id := p.make("t", 1, nil)
 	name := "orders"
 	codes := map[string][]int16{}

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	corewire "trine/internal/core/wire"
+	"trine/internal/protocol/kafka/conn"
 	"trine/internal/protocol/kafka/errcode"
 )
 
@@ -32,11 +33,11 @@ type versionRule struct {
 func inEveryVersion(t *testing.T, key kmsg.Key, name string, want since, run func(t *testing.T, v int16) any) {
 	served := newAPIs()[key]
 	var expected any
-	for v := range served.max + 1 {
+	for v := range served.Max + 1 {
 		if changed, ok := want[v]; ok {
 			expected = changed
 		}
-		if v >= served.servedMin && expected != nil {
+		if v >= served.Oldest && expected != nil {
 			t.Run(fmt.Sprint(key.Name(), " ", name, " v", v), func(t *testing.T) {
 				if got := run(t, v); fmt.Sprint(got) != fmt.Sprint(expected) {
 					t.Errorf("got %v, want %v", got, expected)
@@ -45,7 +46,7 @@ func inEveryVersion(t *testing.T, key kmsg.Key, name string, want since, run fun
 		}
 	}
 	for v := range want {
-		if v > served.max {
+		if v > served.Max {
 			t.Errorf("%s %s: version %d is not served", key.Name(), name, v)
 		}
 	}
@@ -63,7 +64,7 @@ func checkVersionRules(t *testing.T, rules []versionRule) {
 	}
 }
 
-func (p *peer) idOf(topic string) [16]byte { return p.f.topics.get(topic).id }
+func (p *peer) idOf(topic string) [16]byte { return p.f.topics.Get(topic).ID }
 
 // metadataOf asks about topics by name, without creating them if the version allows that.
 func metadataOf(names ...string) *kmsg.MetadataRequest {
@@ -82,27 +83,31 @@ func TestClusterRequestsFollowTheRulesOfEveryVersion(t *testing.T) {
 		}},
 		{kmsg.ApiVersions, "software name", since{0: "", 3: "app 1.2"}, func(p *peer, v int16) any {
 			ask[*kmsg.ApiVersionsResponse](p, &kmsg.ApiVersionsRequest{ClientSoftwareName: "app", ClientSoftwareVersion: "1.2"}, v)
-			return p.c.software
+			return p.client().Software
 		}},
 		{kmsg.Metadata, "topics for an empty list", since{0: 1, 1: 0}, func(p *peer, v int16) any {
 			return len(ask[*kmsg.MetadataResponse](p, metadataOf(), v).Topics)
 		}},
 		{kmsg.Metadata, "creation without the flag", since{0: true, 4: false}, func(p *peer, v int16) any {
 			ask[*kmsg.MetadataResponse](p, metadataOf("new"), v)
-			return p.f.topics.get("new") != nil
+			return p.f.topics.Get("new") != nil
 		}},
 		{kmsg.Metadata, "creation with the flag", since{0: true}, func(p *peer, v int16) any {
 			q := metadataOf("new")
 			q.AllowAutoTopicCreation = true
 			ask[*kmsg.MetadataResponse](p, q, v)
-			return p.f.topics.get("new") != nil
+			return p.f.topics.Get("new") != nil
 		}},
 		{kmsg.Metadata, "missing topic for a standby", since{0: errcode.LeaderNotAvailable, 4: errcode.UnknownTopicOrPartition},
 			func(p *peer, v int16) any {
 				q := metadataOf("new")
 				q.Version = v
-				body, err := p.f.answerReferral(corewire.Append(nil, (&referredRequest{Name, int32(v), q.AppendTo(nil)}).fields))
-				a := answerTo[*kmsg.MetadataResponse](q)
+				body, err := p.f.metadata.AnswerReferral(p.f.server.API(kmsg.Metadata), corewire.Append(nil, func(c *corewire.Coder) {
+					c.Text(1, new(Name))
+					corewire.Int(c, 2, new(int32(v)))
+					c.Bytes(3, new(q.AppendTo(nil)))
+				}))
+				a := conn.ResponseTo[*kmsg.MetadataResponse](q)
 				if err != nil || a.ReadFrom(body) != nil {
 					return err
 				}

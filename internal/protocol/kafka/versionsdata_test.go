@@ -146,7 +146,7 @@ func TestFetchFollowsTheRulesOfEveryVersion(t *testing.T) {
 		}},
 		{kmsg.Fetch, "replica in the client's rack", since{0: -1, 11: 2}, func(p *peer, v int16) any {
 			p.b.SetNodes([]core.NodeInfo{{Peer: p.b.Self(), Alive: true, Self: true, Rack: "a"}, {Peer: core.Peer{Node: 2}, Alive: true, Rack: "b"}})
-			stream := &p.f.topics.get("t").part(0).stream
+			stream := &p.f.topics.Get("t").Partition(0).Stream
 			s := *stream.Load()
 			s.Members = []core.Member{{Node: s.Leader, InSync: true}, {Node: 2, InSync: true}}
 			stream.Store(&s)

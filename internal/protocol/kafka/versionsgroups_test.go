@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/protocol/kafka/errcode"
+	"trine/internal/protocol/kafka/topics"
 )
 
 // awaitCoordinator creates the coordinators of a type, and repeats a request until one of them has accepted it.
@@ -122,7 +123,7 @@ func TestBothKindsOfGroupFollowTheRulesOfEveryVersion(t *testing.T) {
 		}},
 		{kmsg.JoinGroup, "stored session and rebalance timeouts", since{0: "[2 0]", 1: "[1 1]"}, func(p *peer, v int16) any {
 			p.joinAndSync(v, nil)
-			stored := p.fetchIn(12, offsetsTopic, nil).RecordBatches
+			stored := p.fetchIn(12, topics.ConsumerOffsets, nil).RecordBatches
 			return results{bytes.Count(stored, binary.BigEndian.AppendUint32(nil, joinSessionMs)),
 				bytes.Count(stored, binary.BigEndian.AppendUint32(nil, joinRebalanceMs))}
 		}},
@@ -183,7 +184,7 @@ func TestCommittedOffsetsFollowTheRulesOfEveryVersion(t *testing.T) {
 			var batch kmsg.RecordBatch
 			var r kmsg.Record
 			var stored kmsg.OffsetCommitValue
-			for batches := p.fetchIn(12, offsetsTopic, nil).RecordBatches; len(batches) > 0; batches = batches[12+batch.Length:] {
+			for batches := p.fetchIn(12, topics.ConsumerOffsets, nil).RecordBatches; len(batches) > 0; batches = batches[12+batch.Length:] {
 				if err := batch.ReadFrom(batches); err != nil {
 					return err
 				}

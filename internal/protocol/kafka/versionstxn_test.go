@@ -85,10 +85,6 @@ func TestTransactionsFollowTheRulesOfEveryVersion(t *testing.T) {
 		}},
 		{kmsg.Produce, "partition was not added", since{3: errcode.InvalidTxnState, 11: errcode.TransactionAbortable, 12: errcode.None},
 			func(p *peer, v int16) any { return p.produceIn(v, "t", transactionalBatch(p.initProducer())).ErrorCode }},
-		{kmsg.Produce, "previous transaction is still ending", since{3: errcode.NotEnoughReplicas, 12: errcode.ConcurrentTransactions},
-			func(_ *peer, v int16) any {
-				return (&producing{r: &request{version: v}}).joinCode(errcode.ConcurrentTransactions)
-			}},
 		{kmsg.TxnOffsetCommit, "group was not added", since{0: errcode.InvalidTxnState, 4: errcode.TransactionAbortable, 5: errcode.None},
 			func(p *peer, v int16) any {
 				p.awaitGroups()

@@ -3,9 +3,9 @@
 //
 // Each ACL binding is one [auth.ACL], so creating it is idempotent, and `trine acl` and mqadmin see the same rules.
 //
-// [Asker.Screen] removes the unauthorized parts of a request, and later adds Kafka's error codes for them to the
-// response. The request handlers therefore contain no authorization checks:
+// Each type of request has a [Check], which the table in package kafka names. It removes the unauthorized parts of a
+// request, and later adds Kafka's error codes for them to the response. Most handlers therefore check no permissions:
 //
-//	request ──▶ Screen ──▶ authorized part ──▶ handler ──▶ response ──▶ response with errors added
+//	request ──▶ Check  ──▶ authorized part ──▶ handler ──▶ response ──▶ response with errors added
 //	               └──▶ denied entirely
 package acl

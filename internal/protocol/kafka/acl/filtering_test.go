@@ -27,7 +27,7 @@ func (row filterCase) run(t *testing.T, a *Asker, permissions []string) {
 	for _, v := range row.versions.of(row.key) {
 		q := newRequest(t, row.key, v, row.request)
 		r := decode(t, q.ResponseKind(), row.response)
-		refused, then := a.Screen(q)
+		refused, then := screen(a, q)
 		if refused != nil {
 			r = refused
 		} else if then != nil {

@@ -9,68 +9,70 @@ import (
 	"trine/internal/service/auth"
 )
 
-// groups screens requests of group members and about groups.
-func (a *Asker) groups(q kmsg.Request) (code int16, then amend, mine bool) {
-	member := func(group string) (int16, amend, bool) {
-		if group != "" && !a.May(auth.Read, auth.Group, group) {
-			return errcode.GroupAuthorizationFailed, nil, true
-		}
-		return 0, nil, true
+// JoinGroup requires Read on the group.
+func JoinGroup(a *Asker, q *kmsg.JoinGroupRequest) (int16, Amend) { return a.member(q.Group), nil }
+
+// SyncGroup requires Read on the group.
+func SyncGroup(a *Asker, q *kmsg.SyncGroupRequest) (int16, Amend) { return a.member(q.Group), nil }
+
+// Heartbeat requires Read on the group.
+func Heartbeat(a *Asker, q *kmsg.HeartbeatRequest) (int16, Amend) { return a.member(q.Group), nil }
+
+// LeaveGroup requires Read on the group.
+func LeaveGroup(a *Asker, q *kmsg.LeaveGroupRequest) (int16, Amend) { return a.member(q.Group), nil }
+
+// member leaves an empty group ID to the handler, which refuses it as invalid.
+func (a *Asker) member(group string) int16 {
+	if group == "" {
+		return errcode.None
 	}
-	switch q := q.(type) {
-	case *kmsg.JoinGroupRequest:
-		return member(q.Group)
-	case *kmsg.SyncGroupRequest:
-		return member(q.Group)
-	case *kmsg.HeartbeatRequest:
-		return member(q.Group)
-	case *kmsg.LeaveGroupRequest:
-		return member(q.Group)
-	case *kmsg.ConsumerGroupHeartbeatRequest:
-		for _, topic := range q.SubscribedTopicNames {
-			if !a.May(auth.Describe, auth.Queue, topic) && a.May(auth.Read, auth.Group, q.Group) {
-				return errcode.TopicAuthorizationFailed, nil, true
-			}
-		}
-		return member(q.Group)
-	case *kmsg.ConsumerGroupDescribeRequest:
-		return 0, a.describesConsumers(q), true
-	case *kmsg.OffsetCommitRequest:
-		return 0, a.commits(q), true
-	case *kmsg.OffsetFetchRequest:
-		return a.fetches(q)
-	case *kmsg.OffsetDeleteRequest:
-		if !a.May(auth.Delete, auth.Group, q.Group) {
-			return errcode.GroupAuthorizationFailed, nil, true
-		}
-		return 0, a.forgets(q), true
-	case *kmsg.FindCoordinatorRequest:
-		return a.coordinators(q)
-	case *kmsg.DescribeGroupsRequest:
-		return 0, a.describes(q), true
-	case *kmsg.ListGroupsRequest:
-		return 0, func(r kmsg.Response) {
-			if a.May(auth.Describe, auth.Cluster, clusterName) {
-				return
-			}
-			m := r.(*kmsg.ListGroupsResponse)
-			m.Groups = slices.DeleteFunc(m.Groups, func(g kmsg.ListGroupsResponseGroup) bool {
-				return !a.May(auth.Describe, auth.Group, g.Group)
-			})
-		}, true
-	case *kmsg.DeleteGroupsRequest:
-		denied := take(&q.Groups, func(g *string) bool { return a.May(auth.Delete, auth.Group, *g) })
-		return 0, func(r kmsg.Response) {
-			m := r.(*kmsg.DeleteGroupsResponse)
-			for _, g := range denied {
-				m.Groups = append(m.Groups, kmsg.DeleteGroupsResponseGroup{Group: g, ErrorCode: errcode.GroupAuthorizationFailed})
-			}
-		}, true
-	}
-	return 0, nil, false
+	return a.require(auth.Read, auth.Group, group)
 }
 
-func (a *Asker) commits(q *kmsg.OffsetCommitRequest) amend {
+// ConsumerGroupHeartbeat requires Read on the group, and Describe on the subscribed topics.
+func ConsumerGroupHeartbeat(a *Asker, q *kmsg.ConsumerGroupHeartbeatRequest) (int16, Amend) {
+	for _, topic := range q.SubscribedTopicNames {
+		if !a.May(auth.Describe, auth.Queue, topic) && a.May(auth.Read, auth.Group, q.Group) {
+			return errcode.TopicAuthorizationFailed, nil
+		}
+	}
+	return a.member(q.Group), nil
+}
+
+// OffsetDelete requires Delete on the group, and Read on each topic.
+func OffsetDelete(a *Asker, q *kmsg.OffsetDeleteRequest) (int16, Amend) {
+	if !a.May(auth.Delete, auth.Group, q.Group) {
+		return errcode.GroupAuthorizationFailed, nil
+	}
+	return errcode.None, a.forgets(q)
+}
+
+// ListGroups hides the groups that the client may not describe, unless it may describe the cluster.
+func ListGroups(a *Asker, _ *kmsg.ListGroupsRequest) (int16, Amend) {
+	return errcode.None, func(r kmsg.Response) {
+		if a.May(auth.Describe, auth.Cluster, clusterName) {
+			return
+		}
+		m := r.(*kmsg.ListGroupsResponse)
+		m.Groups = slices.DeleteFunc(m.Groups, func(g kmsg.ListGroupsResponseGroup) bool {
+			return !a.May(auth.Describe, auth.Group, g.Group)
+		})
+	}
+}
+
+// DeleteGroups requires Delete on each group.
+func DeleteGroups(a *Asker, q *kmsg.DeleteGroupsRequest) (int16, Amend) {
+	denied := take(&q.Groups, func(g *string) bool { return a.May(auth.Delete, auth.Group, *g) })
+	return errcode.None, func(r kmsg.Response) {
+		m := r.(*kmsg.DeleteGroupsResponse)
+		for _, g := range denied {
+			m.Groups = append(m.Groups, kmsg.DeleteGroupsResponseGroup{Group: g, ErrorCode: errcode.GroupAuthorizationFailed})
+		}
+	}
+}
+
+// OffsetCommit requires Read on the group and on each topic.
+func OffsetCommit(a *Asker, q *kmsg.OffsetCommitRequest) (int16, Amend) {
 	code := errcode.TopicAuthorizationFailed
 	group := a.May(auth.Read, auth.Group, q.Group)
 	if !group {
@@ -79,7 +81,7 @@ func (a *Asker) commits(q *kmsg.OffsetCommitRequest) amend {
 	denied := take(&q.Topics, func(t *kmsg.OffsetCommitRequestTopic) bool {
 		return group && a.May(auth.Read, auth.Queue, t.Topic)
 	})
-	return func(r kmsg.Response) {
+	return errcode.None, func(r kmsg.Response) {
 		m := r.(*kmsg.OffsetCommitResponse)
 		m.Topics = append(m.Topics, refuseCommits(denied, code)...)
 	}
@@ -96,7 +98,7 @@ func refuseCommits(topics []kmsg.OffsetCommitRequestTopic, code int16) (refused 
 	return refused
 }
 
-func (a *Asker) forgets(q *kmsg.OffsetDeleteRequest) amend {
+func (a *Asker) forgets(q *kmsg.OffsetDeleteRequest) Amend {
 	denied := take(&q.Topics, func(t *kmsg.OffsetDeleteRequestTopic) bool {
 		return a.May(auth.Read, auth.Queue, t.Topic)
 	})
@@ -113,14 +115,13 @@ func (a *Asker) forgets(q *kmsg.OffsetDeleteRequest) amend {
 	}
 }
 
-// fetches screens who asks for committed offsets: of one group, or from version 8 of
-// several.
-func (a *Asker) fetches(q *kmsg.OffsetFetchRequest) (int16, amend, bool) {
+// OffsetFetch requires Describe on each group and topic. From version 8, a request can name several groups.
+func OffsetFetch(a *Asker, q *kmsg.OffsetFetchRequest) (int16, Amend) {
 	if q.Version < 8 {
 		if !a.May(auth.Describe, auth.Group, q.Group) {
-			return errcode.GroupAuthorizationFailed, nil, true
+			return errcode.GroupAuthorizationFailed, nil
 		}
-		return 0, a.fetch(q), true
+		return errcode.None, a.fetch(q)
 	}
 	deniedGroups := take(&q.Groups, func(g *kmsg.OffsetFetchRequestGroup) bool {
 		return a.May(auth.Describe, auth.Group, g.Group)
@@ -132,7 +133,7 @@ func (a *Asker) fetches(q *kmsg.OffsetFetchRequest) (int16, amend, bool) {
 			return a.May(auth.Describe, auth.Queue, t.Topic)
 		})
 	}
-	return 0, func(r kmsg.Response) {
+	return errcode.None, func(r kmsg.Response) {
 		m := r.(*kmsg.OffsetFetchResponse)
 		for i := range m.Groups {
 			g := &m.Groups[i]
@@ -152,10 +153,10 @@ func (a *Asker) fetches(q *kmsg.OffsetFetchRequest) (int16, amend, bool) {
 			m.Groups = append(m.Groups, kmsg.OffsetFetchResponseGroup{Group: deniedGroups[i].Group,
 				ErrorCode: errcode.GroupAuthorizationFailed})
 		}
-	}, true
+	}
 }
 
-func (a *Asker) fetch(q *kmsg.OffsetFetchRequest) amend {
+func (a *Asker) fetch(q *kmsg.OffsetFetchRequest) Amend {
 	denied := take(&q.Topics, func(t *kmsg.OffsetFetchRequestTopic) bool {
 		return a.May(auth.Describe, auth.Queue, t.Topic)
 	})
@@ -175,7 +176,8 @@ func (a *Asker) fetch(q *kmsg.OffsetFetchRequest) amend {
 	}
 }
 
-func (a *Asker) coordinators(q *kmsg.FindCoordinatorRequest) (int16, amend, bool) {
+// FindCoordinator requires Describe on each group or transactional ID. From version 4, a request can name several.
+func FindCoordinator(a *Asker, q *kmsg.FindCoordinatorRequest) (int16, Amend) {
 	kind, code := auth.Group, errcode.GroupAuthorizationFailed
 	if q.CoordinatorType == 1 {
 		kind, code = auth.Transaction, errcode.TransactionalIDAuthorizationFailed
@@ -183,23 +185,24 @@ func (a *Asker) coordinators(q *kmsg.FindCoordinatorRequest) (int16, amend, bool
 	may := func(key *string) bool { return *key == "" || a.May(auth.Describe, kind, *key) }
 	if q.Version < 4 {
 		if !may(&q.CoordinatorKey) {
-			return code, nil, true
+			return code, nil
 		}
-		return 0, nil, true
+		return errcode.None, nil
 	}
 	denied := take(&q.CoordinatorKeys, may)
-	return 0, func(r kmsg.Response) {
+	return errcode.None, func(r kmsg.Response) {
 		m := r.(*kmsg.FindCoordinatorResponse)
 		for _, key := range denied {
 			m.Coordinators = append(m.Coordinators, kmsg.FindCoordinatorResponseCoordinator{Key: key,
 				NodeID: -1, Port: -1, ErrorCode: code, ErrorMessage: message(code)})
 		}
-	}, true
+	}
 }
 
-func (a *Asker) describes(q *kmsg.DescribeGroupsRequest) amend {
+// DescribeGroups requires Describe on each group.
+func DescribeGroups(a *Asker, q *kmsg.DescribeGroupsRequest) (int16, Amend) {
 	denied := take(&q.Groups, func(g *string) bool { return a.May(auth.Describe, auth.Group, *g) })
-	return func(r kmsg.Response) {
+	return errcode.None, func(r kmsg.Response) {
 		m := r.(*kmsg.DescribeGroupsResponse)
 		for i := range m.Groups {
 			if g := &m.Groups[i]; q.IncludeAuthorizedOperations && g.ErrorCode == 0 {
@@ -214,12 +217,11 @@ func (a *Asker) describes(q *kmsg.DescribeGroupsRequest) amend {
 	}
 }
 
-// describesConsumers screens a description of consumer groups. Who may not see all topics of a group's members sees
-// none of them.
-func (a *Asker) describesConsumers(q *kmsg.ConsumerGroupDescribeRequest) amend {
+// ConsumerGroupDescribe requires Describe on each group, and on all topics that are assigned to its members.
+func ConsumerGroupDescribe(a *Asker, q *kmsg.ConsumerGroupDescribeRequest) (int16, Amend) {
 	denied := take(&q.Groups, func(g *string) bool { return a.May(auth.Describe, auth.Group, *g) })
 	hidden := func(t kmsg.AssignmentTopicPartition) bool { return !a.May(auth.Describe, auth.Queue, t.Topic) }
-	return func(r kmsg.Response) {
+	return errcode.None, func(r kmsg.Response) {
 		m := r.(*kmsg.ConsumerGroupDescribeResponse)
 		for i := range m.Groups {
 			g := &m.Groups[i]

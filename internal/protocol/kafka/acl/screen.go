@@ -47,76 +47,26 @@ func (a *Asker) May(op auth.Op, t auth.Type, name string) bool {
 	return false
 }
 
-// amend puts into an answer what was taken out of its request.
-type amend func(kmsg.Response)
-
-// clusterNeeds are the requests that need something of the cluster alone.
-var clusterNeeds = map[kmsg.Key]auth.Op{
-	kmsg.DescribeACLs: auth.Describe, kmsg.CreateACLs: auth.Alter, kmsg.DeleteACLs: auth.Alter,
-	kmsg.AlterReplicaLogDirs: auth.Alter, kmsg.DescribeLogDirs: auth.Describe, kmsg.ElectLeaders: auth.Alter,
-	kmsg.AlterPartitionAssignments: auth.Alter, kmsg.ListPartitionReassignments: auth.Describe,
-	kmsg.DescribeClientQuotas: auth.DescribeConfigs, kmsg.AlterClientQuotas: auth.AlterConfigs,
-	kmsg.DescribeUserSCRAMCredentials: auth.Describe, kmsg.AlterUserSCRAMCredentials: auth.Alter,
-	kmsg.DescribeQuorum: auth.Describe, kmsg.UpdateFeatures: auth.Alter,
-	kmsg.UnregisterBroker: auth.Alter, kmsg.ListConfigResources: auth.DescribeConfigs,
+// DeniedCodes maps each resource type to its authorization error.
+var DeniedCodes = map[auth.Type]int16{
+	auth.Queue: errcode.TopicAuthorizationFailed, auth.Group: errcode.GroupAuthorizationFailed,
+	auth.Cluster: errcode.ClusterAuthorizationFailed, auth.Transaction: errcode.TransactionalIDAuthorizationFailed,
 }
 
-// Screen takes out of q what the asker may not do. It gives the answer where that is all
-// of it; else what the answer must go through, or nil.
-func (a *Asker) Screen(q kmsg.Request) (refused kmsg.Response, then func(kmsg.Response)) {
-	if a.Rules == nil {
-		return nil, nil
+// require is like May, but returns an error code.
+func (a *Asker) require(op auth.Op, t auth.Type, name string) int16 {
+	if a.May(op, t, name) {
+		return errcode.None
 	}
-	key := kmsg.Key(q.Key())
-	if op, is := clusterNeeds[key]; is {
-		if a.Who.User == "" && (key == kmsg.CreateACLs || key == kmsg.DeleteACLs || key == kmsg.AlterUserSCRAMCredentials) {
-			op = auth.Admin // users and rules of all protocols
-		}
-		if !a.May(op, auth.Cluster, clusterName) {
-			return Refuse(q, errcode.ClusterAuthorizationFailed), nil
-		}
-		if q, is := q.(*kmsg.AlterUserSCRAMCredentialsRequest); is {
-			return nil, a.users(q)
-		}
-		return nil, nil
-	}
-	for _, by := range a.all() {
-		if code, then, mine := by(q); mine {
-			if code != 0 {
-				return Refuse(q, code), nil
-			}
-			return nil, then
-		}
-	}
-	return nil, nil
+	return DeniedCodes[t]
 }
 
-// all are the screens for what needs more than the cluster.
-func (a *Asker) all() []func(kmsg.Request) (int16, amend, bool) {
-	return []func(kmsg.Request) (int16, amend, bool){a.topics, a.groups, a.shares, a.transactions, a.settings}
-}
+// Check is the permission check of one type of request. It either returns the code that refuses the whole request, or
+// removes the unauthorized parts from it. It is called only if the Asker has rules.
+type Check[R kmsg.Request] func(a *Asker, q R) (code int16, amend Amend)
 
-// Screens says whether a request is one that Screen knows, or one that anybody may send.
-func Screens(key kmsg.Key) bool {
-	switch key {
-	case kmsg.Produce, kmsg.Fetch: // judged partition by partition where they are read
-		return true
-	case kmsg.SASLHandshake, kmsg.ApiVersions, kmsg.SASLAuthenticate: // how one logs in
-		return true
-	}
-	if _, is := clusterNeeds[key]; is {
-		return true
-	}
-	a := &Asker{Rules: &auth.Snapshot{}, Exists: func(string) bool { return false },
-		Name: func([16]byte) *string { return nil }}
-	q := key.Request()
-	for _, by := range a.all() {
-		if _, _, mine := by(q); mine {
-			return true
-		}
-	}
-	return false
-}
+// Amend adds the errors for the parts that a Check has removed to the response, and hides what the client may not see.
+type Amend func(kmsg.Response)
 
 // Refuse gives the answer that refuses all of a request.
 func Refuse(q kmsg.Request, code int16) kmsg.Response {

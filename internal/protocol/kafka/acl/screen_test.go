@@ -43,9 +43,26 @@ func askerWith(c *authtest.Cluster, permissions ...string) *Asker {
 		Name:   func(id [16]byte) *string { return topics[id] }}
 }
 
+// Served returns the check of a request in the table of package kafka, and whether that has the request. The check is nil
+// if the handler does it. table_test.go sets this variable, because this file cannot import that package.
+var Served func(kmsg.Key) (check Check[kmsg.Request], served bool)
+
+// screen applies a request's check as a connection does.
+func screen(a *Asker, q kmsg.Request) (refused kmsg.Response, amend Amend) {
+	check, _ := Served(kmsg.Key(q.Key()))
+	if check == nil {
+		return nil, nil
+	}
+	code, amend := check(a, q)
+	if code != 0 {
+		return Refuse(q, code), nil
+	}
+	return nil, amend
+}
+
 // refusalOf returns the outline of the response if a request is refused as a whole, and otherwise "".
 func refusalOf(a *Asker, q kmsg.Request) string {
-	if refused, _ := a.Screen(q); refused != nil {
+	if refused, _ := screen(a, q); refused != nil {
 		return "refused: " + outline(refused)
 	}
 	return ""
@@ -77,7 +94,6 @@ var requiredPermissions = []struct {
 	{kmsg.AlterUserSCRAMCredentials, everyVersion, "Deletions:[{Name:bob}]", "alter cluster"},
 	{kmsg.DescribeQuorum, everyVersion, "", "describe cluster"},
 	{kmsg.UpdateFeatures, everyVersion, "", "alter cluster"},
-	{kmsg.UnregisterBroker, everyVersion, "", "alter cluster"},
 	{kmsg.ListConfigResources, everyVersion, "", "describe-configs cluster"},
 
 	{kmsg.JoinGroup, everyVersion, "Group:g", "read group g"},
@@ -169,18 +185,13 @@ func TestAnonymousClientMayDoEverythingExceptChangeUsersAndRules(t *testing.T) {
 
 func TestEverythingIsAllowedWithoutRules(t *testing.T) {
 	var a Asker
-	for _, row := range requiredPermissions {
-		if refused, then := a.Screen(newRequest(t, row.key, row.versions.first, row.request)); refused != nil || then != nil {
-			t.Errorf("%s was screened", row.key.Name())
-		}
-	}
 	if !a.May(auth.Admin, auth.Cluster, clusterName) {
 		t.Error("May has denied an operation")
 	}
 }
 
 // A request that gets a permission check must also get a row in one of the tables.
-func TestScreensReportsTheRequestsThatHaveTests(t *testing.T) {
+func TestEveryServedRequestHasATestOfItsPermissions(t *testing.T) {
 	tested := []kmsg.Key{kmsg.Produce, kmsg.Fetch, kmsg.SASLHandshake, kmsg.ApiVersions, kmsg.SASLAuthenticate, kmsg.WriteTxnMarkers}
 	for _, row := range requiredPermissions {
 		tested = append(tested, row.key)
@@ -189,8 +200,8 @@ func TestScreensReportsTheRequestsThatHaveTests(t *testing.T) {
 		tested = append(tested, row.key)
 	}
 	for key := range kmsg.Key(kmsg.MaxKey + 1) {
-		if got, want := Screens(key), slices.Contains(tested, key); got != want {
-			t.Errorf("Screens(%s) = %t, want %t", key.Name(), got, want)
+		if _, served := Served(key); served && !slices.Contains(tested, key) {
+			t.Errorf("%s is served, but has no test", key.Name())
 		}
 	}
 }

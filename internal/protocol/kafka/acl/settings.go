@@ -7,57 +7,49 @@ import (
 	"trine/internal/service/auth"
 )
 
-// settings screens requests about settings, and what is shown of the cluster.
-func (a *Asker) settings(q kmsg.Request) (code int16, then amend, mine bool) {
-	switch q := q.(type) {
-	case *kmsg.DescribeConfigsRequest:
-		denied := take(&q.Resources, func(r *kmsg.DescribeConfigsRequestResource) bool {
-			return a.configures(auth.DescribeConfigs, r.ResourceType, r.ResourceName) == 0
-		})
-		return 0, func(r kmsg.Response) {
-			m := r.(*kmsg.DescribeConfigsResponse)
-			for _, d := range denied {
-				code := a.configures(auth.DescribeConfigs, d.ResourceType, d.ResourceName)
-				m.Resources = append(m.Resources, kmsg.DescribeConfigsResponseResource{ErrorCode: code,
-					ErrorMessage: message(code), ResourceType: d.ResourceType,
-					ResourceName: d.ResourceName})
-			}
-		}, true
-	case *kmsg.AlterConfigsRequest:
-		denied := take(&q.Resources, func(r *kmsg.AlterConfigsRequestResource) bool {
-			return a.configures(auth.AlterConfigs, r.ResourceType, r.ResourceName) == 0
-		})
-		return 0, func(r kmsg.Response) {
-			m := r.(*kmsg.AlterConfigsResponse)
-			for _, d := range denied {
-				code := a.configures(auth.AlterConfigs, d.ResourceType, d.ResourceName)
-				m.Resources = append(m.Resources, kmsg.AlterConfigsResponseResource{ErrorCode: code,
-					ErrorMessage: message(code), ResourceType: d.ResourceType,
-					ResourceName: d.ResourceName})
-			}
-		}, true
-	case *kmsg.IncrementalAlterConfigsRequest:
-		denied := take(&q.Resources, func(r *kmsg.IncrementalAlterConfigsRequestResource) bool {
-			return a.configures(auth.AlterConfigs, r.ResourceType, r.ResourceName) == 0
-		})
-		return 0, func(r kmsg.Response) {
-			m := r.(*kmsg.IncrementalAlterConfigsResponse)
-			for _, d := range denied {
-				code := a.configures(auth.AlterConfigs, d.ResourceType, d.ResourceName)
-				m.Resources = append(m.Resources, kmsg.IncrementalAlterConfigsResponseResource{
-					ErrorCode: code, ErrorMessage: message(code), ResourceType: d.ResourceType,
-					ResourceName: d.ResourceName})
-			}
-		}, true
-	case *kmsg.DescribeClusterRequest:
-		if !q.IncludeClusterAuthorizedOperations {
-			return 0, nil, true
+// DescribeConfigs requires DescribeConfigs on each topic or group, and on the cluster for brokers.
+func DescribeConfigs(a *Asker, q *kmsg.DescribeConfigsRequest) (int16, Amend) {
+	denied := take(&q.Resources, func(r *kmsg.DescribeConfigsRequestResource) bool {
+		return a.configures(auth.DescribeConfigs, r.ResourceType, r.ResourceName) == errcode.None
+	})
+	return errcode.None, func(r kmsg.Response) {
+		m := r.(*kmsg.DescribeConfigsResponse)
+		for _, d := range denied {
+			code := a.configures(auth.DescribeConfigs, d.ResourceType, d.ResourceName)
+			m.Resources = append(m.Resources, kmsg.DescribeConfigsResponseResource{ErrorCode: code,
+				ErrorMessage: message(code), ResourceType: d.ResourceType, ResourceName: d.ResourceName})
 		}
-		return 0, func(r kmsg.Response) {
-			r.(*kmsg.DescribeClusterResponse).ClusterAuthorizedOperations = a.clusterOperations()
-		}, true
 	}
-	return 0, nil, false
+}
+
+// AlterConfigs requires AlterConfigs on each topic or group, and on the cluster for brokers.
+func AlterConfigs(a *Asker, q *kmsg.AlterConfigsRequest) (int16, Amend) {
+	denied := take(&q.Resources, func(r *kmsg.AlterConfigsRequestResource) bool {
+		return a.configures(auth.AlterConfigs, r.ResourceType, r.ResourceName) == errcode.None
+	})
+	return errcode.None, func(r kmsg.Response) {
+		m := r.(*kmsg.AlterConfigsResponse)
+		for _, d := range denied {
+			code := a.configures(auth.AlterConfigs, d.ResourceType, d.ResourceName)
+			m.Resources = append(m.Resources, kmsg.AlterConfigsResponseResource{ErrorCode: code,
+				ErrorMessage: message(code), ResourceType: d.ResourceType, ResourceName: d.ResourceName})
+		}
+	}
+}
+
+// IncrementalAlterConfigs requires AlterConfigs on each topic or group, and on the cluster for brokers.
+func IncrementalAlterConfigs(a *Asker, q *kmsg.IncrementalAlterConfigsRequest) (int16, Amend) {
+	denied := take(&q.Resources, func(r *kmsg.IncrementalAlterConfigsRequestResource) bool {
+		return a.configures(auth.AlterConfigs, r.ResourceType, r.ResourceName) == errcode.None
+	})
+	return errcode.None, func(r kmsg.Response) {
+		m := r.(*kmsg.IncrementalAlterConfigsResponse)
+		for _, d := range denied {
+			code := a.configures(auth.AlterConfigs, d.ResourceType, d.ResourceName)
+			m.Resources = append(m.Resources, kmsg.IncrementalAlterConfigsResponseResource{ErrorCode: code,
+				ErrorMessage: message(code), ResourceType: d.ResourceType, ResourceName: d.ResourceName})
+		}
+	}
 }
 
 // configures gives the code with which somebody is kept from a resource's settings, or 0.

@@ -9,52 +9,55 @@ import (
 	"trine/internal/service/auth"
 )
 
-// shares screens requests of share groups' members and about share groups. What members read is judged partition
-// by partition.
-func (a *Asker) shares(q kmsg.Request) (code int16, then amend, mine bool) {
-	reads := func(group *string) (int16, amend, bool) {
-		if group != nil && !a.May(auth.Read, auth.Group, *group) {
-			return errcode.GroupAuthorizationFailed, nil, true
-		}
-		return 0, nil, true
-	}
-	switch q := q.(type) {
-	case *kmsg.ShareFetchRequest:
-		return reads(q.GroupID)
-	case *kmsg.ShareAcknowledgeRequest:
-		return reads(q.GroupID)
-	case *kmsg.ShareGroupHeartbeatRequest:
-		if code, _, _ := reads(&q.GroupID); code != 0 {
-			return code, nil, true
-		}
-		if slices.ContainsFunc(q.SubscribedTopicNames, func(t string) bool { return !a.May(auth.Describe, auth.Queue, t) }) {
-			return errcode.TopicAuthorizationFailed, nil, true
-		}
-		return 0, nil, true
-	case *kmsg.ShareGroupDescribeRequest:
-		return 0, a.describesShares(q), true
-	case *kmsg.DescribeShareGroupOffsetsRequest:
-		return 0, a.shareOffsets(q), true
-	case *kmsg.AlterShareGroupOffsetsRequest:
-		if code, _, _ := reads(&q.GroupID); code != 0 {
-			return code, nil, true
-		}
-		return 0, a.altersShares(q), true
-	case *kmsg.DeleteShareGroupOffsetsRequest:
-		if !a.May(auth.Delete, auth.Group, q.GroupID) {
-			return errcode.GroupAuthorizationFailed, nil, true
-		}
-		return 0, a.forgetsShares(q), true
-	}
-	return 0, nil, false
+// ShareFetch requires Read on the group. Its handler checks each topic.
+func ShareFetch(a *Asker, q *kmsg.ShareFetchRequest) (int16, Amend) {
+	return a.shareMember(q.GroupID), nil
 }
 
-func (a *Asker) describesShares(q *kmsg.ShareGroupDescribeRequest) amend {
+// ShareAcknowledge requires Read on the group. Its handler checks each topic.
+func ShareAcknowledge(a *Asker, q *kmsg.ShareAcknowledgeRequest) (int16, Amend) {
+	return a.shareMember(q.GroupID), nil
+}
+
+func (a *Asker) shareMember(group *string) int16 {
+	if group == nil {
+		return errcode.None
+	}
+	return a.require(auth.Read, auth.Group, *group)
+}
+
+// ShareGroupHeartbeat requires Read on the group, and Describe on the subscribed topics.
+func ShareGroupHeartbeat(a *Asker, q *kmsg.ShareGroupHeartbeatRequest) (int16, Amend) {
+	code := a.require(auth.Read, auth.Group, q.GroupID)
+	for i := 0; code == errcode.None && i < len(q.SubscribedTopicNames); i++ {
+		code = a.require(auth.Describe, auth.Queue, q.SubscribedTopicNames[i])
+	}
+	return code, nil
+}
+
+// AlterShareGroupOffsets requires Read on the group and on each topic.
+func AlterShareGroupOffsets(a *Asker, q *kmsg.AlterShareGroupOffsetsRequest) (int16, Amend) {
+	if !a.May(auth.Read, auth.Group, q.GroupID) {
+		return errcode.GroupAuthorizationFailed, nil
+	}
+	return errcode.None, a.altersShares(q)
+}
+
+// DeleteShareGroupOffsets requires Delete on the group, and Read on each topic.
+func DeleteShareGroupOffsets(a *Asker, q *kmsg.DeleteShareGroupOffsetsRequest) (int16, Amend) {
+	if !a.May(auth.Delete, auth.Group, q.GroupID) {
+		return errcode.GroupAuthorizationFailed, nil
+	}
+	return errcode.None, a.forgetsShares(q)
+}
+
+// ShareGroupDescribe requires Describe on each group, and on all topics that are assigned to its members.
+func ShareGroupDescribe(a *Asker, q *kmsg.ShareGroupDescribeRequest) (int16, Amend) {
 	denied := take(&q.GroupIDs, func(g *string) bool { return a.May(auth.Describe, auth.Group, *g) })
 	hidden := func(t kmsg.ShareGroupDescribeResponseGroupMemberAssignmentTopicPartition) bool {
 		return !a.May(auth.Describe, auth.Queue, t.Topic)
 	}
-	return func(r kmsg.Response) {
+	return errcode.None, func(r kmsg.Response) {
 		m := r.(*kmsg.ShareGroupDescribeResponse)
 		for i := range m.Groups {
 			g := &m.Groups[i]
@@ -76,7 +79,8 @@ func (a *Asker) describesShares(q *kmsg.ShareGroupDescribeRequest) amend {
 	}
 }
 
-func (a *Asker) shareOffsets(q *kmsg.DescribeShareGroupOffsetsRequest) amend {
+// DescribeShareGroupOffsets requires Describe on each group and topic.
+func DescribeShareGroupOffsets(a *Asker, q *kmsg.DescribeShareGroupOffsetsRequest) (int16, Amend) {
 	deniedGroups := take(&q.Groups, func(g *kmsg.DescribeShareGroupOffsetsRequestGroup) bool {
 		return a.May(auth.Describe, auth.Group, g.GroupID)
 	})
@@ -87,7 +91,7 @@ func (a *Asker) shareOffsets(q *kmsg.DescribeShareGroupOffsetsRequest) amend {
 			return a.May(auth.Describe, auth.Queue, t.Topic)
 		})
 	}
-	return func(r kmsg.Response) {
+	return errcode.None, func(r kmsg.Response) {
 		m := r.(*kmsg.DescribeShareGroupOffsetsResponse)
 		for i := range m.Groups {
 			g := &m.Groups[i]
@@ -111,7 +115,7 @@ func (a *Asker) shareOffsets(q *kmsg.DescribeShareGroupOffsetsRequest) amend {
 	}
 }
 
-func (a *Asker) altersShares(q *kmsg.AlterShareGroupOffsetsRequest) amend {
+func (a *Asker) altersShares(q *kmsg.AlterShareGroupOffsetsRequest) Amend {
 	denied := take(&q.Topics, func(t *kmsg.AlterShareGroupOffsetsRequestTopic) bool { return a.May(auth.Read, auth.Queue, t.Topic) })
 	return func(r kmsg.Response) {
 		m := r.(*kmsg.AlterShareGroupOffsetsResponse)
@@ -126,7 +130,7 @@ func (a *Asker) altersShares(q *kmsg.AlterShareGroupOffsetsRequest) amend {
 	}
 }
 
-func (a *Asker) forgetsShares(q *kmsg.DeleteShareGroupOffsetsRequest) amend {
+func (a *Asker) forgetsShares(q *kmsg.DeleteShareGroupOffsetsRequest) Amend {
 	denied := take(&q.Topics, func(t *kmsg.DeleteShareGroupOffsetsRequestTopic) bool { return a.May(auth.Read, auth.Queue, t.Topic) })
 	return func(r kmsg.Response) {
 		m := r.(*kmsg.DeleteShareGroupOffsetsResponse)

@@ -9,53 +9,20 @@ import (
 	"trine/internal/service/auth"
 )
 
-// topics screens requests that name topics.
-func (a *Asker) topics(q kmsg.Request) (code int16, then amend, mine bool) {
-	switch q := q.(type) {
-	case *kmsg.MetadataRequest:
-		return 0, a.metadata(q), true
-	case *kmsg.DescribeTopicPartitionsRequest:
-		return 0, a.partitions(q), true
-	case *kmsg.CreateTopicsRequest:
-		return 0, a.creations(q), true
-	case *kmsg.DeleteTopicsRequest:
-		return 0, a.deletions(q), true
-	case *kmsg.CreatePartitionsRequest:
-		out := take(&q.Topics, func(t *kmsg.CreatePartitionsRequestTopic) bool {
-			return a.May(auth.Alter, auth.Queue, t.Topic)
-		})
-		return 0, func(r kmsg.Response) {
-			for i := range out {
-				r := r.(*kmsg.CreatePartitionsResponse)
-				r.Topics = append(r.Topics, kmsg.CreatePartitionsResponseTopic{Topic: out[i].Topic,
-					ErrorCode: errcode.TopicAuthorizationFailed})
-			}
-		}, true
-	case *kmsg.ListOffsetsRequest:
-		return 0, a.offsets(q), true
-	case *kmsg.OffsetForLeaderEpochRequest:
-		return 0, a.epochs(q), true
-	case *kmsg.DeleteRecordsRequest:
-		return 0, a.records(q), true
-	case *kmsg.DescribeProducersRequest:
-		return 0, a.producers(q), true
-	case *kmsg.InitProducerIDRequest:
-		if q.TransactionalID != nil {
-			if !a.May(auth.Write, auth.Transaction, *q.TransactionalID) {
-				return errcode.TransactionalIDAuthorizationFailed, nil, true
-			}
-		} else if !a.May(auth.IdempotentWrite, auth.Cluster, clusterName) &&
-			!a.Rules.Anywhere(a.Who, auth.Write, auth.Queue) {
-			return errcode.ClusterAuthorizationFailed, nil, true
+// CreatePartitions requires Alter on each topic.
+func CreatePartitions(a *Asker, q *kmsg.CreatePartitionsRequest) (int16, Amend) {
+	denied := take(&q.Topics, func(t *kmsg.CreatePartitionsRequestTopic) bool { return a.May(auth.Alter, auth.Queue, t.Topic) })
+	return errcode.None, func(r kmsg.Response) {
+		m := r.(*kmsg.CreatePartitionsResponse)
+		for i := range denied {
+			m.Topics = append(m.Topics, kmsg.CreatePartitionsResponseTopic{Topic: denied[i].Topic, ErrorCode: errcode.TopicAuthorizationFailed})
 		}
-		return 0, nil, true
 	}
-	return 0, nil, false
 }
 
-// metadata hides topics that one may not describe; whoever asks for one by name is told
-// the same whether it is there or not.
-func (a *Asker) metadata(q *kmsg.MetadataRequest) amend {
+// Metadata hides the topics that the client may not describe. The error for a named topic is the same whether or not
+// it exists.
+func Metadata(a *Asker, q *kmsg.MetadataRequest) (int16, Amend) {
 	all := q.Topics == nil || q.Version == 0 && len(q.Topics) == 0
 	var denied []kmsg.MetadataResponseTopic
 	for _, t := range take(&q.Topics, func(t *kmsg.MetadataRequestTopic) bool {
@@ -66,7 +33,7 @@ func (a *Asker) metadata(q *kmsg.MetadataRequest) amend {
 		denied = append(denied, r)
 	}
 	none := !all && len(q.Topics) == 0
-	return func(r kmsg.Response) {
+	return errcode.None, func(r kmsg.Response) {
 		m := r.(*kmsg.MetadataResponse)
 		switch {
 		case none: // in version 0 that would ask for all
@@ -114,13 +81,14 @@ func (a *Asker) clusterOperations() int32 {
 	return a.operations(auth.Cluster, clusterName)
 }
 
-func (a *Asker) partitions(q *kmsg.DescribeTopicPartitionsRequest) amend {
+// DescribeTopicPartitions requires Describe on each topic.
+func DescribeTopicPartitions(a *Asker, q *kmsg.DescribeTopicPartitionsRequest) (int16, Amend) {
 	all := len(q.Topics) == 0
 	denied := take(&q.Topics, func(t *kmsg.DescribeTopicPartitionsRequestTopic) bool {
 		return a.May(auth.Describe, auth.Queue, t.Topic)
 	})
 	none := !all && len(q.Topics) == 0
-	return func(r kmsg.Response) {
+	return errcode.None, func(r kmsg.Response) {
 		m := r.(*kmsg.DescribeTopicPartitionsResponse)
 		if none { // asked for nothing, it answered all
 			m.Topics, m.NextCursor = nil, nil
@@ -141,9 +109,10 @@ func (a *Asker) partitions(q *kmsg.DescribeTopicPartitionsRequest) amend {
 	}
 }
 
-func (a *Asker) creations(q *kmsg.CreateTopicsRequest) amend {
+// CreateTopics requires Create on the cluster or on each topic, and DescribeConfigs to see the new topic's settings.
+func CreateTopics(a *Asker, q *kmsg.CreateTopicsRequest) (int16, Amend) {
 	denied := take(&q.Topics, func(t *kmsg.CreateTopicsRequestTopic) bool { return a.creates(t.Topic) })
-	return func(r kmsg.Response) {
+	return errcode.None, func(r kmsg.Response) {
 		m := r.(*kmsg.CreateTopicsResponse)
 		for i := range m.Topics {
 			if t := &m.Topics[i]; t.ErrorCode == 0 && !a.May(auth.DescribeConfigs, auth.Queue, t.Topic) {
@@ -160,7 +129,8 @@ func (a *Asker) creations(q *kmsg.CreateTopicsRequest) amend {
 	}
 }
 
-func (a *Asker) deletions(q *kmsg.DeleteTopicsRequest) amend {
+// DeleteTopics requires Delete on the cluster or on each topic.
+func DeleteTopics(a *Asker, q *kmsg.DeleteTopicsRequest) (int16, Amend) {
 	whole := a.May(auth.Delete, auth.Cluster, clusterName)
 	var denied []kmsg.DeleteTopicsResponseTopic
 	may := func(name *string, id [16]byte) bool {
@@ -185,17 +155,18 @@ func (a *Asker) deletions(q *kmsg.DeleteTopicsRequest) amend {
 	}
 	take(&q.TopicNames, func(name *string) bool { n := *name; return may(&n, [16]byte{}) })
 	take(&q.Topics, func(t *kmsg.DeleteTopicsRequestTopic) bool { return may(t.Topic, t.TopicID) })
-	return func(r kmsg.Response) {
+	return errcode.None, func(r kmsg.Response) {
 		m := r.(*kmsg.DeleteTopicsResponse)
 		m.Topics = append(m.Topics, denied...)
 	}
 }
 
-func (a *Asker) offsets(q *kmsg.ListOffsetsRequest) amend {
+// ListOffsets requires Describe on each topic.
+func ListOffsets(a *Asker, q *kmsg.ListOffsetsRequest) (int16, Amend) {
 	denied := take(&q.Topics, func(t *kmsg.ListOffsetsRequestTopic) bool {
 		return a.May(auth.Describe, auth.Queue, t.Topic)
 	})
-	return func(r kmsg.Response) {
+	return errcode.None, func(r kmsg.Response) {
 		for i := range denied {
 			t := kmsg.ListOffsetsResponseTopic{Topic: denied[i].Topic}
 			for _, p := range denied[i].Partitions {
@@ -208,11 +179,12 @@ func (a *Asker) offsets(q *kmsg.ListOffsetsRequest) amend {
 	}
 }
 
-func (a *Asker) epochs(q *kmsg.OffsetForLeaderEpochRequest) amend {
+// OffsetForLeaderEpoch requires Describe on each topic.
+func OffsetForLeaderEpoch(a *Asker, q *kmsg.OffsetForLeaderEpochRequest) (int16, Amend) {
 	denied := take(&q.Topics, func(t *kmsg.OffsetForLeaderEpochRequestTopic) bool {
 		return a.May(auth.Describe, auth.Queue, t.Topic)
 	})
-	return func(r kmsg.Response) {
+	return errcode.None, func(r kmsg.Response) {
 		m := r.(*kmsg.OffsetForLeaderEpochResponse)
 		for i := range denied {
 			t := kmsg.OffsetForLeaderEpochResponseTopic{Topic: denied[i].Topic}
@@ -226,11 +198,12 @@ func (a *Asker) epochs(q *kmsg.OffsetForLeaderEpochRequest) amend {
 	}
 }
 
-func (a *Asker) records(q *kmsg.DeleteRecordsRequest) amend {
+// DeleteRecords requires Delete on each topic.
+func DeleteRecords(a *Asker, q *kmsg.DeleteRecordsRequest) (int16, Amend) {
 	denied := take(&q.Topics, func(t *kmsg.DeleteRecordsRequestTopic) bool {
 		return a.May(auth.Delete, auth.Queue, t.Topic)
 	})
-	return func(r kmsg.Response) {
+	return errcode.None, func(r kmsg.Response) {
 		m := r.(*kmsg.DeleteRecordsResponse)
 		for i := range denied {
 			t := kmsg.DeleteRecordsResponseTopic{Topic: denied[i].Topic}
@@ -243,11 +216,12 @@ func (a *Asker) records(q *kmsg.DeleteRecordsRequest) amend {
 	}
 }
 
-func (a *Asker) producers(q *kmsg.DescribeProducersRequest) amend {
+// DescribeProducers requires Read on each topic.
+func DescribeProducers(a *Asker, q *kmsg.DescribeProducersRequest) (int16, Amend) {
 	denied := take(&q.Topics, func(t *kmsg.DescribeProducersRequestTopic) bool {
 		return a.May(auth.Read, auth.Queue, t.Topic)
 	})
-	return func(r kmsg.Response) {
+	return errcode.None, func(r kmsg.Response) {
 		m := r.(*kmsg.DescribeProducersResponse)
 		for i := range denied {
 			t := kmsg.DescribeProducersResponseTopic{Topic: denied[i].Topic}

@@ -9,59 +9,71 @@ import (
 	"trine/internal/service/auth"
 )
 
-// transactions screens requests of transactions. Topics of AddPartitionsToTxn are judged where it is served: one
-// that may not be written to fails all.
-func (a *Asker) transactions(q kmsg.Request) (code int16, then amend, mine bool) {
-	writes := func(id string) int16 {
-		if !a.May(auth.Write, auth.Transaction, id) {
-			return errcode.TransactionalIDAuthorizationFailed
-		}
-		return 0
+// InitProducerID requires Write on the transactional ID. Without one, it requires IdempotentWrite on the cluster, or
+// Write on any topic.
+func InitProducerID(a *Asker, q *kmsg.InitProducerIDRequest) (int16, Amend) {
+	if q.TransactionalID != nil {
+		return a.require(auth.Write, auth.Transaction, *q.TransactionalID), nil
 	}
-	switch q := q.(type) {
-	case *kmsg.AddPartitionsToTxnRequest:
-		if q.Version < 4 {
-			return writes(q.TransactionalID), nil, true
-		}
-		if !a.May(auth.ClusterAction, auth.Cluster, clusterName) {
-			code = errcode.ClusterAuthorizationFailed
-		}
-		return code, nil, true
-	case *kmsg.AddOffsetsToTxnRequest:
-		if code = writes(q.TransactionalID); code == 0 && !a.May(auth.Read, auth.Group, q.Group) {
-			code = errcode.GroupAuthorizationFailed
-		}
-		return code, nil, true
-	case *kmsg.EndTxnRequest:
-		return writes(q.TransactionalID), nil, true
-	case *kmsg.WriteTxnMarkersRequest:
-		if !a.May(auth.Alter, auth.Cluster, clusterName) && !a.May(auth.ClusterAction, auth.Cluster, clusterName) {
-			code = errcode.ClusterAuthorizationFailed
-		}
-		return code, nil, true
-	case *kmsg.TxnOffsetCommitRequest:
-		if code = writes(q.TransactionalID); code == 0 && !a.May(auth.Read, auth.Group, q.Group) {
-			code = errcode.GroupAuthorizationFailed
-		}
-		if code != 0 {
-			return code, nil, true // of all topics
-		}
-		return 0, a.sends(q), true
-	case *kmsg.DescribeTransactionsRequest:
-		return 0, a.transactionStates(q), true
-	case *kmsg.ListTransactionsRequest:
-		return 0, func(r kmsg.Response) {
-			m := r.(*kmsg.ListTransactionsResponse)
-			m.TransactionStates = slices.DeleteFunc(m.TransactionStates,
-				func(s kmsg.ListTransactionsResponseTransactionState) bool {
-					return !a.May(auth.Describe, auth.Transaction, s.TransactionalID)
-				})
-		}, true
+	if !a.May(auth.IdempotentWrite, auth.Cluster, clusterName) && !a.Rules.Anywhere(a.Who, auth.Write, auth.Queue) {
+		return errcode.ClusterAuthorizationFailed, nil
 	}
-	return 0, nil, false
+	return errcode.None, nil
 }
 
-func (a *Asker) sends(q *kmsg.TxnOffsetCommitRequest) amend {
+// AddPartitionsToTxn requires Write on the transactional ID. Its handler checks the topics, because one denied topic
+// fails all. From version 4, the request comes from a broker, and requires ClusterAction.
+func AddPartitionsToTxn(a *Asker, q *kmsg.AddPartitionsToTxnRequest) (int16, Amend) {
+	if q.Version < 4 {
+		return a.require(auth.Write, auth.Transaction, q.TransactionalID), nil
+	}
+	return a.require(auth.ClusterAction, auth.Cluster, clusterName), nil
+}
+
+// AddOffsetsToTxn requires Write on the transactional ID, and Read on the group.
+func AddOffsetsToTxn(a *Asker, q *kmsg.AddOffsetsToTxnRequest) (int16, Amend) {
+	return a.transactionalCommit(q.TransactionalID, q.Group), nil
+}
+
+// EndTxn requires Write on the transactional ID.
+func EndTxn(a *Asker, q *kmsg.EndTxnRequest) (int16, Amend) {
+	return a.require(auth.Write, auth.Transaction, q.TransactionalID), nil
+}
+
+// TxnOffsetCommit requires Write on the transactional ID, and Read on the group and on each topic.
+func TxnOffsetCommit(a *Asker, q *kmsg.TxnOffsetCommitRequest) (int16, Amend) {
+	if code := a.transactionalCommit(q.TransactionalID, q.Group); code != errcode.None {
+		return code, nil
+	}
+	return errcode.None, a.sends(q)
+}
+
+func (a *Asker) transactionalCommit(id, group string) int16 {
+	if !a.May(auth.Write, auth.Transaction, id) {
+		return errcode.TransactionalIDAuthorizationFailed
+	}
+	return a.require(auth.Read, auth.Group, group)
+}
+
+// WriteTxnMarkers requires Alter or ClusterAction on the cluster.
+func WriteTxnMarkers(a *Asker, _ *kmsg.WriteTxnMarkersRequest) (int16, Amend) {
+	if a.May(auth.Alter, auth.Cluster, clusterName) {
+		return errcode.None, nil
+	}
+	return a.require(auth.ClusterAction, auth.Cluster, clusterName), nil
+}
+
+// ListTransactions hides the transactional IDs that the client may not describe.
+func ListTransactions(a *Asker, _ *kmsg.ListTransactionsRequest) (int16, Amend) {
+	return errcode.None, func(r kmsg.Response) {
+		m := r.(*kmsg.ListTransactionsResponse)
+		m.TransactionStates = slices.DeleteFunc(m.TransactionStates, func(s kmsg.ListTransactionsResponseTransactionState) bool {
+			return !a.May(auth.Describe, auth.Transaction, s.TransactionalID)
+		})
+	}
+}
+
+func (a *Asker) sends(q *kmsg.TxnOffsetCommitRequest) Amend {
 	denied := take(&q.Topics, func(t *kmsg.TxnOffsetCommitRequestTopic) bool {
 		return a.May(auth.Read, auth.Queue, t.Topic)
 	})
@@ -72,9 +84,10 @@ func (a *Asker) sends(q *kmsg.TxnOffsetCommitRequest) amend {
 	}
 }
 
-func (a *Asker) transactionStates(q *kmsg.DescribeTransactionsRequest) amend {
+// DescribeTransactions requires Describe on each transactional ID, and hides the topics that the client may not describe.
+func DescribeTransactions(a *Asker, q *kmsg.DescribeTransactionsRequest) (int16, Amend) {
 	denied := take(&q.TransactionalIDs, func(id *string) bool { return a.May(auth.Describe, auth.Transaction, *id) })
-	return func(r kmsg.Response) {
+	return errcode.None, func(r kmsg.Response) {
 		m := r.(*kmsg.DescribeTransactionsResponse)
 		for i := range m.TransactionStates {
 			s := &m.TransactionStates[i]

@@ -1,4 +1,4 @@
-// Package errcode defines the error codes of the Kafka protocol that Trine uses.
+// Package errcode defines the error codes of the Kafka protocol that Trine uses, and converts errors to them.
 //
 // The names are those of franz-go's kerr package. Its errors are variables, so they cannot be used in constant
 // expressions, and a switch on them cannot be compiled to a lookup. A test checks every constant here against kerr.

@@ -18,7 +18,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/socket"
-	"trine/internal/protocol/kafka"
+	"trine/internal/protocol/kafka/conn"
 	"trine/internal/service/auth"
 	"trine/internal/service/httpjson"
 )
@@ -42,7 +42,7 @@ type Topic struct {
 
 // Server answers for one node.
 type Server struct {
-	Front   *kafka.Front
+	Kafka   *conn.Server
 	Gate    *auth.Gate
 	Cluster front.Cluster
 	Streams front.Streams
@@ -72,7 +72,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), answerMax)
 	defer cancel()
-	a := &asker{ctx, s.Front, p, auth.InfoOf(r)}
+	a := &asker{ctx, s.Kafka, p, auth.InfoOf(r)}
 	name := r.URL.Query().Get("name")
 	status := http.StatusNoContent
 	var t Topic
@@ -144,7 +144,7 @@ func problem(w http.ResponseWriter, status int, err error) {
 // asker is who sent a request.
 type asker struct {
 	ctx    context.Context
-	f      *kafka.Front
+	server *conn.Server
 	who    auth.Principal
 	client socket.Info
 }
@@ -152,7 +152,7 @@ type asker struct {
 // ask carries out a request of Kafka's protocol, in the version that Trine serves and this package reads.
 func ask[R kmsg.Response](a *asker, q kmsg.Request, version int16) (r R, err error) {
 	q.SetVersion(version)
-	got, err := kafka.AskLocal(a.ctx, a.f, a.who, a.client, q)
+	got, err := a.server.Do(a.ctx, a.who, a.client, q)
 	if err != nil {
 		return r, err
 	}

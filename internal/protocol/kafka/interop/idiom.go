@@ -24,7 +24,7 @@ var Kafka = interop.Idiom{
 	Backup: interop.Backup{
 		// Producers of transactions have ids that others have in another cluster.
 		Local: []string{"kafka/cluster", "kafka/__transaction_state/", "kafka/topic/__transaction_state",
-			"kafka/topic/__share_group_state", "kafka/started/"},
+			"kafka/topic/__share_group_state", "kafka/started/", "kafka/topic-name/"},
 		Settled:      []string{consumerOffsets, shareStates},
 		DecodeOffset: decodeOffset,
 		RenewOffsets: renewOffsets,

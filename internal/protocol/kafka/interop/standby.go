@@ -23,6 +23,7 @@ var standby = interop.Standby{
 		"kafka/broker/":         interop.Data,
 		"kafka/broker/#":        interop.Local, // the settings of one node
 		"kafka/started/":        interop.Local,
+		"kafka/topic-name/":     interop.Local,
 	},
 	Separate: MoveProducerIDs,
 	Prepare: func(get Documents) []core.Change {

@@ -229,7 +229,7 @@ func (r *runner) copyACLs(ctx context.Context) error {
 	exists := func(key string) bool { _, ok := cluster.Get(key); return ok }
 	scope := aclScope{everything: r.link.Selection.All(), selects: r.selects, topics: map[string]topicState{},
 		copied: func(key string) bool { return exists(markerPrefix + key) }}
-	names := r.Front.TopicNames() // before the states, so that a topic that is being created does not count as own
+	names := r.Topics.Names() // before the states, so that a topic that is being created does not count as own
 	for _, t := range r.store.topicsOf(r.link.Name) {
 		scope.topics[t.name] = t
 	}

@@ -175,7 +175,7 @@ func (r *runner) moveTopics(ctx context.Context, plan *cutoverPlan, force bool) 
 func (r *runner) flushTopics(ctx context.Context, topics []topicState) error {
 	var streams []*core.Stream
 	for _, t := range topics {
-		if info, ok := r.Front.Topic(t.name); ok {
+		if info, ok := r.Topics.Info(t.name); ok {
 			streams = append(streams, info.Streams...)
 		}
 	}
@@ -305,7 +305,7 @@ func (r *runner) takeOver(ctx context.Context, plan *cutoverPlan, ends map[topic
 
 // takeoverChanges returns one change for each partition of a topic, which makes it writable.
 func (r *runner) takeoverChanges(topic string) (changes []core.Change) {
-	info, ok := r.Front.Topic(topic)
+	info, ok := r.Topics.Info(topic)
 	if !ok {
 		return nil
 	}

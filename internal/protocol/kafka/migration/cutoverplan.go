@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/protocol/kafka"
 	"trine/internal/service/links"
 	"trine/internal/util/uptime"
 )
@@ -67,7 +66,7 @@ func (r *runner) selectTopics(plan *cutoverPlan, selection links.Selection, conf
 	problems := maps.Clone(r.report.topicProblems)
 	r.mu.Unlock()
 	for _, t := range r.store.topicsOf(r.link.Name) {
-		if !selection.HasTopic(kafka.Name, t.name) {
+		if !selection.HasTopic(protocolName, t.name) {
 			continue
 		}
 		matched = true
@@ -87,7 +86,7 @@ func (r *runner) selectTopics(plan *cutoverPlan, selection links.Selection, conf
 	}
 	plan.Planned = namesOf(slices.Concat(plan.topics, plan.detached))
 	for _, name := range slices.Sorted(maps.Keys(problems)) {
-		if !r.Covers(name) && selection.HasTopic(kafka.Name, name) {
+		if !r.Covers(name) && selection.HasTopic(protocolName, name) {
 			plan.Warnings = append(plan.Warnings, fmt.Sprintf("topic %q is left out: %s", name, problems[name]))
 			matched = true
 		}

@@ -11,8 +11,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/protocol/kafka"
 	"trine/internal/protocol/kafka/interop"
+	"trine/internal/protocol/kafka/operator"
+	"trine/internal/protocol/kafka/topics"
 	"trine/internal/service/auth"
 	"trine/internal/service/links"
 	"trine/internal/util/ctxtime"
@@ -21,11 +22,15 @@ import (
 // Options are the dependencies of a Driver.
 type Options struct {
 	Core      front.Core
-	Front     *kafka.Front
+	Topics    *topics.Manager
+	Groups    *operator.Monitor
 	Links     *links.Manager
 	ClusterID func() string
 	Log       *slog.Logger
 }
+
+// protocolName identifies Kafka in the selection of a link.
+const protocolName = "kafka"
 
 // Driver implements links.Driver and kafka.Migration on one node.
 type Driver struct {
@@ -46,7 +51,6 @@ func New(o Options) *Driver {
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	o.Core.Cluster().Watch(statePrefix, d.store.apply)
 	o.Links.Watch(links.Kafka, d.setLinks)
-	o.Front.SetMigration(d)
 	o.Links.Register(links.Kafka, d)
 	return d
 }

@@ -11,6 +11,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/protocol/kafka/errcode"
+	"trine/internal/protocol/kafka/producers"
 	"trine/internal/util/ctxtime"
 	"trine/internal/util/uptime"
 )
@@ -209,7 +210,7 @@ func (f *fetcher) begin(tp topicPartition, fetched *kmsg.FetchResponseTopicParti
 			p.behindSince = uptime.Now()
 		}
 		return &write{r: f.r, p: p, group: f.previous, before: p.cursor, after: p.cursor, sourceEnd: p.sourceEnd,
-			nextProducer: f.r.Front.NextProducerID()}
+			nextProducer: producers.NextID(f.r.Core.Cluster())}
 	}
 	f.r.retrySoon(p)
 	return nil

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/protocol/kafka"
 	"trine/internal/protocol/kafka/errcode"
+	"trine/internal/protocol/kafka/produce"
 	"trine/internal/service/links"
 	"trine/internal/util/ctxtime"
 	"trine/internal/util/uptime"
@@ -34,7 +34,7 @@ const (
 
 // pendingBatch is a batch that has not been stored by the source, unless it is done.
 type pendingBatch struct {
-	*kafka.ForwardedBatch
+	*produce.ForwardedBatch
 	done   bool
 	giveUp time.Time // zero while it is held
 }
@@ -49,7 +49,7 @@ func (b *pendingBatch) finish(code int16, message string) {
 }
 
 // Forward sends batches to their topics' source, or holds them during a cutover.
-func (d *Driver) Forward(batches []*kafka.ForwardedBatch, acks int16, timeoutMs int32) {
+func (d *Driver) Forward(batches []*produce.ForwardedBatch, acks int16, timeoutMs int32) {
 	// The producer should get a response before its own timeout.
 	timeout := min(max(time.Duration(timeoutMs)*time.Millisecond*9/10, forwardTimeoutMin), forwardTimeoutMax)
 	deadline := uptime.Now().Add(timeout)
@@ -83,7 +83,7 @@ func (d *Driver) admit(pending []*pendingBatch) map[*forwarder][]*pendingBatch {
 	for _, b := range pending {
 		t, known := d.store.topic(b.Topic)
 		switch f := d.forwarders[t.link]; {
-		case !d.Front.Following(b.Topic):
+		case !d.Topics.Following(b.Topic):
 			b.Local, b.done = true, true
 		case t.Phase == stopped:
 			b.finish(errcode.NotEnoughReplicas, fmt.Sprintf("Link %q has stopped copying the topic: %s.", t.link, t.Problem))

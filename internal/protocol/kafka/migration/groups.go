@@ -228,7 +228,7 @@ func (r *runner) hasMoved(topic string) bool {
 
 // isOwnTopic reports whether this cluster has a topic that no link has created.
 func (r *runner) isOwnTopic(name string) bool {
-	_, exists := r.Front.Topic(name)
+	_, exists := r.Topics.Info(name)
 	return exists && !r.Covers(name)
 }
 
@@ -242,7 +242,7 @@ func (r *runner) localOffsets(g *trackedGroup) (offsets map[topicPartition]commi
 		end := core.Offset(-1)
 		if t.Phase == moved && int(tp.index) < len(t.Ends) {
 			if _, checked := unchanged[t.name]; !checked {
-				info, _ := r.Front.Topic(t.name)
+				info, _ := r.Topics.Info(t.name)
 				unchanged[t.name] = bytes.Equal(info.ID[:], t.LocalID)
 			}
 			if unchanged[t.name] {
@@ -297,7 +297,7 @@ func (r *runner) commitGroups(ctx context.Context, updates map[string]groupUpdat
 		if len(positions) == 0 {
 			continue
 		}
-		node := r.Front.GroupCoordinator(ctx, name)
+		node := r.Groups.EnsureCoordinator(ctx, name)
 		if node == 0 {
 			failed[name] = "the group has no coordinator"
 			continue

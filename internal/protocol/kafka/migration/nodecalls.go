@@ -11,7 +11,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/protocol/kafka"
+	"trine/internal/protocol/kafka/env"
 	"trine/internal/service/links"
 	"trine/internal/service/monitor"
 )
@@ -72,7 +72,7 @@ func (d *Driver) commitOffsets(ctx context.Context, link string, offsets map[str
 			continue
 		}
 		commits.Go(func() error {
-			if err := d.Front.RestoreOffsets(ctx, name, positions); err != nil {
+			if err := d.Groups.RestoreOffsets(ctx, name, positions); err != nil {
 				mu.Lock()
 				defer mu.Unlock()
 				failed[name] = err.Error()
@@ -137,7 +137,7 @@ func (r *runner) drainNodes(ctx context.Context, topics []string) error {
 	requests := map[core.NodeID]nodeRequest{}
 	for _, n := range r.Core.Cluster().Nodes() {
 		for listener := range n.Addresses {
-			if n.Alive && strings.HasPrefix(listener, kafka.Name) {
+			if n.Alive && strings.HasPrefix(listener, env.Listener) {
 				requests[n.Node] = nodeRequest{Drain: topics}
 			}
 		}

@@ -36,7 +36,7 @@ func (r *runner) describeSettings(ctx context.Context, names []string, problems 
 				problems[t.ResourceName] = r.source.explain("describe the topic's settings", kerr.ErrorForCode(t.ErrorCode)).Error()
 				continue
 			}
-			values, warnings := convertSettings(r.Front.BrokerSettings(), r.Core.Cluster().Version(), t.ResourceName, t.Configs)
+			values, warnings := convertSettings(r.Topics.Defaults(), r.Core.Cluster().Version(), t.ResourceName, t.Configs)
 			all[t.ResourceName] = values
 			r.warn("settings/"+t.ResourceName, warnings...)
 		}
@@ -99,7 +99,7 @@ func (r *runner) copySettings(ctx context.Context) error {
 		r.warn("settings/"+name, fmt.Sprintf("topic %q: %s", name, problem))
 	}
 	for name, values := range all {
-		changes, planErr := r.Front.PlanFollowingUpdate(name, 0, values)
+		changes, planErr := r.Topics.PlanFollowingUpdate(name, 0, values)
 		if failure := cmp.Or(planErr, r.put(ctx, changes...)); failure != nil {
 			err = fmt.Errorf("failed to change the settings of topic %q: %w", name, failure)
 		}

@@ -19,8 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/front/fronttest"
-	"trine/internal/protocol/kafka"
 	"trine/internal/protocol/kafka/errcode"
+	"trine/internal/protocol/kafka/produce"
 	"trine/internal/server/certtest"
 	"trine/internal/service/links"
 	"trine/internal/util/outbound"
@@ -261,7 +261,7 @@ func TestUnenforcedFenceIsReported(t *testing.T) {
 func TestMissingIdempotentWriteIsNamed(t *testing.T) {
 	k := &fakeKafka{produceError: errcode.ClusterAuthorizationFailed}
 	s := k.connect(t)
-	b := &pendingBatch{ForwardedBatch: &kafka.ForwardedBatch{Topic: "orders"}}
+	b := &pendingBatch{ForwardedBatch: &produce.ForwardedBatch{Topic: "orders"}}
 	(&forwarder{config: s.config}).produce(t.Context(), s, 0, map[topicPartition]*pendingBatch{{"orders", 0}: b}, time.Minute)
 	if b.Code != k.produceError || !strings.Contains(b.Message, "IdempotentWrite") {
 		t.Errorf("got the code %d and the message %q", b.Code, b.Message)

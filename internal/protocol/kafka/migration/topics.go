@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
-	"trine/internal/protocol/kafka"
+	"trine/internal/protocol/kafka/topics"
 	"trine/internal/service/links"
 	"trine/internal/util/uptime"
 )
@@ -68,7 +68,7 @@ func (r *runner) refresh(ctx context.Context) error {
 	return err
 }
 
-func (r *runner) selects(topic string) bool { return r.link.Selection.HasTopic(kafka.Name, topic) }
+func (r *runner) selects(topic string) bool { return r.link.Selection.HasTopic(protocolName, topic) }
 
 // copyTopics creates the topics and partitions that this cluster lacks, and records the problems of the others.
 func (r *runner) copyTopics(ctx context.Context, selected sourceTopics) (err error) {
@@ -80,7 +80,7 @@ func (r *runner) copyTopics(ctx context.Context, selected sourceTopics) (err err
 	}
 	var added []string
 	for name, described := range selected {
-		_, local := r.Front.Topic(name)
+		_, local := r.Topics.Info(name)
 		switch {
 		case r.Covers(name):
 		case local:
@@ -115,7 +115,7 @@ func (r *runner) updateTopic(ctx context.Context, t topicState, described *kmsg.
 		t.Phase, t.Problem = stopped, "the topic was deleted and recreated on the source"
 		return r.stopTopic(ctx, t)
 	}
-	changes, err := r.Front.PlanFollowingUpdate(t.name, len(described.Partitions), nil)
+	changes, err := r.Topics.PlanFollowingUpdate(t.name, len(described.Partitions), nil)
 	if len(changes) == 0 {
 		return err
 	}
@@ -160,7 +160,7 @@ func (r *runner) createTopics(ctx context.Context, names []string, selected sour
 			r.warn("replicas", fmt.Sprintf("some topics have fewer replicas than on the source, because this cluster "+
 				"has too few nodes (%d)", nodes))
 		}
-		id, planned, err := r.Front.PlanFollowingTopic(name, len(described.Partitions), min(replicas, nodes), values)
+		id, planned, err := r.Topics.PlanFollowingTopic(name, len(described.Partitions), min(replicas, nodes), values)
 		if err != nil {
 			problems[name] = "failed to create the topic: " + err.Error()
 			continue
@@ -182,13 +182,13 @@ func (r *runner) createTopics(ctx context.Context, names []string, selected sour
 
 // assign adds each partition that is being copied to the fetcher for its leader.
 func (r *runner) assign(selected sourceTopics) {
-	topics := map[string]kafka.TopicInfo{}
+	infos := map[string]topics.Info{}
 	for _, t := range r.store.topicsOf(r.link.Name, following, holding, aborting) {
 		if described := selected[t.name]; described != nil && recreated(t, described) {
 			delete(selected, t.name)
 		}
-		if info, ok := r.Front.Topic(t.name); ok {
-			topics[t.name] = info
+		if info, ok := r.Topics.Info(t.name); ok {
+			infos[t.name] = info
 		}
 	}
 	r.mu.Lock()
@@ -197,10 +197,10 @@ func (r *runner) assign(selected sourceTopics) {
 		clear(f.partitions)
 	}
 	maps.DeleteFunc(r.partitions, func(tp topicPartition, p *partition) bool {
-		streams := topics[tp.topic].Streams
+		streams := infos[tp.topic].Streams
 		return int(tp.index) >= len(streams) || streams[tp.index].ID != p.stream
 	})
-	for name, info := range topics {
+	for name, info := range infos {
 		for i, s := range info.Streams {
 			tp := topicPartition{name, int32(i)}
 			if r.partitions[tp] == nil {

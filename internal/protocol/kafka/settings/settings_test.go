@@ -73,7 +73,7 @@ func TestACompactedTopicIsKeptWhateverItsAge(t *testing.T) {
 
 func TestWhatNoBrokerMayBeToldIsRefused(t *testing.T) {
 	for name, value := range map[string]string{"broker.id": "7", "no.such": "1", "log.retention.ms": "x"} {
-		var refused *Refusal
+		var refused *errcode.Error
 		if err := CheckBroker(map[string]string{name: value}, false); !errors.As(err, &refused) ||
 			refused.Code != errcode.InvalidRequest {
 			t.Errorf("%s=%s: %v", name, value, err)

@@ -63,23 +63,15 @@ type rule struct {
 	onlyZero  string  // if set, the reason why 0 is the only value that is supported
 }
 
-// Refusal is why a setting is refused, for the client.
-type Refusal struct {
-	Code int16 // of the protocol
-	Text string
-}
-
-func (e *Refusal) Error() string { return e.Text }
-
 func refuse(text string, args ...any) error {
-	return &Refusal{errcode.InvalidConfig, fmt.Sprintf(text, args...)}
+	return errcode.Errorf(errcode.InvalidConfig, text, args...)
 }
 
 // BadRequest is why a request about settings is refused.
 func BadRequest(text string) error { return badRequest("%s", text) }
 
 func badRequest(text string, args ...any) error {
-	return &Refusal{errcode.InvalidRequest, fmt.Sprintf(text, args...)}
+	return errcode.Errorf(errcode.InvalidRequest, text, args...)
 }
 
 // parse checks a value and gives it as a number where it is one.

@@ -181,18 +181,20 @@ func (c *Settings) Serve(h *protocol.Host) error {
 		Groups: rules.groups, Transactions: rules.transactions, Balance: rules.balance, Topics: rules.topics, Rates: rules.rates,
 		Copying: h.Copying, Traffic: h.Traffic, Work: h.Work, Roster: h.HTTP.Roster(), HasBucket: h.Tier.Configured()})
 	h.Closing(k.Close)
-	h.Closing(migration.New(migration.Options{Core: h.Core, Front: k, Links: h.Links, ClusterID: h.ClusterID, Log: h.Log}).Close)
-	h.HTTP.Tell(k)
-	h.Replicas.Add(k.ReplicaSubject())
-	h.HTTP.ServeBulk(h.Protocol, kafka.Bulk{Front: k})
-	h.HTTP.Expose("/metrics/kafka", k.Exporter(h.HTTP.Survey))
-	h.HTTP.Handle(httpapi.Path, &httpapi.Server{Front: k, Gate: h.Gate, Cluster: h.Core.Cluster(), Streams: h.Core.Streams()})
+	links := migration.New(migration.Options{Core: h.Core, Topics: k.Topics(), Groups: k.Monitor(), Links: h.Links, ClusterID: h.ClusterID, Log: h.Log})
+	k.SetMigration(links)
+	h.Closing(links.Close)
+	h.HTTP.Tell(k.Monitor())
+	h.Replicas.Add(k.Topics().ReplicaSubject())
+	h.HTTP.ServeBulk(h.Protocol, k.Bulk())
+	h.HTTP.Expose("/metrics/kafka", k.Monitor().Exporter(h.HTTP.Survey))
+	h.HTTP.Handle(httpapi.Path, &httpapi.Server{Kafka: k.Server(), Gate: h.Gate, Cluster: h.Core.Cluster(), Streams: h.Core.Streams()})
 	all, err := c.doors(&h.Node)
 	if err != nil {
 		return err
 	}
 	for _, d := range all {
-		o := socket.Options{Open: func(w socket.Wire) socket.Conn { return k.OpenOn(d.key, w) }, Refers: true}
+		o := socket.Options{Open: func(w socket.Wire) socket.Conn { return k.Server().Open(d.key, w) }, Refers: true}
 		if d.secured() {
 			o.TLS = h.ClientTLS
 		}

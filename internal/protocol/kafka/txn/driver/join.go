@@ -16,6 +16,9 @@ import (
 // behindFrom is the cluster version from which on every coordinator looks for transactions that began without a record.
 const behindFrom = 4
 
+// JoinRoundsMax is how often a request may call Join, if markers keep arriving between that and its append.
+const JoinRoundsMax = 5
+
 // Join asks the coordinator of a transactional id, wherever it is, whether a producer may write to partitions: with
 // version 2 of transactions they join now, before they must have. done is called once, under no lock, with a code
 // for all of them, or one for each.
