@@ -187,8 +187,9 @@ func (c *Catalog) replicasToDrain(id core.NodeID) []core.StreamID {
 	return slices.DeleteFunc(c.copiesOn(id), func(s core.StreamID) bool { return c.staysWithOwner(&c.streams[s].Definition, id) })
 }
 
+// staysWithOwner excludes the streams of the process itself. Their move tells a protocol to send its clients away.
 func (c *Catalog) staysWithOwner(d *core.Definition, id core.NodeID) bool {
-	return c.plansReplicas() && d.Owner.Node == id && d.Policy.Copies == 1
+	return c.plansReplicas() && d.Owner.Node == id && d.Owner.Conn != 0 && d.Policy.Copies == 1
 }
 
 // DisksOf gives every disk that a node ever had.
