@@ -95,12 +95,21 @@ func TestAChoiceTakesThePositionsInItsTopics(t *testing.T) {
 	}
 }
 
+func TestBrokerOnOtherNodesKeepsFollowingTheDefaultMode(t *testing.T) {
+	got := interop.Edit([]byte("{}"), func(f interop.Fields) {
+		interop.Find(rocketMQ).Backup.PlaceBroker(f, "broker-3", core.Single(core.FlushEach), true, interop.Placement{1, 2})
+	})
+	if want := `{"away":true,"flush":true,"nodes":[1]}`; string(got) != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 // TestBrokerGroupsFindTheirNodesAgain: a group whose node is missing goes to another one, and back.
 func TestBrokerGroupsFindTheirNodesAgain(t *testing.T) {
 	on := func(doc string, name string, here ...core.NodeID) string {
 		back := map[string]core.NodeID{}
 		b := interop.Edit([]byte(doc), func(f interop.Fields) {
-			if home := interop.Find(rocketMQ).Backup.PlaceBroker(f, name, core.Single(core.FlushLazy), here); home != 0 {
+			if home := interop.Find(rocketMQ).Backup.PlaceBroker(f, name, core.Single(core.FlushLazy), false, here); home != 0 {
 				back[name] = home
 			}
 		})

@@ -114,8 +114,8 @@ type Backup struct {
 	Rebind func(key string, value []byte, exchange func(key, name string, old core.Revision) core.Revision,
 		stream func(old core.StreamID) core.StreamID) []byte
 	// PlaceBroker adapts the document of a broker to this cluster's nodes, and returns the broker's own node if the
-	// other cluster lacked it.
-	PlaceBroker func(f Fields, name string, policy core.Policy, here Placement) core.NodeID
+	// other cluster lacked it. keepDefault lets a broker without a mode follow this cluster's default.
+	PlaceBroker func(f Fields, name string, policy core.Policy, keepDefault bool, here Placement) core.NodeID
 
 	// DecodeOffset decodes a record of a stream with the offsets of consumer groups. It reports false if the record is
 	// not an offset, which depends on the key alone.

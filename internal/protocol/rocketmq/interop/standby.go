@@ -54,8 +54,9 @@ func homeOf(broker string) core.NodeID {
 
 // PlaceBroker adapts the document of a broker from another cluster to the nodes of this one. A broker whose own node
 // is missing gets other nodes and is marked as away; PlaceBroker returns that node once it is present again.
-// policy is that of the broker's queues, if known, and provides the mode for a broker that had no document.
-func PlaceBroker(f interop.Fields, name string, policy core.Policy, here interop.Placement) (returned core.NodeID) {
+// policy is that of the broker's queues, if known, and provides the settings for a broker that has no mode. With
+// keepDefault, such a broker gets only the flush setting, and follows this cluster's default mode.
+func PlaceBroker(f interop.Fields, name string, policy core.Policy, keepDefault bool, here interop.Placement) (returned core.NodeID) {
 	var nodes []core.NodeID
 	f.Get("nodes", &nodes)
 	home := homeOf(name)
@@ -73,8 +74,12 @@ func PlaceBroker(f interop.Fields, name string, policy core.Policy, here interop
 	default:
 		return returned
 	}
-	if f["mode"] == nil && policy.Copies != 0 {
+	switch {
+	case f.Text("mode") != "" || policy.Copies == 0:
+	case !keepDefault:
 		setMode(f, policy)
+	case f["flush"] == nil:
+		f.Set("flush", policy.Flush == core.FlushEach)
 	}
 	return returned
 }
@@ -163,7 +168,7 @@ func convertBroker(name string, source []byte, local interop.Fields, t *interop.
 			delete(f, "nodes")
 			delete(f, "away")
 		}
-		PlaceBroker(f, name, core.Policy{}, t.Members)
+		PlaceBroker(f, name, core.Policy{}, true, t.Members)
 		if zones := max(f.Number("minZones"), f.Number("configuredMinZones")); zones > 0 {
 			f.Set("minZones", min(zones, int64(t.Zones)))
 			if delete(f, "configuredMinZones"); zones > int64(t.Zones) {

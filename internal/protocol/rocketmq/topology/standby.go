@@ -65,12 +65,13 @@ func (v *View) AdoptBrokers(selects func(topic string) bool) (changes []core.Cha
 			old.Value = []byte(`{"` + interop.DerivedField + `":true}`)
 		}
 		value := shared.Edit(old.Value, func(f shared.Fields) {
-			if !exists && v.Group(name).Home == 0 { // a selection does not copy the documents of brokers
+			uncopied := !exists && v.Group(name).Home == 0 // a selection does not copy the documents of brokers
+			if uncopied {
 				index++
 				f.Set("index", index)
 				f.Set("nodes", []core.NodeID{s.Members[0].Node})
 			}
-			interop.PlaceBroker(f, name, s.Policy, nodes)
+			interop.PlaceBroker(f, name, s.Policy, !uncopied && v.core.Cluster().Version() >= core.DefaultReplicasVersion, nodes)
 		})
 		changes = append(changes, core.Change{Key: groupPrefix + name, Value: value, Expect: cmp.Or(old.Revision, core.NoRevision)})
 	}
