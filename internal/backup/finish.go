@@ -110,7 +110,7 @@ func (r *restoring) adopt() (cs []core.Change) {
 			a.Policy = &st.Policy
 		}
 		if n := r.back[groupOf(st.Name)]; n != 0 {
-			a.At = []core.NodeID{n}
+			a.At, a.Policy = []core.NodeID{n}, &st.Policy // without the policy, At would reduce the queue to one replica
 		}
 		cs = append(cs, core.Change{Stream: r.temporaryName(st), IfID: st.id, To: st.to, Alter: &a})
 	}

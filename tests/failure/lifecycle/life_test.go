@@ -24,7 +24,7 @@ import (
 
 const (
 	// sample is the default of LIFECYCLE_SEEDS. Choose it again after a change to the procedures or their weights.
-	sample = "1"
+	sample = "5"
 	// steps is the number of procedures that a seed draws.
 	steps = 10
 	// interruptions is the percentage of the commands and starts of nodes during which a node is killed.
