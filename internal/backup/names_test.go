@@ -99,7 +99,7 @@ func TestBrokerOnOtherNodesKeepsFollowingTheDefaultMode(t *testing.T) {
 	got := interop.Edit([]byte("{}"), func(f interop.Fields) {
 		interop.Find(rocketMQ).Backup.PlaceBroker(f, "broker-3", core.Single(core.FlushEach), true, interop.Placement{1, 2})
 	})
-	if want := `{"away":true,"flush":true,"nodes":[1]}`; string(got) != want {
+	if want := `{"away":true,"inherits":true,"nodes":[1]}`; string(got) != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

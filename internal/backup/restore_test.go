@@ -214,7 +214,7 @@ func TestDocumentsAreAdaptedToTheCluster(t *testing.T) {
 		wish                              Wish
 	}
 	const producers, topic, view, group = "kafka/producers", "rocket/topic/trades", "share/rocketmq/v", "rocket/group/broker-3"
-	const numbered, away = `{"parts":[{"numbers":[%d,%d]}]}`, `{"away":true,"flush":true,"nodes":[1]}`
+	const numbered, away = `{"parts":[{"numbers":[%d,%d]}]}`, `{"away":true,"inherits":true,"nodes":[1]}`
 	numbers := docs{topic: fmt.Sprintf(numbered, 5, 6), view: `{"logs":[{"id":0,"number":7},{"id":0}]}`, numbersKey: "8", "other": "99"}
 	one := Wish{Choice: Choice{Topics: []string{"trades"}}}
 	inVirtualTime(t, map[string]row{

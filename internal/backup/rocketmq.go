@@ -138,7 +138,7 @@ func (d *documents) groups() (cs []core.Change) {
 			policies[g] = st.Policy
 		}
 	}
-	keepDefault := d.s.c.Cluster().Version() >= core.DefaultReplicasVersion
+	keepDefault := d.s.c.Cluster().Version() >= core.PlannedReplicasVersion
 	for _, name := range slices.Sorted(maps.Keys(policies)) {
 		old, known := docs[name]
 		if _, there := d.s.c.Cluster().Get(groupPrefix + name); there && !d.wish.All() {

@@ -55,7 +55,7 @@ func homeOf(broker string) core.NodeID {
 // PlaceBroker adapts the document of a broker from another cluster to the nodes of this one. A broker whose own node
 // is missing gets other nodes and is marked as away; PlaceBroker returns that node once it is present again.
 // policy is that of the broker's queues, if known, and provides the settings for a broker that has no mode. With
-// keepDefault, such a broker gets only the flush setting, and follows this cluster's default mode.
+// keepDefault, such a broker follows this cluster's defaults instead, like one whose node is present.
 func PlaceBroker(f interop.Fields, name string, policy core.Policy, keepDefault bool, here interop.Placement) (returned core.NodeID) {
 	var nodes []core.NodeID
 	f.Get("nodes", &nodes)
@@ -78,8 +78,8 @@ func PlaceBroker(f interop.Fields, name string, policy core.Policy, keepDefault 
 	case f.Text("mode") != "" || policy.Copies == 0:
 	case !keepDefault:
 		setMode(f, policy)
-	case f["flush"] == nil:
-		f.Set("flush", policy.Flush == core.FlushEach)
+	case f["mode"] == nil: // a broker that has stored its settings has an empty mode
+		f.Set("inherits", true)
 	}
 	return returned
 }

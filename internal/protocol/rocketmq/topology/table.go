@@ -70,6 +70,8 @@ type GroupDoc struct {
 	GroupConf
 	Index int  `json:"index"`           // of its port
 	Wiped bool `json:"wiped,omitempty"` // routes list it as read-only, until its master restarts
+	// Inherits is set in a document without a mode that only places the broker. Its other settings are the node's defaults.
+	Inherits bool `json:"inherits,omitempty"`
 
 	Configured Configured `json:"configured,omitzero"` // with which its node last started
 }
@@ -401,6 +403,10 @@ func (v *View) groupLocked(name string) *Group {
 	}
 	if d := v.groupDocs[name]; d != nil {
 		g.GroupDoc = *d
+		if d.Inherits && d.Mode == "" {
+			g.GroupConf = v.defaults
+			g.Mode, g.Nodes = "", d.Nodes
+		}
 	} else if name == SharedGroup {
 		g.Mode = ModeDLedger
 	} else {
