@@ -312,10 +312,10 @@ func (v *View) alterSettings(group string, now core.Stamp, alter func(d *setting
 // retain applies a group's settings to its existing queues.
 func (v *View) retain(group string, done func(error)) {
 	v.alterQueues(func(tx *front.Tx) (puts []core.Change) {
-		tx.Get(settingsPrefix + group)
+		g := v.readSettings(tx, group)
 		for _, name := range v.Topics() {
 			if t := v.Topic([]byte(name)); t != nil && t.Part(group) != nil {
-				puts = v.appendRetention(puts, t, t.Part(group))
+				puts = v.appendRetention(puts, g, t, t.Part(group))
 			}
 		}
 		return puts
@@ -325,22 +325,33 @@ func (v *View) retain(group string, done func(error)) {
 // RetainTopic applies a topic's attributes to its existing queues at all brokers.
 func (v *View) RetainTopic(name string, done func(error)) {
 	v.alterQueues(func(tx *front.Tx) (puts []core.Change) {
-		tx.Get(topicPrefix + name)
-		if t := v.Topic([]byte(name)); t != nil {
+		if t := v.readTopic(tx, name); t != nil {
 			for _, p := range t.Parts {
-				puts = v.appendRetention(puts, t, p)
+				puts = v.appendRetention(puts, v.Group(p.Group), t, p)
 			}
 		}
 		return puts
 	}, done)
 }
 
-// appendRetention appends a change for each queue of p whose retention differs from the settings.
-func (v *View) appendRetention(puts []core.Change, t *Topic, p *Part) []core.Change {
+// readSettings is like Group, and makes a transaction depend on the group's settings.
+func (v *View) readSettings(tx *front.Tx, group string) *Group {
+	tx.Depend(settingsPrefix + group)
+	return v.Group(group)
+}
+
+// readTopic is like Topic, and makes a transaction depend on the result.
+func (v *View) readTopic(tx *front.Tx, name string) *Topic {
+	tx.Depend(topicPrefix + name)
+	return v.Topic([]byte(name))
+}
+
+// appendRetention appends a change for each queue of p whose retention differs from the settings of its group g.
+func (v *View) appendRetention(puts []core.Change, g *Group, t *Topic, p *Part) []core.Change {
 	if t.Shared != nil {
 		return puts
 	}
-	target := v.Group(p.Group).retentionTarget(t)
+	target := g.retentionTarget(t)
 	for _, q := range p.Queues {
 		st := q.Stream.Load()
 		if st == nil || st.Queue != nil || st.Role != core.RoleOwn {

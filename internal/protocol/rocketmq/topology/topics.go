@@ -153,19 +153,14 @@ func (v *View) changed(c *Change, err error) {
 // putTopic puts a change that is the first of v.changes.
 func (v *View) putTopic(c *Change) {
 	front.UpdateOnLoop(v.core.Cluster(), func(tx *front.Tx) error {
-		puts, err := v.topicPuts(c)
-		if len(puts) > 0 {
-			for _, w := range c.Wishes {
-				v.ReadGroup(tx, w.Group) // it determines the mode of new queues
-			}
-		}
+		puts, err := v.topicPuts(tx, c)
 		tx.Apply(puts...)
 		return err
 	}, func(err error) { v.changed(c, err) })
 }
 
 // topicPuts gives the changes of the catalog that make c; none where all is there.
-func (v *View) topicPuts(c *Change) ([]core.Change, error) {
+func (v *View) topicPuts(tx *front.Tx, c *Change) ([]core.Change, error) {
 	if err := v.refuseShared(c.Topic); err != nil {
 		return nil, err
 	}
@@ -196,7 +191,7 @@ func (v *View) topicPuts(c *Change) ([]core.Change, error) {
 	}
 	var puts []core.Change
 	for _, w := range c.Wishes {
-		defines, err := v.apply(&d, c, w, &next)
+		defines, err := v.apply(tx, &d, c, w, &next)
 		if err != nil {
 			return nil, err
 		}
@@ -221,7 +216,7 @@ func (v *View) topicPuts(c *Change) ([]core.Change, error) {
 }
 
 // apply makes one wish part of d and gives the streams that it needs.
-func (v *View) apply(d *TopicDoc, c *Change, w Wish, next *uint32) ([]core.Change, error) {
+func (v *View) apply(tx *front.Tx, d *TopicDoc, c *Change, w Wish, next *uint32) ([]core.Change, error) {
 	p := d.Part(w.Group)
 	if p != nil && c.Grow && (!Internal(c.Topic) || len(p.Numbers) >= w.Read) {
 		return nil, nil
@@ -243,22 +238,21 @@ func (v *View) apply(d *TopicDoc, c *Change, w Wish, next *uint32) ([]core.Chang
 		}
 		p.Numbers = append(p.Numbers, *next)
 		*next++
-		def := v.queueDefinition(c.Topic, d, w.Group, id)
+		def := v.queueDefinition(c.Topic, d, v.ReadGroup(tx, w.Group), id)
 		puts = append(puts, core.Change{Define: &def})
 	}
 	return puts, nil
 }
 
 // queueDefinition says what the stream of a queue is.
-func (v *View) queueDefinition(topic string, d *TopicDoc, groupName string, id int) core.Definition {
-	g := v.Group(groupName)
+func (v *View) queueDefinition(topic string, d *TopicDoc, g *Group, id int) core.Definition {
 	if topic == TimerTopic { // a queue in which messages expire
-		return core.Definition{Name: streamName(topic, groupName, id), Policy: g.timerPolicy(),
+		return core.Definition{Name: streamName(topic, g.Name, id), Policy: g.timerPolicy(),
 			Labels: g.mode(topic).Labels(v.core.Cluster(), nil),
 			Queue: &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1, ForwardTo: []byte("{}"),
 				ForwardRetry: true}}
 	}
-	return core.Definition{Name: streamName(topic, groupName, id), Policy: g.Policy(), Keep: g.Settings.keep(topic, d),
+	return core.Definition{Name: streamName(topic, g.Name, id), Policy: g.Policy(), Keep: g.Settings.keep(topic, d),
 		At: g.Places(v.core.Cluster().Nodes()), Labels: g.mode(topic).Labels(v.core.Cluster(), nil)}
 }
 
@@ -336,7 +330,7 @@ func (v *View) AlterGroup(name string, alter func(d *GroupDoc), done func(error)
 
 // ReadGroup is like Group, and makes a transaction depend on the result.
 func (v *View) ReadGroup(tx *front.Tx, name string) *Group {
-	tx.Get(groupPrefix + name)
+	tx.Depend(groupPrefix + name)
 	return v.Group(name)
 }
 
