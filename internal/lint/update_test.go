@@ -15,13 +15,13 @@ var directWriters = strings.Join([]string{
 	// These write a node's own counters, reports and claims, or create a value once. They repeat their work regularly.
 	"front/lazystream.go service/auth/gate.go service/auth/nodes.go service/tier admin/drills",
 	"protocol/kafka/metadata/cluster.go protocol/kafka/topics/inherited.go",
-	"protocol/rocketmq/registrations.go protocol/rocketmq/lockexpiry.go",
+	"protocol/rocketmq/membership/registrations.go protocol/rocketmq/membership/lockexpiry.go",
 	"protocol/rabbitmq/model/usage.go protocol/rabbitmq/mqtt/nodes.go",
 	"protocol/rabbitmq/transfer/claim.go protocol/rabbitmq/transfer/supervisor.go",
 	// These compare the whole state with a target after each change, and so have no retry loop.
 	"front/reconcile front/interop/sharing/book.go protocol/rabbitmq/stream/coordinator",
 	// These copy the metadata of another cluster or a backup, under a claim or a lock that is a condition of each change.
-	"standby/... backup protocol/kafka/migration protocol/rabbitmq/migration protocol/rocketmq/standby.go",
+	"standby/... backup protocol/kafka/migration protocol/rabbitmq/migration protocol/rocketmq/standby",
 }, " ")
 
 var (

@@ -58,7 +58,7 @@ var areas = []area{
 		"protocol/rabbitmq/stream/coordinator", "protocol/rabbitmq/stream/dedup", "front/statemachine", "front/statemachine/host"},
 		[]string{"front/statemachine/host", "protocol/rabbitmq/mqtt", "protocol/rabbitmq/stream"}},
 	{"rocketmq-sessions", []string{"protocol/rocketmq/pop", "protocol/rocketmq/pop/ledger", "protocol/rocketmq/lite/dispatch",
-		"protocol/rocketmq/offsets.go", "protocol/rocketmq/members.go", "protocol/rocketmq/locks.go", "protocol/rocketmq/trans.go",
+		"protocol/rocketmq/offsets", "protocol/rocketmq/membership", "protocol/rocketmq/transaction",
 		"protocol/rocketmq/proxy/session.go"}, []string{"protocol/rocketmq", "protocol/rocketmq/proxy"}},
 }
 

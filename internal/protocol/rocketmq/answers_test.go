@@ -1,29 +1,21 @@
-package rocketmq
+package rocketmq_test
 
 import (
 	"bytes"
-	"crypto/hmac"
-	"crypto/rand"
-	"crypto/sha1"
-	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net/netip"
 	"os"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
-	"trine/internal/core"
-	"trine/internal/front/fronttest"
 	"trine/internal/protocol/rocketmq/wire"
-	"trine/internal/service/auth"
+	. "trine/tests/support/rocketmqtest"
 )
 
 // asked is a request that RocketMQ 5.3.3 was sent once, with its whole answer.
@@ -56,42 +48,12 @@ func read[T any](t *testing.T, file string) (all []T) {
 	return all
 }
 
-// signed adds to a request's fields what its user's client adds.
-func signed(user, password string, fs fields, body string) fields {
-	all := fields{"AccessKey": user}
-	maps.Copy(all, fs)
-	h := hmac.New(sha1.New, []byte(password))
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		fmt.Fprint(h, all[name])
-	}
-	h.Write([]byte(body))
-	all["Signature"] = base64.StdEncoding.EncodeToString(h.Sum(nil))
-	return all
-}
-
-// guarded is a front end with users, of whom rocketmq may do everything.
-func guarded(t *testing.T, anonymous []netip.Prefix) *served {
-	t.Helper()
-	b := fronttest.New(fronttest.RealTime())
-	g, err := auth.New(b.Cluster(), auth.Options{HashCost: auth.MinHashCost, Anonymous: anonymous, NoGuest: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	c, err := auth.PutUser(auth.Account{Name: "rocketmq", Tags: []string{auth.AdministratorTag}}, "12345678", auth.MinHashCost, rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	b.Cluster().Put([]core.Change{c}, func(core.Revision, error) {})
-	await(t, "users", func() bool { _, there := g.Account("rocketmq"); return there })
-	return serveOn(t, b, Options{Gate: g, Cluster: "peer"})
-}
-
 // play asks what RocketMQ was asked, and compares. otherwise says what is answered on purpose
 // where that differs: a code, then the text after a space, if that is compared.
-func play(t *testing.T, s *served, file string, otherwise map[string]string) {
-	r := s.raw(t)
+func play(t *testing.T, s *Server, file string, otherwise map[string]string) {
+	r := s.Dial(t)
 	for _, a := range read[asked](t, file) {
-		body, fs := a.Body, fields{}
+		body, fs := a.Body, Fields{}
 		if a.Times > 0 {
 			body = strings.Repeat(a.Body, a.Times)
 		}
@@ -99,9 +61,9 @@ func play(t *testing.T, s *served, file string, otherwise map[string]string) {
 			fs[k] = v
 		}
 		if user, password, is := strings.Cut(a.As, ":"); is {
-			fs = signed(user, password, fs, body)
+			fs = Signed(user, password, fs, body)
 		}
-		c := r.ask(a.Code, fs, body)
+		c := r.Ask(a.Code, fs, body)
 		want := fmt.Sprintf("%d %s%s", a.Answer.Code, a.Answer.Remark, a.Answer.Body)
 		if a.Answer.Code == 0 { // why something went well is nowhere read
 			want = "0 " + a.Answer.Body
@@ -131,7 +93,7 @@ const listed = `0 [{"policies":[{"entries":[{"actions":["Sub"],"decision":"Deny"
 	`{"actions":["Get"],"decision":"Allow","resource":"Topic:t*"}],"policyType":"Custom"}],"subject":"User:ann"}]`
 
 func TestUsersAndRulesAreAnsweredAsByRocketMQ(t *testing.T) {
-	play(t, guarded(t, []netip.Prefix{}), "testdata/users.jsonl", map[string]string{
+	play(t, Guarded(t, []netip.Prefix{}), "testdata/users.jsonl", map[string]string{
 		"unknown user":         "16 check signature failed.", // whether there is such a user is nobody's business
 		"create acl empty":     "16 The body of acl is null",
 		"create acl nosubject": "16 The subject is null.",
@@ -152,7 +114,7 @@ func TestUsersAndRulesAreAnsweredAsByRocketMQ(t *testing.T) {
 }
 
 func TestWhatIsWrongIsAnsweredAsByRocketMQ(t *testing.T) {
-	s := guarded(t, []netip.Prefix{})
+	s := Guarded(t, []netip.Prefix{})
 	play(t, s, "testdata/wrong.jsonl", map[string]string{
 		"send empty body":  "0",  // it is a message
 		"send empty topic": "1",  // as one without a topic
@@ -176,9 +138,9 @@ func TestWhatIsWrongIsAnsweredAsByRocketMQ(t *testing.T) {
 		"send no default topic": "17", "pull none": "17", "pull off 99": "21", "pull off -1": "21",
 		"pull nosub": "24", "query none": "22", "end tx": "1", "reset none": "17",
 	})
-	r := s.raw(t)
-	long := signed("rocketmq", "12345678", fields{"b": "t1", "e": 0, "i": "a\x01" + strings.Repeat("v", 33000) + "\x02"}, "x")
-	wantCode(t, r.ask(wire.SendMessageV2, long, "x"), wire.MessageIllegal)
+	r := s.Dial(t)
+	long := Signed("rocketmq", "12345678", Fields{"b": "t1", "e": 0, "i": "a\x01" + strings.Repeat("v", 33000) + "\x02"}, "x")
+	WantCode(t, r.Ask(wire.SendMessageV2, long, "x"), wire.MessageIllegal)
 }
 
 // frame is bytes that RocketMQ 5.3.3 was sent first on a connection, and whether it ended that.
@@ -190,37 +152,37 @@ type frame struct {
 // TestWhatIsNoFrameEndsItsConnectionAlone: as there, but that an impossible length ends it at once,
 // where RocketMQ goes on waiting for the bytes.
 func TestWhatIsNoFrameEndsItsConnectionAlone(t *testing.T) {
-	s := serve(t, Options{})
-	other := s.raw(t)
-	wantCode(t, other.put("t1", 0, "", "x"), wire.Success)
+	s := Serve(t, Options{})
+	other := s.Dial(t)
+	WantCode(t, other.Produce("t1", 0, "", "x"), wire.Success)
 	atOnce := map[string]bool{"len 0": true, "len 3": true, "len 4": true, "len -1": true, "len 16M+1": true, "json []": true}
 	for _, f := range read[frame](t, "testdata/frames.jsonl") {
 		b, err := hex.DecodeString(f.Frame)
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := s.raw(t)
-		if _, err := r.c.Write(b); err != nil {
+		r := s.Dial(t)
+		if _, err := r.Conn.Write(b); err != nil {
 			t.Fatal(err)
 		}
-		_ = r.c.SetReadDeadline(time.Now().Add(200 * time.Millisecond))
+		_ = r.Conn.SetReadDeadline(time.Now().Add(200 * time.Millisecond))
 		if f.Ends || atOnce[f.Name] {
-			_ = r.c.SetReadDeadline(time.Now().Add(30 * time.Second))
+			_ = r.Conn.SetReadDeadline(time.Now().Add(30 * time.Second))
 		}
-		_, err = r.c.Read(make([]byte, 1))
+		_, err = r.Conn.Read(make([]byte, 1))
 		if ends := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET); ends != (f.Ends || atOnce[f.Name]) {
 			t.Errorf("%s: %v", f.Name, err)
 		}
 	}
-	wantCode(t, other.put("t1", 0, "", "y"), wire.Success)
+	WantCode(t, other.Produce("t1", 0, "", "y"), wire.Success)
 }
 
 // TestWhoTakesABrokersWritersAwayIsToldOfHowManyTopics: administrators look at the number.
 func TestWhoTakesABrokersWritersAwayIsToldOfHowManyTopics(t *testing.T) {
-	r := serve(t, Options{}).raw(t)
-	r.put("counted", 0, "", "m")
+	r := Serve(t, Options{}).Dial(t)
+	r.Produce("counted", 0, "", "m")
 	for code, field := range map[int]string{wire.WipeWritePerm: "wipeTopicCount", wire.AddWritePerm: "addTopicCount"} {
-		if c := r.ask(code, fields{"brokerName": "broker-1"}, ""); c.Code != 0 || c.Int(field, 0) < 1 {
+		if c := r.Ask(code, Fields{"brokerName": "broker-1"}, ""); c.Code != 0 || c.Int(field, 0) < 1 {
 			t.Errorf("code %d: %d %s, %s topics", code, c.Code, c.Remark, c.Str(field))
 		}
 	}

@@ -2,7 +2,7 @@
 
 // The Go client races with itself.
 
-package rocketmq
+package rocketmq_test
 
 import (
 	"context"
@@ -19,11 +19,12 @@ import (
 	"github.com/apache/rocketmq-client-go/v2/producer"
 
 	"trine/internal/protocol/rocketmq/wire"
+	. "trine/tests/support/rocketmqtest"
 )
 
-func (s *served) producer(t *testing.T, group string) rocketmq.Producer {
+func startProducer(t *testing.T, s *Server, group string) rocketmq.Producer {
 	t.Helper()
-	p, err := rocketmq.NewProducer(producer.WithNameServer([]string{s.addr}),
+	p, err := rocketmq.NewProducer(producer.WithNameServer([]string{s.Addr}),
 		producer.WithGroupName(group),
 		producer.WithInstanceName(group+t.Name()))
 	if err != nil {
@@ -60,10 +61,10 @@ func (g *got) count() int {
 	return len(g.bodies)
 }
 
-func (s *served) consumer(t *testing.T, group, instance, topic, tags string, g *got,
+func startConsumer(t *testing.T, s *Server, group, instance, topic, tags string, g *got,
 	o ...gc.Option) rocketmq.PushConsumer {
 	t.Helper()
-	o = append([]gc.Option{gc.WithNameServer([]string{s.addr}), gc.WithGroupName(group),
+	o = append([]gc.Option{gc.WithNameServer([]string{s.Addr}), gc.WithGroupName(group),
 		gc.WithInstance(instance + t.Name()), gc.WithConsumeFromWhere(gc.ConsumeFromFirstOffset)}, o...)
 	c, err := rocketmq.NewPushConsumer(o...)
 	if err != nil {
@@ -87,14 +88,14 @@ func (s *served) consumer(t *testing.T, group, instance, topic, tags string, g *
 }
 
 func TestGoClientSignsWhatItSendsAndConsumes(t *testing.T) {
-	s := guarded(t, []netip.Prefix{})
-	r := s.raw(t)
-	r.admin(wire.CreateUser, fields{"username": "ann"}, `{"password":"ann's own"}`)
-	r.admin(wire.CreateACL, fields{"subject": "User:ann"}, `{"policies":[{"entries":[
+	s := Guarded(t, []netip.Prefix{})
+	r := s.Dial(t)
+	r.AsAdmin(wire.CreateUser, Fields{"username": "ann"}, `{"password":"ann's own"}`)
+	r.AsAdmin(wire.CreateACL, Fields{"subject": "User:ann"}, `{"policies":[{"entries":[
 		{"resource":"Topic:topic","actions":["Pub","Sub"],"decision":"Allow"},
 		{"resource":"Group:cg","actions":["Sub"],"decision":"Allow"}]}]}`)
 	send := func(secret, topic string) error {
-		p, err := rocketmq.NewProducer(producer.WithNameServer([]string{s.addr}), producer.WithGroupName("pg"),
+		p, err := rocketmq.NewProducer(producer.WithNameServer([]string{s.Addr}), producer.WithGroupName("pg"),
 			producer.WithInstanceName(secret+topic), producer.WithRetry(0),
 			producer.WithCredentials(primitive.Credentials{AccessKey: "ann", SecretKey: secret, SecurityToken: "t"}))
 		if err == nil {
@@ -117,19 +118,19 @@ func TestGoClientSignsWhatItSendsAndConsumes(t *testing.T) {
 		t.Error("a wrong secret is good enough")
 	}
 	var g got
-	s.consumer(t, "cg", "c", "topic", "*", &g, gc.WithCredentials(primitive.Credentials{AccessKey: "ann",
+	startConsumer(t, s, "cg", "c", "topic", "*", &g, gc.WithCredentials(primitive.Credentials{AccessKey: "ann",
 		SecretKey: "ann's own"}))
-	await(t, "the message", func() bool { return g.count() == 1 })
+	Await(t, "the message", func() bool { return g.count() == 1 })
 }
 
 func TestTwoConsumersDivideTheQueues(t *testing.T) {
-	s := serve(t, Options{})
-	s.makeTopic(t, "topic", 8)
-	p := s.producer(t, "pg")
+	s := Serve(t, Options{})
+	s.MakeTopic(t, "topic", 8)
+	p := startProducer(t, s, "pg")
 	var a, b got
-	ca := s.consumer(t, "cg", "a", "topic", "*", &a)
-	s.consumer(t, "cg", "b", "topic", "*", &b)
-	await(t, "both members", func() bool { return len(s.clients("cg")) == 2 })
+	ca := startConsumer(t, s, "cg", "a", "topic", "*", &a)
+	startConsumer(t, s, "cg", "b", "topic", "*", &b)
+	Await(t, "both members", func() bool { return len(s.Members.ClientIDs("cg")) == 2 })
 	sent := 0
 	both := func() bool {
 		for range 16 {
@@ -142,12 +143,12 @@ func TestTwoConsumersDivideTheQueues(t *testing.T) {
 		time.Sleep(50 * time.Millisecond)
 		return a.count() > 0 && b.count() > 0
 	}
-	await(t, "messages at both", both)
-	await(t, "all messages", func() bool { return a.count()+b.count() >= sent })
+	Await(t, "messages at both", both)
+	Await(t, "all messages", func() bool { return a.count()+b.count() >= sent })
 	if err := ca.Shutdown(); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "one member", func() bool { return len(s.clients("cg")) == 1 })
+	Await(t, "one member", func() bool { return len(s.Members.ClientIDs("cg")) == 1 })
 	before := b.count()
 	for range 16 {
 		if _, err := p.SendSync(context.Background(), primitive.NewMessage("topic",
@@ -156,5 +157,5 @@ func TestTwoConsumersDivideTheQueues(t *testing.T) {
 		}
 		sent++
 	}
-	await(t, "all queues at the one who stayed", func() bool { return b.count() >= before+16 })
+	Await(t, "all queues at the one who stayed", func() bool { return b.count() >= before+16 })
 }

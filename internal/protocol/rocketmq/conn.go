@@ -1,214 +1,223 @@
 package rocketmq
 
 import (
+	"cmp"
 	"fmt"
-	"maps"
-	"sync/atomic"
 
 	"trine/internal/core"
-	"trine/internal/front/events"
+	"trine/internal/front"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/acl"
 	"trine/internal/protocol/rocketmq/admin"
-
+	"trine/internal/protocol/rocketmq/conn"
+	"trine/internal/protocol/rocketmq/delay"
+	"trine/internal/protocol/rocketmq/gateway"
 	"trine/internal/protocol/rocketmq/lite"
+	"trine/internal/protocol/rocketmq/membership"
 	"trine/internal/protocol/rocketmq/nameserver"
+	"trine/internal/protocol/rocketmq/offsets"
 	"trine/internal/protocol/rocketmq/pop"
+	"trine/internal/protocol/rocketmq/pull"
+	"trine/internal/protocol/rocketmq/query"
 	"trine/internal/protocol/rocketmq/remoting"
-	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/request"
+	"trine/internal/protocol/rocketmq/send"
+	"trine/internal/protocol/rocketmq/transaction"
 	"trine/internal/protocol/rocketmq/wire"
-	"trine/internal/util/memory"
 )
 
-// appendsKept is how many appends a connection keeps memory for.
-const appendsKept = 16
+var (
+	_ socket.Redirectable = (*Conn)(nil)
+	_ gateway.PopCanceler = (*Conn)(nil)
+)
 
-// Conn is one client's connection, to the NameServer, the broker, or both. All its
-// state is guarded by its Wire's lock.
+// readerIdleMax is how long a queue counts as being read after a pull.
+const readerIdleMax = pull.SuspendMax + 10*core.Second
+
+// Conn is a client's connection with its sessions in the components. It passes the socket's events on to them. The
+// connection's lock guards it.
 type Conn struct {
-	remoting.Conn
-	f     *Front
-	id    uint64 // its Wire's
-	group string // of the port by which it came
-	port  portKind
-	guard acl.Guard
+	conn.Conn
+	front *Front
 
-	pulls  []*pull // without an answer yet
-	ahead  readAhead
-	shut   bool // it ends once nothing else is open: see stop.go
-	busy   bool // and takes no further sends
-	taken  int  // sends so far
-	read   int  // those whose answers the client has read for sure
-	asking bool // it was asked what it read
-	mute   bool // it does not say
+	sends   send.Session
+	pulls   pull.Session
+	member  membership.Session
+	commits offsets.Session
+	queries query.Session
 
-	askedRoute bool // the client uses this node as a NameServer
-	registered bool // it is a broker that has registered there
-
-	searches int64 // for messages by key, without an answer yet
-
-	slab    slab
-	appends []core.Append // of this turn
-	sends   []send
-	free    []uint32 // places in sends
-	updates updates  // consumer offsets of this turn
-	carries bool     // and of pulls: they will be handed over
-	ready   []*pull  // with answers to be written
-
-	owned        map[*memory.Reservation]struct{} // see own
-	stalled      map[*topology.Queue]*stalledQueue
-	checksStalls bool // checkStalls is scheduled
-
-	client      string
-	locksAs     string // the client ID of its last request for locks
-	lang        string // of its client
-	reads       map[readKey]*reading
-	reg         map[string]*consumer // by consumer group
-	producers   map[string]bool
-	beat        uint64       // hash of the last heartbeat
-	fingerprint int64        // of the last heartbeat with subscriptions
-	beatAt      atomic.Int64 // when it came, as a core.Stamp
+	askedForRoute bool // the client uses this node as a NameServer
+	isBroker      bool // the client is a broker that has registered with that NameServer
 }
 
-// portKind says what the port of a connection reveals about the broker that the client means.
-type portKind uint8
+// Open returns a function that opens connections to a broker, or to this node's own if the name is empty.
+func (f *Front) Open(broker string) func(socket.Wire) socket.Conn {
+	return f.openAt(broker, conn.NoPort)
+}
 
-const (
-	noPort     portKind = iota // a caller inside the node, or the NameServer's port
-	brokerPort                 // this node's own broker, unless the address is shared
-	fixedPort                  // the same broker on every node
-)
-
-// Open makes connections whose requests go to the given group unless they specify a broker name; "" is this node's own.
-func (f *Front) Open(group string) func(w socket.Wire) socket.Conn { return f.openAt(group, noPort) }
-
-func (f *Front) openAt(group string, port portKind) func(w socket.Wire) socket.Conn {
-	if group == "" {
-		group = topology.HomeGroup(f.core.Self().Node)
-	}
+func (f *Front) openAt(broker string, port conn.Port) func(socket.Wire) socket.Conn {
 	return func(w socket.Wire) socket.Conn {
-		c := &Conn{f: f, id: w.Info().ID, group: group, port: port, ahead: readAhead{Budget: &f.ahead}}
-		c.Begin(w, c, f.core.Cluster().Sync)
-		c.Answered = f.answered
-		c.Local = f.address(c.Local, &c.Conn, group)
-		if f.o.Gate != nil {
-			_, err := f.o.Gate.Anonymous(w.Info())
-			c.meet(core.KindOf(err) == core.Denied)
-		}
+		c := &Conn{front: f}
+		f.conns.Init(&c.Conn, w, broker, port, c)
+		f.Members.Init(&c.member, &c.Conn)
+		c.queries = f.Queries.NewSession(&c.Conn)
+		c.commits = f.Offsets.NewSession(&c.Conn, &c.queries)
+		c.sends = f.sends.NewSession(&c.Conn)
+		c.pulls = f.pulls.NewSession(&c.Conn, &c.member, &c.commits)
 		return c
 	}
 }
 
-// meet says whether the client has yet to prove who it is.
-func (c *Conn) meet(stranger bool) {
-	c.Stranger = stranger
-	if t, ok := c.W.(socket.Thrifty); ok {
-		t.Stranger(stranger)
-	}
-}
+func (c *Conn) remoting() *remoting.Conn { return &c.Conn.Conn }
 
-// Feed takes bytes off the socket.
+// Feed handles bytes from the client.
 func (c *Conn) Feed(now core.Now, b []byte) error {
-	c.slab.next(len(b), len(c.sends) > len(c.free))
-	err := c.Conn.Feed(now, b)
-	if err != nil {
-		c.f.o.Log.Warn("closing connection after invalid request", "front", "rocket",
-			"client", c.W.Info().Remote, "err", err)
-		socket.Refuse(c.W, events.Refusal{Asked: "connection", Text: err.Error()})
-	}
-	return err
+	c.sends.Receive(len(b))
+	return c.Conn.Feed(now, b)
 }
 
-// Serve takes the present request.
+// Serve passes the current request to its handler, if the client may send it.
 func (c *Conn) Serve(now core.Now) {
-	if !c.May && !c.f.acl.Admit(&c.guard, &c.Conn) {
+	r := cmp.Or(requests[c.Cmd.Code], unsupported)
+	if c.Admit(r.Permission, r.Audit, r.RunIfAbandoned) {
+		r.Handler(c, now)
+	}
+}
+
+// EndTurn submits the messages and offsets of the requests that have arrived together.
+func (c *Conn) EndTurn(now core.Now) {
+	c.sends.Flush()
+	if !c.ShuttingDown() {
+		c.commits.FlushUrgent()
 		return
 	}
-	if c.May = true; c.Stranger {
-		c.meet(false)
-	}
-	if c.skipAbandoned() {
-		return
-	}
-	switch c.Cmd.Code {
-	case wire.SendMessage, wire.SendMessageV2, wire.SendBatch:
-		c.send(now)
-	case wire.PullMessage, wire.LitePullMessage:
-		c.pull(now)
-	default:
-		h := handlers[c.Cmd.Code]
-		if h == nil {
-			c.Fail(wire.NotSupported, fmt.Sprintf(" request type %d not supported", c.Cmd.Code))
-			return
-		}
-		h(c, now)
-	}
+	c.commits.Flush()
+	c.Drained(now)
 }
 
-// handlers are what is asked less often than messages are sent and pulled.
-var handlers map[int]func(*Conn, core.Now)
-
-func init() {
-	handlers = map[int]func(*Conn, core.Now){}
-	for code, h := range nameserver.Handlers {
-		handlers[code] = func(c *Conn, now core.Now) {
-			c.askedRoute = c.askedRoute || code == wire.TopicRoute
-			c.registered = c.registered || code == wire.RegisterBroker
-			h(c.f.names, &c.Conn, now)
-		}
-	}
-	handlers[wire.SystemTopicsBroker] = handlers[wire.SystemTopics]
-	for code, h := range pop.Handlers {
-		handlers[code] = func(c *Conn, now core.Now) { h(c.f.pops, &c.Conn, c.group, now) }
-	}
-	for code, h := range lite.Handlers {
-		handlers[code] = func(c *Conn, _ core.Now) { h(c.f.lite, &c.Conn, c.group) }
-	}
-	for code, h := range admin.Handlers {
-		handlers[code] = func(c *Conn, now core.Now) { h(c.f.admin, &c.Conn, c.group, now) }
-	}
-	maps.Copy(handlers, clientHandlers)
-	maps.Copy(handlers, consumerHandlers)
-	for _, code := range acl.Codes() {
-		handlers[code] = func(c *Conn, _ core.Now) { c.f.acl.Serve(&c.Conn, c.group) }
-	}
-	auditChangingHandlers()
-}
-
-// EndTurn hands over what the turn's requests asked.
-func (c *Conn) EndTurn(core.Now) {
-	if len(c.appends) > 0 {
-		c.f.core.Log().Append(c.appends)
-		clear(c.appends)
-		c.appends = c.appends[:0]
-		if cap(c.appends) > appendsKept {
-			c.appends = nil
-		}
-	}
-	if c.updates.prompt || c.shut {
-		c.commit()
-	}
-	c.leaveIfIdle()
-}
-
-// Tick does what is due.
+// Tick runs the connection's timers, and returns when it must be called again.
 func (c *Conn) Tick(now core.Now) core.Time {
-	ready := c.ready
-	c.ready = nil
-	for _, p := range ready {
-		p.answered(now)
-	}
+	c.pulls.Tick(now)
 	return c.Conn.Tick(now)
 }
 
-// Closed takes the client's registrations away.
+// Shut starts the orderly end of the connection. It takes at most as long as a send.
+func (c *Conn) Shut(now core.Now) {
+	c.StartShutdown(now, c.front.sends.Timeout)
+	c.commits.Flush()
+	c.Drained(now)
+}
+
+// Drained continues a shutdown. It is called whenever all responses have been written.
+func (c *Conn) Drained(core.Now) {
+	switch {
+	case !c.ShuttingDown() || c.Open > c.pulls.Pending() || c.sends.Unflushed():
+	case c.pulls.Pending() > 0:
+		c.pulls.EndAll("the broker is shutting down")
+	default:
+		c.FinishShutdown()
+	}
+}
+
+// Closed ends the sessions of a closed connection.
 func (c *Conn) Closed(core.Now, error) {
-	c.Over()
-	c.ahead.Close()
-	c.releaseAll()
-	c.updates.flush(c.f)
-	c.f.searches.Add(-c.searches)
-	c.f.closed(c)
-	c.f.names.Closed(c.id)
-	c.f.pops.Closed(&c.Conn)
+	c.Conn.Close()
+	c.pulls.Close()
+	c.sends.Close()
+	c.commits.Close()
+	c.queries.Close()
+	c.member.Close()
+	c.front.nameServer.Closed(c.ID)
+	c.front.Pop.Closed(c.remoting())
+}
+
+// Stranded reports whether the client uses an isolated node as its NameServer, or waits for a queue that this node cannot serve.
+func (c *Conn) Stranded(now core.Now, r *front.Reach) bool {
+	return !c.ShuttingDown() && (r.Isolated && c.onlyAsksForRoutes() || c.pulls.Stranded(now, r) || c.sends.Stranded(r) ||
+		c.front.Pop.Stranded(c.remoting(), now, r))
+}
+
+// Redirect ends the client's sends and long polls, so that it repeats them at the address in its current route. Only a
+// NameServer connection is closed, which makes the client try its next NameServer. Closing a broker connection
+// would fail its other requests too, and consumers pause for 3 s after a failure.
+func (c *Conn) Redirect(now core.Now, r *front.Reach) {
+	c.pulls.EndStranded(now, r)
+	c.sends.FailStranded(r)
+	c.front.Pop.Release(c.remoting(), now, r)
+	if r.Isolated && c.onlyAsksForRoutes() {
+		c.W.End(nil)
+	}
+}
+
+func (c *Conn) onlyAsksForRoutes() bool {
+	return c.askedForRoute && !c.isBroker && c.member.ClientID() == "" && !c.HasSent() && !c.commits.HasReaders()
+}
+
+// Tell describes the client for the list of connections.
+func (c *Conn) Tell(entry *socket.Client) {
+	c.member.Describe(entry)
+	entry.User = c.User()
+	entry.Reads = append(entry.Reads, c.commits.ActiveReaders(c.W.Now().Mono-readerIdleMax)...)
+}
+
+// CancelPop implements gateway.PopCanceler.
+func (c *Conn) CancelPop(opaque int32) { c.front.Pop.Cancel(c.remoting(), opaque) }
+
+// handler handles the current request of a connection.
+type handler = func(*Conn, core.Now)
+
+// requests has the rows of all components by their codes.
+var requests = map[int]*request.Row[handler]{}
+
+// unsupported is the row for all other codes.
+var unsupported = &request.Row[handler]{Permission: request.AlterCluster, Handler: func(c *Conn, _ core.Now) {
+	c.Fail(wire.NotSupported, fmt.Sprintf(" request type %d not supported", c.Cmd.Code))
+}}
+
+// Each handler receives its own component, and the connection or the component's session for it.
+func init() {
+	addSession(send.Requests, func(c *Conn) *send.Session { return &c.sends })
+	addSession(pull.Requests, func(c *Conn) *pull.Session { return &c.pulls })
+	addSession(membership.Requests, func(c *Conn) *membership.Session { return &c.member })
+	addSession(offsets.Requests, func(c *Conn) *offsets.Session { return &c.commits })
+	addSession(query.Requests, func(c *Conn) *query.Session { return &c.queries })
+	for _, r := range delay.Requests {
+		add(r, func(c *Conn, now core.Now) { r.Handler(c.front.timer, &c.Conn, now) })
+	}
+	for _, r := range transaction.Requests {
+		add(r, func(c *Conn, now core.Now) { r.Handler(c.front.Transactions, &c.Conn, now) })
+	}
+	for _, r := range pop.Requests {
+		add(r, func(c *Conn, now core.Now) { r.Handler(c.front.Pop, c.remoting(), c.Broker, now) })
+	}
+	for _, r := range lite.Requests {
+		add(r, func(c *Conn, _ core.Now) { r.Handler(c.front.lite, c.remoting(), c.Broker) })
+	}
+	for _, r := range admin.Requests {
+		add(r, func(c *Conn, now core.Now) { r.Handler(c.front.Admin, c.remoting(), c.Broker, now) })
+	}
+	for _, r := range acl.Requests {
+		add(r, func(c *Conn, _ core.Now) { c.front.acl.Serve(r.Handler, c.remoting(), c.Broker) })
+	}
+	for _, r := range nameserver.Requests {
+		add(r, func(c *Conn, now core.Now) {
+			c.askedForRoute = c.askedForRoute || r.Code == wire.TopicRoute
+			c.isBroker = c.isBroker || r.Code == wire.RegisterBroker
+			r.Handler(c.front.nameServer, c.remoting(), now)
+		})
+	}
+	add(request.Row[handler]{Code: wire.SystemTopicsBroker, Permission: request.LoginOnly}, requests[wire.SystemTopics].Handler)
+}
+
+func add[H any](r request.Row[H], h handler) {
+	if requests[r.Code] != nil {
+		panic(fmt.Sprintf("rocketmq: request code %d has two rows", r.Code))
+	}
+	requests[r.Code] = request.Bind(r, h)
+}
+
+func addSession[S any](rows []request.Row[func(*S, core.Now)], session func(*Conn) *S) {
+	for _, r := range rows {
+		add(r, func(c *Conn, now core.Now) { r.Handler(session(c), now) })
+	}
 }

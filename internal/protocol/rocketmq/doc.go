@@ -1,22 +1,52 @@
-// Package rocketmq is the front end for RocketMQ's remoting protocol. Each node acts as both a NameServer and a
-// broker, on all of its RocketMQ ports. [Front] holds a node's state, and [Service] adds the listeners. Start with
-// conn.go, send.go and pull.go.
+// Package rocketmq is the front end for RocketMQ's remoting protocol. Each node acts as both a NameServer and a broker, on
+// all of its RocketMQ ports.
 //
-// A broker name (a "group" in the code) is a stable label for a set of queues and their replication mode. Its
-// address is that of a live node, which forwards requests for the queues that it does not lead. Most clients do not
-// include the broker name in their requests, so a node listens on a separate port for each group that it may have to
-// serve (package nameserver).
+// This package only connects the components. [Front] creates them (front.go), a [Conn] combines their sessions for one client
+// (conn.go), and [Service] adds the listeners (serve.go). Each component lists its requests in a table, with their permissions,
+// audit records and handlers (package request). conn.go joins those tables.
 //
-// Package topology stores the topics, queues and broker groups. This package stores:
+// # Brokers
 //
-//	document rocket/member/GROUP/CLIENT/NODE   a consumer that is connected to that node
-//	document rocket/lock/GROUP                 the queue locks of orderly consumers
-//	document rocket/kv/NAMESPACE/KEY           the NameServers' key-value table
-//	stream   rocket/offsets                    consumer offsets, compacted by queue
+// A broker name (topology.Group) is a stable label for a set of queues and their replication mode. Its address is that of a
+// live node, which forwards requests for the queues that it does not lead. Most clients do not include the broker name in their
+// requests, so a node listens on a separate port for each broker that it may have to serve (package nameserver).
 //
-// Lock order: a connection's lock (socket.Wire), then Front.mu, then the locks of topology and nameserver. Do not
-// call the broker API or lock a connection while holding Front.mu. The last two packages make no outside calls while
-// holding their locks.
+// # Components
 //
-// The default broker settings, such as the delay levels, are in topology/settings.go.
+// These handle requests:
+//
+//	send          sends, retries and replies
+//	pull          pulls
+//	pop, lite     consumption with acknowledgments of single messages
+//	membership    heartbeats, consumer groups and queue locks
+//	offsets       consumer offsets
+//	query         lookups by time, message ID and key
+//	delay         delay levels, timers and recalls
+//	transaction   half messages, commits and checks
+//	admin         topics, groups, settings and statistics
+//	nameserver    routes, and the key-value table
+//	acl           users and permissions
+//
+// They build on these:
+//
+//	conn          a client's connection: login, authorization, audit and shutdown; package remoting has its framing
+//	env           the node's core, log, counters and timers
+//	topology      topics, queues and brokers, and the default settings
+//	availability  which queues this node can write and read
+//	store         reads and writes of single messages by the broker itself
+//	message       messages as records
+//
+// The others serve the rest of the node:
+//
+//	gateway       access for gRPC (package proxy) and HTTP (package bulkapi)
+//	standby       positions of consumers on a link between clusters
+//	monitoring    outages and metrics
+//	maintenance   startup settings and zones
+//
+// A component never imports this package, and receives only the components that it uses.
+//
+// # Locks
+//
+// A connection's lock (socket.Wire) is taken first, then the lock of a component, and then those of env, topology and
+// nameserver. Never lock a connection while holding a component's lock, or the lock of another connection.
 package rocketmq

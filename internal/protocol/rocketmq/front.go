@@ -3,110 +3,70 @@ package rocketmq
 import (
 	"cmp"
 	"log/slog"
-	"slices"
-	"strings"
-	"sync"
-	"sync/atomic"
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/interop/sharing"
 	"trine/internal/front/reconcile"
 	"trine/internal/front/replicas"
 	"trine/internal/protocol/rocketmq/acl"
 	"trine/internal/protocol/rocketmq/admin"
-	"trine/internal/service/auth"
-
-	"trine/internal/front/interop/sharing"
+	"trine/internal/protocol/rocketmq/availability"
+	"trine/internal/protocol/rocketmq/conn"
+	"trine/internal/protocol/rocketmq/delay"
+	"trine/internal/protocol/rocketmq/env"
+	"trine/internal/protocol/rocketmq/gateway"
 	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/lite"
+	"trine/internal/protocol/rocketmq/maintenance"
+	"trine/internal/protocol/rocketmq/membership"
+	"trine/internal/protocol/rocketmq/message"
+	"trine/internal/protocol/rocketmq/monitoring"
 	"trine/internal/protocol/rocketmq/nameserver"
 	"trine/internal/protocol/rocketmq/nameserver/route"
+	"trine/internal/protocol/rocketmq/offsets"
 	"trine/internal/protocol/rocketmq/pop"
+	"trine/internal/protocol/rocketmq/pull"
+	"trine/internal/protocol/rocketmq/query"
+	"trine/internal/protocol/rocketmq/send"
+	"trine/internal/protocol/rocketmq/standby"
 	"trine/internal/protocol/rocketmq/stats"
+	"trine/internal/protocol/rocketmq/store"
 	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/transaction"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/auth"
 	"trine/internal/service/counters"
-	"trine/internal/service/forward"
+	"trine/internal/service/monitor"
 	"trine/internal/util/memory"
 )
 
-// The names of what stands in the catalog beside what topology and nameserver have: see doc.go.
-const (
-	memberPrefix = topology.Prefix + "member/"
-	lockPrefix   = topology.Prefix + "lock/"
-	offsetsName  = topology.Prefix + "offsets"
-)
-
-// Options are what a Front needs to know. Zero fields take the defaults.
+// Options configures a Front. Zero fields take the defaults.
 type Options struct {
-	Cluster     string                     // DefaultCluster: the cluster's name towards clients
-	Default     topology.GroupConf         // of nodes' own groups without a document: mode single
-	PortStep    int                        // 10: between the ports of groups
-	NoAuto      bool                       // topics do not create themselves
+	Cluster     string                     // the cluster's name for clients; default DefaultCluster
+	Default     topology.GroupConf         // for nodes' brokers without a stored configuration; default mode single
+	PortStep    int                        // the distance between the brokers' fixed ports; default 10
+	NoAuto      bool                       // disables the automatic creation of topics
 	HasBucket   bool                       // topics may enable tiered storage
-	MessageMax  int                        // 4 MiB: bytes of a message's body
-	PullBytes   int                        // 256 KiB: of an answered pull
-	LiteBytes   int64                      // no limit: memory for the indexes of lite topics
-	HoldMax     core.Time                  // 3 s: how long a request waits for a queue without a leader
-	SendWaitMax core.Time                  // 2.5 s: how long a send waits, below the 3 s of clients
-	Region      string                     // DefaultRegion
-	Names       route.Settings             // of the NameServer
-	Settings    map[string]string          // with which the node's broker starts, by RocketMQ's names
+	MessageMax  int                        // the maximum size of a message's body; default 4 MiB
+	PullBytes   int                        // the size of a pull response; default 256 KiB
+	LiteBytes   int64                      // the memory for the indexes of lite topics; default unlimited
+	HoldMax     core.Time                  // how long a pull waits for a queue without a leader; default 3 s
+	SendWaitMax core.Time                  // how long a send waits; default 2.5 s, because clients time out after 3 s
+	Region      string                     // default DefaultRegion
+	Names       route.Settings             // the NameServer's settings
+	Settings    map[string]string          // the initial settings of the node's broker, by RocketMQ's names
 	Configured  topology.Configured        // the mode and flush policy of the node's broker
-	Disk        func() (total, free int64) // bytes where the data is; nil: not told
-	Unflushed   func() int64               // bytes that are written and not yet flushed; nil: not told
-	Account     *memory.Account            // of the node; nil: memory is not limited
+	Disk        func() (total, free int64) // the size of the data disk; optional
+	Unflushed   func() int64               // the bytes that are written but not flushed; optional
+	Account     *memory.Account            // nil if memory is not limited
 	Traffic     *counters.Meter            // optional
-	Gate        *auth.Gate                 // the users of all protocols; nil: everybody may do everything
-	Nodes       *auth.Nodes                // asks the other nodes; nil: nobody does
+	Gate        *auth.Gate                 // the users of all protocols; nil allows every request
+	Nodes       *auth.Nodes                // for requests to other nodes; optional
 	Log         *slog.Logger
 }
 
-// Front is one node's front end. Safe for any goroutine.
-type Front struct {
-	core  front.Core
-	o     Options
-	view  *topology.View
-	own   *nameserver.Groups
-	names *nameserver.Server
-	acl   *acl.Server
-
-	forwarder *forward.Forwarder
-	creating  sync.Map // the topics whose automatic creation will be recorded in the audit log
-
-	portErrors sync.Map // by broker name: why this node cannot listen on its fixed port
-
-	offsets offsets
-	back    schedule
-	trans   transactions
-	pops    *pop.Service
-	lite    *lite.Service
-	admin   *admin.Service
-	watchers
-	figures *stats.Figures
-	signed  []byte // properties that every message from here has: see sign
-
-	groups  *admin.Groups
-	mu      sync.RWMutex
-	members members
-	ahead   readAheadBudget
-
-	searches   atomic.Int64               // for messages by key, at present
-	advertised atomic.Pointer[advertised] // nil: no host name was looked up
-
-	lockExpiry        lockExpiry
-	locksDoubtedUntil atomic.Int64 // a core.Stamp: until then, clients may rely on locks that others have claimed
-
-	undecodable sync.Map // from undecodableLocks to the core.Stamp at which they were first seen
-
-	answerPending atomic.Bool // see pull.answerLater
-
-	reconciler *reconcile.Reconciler // only the event loop uses it
-}
-
-// New makes the front end of the node that c is. The node must be a member of a
-// cluster. Tick must be called regularly.
-func New(c front.Core, o Options) *Front {
+func (o *Options) setDefaults() {
 	o.Cluster = cmp.Or(o.Cluster, "DefaultCluster")
 	o.Default.Mode = cmp.Or(o.Default.Mode, topology.ModeSingle)
 	o.PortStep = cmp.Or(o.PortStep, defaultPortStep)
@@ -114,113 +74,161 @@ func New(c front.Core, o Options) *Front {
 	o.HoldMax = cmp.Or(o.HoldMax, 3*core.Second)
 	o.SendWaitMax = cmp.Or(o.SendWaitMax, 2500*core.Millisecond)
 	o.Region = cmp.Or(o.Region, "DefaultRegion")
-	if o.Log == nil {
-		o.Log = slog.Default()
-	}
-	f := &Front{core: c, o: o, view: topology.NewView(c, o.Default, o.MessageMax),
-		groups: admin.NewGroups(), members: newMembers(), figures: stats.New()}
-	f.view.HasBucket, f.ahead.account = o.HasBucket, o.Account
-	f.view.Shares = sharing.Open(c, o.Log)
-	f.own = nameserver.NewGroups(c, f.view, nameserver.Options{Cluster: o.Cluster, PortStep: o.PortStep,
-		NoAuto: o.NoAuto})
-	f.names = nameserver.New(f.own, o.Names)
-	f.acl = acl.New(c.Cluster(), acl.Options{Gate: o.Gate, Cluster: o.Cluster, Aside: func(do func(core.Now)) {
-		f.after(0, do)
-	}, LiteParent: func(group string) string {
-		return f.groups.Of(group).LiteParent()
-	}, TopicOf: func(physical int64) string {
-		number, _ := wire.PhysicalParts(physical)
-		if q := f.view.Queue(number); q != nil {
-			return string(q.TopicBytes)
-		}
-		return ""
-	}})
-	f.forwarder = forward.New(c.Log(), o.Log, o.Traffic.InRecords)
-	f.sign()
-	f.offsets.init(f)
-	f.back.init(f)
-	f.trans.init(f)
-	f.lockExpiry.documents = map[string]*idleDocument{}
-	f.pops = pop.New(c, f.view, popHost{f}, pop.Options{Bytes: o.PullBytes, Account: o.Account, Log: o.Log})
-	f.admin = admin.New(c, f.view, f.groups, f.figures, adminHost{popHost{f}}, admin.Options{Cluster: o.Cluster,
-		NoAuto: o.NoAuto, Disk: o.Disk, Unflushed: o.Unflushed})
-	f.reconciler = f.newReconciler()
+	o.Log = cmp.Or(o.Log, slog.Default())
+}
+
+// Front is the set of one node's components. It is safe for concurrent use.
+type Front struct {
+	Node         *env.Node
+	Available    *availability.Tracker
+	Store        *store.Store
+	Offsets      *offsets.Store
+	Members      *membership.Registry
+	Queries      *query.Service
+	Transactions *transaction.Service
+	Pop          *pop.Service
+	Admin        *admin.Service
+	Monitoring   *monitoring.Reporter
+	Gateway      *gateway.Gateway
+
+	conns      *conn.Server
+	acl        *acl.Server
+	routes     *nameserver.Groups
+	nameServer *nameserver.Server
+	groups     *admin.Groups
+	sends      *send.Service
+	pulls      *pull.Service
+	lite       *lite.Service
+	levels     *delay.Levels
+	timer      *delay.Timer
+	reconciler *reconcile.Reconciler // only the event loop uses it
+}
+
+// New returns the front end of a node, which must be a member of a cluster. The caller must call Tick regularly, or Serve.
+func New(c front.Core, o Options) *Front {
+	o.setDefaults()
+	view := topology.NewView(c, o.Default, o.MessageMax)
+	view.HasBucket, view.Shares = o.HasBucket, sharing.Open(c, o.Log)
+	node := &env.Node{Core: c, View: view, Log: o.Log, Account: o.Account, Traffic: o.Traffic, Figures: stats.New(), Region: o.Region}
+	f := &Front{Node: node, Available: availability.New(node), groups: admin.NewGroups(), reconciler: maintenance.NewReconciler(node)}
+	f.routes = nameserver.NewGroups(c, view, nameserver.Options{Cluster: o.Cluster, PortStep: o.PortStep, NoAuto: o.NoAuto})
+	f.nameServer = nameserver.New(f.routes, o.Names)
+	f.acl = newACL(node, f.groups, o)
+	f.conns = &conn.Server{Node: node, Routes: f.routes, ACL: f.acl, Gate: o.Gate}
+	f.Store = store.New(node, f.Available, message.NewEncoder(o.Region, o.Cluster))
+
+	// These two calls go to components that are created later, because they depend on their callers.
+	recordGroup := func(name string) { f.Admin.RecordGroup(name) }
+	offsetCommitted := func(group string, q *topology.Queue, offset core.Offset) { f.Pop.Went(group, q, offset) }
+	f.Offsets = offsets.New(node, f.Available, f.Store, offsetCommitted)
+	f.Members = membership.New(node, f.Available.Reach, f.groups, recordGroup)
+	f.levels = delay.NewLevels(node, f.Store, f.Offsets)
+	f.timer = &delay.Timer{Node: node, Available: f.Available, Store: f.Store, Offsets: f.Offsets}
+	f.Transactions = &transaction.Service{Node: node, Available: f.Available, Store: f.Store, Offsets: f.Offsets, Members: f.Members,
+		Routes: f.routes, Peers: o.Nodes}
+	forPop := popHost{&node.Timers, f.Store.Encoder, node, f.Available, f.Store, f.groups, f.Offsets, f.Members}
+	f.Pop = pop.New(c, view, forPop, pop.Options{Bytes: o.PullBytes, Account: o.Account, Log: o.Log})
+	forAdmin := &adminHost{Registry: f.Members, Timers: &node.Timers, Encoder: f.Store.Encoder, node: node, available: f.Available,
+		store: f.Store, offsets: f.Offsets, pop: f.Pop, nameServer: f.nameServer}
+	f.Admin = admin.New(c, view, f.groups, node.Figures, forAdmin, admin.Options{Cluster: o.Cluster, NoAuto: o.NoAuto, Disk: o.Disk,
+		Unflushed: o.Unflushed})
 	f.watch()
-	f.lite = lite.New(c, lite.Options{View: f.view, Groups: f.groups, Host: popHost{f}, Orphaned: f.orphaned,
-		Bytes: o.PullBytes, IndexBytes: o.LiteBytes, Account: o.Account, Log: o.Log})
-	f.after(0, f.startSettings)
-	f.after(0, func(core.Now) { f.startMode(false) })
-	f.restoreWritePermission(nil)
-	f.after(repairIdle, f.repairZones)
+
+	f.lite = lite.New(c, lite.Options{View: view, Groups: f.groups, Host: forPop, Orphaned: f.Available.SlavesOnly, Bytes: o.PullBytes,
+		IndexBytes: o.LiteBytes, Account: o.Account, Log: o.Log})
+	forAdmin.lite = f.lite
+	f.sends = &send.Service{Node: node, Available: f.Available, Store: f.Store, Groups: f.groups, Members: f.Members, Lite: f.lite,
+		AutoCreateTopics: !o.NoAuto, Timeout: o.SendWaitMax}
+	f.pulls = &pull.Service{Node: node, Available: f.Available, Encoder: f.Store.Encoder, Groups: f.groups, Members: f.Members,
+		Offsets: f.Offsets, RecordGroup: recordGroup, ResponseBytes: o.PullBytes, LeaderWait: o.HoldMax}
+	f.Queries = &query.Service{Node: node, Available: f.Available, Store: f.Store, Members: f.Members}
+	f.Monitoring = &monitoring.Reporter{Node: node, Routes: f.routes, Admin: f.Admin, Members: f.Members, ClusterName: o.Cluster}
+	f.Gateway = &gateway.Gateway{Open: f.Open(""), Node: node, Available: f.Available, Routes: f.routes, Groups: f.groups, ACL: f.acl,
+		HasOffsets: f.Offsets.HasGroup}
+	(&maintenance.Tasks{Node: node, Routes: f.routes, Settings: o.Settings, Configured: o.Configured}).Start()
 	return f
 }
 
-// Close ends what the front end runs by itself.
-func (f *Front) Close() { f.lite.Close() }
-
-// ReplicaSubject describes RocketMQ's queues to the cluster's default number of replicas.
-func (f *Front) ReplicaSubject() replicas.Subject { return f.view.ReplicaSubject() }
-
-// sign makes the properties by which clients see where a message was: they report (trace)
-// only what has a region, and find the way back of an answer by the cluster's name.
-func (f *Front) sign() {
-	for _, p := range [][2]string{{wire.PropRegion, f.o.Region}, {wire.PropTrace, "true"},
-		{wire.PropCluster, f.o.Cluster}} {
-		f.signed = wire.AppendProp(f.signed, p[0], p[1])
-	}
+func newACL(node *env.Node, groups *admin.Groups, o Options) *acl.Server {
+	return acl.New(node.Cluster(), acl.Options{Gate: o.Gate, Cluster: o.Cluster,
+		Aside:      func(do func(core.Now)) { node.After(0, do) },
+		LiteParent: func(group string) string { return groups.Of(group).LiteParent() },
+		TopicOf: func(physical int64) string {
+			number, _ := wire.PhysicalParts(physical)
+			if q := node.View.Queue(number); q != nil {
+				return q.Topic
+			}
+			return ""
+		}})
 }
 
-// watch begins to follow the catalog. Its callbacks come on the node's loop.
+// watch passes the core's events to the components. They arrive on the event loop.
 func (f *Front) watch() {
-	f.core.Cluster().Watch(replicas.Key, f.documentsChanged)
-	f.core.Cluster().Watch(topology.Prefix, f.documentsChanged)
-	f.core.Streams().Watch(topology.Prefix, f.streamChanged)
-	sharing.Follow(f.core, interop.Name, f.o.Log, func(v *sharing.View, gone bool) {
-		f.view.Shared(v, gone)
-		f.own.Changed()
-		for i := range v.Logs {
-			f.offsets.noticeTruncation(v.Logs[i].Stream)
+	c, view := f.Node.Core, f.Node.View
+	documentsChanged := func(documents []core.Document) {
+		view.DocumentsChanged(documents)
+		view.Review(f.reconciler, documents)
+		f.nameServer.DocumentsChanged(documents)
+		for i := range documents {
+			f.groups.Changed(&documents[i])
+		}
+		f.Members.DocumentsChanged(documents)
+	}
+	c.Cluster().Watch(replicas.Key, documentsChanged)
+	c.Cluster().Watch(topology.Prefix, documentsChanged)
+	c.Streams().Watch(topology.Prefix, func(s *core.Stream, deleted bool) {
+		view.StreamChanged(s, deleted)
+		f.reconciler.StreamChanged(s, deleted)
+		f.Offsets.StreamChanged(s, deleted)
+	})
+	sharing.Follow(c, interop.Name, f.Node.Log, func(shared *sharing.View, deleted bool) {
+		view.Shared(shared, deleted)
+		f.routes.Changed()
+		for i := range shared.Logs {
+			f.Offsets.NoticeTruncation(shared.Logs[i].Stream)
 		}
 	})
-	f.core.OnForward(topology.Prefix, f.due)
-	f.core.OnRejoin(f.rejoined)
+	c.OnForward(topology.Prefix, f.timer.Deliver)
+	c.OnRejoin(f.Members.Rejoined)
 }
 
-func (f *Front) streamChanged(s *core.Stream, gone bool) {
-	f.view.StreamChanged(s, gone)
-	f.reconciler.StreamChanged(s, gone)
-	if s.Name == offsetsName {
-		f.offsets.streamChanged(s, gone)
+// Tick runs the components' periodic work. Call it at least every 100 ms, from one goroutine.
+func (f *Front) Tick(now core.Now) {
+	nodes := f.Node.Cluster().Nodes()
+	recovered := f.Available.Observe(now.Mono, nodes)
+	reach := f.Available.Reach()
+	f.routes.SetCutOff(reach != nil && reach.Isolated && !reach.QuorumLost)
+	f.Node.Fire(now)
+	if recovered {
+		f.Members.NodeRecovered()
 	}
-	if gone {
-		f.offsets.mu.Lock()
-		delete(f.offsets.noticed, s.ID)
-		f.offsets.mu.Unlock()
-	} else {
-		f.offsets.noticeTruncation(s)
-	}
+	f.levels.Tick(now)
+	f.Transactions.Tick(now)
+	f.Members.Tick(now, nodes)
+	f.Pop.Tick(now)
+	f.Node.Figures.Tick(now, func(queue uint32) bool { return f.Node.View.Queue(queue) != nil })
 }
 
-func (f *Front) documentsChanged(ds []core.Document) {
-	f.view.DocumentsChanged(ds)
-	f.view.Review(f.reconciler, ds)
-	f.names.DocumentsChanged(ds)
-	var changed []string // consumer groups whose members changed
-	f.mu.Lock()
-	for i := range ds {
-		d := &ds[i]
-		f.groups.Changed(d)
-		if strings.HasPrefix(d.Key, lockPrefix) {
-			f.lockExpiry.changed(d)
-		}
-		if strings.HasPrefix(d.Key, memberPrefix) {
-			if g := f.memberChanged(d); g != "" && !slices.Contains(changed, g) {
-				changed = append(changed, g)
-			}
-		}
-	}
-	f.mu.Unlock()
-	for _, g := range changed {
-		f.notifyMembers(g)
-	}
+// Close stops the components' goroutines.
+func (f *Front) Close() { f.lite.Close() }
+
+// Survey returns what the node's monitoring and its links to other clusters need from RocketMQ.
+func (f *Front) Survey() monitor.Keeper {
+	return survey{admin.Survey{Service: f.Admin}, f.Monitoring, f.Transactions,
+		&standby.Replicator{Node: f.Node, Store: f.Store, Offsets: f.Offsets, Members: f.Members, Pop: f.Pop}}
 }
+
+// survey combines the optional interfaces of a monitor.Keeper.
+type survey struct {
+	admin.Survey
+	*monitoring.Reporter
+	*transaction.Service
+	*standby.Replicator
+}
+
+var (
+	_ monitor.Meter          = survey{}
+	_ monitor.OutageReporter = survey{}
+	_ monitor.Transactor     = survey{}
+	_ monitor.Replicator     = survey{}
+)

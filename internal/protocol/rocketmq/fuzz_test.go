@@ -1,52 +1,27 @@
-package rocketmq
+package rocketmq_test
 
 import (
 	"fmt"
 	"maps"
-	"net"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
-	"trine/internal/core"
 	"trine/internal/front/fronttest"
-	"trine/internal/front/socket"
+	"trine/internal/protocol/rocketmq"
 	"trine/internal/protocol/rocketmq/wire"
+	. "trine/tests/support/rocketmqtest"
 )
-
-// deaf is a Wire that nobody listens at.
-type deaf struct {
-	sync.Mutex
-	out  socket.Output
-	owed int
-	b    *fronttest.Broker
-}
-
-func (d *deaf) Out() *socket.Output { return &d.out }
-func (d *deaf) Wake()               { d.out.Take(nil, nil) }
-func (d *deaf) TickAt(core.Time)    {}
-func (d *deaf) Owe(n int)           { d.owed += n }
-func (d *deaf) Gathered(int, int)   {}
-func (d *deaf) Hold(bool)           {}
-func (d *deaf) Ready()              {}
-func (d *deaf) End(error)           {}
-func (d *deaf) Now() core.Now       { return d.b.Now() }
-func (d *deaf) Info() socket.Info {
-	at := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 10911}
-	return socket.Info{ID: 1, Local: at, Remote: at}
-}
 
 // FuzzRequests sends requests of every code with whatever fields and body: none ends the process,
 // and each is answered at most once.
 func FuzzRequests(f *testing.F) {
 	b := fronttest.New(fronttest.RealTime())
 	f.Cleanup(b.Close)
-	s := New(b, Options{})
+	s := rocketmq.New(b, Options{})
 	s.Tick(b.Now())
-	codes := append(slices.Sorted(maps.Keys(handlers)), wire.SendMessage, wire.SendMessageV2, wire.SendBatch,
-		wire.PullMessage, wire.LitePullMessage)
+	codes := slices.Sorted(maps.Keys(rocketmq.Rows))
 	common := "topic=t\nb=t\ne=0\nc=TBW102\nqueueId=0\ngroup=g\nconsumerGroup=g\nqueueOffset=0\nsubscription=*\nsysFlag=4"
 	for _, code := range codes {
 		f.Add(int32(code), common, "{}", false)
@@ -70,7 +45,7 @@ func FuzzRequests(f *testing.F) {
 		w.Body()
 		w.B = append(w.B, body...)
 		w.End()
-		d := &deaf{b: b}
+		d := &DeafWire{Broker: b}
 		d.Lock()
 		c := s.Open("")(d)
 		_ = c.Feed(b.Now(), w.B)
@@ -78,13 +53,13 @@ func FuzzRequests(f *testing.F) {
 		d.Unlock()
 		s.Tick(b.Now())
 		d.Lock()
-		for open := c.(*Conn); open.Open == 0 && d.owed != 0; { // what wants no answer may be on its way
+		for open := c.(*rocketmq.Conn); open.Open == 0 && d.Owed != 0; { // what wants no answer may be on its way
 			d.Unlock()
 			time.Sleep(time.Millisecond) // late ends this where it does not end
 			s.Tick(b.Now())
 			d.Lock()
 		}
-		open := c.(*Conn).Open
+		open := c.(*rocketmq.Conn).Open
 		c.Closed(b.Now(), nil)
 		d.Unlock()
 		if open < 0 {
@@ -95,13 +70,13 @@ func FuzzRequests(f *testing.F) {
 
 // TestWhatWantsNoAnswerIsOwedUntilItHolds: else a flood of it has no bound.
 func TestWhatWantsNoAnswerIsOwedUntilItHolds(t *testing.T) {
-	s := simulate(t, Options{})
-	s.makeTopic(t, "topic", 1)
-	d := &deaf{b: s.broker}
+	s := Simulate(t, Options{})
+	s.MakeTopic(t, "topic", 1)
+	d := &DeafWire{Broker: s.Broker}
 	d.Lock()
 	defer d.Unlock()
 	c := s.Open("")(d)
-	for code, fs := range map[int]fields{
+	for code, fs := range map[int]Fields{
 		wire.SendMessageV2:        {"a": "pg", "b": "topic", "e": 0},
 		wire.UpdateConsumerOffset: {"consumerGroup": "cg", "topic": "topic", "queueId": 0, "commitOffset": 1},
 		wire.SendReplyV2:          {"b": "topic", "e": 0, "i": wire.PropReplyClient + "\x01nobody\x02"},
@@ -113,29 +88,29 @@ func TestWhatWantsNoAnswerIsOwedUntilItHolds(t *testing.T) {
 		}
 		w.Body()
 		w.End()
-		if err := c.Feed(s.broker.Now(), w.B); err != nil {
+		if err := c.Feed(s.Broker.Now(), w.B); err != nil {
 			t.Fatal(err)
 		}
-		if d.owed == 0 {
+		if d.Owed == 0 {
 			t.Errorf("request %d is owed nothing", code)
 		}
 		d.Unlock()
-		s.await(t, "it holds", func() bool { d.Lock(); defer d.Unlock(); c.Tick(s.broker.Now()); return d.owed == 0 })
+		s.Await(t, "it holds", func() bool { d.Lock(); defer d.Unlock(); c.Tick(s.Broker.Now()); return d.Owed == 0 })
 		d.Lock()
 	}
 }
 
 // TestWhoWaitsForMessagesOwesWhatIsKeptOfHim, but for what every such request has: clients have thousands of them.
 func TestWhoWaitsForMessagesOwesWhatIsKeptOfHim(t *testing.T) {
-	s := serve(t, Options{})
-	s.makeTopic(t, "topic", 1)
-	d := &deaf{b: s.broker}
+	s := Serve(t, Options{})
+	s.MakeTopic(t, "topic", 1)
+	d := &DeafWire{Broker: s.Broker}
 	d.Lock()
 	defer d.Unlock()
 	c := s.Open("")(d)
 	wait := func(flag int32, subscription string) (owed int) {
-		was := d.owed
-		for code, fs := range map[int]fields{
+		was := d.Owed
+		for code, fs := range map[int]Fields{
 			wire.PullMessage: {"queueOffset": 0, "sysFlag": wire.PullSubscription | wire.PullSuspend,
 				"suspendTimeoutMillis": 60000, "subscription": subscription},
 			wire.PopMessage: {"pollTime": 60000, "exp": subscription},
@@ -150,11 +125,11 @@ func TestWhoWaitsForMessagesOwesWhatIsKeptOfHim(t *testing.T) {
 			}
 			w.Body()
 			w.End()
-			if err := c.Feed(s.broker.Now(), w.B); err != nil {
+			if err := c.Feed(s.Broker.Now(), w.B); err != nil {
 				t.Fatal(err)
 			}
 		}
-		return d.owed - was
+		return d.Owed - was
 	}
 	if owed := wait(0, "*"); owed != 0 {
 		t.Errorf("short requests owe %d bytes", owed)
@@ -162,7 +137,7 @@ func TestWhoWaitsForMessagesOwesWhatIsKeptOfHim(t *testing.T) {
 	if owed := wait(0, strings.Repeat("tag || ", 4000)+"tag"); owed < 50_000 {
 		t.Errorf("requests of 28 kB each owe %d bytes", owed)
 	}
-	if wait(wire.FlagOneway, "*"); len(c.(*Conn).pulls) != 2 {
-		t.Errorf("%d pulls wait, of two that want an answer", len(c.(*Conn).pulls))
+	if wait(wire.FlagOneway, "*"); c.(*rocketmq.Conn).PendingPulls() != 2 {
+		t.Errorf("%d pulls wait, of two that want an answer", c.(*rocketmq.Conn).PendingPulls())
 	}
 }

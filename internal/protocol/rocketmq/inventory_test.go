@@ -1,4 +1,4 @@
-package rocketmq
+package rocketmq_test
 
 import (
 	"strconv"
@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/tests/support/inventory"
+	. "trine/tests/support/rocketmqtest"
 )
 
 func TestEveryRequestOfRocketMQIsServedOrListedAsUnsupported(t *testing.T) {
@@ -14,14 +15,14 @@ func TestEveryRequestOfRocketMQIsServedOrListedAsUnsupported(t *testing.T) {
 	if wire.ProtocolVersion != release533 {
 		t.Error("the announced release has changed; update the inventories in testdata, admin/testdata and proxy/testdata")
 	}
-	s := guarded(t, nil)
-	r := s.raw(t)
+	s := Guarded(t, nil)
+	r := s.Dial(t)
 	inventory.Check(t, "testdata/requests.txt", func(entry string) bool {
 		code, err := strconv.Atoi(strings.Fields(entry)[0])
 		if err != nil {
 			t.Fatal(err)
 		}
-		response := r.ask(code, signed("rocketmq", "12345678", fields{}, "{}"), "{}")
+		response := r.Ask(code, Signed("rocketmq", "12345678", Fields{}, "{}"), "{}")
 		return response.Code != wire.NotSupported
 	})
 }

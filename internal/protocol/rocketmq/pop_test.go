@@ -1,4 +1,4 @@
-package rocketmq
+package rocketmq_test
 
 import (
 	"bytes"
@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"trine/internal/protocol/rocketmq/wire"
+	. "trine/tests/support/rocketmqtest"
 )
 
 // taken is a message with what a client makes its receipt of.
@@ -21,17 +23,17 @@ type taken struct {
 }
 
 // pop takes messages as the Java client does.
-func (r *raw) pop(topic string, more fields) (wire.Command, []taken) {
-	r.t.Helper()
-	fs := fields{"consumerGroup": "cg", "topic": topic, "queueId": -1, "maxMsgNums": 32,
+func popFrom(r *Client, topic string, more Fields) (wire.Command, []taken) {
+	r.T.Helper()
+	fs := Fields{"consumerGroup": "cg", "topic": topic, "queueId": -1, "maxMsgNums": 32,
 		"invisibleTime": 60000, "pollTime": 0, "bornTime": 0, "initMode": 0, "exp": "*", "expType": "TAG"}
 	for k, v := range more {
 		fs[k] = v
 	}
-	c := r.ask(wire.PopMessage, fs, "")
+	c := r.Ask(wire.PopMessage, fs, "")
 	for _, must := range []string{"popTime", "invisibleTime", "reviveQid", "restNum"} {
 		if c.Get(must) == nil {
-			r.t.Errorf("the answer %d to a pop lacks %s", c.Code, must)
+			r.T.Errorf("the answer %d to a pop lacks %s", c.Code, must)
 		}
 	}
 	starts := map[string]string{}
@@ -44,12 +46,12 @@ func (r *raw) pop(topic string, more fields) (wire.Command, []taken) {
 	for b := c.Body; len(b) > 0; {
 		m, n, err := wire.ParseMessage(b)
 		if err != nil {
-			r.t.Fatal(err)
+			r.T.Fatal(err)
 		}
 		b = b[n:]
-		start := starts[itoa(int(m.Queue))]
-		if start == "" || !strings.Contains(c.Str("msgOffsetInfo"), itoa(int(m.QueueOffset))) {
-			r.t.Errorf("queue %d offset %d is not in %q, %q", m.Queue, m.QueueOffset,
+		start := starts[strconv.Itoa(int(m.Queue))]
+		if start == "" || !strings.Contains(c.Str("msgOffsetInfo"), strconv.Itoa(int(m.QueueOffset))) {
+			r.T.Errorf("queue %d offset %d is not in %q, %q", m.Queue, m.QueueOffset,
 				c.Str("startOffsetInfo"), c.Str("msgOffsetInfo"))
 		}
 		ms = append(ms, taken{m, fmt.Sprintf("%s %s %s %s 0 broker-1 %d %d", start, c.Str("popTime"),
@@ -58,14 +60,14 @@ func (r *raw) pop(topic string, more fields) (wire.Command, []taken) {
 	return c, ms
 }
 
-func (r *raw) settle(code int, topic string, m taken, more fields) wire.Command {
-	r.t.Helper()
-	fs := fields{"consumerGroup": "cg", "topic": topic, "queueId": m.Queue, "offset": m.QueueOffset,
+func settleMessage(r *Client, code int, topic string, m taken, more Fields) wire.Command {
+	r.T.Helper()
+	fs := Fields{"consumerGroup": "cg", "topic": topic, "queueId": m.Queue, "offset": m.QueueOffset,
 		"extraInfo": m.receipt}
 	for k, v := range more {
 		fs[k] = v
 	}
-	return r.ask(code, fs, "")
+	return r.Ask(code, fs, "")
 }
 
 func texts(ms []taken) (bs []string) {
@@ -76,38 +78,29 @@ func texts(ms []taken) (bs []string) {
 	return bs
 }
 
-func (r *raw) fill(topic string, queues, n int) {
-	r.t.Helper()
-	for i := range n {
-		if c := r.put(topic, i%queues, "TAGS\x01"+[]string{"a", "b"}[i%2]+"\x02", fmt.Sprint("m", i)); c.Code != 0 {
-			r.t.Fatalf("put: %d %s", c.Code, c.Remark)
-		}
-	}
-}
-
 func TestWhatIsNotAcknowledgedInItsTimeComesAgain(t *testing.T) {
 	for _, form := range []wire.Form{wire.JSON, wire.Binary} {
-		s := simulate(t, Options{})
-		s.makeTopic(t, "t", 3)
-		r := s.raw(t)
-		r.form = form
-		r.fill("t", 3, 9)
-		_, first := r.pop("t", fields{"invisibleTime": 400, "maxMsgNums": 5})
-		_, rest := r.pop("t", nil)
+		s := Simulate(t, Options{})
+		s.MakeTopic(t, "t", 3)
+		r := s.Dial(t)
+		r.Form = form
+		r.Fill("t", 3, 9)
+		_, first := popFrom(r, "t", Fields{"invisibleTime": 400, "maxMsgNums": 5})
+		_, rest := popFrom(r, "t", nil)
 		if len(first) != 5 || len(rest) != 4 {
 			t.Fatalf("taken %v, then %v", texts(first), texts(rest))
 		}
-		if c, none := r.pop("t", nil); c.Code != wire.PollingTimeout || len(none) != 0 {
+		if c, none := popFrom(r, "t", nil); c.Code != wire.PollingTimeout || len(none) != 0 {
 			t.Fatalf("answer %d with %v, though all is taken", c.Code, texts(none))
 		}
 		for _, m := range first[:2] {
-			if c := r.settle(wire.AckMessage, "t", m, nil); c.Code != 0 {
+			if c := settleMessage(r, wire.AckMessage, "t", m, nil); c.Code != 0 {
 				t.Fatalf("ack: %d %s", c.Code, c.Remark)
 			}
 		}
-		_, again := r.pop("t", fields{"pollTime": 10000})
+		_, again := popFrom(r, "t", Fields{"pollTime": 10000})
 		for len(again) < 3 {
-			_, more := r.pop("t", fields{"pollTime": 10000})
+			_, more := popFrom(r, "t", Fields{"pollTime": 10000})
 			if len(more) == 0 {
 				t.Fatalf("came again %v, not all of %v", texts(again), texts(first[2:]))
 			}
@@ -125,169 +118,169 @@ func TestWhatIsNotAcknowledgedInItsTimeComesAgain(t *testing.T) {
 }
 
 func TestAWaitingPopGetsWhatIsSent(t *testing.T) {
-	s := serve(t, Options{})
-	s.makeTopic(t, "t", 4)
-	a, b := s.raw(t), s.raw(t)
+	s := Serve(t, Options{})
+	s.MakeTopic(t, "t", 4)
+	a, b := s.Dial(t), s.Dial(t)
 	go func() {
 		time.Sleep(100 * time.Millisecond)
-		b.fill("t", 4, 1)
+		b.Fill("t", 4, 1)
 	}()
 	began := time.Now()
-	if c, ms := a.pop("t", fields{"pollTime": 60000}); len(ms) != 1 || time.Since(began) > 50*time.Second {
+	if c, ms := popFrom(a, "t", Fields{"pollTime": 60000}); len(ms) != 1 || time.Since(began) > 50*time.Second {
 		t.Errorf("answer %d with %v after %v", c.Code, texts(ms), time.Since(began))
 	}
-	if c, ms := a.pop("t", fields{"pollTime": 200}); c.Code != wire.PollingTimeout || len(ms) > 0 {
+	if c, ms := popFrom(a, "t", Fields{"pollTime": 200}); c.Code != wire.PollingTimeout || len(ms) > 0 {
 		t.Errorf("answer %d with %v", c.Code, texts(ms))
 	}
 }
 
 func TestAMessageComesBackWhenItsHolderSays(t *testing.T) {
-	s := simulate(t, Options{})
-	s.makeTopic(t, "t", 1)
-	r := s.raw(t)
-	r.fill("t", 1, 2)
-	_, ms := r.pop("t", nil)
-	c := r.settle(wire.ChangeInvisible, "t", ms[0], fields{"invisibleTime": 300})
+	s := Simulate(t, Options{})
+	s.MakeTopic(t, "t", 1)
+	r := s.Dial(t)
+	r.Fill("t", 1, 2)
+	_, ms := popFrom(r, "t", nil)
+	c := settleMessage(r, wire.ChangeInvisible, "t", ms[0], Fields{"invisibleTime": 300})
 	if c.Code != 0 || c.Str("invisibleTime") != "300" || c.Str("popTime") == "" || c.Str("reviveQid") != "0" {
 		t.Errorf("answer %d %v", c.Code, c.Fields)
 	}
-	if _, again := r.pop("t", fields{"pollTime": 10000}); len(again) != 1 || again[0].QueueOffset != 0 {
+	if _, again := popFrom(r, "t", Fields{"pollTime": 10000}); len(again) != 1 || again[0].QueueOffset != 0 {
 		t.Errorf("came back %v", texts(again))
 	}
 }
 
 func TestNothingIsOvertakenInOrder(t *testing.T) {
-	s := simulate(t, Options{})
-	s.makeTopic(t, "t", 1)
-	r := s.raw(t)
-	r.fill("t", 1, 6)
+	s := Simulate(t, Options{})
+	s.MakeTopic(t, "t", 1)
+	r := s.Dial(t)
+	r.Fill("t", 1, 6)
 	poll := 0
 	order := func(attempt string, invisible int) (wire.Command, []taken) {
-		return r.pop("t", fields{"order": true, "attemptId": attempt, "maxMsgNums": 2, "invisibleTime": invisible,
-			"pollTime": poll, "bornTime": int64(s.broker.Now().Wall)})
+		return popFrom(r, "t", Fields{"order": true, "attemptId": attempt, "maxMsgNums": 2, "invisibleTime": invisible,
+			"pollTime": poll, "bornTime": int64(s.Broker.Now().Wall)})
 	}
 	_, ms := order("one", 60000)
 	if c, none := order("two", 60000); len(ms) != 2 || len(none) > 0 || c.Code != wire.PollingTimeout {
 		t.Fatalf("taken %v, then %d %v", texts(ms), c.Code, texts(none))
 	}
-	s.sleep(time.Millisecond)
+	s.Sleep(time.Millisecond)
 	c, same := order("one", 3000) // its answer was lost
 	if !slices.Equal(texts(same), texts(ms)) || c.Str("reviveQid") != "999" || same[0].Reconsumed != 0 {
 		t.Fatalf("the same attempt got %v, count %d", texts(same), same[0].Reconsumed)
 	}
-	r.settle(wire.AckMessage, "t", same[0], nil)
+	settleMessage(r, wire.AckMessage, "t", same[0], nil)
 	poll = 30000
 	c, again := order("three", 60000)
 	poll = 0
 	if !slices.Equal(texts(again), []string{"m1", "m2"}) || c.Str("orderCountInfo") != "0 qo0%1 1;0 0 0" {
 		t.Fatalf("after its time came %v, %q", texts(again), c.Str("orderCountInfo"))
 	}
-	r.settle(wire.AckMessage, "t", again[0], nil)
-	r.settle(wire.AckMessage, "t", again[1], nil)
+	settleMessage(r, wire.AckMessage, "t", again[0], nil)
+	settleMessage(r, wire.AckMessage, "t", again[1], nil)
 	if _, next := order("four", 60000); !slices.Equal(texts(next), []string{"m3", "m4"}) {
 		t.Errorf("then came %v", texts(next))
 	}
 }
 
 func TestOnlyWantedMessagesAreTaken(t *testing.T) {
-	s := simulate(t, Options{})
-	s.makeTopic(t, "t", 1)
-	r := s.raw(t)
-	r.fill("t", 1, 6)
-	if _, ms := r.pop("t", fields{"exp": "b"}); !slices.Equal(texts(ms), []string{"m1", "m3", "m5"}) {
+	s := Simulate(t, Options{})
+	s.MakeTopic(t, "t", 1)
+	r := s.Dial(t)
+	r.Fill("t", 1, 6)
+	if _, ms := popFrom(r, "t", Fields{"exp": "b"}); !slices.Equal(texts(ms), []string{"m1", "m3", "m5"}) {
 		t.Errorf("taken %v", texts(ms))
 	}
-	r.fill("t", 1, 1)
-	if c, ms := r.pop("t", fields{"exp": "b", "pollTime": 300}); c.Code != wire.PollingTimeout {
+	r.Fill("t", 1, 1)
+	if c, ms := popFrom(r, "t", Fields{"exp": "b", "pollTime": 300}); c.Code != wire.PollingTimeout {
 		t.Errorf("taken %v", texts(ms))
 	}
-	if _, ms := r.pop("t", fields{"exp": "a"}); len(ms) != 1 {
+	if _, ms := popFrom(r, "t", Fields{"exp": "a"}); len(ms) != 1 {
 		t.Errorf("who wants the others took %v", texts(ms))
 	}
 }
 
 func TestWhatComesBackTooOftenGoesToTheDeadLetters(t *testing.T) {
-	s := simulate(t, Options{})
-	s.makeTopic(t, "t", 1)
-	r := s.raw(t)
-	if c := r.ask(wire.UpdateGroup, nil, `{"groupName":"cg","retryMaxTimes":1}`); c.Code != 0 {
+	s := Simulate(t, Options{})
+	s.MakeTopic(t, "t", 1)
+	r := s.Dial(t)
+	if c := r.Ask(wire.UpdateGroup, nil, `{"groupName":"cg","retryMaxTimes":1}`); c.Code != 0 {
 		t.Fatal(c.Remark)
 	}
-	r.fill("t", 1, 1)
+	r.Fill("t", 1, 1)
 	for n := range 2 {
-		if _, ms := r.pop("t", fields{"invisibleTime": 50, "pollTime": 10000}); len(ms) != 1 ||
+		if _, ms := popFrom(r, "t", Fields{"invisibleTime": 50, "pollTime": 10000}); len(ms) != 1 ||
 			int(ms[0].Reconsumed) != n {
 			t.Fatalf("time %d: %v", n, texts(ms))
 		}
 	}
-	if _, ms := r.pop("t", fields{"pollTime": 600}); len(ms) != 0 {
+	if _, ms := popFrom(r, "t", Fields{"pollTime": 600}); len(ms) != 0 {
 		t.Errorf("it came a third time: %v", texts(ms))
 	}
-	s.await(t, "the dead letter", func() bool {
-		c, ms := r.get("%DLQ%cg", 0, 0, nil)
+	s.Await(t, "the dead letter", func() bool {
+		c, ms := r.Pull("%DLQ%cg", 0, 0, nil)
 		return c.Code == 0 && len(ms) == 1 && string(ms[0].Body) == "m0" &&
 			string(wire.Prop(ms[0].Props, wire.PropRetryTopic)) == "t"
 	})
 }
 
 func TestMessagesAreSeenCountedAndAcknowledgedTogether(t *testing.T) {
-	s := simulate(t, Options{})
-	s.makeTopic(t, "t", 1)
-	r := s.raw(t)
-	ask := fields{"consumerGroup": "cg", "topic": "t", "queueId": 0, "maxMsgNums": 9, "pollTime": 100,
+	s := Simulate(t, Options{})
+	s.MakeTopic(t, "t", 1)
+	r := s.Dial(t)
+	ask := Fields{"consumerGroup": "cg", "topic": "t", "queueId": 0, "maxMsgNums": 9, "pollTime": 100,
 		"bornTime": 0}
-	if c := r.ask(wire.Notification, ask, ""); c.Code != 0 || c.Str("hasMsg") != "false" {
+	if c := r.Ask(wire.Notification, ask, ""); c.Code != 0 || c.Str("hasMsg") != "false" {
 		t.Errorf("notification: %d %v", c.Code, c.Fields)
 	}
-	if c := r.ask(wire.PeekMessage, ask, ""); c.Code != wire.PullNotFound {
+	if c := r.Ask(wire.PeekMessage, ask, ""); c.Code != wire.PullNotFound {
 		t.Errorf("peek: %d", c.Code)
 	}
-	r.fill("t", 1, 12)
-	if c := r.ask(wire.Notification, ask, ""); c.Str("hasMsg") != "true" {
+	r.Fill("t", 1, 12)
+	if c := r.Ask(wire.Notification, ask, ""); c.Str("hasMsg") != "true" {
 		t.Errorf("notification: %d %v", c.Code, c.Fields)
 	}
-	if c := r.ask(wire.PeekMessage, ask, ""); c.Code != 0 || c.Str("restNum") != "3" {
+	if c := r.Ask(wire.PeekMessage, ask, ""); c.Code != 0 || c.Str("restNum") != "3" {
 		t.Errorf("peek: %d %v", c.Code, c.Fields)
 	}
-	c, ms := r.pop("t", fields{"invisibleTime": 3000})
+	c, ms := popFrom(r, "t", Fields{"invisibleTime": 3000})
 	if len(ms) != 12 {
 		t.Fatalf("taken %v", texts(ms))
 	}
 	bits := base64.StdEncoding.EncodeToString([]byte{0xff, 0x07}) // all but the last
-	if b := r.ask(wire.BatchAckMessage, nil, fmt.Sprintf(`{"brokerName":"broker-1","acks":[{"c":"cg","t":"t",`+
+	if b := r.Ask(wire.BatchAckMessage, nil, fmt.Sprintf(`{"brokerName":"broker-1","acks":[{"c":"cg","t":"t",`+
 		`"r":"0","so":0,"q":0,"rq":0,"pt":%s,"it":3000,"b":"%s"}]}`, c.Str("popTime"), bits)); b.Code != 0 {
 		t.Errorf("ack: %d %s", b.Code, b.Remark)
 	}
-	if _, again := r.pop("t", fields{"pollTime": 10000}); !slices.Equal(texts(again), []string{"m11"}) {
+	if _, again := popFrom(r, "t", Fields{"pollTime": 10000}); !slices.Equal(texts(again), []string{"m11"}) {
 		t.Errorf("came again %v", texts(again))
 	}
 	many := base64.StdEncoding.EncodeToString(bytes.Repeat([]byte{0xff}, 1<<13+1))
-	if b := r.ask(wire.BatchAckMessage, nil, fmt.Sprintf(`{"brokerName":"broker-1","acks":[{"c":"cg","t":"t",`+
+	if b := r.Ask(wire.BatchAckMessage, nil, fmt.Sprintf(`{"brokerName":"broker-1","acks":[{"c":"cg","t":"t",`+
 		`"so":0,"q":0,"pt":1,"b":"%s"}]}`, many)); b.Code != wire.InvalidParameter {
 		t.Errorf("more acknowledgements than anybody holds: %d %s", b.Code, b.Remark)
 	}
-	other := s.raw(t)
-	other.send(wire.PopMessage, 0, fields{"consumerGroup": "cg", "topic": "t", "queueId": 0, "maxMsgNums": 1,
+	other := s.Dial(t)
+	other.Send(wire.PopMessage, 0, Fields{"consumerGroup": "cg", "topic": "t", "queueId": 0, "maxMsgNums": 1,
 		"invisibleTime": 1, "pollTime": 20000, "bornTime": 0, "initMode": 0}, "")
-	s.await(t, "a pop that waits", func() bool {
-		wantCode(t, r.ask(wire.ExportPopRecord, nil, ""), wire.Success)
-		c := r.ask(wire.PollingInfo, ask, "")
+	s.Await(t, "a pop that waits", func() bool {
+		WantCode(t, r.Ask(wire.ExportPopRecord, nil, ""), wire.Success)
+		c := r.Ask(wire.PollingInfo, ask, "")
 		return c.Str("pollingNum") == "1"
 	})
 }
 
 func TestBrokersSayWhoseQueuesAreWhose(t *testing.T) {
-	s := serve(t, Options{})
-	s.makeTopic(t, "t", 4)
-	var rs []*raw
+	s := Serve(t, Options{})
+	s.MakeTopic(t, "t", 4)
+	var rs []*Client
 	for _, id := range []string{"c1", "c2", "c3"} {
-		r := s.raw(t)
-		r.ask(wire.HeartBeat, nil, `{"clientID":"`+id+`","consumerDataSet":[{"groupName":"cg",`+
+		r := s.Dial(t)
+		r.Ask(wire.HeartBeat, nil, `{"clientID":"`+id+`","consumerDataSet":[{"groupName":"cg",`+
 			`"consumeType":"CONSUME_PASSIVELY","messageModel":"CLUSTERING","consumeFromWhere":"X","subscriptionDataSet":[]}]}`)
 		rs = append(rs, r)
 	}
 	assigned := func(client string) string {
-		c := rs[0].ask(wire.QueryAssignment, nil, `{"topic":"t","consumerGroup":"cg","clientId":"`+client+
+		c := rs[0].Ask(wire.QueryAssignment, nil, `{"topic":"t","consumerGroup":"cg","clientId":"`+client+
 			`","strategyName":"AVG","messageModel":"CLUSTERING"}`)
 		var b struct {
 			M []struct {
@@ -308,7 +301,7 @@ func TestBrokersSayWhoseQueuesAreWhose(t *testing.T) {
 		t.Errorf("assigned are %q, %q, %q", a, b, c)
 	}
 	set := func(topic, mode string, share int) int {
-		return rs[0].ask(wire.SetRequestMode, nil, fmt.Sprintf(`{"topic":%q,"consumerGroup":"cg","mode":%q,`+
+		return rs[0].Ask(wire.SetRequestMode, nil, fmt.Sprintf(`{"topic":%q,"consumerGroup":"cg","mode":%q,`+
 			`"popShareQueueNum":%d}`, topic, mode, share)).Code
 	}
 	if n := set("t", "POP", 0); n != 0 || assigned("c2") != "POP-1 " {
@@ -324,20 +317,20 @@ func TestBrokersSayWhoseQueuesAreWhose(t *testing.T) {
 
 // Two front ends over one seam are two nodes.
 func TestAnAcknowledgementCountsAtEveryNode(t *testing.T) {
-	s := simulate(t, Options{})
-	s.makeTopic(t, "t", 2)
-	r := s.raw(t)
-	r.fill("t", 2, 8)
-	o := s.beside(t, Options{}).raw(t)
-	_, ms := r.pop("t", fields{"invisibleTime": 500, "maxMsgNums": 6})
+	s := Simulate(t, Options{})
+	s.MakeTopic(t, "t", 2)
+	r := s.Dial(t)
+	r.Fill("t", 2, 8)
+	o := s.Beside(t, Options{}).Dial(t)
+	_, ms := popFrom(r, "t", Fields{"invisibleTime": 500, "maxMsgNums": 6})
 	for _, m := range ms[:5] {
-		if c := o.settle(wire.AckMessage, "t", m, nil); c.Code != 0 {
+		if c := settleMessage(o, wire.AckMessage, "t", m, nil); c.Code != 0 {
 			t.Fatalf("ack: %d %s", c.Code, c.Remark)
 		}
 	}
-	_, rest := o.pop("t", nil)
+	_, rest := popFrom(o, "t", nil)
 	for len(rest) < 3 {
-		_, more := o.pop("t", fields{"pollTime": 10000})
+		_, more := popFrom(o, "t", Fields{"pollTime": 10000})
 		if len(more) == 0 {
 			break
 		}
@@ -352,42 +345,42 @@ func TestAnAcknowledgementCountsAtEveryNode(t *testing.T) {
 
 // A group that took messages goes on by offsets, and back, without losing its place.
 func TestAGroupChangesItsWay(t *testing.T) {
-	s := simulate(t, Options{})
-	s.makeTopic(t, "t", 1)
-	r := s.raw(t)
-	r.fill("t", 1, 6)
-	_, ms := r.pop("t", fields{"maxMsgNums": 3})
+	s := Simulate(t, Options{})
+	s.MakeTopic(t, "t", 1)
+	r := s.Dial(t)
+	r.Fill("t", 1, 6)
+	_, ms := popFrom(r, "t", Fields{"maxMsgNums": 3})
 	for _, m := range ms {
-		r.settle(wire.AckMessage, "t", m, nil)
+		settleMessage(r, wire.AckMessage, "t", m, nil)
 	}
-	at := fields{"consumerGroup": "cg", "topic": "t", "queueId": 0}
-	s.await(t, "its offset", func() bool {
-		c := r.ask(wire.QueryConsumerOffset, at, "")
+	at := Fields{"consumerGroup": "cg", "topic": "t", "queueId": 0}
+	s.Await(t, "its offset", func() bool {
+		c := r.Ask(wire.QueryConsumerOffset, at, "")
 		return c.Str("offset") == "3"
 	})
 	at["commitOffset"] = 5
-	r.ask(wire.UpdateConsumerOffset, at, "")
-	s.await(t, "what is behind", func() bool {
-		_, ms = r.pop("t", nil)
+	r.Ask(wire.UpdateConsumerOffset, at, "")
+	s.Await(t, "what is behind", func() bool {
+		_, ms = popFrom(r, "t", nil)
 		return len(ms) > 0
 	})
 	if !slices.Equal(texts(ms), []string{"m5"}) {
 		t.Errorf("taken %v", texts(ms))
 	}
-	r.ask(wire.ResetOffsets, fields{"topic": "t", "group": "cg", "timestamp": 0, "isForce": true}, "")
-	s.await(t, "all from the beginning", func() bool {
-		_, ms = r.pop("t", nil)
+	r.Ask(wire.ResetOffsets, Fields{"topic": "t", "group": "cg", "timestamp": 0, "isForce": true}, "")
+	s.Await(t, "all from the beginning", func() bool {
+		_, ms = popFrom(r, "t", nil)
 		return len(ms) == 6
 	})
 }
 
 func TestMessagesComeAtTheirTime(t *testing.T) {
-	s := simulate(t, Options{})
-	s.makeTopic(t, "t", 1)
-	r := s.raw(t)
-	now := time.UnixMilli(int64(s.broker.Now().Wall))
+	s := Simulate(t, Options{})
+	s.MakeTopic(t, "t", 1)
+	r := s.Dial(t)
+	now := time.UnixMilli(int64(s.Broker.Now().Wall))
 	put := func(name string, v int64, body string) wire.Command {
-		return r.put("t", 0, fmt.Sprintf("UNIQ_KEY\x01%s\x02%s\x01%d\x02", body, name, v), body)
+		return r.Produce("t", 0, fmt.Sprintf("UNIQ_KEY\x01%s\x02%s\x01%d\x02", body, name, v), body)
 	}
 	for _, m := range []struct {
 		name, body string
@@ -402,14 +395,14 @@ func TestMessagesComeAtTheirTime(t *testing.T) {
 		}
 	}
 	back := put(wire.PropDelayMs, 1500, "back")
-	handle := fields{"topic": "t", "recallHandle": back.Str("recallHandle"), "producerGroup": "pg"}
-	if c := r.ask(wire.RecallMessage, handle, ""); c.Code != 0 || c.Str("msgId") != "back" {
+	handle := Fields{"topic": "t", "recallHandle": back.Str("recallHandle"), "producerGroup": "pg"}
+	if c := r.Ask(wire.RecallMessage, handle, ""); c.Code != 0 || c.Str("msgId") != "back" {
 		t.Errorf("recall: %d %s %s", c.Code, c.Remark, c.Str("msgId"))
 	}
 	for _, wrong := range []string{"", "djEgYQ==", base64.URLEncoding.EncodeToString([]byte("v1 other broker-1 1 x")),
 		base64.URLEncoding.EncodeToString([]byte("v1 t broker-1 1 x"))} {
 		handle["recallHandle"] = wrong
-		if c := r.ask(wire.RecallMessage, handle, ""); c.Code != wire.IllegalOperation {
+		if c := r.Ask(wire.RecallMessage, handle, ""); c.Code != wire.IllegalOperation {
 			t.Errorf("recall %q: %d %s", wrong, c.Code, c.Remark)
 		}
 	}
@@ -420,7 +413,7 @@ func TestMessagesComeAtTheirTime(t *testing.T) {
 	}
 	var came []string
 	for at := 0; len(came) < 4; at = len(came) {
-		c, ms := r.get("t", 0, at, fields{"sysFlag": wire.PullSubscription | wire.PullSuspend,
+		c, ms := r.Pull("t", 0, at, Fields{"sysFlag": wire.PullSubscription | wire.PullSuspend,
 			"suspendTimeoutMillis": 10000})
 		if len(ms) == 0 {
 			t.Fatalf("answer %d %s after %v", c.Code, c.Remark, came)
@@ -439,11 +432,11 @@ func TestMessagesComeAtTheirTime(t *testing.T) {
 
 // TestWhatWasTakenIsNotKept until the time is over for which its taker would have waited.
 func TestWhatWasTakenIsNotKept(t *testing.T) {
-	s := serve(t, Options{})
-	s.makeTopic(t, "t", 1)
-	r := s.raw(t)
+	s := Serve(t, Options{})
+	s.MakeTopic(t, "t", 1)
+	r := s.Dial(t)
 	const size, taken = 200 << 10, 200
-	wantCode(t, r.put("t", 0, "", strings.Repeat("x", size)), wire.Success)
+	WantCode(t, r.Produce("t", 0, "", strings.Repeat("x", size)), wire.Success)
 	heap := func() int {
 		var m runtime.MemStats
 		runtime.GC()
@@ -452,7 +445,7 @@ func TestWhatWasTakenIsNotKept(t *testing.T) {
 	}
 	before := heap()
 	for i := range taken {
-		if _, ms := r.pop("t", fields{"consumerGroup": fmt.Sprint("cg", i), "pollTime": 30000}); len(ms) != 1 {
+		if _, ms := popFrom(r, "t", Fields{"consumerGroup": fmt.Sprint("cg", i), "pollTime": 30000}); len(ms) != 1 {
 			t.Fatalf("taken %d", len(ms))
 		}
 	}

@@ -1,4 +1,4 @@
-package rocketmq
+package rocketmq_test
 
 import (
 	"testing"
@@ -6,24 +6,25 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/protocol/rocketmq/wire"
+	. "trine/tests/support/rocketmqtest"
 )
 
 func TestOffsetQueryWaitsForRestoredOffsets(t *testing.T) {
-	s := serve(t, Options{})
-	s.makeTopic(t, "topic", 1)
+	s := Serve(t, Options{})
+	s.MakeTopic(t, "topic", 1)
 	setPending := func(value []byte) {
-		s.broker.Cluster().Put([]core.Change{{Key: front.PendingOffsetsKey("rocketmq", ""), Value: value}}, func(core.Revision, error) {})
-		s.broker.Idle()
+		s.Broker.Cluster().Put([]core.Change{{Key: front.PendingOffsetsKey("rocketmq", ""), Value: value}}, func(core.Revision, error) {})
+		s.Broker.Idle()
 	}
 	setPending([]byte("{}"))
-	consumer, queue := s.raw(t), fields{"consumerGroup": "cg", "topic": "topic", "queueId": 0}
-	consumer.send(wire.QueryConsumerOffset, 0, queue, "")
-	restorer := s.raw(t)
-	restorer.ask(wire.MaxOffset, queue, "") // gives the query time to arrive
+	consumer, queue := s.Dial(t), Fields{"consumerGroup": "cg", "topic": "topic", "queueId": 0}
+	consumer.Send(wire.QueryConsumerOffset, 0, queue, "")
+	restorer := s.Dial(t)
+	restorer.Ask(wire.MaxOffset, queue, "") // gives the query time to arrive
 	queue["commitOffset"] = 7
-	wantCode(t, restorer.ask(wire.UpdateConsumerOffset, queue, ""), wire.Success)
+	WantCode(t, restorer.Ask(wire.UpdateConsumerOffset, queue, ""), wire.Success)
 	setPending(nil)
-	if c := consumer.next(); c.Int("offset", -1) != 7 {
+	if c := consumer.Next(); c.Int("offset", -1) != 7 {
 		t.Errorf("the group starts at %q, want 7", c.Get("offset"))
 	}
 }

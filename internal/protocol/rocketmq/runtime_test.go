@@ -1,4 +1,4 @@
-package rocketmq
+package rocketmq_test
 
 import (
 	"encoding/json"
@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"trine/internal/protocol/rocketmq/wire"
+	. "trine/tests/support/rocketmqtest"
 )
 
 // runtimeFigures are those that RocketMQ 5.3.3 answers, by their form. Monitoring reads each of them as a
@@ -34,16 +35,16 @@ var runtimeFigures = map[string]string{
 }
 
 func TestMonitoringGetsEveryFigureOfABroker(t *testing.T) {
-	s := serve(t, Options{Disk: func() (total, free int64) { return 3 << 40, 5 << 30 },
+	s := Serve(t, Options{Disk: func() (total, free int64) { return 3 << 40, 5 << 30 },
 		Unflushed: func() int64 { return 1536 }})
-	s.makeTopic(t, "t", 1)
-	r := s.raw(t)
-	wantCode(t, r.put("t", 0, "", "message"), wire.Success)
+	s.MakeTopic(t, "t", 1)
+	r := s.Dial(t)
+	WantCode(t, r.Produce("t", 0, "", "message"), wire.Success)
 	for range 3 { // in another hour
-		wantCode(t, r.put("t", 0, wire.PropDelaySeconds+"\x013600\x02", "later"), wire.Success)
+		WantCode(t, r.Produce("t", 0, wire.PropDelaySeconds+"\x013600\x02", "later"), wire.Success)
 	}
 	var info struct{ Table map[string]string }
-	c := r.ask(wire.BrokerRuntimeInfo, nil, "")
+	c := r.Ask(wire.BrokerRuntimeInfo, nil, "")
 	if err := json.Unmarshal(c.Body, &info); err != nil {
 		t.Fatal(err)
 	}

@@ -15,6 +15,7 @@ import (
 	"trine/internal/front/events"
 	"trine/internal/front/socket"
 	"trine/internal/protocol"
+	"trine/internal/protocol/rocketmq/conn"
 	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/nameserver"
 	"trine/internal/util/ticks"
@@ -55,6 +56,9 @@ type Service struct {
 
 const fastPortGap = 2
 
+// firstResolveWait is how long Serve waits for the address of an advertised host name.
+const firstResolveWait = time.Second
+
 // defaultPortStep is the distance between the fixed ports of consecutive nodes' brokers.
 const defaultPortStep = 10
 
@@ -70,24 +74,24 @@ func (f *Front) Serve(l Listen) *Service {
 		failed: map[int]bool{}}
 	f.Tick(l.Clock())
 	if l.NameServer != nil {
-		s.serve(l.NameServer, "", noPort)
+		s.serve(l.NameServer, "", conn.NoPort)
 	}
 	if l.Broker != nil {
-		s.serve(l.Broker, "", brokerPort)
+		s.serve(l.Broker, "", conn.BrokerPort)
 		s.ports()
-		s.tells = nameserver.NewHerald(f.own, l.Elsewhere, l.ElsewhereTLS, l.Log)
+		s.tells = nameserver.NewHerald(f.routes, l.Elsewhere, l.ElsewhereTLS, l.Log)
 	}
 	first := make(chan struct{})
-	s.ended.Go(s.run)                      // Shutdown waits for its end
-	s.ended.Go(func() { s.lookUp(first) }) // and for this one's
+	s.ended.Go(s.run)
+	s.ended.Go(func() { f.conns.ResolveHost(s.stop, l.Log, sync.OnceFunc(func() { close(first) })) })
 	select {
 	case <-first:
-	case <-time.After(lookupFirst):
+	case <-time.After(firstResolveWait):
 	}
 	return s
 }
 
-func (s *Service) serve(l net.Listener, group string, port portKind) {
+func (s *Service) serve(l net.Listener, group string, port conn.Port) {
 	server := socket.Serve(l, socket.Options{Name: "rocket", Protocol: string(interop.Name), Open: s.openAt(group, port), TLS: s.l.TLS,
 		Either: !s.l.RequireTLS, Budget: s.l.Budget, Work: s.l.Work, Clock: s.l.Clock, Log: s.l.Log, Events: s.l.Events, Roster: s.l.Roster,
 		Proxies: s.l.Proxies, Widen: true})
@@ -97,7 +101,7 @@ func (s *Service) serve(l net.Listener, group string, port portKind) {
 }
 
 // listen opens the port that lies so far above the broker's.
-func (s *Service) listen(offset int, group string, kind portKind) error {
+func (s *Service) listen(offset int, group string, kind conn.Port) error {
 	if s.open[offset] {
 		return nil
 	}
@@ -122,19 +126,15 @@ func (s *Service) listen(offset int, group string, kind portKind) error {
 // ports opens the ports of groups for which this node has come to stand in, and all fast ports.
 // They stay open: connections by them are the group's as long as they last.
 func (s *Service) ports() {
-	s.listen(-fastPortGap, "", brokerPort)
-	for _, p := range s.own.Ports() {
-		if err := s.listen(p.Offset, p.Group, fixedPort); err != nil {
-			s.portErrors.Store(p.Group, err)
-		} else {
-			s.portErrors.Delete(p.Group)
-		}
-		s.listen(p.Offset-fastPortGap, p.Group, fixedPort)
+	s.listen(-fastPortGap, "", conn.BrokerPort)
+	for _, p := range s.routes.Ports() {
+		s.Monitoring.SetPortError(p.Group, s.listen(p.Offset, p.Group, conn.FixedPort))
+		s.listen(p.Offset-fastPortGap, p.Group, conn.FixedPort)
 	}
 }
 
 // BrokerPorts returns the ports beside the broker port that a load balancer must forward.
-func (f *Front) BrokerPorts() []protocol.BrokerPort { return withFastPorts(f.own.FixedPorts()) }
+func (f *Front) BrokerPorts() []protocol.BrokerPort { return withFastPorts(f.routes.FixedPorts()) }
 
 // PlannedBrokerPorts returns the BrokerPorts of a cluster that has only the brokers of the given nodes.
 func PlannedBrokerPorts(nodes []core.NodeID) []protocol.BrokerPort {

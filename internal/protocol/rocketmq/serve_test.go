@@ -1,22 +1,25 @@
-package rocketmq
+package rocketmq_test
 
 import (
 	"context"
 	"net"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"trine/internal/core"
 	"trine/internal/front/fronttest"
+	"trine/internal/protocol/rocketmq"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	. "trine/tests/support/rocketmqtest"
 )
 
 // serveAt starts a service with the standard broker port on a loopback address that no other test has.
 // Its node, one of two, is known to clients by the advertised host.
-func serveAt(t *testing.T, host, advertise string) *served {
+func serveAt(t *testing.T, host, advertise string) *Server {
 	t.Helper()
 	return serveWithPeer(t, host, topology.ModeDLedger, func(nodes []core.NodeInfo) {
 		nodes[0].Addresses[topology.AddressName] = net.JoinHostPort(advertise, "10911")
@@ -25,7 +28,7 @@ func serveAt(t *testing.T, host, advertise string) *served {
 }
 
 // serveWithPeer starts a service for node 1 of two. The nodes advertise separate addresses unless adjust changes them.
-func serveWithPeer(t *testing.T, host string, mode topology.Mode, adjust func([]core.NodeInfo)) *served {
+func serveWithPeer(t *testing.T, host string, mode topology.Mode, adjust func([]core.NodeInfo)) *Server {
 	t.Helper()
 	b := fronttest.New(fronttest.RealTime(), fronttest.Nodes(2))
 	t.Cleanup(b.Close)
@@ -39,9 +42,9 @@ func serveWithPeer(t *testing.T, host string, mode topology.Mode, adjust func([]
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &served{broker: b, addr: l.Addr().String(), Front: New(b, Options{
+	s := &Server{Broker: b, Addr: l.Addr().String(), Front: rocketmq.New(b, Options{
 		Default: topology.GroupConf{Mode: mode}})}
-	service := s.Serve(Listen{Broker: l, Clock: b.Now})
+	service := s.Serve(rocketmq.Listen{Broker: l, Clock: b.Now})
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 		defer cancel()
@@ -65,7 +68,7 @@ func TestTheVIPPortOfEveryBrokerAnswers(t *testing.T) {
 			return err.Error()
 		}
 		t.Cleanup(func() { c.Close() })
-		for line := range strings.Lines(string((&raw{t: t, c: c}).ask(wire.GetBrokerConfig, nil, "").Body)) {
+		for line := range strings.Lines(string((&Client{T: t, Conn: c}).Ask(wire.GetBrokerConfig, nil, "").Body)) {
 			if name, ok := strings.CutPrefix(line, "brokerName="); ok {
 				return strings.TrimSpace(name)
 			}
@@ -80,7 +83,7 @@ func TestTheVIPPortOfEveryBrokerAnswers(t *testing.T) {
 		}
 	}
 	taken.Close()
-	await(t, "the VIP port that was taken", func() bool { return brokerAt("10914") == "shared" })
+	Await(t, "the VIP port that was taken", func() bool { return brokerAt("10914") == "shared" })
 }
 
 func TestMessageIDsNameTheAdvertisedAddress(t *testing.T) {
@@ -90,17 +93,17 @@ func TestMessageIDsNameTheAdvertisedAddress(t *testing.T) {
 		"127.77.0.4": {"localhost", "127.0.0.1"},
 	} {
 		s := serveAt(t, host, c.advertise)
-		s.makeTopic(t, "t", 1)
-		s.addr = host + ":10909" // a client with the VIP channel gets the same id
-		r := s.raw(t)
-		sent := r.put("t", 0, "", "message")
-		wantCode(t, sent, wire.Success)
+		s.MakeTopic(t, "t", 1)
+		s.Addr = host + ":10909" // a client with the VIP channel gets the same id
+		r := s.Dial(t)
+		sent := r.Produce("t", 0, "", "message")
+		WantCode(t, sent, wire.Success)
 		id := sent.Str("msgId")
 		at, _, err := wire.ParseMessageID([]byte(id))
 		if err != nil || remoting.AddrOf(at).Addr().String() != c.want || at.Port != 10911 {
 			t.Errorf("at %s, known as %q: the id names %s, %v", host, c.advertise, remoting.AddrOf(at), err)
 		}
-		_, ms := r.get("t", 0, 0, nil)
+		_, ms := r.Pull("t", 0, 0, nil)
 		if len(ms) != 1 || ms[0].Store != at {
 			t.Errorf("at %s: a message names another address than its id: %+v", host, ms)
 		}
@@ -124,24 +127,24 @@ func TestPortOfASendOverridesItsBrokerName(t *testing.T) {
 		{"fixed port without a name", "self", "10929", "both", "", "broker-2"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			host := "127.77.1." + itoa(i+1)
+			host := "127.77.1." + strconv.Itoa(i+1)
 			s := serveWithPeer(t, host, topology.ModeSingle, func(nodes []core.NodeInfo) {
 				nodes[1].Addresses[topology.AddressName] = strings.Replace(c.peer, "self", host, 1) + ":10911"
 			})
-			wishes := s.view.Everywhere(1, 1, wire.PermRead|wire.PermWrite)
+			wishes := s.Node.View.Everywhere(1, 1, wire.PermRead|wire.PermWrite)
 			if c.topic == "second" {
 				wishes = wishes[1:]
 			}
 			created := make(chan error, 1)
-			s.view.Ensure(&topology.Change{Topic: c.topic, Wishes: wishes}, func(err error) { created <- err })
+			s.Node.View.Ensure(&topology.Change{Topic: c.topic, Wishes: wishes}, func(err error) { created <- err })
 			if err := <-created; err != nil {
 				t.Fatal(err)
 			}
-			s.addr = host + ":" + c.port
-			sent := s.raw(t).ask(wire.SendMessageV2, fields{"a": "producers", "b": c.topic, "e": "0", "n": c.specified}, "message")
-			wantCode(t, sent, wire.Success)
+			s.Addr = host + ":" + c.port
+			sent := s.Dial(t).Ask(wire.SendMessageV2, Fields{"a": "producers", "b": c.topic, "e": "0", "n": c.specified}, "message")
+			WantCode(t, sent, wire.Success)
 			_, physical, err := wire.ParseMessageID([]byte(sent.Str("msgId")))
-			if got := s.BrokerOf(physical); err != nil || got != c.wants {
+			if got := s.Gateway.BrokerOf(physical); err != nil || got != c.wants {
 				t.Errorf("the message was stored on %q (error %v), want %s", got, err, c.wants)
 			}
 		})

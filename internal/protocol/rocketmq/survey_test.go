@@ -1,4 +1,4 @@
-package rocketmq
+package rocketmq_test
 
 import (
 	"strings"
@@ -8,20 +8,21 @@ import (
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/service/auth"
 	"trine/internal/service/monitor"
+	. "trine/tests/support/rocketmqtest"
 )
 
 // TestOperatorsSeeGroupsAndMoveThem: members that are connected hear where they go on.
 func TestOperatorsSeeGroupsAndMoveThem(t *testing.T) {
-	s := serve(t, Options{})
-	s.makeTopic(t, "topic", 2)
-	r, m := s.raw(t), s.raw(t)
+	s := Serve(t, Options{})
+	s.MakeTopic(t, "topic", 2)
+	r, m := s.Dial(t), s.Dial(t)
 	for range 3 {
-		wantCode(t, r.put("topic", 0, "", "message"), wire.Success)
+		WantCode(t, r.Produce("topic", 0, "", "message"), wire.Success)
 	}
-	wantCode(t, r.ask(wire.UpdateConsumerOffset, fields{"consumerGroup": "cg", "topic": "topic", "queueId": 0,
+	WantCode(t, r.Ask(wire.UpdateConsumerOffset, Fields{"consumerGroup": "cg", "topic": "topic", "queueId": 0,
 		"commitOffset": 1}, ""), wire.Success)
-	wantCode(t, m.ask(wire.HeartBeat, nil, heartbeat("m", "cg", "topic")), wire.Success)
-	all := monitor.New(s.broker, auth.NewNodes(s.broker.Cluster(), nil), []monitor.Source{s.Survey()}, nil)
+	WantCode(t, m.Ask(wire.HeartBeat, nil, Heartbeat("m", "cg", "topic")), wire.Success)
+	all := monitor.New(s.Broker, auth.NewNodes(s.Broker.Cluster(), nil), []monitor.Source{s.Survey()}, nil)
 	defer all.Close()
 	g, err := all.Group(t.Context(), "rocketmq", "cg")
 	if err != nil || g.MemberCount != 1 || g.Members[0].Client != "m" || g.Lag == nil || *g.Lag != 2 || g.LagMs == nil ||
@@ -33,20 +34,20 @@ func TestOperatorsSeeGroupsAndMoveThem(t *testing.T) {
 	if err != nil || !moved.Applied || len(moved.Partitions) != 1 || moved.Partitions[0].Skipped != 2 || moved.Partitions[0].To != 3 {
 		t.Errorf("%+v, %v", moved, err)
 	}
-	c := m.next()
+	c := m.Next()
 	for c.Code != wire.ResetClientOffsets {
-		c = m.next()
+		c = m.Next()
 	}
 	if !strings.Contains(string(c.Body), `"queueId":0`) {
 		t.Errorf("the member is told %s", c.Body)
 	}
-	if c := r.ask(wire.QueryConsumerOffset, fields{"consumerGroup": "cg", "topic": "topic", "queueId": 0}, ""); c.Int("offset", -1) != 3 {
+	if c := r.Ask(wire.QueryConsumerOffset, Fields{"consumerGroup": "cg", "topic": "topic", "queueId": 0}, ""); c.Int("offset", -1) != 3 {
 		t.Errorf("it goes on at %s", c.Get("offset"))
 	}
 	if err := all.Delete(t.Context(), "rocketmq", "cg"); core.KindOf(err) != core.Conflict {
 		t.Errorf("a group with members: %v", err)
 	}
-	wantCode(t, m.ask(wire.UnregisterClient, fields{"clientID": "m", "consumerGroup": "cg"}, ""), wire.Success)
+	WantCode(t, m.Ask(wire.UnregisterClient, Fields{"clientID": "m", "consumerGroup": "cg"}, ""), wire.Success)
 	if err := all.Delete(t.Context(), "rocketmq", "cg"); err != nil {
 		t.Error(err)
 	}

@@ -1,4 +1,4 @@
-package rocketmq
+package rocketmq_test
 
 import (
 	"slices"
@@ -9,16 +9,18 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/protocol/rocketmq"
 	"trine/internal/protocol/rocketmq/wire"
+	. "trine/tests/support/rocketmqtest"
 )
 
-func (r *raw) setAttributes(topic, attributes string) wire.Command {
-	return r.ask(wire.CreateTopic, fields{"topic": topic, "readQueueNums": 1, "writeQueueNums": 1, "attributes": attributes}, "")
+func setAttributes(r *Client, topic, attributes string) wire.Command {
+	return r.Ask(wire.CreateTopic, Fields{"topic": topic, "readQueueNums": 1, "writeQueueNums": 1, "attributes": attributes}, "")
 }
 
 func TestTieringAttributesTakeEffect(t *testing.T) {
-	s := serve(t, Options{HasBucket: true})
-	r := s.raw(t)
+	s := Serve(t, Options{HasBucket: true})
+	r := s.Dial(t)
 	want := core.Tiering{}
 	for _, step := range []struct {
 		attributes string
@@ -34,40 +36,40 @@ func TestTieringAttributesTakeEffect(t *testing.T) {
 		{attributes: "+cleanup.policy=COMPACTION", refusal: "remote.storage.enable=delete"},
 		{attributes: "+cleanup.policy=COMPACTION,+remote.storage.enable=delete", tier: core.Tiering{Discard: true}},
 	} {
-		got := r.setAttributes("t", step.attributes)
+		got := setAttributes(r, "t", step.attributes)
 		if (got.Code == wire.Success) != (step.refusal == "") || !strings.Contains(string(got.Remark), step.refusal) {
 			t.Fatalf("%s: got code %d, %q; want %q", step.attributes, got.Code, got.Remark, step.refusal)
 		}
 		if got.Code == wire.Success {
 			want = step.tier
 		}
-		if tier := s.view.Topic([]byte("t")).Parts[0].Queues[0].Stream.Load().Keep.Tier; tier != want {
+		if tier := s.Node.View.Topic([]byte("t")).Parts[0].Queues[0].Stream.Load().Keep.Tier; tier != want {
 			t.Fatalf("%s: got %+v, want %+v", step.attributes, tier, want)
 		}
 	}
 }
 
 func TestTieringIsRefusedWhereItCannotWork(t *testing.T) {
-	with, without := serve(t, Options{HasBucket: true}).raw(t), serve(t, Options{}).raw(t)
+	with, without := Serve(t, Options{HasBucket: true}).Dial(t), Serve(t, Options{}).Dial(t)
 	for _, topic := range []string{"%RETRY%g", "rmq_sys_wheel_timer", "SCHEDULE_TOPIC_XXXX"} {
-		wantCode(t, with.setAttributes(topic, "+remote.storage.enable=true"), wire.InvalidParameter)
+		WantCode(t, setAttributes(with, topic, "+remote.storage.enable=true"), wire.InvalidParameter)
 	}
-	if got := without.setAttributes("t", "+remote.storage.enable=true"); !strings.Contains(string(got.Remark), "--tier-url") {
+	if got := setAttributes(without, "t", "+remote.storage.enable=true"); !strings.Contains(string(got.Remark), "--tier-url") {
 		t.Errorf("without a bucket: got code %d, %q", got.Code, got.Remark)
 	}
 }
 
 // A read from the bucket ends with each object. Here, the size of the messages has the same effect.
 func TestShortReadDoesNotLetLowerPrioritiesOvertake(t *testing.T) {
-	r := serve(t, Options{}).raw(t)
-	wantCode(t, r.ask(wire.CreateTopic, fields{"topic": "t", "readQueueNums": 2, "writeQueueNums": 2,
+	r := Serve(t, Options{}).Dial(t)
+	WantCode(t, r.Ask(wire.CreateTopic, Fields{"topic": "t", "readQueueNums": 2, "writeQueueNums": 2,
 		"attributes": "+message.type=PRIORITY"}, ""), wire.Success)
 	for _, queue := range []int{0, 1, 1} {
-		wantCode(t, r.put("t", queue, "", strings.Repeat("x", 1+queue*100_000)), wire.Success)
+		WantCode(t, r.Produce("t", queue, "", strings.Repeat("x", 1+queue*100_000)), wire.Success)
 	}
 	var queues []int
 	for range 3 {
-		_, messages := r.pop("t", nil)
+		_, messages := popFrom(r, "t", nil)
 		for _, m := range messages {
 			queues = append(queues, int(m.Queue))
 		}
@@ -78,12 +80,12 @@ func TestShortReadDoesNotLetLowerPrioritiesOvertake(t *testing.T) {
 }
 
 func TestPopLeavesOutQueueThatWaitsForTheBucket(t *testing.T) {
-	s := serve(t, Options{})
-	s.makeTopic(t, "t", 2)
-	r := s.raw(t)
-	wantCode(t, r.put("t", 0, "", "history"), wire.Success)
+	s := Serve(t, Options{})
+	s.MakeTopic(t, "t", 2)
+	r := s.Dial(t)
+	WantCode(t, r.Produce("t", 0, "", "history"), wire.Success)
 	var reads atomic.Int64
-	s.broker.Fail(func(verb, name string) error {
+	s.Broker.Fail(func(verb, name string) error {
 		if verb != "read" || name != "rocket/t/broker-1/0" {
 			return nil
 		}
@@ -92,8 +94,8 @@ func TestPopLeavesOutQueueThatWaitsForTheBucket(t *testing.T) {
 	})
 	began := time.Now()
 	for range 20 {
-		wantCode(t, r.put("t", 1, "", "live"), wire.Success)
-		if _, got := r.pop("t", fields{"pollTime": 30000}); !slices.Equal(texts(got), []string{"live"}) {
+		WantCode(t, r.Produce("t", 1, "", "live"), wire.Success)
+		if _, got := popFrom(r, "t", Fields{"pollTime": 30000}); !slices.Equal(texts(got), []string{"live"}) {
 			t.Fatalf("during the outage: got %q", texts(got))
 		}
 	}
@@ -120,10 +122,10 @@ func (l unavailableHistory) Read(r core.Read, done func([]core.ReadAnswer)) {
 
 func TestPullReportsTheBacklogDuringAnOutageOfTheBucket(t *testing.T) {
 	s, _ := serveWithBacklog(t)
-	other := &served{broker: s.broker, Front: New(bucketOutage{s.broker}, Options{HoldMax: core.Millisecond})}
-	s.broker.Idle() // until the new front end knows the queues
-	other.run(t, other.listen(t))
-	if c, _ := other.raw(t).get("t", 0, 1, nil); c.Code != wire.PullNotFound || c.Int("nextBeginOffset", 0) != 1 || c.Int("maxOffset", 0) != 5 {
+	other := &Server{Broker: s.Broker, Front: rocketmq.New(bucketOutage{s.Broker}, Options{HoldMax: core.Millisecond})}
+	s.Broker.Idle() // until the new front end knows the queues
+	other.Run(t, other.Listen(t))
+	if c, _ := other.Dial(t).Pull("t", 0, 1, nil); c.Code != wire.PullNotFound || c.Int("nextBeginOffset", 0) != 1 || c.Int("maxOffset", 0) != 5 {
 		t.Errorf("got code %d (%s), nextBeginOffset %s, maxOffset %s", c.Code, c.Remark, c.Get("nextBeginOffset"), c.Get("maxOffset"))
 	}
 }

@@ -198,7 +198,7 @@ func (u permUpdate) changes(cs []core.Change, known *auth.Snapshot, user string)
 }
 
 // updateAccess takes code 50: it makes a user, or sets what the request says of one.
-func (s *Server) updateAccess(c *remoting.Conn) {
+func (s *Server) updateAccess(c *remoting.Conn, _ string) {
 	user, secret := c.Cmd.Str("accessKey"), c.Cmd.Str("secretKey")
 	if len(user) < keyBytesMin || len(secret) < keyBytesMin {
 		c.Fail(wire.AccessNotUpdated, "The accessKey="+user+
@@ -249,7 +249,7 @@ func (s *Server) updateAccess(c *remoting.Conn) {
 
 // deleteAccess takes code 51. Administrators ask each broker of a cluster in turn: who is
 // gone already was removed by that.
-func (s *Server) deleteAccess(c *remoting.Conn) {
+func (s *Server) deleteAccess(c *remoting.Conn, _ string) {
 	user, who := c.Cmd.Str("accessKey"), s.sender(c)
 	s.change(c, func(known *auth.Snapshot) ([]core.Change, error) {
 		if _, there := known.Account(user); !there {
@@ -263,13 +263,13 @@ func (s *Server) deleteAccess(c *remoting.Conn) {
 }
 
 // updateWhiteAddrs takes code 53.
-func (s *Server) updateWhiteAddrs(c *remoting.Conn) {
+func (s *Server) updateWhiteAddrs(c *remoting.Conn, _ string) {
 	c.Fail(wire.AddrsNotUpdated, "The globalWhiteAddresses["+c.Cmd.Str("globalWhiteAddrs")+
 		"] has been updated failed. Use --anonymous-from on each node to allow unsigned requests.")
 }
 
 // getAccess takes code 54.
-func (s *Server) getAccess(c *remoting.Conn) {
+func (s *Server) getAccess(c *remoting.Conn, _ string) {
 	known := s.o.Gate.Snapshot()
 	body := struct {
 		White []string `json:"globalWhiteAddrs"`

@@ -125,7 +125,7 @@ func TestAccessRequestsChangeUsers(t *testing.T) {
 	} {
 		n.resetUsers()
 		n.addSpecialUsers()
-		n.connect("10.0.0.1").expect(request{user: row.sender, code: row.code, fields: "accessKey=" + row.name + " " + row.fields}, wire.Success, "")
+		n.connect("10.0.0.1").expect(testRequest{user: row.sender, code: row.code, fields: "accessKey=" + row.name + " " + row.fields}, wire.Success, "")
 		if n.expectUser(row, row.name, row.want); len(n.Puts) != row.puts {
 			t.Errorf("%+v: got %d changes", row, len(n.Puts))
 		}
@@ -157,14 +157,14 @@ func TestInvalidOrForbiddenAccessRequestIsRefused(t *testing.T) {
 		{wire.DeleteAccess, "accessKey=manager", wire.NoPermission, onlySuper},
 		{wire.UpdateWhiteAddrs, "globalWhiteAddrs=*", wire.AddrsNotUpdated, "Use --anonymous-from"},
 	} {
-		n.refuses(request{user: "ops", code: row.code, fields: row.fields}, row.reply, row.remark)
+		n.refuses(testRequest{user: "ops", code: row.code, fields: row.fields}, row.reply, row.remark)
 	}
 }
 
 func TestAccessVersionDependsOnlyOnUsersAndRules(t *testing.T) {
 	n := newNode(t)
 	version := func() string {
-		r := n.connect("10.0.0.1").expect(request{user: "root", code: wire.AccessVersion}, wire.Success, "")
+		r := n.connect("10.0.0.1").expect(testRequest{user: "root", code: wire.AccessVersion}, wire.Success, "")
 		got := fmt.Sprint(r.Str("clusterName"), " ", r.Str("brokerName"), " ", r.Str("brokerAddr"), " ", r.Str("allAclFileVersion"))
 		if want := `main broker-a 127.0.0.1:1000 {"users and rules":` + r.Str("version") + "}"; got != want || !json.Valid(r.Get("version")) {
 			t.Errorf("got %s, want %s", got, want)

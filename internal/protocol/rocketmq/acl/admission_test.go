@@ -12,8 +12,8 @@ import (
 	"trine/internal/service/auth"
 )
 
-func sendTo(topic, user string) request {
-	return request{user: user, code: wire.SendMessageV2, fields: "b=" + topic, body: "message"}
+func sendTo(topic, user string) testRequest {
+	return testRequest{user: user, code: wire.SendMessageV2, fields: "b=" + topic, body: "message"}
 }
 
 // audited returns and removes a connection's audit records, each as "USER OPERATION OUTCOME".
@@ -34,26 +34,26 @@ func TestRequestNeedsAValidSignature(t *testing.T) {
 	n.Store(core.Change{Key: "gate/blocked/blocked", Value: []byte(`{"v":1}`)})
 	const failed = "check signature failed."
 	for _, row := range []struct {
-		request request
+		request testRequest
 		remark  string // empty if it is admitted
 	}{
-		{request{user: "ann", fields: "topic=t", body: "body"}, ""},
-		{request{}, "username cannot be null."},
-		{request{user: "unknown"}, failed},
-		{request{user: "ann", password: "wrong"}, failed},
-		{request{user: "ann", fields: "topic=t", unsigned: "topic=u"}, failed},
-		{request{user: "ann", suffix: "!"}, failed},
-		{request{user: "local"}, failed},
-		{request{user: "disabled"}, "User:disabled is disabled."},
-		{request{user: "blocked"}, "User:blocked is disabled."},
-		{request{user: "disabled", password: "wrong"}, failed},
+		{testRequest{user: "ann", fields: "topic=t", body: "body"}, ""},
+		{testRequest{}, "username cannot be null."},
+		{testRequest{user: "unknown"}, failed},
+		{testRequest{user: "ann", password: "wrong"}, failed},
+		{testRequest{user: "ann", fields: "topic=t", unsigned: "topic=u"}, failed},
+		{testRequest{user: "ann", suffix: "!"}, failed},
+		{testRequest{user: "local"}, failed},
+		{testRequest{user: "disabled"}, "User:disabled is disabled."},
+		{testRequest{user: "blocked"}, "User:blocked is disabled."},
+		{testRequest{user: "disabled", password: "wrong"}, failed},
 
 		// Only the Go client may leave its token unsigned.
-		{request{user: "ann", fields: "SecurityToken=token"}, ""},
-		{request{user: "ann", unsigned: "SecurityToken=token"}, failed},
-		{request{user: "ann", language: "GO", fields: "SecurityToken=token"}, ""},
-		{request{user: "ann", language: "GO", unsigned: "SecurityToken=token"}, ""},
-		{request{user: "ann", language: "GO", unsigned: "SecurityToken=token", password: "wrong"}, failed},
+		{testRequest{user: "ann", fields: "SecurityToken=token"}, ""},
+		{testRequest{user: "ann", unsigned: "SecurityToken=token"}, failed},
+		{testRequest{user: "ann", language: "GO", fields: "SecurityToken=token"}, ""},
+		{testRequest{user: "ann", language: "GO", unsigned: "SecurityToken=token"}, ""},
+		{testRequest{user: "ann", language: "GO", unsigned: "SecurityToken=token", password: "wrong"}, failed},
 	} {
 		c, code, records := n.connect("10.0.0.1"), wire.NoPermission, 1
 		if row.request.code = wire.TopicRoute; row.remark == "" {
@@ -76,11 +76,11 @@ func TestMissingPermissionIsExplainedAndRecorded(t *testing.T) {
 	c := n.connect("127.0.0.2")
 	c.expect(sendTo("orders", "shopper"), wire.NoPermission,
 		`User:shopper has no permission to access Topic:orders from 127.0.0.2, the decision is deny. Trine: user "shopper" may not write to topic "orders"`)
-	c.expect(request{user: "shopper", code: wire.PullMessage, fields: "topic=orders consumerGroup=g"}, wire.NoPermission,
+	c.expect(testRequest{user: "shopper", code: wire.PullMessage, fields: "topic=orders consumerGroup=g"}, wire.NoPermission,
 		"User:shopper has no permission to access Group:g from 127.0.0.2, no matched policies.")
 	c.expect(sendTo("orders", ""), wire.NoPermission, "Anonymous client has no permission to access Topic:orders")
-	c.expect(request{user: "shopper", code: wire.HeartBeat, body: "{"}, wire.NoPermission, "parse authorization context error.")
-	c.expect(request{user: "shopper", code: wire.DeleteUser, fields: "username=ops"}, wire.NoPermission, "access Cluster:main")
+	c.expect(testRequest{user: "shopper", code: wire.HeartBeat, body: "{"}, wire.NoPermission, "parse authorization context error.")
+	c.expect(testRequest{user: "shopper", code: wire.DeleteUser, fields: "username=ops"}, wire.NoPermission, "access Cluster:main")
 	if got, want := c.audited(), []string{"shopper user.delete denied"}; !slices.Equal(got, want) {
 		t.Errorf("got the audit records %q, want %q", got, want)
 	}
@@ -95,11 +95,11 @@ func TestPermissionToPublishDoesNotAllowQueryingMessages(t *testing.T) {
 		n.resetUsers()
 		n.AddRules("allow shopper " + operation + " topic orders")
 		c := n.connect("10.0.0.1")
-		c.expect(request{user: "shopper", code: wire.QueryMessage, fields: "topic=orders"}, code, "")
-		c.expect(request{user: "shopper", code: wire.MaxOffset, fields: "topic=orders"}, wire.Success, "")
+		c.expect(testRequest{user: "shopper", code: wire.QueryMessage, fields: "topic=orders"}, code, "")
+		c.expect(testRequest{user: "shopper", code: wire.MaxOffset, fields: "topic=orders"}, wire.Success, "")
 	}
 	n.AddRules("allow shopper read topic orders", "deny shopper describe topic orders")
-	n.connect("10.0.0.1").expect(request{user: "shopper", code: wire.QueryMessage, fields: "topic=orders"}, wire.NoPermission, "the decision is deny")
+	n.connect("10.0.0.1").expect(testRequest{user: "shopper", code: wire.QueryMessage, fields: "topic=orders"}, wire.NoPermission, "the decision is deny")
 }
 
 func TestRefusalIsCheckedAgainWithCurrentMetadata(t *testing.T) {
@@ -128,13 +128,13 @@ func TestRefusalIsCheckedAgainWithCurrentMetadata(t *testing.T) {
 func TestConnectionKeepsAtMostOneSmallRefusedRequest(t *testing.T) {
 	n := newNode(t)
 	n.resetUsers()
-	sized := func(size int) request {
+	sized := func(size int) testRequest {
 		r := sendTo("orders", "shopper")
 		r.body += strings.Repeat("x", size-len(r.frame()))
 		return r
 	}
 	for _, row := range []struct {
-		request request
+		request testRequest
 		syncs   int
 	}{{sized(againBytesMax), 1}, {sized(againBytesMax + 1), 0}, {sendTo("orders", ""), 0}} {
 		c := n.connect("10.0.0.1")
@@ -203,7 +203,7 @@ func TestAnonymousRequestsDoNotShareRightsWithSignedOnes(t *testing.T) {
 		t.Errorf("got the user %q and %v, want the anonymous client", c.guard.User(), d)
 	}
 	for _, code := range userAdminCodes {
-		c.expect(request{code: code}, wire.NoPermission, "authenticate as an administrator")
+		c.expect(testRequest{code: code}, wire.NoPermission, "authenticate as an administrator")
 	}
 	n.AddRules("deny ANONYMOUS write topic orders")
 	c.expect(sendTo("orders", ""), wire.NoPermission, "the decision is deny")
@@ -213,7 +213,7 @@ func TestLaterCheckUsesTheSenderAndTheCurrentRules(t *testing.T) {
 	n := newNode(t)
 	n.resetUsers()
 	c := n.connect("10.0.0.1")
-	c.expect(request{user: "shopper", code: wire.EndTransaction}, wire.Success, "")
+	c.expect(testRequest{user: "shopper", code: wire.EndTransaction}, wire.Success, "")
 	later := n.server.Later(&c.guard)
 	c.expect(sendTo("orders", "root"), wire.Success, "")
 	n.AddRules("allow shopper write topic orders")
@@ -235,7 +235,7 @@ func TestNodeWithoutGateAllowsEverythingButHasNoUsers(t *testing.T) {
 	n := &node{t: t, server: New(nil, Options{})}
 	c := n.connect("10.0.0.1")
 	c.expect(sendTo("orders", "unknown"), wire.Success, "")
-	c.expect(request{code: wire.ListUsers}, wire.NotSupported, "user management is not available")
+	c.expect(testRequest{code: wire.ListUsers}, wire.NotSupported, "user management is not available")
 	if d := n.server.Later(&c.guard)("orders", auth.Write); d != nil {
 		t.Error(d)
 	}

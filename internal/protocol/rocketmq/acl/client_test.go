@@ -18,6 +18,7 @@ import (
 	"trine/internal/front/events"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/request"
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/service/auth"
 	"trine/internal/service/auth/authtest"
@@ -106,20 +107,35 @@ func (n *node) connect(ip string) *client {
 
 func (c *client) EndTurn(core.Now) {}
 
+// rows has this package's requests, and those of other packages that the tests send.
+var rows = append([]request.Row[Handler]{
+	{Code: wire.SendMessageV2, Permission: request.Permission{{Source: request.SendHeader, Type: auth.Queue, Op: auth.Write}}},
+	{Code: wire.PullMessage, Permission: request.Consume},
+	{Code: wire.HeartBeat, Permission: request.InBody(auth.Read)},
+	{Code: wire.EndTransaction, Permission: request.LoginOnly},
+	{Code: wire.TopicRoute, Permission: request.LoginOnly},
+	{Code: wire.MaxOffset, Permission: request.Topic("topic", auth.Describe)},
+	{Code: wire.QueryMessage, Permission: request.LoginOnly.And(request.MessageQuery, "topic", auth.Describe)},
+}, Requests...)
+
 func (c *client) Serve(core.Now) {
-	if !c.May && !c.node.server.Admit(&c.guard, &c.Conn) {
+	var row request.Row[Handler]
+	if i := slices.IndexFunc(rows, func(r request.Row[Handler]) bool { return r.Code == c.Cmd.Code }); i >= 0 {
+		row = rows[i]
+	}
+	if !c.May && !c.node.server.Admit(&c.guard, &c.Conn, row.Permission, row.Audit) {
 		return
 	}
-	if c.May = true; !slices.Contains(Codes(), c.Cmd.Code) {
+	if c.May = true; row.Handler == nil {
 		c.OK()
 		return
 	}
-	c.Audit(c.guard.User())
-	c.node.server.Serve(&c.Conn, "broker-a")
+	c.Audit(row.Audit, c.guard.User())
+	c.node.server.Serve(row.Handler, &c.Conn, "broker-a")
 }
 
-// request is signed if it has a user. Its fields have the form "name=value name=value".
-type request struct {
+// testRequest is signed if it has a user. Its fields have the form "name=value name=value".
+type testRequest struct {
 	user         string
 	code         int
 	fields, body string
@@ -139,7 +155,7 @@ func parseFields(text string) map[string]string {
 	return fields
 }
 
-func (r request) frame() []byte {
+func (r testRequest) frame() []byte {
 	fields := parseFields(r.fields)
 	if r.user != "" {
 		fields["AccessKey"] = r.user
@@ -156,7 +172,7 @@ func (r request) frame() []byte {
 	return slices.Concat(binary.BigEndian.AppendUint32(frame, uint32(len(header))), header, []byte(r.body))
 }
 
-func (c *client) send(r request) {
+func (c *client) send(r testRequest) {
 	c.node.t.Helper()
 	if err := c.Feed(core.Now{}, r.frame()); err != nil {
 		c.node.t.Fatal(err)
@@ -175,7 +191,7 @@ func (c *client) response() *wire.Command {
 }
 
 // expect sends a request, and checks the code and a part of the remark of its response.
-func (c *client) expect(r request, code int, remark string) *wire.Command {
+func (c *client) expect(r testRequest, code int, remark string) *wire.Command {
 	c.node.t.Helper()
 	c.send(r)
 	c.node.settle()
@@ -189,11 +205,11 @@ func (c *client) expect(r request, code int, remark string) *wire.Command {
 // admin sends a request as root, and returns the body of its successful response.
 func (n *node) admin(code int, fields, body string) string {
 	n.t.Helper()
-	return string(n.connect("10.0.0.1").expect(request{user: "root", code: code, fields: fields, body: body}, wire.Success, "").Body)
+	return string(n.connect("10.0.0.1").expect(testRequest{user: "root", code: code, fields: fields, body: body}, wire.Success, "").Body)
 }
 
 // refuses checks that a request fails and changes nothing.
-func (n *node) refuses(r request, code int, remark string) {
+func (n *node) refuses(r testRequest, code int, remark string) {
 	n.t.Helper()
 	n.Puts = nil
 	if n.connect("10.0.0.1").expect(r, code, remark); len(n.Puts) > 0 {

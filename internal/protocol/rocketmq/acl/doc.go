@@ -7,7 +7,7 @@
 //	AccessKey   the username
 //	Signature   base64(HMAC-SHA1(password, the values of all other fields sorted by name, then the body))
 //
-// The required permissions (needs.go) follow ACL 2.0 of RocketMQ 5.3, and map to those of package auth:
+// The required permissions (package request) follow ACL 2.0 of RocketMQ 5.3, and map to those of package auth:
 //
 //	Pub    Sub   Create  Update  Delete  Get       List               on Topic  Group  Cluster
 //	write  read  create  alter   delete  describe  describe configs   on queue  group  cluster

@@ -11,6 +11,7 @@ import (
 	"trine/internal/front/events"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/request"
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/service/auth"
 )
@@ -88,9 +89,9 @@ type refusal struct {
 func denied(d *auth.Denial) *refusal { return &refusal{named: true, denial: d} }
 
 // send answers the present request.
-func (r *refusal) send(c *remoting.Conn) {
+func (r *refusal) send(c *remoting.Conn, rule *remoting.AuditRule) {
 	if r.denial != nil {
-		c.AuditDenial(r.denial.Who.User, r.denial.Reason())
+		c.AuditDenial(rule, r.denial.Who.User, r.denial.Reason())
 		Deny(c, c.Ask(), r.denial)
 		return
 	}
@@ -109,20 +110,20 @@ func Deny(c *remoting.Conn, a remoting.Ask, d *auth.Denial) {
 	c.Refuse(a, wire.NoPermission, Remark(d), d.Refusal(""))
 }
 
-// Admit says whether the present request may be served. One that may not be is answered,
-// or served again once this node has heard of all users and rules there are.
-func (s *Server) Admit(g *Guard, c *remoting.Conn) bool {
+// Admit reports whether the sender of the current request has the permission p. Otherwise, it fails the request and audits that
+// by rule, or serves the request again once this node has the latest users and rules.
+func (s *Server) Admit(g *Guard, c *remoting.Conn, p request.Permission, rule *remoting.AuditRule) bool {
 	if s.o.Gate == nil {
 		return true
 	}
 	known := s.o.Gate.Revision()
 	if c.Again { // on the node's loop: nothing is hashed there for those who are just refused
 		if g.asks = false; known == g.refused {
-			g.last.send(c)
+			g.last.send(c, rule)
 			return false
 		}
 	}
-	r := s.judge(g, c)
+	r := s.judge(g, c, p)
 	if r == nil {
 		return true
 	}
@@ -131,7 +132,7 @@ func (s *Server) Admit(g *Guard, c *remoting.Conn) bool {
 		c.AfterSync()
 		return false
 	}
-	r.send(c)
+	r.send(c, rule)
 	return false
 }
 
@@ -143,10 +144,10 @@ const (
 )
 
 // judge finds out who sends the present request and whether he may; nil: yes.
-func (s *Server) judge(g *Guard, c *remoting.Conn) *refusal {
+func (s *Server) judge(g *Guard, c *remoting.Conn, p request.Permission) *refusal {
 	rules := s.o.Gate.Snapshot()
 	key := c.Cmd.Get(accessKey)
-	if len(key) == 0 && g.free == rules && !keptBack(c.Cmd.Code) {
+	if len(key) == 0 && g.free == rules && !p.From(request.Users) {
 		g.who = g.nobody
 		return nil
 	}
@@ -163,14 +164,14 @@ func (s *Server) judge(g *Guard, c *remoting.Conn) *refusal {
 	if rules.Free(who) {
 		g.free, g.nobody = rules, who
 	}
-	ns, ok := s.needs(g.needs[:0], &c.Cmd, who)
+	ns, ok := s.AppendNeeds(g.needs[:0], p, &c.Cmd, who)
 	g.needs = ns
 	if !ok {
 		return &refusal{code: wire.NoPermission, why: badBody}
 	}
 	for _, n := range ns {
 		d := rules.Denial(who, n)
-		if d == nil && c.Cmd.Code == wire.QueryMessage && !rules.Explicit(who, n) {
+		if d == nil && p.From(request.MessageQuery) && !rules.Explicit(who, n) {
 			// The answer contains messages, so the right to describe that comes with Pub is not enough.
 			d = rules.Denial(who, auth.Need{Resource: n.Resource, Op: auth.Read})
 		}

@@ -4,190 +4,62 @@ import (
 	"encoding/json"
 	"strings"
 
+	"trine/internal/protocol/rocketmq/request"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/service/auth"
 )
 
-// need is one thing that a request needs: the resource stands in the field of that name,
-// or is the cluster where there is none.
-type need struct {
-	field string
-	of    auth.Type
-	op    auth.Op
-}
-
-func one(field string, of auth.Type, op auth.Op) []need { return []need{{field, of, op}} }
-
-// both needs op of a topic and of a consumer group.
-func both(topic, group string, op auth.Op) []need {
-	return []need{{topic, auth.Queue, op}, {group, auth.Group, op}}
-}
-
-func cluster(op auth.Op) []need { return one("", auth.Cluster, op) }
-
-// needsOf says what requests need whose fields say it; those of inBody say it there. Whoever
-// has logged in may send what is in anybody. All others are administrators'.
-var needsOf = map[int][]need{
-	recallMessage: one("topic", auth.Queue, auth.Write),
-
-	wire.PullMessage:          both("topic", "consumerGroup", auth.Read),
-	wire.LitePullMessage:      both("topic", "consumerGroup", auth.Read),
-	popMessage:                both("topic", "consumerGroup", auth.Read),
-	ackMessage:                both("topic", "consumerGroup", auth.Read),
-	peekMessage:               both("topic", "consumerGroup", auth.Read),
-	changeInvisible:           both("topic", "consumerGroup", auth.Read),
-	notification:              both("topic", "consumerGroup", auth.Read),
-	pollingInfo:               both("topic", "consumerGroup", auth.Describe),
-	wire.UpdateConsumerOffset: both("topic", "consumerGroup", auth.Read),
-	wire.QueryConsumerOffset:  both("topic", "consumerGroup", auth.Describe),
-	wire.ConsumerList:         one("consumerGroup", auth.Group, auth.Describe),
-
-	wire.PopLite:         both("topic", "consumerGroup", auth.Read),
-	wire.AckLite:         both("topic", "consumerGroup", auth.Read),
-	wire.SubscribeLite:   both("topic", "consumerGroup", auth.Read),
-	wire.ParentTopicInfo: one("topic", auth.Queue, auth.Describe),
-	wire.LiteTopicInfo:   one("parentTopic", auth.Queue, auth.Describe),
-	wire.LiteClientInfo:  both("parentTopic", "group", auth.Describe),
-
-	wire.QueryMessage:  one("topic", auth.Queue, auth.Describe),
-	wire.SearchOffset:  one("topic", auth.Queue, auth.Describe),
-	wire.MaxOffset:     one("topic", auth.Queue, auth.Describe),
-	wire.MinOffset:     one("topic", auth.Queue, auth.Describe),
-	wire.EarliestStamp: one("topic", auth.Queue, auth.Describe),
-
-	wire.CreateTopic:         one("topic", auth.Queue, auth.Create),
-	wire.DeleteTopic:         one("topic", auth.Queue, auth.Delete),
-	wire.DeleteTopicNameSrv:  one("topic", auth.Queue, auth.Delete),
-	wire.TopicConfig:         one("topic", auth.Queue, auth.Describe),
-	wire.TopicStats:          one("topic", auth.Queue, auth.Describe),
-	wire.TopicConsumeByWho:   one("topic", auth.Queue, auth.Describe),
-	wire.DeleteGroup:         one("groupName", auth.Group, auth.Delete),
-	wire.GroupConfig:         one("group", auth.Group, auth.Describe),
-	wire.TopicsByConsumer:    one("group", auth.Group, auth.Describe),
-	wire.ConsumerConns:       one("consumerGroup", auth.Group, auth.Describe),
-	wire.ConsumerRunningInfo: one("consumerGroup", auth.Group, auth.Describe),
-	wire.ConsumeStats:        both("topic", "consumerGroup", auth.Describe),
-	wire.ConsumeTimeSpan:     both("topic", "group", auth.Describe),
-	wire.ConsumerStatus:      both("topic", "group", auth.Describe),
-	wire.QuerySubscription:   both("topic", "group", auth.Describe),
-	wire.QueryCQ:             both("topic", "consumerGroup", auth.Describe),
-	wire.ResetOffsets:        both("topic", "group", auth.Alter),
-	wire.GroupForbidden:      both("topic", "group", auth.Alter),
-	wire.CloneOffsets:        both("topic", "destGroup", auth.Alter),
-
-	wire.ProducerConns:      cluster(auth.Describe),
-	wire.AllTopicConfig:     cluster(auth.Describe),
-	wire.AllGroups:          cluster(auth.Describe),
-	wire.GetBrokerConfig:    cluster(auth.Describe),
-	wire.BrokerRuntimeInfo:  cluster(auth.Describe),
-	wire.HAStatus:           cluster(auth.Describe),
-	wire.BrokerStats:        cluster(auth.Describe),
-	wire.BrokerConsumeStats: cluster(auth.Describe),
-	wire.GetUser:            cluster(auth.Describe),
-	wire.ListUsers:          cluster(auth.Describe),
-	wire.GetACL:             cluster(auth.Describe),
-	wire.ListACLs:           cluster(auth.Describe),
-	wire.AccessVersion:      cluster(auth.Describe),
-	wire.GetAccess:          cluster(auth.Describe),
-}
-
-// Codes that come to be served elsewhere.
-const (
-	recallMessage   = 370
-	setRequestMode  = 401
-	popMessage      = 200050
-	ackMessage      = 200051
-	peekMessage     = 200052
-	changeInvisible = 200053
-	notification    = 200054
-	pollingInfo     = 200055
-	batchAck        = 200151
-)
-
-// traceTopic is where clients tell of themselves: whoever has logged in may.
+// traceTopic receives the traces of clients. Every authenticated user may write to it.
 const traceTopic = "RMQ_SYS_TRACE_TOPIC"
 
-// anybody are requests that need a login alone: what NameServers are asked by everybody's
-// clients, and what does nothing to anybody else.
-var anybody = map[int]bool{wire.TopicRoute: true, wire.BrokerCluster: true, wire.AllTopicsNameSrv: true,
-	wire.TopicsByCluster: true, wire.SystemTopics: true, wire.SystemTopicsBroker: true,
-	wire.UnitTopics: true, wire.UnitSubTopics: true, wire.NonUnitSubTopics: true, wire.GetKV: true,
-	wire.ListKV: true, wire.GetNameSrvConf: true, wire.CheckClientConfig: true, wire.SendReply: true,
-	wire.SendReplyV2: true}
-
-// inBody are requests whose body says who consumes what.
-var inBody = map[int]auth.Op{wire.HeartBeat: auth.Read, wire.LockQueues: auth.Read,
-	wire.UnlockQueues: auth.Read, wire.QueryAssignment: auth.Read, setRequestMode: auth.Read,
-	batchAck: auth.Read, wire.UpdateGroup: auth.Create}
-
-// keeping are requests that change users and rules: who gives no name sends them from this
-// machine only.
-var keeping = map[int]bool{wire.CreateUser: true, wire.UpdateUser: true, wire.DeleteUser: true,
-	wire.CreateACL: true, wire.UpdateACL: true, wire.DeleteACL: true, wire.UpdateAccess: true,
-	wire.DeleteAccess: true, wire.UpdateWhiteAddrs: true}
-
-// keptBack says whether a request may be refused to those who may do all else.
-func keptBack(code int) bool { return keeping[code] }
-
-// needs appends what a request needs; false where its body cannot be read.
-func (s *Server) needs(ns []auth.Need, c *wire.Command, who auth.Principal) ([]auth.Need, bool) {
-	if op, says := inBody[c.Code]; says {
-		return bodyNeeds(ns, c.Body, op)
-	}
-	switch c.Code {
-	case wire.SendMessage, wire.SendMessageV2, wire.SendBatch: // under the names of either version
-		for _, f := range c.Fields {
-			if k := string(f.Key); k == "b" || k == "topic" {
-				ns = append(ns, resource(auth.Queue, string(f.Value), auth.Write)...)
-			}
-		}
-		return ns, true
-	case wire.EndTransaction: // its message shows the topic: see Later
-		return ns, true
-	case wire.UnregisterClient: // producers name no group of consumers
-		return append(ns, resource(auth.Group, c.Str("consumerGroup"), auth.Read)...), true
-	case wire.SendMessageBack: // a copy of the message comes to the group
-		ns = s.named(ns, need{"group", auth.Group, auth.Read}, c)
-		return s.message(ns, c.Int("offset", -1)), true
-	case wire.LiteGroupInfo: // it tells of the topic that the group is bound to
-		ns = s.named(ns, need{"group", auth.Group, auth.Describe}, c)
-		return append(ns, resource(auth.Queue, s.o.LiteParent(c.Str("group")), auth.Describe)...), true
-	case wire.ViewMessage:
-		return s.message(ns, c.Int("offset", -1)), true
-	case wire.ConsumeDirectly: // the message goes to a client
-		_, physical, err := wire.ParseMessageID(c.Get("msgId"))
-		if err != nil {
-			physical = -1
-		}
-		return s.message(s.named(ns, need{"consumerGroup", auth.Group, auth.Read}, c), physical), true
-	}
-	known, listed := needsOf[c.Code]
-	if !listed && !anybody[c.Code] {
-		known = cluster(auth.Alter)
-		if keeping[c.Code] && who.User == "" {
-			known = cluster(auth.Admin)
-		}
+// AppendNeeds appends the operations and resources that a permission means for one request. It returns false if the request's
+// body is invalid.
+func (s *Server) AppendNeeds(ns []auth.Need, p request.Permission, c *wire.Command, who auth.Principal) ([]auth.Need, bool) {
+	if p == nil {
+		p = request.AlterCluster
 	}
 	before := len(ns)
-	for _, n := range known {
-		if n.op != auth.Describe || c.Str(n.field) != "" {
-			ns = s.named(ns, n, c)
+	headersOnly := len(p) > 0 && (p[len(p)-1].Source == request.Header || p.From(request.MessageQuery))
+	for _, n := range p {
+		switch n.Source {
+		case request.Body:
+			return bodyNeeds(ns, c.Body, n.Op)
+		case request.SendHeader:
+			for _, f := range c.Fields {
+				if k := string(f.Key); k == "b" || k == "topic" {
+					ns = append(ns, resource(n.Type, string(f.Value), n.Op)...)
+				}
+			}
+		case request.OptionalHeader:
+			ns = append(ns, resource(n.Type, c.Str(n.Field), n.Op)...)
+		case request.LiteParent:
+			ns = append(ns, resource(n.Type, s.o.LiteParent(c.Str(n.Field)), n.Op)...)
+		case request.PhysicalOffset:
+			ns = s.message(ns, c.Int(n.Field, -1))
+		case request.MessageID:
+			_, physical, err := wire.ParseMessageID(c.Get(n.Field))
+			if err != nil {
+				physical = -1
+			}
+			ns = s.message(ns, physical)
+		case request.Users:
+			if who.User == "" {
+				n.Op = auth.Admin
+			}
+			ns = s.whole(ns, n.Op)
+		case request.Header, request.MessageQuery:
+			if name := c.Str(n.Field); n.Field != "" && name != "" {
+				ns = append(ns, resource(n.Type, name, n.Op)...)
+			} else if n.Op != auth.Describe || !headersOnly { // to describe something, one name is enough
+				ns = s.whole(ns, n.Op)
+			}
 		}
 	}
-	if len(known) > 0 && len(ns) == before { // it is about all that there is
-		ns = s.whole(ns, known[0].op)
+	if headersOnly && len(ns) == before { // the request concerns all resources
+		ns = s.whole(ns, p[0].Op)
 	}
 	return ns, true
-}
-
-// named appends a need whose field says the name. Whoever names nothing means any, and needs
-// as much of the cluster.
-func (s *Server) named(ns []auth.Need, n need, c *wire.Command) []auth.Need {
-	if name := c.Str(n.field); n.field != "" && name != "" {
-		return append(ns, resource(n.of, name, n.op)...)
-	}
-	return s.whole(ns, n.op)
 }
 
 func (s *Server) whole(ns []auth.Need, op auth.Op) []auth.Need {

@@ -38,7 +38,7 @@ type entry struct {
 const customPolicy = "Custom"
 
 // putPolicies takes codes 3006 and 3007: an entry takes the place of the one of its resource.
-func (s *Server) putPolicies(c *remoting.Conn) {
+func (s *Server) putPolicies(c *remoting.Conn, _ string) {
 	var i aclInfo
 	if err := json.Unmarshal(c.Cmd.Body, &i); err != nil || len(i.Policies) == 0 {
 		c.Fail(wire.NoPermission, "The body of acl is null")
@@ -104,7 +104,7 @@ func subject(known *auth.Snapshot, key string) (string, error) {
 }
 
 // deletePolicies takes code 3008: of one resource, or all of a user.
-func (s *Server) deletePolicies(c *remoting.Conn) {
+func (s *Server) deletePolicies(c *remoting.Conn, _ string) {
 	key, resource := c.Cmd.Str("subject"), c.Cmd.Str("resource")
 	s.change(c, func(known *auth.Snapshot) ([]core.Change, error) {
 		user, err := subject(known, key)
@@ -125,7 +125,7 @@ func (s *Server) deletePolicies(c *remoting.Conn) {
 }
 
 // getPolicies takes code 3009.
-func (s *Server) getPolicies(c *remoting.Conn) {
+func (s *Server) getPolicies(c *remoting.Conn, _ string) {
 	known := s.o.Gate.Snapshot()
 	user, err := subject(known, c.Cmd.Str("subject"))
 	if err != nil {
@@ -145,7 +145,7 @@ func infoOfEntries(user string, es []entry) aclInfo {
 }
 
 // listPolicies takes code 3010.
-func (s *Server) listPolicies(c *remoting.Conn) {
+func (s *Server) listPolicies(c *remoting.Conn, _ string) {
 	known := s.o.Gate.Snapshot()
 	var all []aclInfo
 	for _, a := range known.Accounts() {

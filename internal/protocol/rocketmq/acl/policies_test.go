@@ -84,13 +84,13 @@ func TestPoliciesAreDeletedByResourceOrByUser(t *testing.T) {
 	n.resetUsers()
 	n.AddRules(otherRules...)
 	n.AddRules("allow shopper read topic orders", "deny shopper write topic orders from ::1")
-	n.refuses(request{user: "root", code: wire.DeleteACL, fields: "subject=User:shopper resource=orders"}, wire.NoPermission, "The resource is null.")
+	n.refuses(testRequest{user: "root", code: wire.DeleteACL, fields: "subject=User:shopper resource=orders"}, wire.NoPermission, "The resource is null.")
 	n.admin(wire.DeleteACL, "subject=User:shopper resource=topic:orders", "")
 	n.ExpectRules("one resource", otherRules...)
 	n.admin(wire.DeleteACL, "subject=User:shopper", "")
 	n.ExpectRules("all resources", "allow ops read topic orders", "allow * read topic orders")
 	n.expectEntries()
-	n.refuses(request{user: "root", code: wire.DeleteACL, fields: "subject=User:shopper"}, wire.NoPermission, "The acl is not exist.")
+	n.refuses(testRequest{user: "root", code: wire.DeleteACL, fields: "subject=User:shopper"}, wire.NoPermission, "The acl is not exist.")
 }
 
 func TestInvalidPolicyChangesNothing(t *testing.T) {
@@ -110,11 +110,11 @@ func TestInvalidPolicyChangesNothing(t *testing.T) {
 		{policyBody(valid, "Topic:t Pub Allow localhost"), "The source ip is invalid."},
 		{policyBody(valid, "Topic:"+strings.Repeat("t", 5000)+" Pub Allow"), "pattern is too long"},
 	} {
-		n.refuses(request{user: "root", code: wire.CreateACL, fields: "subject=User:shopper", body: row[0]}, wire.NoPermission, row[1])
+		n.refuses(testRequest{user: "root", code: wire.CreateACL, fields: "subject=User:shopper", body: row[0]}, wire.NoPermission, row[1])
 	}
 	for subject, remark := range map[string]string{"Role:shopper": "The subject is null.", "User:": "The subject is null.",
 		"User:unknown": "The subject of User:unknown is not exist."} {
-		r := request{user: "root", code: wire.CreateACL, fields: "subject=" + subject, body: policyBody(valid)}
+		r := testRequest{user: "root", code: wire.CreateACL, fields: "subject=" + subject, body: policyBody(valid)}
 		n.refuses(r, wire.NoPermission, remark)
 		for _, r.code = range []int{wire.GetACL, wire.DeleteACL} {
 			n.refuses(r, wire.NoPermission, "The subject is not exist.")

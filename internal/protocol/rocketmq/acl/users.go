@@ -3,52 +3,57 @@ package acl
 import (
 	"crypto/rand"
 	"encoding/json"
-	"maps"
 	"slices"
 	"strings"
 
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/request"
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/service/auth"
 )
 
-// Serve takes the requests about users and rules: codes 50 to 54, and 3001 to 3010. They
-// are answered by what the cluster agrees on when they come. broker is the broker name that
-// is asked.
-func (s *Server) Serve(c *remoting.Conn, broker string) {
+// Serve calls a handler once this node has the latest users and rules.
+func (s *Server) Serve(handle Handler, c *remoting.Conn, broker string) {
 	switch {
 	case s.o.Gate == nil:
 		c.Fail(wire.NotSupported, "user management is not available on this node")
 	case c.AfterSync():
-	case c.Cmd.Code == wire.AccessVersion:
-		s.accessVersion(c, broker)
 	default:
-		handlers[c.Cmd.Code](s, c)
+		handle(s, c, broker)
 	}
 }
 
-var handlers = map[int]func(*Server, *remoting.Conn){
-	wire.CreateUser:       (*Server).createUser,
-	wire.UpdateUser:       (*Server).updateUser,
-	wire.DeleteUser:       (*Server).deleteUser,
-	wire.GetUser:          (*Server).getUser,
-	wire.ListUsers:        (*Server).listUsers,
-	wire.CreateACL:        (*Server).putPolicies,
-	wire.UpdateACL:        (*Server).putPolicies,
-	wire.DeleteACL:        (*Server).deletePolicies,
-	wire.GetACL:           (*Server).getPolicies,
-	wire.ListACLs:         (*Server).listPolicies,
-	wire.UpdateAccess:     (*Server).updateAccess,
-	wire.DeleteAccess:     (*Server).deleteAccess,
-	wire.UpdateWhiteAddrs: (*Server).updateWhiteAddrs,
-	wire.GetAccess:        (*Server).getAccess,
-}
+// Handler handles the current request of a connection to a broker. Call it through Server.Serve.
+type Handler func(s *Server, c *remoting.Conn, broker string)
 
-// Codes are those of the requests that Serve takes.
-func Codes() []int {
-	return append(slices.Collect(maps.Keys(handlers)), wire.AccessVersion)
+// Requests lists the requests that this package handles.
+var Requests = []request.Row[Handler]{
+	{Code: wire.CreateUser, Permission: request.AlterUsers, Handler: (*Server).createUser,
+		Audit: remoting.Audited("user.set", "username").WithBody(remoting.AuditUserProperties)},
+	{Code: wire.UpdateUser, Permission: request.AlterUsers, Handler: (*Server).updateUser,
+		Audit: remoting.Audited("user.set", "username").WithBody(remoting.AuditUserProperties)},
+	{Code: wire.DeleteUser, Permission: request.AlterUsers, Handler: (*Server).deleteUser,
+		Audit: remoting.Audited("user.delete", "username")},
+	{Code: wire.GetUser, Permission: request.DescribeCluster, Handler: (*Server).getUser},
+	{Code: wire.ListUsers, Permission: request.DescribeCluster, Handler: (*Server).listUsers},
+	{Code: wire.CreateACL, Permission: request.AlterUsers, Handler: (*Server).putPolicies,
+		Audit: remoting.Audited("acl.create", "subject").WithBody(remoting.AuditACLEntries)},
+	{Code: wire.UpdateACL, Permission: request.AlterUsers, Handler: (*Server).putPolicies,
+		Audit: remoting.Audited("acl.create", "subject").WithBody(remoting.AuditACLEntries)},
+	{Code: wire.DeleteACL, Permission: request.AlterUsers, Handler: (*Server).deletePolicies,
+		Audit: remoting.Audited("acl.delete", "subject", "resource")},
+	{Code: wire.GetACL, Permission: request.DescribeCluster, Handler: (*Server).getPolicies},
+	{Code: wire.ListACLs, Permission: request.DescribeCluster, Handler: (*Server).listPolicies},
+	{Code: wire.UpdateAccess, Permission: request.AlterUsers, Handler: (*Server).updateAccess,
+		Audit: remoting.Audited("user.set", "accessKey", "admin", "defaultTopicPerm", "defaultGroupPerm", "topicPerms", "groupPerms")},
+	{Code: wire.DeleteAccess, Permission: request.AlterUsers, Handler: (*Server).deleteAccess,
+		Audit: remoting.Audited("user.delete", "accessKey")},
+	{Code: wire.UpdateWhiteAddrs, Permission: request.AlterUsers, Handler: (*Server).updateWhiteAddrs,
+		Audit: remoting.Audited("acl.create", "", "globalWhiteAddrs")},
+	{Code: wire.GetAccess, Permission: request.DescribeCluster, Handler: (*Server).getAccess},
+	{Code: wire.AccessVersion, Permission: request.DescribeCluster, Handler: (*Server).accessVersion},
 }
 
 // told is an error as the client is told it.
@@ -169,7 +174,7 @@ func (s *Server) lowly(c *remoting.Conn) bool {
 
 // createUser takes code 3001. Administrators ask each broker of a cluster in turn, and all
 // have the same users: who is there already, as asked for, was made by that.
-func (s *Server) createUser(c *remoting.Conn) {
+func (s *Server) createUser(c *remoting.Conn, _ string) {
 	i := userAsked(c)
 	if i == nil {
 		return
@@ -196,7 +201,7 @@ func (s *Server) createUser(c *remoting.Conn) {
 }
 
 // updateUser takes code 3002.
-func (s *Server) updateUser(c *remoting.Conn) {
+func (s *Server) updateUser(c *remoting.Conn, _ string) {
 	i := userAsked(c)
 	if i == nil {
 		return
@@ -221,7 +226,7 @@ func (s *Server) updateUser(c *remoting.Conn) {
 }
 
 // deleteUser takes code 3003.
-func (s *Server) deleteUser(c *remoting.Conn) {
+func (s *Server) deleteUser(c *remoting.Conn, _ string) {
 	name, lowly := c.Cmd.Str("username"), s.lowly(c)
 	s.change(c, func(known *auth.Snapshot) ([]core.Change, error) {
 		old, there := known.Account(name)
@@ -236,7 +241,7 @@ func (s *Server) deleteUser(c *remoting.Conn) {
 }
 
 // getUser takes code 3004.
-func (s *Server) getUser(c *remoting.Conn) {
+func (s *Server) getUser(c *remoting.Conn, _ string) {
 	name := c.Cmd.Str("username")
 	if strings.TrimSpace(name) == "" {
 		c.Fail(wire.InvalidParameter, "The username is blank")
@@ -251,7 +256,7 @@ func (s *Server) getUser(c *remoting.Conn) {
 }
 
 // listUsers takes code 3005.
-func (s *Server) listUsers(c *remoting.Conn) {
+func (s *Server) listUsers(c *remoting.Conn, _ string) {
 	var all []userInfo
 	for _, a := range s.o.Gate.Snapshot().Accounts() {
 		if strings.Contains(a.Name, c.Cmd.Str("filter")) {

@@ -63,7 +63,7 @@ func TestUserIsCreatedUpdatedAndDeleted(t *testing.T) {
 	} {
 		n.resetUsers()
 		n.addSpecialUsers()
-		n.connect("10.0.0.1").expect(request{user: row.sender, code: row.code, fields: "username=" + row.name, body: row.body}, wire.Success, "")
+		n.connect("10.0.0.1").expect(testRequest{user: row.sender, code: row.code, fields: "username=" + row.name, body: row.body}, wire.Success, "")
 		if n.expectUser(row, row.name, row.want); len(n.Puts) != row.puts {
 			t.Errorf("%+v: got %d changes", row, len(n.Puts))
 		}
@@ -95,10 +95,10 @@ func TestInvalidOrForbiddenChangeOfAUserIsRefused(t *testing.T) {
 		{"ops", wire.UpdateUser, "superuser", `{"userStatus":"disable"}`, wire.NoPermission, onlySuper},
 		{"ops", wire.DeleteUser, "manager", "", wire.NoPermission, onlySuper},
 	} {
-		n.refuses(request{user: row.sender, code: row.code, fields: "username=" + row.name, body: row.body}, row.reply, row.remark)
+		n.refuses(testRequest{user: row.sender, code: row.code, fields: "username=" + row.name, body: row.body}, row.reply, row.remark)
 	}
 	n.resetUsers()
-	n.refuses(request{user: "root", code: wire.DeleteUser, fields: "username=root"}, wire.NoPermission, "is the last administrator")
+	n.refuses(testRequest{user: "root", code: wire.DeleteUser, fields: "username=root"}, wire.NoPermission, "is the last administrator")
 }
 
 func TestUsersAreListedWithoutPasswords(t *testing.T) {
@@ -126,7 +126,7 @@ func TestUsersAreListedWithoutPasswords(t *testing.T) {
 	}
 
 	c := n.connect("10.0.0.1")
-	c.send(request{user: "root", code: wire.GetUser, fields: "username=new"})
+	c.send(testRequest{user: "root", code: wire.GetUser, fields: "username=new"})
 	n.AddUser("new")
 	if n.settle(); len(c.response().Body) == 0 {
 		t.Error("the node has responded before its metadata was current")
@@ -147,7 +147,7 @@ func TestChangeIsRepeatedOnlyAfterAConflict(t *testing.T) {
 		n.resetUsers()
 		n.NextPutErrs = row.errors
 		c := n.connect("10.0.0.1")
-		c.expect(request{user: "root", code: wire.DeleteUser, fields: "username=shopper"}, row.code, "")
+		c.expect(testRequest{user: "root", code: wire.DeleteUser, fields: "username=shopper"}, row.code, "")
 		n.expectUser(row, "shopper", row.user)
 		if got := c.audited(); len(n.Puts) != row.puts || !slices.Equal(got, []string{row.audit}) {
 			t.Errorf("%+v: got %d attempts and the audit records %q", row, len(n.Puts), got)

@@ -8,9 +8,11 @@ import (
 	"trine/internal/core/record"
 	"trine/internal/front"
 	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/request"
 	"trine/internal/protocol/rocketmq/stats"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/auth"
 )
 
 // Host is the broker.
@@ -115,43 +117,53 @@ func New(c front.Core, view *topology.View, groups *Groups, f *stats.Figures, ho
 // Handler serves the present request of a connection that came by the port of a group.
 type Handler func(s *Service, c *remoting.Conn, group string, now core.Now)
 
-// Handlers are what is served, by code.
-var Handlers = map[int]Handler{
-	wire.CreateTopic:         (*Service).createTopic,
-	wire.CreateTopics:        (*Service).createTopics,
-	wire.DeleteTopic:         (*Service).deleteTopic,
-	wire.AllTopicConfig:      (*Service).allTopicConfig,
-	wire.TopicConfig:         (*Service).topicConfig,
-	wire.UpdateBrokerConfig:  (*Service).updateConfig,
-	wire.GetBrokerConfig:     (*Service).config,
-	wire.BrokerRuntimeInfo:   (*Service).runtimeInfo,
-	wire.BrokerStats:         (*Service).stats,
-	wire.HAStatus:            (*Service).haStatus,
-	wire.UpdateGroup:         (*Service).updateGroup,
-	wire.UpdateGroups:        (*Service).updateGroups,
-	wire.AllGroups:           (*Service).allGroups,
-	wire.GroupConfig:         (*Service).groupConfig,
-	wire.GroupForbidden:      (*Service).groupForbidden,
-	wire.QuerySubscription:   (*Service).querySubscription,
-	wire.DeleteGroup:         (*Service).deleteGroup,
-	wire.ConsumerConns:       (*Service).consumerConns,
-	wire.ProducerConns:       (*Service).producerConns,
-	wire.ConsumerStatus:      (*Service).consumerStatus,
-	wire.TopicConsumeByWho:   (*Service).consumedByWho,
-	wire.TopicsByConsumer:    (*Service).topicsByConsumer,
-	wire.ConsumeTimeSpan:     (*Service).timeSpans,
-	wire.TopicStats:          (*Service).topicStats,
-	wire.ResetOffsets:        (*Service).resetOffsets,
-	wire.CloneOffsets:        (*Service).cloneOffsets,
-	wire.ConsumeStats:        (*Service).consumeStats,
-	wire.BrokerConsumeStats:  (*Service).brokerConsumeStats,
-	wire.QueryCQ:             (*Service).queryQueue,
-	wire.AllProducers:        (*Service).allProducers,
-	wire.ConsumerRunningInfo: (*Service).runningInfo,
-	wire.ConsumeDirectly:     (*Service).consumeDirectly,
-	wire.CleanExpiredQueues:  (*Service).cleaned,
-	wire.CleanExpiredLog:     (*Service).cleaned,
-	wire.CleanUnusedTopics:   (*Service).cleaned,
+// Requests lists the requests that this package handles.
+var Requests = []request.Row[Handler]{
+	{Code: wire.CreateTopic, Permission: request.Topic("topic", auth.Create), Handler: (*Service).createTopic,
+		Audit: remoting.Audited("topic.set", "topic", "readQueueNums", "writeQueueNums", "perm")},
+	{Code: wire.CreateTopics, Permission: request.AlterCluster, Handler: (*Service).createTopics,
+		Audit: remoting.Audited("topic.set", "").WithBody(remoting.AuditTopicList)},
+	{Code: wire.DeleteTopic, Permission: request.Topic("topic", auth.Delete), Handler: (*Service).deleteTopic,
+		Audit: remoting.Audited("topic.delete", "topic")},
+	{Code: wire.AllTopicConfig, Permission: request.DescribeCluster, Handler: (*Service).allTopicConfig},
+	{Code: wire.TopicConfig, Permission: request.Topic("topic", auth.Describe), Handler: (*Service).topicConfig},
+	{Code: wire.UpdateBrokerConfig, Permission: request.AlterCluster, Handler: (*Service).updateConfig,
+		Audit: remoting.Audited("broker.alter", "").WithBody(remoting.AuditConfigLines)},
+	{Code: wire.GetBrokerConfig, Permission: request.DescribeCluster, Handler: (*Service).config},
+	{Code: wire.BrokerRuntimeInfo, Permission: request.DescribeCluster, Handler: (*Service).runtimeInfo},
+	{Code: wire.BrokerStats, Permission: request.DescribeCluster, Handler: (*Service).stats},
+	{Code: wire.HAStatus, Permission: request.DescribeCluster, Handler: (*Service).haStatus},
+	{Code: wire.UpdateGroup, Permission: request.InBody(auth.Create), Handler: (*Service).updateGroup,
+		Audit: remoting.Audited("group.alter", "").WithBody(remoting.AuditGroupConfig)},
+	{Code: wire.UpdateGroups, Permission: request.AlterCluster, Handler: (*Service).updateGroups,
+		Audit: remoting.Audited("group.alter", "").WithBody(remoting.AuditGroupList)},
+	{Code: wire.AllGroups, Permission: request.DescribeCluster, Handler: (*Service).allGroups},
+	{Code: wire.GroupConfig, Permission: request.Group("group", auth.Describe), Handler: (*Service).groupConfig},
+	{Code: wire.GroupForbidden, Permission: request.TopicAndGroup("topic", "group", auth.Alter), Handler: (*Service).groupForbidden,
+		Audit: remoting.Audited("group.alter", "group", "topic", "readable")},
+	{Code: wire.QuerySubscription, Permission: request.TopicAndGroup("topic", "group", auth.Describe), Handler: (*Service).querySubscription},
+	{Code: wire.DeleteGroup, Permission: request.Group("groupName", auth.Delete), Handler: (*Service).deleteGroup,
+		Audit: remoting.Audited("group.delete", "groupName", "cleanOffset", "removeOffset")},
+	{Code: wire.ConsumerConns, Permission: request.Group("consumerGroup", auth.Describe), Handler: (*Service).consumerConns},
+	{Code: wire.ProducerConns, Permission: request.DescribeCluster, Handler: (*Service).producerConns},
+	{Code: wire.ConsumerStatus, Permission: request.TopicAndGroup("topic", "group", auth.Describe), Handler: (*Service).consumerStatus},
+	{Code: wire.TopicConsumeByWho, Permission: request.Topic("topic", auth.Describe), Handler: (*Service).consumedByWho},
+	{Code: wire.TopicsByConsumer, Permission: request.Group("group", auth.Describe), Handler: (*Service).topicsByConsumer},
+	{Code: wire.ConsumeTimeSpan, Permission: request.TopicAndGroup("topic", "group", auth.Describe), Handler: (*Service).timeSpans},
+	{Code: wire.TopicStats, Permission: request.Topic("topic", auth.Describe), Handler: (*Service).topicStats},
+	{Code: wire.ResetOffsets, Permission: request.TopicAndGroup("topic", "group", auth.Alter), Handler: (*Service).resetOffsets,
+		Audit: remoting.Audited("group.reset-offsets", "group", "topic")},
+	{Code: wire.CloneOffsets, Permission: request.TopicAndGroup("topic", "destGroup", auth.Alter), Handler: (*Service).cloneOffsets,
+		Audit: remoting.Audited("group.reset-offsets", "destGroup", "srcGroup", "topic")},
+	{Code: wire.ConsumeStats, Permission: request.TopicAndGroup("topic", "consumerGroup", auth.Describe), Handler: (*Service).consumeStats},
+	{Code: wire.BrokerConsumeStats, Permission: request.DescribeCluster, Handler: (*Service).brokerConsumeStats},
+	{Code: wire.QueryCQ, Permission: request.TopicAndGroup("topic", "consumerGroup", auth.Describe), Handler: (*Service).queryQueue},
+	{Code: wire.AllProducers, Permission: request.AlterCluster, Handler: (*Service).allProducers},
+	{Code: wire.ConsumerRunningInfo, Permission: request.Group("consumerGroup", auth.Describe), Handler: (*Service).runningInfo},
+	{Code: wire.ConsumeDirectly, Permission: request.Group("consumerGroup", auth.Read).And(request.MessageID, "msgId", auth.Read), Handler: (*Service).consumeDirectly},
+	{Code: wire.CleanExpiredQueues, Permission: request.AlterCluster, Handler: (*Service).cleaned},
+	{Code: wire.CleanExpiredLog, Permission: request.AlterCluster, Handler: (*Service).cleaned},
+	{Code: wire.CleanUnusedTopics, Permission: request.AlterCluster, Handler: (*Service).cleaned},
 }
 
 // brokerName gives which group a request means.

@@ -14,11 +14,11 @@ func (p *Protocol) CheckGroup(name, topic string) error {
 		return &core.Error{Op: "consume as group", Name: name, Kind: core.Invalid,
 			Detail: fmt.Sprintf("a group name must consist of at most %d letters, digits and the characters %%|_-", wire.TopicBytesMax)}
 	}
-	if !p.Front.ConsumerGroup(name).Consume {
+	if !p.Gateway.Groups.Of(name).Consume {
 		return &core.Error{Op: "consume as group", Name: name, Kind: core.Conflict,
 			Detail: "the group's setting consumeEnable is false; change it with trine group alter"}
 	}
-	if reason := p.Front.ReadRefusal(name, topic); reason != "" {
+	if reason := p.Gateway.Groups.ReadRefusal(name, topic); reason != "" {
 		return &core.Error{Op: "consume as group", Name: name, Kind: core.Conflict, Detail: reason}
 	}
 	return nil

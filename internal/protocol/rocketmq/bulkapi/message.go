@@ -79,7 +79,7 @@ func (p *Protocol) Reschedule(stream *core.Stream, r *core.Record, _ core.Stamp,
 	if queue, found := strings.CutPrefix(stream.Name, topology.Prefix+topology.ScheduleTopic+"/"); found {
 		broker, id, _ := strings.Cut(queue, "/")
 		level, _ := strconv.Atoi(id) // the broker has generated the name
-		at, timed = int64(r.Stamp)+p.Front.BrokerGroup(broker).Settings.Delay(level, r.Stamp), true
+		at, timed = int64(r.Stamp)+p.Gateway.BrokerSettings(broker).Delay(level, r.Stamp), true
 	}
 	if timed {
 		delete(a.Properties, "delay_ms")

@@ -10,7 +10,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/interop/convert"
 	"trine/internal/front/socket"
-	"trine/internal/protocol/rocketmq"
+	"trine/internal/protocol/rocketmq/gateway"
 	"trine/internal/protocol/rocketmq/proxy"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
@@ -20,8 +20,8 @@ import (
 
 // Protocol implements bulk.Protocol.
 type Protocol struct {
-	Front *rocketmq.Front
-	Clock func() core.Now
+	Gateway *gateway.Gateway
+	Clock   func() core.Now
 }
 
 // queue is one message queue of a topic, with the requests that remain to be sent to it.
@@ -67,7 +67,7 @@ func (p *Protocol) newRouter(t *topology.Topic, target *bulk.Target) (*router, e
 				continue
 			}
 			one.writable = true
-			if r.writable = append(r.writable, one); p.Front.Serves(t, part.Group) {
+			if r.writable = append(r.writable, one); p.Gateway.Available.Serves(t, part.Group) {
 				reachable = append(reachable, one)
 			}
 		}
@@ -96,7 +96,7 @@ func (r *router) route(m *bulk.Message, group string) *queue {
 
 // Produce stores the messages before the first invalid one.
 func (p *Protocol) Produce(ctx context.Context, by bulk.Caller, target *bulk.Target, messages []bulk.Message, results *bulk.Results) {
-	t := p.Front.Topic(ctx, target.Name)
+	t := p.Gateway.Topic(ctx, target.Name)
 	if t == nil {
 		results.Fail(0, &core.Error{Op: "find topic", Name: target.Name, Kind: core.NotExist})
 		return
@@ -159,7 +159,7 @@ func (p *Protocol) buildSends(t *topology.Topic, r *router, messages []bulk.Mess
 			results.Fail(i, fmt.Errorf("partition %d (queue %d of broker %s) is not writable; see trine topic describe", m.Partition, q.id, q.broker))
 			break
 		}
-		limit := p.Front.BrokerGroup(q.broker).Settings.MessageBytes
+		limit := p.Gateway.BrokerSettings(q.broker).MessageBytes
 		if len(m.Body) > limit || len(props) > wire.PropsBytesMax {
 			results.Fail(i, fmt.Errorf("the message has a body of %d bytes and properties of %d bytes; the limits are %d (maxMessageSize) and %d",
 				len(m.Body), len(props), limit, wire.PropsBytesMax))
@@ -226,7 +226,7 @@ func (w authenticatedWire) Principal() (auth.Principal, error) { return w.princi
 func (p *Protocol) open(by bulk.Caller, topic string) *session {
 	by.Client.ID = socket.NextID()
 	w := socket.NewSocketless(by.Client, p.Clock)
-	return &session{wire: w, conn: p.Front.Open("")(authenticatedWire{w, by.Principal}), topic: topic}
+	return &session{wire: w, conn: p.Gateway.Open(authenticatedWire{w, by.Principal}), topic: topic}
 }
 
 // sendAll sends requests, waits for their responses, and reports whether all succeeded.

@@ -7,7 +7,6 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/protocol"
-	"trine/internal/protocol/rocketmq"
 	"trine/internal/protocol/rocketmq/acl"
 	"trine/internal/protocol/rocketmq/admin"
 	"trine/internal/service/auth"
@@ -22,8 +21,8 @@ type server struct {
 }
 
 // Register adds the routes to a node's HTTP API.
-func Register(mux protocol.HTTP, f *rocketmq.Front, api httpjson.API) {
-	s := &server{f.Admin(), f.Cluster()}
+func Register(mux protocol.HTTP, service *admin.Service, api httpjson.API) {
+	s := &server{service, api.Cluster}
 	for route, handle := range map[string]func(*httpjson.Request) (any, error){
 		"GET " + prefix + "topics":    s.describeTopic,
 		"POST " + prefix + "topics":   s.createTopic,

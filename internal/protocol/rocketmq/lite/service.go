@@ -15,8 +15,10 @@ import (
 	"trine/internal/protocol/rocketmq/lite/dispatch"
 	"trine/internal/protocol/rocketmq/pop"
 	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/request"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/auth"
 	"trine/internal/util/memory"
 )
 
@@ -71,15 +73,15 @@ func (s *Service) Close() {
 	s.timers.Close()
 }
 
-// Handlers are the requests that it serves. broker is the broker name of the port by which the client came.
-var Handlers = map[int]func(s *Service, c *remoting.Conn, broker string){
-	wire.PopLite:         (*Service).pop,
-	wire.AckLite:         (*Service).settle,
-	wire.SubscribeLite:   (*Service).subscribe,
-	wire.ParentTopicInfo: (*Service).parentInfo,
-	wire.LiteTopicInfo:   (*Service).topicInfo,
-	wire.LiteClientInfo:  (*Service).clientInfo,
-	wire.LiteGroupInfo:   (*Service).groupInfo,
+// Requests lists the requests that this package handles. A handler gets the broker name of the connection's port.
+var Requests = []request.Row[func(s *Service, c *remoting.Conn, broker string)]{
+	{Code: wire.PopLite, Permission: request.Consume, Handler: (*Service).pop},
+	{Code: wire.AckLite, Permission: request.Consume, RunIfAbandoned: true, Handler: (*Service).settle},
+	{Code: wire.SubscribeLite, Permission: request.Consume, Handler: (*Service).subscribe},
+	{Code: wire.ParentTopicInfo, Permission: request.Topic("topic", auth.Describe), Handler: (*Service).parentInfo},
+	{Code: wire.LiteTopicInfo, Permission: request.Topic("parentTopic", auth.Describe), Handler: (*Service).topicInfo},
+	{Code: wire.LiteClientInfo, Permission: request.TopicAndGroup("parentTopic", "group", auth.Describe), Handler: (*Service).clientInfo},
+	{Code: wire.LiteGroupInfo, Permission: request.Group("group", auth.Describe).And(request.LiteParent, "group", auth.Describe), Handler: (*Service).groupInfo},
 }
 
 // after calls do off the node's loop, with no connection locked.

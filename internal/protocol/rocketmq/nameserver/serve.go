@@ -10,36 +10,48 @@ import (
 	"trine/internal/core"
 	"trine/internal/protocol/rocketmq/nameserver/route"
 	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/request"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/auth"
 )
 
-// Handlers are what NameServers are asked, by the requests' codes.
-var Handlers = map[int]func(*Server, *remoting.Conn, core.Now){
-	wire.TopicRoute:         (*Server).topicRoute,
-	wire.BrokerCluster:      (*Server).brokerCluster,
-	wire.AllTopicsNameSrv:   (*Server).allTopics,
-	wire.TopicsByCluster:    (*Server).topicsByCluster,
-	wire.SystemTopics:       (*Server).systemTopics,
-	wire.UnitTopics:         unitTopics(topology.FlagUnit, topology.FlagUnit),
-	wire.UnitSubTopics:      unitTopics(topology.FlagUnitSub, topology.FlagUnitSub),
-	wire.NonUnitSubTopics:   unitTopics(topology.FlagUnit|topology.FlagUnitSub, topology.FlagUnitSub),
-	wire.PutKV:              (*Server).putKV,
-	wire.GetKV:              (*Server).getKV,
-	wire.DeleteKV:           (*Server).deleteKV,
-	wire.ListKV:             (*Server).listKV,
-	wire.WipeWritePerm:      (*Server).wipeWrite,
-	wire.AddWritePerm:       (*Server).addWrite,
-	wire.DeleteTopicNameSrv: (*Server).deleteTopic,
-	wire.RegisterTopic:      (*Server).registerTopic,
-	wire.UpdateNameSrvConf:  (*Server).updateConf,
-	wire.GetNameSrvConf:     (*Server).conf,
+type handler = func(*Server, *remoting.Conn, core.Now)
 
-	wire.RegisterBroker:   (*Server).registerBroker,
-	wire.UnregisterBroker: (*Server).unregisterBroker,
-	wire.QueryDataVersion: (*Server).dataVersion,
-	wire.BrokerHeartbeat:  (*Server).heartbeat,
-	wire.BrokerMembers:    (*Server).members,
+// Requests lists the requests that a NameServer handles.
+var Requests = []request.Row[handler]{
+	{Code: wire.TopicRoute, Permission: request.LoginOnly, Handler: (*Server).topicRoute},
+	{Code: wire.BrokerCluster, Permission: request.LoginOnly, Handler: (*Server).brokerCluster},
+	{Code: wire.AllTopicsNameSrv, Permission: request.LoginOnly, Handler: (*Server).allTopics},
+	{Code: wire.TopicsByCluster, Permission: request.LoginOnly, Handler: (*Server).topicsByCluster},
+	{Code: wire.SystemTopics, Permission: request.LoginOnly, Handler: (*Server).systemTopics},
+	{Code: wire.UnitTopics, Permission: request.LoginOnly, Handler: unitTopics(topology.FlagUnit, topology.FlagUnit)},
+	{Code: wire.UnitSubTopics, Permission: request.LoginOnly, Handler: unitTopics(topology.FlagUnitSub, topology.FlagUnitSub)},
+	{Code: wire.NonUnitSubTopics, Permission: request.LoginOnly, Handler: unitTopics(topology.FlagUnit|topology.FlagUnitSub, topology.FlagUnitSub)},
+	{Code: wire.PutKV, Permission: request.AlterCluster, Handler: (*Server).putKV,
+		Audit: remoting.Audited("kv.set", "key", "namespace")},
+	{Code: wire.GetKV, Permission: request.LoginOnly, Handler: (*Server).getKV},
+	{Code: wire.DeleteKV, Permission: request.AlterCluster, Handler: (*Server).deleteKV,
+		Audit: remoting.Audited("kv.delete", "key", "namespace")},
+	{Code: wire.ListKV, Permission: request.LoginOnly, Handler: (*Server).listKV},
+	{Code: wire.WipeWritePerm, Permission: request.AlterCluster, Handler: (*Server).wipeWrite,
+		Audit: remoting.Audited("broker.disable-writes", "brokerName")},
+	{Code: wire.AddWritePerm, Permission: request.AlterCluster, Handler: (*Server).addWrite,
+		Audit: remoting.Audited("broker.enable-writes", "brokerName")},
+	{Code: wire.DeleteTopicNameSrv, Permission: request.Topic("topic", auth.Delete), Handler: (*Server).deleteTopic,
+		Audit: remoting.Audited("route.delete", "topic", "clusterName")},
+	{Code: wire.RegisterTopic, Permission: request.AlterCluster, Handler: (*Server).registerTopic,
+		Audit: remoting.Audited("route.set", "topic")},
+	{Code: wire.UpdateNameSrvConf, Permission: request.AlterCluster, Handler: (*Server).updateConf,
+		Audit: remoting.Audited("nameserver.alter", "").WithBody(remoting.AuditConfigLines)},
+	{Code: wire.GetNameSrvConf, Permission: request.LoginOnly, Handler: (*Server).conf},
+	{Code: wire.RegisterBroker, Permission: request.AlterCluster, Handler: (*Server).registerBroker,
+		Audit: remoting.Audited("broker.register", "brokerName", "clusterName", "brokerAddr")},
+	{Code: wire.UnregisterBroker, Permission: request.AlterCluster, Handler: (*Server).unregisterBroker,
+		Audit: remoting.Audited("broker.unregister", "brokerName", "clusterName", "brokerAddr")},
+	{Code: wire.QueryDataVersion, Permission: request.AlterCluster, Handler: (*Server).dataVersion},
+	{Code: wire.BrokerHeartbeat, Permission: request.AlterCluster, Handler: (*Server).heartbeat},
+	{Code: wire.BrokerMembers, Permission: request.AlterCluster, Handler: (*Server).members},
 }
 
 func itoa(n int) string { return strconv.Itoa(n) }

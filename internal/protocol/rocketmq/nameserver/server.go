@@ -1,12 +1,14 @@
 package nameserver
 
 import (
+	"slices"
 	"sync"
 
 	"trine/internal/core"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/nameserver/route"
 	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/request"
 	"trine/internal/protocol/rocketmq/wire"
 )
 
@@ -68,9 +70,9 @@ type conn struct {
 }
 
 func (c *conn) Serve(now core.Now) {
-	if h := Handlers[c.Cmd.Code]; h != nil {
-		c.Audit("") // it does not authenticate its clients
-		h(c.s, &c.Conn, now)
+	if i := slices.IndexFunc(Requests, func(r request.Row[handler]) bool { return r.Code == c.Cmd.Code }); i >= 0 {
+		c.Audit(Requests[i].Audit, "") // it does not authenticate its clients
+		Requests[i].Handler(c.s, &c.Conn, now)
 		return
 	}
 	c.Fail(wire.NotSupported, " request type "+itoa(c.Cmd.Code)+" not supported")

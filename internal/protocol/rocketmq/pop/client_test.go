@@ -41,8 +41,15 @@ func (c *cluster) connect(s *Service) *client {
 	return client
 }
 
-func (c *client) Serve(now core.Now) { Handlers[c.conn.Cmd.Code](c.s, &c.conn, "b1", now) }
-func (c *client) EndTurn(core.Now)   {}
+func (c *client) Serve(now core.Now) {
+	for _, r := range Requests {
+		if r.Code == c.conn.Cmd.Code {
+			r.Handler(c.s, &c.conn, "b1", now)
+		}
+	}
+}
+
+func (c *client) EndTurn(core.Now) {}
 
 func (c *client) disconnect() {
 	c.conn.Locked(func(core.Now) {

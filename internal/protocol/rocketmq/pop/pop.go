@@ -7,8 +7,10 @@ import (
 	"trine/internal/core"
 	"trine/internal/protocol/rocketmq/filter"
 	"trine/internal/protocol/rocketmq/remoting"
+	"trine/internal/protocol/rocketmq/request"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/auth"
 	"trine/internal/util/memory"
 )
 
@@ -70,19 +72,19 @@ const (
 	invisibleMs = 60_000
 )
 
-// Handlers are the requests that it serves. group is the broker name of the port by
-// which the client came.
-var Handlers = map[int]func(s *Service, c *remoting.Conn, group string, now core.Now){
-	wire.PopMessage:      (*Service).pop,
-	wire.PeekMessage:     (*Service).peek,
-	wire.Notification:    (*Service).notify,
-	wire.PollingInfo:     (*Service).polling,
-	wire.ExportPopRecord: (*Service).export,
-	wire.AckMessage:      (*Service).ack,
-	wire.BatchAckMessage: (*Service).ackBatch,
-	wire.ChangeInvisible: (*Service).change,
-	wire.QueryAssignment: (*Service).assignment,
-	wire.SetRequestMode:  (*Service).setMode,
+// Requests lists the requests that this package handles. A handler gets the broker name of the connection's port.
+var Requests = []request.Row[func(s *Service, c *remoting.Conn, broker string, now core.Now)]{
+	{Code: wire.PopMessage, Permission: request.Consume, Handler: (*Service).pop},
+	{Code: wire.PeekMessage, Permission: request.Consume, Handler: (*Service).peek},
+	{Code: wire.Notification, Permission: request.Consume, Handler: (*Service).notify},
+	{Code: wire.PollingInfo, Permission: request.TopicAndGroup("topic", "consumerGroup", auth.Describe), Handler: (*Service).polling},
+	{Code: wire.ExportPopRecord, Permission: request.AlterCluster, Handler: (*Service).export},
+	{Code: wire.AckMessage, Permission: request.Consume, RunIfAbandoned: true, Handler: (*Service).ack},
+	{Code: wire.BatchAckMessage, Permission: request.InBody(auth.Read), RunIfAbandoned: true, Handler: (*Service).ackBatch},
+	{Code: wire.ChangeInvisible, Permission: request.Consume, Handler: (*Service).change},
+	{Code: wire.QueryAssignment, Permission: request.InBody(auth.Read), Handler: (*Service).assignment},
+	{Code: wire.SetRequestMode, Permission: request.InBody(auth.Read), Handler: (*Service).setMode,
+		Audit: remoting.Audited("group.alter", "").WithBody(remoting.AuditRequestMode)},
 }
 
 // request reads what all requests for messages have, and answers those that cannot be.

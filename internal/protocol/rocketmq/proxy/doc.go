@@ -4,6 +4,6 @@
 // the broker, and its calls are translated to requests of the remoting protocol. Both protocols therefore behave
 // alike, and can read each other's messages:
 //
-//	client ──gRPC──▶ Server ──▶ client ──▶ session ──requests──▶ rocketmq.Conn
+//	client ──gRPC──▶ Server ──▶ client ──▶ session ──requests──▶ package gateway
 //	       ◀─Telemetry── commands ◀────────────── requests from the broker
 package proxy

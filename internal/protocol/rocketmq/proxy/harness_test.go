@@ -59,7 +59,7 @@ func serveBroker(t *testing.T, b *fronttest.Broker, o Options, broker rocketmq.O
 		o.Budget = socket.NewBudget(64 << 20)
 	}
 	o.pollLeast = pollFor
-	s, err := Serve(f, l, o)
+	s, err := Serve(f.Gateway, l, o)
 	if err != nil {
 		t.Fatal(err)
 	}

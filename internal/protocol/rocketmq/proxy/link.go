@@ -58,7 +58,7 @@ func (s *Server) open(w socket.Wire) socket.Conn {
 func (l *link) Converse(nc net.Conn) {
 	l.wire.Lock()
 	l.nc = nc
-	_, refused := l.s.returning.Take(l.wire.Now().Mono, l.host(), l.s.front.Cluster())
+	_, refused := l.s.returning.Take(l.wire.Now().Mono, l.host(), l.s.gateway.Node.Cluster())
 	l.wire.Unlock()
 	if refused || !l.s.accepted.give(linkedConn{nc, l}) {
 		_ = nc.Close()

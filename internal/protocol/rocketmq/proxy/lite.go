@@ -24,7 +24,7 @@ func (s *Server) checkLiteMode(ctx context.Context, settings *v2.Settings) *v2.S
 	if lite && len(sub.Subscriptions) > 0 {
 		topic = s.topicName(sub.Subscriptions[0].Topic)
 	}
-	switch bound := s.front.LiteParent(ctx, group, topic); {
+	switch bound := s.gateway.LiteParent(ctx, group, topic); {
 	case lite && bound == "":
 		return status(v2.Code_ILLEGAL_CONSUMER_GROUP, "group "+group+" requires the lite.bind.topic attribute for lite consumers")
 	case !lite && bound != "":
@@ -87,7 +87,7 @@ func (c *client) subscribeLite(ctx context.Context, ask *v2.SyncLiteSubscription
 			names = append(names, name)
 		}
 	}
-	if bound := c.s.front.LiteParent(ctx, group, topic); bound != topic {
+	if bound := c.s.gateway.LiteParent(ctx, group, topic); bound != topic {
 		return cmp.Or(c.authorizeConsumer(ctx, group, ask.Topic), notBound(group, bound, topic))
 	}
 	session := c.remote()

@@ -20,7 +20,7 @@ func prefixed(r *v2.Resource) string {
 
 // topicName returns the name under which the broker knows a topic.
 func (s *Server) topicName(topic *v2.Resource) string {
-	if name := prefixed(topic); topic.GetResourceNamespace() != "" && s.front.HasTopic(name) {
+	if name := prefixed(topic); topic.GetResourceNamespace() != "" && s.gateway.KnownTopic(name) != nil {
 		return name
 	}
 	return topic.GetName()
@@ -33,7 +33,7 @@ func (s *Server) groupName(group *v2.Resource, topics ...*v2.Resource) string {
 		return group.GetName()
 	}
 	inNamespace := func(topic *v2.Resource) bool { return s.topicName(topic) != topic.GetName() }
-	if name := prefixed(group); s.front.HasGroup(name) || !s.front.HasGroup(group.Name) && slices.ContainsFunc(topics, inNamespace) {
+	if name := prefixed(group); s.gateway.HasGroup(name) || !s.gateway.HasGroup(group.Name) && slices.ContainsFunc(topics, inNamespace) {
 		return name
 	}
 	return group.Name

@@ -23,7 +23,7 @@ func (c *client) authorize(ctx context.Context, kind auth.Type, name string, ops
 	if err != nil {
 		return status(v2.Code_UNAUTHORIZED, err.Error())
 	}
-	d := c.s.front.Denial(ctx, who, kind, name, ops...)
+	d := c.s.gateway.Denial(ctx, who, kind, name, ops...)
 	if d == nil {
 		return nil
 	}

@@ -56,7 +56,7 @@ func (s *Server) ReceiveMessage(ask *v2.ReceiveMessageRequest, stream receiving)
 		return nothing(stream, cmp.Or(c.authorizeConsumer(ctx, group, ask.GetMessageQueue().GetTopic()), wrong))
 	}
 	usesTopic(ctx, known, true)
-	settings := s.front.ConsumerGroup(group)
+	settings := s.gateway.Groups.Of(group)
 	t := &taking{ask: ask, group: group, topic: topic, invisible: invisible, orderly: settings.Orderly,
 		lite: settings.LiteParent() != ""}
 	var r *request
@@ -79,7 +79,7 @@ func (s *Server) ReceiveMessage(ask *v2.ReceiveMessageRequest, stream receiving)
 // unreachable reports whether a call names a broker of the topic that this node cannot serve.
 func (s *Server) unreachable(t *topology.Topic, ask *v2.ReceiveMessageRequest) bool {
 	broker := ask.GetMessageQueue().GetBroker().GetName()
-	return t.Part(broker) != nil && !s.front.Readable(t, broker)
+	return t.Part(broker) != nil && !s.gateway.Available.Readable(t, broker)
 }
 
 // defaultRequestTimeout is that of the SDKs, for a client whose settings are not known.
@@ -194,7 +194,7 @@ func (s *Server) taken(r *request) (ms []wire.Message, receipts []receipt, err e
 			return ms, receipts, err
 		}
 		b = b[n:]
-		of := receipt{PopMs: at, Invisible: invisible, Revive: revive, Broker: s.front.BrokerOf(m.Physical), Physical: m.Physical}
+		of := receipt{PopMs: at, Invisible: invisible, Revive: revive, Broker: s.gateway.BrokerOf(m.Physical), Physical: m.Physical}
 		if len(ms) < len(positions) { // a lite topic is a queue of its own
 			m.QueueOffset, _ = wire.ParseInt(positions[len(ms)])
 			of.Lite, of.Revive = string(wire.Prop(m.Props, propLite)), r.answer.Int("round", 0)

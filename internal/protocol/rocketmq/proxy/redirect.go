@@ -38,7 +38,7 @@ func (l *link) Stranded(_ core.Now, r *front.Reach) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return !l.redirected && (r.Isolated && l.consumes || slices.ContainsFunc(l.topics, func(name string) bool {
-		t := l.s.front.KnownTopic(name)
+		t := l.s.gateway.KnownTopic(name)
 		return t != nil && (r.Isolated && t.MessageType() == "DELAY" || !servesAny(r, t))
 	}))
 }

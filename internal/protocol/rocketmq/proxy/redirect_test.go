@@ -61,7 +61,7 @@ func TestIsolatedNodeClosesOnlyClientsThatItCannotServe(t *testing.T) {
 	if left := roster.Clients(); len(left) != 1 || left[0].Name != "local" {
 		t.Errorf("still connected: %+v, want the producer of the local queue", left)
 	}
-	for s.front.Serves(s.front.KnownTopic("both"), topology.HomeGroup(2)) {
+	for s.gateway.Available.Serves(s.gateway.KnownTopic("both"), topology.HomeGroup(2)) {
 		time.Sleep(10 * time.Millisecond)
 	}
 	s.routes.expire("both")

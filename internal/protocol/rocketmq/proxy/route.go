@@ -60,7 +60,7 @@ func (s *Server) QueryRoute(ctx context.Context, ask *v2.QueryRouteRequest) (*v2
 	at := endpoints(ask.GetEndpoints(), c)
 	var qs []*v2.MessageQueue
 	types := typesOf(t)
-	for _, r := range s.front.Route(name, c.info.Local.String()).Queues {
+	for _, r := range s.gateway.Route(name, c.info.Local.String()).Queues {
 		broker := &v2.Broker{Name: r.Broker, Endpoints: at}
 		add := func(from, to, perm int) {
 			for id := from; id < to; id++ {
@@ -91,7 +91,7 @@ func (s *Server) topic(ctx context.Context, name string) (*topology.Topic, *v2.S
 	if why := topology.WrongName(name); why != "" {
 		return nil, status(v2.Code_ILLEGAL_TOPIC, why)
 	}
-	if t := s.front.Topic(ctx, name); t != nil {
+	if t := s.gateway.Topic(ctx, name); t != nil {
 		return t, nil
 	}
 	return nil, status(v2.Code_TOPIC_NOT_FOUND, "No topic route info in name server for the topic: "+name)
@@ -139,7 +139,7 @@ func (s *Server) QueryAssignment(ctx context.Context, ask *v2.QueryAssignmentReq
 	if !topology.NamesGroup([]byte(name)) {
 		return &v2.QueryAssignmentResponse{Status: errGroup}, nil
 	}
-	group := s.front.ConsumerGroup(name)
+	group := s.gateway.Groups.Of(name)
 	orderly := group.Orderly && group.LiteParent() == ""
 	seen := map[string]bool{}
 	var all []*v2.Assignment
@@ -198,9 +198,9 @@ func (rs *routes) expire(topic string) {
 // forwardable returns the writable queues of a topic that this node can reach. If it reaches none, it returns all,
 // so that a send fails with the reason and the client retries.
 func (s *Server) forwardable(t *topology.Topic) []wire.RouteQueues {
-	all := s.front.Route(t.Name, "127.0.0.1:0").Queues
+	all := s.gateway.Route(t.Name, "127.0.0.1:0").Queues
 	reached := slices.DeleteFunc(slices.Clone(all), func(q wire.RouteQueues) bool {
-		return q.Perm&wire.PermWrite == 0 || !s.front.Serves(t, q.Broker)
+		return q.Perm&wire.PermWrite == 0 || !s.gateway.Available.Serves(t, q.Broker)
 	})
 	if len(reached) == 0 {
 		return all
@@ -214,7 +214,7 @@ func (s *Server) writable(ctx context.Context, name, group string) (*topology.To
 	s.routes.mu.Lock()
 	r := s.routes.at[name]
 	s.routes.mu.Unlock()
-	if r == nil || r.until < now || r.topic != s.front.KnownTopic(name) {
+	if r == nil || r.until < now || r.topic != s.gateway.KnownTopic(name) {
 		t, wrong := s.topic(ctx, name)
 		if wrong != nil {
 			return nil, place{}, wrong

@@ -49,7 +49,7 @@ func (s *Server) SendMessage(ctx context.Context, ask *v2.SendMessageRequest) (*
 		group := cmp.Or(m.GetSystemProperties().GetMessageGroup(), m.GetSystemProperties().GetLiteTopic())
 		t, at, wrong := s.writable(ctx, topic, group)
 		if wrong == nil {
-			wrong = check(m, s.o.Clock(), t, s.front.BrokerGroup(at.broker).Settings)
+			wrong = check(m, s.o.Clock(), t, s.gateway.BrokerSettings(at.broker))
 		}
 		if wrong != nil {
 			return refuse(cmp.Or(c.authorize(ctx, auth.Queue, topic, auth.Write), wrong))

@@ -15,7 +15,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/events"
 	"trine/internal/front/socket"
-	"trine/internal/protocol/rocketmq"
+	"trine/internal/protocol/rocketmq/gateway"
 	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/proxy/v2"
 	"trine/internal/service/auth"
@@ -47,7 +47,7 @@ type Options struct {
 // Server serves one listener.
 type Server struct {
 	v2.UnimplementedMessagingServiceServer
-	front    *rocketmq.Front
+	gateway  *gateway.Gateway
 	o        Options
 	sockets  *socket.Server
 	accepted *accepted
@@ -86,7 +86,7 @@ const (
 )
 
 // Serve begins to answer on l, which the Server owns from here on.
-func Serve(f *rocketmq.Front, l net.Listener, o Options) (*Server, error) {
+func Serve(g *gateway.Gateway, l net.Listener, o Options) (*Server, error) {
 	if o.Log == nil {
 		o.Log = slog.Default()
 	}
@@ -103,7 +103,7 @@ func Serve(f *rocketmq.Front, l net.Listener, o Options) (*Server, error) {
 	if o.DisableTLS {
 		secure = nil
 	}
-	s := &Server{front: f, o: o, accepted: newAccepted(l.Addr()), stopping: make(chan struct{}),
+	s := &Server{gateway: g, o: o, accepted: newAccepted(l.Addr()), stopping: make(chan struct{}),
 		clients: map[identity]*client{}, clientQuota: newClientQuota(o.Budget.Max()), routes: routes{at: map[string]*routed{}}}
 	s.memory.init(o.Budget.Max())
 	s.grpc = grpc.NewServer(grpc.Creds(linked{}), grpc.InTapHandle(s.screen),

@@ -13,7 +13,7 @@ import (
 	"trine/internal/front/audit"
 	"trine/internal/front/events"
 	"trine/internal/front/socket"
-	"trine/internal/protocol/rocketmq"
+	"trine/internal/protocol/rocketmq/gateway"
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/service/auth"
 	"trine/internal/util/panics"
@@ -56,7 +56,7 @@ func newSession(c *client, info socket.Info) *session {
 func (s *session) open() {
 	s.Lock()
 	defer s.Unlock()
-	s.conn = s.c.s.front.Open("")(s)
+	s.conn = s.c.s.gateway.Open(s)
 	s.tick()
 }
 
@@ -192,7 +192,7 @@ func (s *session) leave(rs []*request) {
 		}
 		if s.calls[r.opaque] == r {
 			s.calls[r.opaque] = &request{late: r.late}
-			if conn, ok := s.conn.(*rocketmq.Conn); ok && r.late != nil && !s.over {
+			if conn, ok := s.conn.(gateway.PopCanceler); ok && r.late != nil && !s.over {
 				s.turning = true
 				conn.CancelPop(r.opaque) // it would take messages before the requests of live consumers
 				s.turning = false

@@ -197,7 +197,7 @@ func (c *client) settle(ctx context.Context, asked *v2.Settings) (*v2.Settings, 
 	if l := settings.GetUserAgent().GetLanguage(); l != v2.Language_LANGUAGE_UNSPECIFIED {
 		c.language.Store(languageOf(l.String())) // some say something else with each call
 	}
-	home := c.s.front.BrokerGroup(topology.HomeGroup(0)).Settings
+	home := c.s.gateway.BrokerSettings(topology.HomeGroup(0))
 	switch {
 	case settings.GetPublishing() != nil:
 		p := settings.GetPublishing()
@@ -210,7 +210,7 @@ func (c *client) settle(ctx context.Context, asked *v2.Settings) (*v2.Settings, 
 			return nil, wrong
 		}
 		sub := settings.GetSubscription()
-		group := c.s.front.ConsumerGroup(c.s.subscriberGroup(sub))
+		group := c.s.gateway.Groups.Of(c.s.subscriberGroup(sub))
 		sub.Fifo, sub.ReceiveBatchSize = &group.Orderly, proto.Int32(receiveBatch)
 		sub.LongPollingTimeout = durationpb.New(pollMax)
 		sub.LiteSubscriptionQuota, sub.MaxLiteTopicSize = proto.Int32(int32(group.LiteRules().Quota)), proto.Int32(topology.LiteNameMax)

@@ -21,13 +21,13 @@ type auditState struct {
 	registered bool // the client is a broker whose registration was recorded; it repeats that as a heartbeat
 }
 
-// Audit arranges for the present request to be recorded with its result, if it is an administrative change. user must
+// Audit arranges for the present request to be recorded with its result, unless rule is nil. user must
 // have been authenticated, or be empty. Calling it again for a request that is served again has no effect.
-func (c *Conn) Audit(user string) {
+func (c *Conn) Audit(rule *AuditRule, user string) {
 	if c.audits.current != nil {
 		return
 	}
-	if records := c.requestedChanges(user); records != nil {
+	if records := c.requestedChanges(rule, user); records != nil {
 		if c.audits.pending == nil {
 			c.audits.pending = map[*pendingAudit]bool{}
 		}
@@ -44,16 +44,16 @@ func (a Ask) Effects() *audit.Effects {
 	return &a.audit.effects
 }
 
-// AuditDenial records that user lacks the permission for the present request, if it is an administrative change.
-func (c *Conn) AuditDenial(user, reason string) {
-	c.record(&pendingAudit{records: c.requestedChanges(user)}, audit.Denied, reason)
+// AuditDenial records that user lacks the permission for the present request, unless rule is nil.
+func (c *Conn) AuditDenial(rule *AuditRule, user, reason string) {
+	c.record(&pendingAudit{records: c.requestedChanges(rule, user)}, audit.Denied, reason)
 }
 
-func (c *Conn) requestedChanges(user string) []audit.Record {
-	if !IsChange(c.Cmd.Code) || !socket.Auditing(c.W) || c.Cmd.Code == wire.RegisterBroker && c.audits.registered {
+func (c *Conn) requestedChanges(rule *AuditRule, user string) []audit.Record {
+	if rule == nil || !socket.Auditing(c.W) || c.Cmd.Code == wire.RegisterBroker && c.audits.registered {
 		return nil
 	}
-	records := changesIn(&c.Cmd)
+	records := changesIn(&c.Cmd, rule)
 	for i := range records {
 		records[i].User = user
 	}

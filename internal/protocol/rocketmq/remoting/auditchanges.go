@@ -9,58 +9,28 @@ import (
 	"trine/internal/protocol/rocketmq/wire"
 )
 
-// changingRequest describes the audit record of an administrative request.
-type changingRequest struct {
+// AuditRule describes the audit record of a request that is an administrative change.
+type AuditRule struct {
 	operation string
-	name      string   // the header field that names the object
-	details   []string // further header fields; these must not hold secrets
-
-	// fromBody completes the record from the request's body, and returns one for each object. It is optional.
-	fromBody func(r audit.Record, body []byte) []audit.Record
+	name      string
+	details   []string
+	fromBody  func(r audit.Record, body []byte) []audit.Record
 }
 
-// changingRequests are the requests to brokers and NameServers that the audit log records.
-var changingRequests = map[int]changingRequest{
-	wire.CreateTopic:        {"topic.set", "topic", []string{"readQueueNums", "writeQueueNums", "perm"}, nil},
-	wire.CreateTopics:       {"topic.set", "", nil, listedTopics},
-	wire.DeleteTopic:        {"topic.delete", "topic", nil, nil},
-	wire.UpdateGroup:        {"group.alter", "", nil, namedGroup},
-	wire.UpdateGroups:       {"group.alter", "", nil, listedGroups},
-	wire.GroupForbidden:     {"group.alter", "group", []string{"topic", "readable"}, nil},
-	wire.DeleteGroup:        {"group.delete", "groupName", []string{"cleanOffset", "removeOffset"}, nil},
-	wire.ResetOffsets:       {"group.reset-offsets", "group", []string{"topic"}, nil},
-	wire.CloneOffsets:       {"group.reset-offsets", "destGroup", []string{"srcGroup", "topic"}, nil},
-	wire.SetRequestMode:     {"group.alter", "", nil, requestMode},
-	wire.UpdateBrokerConfig: {"broker.alter", "", nil, configLines},
-	wire.ResumeCheck:        {"transaction.resume-check", "msgId", nil, nil},
-
-	wire.CreateUser:       {"user.set", "username", nil, userProperties},
-	wire.UpdateUser:       {"user.set", "username", nil, userProperties},
-	wire.DeleteUser:       {"user.delete", "username", nil, nil},
-	wire.CreateACL:        {"acl.create", "subject", nil, aclEntries},
-	wire.UpdateACL:        {"acl.create", "subject", nil, aclEntries},
-	wire.DeleteACL:        {"acl.delete", "subject", []string{"resource"}, nil},
-	wire.UpdateAccess:     {"user.set", "accessKey", []string{"admin", "defaultTopicPerm", "defaultGroupPerm", "topicPerms", "groupPerms"}, nil},
-	wire.DeleteAccess:     {"user.delete", "accessKey", nil, nil},
-	wire.UpdateWhiteAddrs: {"acl.create", "", []string{"globalWhiteAddrs"}, nil},
-
-	wire.PutKV:              {"kv.set", "key", []string{"namespace"}, nil},
-	wire.DeleteKV:           {"kv.delete", "key", []string{"namespace"}, nil},
-	wire.WipeWritePerm:      {"broker.disable-writes", "brokerName", nil, nil},
-	wire.AddWritePerm:       {"broker.enable-writes", "brokerName", nil, nil},
-	wire.RegisterTopic:      {"route.set", "topic", nil, nil},
-	wire.DeleteTopicNameSrv: {"route.delete", "topic", []string{"clusterName"}, nil},
-	wire.UpdateNameSrvConf:  {"nameserver.alter", "", nil, configLines},
-	wire.RegisterBroker:     {"broker.register", "brokerName", []string{"clusterName", "brokerAddr"}, nil},
-	wire.UnregisterBroker:   {"broker.unregister", "brokerName", []string{"clusterName", "brokerAddr"}, nil},
+// Audited returns the rule for an operation. name is the header field that names the object, if there is one. details are
+// further header fields, which must not hold secrets.
+func Audited(operation, name string, details ...string) *AuditRule {
+	return &AuditRule{operation: operation, name: name, details: details}
 }
 
-// IsChange reports whether the audit log records requests with this code.
-func IsChange(code int) bool { return changingRequests[code].operation != "" }
+// WithBody adds a function that completes the record from the request's body, and returns one for each object.
+func (r *AuditRule) WithBody(complete func(r audit.Record, body []byte) []audit.Record) *AuditRule {
+	r.fromBody = complete
+	return r
+}
 
 // changesIn returns the records for a changing request, without user and outcome.
-func changesIn(c *wire.Command) []audit.Record {
-	request := changingRequests[c.Code]
+func changesIn(c *wire.Command, request *AuditRule) []audit.Record {
 	r := Change(request.operation, "")
 	if request.name != "" {
 		r.Object.Name = c.Str(request.name)
@@ -129,17 +99,20 @@ func decodeBody[T any](body []byte) (v T) {
 
 type groupBody struct{ GroupName string }
 
-func namedGroup(r audit.Record, body []byte) []audit.Record {
+// AuditGroupConfig names the group of a group configuration.
+func AuditGroupConfig(r audit.Record, body []byte) []audit.Record {
 	r.Object.Name = decodeBody[groupBody](body).GroupName
 	return []audit.Record{r}
 }
 
-func listedGroups(r audit.Record, body []byte) []audit.Record {
+// AuditGroupList returns a record for each group in a list of group configurations.
+func AuditGroupList(r audit.Record, body []byte) []audit.Record {
 	groups := decodeBody[struct{ GroupConfigList []groupBody }](body).GroupConfigList
 	return recordPerObject(r, len(groups), func(i int) string { return groups[i].GroupName })
 }
 
-func listedTopics(r audit.Record, body []byte) []audit.Record {
+// AuditTopicList returns a record for each topic in a list of topic configurations.
+func AuditTopicList(r audit.Record, body []byte) []audit.Record {
 	topics := decodeBody[struct{ TopicConfigList []struct{ TopicName string } }](body).TopicConfigList
 	return recordPerObject(r, len(topics), func(i int) string { return topics[i].TopicName })
 }
@@ -155,7 +128,8 @@ func recordPerObject(r audit.Record, objects int, name func(int) string) (all []
 	return all
 }
 
-func requestMode(r audit.Record, body []byte) []audit.Record {
+// AuditRequestMode adds the group, topic and mode of SetRequestMode.
+func AuditRequestMode(r audit.Record, body []byte) []audit.Record {
 	m := decodeBody[struct{ ConsumerGroup, Topic, Mode string }](body)
 	r.Object.Name = m.ConsumerGroup
 	setDetail(&r, "topic", m.Topic)
@@ -166,7 +140,8 @@ func requestMode(r audit.Record, body []byte) []audit.Record {
 // maxListedItems is more than fit into the details of a record.
 const maxListedItems = 256
 
-func configLines(r audit.Record, body []byte) []audit.Record {
+// AuditConfigLines adds the settings in a body with lines of the form KEY=VALUE.
+func AuditConfigLines(r audit.Record, body []byte) []audit.Record {
 	setDetail(&r, "settings", SettingList(strings.Split(string(body), "\n")))
 	return []audit.Record{r}
 }
@@ -194,14 +169,16 @@ func AttributeList(attributes map[string]string) string {
 	return audit.Settings(changes)
 }
 
-func userProperties(r audit.Record, body []byte) []audit.Record {
+// AuditUserProperties adds the type and status of a user.
+func AuditUserProperties(r audit.Record, body []byte) []audit.Record {
 	u := decodeBody[struct{ UserType, UserStatus string }](body)
 	setDetail(&r, "userType", u.UserType)
 	setDetail(&r, "userStatus", u.UserStatus)
 	return []audit.Record{r}
 }
 
-func aclEntries(r audit.Record, body []byte) []audit.Record {
+// AuditACLEntries adds the subject and the entries of an ACL.
+func AuditACLEntries(r audit.Record, body []byte) []audit.Record {
 	acl := decodeBody[struct {
 		Subject  string
 		Policies []struct {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,6 +21,7 @@ import (
 	"trine/internal/protocol/rocketmq/nameserver/route"
 	"trine/internal/protocol/rocketmq/proxy"
 	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/protocol/rocketmq/transaction"
 	"trine/internal/service/auth"
 	"trine/internal/service/httpjson"
 )
@@ -192,11 +194,11 @@ func (c *Settings) Serve(h *protocol.Host) error {
 		Traffic: h.Traffic, Disk: h.Disk, Unflushed: h.Unflushed, Account: h.Budget.Account(), LiteBytes: h.MemoryMax / liteShare,
 		HasBucket: h.Tier.Configured(), Configured: c.configured(), Cluster: c.Settings.Flat()[settingClusterName]})
 	h.HTTP.Tell(f.Survey())
-	h.Replicas.Add(f.ReplicaSubject())
-	h.HTTP.ServeBulk(h.Protocol, &bulkapi.Protocol{Front: f, Clock: h.Clock})
-	h.HTTP.Handle("POST "+rocketmq.CheckPath, f.CheckHandler())
-	httpapi.Register(h.HTTP, f, httpjson.API{Gate: h.Gate, Cluster: h.Core.Cluster()})
-	h.HTTP.Expose("/metrics/rocketmq", f.Exporter(h.HTTP.Survey))
+	h.Replicas.Add(f.Node.View.ReplicaSubject())
+	h.HTTP.ServeBulk(h.Protocol, &bulkapi.Protocol{Gateway: f.Gateway, Clock: h.Clock})
+	h.HTTP.Handle("POST "+transaction.CheckPath, http.HandlerFunc(f.Transactions.ServeCheck))
+	httpapi.Register(h.HTTP, f.Admin, httpjson.API{Gate: h.Gate, Cluster: h.Core.Cluster()})
+	h.HTTP.Expose("/metrics/rocketmq", f.Monitoring.Exporter(h.HTTP.Survey))
 	h.Serving(f.Serve(l))
 	h.BrokerPorts = f.BrokerPorts
 	return c.serveGRPC(f, h)
@@ -220,7 +222,7 @@ func (c *Settings) serveGRPC(f *rocketmq.Front, h *protocol.Host) error {
 		h.Log.Warn("failed to listen for RocketMQ gRPC clients; set --rocketmq-grpc to another address or to off", "err", err)
 		return nil
 	}
-	s, err := proxy.Serve(f, l, proxy.Options{Gate: h.Gate, TLS: h.ClientTLS, Budget: h.Budget, Work: h.Work,
+	s, err := proxy.Serve(f.Gateway, l, proxy.Options{Gate: h.Gate, TLS: h.ClientTLS, Budget: h.Budget, Work: h.Work,
 		RequireTLS: c.RequiresTLS(), DisableTLS: c.setting(settingMode) == modeDisabled,
 		Clock: h.Clock, Log: h.Log, Events: h.HTTP.Events(), Roster: h.HTTP.Roster(), Proxies: h.Proxies})
 	if err != nil {

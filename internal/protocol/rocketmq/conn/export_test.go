@@ -1,0 +1,3 @@
+package conn
+
+func (c *Conn) RefusesSends() bool { return c.shutdown.refusesSends }

@@ -1,0 +1,3 @@
+package message
+
+import _ "trine/tests/support/protocols"

@@ -1,3 +1,0 @@
-package rocketmq
-
-import _ "trine/tests/support/protocols"
