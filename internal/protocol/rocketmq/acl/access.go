@@ -197,7 +197,7 @@ func (u permUpdate) changes(cs []core.Change, known *auth.Snapshot, user string)
 	return replace(cs, old, rules)
 }
 
-// updateAccess takes code 50: it makes a user, or sets what the request says of one.
+// updateAccess creates an ACL 1.0 account, or changes the properties that the request specifies.
 func (s *Server) updateAccess(c *remoting.Conn, _ string) {
 	user, secret := c.Cmd.Str("accessKey"), c.Cmd.Str("secretKey")
 	if len(user) < keyBytesMin || len(secret) < keyBytesMin {
@@ -247,8 +247,8 @@ func (s *Server) updateAccess(c *remoting.Conn, _ string) {
 	})
 }
 
-// deleteAccess takes code 51. Administrators ask each broker of a cluster in turn: who is
-// gone already was removed by that.
+// deleteAccess deletes an ACL 1.0 account. The tools repeat the request on each broker, so a missing account is not an
+// error.
 func (s *Server) deleteAccess(c *remoting.Conn, _ string) {
 	user, who := c.Cmd.Str("accessKey"), s.sender(c)
 	s.change(c, func(known *auth.Snapshot) ([]core.Change, error) {
@@ -262,13 +262,13 @@ func (s *Server) deleteAccess(c *remoting.Conn, _ string) {
 	})
 }
 
-// updateWhiteAddrs takes code 53.
+// updateWhiteAddrs always fails, because --anonymous-from replaces the global allowlist.
 func (s *Server) updateWhiteAddrs(c *remoting.Conn, _ string) {
 	c.Fail(wire.AddrsNotUpdated, "The globalWhiteAddresses["+c.Cmd.Str("globalWhiteAddrs")+
 		"] has been updated failed. Use --anonymous-from on each node to allow unsigned requests.")
 }
 
-// getAccess takes code 54.
+// getAccess responds with all users as ACL 1.0 accounts.
 func (s *Server) getAccess(c *remoting.Conn, _ string) {
 	known := s.o.Gate.Snapshot()
 	body := struct {
@@ -281,8 +281,7 @@ func (s *Server) getAccess(c *remoting.Conn, _ string) {
 	c.Reply(body)
 }
 
-// accessVersion takes code 52. Brokers that answer the same number have the same users and
-// rules.
+// accessVersion responds with a version number. Brokers with the same number have the same users and rules.
 func (s *Server) accessVersion(c *remoting.Conn, broker string) {
 	known := s.o.Gate.Snapshot()
 	h := sha256.New()

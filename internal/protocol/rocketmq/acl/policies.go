@@ -37,7 +37,7 @@ type entry struct {
 // where no custom one fits.
 const customPolicy = "Custom"
 
-// putPolicies takes codes 3006 and 3007: an entry takes the place of the one of its resource.
+// putPolicies creates or updates a user's ACL. An entry replaces the existing one for its resource.
 func (s *Server) putPolicies(c *remoting.Conn, _ string) {
 	var i aclInfo
 	if err := json.Unmarshal(c.Cmd.Body, &i); err != nil || len(i.Policies) == 0 {
@@ -103,7 +103,7 @@ func subject(known *auth.Snapshot, key string) (string, error) {
 	return user, nil
 }
 
-// deletePolicies takes code 3008: of one resource, or all of a user.
+// deletePolicies deletes a user's entries for one resource, or all of them.
 func (s *Server) deletePolicies(c *remoting.Conn, _ string) {
 	key, resource := c.Cmd.Str("subject"), c.Cmd.Str("resource")
 	s.change(c, func(known *auth.Snapshot) ([]core.Change, error) {
@@ -124,7 +124,7 @@ func (s *Server) deletePolicies(c *remoting.Conn, _ string) {
 	})
 }
 
-// getPolicies takes code 3009.
+// getPolicies responds with a user's ACL.
 func (s *Server) getPolicies(c *remoting.Conn, _ string) {
 	known := s.o.Gate.Snapshot()
 	user, err := subject(known, c.Cmd.Str("subject"))
@@ -144,7 +144,7 @@ func infoOfEntries(user string, es []entry) aclInfo {
 	return aclInfo{Subject: subjectOf(user), Policies: []policy{{Type: customPolicy, Entries: es}}}
 }
 
-// listPolicies takes code 3010.
+// listPolicies responds with the ACLs that match the filters for subject and resource.
 func (s *Server) listPolicies(c *remoting.Conn, _ string) {
 	known := s.o.Gate.Snapshot()
 	var all []aclInfo

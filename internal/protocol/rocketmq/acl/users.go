@@ -172,8 +172,7 @@ func (s *Server) lowly(c *remoting.Conn) bool {
 	return !s.o.Gate.Snapshot().Administers(s.sender(c).User)
 }
 
-// createUser takes code 3001. Administrators ask each broker of a cluster in turn, and all
-// have the same users: who is there already, as asked for, was made by that.
+// createUser creates a user. The tools repeat the request on each broker, so an identical existing user is not an error.
 func (s *Server) createUser(c *remoting.Conn, _ string) {
 	i := userAsked(c)
 	if i == nil {
@@ -200,7 +199,7 @@ func (s *Server) createUser(c *remoting.Conn, _ string) {
 	})
 }
 
-// updateUser takes code 3002.
+// updateUser changes a user's password, type or status.
 func (s *Server) updateUser(c *remoting.Conn, _ string) {
 	i := userAsked(c)
 	if i == nil {
@@ -225,7 +224,7 @@ func (s *Server) updateUser(c *remoting.Conn, _ string) {
 	})
 }
 
-// deleteUser takes code 3003.
+// deleteUser deletes a user.
 func (s *Server) deleteUser(c *remoting.Conn, _ string) {
 	name, lowly := c.Cmd.Str("username"), s.lowly(c)
 	s.change(c, func(known *auth.Snapshot) ([]core.Change, error) {
@@ -240,7 +239,7 @@ func (s *Server) deleteUser(c *remoting.Conn, _ string) {
 	})
 }
 
-// getUser takes code 3004.
+// getUser responds with a user's properties.
 func (s *Server) getUser(c *remoting.Conn, _ string) {
 	name := c.Cmd.Str("username")
 	if strings.TrimSpace(name) == "" {
@@ -255,7 +254,7 @@ func (s *Server) getUser(c *remoting.Conn, _ string) {
 	c.Reply(infoOf(&a))
 }
 
-// listUsers takes code 3005.
+// listUsers responds with the users whose names contain the filter.
 func (s *Server) listUsers(c *remoting.Conn, _ string) {
 	var all []userInfo
 	for _, a := range s.o.Gate.Snapshot().Accounts() {

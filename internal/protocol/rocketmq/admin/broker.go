@@ -45,7 +45,7 @@ func (s *Service) counted(name, of, group string) (sums []stats.Within, known bo
 	return nil, false
 }
 
-// stats takes code 315: how much was sent, consumed or sent back within a minute, an hour and a day.
+// stats responds with how much was sent, consumed or sent back in a minute, an hour and a day.
 func (s *Service) stats(c *remoting.Conn, group string, _ core.Now) {
 	name, of := c.Cmd.Str("statsName"), c.Cmd.Str("statsKey")
 	sums, known := s.counted(name, of, group)
@@ -79,8 +79,8 @@ type copyState struct {
 	copies int
 }
 
-// haStatus takes code 907: how far the slaves of a group are. What RocketMQ counts in bytes
-// of one log are the entries of all its queues here.
+// haStatus responds with the progress of a broker's slaves. Instead of bytes of the commit log, it counts the entries of
+// all queues.
 func (s *Service) haStatus(c *remoting.Conn, group string, _ core.Now) {
 	a, end := c.Ask(), int64(0)
 	slaves := map[core.NodeID]*copyState{}

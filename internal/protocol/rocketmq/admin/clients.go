@@ -11,14 +11,13 @@ import (
 	"trine/internal/service/tier"
 )
 
-// runningInfo takes code 307: what a consumer says of itself.
+// runningInfo asks a consumer for its running information, and responds with that.
 func (s *Service) runningInfo(c *remoting.Conn, _ string, _ core.Now) {
 	stacks := c.Cmd.Bool("jstackEnable")
 	s.relay(c, c.Ask(), questionOf(c), func(w *wire.Writer) { w.Bool("jstackEnable", stacks) }, nil)
 }
 
-// consumeDirectly takes code 309: a consumer is given one message out of turn, and says
-// what became of it.
+// consumeDirectly sends one message directly to a consumer, and responds with the result of consuming it.
 func (s *Service) consumeDirectly(c *remoting.Conn, _ string, _ core.Now) {
 	id := c.Cmd.Str("msgId")
 	_, physical, err := wire.ParseMessageID([]byte(id))
@@ -141,7 +140,7 @@ func (s *Service) querySubscription(c *remoting.Conn, _ string, _ core.Now) {
 	c.Reply(map[string]any{"group": group, "topic": topic, "subscriptionData": newest})
 }
 
-// consumerConns takes code 203: a group's members in the whole cluster.
+// consumerConns responds with a group's members in the whole cluster.
 func (s *Service) consumerConns(c *remoting.Conn, _ string, _ core.Now) {
 	group := c.Cmd.Str("consumerGroup")
 	body := struct {
@@ -165,7 +164,7 @@ func (s *Service) consumerConns(c *remoting.Conn, _ string, _ core.Now) {
 	c.Reply(body)
 }
 
-// producerConns takes code 204: the producers of a group that are connected here.
+// producerConns responds with a group's producers that are connected to this node.
 func (s *Service) producerConns(c *remoting.Conn, _ string, _ core.Now) {
 	group := c.Cmd.Str("producerGroup")
 	var conns []conn
@@ -179,8 +178,7 @@ func (s *Service) producerConns(c *remoting.Conn, _ string, _ core.Now) {
 	c.Reply(map[string]any{"connectionSet": conns})
 }
 
-// consumerStatus takes code 223: how far each member of a group says that it is in a topic, or
-// the one that is named. Those are asked that are connected here.
+// consumerStatus asks a group's members on this node, or one of them, for their offsets in a topic.
 func (s *Service) consumerStatus(c *remoting.Conn, _ string, _ core.Now) {
 	topic, group, only, a := c.Cmd.Str("topic"), c.Cmd.Str("group"), c.Cmd.Str("clientAddr"), c.Ask()
 	body := []byte(`{"consumerTable":{`)

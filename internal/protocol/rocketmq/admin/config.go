@@ -80,8 +80,7 @@ func (x *changes) read(key, value string, now []string) error {
 	return nil
 }
 
-// updateConfig takes code 25: it changes settings, and how the group keeps its queues, all without a
-// stop.
+// updateConfig changes a broker's settings and replication mode without a restart.
 func (s *Service) updateConfig(c *remoting.Conn, group string, now core.Now) {
 	a := c.Ask()
 	lines := strings.Split(string(c.Cmd.Body), "\n")
@@ -133,7 +132,7 @@ func (s *Service) applyConfig(group string, x *changes, now core.Stamp, done fun
 	s.view.Set(group, x.settings, now, mode)
 }
 
-// config takes code 26.
+// config responds with a broker's settings.
 func (s *Service) config(c *remoting.Conn, group string, now core.Now) {
 	lines := s.configLines(c, group)
 	c.Answer(wire.Success, "").Bytes("version", wire.Encode(route.Version{Stamp: int64(now.Wall)}))

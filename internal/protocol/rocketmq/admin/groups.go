@@ -119,7 +119,7 @@ func (s *Service) groupAsked(b []byte) (core.Change, error) {
 	return core.Change{Key: groupPrefix + url.PathEscape(g.Name), Value: wire.Encode(g)}, err
 }
 
-// updateGroup takes code 200.
+// updateGroup creates a consumer group or changes its settings.
 func (s *Service) updateGroup(c *remoting.Conn, _ string, _ core.Now) {
 	if _, err := s.groupAsked(c.Cmd.Body); err != nil {
 		c.Fail(wire.InvalidParameter, "invalid consumer group settings: "+err.Error())
@@ -128,7 +128,7 @@ func (s *Service) updateGroup(c *remoting.Conn, _ string, _ core.Now) {
 	s.putGroups(c, slices.Clone(c.Cmd.Body))
 }
 
-// updateGroups takes code 225: the settings of several groups.
+// updateGroups is like updateGroup for several groups.
 func (s *Service) updateGroups(c *remoting.Conn, _ string, _ core.Now) {
 	var body struct {
 		Groups []json.RawMessage `json:"groupConfigList"`
@@ -165,7 +165,7 @@ func (s *Service) auditedCluster(effects *audit.Effects) front.Cluster {
 	return front.Observe(s.core.Cluster(), func(puts []core.Change) func(error) { return effects.Begin(s.groupRecords(puts...)...) })
 }
 
-// allGroups takes code 201: those with settings, and those that consume or have consumed.
+// allGroups responds with the groups that have settings, are consuming, or have consumed.
 func (s *Service) allGroups(c *remoting.Conn, _ string, now core.Now) {
 	s.groups.mu.RLock()
 	table := maps.Clone(s.groups.at)
@@ -180,12 +180,13 @@ func (s *Service) allGroups(c *remoting.Conn, _ string, now core.Now) {
 		"dataVersion": route.Version{Stamp: int64(now.Wall)}})
 }
 
-// groupConfig takes code 352.
+// groupConfig responds with a group's settings.
 func (s *Service) groupConfig(c *remoting.Conn, _ string, _ core.Now) {
 	c.Reply(s.groups.Of(c.Cmd.Str("group")))
 }
 
-// deleteGroup takes code 207: the settings, and the offsets where that is asked or the group reads lite topics.
+// deleteGroup deletes a group's settings. It also deletes the offsets if the request specifies that, or the group reads
+// lite topics.
 func (s *Service) deleteGroup(c *remoting.Conn, _ string, _ core.Now) {
 	name := c.Cmd.Str("groupName")
 	if !topology.NamesGroup([]byte(name)) { // else all groups' offsets would go

@@ -130,7 +130,7 @@ func appendField(b []byte, name string, v int64) []byte {
 	return strconv.AppendInt(b, v, 10)
 }
 
-// topicStats takes code 202.
+// topicStats responds with the offsets of a topic's queues on a broker.
 func (s *Service) topicStats(c *remoting.Conn, group string, _ core.Now) {
 	if topic := c.Cmd.Str("topic"); topic == topology.TemplateTopic && !s.o.NoAuto && s.queues(topic, group) == nil {
 		s.template(c, brokerName(c, group))
@@ -163,8 +163,7 @@ func (s *Service) template(c *remoting.Conn, group string) {
 	s.core.Cluster().Sync(func(error) { replyTable(c, a, es, appendEnds) })
 }
 
-// resetOffsets takes code 222: a group goes on from a time, at this broker name's
-// queues of a topic. Its members are told to begin anew.
+// resetOffsets resets a group's offsets in a topic's queues on one broker, and notifies its members.
 func (s *Service) resetOffsets(c *remoting.Conn, broker string, _ core.Now) {
 	topic, group, a := c.Cmd.Str("topic"), c.Cmd.Str("group"), c.Ask()
 	stamp, force := core.Stamp(c.Cmd.Int("timestamp", 0)), c.Cmd.Bool("isForce")
@@ -263,7 +262,7 @@ func resetList(topic string, es []ends) []byte {
 	return wire.Encode(map[string][]entry{"offsetTable": entries})
 }
 
-// cloneOffsets takes code 314: a group begins where another stands, in one topic or in all.
+// cloneOffsets copies one group's offsets to another, for one topic or for all.
 func (s *Service) cloneOffsets(c *remoting.Conn, broker string, _ core.Now) {
 	from, to, topic, a := c.Cmd.Str("srcGroup"), c.Cmd.Str("destGroup"), c.Cmd.Str("topic"), c.Ask()
 	if !topology.NamesGroup([]byte(to)) {

@@ -90,7 +90,7 @@ func (s *Service) appendStats(b []byte, group string, qs []*topology.Queue, ps [
 	return append(b, '}', '}')
 }
 
-// consumeStats takes code 208: how far a group is, of one topic or of all.
+// consumeStats responds with a group's progress in one topic or in all.
 func (s *Service) consumeStats(c *remoting.Conn, group string, _ core.Now) {
 	name, topic, a := c.Cmd.Str("consumerGroup"), c.Cmd.Str("topic"), c.Ask()
 	group = brokerName(c, group)
@@ -109,7 +109,7 @@ func (s *Service) consumeStats(c *remoting.Conn, group string, _ core.Now) {
 	})
 }
 
-// brokerConsumeStats takes code 317: how far all groups are at a broker name.
+// brokerConsumeStats responds with the progress of all groups on a broker.
 func (s *Service) brokerConsumeStats(c *remoting.Conn, group string, _ core.Now) {
 	a, ordered, addr := c.Ask(), c.Cmd.Bool("isOrder"), remoting.AddrOf(c.Local).String()
 	s.host.Current(func(error) {
@@ -152,7 +152,7 @@ func (s *Service) brokerConsumeStats(c *remoting.Conn, group string, _ core.Now)
 	})
 }
 
-// consumedByWho takes code 300: the groups that consume a topic, or did.
+// consumedByWho responds with the groups that consume a topic, or have consumed it.
 func (s *Service) consumedByWho(c *remoting.Conn, _ string, _ core.Now) {
 	if !c.Again {
 		c.ServeAfter(s.host.Current)
@@ -169,7 +169,7 @@ func (s *Service) consumedByWho(c *remoting.Conn, _ string, _ core.Now) {
 	c.ReplyTo(c.Ask(), append(wire.AppendStringList([]byte(`{"groupList":`), slices.Compact(groups)), '}'))
 }
 
-// topicsByConsumer takes code 343: the topics of which a group has consumed.
+// topicsByConsumer responds with the topics that a group has consumed.
 func (s *Service) topicsByConsumer(c *remoting.Conn, _ string, _ core.Now) {
 	if !c.Again {
 		c.ServeAfter(s.host.Current)
@@ -185,8 +185,7 @@ func (s *Service) topicsByConsumer(c *remoting.Conn, _ string, _ core.Now) {
 	nameserver.TopicList(c, topics)
 }
 
-// timeSpans takes code 303: from when to when the messages of a topic's queues are, and those
-// that a group has consumed.
+// timeSpans responds with the range of store times in each queue of a topic, and with how far a group has consumed.
 func (s *Service) timeSpans(c *remoting.Conn, broker string, _ core.Now) {
 	group, a := c.Cmd.Str("group"), c.Ask()
 	qs := s.asked(c, broker)

@@ -30,8 +30,8 @@ var idle = func() map[string]string {
 
 const unlimited = "2147483647"
 
-// runtimeInfo takes code 28: what this node can say of itself and of the group. Offsets of the
-// commit log are messages, since there is one log for each queue.
+// runtimeInfo responds with the statistics of this node and the broker. Offsets of the commit log count messages, because
+// each queue has its own log.
 func (s *Service) runtimeInfo(c *remoting.Conn, group string, now core.Now) {
 	table, a := s.runtime(group), c.Ask()
 	s.survey(s.queuesOf(group), oldestEstimate, false, func(es []ends) {

@@ -184,10 +184,10 @@ func (s *Service) queues(topic, group string) []*topology.Queue {
 	return nil
 }
 
-// cleaned takes codes 306, 316 and 329: what has expired goes by itself here.
+// cleaned only reports success, because Trine deletes expired data automatically.
 func (s *Service) cleaned(c *remoting.Conn, _ string, _ core.Now) { c.OK() }
 
-// allProducers takes code 328. An address has a slash before it there, as Java writes it.
+// allProducers responds with all producers on this node. As in Java, each address begins with a slash.
 func (s *Service) allProducers(c *remoting.Conn, _ string, _ core.Now) {
 	all := s.host.Producers()
 	for _, ps := range all {
@@ -242,7 +242,7 @@ func (s *Service) read(log front.Log, q *topology.Queue, from core.Offset, most 
 	})
 }
 
-// queryQueue takes code 321: where messages of a queue are, and their tags.
+// queryQueue responds with the positions and tags of messages in a queue.
 func (s *Service) queryQueue(c *remoting.Conn, group string, _ core.Now) {
 	topic, id := c.Cmd.Str("topic"), c.Cmd.Int("queueId", -1)
 	qs := s.queues(topic, brokerName(c, group))

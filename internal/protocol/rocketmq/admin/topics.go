@@ -29,7 +29,7 @@ func newSettings() settings {
 	return settings{Read: 8, Write: 8, Perm: wire.PermRead | wire.PermWrite}
 }
 
-// createTopic takes code 17: it sets what a broker name has of a topic.
+// createTopic creates or changes a topic on one broker.
 func (s *Service) createTopic(c *remoting.Conn, group string, _ core.Now) {
 	t := newSettings()
 	t.Name, t.Filter = c.Cmd.Str("topic"), c.Cmd.Str("topicFilterType")
@@ -44,7 +44,7 @@ func (s *Service) createTopic(c *remoting.Conn, group string, _ core.Now) {
 	s.create(c, c.Ask(), brokerName(c, group), []settings{t})
 }
 
-// createTopics takes code 18.
+// createTopics is like createTopic for several topics.
 func (s *Service) createTopics(c *remoting.Conn, group string, _ core.Now) {
 	var body struct {
 		Topics []json.RawMessage `json:"topicConfigList"`
@@ -122,8 +122,7 @@ func (t *settings) alter(d *topology.TopicDoc) {
 	d.Attributes = alterAttributes(d.Attributes, t.Attributes)
 }
 
-// deleteTopic takes code 215. One of a cluster's brokers that is asked removes the
-// topic from its group; administrators ask them all.
+// deleteTopic removes a topic from one broker. The tools send the request to each broker of the cluster.
 func (s *Service) deleteTopic(c *remoting.Conn, group string, _ core.Now) {
 	a, name := c.Ask(), c.Cmd.Str("topic")
 	if s.view.Topic([]byte(name)) == nil && c.AfterSync() {
@@ -151,7 +150,7 @@ func (s *Service) configOf(t *topology.Topic, p *topology.Part) route.Topic {
 	return b
 }
 
-// allTopicConfig takes code 21: the topics of the asked broker name.
+// allTopicConfig responds with the configurations of a broker's topics.
 func (s *Service) allTopicConfig(c *remoting.Conn, group string, now core.Now) {
 	table := map[string]route.Topic{}
 	for _, name := range s.view.Topics() {
@@ -165,7 +164,7 @@ func (s *Service) allTopicConfig(c *remoting.Conn, group string, now core.Now) {
 		"dataVersion": route.Version{Stamp: int64(now.Wall)}})
 }
 
-// topicConfig takes code 351.
+// topicConfig responds with the configuration of one topic on a broker.
 func (s *Service) topicConfig(c *remoting.Conn, group string, _ core.Now) {
 	t := s.view.Topic(c.Cmd.Get("topic"))
 	var p *topology.Part

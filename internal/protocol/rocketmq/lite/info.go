@@ -45,7 +45,7 @@ func (s *Service) report(c *remoting.Conn, topic, broker string, q dispatch.Requ
 	})
 }
 
-// parentInfo takes code 200075.
+// parentInfo responds with a parent topic's TTL, its groups and its number of lite topics.
 func (s *Service) parentInfo(c *remoting.Conn, broker string) {
 	s.report(c, c.Cmd.Str("topic"), broker, dispatch.Request{}, func(t *topology.Topic, r *dispatch.Report) object {
 		return object{"topic": t.Name, "ttl": t.LiteMinutes(), "groups": s.o.Groups.BoundTo(t.Name), "lmqNum": r.Topics,
@@ -53,7 +53,7 @@ func (s *Service) parentInfo(c *remoting.Conn, broker string) {
 	})
 }
 
-// topicInfo takes code 200076.
+// topicInfo responds with a lite topic's offsets and subscribers.
 func (s *Service) topicInfo(c *remoting.Conn, broker string) {
 	name := c.Cmd.Str("liteTopic")
 	s.report(c, c.Cmd.Str("parentTopic"), broker, dispatch.Request{}, func(t *topology.Topic, r *dispatch.Report) object {
@@ -70,7 +70,7 @@ func (s *Service) topicInfo(c *remoting.Conn, broker string) {
 	})
 }
 
-// clientInfo takes code 200077.
+// clientInfo responds with a client's subscriptions and the times of its last activity.
 func (s *Service) clientInfo(c *remoting.Conn, broker string) {
 	q := dispatch.Request{Client: dispatch.Client{Group: c.Cmd.Str("group"), ID: c.Cmd.Str("clientId")},
 		Max: int(c.Cmd.Int("maxCount", listMax))}
@@ -80,7 +80,7 @@ func (s *Service) clientInfo(c *remoting.Conn, broker string) {
 	})
 }
 
-// groupInfo takes code 200078.
+// groupInfo responds with a group's lag, and with the lite topics that lag most.
 func (s *Service) groupInfo(c *remoting.Conn, broker string) {
 	g, name := s.o.Groups.Of(c.Cmd.Str("group")), c.Cmd.Str("liteTopic")
 	if g.LiteParent() == "" {

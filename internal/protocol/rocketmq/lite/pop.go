@@ -48,8 +48,8 @@ type poll struct {
 	stalled   bool               // tiered storage has delayed this round, which therefore uses it no more
 }
 
-// pop takes code 200070. The answer names its delivery in the field round, and has each message's position within its
-// lite topic in positions.
+// pop responds with messages of the client's lite topics. The field round identifies the delivery, and positions has each
+// message's position in its lite topic.
 func (s *Service) pop(c *remoting.Conn, _ string) {
 	t, q := s.consumer(c)
 	if t == nil || c.Cmd.IsOneway() {
@@ -282,7 +282,7 @@ func (p *poll) answer() {
 	}
 }
 
-// settle takes code 200072: an acknowledgement or, with invisibleTime, when the message is to come again.
+// settle acknowledges a message or, with invisibleTime, sets when it is delivered again.
 func (s *Service) settle(c *remoting.Conn, _ string) {
 	t, q := s.consumer(c)
 	if t == nil {

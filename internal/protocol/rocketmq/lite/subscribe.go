@@ -12,8 +12,8 @@ import (
 	"trine/internal/protocol/rocketmq/wire"
 )
 
-// subscribe takes code 200071. The fields action and start are a dispatch.Op and a dispatch.Start; the body has the
-// names, with spaces between them.
+// subscribe changes a client's subscriptions. The fields action and start are a dispatch.Op and a dispatch.Start. The body
+// has the names of the lite topics, separated by spaces.
 func (s *Service) subscribe(c *remoting.Conn, _ string) {
 	t, q := s.consumer(c)
 	if t == nil {

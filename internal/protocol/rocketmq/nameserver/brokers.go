@@ -10,8 +10,7 @@ import (
 	"trine/internal/protocol/rocketmq/wire"
 )
 
-// registerBroker takes code 103: a broker that is no node of this cluster tells of itself
-// and its topics. The answer names a slave's master, and the topics that have an order.
+// registerBroker registers an external broker and its topics. The response names a slave's master, and the ordered topics.
 func (s *Server) registerBroker(c *remoting.Conn, now core.Now) {
 	r, err := route.Read(&c.Cmd)
 	if err == nil && s.own != nil && s.own.has(r.Name) {
@@ -34,7 +33,7 @@ func (s *Server) registerBroker(c *remoting.Conn, now core.Now) {
 	c.EndBody(s.tableOf(orders))
 }
 
-// unregisterBroker takes code 104.
+// unregisterBroker removes an external broker.
 func (s *Server) unregisterBroker(c *remoting.Conn, now core.Now) {
 	s.with(now, func(t *route.Table) { t.Unregister(c.Cmd.Str("brokerName"), c.Cmd.Str("brokerAddr")) })
 	c.OK()
@@ -48,13 +47,13 @@ func (s *Server) heard(c *remoting.Conn, now core.Now) (v route.Version, known b
 	return v, known
 }
 
-// heartbeat takes code 904.
+// heartbeat records that an external broker is alive.
 func (s *Server) heartbeat(c *remoting.Conn, now core.Now) {
 	s.heard(c, now)
 	c.OK()
 }
 
-// dataVersion takes code 322: a broker asks whether it must register anew.
+// dataVersion responds with whether an external broker must register again.
 func (s *Server) dataVersion(c *remoting.Conn, now core.Now) {
 	var its route.Version
 	err := json.Unmarshal(wire.Strict(c.Cmd.Body), &its)
@@ -70,7 +69,7 @@ func (s *Server) dataVersion(c *remoting.Conn, now core.Now) {
 	c.End()
 }
 
-// members takes code 901: who shares a broker name.
+// members responds with the brokers that share a broker name.
 func (s *Server) members(c *remoting.Conn, now core.Now) {
 	group := map[string]any{"cluster": c.Cmd.Str("clusterName"), "brokerName": c.Cmd.Str("brokerName")}
 	at := map[string]string{}

@@ -65,8 +65,8 @@ const orders = "ORDER_TOPIC_CONFIG"
 // Ordered says whether a topic's messages have an order over all its queues.
 func (s *Server) Ordered(topic string) bool { return s.keys.Get(orders, topic) != nil }
 
-// topicRoute takes code 105. What brokers elsewhere have of a topic is given at once, also
-// where the cluster does not answer.
+// topicRoute responds with a topic's route. If external brokers have the topic, it responds at once, even if the cluster
+// is unavailable.
 func (s *Server) topicRoute(c *remoting.Conn, now core.Now) {
 	topic := c.Cmd.Str("topic")
 	var r wire.Route
@@ -96,7 +96,7 @@ func (s *Server) brokers(c *remoting.Conn, now core.Now) (all []wire.RouteBroker
 	return all
 }
 
-// brokerCluster takes code 106.
+// brokerCluster responds with all clusters and their brokers.
 func (s *Server) brokerCluster(c *remoting.Conn, now core.Now) {
 	c.ReplyTo(c.Ask(), wire.AppendClusterInfo(nil, s.brokers(c, now)))
 }
@@ -118,15 +118,15 @@ func (s *Server) topics(now core.Now, cluster string) (names []string) {
 	return names
 }
 
-// allTopics takes code 206.
+// allTopics responds with the names of all topics.
 func (s *Server) allTopics(c *remoting.Conn, now core.Now) { TopicList(c, s.topics(now, "")) }
 
-// topicsByCluster takes code 224.
+// topicsByCluster responds with the topics of a cluster.
 func (s *Server) topicsByCluster(c *remoting.Conn, now core.Now) {
 	TopicList(c, s.topics(now, c.Cmd.Str("cluster")))
 }
 
-// systemTopics takes code 304: the names that are not users', clusters' and brokers' among them.
+// systemTopics responds with the names of the system topics, which include those of clusters and brokers.
 func (s *Server) systemTopics(c *remoting.Conn, now core.Now) {
 	var names []string
 	if s.own != nil {
@@ -138,7 +138,7 @@ func (s *Server) systemTopics(c *remoting.Conn, now core.Now) {
 	TopicList(c, names)
 }
 
-// unitTopics takes codes 311 to 313: the topics whose flags are so, of those in mask.
+// unitTopics returns a handler that lists the topics with the given values of the flags in mask.
 func unitTopics(mask, flags int) func(*Server, *remoting.Conn, core.Now) {
 	return func(s *Server, c *remoting.Conn, now core.Now) {
 		var names []string
@@ -173,15 +173,15 @@ func (s *Server) put(c *remoting.Conn, value []byte) {
 	}
 }
 
-// putKV takes code 100.
+// putKV stores a value in the key-value table.
 func (s *Server) putKV(c *remoting.Conn, _ core.Now) {
 	s.put(c, append([]byte{}, c.Cmd.Get("value")...))
 }
 
-// deleteKV takes code 102.
+// deleteKV deletes a key from the key-value table.
 func (s *Server) deleteKV(c *remoting.Conn, _ core.Now) { s.put(c, nil) }
 
-// getKV takes code 101.
+// getKV responds with a value from the key-value table.
 func (s *Server) getKV(c *remoting.Conn, _ core.Now) {
 	namespace, key, ok := key(c)
 	if !ok {
@@ -206,7 +206,7 @@ func (s *Server) tableOf(namespace string) []byte {
 	return wire.Encode(map[string]any{"table": table})
 }
 
-// listKV takes code 219.
+// listKV responds with all keys and values of a namespace.
 func (s *Server) listKV(c *remoting.Conn, _ core.Now) {
 	namespace := c.Cmd.Str("namespace")
 	body := s.tableOf(namespace)
@@ -218,11 +218,12 @@ func (s *Server) listKV(c *remoting.Conn, _ core.Now) {
 	}
 }
 
-// wipeWrite takes code 205 and addWrite 327: producers leave a broker name, or return.
+// wipeWrite removes a broker's write permission from the routes, so that producers stop using it.
 func (s *Server) wipeWrite(c *remoting.Conn, now core.Now) {
 	s.setWritable(c, now, false, "wipeTopicCount")
 }
 
+// addWrite undoes wipeWrite.
 func (s *Server) addWrite(c *remoting.Conn, now core.Now) {
 	s.setWritable(c, now, true, "addTopicCount")
 }
@@ -253,14 +254,14 @@ func (s *Server) setWritable(c *remoting.Conn, now core.Now, writable bool, coun
 	})
 }
 
-// deleteTopic takes code 216. Of this cluster's groups routes follow the topics: code 215 has
-// removed it.
+// deleteTopic deletes a topic from the routes of external brokers. The routes of this cluster's brokers follow their
+// topics.
 func (s *Server) deleteTopic(c *remoting.Conn, now core.Now) {
 	s.with(now, func(t *route.Table) { t.DeleteTopic(c.Cmd.Str("topic"), c.Cmd.Str("clusterName")) })
 	c.OK()
 }
 
-// registerTopic takes code 217, by which brokers elsewhere tell of one topic.
+// registerTopic registers one topic of external brokers.
 func (s *Server) registerTopic(c *remoting.Conn, now core.Now) {
 	var body struct {
 		Queues []wire.RouteQueues `json:"queueDatas"`
@@ -278,7 +279,7 @@ func (s *Server) registerTopic(c *remoting.Conn, now core.Now) {
 	c.OK()
 }
 
-// updateConf takes code 318. The settings are this NameServer's, until it ends.
+// updateConf changes this NameServer's settings until it stops.
 func (s *Server) updateConf(c *remoting.Conn, now core.Now) {
 	var err error
 	s.with(now, func(t *route.Table) {
@@ -299,7 +300,7 @@ func (s *Server) updateConf(c *remoting.Conn, now core.Now) {
 	c.OK()
 }
 
-// conf takes code 319.
+// conf responds with this NameServer's settings.
 func (s *Server) conf(c *remoting.Conn, now core.Now) {
 	_, port, _ := net.SplitHostPort(dialled(c))
 	lines := []string{"listenPort=" + port}

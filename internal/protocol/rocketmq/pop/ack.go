@@ -71,7 +71,7 @@ func (s *Service) within(c *remoting.Conn, k ledger.Key, offset core.Offset, do 
 	})
 }
 
-// ack takes code 200051.
+// ack acknowledges a popped message, so that it is not delivered again.
 func (s *Service) ack(c *remoting.Conn, home string, _ core.Now) {
 	q, r := s.settling(c, home)
 	if q == nil {
@@ -119,7 +119,7 @@ type acks struct {
 // acksMost bounds what one request may acknowledge: a bit of its body takes 16 bytes here.
 const acksMost = 1 << 16
 
-// ackBatch takes code 200151.
+// ackBatch acknowledges several popped messages.
 func (s *Service) ackBatch(c *remoting.Conn, home string, _ core.Now) {
 	var b acks
 	if err := json.Unmarshal(c.Cmd.Body, &b); err != nil || len(b.Acks) == 0 {
@@ -171,7 +171,7 @@ func (s *Service) ackBatch(c *remoting.Conn, home string, _ core.Now) {
 // delivery has ended. Only the node that made the delivery can tell, because the others may not know of it yet.
 const Renewal = "renewal"
 
-// change takes code 200053: a message comes back at another time.
+// change changes the time at which a popped message becomes visible again.
 func (s *Service) change(c *remoting.Conn, home string, now core.Now) {
 	q, r := s.settling(c, home)
 	if q == nil {

@@ -34,7 +34,7 @@ func modeKey(group, topic string) string {
 	return modePrefix + url.PathEscape(group) + "/" + url.PathEscape(topic)
 }
 
-// setMode takes code 401.
+// setMode stores whether a group consumes a topic by pull or by pop.
 func (s *Service) setMode(c *remoting.Conn, _ string, _ core.Now) {
 	m := mode{Mode: modePull}
 	if err := json.Unmarshal(c.Cmd.Body, &m); err != nil || m.Mode != modePull && m.Mode != modePop {
@@ -69,7 +69,7 @@ type assigned struct {
 	Mode  string `json:"mode"`
 }
 
-// assignment takes code 400: which queues a client consumes, and how.
+// assignment responds with the queues that a client should consume, and with the mode for them.
 func (s *Service) assignment(c *remoting.Conn, _ string, _ core.Now) {
 	var ask struct {
 		Topic    string `json:"topic"`

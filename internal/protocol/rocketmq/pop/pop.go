@@ -200,7 +200,7 @@ func (p *pop) expect(now core.Now) bool {
 	return true
 }
 
-// pop takes code 200050.
+// pop responds with visible messages, and makes them invisible to the group for a time. It can wait for messages.
 func (s *Service) pop(c *remoting.Conn, home string, now core.Now) {
 	p := s.request(c, home, taking)
 	if p == nil || !p.expect(now) {
@@ -212,7 +212,7 @@ func (s *Service) pop(c *remoting.Conn, home string, now core.Now) {
 	s.begin(p, now)
 }
 
-// notify takes code 200054: whether there are messages.
+// notify responds with whether a group has messages to pop.
 func (s *Service) notify(c *remoting.Conn, home string, now core.Now) {
 	if p := s.request(c, home, noticing); p != nil && p.expect(now) {
 		p.most, p.fromStart = 1, true
@@ -220,7 +220,7 @@ func (s *Service) notify(c *remoting.Conn, home string, now core.Now) {
 	}
 }
 
-// peek takes code 200052: messages that nobody has, which stay so.
+// peek responds with visible messages, and leaves them visible.
 func (s *Service) peek(c *remoting.Conn, home string, now core.Now) {
 	if p := s.request(c, home, peeking); p != nil {
 		p.most, p.fromStart, p.until = min(max(p.most, 1), peekMost), true, now.Mono
@@ -228,7 +228,7 @@ func (s *Service) peek(c *remoting.Conn, home string, now core.Now) {
 	}
 }
 
-// polling takes code 200055: how many requests wait.
+// polling responds with the number of waiting pop requests.
 func (s *Service) polling(c *remoting.Conn, home string, _ core.Now) {
 	p := s.request(c, home, noticing)
 	if p == nil {
@@ -248,8 +248,7 @@ func (s *Service) polling(c *remoting.Conn, home string, _ core.Now) {
 	c.End()
 }
 
-// export takes code 200056: a broker of RocketMQ writes back to its first store what it keeps in
-// its second of messages that are taken. Here there is one, and it has all.
+// export only reports success. RocketMQ moves pop records from one of its two stores to the other, but Trine has only one.
 func (s *Service) export(c *remoting.Conn, _ string, _ core.Now) { c.OK() }
 
 // begin puts a request in the lines of its queues and lets it try.
