@@ -96,6 +96,7 @@ var plants = []planted{
 	{"transactions", "internal/admin/a.go", `func f() { c.Cluster().Put(changes, done) }`, "use front.Update"},
 	{"transactions", "internal/admin/a.go", `func f() { c.Put(changes, func(core.Revision, error) {}) }`, "use front.Update"},
 	{"transactions", "internal/admin/a.go", `func f() { c.Streams().Remove(name, 0, done) }`, "use front.Update"},
+	{"transactions", "internal/admin/a.go", `func f() { c.tx.Get(key) }`, "is discarded"},
 	{"transactions", "internal/admin/a.go", `func f() { tx.Put(key, value) }`, ""},
 	{"transactions", "internal/standby/driver/a.go", `func f() { c.Cluster().Put(changes, done) }`, ""},
 	{"clock", "internal/service/tier/a.go", `var now = time.Now`, "time.Now depends on the system clock"},

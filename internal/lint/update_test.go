@@ -25,8 +25,9 @@ var directWriters = strings.Join([]string{
 }, " ")
 
 var (
-	clusterName = regexp.MustCompile(`(?i)cluster(\(\))?$`)
-	streamsName = regexp.MustCompile(`(?i)streams(\(\))?$`)
+	clusterName   = regexp.MustCompile(`(?i)cluster(\(\))?$`)
+	discardedRead = regexp.MustCompile(`^(\w+\.)*tx\.Get\(`)
+	streamsName   = regexp.MustCompile(`(?i)streams(\(\))?$`)
 )
 
 // transactions forbids changes of the metadata whose conditions are chosen by hand.
@@ -40,6 +41,9 @@ func transactions(files []*file) (bad []string) {
 			if call, ok := n.(*ast.CallExpr); ok && changesMetadata(call) {
 				bad = append(bad, fmt.Sprintf("%s: %s changes the metadata directly; use front.Update",
 					f.set.Position(n.Pos()), types.ExprString(call.Fun)))
+			}
+			if statement, ok := n.(*ast.ExprStmt); ok && discardedRead.MatchString(types.ExprString(statement.X)) {
+				bad = append(bad, fmt.Sprintf("%s: the result of Tx.Get is discarded; use a lookup of the view that takes the Tx", f.set.Position(n.Pos())))
 			}
 			return true
 		})
