@@ -335,12 +335,13 @@ func (f *flow) checkUnexpected() error {
 		return nil
 	}
 	longAgo, recently := f.verified[len(f.verified)-1-grace], f.verified[len(f.verified)-2]
-	old := map[int64]bool{}
+	// A pop consumer that was stopped before it acknowledged gets the message again once it is visible and the consumer runs.
+	longAgo = min(longAgo, f.verified[len(f.verified)-3]-invisibleTime)
+	arrivals := map[int64][]time.Duration{}
 	for _, g := range e.Gots {
-		if g.At < longAgo {
-			old[g.Seq] = true
-		} else if old[g.Seq] && g.At > recently {
-			return fmt.Errorf("message %d has arrived again, long after it was consumed", g.Seq)
+		arrivals[g.Seq] = append(arrivals[g.Seq], g.At)
+		if arrivals[g.Seq][0] < longAgo && g.At > recently {
+			return fmt.Errorf("message %d has arrived again, long after it was consumed: at %v, with checks at %v", g.Seq, arrivals[g.Seq], f.verified)
 		}
 	}
 	return nil
