@@ -93,6 +93,10 @@ func (h *adminHost) Committed(group string, q *topology.Queue) (core.Offset, boo
 	return h.offsets.Committed(group, q)
 }
 
+func (h *adminHost) Resolve(group string, q *topology.Queue, done func(core.Offset, bool, error)) {
+	h.offsets.Resolve(group, q, done)
+}
+
 func (h *adminHost) Locate(s *core.Stream, find core.Find, done func(core.Found, error)) {
 	h.store.Find(s, find, done)
 }

@@ -22,11 +22,23 @@ func (s *Survey) CommittedOffsets(ctx context.Context, t *bulk.Target, group str
 	}
 	offsets := map[core.StreamID]core.Offset{}
 	for _, p := range g.Partitions {
-		if p.Topic == t.Name && p.Offset != nil && *p.Offset >= 0 {
-			offsets[p.Stream] = *p.Offset
+		if p.Topic != t.Name || p.Offset == nil || *p.Offset < 0 {
+			continue
+		}
+		offsets[p.Stream] = *p.Offset
+		if r, ok := k.(OffsetResolver); ok {
+			if offsets[p.Stream], err = r.ResolveOffset(ctx, group, &p); err != nil {
+				return nil, err
+			}
 		}
 	}
 	return offsets, nil
+}
+
+// OffsetResolver is a Keeper whose groups can have offsets from before the truncation of a log.
+type OffsetResolver interface {
+	// ResolveOffset returns the offset at which a group skips no message. p has the group's stored offset.
+	ResolveOffset(ctx context.Context, group string, p *Progress) (core.Offset, error)
 }
 
 // idleGroup returns the current state of a group, which is empty if the group is new. It refuses a group that has members.

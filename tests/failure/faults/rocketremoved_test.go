@@ -5,6 +5,7 @@ package faults
 import (
 	"errors"
 	"fmt"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -144,4 +145,55 @@ func (b *thirdBroker) useEveryFeature(topic, name string) {
 	b.call(wire.EndTransaction, rocketclient.Fields{"producerGroup": "producers", "tranStateTableOffset": half.Field("queueOffset"),
 		"commitLogOffset": physical(half), "commitOrRollback": fmt.Sprint(wire.SysCommit)}, "")
 	b.await(topic, 0, name+" committed")
+}
+
+// TestConsumeCommandSkipsNothingAfterForcedRemoval reads before the cluster has corrected the stored offsets.
+func TestConsumeCommandSkipsNothingAfterForcedRemoval(t *testing.T) {
+	c := dev(t, 4)
+	trine := func(input string, args ...string) string {
+		t.Helper()
+		command := exec.Command(nodes.Must(nodes.Program())(t), append(args, "--http", c.Address(1, "http"))...)
+		var stderr strings.Builder
+		command.Stdin, command.Stderr = strings.NewReader(input), &stderr
+		out, err := command.Output()
+		if err != nil {
+			t.Fatalf("trine %v: %v: %s", args, err, &stderr)
+		}
+		return string(out)
+	}
+	c.RocketTopic(t, "orders", 1, 3)
+	trine("", "topic", "create", "clicks", "--replicas", "1")
+	trine("", "stream", "move", "kafka/clicks/0", "--to", "3")
+	c.Until(t, 1, func(status *nodes.Status) error {
+		for _, s := range status.Streams {
+			if s.Name == "kafka/clicks/0" && (s.Leader != 3 || len(s.Members) != 1) {
+				return errors.New("the partition has not moved to node 3")
+			}
+		}
+		return nil
+	})
+	topics := []string{"clicks", "orders"}
+	for _, topic := range topics {
+		trine("old\nold\n", "produce", topic)
+		trine("", "consume", topic, "--group", "billing")
+	}
+	c.Do(t, "kill", 3)
+	c.Until(t, 1, func(s *nodes.Status) error {
+		if s.Nodes[2].Alive {
+			return errors.New("node 3 has not been declared failed")
+		}
+		return nil
+	})
+	trine("", "node", "remove", "3", "--force")
+	const messages = "first\nsecond\nthird\n"
+	for _, topic := range topics {
+		trine(messages, "produce", topic)
+		if got := trine("", "consume", topic, "--group", "billing"); got != messages {
+			t.Errorf("the group read %q from %s, want %q", got, topic, messages)
+		}
+	}
+	rocketPoller.Until(t, "the status reports the loss", func() bool {
+		status, _ := nodes.Trine("status", "--http", c.Address(1, "http"))
+		return strings.Contains(status, "lost acknowledged messages")
+	})
 }

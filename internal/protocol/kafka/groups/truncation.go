@@ -66,6 +66,11 @@ func (s *Service) historyAt(topic string, partition int32, epoch core.Epoch) (hi
 	return history
 }
 
+// CorrectOffsets moves outdated offsets back in the response that they belong to. It keeps those that it cannot look up.
+func (s *Service) CorrectOffsets(outdated []group.Outdated, done func()) {
+	s.rewind(outdated, 0, func(any) { done() })
+}
+
 // rewind corrects a coordinator's stored offsets from offsets[i] on, one lookup at a time, and passes them to done.
 func (s *Service) rewind(offsets group.Rewind, i int, done func(any)) {
 	for ; i < len(offsets); i++ {

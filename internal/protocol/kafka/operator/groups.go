@@ -99,7 +99,12 @@ func (m *Monitor) consumerGroups(ctx context.Context, coordinator *host.Leader, 
 	for _, name := range slices.Concat(classic, modern) {
 		fetch.Groups = append(fetch.Groups, kmsg.OffsetFetchRequestGroup{Group: name, MemberEpoch: -1})
 	}
-	offsets, err := ask[*kmsg.OffsetFetchResponse](ctx, coordinator, "", group.Request{Request: fetch})
+	var outdated []group.Outdated
+	offsets, err := ask[*kmsg.OffsetFetchResponse](ctx, coordinator, "", group.Request{Request: fetch, Outdated: &outdated})
+	if err != nil {
+		return nil, err
+	}
+	err = front.AwaitDone(ctx, func(done func(error)) { m.cfg.Groups.CorrectOffsets(outdated, func() { done(nil) }) })
 	if err != nil {
 		return nil, err
 	}

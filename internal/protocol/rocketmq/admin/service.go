@@ -21,6 +21,8 @@ type Host interface {
 	// only once Current has called back.
 	Committed(group string, q *topology.Queue) (core.Offset, bool)
 	Current(do func(err error))
+	// Resolve is like Committed, but moves an offset back if its queue has been truncated.
+	Resolve(group string, q *topology.Queue, done func(at core.Offset, known bool, err error))
 	// Consumed gives each group that has consumed, with its topics in order.
 	Consumed() map[string][]string
 	// Seek commits a group's offsets, and moves its pop consumers there.

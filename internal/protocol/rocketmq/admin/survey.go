@@ -81,6 +81,17 @@ func (s Survey) one(name string, topics []string) monitor.Group {
 	return g
 }
 
+// ResolveOffset implements monitor.OffsetResolver.
+func (s Survey) ResolveOffset(ctx context.Context, group string, p *monitor.Progress) (core.Offset, error) {
+	q := s.queue(p)
+	if q == nil {
+		return *p.Offset, nil
+	}
+	return front.Await(ctx, func(done func(core.Offset, error)) {
+		s.host.Resolve(group, q, func(at core.Offset, _ bool, err error) { done(at, err) })
+	})
+}
+
 // queue finds the queue that is meant.
 func (s Survey) queue(p *monitor.Progress) *topology.Queue {
 	for _, q := range s.queues(p.Topic, p.Broker) {
