@@ -21,7 +21,9 @@ import (
 //   - the handler, whose parameter determines the request's key;
 //   - optional conn.Flags.
 //
-// testdata/inventory/requests.txt compares the versions with Kafka's.
+// Then run the tests of this package and of package acl. They name each test table that lacks the request, including
+// testdata/inventory/requests.txt, which compares the versions with Kafka's. If the response has no top-level error
+// code, add a case to acl.Refuse.
 func (f *Front) apis() []*conn.API {
 	return slices.Concat(f.dataAPIs(), f.groupAPIs(), f.transactionAPIs(), f.adminAPIs())
 }
@@ -44,14 +46,14 @@ func withOldVersions(v conn.Versions) conn.Versions {
 func (f *Front) dataAPIs() []*conn.API {
 	return []*conn.API{
 		conn.Handle(versions(0, 4, shapes{3: "ss"}),
-			acl.Anyone, nil, conn.APIVersions, conn.ServedLate, conn.Bootstrap),
+			acl.Anyone, nil, conn.APIVersions, conn.RunIfAbandoned, conn.Bootstrap),
 		conn.Handle(versions(0, 1, nil),
-			acl.Anyone, nil, conn.SASLHandshake, conn.ServedLate, conn.Bootstrap),
+			acl.Anyone, nil, conn.SASLHandshake, conn.RunIfAbandoned, conn.Bootstrap),
 		conn.Handle(versions(0, 2, shapes{2: "s"}),
-			acl.Anyone, nil, conn.SASLAuthenticate, conn.ServedLate, conn.Bootstrap),
+			acl.Anyone, nil, conn.SASLAuthenticate, conn.RunIfAbandoned, conn.Bootstrap),
 
 		conn.Handle(versions(0, 13, shapes{9: "[s]111", 10: "[us]111", 11: "[us]11"}),
-			acl.Metadata, nil, f.metadata.Metadata, conn.ServedLate, conn.Bootstrap),
+			acl.Metadata, nil, f.metadata.Metadata, conn.RunIfAbandoned, conn.Bootstrap),
 		conn.Handle(versions(0, 6, shapes{3: "s1", 4: "1(s)"}),
 			acl.FindCoordinator, nil, f.metadata.FindCoordinator, conn.Coordinated),
 		conn.Handle(versions(0, 2, shapes{0: "1", 1: "11", 2: "111"}),
@@ -59,7 +61,7 @@ func (f *Front) dataAPIs() []*conn.API {
 		conn.Handle(versions(0, 0, shapes{0: "[s]4<s4>"}),
 			acl.DescribeTopicPartitions, nil, f.metadata.DescribeTopicPartitions),
 
-		conn.HandleRaw(kmsg.Produce, versions(0, 13, nil), f.produce.Produce, conn.ServedLate),
+		conn.HandleRaw(kmsg.Produce, versions(0, 13, nil), f.produce.Produce, conn.RunIfAbandoned),
 
 		conn.HandleRaw(kmsg.Fetch, withOldVersions(versions(4, 18, nil)), f.fetch.Fetch),
 		conn.Handle(withOldVersions(versions(1, 11, shapes{6: "41[s[448]]", 10: "41[s[448]]4"})),
@@ -100,9 +102,9 @@ func (f *Front) groupAPIs() []*conn.API {
 		conn.Handle(versions(1, 1, shapes{1: "ss4s(s)"}),
 			acl.ShareGroupHeartbeat, nil, f.shares.ShareGroupHeartbeat, conn.Coordinated),
 		conn.Handle(versions(1, 2, shapes{1: "ss444444[u[4[88(1)]]][u(4)]", 2: "ss44444411[u[4[88(1)]]][u(4)]"}),
-			acl.ShareFetch, nil, f.shares.ShareFetch, conn.Coordinated, conn.ServedLate),
+			acl.ShareFetch, nil, f.shares.ShareFetch, conn.Coordinated, conn.RunIfAbandoned),
 		conn.Handle(versions(1, 2, shapes{1: "ss4[u[4[88(1)]]]", 2: "ss41[u[4[88(1)]]]"}),
-			acl.ShareAcknowledge, nil, f.shares.ShareAcknowledge, conn.Coordinated, conn.ServedLate),
+			acl.ShareAcknowledge, nil, f.shares.ShareAcknowledge, conn.Coordinated, conn.RunIfAbandoned),
 		conn.Handle(versions(1, 1, shapes{1: "(s)1"}),
 			acl.ShareGroupDescribe, nil, f.shares.ShareGroupDescribe),
 		conn.Handle(versions(0, 1, shapes{0: "[s[s(4)]]"}),

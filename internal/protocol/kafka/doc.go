@@ -12,6 +12,20 @@
 //	admin          the other requests of admin clients
 //	operator       groups and transactions for the HTTP API, backups and standby clusters
 //
+// Three of these pass requests to a package that holds the state and its rules, and that knows no connection:
+//
+//	groups         ──▶ group        the state machine of a group coordinator
+//	transactions   ──▶ txn          the state machine of a transaction coordinator
+//	shares         ──▶ sharegroup   the records that the members of share groups have acquired from this node
+//
+// All handlers use these packages:
+//
+//	env            the node's core, clock and log
+//	acl            permission checks, and the response that fails a whole request (acl.Refuse)
+//	errcode        Kafka's error codes
+//	report         audit records
+//	wire           low-level encoding, and the shapes that limit what a request can allocate
+//
 // A handler gets a conn.Request and the decoded message, which is one of franz-go's kmsg types. Produce, Fetch and the
 // response to ShareFetch have their own codecs, so that records are not copied or parsed twice.
 //

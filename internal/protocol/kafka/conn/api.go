@@ -42,8 +42,8 @@ const (
 	// Coordinated marks the requests of a session with a group, share or transaction coordinator. A node without a
 	// quorum sends their client to another node.
 	Coordinated Flags = 1 << iota
-	// ServedLate marks the requests that are served even if their client has abandoned them. See socket.Abandoned.
-	ServedLate
+	// RunIfAbandoned marks the requests that are served even if their client has abandoned them. See socket.Abandoned.
+	RunIfAbandoned
 	// Bootstrap marks the requests that a cluster serves while it refers its clients to the primary.
 	Bootstrap
 )

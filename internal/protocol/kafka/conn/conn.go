@@ -125,7 +125,7 @@ func (c *Conn) start(r *Request) error {
 		r.TurnAway()
 		return nil
 	}
-	if r.api.Flags&ServedLate == 0 && socket.Abandoned(c.w, socket.Awaited) {
+	if r.api.Flags&RunIfAbandoned == 0 && socket.Abandoned(c.w, socket.Awaited) {
 		r.Silent = true
 		r.Reply(nil)
 		return nil

@@ -2,7 +2,7 @@
 // Kafka front end has one [Shares] per node; start with fetch.go and acknowledge.go.
 //
 // For each partition and group, it tracks which member has acquired which record (package inflight). It confirms an
-// acknowledgement only after the share coordinator has stored it (package store):
+// acknowledgement only after the state coordinator has stored it (package store):
 //
 //	member ──Fetch──▶ inflight ◀── log                member ──Acknowledge──▶ inflight ──▶ store ──▶ member
 //

@@ -12,14 +12,14 @@ import (
 // watchWait is how long a read waits for new records before it is repeated.
 const watchWait = 30 * core.Second
 
-// pause is how long a partition is not read after an error that passes.
+// pause is how long a partition is not read after a transient error.
 const pause = 50 * core.Millisecond
 
-// lookEach is from one look for BytesMin to the next.
-const lookEach = 50 * core.Millisecond
+// pollInterval is the time between the reads of a fetch that has found fewer than BytesMin bytes.
+const pollInterval = 50 * core.Millisecond
 
-// readLeast is what is read at once for a fetch, even if its records need less.
-const readLeast = 64 << 10
+// readBytesMin is the smallest read for a fetch, even if its records need less.
+const readBytesMin = 64 << 10
 
 // Target is a partition that a member fetches from.
 type Target struct {
@@ -27,13 +27,13 @@ type Target struct {
 	Stream *core.Stream
 }
 
-// Fetch is what a member asks for.
+// Fetch is a member's request for records.
 type Fetch struct {
 	Group, Member      string
 	From               []Target
-	Records            int  // at most, but for the end of a batch
-	Exact              bool // not even for that
-	Split              int  // ranges of new records are about as long
+	Records            int  // the maximum number, which may be exceeded to complete a batch
+	Exact              bool // Records is never exceeded
+	Split              int  // the approximate length of each range of newly acquired records
 	BytesMin, BytesMax int
 	Wait               core.Time
 
@@ -44,25 +44,25 @@ type Fetch struct {
 	Discard func()
 }
 
-// Got is what a member acquired of a partition; nothing where Acquired is empty.
+// Got is the result of a fetch for one partition: an error code, or the acquired records.
 type Got struct {
 	Place
 	Code     Code
 	Acquired []inflight.Range
-	Batches  [][]byte // whole batches of the log; only what Acquired names is the member's
-	Lent     *core.Lent
+	Batches  [][]byte   // whole batches, which can contain records outside Acquired
+	Lent     *core.Lent // the memory of Batches, which the caller must free
 }
 
-// fetch is a Fetch under way.
+// fetch is a Fetch in progress.
 type fetch struct {
 	*Fetch
-	parts   []*part
-	until   core.Time
-	reading bool
-	early   core.Time // there was less than it wants: it looks again then
-	over    bool
-	got     []Got
-	done    func([]Got)
+	parts    []*part
+	until    core.Time
+	reading  bool
+	nextRead core.Time // no read starts before this time
+	over     bool      // the fetch has been answered
+	got      []Got
+	done     func([]Got)
 }
 
 // Fetch delivers records to a member. done is called as soon as there are some, or there is an error, or the time is up.
@@ -87,11 +87,11 @@ func (s *Shares) Fetch(q *Fetch, done func([]Got)) {
 	s.cfg.Later(f.until, func() {
 		s.mu.Lock()
 		defer s.unlock()
-		if !f.over && !f.reading && !s.round(f) {
+		if !f.over && !f.reading && !s.startRead(f) {
 			s.finish(f)
 		}
 	})
-	s.round(f)
+	s.startRead(f)
 }
 
 // fail notes that a partition has an error.
@@ -129,14 +129,15 @@ func (p *part) available() bool {
 	return ok && (next < p.end || next < p.records.End())
 }
 
-// wake lets the first that waits read, or has somebody watch for new records.
+// wake starts a read for the first fetch that waits for a partition. If there is nothing to read, it watches the log for
+// new records.
 func (s *Shares) wake(p *part) {
 	if !p.ready() {
 		return
 	}
 	if p.available() {
 		for _, f := range p.waiting {
-			if !f.over && !f.reading && s.round(f) {
+			if !f.over && !f.reading && s.startRead(f) {
 				return
 			}
 		}
@@ -156,12 +157,12 @@ func (s *Shares) wake(p *part) {
 		if p.over {
 			return
 		}
-		s.seen(p, &as[0], read.Stable)
+		s.updateBounds(p, &as[0], read.Stable)
 		switch {
 		case as[0].Err == nil:
 			p.watching = false
 			s.wake(p)
-		case passes(as[0].Err):
+		case isTransient(as[0].Err):
 			s.cfg.Later(s.cfg.Now().Mono+pause, func() {
 				s.mu.Lock()
 				defer s.unlock()
@@ -174,9 +175,9 @@ func (s *Shares) wake(p *part) {
 	})
 }
 
-// passes reports whether a partition may be read a moment later. A leader that has just begun may not know how
+// isTransient reports whether a read can succeed a moment later. A leader that has just begun may not know how
 // far the log is committed, and this package is told of its epoch after the log is.
-func passes(err error) bool {
+func isTransient(err error) bool {
 	switch core.KindOf(err) {
 	case core.OutOfRange, core.Unavailable, core.NoLeader, core.Fenced, core.Conflict:
 		return true
@@ -184,8 +185,8 @@ func passes(err error) bool {
 	return false
 }
 
-// seen takes in where the log begins and ends.
-func (s *Shares) seen(p *part, a *core.ReadAnswer, stable bool) {
+// updateBounds records the log's start and end from the answer to a read.
+func (s *Shares) updateBounds(p *part, a *core.ReadAnswer, stable bool) {
 	if a.Err != nil && core.KindOf(a.Err) != core.OutOfRange {
 		return
 	}
@@ -199,9 +200,9 @@ func (s *Shares) seen(p *part, a *core.ReadAnswer, stable bool) {
 	}
 }
 
-// round reads for a fetch from all partitions where nobody else does; false: there is none.
-func (s *Shares) round(f *fetch) bool {
-	if s.cfg.Now().Mono < f.early {
+// startRead reads from those partitions of a fetch that no other fetch is reading. It reports whether there are any.
+func (s *Shares) startRead(f *fetch) bool {
+	if s.cfg.Now().Mono < f.nextRead {
 		return false
 	}
 	read := core.Read{Here: true, Borrow: true, Polling: true, BytesMax: f.BytesMax, Stable: s.cfg.Group(f.Group).Stable}
@@ -217,7 +218,7 @@ func (s *Shares) round(f *fetch) bool {
 		}
 		p.reading = true
 		parts = append(parts, p)
-		most := min(f.BytesMax, max(readLeast, f.Records*p.size*2))
+		most := min(f.BytesMax, max(readBytesMin, f.Records*p.size*2))
 		read.Parts = append(read.Parts, core.ReadPart{Stream: p.stream, From: next, BytesMax: most, IfEpoch: p.epoch})
 	}
 	if len(parts) == 0 {
@@ -227,29 +228,29 @@ func (s *Shares) round(f *fetch) bool {
 	s.cfg.Log().Read(read, func(as []core.ReadAnswer) {
 		if f.Convert != nil {
 			if foreign, convert := f.Convert(&read, as); foreign {
-				s.cfg.Later(0, func() { // it may take long, and the node's loop waits for nobody
+				s.cfg.Later(0, func() { // a conversion can take long, and must not block the event loop
 					convert()
-					s.taken(f, parts, &read, as)
+					s.handleRead(f, parts, &read, as)
 				})
 				return
 			}
 		}
-		s.taken(f, parts, &read, as)
+		s.handleRead(f, parts, &read, as)
 	})
 	return true
 }
 
-// taken acquires for a fetch what was read for it. Where one partition fails, it is answered with what others had, too:
-// answers leave when the lock is free.
-func (s *Shares) taken(f *fetch, parts []*part, read *core.Read, as []core.ReadAnswer) {
+// handleRead acquires the records that were read for a fetch. If one partition has failed, the response still has the
+// records of the others, because it is sent only after the lock is released.
+func (s *Shares) handleRead(f *fetch, parts []*part, read *core.Read, as []core.ReadAnswer) {
 	s.mu.Lock()
 	defer s.unlock()
 	f.reading = false
 	bytes := record.AvailableBytes(read, as)
 	final := s.cfg.Now().Mono >= f.until
-	gives := !f.over && (final || bytes >= record.ReachableMinimum(read, f.BytesMin))
-	if !f.over && !gives && bytes > 0 {
-		s.lookAgain(f)
+	delivers := !f.over && (final || bytes >= record.ReachableMinimum(read, f.BytesMin))
+	if !f.over && !delivers && bytes > 0 {
+		s.scheduleRead(f)
 	}
 	left := f.Records
 	for i, p := range parts {
@@ -259,21 +260,21 @@ func (s *Shares) taken(f *fetch, parts []*part, read *core.Read, as []core.ReadA
 			a.Lent.Free()
 			continue
 		}
-		s.seen(p, a, read.Stable)
+		s.updateBounds(p, a, read.Stable)
 		switch {
 		case a.Err == nil || core.KindOf(a.Err) == core.OutOfRange && p.records.Start() > read.Parts[i].From:
-		case passes(a.Err):
+		case isTransient(a.Err):
 			s.pause(p)
 			continue
 		default:
 			s.fail(p, codeOf(a.Err))
 			continue
 		}
-		if !gives || left <= 0 || len(a.Batches) == 0 {
+		if !delivers || left <= 0 || len(a.Batches) == 0 {
 			a.Lent.Free()
 			continue
 		}
-		left -= s.give(f, p, read.Parts[i].From, a, left)
+		left -= s.acquire(f, p, read.Parts[i].From, a, left)
 	}
 	if !f.over && (len(f.got) > 0 || final) {
 		s.finish(f)
@@ -285,19 +286,19 @@ func (s *Shares) taken(f *fetch, parts []*part, read *core.Read, as []core.ReadA
 	}
 }
 
-// lookAgain has a fetch look once more for as many bytes as it wants.
-func (s *Shares) lookAgain(f *fetch) {
-	f.early = min(s.cfg.Now().Mono+lookEach, f.until)
-	s.cfg.Later(f.early, func() {
+// scheduleRead repeats the read of a fetch that has found fewer than BytesMin bytes.
+func (s *Shares) scheduleRead(f *fetch) {
+	f.nextRead = min(s.cfg.Now().Mono+pollInterval, f.until)
+	s.cfg.Later(f.nextRead, func() {
 		s.mu.Lock()
 		defer s.unlock()
 		if !f.over && !f.reading {
-			s.round(f)
+			s.startRead(f)
 		}
 	})
 }
 
-// pause leaves a partition alone for a moment.
+// pause prevents reads of a partition for a moment, by marking it as being read.
 func (s *Shares) pause(p *part) {
 	p.reading = true
 	s.cfg.Later(s.cfg.Now().Mono+pause, func() {
@@ -308,8 +309,8 @@ func (s *Shares) pause(p *part) {
 	})
 }
 
-// give acquires records for a fetch, and returns how many.
-func (s *Shares) give(f *fetch, p *part, from core.Offset, a *core.ReadAnswer, left int) int {
+// acquire locks records for the member of a fetch, adds them to its result, and returns their number.
+func (s *Shares) acquire(f *fetch, p *part, from core.Offset, a *core.ReadAnswer, left int) int {
 	extents, bytes := extentsOf(a)
 	if len(extents) == 0 {
 		a.Lent.Free()

@@ -130,7 +130,7 @@ func (t *Tasks) repairZones(core.Now) {
 	next, cluster, view := zoneCheckInterval, t.Node.Cluster(), t.Node.View
 	if cluster.Version() >= core.ZonesVersion && core.LayoutOf(cluster.Nodes()).Zones() > 1 {
 		for _, g := range view.Groups() {
-			if !t.Routes.Speaks(g) || len(view.ZoneRepairs(g)) == 0 {
+			if !t.Routes.RoutedHere(g) || len(view.ZoneRepairs(g)) == 0 {
 				continue
 			}
 			next = zoneRepairInterval

@@ -118,8 +118,8 @@ func (gs *Groups) placeOf(g *topology.Group, nodes []core.NodeInfo, local string
 	return place{group: g, node: n.Node, addr: addr, master: master, nodes: nodes, stalled: stalled}, ok
 }
 
-// Speaks says whether this node is the one to which a group's producers are sent.
-func (gs *Groups) Speaks(g *topology.Group) bool {
+// RoutedHere reports whether a broker's route sends its producers to this node.
+func (gs *Groups) RoutedHere(g *topology.Group) bool {
 	n, master := gs.speaker(g, gs.core.Cluster().Nodes())
 	return n != nil && n.Self && master
 }

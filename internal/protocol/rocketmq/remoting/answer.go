@@ -23,7 +23,7 @@ type Ask struct {
 // Opaque returns the number that the client gave the request.
 func (a *Ask) Opaque() int32 { return a.opaque }
 
-// Ask gives the present request's.
+// Ask returns what is needed to respond to the current request later.
 func (c *Conn) Ask() Ask {
 	return Ask{c.Cmd.Form, c.Cmd.IsOneway(), c.Cmd.Opaque, c.Cmd.Code, c.owed, c.heard, c.user, c.audits.current}
 }

@@ -182,8 +182,8 @@ func (c *Conn) FrameBytes() int { return len(c.frame) }
 // large one are nobody else's.
 func (c *Conn) Lasts() bool { return len(c.frame) > inKeepMax }
 
-// AfterSync serves the present request again once the catalog is known to be
-// current; false where that was done already and what is missing is not there.
+// AfterSync handles the current request again once this node's metadata is up to date. It returns false if this is
+// already the second attempt, in which case a missing object does not exist.
 func (c *Conn) AfterSync() bool {
 	if c.Again {
 		return false

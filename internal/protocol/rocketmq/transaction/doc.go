@@ -20,7 +20,8 @@
 //     time. After a check, it is due again in transactionCheckInterval.
 //  2. The checker finds the end of the op topic, and waits until it has read that far.
 //  3. For each transaction that is still open and due, it reads the half message, and sends it in CheckTransaction to a
-//     producer of the same group. If this node has none, it asks the other nodes to use one of theirs.
+//     producer of the same group. If this node has none, it asks the other nodes to use one of theirs. Every third check
+//     of a transaction tries them first.
 //  4. CheckTransaction has no response. The producer sends EndTransaction as in step 2 above, or nothing if it does not know
 //     the result yet.
 //  5. After transactionCheckMax checks, the checker abandons the transaction: it copies the message to

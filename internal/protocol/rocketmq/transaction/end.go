@@ -3,48 +3,17 @@ package transaction
 import (
 	"math"
 	"strconv"
-	"sync"
 
 	"trine/internal/core"
 	"trine/internal/protocol/rocketmq/acl"
-	"trine/internal/protocol/rocketmq/availability"
 	"trine/internal/protocol/rocketmq/conn"
 	"trine/internal/protocol/rocketmq/delay"
-	"trine/internal/protocol/rocketmq/env"
 	"trine/internal/protocol/rocketmq/interop"
-	"trine/internal/protocol/rocketmq/membership"
 	"trine/internal/protocol/rocketmq/message"
-	"trine/internal/protocol/rocketmq/nameserver"
-	"trine/internal/protocol/rocketmq/offsets"
-	"trine/internal/protocol/rocketmq/remoting"
-	"trine/internal/protocol/rocketmq/request"
-	"trine/internal/protocol/rocketmq/store"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/service/auth"
 )
-
-// Requests lists the requests that this package handles.
-var Requests = []request.Row[func(*Service, *conn.Conn, core.Now)]{
-	// The handler checks the permission itself, when it has read the real topic from the half message.
-	{Code: wire.EndTransaction, Permission: request.LoginOnly, RunIfAbandoned: true, Handler: (*Service).endTransaction},
-	{Code: wire.ResumeCheck, Permission: request.AlterCluster, Audit: remoting.Audited("transaction.resume-check", "msgId"),
-		Handler: (*Service).resumeCheck},
-}
-
-// Service ends and checks transactions. It is safe for concurrent use.
-type Service struct {
-	Node      *env.Node
-	Available *availability.Tracker
-	Store     *store.Store
-	Offsets   *offsets.Store
-	Members   *membership.Registry
-	Routes    *nameserver.Groups
-	Peers     *auth.Nodes // nil if checks are not forwarded to other nodes
-
-	mu       sync.Mutex
-	checkers map[string]*checker // by broker name
-}
 
 // Prepare converts a message for q into a half message, and returns the ID of its transaction.
 func Prepare(m *message.Message, q *topology.Queue) (id []byte) {

@@ -57,26 +57,6 @@ type openTransaction struct {
 	busy      bool       // a check or the abandonment is in progress
 }
 
-// Tick starts and stops the checkers of the brokers whose routes point to this node, and runs the checkpoints and checks that
-// are due. Call it regularly.
-func (s *Service) Tick(now core.Now) {
-	topic := s.Node.View.Topic([]byte(topology.HalfTopic))
-	if topic == nil {
-		return
-	}
-	for _, p := range topic.Parts {
-		routedHere := !s.Node.View.Inactive() && s.Routes.Speaks(s.Node.View.Group(p.Group))
-		switch c, created := s.checkerFor(p.Queues[0], routedHere); {
-		case created:
-			s.loadCheckpoint(c)
-		case c != nil:
-			s.followNewOpTopic(c)
-			s.saveCheckpoint(c, now)
-			s.checkIfDue(c, now)
-		}
-	}
-}
-
 // checkerFor returns the checker for a half queue, which it creates or replaces if necessary. If this node should not run one,
 // it removes the checker and returns nil.
 func (s *Service) checkerFor(q *topology.Queue, routedHere bool) (_ *checker, created bool) {
