@@ -273,7 +273,7 @@ func (l *leave) say(left *admin.Leaving) {
 func (l *leave) stuck(left *admin.Leaving) error {
 	why := map[string][]string{}
 	var order []string
-	fewer, gone, space := false, false, false
+	fewer, gone, space, otherReason := false, false, false, len(left.Stuck) == 0
 	for _, s := range left.Stuck {
 		if why[s.Why] == nil {
 			order = append(order, s.Why)
@@ -282,7 +282,8 @@ func (l *leave) stuck(left *admin.Leaving) error {
 		space = space || strings.HasPrefix(s.Why, "not enough disk space")
 		// The second prefix of each pair is the wording of releases before 0.3.0.
 		fewer = fewer || strings.HasPrefix(s.Why, "replication factor is ") || strings.HasPrefix(s.Why, "it asks for ")
-		gone = gone || strings.HasPrefix(s.Why, "waiting for node ") || strings.HasPrefix(s.Why, "it waits for node ")
+		waits := strings.HasPrefix(s.Why, "waiting for node ") || strings.HasPrefix(s.Why, "it waits for node ")
+		gone, otherReason = gone || waits, otherReason || !waits
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "cannot move %s off node %d:", english.Count(left.Held, "replica"), left.Node)
@@ -294,7 +295,13 @@ func (l *leave) stuck(left *admin.Leaving) error {
 		}
 		fmt.Fprintf(&b, "\n  %s: %s", text, w)
 	}
-	b.WriteString("\nThe node is still draining. Options:\n  - add a node and run this command again")
+	if unlisted := left.Held - len(left.Stuck); unlisted > 0 {
+		fmt.Fprintf(&b, "\n  and %d more, whose reasons are not listed", unlisted)
+	}
+	b.WriteString("\nThe node is still draining. Options:")
+	if otherReason {
+		b.WriteString("\n  - add a node and run this command again")
+	}
 	if space {
 		b.WriteString("\n  - free up that space and run this command again")
 	}
@@ -323,12 +330,13 @@ func (l *leave) remove() error {
 			return nil
 		}
 	}
-	switch err := l.drain(); {
-	case err == nil:
-	case !l.force || errors.As(err, new(drainInterruptedError)) || errors.Is(err, errDrainCanceled):
-		return err
-	case hasData && !errors.As(err, new(drainBlockedError)): // after a timeout, for example, the data can still be moved
-		return err
+	drainErr := l.drain()
+	switch {
+	case drainErr == nil:
+	case !l.force || errors.As(drainErr, new(drainInterruptedError)) || errors.Is(drainErr, errDrainCanceled):
+		return drainErr
+	case hasData && !errors.As(drainErr, new(drainBlockedError)): // after a timeout, for example, the data can still be moved
+		return drainErr
 	}
 	var left admin.Leaving
 	if err := l.Call("POST", "nodes/remove", nil, admin.Remove{Node: l.node, Force: l.force}, &left); err != nil {
@@ -338,5 +346,8 @@ func (l *leave) remove() error {
 		return printLine(&left)
 	}
 	term.Printf("Removed node %d.\n", l.node)
+	if drainErr != nil {
+		term.Warn("the replicas that could not be moved were discarded; trine events --kind loss names any queue or topic that lost messages")
+	}
 	return nil
 }

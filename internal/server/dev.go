@@ -46,7 +46,8 @@ func DevCommand() *cobra.Command {
 			"If only 127.0.0.1 is available, as on macOS, all nodes listen on that address, and the port numbers\n" +
 			"increase by 100 for each node. With --temporary, all nodes use free ports on the first address.\n\n" +
 			"To configure the nodes, set TRINE_ environment variables, which they inherit, such as TRINE_MEMORY_MAX=1GB.\n" +
-			"Settings that this command chooses, such as addresses and the log level, take precedence.\n\n" +
+			"Settings that this command chooses, such as addresses and the log level, take precedence. Without\n" +
+			"--replicas, it gives Kafka topics up to three replicas, and requires all but one of them to be in sync.\n\n" +
 			"Use the subcommands in another terminal to kill, pause or restart nodes. Press Ctrl-C to stop the cluster.",
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error { return d.run() },

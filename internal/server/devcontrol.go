@@ -128,13 +128,13 @@ func (k *desk) order(verb, arg string) (string, error) {
 	case "pid":
 		return strconv.Itoa(pid), nil
 	case "kill":
-		return stopNode(p, id, syscall.SIGKILL, "was killed")
+		return k.stopNode(p, id, syscall.SIGKILL, "was killed")
 	case "stop":
 		if p.Paused() {
 			return "", fmt.Errorf("node %d is paused and cannot stop gracefully; run trine dev resume %d first, "+
 				"or trine dev kill %d", id, id, id)
 		}
-		return stopNode(p, id, syscall.SIGTERM, "was stopped")
+		return k.stopNode(p, id, syscall.SIGTERM, "was stopped")
 	case "pause":
 		if p.Paused() {
 			return "", fmt.Errorf("node %d is already paused; resume it with: trine dev resume %d", id, id)
@@ -158,7 +158,7 @@ func (k *desk) order(verb, arg string) (string, error) {
 }
 
 // stopNode sends a signal to a node, waits for it to exit, and returns the message for the user.
-func stopNode(p *launch.Process, id int, s syscall.Signal, outcome string) (string, error) {
+func (k *desk) stopNode(p *launch.Process, id int, s syscall.Signal, outcome string) (string, error) {
 	pid := p.PID()
 	p.Signal(s)
 	ctx, cancel := context.WithTimeout(context.Background(), devStopTimeout)
@@ -166,7 +166,11 @@ func stopNode(p *launch.Process, id int, s syscall.Signal, outcome string) (stri
 	if errors.Is(p.Wait(ctx), context.DeadlineExceeded) {
 		return "", fmt.Errorf("node %d is still running after %v; kill it with: trine dev kill %d", id, devStopTimeout, id)
 	}
-	return fmt.Sprintf("node %d %s (pid %d); restart it with: trine dev start %d", id, outcome, pid, id), nil
+	restart := fmt.Sprintf("trine dev start %d", id)
+	if k.d.temporary {
+		restart += " --data " + k.d.data
+	}
+	return fmt.Sprintf("node %d %s (pid %d); restart it with: %s", id, outcome, pid, restart), nil
 }
 
 func readState(data string) (devState, error) {

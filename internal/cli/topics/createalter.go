@@ -20,6 +20,7 @@ import (
 	rocketapi "trine/internal/protocol/rocketmq/httpapi"
 	rocketmq "trine/internal/protocol/rocketmq/interop"
 	"trine/internal/service/monitor"
+	"trine/internal/util/english"
 )
 
 // routes are the API paths that configure each protocol's topics.
@@ -224,6 +225,11 @@ func (c *commands) alter() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if resizes {
+				if err := c.checkReplicationFactor(args[0], replicas); err != nil {
+					return err
+				}
+			}
 			if err := c.Call(http.MethodPatch, routes[p], url.Values{"name": args}, body, nil); err != nil {
 				return c.missing(err, args[0])
 			}
@@ -247,6 +253,22 @@ func (c *commands) alter() *cobra.Command {
 
 // replicasMax is the highest replication factor.
 const replicasMax = 7
+
+// checkReplicationFactor returns an error if a Kafka topic does not exist, or if the cluster has too few nodes.
+func (c *commands) checkReplicationFactor(topic string, replicas int) error {
+	if _, err := c.one(topic); err != nil {
+		return err
+	}
+	var cluster admin.Replicas
+	if err := c.Call(http.MethodGet, "cluster/replicas", nil, nil, &cluster); err != nil {
+		return err
+	}
+	if replicas > cluster.Nodes {
+		return fmt.Errorf("invalid --replicas %d: the cluster has only %s", replicas,
+			english.Count(cluster.Nodes, "node that stores messages", "nodes that store messages"))
+	}
+	return nil
+}
 
 // setReplicationFactor changes each partition of a Kafka topic. It can be repeated after a failure.
 func (c *commands) setReplicationFactor(topic string, replicas int) error {

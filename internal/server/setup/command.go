@@ -24,9 +24,11 @@ func Command(planned func(file string) ([]admin.NodeListeners, error)) *cobra.Co
 	cmd := &cobra.Command{
 		Use:   "setup",
 		Short: "Set up this machine as a member of a cluster",
-		Long: "Configure and start the packaged node. With --address, also set up HAProxy, keepalived and conntrackd, so that\n" +
-			"clients use one floating address. Run the same command as root on each machine, after you have copied the\n" +
-			"cluster secret to /etc/trine/secret. To add a machine, append it to --nodes, and run the command there.\n\n" +
+		Long: "Configure and start this machine's node in a cluster of at least three machines. The command requires systemd\n" +
+			"and Trine's deb or rpm package. Durable queues and topics get three replicas, and all clients must log in.\n" +
+			"With --address, it also sets up HAProxy, keepalived and conntrackd, so that clients use one floating address.\n\n" +
+			"Copy the cluster secret to /etc/trine/secret on each machine, and then run the same command there as root.\n" +
+			"To add a machine, append it to --nodes, and run the command on that machine.\n\n" +
 			"The command shows its plan first, and can be repeated. It never replaces a file that you have edited, and never\n" +
 			"restarts a member of a cluster.",
 		Example: "  trine setup --nodes 10.0.0.1,10.0.0.2,10.0.0.3 --address 10.0.0.100\n" +

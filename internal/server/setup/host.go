@@ -124,7 +124,7 @@ func (h *host) checkRequirements(m *Machine) error {
 		return errors.New("trine setup writes to /etc and starts services; run it as root")
 	}
 	if !h.exists("/run/systemd/system") {
-		return errors.New("trine setup requires systemd; for containers, see the manual's page on them")
+		return errors.New("trine setup requires systemd; for containers, see operate/CONTAINERS.md in the manual")
 	}
 	if state, err := h.property(nodeUnit, "LoadState"); err != nil || state != "loaded" {
 		return errors.Join(errors.New("trine.service is not available; install Trine's deb or rpm package"), err)

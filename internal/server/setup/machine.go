@@ -80,6 +80,9 @@ func newMachine(nodes []string, floating string, local []localAddress) (m *Machi
 			m.Node, m.Interface, m.subnet = id, l.device, l.prefix.Masked()
 		}
 	}
+	if len(own) == 0 {
+		return nil, errors.New("this machine is not in --nodes: it has no network address, except for loopback")
+	}
 	if m.Node == 0 {
 		return nil, fmt.Errorf("this machine is not in --nodes: its addresses are [%s]", strings.Join(own, ", "))
 	}

@@ -70,6 +70,15 @@ func TestReplicationFactorOfATopic(t *testing.T) {
 	}
 	await(replication{"insync", 2, 1})
 
+	for args, want := range map[string]string{
+		"evnets --replicas 3": `topic "evnets" not found`,
+		"events --replicas 4": "the cluster has only 3 nodes",
+	} {
+		out, err := nodes.Trine(strings.Fields("topic alter " + args + " --http " + host + ":15672")...)
+		if err == nil || !strings.Contains(out, want) {
+			t.Errorf("trine topic alter %s printed %q (error: %v), want an error with %q", args, out, err, want)
+		}
+	}
 	expectOutput(t, host, "Updated topic", "topic", "alter", "events", "--replicas", "3")
 	await(threeKafkaReplicas)
 	nodes.Must(nodes.Trine("stream", "alter", "kafka/events/1", "--min-in-sync", "1", "--http", host+":15672"))(t)
