@@ -28,7 +28,7 @@ type bar struct {
 
 var charts = []chart{
 	{file: "docs/failover.svg", page: "docs/reference/AVAILABILITY.md", bars: failoverBars,
-		title: "Longest wait of a Java client behind HAProxy when a machine dies"},
+		title: "Longest wait of a Java client when a machine dies (HAProxy, default timeouts)"},
 	{file: "docs/cpu.svg", page: "docs/reference/BENCHMARKS.md", bars: cpuBars, reference: 1,
 		title: "Trine's CPU time per message (the other broker needs 100%)"},
 }
