@@ -112,6 +112,9 @@ func (p *peer) remove(n *core.NodeInfo) {
 		return
 	}
 	p.removed = n.Removed
+	if n.Removed && p.address == n.Addresses[LinkAddress] { // not a deliberate route, so it must not apply if the ID is reused
+		p.named = false
+	}
 	if k := p.link; k != nil && slices.Contains(n.Former, k.peer.Disk) {
 		time.AfterFunc(removedHears, func() { k.end(errRemoved) })
 	}

@@ -40,6 +40,22 @@ func TestConfiguredAddressOutweighsTheMetadata(t *testing.T) {
 	})
 }
 
+func TestReusedIDIsNotDialedAtTheRemovedNodesAddress(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		m := idle(t, setup{empty: true, change: func(c *Config) { c.Advertise = "own" }})
+		learn := func(address string, removed bool) {
+			addresses := map[string]string{LinkAddress: address}
+			m.peers.learn([]core.NodeInfo{{Peer: process(3, 1), Addresses: addresses, Removed: removed},
+				{Peer: process(4, 1), Addresses: addresses, Removed: removed}})
+		}
+		m.peers.get(3, "old", true)
+		m.peers.get(4, "proxy", true)
+		learn("old", true)
+		learn("new", false)
+		check(t, "addresses", m.peers.addresses(), "[{2 own} {3 new} {4 proxy}]")
+	})
+}
+
 func TestBulkOfferCountsOnlyOtherNodes(t *testing.T) {
 	m := idle(t, setup{shards: offering(8)})
 	for id := range core.NodeID(4) {
