@@ -111,7 +111,7 @@ var (
 	sourceFilter = regexp.MustCompile(`\bss .*\bsrc \[?([\w.:]*\w)`)
 	probeURL     = regexp.MustCompile(`https?://[^\s'"]+/readyz`)
 	unixSocket   = regexp.MustCompile(`--unix-socket[ =](\S+)`)
-	tickleFilter = regexp.MustCompile(`grep '\^([^']+):' *\| *"?(\S*tickle_tcp)`)
+	tickleFilter = regexp.MustCompile(`grep '\^([^']+):' *\| *(?:exec +)?"?(\S*tickle_tcp)`)
 )
 
 // trackedScript checks the addresses in a script that decides whether this machine may have the floating address.
