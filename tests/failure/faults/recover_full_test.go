@@ -109,12 +109,14 @@ func TestTheLastNodeServesAgainWhenTwoDisksAreDeleted(t *testing.T) {
 	for node := 2; node <= 3; node++ {
 		c.Do(t, "start", node)
 	}
-	s := c.Until(t, 2, c.Whole)
-	for _, st := range s.Streams {
-		if want := map[string]int{"kafka/two/0": 3, "kafka/all/0": 3, "amqp/q/%2F/quorum": 3}[st.Name]; len(st.Members) < want {
-			t.Errorf("%s has %d copies, not %d", st.Name, len(st.Members), want)
+	c.Until(t, 2, func(s *nodes.Status) error {
+		for _, st := range s.Streams {
+			if want := map[string]int{"kafka/two/0": 3, "kafka/all/0": 3, "amqp/q/%2F/quorum": 3}[st.Name]; len(st.Members) < want {
+				return fmt.Errorf("%s has %d replicas, want %d", st.Name, len(st.Members), want)
+			}
 		}
-	}
+		return c.Whole(s)
+	})
 	p = c.RocketProducer(t, "with all", producer.WithQueueSelector(producer.NewManualQueueSelector()))
 	for node := 1; node <= 3; node++ {
 		await(t, fmt.Sprintf("broker-%d to take messages", node), func() error {
