@@ -15,6 +15,8 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"trine/tests/support/nodes"
 )
 
 // TestTheLastNodeServesAgainWhenTwoDisksAreDeleted and its report matches what clients were told: node 1 is stopped first, and
