@@ -48,7 +48,13 @@ func StartWithSidecar(config Config) (*Site, error) {
 // whose machines run nothing else.
 func (s *Site) PowerOn(id int) error {
 	m := s.machines[id-1]
-	if err := errors.Join(s.network.Reset(id), m.broker.Start()); err != nil {
+	if err := s.network.Reset(id); err != nil {
+		return err
+	}
+	if _, err := m.shell("ip address add " + s.IP(id) + "/24 dev eth0"); err != nil {
+		return err
+	}
+	if err := m.broker.Start(); err != nil {
 		return err
 	}
 	_, err := m.shell("trine status --wait 2m")
