@@ -37,11 +37,22 @@ func StartWithSidecar(config Config) (*Site, error) {
 	s.sidecar = &launch.Process{Name: "haproxy beside the clients", Program: installed("haproxy/usr/sbin/haproxy"),
 		Args: []string{"-db", "-f", file}, Env: first.env, Log: filepath.Join(config.Dir, "haproxy.log")}
 	_, err = first.shell(sidecarCommand + " --output " + file)
+	for _, m := range s.machines {
+		err = errors.Join(err, m.removeFloatingAddress())
+	}
 	if err = errors.Join(err, s.sidecar.Start()); err != nil {
 		s.Close()
 		return nil, err
 	}
 	return s, nil
+}
+
+// removeFloatingAddress makes a machine's files agree with the flags of its node, because trine doctor reads the files.
+func (m *machine) removeFloatingAddress() error {
+	_, err := m.shell(fmt.Sprintf(`sed -i -e '/^proxy-protocol-from/d' -e 's/^load-balancer.*/%s/' %s && rm -f %s %s %s`,
+		strings.TrimSpace(sidecarSetting), m.path("/etc/trine/trine.toml"), m.path("/etc/haproxy/haproxy.cfg"),
+		m.path("/etc/keepalived/keepalived.conf"), m.path("/etc/conntrackd/conntrackd.conf")))
+	return err
 }
 
 // PowerOn starts the node of a machine again, and waits until the cluster is healthy. It is for a site with a sidecar,
