@@ -232,7 +232,7 @@ func (d *devCluster) plan() error {
 	return nil
 }
 
-// reservePorts gives a node free ports. They stay reserved until this process exits, so that a killed node can return.
+// reservePorts assigns free ports to a node. They stay reserved until this process exits, so that a killed node can return.
 func (d *devCluster) reservePorts(c *config) error {
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	c.flags(flags)

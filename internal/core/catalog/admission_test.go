@@ -8,7 +8,7 @@ import (
 	"trine/internal/core"
 )
 
-// admitAtOnce gives the streams the replicas that the planner would admit with unlimited disks, as part of the last
+// admitAtOnce adds the replicas that the planner would admit with unlimited disks, as part of the last
 // command. Tests of other subjects use it, so that they need not plan after each command.
 func admitAtOnce(c *Catalog) {
 	with := planning(c)

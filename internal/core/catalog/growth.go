@@ -122,8 +122,8 @@ func (c *Catalog) growStreams() {
 	}
 }
 
-// growStream adds copies to one stream and counts them. While nobody leads it, there
-// is nobody to fill them. From core.PlannedReplicasVersion, the planner does this instead.
+// growStream adds replicas to a stream, and returns their number. It adds none while the stream has no leader
+// to copy from. From core.PlannedReplicasVersion, the planner does this instead.
 func (c *Catalog) growStream(st *stream) int {
 	added := 0
 	if st.Leader == 0 && !st.Policy.Raft() || c.plansReplicas() {

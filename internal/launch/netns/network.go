@@ -173,7 +173,7 @@ func (n *Network) Reconnect(host int) error {
 	return run(n.bridge, nil, "ip", "link set "+port(host)+" master br0")
 }
 
-// Reset gives a host a new network stack without an address, as a reboot would. Stop the host's processes first, and do
+// Reset replaces a host's network stack with one that has no address, as a reboot would. Stop the host's processes first, and do
 // not use the host in another goroutine meanwhile. All resets of a host result in the same hardware address.
 func (n *Network) Reset(host int) error {
 	fresh, err := newNamespace()

@@ -24,6 +24,8 @@ const (
 )
 
 // runJSON decodes the output of a command, whatever its exit code.
+// runJSON parses the output of a command. It ignores the exit code, because doctor and status also use it to report their
+// findings. A command that could not run prints no valid JSON, and so fails the test.
 func runJSON(t *testing.T, site *outage.Site, machine int, command string, result any) {
 	t.Helper()
 	nodes.Check(t, json.Unmarshal([]byte(nodes.Must(site.Run(machine, command+" || true"))(t)), result))

@@ -215,7 +215,7 @@ func (l *life) moveClients(to *cluster) {
 	}
 }
 
-// updateClients gives the clients the addresses of the cluster's nodes for their next connections.
+// updateClients sets the node addresses that the clients use for their next connections.
 func (l *life) updateClients() { l.hosts.Store(new(l.cluster.site().Hosts)) }
 
 // fail kills a node, and checks that the status names it, and that the flows that are promised to survive continue.

@@ -172,7 +172,7 @@ func (in *Installation) AddressOwner(ctx context.Context) (int, error) {
 	return in.awaitOwner(ctx, in.Running(), in.Run)
 }
 
-// MoveAddress gives a machine the floating address.
+// MoveAddress moves the floating address to a machine.
 func (in *Installation) MoveAddress(ctx context.Context, owner int) error {
 	for _, verb := range []string{"stop", "start"} {
 		for _, id := range in.Running() {
