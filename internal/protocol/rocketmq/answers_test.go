@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
 	. "trine/tests/support/rocketmqtest"
 )
@@ -178,6 +179,28 @@ func TestWhatIsNoFrameEndsItsConnectionAlone(t *testing.T) {
 }
 
 // TestWhoTakesABrokersWritersAwayIsToldOfHowManyTopics: administrators look at the number.
+func TestWritePermissionOfAnUnknownBrokerCreatesNoBroker(t *testing.T) {
+	s := Serve(t, Options{})
+	r := s.Dial(t)
+	for code, field := range map[int]string{wire.WipeWritePerm: "wipeTopicCount", wire.AddWritePerm: "addTopicCount"} {
+		for _, name := range []string{"mistyped", "broker-9"} {
+			if c := r.Ask(code, Fields{"brokerName": name}, ""); c.Code != wire.Success || c.Int(field, -1) != 0 {
+				t.Errorf("request %d for %s: got code %d and %s topics, want success and 0", code, name, c.Code, c.Str(field))
+			}
+			if s.Node.View.HasGroup(name) || s.Node.View.Group(name).Wiped {
+				t.Errorf("request %d has stored the broker %s", code, name)
+			}
+		}
+	}
+
+	// Earlier releases stored such a broker.
+	s.Node.View.AlterGroup("stored", func(d *topology.GroupDoc) { d.Wiped = true }, func(error) {})
+	Await(t, "the stored broker", func() bool { return s.Node.View.Group("stored").Wiped })
+	if s.Node.View.HasGroup("stored") {
+		t.Error("a wiped broker without nodes and queues is listed")
+	}
+}
+
 func TestWhoTakesABrokersWritersAwayIsToldOfHowManyTopics(t *testing.T) {
 	r := Serve(t, Options{}).Dial(t)
 	r.Produce("counted", 0, "", "m")

@@ -231,7 +231,8 @@ func (s *Server) addWrite(c *remoting.Conn, now core.Now) {
 func (s *Server) setWritable(c *remoting.Conn, now core.Now, writable bool, count string) {
 	a, name, n, elsewhere := c.Ask(), c.Cmd.Str("brokerName"), 0, false
 	s.with(now, func(t *route.Table) { n, elsewhere = t.SetWritable(name, writable) })
-	if elsewhere || s.own == nil {
+	// RocketMQ also reports success for an unknown broker. Storing its permission would create it.
+	if elsewhere || s.own == nil || !s.own.view.HasGroup(name) {
 		c.Answer(wire.Success, "").Int(count, int64(n))
 		c.End()
 		return

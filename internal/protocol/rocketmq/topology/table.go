@@ -339,8 +339,11 @@ func (v *View) Groups() []*Group {
 			seen[g.Name] = true
 		}
 	}
-	for name := range v.groupDocs {
-		if !seen[name] && name != SharedGroup {
+	for name, d := range v.groupDocs {
+		// Releases before 0.13.0 stored a document if wipeWritePerm named an unknown broker.
+		_, hasQueues := v.parts[name]
+		stray := d.Wiped && len(d.Nodes) == 0 && !hasQueues
+		if !seen[name] && name != SharedGroup && !stray {
 			gs = append(gs, v.groupLocked(name))
 		}
 	}
@@ -357,6 +360,11 @@ func (v *View) Groups() []*Group {
 	}
 	sort.Slice(gs, func(i, j int) bool { return gs[i].Name < gs[j].Name })
 	return gs
+}
+
+// HasGroup reports whether Groups returns a group with the name.
+func (v *View) HasGroup(name string) bool {
+	return slices.ContainsFunc(v.Groups(), func(g *Group) bool { return g.Name == name })
 }
 
 // Group gives a broker group: of any name, whether a document has it or not. It is everybody's,
