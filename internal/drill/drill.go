@@ -24,7 +24,7 @@ type Options struct {
 	Silence time.Duration // how long pauses, cuts and resets last; 0: 5 s
 	Older   string        // a program of an earlier release, which the nodes run first
 	Peer    string        // a program whose broker is drilled in place of Trine: see PeerHelp
-	Keep    string        // directory where data and logs stay; "": removed, unless a promise was broken
+	Keep    string        // directory where data and logs stay; "": removed, unless a run was invalid or broke a promise
 	Address string        // nodes listen on the three that follow
 	Said    func(line string)
 
@@ -185,7 +185,10 @@ func (d *driller) series(ctx context.Context, f fleet, fault string) []Result {
 		r := &all[i]
 		bad = bad || !r.Valid || len(r.Broken) > 0 && d.o.Peer == ""
 		if !r.Valid || len(r.Broken) > 0 {
-			r.Kept, d.keep = d.at, d.keep || len(r.Broken) > 0
+			d.keep = d.keep || len(r.Broken) > 0 || ctx.Err() == nil // an interruption needs no evidence
+			if d.keep {
+				r.Kept = d.at
+			}
 		}
 		if !d.o.Availability { // otherwise, the line's interruption would include the time without load
 			d.o.Said("  " + r.line())
