@@ -40,6 +40,10 @@ var targets = []target{
 	{outage.StreamJava, 2*5 + 3, 2*5 + 3},
 }
 
+// afterFailedWrite replaces its client's target if that client notices a broken connection while it writes. It then
+// leaves the connection's other requests pending until they time out, which the broker cannot prevent.
+var afterFailedWrite = target{outage.RocketMQJava5, 6, 30 + 3}
+
 const (
 	// slack is by how many seconds an interruption may exceed its target on a busy machine. The sum is still less than
 	// the timeout after which each client would recover by itself: 10 s for franz-go, and at least 30 s for the others.
@@ -95,6 +99,10 @@ func (c *clients) checkTargets(event string, began time.Time) (longest float64) 
 	results := nodes.Must(c.load.Interruptions(began, time.Now()))(c.t)
 	var table strings.Builder
 	for _, target := range c.targets {
+		if target.client == afterFailedWrite.client && nodes.Must(c.load.RocketMQWriteFailed(began))(c.t) {
+			c.t.Logf("%s: a write of %s failed, so it did not cancel its requests", event, target.client.Name)
+			target = afterFailedWrite
+		}
 		r := results[target.client]
 		producer, consumer := r.Producer.Seconds(), r.Consumer.Seconds()
 		longest = max(longest, producer, consumer)

@@ -135,8 +135,13 @@ func (l *Load) start(ctx context.Context, s *cluster, classes string, machine in
 
 func (l *Load) pauseFile() string { return filepath.Join(l.dir, "pause") }
 
+// home returns the home directory of the process that runs the probes of a runtime.
+func (l *Load) home(runtime string) string {
+	return filepath.Join(l.dir, strings.ReplaceAll(runtime, "/", "-"))
+}
+
 func (l *Load) newProcess(repository, classes, runtime string) *launch.Process {
-	home := filepath.Join(l.dir, strings.ReplaceAll(runtime, "/", "-"))
+	home := l.home(runtime)
 	p := &launch.Process{Name: "probe " + runtime, Log: home + ".log"}
 	if runtime == "python" {
 		p.Program, p.Args = installed("venv/bin/python"), []string{filepath.Join(repository, "tests/support/outage/probes/probe.py"), l.pauseFile()}
