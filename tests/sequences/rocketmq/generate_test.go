@@ -102,7 +102,7 @@ func (g *generator) changeTopic() string {
 
 func (g *generator) recreateTopic() string {
 	topic := g.topic()
-	refused := []string{"send %s 0 lost", "pull g %s 0 offset=0", "pop p %s -1"}[g.IntN(3)]
+	refused := []string{"send %s 0 lost", "pull g %s 0 offset=0", "pop p %s -1" + g.popFilters["p"]}[g.IntN(3)]
 	g.queues[topic], g.readOnly[topic] = 2, false
 	return fmt.Sprintf("delete %s\n%s\ntopic %[1]s read=2 write=2", topic, fmt.Sprintf(refused, topic))
 }
