@@ -134,6 +134,7 @@ const (
 	kafka       = `internal/protocol/kafka`
 	rocketMQ    = `internal/protocol/rocketmq`
 	mqtt        = `internal/protocol/rabbitmq/mqtt`
+	procedures  = `internal/core/catalog internal/front/reconcile internal/front/replicas`
 	replication = `internal/core/replica internal/core/election internal/core/lease`
 )
 
@@ -277,8 +278,10 @@ var rotation = []part{
 		steps: []step{{owns: []string{`./tests/failure/connected TestAllDisturbancesKeepClientsWorking`}}}},
 	{name: "suites-settings", tier: release, minutes: 10, subject: `internal/core/catalog internal/core/propagation`,
 		steps: []step{{owns: []string{`./tests/failure/settings TestChangedSettingsApplyInAllColumns`}}}},
-	{name: "suites-lifecycle", tier: release, minutes: 15, subject: `internal/core/catalog internal/front/reconcile internal/front/replicas`,
-		steps: []step{{env: `LIFECYCLE_SEEDS=1-50`, repeats: []string{`./tests/failure/lifecycle`}}}},
+	{name: "suites-lifecycle-1", tier: release, minutes: 19, subject: procedures,
+		steps: []step{{env: `LIFECYCLE_SEEDS=1-25`, repeats: []string{`./tests/failure/lifecycle`}}}},
+	{name: "suites-lifecycle-2", tier: release, minutes: 19, subject: procedures,
+		steps: []step{{env: `LIFECYCLE_SEEDS=26-50`, repeats: []string{`./tests/failure/lifecycle`}}}},
 	{name: "suites-workloads-1", tier: release, minutes: 18, subject: `internal/util/memory`,
 		steps: []step{{env: `WORKLOAD_SEEDS=13-106`, repeats: []string{`./tests/failure/workloads TestWorkloadsStayWithinLimits`}}}},
 	{name: "suites-workloads-2", tier: release, minutes: 18, subject: `internal/util/memory`,
