@@ -178,7 +178,6 @@ func TestWhatIsNoFrameEndsItsConnectionAlone(t *testing.T) {
 	WantCode(t, other.Produce("t1", 0, "", "y"), wire.Success)
 }
 
-// TestWhoTakesABrokersWritersAwayIsToldOfHowManyTopics: administrators look at the number.
 func TestWritePermissionOfAnUnknownBrokerCreatesNoBroker(t *testing.T) {
 	s := Serve(t, Options{})
 	r := s.Dial(t)
@@ -199,8 +198,18 @@ func TestWritePermissionOfAnUnknownBrokerCreatesNoBroker(t *testing.T) {
 	if s.Node.View.HasGroup("stored") {
 		t.Error("a wiped broker without nodes and queues is listed")
 	}
+
+	// Any node serves a DLedger group, so this one is real, and addWritePerm must still find it.
+	s.Node.View.SetGroup("real", func(c *topology.GroupConf) { c.Mode = topology.ModeDLedger }, func(error) {})
+	Await(t, "the real broker", func() bool { return s.Node.View.HasGroup("real") })
+	r.Ask(wire.WipeWritePerm, Fields{"brokerName": "real"}, "")
+	Await(t, "the wipe", func() bool { return s.Node.View.Group("real").Wiped })
+	if !s.Node.View.HasGroup("real") {
+		t.Error("a wiped DLedger broker without queues is not listed")
+	}
 }
 
+// TestWhoTakesABrokersWritersAwayIsToldOfHowManyTopics: administrators look at the number.
 func TestWhoTakesABrokersWritersAwayIsToldOfHowManyTopics(t *testing.T) {
 	r := Serve(t, Options{}).Dial(t)
 	r.Produce("counted", 0, "", "m")

@@ -341,10 +341,11 @@ func (v *View) Groups() []*Group {
 	}
 	for name, d := range v.groupDocs {
 		// Releases before 0.13.0 stored a document if wipeWritePerm named an unknown broker.
+		g := v.groupLocked(name)
 		_, hasQueues := v.parts[name]
-		stray := d.Wiped && len(d.Nodes) == 0 && !hasQueues
+		stray := d.Wiped && len(d.Nodes) == 0 && !hasQueues && g.Home == 0 && !g.Elects()
 		if !seen[name] && name != SharedGroup && !stray {
-			gs = append(gs, v.groupLocked(name))
+			gs = append(gs, g)
 		}
 	}
 	for name := range v.parts {
