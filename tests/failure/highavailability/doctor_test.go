@@ -23,7 +23,6 @@ const (
 	haproxyFile    = "/etc/haproxy/haproxy.cfg"
 )
 
-// runJSON decodes the output of a command, whatever its exit code.
 // runJSON parses the output of a command. It ignores the exit code, because doctor and status also use it to report their
 // findings. A command that could not run prints no valid JSON, and so fails the test.
 func runJSON(t *testing.T, site *outage.Site, machine int, command string, result any) {
