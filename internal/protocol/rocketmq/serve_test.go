@@ -110,6 +110,20 @@ func TestMessageIDsNameTheAdvertisedAddress(t *testing.T) {
 	}
 }
 
+// mqadmin sendMsgStatus and clusterRT measure a broker by sending to the topic that has its name.
+func TestTopicOfABrokerKeepsItsSingleQueueAfterASend(t *testing.T) {
+	s := serveWithPeer(t, "127.77.0.5", topology.ModeSingle, func([]core.NodeInfo) {})
+	for topic, specified := range map[string]string{"broker-1": "broker-1", "broker-2": ""} {
+		fields := Fields{"a": "producers", "b": topic, "c": topology.TemplateTopic, "d": "4", "e": "0", "n": specified}
+		WantCode(t, s.Dial(t).Ask(wire.SendMessageV2, fields, "message"), wire.Success)
+		parts := s.Node.View.Topic([]byte(topic)).Parts
+		if first := parts[0]; len(parts) != 1 || first.Group != topic || len(first.Queues) != 1 {
+			t.Errorf("topic %s is on %d brokers, with %d queues on %s; want one queue on its own broker",
+				topic, len(parts), len(first.Queues), first.Group)
+		}
+	}
+}
+
 func TestPortOfASendOverridesItsBrokerName(t *testing.T) {
 	for i, c := range []struct {
 		name, peer       string // peer is the host that node 2 advertises; "self" stands for that of node 1

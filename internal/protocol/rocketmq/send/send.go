@@ -282,6 +282,10 @@ func (s *Session) createTopic(h *header) {
 		return
 	}
 	change := &topology.Change{Topic: name, Grow: true, Wishes: view.Everywhere(queues, queues, wire.PermRead|wire.PermWrite)}
+	// The topic that has a broker's name was already in the routes, with one queue on that broker.
+	if view.HasGroup(name) && (len(h.broker) == 0 || string(h.broker) == name) {
+		change.Wishes = []topology.Wish{{Group: name, Read: 1, Write: 1, Perm: wire.PermRead | wire.PermWrite}}
+	}
 	if h.unitMode {
 		change.Flags = topology.UnitFlag(name)
 	}
