@@ -10,6 +10,7 @@ import java.util.Map;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 
+import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.utils.Exit;
@@ -76,6 +77,8 @@ public class KafkaTools {
             String[] words = line.trim().replace("{}", "--bootstrap-server {servers}" + login).replace("{servers}", args[0])
                 .replace("{dir}", args[1]).split("\\s+");
             run(words[0], Arrays.copyOfRange(words, 1, words.length));
+            if (words[0].equals("reassign-partitions") && line.contains("--execute"))
+                awaitReassignments(args[0]);
             for (int size = -1; size != said.size(); Thread.sleep(words[0].equals("verifiable-producer") ? 500 : 0))
                 size = said.size(); // its last answers come after it has ended
             out.println("$ " + line);
@@ -85,6 +88,20 @@ public class KafkaTools {
             out.flush();
         }
         Runtime.getRuntime().halt(0); // not what some tools would still print
+    }
+
+    /** Waits for the reassignments, which are asynchronous. A timeout becomes part of the command's output. */
+    static void awaitReassignments(String servers) throws Exception {
+        try (Admin admin = Admin.create(Map.<String, Object>of("bootstrap.servers", servers))) {
+            long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(30);
+            while (!admin.listPartitionReassignments().reassignments().get().isEmpty()) {
+                if (System.nanoTime() - deadline > 0) {
+                    System.out.println("the reassignment did not complete within 30 s");
+                    return;
+                }
+                Thread.sleep(50);
+            }
+        }
     }
 
     static Thread member;
