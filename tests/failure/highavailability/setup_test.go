@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/server/certtest"
 	"trine/tests/support/nodes"
@@ -83,6 +84,11 @@ func (c *cluster) checkAnonymousKafkaIsRefused() {
 	c.run(1, "trine topic create anonymous")
 	client := nodes.Must(kgo.NewClient(kgo.SeedBrokers(c.Floating() + ":9092")))(c.t)
 	defer client.Close()
+	// HAProxy resets connections until its next health check finds a ready node. ApiVersions needs no login.
+	nodes.Poller{Timeout: 30 * time.Second, Interval: 100 * time.Millisecond}.Await(c.t, "the floating address", func() error {
+		_, err := kmsg.NewPtrApiVersionsRequest().RequestWith(c.t.Context(), client)
+		return err
+	})
 	ctx, cancel := context.WithTimeout(c.t.Context(), 3*time.Second)
 	defer cancel()
 	if err := client.ProduceSync(ctx, &kgo.Record{Topic: "anonymous"}).FirstErr(); err == nil {
