@@ -39,6 +39,13 @@ func (m *meterFS) Open(name string) (vfs.File, error) {
 	return &meterFile{f, m, name}, err
 }
 
+// mostDirty returns the largest number of bytes that a segment has had in the page cache.
+func (m *meterFS) mostDirty() int64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.most
+}
+
 func (f *meterFile) add(n int64) {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
@@ -96,8 +103,8 @@ func TestCleanerAndCatchUpWriteAtThePaceOfTheDisk(t *testing.T) {
 			t.Fatalf("the cleaner copied only %d bytes: %v", j.Stats().CopiedBytes, err)
 		}
 		appendEntries(t, j.WriteFill, core.Write{Stream: 2, Fill: true, Aside: true}, 1, 100)
-		if disk.most > 5<<20 {
-			t.Errorf("a segment had %d bytes in the page cache", disk.most)
+		if most := disk.mostDirty(); most > 5<<20 {
+			t.Errorf("a segment had %d bytes in the page cache", most)
 		}
 	})
 }
@@ -110,8 +117,8 @@ func TestOnlyTheStreamThatOutrunsTheDiskIsSlow(t *testing.T) {
 		ws := []core.Write{{Stream: 1}, {Stream: 1, Entries: entries}, {Stream: 2, Entries: entries}, {Stream: 3, Entries: entries}}
 		expect(t, "slow streams", j.SlowStreams(ws), []core.StreamID{1})
 		appendEntries(t, j.NewLazyWriter().WriteSlow, core.Write{Stream: 1}, 61, 300)
-		if disk.most > 7<<20 {
-			t.Errorf("a segment had %d bytes in the page cache", disk.most)
+		if most := disk.mostDirty(); most > 7<<20 {
+			t.Errorf("a segment had %d bytes in the page cache", most)
 		}
 		time.Sleep(time.Second)
 		expect(t, "slow streams after a pause", len(j.SlowStreams(ws)), 0)
