@@ -183,7 +183,7 @@ var everyRelease = []part{
 	{name: "soak", tier: release, minutes: 11, steps: []step{buildBinary, {script: `bin/trine drill soak --duration 10m`}}}, // with a new seed
 
 	// The excluded tests are slow, and gain nothing from the race detector.
-	{name: "race-packages", tier: release, minutes: 10, steps: []step{tools, {race: true, parallel: 3, repeats: []string{`
+	{name: "race-packages", tier: release, minutes: 7, steps: []step{tools, {race: true, parallel: 3, repeats: []string{`
 		./internal/peerwire ./internal/journal ./internal/journal/commit ./internal/journal/datadir ./internal/journal/flusher
 		./internal/journal/vfs ./internal/node ./internal/node/fanout ./internal/admin ./internal/admin/health ./internal/backup
 		./internal/standby/driver ./internal/launch ./internal/server ./internal/cli/... ./internal/front ./internal/front/socket
@@ -236,7 +236,7 @@ var everyRelease = []part{
 		{owns: []string{`./internal/drill TestClientsResumeWhileSilentFaultsLast`}}, // it has deadlines, so it runs alone
 	}},
 	// CI keeps the Go clients, Pika, kcat, and one test of each Java client of RabbitMQ, Kafka and RocketMQ.
-	{name: "clients", tier: release, minutes: 7, steps: []step{moreTools, {parallel: 3, owns: []string{
+	{name: "clients", tier: release, minutes: 4, steps: []step{moreTools, {parallel: 3, owns: []string{
 		`./tests/protocol/clients TestAdministratorsSeeTheRestWhileANodeIsDown TestJavaAmqpClientOverTLS
 			TestKafkaClientsCopyExactlyOnce TestKafkaClientsFollowThePrimary TestKafkaClientsOfOldReadWhatEachOtherWrote
 			TestKafkaClientsReadInGroupsOfTheConsumerProtocol TestKafkaClientsReadInShareGroups
@@ -250,7 +250,7 @@ var everyRelease = []part{
 		`./tests/protocol/stomp TestThreeNodes`,
 	}}}},
 
-	{name: "suites-stalled", tier: release, minutes: 4, steps: []step{{env: `STALLED=all WORKLOAD_SEEDS=1-12`,
+	{name: "suites-stalled", tier: release, minutes: 10, steps: []step{{env: `STALLED=all WORKLOAD_SEEDS=1-12`,
 		owns:    []string{`./tests/failure/workloads TestStalledConsumersStayConnected`},
 		repeats: []string{`./tests/failure/workloads TestWorkloadsStayWithinLimits`},
 	}}},
