@@ -94,6 +94,24 @@ func TestFlushThatNeverEndsStallsEvenABusyDisk(t *testing.T) {
 	}
 }
 
+func TestWorkBeforeAHangDoesNotEndTheStall(t *testing.T) {
+	for name, load := range map[string]diskLoad{"many flushes": flushing(ms, 1000), "bulk writes": writing(5*ms, 200)} {
+		c, idle := newTestCluster(3), diskLoad{flush: ms}
+		c.timeToFault(load, idle, 4*core.Second)
+		c.timeToFault(diskLoad{flush: hangs}, idle, core.Minute)
+		n, recoveries := c.nodes[0], 0
+		for range 100 {
+			if c.run(beat); n.report.Disk != core.DiskStalled {
+				recoveries++
+			}
+		}
+		if recoveries > 0 || n.probation.length != probationFirst {
+			t.Errorf("%s: the disk recovered %d times during one hang, and its probation is %d s",
+				name, recoveries, n.probation.length/core.Second)
+		}
+	}
+}
+
 func TestOneLargeFlushDoesNotEndAStall(t *testing.T) {
 	c := newTestCluster(3)
 	c.timeToFault(diskLoad{flush: 4 * core.Second}, diskLoad{flush: ms}, core.Minute)

@@ -54,17 +54,20 @@ func (d *Detector) judgeDisk(now core.Now, c Cluster) {
 
 // stalled reports whether a flush is overdue, and the node's own load does not explain that.
 func (d *Detector) stalled(now core.Time, c Cluster) bool {
-	s, window := &d.report.Stats, d.timeout
-	overdue := s.Pending > d.timeout
-	if d.report.Disk == core.DiskStalled { // one large flush that finishes late does not show a recovery
-		overdue, window = overdue || s.Latency > d.timeout, max(window, slowWindow)
-	}
-	if !overdue {
+	s, wasStalled := &d.report.Stats, d.report.Disk == core.DiskStalled
+	if overdue := s.Pending > d.timeout || wasStalled && s.Latency > d.timeout; !overdue {
 		return false
 	}
-	done := d.flushes.work(now, window)
-	// A disk whose writes hang may still serve reads.
-	return s.Pending > busyTimeoutsMax*d.timeout || done.Written == 0 || !d.busy(now, c, done)
+	busyFor := func(window core.Time) bool {
+		done := d.flushes.work(now, window)
+		return done.Written > 0 && d.busy(now, c, done) // a disk whose writes hang may still serve reads
+	}
+	if s.Pending > busyTimeoutsMax*d.timeout || !busyFor(d.timeout) {
+		return true
+	}
+	// A recovery needs both windows. The short one can contain a single large flush that has finished late, and the long
+	// one the work from before the stall.
+	return wasStalled && !busyFor(max(d.timeout, slowWindow))
 }
 
 // slowerThanMost reports whether this node's flushes have been much slower than those of most nodes.
