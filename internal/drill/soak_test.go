@@ -101,29 +101,6 @@ func TestOnlyFaultsInSeveralZonesExcuseAStop(t *testing.T) {
 	}
 }
 
-func TestOnlyAnIsolationThatBeginsDuringAStopDelaysRedirects(t *testing.T) {
-	period := func(kind string, node int, from, to time.Duration) faultPeriod {
-		return faultPeriod{&soakFault{kind: kind, nodes: []int{node}}, interval{from, to}}
-	}
-	stop := period(faultKill, 1, 10, 20)
-	for name, c := range map[string]struct {
-		periods []faultPeriod
-		want    []interval
-	}{
-		"isolation outlasts the stop": {[]faultPeriod{stop, period(faultCutOutbound, 2, 15, 30)}, []interval{{20, 30}}},
-		"isolation begins before":     {periods: []faultPeriod{stop, period(faultCut, 2, 5, 30)}},
-		"isolation begins afterward":  {periods: []faultPeriod{stop, period(faultCut, 2, 20, 30)}},
-		"isolation ends first":        {periods: []faultPeriod{stop, period(faultCut, 2, 15, 18)}},
-		"same node":                   {periods: []faultPeriod{stop, period(faultCut, 1, 15, 30)}},
-		"clients are cut off too":     {periods: []faultPeriod{stop, period(faultUnplug, 2, 15, 30)}},
-		"other node is only paused":   {periods: []faultPeriod{period(faultPause, 1, 10, 20), period(faultCut, 2, 15, 30)}},
-	} {
-		if got := delayedRedirects(c.periods, Topology{}); !slices.Equal(got, c.want) {
-			t.Errorf("%s: got %v, want %v", name, got, c.want)
-		}
-	}
-}
-
 // soakScript writes a ledger in which one producer sends a message in each second of a minute.
 type soakScript struct {
 	unacknowledged, undelivered interval // the messages of these periods wait until their end

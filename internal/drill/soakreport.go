@@ -47,9 +47,8 @@ func (s *soak) judge(err error) *SoakResult {
 	for _, l := range losses {
 		r.WithoutMajority += l.to - l.from
 	}
-	excused := merge(slices.Concat(losses, delayedRedirects(s.periods, s.plan.topology)))
 	for i, t := range s.track {
-		m, violations := s.judgeMode(&s.modes[i], t, excused)
+		m, violations := s.judgeMode(&s.modes[i], t, losses)
 		r.Modes = append(r.Modes, m)
 		for _, v := range violations {
 			r.Violations = append(r.Violations, m.Name+": "+v)

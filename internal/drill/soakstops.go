@@ -55,25 +55,6 @@ func majorityLosses(periods []faultPeriod, t Topology) (losses []interval) {
 	return merge(losses)
 }
 
-// delayedRedirects returns the periods in which a node may keep its clients although the others have a majority again.
-// A node that is isolated while another one refuses connections cannot learn of its restart. It assumes that there is no
-// majority, and waits for a minute before it redirects clients. No fault lasts that long.
-func delayedRedirects(periods []faultPeriod, t Topology) (delays []interval) {
-	for _, stop := range periods {
-		if !slices.Contains([]string{faultKill, faultTerm, faultVolume}, stop.kind) {
-			continue
-		}
-		for _, cut := range periods {
-			isolates := slices.Contains([]string{faultCut, faultCutInbound, faultCutOutbound}, cut.kind)
-			outlasts := stop.from <= cut.from && cut.from < stop.to && stop.to < cut.to
-			if isolates && outlasts && t.zone(stop.nodes[0]) != t.zone(cut.nodes[0]) {
-				delays = append(delays, interval{stop.to, cut.to})
-			}
-		}
-	}
-	return delays
-}
-
 // longestOutside returns the longest part of a gap that no excluded period interrupts. These must be sorted and disjoint.
 func longestOutside(gaps, excluded []interval) (longest interval) {
 	consider := func(i interval) {
