@@ -43,7 +43,8 @@ func TestDelayedMessagesOutliveTheNodeThatTookThem(t *testing.T) {
 	for i := range n {
 		body := fmt.Sprintf("message %05d", i)
 		delay := 1500 + 10*i
-		due[body] = time.Now().Add(time.Duration(delay) * time.Millisecond)
+		// The broker records times in whole milliseconds.
+		due[body] = time.Now().Truncate(time.Millisecond).Add(time.Duration(delay) * time.Millisecond)
 		d, err := ch.PublishWithDeferredConfirm("late", "k", true, false, amqp.Publishing{
 			DeliveryMode: amqp.Persistent, Body: []byte(body), Headers: amqp.Table{"x-delay": int32(delay)}})
 		if err != nil {
