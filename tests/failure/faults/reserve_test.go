@@ -50,6 +50,10 @@ func TestConsumersWorkWhileAllDisksAreFull(t *testing.T) {
 	for node := 1; node <= 3; node++ {
 		fill(t, c.Node(node), 56<<20)
 	}
+	// A leader accepts messages until heartbeats have told it that its followers are full too.
+	for node := 1; node <= 3; node++ {
+		c.Until(t, node, allDisksFull)
+	}
 
 	var running sync.WaitGroup
 	for name, consume := range consumers {
@@ -62,6 +66,15 @@ func TestConsumersWorkWhileAllDisksAreFull(t *testing.T) {
 			t.Errorf("node %d has logged its full disk %d times", node, n)
 		}
 	}
+}
+
+func allDisksFull(s *nodes.Status) error {
+	for _, n := range s.Nodes {
+		if !n.DiskShort {
+			return fmt.Errorf("node %d has free disk space", n.Node)
+		}
+	}
+	return nil
 }
 
 // fillWithMessages writes to a replicated topic until it is refused for lack of space.

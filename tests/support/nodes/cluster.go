@@ -226,6 +226,7 @@ type Status struct {
 		Node                int
 		Disk                string
 		Alive, Voter, Leads bool
+		DiskShort           bool `json:"disk_short"`
 	}
 	Streams []struct {
 		Name, Mode string
