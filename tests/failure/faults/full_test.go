@@ -112,6 +112,9 @@ func (a *attempt) once(t *testing.T, patience time.Duration) map[string]error {
 		ctx, cancel := context.WithTimeout(t.Context(), patience)
 		err := a.kafka.ProduceSync(ctx, &kgo.Record{Topic: s, Value: []byte(text)}).FirstErr()
 		cancel()
+		if errors.Is(err, kgo.ErrRecordRetries) { // without retries, franz-go keeps dialing a leader that has stopped
+			a.kafka.ForceMetadataRefresh()
+		}
 		note(s, text, err)
 	}
 	for _, q := range a.queues { // each by a connection of its own
