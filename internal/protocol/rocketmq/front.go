@@ -138,7 +138,7 @@ func New(c front.Core, o Options) *Front {
 		IndexBytes: o.LiteBytes, Account: o.Account, Log: o.Log})
 	forAdmin.lite = f.lite
 	f.sends = &send.Service{Node: node, Available: f.Available, Store: f.Store, Groups: f.groups, Members: f.Members, Lite: f.lite,
-		AutoCreateTopics: !o.NoAuto, Timeout: o.SendWaitMax}
+		ClusterName: o.Cluster, AutoCreateTopics: !o.NoAuto, Timeout: o.SendWaitMax}
 	f.pulls = &pull.Service{Node: node, Available: f.Available, Encoder: f.Store.Encoder, Groups: f.groups, Members: f.Members,
 		Offsets: f.Offsets, RecordGroup: recordGroup, ResponseBytes: o.PullBytes, LeaderWait: o.HoldMax}
 	f.Queries = &query.Service{Node: node, Available: f.Available, Store: f.Store, Members: f.Members}

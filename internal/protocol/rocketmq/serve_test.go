@@ -124,6 +124,14 @@ func TestTopicOfABrokerKeepsItsSingleQueueAfterASend(t *testing.T) {
 	}
 }
 
+func TestTopicOfTheClusterKeepsTheQueuesOfItsRouteAfterASend(t *testing.T) {
+	r := Serve(t, Options{}).Dial(t)
+	for queue := range topology.QueuesTemplate {
+		fields := Fields{"a": "producers", "b": "DefaultCluster", "c": topology.TemplateTopic, "d": "4", "e": strconv.Itoa(queue)}
+		WantCode(t, r.Ask(wire.SendMessageV2, fields, "message"), wire.Success)
+	}
+}
+
 func TestPortOfASendOverridesItsBrokerName(t *testing.T) {
 	for i, c := range []struct {
 		name, peer       string // peer is the host that node 2 advertises; "self" stands for that of node 1

@@ -93,6 +93,17 @@ func TestTheBrokerOfSharedTopicsIsThereWhileItIsNeeded(t *testing.T) {
 }
 
 // TestATopicOfAnOldNameIsReadFromItsBeginning: where a group was in the one that had its name means nothing in it.
+func TestTopicNamedAfterTheBrokerOfSharedTopicsIsOrdinary(t *testing.T) {
+	s := Serve(t, Options{})
+	shareTopic(t, s, "t")
+	r := s.Dial(t)
+	fields := Fields{"a": "producers", "b": topology.SharedGroup, "c": topology.TemplateTopic, "d": "4", "e": "3"}
+	WantCode(t, r.Ask(wire.SendMessageV2, fields, "message"), wire.Success)
+	if part := s.Node.View.Topic([]byte(topology.SharedGroup)).Parts[0]; part.Group != "broker-1" || len(part.Queues) != 4 {
+		t.Errorf("the topic has %d queues on %s, want 4 on broker-1", len(part.Queues), part.Group)
+	}
+}
+
 func TestATopicOfAnOldNameIsReadFromItsBeginning(t *testing.T) {
 	s := Serve(t, Options{})
 	r := s.Dial(t)

@@ -13,7 +13,7 @@ import (
 // registerBroker registers an external broker and its topics. The response names a slave's master, and the ordered topics.
 func (s *Server) registerBroker(c *remoting.Conn, now core.Now) {
 	r, err := route.Read(&c.Cmd)
-	if err == nil && s.own != nil && s.own.has(r.Name) {
+	if err == nil && s.own != nil && s.own.view.HasGroup(r.Name) {
 		err = &core.Error{Op: "register broker", Name: r.Name, Kind: core.Exist,
 			Detail: "the broker name is already in use in this cluster"}
 	}

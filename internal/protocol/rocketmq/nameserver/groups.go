@@ -221,7 +221,7 @@ func (gs *Groups) Route(topic []byte, local string) (r wire.Route, known bool) {
 	if t == nil && !retry && !gs.isTemplate(name) {
 		return r, false
 	}
-	broker := t == nil && gs.has(name) // a topic of that broker's alone
+	broker := t == nil && gs.view.IsBrokerTopic(name) // a topic of that broker's alone
 	for _, p := range gs.avoidStalled(t, gs.places(local)) {
 		q, has := gs.queues(t, &p)
 		if !has && !retry || broker && p.group.Name != name {
@@ -270,7 +270,7 @@ func (gs *Groups) isTemplate(name string) bool {
 	if name == topology.TemplateTopic && !gs.o.NoAuto || name == gs.o.Cluster {
 		return true
 	}
-	return gs.has(name)
+	return gs.view.IsBrokerTopic(name)
 }
 
 // Topics gives the topics that are there, the template among them, in order.
@@ -292,10 +292,6 @@ func (gs *Groups) SystemTopics() []string {
 }
 
 // has says whether a broker name is one of this cluster's.
-func (gs *Groups) has(name string) bool {
-	return slices.ContainsFunc(gs.view.Groups(), func(g *topology.Group) bool { return g.Name == name })
-}
-
 // stands gives the groups for which this node stands at present.
 func (gs *Groups) stands() (names []string) {
 	if gs.view.Inactive() { // the primary registers the same names

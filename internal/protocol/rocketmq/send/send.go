@@ -49,6 +49,7 @@ type Service struct {
 	Members   *membership.Registry
 	Lite      *lite.Service
 
+	ClusterName      string
 	AutoCreateTopics bool
 	Timeout          core.Time // how long a send waits for its commit
 
@@ -280,10 +281,12 @@ func (s *Session) createTopic(h *header) {
 	} else if !s.service.AutoCreateTopics || string(h.defaultTopic) != topology.TemplateTopic {
 		c.Fail(wire.TopicNotExist, "topic "+name+" does not exist; create it or enable automatic topic creation")
 		return
+	} else if name == s.service.ClusterName {
+		queues = topology.QueuesTemplate // producers already have a route with that many queues
 	}
 	change := &topology.Change{Topic: name, Grow: true, Wishes: view.Everywhere(queues, queues, wire.PermRead|wire.PermWrite)}
 	// The topic that has a broker's name was already in the routes, with one queue on that broker.
-	if view.HasGroup(name) && (len(h.broker) == 0 || string(h.broker) == name) {
+	if view.IsBrokerTopic(name) && (len(h.broker) == 0 || string(h.broker) == name) {
 		change.Wishes = []topology.Wish{{Group: name, Read: 1, Write: 1, Perm: wire.PermRead | wire.PermWrite}}
 	}
 	if h.unitMode {

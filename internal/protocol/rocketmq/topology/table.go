@@ -368,6 +368,9 @@ func (v *View) HasGroup(name string) bool {
 	return slices.ContainsFunc(v.Groups(), func(g *Group) bool { return g.Name == name })
 }
 
+// IsBrokerTopic reports whether a name stands for the topic with one queue that every broker has for tools.
+func (v *View) IsBrokerTopic(name string) bool { return name != SharedGroup && v.HasGroup(name) }
+
 // Group gives a broker group: of any name, whether a document has it or not. It is everybody's,
 // and must not be written.
 func (v *View) Group(name string) *Group {
