@@ -251,6 +251,10 @@ type NodeInfo struct {
 	Former    []DiskID // of it, that were removed from the cluster and never come back
 	DiskRun   DiskRun  // the last run of its disk; 0: not known
 
+	// Unanswered is set if the node is Gone, but its address no longer responds at all. This node would not notice
+	// a restart.
+	Unanswered bool
+
 	// ClockOffset is how many milliseconds the node's system clock is ahead of the cluster time. It is 0 if that is
 	// unknown or within ClockTolerance.
 	ClockOffset Stamp

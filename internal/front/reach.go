@@ -121,23 +121,29 @@ func QuorumLost(nodes []core.NodeInfo) bool {
 }
 
 // otherSide returns the nodes that an isolated node cannot count on, and whether too few voters among them may be
-// running to form a majority.
+// running to form a majority. If some of them have become silent without exiting, the network may be the cause. A
+// stopped node whose address no longer responds may then have restarted unnoticed.
 func otherSide(nodes []core.NodeInfo) (quorumLost bool, others []core.NodeID) {
-	voters, possible := 0, 0
+	voters, silent, mayHaveRestarted := 0, 0, 0
 	for i := range nodes {
 		n := &nodes[i]
 		thisSide := n.Self || !n.Silent && n.Health.Isolated
 		if !thisSide {
 			others = append(others, n.Node)
 		}
-		if n.Voter {
-			voters++
-			if !thisSide && !n.Gone {
-				possible++
-			}
+		if !n.Voter {
+			continue
+		}
+		voters++
+		switch {
+		case thisSide:
+		case !n.Gone:
+			silent++
+		case n.Unanswered:
+			mayHaveRestarted++
 		}
 	}
-	return possible <= voters/2, others
+	return silent == 0 || silent+mayHaveRestarted <= voters/2, others
 }
 
 // LacksMajority reports whether this node has no contact with a majority right now, however briefly.

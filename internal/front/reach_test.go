@@ -74,6 +74,12 @@ func TestReachTellsWhichStreamsAreServed(t *testing.T) {
 		{"cut off", 3, func(n []core.NodeInfo) { n[0].Health.Isolated = true }, []int{0, 3, 8}, false},
 		{"cut between two", 3, func(n []core.NodeInfo) { n[0].Health.Unreachable = []core.NodeID{2} }, []int{0, 2, 3, 4, 6, 7, 8}, false},
 		{"one peer stopped, the other silent", 3, func(n []core.NodeInfo) { n[0].Health.Isolated, n[1].Gone = true, true }, []int{0, 3, 8}, true},
+		{"cut off while a peer is stopped", 3, func(n []core.NodeInfo) {
+			n[0].Health.Isolated, n[1].Gone, n[1].Unanswered = true, true, true
+		}, []int{0, 3, 8}, false},
+		{"both peers stopped and switched off", 3, func(n []core.NodeInfo) {
+			n[0].Health.Isolated, n[1].Gone, n[1].Unanswered, n[2].Gone, n[2].Unanswered = true, true, true, true, true
+		}, []int{0, 3, 8}, true},
 		{"one of two voters", 2, func(n []core.NodeInfo) { n[0].Health.Isolated = true }, []int{0, 3, 8}, true},
 		{"minority of two", 5, func(n []core.NodeInfo) { n[0].Health.Isolated, n[1].Health.Isolated = true, true }, []int{0, 1, 3, 8}, false},
 		{"minority of two, a third stopped", 5, func(n []core.NodeInfo) {

@@ -186,6 +186,7 @@ func (p *peer) failed(back wire.Hello, err error) {
 	case back.Peer.Node == p.id && back.Peer.Incarnation != last.Incarnation:
 		p.gone()
 	}
+	p.redialed(back.Peer.Node == p.id || errors.Is(err, syscall.ECONNREFUSED))
 	switch {
 	case back.Probe == wire.ProbeSuspended:
 		p.probeFailed()

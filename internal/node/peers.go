@@ -54,6 +54,7 @@ type peer struct {
 
 	relocation relocation
 
+	unanswered     bool      // last is gone, and the latest dial got no response
 	needsProbe     bool      // the next link must pass a probe; see stall.go
 	suspendedUntil time.Time // no link is established before then
 }
@@ -234,7 +235,7 @@ func (p *peer) joined(k *link) bool {
 		p.tellGone()
 	}
 	p.link, p.last, p.told = k, k.peer, false
-	p.refusal, p.needsProbe = refusal{}, false
+	p.refusal, p.needsProbe, p.unanswered = refusal{}, false, false
 	p.n.linked.Store(true)
 	p.n.loops.putLink(shard.Event{Kind: shard.LinkUp, Peer: k.peer}, k)
 	k.start()
@@ -273,6 +274,17 @@ func (p *peer) tellGone() {
 	last := p.last
 	p.n.loops.putLink(shard.Event{Kind: shard.LinkDown, Peer: last, Gone: true}, nil)
 	p.n.log.Warn("peer process has exited", "peer", last.String())
+}
+
+// redialed tells the core when the address of a peer that has exited stops responding, and when it responds again.
+func (p *peer) redialed(answered bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.told || p.unanswered == !answered {
+		return
+	}
+	p.unanswered = !answered
+	p.n.loops.put(shard.Event{Kind: shard.Redialed, Peer: p.last, Gone: answered})
 }
 
 // deliver puts messages of the lane's link into the inbox while it is the peer's, for the caller to

@@ -153,6 +153,28 @@ func TestShardLearnsOfEachChangeOfALinkOnce(t *testing.T) {
 	})
 }
 
+func TestShardLearnsWhetherAnExitedPeerStillRefusesConnections(t *testing.T) {
+	m := idle(t, setup{})
+	p := m.addPeer(3, "")
+	p.last = process(3, 1)
+	for i, dial := range []struct {
+		err  error
+		want string
+	}{
+		{syscall.ETIMEDOUT, ""},
+		{syscall.ECONNREFUSED, "down 3 gone=true"},
+		{syscall.ECONNREFUSED, ""},
+		{syscall.ETIMEDOUT, "redialed 3 answered=false"},
+		{syscall.EHOSTUNREACH, ""},
+		{syscall.ECONNREFUSED, "redialed 3 answered=true"},
+	} {
+		p.failed(wire.Hello{}, dial.err)
+		if got := m.queued(); got != dial.want {
+			t.Errorf("dial %d (%v): got events %q, want %q", i+1, dial.err, got, dial.want)
+		}
+	}
+}
+
 func TestNextLinkNeedsAProbeAfterPossibleLossOfPackets(t *testing.T) {
 	for _, c := range []struct {
 		why     error

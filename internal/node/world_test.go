@@ -72,6 +72,8 @@ func describe(e shard.Event) string {
 		return "measured"
 	case shard.ProbeFailed:
 		return fmt.Sprintf("probe failed %d", e.Peer.Node)
+	case shard.Redialed:
+		return fmt.Sprintf("redialed %d answered=%t", e.Peer.Node, e.Gone)
 	case shard.Room:
 		return fmt.Sprintf("low space %t", e.Gone)
 	case shard.Congested:

@@ -137,6 +137,8 @@ func (s *Shard) event(e *Event) {
 		s.peers.Detector.MeasuredDelay(e.Delay)
 	case ProbeFailed:
 		s.peers.Add(e.Peer.Node).ProbeFailed(s.loop.Now.Mono)
+	case Redialed:
+		s.peers.Redialed(e.Peer.Node, e.Gone)
 	case Began:
 		s.retention.Expired(core.StreamID(e.ID), e.Start)
 	case Aged:

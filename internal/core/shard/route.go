@@ -101,7 +101,7 @@ func orBarrier(shard int) int {
 // always correct and only costs parallelism.
 func (r Router) destination(e *Event) int {
 	switch e.Kind {
-	case Tick, Measured, ProbeFailed:
+	case Tick, Measured, ProbeFailed, Redialed:
 		return Control
 	case Flushed, Loaded:
 		return r.issuer(e.ID)

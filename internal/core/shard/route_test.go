@@ -62,7 +62,7 @@ func TestEventGoesToTheShardThatOwnsItsSubject(t *testing.T) {
 			message(&core.Replicate{Stream: id, Type: core.RepAppend}), message(&core.Response{ID: 8*3 + uint64(owner)}), message(&core.Lends{Stream: id}),
 			request(&core.CreditAsk{Credit: core.Credit{Stream: id}}), request(&core.DetachAsk{Stream: id}), request(&core.SurveyAsk{Stream: id}),
 			ask(Ask{Appends: []core.Append{{Stream: id}}}), ask(Ask{Settles: []core.Settle{{Stream: id}}}), ask(Ask{Survey: &core.SurveyAsk{Stream: id}})},
-		Control: {{Kind: Tick}, {Kind: Measured}, {Kind: ProbeFailed}, {Kind: Loaded, ID: 8}, message(&core.Beat{}), message(&core.BeatAnswer{}), message(&core.Probe{}),
+		Control: {{Kind: Tick}, {Kind: Measured}, {Kind: ProbeFailed}, {Kind: Redialed}, {Kind: Loaded, ID: 8}, message(&core.Beat{}), message(&core.BeatAnswer{}), message(&core.Probe{}),
 			message(&core.Replicate{Stream: core.CatalogStream, Type: core.RepAppend}), ask(Ask{Figures: func([]core.Figures) {}}),
 			ask(Ask{SurveyLed: func(*core.Stream, *core.Survey) {}}), ask(Ask{Progress: &core.ProgressAsk{}}), ask(Ask{Tiered: &core.TierPoll{}})},
 		Barrier: {{Kind: LinkUp}, {Kind: Failed, ID: 9}, message(&core.Replicate{Stream: id, Type: core.RepVote}), message(&core.Response{ID: 8}), message(&core.Held{}),

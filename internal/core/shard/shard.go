@@ -33,7 +33,7 @@ const (
 	Tick, Message, LinkUp, LinkDown, Asked         = step.Tick, step.Message, step.LinkUp, step.LinkDown, step.Asked
 	Flushed, Failed, Loaded, Began, Harmed         = step.Flushed, step.Failed, step.Loaded, step.Began, step.Harmed
 	Room, Measured, Congested, Posted, ProbeFailed = step.Room, step.Measured, step.Congested, step.Posted, step.ProbeFailed
-	Aged                                           = step.Aged
+	Aged, Redialed                                 = step.Aged, step.Redialed
 )
 
 // SaysMoved is what the log says of a stream whose copies move without an operator's word.

@@ -4,7 +4,11 @@ package faults
 
 import (
 	"errors"
+	"strings"
 	"testing"
+	"time"
+
+	amqp "github.com/rabbitmq/amqp091-go"
 
 	"trine/internal/launch/netns"
 	"trine/tests/support/nodes"
@@ -35,4 +39,33 @@ func TestPartitionedLeaderIsReplacedAndCatchesUp(t *testing.T) {
 	}
 	c.Until(t, leader, c.Whole)
 	same(t, "orders", everything(t, c.Addresses("9092", 0), "orders", 200), lines(0, 200))
+}
+
+// Node 1 has seen node 3 exit, and cannot see it return and form a majority with node 2.
+func TestNodeThatIsCutOffDuringARestartRedirectsItsClients(t *testing.T) {
+	c := nodes.StartNetworked(t, netns.Config{Hosts: 3})
+	ch := channel(t, c.Hosts[0])
+	nodes.Must(ch.QueueDeclare("orders", true, false, false, false, amqp.Table{"x-queue-type": "quorum"}))(t)
+	nodes.Must(ch.Consume("orders", "", true, false, false, false, nil))(t)
+	closed := ch.NotifyClose(make(chan *amqp.Error, 1))
+	c.Until(t, 1, c.Whole)
+
+	c.Nodes[2:].Kill()
+	eventually(t, func() error {
+		if !strings.Contains(c.Nodes[0].Output(), "peer process has exited") {
+			return errors.New("node 1 has not noticed the exit")
+		}
+		return nil
+	})
+	heal := nodes.Must(c.Network.Inject(c.Network.Around(1), netns.Fault{Partition: true}))(t)
+	defer func() { nodes.Check(t, heal()) }()
+	nodes.Check(t, c.Nodes[2].Start())
+	select {
+	case e := <-closed:
+		if e == nil || e.Code != amqp.ConnectionForced {
+			t.Errorf("the consumer got %v, want CONNECTION_FORCED", e)
+		}
+	case <-time.After(20 * time.Second):
+		t.Error("the consumer is still connected to the isolated node")
+	}
 }

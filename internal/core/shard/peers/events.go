@@ -25,7 +25,7 @@ func (s *Set) Connect(p *Peer, id core.Peer) (withdrawn bool) {
 	if p.ID.Incarnation != id.Incarnation || p.FirstSeen == 0 {
 		p.FirstSeen, p.clock = s.loop.Now.Mono, clustertime.Peer{}
 	}
-	p.ID, p.Up = id, true
+	p.ID, p.Up, p.unanswered = id, true, false
 	withdrawn = s.gossipIf(p, p.Connected(s.loop.Now.Mono, id.Incarnation))
 	s.Detector.ForgetSuspicionsOf(p.Node)
 	for _, other := range s.All {
@@ -45,6 +45,12 @@ func (s *Set) Disconnect(p *Peer) {
 
 // Exit records that a peer's process has ended, and reports whether that was not known.
 func (s *Set) Exit(p *Peer) bool { return s.gossipIf(p, p.Exited()) }
+
+// Redialed records whether the address of a peer that has exited still answers, which includes refusing connections.
+func (s *Set) Redialed(n core.NodeID, answered bool) {
+	s.Add(n).unanswered = !answered
+	s.Publish()
+}
 
 // CheckSilence reports whether two-way contact with a peer has just been lost or restored.
 func (s *Set) CheckSilence(p *Peer) bool {
@@ -309,7 +315,7 @@ func (s *Set) Publish() {
 			n.Doubted, n.Cramped, n.ClockOffset = s.Isolated, s.LowOnSpace, s.time.offset
 		} else if p != nil {
 			n.Doubted, n.Cramped, n.Silent = n.Alive && p.doubted, n.Alive && p.lowOnSpace, s.unreliable(p)
-			n.Gone, n.ClockOffset = p.Gone(), p.clockOffset
+			n.Gone, n.Unanswered, n.ClockOffset = p.Gone(), p.Gone() && p.unanswered, p.clockOffset
 		}
 		current := presence{present: n.Reachable() && !(n.Self && n.Doubted)}
 		if was, known := s.published[n.Node]; known && was.present == current.present {

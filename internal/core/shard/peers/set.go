@@ -23,6 +23,7 @@ type Peer struct {
 	clock               clustertime.Peer
 	clockOffset         core.Stamp // as published
 	heartbeats          uint64
+	unanswered          bool // see core.NodeInfo.Unanswered
 	lowOnSpace          bool
 	spaceFreedAt        core.Time // when lowOnSpace last ended, or 0
 	spaceRelapsed       bool      // it ended twice within spaceRelapseWithin, and spaceProbation has not passed since
