@@ -116,8 +116,9 @@ func (p *Publisher) sync() {
 }
 
 func (p *Publisher) query(attempt int) {
+	locked := p.cfg.Locked // the callback starts without the lock, while Close may be overwriting p
 	Query(p.cfg.Core, p.cfg.Stream, p.cfg.Reference, func(highest core.HighestID, err error) {
-		p.cfg.Locked(func() {
+		locked(func() {
 			switch {
 			case p.err != nil:
 			case err == nil:
