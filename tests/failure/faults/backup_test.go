@@ -270,11 +270,12 @@ func furnish(t *testing.T, c *nodes.Cluster) {
 	c.RocketTopic(t, "seen", 1, 3)
 	p := c.RocketProducer(t, "before")
 	nodes.RocketSend(t, p, nodes.RocketMessages("seen", "seen 1")...)
-	nodes.RocketSend(t, p, nodes.RocketMessages("seen", "seen 2")...)
+	consumed := nodes.RocketSend(t, p, nodes.RocketMessages("seen", "seen 2")...)
 	var in nodes.Inbox
 	pc := c.RocketConsumer(t, "watchers", "seen", everyTag, &in, nil)
 	in.Await(t, "seen 1", "seen 2")
 	nodes.RocketEnd(t, pc, "seen")
+	c.AwaitRocketCommit(t, "watchers", consumed)
 	nodes.RocketSend(t, p, nodes.RocketMessages("seen", "seen 3")...)
 }
 

@@ -60,11 +60,12 @@ func TestConsumerGroupsGoOnInSingleTopicsThatAreRestored(t *testing.T) {
 	beginAt(t, cl, "sharers", "latest")
 	c.RocketTopic(t, "trades", 1, 1, 2)
 	p := c.RocketProducer(t, "traders")
-	nodes.RocketSend(t, p, nodes.RocketMessages("trades", "trade 1")...)
+	consumed := nodes.RocketSend(t, p, nodes.RocketMessages("trades", "trade 1")...)
 	var in nodes.Inbox
 	pc := c.RocketConsumer(t, "watchers", "trades", everyTag, &in, nil)
 	in.Await(t, "trade 1")
 	nodes.RocketEnd(t, pc, "trades")
+	c.AwaitRocketCommit(t, "watchers", consumed)
 	nodes.RocketSend(t, p, nodes.RocketMessages("trades", "trade 2")[0].WithTag("buy"))
 	file := filepath.Join(t.TempDir(), "two.trinebackup")
 	if out, err := nodes.Trine("backup", "create", file, "--topic", "clicks", "--topic", "trades", "--http", http); err != nil {

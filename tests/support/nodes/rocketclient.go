@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -14,6 +15,8 @@ import (
 	"github.com/apache/rocketmq-client-go/v2/primitive"
 	"github.com/apache/rocketmq-client-go/v2/producer"
 	"github.com/apache/rocketmq-client-go/v2/rlog"
+
+	"trine/internal/rocketclient"
 )
 
 var quiet = sync.OnceFunc(func() { rlog.SetLogLevel("fatal") })
@@ -131,6 +134,22 @@ func (c *Cluster) RocketConsumer(t *testing.T, group, topic string, want consume
 	}
 	t.Cleanup(func() { _ = pc.Shutdown() })
 	return pc
+}
+
+// AwaitRocketCommit waits until a group has committed the offset after a message. A consumer that shuts down does not wait
+// for the response to its commit, so a backup that follows at once may lack it.
+func (c *Cluster) AwaitRocketCommit(t *testing.T, group string, sent *primitive.SendResult) {
+	t.Helper()
+	queue := sent.MessageQueue
+	node := Must(strconv.Atoi(strings.TrimPrefix(queue.BrokerName, "broker-")))(t)
+	fields := rocketclient.Fields{"consumerGroup": group, "topic": queue.Topic, "queueId": strconv.Itoa(queue.QueueId)}
+	Poller{Timeout: 10 * time.Second, Interval: 10 * time.Millisecond}.Await(t, "the commit of "+group, func() error {
+		response, err := rocketclient.Call(t.Context(), c.Hosts[node-1]+":10911", rocketclient.QueryConsumerOffset, fields, "")
+		if err == nil && response.Int("offset") != sent.QueueOffset+1 {
+			err = fmt.Errorf("got offset %d, want %d", response.Int("offset"), sent.QueueOffset+1)
+		}
+		return err
+	})
 }
 
 // RocketEnd ends a consumer once it has noted that it consumed all it was given of a topic.
