@@ -284,7 +284,7 @@ func (p *peer) redialed(answered bool) {
 		return
 	}
 	p.unanswered = !answered
-	p.n.loops.put(shard.Event{Kind: shard.Redialed, Peer: p.last, Gone: answered})
+	p.n.loops.put(shard.Event{Kind: shard.Redialed, Peer: p.last, Gone: !answered})
 }
 
 // deliver puts messages of the lane's link into the inbox while it is the peer's, for the caller to

@@ -73,7 +73,7 @@ func describe(e shard.Event) string {
 	case shard.ProbeFailed:
 		return fmt.Sprintf("probe failed %d", e.Peer.Node)
 	case shard.Redialed:
-		return fmt.Sprintf("redialed %d answered=%t", e.Peer.Node, e.Gone)
+		return fmt.Sprintf("redialed %d answered=%t", e.Peer.Node, !e.Gone)
 	case shard.Room:
 		return fmt.Sprintf("low space %t", e.Gone)
 	case shard.Congested:

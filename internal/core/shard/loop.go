@@ -138,7 +138,7 @@ func (s *Shard) event(e *Event) {
 	case ProbeFailed:
 		s.peers.Add(e.Peer.Node).ProbeFailed(s.loop.Now.Mono)
 	case Redialed:
-		s.peers.Redialed(e.Peer.Node, e.Gone)
+		s.peers.Redialed(e.Peer.Node, !e.Gone)
 	case Began:
 		s.retention.Expired(core.StreamID(e.ID), e.Start)
 	case Aged:

@@ -23,7 +23,7 @@ const (
 	Posted                  // another shard has work for shard ID; see Turn.Posts
 	ProbeFailed             // no link to Peer.Node can be established, because large packets are lost
 	Aged                    // the records of stream ID below Start are older than its retention
-	Redialed                // the address of Peer, which has exited, no longer answers; or it does again (Gone)
+	Redialed                // the address of Peer, which has exited, no longer answers (Gone), or does again
 )
 
 // Event is one thing that happened. It is a value: logged, counted, replayed.
