@@ -35,6 +35,9 @@ const TopicNameLocksVersion = 18
 // PlannedReplicasVersion is the cluster version from which only the planner adds replicas to existing streams.
 const PlannedReplicasVersion = 18
 
+// SecondReplicaVersion is the cluster version from which an outage cannot make a new Raft group begin with one replica.
+const SecondReplicaVersion = 18
+
 // OffsetResetsVersion is the cluster version from which all nodes ignore the commits that are older than an offset reset.
 const OffsetResetsVersion = 18
 

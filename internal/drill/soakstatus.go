@@ -213,7 +213,7 @@ func falseClaim(h *health.Report, faults []*soakFault) string {
 	for _, s := range h.Streams {
 		spare := -max(1, s.MinInSync) // working replicas beyond the required ones
 		if s.Mode == "majority" {
-			spare = -(min(s.Copies, len(s.Members))/2 + 1) // a group that was created during a fault may still be smaller
+			spare = -(s.Copies/2 + 1)
 		}
 		for _, m := range s.Members {
 			if !disabled[int(m.Node)] {

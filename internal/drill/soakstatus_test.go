@@ -45,17 +45,3 @@ func TestStatusMustExplainABlockedClient(t *testing.T) {
 		}
 	}
 }
-
-func TestGroupThatLacksReplicasNeedsAMajorityOfItsMembers(t *testing.T) {
-	killed := []*soakFault{{kind: faultKill, nodes: []int{3}}}
-	for _, c := range []struct {
-		members   []health.Member
-		available bool
-	}{{[]health.Member{{Node: 1}}, true}, {[]health.Member{{Node: 1}, {Node: 3}}, false}} {
-		group := health.Stream{Mode: "majority", Copies: 3, Members: c.members, Promise: health.Promise{State: "at_risk"}}
-		complaint := falseClaim(&health.Report{Verdict: health.Degraded, Streams: []health.Stream{group}}, killed)
-		if (complaint == "") != c.available {
-			t.Errorf("a group of %d is reported as available: got complaint %q", len(c.members), complaint)
-		}
-	}
-}

@@ -108,6 +108,9 @@ func (d *draft) define(def *core.Definition) Result {
 	if !d.c.canPlace(def) {
 		return refused(core.Unavailable, def.Name, "no eligible node is available to host a replica")
 	}
+	if d.c.beginsAlone(def) {
+		return refused(core.Unavailable, def.Name, noSecondReplica)
+	}
 	if res := checkRole(def.Name, &core.RoleChange{Role: def.Role}); res.Kind != core.OK {
 		return res
 	}

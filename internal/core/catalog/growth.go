@@ -47,6 +47,32 @@ func (c *Catalog) canPlace(d *core.Definition) bool {
 	return slices.ContainsFunc(c.choose(d, spread{}), func(m core.Member) bool { return c.standing(m.Disk) })
 }
 
+// noSecondReplica explains why a definition is refused if beginsAlone is true.
+const noSecondReplica = "only one node is available, and a majority of the replicas requires two; start the nodes that are down"
+
+// AwaitsNodes reports whether a stream was not created because too many nodes were down or stopping.
+func (res Result) AwaitsNodes() bool {
+	return res.Kind == core.Unavailable && res.Detail == noSecondReplica
+}
+
+// beginsAlone reports whether a new Raft group would get one replica although the cluster has at least three nodes for
+// it. Such a group would acknowledge writes that are on one disk, until two of the other nodes have returned.
+func (c *Catalog) beginsAlone(d *core.Definition) bool {
+	if c.version < core.SecondReplicaVersion || !d.Policy.Raft() || d.Policy.Copies < 2 {
+		return false
+	}
+	eligible, available := 0, 0
+	for _, id := range c.nodeIDs {
+		if n := c.nodes[id]; n.Incarnation != 0 && !n.removed && !n.draining && !c.IsWitness(n.Disk) {
+			eligible++
+		}
+		if c.takes(id) {
+			available++
+		}
+	}
+	return eligible >= 3 && available < 2 && len(c.choose(d, spread{})) < 2
+}
+
 // pick is pickFor without regard to a topic.
 func (c *Catalog) pick(ms []core.Member) *node { return c.pickFor(ms, spread{}) }
 

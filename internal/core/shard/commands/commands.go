@@ -9,6 +9,13 @@ import (
 	"trine/internal/core/shard/metadata"
 )
 
+// A node that restarts restores the majority shortly before it registers, and one that stops takes no new replicas while it
+// still votes. The creation of a stream that needs such a node is therefore repeated for five seconds.
+const (
+	nodeWaitRetries  = 20
+	nodeWaitInterval = 250 * core.Millisecond
+)
+
 // Executor executes the requests of one node, in control steps.
 type Executor struct {
 	env.Env
@@ -50,10 +57,19 @@ func (x *Executor) PutLocal(changes []core.Change, done func(core.Revision, erro
 		done(0, err)
 		return
 	}
+	x.apply(changes, nodeWaitRetries, done)
+}
+
+// apply proposes changes, and repeats that up to retries times while too few nodes are available for a new stream.
+func (x *Executor) apply(changes []core.Change, retries int, done func(core.Revision, error)) {
 	x.proposeChanges(changes, func(b []byte, err error) {
 		var r catalog.Result
 		if err == nil {
 			r, err = catalog.DecodeResult(b)
+		}
+		if r.AwaitsNodes() && retries > 0 {
+			x.Loop.After(nodeWaitInterval, func() { x.apply(changes, retries-1, done) })
+			return
 		}
 		if err == nil {
 			err = r.Err("update cluster metadata")

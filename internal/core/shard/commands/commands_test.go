@@ -57,6 +57,34 @@ func TestAppliedChangeIsReportedOnceItIsInEffectEverywhere(t *testing.T) {
 	f.expect("applied everywhere", core.OK, core.NotExist)
 }
 
+func TestNewRaftGroupWaitsForASecondNode(t *testing.T) {
+	f := newFixture(t)
+	define := []core.Change{{Define: &core.Definition{Name: "s", Policy: core.Majority(3)}}}
+	retry := func(times int) {
+		for range times {
+			f.Advance(250 * core.Millisecond)
+			equal(t, "repeated commands", f.Commit(nil), 1)
+		}
+	}
+	f.Apply(catalog.Fence(shardtest.Process(3)))
+	f.Apply(catalog.HandOver(shardtest.Process(2)))
+	f.x.PutLocal(define, f.put)
+	f.Commit(nil)
+	retry(19)
+	f.expect("before five seconds")
+	retry(1)
+	f.expect("after five seconds", core.Unavailable)
+
+	f.x.PutLocal(define, f.put)
+	f.Commit(nil)
+	restarted := shardtest.Process(3)
+	restarted.Incarnation++
+	f.Apply(catalog.RegisterRun(restarted, catalog.Registration{Newest: core.ClusterVersion}))
+	retry(1)
+	f.expect("after a node has returned", core.OK)
+	equal(t, "replicas", len(f.Meta.Catalog.ByName("s").Members), 2)
+}
+
 func TestStreamIsReturnedWithItsRaftLeader(t *testing.T) {
 	f, got := newFixture(t), []string{}
 	for range 2 {
