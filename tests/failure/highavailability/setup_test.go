@@ -178,7 +178,12 @@ func (c *cluster) rebootWithLateAddresses() {
 		c.Machine(machine).AddressDelay = 8 * time.Second
 		c.reboot(machine)
 		c.checkTargets("reboot of "+name, began)
-		c.run(machine, "for unit in conntrackd haproxy keepalived trine-haproxy; do systemctl is-active $unit; done")
+		// conntrackd fails until the machine has its address, so its next attempt can come after the cluster is healthy.
+		nodes.Poller{Timeout: 10 * time.Second, Interval: 100 * time.Millisecond}.Await(c.t, "conntrackd", func() error {
+			_, err := c.Run(machine, "systemctl is-active conntrackd")
+			return err
+		})
+		c.run(machine, "for unit in haproxy keepalived trine-haproxy; do systemctl is-active $unit; done")
 	}
 }
 
