@@ -11,7 +11,7 @@ import (
 )
 
 // release is the release number of this source tree. The Makefile and release/ read it from this line.
-const release = "0.13.0"
+const release = "0.14.0"
 
 // These can be set at build time, such as with -ldflags "-X main.version=1.2.3". If commit is empty, the commit and
 // its date come from Go's build information.

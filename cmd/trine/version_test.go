@@ -29,7 +29,7 @@ func TestVersionNamesReleaseCommitAndDate(t *testing.T) {
 // core.ClusterVersion therefore needs a new release number, with a new entry here and in the manual.
 func TestEachReleaseNumberHasOneClusterVersion(t *testing.T) {
 	clusterVersions := map[string]int{"0.1.0": 1, "0.2.0": 4, "0.3.0": 6, "0.4.0": 9, "0.5.0": 10, "0.6.0": 11, "0.7.0": 12,
-		"0.8.0": 13, "0.9.0": 14, "0.10.0": 15, "0.11.0": 16, "0.12.0": 17, "0.13.0": 18}
+		"0.8.0": 13, "0.9.0": 14, "0.10.0": 15, "0.11.0": 16, "0.12.0": 17, "0.13.0": 18, "0.14.0": 19}
 	if want := clusterVersions[release]; core.ClusterVersion != want {
 		t.Errorf("release %s has cluster version %d, but core.ClusterVersion is %d; use a new release number",
 			release, want, core.ClusterVersion)

@@ -24,7 +24,11 @@ package core
 //	16 compact state of queued messages, the expiration of producers, and remnants of deleted queues
 //	17 the cluster's default number of replicas, reservations of queued messages, and conditions on streams and prefixes
 //	18 only the planner adds replicas; brokers that outlive their nodes, and offset resets that outlast older commits
-const ClusterVersion = 18
+//	19 three replicas by default, and default limits that keep what they set aside
+const ClusterVersion = 19
+
+// SafeDefaultsVersion is the cluster version from which a cluster replicates by default, and no default limit discards messages.
+const SafeDefaultsVersion = 19
 
 // StableStreamIDVersion is the cluster version from which a stream keeps its ID when its only replica is removed by force.
 const StableStreamIDVersion = 18
