@@ -28,7 +28,7 @@ func TestQueueIsConsumedOverTLS(t *testing.T) {
 	input := strings.Repeat("small\n", 5000) + strings.Repeat("large", 1<<20) + "\n\x1b[2J\xff\n"
 	trine("", "queue", "create", "orders")
 	trine(input, "produce", "orders", "--key", "a message key, not a private key")
-	if got := trine("", "consume", "orders"); got != input {
+	if got := trine("", "consume", "orders", "--ack"); got != input {
 		t.Errorf("got %d bytes that differ from the %d bytes of input", len(got), len(input))
 	}
 }

@@ -24,7 +24,7 @@ import (
 type consumer struct {
 	session
 	output
-	follow, peek         bool
+	follow, ack, peek    bool
 	count                int
 	offset, since, until string
 	isolation            string
@@ -46,16 +46,17 @@ func Consume() *cobra.Command {
 		Short: "Print messages from a queue or topic",
 		Long: "Print the messages that the queue or topic NAME currently contains, and exit. With --follow, wait for more.\n\n" +
 			"Messages of a queue are acknowledged, and thereby removed, after they have been written. Use --peek to keep them.\n" +
-			"If the next program in a pipe fails, the messages that it has already read are lost; write to a file to be safe.\n" +
-			"To move messages to another queue, use trine queue move instead of a pipe to trine produce.\n" +
 			"Reading a topic or a stream queue changes nothing, except that --group commits the group's offsets.\n" +
+			"If the output is a pipe, the command removes messages or commits offsets only with --ack.\n" +
+			"To move messages to another queue, use trine queue move.\n" +
 			"The user needs the management tag.",
 		Example: "  trine consume clicks\n" +
 			"  trine consume clicks --offset end --follow --format json\n" +
 			"  trine consume clicks --partition 0 --offset 100:200\n" +
 			"  trine consume clicks --since 15m --key-delimiter ' '\n" +
 			"  trine consume clicks --group export >> clicks.txt\n" +
-			"  trine consume orders --peek --count 10",
+			"  trine consume orders --peek --count 10\n" +
+			"  trine consume orders --ack | wc -l",
 		Args: term.OneArg("a queue or topic name", "clicks"),
 		RunE: c.run,
 	}
@@ -65,7 +66,8 @@ func Consume() *cobra.Command {
 	f.StringVarP(&c.keyDelimiterText, "key-delimiter", "K", "", "print the key and this separator before each body")
 	f.BoolVarP(&c.follow, "follow", "f", false, "wait for new messages until interrupted")
 	f.IntVarP(&c.count, "count", "n", 0, "maximum number of messages (default: no limit)")
-	f.BoolVar(&c.peek, "peek", false, "leave the messages in the queue, without marking them as redelivered")
+	f.BoolVar(&c.peek, "peek", false, "leave the messages in the queue, without marking them as redelivered; with --group, commit no offsets")
+	f.BoolVar(&c.ack, "ack", false, "remove or commit messages even if the output is a pipe, as soon as the next program has read them")
 	f.IntSliceVarP(&c.seek.Partitions, "partition", "p", nil, "partitions to read, separated by commas (default: all)")
 	f.StringVarP(&c.offset, "offset", "o", "start", "position in each partition: start, end, an offset, -N for the last N offsets, "+
 		"or a range FROM:TO that excludes TO")
@@ -89,12 +91,12 @@ func (c *consumer) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	removes := c.target.Kind == bulk.Queue && !c.peek
-	c.partitioned, c.confirming = c.target.Kind == bulk.Topic, removes || c.seek.Group != ""
+	c.partitioned, c.confirming = c.target.Kind == bulk.Topic, removes || c.seek.Group != "" && !c.peek
 	if err := c.open(); err != nil {
 		return err
 	}
-	if err := c.checkReader(); err != nil {
-		return c.refuseProducerPipe("Nothing was consumed.")
+	if c.confirming && c.feedsProgram() && !c.ack {
+		return c.pipeError()
 	}
 	signal.Ignore(syscall.SIGPIPE)
 	var stop func()
@@ -115,8 +117,6 @@ func (c *consumer) exit(err error) error {
 	switch {
 	case errors.Is(err, errOutputClosed):
 		return nil
-	case errors.Is(err, errProducerPipe):
-		return c.refuseProducerPipe("The messages that trine produce has read were not consumed, but it may have stored copies of them.")
 	case c.aborted.Err() != nil:
 		return exitInterrupted
 	case err != nil && !errors.Is(err, context.Canceled):
@@ -127,15 +127,17 @@ func (c *consumer) exit(err error) error {
 	return nil
 }
 
-// refuseProducerPipe returns the error for errProducerPipe, with the safe alternatives.
-func (c *consumer) refuseProducerPipe(outcome string) error {
-	alternatives := "  To move messages to another queue, use trine queue move.\n  To copy them, add --peek."
+// pipeError returns the error for a command that would remove or commit messages which only a pipe has received.
+func (c *consumer) pipeError() error {
+	choices := "  To print them and leave them in the queue, add --peek.\n" +
+		"  To remove them as soon as that program has read them, add --ack.\n" +
+		"  To move them to another queue, use trine queue move"
 	if c.seek.Group != "" {
-		alternatives = "  To copy the messages, omit --group."
+		choices = "  To print them without committing offsets, add --peek.\n" +
+			"  To commit their offsets as soon as that program has read them, add --ack"
 	}
-	return fmt.Errorf("%w, which would lose messages of %s if it failed. %s\n%s\n"+
-		"  To consume them, write them to a file, and then run trine produce with that file as standard input",
-		errProducerPipe, c.describe(), outcome, alternatives)
+	return fmt.Errorf("standard output is a pipe, so messages of %s would be lost if the next program failed; nothing was consumed.\n%s",
+		c.describe(), choices)
 }
 
 func (c *consumer) parseFlags(cmd *cobra.Command) (err error) {
@@ -147,6 +149,8 @@ func (c *consumer) parseFlags(cmd *cobra.Command) (err error) {
 		return fmt.Errorf("invalid --isolation %q (use read_committed or read_uncommitted)", c.isolation)
 	case set("group") && c.seek.Group == "":
 		return errors.New("--group must not be empty")
+	case c.ack && c.peek:
+		return errors.New("--ack cannot be used with --peek")
 	case set("since") && set("offset"):
 		return errors.New("--since cannot be used with --offset")
 	case !set("count"):
@@ -179,13 +183,8 @@ func (c *consumer) parseFlags(cmd *cobra.Command) (err error) {
 	return c.formatFlags.parse(cmd)
 }
 
-// checkTargetFlags refuses the flags that do not apply to the target. --peek is true of every topic and stream queue.
+// checkTargetFlags refuses the flags that do not apply to the target. Every target accepts --ack and --peek.
 func (c *consumer) checkTargetFlags(cmd *cobra.Command) error {
-	if c.peek {
-		if err := rejectFlags(cmd, "--peek", "group"); err != nil {
-			return err
-		}
-	}
 	if c.target.Kind == bulk.Topic {
 		return nil
 	}

@@ -106,7 +106,6 @@ func readFile(interrupted context.Context, name string, limit int) ([]byte, erro
 			return nil, err
 		}
 		defer f.Close()
-		markProducerPipe(f)
 	}
 	return io.ReadAll(io.LimitReader(guardEOF(interrupted, f, ""), int64(limit)))
 }

@@ -41,7 +41,6 @@ type logReader struct {
 	unpositioned int // partitions without a cursor, because they have been unavailable since the start
 	seekedAt     time.Time
 
-	confirmed   offsets // after the messages that count as written
 	committed   offsets
 	committedAt time.Time
 
@@ -68,9 +67,8 @@ func (r *logReader) run() error {
 	if err := r.addCursors(&r.seek); err != nil {
 		return err
 	}
-	r.confirm()
 	err := r.read()
-	if r.seek.Group == "" {
+	if !r.confirming {
 		return err
 	}
 	if errors.Is(err, errOutputClosed) {
@@ -117,18 +115,11 @@ func (r *logReader) offsets() offsets {
 	return all
 }
 
-// confirm records that all printed messages count as written.
-func (r *logReader) confirm() {
-	if r.confirming {
-		r.confirmed = r.offsets()
-	}
-}
-
 // read prints messages until the end, an interruption or an error.
 func (r *logReader) read() error {
 	for r.printed < r.count && r.interrupted.Err() == nil {
 		if err := r.retryUnavailable(); err != nil {
-			return cmp.Or(r.settleAndConfirm(), err)
+			return err
 		}
 		active := r.activeCursors()
 		if len(active) == 0 && r.unpositioned == 0 {
@@ -143,17 +134,11 @@ func (r *logReader) read() error {
 			break
 		}
 		if err != nil {
-			return cmp.Or(r.settleAndConfirm(), err)
-		}
-		if len(messages) > 0 {
-			err = r.write(r.printing, messages)
-		} else {
-			err = r.settle()
-		}
-		if err != nil {
 			return err
 		}
-		r.confirm()
+		if err := r.write(r.printing, messages); err != nil {
+			return err
+		}
 		r.printed += len(messages)
 		if err := r.advance(fetched, len(messages) == 0); err != nil {
 			return err
@@ -164,15 +149,7 @@ func (r *logReader) read() error {
 			}
 		}
 	}
-	return r.settleAndConfirm()
-}
-
-func (r *logReader) settleAndConfirm() error {
-	err := r.settle()
-	if err == nil {
-		r.confirm()
-	}
-	return err
+	return nil
 }
 
 // activeCursors returns the cursors that have not reached their end.
@@ -295,13 +272,14 @@ func (r *logReader) watchTransaction(c *bulk.Cursor) {
 
 var errCommit = errors.New("failed to commit offsets")
 
-// commit stores the confirmed offsets, if they have changed.
+// commit stores the offsets after the printed messages, if they have changed.
 func (r *logReader) commit() error {
-	if maps.Equal(r.confirmed, r.committed) {
+	printed := r.offsets()
+	if maps.Equal(printed, r.committed) {
 		return nil
 	}
 	var changed []bulk.Cursor
-	for stream, offset := range r.confirmed {
+	for stream, offset := range printed {
 		if old, ok := r.committed[stream]; !ok || old != offset {
 			changed = append(changed, bulk.Cursor{Stream: stream, Offset: offset})
 		}
@@ -312,6 +290,6 @@ func (r *logReader) commit() error {
 			return fmt.Errorf("%w, so the group will read the last messages again: %v", errCommit, err)
 		}
 	}
-	r.committed, r.committedAt = r.confirmed, time.Now()
+	r.committed, r.committedAt = printed, time.Now()
 	return nil
 }

@@ -4,18 +4,9 @@ package messages
 
 import "os"
 
-// pipeUnread returns the number of bytes in a pipe that its reader has not read yet. BSD systems report it as the size.
-func pipeUnread(pipe *os.File) int {
+// pipeDrained reports whether the reader of a pipe has read everything. BSD systems report the unread bytes as the
+// size, but only while the pipe has a reader.
+func pipeDrained(pipe *os.File) bool {
 	info, err := pipe.Stat()
-	if err != nil {
-		return 0
-	}
-	return int(info.Size())
+	return err == nil && info.Size() == 0 && !pipeClosed(pipe)
 }
-
-// Other systems do not support locks on pipes, so trine consume cannot detect that trine produce reads its output.
-const producerWait = 0
-
-func markProducerPipe(*os.File) {}
-
-func isProducerPipe(*os.File) bool { return false }

@@ -69,7 +69,6 @@ func Produce() *cobra.Command {
 }
 
 func (c *produceCommand) run(cmd *cobra.Command, args []string) error {
-	markProducerPipe(os.Stdin)
 	parameter, name := "exchange", c.exchange
 	if c.files = args; !cmd.Flags().Changed("exchange") {
 		if len(args) == 0 {

@@ -58,9 +58,9 @@ func (r *queueReader) subscribe() error {
 	sub := r.newSubscription()
 	defer sub.close()
 	tokenRenewed := r.WatchToken(sub.ctx)
-	confirmed, unconfirmed := 0, 0 // printed messages that do and do not count as written
+	written := 0 // the printed messages that the next step acknowledges
 	for received, activeAt := 0, time.Now(); r.interrupted.Err() == nil; {
-		header, messages, err := sub.step(bulk.Step{Ack: confirmed, Receive: true})
+		header, messages, err := sub.step(bulk.Step{Ack: written, Receive: true})
 		if err != nil {
 			r.reconnected = r.reconnected || sub.started
 			return err
@@ -68,58 +68,48 @@ func (r *queueReader) subscribe() error {
 		if !r.reconnected {
 			r.expected = header.Max
 		}
-		r.acked, confirmed, r.failingSince = r.acked+confirmed, 0, time.Time{}
-		if len(messages) > 0 {
-			err = r.write(r.printing, messages)
+		r.acked, r.failingSince = r.acked+written, time.Time{}
+		if err := r.write(r.printing, messages); err != nil {
+			return r.abandon(sub, len(messages), err)
+		}
+		if written = len(messages); written > 0 {
 			activeAt = time.Now()
-		} else {
-			err = r.settle()
 		}
-		if err != nil {
-			return r.abandon(sub, unconfirmed+len(messages), err)
-		}
-		confirmed, unconfirmed = unconfirmed, len(messages)
 		if received += len(messages); received == header.Max {
 			break
 		}
 		if (len(messages) > 0 || r.follow) && tokenRenewed() {
-			return cmp.Or(r.finish(sub, confirmed, unconfirmed), errTokenRenewed)
+			return cmp.Or(r.finish(sub, written), errTokenRenewed)
 		}
 		if len(messages) > 0 || r.follow {
 			continue
 		}
 		idle := time.Since(activeAt)
-		if header.Ready == 0 && (!r.reconnected || r.acked+confirmed >= r.expected || idle >= requeueWait) {
+		if header.Ready == 0 && (!r.reconnected || r.acked >= r.expected || idle >= requeueWait) {
 			break
 		}
-		if header.Ready > 0 && confirmed == 0 && idle >= max(r.retryTimeout, time.Second) {
+		if header.Ready > 0 && idle >= max(r.retryTimeout, time.Second) {
 			return fmt.Errorf("%s has %s but delivers none; it may have a single active consumer or a consumer with a higher priority",
 				r.describe(), countMessages(header.Ready))
 		}
 	}
-	return r.finish(sub, confirmed, unconfirmed)
+	return r.finish(sub, written)
 }
 
 // finish acknowledges the last messages, and waits until the queue has removed them.
-func (r *queueReader) finish(sub *subscription, confirmed, unconfirmed int) error {
-	outputErr := r.settle()
-	if outputErr == nil {
-		confirmed, unconfirmed = confirmed+unconfirmed, 0
-	}
-	if _, _, err := sub.step(bulk.Step{Ack: confirmed}); err != nil {
+func (r *queueReader) finish(sub *subscription, written int) error {
+	if _, _, err := sub.step(bulk.Step{Ack: written}); err != nil {
 		r.reconnected = true
 		return err
 	}
-	r.acked += confirmed
-	return r.abandon(sub, unconfirmed, outputErr)
+	r.acked += written
+	return nil
 }
 
 // abandon requeues n messages that may have been printed but are not acknowledged, tells the user, and returns err.
 func (r *queueReader) abandon(sub *subscription, n int, err error) error {
 	if n > 0 {
 		sub.end()
-	}
-	if n > 0 && !errors.Is(err, errProducerPipe) {
 		term.Warn("the output may be incomplete, so the last %s will return to %s; "+
 			"use --count to take an exact number, or --peek to take none", countMessages(n), r.describe())
 	}

@@ -175,7 +175,7 @@ func TestConsumeCommandSkipsNothingAfterForcedRemoval(t *testing.T) {
 	topics := []string{"clicks", "orders"}
 	for _, topic := range topics {
 		trine("old\nold\n", "produce", topic)
-		trine("", "consume", topic, "--group", "billing")
+		trine("", "consume", topic, "--group", "billing", "--ack")
 	}
 	c.Do(t, "kill", 3)
 	c.Until(t, 1, func(s *nodes.Status) error {
@@ -188,7 +188,7 @@ func TestConsumeCommandSkipsNothingAfterForcedRemoval(t *testing.T) {
 	const messages = "first\nsecond\nthird\n"
 	for _, topic := range topics {
 		trine(messages, "produce", topic)
-		if got := trine("", "consume", topic, "--group", "billing"); got != messages {
+		if got := trine("", "consume", topic, "--group", "billing", "--ack"); got != messages {
 			t.Errorf("the group read %q from %s, want %q", got, topic, messages)
 		}
 	}

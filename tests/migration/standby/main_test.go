@@ -2,6 +2,7 @@ package standby
 
 import (
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -31,6 +32,9 @@ func mustContain(t *testing.T, text string, wanted ...string) {
 // mustHave checks the bodies in a topic with one partition, or with --peek in a queue.
 func mustHave(t *testing.T, s *site.Site, want string, args ...string) {
 	t.Helper()
+	if !slices.Contains(args, "--peek") {
+		args = append(args, "--ack")
+	}
 	if got := strings.Join(strings.Fields(s.Run(t, append([]string{"consume"}, args...)...)), " "); got != want {
 		t.Errorf("%s at %s: got %q, want %q", args[0], s.Hosts[0], got, want)
 	}

@@ -105,7 +105,7 @@ func TestCopyingObeysTheRateAndMemoryLimits(t *testing.T) {
 		t.Errorf("the copy took %v, but the rate limit requires at least %v", took, least)
 	}
 	west.Run(t, "link", "switch", site.Link)
-	if west.Run(t, "consume", "large", "--delimiter", "") != strings.Repeat(string(body), messages) {
+	if west.Run(t, "consume", "large", "--ack", "--delimiter", "") != strings.Repeat(string(body), messages) {
 		t.Error("the standby has different messages")
 	}
 }

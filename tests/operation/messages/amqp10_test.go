@@ -160,7 +160,7 @@ func TestToolsShowAMQP10Messages(t *testing.T) {
 		`"hello"`, `"subject"`, `"greeting"`)
 	contains(t, c.query("queues/%2F/shown/get", `{"count":1,"ackmode":"ack_requeue_true","encoding":"auto"}`),
 		`"payload":"hello"`, `"message_id":"7"`)
-	contains(t, run(t, "", "consume shown --format json"), `"body":"hello"`, `"id":"00000000-0000-0000-0000-000000000001"`)
+	contains(t, run(t, "", "consume shown --ack --format json"), `"body":"hello"`, `"id":"00000000-0000-0000-0000-000000000001"`)
 }
 
 func TestKafkaAndAMQP10ShareATopic(t *testing.T) {

@@ -37,7 +37,7 @@ func TestKafkaClientAgreesOnPartitionsHeadersAndOffsets(t *testing.T) {
 		partitions[string(r.Key)] = r.Partition
 		fmt.Fprintf(&lines, "%s=cli\n", r.Key)
 	}
-	out := run(t, "", "consume interop --group mixed --format json")
+	out := run(t, "", "consume interop --group mixed --ack --format json")
 	if n := strings.Count(out, `"headers":{"from":"client"},"body":"clientclient`); n != 20 {
 		t.Fatalf("got %d of the client's 20 records: %s", n, out)
 	}
@@ -53,10 +53,10 @@ func TestKafkaClientAgreesOnPartitionsHeadersAndOffsets(t *testing.T) {
 			}
 		}
 	}
-	refused(t, "consume interop --group mixed", "the group has active members")
+	refused(t, "consume interop --group mixed --ack", "the group has active members")
 	check(t, member.CommitUncommittedOffsets(t.Context()))
 	member.Close()
-	if out := run(t, "", "consume interop --group mixed"); out != "" {
+	if out := run(t, "", "consume interop --group mixed --ack"); out != "" {
 		t.Errorf("the command ignored the member's offsets: %q", out)
 	}
 }
@@ -65,7 +65,7 @@ func TestConsumeStopsCommittingWhenAMemberJoins(t *testing.T) {
 	t.Parallel()
 	run(t, "", "topic create contested --partitions 1")
 	run(t, "a\n", "produce contested")
-	p := command(t, "consume contested --group contested --follow")
+	p := command(t, "consume contested --group contested --ack --follow")
 	check(t, p.Start())
 	admin := kadm.NewClient(kafkaClient(t, ""))
 	committed := func() int64 {
@@ -134,7 +134,7 @@ func TestAMQPClientExchangesTypedHeadersAndProperties(t *testing.T) {
 	const want = `"headers":{"n":7,"raw":{"base64":"/g=="}},"header_types":{"n":"signedint","raw":"binary"},` +
 		`"properties":{"message_id":"m1"},"body_base64":"/w=="}`
 	contains(t, run(t, "", "consume typed --peek --follow --count 1 --format json"), want)
-	line := run(t, "", "consume typed --format json")
+	line := run(t, "", "consume typed --ack --format json")
 	contains(t, line, want)
 	run(t, line, "produce typed --format json")
 	d, ok, err = ch.Get("typed", true)
@@ -149,7 +149,7 @@ func TestRocketMQClientExchangesTagsKeysAndOffsets(t *testing.T) {
 	m := primitive.NewMessage("tagged", []byte(strings.Repeat("compressed", 1000))).WithTag("old").WithKeys([]string{"k1"})
 	m.WithProperty("from", "client")
 	nodes.RocketSend(t, cluster.RocketProducer(t, "tagged"), m)
-	contains(t, run(t, "", "consume tagged --group tagged --format json"),
+	contains(t, run(t, "", "consume tagged --group tagged --ack --format json"),
 		`"key":"k1"`, `"headers":{"from":"client"}`, `"tag":"old"`, `"body":"`+strings.Repeat("compressed", 1000)+`"`)
 
 	run(t, "k2 one\nk3 two\n", `produce tagged -K \x20 --tag new -H from=cli`)
@@ -160,5 +160,5 @@ func TestRocketMQClientExchangesTagsKeysAndOffsets(t *testing.T) {
 	if len(got) != 2 || got[0].GetTags() != "new" || got[0].GetProperty("from") != "cli" || got[0].GetKeys() == "" || got[0].MsgId == got[1].MsgId {
 		t.Errorf("got %v", got)
 	}
-	refused(t, "consume tagged --group tagged --http "+cluster.Hosts[2], "the group has active members")
+	refused(t, "consume tagged --group tagged --ack --http "+cluster.Hosts[2], "the group has active members")
 }

@@ -17,10 +17,10 @@ import (
 
 // sources are the ways to consume with acknowledgments. The verb is a name.
 var sources = map[string]struct{ create, consume string }{
-	"classic":  {"queue create %s", "consume %s"},
-	"quorum":   {"queue create %s --type quorum", "consume %s"},
-	"kafka":    {"topic create %s --partitions 3", "consume %[1]s --group %[1]s"},
-	"rocketmq": {"topic create %s --protocol rocketmq --queues 1", "consume %[1]s --group %[1]s"},
+	"classic":  {"queue create %s", "consume %s --ack"},
+	"quorum":   {"queue create %s --type quorum", "consume %s --ack"},
+	"kafka":    {"topic create %s --partitions 3", "consume %[1]s --ack --group %[1]s"},
+	"rocketmq": {"topic create %s --protocol rocketmq --queues 1", "consume %[1]s --ack --group %[1]s"},
 }
 
 // startPiped starts trine and returns the read end of its standard output.
@@ -78,7 +78,7 @@ func TestClosedPipeReportsTheRemovedMessages(t *testing.T) {
 	const total = 20_000
 	run(t, "", "queue create closed-pipe")
 	run(t, numbers(0, total), "produce closed-pipe")
-	p, out := startPiped(t, "consume closed-pipe")
+	p, out := startPiped(t, "consume closed-pipe --ack")
 	_, err := io.ReadFull(out, make([]byte, len(numbers(0, total/2))))
 	check(t, errors.Join(err, out.Close(), p.Wait()))
 	match := regexp.MustCompile(`read ([0-9,]+) messages? before it exited`).FindStringSubmatch(p.log.String())
@@ -95,12 +95,12 @@ func TestClosedPipeDoesNotCountTowardTheDeliveryLimit(t *testing.T) {
 	run(t, "", "queue create limited --type quorum --argument x-delivery-limit=0")
 	run(t, all, "produce limited")
 	for _, host := range cluster.Hosts { // the leader's node and the others
-		p, out := startPiped(t, "consume limited --http "+host)
+		p, out := startPiped(t, "consume limited --ack --http "+host)
 		_, err := io.ReadFull(out, make([]byte, 1))
 		check(t, errors.Join(err, out.Close(), p.Wait()))
 		contains(t, p.log.String(), "will return to", "--peek")
 	}
-	if got := run(t, "", "consume limited"); got != all {
+	if got := run(t, "", "consume limited --ack"); got != all {
 		t.Errorf("%d messages were dropped", missing(got, all))
 	}
 }
@@ -122,7 +122,7 @@ func TestFollowEndsWithTheCause(t *testing.T) {
 				run(t, "", "group create off")
 			}
 			run(t, "a\n", "produce "+name)
-			p := command(t, fmt.Sprintf("consume %[1]s --follow --user %[1]s:secret %[2]s", name, c.flags))
+			p := command(t, fmt.Sprintf("consume %[1]s --ack --follow --user %[1]s:secret %[2]s", name, c.flags))
 			check(t, p.Start())
 			waitUntil(t, "the message is printed", func() bool { return p.out.String() != "" })
 			if strings.Contains(c.cause, "ADDRESS") {
@@ -208,11 +208,11 @@ func TestCountTakesNoSurplusFromAQueue(t *testing.T) {
 		run(t, "", fmt.Sprintf(sources[kind].create, name))
 		run(t, numbers(0, 21_000), "produce "+name)
 		for i, host := range cluster.Hosts[:2] { // at least one of them is not the leader
-			if run(t, "", "consume "+name+" --count 9000 --http "+host) != numbers(i*9000, (i+1)*9000) {
+			if run(t, "", "consume "+name+" --ack --count 9000 --http "+host) != numbers(i*9000, (i+1)*9000) {
 				t.Errorf("%s: the messages from %s are incomplete or out of order", kind, host)
 			}
 		}
-		rest := run(t, "", "consume "+name+" --format json")
+		rest := run(t, "", "consume "+name+" --ack --format json")
 		if n, again := strings.Count(rest, "\n"), strings.Count(rest, "redelivered"); n != 3000 || again != 0 {
 			t.Errorf("%s: %d messages remained, of which %d were redelivered", kind, n, again)
 		}
@@ -238,7 +238,7 @@ func TestRevokedPermissionEndsASubscription(t *testing.T) {
 	run(t, "", "queue create revoked")
 	run(t, "", "user create revoked --password secret --tags management --grant /")
 	run(t, "a\n", "produce revoked")
-	p := command(t, "consume revoked --follow --user revoked:secret")
+	p := command(t, "consume revoked --ack --follow --user revoked:secret")
 	check(t, p.Start())
 	waitUntil(t, "the message is printed", func() bool { return p.out.String() != "" })
 	run(t, "", "user grant revoked --read ^$")
@@ -255,7 +255,7 @@ func startProducer(t *testing.T, queue, flags string) (*process, io.WriteCloser)
 	check(t, errors.Join(err, p.Start()))
 	_, err = io.WriteString(in, "first\n")
 	check(t, err)
-	run(t, "", "consume "+queue+" --follow --count 1")
+	run(t, "", "consume "+queue+" --ack --follow --count 1")
 	return p, in
 }
 
@@ -287,7 +287,7 @@ func checkSingleReplicas(t *testing.T) (checkRecovery func()) {
 		if err := errors.Join(consumer.Wait(), producer.Wait()); err != nil {
 			t.Fatalf("%v: %s%s", err, &consumer.log, &producer.log)
 		}
-		if got := consumer.out.String() + run(t, "", "consume single-queue"); missing(got, numbers(0, 3)+"late\n") > 0 {
+		if got := consumer.out.String() + run(t, "", "consume single-queue --ack"); missing(got, numbers(0, 3)+"late\n") > 0 {
 			t.Errorf("got only %q", got)
 		}
 	}
@@ -323,7 +323,7 @@ func TestCommandsSurviveTheLossOfTheirNode(t *testing.T) {
 		contains(t, careful.log.String(), "1 message not acknowledged but possibly stored")
 		want = numbers(1, 2)
 	}
-	if got := run(t, "", "consume failover-produced"); missing(got, want) > 0 {
+	if got := run(t, "", "consume failover-produced --ack"); missing(got, want) > 0 {
 		t.Errorf("got %q, want it to include %q", got, want)
 	}
 	for name, p := range followers {

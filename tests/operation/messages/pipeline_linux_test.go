@@ -3,61 +3,53 @@
 package messages
 
 import (
-	"errors"
 	"fmt"
 	"os"
+	"strings"
+	"syscall"
 	"testing"
-
-	"golang.org/x/sys/unix"
 )
 
-func TestPipeToProduceConsumesNothing(t *testing.T) {
+func TestPipeConsumesNothingWithoutAck(t *testing.T) {
 	t.Parallel()
 	all := numbers(0, 10)
 	for kind, source := range sources {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			name := "piped-" + kind
-			consume := fmt.Sprintf(source.consume, name)
+			withAck := fmt.Sprintf(source.consume, name)
+			consume := strings.Replace(withAck, " --ack", "", 1)
 			run(t, "", fmt.Sprintf(source.create, name))
 			run(t, all, "produce "+name)
-			run(t, "", "queue create copy-"+name)
+			refused(t, consume, "standard output is a pipe")
 
-			// The producer starts only after the consumer has written the messages.
-			late := command(t, "produce copy-"+name)
-			consumer, out := startPiped(t, consume)
-			waitUntil(t, "the pipe has data", func() bool {
-				n, _ := unix.Poll([]unix.PollFd{{Fd: int32(out.Fd()), Events: unix.POLLIN}}, 0)
-				return n > 0
-			})
-			late.Stdin = out
-			check(t, late.Run())
-			if consumer.Wait() == nil {
-				t.Error("the consumer succeeded")
-			}
-			contains(t, consumer.log.String(), "pipe to trine produce", "may have stored copies")
-
-			// The producer is already reading when the consumer starts.
-			early := command(t, "produce copy-"+name)
-			read, in, err := os.Pipe()
+			ends, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 			check(t, err)
-			early.Stdin = read
-			_, err = in.WriteString("first\n")
-			check(t, errors.Join(err, early.Start(), read.Close()))
-			waitUntil(t, "the producer has started", func() bool {
-				return missing(run(t, "", "consume --peek copy-"+name), "first\n") == 0
-			})
-			consumer = command(t, consume)
-			consumer.Stdout = in
-			if consumer.Run() == nil {
-				t.Error("the consumer succeeded")
+			defer syscall.Close(ends[0])
+			socket := os.NewFile(uintptr(ends[1]), "socket")
+			defer socket.Close()
+			p := command(t, consume)
+			p.Stdout = socket
+			if p.Run() == nil {
+				t.Error("the command wrote to a socket without --ack")
 			}
-			check(t, errors.Join(in.Close(), early.Wait()))
-			contains(t, consumer.log.String(), "Nothing was consumed", "write them to a file")
-			contains(t, early.out.String(), "Produced 1 message ")
 
-			if n := missing(run(t, "", consume), all); n > 0 {
-				t.Errorf("%d messages were consumed", n)
+			if n := missing(run(t, "", consume+" --peek"), all); n > 0 {
+				t.Errorf("--peek omitted %d messages", n)
+			}
+			file, err := os.Create(t.TempDir() + "/messages")
+			check(t, err)
+			defer file.Close()
+			p = command(t, consume)
+			p.Stdout = file
+			check(t, p.Run())
+			written, err := os.ReadFile(file.Name())
+			check(t, err)
+			if n := missing(string(written), all); n > 0 {
+				t.Errorf("%d messages were consumed before they were written to a file", n)
+			}
+			if rest := run(t, "", withAck); rest != "" {
+				t.Errorf("%q was written to a file, but not consumed", rest)
 			}
 		})
 	}
