@@ -231,7 +231,8 @@ func (a *Admin) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), metadataWait)
 		delayed := a.work.AwaitMetadata(ctx.Done())
 		cancel()
-		if delayed && !appliesLate(r) && socket.HTTPClientLeft(r) { // see socket.Abandoned
+		retransmitted := socket.HTTPRetransmitted(r, a.work)
+		if (delayed || retransmitted) && !appliesLate(r) && socket.HTTPClientLeft(r) { // see socket.Abandoned
 			httpjson.WriteProblem(w, http.StatusServiceUnavailable, core.Unavailable, socket.ErrAbandoned)
 			return
 		}

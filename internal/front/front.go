@@ -192,6 +192,8 @@ type Work interface {
 	//
 	// It reports whether the request may be old, because this node was recently frozen or cut off from the others.
 	AwaitMetadata(cancel <-chan struct{}) (delayed bool)
+	// Interruptions returns a number that grows whenever this node finds that it was frozen or cut off from the others.
+	Interruptions() uint32
 	// Begin says that End will follow soon: until then no verb of the seam wakes the node.
 	Begin()
 	// End works off what was asked. Outcomes arrive within: the caller holds no lock.

@@ -17,7 +17,8 @@ type freshness struct {
 	stale     atomic.Bool
 	confirmed atomic.Int64
 
-	delayedUntil atomic.Int64 // requests that are read before this time may have waited for long
+	delayedUntil  atomic.Int64 // requests that are read before this time may have waited for long
+	interruptions atomic.Uint32
 
 	mu       sync.Mutex
 	advanced chan struct{} // closed when passUntil grows; nil if no request waits
@@ -27,6 +28,7 @@ type freshness struct {
 func (fr *freshness) publish(now core.Time, f *shard.Freshness) {
 	if int64(now) >= fr.passUntil.Load() || fr.stale.Load() {
 		fr.delayedUntil.Store(int64(now + backlogPeriod))
+		fr.interruptions.Add(1)
 	}
 	fr.stale.Store(f.Stale)
 	fr.confirmed.Store(int64(f.Confirmed))
@@ -82,3 +84,6 @@ func (w Work) AwaitMetadata(cancel <-chan struct{}) (delayed bool) {
 	fr.await(arrived, w.n.stop, cancel)
 	return int64(arrived) < fr.delayedUntil.Load()
 }
+
+// Interruptions implements front.Work.
+func (w Work) Interruptions() uint32 { return w.n.view.freshness.interruptions.Load() }

@@ -90,8 +90,12 @@ func TestRequestsCountAsDelayedOnlyAfterTheNodeWasNotCurrent(t *testing.T) {
 			if m.Work().AwaitMetadata(nil) {
 				t.Errorf("a request before the %s counts as delayed", name)
 			}
+			before := m.Work().Interruptions()
 			disturb()
 			heartbeats(backlogPeriod / 2)
+			if m.Work().Interruptions() == before {
+				t.Errorf("the %s does not count as an interruption", name)
+			}
 			if !m.Work().AwaitMetadata(nil) {
 				t.Errorf("a request after the %s does not count as delayed", name)
 			}

@@ -60,17 +60,22 @@ func HTTPContext(ctx context.Context, nc net.Conn) context.Context {
 	if t, ok := nc.(*tls.Conn); ok {
 		nc = t.NetConn()
 	}
-	return context.WithValue(ctx, httpConnKey{}, nc)
+	return context.WithValue(context.WithValue(ctx, httpConnKey{}, nc), retransmissionsKey{}, &retransmissions{})
+}
+
+// httpSocket returns the connection of a request, without TLS and the PROXY protocol, or nil.
+func httpSocket(r *http.Request) net.Conn {
+	nc, _ := r.Context().Value(httpConnKey{}).(net.Conn)
+	if c, ok := nc.(*httpConn); ok {
+		return c.Conn
+	}
+	return nc
 }
 
 // HTTPClientLeft is ClientLeft for HTTP. The request's context alone is not enough, because net/http notices a closed
 // connection only some time after the handler has read the body.
 func HTTPClientLeft(r *http.Request) bool {
-	nc, _ := r.Context().Value(httpConnKey{}).(net.Conn)
-	if c, ok := nc.(*httpConn); ok {
-		nc = c.Conn
-	}
-	closed, _ := peerState(nc)
+	closed, _ := peerState(httpSocket(r))
 	return closed || r.Context().Err() != nil
 }
 

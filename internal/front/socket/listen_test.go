@@ -433,4 +433,6 @@ func TestAHeldConnectionIsNotReadUntilItIsLetGo(t *testing.T) {
 	hear(t, c, "two")
 }
 
+func (idle) Interruptions() uint32 { return 0 }
+
 func (idle) AwaitMetadata(<-chan struct{}) bool { return false }

@@ -63,6 +63,8 @@ type socket struct {
 	periodStart core.Time
 	operations  int // in the current period
 
+	retransmissions retransmissions
+
 	completed *completions // nil until the connection reaches its limit; see inflight.go
 
 	coalescing coalescing

@@ -102,7 +102,9 @@ func (c *socket) read() error {
 func (c *socket) feed(b []byte) (offered []byte, ready, replaced bool) {
 	c.admitRead()
 	if w := c.s.o.Work; w != nil {
-		c.delayed.Store(w.AwaitMetadata(nil))
+		delayed := w.AwaitMetadata(nil)
+		retransmitted := c.retransmissions.observe(w, c.nc)
+		c.delayed.Store(delayed || retransmitted)
 	}
 	// The reader takes part in the node's work. It does so outside of any deferred Unlock, because a panic in the core
 	// must end the process.

@@ -56,7 +56,9 @@ func (op operation) create(plan func(*front.Tx) error, step func(changed bool) e
 }
 
 // abandoned reports whether the client has given up on the request. See socket.Abandoned.
-func (op operation) abandoned() bool { return socket.Abandoned(op.client.wire, op.noWait) }
+func (op operation) abandoned() bool {
+	return socket.Abandoned(op.client.wire, op.noWait) || socket.Retransmitted(op.client.wire)
+}
 
 func (op operation) updateIn(cluster front.Cluster, plan func(*front.Tx) error, step func(changed bool) error) error {
 	suspend := func() func(func()) {

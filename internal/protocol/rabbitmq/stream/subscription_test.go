@@ -285,4 +285,6 @@ func TestSingleSubscriptionReadsItsBacklogInLargeSteps(t *testing.T) {
 	equal(t, "reads", work.calls.Load(), 3)
 }
 
+func (*countingWork) Interruptions() uint32 { return 0 }
+
 func (*countingWork) AwaitMetadata(<-chan struct{}) bool { return false }

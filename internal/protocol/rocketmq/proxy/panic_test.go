@@ -128,4 +128,6 @@ func TestPanicInAnEventLoopEndsTheProcess(t *testing.T) {
 	}
 }
 
+func (*countedWork) Interruptions() uint32 { return 0 }
+
 func (*countedWork) AwaitMetadata(<-chan struct{}) bool { return false }

@@ -42,6 +42,8 @@ func (c *scriptedConn) Tick(now core.Now) (next core.Time) {
 
 func (c *scriptedConn) Closed(core.Now, error) { c.calls = append(c.calls, "closed") }
 
+func (*scriptedConn) Interruptions() uint32 { return 0 }
+
 func (c *scriptedConn) AwaitMetadata(<-chan struct{}) bool {
 	c.calls = append(c.calls, "metadata")
 	return c.delayed

@@ -73,6 +73,8 @@ func TestLargeMessagesArePulledIntact(t *testing.T) {
 // countingWork is a front.Work that counts the calls that are left to it.
 type countingWork struct{ calls atomic.Int32 }
 
+func (*countingWork) Interruptions() uint32 { return 0 }
+
 func (*countingWork) AwaitMetadata(<-chan struct{}) bool { return false }
 
 func (*countingWork) Begin() {}
