@@ -268,6 +268,8 @@ type Survey struct {
 	Forwards          // among Unsettled
 	TTLRules []TTLRule
 
+	PurgedBelow Offset // with Unsettled: the end of the queue at its last purge; not sent either
+
 	LastEpoch Epoch // of the last entry in the log; not sent either
 	LastIndex Index
 }

@@ -35,9 +35,10 @@ var stays = map[reflect.Type][]string{
 	reflect.TypeFor[core.Checkpoint](): {"State"},
 	reflect.TypeFor[core.Enter]():      {"Txn"},
 	reflect.TypeFor[core.SurveyAsk]():  {"From", "Unsettled"},
-	reflect.TypeFor[core.Survey]():     {"Unsettled", "Known", "Lent", "Leads", "Lone", "Stalled", "Damaged", "Forwards", "TTLRules", "LastEpoch", "LastIndex"},
-	reflect.TypeFor[core.DiskUsage]():  {"Rebuilds"},
-	reflect.TypeFor[core.CopyState]():  {"CatchingUp", "Restoring", "Stalled"},
+	reflect.TypeFor[core.Survey](): {"Unsettled", "Known", "Lent", "Leads", "Lone", "Stalled", "Damaged", "Forwards", "TTLRules",
+		"PurgedBelow", "LastEpoch", "LastIndex"},
+	reflect.TypeFor[core.DiskUsage](): {"Rebuilds"},
+	reflect.TypeFor[core.CopyState](): {"CatchingUp", "Restoring", "Stalled"},
 
 	reflect.TypeFor[core.ProducerState](): {"Coordinator", "Marker"},
 }

@@ -125,9 +125,16 @@ func (q *Queue) Purge() int64 {
 	if l == nil {
 		return 0
 	}
+	if end := min(int64(q.state.next), 1<<noteBits-1); end > noteValue(l.taken[notePurge]) {
+		l.note(notePurge, end)
+	}
 	ready := l.purgeReady(q)
 	return ready + l.purgeForwards(q)
 }
+
+// PurgedBelow returns the offset that the next message had at the last purge. The settled messages below it must not be
+// shown, although they may still be stored.
+func (q *Queue) PurgedBelow() core.Offset { return core.Offset(noteValue(q.state.sessions[notePurge])) }
 
 // purgeReady is Purge without the messages that wait to be forwarded.
 func (l *leader) purgeReady(q *Queue) int64 {

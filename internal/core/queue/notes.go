@@ -12,12 +12,14 @@ import (
 // notes keep them too, and hand them on.
 //
 //	1                1: it has had a consumer; 2: and none has attached since its leader failed
+//	2                the offset that the next message had at the last purge
 //	4 + 4 * offset   how long messages live by the queue's rule from that offset on: ms + 1
 //	5 + 4 * offset   the node whose clock stamped the messages from that offset on
 //
 // Above noteBits a number counts how often it was changed.
 const (
 	noteUsed  core.Session = 1
+	notePurge core.Session = 2
 	noteLife  core.Session = 4
 	noteClock core.Session = 5
 	noteBits               = 40

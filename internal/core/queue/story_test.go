@@ -407,6 +407,8 @@ func noteText(k core.Session, v int64) string {
 	switch from := (k - noteLife) / 4; {
 	case k == noteUsed:
 		return "has had a consumer"
+	case k == notePurge:
+		return fmt.Sprintf("purged below %d", v)
 	case k%4 == noteLife%4:
 		return fmt.Sprintf("from %d on messages live %d ms", from, v-1)
 	default:

@@ -141,6 +141,7 @@ func (s *Shard) survey(a *core.SurveyAsk, done func(core.Survey, error)) {
 		if q := c.Queue; q != nil && a.Unsettled > 0 {
 			out.Unsettled, out.Known = q.Unsettled(a.From, a.Unsettled)
 			out.Lent, out.Forwards, out.TTLRules = q.Unacked(a.From, out.Known-1), q.Forwards(a.From, out.Known-1), q.TTLRules()
+			out.PurgedBelow = q.PurgedBelow()
 		}
 		done(out, nil)
 	}

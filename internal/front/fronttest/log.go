@@ -418,6 +418,7 @@ func (l logs) Survey(a core.SurveyAsk, done func(core.Survey, error)) {
 			if l.queue != nil && a.Unsettled > 0 {
 				out.Unsettled, out.Known = l.queue.Unsettled(a.From, a.Unsettled)
 				out.Lent, out.Forwards = l.queue.Unacked(a.From, out.Known-1), l.queue.Forwards(a.From, out.Known-1)
+				out.PurgedBelow = l.queue.PurgedBelow()
 			}
 		}
 		b.callFor(a.Stream, func() { done(out, err) })

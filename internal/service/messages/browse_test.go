@@ -117,6 +117,27 @@ func TestAQueueIsBrowsedWithoutTaking(t *testing.T) {
 	}
 }
 
+func TestPurgedMessagesAreNotShownWithTheAcknowledgedOnes(t *testing.T) {
+	s := newShop(t)
+	q := s.define("amqp/q/%2F/q", &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1})
+	s.publish(q, core.Record{Value: []byte("unacked")}, core.Record{Value: []byte("secret")}, core.Record{Value: []byte("secret")})
+	s.Queue().Attach(core.Attach{Stream: q.ID, Consumer: 1, Messages: 1}, hands{}, func(error) {})
+	s.Idle()
+	s.Queue().Purge(q.ID, func(int64, error) {})
+	s.Idle()
+	s.publish(q, core.Record{Value: []byte("acked")}, core.Record{Value: []byte("ready")})
+	s.Queue().Attach(core.Attach{Stream: q.ID, Consumer: 2, Messages: 1}, hands{}, func(error) {})
+	s.Idle()
+	s.Queue().Settle([]core.Settle{{Stream: q.ID, Consumer: 2, Verdicts: []core.Verdict{{From: 3, To: 3, Outcome: core.Accept}}}})
+	s.Idle()
+	const later = "0:3=acked/settled 0:4=ready/waiting next 5"
+	for from, want := range map[string]string{"first": "0:0=unacked/unacked " + later, "last": "0:0=unacked/unacked " + later, "1": later} {
+		if got := s.browse(s.target(q.Name), Want{Partition: -1, Max: 50, From: from, Settled: true}); got != want {
+			t.Errorf("from %s: got %s, want %s", from, got, want)
+		}
+	}
+}
+
 func TestBrowseLabelsAQueueWithMoreRangesThanOneQueryReturns(t *testing.T) {
 	const messages = 2*rangesMax + 200
 	s := newShop(t)

@@ -27,6 +27,8 @@ type QueueState struct {
 	Unsettled []core.OffsetRange `json:"unsettled,omitempty"` // all below Known
 	Lent      []core.OffsetRange `json:"lent,omitempty"`      // those of them that consumers have
 	Known     core.Offset        `json:"known"`
+	// PurgedBelow is the end of the queue at its last purge. The settled messages below it are never shown.
+	PurgedBelow core.Offset `json:"purged_below,omitempty"`
 
 	Forwards core.Forwards    `json:"forwards,omitzero"`
 	TTLRules []core.TTLRule   `json:"ttl_rules,omitempty"`
@@ -91,7 +93,8 @@ func (q *QueueQuery) local(ctx context.Context, id core.StreamID, from core.Offs
 	v, err := front.Await(ctx, func(done func(core.Survey, error)) {
 		q.Core.Log().Survey(core.SurveyAsk{Stream: id, Here: true, From: from, Unsettled: q.RangesMax}, done)
 	})
-	return &QueueState{Unsettled: v.Unsettled, Lent: v.Lent, Known: v.Known, Forwards: v.Forwards, TTLRules: v.TTLRules}, err
+	return &QueueState{Unsettled: v.Unsettled, Lent: v.Lent, Known: v.Known, PurgedBelow: v.PurgedBelow,
+		Forwards: v.Forwards, TTLRules: v.TTLRules}, err
 }
 
 // Answer returns the response to another node's Ask.
@@ -106,7 +109,7 @@ func (q *QueueQuery) Answer(ctx context.Context, params url.Values) (*QueueState
 	}
 	state, err := q.local(ctx, core.StreamID(id), core.Offset(from))
 	if !q.Backup {
-		return &QueueState{Unsettled: state.Unsettled, Lent: state.Lent, Known: state.Known}, err
+		return &QueueState{Unsettled: state.Unsettled, Lent: state.Lent, Known: state.Known, PurgedBelow: state.PurgedBelow}, err
 	}
 	response := &QueueState{Known: state.Known, Forwards: state.Forwards, TTLRules: state.TTLRules}
 	for _, r := range state.Unsettled {

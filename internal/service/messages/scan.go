@@ -130,8 +130,19 @@ func (s *scanner) fetchStates(ctx context.Context, w *window) (err error) {
 		_ = ctxtime.Sleep(ctx, 20*time.Millisecond)
 	} else if !s.Settled {
 		w.next = max(w.next, w.states.First())
+	} else {
+		w.next = max(w.next, min(w.states.First(), w.settledFrom()))
 	}
 	return ctx.Err()
+}
+
+// settledFrom returns the first offset at which a queue's settled messages may be shown. Earlier ones may have been purged.
+// A copy in a standby cluster does not know where its source was purged.
+func (w *window) settledFrom() core.Offset {
+	if w.stream.Role != core.RoleOwn {
+		return w.states.Known
+	}
+	return w.states.PurgedBelow
 }
 
 func (w *window) done() bool { return w.next >= w.end || w.stopped || w.bytes >= w.bytesMax }
@@ -188,7 +199,7 @@ func (s *scanner) scanBatch(w *window, h *record.Header, batch []byte) (complete
 		if r.Stamp < s.since || r.Stamp > s.until || !s.matchesContent(&plain, properties) {
 			return true
 		}
-		if state := w.states.state(offset); state != settled || s.Settled {
+		if state := w.states.state(offset); state != settled || s.Settled && offset >= w.settledFrom() {
 			m := shown(r, gathered)
 			m.Partition, m.Offset, m.State = w.number, offset, state
 			w.add(m, s.Max)
