@@ -23,6 +23,7 @@ func (a *Admin) recordHistory(survey *monitor.Survey) {
 		}
 		return -1
 	}
+	survey.ReportExpiriesTo(a.events)
 	survey.Record(timeseries.File{Path: a.historyPath, DiskFree: diskFree, Log: a.log}, a.queues)
 }
 

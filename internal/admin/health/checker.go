@@ -105,7 +105,7 @@ const manyStreams = 5000
 // Check asks all nodes, and returns the cluster's health. If there are at most listUpTo streams, it also describes
 // each of them. Each list of queues and topics in the report has at most the given number of names.
 func (c *Checker) Check(ctx context.Context, names, listUpTo int) (*Report, []Stream) {
-	details := startParts(ctx, &c.disks)
+	details, awaitInspection := startParts(ctx, &c.disks), c.survey.StartInspection()
 	synced := await.SyncMetadata(ctx, c.core.Cluster())
 	statuses, tiers := c.startLinkStatuses(ctx), c.startTierFacts(ctx)
 	found, query := c.core.Streams().List(""), url.Values{}
@@ -114,6 +114,7 @@ func (c *Checker) Check(ctx context.Context, names, listUpTo int) (*Report, []St
 	}
 	said := c.gather(ctx, query, found)
 	_, syncErr := synced.Result(ctx)
+	awaitInspection(ctx)
 	h, all := c.assess(said, names, listUpTo)
 	if query.Has("progress") && (h.usesOffsets() || h.Counts.Streams <= listUpTo) {
 		said = c.gather(ctx, url.Values{}, c.core.Streams().List(""))

@@ -62,7 +62,8 @@ func Events() *cobra.Command {
 			"  refused   a client login or request was rejected\n" +
 			"  node      a node failed, recovered, or was drained or removed\n" +
 			"  election  leadership moved to another node\n" +
-			"  loss      acknowledged messages were lost, or may have been lost (kept across restarts)\n" +
+			"  loss      acknowledged messages were lost, or may have been lost (kept across restarts),\n" +
+			"            or retention deleted messages that a consumer group had not read\n" +
 			"  transfer  a shovel or federation link failed or recovered\n" +
 			"  link      a link to another cluster changed its phase, failed or recovered\n" +
 			"  version   a node's release or the cluster version changed",

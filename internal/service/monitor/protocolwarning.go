@@ -16,5 +16,5 @@ func (s *Survey) ProtocolWarnings() (all []Warning) {
 			all = append(all, r.Warnings()...)
 		}
 	}
-	return all
+	return append(all, s.inspected()...)
 }

@@ -171,6 +171,7 @@ func (s *Survey) measureLags(ctx context.Context, now time.Time, groups []Group)
 	lags := make(map[groupKey]int64, len(groups))
 	if slices.ContainsFunc(groups, func(g Group) bool { return len(g.Partitions) > 0 }) {
 		ends := s.logEnds(ctx)
+		s.reportExpiries(ctx, groups, ends)
 		for _, g := range groups {
 			g.Partitions, g.Topics = slices.Clone(g.Partitions), nil // measure modifies them
 			if g.measure(ends); g.Lag != nil {

@@ -60,6 +60,9 @@ type Survey struct {
 	commits      commitSampler
 	totals       historyCache // of the whole cluster
 	stops        []func()     // of the samplers
+	inspection   inspection
+	expiries     expiries
+	ctx          context.Context // ends with Close
 
 	recorder atomic.Pointer[recorder] // nil until Record
 	charts   charts
@@ -79,6 +82,8 @@ type List[T any] struct {
 // clients are given.
 func New(c front.Core, nodes *auth.Nodes, sources []Source, traffic *counters.Tally) *Survey {
 	s := &Survey{core: c, nodes: nodes, sources: sources, traffic: traffic, histories: map[core.StreamID]*historyCache{}}
+	ctx, cancel := context.WithCancel(context.Background())
+	s.ctx, s.stops, s.inspection.warnings = ctx, []func(){cancel}, map[int][]Warning{}
 	s.sampler = &sampler{core: c, given: traffic, led: map[core.StreamID]*track{}}
 	s.charts.store, s.charts.answers = timeseries.New(), map[ChartQuery]map[core.NodeID][]timeseries.Average{}
 	s.Messages = messages.NewBrowser(c, nodes, PartPath+"?of="+ofQueue+"&")

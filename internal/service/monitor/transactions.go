@@ -146,6 +146,15 @@ func (s *Survey) Transactions(ctx context.Context, v *Viewer, q url.Values) (*Tr
 	return &TransactionPage{page, l.incomplete}, nil
 }
 
+// OpenTransactions returns the transactions of one protocol, the oldest first, regardless of any user's permissions.
+func (s *Survey) OpenTransactions(ctx context.Context, p sharing.Protocol) ([]Transaction, error) {
+	l, _, err := s.transactions.Get(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(slices.Clone(l.Items), func(t Transaction) bool { return t.Protocol != p }), nil
+}
+
 func differs(q url.Values, name, value string) bool { return q.Get(name) != "" && q.Get(name) != value }
 
 // blockedGroups returns the groups that each Kafka transaction blocks, by its ID.
