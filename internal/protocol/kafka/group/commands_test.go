@@ -2,6 +2,7 @@ package group
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -259,6 +260,9 @@ func (s *story) answer(c command) {
 			}
 		}
 		answer = found
+	case CheckRange:
+		start := int64(c.number("start", 0))
+		answer = slices.DeleteFunc(q, func(o StoredOffset) bool { return o.Offset >= start })
 	case Rewind:
 		for i := 0; i < len(q) && c.has("end"); i++ {
 			*q[i].Offset, q[i].History = min(*q[i].Offset, int64(c.number("end", 0))), s.cluster.histories[q[i].Topic]

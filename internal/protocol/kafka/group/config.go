@@ -20,7 +20,7 @@ type Config struct {
 	SizeMax      int   // members of one group: no limit
 	InitialDelay core.Time
 	MetadataMax  int   // 4096 characters beside an offset
-	RetentionMs  int64 // 7 days: of offsets that nobody uses
+	RetentionMs  int64 // 7 days: of unused offsets; unless it is set, they are also kept while they are in range
 
 	RetentionCheckMs int32 // 10 min: the time between two checks for expired offsets
 

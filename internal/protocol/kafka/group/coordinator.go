@@ -53,6 +53,9 @@ type Coordinator struct {
 	spans    map[int64]*unended // of producers' transactions, by producer
 	rewindAt core.Time          // when rewindOffsets is due
 
+	keepsOffsets bool // Config.RetentionMs is the default; see expiry.go
+	checking     bool // a CheckRange is unanswered
+
 	lastTopic string // of the last applied offset; consecutive offsets share it
 
 	now core.Now // of the present Step
@@ -61,8 +64,10 @@ type Coordinator struct {
 
 // New is a Coordinator that knows of no group.
 func New(cfg Config) *Coordinator {
+	keepsOffsets := cfg.RetentionMs == 0
 	cfg.setDefaults()
-	return &Coordinator{cfg: cfg, groups: map[string]*group{}, recorded: map[string][]byte{}, spans: map[int64]*unended{}}
+	return &Coordinator{cfg: cfg, keepsOffsets: keepsOffsets,
+		groups: map[string]*group{}, recorded: map[string][]byte{}, spans: map[int64]*unended{}}
 }
 
 // Step takes in one event.

@@ -29,6 +29,8 @@ type offset struct {
 	record   core.Offset   // which said so: an earlier one that counts later does not replace it
 	history  core.Revision // of the partition's log, in which the offset is valid
 	topicID  TopicID
+
+	outOfRange bool // the last CheckRange has found it so; not stored
 }
 
 // Outdated is a committed offset from before its partition may have been truncated, or its topic replaced.
@@ -284,45 +286,6 @@ func (c *Coordinator) forget(g *group, gone []place, group bool, then func(code 
 		}
 		then(code)
 	})
-}
-
-// expireOffsets forgets what was committed long ago and is not used: of groups
-// without members, of who assigns partitions himself, and of topics that the members
-// of a stable group no longer read. A group without members and offsets goes.
-func (c *Coordinator) expireOffsets() {
-	for _, name := range c.names() {
-		g := c.groups[name]
-		if g.writes > 0 || g.state != Empty && (g.state != Stable || g.protocolType != protocolConsumer) {
-			continue
-		}
-		var gone []place
-		for _, p := range g.places() {
-			if o := g.offsets[p]; g.stable(p) && c.expired(g, &o) && !g.subscribed(p.topic) && !g.subscribes(p.topic) {
-				gone = append(gone, p)
-			}
-		}
-		empty := g.vacant() && len(g.pending) == 0 && len(gone) == len(g.offsets) && len(g.open) == 0
-		if g.shares() != nil {
-			empty = false // nobody has to commit anything for it to stay
-		}
-		if g.modern != nil { // a member that comes back to a group that is gone would stop for good
-			empty = empty && g.since <= c.now.Cutoff(c.cfg.RetentionMs)
-		}
-		if len(gone) > 0 || empty {
-			c.forget(g, gone, empty, func(int16) {})
-		}
-	}
-}
-
-func (c *Coordinator) expired(g *group, o *offset) bool {
-	if o.expires >= 0 {
-		return o.stamp <= c.now.Cutoff(int64(o.expires-o.stamp))
-	}
-	since := o.stamp
-	if (g.protocolType != "" || g.modern != nil) && g.vacant() { // the retention begins when the last member goes
-		since = max(since, g.since)
-	}
-	return since <= c.now.Cutoff(c.cfg.RetentionMs)
 }
 
 // topicGone forgets what was committed for a topic.

@@ -88,6 +88,8 @@ func (s *story) show(what any) string {
 		return showSet(q)
 	case Resolve:
 		return "resolve " + strings.Join(q.Patterns, " ")
+	case CheckRange:
+		return "check " + joined(q, " ", func(o StoredOffset) string { return fmt.Sprintf("%s/%d=%d", o.Topic, o.Partition, o.Offset) })
 	case Rewind:
 		return "rewind " + showOutdated(q)
 	case States:

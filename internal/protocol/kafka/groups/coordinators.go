@@ -67,6 +67,8 @@ func (s *Service) answerCoordinator(_ int32, _ core.Epoch, question any, done fu
 	switch q := question.(type) {
 	case group.States:
 		s.ApplyShareStates(q, func(codes []int16) { done(codes) })
+	case group.CheckRange:
+		s.checkRange(q, done)
 	case group.Rewind:
 		s.Node.Cluster().SyncFor(0, func(err error) {
 			if err != nil {

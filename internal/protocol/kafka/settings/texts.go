@@ -151,7 +151,7 @@ var texts = map[string]string{
 	"node.id":                                   "ID of this node in the cluster.",
 	"offset.metadata.max.bytes":                 "Maximum size of the metadata committed with an offset, in bytes.",
 	"offsets.retention.check.interval.ms":       "Interval between checks for expired offsets, in milliseconds.",
-	"offsets.retention.minutes":                 "How long the offsets of an empty group are retained, in minutes.",
+	"offsets.retention.minutes":                 "How long the offsets of an empty group are retained, in minutes. Unless it is set, offsets in range are kept.",
 	"offsets.topic.num.partitions":              "Number of partitions of the consumer offsets topic.",
 	"offsets.topic.replication.factor":          "Replication factor of the consumer offsets topic, limited to the number of nodes.",
 	"process.roles":                             "Roles of this node. Every node is both a broker and a controller.",
