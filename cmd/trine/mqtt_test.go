@@ -88,7 +88,7 @@ func TestOperatorsManageMQTTSessionsAndRetainedMessages(t *testing.T) {
 		n.await(sensor.Publish(m[0], 1, true, m[1]))
 	}
 
-	n.expect("mqtt sessions list", `^away +/ +guest +offline +- .* 1$`, `^sensor +/ +guest +connected +5 .* after disconnect +0$`)
+	n.expect("mqtt sessions list", `^away +/ +guest +offline +- .* 1$`, `^sensor +/ +guest +connected +5 .* never +0$`)
 	n.expect("mqtt sessions list --state offline", `^away`, `!sensor`)
 	n.expect("mqtt sessions list SENS", `^sensor`, `!away`)
 	n.expect("mqtt sessions show away", `^Queue +mqtt-subscription-away`, `^commands/\+/x +1$`)
@@ -106,8 +106,9 @@ func TestOperatorsManageMQTTSessionsAndRetainedMessages(t *testing.T) {
 		`^trine_mqtt_retained_messages 3$`, `^trine_mqtt_wills_total 0$`, `^rabbitmq_global_messages_received_total\{protocol="mqtt311"\} 3$`)
 	n.checkPermissions()
 
+	n.expect("mqtt sessions delete --offline-for 1h", `^No MQTT sessions have been offline`)
+	n.expect("mqtt sessions delete --all --offline-for 1ms", `^Deleted 1 session\.$`)
 	n.expect("mqtt sessions delete sensor", `^Deleted session "sensor"\.$`)
-	n.expect("mqtt sessions delete away", `^Deleted session "away"\.$`)
 	n.expect("mqtt sessions show away", `"away": not found`)
 	n.expect("mqtt retained delete private/b", `^Deleted the retained message`)
 	n.expect("mqtt retained show private/b", `"private/b": not found`)

@@ -1,18 +1,22 @@
 package mqtt
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/protocol/rabbitmq/mqtt/settings"
 	"trine/internal/protocol/rabbitmq/mqttapi"
 	"trine/internal/service/monitor"
+	"trine/internal/util/english"
 )
 
 func (c *commands) listSessions() *cobra.Command {
@@ -34,13 +38,7 @@ func (c *commands) listSessions() *cobra.Command {
 		if state != "" && state != mqttapi.Connected && state != mqttapi.Offline {
 			return nil, fmt.Errorf("invalid --state %q (use connected or offline)", state)
 		}
-		q := url.Values{"name": args, "state": {state}, "all": {"1"}}
-		if !all {
-			q.Set("vhost", c.vhost)
-		}
-		var page monitor.Page[mqttapi.Session]
-		err := c.Call(http.MethodGet, "mqtt/sessions", q, nil, &page)
-		return page.Items, err
+		return c.sessions(args, state, all)
 	}
 	return term.Show(cmd, fetch, func(w io.Writer, sessions []mqttapi.Session) error {
 		t := term.NewTable(w, "CLIENT ID", "VHOST", "USER", "STATE", "NODE", "SINCE", "EXPIRES", "SUBSCRIPTIONS")
@@ -118,16 +116,33 @@ func (c *commands) showSession() *cobra.Command {
 }
 
 func (c *commands) deleteSession() *cobra.Command {
-	var yes bool
+	var yes, all bool
+	var offlineFor time.Duration
 	cmd := &cobra.Command{
-		Use:     "delete CLIENT_ID",
+		Use:     "delete [CLIENT_ID]",
 		Aliases: []string{"rm"},
 		Short:   "Delete a session with its subscriptions and messages",
 		Long: "Delete a session with its subscriptions and undelivered messages. If the client is connected, it is\n" +
-			"disconnected and its will is published. It gets a new session when it reconnects.",
-		Example: "  trine mqtt sessions delete sensor-17",
-		Args:    term.OneArg("a client ID", "sensor-17"),
+			"disconnected and its will is published. It gets a new session when it reconnects.\n\n" +
+			"With --offline-for instead of a client ID, all sessions that have been offline for that long are deleted.",
+		Example: "  trine mqtt sessions delete sensor-17\n  trine mqtt sessions delete --offline-for 720h",
+		Args: func(cmd *cobra.Command, args []string) error {
+			switch bulk := cmd.Flags().Changed("offline-for"); {
+			case !bulk && all:
+				return errors.New("--all requires --offline-for")
+			case !bulk:
+				return term.OneArg("a client ID", "sensor-17")(cmd, args)
+			case len(args) > 0:
+				return errors.New("specify either a client ID or --offline-for")
+			case offlineFor <= 0:
+				return fmt.Errorf("invalid --offline-for %v: must be positive", offlineFor)
+			}
+			return nil
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return c.deleteOffline(cmd.OutOrStdout(), offlineFor, all, yes)
+			}
 			s, err := c.session(args)
 			if err != nil {
 				return err
@@ -143,6 +158,52 @@ func (c *commands) deleteSession() *cobra.Command {
 			return nil
 		},
 	}
+	cmd.Flags().DurationVar(&offlineFor, "offline-for", 0, "minimum time since the disconnection of the sessions to delete, such as 720h")
+	cmd.Flags().BoolVar(&all, "all", false, "with --offline-for, delete the sessions of all virtual hosts")
 	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
 	return cmd
+}
+
+// deleteOffline deletes the sessions that have been offline for the given time. It skips those whose clients return meanwhile.
+func (c *commands) deleteOffline(w io.Writer, offlineFor time.Duration, allVHosts, yes bool) error {
+	sessions, err := c.sessions(nil, mqttapi.Offline, allVHosts)
+	if err != nil {
+		return err
+	}
+	cutoff := time.Now().Add(-offlineFor).UnixMilli()
+	sessions = slices.DeleteFunc(sessions, func(s mqttapi.Session) bool { return s.Since == 0 || int64(s.Since) > cutoff })
+	if len(sessions) == 0 {
+		fmt.Fprintf(w, "No MQTT sessions have been offline for %v.\n", offlineFor)
+		return nil
+	}
+	what := english.Count(len(sessions), "offline session with its", "offline sessions with their")
+	if err := term.Confirm(yes, "This will delete "+what+" subscriptions and undelivered messages."); err != nil {
+		return err
+	}
+	deleted := 0
+	defer func() { fmt.Fprintf(w, "Deleted %s.\n", english.Count(deleted, "session", "sessions")) }()
+	for _, listed := range sessions {
+		q, current := url.Values{"vhost": {listed.VHost}, "client_id": {listed.ClientID}}, mqttapi.Session{}
+		err := c.Call(http.MethodGet, "mqtt/session", q, nil, &current)
+		if err == nil && current.State == mqttapi.Offline && current.Since == listed.Since {
+			if err = c.Call(http.MethodDelete, "mqtt/session", q, nil, nil); err == nil {
+				deleted++
+			}
+		}
+		if err != nil && !remote.NotFound(err) {
+			return fmt.Errorf("failed to delete session %q: %w", listed.ClientID, err)
+		}
+	}
+	return nil
+}
+
+// sessions lists the sessions that match an optional filter and state.
+func (c *commands) sessions(filter []string, state string, allVHosts bool) ([]mqttapi.Session, error) {
+	q := url.Values{"name": filter, "state": {state}, "all": {"1"}}
+	if !allVHosts {
+		q.Set("vhost", c.vhost)
+	}
+	var page monitor.Page[mqttapi.Session]
+	err := c.Call(http.MethodGet, "mqtt/sessions", q, nil, &page)
+	return page.Items, err
 }

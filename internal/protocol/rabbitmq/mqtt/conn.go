@@ -206,7 +206,7 @@ func (c *conn) handlePackets(now core.Now, b []byte) []byte {
 		}
 		if err == nil {
 			c.stalledAt = 0
-			err, b = c.handlePacket(now, h, b[h.Size:h.PacketSize()]), b[h.PacketSize():]
+			err, b = c.handlePacket(now, h, b[h.Size:h.PacketSize()], len(b) > h.PacketSize()), b[h.PacketSize():]
 		}
 		if err != nil {
 			c.fail(err)
@@ -257,7 +257,8 @@ func appliesLate(t wire.Type) bool {
 	return false
 }
 
-func (c *conn) handlePacket(now core.Now, h wire.Header, body []byte) error {
+// handlePacket handles one packet. pipelined reports whether more input follows it.
+func (c *conn) handlePacket(now core.Now, h wire.Header, body []byte, pipelined bool) error {
 	if c.stage != awaitingConnect && !appliesLate(h.Type) && socket.Abandoned(c.wire, socket.OneWay) {
 		return nil
 	}
@@ -284,7 +285,7 @@ func (c *conn) handlePacket(now core.Now, h wire.Header, body []byte) error {
 		if c.stage != awaitingConnect {
 			return violation(wire.ProtocolError, "unexpected packet %s", h.Type)
 		}
-		return c.handleConnect(body)
+		return c.handleConnect(body, pipelined)
 	}
 	return nil
 }

@@ -26,13 +26,15 @@ type handshake struct {
 	connack wire.Connack
 }
 
-func (c *conn) handleConnect(body []byte) error {
+func (c *conn) handleConnect(body []byte, pipelined bool) error {
 	var p wire.Connect
 	err := p.Decode(body)
 	if c.version, c.bridge = p.Version, p.Bridge; err != nil {
 		return err
 	}
-	if socket.Abandoned(c.wire, socket.Awaited) { // it would take over or discard a session that the client has since begun on another node
+	// A late CONNECT would take over or discard a session that the client has since begun on another node. A client that
+	// sends further packets does not wait for CONNACK, so the end of its input does not mean that it has given up.
+	if socket.Abandoned(c.wire, pipelined) {
 		return violation(wire.ServerUnavailable, "%v", socket.ErrAbandoned)
 	}
 	h, err := c.negotiate(&p)
@@ -86,7 +88,7 @@ func (c *conn) negotiate(p *wire.Connect) (*handshake, error) {
 		expiry = session.NeverExpires
 	}
 	c.state.requestedExpiry = expiry != 0
-	c.state.Expiry = min(expiry, config.MaxSessionExpiry)
+	c.state.Expiry, c.state.ExpiryChosen = min(expiry, config.MaxSessionExpiry), true
 	if c.state.Durable = c.state.Expiry > 0; c.state.Expiry != expiry {
 		reply.SessionExpiry = wire.Some(c.state.Expiry)
 	}

@@ -52,6 +52,8 @@ type outbound struct {
 	knowsSent    bool
 	resubscribed bool // a subscription has changed, so commits include the unacknowledged deliveries with QoS 1
 	reservation  reservation
+	removed      removedSubscriptions
+	next         core.Offset // after the last message of the session's queue that this connection has sent or discarded
 
 	aliasMax uint16
 	aliases  map[string]uint16
@@ -175,6 +177,7 @@ func (c *conn) deliver(d *delivery) bool {
 	}
 	if d.shared == "" {
 		o.requeued = false
+		o.removed.advance(l.Offset)
 		if o.delivered.queueStamp = l.Record.Stamp; len(o.sentBefore) > 0 {
 			c.releaseLost(l.Offset)
 		}
@@ -204,7 +207,7 @@ func (c *conn) deliver(d *delivery) bool {
 		if mayHold := outcome != 0 && m.QoS == 2 && l.Again; !mayHold { // otherwise, releaseLost frees its packet ID
 			delete(o.sentBefore, l.Offset)
 		}
-		o.knowsSent = o.knowsSent || !l.Again
+		o.knowsSent, o.next = o.knowsSent || !l.Again, l.Offset+1
 	}
 	if outcome != 0 {
 		consumer.Skipped(l)
@@ -267,8 +270,12 @@ func (c *conn) matchDelivery(d *delivery, m *mapping.Stored) (to match) {
 		})
 		return to
 	default:
-		to = c.subs.matchMessage(m, string(m.Publisher) == c.clientID)
+		own := string(m.Publisher) == c.clientID
+		to = c.subs.matchMessage(m, own)
 		to.found = to.queued // otherwise, the relay delivers it
+		if removed := &c.outbound.removed; !to.found && len(removed.list) > 0 {
+			to = removed.match(m, own)
+		}
 	}
 	// An operator can bind the queue to other exchanges, and an AMQP client can publish to it directly.
 	if !to.found && string(m.Exchange) != c.server.settings.Exchange && !strings.HasPrefix(m.Topic, "$") {
@@ -371,7 +378,7 @@ func (c *conn) handleAck(p *wire.Ack) {
 	case p.Type == wire.TypePubcomp:
 		if i := slices.Index(o.released, packetID); i >= 0 {
 			if o.released = slices.Delete(o.released, i, i+1); c.persistent() {
-				c.changes()
+				c.afterCommit(func() {}) // at once, because some clients disconnect if a failover repeats the PUBREL
 			}
 		}
 	case !isInFlight:

@@ -64,3 +64,13 @@ func TestCleanSessionReceivesRequeuedMessagesBeforeLeavingAFullDisk(t *testing.T
 		device.receive(large).want("DISCONNECT 0x9c")
 	})
 }
+
+func TestCompletedExchangeIsNotReleasedAgainAfterAnImmediateFailover(t *testing.T) {
+	simulate(t, func(t *testing.T, n *laggingNode) {
+		device := n.open("device", receiveMaximum(1)).subscribe("orders", 2)
+		n.open("publisher").publish2(1, "order", false).complete(1)
+		device.receive2("order")
+		n.failNode()
+		n.open("device").ping()
+	})
+}

@@ -2,8 +2,14 @@ package mqtt
 
 import (
 	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net"
 	"runtime"
+	"slices"
 	"testing"
+	"time"
 	"weak"
 
 	"trine/internal/front/socket"
@@ -47,4 +53,40 @@ func TestBlockedConnectionReleasesPreallocatedInput(t *testing.T) {
 	if len(c.input) != arrived || cap(c.input) > 2*arrived {
 		t.Errorf("kept %d bytes in a buffer of %d, want only the %d that have arrived", len(c.input), cap(c.input), arrived)
 	}
+}
+
+// startedNode reports all input as delayed, as a node does just after its start. It lets the input pass once sent is closed.
+type startedNode struct{ sent chan struct{} }
+
+func (n startedNode) AwaitMetadata(<-chan struct{}) bool { <-n.sent; return true }
+func (startedNode) Interruptions() uint32                { return 0 }
+func (startedNode) Begin()                               {}
+func (startedNode) Later(func()) bool                    { return false }
+func (startedNode) End(func()) bool                      { return false }
+
+func TestMessageThatFollowsConnectArrivesFromAClientThatHasClosedItsSide(t *testing.T) {
+	n := startLaggingNode(t)
+	subscriber := n.connect("subscriber")
+	subscriber.send(0x82, "\x00\x01"+prefixed("t")+"\x00")
+	subscriber.expect("\x90\x03\x00\x01\x00")
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	n.must(err)
+	node := startedNode{make(chan struct{})}
+	defer socket.Serve(l, socket.Options{Name: "mqtt", Open: n.server.Open, Log: quiet, Work: node}).Shutdown(context.Background())
+
+	sensor, err := net.Dial("tcp", l.Addr().String())
+	n.must(err)
+	defer sensor.Close()
+	message := (&wire.Publish{Topic: "t", Payload: []byte("21.5")}).Append(wire.V311, nil)
+	connect := &wire.Connect{Version: wire.V311, ClientID: "sensor", CleanStart: true}
+	sent := time.Now()
+	_, err = sensor.Write(slices.Concat(connect.Append(nil), message, []byte{0xe0, 0}))
+	n.must(errors.Join(err, sensor.(*net.TCPConn).CloseWrite()))
+	close(node.sent)
+	_, _ = io.ReadAll(sensor) // until the server has closed the connection
+	if time.Since(sent) > time.Second/2 {
+		t.Log("the machine stalled, so the input may be old")
+		return
+	}
+	subscriber.expect(string(message))
 }

@@ -23,6 +23,8 @@ import (
 
 // laggingNode is a server whose metadata can be made stale.
 type laggingNode struct {
+	skipped atomic.Int64 // nanoseconds by which the server's clock is ahead
+
 	*fronttest.Broker
 	t         *testing.T
 	server    *Server
@@ -62,7 +64,13 @@ var quiet = slog.New(slog.DiscardHandler)
 func newLaggingNode(t *testing.T, options ...fronttest.Option) *laggingNode {
 	n := &laggingNode{Broker: fronttest.New(options...), t: t}
 	t.Cleanup(n.Close)
-	n.server = New(model.NewBroker(n, model.Options{Gate: accounts{}, Log: quiet}), n, settings.Default())
+	systemClock := front.SystemClock()
+	clock := func() core.Now {
+		now, skipped := systemClock(), time.Duration(n.skipped.Load())
+		now.Mono, now.Wall = now.Mono+core.Time(skipped), now.Wall+core.Stamp(skipped.Milliseconds())
+		return now
+	}
+	n.server = New(model.NewBroker(n, model.Options{Gate: accounts{}, Log: quiet, Clock: clock}), n, settings.Default())
 	t.Cleanup(n.server.Close)
 	return n
 }

@@ -50,7 +50,7 @@ func (s *Server) limited(q *model.Queue) bool {
 		q = current
 	}
 	set := q.Stream.Queue
-	return set != nil && (set.LengthMax != 0 && set.LengthMax < queueLengthMax || set.BytesMax != 0 || set.TTLMs >= 0 || q.Rules().TTLMs >= 0)
+	return set != nil && (set.LengthMax != 0 && set.LengthMax < replayedMax || set.BytesMax != 0 || set.TTLMs >= 0 || q.Rules().TTLMs >= 0)
 }
 
 func (p *pagedReplay) encode() *session.Replay {

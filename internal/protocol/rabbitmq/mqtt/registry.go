@@ -56,6 +56,7 @@ func askLeader(leader *host.Leader, e statemachine.Event, done func([]byte, erro
 func (s *Server) newRegistry() *host.Hosts {
 	config := s.hostConfig("MQTT sessions", func(int32) statemachine.Machine {
 		m := session.New()
+		m.ExpiryMax = s.settings.MaxSessionExpiry
 		account := s.broker.Budget().Account()
 		m.OutboxMemory = registryMemory{account, memory.Outboxes}
 		m.WillMemory = registryMemory{account, memory.Connections} // throttling publishers would not free them

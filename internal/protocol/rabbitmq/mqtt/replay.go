@@ -25,6 +25,9 @@ var errOutOfSpace = errors.New("the session's queue is out of disk space")
 // errLargePage means that retained messages should be sent from their store, so that all subscribers share one copy.
 var errLargePage = errors.New("the retained messages are too large to be copied to the session's queue")
 
+// replayedMax is the number of retained messages that a replay through the session's queue is designed for.
+const replayedMax = 1_000_000
+
 // replayState keeps a retained message that is replayed for a new subscription from following a newer message of its
 // topic. A publisher stores a retained message before it routes it, so the newer one has a higher version.
 type replayState struct {
@@ -40,7 +43,7 @@ func (r *replayState) passed(m *mapping.Stored) {
 	case r.readers+r.queued == 0:
 	case m.Replayed():
 		r.finish(0, min(r.queued, 1))
-	case m.Retain && len(r.versions) < queueLengthMax:
+	case m.Retain && len(r.versions) < replayedMax:
 		if r.versions == nil {
 			r.versions = map[string]int64{}
 		}

@@ -31,9 +31,6 @@ const (
 func queueName(clientID string) string        { return queueNameStart + clientID + "qos1" }
 func relayedQueueName(clientID string) string { return queueNameStart + clientID + "qos0" }
 
-// queueLengthMax is the number of messages at which a queue drops its oldest ones. A policy can change it.
-const queueLengthMax = topology.MQTTQueueLength
-
 // A subscription is a binding with RabbitMQ's arguments. The field "filter" is Trine's own.
 const (
 	optionsArgument = topology.MQTTOptionsArgument
@@ -161,7 +158,10 @@ func (c *conn) declareQueue(ctx context.Context, name string, durable bool) (*mo
 	if durable {
 		kind = c.server.settings.DurableQueueType
 	}
-	args := amqp.Table(nil).PutString("x-queue-type", kind).PutInt("x-max-length", queueLengthMax)
+	args := amqp.Table(nil).PutString("x-queue-type", kind)
+	if c.server.core.Cluster().Version() < core.SafeDefaultsVersion { // concurrent declarations on all nodes must be equivalent
+		args = args.PutInt("x-max-length", topology.MQTTQueueLength)
+	}
 	if kind == topology.Quorum { // a client on a bad link can reconnect any number of times
 		args = args.PutInt("x-delivery-limit", -1)
 	}

@@ -59,6 +59,7 @@ func (c *conn) loadState(a *session.Answer) {
 		}
 		out.sentBefore[core.Offset(entry>>2)] = uint8(entry & 3)
 	}
+	out.removed, out.resubscribed = removedSubscriptions{list: a.State.Removed}, len(a.State.Removed) > 0
 	out.inheritReservation(core.Offset(a.State.ReservedFrom), core.Offset(a.State.ReservedTo))
 	for _, id := range a.Delivered {
 		c.rememberDelivered(id, 0)
@@ -77,6 +78,7 @@ func (c *conn) loadState(a *session.Answer) {
 func (c *conn) resetState() {
 	c.state.received, c.outbound.released, c.outbound.sentBefore, c.outbound.knowsSent = nil, nil, nil, true
 	c.state.refused, c.state.repeats, c.state.inherited, c.outbound.paged.stored = nil, nil, nil, nil
+	c.outbound.removed = removedSubscriptions{}
 	c.setEarlier(c.state.earlier, nil)
 }
 
@@ -133,7 +135,7 @@ func (c *conn) stateRequest(op session.Op) *session.Request {
 			r.State.Released = append(r.State.Released, uint32(id))
 		}
 		r.State.Sent, r.State.SentComplete = out.sent(op == session.Disconnect), op == session.Disconnect && out.knowsSent
-		r.State.Refused, r.State.Replay = st.refused.encode(), out.paged.encode()
+		r.State.Refused, r.State.Replay, r.State.Removed = st.refused.encode(), out.paged.encode(), out.removed.list
 		if op == session.Update {
 			r.State.ReservedFrom, r.State.ReservedTo = out.reservation.renew()
 		}

@@ -33,6 +33,9 @@ type subscription struct {
 	consumer *model.Consumer // of a group's queue
 }
 
+// queued reports whether the subscription is a binding of the session's queue.
+func (sub *subscription) queued() bool { return sub.relayed == nil && !isShared(sub.Filter) }
+
 func isShared(filter string) bool { return strings.HasPrefix(filter, mqtttopic.SharedPrefix) }
 
 // subscriptions are those of one session. Most sessions have few, and need no index.

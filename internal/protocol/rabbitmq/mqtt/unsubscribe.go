@@ -2,7 +2,9 @@ package mqtt
 
 import (
 	"context"
+	"slices"
 
+	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
 )
@@ -24,40 +26,49 @@ func (c *conn) unsubscribe(ctx context.Context, p *wire.Unsubscribe) (err error)
 	c.locked(func() { resuming = c.outbound.resuming })
 	resuming.wait(ctx)
 
-	unsuback := &wire.Unsuback{PacketID: p.PacketID}
-	queued := map[string]*subscription{}
-	var shared []string
 	var q *model.Queue
 	c.locked(func() {
-		if q = c.queue; c.stage != connected { // resuming may have failed
+		for _, filter := range p.Filters {
+			if slices.ContainsFunc(c.subs.named(filter), (*subscription).queued) {
+				q = c.queue
+			}
+		}
+	})
+	var end core.Offset
+	if q != nil {
+		if end, err = c.server.queueEnd(ctx, q); err != nil {
+			return err
+		}
+	}
+
+	unsuback := &wire.Unsuback{PacketID: p.PacketID}
+	unbound := map[string]*subscription{}
+	var shared []string
+	var mustCommit bool
+	c.locked(func() {
+		if c.stage != connected { // resuming may have failed
 			return
 		}
-		for _, filter := range p.Filters {
-			subs := c.subs.named(filter)
-			if len(subs) == 0 {
-				unsuback.Reasons = append(unsuback.Reasons, wire.NoSubscriptionExisted)
-				continue
-			}
-			unsuback.Reasons = append(unsuback.Reasons, wire.Success)
-			for _, sub := range subs {
-				switch c.subs.remove(sub); {
-				case sub.relayed != nil:
-					sub.relayed.remove(filter)
-				case isShared(filter):
-					shared = append(shared, filter)
-					c.leaveGroup(sub.consumer)
-				default:
-					queued[sub.Filter], c.outbound.resubscribed = nil, true
-				}
-			}
+		var queued []*subscription
+		unsuback.Reasons, queued, shared = c.removeSubscriptions(p.Filters)
+		o := &c.outbound
+		for _, sub := range queued {
+			unbound[sub.Filter], o.resubscribed = nil, true
 		}
-		if len(queued) > 0 && c.persistent() && len(c.outbound.inFlight) > 0 {
+		if len(queued) > 0 && o.next < end {
+			o.removed.add(queued, end)
+			mustCommit = c.persistent()
+		}
+		if len(queued) > 0 && c.persistent() && len(o.inFlight) > 0 {
 			c.changes()
 		}
 		c.pump()
 	})
-	if len(queued) > 0 {
-		err = c.server.rebind(ctx, nil, q, queued)
+	if mustCommit { // the next connection must find the subscription in the bindings or in the session
+		err = c.commit(ctx)
+	}
+	if len(unbound) > 0 && err == nil {
+		err = c.server.rebind(ctx, nil, q, unbound)
 	}
 	for i := 0; i < len(shared) && err == nil; i++ {
 		err = c.server.leave(ctx, c.key(), shared[i])
@@ -70,6 +81,31 @@ func (c *conn) unsubscribe(ctx context.Context, p *wire.Unsubscribe) (err error)
 		})
 	}
 	return err
+}
+
+// removeSubscriptions removes the subscriptions for some filters from the connection. It returns the reason codes, the
+// subscriptions that are bindings of the session's queue, and the filters of the shared ones.
+func (c *conn) removeSubscriptions(filters []string) (reasons []wire.Reason, queued []*subscription, shared []string) {
+	for _, filter := range filters {
+		subs := c.subs.named(filter)
+		if len(subs) == 0 {
+			reasons = append(reasons, wire.NoSubscriptionExisted)
+			continue
+		}
+		reasons = append(reasons, wire.Success)
+		for _, sub := range subs {
+			switch c.subs.remove(sub); {
+			case sub.queued():
+				queued = append(queued, sub)
+			case sub.relayed != nil:
+				sub.relayed.remove(filter)
+			default:
+				shared = append(shared, filter)
+				c.leaveGroup(sub.consumer)
+			}
+		}
+	}
+	return reasons, queued, shared
 }
 
 // leaveGroup stops the deliveries of a shared subscription. The client can still acknowledge those that it has.

@@ -14,6 +14,7 @@ import (
 func startMQTT(h *protocol.Host, b *model.Broker, config settings.MQTT) *mqtt.Server {
 	server := mqtt.New(b, h.Core, config)
 	h.Closing(server.Close)
+	h.HTTP.Tell(mqtt.Monitor{Server: server, Disk: h.Disk})
 	mqttapi.Register(h.HTTP.Handle, mqttapi.Options{API: httpjson.API{Gate: h.Gate, Cluster: h.Core.Cluster()},
 		Server: server, Exchange: config.Exchange, Survey: h.HTTP.Survey,
 		HasVHost: func(name string) bool { return b.View().HasHost(name) }})

@@ -1,6 +1,10 @@
 package topology
 
-import "strings"
+import (
+	"strings"
+
+	"trine/internal/core"
+)
 
 // The names of the queues of MQTT sessions and shared subscriptions begin with these prefixes.
 const (
@@ -8,7 +12,8 @@ const (
 	MQTTSharedPrefix  = "mqtt-shared-"
 )
 
-// MQTTQueueLength is the x-max-length with which those queues are declared.
+// MQTTQueueLength is the x-max-length with which those queues are declared before core.SafeDefaultsVersion. From that
+// version on, it has no effect.
 const MQTTQueueLength = 1_000_000
 
 // mqttLengthVersion is the cluster version from which a policy can raise that limit. An older node would lower it again.
@@ -19,10 +24,13 @@ func isMQTTQueue(name string) bool {
 }
 
 // maxLength returns a queue's length limit, or -1. The lower of the argument and the policy applies, except that no
-// client has chosen the argument of an MQTT queue. A policy therefore replaces it; an operator policy only lowers it.
+// client has chosen the argument of an MQTT queue. It is therefore ignored, or in older clusters replaced by a policy.
 func (e *Effective) maxLength(l Label) int64 {
 	declared := l.Arguments.Int("x-max-length", -1)
 	builtIn := e.mqtt && declared == MQTTQueueLength
+	if builtIn && e.version >= core.SafeDefaultsVersion {
+		return least(-1, e.MaxLength)
+	}
 	if builtIn && e.version >= mqttLengthVersion && e.user != nil && e.user.Definition.MaxLength != nil {
 		return *e.MaxLength
 	}

@@ -3,6 +3,7 @@ package topology
 import (
 	"testing"
 
+	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/wire"
 	"trine/internal/util/pcre"
 )
@@ -42,6 +43,24 @@ func TestOnlyAUserPolicyRaisesOnlyTheBuiltInMQTTLimit(t *testing.T) {
 		got = p.effective("/", c.queue, label).Settings(label).LengthMax
 		if got != min(c.want, builtIn) {
 			t.Errorf("%+v: got the limit %d in a cluster with older nodes", c, got)
+		}
+	}
+}
+
+func TestBuiltInLimitOfAnExistingMQTTQueueHasNoEffect(t *testing.T) {
+	p := policies{version: core.SafeDefaultsVersion}
+	for _, c := range []struct {
+		queue          string
+		argument, want int64
+	}{
+		{MQTTSessionPrefix + "aqos1", MQTTQueueLength, 0},
+		{MQTTSharedPrefix + "g/t", MQTTQueueLength, 0},
+		{MQTTSessionPrefix + "aqos1", 10, 10},
+		{"orders", MQTTQueueLength, MQTTQueueLength},
+	} {
+		label := Label{Kind: Quorum, Arguments: wire.Table(nil).PutInt("x-max-length", c.argument)}
+		if got := p.effective("/", c.queue, label).Settings(label).LengthMax; got != c.want {
+			t.Errorf("%+v: got the limit %d", c, got)
 		}
 	}
 }

@@ -13,6 +13,9 @@ import (
 type Machine struct {
 	// OutboxMemory and WillMemory may be set, together, before the first use.
 	OutboxMemory, WillMemory Memory
+	// ExpiryMax is the configured limit on expiry intervals. It replaces the default limit that an earlier release has
+	// applied to a stored session, if that is shorter.
+	ExpiryMax uint32
 
 	sessions         map[Key]*session
 	total, connected int
@@ -127,7 +130,7 @@ func (m *Machine) connect(now core.Now, id uint64, r *Request, s *session, out *
 			h.Received, h.Refused, h.Repeats = nil, nil, nil // another user must not make this one's messages look like duplicates
 		}
 	}
-	h.Expiry, h.Durable = r.State.Expiry, h.Durable || r.State.Durable
+	h.Expiry, h.ExpiryChosen, h.Durable = r.State.Expiry, r.State.ExpiryChosen, h.Durable || r.State.Durable
 	c, complete := &change{key: r.Key}, h.SentComplete
 	h.SentComplete = false
 	s.releaseOrphans(&h, c)

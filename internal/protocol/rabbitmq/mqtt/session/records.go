@@ -123,6 +123,9 @@ func (m *Machine) applyHeader(s *session, h *header, restored bool) {
 		h.Owner, h.Since = Owner{}, 0
 		h.Replay.restart()
 	}
+	if h != nil && h.Expiry == formerExpiryMax && !h.ExpiryChosen {
+		h.Expiry = max(h.Expiry, m.ExpiryMax)
+	}
 	m.count(s, -1)
 	s.header, s.discarded, s.revoked = h, false, s.revoked && h != nil
 	m.count(s, 1)

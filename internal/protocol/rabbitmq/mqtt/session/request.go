@@ -78,6 +78,30 @@ type State struct {
 	Refused []Refusal
 	Replay  *Replay     // or nil
 	Repeats []Rejection // without Queues: the IDs that the repetitions of refused messages keep, until PUBREL
+
+	// ExpiryChosen is set if Expiry comes from the client or from a setting. Otherwise, it may be formerExpiryMax.
+	ExpiryChosen bool
+	Removed      []RemovedSubscription
+}
+
+// formerExpiryMax is the default limit that releases before 0.14.0 have applied to State.Expiry.
+const formerExpiryMax = 24 * 60 * 60
+
+// RemovedSubscription is a subscription that the client has removed while the session's queue may have had messages for it.
+type RemovedSubscription struct {
+	Filter      string
+	Options     uint8       // as in a SUBSCRIBE packet
+	ID          uint32      // the Subscription Identifier, or 0
+	ImportedKey string      // its binding key, if it was imported
+	End         core.Offset // its messages are below this offset
+}
+
+func (r *RemovedSubscription) fields(c *codec.Coder) {
+	c.Text(1, &r.Filter)
+	codec.Uint(c, 2, &r.Options)
+	codec.Uint(c, 3, &r.ID)
+	c.Text(4, &r.ImportedKey)
+	codec.Int(c, 5, &r.End)
 }
 
 // MaybeSent replaces the QoS in State.Sent for an offset that a failed connection had reserved.
@@ -131,6 +155,8 @@ func (s *State) fields(c *codec.Coder, first codec.Number) {
 	codec.List(c, first+9, &s.Refused, (*Refusal).fields)
 	codec.Value(c, first+10, &s.Replay, (*Replay).fields)
 	codec.List(c, first+11, &s.Repeats, (*Rejection).fields)
+	c.Flag(first+12, &s.ExpiryChosen)
+	codec.List(c, first+13, &s.Removed, (*RemovedSubscription).fields)
 }
 
 // Message is a will, or a message in an outbox.

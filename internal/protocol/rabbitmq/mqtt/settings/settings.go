@@ -75,10 +75,11 @@ const (
 // NeverExpires is MQTT's session expiry interval for a session that does not expire.
 const NeverExpires = math.MaxUint32
 
-// Default returns RabbitMQ's defaults, except that sessions are replicated and anonymous clients must be local.
+// Default returns RabbitMQ's defaults, except that sessions are replicated and have no maximum expiry, and that anonymous
+// clients must be local.
 func Default() MQTT {
 	return MQTT{AnonymousUser: "guest", AnonymousPassword: "guest", VHost: "/", Exchange: "amq.topic", Prefetch: 10,
-		MaxSessionExpiry: 86400, DurableQueueType: "quorum", MailboxSoftLimit: 200, TopicAliasMax: 16,
+		MaxSessionExpiry: NeverExpires, DurableQueueType: "quorum", MailboxSoftLimit: 200, TopicAliasMax: 16,
 		MaxPacketUnauthenticated: 64 << 10, MaxPacketAuthenticated: 16 << 20, DisconnectOnUnauthorized: true,
 		CertSANType: "dns", RetainedMaxMessages: 100_000, RetainedMaxBytes: 1 << 30}
 }
