@@ -182,6 +182,7 @@ func (s *Service) resetOffsets(c *remoting.Conn, broker string, _ core.Now) {
 	if stamp < 0 || to >= 0 && only >= 0 {
 		stamp = noTime
 	}
+	force = force || to >= 0 && only >= 0 // mqadmin omits isForce when it specifies the offset of one queue
 	s.host.Current(func(error) {
 		if !s.exists(group) {
 			c.Locked(func(core.Now) { c.FailTo(a, wire.GroupNotExist, "Group "+group+" does not exist") })

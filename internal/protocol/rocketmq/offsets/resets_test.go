@@ -125,3 +125,19 @@ func TestRestatedOffsetDoesNotReplaceANewerCommit(t *testing.T) {
 	f.Offsets.Append([]core.Record{late})
 	f.expect("after the late record", 11)
 }
+
+func TestSecondResetOfOneQueueMovesForwardWithoutForce(t *testing.T) {
+	s := Simulate(t, Options{})
+	s.MakeTopic(t, "t", 1)
+	r := s.Dial(t)
+	r.Fill("t", 1, 20)
+	queue := Fields{"consumerGroup": "cg", "topic": "t", "queueId": 0, "commitOffset": 20}
+	WantCode(t, r.Ask(wire.UpdateConsumerOffset, queue, ""), wire.Success)
+	for _, offset := range []int{5, 15} { // the requests of mqadmin resetOffsetByTime
+		queue["commitOffset"] = offset
+		WantCode(t, r.Ask(wire.UpdateConsumerOffset, queue, ""), wire.Success)
+		WantCode(t, r.Ask(wire.ResetOffsets, Fields{"group": "cg", "topic": "t", "queueId": 0, "offset": offset}, ""), wire.Success)
+		answer := r.Ask(wire.QueryConsumerOffset, queue, "")
+		Equal(t, "offset", answer.Int("offset", -1), int64(offset))
+	}
+}
