@@ -3,6 +3,7 @@ package topics
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -192,6 +193,18 @@ func placement(d *rocketapi.TopicDescription) string {
 	return fmt.Sprintf(" for %s messages on %s", d.MessageType, term.List(names))
 }
 
+// reportKeptQueues tells the user about the brokers that have kept more read queues than --queues specifies.
+func (c *commands) reportKeptQueues(w io.Writer, name string, f *topicFlags) {
+	var d rocketapi.TopicDescription
+	_ = c.Call(http.MethodGet, routes[rocketmq.Name], url.Values{"name": {name}}, nil, &d) // the change itself has succeeded
+	for _, b := range d.Brokers {
+		if b.ReadQueues > f.queues && (len(f.rocket.Brokers) == 0 || slices.Contains(f.rocket.Brokers, b.Name)) {
+			fmt.Fprintf(w, "%s keeps %d read queues, because they have unread messages. Repeat this command when they are consumed.\n",
+				b.Name, b.ReadQueues)
+		}
+	}
+}
+
 func (c *commands) alter() *cobra.Command {
 	var f topicFlags
 	var replicas int
@@ -201,7 +214,8 @@ func (c *commands) alter() *cobra.Command {
 		Long: "Change a topic's settings, partitions or queues. Anything that you do not specify keeps its value.\n" +
 			"A RocketMQ topic requires --protocol rocketmq or a RocketMQ flag.\n\n" +
 			"For a RocketMQ topic, --broker selects the brokers whose queues and permission change, and adds the\n" +
-			"topic to those that do not have it.\n\n" +
+			"topic to those that do not have it. If you lower --queues, consumers continue to read the removed queues that\n" +
+			"have unread messages. Repeat the command when those are consumed.\n\n" +
 			"For a Kafka topic, --replicas changes the replication factor of all partitions. The cluster copies them in\n" +
 			"the background, and raises their minimum of in-sync replicas when the new replicas have caught up.",
 		Example: "  trine topic alter clicks --partitions 8 --setting retention.ms=3600000\n" +
@@ -232,6 +246,9 @@ func (c *commands) alter() *cobra.Command {
 			}
 			if err := c.Call(http.MethodPatch, routes[p], url.Values{"name": args}, body, nil); err != nil {
 				return c.missing(err, args[0])
+			}
+			if cmd.Flags().Changed("queues") && !cmd.Flags().Changed("read-queues") {
+				c.reportKeptQueues(cmd.ErrOrStderr(), args[0], &f)
 			}
 			if resizes {
 				if err := c.setReplicationFactor(args[0], replicas); err != nil {

@@ -188,6 +188,7 @@ func (f *Front) watch() {
 			f.Offsets.NoticeTruncation(shared.Logs[i].Stream)
 		}
 	})
+	c.OnVersion(func(int) { f.reconciler.ReviewAll() })
 	c.OnForward(topology.Prefix, f.timer.Deliver)
 	c.OnRejoin(f.Members.Rejoined)
 }

@@ -17,7 +17,7 @@ import (
 // Topic is the request to create or change a topic. An omitted field keeps its value, or has mqadmin's default.
 type Topic struct {
 	Name        string             `json:"name,omitempty"`
-	Queues      *int               `json:"queues,omitempty"` // per broker; sets both of the next two
+	Queues      *int               `json:"queues,omitempty"` // per broker; sets the next two, but keeps read queues that have unread messages
 	ReadQueues  *int               `json:"read_queues,omitempty"`
 	WriteQueues *int               `json:"write_queues,omitempty"`
 	MessageType string             `json:"message_type,omitempty"`
@@ -64,7 +64,8 @@ var topicSettings = []monitor.Setting{
 		Description: "Age at which uploaded messages are removed from the disks. -1 means no limit."},
 	{Name: topology.AttributeRemote, Default: "false", Description: "true uploads messages to the bucket (tiered storage). " +
 		"false stops the uploads. delete also deletes the messages that exist only in the bucket."},
-	{Name: topology.AttributeReserve, Description: "Retention in hours. The default is the broker's fileReservedTime."},
+	{Name: topology.AttributeReserve, Description: "Retention in hours. The default is the broker's fileReservedTime, " +
+		"or no limit for dead letters."},
 }
 
 func (s *server) describeTopic(r *httpjson.Request) (any, error) {
@@ -181,6 +182,9 @@ func (s *server) putTopic(r *httpjson.Request, t *topology.Topic, ask *Topic) er
 			}
 		}
 		wish, err := ask.wish(t, broker)
+		if p := t.Part(broker); err == nil && p != nil && ask.ReadQueues == nil {
+			wish.Read, err = s.admin.ReadQueuesNeeded(r.Context(), p, wish.Read)
+		}
 		if err != nil {
 			return err
 		}
@@ -244,7 +248,7 @@ func (s *server) topicDescription(t *topology.Topic) *TopicDescription {
 		d.Brokers = append(d.Brokers, b)
 	}
 	for _, setting := range topicSettings {
-		if setting.Name == topology.AttributeReserve && len(t.Parts) > 0 {
+		if setting.Name == topology.AttributeReserve && len(t.Parts) > 0 && !topology.HoldsDeadLetters(t.Name) {
 			setting.Default = strconv.FormatInt(s.admin.View().Group(t.Parts[0].Group).Settings.KeepHours, 10)
 		}
 		d.Settings = append(d.Settings, withAttribute(setting, t.Doc.Attributes))

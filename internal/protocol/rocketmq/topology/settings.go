@@ -99,8 +99,8 @@ func IsSetting(name string) bool { return slices.Contains(SettingNames(), name) 
 
 const hourMs = 3600 * 1000
 
-// OrphanMs returns how long an open transaction waits for a producer to connect. Even with the longest check interval,
-// it is abandoned before retention deletes its message, which is kept for at least 72 hours.
+// OrphanMs returns how long an open transaction waits for a producer if its half topic has an age limit, as it does before
+// core.SafeDefaultsVersion. Even with the longest check interval, it is abandoned before InternalKeepMs has passed.
 func (s *Settings) OrphanMs() int64 { return min(s.KeepHours, 48) * hourMs }
 
 // CheckSetting refuses a value that a setting cannot have.
@@ -207,10 +207,25 @@ func (d *TopicDoc) Compacted() bool {
 	return strings.EqualFold(d.Attributes[AttributeCleanup], "COMPACTION")
 }
 
-// keep returns the retention of a topic's queues. Messages in the broker's own topics outlive their delay.
-func (s *Settings) keep(topic string, d *TopicDoc) core.Keep {
+// InternalKeepMs returns how long the broker's own topics keep a message that is no longer needed. It exceeds all delays.
+func (s *Settings) InternalKeepMs() int64 {
+	return max(s.KeepHours*hourMs, 72*hourMs, s.longest()+24*hourMs)
+}
+
+// HoldsDeadLetters reports whether a topic receives the messages that the broker has given up delivering.
+func HoldsDeadLetters(topic string) bool {
+	return strings.HasPrefix(topic, DlqPrefix) || topic == CheckMaxTopic
+}
+
+// keep returns the retention of a topic's queues at a cluster version. Dead letters have no age limit unless their topic
+// sets one. The topics of transactions have none either, because package transaction trims them.
+func (s *Settings) keep(topic string, d *TopicDoc, version int) core.Keep {
+	unlimited := topic == HalfTopic || topic == OpTopic || HoldsDeadLetters(topic) && !d.Compacted() && d.reservedHours() == 0
+	if unlimited && version >= core.SafeDefaultsVersion {
+		return core.Keep{SegmentMs: 18 * hourMs, Tier: d.tiering()} // a trim frees only whole segments
+	}
 	if Internal(topic) {
-		return core.Keep{MsMax: max(s.KeepHours*hourMs, 72*hourMs, s.longest()+24*hourMs)}
+		return core.Keep{MsMax: s.InternalKeepMs()}
 	}
 	if d.Compacted() {
 		return core.Keep{Compact: true, TombstoneMs: 24 * hourMs, DirtyRatio: 0.5, SegmentMs: 24 * hourMs, Tier: d.tiering()}
@@ -351,7 +366,7 @@ func (v *View) appendRetention(puts []core.Change, g *Group, t *Topic, p *Part) 
 	if t.Shared != nil {
 		return puts
 	}
-	target := g.retentionTarget(t)
+	target := v.retentionTarget(g, t)
 	for _, q := range p.Queues {
 		st := q.Stream.Load()
 		if st == nil || st.Queue != nil || st.Role != core.RoleOwn {

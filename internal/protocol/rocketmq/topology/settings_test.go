@@ -52,11 +52,11 @@ func TestMessagesWaitByTheLevelsOfTheirTime(t *testing.T) {
 		t.Error("a level above the last is not the last")
 	}
 	s.KeepHours = 1
-	if orders, waiting := s.keep("orders", &TopicDoc{}), s.keep(ScheduleTopic, &TopicDoc{}); orders.MsMax != 3600_000 || waiting.MsMax != 72*3600_000 {
+	if orders, waiting := s.keep("orders", &TopicDoc{}, core.ClusterVersion), s.keep(ScheduleTopic, &TopicDoc{}, core.ClusterVersion); orders.MsMax != 3600_000 || waiting.MsMax != 72*3600_000 {
 		t.Errorf("kept %d ms, delayed messages %d", orders.MsMax, waiting.MsMax)
 	}
 	_ = s.set(SettingDelays, "10d")
-	if waiting := s.keep(ScheduleTopic, &TopicDoc{}); waiting.MsMax != 11*24*3600_000 {
+	if waiting := s.keep(ScheduleTopic, &TopicDoc{}, core.ClusterVersion); waiting.MsMax != 11*24*3600_000 {
 		t.Errorf("messages that wait ten days are kept %d ms", waiting.MsMax)
 	}
 }

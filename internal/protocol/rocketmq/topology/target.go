@@ -30,7 +30,7 @@ func (v *View) Target(s *core.Stream) reconcile.Target {
 	if t.Name == TimerTopic {
 		return reconcile.Target{Mode: g.mode(t.Name), Policy: g.timerPolicy()}
 	}
-	target := g.retentionTarget(t)
+	target := v.retentionTarget(g, t)
 	target.Mode, target.Policy = g.mode(t.Name), g.Policy()
 	if g.HasDefaultMode && g.Mode == ModeDLedger {
 		single := GroupConf{Mode: ModeSingle, Flush: g.Flush}
@@ -41,9 +41,10 @@ func (v *View) Target(s *core.Stream) reconcile.Target {
 	return target
 }
 
-// retentionTarget returns the part of Target that specifies the retention of the group's queues of a topic.
-func (g *Group) retentionTarget(t *Topic) reconcile.Target {
-	return reconcile.Target{Keep: new(g.Settings.keep(t.Name, &t.Doc)), Inherited: !t.Doc.Compacted() && t.Doc.reservedHours() == 0}
+// retentionTarget returns the part of Target that specifies the retention of a group's queues of a topic.
+func (v *View) retentionTarget(g *Group, t *Topic) reconcile.Target {
+	keep := g.Settings.keep(t.Name, &t.Doc, v.core.Cluster().Version())
+	return reconcile.Target{Keep: &keep, Inherited: !t.Doc.Compacted() && t.Doc.reservedHours() == 0}
 }
 
 // mode identifies the replication of the group's queues of a topic. It leaves out the group's nodes, which only

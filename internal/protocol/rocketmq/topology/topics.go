@@ -252,7 +252,8 @@ func (v *View) queueDefinition(topic string, d *TopicDoc, g *Group, id int) core
 			Queue: &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1, ForwardTo: []byte("{}"),
 				ForwardRetry: true}}
 	}
-	return core.Definition{Name: streamName(topic, g.Name, id), Policy: g.Policy(), Keep: g.Settings.keep(topic, d),
+	keep := g.Settings.keep(topic, d, v.core.Cluster().Version())
+	return core.Definition{Name: streamName(topic, g.Name, id), Policy: g.Policy(), Keep: keep,
 		At: g.Places(v.core.Cluster().Nodes()), Labels: g.mode(topic).Labels(v.core.Cluster(), nil)}
 }
 

@@ -119,6 +119,7 @@ func (s *Service) runRound(c *checker, began core.Now) {
 	settings := s.Node.View.Group(c.broker).Settings
 	byRecipients := map[string][]check{} // the producer group and the topic determine who can be asked
 	var exhausted []core.Offset
+	expires := c.halvesExpire()
 	s.mu.Lock()
 	for half, t := range c.open {
 		if !t.due(settings, began.Wall) {
@@ -130,7 +131,8 @@ func (s *Service) runRound(c *checker, began core.Now) {
 			continue
 		}
 		key := t.producerGroup + "\x00" + t.topic
-		byRecipients[key] = append(byRecipients[key], check{half, t.checks + 1, t.began < began.Cutoff(settings.OrphanMs())})
+		lastChance := expires && t.began < began.Cutoff(settings.OrphanMs())
+		byRecipients[key] = append(byRecipients[key], check{half, t.checks + 1, lastChance})
 	}
 	s.mu.Unlock()
 	for _, key := range slices.Sorted(maps.Keys(byRecipients)) {
@@ -232,7 +234,7 @@ func (s *Service) askLocalProducer(halfQueue *topology.Queue, k check, m *messag
 func (s *Service) finishCheck(c *checker, k check, result checkResult) {
 	s.mu.Lock()
 	t := c.open[k.half] // nil if it has ended meanwhile
-	giveUp := t != nil && result != sentToProducer && k.lastChance
+	giveUp := t != nil && result == noProducer && k.lastChance
 	if t != nil && result == sentToProducer {
 		t.checks = k.number
 	}

@@ -85,8 +85,9 @@ func TestUnansweredChecksReachTheOtherProducers(t *testing.T) {
 	}
 }
 
-func TestOrphanIsAbandonedWithoutBeingShownToOtherUsers(t *testing.T) {
+func TestOrphanInAnOlderClusterIsAbandonedWithoutBeingShownToOtherUsers(t *testing.T) {
 	s := Guarded(t, []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")})
+	s.Broker.SetVersion(core.SafeDefaultsVersion - 1)
 	r, ann := s.Dial(t), s.Dial(t)
 	r.AsAdmin(wire.CreateUser, Fields{"username": "ann"}, `{"password":"ann's own"}`)
 	ann.AsAnn(true, wire.HeartBeat, nil, ProducerBeat)

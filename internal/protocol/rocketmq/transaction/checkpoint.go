@@ -80,9 +80,8 @@ func (s *Service) saveCheckpoint(c *checker, now core.Now) {
 	}
 	c.unsaved, c.nextSave = 0, now.Mono+checkpointInterval
 	snap := snapshot{logs: c.logs(), nextHalf: c.nextHalf, nextOp: c.firstUnmatchedOp(), opsRead: max(c.nextOp, c.restored.opsRead)}
-	firstHalf, firstOp := snap.nextHalf, snap.nextOp
-	for at, t := range c.open {
-		firstHalf, firstOp = min(firstHalf, at), min(firstOp, t.firstOp)
+	firstHalf, firstOp := c.firstNeeded()
+	for at := range c.open {
 		snap.open = append(snap.open, uint64(at))
 	}
 	op := offsets.RecordIn(c.opHistory, []byte(offsets.TransactionReader), c.opQueue, firstOp)

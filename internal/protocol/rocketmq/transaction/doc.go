@@ -28,7 +28,7 @@
 //     topology.CheckMaxTopic, and appends an op message. An administrator can reopen it with ResumeCheck.
 //
 // Checks that reach no producer do not count, because producers can take minutes to reconnect after a failover. Such a
-// transaction is abandoned when it is older than Settings.OrphanMs.
+// transaction stays open, and its half message is kept (retention.go).
 //
 // # Invariants
 //

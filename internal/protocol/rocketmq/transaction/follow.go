@@ -35,6 +35,7 @@ type checker struct {
 	restoredOp core.Offset // the checkpoint's position in the op topic, which covers the transactions in restored
 	unsaved    int         // messages that were read since the last checkpoint
 	nextSave   core.Time   // the earliest time for the next one
+	nextTrim   core.Time
 
 	round     *checkRound // that waits for op messages, or nil
 	nextRound core.Time   // the earliest time for another one

@@ -55,6 +55,7 @@ func (s *Service) Tick(now core.Now) {
 		case c != nil:
 			s.followNewOpTopic(c)
 			s.saveCheckpoint(c, now)
+			s.trimIfDue(c, now)
 			s.checkIfDue(c, now)
 		}
 	}
