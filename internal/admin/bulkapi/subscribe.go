@@ -119,12 +119,12 @@ func (a *API) openSubscription(v *monitor.Viewer, r *http.Request) (bulk.Subscri
 	if !ok || t.Kind != bulk.Queue {
 		return nil, &core.Error{Op: "subscribe to", Name: t.Name, Kind: core.Invalid, Detail: "a " + t.Kind + " is read with seek and fetch"}
 	}
-	if t.Streams[0].Queue.AutoDelete {
+	q := r.URL.Query()
+	o := bulk.SubscribeOptions{Max: math.MaxInt, Drain: q.Get("drain") == "1", Attributes: q.Get("attributes") == "1", Get: q.Get("get") == "1"}
+	if t.Streams[0].Queue.AutoDelete && !o.Get {
 		return nil, &core.Error{Op: "consume from queue", Name: t.Name, Kind: core.Invalid, Detail: "it is an auto-delete queue, " +
 			"which is deleted with its messages when its last consumer exits; use trine consume --peek or trine queue get --take"}
 	}
-	q := r.URL.Query()
-	o := bulk.SubscribeOptions{Max: math.MaxInt, Drain: q.Get("drain") == "1", Attributes: q.Get("attributes") == "1"}
 	if q.Has("max") {
 		if o.Max, err = strconv.Atoi(q.Get("max")); err != nil || o.Max < 1 {
 			return nil, core.Fail("subscribe", core.Invalid, "max %q is not a positive integer", q.Get("max"))

@@ -24,6 +24,7 @@ type queueReader struct {
 	acked       int
 	expected    int  // the messages that were ready at the start, up to --count
 	reconnected bool // a subscription has failed after it started
+	get         bool // see bulk.SubscribeOptions.Get
 }
 
 // temporaryError is a failure after which a new subscription may succeed.
@@ -144,6 +145,9 @@ func (s *subscription) open() error {
 	q.Set("max", strconv.Itoa(r.count-r.acked))
 	if !r.follow && !r.reconnected {
 		q.Set("drain", "1")
+	}
+	if r.get {
+		q.Set("get", "1")
 	}
 	if r.format == formatJSON {
 		q.Set("attributes", "1")

@@ -14,8 +14,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"trine/internal/cli/messages"
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
+	"trine/internal/service/bulk"
 )
 
 // publishing is a message and where it goes.
@@ -43,11 +45,8 @@ func (c *commands) send(p *publishing, message []byte) error {
 	if _, given := set["delivery_mode"]; !given {
 		set["delivery_mode"] = 2 // it outlives its node
 	}
-	body := map[string]any{"properties": set, "routing_key": p.key, "payload": string(message),
-		"payload_encoding": "string"}
-	if !utf8.Valid(message) {
-		body["payload"], body["payload_encoding"] = base64.StdEncoding.EncodeToString(message), "base64"
-	}
+	body := map[string]any{"properties": set, "routing_key": p.key}
+	body["payload"], body["payload_encoding"] = encodePayload(message)
 	var answer struct{ Routed bool }
 	if err := c.Call(http.MethodPost, remote.Rabbit("exchanges", c.vhost, p.exchange, "publish"), nil, body,
 		&answer); err != nil {
@@ -125,16 +124,17 @@ func (c *commands) get() *cobra.Command {
 		Use:   "get NAME",
 		Short: "Get messages from a queue and requeue them",
 		Long: "Get messages from the head of a queue. By default, the messages are then requeued and marked as\n" +
-			"redelivered, which does not count toward a delivery limit. Use --take to remove them instead.\n" +
+			"redelivered, which does not count toward a delivery limit. With --take, they are removed instead,\n" +
+			"after they have been flushed to a file, or read by the next program in a pipe.\n" +
 			"While the command runs, these messages are not delivered to consumers.\n" +
 			"To look at messages without affecting them, use trine consume --peek.",
 		Example: "  trine queue get orders --count 5\n  trine queue get orders --take --body > message",
 		Args:    one("orders"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ask := map[string]any{"count": count, "ackmode": "ack_requeue_true", "encoding": "auto"}
 			if take {
-				ask["ackmode"] = "ack_requeue_false"
+				return c.take(args[0], count, asJSON, plain)
 			}
+			ask := map[string]any{"count": count, "ackmode": "ack_requeue_true", "encoding": "auto"}
 			if asJSON {
 				all := []properties{} // objects that keep the digits of large numbers
 				if err := c.Call(http.MethodPost, c.queuePath(args[0], "get"), nil, ask, &all); err != nil {
@@ -147,10 +147,14 @@ func (c *commands) get() *cobra.Command {
 				return c.getError(err, args[0])
 			}
 			if len(all) == 0 {
-				return fmt.Errorf("queue %q has no ready messages", args[0])
+				return noMessages(args[0])
+			}
+			w := cmd.OutOrStdout()
+			if file, redirected := term.Binary(); plain && redirected {
+				w = file
 			}
 			for i := range all {
-				if err := all[i].print(cmd.OutOrStdout(), plain); err != nil {
+				if err := all[i].print(w, plain); err != nil {
 					return err
 				}
 			}
@@ -163,6 +167,69 @@ func (c *commands) get() *cobra.Command {
 	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	cmd.Flags().BoolVar(&plain, "body", false, "print only the message bodies (raw to a file or pipe, escaped on a terminal)")
 	return cmd
+}
+
+func noMessages(queue string) error { return fmt.Errorf("queue %q has no ready messages", queue) }
+
+// take prints messages of a queue, and then removes them.
+func (c *commands) take(name string, count int, asJSON, plain bool) error {
+	if count < 1 {
+		return fmt.Errorf("invalid --count %d: must be positive", count)
+	}
+	if err := c.Call(http.MethodGet, c.queuePath(name), nil, nil, nil); err != nil {
+		return c.named(err, "queue", name)
+	}
+	err := messages.Take(&c.Client, c.vhost, name, count, func(all []bulk.Message) ([]messages.Chunk, error) {
+		if asJSON {
+			return renderJSON(all)
+		}
+		if len(all) == 0 {
+			return nil, noMessages(name)
+		}
+		return renderText(all, plain)
+	})
+	if err != nil {
+		return c.getError(err, name)
+	}
+	return nil
+}
+
+// renderJSON returns a single chunk, because a part of a JSON array cannot be parsed.
+func renderJSON(all []bulk.Message) ([]messages.Chunk, error) {
+	objects := make([]properties, len(all))
+	for i, m := range all {
+		if err := json.Unmarshal(m.Attributes, &objects[i]); err != nil {
+			return nil, err
+		}
+		objects[i]["payload"], objects[i]["payload_encoding"] = encodePayload(m.Body)
+	}
+	var text bytes.Buffer
+	err := term.JSON(&text, objects)
+	return []messages.Chunk{{Text: text.Bytes(), Messages: len(all)}}, err
+}
+
+func renderText(all []bulk.Message, plain bool) (chunks []messages.Chunk, err error) {
+	for _, taken := range all {
+		var m message
+		if err := json.Unmarshal(taken.Attributes, &m); err != nil {
+			return nil, err
+		}
+		m.Payload, m.Encoding = encodePayload(taken.Body)
+		var text bytes.Buffer
+		if err := m.print(&text, plain); err != nil {
+			return nil, err
+		}
+		chunks = append(chunks, messages.Chunk{Text: text.Bytes(), Messages: 1})
+	}
+	return chunks, nil
+}
+
+// encodePayload returns a body as the management API represents it.
+func encodePayload(body []byte) (payload, encoding string) {
+	if utf8.Valid(body) {
+		return string(body), "string"
+	}
+	return base64.StdEncoding.EncodeToString(body), "base64"
 }
 
 // getError explains why messages could not be taken from a queue.
@@ -183,9 +250,6 @@ func (m *message) print(w io.Writer, plain bool) error {
 		}
 	}
 	if plain {
-		if out, redirected := term.Binary(); redirected {
-			w = out
-		}
 		_, err := w.Write(body)
 		return err
 	}

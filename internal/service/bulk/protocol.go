@@ -50,6 +50,10 @@ type SubscribeOptions struct {
 	Max        int  // the number of messages to deliver
 	Drain      bool // lower Max to the number of messages that are ready now
 	Attributes bool // include headers and properties
+
+	// Get takes each message with a request of its own, instead of starting a consumer. The attributes of a message
+	// are then its fields in the management API.
+	Get bool
 }
 
 // Subscription is a consumer of a queue. Only Client is safe for concurrent use.

@@ -133,6 +133,19 @@ func (d *LocalConn) Reject(ctx context.Context, queue string, tag uint64, requeu
 	return err
 }
 
+// AckThrough acknowledges the messages of a queue up to and including a tag, and waits until they are removed.
+func (d *LocalConn) AckThrough(ctx context.Context, queue string, tag uint64) error {
+	b := wire.AppendMethod(nil, 1, &wire.BasicAck{DeliveryTag: tag, Multiple: true})
+	_, err := d.await(ctx, wire.AppendMethod(b, 1, &wire.QueueDeclare{Queue: queue, Passive: true}))
+	return err
+}
+
+// Release requeues the unacknowledged messages that Get has returned, without counting a delivery attempt.
+func (d *LocalConn) Release(ctx context.Context, queue string) {
+	d.releaseUnacked()
+	_, _ = d.Call(ctx, &wire.QueueDeclare{Queue: queue, Passive: true}) // if it fails, the messages return later
+}
+
 // await sends bytes and waits for the next method.
 func (d *LocalConn) await(ctx context.Context, b []byte) (reply, error) {
 	d.wire.Feed(d.c, b)

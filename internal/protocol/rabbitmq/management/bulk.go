@@ -78,9 +78,12 @@ func (b Bulk) Produce(ctx context.Context, by bulk.Caller, t *bulk.Target, messa
 	flush()
 }
 
-// Subscribe starts a consumer.
+// Subscribe starts a consumer, or with o.Get prepares to get messages.
 func (b Bulk) Subscribe(ctx context.Context, by bulk.Caller, t *bulk.Target, o bulk.SubscribeOptions) (bulk.Subscription, error) {
 	conn := b.open(by, t)
+	if o.Get {
+		return &getSubscription{conn: conn, queue: t.Name, max: min(o.Max, getMax)}, nil
+	}
 	consumer, err := conn.Consume(ctx, t.Name, o.Max, o.Drain)
 	if err != nil {
 		conn.Close()
