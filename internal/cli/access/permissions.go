@@ -88,12 +88,12 @@ func (c *commands) grant() *cobra.Command {
 		Short:   "Grant a user access to a virtual host, or to topics and groups",
 		Long: "Set a user's AMQP permissions in a virtual host, replacing any existing ones. Each permission is a regular\n" +
 			"expression that may match any part of a name, so use ^ and $ to match whole names, and ^$ to match nothing.\n" +
-			"An omitted permission allows everything.\n" +
+			"An omitted permission allows nothing. Without any of the three flags, the user gets all permissions.\n" +
 			"With --add, the given expressions extend the existing permissions, and the others stay unchanged.\n\n" +
 			"With --topic, --group or --transactional-id, add access rules for Kafka and RocketMQ clients instead.\n" +
 			"Without --producer or --consumer, the user may both write to and read the topics.",
 		Example: "  trine user grant shop\n" +
-			"  trine user grant reports --vhost shop --configure '^$' --write '^$' --read '^orders'\n" +
+			"  trine user grant reports --vhost shop --read '^orders'\n" +
 			"  trine user grant reports --vhost shop --add --read '^invoices$'\n" +
 			"  trine user grant shop --topic 'orders*' --group billing",
 		Args: one("shop --vhost / --read '^orders'"),
@@ -111,6 +111,9 @@ func (c *commands) grant() *cobra.Command {
 				}
 				return c.addRules(cmd.OutOrStdout(), rules, false)
 			}
+			if !slices.ContainsFunc([]string{"configure", "write", "read"}, changed) {
+				p = permission{Configure: ".*", Write: ".*", Read: ".*"}
+			}
 			if err := p.check(); err != nil {
 				return err
 			}
@@ -124,17 +127,14 @@ func (c *commands) grant() *cobra.Command {
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "Set permissions for user %q in virtual host %q: configure %s, write %s, read %s\n",
 				args[0], c.vhost, term.Text(p.Configure), term.Text(p.Write), term.Text(p.Read))
-			if !add {
-				warnAboutDefaults(args[0], changed)
-			}
 			return nil
 		},
 		ValidArgsFunction: c.complete("users", 1),
 	}
 	c.hostFlag(cmd)
-	cmd.Flags().StringVar(&p.Configure, "configure", ".*", "regular expression for resources that the user may create and delete")
-	cmd.Flags().StringVar(&p.Write, "write", ".*", "regular expression for resources that the user may publish to")
-	cmd.Flags().StringVar(&p.Read, "read", ".*", "regular expression for resources that the user may consume from")
+	cmd.Flags().StringVar(&p.Configure, "configure", matchNothing, "regular expression for resources that the user may create and delete")
+	cmd.Flags().StringVar(&p.Write, "write", matchNothing, "regular expression for resources that the user may publish to")
+	cmd.Flags().StringVar(&p.Read, "read", matchNothing, "regular expression for resources that the user may consume from")
 	cmd.Flags().BoolVar(&add, "add", false, "extend the existing permissions instead of replacing them")
 	resourceFlags(cmd, rules, patternHelp)
 	return cmd
@@ -169,20 +169,6 @@ func (p *permission) check() error {
 		}
 	}
 	return nil
-}
-
-// warnAboutDefaults warns if some permissions are restricted, and the others allow everything by default.
-func warnAboutDefaults(user string, given func(flag string) bool) {
-	var actions, flags []string
-	for _, f := range [][2]string{{"configure", "create and delete"}, {"write", "publish to"}, {"read", "consume from"}} {
-		if !given(f[0]) {
-			actions, flags = append(actions, f[1]), append(flags, fmt.Sprintf("--%s '%s'", f[0], matchNothing))
-		}
-	}
-	if len(flags) == 1 || len(flags) == 2 {
-		term.Warn("omitted permissions default to '.*', so user %q can %s all queues and exchanges; to prevent that, add %s",
-			user, strings.Join(actions, ", and "), strings.Join(flags, " "))
-	}
 }
 
 // addPermission stores the result of extendPermission. It starts again if the permission changes in the meantime.
