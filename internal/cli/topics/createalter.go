@@ -310,7 +310,8 @@ func (c *commands) delete() *cobra.Command {
 		Use:     "delete NAME...",
 		Aliases: []string{"rm"},
 		Short:   "Delete topics and their messages",
-		Long:    "Delete topics and their messages. Without --protocol rocketmq, only Kafka topics are deleted.",
+		Long: "Delete topics and their messages. A RocketMQ topic requires --protocol rocketmq.\n" +
+			"If both protocols have a topic with the name, --protocol is required.",
 		Example: "  trine topic delete clicks\n  trine topic delete orders --protocol rocketmq",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -323,7 +324,7 @@ func (c *commands) delete() *cobra.Command {
 					continue
 				}
 				if o, _ := c.one(name); o != nil { // otherwise, the error has the hint
-					fmt.Fprintf(cmd.ErrOrStderr(), "RocketMQ also has a topic named %q, which is not affected; %v.\n", name, errRocketTopic)
+					return ambiguous(name)
 				}
 			}
 			if err := c.ask(yes, "delete", args); err != nil {

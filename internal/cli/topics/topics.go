@@ -76,7 +76,11 @@ func (c *commands) one(name string) (*monitor.Object, error) {
 	case 1:
 		return &found[0], nil
 	}
-	return nil, fmt.Errorf("topic %q exists in both Kafka and RocketMQ; select one with --protocol", name)
+	return nil, ambiguous(name)
+}
+
+func ambiguous(name string) error {
+	return fmt.Errorf("topic %q exists in both Kafka and RocketMQ; select one with --protocol", name)
 }
 
 // complete offers the topics.
