@@ -56,7 +56,7 @@ func (c *Client) LoginFlags(cmd *cobra.Command) {
 	c.HTTP.Timeout = 15 * time.Second
 	o, f := &c.options, cmd.PersistentFlags()
 	o.registered = true
-	f.StringVar(&o.user, "user", "", "credentials as NAME:PASSWORD (env "+
+	f.StringVar(&o.user, "user", "", "credentials as NAME:PASSWORD, or NAME to be prompted for the password (env "+
 		UserVariable+"; the default, guest:guest, works only from localhost)")
 	f.StringVar(&o.token, "token", "", "OAuth 2 access token, instead of --user (env "+TokenVariable+")")
 	f.StringVar(&o.tokenFile, "token-file", "", "file with an access token, read for every request (env "+TokenFileVariable+")")
@@ -113,6 +113,9 @@ func (c *Client) resolve() error {
 	if err != nil {
 		return err
 	}
+	if err := o.askForPassword(); err != nil {
+		return err
+	}
 	flags := layer{flagSource, passwordLogin(o.user), c.tls}
 	flags.login.Token, flags.login.TokenFile = o.token, o.tokenFile
 	// Kubernetes copies a Secret into a variable unchanged, including the line ending of the file that it was created from.
@@ -135,6 +138,18 @@ func (c *Client) resolve() error {
 	}
 	o.registered = false
 	return nil
+}
+
+// askForPassword completes a --user that has only a name, so that the password does not appear in the process list.
+func (o *options) askForPassword() error {
+	if o.user == "" || strings.Contains(o.user, ":") || !term.CanPrompt() {
+		return nil
+	}
+	password, err := term.Password(fmt.Sprintf("Password for %s: ", term.Text(o.user)))
+	if err == nil {
+		o.user += ":" + password
+	}
+	return err
 }
 
 // merge takes the CA, the client certificate and the login each from the first layer that has one.

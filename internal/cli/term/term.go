@@ -142,6 +142,11 @@ func Confirm(yes bool, what string) error {
 	return ErrNo
 }
 
+// CanPrompt reports whether a user can see a prompt and answer it.
+func CanPrompt() bool {
+	return term.IsTerminal(int(os.Stdin.Fd())) && term.IsTerminal(int(os.Stderr.Fd()))
+}
+
 // Password reads a password from a terminal without showing it, or the first line of what is piped in.
 func Password(prompt string) (string, error) {
 	if !term.IsTerminal(int(os.Stdin.Fd())) {
