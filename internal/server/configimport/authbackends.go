@@ -64,6 +64,7 @@ var httpRules = []rule{
 var httpDefaults = [][2]string{
 	{"user_path", "http://localhost:8000/auth/user"}, {"vhost_path", "http://localhost:8000/auth/vhost"},
 	{"resource_path", "http://localhost:8000/auth/resource"}, {"topic_path", "http://localhost:8000/auth/topic"},
+	{"http_method", "get"}, // a service that was written for RabbitMQ may accept nothing else
 }
 
 func checkHTTP(settings map[string]string, _ *auth.Chain) error {
@@ -142,8 +143,11 @@ func (c *converter) warnOfDifferences(backend string, chain *auth.Chain) {
 func (c *converter) authBackendSettings(b authBackend, listed *Line, chain *auth.Chain) {
 	prefix := "auth_" + b.name + "."
 	for _, d := range b.defaults {
-		if key := prefix + d[0]; c.byKey[key] == nil && (chain.Authorizes(b.name) || d[0] == "user_path") {
+		if key := prefix + d[0]; c.byKey[key] == nil && (chain.Authorizes(b.name) || d[0] == "user_path" || d[0] == "http_method") {
 			l := c.implied(key).warn("the source does not set it, so it has RabbitMQ's default")
+			if d[0] == "http_method" {
+				l.warn("RabbitMQ's default puts passwords into URLs, and so into access logs; use post if the service accepts it")
+			}
 			c.setString(l, "amqp.settings."+quote(key), d[1])
 		}
 	}

@@ -47,7 +47,7 @@ func serve(t *testing.T, handler http.HandlerFunc) string {
 }
 
 func TestRequestsHaveRabbitMQsParameters(t *testing.T) {
-	for _, method := range []string{"GET", "POST"} {
+	for method, settings := range map[string][]string{"GET": {"http_method", "get"}, "POST": nil} { // POST is the default
 		requests := make(chan string, 1)
 		b := open(t, serve(t, func(w http.ResponseWriter, r *http.Request) {
 			body, _ := io.ReadAll(r.Body)
@@ -56,7 +56,7 @@ func TestRequestsHaveRabbitMQsParameters(t *testing.T) {
 			}
 			requests <- r.URL.Path + " " + r.URL.RawQuery + string(body)
 			_, _ = io.WriteString(w, "allow")
-		}), "http_method", strings.ToLower(method))
+		}), settings...)
 		expect := func(_ any, err error) func(string) {
 			return func(want string) {
 				t.Helper()
@@ -131,8 +131,10 @@ func TestOnlyAValidAllowIsAccepted(t *testing.T) {
 }
 
 func TestHungServiceTimesOut(t *testing.T) {
-	b := open(t, serve(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }),
-		"request_timeout", "20", "connection_timeout", "60000")
+	b := open(t, serve(t, func(_ http.ResponseWriter, r *http.Request) {
+		_ = r.ParseForm() // the server notices a closed connection only after the body
+		<-r.Context().Done()
+	}), "request_timeout", "20", "connection_timeout", "60000")
 	if _, err := b.Authenticate(t.Context(), alice); err == nil || err.Error() != "auth_http.user_path: no response within 20ms" {
 		t.Errorf("got %v", err)
 	}

@@ -42,7 +42,7 @@ type settings struct {
 
 // parseSettings reads settings whose names lack the Prefix. Unless the backend authorizes, it needs only user_path.
 func parseSettings(values map[string]string, authorizes bool) (*settings, error) {
-	s := &settings{method: http.MethodGet, urls: map[string]*url.URL{}, requestTimeout: defaultTimeout,
+	s := &settings{method: http.MethodPost, urls: map[string]*url.URL{}, requestTimeout: defaultTimeout,
 		tls: &tls.Config{MinVersion: tls.VersionTLS12}}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if err := s.set(name, values[name]); err != nil {

@@ -180,6 +180,7 @@ func Parse(settings map[string]string) (*Settings, error) {
 }
 
 func (s *Settings) readConnection(r *reader) {
+	plaintextChosen, remote := r.left["use_ssl"] == "false", false
 	s.useSSL, s.startTLS = r.flag("use_ssl", false), r.flag("use_starttls", false)
 	port := 389
 	if s.useSSL {
@@ -190,6 +191,7 @@ func (s *Settings) readConnection(r *reader) {
 		if host == "" || strings.ContainsAny(host, ":/ ") && net.ParseIP(host) == nil {
 			r.fail("invalid server %q in %[2]sservers (use a host name or an IP address, and %[2]sport)", host, Prefix)
 		}
+		remote = remote || !strings.EqualFold(host, "localhost") && !net.ParseIP(host).IsLoopback()
 		s.servers = append(s.servers, net.JoinHostPort(host, strconv.Itoa(s.port)))
 	}
 	s.timeout = time.Duration(r.number("timeout", int(defaultTimeout.Milliseconds()), int(timeoutMax.Milliseconds()))) * time.Millisecond
@@ -207,6 +209,9 @@ func (s *Settings) readConnection(r *reader) {
 		r.fail("set only one of %[1]suse_ssl and %[1]suse_starttls", Prefix)
 	case !s.useSSL && !s.startTLS && len(r.left) < before:
 		r.fail("%[1]sssl_options requires %[1]suse_ssl or %[1]suse_starttls", Prefix)
+	case !s.useSSL && !s.startTLS && remote && !plaintextChosen:
+		r.fail("passwords would be sent to the directory unencrypted: set %[1]suse_ssl or %[1]suse_starttls to true, "+
+			"or accept that by setting %[1]suse_ssl to false", Prefix)
 	case (s.certFile == "") != (s.keyFile == ""):
 		r.fail("set both %[1]sssl_options.certfile and %[1]sssl_options.keyfile, or neither", Prefix)
 	}

@@ -111,3 +111,17 @@ func TestAmbiguousSpellingsOfNamesAreRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestUnencryptedConnectionToAnotherHostMustBeChosen(t *testing.T) {
+	for text, want := range map[string]bool{
+		"servers.2=dc.example":                    false,
+		"servers.1=10.0.0.1;use_starttls=false":   false,
+		"servers.1=dc.example;use_ssl=false":      true,
+		"servers.1=dc.example;use_ssl=true":       true,
+		"servers.1=dc.example;use_starttls=true":  true,
+		"servers.1=localhost;servers.2=127.0.0.2": true,
+	} {
+		_, err := parse(text)
+		authtest.Equal(t, text+" is accepted", err == nil, want)
+	}
+}
