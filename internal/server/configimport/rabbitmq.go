@@ -65,9 +65,11 @@ var rabbitRules = []rule{
 	{`log\..*`, "", Skipped, "Trine logs to standard error"},
 	{`amqp(10)?_client\..*|shovel\..*|federation\..*`, "", Warning, "Trine configures shovels and federation only with runtime parameters"},
 	{`num_acceptors\..*|ssl_handshake_timeout|management\.sample_retention_policies\..*|` +
-		`quorum_queue\.(.*checksums|wal_.*|segment_.*)|definitions\.(skip_if_unchanged|hashing\..*)|` +
+		`quorum_queue\.(.*checksums|wal_.*|segment_.*)|definitions\.hashing\..*|` +
 		`(management|prometheus)\.(ssl|tcp)\.(backlog|compress|max_.*|.*_timeout)|(secure|update)\.password`, "", Skipped,
 		"applies only to RabbitMQ's internals"},
+	{`definitions\.skip_if_unchanged`, "true", Skipped, sameBehavior},
+	{`definitions\.skip_if_unchanged`, "", Warning, "Trine imports the definitions file only when it has changed"},
 	{`management\.oauth_.*|ldap\..+|enable\.ldap`, "false|no", Skipped, sameBehavior},
 	{`management\.oauth_.*`, "", Warning, "ignored, because auth_backends does not include oauth2"},
 	{`ldap\..+|enable\.ldap`, "", Unresolved,

@@ -88,6 +88,22 @@ func PutUser(a Account, password string, cost HashCost, random io.Reader) (core.
 	return core.Change{Key: userPrefix + a.Name, Value: encode(acc)}, nil
 }
 
+// PutUser is PutUser for a user who may exist. If the user was imported with only a hash of this password, that hash is
+// kept, so that PutHashed does not take it for another password when it is imported again.
+func (s *Snapshot) PutUser(a Account, password string, random io.Reader) (core.Change, error) {
+	change, err := PutUser(a, password, s.hashCost, random)
+	old := s.users[a.Name]
+	if err != nil || old == nil || old.SHA256 != nil || old.Hash == nil || !old.Hash.is(password) {
+		return change, err
+	}
+	var next account
+	if err := json.Unmarshal(change.Value, &next); err != nil {
+		return core.Change{}, err
+	}
+	next.Hash = old.Hash
+	return core.Change{Key: change.Key, Value: encode(next)}, nil
+}
+
 // RetryPutUser is like PutUser, but takes the credentials from an earlier result instead of hashing the password again.
 func RetryPutUser(a Account, earlier core.Change) (core.Change, error) {
 	var old account

@@ -290,7 +290,7 @@ func TestStoredShovelNeedsConsent(t *testing.T) {
 		t.Helper()
 		b.stop(t, syscall.SIGTERM)
 		b.start(t)
-		eventually(t, func() error { return contains(b.Output(), "imported definitions") })
+		eventually(t, func() error { return contains(b.Output(), "definitions") }) // imported or skipped
 		b.await(t, "it's", want...)
 	}
 	restart("trine_state:running")

@@ -259,12 +259,6 @@ func CheckDefinitions(file []byte) error {
 	return err
 }
 
-// Import imports the definitions that a node is started with. An error of kind core.Invalid means that
-// retrying will not help.
-func (s *Server) Import(ctx context.Context, file []byte) error {
-	return s.importAtStartup(ctx, file, func(c *call, o object) error { return s.take(c, o, "") })
-}
-
 // importAtStartup parses a definitions file, calls apply with current metadata, and classifies its error.
 func (s *Server) importAtStartup(ctx context.Context, file []byte, apply func(*call, object) error) error {
 	o, err := Definitions(file)

@@ -46,7 +46,7 @@ func DefinedUsers(file []byte) (names []string) {
 
 // ReplaceGuest replaces guest with the users of a definitions file if the cluster is new, and reports whether it did.
 // It also creates vhost. The users change atomically, so a cluster whose first import is interrupted either is still new
-// or has no default user. Errors are those of Import.
+// or has no default user. Errors are those of ImportIfChanged.
 //
 // A cluster that has queues or topics is not new, even if guest is its only user, because applications depend on guest.
 func (s *Server) ReplaceGuest(ctx context.Context, file []byte, vhost string) (replaced bool, err error) {

@@ -97,7 +97,10 @@ func TestImportGivesWayToActiveClients(t *testing.T) {
 		}
 		file, _ := json.Marshal(object{"queues": queues})
 		imported := make(chan error)
-		go func() { imported <- api.Import(t.Context(), file) }()
+		go func() {
+			_, err := api.ImportIfChanged(t.Context(), "file", file)
+			imported <- err
+		}()
 		synctest.Wait()
 		b.mu.Lock()
 		waiting := b.waiting
@@ -164,7 +167,7 @@ func TestFailedImportNamesTheEntry(t *testing.T) {
 		if !strings.Contains(strings.ReplaceAll(log.String(), `\"`, `"`), c.entry) {
 			t.Errorf("%s is not in the log: %s", c.entry, &log)
 		}
-		if err := s.api.Import(t.Context(), []byte(c.file)); core.KindOf(err) != core.Invalid || !strings.Contains(err.Error(), c.entry) {
+		if _, err := s.api.ImportIfChanged(t.Context(), "file", []byte(c.file)); core.KindOf(err) != core.Invalid || !strings.Contains(err.Error(), c.entry) {
 			t.Errorf("%s: import at startup returned %v", c.entry, err)
 		}
 	}
@@ -191,7 +194,7 @@ func TestLimitsParameterIsEnforced(t *testing.T) {
 	s.want(201, "PUT", "queues/%2F/second", object{})
 }
 
-// An import is paced, and is repeated at every start, so it must not declare what already exists.
+// An import is paced, and is repeated when its file changes, so it must not declare what already exists.
 func TestImportSkipsExistingBindings(t *testing.T) {
 	s := newStageWithUsers(t)
 	b := object{"source": "amq.headers", "vhost": "/", "destination": "q", "destination_type": "queue", "routing_key": "k",

@@ -72,7 +72,7 @@ func userChange(known *auth.Snapshot, name string, o object, imported bool, earl
 		return auth.RetryPutUser(a, earlier)
 	}
 	if word != "" {
-		return invalid(auth.PutUser(a, word, known.HashCost(), rand.Reader))
+		return invalid(known.PutUser(a, word, rand.Reader))
 	}
 	if hashed {
 		text, isText := hash.(string)

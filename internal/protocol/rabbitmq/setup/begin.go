@@ -46,14 +46,11 @@ func (c *Settings) begin(h *protocol.Host, tools *management.Server, first model
 	}
 	if definitions != nil {
 		steps = append(steps, func(ctx context.Context) error {
-			if readOnly(h) {
-				log.Info("--definitions ignored because this cluster is not the primary", "front", "amqp")
-				return nil
-			}
-			if err := tools.Import(ctx, definitions); err != nil {
+			result, err := tools.ImportIfChanged(ctx, c.Definitions, definitions)
+			if err != nil {
 				return fmt.Errorf("--definitions %q: %w", c.Definitions, err)
 			}
-			log.Info("imported definitions", "front", "amqp")
+			logImport(log.With("front", "amqp"), result)
 			warnWithoutAdministrator(h)
 			return nil
 		})
@@ -78,6 +75,20 @@ func (c *Settings) begin(h *protocol.Host, tools *management.Server, first model
 	}()
 	h.Closing(func() { cancel(); <-ended })
 	return nil
+}
+
+func logImport(log *slog.Logger, result management.ImportResult) {
+	switch result {
+	case management.Imported:
+		log.Info("imported definitions")
+	case management.ImportedWithoutUsers:
+		log.Warn("imported definitions without users and permissions, because an earlier release has imported those",
+			"remedy", "if you have changed them in the file since the last start, post it to /api/definitions")
+	case management.ImportUnchanged:
+		log.Info("--definitions skipped because the cluster has already imported this file")
+	case management.ImportNotPrimary:
+		log.Info("--definitions ignored because this cluster is not the primary")
+	}
 }
 
 // readOnly reports whether a link has made the cluster metadata read-only.

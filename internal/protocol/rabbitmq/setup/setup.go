@@ -71,7 +71,7 @@ type Settings struct {
 
 	DefaultPassFile string `toml:"default-pass-file"` // its first line is default_pass
 
-	Definitions string            `toml:"definitions"` // RabbitMQ's definitions.json, imported at every start
+	Definitions string            `toml:"definitions"` // RabbitMQ's definitions.json, imported at startup if it has changed
 	Autostart   bool              `toml:"definitions-autostart"`
 	Settings    protocol.Borrowed `toml:"settings"` // of RabbitMQ, by their names in rabbitmq.conf
 
@@ -89,7 +89,7 @@ func (c *Settings) Flags(f *pflag.FlagSet) {
 	f.StringSliceVar(&c.Loopback, "loopback-users", c.Loopback,
 		"users that can connect only from localhost, or none")
 	f.StringVar(&c.Definitions, "definitions", c.Definitions,
-		"RabbitMQ definitions file (JSON) to import at every startup")
+		"RabbitMQ definitions file (JSON) to import at startup, unless the cluster has already imported it")
 	f.BoolVar(&c.Autostart, "definitions-autostart", c.Autostart,
 		"start the shovels and federation upstreams in --definitions, with all permissions")
 	f.Var(&c.Settings, "amqp-settings",

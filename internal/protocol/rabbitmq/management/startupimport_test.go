@@ -1,0 +1,83 @@
+package management
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
+	"testing"
+
+	"trine/internal/core"
+	"trine/internal/front"
+)
+
+// usersFile returns a definitions file with the user app. Files of different revisions differ.
+func usersFile(revision int) []byte {
+	sum := sha256.Sum256([]byte("saltsecret"))
+	return fmt.Appendf(nil, `{"users": [{"name": "app", "password_hash": %q}, {"name": "ops", "password": "x"}],
+		"queues": [{"name": "q%d", "vhost": "/"}]}`, base64.StdEncoding.EncodeToString(append([]byte("salt"), sum[:]...)), revision)
+}
+
+// restartWith deletes the user app, imports a file as a starting node does, and checks whether the user returns.
+func (s *stage) restartWith(path string, file []byte, want ImportResult) {
+	s.t.Helper()
+	s.ask("DELETE", "users/app", nil)
+	got, err := s.api.ImportIfChanged(s.t.Context(), path, file)
+	_, restored := s.api.known().Account("app")
+	if err != nil || got != want || restored != (want == Imported) {
+		s.t.Fatalf("got result %d and error %v, want result %d; the deleted user was restored: %t", got, err, want, restored)
+	}
+}
+
+func TestDefinitionsAreImportedOnlyWhenTheyHaveChanged(t *testing.T) {
+	s := newStageWithUsers(t)
+	s.restartWith("a", usersFile(1), Imported)
+	s.restartWith("a", usersFile(1), ImportUnchanged)
+	s.restartWith("b", usersFile(1), ImportUnchanged) // another source, such as a new node
+
+	s.restartWith("a", usersFile(2), Imported)
+	s.restartWith("b", usersFile(1), ImportUnchanged) // the update has not reached it
+	s.restartWith("c", usersFile(1), ImportUnchanged) // a new node with an outdated file
+	s.restartWith("b", usersFile(2), ImportUnchanged)
+
+	s.restartWith("a", usersFile(1), Imported) // the update is rolled back
+	s.restartWith("b", usersFile(1), ImportUnchanged)
+
+	s.restartWith("rescue", usersFile(3), Imported)
+	s.restartWith("a", usersFile(1), ImportUnchanged)
+}
+
+func TestFirstImportAfterAnUpgradeKeepsRevocations(t *testing.T) {
+	s := newStageWithUsers(t)
+	s.core.SetVersion(core.SafeDefaultsVersion - 1)
+	s.ask("PUT", "users/ops", object{"password": "x", "tags": ""})
+	s.restartWith("a", usersFile(1), ImportedWithoutUsers)
+	s.get("queues/%2F/q1")
+	s.restartWith("a", usersFile(1), ImportUnchanged)
+	s.restartWith("a", usersFile(2), Imported)
+}
+
+func TestPromotedStandbyDoesNotImportItsUnchangedFile(t *testing.T) {
+	s := newStageWithUsers(t)
+	setReadOnly := func(exempt []byte) {
+		if err := front.AwaitUpdate(t.Context(), s.core.Cluster(), front.Applying(core.Change{Key: core.ReadOnlyKey, Value: exempt})); err != nil {
+			t.Fatal(err)
+		}
+	}
+	setReadOnly([]byte("cluster/"))
+	s.restartWith("a", usersFile(1), ImportNotPrimary)
+	setReadOnly(nil)
+	s.restartWith("a", usersFile(1), ImportUnchanged)
+}
+
+func TestChangedFileKeepsTheKeysOfAnUnchangedPassword(t *testing.T) {
+	s := newStageWithUsers(t)
+	s.restartWith("a", usersFile(1), Imported)
+	s.ask("PUT", "users/app", object{"password": "secret", "tags": ""})
+	before, _ := s.core.Cluster().Get("gate/user/app")
+	if _, err := s.api.ImportIfChanged(t.Context(), "a", usersFile(2)); err != nil {
+		t.Fatal(err)
+	}
+	if after, _ := s.core.Cluster().Get("gate/user/app"); len(before.Value) == 0 || string(after.Value) != string(before.Value) {
+		t.Errorf("the import changed the user from %s to %s", before.Value, after.Value)
+	}
+}
