@@ -165,10 +165,10 @@ func attacks() []attack {
 		{"http", "unknown version", []byte("GET / HTTP/9.9\r\n\r\n"), "^HTTP/1.. (400|505)", ""},
 		{"http", "a header without end", join([]byte("GET / HTTP/1.1\r\nHost: x\r\nA: "),
 			bytes.Repeat([]byte("a"), 2<<20)), "^HTTP/1.1 431", ""},
-		{"http", "body of a terabyte", []byte("PUT /api/policies/%2F/p HTTP/1.1\r\nHost: x\r\n" +
+		{"http", "body of a terabyte", []byte("PUT /api/policies/%2F/p HTTP/1.1\r\nHost: localhost\r\n" +
 			"Authorization: Basic Z3Vlc3Q6Z3Vlc3Q=\r\nContent-Length: 1099511627776\r\n\r\n{"),
 			"^HTTP/1.1 (400|503.*the client closed the connection)", ""}, // a node that was delayed skips the request
-		{"http", "no JSON", []byte("PUT /api/policies/%2F/p HTTP/1.1\r\nHost: x\r\n" +
+		{"http", "no JSON", []byte("PUT /api/policies/%2F/p HTTP/1.1\r\nHost: localhost\r\n" +
 			"Authorization: Basic Z3Vlc3Q6Z3Vlc3Q=\r\nConnection: close\r\nContent-Length: 4\r\n\r\n\x00\x01{["), "^HTTP/1.1 400", ""},
 	}
 	for _, flag := range []string{"nameserver", "broker"} {
@@ -301,7 +301,7 @@ func TestMemoryDoesNotFollowAClaimedLength(t *testing.T) {
 		"amqp":       join([]byte("AMQP\x00\x00\x09\x01"), []byte{1, 0, 0}, number(130000, 0, 10, 0, 11)),
 		"nameserver": join(number(16<<20), number(1<<20)),
 		"broker":     join(number(16<<20), number(1<<20)),
-		"http": []byte("PUT /api/policies/%2F/p HTTP/1.1\r\nHost: x\r\nAuthorization: Basic Z3Vlc3Q6Z3Vlc3Q=\r\n" +
+		"http": []byte("PUT /api/policies/%2F/p HTTP/1.1\r\nHost: localhost\r\nAuthorization: Basic Z3Vlc3Q6Z3Vlc3Q=\r\n" +
 			"Content-Length: 100000000\r\n\r\n{"),
 		"listen": []byte("TRIN\x04\x00"),
 	}

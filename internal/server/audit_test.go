@@ -102,7 +102,7 @@ func eventually(t *testing.T, what string, done func() bool) {
 // request serves a request. login is USER:PASSWORD, a name that is its own password, or empty.
 func (n *auditedNode) request(login, method, path, body string) *httptest.ResponseRecorder {
 	r, w := httptest.NewRequest(method, path, strings.NewReader(body)), httptest.NewRecorder()
-	r.RemoteAddr = "127.0.0.9:1234"
+	r.RemoteAddr, r.Host = "127.0.0.9:1234", "localhost"
 	if user, password, _ := strings.Cut(login, ":"); login != "" {
 		r.SetBasicAuth(user, cmp.Or(password, user))
 	}

@@ -136,7 +136,7 @@ func (c *blockCluster) awaitReady(i int) {
 // request sends a request as guest.
 func (c *blockCluster) request(node int, method, path, body string) *httptest.ResponseRecorder {
 	r, w := httptest.NewRequest(method, path, strings.NewReader(body)), httptest.NewRecorder()
-	r.RemoteAddr = "127.0.0.9:1234"
+	r.RemoteAddr, r.Host = "127.0.0.9:1234", "localhost"
 	r.SetBasicAuth("guest", "guest")
 	c.nodes[node].admin.ServeHTTP(w, r)
 	return w
@@ -235,7 +235,7 @@ func must[T any](v T, err error) func(*testing.T) T {
 func beginUpload(t *testing.T, host string, p person) probe {
 	const body = `{"password":"x","tags":"administrator"}`
 	d := must(dial(t, host+":15672"))(t)
-	head := fmt.Sprintf("PUT /api/users/made-by-%s HTTP/1.1\r\nHost: node\r\n%sExpect: 100-continue\r\nContent-Length: %d\r\n\r\n",
+	head := fmt.Sprintf("PUT /api/users/made-by-%s HTTP/1.1\r\nHost: localhost\r\n%sExpect: 100-continue\r\nContent-Length: %d\r\n\r\n",
 		p.name, p.authorization(), len(body))
 	if err := d.ask(head, "100 Continue\r\n\r\n"); err != nil {
 		t.Fatal(err)
@@ -328,7 +328,7 @@ func TestBlockCutsOffUserInEveryProtocol(t *testing.T) {
 		c.call("DELETE", "trine/v1/blocked-users/"+name, "")
 	}
 	for i, cookie := range cookies {
-		if _, err := converseHTTP(t, c.hosts[down], "GET /api/whoami HTTP/1.1\r\nHost: node\r\nCookie: "+cookie+"\r\n\r\n"); err == nil {
+		if _, err := converseHTTP(t, c.hosts[down], "GET /api/whoami HTTP/1.1\r\nHost: localhost\r\nCookie: "+cookie+"\r\n\r\n"); err == nil {
 			t.Errorf("the session of %s works again after the block was removed", people[i].name)
 		}
 	}
@@ -349,7 +349,7 @@ func TestBlockCutsOffUserInEveryProtocol(t *testing.T) {
 func createJobs(t *testing.T, c *blockCluster, people []person) {
 	const shovel = `{"value":{"src-uri":"amqp://","src-queue":"from","dest-uri":"amqp://","dest-queue":"to"}}`
 	for _, p := range people {
-		put := fmt.Sprintf("PUT /api/parameters/shovel/%%2F/of-%s HTTP/1.1\r\nHost: node\r\n%sContent-Length: %d\r\n\r\n%s",
+		put := fmt.Sprintf("PUT /api/parameters/shovel/%%2F/of-%s HTTP/1.1\r\nHost: localhost\r\n%sContent-Length: %d\r\n\r\n%s",
 			p.name, p.authorization(), len(shovel), shovel)
 		must(converse(t, c.hosts[0]+":15672", put, "201 Created"))(t)
 	}

@@ -116,7 +116,7 @@ var blockClients = map[string]func(t *testing.T, host string, p person) (probe, 
 		return request, request()
 	},
 	"HTTP": func(t *testing.T, host string, p person) (probe, error) {
-		get := "GET /api/whoami HTTP/1.1\r\nHost: node\r\n" + p.authorization() + "\r\n"
+		get := "GET /api/whoami HTTP/1.1\r\nHost: localhost\r\n" + p.authorization() + "\r\n"
 		return converseHTTP(t, host, get)
 	},
 	"console session": func(t *testing.T, host string, p person) (probe, error) {
@@ -124,7 +124,7 @@ var blockClients = map[string]func(t *testing.T, host string, p person) (probe, 
 		if err != nil {
 			return nil, err
 		}
-		return converseHTTP(t, host, "GET /api/whoami HTTP/1.1\r\nHost: node\r\nCookie: "+cookie+"\r\n\r\n")
+		return converseHTTP(t, host, "GET /api/whoami HTTP/1.1\r\nHost: localhost\r\nCookie: "+cookie+"\r\n\r\n")
 	},
 }
 

@@ -118,7 +118,7 @@ type Info struct {
 	TLS    *tls.ConnectionState // nil: plain
 
 	WebSocket bool // the connection was upgraded; see Upgrade
-	Proxied   bool // it came through a trusted proxy, which has reported Remote
+	Proxied   bool // it came through a proxy, so it is not local; Remote is the client's only with the PROXY protocol
 
 	Effects *audit.Effects // of the HTTP request that a Socketless connection carries out; usually nil
 }

@@ -27,14 +27,14 @@ var errOverhead = fmt.Errorf("client sent more than %d bytes of WebSocket frame 
 
 // Upgrade replaces the Conn of a listener's Wire with the one that open returns, and puts f between the two. What is
 // in the Output already is sent without framing. Call it from Feed, pass the bytes that follow the handshake as rest,
-// and return its result.
+// and return its result. proxied is whether the handshake came through an HTTP proxy.
 //
 // The new Conn and the Wire are not wrapped, so each sees the other's optional interfaces.
-func Upgrade(w Wire, f Framing, open func(Wire) Conn, rest []byte) error {
+func Upgrade(w Wire, f Framing, open func(Wire) Conn, rest []byte, proxied bool) error {
 	c, isSocket := w.(*socket)
 	core.Assert(isSocket, "socket.Upgrade called with a Wire that is not a client socket")
 	c.out.framing, c.out.framed = f, c.out.Len()
-	c.info.WebSocket = true
+	c.info.WebSocket, c.info.Proxied = true, c.info.Proxied || proxied
 	c.conn = open(c)
 	c.tick()
 	return c.deliver(c.Now(), rest)

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -43,10 +44,14 @@ func (p Proxies) AcceptProxies(s *http.Server, l net.Listener, e *events.Events,
 	return &httpListener{Listener: l, proxies: p, timeout: s.ReadHeaderTimeout, events: e, protocol: protocol}
 }
 
-// Proxied reports whether a request came from a trusted proxy. It is Info.Proxied for HTTP.
+// Proxied reports whether a request may have come through a proxy. It is Info.Proxied for HTTP.
 func Proxied(r *http.Request) bool {
-	c, ok := r.Context().Value(httpConnKey{}).(*httpConn)
-	return ok && c.trusted
+	if c, ok := r.Context().Value(httpConnKey{}).(*httpConn); ok && c.trusted {
+		return true
+	}
+	// By default, nginx adds no header and replaces Host, but it uses HTTP/1.0.
+	return !IsLocalHost(r.Host) || !r.ProtoAtLeast(1, 1) ||
+		slices.ContainsFunc(ForwardingHeaders, func(name string) bool { return r.Header[name] != nil })
 }
 
 type httpConnKey struct{}

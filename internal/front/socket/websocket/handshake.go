@@ -57,6 +57,7 @@ type handshake struct {
 	wire    socket.Wire
 	open    func(socket.Wire) socket.Conn
 	request []byte
+	proxied bool
 }
 
 func (h *handshake) Tick(core.Now) core.Time { return 0 }
@@ -88,7 +89,7 @@ func (h *handshake) Feed(_ core.Now, b []byte) error {
 	}
 	out := h.wire.Out()
 	out.B = append(out.B, response.Bytes()...)
-	return socket.Upgrade(h.wire, newFrames(h.options, out), h.open, h.request[end:])
+	return socket.Upgrade(h.wire, newFrames(h.options, out), h.open, h.request[end:], h.proxied)
 }
 
 // upgrade checks a request. It writes a response unless the request line is malformed.
@@ -102,7 +103,12 @@ func (h *handshake) upgrade(request []byte, response io.Writer) error {
 			}
 			return nil
 		},
+		OnHost: func(host []byte) error {
+			h.proxied = h.proxied || !socket.IsLocalHost(string(host))
+			return nil
+		},
 		OnHeader: func(key, value []byte) error {
+			h.proxied = h.proxied || slices.Contains(socket.ForwardingHeaders, string(key))
 			if string(key) == "Origin" && !o.allows(string(value), h.wire.Info()) {
 				return rejection(http.StatusForbidden, "origin %.100q is not allowed; to allow it, add it to %s", value, o.OriginsSetting)
 			}

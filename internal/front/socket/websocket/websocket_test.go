@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -39,6 +40,9 @@ func (l *lines) Feed(_ core.Now, b []byte) error {
 		switch out := l.wire.Out(); {
 		case string(line) == "login":
 			l.wire.Ready()
+		case string(line) == "local?":
+			out.B = strconv.AppendBool(out.B, l.wire.Info().Loopback())
+			out.EndMessage()
 		case string(line) == "hold":
 			l.wire.Hold(true)
 			time.AfterFunc(20*time.Millisecond, func() {
@@ -337,4 +341,17 @@ func TestCloseFrameWaitsWhileTheProtocolHoldsTheConnection(t *testing.T) {
 	}
 	expect(t, c, gorilla.BinaryMessage, "released")
 	expectClose(t, c, gorilla.CloseNoStatusReceived)
+}
+
+func TestClientOfAnHTTPProxyIsNotLocal(t *testing.T) {
+	s := serve(t, Options{}, patience)
+	for name, local := range map[string]bool{"Host": false, "x-forwarded-for": false, "X-Real-IP": false, "User-Agent": true} {
+		c, _, err := gorilla.DefaultDialer.Dial("ws://"+s.addr+"/ws", http.Header{name: {"example.com"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		send(t, c, gorilla.BinaryMessage, "local?\n")
+		expect(t, c, gorilla.BinaryMessage, strconv.FormatBool(local))
+	}
 }

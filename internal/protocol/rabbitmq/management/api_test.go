@@ -18,7 +18,7 @@ import (
 func ask(t *testing.T, h http.Handler, method, path, body string) (int, any) {
 	t.Helper()
 	r := httptest.NewRequest(method, path, strings.NewReader(body))
-	r.RemoteAddr = "127.0.0.1:9"
+	r.RemoteAddr, r.Host = "127.0.0.1:9", "localhost"
 	r.SetBasicAuth("guest", "guest")
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, r)

@@ -108,7 +108,7 @@ func TestAbandonedRequestIsNotApplied(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		body := io.MultiReader(strings.NewReader(request[2]), disconnect(cancel))
 		r := httptest.NewRequestWithContext(ctx, request[0], "/api/"+request[1], body)
-		r.RemoteAddr = "127.0.0.1:9"
+		r.RemoteAddr, r.Host = "127.0.0.1:9", "localhost"
 		r.SetBasicAuth("guest", "guest")
 		s.api.ServeHTTP(httptest.NewRecorder(), r)
 		if ctx.Err() == nil {
@@ -125,7 +125,7 @@ func TestTimeoutNamesALostMajority(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		body := io.MultiReader(strings.NewReader(`{"tags":""}`), disconnect(cancel))
 		r, w := httptest.NewRequestWithContext(ctx, "PUT", "/api/users/u", body), httptest.NewRecorder()
-		r.RemoteAddr = "127.0.0.1:9"
+		r.RemoteAddr, r.Host = "127.0.0.1:9", "localhost"
 		r.SetBasicAuth("guest", "guest")
 		s.api.ServeHTTP(w, r)
 		if w.Code != 503 || strings.Contains(w.Body.String(), "cannot reach a majority") != lost {

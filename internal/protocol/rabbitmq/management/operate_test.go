@@ -55,7 +55,7 @@ func TestStreamQueuesShowTheirMessagesAndConsumers(t *testing.T) {
 // operator is the user who is there as installed, or another one.
 func operator(name string) monitor.User {
 	r := httptest.NewRequest("GET", "/", nil)
-	r.RemoteAddr = "127.0.0.1:9"
+	r.RemoteAddr, r.Host = "127.0.0.1:9", "localhost"
 	return monitor.User{Principal: auth.Principal{User: name}, From: auth.InfoOf(r)}
 }
 

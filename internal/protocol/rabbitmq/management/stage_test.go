@@ -119,7 +119,7 @@ func (s *stage) askAs(user, method, path string, body any) (int, any, string) {
 		sent = string(b)
 	}
 	r := httptest.NewRequest(method, "/api/"+path, strings.NewReader(sent))
-	r.RemoteAddr = "127.0.0.1:9"
+	r.RemoteAddr, r.Host = "127.0.0.1:9", "localhost"
 	r.SetBasicAuth(user, user)
 	w := httptest.NewRecorder()
 	s.api.ServeHTTP(w, r)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/hex"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -113,6 +114,7 @@ func (s *Server) caller(ctx context.Context) (*client, *v2.Status) {
 	l.wire.Lock()
 	info := l.wire.Info()
 	l.wire.Unlock()
+	info.Proxied = info.Proxied || slices.ContainsFunc(socket.ForwardingHeaders, func(name string) bool { return header(ctx, name) != "" })
 	user, err := s.logIn(info, signed, header(ctx, keyTime))
 	if err != nil {
 		l.wire.Lock()
