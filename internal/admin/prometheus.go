@@ -44,13 +44,48 @@ func (a *Admin) Expose(path string, s prom.Source) {
 	a.pages.of[path] = append(a.pages.of[path], s)
 }
 
-// Metrics gives the handler of a listener that is for Prometheus alone: it wants no login. first is the page that
-// stands at /metrics there.
-func (a *Admin) Metrics(first string) http.Handler {
+// Metrics returns the handler of a listener that serves only metrics. first is the page at /metrics there, which needs
+// no login. Unless anonymous is set, the other pages with names need one, except from clients that may connect without.
+func (a *Admin) Metrics(first string, anonymous bool) http.Handler {
+	return a.metricsPages(first, func(r *http.Request) error {
+		if anonymous {
+			return nil
+		}
+		if c, err := a.seam(); err == nil {
+			if _, err := c.gate.Anonymous(auth.InfoOf(r)); err == nil {
+				return nil
+			}
+		}
+		return a.admitMonitor(r)
+	})
+}
+
+// metrics serves the pages on the HTTP port.
+func (a *Admin) metrics(w http.ResponseWriter, r *http.Request) {
+	a.metricsPages(MetricsPath, a.admitMonitor).ServeHTTP(w, r)
+}
+
+// admitMonitor returns an error unless the caller may see the names of all objects.
+func (a *Admin) admitMonitor(r *http.Request) error {
+	c, err := a.seam()
+	if err != nil {
+		return err
+	}
+	return c.admit(r, auth.Describe)
+}
+
+// metricsPages serves first at /metrics. It calls admit before it serves another page with names.
+func (a *Admin) metricsPages(first string, admit func(*http.Request) error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		path := strings.TrimSuffix(r.URL.Path, "/")
 		if path == MetricsPath {
 			path = first
+		}
+		if path != first && path != memoryPath && strings.HasPrefix(path, MetricsPath) {
+			if err := admit(r); err != nil {
+				http.Error(w, err.Error(), prepareError(w, err))
+				return
+			}
 		}
 		a.pages.mu.RLock()
 		of := a.pages.of[path]
@@ -69,20 +104,4 @@ func (a *Admin) Metrics(first string) http.Handler {
 			http.NotFound(w, r)
 		}
 	})
-}
-
-// metrics answers on the listener that is for more than Prometheus. Pages with names want the login of
-// who may see everything.
-func (a *Admin) metrics(w http.ResponseWriter, r *http.Request) {
-	if path := strings.TrimSuffix(r.URL.Path, "/"); path != MetricsPath && path != memoryPath {
-		c, err := a.seam()
-		if err == nil {
-			err = c.admit(r, auth.Describe)
-		}
-		if err != nil {
-			http.Error(w, err.Error(), prepareError(w, err))
-			return
-		}
-	}
-	a.Metrics(MetricsPath).ServeHTTP(w, r)
 }

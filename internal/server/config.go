@@ -98,6 +98,8 @@ type httpConfig struct {
 	Metrics   string `toml:"metrics"`          // for Prometheus alone
 	Kafka     string `toml:"metrics-kafka"`    // in place of kafka_exporter
 	RocketMQ  string `toml:"metrics-rocketmq"` // in place of rocketmq-exporter
+
+	AnonymousMetrics bool `toml:"metrics-anonymous"`
 }
 
 // The standard ports of a node. Protocols have theirs.
@@ -161,7 +163,8 @@ func (c *config) flags(f *pflag.FlagSet) {
 		"save CPU time on small, frequent disk operations by keeping a processor of the Go scheduler occupied; "+
 			"turn it off only to diagnose latency")
 	f.StringSliceVar(&c.AnonymousFrom, "anonymous-from", c.AnonymousFrom,
-		"networks (CIDR) from which Kafka and RocketMQ clients may connect without authentication, or none")
+		"networks (CIDR) from which Kafka and RocketMQ clients may connect without authentication; none; "+
+			"or "+likeGuest+" for wherever and as long as guest:guest can log in")
 	f.StringVar(&c.LoadBalancer, "load-balancer", c.LoadBalancer,
 		"host name or IP address of a load balancer to advertise to Kafka, RocketMQ and stream clients (see trine config haproxy)")
 	f.StringSliceVar(&c.ProxyProtocolFrom, "proxy-protocol-from", c.ProxyProtocolFrom,
@@ -177,7 +180,9 @@ func (c *config) flags(f *pflag.FlagSet) {
 	f.StringVar(&c.HTTP.ListenTLS, "https", c.HTTP.ListenTLS,
 		"listen address for the console and HTTP API over TLS (conventionally port 15671), or off")
 	f.StringVar(&c.HTTP.Metrics, "metrics", c.HTTP.Metrics,
-		"listen address for Prometheus metrics without authentication (conventionally port 15692), or off")
+		"listen address for Prometheus metrics (conventionally port 15692), or off")
+	f.BoolVar(&c.HTTP.AnonymousMetrics, "metrics-anonymous", c.HTTP.AnonymousMetrics,
+		"let every client of the metrics ports read the paths with names of queues, topics and groups without a login")
 	f.StringVar(&c.HTTP.Kafka, "metrics-kafka", c.HTTP.Kafka,
 		"listen address for kafka_exporter-compatible metrics without authentication (conventionally port 9308), or off")
 	f.StringVar(&c.HTTP.RocketMQ, "metrics-rocketmq", c.HTTP.RocketMQ,
@@ -294,8 +299,18 @@ func (c *config) peers() (map[core.NodeID]string, error) {
 	return all, nil
 }
 
+// likeGuest is the value of --anonymous-from that admits anonymous clients only while guest:guest can log in.
+const likeGuest = "like-guest"
+
+var allNetworks = []string{"0.0.0.0/0", "::/0"}
+
+func (c *config) anonymousLikeGuest() bool { return slices.Equal(c.AnonymousFrom, []string{likeGuest}) }
+
 // anonymousFrom gives the networks from where no name is needed.
 func (c *config) anonymousFrom() ([]netip.Prefix, error) {
+	if c.anonymousLikeGuest() {
+		return parseNetworks("anonymous-from", allNetworks)
+	}
 	return parseNetworks("anonymous-from", c.AnonymousFrom)
 }
 

@@ -147,7 +147,7 @@ func (c *config) openGate(seam front.Core, verifier *oauth.Verifier, cost auth.H
 		}
 	}
 	users, err := auth.New(seam.Cluster(), auth.Options{LoopbackUsers: near, Anonymous: from, OAuth: verifier, Chain: chain, Log: log,
-		Clock: seam.Cluster().Now, HashCost: cost, RemoteClients: c.acceptsRemoteClients()})
+		Clock: seam.Cluster().Now, HashCost: cost, RemoteClients: c.acceptsRemoteClients(), AnonymousLikeGuest: c.anonymousLikeGuest()})
 	if err != nil {
 		return nil, err
 	}

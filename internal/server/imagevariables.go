@@ -50,8 +50,11 @@ func (c *config) adoptImages(container configimport.Container, readFile func() e
 		return err
 	}
 	// Close what the image's own file opens. A list of specific networks is the operator's decision.
-	if r.LoginRequired && slices.Contains(c.AnonymousFrom, "0.0.0.0/0") {
+	switch {
+	case r.LoginRequired && (c.anonymousLikeGuest() || slices.Contains(c.AnonymousFrom, "0.0.0.0/0")):
 		c.AnonymousFrom = []string{"none"}
+	case r.KafkaStaysOpen && c.anonymousLikeGuest():
+		c.AnonymousFrom = slices.Clone(allNetworks)
 	}
 	if s := of[*amqp.Settings](c); r.GuestClosed && !slices.Contains(s.Loopback, "guest") {
 		s.Loopback = append(s.LoopbackUsers(), "guest")

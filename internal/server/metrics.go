@@ -30,7 +30,7 @@ func (s *server) serveMetrics(conns int) error {
 			return err
 		}
 		places := &visitors{max: conns}
-		h := newHTTPServer(s.admin.Metrics(one.page), MetricsHeaderBytes, places, s.log)
+		h := newHTTPServer(s.admin.Metrics(one.page, c.AnonymousMetrics), MetricsHeaderBytes, places, s.log)
 		s.http = append(s.http, h)
 		go h.Serve(l) // ends with endHTTP
 	}

@@ -78,6 +78,9 @@ type Result struct {
 	// LoginRequired reports that the variables describe a broker that serves no anonymous clients.
 	// GuestClosed reports that this broker has no user guest with the default password.
 	LoginRequired, GuestClosed bool
+	// KafkaStaysOpen reports that the variables ask for a Kafka listener without authentication, although they
+	// configure RabbitMQ's users.
+	KafkaStaysOpen bool
 }
 
 // With returns the lines that have the given status.

@@ -53,6 +53,7 @@ func ReadContainer(container Container) *Result {
 	// A RabbitMQ password or configuration file closes the other protocols too, unless Kafka's variables ask for an open listener.
 	kafkaIsOpen := kafka.byKey["listeners"] != nil || kafka.byKey["advertised.listeners"] != nil
 	all.LoginRequired = all.LoginRequired || kafka.result.LoginRequired || (rabbit.result.LoginRequired || files.hasConf) && !kafkaIsOpen
+	all.KafkaStaysOpen = !all.LoginRequired && (rabbit.result.LoginRequired || files.hasConf)
 	if rabbit.result.LoginRequired && rabbit.value("default_user") == "guest" && (!files.hasConf || rabbit.hasOwnPassword()) {
 		all.GuestClosed = false // guest has its own password
 	}

@@ -16,6 +16,7 @@ type Snapshot struct {
 	unread    []string       // documents that cannot be read, in order
 	near      []string       // users who may come from this machine only
 	anonymous []netip.Prefix // from where those may come who give no name
+	likeGuest bool           // Options.AnonymousLikeGuest
 	grants    []Grant        // permissions, by tenant and user
 	orphans   []Grant        // of users who do not exist
 	topics    map[string]*Topic
@@ -132,6 +133,11 @@ func (s *Snapshot) known(p *Principal) (d Decision, known bool) {
 }
 
 func (s *Snapshot) mayBeAnonymous(a netip.Addr) bool {
+	if s.likeGuest {
+		if _, known := s.known(&Principal{User: guestName, Addr: a}); !known {
+			return false
+		}
+	}
 	return admits(s.anonymous, a)
 }
 

@@ -1,8 +1,11 @@
 package auth_test
 
 import (
+	"net"
+	"net/netip"
 	"testing"
 
+	"trine/internal/front/socket"
 	"trine/internal/service/auth"
 	"trine/internal/service/auth/authtest"
 )
@@ -24,4 +27,28 @@ func TestDefaultPasswordIsReportedOnlyWhileRemoteClientsCanUseIt(t *testing.T) {
 	authtest.Equal(t, "the default password was set again", g.ExposesDefaultPassword(), true)
 	put(t, b, auth.RemoveUser("guest"))
 	authtest.Equal(t, "guest was deleted", g.ExposesDefaultPassword(), false)
+}
+
+func TestAnonymousAccessLikeGuestEndsWithTheDefaultLogin(t *testing.T) {
+	remote := socket.Info{Remote: &net.TCPAddr{IP: net.IPv4(10, 0, 0, 9)}}
+	o := auth.Options{Anonymous: []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0")}, AnonymousLikeGuest: true}
+	g, _ := opened(t, o)
+	expect := func(when string, want bool) {
+		t.Helper()
+		_, err := g.Anonymous(remote)
+		authtest.Equal(t, when+": a new client is admitted", err == nil, want)
+		read := auth.Need{Resource: auth.Resource{Type: auth.Cluster}, Op: auth.Describe}
+		authtest.Equal(t, when+": a connected client has access", g.Check(auth.Principal{Addr: auth.Addr(remote)}, read) == nil, want)
+	}
+	expect("guest is a loopback user", false)
+
+	o.LoopbackUsers = []string{}
+	g, b := opened(t, o)
+	expect("a new cluster", true)
+	put(t, b, user(t, "guest", "another"))
+	expect("another password", false)
+	put(t, b, user(t, "guest", "guest"))
+	expect("the default password was set again", true)
+	put(t, b, auth.RemoveUser("guest"))
+	expect("guest was deleted", false)
 }

@@ -117,6 +117,8 @@ type book struct {
 	near   []string
 	from   []netip.Prefix
 
+	likeGuest bool // Options.AnonymousLikeGuest
+
 	revocations revocations
 
 	guest          *account // the user that is there as installed; nil: none
@@ -189,6 +191,11 @@ func (b *book) snapshot() *Snapshot {
 			delete(s.users, name)
 		} else {
 			s.users[name] = a
+		}
+	}
+	if s.likeGuest = b.likeGuest; s.likeGuest {
+		if guest := s.users[guestName]; guest == nil || guest.Hash == nil || !guest.Hash.is(guestName) {
+			s.anonymous = nil
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(b.rules)) {

@@ -37,6 +37,9 @@ type Options struct {
 	Clock         func() core.Now // nil: the system clock
 	HashCost      HashCost
 	RemoteClients bool // other machines can reach a listener that accepts logins
+
+	// AnonymousLikeGuest limits Anonymous to the clients that could also log in as guest with the default password.
+	AnonymousLikeGuest bool
 }
 
 // Loopback is this machine's own addresses.
@@ -114,6 +117,9 @@ func New(c front.Cluster, o Options) (*Gate, error) {
 	}
 	if o.Anonymous == nil {
 		g.book.from = Loopback
+	}
+	if g.book.likeGuest = o.AnonymousLikeGuest; o.AnonymousLikeGuest && !g.chain.AcceptsLocalUsers() {
+		g.book.from = nil
 	}
 	g.now.Store(g.book.snapshot())
 	c.Watch(prefix, g.changed)
@@ -356,7 +362,9 @@ func (g *Gate) Anonymous(i socket.Info) (Principal, error) {
 	p := Principal{Addr: Addr(i)}
 	if !g.Snapshot().mayBeAnonymous(p.Addr) {
 		why := events.LoginRequired + ClientIP(p.Addr).String() + " is not in --anonymous-from"
-		if ClientIP(p.Addr) != p.Addr {
+		if g.Snapshot().likeGuest {
+			why += " (with like-guest, anonymous access lasts only while guest:guest can log in)"
+		} else if ClientIP(p.Addr) != p.Addr {
 			why += " (a proxied client does not count as localhost)"
 		}
 		return Principal{}, failure("log in", "", core.Denied, why)
