@@ -3,6 +3,7 @@
 #
 #   docker load < trine-VERSION-image-amd64.tar
 #   export TRINE_SECRET=$(docker run --rm trine secret new)
+#   export TRINE_PASSWORD=$(docker run --rm trine secret new)   # of the user admin; store it
 #   docker compose -f cluster.yaml up
 #
 # To reach all protocols from this machine through a load balancer, add haproxy.yaml.
@@ -12,6 +13,8 @@ x-node: &node
   restart: unless-stopped
 x-settings: &settings
   TRINE_SECRET: ${TRINE_SECRET:-} # required at the first start; the nodes then keep it in their volumes
+  RABBITMQ_USERNAME: admin
+  RABBITMQ_PASSWORD: ${TRINE_PASSWORD:-} # required at the first start; all clients must log in
   TRINE_LISTEN: 0.0.0.0:7400
   TRINE_PEERS: 1=trine-1:7400,2=trine-2:7400,3=trine-3:7400
   # A new cluster replicates everything durable. For existing volumes, run: trine cluster replicas 3

@@ -17,7 +17,7 @@ services:
     pull_policy: never # use the image from docker load
     command: [config, haproxy, --container, --nodes, "3", --wait, 5m, --http, "trine-1,trine-2,trine-3", --output, /data/haproxy.cfg]
     environment:
-      TRINE_USER: ${TRINE_USER:-guest:guest}
+      TRINE_USER: ${TRINE_USER:-admin:${TRINE_PASSWORD:-}}
     depends_on: [trine-1, trine-2, trine-3]
     volumes:
       - haproxy:/data

@@ -20,7 +20,7 @@ services:
       - "5672:5672"
       - "5552:5552" # stream protocol
       - "15672:15672" # web console and HTTP API
-      - "15692:15692" # Prometheus metrics
+      - "127.0.0.1:15692:15692" # Prometheus metrics
       # - "1883:1883" # MQTT
       # - "15675:15675" # MQTT over WebSocket
       # - "61613:61613" # STOMP

@@ -49,10 +49,10 @@ podAnnotations: {}
 # The first administrator. It is created when the cluster first starts; later, use `trine user` to change users.
 auth:
   username: admin
-  # Name of a Secret with the password. Required with Argo CD and `helm template`, unless you set the password here.
+  # Name of a Secret with the password.
   existingPasswordSecret: ""
   existingSecretPasswordKey: password
-  # If neither this nor existingPasswordSecret is set, the chart generates a password.
+  # If neither this nor existingPasswordSecret is set, a Job generates a password.
   password: ""
 
 # Secrets for external authentication. Its settings, such as auth_backends, belong in config.amqp.settings.
@@ -70,7 +70,7 @@ authBackends:
 
 # The secret with which nodes authenticate each other and encrypt their traffic.
 clusterSecret:
-  # Name of a Secret with the output of `trine secret new`. Required with Argo CD and `helm template`.
+  # Name of a Secret with the output of `trine secret new`. If it is empty, a Job generates the secret.
   existingSecret: ""
   existingSecretKey: secret
 
@@ -274,7 +274,8 @@ networkPolicy:
   extraEgress: []
 
 metrics:
-  # Serve metrics on port 15692 without authentication. Without a monitor, pod annotations announce the port.
+  # Serve metrics, with the names of queues and topics, on port 15692 without authentication.
+  # Without a monitor, pod annotations announce the port.
   enabled: false
   # The following require the Prometheus Operator. Enable at most one of the two monitors.
   podMonitor:
@@ -289,7 +290,7 @@ metrics:
     enabled: false
     labels: {}
 
-# Trine does not use the Kubernetes API, so no token is mounted.
+# The nodes do not use the Kubernetes API, so no token is mounted.
 serviceAccount:
   create: true
   name: ""

@@ -1,11 +1,11 @@
 # A three-node cluster that tolerates one node failure. Requires Kubernetes 1.28 or later, and three schedulable machines.
 # To try it on fewer machines, delete topologySpreadConstraints below.
 #
-#   kubectl create secret generic trine --from-literal=secret=$(trine secret new) --from-literal=admin-password=$(trine secret new)
+#   printf 'secret=%s\nadmin-password=%s\n' $(trine secret new) $(trine secret new) | kubectl create secret generic trine --from-env-file=/dev/stdin
 #   kubectl apply -f trine.yaml
 #
 # The initial user is admin, and its password is the Secret's admin-password key. A new cluster does not start without that key.
-# All clients must authenticate; metrics require no authentication.
+# All clients must authenticate; only the metrics without names of queues and topics require no login.
 # If the Secret of an existing cluster lacks the key, the cluster keeps its users and access rules. Any pod can then connect as
 # guest:guest, or anonymously over Kafka and RocketMQ. See docs/operate/UPGRADING.md to restrict access.
 #
@@ -68,7 +68,7 @@ spec:
       annotations:
         prometheus.io/scrape: "true"
         prometheus.io/port: "15692"
-        prometheus.io/path: /metrics/all
+        prometheus.io/path: /metrics # for each queue and topic, use /metrics/all and set TRINE_HTTP_METRICS_ANONYMOUS=true
     spec:
       enableServiceLinks: false # Trine would read the injected TRINE_* variables as settings
       terminationGracePeriodSeconds: 60

@@ -110,6 +110,9 @@ func starts(t *testing.T, c *container, settings string) {
 			given[e.Name] = "1" // what the cluster puts there: the node's number, a secret
 		}
 	}
+	if given["TRINE_PEERS"] != "" && given["RABBITMQ_USERNAME"] != "" && given["RABBITMQ_PASSWORD"] == "" {
+		given["RABBITMQ_PASSWORD"] = "exported" // as the instructions for the Compose cluster require
+	}
 	var variables []string
 	for name, value := range given {
 		t.Setenv(name, value)
@@ -122,8 +125,8 @@ func starts(t *testing.T, c *container, settings string) {
 	if err := errors.Join(now.load(settings, pflag.NewFlagSet("", pflag.ContinueOnError)), now.check()); err != nil {
 		t.Error(err)
 	}
-	if v := now.values(); len(c.Env) > 0 && (v["amqp.settings.default_pass"] == "" || v["anonymous-from"] != "[none]") {
-		t.Errorf("a new pod has no first administrator, or serves anonymous clients from %s", v["anonymous-from"])
+	if v := now.values(); len(now.Peers) > 0 && (v["amqp.settings.default_pass"] == "" || v["anonymous-from"] != "[none]") {
+		t.Errorf("a new cluster has no first administrator, or serves anonymous clients from %s", v["anonymous-from"])
 	}
 	if len(now.Peers) > 0 && (now.InitialReplicas != 3 || now.Replicas != 0) {
 		t.Errorf("initial-replicas is %d and replicas is %d, but only a new cluster must get 3 replicas", now.InitialReplicas, now.Replicas)

@@ -260,6 +260,6 @@ func SecretCommand() *cobra.Command {
 		Long:  "Generate a random cluster secret and print it. The secret is not stored.",
 		Args:  cobra.NoArgs,
 		Run:   func(cmd *cobra.Command, _ []string) { fmt.Fprintln(cmd.OutOrStdout(), secret.New()) },
-	})
+	}, kubernetesSecretCommand())
 	return show
 }

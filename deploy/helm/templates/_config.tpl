@@ -71,6 +71,7 @@ auto.create.topics.enable: kafka.auto-create
   {{- $_ := set $settings "kafka.replicas" $replicas }}
 {{- end }}
 {{- $defaults := dict "anonymous-from" (list "none") "kafka.min-in-sync" (ge (int $replicas) 3 | ternary 2 1) }}
+{{- if .Values.metrics.enabled }}{{ $_ := set $defaults "http.metrics-anonymous" true }}{{ end }}
 {{- /* A restarted pod must not lead while clients may have its old address, which DNS caches keep for 30 s. */}}
 {{- $_ := set $defaults "kafka.settings.leader.imbalance.check.interval.seconds" (sub .Values.minReadySeconds 5 | max 10) }}
 {{- range $key, $value := $defaults }}

@@ -65,7 +65,7 @@ annotations: {{- toYaml . | nindent 2 }}
 {{ .Values.tls.existingSecret | default (printf "%s-tls" (include "trine.fullname" .)) }}
 {{- end }}
 
-{{/* trine.podDefaults renders the fields that the nodes' pods and the test pod share. */}}
+{{/* trine.podDefaults renders the fields that the nodes' pods share with the test pod and the Jobs. */}}
 {{- define "trine.podDefaults" -}}
 serviceAccountName: {{ include "trine.serviceAccount" . | quote }}
 automountServiceAccountToken: false

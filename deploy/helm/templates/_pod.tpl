@@ -65,3 +65,25 @@ priorityClassName: {{ quote . }}
 {{ toYaml . }}
 {{- end }}
 {{- end }}
+
+{{/* trine.secretsPod renders the pod that generates a Secret. It takes root, account, selector and args. */}}
+{{- define "trine.secretsPod" -}}
+{{- $values := .root.Values }}
+{{- $spec := include "trine.podDefaults" .root | fromYaml }}
+{{- $_ := set $spec "serviceAccountName" .account }}
+{{- $_ = set $spec "automountServiceAccountToken" true -}}
+metadata:
+  labels: {{- merge (dict) .selector ($values.podLabels | default dict) ($values.commonLabels | default dict) | toYaml | nindent 4 }}
+spec:
+  {{- toYaml $spec | nindent 2 }}
+  restartPolicy: OnFailure
+  containers:
+    - name: generate
+      image: {{ include "trine.image" .root | quote }}
+      imagePullPolicy: {{ $values.image.pullPolicy }}
+      args: {{ toJson .args }}
+      resources:
+        requests: {cpu: 50m, memory: 64Mi}
+        limits: {cpu: 500m, memory: 256Mi}
+      securityContext: {{- toYaml $values.containerSecurityContext | nindent 8 }}
+{{- end }}

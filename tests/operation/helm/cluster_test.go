@@ -64,7 +64,9 @@ func (c *cluster) trine(args ...string) string {
 }
 
 func (c *cluster) install(t *testing.T) {
-	c.rollOut("--set", "minReadySeconds=0") // so that only the readiness probe paces updates
+	c.upgrade("--set", "minReadySeconds=0") // so that only the readiness probe paces updates
+	c.runJobs()
+	c.rollOut()
 	admin, err := c.secret("trine-admin")
 	check(t, err)
 	c.password = string(admin["password"])

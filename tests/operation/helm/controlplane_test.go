@@ -71,6 +71,7 @@ func tool(input, name string, args ...string) (string, error) {
 type controlPlane struct {
 	dir    string // on a file system of its own
 	token  string
+	caFile string
 	client *http.Client
 }
 
@@ -83,6 +84,7 @@ func startControlPlane(t *testing.T) *controlPlane {
 
 	ca := certtest.NewAuthority(t, "kubernetes")
 	cert, key := ca.Sign(2, pkix.Name{CommonName: "kube-apiserver"})
+	c.caFile = ca.File
 	roots := x509.NewCertPool()
 	roots.AddCert(ca.Cert)
 	c.client = &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, MaxIdleConnsPerHost: 16}}
@@ -99,7 +101,7 @@ func startControlPlane(t *testing.T) *controlPlane {
 	c.start(t, "kube-apiserver", "--etcd-servers", "http://127.0.0.1:2379", "--bind-address", apiHost, "--advertise-address", apiHost,
 		"--tls-cert-file", cert, "--tls-private-key-file", key, "--token-auth-file", tokens, "--endpoint-reconciler-type", "none",
 		"--service-account-key-file", cert, "--service-account-signing-key-file", key, "--service-account-issuer", "https://trine.invalid",
-		"--service-cluster-ip-range", "10.96.0.0/24", "--feature-gates", "PodTopologyLabelsAdmission=true",
+		"--authorization-mode", "RBAC", "--service-cluster-ip-range", "10.96.0.0/24", "--feature-gates", "PodTopologyLabelsAdmission=true",
 		"--disable-admission-plugins", "StorageObjectInUseProtection")
 	await(t, "kube-apiserver", func() error { return c.call(t.Context(), "GET", "/readyz", "", nil) })
 	c.start(t, "kube-controller-manager", "--kubeconfig", kubeconfig, "--leader-elect=false", "--secure-port", "0",

@@ -92,6 +92,11 @@ func (k *kubelet) runPod(ctx context.Context, p pod) error {
 	if err := k.call(ctx, "GET", path, "", &s.pod); err != nil { // binding adds the zone label
 		return err
 	}
+	for !s.hasSecrets() {
+		if !sleep(ctx, syncInterval) {
+			return ctx.Err()
+		}
+	}
 	if err := s.prepare(); err != nil {
 		return err
 	}

@@ -26,6 +26,9 @@ type pod struct {
 		Labels                       map[string]string
 	}
 	Spec struct {
+		ServiceAccountName           string
+		AutomountServiceAccountToken bool
+
 		RestartPolicy   string
 		SecurityContext struct{ RunAsUser, RunAsGroup, FSGroup uint32 }
 		Containers      []struct {
@@ -79,6 +82,21 @@ type sandbox struct {
 	pod  pod
 	root string
 	env  []string
+}
+
+// hasSecrets reports whether the Secrets of the pod's volumes exist.
+func (s *sandbox) hasSecrets() bool {
+	for _, v := range s.pod.Spec.Volumes {
+		if v.Projected == nil {
+			continue
+		}
+		for _, source := range v.Projected.Sources {
+			if _, err := s.secret(source.Secret.Name); err != nil {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // prepare creates what the image and the kubelet provide to a container.

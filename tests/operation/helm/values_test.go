@@ -33,16 +33,13 @@ func parseYAML(t *testing.T, text []byte) (tree map[string]any) {
 	return tree
 }
 
-var generatedSecrets = regexp.MustCompile(`(?m)^  (secret|password): \S{60}$`)
-
-// renderTree renders the chart without its random secrets.
+// renderTree renders the chart with values.
 func renderTree(values map[string]any, args ...string) (string, error) {
 	text, err := yaml.Marshal(values)
 	if err != nil {
 		return "", err
 	}
-	out, err := render(string(text), args...)
-	return generatedSecrets.ReplaceAllString(out, ""), err
+	return render(string(text), args...)
 }
 
 // In YAML, a key without a value is null. Users write that when they comment out the entries of a map or list.
@@ -131,7 +128,7 @@ func TestConfigBecomesTrinesSettings(t *testing.T) {
 	}{
 		{[]string{"--values", features}, []string{"log.retention.bytes.*10000000000", "partitions = 6", "Zürich", `tls.server.mode.*enforcing`,
 			`mqtt-listen-tls = .:8883.`, `proxy-protocol-from = ..192.0.2.0/28`,
-			`audit.stream = true`,
+			`audit.stream = true`, `metrics-anonymous = true`,
 			`web-stomp-listen-tls = .:15673.`, `tier.url = .s3://history/prod.`, `tier.endpoint = .https://s3.invalid:9000.`}},
 		{[]string{"--values", alternatives}, []string{`rack = .a.`, `advertise = .mq-3.mq.invalid.`, "tier.instance-credentials = true",
 			`web-mqtt-listen = .:15675.`, `stomp-listen = .:61613.`}},
@@ -295,19 +292,22 @@ func testSecretsAreKept(t *testing.T, c *controlPlane) {
 		return map[string]string{"password": string(admin["password"]), "secret": string(cluster["secret"])}
 	}
 	r.upgrade()
+	r.runJobs()
 	first := secrets()
 	r.upgrade("--set", "config.log-level=debug")
 	r.refuse("other credentials", "--set", "auth.password=another")
 	r.refuse("other credentials", "--set", "auth.username=another")
 
 	// Argo CD and similar tools render without access to the cluster.
-	regenerated := r.run("helm", "template", "trine", chart, "--show-only", "templates/secrets.yaml")
-	if _, err := tool(regenerated, "kubectl", "apply", "-f", "-"); err == nil || !strings.Contains(err.Error(), "immutable") {
-		t.Errorf("applying regenerated Secrets: got %v, want an error", err)
+	rendered := r.run("helm", "template", "trine", chart, "--show-only", "templates/secrets.yaml")
+	_, err := tool(rendered, "kubectl", "apply", "-f", "-")
+	check(t, err)
+	if out := r.runJobs(); strings.Count(out, "already exists") != 2 {
+		t.Errorf("the Jobs printed %q, want that both Secrets exist", out)
 	}
 	r.run("helm", "uninstall", "trine")
 	r.upgrade()
-	if now := secrets(); !maps.Equal(now, first) || len(first["password"]) < 32 || first["password"] == first["secret"] {
+	if now := secrets(); !maps.Equal(now, first) || len(first["password"]) < 26 || first["password"] == first["secret"] {
 		t.Errorf("the secrets were %q, and are now %q", first, now)
 	}
 }
