@@ -21,7 +21,6 @@ var rawReaders = map[string]string{
 	"util/generated.Commit":                 "flushes a directory",
 	"cli/messages.read":                     "decodes lines, but not the bytes between delimiters",
 	"cli/messages.readFile":                 "exact bytes of a message body",
-	"cli/messages.run":                      "locks the pipe without reading it",
 	"cli/queues.body":                       "exact bytes of a message body",
 	"cli/topics.publish":                    "exact bytes of a message body",
 	"service/auditlog.open":                 "written by Trine",
