@@ -18,7 +18,7 @@ var releases = []struct {
 	commit string
 	knows  int
 }{{"b448887", 1}, {"8f2c15e", 2}, {"731bc86", 3}, {"eff709f", 4}, {"3d30062", 6}, {"66fddf6e", 8}, {"43b2a89c", 12},
-	{"b782794f", 14}, {"f54d9318", 16}, {"4ceda1f6", 17}}
+	{"b782794f", 14}, {"f54d9318", 16}, {"4ceda1f6", 17}, {"37acdd4d", 18}}
 
 func init() { download = downloadReleaseModules }
 

@@ -166,5 +166,9 @@ func (p *Process) Output() string {
 	return string(b[min(p.state().logOffset, int64(len(b))):])
 }
 
+// Unreplicated is the entry of Process.Env with which a new cluster keeps one replica by default, unless it has
+// --replicas. It is for drills and tests that choose the mode of each queue and topic. Early releases ignore it.
+const Unreplicated = "TRINE_INITIAL_REPLICAS=1"
+
 // CrashOnPanic is the entry of Process.Env that makes a node exit on any panic, so that a test cannot overlook one.
 const CrashOnPanic = "GOTRACEBACK=crash"

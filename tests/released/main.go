@@ -2,7 +2,8 @@
 //
 //	released make  BINARY LABEL [FEATURE...]
 //	                                fills data directories with BINARY and packs them: LABEL-*.tar.zst
-//	released check BINARY [FILE...] opens a copy of each archive with BINARY and looks for all of it
+//	released backup BINARY FILE     opens an archive with BINARY, and writes a backup of it beside it
+//	released check BINARY [FILE...] opens a copy of each archive, or restores a backup, and checks all its features
 //	released open  BINARY FILE      opens one to look at it by hand, until its standard input ends
 //
 // Nodes listen on the standard ports of 127.0.0.1 to .4. Archives are named COMMIT-NODES-END, in testdata. With
@@ -42,7 +43,7 @@ func features() (all []feature) {
 }
 
 func main() {
-	if len(os.Args) < 3 || os.Args[1] == "make" && len(os.Args) < 4 {
+	if len(os.Args) < 3 || os.Args[1] != "check" && len(os.Args) < 4 {
 		fmt.Fprintln(os.Stderr, "released make BINARY LABEL [FEATURE...] | released check BINARY [ARCHIVE...]")
 		os.Exit(2)
 	}
@@ -51,6 +52,8 @@ func main() {
 	case err != nil:
 	case os.Args[1] == "make":
 		err = makeAll(program, os.Args[3], os.Args[4:])
+	case os.Args[1] == "backup":
+		err = makeBackup(program, os.Args[3])
 	case os.Args[1] == "open":
 		err = opened(program, os.Args[3], func(c *cluster, _ map[string]bool) error {
 			fmt.Println(c.dir)
@@ -60,7 +63,7 @@ func main() {
 	default:
 		files := os.Args[3:]
 		if len(files) == 0 {
-			files, _ = filepath.Glob("testdata/*.tar.zst")
+			files, _ = filepath.Glob("testdata/*")
 		}
 		err = checkAll(program, files)
 	}
@@ -149,7 +152,32 @@ func checkAll(program string, files []string) error {
 	return nil
 }
 
+// checkFeatures checks those features that a cluster has, and returns the failures and the number of checks.
+func (c *cluster) checkFeatures(has map[string]bool) (failed []string, n int) {
+	for _, f := range features() {
+		if !has[f.name] {
+			continue
+		}
+		n++
+		done := make(chan error, 1)
+		go func() { done <- f.check(c) }() // a check that hangs is abandoned, because the program ends soon
+		var err error
+		select {
+		case err = <-done:
+		case <-time.After(2 * time.Minute):
+			err = errors.New("no end after two minutes")
+		}
+		if err != nil {
+			failed = append(failed, f.name+": "+err.Error())
+		}
+	}
+	return failed, n
+}
+
 func checkOne(program, name string) (failed []string, n int, err error) {
+	if strings.HasSuffix(name, backupSuffix) {
+		return checkBackup(program, name)
+	}
 	err = opened(program, name, func(c *cluster, has map[string]bool) error {
 		if err := tieringNeedsItsVersion(c); err != nil {
 			return err
@@ -158,23 +186,7 @@ func checkOne(program, name string) (failed []string, n int, err error) {
 		if err != nil {
 			return err
 		}
-		for _, f := range features() {
-			if !has[f.name] {
-				continue
-			}
-			n++
-			done := make(chan error, 1)
-			go func() { done <- f.check(c) }() // what hangs is left behind: the program ends soon
-			var err error
-			select {
-			case err = <-done:
-			case <-time.After(2 * time.Minute):
-				err = errors.New("no end after two minutes")
-			}
-			if err != nil {
-				failed = append(failed, f.name+": "+err.Error())
-			}
-		}
+		failed, n = c.checkFeatures(has)
 		if err := checkRepair(); err != nil {
 			return fmt.Errorf("automatic repair after the upgrade: %w", err)
 		}
@@ -194,6 +206,22 @@ func checkOne(program, name string) (failed []string, n int, err error) {
 	return failed, n, err
 }
 
+// archiveSuffix ends the name of an archive.
+const archiveSuffix = ".tar.zst"
+
+// unpackFeatures unpacks an archive into a directory, and returns the names of its features.
+func unpackFeatures(name, dir string) (map[string]bool, error) {
+	if err := unpack(name, dir); err != nil {
+		return nil, err
+	}
+	b, err := os.ReadFile(filepath.Join(dir, "features"))
+	has := map[string]bool{}
+	for _, f := range strings.Fields(string(b)) {
+		has[f] = true
+	}
+	return has, err
+}
+
 // opened starts a copy of an archive's nodes and gives the features that it has.
 func opened(program, name string, do func(c *cluster, has map[string]bool) error) error {
 	dir, err := os.MkdirTemp("", "released-")
@@ -201,16 +229,9 @@ func opened(program, name string, do func(c *cluster, has map[string]bool) error
 		return err
 	}
 	defer os.RemoveAll(dir)
-	if err := unpack(name, dir); err != nil {
-		return err
-	}
-	b, err := os.ReadFile(filepath.Join(dir, "features"))
+	has, err := unpackFeatures(name, dir)
 	if err != nil {
 		return err
-	}
-	has := map[string]bool{}
-	for _, f := range strings.Fields(string(b)) {
-		has[f] = true
 	}
 	c := &cluster{program: program, dir: dir, n: 1}
 	if _, err := os.Stat(c.node(2)); err == nil {

@@ -35,7 +35,7 @@ func TestStoredDataOfEarlierReleasesOpens(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	archives, err := filepath.Glob("testdata/*.tar.zst")
+	archives, err := filepath.Glob("testdata/*")
 	if err != nil || len(archives) < 4 {
 		t.Fatalf("%d archives, %v", len(archives), err)
 	}

@@ -267,8 +267,8 @@ func renumber(r *run) {
 	r.hosts[r.disturbed-1] = address
 }
 
-// previousRelease is the commit of release 0.12.0.
-const previousRelease = "4ceda1f6"
+// previousRelease is the commit of release 0.13.0.
+const previousRelease = "37acdd4d"
 
 func usePreviousRelease(r *run) {
 	r.disturbed = 1

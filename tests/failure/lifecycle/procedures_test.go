@@ -17,7 +17,7 @@ import (
 	"trine/tests/support/nodes"
 )
 
-const previousRelease = "4ceda1f6"
+const previousRelease = "37acdd4d"
 
 // procedure is a section of docs/operate. When its function returns, the operator has done everything that it says.
 type procedure struct {

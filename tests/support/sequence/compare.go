@@ -15,7 +15,7 @@ import (
 )
 
 // previousRelease is the commit that CompareWithRelease builds.
-const previousRelease = "4ceda1f6"
+const previousRelease = "37acdd4d"
 
 // transcriptsMax is the number of differences whose whole transcript is printed.
 const transcriptsMax = 10

@@ -1,0 +1,57 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+)
+
+// backupSuffix ends the name of a backup in testdata. The backup is of the archive with the same name.
+const backupSuffix = ".trinebackup"
+
+// notInBackups are the features whose checks need something that a backup does not contain, by design.
+var notInBackups = map[string]string{}
+
+// makeBackup backs up an archive's cluster with the program that created the archive.
+func makeBackup(program, archive string) error {
+	return opened(program, archive, func(c *cluster, _ map[string]bool) error {
+		_, err := c.run("backup create " + strings.TrimSuffix(archive, archiveSuffix) + backupSuffix)
+		return err
+	})
+}
+
+// checkBackup restores a backup into a new cluster of three nodes, and checks the features of its archive.
+func checkBackup(program, name string) (failed []string, n int, err error) {
+	dir, err := os.MkdirTemp("", "released-")
+	if err != nil {
+		return nil, 0, err
+	}
+	defer os.RemoveAll(dir)
+	original := filepath.Join(dir, "original")
+	if err := os.Mkdir(original, 0o750); err != nil {
+		return nil, 0, err
+	}
+	has, err := unpackFeatures(strings.TrimSuffix(name, backupSuffix)+archiveSuffix, original)
+	if err != nil {
+		return nil, 0, err
+	}
+	c := &cluster{program: program, dir: dir, n: 3}
+	if err := c.openBucket(); err != nil {
+		return nil, 0, err
+	}
+	defer c.bucket.Close()
+	defer c.stop(syscall.SIGKILL)
+	if err := c.start(); err != nil {
+		return nil, 0, err
+	}
+	if _, err := c.run("backup restore " + name); err != nil {
+		return nil, 0, fmt.Errorf("%w\n%s", err, c.said())
+	}
+	for feature := range notInBackups {
+		delete(has, feature)
+	}
+	failed, n = c.checkFeatures(has)
+	return failed, n, nil
+}
