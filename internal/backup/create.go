@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"trine/internal/backup/archive"
 	"trine/internal/core"
@@ -22,13 +21,15 @@ import (
 type taken struct {
 	*core.Stream
 	archive.Held
-	at          core.Offset // what is read next
-	fromReplica bool        // the last read found no leader
-	omitted     omissions
-	untracked   string      // why its core.Tracking is missing
-	undecodable string      // why a batch is missing; unlike Lacks, a later pass cannot make up for it
-	moreBatches int         // further undecodable batches
-	localStart  core.Offset // where a backup with Choice.LocalOnly has begun to read
+	at            core.Offset // what is read next
+	fromReplica   bool        // the last read found no leader
+	omitted       omissions
+	transactional bool        // a read has met a transaction
+	missedCut     bool        // it could not be read when the transactions were selected
+	untracked     string      // why its core.Tracking is missing
+	undecodable   string      // why a batch is missing; unlike Lacks, a later pass cannot make up for it
+	moreBatches   int         // further undecodable batches
+	localStart    core.Offset // where a backup with Choice.LocalOnly has begun to read
 }
 
 // describeGaps returns what the backup lacks of the stream, or "" if it is complete.
@@ -39,6 +40,9 @@ func (t *taken) describeGaps() string {
 	}
 	return strings.Join(slices.DeleteFunc(gaps, func(gap string) bool { return gap == "" }), "; ")
 }
+
+// localMessages describes the selection of a backup with Choice.LocalOnly.
+const localMessages = "messages on local disks"
 
 // writing is one backup under way.
 type writing struct {
@@ -56,8 +60,7 @@ type writing struct {
 	remoteBytes   int          // see remoteReadBytes; less if memory is low
 	remoteReaders atomic.Int32 // that share remoteBytes
 
-	firstTransaction    sync.Once // sets transactionDeadline
-	transactionDeadline time.Time
+	cut transactionCut
 }
 
 // Write writes a backup. What cannot be read is named in its contents, and is no error.
@@ -78,7 +81,7 @@ func (s *Server) write(ctx context.Context, choice Choice, w io.Writer, compress
 	b.remoteBytes = reserved.Bytes() / 2
 	b.contents.Begin = archive.Begin{At: s.stamp(), Release: s.o.Release, Only: choice.words()}
 	if choice.LocalOnly {
-		b.contents.Only = append(b.contents.Only, "messages on local disks")
+		b.contents.Only = append(b.contents.Only, localMessages)
 	}
 	if err := b.put(archive.KindBegin, b.contents.Begin.Fields); err != nil {
 		return nil, err
@@ -129,10 +132,13 @@ func (b *writing) last(ctx context.Context) ([]core.Document, error) {
 	if _, err := b.look(ctx); err != nil {
 		return nil, err
 	}
-	if err := b.pass(ctx, hasMessages, reader{}); err != nil {
+	if err := b.pass(ctx, joinsTransactions, reader{}); err != nil {
 		return nil, err
 	}
-	if err := b.pass(ctx, func(t *taken) bool { return !hasMessages(t) }, reader{final: true}); err != nil {
+	if err := b.fixCut(ctx); err != nil {
+		return nil, err
+	}
+	if err := b.pass(ctx, func(t *taken) bool { return !hasMessages(t) }, reader{}); err != nil {
 		return nil, err
 	}
 	if err := b.writeTracking(ctx); err != nil {
@@ -145,7 +151,7 @@ func (b *writing) last(ctx context.Context) ([]core.Document, error) {
 	if err != nil {
 		return nil, err
 	}
-	return documents, b.pass(ctx, hasMessages, reader{final: true, all: true})
+	return documents, b.pass(ctx, hasMessages, reader{all: true})
 }
 
 // runs are those of the nodes that live.
@@ -235,7 +241,7 @@ func (b *writing) pass(ctx context.Context, wanted func(*taken) bool, how reader
 	var wait sync.WaitGroup
 	for range readers {
 		wait.Go(func() { // ends with next, and is waited for below
-			r := reader{writing: b, final: how.final}
+			r := reader{writing: b}
 			defer r.coder.Close()
 			for t := range next {
 				r.all = how.all && t.Lacks == "" // else it was not read before

@@ -35,9 +35,6 @@ func (r *restoring) finish(ctx context.Context, c *archive.Contents) (*Restored,
 		if err := r.restoreDeadLetters(ctx, st); err != nil {
 			return nil, err
 		}
-		if err := r.restoreTTLs(ctx, st, h.TTLRules); err != nil {
-			return nil, err
-		}
 		if st.Queue == nil && h.Start > 0 {
 			if _, err := await(ctx, func(done func(core.Offset, error)) {
 				r.s.c.Log().Trim(core.Trim{Stream: st.id, Before: min(h.Start, st.next)}, done)
@@ -45,6 +42,9 @@ func (r *restoring) finish(ctx context.Context, c *archive.Contents) (*Restored,
 				return nil, err
 			}
 		}
+	}
+	if err := r.restoreQueueStates(ctx, c.Streams); err != nil {
+		return nil, err
 	}
 	done.Contents, done.Lacks = Summarize(&kept), append(done.Lacks, Lacks(&kept)...)
 	for _, s := range done.Contents {
@@ -106,6 +106,9 @@ func (r *restoring) adopt() (cs []core.Change) {
 		}
 		labels := reconcile.Restored(&core.Definition{Policy: st.Policy, Labels: r.here.Labels(st.Labels)})
 		a := core.Alteration{Keep: &st.Keep, Queue: st.Queue, Labels: labels}
+		if st.Queue == nil && r.s.c.Cluster().Version() >= core.SafeDefaultsVersion {
+			a.RestoredAt = r.s.stamp()
+		}
 		if !st.Policy.Raft() && st.Policy.MinInSync > 1 || st.Policy.MinZones > 0 {
 			a.Policy = &st.Policy
 		}

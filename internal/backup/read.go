@@ -27,7 +27,6 @@ const (
 // reader reads one stream after another.
 type reader struct {
 	*writing
-	final       bool // no later pass reads these streams, so open transactions cannot be left to it
 	all         bool // what is settled too
 	uncommitted bool // reads continue behind open transactions
 	coder       record.Coder
@@ -53,6 +52,14 @@ func (r *reader) read(ctx context.Context, t *taken) error {
 		if end < 0 {
 			end = a.Committed
 		}
+		if !r.uncommitted && hasTransactions(&a) {
+			if t.transactional = true; r.cut.fixed {
+				if err := r.applyCut(ctx, t, end); err != nil {
+					return t.failed(ctx, err)
+				}
+				continue
+			}
+		}
 		if r.uncommitted {
 			a.Batches = below(a.Batches, end)
 		} else if t.Keep.Compact { // a later record of a key may have taken the place of one below
@@ -71,15 +78,7 @@ func (r *reader) read(ctx context.Context, t *taken) error {
 			return nil
 		default:
 			t.at = max(t.at, a.Stable) // nothing is left up to there
-			if t.at >= end || a.Stable == a.Committed || !r.final {
-				return nil
-			}
-			if r.awaitTransaction(ctx) {
-				continue
-			}
-			if err := r.passOpenTransactions(ctx, t, end); err != nil {
-				return t.failed(ctx, err)
-			}
+			return nil
 		}
 	}
 	return nil
@@ -198,6 +197,9 @@ func (r *reader) take(t *taken, a *core.ReadAnswer, queue *messages.QueueState) 
 		}
 		from := t.at
 		t.at = h.Next()
+		if h.Control() && record.MarkerOf(b) == record.Commit {
+			r.cut.admit(&h)
+		}
 		if omitted := t.omitted.omits(&h); aborted.Pass(&h, b) || omitted {
 			continue
 		}

@@ -86,7 +86,7 @@ func (x *transactions) end(producer int64, m record.Marker) {
 		x.committed = append(x.committed, x.open[producer]...)
 	}
 	delete(x.open, producer)
-	x.append(producer, record.NewMarker(m, producer, 0, 0, 1))
+	x.append(producer, record.NewMarker(m, producer, 0, 0, core.Stamp(x.next)))
 	x.markers[producer] = x.next - 1
 }
 
@@ -117,9 +117,12 @@ func TestBackupHasExactlyTheCommittedRecords(t *testing.T) {
 					x.end(producer, []record.Marker{record.Abort, record.Commit}[random.IntN(2)])
 				}
 			}
-			want, wait := x.messages(0), time.Duration(min(len(x.open), 1))*10*time.Second
+			want, wait, looks := x.messages(0), time.Duration(min(len(x.open), 1))*transactionWait, 0
 			c.before = func(what call) error { // what happens after the backup has stopped waiting is not in it
-				if r, ok := what.arg.(core.Read); ok && !r.Stable {
+				if what.verb == "documents" {
+					looks++
+				}
+				if r, ok := what.arg.(core.Read); ok && !r.Stable && looks == 3 {
 					x.end(1, record.Commit)
 					x.write(0)
 				}
@@ -127,7 +130,10 @@ func TestBackupHasExactlyTheCommittedRecords(t *testing.T) {
 			}
 			began := time.Now()
 			f := c.backup(Choice{})
-			expect(t, seed, fmt.Sprint(time.Since(began), Lacks(f.Contents)), fmt.Sprint(wait, []string{}))
+			if took := time.Since(began); took != wait && (wait == 0 || took != wait+markerWait) {
+				t.Errorf("seed %d: the backup took %v, want %v", seed, took, wait)
+			}
+			expect(t, seed, Lacks(f.Contents), []string{})
 			expect(t, seed, restored(t, f).messages(jobs), want)
 		}
 	})
@@ -137,7 +143,7 @@ func TestOpenTransactionDelaysTheBackup(t *testing.T) {
 	type row struct {
 		event       func(*transactions) error // before the first read that it applies to
 		at          time.Duration
-		behind      bool // the read passes the open transaction
+		behind      bool // the read passes the open transaction, in the last pass
 		coordinator core.NodeID
 		want, lacks string
 		took        time.Duration
@@ -153,7 +159,7 @@ func TestOpenTransactionDelaysTheBackup(t *testing.T) {
 		"truncation":          {event: func(x *transactions) error { x.c.broker.Truncate(jobs, 3); return nil }, behind: true, want: "0 [0:x 2:x] 3"},
 		"deletion":            {event: func(*transactions) error { return &core.Error{Kind: core.NotExist} }, behind: true, want: "0 [0:x] 1"},
 	}, func(t *testing.T, row row) {
-		c, began := newCluster(t), time.Now()
+		c, began, looks := newCluster(t), time.Now(), 0
 		x := newTransactions(c, 1)
 		c.define(core.Definition{Name: transactionStates + "0", Policy: core.Single(core.FlushEach), At: []core.NodeID{cmp.Or(row.coordinator, 2)}})
 		c.stop(3)
@@ -162,7 +168,10 @@ func TestOpenTransactionDelaysTheBackup(t *testing.T) {
 		}
 		c.before = func(what call) error {
 			event := row.event
-			if r, ok := what.arg.(core.Read); !ok || event == nil || time.Since(began) < row.at || r.Stable == row.behind {
+			if what.verb == "documents" {
+				looks++
+			}
+			if r, ok := what.arg.(core.Read); !ok || event == nil || time.Since(began) < row.at || row.behind && (r.Stable || looks < 3) {
 				return nil
 			}
 			row.event = nil

@@ -130,6 +130,7 @@ func TestSettingsThatCouldDropOrRefuseMessagesApplyOnlyWithTheCommit(t *testing.
 		f := source.backup(Choice{})
 		done := c.restore(f, Wish{})
 		expect(t, "restored", describe(), fmt.Sprint(strict, keep, []core.NodeID{1, 2}, core.Owner{}, zoned, queue))
+		expect(t, "start of the retention", c.Streams().Lookup(jobs).RestoredAt, c.s.stamp())
 		expect(t, "labels", string(c.Streams().Lookup(mail).Labels), `{"configured":"restored","node":1}`)
 		expectNotes(t, done, "kafka topic jobs requires 3 in-sync replicas, but this cluster has 2 nodes", "queue mail requires 2 zones, but this cluster has 1")
 
@@ -376,13 +377,13 @@ func TestQueueStateIsRestoredForTheMessagesInTheBackup(t *testing.T) {
 	clipped := core.QueueState{Known: 3, Unsettled: all, GivenUp: []core.CountedRange{dead.GivenUp[0], {OffsetRange: span(2, 2), Count: why}},
 		Progress: []core.ForwardProgress{{OffsetRange: span(2, 2), Progress: []byte("p")}}}
 	withTTLs := func(rules ...core.TTLRule) []core.QueueState {
-		return []core.QueueState{clipped, {Known: 3, Unsettled: all, TTLRules: rules}}
+		return []core.QueueState{clipped, {Known: 3, Delivered: 3, Unsettled: all, TTLRules: rules}}
 	}
 	changed := []core.TTLRule{{Ms: -1}, {From: 1, Ms: 0}}
 	inVirtualTime(t, map[string]row{
 		"old cluster": {core.ForwardProgressVersion - 1, 3, 5, nil, nil},
 		"no messages": {core.ForwardProgressVersion, 0, 5, nil, nil},
-		"no TTL":      {core.ForwardProgressVersion, 3, -1, nil, []core.QueueState{clipped}},
+		"no TTL":      {core.ForwardProgressVersion, 3, -1, nil, withTTLs()},
 		"last TTL":    {core.ForwardProgressVersion, 3, 5, nil, withTTLs(core.TTLRule{Ms: 5})},
 		"endless TTL": {core.ForwardProgressVersion, 3, math.MaxInt64, nil, withTTLs(core.TTLRule{Ms: 1<<40 - 2})},
 		"changed TTL": {core.ForwardProgressVersion, 3, 5, changed, withTTLs(changed...)},
@@ -390,7 +391,11 @@ func TestQueueStateIsRestoredForTheMessagesInTheBackup(t *testing.T) {
 		c, queue := newCluster(t), queueSettings()
 		c.broker.SetVersion(row.version)
 		queue.TTLMs = row.ttl
-		c.restore(craft(core.Definition{Name: mail, Queue: queue}, archive.Held{Start: 1, Next: row.next, TTLRules: row.rules}, block{archive.KindDeadLetters, dead.Fields}), Wish{})
+		held, blocks := archive.Held{Start: 1, Next: row.next, TTLRules: row.rules}, []block{{archive.KindDeadLetters, dead.Fields}}
+		if row.next > 0 {
+			held.Records, held.Bytes, blocks = 1, int64(len(newBatch(1, "x"))), append(blocks, batchesAt(1))
+		}
+		c.restore(craft(core.Definition{Name: mail, Queue: queue}, held, blocks...), Wish{})
 		var got []core.QueueState
 		for _, what := range c.called("adopt") {
 			got = append(got, what.arg.(core.Adoption).State)

@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/backup/archive"
 	"trine/internal/core"
+	"trine/internal/front/interop"
 )
 
 // Report describes a backup to its users.
@@ -29,6 +30,20 @@ func NewReport(c *archive.Contents) *Report {
 		r.Messages += r.Contents[i].Messages
 	}
 	return r
+}
+
+// Covers reports whether the backup's selection includes everything that wanted selects.
+func (r *Report) Covers(wanted *Choice) bool {
+	if len(r.Only) == 0 || r.Only[0] == localMessages {
+		return true
+	}
+	has := func(pattern string, one Choice) bool {
+		return slices.Contains(r.Only, one.words()[0]) || !strings.ContainsAny(pattern, `*?[`) &&
+			slices.ContainsFunc(r.Contents, func(s Summary) bool { return one.takes(thing{interop.Protocol(s.Protocol), s.Kind, s.Host, s.Name}) })
+	}
+	return !wanted.All() &&
+		!slices.ContainsFunc(wanted.Topics, func(p string) bool { return !has(p, Choice{Topics: []string{p}}) }) &&
+		!slices.ContainsFunc(wanted.Queues, func(p string) bool { return !has(p, Choice{Queues: []string{p}, Host: wanted.Host}) })
 }
 
 // Summary is one topic or queue in a backup.

@@ -32,7 +32,7 @@ func backupRestoreCommand() *cobra.Command {
 		Use:   "restore FILE|DIRECTORY|-",
 		Short: "Restore a backup into a running cluster",
 		Long: "Restore a backup into a running cluster of any size, through any node. If you specify a directory, the\n" +
-			"latest backup in it is used.\n\n" +
+			"newest backup in it that has everything to be restored is used.\n\n" +
 			"If the cluster is empty, everything is restored: users, permissions, policies, consumer offsets, and\n" +
 			"messages with their original offsets. If the cluster already has data, use --topic and --queue to select\n" +
 			"the topics and queues to restore.\n\n" +
@@ -44,7 +44,11 @@ func backupRestoreCommand() *cobra.Command {
 		RunE: func(_ *cobra.Command, args []string) error {
 			ctx, stop := term.UntilInterrupted()
 			defer stop()
-			f, err := readBackup(args[0])
+			path, err := chooseBackup(args[0], &backup.Choice{Topics: only.topics, Queues: only.queues, Host: only.host})
+			if err != nil {
+				return err
+			}
+			f, err := readBackup(path)
 			if err != nil {
 				return err
 			}

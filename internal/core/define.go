@@ -12,6 +12,9 @@ type Definition struct {
 
 	Role   Role
 	Origin uint64 // identifies a copied stream across clusters; 0 for a stream that was created by a client
+
+	// RestoredAt is when the stream was restored from a backup, or 0. Retention counts the age of its records from then.
+	RestoredAt Stamp
 }
 
 // Owner ties a stream or document to one connection of a node's process. Its front end removes it, or else the end of
@@ -34,6 +37,9 @@ type Keep struct {
 	DirtyRatio   float32
 
 	Tier Tiering `json:",omitzero"` // requires TierVersion, unless it is zero
+
+	// RestoredAt is set only in the result of Definition.Retention. No record counts as older than that time.
+	RestoredAt Stamp `json:"-"`
 }
 
 // QueueSettings are the rules of a queue machine. Zero fields mean without limit.
@@ -92,6 +98,8 @@ type Alteration struct {
 	At     []NodeID
 	Labels []byte
 	Role   *RoleChange
+
+	RestoredAt Stamp // see Definition.RestoredAt; 0 keeps it
 }
 
 // Member is one copy of a stream, as the catalog wishes it.

@@ -21,6 +21,22 @@ func (k *Keep) SegmentAgeMs() int64 {
 	return age
 }
 
+// Retention returns Keep with the time of the stream's restore.
+func (d *Definition) Retention() Keep {
+	k := d.Keep
+	k.RestoredAt = d.RestoredAt
+	return k
+}
+
+// Cutoff returns the timestamp before which records have expired. It has no meaning unless MsMax is positive.
+func (k *Keep) Cutoff(now Now) Stamp {
+	cutoff := now.RetentionCutoff(k.MsMax)
+	if k.RestoredAt != 0 && cutoff <= k.RestoredAt {
+		return noCutoff
+	}
+	return cutoff
+}
+
 // LocalRules are storage rules that a front end sets for the replica on its own node. Unlike Keep
 // they are neither replicated nor stored: each node derives them from the front end's metadata.
 // A zero field means no limit.

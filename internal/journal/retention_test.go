@@ -118,6 +118,25 @@ func TestRetentionRemovesRecordsOfSlowStreamsFromDisk(t *testing.T) {
 	}
 }
 
+func TestRetentionOfRestoredRecordsCountsFromTheRestore(t *testing.T) {
+	const restoredAfter = 300 // seconds
+	onBothWritePaths(t, "restored", core.Keep{MsMax: 60_000, RestoredAt: 1e9 + restoredAfter*1000}, func(w *slowWriter) {
+		w.put("k", "old")
+		w.run(restoredAfter+55, "x")
+		w.wantReadable("old", true)
+		if err := w.j.Close(); err != nil {
+			w.t.Fatal(err)
+		}
+		w.open()
+		if got := w.j.index.GetLocked(3).Retention.RestoredAt; got != 1e9+restoredAfter*1000 {
+			w.t.Fatalf("after a restart, the time of the restore is %d", got)
+		}
+		w.write(core.Write{Keep: w.j.index.GetLocked(3).Retention})
+		w.run(60, "x")
+		w.wantReadable("old", false)
+	})
+}
+
 func TestMaxCompactionLagRemovesDeletedValuesFromDisk(t *testing.T) {
 	for name, filler := range fillers {
 		onBothWritePaths(t, name, core.Keep{Compact: true, DirtyRatio: 0.99, TombstoneMs: 1000}, func(w *slowWriter) {

@@ -162,6 +162,7 @@ func (s *sourceStream) fields(c *wire.Coder) {
 	wire.List(c, 19, &s.At, func(n *core.NodeID, c *wire.Coder) { wire.Int(c, 1, n) })
 	c.Bytes(20, &s.Labels)
 	k.Tier.Field(c, 21)
+	wire.Int(c, 22, &s.RestoredAt)
 }
 
 func documentFields(d *core.Document, c *wire.Coder) {

@@ -13,7 +13,7 @@ func span(from, to core.Offset) core.OffsetRange { return core.OffsetRange{From:
 
 // samplePoll returns a response in which every field that is sent has a value.
 func samplePoll() *controlResponse {
-	definition := core.Definition{Name: "queue", Origin: 1 << 63, At: []core.NodeID{2, 1}, Labels: []byte("labels"),
+	definition := core.Definition{Name: "queue", Origin: 1 << 63, RestoredAt: 9, At: []core.NodeID{2, 1}, Labels: []byte("labels"),
 		Policy: core.InSync(3, 2, core.FlushEach).WithMinZones(2),
 		Keep: core.Keep{MsMax: 1, BytesMax: 2, SegmentBytes: 3, SegmentMs: 4, Compact: true, TombstoneMs: 5, CompactLagMs: 6,
 			DirtyRatio: 0.5, Tier: core.Tiering{Upload: true, Discard: true, LocalMs: 7, LocalBytes: 8}},
@@ -75,7 +75,7 @@ func TestMessagesSurviveEncoding(t *testing.T) {
 func TestSampleHasEverySetting(t *testing.T) {
 	poll := samplePoll().Poll
 	d, p := poll.Streams[0].Definition, poll.Progress[0]
-	for _, settings := range []any{d.Policy, d.Keep, *d.Queue, d.Queue.QueueOptions, p, *p.Queue} {
+	for _, settings := range []any{d.Policy, d.Retention(), *d.Queue, d.Queue.QueueOptions, p, *p.Queue} {
 		for field, value := range reflect.ValueOf(settings).Fields() {
 			if value.IsZero() {
 				t.Errorf("samplePoll has no value for %T.%s", settings, field.Name)

@@ -118,7 +118,7 @@ func TestEveryFieldOfABlockIsStored(t *testing.T) {
 	for _, want := range []fields{&Begin{}, &Stream{}, &Batches{}, &Tracking{}, &DeadLetters{}, &Documents{}, &Contents{}} {
 		fill(reflect.ValueOf(want).Elem(), new(int))
 		if s, ok := want.(*Stream); ok { // these belong to the cluster that has the stream
-			s.Owner, s.Role, s.Origin = core.Owner{}, 0, 0
+			s.Owner, s.Role, s.Origin, s.RestoredAt, s.Keep.RestoredAt = core.Owner{}, 0, 0, 0, 0
 		}
 		got := reflect.New(reflect.TypeOf(want).Elem()).Interface().(fields)
 		if err := Decode(wire.Append(nil, want.Fields), got.Fields); err != nil || !reflect.DeepEqual(got, want) {

@@ -14,6 +14,9 @@ func (c *Catalog) alter(st *stream, a *core.Alteration) {
 	if a.Keep != nil {
 		s.Keep = *a.Keep
 	}
+	if a.RestoredAt != 0 {
+		s.RestoredAt = a.RestoredAt
+	}
 	if a.Queue != nil {
 		s.Queue = a.Queue
 	}

@@ -17,6 +17,7 @@ import (
 
 func TestSettingsSurviveCommandsAndCheckpoints(t *testing.T) {
 	keep, queue := wiretest.Filled[core.Keep](), wiretest.Filled[core.QueueSettings]()
+	keep.RestoredAt = 0 // a definition has it outside Keep
 	plainKeep, plainQueue := keep, queue
 	plainKeep.Tier, plainQueue.QueueOptions = core.Tiering{}, core.QueueOptions{}
 	for _, want := range []core.Definition{
@@ -80,7 +81,7 @@ func TestNumberedFieldsRoundTrip(t *testing.T) {
 	roundTrip(t, (*raising).fields, wiretest.Filled[raising]())
 	roundTrip(t, (*draining).fields, wiretest.Filled[draining]())
 	roundTrip(t, roleChangeFields, wiretest.Filled[core.RoleChange]())
-	roundTrip(t, (*streamRole).fields, streamRole{1, 2, 3, 4, 5, new(wiretest.Filled[core.Takeover]())})
+	roundTrip(t, (*streamRole).fields, streamRole{1, 2, 3, 4, 5, new(wiretest.Filled[core.Takeover]()), 6})
 	x := registering{Peer: wiretest.Filled[core.Peer](), Registration: wiretest.Filled[Registration](), addresses: []address{{"a", "b"}}}
 	x.Addresses, x.Unflushed, x.unflushed = nil, nil, 1
 	roundTrip(t, (*registering).fields, x)

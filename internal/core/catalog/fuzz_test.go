@@ -33,7 +33,7 @@ func seeds() [][]byte {
 		RegisterRun(core.Peer{Node: 5, Disk: 80, Incarnation: 3}, Registration{Witness: true}),
 		Drain(core.Draining{Node: 3, Fewer: true}),
 		Put(by, []core.Change{{Key: "d0", Check: true}, {Key: core.ReadOnlyKey, Value: []byte("d")},
-			{Define: &core.Definition{Name: "f", Policy: pol, Role: core.RoleFollowing, Origin: 5}},
+			{Define: &core.Definition{Name: "f", Policy: pol, Role: core.RoleFollowing, Origin: 5, RestoredAt: 6}},
 			{Stream: "q0", To: "lost", Copied: true, Alter: &core.Alteration{Role: &core.RoleChange{Role: core.RoleFenced, Skip: 1}}}}),
 		Put(by, []core.Change{{Key: "d", Check: true, If: &core.Condition{Count: 3, Newest: 9}},
 			{Key: "q0", Check: true, If: &core.Condition{Stream: true, ID: 5 << 16, Settings: furnished().a.ByName("q0").Settings()}}}),

@@ -27,7 +27,8 @@ type addition struct {
 	origin uint64
 	change *core.RoleChange
 
-	condition *core.Condition // from core.ConditionsVersion on
+	condition  *core.Condition // from core.ConditionsVersion on
+	restoredAt core.Stamp      // from core.SafeDefaultsVersion on
 }
 
 func (p *linkedPut) fields(w *wire.Coder) {
@@ -41,6 +42,7 @@ func (p *linkedPut) fields(w *wire.Coder) {
 		wire.Name(w, 6, &a.origin)
 		wire.Value(w, 7, &a.change, roleChangeFields)
 		wire.Value(w, 8, &a.condition, conditionFields)
+		wire.Int(w, 9, &a.restoredAt)
 	})
 }
 
@@ -54,10 +56,10 @@ func roleChangeFields(r *core.RoleChange, w *wire.Coder) {
 func additionOf(ch *core.Change) addition {
 	a := addition{to: ch.To, check: ch.Check, copied: ch.Copied, condition: ch.If}
 	if ch.Define != nil {
-		a.role, a.origin = ch.Define.Role, ch.Define.Origin
+		a.role, a.origin, a.restoredAt = ch.Define.Role, ch.Define.Origin, ch.Define.RestoredAt
 	}
 	if ch.Alter != nil {
-		a.change = ch.Alter.Role
+		a.change, a.restoredAt = ch.Alter.Role, ch.Alter.RestoredAt
 	}
 	return a
 }
@@ -66,10 +68,10 @@ func additionOf(ch *core.Change) addition {
 func (a *addition) addTo(ch *core.Change) bool {
 	ch.To, ch.Check, ch.Copied, ch.If = a.to, a.check, a.copied, a.condition
 	if ch.Define != nil {
-		ch.Define.Role, ch.Define.Origin = a.role, a.origin
+		ch.Define.Role, ch.Define.Origin, ch.Define.RestoredAt = a.role, a.origin, a.restoredAt
 	}
 	if ch.Alter != nil {
-		ch.Alter.Role = a.change
+		ch.Alter.Role, ch.Alter.RestoredAt = a.change, a.restoredAt
 	}
 	return *a != addition{at: a.at} && (ch.Alter != nil || a.to == "" && a.change == nil) &&
 		(!a.check || ch.Define == nil && ch.Stream == "") && (a.check || a.condition == nil)
@@ -163,6 +165,7 @@ type streamRole struct {
 	revision      core.Revision
 	origin        uint64
 	takeover      *core.Takeover
+	restoredAt    core.Stamp
 }
 
 func (r *streamRole) fields(w *wire.Coder) {
@@ -175,13 +178,14 @@ func (r *streamRole) fields(w *wire.Coder) {
 		roleChangeFields(&t.RoleChange, w)
 		wire.Int(w, 10, &t.Revision)
 	})
+	wire.Int(w, 7, &r.restoredAt)
 }
 
 func (c *Catalog) roleFields(w *wire.Coder, n wire.Number, streams []*stream) {
 	var all []streamRole
 	for _, st := range streams {
-		if st.Role != core.RoleOwn || st.RoleRevision != st.Created || st.Origin != 0 {
-			all = append(all, streamRole{st.ID, st.Role, st.InitialRole, st.RoleRevision, st.Origin, st.Takeover})
+		if st.Role != core.RoleOwn || st.RoleRevision != st.Created || st.Origin != 0 || st.RestoredAt != 0 {
+			all = append(all, streamRole{st.ID, st.Role, st.InitialRole, st.RoleRevision, st.Origin, st.Takeover, st.RestoredAt})
 		}
 	}
 	if wire.List(w, n, &all, (*streamRole).fields); !w.Reading() {
@@ -194,5 +198,6 @@ func (c *Catalog) roleFields(w *wire.Coder, n wire.Number, streams []*stream) {
 			return
 		}
 		s.Role, s.InitialRole, s.RoleRevision, s.Origin, s.Takeover = r.role, r.initial, r.revision, r.origin, r.takeover
+		s.RestoredAt = r.restoredAt
 	}
 }

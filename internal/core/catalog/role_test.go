@@ -123,11 +123,12 @@ func TestRolesSurviveRenamesCheckpointsAndRecovery(t *testing.T) {
 		t.Errorf("after a repeated takeover: %+v", s)
 	}
 	fence := roleChange("s0", core.RoleChange{Role: core.RoleFenced})
-	fence.To = "lost"
+	fence.To, fence.Alter.RestoredAt = "lost", 5
 	mustPut(t, c, fence)
 	want := c.ByName("lost")
 	decoded, err := Decode(c.Encode())
-	if err != nil || !reflect.DeepEqual(decoded.ByName("lost"), want) || want.Role != core.RoleFenced || want.Takeover.Skip != 7 {
+	if err != nil || !reflect.DeepEqual(decoded.ByName("lost"), want) || want.Role != core.RoleFenced || want.Takeover.Skip != 7 ||
+		want.RestoredAt != 5 {
 		t.Fatalf("decoded %+v (%v), want %+v", decoded.ByName("lost"), err, want)
 	}
 	recovered, _, err := c.Recover(&Recovery{Cluster: 2, Index: c.Applied() + 1000, Nodes: []core.Member{{Node: 1, Disk: 16}},

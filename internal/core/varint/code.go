@@ -94,6 +94,9 @@ func DecodeCheckpoint(b []byte) (*core.Checkpoint, error) {
 	return c, d.End()
 }
 
+// hasRestoredAt is a bit in the byte of Keep.Compact. It is never set before core.SafeDefaultsVersion.
+const hasRestoredAt = 0x80
+
 // Keep puts a stream's rules of what is kept.
 func (e *Encoder) Keep(k *core.Keep) {
 	e.Int(k.MsMax)
@@ -101,6 +104,10 @@ func (e *Encoder) Keep(k *core.Keep) {
 	e.Int(k.SegmentBytes)
 	e.Int(k.SegmentMs)
 	e.Bool(k.Compact)
+	if k.RestoredAt != 0 {
+		e.b[len(e.b)-1] |= hasRestoredAt
+		e.Int(int64(k.RestoredAt))
+	}
 	e.Int(k.TombstoneMs)
 	e.Int(k.CompactLagMs)
 	e.Uint(uint64(math.Float32bits(k.DirtyRatio)))
@@ -108,9 +115,13 @@ func (e *Encoder) Keep(k *core.Keep) {
 
 // Keep takes them.
 func (d *Decoder) Keep() core.Keep {
-	return core.Keep{MsMax: d.Int(), BytesMax: d.Int(), SegmentBytes: d.Int(), SegmentMs: d.Int(),
-		Compact: d.Bool(), TombstoneMs: d.Int(), CompactLagMs: d.Int(),
-		DirtyRatio: math.Float32frombits(uint32(d.Uint()))}
+	k := core.Keep{MsMax: d.Int(), BytesMax: d.Int(), SegmentBytes: d.Int(), SegmentMs: d.Int()}
+	flags := d.Byte()
+	if k.Compact = flags&^hasRestoredAt != 0; flags&hasRestoredAt != 0 {
+		k.RestoredAt = core.Stamp(d.Int())
+	}
+	k.TombstoneMs, k.CompactLagMs, k.DirtyRatio = d.Int(), d.Int(), math.Float32frombits(uint32(d.Uint()))
+	return k
 }
 
 // Reclaim puts which records below an offset are wanted.

@@ -324,6 +324,9 @@ func (b *Broker) alter(l *log, a *core.Alteration, to string) error {
 	if a.Keep != nil {
 		s.Keep = *a.Keep
 	}
+	if a.RestoredAt != 0 {
+		s.RestoredAt = a.RestoredAt
+	}
 	if a.Queue != nil {
 		s.Queue = a.Queue
 	}

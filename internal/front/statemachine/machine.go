@@ -64,6 +64,7 @@ type Span struct {
 	Epoch       int16
 	End         record.Marker // not NoMarker: it ends here, and there are no records
 	Coordinator int32         // with End: the epoch of the coordinator that ends it
+	Decided     core.Stamp    // with End: the timestamp of the marker; 0 means now
 	At          core.Offset   // with End: where the marker is, once it was applied
 
 	// Append says whether the transaction may begin here. Where the stream needs to know that, the error of the

@@ -1,6 +1,7 @@
 package statemachine
 
 import (
+	"cmp"
 	"encoding/binary"
 
 	"trine/internal/core"
@@ -263,7 +264,7 @@ func (r *Runner) Turn() *Turn {
 func (b *Batch) Bytes() []byte {
 	s := b.writes[0].Span
 	if s != nil && s.End != record.NoMarker {
-		return record.NewMarker(s.End, s.Producer, s.Epoch, s.Coordinator, b.stamp)
+		return record.NewMarker(s.End, s.Producer, s.Epoch, s.Coordinator, cmp.Or(s.Decided, b.stamp))
 	}
 	var builder record.Builder
 	builder.Reset(0, 0, b.stamp)

@@ -107,7 +107,7 @@ func (s *Stream) RetentionStart(now core.Now) (start, bySize core.Offset) {
 		total += s.Parts[i].Bytes()
 	}
 	start, bySize = s.Start, s.Start
-	cutoff := now.RetentionCutoff(k.MsMax)
+	cutoff := k.Cutoff(now)
 	for i := range s.Parts {
 		p := &s.Parts[i]
 		if p.Last > s.Checkpoint.Index || p.Flags&format.PartOpen != 0 {

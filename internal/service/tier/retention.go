@@ -123,7 +123,7 @@ func (k *keeper) planExpiry(st *stream) task {
 		if o.MaxStamp < 0 || o.Listed == 0 && o.MaxStamp > now.Wall+futureMs {
 			return o.Created
 		}
-		return o.MaxStamp
+		return max(o.MaxStamp, st.Stream.RestoredAt)
 	}}
 	expired := l.exceeded(st.Manifest.Objects, st.PendingBytesMin)
 	if len(expired) == 0 {

@@ -83,10 +83,10 @@ func (r *Replica) rules(def *core.Stream) *core.Keep {
 	if def.Role == core.RoleFenced && deletes(&def.Keep) {
 		return &core.Keep{SegmentBytes: def.Keep.SegmentBytes}
 	}
-	if def.Keep.Tier == (core.Tiering{}) && !r.HasObjects {
+	if def.Keep.Tier == (core.Tiering{}) && !r.HasObjects && def.RestoredAt == 0 {
 		return &def.Keep
 	}
-	k := def.Keep
+	k := def.Retention()
 	if r.HasObjects {
 		k = core.Keep{SegmentBytes: k.SegmentBytes}
 	}

@@ -17,10 +17,12 @@ type Ending struct {
 	As          record.Marker
 	Coordinator int32 // the epoch of the transaction's coordinator
 	Append      core.TxnAppend
+	Decided     core.Stamp // the timestamp of the marker; 0 means now
 }
 
 func (c *Coordinator) endSpan(id uint64, q *Ending) {
-	s := &statemachine.Span{Producer: q.Producer, Epoch: q.Epoch, End: q.As, Coordinator: q.Coordinator, Append: q.Append}
+	s := &statemachine.Span{Producer: q.Producer, Epoch: q.Epoch, End: q.As, Coordinator: q.Coordinator, Append: q.Append,
+		Decided: q.Decided}
 	c.out.Write(statemachine.Write{Span: s, Replies: []statemachine.Reply{{ID: id, What: s}}})
 }
 

@@ -42,7 +42,8 @@ func (m *Manager) emptyExpired(led []*core.Stream) {
 		})
 	}
 	find(core.FindEnd, 0, func(end core.Offset, _ bool) {
-		cutoff := m.node.Now().RetentionCutoff(s.Keep.MsMax)
+		keep := s.Retention()
+		cutoff := keep.Cutoff(m.node.Now())
 		if cutoff <= 0 {
 			done()
 			return

@@ -105,7 +105,8 @@ func (s *Service) writeGroupMarker(p txn.Partition, m *driver.Marker, done func(
 		s.Node.Go(func() { done(txn.Marked{Code: errcode.NotLeaderForPartition, Last: -1}) })
 		return true
 	}
-	ending := &group.Ending{Producer: m.Producer, Epoch: m.Epoch, As: m.Kind(), Coordinator: m.Coordinator, Append: m.Append}
+	ending := &group.Ending{Producer: m.Producer, Epoch: m.Epoch, As: m.Kind(), Coordinator: m.Coordinator, Append: m.Append,
+		Decided: m.Decided}
 	coordinator.Ask(statemachine.Event{What: ending}, func(answer any) {
 		if written, ok := answer.(*statemachine.Span); ok {
 			done(driver.MarkedBy(written.At, nil))

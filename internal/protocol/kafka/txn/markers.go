@@ -22,7 +22,7 @@ func (c *Coordinator) mark(id string, t *transaction, out *statemachine.Effects)
 	t.marking = true
 	asked := t.left
 	out.Ask(statemachine.Ask{Key: id, What: Markers{Producer: t.producer, Epoch: t.epoch,
-		Commit: t.state == PrepareCommit, Version: t.version, Partitions: asked},
+		Commit: t.state == PrepareCommit, Version: t.version, Partitions: asked, Decided: t.updated},
 		Then: func(now core.Now, answer any, out *statemachine.Effects) {
 			if t := c.ids[id]; t != nil && t.marking {
 				results, _ := answer.([]Marked)

@@ -67,6 +67,7 @@ type (
 		Commit     bool
 		Version    int16 // of transactions
 		Partitions []Partition
+		Decided    core.Stamp
 	}
 )
 

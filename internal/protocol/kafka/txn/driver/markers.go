@@ -1,6 +1,8 @@
 package driver
 
 import (
+	"cmp"
+	"encoding/binary"
 	"errors"
 	"sync"
 
@@ -22,6 +24,21 @@ type Marker struct {
 	Commit      bool
 	Coordinator int32 // the epoch of who ends it
 	Append      core.TxnAppend
+
+	// Decided is the timestamp of all the transaction's markers, by which a backup recognizes its parts. 0 means now.
+	Decided core.Stamp
+}
+
+// decidedTag is Trine's own field of a marker in WriteTxnMarkers. It has Marker.Decided in eight bytes.
+const decidedTag = 7401
+
+func decidedIn(tags *kmsg.Tags) (decided core.Stamp) {
+	tags.Each(func(tag uint32, b []byte) {
+		if tag == decidedTag && len(b) == 8 {
+			decided = core.Stamp(binary.BigEndian.Uint64(b))
+		}
+	})
+	return decided
 }
 
 // Kind returns what is written.
@@ -58,7 +75,7 @@ func (g *gathered) set(i int, what txn.Marked) {
 // the first answer tells. Only the machine may ask again then: it alone knows that the transaction has not ended.
 func (d *Desk) end(q *txn.Markers, coordinator int32, done func([]txn.Marked)) {
 	strict := q.Version >= 2
-	m := &Marker{q.Producer, q.Epoch, q.Commit, coordinator, core.TxnAppend{Strict: strict, Begin: !strict}}
+	m := &Marker{q.Producer, q.Epoch, q.Commit, coordinator, core.TxnAppend{Strict: strict, Begin: !strict}, q.Decided}
 	d.endAll(m, q.Partitions, done)
 }
 
@@ -108,6 +125,7 @@ func (d *Desk) endAt(m *Marker, all []txn.Partition, which []int, g *gathered) {
 	q.Version = q.MaxVersion()
 	one := kmsg.WriteTxnMarkersRequestMarker{ProducerID: m.Producer, ProducerEpoch: m.Epoch, Committed: m.Commit,
 		CoordinatorEpoch: m.Coordinator}
+	one.UnknownTags.Set(decidedTag, binary.BigEndian.AppendUint64(nil, uint64(m.Decided)))
 	if m.Append.Strict {
 		one.TransactionVersion = 2
 	} else {
@@ -197,7 +215,7 @@ func (d *Desk) write(m *Marker, ps []txn.Partition, after []core.Offset, told ma
 // marker is what the core is asked for.
 func (d *Desk) marker(s *core.Stream, m *Marker, told marking, i int) core.Append {
 	return core.Append{Stream: s.ID, Origin: core.OriginClient, Ack: core.AckCommit, Here: true, WaitMax: markWait,
-		Batch: record.NewMarker(m.Kind(), m.Producer, m.Epoch, m.Coordinator, d.cfg.Now().Wall),
+		Batch: record.NewMarker(m.Kind(), m.Producer, m.Epoch, m.Coordinator, cmp.Or(m.Decided, d.cfg.Now().Wall)),
 		Txn:   &m.Append, To: told, Token: uint64(i)}
 }
 
@@ -282,7 +300,7 @@ func (d *Desk) WriteMarkers(q *kmsg.WriteTxnMarkersRequest, done func(*kmsg.Writ
 		open += len(ps)
 		mu.Unlock()
 		m := &Marker{in.ProducerID, in.ProducerEpoch, in.Committed, in.CoordinatorEpoch,
-			core.TxnAppend{Strict: in.TransactionVersion >= 2}}
+			core.TxnAppend{Strict: in.TransactionVersion >= 2}, decidedIn(&in.UnknownTags)}
 		after := placesIn(&in.UnknownTags, len(ps))
 		if after != nil || m.Append.Strict {
 			lasts[i] = make([]core.Offset, len(ps))

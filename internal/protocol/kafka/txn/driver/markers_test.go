@@ -45,7 +45,7 @@ func TestMarkersReachEveryKindOfPartition(t *testing.T) {
 			if version == 2 {
 				want = core.TxnAppend{Strict: true}
 			}
-			n.equal(n.groupMarkers, []Marker{{7, epoch, true, 4, want}})
+			n.equal(n.groupMarkers, []Marker{{7, epoch, true, 4, want, 0}})
 		})
 	}
 }

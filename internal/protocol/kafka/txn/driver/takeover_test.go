@@ -145,7 +145,7 @@ func TestRecoverWritesMarkersOnOtherNodes(t *testing.T) {
 		n.leader.Pause(true)
 		n.leader.cfg.State = func(int32) *core.Stream { return nil } // the copy was interrupted
 		n.equal(n.leader.Recover(n.ctx, []*core.Stream{n.stream("other"), n.stream("groups/0")}, true), nil)
-		n.equal(fmt.Sprint(n.markers("other"), n.markers("groups/0"), n.groupMarkers), "[abort 7/0] [] [{7 0 false 0 {true -1 false}}]")
+		n.equal(fmt.Sprint(n.markers("other"), n.markers("groups/0"), n.groupMarkers), "[abort 7/0] [] [{7 0 false 0 {true -1 false} 0}]")
 	})
 }
 
