@@ -274,22 +274,29 @@ func (c *Catalog) abandon(st *stream, id core.NodeID) {
 	c.arrived(st)
 }
 
-// renew restarts a stream whose only replica is gone, empty, on another node. From core.StableStreamIDVersion, it keeps
-// its ID, as after a replaced disk, so that bindings still refer to it. A Raft group becomes another stream with the
-// same name, because no election can replace its only voter.
+// renew restarts a stream whose only replica is gone, empty, on another node. It keeps its ID, as after a replaced disk,
+// so that bindings still refer to it. Earlier cluster versions define another stream with the same name instead.
 func (c *Catalog) renew(st *stream, gone core.DiskID) {
 	d := st.Definition
 	d.At = nil
 	if st.Changing {
 		d.Policy = st.want
 	}
-	if c.version >= core.StableStreamIDVersion && !st.Policy.Raft() && !st.Changing {
+	elects := !st.Policy.Raft() && !st.Changing
+	if c.version >= core.SafeDefaultsVersion || c.version >= core.StableStreamIDVersion && elects {
 		if ms := c.choose(&d, spread{}); len(ms) > 0 && c.standing(ms[0].Disk) {
 			ms[0].InSync = true
 			c.edit(st).At = nil
+			if !elects { // no election can replace a sole voter, so a generation with a single replica comes between
+				st.want = core.Single(d.Policy.Flush)
+				c.changeKind(st, &KindChange{Gen: st.Gen, Floor: st.seen, Members: ms[:1]})
+			}
 			c.leads(st, ms[0].Disk)
 			c.place(st, ms[:1])
 			c.crown(st, ms[0].Disk, Loss{Cause: core.LossNoReplica})
+			if !elects {
+				c.alter(st, &core.Alteration{Policy: &d.Policy})
+			}
 			return
 		}
 	}

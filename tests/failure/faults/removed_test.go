@@ -149,8 +149,11 @@ func TestNodeConfirmsItsOwnRemoval(t *testing.T) {
 func TestQueueKeepsItsBindingsAfterAForcedRemoval(t *testing.T) {
 	c := dev(t, 4)
 	ch := channel(t, c.Hosts[3])
-	nodes.Must(ch.QueueDeclare("orders", true, false, false, false, nil))(t)
-	nodes.Check(t, ch.QueueBind("orders", "", "amq.fanout", false, nil))
+	queues := map[string]amqp.Table{"classic": nil, "quorum": {"x-queue-type": "quorum", "x-quorum-initial-group-size": int32(1)}}
+	for name, arguments := range queues {
+		nodes.Must(ch.QueueDeclare(name, true, false, false, false, arguments))(t)
+		nodes.Check(t, ch.QueueBind(name, "", "amq.fanout", false, nil))
+	}
 	c.Do(t, "kill", 4)
 	// The command would first wait for a drain.
 	nodes.Check(t, c.API("POST", "guest:guest", "trine/v1/nodes/remove", `{"node":4,"force":true}`, nil))
@@ -161,7 +164,9 @@ func TestQueueKeepsItsBindingsAfterAForcedRemoval(t *testing.T) {
 	if !confirmation.Wait() {
 		t.Fatal("the message was not confirmed")
 	}
-	if d, _, err := ch.Get("orders", true); string(d.Body) != "after" {
-		t.Fatalf("got the message %q and the error %v, want the message that was published after the removal", d.Body, err)
+	for name := range queues {
+		if d, _, err := ch.Get(name, true); string(d.Body) != "after" {
+			t.Fatalf("%s: got the message %q and the error %v, want the message that was published after the removal", name, d.Body, err)
+		}
 	}
 }
