@@ -84,14 +84,19 @@ func (p *planner) admitReplicas() {
 
 // admitMove begins a move if all its targets have enough space. One that is down is checked when it starts to copy.
 func (p *planner) admitMove(st *stream) {
-	var short shortage
-	fits := p.withRoom(st, func(core.NodeID) bool { return true }, &short)
-	if slices.ContainsFunc(st.to, func(id core.NodeID) bool { return p.nodes[id].alive && !fits(id) }) {
+	if short, waits := p.moveShortage(st); waits {
 		p.blockReplicas(st, short)
 		return
 	}
 	p.reserveSpace(st, st.to)
 	p.admissions = append(p.admissions, Admission{Stream: st.ID, Revision: st.Revision})
+}
+
+// moveShortage reports whether a requested move must wait for disk space, and how much it lacks if that is known.
+func (p *planner) moveShortage(st *stream) (short shortage, waits bool) {
+	fits := p.withRoom(st, func(core.NodeID) bool { return true }, &short)
+	waits = slices.ContainsFunc(st.to, func(id core.NodeID) bool { return p.nodes[id].alive && !fits(id) })
+	return short, waits
 }
 
 // admitGrowth adds as many of a stream's missing replicas as fit. It prefers the nodes that its placement lists.

@@ -229,3 +229,15 @@ func BenchmarkPlanWithTenThousandWaitingStreams(b *testing.B) {
 		}
 	}
 }
+
+func TestRepairReportsAMoveThatWaitsForSpace(t *testing.T) {
+	r := admissionCluster{newRepairCluster(t, "-----")}
+	r.with.Even = false
+	r.must(Put(core.Peer{}, []core.Change{{Define: &core.Definition{Name: "s", Policy: core.Majority(3), At: []core.NodeID{1, 2, 3}}}}))
+	r.request(Move("s", []core.NodeID{1, 2, 4}))
+	r.request(Fence(r.c.nodes[3].Peer))
+	r.planWith(0)
+	r.wantRepair(3, core.RepairBlocked, core.RepairNoSpace)
+	r.planWith(1000 * mib)
+	r.wantNodes("s", 1, 2, 4, 3)
+}

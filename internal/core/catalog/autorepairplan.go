@@ -115,8 +115,16 @@ func (p *planner) repairNode(id core.NodeID, started bool) core.Repair {
 // examine counts a replica of the node that r repairs. It returns the stream's new nodes if it can be replaced.
 func (p *planner) examine(st *stream, r *core.Repair, wider core.RepairReason, moving *int) []core.NodeID {
 	r.Replicas++
-	if p.planned(st.ID) || st.to != nil && !slices.Contains(st.to, r.Node) {
+	if p.planned(st.ID) {
 		*moving++
+		return nil
+	}
+	if st.to != nil && !slices.Contains(st.to, r.Node) {
+		if short, waits := p.moveShortage(st); waits && short.node != 0 { // a requested move replaces the replica, but cannot begin
+			addObstacle(r, core.RepairNoSpace, st.Name, short)
+		} else {
+			*moving++
+		}
 		return nil
 	}
 	to, reason, short := []core.NodeID(nil), wider, shortage{}
