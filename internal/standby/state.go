@@ -13,6 +13,7 @@ const (
 	Prefix      = "cluster/standby/"
 	StateKey    = Prefix + "state"    // a State
 	InactiveKey = Prefix + "inactive" // exists while a whole cluster is in any phase but Primary
+	VersionKey  = Prefix + "version"  // exists on a primary whose standby has an older cluster version than this release
 	LostPrefix  = "lost/"             // of the streams that were set aside; see Loss
 )
 

@@ -102,3 +102,15 @@ func TestStandbyReportsAPrimaryThatCouldNotFollowIt(t *testing.T) {
 		expectEqual(t, "older", c.status().OlderPrimary, want)
 	}
 }
+
+func TestPrimaryRecordsThatItsStandbyIsOlder(t *testing.T) {
+	c := newScriptedCluster(t, State{Phase: Primary})
+	recordedFor := func(version int) bool {
+		_, _ = c.serve(controlRequest{State: State{Phase: Standby, Term: 1, Sequence: 1}, Poll: &pollRequest{Version: version}})
+		c.run(2 * tickInterval)
+		_, recorded := c.Get(VersionKey)
+		return recorded
+	}
+	expectEqual(t, "recorded for an older standby", recordedFor(core.ClusterVersion-1), true)
+	expectEqual(t, "recorded after its raise", recordedFor(core.ClusterVersion), false)
+}

@@ -185,6 +185,10 @@ func (w *Worker) takingOver(term int64) State {
 	return next
 }
 
+// DefaultSkip is the number of offsets that a promotion leaves unused in each partition. The former primary may have
+// given them to messages that were not copied, and a consumer that stores its own offsets would skip new messages there.
+const DefaultSkip core.Offset = 100_000_000
+
 // PromoteOptions are the options of [Worker.Promote].
 type PromoteOptions struct {
 	Force bool        // promote even if the copy is incomplete or the other cluster is known to be the primary

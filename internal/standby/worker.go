@@ -73,7 +73,8 @@ type Worker struct {
 	heard     int64     // the highest Sequence of this cluster that the other one has heard
 	forked    bool      // the primary lacks the standby's last mark; see history.go
 
-	peerVersion int // at least the other cluster's version in its last response; 0 without one
+	peerVersion      int // at least the other cluster's version in its last message; 0 without one
+	recordingVersion bool
 
 	peerError, stepError error
 	peerProblem          string    // from the last request
@@ -192,9 +193,26 @@ func (w *Worker) tick() {
 	if now-w.savedAt >= checkpointInterval && w.contact > w.savedAt {
 		w.saveCheckpoint(func(error) {}) // the next interval retries
 	}
+	w.recordStandbyVersion()
 	w.tracker.prune(now)
 	w.step()
 	w.env.After(tickInterval, w.tick)
+}
+
+// recordStandbyVersion maintains VersionKey, which postpones the automatic raise of a primary's cluster version. A standby
+// stops copying while its version is the lower one.
+func (w *Worker) recordStandbyVersion() {
+	_, recorded := w.env.Get(VersionKey)
+	older := w.state.Phase.leads() && w.peerVersion < core.ClusterVersion
+	if older == recorded || older && w.peerVersion == 0 || w.recordingVersion {
+		return
+	}
+	change := core.Change{Key: VersionKey}
+	if older {
+		change.Value = []byte("{}")
+	}
+	w.recordingVersion = true
+	w.put([]core.Change{change}, func(error) { w.recordingVersion = false }) // the next tick retries
 }
 
 // step does the next piece of work that the phase requires.
@@ -355,6 +373,7 @@ func (w *Worker) Serve(request []byte, done func([]byte, error)) {
 			respond(nil, nil)
 			return
 		}
+		w.peerVersion = max(r.Poll.Version, core.LinksVersion)
 		if w.source == nil || w.source.session != r.Poll.Session {
 			w.sessions++
 			w.source = newSource(w, uint64(w.env.Self().Incarnation)+uint64(w.claim.Expect)<<20+w.sessions)

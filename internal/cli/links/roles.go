@@ -83,7 +83,8 @@ func (c *commands) promote() *cobra.Command {
 		Example: "  trine link promote dr"}
 	yesFlag(cmd, &yes)
 	cmd.Flags().BoolVar(&force, "force", false, "promote even if the copy is incomplete or the primary is reachable")
-	cmd.Flags().Int64Var(&skip, "skip", 0, "number of offsets to leave unused, for consumers that store offsets elsewhere")
+	cmd.Flags().Int64Var(&skip, "skip", int64(standby.DefaultSkip),
+		"number of offsets to leave unused in each partition, because the primary may have used them for lost messages")
 	return c.named(cmd, func(name string) error {
 		if skip < 0 {
 			return errors.New("--skip must not be negative")

@@ -97,6 +97,8 @@ type Options struct {
 
 	// RaiseAfter is how long every node must know a newer version of the cluster until it is raised.
 	RaiseAfter core.Time // 24 h
+	// PostponeRaiseKey is the key of a document that keeps that time from beginning.
+	PostponeRaiseKey string
 
 	// PauseKey is the key of a document that keeps a starting node from changing its streams until Ask.Resume.
 	PauseKey string

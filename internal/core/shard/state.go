@@ -201,7 +201,7 @@ func (s *Shard) wireNode() {
 		StatesBytes: n.opt.StatesBytes, LargeState: n.opt.LargeState, ConsumerState: n.opt.ConsumerState, Supported: cfg.Knows}}
 	n.proposer = proposer.New(e)
 	n.membership = membership.New(e, membership.Config{Registration: registration, DiskVersion: d.Version, Initial: cfg.Born,
-		RaiseAfter: n.opt.RaiseAfter}, n.proposer.Leader)
+		RaiseAfter: n.opt.RaiseAfter, PostponeRaiseKey: n.opt.PostponeRaiseKey}, n.proposer.Leader)
 	n.commands = commands.Executor{Env: e, Supported: cfg.Knows, Sync: n.proposer.Sync, ProposeIfUnused: s.delivery.ProposeIfUnused}
 	n.planner = placement.New(e, placement.Config{Replicas: replicas, Usage: n.rebuild.Usage, Survey: s.survey, BalanceAfter: n.opt.EvenAfter,
 		Replaceable: n.opt.Replaceable})

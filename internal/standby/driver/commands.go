@@ -35,8 +35,8 @@ type SwitchArgs struct {
 
 // PromoteArgs are the arguments of the command "promote".
 type PromoteArgs struct {
-	Force bool        `json:"force,omitempty"`
-	Skip  core.Offset `json:"skip,omitempty"` // offsets to leave unused in each partition
+	Force bool         `json:"force,omitempty"`
+	Skip  *core.Offset `json:"skip,omitempty"` // offsets to leave unused in each partition; nil means standby.DefaultSkip
 }
 
 // Result is the result of every command except "report".
@@ -209,7 +209,8 @@ func (r *runner) awaitFollower(ctx context.Context, term int64) bool {
 
 func (r *runner) promote(ctx context.Context, a PromoteArgs, result *Result) error {
 	const op = "promote"
-	if a.Skip < 0 || a.Skip > core.TakeoverSkipMax {
+	skip := *cmp.Or(a.Skip, new(standby.DefaultSkip))
+	if skip < 0 || skip > core.TakeoverSkipMax {
 		return core.Fail(op, core.Invalid, "the number of offsets to skip must be between 0 and %d", int64(core.TakeoverSkipMax))
 	}
 	before := r.state().Phase
@@ -217,7 +218,7 @@ func (r *runner) promote(ctx context.Context, a PromoteArgs, result *Result) err
 		return nil
 	}
 	err := r.begin(ctx, func(w *standby.Worker, done func(error)) {
-		w.Promote(standby.PromoteOptions{Force: a.Force, Skip: a.Skip}, done)
+		w.Promote(standby.PromoteOptions{Force: a.Force, Skip: skip}, done)
 	})
 	if err != nil {
 		return err

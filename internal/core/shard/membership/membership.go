@@ -12,10 +12,11 @@ import (
 
 // Config describes this process.
 type Config struct {
-	Registration catalog.Registration
-	DiskVersion  int // the cluster version that the disk has recorded
-	Initial      int // the version with which the cluster was formed or found; 0: unknown
-	RaiseAfter   core.Time
+	Registration     catalog.Registration
+	DiskVersion      int // the cluster version that the disk has recorded
+	Initial          int // the version with which the cluster was formed or found; 0: unknown
+	RaiseAfter       core.Time
+	PostponeRaiseKey string // see shard.Options
 }
 
 // Manager maintains the membership of this node and its peers.
@@ -159,7 +160,7 @@ func (m *Manager) CheckVersion() {
 	if m.Meta.Version >= r.To {
 		return
 	}
-	if len(m.Meta.Catalog.Against(r)) > 0 {
+	if _, postponed := m.Meta.Catalog.Document(m.cfg.PostponeRaiseKey); postponed || len(m.Meta.Catalog.Against(r)) > 0 {
 		m.supportedAt, m.warned = 0, false
 		return
 	}

@@ -15,7 +15,8 @@ import (
 var equal = shardtest.Equal
 
 func newManager(n *shardtest.Node, initial int) *membership.Manager {
-	cfg := membership.Config{Registration: catalog.Registration{Newest: core.ClusterVersion}, Initial: initial, RaiseAfter: 3 * core.Hour}
+	cfg := membership.Config{Registration: catalog.Registration{Newest: core.ClusterVersion}, Initial: initial, RaiseAfter: 3 * core.Hour,
+		PostponeRaiseKey: "wait"}
 	return new(membership.New(n.Env, cfg, func() core.NodeID { return n.Peers.NodeOf(n.Metadata.Log.State.Leader) }))
 }
 
@@ -164,6 +165,23 @@ func TestVersionIsRaisedAfterAllNodesHaveSupportedItForTheDelay(t *testing.T) {
 	n.Meta.Version = n.Meta.Catalog.Version()
 	check(0, nil, "0 0")
 	equal(t, "version", n.Meta.Version, core.ClusterVersion)
+}
+
+func TestDocumentPostponesTheAutomaticRaise(t *testing.T) {
+	n := firstVersion(t, true)
+	m := newManager(n, 1)
+	n.Metadata.Elect()
+	versionAfterADay := func(document []byte) int {
+		n.Apply(catalog.Put(core.Peer{}, []core.Change{{Key: "wait", Value: document}}))
+		for range 24 {
+			m.CheckVersion()
+			n.Commit(nil)
+			n.Advance(core.Hour)
+		}
+		return n.Meta.Catalog.Version()
+	}
+	equal(t, "version with the document", versionAfterADay([]byte("{}")), 1)
+	equal(t, "version without it", versionAfterADay(nil), core.ClusterVersion)
 }
 
 func TestNewClusterIsRaisedAtOnce(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"testing"
 
+	"trine/internal/standby"
 	"trine/tests/migration/standby/site"
 	"trine/tests/support/nodes"
 )
@@ -83,7 +84,11 @@ func (o *takeover) switchOver(t *testing.T) {
 
 func (o *takeover) promote(t *testing.T) {
 	o.from.Kill()
-	o.to.Run(t, "link", "promote", site.Link, "--yes", "--force", "--skip", fmt.Sprint(o.skip))
+	command := []string{"link", "promote", site.Link, "--yes", "--force"}
+	if o.skip != int64(standby.DefaultSkip) {
+		command = append(command, "--skip", fmt.Sprint(o.skip))
+	}
+	o.to.Run(t, command...)
 }
 
 var check = nodes.Check
@@ -136,7 +141,7 @@ func TestWholeClusterKeepsItsStateAcrossTakeovers(t *testing.T) {
 		expectSameMetadata(t, before, metadata(t, large))
 	})
 	step("promote one node", func(t *testing.T) {
-		o := &takeover{from: large, to: small, name: "third", promoted: true, skip: 1000}
+		o := &takeover{from: large, to: small, name: "third", promoted: true, skip: int64(standby.DefaultSkip)}
 		o.run(t, features, func(t *testing.T) {
 			noticed := readLostRecords(t, o)
 			o.promote(t)
