@@ -158,7 +158,7 @@ func (c *cluster) startTrine(ctx context.Context) error {
 			node.Data = c.rig.DataDir(node.ID)
 		}
 		p := node.Process(c.o.trine, append(flags, c.settings...)...)
-		p.Log = log
+		p.Log, p.Env = log, append(p.Env, launch.Unreplicated) // each row chooses its mode
 		if c.rig != nil {
 			c.rig.Attach(node.ID, p)
 		}

@@ -37,10 +37,11 @@ func (a *Admin) defaultReplicas(c *side, r *http.Request) (any, error) {
 	}
 	var v Replicas
 	nodes := c.Cluster().Nodes()
-	v.Replicas, _ = replicas.Get(c.Cluster())
+	applied, _ := replicas.Get(c.Cluster())
+	v.Replicas = replicas.Intended(c.Cluster())
 	v.Nodes, v.UsableNodes = reconcile.StorageNodes(nodes)
 	streams := c.Streams().List("")
-	v.Subjects, v.Waiting = a.replicaSubjects.Count(v.Replicas, streams, nodes, size), health.WaitingReplicas(c.Cluster())
+	v.Subjects, v.Waiting = a.replicaSubjects.Count(applied, streams, nodes, size), health.WaitingReplicas(c.Cluster())
 	for _, s := range streams {
 		if len(s.Copying) > 0 {
 			v.Copying++

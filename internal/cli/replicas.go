@@ -32,8 +32,9 @@ func (c *client) replicasCommand() *cobra.Command {
 		Use:   "replicas [1|3]",
 		Short: "Show or set the default number of replicas",
 		Long: "Show or set how many replicas durable queues, Kafka topics and RocketMQ brokers have by default.\n\n" +
-			"With 3, they survive the failure of any one node. An explicit argument, policy, replication factor or broker\n" +
-			"mode takes precedence. Exclusive and transient queues stay on one node.\n\n" +
+			"With 3, which is the default, they survive the failure of any one node. An explicit argument, policy or broker\n" +
+			"mode takes precedence. The setting is also the minimum for the topics that Kafka clients create.\n" +
+			"Exclusive and transient queues stay on one node.\n\n" +
 			"A change also applies to existing queues and topics, while clients are connected. The command first shows what\n" +
 			"it will copy, and then waits until that is done. If you interrupt it, the cluster continues.\n\n" +
 			"Replicas that do not fit on the disks wait. The command then says how much space is missing, and fails.",

@@ -56,6 +56,7 @@ type setup struct {
 	tiered     bool // nodes have a bucket
 	mqtt       bool // nodes listen for MQTT clients; earlier releases lack the flag
 	stomp      bool // nodes listen for STOMP clients
+	replicated bool // the cluster has the default number of replicas, instead of one
 }
 
 // StartLocal starts three nodes on base+1 .. base+3, the proxies on base+10*from+to,
@@ -167,6 +168,9 @@ func (c *local) process(program, dir string, node int, peers, own []string) *lau
 		Overrides: map[string]string{"listen": net.JoinHostPort(c.host(node), fmt.Sprint(c.portOf(node)))},
 	}.Process(program, append(args, own...)...)
 	p.Env = append(p.Env, launch.CrashOnPanic)
+	if !c.replicated {
+		p.Env = append(p.Env, launch.Unreplicated)
+	}
 	if c.bucket != nil {
 		p.Env = append(p.Env, c.bucket.Env()...)
 	}

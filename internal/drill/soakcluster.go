@@ -49,7 +49,7 @@ func startSoakCluster(ctx context.Context, program, dir string, p *soakPlan, pro
 	}
 	c := &soakCluster{network: network, flushDelay: p.flushDelay}
 	base, _, _ := strings.Cut(network.Subnet(), "/")
-	if c.local, err = newLocal(base, setup{topology: p.topology, diskFaults: true, mqtt: true}); err != nil {
+	if c.local, err = newLocal(base, setup{topology: p.topology, diskFaults: true, mqtt: true, replicated: true}); err != nil {
 		network.Close()
 		return nil, err
 	}
@@ -59,7 +59,7 @@ func startSoakCluster(ctx context.Context, program, dir string, p *soakPlan, pro
 		c.procs[n] = network.Attach(n, c.process(program, dir, n, peers, []string{
 			"--secret-file", secretFile, "--loopback-users", "none", "--anonymous-from", network.Subnet(),
 			"--unsafe-clock-offset", clockFile(dir, n),
-			"--event-loops", fmt.Sprint(p.eventLoops[n-1]), "--kafka-copies", "3", "--kafka-min-in-sync", "2",
+			"--event-loops", fmt.Sprint(p.eventLoops[n-1]),
 			"--kafka-settings", fmt.Sprintf("group.consumer.session.timeout.ms=%d,group.consumer.heartbeat.interval.ms=1000",
 				soakGroupTimeout.Milliseconds())}))
 		memory := c.limitMemory(n, cmp.Or(p.memory, soakMemory))

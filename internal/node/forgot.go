@@ -24,7 +24,7 @@ func (n *Node) awaitEnd(ctx context.Context) error {
 	for len(ids) > 0 {
 		var waits []error
 		for _, id := range ids {
-			a, _, err := n.askJoin(id)
+			a, _, err := n.askJoin(id, n.cfg.Peers[id])
 			if err == nil && a.Kind == core.OK {
 				return nil
 			}
@@ -50,7 +50,7 @@ func (n *Node) awaitEnd(ctx context.Context) error {
 
 // remind says in a Hello which run of the other side's disk the cluster knows.
 func (n *Node) remind(h *wire.Hello, id core.NodeID) {
-	if i := n.view.node(id); i.DiskRun != 0 {
+	if i := n.view.node(id); i.DiskRun != 0 && !i.Removed {
 		h.Disk, h.DiskRun = i.Disk, i.DiskRun
 	}
 }

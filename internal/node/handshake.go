@@ -247,6 +247,9 @@ func (n *Node) greet(c net.Conn) {
 		n.answerPathCheck(c)
 		return
 	}
+	if secured {
+		n.handleClaim(h)
+	}
 	back := n.hello(h.Purpose)
 	if n.cfg.ServerTLS != nil && !secured && !n.cfg.PlainToo {
 		back = n.unproved(h)

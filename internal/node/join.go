@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"io"
+	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -38,6 +39,7 @@ type found struct {
 func (n *Node) join(ctx context.Context) (found, error) {
 	said, what := time.Time{}, ""
 	var refusals shut
+	n.awaitClaim(ctx)
 	for {
 		f, waits, err := n.joinOnce(&refusals)
 		if err != nil || f.cluster != 0 {
@@ -65,12 +67,13 @@ func (n *Node) joinOnce(refusals *shut) (f found, waits, err error) {
 		hello  wire.Hello
 		err    error
 	}
-	ids := n.namedPeers()
+	targets := n.joinTargets()
+	ids := slices.Sorted(maps.Keys(targets))
 	replies := make([]reply, len(ids))
 	var wait sync.WaitGroup
 	for i, id := range ids {
 		wait.Go(func() { // ends with the deadlines of its connection; waited for below
-			replies[i].answer, replies[i].hello, replies[i].err = n.askJoin(id)
+			replies[i].answer, replies[i].hello, replies[i].err = n.askJoin(id, targets[id])
 		})
 	}
 	wait.Wait()
@@ -103,9 +106,6 @@ func (n *Node) joinOnce(refusals *shut) (f found, waits, err error) {
 	if len(empty) == len(ids)+1 {
 		f = form(empty)
 		f.born = born
-		if n.cfg.NoCluster == nil && n.cfg.BeforeForming != nil {
-			return f, nil, n.cfg.BeforeForming()
-		}
 		return f, nil, n.cfg.NoCluster
 	}
 	if err := refusals.judge(calls); err != nil {
@@ -146,10 +146,10 @@ func (n *Node) namedPeers() []core.NodeID {
 }
 
 // askJoin asks one peer for its cluster.
-func (n *Node) askJoin(id core.NodeID) (*core.JoinAnswer, wire.Hello, error) {
+func (n *Node) askJoin(id core.NodeID, address string) (*core.JoinAnswer, wire.Hello, error) {
 	h := n.hello(wire.ForJoin)
 	h.Calls = id
-	c, back, err := n.dialHello(n.cfg.Peers[id], h)
+	c, back, err := n.dialHello(address, h)
 	if err != nil {
 		return nil, back, err
 	}

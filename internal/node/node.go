@@ -47,9 +47,8 @@ type Config struct {
 	PlainToo  bool                  // nodes that speak no TLS are taken and called, too
 	NoCluster error                 // why this node must not form a new cluster; nil: it may
 
-	// BeforeForming, if not nil, is called when the node is about to form a new cluster, which at least one of the first
-	// nodes does. The others join it. An error stops the node.
-	BeforeForming func() error
+	// SharedSecret reports whether the node was given its credentials, so that an existing cluster may have them too.
+	SharedSecret bool
 
 	// Account is the memory account of the process. If it is nil, every reservation is granted.
 	Account *mem.Account
@@ -124,13 +123,14 @@ type Node struct {
 	fanouts    *fanout.Window
 	loops      *loops
 
-	cluster     atomic.Uint64                 // 0: none yet
-	bornVersion atomic.Int64                  // found.born
-	survived    atomic.Pointer[recovery.File] // its last recovery; nil: none
-	has         atomic.Pointer[[]byte]        // what its disk has, for other survivors: while it waits for them
-	linked      atomic.Bool                   // some peer accepted this run
-	runs        atomic.Pointer[core.DiskRuns] // of its disk, as that knows them
-	running     sync.Mutex                    // held while the disk begins a run
+	cluster     atomic.Uint64                    // 0: none yet
+	bornVersion atomic.Int64                     // found.born
+	survived    atomic.Pointer[recovery.File]    // its last recovery; nil: none
+	has         atomic.Pointer[[]byte]           // what its disk has, for other survivors: while it waits for them
+	claimant    atomic.Pointer[core.NodeAddress] // see claim.go
+	linked      atomic.Bool                      // some peer accepted this run
+	runs        atomic.Pointer[core.DiskRuns]    // of its disk, as that knows them
+	running     sync.Mutex                       // held while the disk begins a run
 	forgetting  sync.Once
 	mark        atomic.Int64 // the version that the disk must bear before the next write
 	ctx         context.Context
@@ -155,6 +155,9 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	}
 	n := newNode(cfg)
 	report, err := n.open()
+	if err == nil {
+		err = n.checkClaimed()
+	}
 	if err == nil {
 		err = n.listen()
 	}

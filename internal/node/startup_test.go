@@ -131,7 +131,7 @@ func TestRequestsToJoinOrRecoverVerifyTheNodeThatAnswers(t *testing.T) {
 		m := idle(t, setup{peers: map[core.NodeID]string{1: joinPeer{}.start(t, 4), 3: joinPeer{}.start(t, 3)}})
 		for id, want := range map[core.NodeID]string{1: "found node 4", 3: "broken pipe"} {
 			for _, ask := range []func() error{
-				func() error { _, _, err := m.askJoin(id); return err },
+				func() error { _, _, err := m.askJoin(id, m.cfg.Peers[id]); return err },
 				func() error { _, err := m.askMeet(id, &recovery.File{}, &recovery.Disk{}); return err },
 			} {
 				network := memNetworkOf(t)

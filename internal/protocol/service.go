@@ -71,8 +71,6 @@ type Settings interface {
 type (
 	// WithFiles reads the files that the settings name, without any other effect.
 	WithFiles interface{ CheckFiles() error }
-	// ForNodes suits the settings to a new cluster of n nodes, and returns the flags of those.
-	ForNodes interface{ ForNodes(n int) (flags []string) }
 	// Return provides the time for which the preferred leader of one of the protocol's streams must have been in sync
 	// until it leads again; below 0: it does not by itself.
 	Return interface {

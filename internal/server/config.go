@@ -343,7 +343,7 @@ func (c *config) check() error {
 	if err := setLevel(&slog.LevelVar{}, c.LogLevel); err != nil {
 		return err
 	}
-	if err := cmp.Or(c.checkEventLoops(), checkReplicas(c.Replicas), c.checkInitialReplicas()); err != nil {
+	if err := cmp.Or(c.checkEventLoops(), checkReplicas("replicas", c.Replicas), checkReplicas("initial-replicas", c.InitialReplicas)); err != nil {
 		return err
 	}
 	if _, err := c.memoryMax(); err != nil {

@@ -46,8 +46,7 @@ func DevCommand() *cobra.Command {
 			"If only 127.0.0.1 is available, as on macOS, all nodes listen on that address, and the port numbers\n" +
 			"increase by 100 for each node. With --temporary, all nodes use free ports on the first address.\n\n" +
 			"To configure the nodes, set TRINE_ environment variables, which they inherit, such as TRINE_MEMORY_MAX=1GB.\n" +
-			"Settings that this command chooses, such as addresses and the log level, take precedence. Without\n" +
-			"--replicas, it gives Kafka topics up to three replicas, and requires all but one of them to be in sync.\n\n" +
+			"Settings that this command chooses, such as addresses and the log level, take precedence.\n\n" +
 			"Use the subcommands in another terminal to kill, pause or restart nodes. Press Ctrl-C to stop the cluster.",
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error { return d.run() },
@@ -99,7 +98,6 @@ type devCluster struct {
 
 	ports   []portReservations // of each node of a temporary cluster
 	configs []config
-	told    []string // the flags of settings that suit the number of nodes
 	taken   []string // addresses that nodes do without: other programs listen there
 	procs   launch.Cluster
 	crashes chan string // messages about nodes that exited unexpectedly
@@ -109,7 +107,7 @@ func (d *devCluster) run() error {
 	if d.n < 1 || d.n > 9 {
 		return fmt.Errorf("invalid --nodes %d: must be between 1 and 9", d.n)
 	}
-	err := checkReplicas(d.replicas)
+	err := checkReplicas("replicas", d.replicas)
 	if err != nil {
 		return err
 	}
@@ -196,17 +194,8 @@ func (d *devCluster) plan() error {
 			host, shift = d.base, 100*i
 		}
 		c := standard(host, shift)
-		c.Node, c.LogLevel, c.Tier = i+1, d.level, d.tier
+		c.Node, c.LogLevel, c.Tier, c.Replicas = i+1, d.level, d.tier, d.replicas
 		c.Data = filepath.Join(d.data, fmt.Sprintf("node-%d", i+1))
-		d.told = d.told[:0]
-		if d.replicas != 0 {
-			c.Replicas, d.told = d.replicas, append(d.told, "replicas")
-		}
-		for _, p := range c.protocols {
-			if sized, is := p.(protocol.ForNodes); is && d.replicas == 0 {
-				d.told = append(d.told, sized.ForNodes(d.n)...)
-			}
-		}
 		var err error
 		if d.temporary {
 			err = d.reservePorts(&c)
@@ -323,7 +312,10 @@ func (d *devCluster) args(i int) []string {
 	c := &d.configs[i]
 	all := pflag.NewFlagSet("", pflag.ContinueOnError)
 	c.flags(all)
-	names := append([]string{"node", "data", "listen", "log-level"}, d.told...)
+	names := []string{"node", "data", "listen", "log-level"}
+	if d.replicas != 0 {
+		names = append(names, "replicas")
+	}
 	for _, l := range c.places() {
 		if !l.Optional {
 			names = append(names, l.Flag)

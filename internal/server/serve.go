@@ -356,10 +356,10 @@ func (s *server) nodeConfig(g guard) node.Config {
 	return node.Config{Node: core.NodeID(c.Node), Witness: c.witness(), Dir: c.Data, Listen: c.Listen,
 		Advertise: c.linkAddress(), Rack: c.Rack, Release: s.release, Addresses: c.addresses(), Log: s.log,
 		ServerTLS: g.server, ClientTLS: g.client, Roots: g.roots, PlainToo: g.plain, NoCluster: g.noCluster,
-		BeforeForming: c.recordNewCluster,
-		EventLoops:    c.eventLoops(runtime.GOMAXPROCS(0)), NoPlaceholder: !c.SchedulerPlaceholder,
+		SharedSecret: g.fresh != "" || c.TLS.CA != "",
+		EventLoops:   c.eventLoops(runtime.GOMAXPROCS(0)), NoPlaceholder: !c.SchedulerPlaceholder,
 		Options: shard.Options{Return: c.returns(), Replaceable: c.replaceable(), PauseKey: standby.StateKey,
-			ConsumerState: interop.IsConsumerState}}
+			PostponeRaiseKey: standby.VersionKey, ConsumerState: interop.IsConsumerState}}
 }
 
 // fileSystem returns a disk with the faults that a drill has requested. Without any it returns nil,

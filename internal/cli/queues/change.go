@@ -33,7 +33,7 @@ func (c *commands) create() *cobra.Command {
 		Short:   "Create a queue",
 		Long: "Create a queue. If the queue already exists, the command succeeds only if the arguments are the same.\n\n" +
 			"  quorum    replicated; a message is confirmed after a majority of the replicas has flushed it\n" +
-			"  classic   one replica, unless a policy enables mirroring\n" +
+			"  classic   replicated as a policy or the cluster's default specifies (see trine cluster replicas)\n" +
 			"  stream    an append-only log that consumers can read from any offset",
 		Example: "  trine queue create orders --type quorum\n" +
 			"  trine queue create jobs --argument x-max-length=10000 --argument x-dead-letter-exchange=dead",

@@ -129,7 +129,7 @@ func (c *commands) create() *cobra.Command {
 		Long: "Create a Kafka topic, or a RocketMQ topic with --protocol rocketmq or any RocketMQ flag.\n" +
 			"A RocketMQ topic uses the replication mode of its brokers; see trine broker.\n" +
 			"To make a topic available to other protocols, use trine stream share.",
-		Example: "  trine topic create clicks --partitions 4 --replicas 3 --setting min.insync.replicas=2\n" +
+		Example: "  trine topic create clicks --partitions 4 --setting retention.ms=86400000\n" +
 			"  trine topic create orders --protocol rocketmq --type fifo --queues 4",
 		Args: exact("clicks --partitions 4"),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -1,4 +1,6 @@
 // Package replicas stores the cluster's default number of replicas, which --replicas and trine cluster replicas set.
+// Without either, the nodes store [Recommended] as soon as there are two of them. A single node keeps the unreplicated
+// modes, which are faster and as safe there.
 //
 // The setting is one document in the cluster metadata (setting.go). It changes no stream by itself. Each protocol
 // watches [Key] and includes the setting in the targets of its reconciler, so existing streams are converted in the same

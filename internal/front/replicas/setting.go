@@ -34,6 +34,15 @@ func Get(c front.Cluster) (n int, set bool) {
 	return Decode(d), set
 }
 
+// Intended returns the setting, or the one that a single node without a setting gets when a second node joins it.
+func Intended(c front.Cluster) int {
+	n, set := Get(c)
+	if !set && c.Version() >= core.SafeDefaultsVersion {
+		return Recommended
+	}
+	return n
+}
+
 // Watch calls changed on the event loop with the stored setting, if there is one, and after each change.
 func Watch(c front.Cluster, changed func(n int)) {
 	c.Watch(Key, func(docs []core.Document) {

@@ -224,7 +224,7 @@ func (n *Network) Cluster(program, dir string, flags ...string) (launch.Cluster,
 		peers := launch.Peers(id, len(n.hosts)-1, func(peer int) string { return launch.Address(n.IP(peer), "listen") })
 		node := launch.Node{ID: id, Host: n.IP(id), Data: filepath.Join(dir, fmt.Sprint("node-", id)), Peers: peers}
 		p := n.Attach(id, node.Process(program, flags...))
-		p.Env = []string{launch.CrashOnPanic}
+		p.Env = []string{launch.CrashOnPanic, launch.Unreplicated}
 		cluster = append(cluster, p)
 	}
 	return cluster, nil

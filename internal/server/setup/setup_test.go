@@ -15,8 +15,8 @@ func TestFirstRunWritesAllFilesAndStartsTheServices(t *testing.T) {
 	h := newFakeHost(t)
 	out := h.setUp(threeNodes, floating)
 	files := h.files()
-	expectTexts(t, files[nodeFile], "\nnode = 2\n", `bind = "10.0.0.2"`, `"1=10.0.0.1:7400"`, `"3=10.0.0.3:7400"`, "\nreplicas = 3\n",
-		"\nmin-replicas = 3\n", `anonymous-from = ["none"]`, `load-balancer = "10.0.0.100"`, `proxy-protocol-from = ["10.0.0.100"]`)
+	expectTexts(t, files[nodeFile], "\nnode = 2\n", `bind = "10.0.0.2"`, `"1=10.0.0.1:7400"`, `"3=10.0.0.3:7400"`,
+		`anonymous-from = ["none"]`, `load-balancer = "10.0.0.100"`, `proxy-protocol-from = ["10.0.0.100"]`)
 	expectTexts(t, files[keepalivedFile], "interface ens5\n", "priority 70\n", "10.0.0.100/32")
 	expectTexts(t, files[conntrackdFile], "IPv4_interface 10.0.0.2\n", "Interface ens5\n")
 	expectTexts(t, files[haproxyFile], "bind 10.0.0.100:15672")

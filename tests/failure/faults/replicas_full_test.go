@@ -201,8 +201,9 @@ func TestDefaultReplicasGrowWithTheCluster(t *testing.T) {
 		if n.ID == witness {
 			return []string{"--roles", "witness"}
 		}
-		return []string{"--replicas", "3"}
+		return nil
 	})
+	s.UseDefaultReplicas()
 	start := func(ids ...int) {
 		for _, id := range ids {
 			nodes.Check(t, s.Nodes[id-1].Start())

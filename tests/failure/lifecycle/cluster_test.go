@@ -50,6 +50,7 @@ type member struct {
 func (l *life) startCluster(program string, size int, replicated bool) *cluster {
 	l.Helper()
 	c := &cluster{l: l, dir: filepath.Join(l.dir, fmt.Sprint("cluster-", len(l.clusters)+1)), lastID: size}
+	c.flags = []string{"--replicas", "1"}
 	if replicated {
 		c.flags = []string{"--replicas", "3"}
 	}

@@ -44,6 +44,7 @@ func testApplication(t *testing.T, app application, hosts []string) {
 		flags = append(flags, "--unsafe-disk-faults", diskFile)
 	}
 	r.prepareNodes(hosts, flags...)
+	r.servers.UseDefaultReplicas()
 	defer r.report()
 	r.servers.Start(t, stepMax)
 	for i, spec := range app.flows {

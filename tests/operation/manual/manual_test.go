@@ -100,7 +100,7 @@ func TestTheManualsCommandsWork(t *testing.T) {
 			continue
 		}
 		t.Run(strings.TrimPrefix(page, "../../../"), func(t *testing.T) {
-			c, err := nodes.Dev(t.TempDir(), 3)
+			c, err := nodes.DevWithDefaultReplicas(t.TempDir(), 3)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -34,7 +34,7 @@ func TestREADMEShowsTheRealOutputOfAKilledNode(t *testing.T) {
 		t.Fatal("the README has no transcript under the heading Kill a node")
 	}
 	dir, env := t.TempDir(), append(os.Environ(), "PATH="+tools(t))
-	dev, err := nodes.Start(filepath.Join(dir, "dev.log"), "dev", "--replicas", "3", "--data", filepath.Join(dir, "trine-data/dev"))
+	dev, err := nodes.Start(filepath.Join(dir, "dev.log"), "dev", "--data", filepath.Join(dir, "trine-data/dev"))
 	nodes.Check(t, err)
 	defer dev.Stop()
 	nodes.Check(t, dev.Await("Clients can connect"))

@@ -113,7 +113,7 @@ func TestParallelBrokersServeAndLeaveNothing(t *testing.T) {
 
 func TestKilledNodeReturnsOnItsPorts(t *testing.T) {
 	a := newAccount(t)
-	b := nodes.Must(start(a.command(a.program, "dev", "--temporary", "--replicas", "3")))(t)
+	b := nodes.Must(start(a.command(a.program, "dev", "--temporary")))(t)
 	defer b.cmd.Process.Kill()
 	do := func(verb string) {
 		if out, err := a.command(a.program, "dev", verb, "2", "--data", b.Data).CombinedOutput(); err != nil {

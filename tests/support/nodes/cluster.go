@@ -90,7 +90,9 @@ func Trine(args ...string) (string, error) {
 type Process struct{ *launch.Process }
 
 // Start runs trine.
-func Start(log string, args ...string) (*Process, error) {
+func Start(log string, args ...string) (*Process, error) { return startWith(nil, log, args...) }
+
+func startWith(env []string, log string, args ...string) (*Process, error) {
 	program, err := Program()
 	if err != nil {
 		return nil, err
@@ -98,12 +100,16 @@ func Start(log string, args ...string) (*Process, error) {
 	if args[0] == "serve" || args[0] == "dev" {
 		args = slices.Concat(args, tierAllFlags)
 	}
-	return StartOther(log, program, args...)
+	return startProcess(env, log, program, args...)
 }
 
 // StartOther runs a program that is not trine.
 func StartOther(log, program string, args ...string) (*Process, error) {
-	p := &launch.Process{Name: filepath.Base(program), Program: program, Args: args, Log: log, Env: []string{launch.CrashOnPanic}}
+	return startProcess(nil, log, program, args...)
+}
+
+func startProcess(env []string, log, program string, args ...string) (*Process, error) {
+	p := &launch.Process{Name: filepath.Base(program), Program: program, Args: args, Log: log, Env: append(env, launch.CrashOnPanic)}
 	watchDisk(p)
 	return &Process{p}, p.Start()
 }
@@ -134,12 +140,21 @@ type Cluster struct {
 	Data  string
 }
 
-// Dev starts n nodes with their data in a directory, and waits until all of them serve.
+// Dev starts n nodes with their data in a directory, and waits until all of them serve. So that a test can choose any mode,
+// classic queues and RocketMQ brokers have one replica by default. Kafka topics have up to three.
 func Dev(data string, n int) (*Cluster, error) { return DevAt(Host(), data, n) }
 
 // DevAt is like Dev, but the nodes have consecutive addresses that start at first.
 func DevAt(first, data string, n int) (*Cluster, error) {
-	c, err := DevWithDefaultTimeout(first, data, n)
+	return toleratingStalls(DevWithDefaultTimeout(first, data, n))
+}
+
+// DevWithDefaultReplicas is like Dev, but has no setting for the number of replicas.
+func DevWithDefaultReplicas(data string, n int) (*Cluster, error) {
+	return toleratingStalls(startDev(nil, Host(), data, n))
+}
+
+func toleratingStalls(c *Cluster, err error) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -153,6 +168,12 @@ func DevAt(first, data string, n int) (*Cluster, error) {
 // DevWithDefaultTimeout is like DevAt, but does not set LongFailureTimeout. It is for tests that wait for the failure
 // timeout, for example because they pause or drain a node.
 func DevWithDefaultTimeout(first, data string, n int) (*Cluster, error) {
+	factor := min(n, 3)
+	return startDev([]string{launch.Unreplicated, fmt.Sprint("TRINE_KAFKA_REPLICAS=", factor),
+		fmt.Sprint("TRINE_KAFKA_MIN_IN_SYNC=", max(1, factor-1))}, first, data, n)
+}
+
+func startDev(env []string, first, data string, n int) (*Cluster, error) {
 	c := &Cluster{Data: data}
 	at := netip.MustParseAddr(first)
 	for range n {
@@ -163,7 +184,7 @@ func DevWithDefaultTimeout(first, data string, n int) (*Cluster, error) {
 		return nil, err
 	}
 	var err error
-	c.Process, err = Start(filepath.Join(data, "dev.log"), "dev", "-n", strconv.Itoa(n), "--data", data,
+	c.Process, err = startWith(env, filepath.Join(data, "dev.log"), "dev", "-n", strconv.Itoa(n), "--data", data,
 		"--address", first)
 	if err != nil {
 		return nil, err

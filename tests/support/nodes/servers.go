@@ -17,7 +17,8 @@ type Servers struct {
 }
 
 // NewServers prepares a node on each host, but does not start it. Configure returns a node's additional flags, and
-// may change its listeners. When the test ends, the nodes are killed, and a failed test shows their logs.
+// may change its listeners. The cluster has one replica by default, so that a test can choose any mode; see
+// UseDefaultReplicas. When the test ends, the nodes are killed, and a failed test shows their logs.
 func NewServers(t *testing.T, hosts []string, configure func(*launch.Node) (flags []string)) *Servers {
 	t.Helper()
 	program := Must(Program())(t)
@@ -27,6 +28,7 @@ func NewServers(t *testing.T, hosts []string, configure func(*launch.Node) (flag
 		node := launch.Node{ID: i + 1, Host: host, Data: s.Node(i + 1), Peers: peers}
 		flags := slices.Concat(tierAllFlags, configure(&node))
 		p := node.Process(program, flags...)
+		p.Env = append(p.Env, launch.Unreplicated)
 		watchDisk(p)
 		s.Nodes = append(s.Nodes, p)
 	}
@@ -41,6 +43,13 @@ func NewServers(t *testing.T, hosts []string, configure func(*launch.Node) (flag
 		}
 	})
 	return s
+}
+
+// UseDefaultReplicas gives the cluster the number of replicas that it has without a setting. Call it before Start.
+func (s *Servers) UseDefaultReplicas() {
+	for _, p := range s.Nodes {
+		p.Env = slices.DeleteFunc(p.Env, func(entry string) bool { return entry == launch.Unreplicated })
+	}
 }
 
 // Start starts the nodes, waits until all are ready, and sets LongFailureTimeout if there are several.

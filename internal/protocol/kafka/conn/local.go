@@ -26,6 +26,12 @@ func (w localWire) Refused(r events.Refusal) {
 	}
 }
 
+// IsLocal reports whether the request came through [Server.Do] instead of from a Kafka client.
+func (r *Request) IsLocal() bool {
+	_, local := r.conn.w.(localWire)
+	return local
+}
+
 // Do serves one request for a user who has logged in elsewhere, with the same permission checks and quotas as on a
 // connection. The request's version must be set.
 func (s *Server) Do(ctx context.Context, who auth.Principal, client socket.Info, req kmsg.Request) (kmsg.Response, error) {

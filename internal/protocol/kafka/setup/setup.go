@@ -101,13 +101,6 @@ func (c *Settings) Return() func(stream string) core.Time {
 	return r.balance.TimeFor
 }
 
-// ForNodes has topics have several copies where there are several nodes.
-func (c *Settings) ForNodes(n int) (flags []string) {
-	c.Copies = min(3, n)
-	c.MinInSync = max(1, c.Copies-1)
-	return []string{"kafka-replicas", "kafka-min-in-sync"}
-}
-
 // Flags lets f change c.
 func (c *Settings) Flags(f *pflag.FlagSet) {
 	f.StringVar(&c.Listen, "kafka", c.Listen, "listen address (host:port) for Kafka clients, or off")
@@ -115,11 +108,11 @@ func (c *Settings) Flags(f *pflag.FlagSet) {
 		"listen address (host:port) for Kafka over TLS (conventionally port 9093), or off")
 	f.IntVar(&c.LoginMaxMs, "kafka-login-max-ms", c.LoginMaxMs,
 		"time in milliseconds after which a Kafka client must reauthenticate (0 means never)")
-	f.IntVar(&c.Copies, "kafka-replicas", c.Copies, "default replication factor for new topics; 0 follows --replicas, or is 1 without it")
+	f.IntVar(&c.Copies, "kafka-replicas", c.Copies, "default replication factor for new topics; 0 follows the cluster's default")
 	f.IntVar(&c.MinCopies, "kafka-min-replicas", c.MinCopies,
-		"minimum replication factor for new topics; a lower requested factor is raised to it (0 means no minimum)")
+		"minimum replication factor for new topics; a lower requested factor is raised to it (0 follows the cluster's default, and 1 means no minimum)")
 	f.IntVar(&c.MinInSync, "kafka-min-in-sync", c.MinInSync,
-		"default minimum number of in-sync replicas (min.insync.replicas) for topics; 0 follows --replicas, or is 1 without it")
+		"default minimum number of in-sync replicas (min.insync.replicas) for topics; 0 follows the cluster's default")
 	f.IntVar(&c.Partitions, "kafka-partitions", c.Partitions,
 		"default number of partitions for new topics")
 	f.BoolVar(&c.AutoCreate, "kafka-auto-create", c.AutoCreate, "create topics automatically on first use")

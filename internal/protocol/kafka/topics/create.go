@@ -21,6 +21,8 @@ type NewTopic struct {
 	Replicas   int
 	Assignment map[int32][]int32 // the nodes of each partition; if nil, the cluster places them
 	Configs    map[string]string
+	// ByOperator reports whether a user chose Replicas with Trine's own tools, so that the cluster's default is no minimum.
+	ByOperator bool
 }
 
 // Creation is a valid NewTopic, with the defaults filled in.
@@ -52,7 +54,7 @@ func (m *Manager) Validate(n NewTopic) (*Creation, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.Replicas = max(c.Replicas, m.cfg.MinReplicas)
+	m.applyMinimum(c)
 	return c, m.checkMinZones(&c.settings, nil, c.Replicas)
 }
 

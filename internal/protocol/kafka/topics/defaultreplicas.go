@@ -80,6 +80,28 @@ func (m *Manager) replicasByDefault() int {
 	return m.defaultReplicas()
 }
 
+// applyMinimum raises the replication factor of a new topic. Frameworks request one replica without their users' knowledge,
+// so a topic that requests fewer than the cluster's default follows that default instead. On a single node, it then gets
+// its other replicas when the cluster grows.
+func (m *Manager) applyMinimum(c *Creation) {
+	if m.cfg.MinReplicas != 0 || c.ByOperator || c.Assignment != nil {
+		c.Replicas = max(c.Replicas, m.cfg.MinReplicas)
+		return
+	}
+	minimum := replicas.Intended(m.node.Cluster())
+	if m.hasConfiguredFactor() {
+		minimum = min(minimum, m.defaultReplicas())
+	}
+	if c.Replicas < minimum {
+		c.Replicas, c.explicit = max(c.Replicas, min(minimum, m.defaultReplicas())), false
+	}
+}
+
+// hasConfiguredFactor reports whether a flag or a dynamic broker setting specifies default.replication.factor.
+func (m *Manager) hasConfiguredFactor() bool {
+	return m.cfg.DefaultReplicas != 0 || !m.Defaults().IsDefault(settings.Copies)
+}
+
 // partitionMode is like modeOf, but also changes with replicasByDefault if that applies to the partition.
 func (m *Manager) partitionMode(t *settings.Topic, explicit bool) reconcile.Mode {
 	if n := m.replicasByDefault(); n > 1 && !explicit {
@@ -118,7 +140,7 @@ func (m *Manager) replicaSource(s *core.Stream) replicas.Source {
 	switch {
 	case !ok || t.Partition(index) == nil || t.Shared != nil || t.Internal():
 		return replicas.Unrelated
-	case hasExplicitReplicas(s) || m.defaultReplicas() == 1 && (m.cfg.DefaultReplicas != 0 || !m.Defaults().IsDefault(settings.Copies)):
+	case hasExplicitReplicas(s) || m.defaultReplicas() == 1 && m.hasConfiguredFactor():
 		return replicas.Explicit
 	}
 	return replicas.Default

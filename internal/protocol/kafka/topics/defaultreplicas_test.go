@@ -92,3 +92,31 @@ func TestTakingTheDefaultBackRemovesOnlyUnfinishedReplicas(t *testing.T) {
 		}
 	})
 }
+
+func TestClusterDefaultIsTheMinimumOfNewTopics(t *testing.T) {
+	for name, c := range map[string]struct {
+		cfg      Config
+		request  NewTopic
+		want     int
+		explicit bool
+	}{
+		"framework":          {Config{}, NewTopic{Replicas: 1}, 3, false},
+		"enough replicas":    {Config{}, NewTopic{Replicas: 3}, 3, true},
+		"operator":           {Config{}, NewTopic{Replicas: 1, ByOperator: true}, 1, true},
+		"assignment":         {Config{}, NewTopic{Replicas: UseDefault, Assignment: map[int32][]int32{0: {2}}}, 1, true},
+		"no minimum":         {Config{MinReplicas: 1}, NewTopic{Replicas: 1}, 1, true},
+		"configured minimum": {Config{MinReplicas: 2}, NewTopic{Replicas: 1, ByOperator: true}, 2, true},
+		"lower default":      {Config{DefaultReplicas: 2}, NewTopic{Replicas: 1}, 2, false},
+		"default of one":     {Config{DefaultReplicas: 1}, NewTopic{Replicas: 1}, 1, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withDefaultReplicas(t, c.cfg, func(f *defaultsFixture) {
+				c.request.Name, c.request.Partitions = "orders", UseDefault
+				got, err := f.manager.Validate(c.request)
+				if err != nil || got.Replicas != c.want || got.explicit != c.explicit {
+					f.t.Errorf("got %+v and error %v, want %d replicas and explicit=%t", got, err, c.want, c.explicit)
+				}
+			})
+		})
+	}
+}

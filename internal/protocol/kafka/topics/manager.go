@@ -15,7 +15,7 @@ import (
 
 // Config has the settings of a Manager.
 type Config struct {
-	MinReplicas     int // the lowest replication factor of a new topic, whatever its creator requests; 0 means none
+	MinReplicas     int // the lowest replication factor of a new topic, whatever its creator requests; 0 follows the cluster
 	DefaultReplicas int // 0 follows the cluster's default number of replicas
 	MinInSync       int // the default of min.insync.replicas; 0 likewise
 
