@@ -113,7 +113,7 @@ func TestHAProxyHasItsDefaultsWithReusedValues(t *testing.T) {
 		want, err := renderTree(map[string]any{}, "--set", setting)
 		check(t, err)
 		got, err := tool("", "helm", "template", "trine", older, "--kube-version", "1.34.0", "--set", setting)
-		if got = generatedSecrets.ReplaceAllString(got, ""); err != nil || got != want {
+		if err != nil || got != want {
 			t.Errorf("%s: got %v and\n%s\nwant\n%s", setting, err, got, want)
 		}
 	}

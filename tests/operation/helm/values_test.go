@@ -170,7 +170,7 @@ func TestOnlyListedProtocolsHavePorts(t *testing.T) {
 		out, err := render("", "--set", values)
 		check(t, err)
 		count := map[string]int{}
-		for _, port := range ports.FindAllString(generatedSecrets.ReplaceAllString(out, ""), -1) {
+		for _, port := range ports.FindAllString(out, -1) {
 			count[port]++
 		}
 		if got := fmt.Sprint(count); got != want {
