@@ -72,6 +72,15 @@ var rules = append(choiceRules(), []sequence.Rule{
 		},
 	},
 	{
+		Name: "queued-before-unsubscribe", In: sequence.Release,
+		Reason: "Releases before 0.14.0 discard the messages that wait for a removed subscription.",
+		Matches: func(t sequence.Transcript) bool {
+			client := sequence.Parse(t.Last().Command).Args[0]
+			_, extra := t.Last().Differences()
+			return len(filtersOf(t, "unsubscribe", client)) > 0 && len(matching(extra, "^"+client+" PUBLISH t")) > 0
+		},
+	},
+	{
 		Name: "changed-subscription-of-waiting-message", In: sequence.Peer, Page: choicesPage,
 		Quote: "| Subscription that changes while a message waits or is unacknowledged |",
 		Matches: func(t sequence.Transcript) bool {
