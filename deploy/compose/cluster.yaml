@@ -17,10 +17,6 @@ x-settings: &settings
   RABBITMQ_PASSWORD: ${TRINE_PASSWORD:-} # required at the first start; all clients must log in
   TRINE_LISTEN: 0.0.0.0:7400
   TRINE_PEERS: 1=trine-1:7400,2=trine-2:7400,3=trine-3:7400
-  # A new cluster replicates everything durable. For existing volumes, run: trine cluster replicas 3
-  TRINE_INITIAL_REPLICAS: 3
-  TRINE_KAFKA_COPIES: 3
-  TRINE_KAFKA_MIN_IN_SYNC: 2
 services:
   trine-1:
     <<: *node

@@ -17,7 +17,6 @@ scaleDown:
 #     kafka:
 #       partitions: 6
 #       settings: {log.retention.hours: 48}
-# A new cluster keeps 3 replicas of everything durable. To install one that does not, set config.replicas to 1.
 config: {}
 
 # Protocols that are off unless you list them: mqtt, stomp, and web-mqtt and web-stomp for WebSocket.

@@ -106,10 +106,6 @@ spec:
             - {name: RABBITMQ_USERNAME, value: admin}
             - name: RABBITMQ_PASSWORD
               valueFrom: {secretKeyRef: {name: trine, key: admin-password, optional: true}}
-            # A new cluster replicates everything durable. For an existing one, run: trine cluster replicas 3
-            - {name: TRINE_INITIAL_REPLICAS, value: "3"}
-            - {name: TRINE_KAFKA_COPIES, value: "3"}
-            - {name: TRINE_KAFKA_MIN_IN_SYNC, value: "2"}
             # A restarted pod leads partitions again only after its old address has left the clients' DNS caches.
             - {name: TRINE_KAFKA_SETTINGS, value: "leader.imbalance.check.interval.seconds=35"}
             - {name: TRINE_HTTP_METRICS, value: "0.0.0.0:15692"}

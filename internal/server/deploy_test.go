@@ -128,8 +128,8 @@ func starts(t *testing.T, c *container, settings string) {
 	if v := now.values(); len(now.Peers) > 0 && (v["amqp.settings.default_pass"] == "" || v["anonymous-from"] != "[none]") {
 		t.Errorf("a new cluster has no first administrator, or serves anonymous clients from %s", v["anonymous-from"])
 	}
-	if len(now.Peers) > 0 && (now.InitialReplicas != 3 || now.Replicas != 0) {
-		t.Errorf("initial-replicas is %d and replicas is %d, but only a new cluster must get 3 replicas", now.InitialReplicas, now.Replicas)
+	if want, _ := now.wantedReplicas(1); len(now.Peers) > 0 && want != 3 {
+		t.Errorf("a new cluster gets %d replicas, want 3", want)
 	}
 	for _, l := range now.adopted {
 		if l.Status != configimport.Imported {

@@ -65,12 +65,16 @@ auto.create.topics.enable: kafka.auto-create
     {{- $_ = unset $settings $alias }}
   {{- end }}
 {{- end }}
-{{- $replicas := get $settings "kafka.replicas" | default (get $settings "kafka.copies") }}
-{{- if not $replicas }}
-  {{- $replicas = min 3 .Values.replicaCount }}
-  {{- $_ := set $settings "kafka.replicas" $replicas }}
+{{- $defaults := dict "anonymous-from" (list "none") }}
+{{- /* In the chart, config.replicas=1 does not apply to Kafka topics. */}}
+{{- if eq (get $settings "replicas" | toString) "1" }}
+  {{- $replicas := get $settings "kafka.replicas" | default (get $settings "kafka.copies") }}
+  {{- if not $replicas }}
+    {{- $replicas = min 3 .Values.replicaCount }}
+    {{- $_ := set $settings "kafka.replicas" $replicas }}
+  {{- end }}
+  {{- $_ := set $defaults "kafka.min-in-sync" (ge (int $replicas) 3 | ternary 2 1) }}
 {{- end }}
-{{- $defaults := dict "anonymous-from" (list "none") "kafka.min-in-sync" (ge (int $replicas) 3 | ternary 2 1) }}
 {{- if .Values.metrics.enabled }}{{ $_ := set $defaults "http.metrics-anonymous" true }}{{ end }}
 {{- /* A restarted pod must not lead while clients may have its old address, which DNS caches keep for 30 s. */}}
 {{- $_ := set $defaults "kafka.settings.leader.imbalance.check.interval.seconds" (sub .Values.minReadySeconds 5 | max 10) }}

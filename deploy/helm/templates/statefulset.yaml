@@ -42,8 +42,6 @@ spec:
             - name: TRINE_NODE
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
             - {name: TRINE_CONFIG, value: /etc/trine/config/node-$(TRINE_NODE).toml}
-            # Only nodes that form a new cluster apply this, so an upgrade replicates nothing, however it is rendered.
-            - {name: TRINE_INITIAL_REPLICAS, value: "3"}
             {{- if and .Values.zones.enabled (eq .Values.zones.source "podLabel") }}
             - name: TRINE_RACK
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}

@@ -28,7 +28,7 @@ func Topic() *cobra.Command {
 	c := &commands{}
 	cmd := &cobra.Command{Use: "topic", Aliases: []string{"topics"},
 		Short:   "Manage Kafka and RocketMQ topics and their messages",
-		Example: "  trine topic create clicks --partitions 4 --replicas 3\n  trine topic read clicks --from first"}
+		Example: "  trine topic create clicks --partitions 4\n  trine topic read clicks --from first"}
 	c.Flags(cmd)
 	cmd.PersistentFlags().StringVar(&c.protocol, "protocol", "", "protocol of the topic: "+interop.Words(interop.WithTopics(), "or")+
 		" (default: kafka for create, alter and delete; otherwise the one that has the topic)")
