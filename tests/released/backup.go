@@ -12,7 +12,13 @@ import (
 const backupSuffix = ".trinebackup"
 
 // notInBackups are the features whose checks need something that a backup does not contain, by design.
-var notInBackups = map[string]string{}
+var notInBackups = map[string]string{
+	"failure-timeout": "a setting of the cluster", "repair-after": "a setting of the cluster",
+	"default-replicas": "a setting of the cluster", "chosen-replication": "the default number of replicas",
+	"rejoined": "lost messages", "lost-transactions": "lost messages", "recorded-loss": "events",
+	"taken-over": "leader epochs", "mqtt": "wills", "quorum-returns": "delivery counts and retry delays",
+	"rocket-pending-reset": "that an offset is a pending reset",
+}
 
 // makeBackup backs up an archive's cluster with the program that created the archive.
 func makeBackup(program, archive string) error {
@@ -37,6 +43,9 @@ func checkBackup(program, name string) (failed []string, n int, err error) {
 	if err != nil {
 		return nil, 0, err
 	}
+	if err := os.Rename(filepath.Join(original, "definitions.json"), filepath.Join(dir, "definitions.json")); err != nil {
+		return nil, 0, err
+	}
 	c := &cluster{program: program, dir: dir, n: 3}
 	if err := c.openBucket(); err != nil {
 		return nil, 0, err
@@ -55,3 +64,25 @@ func checkBackup(program, name string) (failed []string, n int, err error) {
 	failed, n = c.checkFeatures(has)
 	return failed, n, nil
 }
+
+// restoredTopic is a topic from a backup, whose metadata and journal have the time of the restore.
+var restoredTopic = feature{"restored-topic", forVersions(19, 0, func(c *cluster) error {
+	file := filepath.Join(c.dir, "restored"+backupSuffix)
+	defer os.Remove(file)
+	command := func(args string) func() error {
+		return func() error {
+			_, err := c.run(args)
+			return err
+		}
+	}
+	return steps(
+		func() error { return c.createLinked("saved") },
+		command("backup create "+file+" --topic saved-log"),
+		command("backup restore "+file+" --topic saved-log --as restored-log"))
+}), func(c *cluster) error {
+	got, err := c.read("restored-log", 0, 0)
+	if err == nil && len(got) != 20 {
+		err = fmt.Errorf("the restored topic has %d records, want 20", len(got))
+	}
+	return err
+}}

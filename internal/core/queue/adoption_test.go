@@ -117,3 +117,12 @@ func TestForwardToAFencedTargetIsRetried(t *testing.T) {
 		t.Errorf("%d attempts, want 2", forwards)
 	}
 }
+
+func TestLeaderRedeliversAdoptedDeliveries(t *testing.T) {
+	q := followerOf(10)
+	q.Lead(core.Now{})
+	adoptState(t, q, &core.QueueState{Known: 10, Delivered: 7, Unsettled: []core.OffsetRange{{To: 9}}})
+	if got := q.leader().under; got != 7 {
+		t.Errorf("the messages below offset %d count as redelivered, want 7", got)
+	}
+}

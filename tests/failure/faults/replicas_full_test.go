@@ -273,3 +273,43 @@ func TestQueueSurvivesTheFailureOfANewReplicaDuringItsConversion(t *testing.T) {
 	nodes.Check(t, s.Nodes[fast].Start())
 	awaitReplication(t, home, map[string]replication{defaultQueue: threeUnderRaft})
 }
+
+// releaseWithOneReplica is the commit of release 0.13.0, whose clusters keep one replica by default.
+const releaseWithOneReplica = "37acdd4d"
+
+func TestUpgradedClusterReplicatesUnlessItChoseOneReplica(t *testing.T) {
+	single := map[string]replication{defaultQueue: oneReplica, defaultPartition: oneKafkaReplica, defaultRocketQueue: oneReplica}
+	replicated := map[string]replication{defaultQueue: threeUnderRaft, defaultPartition: threeKafkaReplicas, defaultRocketQueue: threeUnderRaft}
+	for name, c := range map[string]struct {
+		flags []string
+		want  map[string]replication
+	}{"no setting": {nil, replicated}, "one replica": {[]string{"--replicas", "1"}, single}} {
+		t.Run(name, func(t *testing.T) {
+			s := nodes.NewServers(t, nodes.Hosts(0, 3), func(*launch.Node) []string { return c.flags })
+			s.UseDefaultReplicas()
+			current := s.Nodes[0].Program
+			for _, p := range s.Nodes {
+				p.Program = nodes.BuildRelease(t, releaseWithOneReplica)
+			}
+			s.Start(t, time.Minute)
+			w := startDefaultWriters(t, s.Cluster)
+			for i, p := range s.Nodes {
+				nodes.Check(t, s.Nodes[i:i+1].Stop(syscall.SIGTERM, time.Minute))
+				p.Program = current
+				nodes.Check(t, p.Start())
+				nodes.Check(t, s.Nodes.WaitReady(t.Context(), time.Minute))
+			}
+			w.awaitWrites(t)
+			awaitReplication(t, s.Hosts[1], single)
+
+			replicasTestTimeout.Eventually(t, func() error { // each node must have advertised its release
+				_, err := nodes.Trine("cluster", "raise", "--http", s.Hosts[1]+":15672")
+				return err
+			})
+			expectOutput(t, s.Hosts[1], fmt.Sprint("number of replicas is ", c.want[defaultQueue].replicas), "cluster", "replicas")
+			awaitReplication(t, s.Hosts[1], c.want)
+			w.awaitWrites(t)
+			w.expectNoLoss(t)
+		})
+	}
+}
