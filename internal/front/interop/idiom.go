@@ -54,6 +54,8 @@ type Idiom struct {
 	// Mixed reports whether a topic contains the messages of other topics, and the consumer group that it belongs to,
 	// if any. It is nil if the protocol has no such topics.
 	Mixed func(topic string) (group string, mixed bool)
+	// DeadLetters reports whether an internal topic holds undeliverable messages, which operators may purge. It may be nil.
+	DeadLetters func(topic string) bool
 
 	// Place returns what the names of an object's streams begin with, "" where others' do, too. nil: Logs and the
 	// topic's name.

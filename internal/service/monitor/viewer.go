@@ -82,7 +82,9 @@ func (v *Viewer) may(op auth.Op, t auth.Type, tenant, name string) bool {
 
 // Check refuses what the user may not do with a queue or topic: read, write or delete what is in it.
 func (v *Viewer) Check(op auth.Op, o *Object) error {
-	if o.Internal && op != auth.Read {
+	idiom := interop.Find(o.Protocol)
+	purgesDeadLetters := op == auth.Delete && idiom != nil && idiom.DeadLetters != nil && idiom.DeadLetters(o.Name)
+	if o.Internal && op != auth.Read && !purgesDeadLetters {
 		return &core.Error{Op: string(op), Name: o.Name, Kind: core.Denied, Detail: "internal queues and topics are read-only"}
 	}
 	return v.rules.Check(v.Principal, Needs(op, o.Protocol, o.VHost, o.Name)...)

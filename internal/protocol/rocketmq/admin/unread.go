@@ -91,7 +91,7 @@ func (s Survey) Inspect(ctx context.Context, cluster *monitor.Survey) (warnings 
 			continue
 		}
 		for _, p := range t.Parts {
-			if read := s.view.ReadQueues(t, p); topology.HoldsDeadLetters(name) {
+			if read := s.view.ReadQueues(t, p); interop.HoldsDeadLetters(name) {
 				deadLetters = append(deadLetters, p.Queues...)
 			} else if read < len(p.Queues) && !topology.Internal(name) {
 				removed = append(removed, p.Queues[read:]...)

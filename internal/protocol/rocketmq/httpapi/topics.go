@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/service/auth"
@@ -248,7 +249,7 @@ func (s *server) topicDescription(t *topology.Topic) *TopicDescription {
 		d.Brokers = append(d.Brokers, b)
 	}
 	for _, setting := range topicSettings {
-		if setting.Name == topology.AttributeReserve && len(t.Parts) > 0 && !topology.HoldsDeadLetters(t.Name) {
+		if setting.Name == topology.AttributeReserve && len(t.Parts) > 0 && !interop.HoldsDeadLetters(t.Name) {
 			setting.Default = strconv.FormatInt(s.admin.View().Group(t.Parts[0].Group).Settings.KeepHours, 10)
 		}
 		d.Settings = append(d.Settings, withAttribute(setting, t.Doc.Attributes))

@@ -5,6 +5,7 @@ import "strings"
 // The names of the topics in which brokers keep the messages of other topics.
 const (
 	RetryPrefix   = "%RETRY%" // followed by a consumer group
+	DlqPrefix     = "%DLQ%"   // likewise
 	ScheduleTopic = "SCHEDULE_TOPIC_XXXX"
 	TimerTopic    = "rmq_sys_wheel_timer"
 	HalfTopic     = "RMQ_SYS_TRANS_HALF_TOPIC"
@@ -15,6 +16,11 @@ const (
 // Internal reports whether only brokers write to a topic.
 func Internal(name string) bool {
 	return name == ScheduleTopic || name == TimerTopic || name == HalfTopic || name == OpTopic || name == CheckMaxTopic
+}
+
+// HoldsDeadLetters reports whether a topic receives the messages that the broker has given up delivering.
+func HoldsDeadLetters(topic string) bool {
+	return strings.HasPrefix(topic, DlqPrefix) || topic == CheckMaxTopic
 }
 
 // mixed implements Idiom.Mixed.

@@ -12,6 +12,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/wire"
 )
 
@@ -212,15 +213,10 @@ func (s *Settings) InternalKeepMs() int64 {
 	return max(s.KeepHours*hourMs, 72*hourMs, s.longest()+24*hourMs)
 }
 
-// HoldsDeadLetters reports whether a topic receives the messages that the broker has given up delivering.
-func HoldsDeadLetters(topic string) bool {
-	return strings.HasPrefix(topic, DlqPrefix) || topic == CheckMaxTopic
-}
-
 // keep returns the retention of a topic's queues at a cluster version. Dead letters have no age limit unless their topic
 // sets one. The topics of transactions have none either, because package transaction trims them.
 func (s *Settings) keep(topic string, d *TopicDoc, version int) core.Keep {
-	unlimited := topic == HalfTopic || topic == OpTopic || HoldsDeadLetters(topic) && !d.Compacted() && d.reservedHours() == 0
+	unlimited := topic == HalfTopic || topic == OpTopic || interop.HoldsDeadLetters(topic) && !d.Compacted() && d.reservedHours() == 0
 	if unlimited && version >= core.SafeDefaultsVersion {
 		return core.Keep{SegmentMs: 18 * hourMs, Tier: d.tiering()} // a trim frees only whole segments
 	}

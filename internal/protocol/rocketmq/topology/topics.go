@@ -18,7 +18,7 @@ import (
 // Names of topics that brokers themselves use.
 const (
 	RetryPrefix   = interop.RetryPrefix
-	DlqPrefix     = "%DLQ%"
+	DlqPrefix     = interop.DlqPrefix
 	TemplateTopic = "TBW102"
 	ScheduleTopic = interop.ScheduleTopic
 	TimerTopic    = interop.TimerTopic
