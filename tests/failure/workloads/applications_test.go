@@ -62,8 +62,7 @@ func applications() []application {
 			{kind: kafkaTopic, feature: transactions, partitions: 50, size: 100, messages: 20_000, publishers: 4, batch: 5000},
 		}},
 		{name: "idle", flows: inEachProtocol(flowSpec{messages: 2, batch: 1, arrival: early, publisherPause: idlePeriod})},
-		// An offline MQTT session would expire during the sleep, so that flow uses retained messages.
-		{name: "weekend-sleep", delay: longTask, flows: inEachProtocol(flowSpec{feature: retained, messages: 10}), sleep: 60 * time.Hour},
+		{name: "weekend-sleep", delay: longTask, flows: inEachProtocol(flowSpec{messages: 10}), sleep: 60 * time.Hour},
 	}
 }
 

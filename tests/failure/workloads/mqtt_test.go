@@ -20,7 +20,7 @@ func (d mqttDriver) login(ctx context.Context, conn net.Conn, id string, persist
 	client := paho.NewClient(config)
 	properties := &paho.ConnectProperties{ReceiveMaximum: new(uint16(d.prefetch)), RequestProblemInfo: true}
 	if persistent {
-		properties.SessionExpiryInterval = new(uint32(3600))
+		properties.SessionExpiryInterval = new(uint32(7 * 24 * 3600))
 	}
 	_, err := client.Connect(ctx, &paho.Connect{ClientID: id, CleanStart: !persistent, Properties: properties,
 		UsernameFlag: true, Username: "guest", PasswordFlag: true, Password: []byte("guest")})
