@@ -88,6 +88,12 @@ func (s *server) storeReplicas(ctx context.Context, want, version int) bool {
 			return false
 		}
 	}
+	if d, _ := cluster.Get(replicas.Key); s.config.witness() && replicas.Decode(d) > 1 {
+		// Streams with two replicas wait for a third voter. Writing the setting again makes the protocols review them.
+		if front.AwaitDone(ctx, func(done func(error)) { replicas.Set(cluster, replicas.Decode(d), d.Revision, done) }) != nil {
+			return false
+		}
+	}
 	if stored, _ := replicas.Get(cluster); stored != want && s.config.Replicas != 0 {
 		s.log.Warn("ignoring --replicas, because the cluster has another setting; to change that, run trine cluster replicas",
 			"configured", want, "cluster", stored)
