@@ -119,6 +119,30 @@ func (a *Admin) purge(c *side, v *monitor.Viewer, r *http.Request) (any, error) 
 	return p, err
 }
 
+// Requeued counts the messages that were set aside and are ready again. Repeat the request until it is 0.
+type Requeued struct {
+	Requeued int64 `json:"requeued"`
+}
+
+func (a *Admin) requeue(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
+	var ask Named
+	if err := c.decodeChange(r, &ask); err != nil {
+		return nil, err
+	}
+	ask.Protocol = cmp.Or(ask.Protocol, "amqp")
+	o, err := c.named(r, v, ask.query())
+	switch {
+	case err != nil:
+		return nil, err
+	case o.Kind != "queue":
+		return nil, &core.Error{Op: "requeue messages", Name: o.Name, Kind: core.Invalid, Detail: "it is a " + o.Kind + ", not a queue"}
+	case a.queues == nil:
+		return nil, errNoQueues
+	}
+	n, err := a.queues.Requeue(r.Context(), by(v, r), o.VHost, o.Name)
+	return Requeued{n}, err
+}
+
 // MoveMessages asks for what waits in one queue to be published to another one of the virtual host. Each is a
 // name, or has protocol, vhost and name.
 type MoveMessages struct {

@@ -17,7 +17,7 @@ func (a *Admin) routeObjects() {
 	for pattern, answer := range map[string]func(*side, *monitor.Viewer, *http.Request) (any, error){
 		"GET overview": a.overview, "GET objects": a.objects, "GET object": a.object, "GET messages": a.messages,
 		"POST messages": a.publish, "POST purge": a.purge, "POST move-messages": a.moveMessages,
-		"GET allowed": a.allowed,
+		"POST requeue": a.requeue, "GET allowed": a.allowed,
 	} {
 		method, call, _ := strings.Cut(pattern, " ")
 		a.mux.HandleFunc(method+" /api/trine/v1/"+call, a.view(answer))

@@ -50,7 +50,7 @@ func (h *hunted) move() {
 	h.at = 1 - h.at
 	h.moves++
 	h.put()
-	if _, err := await(h.t.Context(), func(done func(int64, error)) { h.Queue().Purge(from.ID, done) }); err != nil {
+	if _, err := await(h.t.Context(), func(done func(int64, error)) { h.Queue().Purge(core.PurgeAsk{Stream: from.ID}, done) }); err != nil {
 		h.t.Error(err)
 	}
 }

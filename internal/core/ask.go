@@ -293,6 +293,7 @@ type Figures struct {
 	Consumers int
 
 	Forwarding int64 // as in QueueInfo
+	SetAside   int64 // the part of Forwarding that has the reason ForwardSetAside
 
 	Tier *TierFigures // nil if the stream does not use tiered storage
 }

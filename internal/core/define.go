@@ -72,6 +72,9 @@ type QueueOptions struct {
 	// DisconnectedMs is how long the consumers of an unreachable node keep their messages, in addition to the time
 	// that it takes to detect the failure.
 	DisconnectedMs int64
+	// SetAside keeps a message that exceeds the delivery limit and cannot be forwarded, instead of dropping it. It
+	// requires SafeDefaultsVersion.
+	SetAside bool
 }
 
 // The priorities of a queue with QueueOptions.StrictPriorities. A higher one counts as the maximum.

@@ -81,4 +81,7 @@ const (
 	ForwardExpired
 	ForwardOverLength
 	ForwardDeliveryLimit
+	// ForwardSetAside marks a message that is not forwarded, but stays until it is requeued or purged. See
+	// QueueOptions.SetAside.
+	ForwardSetAside
 )

@@ -163,8 +163,8 @@ type QueueInfo struct {
 	Delayed   int64 // returned messages that wait for their retry; not included in Ready
 	Consumers []ConsumerInfo
 
-	// Forwarding counts the messages that wait to be forwarded, such as dead letters whose target is full. They are
-	// not included in Ready, and ForwardingBytes is not included in Bytes.
+	// Forwarding counts the messages that wait to be forwarded, such as dead letters whose target is full, and those
+	// that were set aside. They are not included in Ready, and ForwardingBytes is not included in Bytes.
 	Forwarding, ForwardingBytes int64
 	// DeadLettering reports that messages are being forwarded, even if Forwarding does not count them yet.
 	DeadLettering bool

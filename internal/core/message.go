@@ -268,7 +268,12 @@ type DetachAsk struct {
 type InspectAsk struct{ Stream StreamID }
 
 // PurgeAsk drops a queue's ready messages.
-type PurgeAsk struct{ Stream StreamID }
+type PurgeAsk struct {
+	Stream StreamID
+	// Requeue drops nothing, and instead makes a batch of the messages ready that were set aside. The count is 0 if none
+	// is left, or if the next one would exceed a length limit. It requires SafeDefaultsVersion.
+	Requeue bool
+}
 
 // Purged answers a PurgeAsk.
 type Purged struct{ Messages int64 }

@@ -54,7 +54,7 @@ func (s *Stream) IsRemnant() bool { return hasPrefix(s.Name, remnantPrefix) }
 func (s *Stream) ToRemnant(now Stamp) Change {
 	settings := *s.Queue
 	settings.IdleMs, settings.AutoDelete, settings.ForwardRetry = 1, false, false
-	settings.LengthMax, settings.BytesMax = 0, 0
+	settings.LengthMax, settings.BytesMax, settings.SetAside = 0, 0, false
 	name := fmt.Sprintf(remnantHeader, uint64(s.ID), now) + s.Name
 	return Change{Stream: s.Name, IfID: s.ID, To: name, Alter: &Alteration{Queue: &settings}}
 }

@@ -64,8 +64,8 @@ type Queue interface {
 	// DetachGracefully is Detach for a consumer that has not failed: its messages go back as with core.Requeue.
 	DetachGracefully(s core.StreamID, c core.ConsumerID, done func(error))
 	Inspect(s core.StreamID, done func(core.QueueInfo, error))
-	// Purge drops the ready messages and counts them.
-	Purge(s core.StreamID, done func(int64, error))
+	// Purge drops the ready messages, or requeues those that were set aside, and counts them.
+	Purge(a core.PurgeAsk, done func(int64, error))
 	// Adopt applies the state of another cluster's queue to a following queue, and calls done when that is committed.
 	Adopt(a core.Adoption, done func(error))
 }

@@ -178,8 +178,8 @@ func (q Queue) Inspect(s core.StreamID, done func(core.QueueInfo, error)) {
 }
 
 // Purge drops a queue's ready messages.
-func (q Queue) Purge(s core.StreamID, done func(int64, error)) {
-	q.n.ask(&shard.Ask{Purge: &core.PurgeAsk{Stream: s}, PurgeDone: done})
+func (q Queue) Purge(a core.PurgeAsk, done func(int64, error)) {
+	q.n.ask(&shard.Ask{Purge: &a, PurgeDone: done})
 }
 
 // Adopt applies the state of another cluster's queue to a following queue.

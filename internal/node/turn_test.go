@@ -333,7 +333,7 @@ func TestEachCallOfTheBrokerAPIBecomesOneRequest(t *testing.T) {
 		"Detach":           func() { q.Detach(1, 1, nil) },
 		"Detach Done":      func() { q.DetachGracefully(1, 1, done) },
 		"Inspect":          func() { q.Inspect(1, nil) },
-		"Purge":            func() { q.Purge(1, nil) },
+		"Purge":            func() { q.Purge(core.PurgeAsk{Stream: 1}, nil) },
 		"Adopt":            func() { q.Adopt(core.Adoption{}, nil) },
 		"Put":              func() { c.Put([]core.Change{}, nil) },
 		"Move Name":        func() { c.Move("a", []core.NodeID{1}, nil) },

@@ -25,6 +25,8 @@ func hasQueueFields(b core.Body) bool {
 		return b.Graceful
 	case *core.Propose:
 		return b.IfUnused != 0
+	case *core.PurgeAsk:
+		return b.Requeue
 	case *core.QueueInfo:
 		return b.Delayed != 0 || b.Forwarding != 0 || b.ForwardingBytes != 0 || b.DeadLettering
 	case *core.SettleAsk:
@@ -51,6 +53,8 @@ func queueFields(b core.Body, c *wire.Coder) {
 		c.Flag(1, &b.Graceful)
 	case *core.Propose:
 		wire.Uint(c, 1, &b.IfUnused)
+	case *core.PurgeAsk:
+		c.Flag(1, &b.Requeue)
 	case *core.QueueInfo:
 		wire.Int(c, 1, &b.Delayed)
 		wire.Int(c, 2, &b.Forwarding)

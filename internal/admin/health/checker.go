@@ -185,6 +185,7 @@ func (c *Checker) assess(said *told, names, listUpTo int) (h *Report, all []Stre
 	h.Warnings = append(h.Warnings, rebalancingWarnings(cluster)...)
 	h.addWaitingReplicas(cluster)
 	h.Warnings = append(h.Warnings, c.transfers.warnings()...)
+	h.Warnings = append(h.Warnings, setAsideWarnings(found, said)...)
 	for _, w := range c.survey.ProtocolWarnings() {
 		h.Warnings = append(h.Warnings, Warning{Kind: w.Kind, Text: w.Text})
 	}

@@ -62,6 +62,8 @@ type ReplicaReport struct {
 	Tier *NodeTier `json:"tier,omitempty"`
 	// Outages is set in the same report.
 	Outages []monitor.Outage `json:"outages,omitempty"`
+	// SetAside is set in the same report. It counts the messages that the queues led by the node have set aside.
+	SetAside map[core.StreamID]int64 `json:"set_aside,omitempty"`
 }
 
 type behind struct {
@@ -114,6 +116,9 @@ func (c *Checker) LocalReplicas(ctx context.Context, found []*core.Stream, offse
 	}
 	rs := replicaReports(c.core.Cluster().Nodes(), found, led, local)
 	rs[0].Tier, rs[0].Outages = c.localTier(), c.localOutages()
+	if c.survey != nil {
+		rs[0].SetAside = c.survey.SetAside()
+	}
 	return rs, nil
 }
 

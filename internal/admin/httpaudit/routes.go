@@ -94,6 +94,7 @@ var routes = []route{
 	{"DELETE" + trine + "mqtt/session", "mqtt-session.delete", "?vhost ?client_id=name"},
 	{"DELETE" + trine + "mqtt/retained/message", "retained-message.delete", "?vhost ?topic=name"},
 	{"POST" + trine + "purge", "queue.purge", "protocol vhost name"},
+	{"POST" + trine + "requeue", "queue.requeue", "vhost name"},
 	{"POST" + trine + "move-messages", "queue.move-messages", "vhost from.name=name to.name=to"},
 	{"DELETE" + trine + "group", "group.delete", "?protocol ?name"},
 	{"POST" + trine + "group/offsets", "group.reset-offsets", "protocol name topic to time offset partitions dry_run"},

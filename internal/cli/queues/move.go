@@ -34,7 +34,8 @@ func (c *commands) move() *cobra.Command {
 			var source queue
 			_ = c.Call(http.MethodGet, c.queuePath(args[0]), nil, nil, &source) // only for the notes below
 			if source.Dead > 0 {
-				fmt.Fprintf(cmd.OutOrStdout(), "Queue %q still has %s. Dead letters can only go to its dead-letter exchange.\n",
+				fmt.Fprintf(cmd.OutOrStdout(), "Queue %q still has %s. Dead letters can only go to its dead-letter exchange.\n"+
+					"If the delivery limit has set them aside, run 'trine queue requeue' first.\n",
 					args[0], term.Count(source.Dead, "waiting dead letter"))
 			}
 			if source.Delayed > 0 {

@@ -35,7 +35,7 @@ func Queue() *cobra.Command {
 		Short:   "Manage AMQP queues and their messages",
 		Example: "  trine queue list --sort ready\n  trine queue describe orders"}
 	c.flags(cmd)
-	cmd.AddCommand(c.list(), c.describe(), c.create(), c.delete(), c.purge(), c.move(), c.publish(), c.get())
+	cmd.AddCommand(c.list(), c.describe(), c.create(), c.delete(), c.purge(), c.move(), c.requeue(), c.publish(), c.get())
 	return cmd
 }
 

@@ -100,7 +100,16 @@ const hasQueueOptions = 0x80
 
 // SetsQueueOptions reports whether changes require core.QueueTrackingVersion.
 func SetsQueueOptions(cs []core.Change) bool {
-	sets := func(q *core.QueueSettings) bool { return q != nil && q.QueueOptions != core.QueueOptions{} }
+	return anyQueue(cs, func(q *core.QueueSettings) bool { return q.QueueOptions != core.QueueOptions{} })
+}
+
+// SetsMessagesAside reports whether changes set core.QueueOptions.SetAside.
+func SetsMessagesAside(cs []core.Change) bool {
+	return anyQueue(cs, func(q *core.QueueSettings) bool { return q.SetAside })
+}
+
+func anyQueue(cs []core.Change, matches func(*core.QueueSettings) bool) bool {
+	sets := func(q *core.QueueSettings) bool { return q != nil && matches(q) }
 	return slices.ContainsFunc(cs, func(ch core.Change) bool {
 		return ch.Define != nil && sets(ch.Define.Queue) || ch.Alter != nil && sets(ch.Alter.Queue)
 	})

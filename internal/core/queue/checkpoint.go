@@ -115,8 +115,11 @@ func (s *state) appendGiven(b []byte, appendSet func([]byte, *ranges) []byte) []
 	if given == nil {
 		given = make([]ranges, reasons)
 	}
-	b = binary.AppendUvarint(b, uint64(reasons-1))
-	for i := 1; i < int(reasons); i++ {
+	if given[core.ForwardSetAside].empty() { // unknown before core.SafeDefaultsVersion
+		given = given[:core.ForwardSetAside]
+	}
+	b = binary.AppendUvarint(b, uint64(len(given)-1))
+	for i := 1; i < len(given); i++ {
 		b = appendSet(b, &given[i])
 	}
 	return b

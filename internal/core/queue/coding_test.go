@@ -159,7 +159,7 @@ func TestValuesInEntriesAreCheckedAtTheirLimits(t *testing.T) {
 		"lowest fate":    {tagSettled, []any{1}, []any{0}},
 		"highest fate":   {tagSettled, []any{9}, []any{10}},
 		"lowest reason":  {tagGiven, []any{signed(0), 0, 1}, []any{signed(0), 0, 0}},
-		"highest reason": {tagGiven, []any{signed(0), 0, 4}, []any{signed(0), 0, 5}},
+		"highest reason": {tagGiven, []any{signed(0), 0, 5}, []any{signed(0), 0, 6}},
 		"progress": {tagProgress, []any{signed(0), 0, 0, []byte("a"), signed(1), 0, 1},
 			[]any{signed(0), 0, 0, []byte("a"), signed(1), 0, 2}},
 	} {
@@ -276,7 +276,7 @@ func TestValuesInCheckpointsAreCheckedAtTheirLimits(t *testing.T) {
 		"invalid: message at the end":      func(p *parts) { p.next = encoded(5, 40) },
 		"invalid: settled dead letter":     func(p *parts) { p.given = encoded(1, 1, signed(3), 0) },
 		"valid: fewer reasons and fates":   func(p *parts) { p.given, p.gone = encoded(0), encoded(0) },
-		"invalid: another reason":          func(p *parts) { p.given = encoded(5, 0, 0, 0, 0, 0) },
+		"invalid: another reason":          func(p *parts) { p.given = encoded(6, 0, 0, 0, 0, 0, 0) },
 		"invalid: count of reasons":        func(p *parts) { p.given = encoded(5, 0, 0, 0, 0) },
 		"invalid: another fate":            func(p *parts) { p.gone = encoded(10, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0) },
 		"invalid: count of fates":          func(p *parts) { p.gone = encoded(10, 0, 0, 0, 0, 0, 0, 0, 0, 0) },

@@ -30,11 +30,11 @@ func (l *leader) postponeDeletion(q *Queue, now core.Now, due, unfinished bool) 
 // hasDeadLetters reports whether a message before end waits to be forwarded, even if that is not committed yet.
 func (l *leader) hasDeadLetters(s *state, end core.Offset) bool {
 	for why := range s.given {
-		if !s.given[why].empty() && s.given[why].first() < end {
+		if why != int(core.ForwardSetAside) && !s.given[why].empty() && s.given[why].first() < end {
 			return true
 		}
 	}
-	precedes := func(g given) bool { return g.From < end }
+	precedes := func(g given) bool { return g.From < end && g.why != core.ForwardSetAside }
 	proposes := func(entry []byte) bool {
 		var f facts
 		err := f.parse(entry)

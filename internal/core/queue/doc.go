@@ -33,6 +33,8 @@
 // or given up is neither ready nor delivered until that is committed. Dead-lettering begins only after the commit;
 // forward.go describes its retries. Decisions about very many messages take several turns (bulk.go).
 //
+// A message that exceeds the delivery limit can be set aside instead of dropped (setaside.go).
+//
 // A queue reports that it is empty only after all earlier publishes have been applied ([Queue.Coming]).
 //
 // # Priorities and tracked returns

@@ -27,6 +27,7 @@ const (
 	tagProgress = 10 // see appendProgress: applied after tagGiven
 	tagRevoked  = 11 // no longer reserved; applied before tagReserved
 	tagReserved = 12 // may be delivered
+	tagRequeued = 13 // no longer set aside; applied before tagReturned
 	tagSkip     = 128
 )
 
@@ -79,6 +80,7 @@ type facts struct {
 	ceiling  core.Offset // 0: as it was
 	revoked  []core.OffsetRange
 	reserved []core.OffsetRange
+	requeued []core.OffsetRange
 	returned []returned
 	tracked  []core.TrackedMessage // without annotations, a message keeps those that it has
 	delayed  []delayed
@@ -91,7 +93,7 @@ type facts struct {
 
 func (f *facts) reset() {
 	f.extended, f.ceiling = f.extended[:0], 0
-	f.revoked, f.reserved = f.revoked[:0], f.reserved[:0]
+	f.revoked, f.reserved, f.requeued = f.revoked[:0], f.reserved[:0], f.requeued[:0]
 	f.returned, f.delayed, f.given = f.returned[:0], f.delayed[:0], f.given[:0]
 	for i := range f.settled {
 		f.settled[i] = f.settled[i][:0]
@@ -110,7 +112,8 @@ func (f *facts) empty() bool {
 		}
 	}
 	return f.ceiling == 0 && len(f.extended) == 0 && len(f.returned) == 0 && len(f.delayed) == 0 && len(f.given) == 0 &&
-		len(f.tracked) == 0 && len(f.progress) == 0 && len(f.sessions) == 0 && len(f.over) == 0 && len(f.revoked) == 0 && len(f.reserved) == 0
+		len(f.tracked) == 0 && len(f.progress) == 0 && len(f.sessions) == 0 && len(f.over) == 0 && len(f.revoked) == 0 &&
+		len(f.reserved) == 0 && len(f.requeued) == 0
 }
 
 // onlyAcks reports whether f contains acknowledged messages, and nothing else but the sequence numbers of sessions.
@@ -125,7 +128,7 @@ const rangesMax = 16384
 
 // count gives how many ranges the entry has.
 func (f *facts) count() int {
-	n := len(f.extended) + len(f.returned) + len(f.delayed) + len(f.given)
+	n := len(f.extended) + len(f.requeued) + len(f.returned) + len(f.delayed) + len(f.given)
 	for _, s := range f.settled {
 		n += len(s)
 	}
@@ -147,6 +150,7 @@ func (f *facts) cut(n int) *facts {
 	out := &facts{ceiling: f.ceiling, revoked: f.revoked, reserved: f.reserved}
 	f.ceiling, f.revoked, f.reserved = 0, nil, nil
 	out.extended = cutFirst(&f.extended, &n)
+	out.requeued = cutFirst(&f.requeued, &n)
 	out.returned = cutFirst(&f.returned, &n)
 	for n > 0 && len(f.tracked) > 0 {
 		n = max(n-weight(&f.tracked[0]), 0)
@@ -216,6 +220,7 @@ func (f *facts) then(n *facts) {
 	f.extended = append(f.extended, n.extended...)
 	f.ceiling = max(f.ceiling, n.ceiling)
 	f.revoked, f.reserved = append(f.revoked, n.revoked...), append(f.reserved, n.reserved...)
+	f.requeued = append(f.requeued, n.requeued...)
 	f.returned = append(f.returned, n.returned...)
 	f.tracked = append(f.tracked, n.tracked...)
 	f.delayed = append(f.delayed, n.delayed...)
@@ -272,6 +277,9 @@ func (f *facts) encode(b []byte) []byte {
 	}
 	if len(f.reserved) > 0 {
 		b = section(b, tagReserved, func(b []byte) []byte { return appendRanges(b, f.reserved) })
+	}
+	if len(f.requeued) > 0 {
+		b = section(b, tagRequeued, func(b []byte) []byte { return appendRanges(b, f.requeued) })
 	}
 	if len(f.returned) > 0 {
 		b = section(b, tagReturned, f.encodeReturned)
@@ -408,6 +416,8 @@ func (f *facts) section(tag byte, in *input) error {
 		f.revoked = in.appendRanges(f.revoked)
 	case tagReserved:
 		f.reserved = in.appendRanges(f.reserved)
+	case tagRequeued:
+		f.requeued = in.appendRanges(f.requeued)
 	case tagReturned:
 		for in.more() {
 			f.returned = append(f.returned, returned{in.offsets(&last), in.int32()})

@@ -45,6 +45,7 @@ type forwarding struct {
 	usage     *forwardUsage            // of routing; nil in an idle queue
 
 	waiting  ranges // messages for which an attempt has failed
+	setAside ranges // see setaside.go; without those that are being requeued or purged
 	backlogs []*backlog
 	targets  []core.StreamID // of backlogs; replaced instead of modified, because front ends read it
 	progress progressMap     // newer than that in the facts
@@ -298,6 +299,8 @@ func (q *Queue) Forwarded(o core.Offset, err error, version int) {
 		l.recordProgress(&q.state, o, partial.Progress, version)
 	case q.set.ForwardRetry || notAttempted(err):
 		blocked = []core.StreamID{allTargets}
+	case q.set.SetAside && q.state.reason(o) == core.ForwardDeliveryLimit:
+		l.says().give(core.ForwardSetAside, o, o)
 	default:
 		l.says().settle(Unforwarded, o, o)
 	}
@@ -392,12 +395,14 @@ func (l *leader) purgeForwards(q *Queue) int64 {
 		}
 		l.inherited, l.unordered = nil, nil
 	}
+	all.addAll(&l.setAside)
+	l.setAside = ranges{}
 	l.purgeSet(all)
 	return all.n
 }
 
-// Forwarding returns the number of messages that wait to be forwarded. Without core.QueueSettings.ForwardRetry, a
-// message counts only after an attempt has failed, which only the leader knows.
+// Forwarding returns the number of messages that wait to be forwarded or were set aside. Without
+// core.QueueSettings.ForwardRetry, a message counts only after an attempt has failed, which only the leader knows.
 func (q *Queue) Forwarding() (n int64) {
 	switch {
 	case q.set.ForwardRetry:
@@ -405,7 +410,7 @@ func (q *Queue) Forwarding() (n int64) {
 			n += q.state.given[i].n
 		}
 	case q.lead != nil:
-		n = q.lead.waiting.n
+		n = q.lead.waiting.n + q.lead.setAside.n
 	}
 	return n
 }
@@ -416,7 +421,7 @@ func (q *Queue) forwardingBytes() int64 {
 	case q.set.ForwardRetry:
 		return q.state.givenBytes.total
 	case q.lead != nil:
-		return q.state.measure(q.lead.waiting).total
+		return q.state.measure(q.lead.waiting, q.lead.setAside).total
 	}
 	return 0
 }

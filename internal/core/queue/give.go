@@ -173,7 +173,7 @@ func (l *leader) purge(from, to core.Offset) {
 	l.purged.add(from, to)
 }
 
-// Purged says whether all that Purge dropped is gone for good: a later leader does not have it.
+// Purged reports whether the changes of Purge and Requeue have been applied.
 func (q *Queue) Purged() bool {
 	l := q.lead
 	return l == nil || l.purged.empty() && (l.postponed == nil || len(l.postponed.purging) == 0)

@@ -259,6 +259,8 @@ func (a *auditor) forwards() {
 			settled := slices.ContainsFunc(settling, func(r core.OffsetRange) bool { return r.From <= o && o <= r.To })
 			fresh := slices.ContainsFunc(l.forwards.list[l.forwards.head:], func(r forward) bool { return r.From <= o && o <= r.To })
 			fresh = fresh || l.unordered != nil && l.unordered[why].has(o) || l.inherited != nil && l.inherited[why].has(o)
+			fresh = fresh || why == int(core.ForwardSetAside) && l.setAside.has(o) != l.purged.has(o)
+			settled = settled || slices.ContainsFunc(f.given, func(g given) bool { return g.why == core.ForwardSetAside && g.From <= o && o <= g.To })
 			waits := l.waiting.has(o) && slices.ContainsFunc(l.backlogs, func(b *backlog) bool { return b.offsets.has(o) })
 			a.must(routing || settled || fresh || waits, "each dead letter has another attempt before it, or is being settled")
 			a.must(!settled || !routing && !l.waiting.has(o), "a dead letter that is being settled has no further attempt")

@@ -26,7 +26,7 @@ type leader struct {
 	bytes    volume // of ready messages
 	again    ranges
 	counts   *offsetMap[int32] // returns that are not yet applied
-	purged   ranges            // purged, and not yet gone: that is on its way through the log
+	purged   ranges            // purged or requeued by an entry that is not applied yet
 
 	reserved    *reservations // or nil
 	holdBelow   core.Offset   // during a Hold, a consumer may have any message below it
@@ -114,6 +114,7 @@ func (q *Queue) Lead(now core.Now) {
 	l.unsorted, l.bytes = s.live.clone(), s.bytes.clone()
 	if segmentsOf(s.given) > 0 {
 		l.inherited = cloneSets(s.given)
+		l.setAside, l.inherited[core.ForwardSetAside] = l.inherited[core.ForwardSetAside], ranges{}
 	}
 	for i := range s.given {
 		l.unsorted.removeAll(&s.given[i])

@@ -38,7 +38,7 @@ func (s *state) memory() int {
 
 func (l *leader) memory() int {
 	segments := l.unsorted.segments() + l.again.segments() + l.retrying.segments() + l.waiting.segments() +
-		segmentsOf(l.inherited) + segmentsOf(l.unordered)
+		l.setAside.segments() + segmentsOf(l.inherited) + segmentsOf(l.unordered)
 	pairs := len(l.retryTimes.list) + len(l.returnOrder.list)
 	if d := l.deadlines; d != nil {
 		segments += d.delayed.segments() + d.overdue.segments()

@@ -9,7 +9,7 @@ import (
 )
 
 // reasons is one above the highest core.ForwardReason.
-const reasons = core.ForwardDeliveryLimit + 1
+const reasons = core.ForwardSetAside + 1
 
 // Queue is a machine over one stream. It is not safe for concurrent use: the loop
 // that owns the stream owns it.
@@ -247,6 +247,9 @@ func (q *Queue) facts(index core.Index, data []byte) error {
 	if l := q.lead; l != nil && own && len(f.reserved) > 0 {
 		l.useReservations().applied.push(grant{index, slices.Clone(f.reserved)})
 	}
+	for _, r := range f.requeued {
+		q.applyRequeue(r)
+	}
 	for _, r := range f.returned {
 		s.live.each(r.From, r.To, func(from, to core.Offset) bool {
 			for o := from; o <= to; o++ {
@@ -293,7 +296,9 @@ func (q *Queue) facts(index core.Index, data []byte) error {
 func (q *Queue) give(g given) {
 	s := &q.state
 	s.live.each(g.From, g.To, func(from, to core.Offset) bool {
-		if q.lead != nil {
+		if g.why == core.ForwardSetAside {
+			q.applySetAside(from, to)
+		} else if q.lead != nil {
 			q.lead.scheduleForwards(s, given{core.OffsetRange{From: from, To: to}, g.why})
 		}
 		s.removeGiven(from, to)
@@ -313,6 +318,7 @@ func (q *Queue) settle(fate Fate, from, to core.Offset) {
 		if q.lead != nil {
 			q.lead.progress.set(from, to, "")
 			q.lead.waiting.remove(from, to)
+			q.lead.setAside.remove(from, to)
 			for i := range q.lead.inherited {
 				q.lead.inherited[i].remove(from, to)
 			}
@@ -428,6 +434,7 @@ func (q *Queue) Rest() {
 	}
 	l.retrying.rest()
 	l.waiting.rest()
+	l.setAside.rest()
 	q.sleep()
 }
 

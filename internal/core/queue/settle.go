@@ -139,10 +139,14 @@ func (l *leader) giveBack(q *Queue, o core.Offset, outcome core.Outcome, m *core
 }
 
 // giveUp ends messages that are in no place any longer: they are forwarded where
-// the queue forwards, else gone.
+// the queue forwards, else set aside or gone.
 func (l *leader) giveUp(q *Queue, why core.ForwardReason, from, to core.Offset) {
 	if len(q.set.ForwardTo) > 0 {
 		l.says().give(why, from, to)
+		return
+	}
+	if why == core.ForwardDeliveryLimit && q.set.SetAside {
+		l.says().give(core.ForwardSetAside, from, to)
 		return
 	}
 	l.says().settle(fateOf[why], from, to)

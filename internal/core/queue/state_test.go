@@ -346,7 +346,7 @@ func TestStatesAreCheckedAtTheirLimits(t *testing.T) {
 		"returned":        {{Returned: countedRange(0, 8, 1)}, {Returned: countedRange(-1, 8, 1)}},
 		"given up":        {{GivenUp: countedRange(0, 8, 1)}, {GivenUp: countedRange(0, 9, 1)}},
 		"lowest reason":   {{GivenUp: countedRange(0, 0, 1)}, {GivenUp: countedRange(0, 0, 0)}},
-		"highest reason":  {{GivenUp: countedRange(0, 0, 4)}, {GivenUp: countedRange(0, 0, 5)}},
+		"highest reason":  {{GivenUp: countedRange(0, 0, 5)}, {GivenUp: countedRange(0, 0, 6)}},
 		"progress":        {progress(8), progress(9)},
 		"tracked offset":  {tracked(core.TrackedMessage{Offset: 8, Order: 1}), tracked(core.TrackedMessage{Offset: 9, Order: 1})},
 		"lowest order":    {tracked(core.TrackedMessage{Order: 1}), tracked(core.TrackedMessage{})},

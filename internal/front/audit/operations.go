@@ -36,7 +36,7 @@ var operations = []string{
 	"parameter delete set start",
 	"permission delete set",
 	"policy delete set",
-	"queue action create delete move-messages purge",
+	"queue action create delete move-messages purge requeue",
 	"quota alter",
 	"replicas alter elect move",
 	"retained-message delete",

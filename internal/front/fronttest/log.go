@@ -389,7 +389,7 @@ func (l logs) Figures(done func([]core.Figures)) {
 			if l.queue != nil {
 				f.Queue = true
 				f.Ready, f.Lent, f.Waiting, f.Consumers = l.queue.Count()
-				f.Delayed, f.Forwarding = l.queue.Delayed(), l.queue.Forwarding()
+				f.Delayed, f.Forwarding, f.SetAside = l.queue.Delayed(), l.queue.Forwarding(), l.queue.SetAside()
 			}
 			all = append(all, f)
 		}

@@ -263,13 +263,17 @@ func (q queues) Inspect(s core.StreamID, done func(core.QueueInfo, error)) {
 	})
 }
 
-func (q queues) Purge(s core.StreamID, done func(int64, error)) {
-	b := q.b
+func (q queues) Purge(a core.PurgeAsk, done func(int64, error)) {
+	b, s := q.b, a.Stream
 	b.post(func() {
 		l, err := b.deciding("purge", s)
 		n := int64(0)
 		if err == nil {
-			n = l.queue.Purge()
+			if a.Requeue {
+				n = l.queue.Requeue()
+			} else {
+				n = l.queue.Purge()
+			}
 			b.turn(l)
 		}
 		b.callFor(s, func() { done(n, err) })

@@ -30,6 +30,8 @@ type Queues interface {
 	Publish(ctx context.Context, by User, vhost, queue string, m *Publishing) error
 	// Purge counts what it dropped: messages that no consumer has.
 	Purge(ctx context.Context, by User, vhost, queue string) (int64, error)
+	// Requeue makes a batch of the messages ready that the default delivery limit has set aside, and counts them.
+	Requeue(ctx context.Context, by User, vhost, queue string) (int64, error)
 	// Move moves what no consumer has to another queue of the virtual host. What is left after until stays.
 	Move(ctx context.Context, by User, vhost, from, to string, until time.Time) (moved, left int64, err error)
 }

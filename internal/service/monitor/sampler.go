@@ -43,6 +43,8 @@ type sampler struct {
 	former  map[core.StreamID][]*track // of earlier leaderships within historyFor, oldest first
 	moments []Moment                   // the newest last
 
+	setAside map[core.StreamID]int64 // replaced instead of modified
+
 	delivered      counters.SeriesMap[core.StreamID, uint64] // messages, to this node's clients
 	deliveredTotal counters.Series[uint64]
 }
@@ -110,8 +112,12 @@ func (s *sampler) take(at int64, all []core.Figures, internal func(core.StreamID
 	defer s.mu.Unlock()
 	keep := retention(len(all))
 	var pacer background.Pacer
+	s.setAside = map[core.StreamID]int64{}
 	for i := range all {
 		pacer.Step()
+		if all[i].SetAside > 0 {
+			s.setAside[all[i].Stream] = all[i].SetAside
+		}
 		t := s.led[all[i].Stream]
 		if t == nil {
 			t = &track{internal: internal(all[i].Stream), since: at, low: all[i].Ready}
@@ -233,4 +239,11 @@ func (s *sampler) expand(t *track) (all []Moment) {
 		all = append(all, m)
 	}
 	return all
+}
+
+// SetAside returns the number of messages that the queues led by this node had set aside at the latest sample.
+func (s *Survey) SetAside() map[core.StreamID]int64 {
+	s.sampler.mu.Lock()
+	defer s.sampler.mu.Unlock()
+	return s.sampler.setAside
 }

@@ -193,6 +193,10 @@ func (d *Dispatcher) InspectLocal(m *core.InspectAsk) (core.QueueInfo, *core.Err
 
 // Purge deletes the ready messages of a queue, wherever it is led, and returns their number.
 func (d *Dispatcher) Purge(m *core.PurgeAsk, done func(int64, error)) {
+	if m.Requeue && d.Meta.Version < core.SafeDefaultsVersion { // an older leader would purge the queue
+		done(0, core.NeedsVersion("requeue messages", core.SafeDefaultsVersion))
+		return
+	}
 	call := &rpc.LeaderCall{Op: "purge", Stream: m.Stream, Body: m, Until: d.Loop.Now.Mono + rpc.Timeout,
 		Done: rpc.Decode(func(p core.Purged, err error) { done(p.Messages, err) }, core.Purged{})}
 	call.Local = func() bool {
@@ -228,6 +232,9 @@ func (d *Dispatcher) PurgeLocal(m *core.PurgeAsk, done func(core.Purged, error))
 		done(core.Purged{}, err)
 	case !r.canPurge():
 		done(core.Purged{}, r.Fail("purge", core.Unavailable, "the new leader is not ready yet"))
+	case m.Requeue:
+		r.term.purges = append(r.term.purges, purgeWait{messages: r.Queue.Requeue(), done: done})
+		r.Mark()
 	default:
 		r.term.purges = append(r.term.purges, purgeWait{messages: r.Queue.Purge(), done: done})
 		r.Mark()

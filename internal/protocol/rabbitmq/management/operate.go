@@ -10,6 +10,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/interop"
 	"trine/internal/protocol/rabbitmq/amqp091"
+	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
 	"trine/internal/service/auth"
@@ -75,6 +76,26 @@ func (s *server) Purge(ctx context.Context, by monitor.User, vhost, queue string
 		return 0, said(err)
 	}
 	return int64(m.(*wire.QueuePurgeOk).Messages), nil
+}
+
+// Requeue implements monitor.Queues.
+func (s *server) Requeue(ctx context.Context, by monitor.User, vhost, queue string) (int64, error) {
+	d := s.open(by, vhost)
+	defer d.Close()
+	if _, err := d.Call(ctx, &wire.QueueDeclare{Queue: queue, Passive: true}); err != nil { // Run needs an open channel
+		return 0, said(err)
+	}
+	var requeued int64
+	err := d.Run(ctx, func(ch *model.Channel, done func(error)) {
+		ch.RequeueSetAside(queue, func(n int64, err error) {
+			requeued = n
+			done(err)
+		})
+	})
+	if err != nil {
+		return 0, said(err)
+	}
+	return requeued, nil
 }
 
 // Move publishes what waits in a queue to another one, and counts what it moved until then.

@@ -476,6 +476,6 @@ func (q testQueues) Inspect(s core.StreamID, done func(core.QueueInfo, error)) {
 	q.api.call("inspect", "", func() { q.Queue.Inspect(s, done) }, failWith(done))
 }
 
-func (q testQueues) Purge(s core.StreamID, done func(int64, error)) {
+func (q testQueues) Purge(s core.PurgeAsk, done func(int64, error)) {
 	q.api.call("purge", "", func() { q.Queue.Purge(s, done) }, failWith(done))
 }

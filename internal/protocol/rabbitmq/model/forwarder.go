@@ -71,6 +71,10 @@ func (f *forwarder) deadLetter(fw *core.Forward, done func(error)) {
 			return
 		}
 	}
+	if fw.Why == core.ForwardDeliveryLimit && fw.Stream.Queue.SetAside && len(targets) == 0 && fw.Progress == "" {
+		done(errNoRoute) // the queue sets the message aside
+		return
+	}
 	f.sender.Send(fw, targets, done)
 }
 

@@ -180,7 +180,7 @@ func (ch *Channel) PurgeQueue(name string, done func(int64, error)) {
 			return socket.ErrAbandoned
 		}
 		resume := op.await()
-		b.core.Queue().Purge(q.Stream.ID, func(n int64, err error) {
+		b.core.Queue().Purge(core.PurgeAsk{Stream: q.Stream.ID}, func(n int64, err error) {
 			resume(func() error {
 				if err != nil {
 					return b.QueueError(q, err)
@@ -198,6 +198,30 @@ func (ch *Channel) PurgeQueue(name string, done func(int64, error)) {
 			op.fail(declare.NotOfStreams("queue.purge", q))
 		default:
 			op.check(op.afterBarrier(q, func() error { return purge(q) }))
+		}
+	})
+}
+
+// RequeueSetAside makes messages ready that the default delivery limit has set aside. See core.PurgeAsk.
+func (ch *Channel) RequeueSetAside(name string, done func(int64, error)) {
+	op, ok := newOperation(ch, done)
+	b := ch.client.broker
+	ch.FindQueue(name, acl.Read, func(q *Queue, err error) {
+		switch {
+		case err != nil:
+			op.fail(err)
+		case q.Kind == topology.Stream:
+			op.fail(declare.NotOfStreams("requeue", q))
+		default:
+			resume := op.await()
+			b.core.Queue().Purge(core.PurgeAsk{Stream: q.Stream.ID, Requeue: true}, func(n int64, err error) {
+				resume(func() error {
+					if err != nil {
+						return b.QueueError(q, err)
+					}
+					return ok(n)
+				})
+			})
 		}
 	})
 }

@@ -168,7 +168,7 @@ func (v *View) DeadLetter(s *core.Stream) (DeadLetter, bool) {
 	return DeadLetterOf(s)
 }
 
-// deliveryLimit is that of quorum queues where nobody says.
+// deliveryLimit is the default for quorum queues. Unlike a limit that a user has set, it drops no message.
 const deliveryLimit = 20
 
 // least gives the smaller of two limits, of which either may be absent.
@@ -229,6 +229,8 @@ func (e *Effective) Settings(l Label) core.QueueSettings {
 	if e.kind(l) == Quorum {
 		s.DeliveryLimit = int32(min(max(e.deliveryLimit(a), -1), math.MaxInt32))
 		s.QueueOptions = e.quorumOptions(a)
+		_, declared := a.Get("x-delivery-limit")
+		s.SetAside = !declared && e.DeliveryLimit == nil && e.version >= core.SafeDefaultsVersion
 	} else {
 		s.Priorities = uint8(a.Int("x-max-priority", 0))
 	}
