@@ -20,7 +20,7 @@ type URI struct {
 	VHost    string // "/" if the URI has none
 	HasVHost bool
 
-	// UnusedTLS reports that an amqp:// URI has TLS parameters. As in RabbitMQ, they have no effect.
+	// UnusedTLS reports that a URI of the local cluster has TLS parameters, which have no effect.
 	UnusedTLS bool
 
 	secure         bool
@@ -212,11 +212,13 @@ func (u *URI) setParameter(key, value string) (err error) {
 		}
 		u.mechanisms = append(u.mechanisms, mechanism)
 	case "cacertfile", "certfile", "keyfile", "verify", "server_name_indication", "fail_if_no_peer_cert":
-		if !u.secure { // rabbitmqadmin adds them to the URIs of all shovels and upstreams at once
-			u.UnusedTLS = true
-			return nil
+		switch {
+		case u.secure:
+			return u.setTLSParameter(key, value)
+		case !u.Local():
+			return errors.New("amqp:// does not use TLS; change it to amqps://, or remove the parameter to connect without encryption")
 		}
-		return u.setTLSParameter(key, value)
+		u.UnusedTLS = true // rabbitmqadmin adds them to the URIs of all shovels and upstreams at once
 	case "password":
 		return errors.New("encrypted private keys are not supported")
 	default:
@@ -254,4 +256,11 @@ func parseRange(text string, low, high int) (int, error) {
 		return 0, fmt.Errorf("expected a number from %d to %d", low, high)
 	}
 	return n, nil
+}
+
+// ShareAddress reports whether two lists have a URI in common, regardless of credentials and query parameters.
+func ShareAddress(a, b []URI) bool {
+	return slices.ContainsFunc(a, func(u URI) bool {
+		return slices.ContainsFunc(b, func(v URI) bool { return u.String() == v.String() })
+	})
 }
