@@ -14,7 +14,8 @@ func (c *commands) move() *cobra.Command {
 		Use:   "move FROM TO",
 		Short: "Move all ready messages to another queue",
 		Long: "Move the ready messages of queue FROM to the end of queue TO in the same virtual host. A message is removed\n" +
-			"from FROM only after TO has stored it, so a failure can duplicate messages but does not lose them.",
+			"from FROM only after TO has stored it, so a failure can duplicate messages but does not lose them.\n" +
+			"If TO has a length limit, the command moves only the messages that fit, and then fails.",
 		Example: "  trine queue move failed-orders orders",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -64,7 +65,8 @@ func (c *commands) moveMessages(from, to string) (moved int64, err error) {
 			return moved, nil
 		}
 		if result.Moved == 0 {
-			return moved, fmt.Errorf("queue %q still has %s but delivered none; retry later", from, term.Count(result.Left, "message"))
+			return moved, fmt.Errorf("queue %q still has %s, but delivers none or queue %q is full; retry later",
+				from, term.Count(result.Left, "message"), to)
 		}
 	}
 }

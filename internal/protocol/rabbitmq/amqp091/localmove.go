@@ -1,14 +1,18 @@
 package amqp091
 
 import (
+	"cmp"
 	"context"
+	"math"
 	"slices"
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/wire"
 	"trine/internal/service/bulk"
+	"trine/internal/util/ctxtime"
 	"trine/internal/util/memory"
 	"trine/internal/util/uptime"
 )
@@ -20,11 +24,13 @@ const (
 	moveMax    = 8192
 
 	moveCopies = 3 // of a batch that are in memory while it is published
+
+	roomPollInterval = 20 * time.Millisecond
 )
 
 // Move takes up to most messages out of a queue, publishes each to another one, and acknowledges it once
 // that is confirmed: what is interrupted in between is in both. It counts those that it moved, and begins
-// with no others after until. What the other queue refuses stays, and is the error.
+// with no others after until. What the other queue refuses or has no room for stays, and is the error.
 // A message keeps its CC header or x-cc annotation, but is not copied to the queues that they name.
 func (d *LocalConn) Move(ctx context.Context, from, to string, most int, until time.Time) (moved int, err error) {
 	d.wire.Lock()
@@ -35,7 +41,13 @@ func (d *LocalConn) Move(ctx context.Context, from, to string, most int, until t
 	var sizer bulk.Sizer
 	for n := moveFirst; moved < most && uptime.Now().Before(until); {
 		began := uptime.Now()
-		ms, err := d.getBatch(ctx, from, min(n, most-moved))
+		room, err := d.awaitRoom(ctx, to, until)
+		if err != nil {
+			return moved, err
+		} else if room.messages == 0 { // its consumers have been too slow for this call
+			break
+		}
+		ms, err := d.getBatch(ctx, from, int(min(int64(n), int64(most-moved), room.messages)))
 		if err != nil || len(ms) == 0 {
 			return moved, err
 		}
@@ -44,7 +56,7 @@ func (d *LocalConn) Move(ctx context.Context, from, to string, most int, until t
 			size += len(ms[i].Properties) + len(ms[i].Body)
 		}
 		account.Add(memory.Admin, moveCopies*size)
-		done, err := d.moveBatch(ctx, from, to, ms)
+		done, err := d.moveBatch(ctx, from, to, ms, room.bytes)
 		account.Add(memory.Admin, -moveCopies*size)
 		if moved += done; err != nil {
 			return moved, err
@@ -59,21 +71,69 @@ func (d *LocalConn) Move(ctx context.Context, from, to string, most int, until t
 	return moved, nil
 }
 
-// moveBatch publishes messages to a queue, and then settles them. It returns how many it moved.
-func (d *LocalConn) moveBatch(ctx context.Context, from, to string, ms []LocalMessage) (int, error) {
+// queueRoom is what a queue can take without exceeding its length limits.
+type queueRoom struct{ messages, bytes int64 }
+
+// awaitRoom returns the room in a queue, because a full one may drop its oldest messages instead of rejecting new ones.
+// If the queue is full, it waits for the queue's consumers until the given time, and fails if there are none.
+func (d *LocalConn) awaitRoom(ctx context.Context, queue string, until time.Time) (room queueRoom, err error) {
+	d.wire.Lock()
+	c := d.c.(*conn)
+	q := c.f.View().Queue(c.VHost(), queue)
+	d.wire.Unlock()
+	if q == nil || q.Stream.Queue == nil || q.Stream.Queue.LengthMax == 0 && q.Stream.Queue.BytesMax == 0 {
+		return queueRoom{math.MaxInt64, math.MaxInt64}, nil
+	}
+	for {
+		info, err := front.Await(ctx, func(done func(core.QueueInfo, error)) { c.f.Core().Queue().Inspect(q.Stream.ID, done) })
+		if err != nil {
+			return queueRoom{}, err
+		}
+		room.messages, room.bytes = q.Stream.Queue.Room(&info)
+		switch {
+		case room.messages > 0 && room.bytes > 0:
+			return room, nil
+		case len(info.Consumers) == 0 || info.Ready == 0:
+			return queueRoom{}, destinationFull(queue)
+		case uptime.Now().After(until):
+			return queueRoom{}, nil
+		}
+		if err := ctxtime.Sleep(ctx, roomPollInterval); err != nil {
+			return queueRoom{}, err
+		}
+	}
+}
+
+func destinationFull(queue string) error {
+	return &core.Error{Op: "move messages", Name: queue, Kind: core.Refused,
+		Detail: "the destination queue has reached its length limit; the other messages remain in the source"}
+}
+
+// moveBatch publishes as many messages to a queue as fit into bytesMax, and then settles all of them. It returns how many
+// it moved.
+func (d *LocalConn) moveBatch(ctx context.Context, from, to string, ms []LocalMessage, bytesMax int64) (int, error) {
+	fitting := 0
 	for i := range ms {
 		ms[i].Key = to
 		ms[i].Properties, ms[i].Body = unsigned(ms[i].Properties, ms[i].Body)
+		if bytesMax -= int64(len(ms[i].Body)); bytesMax >= 0 {
+			fitting++
+		}
 	}
-	confirmations, err := d.publish(ctx, "", ms)
+	if fitting == 0 {
+		_, err := d.settle(ctx, from, ms, make([]confirmation, len(ms)))
+		return 0, cmp.Or(err, destinationFull(to))
+	}
+	confirmations, err := d.publish(ctx, "", ms[:fitting])
 	if err != nil {
 		return 0, err
 	}
+	confirmations = append(confirmations, make([]confirmation, len(ms)-fitting)...)
 	if slices.ContainsFunc(confirmations, func(c confirmation) bool { return c.returned }) {
 		clear(confirmations) // the destination was deleted, together with the messages that it had accepted
 	}
 	done, err := d.settle(ctx, from, ms, confirmations)
-	if err == nil && done < len(ms) {
+	if err == nil && done < fitting {
 		err = &core.Error{Op: "move messages", Name: to, Kind: core.Refused, Detail: "the destination queue rejected a message"}
 	}
 	return done, err

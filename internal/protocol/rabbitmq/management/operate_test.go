@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http/httptest"
+	"slices"
 	"testing"
 	"time"
 
@@ -105,6 +106,70 @@ func TestWhatTheOtherQueueRefusesStays(t *testing.T) {
 	}
 	if _, _, err := s.api.Move(ctx, by, "/", "small", "none", time.Now().Add(time.Minute)); core.KindOf(err) != core.NotExist {
 		t.Errorf("moved to a queue that is not there: %v", err)
+	}
+}
+
+func TestMoveDisplacesNoMessageFromALimitedQueue(t *testing.T) {
+	for _, limit := range []amqp091.Table{{"x-max-length": 10}, {"x-max-length-bytes": 21}, {"x-max-length": 10, "x-queue-type": "quorum"}} {
+		s := newStage(t)
+		ch := s.dial()
+		_, err := ch.QueueDeclare("from", true, false, false, false, nil)
+		s.must(err)
+		_, err = ch.QueueDeclare("small", true, false, false, false, limit)
+		s.must(err)
+		ctx, by := t.Context(), operator("guest")
+		for _, queue := range append(slices.Repeat([]string{"from"}, 30), "small") {
+			s.must(s.api.Publish(ctx, by, "/", queue, &monitor.Publishing{Body: []byte("mm")}))
+		}
+		moved, left, err := s.api.Move(ctx, by, "/", "from", "small", time.Now().Add(time.Minute))
+		if moved != 9 || left != 21 || core.KindOf(err) != core.Refused {
+			t.Errorf("%v: moved %d and left %d (%v), want 9, 21 and a refusal", limit, moved, left, err)
+		}
+		if n, err := s.api.Purge(ctx, by, "/", "from"); n != 21 || err != nil {
+			t.Errorf("%v: the source has %d messages (%v), want 21", limit, n, err)
+		}
+	}
+}
+
+func TestOnlyAnExplicitDeliveryLimitDropsMessages(t *testing.T) {
+	for name, c := range map[string]struct {
+		arguments amqp091.Table
+		policy    bool
+		kept      int64
+	}{
+		"default":          {arguments: amqp091.Table{}, kept: 1},
+		"missing exchange": {arguments: amqp091.Table{"x-dead-letter-exchange": "missing"}, kept: 1},
+		"argument":         {arguments: amqp091.Table{"x-delivery-limit": 20}},
+		"policy":           {arguments: amqp091.Table{}, policy: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newStage(t)
+			if c.policy {
+				s.want(201, "PUT", "policies/%2F/limit", object{"pattern": "", "definition": object{"delivery-limit": 20}})
+			}
+			ch, ctx, by := s.dial(), t.Context(), operator("guest")
+			c.arguments["x-queue-type"] = "quorum"
+			_, err := ch.QueueDeclare("jobs", true, false, false, false, c.arguments)
+			s.must(err)
+			s.must(s.api.Publish(ctx, by, "/", "jobs", &monitor.Publishing{Body: []byte("poison")}))
+			for i := range 21 {
+				m, found, err := ch.Get("jobs", false)
+				if !found || err != nil {
+					t.Fatalf("delivery %d is missing: %v", i, err)
+				}
+				s.must(m.Reject(true))
+			}
+			if _, found, err := ch.Get("jobs", false); found || err != nil {
+				t.Fatalf("the message was delivered beyond the limit (%v)", err)
+			}
+			requeued, err := s.api.Requeue(ctx, by, "/", "jobs")
+			for deadline := time.Now().Add(30 * time.Second); requeued < c.kept && err == nil && time.Now().Before(deadline); {
+				requeued, err = s.api.Requeue(ctx, by, "/", "jobs") // the attempt to dead-letter it comes first
+			}
+			if _, found, _ := ch.Get("jobs", true); requeued != c.kept || found != (c.kept > 0) || err != nil {
+				t.Errorf("requeued %d messages (%v), want %d; delivered again: %v", requeued, err, c.kept, found)
+			}
+		})
 	}
 }
 
