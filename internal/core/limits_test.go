@@ -83,7 +83,8 @@ func TestTrackedNamesAndIDsAreValidated(t *testing.T) {
 		name  string
 		count int
 		want  string
-	}{{longest, TrackedMax, ""}, {"n", TrackedMax + 1, "too many names"}, {longest + "n", 1, "256 bytes"}, {"", 1, "0 bytes"}} {
+	}{{longest, TrackedMax, ""}, {"n", StoredOffsetsBytesMax/storedOffsetOverhead + 1, "too many names"},
+		{longest + "n", 1, "256 bytes"}, {"", 1, "0 bytes"}} {
 		table := slices.Repeat([]Tracked{{Name: c.name}}, c.count)
 		for _, update := range []Tracking{{Producers: table}, {Offsets: table}} {
 			expectError(t, (&TrackRequest{Update: update}).Validate(), c.want)

@@ -9,10 +9,20 @@ const TrackingVersion = 8
 const (
 	TrackedNameMax = 255 // bytes
 
-	// TrackedMax limits each of a stream's two tables. When a table exceeds it, the eighth of the names that has been
-	// unchanged the longest is dropped, except for those that the same update contains.
+	// TrackedMax limits a stream's table of producers. When the table exceeds it, the eighth of the names that has been
+	// unchanged the longest is dropped, except for those that the same update contains. Before SafeDefaultsVersion, the
+	// same applies to stored offsets.
 	TrackedMax = 4096
+
+	// StoredOffsetsBytesMax limits a stream's stored offsets, as counted by StoredOffsetBytes. A stream at this limit
+	// refuses new names with TooLarge, and still updates the others.
+	StoredOffsetsBytesMax = 4 << 20
+
+	storedOffsetOverhead = 32
 )
+
+// StoredOffsetBytes returns what a name counts toward StoredOffsetsBytesMax.
+func StoredOffsetBytes(name string) int { return len(name) + storedOffsetOverhead }
 
 // Tracking is the state that a stream keeps for its named clients. It is replicated with the stream's records, uses no
 // offsets, outlasts retention, and is deleted with the stream. Results are sorted by name.
@@ -66,12 +76,15 @@ type TrackRequest struct {
 
 // Validate returns an error if r exceeds the limits.
 func (r *TrackRequest) Validate() *Error {
-	for _, table := range [...][]Tracked{r.Update.Producers, r.Update.Offsets} {
-		if len(table) > TrackedMax {
-			return Fail("update tracking", Invalid, "too many names: %d (maximum %d)", len(table), TrackedMax)
+	for _, table := range [...]struct {
+		names []Tracked
+		limit int
+	}{{r.Update.Producers, TrackedMax}, {r.Update.Offsets, StoredOffsetsBytesMax / storedOffsetOverhead}} {
+		if len(table.names) > table.limit {
+			return Fail("update tracking", Invalid, "too many names: %d (maximum %d)", len(table.names), table.limit)
 		}
-		for i := range table {
-			if err := CheckTrackedName("update tracking", table[i].Name); err != nil {
+		for i := range table.names {
+			if err := CheckTrackedName("update tracking", table.names[i].Name); err != nil {
 				return err
 			}
 		}

@@ -49,9 +49,9 @@ func (t table) evict(index core.Index) {
 
 // changes returns what an entry must set to apply an update. merge returns the new value of an existing name.
 //
-// If the update overflows the table, the result also contains the unchanged names, which protects them from eviction.
+// If the update causes an eviction, the result also contains the unchanged names, which protects them from eviction.
 // Otherwise, a standby could evict names that its primary still has.
-func (t table) changes(update []core.Tracked, merge func(old, value uint64) uint64) (changes []core.Tracked) {
+func (t table) changes(update []core.Tracked, evicts bool, merge func(old, value uint64) uint64) (changes []core.Tracked) {
 	size := len(t)
 	for _, u := range update {
 		if _, exists := t[u.Name]; !exists {
@@ -63,7 +63,7 @@ func (t table) changes(update []core.Tracked, merge func(old, value uint64) uint
 		if exists {
 			u.Value = merge(old.value, u.Value)
 		}
-		if !exists || u.Value != old.value || size > core.TrackedMax {
+		if !exists || u.Value != old.value || evicts && size > core.TrackedMax {
 			changes = append(changes, u)
 		}
 	}
@@ -105,10 +105,21 @@ func (m *Memory) trackBatch(h *record.Header, e *core.Entry) {
 	}
 }
 
+// trackingEntry is the content of a core.EntryTracking.
+type trackingEntry struct {
+	core.Tracking
+	keepOffsets bool // it evicts no stored offset; set from core.SafeDefaultsVersion on
+}
+
+func (t *trackingEntry) fields(c *wire.Coder) {
+	t.Fields(c)
+	c.Flag(4, &t.keepOffsets)
+}
+
 // track applies a core.EntryTracking.
 func (m *Memory) track(e *core.Entry) {
-	var t core.Tracking
-	if wire.Decode(e.Data, t.Fields) != nil {
+	var t trackingEntry
+	if wire.Decode(e.Data, t.fields) != nil {
 		return // not written by this package; every replica ignores it
 	}
 	for _, p := range t.Producers {
@@ -118,7 +129,9 @@ func (m *Memory) track(e *core.Entry) {
 		m.offsets.set(o.Name, o.Value, e.Index)
 	}
 	m.named.evict(e.Index)
-	m.offsets.evict(e.Index)
+	if !t.keepOffsets {
+		m.offsets.evict(e.Index)
+	}
 }
 
 // CheckNamed returns Mismatch if a named producer's batch does not continue at the producer's highest ID, and New for
@@ -135,16 +148,45 @@ func (m *Memory) highest(producer string) core.HighestID {
 	return core.HighestID{ID: t.value, Set: ok}
 }
 
-// TrackingEntries returns the entry that applies an update, or none if the update changes nothing.
-func (m *Memory) TrackingEntries(update *core.Tracking) []core.Entry {
-	changes := core.Tracking{
-		Producers: m.named.changes(update.Producers, func(old, value uint64) uint64 { return max(old, value) }),
-		Offsets:   m.offsets.changes(update.Offsets, func(_, value uint64) uint64 { return value }),
+// TrackingEntries returns the entry that applies the update of a request, or none if the update changes nothing. If it
+// leaves out stored offsets because of core.StoredOffsetsBytesMax, it also returns an error.
+func (m *Memory) TrackingEntries(r *core.TrackRequest, version int) (entries []core.Entry, full *core.Error) {
+	e, offsets := trackingEntry{keepOffsets: version >= core.SafeDefaultsVersion}, r.Update.Offsets
+	if r.RoleRevision == 0 && len(m.offsets) > 0 { // links and restores copy a table that was limited at its source
+		offsets, full = m.offsets.admit(offsets)
 	}
-	if changes.Empty() {
-		return nil
+	e.Producers = m.named.changes(r.Update.Producers, true, func(old, value uint64) uint64 { return max(old, value) })
+	e.Offsets = m.offsets.changes(offsets, !e.keepOffsets, func(_, value uint64) uint64 { return value })
+	if e.Empty() {
+		return nil, full
 	}
-	return []core.Entry{{Kind: core.EntryTracking, Data: wire.Append(nil, changes.Fields)}}
+	return []core.Entry{{Kind: core.EntryTracking, Data: wire.Append(nil, e.fields)}}, full
+}
+
+// admit returns the part of an update that keeps the table within core.StoredOffsetsBytesMax.
+func (t table) admit(update []core.Tracked) (admitted []core.Tracked, full *core.Error) {
+	isNew := func(u core.Tracked) bool {
+		_, exists := t[u.Name]
+		return !exists
+	}
+	if (len(t)+len(update))*(core.StoredOffsetBytes("")+core.TrackedNameMax) <= core.StoredOffsetsBytesMax || !slices.ContainsFunc(update, isNew) {
+		return update, nil
+	}
+	room := core.StoredOffsetsBytesMax
+	for name := range t {
+		room -= core.StoredOffsetBytes(name)
+	}
+	for _, u := range update {
+		if size := core.StoredOffsetBytes(u.Name); isNew(u) && size <= room {
+			room -= size
+		} else if isNew(u) {
+			full = cmp.Or(full, core.Fail("store offset", core.TooLarge, "no room for consumer %q: the stream's %d offsets have reached the limit of %d bytes",
+				u.Name, len(t), core.StoredOffsetsBytesMax))
+			continue
+		}
+		admitted = append(admitted, u)
+	}
+	return admitted, full
 }
 
 // Tracking returns the values of all names, or those of one name.

@@ -33,8 +33,9 @@ func (b *Broker) track(r *core.TrackRequest) (core.Tracking, error) {
 	if err != nil {
 		return core.Tracking{}, err
 	}
-	l.takeAll(l.memory.TrackingEntries(&r.Update))
-	return l.memory.Tracking(r.All, r.Name), nil
+	entries, full := l.memory.TrackingEntries(r, cmp.Or(b.version, core.ClusterVersion))
+	l.takeAll(entries)
+	return l.memory.Tracking(r.All, r.Name), full.OrNil()
 }
 
 func (b *Broker) checkTrackingVersion(op string) error {

@@ -483,7 +483,7 @@ func (a *Appender) proposeTracking(r *Replica, req *core.TrackRequest) *core.Err
 	if err := r.CheckRole(trackOp, role, req.RoleRevision); err != nil {
 		return err
 	}
-	entries := r.Appended().TrackingEntries(&req.Update)
+	entries, full := r.Appended().TrackingEntries(req, a.Meta.Version)
 	if err := a.checkCapacity(r, &core.Enter{Ack: core.AckLeader}, &record.Header{}); err != nil && len(entries) > 0 {
 		err.Op = trackOp
 		if err.Kind == core.Full { // until the rejected write is stored, or another replica leads
@@ -491,5 +491,5 @@ func (a *Appender) proposeTracking(r *Replica, req *core.TrackRequest) *core.Err
 		}
 		return err
 	}
-	return core.AsError(trackOp, r.ProposeUrgent(entries))
+	return cmp.Or(core.AsError(trackOp, r.ProposeUrgent(entries)), full)
 }

@@ -245,10 +245,11 @@ func TestLimitsAreEnforced(t *testing.T) {
 		}
 		release := a.holdStreams()
 		defer release()
-		for i := range core.TrackedMax + 1 { // the first is in flight
-			c.must(a.StoreOffset(c.stream, fmt.Sprint(i), 1))
+		name := func(i int) string { return fmt.Sprintf("%0224d", i) }
+		for i := range core.StoredOffsetsBytesMax/core.StoredOffsetBytes(name(0)) + 1 { // the first is in flight
+			c.must(a.StoreOffset(c.stream, name(i), 1))
 		}
-		c.must(a.StoreOffset(c.stream, "1", 2)) // a replacement needs no space
+		c.must(a.StoreOffset(c.stream, name(1), 2)) // a replacement needs no space
 		if err := a.StoreOffset(c.stream, "another", 1); core.KindOf(err) != core.Full {
 			t.Errorf("too many waiting offsets: got %v", err)
 		}

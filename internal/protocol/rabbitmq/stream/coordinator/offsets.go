@@ -24,6 +24,7 @@ const (
 type offsetWriter struct {
 	stream  core.StreamID
 	unsent  map[string]uint64
+	bytes   int           // of unsent, as counted by core.StoredOffsetBytes
 	waiting []func(error) // for all updates so far
 	writing bool
 	pausing bool
@@ -43,8 +44,11 @@ func (c *Coordinator) StoreOffset(stream core.StreamID, reference string, offset
 		w = &offsetWriter{stream: stream, unsent: map[string]uint64{}}
 		c.writers[stream] = w
 	}
-	if _, replaces := w.unsent[reference]; !replaces && len(w.unsent) >= core.TrackedMax {
-		return core.Fail(op, core.Full, "%d offsets are already waiting to be stored", len(w.unsent))
+	if _, replaces := w.unsent[reference]; !replaces {
+		if w.bytes+core.StoredOffsetBytes(reference) > core.StoredOffsetsBytesMax {
+			return core.Fail(op, core.Full, "%d offsets are already waiting to be stored", len(w.unsent))
+		}
+		w.bytes += core.StoredOffsetBytes(reference)
 	}
 	if w.unsent[reference] = offset; !w.writing && !w.pausing {
 		c.write(w)
@@ -56,7 +60,7 @@ func (c *Coordinator) StoreOffset(stream core.StreamID, reference string, offset
 // this node. done is called on the node's event loop.
 func (c *Coordinator) QueryOffset(stream core.StreamID, reference string, done func(offset uint64, found bool, err error)) {
 	query := func(err error) {
-		if err != nil {
+		if err != nil && core.KindOf(err) != core.TooLarge { // a full stream still updates the names that it has
 			done(0, false, err)
 			return
 		}
@@ -96,6 +100,7 @@ func (c *Coordinator) write(w *offsetWriter) {
 		r.Update.Offsets = append(r.Update.Offsets, core.Tracked{Name: name, Value: offset})
 	}
 	clear(w.unsent)
+	w.bytes = 0
 	waiting := w.waiting
 	w.writing, w.waiting = true, nil
 	var try func(attempt int)
