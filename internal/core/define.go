@@ -75,6 +75,8 @@ type QueueOptions struct {
 	// SetAside keeps a message that exceeds the delivery limit and cannot be forwarded, instead of dropping it. It
 	// requires SafeDefaultsVersion.
 	SetAside bool
+	// Replaced is set only by Stream.ToReplaced. It requires SafeDefaultsVersion.
+	Replaced bool
 }
 
 // The priorities of a queue with QueueOptions.StrictPriorities. A higher one counts as the maximum.

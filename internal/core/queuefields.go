@@ -29,6 +29,7 @@ func (o *QueueOptions) Fields(c *wire.Coder) {
 	wire.Int(c, 6, &o.Retry.MaxMs)
 	wire.Int(c, 7, &o.DisconnectedMs)
 	c.Flag(8, &o.SetAside)
+	c.Flag(9, &o.Replaced)
 }
 
 // Field encodes or decodes o as the nested field n, which is omitted if o is zero.

@@ -58,3 +58,19 @@ func (s *Stream) ToRemnant(now Stamp) Change {
 	name := fmt.Sprintf(remnantHeader, uint64(s.ID), now) + s.Name
 	return Change{Stream: s.Name, IfID: s.ID, To: name, Alter: &Alteration{Queue: &settings}}
 }
+
+// ToReplaced is ToRemnant for a queue of a suspended process, whose name another queue takes. If the process returns, the
+// remnant forwards all its remaining messages with the reason ForwardOverLength. It keeps its owner, so it is otherwise
+// deleted like the queue would have been.
+func (s *Stream) ToReplaced(now Stamp) Change {
+	change := s.ToRemnant(now)
+	settings := change.Alter.Queue
+	settings.Replaced, settings.LengthMax, settings.DropHead = true, LimitNothing, true
+	if len(settings.ForwardTo) == 0 {
+		settings.ForwardTo = []byte("successor")
+	}
+	return change
+}
+
+// IsReplaced reports whether s is the result of ToReplaced.
+func (s *Stream) IsReplaced() bool { return s.Queue != nil && s.Queue.Replaced }

@@ -11,6 +11,9 @@ import "fmt"
 //
 // Any node may remove what a suspended process owns, so that a client that has moved need not wait.
 
+// SuspensionPrefix is the prefix of every SuspensionKey.
+const SuspensionPrefix = "cluster/suspended/"
+
 // SuspensionLimit is how long a process stays suspended.
 const SuspensionLimit = 15 * Second
 
@@ -18,7 +21,7 @@ const SuspensionLimit = 15 * Second
 const AllConnections = 1<<64 - 1
 
 // SuspensionKey returns the key of the document that exists while a node's process is suspended. That process owns it.
-func SuspensionKey(n NodeID) string { return fmt.Sprint("cluster/suspended/", int(n)) }
+func SuspensionKey(n NodeID) string { return fmt.Sprint(SuspensionPrefix, int(n)) }
 
 // Lost is what a process owned, and what was removed while it was declared failed.
 type Lost struct {

@@ -103,9 +103,9 @@ func SetsQueueOptions(cs []core.Change) bool {
 	return anyQueue(cs, func(q *core.QueueSettings) bool { return q.QueueOptions != core.QueueOptions{} })
 }
 
-// SetsMessagesAside reports whether changes set core.QueueOptions.SetAside.
-func SetsMessagesAside(cs []core.Change) bool {
-	return anyQueue(cs, func(q *core.QueueSettings) bool { return q.SetAside })
+// SetsSafeQueueOptions reports whether changes set queue options that require core.SafeDefaultsVersion.
+func SetsSafeQueueOptions(cs []core.Change) bool {
+	return anyQueue(cs, func(q *core.QueueSettings) bool { return q.SetAside || q.Replaced })
 }
 
 func anyQueue(cs []core.Change, matches func(*core.QueueSettings) bool) bool {

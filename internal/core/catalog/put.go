@@ -76,7 +76,7 @@ func (c *Catalog) change(ch *core.Change, topics spreads) core.StreamID {
 	st, _ := c.names.Get(ch.Stream)
 	if ch.Alter != nil {
 		if ch.To != "" {
-			c.renameStream(st, ch.To)
+			c.renameStream(st, ch.To, ch.Alter)
 		}
 		c.alter(st, ch.Alter)
 	} else {

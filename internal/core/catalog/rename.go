@@ -54,14 +54,17 @@ func (c *Catalog) applyEnclosed(in *reader, put []byte, additions []addition) Re
 	return c.applyChanges(newReader(put[2:]), additions)
 }
 
-// renameStream gives a stream another name. Nobody owns it from then on.
-func (c *Catalog) renameStream(st *stream, to string) {
-	if o := c.owned[runOf(st.Owner)]; o != nil {
+// renameStream gives a stream another name. It loses its owner, unless it is a queue that is being replaced.
+func (c *Catalog) renameStream(st *stream, to string, a *core.Alteration) {
+	var owner core.Owner
+	if a.Queue != nil && a.Queue.Replaced {
+		owner = st.Owner
+	} else if o := c.owned[runOf(st.Owner)]; o != nil {
 		o.streams.remove(st.ID)
 	}
 	c.names.Delete(st.Name)
 	s := c.edit(st)
-	s.Name, s.Owner = to, core.Owner{}
+	s.Name, s.Owner = to, owner
 	c.names.Put(to, st)
 }
 

@@ -72,7 +72,7 @@ func (q *Queue) MarkDeleted(at core.Stamp) {
 
 // discardDeleted drops the messages of a deleted queue, except for dead letters and those that expired before its deletion.
 func (l *leader) discardDeleted(q *Queue, now core.Now) {
-	if l.deletedAt == 0 || l.ready+l.retrying.n == 0 || !timeKnown(now) {
+	if l.deletedAt == 0 || q.set.Replaced || l.ready+l.retrying.n == 0 || !timeKnown(now) {
 		return
 	}
 	now.Wall = min(now.Wall, l.deletedAt)

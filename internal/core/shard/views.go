@@ -206,7 +206,7 @@ func (s *Shard) follow(st *core.Stream) {
 		s.transfers.Redefined(&c.transfer, old)
 	}
 	if old := s.meta.Stream(st.ID); st.IsRemnant() && old != nil && !old.IsRemnant() {
-		s.of(st.ID).outbox.Remove(old)
+		s.of(st.ID).outbox.RemoveFor(old, st)
 	}
 	s.meta.Publish(st)
 }

@@ -38,8 +38,8 @@ func (x *Executor) check(changes []core.Change) error {
 		return core.NeedsVersion("check a condition", core.ConditionsVersion)
 	case v < core.QueueTrackingVersion && catalog.SetsQueueOptions(changes):
 		return core.NeedsVersion("set queue options", core.QueueTrackingVersion)
-	case v < core.SafeDefaultsVersion && catalog.SetsMessagesAside(changes):
-		return core.NeedsVersion("keep messages that exceed the delivery limit", core.SafeDefaultsVersion)
+	case v < core.SafeDefaultsVersion && catalog.SetsSafeQueueOptions(changes):
+		return core.NeedsVersion("set queue options", core.SafeDefaultsVersion)
 	}
 	if err := core.CheckTiering(changes, x.Meta.Catalog.Version()); err != nil {
 		return err

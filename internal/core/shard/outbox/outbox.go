@@ -164,7 +164,7 @@ func (o *Outbox) check(a *core.Append, def *core.Stream) (err *core.Error) {
 	case def == nil:
 		err = o.Meta.NotLeader("append", a.Stream)
 	case def.IsRemnant():
-		err = &core.Error{Op: "append", Name: def.Name, Kind: core.NotExist, Detail: "the stream was deleted"}
+		err = removedError(def.Name, def)
 	case a.Named == nil:
 	case o.Meta.Version < core.TrackingVersion:
 		err = core.NeedsVersion("append", core.TrackingVersion)
@@ -449,20 +449,4 @@ func (r *Route) tick() (watch bool) {
 		_, consumers = r.Consumers.Busy()
 	}
 	return requests || r.builder != nil || r.awaitsLease || r.Stale && consumers
-}
-
-// Remove fails everything that is in flight to a deleted stream.
-func (o *Outbox) Remove(def *core.Stream) {
-	r := o.routes[def.ID]
-	if r == nil {
-		return
-	}
-	delete(o.routes, def.ID)
-	err := &core.Error{Op: "append", Name: def.Name, Kind: core.NotExist, Detail: "the stream was deleted"}
-	r.closeBatch()
-	for _, b := range r.inflight {
-		b.complete(core.Appended{}, err)
-	}
-	r.inflight = nil // so that a late response is ignored
-	r.Consumers.Close(def, err)
 }

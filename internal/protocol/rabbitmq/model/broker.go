@@ -53,6 +53,7 @@ type Broker struct {
 	login     login.Service
 	churn     topology.Churn
 	usage     *usageTracker
+	suspended suspensions
 	returning socket.Returning // clients that were redirected to other nodes
 
 	onVHostDeleted atomic.Pointer[func(vhost string)]
@@ -92,6 +93,7 @@ func NewBroker(c front.Core, o Options) *Broker {
 	o.Gate.OnUser(b.userChanged)
 	o.Gate.OnChange(b.rightsChanged)
 	b.view.SetClusterVersion(c.Cluster().Version())
+	c.Cluster().Watch(core.SuspensionPrefix, b.suspended.changed)
 	replicas.Watch(c.Cluster(), b.defaultReplicasChanged)
 	loadBindings := b.view.Watch(c.Cluster(), b.documentsChanged)
 	c.Streams().Watch(topology.DocumentPrefix, b.streamChanged)

@@ -388,6 +388,7 @@ func (h *holder) Lent(lends []core.Lend) {
 	var cs *Consumer
 	for i := range lends {
 		l := &lends[i]
+		l.Again = l.Again || message.IsMarkedRedelivered(&l.Record)
 		if cs == nil || cs.ID != l.Consumer {
 			cs = cmp.Or(c.consumers[l.Consumer], c.deliveries.leaving[l.Consumer])
 		}

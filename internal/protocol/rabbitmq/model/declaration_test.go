@@ -204,6 +204,26 @@ func TestQueueOfASuspendedNodeCanBeClaimed(t *testing.T) {
 	})
 }
 
+func TestDeclarationReplacesATransientQueueOnlyAfterADelay(t *testing.T) {
+	run(t, func(f *fixture, c *conn) {
+		owner := ownerOn(2)
+		owner.Conn = core.AllConnections
+		f.define("q", topology.Label{Node: 2}, owner)
+		original := f.queue("q").Stream.ID
+		f.node.Suspend(2)
+		f.settle()
+		declared := failure(core.Unknown)
+		c.locked(func() {
+			c.ch.DeclareQueue(&wire.QueueDeclare{Queue: "q"}, func(_ QueueStatus, err error) { declared = err })
+		})()
+		f.advance(int(takeoverDelay.Milliseconds()) - 100)
+		f.equal("stream during a short pause", f.queue("q").Stream.ID, original)
+		f.advance(200)
+		f.equal("result of the declaration", declared, nil)
+		f.equal("node of the successor", f.queue("q").Stream.Owner.Node, 1)
+	})
+}
+
 func TestQueueOnAFailedNodeIsReportedAsDown(t *testing.T) {
 	run(t, func(f *fixture, c *conn) {
 		f.define("q", topology.Label{Node: 2}, core.Owner{})

@@ -50,6 +50,8 @@ func (f *forwarder) forward(fw core.Forward, done func(error)) {
 			done(&core.Error{Op: "forward", Name: fw.Stream.Name, Kind: core.Unavailable, Err: err})
 		} else if vhost, exchange, ok := topology.DelayedFrom(fw.Stream); ok {
 			f.routeDelayed(vhost, exchange, &fw, done)
+		} else if fw.Stream.IsReplaced() && fw.Why == core.ForwardOverLength {
+			f.passToSuccessor(&fw, done)
 		} else {
 			f.deadLetter(&fw, done)
 		}

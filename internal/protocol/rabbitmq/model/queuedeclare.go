@@ -39,6 +39,7 @@ type queueDeclaration struct {
 	generated bool // the broker chose the name, which may therefore be a reserved one
 	synced    bool // the metadata was synchronized because the node was cut off
 	kind      string
+	inherited map[string]topology.BindingDoc // the bindings of a queue that takeOver has replaced, by their keys
 	ok        func(QueueStatus) error
 }
 
@@ -84,6 +85,9 @@ func (d *queueDeclaration) start() (err error) {
 func (d *queueDeclaration) redeclare(q *Queue) error {
 	c, b := d.client, d.client.broker
 	if condition, suspended := b.claim(q); suspended {
+		if !q.Exclusive {
+			return d.takeOver(q, condition)
+		}
 		return d.replace(q, condition)
 	}
 	if q.Exclusive != d.request.Exclusive || c.CheckOwner(q) != nil {
@@ -99,6 +103,9 @@ func (d *queueDeclaration) redeclare(q *Queue) error {
 	}
 	if b.Down(q) {
 		return nodeDownError(q)
+	}
+	if len(d.inherited) > 0 { // a concurrent declaration has created the successor
+		return d.restoreBindings(q, func() error { return d.redeclare(q) })
 	}
 	b.churn.QueuesDeclared.Add(1)
 	return d.afterConfirmation(q.Stream.Created, func() error { return d.reportStatus(q, d.request.NoWait, d.create, d.ok) })
@@ -142,7 +149,7 @@ func (d *queueDeclaration) create() error {
 		}
 		b.churn.QueuesDeclared.Add(1)
 		b.churn.QueuesCreated.Add(1)
-		return d.ok(QueueStatus{Name: d.name, Queue: q, Created: true})
+		return d.restoreBindings(q, func() error { return d.ok(QueueStatus{Name: d.name, Queue: q, Created: true}) })
 	})
 }
 

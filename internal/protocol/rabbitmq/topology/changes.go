@@ -98,6 +98,19 @@ func (v *View) RemoveQueue(tx *front.Tx, q *Queue) []core.Change {
 	})
 }
 
+// BindingsTo returns the bindings of a queue, by the keys of their documents.
+func (v *View) BindingsTo(q *Queue) map[string]BindingDoc {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	docs := map[string]BindingDoc{}
+	if h := v.vhosts[q.VHost]; h != nil {
+		for _, b := range h.toStream(q.Name, q.Stream.ID) {
+			docs[b.document] = b.BindingDoc
+		}
+	}
+	return docs
+}
+
 // SweepQueue returns the changes that delete the bindings of a queue that was deleted without them.
 func (v *View) SweepQueue(tx *front.Tx, host, name string, id core.StreamID) []core.Change {
 	return v.swept(tx, host, func(h *vhost) []*Binding { return h.toStream(name, id) })
