@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"trine/internal/core"
@@ -45,7 +46,10 @@ func (s *Server) CreateHostChanges(ctx context.Context, name string, definition 
 }
 
 // Merge adds another broker's definitions to a virtual host, and can be repeated as they change. Unlike an import, it
-// replaces nothing, starts no shovels or upstreams, and skips the entries that it cannot import.
+// replaces nothing that an operator has set, starts no shovels or upstreams, and skips the entries that it cannot import.
+//
+// If lists has the section "all_users", which includes those without access to the virtual host, the users that came
+// from the other broker follow its changes of passwords, and are deleted with their originals.
 //
 // imported is from the previous result. Those entries stay deleted if an operator has deleted them here, except for
 // queues and exchanges, which return together with their bindings.
@@ -59,6 +63,9 @@ func (s *Server) Merge(ctx context.Context, vhost string, lists map[string][]obj
 		return Merged{}, fmt.Errorf("virtual host %q was deleted on this cluster", vhost)
 	}
 	m.known = s.known()
+	if users, listed := lists["all_users"]; listed {
+		m.followUsers(users)
+	}
 	for _, step := range []struct {
 		section string
 		merge   func(object)
@@ -146,6 +153,58 @@ func (m *merger) user(o object) {
 	}
 	done := m.once(subject, exists, func() error { return m.create(importedUser(m.server.known(), o, auth.Algorithms[0])) })
 	m.trusted[name] = done && (exists || !wasImported)
+	if m.trusted[name] {
+		m.result.Imported[passwordID(name, hash)] = true
+	}
+}
+
+// passwordID identifies the password hash that a user had on both brokers.
+func passwordID(name string, hash any) uint64 { return entryID("password", name, hash) }
+
+// followUsers applies the other broker's deletions and new passwords to the users whose password came from there.
+func (m *merger) followUsers(all []object) {
+	originals := map[string]object{}
+	for _, o := range all {
+		originals[text(o, "name")] = o
+	}
+	for _, a := range m.known.Accounts() {
+		hash, original := OfUser(a)["password_hash"], originals[a.Name]
+		if !m.before[passwordID(a.Name, hash)] {
+			continue
+		}
+		if original == nil || text(original, "password_hash") != hash {
+			err := m.followUser(a.Name, hash, original)
+			if err != nil {
+				m.warn(fmt.Sprintf("the new password or the deletion of user %q", a.Name), err)
+			} else if original == nil {
+				continue
+			} else {
+				hash = text(original, "password_hash")
+			}
+		}
+		m.result.Imported[passwordID(a.Name, hash)] = true
+	}
+	m.known = m.server.known()
+}
+
+// followUser gives a user the password of its original, or deletes it if that is nil. The user must still have oldHash.
+func (m *merger) followUser(name string, oldHash any, original object) error {
+	return m.update(m.call, func(tx *front.Tx) error {
+		known := m.server.known()
+		a, exists := known.Account(name)
+		if !exists || OfUser(a)["password_hash"] != oldHash {
+			return errors.New("the user was changed on this cluster")
+		}
+		if original == nil {
+			return m.changeUsers(m.call, known, known.RemoveUsers(name)...)
+		}
+		change, err := User(known, name, object{"tags": strings.Join(a.Tags, ","), "password_hash": text(original, "password_hash"),
+			"hashing_algorithm": original["hashing_algorithm"]}, false)
+		if err != nil {
+			return err
+		}
+		return m.changeUsers(m.call, known, change)
+	})
 }
 
 // grant imports a permission of a trusted user.

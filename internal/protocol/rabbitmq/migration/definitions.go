@@ -2,6 +2,7 @@ package migration
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -31,10 +32,13 @@ func (s *source) definitions(ctx context.Context) (map[string][]object, error) {
 	for _, p := range permissions {
 		permitted[text(p, "user")] = true
 	}
-	users = slices.DeleteFunc(users, func(u object) bool { return u == nil || !permitted[text(u, "name")] })
+	if len(users) == 0 { // at least the link's own user must be there, and an empty list would delete all imported ones
+		return nil, errors.New("the source listed no users")
+	}
+	withAccess := slices.DeleteFunc(slices.Clone(users), func(u object) bool { return u == nil || !permitted[text(u, "name")] })
 	return map[string][]object{"exchanges": export.Exchanges, "queues": export.Queues, "bindings": export.Bindings,
 		"policies": export.Policies, "parameters": export.Parameters,
-		"users": users, "permissions": permissions, "topic_permissions": topicPermissions}, nil
+		"users": withAccess, "all_users": users, "permissions": permissions, "topic_permissions": topicPermissions}, nil
 }
 
 // importDefinitions imports what is new on the source, and returns warnings about the rest.
