@@ -26,6 +26,7 @@ var differences = map[string]string{
 	"late-credit":       "RabbitMQ's own Go client can send a management request before the credit for its response.",
 	"reply-queues":      "Replies go through a temporary queue, which keeps those that RabbitMQ drops for lack of credit.",
 	"retry-arguments":   "RabbitMQ accepts invalid arguments for delayed retry, and ignores them.",
+	"selectors":         "RabbitMQ ignores a selector that it cannot apply, and delivers messages that do not match it.",
 	"single-capability": "The standard allows one symbol instead of an array.",
 	"stack-traces":      "RabbitMQ ends the session with an internal error and a stack trace.",
 	"target-echo":       "A null target means a refused link to some clients.",

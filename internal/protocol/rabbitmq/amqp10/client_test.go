@@ -81,6 +81,26 @@ func TestGoClient(t *testing.T) {
 			}
 		})
 	}
+	t.Run("a selector that is not applied is refused", func(t *testing.T) {
+		s.declare("selected-queue", "classic")
+		s.declare("selected-stream", "stream")
+		for _, c := range []struct {
+			queue   string
+			filter  goamqp.LinkFilter
+			refused bool
+		}{
+			{"selected-queue", goamqp.NewSelectorFilter("region = 'eu'"), true},
+			{"selected-stream", goamqp.NewSelectorFilter("region = 'eu'"), true},
+			{"selected-queue", goamqp.NewLinkFilter("sql-filter", 0x120, "n = 1"), true},
+			{"selected-stream", goamqp.NewLinkFilter("sql-filter", 0x120, "n ="), true},
+			{"selected-queue", goamqp.NewLinkFilter("rabbitmq:stream-offset-spec", 0, "first"), false},
+		} {
+			_, err := session.NewReceiver(ctx, "/queues/"+c.queue, &goamqp.ReceiverOptions{Filters: []goamqp.LinkFilter{c.filter}})
+			if refused := err != nil && strings.Contains(err.Error(), "amqp:not-implemented"); refused != c.refused {
+				t.Errorf("%s: got the error %v, want a refusal: %v", c.queue, err, c.refused)
+			}
+		}
+	})
 	t.Run("a stream is read from an offset with a filter", func(t *testing.T) {
 		s.declare("log", "stream")
 		sender, err := session.NewSender(ctx, "/queues/log", nil)

@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"trine/internal/protocol/rabbitmq/acl"
+	"trine/internal/protocol/rabbitmq/amqp10/filter"
 	"trine/internal/protocol/rabbitmq/amqp10/management"
 	"trine/internal/protocol/rabbitmq/amqp10/wire"
 	"trine/internal/protocol/rabbitmq/encoding"
@@ -79,13 +80,18 @@ func (l *outgoingLink) attachQueue(name string) {
 
 func (l *outgoingLink) startSource(q *model.Queue) {
 	l.queue = q
+	filters := filter.Parse(encoding.AppendValue(nil, l.request.Source.Filter))
 	switch {
+	case filters.Unapplied != nil:
+		l.fail(wire.Errorf(wire.NotImplemented, "Attach refused: %v", filters.Unapplied))
 	case q.Kind == topology.Stream:
-		l.attachStream()
+		l.attachStream(filters)
+	case filters.Expression != nil:
+		l.fail(notImplemented("Attach refused: only streams can filter messages"))
 	case l.request.Source.DistributionMode == "copy":
 		l.attachBrowser()
 	default:
-		l.attachConsumer()
+		l.attachConsumer(filters)
 	}
 }
 

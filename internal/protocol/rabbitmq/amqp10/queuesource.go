@@ -40,7 +40,7 @@ type queueSource struct {
 	timedOut int       // deliveries that were requeued after a timeout, and that the client has not settled
 }
 
-func (l *outgoingLink) attachConsumer() {
+func (l *outgoingLink) attachConsumer(filters filter.Set) {
 	q := &queueSource{link: l}
 	attach := core.Attach{Tag: l.tag()}
 	properties := l.request.Properties
@@ -52,8 +52,7 @@ func (l *outgoingLink) attachConsumer() {
 		ms, _ := v.Int()
 		q.timeout = core.Time(ms) * core.Millisecond
 	}
-	// Only streams apply filters, but RabbitMQ confirms them for queues too, and its Java client fails otherwise.
-	filters := filter.Parse(encoding.AppendValue(nil, l.request.Source.Filter))
+	// Only streams apply offsets and filter values, but RabbitMQ confirms them for queues, and its Java client fails otherwise.
 	l.filter, _, _ = encoding.Cut(filters.Effective)
 	c := l.session.conn
 	l.source = q

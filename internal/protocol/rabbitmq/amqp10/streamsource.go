@@ -22,9 +22,8 @@ type streamSource struct {
 	browsing bool        // end is fixed
 }
 
-func (l *outgoingLink) attachStream() {
+func (l *outgoingLink) attachStream(filters filter.Set) {
 	c, q := l.session.conn, l.queue
-	filters := filter.Parse(encoding.AppendValue(nil, l.request.Source.Filter))
 	if filters.Ignored != nil {
 		c.RecordRefusal("filter", filters.Ignored)
 	}

@@ -21,6 +21,11 @@ import (
 
 // The transcripts in tests/protocol/stomp cover what a client can cause by itself. These tests control the broker and the clock.
 
+func TestSubscriptionWithASelectorIsRefused(t *testing.T) {
+	p := defaultNode(t).connect().send("SUBSCRIBE|destination:/queue/q|id:1|selector:region = 'eu'")
+	p.want("ERROR Invalid header, EOF")
+}
+
 func TestRepliesWaitForTheCommitOfEarlierMessages(t *testing.T) {
 	for _, frames := range [][]string{
 		{"SEND|destination:q|receipt:1", "BEGIN|transaction:t|receipt:2"},

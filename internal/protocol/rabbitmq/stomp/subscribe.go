@@ -68,6 +68,11 @@ func (c *conn) subscribe(r *request) error {
 	if s.configure(r); r.err != nil {
 		return r.err
 	}
+	for _, h := range r.Headers {
+		if h.Name == "selector" && h.Value != "" {
+			return errorf("Invalid header", "Selectors are not supported. Remove the header 'selector' to receive all messages.").closing()
+		}
+	}
 	if c.subscriptions[s.tag] != nil {
 		return errorf("Duplicated subscription identifier", "A subscription identified by '%s' already exists.", s.tag).closing()
 	}

@@ -1,6 +1,8 @@
 package filter
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -25,6 +27,10 @@ type Set struct {
 	Expression *Expression
 	// Ignored explains why a filter was left out. It is nil if all filters are in force.
 	Ignored error
+
+	// Unapplied explains why a filter was left out that selects messages by their content. A link with such a filter must
+	// be refused, because few clients check Effective.
+	Unapplied error
 
 	expressions []encoding.Descriptor // the filters that Expression contains
 }
@@ -54,15 +60,42 @@ func Parse(filterSet []byte) (s Set) {
 		if err := s.add(key, filter); err == nil {
 			effective = encoding.AppendValue(encoding.AppendValue(effective, key), filter)
 			count++
-		} else if s.Ignored == nil {
+		} else {
 			name, _ := key.Text()
-			s.Ignored = fmt.Errorf("filter %.40q: %w", name, err)
+			err = fmt.Errorf("filter %.40q: %w", name, err)
+			if s.Ignored = cmp.Or(s.Ignored, err); selects(filter) {
+				s.Unapplied = cmp.Or(s.Unapplied, err)
+			}
 		}
 	}
 	if count > 0 {
 		s.Effective = encoding.EndMap(effective, start, count)
 	}
 	return s
+}
+
+// jmsSelectorCode is the numeric form of the descriptor apache.org:selector-filter:string.
+const jmsSelectorCode = 0x0000468C_00000004
+
+func isJMSSelector(filter encoding.Value) bool {
+	descriptor, _ := filter.Described()
+	code, _ := descriptor.Uint()
+	return code == jmsSelectorCode || descriptor.Is("apache.org:selector-filter:string")
+}
+
+// selects reports whether a filter asks for messages with certain properties. An empty one matches all messages.
+func selects(filter encoding.Value) bool {
+	_, content := filter.Described()
+	switch code := filter.Descriptor(); {
+	case isJMSSelector(filter) || code == encoding.SQLFilter:
+		text, _ := content.Text()
+		return len(bytes.TrimSpace(text)) > 0
+	case code == encoding.PropertiesFilter || code == encoding.ApplicationPropertiesFilter:
+		for range content.Pairs {
+			return true
+		}
+	}
+	return false
 }
 
 func (s *Set) add(key, filter encoding.Value) error {
@@ -76,6 +109,8 @@ func (s *Set) add(key, filter encoding.Value) error {
 		return s.addArgument("x-stream-filter", valuesArgument, content)
 	case descriptor.Is("rabbitmq:stream-match-unfiltered"):
 		return s.addArgument("x-stream-match-unfiltered", boolArgument, content)
+	case isJMSSelector(filter):
+		return errors.New("JMS selectors are not supported")
 	case key.Is(sqlFilterKey) != (code == encoding.SQLFilter):
 		return fmt.Errorf("the key %q and the descriptor amqp:sql-filter must be used together", sqlFilterKey)
 	case code == encoding.SQLFilter:
