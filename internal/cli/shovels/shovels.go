@@ -224,7 +224,8 @@ func (c *commands) delete() *cobra.Command {
 	cmd := &cobra.Command{Use: "delete NAME", Aliases: []string{"rm"}, Short: "Delete a shovel"}
 	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
 	return c.action(cmd, "Deleted", func(name string) error {
-		if err := term.Confirm(yes, fmt.Sprintf("This will delete shovel %q. Its queues and their messages remain.", name)); err != nil {
+		if err := term.Confirm(yes, fmt.Sprintf("This will delete shovel %q. Its source and destination queues remain.\n"+
+			"If its source is an exchange, the messages that it has not copied yet are deleted.", name)); err != nil {
 			return err
 		}
 		return c.Call(http.MethodDelete, c.parameter(name), nil, nil, nil)

@@ -166,6 +166,39 @@ func TestChangedUpstreamKeepsOrReplacesItsQueue(t *testing.T) {
 	down.expect(inbox, "kept")
 }
 
+func TestChangedUpstreamDrainsItsOldQueue(t *testing.T) {
+	t.Parallel()
+	up, down := newSite(t, large.Hosts), newSite(t, small.Hosts)
+	local, remote := down.channel(), up.channel()
+	check(t, local.ExchangeDeclare("fed", "topic", true, false, false, false, nil))
+	down.declareQueue(local, "blocker", "classic")
+	check(t, local.QueueBind("blocker", "#", "fed", false, nil))
+	down.federate("exchanges", up, nil)
+	for i, change := range []object{{"queue-type": "quorum"}, {"expires": 600000}, {"exchange": "other", "expires": 600000}} {
+		down.awaitLinks(1, "running")
+		// A full local queue keeps the message unacknowledged in the upstream's queue.
+		check(t, down.api("PUT", "policies/"+down.vhost+"/full", object{"pattern": "^blocker$", "apply-to": "queues",
+			"definition": object{"max-length": 0, "overflow": "reject-publish"}}, nil))
+		up.publish(remote, "fed", "k", body(fmt.Sprint("backlog ", i)))
+		down.setUpstream("up", up, change)
+		time.Sleep(3 * time.Second) // longer than a removed link waits before it deletes its queue
+		check(t, down.api("DELETE", "policies/"+down.vhost+"/full", nil, nil))
+		eventually(t, func() error {
+			d, _, err := local.Get("blocker", true)
+			if want := fmt.Sprint("backlog ", i); err != nil || string(d.Body) != want {
+				return fmt.Errorf("got the message %q (%v), want %q", d.Body, err, want)
+			}
+			return nil
+		})
+		eventually(t, func() error {
+			if queues := up.names("queues"); len(queues) != 1 {
+				return fmt.Errorf("the upstream has the queues %q, want one", queues)
+			}
+			return nil
+		})
+	}
+}
+
 func TestInvalidImportStopsLinkAndKeepsItsMessages(t *testing.T) {
 	t.Parallel()
 	up, down := newSite(t, large.Hosts), newSite(t, small.Hosts)

@@ -35,6 +35,7 @@ func testFeatures(t *testing.T, source string, queues int) {
 		"selection":   testSelection,
 		"messages":    testMessages,
 		"demand":      testDemand,
+		"repeats":     testRepeats,
 		"consumers":   testSoleConsumers,
 		"limits":      testLengthLimits,
 		"refused":     testRefusedMessage,
@@ -253,6 +254,22 @@ func testDemand(t *testing.T, from, to site) {
 	_, err = to.command("resume", nil)
 	check(t, err)
 	expectNumbered(t, deliveries, 1000, messages)
+}
+
+func testRepeats(t *testing.T, from, to site) {
+	from.declare("jobs", nil)
+	from.publish("", "jobs", numbered(2)...)
+	ch, closeChannel := from.channel()
+	_, _, err := ch.Get("jobs", false)
+	check(t, err)
+	closeChannel()
+	from.awaitReady("jobs", 2, 2)
+	to.link(from)
+	to.await("Name:queue jobs")
+	deliveries, _ := to.consume("jobs", 10, false)
+	if repeated, fresh := next(t, deliveries), next(t, deliveries); !repeated.Redelivered || fresh.Redelivered {
+		t.Errorf("got redelivered %v for the repeated message, and %v for the other one", repeated.Redelivered, fresh.Redelivered)
+	}
 }
 
 func testSoleConsumers(t *testing.T, from, to site) {

@@ -60,6 +60,50 @@ func TestShovelsBetweenTwoBrokers(t *testing.T) {
 			t.Errorf("the message changed: %+v", got)
 		}
 	})
+	t.Run("an exchange's messages wait while the shovel is disconnected", func(t *testing.T) {
+		const buffer = "shovel: /:buffered"
+		define := func(key, destination string) {
+			local.shovel(t, guest, "buffered", object{"src-exchange": "amq.direct", "src-exchange-key": key,
+				"dest-uri": destination, "dest-queue": "buffered"})
+		}
+		expect := func(body string) {
+			t.Helper()
+			if got := string(remote.get(t, "buffered").Body); got != body {
+				t.Errorf("got the message %q, want %q", got, body)
+			}
+		}
+		ch := local.channel(t)
+		publish := func(key, body string) {
+			check(t, ch.Publish("amq.direct", key, false, false, amqp.Publishing{Body: []byte(body)}))
+		}
+		define("old", "amqp://127.0.63.1:1")
+		local.await(t, "buffered", "trine_state:terminated", "connection refused")
+		publish("old", "during the outage")
+		local.awaitReady(t, buffer, 1, 1)
+		define("new", remote.uri())
+		local.await(t, "buffered", "trine_state:running", "forwarded:1")
+		expect("during the outage")
+		publish("old", "no longer selected")
+		publish("new", "after the change")
+		expect("after the change")
+
+		check(t, local.api(guest, "DELETE", "shovels/vhost/%2F/buffered", nil, nil))
+		eventually(t, func() error {
+			_, err := local.ready(buffer)
+			return contains(fmt.Sprint(err), "NOT_FOUND")
+		})
+	})
+	t.Run("an unroutable message stays unless the shovel is told to drop it", func(t *testing.T) {
+		local.fill(t, "mistyped", nil, 20, 1)
+		value := object{"src-queue": "mistyped", "dest-exchange": "amq.direct", "dest-exchange-key": "nowhere"}
+		local.shovel(t, guest, "mistyped", value)
+		local.await(t, "mistyped", "no queue received the message", "nowhere", "forwarded:0")
+		check(t, local.api(guest, "DELETE", "shovels/vhost/%2F/mistyped", nil, nil))
+		local.awaitReady(t, "mistyped", 20, 20)
+		value["dest-unroutable"] = "drop"
+		local.shovel(t, guest, "mistyped", value)
+		local.await(t, "mistyped", "trine_state:running", "forwarded:20")
+	})
 	t.Run("each hop adds its headers", func(t *testing.T) {
 		local.fill(t, "hop0", nil, 1, 1)
 		local.shovel(t, guest, "first", object{"src-queue": "hop0", "dest-queue": "hop1", "dest-uri": remote.uri(),

@@ -20,6 +20,7 @@ type InProcessAddr struct {
 
 	// Migrating is set, together with LoggedIn, for messages that another broker has already routed and authorized.
 	// A channel stores them unchanged in the queue that it declared last, with their exchange and routing key.
+	// Because nothing is routed, the flag mandatory instead marks a message that is to be delivered as redelivered.
 	Migrating bool
 
 	// Envelopes is set if every message that the connection receives is published, unmodified, on another connection
@@ -48,6 +49,10 @@ func (ch *channel) enqueueMigrated(now core.Now) error {
 	}
 	m := ch.buildMessage(&ch.content, now)
 	m.Record.Headers[0].Value[0] = message.Forwarded // dead-lettering continues the source's x-death counts
+	if m.Mandatory {
+		message.MarkRedelivered(&m.Record)
+	}
+	m.Mandatory = false
 	ch.publisher.Enqueue(m, q)
 	return nil
 }

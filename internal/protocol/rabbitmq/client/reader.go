@@ -13,6 +13,9 @@ import (
 	"trine/internal/protocol/rabbitmq/wire"
 )
 
+// ErrUnroutable is the cause of a channel's end if the server has returned a mandatory message.
+var ErrUnroutable = errors.New("no queue received the message")
+
 const (
 	readBufferSize = 32 << 10
 
@@ -146,7 +149,7 @@ func (ch *Channel) receiveMethod(m wire.Method) error {
 	case *wire.BasicNack:
 		ch.addConfirm(Confirm{Tag: m.DeliveryTag, Multiple: m.Multiple, Nack: true})
 	case *wire.BasicReturn: // the confirm that follows must not be taken for success
-		ch.abort(fmt.Errorf("no queue received the message for exchange %q with routing key %q", m.Exchange, m.RoutingKey))
+		ch.abort(fmt.Errorf("%w for exchange %q with routing key %q", ErrUnroutable, m.Exchange, m.RoutingKey))
 	case *wire.BasicCancel:
 		ch.abort(errors.New("the server canceled the consumer because its queue was deleted or is unavailable"))
 	case *wire.ChannelFlow:

@@ -60,6 +60,17 @@ func (l *exchangeLink) queueName(conn *client.Conn) string {
 	return name
 }
 
+// queueNames returns the two names between which the link's queue alternates when its arguments change.
+func (l *exchangeLink) queueNames(conn *client.Conn) [2]string {
+	return [2]string{l.queueName(conn), l.queueName(conn) + " 2"}
+}
+
+func clusterName(conn *client.Conn) string {
+	name, _ := conn.ServerProperties.Get("cluster_name")
+	text, _ := name.Text()
+	return string(text)
+}
+
 // internalName returns the name of an internal exchange: RabbitMQ's, or with private, one that only this link uses.
 func (l *exchangeLink) internalName(queue, suffix string, private bool) string {
 	if private {
@@ -90,10 +101,7 @@ func (l *exchangeLink) run(ctx context.Context, run *transfer.Run) error {
 		return fmt.Errorf("the name of the upstream queue %q exceeds %d bytes; use a shorter exchange or cluster name",
 			m.queue, wire.ShortMax-length+len(m.queue))
 	}
-	name, _ := s.upstream.ServerProperties.Get("cluster_name")
-	if text, ok := name.Text(); ok {
-		m.upstreamCluster = string(text)
-	}
+	m.upstreamCluster = clusterName(s.upstream)
 	if !l.singleChannel {
 		if m.commands, err = s.upstream.Channel(ctx); err != nil {
 			return err
@@ -105,10 +113,28 @@ func (l *exchangeLink) run(ctx context.Context, run *transfer.Run) error {
 	// These remain from before another upstream was added or removed. A failure only leaves outdated bindings.
 	_ = l.deleteInternal(ctx, s.upstream, !l.mayShare)
 	s.mover.Transform = l.forwarder(s.upstream.URI, m.upstreamCluster)
-	if err := run.Consume(ctx, s.mover, m.queue, "federation-link-"+l.id(), nil); err != nil {
-		return err
+	consume := func(ctx context.Context) error {
+		return run.Consume(ctx, s.mover, m.queue, "federation-link-"+l.id(), nil)
 	}
-	return s.move(ctx, m.follow)
+	if m.oldQueue == "" {
+		if err := consume(ctx); err != nil {
+			return err
+		}
+		return s.move(ctx, m.follow)
+	}
+	return s.move(ctx, m.follow, func(ctx context.Context) error {
+		if err := run.Drain(ctx, s.mover, m.oldQueue); err != nil {
+			return err
+		}
+		if m.outdated {
+			return fmt.Errorf("queue %q on the upstream has earlier arguments; reconnecting to replace it", m.queue)
+		}
+		if err := consume(ctx); err != nil {
+			return err
+		}
+		<-ctx.Done()
+		return ctx.Err()
+	})
 }
 
 func (l *exchangeLink) queueArguments() wire.Table {
@@ -153,7 +179,7 @@ func (l *exchangeLink) cleanup(ctx context.Context, run *transfer.Run) {
 	}
 	conn, err := l.dialUpstream(ctx, run)
 	if err == nil {
-		err = l.deleteUnused(ctx, conn, keepQueue)
+		err = l.deleteUnused(ctx, run, conn, keepQueue)
 	}
 	if err != nil {
 		l.log.Warn("failed to delete the upstream queue of a removed federation link", "front", "amqp",
@@ -162,7 +188,8 @@ func (l *exchangeLink) cleanup(ctx context.Context, run *transfer.Run) {
 }
 
 // queueIsNeeded reports whether a current link of the exchange may take over the queue of this removed link, even if
-// it has not connected yet. That happens when an upstream is renamed, or replaced with one that cannot run.
+// it has not connected yet. That happens when an upstream is renamed, gets other queue arguments, or is replaced
+// with one that cannot run.
 func (l *exchangeLink) queueIsNeeded() bool {
 	federated := l.front.View().Federated(l.vhost)
 	i := slices.IndexFunc(federated, func(o topology.Federated) bool { return o.Queue == nil && o.Name == l.local })
@@ -173,11 +200,10 @@ func (l *exchangeLink) queueIsNeeded() bool {
 		return true // the corrected set may select this upstream again
 	}
 	return slices.ContainsFunc(l.sources(l.vhost, federated[i].Key, federated[i].Value), func(next source) bool {
-		if next.upstreamName != l.upstreamName && !shareAddress(next.uris, l.uris) {
+		if next.upstreamName != l.upstreamName && !client.ShareAddress(next.uris, l.uris) {
 			return false
 		}
-		return next.stopped != "" || l.cluster == l.front.UniqueName() && cmp.Or(next.exchange, l.local) == l.remote &&
-			next.expires == l.expires && next.messageTTL == l.messageTTL && next.queueType == l.queueType
+		return next.stopped != "" || l.cluster == l.front.UniqueName() && cmp.Or(next.exchange, l.local) == l.remote
 	})
 }
 
@@ -189,25 +215,36 @@ func (l *exchangeLink) isSelected() bool {
 	})
 }
 
-// shareAddress reports whether two lists have a URI in common, regardless of credentials and query parameters.
-func shareAddress(a, b []client.URI) bool {
-	return slices.ContainsFunc(a, func(u client.URI) bool {
-		return slices.ContainsFunc(b, func(v client.URI) bool { return u.String() == v.String() })
-	})
+// deleteUnused deletes the link's queues, and with them the internal exchanges, which are auto-delete. If another link
+// consumes from a queue, it deletes only the link's private exchanges.
+func (l *exchangeLink) deleteUnused(ctx context.Context, run *transfer.Run, conn *client.Conn, keepQueue bool) error {
+	for _, queue := range l.queueNames(conn) {
+		reply, err := conn.Try(ctx, &wire.QueueDeclare{Queue: queue, Passive: true})
+		switch state, exists := reply.(*wire.QueueDeclareOk); {
+		case exists && state.Consumers > 0:
+			err = l.deleteInternal(ctx, conn, true)
+		case !exists || keepQueue:
+		case l.isSelected(): // the upstream was changed, not removed
+			err = l.drain(ctx, run, queue)
+		default:
+			_, err = conn.Try(ctx, &wire.QueueDelete{Queue: queue})
+		}
+		if err != nil && !client.IsCode(err, wire.NotFound) {
+			return err
+		}
+	}
+	return nil
 }
 
-// deleteUnused deletes the link's queue, and with it the internal exchanges, which are auto-delete. If another link
-// consumes from the queue, it deletes only the link's private exchanges.
-func (l *exchangeLink) deleteUnused(ctx context.Context, conn *client.Conn, keepQueue bool) error {
-	queue := l.queueName(conn)
-	reply, err := conn.Try(ctx, &wire.QueueDeclare{Queue: queue, Passive: true})
-	if state, ok := reply.(*wire.QueueDeclareOk); ok && state.Consumers > 0 {
-		err = l.deleteInternal(ctx, conn, true)
-	} else if ok && !keepQueue {
-		_, err = conn.Try(ctx, &wire.QueueDelete{Queue: queue})
+// drain unbinds a queue of this removed link, copies its remaining messages, and deletes it.
+func (l *exchangeLink) drain(ctx context.Context, run *transfer.Run, queue string) error {
+	s, err := l.connect(ctx, run, l.local)
+	if err != nil {
+		return err
 	}
-	if client.IsCode(err, wire.NotFound) {
-		return nil
+	if err := l.deleteInternal(ctx, s.upstream, l.mayShare); err != nil {
+		return err
 	}
-	return err
+	s.mover.Transform = l.forwarder(s.upstream.URI, clusterName(s.upstream))
+	return run.MoveWhile(ctx, s.mover, func(ctx context.Context) error { return run.Drain(ctx, s.mover, queue) })
 }

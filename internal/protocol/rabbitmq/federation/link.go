@@ -1,7 +1,6 @@
 package federation
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"hash/fnv"
@@ -115,17 +114,10 @@ func (l *link) rights(author transfer.Author, vhost string) *acl.Rights {
 	return &acl.Rights{Principal: auth.Principal{User: author.User, Addr: author.Addr}, Gate: l.front.Gate(), VHost: vhost}
 }
 
-// move reports the link as running, and moves messages while control runs. It returns the first error of the two.
-func (s *session) move(ctx context.Context, control func(context.Context) error) error {
+// move reports the link as running, and moves messages until one of the controls returns.
+func (s *session) move(ctx context.Context, controls ...func(context.Context) error) error {
 	s.run.Running(map[string]any{"uri": s.upstream.URI.String(), "local_connection": s.local.LocalName()})
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	results := make(chan error, 2)
-	go func() { results <- s.run.Move(ctx, s.mover) }()
-	go func() { results <- control(ctx) }()
-	first := <-results
-	cancel()
-	return cmp.Or(first, <-results)
+	return s.run.MoveWhile(ctx, s.mover, controls...)
 }
 
 // exists runs a passive declaration on the upstream, and reports whether it found the object.

@@ -4,11 +4,13 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"time"
 
 	"trine/internal/protocol/rabbitmq/client"
 	"trine/internal/protocol/rabbitmq/route"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/protocol/rabbitmq/transfer"
 	"trine/internal/protocol/rabbitmq/wire"
 	"trine/internal/util/ctxtime"
 )
@@ -36,12 +38,14 @@ type mirror struct {
 	commands        *client.Channel
 	upstreamCluster string
 	queue           string
+	oldQueue        string           // a queue with earlier arguments, which must be drained first; or ""
+	outdated        bool             // queue has earlier arguments too
 	suffix          string           // of the internal exchange in use
 	bound           map[binding]bool // its bindings
 }
 
 func (m *mirror) internalExchange(suffix string) string {
-	return m.internalName(m.queue, suffix, m.mayShare)
+	return m.internalName(m.queueName(m.session.upstream), suffix, m.mayShare)
 }
 
 // declare creates what the link needs on the upstream. AMQP cannot list bindings, so the link removes outdated ones
@@ -50,7 +54,7 @@ func (m *mirror) declare(ctx context.Context) error {
 	if err := m.declareSource(ctx); err != nil {
 		return fmt.Errorf("declare exchange %q on the upstream: %w", m.remote, err)
 	}
-	if _, err := m.commands.Call(ctx, &wire.QueueDeclare{Queue: m.queue, Durable: true, Arguments: m.queueArguments()}); err != nil {
+	if err := m.declareQueue(ctx); err != nil {
 		return fmt.Errorf("declare queue %q on the upstream: %w", m.queue, err)
 	}
 	hasA, err := m.session.exists(ctx, &wire.ExchangeDeclare{Exchange: m.internalExchange(suffixA), Passive: true})
@@ -76,6 +80,47 @@ func (m *mirror) declare(ctx context.Context) error {
 		return fmt.Errorf("declare exchange %q on the upstream: %w", m.internalExchange(next), err)
 	}
 	return m.switchTo(ctx, next, old)
+}
+
+// declareQueue selects the link's queue, and creates it if necessary. A queue's arguments cannot change, so the link then
+// uses its other name. Replacing the internal exchange unbinds the old queue.
+func (m *mirror) declareQueue(ctx context.Context) error {
+	conn := m.session.upstream
+	declare := func(name string) error {
+		_, err := conn.Try(ctx, &wire.QueueDeclare{Queue: name, Durable: true, Arguments: m.queueArguments()})
+		return err
+	}
+	var current, old, missing []string
+	for _, name := range m.queueNames(conn) {
+		exists, err := m.session.exists(ctx, &wire.QueueDeclare{Queue: name, Passive: true})
+		if exists {
+			err = declare(name)
+		}
+		switch {
+		case exists && client.IsCode(err, wire.PreconditionFailed):
+			old = append(old, name)
+		case err != nil:
+			return err
+		case exists:
+			current = append(current, name)
+		default:
+			missing = append(missing, name)
+		}
+	}
+	if existing := slices.Concat(current, old); len(existing) == 2 {
+		m.queue, m.oldQueue, m.outdated = existing[0], existing[1], len(current) == 0
+	} else if m.queue = slices.Concat(current, missing)[0]; len(old) > 0 {
+		m.oldQueue = old[0]
+	}
+	if m.oldQueue != "" {
+		if _, err := transfer.AwaitUnused(ctx, conn, m.oldQueue); err != nil {
+			return fmt.Errorf("replace queue %q, which has other arguments: %w", m.oldQueue, err)
+		}
+	}
+	if slices.Contains(missing, m.queue) {
+		return declare(m.queue)
+	}
+	return nil
 }
 
 // declareInternal creates an internal exchange. If the upstream lacks the type x-federation-upstream, it uses a

@@ -62,7 +62,7 @@ func (l *queueLink) run(ctx context.Context, run *transfer.Run) error {
 	}
 	delivered := make(chan struct{}, 1)
 	uri := s.upstream.URI.String()
-	s.mover.Mandatory = true // the local queue may be deleted while messages are in flight
+	s.mover.Mandatory = func(*client.Message) bool { return true } // the local queue may be deleted while messages are in flight
 	s.mover.Transform = func(m *client.Message) bool {
 		select {
 		case delivered <- struct{}{}:

@@ -97,8 +97,8 @@ func (q *queueMover) demand(ctx context.Context) (d demand) {
 		return demand{}
 	}
 	limits, idleConsumer := local.Stream.Queue, federation.HasDemand(info)
-	d = demand{available: true, hasConsumers: len(info.Consumers) > 0, expires: limits.IdleMs > 0, ready: info.Ready,
-		messages: room(limits.LengthMax, info.Messages()-info.Lent), bytes: room(limits.BytesMax, info.Bytes+info.ForwardingBytes)}
+	d = demand{available: true, hasConsumers: len(info.Consumers) > 0, expires: limits.IdleMs > 0, ready: info.Ready}
+	d.messages, d.bytes = limits.Room(&info)
 	if idleConsumer { // it takes one message at once, whatever the limits are
 		d.messages = max(d.messages, 1)
 		if limits.BytesMax == core.LimitNothing {
@@ -107,13 +107,6 @@ func (q *queueMover) demand(ctx context.Context) (d demand) {
 	}
 	d.wanted = d.messages > 0 && d.bytes > 0 && (idleConsumer || q.r.view().state.Phase != phaseFollowing)
 	return d
-}
-
-func room(limit, used int64) int64 {
-	if limit == 0 {
-		return math.MaxInt64
-	}
-	return max(limit-used, 0)
 }
 
 // capacity implements transfer.Mover.Capacity. A full queue would drop its oldest messages, or dead-letter every retry.
@@ -140,7 +133,8 @@ func (q *queueMover) move(ctx context.Context) error {
 	defer releaseSource()
 	m := &transfer.Mover{Source: source, Dest: dest, AckMode: transfer.OnConfirm, RetryRefused: true, Capacity: q.capacity,
 		Setup: &wire.QueueDeclare{Queue: q.name, Passive: true, NoWait: true}, Progress: make(chan struct{}, 1),
-		Transform: removeDeliveryCounts}
+		Transform: removeDeliveryCounts,
+		Mandatory: func(m *client.Message) bool { return m.Redelivered }} // see amqp091.InProcessAddr.Migrating
 	q.run.Running(nil)
 
 	// The mover outlives ctx, so that it can finish the messages in flight. Requeuing them on the source would count

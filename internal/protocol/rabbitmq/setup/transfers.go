@@ -19,7 +19,7 @@ func startTransfers(h *protocol.Host, a *amqp091.Front, loopbackUsers []string) 
 	s := transfer.NewSupervisor(transfer.Options{Core: h.Core, View: a.View(), Gate: h.Gate, Policy: h.Outbound,
 		Budget: h.Budget, Spool: &client.Spool{Dir: h.Data, Room: h.Room}, Events: h.HTTP.Events(), Log: h.Log,
 		LoopbackUsers: loopbackUsers, Serve: func(l net.Listener) *socket.Server { return socket.Serve(l, local) }})
-	s.Register(shovel.Kind, shovel.Shovels{Front: a}.Specs)
+	s.Register(shovel.Kind, shovel.Shovels{Front: a, Log: h.Log}.Specs)
 	federation.Register(a, s, h.Log)
 	h.ClusterID() // must exist before the first upstream, because links use it in their names
 	s.Start()

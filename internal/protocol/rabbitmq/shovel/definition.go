@@ -54,6 +54,7 @@ type Definition struct {
 	properties      []func(*wire.Fields) // each overwrites one property
 	forwardHeaders  bool
 	timestampHeader bool
+	unroutable      string // dest-unroutable, or ""
 }
 
 // Parse validates a parameter's value, which must have been decoded with json.Number. Its errors have RabbitMQ's texts.
@@ -70,6 +71,7 @@ func Parse(name string, value any) (*Definition, error) {
 	}
 	d.consumerArgs, d.consumerName = r.table("src-consumer-args"), r.text("src-consumer-name")
 	d.lifetime = readLifetime(r)
+	d.unroutable = r.enum("dest-unroutable", "", "wait", "drop")
 
 	// The value of an old name is the default for the current name.
 	d.prefetch = int(r.integer("src-prefetch-count", r.integer("prefetch-count", defaultPrefetch, math.MaxUint16), math.MaxUint16))
@@ -100,6 +102,8 @@ func Parse(name string, value any) (*Definition, error) {
 // CheckVersion returns an error if some nodes of a cluster with this version might be unable to run the shovel.
 func (d *Definition) CheckVersion(version int) error {
 	switch {
+	case d.unroutable != "" && version < core.SafeDefaultsVersion:
+		return core.NeedsVersion("set dest-unroutable", core.SafeDefaultsVersion)
 	case version >= localShovelVersion:
 	case d.Source.protocol == "local" || d.Dest.protocol == "local":
 		return core.NeedsVersion("use the protocol local", localShovelVersion)

@@ -6,8 +6,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"time"
 
+	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/protocol/rabbitmq/client"
@@ -22,7 +24,10 @@ import (
 const Kind = "shovel"
 
 // Shovels derives transfers from the cluster's parameters.
-type Shovels struct{ Front *amqp091.Front }
+type Shovels struct {
+	Front *amqp091.Front
+	Log   *slog.Logger
+}
 
 // Specs returns a transfer for every shovel.
 func (s Shovels) Specs() (specs []transfer.Spec) {
@@ -55,8 +60,23 @@ func (s Shovels) spec(p topology.Parameter) transfer.Spec {
 	if err := d.CheckVersion(s.Front.Core().Cluster().Version()); err != nil {
 		spec.Stopped = err.Error()
 	}
-	spec.Run = (&shovel{Definition: d, front: s.Front, parameter: p}).run
+	runner := s.newShovel(p, d)
+	if spec.Run = runner.run; runner.safeDefaults {
+		spec.Version += " safe"
+	}
+	if runner.buffer != "" {
+		spec.Resources, spec.Cleanup = runner.resources(), runner.cleanup
+	}
 	return spec
+}
+
+func (s Shovels) newShovel(p topology.Parameter, d *Definition) *shovel {
+	runner := &shovel{Definition: d, shovels: s, front: s.Front, parameter: p,
+		safeDefaults: s.Front.Core().Cluster().Version() >= core.SafeDefaultsVersion}
+	if runner.safeDefaults && d.Source.exchange != nil {
+		runner.buffer = runner.bufferName()
+	}
+	return runner
 }
 
 // describe adds the status fields of an end to info.
@@ -73,31 +93,27 @@ func (e *End) describe(prefix string, info map[string]any) {
 type shovel struct {
 	*Definition
 	front     *amqp091.Front
+	shovels   Shovels
 	parameter topology.Parameter
+
+	// safeDefaults is set once every node knows dest-unroutable, and would use the buffer queue after a failover.
+	safeDefaults bool
+	buffer       string // the durable queue that collects the messages of the source exchange, or ""
 }
 
 func (s *shovel) run(ctx context.Context, r *transfer.Run) error {
 	r.Envelopes = s.keepsFormat()
-	// The destination comes first: without it, a queue bound to the source exchange would only collect messages.
-	dest, _, err := s.open(ctx, r, &s.Dest)
-	if err != nil {
-		return fmt.Errorf("destination: %w", err)
-	}
+	// The source comes first, so that its exchange's messages are collected while the destination is unavailable.
 	source, queue, err := s.open(ctx, r, &s.Source)
 	if err == nil && queue == nil {
-		queue, err = s.bindTemporaryQueue(ctx, source)
+		queue, err = s.bindSource(ctx, source)
 	}
 	if err != nil {
 		return fmt.Errorf("source: %w", err)
 	}
-	m := &transfer.Mover{Source: source, Dest: dest, AckMode: s.ackMode, Prefetch: s.prefetch, RetryRefused: true,
-		Mandatory: s.Dest.queue != nil, Transform: s.transform(source.Conn.URI, dest.Conn.URI)}
-	m.Redial = func(ctx context.Context) (*client.Channel, error) {
-		ch, _, err := s.open(ctx, r, &s.Dest)
-		if err == nil {
-			dest = ch
-		}
-		return ch, err
+	m, err := s.newMover(ctx, r, source)
+	if err != nil {
+		return err
 	}
 	if s.deleteAfter != never {
 		if m.Limit = s.deleteAfter - r.Forwarded(); s.deleteAfter == queueLength {
@@ -117,14 +133,48 @@ func (s *shovel) run(ctx context.Context, r *transfer.Run) error {
 	if err != nil {
 		return fmt.Errorf("source: %w", err)
 	}
-	r.Running(map[string]any{"src_uri": source.Conn.URI.String(), "dest_uri": dest.Conn.URI.String()})
+	r.Running(map[string]any{"src_uri": source.Conn.URI.String(), "dest_uri": m.Dest.Conn.URI.String()})
 	err = s.move(ctx, r, m)
 	if err != nil {
 		return err
 	}
-	dest.Conn.Close()
-	source.Conn.Close()
+	r.Close()
 	return s.deleteParameter(ctx)
+}
+
+// newMover connects to the destination, and returns a mover from source to it.
+func (s *shovel) newMover(ctx context.Context, r *transfer.Run, source *client.Channel) (*transfer.Mover, error) {
+	dial := func(ctx context.Context) (*client.Channel, error) {
+		ch, _, err := s.open(ctx, r, &s.Dest)
+		return ch, err
+	}
+	dest, err := dial(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("destination: %w", err)
+	}
+	m := &transfer.Mover{Source: source, Dest: dest, AckMode: s.ackMode, Prefetch: s.prefetch, RetryRefused: true, Redial: dial,
+		Mandatory: s.mustBeRouted, Transform: s.transform(source.Conn.URI, dest.Conn.URI)}
+	if s.Dest.queue == nil {
+		m.UnroutableHint = "bind a queue, correct the shovel, or set dest-unroutable=drop to discard such messages"
+	}
+	return m, nil
+}
+
+// mustBeRouted reports whether the shovel keeps a message that no queue of the destination receives.
+func (s *shovel) mustBeRouted(m *client.Message) bool {
+	switch {
+	case s.Dest.queue != nil:
+		return true
+	case !s.safeDefaults || s.ackMode != transfer.OnConfirm || s.unroutable == "drop":
+		return false
+	case s.Source.exchange != nil && s.unroutable == "": // it copies messages, like a binding between two exchanges
+		return false
+	}
+	// A delayed-message exchange returns the messages that it has stored for later.
+	var f wire.Fields
+	_, _ = f.Read(m.Properties) // the client has validated them
+	_, delayed := f.Headers.Get("x-delay")
+	return !delayed
 }
 
 // move forwards messages, and returns nil when the shovel is due for deletion.
@@ -160,21 +210,6 @@ func (s *shovel) open(ctx context.Context, r *transfer.Run, e *End) (*client.Cha
 	queue, _ := reply.(*wire.QueueDeclareOk)
 	ch, err := conn.Channel(ctx)
 	return ch, queue, err
-}
-
-// bindTemporaryQueue declares the exclusive queue that receives the messages of the source exchange.
-func (s *shovel) bindTemporaryQueue(ctx context.Context, ch *client.Channel) (*wire.QueueDeclareOk, error) {
-	// A failed bind would name the queue, which is different in each attempt.
-	if _, err := ch.Call(ctx, &wire.ExchangeDeclare{Exchange: *s.Source.exchange, Passive: true}); err != nil {
-		return nil, err
-	}
-	reply, err := ch.Call(ctx, &wire.QueueDeclare{Exclusive: true})
-	if err != nil {
-		return nil, err
-	}
-	queue := reply.(*wire.QueueDeclareOk) // Call has checked the type
-	_, err = ch.Call(ctx, &wire.QueueBind{Queue: queue.Queue, Exchange: *s.Source.exchange, RoutingKey: *s.Source.key})
-	return queue, err
 }
 
 // deleteParameter deletes a shovel that has finished, unless it has been redefined. It retries until it succeeds,

@@ -44,7 +44,11 @@ type Mover struct {
 	AckMode      AckMode
 	Prefetch     int   // 0 is unlimited
 	Limit        int64 // the number of messages after which Move returns; 0 is unlimited
-	Mandatory    bool  // an unroutable message is an error
+
+	// Mandatory, if set, returns the flag of that name for a message. With it, an unroutable message is an error.
+	Mandatory func(*client.Message) bool
+	// UnroutableHint, if set, tells the user how to resolve that error.
+	UnroutableHint string
 
 	// RetryRefused applies to OnConfirm. If the destination closes its channel, Move keeps the unconfirmed messages,
 	// and retries them on a new channel. Reconnecting to the source would use up a quorum queue's delivery limit.
@@ -215,6 +219,9 @@ func (f *forwarder) receive() {
 // resendRejected puts the rejected messages in front of the unsent ones, in their original order.
 func (f *forwarder) resendRejected() {
 	slices.SortFunc(f.rejected, func(a, b *flight) int { return cmp.Compare(a.Tag, b.Tag) })
+	for _, m := range f.rejected {
+		m.Redelivered = true // the destination may have stored it nevertheless
+	}
 	f.unsent, f.rejected = append(f.rejected, f.unsent...), nil
 }
 
@@ -240,7 +247,7 @@ func (f *forwarder) send(ctx context.Context) {
 				break
 			}
 		}
-		f.dest.Publish(next.Message, f.Mandatory)
+		f.dest.Publish(next.Message, f.Mandatory != nil && f.Mandatory(next.Message))
 		f.roomMessages, f.roomBytes = f.roomMessages-1, f.roomBytes-int64(len(next.Body))
 		f.sequence++
 		next.sequence, next.reserved = f.sequence, false

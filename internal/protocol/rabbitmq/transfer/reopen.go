@@ -13,6 +13,9 @@ import (
 // reopen replaces a destination channel that has ended. It returns an error if the attempt must end instead.
 func (f *forwarder) reopen(ctx context.Context) error {
 	err := fmt.Errorf("destination: %w", f.dest.Err())
+	if f.UnroutableHint != "" && errors.Is(err, client.ErrUnroutable) {
+		err = fmt.Errorf("%w; %s", err, f.UnroutableHint)
+	}
 	delay, conn := f.w.spec.ReconnectDelay, f.dest.Conn
 	refused := conn.Err() == nil && errors.As(err, new(*wire.Error))
 	if !f.RetryRefused || f.AckMode != OnConfirm || delay == 0 || !refused && f.Redial == nil {

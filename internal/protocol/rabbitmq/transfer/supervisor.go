@@ -39,8 +39,10 @@ type Spec struct {
 
 	// Run makes one attempt, and must return when ctx ends. An error causes a retry; nil ends the transfer.
 	Run func(ctx context.Context, r *Run) error
-	// Cleanup, if set, is called on the node that ran the transfer after its Spec has disappeared.
-	Cleanup func(ctx context.Context, r *Run)
+	// Cleanup, if set, is called on the node that ran the transfer after its Spec has disappeared, or has been
+	// replaced with one that can run and has other Resources.
+	Cleanup   func(ctx context.Context, r *Run)
+	Resources string // identifies what Cleanup removes
 }
 
 func transferID(kind, vhost, name string) string {
@@ -255,7 +257,7 @@ func (s *Supervisor) superviseWorker(id string, w *worker, nodes []core.NodeInfo
 	spec := s.specs[id]
 	claim, _ := s.cluster.Get(claimPrefix + id)
 	switch {
-	case spec == nil:
+	case spec == nil || spec.Stopped == "" && spec.Resources != w.spec.Resources:
 		w.cancel(errRemoved)
 	case spec.Stopped != "" || spec.Version != w.spec.Version || claim.Revision != w.claim || !jobs.MayRun(nodes):
 		w.cancel(nil)

@@ -23,7 +23,9 @@ import (
 )
 
 const (
-	cleanupTimeout = 10 * time.Second
+	// A cleanup may have to drain a queue. When the node shuts down, it has only cleanupGrace left.
+	cleanupTimeout = 10 * time.Minute
+	cleanupGrace   = 10 * time.Second
 
 	// stableAfter is how long a transfer must run before it counts as recovered. One that fails right after every
 	// reconnect is thus reported once.
@@ -92,9 +94,10 @@ func (s *Supervisor) newWorker(spec *Spec, claim core.Revision) *worker {
 		info: spec.Info, reported: map[string]bool{}}
 }
 
-func (s *Supervisor) startWorker(ctx context.Context, spec *Spec, claim core.Revision) *worker {
+func (s *Supervisor) startWorker(running context.Context, spec *Spec, claim core.Revision) *worker {
 	w := s.newWorker(spec, claim)
-	ctx, w.cancel = context.WithCancelCause(ctx)
+	var ctx context.Context
+	ctx, w.cancel = context.WithCancelCause(running)
 	go func() {
 		defer s.wakeUp()
 		defer close(w.done)
@@ -103,8 +106,9 @@ func (s *Supervisor) startWorker(ctx context.Context, spec *Spec, claim core.Rev
 		if context.Cause(ctx) == errRemoved && spec.Cleanup != nil {
 			ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
 			defer cancel()
+			defer context.AfterFunc(running, func() { time.AfterFunc(cleanupGrace, cancel) })()
 			r := &Run{w: w}
-			defer r.close()
+			defer r.Close()
 			spec.Cleanup(ctx, r)
 		}
 	}()
@@ -118,7 +122,7 @@ func (w *worker) retry(ctx context.Context) {
 		if err != nil && ctx.Err() == nil {
 			w.fail(err)
 		}
-		r.close()
+		r.Close()
 		if err == nil || w.spec.ReconnectDelay == 0 {
 			return
 		}
@@ -254,7 +258,8 @@ func (r *Run) dial(ctx context.Context, u client.URI, name string) (_ *client.Co
 	return client.Open(ctx, socket, u, name, s.o.Budget, s.o.Spool)
 }
 
-func (r *Run) close() {
+// Close closes the connections of the run.
+func (r *Run) Close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var closed sync.WaitGroup
