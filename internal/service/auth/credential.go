@@ -114,7 +114,7 @@ func (s *Snapshot) Rules(prefix string) []Named {
 }
 
 // unruled gives the changes that take users out of all rules, and away the rules that name
-// nobody else.
+// nobody else. Deny rules stay if they can also restrict a token with the same name.
 func (s *Snapshot) unruled(gone func(user string) bool) (cs []core.Change) {
 	all := slices.DeleteFunc(s.Rules(""), func(r Named) bool { return strings.HasPrefix(r.ID, permissionPrefix) })
 	for len(all) > 0 {
@@ -126,7 +126,9 @@ func (s *Snapshot) unruled(gone func(user string) bool) (cs []core.Change) {
 		changed := false
 		for _, r := range all[:n] {
 			rule := r.Rule
-			rule.Principals = slices.DeleteFunc(slices.Clone(rule.Principals), gone)
+			if rule.Effect != Deny || !s.acceptsTokens {
+				rule.Principals = slices.DeleteFunc(slices.Clone(rule.Principals), gone)
+			}
 			changed = changed || len(rule.Principals) < len(r.Principals)
 			if rule.Everyone || len(rule.Principals) > 0 {
 				left = append(left, rule)

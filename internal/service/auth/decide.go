@@ -28,6 +28,8 @@ type Snapshot struct {
 
 	clock    func() core.Now
 	hashCost HashCost
+
+	acceptsTokens bool // OAuth is enabled
 }
 
 // Reason says why something is allowed or denied.

@@ -117,7 +117,8 @@ type book struct {
 	near   []string
 	from   []netip.Prefix
 
-	likeGuest bool // Options.AnonymousLikeGuest
+	likeGuest     bool // Options.AnonymousLikeGuest
+	acceptsTokens bool // OAuth is enabled
 
 	revocations revocations
 
@@ -182,7 +183,8 @@ func (b *book) read(d core.Document) error {
 // snapshot gives what decisions rest on from here on.
 func (b *book) snapshot() *Snapshot {
 	s := &Snapshot{clock: b.clock, hashCost: b.hashCost, users: make(map[string]*account, len(b.users)+1), by: map[string][]*compiled{},
-		near: b.near, anonymous: b.from, unread: slices.Sorted(maps.Keys(b.unread)), revocations: b.revocations, ids: maps.Clone(b.ids)}
+		acceptsTokens: b.acceptsTokens,
+		near:          b.near, anonymous: b.from, unread: slices.Sorted(maps.Keys(b.unread)), revocations: b.revocations, ids: maps.Clone(b.ids)}
 	if b.guest != nil {
 		s.users[guestName] = b.guest
 	}

@@ -99,7 +99,7 @@ func New(c front.Cluster, o Options) (*Gate, error) {
 	if err != nil {
 		return nil, err
 	}
-	g.book.hashCost = o.HashCost
+	g.book.hashCost, g.book.acceptsTokens = o.HashCost, o.OAuth != nil
 	g.nobody, err = newDecoyAccount(string(g.secret[:]), o.HashCost, o.Rand)
 	if err != nil {
 		return nil, err

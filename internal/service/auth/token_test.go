@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/service/auth"
+	"trine/internal/service/auth/authtest"
 	"trine/internal/service/auth/oauth/oauthtest"
 )
 
@@ -90,5 +91,20 @@ func TestTokensAreRefusedWithoutVerifier(t *testing.T) {
 	g, _ := opened(t, auth.Options{})
 	if _, err := g.LoginToken(t.Context(), oauthtest.New(t).Sign(nil), near); core.KindOf(err) != core.Denied {
 		t.Errorf("got %v, want Denied", err)
+	}
+}
+
+func TestDeletingAUserDoesNotLiftTheDenyRulesOfItsTokens(t *testing.T) {
+	issuer := oauthtest.New(t)
+	g, b := opened(t, auth.Options{OAuth: issuer.Verifier()})
+	rule := func(effect auth.Effect, name string) auth.Rule {
+		return auth.Rule{Effect: effect, Principals: []string{"app"}, Tenant: "v", Pattern: auth.Pattern{Kind: auth.Literal, Text: name}}
+	}
+	put(t, b, user(t, "app", "secret"), authtest.Must(auth.PutRules("app", []auth.Rule{rule(auth.Allow, "granted"), rule(auth.Deny, "denied")})))
+	put(t, b, g.Snapshot().RemoveUsers("app")...)
+	p := authtest.Must(g.LoginToken(t.Context(), issuer.Token("app", time.Hour, "read:*/denied"), far))
+	for name, want := range map[string]auth.Reason{"denied": auth.DeniedBy, "granted": auth.NothingSaid} {
+		need := auth.Need{Resource: auth.Resource{Type: auth.Queue, Tenant: "v", Name: name}, Op: auth.Read}
+		authtest.Equal(t, name, g.Snapshot().Decide(p, need).Why, want)
 	}
 }
