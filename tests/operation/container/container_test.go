@@ -52,9 +52,10 @@ func expectFailure(t *testing.T, cmd *exec.Cmd, texts ...string) {
 
 // trine returns a command that is killed after 30 seconds.
 func trine(t *testing.T, args ...string) *exec.Cmd {
+	program := nodes.Must(nodes.Program())(t) // the first call builds it
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	t.Cleanup(cancel)
-	return exec.CommandContext(ctx, nodes.Must(nodes.Program())(t), args...)
+	return exec.CommandContext(ctx, program, args...)
 }
 
 func TestVolumeOfAnotherBrokerStopsOnlyTheFirstStart(t *testing.T) {
