@@ -276,7 +276,7 @@ func TestLastPassHasSettledMessagesOnlyOfAQueueThatWasReadBefore(t *testing.T) {
 			if what.verb == "sync" {
 				if syncs++; syncs == 3 {
 					c.publish(mail, "moved")
-					result(c.Queue().Purge, c.id(mail))
+					result(c.Queue().Purge, core.PurgeAsk{Stream: c.id(mail)})
 				}
 			} else if what.verb == "survey" && syncs < 3 {
 				return failure

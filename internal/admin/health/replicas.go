@@ -116,9 +116,7 @@ func (c *Checker) LocalReplicas(ctx context.Context, found []*core.Stream, offse
 	}
 	rs := replicaReports(c.core.Cluster().Nodes(), found, led, local)
 	rs[0].Tier, rs[0].Outages = c.localTier(), c.localOutages()
-	if c.survey != nil {
-		rs[0].SetAside = c.survey.SetAside()
-	}
+	rs[0].SetAside = c.survey.SetAside()
 	return rs, nil
 }
 

@@ -123,7 +123,7 @@ func TestPurgedMessagesAreNotShownWithTheAcknowledgedOnes(t *testing.T) {
 	s.publish(q, core.Record{Value: []byte("unacked")}, core.Record{Value: []byte("secret")}, core.Record{Value: []byte("secret")})
 	s.Queue().Attach(core.Attach{Stream: q.ID, Consumer: 1, Messages: 1}, hands{}, func(error) {})
 	s.Idle()
-	s.Queue().Purge(q.ID, func(int64, error) {})
+	s.Queue().Purge(core.PurgeAsk{Stream: q.ID}, func(int64, error) {})
 	s.Idle()
 	s.publish(q, core.Record{Value: []byte("acked")}, core.Record{Value: []byte("ready")})
 	s.Queue().Attach(core.Attach{Stream: q.ID, Consumer: 2, Messages: 1}, hands{}, func(error) {})

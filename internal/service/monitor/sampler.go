@@ -243,6 +243,9 @@ func (s *sampler) expand(t *track) (all []Moment) {
 
 // SetAside returns the number of messages that the queues led by this node had set aside at the latest sample.
 func (s *Survey) SetAside() map[core.StreamID]int64 {
+	if s.sampler == nil {
+		return nil
+	}
 	s.sampler.mu.Lock()
 	defer s.sampler.mu.Unlock()
 	return s.sampler.setAside
