@@ -44,23 +44,11 @@ func backupRestoreCommand() *cobra.Command {
 		RunE: func(_ *cobra.Command, args []string) error {
 			ctx, stop := term.UntilInterrupted()
 			defer stop()
-			path, err := chooseBackup(args[0], &backup.Choice{Topics: only.topics, Queues: only.queues, Host: only.host})
-			if err != nil {
-				return err
-			}
-			f, err := readBackup(path)
+			f, err := openVerifiedBackup(args[0], &backup.Choice{Topics: only.topics, Queues: only.queues, Host: only.host})
 			if err != nil {
 				return err
 			}
 			defer f.Close()
-			if f != os.Stdin { // found before anything is sent
-				if _, err := archive.Verify(bufio.NewReaderSize(f, 1<<20), nil); err != nil {
-					return fmt.Errorf("%s: %w", f.Name(), err)
-				}
-				if _, err := f.Seek(0, io.SeekStart); err != nil {
-					return err
-				}
-			}
 			q := only.query()
 			if as != "" {
 				q.Set("as", as)
@@ -94,6 +82,26 @@ func backupRestoreCommand() *cobra.Command {
 	cmd.Flags().IntVar(&rate, "rate", backup.DefaultRate, "maximum transfer rate in MB/s, to limit the impact on clients (0: unlimited)")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
+}
+
+// openVerifiedBackup opens the backup to restore. It verifies a file first, so that nothing is sent if that is corrupt.
+func openVerifiedBackup(path string, wanted *backup.Choice) (*os.File, error) {
+	path, err := chooseBackup(path, wanted)
+	if err != nil {
+		return nil, err
+	}
+	f, err := readBackup(path)
+	if err != nil || f == os.Stdin {
+		return f, err
+	}
+	if _, err = archive.Verify(bufio.NewReaderSize(f, 1<<20), nil); err == nil {
+		_, err = f.Seek(0, io.SeekStart)
+	}
+	if err != nil {
+		f.Close()
+		return nil, fmt.Errorf("%s: %w", f.Name(), err)
+	}
+	return f, nil
 }
 
 // sending is a backup on its way to a node.

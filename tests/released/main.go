@@ -31,13 +31,14 @@ type feature struct {
 }
 
 func features() (all []feature) {
+	all = append(all, importedDefinitions) // the first: it restarts the nodes
 	all = append(all, amqpFeatures...)
 	all = append(all, kafkaFeatures...)
 	all = append(all, coordinatedFeatures...)
 	all = append(all, rocketFeatures...)
 	all = append(all, liteTopics, storedSettings, minZones, failureTimeout, takenOver, lostTransactions, rejoined)
 	all = append(all, waitingDeadLetter, repairAfter, tieredTopic, mqttState, recordedLoss)
-	all = append(all, packedBacklog, deletedQueue, pendingReset, restoredTopic)
+	all = append(all, packedBacklog, deletedQueue, pendingReset, restoredTopic, purgedQueue, removedSubscription)
 	all = append(all, rabbitMQ4Features...)
 	return append(all, chosenReplication, defaultReplicas, packed) // the last: it moves what the others wrote
 }
