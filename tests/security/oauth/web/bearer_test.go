@@ -232,7 +232,7 @@ func checkConsumers(t *testing.T, p *provider.Provider, node string) {
 		"--client-secret", provider.Secret); err != nil {
 		t.Fatal(err)
 	}
-	for _, command := range []string{"consume private", "produce private <<<x"} {
+	for _, command := range []string{"consume private --ack", "produce private <<<x"} {
 		if out, err := nodes.Shell("$0 " + command + " --protocol amqp"); err == nil || !strings.Contains(out, "ops") {
 			t.Errorf("trine %s was not refused to ops: %s", command, out)
 		}
