@@ -19,7 +19,7 @@ func samplePoll() *controlResponse {
 			DirtyRatio: 0.5, Tier: core.Tiering{Upload: true, Discard: true, LocalMs: 7, LocalBytes: 8}},
 		Queue: &core.QueueSettings{TTLMs: -1, LengthMax: 2, BytesMax: 3, IdleMs: 4, ForwardTo: []byte("x"), DeliveryLimit: 5,
 			Priorities: 6, DropHead: true, SingleActive: true, AutoDelete: true, ForwardRetry: true, ReturnToBack: true,
-			QueueOptions: core.QueueOptions{StrictPriorities: true, TrackReturns: true, DisconnectedMs: 7,
+			QueueOptions: core.QueueOptions{StrictPriorities: true, TrackReturns: true, DisconnectedMs: 7, SetAside: true, Replaced: true,
 				Retry: core.RetryDelay{Failed: true, Requeued: true, MinMs: 8, MaxMs: 9}}}}
 	progress := core.Progress{Stream: 5, Leads: true, Epoch: 3, LastEpoch: 2, Start: 1, Committed: 9, Stable: 8,
 		Role: core.RoleFenced, RoleRevision: 7, SourceEpoch: 6, TakenOverAt: -1, TakenOverEpoch: 4,
