@@ -11,7 +11,7 @@ import (
 
 // rawReaders lists the functions that may access a file or standard input without package textfile, with the reason.
 var rawReaders = map[string]string{
-	"cli.backupRestoreCommand":              "binary backup",
+	"cli.openVerifiedBackup":                "binary backup",
 	"cli.electCommand":                      "passes standard input to term.RequireYes",
 	"cli.keep":                              "flushes a directory",
 	"cli.look":                              "binary backup",
