@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -78,4 +79,12 @@ func TestMinInSyncFollowsTheReplicationFactor(t *testing.T) {
 			return err
 		})
 	}
+}
+
+func TestUnusedQueueCanMoveToFewerReplicas(t *testing.T) {
+	c := dev(t, 3)
+	ch := channel(t, c.Hosts[0])
+	nodes.Must(ch.QueueDeclare("unused", true, false, false, false, amqp.Table{"x-queue-type": "quorum"}))(t)
+	nodes.Must(nodes.Trine("stream", "move", "amqp/q/%2F/unused", "--to", "3", "--http", c.Hosts[0]+":15672"))(t)
+	nodes.Publish(t, ch, "unused", []string{"first"})
 }

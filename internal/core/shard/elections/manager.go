@@ -257,7 +257,10 @@ func (m *Manager) Tick() {
 
 // Retire reports whether a replica that the metadata has removed must keep voting. def is nil if the stream is gone.
 func (m *Manager) Retire(r *Replica, def *core.Stream) (keep bool) {
-	keep = def != nil && r.Raft && def.Gen == r.Gen && r.Log.Tail().Last() != 0 && !r.Log.Status().Released
+	// A group that was never used has empty logs, but needs its first voters all the same. An empty replica that comes from
+	// replaying the metadata may have been removed long ago.
+	counts := func() bool { return r.Log.Tail().Last() != 0 || m.Meta.Member && r.Log.Votes(m.Self.Disk) }
+	keep = def != nil && r.Raft && def.Gen == r.Gen && counts() && !r.Log.Status().Released
 	if keep && !r.Retiring {
 		r.Retiring = true
 		m.askForRemoval(r)
