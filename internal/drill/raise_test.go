@@ -52,6 +52,7 @@ func (c *trio) start(program string, n int, more ...string) {
 		Peers:     launch.Peers(0, 3, func(n int) string { return c.at(n, 7400) }), // a node may list itself
 		Overrides: map[string]string{"kafka": "off", "nameserver": "off", "broker": "off"},
 	}.Process(program, more...)
+	c.procs[n].Env = append(c.procs[n].Env, launch.Unreplicated)
 	if err := c.procs[n].Start(); err != nil {
 		c.t.Fatal(err)
 	}

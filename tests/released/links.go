@@ -59,7 +59,7 @@ var rejoined = feature{"rejoined", func(c *cluster) error {
 	}
 	return steps(
 		func() error { return c.shows("trine/v1/role", `"phase":"standby"`) },
-		c.link("promote rejoined --yes"),
+		c.link("promote rejoined --yes --skip 0"),
 		func() error { return logged("rejoined-log", 1, 20)(c) },
 		func() error { return holds("rejoined-queue", lines("rejoined", 20))(c) })
 }}
