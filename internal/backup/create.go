@@ -26,6 +26,7 @@ type taken struct {
 	omitted       omissions
 	transactional bool        // a read has met a transaction
 	missedCut     bool        // it could not be read when the transactions were selected
+	endBeforeCut  core.Offset // the stream's end at its last read before that
 	untracked     string      // why its core.Tracking is missing
 	undecodable   string      // why a batch is missing; unlike Lacks, a later pass cannot make up for it
 	moreBatches   int         // further undecodable batches
@@ -132,16 +133,16 @@ func (b *writing) last(ctx context.Context) ([]core.Document, error) {
 	if _, err := b.look(ctx); err != nil {
 		return nil, err
 	}
-	if err := b.pass(ctx, joinsTransactions, reader{}); err != nil {
-		return nil, err
-	}
-	if err := b.fixCut(ctx); err != nil {
+	if err := b.pass(ctx, hasMessages, reader{}); err != nil {
 		return nil, err
 	}
 	if err := b.pass(ctx, func(t *taken) bool { return !hasMessages(t) }, reader{}); err != nil {
 		return nil, err
 	}
 	if err := b.writeTracking(ctx); err != nil {
+		return nil, err
+	}
+	if err := b.fixCut(ctx); err != nil {
 		return nil, err
 	}
 	if err := b.writeDeadLetters(ctx); err != nil {

@@ -228,7 +228,8 @@ func TestNodesKeepSettledMessagesOnlyDuringTheLastPasses(t *testing.T) {
 		c.calls = nil
 		c.backup(Choice{})
 		expect(t, "passes", slices.DeleteFunc(c.calls, func(what call) bool { return what.verb == "documents" }),
-			"[sync read kafka/jobs/0 keep sync read kafka/jobs/0 read rocket/offsets track kafka/jobs/0 sync read kafka/jobs/0]")
+			"[sync read kafka/jobs/0 keep sync read kafka/jobs/0 read rocket/offsets track kafka/jobs/0 "+
+				"sync read kafka/jobs/0 sync read kafka/jobs/0]")
 	})
 }
 

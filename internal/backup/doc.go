@@ -6,9 +6,9 @@
 // as dead letters, it works in four passes:
 //
 //  1. Copy all streams; from queues, copy only the unacknowledged and ready messages. This may take a long time.
-//  2. Stop all nodes from reclaiming acknowledged messages, and copy the new messages in the same way. Then
-//     select the Kafka transactions that the backup will contain (transactions.go).
+//  2. Stop all nodes from reclaiming acknowledged messages, and copy the new messages in the same way.
 //  3. Record the consumer offsets, the waiting dead letters, and all other state that marks messages as processed.
+//     After the offsets, select the Kafka transactions that the backup will contain (transactions.go).
 //  4. Copy everything that has arrived since, acknowledged or not, up to the current end of each stream.
 //
 // A message that was skipped because it had moved is at its destination by pass 4, and is copied from there. It may

@@ -52,6 +52,9 @@ func (r *reader) read(ctx context.Context, t *taken) error {
 		if end < 0 {
 			end = a.Committed
 		}
+		if !r.cut.fixed {
+			t.endBeforeCut = a.Committed
+		}
 		if !r.uncommitted && hasTransactions(&a) {
 			if t.transactional = true; r.cut.fixed {
 				if err := r.applyCut(ctx, t, end); err != nil {
@@ -200,7 +203,7 @@ func (r *reader) take(t *taken, a *core.ReadAnswer, queue *messages.QueueState) 
 		if h.Control() && record.MarkerOf(b) == record.Commit {
 			r.cut.admit(&h)
 		}
-		if omitted := t.omitted.omits(&h); aborted.Pass(&h, b) || omitted {
+		if omitted := t.omitted.omits(&h); aborted.Pass(&h, b) || omitted || r.cut.fixed && t.isLateOffset(&h) {
 			continue
 		}
 		if selects := positions(t.Stream.Name) && !r.choice.All(); selects || queue != nil {

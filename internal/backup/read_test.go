@@ -100,6 +100,9 @@ func (x *transactions) messages(start core.Offset) string {
 	return fmt.Sprint(start, all, x.next)
 }
 
+// looksBeforeLastPass is how often a backup has read the cluster metadata when its last pass begins.
+const looksBeforeLastPass = 4
+
 func TestBackupHasExactlyTheCommittedRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for seed := range 32 {
@@ -122,7 +125,7 @@ func TestBackupHasExactlyTheCommittedRecords(t *testing.T) {
 				if what.verb == "documents" {
 					looks++
 				}
-				if r, ok := what.arg.(core.Read); ok && !r.Stable && looks == 3 {
+				if r, ok := what.arg.(core.Read); ok && !r.Stable && looks == looksBeforeLastPass {
 					x.end(1, record.Commit)
 					x.write(0)
 				}
@@ -171,7 +174,7 @@ func TestOpenTransactionDelaysTheBackup(t *testing.T) {
 			if what.verb == "documents" {
 				looks++
 			}
-			if r, ok := what.arg.(core.Read); !ok || event == nil || time.Since(began) < row.at || row.behind && (r.Stable || looks < 3) {
+			if r, ok := what.arg.(core.Read); !ok || event == nil || time.Since(began) < row.at || row.behind && (r.Stable || looks < looksBeforeLastPass) {
 				return nil
 			}
 			row.event = nil

@@ -18,6 +18,9 @@ import (
 // markers of a transaction carry the time of its decision, and a producer's transactions follow each other. Before the last
 // passes, the backup therefore fixes a cut: the latest commit that it has seen of each producer, in any stream. The last
 // passes take exactly the transactions up to that commit, whose records were all written before it.
+//
+// An application may commit its consumer's offset separately, after the transaction with its results. The cut is therefore
+// fixed after the offsets have been read, and later offsets count only as part of a transaction.
 
 const (
 	// transactionWait is how long a backup waits for open transactions before its cut, in total. A commit is acknowledged
@@ -62,15 +65,29 @@ func (c *transactionCut) mayAdmit(producer int64) bool {
 	return seen || !c.fixed
 }
 
-// joinsTransactions reports whether a stream must have been read before the cut is fixed.
-func joinsTransactions(t *taken) bool {
-	return hasMessages(t) || strings.HasPrefix(t.Name, consumerOffsets)
+// hasGroupOffsets reports whether a stream stores the offsets of Kafka's consumer groups.
+func hasGroupOffsets(t *taken) bool { return strings.HasPrefix(t.Name, consumerOffsets) }
+
+// isLateOffset reports whether a batch was committed outside a transaction, after the offsets were read for the cut.
+func (t *taken) isLateOffset(h *record.Header) bool {
+	return hasGroupOffsets(t) && !t.missedCut && !h.Transactional() && h.Base >= t.endBeforeCut
 }
 
-// fixCut adds the commits that the previous pass has not reached to the cut, and fixes it.
+// fixCut adds the commits that the previous passes have not reached to the cut, and fixes it. It then reads the offsets that
+// belong to those transactions.
 func (b *writing) fixCut(ctx context.Context) error {
 	if b.cut.fixed {
 		return nil
+	}
+	if _, err := b.look(ctx); err != nil {
+		return err
+	}
+	// The first transaction of a stream may have been committed while the offsets were read.
+	mayHaveBegun := func(t *taken) bool {
+		return hasMessages(t) && t.Stream.Queue == nil && !t.transactional && t.Lacks == ""
+	}
+	if err := b.pass(ctx, mayHaveBegun, reader{}); err != nil {
+		return err
 	}
 	b.cut.deadline = uptime.Now().Add(transactionWait)
 	r := reader{writing: b, uncommitted: true}
@@ -89,7 +106,7 @@ func (b *writing) fixCut(ctx context.Context) error {
 		b.cut.deadline = least
 	}
 	b.cut.fixed = true
-	return nil
+	return b.pass(ctx, hasGroupOffsets, reader{})
 }
 
 // transactionScan follows the transactions that begin in a range of a stream to their markers.

@@ -12,6 +12,44 @@ import (
 	"trine/internal/service/auth/authtest"
 )
 
+// TestOffsetIsNotAheadOfTransactionalResults lets an application take a step before each call of a backup. It commits a
+// transaction with its result, and then its consumer's offset. An offset without its result would skip that input.
+func TestOffsetIsNotAheadOfTransactionalResults(t *testing.T) {
+	const results, offsets = "kafka/results/0", consumerOffsets + "0"
+	synctest.Test(t, func(t *testing.T) {
+		for idleCalls := range 12 {
+			c := newCluster(t)
+			c.editNodes(func(n *core.NodeInfo) { n.Witness = !n.Self })
+			for _, name := range []string{results, offsets} {
+				c.define(core.Definition{Name: name, Policy: core.Single(core.FlushEach)})
+			}
+			calls, number := 0, 0
+			c.before = func(call) error {
+				if calls++; calls <= idleCalls {
+					return nil
+				}
+				batch := newBatch(0, fmt.Sprint(number))
+				record.SetProducer(batch, 1, 0, int32(number), true)
+				for _, b := range [][]byte{batch, record.NewMarker(record.Commit, 1, 0, 0, core.Stamp(number+1))} {
+					txn := &core.TxnAppend{Begin: true, Marker: core.Offset(2*number - 1)}
+					authtest.Must(0, c.append(core.Append{Stream: c.id(results), Batch: b, Txn: txn})[0])
+				}
+				authtest.Must(0, c.append(core.Append{Stream: c.id(offsets), Batch: newBatch(0, fmt.Sprint(number))})[0])
+				number++
+				return nil
+			}
+
+			count := map[string]int64{}
+			for _, s := range c.backup(Choice{}).Streams {
+				count[s.Name] = s.Records
+			}
+			if count[offsets] > count[results] || idleCalls == 0 && count[offsets] == 0 {
+				t.Errorf("start after %d calls: the backup has %d offsets and %d results", idleCalls, count[offsets], count[results])
+			}
+		}
+	})
+}
+
 // TestTransactionsAreBackedUpWhole lets two producers take a few steps before each call of a backup. Each transaction
 // has one record in every partition, and its markers arrive one at a time.
 func TestTransactionsAreBackedUpWhole(t *testing.T) {
