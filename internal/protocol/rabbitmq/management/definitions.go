@@ -270,11 +270,16 @@ func (s *Server) importAtStartup(ctx context.Context, file []byte, apply func(*c
 	if err = s.sync(c); err == nil { // stale metadata would make valid definitions fail
 		err = apply(c, o)
 	}
-	var t *trouble
-	if errors.As(err, &t) && t.Status == http.StatusBadRequest && !errors.As(err, new(transient)) {
+	if isRejection(err) {
 		return &core.Error{Op: "import definitions", Kind: core.Invalid, Detail: reason(err)}
 	}
 	return err
+}
+
+// isRejection reports whether an import has failed in a way that a retry would not change.
+func isRejection(err error) bool {
+	var t *trouble
+	return errors.As(err, &t) && t.Status == http.StatusBadRequest && !errors.As(err, new(transient))
 }
 
 func oneLine(s string) string { return strings.Join(strings.Fields(s), " ") }

@@ -12,6 +12,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/protocol/rabbitmq/wire"
 	"trine/internal/service/auth"
 )
 
@@ -34,7 +35,8 @@ const (
 
 // ImportIfChanged imports the definitions file that this node has read from path at startup, unless the cluster has
 // imported it before. A restart, a new node or the rest of a rolling update thus undoes no later change. A file is
-// imported again only if it replaces a newer one at the same path of the same node.
+// imported again only if it replaces a newer one at the same path of the same node. Of an unchanged file, only the
+// queues and exchanges that a restart can delete are created again.
 //
 // An error of kind core.Invalid means that retrying will not help.
 func (s *Server) ImportIfChanged(ctx context.Context, path string, file []byte) (result ImportResult, err error) {
@@ -49,7 +51,9 @@ func (s *Server) ImportIfChanged(ctx context.Context, path string, file []byte) 
 		case readOnly: // the file is recorded, so that it does not override the primary's changes after a promotion
 			result = ImportNotPrimary
 		case known:
-			result, err = ImportUnchanged, s.startImportedTransfers(c, o)
+			if result, err = ImportUnchanged, s.restoreTransient(c, o); err == nil {
+				err = s.startImportedTransfers(c, o)
+			}
 		case cluster.Version() < core.SafeDefaultsVersion && len(cluster.List(nodePrefix)) == 0 && s.hasUsersOf(o):
 			// Earlier releases imported the file at every start, and did not record it.
 			delete(o, "users")
@@ -100,6 +104,48 @@ func (s *server) hasUsersOf(o object) bool {
 		return slices.ContainsFunc(grants, func(g auth.Grant) bool { return g.User == text(p, "user") && g.Tenant == text(p, "vhost") })
 	}
 	return slices.ContainsFunc(users, exists) && (len(permissions) == 0 || slices.ContainsFunc(permissions, granted))
+}
+
+// restoreTransient creates the missing queues of an imported file that are not durable or are auto-delete, its missing
+// auto-delete exchanges, and the bindings of both. Without them, publishers would get confirms for messages that no
+// queue receives. It skips what the cluster now rejects, for example because a virtual host was deleted.
+func (s *server) restoreTransient(c *call, o object) error {
+	lists, err := sections(o, "")
+	if err != nil {
+		return err
+	}
+	type resource struct{ kind, vhost, name string }
+	view, restored := s.f.View(), map[resource]bool{}
+	var failure error
+	restore := func(kind string, entry object, take func(object, string) (wire.Method, error)) bool {
+		err := s.each(c, kind, []object{entry}, "", take)
+		if isRejection(err) {
+			s.o.Log.Warn("failed to restore an entry of --definitions", "front", "amqp", "err", reason(err))
+		} else if failure == nil {
+			failure = err
+		}
+		return err == nil
+	}
+	for _, x := range lists["exchanges"] {
+		r := resource{"exchange", text(x, "vhost"), text(x, "name")}
+		if flag(x, "auto_delete") && view.HasHost(r.vhost) && view.Exchange(r.vhost, r.name) == nil {
+			restored[r] = restore(r.kind, x, s.takeExchange)
+		}
+	}
+	for _, q := range lists["queues"] {
+		r := resource{"queue", text(q, "vhost"), text(q, "name")}
+		d, err := queueDeclaration(q)
+		if err == nil && (!d.Durable || d.AutoDelete) && view.HasHost(r.vhost) && view.Queue(r.vhost, r.name) == nil {
+			restored[r] = restore(r.kind, q, s.takeQueue)
+		}
+	}
+	for _, b := range lists["bindings"] {
+		vhost := text(b, "vhost")
+		if restored[resource{"exchange", vhost, text(b, "source")}] || restored[resource{text(b, "destination_type"), vhost, text(b, "destination")}] {
+			restore("binding", b, s.takeBinding)
+		}
+	}
+	return failure
 }
 
 // startImportedTransfers applies Options.Autostart to the shovels and upstreams that are still as the file defines them.

@@ -46,6 +46,32 @@ func TestDefinitionsAreImportedOnlyWhenTheyHaveChanged(t *testing.T) {
 	s.restartWith("a", usersFile(1), ImportUnchanged)
 }
 
+func TestUnchangedFileRestoresOnlyWhatARestartDeletes(t *testing.T) {
+	file := []byte(`{"vhosts": [{"name": "retired"}],
+		"exchanges": [{"name": "events", "vhost": "/", "type": "fanout", "auto_delete": true}, {"name": "old", "vhost": "/", "type": "fanout"}],
+		"queues": [{"name": "live", "vhost": "/", "durable": false}, {"name": "archive", "vhost": "/", "durable": true},
+			{"name": "live", "vhost": "retired", "durable": false}],
+		"bindings": [{"source": "old", "vhost": "/", "destination": "live", "destination_type": "queue", "routing_key": ""},
+			{"source": "events", "vhost": "/", "destination": "live", "destination_type": "queue", "routing_key": ""}]}`)
+	s := newStageWithUsers(t)
+	for _, want := range []ImportResult{Imported, ImportUnchanged} {
+		for _, path := range []string{"queues/%2F/live", "queues/%2F/archive", "exchanges/%2F/events", "exchanges/%2F/old", "vhosts/retired"} {
+			s.ask("DELETE", path, nil)
+		}
+		if got, err := s.api.ImportIfChanged(t.Context(), "a", file); err != nil || got != want {
+			t.Fatalf("got result %d and error %v, want result %d", got, err, want)
+		}
+	}
+	view := s.api.f.View()
+	live := view.Queue("/", "live")
+	if live == nil || len(view.BindingsTo(live)) != 1 {
+		t.Error("the transient queue was not restored with its binding to the auto-delete exchange")
+	}
+	if view.Queue("/", "archive") != nil || view.Exchange("/", "old") != nil || view.HasHost("retired") {
+		t.Error("a durable queue, a durable exchange or a virtual host was restored")
+	}
+}
+
 func TestFirstImportAfterAnUpgradeKeepsRevocations(t *testing.T) {
 	s := newStageWithUsers(t)
 	s.core.SetVersion(core.SafeDefaultsVersion - 1)
