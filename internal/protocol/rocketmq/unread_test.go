@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
 	. "trine/tests/support/rocketmqtest"
@@ -65,4 +66,25 @@ func TestQueuesWithUnreadMessagesAreNeededAndReportedIfRemoved(t *testing.T) {
 	}
 	commitOffset(r, "slow", "orders", 2, 1)
 	Equal(t, "warnings once they are read", len(s.Warnings(t)), 0)
+}
+
+func TestOffsetsSkippedByAPromotionAreNotUnreadMessages(t *testing.T) {
+	const topic = topology.DlqPrefix + "billing"
+	s := Simulate(t, Options{})
+	s.MakeTopic(t, topic, 1)
+	r := s.Dial(t)
+	r.Fill(topic, 1, 3)
+	for _, role := range []core.RoleChange{{Role: core.RoleFenced}, {Role: core.RoleFollowing}, {Role: core.RoleOwn, Skip: 1000}} {
+		change := core.Change{Stream: s.BrokerQueue(topic).Stream.Load().Name, Alter: &core.Alteration{Role: &role}, Copied: true}
+		Equal(t, "error", front.AwaitUpdate(t.Context(), s.Node.Core.Cluster(), front.Applying(change)), nil)
+	}
+	s.Sleep(time.Second)
+	commitOffset(r, "operators", topic, 0, 2)
+	Equal(t, "warnings with an unread message before the gap", len(s.Warnings(t)), 1)
+	commitOffset(r, "operators", topic, 0, 3)
+	Equal(t, "warnings once it is read", len(s.Warnings(t)), 0)
+	r.Fill(topic, 1, 2)
+	if text := s.Warnings(t)["rocketmq_dead_letters"]; !strings.Contains(text, ": 2 in topic") {
+		t.Errorf("got the warning %q, want one about the 2 messages after the gap", text)
+	}
 }
