@@ -258,6 +258,7 @@ func (s *Supervisor) superviseWorker(id string, w *worker, nodes []core.NodeInfo
 	claim, _ := s.cluster.Get(claimPrefix + id)
 	switch {
 	case spec == nil || spec.Stopped == "" && spec.Resources != w.spec.Resources:
+		w.hasSuccessor.Store(spec != nil)
 		w.cancel(errRemoved)
 	case spec.Stopped != "" || spec.Version != w.spec.Version || claim.Revision != w.claim || !jobs.MayRun(nodes):
 		w.cancel(nil)

@@ -23,7 +23,8 @@ import (
 )
 
 const (
-	// A cleanup may have to drain a queue. When the node shuts down, it has only cleanupGrace left.
+	// A cleanup may have to drain a queue. When the node shuts down, it has only cleanupGrace left. One that delays a
+	// changed transfer ends once it has forwarded nothing for that long.
 	cleanupTimeout = 10 * time.Minute
 	cleanupGrace   = 10 * time.Second
 
@@ -75,6 +76,7 @@ type worker struct {
 
 	forwarded, pending atomic.Int64
 	rejected           atomic.Bool
+	hasSuccessor       atomic.Bool  // a changed transfer starts when this worker has ended
 	refusing           atomic.Int64 // local queues for which messages wait; see amqp091.InProcessAddr.Refusing
 	prefetchMax        atomic.Int64 // 0 unless reducePrefetch has set it
 	throttledAt        atomic.Int64 // from uptime.Now, in milliseconds
@@ -107,12 +109,24 @@ func (s *Supervisor) startWorker(running context.Context, spec *Spec, claim core
 			ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
 			defer cancel()
 			defer context.AfterFunc(running, func() { time.AfterFunc(cleanupGrace, cancel) })()
+			go w.cancelIfStalled(ctx, cancel)
 			r := &Run{w: w}
 			defer r.Close()
 			spec.Cleanup(ctx, r)
 		}
 	}()
 	return w
+}
+
+// cancelIfStalled ends a cleanup that makes no progress while a changed transfer waits for it. It returns when ctx ends.
+func (w *worker) cancelIfStalled(ctx context.Context, cancel context.CancelFunc) {
+	for before := w.forwarded.Load(); ctxtime.Sleep(ctx, cleanupGrace) == nil; {
+		now := w.forwarded.Load()
+		if now == before && w.hasSuccessor.Load() {
+			cancel()
+		}
+		before = now
+	}
 }
 
 func (w *worker) retry(ctx context.Context) {
