@@ -20,6 +20,8 @@ type Report struct {
 	Contents []Summary `json:"contents"`
 	Messages int64     `json:"messages"`
 	Lacks    []string  `json:"lacks"`
+
+	unread []archive.Held // the streams that could not be read completely
 }
 
 // NewReport returns the Report for a backup's index.
@@ -28,6 +30,11 @@ func NewReport(c *archive.Contents) *Report {
 		Release: c.Release, Only: c.Only, Contents: Summarize(c), Lacks: append([]string{}, Lacks(c)...)}
 	for i := range r.Contents {
 		r.Messages += r.Contents[i].Messages
+	}
+	for i := range c.Streams {
+		if h := &c.Streams[i]; h.Lacks != "" && !h.Gone {
+			r.unread = append(r.unread, *h)
+		}
 	}
 	return r
 }
@@ -38,12 +45,37 @@ func (r *Report) Covers(wanted *Choice) bool {
 		return true
 	}
 	has := func(pattern string, one Choice) bool {
-		return slices.Contains(r.Only, one.words()[0]) || !strings.ContainsAny(pattern, `*?[`) &&
-			slices.ContainsFunc(r.Contents, func(s Summary) bool { return one.takes(thing{interop.Protocol(s.Protocol), s.Kind, s.Host, s.Name}) })
+		return slices.Contains(r.Only, one.words()[0]) || !strings.ContainsAny(pattern, `*?[`) && one.matchesAny(r.Contents)
 	}
 	return !wanted.All() &&
 		!slices.ContainsFunc(wanted.Topics, func(p string) bool { return !has(p, Choice{Topics: []string{p}}) }) &&
 		!slices.ContainsFunc(wanted.Queues, func(p string) bool { return !has(p, Choice{Queues: []string{p}, Host: wanted.Host}) })
+}
+
+// Unread describes the parts of wanted that could not be read when the backup was created.
+func (r *Report) Unread(wanted *Choice) []string {
+	selected := slices.DeleteFunc(slices.Clone(r.unread), func(h archive.Held) bool { return !wanted.takesStream(h.Name) })
+	return Lacks(&archive.Contents{Streams: selected})
+}
+
+// Unmatched describes the names and patterns of c that select nothing in contents.
+func (c *Choice) Unmatched(contents []Summary) (unmatched []string) {
+	check := func(one Choice) {
+		if !one.matchesAny(contents) {
+			unmatched = append(unmatched, one.words()...)
+		}
+	}
+	for _, pattern := range c.Topics {
+		check(Choice{Topics: []string{pattern}})
+	}
+	for _, pattern := range c.Queues {
+		check(Choice{Queues: []string{pattern}, Host: c.Host})
+	}
+	return unmatched
+}
+
+func (c *Choice) matchesAny(contents []Summary) bool {
+	return slices.ContainsFunc(contents, func(s Summary) bool { return c.takes(thing{interop.Protocol(s.Protocol), s.Kind, s.Host, s.Name}) })
 }
 
 // Summary is one topic or queue in a backup.

@@ -50,6 +50,17 @@ func (c *chosen) flags(cmd *cobra.Command, verb string) {
 	cmd.Flags().StringVar(&c.host, "vhost", "", "virtual host for --queue (default: all)")
 }
 
+func (c *chosen) choice() *backup.Choice {
+	return &backup.Choice{Topics: c.topics, Queues: c.queues, Host: c.host}
+}
+
+// warnUnmatched reports the names and patterns that select nothing in contents, which are usually misspelled.
+func (c *chosen) warnUnmatched(contents []backup.Summary) {
+	for _, name := range c.choice().Unmatched(contents) {
+		term.Warn("the backup has no %s", term.Text(name))
+	}
+}
+
 func (c *chosen) query() url.Values {
 	q := url.Values{"topic": c.topics, "queue": c.queues}
 	if c.host != "" {
@@ -102,7 +113,9 @@ func backupCreateCommand() *cobra.Command {
 				}
 				return err
 			}
-			return reported(&wrote{File: out.path, Report: backup.NewReport(contents), Bytes: out.size}, asJSON, out.path == "-")
+			report := backup.NewReport(contents)
+			only.warnUnmatched(report.Contents)
+			return reported(&wrote{File: out.path, Report: report, Bytes: out.size}, asJSON, out.path == "-")
 		},
 	}
 	c.Flags(cmd)

@@ -44,7 +44,7 @@ func backupRestoreCommand() *cobra.Command {
 		RunE: func(_ *cobra.Command, args []string) error {
 			ctx, stop := term.UntilInterrupted()
 			defer stop()
-			f, err := openVerifiedBackup(args[0], &backup.Choice{Topics: only.topics, Queues: only.queues, Host: only.host})
+			f, err := openVerifiedBackup(args[0], only.choice())
 			if err != nil {
 				return err
 			}
@@ -71,6 +71,9 @@ func backupRestoreCommand() *cobra.Command {
 			var r backup.Restored
 			if err := json.NewDecoder(resp.Body).Decode(&r); err != nil {
 				return fmt.Errorf("failed to read the restore result from the node at %s: %w", c.At, err)
+			}
+			if as == "" { // the result has the new name
+				only.warnUnmatched(r.Contents)
 			}
 			return restored(&r, asJSON)
 		},
