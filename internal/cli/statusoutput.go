@@ -153,7 +153,11 @@ func (s *clusterStatus) zones(b *bytes.Buffer) {
 		if i == 0 {
 			b.WriteByte('\n')
 		}
-		fmt.Fprintf(b, "WARNING: %s.\n", term.Text(w.Text))
+		end := "."
+		if strings.Contains(w.Text, "trine ") {
+			end = "" // a period would be copied as part of the command's last argument
+		}
+		fmt.Fprintf(b, "WARNING: %s%s\n", term.Text(w.Text), end)
 	}
 }
 

@@ -126,3 +126,12 @@ func TestStatusPointsToTheQueuesAtRisk(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusPrintsNoPeriodAfterCommandInWarning(t *testing.T) {
+	var s clusterStatus
+	s.Warnings = []health.Warning{{Text: "no zone is set for node 1"}, {Text: "run: trine queue requeue jobs --vhost /"}}
+	const want = "WARNING: no zone is set for node 1.\nWARNING: run: trine queue requeue jobs --vhost /\n"
+	if got := string(s.screen(&statusOptions{})); !strings.Contains(got, want) {
+		t.Errorf("got:\n%s\nwant:\n%s", got, want)
+	}
+}
