@@ -327,6 +327,8 @@ func (c *conn) exec(cmd command) {
 		ch.FindTargetQueue(name, found)
 	case "purge":
 		ch.PurgeQueue(name, result[int64](c))
+	case "requeue-set-aside":
+		ch.RequeueSetAside(name, result[int64](c))
 	case "delete":
 		ch.DeleteQueue(QueueDeletion{Name: name, IfUnused: cmd.has("if-unused"), IfEmpty: cmd.has("if-empty")}, result[int64](c))
 	case "exchange": // NAME TYPE

@@ -216,6 +216,9 @@ func (ch *Channel) RequeueSetAside(name string, done func(int64, error)) {
 			resume := op.await()
 			b.core.Queue().Purge(core.PurgeAsk{Stream: q.Stream.ID, Requeue: true}, func(n int64, err error) {
 				resume(func() error {
+					if core.KindOf(err) == core.Invalid { // QueueError would report a missing cluster version as a timeout
+						return wire.Errorf(wire.PreconditionFailed, "%v", err)
+					}
 					if err != nil {
 						return b.QueueError(q, err)
 					}
