@@ -107,6 +107,7 @@ func TestOperatorsManageMQTTSessionsAndRetainedMessages(t *testing.T) {
 	n.checkPermissions()
 
 	n.expect("mqtt sessions delete --offline-for 1h", `^No MQTT sessions have been offline`)
+	n.expect("mqtt sessions delete --offline-for 30d", `^No MQTT sessions have been offline for 720h`)
 	n.expect("mqtt sessions delete --all --offline-for 1ms", `^Deleted 1 session\.$`)
 	n.expect("mqtt sessions delete sensor", `^Deleted session "sensor"\.$`)
 	n.expect("mqtt sessions show away", `"away": not found`)

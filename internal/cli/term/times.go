@@ -30,3 +30,24 @@ func ParseTime(text string) (time.Time, error) {
 	}
 	return time.Time{}, fmt.Errorf("invalid time %q", text)
 }
+
+// Duration is the value of a flag that accepts the units of ParseDuration.
+type Duration time.Duration
+
+// Set implements pflag.Value.
+func (d *Duration) Set(text string) error {
+	parsed, err := ParseDuration(text)
+	*d = Duration(parsed)
+	return err
+}
+
+// String implements pflag.Value.
+func (d *Duration) String() string {
+	if *d == 0 {
+		return "0" // the help omits this default, but would show 0s
+	}
+	return time.Duration(*d).String()
+}
+
+// Type implements pflag.Value.
+func (*Duration) Type() string { return "duration" }
