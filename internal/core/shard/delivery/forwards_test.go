@@ -69,3 +69,20 @@ func TestQueueThatCannotReadDoesNotKeepTheLoopBusy(t *testing.T) {
 	f.Advance(core.Millisecond)
 	equal(t, "another turn", f.Marked(), false)
 }
+
+func TestReplacedQueueIgnoresAFailureFromAnEarlierEpoch(t *testing.T) {
+	settings := core.QueueSettings{TTLMs: 1000, ForwardTo: []byte("x")}
+	settings.Replaced = true
+	f := newFixture(t, mirror, settings)
+	f.base.Add("a")
+	f.expect("fresh")
+	f.Advance(2 * core.Second)
+	f.expect("expired")
+	equal(t, "attempts", len(f.Take().Forwards), 1)
+
+	failure := core.Fail("forward", core.Unavailable, "not rejoined")
+	f.d.Forwarded(&step.ForwardDone{Stream: f.r.ID, Epoch: f.r.Def.Epoch - 1, Err: failure})
+	equal(t, "attempting after an earlier attempt has failed", f.r.Queue.Attempting(0), true)
+	f.d.Forwarded(&step.ForwardDone{Stream: f.r.ID, Epoch: f.r.Def.Epoch, Err: failure})
+	equal(t, "attempting after the current one has failed", f.r.Queue.Attempting(0), false)
+}

@@ -151,6 +151,9 @@ func (r *Replica) answerSettles() {
 // Forwarded records the result of storing a dead letter in its target.
 func (d *Dispatcher) Forwarded(f *step.ForwardDone) {
 	if r := d.cfg.Replicas.Get(f.Stream); r != nil && r.Ready && r.Queue != nil {
+		if f.Err != nil && r.Def.IsReplaced() && f.Epoch < r.Def.Epoch {
+			return // the attempt preceded the node's return; failing the current one would send the message twice
+		}
 		r.Queue.Forwarded(f.Offset, f.Err, d.Meta.Version)
 		r.term.forwarded()
 		r.Mark()
