@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front"
 )
 
 // A change that adds replicas can make a stream less available until they have caught up. A higher minimum of in-sync
@@ -52,13 +53,28 @@ func (t *Target) nextStep(s *core.Stream, nodes []core.NodeInfo) (Mode, core.Pol
 	interim.MinInSync = min(interim.MinInSync, max(s.Policy.MinInSync, 1))
 	all, usable := StorageNodes(nodes)
 	needed := max(t.Policy.MinInSync, min(t.Policy.Copies, usable))
-	if t.Policy.Raft() && needed == 2 && t.Policy.Copies > 2 && (all > 2 || t.Gradual) && !slices.ContainsFunc(nodes, isWitness) {
+	twoVoters := needed == 2 && all > 2 || t.Gradual && all == 2
+	if t.Policy.Raft() && t.Policy.Copies > 2 && twoVoters && !slices.ContainsFunc(nodes, isWitness) {
 		needed = 3
 	}
 	if interim == t.Policy || s.InSyncCount() >= needed {
 		return t.Mode, t.Policy
 	}
 	return ModeOf(interim) + interimSuffix, interim
+}
+
+// Initial returns the replication for a new stream that follows the cluster's default number of replicas, whose target has
+// the given mode and policy. With only two nodes, that is the interim mode, because a majority of two would need both.
+func Initial(c front.Cluster, mode Mode, p core.Policy) (Mode, core.Policy) {
+	if !p.Raft() || c.Version() < core.SafeDefaultsVersion {
+		return mode, p
+	}
+	nodes := c.Nodes()
+	if all, _ := StorageNodes(nodes); all != 2 || slices.ContainsFunc(nodes, isWitness) {
+		return mode, p
+	}
+	t := Target{Mode: mode, Policy: p, Gradual: true}
+	return t.nextStep(&core.Stream{}, nodes)
 }
 
 // WouldBeginWithTwoVoters reports whether s needs the interim mode on its way to a Raft policy. The caller should then

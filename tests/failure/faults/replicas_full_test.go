@@ -233,6 +233,33 @@ func TestDefaultReplicasGrowWithTheCluster(t *testing.T) {
 	w.expectNoLoss(t)
 }
 
+func TestTwoNodesStayAvailableWithoutTheSecond(t *testing.T) {
+	hosts := nodes.Hosts(0, 3)
+	s := nodes.NewServers(t, hosts, func(n *launch.Node) []string {
+		n.Peers = []string{"1=" + launch.Address(hosts[0], "listen")}
+		return nil
+	})
+	s.UseDefaultReplicas()
+	start := func(id int) {
+		nodes.Check(t, s.Nodes[id-1].Start())
+		nodes.Check(t, s.Nodes[id-1:id].WaitReady(t.Context(), time.Minute))
+	}
+	start(1)
+	start(2)
+	(&nodes.Cluster{Hosts: hosts[:1]}).SetFailureTimeout(t, nodes.LongFailureTimeout)
+	w := startDefaultWriters(t, &nodes.Cluster{Hosts: hosts[:2]})
+	two := map[string]replication{defaultQueue: {"mirror", 2, 1}, defaultPartition: {"insync", 2, 1}, defaultRocketQueue: {"mirror", 2, 1}}
+	for range 2 {
+		awaitReplication(t, hosts[0], two)
+		s.Nodes[1:2].Kill()
+		w.awaitWrites(t)
+		start(2)
+	}
+	start(3)
+	awaitReplication(t, hosts[0], map[string]replication{defaultQueue: threeUnderRaft, defaultRocketQueue: threeUnderRaft})
+	w.expectNoLoss(t)
+}
+
 func TestQueueSurvivesTheFailureOfANewReplicaDuringItsConversion(t *testing.T) {
 	s := nodes.NewServers(t, nodes.Hosts(0, 3), func(*launch.Node) []string { return nil })
 	s.Start(t, time.Minute)

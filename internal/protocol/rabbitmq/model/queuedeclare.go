@@ -160,8 +160,9 @@ func (b *Broker) streamDefinition(vhost, name string, label topology.Label) (cor
 		return core.Definition{}, err
 	}
 	effective := b.view.Effective(vhost, name, label)
-	d := core.Definition{Name: topology.StreamName(vhost, name), Labels: effective.Mode(label).Labels(b.core.Cluster(), labels)}
-	if d.Policy, d.At = effective.Copies(label); label.Kind == topology.Stream {
+	d := core.Definition{Name: topology.StreamName(vhost, name), Labels: labels}
+	effective.SetReplication(b.core.Cluster(), &d, label)
+	if label.Kind == topology.Stream {
 		d.Keep = effective.Keep(label)
 		return d, nil
 	}

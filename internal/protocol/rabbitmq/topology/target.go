@@ -2,6 +2,7 @@ package topology
 
 import (
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/front/reconcile"
 	"trine/internal/front/replicas"
 )
@@ -79,6 +80,15 @@ func (e *Effective) Mode(l Label) reconcile.Mode {
 		at = nil
 	}
 	return reconcile.ModeOf(policy, at...)
+}
+
+// SetReplication gives the definition of a new queue its policy and placement, and records them in its labels.
+func (e *Effective) SetReplication(c front.Cluster, d *core.Definition, l Label) {
+	mode := e.Mode(l)
+	if d.Policy, d.At = e.Copies(l); e.classicReplicas(l) > 0 {
+		mode, d.Policy = reconcile.Initial(c, mode, d.Policy)
+	}
+	d.Labels = mode.Labels(c, d.Labels)
 }
 
 // listsNodes reports whether the policy determines the nodes of a queue.

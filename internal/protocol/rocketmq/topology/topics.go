@@ -253,8 +253,12 @@ func (v *View) queueDefinition(topic string, d *TopicDoc, g *Group, id int) core
 				ForwardRetry: true}}
 	}
 	keep := g.Settings.keep(topic, d, v.core.Cluster().Version())
-	return core.Definition{Name: streamName(topic, g.Name, id), Policy: g.Policy(), Keep: keep,
-		At: g.Places(v.core.Cluster().Nodes()), Labels: g.mode(topic).Labels(v.core.Cluster(), nil)}
+	mode, policy := g.mode(topic), g.Policy()
+	if g.HasDefaultMode {
+		mode, policy = reconcile.Initial(v.core.Cluster(), mode, policy)
+	}
+	return core.Definition{Name: streamName(topic, g.Name, id), Policy: policy, Keep: keep,
+		At: g.Places(v.core.Cluster().Nodes()), Labels: mode.Labels(v.core.Cluster(), nil)}
 }
 
 // Everywhere wishes the same of every group that takes writes at present: one whose
