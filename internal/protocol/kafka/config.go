@@ -10,6 +10,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/events"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/kafka/group"
 	"trine/internal/protocol/kafka/sasl"
@@ -52,6 +53,7 @@ type Config struct {
 	Rates         settings.ReplicationRates
 
 	// The node's services. Each may be nil.
+	Events  *events.Events
 	Roster  *socket.Roster     // for referrals to the primary
 	Copying func(core.Copying) // applies the limits of the replication rate
 	Traffic *counters.Meter

@@ -68,7 +68,8 @@ func New(broker front.Broker, cfg Config) *Front {
 // connect creates the components, each after those that it uses.
 func (f *Front) connect(broker front.Broker) {
 	cfg := &f.cfg
-	node := &env.Node{Core: broker, Log: cfg.Log.With("front", Name), Traffic: cfg.Traffic, Now: cfg.Now, Later: cfg.Later, NewID: cfg.NewID}
+	node := &env.Node{Core: broker, Log: cfg.Log.With("front", Name), Traffic: cfg.Traffic, Events: cfg.Events,
+		Now: cfg.Now, Later: cfg.Later, NewID: cfg.NewID}
 	f.node = node
 	f.brokerSettings = settings.NewBrokerStore(node.ID(), cfg.staticSettings(), node.Log)
 	registry := topics.NewRegistry(node, f.brokerSettings, topics.Observer{PartitionChanged: f.partitionChanged,

@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/events"
 	"trine/internal/service/counters"
 )
 
@@ -35,6 +36,7 @@ type Node struct {
 	Core    front.Broker
 	Log     *slog.Logger
 	Traffic *counters.Meter // may be nil
+	Events  *events.Events  // likewise
 
 	Now   func() core.Now
 	Later func(at core.Time, do func()) // calls do on another goroutine, at that time or soon after

@@ -2,6 +2,8 @@ package sharegroup
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"testing"
 
 	"trine/internal/core"
@@ -108,4 +110,21 @@ func TestExpiredLockCountsBeforeItsTimerFires(t *testing.T) {
 	n.w.now, n.w.events = n.w.now+1, nil
 	n.fetch("b")
 	n.expect(0, "b: 0-4x2")
+}
+
+func TestRecordsAtTheDeliveryLimitAreReportedTogether(t *testing.T) {
+	n := nodeWithRecords(t)
+	var reports []inflight.Skipped
+	n.cfg.Skipped = func(_, _ string, s inflight.Skipped) { reports = append(reports, s) }
+	for p := range maps.Values(n.parts) {
+		p.records.SetLimits(inflight.Limits{Deliveries: 1, InFlight: 100})
+	}
+	n.acknowledge("a", 0, 0, inflight.Reject) // the consumer's own choice
+	n.acknowledge("a", 3, 3, inflight.Release)
+	n.expect(0, "a: code 0; a: code 0")
+	n.expect(120_000, "") // the other locks expire
+	want := []inflight.Skipped{{Records: 1, First: 3, Last: 3}, {Records: 3, First: 1, Last: 4}}
+	if !slices.Equal(reports, want) {
+		t.Errorf("got the reports %+v, want %+v", reports, want)
+	}
 }

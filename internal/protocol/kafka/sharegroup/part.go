@@ -37,6 +37,9 @@ type part struct {
 	end      core.Offset // of the log, when it was last looked at
 	size     int         // bytes of a record, on average
 	tickAt   core.Time   // when locks are looked at; 0: nobody has any
+
+	reportScheduled bool // see scheduleSkippedReport
+	nextReport      core.Time
 }
 
 // acknowledged is a member that waits until its acknowledgements are stored.
@@ -200,6 +203,7 @@ func (s *Shares) save(p *part) {
 	if p.over || p.saving || p.records == nil || !p.records.Unsaved() {
 		return
 	}
+	s.scheduleSkippedReport(p)
 	p.saving = true
 	p.stored.Version++
 	q := &store.Question{Op: store.Write, Key: p.key, State: p.stored}

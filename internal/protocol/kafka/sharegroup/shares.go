@@ -52,6 +52,8 @@ type Config struct {
 	Now         func() core.Now
 	Later       func(at core.Time, do func()) // calls do at that time, or soon; never at once
 	Logger      *slog.Logger
+	// Skipped is told of the records that have reached the delivery limit in the partition with a stream name.
+	Skipped func(group, stream string, records inflight.Skipped)
 }
 
 // Shares are the share groups' parts of one node. Its functions may be called with a connection's lock held; what

@@ -103,10 +103,11 @@ var key = store.Key{Group: "g"}
 func (w *world) node(i int) *Shares {
 	return New(Config{Self: func() core.NodeID { return core.NodeID(i + 1) }, Log: func() Log { return &logOf{w, i} },
 		Store: w.ask, SessionsMax: 100,
-		Group:  func(string) Group { return defaultGroup },
-		Now:    func() core.Now { return core.Now{Mono: w.now, Wall: core.Stamp(w.now / core.Millisecond)} },
-		Later:  w.at,
-		Logger: slog.New(slog.DiscardHandler)})
+		Group:   func(string) Group { return defaultGroup },
+		Now:     func() core.Now { return core.Now{Mono: w.now, Wall: core.Stamp(w.now / core.Millisecond)} },
+		Later:   w.at,
+		Skipped: func(string, string, inflight.Skipped) {},
+		Logger:  slog.New(slog.DiscardHandler)})
 }
 
 func (w *world) stream() *core.Stream {

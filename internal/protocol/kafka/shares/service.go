@@ -32,7 +32,12 @@ func New(cfg Config) *Service {
 	s, node := &Service{Config: cfg}, cfg.Node
 	s.leader = sharegroup.New(sharegroup.Config{Self: node.ID, Log: func() sharegroup.Log { return node.Core.Log() },
 		Store: cfg.States.ask, Group: s.GroupSettings, SessionsMax: cfg.Groups.Rules.Shares.WithDefaults().Sessions,
-		Now: node.Now, Later: node.Later, Logger: node.Log})
+		Now: node.Now, Later: node.Later, Logger: node.Log,
+		Skipped: func(group, stream string, records inflight.Skipped) {
+			node.Log.Warn("share group skipped records after too many deliveries", "group", group, "stream", stream,
+				"records", records.Records, "first", records.First, "last", records.Last)
+			node.Events.Add(skippedEvent(group, stream, records))
+		}})
 	return s
 }
 

@@ -116,7 +116,7 @@ func (p *Partition) settle(first, last core.Offset, as int8, until core.Time) (c
 		case Accept:
 			r.next = Accepted
 		case Release:
-			if r.next = Available; int(r.deliveries) >= p.limits.Deliveries {
+			if r.next = Available; p.reachesLimit(r) {
 				r.next = Archived
 			}
 		default:

@@ -42,6 +42,7 @@ type Partition struct {
 	changes uint64 // how often what State tells has changed
 	saved   uint64 // the last of them that is stored
 	expiry  core.Time
+	skipped Skipped
 }
 
 // run is neighbours in the same state that were first acquired together.
@@ -160,7 +161,7 @@ func (p *Partition) span(first, last core.Offset) (from, to int) {
 func (p *Partition) put(r *run, s State) {
 	if s == Available && r.exempt {
 		r.deliveries--
-	} else if s == Available && int(r.deliveries) >= p.limits.Deliveries {
+	} else if s == Available && p.reachesLimit(r) {
 		s = Archived
 	}
 	r.state, r.change, r.member, r.until, r.exempt = s, 0, "", 0, false
