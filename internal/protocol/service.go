@@ -106,7 +106,7 @@ type Listener struct {
 type Node struct {
 	Data      string // directory
 	Advertise string // the host that clients are told; "": as they called, or as listened on
-	Replicas  int    // --replicas, or 0; the cluster's stored setting may differ
+	Replicas  int    // what the node's settings and peers imply, or 0; the cluster's stored setting may differ
 
 	ID           core.NodeID
 	LoadBalancer string // the host that all nodes share; "" if there is none

@@ -31,8 +31,9 @@ func of[S protocol.Settings](c *config) (one S) {
 
 // about is what protocols are told of the node.
 func (c *config) about() *protocol.Node {
+	replicas, _ := c.wantedReplicas(1)
 	return &protocol.Node{Data: c.Data, Advertise: c.Advertise, ID: core.NodeID(c.Node), LoadBalancer: c.LoadBalancer,
-		Replicas: c.Replicas, NewDefaults: c.newDefaults(), Published: c.published}
+		Replicas: replicas, NewDefaults: c.newDefaults(), Published: c.published}
 }
 
 // off is the address of a listener that is not wanted.

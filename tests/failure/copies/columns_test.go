@@ -213,7 +213,7 @@ func pauseLink(r *run) {
 
 func promote(r *run) {
 	r.source.Kill()
-	r.target.Run(r.T, "link", "promote", site.Link, "--yes")
+	r.target.Run(r.T, "link", "promote", site.Link, "--yes", "--skip", "0") // the rows compare offsets
 	r.moveClients(r.target)
 }
 

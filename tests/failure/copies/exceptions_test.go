@@ -44,10 +44,6 @@ var restoreExceptions = matrix.Exceptions{
 		Instead: matrix.Results{"messages while blocked": "second, third|first, second, third", "messages after the acknowledgment": ""},
 		Reason:  "a backup contains one offset for each queue of a group",
 		Page:    "operate/BACKUP.md", Line: "all messages from the first one that a RocketMQ pop consumer has not acknowledged"},
-	{Rows: "acknowledgments-*", Columns: "restore", // a crash after the restore sets the flag
-		Instead: matrix.Results{"redelivered": "false"},
-		Reason:  "a backup contains messages, but not their deliveries",
-		Page:    "operate/BACKUP.md", Line: "Restored queue messages do not have the `redelivered` flag"},
 	{Rows: "delivery-count", Columns: "restore*",
 		Instead: matrix.Results{"delivery counts": "0, 1, 2, 3"},
 		Reason:  "a backup contains messages, but not their deliveries",

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/front/replicas"
 	"trine/internal/front/socket"
 	"trine/internal/protocol"
 	"trine/internal/protocol/kafka"
@@ -41,7 +40,7 @@ func (c *Settings) Check(n *protocol.Node) error {
 	if c.MinCopies < 0 || c.MinCopies > 7 {
 		return fmt.Errorf("invalid --kafka-min-replicas %d: must be from 1 to 7, or 0 for the cluster's default", c.MinCopies)
 	}
-	if factor := max(cmp.Or(c.Copies, n.Replicas, replicas.Recommended), c.MinCopies); c.MinInSync < 0 || c.MinInSync > factor {
+	if factor := max(cmp.Or(c.Copies, n.Replicas, 1), c.MinCopies); c.MinInSync < 0 || c.MinInSync > factor {
 		return fmt.Errorf("invalid --kafka-min-in-sync %d: must be from 1 to the replication factor (--kafka-replicas is %d)", c.MinInSync, factor)
 	}
 	if _, err := c.rules(); err != nil {
