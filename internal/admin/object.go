@@ -66,7 +66,7 @@ func (s *side) copies(ctx context.Context, d *monitor.Detail, parts []*core.Stre
 		now := int64(0)
 		for i := range d.Parts {
 			if d.Parts[i].End != nil {
-				now += int64(*d.Parts[i].End - *d.Parts[i].First)
+				now += s.survey.Gap(ctx, parts[i].ID).Count(*d.Parts[i].First, *d.Parts[i].End)
 			}
 		}
 		d.Stored = &now

@@ -210,6 +210,9 @@ type Found struct {
 	Stamp  Stamp
 	Epoch  Epoch
 
+	// Gap accompanies the result of FindStart, FindEnd and FindStable. Older releases do not send it.
+	Gap OffsetGap
+
 	// Remote lists objects in tiered storage that may have a better result. Package service/tier searches them.
 	Remote *Remote
 }
@@ -279,6 +282,7 @@ type Figures struct {
 	Stream    StreamID
 	Start     Offset
 	Committed Offset
+	Gap       OffsetGap
 	Bytes     int64 // on its node's disk
 	Epoch     Epoch
 	Held      Index // the last entry that is committed

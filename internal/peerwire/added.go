@@ -42,7 +42,7 @@ func appendAdded(dst []byte, m core.Message) []byte {
 			return dst
 		}
 	case *core.Found:
-		if b.Remote == nil {
+		if b.Remote == nil && b.Gap == (core.OffsetGap{}) {
 			return dst
 		}
 	case *core.Question, *core.Answered, *core.Adoption, *core.TrackRequest, *core.Tracking:
@@ -93,6 +93,8 @@ func added(m core.Message) func(*wire.Coder) {
 			readDoneFields(b, c)
 		case *core.Found:
 			wire.Value(c, 1, &b.Remote, (*core.Remote).Fields)
+			wire.Int(c, 2, &b.Gap.From)
+			wire.Int(c, 3, &b.Gap.To)
 		case *core.Question:
 			wire.Uint(c, 2, &b.Stream)
 			wire.Int(c, 3, &b.WaitMax)

@@ -133,7 +133,7 @@ func (m *Metrics) rows(led map[core.StreamID]core.Figures, w *wanted) []*row {
 			r.leads, r.queue = true, is.Kind == "queue"
 			r.waiting, r.lent, r.consumers = r.waiting+float64(f.Ready), r.lent+float64(f.Lent), r.consumers+float64(f.Consumers)
 			r.forwarding += float64(f.Forwarding)
-			r.stored, r.bytes, r.lag = r.stored+float64(f.Committed-f.Start), r.bytes+float64(f.Bytes), max(r.lag, f.Lag)
+			r.stored, r.bytes, r.lag = r.stored+float64(f.Gap.Count(f.Start, f.Committed)), r.bytes+float64(f.Bytes), max(r.lag, f.Lag)
 		}
 		if t := monitor.TierOf(&f); t != nil {
 			r.tiered = true

@@ -104,6 +104,14 @@ func (r *Roles) Describe(s *core.Stream, p *core.Progress) {
 	}
 }
 
+// Gap returns the offsets that the last takeover left unused.
+func (m *Memory) Gap() core.OffsetGap {
+	if m.roles == nil || m.roles.Takeover.SkipTo == m.roles.Takeover.At {
+		return core.OffsetGap{}
+	}
+	return core.OffsetGap{From: m.roles.Takeover.At, To: m.roles.Takeover.SkipTo}
+}
+
 // Roles returns what the entries so far say about the stream's role.
 func (m *Memory) Roles() Roles {
 	if m.roles == nil {

@@ -307,12 +307,12 @@ func (b *Broker) find(f *core.Find) (core.Found, error) {
 	out := core.Found{Offset: -1, Stamp: -1, Epoch: l.stream.Epoch}
 	switch f.Kind {
 	case core.FindStart, core.FindLocalStart:
-		out.Offset = l.start
+		out.Offset, out.Gap = l.start, l.memory.Gap()
 	case core.FindUploadedEnd: // nothing is ever uploaded
 	case core.FindEnd:
-		out.Offset = l.next
+		out.Offset, out.Gap = l.next, l.memory.Gap()
 	case core.FindStable:
-		out.Offset = l.stable()
+		out.Offset, out.Gap = l.stable(), l.memory.Gap()
 	case core.FindEpochEnd:
 		end := l.memory.EndUnderLeader(f.Epoch, l.stream.Epoch, l.index, l.next)
 		if out.Epoch = end.Epoch; end.Epoch >= 0 {
@@ -382,7 +382,7 @@ func (l logs) Figures(done func([]core.Figures)) {
 	b.post(func() {
 		all := []core.Figures{}
 		for id, l := range b.byID {
-			f := core.Figures{Stream: id, Start: l.start, Committed: l.next}
+			f := core.Figures{Stream: id, Start: l.start, Committed: l.next, Gap: l.memory.Gap()}
 			for i := range l.entries {
 				f.Bytes += int64(len(l.entries[i].Data))
 			}

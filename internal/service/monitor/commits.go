@@ -33,7 +33,8 @@ type commitSampler struct {
 
 type commitSeries struct {
 	partitions int                    // that have an offset
-	samples    counters.Series[int64] // sum of the offsets
+	samples    counters.Series[int64] // sum of the offsets, minus skipped
+	skipped    int64                  // unused offsets that the group has passed
 	advanced   int64                  // time of the last sample that was ahead of the one before
 	intervalMs int64
 }
@@ -62,6 +63,7 @@ func (s *Survey) sampleCommits() (stop func()) {
 		})
 		cancel()
 		if err == nil {
+			s.discountGaps(ctx, groups)
 			s.commits.take(now.UnixMilli(), groups)
 		}
 		resume = uptime.Now().Add(min(samplingShare*uptime.Since(began), changeMax/2))
@@ -88,7 +90,7 @@ func (c *commitSampler) take(at int64, groups []Group) {
 		if series == nil || series.partitions != partitions { // sums over different partitions cannot be compared
 			series = &commitSeries{partitions: partitions}
 		}
-		series.add(at, position)
+		series.add(at, position-series.skipped)
 		all[g.key()] = series
 	}
 	c.series, c.last = all, groups

@@ -57,8 +57,9 @@ func (s *Survey) reportExpiries(ctx context.Context, groups []Group, ends *figur
 			}
 			before, known := s.expiries.positions[key]
 			now := position{*p.Offset, before.start}
+			var gap core.OffsetGap
 			if f := ends.of[p.Stream]; f != nil {
-				now.start = f.Start
+				now.start, gap = f.Start, f.Gap
 			}
 			if positions[key] = now; !known {
 				before = position{offset: now.offset}
@@ -66,7 +67,7 @@ func (s *Survey) reportExpiries(ctx context.Context, groups []Group, ends *figur
 			if everywhere && st.Leader != s.core.Self().Node {
 				continue
 			}
-			if missed := s.missed(ctx, st, before, now); missed.messages > 0 {
+			if missed := s.missed(ctx, st, gap, before, now); missed.messages > 0 {
 				sum := byTopic[p.Topic]
 				byTopic[p.Topic] = expiry{sum.messages + missed.messages, sum.certain || missed.certain}
 			}
@@ -87,17 +88,17 @@ func (s *Survey) knownEverywhere(g *Group) bool {
 }
 
 // missed returns the messages of a partition that a group has missed between two samples.
-func (s *Survey) missed(ctx context.Context, st *core.Stream, before, now position) expiry {
+func (s *Survey) missed(ctx context.Context, st *core.Stream, gap core.OffsetGap, before, now position) expiry {
 	switch {
-	case before.offset < before.start && (now.offset == before.offset || now.start == before.start): // it has been reported
+	case gap.Count(before.offset, before.start) > 0 && (now.offset == before.offset || now.start == before.start): // it has been reported
 	case now.offset < now.start:
-		return expiry{int64(now.start - now.offset), true}
+		return expiry{gap.Count(now.offset, now.start), true}
 	case before.offset < now.start && now.start > before.start:
 		// The group has read these messages just in time, or has skipped them. If the next message is recent, they were
 		// purged instead, which clients also do after reading them.
 		stored, ok := s.storedAt(ctx, message{st.ID, now.start})
 		if ok && (st.Keep.BytesMax > 0 || stored < s.core.Cluster().Now().Cutoff(st.Keep.MsMax/2)) {
-			return expiry{messages: int64(now.start - max(before.offset, before.start))}
+			return expiry{messages: gap.Count(max(before.offset, before.start), now.start)}
 		}
 	}
 	return expiry{}

@@ -34,6 +34,8 @@ type figure struct {
 	Low       int64         `json:"l,omitempty"` // see track
 	Since     int64         `json:"t,omitempty"`
 	Tier      *Tier         `json:"tier,omitempty"`
+
+	Gap core.OffsetGap `json:"g,omitzero"` // older releases do not send it
 }
 
 // report tells how the streams are now that this node leads, and what its clients get.
@@ -57,7 +59,7 @@ func (s *sampler) report(ctx context.Context) (*report, error) {
 	r := &report{Led: make([]figure, len(all)), Moments: slices.Clone(s.moments)}
 	for i, f := range background.All(all) {
 		r.Led[i] = figure{Stream: f.Stream, Start: f.Start, Committed: f.Committed, Bytes: f.Bytes, Queue: f.Queue, Ready: f.Ready,
-			Lent: f.Lent, Waiting: f.Waiting, Consumers: f.Consumers, Tier: TierOf(&f)}
+			Lent: f.Lent, Waiting: f.Waiting, Consumers: f.Consumers, Tier: TierOf(&f), Gap: f.Gap}
 		t := s.led[f.Stream]
 		if t == nil {
 			continue

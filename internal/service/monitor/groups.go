@@ -125,9 +125,8 @@ func (g *Group) measure(f *figures) {
 			continue
 		}
 		if known = known && is != nil; is != nil {
-			lag := max(0, int64(is.Committed-max(*p.Offset, is.Start))-p.Settled)
-			p.Lag = &lag
-			sum += lag
+			p.measure(is)
+			sum += *p.Lag
 			if rated = rated && is.Rates != nil; rated {
 				incoming += is.Rates[0]
 			}
@@ -145,8 +144,21 @@ func (g *Group) measure(f *figures) {
 	}
 }
 
+// measure sets the lag in a partition that has a committed offset.
+func (p *Progress) measure(f *figure) {
+	from := max(*p.Offset, f.Start)
+	skipped := int64(f.Committed-from) - f.Gap.Count(from, f.Committed)
+	if p.Settled >= skipped {
+		skipped = 0 // a share group that has read past the gap counts its offsets as settled
+	}
+	p.Lag, p.skipped = new(max(0, int64(f.Committed-from)-skipped-p.Settled)), 0
+	if from < f.Gap.From {
+		p.skipped = skipped
+	}
+}
+
 // next is the first message that the group has not read.
-func (p *Progress) next() core.Offset { return *p.End - core.Offset(*p.Lag+p.Settled) }
+func (p *Progress) next() core.Offset { return *p.End - core.Offset(*p.Lag+p.Settled+p.skipped) }
 
 // Bounds of what is read to learn how old messages are.
 const (

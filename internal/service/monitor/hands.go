@@ -139,13 +139,17 @@ func (s *Survey) Purge(ctx context.Context, v *Viewer, o *Object) (int64, error)
 		if err != nil {
 			return purged, err
 		}
+		first, err := s.findStart(ctx, st.ID)
+		if err != nil {
+			return purged, err
+		}
 		start, err := front.Await(ctx, func(done func(core.Offset, error)) {
 			s.core.Log().Trim(core.Trim{Stream: st.ID, Before: -1}, done)
 		})
 		if err != nil {
 			return purged, err
 		}
-		purged += int64(start - before.Start)
+		purged += first.Gap.Count(before.Start, start)
 	}
 	return purged, nil
 }

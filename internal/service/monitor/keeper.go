@@ -115,7 +115,8 @@ func (s *Survey) Reset(ctx context.Context, r *Reset) (*Moved, error) {
 		}
 		one := Move{Topic: p.Topic, Partition: p.Partition, Broker: p.Broker, From: p.Offset, To: to}
 		if p.Offset != nil {
-			one.Again, one.Skipped = int64(max(0, max(*p.Offset, start)-to)), int64(max(0, to-max(*p.Offset, start)))
+			forward := start.Gap.Count(max(*p.Offset, start.Offset), to)
+			one.Again, one.Skipped = max(0, -forward), max(0, forward)
 		}
 		p.Offset = &to
 		m.Partitions = append(m.Partitions, one)
@@ -187,17 +188,17 @@ func (r *Reset) places(g *Group, k Keeper) ([]Progress, error) {
 }
 
 // target finds the offset that is meant in a stream, and where that begins.
-func (s *Survey) target(ctx context.Context, r *Reset, id core.StreamID) (to, start core.Offset, err error) {
-	start, err = s.Messages.Find(ctx, core.Find{Stream: id, Kind: core.FindStart})
+func (s *Survey) target(ctx context.Context, r *Reset, id core.StreamID) (to core.Offset, start core.Found, err error) {
+	start, err = s.findStart(ctx, id)
 	if err != nil || r.To == "first" {
-		return start, start, err
+		return start.Offset, start, err
 	}
 	end, err := s.Messages.Find(ctx, core.Find{Stream: id, Kind: core.FindEnd})
 	switch {
 	case err != nil || r.To == "last":
 		return end, start, err
 	case r.To == "offset":
-		return min(max(r.Offset, start), end), start, nil
+		return min(max(r.Offset, start.Offset), end), start, nil
 	}
 	to, err = s.Messages.Find(ctx, core.Find{Stream: id, Kind: core.FindStamp, Stamp: core.Stamp(r.Time)})
 	if to < 0 { // nothing is as young

@@ -258,7 +258,7 @@ func (o *counted) add(f *figure) {
 		plus(&o.Change, &o.change, f.Rates[2])
 	}
 	if o.Kind != "queue" {
-		plus(&o.Stored, &o.stored, int64(f.Committed-f.Start))
+		plus(&o.Stored, &o.stored, f.Gap.Count(f.Start, f.Committed))
 		plus(&o.Bytes, &o.bytes, f.Bytes)
 		if f.Tier != nil {
 			o.Tier = cmp.Or(o.Tier, &TierSizes{})

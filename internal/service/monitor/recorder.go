@@ -211,7 +211,7 @@ func (s *sampler) logReport(ctx context.Context) (*report, error) {
 	r := &report{}
 	for i := range all {
 		if f := &all[i]; !f.Queue {
-			r.Led = append(r.Led, figure{Stream: f.Stream, Start: f.Start, Committed: f.Committed})
+			r.Led = append(r.Led, figure{Stream: f.Stream, Start: f.Start, Committed: f.Committed, Gap: f.Gap})
 		}
 	}
 	return r, err

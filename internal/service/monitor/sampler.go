@@ -54,6 +54,7 @@ type track struct {
 	core.Figures
 	seen     int64
 	internal bool
+	entered  int64 // messages up to Committed; summed by sample, because a takeover replaces Gap
 	points   counters.Series[point]
 
 	// The backlog has been growing since the time since, when it had low messages. It reached its maximum, high, at the
@@ -66,7 +67,7 @@ type track struct {
 type point struct {
 	length int64 // messages that wait and that consumers have; of a log all that it stores
 	lent   int64 // those that consumers have
-	end    core.Offset
+	end    int64 // track.entered
 }
 
 // Moment is how much there was, and came and went a second, at one moment.
@@ -123,6 +124,7 @@ func (s *sampler) take(at int64, all []core.Figures, internal func(core.StreamID
 			t = &track{internal: internal(all[i].Stream), since: at, low: all[i].Ready}
 			s.led[all[i].Stream] = t
 		}
+		t.entered += all[i].Gap.Count(t.Committed, all[i].Committed)
 		t.Figures, t.seen = all[i], at
 		t.add(at, keep)
 	}
@@ -175,7 +177,7 @@ func (t *track) length() int64 {
 	if t.Queue {
 		return t.Ready + t.Lent + t.Delayed + t.Forwarding
 	}
-	return int64(t.Committed - t.Start)
+	return t.Gap.Count(t.Start, t.Committed)
 }
 
 // add adds the point of the last sample.
@@ -186,7 +188,7 @@ func (t *track) add(at int64, keep time.Duration) {
 	if t.Ready <= t.low || at-t.highAt >= growsFor.Milliseconds() { // the growth has ended, or has not begun
 		t.low, t.high, t.since = t.Ready, t.Ready, at
 	}
-	t.points.Add(at, point{t.length(), t.Lent, t.Committed}, keep)
+	t.points.Add(at, point{t.length(), t.Lent, t.entered}, keep)
 }
 
 // rates is what changed a second; known is false where one sample is all that there is.

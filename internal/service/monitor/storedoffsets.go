@@ -28,7 +28,7 @@ func (s *Survey) storedOffsets(ctx context.Context, o *Object) (all []StoredOffs
 	if err != nil || len(t.Offsets) == 0 {
 		return nil
 	}
-	start, startErr := s.Messages.Find(ctx, core.Find{Stream: parts[0].ID, Kind: core.FindStart})
+	start, startErr := s.findStart(ctx, parts[0].ID)
 	end, endErr := s.Messages.Find(ctx, core.Find{Stream: parts[0].ID, Kind: core.FindEnd})
 	if startErr != nil || endErr != nil {
 		return nil
@@ -36,7 +36,7 @@ func (s *Survey) storedOffsets(ctx context.Context, o *Object) (all []StoredOffs
 	for _, stored := range t.Offsets {
 		one := StoredOffset{Name: stored.Name, Offset: stored.Value}
 		if stored.Value < uint64(end) {
-			one.Lag = int64(end - max(start, core.Offset(stored.Value)+1))
+			one.Lag = start.Gap.Count(max(start.Offset, core.Offset(stored.Value)+1), end)
 		}
 		all = append(all, one)
 	}

@@ -125,6 +125,8 @@ type Progress struct {
 	Lag       *int64        `json:"lag,omitempty"`
 	LagMs     *int64        `json:"lag_ms,omitempty"`
 	InFlight  *int64        `json:"in_flight,omitempty"` // of a share group
+
+	skipped int64 // unused offsets between the first unread message and End that are not in Settled
 }
 
 // Client is a connection.

@@ -35,7 +35,7 @@ func (d *Reader) findHere(r *Replica, f *core.Find, done func(core.Found, error)
 	}
 	switch st := r.Log.Status(); f.Kind {
 	case core.FindStart:
-		found.Offset = r.FirstOffset()
+		found.Offset, found.Gap = r.FirstOffset(), r.Memory.Gap()
 	case core.FindLocalStart:
 		found.Offset = r.LocalStart()
 	case core.FindUploadedEnd:
@@ -43,9 +43,9 @@ func (d *Reader) findHere(r *Replica, f *core.Find, done func(core.Found, error)
 			found.Offset = m.End
 		}
 	case core.FindEnd:
-		found.Offset = r.Readable()
+		found.Offset, found.Gap = r.Readable(), r.Memory.Gap()
 	case core.FindStable:
-		found.Offset = r.Stable()
+		found.Offset, found.Gap = r.Stable(), r.Memory.Gap()
 	case core.FindEpochEnd:
 		end := r.Appended().EndUnderLeader(f.Epoch, r.Epoch, st.Last, st.LogEnd)
 		found.Epoch, found.Offset = end.Epoch, end.Base

@@ -21,6 +21,24 @@ const (
 	inspectPause = time.Millisecond
 )
 
+// countStream counts the messages in a stream. It calls done on the event loop.
+func (s *server) countStream(q *core.Stream, done func(int64, error)) {
+	log := s.f.Core().Log()
+	log.Read(core.Read{Parts: []core.ReadPart{{Stream: q.ID, From: beyond}}}, func(as []core.ReadAnswer) {
+		start, end := as[0].Start, as[0].Committed
+		switch {
+		case core.KindOf(as[0].Err) != core.OutOfRange:
+			done(0, as[0].Err)
+		case q.Takeover == nil:
+			done(int64(end-start), nil)
+		default:
+			log.Find(core.Find{Stream: q.ID, Kind: core.FindStart}, func(found core.Found, err error) {
+				done(found.Gap.Count(start, end), err)
+			})
+		}
+	})
+}
+
 // inspectAll requests the counts of queues concurrently, and omits those that fail or do not respond. It waits up to
 // maxWait for healthy queues. All messages of a stream count as ready, as in RabbitMQ.
 func (s *server) inspectAll(c *call, queues []*core.Stream, maxWait time.Duration) map[core.StreamID]core.QueueInfo {
@@ -40,14 +58,7 @@ func (s *server) inspectAll(c *call, queues []*core.Stream, maxWait time.Duratio
 			s.f.Core().Queue().Inspect(q.ID, func(i core.QueueInfo, err error) { told <- outcome{q.ID, i, err} })
 			continue
 		}
-		ends := core.Read{Parts: []core.ReadPart{{Stream: q.ID, From: beyond}}}
-		s.f.Core().Log().Read(ends, func(as []core.ReadAnswer) {
-			o := outcome{id: q.ID, err: as[0].Err}
-			if core.KindOf(o.err) == core.OutOfRange {
-				o.Ready, o.err = int64(as[0].Committed-as[0].Start), nil
-			}
-			told <- o
-		})
+		s.countStream(q, func(n int64, err error) { told <- outcome{q.ID, core.QueueInfo{Ready: n}, err} })
 	}
 	ticker := time.NewTicker(inspectMax) // unlike a deadline, it counts a stall of this process only once
 	defer ticker.Stop()

@@ -26,7 +26,7 @@ func ready(f *core.Figures) int64 {
 	if f.Queue {
 		return f.Ready
 	}
-	return int64(f.Committed - f.Start)
+	return f.Gap.Count(f.Start, f.Committed)
 }
 
 func readyBytes(f *core.Figures) int64 {

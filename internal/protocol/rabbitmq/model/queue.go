@@ -151,7 +151,7 @@ func streamLength(log front.Log, id core.StreamID, done func(int64, error)) {
 			return
 		}
 		log.Find(core.Find{Stream: id, Kind: core.FindEnd}, func(end core.Found, err error) {
-			done(int64(end.Offset-start.Offset), err)
+			done(end.Gap.Count(start.Offset, end.Offset), err)
 		})
 	})
 }

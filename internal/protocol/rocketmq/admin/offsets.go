@@ -16,6 +16,7 @@ import (
 type ends struct {
 	queue      *topology.Queue
 	start, end core.Offset
+	gap        core.OffsetGap
 	last       core.Stamp
 	at         core.Offset // where a time is, if that was asked,
 	first      core.Stamp  // and when the message there was stored
@@ -62,7 +63,7 @@ func (s *Service) survey(qs []*topology.Queue, stamp core.Stamp, all bool, done 
 				case kind == core.FindStart:
 					e.start = found.Offset
 				case kind == core.FindEnd:
-					e.end = found.Offset
+					e.end, e.gap = found.Offset, found.Gap
 				case kind == core.FindLastest:
 					e.last = max(found.Stamp, 0)
 				default:

@@ -9,12 +9,10 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/core/record"
 	"trine/internal/front"
 	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/service/monitor"
-	"trine/internal/service/tier"
 	"trine/internal/util/english"
 )
 
@@ -64,31 +62,10 @@ func (s *Service) countUnread(ctx context.Context, queues []*topology.Queue) (al
 		if len(positions) == 0 {
 			positions = append(positions, b.start)
 		}
-		slowest, fastest := s.skipGap(ctx, &b, slices.Min(positions)), s.skipGap(ctx, &b, slices.Max(positions))
-		all = append(all, unread{b.queue, int64(b.end - slowest), int64(b.end - fastest)})
+		slowest, fastest := slices.Min(positions), slices.Max(positions)
+		all = append(all, unread{b.queue, b.gap.Count(slowest, b.end), b.gap.Count(fastest, b.end)})
 	}
 	return all, nil
-}
-
-// skipGap moves a position past the offsets that a standby's promotion has left unused, if it is directly before them.
-// If the queue cannot be read, the position stays, so that messages are not overlooked.
-func (s *Service) skipGap(ctx context.Context, b *ends, position core.Offset) core.Offset {
-	st := b.queue.Stream.Load()
-	for st != nil && st.Takeover != nil && position < b.end {
-		a, err := front.Await(ctx, func(done func(core.ReadAnswer, error)) {
-			read := core.Read{Parts: []core.ReadPart{{Stream: st.ID, From: position, BytesMax: 1}}, BytesMax: 1, FailFast: true}
-			tier.Local(s.core.Log()).Read(read, func(as []core.ReadAnswer) { done(as[0], as[0].Err) })
-		})
-		if err != nil || len(a.Batches) == 0 {
-			break
-		}
-		h, err := record.Parse(a.Batches[0])
-		if err != nil || h.Count > 0 || h.Next() <= position {
-			break
-		}
-		position = min(h.Next(), b.end)
-	}
-	return position
 }
 
 // ReadQueuesNeeded returns the number of read queues, at least the given one, with which consumers still get all unread

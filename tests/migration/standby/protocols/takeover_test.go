@@ -47,6 +47,7 @@ var features = map[string]feature{
 	"delayed and retried": delayedAndRetried,
 	"half message":        halfMessage,
 	"lite topic":          liteTopic,
+	"message counts":      messageCounts,
 }
 
 // run prepares the features concurrently, calls takeOver, and checks them.
