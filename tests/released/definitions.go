@@ -15,7 +15,7 @@ var importedDefinitions = feature{"imported-definitions", forVersions(core.SafeD
 	checkImportedDefinitions}
 
 // definitionsFile is passed to the nodes if it exists.
-func (c *cluster) definitionsFile() string { return filepath.Join(c.dir, "definitions.json") }
+func (c *cluster) definitionsFile() string { return filepath.Join(c.dir, "imported.json") }
 
 func fillImportedDefinitions(c *cluster) error {
 	return steps(
