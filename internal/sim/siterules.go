@@ -38,6 +38,8 @@ type siteRules struct{ *host }
 
 func (r siteRules) Whole() (bool, []string) { return r.x.whole, []string{faultPrefix} }
 
+func (siteRules) NeedsGap(*core.Stream) bool { return true }
+
 func (r siteRules) Class(name string) standby.Class {
 	switch {
 	case strings.HasPrefix(name, logPrefix) || strings.HasPrefix(name, queuePrefix):

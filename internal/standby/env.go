@@ -64,6 +64,8 @@ type Rules interface {
 	// stay writable while the cluster is not the primary.
 	Whole() (whole bool, local []string)
 	Class(stream string) Class
+	// NeedsGap reports whether clients can know the offsets of a data stream, so that a promotion must skip some.
+	NeedsGap(s *core.Stream) bool
 	// Stage returns -1 for a document that is not copied. Other documents are written after the streams, in the order
 	// of their stages, so a document can refer to one of a lower stage.
 	Stage(key string) int

@@ -146,6 +146,7 @@ func (c *fakeCluster) CallNode(core.NodeID, []byte, func([]byte, error)) {
 }
 
 func (c *fakeCluster) Whole() (bool, []string)                      { return true, nil }
+func (c *fakeCluster) NeedsGap(*core.Stream) bool                   { return true }
 func (c *fakeCluster) Class(string) Class                           { return DataStream }
 func (c *fakeCluster) Stage(string) int                             { return 0 }
 func (c *fakeCluster) Definition(d core.Definition) core.Definition { return d }

@@ -343,6 +343,8 @@ func (c *rejoinCluster) Trim(t core.Trim, done func(error)) {
 	c.succeed(done)
 }
 
+func (c *rejoinCluster) NeedsGap(*core.Stream) bool { return true }
+
 func (c *rejoinCluster) Class(name string) Class {
 	if strings.HasPrefix(name, "state") {
 		return StateStream

@@ -257,6 +257,8 @@ func (c *scriptedCluster) ExportPositions(current bool, done func([]byte, error)
 	c.do("export", func(err error) { done(positions, err) })
 }
 
+func (c *scriptedCluster) NeedsGap(*core.Stream) bool { return true }
+
 func (c *scriptedCluster) Class(name string) Class {
 	switch {
 	case strings.HasPrefix(name, "local"):

@@ -24,7 +24,7 @@ func (w *Worker) roleChange(s *core.Stream) *core.RoleChange {
 	case state.Phase.writable() && s.Role != core.RoleOwn:
 		change := &core.RoleChange{Role: core.RoleOwn, Redeliver: state.Switched == 0}
 		if s.Queue == nil && s.Role == core.RoleFollowing {
-			if change.EpochMin = state.EpochMin; classOf(w.rules, s) == DataStream {
+			if change.EpochMin = state.EpochMin; classOf(w.rules, s) == DataStream && w.rules.NeedsGap(s) {
 				change.Skip = state.Skip
 			}
 		}

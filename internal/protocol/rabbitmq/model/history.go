@@ -64,6 +64,9 @@ func (h *historyReplay) read(from core.Offset) {
 				h.done(err)
 				return
 			}
+			if header, err := record.Parse(batch); err == nil { // a restore or a promotion can leave batches without records
+				next = max(next, header.Next())
+			}
 		}
 		h.read(next)
 	})

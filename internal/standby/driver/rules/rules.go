@@ -121,6 +121,9 @@ func (r *Rules) Class(stream string) standby.Class {
 	return standby.DataStream
 }
 
+// NeedsGap implements standby.Rules. An exchange finds its recent messages by counting offsets from the end.
+func (r *Rules) NeedsGap(s *core.Stream) bool { return sharing.ObjectOf(s).Kind != "exchange" }
+
 // Inspect implements standby.Rules.
 func (r *Rules) Inspect(stream string, ordered bool) standby.Inspection {
 	if _, i := streamTreatment(stream); i != nil && i.Standby.Inspect != nil {

@@ -143,3 +143,17 @@ func streamQueue(t *testing.T, o *takeover) func(*testing.T) {
 		equal(t, "messages", readStream(t, o.to, o.name, 2), []string{"before", "after"})
 	}
 }
+
+func recentHistory(t *testing.T, o *takeover) func(*testing.T) {
+	ch := channel(t, o.from, "")
+	check(t, ch.ExchangeDeclare(o.name, "x-recent-history", true, false, false, false, amqp.Table{"x-recent-history-length": int32(2)}))
+	for _, body := range []string{"first", "second", "third"} {
+		publish(t, ch, o.name, "", body, nil)
+	}
+	return func(t *testing.T) {
+		ch := channel(t, o.to, "")
+		declare(t, ch, o.name, nil)
+		check(t, ch.QueueBind(o.name, "", o.name, false, nil))
+		equal(t, "history", consume(t, ch, o.name, 2, nil), []string{"second", "third"})
+	}
+}

@@ -39,6 +39,7 @@ var features = map[string]feature{
 	"users and quotas":    usersAndQuotas,
 	"bindings":            bindings,
 	"dead letters":        deadLetters,
+	"recent history":      recentHistory,
 	"consistent hashing":  consistentHashing,
 	"delayed exchange":    delayedExchange,
 	"stream queue":        streamQueue,
