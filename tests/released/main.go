@@ -38,9 +38,10 @@ func features() (all []feature) {
 	all = append(all, rocketFeatures...)
 	all = append(all, liteTopics, storedSettings, minZones, failureTimeout, takenOver, lostTransactions, rejoined)
 	all = append(all, waitingDeadLetter, repairAfter, tieredTopic, mqttState, recordedLoss)
-	all = append(all, packedBacklog, deletedQueue, pendingReset, restoredTopic, purgedQueue, removedSubscription, setAsideMessage)
+	all = append(all, packedBacklog, deletedQueue, pendingReset, purgedQueue, removedSubscription, setAsideMessage)
 	all = append(all, rabbitMQ4Features...)
-	return append(all, chosenReplication, defaultReplicas, packed) // the last: it moves what the others wrote
+	all = append(all, chosenReplication, defaultReplicas, packed) // it moves what the others wrote
+	return append(all, restoredTopic)                             // a backup makes nodes keep acknowledged messages for a while, which prevents packs
 }
 
 func main() {
