@@ -42,7 +42,7 @@ var rejoined = feature{"rejoined", func(c *cluster) error {
 			func() error { return peer.follow(c, "rejoined") },
 			peer.link("pause rejoined"),
 			func() error { return c.writeLinked("rejoined", 20, 5) },
-			peer.link("promote rejoined --force --yes"),
+			peer.link("promote rejoined --force --yes --skip 0"),
 			func() error { return c.shows("trine/v1/role", `"phase":"fenced"`) },
 			c.link("rejoin rejoined --yes"),
 			c.link("status rejoined --wait 1m"))
