@@ -170,7 +170,10 @@ func TestRemovedReplicaVotesUntilItsLeaderReleasesIt(t *testing.T) {
 	r, log := f.add(2, 3, 1)
 	members := r.Def.Members
 	r.Def.Members = members[:2]
-	equal(t, "kept while empty", f.m.Retire(r, r.Def), false)
+	f.Meta.SetMember(false)
+	equal(t, "kept while empty, during the replay of the metadata", f.m.Retire(r, r.Def), false)
+	f.Meta.SetMember(true)
+	equal(t, "kept while empty, as a first voter", f.m.Retire(r, r.Def), true)
 	_ = r.Propose(core.Entry{Kind: core.EntryQueue})
 	equal(t, "kept", []bool{f.m.Retire(r, nil), f.m.Retire(r, &core.Stream{Gen: 2}), f.m.Retire(r, r.Def), f.m.Retire(r, r.Def), f.m.Retired(r)},
 		"[false false true true false]")
