@@ -384,6 +384,7 @@ func TestOperationSeesConcurrentChanges(t *testing.T) {
 		{"queue q", "inspect", "delete q", "created q", "find q", "q"},
 		{"inspect q", "inspect", "delete q", notFound, "", ""},
 		{"delete q", "inspect", "delete q", "0", "", ""},
+		{"delete q", "inspect", "delete q; queue q; publish - q a", "1", "find q", notFound},
 		{"delete q", "put", "delete q", "0", "", ""},
 		{"delete q", "put", "delete q; queue q; publish - q a", "1", "find q", notFound},
 		{"exchange new direct", "put", "exchange new direct", "ok", "", ""},

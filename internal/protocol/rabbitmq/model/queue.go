@@ -250,13 +250,16 @@ func (op operation) deleteQueue(d QueueDeletion, ok func(int64) error) error {
 		return op.retryOrFail(err, func() error { return op.deleteQueue(d, ok) })
 	}
 	q := b.view.Queue(c.vhost, d.Name)
-	if q == nil {
+	missing := func() error { // this node may not know yet that a new queue has the name
 		return op.afterSync(func() error {
-			if b.view.Queue(c.vhost, d.Name) != nil {
+			if current := b.view.Queue(c.vhost, d.Name); current != nil && (q == nil || current.Stream.ID != q.Stream.ID) {
 				return op.deleteQueue(d, ok)
 			}
 			return op.afterConfirmation(anyChange, func() error { return ok(0) })
 		})
+	}
+	if q == nil {
+		return missing()
 	}
 	if err := c.checkDeletion(q, d); err != nil {
 		return err
@@ -264,7 +267,7 @@ func (op operation) deleteQueue(d QueueDeletion, ok func(int64) error) error {
 	if b.Down(q) || q.Kind == topology.Stream { // streams ignore both conditions
 		return op.removeQueue(q, d, core.QueueInfo{}, ok)
 	}
-	return op.readCounts(q, func() error { return ok(0) }, func(info core.QueueInfo) error {
+	return op.readCounts(q, missing, func(info core.QueueInfo) error {
 		switch {
 		case d.IfUnused && len(info.Consumers) > 0:
 			return queueInUseError(q)
