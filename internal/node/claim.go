@@ -65,7 +65,7 @@ func (n *Node) checkClaimed() error {
 	return n.claimedError(string(reason))
 }
 
-// awaitClaim gives the members of an existing cluster time to call a node that has an empty data directory.
+// awaitClaim waits for the members of an existing cluster to call a node that has an empty data directory.
 func (n *Node) awaitClaim(ctx context.Context) {
 	if !n.mayBeClaimed() {
 		return

@@ -54,7 +54,7 @@ func (c *Catalog) applyEnclosed(in *reader, put []byte, additions []addition) Re
 	return c.applyChanges(newReader(put[2:]), additions)
 }
 
-// renameStream gives a stream another name. It loses its owner, unless it is a queue that is being replaced.
+// renameStream changes the name of a stream. It loses its owner, unless it is a queue that is being replaced.
 func (c *Catalog) renameStream(st *stream, to string, a *core.Alteration) {
 	var owner core.Owner
 	if a.Queue != nil && a.Queue.Replaced {

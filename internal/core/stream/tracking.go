@@ -180,7 +180,7 @@ func (t table) admit(update []core.Tracked) (admitted []core.Tracked, full *core
 		if size := core.StoredOffsetBytes(u.Name); isNew(u) && size <= room {
 			room -= size
 		} else if isNew(u) {
-			full = cmp.Or(full, core.Fail("store offset", core.TooLarge, "no room for consumer %q: the stream's %d offsets have reached the limit of %d bytes",
+			full = cmp.Or(full, core.Fail("store offset", core.TooLarge, "cannot add consumer %q: the stream's %d offsets have reached the limit of %d bytes",
 				u.Name, len(t), core.StoredOffsetsBytesMax))
 			continue
 		}

@@ -114,7 +114,7 @@ func (s *Snapshot) Rules(prefix string) []Named {
 }
 
 // unruled gives the changes that take users out of all rules, and away the rules that name
-// nobody else. Deny rules stay if they can also restrict a token with the same name.
+// no other user. Deny rules stay if they can also restrict a token with the same name.
 func (s *Snapshot) unruled(gone func(user string) bool) (cs []core.Change) {
 	all := slices.DeleteFunc(s.Rules(""), func(r Named) bool { return strings.HasPrefix(r.ID, permissionPrefix) })
 	for len(all) > 0 {

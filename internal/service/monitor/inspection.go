@@ -9,7 +9,7 @@ import (
 	"trine/internal/util/uptime"
 )
 
-// Inspector is a Source whose warnings need data from other nodes, such as those about messages that nobody reads.
+// Inspector is a Source whose warnings need data from other nodes, such as those about unread messages.
 type Inspector interface {
 	// Inspect returns the current warnings for the whole cluster. It may block. After an error, the previous ones remain.
 	Inspect(ctx context.Context, s *Survey) ([]Warning, error)

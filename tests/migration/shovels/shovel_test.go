@@ -93,7 +93,7 @@ func TestShovelsBetweenTwoBrokers(t *testing.T) {
 			return contains(fmt.Sprint(err), "NOT_FOUND")
 		})
 	})
-	t.Run("an unroutable message stays unless the shovel is told to drop it", func(t *testing.T) {
+	t.Run("an unroutable message stays unless the shovel is configured to drop it", func(t *testing.T) {
 		local.fill(t, "mistyped", nil, 20, 1)
 		value := object{"src-queue": "mistyped", "dest-exchange": "amq.direct", "dest-exchange-key": "nowhere"}
 		local.shovel(t, guest, "mistyped", value)

@@ -45,7 +45,7 @@ func NewServers(t *testing.T, hosts []string, configure func(*launch.Node) (flag
 	return s
 }
 
-// UseDefaultReplicas gives the cluster the number of replicas that it has without a setting. Call it before Start.
+// UseDefaultReplicas starts the cluster without a setting for the number of replicas. Call it before Start.
 func (s *Servers) UseDefaultReplicas() {
 	for _, p := range s.Nodes {
 		p.Env = slices.DeleteFunc(p.Env, func(entry string) bool { return entry == launch.Unreplicated })

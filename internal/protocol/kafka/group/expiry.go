@@ -40,9 +40,9 @@ func (c *Coordinator) expireOffsets() {
 		}
 		empty := g.vacant() && len(g.pending) == 0 && len(gone) == len(g.offsets) && len(g.open) == 0
 		if g.shares() != nil {
-			empty = false // nobody has to commit anything for it to stay
+			empty = false // it is kept even without committed offsets
 		}
-		if g.modern != nil { // a member that comes back to a group that is gone would stop for good
+		if g.modern != nil { // a member that returns to a deleted group would stop permanently
 			empty = empty && g.since <= c.now.Cutoff(c.cfg.RetentionMs)
 		}
 		if len(gone) > 0 || empty {

@@ -52,7 +52,7 @@ type Config struct {
 	Now         func() core.Now
 	Later       func(at core.Time, do func()) // calls do at that time, or soon; never at once
 	Logger      *slog.Logger
-	// Skipped is told of the records that have reached the delivery limit in the partition with a stream name.
+	// Skipped is called with the records that have reached the delivery limit in the partition with a stream name.
 	Skipped func(group, stream string, records inflight.Skipped)
 }
 

@@ -21,7 +21,7 @@ type NewTopic struct {
 	Replicas   int
 	Assignment map[int32][]int32 // the nodes of each partition; if nil, the cluster places them
 	Configs    map[string]string
-	// ByOperator reports whether a user chose Replicas with Trine's own tools, so that the cluster's default is no minimum.
+	// ByOperator reports whether a user chose Replicas with Trine's own tools, which allows fewer than the default.
 	ByOperator bool
 }
 

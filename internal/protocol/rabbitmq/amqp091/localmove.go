@@ -30,7 +30,7 @@ const (
 
 // Move takes up to most messages out of a queue, publishes each to another one, and acknowledges it once
 // that is confirmed: what is interrupted in between is in both. It counts those that it moved, and begins
-// with no others after until. What the other queue refuses or has no room for stays, and is the error.
+// with no others after until. A message that the other queue refuses or cannot hold stays, and causes an error.
 // A message keeps its CC header or x-cc annotation, but is not copied to the queues that they name.
 func (d *LocalConn) Move(ctx context.Context, from, to string, most int, until time.Time) (moved int, err error) {
 	d.wire.Lock()

@@ -187,7 +187,7 @@ func (m *merger) followUsers(all []object) {
 	m.known = m.server.known()
 }
 
-// followUser gives a user the password of its original, or deletes it if that is nil. The user must still have oldHash.
+// followUser copies the password from original, or deletes the user if original is nil. The user must still have oldHash.
 func (m *merger) followUser(name string, oldHash any, original object) error {
 	return m.update(m.call, func(tx *front.Tx) error {
 		known := m.server.known()

@@ -92,7 +92,7 @@ func (d *queueDeclaration) takeOver(q *Queue, condition core.Change) error {
 	})
 }
 
-// restoreBindings gives a queue the bindings of the one that this declaration has replaced, and then runs step.
+// restoreBindings copies to q the bindings of the queue that this declaration has replaced, and then runs step.
 func (d *queueDeclaration) restoreBindings(q *Queue, step func() error) error {
 	bindings, view := d.inherited, d.client.broker.view
 	if d.inherited = nil; len(bindings) == 0 {

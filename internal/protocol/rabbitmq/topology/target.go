@@ -82,7 +82,7 @@ func (e *Effective) Mode(l Label) reconcile.Mode {
 	return reconcile.ModeOf(policy, at...)
 }
 
-// SetReplication gives the definition of a new queue its policy and placement, and records them in its labels.
+// SetReplication sets the policy and placement in the definition of a new queue, and records them in its labels.
 func (e *Effective) SetReplication(c front.Cluster, d *core.Definition, l Label) {
 	mode := e.Mode(l)
 	if d.Policy, d.At = e.Copies(l); e.classicReplicas(l) > 0 {

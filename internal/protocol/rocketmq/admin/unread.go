@@ -123,7 +123,7 @@ func (s Survey) Inspect(ctx context.Context, cluster *monitor.Survey) (warnings 
 	return append(warnings, overdue...), err
 }
 
-// listTopics returns the topic with the most messages, and a list of the first topics. Both are empty if there are no messages.
+// listTopics returns the topic with the most messages, and a list of the first topics. Both are empty if all counts are 0.
 func listTopics(queues []unread, count func(unread) int64) (first, list string) {
 	sums := map[string]int64{}
 	var topics []string
