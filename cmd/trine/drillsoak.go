@@ -4,7 +4,6 @@ package main
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"time"
 
@@ -39,7 +38,7 @@ func soakCommand() *cobra.Command {
 		Use:     "soak",
 		Short:   "Run clients of every protocol under random faults for a long time",
 		Long:    soakHelp,
-		Example: "  trine drill soak\n  trine drill soak --seed 7 --duration 2h",
+		Example: "  trine drill soak\n  trine drill soak --seed 5 --duration 2h",
 		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) (err error) {
 			if err := o.Check(); err != nil {
@@ -52,7 +51,7 @@ func soakCommand() *cobra.Command {
 				return fmt.Errorf("locate the trine executable: %w", err)
 			}
 			if o.Seed == 0 {
-				o.Seed = 1 + rand.Uint64N(999_999)
+				o.Seed = drill.RandomSoakSeed()
 			}
 			ctx, cancel := term.UntilInterrupted()
 			defer cancel()

@@ -217,7 +217,7 @@ func (s *clusterStatus) headline(w io.Writer) {
 		add(c.Down, "is down", "are down")
 		add(c.ReadOnly, "is read-only", "are read-only")
 		add(c.Unreachable, "is not available through this node", "are not available through this node")
-		add(c.Damaged, "has lost data", "have lost data")
+		add(c.Damaged, "has a corrupt replica", "have corrupt replicas")
 		add(c.AtRisk, "is at risk", "are at risk")
 		add(c.Unknown, "is in an unknown state", "are in an unknown state")
 		fmt.Fprintf(w, ". Of %s, %s.", english.Count(c.All, "queue or topic", "queues and topics"), strings.Join(parts, ", "))

@@ -12,7 +12,7 @@ type Ack uint8
 // The levels of Ack.
 const (
 	AckCommit Ack = iota // when it holds by the stream's policy
-	AckLeader            // when the leader has it, written or flushed as the policy says
+	AckLeader            // when the leader has it; only Append.Flush and Raft make it wait for a flush
 	AckNone              // when it was handed over
 )
 
@@ -60,9 +60,13 @@ type Append struct {
 	Patient bool        // more will come before its outcome is needed: it may be flushed with others
 	Linger  bool        // the publisher keeps sending meanwhile, so Records may wait briefly for a larger batch
 	Origin  Origin      // decides whether it is flushed under a lazy policy
+	Flush   bool        // the leader flushes it first, whatever Ack and the policy are
 	To      Appender    // told the outcome; nil: nobody
 	Token   uint64      // the caller's own
 }
+
+// NeedsFlush reports whether the leader must flush the records before it acknowledges them, even under a lazy policy.
+func (a *Append) NeedsFlush() bool { return a.Flush || a.Origin == OriginMoved }
 
 // Origin says where the records of an Append come from. A source is discarded only after its target has flushed, or a
 // power failure could lose what was already on a disk. The broker API treats the zero value as OriginMoved.

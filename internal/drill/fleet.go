@@ -38,7 +38,7 @@ func table(runs int) []fleet {
 	judged := named(judgedModes...)
 	transactions := named("kafka-transactions", "kafka-transactions-majority")
 	mqtt := named("mqtt-qos1", "mqtt-qos2")
-	loses := named("kafka-acks0", "kafka-acks1", "rocket-async")
+	loses := named("kafka-acks0", "kafka-acks1", "kafka-unflushed", "rocket-async")
 	return []fleet{
 		{modes: judged, faults: judgedFaults, runs: runs},
 		{modes: judged, faults: []string{"none", "kill-all", "power", "power-one"}, runs: fewer(runs, 4)},

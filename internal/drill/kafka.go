@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"sync"
 	"time"
 
@@ -21,6 +22,7 @@ type kafkaLoad struct {
 	majority   bool
 	minimum    int  // of copies in sync; 0: 2
 	unclean    bool // a copy that is not in sync may lead
+	unflushed  bool // acks=all does not wait for a flush
 	once       bool // without retries
 	defaults   bool // the client's own
 	spread     bool // the clients also use sideTopics
@@ -119,8 +121,8 @@ func (k *kafkaLoad) create(ctx context.Context, topic string, leader int) error 
 	if k.majority {
 		settings["trine.mode"] = "majority"
 	}
-	if k.p.flush {
-		settings["flush.messages"] = "1"
+	if k.unflushed || k.p.unflushed {
+		settings["flush.messages"] = fmt.Sprint(int64(math.MaxInt64))
 	}
 	if k.p.tiered {
 		maps.Copy(settings, tieredSettings)

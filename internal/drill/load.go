@@ -21,7 +21,7 @@ type plan struct {
 	ledger    *Ledger
 	rocket    rocketLibrary // nil: builtinRocket
 
-	flush        bool          // Kafka topics flush each batch
+	unflushed    bool          // Kafka topics acknowledge without a flush
 	tiered       bool          // Kafka topics use tiered storage
 	coordinator  int           // preferred coordinator of the Kafka consumer group; 0: target
 	groupTimeout time.Duration // session and rebalance timeout of Kafka groups; 0: the workload's default

@@ -168,7 +168,7 @@ func (s *soak) addTracks(dir string) (closeLogs func(), err error) {
 		leader := 1 + random.IntN(t.size())
 		p := &plan{id: fmt.Sprintf("soak-%02d", i+1), leader: leader, target: leader, at: at, groups: []int{leader},
 			rate: soakRate, replicas: t.replicas(), topology: t, consumers: true, cluster: s.cluster,
-			flush: s.plan.flush, groupTimeout: soakGroupTimeout, copyInterval: soakCopyInterval, dialTimeout: soakDialTimeout}
+			unflushed: s.plan.unflushed, groupTimeout: soakGroupTimeout, copyInterval: soakCopyInterval, dialTimeout: soakDialTimeout}
 		if m.Transacts {
 			p.rate = soakTxnRate
 		}

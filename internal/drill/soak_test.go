@@ -74,9 +74,13 @@ func TestSoakSchedulesHaveEveryFaultAndOnlySurvivablePowerLosses(t *testing.T) {
 					}
 				}
 			}
-			if len(zonesWithoutPower) > 1 && !p.flush {
+			if len(zonesWithoutPower) > 1 && p.unflushed {
 				t.Errorf("seed %d: unflushed replicas lose power in zones %v", seed, zonesWithoutPower)
 			}
+		}
+		first := p.episodes[0].faults[0]
+		if blackout := first.kind == faultPower && len(first.nodes) == p.topology.size(); !blackout && !p.unflushed {
+			t.Errorf("seed %d has the default settings, but no power failure of all nodes", seed)
 		}
 		if slices.ContainsFunc(soakDeck, func(kind string) bool { return !kinds[kind] }) || overlaps == 0 {
 			t.Errorf("seed %d has %d overlaps and only the faults %v", seed, overlaps, kinds)

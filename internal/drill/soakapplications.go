@@ -20,7 +20,7 @@ func (s *soak) startApplications(ctx context.Context, dir string) error {
 	s.ordinary.onClose(func() { log.Close() })
 	t := s.plan.topology
 	p := &plan{id: "applications", at: firstNodes(t.size()), rate: soakRate, replicas: t.replicas(), topology: t,
-		cluster: s.cluster, flush: s.plan.flush, dialTimeout: soakDialTimeout, ledger: NewLedger("applications")}
+		cluster: s.cluster, unflushed: s.plan.unflushed, dialTimeout: soakDialTimeout, ledger: NewLedger("applications")}
 	p.ledger.log = log
 	s.ordinary.p, s.ordinary.maxStop = p, s.options.MaxStop
 	for _, node := range p.at {

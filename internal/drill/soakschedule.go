@@ -28,7 +28,7 @@ const (
 	faultPacketLoss   = "packet-loss"
 	faultLargePackets = "large-packets"
 	faultPoorNetwork  = "poor-network" // a little delay and loss on all links, with which every node counts as healthy
-	faultOutage       = "outage"       // becomes a kill or a power loss of all nodes
+	faultOutage       = "outage"       // becomes a power loss or a kill of all nodes
 	faultBriefPause   = "brief-pause"
 	faultShortPause   = "short-pause"
 	faultLongPause    = "long-pause"
@@ -89,7 +89,7 @@ type soakPlan struct {
 	memory     int // overrides soakMemory
 	topology   Topology
 	eventLoops []int         // by node, from index 0
-	flush      bool          // Kafka topics flush each batch, so all nodes may lose power at once
+	unflushed  bool          // Kafka topics acknowledge without a flush, so the nodes must not all lose power at once
 	flushDelay time.Duration // added to each flush of a healthy disk
 	episodes   []episode
 }
@@ -101,8 +101,16 @@ type scheduler struct {
 	deck []string
 }
 
+// unflushedSeeds divides the seeds whose Kafka topics have turned the default flush off.
+const unflushedSeeds = 7
+
+// RandomSoakSeed returns a seed that tests the default flush settings, and thus a power failure of all nodes.
+func RandomSoakSeed() uint64 {
+	return unflushedSeeds*rand.Uint64N(140_000) + 1 + rand.Uint64N(unflushedSeeds-1)
+}
+
 func newSoakPlan(seed uint64, duration time.Duration) *soakPlan {
-	p := &soakPlan{flush: seed%3 == 0}
+	p := &soakPlan{unflushed: seed%unflushedSeeds == 0}
 	s := scheduler{Rand: rand.New(rand.NewPCG(seed, 1)), plan: p}
 	if rest := seed % 5; rest != 0 { // a test machine's own flushes may take no time, which hides races
 		p.flushDelay = time.Duration(1+rest) * time.Millisecond
@@ -150,6 +158,9 @@ func (s *scheduler) fault(node int) soakFault {
 	if len(s.deck) == 0 {
 		s.deck = slices.Clone(soakDeck)
 		s.Shuffle(len(s.deck), func(i, j int) { s.deck[i], s.deck[j] = s.deck[j], s.deck[i] })
+		if i := slices.Index(s.deck, faultOutage); len(s.plan.episodes) == 0 { // even the shortest run has it
+			s.deck[0], s.deck[i] = s.deck[i], s.deck[0]
+		}
 	}
 	t := s.plan.topology
 	f := soakFault{kind: s.deck[0], nodes: []int{node}, length: s.between(8*time.Second, 20*time.Second)}
@@ -180,9 +191,9 @@ func (s *scheduler) fault(node int) soakFault {
 	case faultBriefPause, faultShortPause, faultLongPause:
 		f.kind, f.length = faultPause, fixedPauses[f.kind]
 	case faultOutage:
-		f.kind, f.nodes, f.length = faultKill, firstNodes(t.size()), s.between(time.Second, 3*time.Second)
-		if s.plan.flush {
-			f.kind = faultPower
+		f.kind, f.nodes, f.length = faultPower, firstNodes(t.size()), s.between(time.Second, 3*time.Second)
+		if s.plan.unflushed {
+			f.kind = faultKill
 		}
 	}
 	return f
@@ -252,7 +263,7 @@ func (f *soakFault) String() string {
 // describe returns the cluster and the schedule as lines of text.
 func (p *soakPlan) describe() []string {
 	lines := []string{fmt.Sprintf("Cluster: %v; event loops: %v; Kafka flushes each batch: %t; delay of each flush: %v",
-		p.topology, p.eventLoops, p.flush, p.flushDelay),
+		p.topology, p.eventLoops, !p.unflushed, p.flushDelay),
 		"Schedule (restarts and recovering clients delay the later faults):"}
 	var at time.Duration
 	for _, e := range p.episodes {

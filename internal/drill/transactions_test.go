@@ -96,7 +96,7 @@ func TestCommittedOffsetsAndCopiesGoTogether(t *testing.T) {
 	if got := m.broken("kill", &v); len(got) != 3 {
 		t.Errorf("broken by %q", got)
 	}
-	if got := m.broken("power", &v); len(got) != 1 { // what was not flushed may be gone, but nothing may hang
+	if got := m.broken("power", &v); len(got) != 3 {
 		t.Errorf("after a power cut, broken by %q", got)
 	}
 }

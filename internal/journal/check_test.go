@@ -3,6 +3,7 @@ package journal
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"testing"
 
@@ -19,7 +20,6 @@ func TestCheckReportsEachViolation(t *testing.T) {
 		"the index has applied 1": func(j *Journal, _, _ *index.Stream) { j.index.EndRecovery(1) },
 		"still locked":            func(j *Journal, _, _ *index.Stream) { j.flusher.Locks.Lock(1) },
 		"still in progress":       func(_ *Journal, _, s *index.Stream) { s.Writing = true },
-		"still being extended":    func(_ *Journal, s, _ *index.Stream) { s.Bulk = &index.BulkState{Extending: true} },
 		"it is not stored":        func(_ *Journal, s, _ *index.Stream) { s.Removed = true },
 		"ends before it begins":   func(_ *Journal, s, _ *index.Stream) { s.Parts[0].End = 0 },
 		"not a segment at the":    func(_ *Journal, s, _ *index.Stream) { s.Parts[0].Flags |= format.PartOpen },
@@ -66,6 +66,9 @@ func (j *Journal) checkSharedFiles(streams []core.StreamID) error {
 	}
 	for _, p := range j.cleaner.Recycler.Packs() {
 		live[format.FileID{Kind: format.InPack, Number: p.Number}] = true
+	}
+	for _, gen := range j.files.Kept(0, math.MaxUint64) {
+		live[format.FileID{Kind: format.InKept, Number: gen}] = true
 	}
 	recycled := func(kind format.FileKind, file uint64) bool {
 		return kind != format.InSegment && !live[format.FileID{Kind: kind, Number: file}]

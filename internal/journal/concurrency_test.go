@@ -106,12 +106,14 @@ func TestWritersReadersAndTheCleanerMayRunAtOnce(t *testing.T) {
 	go c.write(core.FlushLazy, 5, 6)
 	go c.write(core.FlushLazy, 7)
 	go c.write(core.FlushLazy, 8)
-	c.others.Add(10)
+	c.others.Add(11)
 	for id := core.StreamID(1); id <= 8; id++ {
 		go c.read(id)
 	}
 	now := core.Stamp(0)
 	go c.again(func() error { now += 6000; return j.Clean(now, 0) })
+	later := core.Stamp(0)
+	go c.again(func() error { later += 8000; return j.EnforceOverdue(later) })
 	go c.again(func() error { j.Stats(); j.Bytes(1); return j.RecordFlush() })
 	c.writers.Wait()
 	c.stop.Store(true)

@@ -12,6 +12,8 @@
 //	segment           a file with entries of one stream; it is open while the unsynced path appends to it
 //	idle mark         a note that all entries of an unsynced stream are flushed; a writer removes it before it appends
 //	pack              a file with the live data of many streams, copied from the write-ahead log
+//	kept file         a full file of the write-ahead log whose entries stay in place
+//	span              a part whose entries are spread over several kept files
 //	catch-up entries  entries that a replica has fetched; they stay separate until it installs a checkpoint
 //	reclaim           a queue's list of the offsets that it still needs
 //
@@ -23,10 +25,11 @@
 //	one flush per call                     written to the page cache
 //	            ▼                                     ▼
 //	        wal/*.wal ── Clean: 64 KiB or more ──▶ seg/*.seg
-//	            └─────── less, and checkpoints ──▶ pack/*.pack
+//	            ├─────── less, and checkpoints ──▶ pack/*.pack
+//	            └─────── a mostly live file ─────▶ wal/*.kept
 //
-// Each stream uses one path for its entries. Notes always go through the log. On the synced path, large entries and those
-// of busy streams that retain their data are flushed to a segment instead, and the log then records only their location.
+// Each stream uses one path for its entries. Notes always go through the log. On the synced path, large entries are flushed
+// to a segment instead, and the log then records only their location.
 //
 // # Components
 //
@@ -43,10 +46,11 @@
 //	commit     appends to the log, flushes, and updates the index in order
 //	segment    builds and scans segments
 //	pack       writes and reads packs
+//	kept       writes and reads the tables of kept files
 //	flusher    flushes and closes open segments, and marks idle streams
 //	reader     loads entries; has the read caches
 //	writer     validates and performs writes
-//	cleaner    schedules its subpackages: rewrite, compaction, reclaim, retention and recycle
+//	cleaner    schedules its subpackages: rewrite, compaction, reclaim, retention, collect and recycle
 //	recovery   restores the other components at startup
 //
 // To test a component, create what it needs with package journaltest/rig. The tests in this package cover the whole
@@ -54,7 +58,8 @@
 //
 // # Locks
 //
-// Locks are taken in this order. The first three are held during disk I/O, and the last two never are.
+// Locks are taken in this order. The first three are held during disk I/O, and the last two never are. The cleaner's
+// own lock precedes all of them, and is also held during I/O.
 //
 //  1. A stream's segment lock (flusher.SegmentLocks).
 //  2. The shared batch (commit.Pipeline.Acquire).

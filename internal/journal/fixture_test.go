@@ -382,6 +382,7 @@ func (f *fixture) configureCleaner(change func(*Options)) {
 	change(&opt)
 	f.j.cleaner = f.j.newCleaner(&opt)
 	f.j.cleaner.Recycler.Resume(old.Packs(), old.Covered())
+	f.j.cleaner.Collector.Resume(false)
 }
 
 // suspendFlushes lets other flushes overtake those that a hook is delaying. No other call may be active.

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/journal/journaltest"
 	"trine/internal/journal/vfs"
 )
 
@@ -40,4 +41,19 @@ func TestCheckpointWaitsForASegmentThatBeganDuringTheFlush(t *testing.T) {
 			t.Fatalf("power cut after step %d: checkpoint at %d and %d records, want %d of both", step, cp, records, want)
 		}
 	}
+}
+
+func TestCheckpointWaitsForEntriesThatReplaceTheFlushedOnes(t *testing.T) {
+	f := newFixture(t)
+	f.append(1, journaltest.Unsynced, 200, 200, 200)
+	f.write(core.Write{Stream: 1, Checkpoint: journaltest.CheckpointAt(1)})
+	f.fs.during("sync seg", func() {
+		defer suspendFlushes(f.j)()
+		f.write(core.Write{Stream: 1, Cut: 2})
+		w := f.appending(1, journaltest.Unsynced, 300)
+		w.Checkpoint = journaltest.CheckpointAt(2)
+		f.write(w)
+	})
+	f.did(f.j.flusher.FlushDue(f.now, false))
+	f.verify()
 }

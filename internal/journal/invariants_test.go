@@ -2,6 +2,7 @@ package journal
 
 import (
 	"maps"
+	"math"
 	"slices"
 
 	"trine/internal/journal/format"
@@ -94,6 +95,9 @@ func (f *fixture) checkFiles() {
 		name := j.dir.FileName(format.FileID{Kind: format.InPack, Number: p.Number})
 		want = append(want, name, format.DirectoryCopyName(name))
 	}
+	for _, gen := range j.files.Kept(0, math.MaxUint64) {
+		want = append(want, j.files.PartName(&format.Part{Kind: format.InKept, File: gen}))
+	}
 	for s := range j.index.AllLocked() {
 		for _, p := range slices.Concat(s.Parts, s.CatchUp) {
 			want = append(want, j.files.PartName(&p))
@@ -108,7 +112,7 @@ func (f *fixture) checkFiles() {
 // checkParts recomputes the description of each part from its frames.
 func (f *fixture) checkParts(s *index.Stream, ps []format.Part) {
 	for _, p := range ps {
-		want := format.Part{Kind: p.Kind, Flags: p.Flags, File: p.File, Pos: p.Pos, End: p.End, LiveOffsets: p.LiveOffsets,
+		want := format.Part{Kind: p.Kind, Flags: p.Flags, File: p.File, LaterFiles: p.LaterFiles, Pos: p.Pos, End: p.End, LiveOffsets: p.LiveOffsets,
 			First: p.First, Last: p.First - 1, Base: p.Base, Next: p.Base, MaxTime: -1, FirstTime: -1}
 		f.ok(f.j.reader.ScanPart(s, &p, func(h *format.Header, data []byte) bool {
 			if want.Last < want.First {

@@ -49,21 +49,8 @@ var writeOperations = map[string]diskOperation{
 			return f.try(core.Write{Stream: 1, Road: journaltest.Synced, Entries: journaltest.EntriesAt(1)})
 		}
 	},
-	"synced append": writeOperation(journaltest.Synced, core.Write{Road: journaltest.Synced, Entries: journaltest.EntriesAt(4, 5)}),
-	"large append":  writeOperation(journaltest.Synced, core.Write{Road: journaltest.Synced, Entries: largeEntries(4)}),
-	"direct append": func(f *fixture) func() error {
-		f.beginDirect()
-		return func() error {
-			return f.try(core.Write{Stream: 1, Road: journaltest.Synced, Entries: journaltest.EntriesAt(4, 5)})
-		}
-	},
-	"first direct append": func(f *fixture) func() error {
-		f.append(1, journaltest.Synced, 200)
-		forceDirect(f.j, 1)
-		return func() error {
-			return f.try(core.Write{Stream: 1, Road: journaltest.Synced, Entries: journaltest.EntriesAt(2, 3)})
-		}
-	},
+	"synced append":   writeOperation(journaltest.Synced, core.Write{Road: journaltest.Synced, Entries: journaltest.EntriesAt(4, 5)}),
+	"large append":    writeOperation(journaltest.Synced, core.Write{Road: journaltest.Synced, Entries: largeEntries(4)}),
 	"unsynced append": writeOperation(journaltest.Unsynced, core.Write{Entries: journaltest.EntriesAt(4, 5)}),
 	"to unsynced":     writeOperation(journaltest.Synced, core.Write{Entries: journaltest.EntriesAt(4, 5)}),
 	"to synced":       writeOperation(journaltest.Unsynced, core.Write{Road: journaltest.Synced, Entries: journaltest.EntriesAt(4)}),
@@ -111,6 +98,9 @@ var cleanerOperations = map[string]diskOperation{
 		f.endLog()
 		f.j.cleaner.Recycler.SchedulePacks(f.j.files.Snapshot().LastNumber)
 	}),
+	"keep":     cleaningKept("keep"),
+	"erase":    cleaningKept("erase"),
+	"relocate": cleaningKept("relocate"),
 	"roll": cleaning(func(f *fixture) {
 		f.keep(1, core.Keep{SegmentMs: 1})
 		f.append(1, journaltest.Unsynced, 200)
@@ -148,6 +138,14 @@ var cleanerOperations = map[string]diskOperation{
 	}),
 }
 
+// cleaningKept is like cleaning, for one of keptOperations.
+func cleaningKept(name string) diskOperation {
+	return cleaning(func(f *fixture) {
+		f.ok(f.j.Mark(core.SafeDefaultsVersion))
+		keptOperations[name](f)
+	})
+}
+
 // forEachDiskCall runs operations again for each of their calls of the disk, and makes that call fail.
 func forEachDiskCall(t *testing.T, operations map[string]diskOperation, cause error, selected func(diskCall) bool,
 	check func(f *fixture, failed diskCall, later []diskCall, err error, repeat func() error)) {
@@ -183,7 +181,11 @@ func checkStopped(f *fixture, cause error, later []diskCall) {
 		_, err1 := f.j.WriteEach(nil)
 		_, err2 := f.j.WriteLazy(nil)
 		_, err3 := cleanStep(f.j, f.now, 0)
-		for i, err := range []error{err1, err2, err3, f.j.FlushOverdue(f.now), f.j.Mark(2), f.j.Close()} {
+		errs := []error{err1, err2, err3, f.j.FlushOverdue(f.now)}
+		if next := f.j.identity.Version() + 1; next <= core.ClusterVersion {
+			errs = append(errs, f.j.Mark(next))
+		}
+		for i, err := range append(errs, f.j.Close()) {
 			if !errors.Is(err, cause) {
 				f.Fatalf("call %d after the failure returns %v", i, err)
 			}
@@ -209,7 +211,9 @@ func TestIOErrorInAWriteStopsTheJournal(t *testing.T) { testFailedChanges(t, wri
 
 func TestIOErrorInTheCleanerStopsTheJournal(t *testing.T) { testFailedChanges(t, cleanerOperations) }
 
-func needsSpace(c diskCall) bool { return c.op == "create" || c.op == "write" || c.op == "rename" }
+func needsSpace(c diskCall) bool {
+	return c.op == "create" || c.op == "write" || c.op == "erase" || c.op == "rename"
+}
 
 func TestWriteWithoutSpaceIsRefusedAndCanBeRepeated(t *testing.T) {
 	forEachDiskCall(t, writeOperations, syscall.ENOSPC, needsSpace, func(f *fixture, _ diskCall, _ []diskCall, err error, repeat func() error) {

@@ -9,6 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/journal/cleaner"
+	"trine/internal/journal/cleaner/collect"
 	"trine/internal/journal/cleaner/compaction"
 	"trine/internal/journal/cleaner/reclaim"
 	"trine/internal/journal/cleaner/recycle"
@@ -86,7 +87,7 @@ func (j *Journal) connect(opt *Options) {
 	j.flusher = flusher.New(j.dir, j.files, j.index, j.pipeline)
 	j.reader = reader.New(j.dir, j.files, j.index)
 	j.writers = writer.NewSet(j.dir, j.files, j.index, j.pipeline, j.flusher,
-		writer.Config{LargeBytes: opt.LargeBytes, BaseOffset: j.reader.BaseOffset, FlushesAtOnce: opt.FlushesAtOnce})
+		writer.Config{LargeBytes: opt.LargeBytes, BaseOffset: j.reader.BaseOffset})
 	j.synced, j.unsynced, j.catchUp = j.writers.NewSynced(), j.writers.NewUnsynced(), j.writers.NewUnsynced()
 	j.cleaner = j.newCleaner(opt)
 }
@@ -102,7 +103,11 @@ func (j *Journal) newCleaner(opt *Options) *cleaner.Cleaner {
 		reclaim.Config{SmallBytes: opt.SmallBytes, StableMs: cleaner.RoundMs})
 	s.Retention = retention.New(j.dir, j.index, j.pipeline, retention.Config{Clock: opt.clock, OnTrim: opt.Began, OnExpiry: opt.Aged})
 	s.Recycler = recycle.New(j.dir, j.log, j.files, j.index, j.pipeline, j.reader, s.Compactor,
-		recycle.Config{LogFiles: opt.LogFiles, SmallBytes: opt.SmallBytes, LargeBytes: opt.LargeBytes, PurgeMs: opt.PurgeMs})
+		recycle.Config{LogBytes: opt.LogBytes, LogFiles: opt.LogFiles, SmallBytes: opt.SmallBytes, LargeBytes: opt.LargeBytes,
+			PurgeMs: opt.PurgeMs, FlushesAtOnce: opt.FlushesAtOnce,
+			MayKeep: func() bool { return j.identity.Version() >= core.SafeDefaultsVersion }})
+	s.Collector = collect.New(j.dir, j.files, j.index, j.reader, s.Rewriter,
+		collect.Config{EraseMs: opt.PurgeMs / 2, BlockBytes: opt.SmallBytes / 16})
 	return cleaner.New(j.dir, &j.log.Files, j.files, j.index, s,
 		cleaner.Config{LogBytes: opt.LogBytes, TakeWritten: j.writers.TakeWritten,
 			Unclean: func() bool { return j.identity.Report().Owes }})
@@ -121,6 +126,7 @@ func (j *Journal) recover(opt *Options) (*core.DiskReport, error) {
 		return nil, err
 	}
 	j.cleaner.Recycler.Resume(result.Packs, result.Covered)
+	j.cleaner.Collector.Resume(result.Incomplete)
 	for s := range j.index.AllLocked() {
 		s.Unconfirmed = opt.ConfirmRules
 	}

@@ -9,7 +9,7 @@ type Options struct {
 	LogFiles     int                // 2: full files of the log that Clean leaves alone
 	SegmentBytes int64              // 64 MiB: size of a segment, unless the stream specifies one
 	SmallBytes   int64              // 64 KiB: less live data of a stream is moved to a pack, not to a segment
-	LargeBytes   int64              // 4 MiB: size from which an entry bypasses the log, and is written in pieces; scales writer/bulk.go
+	LargeBytes   int64              // 4 MiB: size from which an entry bypasses the log, and is written in pieces
 	ReserveBytes int64              // 64 MiB: reserved for acknowledgments, trims and checkpoints
 	FilesMax     int                // 512: segments and packs held open while unused
 	PurgeMs      int64              // 10 minutes: how long deleted records may stay in the log and in packs

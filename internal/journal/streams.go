@@ -5,8 +5,8 @@ import (
 	"trine/internal/journal/writer"
 )
 
-// WriteEach stores writes through the write-ahead log, with one flush for all, after that of any segments that bypass
-// the log. A rejected write has no effect, and later writes that change the same stream's log are rejected too. After an
+// WriteEach stores writes through the write-ahead log, with one flush for all, after that of the segments of large
+// entries. A rejected write has no effect, and later writes that change the same stream's log are rejected too. After an
 // error, the outcome of the writes is unknown, and the journal accepts no more.
 func (j *Journal) WriteEach(ws []core.Write) ([]writer.Rejection, error) { return j.synced.Write(ws) }
 
@@ -53,6 +53,9 @@ func (j *Journal) MarkUndecodable(id core.StreamID, at core.Offset, cause error)
 
 // Clean frees disk space, within a budget of copied bytes. See [cleaner.Cleaner.Clean].
 func (j *Journal) Clean(now core.Stamp, budget int64) error { return j.cleaner.Clean(now, budget) }
+
+// EnforceOverdue applies the retention limits while Clean is busy. See [cleaner.Cleaner.EnforceOverdue].
+func (j *Journal) EnforceOverdue(now core.Stamp) error { return j.cleaner.EnforceOverdue(now) }
 
 // FlushOverdue flushes the streams whose oldest unflushed write has reached its age limit.
 func (j *Journal) FlushOverdue(now core.Stamp) error { return j.flusher.FlushOverdue(now) }

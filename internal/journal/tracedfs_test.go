@@ -32,7 +32,7 @@ func (c diskCall) String() string {
 // modifies reports whether the call changes data. The marker of a failed flush has none.
 func (c diskCall) modifies() bool {
 	return !(c.op == "create" && strings.Contains(c.name, datadir.FlushFailedName)) &&
-		slices.Contains([]string{"create", "write", "truncate", "sync", "syncdir", "rename", "remove"}, c.op)
+		slices.Contains([]string{"create", "write", "erase", "truncate", "sync", "syncdir", "rename", "remove"}, c.op)
 }
 
 // tracedFS records all calls and open files. Unlike with vfs.FaultFS, any call can fail, and a closed file is unusable.
@@ -222,6 +222,15 @@ func (f *tracedFile) WriteAt(b []byte, pos int64) (int, error) {
 	}
 	return f.base.WriteAt(b, pos)
 }
+
+func (f *tracedFile) Erase(pos, n int64) error {
+	if err := f.enter("erase", pos, int(n)); err != nil {
+		return err
+	}
+	return f.base.Erase(pos, n)
+}
+
+func (f *tracedFile) Prefetch(pos, n int64) { _ = f.enter("prefetch", pos, int(n)) }
 
 func (f *tracedFile) Truncate(size int64) error {
 	if err := f.enter("truncate", size, 0); err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
+	"trine/internal/journal/format"
 	"trine/internal/journal/index"
 	"trine/internal/journal/journaltest"
 	"trine/internal/journal/vfs"
@@ -20,36 +21,37 @@ type workload struct {
 	rng   *rand.Rand
 	epoch core.Epoch
 	roads [4]core.Flush // by stream
-
-	direct bool // synced entries bypass the log where they can
 }
+
+// The workloads from this seed on keep log files.
+const keptSeedsFrom, keptSeeds = 6, 14
 
 // runWorkloads runs random steps, and checks the journal after each. If concurrent is set, writes and loads also
 // happen in the middle of the cleaner's work.
 func runWorkloads(t *testing.T, concurrent bool) {
-	for seed := range uint64(9) {
+	for seed := range uint64(keptSeedsFrom + keptSeeds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			w := &workload{rng: rand.New(rand.NewPCG(seed, 1)), roads: [4]core.Flush{1: journaltest.Synced, 2: journaltest.Synced, 3: journaltest.Unsynced}}
-			w.direct = seed >= 6
+			keeps, cleanerShare := seed >= keptSeedsFrom, 10
 			w.fixture = newFixture(t, func(o *Options) {
 				o.LogBytes, o.SegmentBytes, o.SmallBytes, o.LargeBytes = 7<<10, 2<<10, 700, 460
-				if w.direct {
-					o.LargeBytes = 600 // above the size of any entry
+				if keeps {
+					o.LogBytes, o.SegmentBytes, o.LargeBytes = 2<<10, 1500<<(seed%3), 500+100*int64(seed%2)
 				}
 			})
+			if keeps {
+				cleanerShare = 3 + int(seed%7)
+				w.ok(w.j.Mark(core.SafeDefaultsVersion))
+			}
 			for step := range 100 {
 				switch n := w.rng.IntN(40); {
 				case n == 0:
 					w.Log("restart")
 					w.restart([]shutdown{closed, killed}[w.rng.IntN(2)])
-				case n < 10:
+				case n < cleanerShare:
 					w.runCleaner(concurrent)
 				default:
-					if concurrent && w.direct {
-						w.fs.during("sync seg", w.cleanDuringWrite)
-					}
 					w.writeSome()
-					w.fs.heal()
 				}
 				if step%10 == 9 {
 					w.verify()
@@ -70,7 +72,8 @@ func (w *workload) runCleaner(concurrent bool) {
 	var interrupt func(diskCall) error
 	interrupt = func(c diskCall) error {
 		// The journal holds no lock during these calls.
-		unlocked := c.op == "read" && c.pos > 0 || c.modifies() && c.op != "remove" && !strings.Contains(c.name, vfs.LogDir)
+		unlocked := c.op == "read" && c.pos > 0 || c.modifies() && c.op != "remove" &&
+			(!strings.Contains(c.name, vfs.LogDir) || c.op == "rename" || strings.HasSuffix(c.name, format.KeptSuffix))
 		if unlocked && w.oneIn(10) {
 			w.Log("during", c)
 			defer suspendFlushes(w.j)()
@@ -90,17 +93,6 @@ func (w *workload) runCleaner(concurrent bool) {
 		w.did(cleanStep(w.j, w.now, 1<<20))
 	}
 	w.fs.heal()
-}
-
-// cleanDuringWrite runs the cleaner if the synced writer is flushing a segment that it extends, and holds no lock.
-func (w *workload) cleanDuringWrite() {
-	for s := range w.j.index.AllLocked() {
-		if s.Bulk != nil && s.Bulk.Extending && len(w.j.flusher.Locks.Held()) == 0 {
-			defer suspendFlushes(w.j)()
-			w.runCleaner(false)
-			return
-		}
-	}
 }
 
 func (w *workload) oneIn(n int) bool { return w.rng.IntN(n) == 0 }
@@ -140,9 +132,6 @@ func (w *workload) writeSome() {
 		}
 		if planned[id] == nil {
 			planned[id] = w.model(id).clone()
-		}
-		if w.direct && !w.oneIn(4) {
-			forceDirect(w.j, id)
 		}
 		x := w.draw(planned[id])
 		planned[id].apply(&x)

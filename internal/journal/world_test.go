@@ -26,7 +26,7 @@ type world struct {
 	seed    uint64
 	snaps   []snap
 	collect bool
-	direct  bool // synced entries bypass the log where they can
+	keeps   bool // the log has small files, which may be kept
 	checked int
 }
 
@@ -47,7 +47,13 @@ func (w *world) start(fs *vfs.MemFS) {
 	if w.seed%3 == 0 {
 		opt.LargeBytes = 300
 	}
+	if w.keeps {
+		opt.LogBytes = 2 << 10
+	}
 	j, report, err := Open(w.faults, "d", opt)
+	if err == nil && w.keeps {
+		err = j.Mark(core.SafeDefaultsVersion)
+	}
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -309,9 +315,6 @@ func (w *world) write() {
 		if c[id] == nil {
 			c[id] = w.model(id).clone()
 		}
-		if w.direct {
-			forceDirect(w.j, id)
-		}
 		wr := w.draw(c[id], road)
 		c[id].apply(&wr)
 		ws = append(ws, wr)
@@ -354,7 +357,7 @@ func TestWhatWasAcknowledgedComesBack(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := &world{t: t, streams: map[core.StreamID]*modelStream{}, now: 1_000_000,
 			seed: rapid.Uint64().Draw(t, "seed") % 1_000_000}
-		w.direct = w.seed%5 < 2
+		w.keeps = w.seed%5 < 2
 		w.start(vfs.NewMemFS())
 		for n := rapid.IntRange(1, 30).Draw(t, "steps"); n > 0; n-- {
 			w.step()

@@ -36,8 +36,8 @@ var importRules = []struct{ folders, may string }{
 }
 
 // journalLayers lists the packages below journal. Each may import only earlier ones, and none may import journal.
-var journalLayers = strings.Fields(`vfs overlay volume format datadir identity wal filecache index commit segment pack flusher
-	reader writer cleaner/rewrite cleaner/compaction cleaner/reclaim cleaner/retention cleaner/recycle cleaner recovery
+var journalLayers = strings.Fields(`vfs overlay volume format datadir identity wal filecache index commit segment pack kept flusher
+	reader writer cleaner/rewrite cleaner/compaction cleaner/reclaim cleaner/retention cleaner/collect cleaner/recycle cleaner recovery
 	journaltest journaltest/rig`)
 
 // rabbitMQLayers lists the folders of protocol/rabbitmq from the bottom up. A folder may import its own packages, and

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -24,18 +25,9 @@ func (taker) Drained(core.ConsumerID, int64) {}
 
 func (taker) Ended(core.ConsumerID, error) {}
 
-func largestSegment(fs *vfs.MemFS) (name string, size int64) {
-	for _, n := range fs.Names() {
-		if !strings.HasSuffix(n, ".seg") {
-			continue
-		}
-		if f, err := fs.Open(n); err == nil {
-			if k, _ := f.Size(); k > size {
-				name, size = n, k
-			}
-		}
-	}
-	return name, size
+// keptFiles returns the names of the log files that were kept, oldest first.
+func keptFiles(fs *vfs.MemFS) []string {
+	return slices.DeleteFunc(slices.Sorted(slices.Values(fs.Names())), func(name string) bool { return !strings.HasSuffix(name, ".kept") })
 }
 
 func TestAQueueDeliversWhatItsDiskDidNotLose(t *testing.T) {
@@ -60,18 +52,21 @@ func TestAQueueDeliversWhatItsDiskDidNotLose(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		for size := int64(0); size < 100_000; pass(20 * time.Millisecond) {
-			_, size = largestSegment(fs) // the cleaner moves there what the log holds
+		for waited := 0; len(keptFiles(fs)) < 3; waited++ {
+			if waited == 10 {
+				t.Fatalf("the cleaner has kept only %v", keptFiles(fs))
+			}
+			pass(time.Second)
 		}
 		if err := n.Close(); err != nil {
 			t.Fatal(err)
 		}
-		name, size := largestSegment(fs)
-		f, err := fs.Open(name)
+		const size = 64 << 10
+		f, err := fs.Open(keptFiles(fs)[1])
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := f.Truncate(size / 2); err != nil {
+		if err := f.Truncate(size / 2); err != nil { // without its table, all of the file is lost
 			t.Fatal(err)
 		}
 		if n, err = Start(t.Context(), cfg); err != nil {
@@ -94,8 +89,8 @@ func TestAQueueDeliversWhatItsDiskDidNotLose(t *testing.T) {
 			}
 			count, last = count+1, o
 		}
-		if lost := messages - count; gaps != 1 || lost < 40 || lost > int(size/2/1000)+1 {
-			t.Fatalf("%d messages are lost, in %d places, with %d bytes", lost, gaps, size/2)
+		if lost := messages - count; gaps != 1 || lost < 40 || lost > size/1000+1 {
+			t.Fatalf("%d messages are lost, in %d places, with %d bytes", lost, gaps, size)
 		}
 	})
 }

@@ -77,6 +77,7 @@ type disk interface {
 	store
 	Bind(cluster uint64, node core.NodeID) error
 	Clean(now core.Stamp, budget int64) error
+	EnforceOverdue(now core.Stamp) error
 	MarkRegistered() error // the cluster knows how its runs ended
 	BeginRun() (core.DiskRuns, error)
 	ReplaceDiskID(as core.DiskID) error

@@ -69,27 +69,15 @@ func (n *Node) openJournal() (disk, *core.DiskReport, error) {
 	return j, report, nil
 }
 
-// clean is the cleaner's goroutine; Close waits for its end. It tells the loop, too,
-// whether there is room.
+// clean is the cleaner's goroutine; Close waits for its end. One call of Clean can take minutes, so the work that must not
+// wait for it has goroutines of its own.
 func (n *Node) clean() {
 	defer n.diskWait.Done()
 	n.diskWait.Go(n.flushOverdue)
+	n.diskWait.Go(n.enforceOverdue)
+	n.diskWait.Go(n.watchSpace)
 	run, cleanAt := uptime.Now(), uptime.Now().Add(cleanEvery)
-	for cramped := false; ; {
-		if c := n.disk.NearlyFull(); c != cramped {
-			cramped = c
-			event := "disk space is no longer low"
-			if c {
-				event = "disk space is low"
-			}
-			n.log.Warn(event, "dir", n.cfg.Dir, "cramped", c)
-			n.loops.put(shard.Event{Kind: shard.Room, Gone: c})
-		}
-		select {
-		case <-n.stop:
-			return
-		case <-ticks.Next():
-		}
+	for n.awaitTick() {
 		if uptime.Now().Before(cleanAt) {
 			continue
 		}
@@ -101,5 +89,42 @@ func (n *Node) clean() {
 		if err := n.disk.Clean(n.now().Wall, cleanBytes); err != nil && !n.stopped() {
 			n.log.Error("failed to clean up the data directory", "err", err)
 		}
+	}
+}
+
+// enforceOverdue applies the retention limits while the cleaner is busy, until the node stops.
+func (n *Node) enforceOverdue() {
+	for n.awaitTick() {
+		if n.disk.EnforceOverdue(n.now().Wall) != nil {
+			return // the journal has reported its failure, which stops the node
+		}
+	}
+}
+
+// watchSpace tells the event loops when disk space becomes low or sufficient, until the node stops.
+func (n *Node) watchSpace() {
+	for wasLow := false; ; {
+		if low := n.disk.NearlyFull(); low != wasLow {
+			wasLow = low
+			event := "disk space is no longer low"
+			if low {
+				event = "disk space is low"
+			}
+			n.log.Warn(event, "dir", n.cfg.Dir, "cramped", low)
+			n.loops.put(shard.Event{Kind: shard.Room, Gone: low})
+		}
+		if !n.awaitTick() {
+			return
+		}
+	}
+}
+
+// awaitTick waits for the next tick. It returns false if the node stops first.
+func (n *Node) awaitTick() bool {
+	select {
+	case <-n.stop:
+		return false
+	case <-ticks.Next():
+		return true
 	}
 }

@@ -289,6 +289,20 @@ func TestCleanerReportsLowSpaceAndBeginsRuns(t *testing.T) {
 	})
 }
 
+func TestRetentionAndLowSpaceReportsDoNotWaitForTheCleaner(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		m := mustStart(t, setup{id: 1})
+		m.disk.cleaning.Add(1)
+		defer m.disk.cleaning.Done()
+		pass(2 * cleanEvery)
+		m.disk.low.Store(true)
+		m.disk.enforced.Store(0)
+		pass(time.Second)
+		check(t, "reports of low space", m.script.count(list("low space", true)), 1)
+		check(t, "retention was enforced", m.disk.enforced.Load() > 0, true)
+	})
+}
+
 func TestDiskLearnsOnlyOfRunsThatTheClusterHasRegistered(t *testing.T) {
 	m := idle(t, setup{})
 	m.disk.fail("begin", errInjected)

@@ -117,6 +117,9 @@ type fakeDisk struct {
 	rests  atomic.Int32
 	low    atomic.Bool
 
+	enforced atomic.Int32   // calls of EnforceOverdue
+	cleaning sync.WaitGroup // Clean waits for it
+
 	mu      sync.Mutex
 	calls   []string
 	bound   core.NodeID
@@ -206,7 +209,8 @@ func (d *fakeDisk) Mark(version int) error {
 func (d *fakeDisk) MarkUndecodable(s core.StreamID, at core.Offset, _ error) bool {
 	return d.record("undecodable", s, at) != nil
 }
-func (d *fakeDisk) Clean(core.Stamp, int64) error   { return d.record("clean") }
+func (d *fakeDisk) Clean(core.Stamp, int64) error   { d.cleaning.Wait(); return d.record("clean") }
+func (d *fakeDisk) EnforceOverdue(core.Stamp) error { d.enforced.Add(1); return nil }
 func (d *fakeDisk) MarkRegistered() error           { return d.record("told") }
 func (d *fakeDisk) ReplaceDiskID(core.DiskID) error { return d.record("forget") }
 func (*fakeDisk) Stats() journal.Stats              { return journal.Stats{} }

@@ -190,7 +190,7 @@ const reserveBytes = 64 << 10
 func (n *Node) options() journal.Options {
 	o := journal.Options{NewDiskID: func() core.DiskID { return n.disk }, LogBytes: 1 << 20,
 		SegmentBytes: 256 << 10, ReserveBytes: cmp.Or(n.w.reserve, reserveBytes), Began: n.began, Damaged: n.harmed,
-		DrawRun: n.w.rng.Uint64, ConfirmRules: true, Aged: n.aged, Now: n.now, LargeBytes: n.w.largeBytes}
+		DrawRun: n.w.rng.Uint64, ConfirmRules: true, Aged: n.aged, Now: n.now}
 	if n.w.tiny {
 		o.LogBytes, o.SegmentBytes, o.SmallBytes, o.ReserveBytes = 8<<10, 2<<10, 2<<10, cmp.Or(n.w.reserve, 4<<10)
 		o.PurgeMs = 3000

@@ -39,7 +39,7 @@ func (n *Node) startLoops(count int) {
 }
 
 func (n *Node) startLanes(shards int) {
-	n.lanes = []lane{core.FlushLazy: {write: n.j.WriteLazy}, core.FlushEach: {write: n.writeEach},
+	n.lanes = []lane{core.FlushLazy: {write: n.j.WriteLazy}, core.FlushEach: {write: n.j.WriteEach},
 		aside: {write: n.j.WriteFill}}
 	for range shards {
 		n.lanes = append(n.lanes, lane{write: n.j.NewLazyWriter().Write})

@@ -17,7 +17,7 @@ func (n *Node) clean() {
 		if n.run != run {
 			return
 		}
-		err := n.j.Clean(n.now().Wall, 1<<20)
+		err := n.runCleaner()
 		n.checkJournal(nil)
 		n.tended(err)
 		if n.run == run {

@@ -35,7 +35,7 @@ type World struct {
 	leaders     map[string]core.NodeID
 	unsure      map[string]bool // streams that may lose by their kind: copies are compared at the end
 	tiny        bool            // files are small and the cleaner is at work
-	largeBytes  int64           // journal.Options.LargeBytes
+	keepsLogs   bool            // the data directories have the format with kept log files
 	sharded     bool            // nodes have data shards
 	drifts      bool            // clocks gain and lose
 	even        bool            // nothing takes longer than it must: for measurements

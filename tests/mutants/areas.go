@@ -36,7 +36,7 @@ var areas = []area{
 	{"records", []string{"core", "core/*"}, []string{"core/wire", "core/queue", "core/catalog", "core/shard", "peerwire", "sim"}},
 	{"journal", []string{"journal", "journal/vfs/osfs*.go", "journal/vfs/mapping_linux.go", "journal/vfs/owner.go",
 		"journal/volume", "journal/cleaner", "journal/cleaner/*", "journal/commit", "journal/datadir",
-		"journal/filecache", "journal/flusher", "journal/format", "journal/identity", "journal/index", "journal/overlay",
+		"journal/filecache", "journal/flusher", "journal/format", "journal/identity", "journal/index", "journal/kept", "journal/overlay",
 		"journal/pack", "journal/reader", "journal/recovery", "journal/segment", "journal/wal", "journal/writer"},
 		[]string{"journal", "journal/index", "journal/pack", "journal/wal", "node"}},
 	{"node", []string{"node", "node/*"}, []string{"node", "server"}},

@@ -30,7 +30,8 @@ var knownBugs = []knownBug{
 	{
 		"a replica adopts a flush policy only with a new generation", "TestSeedsPutChangedSettingsIntoEffect",
 		"internal/core/shard/local/replica.go", "Replica.Redefine",
-		"def.Policy.Flush != r.Flush", "def.Gen > r.Gen",
+		"old == nil || def.Policy != old.Policy || def.Epoch != old.Epoch || def.Leader != old.Leader || def.Changing",
+		"old == nil || def.Gen > r.Gen",
 	},
 	{
 		"a leader keeps an unreachable follower", "TestSeedsStayAvailableUnderAimedFaults",

@@ -39,6 +39,7 @@ func features() (all []feature) {
 	all = append(all, liteTopics, storedSettings, minZones, failureTimeout, takenOver, lostTransactions, rejoined)
 	all = append(all, waitingDeadLetter, repairAfter, tieredTopic, mqttState, recordedLoss)
 	all = append(all, packedBacklog, deletedQueue, pendingReset, purgedQueue, removedSubscription, setAsideMessage)
+	all = append(all, keptLogFiles)
 	all = append(all, rabbitMQ4Features...)
 	all = append(all, chosenReplication, defaultReplicas, packed) // it moves what the others wrote
 	return append(all, restoredTopic)                             // a backup makes nodes keep acknowledged messages for a while, which prevents packs

@@ -195,9 +195,15 @@ func (h *Report) steps(nodes []core.NodeInfo, streams []*core.Stream) {
 	if len(h.Next) == 0 && h.unknown > 0 && len(h.Unanswered) > 0 {
 		add("retry, or run trine status on " + english.Nodes(h.Unanswered))
 	}
-	if len(h.Next) == 0 && h.Verdict != OK && h.Counts.Damaged == 0 {
+	if h.Counts.Damaged > 0 {
+		add(stepRepair)
+	}
+	if len(h.Next) == 0 && h.Verdict != OK {
 		add(stepCatchUp)
 	}
 }
 
-const stepCatchUp = "wait for all replicas to catch up"
+const (
+	stepCatchUp = "wait for all replicas to catch up"
+	stepRepair  = "wait until the corrupt replicas are repaired from other replicas; without one, restore a backup"
+)

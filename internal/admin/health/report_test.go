@@ -114,7 +114,7 @@ func TestEachFailureIsToldInAnOperatorsWords(t *testing.T) {
 		{"a copy a moment behind", three("alive", "alive", "alive"), found, lags(found[0], 3, 300*core.Millisecond),
 			OK, "", "", ""},
 		{"a damaged only copy", three("alive", "alive", "alive"), found, []from{{2, ReplicaReport{ID: found[1].ID, Local: &Ends{Damage: "12 entries"}}}},
-			Degraded, "damaged 1", "damaged mails: node 2: 12 entries", ""},
+			Degraded, "damaged 1", "damaged mails: node 2: 12 entries", stepRepair},
 	} {
 		h := looked(c.nodes, c.found, answering(c.nodes, c.said...))
 		var reasons, look []string

@@ -200,7 +200,8 @@ func (c *commands) alter() *cobra.Command {
 	flags.BoolVar(&f.all, "all", false, "change all brokers")
 	flags.StringVar(&f.mode, "mode", "", "replication mode: single, async, sync, strict or dledger")
 	flags.IntVar(&f.replicas, "replicas", 0, "replication factor, including the master")
-	flags.BoolVar(&f.flush, "flush", false, "flush messages to disk before acknowledging them (SYNC_FLUSH)")
+	flags.BoolVar(&f.flush, "flush", false, "flush messages to disk before acknowledging them (SYNC_FLUSH, the default); "+
+		"--flush=false selects ASYNC_FLUSH")
 	flags.BoolVar(&f.promote, "promote", false, "let a synchronous slave take over when its master fails")
 	flags.IntVar(&f.minZones, "min-zones", 0, "number of zones that must have a message before it is acknowledged")
 	flags.StringArrayVar(&f.settings, "setting", nil, "broker setting as NAME=VALUE, such as fileReservedTime=24 (repeatable); "+

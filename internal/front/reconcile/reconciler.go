@@ -155,6 +155,9 @@ func (r *Reconciler) compare(e *entry) *core.Alteration {
 	if e.modeRefused {
 		target.Mode, e.modeRefused = "", false
 	}
+	if a := target.defaultFlush(e.stream); a != nil {
+		return a
+	}
 	target.useInterimMode(r.core.Cluster(), e.stream, r.core.Cluster().Nodes)
 	return target.alteration(r.core.Cluster(), e.stream)
 }

@@ -24,6 +24,9 @@ type Target struct {
 		Policy core.Policy
 	}
 
+	// FlushesByDefault is set if the configuration specifies no flush policy, and the default one applies. See flush.go.
+	FlushesByDefault bool
+
 	Queue *core.QueueSettings // nil if the stream already has the right ones
 	Keep  *core.Keep          // nil: the retention stays as it is
 

@@ -5,7 +5,7 @@ import "trine/internal/core"
 // A connection cannot send more than its limit of pending requests in the time that the node takes to store them. On a
 // cloud volume, Options.BytesMax is too little to keep the disk busy. With Options.Widen, the limit therefore grows to a
 // fraction of the bytes that have recently completed. A connection whose requests stall, or are delayed on purpose, keeps
-// the usual limit, and so do all connections unless the node has plenty of memory.
+// the usual limit, and so do all connections once half of the budget is used. The tails of a wide topic alone use a quarter.
 const (
 	widenFactorMax = 4
 	widenPeriod    = core.Second
@@ -47,7 +47,7 @@ func (c *socket) atLimit() bool {
 	if c.owed < o.BytesMax {
 		return false
 	}
-	if c.completed == nil || c.owed >= widenFactorMax*o.BytesMax || o.Budget.Level() >= o.Budget.share(1) {
+	if c.completed == nil || c.owed >= widenFactorMax*o.BytesMax || o.Budget.Level() >= o.Budget.share(2) {
 		return true
 	}
 	return c.owed >= c.completed.add(c.Now().Mono, 0)/widenDivisor

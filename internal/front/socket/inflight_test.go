@@ -20,7 +20,7 @@ func TestLimitOfPendingRequestsGrowsWithTheirCompletionRate(t *testing.T) {
 		{"option not set", false, 1 << 20, 10 * core.Millisecond, 0, usual},
 		{"throttled", true, 1 << 20, 2 * core.Second, 0, usual},
 		{"after a pause", true, 1 << 20, 10 * core.Millisecond, 2 * widenPeriod, usual},
-		{"little memory", true, 8 * usual, 10 * core.Millisecond, 0, 2 * usual},
+		{"little memory", true, 4 * usual, 10 * core.Millisecond, 0, 2 * usual},
 	} {
 		now := core.Now{Mono: core.Minute}
 		nc, peer := net.Pipe()

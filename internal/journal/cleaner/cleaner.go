@@ -1,7 +1,10 @@
 package cleaner
 
 import (
+	"sync"
+
 	"trine/internal/core"
+	"trine/internal/journal/cleaner/collect"
 	"trine/internal/journal/cleaner/compaction"
 	"trine/internal/journal/cleaner/reclaim"
 	"trine/internal/journal/cleaner/recycle"
@@ -19,9 +22,11 @@ const (
 	defaultBudget = 8 << 20
 
 	// Work arrives while Clean runs. These limits make it return nevertheless, so that the next call has the current time.
-	extraSteps       = 4
-	catchUpBytesMax  = 1 << 30
-	readBytesPerUnit = 16 // reading so many bytes counts as copying one
+	extraSteps           = 4
+	catchUpBytesMax      = 1 << 30
+	readBytesPerUnit     = 16   // reading so many bytes counts as copying one
+	collectOperationsMax = 8192 // tables and holes
+	relocationsPerBudget = 64   // each takes three flushes, however small its span is
 )
 
 // Config has the settings for New.
@@ -35,6 +40,7 @@ type Config struct {
 type Stages struct {
 	Flusher   *flusher.Flusher
 	Recycler  *recycle.Recycler
+	Collector *collect.Collector
 	Retention *retention.Enforcer
 	Reclaimer *reclaim.Reclaimer
 	Compactor *compaction.Compactor
@@ -42,7 +48,8 @@ type Stages struct {
 	Reader    *reader.Reader    // has caches that expire
 }
 
-// Cleaner schedules the background work of a journal. Only one goroutine may use it at a time.
+// Cleaner schedules the background work of a journal. Only one goroutine may use it at a time, and another may call
+// EnforceOverdue.
 type Cleaner struct {
 	dir   *datadir.Dir
 	logs  *wal.FileSet
@@ -55,6 +62,10 @@ type Cleaner struct {
 	rewrites index.Queue     // may have segments to shrink or to compact
 	round    []core.StreamID // that the current round has not visited yet
 	roundAt  core.Stamp      // when that round began
+
+	shared     sync.Mutex // held for each step of the stages that EnforceOverdue also runs; guards the following fields
+	enforcedAt core.Stamp // when the last round of either goroutine began
+	flushedAt  core.Stamp // the latest time at which either has looked for due flushes since Clean was called
 }
 
 // New returns a cleaner that runs the given stages.
@@ -71,6 +82,9 @@ func (cl *Cleaner) Clean(now core.Stamp, budget int64) error {
 	if err := cl.Flusher.CheckFiles(); err != nil {
 		return err
 	}
+	cl.shared.Lock()
+	cl.flushedAt = now
+	cl.shared.Unlock()
 	p := newPass(cl, now, budget)
 	p.rewriteBytes += min(2*cl.cfg.TakeWritten(), catchUpBytesMax)
 	return p.run(p.stages()...)
@@ -79,8 +93,11 @@ func (cl *Cleaner) Clean(now core.Stamp, budget int64) error {
 // Compact compacts a stream if that is due. In its pauses, it runs the stages that writers depend on.
 func (cl *Cleaner) Compact(s *index.Stream, now core.Stamp) (bool, error) {
 	return cl.Compactor.Compact(s, now, func() error {
-		p := newPass(cl, now, 0)
-		return p.run(p.flush, p.recycle, p.dropSegments)
+		cl.shared.Lock()
+		latest := max(now, cl.flushedAt)
+		cl.shared.Unlock()
+		p := newPass(cl, latest, 0)
+		return p.run(p.flush, p.recycle, p.dropSegments, p.collect)
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/journal/cleaner"
+	"trine/internal/journal/cleaner/collect"
 	"trine/internal/journal/cleaner/compaction"
 	"trine/internal/journal/cleaner/reclaim"
 	"trine/internal/journal/cleaner/recycle"
@@ -19,6 +20,7 @@ func TestOnePassStoresACheckpointAndFreesWhatItCovers(t *testing.T) {
 		Flusher: r.Flusher, Reader: r.Reader, Rewriter: r.Rewriter,
 		Compactor: compaction.New(r.Index, r.Pipeline, r.Reader, r.Rewriter, compaction.Config{}),
 		Reclaimer: reclaim.New(r.Dir, r.Index, r.Pipeline, r.Flusher, r.Rewriter, reclaim.Config{}),
+		Collector: collect.New(r.Dir, r.Files, r.Index, r.Reader, r.Rewriter, collect.Config{}),
 		Retention: retention.New(r.Dir, r.Index, r.Pipeline, retention.Config{Clock: rig.Clock}),
 	}
 	stages.Recycler = recycle.New(r.Dir, r.Log, r.Files, r.Index, r.Pipeline, r.Reader, stages.Compactor,

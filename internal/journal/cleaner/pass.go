@@ -15,6 +15,7 @@ type pass struct {
 	// What remains of the limits. A step that exceeds one is completed.
 	flushSteps, recycleSteps   int
 	recycleBytes, rewriteBytes int64
+	collectOperations          int64
 }
 
 // stage performs one step of one kind of work, and reports whether more may follow.
@@ -24,7 +25,7 @@ func newPass(cl *Cleaner, now core.Stamp, budget int64) *pass {
 	if budget <= 0 {
 		budget = defaultBudget
 	}
-	p := &pass{cl: cl, now: now, budget: budget, recycleBytes: budget, rewriteBytes: budget}
+	p := &pass{cl: cl, now: now, budget: budget, recycleBytes: budget, rewriteBytes: budget, collectOperations: collectOperationsMax}
 	p.renewSteps()
 	return p
 }
@@ -40,7 +41,7 @@ func (p *pass) stages() []stage {
 	return []stage{p.flush, p.recycle,
 		func() (bool, error) { return p.cl.Recycler.BeginPurge(p.now) },
 		func() (bool, error) { return p.cl.VisitStreams(p.now) },
-		p.dropSegments, p.rewrite}
+		p.dropSegments, p.collect, p.rewrite, p.relocate}
 }
 
 func (p *pass) run(stages ...stage) error {
@@ -55,6 +56,11 @@ func (p *pass) run(stages ...stage) error {
 // step runs each stage once.
 func (p *pass) step(stages ...stage) (more bool, err error) {
 	p.cl.Reader.UnmapIdle(p.now)
+	return p.runEach(stages...)
+}
+
+// runEach runs the stages in order, and removes the files that each has freed.
+func (p *pass) runEach(stages ...stage) (more bool, err error) {
 	for _, next := range stages {
 		if err := p.cl.dir.Writable(); err != nil {
 			return false, err
@@ -72,7 +78,7 @@ func (p *pass) step(stages ...stage) (more bool, err error) {
 // flush stores the checkpoints of unsynced streams. The other stages free only what a stored checkpoint covers.
 func (p *pass) flush() (more bool, err error) {
 	for ; p.flushSteps > 0; p.flushSteps-- {
-		did, err := p.cl.Flusher.FlushDue(p.now, false)
+		did, err := p.cl.flushDue(p.now)
 		if err != nil {
 			p.flushSteps = 0
 			return false, err
@@ -91,6 +97,7 @@ func (p *pass) recycle() (bool, error) {
 		return false, nil
 	}
 	before := p.cost()
+	p.cl.Recycler.SetTime(p.now)
 	did, err := p.cl.Recycler.Recycle()
 	p.recycleBytes -= max(0, 2*(p.cost()-before)-p.cl.cfg.LogBytes)
 	if err != nil {
@@ -102,6 +109,33 @@ func (p *pass) recycle() (bool, error) {
 }
 
 func (p *pass) dropSegments() (bool, error) { return false, p.cl.Reclaimer.DropSegments() }
+
+// collect frees the garbage of a kept file.
+func (p *pass) collect() (bool, error) {
+	if p.collectOperations <= 0 {
+		return false, nil
+	}
+	before := p.cl.Collector.Operations()
+	did, err := p.cl.Collector.Collect(p.now)
+	p.collectOperations -= p.cl.Collector.Operations() - before
+	if did && p.cl.Collector.Operations() > before+1 { // punching holes takes long, and the log must not grow meanwhile
+		p.renewSteps()
+	}
+	return did, err
+}
+
+// relocate moves a span out of a kept file that is mostly garbage.
+func (p *pass) relocate() (bool, error) {
+	if p.rewriteBytes <= 0 {
+		return false, nil
+	}
+	before := p.cost()
+	did, err := p.cl.Collector.Relocate(p.now)
+	if did {
+		p.rewriteBytes -= max(p.cost()-before, p.budget/relocationsPerBudget)
+	}
+	return did, err
+}
 
 // rewrite shrinks or compacts the next stream that needs it. That stream gets another turn after the others.
 func (p *pass) rewrite() (bool, error) {

@@ -16,6 +16,8 @@ const (
 // VisitStreams continues the round over all streams, until one of them has required work. It reports whether to call it
 // again.
 func (cl *Cleaner) VisitStreams(now core.Stamp) (did bool, err error) {
+	cl.shared.Lock()
+	defer cl.shared.Unlock()
 	if len(cl.round) == 0 {
 		err := cl.beginRound(now)
 		if err != nil && core.KindOf(err) != core.Full { // the round may free space
@@ -58,8 +60,7 @@ func (cl *Cleaner) beginRound(now core.Stamp) error {
 	if since := now - cl.roundAt; since >= 0 && since < RoundMs {
 		return nil
 	}
-	cl.roundAt = now
-	cl.Recycler.SetTime(now)
+	cl.roundAt, cl.enforcedAt = now, now
 	cl.Reader.ExpireVerified(now)
 	cl.index.Lock()
 	count := cl.index.LenLocked()
@@ -87,7 +88,7 @@ func (cl *Cleaner) beginRound(now core.Stamp) error {
 func (cl *Cleaner) schedule(s *index.Stream) {
 	cl.index.Lock()
 	defer cl.index.Unlock()
-	if !slices.ContainsFunc(s.Parts, func(p format.Part) bool { return p.IsClosedSegment() }) {
+	if !slices.ContainsFunc(s.Parts, func(p format.Part) bool { return p.IsReplaceable() }) {
 		return
 	}
 	if s.Reclaim != nil {

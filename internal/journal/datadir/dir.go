@@ -63,8 +63,11 @@ func (d *Dir) Acquire() (io.Closer, error) {
 	return d.Lock(path.Join(d.Path, vfs.LockName))
 }
 
-// FileName returns the path of a segment or pack.
+// FileName returns the path of a segment, pack or kept file.
 func (d *Dir) FileName(k format.FileID) string {
+	if k.Kind == format.InKept {
+		return path.Join(d.Path, vfs.LogDir, fmt.Sprintf("%016x%s", k.Number, format.KeptSuffix))
+	}
 	if k.Kind == format.InPack {
 		return path.Join(d.Path, vfs.PackDir, fmt.Sprintf("%016x.pack", k.Number))
 	}

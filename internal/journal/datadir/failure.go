@@ -133,6 +133,13 @@ func (f *guardedFile) WriteAt(b []byte, pos int64) (int, error) {
 	return n, f.fs.checkChange(err)
 }
 
+func (f *guardedFile) Erase(pos, n int64) error {
+	if err := f.fs.Failure(); err != nil {
+		return err
+	}
+	return f.fs.checkChange(f.File.Erase(pos, n))
+}
+
 func (f *guardedFile) Truncate(size int64) error {
 	if err := f.fs.Failure(); err != nil {
 		return err

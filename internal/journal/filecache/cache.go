@@ -33,6 +33,7 @@ type Cache struct {
 	obsolete   []*Handle                                // obsolete and unpinned, but not yet removed
 	lastNumber uint64                                   // the highest file number in use
 	unverified map[format.FileID]datadir.InheritedRange // segments that were not flushed since recovery
+	kept       []keptFile                               // in the order of their generations
 }
 
 // New returns an empty cache for the files of dir.
@@ -119,9 +120,10 @@ func (c *Cache) MarkObsolete(k format.FileID) {
 	delete(c.unverified, k)
 	h := c.handles[k]
 	if h == nil {
-		h = &Handle{ID: k, Name: c.dir.FileName(k)}
+		h = &Handle{ID: k, Name: c.nameLocked(k)}
 	}
 	h.obsolete = true
+	c.forgetKeptLocked(k)
 	if h.pins > 0 {
 		return
 	}
@@ -160,7 +162,7 @@ func (c *Cache) RemoveObsolete(closing ...*Handle) {
 func (c *Cache) pinLocked(k format.FileID) *Handle {
 	h := c.handles[k]
 	if h == nil {
-		h = &Handle{ID: k, Name: c.dir.FileName(k)}
+		h = &Handle{ID: k, Name: c.nameLocked(k)}
 		c.handles[k] = h
 	} else if h.elem != nil {
 		c.idle.Remove(h.elem)

@@ -1,5 +1,5 @@
-// Package filecache opens, flushes and removes segments and packs, and assigns their numbers. It also pins log files,
-// so that readers can treat all files alike.
+// Package filecache opens, flushes and removes segments, packs and kept files, and assigns their numbers. It also pins log
+// files, so that readers can treat all files alike.
 //
 //	        Pin            Release          beyond FilesMax
 //	closed ─────▶ pinned ◀─────────▶ idle ─────────────────▶ closed

@@ -83,6 +83,10 @@ func (c *Cache) Open(h *Handle) (vfs.File, error) {
 	if err != nil {
 		return nil, &format.CorruptionError{File: h.Name, Err: err}
 	}
+	if h.ID.Kind == format.InKept { // its footers identify it
+		h.f = f
+		return f, nil
+	}
 	magic := uint32(format.SegmentMagic)
 	if h.ID.Kind == format.InPack {
 		magic = format.PackMagic
@@ -110,7 +114,9 @@ func (c *Cache) Invalidate(k format.FileID) {
 // PartName returns the name of the file that contains a part.
 func (c *Cache) PartName(p *format.Part) string {
 	if p.Kind != format.InLog {
-		return c.dir.FileName(format.FileID{Kind: p.Kind, Number: p.File})
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return c.nameLocked(format.FileID{Kind: p.Kind, Number: p.File})
 	}
 	h := c.Pin(format.InLog, p.File)
 	defer c.Release(h)

@@ -16,6 +16,7 @@ type segmentFlush struct {
 	s        *index.Stream
 	p        format.Part // the segment before the flush, or zero if there is none
 	last     core.Index  // the stream's last entry before the flush
+	later    core.Index  // the first index of an open segment that was begun during the flush, or 0
 	cp       *core.Checkpoint
 	rec      *core.Reclaim
 	recorded bool
@@ -29,6 +30,9 @@ type segmentFlush struct {
 // covers reports whether what the checkpoint covers is flushed. A stream without an open segment may
 // have begun one during the flush.
 func (o *segmentFlush) covers() bool {
+	if o.cp != nil && o.later != 0 && o.cp.Index >= o.later { // a truncation or an install has replaced the flushed entries
+		return false
+	}
 	if o.p.Kind == 0 {
 		return o.cp == nil || o.cp.Index <= o.last
 	}
@@ -106,6 +110,9 @@ func (fl *Flusher) recordFlushes(all []segmentFlush) error {
 func (fl *Flusher) addNotes(batch *wal.Batch, o *segmentFlush) {
 	s, p := o.s, &o.p
 	q, _ := fl.index.OpenSegment(s, false)
+	if q.Kind != 0 && q.File != p.File {
+		o.later = q.First
+	}
 	fl.index.Lock()
 	known, removed := s.Durable, s.Removed
 	o.cp, o.rec = s.PendingCheckpoint, s.PendingReclaim

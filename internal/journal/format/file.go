@@ -19,7 +19,8 @@ const (
 	FileVersion     = 1
 	FileHeaderBytes = 64
 
-	TempSuffix = ".tmp" // marks a file that is still being written
+	TempSuffix = ".tmp"  // marks a file that is still being written
+	KeptSuffix = ".kept" // follows the generation in the name of a kept file
 )
 
 // ChunkBytes is the unit in which segments and packs are read and copied: 1 MiB, and room to find its first frame.
@@ -28,15 +29,16 @@ const ChunkBytes = 1<<20 + 128<<10
 // FileKind is the type of a file that contains frames.
 type FileKind uint8
 
-func (k FileKind) String() string { return [...]string{"?", "log", "pack", "segment"}[k&3] }
+func (k FileKind) String() string { return [...]string{"?", "log", "pack", "segment", "kept"}[k] }
 
 const (
 	InLog     FileKind = 1 + iota // a file of the write-ahead log, identified by its generation
 	InPack                        // a pack, which streams share
 	InSegment                     // a segment, which belongs to one stream
+	InKept                        // a former log file that was kept in place, identified by its generation
 )
 
-// FileID identifies a log file by its generation, or a segment or pack by its number.
+// FileID identifies a log file or a kept file by its generation, or a segment or pack by its number.
 type FileID struct {
 	Kind   FileKind
 	Number uint64

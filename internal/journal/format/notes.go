@@ -26,6 +26,9 @@ func EncodePart(e *varint.Encoder, p *Part) {
 	e.Int(int64(p.MaxTime))
 	e.Int(int64(p.FirstTime))
 	e.Int(int64(p.LiveOffsets))
+	if p.IsSpan() {
+		e.Uint(uint64(p.LaterFiles))
+	}
 }
 
 // DecodePart decodes a part. It fails d if the part is invalid.
@@ -37,7 +40,10 @@ func DecodePart(d *varint.Decoder) Part {
 	p.Next = p.Base + core.Offset(d.Int())
 	p.MaxTime, p.FirstTime = core.Stamp(d.Int()), core.Stamp(d.Int())
 	p.LiveOffsets = core.Offset(d.Int())
-	if p.Kind < InLog || p.Kind > InSegment || p.Pos < 0 || p.End < p.Pos {
+	if p.IsSpan() {
+		p.LaterFiles = uint32(d.Uint())
+	}
+	if p.Kind < InLog || p.Kind > InKept || p.Pos < 0 || p.End < p.Pos {
 		d.Fail("invalid kind or position")
 	}
 	return p
@@ -83,12 +89,12 @@ func FlushedNote(p *Part, catchUp bool) []byte {
 	})
 }
 
-// PartsNote returns the data of a note that replaces segments with p, or removes them if p is zero.
+// PartsNote returns the data of a note that replaces segments and spans with p, or removes them if p is zero.
 func PartsNote(old []Part, p Part) []byte {
 	return varint.Of(func(e *varint.Encoder) {
 		e.Uint(uint64(len(old)))
 		for i := range old {
-			e.Uint(old[i].File)
+			e.Uint(old[i].Key())
 		}
 		if p.Kind == 0 {
 			EncodeParts(e, nil)

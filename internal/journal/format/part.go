@@ -17,9 +17,13 @@ const (
 
 // Part is a byte range of a file that contains a stream's entries First to Last, in order. Readers skip other frames in
 // it.
+//
+// A part of the kind InKept is a span: its entries are spread over the kept files from File to LastFile, whose tables
+// locate them (see package kept). Only the difference between its End and Pos is meaningful.
 type Part struct {
 	Kind        FileKind
 	Flags       uint8
+	LaterFiles  uint32 // of a span: the generation of its last file minus File
 	File        uint64
 	Pos, End    int64
 	First, Last core.Index
@@ -32,8 +36,33 @@ type Part struct {
 // Bytes returns the size of the byte range.
 func (p *Part) Bytes() int64 { return p.End - p.Pos }
 
-// IsClosedSegment reports whether the part is a segment whose end the log records. The synced path can still extend it.
-func (p *Part) IsClosedSegment() bool { return p.Kind == InSegment && p.Flags&PartOpen == 0 }
+// IsSpan reports whether the part is a span.
+func (p *Part) IsSpan() bool { return p.Kind == InKept }
+
+// LastFile returns the generation of a span's last file.
+func (p *Part) LastFile() uint64 { return p.File + uint64(p.LaterFiles) }
+
+// Covers reports whether the part is a span that can have entries in the kept file of a generation.
+func (p *Part) Covers(gen uint64) bool { return p.IsSpan() && p.File <= gen && gen <= p.LastFile() }
+
+// IsReplaceable reports whether the part is a closed segment or a span. The cleaner removes and rewrites both in the same way.
+func (p *Part) IsReplaceable() bool {
+	return p.IsSpan() || p.Kind == InSegment && p.Flags&PartOpen == 0
+}
+
+// spanKeyBit distinguishes the keys of spans from the numbers of segments.
+const spanKeyBit = 1 << 63
+
+// Key identifies a segment or a span among the parts of its stream. It is 0 for other parts.
+func (p *Part) Key() uint64 {
+	switch p.Kind {
+	case InSegment:
+		return p.File
+	case InKept:
+		return spanKeyBit | uint64(p.First)
+	}
+	return 0
+}
 
 // ContainsRecord reports whether both the offset and the bytes of a record are within the part.
 func (p *Part) ContainsRecord(r core.StoredRecord) bool {

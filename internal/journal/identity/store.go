@@ -49,3 +49,6 @@ func (s *Store) Report() core.DiskReport {
 	r.Disk = cmp.Or(s.replacementID, s.dir.ID)
 	return r
 }
+
+// Version returns the format version of the directory. It never waits for the disk.
+func (s *Store) Version() int { return int(s.version.Load()) }

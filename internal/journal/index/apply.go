@@ -95,6 +95,20 @@ func (idx *Index) DiscardLocked(ps []format.Part) {
 	for _, n := range format.SegmentNumbers(ps) {
 		idx.files.MarkObsolete(format.FileID{Kind: format.InSegment, Number: n})
 	}
+	for i := range ps {
+		if ps[i].IsSpan() {
+			idx.discardedSpans = append(idx.discardedSpans, ps[i])
+		}
+	}
+}
+
+// TakeDiscardedSpans returns the spans that were removed from their streams since the last call.
+func (idx *Index) TakeDiscardedSpans() []format.Part {
+	idx.Lock()
+	defer idx.Unlock()
+	spans := idx.discardedSpans
+	idx.discardedSpans = nil
+	return spans
 }
 
 // InLogLocked returns the streams that have frames in a generation of the log.

@@ -13,8 +13,6 @@ func (s *Stream) Check() error {
 	switch {
 	case s.Writing || s.MarkingIdle:
 		return errors.New("a write or an idle mark is still in progress")
-	case s.Bulk != nil && s.Bulk.Extending:
-		return errors.New("a segment is still being extended")
 	case (s.Removed || !s.Stored) && (len(s.Parts)+len(s.CatchUp) > 0 || s.HasCheckpoint):
 		return errors.New("it has data although it is not stored")
 	case s.Corruption != "": // recovery keeps whatever it can read

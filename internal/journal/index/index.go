@@ -33,6 +33,8 @@ type Index struct {
 	recovering bool
 	deleted    bool // see NeedsPurgeLocked
 	reclaimed  Queue
+
+	discardedSpans []format.Part
 }
 
 // New returns an empty index, which is in recovery until EndRecovery.

@@ -95,8 +95,8 @@ func Divisible(h *format.Header, data []byte) bool {
 	return ok && b.Base == h.Base && b.Codec() == record.None && !b.Named() && !b.Control()
 }
 
-// RetentionStart returns where the stream should start by all its rules, and by its size limit alone. It seals the parts
-// before that offset. The caller holds the index lock.
+// RetentionStart returns where the stream should start by all its rules, and by its size limit alone. The
+// caller holds the index lock.
 func (s *Stream) RetentionStart(now core.Now) (start, bySize core.Offset) {
 	k := s.Retention
 	if k == nil || k.MsMax <= 0 && k.BytesMax <= 0 {
@@ -116,9 +116,6 @@ func (s *Stream) RetentionStart(now core.Now) (start, bySize core.Offset) {
 		old := k.MsMax > 0 && p.MaxTime >= 0 && p.MaxTime < cutoff
 		large := k.BytesMax > 0 && total-p.Bytes() >= k.BytesMax
 		total -= p.Bytes()
-		if (old || large) && !s.Seal(p) {
-			break
-		}
 		if large {
 			bySize = max(bySize, p.Next)
 		}

@@ -91,12 +91,15 @@ func (s *Stream) Trim(discard func([]format.Part)) {
 	}
 }
 
-// dropReclaimed forgets the parts of shared files that have no live records, so that a queue's memory depends only on its
+// dropReclaimed forgets the parts in the log and in packs that have no live records, so that a queue's memory depends only on its
 // backlog.
 func (s *Stream) dropReclaimed() {
+	if s.Publishing != nil { // replaying the note would not drop the segments and spans that the descriptor has in their place
+		return
+	}
 	k, left := s.Liveness(), []format.Part(nil)
 	for _, p := range s.Parts {
-		if p.Kind == format.InSegment || k.NeedsPart(&p) {
+		if p.Kind == format.InSegment || p.IsSpan() || k.NeedsPart(&p) {
 			left = append(left, p)
 		}
 	}
@@ -114,7 +117,7 @@ func (s *Stream) install(h *format.Header, data []byte, at format.Location, disc
 		s.truncate(h.Index+1, h.Base, discard)
 	} else {
 		discard(s.Parts)
-		s.Parts = nil
+		s.Parts, s.Publishing = nil, nil
 	}
 	filled, above := format.TruncateParts(s.CatchUp, c.Index+1)
 	discard(above)
@@ -138,6 +141,9 @@ func (s *Stream) truncate(from core.Index, base core.Offset, discard func([]form
 	var g []format.Part
 	s.Parts, g = format.TruncateParts(s.Parts, from)
 	s.Durable, s.NeedsTruncate = nil, false
+	if p := s.Publishing; p != nil && (p.CutAt == 0 || from < p.CutAt) {
+		p.CutAt, p.CutBase = from, base
+	}
 	s.Version++
 	if n := len(s.Parts); n > 0 && base >= 0 {
 		s.Parts[n-1].Next = min(s.Parts[n-1].Next, base)
@@ -208,7 +214,8 @@ func (s *Stream) applySegmentNote(h *format.Header, data []byte, discard func([]
 	return d.End()
 }
 
-// replaceSegments replaces segments with ps, and returns the parts that are no longer needed.
+// replaceSegments replaces the segments and spans that have the given keys with ps,
+// and returns the parts that are no longer needed.
 func (s *Stream) replaceSegments(old []uint64, ps []format.Part) (removed []format.Part) {
 	s.Version++
 	if s.Durable != nil && slices.Contains(old, s.Durable.File) {
@@ -218,7 +225,7 @@ func (s *Stream) replaceSegments(old []uint64, ps []format.Part) (removed []form
 	left := s.Parts[:0]
 	for i := range s.Parts {
 		p := s.Parts[i]
-		if p.Kind == format.InSegment && slices.Contains(old, p.File) {
+		if slices.Contains(old, p.Key()) {
 			if at < 0 {
 				at = len(left)
 			}
@@ -233,7 +240,7 @@ func (s *Stream) replaceSegments(old []uint64, ps []format.Part) (removed []form
 	}
 	var cut []format.Part
 	end := removed[len(removed)-1]
-	if end.Flags&format.PartTruncated != 0 || end.File != old[len(old)-1] { // by an install during the rewrite
+	if end.Flags&format.PartTruncated != 0 || end.Key() != old[len(old)-1] { // by an install during the rewrite
 		ps, cut = format.TruncateParts(ps, end.Last+1)
 		format.LimitTruncatedPart(ps, end.Next)
 	}

@@ -1,6 +1,9 @@
 package index
 
 import (
+	"slices"
+	"sort"
+
 	"trine/internal/core"
 	"trine/internal/journal/format"
 )
@@ -31,8 +34,6 @@ type Stream struct {
 	Undecodable    UndecodableBatch
 	Unconfirmed    bool // Retention was written by an earlier process, and may be outdated
 	MayBeTruncated bool // see core.Recovered.Unflushed
-
-	Bulk *BulkState // nil for most streams; only the stream's writer changes the pointer
 
 	FileRefs
 	WriterState
@@ -66,12 +67,8 @@ type WriterState struct {
 	PlannedCheckpoint core.Index
 	PlannedPath       core.Flush
 	PlannedStored     bool
-	Busy              bool        // the call has listed the stream for an update of Bulk
-	PlannedStart      core.Offset // the highest start offset that the call sets, or 0
-	CallBytes         int64       // the size of the call's entries
-	CallRecords       int64       // the number of their offsets
-	TornSegment       uint64      // the segment that has bytes of a rejected write after its end
-	RejectedAttempt   uint64      // see core.Write.Attempt
+	TornSegment       uint64 // the segment that has bytes of a rejected write after its end
+	RejectedAttempt   uint64 // see core.Write.Attempt
 }
 
 // FlushState describes the open segment. Package flusher shares it with the stream's writer.
@@ -100,7 +97,16 @@ type FlushState struct {
 // CleanerState is the cleaner's progress in a stream. A restart forgets it.
 type CleanerState struct {
 	Partial *PartialEntry          // where the last compaction stopped, if its keys did not fit
-	Uses    map[uint64]*SegmentUse // by segment
+	Uses    map[uint64]*SegmentUse // by format.Part.Key
+
+	Publishing *Publication // not nil while a pack with the stream's new parts is being flushed
+}
+
+// Publication records what happens to a stream between the encoding of its descriptor and the switch to the new parts.
+// Recovery applies the same notes to the new parts, and must not need a file that the switch has freed.
+type Publication struct {
+	CutAt   core.Index  // the lowest index from which entries were truncated, or 0
+	CutBase core.Offset // its offset, or -1 if that is unknown
 }
 
 // PartialEntry is a batch in which only the keys below an offset were compacted. A restart forgets it, and repeats them.
@@ -178,6 +184,22 @@ func (s *Stream) RefersTo(k format.FileKind, file uint64) bool {
 		}
 	}
 	return false
+}
+
+// Has reports whether the stream still has a segment or span.
+func (s *Stream) Has(p *format.Part) bool {
+	return slices.ContainsFunc(s.Parts, func(q format.Part) bool { return q.Key() == p.Key() })
+}
+
+// Span returns the span that begins at an index and covers the kept file of a generation, or nil.
+func (s *Stream) Span(first core.Index, gen uint64) *format.Part {
+	i := sort.Search(len(s.Parts), func(i int) bool { return s.Parts[i].First >= first })
+	for ; i < len(s.Parts) && s.Parts[i].First == first; i++ {
+		if s.Parts[i].Covers(gen) {
+			return &s.Parts[i]
+		}
+	}
+	return nil
 }
 
 // AddEntry adds an entry at a location. It returns the catch-up parts that the entry replaces.

@@ -182,6 +182,10 @@ func (f *memoryFile) resize(size int64) {
 	f.b = f.b[:size]
 }
 
+func (h *handle) Erase(pos, n int64) error { return vfs.WriteZeros(h, pos, n) }
+
+func (*handle) Prefetch(int64, int64) {}
+
 func (h *handle) Truncate(size int64) error {
 	f, err := h.copyUp()
 	if err != nil {

@@ -31,7 +31,7 @@ func TestStreamDescriptorsRoundTrip(t *testing.T) {
 			}
 		}
 	}
-	for _, p := range []format.Part{{Kind: 0}, {Kind: format.InSegment + 1}, {Kind: format.InLog, Pos: -1}, {Kind: format.InLog, Pos: 2, End: 1}} {
+	for _, p := range []format.Part{{Kind: 0}, {Kind: format.InKept + 1}, {Kind: format.InLog, Pos: -1}, {Kind: format.InLog, Pos: 2, End: 1}} {
 		d := varint.Decode(varint.Of(func(e *varint.Encoder) { format.EncodePart(e, &p) }))
 		format.DecodePart(d)
 		journaltest.ExpectError(t, fmt.Sprintf("%+v", p), d.End(), "malformed")

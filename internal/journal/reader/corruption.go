@@ -9,6 +9,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/journal/filecache"
 	"trine/internal/journal/format"
+	"trine/internal/journal/index"
 	"trine/internal/journal/vfs"
 )
 
@@ -19,7 +20,22 @@ import (
 // skips reports whether the cursor continues after err.
 func (c *cursor) skips(err error) bool {
 	var d *format.CorruptionError
-	return c.skipCorrupt && errors.As(err, &d) && d.Permanent()
+	skips := c.skipCorrupt && errors.As(err, &d) && d.Permanent()
+	c.skipped = c.skipped || skips
+	return skips
+}
+
+var errMoved = errors.New("the entries were moved during the read")
+
+// mayHaveSkippedMoved reports whether what the read has skipped as corrupt may have been moved and erased instead. version is
+// that of the stream's parts before the read.
+func (c *cursor) mayHaveSkippedMoved(s *index.Stream, version uint32) bool {
+	if !c.skipped || !c.erasable {
+		return false
+	}
+	c.rd.index.Lock()
+	defer c.rd.index.Unlock()
+	return s.Version != version
 }
 
 // readSkipping is like readPart, but continues after corrupt data if skipCorrupt is set.

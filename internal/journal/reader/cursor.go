@@ -27,6 +27,10 @@ type cursor struct {
 	exact       bool            // the current part is read from the first entry that is requested
 	next        indexPoint      // the current frame; if full is set, the one that did not fit
 
+	sections int  // of spans, that the read has entered
+	erasable bool // the read has used a file in which the cleaner erases entries after it has moved them
+	skipped  bool // the read has skipped corrupt data
+
 	firstMax int         // see core.Load.FirstMax
 	from     core.Offset // of the first record that is requested
 	oversize int         // the size of a first entry that exceeds firstMax and was not read, or 0

@@ -11,6 +11,7 @@ import (
 	"trine/internal/journal/filecache"
 	"trine/internal/journal/format"
 	"trine/internal/journal/index"
+	"trine/internal/journal/kept"
 )
 
 const (
@@ -27,6 +28,7 @@ type Reader struct {
 	dir   *datadir.Dir
 	files *filecache.Cache
 	index *index.Index
+	kept  *kept.Store
 
 	buffers [len(bufferSizes)]sync.Pool // of *[]byte
 	windows windows
@@ -39,7 +41,7 @@ type Reader struct {
 
 // New returns a reader with empty caches.
 func New(dir *datadir.Dir, files *filecache.Cache, idx *index.Index) *Reader {
-	return &Reader{dir: dir, files: files, index: idx}
+	return &Reader{dir: dir, files: files, index: idx, kept: kept.NewStore(dir, files)}
 }
 
 // Close closes all windows.
@@ -135,37 +137,20 @@ func (rd *Reader) LoadOnce(l *core.Load) (es []core.Entry, changed bool, err err
 		checked: verifiedRange{period: rd.Period()}, firstMax: l.FirstMax, from: from}
 	rd.index.Unlock()
 
-	for i := range ps {
-		p := &ps[i]
-		c.reserveEntries(hs[i], p)
-		at := p.Pos
-		c.exact = p.Kind == format.InSegment
-		if c.exact {
-			at, c.exact, err = rd.start(hs[i], p, l, from)
-		}
-		if err == nil {
-			err = c.readSkipping(hs[i], p, at, func(h *format.Header, data []byte) bool {
-				if mappable(l, p) {
-					c.recordFrame(h, data)
-				}
-				return c.take(h, data, l, from)
-			})
-		}
-		c.saveVerified(hs[i])
-		c.keepFrames(p, err)
-		if c.full && p.Kind == format.InSegment {
-			hintsOf(hs[i]).saveResumePoint(c.next)
-		}
-		if c.skips(err) {
-			err = nil
-		}
-		if err != nil || c.full {
-			break
-		}
+	passed := func(p *format.Part) bool { return l.ByIndex && p.Last < l.Index || !l.ByIndex && p.Next <= from }
+	for i := 0; i < len(ps) && err == nil && !c.full; i++ {
+		c.erasable = c.erasable || ps[i].Kind == format.InLog || ps[i].IsSpan()
+		err = c.eachRange(hs[i], &ps[i], passed, func(h *filecache.Handle, p *format.Part) (bool, error) {
+			err := c.loadRange(h, p, l)
+			return !c.full, err
+		})
 	}
 	rd.files.Release(hs...)
 	if c.oversize > 0 {
 		return nil, false, oversizeError(c.oversize)
+	}
+	if c.mayHaveSkippedMoved(s, ver) {
+		return nil, true, errMoved
 	}
 	if n := len(ps); l.Past && err == nil && n > 0 && len(c.entries) == 0 { // all of that is lost
 		on := *l
@@ -182,6 +167,33 @@ func (rd *Reader) LoadOnce(l *core.Load) (es []core.Entry, changed bool, err err
 	changed = s.Version != ver
 	rd.index.Unlock()
 	return c.entries, changed, err
+}
+
+// loadRange adds the wanted entries of a byte range to the result of a load.
+func (c *cursor) loadRange(file *filecache.Handle, p *format.Part, l *core.Load) (err error) {
+	c.reserveEntries(file, p)
+	at := p.Pos
+	c.exact = p.Kind == format.InKept && len(c.entries) > 0
+	if p.Kind == format.InSegment {
+		at, c.exact, err = c.rd.start(file, p, l, c.from)
+	}
+	if err == nil {
+		err = c.readSkipping(file, p, at, func(h *format.Header, data []byte) bool {
+			if mappable(l, p) {
+				c.recordFrame(h, data)
+			}
+			return c.take(h, data, l, c.from)
+		})
+	}
+	c.saveVerified(file)
+	c.keepFrames(p, err)
+	if c.full && p.Kind == format.InSegment {
+		hintsOf(file).saveResumePoint(c.next)
+	}
+	if c.skips(err) {
+		return nil
+	}
+	return err
 }
 
 // pinParts copies the parts that a load wants and pins their files.
@@ -223,7 +235,14 @@ func (rd *Reader) ScanPart(s *index.Stream, p *format.Part, fn func(*format.Head
 	h := rd.files.Pin(p.Kind, p.File)
 	defer rd.files.Release(h)
 	c := cursor{rd: rd, stream: s.ID}
-	return c.readPart(h, p, p.Pos, fn)
+	more := true
+	return c.eachRange(h, p, nonePassed, func(file *filecache.Handle, p *format.Part) (bool, error) {
+		err := c.readPart(file, p, p.Pos, func(h *format.Header, data []byte) bool {
+			more = fn(h, data)
+			return more
+		})
+		return more, err
+	})
 }
 
 // SalvagePart passes the readable entries of a part to fn, and marks the stream as corrupt if some are corrupt. It

@@ -55,27 +55,45 @@ func (rd *Reader) loadRecords(id core.StreamID, wanted []core.StoredRecord) []co
 	return found
 }
 
-// pinRecords pins the file of the part that contains the first record, and returns how many of the leading records lie
-// in that part. It returns nil and 1 if the first record's position is outside its part.
+// pinRecords pins the file that contains the first record, and returns how many of the leading records lie in the same
+// part of that file. It returns nil and 1 if the first record is not at its position.
 func (rd *Reader) pinRecords(id core.StreamID, wanted []core.StoredRecord) (*filecache.Handle, int) {
+	h, p := rd.pinPart(id, wanted[0].Offset)
+	ranges := []format.Part{p}
+	if p.IsSpan() {
+		rd.files.Release(h)
+		h, ranges = rd.extentsAround(id, &p, wanted[0].Offset)
+	}
+	if h == nil {
+		return nil, 1
+	}
+	n := 0
+	for ; n < len(wanted) && wanted[n].Offset < p.Next; n++ {
+		i := sort.Search(len(ranges), func(i int) bool { return ranges[i].Next > wanted[n].Offset })
+		if i == len(ranges) || !ranges[i].ContainsRecord(wanted[n]) {
+			break
+		}
+	}
+	if n == 0 {
+		rd.files.Release(h)
+		return nil, 1
+	}
+	return h, n
+}
+
+// pinPart returns the first part of a stream that ends after an offset, and pins its file. It returns nil if there is none.
+func (rd *Reader) pinPart(id core.StreamID, o core.Offset) (*filecache.Handle, format.Part) {
 	rd.index.Lock()
 	defer rd.index.Unlock()
 	s := rd.index.GetLocked(id)
 	if s == nil || s.Removed {
-		return nil, 1
+		return nil, format.Part{}
 	}
-	i := sort.Search(len(s.Parts), func(i int) bool { return s.Parts[i].Next > wanted[0].Offset })
+	i := sort.Search(len(s.Parts), func(i int) bool { return s.Parts[i].Next > o })
 	if i == len(s.Parts) {
-		return nil, 1
+		return nil, format.Part{}
 	}
-	p, n := &s.Parts[i], 0
-	for n < len(wanted) && p.ContainsRecord(wanted[n]) {
-		n++
-	}
-	if n == 0 {
-		return nil, 1
-	}
-	return rd.files.Pin(p.Kind, p.File), n
+	return rd.files.Pin(s.Parts[i].Kind, s.Parts[i].File), s.Parts[i]
 }
 
 // adjacentRecords returns how many of the leading records are read together. It is at least 1.

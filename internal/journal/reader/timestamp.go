@@ -47,13 +47,18 @@ func (rd *Reader) findStamp(c *cursor, stamp core.Stamp) (o core.Offset, at core
 	}
 	rd.index.Unlock()
 	o, at = -1, -1
-	for i := range ps {
-		o, at, err = c.findIn(hs[i], &ps[i], stamp, start)
-		if err != nil || o >= 0 {
-			break
-		}
+	passed := func(p *format.Part) bool { return p.MaxTime < stamp || p.Next <= start }
+	for i := 0; i < len(ps) && err == nil && o < 0; i++ {
+		c.erasable = c.erasable || ps[i].Kind == format.InLog || ps[i].IsSpan()
+		err = c.eachRange(hs[i], &ps[i], passed, func(h *filecache.Handle, p *format.Part) (more bool, err error) {
+			o, at, err = c.findIn(h, p, stamp, start)
+			return o < 0, err
+		})
 	}
 	rd.files.Release(hs...)
+	if c.mayHaveSkippedMoved(s, ver) {
+		return -1, -1, true, errMoved
+	}
 	if err == nil && hasGap && (o < 0 || o > gap) {
 		o, at, err = -1, -1, gaps.errorAt(gap)
 	}

@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -26,7 +27,7 @@ type foundLog struct {
 	header []byte // from which h was parsed
 }
 
-// readLogs replays the log files after the generation covered, and lists the others as spares.
+// readLogs replays the log files after the generation covered, and lists the others as spares or kept files.
 func (rc *recovery) readLogs(covered uint64) error {
 	names, err := rc.Dir.List(rc.logPath)
 	if err != nil {
@@ -38,6 +39,7 @@ func (rc *recovery) readLogs(covered uint64) error {
 		if strings.HasSuffix(n, format.TempSuffix) {
 			rc.leftovers = append(rc.leftovers, path.Join(rc.logPath, n))
 		}
+		rc.addKept(n)
 		slot, err := strconv.Atoi(strings.TrimSuffix(n, ".wal"))
 		if err != nil || !strings.HasSuffix(n, ".wal") {
 			continue
@@ -51,10 +53,9 @@ func (rc *recovery) readLogs(covered uint64) error {
 			return err
 		}
 		if h.Gen <= covered {
-			if f.Data != nil {
-				f.Data.Close()
+			if err := rc.addCovered(f, h.Gen); err != nil {
+				return err
 			}
-			rc.logState.Spares = append(rc.logState.Spares, f.Name)
 			continue
 		}
 		f.Gen = h.Gen
@@ -65,8 +66,10 @@ func (rc *recovery) readLogs(covered uint64) error {
 		var free []foundLog
 		live, free = newestContiguous(live)
 		for _, l := range free {
-			l.f.Data.Close()
-			rc.logState.Spares = append(rc.logState.Spares, l.f.Name)
+			err = cmp.Or(rc.addCovered(l.f, l.h.Gen), err)
+		}
+		if err != nil {
+			return err
 		}
 		covered = live[0].h.Gen - 1
 		rc.covered = covered

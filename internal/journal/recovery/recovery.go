@@ -48,6 +48,8 @@ type Result struct {
 	Streams []core.Recovered
 	Packs   []*pack.Pack // oldest first
 	Covered uint64       // the last generation of the log that the packs cover
+
+	Incomplete bool // corruption may have removed whole streams
 }
 
 // recovery is the state of one call of Run.
@@ -92,7 +94,7 @@ func Run(t Target, cfg Config) (*Result, error) {
 	if err := rc.open(); err != nil {
 		return nil, err
 	}
-	return &Result{Streams: rc.report.Streams, Packs: rc.packs, Covered: rc.covered}, nil
+	return &Result{Streams: rc.report.Streams, Packs: rc.packs, Covered: rc.covered, Incomplete: rc.unattributed != nil}, nil
 }
 
 // scan reads the packs' directories, the log after the last pack, and the unflushed ends of open segments.
@@ -117,6 +119,7 @@ func (rc *recovery) scan() error {
 			return err
 		}
 		rc.checkPackSizes(s)
+		rc.checkSpans(s)
 		r, err := rc.recoverStream(s)
 		if err != nil {
 			return err

@@ -15,6 +15,7 @@ type Builder struct {
 	id         core.StreamID
 	pieceBytes int64
 	background bool
+	unflushed  bool
 
 	part    format.Part
 	created []uint64
@@ -33,6 +34,12 @@ func NewBuilder(files *filecache.Cache, id core.StreamID, pieceBytes int64) *Bui
 // Background sets the builder's writes to the lowest priority, and makes Add wait for the disk. It returns the builder.
 func (sb *Builder) Background() *Builder {
 	sb.background = true
+	return sb
+}
+
+// Unflushed leaves the flush to the caller of Finish. It returns the builder.
+func (sb *Builder) Unflushed() *Builder {
+	sb.unflushed = true
 	return sb
 }
 
@@ -110,7 +117,7 @@ func (sb *Builder) Finish() (format.Part, error) {
 	if sb.err == nil {
 		sb.err = sb.writeBuffer()
 	}
-	if sb.err == nil && sb.pos > sb.flushed {
+	if sb.err == nil && sb.pos > sb.flushed && !sb.unflushed {
 		sb.err, sb.flushed = sb.files.SyncSegment(sb.part.File), sb.pos
 	}
 	return sb.part, sb.err

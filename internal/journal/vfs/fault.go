@@ -286,6 +286,13 @@ func (f *faultFile) Sync() error {
 	return fmt.Errorf("sync %q: %w", f.name, x.Err)
 }
 
+func (f *faultFile) Erase(pos, n int64) error {
+	if err := f.fs.err(OpWrite, f.name); err != nil {
+		return err
+	}
+	return f.File.Erase(pos, n)
+}
+
 func (f *faultFile) Truncate(n int64) error {
 	if err := f.fs.err(OpTruncate, f.name); err != nil {
 		return err

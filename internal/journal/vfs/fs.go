@@ -43,6 +43,11 @@ type File interface {
 	// ReadDirect fills b from the disk, bypassing the page cache. It needs no alignment. It returns
 	// errors.ErrUnsupported if the file system has no direct I/O.
 	ReadDirect(b []byte, pos int64) error
+	// Erase makes a range within the file read as zeros, and frees its blocks if the file system can. Only Sync makes that
+	// durable.
+	Erase(pos, n int64) error
+	// Prefetch starts to read a range into the page cache, and does not wait for it. It may do nothing.
+	Prefetch(pos, n int64)
 	Truncate(size int64) error
 	Size() (int64, error)
 	// Check gives an error where the name that it was opened by leads to it no more.
@@ -129,6 +134,17 @@ func ReadFile(fs FS, name string, max int64) ([]byte, error) {
 	}
 	b := make([]byte, min(n, max))
 	return b, ReadFull(f, b, 0)
+}
+
+// WriteZeros implements File.Erase for a file that cannot free blocks.
+func WriteZeros(f io.WriterAt, pos, n int64) error {
+	zeros := make([]byte, min(n, 1<<20))
+	for end := pos + n; pos < end; pos += int64(len(zeros)) {
+		if _, err := f.WriteAt(zeros[:min(int64(len(zeros)), end-pos)], pos); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // ReadFull fills b from pos; the file's end before that is io.ErrUnexpectedEOF.

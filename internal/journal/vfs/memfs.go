@@ -413,6 +413,10 @@ func (f *memFile) failFlush(stored func() bool) {
 
 func (*memFile) WriteBack(int64, int64) error { return nil }
 
+func (f *memFile) Erase(pos, n int64) error { return WriteZeros(f, pos, n) }
+
+func (*memFile) Prefetch(int64, int64) {}
+
 func (f *memFile) ReadDirect(b []byte, pos int64) error {
 	err := f.enter()
 	defer f.fs.mu.Unlock()

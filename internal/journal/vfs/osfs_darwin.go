@@ -23,6 +23,12 @@ func flushData(fd uintptr) error {
 // WriteBack implements File. It does nothing, because macOS has no call that writes a range.
 func (osFile) WriteBack(int64, int64) error { return nil }
 
+// Erase implements File. It frees no blocks.
+func (f osFile) Erase(pos, n int64) error { return WriteZeros(f, pos, n) }
+
+// Prefetch implements File. It does nothing.
+func (osFile) Prefetch(int64, int64) {}
+
 // blockSize returns the unit of the block counts in st.
 func blockSize(st *syscall.Statfs_t) int64 { return int64(st.Bsize) }
 

@@ -294,5 +294,9 @@ func (*volatileHandle) Map(int64, int64) (Mapping, error) { return nil, errors.E
 
 func (*volatileHandle) WriteBack(int64, int64) error { return nil }
 
+func (h *volatileHandle) Erase(pos, n int64) error { return WriteZeros(h, pos, n) }
+
+func (*volatileHandle) Prefetch(int64, int64) {}
+
 // ReadDirect reads what was flushed.
 func (h *volatileHandle) ReadDirect(b []byte, pos int64) error { return h.f.base.ReadDirect(b, pos) }

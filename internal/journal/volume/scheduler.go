@@ -71,6 +71,7 @@ type dirtyFile struct {
 	flushes    int     // calls that wait in drain
 	holds      int     // those of them that make the writer wait
 	background bool
+	burst      bool // it has received a write of the largest piece's size, as part of a large message
 
 	isQueued bool
 	class    class // of its queue
@@ -116,6 +117,7 @@ func (s *Scheduler) wrote(name string, pos, end int64) {
 		s.files[name] = f
 	}
 	f.next, f.end = min(f.next, pos), max(f.end, end)
+	f.burst = f.burst || end-pos >= pieceBytesMax
 	if f.isQueued || f.pending() >= PieceBytesMin {
 		s.requeue(f)
 		s.dispatch()
@@ -228,7 +230,8 @@ func (s *Scheduler) run(p piece) {
 		if s.err == nil {
 			s.err = err
 		}
-		s.window.record(p.n, began, now, s.backlogged())
+		s.window.contended = s.window.contended || s.urgent > 0
+		s.window.record(p, began, now, s.backlogged())
 		s.inFlight -= p.n
 		i := slices.Index(p.file.inFlight, p.pos)
 		p.file.inFlight = slices.Delete(p.file.inFlight, i, i+1)

@@ -265,6 +265,42 @@ func TestWindowFollowsAChangeOfTheDisk(t *testing.T) {
 	})
 }
 
+func TestWindowKeepsADiskBusyWhoseLatencyVaries(t *testing.T) {
+	for _, c := range []struct {
+		slow          time.Duration // for three quarters of each second
+		offered, want int64         // MiB per second
+	}{{50 * ms, 40, 39}, {50 * ms, 0, 42}, {15 * ms, 45, 44}, {15 * ms, 0, 45}} {
+		simulate(t, 60*mib, c.slow, func(f *fixture) {
+			f.repeat(func() {
+				time.Sleep(750 * ms)
+				f.disk.locked(func() { f.disk.latency = 2 * ms })
+				time.Sleep(250 * ms)
+				f.disk.locked(func() { f.disk.latency = c.slow })
+			})
+			name := f.produce("a", int(c.offered)).name
+			time.Sleep(10 * time.Second)
+			before := f.disk.storedMiB(name)
+			time.Sleep(20 * time.Second)
+			f.atLeast(fmt.Sprintf("MiB per second with %v and %d offered", c.slow, c.offered), (f.disk.storedMiB(name)-before)/20, c.want)
+		})
+	}
+}
+
+func TestQueueStaysShortWhenTheThroughputFalls(t *testing.T) {
+	simulate(t, 125*mib, ms, func(f *fixture) {
+		f.rates(f.produce("a", 0).name)
+		for range 3 {
+			f.disk.locked(func() { f.disk.rate = 125 * mib })
+			time.Sleep(time.Second)
+			f.disk.locked(func() { f.disk.rate = 16 * mib })
+			time.Sleep(300 * ms)
+			if got := f.slowestFlush(); got > 50*ms {
+				f.Errorf("a flush of the log took %v, want at most the time of three pieces", got)
+			}
+		}
+	})
+}
+
 func TestBackgroundWritesGetWhatClientsLeaveButNeverStop(t *testing.T) {
 	for _, c := range []struct{ offered, live, background int64 }{{80, 79, 19}, {0, 86, 12}} {
 		simulate(t, 100*mib, ms, func(f *fixture) {
@@ -288,14 +324,35 @@ func TestLargeFlushesOfTheLogLeaveAShareToOtherFiles(t *testing.T) {
 	})
 }
 
-func TestUrgentFlushDoesNotWaitForTheWindow(t *testing.T) {
-	simulate(t, 1000*mib, 20*ms, func(f *fixture) {
-		a, began := f.file("d/seg/a"), time.Now()
-		a.append(4 * mib)
-		if err := f.SyncUrgent(a.name, a); err != nil || time.Since(began) > 100*ms {
-			f.Errorf("the flush took %v: %v", time.Since(began), err)
-		}
-	})
+func TestLargeMessagesKeepTheQueueOfAFastDiskShort(t *testing.T) {
+	const messageBytes = 15_000_000
+	for _, c := range []struct {
+		mibPerSecond int64
+		flush        time.Duration
+	}{{500, 4 * ms}, {1000, ms}, {2000, ms}} {
+		t.Run(fmt.Sprint(c.mibPerSecond), func(t *testing.T) {
+			simulate(t, c.mibPerSecond*mib, ms/10, func(f *fixture) {
+				messages, limit := 0, time.Duration(messageBytes*int64(time.Second)/(c.mibPerSecond*mib))+2*ms
+				f.repeat(func() {
+					messages++
+					a, began := f.file(fmt.Sprint("d/seg/", messages)), time.Now()
+					for left := messageBytes; left > 0; left -= 4 * mib {
+						a.append(min(left, 4*mib))
+						time.Sleep(ms) // copying to the page cache
+					}
+					a.Sync()
+					if time.Since(began) > limit {
+						f.Errorf("message %d took %v, want at most %v", messages, time.Since(began), limit)
+					}
+					time.Sleep(97 * ms)
+				})
+				time.Sleep(5 * time.Second)
+				if got := max(f.slowestFlush(), f.slowestFlush(), f.slowestFlush()); got > c.flush {
+					f.Errorf("a flush of the log took %v, want at most %v", got, c.flush)
+				}
+			})
+		})
+	}
 }
 
 func TestOnlyFilesAboveTheirShareAreCongested(t *testing.T) {

@@ -2,8 +2,6 @@ package volume
 
 import (
 	"slices"
-
-	"trine/internal/journal/vfs"
 )
 
 // MayHold reports whether any file may be congested. It is much cheaper than Congested.
@@ -117,20 +115,6 @@ func (s *Scheduler) drainRound(f *dirtyFile) {
 	for end := f.end; f.isQueued && f.next < end-directBytes && !s.stopped(); {
 		s.progress.Wait()
 	}
-}
-
-// SyncUrgent flushes a file that clients wait for like the write-ahead log: its pieces do not wait for the window.
-func (s *Scheduler) SyncUrgent(name string, file vfs.File) error {
-	if s == nil {
-		return file.Sync()
-	}
-	var pending int64
-	s.mu.Lock()
-	if f := s.files[name]; f != nil {
-		pending = f.pending() + s.inFlight
-	}
-	s.mu.Unlock()
-	return s.flushUrgent(pending, file.Sync)
 }
 
 // flushUrgent runs a flush that clients wait for, and that writes so many bytes.

@@ -1,7 +1,7 @@
 // Package wal writes the write-ahead log. The log is a sequence of files with increasing generations, and each write
 // has the next sequence number. Package recovery replays it with the decoders of this package.
 //
-//	spare or new ──▶ active ──▶ full ──▶ retired ──▶ spare or removed
+//	spare or new ──▶ active ──▶ full ──▶ retired ──▶ spare, removed or kept
 //	         Append       Rotate    Retire    FreeRetired
 //
 //	write  │ WriteHeader │ frames │ padding │ trailer with the stream IDs │

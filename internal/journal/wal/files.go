@@ -15,18 +15,20 @@ func IsLogFile(name string) bool { return path.Ext(name) == ".wal" }
 
 // File is one generation of the log.
 type File struct {
-	Name string
-	Gen  uint64
-	Data vfs.File
-	End  int64 // of its writes; guarded by Log.mu while it is the current one
-	size int64 // up to which writes do not grow the current file; guarded by Log.mu
+	Name   string
+	Gen    uint64
+	Data   vfs.File
+	End    int64 // of its writes; guarded by Log.mu while it is the current one
+	Writes int   // that this process has appended; guarded like End
+	size   int64 // up to which writes do not grow the current file; guarded by Log.mu
 
 	staleEnd int64 // of the bytes that earlier generations have left; guarded by Log.mu
 
 	// FileSet.mu guards these fields.
 	unapplied int  // writes not yet applied
 	pins      int  // readers
-	retired   bool // nothing in it is needed
+	retired   bool // the log no longer needs it
+	kept      bool // it was retired, but must be neither reused nor removed
 }
 
 // FileSet tracks the files of a log that are in use. Its lock is never held during I/O.
@@ -86,19 +88,20 @@ func (s *FileSet) live() []*File {
 	return slices.DeleteFunc(s.sorted(), func(f *File) bool { return f.retired })
 }
 
-// Recyclable returns the oldest full file, if more than keep are full or its generation is at most through. It returns
-// nil otherwise, and while a write to that file has not been applied.
-func (s *FileSet) Recyclable(keep int, through uint64) *File {
+// Recyclable returns the full files that are due, oldest first: all but the newest spared ones, and those whose generation is
+// at most through. The result ends before a file with a write that has not been applied.
+func (s *FileSet) Recyclable(spared int, through uint64) []*File {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	full := s.live()
 	if n := len(full); n > 0 && full[n-1].Gen == s.current {
 		full = full[:n-1]
 	}
-	if (len(full) > keep || len(full) > 0 && full[0].Gen <= through) && full[0].unapplied == 0 {
-		return full[0]
+	n := 0
+	for n < len(full) && (n < len(full)-spared || full[n].Gen <= through) && full[n].unapplied == 0 {
+		n++
 	}
-	return nil
+	return full[:n]
 }
 
 // Pin returns the file of a generation, or nil. The file is not reused before Unpin.
@@ -131,6 +134,13 @@ func (s *FileSet) Retire(f *File) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f.retired = true
+}
+
+// RetireKept is like Retire, for a file that has become a kept file.
+func (s *FileSet) RetireKept(f *File) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f.retired, f.kept = true, true
 }
 
 func (s *FileSet) takeRetired() (retired []*File) {

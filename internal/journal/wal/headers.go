@@ -71,7 +71,11 @@ func ParseWriteHeader(b []byte, pos int64, gen uint64) (w WriteHeader, ok bool) 
 	if int64(len(b))-pos < WriteHeaderBytes {
 		return w, false
 	}
-	h := b[pos : pos+WriteHeaderBytes]
+	return DecodeWriteHeader(b[pos:pos+WriteHeaderBytes], pos, gen)
+}
+
+// DecodeWriteHeader is like ParseWriteHeader, but h has only the header.
+func DecodeWriteHeader(h []byte, pos int64, gen uint64) (w WriteHeader, ok bool) {
 	be := binary.BigEndian
 	if be.Uint32(h) != WriteMagic || be.Uint32(h[60:]) != crc32.Checksum(h[:60], format.Castagnoli) {
 		return w, false

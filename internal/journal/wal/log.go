@@ -117,6 +117,7 @@ func (l *Log) Append(b *Batch) error {
 	b.File = f
 	l.Files.beginWrite(f)
 	f.End += b.Size()
+	f.Writes++
 	l.seq++
 	l.recorded, l.unconfirmed = l.flushed, false
 	if !b.Empty() {
@@ -264,6 +265,9 @@ func (l *Log) FreeRetired(spares int, purged uint64) {
 	l.statsMu.Unlock()
 	for _, f := range retired {
 		f.Data.Close()
+		if f.kept {
+			continue
+		}
 		l.mu.Lock()
 		keep := len(l.spares) <= spares && f.Gen > purged
 		if keep {

@@ -1,6 +1,7 @@
 package wal_test
 
 import (
+	"slices"
 	"testing"
 
 	"trine/internal/journal/journaltest"
@@ -30,9 +31,9 @@ func TestFileIsReusedOnlyAfterItIsAppliedAndUnpinned(t *testing.T) {
 	file, files := appendEntry(r).File, &r.Log.Files
 	r.Must(r.Log.Rotate())
 	appendEntry(r)
-	journaltest.Expect(t, "recyclable with an unapplied write", files.Recyclable(0, 0) != nil, false)
+	journaltest.Expect(t, "recyclable with an unapplied write", len(files.Recyclable(0, 0)), 0)
 	files.Applied(file)
-	journaltest.Expect(t, "recyclable afterward", files.Recyclable(0, 0) == file, true)
+	journaltest.Expect(t, "recyclable afterward", slices.Equal(files.Recyclable(0, 0), []*wal.File{file}), true)
 	files.Pin(file.Gen)
 	files.Retire(file)
 	r.Log.FreeRetired(1, 0)

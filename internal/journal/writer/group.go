@@ -49,7 +49,7 @@ func (g *group) stream(id core.StreamID) *index.Stream {
 	s := g.set.index.GetOrCreateLocked(id)
 	if s.Call != g.call {
 		s.Call, s.PlannedLast, s.PlannedPath, s.PlannedCheckpoint, s.PlannedStored = g.call, s.Last, s.Path, s.Checkpoint.Index, s.Stored
-		s.PlannedCatchUp, s.PlannedStart, s.CallBytes, s.CallRecords, s.Busy = 0, 0, 0, 0, false
+		s.PlannedCatchUp = 0
 		if len(s.CatchUp) > 0 {
 			s.PlannedCatchUp = s.CatchUp[len(s.CatchUp)-1].Last
 		}

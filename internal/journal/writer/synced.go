@@ -1,20 +1,21 @@
 package writer
 
 import (
+	"cmp"
+	"slices"
+
 	"trine/internal/core"
 	"trine/internal/core/varint"
 	"trine/internal/journal/format"
-	"trine/internal/journal/index"
 )
 
 // Synced is a writer for the synced path. Only one goroutine may use it at a time.
 type Synced struct {
 	group
-	tails []*tail         // see direct.go
-	busy  []*index.Stream // see bulk.go
+	order []int // see arrange
 }
 
-// Write stores writes through the log, with one flush for all. The segments of the entries that bypass the log are flushed
+// Write stores writes through the log, with one flush for all. The segments of large entries are flushed
 // before that. After an error, the outcome of the writes is unknown.
 func (g *Synced) Write(ws []core.Write) ([]Rejection, error) {
 	if err := g.set.dir.Writable(); err != nil {
@@ -22,8 +23,9 @@ func (g *Synced) Write(ws []core.Write) ([]Rejection, error) {
 	}
 	g.begin(g.set.appending.Load())
 	defer g.end()
-	g.set.written.Add(entryBytes(ws))
-	for i := range ws {
+	size := entryBytes(ws)
+	g.set.written.Add(size)
+	for _, i := range g.arrange(ws, size) {
 		g.split()
 		err := g.encode(&ws[i], core.FlushEach)
 		if err != nil && core.KindOf(err) == core.Unknown {
@@ -33,25 +35,24 @@ func (g *Synced) Write(ws []core.Write) ([]Rejection, error) {
 			g.reject(&ws[i], err)
 		}
 	}
-	if err := g.flushTails(); err != nil {
-		return g.rejected, g.set.dir.Fail(err)
-	}
 	if err := g.commit(); err != nil {
 		return g.rejected, err
-	}
-	if err := g.truncateRejected(); err != nil {
-		return g.rejected, g.set.dir.Fail(err)
 	}
 	g.removeUnusedSegments()
 	return g.rejected, nil
 }
 
-// end ends a call.
-func (g *Synced) end() {
-	g.releaseTails()
-	g.updateCredits()
-	g.tails, g.busy = nil, core.Emptied(g.busy)
-	g.group.end()
+// arrange returns the positions of the writes in the order in which they are logged. A large call is sorted by stream, which
+// keeps the order within each. If its file is kept, the extents are then long, and one hole can erase a topic's partitions.
+func (g *Synced) arrange(ws []core.Write, size int64) []int {
+	g.order = g.order[:0]
+	for i := range ws {
+		g.order = append(g.order, i)
+	}
+	if size > format.JoinBytesMax {
+		slices.SortStableFunc(g.order, func(a, b int) int { return cmp.Compare(ws[a].Stream, ws[b].Stream) })
+	}
+	return g.order
 }
 
 // encode validates a write, and adds its frames to the current batch.
@@ -61,16 +62,12 @@ func (g *Synced) encode(w *core.Write, path core.Flush) error {
 	}
 	s := g.stream(w.Stream)
 	var own *format.Part
-	var direct *tail
-	var err error
 	if g.set.IsLarge(w) {
-		returnToLog(s)
+		var err error
 		own, err = g.writeOwnSegment(s, w)
-	} else {
-		direct, err = g.writeDirect(s, w)
-	}
-	if err != nil {
-		return err
+		if err != nil {
+			return err
+		}
 	}
 	batch := &g.batches[len(g.batches)-1]
 	batch.Requests = append(batch.Requests, w)
@@ -96,17 +93,11 @@ func (g *Synced) encode(w *core.Write, path core.Flush) error {
 	switch {
 	case own != nil:
 		g.addOwnSegment(s, batch, own)
-	case direct != nil:
-		g.addDirect(direct, batch, w)
-		g.countBytes(s, w)
 	case !w.Fill:
 		g.addEntries(s, batch, w, 0)
-		g.countBytes(s, w)
 	}
 	g.addState(batch, w)
-	s.PlannedStart = max(s.PlannedStart, w.Trim)
 	if w.Checkpoint != nil {
-		s.PlannedStart = max(s.PlannedStart, w.Checkpoint.Start)
 		s.PlannedCheckpoint = max(s.PlannedCheckpoint, w.Checkpoint.Index)
 		if err := g.closeSegment(s, batch, false); err != nil { // what it covers must be flushed
 			return err

@@ -24,8 +24,6 @@ type Rejection struct {
 type Config struct {
 	LargeBytes int64                                       // size from which an entry bypasses the log, and is written in pieces
 	BaseOffset func(*index.Stream, core.Index) core.Offset // returns an entry's first offset, or -1 if that is unknown
-
-	FlushesAtOnce int // limit for parallel flushes
 }
 
 // Set is what the writers of one journal share. It is safe for concurrent use.

@@ -130,6 +130,16 @@ func (f *timedFile) ReadDirect(b []byte, at int64) error {
 	return f.file.ReadDirect(b, at)
 }
 
+func (f *timedFile) Erase(pos, n int64) error {
+	defer f.m.end(f.m.begin(backgroundGrace))
+	return f.file.Erase(pos, n)
+}
+
+func (f *timedFile) Prefetch(pos, n int64) {
+	defer f.m.end(f.m.begin(backgroundGrace))
+	f.file.Prefetch(pos, n)
+}
+
 func (f *timedFile) Truncate(size int64) error {
 	defer f.m.end(f.m.begin(f.grace))
 	return f.file.Truncate(size)

@@ -174,6 +174,10 @@ func (f *Front) watch() {
 		}
 		f.Members.DocumentsChanged(documents)
 	}
+	c.OnVersion(func(version int) {
+		view.VersionChanged(version)
+		f.reconciler.ReviewAll()
+	})
 	c.Cluster().Watch(replicas.Key, documentsChanged)
 	c.Cluster().Watch(topology.Prefix, documentsChanged)
 	c.Streams().Watch(topology.Prefix, func(s *core.Stream, deleted bool) {
@@ -188,7 +192,6 @@ func (f *Front) watch() {
 			f.Offsets.NoticeTruncation(shared.Logs[i].Stream)
 		}
 	})
-	c.OnVersion(func(int) { f.reconciler.ReviewAll() })
 	c.OnForward(topology.Prefix, f.timer.Deliver)
 	c.OnRejoin(f.Members.Rejoined)
 }

@@ -27,6 +27,11 @@ func (c *converter) convertKafka() {
 		s.Settings = b
 		return s.Check(&protocol.Node{})
 	})
+	for _, key := range []string{"log.flush.interval.messages", "log.flush.interval.ms"} {
+		if l := c.byKey[key]; l != nil && c.value("log.flush.interval.messages") != "1" {
+			l.note(Imported, unflushedNote)
+		}
+	}
 	c.classify(slices.Concat(kafkaTierRules, kafkaRules), withoutListener)
 	c.warnAnonymous()
 }

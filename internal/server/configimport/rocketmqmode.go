@@ -18,16 +18,21 @@ const (
 	useMasters = "each Trine node is a master and also stores slaves of other nodes, so import the master's file instead"
 )
 
+// unflushedNote explains a setting that turns off the default flush.
+const unflushedNote = "a power failure can lose acknowledged messages; without this setting, Trine flushes them first"
+
 // rocketMode converts the settings for replication and flushing of a master, or of a member of a DLedger group.
 func (c *converter) rocketMode() {
 	if strings.EqualFold(c.value("enableDLegerCommitLog"), "true") {
 		c.rocketDLedger()
 		return
 	}
-	if c.choice("flushDiskType", "async_flush", "sync_flush") == "sync_flush" {
-		c.setString(c.byKey["flushDiskType"], "rocketmq.flush", "sync")
-	} else if l := c.byKey["flushDiskType"]; l != nil && l.Status == Imported {
-		l.Status, l.Why = Skipped, sameBehavior
+	switch flush, l := c.choice("flushDiskType", "async_flush", "sync_flush"), c.byKey["flushDiskType"]; flush {
+	case "sync_flush":
+		c.setString(l, "rocketmq.flush", "sync")
+	case "async_flush":
+		c.setString(l, "rocketmq.flush", "async")
+		l.note(Imported, unflushedNote)
 	}
 	role, l := c.choice("brokerRole", "async_master", "sync_master", "slave"), c.byKey["brokerRole"]
 	switch role {

@@ -14,8 +14,8 @@ func TestRocketMQModesAreConverted(t *testing.T) {
 		want                       []string
 	}{
 		{master + "brokerRole=SYNC_MASTER\nflushDiskType=SYNC_FLUSH", "", "", []string{`rocketmq.mode = "sync"`, `rocketmq.flush = "sync"`}},
-		{master + "brokerRole=ASYNC_MASTER\nflushDiskType=ASYNC_FLUSH", slave, "", []string{`rocketmq.mode = "async"`, "!rocketmq.flush"}},
-		{master + "brokerRole=ASYNC_MASTER", "brokerName=west\nbrokerRole=SLAVE", "", []string{"!rocketmq.mode", "#   no file in this directory"}},
+		{master + "brokerRole=ASYNC_MASTER\nflushDiskType=ASYNC_FLUSH", slave, "", []string{`rocketmq.mode = "async"`, `rocketmq.flush = "async"`}},
+		{master + "brokerRole=ASYNC_MASTER", "brokerName=west\nbrokerRole=SLAVE", "", []string{"!rocketmq.mode", "!rocketmq.flush", "#   no file in this directory"}},
 		{slave, "", "brokerId brokerRole", []string{"!rocketmq.mode"}},
 		{master + "brokerRole=MASTER\nflushDiskType=SYNC", "", "brokerRole flushDiskType", []string{"!rocketmq."}},
 		{master + "brokerRole=SYNC_MASTER\ninSyncReplicas=2", "", "inSyncReplicas", nil},

@@ -367,9 +367,17 @@ func wording(streams ...*core.Stream) string {
 		text = fmt.Sprintf("%d of %s", n, text)
 	}
 	if p.MinZones > 1 {
-		return fmt.Sprintf("%s, in at least %d zones", text, p.MinZones)
+		text = fmt.Sprintf("%s, in at least %d zones", text, p.MinZones)
+	}
+	if slices.ContainsFunc(streams, flushesInBackground) {
+		text += ", flushed in the background"
 	}
 	return text
+}
+
+// flushesInBackground reports whether a partition has the default flush turned off. Transient queues never flush.
+func flushesInBackground(s *core.Stream) bool {
+	return s.Queue == nil && s.Policy.Flush == core.FlushLazy
 }
 
 func modeWording(p core.Policy) string {

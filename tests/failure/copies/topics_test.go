@@ -18,7 +18,8 @@ import (
 
 // compaction copies a partition that has gaps and a tombstone.
 func compaction(c *cell) {
-	c.createTopic("cleanup.policy=compact", "segment.ms=1000", "max.compaction.lag.ms=1000", "min.cleanable.dirty.ratio=0.01")
+	c.createTopic("cleanup.policy=compact", "segment.ms=1000", "max.compaction.lag.ms=1000", "min.cleanable.dirty.ratio=0.01",
+		"flush.ms=3600000") // with the default flush, a node begins a compaction only once per minute
 	write := func(records ...*kgo.Record) { check(c, c.kafka().ProduceSync(c.Timeout(), records...).FirstErr()) }
 	read := func() any {
 		return matrix.Describe(c.read(), func(r *kgo.Record) string {

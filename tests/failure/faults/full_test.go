@@ -322,9 +322,7 @@ func TestASingleNodesFullDiskIsSaidAndOutlived(t *testing.T) {
 	a := &attempt{kafka: impatient(t, c), host: c.Hosts[0], topics: []string{"lazy", "flushed"},
 		queues: []string{"classic", "quorum"}, rocket: rocketProducer(t, c.Hosts[0], "Rocket"),
 		acknowledged: map[string][]string{}, doubtful: map[string]map[string]bool{}}
-	one := "1"
-	for s, settings := range map[string]map[string]*string{"lazy": nil,
-		"flushed": {"flush.messages": &one}} {
+	for s, settings := range map[string]map[string]*string{"lazy": {"flush.messages": new(nodes.NeverFlush)}, "flushed": nil} {
 		if _, err := kadm.NewClient(a.kafka).CreateTopic(t.Context(), 1, 1, settings, s); err != nil {
 			t.Fatal(err)
 		}

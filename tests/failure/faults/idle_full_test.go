@@ -47,7 +47,8 @@ func TestOnlyIdlePartitionsContinueWhenTwoOfThreeKilledNodesReturn(t *testing.T)
 	c.Start(t, time.Minute)
 	address, broker := c.Hosts[0]+":15672", c.Hosts[0]+":9092"
 	client, records := kafka(t, broker), lines(0, 20)
-	nodes.Must(kadm.NewClient(client).CreateTopics(t.Context(), 1, 3, map[string]*string{"min.insync.replicas": new("2")}, "orders", "clicks"))(t)
+	nodes.Must(kadm.NewClient(client).CreateTopics(t.Context(), 1, 3, map[string]*string{"min.insync.replicas": new("2"),
+		"flush.messages": new(nodes.NeverFlush)}, "orders", "clicks"))(t)
 	produce(t, client, "orders", records[:10])
 	produce(t, client, "clicks", records[:10])
 	for _, dir := range dirs {

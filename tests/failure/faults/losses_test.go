@@ -102,7 +102,8 @@ func TestSuggestedElectionsKeepTheMessagesOfRunningNodes(t *testing.T) {
 	address, broker := c.Hosts[0]+":15672", c.Hosts[0]+":9092"
 	client, records := kafka(t, broker), lines(0, 100)
 	topics := []string{"a", "b", "c", "d", "e", "f", "clicks"} // more than the status lists by default
-	nodes.Must(kadm.NewClient(client).CreateTopics(t.Context(), 1, 3, map[string]*string{"min.insync.replicas": new("2")}, topics...))(t)
+	nodes.Must(kadm.NewClient(client).CreateTopics(t.Context(), 1, 3, map[string]*string{"min.insync.replicas": new("2"),
+		"flush.messages": new(nodes.NeverFlush)}, topics...))(t)
 	// Node 2 is the first replica of "clicks", so a comparison that finds no difference chooses it.
 	leadsStream(t, c.Cluster, "kafka/clicks/0", 2)
 	c.Until(t, 1, c.Whole)

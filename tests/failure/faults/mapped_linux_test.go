@@ -26,7 +26,8 @@ func TestBacklogIsSentFromAMappingThatSurvivesTruncation(t *testing.T) {
 	defer cancel()
 	client := kafka(t, s.Address(1, "kafka"), kgo.DefaultProduceTopic(topic), kgo.ProducerBatchMaxBytes(16<<10),
 		kgo.ProducerBatchCompression(kgo.NoCompression()))
-	created := nodes.Must(kadm.NewClient(client).CreateTopic(ctx, 1, 1, nil, topic))(t)
+	unflushed := map[string]*string{"flush.messages": new(nodes.NeverFlush)} // its records go directly to a segment
+	created := nodes.Must(kadm.NewClient(client).CreateTopic(ctx, 1, 1, unflushed, topic))(t)
 	records := make([]*kgo.Record, 1600) // more than the node keeps in memory
 	for i := range records {
 		records[i] = &kgo.Record{Value: bytes.Repeat(fmt.Appendf(nil, "%10d", i), 1000)}

@@ -52,7 +52,7 @@ func TestMinInSyncFollowsTheReplicationFactor(t *testing.T) {
 			t.Errorf("trine stream %s printed %q (error: %v), want an error with %q", args, output, err, want)
 		}
 	}
-	change("moved", "alter --flush lazy", 1, 1) // the refused moves have changed nothing
+	change("moved", "alter --flush each", 1, 1) // the refused moves have changed nothing
 	change("moved", "move --to 1,2,3", 3, 2)
 	change("moved", "move --to 1", 1, 1)
 	change("moved", "move --to 1,3", 2, 2)

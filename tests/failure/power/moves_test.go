@@ -29,6 +29,8 @@ func TestMain(m *testing.M) { os.Exit(nodes.Main(m.Run)) }
 // unless the row sets node.rocketTarget.
 const messages = 20
 
+const unflushed = "flush.messages=" + nodes.NeverFlush
+
 var moves = map[string]func(*node){
 	"dead letter": func(n *node) {
 		channel := n.fillQueue(amqp.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "target"})
@@ -85,7 +87,7 @@ var moves = map[string]func(*node){
 	},
 	"switch to a standby": func(n *node) {
 		primary := site.Start(n.t, site.Options{Nodes: 1})
-		primary.Run(n.t, "topic", "create", "target", "--partitions", "1")
+		primary.Run(n.t, "topic", "create", "target", "--partitions", "1", "--setting", unflushed)
 		n.Follow(n.t, primary)
 		produce(n.t, primary)
 		n.Run(n.t, "link", "switch", site.Link, "--timeout", site.Timeout.String())
@@ -103,10 +105,11 @@ func TestMovedMessagesSurviveAPowerFailure(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n := startNode(t)
+			if strings.HasPrefix(name, "RocketMQ") {
+				n.Run(t, "broker", "alter", "--all", "--flush=false")
+			}
 			move(n)
-			n.Kill()
-			nodes.Check(t, errors.Join(n.machine.Detach(), n.machine.Reboot(), n.machine.Mount()))
-			n.Restart(t)
+			n.cutPower()
 			n.awaitTarget() // a source that still has messages moves them again
 		})
 	}
@@ -141,13 +144,13 @@ func produce(t *testing.T, s *site.Site) {
 // filledSite returns another cluster with the messages in its topic "target".
 func filledSite(t *testing.T) *site.Site {
 	s := site.Start(t, site.Options{Nodes: 1})
-	s.Run(t, "topic", "create", "target", "--partitions", "1")
+	s.Run(t, "topic", "create", "target", "--partitions", "1", "--setting", unflushed)
 	produce(t, s)
 	return s
 }
 
 func (n *node) createTarget() {
-	n.Run(n.t, "topic", "create", "target", "--partitions", "1")
+	n.Run(n.t, "topic", "create", "target", "--partitions", "1", "--setting", unflushed)
 	n.Run(n.t, "stream", "share", "kafka/target", "--with", "amqp")
 }
 

@@ -47,7 +47,11 @@ func (n *node) sendDelayed(properties string) {
 
 func (n *node) commitTransactions() {
 	n.rocketTarget = "target"
-	for _, half := range n.sendRocket("target", "TRAN_MSG\x01true\x02PGROUP\x01producers\x02") {
+	n.commitHalves(n.sendRocket("target", "TRAN_MSG\x01true\x02PGROUP\x01producers\x02"))
+}
+
+func (n *node) commitHalves(halves []rocketclient.Response) {
+	for _, half := range halves {
 		n.rocket(wire.EndTransaction, rocketclient.Fields{"producerGroup": "producers", "commitLogOffset": n.physicalOffset(half),
 			"commitOrRollback": fmt.Sprint(wire.SysCommit)})
 	}

@@ -16,25 +16,28 @@ const kafkaGroupLimits = "group.consumer.min.heartbeat.interval.ms=100,group.con
 	"group.share.min.heartbeat.interval.ms=100,group.share.min.session.timeout.ms=1000"
 
 var (
-	compactsEagerly = values{"cleanup.policy": "compact", "segment.ms": 100, "min.cleanable.dirty.ratio": 0}
+	// The rows for compaction set flush.ms. With the default flush, a node begins a compaction only once per minute.
+	compactsEagerly = values{"cleanup.policy": "compact", "segment.ms": 100, "min.cleanable.dirty.ratio": 0, "flush.ms": hourMs}
 	tiered          = values{"remote.storage.enable": true}
 )
 
 // kafkaTopicRows also test the broker's default for each setting that has one.
 var kafkaTopicRows = []row{
-	{setting: "cleanup.policy", value: "compact", base: values{"segment.ms": 100, "min.cleanable.dirty.ratio": 0}, probe: compacts},
+	{setting: "cleanup.policy", value: "compact", base: values{"segment.ms": 100, "min.cleanable.dirty.ratio": 0, "flush.ms": hourMs},
+		probe: compacts},
 	{setting: "compression.type", value: "gzip", probe: compresses},
 	{setting: "delete.retention.ms", value: 0, base: compactsEagerly, probe: deletesTombstones},
-	{setting: "flush.messages", value: 1, probe: flushesEachWrite},
-	{setting: "flush.ms", value: 100, probe: flushesSoon},
+	{setting: "flush.messages", value: 1, base: values{"flush.ms": hourMs}, probe: flushesEachWrite},
+	{setting: "flush.ms", value: 100, base: values{"flush.messages": 1_000_000}, probe: flushesSoon},
 	{setting: "local.retention.bytes", value: 1, base: tiered, probe: releasesUploaded},
 	{setting: "local.retention.ms", value: 1, base: tiered, probe: releasesUploaded},
-	{setting: "max.compaction.lag.ms", value: 100, base: values{"cleanup.policy": "compact"}, probe: compacts},
+	{setting: "max.compaction.lag.ms", value: 100, base: values{"cleanup.policy": "compact", "flush.ms": hourMs}, probe: compacts},
 	{setting: "max.message.bytes", value: 5000, probe: rejectsLargeRecords},
 	{setting: "message.timestamp.after.max.ms", value: 3 * hourMs, probe: not(rejectsTimestamp(2 * time.Hour))},
 	{setting: "message.timestamp.before.max.ms", value: 24 * hourMs, probe: rejectsTimestamp(-48 * time.Hour)},
 	{setting: "message.timestamp.type", value: "LogAppendTime", probe: replacesTimestamps},
-	{setting: "min.cleanable.dirty.ratio", value: 0, base: values{"cleanup.policy": "compact", "segment.ms": 100}, probe: compactsSmallChanges},
+	{setting: "min.cleanable.dirty.ratio", value: 0, base: values{"cleanup.policy": "compact", "segment.ms": 100, "flush.ms": hourMs},
+		probe: compactsSmallChanges},
 	{setting: "min.compaction.lag.ms", value: hourMs, base: compactsEagerly, probe: not(compacts)},
 	{setting: "min.insync.replicas", value: 3, probe: not(writableInOutage)},
 	{setting: "remote.log.copy.disable", value: true, base: tiered, probe: not(uploads)},
@@ -42,10 +45,11 @@ var kafkaTopicRows = []row{
 	{setting: "remote.storage.enable", value: true, base: values{"remote.log.delete.on.disable": true}, probe: uploads},
 	{setting: "retention.bytes", value: 1, base: values{"segment.bytes": 1 << 20}, probe: deletesOldest(600_000)},
 	{setting: "retention.ms", value: 1000, base: values{"segment.ms": 100}, probe: deletesOldest(10)},
-	{setting: "segment.bytes", value: 1 << 20, base: values{"retention.bytes": 1}, probe: deletesOldest(600_000)},
-	{setting: "segment.ms", value: 100, base: values{"cleanup.policy": "compact", "min.cleanable.dirty.ratio": 0}, probe: compacts},
+	{setting: "segment.bytes", value: 1 << 20, base: values{"retention.bytes": 1, "flush.ms": hourMs}, probe: deletesOldest(600_000)},
+	{setting: "segment.ms", value: 100, base: values{"cleanup.policy": "compact", "min.cleanable.dirty.ratio": 0, "flush.ms": hourMs},
+		probe: compacts},
 	{setting: "trine.min.zones", value: 3, probe: not(writableInOutage)},
-	{setting: "trine.mode", value: "majority", probe: flushesEachWrite},
+	{setting: "trine.mode", value: "majority", base: values{"flush.ms": hourMs}, probe: flushesEachWrite},
 	{setting: "unclean.leader.election.enable", value: true, base: values{"min.insync.replicas": 1}, probe: electsStaleReplica},
 }
 

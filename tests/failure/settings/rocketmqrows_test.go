@@ -14,7 +14,8 @@ var rocketBrokerRows = []row{
 	{batch: 1, broker: 3, setting: "brokerRole", value: "SYNC_MASTER", other: "ASYNC_MASTER", probe: reportsMissingSlave},
 	{batch: 2, broker: 1, setting: "totalReplicas", value: 3, other: 2, base: values{"trineMode": "async"}, probe: hasThreeReplicas},
 	{batch: 2, broker: 2, setting: "trineMode", value: "dledger", other: "single", probe: hasThreeReplicas},
-	{batch: 2, broker: 3, setting: "enableDLegerCommitLog", value: true, base: values{"trineMode": "async"}, probe: flushesEachWrite},
+	{batch: 2, broker: 3, setting: "enableDLegerCommitLog", value: true, probe: flushesEachWrite,
+		base: values{"trineMode": "async", "flushDiskType": "ASYNC_FLUSH"}},
 
 	{batch: 1, broker: 1, setting: "maxMessageSize", value: 5000, other: 4 << 20, probe: rejectsLargeMessages},
 	{batch: 1, broker: 2, setting: "messageDelayLevel", value: "1h", other: "1s 5s", probe: not(deliversFirstLevel)},

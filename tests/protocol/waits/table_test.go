@@ -58,8 +58,8 @@ var table = []struct {
 	{"mqtt-stored-message-qos1", receiveMQTT, [...]waits{{0, 0}, {0, 0}, {0, 0}, {0, 0}}},
 
 	{"kafka-produce-acks-1", produce(leaderAck), [...]waits{{0, 0}, {0, 0}, {0, 0}, {0, 0}}},
-	{"kafka-produce-acks-all", produce(allAcks), [...]waits{{0, 0}, {0, 0}, {0, 1}, {0, 1}}},
-	{"kafka-produce-and-fetch", produceAndFetch, [...]waits{{0, 0}, {0, 0}, {0, 1}, {0, 1}}},
+	{"kafka-produce-acks-all", produce(allAcks), [...]waits{{1, 0}, {1, 0}, {1, 1}, {1, 1}}},
+	{"kafka-produce-and-fetch", produceAndFetch, [...]waits{{1, 0}, {1, 0}, {1, 1}, {1, 1}}},
 	{"kafka-commit-offset", commitOffset, [...]waits{{1, 0}, {1, 1}, {1, 1}, {1, 1}}},
-	{"rocketmq-send", sendRocketMQ, [...]waits{{0, 0}, {0, 0}, {1, 1}, {1, 1}}},
+	{"rocketmq-send", sendRocketMQ, [...]waits{{1, 0}, {1, 0}, {1, 1}, {1, 1}}},
 }

@@ -17,14 +17,14 @@ const createUser = "echo 'a long password' | trine user create app --grant /"
 
 // StartTrine starts a healthy cluster that admits the caller without a login. Unless balanced is set, the nodes
 // advertise their own addresses. Otherwise, clients need [Site.StartBalancer].
-func StartTrine(config Config, balanced bool) (*Site, error) {
+func StartTrine(config Config, balanced bool, flags ...string) (*Site, error) {
 	if balanced {
-		return startTrine(config)
+		return startTrine(config, flags...)
 	}
-	return startTrine(config, "--load-balancer=", "--proxy-protocol-from=none")
+	return startTrine(config, append([]string{"--load-balancer=", "--proxy-protocol-from=none"}, flags...)...)
 }
 
-// startTrine is like StartTrine, with flags that override each node's trine.toml.
+// startTrine starts the nodes with flags that override each node's trine.toml.
 func startTrine(config Config, flags ...string) (*Site, error) {
 	return newSite(config, func(s *Site) error {
 		first := s.machines[0]

@@ -41,6 +41,9 @@ type Replica struct {
 	parked   []parked
 	throttle *throttle             // nil unless a limit has applied
 	gaps     map[int64]sequenceGap // by producer
+
+	demand     flushDemand
+	fromMemory core.Index // the last batch with ack.fromMemory
 }
 
 // origin is where the result of a batch goes.
@@ -62,6 +65,7 @@ type ack struct {
 
 	awaitsCommit bool // regardless of its level; see storage.Replica.TailIsFull
 	awaitsFlush  bool // regardless of the policy; see core.OriginMoved
+	fromMemory   bool // it does not wait for its write; see flush.go
 
 	position float64   // in the throttle, or 0
 	delayEnd core.Time // from which the throttle no longer delays it
@@ -97,7 +101,7 @@ func (a *Appender) Serve(from step.Caller, m *core.Enter) { a.append(m, Timeout,
 // Submit appends a client's or a link's own batch, or forwards it to the leader. It is sent only once.
 func (a *Appender) Submit(req *core.Append) {
 	o, wait := origin{to: req.To, token: req.Token}, cmp.Or(req.WaitMax, Timeout)
-	m := &core.Enter{Stream: req.Stream, Ack: req.Ack, Flush: req.Origin == core.OriginMoved, IfEpoch: req.IfEpoch, Batch: req.Batch,
+	m := &core.Enter{Stream: req.Stream, Ack: req.Ack, Flush: req.NeedsFlush(), IfEpoch: req.IfEpoch, Batch: req.Batch,
 		After: -1, Txn: req.Txn, Copied: req.Copied}
 	if m.Copied != nil && a.Meta.Version < core.LinksVersion {
 		a.refuse(o, core.NeedsVersion("append", core.LinksVersion))
@@ -141,8 +145,7 @@ func (a *Appender) append(m *core.Enter, wait core.Time, o origin) {
 		return
 	}
 	x := ack{origin: o, index: r.Log.Status().Last, level: m.Ack, until: r.Now() + wait,
-		awaitsFlush: m.Flush && r.Flush == core.FlushLazy,
-		result:      core.Appended{Start: r.FirstOffset(), Stamp: h.Max, Epoch: r.Epoch}}
+		result: core.Appended{Start: r.FirstOffset(), Stamp: h.Max, Epoch: r.Epoch}}
 	var refusal *core.Error
 	var failure error
 	if m.Copied != nil {
@@ -156,6 +159,8 @@ func (a *Appender) append(m *core.Enter, wait core.Time, o origin) {
 	case refusal != nil:
 		a.refuse(o, refusal)
 	case failure == nil:
+		x.fromMemory = r.choosePath(m, x.index, a.Meta.Version)
+		x.awaitsFlush = m.Flush && r.Flush == core.FlushLazy
 		a.await(r, &x)
 	case o.deadline != 0 || o.peer.Node != 0 && m.Copied == nil || !r.Raft || r.Log.Status().Leads:
 		a.refuse(o, core.AsError("append", failure))

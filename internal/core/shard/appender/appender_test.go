@@ -77,22 +77,22 @@ func (f *fixture) expect(when string, want ...any) {
 }
 
 func TestBatchIsAcknowledgedAtItsLevel(t *testing.T) {
-	f := newFixture(t, mirror)
+	f := newFixture(t, core.Definition{Policy: core.Mirror(2, core.FlushLazy)})
 	f.gathered(0, core.AckCommit)
 	f.gathered(2, core.AckLeader)
 	f.gathered(4, core.AckNone)
 	f.expect("appended", 4)
 	f.base.Log.State.Persisted = 2
 	f.LoseLease()
-	f.expect("flushed, without a lease")
+	f.expect("written, without a lease")
 	f.RenewLease()
 	f.Peers.Isolated = true
-	f.expect("flushed, without a majority")
+	f.expect("written, without a majority")
 	f.Peers.Isolated = false
 	f.r.SetTransfer(&local.Transfer{Proposed: true, Through: 1})
-	f.expect("flushed, but the successor lacks it")
+	f.expect("written, but the successor lacks it")
 	f.r.Transfer.Through = 2
-	f.expect("flushed", 2)
+	f.expect("written", 2)
 	f.LoseLease()
 	f.base.Commit()
 	f.r.Def.Policy.MinZones = 2

@@ -188,12 +188,21 @@ func (r *Replica) setLog(log replica.Copy) {
 
 // Redefine adopts a new version of the stream's metadata.
 func (r *Replica) Redefine(def *core.Stream) {
+	old := r.Def
 	r.Def = def
-	if def.Policy.Flush != r.Flush {
-		r.Flush = def.Policy.Flush
+	if old == nil || def.Policy != old.Policy || def.Epoch != old.Epoch || def.Leader != old.Leader || def.Changing {
+		r.SetFlush(def.Policy.Flush)
 	}
 	if def.Gen > r.Gen {
 		r.Raft, r.Gen, r.Sealed = def.Policy.Raft(), def.Gen, false
+	}
+}
+
+// SetFlush selects the path of the following writes. Only a leader may depart from the policy, and Redefine undoes that
+// when its epoch ends.
+func (r *Replica) SetFlush(f core.Flush) {
+	if f != r.Flush {
+		r.Flush = f
 	}
 }
 

@@ -201,7 +201,7 @@ func (r *Route) add(a *core.Append, def *core.Stream, encoded []byte) {
 		b.level, b.deadline, b.patient, r.mayLinger = core.AckNone, wait, true, def.Queue != nil && len(def.Members) > 1 && !limited
 	}
 	b.level, b.patient, r.mayLinger = min(b.level, a.Ack), b.patient && a.Patient, r.mayLinger && a.Linger
-	b.flush = b.flush || a.Origin == core.OriginMoved
+	b.flush = b.flush || a.NeedsFlush()
 	b.parts = append(b.parts, part{a.To, a.Token, int32(len(a.Records))})
 	r.Touch()
 	if encoded != nil {

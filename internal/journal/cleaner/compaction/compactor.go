@@ -49,7 +49,7 @@ func (comp *Compactor) Compact(s *index.Stream, now core.Stamp, yield func() err
 	for i := range s.Parts {
 		p := s.Parts[i]
 		young := j.rules.CompactLagMs > 0 && p.MaxTime > j.now.RetentionCutoff(j.rules.CompactLagMs)
-		if p.Kind != format.InSegment || p.Flags&format.PartOpen != 0 || p.Last > s.Checkpoint.Index || young || !s.Seal(&p) {
+		if !p.IsReplaceable() || p.Last > s.Checkpoint.Index || young {
 			break
 		}
 		j.parts = append(j.parts, p)
@@ -79,7 +79,7 @@ func (comp *Compactor) AwaitsLocked(s *index.Stream, now core.Stamp) bool {
 	}
 	n, shared, aged := 0, int64(0), false
 	for age := comp.index.SegmentAgeLocked(s); n < len(s.Parts) && s.Parts[n].First <= s.Checkpoint.Index; n++ {
-		if p := &s.Parts[n]; p.Kind != format.InSegment {
+		if p := &s.Parts[n]; p.Kind == format.InLog || p.Kind == format.InPack {
 			shared += p.Bytes()
 			aged = aged || p.OlderThan(age, now)
 		}

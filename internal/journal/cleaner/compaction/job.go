@@ -54,7 +54,11 @@ func (j *job) run() error {
 		if err := j.pause(); err != nil {
 			return err
 		}
-		if err := j.comp.rewriter.Rewrite(j.s, j.parts[:n], 0, j.filterKeepingLast); err != nil {
+		err := j.comp.rewriter.Rewrite(j.s, j.parts[:n], 0, j.filterKeepingLast)
+		if err == rewrite.ErrUnreadable && j.trimmed(&j.parts[0]) { // starting over might never overtake retention
+			n, err = 1, nil
+		}
+		if err != nil {
 			return err
 		}
 		j.parts = j.parts[n:]
@@ -66,6 +70,13 @@ func (j *job) run() error {
 	defer j.comp.pipeline.Release()
 	batch.Add(format.Header{Stream: j.s.ID, Kind: format.NoteCompacted, Index: j.through}, nil)
 	return j.comp.pipeline.Commit(batch)
+}
+
+// trimmed reports whether retention has deleted a part since the job began.
+func (j *job) trimmed(p *format.Part) bool {
+	j.comp.index.Lock()
+	defer j.comp.index.Unlock()
+	return !j.s.Removed && j.s.Corruption == "" && j.s.Start > j.start && p.Next <= j.s.Start && !j.s.Has(p)
 }
 
 // pause regularly stores checkpoints and frees the space of queues, which must not wait for a long compaction.

@@ -75,7 +75,7 @@ func (r *Reclaimer) deadSegments(s *index.Stream) (dead []format.Part) {
 	defer r.index.Unlock()
 	k := s.Liveness()
 	for i := range s.Parts {
-		if p := &s.Parts[i]; p.IsClosedSegment() && !k.NeedsPart(p) && s.Seal(p) {
+		if p := &s.Parts[i]; p.IsReplaceable() && !k.NeedsPart(p) {
 			dead = append(dead, *p)
 		}
 	}
@@ -136,12 +136,12 @@ func (r *Reclaimer) candidates(s *index.Stream, now core.Stamp, budget int64) (k
 	s.Uses = nil
 	for i := 0; i < len(s.Parts) && k.Reclaim != nil; i++ {
 		p := &s.Parts[i]
-		if !p.IsClosedSegment() || p.Last > k.Checkpoint {
+		if !p.IsReplaceable() || p.Last > k.Checkpoint {
 			continue
 		}
 		due, live := k.MostlyDead(p), k.Live(p.Base, p.Next)
 		if !due && live < p.Next-p.Base && p.Bytes() >= r.cfg.SmallBytes {
-			use := previous[p.File]
+			use := previous[p.Key()]
 			if use == nil {
 				use = &index.SegmentUse{MeasureBelow: live + 1}
 			}
@@ -151,10 +151,10 @@ func (r *Reclaimer) candidates(s *index.Stream, now core.Stamp, budget int64) (k
 			if s.Uses == nil {
 				s.Uses = map[uint64]*index.SegmentUse{}
 			}
-			s.Uses[p.File] = use
+			s.Uses[p.Key()] = use
 			due = live < use.MeasureBelow && now-use.Since >= r.cfg.StableMs
 		}
-		if due && budget >= 0 && s.Seal(p) {
+		if due && budget >= 0 {
 			found, budget = append(found, *p), budget-p.Bytes()
 		}
 	}
@@ -183,7 +183,7 @@ func (r *Reclaimer) measure(s *index.Stream, k *index.Liveness, p *format.Part) 
 	}
 	r.index.Lock()
 	defer r.index.Unlock()
-	if use := s.Uses[p.File]; use != nil {
+	if use := s.Uses[p.Key()]; use != nil {
 		use.MeasureBelow = use.Live - core.Offset((kept-p.Bytes()/4)/int64(format.HeaderBytes+format.BatchHeaderBytes+largest))
 	}
 	return false, nil

@@ -2,8 +2,10 @@ package recycle
 
 import (
 	"cmp"
+	"slices"
 
 	"trine/internal/core/varint"
+	"trine/internal/journal/filecache"
 	"trine/internal/journal/format"
 	"trine/internal/journal/segment"
 )
@@ -17,9 +19,27 @@ func (j *job) copyAll() error {
 			}
 		}
 		for i := range m.runs {
+			if m.runs[i].stays {
+				continue
+			}
 			if err := j.copyRun(m, &m.runs[i]); err != nil {
 				return err
 			}
+		}
+	}
+	return j.flushSegments()
+}
+
+// flushSegments flushes the written segments in parallel. One flush after another would take seconds for a wide topic.
+func (j *job) flushSegments() error {
+	var handles []*filecache.Handle
+	for group := range slices.Chunk(j.flushes, max(j.rec.cfg.FlushesAtOnce, 1)) {
+		handles = handles[:0]
+		for _, n := range group {
+			handles = append(handles, j.rec.files.Pin(format.InSegment, n))
+		}
+		if err := j.rec.files.SyncAll(handles, true); err != nil {
+			return err
 		}
 	}
 	if len(j.created) > 0 {
@@ -59,12 +79,15 @@ func (j *job) copyRun(m *move, u *run) error {
 	if !u.toSegment {
 		return j.copyTo(j.pack.NewPart(), m, u)
 	}
-	out := segment.NewBuilder(j.rec.files, m.s.ID, j.rec.cfg.LargeBytes).Background()
+	out := segment.NewBuilder(j.rec.files, m.s.ID, j.rec.cfg.LargeBytes).Background().Unflushed()
 	if u.into != nil {
 		out.Continue(*u.into)
 	}
 	err := j.copyTo(out, m, u)
 	j.created = append(j.created, out.Created()...)
+	if u.result.Kind != 0 && (u.into == nil || u.result.End > u.into.End) {
+		j.flushes = append(j.flushes, u.result.File)
+	}
 	return err
 }
 

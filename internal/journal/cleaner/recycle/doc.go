@@ -4,6 +4,9 @@
 //	select files and parts  to segments and a new pack  write the directory, update the index,
 //	(index lock)            (no lock)                   retire the old files
 //
+// A log file whose entries are mostly live is kept instead (choice.go). It gets a table, and its parts become spans
+// (keep.go). Only its checkpoints and the entries of slow streams are copied.
+//
 // Files are due if there are too many, if a stream in them awaits compaction, or if they contain deleted records
 // (schedule.go).
 //

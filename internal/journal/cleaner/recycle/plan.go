@@ -18,30 +18,34 @@ const (
 	packWasteMax = 64 << 20 // bytes beyond twice the live data
 )
 
-// job recycles one log file, the oldest packs, or both.
+// job recycles one log file, the oldest packs, or both. Or it keeps several log files.
 type job struct {
 	rec     *Recycler
-	log     *wal.File
-	old     []*pack.Pack // the packs to recycle
+	logs    []*wal.File            // consecutive generations
+	staying map[*index.Stream]bool // whose entries stay in those files; nil if the files are recycled
+	old     []*pack.Pack           // the packs to recycle
 	covered uint64
 	moves   []*move
 	pack    *pack.Writer
 	created []uint64 // new segments
 	pins    []*filecache.Handle
 	copied  int64
+	flushes []uint64 // the segments that were written
 }
 
 // move is the data of one stream in the recycled files.
 type move struct {
 	s          *index.Stream
-	log        uint64 // the generation of the recycled log file, or 0
+	log        uint64 // the generation of the job's last log file, or 0
 	runs       []run
 	cp         bool // they contain its checkpoint
 	cpAt       format.Location
 	cpNew      format.Location
 	live       index.Liveness
-	listed     bool // the new pack has a descriptor of the stream
-	tombstoned bool // that descriptor records its removal
+	listed     bool               // the new pack has a descriptor of the stream
+	tombstoned bool               // that descriptor records its removal
+	described  []format.Part      // the parts in that descriptor
+	changes    *index.Publication // since it was encoded; nil if none of those parts remains
 }
 
 // run is a sequence of parts that are merged into at most one.
@@ -49,8 +53,9 @@ type run struct {
 	old       []format.Part
 	catchUp   bool              // they are catch-up entries: all are kept, because their checkpoint is not known yet
 	toSegment bool              // the destination is a segment, not the new pack
-	into      *format.Part      // if not nil, the preceding segment, to which they are appended
-	file      *filecache.Handle // of into
+	stays     bool              // the entries stay in their files, and the result is a span
+	into      *format.Part      // if not nil, the preceding segment or span, to which they are appended
+	file      *filecache.Handle // of into, if that is a segment
 	result    format.Part       // zero if no entry is live
 	moved     bool
 }
@@ -59,21 +64,19 @@ type run struct {
 func (rec *Recycler) plan() *job {
 	rec.index.Lock()
 	defer rec.index.Unlock()
-	j := &job{rec: rec, covered: rec.covered, log: rec.log.Files.Recyclable(rec.cfg.LogFiles, rec.dueGen)}
-	if j.log != nil {
-		j.covered = j.log.Gen
-	}
-	j.old = rec.duePacks(j.log != nil)
-	if j.log == nil && j.old == nil {
+	j := &job{rec: rec, covered: rec.covered}
+	j.selectFiles()
+	if len(j.logs) == 0 && j.old == nil {
 		return nil
 	}
 	seen := map[*index.Stream]bool{}
-	if j.log != nil {
-		for _, s := range rec.index.InLogLocked(j.log.Gen) {
-			seen[s] = true
-		}
+	for _, s := range rec.streamsIn(j.logs) {
+		seen[s] = true
 	}
-	if j.log != nil && j.log.Gen <= rec.dueGen {
+	if len(j.logs) > 0 {
+		j.covered = j.logs[len(j.logs)-1].Gen
+	}
+	if len(j.logs) > 0 && j.logs[0].Gen <= rec.dueGen {
 		for s := range rec.index.AllLocked() {
 			if rec.compactor.AwaitsLocked(s, rec.now) { // its records may all be in packs
 				seen[s] = true
@@ -94,6 +97,28 @@ func (rec *Recycler) plan() *job {
 	}
 	sort.Slice(j.moves, func(a, b int) bool { return j.moves[a].s.ID < j.moves[b].s.ID })
 	return j
+}
+
+// selectFiles sets the job's log files and packs. The caller holds the index lock.
+func (j *job) selectFiles() {
+	rec := j.rec
+	due := rec.log.Files.Recyclable(rec.cfg.LogFiles, rec.dueGen)
+	if i := slices.IndexFunc(due, func(f *wal.File) bool { return f.Gen == rec.unsuitable }); i > 0 {
+		due = due[:i]
+	}
+	if len(due) > 0 && due[0].Gen != rec.unsuitable && rec.cfg.MayKeep != nil && rec.cfg.MayKeep() {
+		waiting := len(rec.log.Files.Recyclable(rec.cfg.LogFiles, 0))
+		overloaded := rec.overload.update(due[0], waiting, saturatedFactor*rec.cfg.SmallBytes, rec.now)
+		if logs, streams := rec.chooseKept(due, overloaded); len(logs) > 0 {
+			j.old = rec.duePacks(false)
+			if j.old == nil {
+				j.logs, j.staying = logs, streams
+			}
+			return
+		}
+	}
+	j.logs = due[:min(len(due), 1)]
+	j.old = rec.duePacks(len(j.logs) > 0)
 }
 
 // duePacks returns the oldest packs if there are many or a purge has scheduled them, and the
@@ -127,20 +152,24 @@ func (rec *Recycler) duePacks(withLog bool) []*pack.Pack {
 
 // recycles reports whether the job recycles a file.
 func (j *job) recycles(k format.FileKind, file uint64) bool {
-	return j.log != nil && k == format.InLog && file == j.log.Gen ||
+	return k == format.InLog && len(j.logs) > 0 && file >= j.logs[0].Gen && file <= j.logs[len(j.logs)-1].Gen ||
 		k == format.InPack && slices.ContainsFunc(j.old, func(p *pack.Pack) bool { return p.Number == file })
 }
 
 // planStream lists a stream's data in the recycled files. The caller holds the index lock.
 func (j *job) planStream(s *index.Stream) *move {
 	m := &move{s: s, live: s.Liveness()}
-	if j.log != nil {
-		m.log = j.log.Gen
+	if len(j.logs) > 0 {
+		m.log = j.covered
 	}
 	if s.HasCheckpoint && j.recycles(s.CheckpointAt.Kind, s.CheckpointAt.File) {
 		m.cp, m.cpAt = true, s.CheckpointAt
 	}
-	j.planParts(m, s.Parts, j.rec.compactor.AwaitsLocked(s, j.rec.now))
+	if j.staying[s] {
+		j.planSpans(m)
+	} else {
+		j.planParts(m, s.Parts, j.rec.compactor.AwaitsLocked(s, j.rec.now))
+	}
 	regular := len(m.runs)
 	j.planParts(m, s.CatchUp, false)
 	for i := regular; i < len(m.runs); i++ {
@@ -177,7 +206,7 @@ func (j *job) planParts(m *move, ps []format.Part, separate bool) {
 			u := run{old: slices.Clone(ps[from:i]), toSegment: true}
 			if from > 0 && m.s != j.rec.compactor.Paused() {
 				if p := ps[from-1]; p.Kind == format.InSegment && p.Flags == 0 && !format.ExceedsSpan(p.FirstTime, last, age) &&
-					p.Bytes()+bytes <= j.rec.index.SegmentBytesLocked(m.s) && m.s.Seal(&p) {
+					p.Bytes()+bytes <= j.rec.index.SegmentBytesLocked(m.s) {
 					u.into, u.file = &p, j.rec.files.Pin(p.Kind, p.File)
 					j.pins = append(j.pins, u.file)
 				}

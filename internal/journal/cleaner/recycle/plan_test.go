@@ -61,7 +61,7 @@ func TestRecyclingGroupsPartsBySizeAndAge(t *testing.T) {
 	} {
 		rec := &Recycler{cfg: Config{SmallBytes: 500}, index: index.New(nil, index.Config{SegmentBytes: 900}),
 			files: filecache.New(datadir.New(nil, "d", 0, nil), nil, filecache.Config{}), compactor: &compaction.Compactor{}}
-		r, m := &job{rec: rec, log: &wal.File{Gen: 1}, old: []*pack.Pack{{Number: 1}}}, &move{s: &index.Stream{Retention: &core.Keep{SegmentMs: 40_000}}}
+		r, m := &job{rec: rec, logs: []*wal.File{{Gen: 1}}, old: []*pack.Pack{{Number: 1}}}, &move{s: &index.Stream{Retention: &core.Keep{SegmentMs: 40_000}}}
 		r.planParts(m, c.parts, c.separate)
 		var runs []string
 		for _, u := range m.runs {

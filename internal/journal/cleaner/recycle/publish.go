@@ -2,6 +2,7 @@ package recycle
 
 import (
 	"slices"
+	"sort"
 
 	"trine/internal/core/varint"
 	"trine/internal/journal/filecache"
@@ -13,39 +14,26 @@ import (
 // publish completes the pack with the current state of the streams, and then switches the index to the new locations.
 func (j *job) publish() error {
 	rec := j.rec
-	e := varint.Encode()
-	rec.index.Lock()
-	seq := rec.index.AppliedLocked()
-	var listed []*move
-	for _, m := range j.moves {
-		m.listed = !m.s.Removed || rec.needsTombstone(m.s)
-		if m.listed {
-			listed = append(listed, m)
-		}
-	}
-	e.Uint(uint64(len(listed)))
-	for _, m := range listed {
-		m.tombstoned = m.s.Removed
-		s, cpAt := m.s, m.s.CheckpointAt
-		if m.cp && cpAt == m.cpAt {
-			cpAt = m.cpNew
-		}
-		pack.EncodeDescriptor(e, s, cpAt, flushedParts(m.apply(s.Parts), s.Durable), flushedParts(m.apply(s.CatchUp), nil))
-	}
-	rec.index.Unlock()
-	p, err := j.pack.Finish(e.Data(), j.covered, seq)
-	if err != nil {
-		return err
+	directory, seq := j.describe()
+	p, err := j.pack.Finish(directory, j.covered, seq)
+	if err == nil && j.staying != nil {
+		err = j.registerKept()
 	}
 	rec.index.Lock()
 	defer rec.index.Unlock()
+	for _, m := range j.moves {
+		m.changes, m.s.Publishing = m.s.Publishing, nil
+	}
+	if err != nil {
+		return err
+	}
 	rec.packs, rec.covered = append(rec.packs, p), j.covered
 	for _, m := range j.moves {
 		s := m.s
 		if m.cp && s.CheckpointAt == m.cpAt {
 			s.CheckpointAt = m.cpNew
 		}
-		s.Parts, s.CatchUp = m.apply(s.Parts), m.apply(s.CatchUp)
+		s.Parts, s.CatchUp = m.restoreTruncated(m.apply(s.Parts)), m.apply(s.CatchUp)
 		s.Version++
 		if m.listed {
 			if m.tombstoned && !s.Tombstoned {
@@ -62,9 +50,13 @@ func (j *job) publish() error {
 			rec.files.MarkObsolete(format.FileID{Kind: format.InSegment, Number: n})
 		}
 	}
-	if j.log != nil {
-		rec.log.Files.Retire(j.log)
-		rec.index.ForgetLogLocked(j.log.Gen)
+	for _, f := range j.logs {
+		if j.staying != nil {
+			rec.log.Files.RetireKept(f)
+		} else {
+			rec.log.Files.Retire(f)
+		}
+		rec.index.ForgetLogLocked(f.Gen)
 	}
 	for _, p := range j.old {
 		rec.packs = slices.DeleteFunc(rec.packs, func(q *pack.Pack) bool { return p == q })
@@ -72,6 +64,32 @@ func (j *job) publish() error {
 	}
 	rec.copied.Add(j.copied)
 	return nil
+}
+
+// describe returns the directory of the new pack, and the last write of the log that it includes.
+func (j *job) describe() (directory []byte, seq uint64) {
+	rec := j.rec
+	e := varint.Encode()
+	rec.index.Lock()
+	defer rec.index.Unlock()
+	var listed []*move
+	for _, m := range j.moves {
+		m.listed = !m.s.Removed || rec.needsTombstone(m.s)
+		if m.listed {
+			listed = append(listed, m)
+		}
+	}
+	e.Uint(uint64(len(listed)))
+	for _, m := range listed {
+		m.tombstoned, m.s.Publishing = m.s.Removed, &index.Publication{}
+		s, cpAt := m.s, m.s.CheckpointAt
+		if m.cp && cpAt == m.cpAt {
+			cpAt = m.cpNew
+		}
+		m.described = m.apply(s.Parts)
+		pack.EncodeDescriptor(e, s, cpAt, flushedParts(m.described, s.Durable), flushedParts(m.apply(s.CatchUp), nil))
+	}
+	return e.Data(), rec.index.AppliedLocked()
 }
 
 // needsTombstone reports whether a pack may still describe a removed stream as present. Packs are deleted oldest first,
@@ -128,11 +146,11 @@ func (m *move) apply(ps []format.Part) []format.Part {
 	for i := 0; i < len(ps); {
 		at, n := 0, 0
 		// The index is locked, and a stream can have a part for each write. Newer parts must not each scan all runs.
-		if p := &ps[i]; p.Kind == format.InPack || p.Kind == format.InLog && p.File == m.log {
+		if p := &ps[i]; p.Kind == format.InPack || p.Kind == format.InLog && p.File <= m.log {
 			at, n = findRun(runs, ps[i:])
 		}
 		if n == 0 {
-			out = append(out, ps[i])
+			out = append(out, m.unmoved(ps[i]))
 			i++
 			continue
 		}
@@ -158,6 +176,40 @@ func (m *move) apply(ps []format.Part) []format.Part {
 		out = append(out, p)
 	}
 	return slices.Clone(out) // releases the capacity of the merged parts
+}
+
+// restoreTruncated adds to ps the head of a result in which a truncation has ended. Recovery keeps that head, although all
+// of the old parts may be gone, because the result also covers the reclaimed entries before and between them.
+func (m *move) restoreTruncated(ps []format.Part) []format.Part {
+	if m.changes == nil || m.changes.CutAt == 0 {
+		return ps
+	}
+	left, _ := format.TruncateParts(m.described, m.changes.CutAt)
+	if len(left) == 0 {
+		return ps
+	}
+	head := left[len(left)-1]
+	if !slices.ContainsFunc(m.runs, func(u run) bool { return u.moved && !u.catchUp && sameStart(&u.result, &head) }) {
+		return ps
+	}
+	if m.changes.CutBase >= 0 {
+		head.Next = min(head.Next, m.changes.CutBase)
+	}
+	from := sort.Search(len(ps), func(i int) bool { return ps[i].First >= head.First })
+	to := sort.Search(len(ps), func(i int) bool { return ps[i].First > head.Last })
+	if to < len(ps) {
+		head.Next = min(head.Next, ps[to].Base)
+	}
+	return slices.Replace(ps, from, to, head)
+}
+
+// unmoved returns a part that stays as it is. A span that the job meant to extend cannot be extended later, because the new
+// tables have sections for it that it must not cover. If the extension takes place, its result replaces the span.
+func (m *move) unmoved(p format.Part) format.Part {
+	if p.IsSpan() && slices.ContainsFunc(m.runs, func(u run) bool { return u.into != nil && sameStart(u.into, &p) }) {
+		p.Flags |= format.PartTruncated
+	}
+	return p
 }
 
 func sameStart(a, b *format.Part) bool { return a.Kind == b.Kind && a.File == b.File && a.Pos == b.Pos }

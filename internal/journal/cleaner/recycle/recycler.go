@@ -17,10 +17,14 @@ import (
 
 // Config has the settings for New.
 type Config struct {
+	LogBytes   int64 // size of a full log file
 	LogFiles   int   // full log files that are not recycled
 	SmallBytes int64 // less data of a stream goes to a pack, and more to a segment
 	LargeBytes int64 // size from which an entry is written in pieces
 	PurgeMs    int64 // minimum time between two purges
+
+	FlushesAtOnce int         // limit for parallel flushes
+	MayKeep       func() bool // reports whether the format of the directory has kept files; nil means that it does not
 }
 
 // Recycler frees log files and packs. Only the cleaner's goroutine uses it.
@@ -42,6 +46,9 @@ type Recycler struct {
 	now     core.Stamp   // see SetTime
 	purge   purge
 	copied  atomic.Int64
+
+	overload   overload
+	unsuitable uint64 // the generation of a log file that has turned out not to be worth keeping
 }
 
 // New returns a recycler without packs. Call Resume after recovery.
@@ -57,7 +64,8 @@ func (rec *Recycler) Resume(packs []*pack.Pack, covered uint64) {
 	rec.packs, rec.covered = packs, covered
 }
 
-// Recycle frees the oldest log file and the oldest packs if they are due, and reports whether it did any work.
+// Recycle frees or keeps the oldest log files, and frees the oldest packs, if they are due, and reports whether it did any
+// work.
 func (rec *Recycler) Recycle() (did bool, err error) {
 	defer rec.freeRetired()
 	j := rec.plan()
@@ -65,7 +73,13 @@ func (rec *Recycler) Recycle() (did bool, err error) {
 		return false, nil
 	}
 	defer rec.files.Release(j.pins...)
-	j.pack, err = rec.store.Create()
+	err = j.prepareLogs()
+	if err == errNotKept {
+		return true, nil
+	}
+	if err == nil {
+		j.pack, err = rec.store.Create()
+	}
 	if err == nil {
 		err = j.copyAll()
 	}
@@ -85,6 +99,17 @@ func (rec *Recycler) Recycle() (did bool, err error) {
 		return true, err
 	}
 	return true, nil
+}
+
+// prepareLogs makes sure that the job's log files have tables if and only if they are kept.
+func (j *job) prepareLogs() error {
+	switch {
+	case j.staying != nil:
+		return j.writeTables()
+	case len(j.logs) > 0 && j.rec.cfg.MayKeep != nil && j.rec.cfg.MayKeep():
+		return j.removeTable(j.logs[0])
+	}
+	return nil
 }
 
 // freeRetired keeps recycled log files for reuse, unless they occupy the reserve. The copy of a file's entries may have
@@ -111,5 +136,9 @@ func (rec *Recycler) Packs() []*pack.Pack { return rec.packs }
 // Covered returns the last generation of the log that the packs cover.
 func (rec *Recycler) Covered() uint64 { return rec.covered }
 
-// SetTime sets the time by which Recycle decides whether a stream is due for compaction.
-func (rec *Recycler) SetTime(now core.Stamp) { rec.now = now }
+// SetTime sets the time by which Recycle decides whether a stream is due for compaction, and whether an overload has
+// ended.
+func (rec *Recycler) SetTime(now core.Stamp) {
+	rec.now = now
+	rec.overload.beginPass(now, rec.log.Files.Current())
+}

@@ -14,7 +14,7 @@ type Config struct {
 	OnExpiry func(core.StreamID, core.Offset) // if not nil, replaces trimming by age unless the disk is nearly full
 }
 
-// Enforcer applies retention limits. Only the cleaner's goroutine uses it.
+// Enforcer applies retention limits. Only one goroutine may use it at a time.
 type Enforcer struct {
 	dir      *datadir.Dir
 	index    *index.Index

@@ -77,7 +77,7 @@ func (rw *Rewriter) Scan(s *index.Stream, p *format.Part, fn func(*format.Header
 		return err
 	}
 	rw.index.Lock()
-	present := s.RefersTo(p.Kind, p.File)
+	present := s.Has(p)
 	rw.index.Unlock()
 	if present {
 		rw.index.MarkCorrupt(s.ID, d)

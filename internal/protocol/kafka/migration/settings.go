@@ -53,7 +53,7 @@ func convertSettings(broker *settings.Broker, version int, topic string, configs
 		if c.Value == nil || strings.HasSuffix(c.Name, ".replication.throttled.replicas") { // these refer to brokers
 			continue
 		}
-		if c.Source != kmsg.ConfigSourceDynamicTopicConfig && !overridesDefault(broker, c.Name, *c.Value) {
+		if c.Source != kmsg.ConfigSourceDynamicTopicConfig && !overridesDefault(broker, c.Name, *c.Value, c.Source) {
 			continue
 		}
 		one := map[string]string{c.Name: *c.Value}
@@ -74,10 +74,13 @@ func convertSettings(broker *settings.Broker, version int, topic string, configs
 }
 
 // overridesDefault reports whether a default of the source must be set on a topic here.
-func overridesDefault(broker *settings.Broker, name, value string) bool {
+func overridesDefault(broker *settings.Broker, name, value string, source kmsg.ConfigSource) bool {
 	s := settings.FindTopic(name)
 	if s == nil {
 		return false
+	}
+	if settings.IsFlush(name) { // only a choice replaces this cluster's flush policy
+		return source != kmsg.ConfigSourceDefaultConfig
 	}
 	local, _ := s.Value(nil, broker)
 	if name == "min.insync.replicas" { // keep the safer default

@@ -32,6 +32,21 @@ func TestSettingsIncludeDifferingDefaults(t *testing.T) {
 	}
 }
 
+func TestOnlyAChosenFlushSettingIsCopied(t *testing.T) {
+	const never = "9223372036854775807"
+	broker, err := (&settings.Broker{SafeDefaults: true}).With(nil, nil, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for source, copied := range map[kmsg.ConfigSource]bool{kmsg.ConfigSourceDefaultConfig: false,
+		kmsg.ConfigSourceStaticBrokerConfig: true, kmsg.ConfigSourceDynamicTopicConfig: true} {
+		configs := []kmsg.DescribeConfigsResponseResourceConfig{{Name: "flush.messages", Value: new(never), Source: source}}
+		if values, _ := convertSettings(broker, core.ClusterVersion, "orders", configs); (len(values) > 0) != copied {
+			t.Errorf("%v: got %v", source, values)
+		}
+	}
+}
+
 func TestTieringIsCopiedOnlyIfThisClusterSupportsIt(t *testing.T) {
 	configs := []kmsg.DescribeConfigsResponseResourceConfig{
 		{Name: settings.RemoteStorage, Value: new("true"), Source: kmsg.ConfigSourceDynamicTopicConfig},

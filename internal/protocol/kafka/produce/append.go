@@ -81,6 +81,8 @@ func (p *request) newAppend(i int) core.Append {
 	case p.acks == 1:
 		a.Ack = core.AckLeader
 	}
+	// As in Kafka, an explicit flush.messages=1 applies whatever acks is.
+	a.Flush = a.Ack != core.AckCommit && b.stream.Policy.Flush == core.FlushEach && !b.topic.Settings.FlushesByDefault
 	return a
 }
 

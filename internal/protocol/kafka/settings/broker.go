@@ -147,10 +147,10 @@ var Brokers = func() []BrokerSetting {
 // coarser are the settings that say the same in greater units, and hold where the first
 // says nothing.
 var coarser = map[string][]string{
-	"log.flush.interval.ms": {"log.flush.scheduler.interval.ms"},
-	"log.retention.ms":      {"log.retention.minutes", "log.retention.hours"},
-	"log.roll.jitter.ms":    {"log.roll.jitter.hours"},
-	"log.roll.ms":           {"log.roll.hours"},
+	brokerFlushInterval:  {"log.flush.scheduler.interval.ms"},
+	"log.retention.ms":   {"log.retention.minutes", "log.retention.hours"},
+	"log.roll.jitter.ms": {"log.roll.jitter.hours"},
+	"log.roll.ms":        {"log.roll.hours"},
 }
 
 // FindBroker gives a broker's setting, or nil.
@@ -171,6 +171,8 @@ type Broker struct {
 	Started map[string]string // how its node was started
 	Cluster map[string]string // from the cluster's default number of replicas; nil if that is 1
 
+	SafeDefaults bool // the cluster has core.SafeDefaultsVersion
+
 	base Topic // of topics that were told nothing
 }
 
@@ -179,20 +181,24 @@ func NewBroker(own, all, started map[string]string) (*Broker, error) {
 	return new(Broker).With(own, all, started)
 }
 
-// With is like NewBroker, but keeps Cluster.
+// With is like NewBroker, but keeps Cluster and SafeDefaults.
 func (b *Broker) With(own, all, started map[string]string) (*Broker, error) {
-	b = &Broker{Own: own, All: all, Started: started, Cluster: b.Cluster}
+	b = &Broker{Own: own, All: all, Started: started, Cluster: b.Cluster, SafeDefaults: b.SafeDefaults}
 	for i := range Topics {
 		s := &Topics[i]
 		v, from := s.Value(nil, b)
 		if s.Name == "segment.bytes" && from == OfDefault {
 			continue // the disk's own
 		}
+		if s.Name == flushMessages && from == OfDefault {
+			continue // it sets no limit; see Topic.FlushesByDefault
+		}
 		if err := b.base.take(s, v); err != nil {
 			return nil, err
 		}
 	}
 	b.base.close()
+	b.base.FlushesByDefault = b.flushesByDefault(nil)
 	b.base.MinInSyncFromCluster = b.Cluster[MinInSync] != "" && b.IsDefault(MinInSync)
 	return b, nil
 }
@@ -227,7 +233,7 @@ var defaults = func() map[string]string {
 }()
 
 // Unsaid says whether a node that is started so is started as if nothing were said.
-func Unsaid(name, value string) bool { return defaults[name] == value }
+func Unsaid(name, value string) bool { return defaults[name] == value && !IsFlush(name) }
 
 // IsDefault reports whether a setting was configured neither at startup nor later. See also Unsaid.
 func (b *Broker) IsDefault(name string) bool {

@@ -93,10 +93,20 @@ func (b *BrokerStore) Take(ds []core.Document) (topics bool) {
 
 // SetCluster replaces Broker.Cluster.
 func (b *BrokerStore) SetCluster(defaults map[string]string) {
+	b.change(func(next *Broker) { next.Cluster = defaults })
+}
+
+// SetVersion applies the defaults of a cluster version.
+func (b *BrokerStore) SetVersion(version int) {
+	b.change(func(next *Broker) { next.SafeDefaults = version >= core.SafeDefaultsVersion })
+}
+
+func (b *BrokerStore) change(edit func(*Broker)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	before := b.now.Load()
-	now, err := (&Broker{Cluster: defaults}).With(before.Own, before.All, before.Started)
+	next := *b.now.Load()
+	edit(&next)
+	now, err := next.With(next.Own, next.All, next.Started)
 	core.Assert(err == nil, "invalid cluster defaults: %v", err)
 	b.now.Store(now)
 }

@@ -44,7 +44,7 @@ func (b *Broker) Show(all bool, a Asked) []Config {
 	var out []Config
 	for i := range Brokers {
 		s := &Brokers[i]
-		told := b.Synonyms(s.Name)
+		told := b.withFlushDefault(b.Synonyms(s.Name), nil)
 		if all {
 			told = slices.DeleteFunc(told, func(v Value) bool { return v.Source != OfCluster })
 		}

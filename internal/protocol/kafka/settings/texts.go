@@ -28,8 +28,10 @@ var texts = map[string]string{
 		"compaction first processes it, in milliseconds.",
 	"file.delete.delay.ms": "Delay before an obsolete file is deleted, in milliseconds." + shownOnly,
 	"flush.messages": "Number of records after which a flush to disk is forced. The batch that reaches the limit " +
-		"is flushed before it is acknowledged.",
-	"flush.ms": "Time after which a flush to disk is forced, in milliseconds. The flush may start up to 100 ms late.",
+		"is flushed before it is acknowledged. If neither flush setting is set, records with acks=all are flushed before " +
+		"they are acknowledged, and other records do not wait for a flush.",
+	"flush.ms": "Time after which a flush to disk is forced, in milliseconds. The flush may start up to 100 ms late. " +
+		"Any value other than 0 turns off the default flush of records with acks=all.",
 	"follower.replication.throttled.replicas": "Replicas to throttle on the follower side, as PARTITION:BROKER or *. " +
 		"Trine applies the broker's throttle rate to all out-of-sync replicas." + shownOnly,
 	"index.interval.bytes": "Number of bytes between offset index entries." + shownOnly,

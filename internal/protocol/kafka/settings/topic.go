@@ -27,6 +27,8 @@ type Topic struct {
 
 	// MinInSyncFromCluster is set if min.insync.replicas comes from Broker.Cluster.
 	MinInSyncFromCluster bool
+	// FlushesByDefault is set if no flush setting applies, so that only records with acks=all wait for a flush.
+	FlushesByDefault bool
 
 	majority  bool
 	minInSync int
@@ -86,9 +88,9 @@ var Topics = []Setting{
 	{"delete.retention.ms", "log.cleaner.delete.retention.ms", "86400000", anyLong,
 		func(t *Topic, _ string, n float64) { t.Keep.TombstoneMs = long(n) }},
 	{"file.delete.delay.ms", "log.segment.delete.delay.ms", "60000", anyLong, nil},
-	{"flush.messages", "log.flush.interval.messages", forever, someLong,
+	{flushMessages, brokerFlushMessages, forever, someLong,
 		func(t *Topic, _ string, n float64) { t.Local.FlushRecords = limit(n) }},
-	{"flush.ms", "log.flush.interval.ms", forever, anyLong,
+	{flushInterval, brokerFlushInterval, forever, anyLong,
 		func(t *Topic, _ string, n float64) { t.flushMs, t.Local.FlushMs = long(n), limit(n) }},
 	{followerReplicas, "", "", replicas, nil},
 	{"index.interval.bytes", "log.index.interval.bytes", "4096", anyInt, nil},
@@ -159,8 +161,8 @@ func (s *Setting) Value(written map[string]string, b *Broker) (string, Source) {
 	if v, ok := written[s.Name]; ok {
 		return v, OfTopic
 	}
-	if v := b.find(s.Broker); v != nil {
-		return v.Value, v.Source
+	if all := b.withFlushDefault(b.Synonyms(s.Broker), written); len(all) > 0 {
+		return all[0].Value, all[0].Source
 	}
 	return s.def, OfDefault
 }
@@ -172,7 +174,7 @@ func (s *Setting) Synonyms(written map[string]string, b *Broker) []Value {
 		out = append(out, Value{s.Name, v, OfTopic})
 	}
 	if s.Broker != "" {
-		out = append(out, b.Synonyms(s.Broker)...)
+		out = append(out, b.withFlushDefault(b.Synonyms(s.Broker), written)...)
 	}
 	return out
 }
@@ -216,6 +218,7 @@ func (b *Broker) Topic(written map[string]string) (Topic, error) {
 	if _, own := written[MinInSync]; own {
 		t.MinInSyncFromCluster = false
 	}
+	t.FlushesByDefault = b.flushesByDefault(written)
 	if t.flushMs == 0 {
 		t.Local.FlushRecords = 1
 	}
@@ -251,7 +254,7 @@ func (t *Topic) Policy(copies int) core.Policy {
 		return core.Majority(copies).WithMinZones(t.minZones)
 	}
 	flush := core.FlushLazy
-	if t.Local.FlushRecords == 1 {
+	if t.Local.FlushRecords == 1 || t.FlushesByDefault {
 		flush = core.FlushEach
 	}
 	minimum := min(t.minInSync, copies)

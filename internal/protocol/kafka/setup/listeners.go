@@ -195,7 +195,7 @@ func (c *Settings) Serve(h *protocol.Host) error {
 		return err
 	}
 	for _, d := range all {
-		o := socket.Options{Open: func(w socket.Wire) socket.Conn { return k.Server().Open(d.key, w) }, Refers: true}
+		o := socket.Options{Open: func(w socket.Wire) socket.Conn { return k.Server().Open(d.key, w) }, Refers: true, Widen: true}
 		if d.secured() {
 			o.TLS = h.ClientTLS
 		}

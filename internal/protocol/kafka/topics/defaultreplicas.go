@@ -121,6 +121,7 @@ func (m *Manager) setReplication(target *reconcile.Target, t *Topic, s *core.Str
 		factor = max(s.InSyncCount(), len(s.Members)-len(s.Copying))
 	}
 	target.Mode, target.Policy = m.partitionMode(&t.Settings, explicit), t.Settings.Policy(factor)
+	target.FlushesByDefault = t.Settings.FlushesByDefault
 	if m.Defaults().Cluster == nil {
 		return
 	}

@@ -29,11 +29,11 @@ func TestConfiguredDefaultsOverrideTheClusterSetting(t *testing.T) {
 		cfg  Config
 		want core.Policy
 	}{
-		"nothing configured": {Config{}, core.InSync(3, 2, core.FlushLazy)},
-		"one replica":        {Config{DefaultReplicas: 1}, core.InSync(1, 1, core.FlushLazy)},
-		"two replicas":       {Config{DefaultReplicas: 2}, core.InSync(2, 1, core.FlushLazy)},
-		"minimum of one":     {Config{MinInSync: 1}, core.InSync(3, 1, core.FlushLazy)},
-		"minimum of three":   {Config{MinInSync: 3}, core.InSync(3, 3, core.FlushLazy)},
+		"nothing configured": {Config{}, core.InSync(3, 2, core.FlushEach)},
+		"one replica":        {Config{DefaultReplicas: 1}, core.InSync(1, 1, core.FlushEach)},
+		"two replicas":       {Config{DefaultReplicas: 2}, core.InSync(2, 1, core.FlushEach)},
+		"minimum of one":     {Config{MinInSync: 1}, core.InSync(3, 1, core.FlushEach)},
+		"minimum of three":   {Config{MinInSync: 3}, core.InSync(3, 3, core.FlushEach)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withDefaultReplicas(t, c.cfg, func(f *defaultsFixture) {
@@ -50,7 +50,7 @@ func TestPartitionWithOneReplicaGrowsGradually(t *testing.T) {
 		s := &core.Stream{Definition: core.Definition{Policy: core.InSync(1, 1, core.FlushLazy)}}
 		var target reconcile.Target
 		f.manager.setReplication(&target, &Topic{Name: "clicks", Settings: *f.manager.Defaults().Defaults()}, s)
-		if want := core.InSync(3, 2, core.FlushLazy); target.Policy != want || !target.Gradual {
+		if want := core.InSync(3, 2, core.FlushEach); target.Policy != want || !target.Gradual {
 			f.t.Errorf("got %+v, want a gradual change to %+v", target, want)
 		}
 	})

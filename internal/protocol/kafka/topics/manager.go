@@ -51,6 +51,7 @@ func NewManager(registry *Registry, cfg Config) *Manager {
 // loop after each change of the dynamic broker settings.
 func (m *Manager) WatchTopics(settingsChanged func()) {
 	cluster := m.node.Cluster()
+	m.node.Core.OnVersion(m.versionChanged)
 	replicas.Watch(cluster, func(int) { m.applyClusterDefaults() })
 	cluster.Watch(settings.BrokerPrefix, func(documents []core.Document) {
 		if m.brokers.Take(documents) {
@@ -78,6 +79,13 @@ func (m *Manager) WatchStreams() {
 func (m *Manager) Start() {
 	m.scheduleRetention()
 	m.recordStartedDefaults()
+}
+
+func (m *Manager) versionChanged(version int) {
+	m.brokers.SetVersion(version)
+	m.applyDefaults()
+	m.compareDefaults()
+	m.reconciler.ReviewAll()
 }
 
 func (m *Manager) documentsChanged(documents []core.Document) {

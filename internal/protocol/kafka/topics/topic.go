@@ -89,6 +89,14 @@ func (t *Topic) Partition(index int32) *Partition {
 	return t.Partitions[index]
 }
 
+// HasUnflushedPartition reports whether a partition acknowledges writes without a flush.
+func (t *Topic) HasUnflushedPartition() bool {
+	return slices.ContainsFunc(t.Partitions, func(p *Partition) bool {
+		s := p.Stream.Load()
+		return s != nil && s.Policy.Flush == core.FlushLazy
+	})
+}
+
 // Stream returns a partition's stream, or nil if this node does not know the partition or its stream. t may be nil.
 func (t *Topic) Stream(index int32) *core.Stream {
 	if p := t.Partition(index); p != nil {

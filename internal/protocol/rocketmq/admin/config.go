@@ -57,7 +57,7 @@ func (x *changes) read(key, value string, now []string) error {
 	case key == confDLedger && value == "true":
 		as(topology.ModeDLedger)
 	case key == confFlush && (value == "SYNC_FLUSH" || value == "ASYNC_FLUSH"):
-		x.conf.Flush = value == "SYNC_FLUSH"
+		x.conf.SetFlush(value == "SYNC_FLUSH")
 	case key == confPromote && (value == "true" || value == "false"):
 		x.conf.Promote = value == "true"
 	case key == confCopies:
@@ -146,7 +146,7 @@ func (s *Service) configLines(c *remoting.Conn, group string) []string {
 	if g.Mode == topology.ModeSync || g.Mode == topology.ModeStrict {
 		role = "SYNC_MASTER"
 	}
-	if g.Flush {
+	if g.Flushes() {
 		flush = "SYNC_FLUSH"
 	}
 	lines := []string{"brokerClusterName=" + s.o.Cluster, "brokerName=" + g.Name, "brokerId=0",

@@ -28,9 +28,10 @@ func TestInterruptedChangeReachesExistingQueues(t *testing.T) {
 			flush      core.Flush
 			hours      int64
 		}{
-			{"topic/orders", `{` + parts + `}`, core.FlushLazy, 72},
+			{"topic/orders", `{` + parts + `}`, core.FlushEach, 72},
+			{"group/broker-1", `{"mode":"single","asyncFlush":true}`, core.FlushLazy, 72},
 			{"group/broker-1", `{"mode":"single","flush":true}`, core.FlushEach, 72},
-			{"group/broker-1", `{"mode":"single"}`, core.FlushLazy, 72},
+			{"group/broker-1", `{"mode":"single","asyncFlush":true}`, core.FlushLazy, 72},
 			{"settings/broker-1", `{"set":{"fileReservedTime":"5"}}`, core.FlushLazy, 5},
 			{"topic/orders", `{` + parts + `,"attributes":{"` + topology.AttributeReserve + `":"9"}}`, core.FlushLazy, 9},
 		} {
@@ -81,5 +82,37 @@ func TestQueueKeepsALongerRetentionUntilItIsLowered(t *testing.T) {
 				expectHours("after setting "+lowered, 90)
 			})
 		}
+	}
+}
+
+func TestExistingQueuesFlushAfterTheUpgradeUnlessAsyncFlushWasChosen(t *testing.T) {
+	for document, want := range map[string]core.Flush{
+		`{"mode":"single"}`:                             core.FlushEach,
+		`{"mode":"single","asyncFlush":true}`:           core.FlushLazy,
+		`{"mode":"","inherits":true,"asyncFlush":true}`: core.FlushLazy,
+		`{"mode":"","configured":{"flush":"async"}}`:    core.FlushLazy,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			const name = "rocket/orders/broker-1/0"
+			node := fronttest.New(fronttest.Nodes(3))
+			defer node.Close()
+			node.SetVersion(core.SafeDefaultsVersion - 1)
+			f := rocketmq.New(node, Options{Log: slog.New(slog.DiscardHandler)})
+			defer f.Close()
+			node.Cluster().Put([]core.Change{
+				{Key: topology.Prefix + "group/broker-1", Value: []byte(document)},
+				{Key: topology.Prefix + "topic/orders", Value: []byte(`{"parts":[{"group":"broker-1","numbers":[1]}]}`)},
+				{Define: &core.Definition{Name: name, Policy: core.Single(core.FlushLazy)}},
+			}, func(core.Revision, error) {})
+			synctest.Wait()
+			if node.Streams().Lookup(name).Policy.Flush != core.FlushLazy {
+				t.Errorf("%s: the queue flushes before the cluster version is raised", document)
+			}
+			node.SetVersion(core.SafeDefaultsVersion)
+			synctest.Wait()
+			if got := node.Streams().Lookup(name).Policy.Flush; got != want {
+				t.Errorf("%s: flush policy %d, want %d", document, got, want)
+			}
+		})
 	}
 }

@@ -76,7 +76,7 @@ func (c *Settings) Flags(f *pflag.FlagSet) {
 	f.BoolVar(&c.Promote, "rocketmq-promote", c.Promote,
 		"promote a slave when this node's RocketMQ broker fails; requires --rocketmq-mode sync or strict")
 	f.StringVar(&c.Flush, "rocketmq-flush", c.Flush, "flush policy of this node's RocketMQ broker: sync (before messages are "+
-		"acknowledged) or async (default: the broker keeps its policy, initially async)")
+		"acknowledged) or async (default: the broker keeps its policy, initially sync)")
 	f.StringSliceVar(&c.Elsewhere, "rocketmq-nameservers", c.Elsewhere,
 		"external NameServers to register this cluster's brokers with (host:port,host:port)")
 	f.Var(&c.Settings, "rocketmq-settings",

@@ -51,7 +51,7 @@ func (c Configured) applyTo(d *GroupDoc) {
 		d.Mode, d.Promote = c.Mode, c.Promote
 	}
 	if c.Flush != "" && c.Flush != before.Flush {
-		d.Flush = c.Flush == FlushSync
+		d.SetFlush(c.Flush == FlushSync)
 	}
 }
 

@@ -1,7 +1,6 @@
 package topology
 
 import (
-	"encoding/json"
 	"slices"
 
 	"trine/internal/core"
@@ -49,10 +48,13 @@ func (v *View) ConversionRemovesReplicas(g *Group) bool {
 // BrokerMode returns a broker's replication mode, and the policy that it specifies for the broker's queues.
 // isDefault reports whether the mode follows the cluster's default number of replicas.
 func BrokerMode(c front.Cluster, broker string) (mode string, policy core.Policy, isDefault bool) {
-	var conf GroupConf
-	if d, ok := c.Get(groupPrefix + broker); !ok || json.Unmarshal(d.Value, &conf) != nil || conf.Mode == "" {
+	d, _ := c.Get(groupPrefix + broker)
+	doc, err := decodeGroup(d.Value)
+	conf := doc.GroupConf
+	if err != nil || conf.Mode == "" {
 		n, _ := replicas.Get(c)
-		conf, isDefault = GroupConf{Mode: defaultMode(n, ModeSingle), Flush: conf.Flush}, true
+		conf, isDefault = conf.withMode(defaultMode(n, ModeSingle)), true
 	}
+	conf.safeDefaults = c.Version() >= core.SafeDefaultsVersion
 	return string(conf.Mode), conf.Policy(), isDefault
 }

@@ -24,11 +24,27 @@ const (
 type GroupConf struct {
 	Mode    Mode          `json:"mode"`
 	Copies  int           `json:"copies,omitempty"`  // 0: the mode's own number
-	Flush   bool          `json:"flush,omitempty"`   // flushed before it is acknowledged
+	Flush   bool          `json:"flush,omitempty"`   // SYNC_FLUSH was chosen; see Flushes
 	Nodes   []core.NodeID `json:"nodes,omitempty"`   // the master first; nil: all, its own first
 	Promote bool          `json:"promote,omitempty"` // sync, strict: an in-sync slave takes over
 
 	MinZones int `json:"minZones,omitempty"` // zones that must have a message before it is acknowledged
+
+	AsyncFlush   bool `json:"asyncFlush,omitempty"` // ASYNC_FLUSH was chosen
+	safeDefaults bool // the cluster has core.SafeDefaultsVersion
+}
+
+// SetFlush records the choice of SYNC_FLUSH or ASYNC_FLUSH.
+func (g *GroupConf) SetFlush(sync bool) { g.Flush, g.AsyncFlush = sync, !sync }
+
+// Flushes reports whether the flush policy is SYNC_FLUSH, by choice or by default. Mode dledger flushes in any case.
+func (g *GroupConf) Flushes() bool { return g.Flush || g.flushesByDefault() }
+
+func (g *GroupConf) flushesByDefault() bool { return g.safeDefaults && !g.Flush && !g.AsyncFlush }
+
+// withMode returns a configuration that has the given mode, and only the flush policy of g.
+func (g *GroupConf) withMode(m Mode) GroupConf {
+	return GroupConf{Mode: m, Flush: g.Flush, AsyncFlush: g.AsyncFlush, safeDefaults: g.safeDefaults}
 }
 
 // Policy gives the policy of a group's queues.
@@ -41,7 +57,7 @@ func (g *GroupConf) timerPolicy() core.Policy {
 
 func (g *GroupConf) modePolicy() core.Policy {
 	flush := core.FlushLazy
-	if g.Flush {
+	if g.Flushes() {
 		flush = core.FlushEach
 	}
 	copies := func(n int) int {
@@ -125,7 +141,7 @@ func (g *GroupConf) Refused(err error, has bool) int {
 		switch {
 		case has && g.Mode == ModeSync:
 			return wire.FlushSlaveTimeout
-		case has && alone && g.Flush:
+		case has && alone && g.Flush: // an application that has not chosen SYNC_FLUSH may not check the status
 			return wire.FlushDiskTimeout
 		}
 	}

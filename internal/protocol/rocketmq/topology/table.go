@@ -157,6 +157,7 @@ type View struct {
 
 	queueChanges    uint64
 	defaultReplicas int
+	safeDefaults    bool
 
 	groups atomic.Pointer[map[string]*Group] // as Group gave them, since one changed last; never written
 }
@@ -214,10 +215,25 @@ func (v *View) groupChanged(name string, d *core.Document) {
 		delete(v.groupDocs, name)
 		return
 	}
-	g := &GroupDoc{}
-	if err := json.Unmarshal(d.Value, g); err == nil {
-		v.groupDocs[name] = g
+	if g, err := decodeGroup(d.Value); err == nil {
+		v.groupDocs[name] = &g
 	}
+}
+
+func decodeGroup(value []byte) (d GroupDoc, err error) {
+	err = json.Unmarshal(value, &d)
+	if d.Configured.Flush == FlushAsync && !d.Flush { // releases before 0.14.0 do not store AsyncFlush
+		d.AsyncFlush = true
+	}
+	return d, err
+}
+
+// VersionChanged applies the defaults of a cluster version.
+func (v *View) VersionChanged(version int) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.safeDefaults = version >= core.SafeDefaultsVersion
+	v.groups.Store(nil)
 }
 
 func (v *View) topicChanged(name string, d *core.Document) {
@@ -418,6 +434,9 @@ func (v *View) groupLocked(name string) *Group {
 		if d.Inherits && d.Mode == "" {
 			g.GroupConf = v.defaults
 			g.Mode, g.Nodes = "", d.Nodes
+			if d.Flush || d.AsyncFlush {
+				g.SetFlush(d.Flush)
+			}
 		}
 	} else if name == SharedGroup {
 		g.Mode = ModeDLedger
@@ -428,6 +447,7 @@ func (v *View) groupLocked(name string) *Group {
 	if g.Mode == "" {
 		g.Mode, g.HasDefaultMode = defaultMode(v.defaultReplicas, v.defaults.Mode), true
 	}
+	g.safeDefaults = v.safeDefaults
 	return g
 }
 

@@ -32,8 +32,9 @@ func (v *View) Target(s *core.Stream) reconcile.Target {
 	}
 	target := v.retentionTarget(g, t)
 	target.Mode, target.Policy = g.mode(t.Name), g.Policy()
+	target.FlushesByDefault = g.flushesByDefault()
 	if g.HasDefaultMode && g.Mode == ModeDLedger {
-		single := GroupConf{Mode: ModeSingle, Flush: g.Flush}
+		single := g.withMode(ModeSingle)
 		target.Unreplicated.Mode, target.Unreplicated.Policy = reconcile.ModeOf(single.Policy()), single.Policy()
 		target.Gradual = true
 	}
