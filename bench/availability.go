@@ -167,7 +167,8 @@ func (j availabilityJob) run(ctx context.Context, o *options) (results []drill.R
 		program, "-trine", o.trine, "-work", o.work, drillCommand, string(encoded))
 	// At this rate, Java's optimizing compiler would only take CPU time away from the brokers.
 	cmd.Env = append(os.Environ(), "JIT_LEVEL=1")
-	if j.Cluster == "rabbitmq-4.2" { // as bench/peers/rabbitmq installs it; the script's default is Debian's package
+	cmd.Env = append(cmd.Env, o.flushMode(nil).trineEnv()...) // the nodes inherit them
+	if j.Cluster == "rabbitmq-4.2" {                          // as bench/peers/rabbitmq installs it; the script's default is Debian's package
 		peers := cmp.Or(os.Getenv("PEERS_DIR"), "/tmp/trine-peers")
 		prefix := cmp.Or(os.Getenv("RABBITMQ_CONDA_PREFIX"), peers+"/rabbitmq/conda-4.2")
 		cmd.Env = append(cmd.Env, "RABBITMQ_INSTALLATION="+prefix+"/lib/rabbitmq",

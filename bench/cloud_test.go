@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"maps"
+	"slices"
 	"testing"
 	"time"
 
@@ -76,5 +77,57 @@ func TestFillFailsIfAMessageIsRejected(t *testing.T) {
 	}
 	if err := f.fill(context.Background(), 6); err == nil {
 		t.Error("fill succeeded although the sixth message was rejected")
+	}
+}
+
+func TestShapesAreRepeatableAndCoverBothRanges(t *testing.T) {
+	shapes := drawShapes(7)
+	if !slices.Equal(shapes, drawShapes(7)) || slices.Equal(shapes, drawShapes(8)) {
+		t.Error("the shapes do not depend on the seed alone")
+	}
+	var streams, sizes []int
+	for _, s := range shapes {
+		streams, sizes = append(streams, s.streams), append(sizes, s.size)
+	}
+	got := []int{slices.Min(streams), slices.Max(streams), slices.Min(sizes), slices.Max(sizes)}
+	if want := []int{1, 3000, 200, mebibyte}; !slices.Equal(got, want) {
+		t.Errorf("ranges of streams and sizes: got %v, want %v", got, want)
+	}
+}
+
+func TestSkewedLoadFavorsTheFirstStreams(t *testing.T) {
+	pick, counts := workload{streams: 3, skewed: true}.picker(), make([]int, 3)
+	for n := range int64(11_000) {
+		counts[pick(n)]++
+	}
+	for stream, want := range []int{6000, 3000, 2000} {
+		if got := counts[stream]; got < want-200 || got > want+200 {
+			t.Errorf("stream %d: got %d messages, want about %d", stream, got, want)
+		}
+	}
+}
+
+func TestExactNameOfACloudRowIsNotAPrefix(t *testing.T) {
+	for name, want := range map[string]int{"wide-30": 1, "wide": 2, "shape": shapeCount} {
+		if rows, err := chooseCloudRows(cloudRows(1), []string{name}); err != nil || len(rows) != want {
+			t.Errorf("%s: got %d rows and error %v, want %d rows", name, len(rows), err, want)
+		}
+	}
+}
+
+func TestTrineFlushesOnlyIfThePeerDoesOrDefaultsAreRequested(t *testing.T) {
+	for name, test := range map[string]struct {
+		row           *row
+		trineDefaults bool
+		want          flushMode
+	}{
+		"usual row":             {&row{}, false, unflushed},
+		"synchronous flush":     {&row{layout: flushingBroker}, false, flushed},
+		"defaults":              {&row{layout: oneBroker}, true, defaultFlush},
+		"row with its own mode": {&row{flush: unflushed}, true, unflushed},
+	} {
+		if got := (&options{trineDefaults: test.trineDefaults}).flushMode(test.row); got != test.want {
+			t.Errorf("%s: got %q, want %q", name, got, test.want)
+		}
 	}
 }

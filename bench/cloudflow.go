@@ -129,9 +129,9 @@ type cloudTopic struct {
 
 // newKafkaClient returns a client that is closed when the run ends. Its requests are as large as the Java client's.
 func (r *cloudRun) newKafkaClient(opts ...kgo.Opt) (*kgo.Client, error) {
-	client, err := r.kafkaClient(append(opts, kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.BrokerMaxWriteBytes(mebibyte), kgo.ProduceRequestTimeout(30*time.Second),
-		kgo.MetadataMinAge(100*time.Millisecond), kgo.FetchMaxWait(500*time.Millisecond), kgo.UnknownTopicRetries(-1))...)
+	client, err := r.kafkaClient(append([]kgo.Opt{kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.BrokerMaxWriteBytes(mebibyte), kgo.ProduceRequestTimeout(30 * time.Second),
+		kgo.MetadataMinAge(100 * time.Millisecond), kgo.FetchMaxWait(500 * time.Millisecond), kgo.UnknownTopicRetries(-1)}, opts...)...)
 	if err == nil {
 		r.closers = append(r.closers, client.Close)
 	}
@@ -139,14 +139,15 @@ func (r *cloudRun) newKafkaClient(opts ...kgo.Opt) (*kgo.Client, error) {
 }
 
 // newTopic creates a topic, and writes a record to each partition, so that all have a leader.
-func (r *cloudRun) newTopic(ctx context.Context, partitions, replicas int) (t *cloudTopic, err error) {
+func (r *cloudRun) newTopic(ctx context.Context, partitions, replicas int, opts ...kgo.Opt) (t *cloudTopic, err error) {
 	t = &cloudTopic{name: fresh("cloud"), partitions: partitions}
-	if t.client, err = r.newKafkaClient(kgo.DefaultProduceTopic(t.name), kgo.RequestTimeoutOverhead(time.Minute)); err != nil {
+	opts = append(opts, kgo.DefaultProduceTopic(t.name), kgo.RequestTimeoutOverhead(time.Minute))
+	if t.client, err = r.newKafkaClient(opts...); err != nil {
 		return nil, err
 	}
 	admin := kadm.NewClient(t.client)
 	admin.SetTimeoutMillis(120_000)
-	if _, err := admin.CreateTopic(ctx, int32(partitions), int16(replicas), nil, t.name); err != nil {
+	if _, err := admin.CreateTopic(ctx, int32(partitions), int16(replicas), r.topicConfig, t.name); err != nil {
 		return nil, fmt.Errorf("create topic: %w", err)
 	}
 	return t, t.flow(ctx, 1, 0).fill(ctx, partitions)
@@ -154,11 +155,16 @@ func (r *cloudRun) newTopic(ctx context.Context, partitions, replicas int) (t *c
 
 // flow returns a producer with acks=all that writes to the partitions in turn.
 func (t *cloudTopic) flow(ctx context.Context, size int, rate float64) *flow {
-	body := make([]byte, size)
+	body, send := make([]byte, size), t.sender(ctx)
 	return &flow{size: size, window: kafkaWindow, rate: rate, send: func(n int64, done func(error)) {
-		record := &kgo.Record{Partition: int32(n % int64(t.partitions)), Value: body}
-		t.client.Produce(ctx, record, func(_ *kgo.Record, err error) { done(err) })
+		send(int(n%int64(t.partitions)), body, done)
 	}}
+}
+
+func (t *cloudTopic) sender(ctx context.Context) streamSender {
+	return func(partition int, body []byte, done func(error)) {
+		t.client.Produce(ctx, &kgo.Record{Partition: int32(partition), Value: body}, func(_ *kgo.Record, err error) { done(err) })
+	}
 }
 
 // newSmallClient returns a light producer with its own connections, and a topic with a replica on each node.
@@ -191,47 +197,64 @@ func (r *cloudRun) newQueueFlow(kind string, size int) (string, *flow, error) {
 		return "", nil, err
 	}
 	queue, err := declareDurable(ch, kind)
-	message := amqp.Publishing{DeliveryMode: amqp.Persistent, Body: make([]byte, size)}
+	body := make([]byte, size)
 	return queue, &flow{size: size, window: queueWindow, send: func(_ int64, done func(error)) {
-		confirmation, err := ch.PublishWithDeferredConfirm("", queue, false, false, message)
-		if err != nil {
-			done(err)
-			return
-		}
-		go func() { // ends with the confirm or the connection
-			if confirmation.Wait() {
-				done(nil)
-			} else {
-				done(errors.New("message was rejected, or the connection was closed"))
-			}
-		}()
+		publishPersistent(ch, queue, body, done)
 	}}, errors.Join(err, ch.Confirm(false))
 }
 
-// newRocketFlow creates a topic, and returns a producer of large messages. It does not retry if the broker is busy.
+// publishPersistent publishes a message, and calls done with the result of its confirm.
+func publishPersistent(ch *amqp.Channel, queue string, body []byte, done func(error)) {
+	confirmation, err := ch.PublishWithDeferredConfirm("", queue, false, false, amqp.Publishing{DeliveryMode: amqp.Persistent, Body: body})
+	if err != nil {
+		done(err)
+		return
+	}
+	go func() { // ends with the confirm or the connection
+		if confirmation.Wait() {
+			done(nil)
+		} else {
+			done(errors.New("message was rejected, or the connection was closed"))
+		}
+	}()
+}
+
+// newRocketFlow creates a topic, and returns a producer of large messages.
 func (r *cloudRun) newRocketFlow(ctx context.Context, rate float64) (*flow, error) {
+	send, err := r.newRocketSender(ctx, rocketQueues, 1)
+	body := make([]byte, bulkBytes)
+	return &flow{size: bulkBytes, window: rocketThreads, rate: rate, send: func(n int64, done func(error)) {
+		send(int(n%rocketQueues), body, done)
+	}}, err
+}
+
+// newRocketSender creates a topic. Its sender has rocketThreads on each connection, and does not retry if the broker is busy.
+func (r *cloudRun) newRocketSender(ctx context.Context, queues, connections int) (streamSender, error) {
 	setup, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
-	t, err := rocketTopic(setup, r.cluster)
+	t, err := rocketTopicWith(setup, r.cluster, queues)
 	if err != nil {
 		return nil, err
 	}
-	conn, err := dialRocket(t.at, rocketThreads)
-	if err != nil {
-		return nil, err
+	idle := make(chan *rocketclient.Caller, connections*rocketThreads)
+	for range connections {
+		conn, err := dialRocket(t.at, rocketThreads)
+		if err != nil {
+			return nil, err
+		}
+		r.closers = append(r.closers, conn.Close)
+		for _, caller := range conn.Callers {
+			idle <- caller
+		}
 	}
-	r.closers = append(r.closers, conn.Close)
-	idle, body := make(chan *rocketclient.Caller, rocketThreads), make([]byte, bulkBytes)
-	for _, caller := range conn.Callers {
-		idle <- caller
-	}
-	return &flow{size: bulkBytes, window: rocketThreads, rate: rate, send: func(n int64, done func(error)) {
-		caller := <-idle
+	var sent atomic.Int64
+	return func(queue int, body []byte, done func(error)) {
+		caller, n := <-idle, sent.Add(1)
 		go func() { // ends with the response or the connection
 			_, err := caller.Callf(rocketclient.SendMessageV2, body, sendFields,
-				t.name, n%rocketQueues, time.Now().UnixMilli(), caller.ID, n, false, t.broker)
+				t.name, queue, time.Now().UnixMilli(), caller.ID, n, false, t.broker)
 			idle <- caller
 			done(err)
 		}()
-	}}, nil
+	}, nil
 }

@@ -30,8 +30,14 @@ const (
 	figureIOPS                 = "iops"
 	figureFlushRate            = "flushes_per_second"
 	figureCPU                  = "machine_cpu_percent" // of all cores, by all processes
-	figureSeconds              = "seconds"             // until all replicas were in sync, or until the row gave up
+	figureBrokerCPU            = "broker_cpu_percent"
+	figureClientCPU            = "client_cpu_percent"
+	figureSeconds              = "seconds" // until all replicas were in sync, or until the row gave up
 	figureLagging              = "lagging_partitions"
+
+	figureReady     = "seconds_until_ready"
+	figureAvailable = "seconds_until_available" // all partitions
+	figureStartRead = "mib_read_until_available"
 
 	figureLateness   = "rig_lateness_ms"
 	figureUnfinished = "unfinished" // 1 if the replicas did not catch up within the limit
@@ -100,7 +106,8 @@ type cloudReport struct {
 	Throughput float64        `json:"volume_mib_per_second"`
 	IOPS       float64        `json:"volume_iops"`
 	Load       float64        `json:"load_percent,omitempty"`
-	Span       float64        `json:"span_seconds"`
+	Seed       uint64         `json:"seed"`
+	Data       float64        `json:"data_gb"`
 	Results    []*cloudResult `json:"results"`
 
 	file string
@@ -110,6 +117,9 @@ type cloudReport struct {
 type cloudResult struct {
 	Row     string    `json:"row"`
 	Broker  string    `json:"broker"`
+	Shape   string    `json:"shape,omitempty"`
+	Flush   flushMode `json:"flush,omitempty"` // empty for RabbitMQ's protocols and DLedger
+	Span    float64   `json:"span_seconds"`
 	Summary figures   `json:"summary"`
 	Runs    []figures `json:"runs"`
 	Errors  []string  `json:"errors,omitempty"` // of the runs that failed, which are not in Runs
@@ -117,32 +127,41 @@ type cloudResult struct {
 
 func newCloudReport(o *cloudOptions) *cloudReport {
 	return &cloudReport{Machine: machine(), Date: time.Now().UTC().Format(time.RFC3339), FileSystem: o.machines.FileSystem,
-		Throughput: o.throughput, IOPS: o.machines.Limits.IOPS, Load: o.load, Span: o.span.Seconds(), file: o.json}
+		Throughput: o.throughput, IOPS: o.machines.Limits.IOPS, Load: o.load, Seed: o.seed, Data: o.data, file: o.json}
 }
 
-func (p *cloudReport) result(row, broker string) *cloudResult {
+func (p *cloudReport) result(row string, r *cloudRun) *cloudResult {
 	for _, result := range p.Results {
-		if result.Row == row && result.Broker == broker {
+		if result.Row == row && result.Broker == r.name {
 			return result
 		}
 	}
-	p.Results = append(p.Results, &cloudResult{Row: row, Broker: broker})
-	return p.Results[len(p.Results)-1]
+	result := &cloudResult{Row: row, Broker: r.name, Span: r.o.span.Seconds()}
+	if r.spec.peer != "rabbitmq" && r.spec.layout != dledgerGroup {
+		result.Flush = r.o.flushMode(r.row)
+	}
+	if r.spec.drawn {
+		result.Shape = fmt.Sprintf("%s, nodes: %d", strings.TrimSuffix(r.spec.what, ", "+string(flushed)), r.spec.nodes)
+	}
+	p.Results = append(p.Results, result)
+	return result
 }
 
 // add records and prints a run, and saves the report. It returns the run's error with its context.
 func (p *cloudReport) add(r *cloudRun, failure error) error {
-	label := fmt.Sprintf("%s, %s, run %d", r.spec.name, r.broker(), r.number)
+	label := fmt.Sprintf("%s, %s, run %d", r.spec.name, r.name, r.number)
 	fmt.Fprintf(os.Stderr, "%s: took %.0f s\n", label, r.took.Seconds())
 	record := func(row string, f figures) {
-		result := p.result(row, r.broker())
+		result := p.result(row, r)
 		result.Runs = append(result.Runs, f)
 		result.Summary = summarize(result.Runs)
-		printMarkdownRow(os.Stderr, (&cloudResult{Row: row, Broker: r.broker(), Summary: f, Runs: []figures{f}}).cells()...)
+		run := *result
+		run.Summary, run.Runs = f, []figures{f}
+		printMarkdownRow(os.Stderr, run.cells()...)
 	}
 	switch {
 	case failure != nil:
-		result := p.result(r.spec.name, r.broker())
+		result := p.result(r.spec.name, r)
 		result.Errors = append(result.Errors, failure.Error())
 		fmt.Fprintln(os.Stderr, "  failed:", failure)
 		failure = fmt.Errorf("%s: %w", label, failure)
@@ -169,27 +188,38 @@ func (p *cloudReport) save() error {
 }
 
 func (p *cloudReport) print(w io.Writer) {
-	fmt.Fprintf(w, "\n%s, %s; %s on volumes with %g MiB/s and %g IOPS, measured for %g s.\n"+
+	fmt.Fprintf(w, "\n%s, %s; %s on volumes with %g MiB/s and %g IOPS.\n"+
 		"Figures are medians, and those of volumes are per node. Events are totals, and the rig's lateness is the maximum.\n\n",
-		p.Machine, p.Date, p.FileSystem, p.Throughput, p.IOPS, p.Span)
-	printMarkdownHeader(w, "Row", "Broker", "Runs", "MiB/s", "Messages/s", "p50 / p99 (ms)", "Small client (ms)",
-		"Written / read per byte", "Bytes / operations per message", "IOPS / flushes per second", "Rig late (ms)", "CPU (%)", "Notes")
+		p.Machine, p.Date, p.FileSystem, p.Throughput, p.IOPS)
+	printMarkdownHeader(w, "Row", "Broker", "Flush", "Runs", "MiB/s", "Messages/s", "p50 / p99 (ms)", "Small client (ms)",
+		"Written / read per byte", "Bytes / operations per message", "IOPS / flushes per second", "Rig late (ms)",
+		"CPU of machine / broker / client (%)", "Notes")
 	for _, result := range p.Results {
 		printMarkdownRow(w, result.cells()...)
 	}
 }
 
 func (r *cloudResult) cells() []string {
-	f := r.Summary
-	return []string{r.Row, r.Broker, strconv.Itoa(len(r.Runs)), f.format(figureThroughput), f.format(figureMessageRate),
+	f, runs := r.Summary, strconv.Itoa(len(r.Runs))
+	if _, hasRate := f[figureMessageRate]; hasRate {
+		runs += fmt.Sprintf(" × %g s", r.Span)
+	}
+	return []string{r.Row, r.Broker, string(r.Flush), runs, f.format(figureThroughput), f.format(figureMessageRate),
 		f.format(figureP50, figureP99), f.format(figureSmallP50, figureSmallP99), f.format(figureWrittenPerByte, figureReadPerByte),
 		f.format(figureBytesPerMessage, figureOperationsPerMessage), f.format(figureIOPS, figureFlushRate), f.format(figureLateness),
-		f.format(figureCPU), r.notes()}
+		f.format(figureCPU, figureBrokerCPU, figureClientCPU), r.notes()}
 }
 
 func (r *cloudResult) notes() string {
 	var notes []string
 	f := r.Summary
+	if r.Shape != "" {
+		notes = append(notes, r.Shape)
+	}
+	if ready := f.format(figureReady); ready != "" {
+		notes = append(notes, fmt.Sprintf("ready after %s s, all partitions available after %s s, read %s MiB",
+			ready, f.format(figureAvailable), f.format(figureStartRead)))
+	}
 	if unfinished := int(f[figureUnfinished]); unfinished > 0 {
 		notes = append(notes, fmt.Sprintf("did not catch up in %d of %d runs", unfinished, len(r.Runs)))
 	}

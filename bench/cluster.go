@@ -159,6 +159,7 @@ func (c *cluster) startTrine(ctx context.Context) error {
 		}
 		p := node.Process(c.o.trine, append(flags, c.settings...)...)
 		p.Log, p.Env = log, append(p.Env, launch.Unreplicated) // each row chooses its mode
+		p.Env = append(p.Env, c.o.flushMode(c.row).trineEnv()...)
 		if c.rig != nil {
 			c.rig.Attach(node.ID, p)
 		}
@@ -187,7 +188,8 @@ func (c *cluster) script(ctx context.Context, args ...string) (string, error) {
 		cmd.Env = append(os.Environ(), "RABBITMQ_EXTRA_CONF="+c.rabbitMQFile())
 	}
 	if c.rig != nil {
-		cmd.Env = append(cmd.Environ(), "PEER_MACHINES="+c.rig.Dir())
+		cmd.Env = append(cmd.Environ(), "PEER_MACHINES="+c.rig.Dir(),
+			fmt.Sprint("KAFKA_WAIT=", startLimit.Seconds()))
 	}
 	// A file and no pipe: the peer's processes keep it open.
 	f, err := os.CreateTemp("", "trine-bench-*")
@@ -224,6 +226,9 @@ func (c *cluster) startPeer(ctx context.Context) error {
 		args = append(args, "-c", "log.segment.delete.delay.ms=100", "-c", "log.initial.task.delay.ms=1000")
 		if c.tls != nil {
 			args = append(args, c.kafkaTLSOptions()...)
+		}
+		if c.o.flushMode(c.row) == flushed {
+			args = append(args, "-c", kafkaFlushed)
 		}
 		for _, setting := range c.settings {
 			args = append(args, "-c", setting)

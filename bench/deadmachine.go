@@ -129,7 +129,11 @@ func (r *deadMachineRun) start(ctx context.Context, o *options, classes string) 
 	config := outage.Config{Repository: ".", Trine: o.trine, Dir: dir}
 	isTrine, direct, balanced := strings.HasPrefix(r.name, "trine"), r.name != "trine-balanced", r.name != "trine-direct"
 	if isTrine {
-		r.site, err = outage.StartTrine(config, balanced)
+		var flags []string
+		if o.flushMode(nil) == unflushed { // RocketMQ is measured only with DLedger
+			flags = []string{"--kafka-settings", kafkaUnflushed}
+		}
+		r.site, err = outage.StartTrine(config, balanced, flags...)
 	} else {
 		r.site, err = outage.StartPeer(ctx, config, r.name)
 	}

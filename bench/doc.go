@@ -14,6 +14,7 @@
 // Most loads run until the measurement ends. A first read of a backlog is instead measured from its first message to
 // its last (load.once). Rows with TLS use a self-signed certificate and the same cipher for both brokers (tls.go).
 // LavinMQ is an optional peer, whose binary the environment variable LAVINMQ specifies (lavinmq.go).
+// Trine is configured to flush exactly when the peer does, unless a row or -trine-defaults specifies otherwise (flushmode.go).
 // The MQTT rows are in mqtt.go and mqttidle.go.
 //
 // # Availability
@@ -49,7 +50,7 @@
 //
 // The cloud command runs each broker on the emulated machines of package internal/launch/cloud. cloud.go lists the rows:
 //
-//	bench/run cloud                                     # all rows, three runs of 30 s for each broker
+//	bench/run cloud                                     # all rows, three runs for each broker
 //	bench/run cloud -only trine -fs xfs rejoin backlog  # one row, and the four with that prefix
 //
 // Each run has new volumes and a new cluster, and Trine's runs alternate with the peer's. The limits are lifted while a
@@ -57,6 +58,8 @@
 // Rates and latencies cover the span after the warm-up. Bytes and operations per message cover the whole load, including
 // the pages that are dirty at its end, and for backlogs also the copies that the broker makes afterward (cloudload.go).
 // The rows that restart nodes or add replicas are in cloudrecovery.go, and single operations in cloudoperations.go.
+// cloudstreams.go has the producers of many streams, cloudshapes.go draws such workloads from a seed, and cloudcold.go
+// measures a start and a replay without the page cache.
 //
 // # Failover
 //

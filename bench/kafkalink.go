@@ -78,6 +78,7 @@ func (c *linkComparison) startCopying(ctx context.Context) (stop func(), err err
 	for i := range 2 {
 		node := launch.Node{ID: 1, Host: trineHost(i), Data: filepath.Join(c.kafka.dir, trineHost(i))}
 		nodes = append(nodes, node.Process(c.o.trine, "--log-level", "warn", "--pprof", trineHost(i)+":6060"))
+		nodes[i].Env = append(nodes[i].Env, c.o.flushMode(nil).trineEnv()...)
 	}
 	c.linked, c.filled, stop = nodes[0], nodes[1], func() { nodes.Kill() }
 	if err := errors.Join(os.RemoveAll(c.kafka.dir), os.MkdirAll(c.kafka.dir, 0o750), nodes.Start()); err != nil {

@@ -25,6 +25,7 @@ type options struct {
 	span, warm, warmPeer time.Duration
 	only                 string
 	streams, comparisons int
+	trineDefaults        bool // see flushMode
 }
 
 // row is a benchmark that compares Trine with another broker, the peer. It has one of load, sample and run.
@@ -33,11 +34,12 @@ type row struct {
 	version          string // of the peer
 	plugins          string // of RabbitMQ, comma-separated
 	nodes            int
-	layout           *layout // of a RocketMQ broker group
-	tls              bool    // the Kafka or AMQP 0-9-1 clients use TLS; only on one node
-	mqtt             bool    // the brokers listen for MQTT
-	replicated       bool    // Trine runs with --replicas 3
-	keepTrine        bool    // the next row of the group uses the same Trine processes
+	layout           *layout   // of a RocketMQ broker group
+	flush            flushMode // if empty, see options.flushMode
+	tls              bool      // the Kafka or AMQP 0-9-1 clients use TLS; only on one node
+	mqtt             bool      // the brokers listen for MQTT
+	replicated       bool      // Trine runs with --replicas 3
+	keepTrine        bool      // the next row of the group uses the same Trine processes
 
 	load   func(ctx context.Context, c *cluster) (*load, error)           // measures CPU time and rate
 	sample sampler                                                        // measures latency
@@ -189,6 +191,8 @@ func main() {
 	flag.DurationVar(&o.warmPeer, "warm-peer", 0, "fixed warm-up time for the other broker in each row (default: until its result stops improving)")
 	flag.IntVar(&o.comparisons, "comparisons", 1, "number of comparisons for each row, of which the median is reported")
 	flag.StringVar(&o.only, "only", "", "run only one side: trine or peer")
+	flag.BoolVar(&o.trineDefaults, "trine-defaults", false,
+		"let Trine flush before acks=all and SEND_OK, as it does by default, although the other broker does not")
 	flag.IntVar(&o.streams, "streams", 5000, "number of queues or partitions in the restart benchmarks")
 	flag.StringVar(&o.json, "json", "", "file for the results in JSON format, updated after each measurement")
 	flag.Usage = usage

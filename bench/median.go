@@ -43,8 +43,15 @@ func (s series) median(m metric) *outcome {
 	return sorted[len(sorted)/2]
 }
 
-// describeComparisons returns a sentence that states how many comparisons the rows are based on.
+// describeComparisons returns sentences that state Trine's flush settings, and how many comparisons the rows are based on.
 func (r *report) describeComparisons() string {
+	if r.Flush == "" { // the file is from a release that did not flush by default
+		return r.describeRounds()
+	}
+	return r.describeRounds() + " " + r.Flush.describe()
+}
+
+func (r *report) describeRounds() string {
 	fewest, most := len(r.Rows), 0
 	for _, o := range r.Rows {
 		n := len(r.series(o.Row).complete())

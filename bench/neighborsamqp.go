@@ -78,27 +78,29 @@ var replayQueue = amqpJob(func(ctx context.Context, r *jobRun, a *amqpClient) fu
 	}
 })
 
-var largeMessages = amqpJob(func(_ context.Context, r *jobRun, a *amqpClient) func(context.Context) error {
-	queue, n, body := a.queue(fresh("large"), "quorum", nil), r.count(largeRate), noise(largeBytes)
-	deliveries, err := a.consumer.Consume(queue, "", false, false, false, false, nil)
-	a.check(err)
-	return func(ctx context.Context) error {
-		return offer(ctx, n, largeRate, 1, 1, func(ctx context.Context, _ int) error {
-			if err := a.publishConfirmed(ctx, "", queue, body); err != nil {
-				return err
-			}
-			select {
-			case d := <-deliveries:
-				if len(d.Body) != largeBytes {
-					return fmt.Errorf("received %d bytes, expected %d", len(d.Body), largeBytes)
+func largeMessages(size int, rate float64) func(context.Context, *jobRun) (func(context.Context) error, error) {
+	return amqpJob(func(_ context.Context, r *jobRun, a *amqpClient) func(context.Context) error {
+		queue, n, body := a.queue(fresh("large"), "quorum", nil), r.count(rate), noise(size)
+		deliveries, err := a.consumer.Consume(queue, "", false, false, false, false, nil)
+		a.check(err)
+		return func(ctx context.Context) error {
+			return offer(ctx, n, rate, 1, 1, func(ctx context.Context, _ int) error {
+				if err := a.publishConfirmed(ctx, "", queue, body); err != nil {
+					return err
 				}
-				return d.Ack(false)
-			case <-ctx.Done():
-				return ctx.Err()
-			}
-		})
-	}
-})
+				select {
+				case d := <-deliveries:
+					if len(d.Body) != size {
+						return fmt.Errorf("received %d bytes, expected %d", len(d.Body), size)
+					}
+					return d.Ack(false)
+				case <-ctx.Done():
+					return ctx.Err()
+				}
+			})
+		}
+	})
+}
 
 // fillBacklog returns a quorum queue with a million messages. They all expire at the given time, unless that is zero.
 func fillBacklog(ctx context.Context, r *jobRun, a *amqpClient, expires time.Time) string {

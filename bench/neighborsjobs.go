@@ -32,6 +32,9 @@ const (
 	largeBytes = 60 << 20
 	largeRate  = 0.5
 
+	mediumBytes = 15_000_000 // within RabbitMQ's default limit
+	mediumRate  = 2
+
 	listedQueues = 5000
 	listRate     = 0.5
 
@@ -61,7 +64,10 @@ var neighborJobs = []*neighborJob{
 	{name: "replay-amqp", peer: "rabbitmq", what: "consume a classic queue from the disk at 50 MiB/s", setup: replayQueue},
 	{name: "replay-kafka", peer: "kafka", what: "consume a partition from the disk at 100 MiB/s", setup: replayTopic},
 	{name: "replay-bucket", what: "consume a partition from the bucket at 50 MiB/s", setup: replayBucket, bucket: true},
-	{name: "large-amqp", peer: "rabbitmq", what: "a message of 60 MiB through a quorum queue every 2 s", setup: largeMessages},
+	{name: "large-amqp", peer: "rabbitmq", what: "a message of 60 MiB through a quorum queue every 2 s",
+		setup: largeMessages(largeBytes, largeRate)},
+	{name: "medium-amqp", peer: "rabbitmq", what: "two messages of 15 MB per second through a quorum queue",
+		setup: largeMessages(mediumBytes, mediumRate)},
 	{name: "large-kafka", peer: "kafka", what: "a record of 60 MiB through three replicas every 2 s", setup: largeRecords},
 	{name: "purge", peer: "rabbitmq", what: "purge a million messages from a quorum queue", setup: purgeBacklog},
 	{name: "expiry", peer: "rabbitmq", what: "a million messages of a quorum queue expire at once", setup: expireBacklog, scheduled: true},

@@ -24,6 +24,7 @@ type report struct {
 	Version string    `json:"version"` // of Trine
 	LavinMQ string    `json:"lavinmq_version,omitempty"`
 	Began   string    `json:"began"`
+	Flush   flushMode `json:"flush,omitempty"` // of Trine, in the rows that specify none
 	Rows    []outcome `json:"rows"`
 
 	Drills []drill.Result `json:"drills,omitempty"` // of the availability command
@@ -34,7 +35,8 @@ type report struct {
 func newReport(o *options) *report {
 	out, _ := exec.Command(o.trine, "version").Output() // starting the nodes reports a missing binary
 	version, _, _ := strings.Cut(strings.TrimPrefix(string(out), "trine "), "\n")
-	return &report{Machine: machine(), Version: version, LavinMQ: lavinMQVersion(), Began: time.Now().UTC().Format(time.RFC3339)}
+	return &report{Machine: machine(), Version: version, LavinMQ: lavinMQVersion(), Flush: o.flushMode(nil),
+		Began: time.Now().UTC().Format(time.RFC3339)}
 }
 
 // index returns the position of a row's first outcome, or -1.

@@ -38,16 +38,18 @@ type layout struct {
 
 // RocketMQ 5 waits for the slave only if it is to count two in sync.
 var (
-	oneBroker = &layout{name: "one", what: "one broker", nodes: 1, peer: []string{"single"}}
-	oneProxy  = &layout{name: "grpc", what: "one broker and its proxy", nodes: 1, peer: []string{"single", "--proxy"}}
-	layouts   = []*layout{
+	oneBroker      = &layout{name: "one", what: "one broker", nodes: 1, peer: []string{"single"}}
+	oneProxy       = &layout{name: "grpc", what: "one broker and its proxy", nodes: 1, peer: []string{"single", "--proxy"}}
+	flushingBroker = &layout{name: "flush", what: "one broker, synchronous flush", nodes: 1,
+		peer: []string{"single", "--set", "flushDiskType=SYNC_FLUSH"}, trine: "flushDiskType=SYNC_FLUSH"}
+	dledgerGroup = &layout{name: "dledger", what: "DLedger, three nodes", nodes: 3,
+		peer: []string{"dledger"}, trine: "enableDLegerCommitLog=true"}
+	layouts = []*layout{
 		oneBroker,
-		{name: "flush", what: "one broker, synchronous flush", nodes: 1,
-			peer: []string{"single", "--set", "flushDiskType=SYNC_FLUSH"}, trine: "flushDiskType=SYNC_FLUSH"},
+		flushingBroker,
 		{name: "slave", what: "master and slave, synchronous", nodes: 3,
 			peer: []string{"1m-1s-sync", "--set", "inSyncReplicas=2"}, trine: "brokerRole=SYNC_MASTER"},
-		{name: "dledger", what: "DLedger, three nodes", nodes: 3,
-			peer: []string{"dledger"}, trine: "enableDLegerCommitLog=true"},
+		dledgerGroup,
 	}
 )
 
@@ -144,11 +146,16 @@ func rocketMaster(ctx context.Context, c *cluster) (string, error) {
 }
 
 // rocketTopic makes a topic at one broker and returns once it takes messages.
-func rocketTopic(ctx context.Context, c *cluster) (t topic, err error) {
+func rocketTopic(ctx context.Context, c *cluster) (topic, error) {
+	return rocketTopicWith(ctx, c, rocketQueues)
+}
+
+// rocketTopicWith is like rocketTopic, for any number of queues.
+func rocketTopicWith(ctx context.Context, c *cluster, queues int) (t topic, err error) {
 	for name := fresh("rocket"); ; {
 		var at string
 		if at, err = rocketMaster(ctx, c); err == nil {
-			_, err = rocketclient.Call(ctx, at, rocketclient.CreateTopic, rocketclient.TopicFields(name, rocketQueues), "")
+			_, err = rocketclient.Call(ctx, at, rocketclient.CreateTopic, rocketclient.TopicFields(name, queues), "")
 		}
 		if err == nil {
 			t, err = rocketRoute(ctx, c, name)

@@ -70,14 +70,13 @@ type byteWorkload struct {
 }
 
 func byteWorkloads() []byteWorkload {
-	dledger := layouts[slices.IndexFunc(layouts, func(l *layout) bool { return l.name == "dledger" })]
 	return []byteWorkload{
 		{"Kafka, 1 KiB in 16 KiB batches", kafkaLoad(fullBatch), nil, 3},
 		{"Kafka, 1 KiB, one record per batch", kafkaLoad(oneRecord), nil, 3},
 		{"Classic queue, 100 bytes, with a consumer", amqpLoad("classic"), nil, 0},
 		{"Quorum queue, 100 bytes, with a consumer", amqpLoad("quorum"), nil, 0},
-		{"RocketMQ DLedger, 128 bytes, 64 threads", rocketSends(1, rocketThreads, rocketBytes), dledger, 0},
-		{"RocketMQ DLedger, 128 bytes, one thread", rocketSends(1, 1, rocketBytes), dledger, 0},
+		{"RocketMQ DLedger, 128 bytes, 64 threads", rocketSends(1, rocketThreads, rocketBytes), dledgerGroup, 0},
+		{"RocketMQ DLedger, 128 bytes, one thread", rocketSends(1, 1, rocketBytes), dledgerGroup, 0},
 	}
 }
 

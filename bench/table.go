@@ -135,6 +135,9 @@ func loadReport(o *options) (*report, error) {
 		return nil, fmt.Errorf("%s has results for Trine %s on %s; delete it or specify another -json file",
 			o.json, saved.Version, saved.Machine)
 	}
+	if cmp.Or(saved.Flush, unflushed) != now.Flush {
+		return nil, fmt.Errorf("%s has results for another value of -trine-defaults; delete it or specify another -json file", o.json)
+	}
 	saved.LavinMQ = cmp.Or(saved.LavinMQ, now.LavinMQ)
 	if now.LavinMQ != "" && now.LavinMQ != saved.LavinMQ {
 		return nil, fmt.Errorf("%s has results for LavinMQ %s; delete it or specify another -json file", o.json, saved.LavinMQ)
