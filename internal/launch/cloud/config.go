@@ -11,6 +11,7 @@ type Config struct {
 	Memory     int    // bytes for each node, including its page cache
 	RoundTrip  time.Duration
 	PeerPorts  string // TCP ports between nodes, such as "7400,6000:6500"
+	Degradable bool   // allows [Rig.Degrade]; each node is then scheduled as one group, and the MTU is that of Ethernet
 }
 
 // DefaultConfig returns a configuration that resembles gp3 volumes of AWS in three zones. The caller sets the number of
@@ -21,6 +22,15 @@ func DefaultConfig() Config {
 			ReadLatency: 700 * time.Microsecond, Burst: 50 * time.Millisecond},
 		VolumeSize: 64 << 30, FileSystem: "ext4", Memory: 2 << 30, RoundTrip: time.Millisecond,
 	}
+}
+
+// Degradation describes what is slow on a machine. A field that is zero has no effect.
+type Degradation struct {
+	BytesPerSecond float64       // of the volume
+	WriteLatency   time.Duration // of the volume
+	PacketLoss     float64       // the fraction that is dropped in each direction
+	LinkBits       float64       // per second in each direction
+	Cores          float64       // the CPU quota; at least 0.01
 }
 
 // Usage is the work that a volume has done.

@@ -1,6 +1,7 @@
 package cloud
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"time"
@@ -21,6 +22,7 @@ type device struct {
 	fuse.RawFileSystem
 	size     int64
 	contents store
+	limits   Limits // of the healthy volume
 	throttle throttle
 	state    *sharedState
 	started  time.Time
@@ -42,7 +44,7 @@ func serveDevice(spec emulatorSpec, state *sharedState) error {
 		return fmt.Errorf("mount FUSE at %s: %w", spec.BackingFile, err)
 	}
 	d := &device{RawFileSystem: fuse.NewDefaultRawFileSystem(), size: spec.VolumeSize, contents: store{},
-		throttle: throttle{Limits: spec.Limits}, state: state, started: time.Now()}
+		limits: spec.Limits, throttle: throttle{Limits: spec.Limits}, state: state, started: time.Now()}
 	state.ready.Store(true)
 	return d.serve(fd)
 }
@@ -93,6 +95,8 @@ func (d *device) now() time.Duration { return time.Since(d.started) }
 // delay postpones the reply to the current request, if the limits apply.
 func (d *device) delay(size int, write bool) {
 	if d.state.limited.Load() {
+		d.throttle.BytesPerSecond = cmp.Or(float64(d.state.bytesPerSecond.Load()), d.limits.BytesPerSecond)
+		d.throttle.WriteLatency = cmp.Or(time.Duration(d.state.writeLatency.Load()), d.limits.WriteLatency)
 		d.due = d.throttle.admit(d.due, size, write)
 	}
 }

@@ -24,6 +24,13 @@
 // Package netns also delays packets, but it copies each one to user space and back, and gives the nodes other addresses.
 // The queue passes only packet IDs, which needs much less CPU time under bulk replication.
 //
+// # Slow machines
+//
+// [Rig.Degrade] slows down one machine while it runs (degradation_linux.go). The volume's emulator reads its new limits
+// from shared memory, and the CPU quota is that of the node's control group. All nodes connect from the same loopback
+// address, so nftables recognizes a node's connections by the control group of their sockets. It drops their packets at
+// random, or assigns them to a rate-limited queue for each direction. This includes the connections of clients.
+//
 // # Emulators
 //
 // Each volume and the network has an emulator: a child process that runs one event loop, with real-time priority if

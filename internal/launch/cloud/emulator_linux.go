@@ -30,6 +30,7 @@ type sharedState struct {
 	ready, limited                                  atomic.Bool
 	lateness                                        atomic.Int64 // the maximum, in nanoseconds
 	bytesWritten, bytesRead, writes, reads, flushes atomic.Int64
+	bytesPerSecond, writeLatency                    atomic.Int64 // override the volume's limits, unless they are 0
 }
 
 func (s *sharedState) recordLateness(d time.Duration) {

@@ -30,7 +30,7 @@ const (
 // Rig is a set of emulated machines for nodes that are numbered from 1.
 //
 // For scripts, its directory has a subdirectory for each node, such as 1. There, volume/data is the data directory, and
-// a process joins the node's memory limit by writing its ID to cgroup/cgroup.procs.
+// a process joins the node's limits by writing its ID to each file that matches cgroup*/cgroup.procs.
 type Rig struct {
 	dir       string
 	config    Config
@@ -38,6 +38,8 @@ type Rig struct {
 	emulators []*emulator // also that of the network
 	groups    []*cgroup.Group
 	cleanups  []func() error
+	filtered  bool // the rules of a network fault exist
+	shaped    bool // the queues of a slow link exist
 }
 
 // Available returns an error that lists what this machine lacks for a Rig with a file system, if anything.
@@ -107,17 +109,34 @@ func (r *Rig) build(ctx context.Context) error {
 		if err := r.mountVolume(node); err != nil {
 			return err
 		}
-		group, err := cgroup.New(r.config.Memory)
-		if err != nil {
-			return err
-		}
-		r.groups = append(r.groups, group)
-		r.onClose(func() error { return retryBusy(group.Remove) })
-		if err := os.Symlink(group.Dir(), r.path(node, "cgroup")); err != nil {
+		if err := r.addGroup(node); err != nil {
 			return err
 		}
 	}
 	r.expireDirtyPages()
+	if r.config.Degradable {
+		return r.prepareFaults()
+	}
+	return nil
+}
+
+func (r *Rig) addGroup(node int) error {
+	group, err := cgroup.New(r.config.Memory)
+	if err != nil {
+		return err
+	}
+	r.groups = append(r.groups, group)
+	r.onClose(func() error { return retryBusy(group.Remove) })
+	if r.config.Degradable {
+		if err := group.Extend(); err != nil {
+			return err
+		}
+	}
+	for i, dir := range group.Dirs() {
+		if err := os.Symlink(dir, r.path(node, fmt.Sprint("cgroup", i))); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -207,7 +226,7 @@ func (r *Rig) Dir() string { return r.dir }
 // DataDir returns a directory on a node's volume, which is empty at first.
 func (r *Rig) DataDir(node int) string { return r.path(node, "volume/data") }
 
-// Attach makes a process run within a node's memory limit.
+// Attach makes a process run within a node's limits.
 func (r *Rig) Attach(node int, p *launch.Process) { r.groups[node-1].Attach(p) }
 
 // SetLimited turns the limits of the volumes and the delay of the network on or off. Setup is faster without them.

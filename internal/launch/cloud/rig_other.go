@@ -24,13 +24,14 @@ func New(context.Context, string, Config) (*Rig, error) { return nil, errNotLinu
 // RunEmulator does nothing on this system.
 func RunEmulator() {}
 
-func (*Rig) Close() error                { return nil }
-func (*Rig) Dir() string                 { return "" }
-func (*Rig) DataDir(int) string          { return "" }
-func (*Rig) Attach(int, *launch.Process) {}
-func (*Rig) SetLimited(bool)             {}
-func (*Rig) Usage() Usage                { return Usage{} }
-func (*Rig) TakeLateness() time.Duration { return 0 }
-func (*Rig) Sync() error                 { return errNotLinux }
-func (*Rig) Evict() error                { return errNotLinux }
-func (*Rig) Check() error                { return errNotLinux }
+func (*Rig) Close() error                   { return nil }
+func (*Rig) Dir() string                    { return "" }
+func (*Rig) DataDir(int) string             { return "" }
+func (*Rig) Attach(int, *launch.Process)    {}
+func (*Rig) SetLimited(bool)                {}
+func (*Rig) Usage() Usage                   { return Usage{} }
+func (*Rig) TakeLateness() time.Duration    { return 0 }
+func (*Rig) Sync() error                    { return errNotLinux }
+func (*Rig) Evict() error                   { return errNotLinux }
+func (*Rig) Degrade(int, Degradation) error { return errNotLinux }
+func (*Rig) Check() error                   { return errNotLinux }
