@@ -63,10 +63,18 @@ func (j availabilityJob) String() string {
 }
 
 func availabilityMain(ctx context.Context, o *options, args []string) error {
+	if len(args) > 0 && args[0] == "slow" {
+		return slowMain(ctx, o, args[1:])
+	}
+	if len(args) > 0 && args[0] == "busy" {
+		return busyMain(ctx, o, args[1:])
+	}
 	flags := flag.NewFlagSet("availability", flag.ExitOnError)
 	parallel := flags.Int("parallel", 2, "number of clusters that run at the same time")
 	flags.Usage = func() {
-		fmt.Fprintln(os.Stderr, "usage: bench [OPTION]... availability [OPTION]... [CLUSTER]...   (default: all)")
+		fmt.Fprintln(os.Stderr, "usage: bench [OPTION]... availability [OPTION]... [CLUSTER]...   (default: all)\n"+
+			"       bench availability slow [OPTION]...   one slow machine\n"+
+			"       bench availability busy [OPTION]...   busy, healthy machines")
 		flags.PrintDefaults()
 		fmt.Fprintln(os.Stderr, "clusters, selected by name or prefix:", strings.Join(availabilityClusters(nil), " "))
 	}

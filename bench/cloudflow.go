@@ -27,6 +27,7 @@ const (
 	queueWindow = 256
 
 	timerPrecision = 2 * time.Millisecond
+	maxOverdue     = 250 * time.Millisecond
 	drainTimeout   = time.Minute
 )
 
@@ -41,6 +42,10 @@ type flow struct {
 	window int
 	rate   float64 // messages per second; 0 is unlimited
 	count  int64   // after which it stops; 0 is unlimited
+	// skipOverdue makes a flow with a rate omit the messages that are more than maxOverdue late, so that it has no backlog
+	// beyond its window. A latency then counts from when the message was sent.
+	skipOverdue bool
+	observe     func(latency time.Duration, err error) // if set, it receives the responses, and the flow only counts them
 
 	acked, rejected atomic.Int64
 	firstError      sync.Once
@@ -64,7 +69,10 @@ func (f *flow) start(ctx context.Context) {
 				break
 			}
 			began := time.Now()
-			if f.rate > 0 && began.Sub(schedule.due(n)) > timerPrecision {
+			switch overdue := began.Sub(schedule.due(n)); {
+			case f.skipOverdue && overdue > maxOverdue:
+				n += int64(overdue / schedule.every)
+			case f.rate > 0 && !f.skipOverdue && overdue > timerPrecision:
 				began = schedule.due(n)
 			}
 			f.send(n, func(err error) { f.record(began, err, slots) })
@@ -77,13 +85,19 @@ func (f *flow) start(ctx context.Context) {
 
 // record counts a response, and frees its slot in the window.
 func (f *flow) record(began time.Time, err error, slots <-chan struct{}) {
+	switch {
+	case f.observe != nil:
+		f.observe(time.Since(began), err)
+	case err != nil:
+		f.firstError.Do(func() { fmt.Fprintln(os.Stderr, "  first failed message:", err) })
+	default:
+		f.latencies.add(time.Since(began))
+	}
 	if err != nil {
 		f.rejected.Add(1)
-		f.firstError.Do(func() { fmt.Fprintln(os.Stderr, "  first failed message:", err) })
 		time.AfterFunc(100*time.Millisecond, func() { <-slots }) // immediate retries would use up the CPU
 		return
 	}
-	f.latencies.add(time.Since(began))
 	f.acked.Add(1)
 	<-slots
 }

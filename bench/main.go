@@ -266,6 +266,8 @@ func usage() {
 		"       bench dead-machine [NAME]...  waits of a dead machine's clients: the first table of docs/reference/AVAILABILITY.md\n"+
 		"       bench charts                  the charts of the README, from those two tables\n"+
 		"       bench availability [NAME]...  interruptions and lost messages in each mode, for clients of healthy nodes\n"+
+		"       bench availability slow       rate and latency while one machine has a slow volume, network or CPU\n"+
+		"       bench availability busy       checks that busy, healthy nodes are not demoted\n"+
 		"       bench features [FEATURE]...   CPU time of each feature, at its usual size and at ten times that\n"+
 		"       bench sweep [PROTOCOL]...     CPU time of each protocol, with messages from 100 bytes to the default maximum\n"+
 		"       bench neighbors [JOB]...      latency of a queue and a topic beside one heavy job at a time\n"+
