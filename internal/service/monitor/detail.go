@@ -270,7 +270,7 @@ func settingsOf(parts []*core.Stream) map[string]any {
 	}
 	d := &parts[0].Definition
 	all["mode"], all["copies"], all["flush"] = sharing.ModeOf(parts[0]), d.Policy.Copies, "lazy"
-	if d.Policy.Flush == core.FlushEach {
+	if !slices.ContainsFunc(parts, func(s *core.Stream) bool { return s.Policy.Flush != core.FlushEach }) {
 		all["flush"] = "each"
 	}
 	set := func(name string, n int64) {

@@ -18,3 +18,15 @@ func TestPromiseNamesATopicThatDoesNotFlush(t *testing.T) {
 		t.Errorf("with an unflushed partition: got %q, want %q", got, want)
 	}
 }
+
+func TestSettingsReportEachFlushOnlyIfAllPartitionsFlush(t *testing.T) {
+	for want, second := range map[string]core.Flush{"each": core.FlushEach, "lazy": core.FlushLazy} {
+		parts := []*core.Stream{
+			{Definition: core.Definition{Policy: core.InSync(3, 2, core.FlushEach)}},
+			{Definition: core.Definition{Policy: core.InSync(3, 2, second)}},
+		}
+		if got := settingsOf(parts)["flush"]; got != want {
+			t.Errorf("got flush=%v, want %s", got, want)
+		}
+	}
+}
