@@ -135,6 +135,11 @@ func (c *client) alterCommand() *cobra.Command {
 			if err := c.Call("PATCH", "streams", url.Values{"name": {args[0]}}, ch, &s); err != nil {
 				return err
 			}
+			if ch.Mode == "default" && !asJSON { // the cluster applies it later, so s may still have the old policy
+				term.Printf("Reset %q to its default replication settings. They are applied in the background.\n"+
+					"To see the current settings: trine stream list %s\n", s.Name, s.Name)
+				return nil
+			}
 			return shown(&s, asJSON)
 		},
 	}
