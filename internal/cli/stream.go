@@ -149,7 +149,7 @@ func (c *client) alterCommand() *cobra.Command {
 	cmd.Flags().IntVar(&ch.MinInSync, "min-in-sync", 0, "minimum number of in-sync replicas")
 	cmd.Flags().IntVar(&ch.MinZones, "min-zones", 0, "number of zones that must store a write before it is acknowledged (1: no minimum)")
 	cmd.Flags().StringVar(&ch.Flush, "flush", "", "flush policy: each (flush writes before acknowledging them; "+
-		"by default, Kafka's acks=0 and acks=1 do not wait for that) or lazy")
+		"by default, Kafka's acks=0 and acks=1 do not require that) or lazy")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
 }

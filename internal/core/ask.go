@@ -12,7 +12,7 @@ type Ack uint8
 // The levels of Ack.
 const (
 	AckCommit Ack = iota // when it holds by the stream's policy
-	AckLeader            // when the leader has it; only Append.Flush and Raft make it wait for a flush
+	AckLeader            // when the leader has written it, at least to the page cache; with Raft, after the commit
 	AckNone              // when it was handed over
 )
 

@@ -35,9 +35,6 @@ func (a *Appender) await(r *Replica, x *ack) {
 	} else {
 		r.acks = append(r.acks, *x)
 	}
-	if x.fromMemory {
-		r.fromMemory = x.index
-	}
 	r.Mark()
 }
 
@@ -51,7 +48,7 @@ func (a *Appender) Acknowledge(r *Replica) {
 	trusted := r.Raft || a.Lease.Authoritative(r.Base()) && (!a.Peers.Isolated || !r.Def.NeedsLease())
 	keep, committed, allowed := r.acks[:0], r.Committed(), a.allowedPosition(r)
 	// The batches are in the order of their indexes, so those that cannot be durable yet need no visit.
-	last, n := max(committed, min(st.Persisted, r.AckedEarly), r.fromMemory), 0
+	last, n := max(committed, min(st.Persisted, r.AckedEarly)), 0
 	for ; n < len(r.acks) && r.acks[n].index <= last; n++ {
 		x := &r.acks[n]
 		if x.awaitsFlush && r.NeedsFlush(x.index) {
@@ -60,7 +57,7 @@ func (a *Appender) Acknowledge(r *Replica) {
 		}
 		durable := x.index <= committed && (policy.MinZones == 0 || x.level != core.AckCommit || x.index <= st.Zoned)
 		if x.level == core.AckLeader && !r.Raft {
-			durable = (x.index <= st.Persisted || x.fromMemory) && (durable || !x.awaitsCommit)
+			durable = x.index <= st.Persisted && (durable || !x.awaitsCommit)
 		}
 		leaderOnly := x.level == core.AckLeader || policy.Commit == core.CommitLeader
 		switch t := r.Transfer; {
@@ -108,7 +105,7 @@ func (r *Replica) Shrink() { r.acks = nil }
 func (a *Appender) StepDown(r *Replica) {
 	acks := r.acks
 	r.acks, r.throttle, r.gaps = nil, nil, nil
-	r.demand, r.fromMemory = flushDemand{}, 0
+	r.demand = flushDemand{}
 	for i := range acks {
 		a.refuse(acks[i].origin, r.LeadershipLost("append"))
 	}

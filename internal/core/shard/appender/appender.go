@@ -41,9 +41,7 @@ type Replica struct {
 	parked   []parked
 	throttle *throttle             // nil unless a limit has applied
 	gaps     map[int64]sequenceGap // by producer
-
-	demand     flushDemand
-	fromMemory core.Index // the last batch with ack.fromMemory
+	demand   flushDemand
 }
 
 // origin is where the result of a batch goes.
@@ -65,7 +63,6 @@ type ack struct {
 
 	awaitsCommit bool // regardless of its level; see storage.Replica.TailIsFull
 	awaitsFlush  bool // regardless of the policy; see core.OriginMoved
-	fromMemory   bool // it does not wait for its write; see flush.go
 
 	position float64   // in the throttle, or 0
 	delayEnd core.Time // from which the throttle no longer delays it
@@ -159,7 +156,7 @@ func (a *Appender) append(m *core.Enter, wait core.Time, o origin) {
 	case refusal != nil:
 		a.refuse(o, refusal)
 	case failure == nil:
-		x.fromMemory = r.choosePath(m, x.index, a.Meta.Version)
+		r.choosePath(m, x.index, a.Meta.Version)
 		x.awaitsFlush = m.Flush && r.Flush == core.FlushLazy
 		a.await(r, &x)
 	case o.deadline != 0 || o.peer.Node != 0 && m.Copied == nil || !r.Raft || r.Log.Status().Leads:

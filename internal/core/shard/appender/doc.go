@@ -4,8 +4,8 @@
 //	              └──────────────yes: wait for the original──────────────────────────────────────▲
 //
 // A batch that the log already has is never reported as refused. core.AckCommit is answered after the commit.
-// core.AckLeader is answered once the leader has the batch (see flush.go), and requires the node's lease; in a Raft group,
-// it also waits for the commit. When the leadership ends, unacknowledged batches fail with core.Unknown.
+// core.AckLeader is answered once the leader has written the batch (see flush.go), and requires the node's lease; in a Raft
+// group, it also waits for the commit. When the leadership ends, unacknowledged batches fail with core.Unknown.
 // If uncommitted entries have filled the memory for tails, every level waits for the commit. A batch with core.OriginMoved
 // also waits for a flush on the leader, and so do the batches after it.
 //

@@ -19,17 +19,28 @@ func TestLeaderUsesTheUnsyncedPathWhileNoBatchNeedsAFlush(t *testing.T) {
 	equal(t, "path for acks=all", f.r.Flush, core.FlushEach)
 	f.submit(-1, 0, core.Append{Ack: core.AckLeader})
 	equal(t, "path for both", f.r.Flush, core.FlushEach)
-	f.expect("during the flush", 4)
+	f.expect("during the flush")
 
 	f.Loop.Now.Mono += 11 * core.Second
 	f.RenewLease()
 	f.submit(-1, 0, core.Append{Ack: core.AckNone})
 	equal(t, "path while the batch with acks=all is not flushed", f.r.Flush, core.FlushEach)
 	f.base.Log.State.Persisted = 4
+	f.expect("flushed on the leader", 6, 4)
 	f.base.Commit()
-	f.expect("committed", 6, 2)
+	f.expect("committed", 2)
 	f.submit(-1, 0, core.Append{Ack: core.AckNone})
 	equal(t, "path long after the last batch with acks=all", f.r.Flush, core.FlushLazy)
+}
+
+func TestNewLeaderAcknowledgesOnlyWhatItHasWritten(t *testing.T) {
+	f := newFixture(t, mirror)
+	f.base.Log.State.Caught = false
+	f.submit(-1, 0, core.Append{Ack: core.AckLeader})
+	equal(t, "path", f.r.Flush, core.FlushEach)
+	f.expect("before the write")
+	f.base.Log.State.Persisted = 1
+	f.expect("written", 0)
 }
 
 func TestLeaderStaysOnTheSyncedPathAfterABatchThatNeedsAFlush(t *testing.T) {
