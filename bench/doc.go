@@ -22,6 +22,10 @@
 // The availability command runs package drill against Trine and the scripts in internal/drill/peers (availability.go).
 // Its clusters mostly wait for timeouts, so several run at once, each in its own process and network namespace.
 //
+// Its subcommand slow instead uses the emulated machines of the cloud command, and degrades one of them (slow.go). The
+// producers are in slowload.go, and slowstatus.go records what Trine's status shows. The subcommand busy applies heavy
+// loads without a fault, and fails if a node is demoted (slowbusy.go).
+//
 // # Features
 //
 // The features command compares the CPU time of one feature at a time, at its usual size and at ten times that size.

@@ -249,12 +249,12 @@ func (o *slowOptions) measure(ctx context.Context, r *cloudRun, result *slowResu
 	if err := errors.Join(r.warmUp(ctx), pause(ctx, o.before)); err != nil {
 		return err
 	}
-	onset := time.Now()
-	events.setOrigin(onset)
-	recordCPU := r.watchCPU()
 	if err := load.checkLeaders(ctx); err != nil {
 		return err
 	}
+	onset := time.Now()
+	events.setOrigin(onset)
+	recordCPU := r.watchCPU()
 	defer func() { err = errors.Join(err, r.rig.Degrade(load.victim, cloud.Degradation{})) }()
 	if err := o.inject(ctx, r.rig, load.victim, result.slowCase); err != nil {
 		return err
@@ -300,7 +300,7 @@ func (r *cloudRun) keepLogs(dir string, events *timeline) error {
 	for i := range r.spec.nodes {
 		pattern := map[string]string{"kafka": fmt.Sprintf("%s/kafka/cluster/%d/log", peers, i+1),
 			"rabbitmq": fmt.Sprintf("%s/rabbitmq/run/node%d/*/*.log", peers, i+1),
-			"rocketmq": fmt.Sprintf("%s/rocketmq/procs/node-%d/log", peers, i)}[r.broker()]
+			"rocketmq": fmt.Sprintf("%s/rocketmq/procs/node-%d/logs/rocketmqlogs/broker*.log", peers, i)}[r.broker()]
 		files, _ := filepath.Glob(pattern) // a missing log of another broker is not an error
 		if r.trine {
 			files = []string{r.nodes[i].Log}
