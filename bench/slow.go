@@ -268,7 +268,7 @@ func (o *slowOptions) measure(ctx context.Context, r *cloudRun, result *slowResu
 	result.victim, result.figures = load.victim, r.figures
 	result.findings, err = status.finish(onset)
 	for _, p := range load.producers {
-		result.cells = append(result.cells, slowCell{role: p.role, failed: p.flow.rejected.Load(),
+		result.cells = append(result.cells, slowCell{role: p.role, offered: p.flow.rate, failed: p.flow.rejected.Load(),
 			before: events.period(p.role, onset.Add(-o.before), o.before), after: events.period(p.role, from, o.span)})
 	}
 	return err

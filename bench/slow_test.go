@@ -22,9 +22,11 @@ func TestSlowCellVerdict(t *testing.T) {
 		{"low rate", before, periodFigures{178, 5 * time.Millisecond}, []string{"89%", "1.0× (5.0 → 5.0 ms)", "**missed**"}},
 		{"high p99", before, periodFigures{200, 11 * time.Millisecond}, []string{"100%", "2.2× (5.0 → 11.0 ms)", "**missed**"}},
 		{"stopped", before, periodFigures{}, []string{"0%", "–", "**missed**"}},
-		{"never started", periodFigures{}, periodFigures{}, []string{"none before the fault", "–", "–"}},
+		{"never started", periodFigures{}, periodFigures{}, []string{"–", "–", "overloaded before the fault"}},
+		{"overloaded", periodFigures{100, time.Second}, periodFigures{100, time.Second},
+			[]string{"100%", "1.0× (1000.0 → 1000.0 ms)", "overloaded before the fault"}},
 	} {
-		if got := (slowCell{before: test.before, after: test.after}).columns(); !slices.Equal(got, test.want) {
+		if got := (slowCell{offered: 200, before: test.before, after: test.after}).columns(); !slices.Equal(got, test.want) {
 			t.Errorf("%s: got %q, want %q", test.name, got, test.want)
 		}
 	}

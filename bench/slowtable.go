@@ -30,27 +30,32 @@ type slowResult struct {
 // slowCell is what one producer measured.
 type slowCell struct {
 	role          string
+	offered       float64 // messages per second
 	before, after periodFigures
 	failed        int64 // messages
 }
 
-func (c slowCell) meetsTarget() bool {
-	return c.before.rate > 0 && c.after.rate >= targetRate*c.before.rate && c.after.p99 <= targetP99*c.before.p99
+// verdict judges the cell only if the healthy cluster kept up with the load. Otherwise, the target would be too easy.
+func (c slowCell) verdict() string {
+	switch {
+	case c.before.rate < targetRate*c.offered:
+		return "overloaded before the fault"
+	case c.after.rate >= targetRate*c.before.rate && c.after.p99 <= targetP99*c.before.p99:
+		return "met"
+	}
+	return "**missed**"
 }
 
 // columns returns the rate, the p99 and the verdict.
 func (c slowCell) columns() []string {
 	if c.before.rate == 0 {
-		return []string{"none before the fault", "–", "–"}
+		return []string{"–", "–", c.verdict()}
 	}
-	rate, p99, verdict := fmt.Sprintf("%.0f%%", 100*c.after.rate/c.before.rate), "–", "**missed**"
+	rate, p99 := fmt.Sprintf("%.0f%%", 100*c.after.rate/c.before.rate), "–"
 	if c.after.rate > 0 {
 		p99 = fmt.Sprintf("%.1f× (%.1f → %.1f ms)", ms(c.after.p99)/ms(c.before.p99), ms(c.before.p99), ms(c.after.p99))
 	}
-	if c.meetsTarget() {
-		verdict = "met"
-	}
-	return []string{rate, p99, verdict}
+	return []string{rate, p99, c.verdict()}
 }
 
 // demotions describes which nodes were demoted, and when.
@@ -90,7 +95,7 @@ func (r *slowResult) causes() string {
 func (r *slowResult) details() string {
 	var text strings.Builder
 	for _, c := range r.cells {
-		fmt.Fprintf(&text, "  slow %-9s %v -> %v; %d failed; target met: %t\n", c.role+":", c.before, c.after, c.failed, c.meetsTarget())
+		fmt.Fprintf(&text, "  slow %-9s %v -> %v; %d failed; target: %s\n", c.role+":", c.before, c.after, c.failed, c.verdict())
 	}
 	for _, f := range r.findings {
 		fmt.Fprintf(&text, "  %v\n", f)
