@@ -5,8 +5,12 @@ type DiskStats struct {
 	Pending Time  // age of the oldest write or flush that has not finished; 0 if there is none
 	Latency Time  // duration of the last flush that finished
 	Idle    Time  // time since that flush finished
+	Queued  Time  // age of the oldest write that the node has not completed, except for those of a catch-up
 	Free    int64 // bytes available to the node; negative if unknown
 	Full    bool  // the disk refuses even the small writes of metadata and acknowledgements
+
+	// Unloaded is the duration of a flush while the node gave the disk no other work; 0 if unknown. It is measured on request.
+	Unloaded Time
 
 	Completed DiskWork // since the process started; zero for a node of an earlier release
 }
@@ -25,9 +29,9 @@ type DiskState uint8
 // The values of DiskState, in order of severity.
 const (
 	DiskHealthy DiskState = iota
-	DiskSlow              // much slower than the disks of the other nodes, for several seconds
+	DiskSlow              // the node is slow because of its disk; see Pace
 	DiskFull              // see DiskStats.Full
-	DiskStalled           // a flush has been pending for longer than the failure timeout, and the disk is not just busy
+	DiskStalled           // a flush has been pending for longer than the failure timeout, and the disk makes no other progress
 )
 
 // String returns the name that the API and metrics use for the state.
@@ -83,8 +87,10 @@ type Health struct {
 	// Delay is about how long work for streams waits in its event loops. It is 0 unless the node is overloaded.
 	Delay Time
 
-	// Demoted is set while it gives up its leaderships because of its disk, and stays out of
-	// in-sync sets. It remains set for a probation period after the disk has recovered.
+	Pace Pace
+
+	// Demoted is set while it gives up its leaderships because it is slow or its disk is stalled, and stays out of
+	// in-sync sets. It remains set for a probation period after it has recovered.
 	Demoted bool
 	// Penalty orders the nodes as leaders: 0 is best. A leader transfers its leadership to an
 	// in-sync replica with a lower penalty. Demotion and partial connectivity raise it.
@@ -94,3 +100,6 @@ type Health struct {
 	// Moved counts the leaderships that it has given up since its penalty rose above 0.
 	Moved int
 }
+
+// SlowBy reports whether the node is slow because of a resource.
+func (h *Health) SlowBy(r Resource) bool { return h.Pace.Slow && h.Pace.Bottleneck == r }

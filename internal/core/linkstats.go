@@ -21,7 +21,13 @@ type Probe struct{ Padding []byte }
 func (*Probe) message() {}
 
 // NetworkStats is what a node measures of its established links.
-type NetworkStats struct{ Links []LinkStats }
+type NetworkStats struct {
+	Links   []LinkStats
+	Clients ClientTraffic
+}
+
+// ClientTraffic counts the bytes of all client connections since the process started.
+type ClientTraffic struct{ Received, Sent uint64 }
 
 // LinkStats describes the connections to one peer.
 type LinkStats struct {
@@ -34,6 +40,9 @@ type ConnectionStats struct {
 	Written uint64 // bytes that the node has begun to write
 	Read    uint64
 	Reading bool // the node is waiting for more bytes, so a lack of progress is not its own fault
+
+	// The outgoing TCP segments, and those that were sent again. They are 0 if the system does not report them.
+	Packets, Retransmitted uint64
 }
 
 // LinkReset asks a node to close the connections to a peer because one of them is stalled. The next connections must

@@ -28,6 +28,7 @@ type Beat struct {
 
 	Written    []uint64 // bytes that the sender has written to each bulk connection to the receiver
 	WantsProbe bool     // the sender asks for a Probe
+	Echo       Time     // Sent of the receiver's last Beat, plus the time since that arrived; 0: none
 
 	Others []AppliedIndex // of the nodes that the receiver does not hear
 

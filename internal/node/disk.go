@@ -46,6 +46,7 @@ func roadOf(w *core.Write) core.Flush {
 type disks struct {
 	roads    []*road // the unsynced ones, then that of core.FlushEach, then aside, then that for large entries
 	unsynced []*road
+	awaited  []*road                // all that clients can wait for, including those for slow writes
 	isLarge  func(*core.Write) bool // nil if there is no road for large entries
 	waiters  diskWaiters
 }
@@ -61,6 +62,7 @@ func newDisks(n *Node, s store) *disks {
 		r := newRoad(n, fmt.Sprintf("unsynced writer#%d", i+1), write, nil)
 		if isJournal {
 			r.slow = newSlowWrites(newRoad(n, fmt.Sprintf("slow writer#%d", i+1), j.NewLazyWriter().WriteSlow, nil), j.SlowStreams)
+			d.awaited = append(d.awaited, r.slow.writer)
 		}
 		d.unsynced = append(d.unsynced, r)
 	}
@@ -69,6 +71,7 @@ func newDisks(n *Node, s store) *disks {
 	if j, ok := s.(*journal.Journal); ok {
 		d.roads, d.isLarge = append(d.roads, newRoad(n, "large writer#0", j.NewLargeWriter().Write, s.RecordFlush)), j.IsLarge
 	}
+	d.awaited = slices.Concat(d.awaited, d.roads[:len(d.unsynced)+1], d.roads[len(d.unsynced)+2:])
 	return d
 }
 
@@ -114,6 +117,7 @@ type road struct {
 
 	mu      sync.Mutex
 	queue   []core.Write
+	ages    writeAges   // of the queue, and of the writes in progress
 	ready   atomic.Bool // queue is not empty; read without mu
 	offered atomic.Bool // a flush was left to the helpers, without a signal; read without mu
 	closed  bool
@@ -138,6 +142,7 @@ func (r *road) start(ws []core.Write, helped bool) {
 	now := r.n.mono()
 	r.mu.Lock()
 	r.queue = append(r.queue, ws...)
+	r.ages.add(now, len(ws))
 	r.ready.Store(true)
 	for i := range ws {
 		r.spacing.adds(now, &ws[i])
@@ -248,12 +253,12 @@ func (r *road) carry() bool {
 	if err == nil {
 		refused, err = r.write(ws)
 	}
+	r.mu.Lock()
+	r.ages.complete(count)
 	if r.rest != nil {
-		took, work := r.n.mono()-now, r.n.done.Load()-done
-		r.mu.Lock()
-		r.streak.record(took, work, r.spacing.urgent)
-		r.mu.Unlock()
+		r.streak.record(r.n.mono()-now, r.n.done.Load()-done, r.spacing.urgent)
 	}
+	r.mu.Unlock()
 	r.n.memory.queued.Add(int64(-size))
 	r.n.loops.queueAll(len(ws), func(i int) shard.Event { return outcome(&ws[i], refused, err) },
 		func(i int, b *batch) { b.wrote = append(b.wrote, ws[i].Stream) })

@@ -208,7 +208,9 @@ func (s *loops) addTimerEvents(now core.Time, es []shard.Event) []shard.Event {
 		s.n.disks.wakeWriters() // a helper that is stuck in one writer does not get to the others
 		s.pressure.measure()
 		stats := s.n.monitor.Measure()
-		all = append(all, shard.Event{Kind: shard.Measured, Disk: &stats, Network: s.measureNetwork(), Delay: s.takeDelay()})
+		stats.Queued = s.n.disks.oldestWrite(now)
+		all = append(all, shard.Event{Kind: shard.Measured, Disk: &stats, Network: s.measureNetwork(now), Delay: s.takeDelay(),
+			CPU: cpuTime()})
 		if congested, changed := s.n.memory.checkCongestion(now, &stats); changed {
 			all = append(all, shard.Event{Kind: shard.Congested, Gone: congested})
 		}

@@ -68,10 +68,11 @@ type loops struct {
 	gate sync.RWMutex
 
 	// Only the control loop changes these.
-	links     map[core.NodeID]*link // as the shards know them
-	measureAt core.Time             // the earliest time for the next Measured event
-	network   core.NetworkStats     // of the last one
-	ended     bool
+	links          map[core.NodeID]*link // as the shards know them
+	measureAt      core.Time             // the earliest time for the next Measured event
+	countPacketsAt core.Time             // see measureNetwork
+	network        core.NetworkStats     // of the last one
+	ended          bool
 }
 
 // newLoops returns count loops that accept events, but do not run yet.

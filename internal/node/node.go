@@ -63,6 +63,9 @@ type Config struct {
 	// ClockOffset, if not nil, returns the milliseconds that a drill adds to the system clock.
 	ClockOffset func() core.Stamp
 
+	// ClientTraffic, if not nil, returns the bytes of the front ends' connections.
+	ClientTraffic func() core.ClientTraffic
+
 	// Tests replace the shard, the disk, the network and the name server.
 	network  network
 	lookup   func(ctx context.Context, network, host string) ([]netip.Addr, error)

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"syscall"
+
 	"trine/internal/core"
 	"trine/internal/core/shard"
 )
@@ -85,4 +87,11 @@ func (s *loops) takeDelay() (delay core.Time) {
 		delay = max(delay, l.backlog.TakeDelay())
 	}
 	return delay
+}
+
+// cpuTime returns the CPU time that the process has used.
+func cpuTime() core.Time {
+	var usage syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // it fails only for invalid arguments
+	return core.Time(usage.Utime.Nano() + usage.Stime.Nano())
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"trine/internal/core"
 )
 
 // setUserTimeout ends a connection whose sent bytes stay unacknowledged for d, even if nothing resets it.
@@ -22,15 +24,26 @@ func limitUnsent(c *net.TCPConn, on bool) {
 	setTCPOption(c, unix.TCP_NOTSENT_LOWAT, limit)
 }
 
+// countPackets fills in the packet counters of a connection. It leaves them unchanged if the kernel does not report them.
+func countPackets(c *net.TCPConn, stats *core.ConnectionStats) {
+	withDescriptor(c, func(fd int) {
+		if info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			stats.Packets += uint64(info.Data_segs_out - uint32(stats.Packets)) // the kernel's counters wrap around
+			stats.Retransmitted += uint64(info.Total_retrans - uint32(stats.Retransmitted))
+		}
+	})
+}
+
 func setTCPOption(c *net.TCPConn, option, value int) {
+	withDescriptor(c, func(fd int) { _ = syscall.SetsockoptInt(fd, unix.IPPROTO_TCP, option, value) })
+}
+
+// withDescriptor calls f, unless c is nil or closed.
+func withDescriptor(c *net.TCPConn, f func(fd int)) {
 	if c == nil {
 		return
 	}
-	raw, err := c.SyscallConn()
-	if err != nil {
-		return
+	if raw, err := c.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { f(int(fd)) })
 	}
-	raw.Control(func(fd uintptr) {
-		syscall.SetsockoptInt(int(fd), unix.IPPROTO_TCP, option, value)
-	})
 }

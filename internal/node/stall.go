@@ -22,19 +22,32 @@ import (
 // probeTimeout is how long a probe and its echo may take.
 const probeTimeout = 4 * time.Second
 
+// countPacketsGap is the time between two readings of the kernel's packet counters.
+const countPacketsGap = core.Second
+
 var errStalled = errors.New("a connection made no progress")
 
 // measureNetwork returns the byte counts of all links. They are valid until the next call. The caller holds the
 // control loop.
-func (s *loops) measureNetwork() *core.NetworkStats {
-	all := s.network.Links[:0]
+func (s *loops) measureNetwork(now core.Time) *core.NetworkStats {
+	all, withPackets := s.network.Links[:0], now >= s.countPacketsAt
+	if withPackets {
+		s.countPacketsAt = now + countPacketsGap
+	}
 	for id, k := range s.links {
 		for i, l := range k.lanes {
-			k.stats[i] = core.ConnectionStats{Written: l.bytesWritten.Load(), Read: l.bytesRead.Load(), Reading: l.reading.Load()}
+			c := &k.stats[i]
+			c.Written, c.Read, c.Reading = l.bytesWritten.Load(), l.bytesRead.Load(), l.reading.Load()
+			if withPackets {
+				countPackets(socketOf(l.conn), c)
+			}
 		}
 		all = append(all, core.LinkStats{Node: id, Connections: k.stats})
 	}
 	s.network.Links = all
+	if traffic := s.n.cfg.ClientTraffic; traffic != nil {
+		s.network.Clients = traffic()
+	}
 	return &s.network
 }
 

@@ -37,6 +37,9 @@ func (l *loop) carryOut(r *runner, t *shard.Turn) {
 	if t.ProbeDisk {
 		l.n.monitor.Probe()
 	}
+	if t.ProbeUnloadedDisk {
+		l.n.monitor.ProbeUnloaded()
+	}
 	if r.mayRead && r.load == nil && len(t.Loads) == 1 && t.Loads[0].Compute == nil && !l.n.disks.waiters.anyStuck() {
 		own := t.Loads[0]
 		r.load = &own

@@ -53,6 +53,30 @@ func beatFields(b *core.Beat, c *wire.Coder) {
 	})
 	c.Flag(40, &h.StateFull)
 	wire.List(c, 41, &h.LargeStates, func(id *core.StreamID, c *wire.Coder) { wire.Uint(c, 1, id) })
+	wire.Int(c, 42, &b.Echo)
+	wire.Int(c, 43, &h.Stats.Queued)
+	wire.Int(c, 44, &h.Stats.Unloaded)
+	paceFields(&h.Pace, c)
+}
+
+// paceFields continues beatFields.
+func paceFields(p *core.Pace, c *wire.Coder) {
+	wire.Int(c, 45, &p.Time)
+	wire.Int(c, 46, &p.Local)
+	wire.List(c, 47, &p.Links, func(l *core.LinkPace, c *wire.Coder) {
+		wire.Int(c, 1, &l.Node)
+		wire.Int(c, 2, &l.Time)
+		c.Flag(3, &l.Main)
+		c.Flag(4, &l.Lossy)
+	})
+	wire.Uint(c, 48, &p.Bottleneck)
+	c.Flag(49, &p.Slow)
+	wire.Int(c, 50, &p.Since)
+	wire.Int(c, 51, &p.Peak[core.WorkDiskBytes])
+	wire.Int(c, 52, &p.Peak[core.WorkDiskOperations])
+	wire.Int(c, 53, &p.Peak[core.WorkNetworkBytes])
+	wire.Int(c, 54, &p.Peak[core.WorkLinkBytes])
+	wire.Int(c, 55, &p.Peak[core.WorkCPU])
 }
 
 func nodeField(n *core.NodeID, c *wire.Coder) { wire.Int(c, 1, n) }

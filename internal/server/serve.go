@@ -356,8 +356,8 @@ func (s *server) nodeConfig(g guard) node.Config {
 	return node.Config{Node: core.NodeID(c.Node), Witness: c.witness(), Dir: c.Data, Listen: c.Listen,
 		Advertise: c.linkAddress(), Rack: c.Rack, Release: s.release, Addresses: c.addresses(), Log: s.log,
 		ServerTLS: g.server, ClientTLS: g.client, Roots: g.roots, PlainToo: g.plain, NoCluster: g.noCluster,
-		SharedSecret: g.fresh != "" || c.TLS.CA != "",
-		EventLoops:   c.eventLoops(runtime.GOMAXPROCS(0)), NoPlaceholder: !c.SchedulerPlaceholder,
+		SharedSecret: g.fresh != "" || c.TLS.CA != "", ClientTraffic: socket.TotalTraffic,
+		EventLoops: c.eventLoops(runtime.GOMAXPROCS(0)), NoPlaceholder: !c.SchedulerPlaceholder,
 		Options: shard.Options{Return: c.returns(), Replaceable: c.replaceable(), PauseKey: standby.StateKey,
 			PostponeRaiseKey: standby.VersionKey, ConsumerState: interop.IsConsumerState}}
 }

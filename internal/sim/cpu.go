@@ -29,6 +29,7 @@ type cpu struct {
 	runnable []int           // the shards that wait for the core
 	busy     bool
 	work     core.Time // of the current step
+	used     core.Time // by all steps of the process, on a full core
 
 	longestStep  core.Time // on a full core, while the node was a member
 	longestDelay core.Time
@@ -39,7 +40,7 @@ func (c *cpu) start(dataShards int) func(replica.Copy) replica.Copy {
 	if c == nil {
 		return nil
 	}
-	c.backlogs, c.runnable, c.busy = make([]shard.Backlog, 1+dataShards), nil, false
+	c.backlogs, c.runnable, c.busy, c.used = make([]shard.Backlog, 1+dataShards), nil, false, 0
 	return func(log replica.Copy) replica.Copy { return &meteredLog{log, c} }
 }
 
@@ -53,6 +54,14 @@ func (c *cpu) takeDelay() (delay core.Time) {
 	}
 	c.longestDelay = max(c.longestDelay, delay)
 	return delay
+}
+
+// usedTime returns the value for Event.CPU. c may be nil.
+func (c *cpu) usedTime() core.Time {
+	if c == nil {
+		return 0
+	}
+	return c.used
 }
 
 func (c *cpu) enqueue(index int) {
@@ -90,6 +99,7 @@ func (n *Node) runCPU() {
 		c.work = work // the check calls metered logs, but must take no time
 	}
 	c.work += costOf(&n.turn)
+	c.used += c.work
 	if n.Member {
 		c.longestStep = max(c.longestStep, c.work)
 	}

@@ -20,6 +20,7 @@ type diskMonitor struct {
 	latency    core.Time // of the last flush
 	flushed    core.Time // when it finished
 	completed  core.DiskWork
+	unloaded   core.Time // see core.DiskStats
 	probing    bool
 	probeBegun core.Time
 	cramped    bool              // as last reported
@@ -99,6 +100,24 @@ func (n *Node) flushAge() core.Time {
 	return age
 }
 
+// queueAge returns the age of the oldest unfinished write, including its time in the queue.
+func (n *Node) queueAge() (age core.Time) {
+	for i := range n.lanes {
+		if l := &n.lanes[i]; l.busy && i != int(aside) {
+			age = max(age, n.w.now-l.oldest)
+		}
+	}
+	return age
+}
+
+// probeUnloadedDisk carries out Turn.ProbeUnloadedDisk.
+func (n *Node) probeUnloadedDisk() {
+	n.monitor.unloaded = n.diskFaults.flush
+	if n.device != nil {
+		n.monitor.unloaded = max(n.monitor.unloaded, n.device.first)
+	}
+}
+
 // recordFlush records that a flush which began at begun has finished.
 func (n *Node) recordFlush(begun core.Time) {
 	n.monitor.latency, n.monitor.flushed = n.w.now-begun, n.w.now
@@ -151,6 +170,7 @@ func (n *Node) measure(in []shard.Event) []shard.Event {
 		in = append(in, shard.Event{Kind: shard.Congested, Gone: congested})
 	}
 	return append(in, shard.Event{Kind: shard.Measured, Disk: n.w.lies.disk(&core.DiskStats{Pending: n.flushAge(),
-		Latency: m.latency, Idle: n.w.now - m.flushed, Free: free, Full: free == 0, Completed: m.completed}),
-		Network: n.measureNetwork(), Delay: n.cpu.takeDelay()})
+		Latency: m.latency, Idle: n.w.now - m.flushed, Free: free, Full: free == 0, Completed: m.completed,
+		Queued: n.queueAge(), Unloaded: m.unloaded}),
+		Network: n.measureNetwork(), Delay: n.cpu.takeDelay(), CPU: n.cpu.usedTime()})
 }

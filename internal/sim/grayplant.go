@@ -29,12 +29,12 @@ func (p *Plant) disk(stats *core.DiskStats) *core.DiskStats {
 	switch {
 	case p.is(HiddenStall) && stats.Pending > 0:
 		p.Times++
-		stats.Pending = 0
+		stats.Pending, stats.Queued = 0, 0
 	case p.is(HiddenSlowness) && stats.Latency > core.Millisecond:
 		p.Times++
 		stats.Latency = core.Millisecond
 		if stats.Pending < core.Second {
-			stats.Pending = 0
+			stats.Pending, stats.Queued = 0, 0
 		}
 	}
 	return stats
@@ -69,7 +69,7 @@ func (p *Plant) health(nodes []core.NodeInfo) []core.NodeInfo {
 	for i := range nodes {
 		switch h := &nodes[i].Health; {
 		case p.is(HiddenDisks), p.is(HiddenLag):
-			h.Disk, h.Demoted = core.DiskHealthy, false
+			h.Disk, h.Demoted, h.Pace = core.DiskHealthy, false, core.Pace{}
 		case p.is(HiddenCuts):
 			h.Unheard, h.Unreachable, h.Isolated = nil, nil, false
 		}

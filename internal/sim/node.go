@@ -90,6 +90,8 @@ type lane struct {
 	queue []core.Write
 	busy  bool
 	begun core.Time // of what is being written
+
+	oldest, queuedAt core.Time // when the first write was submitted: of what is being written, and of the queue
 }
 
 // aside is the lane of what is copied from other nodes.
@@ -300,6 +302,9 @@ func (n *Node) carryOut(events int, wake core.Time) {
 	for i := range t.Loads {
 		n.load(t.Loads[i])
 	}
+	if t.ProbeUnloadedDisk {
+		n.probeUnloadedDisk()
+	}
 	if t.ProbeDisk {
 		n.probeDisk()
 	}
@@ -378,6 +383,9 @@ func (n *Node) submit(wr core.Write) {
 	}
 	n.flight[wr.Stream] = flight{lane: by, writes: f.writes + 1}
 	l := n.laneOf(by, wr.Stream)
+	if len(l.queue) == 0 {
+		l.queuedAt = n.w.now
+	}
 	l.queue = append(l.queue, wr)
 	n.drain(l, by)
 }
@@ -401,7 +409,7 @@ func (n *Node) drain(l *lane, by core.Flush) {
 		return
 	}
 	ws := l.queue
-	l.queue, l.busy, l.begun = nil, true, n.w.now
+	l.queue, l.busy, l.begun, l.oldest = nil, true, n.w.now, l.queuedAt
 	run := n.run
 	delay := n.w.between(10*core.Microsecond, 100*core.Microsecond)
 	if by != core.FlushLazy {

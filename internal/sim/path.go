@@ -180,6 +180,8 @@ func (n *Node) failureTimeout() core.FailureTimeout {
 // from the acknowledgments of later ones, which on the control connection come with the next heartbeat. Otherwise it
 // waits for a timeout, which doubles with every further loss.
 func (l *wire) retransmissions(h *netPath, p *parcel) (longest core.Time) {
+	count := l.count(p)
+	count.packets += uint64(1 + (len(p.data)-1)/packetBytes)
 	if h.loss == 0 {
 		return 0
 	}
@@ -188,6 +190,8 @@ func (l *wire) retransmissions(h *netPath, p *parcel) (longest core.Time) {
 		delay, timeout := core.Time(0), retransmitMin+roundTrip
 		for losses := 0; delay < core.FailureTimeoutMax && l.w.rng.IntN(1000) < h.loss; losses++ {
 			l.w.Fired[packetLost]++
+			count.packets++
+			count.retransmitted++
 			switch {
 			case losses < 2 && following >= 3:
 				delay += roundTrip

@@ -31,6 +31,8 @@ type stallState struct {
 type byteCount struct {
 	written, delivered uint64
 	read               uint64 // includes a part of the next parcel
+
+	packets, retransmitted uint64
 }
 
 // detectsStalls reports whether the node's release measures and probes its links.
@@ -68,8 +70,9 @@ func (n *Node) measureNetwork() *core.NetworkStats {
 		k := &stats.Links[len(stats.Links)-1]
 		k.Node, k.Connections = o.ID, k.Connections[:0]
 		for i := range 1 + l.bulk {
-			k.Connections = append(k.Connections,
-				core.ConnectionStats{Written: l.counts[l.direction(n)][i].written, Read: l.bytesRead(o, i), Reading: true})
+			out := &l.counts[l.direction(n)][i]
+			k.Connections = append(k.Connections, core.ConnectionStats{Written: out.written, Read: l.bytesRead(o, i), Reading: true,
+				Packets: out.packets, Retransmitted: out.retransmitted})
 		}
 	}
 	return stats

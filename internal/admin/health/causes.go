@@ -15,6 +15,9 @@ type SelfReport struct {
 	DiskSince        core.Stamp    `json:"disk_since,omitempty"`
 	FlushMs          *int64        `json:"flush_ms,omitempty"`           // of the last flush, while the disk is not healthy
 	FlushPendingMs   *int64        `json:"flush_pending_ms,omitempty"`   // age of the oldest unfinished one, likewise
+	Bottleneck       string        `json:"bottleneck,omitempty"`         // disk, network or cpu, while replicated writes are late on it
+	WriteMs          int64         `json:"write_ms,omitempty"`           // how long they take, likewise
+	Slow             bool          `json:"slow,omitempty"`               // that is much longer than on most nodes, and not because of its load
 	Unreachable      []core.NodeID `json:"unreachable,omitempty"`        // running nodes with which it lacks two-way contact
 	LargePacketsLost []core.NodeID `json:"large_packets_lost,omitempty"` // nodes whose link is down for that reason
 	Isolated         bool          `json:"isolated,omitempty"`
@@ -30,6 +33,9 @@ func selfReport(h *core.Health) *SelfReport {
 	}
 	r := &SelfReport{Disk: h.Disk.String(), DiskSince: h.DiskSince, Unreachable: h.Unreachable, Isolated: h.Isolated,
 		Demoted: h.Demoted, ProbationEnds: h.ProbationEnds, LeadershipsMoved: h.Moved, LargePacketsLost: h.LargePacketsLost}
+	if h.Pace.Bottleneck != core.NoResource {
+		r.Bottleneck, r.WriteMs, r.Slow = h.Pace.Bottleneck.String(), int64(h.Pace.Time/core.Millisecond), h.Pace.Slow
+	}
 	if h.Disk != core.DiskHealthy { // the measurements of a healthy node are not kept up to date
 		flush, pending := int64(h.Stats.Latency/core.Millisecond), int64(h.Stats.Pending/core.Millisecond)
 		r.FlushMs, r.FlushPendingMs = &flush, &pending
@@ -56,6 +62,8 @@ const (
 	causeStalled     = "disk_stalled"
 	causeFull        = "disk_full"
 	causeSlow        = "disk_slow"
+	causeNetworkSlow = "network_slow"
+	causeCPUSlow     = "cpu_slow"
 	causeIsolated    = "isolated"
 	causeUnreachable = "unreachable"
 	causePacketLoss  = "large_packets_lost"
@@ -63,7 +71,8 @@ const (
 	causeProbation   = "probation" // the only one that is no degradation by itself
 )
 
-var causeKinds = []string{causeStalled, causeFull, causeSlow, causeIsolated, causeUnreachable, causePacketLoss, causeClock, causeProbation}
+var causeKinds = []string{causeStalled, causeFull, causeSlow, causeNetworkSlow, causeCPUSlow, causeIsolated, causeUnreachable, causePacketLoss,
+	causeClock, causeProbation}
 
 // causesOf returns the faults that the nodes report about themselves.
 func causesOf(nodes []core.NodeInfo, now time.Time) []Cause {
@@ -113,8 +122,14 @@ func ownCauses(n *core.NodeInfo, now time.Time) (all []Cause) {
 	case core.DiskFull:
 		add(causeFull, "disk full for %s", Lasting(age))
 	case core.DiskSlow:
-		add(causeSlow, "disk slow for %s, flush latency %s", Lasting(age), latency(duration(max(h.Stats.Latency, h.Stats.Pending))))
+		add(causeSlow, "disk slow for %s, %s", Lasting(age), slowness(h))
 	case core.DiskHealthy:
+	}
+	switch slowFor := Lasting(max(0, now.Sub(time.UnixMilli(int64(h.Pace.Since))))); {
+	case h.SlowBy(core.NetworkResource):
+		add(causeNetworkSlow, "network slow for %s, %s", slowFor, slowness(h))
+	case h.SlowBy(core.CPUResource):
+		add(causeCPUSlow, "short of CPU time for %s, %s", slowFor, slowness(h))
 	}
 	if h.Isolated {
 		add(causeIsolated, "isolated from the majority of the metadata voters")
@@ -164,8 +179,14 @@ func causesAt(all []Cause, n core.NodeID) (own []Cause) {
 // Remedy returns what an operator does about a cause, or "" if nothing.
 func (c *Cause) Remedy() string {
 	switch c.Kind {
-	case causeStalled, causeSlow:
+	case causeStalled:
 		return fmt.Sprintf("check or replace the disk of node %d", c.Node)
+	case causeSlow:
+		return fmt.Sprintf("check the throughput limit of the disk of node %d, or replace the disk", c.Node)
+	case causeNetworkSlow:
+		return fmt.Sprintf("check the bandwidth and the packet loss of the network of node %d", c.Node)
+	case causeCPUSlow:
+		return fmt.Sprintf("check the CPU limit of node %d, and the other processes on its machine", c.Node)
 	case causeFull:
 		return fmt.Sprintf("free up disk space on node %d", c.Node)
 	case causeIsolated:

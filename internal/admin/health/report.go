@@ -132,7 +132,7 @@ func sum(clock core.Now, self core.NodeID, nodes []core.NodeInfo, found []*core.
 	h.Counts = l.counts
 	h.Counts.Streams = len(found)
 	h.Zones, h.Warnings = zoneRisks(o, nodes, found, said, names), layoutWarnings(nodes, found)
-	h.Warnings = slices.Concat(h.Warnings, clockWarnings(clock), drainWarnings(nodes))
+	h.Warnings = slices.Concat(h.Warnings, clockWarnings(clock), drainWarnings(nodes), limitWarnings(nodes))
 	h.pendingVoters = pendingVoters(nodes)
 	h.stalls.addMetadata(o.Metadata())
 	h.reasons(l)

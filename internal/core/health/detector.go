@@ -20,10 +20,11 @@ type Detector struct {
 	peers   []*Peer // sorted by node
 
 	report    core.Health // of this node
-	flushes   history
+	history   history
+	pace      pace
 	resumedAt core.Time // when the process last ran again after a pause
 	probedAt  core.Time
-	faultyAt  core.Time // when the disk was last seen slow or stalled
+	faultyAt  core.Time // when the node was last seen slow, or its disk stalled
 	unfit     bool      // something is wrong with this node now
 	newCut    bool      // core.Health.Unreachable lists a peer for the first time since the last contact with it
 	probation probation
@@ -96,7 +97,7 @@ func (d *Detector) Paused(now, duration core.Time) {
 func (d *Detector) Heartbeat(now core.Time, p *Peer, report *core.Health) {
 	p.heard, p.beatAt, p.report, p.introduced = now, now, *report, true
 	if report.Reported {
-		p.flushes.record(now, &report.Stats)
+		p.history.add(sample{at: now, flush: flushCost(&report.Stats)})
 	}
 	// Nodes of a minority are all isolated, and still serve what needs no lease together.
 	usable := p.hears(d.self) && (!report.Isolated || d.report.Isolated)
@@ -157,7 +158,8 @@ func (d *Detector) Evaluate(now core.Now, c Cluster) {
 	d.judgeTransport(now.Mono)
 	d.judgeLoad(now.Mono)
 	d.countOutages(now.Mono, c)
-	d.judgeDisk(now, c)
+	d.judgePace(now, c)
+	d.judgeDisk(now)
 	d.judgePenalty(now, c)
 }
 

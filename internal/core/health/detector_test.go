@@ -20,6 +20,11 @@ type testNode struct {
 	latency      core.Time
 	work         core.DiskWork // what the disk completes per second
 	completed    core.DiskWork
+	queued       core.Time // see core.DiskStats
+	unloaded     core.Time // likewise
+	starved      core.Time // the delay of its heartbeats
+	cpu, used    core.Time // CPU time per second, and in total
+	clients      core.ClientTraffic
 	full         bool
 	down         bool
 }
@@ -30,10 +35,11 @@ type testCluster struct {
 	nodes   []*testNode
 	cluster Cluster
 	dropped map[[2]core.NodeID]bool
+	links   map[[2]core.NodeID]*testPath // by sender and receiver
 }
 
 func newTestCluster(size int) *testCluster {
-	c := &testCluster{now: core.Second, dropped: map[[2]core.NodeID]bool{}}
+	c := &testCluster{now: core.Second, dropped: map[[2]core.NodeID]bool{}, links: map[[2]core.NodeID]*testPath{}}
 	for id := core.NodeID(1); int(id) <= size; id++ {
 		c.nodes = append(c.nodes, &testNode{Detector: New(id, core.Second), flush: ms, began: c.now})
 		c.cluster.Voters = append(c.cluster.Voters, core.Member{Node: id})
@@ -67,7 +73,11 @@ func (c *testCluster) run(d core.Time) {
 			n.completed.Read += n.work.Read / beats
 			n.completed.Operations += n.work.Operations / beats
 			n.Measured(core.DiskStats{Pending: c.now - n.began, Latency: n.latency, Idle: c.now - n.ended, Full: n.full,
-				Completed: n.completed})
+				Completed: n.completed, Queued: n.queued, Unloaded: n.unloaded})
+			n.used += n.cpu / core.Time(beats)
+			n.MeasuredCPU(n.used)
+			n.Delayed(n.starved)
+			c.measureLinks(n)
 			for _, p := range n.peers {
 				n.CheckSilence(c.now, p)
 				n.CheckFailure(p, c.cluster.Voters)
@@ -76,6 +86,7 @@ func (c *testCluster) run(d core.Time) {
 		}
 		c.eachLink(func(from, to *testNode) {
 			to.Heartbeat(c.now, to.lookup(from.self), &from.report)
+			c.timeLink(from, to)
 			for _, p := range from.peers {
 				if p.node != to.self {
 					to.lookup(p.node).Told(from.self, &core.Suspect{Peer: core.Peer{Incarnation: 1}, Back: !p.Suspected()})

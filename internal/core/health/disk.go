@@ -11,11 +11,10 @@ const (
 	stallFactor = 3
 	stallWindow = 5 * core.Second
 
-	// A disk is slow if most flushes in slowWindow took over slowAbove, and slowFactor times as
-	// long as those of its peers.
-	slowAbove  = 100 * core.Millisecond
-	slowFactor = 4
-	slowWindow = 3 * core.Second
+	// A disk that writes at least progressBytes within a failure timeout is not stalled, until a flush has been pending for
+	// progressTimeoutsMax of them. That limit covers faults that affect a single file or request.
+	progressBytes       = 4 << 20
+	progressTimeoutsMax = 10
 
 	probeEvery  = 250 * core.Millisecond
 	resumeGrace = 300 * core.Millisecond // after a pause, until the measurements are current again
@@ -28,20 +27,19 @@ func (d *Detector) Measured(stats core.DiskStats) { d.report.Stats = stats }
 func flushCost(s *core.DiskStats) core.Time { return max(s.Pending, s.Latency) }
 
 // judgeDisk fills in the state of this node's disk.
-func (d *Detector) judgeDisk(now core.Now, c Cluster) {
+func (d *Detector) judgeDisk(now core.Now) {
 	r := &d.report
 	if now.Mono-d.resumedAt < resumeGrace && d.resumedAt != 0 {
 		return
 	}
-	d.flushes.record(now.Mono, &r.Stats)
 	state, age := core.DiskHealthy, core.Time(0)
 	switch {
-	case d.stalled(now.Mono, c):
+	case d.stalled(now.Mono):
 		state, age = core.DiskStalled, r.Stats.Pending
 	case r.Stats.Full:
 		state = core.DiskFull
-	case d.slowerThanMost(now.Mono, c) && !d.busy(now.Mono, c, d.flushes.workWhileSlow(now.Mono)):
-		state, age = core.DiskSlow, slowWindow
+	case r.SlowBy(core.DiskResource):
+		state, age = core.DiskSlow, confirmTime
 	}
 	switch {
 	case state == core.DiskHealthy:
@@ -52,42 +50,16 @@ func (d *Detector) judgeDisk(now core.Now, c Cluster) {
 	r.Disk = state
 }
 
-// stalled reports whether a flush is overdue, and the node's own load does not explain that.
-func (d *Detector) stalled(now core.Time, c Cluster) bool {
+// stalled reports whether a flush is overdue, and the disk completes almost nothing else. A disk that still makes progress
+// is judged by comparison.
+func (d *Detector) stalled(now core.Time) bool {
 	s, wasStalled := &d.report.Stats, d.report.Disk == core.DiskStalled
 	if overdue := s.Pending > d.timeout || wasStalled && s.Latency > d.timeout; !overdue {
 		return false
 	}
-	busyFor := func(window core.Time) bool {
-		done := d.flushes.work(now, window)
-		return done.Written > 0 && d.busy(now, c, done) // a disk whose writes hang may still serve reads
-	}
-	if s.Pending > busyTimeoutsMax*d.timeout || !busyFor(d.timeout) {
-		return true
-	}
-	// A recovery needs both windows. The short one can contain a single large flush that has finished late, and the long
-	// one the work from before the stall.
-	return wasStalled && !busyFor(max(d.timeout, slowWindow))
-}
-
-// slowerThanMost reports whether this node's flushes have been much slower than those of most nodes.
-func (d *Detector) slowerThanMost(now core.Time, c Cluster) bool {
-	if flushCost(&d.report.Stats) <= slowAbove && d.report.Disk != core.DiskSlow {
-		return false
-	}
-	own, ok := d.flushes.quantile(now, slowWindow, 0.25)
-	if !ok || own <= slowAbove {
-		return false
-	}
-	faster := func(p *Peer) bool {
-		theirs, ok := p.flushes.quantile(now, slowWindow, 0.5)
-		return ok && p.report.Stats.Idle < core.Second && theirs*slowFactor < own
-	}
-	if d.report.Disk == core.DiskSlow { // it has not recovered just because peers have failed
-		return slices.ContainsFunc(d.peers, func(p *Peer) bool { return p.Reachable() && faster(p) }) ||
-			!slices.ContainsFunc(d.peers, (*Peer).Reachable)
-	}
-	return d.mostPeers(now, c, faster)
+	done := d.history.summarize(now, d.timeout)
+	progress := done.written > 0 && done.work[core.WorkDiskBytes] >= progressBytes // a disk whose writes hang may still serve reads
+	return wasStalled || !progress || s.Pending > progressTimeoutsMax*d.timeout
 }
 
 // stalledUnlikeMost reports whether most nodes have flushed quickly while this node's flush was pending.
@@ -99,18 +71,21 @@ func (d *Detector) stalledUnlikeMost(now core.Time, c Cluster) bool {
 		}
 		s := &p.report.Stats
 		began := now - p.beatAt + s.Idle + s.Latency
-		return began < pending/2 && p.flushes.peak(now, stallWindow)*stallFactor < pending
+		return began < pending/2 && p.history.longestFlush(now, stallWindow)*stallFactor < pending
 	})
 }
 
 // mostPeers reports whether the peers that are in contact, have a healthy disk and satisfy a
-// condition are a majority of both the voters and the running nodes. Peers that are presumed
-// healthy count too.
+// condition are most nodes. Peers that are presumed healthy count too.
 func (d *Detector) mostPeers(now core.Time, c Cluster, ok func(*Peer) bool) bool {
-	counts := func(n core.NodeID) bool {
+	return d.mostNodes(now, c, func(n core.NodeID) bool {
 		p := d.lookup(n)
 		return d.presumedHealthy(n) || d.inContact(now, p) && p.report.Disk == core.DiskHealthy && ok(p)
-	}
+	})
+}
+
+// mostNodes reports whether the nodes that satisfy a condition are a majority of both the voters and the running nodes.
+func (d *Detector) mostNodes(now core.Time, c Cluster, counts func(core.NodeID) bool) bool {
 	running, n := 0, 0
 	for i := range c.Nodes {
 		// A node that has returned cannot register while the metadata waits for this disk.
@@ -140,7 +115,7 @@ func (d *Detector) WantsProbe(now core.Time) bool {
 		return false
 	}
 	wants := Troubled(&d.report) || slices.ContainsFunc(d.peers, func(p *Peer) bool {
-		return flushCost(&p.Report().Stats) > slowAbove
+		return max(flushCost(&p.Report().Stats), p.Report().Pace.Local) > lateAbove
 	})
 	if wants {
 		d.probedAt = now
@@ -158,61 +133,7 @@ func (d *Detector) StallSuspected() bool {
 	return suspect(&d.report) || slices.ContainsFunc(d.peers, func(p *Peer) bool { return suspect(p.Report()) })
 }
 
-// Troubled reports whether a report shows a disk that is unhealthy or may turn out to be.
+// Troubled reports whether a report shows a node that is unhealthy or may turn out to be.
 func Troubled(r *core.Health) bool {
-	return r.Disk != core.DiskHealthy || r.Demoted || flushCost(&r.Stats) > slowAbove
-}
-
-// history holds the flush costs and the completed work of the last few seconds, one sample per heartbeat.
-type history struct {
-	samples [64]sample
-	count   int // of all samples ever added
-}
-
-type sample struct {
-	at, cost  core.Time
-	completed core.DiskWork
-}
-
-func (h *history) record(now core.Time, s *core.DiskStats) {
-	h.add(now, flushCost(s)).completed = s.Completed
-}
-
-func (h *history) add(now, cost core.Time) *sample {
-	s := &h.samples[h.count%len(h.samples)]
-	*s = sample{at: now, cost: cost}
-	h.count++
-	return s
-}
-
-// recent returns the costs within a window, and whether the history reaches back that far.
-func (h *history) recent(now, window core.Time) (costs []core.Time, complete bool) {
-	for _, s := range h.samples[:min(h.count, len(h.samples))] {
-		if now-s.at <= window {
-			costs = append(costs, s.cost)
-		} else {
-			complete = true
-		}
-	}
-	return costs, complete || h.count >= len(h.samples)
-}
-
-// minSamples is how many samples a window needs for a quantile.
-const minSamples = 10
-
-// quantile returns the cost that a fraction q of the samples in a window do not exceed, and
-// whether there are enough samples to tell.
-func (h *history) quantile(now, window core.Time, q float64) (core.Time, bool) {
-	costs, complete := h.recent(now, window)
-	if !complete || len(costs) < minSamples {
-		return 0, false
-	}
-	slices.Sort(costs)
-	return costs[int(q*float64(len(costs)))], true
-}
-
-// peak returns the highest cost in a window.
-func (h *history) peak(now, window core.Time) core.Time {
-	costs, _ := h.recent(now, window)
-	return slices.Max(append(costs, 0))
+	return r.Disk != core.DiskHealthy || r.Demoted || r.Pace.Bottleneck != core.NoResource || flushCost(&r.Stats) > lateAbove
 }

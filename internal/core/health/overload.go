@@ -28,7 +28,10 @@ type load struct {
 }
 
 // MeasuredDelay records how long work for streams has waited in this node's event loops.
-func (d *Detector) MeasuredDelay(delay core.Time) { d.load.measured = max(d.load.measured, delay) }
+func (d *Detector) MeasuredDelay(delay core.Time) {
+	d.load.measured = max(d.load.measured, delay)
+	d.Delayed(delay)
+}
 
 // FellBehind records that this node could not tick all of its replicas within one heartbeat. Their followers then hear
 // from them less often, even if no event is delayed.

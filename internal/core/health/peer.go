@@ -32,7 +32,8 @@ type Peer struct {
 	lostAt    core.Time // when it was last listed in core.Health.Unreachable; 0: never
 	stillLost bool      // there has been no contact with it since lostAt
 	report    core.Health
-	flushes   history
+	history   history
+	delay     linkDelay
 	outages   outages
 	backoff   backoff
 	transport transport
@@ -95,7 +96,7 @@ func (p *Peer) Expect(now core.Time, run core.Incarnation) {
 	p.backoff.resumed(now)
 	p.run, p.heard, p.beatAt, p.oneWayAt = run, now, now, 0
 	p.introduced = false
-	p.silent, p.gone, p.report, p.flushes = false, false, core.Health{}, history{}
+	p.silent, p.gone, p.report, p.history = false, false, core.Health{}, history{}
 }
 
 // Disconnected records that the connection has ended.

@@ -6,7 +6,7 @@ import "trine/internal/core"
 // number of nodes that it cannot reach.
 const (
 	PenaltyProbation = 1
-	PenaltyRelapsed  = 500 // on probation after repeated trouble with its disk
+	PenaltyRelapsed  = 500 // on probation after repeated demotions
 	PenaltySlow      = 1000
 	PenaltyFull      = 2000
 	PenaltyStalled   = 3000
@@ -37,14 +37,14 @@ func (p *probation) begin(now core.Time) {
 // judgePenalty decides whether this node is demoted, and how unfit it is to lead.
 func (d *Detector) judgePenalty(now core.Now, c Cluster) {
 	r := &d.report
-	if r.Disk == core.DiskSlow || r.Disk == core.DiskStalled {
+	if r.Pace.Slow || r.Disk == core.DiskStalled {
 		d.faultyAt = now.Mono
 	}
 	dispensable := d.dispensable(c)
 	switch {
 	case !dispensable || r.Demoted && now.Mono-d.faultyAt > d.probation.length:
 		r.Demoted = false
-	case r.Disk == core.DiskSlow || r.Disk == core.DiskStalled && d.stalledUnlikeMost(now.Mono, c):
+	case r.Pace.Slow || r.Disk == core.DiskStalled && d.stalledUnlikeMost(now.Mono, c):
 		r.Demoted = true
 	}
 	wasUnfit := d.unfit
@@ -57,8 +57,8 @@ func (d *Detector) judgePenalty(now core.Now, c Cluster) {
 			p.begin(now.Mono)
 		}
 		r.ProbationEnds = 0
-	case wasUnfit && r.Disk != core.DiskHealthy:
-		d.unfit = true // it is needed despite its disk, and its probation begins when that recovers
+	case wasUnfit && (r.Disk != core.DiskHealthy || r.Pace.Slow):
+		d.unfit = true // it is needed despite its fault, and its probation begins when it recovers
 	case wasUnfit:
 		p.ends = now.Mono + p.length
 		r.Penalty, r.ProbationEnds = PenaltyProbation, now.Wall+core.Stamp(p.length/core.Millisecond)
@@ -67,7 +67,7 @@ func (d *Detector) judgePenalty(now core.Now, c Cluster) {
 	default:
 		r.Demoted, r.ProbationEnds, r.Moved = false, 0, 0
 	}
-	// A partially connected leader is better than one whose disk has failed three times.
+	// A partially connected leader is better than one that has been demoted three times.
 	if r.Demoted && d.probation.length > 2*probationFirst {
 		r.Penalty = max(r.Penalty, PenaltyRelapsed)
 	}
@@ -80,7 +80,7 @@ func (d *Detector) currentPenalty(dispensable bool) int {
 		return PenaltyStalled
 	case dispensable && r.Disk == core.DiskFull:
 		return PenaltyFull
-	case r.Demoted && r.Disk == core.DiskSlow:
+	case r.Demoted && r.Pace.Slow:
 		return PenaltySlow
 	case len(r.Unreachable) > 0:
 		return PenaltyProbation + len(r.Unreachable)
@@ -88,10 +88,12 @@ func (d *Detector) currentPenalty(dispensable bool) int {
 	return 0
 }
 
-// dispensable reports whether a majority of the voters can work without this node.
+// dispensable reports whether a majority of the voters can work without this node. A node with a slow network loses
+// contact with healthy peers now and then, so it misses only those that have been declared failed.
 func (d *Detector) dispensable(c Cluster) bool {
 	return majority(c.Voters, func(n core.NodeID) bool {
 		p := d.lookup(n)
-		return d.presumedHealthy(n) || p != nil && p.Reachable() && p.report.Disk == core.DiskHealthy
+		running := p != nil && (p.Reachable() || d.report.SlowBy(core.NetworkResource) && !p.failed && !p.gone)
+		return d.presumedHealthy(n) || running && p.report.Disk == core.DiskHealthy && !p.report.Pace.Slow
 	})
 }

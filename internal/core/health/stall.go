@@ -39,6 +39,11 @@ type transport struct {
 	probedAt    core.Time
 	probedBytes uint64 // bulkBytes at that time
 	probes      int    // since the link was last idle, or needed no probe for twice busyLinkProbeGap
+
+	// See linkdelay.go.
+	beatSent, beatReceived core.Time            // the last heartbeat's time by the peer's clock, and by this node's
+	total                  core.ConnectionStats // of all connections
+	received, sent         int64                // since the last evaluation
 }
 
 // connection tracks the progress of incoming data.
@@ -46,6 +51,7 @@ type connection struct {
 	read      uint64
 	stalled   core.Time // for how long data has been due without progress, while other data arrived
 	checkedAt core.Time // when stalled was last updated
+	unread    []announcement
 }
 
 // stallHistory is the part of a peer's record that outlasts its connections.
@@ -68,12 +74,17 @@ func (p *Peer) ProbeFailed(now core.Time) { p.stalls.lossAt = now }
 
 // MeasuredLinks records the progress of the node's connections, and returns the links that must be closed.
 func (d *Detector) MeasuredLinks(now core.Time, stats *core.NetworkStats) (resets []core.LinkReset) {
+	totals, clients := &d.pace.totals, d.pace.clients
+	totals.received += int64(stats.Clients.Received - clients.Received)
+	totals.sent += int64(stats.Clients.Sent - clients.Sent)
+	d.pace.clients = stats.Clients
 	for _, l := range stats.Links {
 		p := d.lookup(l.Node)
 		if p == nil || !p.up || p.transport.closing {
 			continue
 		}
 		t := &p.transport
+		d.count(p, l.Connections)
 		if t.measure(now, l.Connections) {
 			p.Heard(t.measuredAt) // a part of a large message counts like a whole one
 		}
@@ -107,7 +118,7 @@ func (t *transport) measure(now core.Time, stats []core.ConnectionStats) (bulkMo
 func (c *connection) update(now core.Time, s core.ConnectionStats, due, peerRuns bool) {
 	switch {
 	case s.Read != c.read || !s.Reading || !due:
-		*c = connection{read: s.Read, checkedAt: now}
+		c.read, c.stalled, c.checkedAt = s.Read, 0, now
 	case peerRuns:
 		c.stalled += min(now-c.checkedAt, doubtAfter) // a longer gap may be a pause of either process
 		c.checkedAt = now

@@ -23,21 +23,6 @@ func TestQuietPeerIsSuspectedForALimitedTime(t *testing.T) {
 	}
 }
 
-func TestDiskIsNotDeclaredSlowWhileItsLatestFlushIsFastEnough(t *testing.T) {
-	for latest, want := range map[core.Time]bool{slowAbove: false, slowAbove + 1: true} {
-		c := newTestCluster(3)
-		n := c.nodes[0]
-		for i := range n.flushes.samples {
-			n.flushes.samples[i].cost = 3 * slowAbove
-		}
-		n.Measured(core.DiskStats{Latency: latest})
-		n.Evaluate(core.Now{Mono: c.now}, c.cluster)
-		if got := n.report.Disk == core.DiskSlow; got != want {
-			t.Errorf("after slow flushes and one of %v: slow = %v, want %v", latest, got, want)
-		}
-	}
-}
-
 func TestPeerIsSilentAfterEachKindOfTimeout(t *testing.T) {
 	const start = core.Hour
 	healthy, deaf := &core.Health{Reported: true}, &core.Health{Reported: true, Unheard: []core.NodeID{1}}
@@ -192,32 +177,6 @@ func TestStalledNodeIsDemotedOnlyIfItsPeersHaveFlushedQuicklySince(t *testing.T)
 	}
 }
 
-func TestDiskIsSlowOnlyInComparisonWithBusyPeers(t *testing.T) {
-	for _, tt := range []struct {
-		own, theirs, idle core.Time
-		want              bool
-	}{
-		{400*ms + 1, 100 * ms, core.Second - 1, true},
-		{400 * ms, 100 * ms, 0, false},
-		{400*ms + 1, 100 * ms, core.Second, false},
-		{slowAbove + 1, ms, 0, true},
-		{slowAbove, ms, 0, false},
-	} {
-		c := newTestCluster(3)
-		n := c.nodes[0]
-		for i := range n.flushes.samples {
-			n.flushes.samples[i].cost = tt.own
-			for _, p := range n.peers {
-				p.flushes.samples[i].cost, p.report.Stats.Idle = tt.theirs, tt.idle
-			}
-		}
-		n.Measured(core.DiskStats{Latency: 900 * ms})
-		if n.Evaluate(core.Now{Mono: c.now}, c.cluster); (n.report.Disk == core.DiskSlow) != tt.want {
-			t.Errorf("%+v: got %v", tt, n.report.Disk)
-		}
-	}
-}
-
 func TestIdleNodeProbesItsDiskOnlyDuringTrouble(t *testing.T) {
 	idle := core.DiskStats{Idle: probeEvery}
 	for _, tt := range []struct {
@@ -226,10 +185,10 @@ func TestIdleNodeProbesItsDiskOnlyDuringTrouble(t *testing.T) {
 		peer core.Time // its latency
 		want bool
 	}{
-		{"no trouble", core.Health{Stats: core.DiskStats{Idle: probeEvery, Latency: slowAbove}}, slowAbove, false},
-		{"slow peer", core.Health{Stats: idle}, slowAbove + 1, true},
-		{"slow peer, recent flush", core.Health{Stats: core.DiskStats{Idle: probeEvery - 1}}, slowAbove + 1, false},
-		{"slow flush", core.Health{Stats: core.DiskStats{Idle: probeEvery, Latency: slowAbove + 1}}, 0, true},
+		{"no trouble", core.Health{Stats: core.DiskStats{Idle: probeEvery, Latency: lateAbove}}, lateAbove, false},
+		{"slow peer", core.Health{Stats: idle}, lateAbove + 1, true},
+		{"slow peer, recent flush", core.Health{Stats: core.DiskStats{Idle: probeEvery - 1}}, lateAbove + 1, false},
+		{"slow flush", core.Health{Stats: core.DiskStats{Idle: probeEvery, Latency: lateAbove + 1}}, 0, true},
 		{"demoted", core.Health{Stats: idle, Demoted: true}, 0, true},
 		{"full, recent flush", core.Health{Disk: core.DiskFull}, 0, true},
 	} {
@@ -239,30 +198,6 @@ func TestIdleNodeProbesItsDiskOnlyDuringTrouble(t *testing.T) {
 		first, early, next := n.WantsProbe(c.now), n.WantsProbe(c.now+probeEvery-1), n.WantsProbe(c.now+probeEvery)
 		if first != tt.want || early || next != tt.want {
 			t.Errorf("%s: probes = %v, %v, %v; want %v, false, %v", tt.name, first, early, next, tt.want, tt.want)
-		}
-	}
-}
-
-func TestQuantileNeedsEnoughSamplesOverTheWholeWindow(t *testing.T) {
-	const window = 3 * core.Second
-	for _, tt := range []struct {
-		name   string
-		oldest core.Time // the age of an additional sample
-		recent int
-		want   bool
-	}{
-		{"enough", window + 1, minSamples, true},
-		{"too few", window + 1, minSamples - 1, false},
-		{"too short", window, minSamples, false},
-		{"the history is full", 0, len(history{}.samples) - 1, true},
-	} {
-		var h history
-		h.add(core.Hour-tt.oldest, ms)
-		for range tt.recent {
-			h.add(core.Hour, ms)
-		}
-		if _, ok := h.quantile(core.Hour, window, 0.5); ok != tt.want {
-			t.Errorf("%s: ok = %v, want %v", tt.name, ok, tt.want)
 		}
 	}
 }

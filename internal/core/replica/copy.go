@@ -63,6 +63,9 @@ type Copy interface {
 	// leader-follower the copy only stops taking proposals, for some seconds or until it
 	// is said to itself: the catalog elects.
 	Yield(now core.Time, to core.DiskID)
+	// ForceYield makes the target of a Raft leader's transfer campaign at once, without the entries that it still lacks.
+	// Those that are not committed can be lost. Leader-follower replicas ignore it.
+	ForceYield()
 	// Yields says whether a leader refuses proposals because it hands over.
 	Yields() bool
 	// Confirm has a Raft leader ask a majority, under a number above those before,

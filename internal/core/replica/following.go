@@ -279,6 +279,8 @@ func (c *following) Yield(now core.Time, to core.DiskID) {
 	}
 }
 
+func (c *following) ForceYield() {}
+
 func (c *following) Votes(core.DiskID) bool { return false }
 
 func (c *following) Voters() []core.DiskID { return nil }

@@ -391,6 +391,14 @@ func (c *group) Yield(now core.Time, to core.DiskID) {
 	}
 }
 
+func (c *group) ForceYield() {
+	if c.Yields() {
+		m := standMessage(c.cfg.Self, c.epoch())
+		m.To = c.node.BasicStatus().LeadTransferee
+		c.send(&m)
+	}
+}
+
 func (c *group) Progress(now core.Time) []Progress {
 	if !c.leads || c.node == nil {
 		return nil

@@ -87,6 +87,9 @@ func (s *Shard) beat() {
 	if late := now - s.beatAt; late >= 2*s.opt.Beat { // this process was stopped, or had no processor
 		s.peers.Detector.Paused(now, late)
 	}
+	if s.beatAt != 0 {
+		s.peers.Detector.Delayed(now - s.beatAt)
+	}
 	s.beatAt = now + s.opt.Beat
 	s.earliesDue = true
 	s.meet()
@@ -222,6 +225,7 @@ func (s *Shard) evaluateHealth() {
 	if slices.ContainsFunc(s.shards, func(d *Shard) bool { return d.scheduler.Behind() }) {
 		s.peers.Detector.FellBehind()
 	}
+	s.peers.Detector.SetCatchingUp(s.rebuild.Fetching())
 	settled := s.peers.Evaluate()
 	for _, d := range s.shards {
 		d.reader.RedirectLoads()

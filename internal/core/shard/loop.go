@@ -135,6 +135,7 @@ func (s *Shard) event(e *Event) {
 	case Measured:
 		s.peers.Measured(e.Disk, e.Network)
 		s.peers.Detector.MeasuredDelay(e.Delay)
+		s.peers.Detector.MeasuredCPU(e.CPU)
 	case ProbeFailed:
 		s.peers.Add(e.Peer.Node).ProbeFailed(s.loop.Now.Mono)
 	case Redialed:

@@ -48,7 +48,7 @@ func (d *direct) Read(b []byte) (int, error) {
 				return 0, errProxyHeaderUntrusted
 			}
 		}
-		c.received += uint64(n)
+		c.countReceived(n)
 		d.d.Heard(n)
 		c.await()
 		c.Unlock()
@@ -67,7 +67,7 @@ func (d *direct) Write(b []byte) (n int, err error) {
 		n += more
 	}
 	d.c.Lock()
-	d.c.sent += uint64(n)
+	d.c.countSent(n)
 	d.c.chooseSendBuffer()
 	d.c.Unlock()
 	return n, err

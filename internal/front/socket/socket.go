@@ -253,7 +253,7 @@ func (c *socket) write() (idle bool) {
 			for _, rest := range c.parts {
 				c.writing -= len(rest)
 			}
-			c.sent += uint64(c.writing)
+			c.countSent(c.writing)
 			c.unsent, c.writing = err, 0 // a deadline bounds how long the reader goes on
 			break
 		}
@@ -279,7 +279,7 @@ func (c *socket) take() {
 func (c *socket) written(n int) {
 	now := c.Now()
 	c.advanceRates(now.Wall)
-	c.sent += uint64(n)
+	c.countSent(n)
 	if c.writing -= n; c.writing > 0 {
 		return
 	}

@@ -135,7 +135,7 @@ func (c *socket) beginFeed(b []byte) (working bool) {
 	}
 	now := c.Now()
 	c.advanceRates(now.Wall)
-	c.received += uint64(len(b))
+	c.countReceived(len(b))
 	if w := c.s.o.Work; w != nil {
 		w.Begin()
 		c.turning, working = true, true

@@ -1,6 +1,10 @@
 package socket
 
-import "trine/internal/core"
+import (
+	"sync/atomic"
+
+	"trine/internal/core"
+)
 
 // rateSeconds is the length of the periods for which rates are reported, as in RabbitMQ.
 const rateSeconds = 5
@@ -33,4 +37,22 @@ func (c *socket) advanceRates(now core.Stamp) {
 func (c *socket) Traffic() Traffic {
 	c.advanceRates(c.Now().Wall)
 	return Traffic{c.received, c.sent, float64(c.rates.lastReceived) / rateSeconds, float64(c.rates.lastSent) / rateSeconds}
+}
+
+// totalReceived and totalSent count the bytes of all connections of the process.
+var totalReceived, totalSent atomic.Uint64
+
+// TotalTraffic returns the bytes of all connections, including those that have ended.
+func TotalTraffic() core.ClientTraffic {
+	return core.ClientTraffic{Received: totalReceived.Load(), Sent: totalSent.Load()}
+}
+
+func (c *socket) countReceived(n int) {
+	c.received += uint64(n)
+	totalReceived.Add(uint64(n))
+}
+
+func (c *socket) countSent(n int) {
+	c.sent += uint64(n)
+	totalSent.Add(uint64(n))
 }

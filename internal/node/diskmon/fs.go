@@ -32,7 +32,7 @@ func (t timedFS) wrap(name string, f vfs.File, err error) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &timedFile{file: f, m: t.m, grace: graceOf(name), dirty: t.m.work.open(name)}, nil
+	return &timedFile{file: f, m: t.m, grace: graceOf(name), dirty: t.m.work.open(name), isProbe: path.Base(name) == probeName}, nil
 }
 
 // graceOf returns how long a small write or flush of the file may take before it counts as pending.
@@ -75,6 +75,7 @@ type timedFile struct {
 	file      vfs.File
 	m         *Monitor
 	grace     core.Time
+	isProbe   bool
 	dirty     *dirtyFile
 	closed    atomic.Bool
 	unflushed atomic.Int64 // bytes
@@ -96,6 +97,9 @@ func (f *timedFile) WriteAt(b []byte, at int64) (int, error) {
 }
 
 func (f *timedFile) Sync() error {
+	if !f.isProbe {
+		f.m.awaitGate()
+	}
 	bytes := f.unflushed.Swap(0)
 	slot := f.m.begin(f.graceFor(bytes))
 	covered := f.dirty.written.Load()
@@ -110,6 +114,7 @@ func (f *timedFile) Sync() error {
 }
 
 func (f *timedFile) WriteBack(pos, n int64) error {
+	f.m.awaitGate()
 	defer f.m.end(f.m.begin(backgroundGrace))
 	err := f.file.WriteBack(pos, n)
 	if err == nil {

@@ -2,6 +2,7 @@ package diskmon
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"trine/internal/core"
 	"trine/internal/journal/vfs"
@@ -31,6 +32,8 @@ type Monitor struct {
 	probe chan struct{} // holds the request for the next probe
 	work  workMeter
 
+	gate atomic.Pointer[gate] // not nil during an unloaded probe
+
 	readsKernel bool // see UseKernelCounters
 
 	mu       sync.Mutex
@@ -44,6 +47,10 @@ type Monitor struct {
 	probing  bool // a probe is requested or running
 	noSpace  bool // a call failed for lack of space, and no probe has found space since
 	full     bool
+
+	wantsUnloaded bool      // the next probe is an unloaded one
+	unloaded      core.Time // see core.DiskStats
+	unloadedAt    core.Time // the earliest time for the next one
 }
 
 // call is an unfinished call to the file system.
@@ -97,7 +104,8 @@ func (m *Monitor) Measure() core.DiskStats {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := m.clock()
-	stats := core.DiskStats{Latency: m.latency, Idle: now - m.flushed, Free: m.free, Full: m.full, Completed: completed}
+	stats := core.DiskStats{Latency: m.latency, Idle: now - m.flushed, Free: m.free, Full: m.full, Completed: completed,
+		Unloaded: m.unloaded}
 	needed := m.noSpace && !m.full || (m.written || m.noSpace) && stats.Idle >= probeInterval
 	for _, c := range m.calls {
 		if !c.active {

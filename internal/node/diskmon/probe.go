@@ -53,10 +53,13 @@ func (m *Monitor) Run(stop <-chan struct{}) error {
 		case <-m.probe:
 		}
 		m.mu.Lock()
-		checkSpace := m.noSpace
-		m.noSpace = false
+		checkSpace, unloaded := m.noSpace, m.wantsUnloaded
+		m.noSpace, m.wantsUnloaded = false, false
 		m.mu.Unlock()
 		err := p.probe(checkSpace)
+		if err == nil && unloaded {
+			err = m.measureUnloaded(&p)
+		}
 		if err != nil && !vfs.Full(err) {
 			return fmt.Errorf("probe the disk of %q: %w", m.dir, err)
 		}

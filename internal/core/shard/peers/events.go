@@ -117,7 +117,8 @@ func (s *Set) SendHeartbeats(complete func(*Peer, *core.Beat), sent func(*Peer))
 	for _, p := range s.All {
 		p.heartbeats++
 		b := &core.Beat{Seq: p.heartbeats, Sent: now.Mono, Wall: now.Wall, Applied: s.meta.Replica.Applied, Cramped: s.LowOnSpace,
-			Health: report, Written: p.Written(), WantsProbe: slices.Contains(probe, p.Node), Clock: s.time.keeper.Report()}
+			Health: report, Written: p.Written(), Echo: p.Echo(now.Mono), WantsProbe: slices.Contains(probe, p.Node),
+			Clock: s.time.keeper.Report()}
 		complete(p, b)
 		s.Send(s.loop, p.Node, b)
 		s.probeIfWanted(p, b)
@@ -148,7 +149,7 @@ func (s *Set) ReceiveHeartbeat(p *Peer, b *core.Beat) {
 	if statesChanged {
 		s.Publish()
 	}
-	p.Announced(b.Written)
+	p.Timed(s.loop.Now.Mono, b)
 	s.probeIfWanted(p, b)
 }
 
@@ -183,13 +184,15 @@ type Verdict struct {
 // Flags is the comparable part of a Verdict.
 type Flags struct {
 	Disk                                                        core.DiskState
+	Bottleneck                                                  core.Resource
+	Slow                                                        bool
 	Penalty                                                     int
 	Demoted, LowOnSpace, reported, isolated, lone, reconnecting bool
 }
 
 // update replaces the verdict with that of a report, and reports whether they differ.
 func (v *Verdict) update(h *core.Health, lowOnSpace bool) (changed bool) {
-	flags := Flags{h.Disk, h.Penalty, h.Demoted, lowOnSpace, h.Reported, h.Isolated, h.LoneMetadata, h.Reconnecting}
+	flags := Flags{h.Disk, h.Pace.Bottleneck, h.Pace.Slow, h.Penalty, h.Demoted, lowOnSpace, h.Reported, h.Isolated, h.LoneMetadata, h.Reconnecting}
 	changed = flags != v.Flags || !slices.Equal(h.Unreachable, v.Unreachable) || !slices.Equal(h.LargePacketsLost, v.LargePacketsLost)
 	if changed {
 		*v = Verdict{flags, h.Unreachable, h.LargePacketsLost}
@@ -207,6 +210,7 @@ func (s *Set) Evaluate() (settled bool) {
 	now, r := s.loop.Now, s.meta.Replica
 	s.Detector.Evaluate(now, s.cluster())
 	s.loop.Out.ProbeDisk = s.loop.Out.ProbeDisk || s.Detector.WantsProbe(now.Mono)
+	s.loop.Out.ProbeUnloadedDisk = s.loop.Out.ProbeUnloadedDisk || s.Detector.WantsUnloadedProbe()
 	s.Detector.SetLoneMetadata(r.Leads && r.Log.Status().Lone)
 	if settled = s.settledAt != 0 && now.Mono >= s.settledAt; settled {
 		s.settledAt = 0
@@ -229,10 +233,14 @@ func (s *Set) CheckOwnVerdict() bool {
 	case now.Disk == was.Disk:
 	case now.Disk == core.DiskStalled:
 		s.loop.Error("disk stalled", "flush_age_ms", int64(stats.Pending/core.Millisecond))
-	case now.Disk == core.DiskSlow:
-		s.loop.Warn("disk is much slower than those of the other nodes", "flush_ms", int64(stats.Latency/core.Millisecond))
-	case now.Disk == core.DiskHealthy:
+	case now.Disk == core.DiskHealthy && was.Disk != core.DiskSlow:
 		s.loop.Info("disk recovered", "was", was.Disk.String())
+	}
+	if now.Slow && !was.Slow {
+		s.loop.Warn("node is much slower than the other nodes", "cause", now.Bottleneck.String(),
+			"write_ms", int64(s.Own().Pace.Time/core.Millisecond))
+	} else if was.Slow && !now.Slow {
+		s.loop.Info("node keeps up with the other nodes again")
 	}
 	if now.Demoted && !was.Demoted {
 		s.loop.Warn("node demoted; giving up leadership", "disk", now.Disk.String())
@@ -247,7 +255,7 @@ func (s *Set) CheckOwnVerdict() bool {
 			s.loop.Error("large packets are lost on the path to peer, or a node is overloaded; check the MTU and the load", "node", n)
 		}
 	}
-	if now.Penalty == 0 && was.Penalty > 0 && now.Disk == core.DiskHealthy {
+	if now.Penalty == 0 && was.Penalty > 0 && now.Disk == core.DiskHealthy && !now.Slow {
 		s.loop.Info("node's probation period has ended")
 	}
 	return true

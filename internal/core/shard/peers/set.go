@@ -69,18 +69,18 @@ func (s *Set) Connected(n core.NodeID, process core.Incarnation) *Peer {
 // Send adds a message to the turn of a loop, unless the node is disconnected.
 func (s *Set) Send(l *step.Loop, to core.NodeID, m core.Message) {
 	if p := s.byNode[to]; p != nil && p.Up {
-		l.Out.Sends = append(l.Out.Sends, step.Send{To: to, Lane: p.laneOf(m), Msg: m})
+		l.Out.Sends = append(l.Out.Sends, step.Send{To: to, Lane: p.laneOf(m, s.Verdict.Slow), Msg: m})
 	}
 }
 
 // expeditedBytesMax is the largest append of metadata that may delay heartbeats.
 const expeditedBytesMax = 256 << 10
 
-// laneOf is like pace.LaneOf. An overloaded peer stops reading its bulk connections, so it gets the metadata on the control
-// connection. If an append overtakes another one because of that, Raft sends their entries again.
-func (p *Peer) laneOf(m core.Message) core.Lane {
+// laneOf is like pace.LaneOf. The bulk connections are congested if the peer is overloaded or either node is slow, so the
+// metadata then uses the control connection. If an append overtakes another one because of that, Raft sends their entries again.
+func (p *Peer) laneOf(m core.Message, selfSlow bool) core.Lane {
 	r, ok := m.(*core.Replicate)
-	if ok && r.Stream == core.CatalogStream && r.Type == core.RepAppend && p.Report().Delay > 0 {
+	if ok && r.Stream == core.CatalogStream && r.Type == core.RepAppend && (p.Report().Delay > 0 || p.Report().Pace.Slow || selfSlow) {
 		size := 0
 		for i := range r.Entries {
 			size += len(r.Entries[i].Data)

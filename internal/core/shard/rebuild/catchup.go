@@ -90,6 +90,9 @@ func New(e env.Env, host Host, replicas local.Table[Replica], budget int, usage 
 // Start records the time of the first step.
 func (m *Manager) Start() { m.fetchedAt = m.Loop.Now.Mono }
 
+// Fetching reports whether fetched entries were written recently.
+func (m *Manager) Fetching() bool { return m.Loop.Now.Mono-m.fetchedAt < 2*core.Second }
+
 // Bytes returns the memory that the transfers use.
 func (m *Manager) Bytes() int { return m.receiver.Bytes() + m.sender.Bytes() }
 

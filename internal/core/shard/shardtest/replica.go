@@ -52,6 +52,7 @@ func (l *Log) Confirm(core.Time, uint64)              { l.record("Confirm") }
 func (l *Log) Persisted(id uint64)                    { l.record("Persisted", id) }
 func (l *Log) Hurt(_ core.Time, hurt bool)            { l.record("Hurt", hurt) }
 func (l *Log) Yield(_ core.Time, d core.DiskID)       { l.record("Yield", d) }
+func (l *Log) ForceYield()                            { l.record("ForceYield") }
 func (l *Log) Reconnected(_ core.Time, d core.DiskID) { l.record("Reconnected", d) }
 func (l *Log) Wished(c replica.InSyncChange, ok bool) { l.record("Wished", c.Disk, ok) }
 func (l *Log) Forget(core.Time, core.DiskID)          { l.State.Leader = 0 }

@@ -44,6 +44,7 @@ type Event struct {
 
 	Network *core.NetworkStats // valid only during the step
 	Delay   core.Time          // how long it has waited in a Backlog; for Measured, see Backlog.TakeDelay
+	CPU     core.Time          // for Measured: the CPU time that the process has used
 
 	call func() // of Posted
 }

@@ -92,6 +92,8 @@ type Turn struct {
 	// ProbeDisk asks for a small write and a flush, so that the next DiskStats are fresh although
 	// the node is idle. It is ignored while an earlier probe is pending, and has no answer.
 	ProbeDisk bool
+	// ProbeUnloadedDisk asks for a measurement of DiskStats.Unloaded. The node limits how often it makes one.
+	ProbeUnloadedDisk bool
 
 	SaveClock *clustertime.Saved // store it for the next process; nothing waits for that
 

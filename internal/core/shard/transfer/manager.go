@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/catalog"
+	"trine/internal/core/replica"
 	"trine/internal/core/shard/env"
 	"trine/internal/core/shard/local"
 	"trine/internal/core/shard/peers"
@@ -239,7 +240,7 @@ func (m *Manager) Advance(r *Replica) {
 		return
 	}
 	if r.Log.Yield(r.Now(), t.To); !t.Proposed {
-		if match := r.match(t.To); match >= m.required(r) {
+		if match := r.match(t.To); match >= m.required(r, t.To) {
 			t.Propose(match)
 			m.enqueue(r, t)
 		}
@@ -270,6 +271,9 @@ func (m *Manager) begin(r *Replica) (waits bool) {
 		}
 	case r.Raft:
 		r.yield(to)
+		if m.outruns(r, to) && r.match(to) >= m.required(r, to) {
+			r.Log.ForceYield()
+		}
 	default:
 		r.PrepareHandover(false)
 		r.SetTransfer(&local.Transfer{To: to, Deadline: r.Now() + catchUpTimeout})
@@ -292,8 +296,8 @@ func (m *Manager) caughtUp(r *Replica, d core.DiskID) bool {
 	all := r.Log.Progress(r.Now())
 	for _, p := range all {
 		if p.Disk == d {
-			required := m.required(r) // a leader whose disk stalled before its epoch began can send nothing more
-			if r.Raft {
+			required := m.required(r, d) // a leader whose disk stalled before its epoch began can send nothing more
+			if r.Raft && !m.outruns(r, d) {
 				required = r.Log.Status().Committed
 			}
 			return p.InSync && (p.Lag < catchUpTimeout && !p.CatchingUp || p.Match >= required)
@@ -302,14 +306,24 @@ func (m *Manager) caughtUp(r *Replica, d core.DiskID) bool {
 	return r.Raft && all == nil // a quiesced leader has no progress, and no client is waiting
 }
 
-// required returns how much of the log a successor needs: everything, or if this disk accepts no more, all that may
+// required returns how much of the log a successor needs: everything, or if it cannot get that soon, all that may
 // have been acknowledged.
-func (m *Manager) required(r *Replica) core.Index {
-	st := r.Log.Status()
-	if r.Blocked() || m.Peers.Own().Disk == core.DiskStalled {
+func (m *Manager) required(r *Replica, successor core.DiskID) core.Index {
+	switch st := r.Log.Status(); {
+	case r.Blocked() || m.Peers.Own().Disk == core.DiskStalled:
 		return max(st.Persisted, st.Committed)
+	case m.outruns(r, successor):
+		return max(st.Committed, r.AckedEarly)
+	default:
+		return st.Last
 	}
-	return st.Last
+}
+
+// outruns reports whether this node is slow, and accepts entries faster than it can send them to a follower.
+func (m *Manager) outruns(r *Replica, d core.DiskID) bool {
+	return m.Peers.Verdict.Slow && slices.ContainsFunc(r.Log.Progress(r.Now()), func(p replica.Progress) bool {
+		return p.Disk == d && p.Lag >= catchUpTimeout/2
+	})
 }
 
 // match returns up to where a follower has the leader's log, or -1 if it is not a member.

@@ -214,7 +214,7 @@ func (m *Manager) delay(r *Replica, n core.NodeID) int {
 	case h.Demoted && h.Disk == core.DiskStalled, r.Raft && h.Disk == core.DiskFull,
 		slices.Contains(m.Peers.Own().Unreachable, n) && len(m.healthier(r)) == 0:
 		return delaysAll
-	case h.Demoted && (!r.Raft || h.Disk == core.DiskSlow):
+	case h.Demoted && (!r.Raft || h.Disk == core.DiskSlow || h.Pace.Slow):
 		return delaysSome
 	}
 	return delaysNothing

@@ -31,6 +31,7 @@ const tones = { alive: 'ok', leaving: 'warn', draining: 'warn', silent: 'warn', 
 const words = { leaving: 'stopping', silent: 'unreachable', alone: 'no quorum', dead: 'down' };
 
 const conditions = { disk_stalled: ['bad', 'disk stalled'], disk_full: ['bad', 'disk full'], disk_slow: ['warn', 'disk slow'],
+  network_slow: ['warn', 'network slow'], cpu_slow: ['warn', 'short of CPU time'],
   isolated: ['bad', 'isolated'], unreachable: ['warn', 'partially connected'], large_packets_lost: ['bad', 'large packets lost'],
   clock_wrong: ['warn', 'wrong clock'], probation: ['warn', 'not yet eligible to lead'] };
 

@@ -47,7 +47,7 @@ func TestBusyDiskKeepsItsRoles(t *testing.T) {
 		"flushes exceed the timeout":         {writing(2500*ms, 25), idle},
 		"lowest throughput":                  {writing(600*ms, 17), idle},
 		"peers with the same load":           {writing(600*ms, 25), writing(10*ms, 25)},
-		"peers with nearly twice the load":   {writing(600*ms, 25), writing(10*ms, 45)},
+		"peers with a third more load":       {writing(600*ms, 25), writing(10*ms, 33)},
 		"all saturated":                      {writing(1500*ms, 25), writing(1500*ms, 25)},
 		"peers with many small flushes":      {writing(600*ms, 25), flushing(ms, 2000)},
 		"cold reads":                         {diskLoad{1500 * ms, core.DiskWork{Written: 4096, Read: 25 * mib, Operations: 100}}, idle},
@@ -65,31 +65,42 @@ func TestBusyDiskKeepsItsRoles(t *testing.T) {
 	}
 }
 
-func TestLoadDoesNotDelayTheDetectionOfAFaultyDisk(t *testing.T) {
+func TestLoadDoesNotDelayTheDetectionOfAHungDisk(t *testing.T) {
 	heavy := writing(5*ms, 1000)
 	for name, tt := range map[string]struct{ own, peers diskLoad }{
-		"hang":                          {diskLoad{flush: hangs}, heavy},
-		"writes hang while reads work":  {diskLoad{hangs, core.DiskWork{Read: 1000 * mib, Operations: 4000}}, diskLoad{flush: ms}},
-		"far fewer bytes than peers":    {writing(600*ms, 25), writing(5*ms, 60)},
-		"far fewer bytes, long flushes": {writing(3*core.Second, 25), heavy},
-		"far fewer flushes than peers":  {flushing(300*ms, 250), flushing(ms, 1100)},
-		"slow flushes, moderate load":   {writing(300*ms, 15), writing(ms, 15)},
-		"slow flushes, idle peers":      {flushing(300*ms, 190), diskLoad{flush: ms}},
+		"hang":                         {diskLoad{flush: hangs}, heavy},
+		"writes hang while reads work": {diskLoad{hangs, core.DiskWork{Read: 1000 * mib, Operations: 4000}}, diskLoad{flush: ms}},
 	} {
-		wantAfter, wantState := newTestCluster(3).timeToFault(diskLoad{flush: tt.own.flush}, diskLoad{flush: ms}, core.Minute)
 		c := newTestCluster(3)
 		c.timeToFault(heavy, tt.peers, 4*core.Second)
 		after, state := c.timeToFault(tt.own, tt.peers, core.Minute)
-		if after != wantAfter || state != wantState || !c.nodes[0].report.Demoted {
-			t.Errorf("%s: %v after %d ms, demoted = %v; want %v after %d ms", name, state, after/ms, c.nodes[0].report.Demoted,
-				wantState, wantAfter/ms)
+		if want := core.Second + beat; after != want || state != core.DiskStalled || !c.nodes[0].report.Demoted {
+			t.Errorf("%s: %v after %d ms, demoted = %v; want stalled after %d ms", name, state, after/ms, c.nodes[0].report.Demoted, want/ms)
+		}
+	}
+}
+
+func TestDiskThatCompletesTooLittleIsSlow(t *testing.T) {
+	for name, tt := range map[string]struct{ before, own, peers diskLoad }{
+		"fewer bytes than its peers":    {diskLoad{flush: ms}, writing(600*ms, 20), writing(5*ms, 45)},
+		"fewer bytes than before":       {writing(5*ms, 45), writing(600*ms, 20), writing(5*ms, 20)},
+		"flushes exceed the timeout":    {writing(5*ms, 100), writing(3*core.Second, 25), writing(5*ms, 100)},
+		"fewer flushes than its peers":  {flushing(ms, 1100), flushing(300*ms, 250), flushing(ms, 1100)},
+		"less than the smallest volume": {diskLoad{flush: ms}, writing(300*ms, 5), diskLoad{flush: ms}},
+	} {
+		c := newTestCluster(3)
+		c.timeToFault(tt.before, tt.before, 4*core.Second)
+		c.nodes[0].queued = tt.own.flush
+		after, state := c.timeToFault(tt.own, tt.peers, core.Minute)
+		if after > 6*core.Second || state != core.DiskSlow || !c.nodes[0].report.Demoted {
+			t.Errorf("%s: %v after %d ms, demoted = %v; want slow within 6 s", name, state, after/ms, c.nodes[0].report.Demoted)
 		}
 	}
 }
 
 func TestFlushThatNeverEndsStallsEvenABusyDisk(t *testing.T) {
 	after, state := newTestCluster(3).timeToFault(writing(hangs, 100), diskLoad{flush: ms}, core.Minute)
-	if want := busyTimeoutsMax*core.Second + beat; state != core.DiskStalled || after != want {
+	if want := progressTimeoutsMax*core.Second + beat; state != core.DiskStalled || after != want {
 		t.Errorf("%v after %d ms, want stalled after %d ms", state, after/ms, want/ms)
 	}
 }
