@@ -10,7 +10,7 @@ func appendAdded(dst []byte, m core.Message) []byte {
 	if b, ok := m.(*core.Beat); ok {
 		return wire.Append(dst, func(c *wire.Coder) { beatFields(b, c) })
 	}
-	if a, ok := m.(*core.BeatAnswer); ok && (a.Duration != 0 || a.Applied != 0) {
+	if a, ok := m.(*core.BeatAnswer); ok && (a.Duration != 0 || a.Applied != 0 || a.Query) {
 		return wire.Append(dst, added(m))
 	}
 	if l, ok := m.(*core.Lends); ok && (l.Starved || len(l.Active) > 0 || len(l.Drained) > 0 || len(trackedLendsOf(l)) > 0) {

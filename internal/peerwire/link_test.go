@@ -71,6 +71,10 @@ func fill(t *rapid.T, v reflect.Value, path string) {
 		v.SetString(rapid.String().Draw(t, path))
 	case reflect.Slice:
 		fillSlice(t, v, path)
+	case reflect.Array:
+		for i := range v.Len() {
+			fill(t, v.Index(i), fmt.Sprintf("%s[%d]", path, i))
+		}
 	case reflect.Map:
 		if m := rapid.MapOfN(rapid.String(), rapid.String(), 0, 3).Draw(t, path); len(m) > 0 {
 			v.Set(reflect.ValueOf(m))
