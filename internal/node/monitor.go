@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/core/shard"
 	"trine/internal/journal/vfs"
 	"trine/internal/node/diskmon"
 	"trine/internal/node/rawsys"
@@ -35,6 +36,16 @@ func (n *Node) probeDisk() {
 	if err := n.monitor.Run(n.stop); err != nil {
 		n.fail(&core.Error{Op: "write data directory", Name: n.cfg.Dir, Kind: core.Unknown,
 			Detail: "check the disk, then restart the node", Err: err})
+	}
+}
+
+// requestProbes starts the probes of the disk that a turn asks for.
+func (n *Node) requestProbes(t *shard.Turn) {
+	if t.ProbeUnloadedDisk {
+		n.monitor.ProbeUnloaded()
+	}
+	if t.ProbeDisk {
+		n.monitor.Probe()
 	}
 }
 

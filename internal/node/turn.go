@@ -34,12 +34,7 @@ func (l *loop) carryOut(r *runner, t *shard.Turn) {
 	if t.SaveClock != nil {
 		l.n.clocks.saveLater(t.SaveClock)
 	}
-	if t.ProbeDisk {
-		l.n.monitor.Probe()
-	}
-	if t.ProbeUnloadedDisk {
-		l.n.monitor.ProbeUnloaded()
-	}
+	l.n.requestProbes(t)
 	if r.mayRead && r.load == nil && len(t.Loads) == 1 && t.Loads[0].Compute == nil && !l.n.disks.waiters.anyStuck() {
 		own := t.Loads[0]
 		r.load = &own

@@ -61,7 +61,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The disk of node {{ $labels.node_id }} is much slower than those of the other nodes"
-          description: "The cluster is moving the leaders of queues and partitions to other nodes. Run 'trine status' to see the flush latency."
+          description: "The cluster is moving the leaders of queues and partitions to other nodes. Run 'trine status' to see how long writes take."
+      - alert: TrineNodeSlow
+        expr: max by (job, namespace, node_id, condition) (trine_node_condition{condition=~"network_slow|cpu_slow"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.node_id }} is much slower than the other nodes ({{ $labels.condition }})"
+          description: "The cluster is moving the leaders of queues and partitions to other nodes. Check the node's network and its CPU limit."
       - alert: TrineClockWrong
         expr: max by (job, namespace, node_id) (trine_node_condition{condition="clock_wrong"}) > 0
         for: 1m

@@ -19,7 +19,11 @@ func TestCausesAreNamed(t *testing.T) {
 		"node 2: disk stalled for 14 s; 31 leaderships transferred": {2: {Disk: core.DiskStalled, DiskSince: at(-14), Moved: 31}},
 		"node 2: disk stalled for 3 s": { // its clock is ahead
 			2: {Disk: core.DiskStalled, DiskSince: at(60), Stats: core.DiskStats{Pending: 3 * core.Second}}},
-		"node 3: disk slow for 5 s, flush latency 240 ms": {
+		"node 1: network slow for 7 s, writes take 1.0 s, packets are lost": {1: {Pace: core.Pace{Slow: true,
+			Bottleneck: core.NetworkResource, Since: at(-7), Time: core.Second, Links: []core.LinkPace{{Node: 2, Lossy: true}}}}},
+		"node 2: short of CPU time for 4 s, writes take 2.0 s": {
+			2: {Pace: core.Pace{Slow: true, Bottleneck: core.CPUResource, Since: at(-4), Time: 2 * core.Second}}},
+		"node 3: disk slow for 5 s, writes take 240 ms": {
 			3: {Disk: core.DiskSlow, DiskSince: at(-5), Stats: core.DiskStats{Latency: 240 * core.Millisecond}}},
 		"node 1: disk full for 2 min":                               {1: {Disk: core.DiskFull, DiskSince: at(-130)}},
 		"node 1: isolated from the majority of the metadata voters": {1: {Isolated: true}},
@@ -78,5 +82,16 @@ func TestStalledReplicaBesideAWitnessLeavesOneCopy(t *testing.T) {
 	}
 	if !slices.ContainsFunc(h.Reasons, func(r Reason) bool { return r.Kind == "one_copy" }) || h.Next[0] != "check or replace the disk of node 2" {
 		t.Errorf("got reasons %v, next %q", h.Reasons, h.Next)
+	}
+}
+
+func TestNodesAtTheirLimitGetOnlyAWarning(t *testing.T) {
+	nodes := three("alive", "alive", "alive")
+	for i := range nodes {
+		nodes[i].Health = core.Health{Reported: true, Pace: core.Pace{Bottleneck: core.DiskResource, Time: core.Time(i+1) * core.Second}}
+	}
+	const want = "the disk is at its limit on nodes 1, 2 and 3, where writes take up to 3.0 s; reduce the load, or use faster disks"
+	if h := looked(nodes, nil, nil); h.Verdict != OK || len(h.Causes) != 0 || len(h.Warnings) != 1 || h.Warnings[0].Text != want {
+		t.Errorf("verdict %s, causes %+v, warnings %+v; want OK with the warning %q", h.Verdict, h.Causes, h.Warnings, want)
 	}
 }

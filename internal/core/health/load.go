@@ -15,7 +15,8 @@ const (
 	diskBytesMin      = 16 << 20
 	diskOperationsMin = 200
 
-	// No node is expected to attain more than cpuExpectedMax. The share of a healthy node varies too much on a shared machine.
+	// A node is expected to get CPU time within these limits. On a shared machine, even a healthy one may get no more.
+	cpuExpectedMin = int64(core.Second / 10)
 	cpuExpectedMax = int64(core.Second / 5)
 	// From cpuHeavy, the CPU can be the bottleneck even if the event loops are on time.
 	cpuHeavy = int64(core.Second / 2)
@@ -98,6 +99,6 @@ func busy(r core.Resource, rates, attainable core.Work) bool {
 		return share(core.WorkNetworkBytes, attainable[core.WorkNetworkBytes]) >= busyShare ||
 			share(core.WorkLinkBytes, attainable[core.WorkLinkBytes]) >= busyShare
 	default:
-		return share(core.WorkCPU, min(attainable[core.WorkCPU], cpuExpectedMax)) >= busyShare
+		return share(core.WorkCPU, min(max(attainable[core.WorkCPU], cpuExpectedMin), cpuExpectedMax)) >= busyShare
 	}
 }

@@ -104,9 +104,9 @@ func (d *Detector) judgePace(now core.Now, c Cluster) {
 	}
 	wasLate, wasSlow := r.Bottleneck != core.NoResource, r.Slow
 	r.Slow = p.slow.update(slow, elapsed)
-	switch stillLate := p.late.update(late, elapsed); {
-	case !stillLate && !r.Slow || wasSlow && !r.Slow && !late:
-		r.Bottleneck, r.Since, p.late.on = core.NoResource, 0, false
+	switch stillLate := p.late.update(late && !slow, elapsed); {
+	case !stillLate && !r.Slow:
+		r.Bottleneck, r.Since = core.NoResource, 0
 	case !wasLate || r.Slow != wasSlow:
 		r.Bottleneck, r.Since = bottleneck, now.Wall-core.Stamp(confirmTime/core.Millisecond)
 	case late && (!r.Slow || faulty):

@@ -241,4 +241,16 @@ func TestLossyNodeStaysDemotedWhileALinkIsSilent(t *testing.T) {
 			t.Fatalf("the demotion ended: %+v", c.nodes[0].report)
 		}
 	}
+	healthy := c.nodes[1]
+	if r := healthy.report; len(r.Unreachable) != 1 || r.Penalty != 0 {
+		t.Errorf("node 2 must miss node 1 without a penalty: %+v", r)
+	}
+	healthy.lookup(1).Connected(c.now, 1)
+	if r := healthy.Of(1); !r.Demoted || r.Penalty != PenaltySlow {
+		t.Errorf("after a reconnection, node 2 knows node 1 as %+v", r)
+	}
+	healthy.lookup(1).Connected(c.now, 2)
+	if r := healthy.Of(1); r.Demoted {
+		t.Errorf("after a restart, node 2 knows node 1 as %+v", r)
+	}
 }

@@ -90,13 +90,16 @@ func (p *Peer) Connected(now core.Time, run core.Incarnation) (withdrawn bool) {
 
 // Expect starts the failure timeout for a run of the peer, which need not be connected.
 func (p *Peer) Expect(now core.Time, run core.Incarnation) {
+	var report core.Health
 	if run != p.run {
 		p.backoff = backoff{}
+	} else if p.report.Pace.Slow { // it must not regain its roles whenever a lossy link is established again
+		report = core.Health{Demoted: p.report.Demoted, Penalty: p.report.Penalty, Pace: p.report.Pace}
 	}
 	p.backoff.resumed(now)
 	p.run, p.heard, p.beatAt, p.oneWayAt = run, now, now, 0
 	p.introduced = false
-	p.silent, p.gone, p.report, p.history = false, false, core.Health{}, history{}
+	p.silent, p.gone, p.report, p.history = false, false, report, history{}
 }
 
 // Disconnected records that the connection has ended.

@@ -82,10 +82,17 @@ func (d *Detector) currentPenalty(dispensable bool) int {
 		return PenaltyFull
 	case r.Demoted && r.Pace.Slow:
 		return PenaltySlow
-	case len(r.Unreachable) > 0:
-		return PenaltyProbation + len(r.Unreachable)
 	}
-	return 0
+	cuts := 0
+	for _, n := range d.report.Unreachable {
+		if !d.lookup(n).report.SlowBy(core.NetworkResource) { // otherwise the fault is known to be at the other end
+			cuts++
+		}
+	}
+	if cuts == 0 {
+		return 0
+	}
+	return PenaltyProbation + cuts
 }
 
 // dispensable reports whether a majority of the voters can work without this node. A node with a slow network loses

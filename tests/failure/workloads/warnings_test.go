@@ -15,7 +15,7 @@ import (
 )
 
 // slowMachine matches the log entries and causes that correctly report an overloaded test machine.
-var slowMachine = regexp.MustCompile(`disk[ _](stalled|slow|is much slower)|probation`)
+var slowMachine = regexp.MustCompile(`disk[ _](stalled|slow)|node is much slower|probation`)
 
 // warningWatcher finds the warnings that an operator would see.
 type warningWatcher struct {
@@ -78,7 +78,9 @@ func readStatus(n *node) (report health.Report, err error) {
 
 func (w *warningWatcher) findWarning(r health.Report) error {
 	slow := slices.ContainsFunc(r.Causes, func(c health.Cause) bool { return slowMachine.MatchString(c.Kind) })
-	warnings := slices.DeleteFunc(r.Warnings, func(x health.Warning) bool { return w.slept && x.Kind == "clock_in_doubt" })
+	warnings := slices.DeleteFunc(r.Warnings, func(x health.Warning) bool {
+		return x.Kind == "at_limit" || w.slept && x.Kind == "clock_in_doubt" // the first is true of an overloaded test machine
+	})
 	if r.Verdict != health.OK && !slow || len(warnings) > 0 || r.RecentLoss != "" {
 		return fmt.Errorf("the status is %s, with the reasons %+v, the warnings %+v and the loss %q", r.Verdict, r.Reasons, warnings, r.RecentLoss)
 	}

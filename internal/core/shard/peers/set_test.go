@@ -19,14 +19,15 @@ func TestChangeOfHealthIsLoggedOnce(t *testing.T) {
 	stalled, slow := core.Health{Disk: core.DiskStalled}, core.Health{Disk: core.DiskSlow}
 	demoted, cut := core.Health{Disk: core.DiskStalled, Demoted: true, Penalty: 1}, core.Health{Unreachable: ids{2}, Penalty: 1}
 	lossy := core.Health{LargePacketsLost: ids{2}}
-	stalled.Stats.Pending, slow.Stats.Latency = 2*core.Second, 300*core.Millisecond
+	stalled.Stats.Pending, slow.Pace = 2*core.Second, core.Pace{Time: 300 * core.Millisecond, Bottleneck: core.DiskResource, Slow: true}
 	for _, tt := range []struct {
 		was, now core.Health
 		want     string
 	}{
 		{core.Health{}, core.Health{}, "[]"},
 		{core.Health{}, stalled, "[{8 disk stalled [flush_age_ms 2000]}]"},
-		{core.Health{}, slow, "[{4 disk is much slower than those of the other nodes [flush_ms 300]}]"},
+		{core.Health{}, slow, "[{4 node is much slower than the other nodes [cause disk write_ms 300]}]"},
+		{slow, core.Health{}, "[{0 node keeps up with the other nodes again []}]"},
 		{stalled, demoted, "[{4 node demoted; giving up leadership [disk stalled]}]"},
 		{demoted, stalled, "[]"},
 		{demoted, core.Health{Demoted: true, Penalty: 1}, "[{0 disk recovered [was stalled]}]"},
@@ -53,6 +54,7 @@ func TestEveryPartOfAVerdictCountsAsAChange(t *testing.T) {
 	n := shardtest.NewNode(t, 2)
 	p := n.Peers.Get(2)
 	for _, h := range []core.Health{{Reported: true}, {Isolated: true}, {Demoted: true}, {LoneMetadata: true}, {Reconnecting: true},
+		{Pace: core.Pace{Slow: true}}, {Pace: core.Pace{Bottleneck: core.CPUResource}},
 		{Disk: core.DiskSlow}, {Disk: core.DiskStalled}, {Penalty: 1}, {Unreachable: ids{3}}, {LargePacketsLost: ids{3}}} {
 		*p.Report() = h
 		equal(t, fmt.Sprintf("%+v", h), []bool{n.Peers.CheckVerdict(p), n.Peers.CheckVerdict(p)}, "[true false]")

@@ -89,6 +89,35 @@ func TestLeaderThatCannotWriteTransfersWhatItHasAcknowledged(t *testing.T) {
 	}
 }
 
+func TestSlowLeaderLeavesOnlyUnacknowledgedEntriesBehind(t *testing.T) {
+	for _, tt := range []struct {
+		name       string
+		policy     core.Policy
+		slow       bool
+		ackedEarly bool
+		want       string
+	}{
+		{"Raft", raft3, true, false, "[Yield 20 ForceYield]"},
+		{"Raft, acknowledged by the leader", raft3, true, true, "[]"},
+		{"Raft, only penalized", raft3, false, false, "[Yield 20]"},
+		{"mirror", mirror3, true, false, "[Yield 20]"},
+		{"mirror, acknowledged by the leader", mirror3, true, true, "[]"},
+		{"mirror, only penalized", mirror3, false, false, "[]"},
+	} {
+		f := newFixture(t, 3, tt.policy)
+		f.lag(2)
+		f.lag(3)
+		f.base.Log.State.Committed = 0
+		if tt.ackedEarly {
+			f.r.ExpectAck(1, core.AckLeader, false)
+		}
+		f.Report(1, core.Health{Penalty: health.PenaltySlow, Demoted: true, Pace: core.Pace{Slow: tt.slow}})
+		f.base.Log.Calls()
+		f.Review(f.r, false)
+		equal(t, tt.name, f.base.Log.Calls(), tt.want)
+	}
+}
+
 func TestUrgentTransferWaitsForTheLeaseAndTheSuccessor(t *testing.T) {
 	f := newFixture(t, 3, raft3)
 	f.r.SetCorrupt(true)

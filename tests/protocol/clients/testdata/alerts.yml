@@ -101,6 +101,7 @@ tests:
       - {series: 'trine_node_condition{job="trine",instance="b",node_id="2",condition="disk_stalled"}', values: '0x2 1x20'}
       - {series: 'trine_node_condition{job="trine",instance="a",node_id="2",condition="disk_full"}', values: '0x22'}
       - {series: 'trine_node_condition{job="trine",instance="a",node_id="3",condition="disk_slow"}', values: '0x2 1x20'}
+      - {series: 'trine_node_condition{job="trine",instance="a",node_id="6",condition="cpu_slow"}', values: '0x2 1x20'}
       - {series: 'trine_node_condition{job="trine",instance="a",node_id="4",condition="probation"}', values: '0x2 1x20'}
       - {series: 'trine_node_condition{job="trine",instance="a",node_id="5",condition="probation"}', values: '0x17 1 0x4'}
       - {series: 'trine_node_unreachable{job="trine",instance="a",node_id="1",peer_id="3"}', values: '1x22'}
@@ -118,6 +119,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="TrineDiskUnusable",node_id="2"}', value: 1}
           - {labels: '{alertname="TrineDiskSlow",node_id="3"}', value: 1}
+          - {labels: '{alertname="TrineNodeSlow",node_id="6"}', value: 1}
           - {labels: '{alertname="TrineNodeFlapping",node_id="4"}', value: 1}
           - {labels: '{alertname="TrineNodesPartitioned",node_id="1"}', value: 1}
   - name: a wrong clock, and a time that is in doubt
