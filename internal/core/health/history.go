@@ -49,6 +49,7 @@ type summary struct {
 	written int64 // the part of the disk's bytes that was written
 
 	diskWaited, networkWaited core.Time // the parts of the period in which work was waiting for them
+	pause                     core.Time // the longest wait for the CPU
 }
 
 func (h *history) summarize(now, window core.Time) (sum summary) {
@@ -60,7 +61,7 @@ func (h *history) summarize(now, window core.Time) (sum summary) {
 			sum.diskWaited += min(next.disk, next.at-s.at)
 			sum.networkWaited += min(next.network, next.at-s.at)
 		}
-		next = s
+		next, sum.pause = s, max(sum.pause, s.cpu)
 	}
 	if last != nil {
 		sum.period, sum.work = last.at-next.at, last.totals.work(&next.totals)

@@ -20,8 +20,9 @@ const (
 	lossyShare = 0.08
 	// countDecay is the factor by which a link's recent bytes and packets lose weight with each heartbeat.
 	countDecay = 0.97
-	// packetsMin is how many recent packets a link needs for its share of retransmissions to count.
-	packetsMin = 20
+	// The share refers to at least packetsMin and at most packetsMax recent packets. Loss reduces the traffic, and the many
+	// packets from before it would otherwise hide it.
+	packetsMin, packetsMax = 20, 60
 )
 
 // linkDelay is what a node measures of the link to a peer. It outlasts the link's connections, which heavy loss can end.
@@ -100,7 +101,8 @@ func (d *Detector) sampleLinks(now core.Time) {
 	most, carried := 0.0, int64(0)
 	for _, p := range d.peers {
 		l, t := &p.delay, &p.transport
-		l.bytes, l.packets, l.retransmitted = l.bytes*countDecay, l.packets*countDecay, l.retransmitted*countDecay
+		weight := min(countDecay, packetsMax/max(l.packets, 1))
+		l.bytes, l.packets, l.retransmitted = l.bytes*countDecay, l.packets*weight, l.retransmitted*weight
 		most, carried = max(most, l.bytes), max(carried, t.received, t.sent)
 		t.received, t.sent = 0, 0
 	}

@@ -1,6 +1,10 @@
 package health
 
-import "trine/internal/core"
+import (
+	"slices"
+
+	"trine/internal/core"
+)
 
 const (
 	// A node is late while replicated writes take more than lateAbove on it, and an outlier if they take slowFactor times
@@ -12,8 +16,12 @@ const (
 	confirmTime = 2500 * core.Millisecond
 	// stepMax is the most that one evaluation counts toward confirmTime.
 	stepMax = 500 * core.Millisecond
-	// starvedAbove is the delay of the event loops from which other delays are blamed on the CPU. It prolongs them all.
+	// starvedAbove is the average wait for the CPU from which other delays are blamed on it, because it prolongs them all.
+	// A CPU quota causes pauses that few heartbeats notice, so a pause of 1/pauseFactor of a node's time counts too.
 	starvedAbove = lateAbove / slowFactor
+	pauseFactor  = 3
+	// interruptionMax is for how many failure timeouts a silent link preserves the evidence against this node.
+	interruptionMax = 5
 )
 
 // pace is the state of the comparison of this node with its peers.
@@ -83,27 +91,33 @@ func (d *Detector) judgePace(now core.Now, c Cluster) {
 	elapsed := min(now.Mono-p.evaluatedAt, stepMax)
 	p.evaluatedAt = now.Mono
 
-	late, recent := r.Time > lateAbove, d.history.summarize(now.Mono, loadWindow)
+	recent := d.history.summarize(now.Mono, loadWindow)
+	if recent.period >= loadWindow/2 {
+		r.Peak = p.peaks.record(now.Mono, recent.rates())
+	}
+	attainable := d.attainable(c)
+	// A node that loses packets or lacks CPU time is late now and then, which doubles the p99 long before the average is high.
+	starved := recent.pause > lateAbove/2 && !busy(core.CPUResource, recent.rates(), attainable)
+	late := r.Time > lateAbove || r.Time > lateAbove/2 && (starved || w.lossy)
 	p.outlier = late && d.mostPeersFaster(now.Mono, c, r.Time/slowFactor)
 	if p.late.on && late && !p.outlier && !r.Slow {
 		p.peaks = peaks{began: now.Mono} // all nodes are at their limit, so higher rates are no longer attainable
 	}
-	if recent.period >= loadWindow/2 {
-		r.Peak = p.peaks.record(now.Mono, recent.rates())
-	}
 
-	attainable := d.attainable(c)
-	bottleneck, faulty := d.findBottleneck(w, recent.rates(), attainable)
+	bottleneck, faulty := d.findBottleneck(w, &recent, attainable)
 	slow := p.outlier && (faulty || !busy(bottleneck, recent.ratesWhileWaiting(bottleneck), attainable))
 	if r.Slow && !slow && d.mostPeersFaster(now.Mono, c, max(r.Time/slowFactor, lateAbove)) {
-		// Without its roles, a slow node has less to wait for. It has recovered only if it also keeps up.
-		slow = p.catchingUp && !busy(r.Bottleneck, recent.rates(), attainable) || r.Bottleneck == core.NetworkResource && w.lossy
+		// Without its roles, a slow node has less to wait for. It has recovered only if it keeps up, and the cause is gone.
+		slow = p.catchingUp && !busy(r.Bottleneck, recent.rates(), attainable) ||
+			r.Bottleneck == core.NetworkResource && w.lossy || r.Bottleneck == core.CPUResource && starved
 	}
 	if d.report.Disk == core.DiskStalled { // that verdict is stronger, and ends at once
 		late, slow = false, r.Slow
 	}
 	wasLate, wasSlow := r.Bottleneck != core.NoResource, r.Slow
-	r.Slow = p.slow.update(slow, elapsed)
+	if slow || !d.interrupted(now.Mono) {
+		r.Slow = p.slow.update(slow, elapsed)
+	}
 	switch stillLate := p.late.update(late && !slow, elapsed); {
 	case !stillLate && !r.Slow:
 		r.Bottleneck, r.Since = core.NoResource, 0
@@ -114,15 +128,23 @@ func (d *Detector) judgePace(now core.Now, c Cluster) {
 	}
 }
 
+// interrupted reports whether a lossy link has just fallen silent, so that this node cannot be compared.
+func (d *Detector) interrupted(now core.Time) bool {
+	return slices.ContainsFunc(d.peers, func(p *Peer) bool {
+		return !p.Reachable() && !p.failed && !p.gone && p.delay.lossy() && now-p.heard < interruptionMax*d.timeout
+	})
+}
+
 // findBottleneck returns the resource that writes mainly wait for, and whether it is faulty under any load.
-func (d *Detector) findBottleneck(w waits, rates, attainable core.Work) (r core.Resource, faulty bool) {
-	cpu := rates[core.WorkCPU]
+func (d *Detector) findBottleneck(w waits, recent *summary, attainable core.Work) (r core.Resource, faulty bool) {
+	cpu := recent.rates()[core.WorkCPU]
 	switch {
 	case w.disk > max(lateAbove/2, slowFactor*w.cpu) && d.report.Stats.Unloaded > min(w.disk/slowFactor, lateAbove):
 		return core.DiskResource, true
 	case w.lossy && w.network > w.disk+w.cpu:
 		return core.NetworkResource, true
-	case w.cpu > starvedAbove, cpu >= cpuHeavy && float64(cpu) >= busyShare*float64(attainable[core.WorkCPU]):
+	case w.cpu > starvedAbove, recent.pause*pauseFactor > d.report.Pace.Time,
+		cpu >= cpuHeavy && float64(cpu) >= busyShare*float64(attainable[core.WorkCPU]):
 		return core.CPUResource, false
 	case w.disk >= min(w.network, lateAbove): // a node whose disk is behind also stops reading its links
 		return core.DiskResource, false

@@ -231,6 +231,29 @@ func TestSlowNodeReturnsOnlyWhenItKeepsUp(t *testing.T) {
 	}
 }
 
+func TestNodeWithACPUQuotaStaysDemotedWhileItIsPaused(t *testing.T) {
+	c := newTestCluster(3)
+	n := c.nodes[0]
+	n.cpu, n.queued = 50*ms, 70*ms
+	pauses := func(seconds int) (demoted []core.NodeID) {
+		for range seconds {
+			n.starved = 90 * ms
+			demoted = append(demoted, c.demotions(beat)...)
+			n.starved = 0
+			demoted = append(demoted, c.demotions(core.Second-beat)...)
+		}
+		return demoted
+	}
+	first := pauses(5)
+	n.queued = 0
+	if later := pauses(60); len(first) != 1 || later != nil || !n.report.SlowBy(core.CPUResource) {
+		t.Errorf("demoted %v and later %v; pace %+v", first, later, n.report.Pace)
+	}
+	if c.run(loadWindow + confirmTime + probationFirst); n.report.Demoted {
+		t.Errorf("without pauses: %+v", n.report)
+	}
+}
+
 func TestLossyNodeStaysDemotedWhileALinkIsSilent(t *testing.T) {
 	c := loadedCluster(3, 1)
 	slowMachines["packet loss at the same rate"].inject(c)
