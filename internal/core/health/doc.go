@@ -11,24 +11,30 @@
 // of its peers, and sends the verdict (core.Health) with every heartbeat. All nodes therefore act
 // on the same verdict:
 //
-//	state                evidence                                       penalty
-//	stalled              a flush is pending for the failure timeout     highest, if demoted
-//	full                 the disk refuses all writes                    high
-//	slow                 flushes much slower than its peers', for 3 s   high, if demoted
-//	partially connected  no contact with a node that others reach       by number of such nodes
-//	on probation         it has recovered recently                      lowest above 0
-//	isolated             no contact with a majority of the voters       none: the others fence it
+//	state                evidence                                      penalty
+//	stalled              a flush is pending for the failure timeout    highest, if demoted
+//	full                 the disk refuses all writes                   high
+//	slow                 writes take much longer than on its peers     high, if demoted
+//	partially connected  no contact with a node that others reach      by number of such nodes
+//	on probation         it has recovered recently                     lowest above 0
+//	isolated             no contact with a majority of the voters      none: the others fence it
 //
 // A node is demoted only while a majority of the nodes is measurably faster: three times as fast
-// as a stalled disk, or four times as fast as a slow one. Disks that are all equally slow thus move
+// as a stalled disk, or four times as fast as a slow node. Nodes that are all equally slow thus move
 // no leadership. While any disk appears slow, idle nodes flush a probe file, so that their latency
 // is available for this comparison. A stalled node presumes that a peer behind a cut link is faster.
 // The probation doubles with each relapse.
 //
-// A flush also waits behind the node's own reads and writes. A disk is therefore neither slow nor
-// stalled while it is busy (busy.go): it completes at least 16 MiB or 200 operations per second for
-// this node, and most peers do not complete far more. A disk that hangs completes nothing, so its
-// load does not delay the verdict.
+// One comparison finds all slow nodes (pace.go):
+//
+//	waits for CPU + disk + links ─▶ late? ─▶ most peers faster? ─▶ load explains it? ─no─▶ slow
+//	                                              └─no──────▶ at its limit ◀──yes─┘
+//
+// Time alone cannot tell a slow node from a busy one, because the backlog of a saturated cluster
+// gathers at its weakest node, however small the difference is. The load explains a delay if the
+// bottleneck delivers two thirds of what the node or its peers have recently sustained (load.go).
+// It never explains lost packets, or a disk that is slow while the node gives it no other work.
+// linkdelay.go measures the links, and decides to which end a delay belongs.
 //
 // A link whose heartbeats pass but whose data does not is closed (stall.go), and then counts like
 // any other broken link. A connection is stalled while bytes are due, the receiver is waiting for

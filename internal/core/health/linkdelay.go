@@ -16,6 +16,8 @@ const (
 	// baseDrift is the inverse of the rate at which a link's shortest round trip rises. A route that has become longer thus
 	// counts as distance after a while.
 	baseDrift = 1000
+	// A link that carries less than idleLinkBytes between two heartbeats causes no queue, so it learns a new route quickly.
+	idleLinkBytes = 2 << 10
 	// lossyShare is the share of retransmitted packets from which a link is faulty. Congestion causes fewer.
 	lossyShare = 0.08
 	// countDecay is the factor by which a link's recent bytes and packets lose weight with each heartbeat.
@@ -30,6 +32,7 @@ type linkDelay struct {
 	base   core.Time // the shortest round trip; 0: unknown
 	excess core.Time // the longest one since the last evaluation, minus base
 	mean   average
+	idle   bool // see idleLinkBytes
 
 	bytes, packets, retransmitted float64 // see countDecay
 }
@@ -54,6 +57,9 @@ func (p *Peer) Timed(now core.Time, b *core.Beat) {
 	if roundTrip := now - b.Echo; b.Echo != 0 && roundTrip > 0 {
 		l.base = min(cmp.Or(l.base, roundTrip)+heartbeatInterval/baseDrift, roundTrip)
 		l.excess = max(l.excess, roundTrip-l.base)
+		if l.idle {
+			l.base += (roundTrip - l.base) / 2
+		}
 	}
 	t.beatSent, t.beatReceived = b.Sent, now
 	for i, bytes := range b.Written {
@@ -104,7 +110,7 @@ func (d *Detector) sampleLinks(now core.Time) {
 		weight := min(countDecay, packetsMax/max(l.packets, 1))
 		l.bytes, l.packets, l.retransmitted = l.bytes*countDecay, l.packets*weight, l.retransmitted*weight
 		most, carried = max(most, l.bytes), max(carried, t.received, t.sent)
-		t.received, t.sent = 0, 0
+		l.idle, t.received, t.sent = t.received+t.sent < idleLinkBytes, 0, 0
 	}
 	d.pace.totals.link += carried
 	links := make([]core.LinkPace, 0, len(d.peers))

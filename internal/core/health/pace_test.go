@@ -196,7 +196,6 @@ func TestBurstsDoNotMakeADiskLookSlow(t *testing.T) {
 func TestDistanceIsNoDelay(t *testing.T) {
 	c := newTestCluster(3)
 	c.eachLinkOf(1, func(l *testPath) { l.roundTrip = 300 * ms })
-	c.eachLink(func(from, to *testNode) { to.lookup(from.self).delay = linkDelay{} })
 	if demoted, p := c.demotions(core.Minute), c.nodes[0].report.Pace; demoted != nil || p.Bottleneck != core.NoResource {
 		t.Errorf("demoted %v; pace of node 1: %+v", demoted, p)
 	}

@@ -12,6 +12,7 @@
 //     for each additional 4 MiB.
 //   - Any other call causes a probe after 100 ms, and counts as a stall only after 30 s.
 //   - A probe writes 4 KiB to the file "probe". A disk that receives writes but no flushes is probed every 400 ms.
+//   - An unloaded probe holds back other flushes for up to 2 s, and for at most a fifth of the time (unloaded.go).
 //
 // The monitor also counts the work that the disk completes for this node, so that the failure detector can tell a busy
 // disk from a faulty one:

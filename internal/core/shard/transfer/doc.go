@@ -12,6 +12,9 @@
 // A transfer loses no acknowledged entry, and needs the node's lease but not its disk. The exception is a leader that is
 // cut off. It does not wait for its in-sync successor, so it loses as much as a failover would.
 //
+// A slow leader may accept entries faster than it can send them. Its successor then needs only those that may have been
+// acknowledged, and the producers of the others repeat them.
+//
 // A leader is cut off if it cannot reach as many replicas or zones as the stream requires. Its successor is then an
 // in-sync follower that it cannot reach. A leader that has lost its links to several nodes within 10 s is likely to be
 // declared failed next. It therefore transfers its leadership instead of becoming the only in-sync replica, provided that
