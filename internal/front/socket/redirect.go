@@ -97,14 +97,18 @@ func redirectDue(r *front.Reach, now, age core.Time) bool {
 // Returning recognizes clients that come back after they were redirected. Many clients always try their addresses
 // in the same order, and move on to the next one only if a connection is refused. It is safe for concurrent use.
 type Returning struct {
+	// RefuseFor is how long after a redirect all connections of that client are refused. Applications on one host may
+	// be indistinguishable, and one of them would otherwise use up the refusal that is meant for another.
+	RefuseFor core.Time
+
 	mu       sync.Mutex
 	expected map[uint64]expectedClient // by a hash, because clients choose the length of their names
 }
 
 type expectedClient struct {
-	connections int
-	until       core.Time
-	reason      string
+	connections  int
+	redirectedAt core.Time // of the latest one
+	reason       string
 }
 
 const (
@@ -123,25 +127,29 @@ func (g *Returning) Expect(now core.Time, client, reason string) {
 		g.expected = map[uint64]expectedClient{}
 	}
 	e := g.expected[key]
-	if e.until <= now {
+	if now-e.redirectedAt >= returningWait {
 		e.connections = 0
 	}
-	g.expected[key] = expectedClient{e.connections + 1, now + returningWait, reason}
+	g.expected[key] = expectedClient{e.connections + 1, now, reason}
 }
 
-// Take reports whether the client was redirected recently, and why. It returns true once for each call of Expect,
-// and never after the node has regained contact.
+// Take reports whether the client was redirected recently, and why. It returns true for RefuseFor, but at least once
+// for each call of Expect, and never after the node has regained contact.
 func (g *Returning) Take(now core.Time, client string, c front.Cluster) (reason string, returned bool) {
 	key := maphash.String(returningSeed, client)
 	g.mu.Lock()
 	e, expected := g.expected[key]
-	if e.connections--; e.connections > 0 {
+	age := now - e.redirectedAt
+	recent := expected && g.RefuseFor > 0 && age < g.RefuseFor
+	returned = recent || e.connections > 0 && age < returningWait
+	e.connections = max(e.connections-1, 0)
+	if recent || e.connections > 0 {
 		g.expected[key] = e
 	} else {
 		delete(g.expected, key)
 	}
 	g.mu.Unlock()
-	if !expected || e.until <= now {
+	if !returned {
 		return "", false
 	}
 	self := front.SelfIn(c.Nodes())

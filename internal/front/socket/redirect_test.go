@@ -64,3 +64,25 @@ func TestReturningClientIsRefusedOncePerRedirect(t *testing.T) {
 	g.Expect(1, "a", "isolated")
 	check("much later", 1+returningWait, "a", isolated, false)
 }
+
+func TestReturningClientIsRefusedAlthoughOthersConnectFirst(t *testing.T) {
+	const ms = core.Millisecond
+	isolated := fixedNodes{nodes: voters(3)}
+	isolated.nodes[0].Doubted = true
+	g := Returning{RefuseFor: core.Second}
+	check := func(now core.Time, want bool) {
+		t.Helper()
+		if _, refused := g.Take(now, "a", isolated); refused != want {
+			t.Errorf("at %d ms: refused = %v, want %v", now/ms, refused, want)
+		}
+	}
+	check(0, false)
+	g.Expect(0, "a", "isolated")
+	check(10*ms, true)
+	check(20*ms, true)
+	check(999*ms, true)
+	check(1000*ms, false)
+	g.Expect(2000*ms, "a", "isolated")
+	check(7000*ms, true) // a client with a long reconnect delay
+	check(7001*ms, false)
+}

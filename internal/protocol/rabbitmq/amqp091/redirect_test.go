@@ -119,7 +119,7 @@ func TestIdlePublishersSurviveACutBetweenTwoNodes(t *testing.T) {
 	}
 }
 
-func TestClientThatKeepsReturningIsRefusedOnce(t *testing.T) {
+func TestClientThatKeepsReturningIsRefused(t *testing.T) {
 	f, b := threeNodes(t)
 	nodes := b.Cluster().Nodes()
 	nodes[0].Doubted = true
@@ -137,9 +137,13 @@ func TestClientThatKeepsReturningIsRefusedOnce(t *testing.T) {
 	isolated := &front.Reach{Self: 1, Isolated: true, Since: b.Now().Mono}
 	first.redirect(isolated)
 	publisher().redirect(isolated)
-	if got := connect(f, b).closeReason(); got == nil || got.Code != wire.ConnectionForced {
-		t.Errorf("third connection: got %+v, want CONNECTION_FORCED", got)
+	for _, client := range []string{"another application on its host", "the publisher"} {
+		b.Advance(300 * time.Millisecond)
+		if got := connect(f, b).closeReason(); got == nil || got.Code != wire.ConnectionForced {
+			t.Errorf("%s: got %+v, want CONNECTION_FORCED", client, got)
+		}
 	}
+	b.Advance(400 * time.Millisecond)
 	publisher()
 }
 

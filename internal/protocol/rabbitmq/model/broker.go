@@ -78,7 +78,7 @@ type Broker struct {
 func NewBroker(c front.Core, o Options) *Broker {
 	o.setDefaults()
 	b := &Broker{core: c, opts: o, view: topology.NewView(), log: o.Log, decodeSlots: make(chan struct{}, 4),
-		usage: newUsageTracker(c)}
+		usage: newUsageTracker(c), returning: socket.Returning{RefuseFor: refuseReturningFor}}
 	b.flow = flow.NewNode(c, b.view, o.Budget.Account(), o.Log)
 	b.login = login.Service{Gate: o.Gate, From: o.LoginFrom, Cluster: c.Cluster(), Log: o.Log}
 	b.reconciler = b.newReconciler()

@@ -48,6 +48,10 @@ func (c *Client) Redirect(now core.Now, r *front.Reach) {
 	c.forceClose("this node cannot serve the client's queues", r.Reason())
 }
 
+// refuseReturningFor covers a client that reconnects at once, or when it next publishes. It is short because it also
+// affects that host's clients of unreplicated queues.
+const refuseReturningFor = core.Second
+
 // refuseReturning returns the error that ends the handshake of a client that keeps returning after Redirect.
 func (c *Client) refuseReturning(vhost string) error {
 	if reason, refused := c.broker.returning.Take(c.wire.Now().Mono, c.redirectKey(vhost), c.broker.core.Cluster()); refused {
