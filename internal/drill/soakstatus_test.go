@@ -45,3 +45,25 @@ func TestStatusMustExplainABlockedClient(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheNodeWithABadNetworkMayBeReportedAsSlow(t *testing.T) {
+	for _, fault := range []string{faultDelay, faultPacketLoss} {
+		a := newStatusAuditor(Topology{}, time.Second)
+		a.track(&soakFault{kind: fault, nodes: []int{2}})
+		for _, c := range []struct {
+			cause    health.Cause
+			accepted bool
+		}{
+			{health.Cause{Node: 2, Kind: "network_slow"}, true},
+			{health.Cause{Node: 2, Kind: "cpu_slow"}, true},
+			{health.Cause{Node: 2, Kind: "disk_slow"}, false},
+			{health.Cause{Node: 1, Kind: "network_slow"}, false},
+			{health.Cause{Node: 1, Kind: "cpu_slow"}, false},
+		} {
+			err := a.faultsAt(time.Now()).CheckCauses(&health.Report{Causes: []health.Cause{c.cause}})
+			if accepted := err == nil; accepted != c.accepted {
+				t.Errorf("%s on node 2, %s on node %d: accepted = %v, want %v", fault, c.cause.Kind, c.cause.Node, accepted, c.accepted)
+			}
+		}
+	}
+}

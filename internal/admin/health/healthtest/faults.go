@@ -107,6 +107,10 @@ func (f *Faults) claimOf(c *health.Cause) claim {
 	switch c.Kind {
 	case "disk_stalled", "disk_slow":
 		out.real = slices.Contains(f.SlowDisks, c.Node)
+	case "network_slow": // a node with one bad link is only the peer of the slow one, unless its other peers are down
+		out.real, out.plausible = f.badLinks(c.Node) > 1, f.hasBadLink(c.Node) && len(f.Stopped) > 0
+	case "cpu_slow": // retransmissions and repeated pauses delay the event loops too
+		out.real, out.plausible = f.hasKind(c.Kind), f.badLinks(c.Node) > 1 || slices.Contains(f.Stopped, c.Node)
 	case "disk_full":
 		out.real = slices.Contains(f.FullDisks, c.Node)
 	case "isolated":
@@ -123,8 +127,18 @@ func (f *Faults) claimOf(c *health.Cause) claim {
 	return out
 }
 
-func (f *Faults) hasBadLink(n core.NodeID) bool {
-	return slices.ContainsFunc(f.Links, func(l Link) bool { return l[0] == n || l[1] == n })
+func (f *Faults) hasBadLink(n core.NodeID) bool { return f.badLinks(n) > 0 }
+
+// badLinks returns the number of peers to which a node has a faulty link.
+func (f *Faults) badLinks(n core.NodeID) int {
+	ends := map[core.NodeID]bool{}
+	for _, l := range f.Links {
+		if l[0] == n || l[1] == n {
+			ends[l[0]], ends[l[1]] = true, true
+		}
+	}
+	delete(ends, n)
+	return len(ends)
 }
 
 func (f *Faults) hasKind(kind string) bool {
