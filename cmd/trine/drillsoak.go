@@ -21,7 +21,6 @@ const soakHelp = "Start a test cluster in private network namespaces, and inject
 	"The exit code is 1 if any of the following occurs:\n\n" +
 	"  - A message is lost, duplicated or reordered, or a transaction is partially visible.\n" +
 	"  - A client stops for longer than --max-stop plus its own timeouts while a majority is healthy.\n" +
-	"    The time in which a node loses at least 20% of its packets does not count.\n" +
 	"  - A client with default settings stays idle after a fault, or is disconnected by a pause of up to 10s.\n" +
 	"  - A node contradicts a declaration, binding or deletion that another node has confirmed.\n" +
 	"  - The cluster status contradicts a fault that has lasted for --max-stop.\n" +

@@ -81,9 +81,8 @@ func (s *soak) judgeMode(m *soakMode, t *track, losses []interval) (r SoakModeRe
 	if skipped, vanished := t.p.ledger.compareWithConsumer(); skipped+vanished > 0 {
 		violations = append(violations, fmt.Sprintf("the consumer missed %d stored messages, and received %d that are not stored", skipped, vanished))
 	}
-	unlimited := unlimitedPeriods(s.periods, losses)
 	for _, c := range m.gaps(t, s.end) {
-		longest := longestOutside(c.gaps, unlimited)
+		longest := longestOutside(c.gaps, losses)
 		stop := Stop{Client: c.name, Timeouts: c.timeouts, At: longest.from, Length: longest.to - longest.from,
 			Limit: s.options.MaxStop + c.timeouts.total}
 		if r.Stops = append(r.Stops, stop); stop.Length > stop.Limit {

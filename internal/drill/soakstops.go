@@ -55,21 +55,6 @@ func majorityLosses(periods []faultPeriod, t Topology) (losses []interval) {
 	return merge(losses)
 }
 
-// heavyLoss is the share of lost packets from which a client's stop has no upper limit. A node keeps its leaderships while
-// enough heartbeats pass, so its clients must repeat each dial and request until one happens to arrive in time.
-const heavyLoss = 0.2
-
-// unlimitedPeriods returns the sorted periods that do not count toward a stop: the losses of the majority, and heavy packet loss.
-func unlimitedPeriods(periods []faultPeriod, losses []interval) []interval {
-	all := slices.Clone(losses)
-	for _, p := range periods {
-		if p.loss >= heavyLoss {
-			all = append(all, p.interval)
-		}
-	}
-	return merge(all)
-}
-
 // longestOutside returns the longest part of a gap that no excluded period interrupts. These must be sorted and disjoint.
 func longestOutside(gaps, excluded []interval) (longest interval) {
 	consider := func(i interval) {
