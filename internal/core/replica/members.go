@@ -396,8 +396,13 @@ func (c *group) ForceYield() {
 		m := standMessage(c.cfg.Self, c.epoch())
 		m.To = c.node.BasicStatus().LeadTransferee
 		c.send(&m)
+		c.abstainsUntil = c.now + 3*core.Time(c.timeoutTicks())*TickEvery
 	}
 }
+
+// abstains reports whether a former leader leaves an election to the others. The target of ForceYield loses if another
+// follower has more entries, and the former leader would then win, because it has the most.
+func (c *group) abstains() bool { return !c.leads && c.now < c.abstainsUntil }
 
 func (c *group) Progress(now core.Time) []Progress {
 	if !c.leads || c.node == nil {

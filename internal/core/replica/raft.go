@@ -62,7 +62,8 @@ type group struct {
 	sizes  []int             // of the entries in sends
 	owed   []*core.Replicate // empty appends that say what holds, one a copy: due at the next Tick or Announce
 
-	ballotEnds core.Time // see ballot.go; 0: no election is awaited
+	ballotEnds    core.Time // see ballot.go; 0: no election is awaited
+	abstainsUntil core.Time // see abstains
 
 	quiet     bool
 	busyAt    core.Time // when something last happened
@@ -393,7 +394,7 @@ func (c *group) Reconnected(now core.Time, disk core.DiskID) {
 
 func (c *group) Campaign(now core.Time) {
 	c.now = max(c.now, now)
-	if c.doubtful || c.cfg.Witness || c.ballotOpen(ballotWait) {
+	if c.doubtful || c.cfg.Witness || c.abstains() || c.ballotOpen(ballotWait) {
 		return
 	}
 	if c.wake(); !c.leads {

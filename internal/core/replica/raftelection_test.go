@@ -230,3 +230,19 @@ func TestRaftVoterReportsAnEpochThatItHasNotWrittenYet(t *testing.T) {
 	raftEqual(t, "answer", raftExchange(r, core.Replicate{Type: core.RepReadIndex, Hint: 7})[0],
 		&core.Replicate{Stream: 5, Gen: 1, Type: core.RepReadIndexAnswer, From: 2, To: 1, Epoch: 3, Hint: 7})
 }
+
+func TestFormerLeaderAbstainsAfterAForcedTransferHasFailed(t *testing.T) {
+	c := raftStart(t, 3, Config{})
+	c.starved[2] = true
+	c.write(1)
+	c.leader.Yield(c.now, 2)
+	c.leader.ForceYield()
+	c.settle()
+	raftEqual(t, "disk 2 leads without the last entry", c.replicas[2].Status().Leads, false)
+	c.tick(3*electionTicks - 1)
+	c.leader.Campaign(c.now)
+	c.settle()
+	raftEqual(t, "disk 1 leads while the others may elect", c.leader.Status().Leads, false)
+	c.tick(2*electionTicks + 1)
+	raftEqual(t, "disk 1 leads after they have not", c.leader.Status().Leads, true)
+}

@@ -14,7 +14,7 @@ func (c *group) timeoutTicks() int {
 // tickRaft advances Raft's clock.
 func (c *group) tickRaft() {
 	switch ticks := c.timeoutTicks(); {
-	case c.ballotOpen(ballotWait - electionTicks*TickEvery):
+	case c.ballotOpen(ballotWait - electionTicks*TickEvery), c.abstains():
 		return
 	case ticks == electionTicks:
 	case c.leads:
