@@ -43,6 +43,7 @@ type ConnectionStats struct {
 
 	// The outgoing TCP segments, and those that were sent again. They are 0 if the system does not report them.
 	Packets, Retransmitted uint64
+	Acknowledged           uint64 // the bytes that the peer's system has received; likewise
 }
 
 // LinkReset asks a node to close the connections to a peer because one of them is stalled. The next connections must

@@ -30,6 +30,7 @@ func countPackets(c *net.TCPConn, stats *core.ConnectionStats) {
 		if info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
 			stats.Packets += uint64(info.Data_segs_out - uint32(stats.Packets)) // the kernel's counters wrap around
 			stats.Retransmitted += uint64(info.Total_retrans - uint32(stats.Retransmitted))
+			stats.Acknowledged = info.Bytes_acked
 		}
 	})
 }

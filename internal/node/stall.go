@@ -23,7 +23,7 @@ import (
 const probeTimeout = 4 * time.Second
 
 // countPacketsGap is the time between two readings of the kernel's packet counters.
-const countPacketsGap = core.Second
+const countPacketsGap = core.Second / 4
 
 var errStalled = errors.New("a connection made no progress")
 

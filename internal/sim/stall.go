@@ -72,7 +72,7 @@ func (n *Node) measureNetwork() *core.NetworkStats {
 		for i := range 1 + l.bulk {
 			out := &l.counts[l.direction(n)][i]
 			k.Connections = append(k.Connections, core.ConnectionStats{Written: out.written, Read: l.bytesRead(o, i), Reading: true,
-				Packets: out.packets, Retransmitted: out.retransmitted})
+				Packets: out.packets, Retransmitted: out.retransmitted, Acknowledged: l.bytesRead(n, i)})
 		}
 	}
 	return stats

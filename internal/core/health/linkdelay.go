@@ -76,10 +76,14 @@ func (d *Detector) count(p *Peer, stats []core.ConnectionStats) {
 	var total core.ConnectionStats
 	for _, s := range stats {
 		total.Read, total.Written = total.Read+s.Read, total.Written+s.Written
+		total.Acknowledged += s.Acknowledged
 		total.Packets, total.Retransmitted = total.Packets+s.Packets, total.Retransmitted+s.Retransmitted
 	}
 	last, l := p.transport.total, &p.delay
 	received, sent := int64(total.Read-last.Read), int64(total.Written-last.Written)
+	if total.Acknowledged != 0 { // buffers accept a burst much faster than the link can carry it
+		sent = int64(total.Acknowledged - last.Acknowledged)
+	}
 	d.pace.totals.received += received
 	d.pace.totals.sent += sent
 	l.bytes += float64(received + sent)
@@ -133,21 +137,26 @@ func (l *linkDelay) lossy() bool { return l.retransmitted >= lossyShare*max(l.pa
 //
 // A late link can be the fault of either end. It counts against this node only if the peer is on time otherwise, and
 // if no other link that carries as much is on time. Two nodes that work only with each other cannot be told apart by
-// that, so their idle links decide.
+// that, so their idle links decide. If all peers are late, this node shares their delay, but never exceeds it.
 func (d *Detector) networkDelay() (delay core.Time, lossy bool) {
 	var links []core.LinkPace
+	var shared []core.Time // the delays of the links to late peers, as far as those have them too
 	mains, witnessed := 0, false
 	for _, l := range d.report.Pace.Links {
-		if d.timeWithout(l.Node, d.self) > lateAbove {
+		l = d.bothEnds(d.self, l)
+		if theirs := d.timeWithout(l.Node, d.self); theirs > lateAbove {
+			shared = append(shared, min(l.Time, theirs))
 			continue
 		}
-		l = d.bothEnds(d.self, l)
 		witnessed = witnessed || l.Main && slices.ContainsFunc(d.Of(l.Node).Pace.Links, func(o core.LinkPace) bool {
 			return o.Node != d.self && o.Main
 		})
 		if links = append(links, l); l.Main {
 			mains++
 		}
+	}
+	if len(links) == 0 && len(shared) > 1 {
+		return slices.Min(shared), false
 	}
 	if mains == 0 || len(links) < 2 && !witnessed {
 		return 0, false
