@@ -259,6 +259,26 @@ func (s *lossScenario) expectFailover(t *testing.T, a, b core.NodeID) {
 	s.expectRecovery(t)
 }
 
+// A pause restarts the detection of a stall, so it may add its own length to the failover, but no more.
+func TestWritesResumeWhenANodeThatLosesLargePacketsIsPaused(t *testing.T) {
+	t.Parallel()
+	const pause = 2200 * core.Millisecond
+	for role, at := range map[string][]core.NodeID{"leader": {3, 1, 2}, "follower": {1, 3, 2}} {
+		for i, after := range []core.Time{1400, 0, 500, 2000, 3000, 8200}[:testsize.Pick(1, 6)] {
+			t.Run(fmt.Sprintf("%s/after %d ms", role, after), func(t *testing.T) {
+				t.Parallel()
+				s := newLossScenario(t, uint64(1+i), 3, at, 3)
+				s.DropLarger(3, 1, pathLimit)
+				s.DropLarger(3, 2, pathLimit)
+				s.After(after*core.Millisecond, s.Nodes[2].Pause)
+				s.After(after*core.Millisecond+pause, s.Nodes[2].Resume)
+				s.expectPauses(t, 18*core.Second, lossFailover+pause)
+				s.expectRecovery(t)
+			})
+		}
+	}
+}
+
 // The path carries probes, but not the larger messages of the clients.
 func TestLinkThatStallsDespiteProbesIsSuspended(t *testing.T) {
 	t.Parallel()
