@@ -23,6 +23,7 @@ const (
 // cpu is the single core of a node whose steps take time. It runs the loops by the rules of node/overload.go.
 type cpu struct {
 	slowdown  core.Time // how many times slower it is than a full core
+	scale     core.Time // in a scale model, the factor for the CPU time that the node measures
 	eventsMax int       // of each class in one step
 
 	backlogs []shard.Backlog // by shard
@@ -30,6 +31,8 @@ type cpu struct {
 	busy     bool
 	work     core.Time // of the current step
 	used     core.Time // by all steps of the process, on a full core
+
+	quota cpuQuota
 
 	longestStep  core.Time // on a full core, while the node was a member
 	longestDelay core.Time
@@ -61,7 +64,7 @@ func (c *cpu) usedTime() core.Time {
 	if c == nil {
 		return 0
 	}
-	return c.used
+	return c.used * max(c.scale, 1)
 }
 
 func (c *cpu) enqueue(index int) {

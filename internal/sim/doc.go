@@ -25,6 +25,9 @@
 //
 // [RunOverloaded] has many streams on slow nodes, whose steps take time in proportion to their work (cpu.go).
 //
+// [RunSlowNodes] combines a slow volume, link or CPU with an uneven load. Only a slow node may lose its roles.
+// slowconditions.go has its faults and loads.
+//
 // [RunTiering] adds a model of the bucket (bucket.go) and the production tier service. tieraudit.go has its rules.
 //
 // [RunMoves] combines that with small disks, and with repairs, drains and rebalancing. moveaudit.go has its rules.

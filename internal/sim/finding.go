@@ -31,6 +31,10 @@ const (
 	UnpredictedStop Class = "stopped without warning"
 	UnpredictedLoss Class = "lost messages without warning"
 
+	HeldBack     Class = "a slow node holds the others back"
+	Misjudged    Class = "a healthy node is demoted"
+	BelowMinimum Class = "acknowledged by too few replicas"
+
 	FalseAlarm  Class = "status is not OK although nothing is wrong"
 	Unexplained Class = "status does not explain a blocked client"
 

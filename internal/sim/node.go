@@ -420,6 +420,7 @@ func (n *Node) drain(l *lane, by core.Flush) {
 	}
 	if n.device != nil && by != core.FlushLazy {
 		delay = n.device.flush(n.w.now, ws)
+		n.recordScaledWork(ws)
 	}
 	if by != core.FlushLazy {
 		delay = max(delay, n.diskFaults.flush)

@@ -31,6 +31,7 @@ const (
 // netPath is one direction of a wire.
 type netPath struct {
 	bandwidth int // in bytes per second; 0: unlimited
+	turnBytes int // what a connection sends in its turn, if that is less than a full packet
 	pathFaults
 
 	connections [1 + pace.BulkMax]connection
@@ -127,7 +128,7 @@ func (l *wire) transmitPacket(h *netPath, index int) bool {
 	}
 	size := p.unsent
 	if h.bandwidth > 0 {
-		size = min(size, packetBytes)
+		size = min(size, cmp.Or(h.turnBytes, packetBytes))
 		h.idleAt += core.Time(size) * core.Second / core.Time(h.bandwidth)
 	}
 	h.carried += size
