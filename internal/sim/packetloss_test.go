@@ -309,10 +309,6 @@ func TestSlowProgressIsNoStall(t *testing.T) {
 			s.Nodes[0].Ask(&shard.Ask{Appends: []core.Append{{Stream: s.writers[0].st.ID, To: &outcome{},
 				Records: []core.Record{{Stamp: -1, Value: make([]byte, 1_000_000)}}}}})
 		},
-		"a link that is too slow for the load": func(s *lossScenario) {
-			s.SetBandwidth(1, 2, 40_000)
-			s.SetBandwidth(1, 3, 40_000)
-		},
 		"long links with some loss": func(s *lossScenario) {
 			for _, n := range []core.NodeID{2, 3} {
 				s.SetLatency(1, n, 50*core.Millisecond)
@@ -337,5 +333,16 @@ func TestSlowProgressIsNoStall(t *testing.T) {
 				t.Errorf("%d leaderships moved, and %d links were closed", moved, s.Fired[linkStalled])
 			}
 		})
+	}
+}
+
+func TestNarrowLinksDemoteTheirNodeButStayOpen(t *testing.T) {
+	t.Parallel()
+	s := newLossScenario(t, 2, 3, []core.NodeID{1, 2, 3}, 1)
+	s.SetBandwidth(1, 2, 40_000)
+	s.SetBandwidth(1, 3, 40_000)
+	s.Run(12 * core.Second)
+	if demoted := s.Nodes[1].info(1).Health.Demoted; !demoted || s.Fired[linkStalled] != 0 {
+		t.Errorf("node 1 demoted: %t, links closed: %d; want true and 0", demoted, s.Fired[linkStalled])
 	}
 }
