@@ -18,6 +18,8 @@ const (
 
 	demoteWithin = 10 * core.Second
 	returnWithin = 2 * core.Minute
+	// stallPauseMax is how long a link can stay closed after packet loss.
+	stallPauseMax = core.Minute
 	// relapsesMax allows for one trial, because some faults are invisible on a node without load.
 	relapsesMax = 1
 
@@ -202,13 +204,14 @@ func (s *slowNodes) expectReplacement() bool {
 
 // expectService compares the rate and the latency of each writer with those before the fault.
 func (s *slowNodes) expectService(before [][]core.Time) bool {
+	dependent := slices.DeleteFunc(slices.Clone(s.writers), func(c *pacedWriter) bool { return !s.mustKeepLeading(c) })
 	after, ok := s.sample()
 	for i, c := range s.writers {
 		was, is := before[i], after[i]
 		switch {
 		case !ok:
 			return false
-		case c.needsAllReplicas(), s.mustKeepLeading(c):
+		case c.needsAllReplicas(), slices.Contains(dependent, c):
 		case c.s.policy.Raft() && s.busy != nil && slices.Contains(c.s.at, s.busy.ID): // its majority now needs the busy node
 		case 100*len(is) < regainedPercent*len(was):
 			return s.failf(HeldBack, "%s acknowledged %d writes in %s, and %d before the fault", c.s.name, len(is), seconds(slowSampleFor), len(was))
@@ -265,11 +268,13 @@ func (s *slowNodes) finish() {
 	if !s.watch(demoteWithin, func() bool { return !slices.ContainsFunc(s.subjects, pending) }) || !s.watch(core.Second, nil) {
 		return
 	}
+	if !s.awaitStatusOK(stallPauseMax, "after the load") {
+		return
+	}
 	for _, t := range s.subjects {
 		t.check()
 	}
 	for _, n := range s.w.Nodes {
 		s.w.check(n)
 	}
-	s.awaitStatusOK(blockedLimit, "after the load")
 }
