@@ -321,7 +321,7 @@ func (m *Manager) required(r *Replica, successor core.DiskID) core.Index {
 
 // outruns reports whether this node is slow, and accepts entries faster than it can send them to a follower.
 func (m *Manager) outruns(r *Replica, d core.DiskID) bool {
-	return m.Peers.Verdict.Slow && slices.ContainsFunc(r.Log.Progress(r.Now()), func(p replica.Progress) bool {
+	return m.Peers.Own().Pace.Slow && slices.ContainsFunc(r.Log.Progress(r.Now()), func(p replica.Progress) bool {
 		return p.Disk == d && p.Lag >= catchUpTimeout/2
 	})
 }
