@@ -11,8 +11,8 @@ const (
 	stallFactor = 3
 	stallWindow = 5 * core.Second
 
-	// A disk that writes at least progressBytes within a failure timeout is not stalled, until a flush has been pending for
-	// progressTimeoutsMax of them. That limit covers faults that affect a single file or request.
+	// A disk that completes progressBytes or diskOperationsMin within a failure timeout is not stalled, until a flush has been
+	// pending for progressTimeoutsMax of them. That limit covers faults that affect a single file or request.
 	progressBytes       = 4 << 20
 	progressTimeoutsMax = 10
 
@@ -58,8 +58,13 @@ func (d *Detector) stalled(now core.Time) bool {
 		return false
 	}
 	done := d.history.summarize(now, d.timeout)
-	progress := done.written > 0 && done.work[core.WorkDiskBytes] >= progressBytes // a disk whose writes hang may still serve reads
-	return wasStalled || !progress || s.Pending > progressTimeoutsMax*d.timeout
+	progress := done.work[core.WorkDiskBytes] >= progressBytes || done.work[core.WorkDiskOperations] >= diskOperationsMin
+	if done.written == 0 || !progress || s.Pending > progressTimeoutsMax*d.timeout { // a disk whose writes hang may still serve reads
+		return true
+	}
+	// A recovery needs more, because a single large flush that has finished late counts as progress.
+	recent := d.history.summarize(now, max(d.timeout, loadWindow))
+	return wasStalled && !busy(core.DiskResource, recent.rates(), core.Work{})
 }
 
 // stalledUnlikeMost reports whether most nodes have flushed quickly while this node's flush was pending.

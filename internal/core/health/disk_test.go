@@ -52,6 +52,7 @@ func TestBusyDiskKeepsItsRoles(t *testing.T) {
 		"peers with many small flushes":      {writing(600*ms, 25), flushing(ms, 2000)},
 		"cold reads":                         {diskLoad{1500 * ms, core.DiskWork{Written: 4096, Read: 25 * mib, Operations: 100}}, idle},
 		"IOPS limit":                         {flushing(200*ms, 250), idle},
+		"IOPS limit, long flushes":           {flushing(1500*ms, 300), idle},
 		"IOPS limit, peers with bulk writes": {flushing(200*ms, 250), writing(10*ms, 100)},
 		"IOPS limit, peers with overwrites":  {flushing(200*ms, 250), flushing(ms, 750)},
 	} {
@@ -134,5 +135,15 @@ func TestOneLargeFlushDoesNotEndAStall(t *testing.T) {
 		if c.run(beat); n.report.Disk != core.DiskStalled {
 			t.Fatalf("the disk is %v with %+v", n.report.Disk, n.report.Stats)
 		}
+	}
+}
+
+func TestStallEndsWhenTheDiskIsOnlyBusy(t *testing.T) {
+	c := newTestCluster(3)
+	c.timeToFault(diskLoad{flush: 1500 * ms}, diskLoad{flush: ms}, core.Minute)
+	n := c.nodes[0]
+	n.work = writing(ms, 100).work
+	if c.run(core.Minute); n.report.Disk != core.DiskHealthy || n.report.Demoted {
+		t.Errorf("the disk is %v, demoted = %v", n.report.Disk, n.report.Demoted)
 	}
 }
