@@ -27,6 +27,7 @@ type testNode struct {
 	clients      core.ClientTraffic
 	full         bool
 	down         bool
+	earlier      bool // it has a release that reports no core.Pace
 }
 
 // testCluster exchanges heartbeats and suspicions between detectors. All nodes vote.
@@ -85,7 +86,11 @@ func (c *testCluster) run(d core.Time) {
 			n.Evaluate(core.Now{Mono: c.now, Wall: core.Stamp(c.now / ms)}, c.cluster)
 		}
 		c.eachLink(func(from, to *testNode) {
-			to.Heartbeat(c.now, to.lookup(from.self), &from.report)
+			report := from.report
+			if from.earlier {
+				report.Pace = core.Pace{}
+			}
+			to.Heartbeat(c.now, to.lookup(from.self), &report)
 			c.timeLink(from, to)
 			for _, p := range from.peers {
 				if p.node != to.self {

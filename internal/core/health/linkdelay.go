@@ -13,6 +13,8 @@ import (
 const (
 	// heartbeatInterval is the time between the heartbeats of a healthy peer.
 	heartbeatInterval = 100 * core.Millisecond
+	// A link that is silent for outageAfter is interrupted, not late. The failure timeout decides about it, however long it is.
+	outageAfter = core.Second
 	// baseDrift is the inverse of the rate at which a link's shortest round trip rises. A route that has become longer thus
 	// counts as distance after a while.
 	baseDrift = 1000
@@ -120,7 +122,8 @@ func (d *Detector) sampleLinks(now core.Time) {
 	links := make([]core.LinkPace, 0, len(d.peers))
 	for _, p := range d.peers {
 		l := &p.delay
-		if p.Reachable() && p.introduced {
+		// A peer of an earlier release does not report its other links, so it is unknown which end causes a delay.
+		if p.Reachable() && p.introduced && now-p.heard <= outageAfter && p.report.Pace.Local != 0 {
 			delay := max(l.excess, now-p.beatAt-heartbeatInterval) + p.transport.backlog()
 			links = append(links, core.LinkPace{Node: p.node, Time: l.mean.add(delay), Main: l.bytes >= most/2, Lossy: l.lossy()})
 		} else if p.failed {
