@@ -16,6 +16,8 @@ const (
 	confirmTime = 2500 * core.Millisecond
 	// stepMax is the most that one evaluation counts toward confirmTime.
 	stepMax = 500 * core.Millisecond
+	// pauseEvidence is for how long a pause counts toward a new verdict. One pause is thus not enough.
+	pauseEvidence = confirmTime - stepMax - 2*heartbeatInterval
 	// starvedAbove is the average wait for the CPU from which other delays are blamed on it, because it prolongs them all.
 	// A CPU quota causes pauses that few heartbeats notice, so a pause of 1/pauseFactor of a node's time counts too.
 	starvedAbove = lateAbove / slowFactor
@@ -98,7 +100,8 @@ func (d *Detector) judgePace(now core.Now, c Cluster) {
 	attainable := d.attainable(c)
 	// A node that loses packets or lacks CPU time is late now and then, which doubles the p99 long before the average is high.
 	starved := recent.pause > lateAbove/2 && !busy(core.CPUResource, recent.rates(), attainable)
-	late := r.Time > lateAbove || r.Time > lateAbove/2 && (starved || w.lossy)
+	pausing := starved && (r.Slow || d.history.summarize(now.Mono, pauseEvidence).pause > lateAbove/2)
+	late := r.Time > lateAbove || r.Time > lateAbove/2 && (pausing || w.lossy)
 	p.outlier = late && d.mostPeersFaster(now.Mono, c, r.Time/slowFactor)
 	if p.late.on && late && !p.outlier && !r.Slow {
 		p.peaks = peaks{began: now.Mono} // all nodes are at their limit, so higher rates are no longer attainable

@@ -276,3 +276,18 @@ func TestLossyNodeStaysDemotedWhileALinkIsSilent(t *testing.T) {
 		t.Errorf("after a restart, node 2 knows node 1 as %+v", r)
 	}
 }
+
+func TestSinglePauseDemotesNoNode(t *testing.T) {
+	for _, pause := range []core.Time{60 * ms, 900 * ms} {
+		c := newTestCluster(3)
+		n := c.nodes[0]
+		n.flush = 80 * ms
+		c.run(5 * core.Second)
+		c.now += pause / beat * beat
+		n.Paused(c.now, pause)
+		n.Delayed(pause)
+		if demoted := c.demotions(10 * core.Second); demoted != nil {
+			t.Errorf("a pause of %d ms demoted %v", pause/ms, demoted)
+		}
+	}
+}
