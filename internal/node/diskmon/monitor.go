@@ -104,6 +104,9 @@ func (m *Monitor) Measure() core.DiskStats {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := m.clock()
+	if m.unloaded != 0 && m.now() > m.unloadedAt+unloadedGrace {
+		m.unloaded = 0
+	}
 	stats := core.DiskStats{Latency: m.latency, Idle: now - m.flushed, Free: m.free, Full: m.full, Completed: completed,
 		Unloaded: m.unloaded}
 	needed := m.noSpace && !m.full || (m.written || m.noSpace) && stats.Idle >= probeInterval

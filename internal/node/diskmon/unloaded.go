@@ -19,6 +19,8 @@ const (
 	// The pause after a measurement is unloadedPauseFactor times its duration, and at least unloadedPauseMin.
 	unloadedPauseFactor = 4
 	unloadedPauseMin    = core.Second
+	// unloadedGrace is for how long a result is valid after that pause. The disk may have been repaired since.
+	unloadedGrace = 10 * core.Second
 	// The disk was still loaded if it completed more than these amounts during the last probe.
 	strayBytes      = 512 << 10
 	strayOperations = 8

@@ -58,6 +58,16 @@ func TestUnloadedProbeTellsASlowDiskFromASaturatedOne(t *testing.T) {
 	}
 }
 
+func TestUnloadedProbeExpires(t *testing.T) {
+	withMonitor(t, func(r *rig) {
+		defer r.saturate(300*time.Millisecond, 150*time.Millisecond)()
+		r.ProbeUnloaded()
+		if last, _ := r.run(time.Minute); last.Unloaded != 0 {
+			r.t.Errorf("Unloaded = %v a minute after the probe, want 0", time.Duration(last.Unloaded))
+		}
+	})
+}
+
 func TestUnloadedProbesLeaveMostTimeToTheLog(t *testing.T) {
 	written := map[bool]int64{}
 	for _, probes := range []bool{false, true} {
