@@ -64,7 +64,7 @@ type Copy interface {
 	// is said to itself: the catalog elects.
 	Yield(now core.Time, to core.DiskID)
 	// ForceYield makes the target of a Raft leader's transfer campaign at once, without the entries that it still lacks.
-	// Those that are not committed can be lost. Leader-follower replicas ignore it.
+	// Those that are not committed can be lost. It does nothing for leader-follower replicas, or if no follower could win.
 	ForceYield()
 	// Yields says whether a leader refuses proposals because it hands over.
 	Yields() bool

@@ -392,12 +392,25 @@ func (c *group) Yield(now core.Time, to core.DiskID) {
 }
 
 func (c *group) ForceYield() {
-	if c.Yields() {
+	if c.Yields() && c.followersCanElect() {
 		m := standMessage(c.cfg.Self, c.epoch())
 		m.To = c.node.BasicStatus().LeadTransferee
 		c.send(&m)
-		c.abstainsUntil = c.now + 3*core.Time(c.timeoutTicks())*TickEvery
+		c.abstainsUntil = c.now + 3*electionTicks*TickEvery // without a leader, the failure timeout does not apply
 	}
+}
+
+// followersCanElect reports whether the followers in contact are a majority. Neither the leader nor a witness votes for
+// a replica that lacks some of its entries, so they do not count.
+func (c *group) followersCanElect() bool {
+	able := 0
+	c.eachPeer(func(p peerView) {
+		inContact := p.active || c.now-c.account(p.disk).heardAt <= heardWithin
+		if p.disk != c.cfg.Self && !p.learner && !c.isWitness(p.disk) && inContact {
+			able++
+		}
+	})
+	return able > len(c.members.Voters)/2
 }
 
 // abstains reports whether a former leader leaves an election to the others. The target of ForceYield loses if another

@@ -246,3 +246,29 @@ func TestFormerLeaderAbstainsAfterAForcedTransferHasFailed(t *testing.T) {
 	c.tick(2*electionTicks + 1)
 	raftEqual(t, "disk 1 leads after they have not", c.leader.Status().Leads, true)
 }
+
+func TestTransferIsNotForcedIfNoFollowerCanWin(t *testing.T) {
+	for name, witnesses := range map[string][]core.DiskID{"the third voter is down": nil, "the third voter is a witness": {3}} {
+		c := raftStart(t, 3, Config{}, witnesses...)
+		c.cut[3] = witnesses == nil
+		c.tick(3 * electionTicks)
+		c.starved[2] = true
+		c.write(1)
+		c.leader.Yield(c.now, 2)
+		c.leader.ForceYield()
+		c.settle()
+		raftEqual(t, name+": disk 1 leads", c.leader.Status().Leads, true)
+	}
+}
+
+func TestAbstentionDoesNotGrowWithTheFailureTimeout(t *testing.T) {
+	c := raftStart(t, 3, Config{FailureTimeout: func() core.Time { return 10 * core.Second }})
+	c.starved[2] = true
+	c.write(1)
+	c.leader.Yield(c.now, 2)
+	c.leader.ForceYield()
+	c.settle()
+	c.cut[3] = true // only disk 1 can win now
+	c.tick(6 * electionTicks)
+	raftEqual(t, "disk 1 leads", c.leader.Status().Leads, true)
+}
