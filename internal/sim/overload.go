@@ -58,7 +58,7 @@ func (o *overload) setUp() bool {
 	w := o.w
 	w.light, w.ampleMemory, w.opt.StepBudget = true, true, overloadBudget
 	for _, n := range w.Nodes {
-		n.cpu = &cpu{slowdown: 1, eventsMax: overloadEvents}
+		n.cpu = &cpu{slowdown: 1, scale: overloadSlowdown, eventsMax: overloadEvents}
 	}
 	if !o.begin() || !o.defineStreams(overloadStreams+w.rng.IntN(overloadStreams/2)) {
 		return false

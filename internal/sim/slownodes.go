@@ -186,7 +186,12 @@ func (s *slowNodes) role() string {
 // mustKeepLeading reports whether the subject leads an asynchronous stream whose followers do not catch up. A transfer
 // would lose acknowledged messages.
 func (s *slowNodes) mustKeepLeading(c *pacedWriter) bool {
-	return s.condition.lags && c.ack == core.AckLeader && s.observer().Streams[c.s.name].Leader == s.subject.ID
+	if c.ack != core.AckLeader || s.observer().Streams[c.s.name].Leader != s.subject.ID {
+		return false
+	}
+	return s.condition.lags || !slices.ContainsFunc(s.subject.survey(c.s).Copies, func(o core.CopyState) bool {
+		return o.Disk != s.subject.disk && o.InSync && o.Lag < core.Second/2
+	})
 }
 
 func (s *slowNodes) expectReplacement() bool {
