@@ -122,14 +122,14 @@ func ownCauses(n *core.NodeInfo, now time.Time) (all []Cause) {
 	case core.DiskFull:
 		add(causeFull, "disk full for %s", Lasting(age))
 	case core.DiskSlow:
-		add(causeSlow, "disk slow for %s, %s", Lasting(age), slowness(h))
+		add(causeSlow, "disk slow for %s%s", Lasting(age), slowness(h))
 	case core.DiskHealthy:
 	}
 	switch slowFor := Lasting(max(0, now.Sub(time.UnixMilli(int64(h.Pace.Since))))); {
 	case h.SlowBy(core.NetworkResource):
-		add(causeNetworkSlow, "network slow for %s, %s", slowFor, slowness(h))
+		add(causeNetworkSlow, "network slow for %s%s", slowFor, slowness(h))
 	case h.SlowBy(core.CPUResource):
-		add(causeCPUSlow, "short of CPU time for %s, %s", slowFor, slowness(h))
+		add(causeCPUSlow, "short of CPU time for %s%s", slowFor, slowness(h))
 	}
 	if h.Isolated {
 		add(causeIsolated, "isolated from the majority of the metadata voters")

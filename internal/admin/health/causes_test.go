@@ -25,6 +25,7 @@ func TestCausesAreNamed(t *testing.T) {
 			2: {Pace: core.Pace{Slow: true, Bottleneck: core.CPUResource, Since: at(-4), Time: 2 * core.Second}}},
 		"node 3: disk slow for 5 s, writes take 240 ms": {
 			3: {Disk: core.DiskSlow, DiskSince: at(-5), Stats: core.DiskStats{Latency: 240 * core.Millisecond}}},
+		"node 3: disk slow for 9 s":                                 {3: {Disk: core.DiskSlow, DiskSince: at(-9), Pace: core.Pace{Time: core.Millisecond}}},
 		"node 1: disk full for 2 min":                               {1: {Disk: core.DiskFull, DiskSince: at(-130)}},
 		"node 1: isolated from the majority of the metadata voters": {1: {Isolated: true}},
 		"node 2: recovered, but other nodes are preferred as leaders for another 20 s (until 10:00:20 UTC); 1 leadership transferred": {

@@ -8,9 +8,15 @@ import (
 	"trine/internal/util/english"
 )
 
-// slowness describes the effect of a slow node's fault.
-func slowness(h *core.Health) string {
-	text := "writes take " + latency(duration(max(h.Pace.Time, h.Stats.Latency)))
+// noticeableDelay is the shortest duration of writes that a cause mentions. A slow node that has given up its roles, or is
+// catching up, may have little to wait for.
+const noticeableDelay = 50 * core.Millisecond
+
+// slowness returns the effects of a slow node's fault, each preceded by a comma.
+func slowness(h *core.Health) (text string) {
+	if delay := max(h.Pace.Time, h.Stats.Latency); delay >= noticeableDelay {
+		text = ", writes take " + latency(duration(delay))
+	}
 	if h.SlowBy(core.NetworkResource) && slices.ContainsFunc(h.Pace.Links, func(l core.LinkPace) bool { return l.Lossy }) {
 		text += ", packets are lost"
 	}
