@@ -123,7 +123,11 @@ func (w *watcher) look(nodes []core.NodeInfo, version int) {
 		n := &nodes[i]
 		was, known := gone[n.Node]
 		delete(gone, n.Node)
-		w.nodes[n.Node] = *n
+		seen := *n
+		if !n.Health.Reported && was.Incarnation == n.Incarnation { // a gap in its reports must not repeat their events
+			seen.Health = was.Health
+		}
+		w.nodes[n.Node] = seen
 		if known {
 			w.compare(&was, n)
 		} else {
@@ -194,6 +198,14 @@ func (w *watcher) compareHealth(id core.NodeID, was, is *core.Health) {
 	}
 	if was.Disk != is.Disk {
 		w.add(id, events.EventNode, "the disk of node %d is %s", id, is.Disk)
+	}
+	switch {
+	case is.SlowBy(core.NetworkResource) && !was.SlowBy(core.NetworkResource):
+		w.add(id, events.EventNode, "the network of node %d is slow", id)
+	case is.SlowBy(core.CPUResource) && !was.SlowBy(core.CPUResource):
+		w.add(id, events.EventNode, "node %d is short of CPU time", id)
+	case was.Pace.Slow && !is.Pace.Slow && was.Disk == is.Disk:
+		w.add(id, events.EventNode, "node %d keeps up with the other nodes again", id)
 	}
 	for _, peer := range is.LargePacketsLost {
 		if !slices.Contains(was.LargePacketsLost, peer) {

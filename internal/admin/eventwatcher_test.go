@@ -97,3 +97,25 @@ func TestLossAndReturnOfTheMajorityAreLoggedOnce(t *testing.T) {
 		t.Errorf("got %q, want one loss and one return", lines)
 	}
 }
+
+func TestSlowNodeIsRememberedOnce(t *testing.T) {
+	b := fronttest.New()
+	defer b.Close()
+	w := &watcher{core: b, events: events.NewEvents(nil), first: true}
+	slow := func(r core.Resource) core.Health {
+		return core.Health{Reported: true, Pace: core.Pace{Slow: true, Bottleneck: r}}
+	}
+	healthy, network := core.Health{Reported: true}, slow(core.NetworkResource)
+	for _, h := range []core.Health{healthy, network, {}, network, healthy, slow(core.CPUResource)} {
+		w.look([]core.NodeInfo{{Peer: core.Peer{Node: 2}, Alive: true, Health: h}}, 1)
+	}
+	var got []string
+	for _, e := range w.events.Since(0, "") {
+		got = append(got, e.Text)
+	}
+	slices.Sort(got)
+	want := []string{"node 2 is short of CPU time", "node 2 keeps up with the other nodes again", "the network of node 2 is slow"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -103,10 +103,10 @@ func (s *clusterStatus) line() string {
 			transfers += w.Count
 		case "draining":
 			why = append(slices.Clip(why), w.Text)
-		case "topic_defaults", "clock_in_doubt", "rebalancing", "default_password":
-			others++
-		default:
+		case "no_rack", "zone_names", "no_witness", "zone_voters", "zone_replicas", "min_zones":
 			zones++
+		default:
+			others++
 		}
 	}
 	if zones > 0 {

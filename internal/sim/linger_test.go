@@ -70,7 +70,7 @@ func (q *steadyQueue) awaitAnswers(t *testing.T) {
 func TestOnlySmallLingeringAppendsAreCombined(t *testing.T) {
 	t.Parallel()
 	q := newSteadyQueue(t, 1)
-	q.w.even = true // a message that the network delays would look as if it had lingered
+	q.w.even = true         // a message that the network delays would look as if it had lingered
 	q.publish(1, 10, false) // wakes the Raft group
 	q.awaitAnswers(t)
 	if writes := q.publish(10, 10, true); writes != 10 {

@@ -129,7 +129,7 @@ func (n *Node) eachPeer(do func(core.NodeID)) {
 	}
 }
 
-// equipNodes gives the nodes their volumes, cores and links.
+// equipNodes creates the nodes' volumes, cores and links.
 func (s *slowNodes) equipNodes() {
 	w := s.w
 	for _, n := range w.Nodes {

@@ -36,7 +36,7 @@ func limitWarnings(nodes []core.NodeInfo) (all []Warning) {
 		var limited []core.NodeID
 		var longest core.Time
 		for i := range nodes {
-			if n, p := &nodes[i], &nodes[i].Health.Pace; n.Alive && !p.Slow && p.Bottleneck == limit.resource {
+			if n, p := &nodes[i], &nodes[i].Health.Pace; n.Alive && !p.Slow && p.Bottleneck == limit.resource && p.Time >= noticeableDelay {
 				limited, longest = append(limited, n.Node), max(longest, p.Time)
 			}
 		}

@@ -161,7 +161,7 @@ func (d *Detector) networkDelay() (delay core.Time, lossy bool) {
 	if len(links) == 0 && len(shared) > 1 {
 		return slices.Min(shared), false
 	}
-	if mains == 0 || len(links) < 2 && !witnessed {
+	if mains == 0 || len(links) < 2 && !witnessed && !d.report.SlowBy(core.NetworkResource) {
 		return 0, false
 	}
 	if mains > 1 || witnessed {

@@ -102,14 +102,14 @@ func (d *Detector) judgePace(now core.Now, c Cluster) {
 	starved := recent.pause > lateAbove/2 && !busy(core.CPUResource, recent.rates(), attainable)
 	pausing := starved && (r.Slow || d.history.summarize(now.Mono, pauseEvidence).pause > lateAbove/2)
 	late := r.Time > lateAbove || r.Time > lateAbove/2 && (pausing || w.lossy)
-	p.outlier = late && d.mostPeersFaster(now.Mono, c, r.Time/slowFactor)
+	p.outlier = late && d.peersFaster(now.Mono, c, r.Time/slowFactor)
 	if p.late.on && late && !p.outlier && !r.Slow {
 		p.peaks = peaks{began: now.Mono} // all nodes are at their limit, so higher rates are no longer attainable
 	}
 
 	bottleneck, faulty := d.findBottleneck(w, &recent, attainable)
 	slow := p.outlier && (faulty || !busy(bottleneck, recent.ratesWhileWaiting(bottleneck), attainable))
-	if r.Slow && !slow && d.mostPeersFaster(now.Mono, c, max(r.Time/slowFactor, lateAbove)) {
+	if r.Slow && !slow && d.peersFaster(now.Mono, c, max(r.Time/slowFactor, lateAbove)) {
 		// Without its roles, a slow node has less to wait for. It has recovered only if it keeps up, and the cause is gone.
 		slow = p.catchingUp && !busy(r.Bottleneck, recent.rates(), attainable) ||
 			r.Bottleneck == core.NetworkResource && w.lossy || r.Bottleneck == core.CPUResource && starved
@@ -155,16 +155,17 @@ func (d *Detector) findBottleneck(w waits, recent *summary, attainable core.Work
 	return core.NetworkResource, false
 }
 
-// mostPeersFaster reports whether most nodes complete replicated writes within a limit. A slow node has not recovered just
-// because it has lost contact with peers, so those count as faster.
-func (d *Detector) mostPeersFaster(now core.Time, c Cluster, limit core.Time) bool {
-	return d.mostNodes(now, c, func(n core.NodeID) bool {
-		p := d.lookup(n)
-		if p == nil || !p.Reachable() {
-			return p != nil && d.report.Pace.Slow
-		}
-		return p.introduced && p.report.Disk == core.DiskHealthy && !p.report.Pace.Slow && d.timeWithout(n, d.self) < limit
-	})
+// peersFaster reports whether most nodes complete replicated writes within a limit. A slow node has not recovered just
+// because peers have failed or become slow too, so it needs only one faster peer, or none that it reaches.
+func (d *Detector) peersFaster(now core.Time, c Cluster, limit core.Time) bool {
+	faster := func(p *Peer) bool {
+		return p != nil && p.Reachable() && p.introduced && p.report.Disk == core.DiskHealthy && !p.report.Pace.Slow &&
+			d.timeWithout(p.node, d.self) < limit
+	}
+	if d.report.Pace.Slow {
+		return slices.ContainsFunc(d.peers, faster) || !slices.ContainsFunc(d.peers, (*Peer).Reachable)
+	}
+	return d.mostNodes(now, c, func(n core.NodeID) bool { return faster(d.lookup(n)) })
 }
 
 // WantsUnloadedProbe reports whether this node should measure core.DiskStats.Unloaded.

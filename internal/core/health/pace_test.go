@@ -253,6 +253,23 @@ func TestNodeWithACPUQuotaStaysDemotedWhileItIsPaused(t *testing.T) {
 	}
 }
 
+func TestSlowNodeDoesNotRecoverByTheFaultOfAnother(t *testing.T) {
+	for name, second := range map[string]func(c *testCluster){
+		"down": func(c *testCluster) { c.nodes[1].down, c.cluster.Nodes[1].Alive = true, false },
+		"slow": func(c *testCluster) { c.nodes[1].flush = 300 * ms },
+	} {
+		for _, fault := range []string{"long writes at the same rate", "packet loss at the same rate"} {
+			c := loadedCluster(3, 3)
+			slowMachines[fault].inject(c)
+			c.run(7 * core.Second)
+			second(c)
+			if c.run(20 * core.Second); !c.nodes[0].report.SlowBy(slowMachines[fault].cause) {
+				t.Errorf("%s, node 2 is %s: node 1 reports %+v", fault, name, c.nodes[0].report)
+			}
+		}
+	}
+}
+
 func TestLossyNodeStaysDemotedWhileALinkIsSilent(t *testing.T) {
 	c := loadedCluster(3, 1)
 	slowMachines["packet loss at the same rate"].inject(c)

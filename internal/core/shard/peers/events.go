@@ -243,7 +243,11 @@ func (s *Set) CheckOwnVerdict() bool {
 		s.loop.Info("node keeps up with the other nodes again")
 	}
 	if now.Demoted && !was.Demoted {
-		s.loop.Warn("node demoted; giving up leadership", "disk", now.Disk.String())
+		if now.Disk == core.DiskHealthy {
+			s.loop.Warn("node demoted; giving up leadership", "cause", now.Bottleneck.String())
+		} else {
+			s.loop.Warn("node demoted; giving up leadership", "disk", now.Disk.String())
+		}
 	}
 	if !slices.Equal(now.Unreachable, was.Unreachable) {
 		if s.CutEpoch++; len(now.Unreachable) > 0 {
