@@ -177,19 +177,15 @@ func TestSoakReportsEachViolationOfAMode(t *testing.T) {
 	}
 }
 
-func TestOnlyHeavyPacketLossExcusesAStop(t *testing.T) {
-	for _, c := range []struct {
-		loss       float64
-		stop       interval
-		violations int
-	}{{0.19, seconds(10, 20), 1}, {0.2, seconds(10, 20), 0}, {0.2, seconds(10, 30), 1}} {
+func TestPacketLossDoesNotExcuseAStop(t *testing.T) {
+	for _, loss := range []float64{0.01, 0.2, 0.3} {
 		s := &soak{options: SoakOptions{MaxStop: DefaultMaxStop}, end: time.Minute, auditor: &statusAuditor{},
-			periods: []faultPeriod{{&soakFault{kind: faultPacketLoss, nodes: []int{1}, loss: c.loss}, seconds(10, 20)}}}
+			periods: []faultPeriod{{&soakFault{kind: faultPacketLoss, nodes: []int{1}, loss: loss}, seconds(10, 20)}}}
 		modes := soakModes(Topology{}, false)
 		m := &modes[slices.IndexFunc(modes, func(m soakMode) bool { return m.Name == "kafka-majority" })]
-		_, got := s.judgeMode(m, &track{w: m.open(), p: &plan{ledger: soakScript{unacknowledged: c.stop}.ledger()}}, nil)
-		if len(got) != c.violations {
-			t.Errorf("stop %v with a loss of %v: got violations %q, want %d", c.stop, c.loss, got, c.violations)
+		_, got := s.judgeMode(m, &track{w: m.open(), p: &plan{ledger: soakScript{unacknowledged: seconds(10, 20)}.ledger()}}, nil)
+		if len(got) != 1 {
+			t.Errorf("stop of 10s with a loss of %v: got violations %q, want one", loss, got)
 		}
 	}
 }

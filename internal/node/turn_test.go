@@ -164,7 +164,7 @@ func TestTimerMeasuresTheDiskAndTheLinks(t *testing.T) {
 		m.memory.congested.Store(true)
 		check(t, "next measurement", step(1, 98*core.Millisecond), "measured congested false tick")
 		check(t, "effects", list(*m.script.seen[0].Network, signaled(writer.wake), m.loops.pressure.busy.Load(), ticks.Until(), len(replaced)),
-			"{[{1 [{0 8 true} {7 0 false}]}]} true true 98ms 0")
+			"{[{1 [{0 8 true 0 0 0} {7 0 false 0 0 0}]}] {0 0}} true true 98ms 0")
 		step(0, core.Second)
 		step(core.Minute, 1)
 		pass(0)

@@ -149,7 +149,7 @@ func TestClientIsStrandedIfItNeedsOtherNodes(t *testing.T) {
 	}
 }
 
-func TestClientThatReturnsAfterARedirectIsRefusedOnce(t *testing.T) {
+func TestClientThatReturnsAfterARedirectIsRefusedForASecond(t *testing.T) {
 	run(t, func(f *fixture, c *conn) {
 		const redirected = "CONNECTION_FORCED - node 1 cannot reach a majority*"
 		f.advance(1)
@@ -159,9 +159,12 @@ func TestClientThatReturnsAfterARedirectIsRefusedOnce(t *testing.T) {
 		c = f.connect(AMQP091, "ann")
 		c.call(func() { c.Redirect(c.Now(), reach) }, redirected)
 		f.connect(AMQP091, "bob")
-		c = f.dial(AMQP091)
-		c.Auth.LoginTrusted("PLAIN", "ann")
-		c.do("open /", redirected)
+		for range 2 {
+			c = f.dial(AMQP091)
+			c.Auth.LoginTrusted("PLAIN", "ann")
+			c.do("open /", redirected)
+			f.advance(500)
+		}
 		f.connect(AMQP091, "ann")
 	})
 }
