@@ -91,6 +91,14 @@ func TestEarlierFormatHasNoKeptFiles(t *testing.T) {
 	expect(t, "layout", f.layout(1), "segment 1-3")
 }
 
+func TestSmallExtentsOfFewStreamsStayInPlace(t *testing.T) {
+	f := newKeepingFixture(t)
+	f.produce(15, 300, 1, 2)
+	f.recycleLog()
+	expect(t, "copied bytes", f.j.Stats().CopiedBytes, 0)
+	f.verify()
+}
+
 func TestSmallExtentsAreCopiedOnlyWhileTheCleanerKeepsUp(t *testing.T) {
 	for _, streams := range []core.StreamID{4, 40} {
 		f, ids := newKeepingFixture(t), streamRange(1, streams)

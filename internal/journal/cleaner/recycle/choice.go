@@ -16,6 +16,7 @@ const (
 
 	extentDivisor   = 2  // 32 KiB: the average extent from which a stream is read about as fast as from a segment
 	shareDivisor    = 64 // 1 MiB: a stream's share of a file from which a part of its own is worth the memory
+	denseDivisor    = 4  // 16 MiB: a share with which a stream is quick to read even in extents of a block
 	blockDivisor    = 16 // 4 KiB: the unit in which the volume is written
 	saturatedFactor = 2  // 128 KiB: see overload.update
 
@@ -40,9 +41,7 @@ func (rec *Recycler) chooseKept(due []*wal.File, overloaded bool) ([]*wal.File, 
 	if overloaded {
 		shares = rec.withoutSlowStreams(shares, due)
 	} else {
-		shares = slices.DeleteFunc(shares, func(sh share) bool {
-			return sh.bytes < int64(len(due))*rec.cfg.LogBytes/shareDivisor || sh.bytes < sh.parts*rec.cfg.SmallBytes/extentDivisor
-		})
+		shares = slices.DeleteFunc(shares, func(sh share) bool { return !rec.readsQuickly(sh, len(due)) })
 	}
 	streams, live := map[*index.Stream]bool{}, make([]int64, len(due))
 	for _, sh := range shares {
@@ -61,6 +60,14 @@ func (rec *Recycler) chooseKept(due []*wal.File, overloaded bool) ([]*wal.File, 
 		divisor = 3
 	}
 	return due[:n], streams
+}
+
+// readsQuickly reports whether a copy would hardly speed up the reads of a share in some files. It would still take the
+// volume's throughput from the flushes that producers wait for.
+func (rec *Recycler) readsQuickly(sh share, files int) bool {
+	size, extent := int64(files)*rec.cfg.LogBytes, sh.bytes/sh.parts
+	return sh.bytes >= size/shareDivisor && extent >= rec.cfg.SmallBytes/extentDivisor ||
+		sh.bytes >= size/denseDivisor && extent >= rec.cfg.SmallBytes/blockDivisor
 }
 
 // sharesOf returns the shares of the streams whose entries can stay in the files, in the order of their IDs.
